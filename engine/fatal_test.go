@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
@@ -248,9 +249,28 @@ func TestCompactionLosesNoTable(t *testing.T) {
 	}
 }
 
+// alone runs the test again in a process of its own, and returns false here. A limit on the size of files holds for the whole
+// process, so the test binary's own files would fail, too.
+func alone(t *testing.T) bool {
+	t.Helper()
+	const name = "SETT_TEST_ALONE"
+	if os.Getenv(name) != "" {
+		return true
+	}
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^"+t.Name()+"$")
+	cmd.Env = append(os.Environ(), name+"=1")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v: %s", err, out)
+	}
+	return false
+}
+
 // TestFailedFlushIsFinal: writing a memtable to disk fails, but would succeed a second later. Badger itself would try
 // again and leave a part of a table behind, which the start after a clean close takes for damage.
 func TestFailedFlushIsFinal(t *testing.T) {
+	if !alone(t) {
+		return
+	}
 	signal.Ignore(syscall.SIGXFSZ)
 	defer signal.Reset(syscall.SIGXFSZ)
 	restore := func() {}
@@ -288,6 +308,9 @@ func TestFailedFlushIsFinal(t *testing.T) {
 // TestNothingFollowsAnIncompleteChange: a merge writes only a part of its change to the manifest. Nothing may be appended
 // to it, or the next start would take the manifest for damaged.
 func TestNothingFollowsAnIncompleteChange(t *testing.T) {
+	if !alone(t) {
+		return
+	}
 	signal.Ignore(syscall.SIGXFSZ)
 	defer signal.Reset(syscall.SIGXFSZ)
 	restore := func() {}

@@ -277,19 +277,42 @@ func TestTrimsAndMergesNeedNoRoom(t *testing.T) {
 	}
 }
 
+// openLayered returns an engine with about 24 MiB in level 0, and with a table below level 1. Its memtable is empty and
+// Badger's compactors are off, so only a merge changes its files.
+func openLayered(t *testing.T, dir string, change func(*Config)) *Engine {
+	t.Helper()
+	still := func(c *Config) {
+		c.tune = func(o badger.Options) badger.Options { return o.WithNumCompactors(0) }
+	}
+	value := string(noise(64 << 10))
+	fill := func(bytes int) {
+		e := open(t, dir, still)
+		for n := range bytes / len(value) {
+			commitAll(t, e, "", put(fmt.Sprintf("d%06d", n), value))
+		}
+		must(t, e.Close()) // writes the memtable to level 0
+	}
+	fill(2 << 20)
+	e := open(t, dir, func(c *Config) {
+		c.tune = func(o badger.Options) badger.Options { return o.WithNumLevelZeroTables(1).WithLevelOneSize(1 << 20) }
+	})
+	eventually(t, "a table is below level 1", func() bool { return e.upperBytes() == 0 })
+	must(t, e.Close())
+	fill(24 << 20)
+	e = open(t, dir, still, change)
+	must(t, e.unverified.Wait(t.Context()))
+	return e
+}
+
 // TestMergeGainsRoomForDeletes: some room is left, but less than the next delete needs, so deletes wait. There is little
 // garbage, but a merge that empties levels 0 and 1 still gains room.
 func TestMergeGainsRoomForDeletes(t *testing.T) {
 	var free atomic.Uint64
 	free.Store(1 << 40)
-	e := open(t, freshDir(t), func(c *Config) {
-		c.GCEnabled = false
+	e := openLayered(t, freshDir(t), func(c *Config) {
 		c.freeBytes = func(string) (uint64, error) { return free.Load(), nil }
-		c.tune = func(o badger.Options) badger.Options { return o.WithLevelOneSize(1 << 20) }
 	})
-	for n := 0; e.tableBytes(2) == 0 || e.tableBytes(2) == e.tableBytes(allLevels); n++ {
-		commitAll(t, e, "", put(fmt.Sprintf("d%06d", n), string(noise(64<<10))))
-	}
+	must(t, e.keeper.Room(0)) // measures the reserve for these tables
 	e.SetNeeded(1 << 40)
 	if e.mergePays() {
 		t.Error("a merge pays that frees nothing")
@@ -310,29 +333,27 @@ func TestMergesLeaveTheLastSpace(t *testing.T) {
 		n, err := files.DirBytes(dir)
 		return uint64(max(0, disk.Load()-int64(n))), err
 	}
-	e := open(t, dir, func(c *Config) {
-		c.MinFreeBytes, c.freeBytes, c.pollInterval = 256<<20, free, 50*time.Millisecond
+	e := openLayered(t, dir, func(c *Config) {
+		c.MinFreeBytes, c.freeBytes = 256<<20, free
+		c.pollInterval = time.Hour // only the test measures the free space
 	})
-	stop, upper := int64(e.cfg.MinFreeBytes/3), int64(0)
-	for n := 0; upper < 20<<20 || upper == e.tableBytes(allLevels); n++ {
-		commitAll(t, e, "", put(fmt.Sprintf("d%06d", n*7919%100_000), string(noise(64<<10))))
-		upper = e.tableBytes(2)
-	}
-	since := time.Now()
-	eventually(t, "compactions end", func() bool {
-		if now := e.tableBytes(2); now != upper {
-			upper, since = now, time.Now()
-		}
-		return time.Since(since) > 500*time.Millisecond
-	})
+	stop := int64(e.cfg.MinFreeBytes / 3)
 	size, err := files.DirBytes(dir)
 	must(t, err)
-	disk.Store(int64(size) + max(stop, stop/2+int64(e.firstStepBytes())+2*e.cfg.MemTableBytes) + 1<<20)
 	e.SetNeeded(1 << 40)
-	must(t, e.keeper.Room(0)) // measures the new free space
-	must(t, e.freeGarbage(t.Context()))
-	if left, err := free(dir); err != nil || int64(left) < stop {
-		t.Errorf("%d MiB are left after a merge, %d are needed: %v", left>>20, stop>>20, err)
+	mergeWith := func(room int64) {
+		disk.Store(int64(size) + room)
+		must(t, e.keeper.Room(0)) // measures the new free space
+		must(t, e.freeGarbage(t.Context()))
+	}
+	tight := max(stop, stop/2+int64(e.firstStepBytes())+2*e.cfg.MemTableBytes) + 1<<20
+	mergeWith(tight)
+	if left, err := free(dir); err != nil || int64(left) != tight {
+		t.Fatalf("a merge began with %d MiB free and left %d MiB: %v", tight>>20, left>>20, err)
+	}
+	mergeWith(2 * tight)
+	if n := e.upperBytes(); n > 0 {
+		t.Errorf("with %d MiB free, a merge left %d bytes in the levels 0 and 1", 2*tight>>20, n)
 	}
 }
 

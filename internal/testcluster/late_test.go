@@ -14,6 +14,17 @@ import (
 // TestLateSnapshotTakesNothingBack delays the message with a snapshot until the leader has given it up, has sent the snapshot again, and the
 // follower has acknowledged what came after it. The follower must refuse it: as the next leader it would give the old state to all others.
 func TestLateSnapshotTakesNothingBack(t *testing.T) {
+	for range 5 {
+		arranged := false
+		if !t.Run("attempt", func(t *testing.T) { arranged = tryLateSnapshot(t) }) || arranged {
+			return
+		}
+	}
+	t.Fatal("in no attempt did both snapshots end with the same entry")
+}
+
+// tryLateSnapshot returns false if it could not send the same snapshot twice.
+func tryLateSnapshot(t *testing.T) bool {
 	const late = 8 * time.Second
 	c := Start(t, 3, 1)
 	leader := c.Leader()
@@ -48,7 +59,8 @@ func TestLateSnapshotTakesNothingBack(t *testing.T) {
 	}
 	c.AwaitReady(late - time.Second)
 	if second := victim.Running().Consensus().SnapshotIndex(); second != held.Load() {
-		t.Skipf("an entry came between the two attempts: the late snapshot at %d is older than the one at %d, and refused", held.Load(), second)
+		t.Logf("an entry came between the two attempts: the late snapshot at %d is older than the one at %d, and refused", held.Load(), second)
+		return false
 	}
 	for i := range 20 {
 		put(t, c, leader, fmt.Sprintf("after%d", i), "v")
@@ -81,4 +93,5 @@ func TestLateSnapshotTakesNothingBack(t *testing.T) {
 	if err := haveAll(); err != nil {
 		t.Error(err)
 	}
+	return true
 }

@@ -58,6 +58,7 @@ type testFSM struct {
 	byIndex   map[uint64]string // the whole entry
 	staged    map[uint64][]byte
 	delivered uint64
+	restored  uint64 // the last entry of the newest snapshot that was restored; byIndex may lack entries up to it
 	changed   chan struct{}
 	hold      chan struct{} // if set, ApplyBatch waits for it
 	entries   int
@@ -147,6 +148,13 @@ func (f *testFSM) entry(index uint64) string {
 	return f.byIndex[index]
 }
 
+// recordedFrom returns the first index for which entry is exact: it returns "" only if no command was applied there.
+func (f *testFSM) recordedFrom() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.restored + 1
+}
+
 type testSnapshot struct {
 	cmds      []string
 	delivered uint64
@@ -181,6 +189,7 @@ func (f *testFSM) Restore(r io.ReadCloser) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.delivered, f.cmds = binary.BigEndian.Uint64(b), nil
+	f.restored = f.delivered
 	for b = b[8:]; len(b) > 0; {
 		n, k := binary.Uvarint(b)
 		f.cmds = append(f.cmds, string(b[k:k+int(n)]))
@@ -267,6 +276,18 @@ func park(n *testNode) (release func()) {
 		RespChan: answer,
 	}
 	return func() { <-answer }
+}
+
+// headerOf returns the header of the messages of server id.
+func headerOf(id string) raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(id)}
+}
+
+// tell passes a message to a server's raft and returns the answer. snapshot is nil unless the message installs one.
+func tell(n *testNode, message any, snapshot io.Reader) raft.RPCResponse {
+	answer := make(chan raft.RPCResponse, 1)
+	n.c.trans.inbox.toRaft <- raft.RPC{Command: message, Reader: snapshot, RespChan: answer}
+	return <-answer
 }
 
 func newEmptyCluster(t testing.TB, tune func(id string, cfg *Config)) *testCluster {
@@ -450,8 +471,8 @@ func (tc *testCluster) sameEverywhere() {
 		}
 	}
 	for _, n := range tc.nodes {
-		for i := uint64(1); i <= index; i++ {
-			if a, b := l.fsm.entry(i), n.fsm.entry(i); a != b && a != "" && b != "" {
+		for i := max(l.fsm.recordedFrom(), n.fsm.recordedFrom()); i <= index; i++ {
+			if a, b := l.fsm.entry(i), n.fsm.entry(i); a != b {
 				tc.t.Fatalf("index %d: %s has %q, %s has %q", i, l.id, a, n.id, b)
 			}
 		}

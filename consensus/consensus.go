@@ -162,6 +162,8 @@ type Consensus struct {
 	dead       atomic.Pointer[tenure]    // the leader that runFailover can't reach and is replacing; nil if there is none
 	stood      atomic.Uint64             // the last term whose leader this server tried to replace
 
+	staleQuorum atomic.Bool // this server took entries or a snapshot as a candidate; see votes
+
 	transferMu   sync.Mutex   // held while a leadership transfer runs
 	blockedSince atomic.Int64 // UnixNano since when raft returns only ErrLeadershipTransferInProgress, else 0
 
@@ -225,7 +227,7 @@ func Open(cfg Config) (*Consensus, error) {
 	// rc.RestoreCommittedLogs stays off: it deadlocks and loses the configuration.
 
 	var err error
-	c.raft, err = raft.NewRaft(rc, cfg.FSM, earlyLogs{c.logs, c.trans}, cfg.Stable, &keepingSnapshots{cfg.Snapshots, c}, c.trans)
+	c.raft, err = raft.NewRaft(rc, cfg.FSM, earlyLogs{c.logs, c.trans}, &votes{StableStore: cfg.Stable, c: c}, &keepingSnapshots{cfg.Snapshots, c}, c.trans)
 	if err != nil {
 		c.cancel()
 		_ = c.trans.Close()
@@ -267,7 +269,7 @@ func healBootstrap(logs raft.LogStore, stable raft.StableStore, snaps raft.Snaps
 	if err != nil || term != 1 {
 		return ignoreNotFound(err)
 	}
-	if vote, err := stable.GetUint64([]byte("LastVoteTerm")); err != nil && ignoreNotFound(err) != nil {
+	if vote, err := stable.GetUint64([]byte(keyVoteTerm)); err != nil && ignoreNotFound(err) != nil {
 		return err
 	} else if vote != 0 {
 		return nil

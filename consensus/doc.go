@@ -15,6 +15,9 @@
 //   - Heartbeats in the main loop: only raft's main loop changes the term, the role or the log.
 //     While it is busy, the inbox confirms the current leader without it (inbox.go).
 //   - One message at a time: one AppendEntries is in flight to each follower (transport.go).
+//   - Commit what matches: a message's commit index never exceeds its last entry (transport.go).
+//   - Candidate before term: a crash within a vote gives no server a vote (votes.go).
+//   - Quorum of the voters asked: a candidate whose voters may have changed gives up (votes.go).
 //   - Confirmed reads: a quorum of voters confirms a read index with messages sent after the
 //     read arrived, and the leader has applied an entry of its own term (readgate.go, rounds.go).
 //   - Honest outcome: only three errors of raft mean "not applied". After any other error the

@@ -28,6 +28,8 @@ type earlyLogs struct {
 // StoreLogs implements raft.LogStore. raft calls it on its main goroutine, so the term and the role don't
 // change during the call.
 func (l earlyLogs) StoreLogs(logs []*raft.Log) error {
+	<-l.trans.ready
+	l.trans.c.staleQuorum.Store(l.trans.c.raft.State() == raft.Candidate)
 	l.trans.sendEarly(logs)
 	return l.meteredLogs.StoreLogs(logs)
 }

@@ -174,12 +174,17 @@ func (dc *diskCluster) disk(n *testNode) *disk {
 }
 
 // crash stops n as a power cut does and restarts it, still isolated. Its log then holds all durable entries,
-// and kept of those that were written but not synced.
+// and kept of those that were written but not synced. Its messages in flight are lost or arrive late, at random.
 func (dc *diskCluster) crash(n *testNode, kept uint64) {
 	dc.t.Helper()
 	dc.net.Isolate(n.id, dc.ids()...)
 	d := dc.disk(n)
 	d.crash()
+	if dc.rng.IntN(4) > 0 {
+		for _, other := range dc.followers(n) {
+			dc.net.Drop(n.id, other.id)
+		}
+	}
 	dc.stop(n)
 	if last, _ := d.LastIndex(); d.durable+kept < last {
 		if err := d.InmemStore.DeleteRange(d.durable+kept+1, last); err != nil {

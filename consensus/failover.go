@@ -45,6 +45,7 @@ func (c *Consensus) runFailover() {
 		case <-c.ctx.Done():
 			return
 		}
+		c.trans.forgetSilentLeader()
 		leader := c.Leader() // read before the term: if both change now, they don't match, and nothing happens
 		t := tenure{leader, c.raft.CurrentTerm()}
 		c.replaceIfGone(t)

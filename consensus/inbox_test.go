@@ -101,3 +101,29 @@ func TestLateTransferDeposesNobody(t *testing.T) {
 		t.Errorf("term %d after %d", term, of.term)
 	}
 }
+
+// TestCandidateForgetsASilentLeader: a candidate hears from a leader, which then dies. The third server has the longer log,
+// and needs the candidate's vote.
+func TestCandidateForgetsASilentLeader(t *testing.T) {
+	t.Parallel()
+	three := voters("a", "b", "c")
+	for name, hear := range map[string]func(*testing.T, *testNode){
+		"snapshot": func(t *testing.T, n *testNode) { installAt(t, n, 2, 2, three) },
+		"heartbeat after TimeoutNow": func(_ *testing.T, n *testNode) {
+			tell(n, &raft.TimeoutNowRequest{RPCHeader: headerOf("a")}, nil)
+			tell(n, &raft.AppendEntriesRequest{RPCHeader: headerOf("a"), Term: 2}, nil)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			tc := newEmptyCluster(t, nil)
+			log := []*raft.Log{
+				{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: three}, {Index: 2, Term: 2, Type: raft.LogNoop}, {Index: 3, Term: 2, Type: raft.LogNoop},
+			}
+			n := tc.resume("c", raft.NewInmemSnapshotStore(), 2, log[:1])
+			tc.until("the server is a candidate", func() bool { return n.c.raft.State() == raft.Candidate })
+			hear(t, n)
+			tc.until("the third server leads", tc.resume("b", raft.NewInmemSnapshotStore(), 2, log).c.IsLeader)
+		})
+	}
+}

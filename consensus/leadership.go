@@ -87,9 +87,9 @@ func (c *Consensus) Ready() (term uint64, ok bool) {
 	return term, c.leadership.readyTerm == term
 }
 
-// waitReady waits until this leader is ready. It fails with kv.CodeNoLeader (not applied) at once if this node
+// AwaitReady waits until this leader is ready. It fails with kv.CodeNoLeader (not applied) at once if this node
 // does not lead, and when ctx ends.
-func (c *Consensus) waitReady(ctx context.Context) (uint64, error) {
+func (c *Consensus) AwaitReady(ctx context.Context) (uint64, error) {
 	for {
 		changed := c.leadership.wait()
 		term, ok := c.Ready()

@@ -209,6 +209,19 @@ type keepingSnapshots struct {
 	c *Consensus
 }
 
+// Create implements raft.SnapshotStore. It records that a candidate installs the leader's snapshot (see votes). A local
+// snapshot never goes beyond the applied index.
+//
+//nolint:revive // argument-limit: the signature is raft's
+func (s *keepingSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
+	configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+	<-s.c.trans.ready
+	if s.c.raft.State() == raft.Candidate && index > s.c.raft.AppliedIndex() {
+		s.c.staleQuorum.Store(true)
+	}
+	return s.SnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
+}
+
 // Open implements raft.SnapshotStore.
 func (s *keepingSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	select {

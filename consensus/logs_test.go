@@ -188,6 +188,27 @@ func TestMeteredLogsStayMonotonic(t *testing.T) {
 	}
 }
 
+// voters encodes a configuration in which all servers vote.
+func voters(ids ...raft.ServerID) []byte {
+	var c raft.Configuration
+	for _, id := range ids {
+		c.Servers = append(c.Servers, raft.Server{ID: id, Address: raft.ServerAddress(id + ":7000")})
+	}
+	return raft.EncodeConfiguration(c)
+}
+
+// installAt makes n install an empty snapshot of server "a", which leads term.
+func installAt(t *testing.T, n *testNode, index, term uint64, configuration []byte) {
+	t.Helper()
+	data := binary.BigEndian.AppendUint64(nil, index)
+	if err := tell(n, &raft.InstallSnapshotRequest{
+		RPCHeader: headerOf("a"), SnapshotVersion: raft.SnapshotVersionMax, Term: term, LastLogIndex: index, LastLogTerm: term,
+		Size: int64(len(data)), Configuration: configuration, ConfigurationIndex: index,
+	}, bytes.NewReader(data)).Error; err != nil {
+		t.Fatal(err)
+	}
+}
+
 // snapshotAt returns a store with an empty snapshot that ends at the given entry.
 func snapshotAt(t *testing.T, index, term uint64, servers raft.Configuration) *raft.InmemSnapshotStore {
 	t.Helper()
@@ -254,19 +275,48 @@ func TestLeaderReadsNoEntryThatIsGone(t *testing.T) {
 	}
 }
 
-// TestInstallOverALongerLog: a follower has more uncommitted entries than the leader's snapshot covers. After the
-// installation it must take the leader's entries. In this test nothing can be committed without that follower.
-func TestInstallOverALongerLog(t *testing.T) {
-	tc := newEmptyCluster(t, func(_ string, cfg *Config) { cfg.NoSnapshotRestoreOnStart = true })
-	servers := raft.Configuration{Servers: []raft.Server{{ID: "ahead", Address: "ahead:7000"}, {ID: "behind", Address: "behind:7000"}}}
-	log := []*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(servers)}}
-	for i := uint64(2); i <= 20; i++ {
-		log = append(log, &raft.Log{Index: i, Term: 2, Type: raft.LogNoop})
+// TestInstallOverAConflictingLog: a follower's uncommitted entries end before, at or after the end of the leader's snapshot.
+// After the installation it must take the leader's entries. In this test nothing can be committed without that follower.
+func TestInstallOverAConflictingLog(t *testing.T) {
+	t.Parallel()
+	for _, last := range []uint64{4, 5, 20} {
+		t.Run(fmt.Sprintf("%d entries", last), func(t *testing.T) {
+			tc := newEmptyCluster(t, func(_ string, cfg *Config) { cfg.NoSnapshotRestoreOnStart = true })
+			servers := raft.Configuration{Servers: []raft.Server{{ID: "ahead", Address: "ahead:7000"}, {ID: "behind", Address: "behind:7000"}}}
+			log := []*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(servers)}}
+			for i := uint64(2); i <= last; i++ {
+				log = append(log, &raft.Log{Index: i, Term: 2, Type: raft.LogNoop})
+			}
+			tc.resume("behind", raft.NewInmemSnapshotStore(), 2, log)
+			ahead := tc.resume("ahead", snapshotAt(t, 5, 3, servers), 3, []*raft.Log{{Index: 6, Term: 3, Type: raft.LogNoop}})
+			if by := tc.put("committed by both"); by != ahead {
+				t.Errorf("%s leads", by.id)
+			}
+		})
 	}
-	tc.resume("behind", raft.NewInmemSnapshotStore(), 2, log)
-	ahead := tc.resume("ahead", snapshotAt(t, 5, 3, servers), 3, []*raft.Log{{Index: 6, Term: 3, Type: raft.LogNoop}})
-	if by := tc.put("committed by both"); by != ahead {
-		t.Errorf("%s leads", by.id)
+}
+
+// TestRepeatAfterAnInstallIsNotRejected: the first message after a snapshot arrives twice before raft has processed it.
+// A rejection would send the leader back to the snapshot, which the follower refuses by then.
+func TestRepeatAfterAnInstallIsNotRejected(t *testing.T) {
+	t.Parallel()
+	n := newEmptyCluster(t, nil).resume("f", raft.NewInmemSnapshotStore(), 2, []*raft.Log{{Index: 1, Term: 2, Type: raft.LogNoop}})
+	installAt(t, n, 1, 3, voters("a"))
+	answers := make(chan raft.RPCResponse, 1)
+	arrive := func() raft.RPC {
+		a := &raft.AppendEntriesRequest{
+			RPCHeader: headerOf("a"), Term: 3, PrevLogEntry: 1, PrevLogTerm: 3, Entries: []*raft.Log{{Index: 2, Term: 3, Type: raft.LogNoop}},
+		}
+		return raft.RPC{Command: a, RespChan: n.c.matchSnapshot(a, answers)}
+	}
+	for i, rpc := range []raft.RPC{arrive(), arrive()} {
+		n.c.trans.inbox.toRaft <- rpc
+		if got := <-answers; got.Error == nil && !got.Response.(*raft.AppendEntriesResponse).Success {
+			t.Errorf("message %d was rejected", i)
+		}
+	}
+	if last := n.c.LastIndex(); last != 2 {
+		t.Errorf("the log ends at %d, want 2", last)
 	}
 }
 

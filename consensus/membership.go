@@ -83,7 +83,7 @@ func (c *Consensus) Remove(ctx context.Context, id string) error {
 // changeServer makes one change of the configuration. If addr is "", the server must already be in the
 // configuration.
 func (c *Consensus) changeServer(ctx context.Context, id, addr string, change func(time.Duration) raft.IndexFuture) error {
-	if _, err := c.waitReady(ctx); err != nil {
+	if _, err := c.AwaitReady(ctx); err != nil {
 		return err
 	}
 	// raft returns the same kind of error for an invalid change, which is not applied, and for a failed disk,

@@ -245,7 +245,7 @@ func (c *Consensus) Propose(ctx context.Context, cmd []byte) (result any, timing
 			"the request needs a command of %d bytes; the limit is %d", len(cmd), MaxCommandBytes)
 	}
 	start := time.Now()
-	if _, err := c.waitReady(ctx); err != nil {
+	if _, err := c.AwaitReady(ctx); err != nil {
 		c.metrics.proposed(err)
 		return nil, Timing{Queue: time.Since(start)}, err
 	}

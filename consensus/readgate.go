@@ -22,7 +22,7 @@ var errUnconfirmed = errors.New("no quorum confirmed the leader in time")
 func (c *Consensus) ReadIndex(ctx context.Context) (uint64, error) {
 	start := time.Now()
 	for {
-		if _, err := c.waitReady(ctx); err != nil {
+		if _, err := c.AwaitReady(ctx); err != nil {
 			e := kv.AsError(err)
 			return 0, readError(e.Code, e.Err, e.Msg)
 		}
@@ -166,7 +166,7 @@ const maxLeaderReadAge = time.Second
 // was acknowledged more than maxLeaderReadAge before the call. A newer leader may have acknowledged other
 // writes since.
 func (c *Consensus) RecentIndex(ctx context.Context) (uint64, error) {
-	term, err := c.waitReady(ctx)
+	term, err := c.AwaitReady(ctx)
 	index := c.raft.CommitIndex()
 	if err == nil && c.quorumSent(term, time.Now().Add(-maxLeaderReadAge)) >= 0 && c.raft.CurrentTerm() == term {
 		return index, nil

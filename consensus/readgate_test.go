@@ -345,9 +345,9 @@ func TestQuorumSent(t *testing.T) {
 	})
 }
 
-// TestHeartbeatCommitIndexIsBounded: the log of a follower may diverge after the part that it is known to share
-// with the leader. The leader must not send it a commit index beyond that part.
-func TestHeartbeatCommitIndexIsBounded(t *testing.T) {
+// TestHeartbeatNamesTheMatchedEntry: a heartbeat carries a commit index only together with an entry that the follower
+// has confirmed in this term.
+func TestHeartbeatNamesTheMatchedEntry(t *testing.T) {
 	t.Parallel()
 	tc := newCluster(t, 3, nil)
 	l := tc.leader()
@@ -362,7 +362,7 @@ func TestHeartbeatCommitIndexIsBounded(t *testing.T) {
 	}{
 		{"nothing known", ack{}, term, 0, 0},
 		{"only contact known", ack{term: term}, term, 0, 0},
-		{"behind", ack{term: term, match: commit - 1, matchTerm: 7}, term, commit - 1, commit - 1},
+		{"behind", ack{term: term, match: commit - 1, matchTerm: 7}, term, commit - 1, commit},
 		{"ahead of what is committed", ack{term: term, match: commit + 5, matchTerm: 7}, term, commit + 5, commit},
 		{"known from an older term", ack{term: term - 1, match: commit}, term, 0, 0},
 		{"heartbeat of an older term", ack{term: term - 1, match: commit}, term - 1, 0, 0},

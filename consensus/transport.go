@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/kv"
 )
 
 const (
@@ -148,8 +149,17 @@ func (c *Consensus) knows(id raft.ServerID) bool {
 	return slices.ContainsFunc(c.raft.GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return s.ID == id })
 }
 
-// append sends a message unchanged, and records what the answer confirms.
+// append sends a message, and records what the answer confirms.
+//
+// Invariant (commit what matches): the commit index in a message never exceeds the message's last entry. The follower's
+// log may differ from ours after that entry, and raft v1.8.0 would apply those entries too. raft builds such messages:
+// it chooses their last entry first, and reads the commit index later.
 func (t *transport) append(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	last, lastTerm := args.PrevLogEntry, args.PrevLogTerm
+	if n := len(args.Entries); n > 0 {
+		last, lastTerm = args.Entries[n-1].Index, args.Entries[n-1].Term
+	}
+	args.LeaderCommitIndex = min(args.LeaderCommitIndex, last)
 	var sent time.Time
 	err := call(func() error {
 		sent = time.Now()
@@ -163,10 +173,7 @@ func (t *transport) append(id raft.ServerID, addr raft.ServerAddress, args *raft
 	}
 	a := ack{term: args.Term, sent: sent}
 	if !answeredBesideRaft(resp) {
-		a.toRaft, a.match, a.matchTerm = sent, args.PrevLogEntry, args.PrevLogTerm
-		if n := len(args.Entries); n > 0 {
-			a.match, a.matchTerm = args.Entries[n-1].Index, args.Entries[n-1].Term
-		}
+		a.toRaft, a.match, a.matchTerm = sent, last, lastTerm
 	}
 	t.c.acks.record(string(id), a)
 	return nil
@@ -192,15 +199,14 @@ func isHeartbeat(a *raft.AppendEntriesRequest) bool {
 // withCommitIndex returns a copy of a heartbeat that also carries the commit index. A follower that serves a
 // read then knows the commit index as soon as the leader is confirmed, not commitTimeout later.
 //
-// The commit index is limited to the part of the log that the follower is known to share with this leader.
-// Otherwise the follower might commit divergent entries of its own. The role is checked after the index was
-// read, because the index could otherwise come from another leader.
+// The copy names the last entry that the follower is known to share with this leader, and append limits the commit
+// index to it. The role is checked after the index was read, because the index could otherwise come from another leader.
 func (t *transport) withCommitIndex(id raft.ServerID, args *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	a, ok := t.c.acks.get(string(id), args.Term)
 	if !ok || a.match == 0 {
 		return args
 	}
-	commit := min(t.c.raft.CommitIndex(), a.match)
+	commit := t.c.raft.CommitIndex()
 	if !t.leads(args.Term) {
 		return args
 	}
@@ -227,8 +233,15 @@ func call(fn func() error) error {
 	return err
 }
 
-// RequestVote implements raft.Transport.
+var errNoVote = errors.New("this server is not a voter and can't lead")
+
+// RequestVote implements raft.Transport. It fails on a server that has lost its vote during the election. raft does not vote
+// for itself then, so the check of votes.Set does not run.
 func (t *transport) RequestVote(id raft.ServerID, addr raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	<-t.ready
+	if !slices.ContainsFunc(t.c.Configuration(), func(s kv.Server) bool { return s.ID == t.c.cfg.ServerID && s.Voter }) {
+		return errNoVote
+	}
 	return call(func() error { return t.NetworkTransport.RequestVote(id, t.target(id, addr), args, resp) })
 }
 

@@ -1,0 +1,50 @@
+package consensus
+
+import (
+	"errors"
+
+	"github.com/hashicorp/raft"
+)
+
+// The keys under which raft stores its last vote.
+const (
+	keyVoteTerm      = "LastVoteTerm"
+	keyVoteCandidate = "LastVoteCand"
+)
+
+// votes is the stable store that raft uses. Only raft's main loop writes to it.
+//
+// Invariant (candidate before term): the candidate of a vote is stored before its term. raft v1.8.0 writes the term first.
+// A crash after that would leave a vote for the previous candidate in the new term, and raft confirms a stored vote without
+// comparing logs. In our order a crash changes only the vote of a past term, and raft rejects all requests of that term.
+//
+// Invariant (quorum of the voters asked): a server that took entries or a snapshot as a candidate gives up its next election.
+// raft v1.8.0 computes the quorum before the pre-vote and chooses the voters after it, so it could win with two votes of five.
+// If its own vote fails, raft counts no votes and starts again after the election timeout.
+type votes struct {
+	raft.StableStore
+	c    *Consensus
+	term uint64 // of the vote whose candidate raft stores next
+}
+
+// SetUint64 implements raft.StableStore. It keeps the term of a vote in memory until Set gets the candidate.
+func (s *votes) SetUint64(key []byte, val uint64) error {
+	if string(key) == keyVoteTerm {
+		s.term = val
+		return nil
+	}
+	return s.StableStore.SetUint64(key, val)
+}
+
+var errStaleQuorum = errors.New("the voters may have changed during this election; this server will stand again")
+
+// Set implements raft.StableStore. After the candidate of a vote it stores the vote's term.
+func (s *votes) Set(key, val []byte) error {
+	if string(key) == keyVoteCandidate && string(val) == s.c.cfg.ServerID && s.c.staleQuorum.Swap(false) {
+		return errStaleQuorum
+	}
+	if err := s.StableStore.Set(key, val); err != nil || string(key) != keyVoteCandidate {
+		return err
+	}
+	return s.StableStore.SetUint64([]byte(keyVoteTerm), s.term)
+}

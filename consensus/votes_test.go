@@ -1,0 +1,110 @@
+package consensus
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// tornVotes fails all writes of votes after the first left ones.
+type tornVotes struct {
+	raft.StableStore
+	left int
+}
+
+func (s *tornVotes) crashed(key []byte) bool {
+	if string(key) == keyVoteTerm || string(key) == keyVoteCandidate {
+		s.left--
+	}
+	return s.left < 0
+}
+
+func (s *tornVotes) Set(key, val []byte) error {
+	if s.crashed(key) {
+		return errCrashed
+	}
+	return s.StableStore.Set(key, val)
+}
+
+func (s *tornVotes) SetUint64(key []byte, val uint64) error {
+	if s.crashed(key) {
+		return errCrashed
+	}
+	return s.StableStore.SetUint64(key, val)
+}
+
+// TestCrashWithinAVote: a server votes for x, gets an entry that x lacks, and crashes while it votes for y. After its
+// restart, x must not get the vote: as leader it would drop that entry.
+func TestCrashWithinAVote(t *testing.T) {
+	t.Parallel()
+	const writesPerVote = 2
+	for written := range writesPerVote + 1 {
+		t.Run(fmt.Sprintf("after %d writes", written), func(t *testing.T) {
+			tc := newEmptyCluster(t, func(_ string, cfg *Config) {
+				cfg.Stable = &tornVotes{cfg.Stable, writesPerVote + written}
+			})
+			n := tc.start("voter")
+			grants := func(candidate string, term, last, lastTerm uint64) bool {
+				return tell(n, &raft.RequestVoteRequest{
+					RPCHeader: headerOf(candidate), Term: term, LastLogIndex: last, LastLogTerm: lastTerm,
+				}, nil).Response.(*raft.RequestVoteResponse).Granted
+			}
+			if !grants("x", 2, 0, 0) {
+				t.Fatal("the first vote was refused")
+			}
+			tell(n, &raft.AppendEntriesRequest{RPCHeader: headerOf("y"), Term: 3, Entries: []*raft.Log{{Index: 1, Term: 3, Type: raft.LogNoop}}}, nil)
+			voted := grants("y", 4, 1, 3)
+			if voted != (written == writesPerVote) {
+				t.Errorf("y got the vote: %v", voted)
+			}
+			tc.stop(n)
+			tc.open(n)
+			if grants("x", 4, 0, 0) {
+				t.Error("a candidate with an older log got the vote")
+			}
+			if grants("y", 2, 1, 3) {
+				t.Error("the server voted twice in term 2")
+			}
+			if again := grants("z", 4, 1, 3); again == voted {
+				t.Errorf("exactly one of y and z must get the vote of term 4: %v and %v", voted, again)
+			}
+		})
+	}
+}
+
+// TestCandidateWithNewVotersGivesUp: a candidate among three voters learns of two more while it waits for a pre-vote. It
+// must not win with two votes of five, and must be able to win the next election.
+func TestCandidateWithNewVotersGivesUp(t *testing.T) {
+	t.Parallel()
+	five := voters("a", "b", "c", "d", "e")
+	for name, learn := range map[string]func(*testing.T, *testNode){
+		"snapshot": func(t *testing.T, n *testNode) { installAt(t, n, 2, 2, five) },
+		"entries": func(_ *testing.T, n *testNode) {
+			tell(n, &raft.TimeoutNowRequest{RPCHeader: headerOf("a")}, nil) // after this, entries don't make it a follower
+			tell(n, &raft.AppendEntriesRequest{
+				RPCHeader: headerOf("a"), Term: 2, PrevLogEntry: 1, PrevLogTerm: 1,
+				Entries: []*raft.Log{{Index: 2, Term: 2, Type: raft.LogConfiguration, Data: five}},
+			}, nil)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tc := newEmptyCluster(t, func(_ string, cfg *Config) { cfg.ElectionTimeout, cfg.RPCTimeout = time.Hour, testPatience })
+			grant := park(tc.start("b"))
+			n := tc.resume("c", raft.NewInmemSnapshotStore(), 2, []*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: voters("a", "b", "c")}})
+			tc.until("the server is a candidate", func() bool { return n.c.raft.State() == raft.Candidate })
+			learn(t, n)
+			grant()
+			tc.until("the election begins", func() bool { return n.c.Term() == 3 })
+			<-time.After(testHeartbeat) // it must not win, however long the test waits
+			if term, _ := n.inmem.GetUint64([]byte(keyVoteTerm)); term == 3 || n.c.IsLeader() {
+				t.Fatalf("the server is %s, and has voted in term %d", n.c.raft.State(), term)
+			}
+
+			tc.start("d")
+			tell(n, &raft.AppendEntriesRequest{RPCHeader: headerOf("a"), Term: 4}, nil) // ends the election
+			tc.until("the server wins a later election", n.c.IsLeader)
+		})
+	}
+}

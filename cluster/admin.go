@@ -33,6 +33,14 @@ func unreachable(name, addr string, err error) error {
 		Msg: name + " does not answer at raft address " + addr + " (" + rootCause(err) + "): start it, or check the address"}
 }
 
+type conditionKey struct{}
+
+// WithCondition returns a context for a membership change that fails with the error of check. check runs when the change's turn
+// has come, which can be minutes after the request.
+func WithCondition(ctx context.Context, check func(context.Context) error) context.Context {
+	return context.WithValue(ctx, conditionKey{}, check)
+}
+
 // lockChange waits until no other membership change runs on this node, and then collects
 // the leader's knowledge. The caller must call unlock if err is nil.
 func (c *Cluster) lockChange(ctx context.Context) (w *world, unlock func(), err error) {
@@ -41,7 +49,11 @@ func (c *Cluster) lockChange(ctx context.Context) (w *world, unlock func(), err 
 	case <-ctx.Done():
 		return nil, nil, kv.NotApplied(kv.CodeTimeout, "another membership change is in progress; try again")
 	}
-	if w, err = c.recon.world(); err != nil {
+	w, err = c.recon.world()
+	if check, ok := ctx.Value(conditionKey{}).(func(context.Context) error); ok && err == nil {
+		err = check(ctx)
+	}
+	if err != nil {
 		<-c.change
 		return nil, nil, err
 	}

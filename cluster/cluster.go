@@ -158,7 +158,9 @@ type Cluster struct {
 	wg     sync.WaitGroup
 	closed sync.Once
 
-	refusal atomic.Pointer[refusal] // the last reason for which a leader refused this node
+	refusal    atomic.Pointer[refusal] // the last reason for which a leader refused this node
+	tokens     atomic.Bool             // see AnnounceTokens
+	tokensSeen atomic.Bool             // see TokensAnnounced
 }
 
 type refusal struct {

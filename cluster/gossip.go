@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"log/slog"
 	"net"
 	"slices"
 	"strconv"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/settkv/sett/internal/seldom"
 	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/peer"
 )
 
 // gossip owns the memberlist. It copies the peers from memberlist's events into its own
@@ -27,6 +27,8 @@ type gossip struct {
 	addr string // advertised
 	// dirty asks runUpdates to announce changed metadata.
 	dirty chan struct{}
+	// secrets limits the warnings about nodes with another secret, which try again for ever.
+	secrets seldom.Limiter
 
 	mu    sync.RWMutex
 	peers map[string]sighting // the other nodes that are alive, by server id
@@ -34,7 +36,7 @@ type gossip struct {
 }
 
 func openGossip(ctx context.Context, c *Cluster) (*gossip, error) {
-	g := &gossip{c: c, dirty: make(chan struct{}, 1), peers: map[string]sighting{}}
+	g := &gossip{c: c, dirty: make(chan struct{}, 1), peers: map[string]sighting{}, secrets: seldom.Limiter{Every: time.Hour}}
 	// Check the size with the longest values that formation can set later.
 	m := g.localMeta()
 	m.ClusterID, m.Promised, m.Expect = strings.Repeat("-", 36), true, maxFounders
@@ -45,8 +47,13 @@ func openGossip(ctx context.Context, c *Cluster) (*gossip, error) {
 	if err != nil {
 		return nil, err
 	}
-	if g.ml, err = memberlist.Create(conf); err != nil {
+	t, err := listenGossip(conf)
+	if err != nil {
 		return nil, fmt.Errorf("listen on gossip-addr %s: %w: free the port, or choose another gossip-addr", c.cfg.GossipAddr, err)
+	}
+	if g.ml, err = memberlist.Create(conf); err != nil {
+		_ = t.Shutdown() // err is the cause
+		return nil, fmt.Errorf("start gossip: %w", err)
 	}
 	g.addr = g.ml.LocalNode().Address()
 	return g, nil
@@ -64,7 +71,7 @@ func (g *gossip) config(ctx context.Context) (*memberlist.Config, error) {
 	// Accept a node at a new address as soon as its old address is dead.
 	conf.DeadNodeReclaimTime = time.Nanosecond
 	conf.Delegate, conf.Events, conf.Alive, conf.Merge = g, g, g, g
-	conf.Logger = log.New(&logBridge{log: g.c.log, limit: g.c.warn}, "", 0)
+	conf.Logger = log.New(&logBridge{g}, "", 0)
 
 	host, port, err := splitAddr(cfg.GossipAddr)
 	if err != nil {
@@ -144,9 +151,19 @@ func (g *gossip) localMeta() meta {
 	return meta{
 		Name: cfg.Name, ClusterID: d.ClusterID, RaftAddr: cfg.RaftAddr, HTTPAddr: cfg.HTTPAddr, Version: cfg.Version,
 		Expect: cfg.BootstrapExpect, Nonvoter: cfg.Nonvoter, Promised: d.Promise != nil, Removed: d.Removed,
-		Started: d.Started, Waits: d.ClusterID == "" && len(cfg.Join) == 0 && cfg.BootstrapExpect == 0,
+		Started: d.Started, Waits: d.ClusterID == "" && len(cfg.Join) == 0 && cfg.BootstrapExpect == 0, Tokens: g.c.tokens.Load(),
 	}
 }
+
+// AnnounceTokens tells other nodes that requests need a token. A new node sees the members before it has their state.
+func (c *Cluster) AnnounceTokens() {
+	if !c.tokens.Swap(true) {
+		c.gossip.announce()
+	}
+}
+
+// TokensAnnounced reports whether this node has seen another one that has called AnnounceTokens.
+func (c *Cluster) TokensAnnounced() bool { return c.tokensSeen.Load() }
 
 // announce asks runUpdates to send this node's changed metadata. It never blocks.
 func (g *gossip) announce() {
@@ -239,6 +256,7 @@ func (g *gossip) missing() []string {
 func (g *gossip) runJoin(ctx context.Context) {
 	t := &g.c.cfg.Timing
 	next := t.JoinMin // the next pause
+	lonelyMax := max(t.JoinMax/4, t.JoinMin)
 	for {
 		reached := false
 		for _, addr := range g.missing() {
@@ -247,7 +265,7 @@ func (g *gossip) runJoin(ctx context.Context) {
 			}
 			if _, err := g.ml.Join([]string{addr}); err == nil {
 				reached = true
-			} else if next > t.JoinMax/4 && g.c.warn.Allow("join "+addr) {
+			} else if !g.warnOfSecret(err.Error(), addr) && next >= lonelyMax && g.c.warn.Allow("join "+addr) {
 				// The first failures are normal when servers start at the same time, so they are not logged.
 				g.c.log.Warn("can't reach gossip address; retrying", "addr", addr, "error", rootCause(err))
 			}
@@ -256,12 +274,38 @@ func (g *gossip) runJoin(ctx context.Context) {
 			next = t.JoinMax
 		}
 		if g.lonely() {
-			next = min(next, max(t.JoinMax/4, t.JoinMin))
+			next = min(next, lonelyMax)
 		}
 		if !sleep.For(ctx, jitter(next)) {
 			return
 		}
 	}
+}
+
+// secretErrors has memberlist's errors between nodes with different secrets. They have no types.
+var secretErrors = map[string]error{
+	"remote state is encrypted and encryption is not configured": peer.ErrEncrypted,
+	"encryption is configured but remote state is not encrypted": peer.ErrPlain,
+	"no installed keys could decrypt the message":                peer.ErrOtherSecret,
+}
+
+// warnOfSecret reports whether a message of memberlist about the node at addr means that its secret is another one, and
+// logs that once an hour for each host.
+func (g *gossip) warnOfSecret(msg, addr string) bool {
+	for text, why := range secretErrors {
+		if !strings.Contains(msg, text) {
+			continue
+		}
+		host, _, err := net.SplitHostPort(addr)
+		if err != nil {
+			host = addr
+		}
+		if g.secrets.Allow(host + text) {
+			g.c.log.Warn("no gossip with a node: "+why.Error(), "addr", addr)
+		}
+		return true
+	}
+	return false
 }
 
 func (g *gossip) lonely() bool {
@@ -344,6 +388,9 @@ func (g *gossip) notice(n *memberlist.Node, msg string) {
 	if why != "" {
 		return // the node joined another cluster after NotifyAlive
 	}
+	if m.Tokens {
+		g.c.tokensSeen.Store(true)
+	}
 	p := sighting{meta: m, ServerID: n.Name, GossipAddr: n.Address()}
 	g.mu.Lock()
 	g.peers[p.ServerID] = p
@@ -392,10 +439,7 @@ func (g *gossip) MergeRemoteState([]byte, bool) {}
 
 // logBridge turns memberlist's lines into log records. It logs memberlist's errors as
 // warnings, because memberlist recovers by itself, and limits the rate of equal warnings.
-type logBridge struct {
-	log   *slog.Logger
-	limit *seldom.Limiter
-}
+type logBridge struct{ g *gossip }
 
 // Write implements io.Writer.
 func (b *logBridge) Write(p []byte) (int, error) {
@@ -407,12 +451,13 @@ func (b *logBridge) Write(p []byte) (int, error) {
 	rest = strings.TrimPrefix(rest, "memberlist: ")
 	switch level {
 	case "[ERR", "[WARN":
+		_, from, _ := strings.Cut(rest, " from=")
 		// A connection that one side has just closed is not worth a warning.
-		if !strings.Contains(rest, "use of closed network connection") && b.limit.Allow(kindOf(rest)) {
-			b.log.Warn("gossip: " + rest)
+		if !strings.Contains(rest, "use of closed network connection") && !b.g.warnOfSecret(rest, from) && b.g.c.warn.Allow(kindOf(rest)) {
+			b.g.c.log.Warn("gossip: " + rest)
 		}
 	default:
-		b.log.Debug("gossip: " + rest)
+		b.g.c.log.Debug("gossip: " + rest)
 	}
 	return len(p), nil
 }

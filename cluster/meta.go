@@ -28,6 +28,7 @@ const (
 	flagRemoved  = 1 << 2
 	flagStarted  = 1 << 3 // holds Raft state
 	flagWaits    = 1 << 4 // has neither join nor bootstrap-expect: joins only if an administrator adds it
+	flagTokens   = 1 << 5 // has applied that requests need a token
 )
 
 // meta is the metadata that a node publishes in gossip. The node's server id is not part
@@ -40,7 +41,7 @@ type meta struct {
 	Version   string
 	Expect    int // bootstrap-expect
 
-	Nonvoter, Promised, Removed, Started, Waits bool
+	Nonvoter, Promised, Removed, Started, Waits, Tokens bool
 }
 
 // encode returns the encoded metadata, or an error if it does not fit maxMetaBytes.
@@ -58,7 +59,7 @@ func (m meta) encode() ([]byte, error) {
 		b = append(b, f.v...)
 	}
 	var flags byte
-	for bit, on := range map[byte]bool{flagNonvoter: m.Nonvoter, flagPromised: m.Promised, flagRemoved: m.Removed, flagStarted: m.Started, flagWaits: m.Waits} {
+	for bit, on := range map[byte]bool{flagNonvoter: m.Nonvoter, flagPromised: m.Promised, flagRemoved: m.Removed, flagStarted: m.Started, flagWaits: m.Waits, flagTokens: m.Tokens} {
 		if on {
 			flags |= bit
 		}
@@ -118,7 +119,7 @@ func decodeMeta(b []byte) (meta, error) {
 				m.Expect = int(v[0])
 				continue
 			}
-			m.Nonvoter, m.Promised = v[0]&flagNonvoter != 0, v[0]&flagPromised != 0
+			m.Nonvoter, m.Promised, m.Tokens = v[0]&flagNonvoter != 0, v[0]&flagPromised != 0, v[0]&flagTokens != 0
 			m.Removed, m.Started, m.Waits = v[0]&flagRemoved != 0, v[0]&flagStarted != 0, v[0]&flagWaits != 0
 		}
 	}

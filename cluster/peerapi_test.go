@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -152,7 +153,7 @@ func TestOpenChecksItsConfiguration(t *testing.T) {
 // Many similar warnings of memberlist make one log line.
 func TestGossipWarningsAreRateLimited(t *testing.T) {
 	log := &logBuffer{}
-	b := &logBridge{log: slog.New(slog.NewTextHandler(log, nil)), limit: &seldom.Limiter{Every: time.Hour}}
+	b := &logBridge{&gossip{c: &Cluster{log: slog.New(slog.NewTextHandler(log, nil)), warn: &seldom.Limiter{Every: time.Hour}}}}
 	for i := range 5 {
 		for _, line := range []string{"[ERR] memberlist: discarding packet with unacceptable label \"x\": from=127.0.0.1:%d\n", "[DEBUG] memberlist: chatter\n"} {
 			if _, err := io.WriteString(b, strings.ReplaceAll(line, "%d", strings.Repeat("7", i+1))); err != nil {
@@ -162,5 +163,34 @@ func TestGossipWarningsAreRateLimited(t *testing.T) {
 	}
 	if n := strings.Count(log.String(), "\n"); n != 1 || !strings.Contains(log.String(), "level=WARN") {
 		t.Errorf("%d lines:\n%s", n, log)
+	}
+}
+
+// Both sides log once why gossip can't connect two nodes whose secrets differ.
+func TestDifferentSecretsAreLogged(t *testing.T) {
+	a, b := [][]byte{bytes.Repeat([]byte{1}, 32)}, [][]byte{bytes.Repeat([]byte{2}, 32)}
+	for _, test := range []struct {
+		member, joiner     [][]byte
+		ofMember, ofJoiner error
+	}{
+		{a, nil, peer.ErrPlain, peer.ErrEncrypted},
+		{nil, a, peer.ErrEncrypted, peer.ErrPlain},
+		{a, b, peer.ErrOtherSecret, peer.ErrOtherSecret},
+	} {
+		r := newFakeRaft()
+		member := startNode(t, r, "member", func(c *Config) { c.GossipKeys = test.member })
+		joiner := startNode(t, r, "joiner", func(c *Config) { c.GossipKeys = test.joiner; joining(member)(c) })
+		for range 5 {
+			if _, err := joiner.gossip.ml.Join([]string{member.GossipAddr()}); err == nil {
+				t.Fatal("they are connected")
+			}
+		}
+		const line = "no gossip with a node: "
+		for n, why := range map[*testNode]error{member: test.ofMember, joiner: test.ofJoiner} {
+			eventually(t, n.cfg.Name+" says why", func() bool { return strings.Contains(n.log.String(), line+why.Error()) })
+			if log := n.log.String(); strings.Count(log, line) != 1 || strings.Contains(log, "memberlist") || strings.Contains(log, "gossip: ") {
+				t.Errorf("%s, whose secrets are %x, logged:\n%s", n.cfg.Name, n.cfg.GossipKeys, log)
+			}
+		}
 	}
 }

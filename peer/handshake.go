@@ -16,7 +16,7 @@ import (
 // cluster.
 const (
 	magic   = "SettPeer"
-	version = 1
+	version = 2
 
 	// The first bytes of a side that uses TLS.
 	tlsAlert     = 21
@@ -96,7 +96,7 @@ func readPreamble(r io.Reader) (byte, error) {
 	var b [len(magic) + 2]byte
 	n, err := io.ReadFull(r, b[:])
 	if n >= 2 && (b[0] == tlsHandshake || b[0] == tlsAlert) && b[1] == tlsMajor {
-		return 0, errEncrypted
+		return 0, ErrEncrypted
 	}
 	if err != nil {
 		return 0, err

@@ -196,7 +196,7 @@ func (p *Port) judge(c *conn, h hello, err error) byte {
 	case errors.Is(err, errVersion):
 		p.warn("refused a connection of another version of sett; run the same version on all nodes", "remote", c.remote())
 		return statusVersion
-	case errors.Is(err, errEncrypted), errors.Is(err, errPlain), errors.Is(err, errOtherSecret):
+	case errors.Is(err, ErrEncrypted), errors.Is(err, ErrPlain), errors.Is(err, ErrOtherSecret):
 		p.warn("refused a connection to raft-addr: "+err.Error(), "remote", c.remote())
 		return statusSilence
 	case err != nil:

@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"math/big"
@@ -68,6 +69,12 @@ func GossipKeys(secrets [][]byte) ([][]byte, error) {
 	return keys, nil
 }
 
+// RecoveryToken returns the token with which somebody who has a cluster secret may do everything.
+func RecoveryToken(secret []byte) (string, error) {
+	b, err := derive(secret, "sett recovery token 1")
+	return "sett_recovery_" + base64.RawURLEncoding.EncodeToString(b), err
+}
+
 func derive(secret []byte, use string) ([]byte, error) {
 	if len(secret) < MinSecretBytes {
 		return nil, fmt.Errorf("the cluster secret has %d bytes, want at least %d", len(secret), MinSecretBytes)
@@ -125,10 +132,11 @@ func (p *Port) secure(nc net.Conn, dialed bool) net.Conn {
 	return tls.Server(nc, p.cfg.TLS)
 }
 
+// The reasons for which two nodes can't connect if their secrets differ.
 var (
-	errEncrypted   = errors.New("the other node encrypts, and this one has no cluster-secret; give all nodes the same")
-	errPlain       = errors.New("the other node does not encrypt; give it this cluster's cluster-secret")
-	errOtherSecret = errors.New("the other node has another cluster-secret")
+	ErrEncrypted   = errors.New("the other node encrypts, and this one has no cluster-secret; give all nodes the same")
+	ErrPlain       = errors.New("the other node does not encrypt; give it this cluster's cluster-secret")
+	ErrOtherSecret = errors.New("the other node has another cluster-secret")
 )
 
 // secretError returns the reason for a failed handshake if it lies in the nodes' secrets, else err.
@@ -141,9 +149,9 @@ func secretError(err error) error {
 	)
 	switch {
 	case errors.As(err, &header):
-		return errPlain
+		return ErrPlain
 	case errors.As(err, &unknown), errors.As(err, &alert), errors.As(err, &remote) && remote.Op == "remote error":
-		return errOtherSecret
+		return ErrOtherSecret
 	}
 	return err
 }

@@ -6,15 +6,24 @@
 #   docker compose --profile observe up -d     with a dashboard, on http://127.0.0.1:3000
 #   docker compose down --volumes       the end of it, data included
 #
+# With COMPOSE_FILE=docker-compose.yml:deploy/tls.yml in the environment, clients use TLS.
+#
 # The ports are published on loopback only; PUBLISH_ON=0.0.0.0 opens them to the
 # network. To use an image that is there already, set SETT_IMAGE and leave out --build.
 
-x-node: &node
+# The containers have no rights, and write only to their volumes.
+x-sett: &sett
   image: ${SETT_IMAGE:-sett:dev}
   build:
     context: .
     args:
       GO_IMAGE: ${GO_IMAGE:-golang:1.26-bookworm}
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+
+x-node: &node
+  <<: *sett
   restart: unless-stopped
   mem_limit: 512m
   stop_grace_period: 30s
@@ -34,7 +43,7 @@ x-environment: &environment
 services:
   # Makes the secret with which the nodes recognize each other, and keeps it at later starts.
   secret:
-    image: ${SETT_IMAGE:-sett:dev}
+    <<: *sett
     command: ["secret", "new", "--file", "/secret/cluster"]
     volumes: ["secret:/secret"]
 

@@ -29,6 +29,8 @@ type Config struct {
 	// HTTPClient sends the requests. Its Timeout should be zero. By default the Client makes its
 	// own, and Close closes its idle connections.
 	HTTPClient *http.Client
+	// Token is sent with every request, if it is not empty.
+	Token string
 	// TLS has the authorities that the Client trusts, and its certificate if the nodes want one. Nil means those of the
 	// system, and no certificate. It has no effect if HTTPClient is set.
 	TLS *tls.Config
@@ -46,6 +48,7 @@ type Client struct {
 	timeout   time.Duration
 	http      *http.Client
 	own       bool
+	token     string
 
 	singleBucket bool
 
@@ -70,7 +73,7 @@ func New(cfg Config) (*Client, error) {
 	if cfg.Timeout <= 0 {
 		cfg.Timeout = DefaultTimeout
 	}
-	c := &Client{timeout: cfg.Timeout, http: cfg.HTTPClient, singleBucket: cfg.SingleBucket, nodes: make([]string, len(cfg.Endpoints)), failed: make([]time.Time, len(cfg.Endpoints))}
+	c := &Client{timeout: cfg.Timeout, token: cfg.Token, http: cfg.HTTPClient, singleBucket: cfg.SingleBucket, nodes: make([]string, len(cfg.Endpoints)), failed: make([]time.Time, len(cfg.Endpoints))}
 	for _, text := range cfg.Endpoints {
 		u, err := parseEndpoint(text)
 		if err != nil {

@@ -3,12 +3,16 @@ package client
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -246,13 +250,30 @@ func (c *Client) attempt(ctx context.Context, i int, r *request) (a *answer, sen
 		if cause := ctx.Err(); cause != nil {
 			err = cause // ctx ended and canceled life
 		}
-		return nil, connected.Load(), transportError(endpoint, r, connected.Load(), err)
+		sent := connected.Load() && !refusedCertificate(err) && !closedAtOnce(err)
+		return nil, sent, transportError(endpoint, r, sent, err)
 	}
 	if success(a.status) {
 		c.learn(i, a.header, r.forwarded)
 		return a, true, nil
 	}
 	return a, true, answerError(a, r.write)
+}
+
+// refusedCertificate reports whether the node has ended the TLS handshake because of the client's certificate, and so has read
+// no request. With TLS 1.3, a client learns that only after it has begun to send.
+func refusedCertificate(err error) bool {
+	// The alerts of RFC 8446: bad, unsupported, revoked, expired and unknown certificate, unknown authority, certificate required.
+	alerts := []tls.AlertError{42, 43, 44, 45, 46, 48, 116}
+	var op *net.OpError
+	// crypto/tls doesn't export the type of an alert that it has received, so only the texts can be compared.
+	return errors.As(err, &op) && slices.ContainsFunc(alerts, func(a tls.AlertError) bool { return a.Error() == op.Err.Error() })
+}
+
+// closedAtOnce reports whether a connection of HTTP/2 ended before its first request. net/http doesn't export that error, and
+// drops its cause.
+func closedAtOnce(err error) bool {
+	return strings.HasSuffix(err.Error(), "http2: client conn could not be established")
 }
 
 func success(status int) bool { return status >= 200 && status < 300 }
@@ -267,7 +288,13 @@ func transportError(endpoint string, r *request, sent bool, err error) *kv.Error
 	var e *kv.Error
 	switch {
 	case !sent:
-		e = kv.Errorf(kv.CodeNotReady, "cannot connect to %s: %v: check that the node runs and the endpoint is right", endpoint, reason(err))
+		advice := "check that the node runs and the endpoint is right"
+		if closedAtOnce(err) {
+			advice = "the node may have refused the client certificate; its log says why"
+		} else if refusedCertificate(err) {
+			advice = "use a valid client certificate of the node's tls-client-ca"
+		}
+		e = kv.Errorf(kv.CodeNotReady, "cannot connect to %s: %v: %s", endpoint, reason(err), advice)
 		if r.write {
 			e.Outcome = kv.OutcomeNotApplied
 		}
@@ -324,6 +351,9 @@ func (c *Client) newRequest(ctx context.Context, i int, r *request) (*http.Reque
 	}
 	for k, v := range r.header {
 		req.Header[k] = v
+	}
+	if c.token != "" {
+		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
 	return req, nil
 }

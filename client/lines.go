@@ -31,7 +31,8 @@ type lineStream struct {
 
 // next returns the next line without its line feed. The line is valid until the next call. At
 // the end of the stream next returns io.EOF; the caller must decide from the lines whether the
-// stream was complete. next closes the stream if no line arrives for idle, or if ctx ends.
+// stream was complete. next closes the stream if ctx ends, or if neither a line nor
+// lineBufferBytes of one arrive for idle.
 func (s *lineStream) next(ctx context.Context, idle time.Duration) ([]byte, error) {
 	if line, ok := s.lines.buffered(); ok {
 		return line, ctx.Err()
@@ -40,6 +41,7 @@ func (s *lineStream) next(ctx context.Context, idle time.Duration) ([]byte, erro
 	defer unhook()
 	timer := time.AfterFunc(idle, s.cancel)
 	defer timer.Stop()
+	s.lines.progress = func() { timer.Reset(idle) }
 	line, err := s.lines.next()
 	if err != nil && ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -74,6 +76,8 @@ type lineReader struct {
 	r *bufio.Reader
 	// long holds a line that does not fit the buffer of r.
 	long []byte
+	// progress, if not nil, is called for each full buffer of such a line.
+	progress func()
 }
 
 func newLineReader(r io.Reader) lineReader {
@@ -113,6 +117,9 @@ func (l *lineReader) next() ([]byte, error) {
 		l.long = append(l.long, part...)
 		if !errors.Is(err, bufio.ErrBufferFull) {
 			return l.long, err
+		}
+		if l.progress != nil {
+			l.progress()
 		}
 	}
 }

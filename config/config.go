@@ -12,6 +12,12 @@ const (
 	LogJSON = "json"
 )
 
+// Forms of keys in the audit log.
+const (
+	AuditPlain = "plain"
+	AuditHash  = "hash"
+)
+
 // Config holds all settings of one node, validated and with defaults filled in. Sizes are in
 // bytes. Copies share the slices, so the slices must not be modified.
 type Config struct {
@@ -42,7 +48,7 @@ type Config struct {
 	// ClusterSecrets and ClusterSecretFile are two ways to give the cluster secrets; see Secrets.
 	ClusterSecrets    [][]byte
 	ClusterSecretFile string
-	// Insecure turns off the warning about plain text between nodes.
+	// Insecure allows plain text between nodes on other machines. Without it, they need a cluster secret.
 	Insecure bool
 	// TLS is for clients. Without a certificate they use plain text.
 	TLS TLS
@@ -67,6 +73,19 @@ type Config struct {
 
 	// MaxInflightBytes bounds the request bodies and proposals that this node holds at the same time.
 	MaxInflightBytes int64
+	MaxConnections   int
+	// AllowedHosts are the host names for which the HTTP API answers; none means all names.
+	AllowedHosts []string
+	CORSOrigins  []string
+	// The limits hold for each token and for each address, LimitConnections for addresses only; 0 means no limit.
+	LimitRequests    int   // a second
+	LimitBytes       int64 // a second
+	LimitWatches     int
+	LimitConnections int
+	// AuditLog is the path of the file that gets a line for each write and each refusal, "-" for standard output, or empty.
+	AuditLog string
+	// AuditKeys is AuditPlain, or AuditHash to have hashes instead of keys in the audit log.
+	AuditKeys string
 	// ReplaceAfter is how long a server must have had no Raft contact before a new server with
 	// the same name replaces it.
 	ReplaceAfter time.Duration

@@ -110,6 +110,10 @@ func TestDefaults(t *testing.T) {
 		{"history-retention", c.HistoryRetention, time.Hour},
 		{"history-retention-bytes", c.HistoryRetentionBytes, uint64(0)},
 		{"max-inflight-bytes", c.MaxInflightBytes, int64(64 << 20)},
+		{"limits", [4]int64{int64(c.LimitRequests), c.LimitBytes, int64(c.LimitWatches), int64(c.LimitConnections)}, [4]int64{}},
+		{"audit-log", c.AuditLog, ""},
+		{"audit-keys", c.AuditKeys, config.AuditPlain},
+		{"allowed-hosts", len(c.AllowedHosts), 0},
 		{"replace-after", c.ReplaceAfter, 30 * time.Second},
 		{"remove-dead-after", c.RemoveDeadAfter, time.Duration(0)},
 		{"scrub-interval", c.ScrubInterval, 24 * time.Hour},
@@ -336,14 +340,24 @@ func TestWarnings(t *testing.T) {
 	}
 }
 
-func TestOpenPortsAreNamed(t *testing.T) {
-	open := []string{"--raft-addr", "0.0.0.0:7000", "--gossip-addr", "10.0.0.1:7946"}
+func TestOpenPortsNeedASecret(t *testing.T) {
+	secret := []string{"--cluster-secret", key(1, 32)}
 	for _, c := range []struct {
-		more []string
-		want int
-	}{{nil, 2}, {[]string{"--insecure"}, 0}, {[]string{"--cluster-secret", key(1, 32)}, 0}, {[]string{"--raft-addr", "localhost:1"}, 1}} {
-		if l := mustLoad(t, input{args: append(slices.Clone(open), c.more...)}); len(l.Warnings) != c.want {
-			t.Errorf("%q: %q", c.more, l.Warnings)
+		addr, value string
+		more        []string
+		ok          bool
+	}{
+		{"raft-addr", "0.0.0.0:7000", nil, false}, {"raft-addr", "[::]:7000", nil, false}, {"gossip-addr", "10.0.0.1:7946", nil, false}, {"gossip-addr", "node1:7946", nil, false},
+		{"raft-addr", "localhost:1", nil, true}, {"gossip-addr", "[::1]:1", nil, true},
+		{"raft-addr", ":7000", secret, true}, {"gossip-addr", ":7946", []string{"--cluster-secret-file", "f"}, true}, {"gossip-addr", ":7946", []string{"--insecure"}, true},
+	} {
+		_, _, err := load(t, input{args: append([]string{"--" + c.addr, c.value}, c.more...)})
+		if c.ok && err == nil {
+			continue
+		}
+		if c.ok || err == nil || !strings.HasPrefix(err.Error(), c.addr+" (flag --"+c.addr+")") || !strings.Contains(err.Error(), "`sett secret new --file ") ||
+			!strings.Contains(err.Error(), "insecure") {
+			t.Errorf("%s %s %q: %v", c.addr, c.value, c.more, err)
 		}
 	}
 }
@@ -392,7 +406,7 @@ func TestNames(t *testing.T) {
 	want := strings.Fields(`config
 		id data-dir http-addr http-advertise raft-addr raft-advertise gossip-addr gossip-advertise bootstrap-expect join nonvoter
 		cluster-name cluster-secret cluster-secret-file insecure tls-cert tls-key tls-client-ca tls-min-version backup-target backup-interval backup-keep backup-keep-for slow-request debug-addr snapshot-interval snapshot-threshold snapshot-threshold-bytes trailing-logs trailing-logs-bytes install-rate max-key-bytes
-		max-value-bytes max-request-bytes history-retention history-retention-bytes max-inflight-bytes replace-after remove-dead-after scrub-interval log-level log-format
+		max-value-bytes max-request-bytes history-retention history-retention-bytes max-inflight-bytes max-connections allowed-hosts cors-origins limit-requests limit-bytes limit-watches limit-connections audit-log audit-keys replace-after remove-dead-after scrub-interval log-level log-format
 		badger-sync-writes badger-memory-mode badger-mem-table-size badger-num-mem-tables badger-value-log-file-size
 		badger-value-log-max-entries badger-value-threshold badger-num-level0-tables badger-num-level0-tables-stall badger-compression
 		badger-block-cache-size badger-index-cache-size badger-encryption-key-file badger-value-log-gc-enabled

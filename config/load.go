@@ -157,7 +157,13 @@ func ignoredVariable(key string) bool {
 // change and its source.
 func (l *Loaded) check() error {
 	c := &l.Config
-	secret := len(c.ClusterSecrets) > 0 || c.ClusterSecretFile != ""
+	for _, a := range []struct{ name, addr string }{{"raft-addr", c.RaftAddr}, {"gossip-addr", c.GossipAddr}} {
+		if !IsLoopback(a.addr) && len(c.ClusterSecrets) == 0 && c.ClusterSecretFile == "" && !c.Insecure {
+			return l.conflict(a.name, "is open to other machines, and without a cluster secret they could read and change all data: "+
+				"make a secret with `sett secret new --file cluster.secret`, copy the file to all nodes, and set cluster-secret-file to its path; "+
+				"or set insecure to true if you trust everybody in this network")
+		}
+	}
 	switch {
 	case len(c.ClusterSecrets) > 0 && c.ClusterSecretFile != "":
 		return l.conflict("cluster-secret-file", "cannot go with cluster-secret: keep one of them")
@@ -175,12 +181,6 @@ func (l *Loaded) check() error {
 		return l.conflict("badger.block_cache_size", "must be 0 or at least %s", shortSize(minCacheBytes))
 	case c.Badger.IndexCacheBytes != 0 && c.Badger.IndexCacheBytes < minIndexCacheBytes:
 		return l.conflict("badger.index_cache_size", "must be 0 or at least %s: scans take minutes with a smaller one", shortSize(minIndexCacheBytes))
-	}
-	for _, a := range []struct{ name, addr string }{{"raft-addr", c.RaftAddr}, {"gossip-addr", c.GossipAddr}} {
-		if !secret && !c.Insecure && !isLoopback(a.addr) {
-			l.warn(a.name, "is open to other machines, and everybody there can read and change all data: make a secret with `sett secret new --file cluster.secret`, "+
-				"copy the file to all nodes, and set cluster-secret-file to its path; or set insecure to true if you trust the network")
-		}
 	}
 	if c.Badger.MemoryMode && (c.BootstrapExpect == 1 || c.BootstrapExpect == 2) {
 		l.warn("badger.memory_mode", "with bootstrap-expect %d: all data is lost when one machine restarts; use three nodes or more", c.BootstrapExpect)

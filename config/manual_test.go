@@ -117,6 +117,7 @@ data-dir: /var/lib/sett
 http-addr: 0.0.0.0:8080
 raft-addr: 0.0.0.0:7000
 gossip-addr: 0.0.0.0:7946
+cluster-secret-file: /etc/sett/secret
 bootstrap-expect: 3
 join:
   - node-1:7946

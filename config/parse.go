@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"math"
 	"net"
+	"net/netip"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -108,6 +110,28 @@ func name() valueType[string] {
 			return "", fmt.Errorf("want 1 to %d letters, digits, dots, dashes or underscores", nameBytes)
 		}
 		return s, nil
+	}, same}
+}
+
+// host is the type of a name or an IP address.
+func host() valueType[string] {
+	return valueType[string]{"host", func(s string) (string, error) {
+		if _, err := netip.ParseAddr(s); err == nil {
+			return s, nil
+		}
+		return name().parse(s)
+	}, same}
+}
+
+// origin is the type of a web origin. It parses to the form that browsers send.
+func origin() valueType[string] {
+	return valueType[string]{"origin", func(s string) (string, error) {
+		s = strings.ToLower(s)
+		u, err := url.Parse(s)
+		if err != nil || u.Hostname() == "" || s != u.Scheme+"://"+u.Host || strings.Contains(s, "*") {
+			return "", errors.New("want a scheme and a host without a path or a wildcard, such as https://app.example")
+		}
+		return strings.TrimSuffix(s, map[string]string{"http": ":80", "https": ":443"}[u.Scheme]), nil
 	}, same}
 }
 
@@ -282,7 +306,7 @@ func loopback() valueType[string] {
 		if _, _, err := splitAddress(s, 0); err != nil {
 			return "", err
 		}
-		if !isLoopback(s) {
+		if !IsLoopback(s) {
 			return "", errors.New("want a loopback address, for example 127.0.0.1:6060")
 		}
 		return s, nil

@@ -103,7 +103,7 @@ func nodeSettings() []setting {
 		{name: "cluster-secret-file", defDoc: "none", binding: bind(path(), func(c *Config) *string { return &c.ClusterSecretFile }),
 			help: "file with the cluster secrets, one a line, instead of cluster-secret"},
 		{name: "insecure", def: "false", binding: bind(boolean(), func(c *Config) *bool { return &c.Insecure }),
-			help: "let nodes talk in plain text over a network without a warning"},
+			help: "let nodes talk in plain text over a network; otherwise a node that is open to other machines doesn't start without a cluster secret"},
 		{name: "tls-cert", defDoc: "none", binding: bind(path(), func(c *Config) *string { return &c.TLS.Cert }),
 			help: "file with this node's certificate for clients, in PEM, with those between it and the authority; it and the next two are read again when they change, and on SIGHUP"},
 		{name: "tls-key", defDoc: "none", binding: bind(path(), func(c *Config) *string { return &c.TLS.Key }),
@@ -137,6 +137,24 @@ func nodeSettings() []setting {
 			help:    "how many bytes of old revisions stay readable; 0 is no bound"},
 		{name: "max-inflight-bytes", def: "64MiB", binding: bind(size[int64](1<<10, 1<<40), func(c *Config) *int64 { return &c.MaxInflightBytes }),
 			help: "bodies and proposals at work at once in this node; beyond it the answer is 429"},
+		{name: "max-connections", def: "16384", binding: bind(integer(1, math.MaxInt32), func(c *Config) *int { return &c.MaxConnections }),
+			help: "open connections of all clients to this node; beyond it a connection is answered with 429 and closed"},
+		{name: "allowed-hosts", defDoc: "all", binding: bindList(host(), func(c *Config) *[]string { return &c.AllowedHosts }),
+			help: "names and addresses, without port, for which this node answers clients; requests for other names are refused, but for probes"},
+		{name: "cors-origins", defDoc: "none", binding: bindList(origin(), func(c *Config) *[]string { return &c.CORSOrigins }),
+			help: "origins, such as https://app.example, whose pages may use the API from a browser"},
+		{name: "limit-requests", def: "0", defDoc: "none", binding: bind(integer(0, math.MaxInt32), func(c *Config) *int { return &c.LimitRequests }),
+			help: "requests a second that this node takes from each token and each address; beyond it the answer is 429. In all limits, an IPv6 /64 is one address"},
+		{name: "limit-bytes", def: "0", defDoc: "none", binding: bind(size[int64](0, 1<<40), func(c *Config) *int64 { return &c.LimitBytes }),
+			help: "bytes a second that each token and each address may send and receive here; beyond it requests get 429. Watches, exports, loads, backups and restores together get as much again, and slow down beyond it"},
+		{name: "limit-watches", def: "0", defDoc: "none", binding: bind(integer(0, math.MaxInt32), func(c *Config) *int { return &c.LimitWatches }),
+			help: "open watches of each token and each address on this node"},
+		{name: "limit-connections", def: "0", defDoc: "none", binding: bind(integer(0, math.MaxInt32), func(c *Config) *int { return &c.LimitConnections }),
+			help: "open connections of each address to this node; beyond it a connection is answered with 429 and closed"},
+		{name: "audit-log", defDoc: "none", binding: bind(path(), func(c *Config) *string { return &c.AuditLog }),
+			help: "file that gets a line of JSON for each write, each refusal, each backup and each change of the cluster; - is standard output"},
+		{name: "audit-keys", def: AuditPlain, binding: bind(oneOf(AuditPlain, AuditHash), func(c *Config) *string { return &c.AuditKeys }),
+			help: "keys in the audit log: plain shows them, hash the SHA-256 of each key, prefix and cursor", idle: withoutAudit},
 		{name: "replace-after", def: "30s", binding: bind(duration(time.Second, 24*time.Hour), func(c *Config) *time.Duration { return &c.ReplaceAfter }),
 			help: "how long a server must be gone before a new one of its name replaces it"},
 		{name: "remove-dead-after", def: "0", defDoc: "never", binding: bind(duration(0, 365*24*time.Hour), func(c *Config) *time.Duration { return &c.RemoveDeadAfter }),
@@ -213,6 +231,13 @@ func withoutTLS(c *Config) string {
 		return ""
 	}
 	return "tls-cert is not set"
+}
+
+func withoutAudit(c *Config) string {
+	if c.AuditLog != "" {
+		return ""
+	}
+	return "audit-log is not set"
 }
 
 func withoutTarget(c *Config) string {

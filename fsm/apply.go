@@ -177,6 +177,8 @@ func (b *batch) applyCommand(cmd []byte, answer bool) (Result, error) {
 	switch kind {
 	case cmdTxn:
 		return b.applyTxn(&d, answer)
+	case cmdPermit:
+		return b.applyPermitted(d.b, answer)
 	case cmdOnce:
 		return b.applyOnce(d.b, answer)
 	case cmdRestore:
@@ -247,6 +249,17 @@ func (b *batch) applyCommand(cmd []byte, answer bool) (Result, error) {
 		f.small.settings = r.Settings
 		b.set(smallSettings, encodeJSON(r.Settings))
 		d.b = nil
+	case cmdAccess:
+		var c kv.AccessChange
+		if err := decodeJSON(d.b, &c); err != nil {
+			return Result{}, fmt.Errorf("decode a change of access: %w", err)
+		}
+		r.Err = b.changeAccess(c)
+		d.b = nil
+	case cmdQuota:
+		if c := d.directoryQuota(); d.err == nil {
+			r.Err = b.setQuota(c)
+		}
 	case cmdMember:
 		var m kv.MemberRecord
 		if err := decodeJSON(d.b, &m); err != nil {
@@ -295,6 +308,12 @@ func (b *batch) applyTxn(d *decoder, answer bool) (Result, error) {
 	t := s.begin(b.view, &tx, &f.small.settings)
 	t.answer = answer
 	res, err := t.run(&tx)
+	if err == nil {
+		err = b.checkQuotas(t)
+	}
+	if err == nil && b.once {
+		err = b.checkAnswer(len(res.Ops), t.returned+uint64(t.items)*answerItemBytes)
+	}
 	if err != nil {
 		t.undo()
 		var e *kv.Error
@@ -303,7 +322,11 @@ func (b *batch) applyTxn(d *decoder, answer bool) (Result, error) {
 		}
 		return Result{}, err
 	}
-	if !b.settle(t) {
+	changed, err := b.settle(t)
+	if err != nil {
+		return Result{}, err
+	}
+	if !changed {
 		t.unmade(&res, s.rev)
 	}
 	res.Revision = s.rev
@@ -346,7 +369,9 @@ func (b *batch) expire(limit int) (Result, error) {
 	if err := it.Err(); err != nil {
 		return Result{}, err
 	}
-	b.settle(t)
+	if _, err := b.settle(t); err != nil {
+		return Result{}, err
+	}
 	if err := b.forget(limit); err != nil {
 		return Result{}, err
 	}

@@ -28,6 +28,7 @@ type batch struct {
 	blocks   blockWriter
 	changed  bool // commit the state even if nothing else has changed
 	switched bool // a restore has replaced the data set, so the view is out of date
+	once     bool // the current command has an idempotency key
 }
 
 // dirtyBytes estimates what a changed key adds to a commit besides key and value.
@@ -82,14 +83,14 @@ func (b *batch) set(name string, v []byte) {
 
 // full reports whether the batch should be committed before the next command.
 func (b *batch) full() bool {
-	return b.switched || len(b.view.slots) > maxSlots || b.view.deleted > maxDeleted || b.w.Bytes()+b.pending >= b.f.batchBytes
+	return b.switched || len(b.view.slots) > maxSlots || b.view.deleted > maxDeleted || b.w.Bytes()+b.pending+b.f.directories.pending >= b.f.batchBytes
 }
 
 // settle adds the changes of a transaction to the batch, as the next revision. It reports whether there were any.
-func (b *batch) settle(t *txn) bool {
+func (b *batch) settle(t *txn) (changed bool, err error) {
 	slots := t.settled()
 	if len(slots) == 0 {
-		return false
+		return false, nil
 	}
 	s, w := &b.f.state, b.w
 	s.rev = t.rev
@@ -98,6 +99,9 @@ func (b *batch) settle(t *txn) bool {
 	}
 	for _, o := range slots {
 		old, cur := o.cur, o.next
+		if err := b.f.directories.count(b.view.image.r, o.key, old, cur); err != nil {
+			return false, err
+		}
 		c := change{kind: kv.EventPut, rev: t.rev, key: o.key}
 		s.written += uint64(len(o.key))
 		switch {
@@ -139,7 +143,7 @@ func (b *batch) settle(t *txn) bool {
 			b.pending += int(cur.size)
 		}
 	}
-	return true
+	return true, nil
 }
 
 // writePieces writes the pieces of r that revision rev created, and returns their size.
@@ -215,6 +219,7 @@ func (b *batch) commit() error {
 			w.Set(smallKey(name), v)
 		}
 	}
+	f.state.live += f.directories.write(w)
 	b.blocks.end(w, set, false)
 	f.uncovered += len(b.dirty)
 	if f.uncovered >= checkpointChanges {

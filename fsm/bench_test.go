@@ -82,6 +82,27 @@ func BenchmarkApply(b *testing.B) {
 	}
 }
 
+// BenchmarkDirectories overwrites keys that share their directories, and keys that have directories of their own.
+func BenchmarkDirectories(b *testing.B) {
+	for _, name := range []string{"%s", "app/users/%s", "users/%s/profile", "%s/a/b/profile"} {
+		b.Run(name, func(b *testing.B) {
+			m, next, value := newMachine(b), churn(100_000), bytes.Repeat([]byte("v"), 256)
+			key := func() string { return fmt.Sprintf(name, next()) }
+			for range 500 {
+				m.applyPuts(200, key, value)
+			}
+			b.ResetTimer()
+			cpu, written := usage(b)
+			for i := 0; i < b.N; i += 32 {
+				m.applyPuts(32, key, value[:200+i/32%56]) // a size that changes the counters
+			}
+			cpuAfter, writtenAfter := usage(b)
+			b.ReportMetric(float64(cpuAfter-cpu)/float64(b.N)/1000, "cpu-µs/op")
+			b.ReportMetric(float64(writtenAfter-written)/float64(b.N), "written-B/op")
+		})
+	}
+}
+
 // BenchmarkRead reads a store of 100 000 keys with ten versions each.
 func BenchmarkRead(b *testing.B) {
 	const keys = 100_000

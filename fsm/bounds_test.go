@@ -47,9 +47,7 @@ func TestFollowerReplaysBundledEntries(t *testing.T) {
 
 // Only the process that proposed an entry waits for its results, and results can be big.
 func TestResultsAreBuiltForTheProposer(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes long under the race detector")
-	}
+	oneThread(t)
 	const size = 4 << 20
 	m := newMachine(t)
 	m.apply(EncodeInit("c", "sett", kv.ClusterSettings{MaxValueBytes: size}))
@@ -101,9 +99,7 @@ func TestResultsAreBuiltForTheProposer(t *testing.T) {
 
 // Nodes remove deleted keys at different times, so deleted keys must not count towards the limits of a transaction.
 func TestDeletedKeysDontCount(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a minute with the race detector, which finds nothing here: one thing happens after another")
-	}
+	oneThread(t)
 	m := newMachine(t)
 	for i := range 3 {
 		ops := make([]kv.Op, 60_000)
@@ -279,9 +275,7 @@ func TestDroppedAnswerIsNoAbsentKey(t *testing.T) {
 
 // Keys without values, and results of operations that return nothing, take memory too.
 func TestAnswersWithoutValuesAreBounded(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes long under the race detector")
-	}
+	oneThread(t)
 	m := newMachine(t)
 	keys := make([]kv.Op, kv.MaxRangeLimit)
 	for i := range keys {
@@ -328,9 +322,7 @@ func TestReturnedBytesIncludeAttributes(t *testing.T) {
 // One delivery may hold many small commands with big results. Neither the changes of the batch nor the events for
 // watchers may exceed their bounds.
 func TestDeliveryIsBounded(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes long under the race detector")
-	}
+	oneThread(t)
 	m := newMachine(t)
 	w, err := m.Watch(kv.Watch{Range: kv.PrefixRange("none")})
 	if err != nil {
@@ -625,6 +617,7 @@ func TestRangesPassFewAbsentKeys(t *testing.T) {
 
 // Badger cannot split a table between two versions of one key, so the history of a key must lie under many keys.
 func TestHotKeyMakesNoBigTable(t *testing.T) {
+	oneThread(t)
 	m, value := newMachine(t), bytes.Repeat([]byte("v"), inlineBytes)
 	for range 100 {
 		m.applyPuts(1000, func() string { return "hot" }, value)
@@ -676,6 +669,7 @@ func TestNoChangesTakeNoMemory(t *testing.T) {
 
 // On a disk that is nearly full, a delete is admitted by the size of its writes to the write-ahead log and to a table.
 func TestDeletedBytes(t *testing.T) {
+	oneThread(t)
 	for _, size := range []int{0, 400, 100_000} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			m := newMachine(t)
@@ -723,7 +717,7 @@ func TestDeletedBytesOfManyRanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	many, err := m.DeletedBytes(kv.Txn{Then: ops})
-	if err != nil || many > once/keys*kv.MaxTouchedKeys {
+	if err != nil || many > once*(kv.MaxTouchedKeys/keys) {
 		t.Errorf("it counted %d keys: %v", many/(once/keys), err)
 	}
 	if _, err := m.txn(kv.Txn{Then: ops}); !errors.Is(err, kv.ErrTooLarge) {
@@ -753,5 +747,23 @@ func TestReadsAreAdmittedFirst(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	if took := after.TotalAlloc - before.TotalAlloc; took > size {
 		t.Errorf("the reads took %d bytes", took)
+	}
+}
+
+// Long directories of their own must not multiply what a key takes, because one command can delete 64 MiB of keys.
+func TestLongDirectoriesTakeLittle(t *testing.T) {
+	m := newMachine(t)
+	ops, keys := make([]kv.Op, 100), 0
+	for i := range ops {
+		ops[i] = put(fmt.Sprintf("%04d%s/a/b/c", i, strings.Repeat("x", 4000)), "")
+		keys += len(ops[i].Key)
+	}
+	m.mustTxn(ops...)
+	if live := m.Info().LiveBytes; live > uint64(keys)*5/4 {
+		t.Errorf("%d bytes of keys take %d bytes", keys, live)
+	}
+	list, _, _, err := m.Usage(kv.UsageQuery{Depth: kv.MaxDirectoryLevels, Limit: 10})
+	if err != nil || len(list) != 1 || list[0].Keys != uint64(len(ops)) || list[0].Bytes != uint64(keys) {
+		t.Errorf("%d bytes in %d keys are counted as %+v: %v", keys, len(ops), list, err)
 	}
 }

@@ -38,6 +38,9 @@ const (
 	cmdLevel    = 11 // raise the feature level
 	cmdRecover  = 12 // recovery from a lost quorum: the new cluster id
 	cmdRestore  = 13 // a step of a restore; see restore.go
+	cmdAccess   = 14 // change policies and tokens
+	cmdQuota    = 15 // change the quota of a directory
+	cmdPermit   = 16 // another command with the permit of its caller
 )
 
 // MaxCommandBytes bounds one command, staged or not. Invariant (bounded apply): it is a constant of the format, equal
@@ -324,6 +327,16 @@ func check(cmd []byte) (t kv.Txn, err error) {
 		return t, checkRestore(&d)
 	case kind == cmdSettings:
 		return t, decodeJSON(d.b, &kv.SettingsChange{})
+	case kind == cmdAccess:
+		var c kv.AccessChange
+		if err := decodeJSON(d.b, &c); err != nil {
+			return t, err
+		}
+		return t, c.Check()
+	case kind == cmdQuota:
+		if c := d.directoryQuota(); d.err == nil {
+			return t, kv.CheckDirectory(c.Directory)
+		}
 	default:
 		d.fail()
 	}

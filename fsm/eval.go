@@ -41,6 +41,7 @@ type txn struct {
 	values      uint32 // number of values written in pieces
 	written     uint64
 	returned    uint64
+	items       int // returned ones
 	maxReturned uint64
 }
 
@@ -98,6 +99,7 @@ func (t *txn) write(n int) error {
 // giveBack counts a returned key and value bytes of its value. It fails if the transaction returns too much.
 func (t *txn) giveBack(key string, r *record, value uint64) error {
 	n := uint64(len(key)+len(r.contentType)) + value
+	t.items++
 	if t.returned += n; t.returned > t.maxReturned {
 		return kv.NotApplied(kv.CodeTooLarge, "this transaction may return %d bytes at most; ask for less at once", t.maxReturned)
 	}

@@ -79,9 +79,10 @@ type FSM struct {
 	// batchBytes is the size at which a batch is committed.
 	batchBytes int
 	// mayFree reports whether the disk has room for a commit of so many bytes that frees space.
-	mayFree func(bytes int) bool
-	aging   aging
-	digest  *digest
+	mayFree     func(bytes int) bool
+	aging       aging
+	directories directories
+	digest      *digest
 	// covered is the revision of the digest in the data store, and uncovered the number of keys that changed since
 	// then.
 	covered   kv.Revision
@@ -118,6 +119,8 @@ type published struct {
 	records     map[string]kv.MemberRecord
 	pins        []pin
 	restoring   *restoring
+	access      *access
+	quotas      map[string]kv.Quota
 	digest      digest
 	generation  uint64
 	switching   bool
@@ -158,6 +161,7 @@ func (f *FSM) load() error {
 	defer im.close()
 	f.state, f.aging, f.scrub, f.staging = im.state, aging{}, nil, newStaging()
 	f.passed.Store(nil)
+	f.directories = directories{set: f.state.set}
 	if err := CheckLevel(f.state.level); err != nil {
 		return err
 	}
@@ -257,7 +261,7 @@ func (f *FSM) publish() {
 	s := f.small
 	p := &published{
 		state: f.state, applied: f.state.whole(), settings: s.settings, clusterID: s.clusterID, clusterName: s.clusterName,
-		records: s.records, pins: s.pins, restoring: s.restore, digest: *f.digest, generation: f.generation, switching: f.switching, changed: make(chan struct{}),
+		records: s.records, pins: s.pins, restoring: s.restore, access: s.access, quotas: s.quotas, digest: *f.digest, generation: f.generation, switching: f.switching, changed: make(chan struct{}),
 	}
 	if old := f.pub.Swap(p); old != nil {
 		close(old.changed)
@@ -394,7 +398,7 @@ func (f *FSM) Record(serverID string) (kv.MemberRecord, bool) {
 }
 
 // Records returns all member records in the order of their server ids.
-func (f *FSM) Records() []kv.MemberRecord { return sortedRecords(f.pub.Load().records) }
+func (f *FSM) Records() []kv.MemberRecord { return sorted(f.pub.Load().records) }
 
 // Check validates a command that another node has sent. It returns an error if clients may not request such a command,
 // or if it cannot be applied. If it is a transaction, Check returns that too.

@@ -42,6 +42,15 @@ func (m *machine) Get(key string, rev kv.Revision) (kv.Item, kv.Revision, error)
 	return m.FSM.Get(key, rev, nil)
 }
 
+// oneThread ends a long test in short runs. Those are for the race detector, which makes it take up to a minute and finds
+// nothing: one thing happens after another here.
+func oneThread(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("one thread")
+	}
+}
+
 func newMachine(t testing.TB) *machine { return newMachineOf(t, testOrigin) }
 
 func newMachineOf(t testing.TB, origin uint64) *machine {
@@ -329,51 +338,6 @@ func TestIncrAppendTouch(t *testing.T) {
 	m.checkDigest()
 }
 
-func TestExpiry(t *testing.T) {
-	m := newMachine(t)
-	const t0 = 1_000_000
-	cmd := func(op kv.Op) []byte {
-		b, err := EncodeTxn(kv.Txn{Then: []kv.Op{op}}, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return b
-	}
-	at := func(stamp uint64, cmds ...[]byte) []Result { return m.ApplyBatch([]Log{m.entry(stamp, cmds...)})[0] }
-	for i := range 1500 {
-		at(t0, cmd(kv.Op{Kind: kv.OpPut, Key: fmt.Sprintf("k%04d", i), Value: []byte("v"), TTL: time.Second}))
-	}
-	at(t0, cmd(kv.Op{Kind: kv.OpPut, Key: "later", Value: []byte("v"), TTL: 2 * time.Second}))
-	if ms, ok, err := m.NextExpiry(); err != nil || !ok || ms != t0+1000 {
-		t.Fatalf("%d %v %v", ms, ok, err)
-	}
-	if r := at(t0+1000, EncodeExpire(MaxExpire))[0]; r.Txn.Ops[0].Deleted != 0 || r.Txn.Revision != 1502 {
-		t.Fatalf("perhaps a part of a millisecond early: %+v", r)
-	}
-	if r := at(t0+1001, EncodeExpire(MaxExpire))[0]; r.Txn.Ops[0].Deleted != 1000 || r.Txn.Revision != 1503 {
-		t.Fatalf("%+v", r)
-	}
-	// One batch contains a put that clears an expiry and one that sets another.
-	rs := at(t0+1001, cmd(put("k1499", "kept")), EncodeExpire(MaxExpire))
-	if rs[1].Txn.Ops[0].Deleted != 499 {
-		t.Fatalf("%+v", rs)
-	}
-	if m.Info().Keys != 2 {
-		t.Fatalf("%d keys are left", m.Info().Keys)
-	}
-	m.checkDigest()
-	m.restart()
-	m.checkDigest()
-	if clock := m.Info().Clock.UnixMilli(); clock != t0+1001 {
-		t.Fatalf("the clock is at %d after a restart", clock)
-	}
-	// An old stamp never moves the clock back.
-	at(5, EncodeExpire(MaxExpire))
-	if clock := m.Info().Clock.UnixMilli(); clock != t0+1001 {
-		t.Fatalf("the clock went back to %d", clock)
-	}
-}
-
 func TestBigCommandInChunks(t *testing.T) {
 	m := newMachine(t)
 	value := bytes.Repeat([]byte("x"), 3<<20)
@@ -443,6 +407,7 @@ func TestLabelLetsGoOfChunks(t *testing.T) {
 }
 
 func TestTransactionLimit(t *testing.T) {
+	oneThread(t)
 	m := newMachine(t)
 	ops := make([]kv.Op, kv.MaxTouchedKeys+1)
 	for i := range ops {
@@ -576,9 +541,7 @@ func TestRetainedAfterOneDelivery(t *testing.T) {
 
 // Invariant (pure apply): nodes receive the same entries in different bundles, and must reach the same state.
 func TestDeliveryDoesNotMatter(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a minute with the race detector, which finds nothing here: one thing happens after another")
-	}
+	oneThread(t)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 3))
@@ -627,6 +590,7 @@ func TestDeliveryDoesNotMatter(t *testing.T) {
 
 // The size of a transaction's answer is bounded, and the bound is lower if the transaction writes.
 func TestReturnedValuesAreBounded(t *testing.T) {
+	oneThread(t)
 	m := newMachine(t)
 	m.apply(EncodeInit("c", "sett", kv.ClusterSettings{MaxValueBytes: 8 << 20}))
 	var dels, gets []kv.Op
@@ -653,6 +617,7 @@ func TestReturnedValuesAreBounded(t *testing.T) {
 // A range delete removes as many keys as its limit allows and no more. Invariant (bounded apply): all ranges of a
 // transaction share one bound.
 func TestRangeLimits(t *testing.T) {
+	oneThread(t)
 	m := newMachine(t)
 	for i := 0; i < kv.MaxTouchedKeys; i += 20_000 {
 		ops := make([]kv.Op, 20_000)
@@ -689,6 +654,7 @@ func TestRangeLimits(t *testing.T) {
 
 // A delete loads only values that are stored in their records.
 func TestDeleteNeedsNoValues(t *testing.T) {
+	oneThread(t)
 	m := newMachine(t)
 	value := bytes.Repeat([]byte("x"), pieceBytes)
 	for i := range 10 {
@@ -716,90 +682,6 @@ func TestDeleteNeedsNoValues(t *testing.T) {
 	}
 	if len(b.view.slots) != 1000 || held != 0 {
 		t.Errorf("%d keys, %d bytes of old values held", len(b.view.slots), held)
-	}
-}
-
-// A repeated request that arrives while the outcome is promised may reach the log much later.
-func TestDelayedRepeatIsNotApplied(t *testing.T) {
-	const decided = 1_000_000
-	for _, after := range []uint64{0, 11_000, onceWindow / 2, onceWindow} {
-		for _, delay := range []uint64{0, onceWindow - 1000, onceWindow, onceWindow + 1, 2 * onceWindow} {
-			m := newMachine(t)
-			at := func(born, clock uint64) Result {
-				cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: "n", By: 1}}, Once: kv.Once{Key: "k"}}, born)
-				if err != nil {
-					t.Fatal(err)
-				}
-				return m.ApplyBatch([]Log{m.entry(clock, cmd)})[0][0]
-			}
-			at(decided, decided)
-			born := decided + after
-			if r := at(born, born+delay); m.state.rev != 2 || delay <= onceWindow && !r.Txn.Replayed {
-				t.Errorf("a repeat taken %d ms after the first was decided and %d ms on its way: %+v", after, delay, r)
-			}
-		}
-	}
-}
-
-// A full table of outcomes rejects new commands and removes no outcome early. Expired outcomes make room.
-func TestOnceIsBounded(t *testing.T) {
-	m := newMachine(t)
-	m.limits = onceLimits{outcomes: 3, bytes: 1 << 20}
-	clock := uint64(1_000_000)
-	once := func(key string, op kv.Op) Result {
-		cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{op}, Once: kv.Once{Key: key}}, clock)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return m.ApplyBatch([]Log{m.entry(clock, cmd)})[0][0]
-	}
-	for i := range 3 {
-		if r := once(fmt.Sprint(i), put("k", "v")); r.Err != nil {
-			t.Fatal(r.Err)
-		}
-	}
-	for _, op := range []kv.Op{put("k", "v"), del("absent")} {
-		if r := once("4", op); r.Err == nil || r.Err.Code != kv.CodeOverloaded || r.Err.RetryAfter == 0 || m.Info().Revision != 4 {
-			t.Fatalf("a full table: %+v", r)
-		}
-	}
-	for i := range 3 {
-		if r := once(fmt.Sprint(i), put("k", "v")); r.Err != nil || !r.Txn.Replayed || r.Txn.Revision != kv.Revision(i+2) {
-			t.Fatalf("forgotten early: %+v", r)
-		}
-	}
-	clock += onceKeep
-	if r := once("0", put("k", "v")); r.Err != nil || r.Txn.Replayed || r.Txn.Revision != 5 {
-		t.Fatalf("past its time: %+v", r)
-	}
-	if m.state.outcomes > 2 {
-		t.Errorf("%d outcomes are kept", m.state.outcomes)
-	}
-	// The outcome of a command that changes nothing is stored too.
-	if r := once("none", del("absent")); r.Err != nil || r.Txn.Replayed {
-		t.Fatalf("%+v", r)
-	}
-	m.restart()
-	if r := once("none", del("absent")); r.Err != nil || !r.Txn.Replayed {
-		t.Fatalf("%+v", r)
-	}
-	// Without new outcomes, the expiry command removes the expired ones.
-	next, ok, err := m.NextExpiry()
-	if err != nil || !ok || next <= clock {
-		t.Fatalf("%d at %d, %v: %v", next, clock, ok, err)
-	}
-	m.ApplyBatch([]Log{m.entry(next+1, EncodeExpire(10))})
-	if _, ok, err := m.NextExpiry(); ok || err != nil || m.state.outcomes != 0 || m.state.outcomeBytes != 0 {
-		t.Fatalf("%d outcomes of %d bytes are left: %v", m.state.outcomes, m.state.outcomeBytes, err)
-	}
-	clock = next + 1
-	// A command that took too long to reach the log is rejected.
-	cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{put("k", "v")}, Once: kv.Once{Key: "late"}}, clock-onceWindow-1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if r := m.ApplyBatch([]Log{m.entry(clock, cmd)})[0][0]; r.Err == nil || r.Err.Code != kv.CodeTimeout || r.Err.Outcome != kv.OutcomeNotApplied {
-		t.Fatalf("a late one: %+v", r)
 	}
 }
 
@@ -883,77 +765,6 @@ func TestAppendsSharePieces(t *testing.T) {
 		if it, _, err := m.Get("log", c.rev); err != nil || !bytes.Equal(it.Value, c.want) {
 			t.Errorf("revision %d: %d bytes, want %d (%v)", c.rev, len(it.Value), len(c.want), err)
 		}
-	}
-}
-
-// Stamps are whole milliseconds. A key that is written at the end of one millisecond and expires at the beginning of
-// another must have lived for its whole ttl.
-func TestExpiryIsNeverEarly(t *testing.T) {
-	m := newMachine(t)
-	at := func(stamp uint64, cmd []byte) Result { return m.ApplyBatch([]Log{m.entry(stamp, cmd)})[0][0] }
-	cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "k", Value: []byte("v"), TTL: 100 * time.Millisecond}}}, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	at(1000, cmd)
-	pin := at(1000, EncodePin(1, 100*time.Millisecond)).Pin
-	for _, s := range []struct {
-		stamp   uint64
-		deleted uint64
-		held    bool
-	}{{1099, 0, true}, {1100, 0, true}, {1101, 1, false}} {
-		if r := at(s.stamp, EncodeExpire(10)); r.Txn.Ops[0].Deleted != s.deleted {
-			t.Errorf("at %d: %d have ended, want %d", s.stamp, r.Txn.Ops[0].Deleted, s.deleted)
-		}
-		if c := at(s.stamp, EncodeCompact(1)).Compaction; s.held && len(m.small.pins) != 1 || !s.held && len(m.small.pins) != 0 {
-			t.Errorf("at %d: pin %s, held %v: %+v", s.stamp, pin.ID, !s.held, c)
-		}
-	}
-}
-
-// A node that has just received an old entry must not take its stamp for the time. The clock advances from what the leader
-// says, and follows it if it runs slower.
-func TestElapsed(t *testing.T) {
-	m := newMachine(t)
-	m.ApplyBatch([]Log{m.entry(4000, mustTxnCommand(t, put("a", "1")))})
-	m.Hear(0, time.Now())
-	if now, ok := m.Elapsed(); ok {
-		t.Errorf("an entry in the log says that it is %v", now)
-	}
-	m.Hear(5000, time.Now())
-	if now, ok := m.Elapsed(); !ok || now.Before(timeOf(5000)) {
-		t.Errorf("%v, %v", now, ok)
-	}
-	m.Hear(4500, time.Now().Add(-time.Second)) // a late answer
-	if now, _ := m.Elapsed(); now.Before(timeOf(5000)) {
-		t.Errorf("the clock went back to %v", now)
-	}
-	// For 100 s this node's clock has run faster than the leader's.
-	m.clock.heard.Store(&clockAnchor{clock: 5000, at: time.Now().Add(-100 * time.Second)})
-	m.Hear(104_950, time.Now())
-	if now, _ := m.Elapsed(); now.Before(timeOf(104_950)) || !now.Before(timeOf(105_000)) {
-		t.Errorf("the leader said 104950, and it is %d", millis(now))
-	}
-	m.Lead()
-	if s := m.Stamp(); s < 104_950 || s > 104_950+uint64(time.Minute/time.Millisecond) {
-		t.Errorf("a leader begins at %d", s)
-	}
-	m.Follow()
-	if now, ok := m.Elapsed(); m.Stamp() != 0 || !ok || now.Before(timeOf(104_950)) {
-		t.Errorf("after its leadership: %v, %v", now, ok)
-	}
-}
-
-// TestClockFollowsTheLeader: a leader that has just started may go by a clock behind that of its predecessor. If a follower
-// kept the old time and led next, the keys written since would end early.
-func TestClockFollowsTheLeader(t *testing.T) {
-	m := newMachine(t)
-	m.Hear(10_000, time.Now())
-	asked := time.Now()
-	m.Hear(9_500, asked)
-	now, _ := m.Elapsed()
-	if most := 9_501 + uint64(time.Since(asked)/time.Millisecond); millis(now) > most {
-		t.Errorf("the leader's clock is at %d at most, and it is %d", most, millis(now))
 	}
 }
 

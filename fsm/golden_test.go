@@ -89,6 +89,9 @@ func TestFormatsAreGolden(t *testing.T) {
 		{"lead", EncodeLead(time.UnixMilli(1_700_000_000_000))},
 		{"settings", EncodeSettings(kv.SettingsChange{MaxValueBytes: new(uint64)})},
 		{"member", EncodeMember(kv.MemberRecord{ServerID: "s-1", ID: "n1", Removed: true})},
+		{"permit", EncodePermitted(PermitAlways, EncodeCompact(5))},
+		{"access", EncodeAccess(kv.AccessChange{DropToken: "t"})},
+		{"quota", EncodeQuota(kv.DirectoryQuota{Directory: "a/", Quota: kv.Quota{Keys: 300, Bytes: 7}})},
 		{"restore begin", EncodeRestoreBegin(7, 1000)},
 		{"restore load", load.Command()},
 		{"restore switch", EncodeRestoreSwitch(7, 1, 9, sha256.Sum256([]byte("file")))},
@@ -97,6 +100,7 @@ func TestFormatsAreGolden(t *testing.T) {
 		{"restore, sha256", restoreSum[:]},
 		{"state", st.encode()},
 		{"record", encodeRecord(&small)},
+		{"counter", (&counter{keys: 300, bytes: 70_000}).encode()},
 		{"record in pieces, ended", encodeRecord(&big)},
 		{"change block", goldenBlock(t, &st)},
 		{"digest, sha256", cpSum[:]},
@@ -106,7 +110,7 @@ func TestFormatsAreGolden(t *testing.T) {
 		{"error", EncodeResult(&refused)},
 		{"pin", EncodeResult(&pinned)},
 		{"restored", EncodeResult(&restoredResult)},
-		{"current key", dataset(300).currentKey("k/\x00")}, {"history key", dataset(3).historyKey("k\x00/", 258)}, {"piece key", dataset(3).pieceKey(pieceName{258, 3, 1})}, {"block key", dataset(3).blockKey(258, 1)},
+		{"current key", dataset(300).currentKey("k/\x00")}, {"counter key", dataset(300).counterKey("k/")}, {"history key", dataset(3).historyKey("k\x00/", 258)}, {"piece key", dataset(3).pieceKey(pieceName{258, 3, 1})}, {"block key", dataset(3).blockKey(258, 1)},
 		{"small key", smallKey(smallSettings)}, {"expiry key", dataset(3).expiryKey(258, "k")}, {"outcome key", outcomeKey(key)}, {"outcome piece key", outcomePieceKey(key, 258)},
 	} {
 		fmt.Fprintf(&out, "%s: %s\n", row.name, hex.EncodeToString(row.b))

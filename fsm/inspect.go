@@ -60,6 +60,10 @@ func describe(k, v []byte) (string, error) {
 	case k[0] == spaceCurrent:
 		r, err := decodeRecord(v)
 		return fmt.Sprintf("key %q of set %d: %v", rest, set, r), err
+	case k[0] == spaceCounters:
+		var c counter
+		err := c.decode(v)
+		return fmt.Sprintf("directory %q of set %d: %v", rest, set, &c), err
 	case k[0] == spaceHistory:
 		key, ok := keyOfHistory(k)
 		r, err := decodeRecord(v)
@@ -165,10 +169,13 @@ func DescribeEntry(data []byte) string {
 func describeCommand(cmd []byte) string {
 	names := [...]string{
 		cmdLead: "lead", cmdInit: "init", cmdSettings: "settings", cmdMember: "member", cmdCompact: "compact", cmdExpire: "expire",
-		cmdPin: "pin", cmdUnpin: "unpin", cmdLevel: "level", cmdRecover: "recover",
+		cmdPin: "pin", cmdUnpin: "unpin", cmdLevel: "level", cmdRecover: "recover", cmdAccess: "access", cmdQuota: "quota",
 	}
 	d := decoder{b: cmd}
 	switch kind := d.byte(); kind {
+	case cmdPermit:
+		p, rest, _ := CutPermit(d.b)
+		return fmt.Sprintf("permit(%.4x) %s", p, describeCommand(rest))
 	case cmdOnce:
 		head := d.once()
 		return fmt.Sprintf("once %x %s", head.hash, describeCommand(d.b))
@@ -178,8 +185,11 @@ func describeCommand(cmd []byte) string {
 			return err.Error()
 		}
 		return describeTxn(&t)
-	case cmdInit, cmdSettings, cmdMember, cmdUnpin, cmdRecover:
+	case cmdInit, cmdSettings, cmdMember, cmdUnpin, cmdRecover, cmdAccess:
 		return names[kind] + " " + string(d.b)
+	case cmdQuota:
+		c := d.directoryQuota()
+		return fmt.Sprintf("quota of %q: %d keys, %d bytes", c.Directory, c.Keys, c.Bytes)
 	case cmdRestore:
 		return fmt.Sprintf("restore step %d of %x, %d bytes", d.byte(), d.uint64(), len(d.b))
 	case cmdLead, cmdCompact, cmdExpire, cmdPin, cmdLevel:

@@ -15,6 +15,7 @@ import (
 // The layout of the data store (docs/adr/0022-layout-2.md). The first byte of a key names its keyspace:
 //
 //	'c' set key                   the current record of a key
+//	'd' set directory             what the directory holds
 //	'e' set revision part         change block: the changes of some revisions; revision is the last of these
 //	'h' set escaped-key ^revision an ended record, under the revision that wrote it
 //	'o' hash [piece]              the outcome of a write with an idempotency key
@@ -28,6 +29,7 @@ import (
 // the number of a data set, a varint.
 const (
 	spaceCurrent      = 'c'
+	spaceCounters     = 'd'
 	spaceChanges      = 'e'
 	spaceHistory      = 'h'
 	spaceOutcomes     = 'o'

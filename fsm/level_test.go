@@ -59,3 +59,9 @@ func TestHigherLevelStopsBeforeTheData(t *testing.T) {
 		})
 	}
 }
+
+func TestOlderStateIsNoDamage(t *testing.T) {
+	if _, err := decodeState([]byte{stateVersion - 1}); !errors.Is(err, kv.ErrUnknownVersion) || !strings.Contains(err.Error(), "older") {
+		t.Errorf("%v", err)
+	}
+}

@@ -22,326 +22,6 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// modelKeys includes prefixes of other keys, keys at the bounds of ranges, and adjacent keys.
-var modelKeys = []string{"a", "a\x00", "a/1", "a/2", "b/", "b/1", "b0", "\xff", "\xff\xff", "c", "d/x", "d/y/z"}
-
-// model is a simple implementation of the state machine, with which its state and answers are compared.
-type model struct {
-	rev    kv.Revision
-	clock  uint64
-	keys   map[string]kv.Item
-	past   map[kv.Revision]map[string]kv.Item
-	once   map[string]modelOutcome
-	pins   []kv.Pin
-	oldest kv.Revision
-
-	restore  *modelRestore // in progress
-	restored *modelRestore // the last complete one
-}
-
-type modelRestore struct {
-	id, next, touched uint64
-	keys              map[string]kv.Item
-	sum               [32]byte
-	res               kv.Restored
-}
-
-type modelOutcome struct {
-	request [32]byte
-	decided uint64
-	res     Result
-}
-
-func newModel() *model {
-	return &model{
-		rev: firstRevision, oldest: firstRevision, clock: 1_000_000, keys: map[string]kv.Item{},
-		past: map[kv.Revision]map[string]kv.Item{firstRevision: {}}, once: map[string]modelOutcome{},
-	}
-}
-
-// do applies a command that may have an idempotency key. The errors that it returns have only a code.
-func (o *model) do(once kv.Once, decide func() Result) Result {
-	if once.Key == "" {
-		return decide()
-	}
-	if was, ok := o.once[once.Key]; ok && was.decided+onceKeep > o.clock {
-		if was.request != once.Request {
-			return Result{Txn: kv.TxnResult{Revision: o.rev}, Err: &kv.Error{Code: kv.CodeConflict}}
-		}
-		was.res.Txn.Replayed = true
-		return was.res
-	}
-	res := decide()
-	o.once[once.Key] = modelOutcome{once.Request, o.clock, res}
-	return res
-}
-
-func (o *model) txn(tx kv.Txn) Result {
-	return o.do(tx.Once, func() Result {
-		res, code := o.decide(tx)
-		if code != "" {
-			return Result{Txn: res, Err: &kv.Error{Code: code}}
-		}
-		return Result{Txn: res}
-	})
-}
-
-func (o *model) decide(tx kv.Txn) (kv.TxnResult, kv.Code) {
-	res := kv.TxnResult{Succeeded: true}
-	for _, c := range tx.If {
-		it, exists := o.keys[c.Key]
-		var ok bool
-		switch c.Target {
-		case kv.CondModRevision:
-			ok = compare(uint64(it.ModRevision), c.Op, c.Number)
-		case kv.CondExists:
-			ok = exists == (c.Number == 1)
-		case kv.CondValue:
-			ok = exists && bytes.Equal(it.Value, c.Value)
-		}
-		if !ok {
-			res.Succeeded, res.FailedRevision = false, it.ModRevision
-			break
-		}
-	}
-	ops := tx.Then
-	if !res.Succeeded {
-		ops = tx.Else
-	}
-	w := &modelWork{o: o, next: maps.Clone(o.keys), touched: map[string]bool{}}
-	for i := range ops {
-		r, code := w.op(&ops[i])
-		if code != "" {
-			return kv.TxnResult{Revision: o.rev}, code
-		}
-		res.Ops = append(res.Ops, r)
-	}
-	next := o.rev + 1
-	o.commit(w)
-	res.Revision = o.rev
-	if o.rev < next {
-		// There is no next revision, so the results name the last one.
-		past := func(revs ...*kv.Revision) {
-			for _, r := range revs {
-				*r = min(*r, o.rev)
-			}
-		}
-		for i := range res.Ops {
-			r := &res.Ops[i]
-			past(&r.ModRevision)
-			for _, it := range []*kv.Item{r.Item, r.Previous} {
-				if it != nil {
-					past(&it.ModRevision, &it.CreateRevision)
-				}
-			}
-			for j := range r.Items {
-				past(&r.Items[j].ModRevision, &r.Items[j].CreateRevision)
-			}
-		}
-	}
-	return res, ""
-}
-
-func (o *model) commit(w *modelWork) {
-	for k := range w.touched {
-		_, before := o.keys[k]
-		if _, after := w.next[k]; before || after {
-			o.rev++
-			o.keys = w.next
-			o.past[o.rev] = w.next
-			return
-		}
-	}
-}
-
-// expire deletes the expired keys, oldest first.
-func (o *model) expire(limit int) int {
-	var due []kv.Item
-	for _, it := range o.keys {
-		if !it.ExpiresAt.IsZero() && millis(it.ExpiresAt) < o.clock {
-			due = append(due, it)
-		}
-	}
-	slices.SortFunc(due, func(a, b kv.Item) int {
-		if c := a.ExpiresAt.Compare(b.ExpiresAt); c != 0 {
-			return c
-		}
-		return strings.Compare(a.Key, b.Key)
-	})
-	due = due[:min(limit, len(due))]
-	w := &modelWork{o: o, next: maps.Clone(o.keys), touched: map[string]bool{}}
-	for _, it := range due {
-		delete(w.next, it.Key)
-		w.touched[it.Key] = true
-	}
-	o.commit(w)
-	return len(due)
-}
-
-func (o *model) advance(ms uint64) {
-	o.clock += ms
-	o.pins = slices.DeleteFunc(o.pins, func(p kv.Pin) bool { return millis(p.ExpiresAt) < o.clock })
-	if o.restore != nil && o.restore.touched+restoreIdle < o.clock {
-		o.restore = nil
-	}
-}
-
-// switchTo replaces the keys by those of the restore in progress.
-func (o *model) switchTo(rev kv.Revision, sum [32]byte) kv.Restored {
-	r := o.restore
-	o.restore = nil
-	if last := o.restored; last != nil && last.sum == sum && last.res.Revision == o.rev {
-		r.sum, r.res = sum, last.res
-		r.res.Repeated = true
-		o.restored = r
-		return r.res
-	}
-	if o.rev++; rev >= o.rev {
-		o.rev = rev + lostRevisions
-	}
-	o.keys = map[string]kv.Item{}
-	for k, it := range r.keys {
-		it.CreateRevision, it.ModRevision = o.rev, o.rev
-		o.keys[k] = it
-	}
-	o.past[o.rev], o.oldest, o.pins = o.keys, o.rev, nil
-	r.sum, r.res = sum, kv.Restored{Revision: o.rev, Keys: uint64(len(r.keys)), SHA256: sum}
-	o.restored = r
-	return r.res
-}
-
-func (o *model) compact(rev kv.Revision) Result {
-	c := kv.Compaction{}
-	for _, p := range o.pins {
-		if p.Revision < rev {
-			c.HeldBy = append(c.HeldBy, p.ID)
-		}
-	}
-	for _, p := range o.pins {
-		rev = min(rev, p.Revision)
-	}
-	o.oldest = max(o.oldest, rev)
-	c.To = o.oldest
-	return Result{Txn: kv.TxnResult{Succeeded: true, Revision: o.rev}, Compaction: c}
-}
-
-// modelWork is the state of the current transaction.
-type modelWork struct {
-	o       *model
-	next    map[string]kv.Item
-	touched map[string]bool
-}
-
-func (w *modelWork) creates(key string) bool {
-	_, before := w.o.keys[key]
-	_, now := w.next[key]
-	return !before && !now
-}
-
-func (w *modelWork) set(key string, it kv.Item) kv.Revision {
-	it.Key, it.CreateRevision, it.ModRevision, it.Version = key, w.o.rev+1, w.o.rev+1, 1
-	if old, ok := w.o.keys[key]; ok {
-		it.CreateRevision, it.Version = old.CreateRevision, old.Version+1
-	}
-	w.next[key] = it
-	w.touched[key] = true
-	return it.ModRevision
-}
-
-func (w *modelWork) within(r kv.Range, reverse bool) []string {
-	var keys []string
-	for k := range w.next {
-		if r.Contains(k) {
-			keys = append(keys, k)
-		}
-	}
-	slices.Sort(keys)
-	if reverse {
-		slices.Reverse(keys)
-	}
-	return keys
-}
-
-func (w *modelWork) expiry(op *kv.Op) time.Time {
-	switch {
-	case !op.ExpiresAt.IsZero():
-		return timeOf(max(millis(op.ExpiresAt), w.o.clock+1))
-	case op.TTL == 0:
-		return time.Time{}
-	}
-	return timeOf(w.o.clock + uint64(op.TTL/time.Millisecond))
-}
-
-func (w *modelWork) op(op *kv.Op) (kv.OpResult, kv.Code) {
-	r := kv.OpResult{Kind: op.Kind}
-	old, exists := w.next[op.Key]
-	if exists && op.Kind == kv.OpGet {
-		r.Item = &old
-	}
-	if exists && op.Previous && !isRange(op.Kind) {
-		r.Previous = &old
-	}
-	switch op.Kind {
-	case kv.OpPut:
-		r.Created = w.creates(op.Key)
-		w.set(op.Key, kv.Item{Value: append([]byte{}, op.Value...), ContentType: op.ContentType, ExpiresAt: w.expiry(op)})
-	case kv.OpDelete:
-		if exists {
-			r.Deleted = 1
-			delete(w.next, op.Key)
-			w.touched[op.Key] = true
-		}
-	case kv.OpAppend:
-		r.Created = w.creates(op.Key)
-		it := kv.Item{Value: append(append([]byte{}, old.Value...), op.Value...), ContentType: op.ContentType}
-		if exists {
-			it.ContentType, it.ExpiresAt = old.ContentType, old.ExpiresAt
-		}
-		w.set(op.Key, it)
-	case kv.OpIncr:
-		if exists {
-			var err error
-			if r.Number, err = strconv.ParseInt(string(old.Value), 10, 64); err != nil || len(old.Value) > 20 {
-				return r, kv.CodeConflict
-			}
-		}
-		r.Created = w.creates(op.Key)
-		r.Number += op.By
-		w.set(op.Key, kv.Item{Value: strconv.AppendInt(nil, r.Number, 10), ContentType: old.ContentType, ExpiresAt: old.ExpiresAt})
-	case kv.OpTouch:
-		if !exists {
-			return r, kv.CodeNotFound
-		}
-		w.set(op.Key, kv.Item{Value: old.Value, ContentType: old.ContentType, ExpiresAt: w.expiry(op)})
-	case kv.OpRange:
-		for i, k := range w.within(op.Range, op.Reverse) {
-			if i == op.Limit {
-				r.More = true
-				break
-			}
-			it := w.next[k]
-			if op.KeysOnly {
-				it.Value = nil
-			}
-			r.Items = append(r.Items, it)
-		}
-	case kv.OpDeleteRange:
-		for i, k := range w.within(op.Range, false) {
-			if op.Limit > 0 && i == op.Limit {
-				r.More = true
-				break
-			}
-			delete(w.next, k)
-			w.touched[k] = true
-			r.Deleted++
-		}
-	}
-	if it, ok := w.next[op.Key]; ok && !isRange(op.Kind) && op.Kind != kv.OpGet {
-		r.ModRevision = it.ModRevision
-	}
-	return r, ""
-}
-
 func randomRange(rng *rand.Rand) kv.Range {
 	key := func() string { return modelKeys[rng.IntN(len(modelKeys))] }
 	switch rng.IntN(4) {
@@ -528,7 +208,20 @@ func (r *modelRun) entry() {
 	for range 1 + r.rng.IntN(5) {
 		var cmd []byte
 		var res Result
-		switch r.rng.IntN(30) {
+		switch r.rng.IntN(32) {
+		case 31:
+			cmd, res = r.access()
+		case 30:
+			c := kv.DirectoryQuota{Directory: modelDirectories[r.rng.IntN(len(modelDirectories))]}
+			if r.rng.IntN(3) == 0 {
+				c.Quota = kv.Quota{Keys: r.rng.Uint64N(5), Bytes: r.rng.Uint64N(3) * r.rng.Uint64N(100_000)}
+			}
+			if c.Quota == (kv.Quota{}) {
+				delete(o.quotas, c.Directory)
+			} else {
+				o.quotas[c.Directory] = c.Quota
+			}
+			cmd, res = EncodeQuota(c), Result{Txn: kv.TxnResult{Succeeded: true, Revision: o.rev}}
 		case 25, 26, 27, 28, 29:
 			cmd, res = r.restore()
 		case 24:
@@ -564,7 +257,13 @@ func (r *modelRun) entry() {
 			}
 			res = o.txn(tx)
 		}
+		if r.rng.IntN(2) == 0 {
+			cmd = EncodePermitted(PermitAlways, cmd)
+		}
 		cmds, want = append(cmds, cmd), append(want, res)
+		if o.policies["admin"] && r.rng.IntN(8) == 0 { // requests need a token, so this one is skipped
+			cmds, want = append(cmds, EncodePermitted(PermitOpen, cmd)), append(want, Result{Err: &kv.Error{Code: kv.CodeNotReady}})
+		}
 	}
 	r.log(encodeBatch(o.clock, testOrigin, cmds), want)
 }
@@ -665,6 +364,43 @@ func (r *modelRun) restore() ([]byte, Result) {
 	}
 }
 
+// access returns a change of policies or tokens, and the expected answer.
+func (r *modelRun) access() ([]byte, Result) {
+	o := r.o
+	policy, token := fmt.Sprint("p", r.rng.IntN(3)), fmt.Sprint("t", r.rng.IntN(3))
+	var c kv.AccessChange
+	var code kv.Code
+	switch r.rng.IntN(5) {
+	case 4:
+		c = kv.AccessChange{Enable: true, SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Right{kv.RightAuth}}, SetToken: &kv.Token{Name: "admin", Policy: "admin", Hash: kv.HashToken("admin")}}
+		o.policies["admin"], o.tokens["admin"] = true, "admin"
+	case 0:
+		c.SetPolicy = &kv.Policy{Name: policy, Rules: []kv.Rule{{Prefix: modelKeys[r.rng.IntN(len(modelKeys))], Rights: []kv.Right{kv.RightRead}}}}
+		o.policies[policy] = true
+	case 1:
+		c.DropPolicy = policy
+		if slices.Contains(slices.Collect(maps.Values(o.tokens)), policy) {
+			code = kv.CodeConflict
+		} else {
+			delete(o.policies, policy)
+		}
+	case 2:
+		c.SetToken = &kv.Token{Name: token, Policy: policy, Hash: kv.HashToken(token), ExpiresAt: timeOf(r.rng.Uint64N(2) * o.clock)}
+		if o.policies[policy] {
+			o.tokens[token] = policy
+		} else {
+			code = kv.CodeInvalidArgument
+		}
+	case 3:
+		c.DropToken = token
+		delete(o.tokens, token)
+	}
+	if code != "" {
+		return EncodeAccess(c), Result{Txn: kv.TxnResult{Revision: o.rev}, Err: &kv.Error{Code: code}}
+	}
+	return EncodeAccess(c), Result{Txn: kv.TxnResult{Succeeded: true, Revision: o.rev}}
+}
+
 // pin creates a pin. It may use an idempotency key that a transaction uses too.
 func (r *modelRun) pin(id string) ([]byte, Result) {
 	o := r.o
@@ -696,6 +432,9 @@ func (r *modelRun) deliver(m *machine) {
 	}
 	if m == r.m && m.Info().Revision != r.o.rev {
 		r.t.Fatalf("revision %d, the model is at %d", m.Info().Revision, r.o.rev)
+	}
+	if a := m.Access(); m == r.m && (len(a.Tokens()) != len(r.o.tokens) || len(a.Policies()) != len(r.o.policies)) {
+		r.t.Fatalf("tokens %v and policies %v, the model has %v and %v", a.Tokens(), a.Policies(), r.o.tokens, r.o.policies)
 	}
 }
 
@@ -792,6 +531,29 @@ func (r *modelRun) compareScan(rev kv.Revision) {
 	}
 }
 
+// compareUsage compares what random directories hold with the model.
+func (r *modelRun) compareUsage() {
+	r.t.Helper()
+	q := kv.UsageQuery{Directory: modelDirectories[r.rng.IntN(len(modelDirectories))], Depth: r.rng.IntN(4), Limit: 1 + r.rng.IntN(3)}
+	var got, want []kv.Usage
+	for more := true; more; more = q.From != "" {
+		list, next, rev, err := r.m.Usage(q)
+		if err != nil || rev != r.o.rev || next != "" && (len(list) != q.Limit || next <= q.From) {
+			r.t.Fatalf("%+v: %v at %d: %v", q, list, rev, err)
+		}
+		got, q.From = append(got, list...), next
+	}
+	for _, dir := range modelDirectories {
+		if u := usageOf(r.o.keys, dir); u.Keys > 0 && strings.HasPrefix(dir, q.Directory) && strings.Count(dir, "/")-strings.Count(q.Directory, "/") <= q.Depth {
+			u.Quota = r.o.quotas[dir]
+			want = append(want, u)
+		}
+	}
+	if !slices.Equal(got, want) {
+		r.t.Fatalf("%+v: %v, want %v", q, got, want)
+	}
+}
+
 // compareBackups compares a full backup of revision base, and one of the changes after it up to rev, with the model.
 func (r *modelRun) compareBackups(base, rev kv.Revision) {
 	r.t.Helper()
@@ -839,6 +601,9 @@ func (r *modelRun) compareBackups(base, rev kv.Revision) {
 func (r *modelRun) compareHistory() {
 	r.t.Helper()
 	m, o := r.m, r.o
+	for range 5 {
+		r.compareUsage()
+	}
 	for rev := o.oldest; rev <= o.rev; rev++ {
 		r.compareScan(rev)
 		r.compareBackups(o.oldest+kv.Revision(r.rng.Uint64N(uint64(rev-o.oldest)+1)), rev)
@@ -925,6 +690,7 @@ func (m *machine) checkSpace() {
 	}
 	var live, history, staged uint64
 	owners, pieces := map[piece]*uint64{}, map[piece]int{}
+	holds, counted := map[string]counter{}, map[string]counter{} // what directories hold, by the keys and by the counters
 	var restore *restoring
 	if v, ok, err := im.r.Get(smallKey(smallRestore)); err != nil {
 		m.t.Fatal(err)
@@ -946,6 +712,14 @@ func (m *machine) checkSpace() {
 			continue
 		}
 		switch k[0] {
+		case spaceCounters:
+			c := counter{name: string(k)}
+			if err := c.decode(it.Value()); err != nil {
+				m.t.Fatal(err)
+			}
+			counted[c.name] = c
+			*count += uint64(len(rest)) + counterBytes
+			continue
 		case spacePieces:
 			p, _ := splitPieceKey(k)
 			pieces[piece{set, p}] = len(it.Value())
@@ -963,6 +737,12 @@ func (m *machine) checkSpace() {
 		key := string(rest)
 		if count == &history {
 			key, _ = keyOfHistory(k)
+		} else {
+			for dir := range kv.Directories(key) {
+				name := string(set.counterKey(dir))
+				c := holds[name]
+				holds[name] = counter{name: name, keys: c.keys + 1, bytes: c.bytes + uint64(len(key)) + rec.size}
+			}
 		}
 		*count += rec.cost(key)
 		for _, u := range rec.runs {
@@ -975,6 +755,9 @@ func (m *machine) checkSpace() {
 	}
 	if err := it.Err(); err != nil {
 		m.t.Fatal(err)
+	}
+	if !maps.Equal(holds, counted) {
+		m.t.Fatalf("directories hold %v and are counted as %v", holds, counted)
 	}
 	for p, count := range owners {
 		if pieces[p] == 0 {
@@ -1038,9 +821,7 @@ func (m *machine) crash() {
 
 // A node that crashed between two commands of an entry must equal the others after it has received the log again.
 func TestCrashAtAnyCommand(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a minute with the race detector, which finds nothing here: one thing happens after another")
-	}
+	oneThread(t)
 	first := rand.Uint64()
 	for seed := first; seed < first+30; seed++ {
 		rng := rand.New(rand.NewPCG(seed, 77))

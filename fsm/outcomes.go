@@ -31,7 +31,8 @@ const (
 	agingWindow = 1000
 )
 
-// onceLimits bounds the table of outcomes. The limits are constants of the format; tests use smaller ones.
+// onceLimits bounds the number of outcomes, and the bytes of their bodies. The limits are constants of the format; tests use
+// smaller ones.
 type onceLimits struct{ outcomes, bytes uint64 }
 
 func defaultOnceLimits() onceLimits { return onceLimits{outcomes: 16 << 20, bytes: 2 << 30} }
@@ -55,6 +56,10 @@ type outcome struct {
 
 func (o *outcome) live(clock uint64) bool { return o.decided+onceKeep > clock }
 func (o *outcome) bytes() uint64          { return o.size + outcomeOverheadBytes }
+
+// answerBytes returns the size of the bodies of all outcomes. Their overhead doesn't count for the limit of bytes: that of many
+// small outcomes would leave no room for big ones.
+func (s *state) answerBytes() uint64 { return s.outcomeBytes - s.outcomes*outcomeOverheadBytes }
 
 // pieces returns the number of pieces of the body, 0 if the body is stored in the outcome's record.
 func (o *outcome) pieces() uint32 {
@@ -228,6 +233,26 @@ func (b *batch) gone(h onceHash, ms uint64) bool {
 	return ok && (o == nil || o.decided != ms)
 }
 
+const (
+	// smallAnswerBytes is the largest size of a small answer.
+	smallAnswerBytes = 256
+	// answerOpBytes estimates the size of an operation's result in an outcome, without keys and values.
+	answerOpBytes = 8
+	// answerItemBytes estimates the size of the attributes of an item.
+	answerItemBytes = 20
+)
+
+// checkAnswer returns an error if there is no room for the outcome of a transaction with so many operations that returns so
+// many bytes of items. Only small answers may fill the second half of the table. Otherwise a client could fill it
+// by 256 requests for a value of 8 MiB, or by some thousand requests of 100 000 operations, and keep the writes of all others
+// out.
+func (b *batch) checkAnswer(ops int, returned uint64) error {
+	if uint64(ops)*answerOpBytes+returned > smallAnswerBytes && b.f.state.answerBytes() >= b.f.limits.bytes/2 {
+		return errOnceFull()
+	}
+	return nil
+}
+
 func errOnceFull() *kv.Error {
 	e := kv.NotApplied(kv.CodeOverloaded, "the cluster cannot store more outcomes of idempotency keys; try again later, or without a key")
 	e.RetryAfter = 5 * time.Second
@@ -300,10 +325,16 @@ func (b *batch) applyOnce(body []byte, answer bool) (Result, error) {
 	if was, err = b.outcome(head.hash); err != nil { // forget may have removed it
 		return Result{}, err
 	}
-	if was == nil && (s.outcomes >= b.f.limits.outcomes || s.outcomeBytes >= b.f.limits.bytes) {
+	limits := b.f.limits
+	if d.b[0] == cmdAccess { // an administrator must be able to revoke the token that has filled the table
+		limits = onceLimits{2 * limits.outcomes, 2 * limits.bytes}
+	}
+	if was == nil && (s.outcomes >= limits.outcomes || s.answerBytes() >= limits.bytes) {
 		return refuse(errOnceFull())
 	}
+	b.once = true
 	res, err := b.applyCommand(d.b, true)
+	b.once = false
 	if err != nil || res.Err != nil && res.Err.Code == kv.CodeOverloaded {
 		return res, err // not stored, because the client retries with the same key
 	}

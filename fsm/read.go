@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/kv"
@@ -157,9 +158,15 @@ func (f *FSM) DeletedBytes(tx kv.Txn) (n int64, err error) {
 	}
 	defer im.close()
 	for _, ops := range [][]kv.Op{tx.Then, tx.Else} {
-		left := kv.MaxTouchedKeys
+		left, last := kv.MaxTouchedKeys, ""
 		count := func(key string, r *record) {
 			left--
+			for name := range kv.Directories(key) {
+				if !strings.HasPrefix(last, name) { // its counter is written once
+					n += 2*int64(len(name)) + changeBytes
+				}
+			}
+			last = key
 			// The history, the tombstone, the change block and the engine's lists of both entries contain the key.
 			n += int64(r.cost(key)) + 4*int64(len(key)) + changeBytes
 		}

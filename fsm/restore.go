@@ -328,6 +328,7 @@ func (b *batch) load(was *restoring, d *decoder) error {
 		}
 		entries[key] = rec
 	}
+	counters := directories{set: r.set}
 	for _, key := range keys {
 		v, found, err := b.view.image.r.Get(r.set.currentKey(key))
 		if err != nil {
@@ -344,7 +345,11 @@ func (b *batch) load(was *restoring, d *decoder) error {
 			rec = nil // the key has expired since the backup
 		}
 		b.loadRecord(&r, key, old, rec)
+		if err := counters.count(b.view.image.r, key, old, rec); err != nil {
+			return err
+		}
 	}
+	r.live += counters.write(b.w)
 	r.next++
 	b.restoring(&r)
 	return nil
@@ -416,6 +421,7 @@ func (b *batch) switchTo(r *restoring, rev kv.Revision, next restored) kv.Restor
 	}
 	f.digest = &digest{full: r.digest.full, content: r.digest.content, base: s.base}
 	f.checkpoint(b.w)
+	f.directories = directories{set: r.set}
 	f.scrub = nil
 	f.passed.Store(nil)
 	f.generation++

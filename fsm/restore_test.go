@@ -159,7 +159,7 @@ func TestReplacedDataIsRemoved(t *testing.T) {
 			n++
 		}
 	}
-	if n != 5 { // a record, three pieces and an expiry
+	if n != 6 { // a record, three pieces, an expiry and the counter of all keys
 		t.Errorf("%d keys", n)
 	}
 	m.checkDigest()

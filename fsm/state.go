@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
@@ -14,7 +13,16 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-const stateVersion = 2
+const stateVersion = 3
+
+// olderFormatError reports the version of a state from before the first release. Such data is not damaged.
+type olderFormatError byte
+
+func (v olderFormatError) Error() string {
+	return fmt.Sprintf("state format version %d is of an older version of sett: save a backup with that version, and restore it into a new cluster", byte(v))
+}
+
+func (olderFormatError) Unwrap() error { return kv.ErrUnknownVersion }
 
 // firstRevision is the revision of an empty store.
 const firstRevision = 1
@@ -83,7 +91,11 @@ func decodeState(b []byte) (s state, err error) {
 		return state{rev: firstRevision, base: firstRevision, compact: firstRevision, level: firstLevel}, nil
 	}
 	d := decoder{b: b}
-	if v := d.byte(); d.err == nil && v != stateVersion {
+	switch v := d.byte(); {
+	case d.err != nil:
+	case v > 0 && v < stateVersion:
+		return s, olderFormatError(v)
+	case v != stateVersion:
 		return s, fmt.Errorf("state format version %d: %w", v, kv.ErrUnknownVersion)
 	}
 	for _, n := range s.fields() {
@@ -104,6 +116,10 @@ const (
 	smallDigest   = "digest"
 	smallRestore  = "restore"
 	smallRestored = "restored"
+	smallAccess   = "access"
+	smallPolicies = "policy/"
+	smallTokens   = "token/"
+	smallQuotas   = "quota/"
 )
 
 // small is the replicated state other than keys. It is stored in the data store and cached in memory.
@@ -115,6 +131,8 @@ type small struct {
 	pins        []pin                      // in the order in which they were made
 	restore     *restoring                 // in progress, or nil; replaced, never changed
 	restored    []restored                 // the last complete ones, in their order
+	access      *access
+	quotas      map[string]kv.Quota // by directory; replaced, never changed
 }
 
 type clusterJSON struct {
@@ -124,7 +142,7 @@ type clusterJSON struct {
 
 // loadSmall reads the small state, and the digest's newest checkpoint if there is one.
 func loadSmall(r *engine.Reader) (*small, *checkpoint, error) {
-	s, cp := &small{records: map[string]kv.MemberRecord{}}, &checkpoint{rev: firstRevision}
+	s, cp := &small{records: map[string]kv.MemberRecord{}, access: newAccess(), quotas: map[string]kv.Quota{}}, &checkpoint{rev: firstRevision}
 	it := r.Scan(engine.ScanOptions{Start: smallKey(""), End: []byte{spaceSmall + 1}})
 	defer it.Close()
 	for it.Next() {
@@ -149,10 +167,17 @@ func loadSmall(r *engine.Reader) (*small, *checkpoint, error) {
 			s.restore, err = decodeRestoring(v)
 		case name == smallRestored:
 			err = decodeJSON(v, &s.restored)
+		case strings.HasPrefix(name, smallQuotas):
+			var q kv.Quota
+			err = decodeJSON(v, &q)
+			s.quotas[strings.TrimPrefix(name, smallQuotas)] = q
 		case name == smallDigest:
 			cp, err = decodeCheckpoint(v)
 		default:
-			err = kv.ErrUnknownVersion
+			var ok bool
+			if ok, err = s.access.load(name, v); !ok {
+				err = kv.ErrUnknownVersion
+			}
 		}
 		if err != nil {
 			return nil, nil, damaged(err, "the state %q cannot be read", name)
@@ -183,12 +208,4 @@ func decodeJSON(b []byte, v any) error {
 		return fmt.Errorf("%w: %w", kv.ErrUnknownVersion, err)
 	}
 	return err
-}
-
-func sortedRecords(m map[string]kv.MemberRecord) []kv.MemberRecord {
-	out := make([]kv.MemberRecord, 0, len(m))
-	for _, id := range slices.Sorted(maps.Keys(m)) {
-		out = append(out, m[id])
-	}
-	return out
 }

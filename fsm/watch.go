@@ -36,6 +36,8 @@ type Watcher struct {
 	wake  chan struct{} // one token
 	// debt is the cost of the last batch, for which the watcher has not waited yet. See pacer.
 	debt int
+	// since is when Next began to wait. A call that ctx ended leaves it to the next one.
+	since time.Time
 	// within is the number of changes of revision next that were returned or skipped. It is not 0 only if the revision
 	// is too big for memory and is returned in parts.
 	within int
@@ -130,10 +132,18 @@ func (w *Watcher) Close() {
 // Next blocks until there are changes and returns their events in order, whole revisions at a time. A revision that is
 // too big for memory is returned in parts. If there are no events for Watch.Progress, Next returns the revision up to
 // which the watcher has received everything. It returns compacted if history was compacted before the watcher read it.
-func (w *Watcher) Next(ctx context.Context) (kv.WatchBatch, error) {
+func (w *Watcher) Next(ctx context.Context) (answer kv.WatchBatch, err error) {
+	if w.since.IsZero() {
+		w.since = time.Now()
+	}
+	defer func() {
+		if err == nil {
+			w.since = time.Time{}
+		}
+	}()
 	var progress <-chan time.Time
 	if w.watch.Progress > 0 {
-		timer := time.NewTimer(w.watch.Progress)
+		timer := time.NewTimer(w.watch.Progress - time.Since(w.since))
 		defer timer.Stop()
 		progress = timer.C
 	}

@@ -614,3 +614,22 @@ func TestWatchGoesOnWhereTold(t *testing.T) {
 		t.Errorf("from %d, as told: %+v, %v", e.OldestRevision, b, err)
 	}
 }
+
+// A watch reports its progress in time, also if each call of Next is interrupted before.
+func TestInterruptedWatchReportsProgress(t *testing.T) {
+	m := newMachine(t)
+	w, err := m.Watch(kv.Watch{Progress: 100 * time.Millisecond})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	for range 1000 {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		_, err := w.Next(ctx)
+		cancel()
+		if err == nil {
+			return
+		}
+	}
+	t.Error("no progress was reported")
+}

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"sync"
-	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -12,64 +11,84 @@ import (
 // requestWeight is the weight of a write besides its body: key, headers, command and its place in the proposal queue.
 const requestWeight = 1 << 10
 
-// admission bounds the bytes of the requests in flight on this node. It never queues: it rejects a request that doesn't
-// fit, so that overload costs the node nothing.
+// admission bounds the bytes, or the number, of the requests in flight on this node. It never queues: it rejects a request
+// that doesn't fit, so that overload costs the node nothing.
+//
+// One token may use the whole capacity. A quarter more is then left for the other tokens, so that it can't keep them out.
 type admission struct {
 	capacity int64
 	gauge    prometheus.Gauge
 
-	mu   sync.Mutex
-	used int64
+	mu      sync.Mutex
+	used    int64
+	byToken map[string]int64 // no entry is 0
 }
 
 func newAdmission(capacity int64, gauge prometheus.Gauge) *admission {
-	return &admission{capacity: capacity, gauge: gauge}
+	return &admission{capacity: capacity, gauge: gauge, byToken: map[string]int64{}}
 }
 
-// room reports whether a request that holds held bytes may take n more. A request bigger than the whole capacity fits
-// when no other request holds any bytes.
-func (a *admission) room(n, held int64) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.roomLocked(n, held)
-}
-
-func (a *admission) roomLocked(n, held int64) bool {
-	return a.used+n <= a.capacity || a.used == held
-}
-
-// grant is the part of the admitted bytes that one request holds. Only one goroutine may use it.
+// grant is the part of an admission that one request holds. Only one goroutine may use it.
 type grant struct {
-	a    *admission
-	held int64
+	a     *admission
+	token string // its name, or ""; it must not change while the grant holds anything
+	spare int64  // how far the request may exceed the capacity
+	held  int64
 }
 
-// grow takes n more bytes, or fails with code overloaded.
+// fits reports whether the grant may grow by n. A request bigger than the whole capacity fits when no other request holds
+// anything.
+func (g *grant) fits(n int64) bool {
+	g.a.mu.Lock()
+	defer g.a.mu.Unlock()
+	return g.fitsLocked(n)
+}
+
+func (g *grant) fitsLocked(n int64) bool {
+	a := g.a
+	if a.used+n <= a.capacity+g.spare || a.used == g.held {
+		return true
+	}
+	reserve := a.capacity / 4
+	if g.token == "" || a.byToken[g.token]+n > reserve*3/4 {
+		return false
+	}
+	taken := a.capacity // or more, by a request that was alone
+	for _, held := range a.byToken {
+		taken = max(taken, held)
+	}
+	return a.used+n <= taken+reserve
+}
+
+// grow takes n more, or fails with code overloaded.
 func (g *grant) grow(n int64) error {
 	g.a.mu.Lock()
-	ok := g.a.roomLocked(n, g.held)
-	if ok {
-		g.a.used += n
-		g.held += n
-	}
-	g.a.mu.Unlock()
-	if !ok {
+	defer g.a.mu.Unlock()
+	if !g.fitsLocked(n) {
 		return errOverloaded()
 	}
-	g.a.gauge.Add(float64(n))
+	g.addLocked(n)
 	return nil
 }
 
-// release returns all bytes of the grant. It may be called more than once.
+// release returns all that the grant holds. It may be called more than once.
 func (g *grant) release() {
 	if g.held == 0 {
 		return
 	}
 	g.a.mu.Lock()
-	g.a.used -= g.held
-	g.a.mu.Unlock()
-	g.a.gauge.Sub(float64(g.held))
-	g.held = 0
+	defer g.a.mu.Unlock()
+	g.addLocked(-g.held)
+}
+
+func (g *grant) addLocked(n int64) {
+	a := g.a
+	g.held += n
+	a.used += n
+	a.gauge.Add(float64(n))
+	if a.byToken[g.token] += n; a.byToken[g.token] == 0 {
+		delete(a.byToken, g.token)
+	}
 }
 
 // admitRead counts bytes that are about to be read for the answer. They stay in memory until the client has received
@@ -93,29 +112,6 @@ func errOverloaded() *kv.Error {
 // connection's buffers and its headers. It was measured with 20 000 such requests.
 const waitingBytes = 14 << 10
 
-// counter bounds how many requests of a kind are served at once.
-type counter struct {
-	limit int64
-	gauge prometheus.Gauge
-	n     atomic.Int64
-}
-
 // adminRequests is how many requests about the cluster are served beyond the limit. An administrator must reach a node
 // whose clients all wait for a leader.
 const adminRequests = 64
-
-// enter reports whether one more request may be served, with up to spare requests beyond the limit. If so, the caller
-// must call leave when the request ends.
-func (c *counter) enter(spare int64) bool {
-	if c.n.Add(1) > c.limit+spare {
-		c.n.Add(-1)
-		return false
-	}
-	c.gauge.Inc()
-	return true
-}
-
-func (c *counter) leave() {
-	c.n.Add(-1)
-	c.gauge.Dec()
-}

@@ -12,10 +12,10 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// Store is the interface through which the handlers use the store. Every node offers all of it. All methods are safe for
-// concurrent use and return when their context ends. Each error is a *kv.Error, whose outcome says whether a write was
-// applied. The *kv.Work is never nil.
-type Store interface {
+// Session executes the operations of one caller, and refuses what the caller may not do. Every node offers all of it. All
+// methods are safe for concurrent use and return when their context ends. Each error is a *kv.Error, whose outcome says
+// whether a write was applied. The *kv.Work is never nil.
+type Session interface {
 	// Get reads one key. It returns the revision at which the answer is valid, also together with kv.ErrNotFound. It calls
 	// admit before it reads the value, and returns its error.
 	Get(ctx context.Context, key string, o kv.ReadOptions, admit kv.Admit, w *kv.Work) (kv.Item, kv.Revision, error)
@@ -43,6 +43,13 @@ type Store interface {
 	Pins(ctx context.Context, o kv.ReadOptions, w *kv.Work) ([]kv.Pin, error)
 	// SetSettings changes some cluster settings and returns all settings in force.
 	SetSettings(ctx context.Context, c kv.SettingsChange, w *kv.Work) (kv.ClusterSettings, error)
+	// Usage returns what the directories of q hold, and the name with which the list goes on, or "" at its end.
+	Usage(ctx context.Context, q kv.UsageQuery, w *kv.Work) (list []kv.Usage, next string, rev kv.Revision, err error)
+	Quotas(ctx context.Context, w *kv.Work) ([]kv.DirectoryQuota, error)
+	SetQuota(ctx context.Context, q kv.DirectoryQuota, w *kv.Work) error
+	// Access returns all policies and tokens, and ChangeAccess changes them.
+	Access(ctx context.Context, w *kv.Work) ([]kv.Policy, []kv.Token, error)
+	ChangeAccess(ctx context.Context, c kv.AccessChange, once kv.Once, w *kv.Work) (replayed bool, err error)
 
 	// Changes of the membership succeed if there is nothing left to do. AddMember then returns false for added.
 	AddMember(ctx context.Context, spec kv.MemberSpec, w *kv.Work) (m kv.Member, added bool, err error)
@@ -53,13 +60,23 @@ type Store interface {
 	// Transfer hands leadership to the member with the id to, or to any member if to is empty. It returns the new
 	// leader's id once that member leads.
 	Transfer(ctx context.Context, to string, w *kv.Work) (leader string, err error)
+
+	// Snapshot makes this node take a Raft snapshot and returns the log index that the snapshot covers.
+	Snapshot(ctx context.Context) (index uint64, err error)
+	// May returns an error if the caller lacks a right on the cluster.
+	May(ctx context.Context, right kv.Right) error
+	// Err returns an error if the caller's token has ended since the login. It never waits.
+	Err() error
+	// Caller returns the name of the caller's token, or "" while requests need none.
+	Caller() string
+}
+
+// Store describes the cluster and this node.
+type Store interface {
 	Cluster(ctx context.Context) kv.ClusterInfo
 	// Leader returns the leader that this node knows. AwaitLeader waits until it knows a leader with an HTTP address.
 	Leader() (l kv.LeaderInfo, ok bool)
 	AwaitLeader(ctx context.Context) (kv.LeaderInfo, error)
-
-	// The methods below concern this node only.
-
 	Status() kv.Status
 	// StorageStats describes this node's databases. It reads their folders, but no data.
 	StorageStats() kv.StorageStats
@@ -74,15 +91,15 @@ type Store interface {
 	Settings() kv.ClusterSettings
 	// Now returns the cluster's time. After a start it may have to wait for a leader.
 	Now(ctx context.Context) (time.Time, error)
-	// Snapshot makes this node take a Raft snapshot and returns the log index that the snapshot covers.
-	Snapshot(ctx context.Context) (index uint64, err error)
 }
 
-// Config configures a Server. ID and Store are required; every other field has a default.
+// Config configures a Server. ID, Store and Login are required; every other field has a default.
 type Config struct {
 	// ID is this node's id.
 	ID    string
 	Store Store
+	// Login returns the session of the bearer of a token, which may be empty.
+	Login func(ctx context.Context, token string) (Session, error)
 	// Metrics is served at /metrics. New registers this package's metrics with it. Nil means a new registry.
 	Metrics *prometheus.Registry
 	// Logger may be nil, which discards all messages.
@@ -91,12 +108,20 @@ type Config struct {
 	Version string
 
 	// TLS, if not nil, is used for all connections.
-	TLS *tls.Config
+	TLS    *tls.Config
+	Limits Limits
+	// AllowedHosts are the names for which the server answers requests. None means all names.
+	AllowedHosts []string
+	// CORSOrigins are the origins, such as https://app.example, whose pages may use the API from a browser.
+	CORSOrigins []string
+	// Audit, if not nil, gets a record of each write, each refusal and each change of the cluster.
+	Audit *slog.Logger
+	// HashAuditKeys makes the records of Audit have the SHA-256 of keys, prefixes and cursors instead of themselves.
+	HashAuditKeys bool
 	// MaxInflightBytes bounds the bytes of the bodies and proposals in flight. Requests beyond it are answered with 429.
 	// Default 64 MiB.
 	MaxInflightBytes int64
-	// MaxConns bounds the open client connections. Connections beyond it are answered with 503 and closed. Default
-	// DefaultMaxConns.
+	// MaxConns bounds the open client connections. Connections beyond it are answered with 429 and closed. Default 16384.
 	MaxConns int
 	// MaxWatches bounds the open watches. Watches beyond it are answered with 429. Default 16384.
 	MaxWatches int
@@ -112,8 +137,6 @@ type Config struct {
 
 // Constants of the HTTP API.
 const (
-	// DefaultMaxConns is the default of Config.MaxConns.
-	DefaultMaxConns = 16384
 	// ProgressBytes per Config.ProgressTimeout is the lowest rate at which a client may send or receive a body.
 	ProgressBytes = 32 << 10
 	// MaxAdminBodyBytes bounds the JSON body of cluster operations.
@@ -133,7 +156,7 @@ func (c Config) withDefaults() Config {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.Metrics = cmp.Or(c.Metrics, prometheus.NewRegistry())
 	c.MaxInflightBytes = cmp.Or(c.MaxInflightBytes, 64<<20)
-	c.MaxConns = cmp.Or(c.MaxConns, DefaultMaxConns)
+	c.MaxConns = cmp.Or(c.MaxConns, 16384)
 	c.MaxWatches = cmp.Or(c.MaxWatches, 16384)
 	c.WatchProgress = cmp.Or(c.WatchProgress, 5*time.Second)
 	c.HeaderTimeout = cmp.Or(c.HeaderTimeout, 5*time.Second)

@@ -20,12 +20,13 @@ const firstReadBytes = 64 << 10
 // and must send the whole body before the request's deadline. The HTTP server removes the last read deadline at the end
 // of the body.
 type bodyState struct {
-	x    *exchange
-	src  io.ReadCloser
-	left int         // bytes until the read deadline moves
-	last time.Time   // end of the last Read of a body without a deadline
-	eof  atomic.Bool // the whole body has been read
-	slow bool        // reading ended at a deadline
+	x     *exchange
+	taken int64 // bytes that were read
+	src   io.ReadCloser
+	left  int         // bytes until the read deadline moves
+	last  time.Time   // end of the last Read of a body without a deadline
+	eof   atomic.Bool // the whole body has been read
+	slow  bool        // reading ended at a deadline
 	// begun is set by the first Read, which asks a client that sent Expect: 100-continue for the body.
 	begun bool
 	// stop, if not nil, is closed to end reading.
@@ -85,10 +86,17 @@ func (b *bodyState) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	b.begun = true
+	paced := b.x.deadline.IsZero() && b.x.s.cfg.Limits.Bytes > 0
+	if paced {
+		p = p[:min(len(p), ProgressBytes)]
+	}
 	if b.x.deadline.IsZero() && time.Since(b.last) > time.Second {
 		b.left = 0 // the handler did not read for a while, so the read deadline may have passed
 	}
 	if b.left <= 0 {
+		if err := b.x.tokenErr(); err != nil {
+			return 0, err
+		}
 		d := time.Now().Add(b.x.s.cfg.ProgressTimeout)
 		if !b.x.deadline.IsZero() && b.x.deadline.Before(d) {
 			d = b.x.deadline
@@ -105,6 +113,15 @@ func (b *bodyState) Read(p []byte) (int, error) {
 	}
 	n, err := b.src.Read(p)
 	b.left -= n
+	if !paced || b.taken < ProgressBytes {
+		b.x.s.callers.used(b.x.callers, n)
+	}
+	if paced && endsPiece(b.taken, n) {
+		_ = b.x.ctl.SetReadDeadline(time.Time{}) // over HTTP/2 it would end the stream during the wait
+		b.x.pace(b.stop)
+		b.left = 0
+	}
+	b.taken += int64(n)
 	if b.x.deadline.IsZero() {
 		b.last = time.Now()
 	}
@@ -147,10 +164,11 @@ func (x *exchange) linger() {
 	}
 	if x.r.ProtoMajor > 1 {
 		// One connection can have hundreds of such streams, so they count as requests in flight.
-		if !x.s.requests.enter(0) {
+		place := grant{a: x.s.requests}
+		if place.grow(1) != nil {
 			return
 		}
-		defer x.s.requests.leave()
+		defer place.release()
 	}
 	end := time.Now().Add(lingerTime)
 	if err := x.ctl.SetReadDeadline(end); err != nil {
@@ -190,7 +208,7 @@ func (x *exchange) checkBody(what string, limit uint64) error {
 	if n > 0 && uint64(n) > limit {
 		return wire.TooLarge(what, limit)
 	}
-	if n > 0 && !x.s.admission.room(n, x.grant.held) {
+	if n > 0 && !x.grant.fits(n) {
 		return errOverloaded()
 	}
 	return nil
@@ -246,7 +264,10 @@ func (x *exchange) readBody(what string, limit uint64) ([]byte, error) {
 
 func (x *exchange) bodyError(err error, what string, limit uint64) error {
 	var tooBig *http.MaxBytesError
+	var ended *kv.Error
 	switch {
+	case errors.As(err, &ended):
+		return ended
 	case errors.As(err, &tooBig):
 		return wire.TooLarge(what, limit)
 	case x.body.slow:

@@ -298,9 +298,9 @@ func TestFirstRequestAtTheLastMoment(t *testing.T) {
 // TestHTTP2HasNoTimeForItsHeaders: the first byte of a connection starts the time for the headers
 // over HTTP/1 only.
 func TestHTTP2HasNoTimeForItsHeaders(t *testing.T) {
-	for first, want := range map[string]bool{"PRI * HTTP/2.0": false, "PUT /v1/kv/a": true} {
+	for first, want := range map[string]bool{preface: false, "PUT /v1/kv/a": true} {
 		c := &deadlineConn{first: first}
-		if _, err := (&limitedConn{Conn: c, header: time.Second}).Read(make([]byte, 14)); err != nil {
+		if _, err := newFixture(t).srv.newConn(c, func() {}).Read(make([]byte, len(preface))); err != nil {
 			t.Fatal(err)
 		}
 		if c.timed != want {
@@ -318,7 +318,7 @@ type deadlineConn struct {
 
 func (c *deadlineConn) Read(p []byte) (int, error) { return copy(p, c.first), nil }
 
-func (c *deadlineConn) SetReadDeadline(time.Time) error {
-	c.timed = true
+func (c *deadlineConn) SetReadDeadline(at time.Time) error {
+	c.timed = !at.IsZero()
 	return nil
 }

@@ -26,10 +26,19 @@ const (
 	headerExpiresAt      = "Sett-Expires-At"
 )
 
+// protection has the headers of all answers that don't set them otherwise. A value can be a page for a browser: the headers
+// keep its scripts from running, and other sites from showing it or reading it.
+var protection = http.Header{
+	"Cache-Control":                {"no-store"},
+	"Content-Security-Policy":      {"default-src 'none'; frame-ancestors 'none'; sandbox"},
+	"Cross-Origin-Resource-Policy": {"same-origin"},
+	"X-Content-Type-Options":       {"nosniff"},
+}
+
 const maxRequestIDBytes = 128
 
 // exchange is one request and its answer. Handlers use it as their http.ResponseWriter. WriteHeader adds the headers that
-// every answer carries. Only the goroutine that serves the request may use it.
+// all answers share. Only the goroutine that serves the request may use it.
 type exchange struct {
 	http.ResponseWriter
 	s     *Server
@@ -37,9 +46,14 @@ type exchange struct {
 	ctl   *http.ResponseController
 	start time.Time
 
-	route    string // name in the route table, "none" if there is none
+	route    string   // name in the route table, "none" if there is none
+	allowed  []string // names of the query parameters that the route knows
 	id       string
 	write    bool // the method can change data: errors carry an outcome
+	session  Session
+	callers  []string   // whose limits the request counts for
+	outcome  kv.Outcome // of a failed write
+	notes    auditNotes
 	params   params
 	work     kv.Work
 	deadline time.Time
@@ -58,6 +72,8 @@ type exchange struct {
 	paused bool
 	armed  bool // the write deadline was moved and nothing was written since
 
+	late   int  // pieces since the token has ended
+	cut    bool // the answer must end incomplete
 	status int
 	sent   int64
 }
@@ -73,10 +89,20 @@ func (s *Server) serve(next http.Handler) http.Handler {
 			route: "none", id: requestID(r), write: !safeMethod(r.Method),
 			grant: grant{a: s.admission},
 		}
+		if r.ProtoMajor > 1 {
+			release, ok := s.headers.take(r)
+			defer release()
+			if !ok {
+				panic(http.ErrAbortHandler) // a client that doesn't read could keep an answer, and so the headers, waiting
+			}
+		}
 		x.body.init(x)
 		defer x.finish()
 		defer x.onPanic()
 		next.ServeHTTP(x, r)
+		if x.cut {
+			panic(http.ErrAbortHandler)
+		}
 	})
 }
 
@@ -150,27 +176,41 @@ func (x *exchange) WriteHeader(status int) {
 		return
 	}
 	x.status = status
+	x.audit(status)
 	h := x.Header()
-	self := x.s.cfg.ID
-	h.Set(headerNode, self)
+	h.Set(headerNode, x.s.cfg.ID)
 	h.Set(headerRequestID, x.id)
-	h.Set("X-Content-Type-Options", "nosniff")
+	for name, value := range protection {
+		if _, ok := h[name]; !ok {
+			h[name] = value
+		}
+	}
+	x.shareAnswer(h)
 	if x.s.cfg.Version != "" {
 		h.Set("Server", "sett/"+x.s.cfg.Version)
 	}
+	if x.mayTell(status) {
+		x.describe(h)
+	} else if c := http2Conn(x.r); c != nil && c.share.tight() {
+		h.Set("Connection", "close") // the server sends GOAWAY, and the client goes on with a new connection
+	}
+	x.extendWrite()
+	x.ResponseWriter.WriteHeader(status)
+}
+
+// describe adds the headers about the cluster and about the work that the request took.
+func (x *exchange) describe(h http.Header) {
 	if !x.revisionKnown {
 		x.revision = x.s.cfg.Store.Revision()
 	}
 	h.Set(headerRevision, strconv.FormatUint(uint64(x.revision), 10))
-	h.Set(headerServedBy, cmp.Or(x.work.By, self))
+	h.Set(headerServedBy, cmp.Or(x.work.By, x.s.cfg.ID))
 	if leader, _ := x.s.cfg.Store.Leader(); leader.ID != "" {
 		h.Set(headerLeader, leader.ID)
 	}
 	if x.params.flag("timing") {
 		h.Set("Server-Timing", serverTiming(x.work))
 	}
-	x.extendWrite()
-	x.ResponseWriter.WriteHeader(status)
 }
 
 // Write implements http.ResponseWriter. The client has Config.ProgressTimeout to receive each ProgressBytes. A client
@@ -182,6 +222,15 @@ func (x *exchange) Write(p []byte) (int, error) {
 	done := 0
 	for {
 		piece := p[done:min(len(p), done+ProgressBytes)]
+		if !x.paused || x.sent < ProgressBytes {
+			x.s.callers.used(x.callers, len(piece))
+		}
+		if !x.cut && endsPiece(x.sent, len(piece)) { // short answers and progress marks pass
+			x.checkpoint()
+		}
+		if x.cut {
+			return done, http.ErrAbortHandler
+		}
 		if !x.armed {
 			x.extendWrite()
 		}
@@ -193,6 +242,23 @@ func (x *exchange) Write(p []byte) (int, error) {
 			x.rest()
 			return done, err
 		}
+	}
+}
+
+// gracePieces is how many ProgressBytes an answer may send after the end of its token. A stream needs them to reach the line
+// that says why it ends.
+const gracePieces = 4
+
+// checkpoint runs once for each ProgressBytes of an answer. It paces a stream, and counts the pieces after the end of the token.
+func (x *exchange) checkpoint() {
+	if x.paused && x.s.cfg.Limits.Bytes > 0 {
+		x.rest()
+		x.pace(nil)
+		x.cut = x.r.Context().Err() != nil // pace doesn't wait then, but a client that has half-closed reads on
+	}
+	if x.tokenErr() != nil {
+		x.late++
+		x.cut = x.cut || x.late > gracePieces
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -127,6 +128,37 @@ func (f *fakeStore) StorageStats() kv.StorageStats {
 	}
 }
 
+func (f *fakeStore) May(context.Context, kv.Right) error { return f.fail }
+func (f *fakeStore) Err() error                          { return nil }
+func (f *fakeStore) Caller() string                      { return f.caller }
+
+func (f *fakeStore) Usage(context.Context, kv.UsageQuery, *kv.Work) ([]kv.Usage, string, kv.Revision, error) {
+	return []kv.Usage{{Keys: 2, Bytes: 9, Quota: kv.Quota{Keys: 5}}, {Directory: "\xff/", Keys: 1, Bytes: 4}}, "b/", 7, f.fail
+}
+
+func (f *fakeStore) Quotas(context.Context, *kv.Work) ([]kv.DirectoryQuota, error) {
+	return slices.Clone(f.quotas), f.fail
+}
+
+func (f *fakeStore) SetQuota(_ context.Context, q kv.DirectoryQuota, _ *kv.Work) error {
+	f.quotas = append(f.quotas, q)
+	return f.fail
+}
+
+func (f *fakeStore) Access(context.Context, *kv.Work) ([]kv.Policy, []kv.Token, error) {
+	return slices.Clone(f.policies), slices.Clone(f.tokens), f.fail
+}
+
+func (f *fakeStore) ChangeAccess(_ context.Context, c kv.AccessChange, _ kv.Once, _ *kv.Work) (bool, error) {
+	if c.SetPolicy != nil {
+		f.policies = append(f.policies, *c.SetPolicy)
+	}
+	if c.SetToken != nil {
+		f.tokens = append(f.tokens, *c.SetToken)
+	}
+	return false, f.fail
+}
+
 func (f *fakeStore) Live() error       { return f.live }
 func (f *fakeStore) Absent() error     { return f.absent }
 func (f *fakeStore) Ready() []kv.Check { return f.checks }
@@ -140,7 +172,7 @@ type fixture struct {
 func newFixture(t testing.TB, change ...func(*Config)) *fixture {
 	t.Helper()
 	f := &fixture{store: newFakeStore()}
-	cfg := Config{ID: "n1", Store: f.store, Version: "test"}
+	cfg := Config{ID: "n1", Store: f.store, Login: func(context.Context, string) (Session, error) { return f.store, nil }, Version: "test"}
 	for _, c := range change {
 		c(&cfg)
 	}

@@ -34,6 +34,10 @@ type fakeStore struct {
 	once     map[string]fakeOutcome
 	pins     []kv.Pin
 	settings kv.ClusterSettings
+	policies []kv.Policy
+	quotas   []kv.DirectoryQuota
+	tokens   []kv.Token
+	caller   string
 	txns     []kv.Txn
 	reads    []kv.ReadOptions
 	now      time.Time

@@ -46,12 +46,10 @@ func (s *Server) probe(checks func() []kv.Check) handler {
 			}
 			lines = append(lines, line)
 		}
-		h := x.Header()
-		h.Set("Cache-Control", "no-store")
 		switch {
 		case x.params.flag("verbose"):
 			if status != http.StatusOK {
-				h.Set("Retry-After", "1")
+				x.Header().Set("Retry-After", "1")
 			}
 			return x.writeBytes(status, "text/plain; charset=utf-8", []byte(strings.Join(lines, "\n")+"\n"))
 		case status != http.StatusOK:

@@ -20,7 +20,7 @@ func (s *Server) postCompact(ctx context.Context, x *exchange) error {
 	if f.Revision == 0 {
 		return kv.Errorf(kv.CodeInvalidArgument, `the JSON body names no revision; it takes {"revision": R}, R being the oldest revision to be kept`)
 	}
-	c, err := s.cfg.Store.Compact(ctx, f.Revision, &x.work)
+	c, err := x.session.Compact(ctx, f.Revision, &x.work)
 	return x.writeResult(wire.Compaction(c), err)
 }
 
@@ -30,7 +30,7 @@ func (s *Server) getPins(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	pins, err := s.cfg.Store.Pins(ctx, opts, &x.work)
+	pins, err := x.session.Pins(ctx, opts, &x.work)
 	return x.writeResult(wire.NewPins(pins), err)
 }
 
@@ -48,7 +48,7 @@ func (s *Server) postPin(ctx context.Context, x *exchange) error {
 	if ttl > kv.MaxPinTTL {
 		return kv.Errorf(kv.CodeInvalidArgument, "the JSON body has a ttl of more than %s, which is how long a pin may hold history", kv.FormatDuration(kv.MaxPinTTL))
 	}
-	p, replayed, err := s.cfg.Store.Pin(ctx, f.Revision, ttl, x.once(body), &x.work)
+	p, replayed, err := x.session.Pin(ctx, f.Revision, ttl, x.once(body), &x.work)
 	x.setReplayed(replayed)
 	return x.writeResult(wire.Pin(p), err)
 }
@@ -62,7 +62,7 @@ func (s *Server) deletePin(ctx context.Context, x *exchange) error {
 	if err := x.noBody(); err != nil {
 		return err
 	}
-	replayed, err := s.cfg.Store.Unpin(ctx, id, x.once(nil), &x.work)
+	replayed, err := x.session.Unpin(ctx, id, x.once(nil), &x.work)
 	x.setReplayed(replayed)
 	if err != nil {
 		return err

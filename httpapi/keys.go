@@ -70,7 +70,7 @@ func (s *Server) getKey(ctx context.Context, x *exchange) error {
 		return err
 	}
 
-	item, rev, err := s.cfg.Store.Get(ctx, key, opts, x.admitRead, &x.work)
+	item, rev, err := x.session.Get(ctx, key, opts, x.admitRead, &x.work)
 	if err == nil || errors.Is(err, kv.ErrNotFound) {
 		x.setRevision(rev)
 	}
@@ -90,6 +90,7 @@ func (x *exchange) answerItem(item kv.Item, ifMatch match, err error) error {
 	}
 	h := x.Header()
 	h.Set("ETag", etag(item.ModRevision))
+	h.Set("Cache-Control", "private, no-cache") // a client may keep it, and must ask each time whether it has changed
 	h.Set("Vary", "Accept")
 	h.Set(headerCreateRevision, strconv.FormatUint(uint64(item.CreateRevision), 10))
 	h.Set(headerVersion, strconv.FormatUint(item.Version, 10))
@@ -213,7 +214,7 @@ func (s *Server) postKey(ctx context.Context, x *exchange) error {
 			return err
 		}
 	default:
-		return badParam("op", "%s is none of incr, append, touch", quote(v))
+		return badParam("op", "%s is unknown; use incr, append or touch", quote(v))
 	}
 	for name, kind := range map[string]kv.OpKind{"by": kv.OpIncr, "ttl": kv.OpTouch} {
 		if x.params.has(name) && op.Kind != kind {

@@ -354,11 +354,14 @@ func TestWaitingRequestsAreBounded(t *testing.T) {
 	}
 	wantProblem(t, f.do(t, "GET", "/v1/kv/a", ""), 429, kv.CodeOverloaded)
 	runSteps(t, f, []step{{req: "GET /livez", status: 200}, {req: "GET /v1/status", status: 200}, {req: "GET /v1/cluster", status: 200}, {req: "GET /badger/stats", status: 200}})
-	f.srv.requests.n.Add(adminRequests)
+	admins := grant{a: f.srv.requests, spare: adminRequests}
+	if err := admins.grow(adminRequests); err != nil {
+		t.Fatal(err)
+	}
 	for _, path := range []string{"/v1/status", "/v1/cluster", "/badger/stats"} {
 		wantProblem(t, f.do(t, "GET", path, ""), 429, kv.CodeOverloaded)
 	}
-	f.srv.requests.n.Add(-adminRequests)
+	admins.release()
 	close(release)
 	for range most {
 		if code := <-done; code != 404 {

@@ -29,7 +29,7 @@ func (s *Server) postMember(ctx context.Context, x *exchange) error {
 	if err := checkMember(m); err != nil {
 		return err
 	}
-	member, added, err := s.cfg.Store.AddMember(ctx, m, &x.work)
+	member, added, err := x.session.AddMember(ctx, m, &x.work)
 	if err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (x *exchange) memberOp() (id string, force bool, err error) {
 func (s *Server) deleteMember(ctx context.Context, x *exchange) error {
 	id, force, err := x.memberOp()
 	if err == nil {
-		err = s.cfg.Store.RemoveMember(ctx, id, force, &x.work)
+		err = x.session.RemoveMember(ctx, id, force, &x.work)
 	}
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (s *Server) promoteMember(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	return x.writeResult(s.cfg.Store.Promote(ctx, id, &x.work))
+	return x.writeResult(x.session.Promote(ctx, id, &x.work))
 }
 
 func (s *Server) demoteMember(ctx context.Context, x *exchange) error {
@@ -111,7 +111,7 @@ func (s *Server) demoteMember(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	return x.writeResult(s.cfg.Store.Demote(ctx, id, force, &x.work))
+	return x.writeResult(x.session.Demote(ctx, id, force, &x.work))
 }
 
 // postTransfer serves POST /v1/cluster/transfer.
@@ -127,7 +127,7 @@ func (s *Server) postTransfer(ctx context.Context, x *exchange) error {
 			return err
 		}
 	}
-	leader, err := s.cfg.Store.Transfer(ctx, to, &x.work)
+	leader, err := x.session.Transfer(ctx, to, &x.work)
 	return x.writeResult(wire.Leader{Leader: leader}, err)
 }
 
@@ -141,13 +141,17 @@ func (s *Server) putSettings(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	now, err := s.cfg.Store.SetSettings(ctx, c, &x.work)
+	now, err := x.session.SetSettings(ctx, c, &x.work)
 	return x.writeResult(wire.NewSettings(now), err)
 }
 
 func (s *Server) getStatus(_ context.Context, x *exchange) error {
 	st := s.cfg.Store.Status()
 	x.setRevision(st.Revision)
+	// Somebody who knows the other keys could find a value by comparing the hashes of his guesses.
+	if x.session.May(expired, kv.RightDebug) != nil {
+		st.Digest.Hash, st.Digest.ContentHash = "", ""
+	}
 	return x.writeJSON(http.StatusOK, st)
 }
 
@@ -161,6 +165,6 @@ func (s *Server) postSnapshot(ctx context.Context, x *exchange) error {
 	if err := x.noBody(); err != nil {
 		return err
 	}
-	index, err := s.cfg.Store.Snapshot(ctx)
+	index, err := x.session.Snapshot(ctx)
 	return x.writeResult(wire.Snapshot{Index: index}, err)
 }

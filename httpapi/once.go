@@ -76,7 +76,7 @@ func digest(fields ...[]byte) [sha256.Size]byte {
 // transact executes t under the request's idempotency key. body is the request's body.
 func (x *exchange) transact(ctx context.Context, body []byte, t kv.Txn) (kv.TxnResult, error) {
 	t.Once = x.once(body)
-	result, err := x.s.cfg.Store.Txn(ctx, t, &x.work)
+	result, err := x.session.Txn(ctx, t, &x.work)
 	if err == nil || result.Revision != 0 {
 		x.setRevision(result.Revision)
 	}

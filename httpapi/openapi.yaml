@@ -5,7 +5,7 @@ info:
   summary: A replicated key-value store over plain HTTP
   description: |
     Any node serves any request, with the leader's help where it needs that. HEAD is taken wherever GET is. Every answer under /v1 carries Sett-Revision, Sett-Node, Sett-Served-By,
-    Sett-Leader (if known) and Sett-Request-Id. Every error is application/problem+json; a method that a resource does
+    Sett-Leader (if known) and Sett-Request-Id; to somebody without a valid token only Sett-Node and Sett-Request-Id. Every error is application/problem+json; a method that a resource does
     not have is 405 with Allow. The schema of application/x-ndjson is that of each of its lines. Unknown query parameters and unknown JSON fields are errors (400).
   license:
     name: Apache-2.0
@@ -19,6 +19,7 @@ tags:
   - {name: transactions, description: Atomic changes of many keys}
   - {name: history, description: Changes as they come and as they were}
   - {name: cluster, description: Members and settings}
+  - {name: access, description: Tokens and what they may do}
   - {name: node, description: One node}
 
 paths:
@@ -52,6 +53,8 @@ paths:
         "304": {description: The key is as If-None-Match says, headers: {ETag: {$ref: "#/components/headers/ETag"}}}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "410": {$ref: "#/components/responses/Compacted"}
         "412": {$ref: "#/components/responses/PreconditionFailed"}
@@ -72,6 +75,8 @@ paths:
         "304": {description: As GET}
         "307": {description: As GET}
         "400": {description: As GET}
+        "401": {description: As GET}
+        "403": {description: As GET}
         "404": {description: As GET}
         "410": {description: As GET}
         "412": {description: As GET}
@@ -100,6 +105,7 @@ paths:
         "204": {description: The key was replaced, headers: {ETag: {$ref: "#/components/headers/ETag"}}}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "409": {$ref: "#/components/responses/Conflict"}
         "412": {$ref: "#/components/responses/PreconditionFailed"}
@@ -130,6 +136,7 @@ paths:
             application/json: {schema: {$ref: "#/components/schemas/ItemOrNull"}}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "409": {$ref: "#/components/responses/Conflict"}
@@ -153,6 +160,7 @@ paths:
         "204": {description: The key was deleted}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "409": {$ref: "#/components/responses/Conflict"}
@@ -211,6 +219,8 @@ paths:
         "304": {description: The key is as If-None-Match says}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "410": {$ref: "#/components/responses/Compacted"}
         "412": {$ref: "#/components/responses/PreconditionFailed"}
@@ -231,6 +241,8 @@ paths:
         "304": {description: As GET}
         "307": {description: As GET}
         "400": {description: As GET}
+        "401": {description: As GET}
+        "403": {description: As GET}
         "404": {description: As GET}
         "410": {description: As GET}
         "412": {description: As GET}
@@ -258,6 +270,7 @@ paths:
         "204": {description: The key was replaced}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "409": {$ref: "#/components/responses/Conflict"}
         "412": {$ref: "#/components/responses/PreconditionFailed"}
@@ -298,6 +311,7 @@ paths:
             text/plain: {schema: {type: string, pattern: '^-?[0-9]+$'}}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "409": {$ref: "#/components/responses/Conflict"}
@@ -334,6 +348,7 @@ paths:
         "204": {description: The key was deleted}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "409": {$ref: "#/components/responses/Conflict"}
@@ -375,6 +390,7 @@ paths:
           content: {application/json: {schema: {$ref: "#/components/schemas/TxnResult"}}}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "409": {$ref: "#/components/responses/Conflict"}
@@ -415,6 +431,8 @@ paths:
             application/x-ndjson: {schema: {$ref: "#/components/schemas/WatchLine"}}
             text/event-stream: {schema: {type: string, description: "each data: is a WatchLine"}}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         "410": {$ref: "#/components/responses/Compacted"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "429": {$ref: "#/components/responses/Overloaded"}
@@ -454,6 +472,7 @@ paths:
                   held_by: {type: array, description: the pins that hold it, items: {type: string}}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "429": {$ref: "#/components/responses/Overloaded"}
@@ -479,6 +498,8 @@ paths:
               schema: {type: object, required: [pins], additionalProperties: false, properties: {pins: {type: array, items: {$ref: "#/components/schemas/Pin"}}}}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -506,6 +527,7 @@ paths:
           content: {application/json: {schema: {$ref: "#/components/schemas/Pin"}}}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "409": {$ref: "#/components/responses/Conflict"}
         "410": {$ref: "#/components/responses/Compacted"}
@@ -532,9 +554,277 @@ paths:
         "204": {description: The pin is gone}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "409": {$ref: "#/components/responses/Conflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+
+  /v1/usage:
+    parameters: *common
+    get:
+      tags: [ranges]
+      operationId: getUsage
+      summary: How many keys and bytes directories hold
+      parameters:
+        - {name: prefix, in: query, description: a directory; without one all keys count, schema: {type: string}, example: app/}
+        - {name: depth, in: query, description: levels below it, schema: {type: integer, minimum: 0, maximum: 3, default: 1}}
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
+        - {name: after, in: query, description: next of the last page, schema: {type: string}}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/max_staleness"}
+        - {$ref: "#/components/parameters/min_revision"}
+      responses:
+        "200":
+          description: The directories that hold keys, by name
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [revision, directories]
+                additionalProperties: false
+                properties:
+                  revision: {$ref: "#/components/schemas/Revision"}
+                  directories: {type: array, items: {$ref: "#/components/schemas/Directory"}}
+                  next: {type: string, description: there are more; the next page takes it as after}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+
+  /v1/quotas:
+    parameters: *common
+    get:
+      tags: [ranges]
+      operationId: getQuotas
+      summary: All quotas
+      responses:
+        "200":
+          description: The quotas, by directory
+          content:
+            application/json:
+              schema: {type: object, required: [quotas], additionalProperties: false, properties: {quotas: {type: array, items: {$ref: "#/components/schemas/DirectoryQuota"}}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+    put:
+      tags: [ranges]
+      operationId: setQuota
+      summary: Replace the quota of a directory
+      parameters:
+        - {$ref: "#/components/parameters/ignored-key"}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/DirectoryQuota"}}}
+      responses:
+        "204": {description: It is in force}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+
+  /v1/auth/policies:
+    parameters: *common
+    get:
+      tags: [access]
+      operationId: getPolicies
+      summary: All policies
+      responses:
+        "200":
+          description: The policies, by name
+          content:
+            application/json:
+              schema: {type: object, required: [policies], additionalProperties: false, properties: {policies: {type: array, items: {$ref: "#/components/schemas/Policy"}}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+
+  /v1/auth/policies/{name}:
+    parameters:
+      - {name: name, in: path, required: true, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{1,128}$'}}
+      - {$ref: "#/components/parameters/timeout"}
+      - {$ref: "#/components/parameters/redirect"}
+      - {$ref: "#/components/parameters/timing"}
+      - {$ref: "#/components/parameters/request-id"}
+    get:
+      tags: [access]
+      operationId: getPolicy
+      summary: One policy
+      responses:
+        "200":
+          description: The policy
+          content: {application/json: {schema: {$ref: "#/components/schemas/Policy"}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+    put:
+      tags: [access]
+      operationId: putPolicy
+      summary: Make or replace a policy
+      parameters:
+        - {$ref: "#/components/parameters/idempotency-key"}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/PolicyForm"}}}
+      responses:
+        "204": {description: It is in force}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+    delete:
+      tags: [access]
+      operationId: deletePolicy
+      summary: Remove a policy
+      parameters:
+        - {$ref: "#/components/parameters/idempotency-key"}
+      responses:
+        "204": {description: There is no such policy any more}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+
+  /v1/auth/tokens:
+    parameters: *common
+    get:
+      tags: [access]
+      operationId: getTokens
+      summary: All tokens
+      responses:
+        "200":
+          description: The tokens, by name
+          content:
+            application/json:
+              schema: {type: object, required: [tokens], additionalProperties: false, properties: {tokens: {type: array, items: {$ref: "#/components/schemas/Token"}}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+
+  /v1/auth/tokens/{name}:
+    parameters:
+      - {name: name, in: path, required: true, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{1,128}$'}}
+      - {$ref: "#/components/parameters/timeout"}
+      - {$ref: "#/components/parameters/redirect"}
+      - {$ref: "#/components/parameters/timing"}
+      - {$ref: "#/components/parameters/request-id"}
+    get:
+      tags: [access]
+      operationId: getToken
+      summary: One token
+      responses:
+        "200":
+          description: The token
+          content: {application/json: {schema: {$ref: "#/components/schemas/Token"}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+    put:
+      tags: [access]
+      operationId: putToken
+      summary: Make a token, or give it another secret or policy
+      parameters:
+        - {$ref: "#/components/parameters/idempotency-key"}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/TokenForm"}}}
+      responses:
+        "204": {description: It is in force}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+    delete:
+      tags: [access]
+      operationId: deleteToken
+      summary: Remove a token
+      parameters:
+        - {$ref: "#/components/parameters/idempotency-key"}
+      responses:
+        "204": {description: There is no such token any more}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+
+  /v1/auth/enable:
+    parameters: *common
+    post:
+      tags: [access]
+      operationId: enableAuth
+      summary: Make all requests need a token, for ever
+      parameters:
+        - {$ref: "#/components/parameters/idempotency-key"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [sha256], additionalProperties: false, properties: {sha256: {$ref: "#/components/schemas/SHA256"}}}
+      responses:
+        "204": {description: The token admin with this hash may do everything}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "413": {$ref: "#/components/responses/TooLarge"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -549,6 +839,7 @@ paths:
       responses:
         "200": {description: The cluster, content: {application/json: {schema: {$ref: "#/components/schemas/Cluster"}}}}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -579,6 +870,7 @@ paths:
         "201": {description: It was added, content: {application/json: {schema: {$ref: "#/components/schemas/Member"}}}}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "409": {$ref: "#/components/responses/Conflict"}
         "413": {$ref: "#/components/responses/TooLarge"}
@@ -605,6 +897,7 @@ paths:
         "204": {description: "It is removed, by this request or an earlier one"}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "409": {$ref: "#/components/responses/Conflict"}
@@ -625,6 +918,7 @@ paths:
         "200": {description: The member, content: {application/json: {schema: {$ref: "#/components/schemas/Member"}}}}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "409": {$ref: "#/components/responses/Conflict"}
@@ -662,6 +956,7 @@ paths:
           content: {application/json: {schema: {type: object, required: [leader], additionalProperties: false, properties: {leader: {type: string}}}}}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "409": {$ref: "#/components/responses/Conflict"}
@@ -686,6 +981,7 @@ paths:
         "200": {description: The settings in force, content: {application/json: {schema: {$ref: "#/components/schemas/Settings"}}}}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "429": {$ref: "#/components/responses/Overloaded"}
@@ -702,6 +998,7 @@ paths:
       responses:
         "200": {description: This node, content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -728,6 +1025,8 @@ paths:
           content: {application/octet-stream: {schema: {}}}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         "410": {$ref: "#/components/responses/Compacted"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -760,6 +1059,7 @@ paths:
                   repeated: {type: boolean, description: "the data was there already"}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "409": {$ref: "#/components/responses/Conflict"}
         "413": {$ref: "#/components/responses/TooLarge"}
@@ -779,6 +1079,7 @@ paths:
           description: The log index that it covers
           content: {application/json: {schema: {type: object, required: [snapshot_index], additionalProperties: false, properties: {snapshot_index: {type: integer, minimum: 0}}}}}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -838,6 +1139,8 @@ paths:
       responses:
         "200": {description: "The data store, and the Raft log under log", content: {application/json: {schema: {$ref: "#/components/schemas/StorageStats"}}}}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -850,6 +1153,8 @@ paths:
       responses:
         "200": {description: Metrics, content: {text/plain: {schema: {type: string}}, application/openmetrics-text: {schema: {type: string}}}}
         "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
   /openapi.yaml:
     get:
       tags: [node]
@@ -916,7 +1221,11 @@ components:
       description: With redirect=1, where the leader is
       headers: {Location: {required: true, schema: {type: string}}}
     Invalid: {description: "invalid-argument: the query, a header or the body is bad", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-    Forbidden: {description: "forbidden: a browser sent this on behalf of another site", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
+    Unauthenticated:
+      description: "unauthenticated: requests need a token, and this one has none that is valid"
+      headers: {WWW-Authenticate: {required: true, schema: {type: string}}}
+      content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
+    Forbidden: {description: "forbidden: the token's policy does not allow this, or a browser sent it on behalf of another site", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     NotFound: {description: "not-found: there is no such key, member or pin", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     Conflict: {description: "conflict: the value is no integer, the idempotency key is another request's, the quorum would be lost", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     Compacted: {description: "compacted: history is kept from oldest_revision on", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
@@ -934,7 +1243,7 @@ components:
     Internal: {description: "internal or corruption: the node's log has the cause", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     Timeout: {description: "timeout: the read could not be confirmed in time", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     OutcomeUnknown: {description: "outcome-unknown: the write was proposed and its fate is not known; or timeout: it was not applied", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-    DiskFull: {description: "disk-full: writes are refused, reads and deletes are served, but for an atomic delete that writes more than there is room for", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
+    DiskFull: {description: "quota-exceeded: a directory would grow beyond its quota; disk-full: writes are refused, reads and deletes are served, but for an atomic delete that writes more than there is room for", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
 
   schemas:
     Revision: {type: integer, format: int64, minimum: 0}
@@ -995,6 +1304,75 @@ components:
       properties:
         id: {type: string}
         revision: {$ref: "#/components/schemas/Revision", description: history is held from here on}
+        expires_at: {type: string, format: date-time}
+    Quota:
+      description: most keys, and most bytes of keys and values; a missing one is no bound
+      type: object
+      additionalProperties: false
+      properties:
+        keys: {type: integer, minimum: 0}
+        bytes: {type: integer, minimum: 0}
+    DirectoryQuota:
+      type: object
+      oneOf: [{required: [prefix]}, {required: [prefix_base64]}]
+      additionalProperties: false
+      properties:
+        keys: {type: integer, minimum: 0}
+        bytes: {type: integer, minimum: 0}
+        prefix: {type: string, description: a directory, example: app/}
+        prefix_base64: {type: string, format: byte}
+    Directory:
+      type: object
+      required: [keys, bytes]
+      oneOf: [{required: [prefix]}, {required: [prefix_base64]}]
+      additionalProperties: false
+      properties:
+        prefix: {type: string}
+        prefix_base64: {type: string, format: byte}
+        keys: {type: integer, minimum: 0}
+        bytes: {type: integer, minimum: 0, description: of keys and values}
+        quota: {$ref: "#/components/schemas/Quota"}
+    SHA256: {type: string, pattern: '^[0-9a-fA-F]{64}$', description: of the token}
+    Rule:
+      description: rights on the keys with a prefix; of several rules the one with the longest prefix decides
+      type: object
+      required: [rights]
+      oneOf: [{required: [prefix]}, {required: [prefix_base64]}]
+      additionalProperties: false
+      properties:
+        prefix: {type: string}
+        prefix_base64: {$ref: "#/components/schemas/Base64"}
+        rights: {type: array, uniqueItems: true, items: {enum: [read, write, delete, watch]}}
+    ClusterRights: {type: array, uniqueItems: true, items: {enum: [members, snapshots, auth, debug]}}
+    PolicyForm:
+      type: object
+      additionalProperties: false
+      properties:
+        prefixes: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/Rule"}}
+        cluster: {$ref: "#/components/schemas/ClusterRights"}
+    Policy:
+      type: object
+      required: [name, prefixes, cluster]
+      additionalProperties: false
+      properties:
+        name: {type: string}
+        prefixes: {type: array, items: {$ref: "#/components/schemas/Rule"}}
+        cluster: {$ref: "#/components/schemas/ClusterRights"}
+    TokenForm:
+      type: object
+      required: [policy, sha256]
+      additionalProperties: false
+      properties:
+        policy: {type: string}
+        sha256: {$ref: "#/components/schemas/SHA256"}
+        expires_at: {type: string, format: date-time}
+    Token:
+      type: object
+      required: [name, policy]
+      additionalProperties: false
+      properties:
+        name: {type: string}
+        policy: {type: string}
         expires_at: {type: string, format: date-time}
     End:
       type: object
@@ -1219,7 +1597,7 @@ components:
         created: {type: boolean}
         mod_revision: {$ref: "#/components/schemas/Revision"}
     Code:
-      enum: [invalid-argument, unauthenticated, forbidden, not-found, method-not-allowed, conflict, compacted, precondition-failed, too-large, overloaded, outcome-unknown, timeout, no-leader, not-ready, disk-full, internal, corruption]
+      enum: [invalid-argument, unauthenticated, forbidden, not-found, method-not-allowed, conflict, compacted, precondition-failed, too-large, overloaded, outcome-unknown, timeout, no-leader, not-ready, disk-full, quota-exceeded, internal, corruption]
     Problem:
       type: object
       required: [type, title, status, code]
@@ -1313,8 +1691,8 @@ components:
           additionalProperties: false
           properties:
             revision: {$ref: "#/components/schemas/Revision"}
-            hash: {type: string}
-            content_hash: {type: string}
+            hash: {type: string, description: Empty without the right debug.}
+            content_hash: {type: string, description: Empty without the right debug.}
             verified_at: {type: string, format: date-time}
         disk:
           type: object

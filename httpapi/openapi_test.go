@@ -1,6 +1,9 @@
+//go:build !fuzz
+
 package httpapi
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -258,6 +261,13 @@ func (d *description) seeSuccess(t *testing.T) {
 		{req: "POST /v1/cluster/members/n4/promote", status: 200}, {req: "POST /v1/cluster/members/n4/demote?force=1", status: 200}, {req: "DELETE /v1/cluster/members/n4?force=0", status: 204},
 		{req: "POST /v1/cluster/transfer", headers: []string{"Content-Type: application/json"}, body: `{"to":"n2"}`, status: 200},
 		{req: "PUT /v1/cluster/settings", headers: []string{"Content-Type: application/json"}, body: `{"history_retention":"2h","max_key_bytes":128}`, status: 200},
+		{req: "PUT /v1/auth/policies/p", headers: []string{"Content-Type: application/json"}, body: `{"prefixes":[{"prefix":"a/","rights":["read"]},{"prefix_base64":"/w==","rights":[]}],"cluster":["debug"]}`, status: 204},
+		{req: "PUT /v1/auth/tokens/t", headers: []string{"Content-Type: application/json"}, body: `{"expires_at":"2031-01-02T03:04:05Z","policy":"p",` + aHash, status: 204},
+		{req: "PUT /v1/quotas", headers: []string{"Content-Type: application/json"}, body: `{"prefix":"a/","keys":5}`, status: 204}, {req: "PUT /v1/quotas", headers: []string{"Content-Type: application/json"}, body: `{"prefix_base64":"/y8=","bytes":5}`, status: 204},
+		{req: "GET /v1/quotas", status: 200}, {req: "GET /v1/usage", status: 200}, {req: "GET /v1/usage?prefix=a/&depth=2&limit=5&after=YS9iLw&consistency=stale&max_staleness=5s&min_revision=1", status: 200},
+		{req: "GET /v1/auth/policies", status: 200}, {req: "GET /v1/auth/tokens", status: 200}, {req: "GET /v1/auth/policies/p", status: 200}, {req: "GET /v1/auth/tokens/t", status: 200},
+		{req: "GET /v1/auth/policies/none", status: 404}, {req: "GET /v1/auth/tokens/none", status: 404}, {req: "DELETE /v1/auth/tokens/t", status: 204}, {req: "DELETE /v1/auth/policies/p", status: 204},
+		{req: "POST /v1/auth/enable", headers: []string{"Content-Type: application/json"}, body: anAdmin, status: 204},
 		{req: "GET /livez?verbose=1", status: 200}, {req: "GET /readyz", status: 200}, {req: "GET /healthz?verbose", status: 200},
 		{req: "GET /badger/stats", status: 200}, {req: "GET /metrics", status: 200}, {req: "GET /openapi.yaml", status: 200},
 	}
@@ -327,13 +337,23 @@ func theRequests() []step {
 		{req: "POST /v1/cluster/members/n4/promote?"}, {req: "POST /v1/cluster/members/n4/demote?"}, {req: "POST /v1/cluster/transfer?", body: `{}`, headers: js},
 		{req: "PUT /v1/cluster/settings?", body: `{}`, headers: js}, {req: "GET /v1/status?"}, {req: "GET /badger/stats?"}, {req: "POST /v1/snapshot?"}, {req: "GET /v1/snapshot?"},
 		{req: "PUT /v1/snapshot?", body: backupFile(), headers: []string{"Content-Type: application/octet-stream"}},
+		{req: "GET /v1/usage?"}, {req: "GET /v1/quotas?"}, {req: "PUT /v1/quotas?", body: `{"prefix":"a/","keys":5}`, headers: js},
+		{req: "GET /v1/auth/policies?"}, {req: "GET /v1/auth/policies/p?"}, {req: "GET /v1/auth/tokens/t?"}, {req: "PUT /v1/auth/policies/p?", body: `{}`, headers: js}, {req: "DELETE /v1/auth/policies/p?"},
+		{req: "GET /v1/auth/tokens?"}, {req: "PUT /v1/auth/tokens/t?", body: aToken, headers: js}, {req: "DELETE /v1/auth/tokens/t?"}, {req: "POST /v1/auth/enable?", body: anAdmin, headers: js},
 	}
 }
+
+const (
+	aHash   = `"sha256":"000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"}`
+	anAdmin = "{" + aHash
+	aToken  = `{"policy":"p",` + aHash
+)
 
 // seeMalformed sends malformed bodies. The server rejects them, and the description must reject them, too.
 func (d *description) seeMalformed(t *testing.T) {
 	const js, txn = "Content-Type: application/json", "POST /v1/txn"
 	for req, bodies := range map[string][]string{
+		"PUT /v1/quotas": {`{"keys":5}`, `{"prefix":"a/","prefix_base64":"YS8="}`, `{"prefix":"a/","keys":-1}`, `{"prefix":"a/","max":1}`},
 		"POST /v1/kv": {
 			`{"key":"a","value":"v","value_base64":"dg=="}`, `{"key":"a","value":"v","ttl":5,"expires_at":"2031-01-02T03:04:05Z"}`, `{"key":"a"}`,
 			`{"key":"a","key_base64":"YQ==","value":"v"}`, `{"value":"v"}`, `{"key":"","value":"v"}`, `{"key":"a","value":1}`, `{"delete":""}`, `{"delete":"a","key":"b"}`, `{"end":false}`,
@@ -348,6 +368,9 @@ func (d *description) seeMalformed(t *testing.T) {
 		"POST /v1/cluster/members":  {`{"id":"n4"}`, `{"id":4,"raft_addr":"h:1","http_addr":"h:2"}`, `{"id":"n4","raft_addr":"h:1","http_addr":"h:2","vote":true}`},
 		"POST /v1/cluster/transfer": {`{"to":1}`, `{"from":"n1"}`},
 		"PUT /v1/cluster/settings":  {`{"max_key_bytes":"9"}`, `{"max_key_bytes":0}`, `{"max_keys":9}`},
+		"PUT /v1/auth/policies/p":   {`{"cluster":["read"]}`, `{"prefixes":[{"prefix":"a","rights":["auth"]}]}`, `{"prefixes":[{"prefix":"a","prefix_base64":"YQ==","rights":[]}]}`, `{"name":1}`},
+		"PUT /v1/auth/tokens/t":     {`{"policy":"p"}`, `{"policy":"p","sha256":"00"}`, `{"policy":"p","token":"secret"}`},
+		"POST /v1/auth/enable":      {`{}`, `{"sha256":1}`},
 	} {
 		method, target, _ := strings.Cut(req, " ")
 		header := js
@@ -388,16 +411,17 @@ func (d *description) seeBadRequests(t *testing.T) {
 		}
 		redirect := s
 		redirect.req, redirect.status = s.req+"redirect=1", 307
-		if strings.HasPrefix(s.req, "GET /v1/kv") || strings.HasPrefix(s.req, "GET /v1/pins") || strings.HasPrefix(s.req, "GET /v1/snapshot") {
+		if strings.HasPrefix(s.req, "GET /v1/kv") || strings.HasPrefix(s.req, "GET /v1/pins") || s.req == "GET /v1/usage?" || strings.HasPrefix(s.req, "GET /v1/snapshot") {
 			redirect.req += "&consistency=leader"
 		}
 		f.store.lead("n2", "127.0.0.1:1")
 		switch s.req {
-		case "GET /v1/watch?", "GET /v1/cluster?", "GET /v1/status?", "GET /badger/stats?", "POST /v1/snapshot?": // these concern only the node that is asked
+		case "GET /v1/watch?", "GET /v1/auth/policies?", "GET /v1/auth/tokens?", "GET /v1/auth/policies/p?", "GET /v1/auth/tokens/t?", "GET /v1/quotas?", "GET /v1/cluster?", "GET /v1/status?", "GET /badger/stats?", "POST /v1/snapshot?": // these concern only the node that is asked
 		default:
 			d.see(t, f, redirect)
 		}
 	}
+	d.seeRefused(t)
 	f := newFixture(t)
 	long := strings.Repeat("k", 65)
 	for _, s := range []step{
@@ -416,6 +440,25 @@ func (d *description) seeBadRequests(t *testing.T) {
 	}
 }
 
+// seeRefused sends requests without a valid token, and with one that may not send them.
+func (d *description) seeRefused(t *testing.T) {
+	for _, s := range append(theRequests(), step{req: "GET /metrics"}) {
+		f := newFixture(t, func(c *Config) {
+			c.Login = func(context.Context, string) (Session, error) {
+				return nil, kv.NotApplied(kv.CodeUnauthenticated, "who?")
+			}
+		})
+		s.status = 401
+		d.see(t, f, s)
+		if s.req != "GET /v1/cluster?" && s.req != "GET /v1/status?" {
+			f := newFixture(t)
+			f.store.fail = kv.NotApplied(kv.CodeForbidden, "no")
+			s.status = 403
+			d.see(t, f, s)
+		}
+	}
+}
+
 // seeFailures makes the store fail in each way that is possible for a request.
 func (d *description) seeFailures(t *testing.T) {
 	const all = "internal no-leader timeout "
@@ -424,10 +467,10 @@ func (d *description) seeFailures(t *testing.T) {
 		case strings.HasPrefix(s.req, "GET /v1/kv"), strings.HasPrefix(s.req, "GET /v1/watch"), strings.HasPrefix(s.req, "DELETE /v1/kv/"), strings.HasPrefix(s.req, "POST /v1/pins"), strings.HasPrefix(s.req, "DELETE /v1/pins"), strings.HasPrefix(s.req, "POST /v1/compact"), strings.HasPrefix(s.req, "PUT /v1/cluster/settings"):
 			return all + "overloaded"
 		case strings.HasPrefix(s.req, "PUT /v1/kv"), strings.HasPrefix(s.req, "POST /v1/kv"), strings.HasPrefix(s.req, "POST /v1/txn"), strings.HasPrefix(s.req, "DELETE /v1/kv?"):
-			return all + "overloaded disk-full"
+			return all + "overloaded disk-full quota-exceeded"
 		case strings.HasPrefix(s.req, "PUT /v1/snapshot"):
 			return all + "conflict too-large overloaded disk-full"
-		case strings.HasPrefix(s.req, "POST /v1/cluster/members?"):
+		case strings.HasPrefix(s.req, "POST /v1/cluster/members?"), strings.HasPrefix(s.req, "PUT /v1/quotas"), strings.Contains(s.req, "/v1/auth/") && !strings.HasPrefix(s.req, "GET "):
 			return all + "conflict overloaded"
 		case strings.Contains(s.req, "/v1/cluster/members/"), strings.Contains(s.req, "transfer"):
 			return all + "conflict not-found overloaded"
@@ -458,7 +501,7 @@ func (d *description) seeFailures(t *testing.T) {
 			continue
 		}
 		f := newFixture(t)
-		f.srv.requests.n.Add(f.srv.requests.limit + adminRequests)
+		f.srv.requests.used += f.srv.requests.capacity + adminRequests
 		s.status = 429
 		d.see(t, f, s)
 	}

@@ -126,7 +126,7 @@ func readParams() []string {
 func (p params) readOptions() (o kv.ReadOptions, err error) {
 	level, ok := kv.ParseConsistency(p["consistency"])
 	if !ok || (p.has("consistency") && p["consistency"] == "") {
-		return o, badParam("consistency", "%s is none of linearizable, leader, stale", quote(p["consistency"]))
+		return o, badParam("consistency", "%s is unknown; use linearizable, leader or stale", quote(p["consistency"]))
 	}
 	o.Consistency = level
 	if o.Revision, err = p.revision("revision"); err != nil {

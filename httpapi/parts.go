@@ -33,7 +33,11 @@ func (x *exchange) part(t kv.Txn) (kv.TxnResult, error) {
 	ctx, cancel := context.WithTimeout(x.r.Context(), x.timeout)
 	defer cancel()
 	t.Patient = true
-	result, err := x.s.cfg.Store.Txn(ctx, t, &x.work)
+	x.notes.ops[0] = t.Then
+	result, err := x.session.Txn(ctx, t, &x.work)
+	if err == nil && len(t.Then) > 0 {
+		x.auditPart(result.Revision)
+	}
 	if x.onceKey == "" && errors.Is(err, kv.ErrOutcomeUnknown) {
 		// The store's error advises a retry with the same key, but this client does not know the key.
 		err = kv.Unknown(err, "the last batch may have been applied: the leader's answer was lost")

@@ -103,7 +103,9 @@ func (x *exchange) problemOf(err error) (*wire.Problem, *kv.Error) {
 	if len(p.Instance) > maxInstanceBytes {
 		p.Instance = p.Instance[:maxInstanceBytes]
 	}
-	if p.Leader == "" {
+	if !x.mayTell(p.Status) {
+		p.Leader = ""
+	} else if p.Leader == "" {
 		leader, _ := x.s.cfg.Store.Leader()
 		p.Leader = leader.ID
 	}
@@ -118,7 +120,7 @@ func (x *exchange) problemOf(err error) (*wire.Problem, *kv.Error) {
 func (x *exchange) writeProblem(err error) {
 	p, e := x.problemOf(err)
 	h := x.Header()
-	for _, name := range []string{"Content-Length", "Content-Encoding", "Content-Range", "Etag", "Vary", "Accept-Ranges"} {
+	for _, name := range []string{"Content-Length", "Content-Encoding", "Content-Range", "Cache-Control", "Etag", "Vary", "Accept-Ranges"} {
 		h.Del(name)
 	}
 	var rng *rangeError
@@ -128,6 +130,9 @@ func (x *exchange) writeProblem(err error) {
 	var method *methodError
 	if errors.As(err, &method) {
 		h.Set("Allow", method.allow)
+	}
+	if p.Status == http.StatusUnauthorized {
+		h.Set("WWW-Authenticate", `Bearer realm="sett"`)
 	}
 	if p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable {
 		after := e.RetryAfter
@@ -139,6 +144,7 @@ func (x *exchange) writeProblem(err error) {
 	if x.body.unread() {
 		x.refuseBody()
 	}
+	x.outcome = e.Outcome
 	x.logProblem(e, p.Status)
 
 	body, err := wire.Marshal(p)

@@ -153,7 +153,7 @@ func (x *exchange) parseListing(stream bool) (*listing, error) {
 func (x *exchange) readPage(ctx context.Context, l *listing, buf []byte) ([]byte, error) {
 	scan := l.rest
 	scan.KeysOnly = scan.KeysOnly || l.countOnly
-	sc, err := x.s.cfg.Store.Scan(ctx, scan, l.opts, &x.work)
+	sc, err := x.session.Scan(ctx, scan, l.opts, &x.work)
 	if err != nil {
 		return buf, err
 	}

@@ -389,3 +389,121 @@ func TestRawTargets(t *testing.T) {
 		}
 	}
 }
+
+// Long headers of many clients have bounded memory. Those with short headers are served meanwhile.
+func TestLongHeadersHaveBoundedRoom(t *testing.T) {
+	f := newFixture(t)
+	f.srv.headers.most = 40 << 10
+	addr := f.listen(t)
+	long := "GET /livez HTTP/1.1\r\nHost: h\r\nX: " + strings.Repeat("x", 40<<10)
+	first, second := dial(t, addr), dial(t, addr)
+	send(t, first, long)
+	for f.srv.headers.used.Load() < int64(len(long)-freeHeaderBytes) {
+		runtime.Gosched()
+	}
+	_, _ = io.WriteString(second, long) // the server may close the connection first
+	if n, err := io.Copy(io.Discard, second); n > 0 || err != nil && strings.Contains(err.Error(), "i/o timeout") {
+		t.Errorf("more headers than there is room for: %d bytes, %v", n, err)
+	}
+	for _, rest := range []string{"\r\n\r\n", long + "\r\n\r\n"} { // the second request has the room of the first
+		send(t, first, rest)
+		if resp, b := answer(t, bufio.NewReader(first)); resp.StatusCode != http.StatusOK {
+			t.Errorf("%s %s", resp.Status, b)
+		}
+	}
+	if err := first.Close(); err != nil {
+		t.Fatal(err)
+	}
+	for f.srv.headers.used.Load() != 0 {
+		runtime.Gosched()
+	}
+}
+
+// The same holds for requests that share a connection of HTTP/2, also if their headers are compressed.
+func TestLongHeadersHaveBoundedRoomHTTP2(t *testing.T) {
+	f := newFixture(t)
+	f.srv.headers.most = 60 << 10
+	begun, goOn := make(chan struct{}), make(chan struct{})
+	f.store.onTxn = func(context.Context, kv.Txn) (kv.TxnResult, error) {
+		begun <- struct{}{}
+		<-goOn
+		return kv.TxnResult{}, errGoOn
+	}
+	var p http.Protocols
+	p.SetUnencryptedHTTP2(true)
+	tr := &http.Transport{Protocols: &p}
+	defer tr.CloseIdleConnections()
+	addr := f.listen(t)
+	do := func(method, path string, headers int) error {
+		req, err := http.NewRequestWithContext(t.Context(), method, "http://"+addr+path, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range headers {
+			req.Header.Add("X", "y")
+		}
+		resp, err := tr.RoundTrip(req)
+		if err != nil {
+			return err
+		}
+		return resp.Body.Close()
+	}
+	if err := do(http.MethodGet, "/livez", 1); err != nil { // the connection is no stranger's after it
+		t.Fatal(err)
+	}
+	const many = 450 // about 60 KB
+	first := make(chan error)
+	go func() { first <- do(http.MethodPut, "/v1/kv/a", many) }()
+	<-begun
+	if err := do(http.MethodGet, "/livez", many); err == nil {
+		t.Error("more headers than there is room for were accepted")
+	}
+	if err := do(http.MethodGet, "/livez", 1); err != nil {
+		t.Errorf("short headers: %v", err)
+	}
+	close(goOn)
+	if err := <-first; err != nil {
+		t.Errorf("the first request: %v", err)
+	}
+	for f.srv.headers.used.Load() != 0 {
+		runtime.Gosched()
+	}
+	if err := do(http.MethodGet, "/livez", many); err != nil {
+		t.Errorf("after the first request: %v", err)
+	}
+}
+
+// Bodies over HTTP/2 need no room for headers, and a connection that only sends frames doesn't use up the room of others.
+func TestBodiesNeedNoRoomForHeaders(t *testing.T) {
+	f := newFixture(t)
+	f.srv.headers.most = maxHeaderBytes
+	addr := f.listen(t)
+	idle := dial(t, addr)
+	unknown := "\x00\x40\x00\xfa\x00\x00\x00\x00\x00" + strings.Repeat("x", 16<<10) // a frame of an unknown type
+	ping := "\x00\x00\x08\x06\x00\x00\x00\x00\x00all read"
+	send(t, idle, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"+strings.Repeat(unknown, 64)+ping)
+	for r, got := bufio.NewReader(idle), ""; !strings.HasSuffix(got, "all read"); {
+		b, err := r.ReadByte()
+		if err != nil {
+			t.Fatal(err)
+		}
+		got += string(b)
+	}
+	var p http.Protocols
+	p.SetUnencryptedHTTP2(true)
+	tr := &http.Transport{Protocols: &p}
+	defer tr.CloseIdleConnections()
+	for i := range 50 {
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+addr+"/v1/kv/a", strings.NewReader(strings.Repeat("v", 250<<10)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp, err := tr.RoundTrip(req)
+		if err != nil {
+			t.Fatalf("upload %d: %v", i, err)
+		}
+		if err := resp.Body.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

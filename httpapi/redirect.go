@@ -18,7 +18,7 @@ func (x *exchange) redirect(ctx context.Context) (done bool, err error) {
 	if err != nil || leader.ID == x.s.cfg.ID {
 		return false, err
 	}
-	u, err := leaderURL(leader.HTTPAddr, x.r.URL, x.r.TLS != nil)
+	u, err := leaderURL(leader.HTTPAddr, x.r.URL, x.s.cfg.TLS != nil)
 	if err != nil {
 		return false, err
 	}

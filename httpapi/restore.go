@@ -37,7 +37,7 @@ func (s *Server) putSnapshot(_ context.Context, x *exchange) error {
 	if err != nil {
 		return x.badBackup(err)
 	}
-	res, err := s.cfg.Store.Restore(x.r.Context(), b, &x.work)
+	res, err := x.session.Restore(x.r.Context(), b, &x.work)
 	if err != nil {
 		return x.badBackup(err)
 	}

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/http"
@@ -35,7 +36,9 @@ type endpoint struct {
 type route struct {
 	name, path string
 	prefix     bool // the route includes all paths below path
-	methods    map[string]endpoint
+	// right is one on the cluster that the caller needs, besides what the session asks for.
+	right   kv.Right
+	methods map[string]endpoint
 }
 
 // routeTable returns all routes of the API.
@@ -78,6 +81,8 @@ func (s *Server) routeTable() []route {
 			http.MethodPost: {handle: s.postPin, leader: true},
 		}},
 		{name: "pin", path: pinPrefix + "{id:[^/]+}", methods: onLeader(http.MethodDelete, s.deletePin)},
+		{name: "usage", path: "/v1/usage", methods: only(http.MethodGet, s.getUsage, "prefix", "depth", "limit", "after", "consistency", "max_staleness", "min_revision")},
+		{name: "quotas", path: "/v1/quotas", methods: map[string]endpoint{http.MethodGet: {handle: s.getQuotas}, http.MethodPut: {handle: s.putQuota, leader: true}}},
 		{name: "cluster", path: "/v1/cluster", methods: only(http.MethodGet, s.getCluster)},
 		{name: "members", path: "/v1/cluster/members", methods: onLeader(http.MethodPost, s.postMember)},
 		{name: "member", path: member, methods: onLeader(http.MethodDelete, s.deleteMember, "force")},
@@ -85,6 +90,15 @@ func (s *Server) routeTable() []route {
 		{name: "member_demote", path: member + "/demote", methods: onLeader(http.MethodPost, s.demoteMember, "force")},
 		{name: "transfer", path: "/v1/cluster/transfer", methods: onLeader(http.MethodPost, s.postTransfer)},
 		{name: "settings", path: "/v1/cluster/settings", methods: onLeader(http.MethodPut, s.putSettings)},
+		{name: "policies", path: "/v1/auth/policies", methods: only(http.MethodGet, s.getPolicies)},
+		{name: "policy", path: policyPrefix + "{name:[^/]+}", methods: map[string]endpoint{
+			http.MethodGet: {handle: s.getPolicy}, http.MethodPut: {handle: s.putPolicy, leader: true}, http.MethodDelete: {handle: s.deletePolicy, leader: true},
+		}},
+		{name: "tokens", path: "/v1/auth/tokens", methods: only(http.MethodGet, s.getTokens)},
+		{name: "token", path: tokenPrefix + "{name:[^/]+}", methods: map[string]endpoint{
+			http.MethodGet: {handle: s.getToken}, http.MethodPut: {handle: s.putToken, leader: true}, http.MethodDelete: {handle: s.deleteToken, leader: true},
+		}},
+		{name: "auth_enable", path: "/v1/auth/enable", methods: onLeader(http.MethodPost, s.postEnable)},
 		{name: "status", path: "/v1/status", methods: only(http.MethodGet, s.getStatus)},
 		{name: "snapshot", path: "/v1/snapshot", methods: map[string]endpoint{
 			http.MethodGet:  {handle: s.getSnapshot, params: append(read, "since")},
@@ -95,8 +109,8 @@ func (s *Server) routeTable() []route {
 		{name: "readyz", path: "/readyz", methods: only(http.MethodGet, s.probe(s.cfg.Store.Ready), "verbose")},
 		{name: "healthz", path: "/healthz", methods: only(http.MethodGet, s.probe(all), "verbose")},
 		{name: "openapi", path: "/openapi.yaml", methods: only(http.MethodGet, s.getOpenAPI)},
-		{name: "badger_stats", path: "/badger/stats", methods: only(http.MethodGet, s.getStorageStats)},
-		{name: "metrics", path: "/metrics", methods: only(http.MethodGet, s.metricsHandler(), "name[]")},
+		{name: "badger_stats", path: "/badger/stats", right: kv.RightDebug, methods: only(http.MethodGet, s.getStorageStats)},
+		{name: "metrics", path: "/metrics", right: kv.RightDebug, methods: only(http.MethodGet, s.metricsHandler(), "name[]")},
 	}
 }
 
@@ -141,18 +155,47 @@ func (s *Server) serveRoute(rt route) http.Handler {
 		if !ok { // serve always wraps the router
 			panic("httpapi: route served without an exchange")
 		}
-		x.route = rt.name
-		if err := x.run(rt, allow, allowed[r.Method]); err != nil {
+		x.route, x.allowed = rt.name, allowed[r.Method]
+		if err := x.run(rt, allow); err != nil {
 			x.writeProblem(err)
 		}
 	})
 }
 
-func (x *exchange) run(rt route, allow string, allowed []string) error {
+// expired is a context that has ended.
+var expired = func() context.Context {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return ctx
+}()
+
+func (x *exchange) run(rt route, allow string) error {
 	x.deadline = x.start.Add(defaultTimeout)
+	denied := x.login(expired) // probes never wait, and others only once they are admitted
 	if !rt.isProbe() {
-		if err := x.s.cfg.Store.Absent(); err != nil {
+		if err := cmp.Or(x.checkHost(), x.s.cfg.Store.Absent()); err != nil {
 			return err
+		}
+		// Strangers, who may be guessing tokens, count for their address too.
+		x.callers = []string{addressOf(x.r.RemoteAddr)}
+		if err := x.s.callers.begin(x.callers); err != nil {
+			return err
+		}
+	}
+	if x.preflight() {
+		return nil
+	}
+	if !rt.open() {
+		place := grant{a: x.s.requests, token: x.grant.token, spare: rt.spare()}
+		if err := place.grow(1); err != nil {
+			return err
+		}
+		defer place.release()
+		if err := x.admit(denied, rt.right); err != nil {
+			return err
+		}
+		if rt.name == "watch" {
+			place.release() // watches have a limit of their own
 		}
 	}
 	if len(rt.methods) == 0 {
@@ -164,8 +207,8 @@ func (x *exchange) run(rt route, allow string, allowed []string) error {
 	}
 	if x.write {
 		// A page of another site must not write to this node through its visitor's browser.
-		if err := x.s.crossOrigin.Check(x.r); err != nil {
-			return kv.Errorf(kv.CodeForbidden, "a browser sent this on behalf of another site")
+		if err := x.s.crossOrigin.Check(x.r); err != nil && !x.trustedOrigin() {
+			return kv.Errorf(kv.CodeForbidden, "a browser sent this on behalf of another site, which is not in cors-origins")
 		}
 		if err := x.parseOnce(); err != nil {
 			return err
@@ -175,7 +218,7 @@ func (x *exchange) run(rt route, allow string, allowed []string) error {
 			return err
 		}
 	}
-	p, err := parseParams(x.r.URL.RawQuery, allowed)
+	p, err := parseParams(x.r.URL.RawQuery, x.allowed)
 	if err != nil {
 		return err
 	}
@@ -193,17 +236,6 @@ func (x *exchange) run(rt route, allow string, allowed []string) error {
 	x.timeout = x.deadline.Sub(x.start)
 	ctx, cancel := context.WithDeadline(x.r.Context(), x.deadline)
 	defer cancel()
-	admin := rt.name == "status" || rt.name == "badger_stats" || strings.HasPrefix(rt.path, "/v1/cluster")
-	if admin || strings.HasPrefix(rt.path, "/v1/") && rt.name != "watch" {
-		spare := int64(0)
-		if admin {
-			spare = adminRequests
-		}
-		if !x.s.requests.enter(spare) {
-			return errOverloaded()
-		}
-		defer x.s.requests.leave()
-	}
 	if e.leader || p["consistency"] == kv.Leader.String() {
 		if redirected, err := x.redirect(ctx); redirected || err != nil {
 			return err
@@ -215,6 +247,14 @@ func (x *exchange) run(rt route, allow string, allowed []string) error {
 		}
 	}
 	return e.handle(ctx, x)
+}
+
+// spare returns how many requests of a route are admitted beyond the limit. Administrators get in when clients don't any more.
+func (rt *route) spare() int64 {
+	if rt.name == "status" || strings.HasPrefix(rt.path, "/v1/cluster") || !strings.HasPrefix(rt.path, "/v1/") {
+		return adminRequests
+	}
+	return 0
 }
 
 // metricsHandler serves the registry.

@@ -2,13 +2,16 @@ package httpapi
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/settkv/sett/internal/seldom"
 )
 
 // Server is a node's HTTP server, created by New. It is safe for concurrent use.
@@ -23,9 +26,14 @@ type Server struct {
 	crossOrigin  *http.CrossOriginProtection
 	buffers      bufferPool
 	eventBuffers bufferPool
-	requests     counter // all but watches
-	watches      counter
+	requests     *admission // all but watches
+	watches      *admission
+	logins       chan struct{} // has an element for each awaitLogin
 	slow         slowLog
+	callers      callers
+	headers      headerRoom
+	rationed     ration         // lines of the audit log
+	handshakes   seldom.Limiter // of warnings about failed ones
 
 	// stopped ends when the server begins to stop. Streams, watches, bulk loads and deletes in pages end with it.
 	stopped context.Context
@@ -43,8 +51,12 @@ func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, log: cfg.Logger}
 	s.stopped, s.stop = context.WithCancel(context.Background())
 	s.metrics = newMetrics(cfg.Metrics)
-	s.requests = counter{limit: max(1, cfg.MaxInflightBytes/waitingBytes), gauge: s.metrics.serving}
-	s.watches = counter{limit: int64(cfg.MaxWatches), gauge: s.metrics.watches}
+	s.requests = newAdmission(max(1, cfg.MaxInflightBytes/waitingBytes), s.metrics.serving)
+	s.logins = make(chan struct{}, max(1, s.requests.capacity/4))
+	s.callers.limits = cfg.Limits
+	s.handshakes.Every = 10 * time.Second
+	s.headers.most = maxHeaderRoom
+	s.watches = newAdmission(int64(cfg.MaxWatches), s.metrics.watches)
 	s.admission = newAdmission(cfg.MaxInflightBytes, s.metrics.inflightBytes)
 	s.crossOrigin = http.NewCrossOriginProtection()
 	s.buffers.size = pieceBytes + pieceBytes/4
@@ -53,22 +65,26 @@ func New(cfg Config) *Server {
 
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)
-	protocols.SetHTTP2(true)
-	protocols.SetUnencryptedHTTP2(true)
+	protocols.SetUnencryptedHTTP2(true) // conn hides TLS from the server
 	s.http = &http.Server{
 		Handler:           s.handler,
 		Protocols:         &protocols,
 		ReadHeaderTimeout: cfg.HeaderTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
+		ConnState:         noteState,
+		ConnContext:       withConn,
 		// The router answers OPTIONS *, too.
 		DisableGeneralOptionsHandler: true,
 		ErrorLog:                     slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 		HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams: 250,
-			SendPingTimeout:      30 * time.Second,
-			PingTimeout:          15 * time.Second,
-			WriteByteTimeout:     cfg.ProgressTimeout,
+			MaxConcurrentStreams:          250,
+			MaxReadFrameSize:              maxFrameBytes,
+			MaxDecoderHeaderTableSize:     headerTableBytes,
+			MaxReceiveBufferPerConnection: windowBytes,
+			SendPingTimeout:               30 * time.Second,
+			PingTimeout:                   15 * time.Second,
+			WriteByteTimeout:              cfg.ProgressTimeout,
 		},
 	}
 	return s
@@ -76,6 +92,15 @@ func New(cfg Config) *Server {
 
 // Handler returns the server's handler, for tests and for embedding.
 func (s *Server) Handler() http.Handler { return s.handler }
+
+// Routes returns the methods of each path, in mux's syntax, for tests that must not miss one. GET stands for HEAD as well.
+func (s *Server) Routes() map[string][]string {
+	routes := map[string][]string{}
+	for _, rt := range s.routeTable() {
+		routes[rt.path] = slices.Sorted(maps.Keys(rt.methods))
+	}
+	return routes
+}
 
 // Serve accepts connections on l until Shutdown or Close is called, and then returns nil. It closes l.
 func (s *Server) Serve(l net.Listener) error {
@@ -87,14 +112,9 @@ func (s *Server) Serve(l net.Listener) error {
 	s.serving.Add(1)
 	s.mu.Unlock()
 	defer s.serving.Done()
-	limited := newLimitListener(l, s.cfg.MaxConns, s.cfg.HeaderTimeout, s.metrics.connections, s.metrics.refused)
+	limited := &limitListener{Listener: l, s: s}
 	defer limited.wait()
-	l = limited
-	if s.cfg.TLS != nil {
-		limited.encrypted = true
-		l = tls.NewListener(limited, s.cfg.TLS)
-	}
-	err := s.http.Serve(l)
+	err := s.http.Serve(limited)
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
 	}

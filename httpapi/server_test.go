@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -138,7 +139,7 @@ func TestConnectionLimit(t *testing.T) {
 	send(t, c, "PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\n\r\nx")
 	r := bufio.NewReader(c)
 	resp, b := answer(t, r)
-	if resp.StatusCode != http.StatusServiceUnavailable || !strings.Contains(b, `"outcome":"not-applied"`) || !resp.Close || resp.Header.Get("Retry-After") == "" {
+	if resp.StatusCode != http.StatusTooManyRequests || !strings.Contains(b, `"outcome":"not-applied"`) || !resp.Close || resp.Header.Get("Retry-After") == "" {
 		t.Errorf("%d %s", resp.StatusCode, b)
 	}
 	wantClosed(t, r)
@@ -212,5 +213,64 @@ func TestShutdownDeadline(t *testing.T) {
 	defer cancel()
 	if err := f.srv.Shutdown(ctx); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("shutdown: %v", err)
+	}
+}
+
+// No answer can run a script in a browser, and no page of another site can read one.
+func TestBrowsersAreHeldBack(t *testing.T) {
+	f := newFixture(t)
+	f.do(t, http.MethodPut, "/v1/kv/page", "<script>alert(1)</script>", "Content-Type: text/html")
+	for path := range f.srv.Routes() {
+		if path == "/v1/kv/" {
+			path += "page"
+		}
+		if path == "/v1/watch" {
+			continue // it doesn't end; the answer to HEAD is below
+		}
+		for _, method := range []string{http.MethodGet, http.MethodOptions} {
+			w := f.do(t, method, path, "", "Origin: http://evil.example", "Access-Control-Request-Method: PUT")
+			checkProtection(t, method+" "+path, w.Header())
+		}
+	}
+	checkProtection(t, "a watch", f.do(t, http.MethodHead, "/v1/watch", "").Header())
+	checkProtection(t, "a write", f.do(t, http.MethodPut, "/v1/kv/a", "v").Header())
+	if w := f.do(t, http.MethodPut, "/v1/kv/a", "v", "Origin: http://evil.example", "Sec-Fetch-Site: cross-site"); w.Code != http.StatusForbidden {
+		t.Errorf("a write for another site: %d", w.Code)
+	}
+}
+
+func checkProtection(t *testing.T, what string, h http.Header) {
+	t.Helper()
+	caching := h.Get("Cache-Control")
+	if caching != "no-store" && (caching != "private, no-cache" || h.Get("ETag") == "") ||
+		!strings.Contains(h.Get("Content-Security-Policy"), "sandbox") || h.Get("Cross-Origin-Resource-Policy") != "same-origin" || h.Get("X-Content-Type-Options") != "nosniff" {
+		t.Errorf("%s: %v", what, h)
+	}
+	for name := range h {
+		if strings.HasPrefix(name, "Access-Control-") {
+			t.Errorf("%s: the answer has %s", what, name)
+		}
+	}
+}
+
+func TestOnlyConfiguredOriginsGetCORS(t *testing.T) {
+	const app = "https://app.example"
+	f := lockedFixture(t, func(c *Config) { c.CORSOrigins = []string{app} })
+	for _, tt := range []struct {
+		origin, method, header string
+		status                 int
+	}{
+		{app, "OPTIONS", "Access-Control-Request-Method: PUT", 204},
+		{app, "PUT", "Authorization: Bearer valid", 201},
+		{app, "PUT", "Access-Control-Request-Method: PUT", 401},
+		{app + ".evil", "OPTIONS", "Access-Control-Request-Method: PUT", 401},
+		{app + ".evil", "PUT", "Authorization: Bearer valid", 403},
+		{"null", "GET", "Authorization: Bearer valid", 200},
+	} {
+		w := f.do(t, tt.method, "/v1/kv/k", "", "Origin: "+tt.origin, "Sec-Fetch-Site: cross-site", tt.header)
+		shared := w.Header().Get("Access-Control-Allow-Origin")
+		if w.Code != tt.status || shared != map[string]string{app: app}[tt.origin] || !slices.Contains(w.Header().Values("Vary"), "Origin") {
+			t.Errorf("%+v: %d %v", tt, w.Code, w.Header())
+		}
 	}
 }

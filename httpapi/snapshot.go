@@ -28,7 +28,7 @@ func (s *Server) getSnapshot(ctx context.Context, x *exchange) error {
 	if x.params.has("since") && q.Since == 0 {
 		return badParam("since", "revisions begin at 1; leave it out for a full backup")
 	}
-	b, err := s.cfg.Store.Backup(ctx, q, &x.work)
+	b, err := x.session.Backup(ctx, q, &x.work)
 	if err != nil {
 		return err
 	}

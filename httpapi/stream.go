@@ -29,7 +29,7 @@ func errStopping() *kv.Error {
 // streamRange answers with a whole range, one line of JSON for each result. The request's timeout bounds only the start.
 // After the start, the client must receive the answer at the minimum rate.
 func (s *Server) streamRange(ctx context.Context, x *exchange, l *listing) error {
-	sc, err := s.cfg.Store.Scan(ctx, l.scan, l.opts, &x.work)
+	sc, err := x.session.Scan(ctx, l.scan, l.opts, &x.work)
 	if err != nil {
 		return err
 	}

@@ -33,6 +33,7 @@ func (s *Server) postTxn(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
+	x.notes.ops = [2][]kv.Op{t.Then, t.Else}
 	if t.ReadOnly() {
 		return x.readTxn(ctx, t)
 	}
@@ -48,6 +49,7 @@ func (s *Server) postTxn(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
+	x.notes.ops = [2][]kv.Op{t.Branch(result.Succeeded)}
 	return x.writeResults(&t, &result)
 }
 
@@ -58,7 +60,7 @@ func (x *exchange) readTxn(ctx context.Context, t kv.Txn) error {
 	if err != nil {
 		return err
 	}
-	result, err := x.s.cfg.Store.View(ctx, t, opts, x.admitRead, &x.work)
+	result, err := x.session.View(ctx, t, opts, x.admitRead, &x.work)
 	if err != nil {
 		return err
 	}

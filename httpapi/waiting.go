@@ -1,25 +1,28 @@
 package httpapi
 
-import "github.com/settkv/sett/kv"
+import (
+	"context"
+
+	"github.com/settkv/sett/kv"
+)
 
 // NewWaiting creates the server of a node that has no data to serve. It answers /livez with 200, /readyz with the checks
-// of ready, which must include a failed one, and everything else with 503 not-ready. It ignores cfg.Store.
+// of ready, which must include a failed one, and everything else with 503 not-ready. It ignores cfg.Store and cfg.Login.
 func NewWaiting(ready func() []kv.Check, cfg Config) *Server {
 	cfg.Store = absent{ready: ready}
+	cfg.Login = func(context.Context, string) (Session, error) { return nil, errWaiting }
 	return New(cfg)
 }
 
-// absent is the Store of a node without data. It has only the methods that the probes and the headers of errors need.
+// absent is the Store of a node without data. It has only the methods that the probes need.
 type absent struct {
 	Store
 	ready func() []kv.Check
 }
 
-func (absent) Revision() kv.Revision         { return 0 }
-func (absent) Leader() (kv.LeaderInfo, bool) { return kv.LeaderInfo{}, false }
-func (absent) Absent() error                 { return errWaiting }
-func (absent) Live() error                   { return nil }
-func (a absent) Ready() []kv.Check           { return a.ready() }
+func (absent) Absent() error       { return errWaiting }
+func (absent) Live() error         { return nil }
+func (a absent) Ready() []kv.Check { return a.ready() }
 
 var errWaiting = kv.Errorf(kv.CodeNotReady, "this node can't serve requests yet, and /readyz says why; ask another node")
 

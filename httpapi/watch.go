@@ -23,13 +23,19 @@ func (s *Server) getWatch(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	if !s.watches.enter(0) {
+	place := grant{a: s.watches, token: x.grant.token}
+	if place.grow(1) != nil {
 		e := kv.Errorf(kv.CodeOverloaded, "this node has reached its limit of open watches; use another node")
 		e.RetryAfter = retryAfterDefault
 		return e
 	}
-	defer s.watches.leave()
-	w, err := s.cfg.Store.Watch(ctx, q)
+	defer place.release()
+	end, err := s.callers.watch(x.callers)
+	if err != nil {
+		return err
+	}
+	defer end()
+	w, err := x.session.Watch(ctx, q)
 	if err != nil {
 		return err
 	}
@@ -43,7 +49,6 @@ func (s *Server) getWatch(ctx context.Context, x *exchange) error {
 		h.Set("Content-Type", eventStream)
 	}
 	h.Set("Vary", "Accept")
-	h.Set("Cache-Control", "no-store")
 	h.Set("X-Accel-Buffering", "no") // tells proxies to pass events on at once
 	x.WriteHeader(http.StatusOK)
 	if x.r.Method == http.MethodHead {

@@ -409,7 +409,7 @@ func TestWatchLimit(t *testing.T) {
 	watch(t, addr, "")
 	wantProblem(t, f.do(t, "GET", "/v1/watch", ""), 429, kv.CodeOverloaded)
 	_ = a.resp.Body.Close()
-	eventually(t, "there is room again", func() bool { return f.srv.watches.n.Load() == 1 })
+	eventually(t, "there is room again", func() bool { return (&grant{a: f.srv.watches}).fits(1) })
 	watch(t, addr, "")
 }
 

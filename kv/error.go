@@ -26,6 +26,7 @@ const (
 	CodeNoLeader           Code = "no-leader"
 	CodeNotReady           Code = "not-ready"
 	CodeDiskFull           Code = "disk-full"
+	CodeQuotaExceeded      Code = "quota-exceeded"
 	CodeInternal           Code = "internal"
 	CodeCorruption         Code = "corruption"
 )
@@ -34,7 +35,7 @@ const (
 // idempotency key, so such an error holds for them too. Any other error holds only for the last attempt.
 func (c Code) Decided() bool {
 	switch c {
-	case CodeNotFound, CodeConflict, CodePreconditionFailed, CodeTooLarge:
+	case CodeNotFound, CodeConflict, CodePreconditionFailed, CodeTooLarge, CodeQuotaExceeded:
 		return true
 	}
 	return false
@@ -101,6 +102,7 @@ func (e *Error) Is(target error) bool {
 // Sentinels for errors.Is: each matches every Error of its code.
 var (
 	ErrInvalidArgument    = &Error{Code: CodeInvalidArgument}
+	ErrForbidden          = &Error{Code: CodeForbidden}
 	ErrNotFound           = &Error{Code: CodeNotFound}
 	ErrConflict           = &Error{Code: CodeConflict}
 	ErrCompacted          = &Error{Code: CodeCompacted}
@@ -112,6 +114,7 @@ var (
 	ErrNoLeader           = &Error{Code: CodeNoLeader}
 	ErrNotReady           = &Error{Code: CodeNotReady}
 	ErrDiskFull           = &Error{Code: CodeDiskFull}
+	ErrQuotaExceeded      = &Error{Code: CodeQuotaExceeded}
 	ErrInternal           = &Error{Code: CodeInternal}
 	ErrCorruption         = &Error{Code: CodeCorruption}
 )

@@ -134,8 +134,9 @@ func (c *clientTLS) run(ctx context.Context) {
 	}
 }
 
-// ReloadCertificates makes the node read the TLS files for clients now, if they have changed. It never blocks.
-func (n *Node) ReloadCertificates() {
+// Reload opens the audit log anew, and makes the node read the TLS files for clients if they have changed.
+func (n *Node) Reload() {
+	n.logErr("rotate the audit log", n.audit.open())
 	if n.clientTLS == nil {
 		return
 	}

@@ -1,15 +1,12 @@
 package node
 
 import (
-	"cmp"
 	"fmt"
 	"io/fs"
 	"math"
 	"os"
 	"strings"
 	"syscall"
-
-	"github.com/settkv/sett/httpapi"
 )
 
 const (
@@ -30,7 +27,7 @@ func (n *Node) maxConns() (int, error) {
 	for _, dir := range n.folder.places() {
 		files += countFiles(dir)
 	}
-	want := cmp.Or(n.opts.MaxConns, httpapi.DefaultMaxConns)
+	want := n.cfg.MaxConnections
 	conns, err := connsWithin(limit.Cur, want, files)
 	if err == nil && conns < want {
 		n.log.Warn("the limit on open files allows only few client connections; raise it (LimitNOFILE in systemd, --ulimit nofile in Docker)",

@@ -56,7 +56,8 @@ func TestDataFilesAreCounted(t *testing.T) {
 	if err != nil {
 		t.Skip(err)
 	}
-	n := &Node{folder: &folder{dir: link}, opts: Options{MaxConns: math.MaxInt}, log: slog.New(slog.DiscardHandler)}
+	n := &Node{folder: &folder{dir: link}, log: slog.New(slog.DiscardHandler)}
+	n.cfg.MaxConnections = math.MaxInt
 	if got, err := n.maxConns(); got != want || err != nil {
 		t.Errorf("%d connections, want %d: %v", got, want, err)
 	}

@@ -55,7 +55,7 @@ func writeMarkers(t *testing.T, cfg config.Config, marker string) {
 		if got := request(t, n, http.MethodPut, value); !strings.HasPrefix(got, "20") {
 			t.Fatal(got)
 		}
-		if _, err := n.Replica().Snapshot(t.Context()); err != nil {
+		if _, err := n.Replica().Own().Snapshot(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -67,6 +67,7 @@ func newMetrics(n *Node, reg *prometheus.Registry) *metrics {
 	gauge("sett_digest_differences", "Other servers whose data differed from this node's at the same revision when they were last compared. It must be 0.", func() float64 {
 		return float64(n.replica.Load().DifferentDigests())
 	})
+	counter("sett_audit_lost_lines_total", "Lines that could not be written to the audit log.", func() float64 { return float64(n.audit.lostLines()) })
 	gauge("sett_applied_index", "Newest log index whose effects are in the data.", func() float64 { return float64(n.fsm.Info().Applied) })
 	gauge("sett_commit_index", "Commit index as this node knows it.", func() float64 { return float64(n.consensus.CommitIndex()) })
 	gauge("sett_term", "Raft term.", func() float64 { return float64(n.consensus.Term()) })

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -39,12 +40,11 @@ type Options struct {
 	Exit func(error)
 
 	// Settings for clusters within a test process: the Raft timeouts (0: the defaults), the timing of membership, the
-	// network (nil: TCP), the wall clock, and the limit of client connections (0: the default).
+	// network (nil: TCP) and the wall clock.
 	HeartbeatTimeout time.Duration
 	Timing           cluster.Timing
 	Network          Network
 	WallClock        func() time.Time
-	MaxConns         int
 	// Phase, if not nil, is called when storage work of a phase begins and when it ends (see sett_phase_seconds). It may block, to
 	// simulate a slow disk.
 	Phase func(phase string, begin bool)
@@ -68,9 +68,10 @@ type Node struct {
 
 	folder   *folder
 	identity identity
-	trust    *tls.Config // between nodes; nil without a cluster secret
-	gossip   [][]byte    // keys of gossip
-	keys     [][]byte    // encrypt everything that holds data of clients; the first is current, the others are former ones
+	trust    *tls.Config         // between nodes; nil without a cluster secret
+	gossip   [][]byte            // keys of gossip
+	recovery [][sha256.Size]byte // hashes of the recovery tokens
+	keys     [][]byte            // encrypt everything that holds data of clients; the first is current, the others are former ones
 
 	state     *cluster.State
 	logs      *raftstore.Store
@@ -84,6 +85,8 @@ type Node struct {
 	backups   *schedule.Schedule              // nil without backup-target
 	http      *httpapi.Server
 	clientTLS *clientTLS // nil if clients use plain text
+	audit     *auditFile // nil without an audit log
+	auditLog  *slog.Logger
 	metrics   *metrics
 	wg        sync.WaitGroup
 
@@ -108,6 +111,9 @@ func Open(ctx context.Context, cfg config.Config, opts Options) (*Node, error) {
 	return n, nil
 }
 
+// RecoveryToken returns the token that may do everything in a cluster with this secret.
+func RecoveryToken(secret []byte) (string, error) { return peer.RecoveryToken(secret) }
+
 func (n *Node) open(ctx context.Context) (err error) {
 	if n.folder, err = openFolder(n.cfg.DataDir); err != nil {
 		return err
@@ -119,6 +125,13 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	for _, s := range secrets {
+		token, err := RecoveryToken(s)
+		if err != nil {
+			return err
+		}
+		n.recovery = append(n.recovery, kv.HashToken(token))
+	}
 	if n.trust, err = peer.Trust(secrets); err != nil {
 		return err
 	}
@@ -126,6 +139,9 @@ func (n *Node) open(ctx context.Context) (err error) {
 		return err
 	}
 	if n.clientTLS, err = openClientTLS(n.cfg.TLS, n.log); err != nil {
+		return err
+	}
+	if err := n.openAudit(); err != nil {
 		return err
 	}
 	backups, err := n.openTarget()
@@ -212,7 +228,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	n.cluster = c
 	store := replica.Open(replica.Config{
 		ID: n.cfg.ID, ServerID: n.identity.ServerID, Version: n.opts.Version, ClusterName: n.cfg.ClusterName, Settings: n.ownSettings(),
-		ScrubInterval: n.cfg.ScrubInterval, FSM: n.fsm, Consensus: n.consensus, Cluster: c, Port: n.port, Disk: disk{n},
+		RecoveryTokens: n.recovery, ScrubInterval: n.cfg.ScrubInterval, FSM: n.fsm, Consensus: n.consensus, Cluster: c, Port: n.port, Disk: disk{n},
 		OnFatal: n.fatal, WallClock: n.opts.WallClock, Logger: n.log,
 	})
 	n.replica.Store(store)
@@ -220,8 +236,10 @@ func (n *Node) open(ctx context.Context) (err error) {
 		n.scheduleBackups(backups, registry)
 	}
 	n.http = httpapi.New(httpapi.Config{
-		ID: n.cfg.ID, Store: store, TLS: n.clientTLS.server(), Metrics: registry, Logger: n.log.With("component", "http"), Version: n.opts.Version,
-		MaxInflightBytes: n.cfg.MaxInflightBytes, MaxConns: conns, SlowRequest: n.cfg.SlowRequest,
+		ID: n.cfg.ID, Store: store, Login: func(ctx context.Context, token string) (httpapi.Session, error) { return store.Session(ctx, token) }, TLS: n.clientTLS.server(), Metrics: registry, Logger: n.log.With("component", "http"), Version: n.opts.Version,
+		MaxInflightBytes: n.cfg.MaxInflightBytes, MaxConns: conns, SlowRequest: n.cfg.SlowRequest, Audit: n.auditLog, HashAuditKeys: n.cfg.AuditKeys == config.AuditHash,
+		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins,
+		Limits: httpapi.Limits{Requests: int64(n.cfg.LimitRequests), Bytes: n.cfg.LimitBytes, Watches: n.cfg.LimitWatches, Connections: n.cfg.LimitConnections},
 	})
 	n.wg.Go(func() {
 		if err := n.http.Serve(ports.http); err != nil && !errors.Is(err, http.ErrServerClosed) {

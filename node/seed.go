@@ -46,7 +46,7 @@ func Seed(ctx context.Context, cfg config.Config, opts Options, b kv.BackupFiles
 	if err != nil {
 		return res, err
 	}
-	res, err = n.replica.Load().Restore(ctx, b, &kv.Work{})
+	res, err = n.replica.Load().Own().Restore(ctx, b, &kv.Work{})
 	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
 	if err := errors.Join(err, n.Shutdown(stop)); err != nil {

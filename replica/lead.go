@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// The types of requests between nodes. Each request begins with a byte that holds its type. The numbers are
-	// part of the protocol.
+	// The types of requests between nodes. Each request begins with a byte that holds its type, and the permit of its
+	// caller. The numbers are part of the protocol.
 	askCommand     = 1 // body: a command; answer: its result
 	askReadIndex   = 2 // answer: the index and the leader's clock (see fsm.Stamp), as uvarints
 	askRecentIndex = 3 // like askReadIndex, for reads at the level kv.Leader
@@ -25,29 +25,30 @@ const (
 
 // request is a request of this node to the leader.
 type request struct {
-	kind byte
-	body []byte
-	big  bool // whether the answer may be big
+	kind   byte
+	permit fsm.Permit // see Session.onLeader
+	body   []byte
+	big    bool // whether the answer may be big
 }
 
 func (r *Replica) ask(ctx context.Context, leader kv.LeaderInfo, q request) (peer.Answer, error) {
-	body := append(make([]byte, 0, 1+len(q.body)), q.kind)
+	body := fsm.AppendPermit(append(make([]byte, 0, 2+len(q.permit)+len(q.body)), q.kind), q.permit)
 	return r.leaders.Do(ctx, peer.Request{To: r.cluster.Target(leader.ServerID), Body: append(body, q.body...), BigAnswer: q.big})
 }
 
 // answer executes another node's request, if this node leads. It never forwards a request.
 func (r *Replica) answer(ctx context.Context, b []byte) (a peer.Answer, err error) {
-	if len(b) == 0 {
-		return a, kv.NotApplied(kv.CodeInvalidArgument, "another node sent an empty request")
+	permit, body, ok := fsm.CutPermit(b[min(1, len(b)):])
+	if !ok {
+		return a, kv.NotApplied(kv.CodeInvalidArgument, "another node sent a truncated request")
 	}
-	kind, body := b[0], b[1:]
-	switch kind {
+	switch kind := b[0]; kind {
 	case askCommand:
 		t, err := fsm.Check(body)
 		if err != nil {
 			return a, err
 		}
-		res, err := r.propose(ctx, command{txn: t, body: body}, &a.Work)
+		res, err := r.propose(ctx, command{txn: t, body: body, permit: &permit}, &a.Work)
 		if err != nil {
 			return a, err
 		}
@@ -65,7 +66,7 @@ func (r *Replica) answer(ctx context.Context, b []byte) (a peer.Answer, err erro
 		if err := json.Unmarshal(body, &c); err != nil {
 			break
 		}
-		res, err := r.changeMembers(ctx, c)
+		res, err := r.changeMembers(ctx, permit, c)
 		if err != nil {
 			return a, err
 		}
@@ -89,6 +90,13 @@ func (r *Replica) propose(ctx context.Context, c command, w *kv.Work) (result fs
 		return fsm.Result{}, err
 	}
 	defer func() { release(err) }()
+	if c.permit != nil {
+		// The state machine decides. This check keeps commands that it would skip out of the log.
+		if err = r.checkPermit(ctx, *c.permit); err != nil {
+			return fsm.Result{}, err
+		}
+		c.body = fsm.EncodePermitted(*c.permit, c.body)
+	}
 	// After a fatal error this node must acknowledge nothing, although raft may still run.
 	if r.serve.Err() != nil || !r.work.enter() {
 		e := kv.NotApplied(kv.CodeNoLeader, "this node is stopping and transfers its leadership; ask another node")

@@ -116,7 +116,7 @@ func TestRequestsOfNodesAreChecked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	command := func(b []byte) []byte { return append([]byte{askCommand}, b...) }
+	command := func(b []byte) []byte { return append([]byte{askCommand, 0}, b...) }
 	for name, b := range map[string][]byte{
 		"nothing":                  {},
 		"an unknown kind":          {99, 1, 2, 3},
@@ -129,13 +129,15 @@ func TestRequestsOfNodesAreChecked(t *testing.T) {
 		"a clock":                  command(fsm.EncodeLead(time.Now().Add(time.Hour))),
 		"a member":                 command(fsm.EncodeMember(kv.MemberRecord{ServerID: "s", Removed: true})),
 		"an identity":              command(fsm.EncodeInit("c-2", "other", kv.ClusterSettings{})),
-		"a change that is no JSON": {askMembers, '{'},
-		"an empty change":          append([]byte{askMembers}, `{"force":true}`...),
+		"a change that is no JSON": {askMembers, 0, '{'},
 	} {
 		a, err := r.answer(t.Context(), b)
 		if e := kv.AsError(err); err == nil || e.Code != kv.CodeInvalidArgument || e.Outcome != kv.OutcomeNotApplied || a.Result != nil {
 			t.Errorf("%s: %+v, %v", name, a, err)
 		}
+	}
+	if _, err := r.changeMembers(t.Context(), fsm.PermitAlways, change{Force: true}); !errors.Is(err, kv.ErrInvalidArgument) {
+		t.Errorf("an empty change: %v", err)
 	}
 }
 

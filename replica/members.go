@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/kv"
 )
 
@@ -35,51 +37,52 @@ type changed struct {
 
 // AddMember adds a server. If the server is already a member with the same id and addresses, nothing changes
 // and added is false.
-func (r *Replica) AddMember(ctx context.Context, spec kv.MemberSpec, w *kv.Work) (m kv.Member, added bool, err error) {
-	res, err := r.member(ctx, change{Add: &spec}, w)
+func (s *Session) AddMember(ctx context.Context, spec kv.MemberSpec, w *kv.Work) (m kv.Member, added bool, err error) {
+	res, err := s.member(ctx, change{Add: &spec}, w)
 	return res.Member, res.Added, err
 }
 
 // RemoveMember removes a server. force skips the check that the remaining live voters are a quorum.
 // RemoveMember succeeds if the server was removed before, and fails with kv.ErrNotFound if it never was a
 // member.
-func (r *Replica) RemoveMember(ctx context.Context, id string, force bool, w *kv.Work) error {
-	_, err := r.member(ctx, change{Remove: id, Force: force}, w)
+func (s *Session) RemoveMember(ctx context.Context, id string, force bool, w *kv.Work) error {
+	_, err := s.member(ctx, change{Remove: id, Force: force}, w)
 	return err
 }
 
 // Promote gives a nonvoter a vote.
-func (r *Replica) Promote(ctx context.Context, id string, w *kv.Work) (kv.Member, error) {
-	res, err := r.member(ctx, change{Promote: id}, w)
+func (s *Session) Promote(ctx context.Context, id string, w *kv.Work) (kv.Member, error) {
+	res, err := s.member(ctx, change{Promote: id}, w)
 	return res.Member, err
 }
 
 // Demote makes a voter a nonvoter. force skips the check that the remaining live voters are a quorum.
-func (r *Replica) Demote(ctx context.Context, id string, force bool, w *kv.Work) (kv.Member, error) {
-	res, err := r.member(ctx, change{Demote: id, Force: force}, w)
+func (s *Session) Demote(ctx context.Context, id string, force bool, w *kv.Work) (kv.Member, error) {
+	res, err := s.member(ctx, change{Demote: id, Force: force}, w)
 	return res.Member, err
 }
 
 // Transfer transfers leadership to a member, or to any voter if to is "". It returns the id of the new leader
 // once that leads.
-func (r *Replica) Transfer(ctx context.Context, to string, w *kv.Work) (leader string, err error) {
-	res, err := r.member(ctx, change{Transfer: &to}, w)
+func (s *Session) Transfer(ctx context.Context, to string, w *kv.Work) (leader string, err error) {
+	res, err := s.member(ctx, change{Transfer: &to}, w)
 	return res.Leader, err
 }
 
 // member sends a membership change to the leader, or makes it if this node leads.
-func (r *Replica) member(ctx context.Context, c change, w *kv.Work) (res changed, err error) {
-	err = r.onLeader(ctx, c.repetition(), func(ctx context.Context, leader kv.LeaderInfo) (err error) {
+func (s *Session) member(ctx context.Context, c change, w *kv.Work) (res changed, err error) {
+	r := s.r
+	err = s.onLeader(ctx, has(kv.RightMembers), c.repetition(), func(ctx context.Context, leader kv.LeaderInfo, permit fsm.Permit) (err error) {
 		w.By = leader.ID
 		if r.leads(leader) {
-			res, err = r.changeMembers(ctx, c)
+			res, err = r.changeMembers(ctx, permit, c)
 			return err
 		}
 		body, err := json.Marshal(c)
 		if err != nil {
 			return err
 		}
-		a, err := r.ask(ctx, leader, request{kind: askMembers, body: body})
+		a, err := r.ask(ctx, leader, request{kind: askMembers, permit: permit, body: body})
 		if err != nil {
 			return err
 		}
@@ -103,8 +106,9 @@ func (r *Replica) showChange(ctx context.Context) {
 	_ = r.catchUp(ctx)
 }
 
-// changeMembers makes a membership change. This node must lead.
-func (r *Replica) changeMembers(ctx context.Context, c change) (res changed, err error) {
+// changeMembers makes a membership change if p still holds when its turn comes. This node must lead.
+func (r *Replica) changeMembers(ctx context.Context, p fsm.Permit, c change) (res changed, err error) {
+	ctx = cluster.WithCondition(ctx, func(ctx context.Context) error { return r.checkPermit(ctx, p) })
 	switch {
 	case c.Add != nil:
 		res.Member, res.Added, err = r.cluster.AddMember(ctx, *c.Add)

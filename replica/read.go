@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"time"
@@ -12,55 +13,103 @@ import (
 
 // Get reads a key. It returns the revision of the answer, which is also valid with kv.ErrNotFound. admit is called before
 // the value is read.
-func (r *Replica) Get(ctx context.Context, key string, o kv.ReadOptions, admit kv.Admit, w *kv.Work) (kv.Item, kv.Revision, error) {
-	if err := r.prepare(ctx, o, w); err != nil {
-		return kv.Item{}, r.Revision(), err
+func (s *Session) Get(ctx context.Context, key string, o kv.ReadOptions, admit kv.Admit, w *kv.Work) (kv.Item, kv.Revision, error) {
+	if err := s.prepare(ctx, func(s *Session) error { return s.on(kv.RightRead, key) }, o, w); err != nil {
+		return kv.Item{}, 0, err
 	}
 	start := time.Now()
-	it, rev, err := r.fsm.Get(key, o.Revision, admit)
+	it, rev, err := s.r.fsm.Get(key, o.Revision, admit)
 	w.Read = time.Since(start)
 	return it, rev, err
 }
 
 // Scan reads a range at one revision. ctx bounds only the start of the scan. The caller must close the scanner.
-func (r *Replica) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.Work) (kv.Scanner, error) {
-	if err := r.prepare(ctx, o, w); err != nil {
+func (s *Session) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.Work) (kv.Scanner, error) {
+	allowed := func(s *Session) error { return s.in(kv.RightRead, q.Range) }
+	if err := s.prepare(ctx, allowed, o, w); err != nil {
 		return nil, err
 	}
-	s, err := r.fsm.Scan(q, o.Revision)
+	scan, err := s.r.fsm.Scan(q, o.Revision)
 	if err != nil {
-		return nil, err // s is a nil pointer, which would become a non-nil interface
+		return nil, err
 	}
-	return s, nil
+	return &guardedScanner{scan, guard{session: s, allowed: allowed}}, nil
 }
 
 // Backup reads a backup of the data from this node. ctx bounds only the start. The caller must close the backup.
-func (r *Replica) Backup(ctx context.Context, q kv.BackupQuery, w *kv.Work) (kv.Backup, error) {
+func (s *Session) Backup(ctx context.Context, q kv.BackupQuery, w *kv.Work) (kv.Backup, error) {
 	o := q.ReadOptions
 	o.Revision = max(o.Revision, q.Since) // both must be applied here
-	if err := r.prepare(ctx, o, w); err != nil {
+	if err := s.prepare(ctx, has(kv.RightSnapshots), o, w); err != nil {
 		return nil, err
 	}
-	return r.fsm.Backup(q, r.cfg.ID)
+	b, err := s.r.fsm.Backup(q, s.r.cfg.ID)
+	if err != nil {
+		return nil, err
+	}
+	return &guardedBackup{b, guard{session: s, allowed: has(kv.RightSnapshots)}}, nil
 }
 
 // View evaluates the read-only transaction t at one revision. admit is called before each item is read.
-func (r *Replica) View(ctx context.Context, t kv.Txn, o kv.ReadOptions, admit kv.Admit, w *kv.Work) (kv.TxnResult, error) {
-	if err := r.prepare(ctx, o, w); err != nil {
+func (s *Session) View(ctx context.Context, t kv.Txn, o kv.ReadOptions, admit kv.Admit, w *kv.Work) (kv.TxnResult, error) {
+	if err := s.prepare(ctx, func(s *Session) error { return s.txn(&t) }, o, w); err != nil {
 		return kv.TxnResult{}, err
 	}
 	start := time.Now()
-	res, err := r.fsm.View(t, o.Revision, admit)
+	res, err := s.r.fsm.View(t, o.Revision, admit)
 	w.Read = time.Since(start)
 	return res, err
 }
 
 // Pins returns the pins that hold history, in the order of their creation.
-func (r *Replica) Pins(ctx context.Context, o kv.ReadOptions, w *kv.Work) ([]kv.Pin, error) {
-	if err := r.prepare(ctx, o, w); err != nil {
+func (s *Session) Pins(ctx context.Context, o kv.ReadOptions, w *kv.Work) ([]kv.Pin, error) {
+	if err := s.prepare(ctx, has(kv.RightMembers), o, w); err != nil {
 		return nil, err
 	}
-	return r.fsm.Pins(), nil
+	return s.r.fsm.Pins(), nil
+}
+
+// Usage returns what directories hold. next and rev are those of fsm.FSM.Usage.
+func (s *Session) Usage(ctx context.Context, q kv.UsageQuery, w *kv.Work) (list []kv.Usage, next string, rev kv.Revision, err error) {
+	allowed := func(s *Session) error { return s.in(kv.RightRead, kv.PrefixRange(q.Directory)) }
+	if err := s.prepare(ctx, allowed, q.ReadOptions, w); err != nil {
+		return nil, "", 0, err
+	}
+	return s.r.fsm.Usage(q)
+}
+
+// Quotas returns all quotas in the order of the directories.
+func (s *Session) Quotas(ctx context.Context, w *kv.Work) ([]kv.DirectoryQuota, error) {
+	if err := s.prepare(ctx, has(kv.RightMembers), kv.ReadOptions{}, w); err != nil {
+		return nil, err
+	}
+	return s.r.fsm.Quotas(), nil
+}
+
+// Access returns all policies and tokens, without the tokens' hashes.
+func (s *Session) Access(ctx context.Context, w *kv.Work) (policies []kv.Policy, tokens []kv.Token, err error) {
+	if err := s.prepare(ctx, has(kv.RightAuth), kv.ReadOptions{}, w); err != nil {
+		return nil, nil, err
+	}
+	a := s.r.fsm.Access()
+	tokens = a.Tokens()
+	for i := range tokens {
+		tokens[i].Hash = [sha256.Size]byte{}
+	}
+	return a.Policies(), tokens, nil
+}
+
+// prepare waits until this node may serve a read with the options o to the caller. allowed decides again after the wait if
+// tokens or policies have changed or the token has expired, so that the answer is never newer than the rules that allowed it.
+func (s *Session) prepare(ctx context.Context, allowed func(*Session) error, o kv.ReadOptions, w *kv.Work) error {
+	now, err := s.allow(ctx, allowed)
+	if err == nil {
+		err = s.r.prepare(ctx, o, w)
+	}
+	if err == nil && !now.current() {
+		_, err = s.allow(ctx, allowed)
+	}
+	return err
 }
 
 // prepare waits until this node may serve a read with the options o.
@@ -280,9 +329,12 @@ func (r *Replica) checkAge(ctx context.Context, most time.Duration) error {
 const freshPeriod = time.Second
 
 // keepFresh updates the time at which this node had caught up with the cluster. checkAge, Ready and
-// guardWatches use it.
+// guardWatches use it. It also announces that requests need a token, for nodes that have not caught up.
 func (r *Replica) keepFresh() {
 	for {
+		if r.fsm.Access().Enabled() {
+			r.cluster.AnnounceTokens()
+		}
 		next := freshPeriod
 		if r.ClusterID() != "" {
 			ctx, cancel := context.WithTimeout(r.life, 5*time.Second)
@@ -336,6 +388,9 @@ func (r *Replica) Settings() kv.ClusterSettings {
 }
 
 // Snapshot takes a Raft snapshot on this node and returns the log index of its last entry.
-func (r *Replica) Snapshot(ctx context.Context) (index uint64, err error) {
-	return r.consensus.Snapshot(ctx)
+func (s *Session) Snapshot(ctx context.Context) (index uint64, err error) {
+	if err := s.May(ctx, kv.RightMembers); err != nil {
+		return 0, err
+	}
+	return s.r.consensus.Snapshot(ctx)
 }

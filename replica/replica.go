@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"crypto/sha256"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -44,6 +45,8 @@ type Config struct {
 	Port      *peer.Port
 	Disk      Disk
 
+	// RecoveryTokens are the hashes of tokens that may do everything, without an entry in the replicated state.
+	RecoveryTokens [][sha256.Size]byte
 	// OnFatal is called when this node's data is damaged. The process must then exit.
 	OnFatal   func(error)
 	WallClock func() time.Time // default: time.Now

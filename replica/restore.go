@@ -26,45 +26,45 @@ const (
 
 // Restore replaces all data of the cluster by the content of b. The old data is served until the restore is complete, and
 // stays if it fails. ctx bounds the restore.
-func (r *Replica) Restore(ctx context.Context, b kv.BackupFiles, w *kv.Work) (kv.Restored, error) {
+func (s *Session) Restore(ctx context.Context, b kv.BackupFiles, w *kv.Work) (kv.Restored, error) {
 	id := rand.Uint64()
-	if err := r.restoreBegin(ctx, fsm.EncodeRestoreBegin(id, b.Header().Bytes), w); err != nil {
+	if err := s.restoreBegin(ctx, fsm.EncodeRestoreBegin(id, b.Header().Bytes), w); err != nil {
 		return kv.Restored{}, unchanged(err)
 	}
 	keeping, end := context.WithCancel(ctx)
 	var kept sync.WaitGroup
 	kept.Go(func() {
 		for sleep.For(keeping, fsm.RestoreIdle/4) {
-			_, _ = r.restoreStep(keeping, fsm.EncodeRestoreKeep(id), &kv.Work{}) // a later command reports that the restore has ended
+			_, _ = s.restoreStep(keeping, fsm.EncodeRestoreKeep(id), &kv.Work{}) // a later command reports that the restore has ended
 		}
 	})
 	defer kept.Wait()
 	defer end()
-	loads, err := r.restoreEntries(ctx, id, b)
+	loads, err := s.restoreEntries(ctx, id, b)
 	if err != nil {
-		_, _ = r.restoreAbort(id) // the state machine ends the restore after a while
+		_, _ = s.restoreAbort(id) // the state machine ends the restore after a while
 		return kv.Restored{}, unchanged(err)
 	}
-	res, err := r.restoreStep(ctx, fsm.EncodeRestoreSwitch(id, loads, b.Header().Revision, b.SHA256()), w)
+	res, err := s.restoreStep(ctx, fsm.EncodeRestoreSwitch(id, loads, b.Header().Revision, b.SHA256()), w)
 	if err != nil {
 		// After the abort, the restore is either complete or will never be.
 		var aborted error
-		if res, aborted = r.restoreAbort(id); aborted != nil {
+		if res, aborted = s.restoreAbort(id); aborted != nil {
 			return kv.Restored{}, kv.Unknown(err, "the backup may have been restored, but the leader's answer was lost; look at the data, or restore it again")
 		}
 		if res.Restored.Revision == 0 {
 			return kv.Restored{}, unchanged(err)
 		}
 	}
-	r.log.Info("a backup was restored", "event", "data-restored", "revision", res.Restored.Revision, "keys", res.Restored.Keys, "repeated", res.Restored.Repeated)
+	s.r.log.Info("a backup was restored", "event", "data-restored", "revision", res.Restored.Revision, "keys", res.Restored.Keys, "repeated", res.Restored.Repeated)
 	return res.Restored, nil
 }
 
 // restoreBegin executes the first command of a restore. If another restore is in progress, it waits a little, because
 // the node of that one may have died.
-func (r *Replica) restoreBegin(ctx context.Context, cmd []byte, w *kv.Work) error {
+func (s *Session) restoreBegin(ctx context.Context, cmd []byte, w *kv.Work) error {
 	for end := time.Now().Add(fsm.RestoreIdle + time.Second); ; {
-		_, err := r.restoreStep(ctx, cmd, w)
+		_, err := s.restoreStep(ctx, cmd, w)
 		if !errors.Is(err, kv.ErrConflict) || time.Now().After(end) || !sleep.For(ctx, time.Second) {
 			return err
 		}
@@ -73,7 +73,7 @@ func (r *Replica) restoreBegin(ctx context.Context, cmd []byte, w *kv.Work) erro
 
 // restoreEntries brings the entries of b into the state machine and returns the number of commands. It reads the next
 // entries while a command is being replicated.
-func (r *Replica) restoreEntries(ctx context.Context, id uint64, b kv.Backup) (loads uint64, err error) {
+func (s *Session) restoreEntries(ctx context.Context, id uint64, b kv.Backup) (loads uint64, err error) {
 	sent := make(chan error, 1)
 	sent <- nil
 	defer func() {
@@ -88,7 +88,7 @@ func (r *Replica) restoreEntries(ctx context.Context, id uint64, b kv.Backup) (l
 			return err
 		}
 		go func(cmd []byte) {
-			_, err := r.restoreStep(ctx, cmd, &kv.Work{})
+			_, err := s.restoreStep(ctx, cmd, &kv.Work{})
 			sent <- err
 		}(load.Command())
 		loads++
@@ -113,17 +113,18 @@ func (r *Replica) restoreEntries(ctx context.Context, id uint64, b kv.Backup) (l
 }
 
 // restoreStep executes one command of a restore. The state machine recognises a repeated one by its id and number.
-func (r *Replica) restoreStep(ctx context.Context, cmd []byte, w *kv.Work) (fsm.Result, error) {
+func (s *Session) restoreStep(ctx context.Context, cmd []byte, w *kv.Work) (fsm.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, restoreStep)
 	defer cancel()
-	return r.command(ctx, command{body: cmd}, patient, w)
+	return s.command(ctx, has(kv.RightSnapshots), command{body: cmd}, patient, w)
 }
 
 // restoreAbort ends a restore without an effect. If the restore is complete already, it returns its result.
-func (r *Replica) restoreAbort(id uint64) (fsm.Result, error) {
-	ctx, cancel := context.WithTimeout(r.life, choreTimeout)
+func (s *Session) restoreAbort(id uint64) (fsm.Result, error) {
+	ctx, cancel := context.WithTimeout(s.r.life, choreTimeout)
 	defer cancel()
-	return r.restoreStep(ctx, fsm.EncodeRestoreAbort(id), &kv.Work{})
+	own := s.r.Own() // the caller may have lost the right by now
+	return own.restoreStep(ctx, fsm.EncodeRestoreAbort(id), &kv.Work{})
 }
 
 // unchanged returns the error of a restore that failed before its last command, and so changed nothing. It returns an

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/settkv/sett/fsm"
@@ -19,8 +20,22 @@ const (
 // Watch returns a watcher for changes. On every node, the watch begins at the revision that the cluster had
 // reached when Watch was called, unless w names one. ctx bounds only the start. The caller must close the
 // watcher.
-func (r *Replica) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
+//
+// The watch ends within a second after the caller has lost the right to it.
+func (s *Session) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
+	r := s.r
+	allowed := func(s *Session) error {
+		err := s.in(kv.RightWatch, w.Range)
+		if err == nil && w.Previous {
+			err = s.in(kv.RightRead, w.Range)
+		}
+		return err
+	}
 	if err := r.whileServing(ctx, r.catchUp); err != nil {
+		return nil, err
+	}
+	s, err := s.allow(ctx, allowed)
+	if err != nil {
 		return nil, err
 	}
 	// After a time without a leader, guardWatches needs a moment to let watches begin again.
@@ -33,29 +48,46 @@ func (r *Replica) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &guardedWatcher{Watcher: watcher, r: r}, nil
+	return &guardedWatcher{watcher, guard{session: s, allowed: allowed}}, nil
 }
 
 // guardedWatcher ends a watch when this node may no longer receive changes. Otherwise the client would wait for
 // events without noticing.
 type guardedWatcher struct {
 	*fsm.Watcher
-	r *Replica
+	guard
 }
 
 // Next implements kv.Watcher.
 func (g *guardedWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
-	life := g.r.watchLife()
-	wctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	stop := context.AfterFunc(life, func() { cancel(context.Cause(life)) })
-	defer stop()
-	batch, err := g.Watcher.Next(wctx)
-	if err != nil && ctx.Err() == nil && wctx.Err() != nil {
-		return batch, context.Cause(wctx)
+	r := g.session.r
+	for {
+		life := r.watchLife()
+		if !g.holds() {
+			return kv.WatchBatch{}, g.refusal
+		}
+		wctx, cancel := context.WithCancelCause(ctx)
+		stop := context.AfterFunc(life, func() { cancel(context.Cause(life)) })
+		end := func() bool { return false }
+		if until := g.session.until; !until.IsZero() {
+			left := max(until.Sub(r.clock()), guardPeriod/10)
+			end = time.AfterFunc(left, func() { cancel(errAccessChanged) }).Stop
+		}
+		batch, err := g.Watcher.Next(wctx)
+		end()
+		if err != nil && ctx.Err() == nil && wctx.Err() != nil {
+			err = context.Cause(wctx)
+		}
+		stop()
+		cancel(nil)
+		if !errors.Is(err, errAccessChanged) && g.holds() {
+			return batch, err
+		}
 	}
-	return batch, err
 }
+
+// errAccessChanged interrupts watches that wait, also when their token ends. They go on if their callers still may watch.
+var errAccessChanged = errors.New("tokens or policies have changed")
 
 // watchLife returns the context of all watches. Its cause is the reason why they must end.
 func (r *Replica) watchLife() context.Context { return *r.watches.Load() }
@@ -63,18 +95,26 @@ func (r *Replica) watchLife() context.Context { return *r.watches.Load() }
 // guardWatches ends all watches when this node stops serving, is removed from the cluster, or has had no
 // confirmed leader for leaderlessWatch. Later watches get a new context.
 func (r *Replica) guardWatches() {
+	interrupt := func(error) {}
 	for r.serve.Err() == nil {
+		access := r.fsm.Access() // before Store, so that no watch with the new context has decided by older rules
 		ctx, end := context.WithCancelCause(context.Background())
 		r.watches.Store(&ctx)
+		interrupt(errAccessChanged) // after Store, so that the watches that go on find the new context
 		reason := r.mayWatch()
-		for ; reason == nil; reason = r.mayWatch() {
+		for reason == nil && r.fsm.Access() == access {
 			sleep.For(r.serve, guardPeriod)
+			reason = r.mayWatch()
+		}
+		if interrupt = end; reason == nil {
+			continue
 		}
 		end(reason)
 		// Watches that begin now end with the same reason, until this node may serve watches again.
 		for r.mayWatch() != nil && sleep.For(r.serve, guardPeriod) {
 		}
 	}
+	interrupt(context.Cause(r.serve))
 }
 
 // mayWatch returns nil if watches may continue, else the reason why they must end.

@@ -11,12 +11,18 @@ import (
 
 // Txn executes the transaction t and returns the state machine's result. If the result contains a Revision
 // beside an error, the decision was made at that revision.
-func (r *Replica) Txn(ctx context.Context, t kv.Txn, w *kv.Work) (kv.TxnResult, error) {
-	cmd, err := fsm.EncodeTxn(t, r.born())
+func (s *Session) Txn(ctx context.Context, t kv.Txn, w *kv.Work) (kv.TxnResult, error) {
+	born := s.r.born()
+	var err error
+	if t.Once, err = s.once(ctx, t.Once); err != nil {
+		return kv.TxnResult{}, err
+	}
+	cmd, err := fsm.EncodeTxn(t, born)
 	if err != nil {
 		return kv.TxnResult{}, err
 	}
-	res, err := r.command(ctx, command{txn: t, body: cmd, big: readsValues(&t)}, txnRepetition(&t), w)
+	allowed := func(s *Session) error { return s.txn(&t) }
+	res, err := s.command(ctx, allowed, command{txn: t, body: cmd, big: readsValues(&t)}, txnRepetition(&t), w)
 	if got, want := len(res.Txn.Ops), len(t.Branch(res.Txn.Succeeded)); err == nil && got != want {
 		err = fmt.Errorf("the state machine answered %d of %d operations", got, want)
 	}
@@ -24,38 +30,68 @@ func (r *Replica) Txn(ctx context.Context, t kv.Txn, w *kv.Work) (kv.TxnResult, 
 }
 
 // Compact discards the history before rev, except the part that pins hold.
-func (r *Replica) Compact(ctx context.Context, rev kv.Revision, w *kv.Work) (kv.Compaction, error) {
-	res, err := r.command(ctx, command{body: fsm.EncodeCompact(rev)}, repeatable, w)
+func (s *Session) Compact(ctx context.Context, rev kv.Revision, w *kv.Work) (kv.Compaction, error) {
+	res, err := s.command(ctx, has(kv.RightMembers), command{body: fsm.EncodeCompact(rev)}, repeatable, w)
 	return res.Compaction, err
 }
 
 // SetSettings changes the cluster settings that c names. It returns all settings.
-func (r *Replica) SetSettings(ctx context.Context, c kv.SettingsChange, w *kv.Work) (kv.ClusterSettings, error) {
-	res, err := r.command(ctx, command{body: fsm.EncodeSettings(c)}, repeatable, w)
-	if err == nil {
-		r.showChange(ctx)
-	}
+func (s *Session) SetSettings(ctx context.Context, c kv.SettingsChange, w *kv.Work) (kv.ClusterSettings, error) {
+	res, err := s.change(ctx, fsm.EncodeSettings(c), w)
 	return res.Settings, err
+}
+
+// SetQuota replaces the quota of a directory.
+func (s *Session) SetQuota(ctx context.Context, q kv.DirectoryQuota, w *kv.Work) error {
+	_, err := s.change(ctx, fsm.EncodeQuota(q), w)
+	return err
+}
+
+// ChangeAccess changes policies and tokens. It is repeated only under an idempotency key, because a repeat could undo a
+// revocation. replayed has the same meaning as for Pin.
+func (s *Session) ChangeAccess(ctx context.Context, c kv.AccessChange, once kv.Once, w *kv.Work) (replayed bool, err error) {
+	if err := c.Check(); err != nil {
+		return false, err
+	}
+	res, err := s.onceCommand(ctx, kv.RightAuth, fsm.EncodeAccess(c), once, w)
+	if err == nil {
+		s.r.showChange(ctx)
+	}
+	return res.Txn.Replayed, err
+}
+
+// change executes a command that changes the small state, and may be repeated.
+func (s *Session) change(ctx context.Context, cmd []byte, w *kv.Work) (fsm.Result, error) {
+	res, err := s.command(ctx, has(kv.RightMembers), command{body: cmd}, repeatable, w)
+	if err == nil {
+		s.r.showChange(ctx)
+	}
+	return res, err
 }
 
 // Pin keeps the history from rev on for ttl. replayed says that the answer is the stored answer of an earlier
 // request with the same idempotency key. It is also valid with an error.
-func (r *Replica) Pin(ctx context.Context, rev kv.Revision, ttl time.Duration, once kv.Once, w *kv.Work) (p kv.Pin, replayed bool, err error) {
-	res, err := r.onceCommand(ctx, fsm.EncodePin(rev, ttl), once, w)
+func (s *Session) Pin(ctx context.Context, rev kv.Revision, ttl time.Duration, once kv.Once, w *kv.Work) (p kv.Pin, replayed bool, err error) {
+	res, err := s.onceCommand(ctx, kv.RightMembers, fsm.EncodePin(rev, ttl), once, w)
 	return res.Pin, res.Txn.Replayed, err
 }
 
 // Unpin removes a pin. replayed has the same meaning as for Pin.
-func (r *Replica) Unpin(ctx context.Context, id string, once kv.Once, w *kv.Work) (replayed bool, err error) {
-	res, err := r.onceCommand(ctx, fsm.EncodeUnpin(id), once, w)
+func (s *Session) Unpin(ctx context.Context, id string, once kv.Once, w *kv.Work) (replayed bool, err error) {
+	res, err := s.onceCommand(ctx, kv.RightMembers, fsm.EncodeUnpin(id), once, w)
 	return res.Txn.Replayed, err
 }
 
-func (r *Replica) onceCommand(ctx context.Context, cmd []byte, once kv.Once, w *kv.Work) (fsm.Result, error) {
+func (s *Session) onceCommand(ctx context.Context, right kv.Right, cmd []byte, once kv.Once, w *kv.Work) (fsm.Result, error) {
 	if once.Key != "" {
-		cmd = fsm.EncodeOnce(once, r.born(), cmd)
+		born := s.r.born()
+		named, err := s.once(ctx, once)
+		if err != nil {
+			return fsm.Result{}, err
+		}
+		cmd = fsm.EncodeOnce(named, born, cmd)
 	}
-	return r.command(ctx, command{body: cmd}, repetitionOf(once), w)
+	return s.command(ctx, has(right), command{body: cmd}, repetitionOf(once), w)
 }
 
 // txnRepetition says when t may be repeated.
@@ -100,17 +136,19 @@ type command struct {
 	txn  kv.Txn // the decoded command, if it is a transaction
 	body []byte
 	big  bool // whether the answer may be big
+	// permit is that of the caller. It is nil for the chores of a leader.
+	permit *fsm.Permit
 }
 
-// command lets the leader propose c, and returns the state machine's result. An error in the result is also
-// returned as err.
-func (r *Replica) command(ctx context.Context, c command, how repetition, w *kv.Work) (res fsm.Result, err error) {
-	err = r.onLeader(ctx, how, func(ctx context.Context, leader kv.LeaderInfo) (err error) {
-		w.By = leader.ID
-		if r.leads(leader) {
-			res, err = r.propose(ctx, c, w)
+// command lets the leader propose c if allowed accepts the caller, and returns the state machine's result. An error in
+// the result is also returned as err.
+func (s *Session) command(ctx context.Context, allowed func(*Session) error, c command, how repetition, w *kv.Work) (res fsm.Result, err error) {
+	err = s.onLeader(ctx, allowed, how, func(ctx context.Context, leader kv.LeaderInfo, permit fsm.Permit) (err error) {
+		w.By, c.permit = leader.ID, &permit
+		if s.r.leads(leader) {
+			res, err = s.r.propose(ctx, c, w)
 		} else {
-			res, err = r.forward(ctx, leader, c, w)
+			res, err = s.r.forward(ctx, leader, c, w)
 		}
 		if err == nil && res.Err != nil {
 			err = res.Err
@@ -123,7 +161,7 @@ func (r *Replica) command(ctx context.Context, c command, how repetition, w *kv.
 // forward sends c to the leader.
 func (r *Replica) forward(ctx context.Context, leader kv.LeaderInfo, c command, w *kv.Work) (fsm.Result, error) {
 	start := time.Now()
-	a, err := r.ask(ctx, leader, request{kind: askCommand, body: c.body, big: c.big})
+	a, err := r.ask(ctx, leader, request{kind: askCommand, permit: *c.permit, body: c.body, big: c.big})
 	a.Work.By, a.Work.Forward = w.By, max(0, time.Since(start)-a.Work.Queue-a.Work.Replicate-a.Work.Apply)
 	*w = a.Work
 	if err != nil {

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# The container test. It builds the image, runs the cluster of docker-compose.yml under
-# its own project name and ports, and injects faults under load. At the end it verifies
-# that no acknowledged write was lost, and removes everything that it created.
+# The container test. It builds the image, runs the cluster of docker-compose.yml with TLS
+# and tokens, under its own project name and ports, and injects faults under load. At the end
+# it verifies that no acknowledged write was lost, and removes everything that it created.
 #
 # Needs docker, docker-compose (or docker compose) and go. LIMIT is its time limit in
 # seconds. COMPOSE="docker-compose" or "docker compose" selects one if both exist.
@@ -22,7 +22,7 @@ read -r -a compose <<<"$COMPOSE"
 project=settsmoke$$
 work=$(mktemp -d)
 load_pid=
-export COMPOSE_PROJECT_NAME=$project SETT_IMAGE=sett:$project
+export COMPOSE_PROJECT_NAME=$project SETT_IMAGE=sett:$project COMPOSE_FILE=docker-compose.yml:deploy/tls.yml
 
 cleanup() {
   rc=$?
@@ -52,6 +52,7 @@ trap 'echo "FAIL  exceeded the limit of ${limit}s"; exit 124' TERM
 
 pass() { printf 'PASS  %-62s %4ss\n' "$1" "$SECONDS"; }
 smoke() { "$work/smoke" "$@"; }
+sett=("$work/context/bin/sett")
 # Waits for 40 more acknowledged writes. At 200/s that takes a fraction of a second.
 goes_on() { smoke -file "$work/ledger" -n 40 -timeout 20s progress; }
 address_of() { docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "$(id_of "$1")"; }
@@ -76,14 +77,25 @@ pass "image built from scratch, runs as $user"
 mapfile -t ports < <(smoke -n 4 ports)
 export NODE1_PORT=${ports[0]} NODE2_PORT=${ports[1]} NODE3_PORT=${ports[2]} NODE4_PORT=${ports[3]}
 urls=()
-for p in "${ports[@]}"; do urls+=("http://127.0.0.1:$p"); done
+for p in "${ports[@]}"; do urls+=("https://127.0.0.1:$p"); done
 three=("${urls[@]:0:3}")
 url_of() { echo "${urls[${1#node} - 1]}"; }
 
 "${compose[@]}" up -d --no-build >"$work/up.log" 2>&1 || { cat "$work/up.log" >&2; exit 1; }
+# The access of all clients below.
+docker cp "$(id_of node1):/secret/certs/ca.pem" "$work" >/dev/null
+export SETT_CACERT=$work/ca.pem
 smoke -timeout 60s ready "${three[@]}"
+SETT_TOKEN=$("${sett[@]}" auth enable --endpoints "${urls[0]}")
+export SETT_TOKEN
 smoke -n 3 -timeout 30s voters "${three[@]}"
-pass "three nodes formed a cluster and are ready"
+pass "three nodes formed a cluster and are ready; requests need a token"
+
+for n in node1 node2 node3; do
+  rights=$(docker inspect -f '{{.HostConfig.ReadonlyRootfs}} {{.HostConfig.CapDrop}} {{.HostConfig.SecurityOpt}}' "$(id_of $n)")
+  [ "$rights" = "true [ALL] [no-new-privileges:true]" ] || { echo "$n runs with: $rights" >&2; exit 1; }
+done
+pass "no container has rights, or can write to its image"
 
 smoke -timeout 20s everywhere "${three[@]}"
 pass "a write through each node is read through every node"
@@ -149,7 +161,7 @@ moved=node2
 before=$(address_of $moved)
 docker stop -t 25 "$(id_of $moved)" >/dev/null
 stranger=$(docker run -d --label "com.docker.compose.project=$project" --label "com.docker.compose.service=stranger" \
-  --network "$network" --env SETT_CLUSTER_NAME=stranger "$SETT_IMAGE")
+  --network "$network" --env SETT_CLUSTER_NAME=stranger --env SETT_INSECURE=true "$SETT_IMAGE")
 docker start "$(id_of $moved)" >/dev/null
 after=$(address_of $moved)
 [ "$before" != "$after" ] || { echo "$moved got its old address $before back, so the test did not run" >&2; exit 1; }
@@ -171,7 +183,6 @@ smoke -file "$work/ledger" -timeout 60s verify "${urls[@]}"
 pass "no acknowledged write was lost; all four nodes are equal"
 
 # The stock client writes and reads all the time. None of its calls may fail.
-sett=("$work/context/bin/sett")
 export SETT_ENDPOINTS="${urls[0]},${urls[1]},${urls[2]},${urls[3]}"
 "$work/smoke" -timeout 30s -rate 50 steady "${urls[@]}" >"$work/steady.log" 2>&1 &
 load_pid=$!

@@ -29,6 +29,7 @@ var codes = []struct {
 	{kv.CodeNotReady, http.StatusServiceUnavailable, "Not ready"},
 	{kv.CodeNoLeader, http.StatusServiceUnavailable, "No leader"},
 	{kv.CodeDiskFull, http.StatusInsufficientStorage, "Disk full"},
+	{kv.CodeQuotaExceeded, http.StatusInsufficientStorage, "Quota exceeded"},
 	{kv.CodeInternal, http.StatusInternalServerError, "Internal error"},
 	{kv.CodeCorruption, http.StatusInternalServerError, "Corruption"},
 }

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"reflect"
 	"strings"
@@ -297,6 +298,26 @@ func TestFormatDuration(t *testing.T) {
 		}
 		if back, err := time.ParseDuration(kv.FormatDuration(d)); err != nil || back != d {
 			t.Errorf("%v does not come back: %v %v", d, back, err)
+		}
+	}
+}
+
+// The end of a token is stored as JSON, which has no year 10000.
+func TestTokensEndInAnyTimeZone(t *testing.T) {
+	for _, end := range []string{"9999-12-31T23:59:59-01:00", "0000-01-01T00:00:00+01:00"} {
+		var f Token
+		if err := Parse([]byte(`{"policy":"p","sha256":"`+strings.Repeat("00", 32)+`","expires_at":"`+end+`"}`), &f); err != nil {
+			t.Fatal(err)
+		}
+		tok, err := f.Token("t")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := json.Marshal(tok); err != nil {
+			t.Errorf("a token that ends at %s can't be stored: %v", end, err)
+		}
+		if _, err := Marshal(NewToken(tok)); err != nil {
+			t.Errorf("a token that ends at %s can't be listed: %v", end, err)
 		}
 	}
 }

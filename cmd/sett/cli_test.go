@@ -475,7 +475,7 @@ func TestByteCount(t *testing.T) {
 }
 
 func TestSecretNew(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "secret")
+	path := filepath.Join(t.TempDir(), "etc", "secret")
 	var made []string
 	for range 2 { // the second call keeps the file
 		if out, err := program(t, "secret", "new", "--file", path).CombinedOutput(); err != nil || len(out) > 0 {
@@ -486,6 +486,12 @@ func TestSecretNew(t *testing.T) {
 			t.Fatal(err)
 		}
 		made = append(made, string(b))
+	}
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := program(t, "secret", "new", "--file", path).CombinedOutput(); err == nil {
+		t.Errorf("an empty file was kept: %s", out)
 	}
 	out, err := program(t, "secret", "new").Output()
 	if err != nil || made[0] != made[1] || made[0] == string(out) || len(out) != len(made[0]) {

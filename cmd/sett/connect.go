@@ -38,6 +38,7 @@ type connection struct {
 	endpoints []string
 	timeout   string
 	output    string
+	token     string
 	// paths of PEM files
 	cacert, cert, key string
 }
@@ -54,12 +55,32 @@ func (a *app) connectionFlags(cmd *cobra.Command) *connection {
 	fs := cmd.Flags()
 	fs.StringSliceVar(&c.endpoints, "endpoints", endpoints, "URLs of nodes, comma separated (environment: SETT_ENDPOINTS)")
 	fs.StringVar(&c.timeout, "timeout", timeout, "how long to try, retries included (environment: SETT_TIMEOUT)")
-	fs.StringVar(&c.output, "output", a.getenv("SETT_OUTPUT"), "form of the answer: table, json or raw (environment: SETT_OUTPUT)")
+	a.outputFlag(cmd, &c.output)
+	c.token = a.getenv("SETT_TOKEN")
+	fs.Var((*secretFlag)(&c.token), "token", "token that the nodes want (environment: SETT_TOKEN, which other users of this machine can't see)")
 	fs.StringVar(&c.cacert, "cacert", a.getenv("SETT_CACERT"), "file with the authorities of the nodes' certificates (environment: SETT_CACERT; default those of the system)")
 	fs.StringVar(&c.cert, "cert", a.getenv("SETT_CERT"), "file with a certificate for nodes that want one (environment: SETT_CERT)")
 	fs.StringVar(&c.key, "key", a.getenv("SETT_KEY"), "file with the key of --cert (environment: SETT_KEY)")
 	return c
 }
+
+func (a *app) outputFlag(cmd *cobra.Command, output *string) {
+	cmd.Flags().StringVar(output, "output", a.getenv("SETT_OUTPUT"), "form of the answer: table, json or raw (environment: SETT_OUTPUT)")
+}
+
+func checkOutput(output string) error {
+	if !slices.Contains([]string{outputDefault, outputTable, outputJSON, outputRaw}, output) {
+		return usagef("bad value %q for --output (or SETT_OUTPUT): want table, json or raw", output)
+	}
+	return nil
+}
+
+// secretFlag is a text that help and error messages don't show.
+type secretFlag string
+
+func (f *secretFlag) String() string     { return "" }
+func (f *secretFlag) Type() string       { return "string" }
+func (f *secretFlag) Set(v string) error { *f = secretFlag(v); return nil }
 
 // trust returns the TLS settings of the flags.
 func (c *connection) trust() (*tls.Config, error) {
@@ -130,7 +151,7 @@ func (c *connection) dial(endpoints ...string) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	cl, err := client.New(client.Config{Endpoints: endpoints, Timeout: limit, TLS: trust})
+	cl, err := client.New(client.Config{Endpoints: endpoints, Timeout: limit, Token: c.token, TLS: trust})
 	if err != nil {
 		return nil, usagef("%w", err)
 	}
@@ -162,8 +183,8 @@ func (a *app) clientCommand(cmd *cobra.Command, run func(context.Context, *conne
 // stream is like do, but the context ends only at a signal. --timeout bounds the start of each
 // request.
 func (c *connection) stream(cmd *cobra.Command, fn func(context.Context, *client.Client) error) error {
-	if !slices.Contains([]string{outputDefault, outputTable, outputJSON, outputRaw}, c.output) {
-		return usagef("bad value %q for --output (or SETT_OUTPUT): want table, json or raw", c.output)
+	if err := checkOutput(c.output); err != nil {
+		return err
 	}
 	cl, err := c.dial()
 	if err != nil {

@@ -2,6 +2,9 @@ package main
 
 import (
 	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
 	"testing"
 )
 
@@ -11,6 +14,13 @@ func TestDebugServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
+	for target, want := range map[string]int{"localhost/debug/vars": 200, "localhost/debug/pprof/cmdline": 404, "evil.example/debug/vars": 403} {
+		w := httptest.NewRecorder()
+		s.Handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://"+target, nil))
+		if shown := strings.Contains(w.Body.String(), os.Args[0]); w.Code != want || w.Body.Len() == 0 || shown {
+			t.Errorf("%s: %d; shows the command line: %v", target, w.Code, shown)
+		}
+	}
 	for _, path := range []string{"/debug/pprof/", "/debug/pprof/goroutine?debug=1", "/debug/vars"} {
 		resp, err := http.Get("http://" + s.Addr + path)
 		if err != nil {

@@ -96,7 +96,7 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 		a.compactCommand(), a.pinCommand(), a.pinsCommand(), a.unpinCommand(),
 		a.membersCommand(), a.statusCommand(), a.healthCommand(),
 		a.joinCommand(), a.leaveCommand(), a.removeCommand(), a.promoteCommand(), a.demoteCommand(), a.transferLeaderCommand(),
-		a.snapshotCommand(), a.nodeCommand(), a.secretCommand(), a.certCommand(), a.versionCommand(),
+		a.snapshotCommand(), a.nodeCommand(), a.secretCommand(), a.certCommand(), a.authCommand(), a.tokenCommand(), a.policyCommand(), a.auditCommand(), a.usageCommand(), a.quotaCommand(), a.versionCommand(),
 	)
 	root.Version = buildVersion()
 	root.InitDefaultCompletionCmd()

@@ -1,18 +1,18 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/wire"
 )
 
 // printJSON writes v as one line.
 func printJSON(w io.Writer, v any) error {
-	data, err := json.Marshal(v)
+	data, err := wire.Marshal(v)
 	if err != nil {
 		return err
 	}

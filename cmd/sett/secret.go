@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
+	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/files"
 )
 
@@ -35,7 +37,11 @@ same one, as cluster-secret or in the file of cluster-secret-file.`,
 				return err
 			}
 			if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
-				return err // the file is kept
+				_, err = (&config.Config{ClusterSecretFile: path}).Secrets()
+				return err // the file is kept, but it must have a secret
+			}
+			if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+				return err
 			}
 			return files.Replace(path, []byte(line))
 		},

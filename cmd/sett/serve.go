@@ -126,13 +126,14 @@ func serve(ctx context.Context, loaded *config.Loaded, log *slog.Logger, exit fu
 		return err
 	}
 	reload := make(chan os.Signal, 1)
+	signal.Ignore(syscall.SIGPIPE) // a node must outlive the reader of its logs
 	signal.Notify(reload, syscall.SIGHUP)
 	defer signal.Stop(reload)
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
 		case <-reload:
-			n.ReloadCertificates()
+			n.Reload()
 		case <-n.Done():
 			return fmt.Errorf("the node stopped itself: %w", n.Err())
 		}

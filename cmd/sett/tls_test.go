@@ -11,26 +11,17 @@ import (
 	"time"
 )
 
-// A node serves TLS, wants certificates of clients, and takes new certificates without a restart.
-func TestServeTLS(t *testing.T) {
-	dir := t.TempDir()
-	certs := func(args ...string) {
-		t.Helper()
-		if out, err := program(t, append([]string{"cert", filepath.Join(dir, "certs")}, args...)...).CombinedOutput(); err != nil {
-			t.Fatalf("%v %s", err, out)
-		}
-	}
-	file := func(name string) string { return filepath.Join(dir, "certs", name) }
-	certs("elsewhere.example.com")
+// serveNode starts a cluster of one, and returns its process and its HTTP address. It doesn't wait until the node is ready.
+func serveNode(t *testing.T, dir string, args ...string) (node *exec.Cmd, addr string) {
+	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	port := l.Addr().String()
+	addr = l.Addr().String()
 	_ = l.Close()
-	node := program(t, "serve", "--data-dir", filepath.Join(dir, "data"), "--bootstrap-expect", "1", "--http-addr", port,
-		"--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0",
-		"--tls-cert", file("server.pem"), "--tls-key", file("server-key.pem"), "--tls-client-ca", file("ca.pem"))
+	node = program(t, append([]string{"serve", "--data-dir", filepath.Join(dir, "data"), "--bootstrap-expect", "1", "--http-addr", addr,
+		"--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0"}, args...)...)
 	var log strings.Builder
 	node.Stderr = &log
 	if err := node.Start(); err != nil {
@@ -42,8 +33,23 @@ func TestServeTLS(t *testing.T) {
 			t.Errorf("%v\n%s", err, log.String())
 		}
 	})
+	return node, addr
+}
+
+// A node serves TLS, wants certificates of clients, and takes new certificates without a restart.
+func TestServeTLS(t *testing.T) {
+	dir := t.TempDir()
+	certs := func(args ...string) {
+		t.Helper()
+		if out, err := program(t, append([]string{"cert", filepath.Join(dir, "certs")}, args...)...).CombinedOutput(); err != nil {
+			t.Fatalf("%v %s", err, out)
+		}
+	}
+	file := func(name string) string { return filepath.Join(dir, "certs", name) }
+	certs("elsewhere.example.com")
+	node, addr := serveNode(t, dir, "--tls-cert", file("server.pem"), "--tls-key", file("server-key.pem"), "--tls-client-ca", file("ca.pem"))
 	run := func(args ...string) (string, error) {
-		c := program(t, append(args, "--endpoints", "https://"+port, "--timeout", "2s")...)
+		c := program(t, append(args, "--endpoints", "https://"+addr, "--timeout", "2s")...)
 		c.Env = append(c.Env, "SETT_CACERT="+file("ca.pem"))
 		out, err := c.CombinedOutput()
 		return string(out), err
@@ -67,8 +73,9 @@ func TestServeTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	await("ready", append([]string{"health"}, with...)...)
-	if out, err := run("put", "k", "v"); err == nil { // why depends on how far the request got
-		t.Errorf("a put without a certificate: %v %s", err, out)
+	await("certificate required: use a valid client certificate", "put", "k", "v")
+	if r := sett(t, "", nil, "get", "k", "--endpoints", "http://"+addr); !strings.Contains(r.stderr, "https://") {
+		t.Errorf("plain text: %+v", r)
 	}
 	if out, err := run(append([]string{"put", "k", "v"}, with...)...); err != nil {
 		t.Errorf("put: %v %s", err, out)
@@ -77,7 +84,7 @@ func TestServeTLS(t *testing.T) {
 		return
 	}
 	out, err := exec.Command("curl", "-sS", "--http2", "-o", os.DevNull, "-w", "%{http_version}", "--cacert", file("ca.pem"), "--cert", file("client.pem"),
-		"--key", file("client-key.pem"), "https://"+port+"/v1/kv/k").CombinedOutput()
+		"--key", file("client-key.pem"), "https://"+addr+"/v1/kv/k").CombinedOutput()
 	if err != nil || string(out) != "2" {
 		t.Errorf("HTTP/2: %v %s", err, out)
 	}

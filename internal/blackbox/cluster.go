@@ -59,16 +59,16 @@ type Cluster struct {
 	Members []Member `json:"members"`
 }
 
-var plain = &http.Client{Timeout: 5 * time.Second}
-
 // Fetch sends a request without a body and returns the body of the answer. If the status is not
-// 2xx, it returns an error with the body.
+// 2xx, it returns an error with the body. It waits at most 5 s.
 func Fetch(ctx context.Context, method, url string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, url, nil)
 	if err != nil {
 		return nil, fmt.Errorf("make request: %w", err)
 	}
-	resp, err := plain.Do(req)
+	resp, err := Do(req)
 	if err != nil {
 		return nil, err
 	}

@@ -1,10 +1,14 @@
-// Package blackbox tests a Sett cluster from outside. It writes over plain HTTP, records for
+// Package blackbox tests a Sett cluster from outside. It writes over HTTP, records for
 // each write whether it was acknowledged, not applied or of unknown outcome, and later checks
 // the data of every node against these records.
 //
 // The fault tests with real processes (internal/faulttest) and the container test
 // (scripts/compose-smoke.sh, through scripts/smoke) use it. It imports no package of the server,
 // so that a bug of the server can't affect the checks.
+//
+// All requests trust the authorities in the file SETT_CACERT and carry the token SETT_TOKEN, if these
+// environment variables are set, as the commands of sett do. The file is read once, the token before
+// each request.
 //
 // A Ledger checks these rules:
 //   - An acknowledged write exists, with its value and its revision, until a later write of the

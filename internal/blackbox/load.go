@@ -63,7 +63,7 @@ func (l Load) Run(ctx context.Context) {
 	defer tick.Stop()
 	var wg sync.WaitGroup
 	for i := range l.Writers {
-		w := &writer{load: l, id: i, http: newHTTPClient(), avoid: make([]time.Time, len(l.Endpoints))}
+		w := &writer{load: l, id: i, http: NewClient(), avoid: make([]time.Time, len(l.Endpoints))}
 		wg.Add(1)
 		go func() {
 			defer wg.Done()
@@ -72,19 +72,6 @@ func (l Load) Run(ctx context.Context) {
 		}()
 	}
 	wg.Wait()
-}
-
-// newHTTPClient returns a client that follows no redirects and shares no connections with other
-// clients.
-func newHTTPClient() *http.Client {
-	return &http.Client{
-		Transport: &http.Transport{
-			DialContext:         (&net.Dialer{Timeout: time.Second}).DialContext,
-			MaxIdleConnsPerHost: 4,
-			IdleConnTimeout:     10 * time.Second,
-		},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
 }
 
 const (

@@ -34,7 +34,7 @@ func Verify(ctx context.Context, endpoint string, l *Ledger) ([]string, error) {
 		wg.Add(1)
 		go func() {
 			defer wg.Done()
-			c := newHTTPClient()
+			c := NewClient()
 			defer c.CloseIdleConnections()
 			for key := range work {
 				seen, rerr := readDecided(ctx, c, endpoint, key)
@@ -90,7 +90,7 @@ func Fill(ctx context.Context, endpoints []string, prefix string, n, valueBytes 
 		wg.Add(1)
 		go func() {
 			defer wg.Done()
-			c := newHTTPClient()
+			c := NewClient()
 			defer c.CloseIdleConnections()
 			for i := range numbers {
 				if err := fillOne(ctx, c, endpoints[w%len(endpoints)], fmt.Sprintf("%s/%07d", prefix, i), valueBytes); err != nil {

@@ -2,8 +2,8 @@
 // kill -9 of one node, of the leader or of all three at once, a second kill during the restart, and the loss of a data
 // folder.
 //
-// The tests build the binary once and run three nodes on loopback. They use only the command line, the HTTP API and the
-// metrics. internal/blackbox checks the guarantees.
+// The tests build the binary once and run three nodes on loopback, with a cluster secret, TLS and tokens. They use only the
+// command line, the HTTP API and the metrics. internal/blackbox checks the guarantees.
 //
 // A plain `go test` makes a few kills. Environment variables change that:
 //

@@ -86,11 +86,15 @@ func TestAPIExamples(t *testing.T) {
 	if len(list) < 30 {
 		t.Fatalf("only %d examples were found", len(list))
 	}
-	c := newCluster(t)
+	bin, err := binary()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := newClusterOf(t, bin)
 	const mark = "--- end of example"
 	var script strings.Builder
-	// curl's progress meter is off, because the output goes to a pipe here. Nothing else differs from a terminal.
-	script.WriteString("curl() { command curl -s \"$@\"; }\n")
+	// curl's progress meter is off, because the output goes to a pipe here. The nodes use TLS, with which curl would speak HTTP/2.
+	script.WriteString("curl() { command curl -s --http1.1 --cacert \"$SETT_CACERT\" \"$@\"; }\n")
 	for _, e := range list {
 		fmt.Fprintf(&script, "%s\necho \"%s $?\"\n", e.command, mark)
 	}
@@ -99,7 +103,7 @@ func TestAPIExamples(t *testing.T) {
 		text = strings.ReplaceAll(text, fmt.Sprintf("http://127.0.0.1:%d", 8080+i), n.url)
 	}
 	cmd := exec.CommandContext(t.Context(), "bash", "-c", text)
-	cmd.Env, cmd.Dir = withoutSettings(os.Environ()), t.TempDir() // an example writes a file
+	cmd.Dir = t.TempDir() // an example writes a file
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Logf("bash: %v", err)

@@ -20,7 +20,7 @@ func (c *cluster) send(method, url string, body io.Reader) {
 	c.t.Helper()
 	req, err := http.NewRequestWithContext(c.within(20*time.Second), method, url, body)
 	c.must(err)
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := blackbox.Do(req)
 	c.must(err)
 	defer func() { _ = resp.Body.Close() }() // the body is read to its end below
 	answer, err := io.ReadAll(resp.Body)

@@ -127,14 +127,16 @@ func (c *cluster) firstWrite(dead *node) time.Time {
 }
 
 // put writes a key through n. It returns an error if the write was not acknowledged.
-func (c *cluster) put(ctx context.Context, n *node) error { return c.putValue(ctx, n, []byte(n.id)) }
+func (c *cluster) put(ctx context.Context, n *node) error {
+	return c.putKey(ctx, n, "written", []byte(n.id))
+}
 
-func (c *cluster) putValue(ctx context.Context, n *node, value []byte) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPut, n.url+"/v1/kv/written", bytes.NewReader(value))
+func (c *cluster) putKey(ctx context.Context, n *node, key string, value []byte) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPut, n.url+"/v1/kv/"+key, bytes.NewReader(value))
 	if err != nil {
 		return err
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := blackbox.Do(req)
 	if err != nil {
 		return err
 	}

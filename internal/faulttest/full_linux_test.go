@@ -44,20 +44,12 @@ func newFullNode(t *testing.T) *fullNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ports, err := blackbox.FreePorts(3)
-	if err != nil {
-		t.Fatal(err)
-	}
-	at := func(i int) string { return fmt.Sprint("127.0.0.1:", ports[i]) }
-	n := &node{bin: bin, id: "n1", url: "http://" + at(0), dir: filepath.Join(disk, "n1"), log: filepath.Join(t.TempDir(), "log")}
-	n.args = []string{
-		"serve", "--id", n.id, "--data-dir", n.dir, "--bootstrap-expect", "1", "--log-format", "text",
-		"--http-addr", at(0), "--raft-addr", at(1), "--gossip-addr", at(2),
-	}
-	f := &fullNode{cluster: &cluster{t: t, nodes: []*node{n}, urls: []string{n.url}}, node: n, disk: disk}
-	t.Cleanup(f.end)
-	n.start(t)
-	f.must(blackbox.AwaitReady(f.within(time.Minute), n.url))
+	c := &cluster{t: t}
+	f := &fullNode{cluster: c, node: c.add(bin, "n1", disk), disk: disk}
+	f.log = filepath.Join(t.TempDir(), "log")
+	c.start("--bootstrap-expect", "1")
+	c.needTokens()
+	t.Setenv("SETT_TOKEN", c.admin) // these tests delete all keys
 	value := strings.Repeat("v", 400)
 	for {
 		var lines bytes.Buffer
@@ -85,7 +77,7 @@ func (f *fullNode) ask(method, target string, body []byte) (status int, answer s
 		return 0, err.Error()
 	}
 	req.Header.Set("Content-Type", "application/x-ndjson")
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := blackbox.Do(req)
 	if err != nil {
 		return 0, err.Error()
 	}

@@ -35,16 +35,8 @@ func TestFaultJoinUnderFullLoad(t *testing.T) {
 	}()
 	defer stop()
 
-	ports, err := blackbox.FreePorts(3)
-	c.must(err)
-	at := func(i int) string { return fmt.Sprintf("127.0.0.1:%d", ports[i]) }
-	dir := filepath.Dir(c.nodes[0].dir)
-	joiner := &node{bin: c.nodes[0].bin, id: "n4", url: "http://" + at(0), group: c.nodes[2].group + 1, dir: filepath.Join(dir, "n4"), log: filepath.Join(dir, "n4.log")}
-	joiner.args = append([]string{
-		"serve", "--id", "n4", "--data-dir", joiner.dir, "--http-addr", at(0), "--raft-addr", at(1), "--gossip-addr", at(2),
-		"--join", argument(c.nodes[0], "--gossip-addr"), "--cluster-secret-file", c.secret, "--log-format", "text",
-	}, small...)
-	c.nodes, c.urls = append(c.nodes, joiner), append(c.urls, joiner.url)
+	joiner := c.add(c.nodes[0].bin, "n4", filepath.Dir(c.nodes[0].dir))
+	joiner.args = append(joiner.args, append([]string{"--join", argument(c.nodes[0], "--gossip-addr")}, small...)...)
 	began := time.Now()
 	joiner.start(t)
 

@@ -21,7 +21,7 @@ import (
 
 // forHistories adapts the cluster to the recorders of package histories.
 func (c *cluster) forHistories() histories.Cluster {
-	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16}}
+	client := blackbox.NewClient()
 	c.t.Cleanup(client.CloseIdleConnections)
 	return histories.Cluster{Nodes: len(c.nodes), Do: func(ctx context.Context, i int, r histories.Request) (histories.Answer, error) {
 		req, err := http.NewRequestWithContext(ctx, r.Method, c.urls[i]+r.Path, strings.NewReader(r.Body))

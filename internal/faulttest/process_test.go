@@ -20,21 +20,38 @@ import (
 	"github.com/settkv/sett/internal/blackbox"
 )
 
-// buildDir is the folder of the binary, or empty if none was built. TestMain removes it.
-var buildDir string
+// work is a folder for the binary and the certificates. TestMain makes and removes it.
+var work string
 
 // binary builds sett once for this test process, or returns the binary of SETT_FAULT_BINARY.
 var binary = sync.OnceValues(func() (string, error) {
 	if path := os.Getenv("SETT_FAULT_BINARY"); path != "" {
 		return filepath.Abs(path)
 	}
-	dir, err := os.MkdirTemp("", "sett-fault")
-	if err != nil {
-		return "", err
-	}
-	buildDir = dir
-	path := filepath.Join(dir, "sett")
+	path := filepath.Join(work, "sett")
 	return path, build(path)
+})
+
+// certificates makes two certificate authorities once, each in a folder of work with a certificate for nodes on loopback.
+// The clients of the tests trust both. The nodes use a certificate of the first one.
+var certificates = sync.OnceValue(func() error {
+	bin, err := binary()
+	if err != nil {
+		return err
+	}
+	var both []byte
+	for _, authority := range []string{"first", "second"} {
+		dir := filepath.Join(work, authority)
+		if out, err := exec.Command(bin, "cert", dir).CombinedOutput(); err != nil {
+			return fmt.Errorf("sett cert: %w: %s", err, out)
+		}
+		pem, err := os.ReadFile(filepath.Join(dir, "ca.pem"))
+		if err != nil {
+			return err
+		}
+		both = append(both, pem...)
+	}
+	return os.WriteFile(os.Getenv("SETT_CACERT"), both, 0o600)
 })
 
 // build compiles sett to path.
@@ -47,14 +64,25 @@ func build(path string, flags ...string) error {
 	return nil
 }
 
-func TestMain(m *testing.M) {
-	rc := m.Run()
-	if buildDir != "" {
-		if err := os.RemoveAll(buildDir); err != nil {
+func TestMain(m *testing.M) { os.Exit(run(m)) }
+
+func run(m *testing.M) int {
+	var err error
+	if work, err = os.MkdirTemp("", "sett-fault"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	defer func() {
+		if err := os.RemoveAll(work); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 		}
+	}()
+	// For package blackbox and the commands of sett.
+	if err := os.Setenv("SETT_CACERT", filepath.Join(work, "authorities.pem")); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
 	}
-	os.Exit(rc)
+	return m.Run()
 }
 
 // starts runs functions on one thread that never ends. The kernel kills a process when the thread that started it ends.
@@ -188,62 +216,113 @@ func (n *node) stacks() string {
 	return strings.Join(ours, "\n\n")
 }
 
-// cluster is a cluster of three nodes on loopback.
+// cluster is a cluster of nodes on loopback.
 type cluster struct {
 	t      *testing.T
 	nodes  []*node
 	urls   []string
-	secret string // path of the file with the cluster secrets
+	secret string // path of the file with the cluster secrets; "" for a cluster without
+	admin  string // token of the administrator, or ""
 }
 
-// newCluster starts three nodes with additional arguments and waits until they are ready. The nodes stop when the test
-// ends. If the test fails, their logs are printed.
+// newCluster starts three nodes with additional arguments and waits until they are ready. The nodes use secret, TLS and
+// tokens, and stop when the test ends. If the test fails, their logs are printed.
 func newCluster(t *testing.T, args ...string) *cluster {
 	t.Helper()
 	bin, err := binary()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return newClusterOf(t, bin, args...)
+	c := newClusterOf(t, bin, args...)
+	c.needTokens()
+	return c
 }
 
+// newClusterOf is newCluster for another binary, and without tokens.
 func newClusterOf(t *testing.T, bin string, args ...string) *cluster {
 	t.Helper()
-	const size = 3
-	ports, err := blackbox.FreePorts(3 * size)
-	if err != nil {
-		t.Fatal(err)
-	}
-	at := func(i int) string { return "127.0.0.1:" + strconv.Itoa(ports[i]) }
-	var join []string
-	for i := range size {
-		join = append(join, at(3*i+2))
-	}
 	dir := t.TempDir()
 	c := &cluster{t: t, secret: filepath.Join(dir, "secret")}
 	c.secrets('1')
-	for i := range size {
-		id := "n" + strconv.Itoa(i+1)
-		n := &node{
-			bin: bin, id: id, url: "http://" + at(3*i),
-			group: 10*os.Getpid() + i, // so that a rule of the firewall that a killed test has left harms no other one
-			dir:   filepath.Join(dir, id), log: filepath.Join(dir, id+".log"),
-		}
-		n.args = append([]string{
-			"serve", "--id", id, "--data-dir", n.dir,
-			"--http-addr", at(3 * i), "--raft-addr", at(3*i + 1), "--gossip-addr", at(3*i + 2),
-			"--bootstrap-expect", strconv.Itoa(size), "--join", strings.Join(join, ","),
-			"--cluster-secret-file", c.secret, "--log-format", "text",
-		}, args...)
-		c.nodes = append(c.nodes, n)
-		c.urls = append(c.urls, n.url)
+	var join []string
+	for _, id := range []string{"n1", "n2", "n3"} {
+		join = append(join, argument(c.add(bin, id, dir), "--gossip-addr"))
 	}
-	t.Cleanup(c.end)
+	c.start(append([]string{"--bootstrap-expect", "3", "--join", strings.Join(join, ",")}, args...)...)
+	return c
+}
+
+// add adds a node that was not started yet. Its data folder and its log are in dir.
+func (c *cluster) add(bin, id, dir string) *node {
+	c.t.Helper()
+	c.must(certificates())
+	ports, err := blackbox.FreePorts(3)
+	c.must(err)
+	at := func(i int) string { return "127.0.0.1:" + strconv.Itoa(ports[i]) }
+	n := &node{
+		bin: bin, id: id, url: "https://" + at(0), dir: filepath.Join(dir, id), log: filepath.Join(dir, id+".log"),
+		group: 10*os.Getpid() + len(c.nodes), // so that a rule of the firewall that a killed test has left harms no other one
+	}
+	n.args = []string{
+		"serve", "--id", id, "--data-dir", n.dir, "--log-format", "text", "--http-addr", at(0), "--raft-addr", at(1), "--gossip-addr", at(2),
+		"--tls-cert", filepath.Join(work, "first", "server.pem"), "--tls-key", filepath.Join(work, "first", "server-key.pem"),
+	}
+	if c.secret != "" {
+		n.args = append(n.args, "--cluster-secret-file", c.secret)
+	}
+	c.nodes, c.urls = append(c.nodes, n), append(c.urls, n.url)
+	return n
+}
+
+// start starts all nodes with additional arguments, and waits until they are ready.
+func (c *cluster) start(args ...string) {
+	c.t.Helper()
+	c.t.Cleanup(c.end)
 	for _, n := range c.nodes {
-		n.start(t)
+		n.args = append(n.args, args...)
+		n.start(c.t)
 	}
 	c.must(blackbox.AwaitReady(c.within(60*time.Second), c.urls...))
-	return c
+}
+
+// forbidden is the prefix of keys that the token of the tests has no rights on.
+const forbidden = "forbidden/"
+
+// needTokens makes every request need a token. The clients of the test get one with a policy that forbids some keys. The
+// commands of sett use the administrator's.
+func (c *cluster) needTokens() {
+	c.t.Helper()
+	var err error
+	c.admin, err = c.output("", "auth", "enable")
+	c.must(err)
+	_, err = c.output(c.admin, "policy", "put", "tests", "--allow", "=read,write,delete,watch", "--allow", forbidden+"=", "--cluster", "members,debug")
+	c.must(err)
+	c.useToken("first")
+}
+
+// useToken makes a token for the clients of the test. Every node knows it at once.
+func (c *cluster) useToken(name string) {
+	c.t.Helper()
+	token, err := c.output(c.admin, "token", "create", name, "--policy", "tests")
+	c.must(err)
+	c.t.Setenv("SETT_TOKEN", token)
+}
+
+// output runs a command of the command line against the cluster, with a token, and returns its output.
+func (c *cluster) output(token string, args ...string) (string, error) {
+	cmd := exec.Command(c.nodes[0].bin, args...)
+	cmd.Env = append(withoutSettings(os.Environ()), "SETT_ENDPOINTS="+strings.Join(c.urls, ","), "SETT_CACERT="+os.Getenv("SETT_CACERT"), "SETT_TOKEN="+token)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		err = fmt.Errorf("sett %v: %w: %s", args, err, out)
+	}
+	return strings.TrimSpace(string(out)), err
+}
+
+// sett runs a command of the command line against the cluster, as the administrator.
+func (c *cluster) sett(args ...string) error {
+	_, err := c.output(c.admin, args...)
+	return err
 }
 
 // secrets writes the file of cluster secrets, which consist of the given bytes. Nodes read it when they start.
@@ -363,6 +442,9 @@ func (c *cluster) judge(l *blackbox.Ledger) {
 	}
 	bad := l.Violations()
 	for _, n := range c.nodes {
+		if err := c.putKey(c.within(10*time.Second), n, forbidden+"key", nil); err == nil || !strings.Contains(err.Error(), "403") {
+			bad = append(bad, fmt.Sprintf("%s: a write that the policy forbids: %v", n.id, err))
+		}
 		lines, err := blackbox.Verify(c.within(3*time.Minute), n.url, l)
 		c.must(err)
 		bad = append(bad, lines...)

@@ -12,16 +12,6 @@ import (
 	"github.com/settkv/sett/internal/blackbox"
 )
 
-// sett runs a command of the command line against the cluster.
-func (c *cluster) sett(args ...string) error {
-	cmd := exec.Command(c.nodes[0].bin, args...)
-	cmd.Env = append(withoutSettings(os.Environ()), "SETT_ENDPOINTS="+c.urls[0]+","+c.urls[1]+","+c.urls[2])
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("sett %v: %w: %s", args, err, out)
-	}
-	return nil
-}
-
 // A base and two increments are restored while nodes are killed with SIGKILL, in the running cluster and into the empty
 // folder of a stopped node. The content is then the old or the restored one, and nothing in between.
 func TestFaultRestore(t *testing.T) {

@@ -2,9 +2,15 @@ package faulttest
 
 import (
 	"context"
+	"crypto/tls"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -12,12 +18,39 @@ import (
 	"github.com/settkv/sett/internal/blackbox"
 )
 
-// Leadership is handed over, and then every node is restarted in turn, the leader last, while clients write. That is done
-// three times, to change the cluster secret. No write may fail. The times without an acknowledged write are printed.
+// Clients write while leadership is handed over, while the nodes' certificates and the clients' token are replaced, and while
+// every node is restarted in turn, the leader last. That is done three times, to change the cluster secret. No write may fail.
+// The times without an acknowledged write are printed.
 func TestFaultRollingRestart(t *testing.T) {
-	c := newCluster(t)
-	cl, err := client.New(client.Config{Endpoints: c.urls})
-	c.must(err)
+	// The nodes read their certificate through a link, which certify changes in one step, as Kubernetes does.
+	link := filepath.Join(t.TempDir(), "certs")
+	certify := func(authority string) {
+		t.Helper()
+		if err := errors.Join(os.Symlink(filepath.Join(work, authority), link+".next"), os.Rename(link+".next", link)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	certify("first")
+	c := newCluster(t, "--tls-cert", filepath.Join(link, "server.pem"), "--tls-key", filepath.Join(link, "server-key.pem"))
+	var (
+		cl  *client.Client
+		use sync.RWMutex // held for reading during each request, so that connect waits for them
+	)
+	// connect replaces the client by one that trusts only these authorities, and has the present token.
+	connect := func(authorities ...string) {
+		t.Helper()
+		for i, a := range authorities {
+			authorities[i] = filepath.Join(work, a, "ca.pem")
+		}
+		trust, err := blackbox.Trust(authorities...)
+		c.must(err)
+		next, err := client.New(client.Config{Endpoints: c.urls, TLS: trust, Token: os.Getenv("SETT_TOKEN")})
+		c.must(err)
+		use.Lock()
+		defer use.Unlock()
+		cl = next
+	}
+	connect("first")
 	ctx, stop := context.WithCancel(t.Context())
 	var (
 		mu    sync.Mutex
@@ -27,7 +60,10 @@ func TestFaultRollingRestart(t *testing.T) {
 	for i := range 8 {
 		wg.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
-				if _, err := cl.Put(ctx, fmt.Sprintf("rolling/%d/%d", i, n%1000), []byte("v"), client.WriteOptions{}); err != nil && ctx.Err() == nil {
+				use.RLock()
+				_, err := cl.Put(ctx, fmt.Sprintf("rolling/%d/%d", i, n%1000), []byte("v"), client.WriteOptions{})
+				use.RUnlock()
+				if err != nil && ctx.Err() == nil {
 					t.Errorf("a write failed: %v", err)
 				}
 				mu.Lock()
@@ -69,6 +105,35 @@ func TestFaultRollingRestart(t *testing.T) {
 	}
 	measure("nothing happens", func() { await(written() + 2000) })
 	measure("leadership is handed over", func() { c.must(c.sett("transfer-leader")) })
+	measure("the nodes get certificates of another authority", func() {
+		connect("first", "second")
+		certify("second")
+		second, err := blackbox.Trust(filepath.Join(work, "second", "ca.pem"))
+		c.must(err)
+		for _, n := range c.nodes {
+			c.must(n.cmd.Process.Signal(syscall.SIGHUP))
+			c.must(blackbox.Await(c.within(20*time.Second), n.id+" to show its new certificate", func(context.Context) error {
+				conn, err := tls.Dial("tcp", argument(n, "--http-addr"), second)
+				if err == nil {
+					err = conn.Close()
+				}
+				return err
+			}))
+		}
+		connect("second")
+	})
+	measure("the client gets another token", func() {
+		old := os.Getenv("SETT_TOKEN")
+		c.useToken("second")
+		connect("second")
+		_, err := c.output(c.admin, "token", "revoke", "first")
+		c.must(err)
+		for _, n := range c.nodes {
+			if _, err := c.output(old, "put", "revoked", "", "--endpoints", n.url); err == nil || !strings.Contains(err.Error(), "valid token") {
+				t.Errorf("%s: a put with a revoked token: %v", n.id, err)
+			}
+		}
+	})
 	for _, step := range []struct {
 		what    string
 		secrets []byte

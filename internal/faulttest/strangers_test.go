@@ -28,11 +28,14 @@ func TestStrangersChangeNothing(t *testing.T) {
 	c.must(err)
 	servers := c.serverIDs()
 
+	foreign, err := tls.LoadX509KeyPair(filepath.Join(work, "first", "client.pem"), filepath.Join(work, "first", "client-key.pem"))
+	c.must(err)
+
 	// Bytes of every kind at each port.
 	noise := make([]byte, 1<<20)
 	_, _ = rand.Read(noise) // never fails
 	greetings := [][]byte{
-		noise, []byte("GET / HTTP/1.1\r\n\r\n"), append([]byte("SettPeer\x01\x01"), noise[:1000]...), {22, 3, 1, 255, 255}, bytes.Repeat([]byte{0}, 1<<20), nil,
+		noise, []byte("GET / HTTP/1.1\r\n\r\n"), append([]byte("SettPeer\x02\x01"), noise[:1000]...), {22, 3, 1, 255, 255}, bytes.Repeat([]byte{0}, 1<<20), nil,
 	}
 	for _, n := range c.nodes {
 		for _, flag := range []string{"--raft-addr", "--gossip-addr"} {
@@ -45,14 +48,21 @@ func TestStrangersChangeNothing(t *testing.T) {
 				}
 			}
 			if flag == "--raft-addr" {
-				conn, err := tls.Dial("tcp", addr, &tls.Config{InsecureSkipVerify: true})
-				if err == nil { // the node refuses the missing certificate only after the client's handshake
-					_ = conn.SetReadDeadline(time.Now().Add(5 * time.Second))
-					_, err = conn.Read(make([]byte, 1))
+				for _, certificate := range []*tls.Certificate{{}, &foreign} {
+					conn, err := tls.Dial("tcp", addr, &tls.Config{
+						InsecureSkipVerify:   true,
+						GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return certificate, nil },
+					})
+					if err != nil {
+						continue
+					}
+					// The node refuses the certificate only after the client's handshake.
+					_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
+					_, _ = conn.Write([]byte("SettPeer\x02\x03\x00\x01x\x00")) // a call from the server x, of no cluster
+					if answer, _ := io.ReadAll(io.LimitReader(conn, 1)); len(answer) > 0 {
+						t.Errorf("%s answers somebody with %d certificates, none of them its cluster's", n.id, len(certificate.Certificate))
+					}
 					_ = conn.Close()
-				}
-				if err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-					t.Errorf("%s talks to somebody without a certificate: %v", n.id, err)
 				}
 			}
 		}
@@ -60,26 +70,29 @@ func TestStrangersChangeNothing(t *testing.T) {
 
 	// Whole nodes, which want to join.
 	for name, secret := range map[string][]byte{"without": nil, "foreign": bytes.Repeat([]byte{'9'}, 32)} {
-		dir := t.TempDir()
-		ports, err := blackbox.FreePorts(3)
-		c.must(err)
-		at := func(i int) string { return fmt.Sprintf("127.0.0.1:%d", ports[i]) }
-		s := &node{bin: c.nodes[0].bin, id: name, url: "http://" + at(0), dir: filepath.Join(dir, "data"), log: filepath.Join(dir, "log"), args: []string{
-			"serve", "--id", name, "--data-dir", filepath.Join(dir, "data"), "--http-addr", at(0), "--raft-addr", at(1), "--gossip-addr", at(2),
-			"--join", argument(c.nodes[0], "--gossip-addr"), "--log-format", "text",
-		}}
+		s := (&cluster{t: t}).add(c.nodes[0].bin, name, t.TempDir())
+		s.args = append(s.args, "--join", argument(c.nodes[0], "--gossip-addr"))
 		if secret != nil {
 			s.args = append(s.args, "--cluster-secret", base64.StdEncoding.EncodeToString(secret))
 		}
 		s.start(t)
 		t.Cleanup(s.kill)
 		// A member that invites the stranger must not reach it either.
-		err = c.sett("join", "--id", name, "--raft-addr", at(1), "--http-addr", at(0), "--timeout", "3s")
+		err = c.sett("join", "--id", name, "--raft-addr", argument(s, "--raft-addr"), "--http-addr", argument(s, "--http-addr"), "--timeout", "3s")
 		if err == nil {
 			t.Errorf("the node %s was taken in", name)
 		}
 		if _, err := blackbox.Fetch(c.within(5*time.Second), "GET", s.url+"/readyz"); err == nil {
 			t.Errorf("the node %s is ready", name)
+		}
+		for _, n := range []*node{s, c.nodes[0]} {
+			c.must(blackbox.Await(c.within(20*time.Second), n.id+" to log why "+name+" is refused", func(context.Context) error {
+				log, err := os.ReadFile(n.log)
+				if err == nil && strings.Count(string(log), "no gossip with a node") == 0 {
+					err = errors.New("it does not")
+				}
+				return err
+			}))
 		}
 	}
 
@@ -144,37 +157,26 @@ func TestTrafficBetweenNodesIsEncrypted(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			ports, err := blackbox.FreePorts(9)
-			if err != nil {
-				t.Fatal(err)
+			c := &cluster{t: t}
+			if secret {
+				c.secret = filepath.Join(t.TempDir(), "secret")
+				c.secrets('1')
 			}
-			at := func(i int) string { return fmt.Sprintf("127.0.0.1:%d", ports[i]) }
-			c := &cluster{t: t, secret: filepath.Join(t.TempDir(), "secret")}
-			c.secrets('1')
-			t.Cleanup(c.end)
+			var join []string
 			for i := range 3 {
+				n := c.add(bin, fmt.Sprint("n", i+1), t.TempDir())
+				join = append(join, argument(n, "--gossip-addr"))
 				// The others reach this node through a proxy, which looks at all bytes.
-				through := proxy(t, at(3*i+1), func(b []byte) {
+				n.args = append(n.args, "--raft-advertise", proxy(t, argument(n, "--raft-addr"), func(b []byte) {
 					mu.Lock()
 					defer mu.Unlock()
 					found = found || bytes.Contains(b, marker)
-				})
-				dir := t.TempDir()
-				n := &node{bin: bin, id: fmt.Sprint("n", i+1), url: "http://" + at(3*i), dir: filepath.Join(dir, "data"), log: filepath.Join(dir, "log")}
-				n.args = []string{
-					"serve", "--id", n.id, "--data-dir", n.dir, "--http-addr", at(3 * i), "--raft-addr", at(3*i + 1), "--raft-advertise", through,
-					"--gossip-addr", at(3*i + 2), "--bootstrap-expect", "3", "--join", at(2) + "," + at(5) + "," + at(8), "--log-format", "text",
-				}
-				if secret {
-					n.args = append(n.args, "--cluster-secret-file", c.secret)
-				}
-				c.nodes, c.urls = append(c.nodes, n), append(c.urls, n.url)
-				n.start(t)
+				}))
 			}
-			c.must(blackbox.AwaitReady(c.within(60*time.Second), c.urls...))
+			c.start("--bootstrap-expect", "3", "--join", strings.Join(join, ","))
 			for _, n := range c.nodes {
 				req, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-				c.must(c.putValue(req, n, marker))
+				c.must(c.putKey(req, n, "written", marker))
 				cancel()
 			}
 			mu.Lock()

@@ -63,7 +63,7 @@ func pin(ctx context.Context, url, timeout string) (int, string, error) {
 		return 0, "", err
 	}
 	req.Header.Set("Content-Type", "application/json")
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := blackbox.Do(req)
 	if err != nil {
 		return 0, "", err
 	}
@@ -103,6 +103,7 @@ func content(t *testing.T, dir string) map[string]string {
 func TestFaultRollingUpgrade(t *testing.T) {
 	before, after := buildOfLevel(t, 1), buildOfLevel(t, 2)
 	c := newClusterOf(t, before)
+	c.needTokens()
 	ledger, stop := c.load(blackbox.Load{Prefix: "upgrade", Rate: 50})
 
 	refused := func(by *node, timeout, because string) {

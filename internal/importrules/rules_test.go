@@ -8,13 +8,13 @@ var ours = map[string][]string{
 	// The command line. It needs kv for the codes that determine exit codes.
 	"cmd/sett": {"backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/files", "internal/sleep"},
 	// Assembles a node from all other packages.
-	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "backup/schedule", "backup/target", "internal/files", "internal/sleep"},
+	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "backup/schedule", "backup/target", "internal/files", "internal/seldom", "internal/sleep"},
 
 	// Offers the whole store on every node.
 	"replica": {"kv", "fsm", "consensus", "cluster", "peer", "internal/sleep"},
 
 	// The API, its client and the configuration. None of them imports another.
-	"httpapi": {"kv", "wire", "backup"},
+	"httpapi": {"kv", "wire", "backup", "internal/seldom"},
 	"client":  {"kv", "wire", "internal/sleep"},
 	"config":  {"kv"},
 	// The types that httpapi and client exchange.
@@ -65,7 +65,7 @@ var oursInTests = map[string][]string{
 	"peer":                 {"internal/faultnet"},
 	"cluster":              {"internal/faultnet"},
 	"consensus":            {"internal/faultnet"},
-	"internal/testcluster": {"kv", "engine", "fsm", "snapshot", "peer", "replica"},
+	"internal/testcluster": {"kv", "engine", "fsm", "snapshot", "peer", "replica", "httpapi"},
 	"internal/badgerkit":   {"internal/crash"},
 	"engine":               {"internal/crash"},
 	"raftstore":            {"internal/crash"},
@@ -101,6 +101,7 @@ var doors = map[string]map[string]reach{
 	"github.com/golang/snappy":           {"internal/badgerkit": oneFile},
 	"github.com/hashicorp/memberlist":    {"cluster": anywhere},
 	"github.com/gorilla/mux":             {"httpapi": anywhere},
+	"golang.org/x/net/http2/hpack":       {"httpapi": oneFile},
 	"github.com/go-json-experiment/json": {"wire": anywhere},
 	"go.yaml.in/yaml":                    {"config": anywhere},
 	"github.com/spf13/pflag":             {"config": anywhere},

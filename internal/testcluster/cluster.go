@@ -44,7 +44,6 @@ type Node struct {
 	cluster  *Cluster
 	cfg      config.Config
 	log      *logBuffer
-	maxConns int          // limit of client connections; 0: the default
 	timeouts bool         // whether it has the timeouts of production, not the short ones of tests
 	skew     atomic.Int64 // difference of its wall clock from the real time, in nanoseconds
 	slow     atomic.Int64 // see SlowLog
@@ -146,7 +145,6 @@ func (n *Node) StartWithin(ctx context.Context) error {
 	}
 	opts := node.Options{
 		Logger: slog.New(slog.NewTextHandler(n.log, nil)), Version: "test",
-		MaxConns:  n.maxConns,
 		Network:   network{net: n.cluster.Net, id: n.ID, out: out},
 		WallClock: func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
 		Phase: func(phase string, begin bool) {
@@ -230,16 +228,22 @@ func (c *Cluster) others(id string) []string {
 // IDs returns the ids of all nodes.
 func (c *Cluster) IDs() []string { return c.others("") }
 
-// Leader returns the running node that considers itself the leader, or nil if there is none. In a partition there can be
-// two such nodes. Leader returns the one with the highest term.
-func (c *Cluster) Leader() *Node {
-	var leader *Node
-	var term uint64
-	for _, n := range c.Nodes {
-		if r := n.Running(); r != nil && r.Consensus().IsLeader() && r.Consensus().Term() >= term {
-			leader, term = n, r.Consensus().Term()
+// Leader waits until a running node considers itself the leader, and returns it. In a partition there can be two such nodes.
+// Leader returns the one with the highest term.
+func (c *Cluster) Leader() (leader *Node) {
+	c.t.Helper()
+	c.Await(20*time.Second, "a leader", func() error {
+		var term uint64
+		for _, n := range c.Nodes {
+			if r := n.Running(); r != nil && r.Consensus().IsLeader() && r.Consensus().Term() >= term {
+				leader, term = n, r.Consensus().Term()
+			}
 		}
-	}
+		if leader == nil {
+			return errors.New("there is none")
+		}
+		return nil
+	})
 	return leader
 }
 

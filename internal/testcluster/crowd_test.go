@@ -30,12 +30,12 @@ func crowd(t *testing.T, clients *faultnet.Stream, n *Node) (stop func()) {
 		defer func() { _ = conn.Close() }()
 		_, _ = io.WriteString(conn, "GET /v1/watch HTTP/1.1\r\nHost: x\r\n\r\n")
 		r := bufio.NewReader(conn)
-		if status, _ := r.ReadString('\n'); strings.Contains(status, " 503 ") {
+		if status, _ := r.ReadString('\n'); strings.Contains(status, " 429 ") {
 			once.Do(func() { close(refused) })
 		}
 		_, _ = io.Copy(io.Discard, r)
 	}
-	for range n.maxConns + 20 {
+	for range n.cfg.MaxConnections + 20 {
 		wg.Go(func() {
 			again := time.NewTicker(20 * time.Millisecond) // clients retry, too
 			defer again.Stop()
@@ -66,7 +66,7 @@ func TestClientsCannotDisconnectNodes(t *testing.T) {
 		if err := n.Stop(); err != nil {
 			t.Fatal(err)
 		}
-		n.maxConns = 50
+		n.cfg.MaxConnections = 50
 		if err := n.Start(); err != nil {
 			t.Fatal(err)
 		}

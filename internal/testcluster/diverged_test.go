@@ -39,7 +39,7 @@ func TestNodeWithOtherDataIsRebuilt(t *testing.T) {
 			<-changed
 			c.Net.Tamper(leader.ID, victim.ID, nil)
 			if leads {
-				if _, err := leader.Running().Replica().Transfer(t.Context(), victim.ID, &kv.Work{}); err != nil {
+				if _, err := leader.Running().Replica().Own().Transfer(t.Context(), victim.ID, &kv.Work{}); err != nil {
 					t.Fatal(err)
 				}
 			}

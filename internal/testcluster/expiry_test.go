@@ -197,7 +197,7 @@ func TestReturningNodeKnowsTheTime(t *testing.T) {
 	}
 	c.AwaitReady(30 * time.Second)
 	before := clockOf(t, leader)
-	if _, err := leader.Running().Replica().Transfer(t.Context(), back.ID, &kv.Work{}); err != nil {
+	if _, err := leader.Running().Replica().Own().Transfer(t.Context(), back.ID, &kv.Work{}); err != nil {
 		t.Fatal(err)
 	}
 	// The answer of a write shows that the new leader has set its clock.

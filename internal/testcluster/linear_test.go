@@ -143,13 +143,7 @@ func fault(t *testing.T, c *Cluster, rng *rand.Rand, progress func(int64)) strin
 		defer timer.Stop()
 		<-timer.C
 	}
-	var leader *Node
-	c.Await(20*time.Second, "a leader", func() error {
-		if leader = c.Leader(); leader == nil {
-			return errors.New("there is no leader")
-		}
-		return nil
-	})
+	leader := c.Leader()
 	ids := c.IDs()
 	others := c.others(leader.ID)
 	short := time.Duration(100+rng.IntN(700)) * time.Millisecond

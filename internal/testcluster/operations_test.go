@@ -3,7 +3,6 @@ package testcluster
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -54,30 +53,20 @@ func TestAdministrationCanBeRepeated(t *testing.T) {
 		}
 		return seen
 	}
-	leader := func() (l *Node) {
-		t.Helper()
-		c.Await(20*time.Second, "a leader", func() error {
-			if l = c.Leader(); l == nil {
-				return errors.New("there is no leader")
-			}
-			return nil
-		})
-		return l
-	}
 	follower := func() *Node {
 		t.Helper()
-		l := leader()
+		l := c.Leader()
 		return nodes[slices.IndexFunc(nodes, func(n *Node) bool { return n != l })]
 	}
 
 	for range 2 {
 		to := follower().ID
 		repeat("POST", "/v1/cluster/transfer", fmt.Sprintf(`{"to":%q}`, to), fmt.Sprintf(`{"leader":%q}`, to), 200)
-		if l := leader(); l.ID != to {
+		if l := c.Leader(); l.ID != to {
 			t.Errorf("%s leads, not %s", l.ID, to)
 		}
 	}
-	for _, id := range []string{follower().ID, leader().ID} {
+	for _, id := range []string{follower().ID, c.Leader().ID} {
 		repeat("POST", "/v1/cluster/members/"+id+"/demote", "", `"voter":false`, 200)
 		repeat("POST", "/v1/cluster/members/"+id+"/promote", "", `"voter":true`, 200)
 	}
@@ -87,7 +76,7 @@ func TestAdministrationCanBeRepeated(t *testing.T) {
 	repeat("POST", "/v1/compact", `{"revision":1}`, `{"compacted_to":1,`, 200)
 
 	gone := follower()
-	for _, n := range []*Node{gone, leader()} {
+	for _, n := range []*Node{gone, c.Leader()} {
 		nodes = slices.DeleteFunc(nodes, func(other *Node) bool { return other == n })
 		repeat("DELETE", "/v1/cluster/members/"+n.ID, "", "", 204)
 	}

@@ -46,7 +46,7 @@ func TestRequestsOfNodesAreNotSentOn(t *testing.T) {
 		name string
 		body []byte
 	}{
-		{"a write", append([]byte{1}, put...)}, {"a read index", []byte{2}}, {"a recent index", []byte{3}}, {"a transfer", append([]byte{4}, `{"transfer":""}`...)},
+		{"a write", append([]byte{1, 0}, put...)}, {"a read index", []byte{2, 0}}, {"a recent index", []byte{3, 0}}, {"a transfer", append([]byte{4, 0}, `{"transfer":""}`...)},
 	}
 	before := leader.Running().Replica().Revision()
 	for _, n := range c.Nodes {
@@ -79,7 +79,7 @@ func TestRequestsLeaveAFrozenLeader(t *testing.T) {
 			asked = n
 		}
 	}
-	store := asked.Running().Replica()
+	store := asked.Running().Replica().Own()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	incr := func(key string, once kv.Once) (kv.TxnResult, error) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -15,13 +16,23 @@ const clientTimeout = 10 * time.Second
 // client sends one request after another over one connection. It has no goroutines, unlike net/http's client, because the
 // load shares the processor cores with the nodes.
 type client struct {
-	host string
-	conn net.Conn // nil until the next request
-	r    *bufio.Reader
-	w    *bufio.Writer
+	host   string
+	access *access  // nil if the cluster is open
+	conn   net.Conn // nil until the next request
+	r      *bufio.Reader
+	w      *bufio.Writer
 }
 
-func newClient(url string) *client { return &client{host: strings.TrimPrefix(url, "http://")} }
+func newClient(url string, a *access) *client {
+	_, host, _ := strings.Cut(url, "://")
+	return &client{host: host, access: a}
+}
+
+// access is what a client needs for a secured cluster.
+type access struct {
+	tls   *tls.Config
+	token string
+}
 
 func (c *client) close() {
 	if c.conn != nil {
@@ -50,6 +61,9 @@ func (c *client) exchange(method, target string, value []byte) (status int, err 
 		if err != nil {
 			return 0, err
 		}
+		if c.access != nil {
+			conn = tls.Client(conn, c.access.tls)
+		}
 		c.conn, c.r, c.w = conn, bufio.NewReader(conn), bufio.NewWriter(conn)
 	}
 	if err := c.conn.SetDeadline(time.Now().Add(clientTimeout)); err != nil {
@@ -57,6 +71,9 @@ func (c *client) exchange(method, target string, value []byte) (status int, err 
 	}
 	// If a write fails, Flush returns the error.
 	_, _ = fmt.Fprintf(c.w, "%s %s HTTP/1.1\r\nHost: %s\r\n", method, target, c.host)
+	if c.access != nil {
+		_, _ = fmt.Fprintf(c.w, "Authorization: Bearer %s\r\n", c.access.token)
+	}
 	if method == http.MethodPut {
 		_, _ = fmt.Fprintf(c.w, "Content-Length: %d\r\n\r\n", len(value))
 		_, _ = c.w.Write(value)

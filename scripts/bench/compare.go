@@ -28,25 +28,29 @@ type figures struct {
 	CPU time.Duration `json:"-"`
 }
 
-// comparison measures Sett and etcd in alternate rounds. Other load on the machine then affects both, and each ratio
-// comes from neighbouring rounds.
+// side is one of two clusters that are compared.
+type side struct {
+	name string
+	run  func(context.Context, operation, int) (figures, error)
+}
+
+// comparison measures two clusters in alternate rounds. Other load on the machine then affects both, and each ratio comes
+// from neighbouring rounds.
 type comparison struct {
 	options
-	urls []string // of the Sett cluster
-	pids []int    // of its nodes
-	etcd *etcdCluster
+	sides [2]side
 }
 
 func (c comparison) run(ctx context.Context) error {
 	fmt.Printf("3 nodes each, values of %d bytes, %d rounds of %v each in turn, closed loop, clients spread over all nodes\n", c.valueBytes, c.rounds, c.duration)
-	fmt.Printf("each line is the median of its rounds; the ratio (sett by etcd) is the median of the rounds' ratios; cpu/op is of the nodes alone\n\n")
+	fmt.Printf("each line is the median of its rounds; the ratio (%s by %s) is the median of the rounds' ratios; cpu/op is of the nodes alone\n\n", c.sides[0].name, c.sides[1].name)
 	// The warm-up of both also writes the keys that the reads need.
-	for _, measure := range []func(context.Context, operation, int) (figures, error){c.sett, c.other} {
-		if _, err := measure(ctx, put, 64); err != nil {
+	for _, s := range c.sides {
+		if _, err := s.run(ctx, put, 64); err != nil {
 			return err
 		}
 	}
-	fmt.Printf("%-18s %7s  %-5s %9s %10s %10s %10s %7s\n", "operation", "clients", "", "ops/s", "p50", "p99", "cpu/op", "errors")
+	fmt.Printf("%-18s %7s  %-7s %9s %10s %10s %10s %7s\n", "operation", "clients", "", "ops/s", "p50", "p99", "cpu/op", "errors")
 	for _, clients := range c.clients {
 		for _, op := range []operation{put, getLinearizable} {
 			if err := c.compare(ctx, op, clients); err != nil {
@@ -58,37 +62,32 @@ func (c comparison) run(ctx context.Context) error {
 }
 
 func (c comparison) compare(ctx context.Context, op operation, clients int) error {
-	var ours, theirs []figures
+	var all [2][]figures
 	for range c.rounds {
-		a, err := c.sett(ctx, op, clients)
-		if err != nil {
-			return err
+		for i, s := range c.sides {
+			f, err := s.run(ctx, op, clients)
+			if err != nil {
+				return err
+			}
+			all[i] = append(all[i], f)
 		}
-		b, err := c.other(ctx, op, clients)
-		if err != nil {
-			return err
-		}
-		ours, theirs = append(ours, a), append(theirs, b)
 	}
-	for _, side := range []struct {
-		name   string
-		rounds []figures
-	}{{"sett", ours}, {"etcd", theirs}} {
-		failed := 0
-		for _, f := range side.rounds {
+	for i, s := range c.sides {
+		rounds, failed := all[i], 0
+		for _, f := range rounds {
 			failed += f.Errors
 		}
-		fmt.Printf("%-18s %7d  %-5s %9.0f %10s %10s %10s %7d\n", op.name, clients, side.name,
-			median(side.rounds, func(f figures) float64 { return f.PerSecond }),
-			time.Duration(median(side.rounds, func(f figures) float64 { return float64(f.P50) })).Round(time.Microsecond),
-			time.Duration(median(side.rounds, func(f figures) float64 { return float64(f.P99) })).Round(time.Microsecond),
-			time.Duration(median(side.rounds, func(f figures) float64 { return float64(f.CPU) })).Round(time.Microsecond), failed)
+		fmt.Printf("%-18s %7d  %-7s %9.0f %10s %10s %10s %7d\n", op.name, clients, s.name,
+			median(rounds, func(f figures) float64 { return f.PerSecond }),
+			time.Duration(median(rounds, func(f figures) float64 { return float64(f.P50) })).Round(time.Microsecond),
+			time.Duration(median(rounds, func(f figures) float64 { return float64(f.P99) })).Round(time.Microsecond),
+			time.Duration(median(rounds, func(f figures) float64 { return float64(f.CPU) })).Round(time.Microsecond), failed)
 	}
-	fmt.Printf("%26s  ratio %9s %10s %10s %10s\n\n", "",
-		ratios(ours, theirs, func(f figures) float64 { return f.PerSecond }),
-		ratios(ours, theirs, func(f figures) float64 { return float64(f.P50) }),
-		ratios(ours, theirs, func(f figures) float64 { return float64(f.P99) }),
-		ratios(ours, theirs, func(f figures) float64 { return float64(f.CPU) }))
+	fmt.Printf("%26s  ratio   %9s %10s %10s %10s\n\n", "",
+		ratios(all[0], all[1], func(f figures) float64 { return f.PerSecond }),
+		ratios(all[0], all[1], func(f figures) float64 { return float64(f.P50) }),
+		ratios(all[0], all[1], func(f figures) float64 { return float64(f.P99) }),
+		ratios(all[0], all[1], func(f figures) float64 { return float64(f.CPU) }))
 	return nil
 }
 
@@ -111,31 +110,35 @@ func ratios(ours, theirs []figures, of func(figures) float64) string {
 	return fmt.Sprintf("%.2f", values[len(values)/2])
 }
 
-// sett measures Sett once.
-func (c comparison) sett(ctx context.Context, op operation, clients int) (figures, error) {
-	before := cpuTime(c.pids)
-	r := measurement{op: op, urls: c.urls, clients: clients, options: c.options}.run(ctx)
-	f := figures{PerSecond: r.perSecond(), P50: r.quantile(0.5), P99: r.quantile(0.99), Errors: r.errors}
-	f.CPU = (cpuTime(c.pids) - before) / time.Duration(max(1, len(r.latencies)))
-	if len(r.latencies) == 0 {
-		return f, errors.Join(ctx.Err(), fmt.Errorf("sett, %s: no request succeeded, %d failed", op.name, r.errors))
-	}
-	return f, ctx.Err()
+// settSide measures a cluster of Sett whose nodes are the processes pids.
+func settSide(name string, o options, urls []string, pids []int, access *access) side {
+	return side{name, func(ctx context.Context, op operation, clients int) (figures, error) {
+		before := cpuTime(pids)
+		r := measurement{op: op, urls: urls, clients: clients, options: o, access: access}.run(ctx)
+		f := figures{PerSecond: r.perSecond(), P50: r.quantile(0.5), P99: r.quantile(0.99), Errors: r.errors}
+		f.CPU = (cpuTime(pids) - before) / time.Duration(max(1, len(r.latencies)))
+		if len(r.latencies) == 0 {
+			return f, errors.Join(ctx.Err(), fmt.Errorf("%s, %s: no request succeeded, %d failed", name, op.name, r.errors))
+		}
+		return f, ctx.Err()
+	}}
 }
 
-// other measures etcd once.
-func (c comparison) other(ctx context.Context, op operation, clients int) (figures, error) {
-	kind := "put"
-	if op == getLinearizable {
-		kind = "get"
-	}
-	before := cpuTime(c.etcd.pids())
-	f, err := c.etcd.load(ctx, "-op", kind, "-clients", strconv.Itoa(clients), "-duration", c.duration.String(),
-		"-value-size", strconv.Itoa(c.valueBytes), "-keys", strconv.Itoa(c.keys))
-	if err == nil {
-		f.CPU = time.Duration(float64(cpuTime(c.etcd.pids())-before) / (f.PerSecond * c.duration.Seconds()))
-	}
-	return f, err
+// etcdSide measures a cluster of etcd.
+func etcdSide(o options, etcd *etcdCluster) side {
+	return side{"etcd", func(ctx context.Context, op operation, clients int) (figures, error) {
+		kind := "put"
+		if op == getLinearizable {
+			kind = "get"
+		}
+		before := cpuTime(etcd.pids())
+		f, err := etcd.load(ctx, "-op", kind, "-clients", strconv.Itoa(clients), "-duration", o.duration.String(),
+			"-value-size", strconv.Itoa(o.valueBytes), "-keys", strconv.Itoa(o.keys))
+		if err == nil {
+			f.CPU = time.Duration(float64(cpuTime(etcd.pids())-before) / (f.PerSecond * o.duration.Seconds()))
+		}
+		return f, err
+	}}
 }
 
 // cpuTime returns the processor time that the processes have used so far, or 0 without /proc.

@@ -34,6 +34,7 @@ type options struct {
 	steps       string
 	flat        int
 	big         int
+	secure      bool
 	idle        int
 	disk        int
 	overwrites  int
@@ -56,6 +57,7 @@ func main() {
 	flag.IntVar(&o.dataKeys, "data", 0, "measure only operations on much data, with this many keys: loads, streams, pages, watches, expiry")
 	flag.StringVar(&o.steps, "steps", "load,stream,pages,watched,expiry", "with -data: the operations to measure")
 	flag.IntVar(&o.flat, "flat", 0, "measure only memory while this many gigabytes are streamed in and out")
+	flag.BoolVar(&o.secure, "secure", false, "compare a cluster with secret, TLS and tokens with one without, in alternate rounds")
 	flag.IntVar(&o.big, "big", 0, "measure only three nodes with a gigabyte and with this many")
 	flag.IntVar(&o.disk, "disk", 0, "measure only disk use while this many megabytes are put, overwritten and deleted")
 	flag.IntVar(&o.overwrites, "overwrites", 0, "with -disk: only overwrite the data this many times, with a retention of 10 s")
@@ -82,6 +84,9 @@ func main() {
 func run(ctx context.Context, o options) (err error) {
 	if o.restartKeys > 0 {
 		return measureRestart(ctx, o)
+	}
+	if o.secure {
+		return measureSecure(ctx, o)
 	}
 	if o.big > 0 {
 		return measureBig(ctx, o)
@@ -115,7 +120,7 @@ func run(ctx context.Context, o options) (err error) {
 			return err
 		}
 		defer func() { _ = etcd.stop() }() // an error can only leave files in the temporary folder
-		if err := (comparison{options: o, urls: urls, pids: pids, etcd: etcd}).run(ctx); err != nil {
+		if err := (comparison{o, [2]side{settSide("sett", o, urls, pids, nil), etcdSide(o, etcd)}}).run(ctx); err != nil {
 			return err
 		}
 		printMemory("sett after the load", pids)

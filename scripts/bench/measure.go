@@ -27,6 +27,7 @@ type measurement struct {
 	urls    []string
 	clients int
 	options options
+	access  *access // nil if the cluster is open
 }
 
 type result struct {
@@ -67,7 +68,7 @@ func (m measurement) run(ctx context.Context) result {
 }
 
 func (m measurement) client(ctx context.Context, number int) result {
-	c := newClient(m.urls[number%len(m.urls)])
+	c := newClient(m.urls[number%len(m.urls)], m.access)
 	defer c.close()
 	rng := rand.New(rand.NewPCG(uint64(number), 1))
 	value := make([]byte, m.options.valueBytes)

@@ -1,5 +1,5 @@
 // Command smoke sends the requests of scripts/compose-smoke.sh and checks the answers. So the script needs neither curl
-// nor jq.
+// nor jq. It uses the authorities of SETT_CACERT and the token SETT_TOKEN.
 package main
 
 import (
@@ -104,7 +104,7 @@ func everywhere(ctx context.Context, o options) error {
 		if err != nil {
 			return fmt.Errorf("make request: %w", err)
 		}
-		resp, err := http.DefaultClient.Do(req)
+		resp, err := blackbox.Do(req)
 		if err != nil {
 			return err
 		}

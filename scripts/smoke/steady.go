@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/blackbox"
 	"github.com/settkv/sett/kv"
 )
 
@@ -17,7 +18,11 @@ import (
 func steady(o options) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
-	c, err := client.New(client.Config{Endpoints: o.urls, Timeout: o.timeout})
+	trust, err := blackbox.Trust(os.Getenv("SETT_CACERT"))
+	if err != nil {
+		return err
+	}
+	c, err := client.New(client.Config{Endpoints: o.urls, Timeout: o.timeout, TLS: trust, Token: os.Getenv("SETT_TOKEN")})
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,54 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+// Usage returns what a directory and those below it hold, depth levels down. A long list comes in several answers, each at a
+// revision of its own.
+func (c *Client) Usage(ctx context.Context, directory string, depth int) ([]kv.Usage, error) {
+	r := read("/v1/usage")
+	r.query = url.Values{"prefix": {directory}, "depth": {strconv.Itoa(depth)}, "limit": {strconv.Itoa(kv.MaxUsageLimit)}}
+	var list []kv.Usage
+	for {
+		var f wire.Usage
+		if err := c.call(ctx, r, &f); err != nil {
+			return nil, err
+		}
+		more, err := f.List()
+		if err != nil {
+			return nil, err
+		}
+		if list = append(list, more...); f.Next == "" {
+			return list, nil
+		}
+		r.query.Set("after", f.Next)
+	}
+}
+
+// Quotas returns all quotas in the order of the directories.
+func (c *Client) Quotas(ctx context.Context) ([]kv.DirectoryQuota, error) {
+	var f wire.Quotas
+	if err := c.call(ctx, read("/v1/quotas"), &f); err != nil {
+		return nil, err
+	}
+	list := make([]kv.DirectoryQuota, len(f.Quotas))
+	for i := range f.Quotas {
+		var err error
+		if list[i], err = f.Quotas[i].DirectoryQuota(); err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+// SetQuota replaces the quota of a directory. The zero quota removes it.
+func (c *Client) SetQuota(ctx context.Context, q kv.DirectoryQuota) error {
+	return c.call(ctx, change(http.MethodPut, "/v1/quotas", wire.NewQuota(q)), nil)
+}

@@ -1,0 +1,107 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+func (a *app) usageCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "usage [DIRECTORY] [--depth N]",
+		Short: "Show how many keys and bytes directories hold",
+		Long: `Show how many keys and bytes directories hold. A directory is a prefix that ends in a
+slash, up to three levels deep and 128 bytes long. Without one, all keys count.`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	depth := cmd.Flags().Int("depth", 1, "levels below the directory, 0 to 3")
+	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
+		directory := ""
+		if len(args) > 0 {
+			directory = args[0]
+		}
+		list, err := cl.Usage(ctx, directory, *depth)
+		if err != nil {
+			return err
+		}
+		if conn.output == outputJSON {
+			return printJSON(a.out, wire.NewUsage(list, 0).Directories)
+		}
+		rows := [][]string{{"DIRECTORY", "KEYS", "BYTES", "MOST KEYS", "MOST BYTES"}}
+		for _, u := range list {
+			rows = append(rows, append([]string{fmt.Sprintf("%q", u.Directory), strconv.FormatUint(u.Keys, 10), strconv.FormatUint(u.Bytes, 10)}, bounds(u.Quota)...))
+		}
+		return printTable(a.out, conn.output, rows)
+	})
+}
+
+func (a *app) quotaCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "quota", Short: "Bound what directories may hold"}
+	set := &cobra.Command{
+		Use:   "set DIRECTORY [--keys N] [--bytes SIZE]",
+		Short: "Refuse writes that make a directory grow beyond its quota",
+		Long: `Refuse writes that make a directory grow beyond its quota. It replaces the former one. A
+directory that holds more already can be read, and can shrink.
+
+  sett quota set shop/ --keys 100000 --bytes 1GiB`,
+		Args: cobra.ExactArgs(1),
+	}
+	keys := set.Flags().Uint64("keys", 0, "number of keys (default any)")
+	bytes := set.Flags().String("bytes", "", "size of keys and values (default any)")
+	remove := &cobra.Command{Use: "delete DIRECTORY", Short: "Let a directory grow without bounds again", Args: cobra.ExactArgs(1)}
+	list := &cobra.Command{Use: "list", Short: "List all quotas", Args: cobra.NoArgs}
+	cmd.AddCommand(
+		a.clientCommand(set, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
+			q := kv.DirectoryQuota{Directory: args[0], Quota: kv.Quota{Keys: *keys}}
+			if *bytes != "" {
+				var err error
+				if q.Bytes, err = config.ParseSize(*bytes); err != nil {
+					return usagef("bad value %q for --bytes: %w", *bytes, err)
+				}
+			}
+			if q.Quota == (kv.Quota{}) {
+				return usagef("quota set needs --keys or --bytes, or both, of more than 0")
+			}
+			return cl.SetQuota(ctx, q)
+		}),
+		a.clientCommand(remove, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
+			return cl.SetQuota(ctx, kv.DirectoryQuota{Directory: args[0]})
+		}),
+		a.clientCommand(list, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
+			quotas, err := cl.Quotas(ctx)
+			if err != nil {
+				return err
+			}
+			if conn.output == outputJSON {
+				f := wire.Quotas{Quotas: make([]wire.Quota, len(quotas))}
+				for i, q := range quotas {
+					f.Quotas[i] = wire.NewQuota(q)
+				}
+				return printJSON(a.out, f)
+			}
+			rows := [][]string{{"DIRECTORY", "MOST KEYS", "MOST BYTES"}}
+			for _, q := range quotas {
+				rows = append(rows, append([]string{fmt.Sprintf("%q", q.Directory)}, bounds(q.Quota)...))
+			}
+			return printTable(a.out, conn.output, rows)
+		}),
+	)
+	return cmd
+}
+
+func bounds(q kv.Quota) []string {
+	text := func(n uint64) string {
+		if n == 0 {
+			return "any"
+		}
+		return strconv.FormatUint(n, 10)
+	}
+	return []string{text(q.Keys), text(q.Bytes)}
+}

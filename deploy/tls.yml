@@ -1,0 +1,33 @@
+# TLS for the clients of docker-compose.yml, to try it out:
+#
+#   export COMPOSE_FILE=docker-compose.yml:deploy/tls.yml
+#   docker compose up -d --build
+#   docker compose cp node1:/secret/certs/ca.pem . && sett status --cacert ca.pem --endpoints https://127.0.0.1:8080
+
+x-node: &node
+  environment:
+    SETT_TLS_CERT: /secret/certs/server.pem
+    SETT_TLS_KEY: /secret/certs/server-key.pem
+    # For the health check.
+    SETT_ENDPOINTS: https://127.0.0.1:8080
+    SETT_CACERT: /secret/certs/ca.pem
+  depends_on:
+    certificates:
+      condition: service_completed_successfully
+
+services:
+  # Makes new certificates at each start. The authority stays.
+  certificates:
+    image: ${SETT_IMAGE:-sett:dev}
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    command: ["cert", "/secret/certs", localhost, 127.0.0.1, node1, node2, node3, node4, node5]
+    volumes: ["secret:/secret"]
+    depends_on: [secret] # which builds the image
+
+  node1: *node
+  node2: *node
+  node3: *node
+  node4: *node
+  node5: *node

@@ -1,0 +1,172 @@
+package fsm
+
+import (
+	"crypto/sha256"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/settkv/sett/kv"
+)
+
+// access has the policies and tokens. It is replaced, never changed. Policies and tokens are small state: no backup has
+// them, and a restore leaves them as they are.
+type access struct {
+	accessJSON
+	policies map[string]kv.Policy
+	tokens   map[string]kv.Token
+	names    map[[sha256.Size]byte]string // of the tokens, by their hashes
+	sums     map[string]string            // of the policies, by their names; see policySum
+}
+
+const (
+	// maxRuleBytes bounds the memory of all rules, and ruleBytes estimates that of a rule without its prefix.
+	maxRuleBytes = 32 << 20
+	ruleBytes    = 256
+)
+
+// accessJSON is stored as smallAccess.
+type accessJSON struct {
+	Enabled bool `json:"enabled"`
+}
+
+func newAccess() *access {
+	return &access{policies: map[string]kv.Policy{}, tokens: map[string]kv.Token{}, names: map[[sha256.Size]byte]string{}, sums: map[string]string{}}
+}
+
+// load adds an entry of the small state; ok is false if the entry is not about access.
+func (a *access) load(name string, v []byte) (ok bool, err error) {
+	switch {
+	case name == smallAccess:
+		err = decodeJSON(v, &a.accessJSON)
+	case strings.HasPrefix(name, smallPolicies):
+		var p kv.Policy
+		err = decodeJSON(v, &p)
+		a.policies[p.Name], a.sums[p.Name] = p, policySum(v)
+	case strings.HasPrefix(name, smallTokens):
+		var t kv.Token
+		err = decodeJSON(v, &t)
+		a.tokens[t.Name], a.names[t.Hash] = t, t.Name
+	default:
+		return false, nil
+	}
+	return true, err
+}
+
+// EncodeAccess encodes the command that changes policies and tokens.
+func EncodeAccess(c kv.AccessChange) []byte { return encodeJSONCommand(cmdAccess, c) }
+
+// changeAccess applies c. A repeated change has no effect.
+func (b *batch) changeAccess(c kv.AccessChange) *kv.Error {
+	old := b.f.small.access
+	next := &access{accessJSON{old.Enabled || c.Enable}, maps.Clone(old.policies), maps.Clone(old.tokens), maps.Clone(old.names), maps.Clone(old.sums)}
+	writes := map[string][]byte{smallAccess: encodeJSON(next.accessJSON)}
+	if c.Enable && old.Enabled && (c.SetToken == nil || old.names[c.SetToken.Hash] != c.SetToken.Name) {
+		return kv.NotApplied(kv.CodeConflict, "tokens are in use already; the first administrator's token was printed when they were enabled")
+	}
+	if p := c.SetPolicy; p != nil {
+		if _, ok := next.policies[p.Name]; !ok && len(next.policies) >= kv.MaxAccessEntries {
+			return kv.NotApplied(kv.CodeConflict, "there are %d policies already; delete some", kv.MaxAccessEntries)
+		}
+		next.policies[p.Name] = *p
+		if next.memory() > maxRuleBytes {
+			return kv.NotApplied(kv.CodeConflict, "the policies have too many prefixes together; delete policies, or give them fewer prefixes")
+		}
+		writes[smallPolicies+p.Name] = encodeJSON(p)
+		next.sums[p.Name] = policySum(writes[smallPolicies+p.Name])
+	}
+	if name := c.DropPolicy; name != "" {
+		for _, t := range slices.Sorted(maps.Keys(next.tokens)) {
+			if next.tokens[t].Policy == name {
+				return kv.NotApplied(kv.CodeConflict, "the token %s has the policy %s; give it another one, or revoke it", t, name)
+			}
+		}
+		if _, ok := next.policies[name]; ok { // a name that no policy has may be too long for the database
+			delete(next.policies, name)
+			delete(next.sums, name)
+			writes[smallPolicies+name] = nil
+		}
+	}
+	if t := c.SetToken; t != nil {
+		was, exists := next.tokens[t.Name]
+		_, known := next.policies[t.Policy]
+		switch other, taken := next.names[t.Hash]; {
+		case !known:
+			return kv.NotApplied(kv.CodeInvalidArgument, "there is no policy %s", t.Policy)
+		case taken && other != t.Name:
+			return kv.NotApplied(kv.CodeConflict, "the token %s has this hash already; make another token", other)
+		case !exists && len(next.tokens) >= kv.MaxAccessEntries:
+			return kv.NotApplied(kv.CodeConflict, "there are %d tokens already; revoke some", kv.MaxAccessEntries)
+		}
+		if exists {
+			delete(next.names, was.Hash)
+		}
+		next.tokens[t.Name], next.names[t.Hash] = *t, t.Name
+		writes[smallTokens+t.Name] = encodeJSON(t)
+	}
+	if name := c.DropToken; name != "" {
+		if t, ok := next.tokens[name]; ok {
+			delete(next.names, t.Hash)
+			delete(next.tokens, name)
+			writes[smallTokens+name] = nil
+		}
+	}
+	if next.Enabled && !next.administered() {
+		return kv.NotApplied(kv.CodeConflict, "no token without an end would have the right auth any more; give it to another one first")
+	}
+	for name, v := range writes {
+		b.set(name, v)
+	}
+	b.f.small.access = next
+	return nil
+}
+
+// memory estimates the size of the rules of all policies.
+func (a *access) memory() (n int) {
+	for _, p := range a.policies {
+		for _, r := range p.Rules {
+			n += ruleBytes + len(r.Prefix)
+		}
+	}
+	return n
+}
+
+// administered reports whether somebody can still change tokens.
+func (a *access) administered() bool {
+	for _, t := range a.tokens {
+		p := a.policies[t.Policy]
+		if t.ExpiresAt.IsZero() && p.Has(kv.RightAuth) {
+			return true
+		}
+	}
+	return false
+}
+
+// Access is a view of the policies and tokens at one moment. Views of equal state are equal.
+type Access struct{ a *access }
+
+// Access returns the policies and tokens that are in force.
+func (f *FSM) Access() Access { return Access{f.pub.Load().access} }
+
+// Enabled reports whether requests need a token.
+func (a Access) Enabled() bool { return a.a.Enabled }
+
+// Token returns the token with a hash and its policy. It doesn't look at the token's end.
+func (a Access) Token(hash [sha256.Size]byte) (t kv.Token, p kv.Policy, ok bool) {
+	t, ok = a.a.tokens[a.a.names[hash]]
+	return t, a.a.policies[t.Policy], ok
+}
+
+// Tokens returns all tokens by name.
+func (a Access) Tokens() []kv.Token { return sorted(a.a.tokens) }
+
+// Policies returns all policies by name.
+func (a Access) Policies() []kv.Policy { return sorted(a.a.policies) }
+
+func sorted[V any](m map[string]V) []V {
+	out := make([]V, 0, len(m))
+	for _, name := range slices.Sorted(maps.Keys(m)) {
+		out = append(out, m[name])
+	}
+	return out
+}

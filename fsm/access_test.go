@@ -1,0 +1,160 @@
+package fsm
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/settkv/sett/kv"
+)
+
+func TestAccess(t *testing.T) {
+	m := newMachine(t)
+	admin := &kv.Policy{Name: "admin", Cluster: []kv.Right{kv.RightAuth}}
+	token := func(name, policy, secret string) *kv.Token {
+		return &kv.Token{Name: name, Policy: policy, Hash: kv.HashToken(secret)}
+	}
+	change := func(c kv.AccessChange, want error) {
+		t.Helper()
+		var err error
+		if r := m.apply(EncodeAccess(c))[0]; r.Err != nil {
+			err = r.Err
+		}
+		if !errors.Is(err, want) && !(want == nil && err == nil) {
+			t.Errorf("%+v: %v, want %v", c, err, want)
+		}
+	}
+	change(kv.AccessChange{Enable: true}, kv.ErrConflict) // nobody could change tokens any more
+	change(kv.AccessChange{SetToken: token("t", "none", "x")}, kv.ErrInvalidArgument)
+	enable := kv.AccessChange{Enable: true, SetPolicy: admin, SetToken: token("admin", "admin", "secret")}
+	change(enable, nil)
+	change(enable, nil) // repeated
+	change(kv.AccessChange{Enable: true, SetPolicy: admin, SetToken: token("admin", "admin", "another")}, kv.ErrConflict)
+	change(kv.AccessChange{SetPolicy: &kv.Policy{Name: "reader", Rules: []kv.Rule{{Prefix: "a/", Rights: []kv.Right{kv.RightRead}}, {Prefix: "a/\xff"}}}}, nil)
+	change(kv.AccessChange{SetToken: token("r", "reader", "r1")}, nil)
+	change(kv.AccessChange{SetToken: token("s", "reader", "r1")}, kv.ErrConflict)
+	change(kv.AccessChange{DropPolicy: "reader"}, kv.ErrConflict)
+	change(kv.AccessChange{DropToken: "admin"}, kv.ErrConflict)
+	change(kv.AccessChange{SetPolicy: &kv.Policy{Name: "admin"}}, kv.ErrConflict)
+	change(kv.AccessChange{SetToken: token("r", "reader", "r2")}, nil) // another secret
+	for _, when := range []string{"applied", "restarted"} {
+		a := m.Access()
+		if _, _, ok := a.Token(kv.HashToken("r1")); ok || !a.Enabled() {
+			t.Errorf("%s: the old secret of a token is accepted", when)
+		}
+		if tok, p, ok := a.Token(kv.HashToken("r2")); !ok || tok.Name != "r" || !p.Allows("a/b", kv.RightRead) || p.Allows("b", kv.RightRead) || p.Allows("a/\xff", kv.RightRead) {
+			t.Errorf("%s: %+v %+v %v", when, tok, p, ok)
+		}
+		if len(a.Tokens()) != 2 || len(a.Policies()) != 2 {
+			t.Errorf("%s: %v %v", when, a.Tokens(), a.Policies())
+		}
+		m.restart()
+	}
+	change(kv.AccessChange{DropToken: "r"}, nil)
+	change(kv.AccessChange{DropToken: "r"}, nil)
+	if _, _, ok := m.Access().Token(kv.HashToken("r2")); ok {
+		t.Error("a revoked token is accepted")
+	}
+	change(kv.AccessChange{DropPolicy: strings.Repeat("n", 70_000)}, nil)
+	change(kv.AccessChange{DropToken: strings.Repeat("n", 70_000)}, nil)
+	if _, err := check(EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "no name"}})); !errors.Is(err, kv.ErrInvalidArgument) {
+		t.Errorf("a malformed policy would enter the log: %v", err)
+	}
+}
+
+// Every node holds all policies in memory, from its start on.
+func TestPoliciesTakeBoundedMemory(t *testing.T) {
+	m := newMachine(t)
+	var rules []kv.Rule
+	for i := range kv.MaxPolicyRules {
+		rules = append(rules, kv.Rule{Prefix: fmt.Sprintf("%04d", i), Rights: []kv.Right{kv.RightRead}})
+	}
+	set := func(name string) *kv.Error {
+		return m.apply(EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: name, Rules: rules}}))[0].Err
+	}
+	n := 0
+	var err *kv.Error
+	for ; n < 500 && err == nil; n++ {
+		err = set(fmt.Sprint("p", n))
+	}
+	if err == nil || err.Code != kv.CodeConflict || err.Outcome != kv.OutcomeNotApplied || len(m.Access().Policies()) != n-1 {
+		t.Fatalf("%d policies of %d prefixes: %v", n, len(rules), err)
+	}
+	if err := set("p0"); err != nil {
+		t.Errorf("a policy can't be replaced by one of equal size: %v", err)
+	}
+	m.apply(EncodeAccess(kv.AccessChange{DropPolicy: "p1"}))
+	if err := set("other"); err != nil {
+		t.Errorf("no room after a deletion: %v", err)
+	}
+}
+
+// A policy that the data store can't hold would stop every node for good.
+func TestPolicyFitsTheStore(t *testing.T) {
+	var rules []kv.Rule
+	for i := range kv.MaxPolicyRules {
+		rules = append(rules, kv.Rule{Prefix: fmt.Sprintf("%0300d", i)})
+	}
+	if _, err := check(EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "p", Rules: rules}})); !errors.Is(err, kv.ErrInvalidArgument) {
+		t.Errorf("a policy with %d bytes of prefixes would enter the log: %v", 300*len(rules), err)
+	}
+}
+
+func TestCommandsNeedTheirPermit(t *testing.T) {
+	const start, end = 1_000_000, 2_000_000
+	token := kv.Token{Name: "t", Policy: "p", Hash: kv.HashToken("t"), ExpiresAt: timeOf(end)}
+	policy := kv.Policy{Name: "p", Cluster: []kv.Right{kv.RightMembers}}
+	for name, tt := range map[string]struct {
+		change kv.AccessChange
+		at     uint64
+		holds  bool
+	}{
+		"same rules":     {kv.AccessChange{SetPolicy: &policy, SetToken: &token}, end - 1, true},
+		"another token":  {kv.AccessChange{SetToken: &kv.Token{Name: "u", Policy: "p"}}, start, true},
+		"expired":        {kv.AccessChange{}, end, false},
+		"revoked":        {kv.AccessChange{DropToken: "t"}, start, false},
+		"rotated":        {kv.AccessChange{SetToken: &kv.Token{Name: "t", Policy: "p"}}, start, false},
+		"fewer rights":   {kv.AccessChange{SetPolicy: &kv.Policy{Name: "p"}}, start, false},
+		"another policy": {kv.AccessChange{SetPolicy: &kv.Policy{Name: "q"}, SetToken: &kv.Token{Name: "t", Policy: "q", Hash: token.Hash}}, start, false},
+	} {
+		m := newMachine(t)
+		m.ApplyBatch([]Log{m.entry(start, EncodeAccess(kv.AccessChange{SetPolicy: &policy, SetToken: &token}), EncodeAccess(kv.AccessChange{
+			Enable: true, SetPolicy: &kv.Policy{Name: "a", Cluster: []kv.Right{kv.RightAuth}}, SetToken: &kv.Token{Name: "a", Policy: "a", Hash: kv.HashToken("a")},
+		}))})
+		permit := m.Access().Permit(token)
+		m.restart()
+		cmd := EncodeCompact(1)
+		r := m.ApplyBatch([]Log{m.entry(tt.at, EncodeAccess(tt.change), EncodePermitted(permit, cmd), EncodePermitted(PermitOpen, cmd), EncodePermitted(PermitAlways, cmd))})[0]
+		if r[0].Err != nil || (r[1].Err == nil) != tt.holds || r[2].Err == nil || r[3].Err != nil {
+			t.Errorf("%s: the change: %v; the token: %v; no token: %v; a node: %v", name, r[0].Err, r[1].Err, r[2].Err, r[3].Err)
+		}
+	}
+}
+
+// Otherwise a thief could hold up its revocation by changing the administrator's policy again and again.
+func TestAdministratorsPermitSurvivesChangesOfPolicy(t *testing.T) {
+	m := newMachine(t)
+	token := kv.Token{Name: "a", Policy: "a"}
+	m.apply(EncodeAccess(kv.AccessChange{Enable: true, SetPolicy: &kv.Policy{Name: "a", Cluster: []kv.Right{kv.RightAuth}}, SetToken: &token}))
+	change := EncodePermitted(m.Access().Permit(token), EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "a", Cluster: []kv.Right{kv.RightAuth, kv.RightDebug}}}))
+	if r := m.apply(change, change); r[1].Err != nil {
+		t.Error(r[1].Err)
+	}
+}
+
+func TestFullTableOfOutcomesTakesRevocations(t *testing.T) {
+	m := newMachine(t)
+	m.limits.outcomes = 1
+	once := func(key string, cmd []byte) []byte { return EncodeOnce(kv.Once{Key: key}, 0, cmd) }
+	r := m.apply(once("a", EncodeUnpin("p")), once("b", EncodeUnpin("p")), once("c", EncodeAccess(kv.AccessChange{DropToken: "t"})))
+	if !errors.Is(r[1].Err, kv.ErrOverloaded) || r[2].Err != nil {
+		t.Errorf("another command: %v; a revocation: %v", r[1].Err, r[2].Err)
+	}
+}
+
+func TestEndThatCannotBeStoredIsRefused(t *testing.T) {
+	if _, err := Check(append([]byte{cmdAccess}, `{"set_token":{"Name":"t","Policy":"p","ExpiresAt":"2030-01-01T00:00:00+24:00"}}`...)); err == nil {
+		t.Error("the command may enter the log")
+	}
+}

@@ -1,0 +1,80 @@
+package fsm
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"time"
+
+	"github.com/settkv/sett/kv"
+)
+
+// Permit names the rules that allowed a command: the hash of a token, followed by that of its policy (ADR 0034).
+type Permit string
+
+const (
+	// PermitOpen holds while requests need no token.
+	PermitOpen Permit = ""
+	// PermitAlways is the permit of nodes and of the bearers of the cluster secret.
+	PermitAlways Permit = "*"
+
+	policySumBytes = 16
+)
+
+// policySum returns the hash of a stored policy.
+func policySum(stored []byte) string {
+	sum := sha256.Sum256(stored)
+	return string(sum[:policySumBytes])
+}
+
+// Permit returns the permit of one of a's tokens.
+func (a Access) Permit(t kv.Token) Permit { return Permit(string(t.Hash[:]) + a.a.sums[t.Policy]) }
+
+// CheckPermit returns an error if p doesn't hold at the cluster time now. The node that allowed the command must then
+// decide again.
+func (a Access) CheckPermit(p Permit, now time.Time) *kv.Error {
+	if p == PermitAlways || !a.Enabled() {
+		return nil
+	}
+	var hash [sha256.Size]byte
+	sum := string(p[copy(hash[:], p):])
+	t, policy, ok := a.Token(hash)
+	// The right auth allows everything, so a thief can't hold up its revocation by changing the administrator's policy.
+	if ok && (sum == a.a.sums[t.Policy] || policy.Has(kv.RightAuth)) && (t.ExpiresAt.IsZero() || now.Before(t.ExpiresAt)) {
+		return nil
+	}
+	e := kv.NotApplied(kv.CodeNotReady, "the token or its policy has just changed; try again")
+	e.RetryAfter = time.Second
+	return e
+}
+
+// AppendPermit appends the encoding of p to b.
+func AppendPermit(b []byte, p Permit) []byte { return append(append(b, byte(len(p))), p...) }
+
+// CutPermit decodes the permit at the start of b and returns the bytes after it. ok is false if b is too short.
+func CutPermit(b []byte) (p Permit, rest []byte, ok bool) {
+	if len(b) == 0 || len(b) <= int(b[0]) {
+		return "", nil, false
+	}
+	end := 1 + int(b[0])
+	return Permit(b[1:end]), b[end:], true
+}
+
+// EncodePermitted encodes a command that applies cmd only if p still holds.
+func EncodePermitted(p Permit, cmd []byte) []byte {
+	b := append(make([]byte, 0, 2+len(p)+len(cmd)), cmdPermit)
+	return append(AppendPermit(b, p), cmd...)
+}
+
+// applyPermitted applies a command if its permit holds.
+//
+// Invariant (same rules everywhere): no command of a token takes effect behind the token's revocation in the log.
+func (b *batch) applyPermitted(body []byte, answer bool) (Result, error) {
+	p, cmd, ok := CutPermit(body)
+	if !ok {
+		return Result{}, fmt.Errorf("decode permit: %w", errMalformed)
+	}
+	if e := (Access{b.f.small.access}).CheckPermit(p, timeOf(b.f.state.clock)); e != nil {
+		return Result{Err: e}, nil //nolint:nilerr // a refusal is a result
+	}
+	return b.applyCommand(cmd, answer)
+}

@@ -1,0 +1,277 @@
+package fsm
+
+import (
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/kv"
+)
+
+// directories counts what the directories of a data set hold. A commit stores the counters that have changed. Those in
+// memory are as after the last command.
+type directories struct {
+	set     dataset
+	known   map[string]*counter
+	size    int        // of the names in known, in bytes
+	changed []*counter // since the last commit
+	pending int        // size of the changed counters in the store, in bytes
+}
+
+type counter struct {
+	name        string
+	keys, bytes uint64
+	stored      bool // the data store has the counter
+	changed     bool
+}
+
+const (
+	// counterBytes estimates the size of a counter in the data store, without its name.
+	counterBytes = 40
+	// maxCounters is the size of the known counters at which a commit forgets them.
+	maxCounters = 1 << 20
+)
+
+// cost estimates the size of the counter in the data store in bytes.
+func (c *counter) cost() uint64 { return uint64(len(c.name)) + counterBytes }
+
+func (d dataset) counterKey(directory string) []byte {
+	return append(d.key(spaceCounters, len(directory)), directory...)
+}
+
+func (c *counter) encode() []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(make([]byte, 0, 16), c.keys), c.bytes)
+}
+
+func (c *counter) decode(v []byte) error {
+	d := decoder{b: v}
+	c.keys, c.bytes = d.uvarint(), d.uvarint()
+	if err := d.end(); err != nil {
+		return damaged(err, "the counter of the directory %q cannot be read", c.name)
+	}
+	return nil
+}
+
+// at returns the counter of a directory.
+func (ds *directories) at(r *engine.Reader, name string) (*counter, error) {
+	if c := ds.known[name]; c != nil {
+		return c, nil
+	}
+	c := &counter{name: strings.Clone(name)} // name may be a part of a long key
+	v, found, err := r.Get(ds.set.counterKey(name))
+	if err == nil && found {
+		c.stored = true
+		err = c.decode(v)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if ds.known == nil {
+		ds.known = map[string]*counter{}
+	}
+	ds.known[c.name] = c
+	ds.size += int(c.cost())
+	return c, nil
+}
+
+// count changes the counters of a key's directories when the record old is replaced by cur. Either may be nil. r reads the
+// last commit.
+func (ds *directories) count(r *engine.Reader, key string, old, cur *record) error {
+	keys, bytes := difference(key, old, cur)
+	if keys == 0 && bytes == 0 {
+		return nil
+	}
+	for name := range kv.Directories(key) {
+		c, err := ds.at(r, name)
+		if err != nil {
+			return err
+		}
+		c.keys += keys
+		c.bytes += bytes
+		if !c.changed {
+			c.changed = true
+			ds.changed = append(ds.changed, c)
+			ds.pending += int(c.cost())
+		}
+	}
+	return nil
+}
+
+// difference returns what must be added to the counters when old is replaced by cur. It may wrap around.
+func difference(key string, old, cur *record) (keys, bytes uint64) {
+	if old != nil {
+		keys--
+		bytes -= uint64(len(key)) + old.size
+	}
+	if cur != nil {
+		keys++
+		bytes += uint64(len(key)) + cur.size
+	}
+	return keys, bytes
+}
+
+// write adds the changed counters to the transaction w. It returns by how many bytes all counters take more in the store.
+// The result may wrap around.
+func (ds *directories) write(w *engine.Writer) (more uint64) {
+	for _, c := range ds.changed {
+		c.changed = false
+		switch {
+		case c.keys > 0:
+			w.Set(ds.set.counterKey(c.name), c.encode())
+			if !c.stored {
+				more += c.cost()
+			}
+		case c.stored:
+			w.Delete(ds.set.counterKey(c.name))
+			more -= c.cost()
+		}
+		c.stored = c.keys > 0
+	}
+	ds.changed, ds.pending = nil, 0
+	if ds.size > maxCounters {
+		*ds = directories{set: ds.set}
+	}
+	return more
+}
+
+// checkQuotas returns an error if t makes a directory grow beyond its quota.
+func (b *batch) checkQuotas(t *txn) error {
+	quotas := b.f.small.quotas
+	if len(quotas) == 0 {
+		return nil
+	}
+	more := map[string]*counter{}
+	var order []*counter
+	for _, s := range t.slots {
+		keys, bytes := difference(s.key, s.cur, s.next)
+		for name := range kv.Directories(s.key) {
+			if _, limited := quotas[name]; !limited {
+				continue
+			}
+			c := more[name]
+			if c == nil {
+				c = &counter{name: name}
+				more[name] = c
+				order = append(order, c)
+			}
+			c.keys += keys
+			c.bytes += bytes
+		}
+	}
+	for _, c := range order {
+		used, err := b.f.directories.at(b.view.image.r, c.name)
+		if err != nil {
+			return err
+		}
+		for _, q := range []struct {
+			what              string
+			used, more, limit uint64
+		}{{"keys", used.keys, c.keys, quotas[c.name].Keys}, {"bytes", used.bytes, c.bytes, quotas[c.name].Bytes}} {
+			if grows := int64(q.more) > 0; grows && q.limit > 0 && q.used+q.more > q.limit {
+				return kv.NotApplied(kv.CodeQuotaExceeded, "the directory %.200q may hold %d %s and would hold more; delete some, or raise its quota", c.name, q.limit, q.what)
+			}
+		}
+	}
+	return nil
+}
+
+// EncodeQuota encodes the command that changes the quota of a directory. It may be repeated.
+func EncodeQuota(c kv.DirectoryQuota) []byte {
+	e := encoder{b: make([]byte, 0, 24+len(c.Directory))}
+	e.byte(cmdQuota)
+	e.uvarint(c.Keys)
+	e.uvarint(c.Bytes)
+	return append(e.b, c.Directory...)
+}
+
+func (d *decoder) directoryQuota() (c kv.DirectoryQuota) {
+	c.Keys, c.Bytes = d.uvarint(), d.uvarint()
+	c.Directory, d.b = string(d.b), nil
+	return c
+}
+
+// setQuota applies c.
+func (b *batch) setQuota(c kv.DirectoryQuota) *kv.Error {
+	quotas := maps.Clone(b.f.small.quotas) // readers hold the old map
+	_, exists := quotas[c.Directory]
+	name := smallQuotas + c.Directory
+	switch {
+	case c.Quota == kv.Quota{} && !exists:
+		return nil
+	case c.Quota == kv.Quota{}:
+		delete(quotas, c.Directory)
+		b.set(name, nil)
+	case !exists && len(quotas) >= kv.MaxQuotas:
+		return kv.NotApplied(kv.CodeConflict, "%d directories have quotas already; remove some", kv.MaxQuotas)
+	default:
+		quotas[c.Directory] = c.Quota
+		b.set(name, encodeJSON(c.Quota))
+	}
+	b.f.small.quotas = quotas
+	return nil
+}
+
+// Usage returns what the directories of q hold. next is the first directory that the limit has left out, or "". rev is the
+// revision of the answer.
+func (f *FSM) Usage(q kv.UsageQuery) (list []kv.Usage, next string, rev kv.Revision, err error) {
+	im, err := f.read()
+	if err != nil {
+		return nil, "", 0, err
+	}
+	defer im.close()
+	set, quotas := im.state.set, f.pub.Load().quotas
+	bounds := engine.ScanOptions{Start: set.counterKey(max(q.Directory, q.From)), End: set.end(spaceCounters)}
+	if end := kv.PrefixEnd(q.Directory); end != "" {
+		bounds.End = set.counterKey(end)
+	}
+	deepest := strings.Count(q.Directory, "/") + q.Depth
+	it := im.r.Scan(bounds)
+	defer it.Close()
+	for it.Next() {
+		_, rest := splitKey(it.Key())
+		c := counter{name: string(rest)}
+		if shown := ancestor(c.name, deepest); shown != c.name {
+			if shown == "" {
+				break // it contains all directories
+			}
+			it.Seek(set.counterKey(kv.PrefixEnd(shown)))
+			continue
+		}
+		if err := c.decode(it.Value()); err != nil {
+			return nil, "", 0, f.noticed(err)
+		}
+		if len(list) == q.Limit {
+			return list, c.name, im.rev, nil
+		}
+		list = append(list, kv.Usage{Directory: c.name, Keys: c.keys, Bytes: c.bytes, Quota: quotas[c.name]})
+	}
+	return list, "", im.rev, f.noticed(it.Err())
+}
+
+// ancestor returns the directory above name that has the given number of slashes, or name if it has no more.
+func ancestor(name string, slashes int) string {
+	end := 0
+	for range slashes {
+		i := strings.IndexByte(name[end:], '/')
+		if i < 0 {
+			return name
+		}
+		end += i + 1
+	}
+	return name[:end]
+}
+
+// Quotas returns all quotas in the order of the directories.
+func (f *FSM) Quotas() []kv.DirectoryQuota {
+	quotas := f.pub.Load().quotas
+	list := make([]kv.DirectoryQuota, 0, len(quotas))
+	for _, name := range slices.Sorted(maps.Keys(quotas)) {
+		list = append(list, kv.DirectoryQuota{Directory: name, Quota: quotas[name]})
+	}
+	return list
+}
+
+func (c *counter) String() string { return fmt.Sprintf("%d keys, %d bytes", c.keys, c.bytes) }

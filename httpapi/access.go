@@ -1,0 +1,154 @@
+package httpapi
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+const (
+	policyPrefix = "/v1/auth/policies/"
+	tokenPrefix  = "/v1/auth/tokens/"
+	// administrator is the name of the first token and of its policy.
+	administrator = "admin"
+)
+
+func (s *Server) getPolicies(ctx context.Context, x *exchange) error {
+	policies, _, err := x.session.Access(ctx, &x.work)
+	list := wire.Policies{Policies: make([]wire.Policy, len(policies))}
+	for i, p := range policies {
+		list.Policies[i] = wire.NewPolicy(p)
+	}
+	return x.writeResult(list, err)
+}
+
+func (s *Server) getTokens(ctx context.Context, x *exchange) error {
+	_, tokens, err := x.session.Access(ctx, &x.work)
+	list := wire.Tokens{Tokens: make([]wire.Token, len(tokens))}
+	for i, t := range tokens {
+		list.Tokens[i] = wire.NewToken(t)
+	}
+	return x.writeResult(list, err)
+}
+
+func (s *Server) getPolicy(ctx context.Context, x *exchange) error {
+	name, err := x.pathID(policyPrefix)
+	if err != nil {
+		return err
+	}
+	policies, _, err := x.session.Access(ctx, &x.work)
+	if err != nil {
+		return err
+	}
+	for _, p := range policies {
+		if p.Name == name {
+			return x.writeJSON(http.StatusOK, wire.NewPolicy(p))
+		}
+	}
+	return kv.Errorf(kv.CodeNotFound, "there is no policy %s", quote(name))
+}
+
+func (s *Server) getToken(ctx context.Context, x *exchange) error {
+	name, err := x.pathID(tokenPrefix)
+	if err != nil {
+		return err
+	}
+	_, tokens, err := x.session.Access(ctx, &x.work)
+	if err != nil {
+		return err
+	}
+	for _, t := range tokens {
+		if t.Name == name {
+			return x.writeJSON(http.StatusOK, wire.NewToken(t))
+		}
+	}
+	return kv.Errorf(kv.CodeNotFound, "there is no token %s", quote(name))
+}
+
+func (s *Server) putPolicy(ctx context.Context, x *exchange) error {
+	var f wire.Policy
+	name, body, err := x.accessForm(policyPrefix, &f)
+	if err != nil {
+		return err
+	}
+	p, err := f.Policy(name)
+	if err != nil {
+		return err
+	}
+	return x.changeAccess(ctx, body, kv.AccessChange{SetPolicy: &p})
+}
+
+func (s *Server) putToken(ctx context.Context, x *exchange) error {
+	var f wire.Token
+	name, body, err := x.accessForm(tokenPrefix, &f)
+	if err != nil {
+		return err
+	}
+	t, err := f.Token(name)
+	if err != nil {
+		return err
+	}
+	x.notes.subject = slog.String("policy", t.Policy)
+	return x.changeAccess(ctx, body, kv.AccessChange{SetToken: &t})
+}
+
+func (s *Server) deletePolicy(ctx context.Context, x *exchange) error {
+	name, err := x.pathID(policyPrefix)
+	if err == nil {
+		err = x.noBody()
+	}
+	if err != nil {
+		return err
+	}
+	return x.changeAccess(ctx, nil, kv.AccessChange{DropPolicy: name})
+}
+
+func (s *Server) deleteToken(ctx context.Context, x *exchange) error {
+	name, err := x.pathID(tokenPrefix)
+	if err == nil {
+		err = x.noBody()
+	}
+	if err != nil {
+		return err
+	}
+	return x.changeAccess(ctx, nil, kv.AccessChange{DropToken: name})
+}
+
+// postEnable serves POST /v1/auth/enable.
+func (s *Server) postEnable(ctx context.Context, x *exchange) error {
+	var f wire.EnableAccess
+	body, err := x.readForm(false, &f)
+	if err != nil {
+		return err
+	}
+	sum, err := wire.ParseSHA256(f.SHA256)
+	if err != nil {
+		return err
+	}
+	return x.changeAccess(ctx, body, kv.AccessChange{
+		Enable: true, SetPolicy: &kv.Policy{Name: administrator, Cluster: []kv.Right{kv.RightAuth}},
+		SetToken: &kv.Token{Name: administrator, Policy: administrator, Hash: sum},
+	})
+}
+
+// accessForm returns the name in the path and parses the body.
+func (x *exchange) accessForm(prefix string, form any) (name string, body []byte, err error) {
+	if name, err = x.pathID(prefix); err != nil {
+		return "", nil, err
+	}
+	body, err = x.readForm(false, form)
+	return name, body, err
+}
+
+func (x *exchange) changeAccess(ctx context.Context, body []byte, c kv.AccessChange) error {
+	replayed, err := x.session.ChangeAccess(ctx, c, x.once(body), &x.work)
+	x.setReplayed(replayed)
+	if err != nil {
+		return err
+	}
+	x.WriteHeader(http.StatusNoContent)
+	return nil
+}

@@ -1,0 +1,67 @@
+package httpapi
+
+import (
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/settkv/sett/kv"
+)
+
+func TestAuditNamesTheKeysInBodies(t *testing.T) {
+	for key, hash := range map[string]bool{"my/key": false, hashedKey("my/key"): true} {
+		var out strings.Builder
+		f := newFixture(t, func(c *Config) { c.Audit, c.HashAuditKeys = slog.New(slog.NewJSONHandler(&out, nil)), hash })
+		f.do(t, http.MethodPost, "/v1/txn", `{"then":[{"put":{"key":"my/key","value":"a value"}}],"else":[{"delete":{"key":"other"}}]}`)
+		f.do(t, http.MethodPost, "/v1/kv", `{"delete":"my/key"}`+"\nnonsense\n", "Content-Type: "+ndjson)
+		lines := strings.Split(out.String(), "\n")
+		for i, want := range []string{`"revision":2,"ops":["put ` + key + `"]`, `"revision":3,"part":1,"ops":["delete ` + key + `"]`, `"outcome":"partial"`} {
+			if len(lines) != 4 || !strings.Contains(lines[i], want) || strings.Contains(lines[i], "a value") {
+				t.Fatalf("want %s in line %d of\n%s", want, i+1, &out)
+			}
+		}
+	}
+}
+
+func TestAuditLinesOfRefusalsAreShort(t *testing.T) {
+	var out strings.Builder
+	f := lockedFixture(t, func(c *Config) { c.Audit = slog.New(slog.NewJSONHandler(&out, nil)) })
+	f.store.fail = kv.NotApplied(kv.CodeForbidden, "no")
+	long, get := strings.Repeat("X", 100_000), `{"get":{"key":"`+strings.Repeat("k", 50)+`"}}`
+	for i, r := range [][3]string{
+		{long, "/livez"}, {"PUT", "/v1/kv/" + long}, {"PUT", "/v1/kv?key=" + long}, {"POST", "/v1/txn", `{"then":[` + strings.Repeat(get+",", 100) + get + `]}`},
+	} {
+		for _, token := range []string{"valid", "unknown"} {
+			out.Reset()
+			f.do(t, r[0], r[1], r[2], "Authorization: Bearer "+token)
+			if out.Len() == 0 || out.Len() > 2000 {
+				t.Errorf("request %d with a token that is %s: the line has %d bytes", i, token, out.Len())
+			}
+		}
+	}
+}
+
+// hookedRecorder calls before ahead of each write of the answer.
+type hookedRecorder struct {
+	*httptest.ResponseRecorder
+	before func()
+}
+
+func (w hookedRecorder) Write(p []byte) (int, error) {
+	w.before()
+	return w.ResponseRecorder.Write(p)
+}
+
+func TestAuditHasEveryChangeBeforeTheAnswer(t *testing.T) {
+	var out strings.Builder
+	f := newFixture(t, func(c *Config) { c.Audit = slog.New(slog.NewJSONHandler(&out, nil)) })
+	body := `{"then":[` + strings.Repeat(`{"delete":{"key":"`+strings.Repeat(" ", 50)+`"}},`, 3000) + `{"delete":{"key":"victim"}}]}`
+	w := hookedRecorder{httptest.NewRecorder(), func() {
+		if !strings.Contains(out.String(), `"delete victim"`) {
+			t.Errorf("the log lacks the last operation: %.300s", &out)
+		}
+	}}
+	f.srv.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/txn", strings.NewReader(body)))
+}

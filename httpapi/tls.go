@@ -1,0 +1,71 @@
+package httpapi
+
+import (
+	"crypto/tls"
+	"errors"
+	"net"
+	"os"
+	"time"
+)
+
+// maxHandshakeBytes bounds the bytes that TLS may read without returning plain text. A long chain of certificates fits, and
+// so does the biggest record.
+const maxHandshakeBytes = 32 << 10
+
+var errLongHandshake = errors.New("the client sent more than 32 KiB; use a shorter chain of certificates")
+
+// tlsConn is the server's side of TLS, with a bound on handshake messages. crypto/tls buffers up to 256 KiB of them, even
+// after the handshake.
+type tlsConn struct {
+	*tls.Conn
+	below *boundedConn
+	err   error // the first error other than a timeout
+}
+
+func newTLSConn(c net.Conn, cfg *tls.Config, writeTimeout time.Duration) *tlsConn {
+	below := &boundedConn{Conn: c, writeTimeout: writeTimeout}
+	return &tlsConn{Conn: tls.Server(below, cfg), below: below}
+}
+
+// Read implements net.Conn. Only one goroutine may call it at a time.
+//
+// Every error but a timeout is final. crypto/tls fails if data arrives within a handshake message, but with TLS 1.2 it keeps
+// the message and allows more reads, and the HTTP server drops some errors.
+func (t *tlsConn) Read(p []byte) (int, error) {
+	if t.err != nil {
+		return 0, t.err
+	}
+	n, err := t.Conn.Read(p)
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.err = err
+	}
+	if n > 0 {
+		t.below.read = 0
+	}
+	return n, err
+}
+
+// boundedConn is the connection below TLS.
+type boundedConn struct {
+	net.Conn
+	read         int // bytes since the last plain text
+	writeTimeout time.Duration
+}
+
+// Read implements net.Conn.
+func (b *boundedConn) Read(p []byte) (int, error) {
+	if b.read == maxHandshakeBytes {
+		return 0, errLongHandshake
+	}
+	n, err := b.Conn.Read(p[:min(len(p), maxHandshakeBytes-b.read)])
+	b.read += n
+	return n, err
+}
+
+// Write implements net.Conn. It closes the connection if a write takes longer than writeTimeout. crypto/tls answers key
+// updates within Read, when the HTTP server has set no deadline for writes.
+func (b *boundedConn) Write(p []byte) (int, error) {
+	stalled := time.AfterFunc(b.writeTimeout, func() { _ = b.Close() })
+	defer stalled.Stop()
+	return b.Conn.Write(p)
+}

@@ -1,0 +1,85 @@
+package httpapi
+
+import (
+	"context"
+	"encoding/base64"
+	"log/slog"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+// defaultUsageLimit is the number of directories in one answer, unless the request names another.
+const defaultUsageLimit = 1000
+
+// getUsage serves GET /v1/usage. It tells what directories hold.
+func (s *Server) getUsage(ctx context.Context, x *exchange) error {
+	q := kv.UsageQuery{Directory: x.params["prefix"], Depth: 1, Limit: defaultUsageLimit}
+	var err error
+	if q.ReadOptions, err = x.params.readOptions(); err != nil {
+		return err
+	}
+	if err := kv.CheckDirectory(q.Directory); err != nil {
+		return badParam("prefix", "%s", kv.AsError(err).Msg)
+	}
+	for _, p := range []struct {
+		name      string
+		low, high uint64
+		into      *int
+	}{{"depth", 0, kv.MaxDirectoryLevels, &q.Depth}, {"limit", 1, kv.MaxUsageLimit, &q.Limit}} {
+		if !x.params.has(p.name) {
+			continue
+		}
+		n, err := strconv.ParseUint(x.params[p.name], 10, 32)
+		if err != nil || n < p.low || n > p.high {
+			return badParam(p.name, "%s is not a number from %d to %d", quote(x.params[p.name]), p.low, p.high)
+		}
+		*p.into = int(n)
+	}
+	if x.params.has("after") {
+		b, err := base64.RawURLEncoding.DecodeString(x.params["after"])
+		q.From = string(b)
+		if err != nil || kv.CheckDirectory(q.From) != nil || q.From == "" || !strings.HasPrefix(q.From, q.Directory) {
+			return badParam("after", "it does not continue this list; copy \"next\" from the last page")
+		}
+	}
+	list, next, rev, err := x.session.Usage(ctx, q, &x.work)
+	if err != nil {
+		return err
+	}
+	x.setRevision(rev)
+	f := wire.NewUsage(list, rev)
+	f.Next = base64.RawURLEncoding.EncodeToString([]byte(next))
+	return x.writeJSON(http.StatusOK, f)
+}
+
+// getQuotas serves GET /v1/quotas.
+func (s *Server) getQuotas(ctx context.Context, x *exchange) error {
+	quotas, err := x.session.Quotas(ctx, &x.work)
+	f := wire.Quotas{Quotas: make([]wire.Quota, len(quotas))}
+	for i, q := range quotas {
+		f.Quotas[i] = wire.NewQuota(q)
+	}
+	return x.writeResult(f, err)
+}
+
+// putQuota serves PUT /v1/quotas. It replaces the quota of one directory.
+func (s *Server) putQuota(ctx context.Context, x *exchange) error {
+	var f wire.Quota
+	if _, err := x.readForm(false, &f); err != nil {
+		return err
+	}
+	q, err := f.DirectoryQuota()
+	if err != nil {
+		return err
+	}
+	x.notes.subject = slog.String("directory", x.auditKey(q.Directory))
+	if err := x.session.SetQuota(ctx, q, &x.work); err != nil {
+		return err
+	}
+	x.WriteHeader(http.StatusNoContent)
+	return nil
+}

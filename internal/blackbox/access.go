@@ -1,0 +1,67 @@
+package blackbox
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"sync"
+	"time"
+)
+
+// shared sends the requests of this package that need no connections of their own.
+var shared = sync.OnceValue(NewClient)
+
+// Do sends a request with the access that the package comment describes.
+func Do(req *http.Request) (*http.Response, error) { return shared().Do(req) }
+
+// NewClient returns a client that follows no redirects and shares no connections with other
+// clients. Its access is the one that the package comment describes.
+func NewClient() *http.Client {
+	t := access{Transport: &http.Transport{
+		DialContext:         (&net.Dialer{Timeout: time.Second}).DialContext,
+		MaxIdleConnsPerHost: 16,
+		IdleConnTimeout:     10 * time.Second,
+	}}
+	if file := os.Getenv("SETT_CACERT"); file != "" {
+		t.TLSClientConfig, t.err = Trust(file)
+	}
+	return &http.Client{
+		Transport:     t,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+}
+
+// Trust returns TLS settings that trust the authorities in PEM files, and no others.
+func Trust(files ...string) (*tls.Config, error) {
+	c := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13}
+	for _, f := range files {
+		pem, err := os.ReadFile(f)
+		if err != nil {
+			return nil, fmt.Errorf("read authorities: %w", err)
+		}
+		if !c.RootCAs.AppendCertsFromPEM(pem) {
+			return nil, fmt.Errorf("%s has no certificate in PEM", f)
+		}
+	}
+	return c, nil
+}
+
+// access adds the token to every request.
+type access struct {
+	*http.Transport
+	err error // of reading the authorities; it is the answer to every request
+}
+
+func (a access) RoundTrip(req *http.Request) (*http.Response, error) {
+	if a.err != nil {
+		return nil, a.err
+	}
+	if token := os.Getenv("SETT_TOKEN"); token != "" {
+		req = req.Clone(req.Context())
+		req.Header.Set("Authorization", "Bearer "+token)
+	}
+	return a.Transport.RoundTrip(req)
+}

@@ -1,0 +1,265 @@
+package testcluster
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/httpapi"
+	"github.com/settkv/sett/kv"
+)
+
+// door is a request to one route, and what its caller needs for it.
+type door struct {
+	anybody bool       // the route needs no token
+	need    []kv.Right // the rights that are just enough; with none, every valid token is
+	query   string
+	body    string
+}
+
+var (
+	rightsOnKeys    = []kv.Right{kv.RightRead, kv.RightWrite, kv.RightDelete, kv.RightWatch}
+	rightsOnCluster = []kv.Right{kv.RightMembers, kv.RightSnapshots, kv.RightAuth, kv.RightDebug}
+)
+
+// doors has each method of each route. HEAD is as GET. Where a route takes a name, the test sends "nobody", and as a key "k".
+func doors(backup string) map[string]door {
+	need := func(r ...kv.Right) []kv.Right { return r }
+	members, auth, debug := need(kv.RightMembers), need(kv.RightAuth), need(kv.RightDebug)
+	sum := strings.Repeat("ab", 32)
+	return map[string]door{
+		"GET /v1/kv/":    {need: need(kv.RightRead)},
+		"PUT /v1/kv/":    {need: need(kv.RightWrite), body: "v"},
+		"POST /v1/kv/":   {need: need(kv.RightWrite), query: "op=append", body: "v"},
+		"DELETE /v1/kv/": {need: need(kv.RightDelete)},
+		"GET /v1/kv":     {need: need(kv.RightRead), query: "prefix=k"},
+		"PUT /v1/kv":     {need: need(kv.RightWrite), query: "key=k", body: "v"},
+		"POST /v1/kv":    {need: need(kv.RightWrite), body: `{"key":"k","value":"v"}`},
+		"DELETE /v1/kv":  {need: need(kv.RightDelete), query: "prefix=k"},
+		"POST /v1/txn": {need: rightsOnKeys[:3], body: `{"if":[{"key":"k","exists":true}],"then":[{"put":{"key":"k","value":"v"}}],
+			"else":[{"delete":{"key":"k"}}]}`},
+		"GET /v1/watch":                         {need: need(kv.RightWatch), query: "prefix=k"},
+		"POST /v1/compact":                      {need: members, body: `{"revision":1}`},
+		"GET /v1/pins":                          {need: members},
+		"POST /v1/pins":                         {need: members, body: `{"revision":5,"ttl":"1h"}`},
+		"DELETE /v1/pins/{id}":                  {need: members},
+		"GET /v1/usage":                         {need: need(kv.RightRead), query: "prefix=k/"},
+		"GET /v1/quotas":                        {need: members},
+		"PUT /v1/quotas":                        {need: members, body: `{"prefix":"k/","keys":1}`},
+		"GET /v1/cluster":                       {},
+		"POST /v1/cluster/members":              {need: members, body: `{"id":"n1","raft_addr":"n1:70","http_addr":"n1:80"}`},
+		"DELETE /v1/cluster/members/{id}":       {need: members},
+		"POST /v1/cluster/members/{id}/promote": {need: members},
+		"POST /v1/cluster/members/{id}/demote":  {need: members},
+		"POST /v1/cluster/transfer":             {need: members, body: `{"to":"n1"}`},
+		"PUT /v1/cluster/settings":              {need: members, body: `{"history_retention":"2h"}`},
+		"GET /v1/auth/policies":                 {need: auth},
+		"GET /v1/auth/policies/{name}":          {need: auth},
+		"PUT /v1/auth/policies/{name}":          {need: auth, body: `{"prefixes":[],"cluster":[]}`},
+		"DELETE /v1/auth/policies/{name}":       {need: auth},
+		"GET /v1/auth/tokens":                   {need: auth},
+		"GET /v1/auth/tokens/{name}":            {need: auth},
+		"PUT /v1/auth/tokens/{name}":            {need: auth, body: `{"policy":"admin","sha256":"` + sum + `"}`},
+		"DELETE /v1/auth/tokens/{name}":         {need: auth},
+		"POST /v1/auth/enable":                  {need: auth, body: `{"sha256":"` + sum + `"}`},
+		"GET /v1/status":                        {},
+		"GET /v1/snapshot":                      {need: need(kv.RightSnapshots)},
+		"POST /v1/snapshot":                     {need: members},
+		"PUT /v1/snapshot":                      {need: need(kv.RightSnapshots), body: backup},
+		"GET /livez":                            {anybody: true},
+		"GET /readyz":                           {anybody: true},
+		"GET /healthz":                          {anybody: true},
+		"GET /openapi.yaml":                     {anybody: true},
+		"GET /badger/stats":                     {need: debug},
+		"GET /metrics":                          {need: debug},
+	}
+}
+
+// Every route asks for a token that may do this. A refusal changes nothing, and a stranger learns nothing.
+func TestEveryRouteNeedsItsRight(t *testing.T) {
+	c := StartWith(t, 1, seedOf(t), func(n *Node) { n.cfg.SnapshotThreshold = 1 << 20 })
+	put(t, c, c.Nodes[0], "k", "v")
+	ask := func(token, method, path, body string) Answer {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		req, err := http.NewRequestWithContext(ctx, method, "http://n1:80"+path, strings.NewReader(body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if token != "" {
+			req.Header.Set("Authorization", "Bearer "+token)
+		}
+		switch {
+		case path == "/v1/kv":
+			req.Header.Set("Content-Type", "application/x-ndjson")
+		case strings.HasPrefix(body, "{"):
+			req.Header.Set("Content-Type", "application/json")
+		}
+		resp, err := c.http.Do(req)
+		if err != nil {
+			t.Fatalf("%s %s: %v", method, path, err)
+		}
+		defer resp.Body.Close()
+		a := Answer{Status: resp.StatusCode, Header: resp.Header}
+		if !strings.HasPrefix(path, "/v1/watch") || resp.StatusCode != http.StatusOK { // a watch doesn't end
+			if a.Body, err = io.ReadAll(resp.Body); err != nil {
+				t.Fatalf("%s %s: %v", method, path, err)
+			}
+		}
+		return a
+	}
+	must := func(method, path, body string) string {
+		t.Helper()
+		a := ask("admin", method, path, body)
+		if a.Status >= 300 {
+			t.Fatalf("%s %s: %d %s", method, path, a.Status, a.Body)
+		}
+		return string(a.Body)
+	}
+	sum := func(token string) string {
+		h := kv.HashToken(token)
+		return hex.EncodeToString(h[:])
+	}
+	must("POST", "/v1/auth/enable", fmt.Sprintf(`{"sha256":%q}`, sum("admin")))
+
+	// bearerOf returns a token with exactly these rights. Those on keys are for keys that begin with k.
+	bearers := map[string]bool{}
+	bearerOf := func(rights []kv.Right) string {
+		t.Helper()
+		var onKeys, onCluster []string
+		for _, r := range rights {
+			if slices.Contains(rightsOnKeys, r) {
+				onKeys = append(onKeys, string(r))
+			} else {
+				onCluster = append(onCluster, string(r))
+			}
+		}
+		name := "may-" + strings.Join(append(slices.Clone(onKeys), onCluster...), "-")
+		if !bearers[name] {
+			quoted := func(s []string) string { b, _ := json.Marshal(append([]string{}, s...)); return string(b) }
+			must("PUT", "/v1/auth/policies/"+name, fmt.Sprintf(`{"prefixes":[{"prefix":"k","rights":%s}],"cluster":%s}`, quoted(onKeys), quoted(onCluster)))
+			must("PUT", "/v1/auth/tokens/"+name, fmt.Sprintf(`{"policy":%q,"sha256":%q}`, name, sum(name)))
+			bearers[name] = true
+		}
+		return name
+	}
+	// without returns all rights but one, and those that include it.
+	without := func(right kv.Right) []kv.Right {
+		return slices.DeleteFunc(slices.Concat(rightsOnKeys, rightsOnCluster), func(r kv.Right) bool {
+			return r == right || r == kv.RightAuth || r == kv.RightSnapshots && slices.Contains(rightsOnKeys, right)
+		})
+	}
+	bearerOf(nil)
+	must("PUT", "/v1/auth/tokens/expired", fmt.Sprintf(`{"policy":"may-","sha256":%q,"expires_at":"2020-01-01T00:00:00Z"}`, sum("expired")))
+	must("PUT", "/v1/auth/tokens/revoked", fmt.Sprintf(`{"policy":"may-","sha256":%q}`, sum("revoked")))
+	must("DELETE", "/v1/auth/tokens/revoked", "")
+
+	// The hashes of all data would confirm a guess of a value.
+	var status map[string]map[string]any
+	_ = json.Unmarshal(ask("may-", "GET", "/v1/status", "").Body, &status) // fails for the fields of other types
+	if d := status["digest"]; d["revision"] == nil || d["hash"] != "" || d["content_hash"] != "" {
+		t.Errorf("a token without rights sees the digest %v", d)
+	}
+
+	// state is all that a request could have changed.
+	state := func() string {
+		t.Helper()
+		var status, cluster map[string]any
+		for path, v := range map[string]*map[string]any{"/v1/status": &status, "/v1/cluster": &cluster} {
+			if err := json.Unmarshal([]byte(must("GET", path, "")), v); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, m := range cluster["members"].([]any) {
+			m := m.(map[string]any)
+			maps.DeleteFunc(m, func(k string, _ any) bool { return k != "id" && k != "voter" && k != "role" })
+		}
+		digest := status["digest"].(map[string]any)
+		return fmt.Sprint(status["revision"], status["oldest_revision"], status["term"], status["snapshot_index"], digest["hash"], cluster["members"], cluster["settings"],
+			must("GET", "/v1/pins", ""), must("GET", "/v1/auth/policies", ""), must("GET", "/v1/auth/tokens", ""))
+	}
+
+	all := doors(must("GET", "/v1/snapshot", ""))
+	r := c.Nodes[0].Running().Replica()
+	routes := httpapi.New(httpapi.Config{ID: "n1", Store: r}).Routes()
+	for _, route := range slices.Sorted(maps.Keys(routes)) {
+		path := regexp.MustCompile(`\{[^}]*\}`).ReplaceAllString(route, "nobody")
+		if strings.HasSuffix(path, "/") {
+			path += "k"
+		}
+		methods := routes[route]
+		if slices.Contains(methods, http.MethodGet) {
+			methods = append(methods, http.MethodHead)
+		}
+		for _, method := range methods {
+			name := method + " " + regexp.MustCompile(`:[^}]*\}`).ReplaceAllString(route, "}")
+			d, ok := all[strings.Replace(name, http.MethodHead, http.MethodGet, 1)]
+			if !ok {
+				t.Errorf("%s: this test has no line that says which right it needs", name)
+				continue
+			}
+			target := path
+			if d.query != "" {
+				target += "?" + d.query
+			}
+			if d.anybody {
+				if a := ask("", method, target, ""); a.Status != http.StatusOK {
+					t.Errorf("%s without a token: %d %s", name, a.Status, a.Body)
+				}
+				continue
+			}
+			var wrong []string
+			for _, right := range d.need {
+				wrong = append(wrong, bearerOf(without(right)))
+			}
+			enough := bearerOf(d.need)
+
+			before := state()
+			none := ask("", method, target, d.body)
+			if none.Status != http.StatusUnauthorized {
+				t.Errorf("%s without a token: %d %s", name, none.Status, none.Body)
+			}
+			for _, token := range []string{"unknown", "expired", "revoked"} {
+				if got, want := seen(ask(token, method, target, d.body)), seen(none); got != want {
+					t.Errorf("%s: the answer to a token that is %s differs from that without one:\n%s\n%s", name, token, got, want)
+				}
+			}
+			if s := seen(none); strings.Contains(s, "Sett-") || strings.Contains(s, "leader") || strings.Contains(s, "revision") {
+				t.Errorf("%s tells a stranger about the cluster:\n%s", name, s)
+			}
+			for _, token := range wrong {
+				if a := ask(token, method, target, d.body); a.Status != http.StatusForbidden {
+					t.Errorf("%s for %s: %d %s", name, token, a.Status, a.Body)
+				}
+			}
+			if after := state(); after != before {
+				t.Errorf("%s: a refused request has changed something:\n%s\n%s", name, before, after)
+			}
+
+			switch a := ask(enough, method, target, d.body); a.Status {
+			case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusServiceUnavailable:
+				t.Errorf("%s for %s: %d %s", name, enough, a.Status, a.Body)
+			}
+		}
+	}
+}
+
+// seen returns an answer without its id and its time.
+func seen(a Answer) string {
+	id := a.Header.Get("Sett-Request-Id")
+	h := a.Header.Clone()
+	h.Del("Sett-Request-Id")
+	h.Del("Sett-Node")
+	h.Del("Date")
+	return fmt.Sprint(a.Status, h, strings.ReplaceAll(string(a.Body), id, "ID"))
+}

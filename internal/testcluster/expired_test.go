@@ -1,0 +1,63 @@
+package testcluster
+
+import (
+	"encoding/hex"
+	"fmt"
+	"net/http"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/kv"
+)
+
+// A token that has ended stays ended while its node restarts and doesn't know the time yet.
+func TestExpiredTokensStayExpiredThroughRestarts(t *testing.T) {
+	c := Start(t, 1, seedOf(t))
+	n := c.Nodes[0]
+	as := func(token string) http.Header { return http.Header{"Authorization": {"Bearer " + token}} }
+	admin := func(method, path, body string) {
+		t.Helper()
+		a, err := c.Do(t.Context(), n, Request{Method: method, Path: "/v1/auth/" + path, Body: body, Header: as("admin")})
+		if err != nil || a.Status != http.StatusNoContent {
+			t.Fatalf("%s %s: %v %d %s", method, path, err, a.Status, a.Body)
+		}
+	}
+	sum := func(token string) string {
+		h := kv.HashToken(token)
+		return hex.EncodeToString(h[:])
+	}
+	admin("POST", "enable", fmt.Sprintf(`{"sha256":%q}`, sum("admin")))
+	admin("PUT", "policies/all", `{"prefixes":[{"prefix":"","rights":["read","write"]}],"cluster":[]}`)
+	admin("PUT", "tokens/short", fmt.Sprintf(`{"policy":"all","sha256":%q,"expires_at":%q}`, sum("short"), time.Now().Add(time.Second).UTC().Format(time.RFC3339Nano)))
+	requests := []Request{
+		{Method: "PUT", Path: "/v1/kv/k", Body: "v"}, {Method: "GET", Path: "/v1/kv/k"}, {Method: "GET", Path: "/v1/kv/k?consistency=leader"},
+		{Method: "POST", Path: "/v1/txn", Body: `{"then":[{"get":{"key":"k"}}]}`},
+	}
+	ended := func(r Request) error {
+		r.Header = as("short")
+		a, err := c.Do(t.Context(), n, r)
+		if err == nil && a.Status != http.StatusUnauthorized {
+			err = fmt.Errorf("%s %s: %d %s", r.Method, r.Path, a.Status, a.Body)
+		}
+		return err
+	}
+	c.Await(20*time.Second, "the token's end", func() error { return ended(requests[1]) })
+
+	if err := n.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	n.SetClock(time.Minute) // the node was down for a minute
+	if err := n.Start(); err != nil {
+		t.Fatal(err)
+	}
+	var all sync.WaitGroup
+	for _, r := range requests {
+		all.Go(func() {
+			if err := ended(r); err != nil {
+				t.Errorf("after a restart: %v", err)
+			}
+		})
+	}
+	all.Wait()
+}

@@ -1,0 +1,216 @@
+package testcluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/replica"
+)
+
+// locked is the leader of a cluster that needs tokens. The token "admin" may do everything.
+type locked struct {
+	*Node
+	t *testing.T
+}
+
+func startLocked(t *testing.T, nodes int) locked {
+	l := locked{Start(t, nodes, seedOf(t)).Leader(), t}
+	l.must("POST", "/v1/auth/enable", fmt.Sprintf(`{"sha256":"%x"}`, kv.HashToken("admin")))
+	return l
+}
+
+// status sends a request with a token and returns the status of the answer.
+func (l locked) status(token string, r Request) int {
+	if r.Header = r.Header.Clone(); r.Header == nil {
+		r.Header = http.Header{}
+	}
+	r.Header.Set("Authorization", "Bearer "+token)
+	a, err := l.cluster.Do(l.t.Context(), l.Node, r)
+	if err != nil {
+		l.t.Error(err)
+	}
+	return a.Status
+}
+
+func (l locked) must(method, path, body string) {
+	l.t.Helper()
+	if got := l.status("admin", Request{Method: method, Path: path, Body: body}); got >= 300 {
+		l.t.Fatalf("%s %s: %d", method, path, got)
+	}
+}
+
+// putToken returns the request that makes "second" a token of an administrator.
+func putToken(end time.Time) Request {
+	body := fmt.Sprintf(`{"policy":"admin","sha256":"%x"`, kv.HashToken("second"))
+	if !end.IsZero() {
+		body += fmt.Sprintf(`,"expires_at":%q`, end.Format(time.RFC3339Nano))
+	}
+	return Request{Method: "PUT", Path: "/v1/auth/tokens/second", Body: body + "}"}
+}
+
+// second makes the token "second" and returns its session.
+func (l locked) second(end time.Time) *replica.Session {
+	l.t.Helper()
+	r := putToken(end)
+	l.must(r.Method, r.Path, r.Body)
+	s, err := l.Running().Replica().Session(l.t.Context(), "second")
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	return s
+}
+
+func (l locked) revoke() { l.must("DELETE", "/v1/auth/tokens/second", "") }
+
+func (l locked) revoked() bool {
+	return l.status("second", Request{Method: "GET", Path: "/v1/auth/tokens"}) == http.StatusUnauthorized
+}
+
+func TestTokenCannotOutrunItsRevocation(t *testing.T) {
+	l := startLocked(t, 1)
+	l.SlowLog(5 * time.Millisecond)
+	for range 10 {
+		l.second(time.Time{})
+		ctx, stop := context.WithCancel(t.Context())
+		var begun, thieves sync.WaitGroup
+		for range 8 {
+			begun.Add(1)
+			thieves.Go(func() {
+				for done := sync.OnceFunc(begun.Done); ctx.Err() == nil; done() {
+					l.status("second", putToken(time.Time{}))
+				}
+			})
+		}
+		begun.Wait()
+		l.revoke()
+		stop()
+		thieves.Wait()
+		if !l.revoked() {
+			t.Fatal("the token has made itself again after its revocation")
+		}
+	}
+}
+
+func TestReadsEndWithTheirToken(t *testing.T) {
+	l, ctx := startLocked(t, 1), t.Context()
+	refused := func(what string, err error) {
+		t.Helper()
+		if err == nil || kv.AsError(err).Code != kv.CodeUnauthenticated {
+			t.Errorf("%s after the end of its token: %v", what, err)
+		}
+	}
+	l.must("PUT", "/v1/kv/k", "old")
+	s := l.second(time.Time{})
+	scan, err1 := s.Scan(ctx, kv.Scan{}, kv.ReadOptions{}, &kv.Work{})
+	backup, err2 := s.Backup(ctx, kv.BackupQuery{}, &kv.Work{})
+	watch, err3 := s.Watch(ctx, kv.Watch{Progress: time.Hour})
+	if err := errors.Join(err1, err2, err3); err != nil {
+		t.Fatal(err)
+	}
+	defer scan.Close()
+	defer backup.Close()
+	defer watch.Close()
+	waited := make(chan error, 1)
+	go func() {
+		_, err := watch.Next(ctx)
+		waited <- err
+	}()
+	l.revoke()
+	l.must("PUT", "/v1/kv/k", "new")
+	refused("a watch", <-waited)
+	if scanned, saved := scan.Next(), backup.Next(); scanned || saved {
+		t.Errorf("the scan goes on: %v, the backup: %v", scanned, saved)
+	}
+	refused("a scan", scan.Err())
+	refused("a backup", backup.Err())
+
+	s = l.second(time.Now().Add(3 * time.Second))
+	next := kv.ReadOptions{MinRevision: l.Running().Replica().Revision() + 1}
+	go func() {
+		_, _, err := s.Get(ctx, "k", next, nil, &kv.Work{})
+		waited <- err
+	}()
+	l.cluster.Await(time.Minute, "the token to expire", func() error {
+		if !l.revoked() {
+			return errors.New("it is valid")
+		}
+		return nil
+	})
+	l.must("PUT", "/v1/kv/k", "newer")
+	refused("a read that waited", <-waited)
+}
+
+func TestRetryDoesNotReviveToken(t *testing.T) {
+	l := startLocked(t, 1)
+	r := putToken(time.Time{})
+	r.Header = http.Header{"Idempotency-Key": {"k"}}
+	first := l.status("admin", r)
+	l.revoke()
+	if again := l.status("admin", r); first != http.StatusNoContent || again != first || !l.revoked() {
+		t.Errorf("answers %d and %d, revoked: %v", first, again, l.revoked())
+	}
+}
+
+func TestJoiningNodeTellsStrangersNothing(t *testing.T) {
+	c := startLocked(t, 1).cluster
+	joiner := addNode(t, c)
+	c.Net.Partition([]string{"n1"}, []string{joiner.ID}) // gossip has a network of its own
+	if err := joiner.Start(); err != nil {
+		t.Fatal(err)
+	}
+	c.Await(10*time.Second, "the new node to ask for tokens", func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		if _, err := joiner.Running().Replica().Session(ctx, "guess"); err == nil {
+			return errors.New("it lets a stranger in")
+		}
+		return nil
+	})
+}
+
+func TestMistakesInTokensAndPoliciesAreRefused(t *testing.T) {
+	l := startLocked(t, 1)
+	for path, body := range map[string]string{
+		"tokens/empty": fmt.Sprintf(`{"policy":"admin","sha256":"%x"}`, kv.HashToken("")),
+		"tokens/a%20b": putToken(time.Time{}).Body,
+		"policies/p":   `{"prefixes":[{"rights":["read"]}]}`,
+	} {
+		if got := l.status("admin", Request{Method: "PUT", Path: "/v1/auth/" + path, Body: body}); got != http.StatusBadRequest {
+			t.Errorf("%s: %d", path, got)
+		}
+	}
+}
+
+func TestWaitingChangeOfMembersEndsWithItsToken(t *testing.T) {
+	l := startLocked(t, 1)
+	silent, err := l.cluster.Net.Listen("silent", "silent:70")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	s, ended := l.second(time.Time{}), make(chan error, 1)
+	var first sync.WaitGroup
+	defer first.Wait()
+	first.Go(func() { // holds up all other changes
+		_, _, _ = s.AddMember(t.Context(), kv.MemberSpec{ID: "silent", RaftAddr: "silent:70", HTTPAddr: "silent:80"}, &kv.Work{})
+	})
+	conn, err := silent.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		_, err := s.Transfer(t.Context(), "n1", &kv.Work{})
+		ended <- err
+	}()
+	l.revoke()
+	_ = conn.Close()
+	if err := <-ended; err == nil || kv.AsError(err).Code != kv.CodeUnauthenticated {
+		t.Errorf("the change ended with: %v", err)
+	}
+}

@@ -1,0 +1,277 @@
+package testcluster
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/kv"
+)
+
+// A request that lasts longer than its token, or that came to a node before it knew of tokens, gets no further than others.
+func TestTokensThatEndDuringRequests(t *testing.T) {
+	c := Start(t, 3, seedOf(t))
+	put(t, c, c.Nodes[0], "k", "v")
+	sum := func(token string) string {
+		h := kv.HashToken(token)
+		return hex.EncodeToString(h[:])
+	}
+	as := func(token string) http.Header { return http.Header{"Authorization": {"Bearer " + token}} }
+	admin := func(method, path, body string) {
+		t.Helper()
+		a, err := c.Do(t.Context(), c.Nodes[0], Request{Method: method, Path: "/v1/auth/" + path, Body: body, Header: as("admin")})
+		if err != nil || a.Status != http.StatusNoContent {
+			t.Fatalf("%s %s: %v %d %s", method, path, err, a.Status, a.Body)
+		}
+	}
+	admin("POST", "enable", fmt.Sprintf(`{"sha256":%q}`, sum("admin")))
+	admin("PUT", "policies/all", `{"prefixes":[{"prefix":"","rights":["read","write","watch"]}],"cluster":[]}`)
+
+	// A node that joins has not applied yet that requests need a token.
+	joiner := addNode(t, c)
+	if err := joiner.Start(); err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range []Request{
+		{Method: "PUT", Path: "/v1/kv/stranger?timeout=30s", Body: "v"}, {Method: "GET", Path: "/v1/kv/k?timeout=30s"},
+	} {
+		if a, err := c.Do(t.Context(), joiner, r); err != nil || a.Status != http.StatusUnauthorized {
+			t.Errorf("%s at a new node without a token: %v %d %s", r.Method, err, a.Status, a.Body)
+		}
+	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	open := func(method, path, token string, body io.Reader) *http.Response {
+		t.Helper()
+		req, err := http.NewRequestWithContext(ctx, method, "http://n1:80"+path, body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		req.Header = as(token)
+		req.Header.Set("Content-Type", "application/x-ndjson")
+		resp, err := c.http.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return resp
+	}
+
+	// A watch ends with its token.
+	end := time.Now().Add(3 * time.Second).UTC().Format(time.RFC3339Nano)
+	admin("PUT", "tokens/short", fmt.Sprintf(`{"policy":"all","sha256":%q,"expires_at":%q}`, sum("short"), end))
+	watch := open("GET", "/v1/watch", "short", nil)
+	defer watch.Body.Close()
+	if b, err := io.ReadAll(watch.Body); err != nil || !strings.Contains(string(b), string(kv.CodeUnauthenticated)) {
+		t.Errorf("a watch whose token has ended: %v %s", err, b)
+	}
+
+	// So does a bulk load.
+	admin("PUT", "tokens/loader", fmt.Sprintf(`{"policy":"all","sha256":%q}`, sum("loader")))
+	body, lines := io.Pipe()
+	go func() {
+		_, _ = fmt.Fprintln(lines, `{"key":"first","value":"v"}`)
+		c.Await(10*time.Second, "the first line", func() error {
+			a, err := c.Do(ctx, c.Nodes[0], Request{Method: "GET", Path: "/v1/kv/first", Header: as("admin")})
+			if err == nil && a.Status != http.StatusOK {
+				err = fmt.Errorf("%d", a.Status)
+			}
+			return err
+		})
+		admin("DELETE", "tokens/loader", "")
+		_, _ = fmt.Fprintln(lines, `{"key":"second","value":"v"}`)
+		_ = lines.Close()
+	}()
+	load := open("POST", "/v1/kv", "loader", body)
+	defer load.Body.Close()
+	if load.StatusCode != http.StatusUnauthorized {
+		t.Errorf("a bulk load whose token was revoked: %s", load.Status)
+	}
+}
+
+// A write that is repeated is applied once, also if requests need a token since the first attempt.
+func TestRepeatAfterTokensAreEnabled(t *testing.T) {
+	c := Start(t, 1, seedOf(t))
+	send := func(method, path, token, body string) Answer {
+		t.Helper()
+		a, err := c.Do(t.Context(), c.Nodes[0], Request{Method: method, Path: path, Body: body, Header: http.Header{"Authorization": {"Bearer " + token}, "Idempotency-Key": {path}}})
+		if err != nil || a.Status >= 300 {
+			t.Fatalf("%s %s: %v %d %s", method, path, err, a.Status, a.Body)
+		}
+		return a
+	}
+	sum := func(token string) string {
+		h := kv.HashToken(token)
+		return hex.EncodeToString(h[:])
+	}
+	send("PUT", "/v1/auth/policies/all", "", `{"prefixes":[{"prefix":"","rights":["read","write"]}],"cluster":[]}`)
+	send("PUT", "/v1/auth/tokens/writer", "", fmt.Sprintf(`{"policy":"all","sha256":%q}`, sum("writer")))
+	first := send("POST", "/v1/kv/n?op=incr", "writer", "")
+	send("POST", "/v1/auth/enable", "", fmt.Sprintf(`{"sha256":%q}`, sum("admin")))
+	if again := send("POST", "/v1/kv/n?op=incr", "writer", ""); string(again.Body) != string(first.Body) {
+		t.Errorf("the first answer was %s, the second %s", first.Body, again.Body)
+	}
+}
+
+// A write that is repeated on another node is applied once, also if the first node did not know its new token yet.
+func TestRepeatWithNewToken(t *testing.T) {
+	c := Start(t, 3, seedOf(t))
+	leader := c.Leader()
+	followers := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n == leader })
+	followers[0].SlowLog(time.Second)
+	_, err := leader.Running().Replica().Own().ChangeAccess(t.Context(), kv.AccessChange{
+		SetPolicy: &kv.Policy{Name: "all"}, SetToken: &kv.Token{Name: "writer", Policy: "all", Hash: kv.HashToken("writer")},
+	}, kv.Once{}, &kv.Work{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range followers {
+		a, err := c.Do(t.Context(), n, Request{Method: "POST", Path: "/v1/kv/n?op=incr", Header: http.Header{"Authorization": {"Bearer writer"}, "Idempotency-Key": {"k"}}})
+		if err != nil || a.Status != http.StatusOK || string(a.Body) != "1" {
+			t.Errorf("%s: %v %d %s, want 1", n.ID, err, a.Status, a.Body)
+		}
+		followers[0].SlowLog(0)
+	}
+}
+
+// Every operation of a session is refused to a token without rights.
+func TestNothingIsAllowedByItself(t *testing.T) {
+	c := Start(t, 1, seedOf(t))
+	r := c.Nodes[0].Running().Replica()
+	p := kv.Policy{Name: "none"}
+	for _, change := range []kv.AccessChange{
+		{Enable: true, SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Right{kv.RightAuth}}, SetToken: &kv.Token{Name: "admin", Policy: "admin", Hash: kv.HashToken("admin")}},
+		{SetPolicy: &p, SetToken: &kv.Token{Name: "t", Policy: p.Name, Hash: kv.HashToken("t")}},
+	} {
+		if _, err := r.Own().ChangeAccess(t.Context(), change, kv.Once{}, &kv.Work{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	session, err := r.Session(t.Context(), "t")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := reflect.ValueOf(session)
+	for i := range s.NumMethod() {
+		name, m := s.Type().Method(i).Name, s.Method(i)
+		if name == "Caller" || name == "Err" {
+			continue
+		}
+		args := make([]reflect.Value, m.Type().NumIn())
+		for j := range args {
+			switch of := m.Type().In(j); of {
+			case reflect.TypeFor[context.Context]():
+				args[j] = reflect.ValueOf(t.Context())
+			case reflect.TypeFor[*kv.Work]():
+				args[j] = reflect.ValueOf(&kv.Work{})
+			case reflect.TypeFor[kv.Txn]():
+				args[j] = reflect.ValueOf(kv.Txn{Then: []kv.Op{{Kind: kv.OpGet, Key: "k"}}})
+			case reflect.TypeFor[kv.BackupFiles]():
+				args[j] = reflect.ValueOf(noBackup{})
+			default:
+				args[j] = reflect.Zero(of)
+			}
+		}
+		out := m.Call(args)
+		if err, _ := out[len(out)-1].Interface().(error); !errors.Is(err, kv.ErrForbidden) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// noBackup is a backup that must not be read.
+type noBackup struct{ kv.BackupFiles }
+
+func (noBackup) Header() kv.BackupHeader { return kv.BackupHeader{} }
+
+// A right that one node has confirmed holds at once on all of them, and so does its end: also on those that lag, and for
+// operations that the leader executes for another node.
+func TestRightsHoldOnAllNodesAtOnce(t *testing.T) {
+	seed := seedOf(t)
+	c := Start(t, 3, seed)
+	as := func(token string) http.Header { return http.Header{"Authorization": {"Bearer " + token}} }
+	change := func(n *Node, change kv.AccessChange) {
+		t.Helper()
+		if _, err := n.Running().Replica().Own().ChangeAccess(t.Context(), change, kv.Once{}, &kv.Work{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	put(t, c, c.Nodes[0], "a/k", "v")
+	change(c.Nodes[0], kv.AccessChange{
+		Enable: true, SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Right{kv.RightAuth}}, SetToken: &kv.Token{Name: "admin", Policy: "admin", Hash: kv.HashToken("admin")},
+	})
+	rng := rand.New(rand.NewPCG(seed, 1))
+	for round := range 60 {
+		token := fmt.Sprint("t", round)
+		rule := kv.Rule{Prefix: "a/", Rights: []kv.Right{kv.RightRead, kv.RightWrite}}
+		change(c.Nodes[rng.IntN(3)], kv.AccessChange{SetPolicy: &kv.Policy{Name: "p", Rules: []kv.Rule{rule}}, SetToken: &kv.Token{Name: "t", Policy: "p", Hash: kv.HashToken(token)}})
+		expect := func(status ...int) {
+			t.Helper()
+			requests := []Request{{Method: "PUT", Path: "/v1/kv/a/k", Body: "v"}, {Method: "GET", Path: "/v1/kv/a/k"}}
+			for _, i := range rng.Perm(len(requests)) { // each makes its node catch up
+				n, r := c.Nodes[rng.IntN(3)], requests[i]
+				r.Header = as(token)
+				if a, err := c.Do(t.Context(), n, r); err != nil || !slices.Contains(status, a.Status) {
+					t.Fatalf("round %d, %s at %s: %v %d %s, want %d", round, r.Method, n.ID, err, a.Status, a.Body, status)
+				}
+			}
+		}
+		expect(http.StatusCreated, http.StatusNoContent, http.StatusOK)
+		if round%2 == 0 {
+			change(c.Nodes[rng.IntN(3)], kv.AccessChange{SetPolicy: &kv.Policy{Name: "p"}})
+			expect(http.StatusForbidden)
+		} else {
+			change(c.Nodes[rng.IntN(3)], kv.AccessChange{DropToken: "t"})
+			expect(http.StatusUnauthorized)
+		}
+	}
+}
+
+// A restore whose token is revoked while its body is being sent changes nothing.
+func TestRestoreEndsWithItsToken(t *testing.T) {
+	seed := seedOf(t)
+	c := Start(t, 3, seed)
+	rng := rand.New(rand.NewPCG(seed, 8))
+	files, _ := c.backups(rng)
+	c.scribble(rng, 20)
+	old := c.content()
+	sum := func(token string) string {
+		h := kv.HashToken(token)
+		return hex.EncodeToString(h[:])
+	}
+	as := func(token string) http.Header { return http.Header{"Authorization": {"Bearer " + token}} }
+	c.must(0, Request{Method: "POST", Path: "/v1/auth/enable", Body: fmt.Sprintf(`{"sha256":%q}`, sum("admin"))})
+	c.must(0, Request{Method: "PUT", Path: "/v1/auth/policies/backups", Body: `{"prefixes":[],"cluster":["snapshots"]}`, Header: as("admin")})
+	c.must(0, Request{Method: "PUT", Path: "/v1/auth/tokens/backups", Body: fmt.Sprintf(`{"policy":"backups","sha256":%q}`, sum("backups")), Header: as("admin")})
+	body := &half{r: bytes.NewReader(files), do: func() {
+		c.must(0, Request{Method: "DELETE", Path: "/v1/auth/tokens/backups", Header: as("admin")})
+	}}
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://n1:80/v1/snapshot", io.NopCloser(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.Header = as("backups")
+	resp, err := c.http.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusUnauthorized {
+		t.Errorf("the restore was answered with %s", resp.Status)
+	}
+	c.must(0, Request{Method: "GET", Path: "/v1/kv?limit=1", Header: as("admin")}) // n1 has then applied all that was committed
+	a := c.must(0, Request{Method: "GET", Path: "/v1/status", Header: as("admin")})
+	if !strings.Contains(string(a.Body), old) {
+		t.Errorf("the data was replaced: %s, want the hash %s", a.Body, old)
+	}
+}

@@ -1,0 +1,276 @@
+package kv
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"slices"
+	"sort"
+	"strings"
+	"time"
+)
+
+// Right is what a policy can allow.
+type Right string
+
+// The rights on keys, which a policy gives by prefix.
+const (
+	// RightRead allows to see keys, values and attributes, also in conditions and previous values.
+	RightRead   Right = "read"
+	RightWrite  Right = "write"
+	RightDelete Right = "delete"
+	RightWatch  Right = "watch"
+)
+
+// The rights on the cluster.
+const (
+	// RightMembers allows to change members, leader, settings and history, and to see the cluster and pins.
+	RightMembers Right = "members"
+	// RightSnapshots allows backups and restores, so it includes all rights on keys.
+	RightSnapshots Right = "snapshots"
+	// RightAuth allows to change tokens and policies, so it includes all other rights.
+	RightAuth Right = "auth"
+	// RightDebug allows to see metrics and the state of nodes.
+	RightDebug Right = "debug"
+)
+
+var (
+	keyRights     = []Right{RightRead, RightWrite, RightDelete, RightWatch}
+	clusterRights = []Right{RightMembers, RightSnapshots, RightAuth, RightDebug}
+)
+
+const (
+	// MaxPolicyRules bounds the prefixes of a policy.
+	MaxPolicyRules = 1000
+	// maxPrefixBytes bounds the prefixes of a policy together, because the data store keeps a policy as one value.
+	maxPrefixBytes = 64 << 10
+	// MaxAccessEntries bounds the number of tokens, and that of policies.
+	MaxAccessEntries = 10_000
+	maxNameBytes     = 128
+)
+
+// Policy says what its tokens may do. Whatever it does not allow is forbidden.
+type Policy struct {
+	Name  string
+	Rules []Rule
+	// Cluster lists rights on the cluster.
+	Cluster []Right
+	// granted is made of Rules, or nil if the policy was not decoded from JSON.
+	granted grants
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (p *Policy) UnmarshalJSON(b []byte) error {
+	type plain Policy // without this method
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.DisallowUnknownFields()
+	err := d.Decode((*plain)(p))
+	p.granted = newGrants(p.Rules)
+	return err
+}
+
+// Rule gives rights on the keys with a prefix. Of several rules, the one with the longest prefix decides. Without rights it
+// forbids everything.
+type Rule struct {
+	Prefix string
+	Rights []Right
+}
+
+// ruleJSON has the prefix as bytes, because a text in JSON can't hold every key.
+type ruleJSON struct {
+	Prefix []byte
+	Rights []Right
+}
+
+// MarshalJSON implements json.Marshaler.
+func (r Rule) MarshalJSON() ([]byte, error) {
+	return json.Marshal(ruleJSON{[]byte(r.Prefix), r.Rights})
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (r *Rule) UnmarshalJSON(b []byte) error {
+	var f ruleJSON
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.DisallowUnknownFields()
+	err := d.Decode(&f)
+	*r = Rule{string(f.Prefix), f.Rights}
+	return err
+}
+
+// Token is the entry of a token. The token itself is known only to its bearer.
+type Token struct {
+	Name      string
+	Policy    string
+	Hash      [sha256.Size]byte
+	ExpiresAt time.Time // cluster time; zero means never
+}
+
+// AccessChange changes who may do what. The fields that are set are applied in their order, all or none.
+type AccessChange struct {
+	SetPolicy  *Policy `json:"set_policy,omitempty"`
+	DropPolicy string  `json:"drop_policy,omitempty"`
+	SetToken   *Token  `json:"set_token,omitempty"`
+	DropToken  string  `json:"drop_token,omitempty"`
+	// Enable makes every request need a token from now on. It can't be undone.
+	Enable bool `json:"enable,omitempty"`
+}
+
+// Check returns an error if c could not be applied in any state.
+func (c *AccessChange) Check() error {
+	if p := c.SetPolicy; p != nil {
+		if err := p.Check(); err != nil {
+			return err
+		}
+	}
+	if t := c.SetToken; t != nil {
+		return t.check()
+	}
+	return nil
+}
+
+func (t *Token) check() error {
+	if !ValidName(t.Name) {
+		return NotApplied(CodeInvalidArgument, "%.200q is no name of a token; it takes letters, digits, dots, hyphens and underscores", t.Name)
+	}
+	if !ValidName(t.Policy) {
+		return NotApplied(CodeInvalidArgument, "%.200q is no name of a policy", t.Policy)
+	}
+	if t.Hash == HashToken("") {
+		return NotApplied(CodeInvalidArgument, "sha256 is the hash of an empty token, which nobody can use; hash a long random text")
+	}
+	if _, err := t.ExpiresAt.MarshalJSON(); err != nil { // some times can be decoded, but not encoded
+		return NotApplied(CodeInvalidArgument, "expires_at is out of range; give it in UTC")
+	}
+	return nil
+}
+
+// HashToken returns the hash under which the cluster knows a token.
+func HashToken(token string) [sha256.Size]byte { return sha256.Sum256([]byte(token)) }
+
+// ValidName reports whether a policy or a token can have this name.
+func ValidName(name string) bool {
+	return name != "" && len(name) <= maxNameBytes && !strings.ContainsFunc(name, func(r rune) bool {
+		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-_.", r))
+	})
+}
+
+// Check returns an error if p can't be stored.
+func (p *Policy) Check() error {
+	if !ValidName(p.Name) {
+		return NotApplied(CodeInvalidArgument, "a name has 1 to %d letters, digits, dots, hyphens and underscores", maxNameBytes)
+	}
+	if len(p.Rules) > MaxPolicyRules {
+		return NotApplied(CodeInvalidArgument, "the policy has %d prefixes; at most %d are allowed", len(p.Rules), MaxPolicyRules)
+	}
+	seen, bytes := map[string]bool{}, 0
+	for _, r := range p.Rules {
+		if bytes += len(r.Prefix); bytes > maxPrefixBytes {
+			return NotApplied(CodeInvalidArgument, "the prefixes of the policy have more than %d bytes; use shorter or fewer ones", maxPrefixBytes)
+		}
+		if seen[r.Prefix] {
+			return NotApplied(CodeInvalidArgument, "the policy names the prefix %q twice", r.Prefix)
+		}
+		seen[r.Prefix] = true
+		if err := checkRights(r.Rights, keyRights); err != nil {
+			return err
+		}
+	}
+	return checkRights(p.Cluster, clusterRights)
+}
+
+func checkRights(rights, known []Right) error {
+	for i, r := range rights {
+		if !slices.Contains(known, r) || slices.Contains(rights[:i], r) {
+			return NotApplied(CodeInvalidArgument, "bad right %q: want each of %s at most once", r, joinRights(known))
+		}
+	}
+	return nil
+}
+
+func joinRights(rights []Right) string {
+	var b strings.Builder
+	for i, r := range rights {
+		if i > 0 {
+			b.WriteString(", ")
+		}
+		b.WriteString(string(r))
+	}
+	return b.String()
+}
+
+// Has reports whether the policy gives a right on the cluster.
+func (p *Policy) Has(right Right) bool {
+	return slices.Contains(p.Cluster, right) || slices.Contains(p.Cluster, RightAuth)
+}
+
+// Allows reports whether the policy gives a right on a key.
+func (p *Policy) Allows(key string, right Right) bool {
+	return p.AllowsRange(Range{Start: key, End: key + "\x00"}, right)
+}
+
+// AllowsRange reports whether the policy gives a right on every key that r can contain. For a policy that was decoded from
+// JSON, as all policies in force are, the time grows with the logarithm of the number of its rules.
+func (p *Policy) AllowsRange(r Range, right Right) bool {
+	if p.Has(RightSnapshots) { // a backup has all keys
+		return true
+	}
+	granted := p.granted
+	if granted == nil {
+		granted = newGrants(p.Rules)
+	}
+	return granted.cover(r, right)
+}
+
+// grants has the ranges of keys on which a policy gives each right. Those of one right are sorted, and between two of them is
+// at least one key without the right.
+type grants map[Right][]Range
+
+func newGrants(rules []Rule) grants {
+	g := grants{}
+	rules = slices.SortedFunc(slices.Values(rules), func(a, b Rule) int { return strings.Compare(a.Prefix, b.Prefix) })
+	for len(rules) > 0 {
+		rules = g.add(rules)
+	}
+	return g
+}
+
+// add adds the first rule and those whose prefixes extend its own, which follow it. It returns the others.
+func (g grants) add(rules []Rule) (rest []Rule) {
+	r, rest := rules[0], rules[1:]
+	from, end := r.Prefix, PrefixEnd(r.Prefix)
+	for len(rest) > 0 && strings.HasPrefix(rest[0].Prefix, r.Prefix) {
+		longer := rest[0].Prefix
+		g.give(r.Rights, Range{from, longer})
+		rest = g.add(rest)
+		if from = PrefixEnd(longer); from == end {
+			return rest
+		}
+	}
+	g.give(r.Rights, Range{from, end})
+	return rest
+}
+
+// give adds rights on r, which begins where the last range of any right ends, or later.
+func (g grants) give(rights []Right, r Range) {
+	if r.Empty() {
+		return
+	}
+	for _, right := range rights {
+		if have := g[right]; len(have) > 0 && have[len(have)-1].End == r.Start {
+			have[len(have)-1].End = r.End
+		} else {
+			g[right] = append(have, r)
+		}
+	}
+}
+
+// cover reports whether the policy gives a right on every key of r.
+func (g grants) cover(r Range, right Right) bool {
+	ranges := g[right]
+	after := sort.Search(len(ranges), func(i int) bool { return ranges[i].Start > r.Start })
+	if after == 0 {
+		return false
+	}
+	last := ranges[after-1]
+	return last.Contains(r.Start) && (last.End == "" || r.End != "" && r.End <= last.End)
+}

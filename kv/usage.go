@@ -1,0 +1,75 @@
+package kv
+
+import (
+	"iter"
+	"strings"
+)
+
+// A directory is a prefix of keys that ends in a slash and has MaxDirectoryLevels slashes and MaxDirectoryBytes bytes at
+// most. The empty prefix is the directory of all keys.
+const (
+	MaxDirectoryLevels = 3
+	// MaxDirectoryBytes keeps the counters of a long key small compared with the key.
+	MaxDirectoryBytes = 128
+	// MaxQuotas bounds the number of directories with a quota.
+	MaxQuotas = 1000
+	// MaxUsageLimit bounds the directories of one answer.
+	MaxUsageLimit = 10_000
+)
+
+// Usage is what a directory holds: its keys, and the bytes of these and their values.
+type Usage struct {
+	Directory   string
+	Keys, Bytes uint64
+	Quota       Quota
+}
+
+// Quota bounds what a directory may hold. A field that is 0 is no bound.
+type Quota struct {
+	Keys  uint64 `json:"keys,omitzero"`
+	Bytes uint64 `json:"bytes,omitzero"`
+}
+
+// DirectoryQuota is the quota of a directory. The zero quota is none.
+type DirectoryQuota struct {
+	Directory string
+	Quota
+}
+
+// UsageQuery selects the directories in one directory, that included, down to Depth levels below it. They come in the order
+// of their names.
+type UsageQuery struct {
+	Directory string
+	Depth     int
+	// From, if not empty, is the first directory of the answer.
+	From  string
+	Limit int
+	ReadOptions
+}
+
+// Directories returns the directories of a key, the shortest first.
+func Directories(key string) iter.Seq[string] {
+	key = key[:min(len(key), MaxDirectoryBytes)]
+	return func(yield func(string) bool) {
+		end := 0
+		for range MaxDirectoryLevels {
+			if !yield(key[:end]) {
+				return
+			}
+			i := strings.IndexByte(key[end:], '/')
+			if i < 0 {
+				return
+			}
+			end += i + 1
+		}
+		yield(key[:end])
+	}
+}
+
+// CheckDirectory returns an error if name is no directory.
+func CheckDirectory(name string) error {
+	if name != "" && !strings.HasSuffix(name, "/") || strings.Count(name, "/") > MaxDirectoryLevels || len(name) > MaxDirectoryBytes {
+		return NotApplied(CodeInvalidArgument, "%.100q is no directory: that is a prefix that ends in a slash and has %d slashes and %d bytes at most", name, MaxDirectoryLevels, MaxDirectoryBytes)
+	}
+	return nil
+}

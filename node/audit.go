@@ -1,0 +1,78 @@
+package node
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/settkv/sett/internal/seldom"
+)
+
+// auditFile is the file of the audit log. It reports lines that it can't write, because slog ignores errors. The file stays
+// open until the process ends, so that no late request is missing.
+type auditFile struct {
+	path   string // "-" is standard output
+	log    *slog.Logger
+	alarms seldom.Limiter
+	lost   atomic.Uint64 // lines
+
+	mu   sync.Mutex
+	file *os.File
+	torn bool // the file ends within a line
+}
+
+// openAudit opens the audit log, if there is to be one.
+func (n *Node) openAudit() error {
+	if n.cfg.AuditLog == "" {
+		return nil
+	}
+	n.audit = &auditFile{path: n.cfg.AuditLog, log: n.log, alarms: seldom.Limiter{Every: time.Minute}, file: os.Stdout}
+	n.auditLog = slog.New(slog.NewJSONHandler(n.audit, nil)).With("node", n.cfg.ID)
+	return n.audit.open()
+}
+
+// open opens the path anew, so that the former file can be rotated. After an error the former file stays in use.
+func (a *auditFile) open() error {
+	if a == nil || a.path == "-" {
+		return nil
+	}
+	f, err := os.OpenFile(a.path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err != nil {
+		return fmt.Errorf("open audit-log: %w", err)
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.file, f = f, a.file; f == os.Stdout {
+		return nil
+	}
+	return f.Close()
+}
+
+// Write writes one line.
+func (a *auditFile) Write(line []byte) (int, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.torn {
+		_, err := a.file.WriteString("\n")
+		a.torn = err != nil
+	}
+	n, err := a.file.Write(line)
+	if err != nil {
+		a.torn = a.torn || n > 0
+		if lost := a.lost.Add(1); a.alarms.Allow("") {
+			a.log.Error("the audit log can't be written, and requests go on without it; free space for it", "error", err, "lost_lines", lost)
+		}
+	}
+	return n, err
+}
+
+// lostLines returns how many lines could not be written.
+func (a *auditFile) lostLines() uint64 {
+	if a == nil {
+		return 0
+	}
+	return a.lost.Load()
+}

@@ -1,0 +1,281 @@
+package replica
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/kv"
+)
+
+// Session executes the operations of one caller, and refuses those that the policy of the caller's token does not allow.
+// Every operation of a client passes here. A Session belongs to one request.
+//
+// Invariant (same rules everywhere): a node allows by the tokens and policies that it has applied. Before it refuses, it
+// catches up, because a new token or right may be on its way. A write carries a permit, and the state machine skips it if
+// its token or its policy has changed meanwhile.
+type Session struct {
+	r      *Replica
+	hash   [sha256.Size]byte
+	own    bool   // the caller is this node
+	name   string // of the token, or "" while requests need none
+	policy kv.Policy
+	permit fsm.Permit
+	until  time.Time  // end of the token in cluster time; zero means never
+	access fsm.Access // by which the fields above were decided
+}
+
+// everything is the policy while requests need no token, that of the recovery token, and that of this node.
+var everything = kv.Policy{Name: "everything", Cluster: []kv.Right{kv.RightAuth}}
+
+// recoveryName is the name under which the recovery token appears. No other token can have it.
+const recoveryName = "(recovery)"
+
+// Session returns a session for the bearer of a token. While requests need no token, it ignores the token.
+func (r *Replica) Session(ctx context.Context, token string) (*Session, error) {
+	s := &Session{r: r, hash: kv.HashToken(token)}
+	if token == "" && (r.fsm.Access().Enabled() || r.lacksTokens()) {
+		return nil, errNoToken()
+	}
+	return s.allow(ctx, func(*Session) error { return nil })
+}
+
+// Own returns a session for the work of this node itself.
+func (r *Replica) Own() *Session {
+	return &Session{r: r, own: true, policy: everything, permit: fsm.PermitAlways, access: r.fsm.Access()}
+}
+
+// current reports whether the tokens and policies are still those of s, and its token has not expired.
+func (s *Session) current() bool { return s.access == s.r.fsm.Access() && !s.r.passed(s.until) }
+
+// now returns the caller's session by the tokens and policies that this node has applied.
+func (s *Session) now() (*Session, error) {
+	if s.current() {
+		return s, nil
+	}
+	a := s.r.fsm.Access()
+	next := &Session{r: s.r, hash: s.hash, own: s.own, policy: everything, permit: fsm.PermitAlways, access: a}
+	switch {
+	case s.own:
+	case !a.Enabled():
+		next.permit = fsm.PermitOpen
+	case slices.Contains(s.r.cfg.RecoveryTokens, s.hash):
+		next.name = recoveryName
+	default:
+		t, p, ok := a.Token(s.hash)
+		if !ok || s.r.passed(t.ExpiresAt) {
+			return nil, errNoToken()
+		}
+		next.name, next.policy, next.permit, next.until = t.Name, p, a.Permit(t), t.ExpiresAt
+	}
+	return next, nil
+}
+
+func errNoToken() error {
+	return kv.NotApplied(kv.CodeUnauthenticated, "this needs a valid token: send it as Authorization: Bearer TOKEN")
+}
+
+// passed reports whether the end of a token is over.
+func (r *Replica) passed(end time.Time) bool {
+	return !end.IsZero() && !r.clock().Before(end)
+}
+
+// clock returns the cluster's time as far as this node knows it.
+func (r *Replica) clock() time.Time {
+	if now, ok := r.fsm.Elapsed(); ok {
+		return now
+	}
+	return r.fsm.Info().Clock
+}
+
+// allow returns the caller's session as it is now, if allowed accepts it.
+func (s *Session) allow(ctx context.Context, allowed func(*Session) error) (*Session, error) {
+	check := func() (*Session, error) {
+		now, err := s.now()
+		if err == nil {
+			err = allowed(now)
+		}
+		return now, err
+	}
+	_, timed := s.r.fsm.Elapsed()
+	now, refused := check()
+	switch {
+	case refused != nil: // a new token or right may be on its way
+	case !timed && !now.until.IsZero(): // after a start, an expired token looks valid until this node has heard a leader
+	case now.permit == fsm.PermitOpen && s.r.lacksTokens():
+	default:
+		return now, nil
+	}
+	if err := s.r.catchUpToWrite(ctx); err != nil {
+		return nil, err
+	}
+	return check()
+}
+
+// lacksTokens reports whether other nodes need tokens, and this one has not caught up with them since its start.
+func (r *Replica) lacksTokens() bool { return r.caughtUp.Load() == nil && r.cluster.TokensAnnounced() }
+
+// catchUpToWrite is catchUp for what a write needs to know. After an error, the write was not applied.
+func (r *Replica) catchUpToWrite(ctx context.Context) error {
+	err := r.whileServing(ctx, r.catchUp)
+	if err == nil {
+		return nil
+	}
+	e := *kv.AsError(err)
+	e.Outcome = kv.OutcomeNotApplied
+	return &e
+}
+
+// onLeader is Replica.onLeader for the caller. Before each attempt allowed decides again, because a big write or a restore
+// can last longer than its token. do passes the permit on to the leader.
+func (s *Session) onLeader(ctx context.Context, allowed func(*Session) error, how repetition, do func(ctx context.Context, leader kv.LeaderInfo, permit fsm.Permit) error) error {
+	return s.r.onLeader(ctx, how, func(ctx context.Context, leader kv.LeaderInfo) error {
+		now, err := s.allow(ctx, allowed)
+		if err != nil {
+			return err
+		}
+		return do(ctx, leader, now.permit)
+	})
+}
+
+// checkPermit returns an error if a permit doesn't hold by the tokens and policies that this leader has applied.
+func (r *Replica) checkPermit(ctx context.Context, p fsm.Permit) error {
+	if _, err := r.consensus.AwaitReady(ctx); err != nil { // earlier, this node may lack changes that other leaders have made
+		return err
+	}
+	if e := r.fsm.Access().CheckPermit(p, r.clock()); e != nil {
+		return e
+	}
+	return nil
+}
+
+// has returns a condition for allow: a right on the cluster.
+func has(right kv.Right) func(*Session) error {
+	return func(s *Session) error { return s.has(right) }
+}
+
+func (s *Session) has(right kv.Right) error {
+	if s.policy.Has(right) {
+		return nil
+	}
+	return kv.NotApplied(kv.CodeForbidden, "the token %s lacks the right %s; its policy is %s", s.name, right, s.policy.Name)
+}
+
+// May returns an error if the caller lacks a right on the cluster.
+func (s *Session) May(ctx context.Context, right kv.Right) error {
+	_, err := s.allow(ctx, has(right))
+	return err
+}
+
+// Err returns an error if the caller's token has ended since the login. It never waits.
+func (s *Session) Err() error {
+	_, err := s.now()
+	return err
+}
+
+// Caller returns the name of the caller's token, or "" while requests need none.
+func (s *Session) Caller() string { return s.name }
+
+func (s *Session) refused(right kv.Right, what string) error {
+	return kv.NotApplied(kv.CodeForbidden, "the token %s has no right to %s %s; its policy is %s", s.name, right, what, s.policy.Name)
+}
+
+func (s *Session) on(right kv.Right, key string) error {
+	if s.policy.Allows(key, right) {
+		return nil
+	}
+	return s.refused(right, fmt.Sprintf("the key %q", key))
+}
+
+func (s *Session) in(right kv.Right, r kv.Range) error {
+	if s.policy.AllowsRange(r, right) {
+		return nil
+	}
+	return s.refused(right, fmt.Sprintf("every key from %q to %q", r.Start, r.End))
+}
+
+// txn checks each key that t can touch, in both branches. An incr and a condition tell about the value, so they need the
+// right to read it.
+func (s *Session) txn(t *kv.Txn) error {
+	if s.name == "" {
+		return nil // spare open clusters the work
+	}
+	for i := range t.If {
+		if err := s.on(kv.RightRead, t.If[i].Key); err != nil {
+			return err
+		}
+	}
+	for _, ops := range [][]kv.Op{t.Then, t.Else} {
+		for i := range ops {
+			if err := s.op(&ops[i]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *Session) op(o *kv.Op) error {
+	reads := o.Previous
+	var err error
+	switch o.Kind {
+	case kv.OpRange:
+		return s.in(kv.RightRead, o.Range)
+	case kv.OpDeleteRange:
+		if err = s.in(kv.RightDelete, o.Range); err == nil && reads {
+			err = s.in(kv.RightRead, o.Range)
+		}
+		return err
+	case kv.OpGet:
+		return s.on(kv.RightRead, o.Key)
+	case kv.OpDelete:
+		err = s.on(kv.RightDelete, o.Key)
+	case kv.OpIncr:
+		reads = true
+		fallthrough
+	default:
+		err = s.on(kv.RightWrite, o.Key)
+	}
+	if err == nil && reads {
+		err = s.on(kv.RightRead, o.Key)
+	}
+	return err
+}
+
+// once gives each token idempotency keys of its own. It does so before requests need a token too. Otherwise a write that is
+// repeated after that moment would be applied twice. It would be, too, if the nodes disagreed about the name of a new token,
+// so a node that doesn't know the token catches up first.
+func (s *Session) once(ctx context.Context, o kv.Once) (kv.Once, error) {
+	if o.Key == "" || s.own || s.hash == kv.HashToken("") {
+		return o, nil
+	}
+	name := s.tokenName()
+	if name == "" {
+		if err := s.r.catchUpToWrite(ctx); err != nil {
+			return o, err
+		}
+		name = s.tokenName()
+	}
+	if name != "" {
+		o.Key = keyOf(name, o.Key)
+	}
+	return o, nil
+}
+
+// keyOf returns the idempotency key that stands for key of the token of a name.
+func keyOf(name, key string) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%s", name, key))
+	return "token " + string(sum[:])
+}
+
+// tokenName returns the name of the caller's token, or "" if this node knows none. Requests may not need one yet.
+func (s *Session) tokenName() string {
+	if slices.Contains(s.r.cfg.RecoveryTokens, s.hash) {
+		return recoveryName
+	}
+	t, _, _ := s.r.fsm.Access().Token(s.hash)
+	return t.Name
+}

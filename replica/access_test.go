@@ -1,0 +1,44 @@
+package replica
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/settkv/sett/kv"
+)
+
+func TestTransactionsNeedEachRight(t *testing.T) {
+	s := &Session{name: "t", policy: kv.Policy{Name: "p", Rules: []kv.Rule{
+		{Prefix: "r/", Rights: []kv.Right{kv.RightRead}}, {Prefix: "w/", Rights: []kv.Right{kv.RightWrite}}, {Prefix: "d/", Rights: []kv.Right{kv.RightDelete}},
+		{Prefix: "rw/", Rights: []kv.Right{kv.RightRead, kv.RightWrite, kv.RightDelete}},
+	}}}
+	get := kv.Op{Kind: kv.OpGet, Key: "r/k"}
+	for _, c := range []struct {
+		name string
+		t    kv.Txn
+		want bool
+	}{
+		{"get", kv.Txn{Then: []kv.Op{get}}, true},
+		{"get of another prefix", kv.Txn{Then: []kv.Op{get, {Kind: kv.OpGet, Key: "w/k"}}}, false},
+		{"in the other branch", kv.Txn{Then: []kv.Op{get}, Else: []kv.Op{{Kind: kv.OpGet, Key: "w/k"}}}, false},
+		{"condition", kv.Txn{If: []kv.Cond{{Key: "r/k"}}}, true},
+		{"condition on a key that can't be read", kv.Txn{If: []kv.Cond{{Key: "w/k"}}}, false},
+		{"put", kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "w/k"}}}, true},
+		{"put that shows what was there", kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "w/k", Previous: true}}}, false},
+		{"incr", kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: "w/k"}}}, false},
+		{"incr with both rights", kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: "rw/k", Previous: true}}}, true},
+		{"delete with the right to write", kv.Txn{Then: []kv.Op{{Kind: kv.OpDelete, Key: "w/k"}}}, false},
+		{"delete", kv.Txn{Then: []kv.Op{{Kind: kv.OpDelete, Key: "d/k"}}}, true},
+		{"delete of a range", kv.Txn{Then: []kv.Op{{Kind: kv.OpDeleteRange, Range: kv.PrefixRange("d/")}}}, true},
+		{"delete of more than is allowed", kv.Txn{Then: []kv.Op{{Kind: kv.OpDeleteRange, Range: kv.PrefixRange("d")}}}, false},
+		{"range", kv.Txn{Then: []kv.Op{{Kind: kv.OpRange, Range: kv.PrefixRange("r/")}}}, true},
+		{"range to the end of the store", kv.Txn{Then: []kv.Op{{Kind: kv.OpRange, Range: kv.Range{Start: "r/"}}}}, false},
+	} {
+		if err := s.txn(&c.t); (err == nil) != c.want || err != nil && !errors.Is(err, kv.ErrForbidden) {
+			t.Errorf("%s: %v", c.name, err)
+		}
+	}
+	if a, b := keyOf("t", "k"), keyOf("u", "k"); a == b || len(a) > kv.MaxOnceKeyBytes {
+		t.Error("two tokens share an idempotency key")
+	}
+}

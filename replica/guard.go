@@ -1,0 +1,50 @@
+package replica
+
+import (
+	"cmp"
+
+	"github.com/settkv/sett/kv"
+)
+
+// guard ends a long read when its caller loses the right to it. Only one goroutine may use it.
+type guard struct {
+	session *Session // that allowed has accepted
+	allowed func(*Session) error
+	refusal error
+}
+
+// holds reports whether the caller still has the right, by the tokens and policies that this node has applied. Call it after
+// reading, so that no result is newer than the rules that allowed it.
+func (g *guard) holds() bool {
+	if g.refusal != nil {
+		return false
+	}
+	now, err := g.session.now()
+	if err == nil && now != g.session {
+		g.session, err = now, g.allowed(now)
+	}
+	g.refusal = err
+	return err == nil
+}
+
+type guardedScanner struct {
+	kv.Scanner
+	guard
+}
+
+// Next implements kv.Scanner.
+func (g *guardedScanner) Next() bool { return g.Scanner.Next() && g.holds() }
+
+// Err implements kv.Scanner.
+func (g *guardedScanner) Err() error { return cmp.Or(g.refusal, g.Scanner.Err()) }
+
+type guardedBackup struct {
+	kv.Backup
+	guard
+}
+
+// Next implements kv.Backup.
+func (g *guardedBackup) Next() bool { return g.Backup.Next() && g.holds() }
+
+// Err implements kv.Backup.
+func (g *guardedBackup) Err() error { return cmp.Or(g.refusal, g.Backup.Err()) }

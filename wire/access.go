@@ -1,0 +1,97 @@
+package wire
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"time"
+
+	"github.com/settkv/sett/kv"
+)
+
+// Policy is the JSON form of a kv.Policy.
+type Policy struct {
+	Name     string     `json:"name,omitzero"` // in answers; a request has it in its path
+	Prefixes []Rule     `json:"prefixes"`
+	Cluster  []kv.Right `json:"cluster"`
+}
+
+// Rule is the JSON form of a kv.Rule.
+type Rule struct {
+	Prefix       text       `json:"prefix,omitzero"`
+	PrefixBase64 blob       `json:"prefix_base64,omitzero"`
+	Rights       []kv.Right `json:"rights"`
+}
+
+// NewPolicy returns the JSON form of p.
+func NewPolicy(p kv.Policy) Policy {
+	f := Policy{Name: p.Name, Prefixes: make([]Rule, len(p.Rules)), Cluster: append([]kv.Right{}, p.Cluster...)}
+	for i, r := range p.Rules {
+		f.Prefixes[i].Prefix, f.Prefixes[i].PrefixBase64 = split(r.Prefix)
+		f.Prefixes[i].Rights = append([]kv.Right{}, r.Rights...)
+	}
+	return f
+}
+
+// Policy returns the policy with a name that f describes.
+func (f *Policy) Policy(name string) (kv.Policy, error) {
+	p := kv.Policy{Name: name, Cluster: f.Cluster}
+	for _, r := range f.Prefixes {
+		prefix, err := join(r.Prefix, r.PrefixBase64)
+		if err != nil {
+			return p, badBody("has a bad prefix: %v", err)
+		}
+		if prefix == nil {
+			return p, badBody(`has a rule without a prefix; "prefix":"" means all keys`)
+		}
+		p.Rules = append(p.Rules, kv.Rule{Prefix: string(prefix), Rights: r.Rights})
+	}
+	return p, p.Check()
+}
+
+// Policies lists all policies.
+type Policies struct {
+	Policies []Policy `json:"policies"`
+}
+
+// Tokens lists all tokens.
+type Tokens struct {
+	Tokens []Token `json:"tokens"`
+}
+
+// Token is the JSON form of a kv.Token. SHA256 is in hex, and only in requests.
+type Token struct {
+	Name      string    `json:"name,omitzero"` // in answers; a request has it in its path
+	Policy    string    `json:"policy"`
+	SHA256    string    `json:"sha256,omitzero"`
+	ExpiresAt time.Time `json:"expires_at,omitzero"`
+}
+
+// EnableAccess requests that all requests need a token. SHA256 is that of the first administrator's.
+type EnableAccess struct {
+	SHA256 string `json:"sha256"`
+}
+
+// NewToken returns the JSON form of t, without its hash.
+func NewToken(t kv.Token) Token { return Token{Name: t.Name, Policy: t.Policy, ExpiresAt: t.ExpiresAt} }
+
+// Token returns the token with a name that f describes.
+func (f *Token) Token(name string) (kv.Token, error) {
+	t := kv.Token{Name: name, Policy: f.Policy, ExpiresAt: f.ExpiresAt}
+	var err error
+	t.Hash, err = ParseSHA256(f.SHA256)
+	return t, err
+}
+
+// ParseSHA256 parses the hash of a token.
+func ParseSHA256(s string) (sum [sha256.Size]byte, err error) {
+	b, err := hex.DecodeString(s)
+	if err == nil && len(b) != len(sum) {
+		err = errors.New("bad length")
+	}
+	if err != nil {
+		return sum, badBody("needs the token's SHA-256 in hex as sha256; the token itself stays with its bearer")
+	}
+	copy(sum[:], b)
+	return sum, nil
+}

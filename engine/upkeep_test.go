@@ -304,6 +304,25 @@ func openLayered(t *testing.T, dir string, change func(*Config)) *Engine {
 	return e
 }
 
+// TestDeletesLeaveOnlyTheReserve: with a node's defaults, deletes leave 85 MiB for the keeper, and for a merge 48 MiB and the
+// size of levels 0 and 1. The figures in docs/operations.md and in TestFaultDeletesBesideAFiller follow from these.
+func TestDeletesLeaveOnlyTheReserve(t *testing.T) {
+	var free atomic.Uint64
+	free.Store(1 << 40)
+	e := openLayered(t, freshDir(t), func(c *Config) {
+		c.MinFreeBytes = 256 << 20
+		c.freeBytes = func(string) (uint64, error) { return free.Load(), nil }
+		c.pollInterval = time.Hour // only the test measures the free space
+	})
+	for mib, want := range map[uint64]bool{133: false, 134: true} {
+		free.Store(mib<<20 + e.upperBytes())
+		must(t, e.keeper.Room(0)) // measures the new free space
+		if room := e.Room(); !e.Full() || (room > 0) != want {
+			t.Errorf("%d MiB free: full %v, room for %d bytes; want full, and room: %v", free.Load()>>20, e.Full(), room, want)
+		}
+	}
+}
+
 // TestMergeGainsRoomForDeletes: some room is left, but less than the next delete needs, so deletes wait. There is little
 // garbage, but a merge that empties levels 0 and 1 still gains room.
 func TestMergeGainsRoomForDeletes(t *testing.T) {

@@ -161,17 +161,30 @@ func TestFaultAtomicDeletesOnAFullDisk(t *testing.T) {
 	f.heals()
 }
 
-// Another program uses most of the remaining space, which deletes can't free.
+// crowd grows the file at path until at most left bytes of the disk are free.
+func (f *fullNode) crowd(path string, left uint64) {
+	f.t.Helper()
+	free := f.free()
+	if free <= left {
+		return
+	}
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o600)
+	f.must(err)
+	size, err := file.Seek(0, io.SeekEnd)
+	f.must(err)
+	f.must(unix.Fallocate(int(file.Fd()), 0, size, int64(free-left)))
+	f.must(file.Close())
+}
+
+// Another program leaves only the space that deletes need according to docs/operations.md. It also takes the space that the
+// node frees meanwhile, so that the result does not depend on when log files are collected.
 func TestFaultDeletesBesideAFiller(t *testing.T) {
 	f := newFullNode(t)
 	f.settle()
-	const left = 130 << 20
+	const left = 200 << 20
 	filler := filepath.Join(f.disk, "filler")
-	file, err := os.Create(filler)
-	f.must(err)
-	f.must(unix.Fallocate(int(file.Fd()), 0, 0, int64(f.free())-left))
-	f.must(file.Close())
 	for i := range 1000 {
+		f.crowd(filler, left)
 		if status, answer := f.ask(http.MethodDelete, fmt.Sprintf("/v1/kv/%012d?timeout=30s", i), nil); status != http.StatusOK && status != http.StatusNoContent {
 			t.Fatalf("delete key %d with %d MiB free: %d %s", i, f.free()>>20, status, answer)
 		}

@@ -10,9 +10,9 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/settkv/sett/internal/sleep"
@@ -240,13 +240,34 @@ func Metric(ctx context.Context, endpoint, sample string) (value float64, presen
 	return 0, false, nil
 }
 
-// FreePorts returns n ports on loopback that are free for TCP and UDP. It takes them from below the
-// range for outgoing connections, so that a port is still free when its node restarts.
+// FreePorts chooses among portCount ports from firstPort on. These are below the range for outgoing connections, so that a
+// port is still free when its node restarts.
+const (
+	firstPort = 12000
+	portCount = 9000
+)
+
+// reservations keeps the garbage collector from closing the sockets of reserve.
+var reservations sync.Map
+
+// reserve reserves port p until this process ends. It returns false if any process has reserved p already. A reservation is
+// a UDP socket on the port p+portCount.
+func reserve(p int) bool {
+	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: p + portCount})
+	if err != nil {
+		return false
+	}
+	reservations.Store(p, socket)
+	return true
+}
+
+// FreePorts returns n ports on loopback that are free for TCP and UDP. While this process runs, no other call returns
+// them, in any process.
 func FreePorts(n int) ([]int, error) {
 	var ports []int
 	for range 2000 {
-		p := 12000 + rand.IntN(18000)
-		if slices.Contains(ports, p) || !PortFree(p) {
+		p := firstPort + rand.IntN(portCount)
+		if !reserve(p) || !PortFree(p) {
 			continue
 		}
 		if ports = append(ports, p); len(ports) == n {

@@ -169,16 +169,18 @@ func TestReadLedgerRefusesCutLine(t *testing.T) {
 }
 
 func TestFreePortsDiffer(t *testing.T) {
-	ports, err := FreePorts(40)
-	if err != nil {
-		t.Fatal(err)
-	}
 	seen := map[int]bool{}
-	for _, p := range ports {
-		if seen[p] {
-			t.Errorf("port %d was given twice", p)
+	for range 200 {
+		ports, err := FreePorts(3)
+		if err != nil {
+			t.Fatal(err)
 		}
-		seen[p] = true
+		for _, p := range ports {
+			if seen[p] {
+				t.Fatalf("port %d was given twice", p)
+			}
+			seen[p] = true
+		}
 	}
 }
 

@@ -45,7 +45,7 @@ var ours = map[string][]string{
 	"kv":                 {},
 
 	// A cluster in one process for tests, and its network, which injects faults.
-	"internal/testcluster": {"node", "config", "cluster", "internal/faultnet", "internal/histories", "internal/sleep"},
+	"internal/testcluster": {"node", "config", "cluster", "internal/blackbox", "internal/faultnet", "internal/histories", "internal/sleep"},
 	"internal/faultnet":    {},
 	"internal/histories":   {},
 

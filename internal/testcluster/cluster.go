@@ -18,6 +18,7 @@ import (
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/blackbox"
 	"github.com/settkv/sett/internal/faultnet"
 	"github.com/settkv/sett/internal/histories"
 	"github.com/settkv/sett/internal/sleep"
@@ -314,24 +315,13 @@ func (c *Cluster) Do(ctx context.Context, n *Node, r Request) (Answer, error) {
 
 func freePorts(t testing.TB, n int) []string {
 	t.Helper()
+	ports, err := blackbox.FreePorts(n)
+	if err != nil {
+		t.Fatal(err)
+	}
 	var addrs []string
-	for range n {
-		// Gossip needs the same port for TCP and UDP.
-		for {
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			u, err := net.ListenPacket("udp", l.Addr().String())
-			if err != nil {
-				_ = l.Close()
-				continue
-			}
-			defer l.Close()
-			defer u.Close()
-			addrs = append(addrs, l.Addr().String())
-			break
-		}
+	for _, p := range ports {
+		addrs = append(addrs, fmt.Sprint("127.0.0.1:", p))
 	}
 	return addrs
 }

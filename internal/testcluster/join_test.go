@@ -18,7 +18,7 @@ func addNode(t *testing.T, c *Cluster) *Node {
 	cfg.HTTPAddr, cfg.HTTPAdvertise, cfg.RaftAddr, cfg.RaftAdvertise = "n4:80", "n4:80", "n4:70", "n4:70"
 	cfg.GossipAddr = freePorts(t, 1)[0]
 	cfg.GossipAdvertise = cfg.GossipAddr
-	n := &Node{ID: "n4", cluster: c, cfg: cfg, log: &logBuffer{}}
+	n := &Node{ID: "n4", cluster: c, cfg: cfg, log: &logBuffer{}, timeouts: c.Nodes[0].timeouts}
 	c.Nodes = append(c.Nodes, n)
 	return n
 }

@@ -16,7 +16,7 @@ func TestSlowDiskCostsTheLead(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes long")
 	}
-	c := StartWith(t, 3, seedOf(t), func(n *Node) { n.timeouts = true })
+	c := StartWith(t, 3, seedOf(t), productionTimeouts)
 	old := c.Leader()
 	var slow, fast *Node
 	for _, n := range c.Nodes {
@@ -61,3 +61,6 @@ func TestSlowDiskCostsTheLead(t *testing.T) {
 		t.Errorf("the leader changed again: term %d, then %d", term, now)
 	}
 }
+
+// productionTimeouts is a setUp for StartWith. With the short timeouts of tests, a busy machine can depose the leader.
+func productionTimeouts(n *Node) { n.timeouts = true }

@@ -20,7 +20,7 @@ import (
 
 // A request that lasts longer than its token, or that came to a node before it knew of tokens, gets no further than others.
 func TestTokensThatEndDuringRequests(t *testing.T) {
-	c := Start(t, 3, seedOf(t))
+	c := StartWith(t, 3, seedOf(t), productionTimeouts)
 	put(t, c, c.Nodes[0], "k", "v")
 	sum := func(token string) string {
 		h := kv.HashToken(token)
@@ -125,7 +125,7 @@ func TestRepeatAfterTokensAreEnabled(t *testing.T) {
 
 // A write that is repeated on another node is applied once, also if the first node did not know its new token yet.
 func TestRepeatWithNewToken(t *testing.T) {
-	c := Start(t, 3, seedOf(t))
+	c := StartWith(t, 3, seedOf(t), productionTimeouts)
 	leader := c.Leader()
 	followers := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n == leader })
 	followers[0].SlowLog(time.Second)
@@ -198,7 +198,7 @@ func (noBackup) Header() kv.BackupHeader { return kv.BackupHeader{} }
 // operations that the leader executes for another node.
 func TestRightsHoldOnAllNodesAtOnce(t *testing.T) {
 	seed := seedOf(t)
-	c := Start(t, 3, seed)
+	c := StartWith(t, 3, seed, productionTimeouts)
 	as := func(token string) http.Header { return http.Header{"Authorization": {"Bearer " + token}} }
 	change := func(n *Node, change kv.AccessChange) {
 		t.Helper()
@@ -240,7 +240,7 @@ func TestRightsHoldOnAllNodesAtOnce(t *testing.T) {
 // A restore whose token is revoked while its body is being sent changes nothing.
 func TestRestoreEndsWithItsToken(t *testing.T) {
 	seed := seedOf(t)
-	c := Start(t, 3, seed)
+	c := StartWith(t, 3, seed, productionTimeouts)
 	rng := rand.New(rand.NewPCG(seed, 8))
 	files, _ := c.backups(rng)
 	c.scribble(rng, 20)

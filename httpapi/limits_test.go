@@ -13,57 +13,60 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/settkv/sett/kv"
 )
 
 func TestCallersAreLimited(t *testing.T) {
-	f := newFixture(t, func(c *Config) { c.Limits = Limits{Requests: 5} })
-	f.store.caller = "a"
-	for range burst * 5 {
-		if w := f.do(t, http.MethodGet, "/v1/status", ""); w.Code != http.StatusOK {
-			t.Fatalf("%d %s", w.Code, w.Body)
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, func(c *Config) { c.Limits = Limits{Requests: 5} })
+		f.store.caller = "a"
+		for range burst * 5 {
+			if w := f.do(t, http.MethodGet, "/v1/status", ""); w.Code != http.StatusOK {
+				t.Fatalf("%d %s", w.Code, w.Body)
+			}
 		}
-	}
-	w := f.do(t, http.MethodGet, "/v1/status", "")
-	wantProblem(t, w, http.StatusTooManyRequests, kv.CodeOverloaded)
-	if w.Header().Get("Retry-After") != "1" {
-		t.Errorf("Retry-After %q", w.Header().Get("Retry-After"))
-	}
-	wantProblem(t, f.do(t, http.MethodGet, "/openapi.yaml", ""), http.StatusTooManyRequests, kv.CodeOverloaded)
-	if w := f.do(t, http.MethodGet, "/readyz", ""); w.Code == http.StatusTooManyRequests {
-		t.Error("a probe is limited")
-	}
+		w := f.do(t, http.MethodGet, "/v1/status", "")
+		wantProblem(t, w, http.StatusTooManyRequests, kv.CodeOverloaded)
+		if w.Header().Get("Retry-After") != "1" {
+			t.Errorf("Retry-After %q", w.Header().Get("Retry-After"))
+		}
+		wantProblem(t, f.do(t, http.MethodGet, "/openapi.yaml", ""), http.StatusTooManyRequests, kv.CodeOverloaded)
+		if w := f.do(t, http.MethodGet, "/readyz", ""); w.Code == http.StatusTooManyRequests {
+			t.Error("a probe is limited")
+		}
 
-	var b bucket
-	now := time.Now()
-	if b.wait(now, 100) != 0 {
-		t.Error("a new caller must wait")
-	}
-	b.left -= 1000 // a big answer
-	if wait := b.wait(now, 100); wait < 8*time.Second || wait > 9*time.Second {
-		t.Errorf("a caller that is 800 bytes over 100 a second waits %v", wait)
-	}
-	if b.wait(now.Add(9*time.Second), 100) != 0 {
-		t.Error("the caller waits too long")
-	}
+		var b bucket
+		now := time.Now()
+		if b.wait(now, 100) != 0 {
+			t.Error("a new caller must wait")
+		}
+		b.left -= 1000 // a big answer
+		if wait := b.wait(now, 100); wait < 8*time.Second || wait > 9*time.Second {
+			t.Errorf("a caller that is 800 bytes over 100 a second waits %v", wait)
+		}
+		if b.wait(now.Add(9*time.Second), 100) != 0 {
+			t.Error("the caller waits too long")
+		}
 
-	c := callers{limits: Limits{Watches: 2}}
-	end, err := c.watch([]string{"x"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.watch([]string{"x", "token a"}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.watch([]string{"token a", "x"}); err == nil || c.all["token a"].watches != 1 {
-		t.Errorf("a third watch: %v", err)
-	}
-	end()
-	if _, err := c.watch([]string{"x"}); err != nil {
-		t.Error(err)
-	}
+		c := callers{limits: Limits{Watches: 2}}
+		end, err := c.watch([]string{"x"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.watch([]string{"x", "token a"}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.watch([]string{"token a", "x"}); err == nil || c.all["token a"].watches != 1 {
+			t.Errorf("a third watch: %v", err)
+		}
+		end()
+		if _, err := c.watch([]string{"x"}); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // A new caller is not forgotten before it is counted.
@@ -206,30 +209,32 @@ func TestLogsHaveNoTokens(t *testing.T) {
 
 // A refusal of somebody without a token is recorded, but can't fill the disk.
 func TestAuditOfStrangers(t *testing.T) {
-	var out strings.Builder
-	f := newFixture(t, func(c *Config) {
-		c.Audit = slog.New(slog.NewJSONHandler(&out, nil))
-		c.Login = func(context.Context, string) (Session, error) {
-			return (*fakeStore)(nil), kv.NotApplied(kv.CodeUnauthenticated, "no")
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		f := newFixture(t, func(c *Config) {
+			c.Audit = slog.New(slog.NewJSONHandler(&out, nil))
+			c.Login = func(context.Context, string) (Session, error) {
+				return (*fakeStore)(nil), kv.NotApplied(kv.CodeUnauthenticated, "no")
+			}
+		})
+		long := strings.Repeat("k", 100_000)
+		if w := f.do(t, http.MethodGet, "/v1/kv/"+long+"?timeout="+long, ""); w.Code != http.StatusUnauthorized {
+			t.Fatalf("%d %s", w.Code, w.Body)
+		}
+		if out.Len() == 0 || out.Len() > 2000 {
+			t.Errorf("the line has %d bytes", out.Len())
+		}
+		f.srv.rationed.lines.left = 1
+		for range 5 {
+			f.do(t, http.MethodGet, "/v1/kv/k", "")
+		}
+		f.srv.rationed.lines.left = 1
+		f.do(t, http.MethodGet, "/v1/kv/k", "")
+		lines := strings.Split(strings.TrimSpace(out.String()), "\n")
+		if last := lines[len(lines)-1]; len(lines) != 3 || !strings.Contains(last, `"omitted":4`) {
+			t.Errorf("a flood of refusals:\n%s", out.String())
 		}
 	})
-	long := strings.Repeat("k", 100_000)
-	if w := f.do(t, http.MethodGet, "/v1/kv/"+long+"?timeout="+long, ""); w.Code != http.StatusUnauthorized {
-		t.Fatalf("%d %s", w.Code, w.Body)
-	}
-	if out.Len() == 0 || out.Len() > 2000 {
-		t.Errorf("the line has %d bytes", out.Len())
-	}
-	f.srv.rationed.lines.left = 1
-	for range 5 {
-		f.do(t, http.MethodGet, "/v1/kv/k", "")
-	}
-	f.srv.rationed.lines.left = 1
-	f.do(t, http.MethodGet, "/v1/kv/k", "")
-	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
-	if last := lines[len(lines)-1]; len(lines) > 5 || !strings.Contains(last, `"omitted":`) {
-		t.Errorf("a flood of refusals:\n%s", out.String())
-	}
 }
 
 // While there is no leader, requests with unknown tokens wait. They leave room for those with valid ones.

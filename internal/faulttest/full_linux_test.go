@@ -50,15 +50,17 @@ func newFullNode(t *testing.T) *fullNode {
 	c.start("--bootstrap-expect", "1")
 	c.needTokens()
 	t.Setenv("SETT_TOKEN", c.admin) // these tests delete all keys
+	const batch = 20_000
 	value := strings.Repeat("v", 400)
 	for {
 		var lines bytes.Buffer
-		for range 20_000 {
+		for range batch {
 			fmt.Fprintf(&lines, `{"key":"%012d","value":"%s"}`+"\n", f.keys, value)
 			f.keys++
 		}
 		switch status, answer := f.ask(http.MethodPost, "/v1/kv", lines.Bytes()); status {
 		case http.StatusInsufficientStorage:
+			f.keys -= batch
 			t.Logf("growth is rejected after %d keys, with %d MiB free", f.keys, f.free()>>20)
 			return f
 		case http.StatusOK:
@@ -144,17 +146,22 @@ func TestFaultFullDisk(t *testing.T) {
 func TestFaultAtomicDeletesOnAFullDisk(t *testing.T) {
 	f := newFullNode(t)
 	const most = 100_000
-	statuses := make(chan string, f.keys/most+1)
-	for from := 0; from < f.keys; from += most {
+	ranges := f.keys / most // a shorter range would be told to wait, not to use pages
+	statuses := make(chan string, ranges)
+	for from := 0; from < ranges*most; from += most {
 		go func() {
 			status, answer := f.ask(http.MethodDelete, fmt.Sprintf("/v1/kv?start=%012d&end=%012d&timeout=30s", from, from+most), nil)
 			statuses <- fmt.Sprint(status, " ", answer)
 		}()
 	}
-	for from := 0; from < f.keys; from += most {
+	for range ranges {
 		s := <-statuses
 		t.Log(s)
-		if !strings.HasPrefix(s, "200") && !(strings.HasPrefix(s, "507") && strings.Contains(s, "atomic=0")) {
+		switch {
+		case strings.HasPrefix(s, "200"):
+		case strings.HasPrefix(s, "507") && strings.Contains(s, "atomic=0"):
+		case strings.HasPrefix(s, "504") && strings.Contains(s, `"outcome":"unknown"`): // it found room just before its timeout
+		default:
 			t.Errorf("an atomic delete was answered with %s", s)
 		}
 	}
@@ -177,7 +184,7 @@ func (f *fullNode) crowd(path string, left uint64) {
 }
 
 // Another program leaves only the space that deletes need according to docs/operations.md. It also takes the space that the
-// node frees meanwhile, so that the result does not depend on when log files are collected.
+// node frees, before each delete.
 func TestFaultDeletesBesideAFiller(t *testing.T) {
 	f := newFullNode(t)
 	f.settle()

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -365,5 +366,20 @@ func TestDevFolder(t *testing.T) {
 	}
 	if entries, err := os.ReadDir(foreign); err != nil || len(entries) != 1 {
 		t.Errorf("it was changed: %v, %v", entries, err)
+	}
+}
+
+// The kernel could give an ephemeral port to another socket before the node listens on it.
+func TestDevAvoidsEphemeralPorts(t *testing.T) {
+	plan, err := planDev(t.TempDir(), devOptions{nodes: 3})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range plan.Nodes {
+		for _, addr := range []string{n.HTTP, n.Raft, n.Gossip} {
+			if port := netip.MustParseAddrPort(addr).Port(); port == 0 || port >= 32768 {
+				t.Errorf("%s has the address %s", n.ID, addr)
+			}
+		}
 	}
 }

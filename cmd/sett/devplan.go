@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -85,10 +86,13 @@ func planDev(dir string, o devOptions) (devPlan, error) {
 	defer held.release()
 	for i := range plan.Nodes {
 		n := &plan.Nodes[i]
-		port := 0
-		if o.httpBase != 0 {
-			port = o.httpBase + i
+		if o.httpBase == 0 {
+			if n.HTTP, err = held.takeOrFree("", false); err != nil {
+				return plan, fmt.Errorf("find a free port: %w", err)
+			}
+			continue
 		}
+		port := o.httpBase + i
 		if n.HTTP, err = held.take(loopback(port), false); err != nil {
 			return plan, fmt.Errorf("port %d is needed for the HTTP API of %s and is in use: choose other ports with --http-base", port, n.ID)
 		}
@@ -134,13 +138,20 @@ func writeDevPlan(file string, plan devPlan) error {
 
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
+// Free ports are chosen below the ephemeral range. The kernel could give an ephemeral port to another socket before the
+// node listens on it.
+const (
+	firstDevPort = 10000
+	devPorts     = 2000
+)
+
 // portSet keeps the ports of a plan open until the plan is complete, so that no port is used twice.
 type portSet struct {
 	tcp []net.Listener
 	udp []net.PacketConn
 }
 
-// take listens on addr and returns the actual address. Port 0 picks a free port.
+// take listens on addr and returns it.
 func (p *portSet) take(addr string, withUDP bool) (string, error) {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -166,9 +177,9 @@ func (p *portSet) takeOrFree(addr string, withUDP bool) (string, error) {
 		}
 	}
 	var err error
-	for range 20 { // a free TCP port may be busy for UDP
+	for range 20 {
 		var got string
-		if got, err = p.take(loopback(0), withUDP); err == nil {
+		if got, err = p.take(loopback(firstDevPort+rand.IntN(devPorts)), withUDP); err == nil {
 			return got, nil
 		}
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,12 +13,12 @@ import (
 // serveNode starts a cluster of one, and returns its process and its HTTP address. It doesn't wait until the node is ready.
 func serveNode(t *testing.T, dir string, args ...string) (node *exec.Cmd, addr string) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	var held portSet
+	addr, err := held.takeOrFree("", false)
+	held.release()
 	if err != nil {
 		t.Fatal(err)
 	}
-	addr = l.Addr().String()
-	_ = l.Close()
 	node = program(t, append([]string{"serve", "--data-dir", filepath.Join(dir, "data"), "--bootstrap-expect", "1", "--http-addr", addr,
 		"--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0"}, args...)...)
 	var log strings.Builder

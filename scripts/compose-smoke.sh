@@ -196,7 +196,8 @@ wait "$load_pid" || { cat "$work/steady.log" >&2; exit 1; }
 load_pid=
 cat "$work/restore.log" "$work/steady.log"
 smoke -n 4 -timeout 30s voters "${urls[@]}"
-if "${sett[@]}" snapshot restore --dry-run "$(ls "$work"/backups/node1-*)" | grep '"smoke/"'; then
+differences=$("${sett[@]}" snapshot restore --dry-run "$(ls "$work"/backups/node1-*)")
+if grep '"smoke/"' <<<"$differences"; then
   echo "the restored keys differ from the backup" >&2
   exit 1
 fi

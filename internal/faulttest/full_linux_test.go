@@ -147,6 +147,9 @@ func TestFaultAtomicDeletesOnAFullDisk(t *testing.T) {
 	f := newFullNode(t)
 	const most = 100_000
 	ranges := f.keys / most // a shorter range would be told to wait, not to use pages
+	if ranges == 0 {
+		t.Fatalf("the disk took only %d keys", f.keys)
+	}
 	statuses := make(chan string, ranges)
 	for from := 0; from < ranges*most; from += most {
 		go func() {

@@ -77,6 +77,19 @@ func TestStrangersChangeNothing(t *testing.T) {
 		}
 		s.start(t)
 		t.Cleanup(s.kill)
+		reasons := map[*node]string{s: "encrypts, and this one has no cluster-secret", c.nodes[0]: "does not encrypt"}
+		if secret != nil {
+			reasons = map[*node]string{s: "has another cluster-secret", c.nodes[0]: "has another cluster-secret"}
+		}
+		for n, why := range reasons { // afterwards the stranger listens on its ports
+			c.must(blackbox.Await(c.within(20*time.Second), n.id+" to log why "+name+" is refused", func(context.Context) error {
+				log, err := os.ReadFile(n.log)
+				if err == nil && !strings.Contains(string(log), "no gossip with a node: the other node "+why) {
+					err = errors.New("it does not")
+				}
+				return err
+			}))
+		}
 		// A member that invites the stranger must not reach it either.
 		err = c.sett("join", "--id", name, "--raft-addr", argument(s, "--raft-addr"), "--http-addr", argument(s, "--http-addr"), "--timeout", "3s")
 		if err == nil {
@@ -84,15 +97,6 @@ func TestStrangersChangeNothing(t *testing.T) {
 		}
 		if _, err := blackbox.Fetch(c.within(5*time.Second), "GET", s.url+"/readyz"); err == nil {
 			t.Errorf("the node %s is ready", name)
-		}
-		for _, n := range []*node{s, c.nodes[0]} {
-			c.must(blackbox.Await(c.within(20*time.Second), n.id+" to log why "+name+" is refused", func(context.Context) error {
-				log, err := os.ReadFile(n.log)
-				if err == nil && strings.Count(string(log), "no gossip with a node") == 0 {
-					err = errors.New("it does not")
-				}
-				return err
-			}))
 		}
 	}
 

@@ -554,9 +554,13 @@ func TestClocks(t *testing.T) {
 	eventually(t, "formed", func() bool {
 		return !slices.ContainsFunc(nodes, func(n *testNode) bool { return !n.Ready()[0].OK })
 	})
-	clocks := nodes[0].Clocks(t.Context())
+	var clocks []time.Time
+	eventually(t, "all nodes answer within clockGrace", func() bool {
+		clocks = nodes[0].Clocks(t.Context())
+		return len(clocks) == 3
+	})
 	slices.SortFunc(clocks, time.Time.Compare)
-	if len(clocks) != 3 || time.Since(clocks[1]).Abs() > 2*time.Second || time.Until(clocks[2]) < ahead-2*time.Second {
+	if time.Since(clocks[1]).Abs() > 2*time.Second || time.Until(clocks[2]) < ahead-2*time.Second {
 		t.Errorf("clocks %v", clocks)
 	}
 }

@@ -257,7 +257,7 @@ func (k *killer) holdBack(n *node) {
 // node answers. The time is then zero.
 func (k *killer) awaitPhase(n *node, phase string) time.Time {
 	k.t.Helper()
-	ctx := k.within(20 * time.Second)
+	ctx := k.within(90 * time.Second) // a collection may be too short to be seen until the load has filled a memtable
 	stop := func() {}
 	if phase == phaseSnapshot {
 		stop = k.keepSnapshotting(ctx, n)

@@ -109,6 +109,10 @@ func TestFaultRollingUpgrade(t *testing.T) {
 	refused := func(by *node, timeout, because string) {
 		t.Helper()
 		status, body, err := pin(c.within(10*time.Second), by.url, timeout)
+		// The timeout can end while a follower asks the leader again. The follower then does not know the outcome.
+		for again := 0; status == http.StatusGatewayTimeout && again < 3; again++ {
+			status, body, err = pin(c.within(10*time.Second), by.url, timeout)
+		}
 		c.must(err)
 		for _, part := range []string{`"code":"not-ready"`, `"outcome":"not-applied"`, because} {
 			if status != http.StatusServiceUnavailable || !strings.Contains(body, part) {

@@ -142,7 +142,7 @@ func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.It
 // node listens on it.
 const (
 	firstDevPort = 10000
-	devPorts     = 2000
+	devPorts     = 14000
 )
 
 // portSet keeps the ports of a plan open until the plan is complete, so that no port is used twice.

@@ -241,10 +241,10 @@ func Metric(ctx context.Context, endpoint, sample string) (value float64, presen
 }
 
 // FreePorts chooses among portCount ports from firstPort on. These are below the range for outgoing connections, so that a
-// port is still free when its node restarts.
+// port is still free when its node restarts, and above the ports that sett dev chooses.
 const (
-	firstPort = 12000
-	portCount = 9000
+	firstPort = 24000
+	portCount = 4000
 )
 
 // reservations keeps the garbage collector from closing the sockets of reserve.

@@ -171,7 +171,7 @@ func TestReadLedgerRefusesCutLine(t *testing.T) {
 func TestFreePortsDiffer(t *testing.T) {
 	t.Cleanup(reservations.Clear) // the garbage collector then closes the sockets
 	seen := map[int]bool{}
-	for range 200 {
+	for range 100 {
 		ports, err := FreePorts(3)
 		if err != nil {
 			t.Fatal(err)

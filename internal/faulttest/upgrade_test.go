@@ -106,11 +106,11 @@ func TestFaultRollingUpgrade(t *testing.T) {
 	c.needTokens()
 	ledger, stop := c.load(blackbox.Load{Prefix: "upgrade", Rate: 50})
 
-	refused := func(by *node, timeout, because string) {
+	refused := func(by *node, timeout, because string, repeats int) {
 		t.Helper()
 		status, body, err := pin(c.within(10*time.Second), by.url, timeout)
 		// The timeout can end while a follower asks the leader again. The follower then does not know the outcome.
-		for again := 0; status == http.StatusGatewayTimeout && again < 3; again++ {
+		for ; status == http.StatusGatewayTimeout && repeats > 0; repeats-- {
 			status, body, err = pin(c.within(10*time.Second), by.url, timeout)
 		}
 		c.must(err)
@@ -121,10 +121,10 @@ func TestFaultRollingUpgrade(t *testing.T) {
 		}
 	}
 	for i, n := range c.nodes {
-		refused(c.leader(), "500ms", c.nodes[len(c.nodes)-1].id+" runs v1")
+		refused(c.leader(), "500ms", c.nodes[len(c.nodes)-1].id+" runs v1", 0)
 		n.stop()
 		// This takes longer than the interval at which the leader checks the versions.
-		refused(c.nodes[(i+1)%len(c.nodes)], "3s", n.id+" does not answer")
+		refused(c.nodes[(i+1)%len(c.nodes)], "3s", n.id+" does not answer", 3)
 		n.bin = after
 		n.start(t)
 		c.must(blackbox.AwaitReady(c.within(60*time.Second), c.urls...))

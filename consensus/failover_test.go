@@ -65,6 +65,8 @@ func TestSilentLeaderIsReplaced(t *testing.T) {
 	t.Parallel()
 	tc, of, leader, followers := led(t)
 	tc.net.Isolate(leader.id, followers[0].id, followers[1].id)
+	// The leader's last messages must be handled before deafen.
+	tc.until("the leader steps down", func() bool { return !leader.c.IsLeader() })
 	deafen(followers...)
 	allThink(of, followers)
 	if next := tc.leader(leader); next.c.Term() != of.term+1 {

@@ -61,7 +61,7 @@ func crowd(t *testing.T, clients *faultnet.Stream, n *Node) (stop func()) {
 // The HTTP ports of all followers are filled with client connections. Then the connections between the nodes break once,
 // and later the leader is lost. The cluster must work as if there were no clients.
 func TestClientsCannotDisconnectNodes(t *testing.T) {
-	c := Start(t, 3, seedOf(t))
+	c := StartWith(t, 3, seedOf(t), productionTimeouts)
 	for _, n := range c.Nodes {
 		if err := n.Stop(); err != nil {
 			t.Fatal(err)

@@ -86,9 +86,12 @@ func tryLateSnapshot(t *testing.T) bool {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	if err := leader.Running().Consensus().Transfer(ctx, victim.Running().ServerID()); err != nil {
-		t.Fatal(err)
-	}
+	c.Await(10*time.Second, "the follower to lead", func() error {
+		if now := c.Leader(); now != victim {
+			return now.Running().Consensus().Transfer(ctx, victim.Running().ServerID())
+		}
+		return nil
+	})
 	put(t, c, victim, "next", "v")
 	if err := haveAll(); err != nil {
 		t.Error(err)

@@ -16,7 +16,7 @@ import (
 // requests. A forwarded request must not be forwarded again, because two nodes with old information could send it back
 // and forth.
 func TestRequestsOfNodesAreNotSentOn(t *testing.T) {
-	c := Start(t, 3, seedOf(t))
+	c := StartWith(t, 3, seedOf(t), productionTimeouts)
 	leader := c.Leader()
 	const id = "n9"
 	out, err := c.Net.Listen(id, id+":out")

@@ -88,7 +88,7 @@ func tryLateSnapshot(t *testing.T) bool {
 	defer cancel()
 	c.Await(10*time.Second, "the follower to lead", func() error {
 		if now := c.Leader(); now != victim {
-			return now.Running().Consensus().Transfer(ctx, victim.Running().ServerID())
+			return errors.Join(fmt.Errorf("%s leads", now.ID), now.Running().Consensus().Transfer(ctx, victim.Running().ServerID()))
 		}
 		return nil
 	})

@@ -18,20 +18,12 @@ const (
 
 func (s *Server) getPolicies(ctx context.Context, x *exchange) error {
 	policies, _, err := x.session.Access(ctx, &x.work)
-	list := wire.Policies{Policies: make([]wire.Policy, len(policies))}
-	for i, p := range policies {
-		list.Policies[i] = wire.NewPolicy(p)
-	}
-	return x.writeResult(list, err)
+	return x.writeResult(wire.NewPolicies(policies), err)
 }
 
 func (s *Server) getTokens(ctx context.Context, x *exchange) error {
 	_, tokens, err := x.session.Access(ctx, &x.work)
-	list := wire.Tokens{Tokens: make([]wire.Token, len(tokens))}
-	for i, t := range tokens {
-		list.Tokens[i] = wire.NewToken(t)
-	}
-	return x.writeResult(list, err)
+	return x.writeResult(wire.NewTokens(tokens), err)
 }
 
 func (s *Server) getPolicy(ctx context.Context, x *exchange) error {

@@ -59,11 +59,7 @@ func (s *Server) getUsage(ctx context.Context, x *exchange) error {
 // getQuotas serves GET /v1/quotas.
 func (s *Server) getQuotas(ctx context.Context, x *exchange) error {
 	quotas, err := x.session.Quotas(ctx, &x.work)
-	f := wire.Quotas{Quotas: make([]wire.Quota, len(quotas))}
-	for i, q := range quotas {
-		f.Quotas[i] = wire.NewQuota(q)
-	}
-	return x.writeResult(f, err)
+	return x.writeResult(wire.NewQuotas(quotas), err)
 }
 
 // putQuota serves PUT /v1/quotas. It replaces the quota of one directory.

@@ -54,9 +54,27 @@ type Policies struct {
 	Policies []Policy `json:"policies"`
 }
 
+// NewPolicies returns the list of all policies.
+func NewPolicies(policies []kv.Policy) Policies {
+	list := Policies{Policies: make([]Policy, len(policies))}
+	for i, p := range policies {
+		list.Policies[i] = NewPolicy(p)
+	}
+	return list
+}
+
 // Tokens lists all tokens.
 type Tokens struct {
 	Tokens []Token `json:"tokens"`
+}
+
+// NewTokens returns the list of all tokens.
+func NewTokens(tokens []kv.Token) Tokens {
+	list := Tokens{Tokens: make([]Token, len(tokens))}
+	for i, t := range tokens {
+		list.Tokens[i] = NewToken(t)
+	}
+	return list
 }
 
 // Token is the JSON form of a kv.Token. SHA256 is in hex, and only in requests.

@@ -49,6 +49,15 @@ type Quotas struct {
 	Quotas []Quota `json:"quotas"`
 }
 
+// NewQuotas returns the list of all quotas.
+func NewQuotas(quotas []kv.DirectoryQuota) Quotas {
+	list := Quotas{Quotas: make([]Quota, len(quotas))}
+	for i, q := range quotas {
+		list.Quotas[i] = NewQuota(q)
+	}
+	return list
+}
+
 // Quota is the JSON form of a kv.DirectoryQuota.
 type Quota struct {
 	Prefix       text `json:"prefix,omitzero"`

@@ -170,11 +170,7 @@ func (a *app) tokenCommand() *cobra.Command {
 				return err
 			}
 			if conn.output == outputJSON {
-				f := wire.Tokens{Tokens: make([]wire.Token, len(tokens))}
-				for i, t := range tokens {
-					f.Tokens[i] = wire.NewToken(t)
-				}
-				return printJSON(a.out, f)
+				return printJSON(a.out, wire.NewTokens(tokens))
 			}
 			rows := [][]string{{"NAME", "POLICY", "EXPIRES"}}
 			for _, t := range tokens {
@@ -272,16 +268,7 @@ func rights(names []string) []kv.Right {
 // printPolicies prints a row for each prefix, and one for the rights on the cluster.
 func (a *app) printPolicies(conn *connection, policies []kv.Policy) error {
 	if conn.output == outputJSON {
-		f := wire.Policies{Policies: make([]wire.Policy, len(policies))}
-		for i, p := range policies {
-			f.Policies[i] = wire.NewPolicy(p)
-		}
-		text, err := wire.Marshal(f) // encoding/json would print the prefixes in base64
-		if err != nil {
-			return err
-		}
-		_, err = fmt.Fprintf(a.out, "%s\n", text)
-		return err
+		return printJSON(a.out, wire.NewPolicies(policies))
 	}
 	rows := [][]string{{"NAME", "ON", "RIGHTS"}}
 	for _, p := range policies {

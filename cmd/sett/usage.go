@@ -80,11 +80,7 @@ directory that holds more already can be read, and can shrink.
 				return err
 			}
 			if conn.output == outputJSON {
-				f := wire.Quotas{Quotas: make([]wire.Quota, len(quotas))}
-				for i, q := range quotas {
-					f.Quotas[i] = wire.NewQuota(q)
-				}
-				return printJSON(a.out, f)
+				return printJSON(a.out, wire.NewQuotas(quotas))
 			}
 			rows := [][]string{{"DIRECTORY", "MOST KEYS", "MOST BYTES"}}
 			for _, q := range quotas {

@@ -21,7 +21,7 @@ const maxHang = 3 * time.Second
 // increments its current term before it votes.
 type inbox struct {
 	toRaft chan raft.RPC
-	// gate is read-locked while a message waits for raft, and locked by stand and forgetSilentLeader.
+	// gate is read-locked while a message waits for raft, and locked by holdMessages.
 	gate sync.RWMutex
 }
 
@@ -138,13 +138,19 @@ func (c *Consensus) follows(t tenure) bool {
 	return c.raft.CurrentTerm() == t.term && c.raft.State() == raft.Follower && c.Leader() == t.leader
 }
 
-// stand makes raft stand for election if, after all earlier messages, the leader of is still gone. The gate keeps other
-// messages back meanwhile. Without it, raft could vote for another server first, and then depose that server.
-func (t *transport) stand(of tenure) {
+// holdMessages keeps new messages from raft until release is called, and waits until raft has processed all earlier ones.
+func (t *transport) holdMessages() (release func()) {
 	t.inbox.gate.Lock()
-	defer t.inbox.gate.Unlock()
 	// raft answers VerifyLeader after it has processed the last message that it received.
 	_ = t.c.waitFuture(t.c.ctx, t.c.raft.VerifyLeader())
+	return t.inbox.gate.Unlock
+}
+
+// stand makes raft stand for election if, after all earlier messages, the leader of is still gone. It holds other
+// messages back meanwhile. Otherwise raft could vote for another server first, and then depose that server.
+func (t *transport) stand(of tenure) {
+	release := t.holdMessages()
+	defer release()
 	if !t.c.gone(of) {
 		return
 	}
@@ -161,9 +167,8 @@ func (t *transport) forgetSilentLeader() {
 	if !stuck() {
 		return
 	}
-	t.inbox.gate.Lock()
-	defer t.inbox.gate.Unlock()
-	_ = t.c.waitFuture(t.c.ctx, t.c.raft.VerifyLeader()) // as in stand
+	release := t.holdMessages()
+	defer release()
 	if stuck() {
 		t.timeOut()
 	}

@@ -2,7 +2,6 @@ package testcluster
 
 import (
 	"context"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -126,11 +125,7 @@ func TestEveryRouteNeedsItsRight(t *testing.T) {
 		}
 		return string(a.Body)
 	}
-	sum := func(token string) string {
-		h := kv.HashToken(token)
-		return hex.EncodeToString(h[:])
-	}
-	must("POST", "/v1/auth/enable", fmt.Sprintf(`{"sha256":%q}`, sum("admin")))
+	must("POST", "/v1/auth/enable", fmt.Sprintf(`{"sha256":%q}`, hashOf("admin")))
 
 	// bearerOf returns a token with exactly these rights. Those on keys are for keys that begin with k.
 	bearers := map[string]bool{}
@@ -148,7 +143,7 @@ func TestEveryRouteNeedsItsRight(t *testing.T) {
 		if !bearers[name] {
 			quoted := func(s []string) string { b, _ := json.Marshal(append([]string{}, s...)); return string(b) }
 			must("PUT", "/v1/auth/policies/"+name, fmt.Sprintf(`{"prefixes":[{"prefix":"k","rights":%s}],"cluster":%s}`, quoted(onKeys), quoted(onCluster)))
-			must("PUT", "/v1/auth/tokens/"+name, fmt.Sprintf(`{"policy":%q,"sha256":%q}`, name, sum(name)))
+			must("PUT", "/v1/auth/tokens/"+name, fmt.Sprintf(`{"policy":%q,"sha256":%q}`, name, hashOf(name)))
 			bearers[name] = true
 		}
 		return name
@@ -160,8 +155,8 @@ func TestEveryRouteNeedsItsRight(t *testing.T) {
 		})
 	}
 	bearerOf(nil)
-	must("PUT", "/v1/auth/tokens/expired", fmt.Sprintf(`{"policy":"may-","sha256":%q,"expires_at":"2020-01-01T00:00:00Z"}`, sum("expired")))
-	must("PUT", "/v1/auth/tokens/revoked", fmt.Sprintf(`{"policy":"may-","sha256":%q}`, sum("revoked")))
+	must("PUT", "/v1/auth/tokens/expired", fmt.Sprintf(`{"policy":"may-","sha256":%q,"expires_at":"2020-01-01T00:00:00Z"}`, hashOf("expired")))
+	must("PUT", "/v1/auth/tokens/revoked", fmt.Sprintf(`{"policy":"may-","sha256":%q}`, hashOf("revoked")))
 	must("DELETE", "/v1/auth/tokens/revoked", "")
 
 	// The hashes of all data would confirm a guess of a value.

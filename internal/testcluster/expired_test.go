@@ -1,21 +1,17 @@
 package testcluster
 
 import (
-	"encoding/hex"
 	"fmt"
 	"net/http"
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/settkv/sett/kv"
 )
 
 // A token that has ended stays ended while its node restarts and doesn't know the time yet.
 func TestExpiredTokensStayExpiredThroughRestarts(t *testing.T) {
 	c := Start(t, 1, seedOf(t))
 	n := c.Nodes[0]
-	as := func(token string) http.Header { return http.Header{"Authorization": {"Bearer " + token}} }
 	admin := func(method, path, body string) {
 		t.Helper()
 		a, err := c.Do(t.Context(), n, Request{Method: method, Path: "/v1/auth/" + path, Body: body, Header: as("admin")})
@@ -23,13 +19,9 @@ func TestExpiredTokensStayExpiredThroughRestarts(t *testing.T) {
 			t.Fatalf("%s %s: %v %d %s", method, path, err, a.Status, a.Body)
 		}
 	}
-	sum := func(token string) string {
-		h := kv.HashToken(token)
-		return hex.EncodeToString(h[:])
-	}
-	admin("POST", "enable", fmt.Sprintf(`{"sha256":%q}`, sum("admin")))
+	admin("POST", "enable", fmt.Sprintf(`{"sha256":%q}`, hashOf("admin")))
 	admin("PUT", "policies/all", `{"prefixes":[{"prefix":"","rights":["read","write"]}],"cluster":[]}`)
-	admin("PUT", "tokens/short", fmt.Sprintf(`{"policy":"all","sha256":%q,"expires_at":%q}`, sum("short"), time.Now().Add(time.Second).UTC().Format(time.RFC3339Nano)))
+	admin("PUT", "tokens/short", fmt.Sprintf(`{"policy":"all","sha256":%q,"expires_at":%q}`, hashOf("short"), time.Now().Add(time.Second).UTC().Format(time.RFC3339Nano)))
 	requests := []Request{
 		{Method: "PUT", Path: "/v1/kv/k", Body: "v"}, {Method: "GET", Path: "/v1/kv/k"}, {Method: "GET", Path: "/v1/kv/k?consistency=leader"},
 		{Method: "POST", Path: "/v1/txn", Body: `{"then":[{"get":{"key":"k"}}]}`},

@@ -18,15 +18,19 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
+// hashOf returns the hash of a token as requests carry it.
+func hashOf(token string) string {
+	h := kv.HashToken(token)
+	return hex.EncodeToString(h[:])
+}
+
+// as returns the header of a request with a token.
+func as(token string) http.Header { return http.Header{"Authorization": {"Bearer " + token}} }
+
 // A request that lasts longer than its token, or that came to a node before it knew of tokens, gets no further than others.
 func TestTokensThatEndDuringRequests(t *testing.T) {
 	c := StartWith(t, 3, seedOf(t), productionTimeouts)
 	put(t, c, c.Nodes[0], "k", "v")
-	sum := func(token string) string {
-		h := kv.HashToken(token)
-		return hex.EncodeToString(h[:])
-	}
-	as := func(token string) http.Header { return http.Header{"Authorization": {"Bearer " + token}} }
 	admin := func(method, path, body string) {
 		t.Helper()
 		a, err := c.Do(t.Context(), c.Nodes[0], Request{Method: method, Path: "/v1/auth/" + path, Body: body, Header: as("admin")})
@@ -34,7 +38,7 @@ func TestTokensThatEndDuringRequests(t *testing.T) {
 			t.Fatalf("%s %s: %v %d %s", method, path, err, a.Status, a.Body)
 		}
 	}
-	admin("POST", "enable", fmt.Sprintf(`{"sha256":%q}`, sum("admin")))
+	admin("POST", "enable", fmt.Sprintf(`{"sha256":%q}`, hashOf("admin")))
 	admin("PUT", "policies/all", `{"prefixes":[{"prefix":"","rights":["read","write","watch"]}],"cluster":[]}`)
 
 	// A node that joins has not applied yet that requests need a token.
@@ -69,7 +73,7 @@ func TestTokensThatEndDuringRequests(t *testing.T) {
 
 	// A watch ends with its token.
 	end := time.Now().Add(3 * time.Second).UTC().Format(time.RFC3339Nano)
-	admin("PUT", "tokens/short", fmt.Sprintf(`{"policy":"all","sha256":%q,"expires_at":%q}`, sum("short"), end))
+	admin("PUT", "tokens/short", fmt.Sprintf(`{"policy":"all","sha256":%q,"expires_at":%q}`, hashOf("short"), end))
 	watch := open("GET", "/v1/watch", "short", nil)
 	defer watch.Body.Close()
 	if b, err := io.ReadAll(watch.Body); err != nil || !strings.Contains(string(b), string(kv.CodeUnauthenticated)) {
@@ -77,7 +81,7 @@ func TestTokensThatEndDuringRequests(t *testing.T) {
 	}
 
 	// So does a bulk load.
-	admin("PUT", "tokens/loader", fmt.Sprintf(`{"policy":"all","sha256":%q}`, sum("loader")))
+	admin("PUT", "tokens/loader", fmt.Sprintf(`{"policy":"all","sha256":%q}`, hashOf("loader")))
 	body, lines := io.Pipe()
 	go func() {
 		_, _ = fmt.Fprintln(lines, `{"key":"first","value":"v"}`)
@@ -110,14 +114,10 @@ func TestRepeatAfterTokensAreEnabled(t *testing.T) {
 		}
 		return a
 	}
-	sum := func(token string) string {
-		h := kv.HashToken(token)
-		return hex.EncodeToString(h[:])
-	}
 	send("PUT", "/v1/auth/policies/all", "", `{"prefixes":[{"prefix":"","rights":["read","write"]}],"cluster":[]}`)
-	send("PUT", "/v1/auth/tokens/writer", "", fmt.Sprintf(`{"policy":"all","sha256":%q}`, sum("writer")))
+	send("PUT", "/v1/auth/tokens/writer", "", fmt.Sprintf(`{"policy":"all","sha256":%q}`, hashOf("writer")))
 	first := send("POST", "/v1/kv/n?op=incr", "writer", "")
-	send("POST", "/v1/auth/enable", "", fmt.Sprintf(`{"sha256":%q}`, sum("admin")))
+	send("POST", "/v1/auth/enable", "", fmt.Sprintf(`{"sha256":%q}`, hashOf("admin")))
 	if again := send("POST", "/v1/kv/n?op=incr", "writer", ""); string(again.Body) != string(first.Body) {
 		t.Errorf("the first answer was %s, the second %s", first.Body, again.Body)
 	}
@@ -199,7 +199,6 @@ func (noBackup) Header() kv.BackupHeader { return kv.BackupHeader{} }
 func TestRightsHoldOnAllNodesAtOnce(t *testing.T) {
 	seed := seedOf(t)
 	c := StartWith(t, 3, seed, productionTimeouts)
-	as := func(token string) http.Header { return http.Header{"Authorization": {"Bearer " + token}} }
 	change := func(n *Node, change kv.AccessChange) {
 		t.Helper()
 		if _, err := n.Running().Replica().Own().ChangeAccess(t.Context(), change, kv.Once{}, &kv.Work{}); err != nil {
@@ -245,14 +244,9 @@ func TestRestoreEndsWithItsToken(t *testing.T) {
 	files, _ := c.backups(rng)
 	c.scribble(rng, 20)
 	old := c.content()
-	sum := func(token string) string {
-		h := kv.HashToken(token)
-		return hex.EncodeToString(h[:])
-	}
-	as := func(token string) http.Header { return http.Header{"Authorization": {"Bearer " + token}} }
-	c.must(0, Request{Method: "POST", Path: "/v1/auth/enable", Body: fmt.Sprintf(`{"sha256":%q}`, sum("admin"))})
+	c.must(0, Request{Method: "POST", Path: "/v1/auth/enable", Body: fmt.Sprintf(`{"sha256":%q}`, hashOf("admin"))})
 	c.must(0, Request{Method: "PUT", Path: "/v1/auth/policies/backups", Body: `{"prefixes":[],"cluster":["snapshots"]}`, Header: as("admin")})
-	c.must(0, Request{Method: "PUT", Path: "/v1/auth/tokens/backups", Body: fmt.Sprintf(`{"policy":"backups","sha256":%q}`, sum("backups")), Header: as("admin")})
+	c.must(0, Request{Method: "PUT", Path: "/v1/auth/tokens/backups", Body: fmt.Sprintf(`{"policy":"backups","sha256":%q}`, hashOf("backups")), Header: as("admin")})
 	body := &half{r: bytes.NewReader(files), do: func() {
 		c.must(0, Request{Method: "DELETE", Path: "/v1/auth/tokens/backups", Header: as("admin")})
 	}}

@@ -207,8 +207,10 @@ func (n *Node) open(ctx context.Context) (err error) {
 		Envelope: n.fsm, LeaderCommand: n.leaderCommand, Resolve: n.resolve,
 		HeartbeatTimeout: n.opts.HeartbeatTimeout,
 		SnapshotInterval: n.cfg.SnapshotInterval, SnapshotThreshold: n.cfg.SnapshotThreshold,
-		SnapshotThresholdBytes: n.cfg.SnapshotThresholdBytes, TrailingLogs: n.cfg.TrailingLogs, TrailingLogsBytes: n.cfg.TrailingLogsBytes,
-		InstallRate: n.cfg.InstallRate, DiskFull: disk{n}.Full,
+		SnapshotThresholdBytes: n.cfg.SnapshotThresholdBytes, TrailingLogsBytes: n.cfg.TrailingLogsBytes,
+		// The newest entry always stays, so 1 keeps as much as 0, which consensus takes for its default.
+		TrailingLogs: max(n.cfg.TrailingLogs, 1),
+		InstallRate:  n.cfg.InstallRate, DiskFull: disk{n}.Full,
 		// A snapshot's label and its data are in one folder. fsm.Open has checked that the data covers the newest snapshot.
 		NoSnapshotRestoreOnStart: true,
 		MaxInflightBytes:         n.cfg.MaxInflightBytes, Logger: n.log,

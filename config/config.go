@@ -48,6 +48,8 @@ type Config struct {
 	// ClusterSecrets and ClusterSecretFile are two ways to give the cluster secrets; see Secrets.
 	ClusterSecrets    [][]byte
 	ClusterSecretFile string
+	// gossipSecrets are the secrets of the deprecated gossip-key. Load copies them to ClusterSecrets.
+	gossipSecrets [][]byte
 	// Insecure allows plain text between nodes on other machines. Without it, they need a cluster secret.
 	Insecure bool
 	// TLS is for clients. Without a certificate they use plain text.
@@ -124,6 +126,11 @@ type TLS struct {
 
 // Badger is the tuning of the data store's Badger. Sizes are in bytes.
 type Badger struct {
+	// Path is the folder of the data store. If it is empty, the data store is in DataDir.
+	Path string
+	// These settings of a Badger plugin are accepted and change nothing.
+	enabled, singleBucket bool
+
 	// SyncWrites syncs every commit of the data store. Acknowledged writes are durable without
 	// it, because the Raft log is always synced.
 	SyncWrites bool

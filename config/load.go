@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -157,6 +158,13 @@ func ignoredVariable(key string) bool {
 // change and its source.
 func (l *Loaded) check() error {
 	c := &l.Config
+	if len(c.gossipSecrets) > 0 {
+		if len(c.ClusterSecrets) > 0 || c.ClusterSecretFile != "" {
+			return l.conflict("gossip-key", "cannot go with cluster-secret or cluster-secret-file: it is another way to give the same secret")
+		}
+		l.warn("gossip-key", "is deprecated: it serves as the cluster secret; use cluster-secret or cluster-secret-file")
+		c.ClusterSecrets, l.sources["cluster-secret"] = c.gossipSecrets, "from gossip-key"
+	}
 	for _, a := range []struct{ name, addr string }{{"raft-addr", c.RaftAddr}, {"gossip-addr", c.GossipAddr}} {
 		if !IsLoopback(a.addr) && len(c.ClusterSecrets) == 0 && c.ClusterSecretFile == "" && !c.Insecure {
 			return l.conflict(a.name, "is open to other machines, and without a cluster secret they could read and change all data: "+
@@ -171,6 +179,8 @@ func (l *Loaded) check() error {
 		return l.conflict("tls-cert", "and tls-key go together: set both, or neither")
 	case c.TLS.ClientCA != "" && c.TLS.Cert == "":
 		return l.conflict("tls-client-ca", "needs tls-cert and tls-key")
+	case c.Badger.Path != "" && contains(c.Badger.Path, c.DataDir):
+		return l.conflict("badger.path", "must not be data-dir (%s) or contain it: choose a folder beside it", c.DataDir)
 	case c.BootstrapExpect == 1 && c.Nonvoter:
 		return l.conflict("nonvoter", "cannot go with bootstrap-expect 1: a cluster of one needs its one voter")
 	case c.RemoveDeadAfter != 0 && c.RemoveDeadAfter <= c.ReplaceAfter:
@@ -197,6 +207,14 @@ func (l *Loaded) check() error {
 		c.Badger.ValueThreshold = MinValueThreshold
 	}
 	return nil
+}
+
+// contains reports whether path is the folder dir or lies in it.
+func contains(dir, path string) bool {
+	dir, dirErr := filepath.Abs(dir)
+	path, pathErr := filepath.Abs(path)
+	rel, err := filepath.Rel(dir, path)
+	return errors.Join(dirErr, pathErr, err) == nil && filepath.IsLocal(rel)
 }
 
 func (l *Loaded) warn(name, format string, args ...any) {

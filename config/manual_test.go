@@ -102,10 +102,14 @@ then they form a cluster, once. With only ` + "`join`" + ` it is taken in by the
 `
 
 const manualTail = `
-Names are those of Badger. The defaults fit a container of 512 MiB, together with ` + "`GOMEMLIMIT=200MiB`" + ` in the
-environment, which the image sets: the engine keeps about as much again outside the Go heap. [tuning.md](tuning.md) shows what each setting does, measured, and has a profile for 16 GiB.
+Names are those of Badger. The defaults fit a container of 512 MiB. A node limits the Go runtime to half of its control
+group's memory, unless ` + "`GOMEMLIMIT`" + ` is set; the other half caches the tables. [tuning.md](tuning.md) shows what each setting does, measured, and has a profile for 16 GiB.
 
-What a Badger user may miss here: values never leave the LSM tree, because collecting a value log moves data
+The ` + "`badger:`" + ` block of a Badger plugin's configuration is accepted as it is. With ` + "`badger.path`" + `, the folder ` + "`state`" + ` in
+` + "`data-dir`" + ` is a link to that path, and the commands for a stopped node follow it. To move an existing data store there,
+stop the node, move the content of ` + "`state`" + `, and set the path. Copy or empty both folders together.
+
+Values never leave the LSM tree, because collecting a value log moves data
 and can lose it in a power cut; big values are stored in pieces instead, so ` + "`value_threshold`" + ` only has a
 lower bound. The Raft log has a database of its own, always synced, whose tuning is not a setting.
 

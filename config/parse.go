@@ -1,6 +1,7 @@
 package config
 
 import (
+	"crypto/sha256"
 	"crypto/tls"
 	"encoding/base64"
 	"errors"
@@ -166,6 +167,19 @@ func boolean() valueType[bool] {
 		}
 		return v, nil
 	}, strconv.FormatBool}
+}
+
+// onlyTrue is the type of a boolean that must be true, for the given reason.
+func onlyTrue(reason string) valueType[bool] {
+	t := boolean()
+	t.parse = func(s string) (bool, error) {
+		v, err := boolean().parse(s)
+		if err == nil && !v {
+			err = errors.New("want true: " + reason)
+		}
+		return v, err
+	}
+	return t
 }
 
 // integer is the type of a whole number from low to high, both included.
@@ -362,4 +376,21 @@ func secret() valueType[[]byte] {
 		}
 		return b, nil
 	}, func([]byte) string { return "(redacted)" }}
+}
+
+// gossipKey is the type of a key in base64 that serves as a cluster secret. A key that is too short for a secret is hashed.
+func gossipKey() valueType[[]byte] {
+	t := secret()
+	t.parse = func(s string) ([]byte, error) {
+		b, err := base64.StdEncoding.DecodeString(s)
+		switch {
+		case err == nil && isSecret(b):
+			return b, nil
+		case err == nil && isKey(b):
+			sum := sha256.Sum256(b)
+			return sum[:], nil
+		}
+		return nil, errors.New("want 16, 24 or 32 bytes in base64; or set cluster-secret to the output of: sett secret new")
+	}
+	return t
 }

@@ -77,7 +77,7 @@ func nodeSettings() []setting {
 		{name: "id", defDoc: "host name", binding: bind(name(), func(c *Config) *string { return &c.ID }),
 			help: "name of the node, for people and for the API; kept in the data folder, where a different one is refused later"},
 		{name: "data-dir", def: "./sett-data", binding: bind(path(), func(c *Config) *string { return &c.DataDir }),
-			help: "folder of everything durable; locked, one process at a time"},
+			help: "folder of everything durable, except a data store in badger.path; locked, one process at a time"},
 		{name: "http-addr", def: "127.0.0.1:8080", binding: bind(address(), func(c *Config) *string { return &c.HTTPAddr }),
 			help: "where to listen for clients"},
 		{name: "http-advertise", defDoc: "from http-addr", binding: bind(peer(true), func(c *Config) *string { return &c.HTTPAdvertise }),
@@ -102,6 +102,8 @@ func nodeSettings() []setting {
 			help: "what all nodes of the cluster share, from `sett secret new`: it encrypts and authenticates everything between them; more than one for rotation, a node shows the first and accepts all"},
 		{name: "cluster-secret-file", defDoc: "none", binding: bind(path(), func(c *Config) *string { return &c.ClusterSecretFile }),
 			help: "file with the cluster secrets, one a line, instead of cluster-secret"},
+		{name: "gossip-key", defDoc: "none", secret: true, binding: bindList(gossipKey(), func(c *Config) *[][]byte { return &c.gossipSecrets }),
+			help: "deprecated: use cluster-secret. Keys of 16, 24 or 32 bytes, which serve as the cluster secrets"},
 		{name: "insecure", def: "false", binding: bind(boolean(), func(c *Config) *bool { return &c.Insecure }),
 			help: "let nodes talk in plain text over a network; otherwise a node that is open to other machines doesn't start without a cluster secret"},
 		{name: "tls-cert", defDoc: "none", binding: bind(path(), func(c *Config) *string { return &c.TLS.Cert }),
@@ -119,7 +121,7 @@ func nodeSettings() []setting {
 		{name: "snapshot-threshold-bytes", def: "64MiB", binding: bind(size[uint64](1<<20, 1<<40), func(c *Config) *uint64 { return &c.SnapshotThresholdBytes }),
 			help: "bytes of log after which a Raft snapshot is due"},
 		{name: "trailing-logs", def: "8192", binding: bind(integer[uint64](0, math.MaxInt32), func(c *Config) *uint64 { return &c.TrailingLogs }),
-			help: "entries of log kept behind a Raft snapshot, for followers that lag"},
+			help: "entries of log kept behind a Raft snapshot, for followers that lag; with 0 only the newest entry of the log stays"},
 		{name: "trailing-logs-bytes", def: "32MiB", binding: bind(size[uint64](1<<20, 1<<40), func(c *Config) *uint64 { return &c.TrailingLogsBytes }),
 			help: "bytes of log kept behind a Raft snapshot, if that is less than trailing-logs entries"},
 		{name: "install-rate", def: "32MiB", binding: bind(size[uint64](1<<20, 1<<40), func(c *Config) *uint64 { return &c.InstallRate }),
@@ -182,14 +184,14 @@ func nodeSettings() []setting {
 
 func badgerSettings() []setting {
 	return []setting{
+		{name: "badger.enabled", def: "true", binding: bind(onlyTrue("Badger is the only storage engine; for a node without a disk, set badger.memory_mode"), func(c *Config) *bool { return &c.Badger.enabled }),
+			help: "must be true: Badger is the only storage engine"},
+		{name: "badger.single_bucket_mode", def: "true", binding: bind(boolean(), func(c *Config) *bool { return &c.Badger.singleBucket }),
+			help: "has no effect: " + oneDatabase, idle: func(*Config) string { return oneDatabase }},
+		{name: "badger.path", defDoc: "state in data-dir", binding: bind(path(), func(c *Config) *string { return &c.Badger.Path }),
+			help: "folder of the data store, one for each node; data-dir keeps the Raft log and the node's identity", idle: inMemory},
 		{name: "badger.sync_writes", def: "false", binding: bind(boolean(), func(c *Config) *bool { return &c.Badger.SyncWrites }),
-			help: "fsync each commit of the data store as well; acknowledged writes are on disk either way, in the Raft log",
-			idle: func(c *Config) string {
-				if c.Badger.MemoryMode {
-					return "badger.memory_mode is true"
-				}
-				return ""
-			}},
+			help: "fsync each commit of the data store as well; acknowledged writes are on disk either way, in the Raft log", idle: inMemory},
 		{name: "badger.memory_mode", def: "false", binding: bind(boolean(), func(c *Config) *bool { return &c.Badger.MemoryMode }),
 			help: "keep data and Raft log in memory only (/dev/shm); a node that restarts gets its data from the others, and the cluster loses everything if a majority of the machines restarts"},
 		{name: "badger.mem_table_size", def: "8MiB", binding: bind(size[int64](minMemTableBytes, 128<<20), func(c *Config) *int64 { return &c.Badger.MemTableBytes }),
@@ -224,6 +226,15 @@ func badgerSettings() []setting {
 			binding: bind(seconds(duration(time.Second, 24*time.Hour)), func(c *Config) *time.Duration { return &c.Badger.GCInterval }),
 			help:    "how often to collect", idle: withoutGC},
 	}
+}
+
+const oneDatabase = "all keys are in one database, and a bucket is a prefix of keys"
+
+func inMemory(c *Config) string {
+	if !c.Badger.MemoryMode {
+		return ""
+	}
+	return "badger.memory_mode is true"
 }
 
 func withoutTLS(c *Config) string {

@@ -2,12 +2,13 @@ package node
 
 import (
 	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/kv"
 )
 
-// disk implements replica.Disk for both databases, which are on the same disk.
+// disk implements replica.Disk for both databases. With badger.path they may be on two disks.
 type disk struct{ n *Node }
 
 func (d disk) Full() bool  { return d.n.logs.Full() || d.n.store.Engine().Full() }
@@ -19,6 +20,9 @@ func (d disk) Status() kv.DiskStatus {
 	s := kv.DiskStatus{
 		DataBytes: lsm + vlog, WALBytes: vlog, LogBytes: d.n.logs.DiskBytes(), LiveBytes: info.LiveBytes, HistoryBytes: info.HistoryBytes,
 		FreeBytes: d.n.logs.FreeBytes(), Full: d.Full(),
+	}
+	if free, err := engine.FreeBytes(d.n.folder.path(stateName)); err == nil {
+		s.FreeBytes = min(s.FreeBytes, free)
 	}
 	var all uint64
 	for _, dir := range d.n.folder.places() {

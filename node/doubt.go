@@ -56,7 +56,9 @@ func (n *Node) settleDoubt(ctx context.Context, found error, l net.Listener) err
 		if !sleep.For(ctx, pause) {
 			return ctx.Err()
 		}
-		engine.DropCached(n.folder.dir)
+		for _, dir := range n.folder.places() {
+			engine.DropCached(dir)
+		}
 		err := n.openStores(ctx)
 		if !isDamage(err) {
 			if err == nil {

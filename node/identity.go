@@ -67,6 +67,8 @@ func (id identity) sum() (uint32, error) {
 type folder struct {
 	dir  string
 	lock *flock.Flock
+	// storeLock locks badger.path. It is nil without that setting.
+	storeLock *flock.Flock
 }
 
 // openFolder locks the data folder, and creates it if it doesn't exist. It rejects a folder with other files that is not
@@ -121,7 +123,13 @@ func (f *folder) path(name ...string) string {
 	return filepath.Join(append([]string{f.dir}, name...)...)
 }
 
-func (f *folder) close() error { return f.lock.Close() }
+func (f *folder) close() error {
+	var err error
+	if f.storeLock != nil {
+		err = f.storeLock.Close()
+	}
+	return errors.Join(err, f.lock.Close())
+}
 
 // identify reads the identity, or creates one for a new folder. It replaces an identity without any data: either the
 // identity was never used, or the server has lost its log and its votes, on which the other servers still rely.
@@ -217,14 +225,15 @@ func (f *folder) putAside(id identity) (identity, error) {
 	return f.writeIdentity(id)
 }
 
-// moveTo moves a file or folder into the folder aside. A mount point can't be moved. Its content is moved into a new
-// folder on the same volume, with the name of aside.
+// moveTo moves a file or folder into the folder aside. A mount point or a link to a folder stays. Its content is moved into
+// a new folder on the same volume, with the name of aside.
 func moveTo(aside, path string) error {
-	err := os.Rename(path, filepath.Join(aside, filepath.Base(path)))
-	if !errors.Is(err, syscall.EBUSY) {
-		return err
+	if !isLinkedFolder(path) {
+		if err := os.Rename(path, filepath.Join(aside, filepath.Base(path))); !errors.Is(err, syscall.EBUSY) {
+			return err
+		}
 	}
-	entries, err := os.ReadDir(path)
+	names, err := storeEntries(path)
 	if err != nil {
 		return err
 	}
@@ -232,11 +241,8 @@ func moveTo(aside, path string) error {
 	if err := os.Mkdir(within, 0o700); err != nil {
 		return err
 	}
-	for _, e := range entries {
-		if e.Name() == "lost+found" || strings.HasPrefix(e.Name(), lostPrefix) {
-			continue
-		}
-		if err := os.Rename(filepath.Join(path, e.Name()), filepath.Join(within, e.Name())); err != nil {
+	for _, name := range names {
+		if err := os.Rename(filepath.Join(path, name), filepath.Join(within, name)); err != nil {
 			return err
 		}
 	}

@@ -32,12 +32,12 @@ func (f *folder) inMemory(name string) string {
 	return target
 }
 
-// places returns the folders that hold the node's files: the data folder, and the stores in it that are links, as in
-// memory mode.
+// places returns the folders that hold the node's files: the data folder, and the stores in it that are links to other
+// places, as in memory mode.
 func (f *folder) places() []string {
 	dirs := []string{f.dir}
 	for _, name := range []string{raftName, stateName} {
-		if _, err := os.Readlink(f.path(name)); err == nil {
+		if _, inside := relativeTo(f.dir, f.path(name)); !inside && isLinkedFolder(f.path(name)) {
 			dirs = append(dirs, f.path(name))
 		}
 	}

@@ -90,6 +90,11 @@ func (n *Node) openStores(ctx context.Context) error {
 	if err := n.folder.placeStores(b.MemoryMode); err != nil {
 		return err
 	}
+	if !b.MemoryMode {
+		if err := n.folder.placeData(b.Path); err != nil {
+			return err
+		}
+	}
 	// Both stores open at the same time, because after a crash each replays its write-ahead log.
 	logs := make(chan error, 1)
 	go func() {

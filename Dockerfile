@@ -18,10 +18,7 @@ FROM scratch AS base
 COPY --from=empty --chown=65532:65532 /empty /data
 COPY --from=empty --chown=65532:65532 /empty /tmp
 COPY --from=empty --chown=65532:65532 /empty /secret
-# The limit of the Go heap fits a container of 512 MiB: the storage engine keeps
-# as much again outside of it.
-ENV GOMEMLIMIT=200MiB \
-    SETT_DATA_DIR=/data/sett \
+ENV SETT_DATA_DIR=/data/sett \
     SETT_HTTP_ADDR=0.0.0.0:8080 \
     SETT_RAFT_ADDR=0.0.0.0:7000 \
     SETT_GOSSIP_ADDR=0.0.0.0:7946

@@ -38,7 +38,6 @@ x-environment: &environment
   SETT_JOIN: node1:7946,node2:7946,node3:7946
   SETT_CLUSTER_SECRET_FILE: /secret/cluster
   SETT_LOG_FORMAT: text
-  GOMEMLIMIT: 200MiB
 
 services:
   # Makes the secret with which the nodes recognize each other, and keeps it at later starts.

@@ -110,6 +110,7 @@ func serve(ctx context.Context, loaded *config.Loaded, log *slog.Logger, exit fu
 	for _, w := range loaded.Warnings {
 		log.Warn("setting", "warning", w)
 	}
+	limitMemory(ctx, log)
 	if addr := loaded.Config.DebugAddr; addr != "" {
 		debug, err := serveDebug(addr)
 		if err != nil {

@@ -14,15 +14,21 @@ type disk struct{ n *Node }
 func (d disk) Full() bool  { return d.n.logs.Full() || d.n.store.Engine().Full() }
 func (d disk) Room() int64 { return d.n.store.Engine().Room() }
 
+// freeBytes returns the free space of the disk that has less.
+func (d disk) freeBytes() uint64 {
+	free := d.n.logs.FreeBytes()
+	if data, err := engine.FreeBytes(d.n.folder.path(stateName)); err == nil {
+		free = min(free, data)
+	}
+	return free
+}
+
 func (d disk) Status() kv.DiskStatus {
 	lsm, vlog := d.n.store.Engine().Sizes()
 	info := d.n.fsm.Info()
 	s := kv.DiskStatus{
 		DataBytes: lsm + vlog, WALBytes: vlog, LogBytes: d.n.logs.DiskBytes(), LiveBytes: info.LiveBytes, HistoryBytes: info.HistoryBytes,
-		FreeBytes: d.n.logs.FreeBytes(), Full: d.Full(),
-	}
-	if free, err := engine.FreeBytes(d.n.folder.path(stateName)); err == nil {
-		s.FreeBytes = min(s.FreeBytes, free)
+		FreeBytes: d.freeBytes(), Full: d.Full(),
 	}
 	var all uint64
 	for _, dir := range d.n.folder.places() {

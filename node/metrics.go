@@ -95,8 +95,8 @@ func newMetrics(n *Node, reg *prometheus.Registry) *metrics {
 	gauge("sett_history_bytes", "Size of the old revisions on this node, without the data store's overhead.", func() float64 {
 		return float64(n.fsm.Info().HistoryBytes)
 	})
-	gauge("sett_disk_free_bytes", "Bytes that can still be written to the disk of the data folder.", func() float64 {
-		return float64(n.logs.FreeBytes())
+	gauge("sett_disk_free_bytes", "Bytes that can still be written to the disk of the data folder, or to that of badger.path if it has less.", func() float64 {
+		return float64(disk{n}.freeBytes())
 	})
 	gauge("sett_install_received_bytes", "Bytes that have arrived of the snapshot that this node is installing, 0 if there is none.", func() float64 {
 		received, _ := n.store.Installing()

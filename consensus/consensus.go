@@ -164,8 +164,8 @@ type Consensus struct {
 
 	staleQuorum atomic.Bool // this server took entries or a snapshot as a candidate; see votes
 
-	transferMu   sync.Mutex   // held while a leadership transfer runs
-	blockedSince atomic.Int64 // UnixNano since when raft returns only ErrLeadershipTransferInProgress, else 0
+	transferMu sync.Mutex // held while a leadership transfer runs
+	blocked    blockage
 
 	fatalOnce sync.Once
 	ctx       context.Context // ends when Shutdown begins to stop the goroutines

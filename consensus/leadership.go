@@ -220,19 +220,27 @@ func (c *Consensus) waitFuture(ctx context.Context, f raft.Future) error {
 // noteTransferState detects a leadership transfer that raft never ends (hashicorp/raft #696). The node would
 // remain leader and reject every proposal, so the process must be restarted.
 func (c *Consensus) noteTransferState(err error) {
+	if lasted := c.blocked.note(err, c.cfg.ElectionTimeout); lasted > 3*c.cfg.ElectionTimeout {
+		c.fatal(fmt.Errorf("a leadership transfer has not ended for %v (hashicorp/raft #696)", lasted))
+	}
+}
+
+// blockage measures for how long raft has returned nothing but ErrLeadershipTransferInProgress.
+type blockage struct {
+	mu    sync.Mutex
+	watch sleep.Stopwatch
+}
+
+// note records the result of a future and returns that duration. The time between two results counts as maxGap at most,
+// because the process may have been paused.
+func (b *blockage) note(err error, maxGap time.Duration) time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
-		if c.blockedSince.Load() != 0 {
-			c.blockedSince.Store(0)
-		}
-		return
+		b.watch = sleep.Stopwatch{}
+		return 0
 	}
-	now := time.Now().UnixNano()
-	if c.blockedSince.CompareAndSwap(0, now) {
-		return
-	}
-	if since := c.blockedSince.Load(); since != 0 && time.Duration(now-since) > 3*c.cfg.ElectionTimeout {
-		c.fatal(fmt.Errorf("a leadership transfer has not ended for %v (hashicorp/raft #696)", time.Duration(now-since)))
-	}
+	return b.watch.Read(maxGap)
 }
 
 // enqueueTimeout returns how long raft's main loop may take to accept a proposal of a request that ends with

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -511,4 +512,15 @@ func TestForeignClusterCantDisturb(t *testing.T) {
 	if now := tc.leader().c.Term(); now != term {
 		t.Errorf("a server of another cluster raised the term from %d to %d", term, now)
 	}
+}
+
+// TestPauseDuringATransferIsNotFatal: the process is paused between two proposals that one transfer rejects.
+func TestPauseDuringATransferIsNotFatal(t *testing.T) {
+	t.Parallel()
+	c := &Consensus{log: slog.New(slog.DiscardHandler), cfg: Config{
+		ElectionTimeout: 10 * time.Millisecond, OnFatal: func(err error) { t.Error(err) },
+	}}
+	c.noteTransferState(raft.ErrLeadershipTransferInProgress)
+	<-time.After(5 * c.cfg.ElectionTimeout)
+	c.noteTransferState(raft.ErrLeadershipTransferInProgress)
 }

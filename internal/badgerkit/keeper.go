@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/settkv/sett/internal/sleep"
 )
 
 var (
@@ -193,7 +195,7 @@ const (
 // Room waits until size more bytes can be written with StopBytes left free. If compactions don't free the space in
 // time, the Keeper fails. It fails at once if less than half of StopBytes would be left.
 func (k *Keeper) Room(size int64) error {
-	for began := time.Now(); ; {
+	for waited := new(sleep.Stopwatch); ; {
 		if err := k.measure(); err != nil {
 			return err
 		}
@@ -201,7 +203,7 @@ func (k *Keeper) Room(size int64) error {
 		switch {
 		case free >= need+stop:
 			return nil
-		case free < need+stop/2 || time.Since(began) > settleLooks*k.cfg.LookEvery:
+		case free < need+stop/2 || waited.Read(k.cfg.LookEvery) > settleLooks*k.cfg.LookEvery:
 			return k.Fail(k.noSpace())
 		}
 		select {
@@ -247,7 +249,12 @@ func (k *Keeper) noSpace() error {
 
 // watch measures the free space and detects hanging writes. It runs until the databases are closed, because Close
 // also waits for writes.
+//
+// A write that was in progress while the process was paused looks as old as the pause. So a write counts as hanging only
+// for the time in which this loop has run too.
 func (k *Keeper) watch() {
+	var awake sleep.Stopwatch
+	moved := make([]time.Duration, len(k.databases)) // the reading of awake when each database last made progress
 	for {
 		pause := k.cfg.LookEvery
 		if k.full.Load() {
@@ -261,8 +268,10 @@ func (k *Keeper) watch() {
 			return
 		case <-time.After(pause):
 		}
-		for _, d := range k.databases {
-			if _, still := d.Pending(); still > k.cfg.StallTimeout {
+		now := awake.Read(2 * k.cfg.LookEvery)
+		for i, d := range k.databases {
+			_, still := d.Pending()
+			if moved[i] = max(moved[i], now-still); now-moved[i] > k.cfg.StallTimeout {
 				_ = k.Fail(fmt.Errorf("%w: %s has made no progress for %v", ErrStalled, d.cfg.Name, still.Round(time.Millisecond)))
 			}
 		}

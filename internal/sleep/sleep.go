@@ -1,4 +1,4 @@
-// Package sleep waits for a time that a context can cut short.
+// Package sleep waits for a time that a context can cut short, and measures time without the pauses of the process.
 package sleep
 
 import (

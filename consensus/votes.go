@@ -2,8 +2,11 @@ package consensus
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/settkv/sett/kv"
 )
 
 // The keys under which raft stores its last vote.
@@ -47,4 +50,30 @@ func (s *votes) Set(key, val []byte) error {
 		return err
 	}
 	return s.StableStore.SetUint64([]byte(keyVoteTerm), s.term)
+}
+
+// admitCandidate lets raft consider the request of a candidate that is no voter in this server's configuration. It leaves
+// other messages unchanged.
+//
+// raft v1.8.0 rejects such a candidate. But this server may have been down while the candidate joined, and it learns the
+// newer configuration only from a leader, whose election may need its vote (Ongaro's thesis, 4.1). raft looks up the header's
+// ID in the configuration, and uses its Addr for everything else, so the request gets the ID of a known voter. A removed
+// server still deposes nobody: raft rejects candidates while it has a leader, and those with an older log.
+func (c *Consensus) admitCandidate(message any) {
+	var header *raft.RPCHeader
+	switch m := message.(type) {
+	case *raft.RequestPreVoteRequest:
+		header = &m.RPCHeader
+	case *raft.RequestVoteRequest:
+		if !m.LeadershipTransfer { // raft considers a transfer even while it has a leader
+			header = &m.RPCHeader
+		}
+	}
+	if header == nil {
+		return
+	}
+	voters := slices.DeleteFunc(c.Configuration(), func(s kv.Server) bool { return !s.Voter })
+	if len(voters) > 0 && !slices.ContainsFunc(voters, func(s kv.Server) bool { return s.ID == string(header.ID) }) {
+		header.ID = []byte(voters[0].ID)
+	}
 }

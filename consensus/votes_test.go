@@ -108,3 +108,21 @@ func TestCandidateWithNewVotersGivesUp(t *testing.T) {
 		})
 	}
 }
+
+// TestServerVotesForACandidateThatJoinedWhileItWasDown: two of the three voters run, and one has a configuration from before
+// the other became a voter.
+func TestServerVotesForACandidateThatJoinedWhileItWasDown(t *testing.T) {
+	t.Parallel()
+	withNonvoter := raft.DecodeConfiguration(voters("a", "b", "old", "new"))
+	withNonvoter.Servers[3].Suffrage = raft.Nonvoter
+	for name, known := range map[string][]byte{"unknown": voters("a", "b", "old"), "nonvoter": raft.EncodeConfiguration(withNonvoter)} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			tc := newEmptyCluster(t, nil)
+			first := &raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: known}
+			tc.resume("old", raft.NewInmemSnapshotStore(), 1, []*raft.Log{first})
+			tc.resume("new", raft.NewInmemSnapshotStore(), 1, []*raft.Log{first, {Index: 2, Term: 1, Type: raft.LogConfiguration, Data: voters("a", "old", "new")}})
+			tc.sameEverywhere()
+		})
+	}
+}

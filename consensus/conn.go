@@ -3,6 +3,7 @@ package consensus
 import (
 	"errors"
 	"net"
+	"os"
 	"time"
 )
 
@@ -27,7 +28,9 @@ const (
 // pipelining). So the first byte after a change of direction is the first byte of a message and tells its type.
 type conn struct {
 	net.Conn
+	link      *link
 	ioTimeout time.Duration
+	maxQuiet  time.Duration // see streamLayer
 	outbound  bool          // this server has dialed and sends the requests
 	ended     chan struct{} // receives a value when the connection is closed; nil if outbound
 
@@ -42,6 +45,7 @@ var errMessageTooBig = errors.New("a raft message exceeds its limit")
 
 // Close implements net.Conn.
 func (c *conn) Close() error {
+	c.link.sending.CompareAndSwap(c, nil)
 	err := c.Conn.Close()
 	select {
 	case c.ended <- struct{}{}:
@@ -53,6 +57,9 @@ func (c *conn) Close() error {
 // begin records the start of a request whose first byte is first.
 func (c *conn) begin(first byte) {
 	c.inMessage, c.snapshot, c.seen, c.began = true, first == rpcInstallSnapshot, 0, time.Now()
+	if c.snapshot && c.outbound {
+		c.link.sending.Store(c)
+	}
 }
 
 // deadline returns when the request must be complete, given its bytes so far.
@@ -95,11 +102,11 @@ func (c *conn) Read(b []byte) (int, error) {
 		// A connection may be idle for any time.
 		_ = c.Conn.SetReadDeadline(time.Time{})
 	case c.snapshot:
-		_ = c.Conn.SetReadDeadline(time.Now().Add(snapshotStall))
+		return c.readSnapshot(b)
 	default:
 		_ = c.Conn.SetReadDeadline(c.deadline())
 	}
-	n, err := c.Conn.Read(b)
+	n, err := c.receive(b)
 	if n == 0 {
 		return n, err
 	}
@@ -111,4 +118,33 @@ func (c *conn) Read(b []byte) (int, error) {
 		return 0, errMessageTooBig
 	}
 	return n, err
+}
+
+// receive reads bytes of a request, and records that the other server is alive.
+func (c *conn) receive(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if n > 0 {
+		now := time.Now()
+		c.link.heard.Store(&now)
+	}
+	return n, err
+}
+
+// readSnapshot reads bytes of a snapshot. It waits for snapshotStall, but only while the sender is heard on some
+// connection. raft's main loop waits for these bytes, so this server can't vote for the successor of a silent leader.
+func (c *conn) readSnapshot(b []byte) (int, error) {
+	for began := time.Now(); ; {
+		_ = c.Conn.SetReadDeadline(time.Now().Add(c.maxQuiet / 8))
+		n, err := c.receive(b)
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			return n, err
+		}
+		if n > 0 {
+			return n, nil
+		}
+		if waited := time.Since(began); waited > snapshotStall || min(waited, time.Since(*c.link.heard.Load())) > c.maxQuiet {
+			_ = c.Close() // raft reads again after an error, to discard the rest
+			return 0, err
+		}
+	}
 }

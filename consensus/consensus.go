@@ -206,7 +206,9 @@ func Open(cfg Config) (*Consensus, error) {
 
 	bridge := newLogBridge(c.log)
 	c.stream = &streamLayer{
-		Streams: cfg.Streams, ioTimeout: cfg.RPCTimeout, ended: make(chan struct{}, 1), addrs: make(map[raft.ServerAddress]string),
+		Streams: cfg.Streams, ioTimeout: cfg.RPCTimeout, ended: make(chan struct{}, 1), links: make(map[string]*link),
+		// A leader waits RPCTimeout for the response to a heartbeat, and sends the next one within HeartbeatTimeout.
+		maxQuiet: cfg.RPCTimeout + cfg.HeartbeatTimeout,
 	}
 	c.trans = newTransport(c, bridge.Named("net"))
 

@@ -12,6 +12,9 @@
 //     (Config.MaxInflightBytes), and so is each AppendEntries message.
 //   - Log for the installer: while a follower installs a snapshot, the leader keeps the log
 //     after it (logs.go).
+//   - No commit before a quorum: a majority forms without a commit and without the other servers. A follower
+//     that has a snapshot's entries gets no snapshot (install.go), a silent sender does not block its receiver
+//     (conn.go), and a server votes for candidates that joined while it was down (votes.go).
 //   - Heartbeats in the main loop: only raft's main loop changes the term, the role or the log.
 //     While it is busy, the inbox confirms the current leader without it (inbox.go).
 //   - One message at a time: one AppendEntries is in flight to each follower (transport.go).

@@ -43,6 +43,7 @@ func (t *transport) receive() {
 // deliver passes a message to raft. It drops a small one when its sender no longer waits for the answer. Otherwise
 // a late request to take over could depose a leader that has gone on after the transfer failed.
 func (t *transport) deliver(rpc raft.RPC) {
+	t.c.admitCandidate(rpc.Command)
 	var busy, late <-chan time.Time
 	a, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	if ok {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -19,10 +20,28 @@ import (
 type streamLayer struct {
 	*peer.Streams
 	ioTimeout time.Duration // bounds one message
-	ended     chan struct{} // receives a value when a connection that another server has opened is closed
+	// maxQuiet is how long the sender of a snapshot may be silent on all its connections.
+	maxQuiet time.Duration
+	ended    chan struct{} // receives a value when a connection that another server has opened is closed
 
 	mu    sync.Mutex
-	addrs map[raft.ServerAddress]string // by server id
+	links map[string]*link // by server id
+}
+
+// link is the state that all connections from and to one server share.
+type link struct {
+	addr    atomic.Pointer[string]    // the server's current address
+	heard   atomic.Pointer[time.Time] // when bytes of a request last came from the server
+	sending atomic.Pointer[conn]      // the open connection that carries a snapshot to the server, or nil
+}
+
+func (s *streamLayer) link(id string) *link {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.links[id] == nil {
+		s.links[id] = new(link)
+	}
+	return s.links[id]
 }
 
 var _ raft.StreamLayer = (*streamLayer)(nil)
@@ -33,14 +52,12 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &conn{Conn: c, ioTimeout: s.ioTimeout, ended: s.ended}, nil
+	return &conn{Conn: c, link: s.link(peer.Dialer(c)), ioTimeout: s.ioTimeout, maxQuiet: s.maxQuiet, ended: s.ended}, nil
 }
 
 // locate stores the current address of server id, and returns the address that raft must pass to Dial.
 func (s *streamLayer) locate(id raft.ServerID, addr string) raft.ServerAddress {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.addrs[raft.ServerAddress(id)] = addr
+	s.link(string(id)).addr.Store(&addr)
 	return raft.ServerAddress(id)
 }
 
@@ -52,14 +69,13 @@ func (e *dialError) Unwrap() error { return e.err }
 
 // Dial connects to a server. The argument server is a result of locate.
 func (s *streamLayer) Dial(server raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	s.mu.Lock()
-	to := peer.Target{Server: string(server), Addr: s.addrs[server]}
-	s.mu.Unlock()
+	link := s.link(string(server))
+	to := peer.Target{Server: string(server), Addr: *link.addr.Load()}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	c, err := s.Streams.Dial(ctx, to)
 	if err != nil {
 		return nil, &dialError{err}
 	}
-	return &conn{Conn: c, ioTimeout: s.ioTimeout, outbound: true}, nil
+	return &conn{Conn: c, link: link, ioTimeout: s.ioTimeout, outbound: true}, nil
 }

@@ -261,68 +261,6 @@ func (t *transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (ra
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-// InstallSnapshot sends a snapshot.
-func (t *transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	if !t.leads(args.Term) {
-		return errOldTerm
-	}
-	err := t.install(id, addr, args, resp, data)
-	if err != nil {
-		// An open snapshot keeps replaced values on disk, so it must not stay open while the server is silent. raft
-		// closes it a second time.
-		if c, ok := data.(io.Closer); ok {
-			_ = c.Close()
-		}
-		t.awaitAnswer(id, args.Term)
-	}
-	return err
-}
-
-// install sends a snapshot. Meanwhile the log after the snapshot is kept.
-func (t *transport) install(id raft.ServerID, addr raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	in := &install{has: args.LastLogIndex, size: uint64(args.Size)}
-	defer t.c.installing(string(id), in)()
-	t.c.opened()
-	sent := time.Now()
-	data = &pacedSnapshot{Reader: data, c: t.c, startBytes: in.startBytes, began: sent}
-	err := t.NetworkTransport.InstallSnapshot(id, t.target(id, addr), args, resp, data)
-	if err == nil && resp.Success && resp.Term == args.Term {
-		t.c.acks.record(string(id), ack{term: args.Term, sent: sent, toRaft: sent, match: args.LastLogIndex, matchTerm: args.LastLogTerm})
-	}
-	return err
-}
-
-// pacedSnapshot limits the rate at which a snapshot is sent, so that clients' requests go on beside it.
-//
-// The snapshot is sent at least twice as fast as the log grows, if disks and network can. Then the log that the follower
-// needs afterwards is at most half as long as the snapshot, and one installation is enough.
-type pacedSnapshot struct {
-	io.Reader
-	c          *Consensus
-	startBytes uint64 // meteredLogs.bytes at the start
-	began      time.Time
-	sent       uint64
-}
-
-// installPause is the time between two checks whether more of a snapshot may be sent.
-const installPause = 10 * time.Millisecond
-
-func (p *pacedSnapshot) Read(b []byte) (int, error) {
-	for {
-		due := uint64(time.Since(p.began).Seconds() * float64(p.c.cfg.InstallRate))
-		grown := p.c.logs.bytes.Load() - p.startBytes
-		if p.sent <= max(due, 2*grown) {
-			break
-		}
-		if !sleep.For(p.c.ctx, installPause) {
-			return 0, errStopping
-		}
-	}
-	n, err := p.Reader.Read(b)
-	p.sent += uint64(n)
-	return n, err
-}
-
 // ack holds the newest confirmations that this leader has from one server.
 type ack struct {
 	term uint64

@@ -44,7 +44,7 @@ func tryLateSnapshot(t *testing.T) bool {
 		if bytes.Contains(line, []byte("failed to install snapshot")) && (bytes.Contains(line, []byte("shake hands")) || bytes.Contains(line, []byte("dial"))) {
 			sent.Store(false)
 		}
-		if bytes.Contains(line, []byte("installing snapshot on")) && !sent.Swap(true) {
+		if bytes.Contains(line, []byte("sending a snapshot")) && !sent.Swap(true) {
 			held.Store(leader.Running().FSM().Info().Applied)
 			c.Net.SetDelay(leader.ID, victim.ID, late, 0)
 			time.AfterFunc(200*time.Millisecond, func() {

@@ -1,0 +1,133 @@
+package consensus
+
+import (
+	"context"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/settkv/sett/internal/sleep"
+)
+
+// InstallSnapshot sends a snapshot.
+func (t *transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	if !t.leads(args.Term) {
+		return errOldTerm
+	}
+	err := t.install(id, addr, args, resp, data)
+	if err != nil {
+		// An open snapshot keeps replaced values on disk, so it must not stay open while the server is silent. raft
+		// closes it a second time.
+		if c, ok := data.(io.Closer); ok {
+			_ = c.Close()
+		}
+		t.awaitAnswer(id, args.Term)
+	}
+	return err
+}
+
+// install sends a snapshot, unless the follower has its last entry. Meanwhile the log after the snapshot is kept.
+func (t *transport) install(id raft.ServerID, addr raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	in := &install{has: args.LastLogIndex, size: uint64(args.Size)}
+	defer t.c.installing(string(id), in)()
+	t.c.opened()
+	if has, err := t.probe(id, addr, args); err != nil || has.Success || has.Term > args.Term {
+		resp.Term, resp.Success = has.Term, has.Success
+		return err
+	}
+	t.c.log.Info("sending a snapshot", "server", string(id), "index", args.LastLogIndex, "bytes", args.Size)
+	ctx, cancel := context.WithCancel(t.c.ctx)
+	defer cancel()
+	t.c.goRun(func() { t.endLostInstall(ctx, string(id), args.Term) })
+	sent := time.Now()
+	data = &pacedSnapshot{Reader: data, c: t.c, to: id, startBytes: in.startBytes, began: sent}
+	err := t.NetworkTransport.InstallSnapshot(id, t.target(id, addr), args, resp, data)
+	if err == nil && resp.Success && resp.Term == args.Term {
+		t.c.acks.record(string(id), ack{term: args.Term, sent: sent, toRaft: sent, match: args.LastLogIndex, matchTerm: args.LastLogTerm})
+	}
+	return err
+}
+
+// probe sends a message without entries that follows on the snapshot's last entry. Success in the response means that the
+// follower has that entry, in its log or as the end of its own snapshot.
+//
+// raft can believe that a follower is far behind, because responses were lost. A follower whose log continues the snapshot
+// refuses it. raft then sends no entries until it has a newer snapshot, and that needs a commit, which may need this follower.
+func (t *transport) probe(id raft.ServerID, addr raft.ServerAddress, snapshot *raft.InstallSnapshotRequest) (raft.AppendEntriesResponse, error) {
+	for {
+		var resp raft.AppendEntriesResponse
+		err := t.append(id, addr, &raft.AppendEntriesRequest{
+			RPCHeader: snapshot.RPCHeader, Term: snapshot.Term, PrevLogEntry: snapshot.LastLogIndex, PrevLogTerm: snapshot.LastLogTerm,
+		}, &resp)
+		if err != nil || !resp.Success || !answeredBesideRaft(&resp) {
+			return resp, err
+		}
+	}
+}
+
+// lostAfter is the number of checks in a row, half an RPCTimeout apart, after which endLostInstall ends a transfer.
+const lostAfter = 4
+
+// endLostInstall closes the connection that carries a snapshot if raft on the follower keeps responding to heartbeats.
+// raft does not do that during an installation. So the follower has restarted or has given up, and the network has lost the
+// end of the connection. Until the transfer ends, the follower gets no entries.
+func (t *transport) endLostInstall(ctx context.Context, id string, term uint64) {
+	for idle, since := 0, time.Now(); sleep.For(ctx, t.c.cfg.RPCTimeout/2); since = time.Now() {
+		conn := t.c.stream.link(id).sending.Load() // nil until raft's buffer is full for the first time
+		if a, ok := t.c.acks.get(id, term); conn == nil || !ok || a.toRaft.Before(since) {
+			idle = 0
+		} else if idle++; idle == lostAfter {
+			_ = conn.Close()
+			return
+		}
+	}
+}
+
+// pacedSnapshot limits the rate at which a snapshot is sent, so that clients' requests go on beside it. There is no limit
+// while the cluster can't commit without the follower.
+//
+// The snapshot is sent at least twice as fast as the log grows, if disks and network can. Then the log that the follower
+// needs afterwards is at most half as long as the snapshot, and one installation is enough.
+type pacedSnapshot struct {
+	io.Reader
+	c          *Consensus
+	to         raft.ServerID
+	startBytes uint64 // meteredLogs.bytes at the start
+	began      time.Time
+	sent       uint64
+}
+
+// installPause is the time between two checks whether more of a snapshot may be sent.
+const installPause = 10 * time.Millisecond
+
+func (p *pacedSnapshot) Read(b []byte) (int, error) {
+	for {
+		due := uint64(time.Since(p.began).Seconds() * float64(p.c.cfg.InstallRate))
+		grown := p.c.logs.bytes.Load() - p.startBytes
+		if p.sent <= max(due, 2*grown) || p.c.needs(p.to) {
+			break
+		}
+		if !sleep.For(p.c.ctx, installPause) {
+			return 0, errStopping
+		}
+	}
+	n, err := p.Reader.Read(b)
+	p.sent += uint64(n)
+	return n, err
+}
+
+// needs reports whether the cluster can't commit without server id: no server leads, or this one has no quorum without it.
+func (c *Consensus) needs(id raft.ServerID) bool {
+	if !c.IsLeader() {
+		return c.Leader() == ""
+	}
+	servers := slices.Clone(c.raft.GetConfiguration().Configuration().Servers)
+	for i := range servers {
+		if servers[i].ID == id {
+			servers[i].ID = "" // it stays a voter, without an ack
+		}
+	}
+	return quorumSent(servers, quorumQuestion{c.cfg.ServerID, c.raft.CurrentTerm(), time.Now().Add(-c.cfg.HeartbeatTimeout), c.acks}) < 0
+}

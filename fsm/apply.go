@@ -67,6 +67,9 @@ func (f *FSM) applyLocked(logs []Log, out [][]Result) error {
 	defer b.close()
 	f.answered = 0
 	for i, l := range logs {
+		if f.skipReplayed(l.Index) {
+			continue
+		}
 		if l.Index <= f.delivered {
 			// Raft does not deliver an entry twice while a process runs, and applying it twice would corrupt the state.
 			return fmt.Errorf("entry %d was delivered again after %d", l.Index, f.delivered)

@@ -19,7 +19,8 @@ type Config struct {
 	// Store holds the database and the label of the last Raft snapshot. The caller
 	// closes it after Raft has stopped.
 	Store *snapshot.Store
-	// Log is Raft's log on this server; nil if there is none.
+	// Log is Raft's log on this server; nil if there is none. Without the method Logs of raftstore.Store, a server that
+	// has started can send no snapshot until the next commit.
 	Log RaftLog
 	// ServerID is written into labels.
 	ServerID string
@@ -101,6 +102,8 @@ type FSM struct {
 	deliveredTerm      uint64
 	configuration      []byte
 	configurationIndex uint64
+	// replayed is the last entry that replayLocked has delivered, until Raft has delivered it too; otherwise 0.
+	replayed uint64
 
 	// generation counts the databases and data sets that a snapshot or a restore has replaced. switching is true while
 	// a database is being replaced.

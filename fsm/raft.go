@@ -25,7 +25,7 @@ var (
 func (a RaftFSM) ApplyBatch(logs []*raft.Log) []any {
 	in := make([]Log, len(logs))
 	for i, l := range logs {
-		in[i] = Log{Index: l.Index, Term: l.Term, Data: l.Data, Configuration: l.Type == raft.LogConfiguration}
+		in[i] = logOf(l)
 	}
 	out := make([]any, len(logs))
 	for i, results := range a.FSM.ApplyBatch(in) {
@@ -36,6 +36,28 @@ func (a RaftFSM) ApplyBatch(logs []*raft.Log) []any {
 		out[i] = boxed
 	}
 	return out
+}
+
+func logOf(l *raft.Log) Log {
+	return Log{Index: l.Index, Term: l.Term, Data: l.Data, Configuration: l.Type == raft.LogConfiguration}
+}
+
+// entryLog is a RaftLog whose entries can be read.
+type entryLog interface{ Logs() raft.LogStore }
+
+// readEntries returns up to limit of the entries from first to last. It leaves out the types that Raft does not deliver.
+func readEntries(log entryLog, first, last uint64, limit int) ([]Log, error) {
+	var out []Log
+	for i := first; i <= last && len(out) < limit; i++ {
+		var l raft.Log
+		if err := log.Logs().GetLog(i, &l); err != nil {
+			return nil, fmt.Errorf("read entry %d: %w", i, err)
+		}
+		if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration {
+			out = append(out, logOf(&l))
+		}
+	}
+	return out, nil
 }
 
 // Apply implements raft.FSM.

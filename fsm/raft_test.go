@@ -52,3 +52,28 @@ func restoreSink(m *machine, id string) error {
 	defer rc.Close()
 	return RaftFSM{m.FSM}.Restore(rc)
 }
+
+// storedLog is a log whose entries can be read, as those of package raftstore.
+type storedLog struct {
+	raftLog
+	store *raft.InmemStore
+}
+
+func (l storedLog) Logs() raft.LogStore { return l.store }
+
+// storeLog returns a log of term 1 with the entries. An index without an entry gets one that Raft does not deliver.
+func storeLog(entries []Log) (storedLog, error) {
+	last := entries[len(entries)-1].Index
+	logs := make([]*raft.Log, last)
+	for i := range logs {
+		logs[i] = &raft.Log{Index: uint64(i + 1), Term: 1, Type: raft.LogNoop}
+	}
+	for _, e := range entries {
+		l := logs[e.Index-1]
+		if l.Type, l.Data = raft.LogCommand, e.Data; e.Configuration {
+			l.Type = raft.LogConfiguration
+		}
+	}
+	l := storedLog{raftLog{1, last, 1}, raft.NewInmemStore()}
+	return l, l.store.StoreLogs(logs)
+}

@@ -54,6 +54,9 @@ func (f *FSM) labelServer() string {
 func (f *FSM) Label() (snapshot.Label, *engine.Engine, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.replayed != 0 { // Raft would give the label the index of an earlier entry
+		return snapshot.Label{}, nil, errCatchingUp
+	}
 	l, err := f.labelLocked()
 	return l, f.store.Engine(), err
 }
@@ -62,9 +65,16 @@ func (f *FSM) Label() (snapshot.Label, *engine.Engine, error) {
 func (f *FSM) Capture() (snapshot.Label, *engine.Reader, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if err := f.replayLocked(); err != nil {
+		return snapshot.Label{}, nil, err
+	}
 	l, err := f.labelLocked()
 	if err != nil {
 		return l, nil, err
+	}
+	// The newest snapshot can end with entries that Raft does not deliver, such as the first one of a term.
+	if taken, ok := f.store.Label(); ok && taken.Index > l.Index {
+		l.Index, l.Term = taken.Index, taken.Term
 	}
 	r, err := f.store.Engine().Read()
 	if err != nil {
@@ -85,9 +95,7 @@ func (f *FSM) Capture() (snapshot.Label, *engine.Reader, error) {
 // entries. So the tail was never committed and may be deleted. If the log ends at the snapshot or before it, nothing
 // can be lost, and a repeated install succeeds.
 //
-// A leader sends a needed snapshot to a server whose log continues it in one case only: the server's last answers were
-// lost, and the leader has compacted its log since then. The leader's next snapshot covers more entries, once it has
-// committed more.
+// A leader needs no snapshot for a server whose log continues it: package consensus asks the server first.
 func (f *FSM) Admit(l snapshot.Label) error {
 	if applied, _ := f.Applied(); applied > l.Index {
 		return kv.Errorf(kv.CodeConflict, "the snapshot ends at entry %d, this server has applied entry %d", l.Index, applied)

@@ -1,10 +1,8 @@
 package fsm
 
 import (
-	"encoding/binary"
 	"time"
 
-	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/kv"
 )
 
@@ -15,6 +13,9 @@ const maxBackup = kv.MaxPinTTL
 // after that revision. Backup returns compacted if the history that it needs is gone, and invalid-argument if a revision
 // is in the future. It holds that history until the backup is closed, for a day at most. It ignores the other options. node is the
 // name for the header.
+//
+// Invariant (corruption does not spread): a backup whose entries do not match the key count and the digest ends with a
+// corruption error, and the node stops.
 func (f *FSM) Backup(q kv.BackupQuery, node string) (kv.Backup, error) {
 	if q.Since != 0 {
 		return f.backupChanges(q, node)
@@ -23,10 +24,16 @@ func (f *FSM) Backup(q kv.BackupQuery, node string) (kv.Backup, error) {
 	if err != nil {
 		return nil, err
 	}
+	check, err := f.checkBackup(s.im, s.im.rev)
+	if err != nil {
+		s.Close()
+		return nil, err
+	}
+	check.got = s.im.emptyTally()
 	// Both estimates are those of the newest revision.
 	h := f.backupHeader(q, node, s.im)
 	h.Keys, h.Bytes = s.im.state.keys, s.im.state.live
-	return &fullBackup{Scanner: s, header: h}, nil
+	return &fullBackup{Scanner: s, header: h, check: check}, nil
 }
 
 func (f *FSM) backupHeader(q kv.BackupQuery, node string, im *image) kv.BackupHeader {
@@ -35,36 +42,102 @@ func (f *FSM) backupHeader(q kv.BackupQuery, node string, im *image) kv.BackupHe
 	}
 }
 
+// backupCheck compares the entries of a backup with the digest in memory.
+type backupCheck struct {
+	f   *FSM
+	rev kv.Revision
+	// got is the tally of the entries so far, for an incremental backup on top of its base. It is nil if the tally of the
+	// base is not known.
+	got *tally
+	// want is the tally of the newest revision at the beginning of the backup.
+	want       *tally
+	generation uint64
+	release    func() // nil after the end
+	err        error
+}
+
+// checkBackup starts the check of a backup of im's revision. It holds the history after revision from.
+func (f *FSM) checkBackup(im *image, from kv.Revision) (*backupCheck, error) {
+	release, ok := f.holds.take(from, maxBackup)
+	if !ok {
+		return nil, im.state.compacted(from)
+	}
+	c := &backupCheck{f: f, rev: im.rev, release: release}
+	c.want, c.generation = f.newestTally()
+	return c, nil
+}
+
+// end ends the backup with err. If err is nil, all entries were read, and end compares them with the digest.
+func (c *backupCheck) end(err error) {
+	if err == nil {
+		err = c.compare()
+	}
+	c.err = c.f.noticed(err)
+	c.close()
+}
+
+func (c *backupCheck) compare() error {
+	w := c.f.walk(c.rev, c.want.rev)
+	defer w.close()
+	if err := c.want.undo(w); err != nil {
+		return err
+	}
+	if c.got != nil {
+		if err := c.got.match(c.want); err != nil {
+			return err
+		}
+	}
+	c.f.backedUp.keep(c.want, c.generation)
+	return nil
+}
+
+func (c *backupCheck) closed() bool { return c.release == nil }
+
+func (c *backupCheck) close() {
+	if !c.closed() {
+		c.release()
+		c.release = nil
+	}
+}
+
 // fullBackup contains all keys of one revision.
 type fullBackup struct {
 	*Scanner
 	header kv.BackupHeader
 	entry  kv.BackupEntry
+	check  *backupCheck
 }
 
 func (b *fullBackup) Header() kv.BackupHeader { return b.header }
+func (b *fullBackup) Entry() *kv.BackupEntry  { return &b.entry }
+func (b *fullBackup) Err() error              { return b.check.err }
 
-func (b *fullBackup) Entry() *kv.BackupEntry {
+// Close releases the backup. It is idempotent.
+func (b *fullBackup) Close() {
+	b.Scanner.Close()
+	b.check.close()
+}
+
+func (b *fullBackup) Next() bool {
+	if b.check.closed() {
+		return false
+	}
+	if !b.Scanner.Next() {
+		b.check.end(b.Scanner.Err())
+		return false
+	}
 	b.entry.Item = b.Scanner.Entry().Item
-	return &b.entry
+	b.check.got.addItem(&b.entry.Item)
+	return true
 }
 
 // changesBackup contains the keys that changed after its base. It reads the changes in their order, and returns a key at
 // its last change. So it sorts and collects nothing, and its cost depends on the number of changes only.
 type changesBackup struct {
-	f       *FSM
-	header  kv.BackupHeader
-	release func()
-	im      *image
-	opened  time.Time
-	blocks  *blocks // nil until the next block is read from im
-	changes []change
-	// The next change is number within, from 0, of revision at, or one of a later revision. Every node has the changes of a
-	// revision in the same order, but an installed snapshot can bring other blocks.
-	at     kv.Revision
-	within int
+	*walk
+	header kv.BackupHeader
 	entry  kv.BackupEntry
-	err    error
+	check  *backupCheck
 }
 
 func (f *FSM) backupChanges(q kv.BackupQuery, node string) (kv.Backup, error) {
@@ -72,23 +145,22 @@ func (f *FSM) backupChanges(q kv.BackupQuery, node string) (kv.Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	var release func()
+	var check *backupCheck
 	switch {
 	case q.Since > im.rev:
 		err = kv.Errorf(kv.CodeInvalidArgument, "the backup is of revision %d, so it cannot have the changes since revision %d", im.rev, q.Since)
 	case q.Since < im.state.compact:
 		err = im.state.compacted(q.Since)
 	default:
-		var ok bool
-		if release, ok = f.holds.take(q.Since, maxBackup); !ok {
-			err = im.state.compacted(q.Since)
-		}
+		check, err = f.checkBackup(im, q.Since)
 	}
 	if err != nil {
 		im.close()
 		return nil, err
 	}
-	b := &changesBackup{f: f, header: f.backupHeader(q, node, im), release: release, im: im, opened: time.Now(), at: q.Since + 1}
+	check.got = f.backedUp.find(q.Since, check.generation)
+	b := &changesBackup{walk: f.walk(q.Since, im.rev), header: f.backupHeader(q, node, im), check: check}
+	b.im, b.opened = im, time.Now()
 	// The number of changed keys is unknown. Overwritten values count for the bytes.
 	first, err := im.writtenAt(q.Since)
 	if err == nil {
@@ -117,124 +189,42 @@ func (im *image) writtenAt(rev kv.Revision) (uint64, error) {
 
 func (b *changesBackup) Header() kv.BackupHeader { return b.header }
 func (b *changesBackup) Entry() *kv.BackupEntry  { return &b.entry }
-func (b *changesBackup) Err() error              { return b.err }
+func (b *changesBackup) Err() error              { return b.check.err }
 
 // Close releases the backup. It is idempotent.
 func (b *changesBackup) Close() {
-	if b.release == nil {
-		return
-	}
-	b.release()
-	b.release = nil
-	b.closeImage()
-}
-
-func (b *changesBackup) closeImage() {
-	if b.blocks != nil {
-		b.blocks.close()
-		b.blocks = nil
-	}
-	b.im.close()
+	b.close()
+	b.check.close()
 }
 
 func (b *changesBackup) Next() bool {
-	for b.release != nil {
-		c, err := b.change()
-		if err == nil && c != nil {
-			var last bool
-			if last, err = b.take(c); err == nil && !last {
-				continue
-			}
+	for !b.check.closed() {
+		e, err := b.next()
+		if err == nil && e != nil {
+			err = b.take(e)
 		}
-		if err != nil || c == nil {
-			b.err = b.f.noticed(err)
-			b.Close()
-			return false
+		switch {
+		case err != nil || e == nil:
+			b.close()
+			b.check.end(err)
+		case e.last:
+			return true
 		}
-		return true
 	}
 	return false
 }
 
-// change returns the next change, nil after the last one.
-func (b *changesBackup) change() (*change, error) {
-	if time.Since(b.opened) > refreshAfter {
-		if err := b.refresh(); err != nil {
-			return nil, err
+// take adds e to the tally. If e is the last change of its key, take makes its result the current entry.
+func (b *changesBackup) take(e *effect) (err error) {
+	b.entry = kv.BackupEntry{Item: kv.Item{Key: e.key, ModRevision: e.rev}, Deleted: true}
+	if rec := e.after; rec != nil {
+		if rec.value, err = b.im.verifiedValue(rec); err != nil {
+			return err
 		}
+		b.entry = kv.BackupEntry{Item: *rec.item(e.key)}
 	}
-	skip := 0
-	if len(b.changes) == 0 && b.blocks == nil {
-		b.blocks, skip = b.im.readBlocks(b.at), b.within
+	if b.check.got != nil {
+		b.check.got.replace(e.key, e.before, e.after)
 	}
-	for len(b.changes) == 0 {
-		block, err := b.blocks.next()
-		if err != nil || block == nil {
-			return nil, err
-		}
-		b.changes = block.changes
-		for len(b.changes) > 0 && (b.changes[0].rev < b.at || b.changes[0].rev == b.at && skip > 0) {
-			if b.changes[0].rev == b.at {
-				skip--
-			}
-			b.changes = b.changes[1:]
-		}
-	}
-	c := &b.changes[0]
-	if c.rev > b.header.Revision {
-		return nil, nil
-	}
-	b.changes = b.changes[1:]
-	if c.rev != b.at {
-		b.at, b.within = c.rev, 0
-	}
-	b.within++
-	return c, nil
-}
-
-// take makes the result of c the current entry, if c is the last change of its key in the backup.
-func (b *changesBackup) take(c *change) (last bool, err error) {
-	rec, err := b.im.record(c.key)
-	switch {
-	case err != nil:
-		return false, err
-	case rec == nil && c.kind != kv.EventPut:
-		ended, err := b.im.lastEnded(c.key)
-		b.entry = kv.BackupEntry{Item: kv.Item{Key: c.key, ModRevision: c.rev}, Deleted: true}
-		return ended == c.replaced, err
-	case rec == nil || rec.mod != c.rev:
-		return false, nil
-	}
-	if rec.value, err = b.im.value(rec); err != nil {
-		return false, err
-	}
-	b.entry = kv.BackupEntry{Item: *rec.item(c.key)}
-	return true, nil
-}
-
-// lastEnded returns the revision of the newest record in the key's history, up to the image's revision.
-func (im *image) lastEnded(key string) (kv.Revision, error) {
-	it := im.r.Scan(engine.ScanOptions{Start: im.state.set.historyKey(key, im.rev), End: im.state.set.historyEnd(key), KeysOnly: true})
-	defer it.Close()
-	if !it.Next() {
-		return 0, it.Err()
-	}
-	k := it.Key()
-	return kv.Revision(^binary.BigEndian.Uint64(k[len(k)-8:])), nil
-}
-
-// refresh continues in the newest commit, at the same revision.
-func (b *changesBackup) refresh() error {
-	im, err := b.f.read()
-	if err != nil {
-		return err
-	}
-	if base := b.header.Base; base < im.state.trimmed || b.im.rev > im.state.rev || !b.f.holds.keeps(base) {
-		im.close()
-		return im.state.compacted(base)
-	}
-	im.rev, im.values = b.im.rev, b.im.values
-	b.closeImage()
-	b.im, b.opened = im, time.Now()
 	return nil
 }

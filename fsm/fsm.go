@@ -71,6 +71,7 @@ type FSM struct {
 	// scrubbed is nil before the first step of scrubbing.
 	scrubbed atomic.Pointer[scrubProgress]
 	passed   atomic.Pointer[[]kv.Digest] // see noteMilestone
+	backedUp backupTallies
 
 	// mu is held while entries are applied, while a trim commits, and while other code needs an unchanged state.
 	mu     sync.Mutex

@@ -113,7 +113,7 @@ func (f *FSM) scrubKeys(s *scrub) (bytes int, done bool, err error) {
 	}
 	f.scrub = nil
 	if s.keys != f.state.keys || !s.digest.equal(f.digest) {
-		return bytes, true, kv.Errorf(kv.CodeCorruption, "the data store holds %d keys that do not match the digest of its %d keys at revision %d", s.keys, f.state.keys, f.state.rev)
+		return bytes, true, digestMismatch(s.keys, f.state.keys, f.state.rev)
 	}
 	f.scrubbed.Store(&scrubProgress{0, time.Now()})
 	return bytes, true, nil
@@ -137,28 +137,14 @@ func (f *FSM) scrubPage(from string) (page []scrubbed, end string, bytes int, er
 		if bytes > scrubPageBytes {
 			return page, key, bytes, nil
 		}
-		v, err := im.value(rec)
-		if err != nil {
+		if err := im.verifyRecord(key, rec); err != nil {
 			return nil, "", bytes, err
-		}
-		if rec.inPieces() && hashValue(v) != rec.hash {
-			return nil, "", bytes, kv.Errorf(kv.CodeCorruption, "a value of %d bytes does not match its hash", rec.size)
 		}
 		if !rec.inPieces() {
 			rec.value = cloneValue(rec.value)
 		}
-		if rec.expires != 0 {
-			// Without an entry in the index, the key would expire on all other nodes but not on this one.
-			_, found, err := im.r.Get(im.state.set.expiryKey(rec.expires, key))
-			if err != nil {
-				return nil, "", bytes, err
-			}
-			if !found {
-				return nil, "", bytes, kv.Errorf(kv.CodeCorruption, "a key with a time to live is missing in the expiry index")
-			}
-		}
 		page = append(page, scrubbed{key, rec})
-		bytes += len(key) + len(v) + 64
+		bytes += len(key) + int(rec.size) + 64
 	}
 }
 
@@ -176,14 +162,14 @@ func (f *FSM) Scrub(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := f.scrubHistory(ctx); err != nil {
-		return err
-	}
 	im, err := f.read()
 	if err != nil {
 		return err
 	}
 	defer im.close()
+	if err := im.scrubHistory(ctx); err != nil {
+		return err
+	}
 	// Read the rest too, to have its checksums verified: outcomes, and big values of the history.
 	it := im.r.Scan(engine.ScanOptions{})
 	defer it.Close()
@@ -192,48 +178,19 @@ func (f *FSM) Scrub(ctx context.Context) error {
 	return errors.Join(ctx.Err(), it.Err())
 }
 
-// scrubHistory reads all change blocks and checks that every record that they ended exists.
-func (f *FSM) scrubHistory(ctx context.Context) error {
-	im, err := f.read()
-	if err != nil {
+// scrubHistory verifies the history, and compares each change with the records of its key. So it finds the corruption
+// that can end a backup or a snapshot.
+func (im *image) scrubHistory(ctx context.Context) error {
+	if err := im.verifyHistory(ctx); err != nil {
 		return err
 	}
-	defer im.close()
-	// Start with the first block, even if it lies before the oldest revision. A trim reads those blocks too, and damage
-	// in them would stop the node.
-	bs := im.readBlocks(0)
-	bs.start = im.state.compact
-	defer bs.close()
-	last := im.state.compact
-	for ctx.Err() == nil {
-		b, err := bs.next()
-		if err != nil {
+	w := im.walk(ctx, im.state.compact)
+	defer w.close()
+	for {
+		if e, err := w.next(); err != nil || e == nil {
 			return err
 		}
-		if b == nil {
-			break
-		}
-		if last == im.state.compact && b.from > last+1 {
-			return kv.Errorf(kv.CodeCorruption, "the changes of revision %d are missing", last+1)
-		}
-		last = b.last
-		for i := range b.changes {
-			c := &b.changes[i]
-			if c.replaced == 0 || c.rev <= im.state.compact { // an unfinished trim may have removed it
-				continue
-			}
-			switch _, found, err := im.r.Get(im.state.set.historyKey(c.key, c.replaced)); {
-			case err != nil:
-				return err
-			case !found:
-				return kv.Errorf(kv.CodeCorruption, "the record that revision %d ended is missing", c.rev)
-			}
-		}
 	}
-	if ctx.Err() == nil && last != im.state.rev {
-		return kv.Errorf(kv.CodeCorruption, "the changes end at revision %d, the newest is %d", last, im.state.rev)
-	}
-	return ctx.Err()
 }
 
 // scrubProgress is the progress of scrubbing, as readers see it.

@@ -11,6 +11,8 @@ import (
 	"github.com/settkv/sett/snapshot"
 )
 
+var _ snapshot.Verifier = (*FSM)(nil)
+
 // errCatchingUp rejects a snapshot while Raft delivers entries that the data store already contains. Invariant (label
 // fits content): the label would name an older entry than the data.
 var errCatchingUp = errors.New("the state machine is still being delivered entries that it has; try again later")
@@ -29,6 +31,9 @@ func (f *FSM) labelLocked() (snapshot.Label, error) {
 	}
 	defer b.close()
 	b.changed = true
+	if f.covered != f.state.rev {
+		f.checkpoint(b.w) // a snapshot is verified against the stored digest
+	}
 	if err := b.flush(); err != nil {
 		f.fatal(err)
 		return snapshot.Label{}, err
@@ -117,6 +122,21 @@ func (f *FSM) Admit(l snapshot.Label) error {
 		}
 	}
 	return kv.Errorf(kv.CodeConflict, "the snapshot ends at entry %d, this server's log continues it up to %d", l.Index, last)
+}
+
+// IsCopy reports whether this node's data came with another server's snapshot and is not confirmed yet. To learn whether
+// digests are those of a copy, call it after Digests.
+func (f *FSM) IsCopy() bool { return f.store.Copy() != "" }
+
+// ConfirmCopy calls agrees, which compares the digests of this node with those of others. If it returns true and the data
+// is a copy, the copy is confirmed. Data that is installed meanwhile stays unconfirmed.
+func (f *FSM) ConfirmCopy(agrees func() bool) error {
+	generation := f.store.Copy()
+	switching := f.pub.Load().switching // the published digest is then still that of the replaced data
+	if !agrees() || generation == "" || switching {
+		return nil
+	}
+	return f.store.ConfirmCopy(generation)
 }
 
 // Install switches to the database of a received snapshot; stream contains its name. An error before the switch leaves

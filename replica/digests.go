@@ -27,15 +27,22 @@ const (
 //
 // Invariant (majority of digests): a node whose digest differs from that of a majority of the voters at the same revision
 // stops at once. It serves and leads no more, and its next start gives the data up, if a healthy quorum can rebuild it.
+// An unconfirmed copy has no vote, because it repeats any error of the node that sent it.
 func (r *Replica) compareDigests() {
 	outvoted, reported := 0, ""
 	for pause := comparePeriod; sleep.For(r.life, pause); {
-		c := compare(r.cfg.ServerID, r.cluster.Statuses(r.life))
+		var c comparison
+		if err := r.fsm.ConfirmCopy(func() bool {
+			servers := r.cluster.Statuses(r.life)
+			c = compare(r.cfg.ServerID, servers)
+			return confirmed(r.cfg.ServerID, servers)
+		}); err != nil {
+			r.log.Warn("could not record that the installed snapshot agrees with the other nodes", "error", err)
+		}
 		r.differ.Store(int64(len(c.others)))
 		if others := strings.Join(c.others, ", "); others != reported {
 			if reported = others; others != "" {
-				r.log.Error("the data of nodes differs; the majority of the voters is right, and the others stop and are rebuilt",
-					"revision", c.revision, "differ_from_this_node", others, "majority", c.majority)
+				r.reportDifference(c)
 			}
 		}
 		pause = comparePeriod
@@ -51,12 +58,23 @@ func (r *Replica) compareDigests() {
 	}
 }
 
+func (r *Replica) reportDifference(c comparison) {
+	text := "the data of nodes differs; the majority of the voters is right, and the others stop and are rebuilt"
+	if !c.majority {
+		text = "the data of nodes differs, and no majority of independent voters decides, so all nodes keep their data; " +
+			"start the missing voters, or compare the data and replace the nodes that are wrong"
+	}
+	r.log.Error(text, "revision", c.revision, "differ_from_this_node", strings.Join(c.others, ", "), "majority", c.majority,
+		"unconfirmed_copies", strings.Join(c.copies, ", "))
+}
+
 // comparison is the result of a comparison of digests at one revision.
 type comparison struct {
 	revision kv.Revision
 	others   []string // the names of servers with another digest than this node
-	majority bool     // a majority of the voters has the same digest
-	outvoted bool     // a majority of the voters has the same digest, and this node has another one
+	copies   []string // the names of servers whose data is an unconfirmed copy
+	majority bool     // a majority of the voters has the same digest, without counting copies
+	outvoted bool     // there is such a majority, and this node has another digest
 }
 
 // compare compares the digests of server self with those of the others, at the newest revision at which some differ. A
@@ -66,12 +84,7 @@ func compare(self string, servers []cluster.ServerStatus) (c comparison) {
 	if own < 0 {
 		return c
 	}
-	voters := 0
-	for _, s := range servers {
-		if s.Voter {
-			voters++
-		}
-	}
+	voters := countVoters(servers)
 	for rev, digest := range servers[own].Digests {
 		now := comparison{revision: rev}
 		votes := map[string]int{}
@@ -83,7 +96,9 @@ func compare(self string, servers []cluster.ServerStatus) (c comparison) {
 			if other != digest {
 				now.others = append(now.others, s.Name)
 			}
-			if s.Voter {
+			if s.Copy {
+				now.copies = append(now.copies, s.Name)
+			} else if s.Voter {
 				votes[other]++
 			}
 			if votes[other] > voters/2 {
@@ -95,6 +110,40 @@ func compare(self string, servers []cluster.ServerStatus) (c comparison) {
 		}
 	}
 	return c
+}
+
+// confirmed reports whether the data of server self may count as independent although it is a copy. That is so if, at some
+// revision, it equals the data of a majority of the voters that are not copies, or the data of all servers. In both cases
+// its vote can no longer turn an inherited error against an intact server.
+func confirmed(self string, servers []cluster.ServerStatus) bool {
+	own := slices.IndexFunc(servers, func(s cluster.ServerStatus) bool { return s.ServerID == self })
+	if own < 0 {
+		return false
+	}
+	for rev, digest := range servers[own].Digests {
+		equal, votes := 0, 0
+		for _, s := range servers {
+			if s.Digests[rev] != digest {
+				continue
+			}
+			if equal++; s.Voter && !s.Copy {
+				votes++
+			}
+		}
+		if equal == len(servers) || votes > countVoters(servers)/2 {
+			return true
+		}
+	}
+	return false
+}
+
+func countVoters(servers []cluster.ServerStatus) (n int) {
+	for _, s := range servers {
+		if s.Voter {
+			n++
+		}
+	}
+	return n
 }
 
 // DifferentDigests returns how many other servers had different data at the last comparison.

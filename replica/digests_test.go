@@ -12,7 +12,7 @@ import (
 // TestDigestsAreDecidedByTheMajority: this node is a. It gives up only if a majority of all voters agrees on other data.
 func TestDigestsAreDecidedByTheMajority(t *testing.T) {
 	for _, c := range []struct {
-		name, digests      string // of a, b, c …: at revision 7; "-": no answer, or another revision; capitals: no vote
+		name, digests      string // of a, b, c …: at revision 7; "-": no answer, or another revision; capitals: no vote; "*": a copy
 		others             string
 		majority, outvoted bool
 	}{
@@ -24,22 +24,48 @@ func TestDigestsAreDecidedByTheMajority(t *testing.T) {
 		{name: "all differ", digests: "x y z", others: "b c"},
 		{name: "nonvoters have no say", digests: "y x X X", others: "b c d"},
 		{name: "but are judged", digests: "Y x x -", others: "b c", majority: true, outvoted: true},
+		{name: "a copy has no say", digests: "y x x*", others: "b c"},
+		{name: "but is judged", digests: "y* x x", others: "b c", majority: true, outvoted: true},
+		{name: "copies beside a majority", digests: "y x x x x*", others: "b c d e", majority: true, outvoted: true},
 		{name: "nobody to compare with", digests: "x - -"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			var servers []cluster.ServerStatus
-			for i, digest := range strings.Fields(c.digests) {
-				id := string(rune('a' + i))
-				s := cluster.ServerStatus{ServerID: id, Name: id, Voter: digest == strings.ToLower(digest)}
-				if s.Digests = map[kv.Revision]string{kv.Revision(100 + i): "newest"}; digest != "-" {
-					s.Digests[7] = strings.ToLower(digest)
-				}
-				servers = append(servers, s)
-			}
-			got := compare("a", servers)
+			got := compare("a", serversWith(c.digests))
 			if !slices.Equal(got.others, strings.Fields(c.others)) || got.majority != c.majority || got.outvoted != c.outvoted {
 				t.Errorf("got %+v", got)
 			}
 		})
+	}
+}
+
+// serversWith returns the servers a, b, c … with the digests of TestDigestsAreDecidedByTheMajority.
+func serversWith(digests string) (servers []cluster.ServerStatus) {
+	for i, digest := range strings.Fields(digests) {
+		id := string(rune('a' + i))
+		s := cluster.ServerStatus{ServerID: id, Name: id, Voter: digest == strings.ToLower(digest)}
+		digest, s.Copy = strings.CutSuffix(digest, "*")
+		if s.Digests = map[kv.Revision]string{kv.Revision(100 + i): "newest"}; digest != "-" {
+			s.Digests[7] = strings.ToLower(digest)
+		}
+		servers = append(servers, s)
+	}
+	return servers
+}
+
+func TestCopyIsConfirmedOnlyIfItCannotOutvoteAnIntactNode(t *testing.T) {
+	for digests, want := range map[string]bool{
+		"x* x x":      true,
+		"x* x* x*":    true,
+		"x* x x x -":  true,
+		"X* x":        true,
+		"x* x y":      false,
+		"x* x -":      false,
+		"x* x Y":      false,
+		"x* x* x x y": false,
+		"y* x x":      false,
+	} {
+		if got := confirmed("a", serversWith(digests)); got != want {
+			t.Errorf("%s: confirmed is %v", digests, got)
+		}
 	}
 }

@@ -6,6 +6,7 @@
 //	CURRENT          names the current generation; replaced by rename only
 //	gen-<hex>/db     the database of a generation, owned by package engine
 //	gen-<hex>/label  describes the Raft snapshot that the database includes; replaced by rename only
+//	gen-<hex>/COPY   exists while the database is an unconfirmed copy of another server's
 //
 // Taking a Raft snapshot syncs the database and writes the label. It reads no data, so its cost does not grow with the
 // data. The content is read only when a follower needs it, from the live database as of one commit. An install writes into
@@ -17,6 +18,8 @@
 //   - label fits content: the label and the content of a stream come from one capture.
 //   - switch by rename: only a verified generation becomes current. Before the rename of CURRENT the old state is complete,
 //     after it the new one.
+//   - corruption does not spread: sender and receiver let a Verifier check the content. A sender that finds corruption
+//     ends its process.
 //
 // The package does not interpret keys, does not decide when a snapshot is taken, and does not apply entries. Package fsm is
 // its Source and calls Commit and Switch. Package consensus passes Store.Raft to raft. Offline tools use Peek and

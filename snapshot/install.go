@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -147,6 +148,9 @@ func (in *install) receive(r io.Reader) (*generation, error) {
 	if err := syncTree(in.dir()); err != nil {
 		return nil, err
 	}
+	if err := markCopy(in.dir()); err != nil {
+		return nil, err
+	}
 	if err := s.writeLabel(in.dir(), d.header.Label); err != nil {
 		return nil, err
 	}
@@ -159,6 +163,9 @@ func (in *install) receive(r io.Reader) (*generation, error) {
 		return nil, err
 	}
 	err = verifyDatabase(g.eng, sum)
+	if err == nil {
+		err = s.verifyInstalled(g.eng)
+	}
 	if err == nil {
 		err = s.hasRoom(0) // the tables of small records are bigger than their stream
 	}
@@ -253,6 +260,16 @@ func verifyDatabase(eng *engine.Engine, want Summary) error {
 		return corrupt("installed database differs from its stream: %d of %d keys", got.Keys, want.Keys)
 	}
 	return nil
+}
+
+// verifyInstalled checks the content of an installed database. An error is the sender's, so it does not stop this server.
+func (s *Store) verifyInstalled(eng *engine.Engine) error {
+	r, err := eng.Read()
+	if err != nil {
+		return fmt.Errorf("read installed database: %w", err)
+	}
+	defer r.Close()
+	return s.verifyContent(context.Background(), r)
 }
 
 // raft "opens" an installed snapshot and passes its content to the state machine. The content is on disk already, so

@@ -66,6 +66,7 @@ func (s *Store) openLive(name string) (*liveStream, error) {
 
 	if err := st.capture(source, newest); err != nil {
 		st.stop(err)
+		s.noticed(err)
 		s.mu.Lock()
 		delete(s.streams, st)
 		s.mu.Unlock()
@@ -98,6 +99,9 @@ func (st *liveStream) capture(source Source, newest uint64) (err error) {
 	began := time.Now()
 	// Only the speed of this server's disk limits the time of the measurement.
 	reader.Extend(24 * time.Hour)
+	if err := st.verify(); err != nil {
+		return err
+	}
 	size, err := measureStream(st.header, st)
 	if err != nil {
 		return err
@@ -126,6 +130,7 @@ func (st *liveStream) run() {
 	}
 	if err != nil {
 		st.store.log.Debug("snapshot stream ended early", "error", err)
+		st.store.noticed(err)
 	}
 	st.release()
 	_ = st.pw.CloseWithError(err)

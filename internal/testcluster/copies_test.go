@@ -1,0 +1,110 @@
+package testcluster
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/kv"
+)
+
+// One node gets a wrong value and leads. Another node loses its disk and installs the leader's snapshot. The two agree with
+// each other, but the third node has the only right data and must keep it.
+func TestCopiesDoNotOutvoteAnIntactNode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
+	c := StartWith(t, 3, seedOf(t), func(n *Node) { n.cfg.TrailingLogs = 1 })
+	intact := c.Leader()
+	var others []*Node
+	for _, n := range c.Nodes {
+		if n != intact {
+			others = append(others, n)
+		}
+	}
+	wrong, copied := others[0], others[1]
+	if err := errors.Join(copied.Stop(), os.RemoveAll(copied.cfg.DataDir)); err != nil {
+		t.Fatal(err)
+	}
+	c.Net.Tamper(intact.ID, wrong.ID, func(b []byte) { copy(b, bytes.ReplaceAll(b, []byte("the right value"), []byte("the wrong value"))) })
+	put(t, c, intact, "k", "the right value")
+	c.Net.Tamper(intact.ID, wrong.ID, nil)
+	takeSnapshot(t, c, wrong, intact.Running().FSM().Info().Applied)
+	c.Net.Block(intact.ID, copied.ID)
+	if err := copied.Start(); err != nil {
+		t.Fatal(err)
+	}
+	c.Await(60*time.Second, "an install from "+wrong.ID, func() error {
+		if bytes.Contains(copied.log.tail(1<<20), []byte("installed snapshot is in use")) {
+			return nil
+		}
+		var err error
+		if r := intact.Running(); r.Consensus().IsLeader() {
+			_, err = r.Replica().Own().Transfer(t.Context(), wrong.ID, &kv.Work{})
+		}
+		return errors.Join(errors.New("there is none"), err)
+	})
+	c.Net.Unblock(intact.ID, copied.ID)
+	c.AwaitReady(60 * time.Second)
+	c.Await(30*time.Second, "the copy to vote", func() error {
+		for _, s := range intact.Running().Consensus().Configuration() {
+			if s.ID == copied.Running().ServerID() && s.Voter {
+				return nil
+			}
+		}
+		return errors.New("it is no voter")
+	})
+
+	// An outvoted node stops a fraction of a second after the first comparison that shows the difference.
+	r := intact.Running()
+	c.Await(30*time.Second, "the intact node to see the difference", func() error {
+		if n := r.Replica().DifferentDigests(); n != 2 {
+			return fmt.Errorf("%d nodes differ", n)
+		}
+		return nil
+	})
+	select {
+	case <-r.Done():
+		t.Fatalf("the intact node stopped: %v", r.Err())
+	case <-time.After(3 * time.Second):
+	}
+	if !copied.Running().FSM().IsCopy() {
+		t.Error("the copy of the wrong data is confirmed")
+	}
+}
+
+// A copy that agrees with the other nodes gets its vote, or no cluster with a rebuilt node could ever outvote a wrong one.
+func TestCopyIsConfirmedByTheOthers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes long")
+	}
+	c := StartWith(t, 3, seedOf(t), func(n *Node) { n.cfg.TrailingLogs = 1 })
+	leader := c.Leader()
+	copied := c.Nodes[0]
+	if copied == leader {
+		copied = c.Nodes[1]
+	}
+	if err := copied.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 5 {
+		put(t, c, leader, fmt.Sprint("k", i), "v")
+	}
+	for _, n := range c.Nodes {
+		if n != copied {
+			takeSnapshot(t, c, n, leader.Running().FSM().Info().Applied)
+		}
+	}
+	if err := copied.Start(); err != nil {
+		t.Fatal(err)
+	}
+	c.Await(30*time.Second, "a confirmed copy", func() error {
+		if !bytes.Contains(copied.log.tail(1<<20), []byte("installed snapshot is in use")) || copied.Running().FSM().IsCopy() {
+			return errors.New("there is none")
+		}
+		return nil
+	})
+}

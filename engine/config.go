@@ -234,7 +234,7 @@ func (e *Engine) keeping() badgerkit.KeeperConfig {
 // openDB makes the first encryption key the current one, checks the table files, does the recovery open, and opens the
 // database. fail is called if Badger fails later, in the background. If fail is nil, such errors are only logged and
 // Badger tries again.
-func openDB(c Config, fail func(error)) (db *badger.DB, unverified *badgerkit.Unverified, err error) {
+func openDB(c Config, fail func(error)) (db *badger.DB, tree *badgerkit.Tree, err error) {
 	if err := badgerkit.Rekey(c.Dir, c.EncryptionKeys); err != nil {
 		return nil, nil, err
 	}
@@ -245,15 +245,19 @@ func openDB(c Config, fail func(error)) (db *badger.DB, unverified *badgerkit.Un
 	// Invariant (two-crash recovery): without a recovery open, two crashes in a row lose acknowledged data. The
 	// recovery open replays the log into a memtable that the replay cannot fill, so that no flush happens during the
 	// replay.
-	if unverified, err = badgerkit.Recover(o); err != nil {
+	if tree, err = badgerkit.Recover(o); err != nil {
 		return nil, nil, err
 	}
 	err = badgerkit.Guard(o, func() (err error) {
 		if fail != nil {
-			o = unverified.Options(o, c.StallTimeout, fail)
+			o = tree.Options(o, c.StallTimeout, fail)
 		}
 		db, err = badger.OpenManaged(o)
 		return err
 	})
-	return db, unverified, err
+	if err != nil {
+		return nil, nil, err
+	}
+	tree.Attach(db)
+	return db, tree, nil
 }

@@ -147,7 +147,7 @@ func TestDamageIsFoundByTheFirstRead(t *testing.T) {
 				t.Errorf("no damage: %v", err)
 			}
 			if err := <-fatal; !errors.Is(err, ErrCorrupt) {
-				t.Errorf("the verification reports %v", err)
+				t.Errorf("the engine reports %v", err)
 			}
 			if _, err := Open(testConfig(t, copyDir(t, damaged))); !errors.Is(err, ErrCorrupt) {
 				t.Errorf("the next start: %v", err)
@@ -173,7 +173,7 @@ func scanDamaged(t *testing.T, r *Reader, want model, opt ScanOptions) error {
 	return it.Err()
 }
 
-// TestScrubTables damages a key in the files of a running engine; reads then don't find it and return no error. The
+// TestScrubTables damages a key in the files of a running engine. Without any read of the key, the
 // scrub must report the damage. It must not report tables that a merge removes meanwhile.
 func TestScrubTables(t *testing.T) {
 	dir := freshDir(t)
@@ -203,9 +203,6 @@ func TestScrubTables(t *testing.T) {
 			_, err = f.WriteAt([]byte("R"), int64(at))
 			must(t, errors.Join(err, f.Close()))
 		}
-	}
-	if _, found, err := read(t, e).Get([]byte("rotten")); found || err != nil {
-		t.Fatalf("the key has not rotted: found %v, %v", found, err)
 	}
 	if _, err := e.ScrubTables()(1 << 30); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("the pass over the tables: %v", err)

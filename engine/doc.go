@@ -13,10 +13,10 @@
 // Readers: Engine.Read opens a reader of the newest commit and never waits for a writer. An open reader keeps
 // replaced values on disk, so its lifetime is bounded. Every stored value has a checksum over its key and value, and
 // every read verifies it. Damage is reported as ErrCorrupt, never as a missing key. Open does not read all data:
-// tables are verified in the background, and before a read needs them (badgerkit.Unverified).
+// each block of a table is verified each time it is read (badgerkit.Tree).
 //
-// Failures: the first error of a write, a sync, a flush or a merge of tables is final (badgerkit.Keeper). The engine
-// reports it to Config.OnFatal once and rejects every later call, because Badger acknowledges writes after an error
+// Failures: the first error of a write, a sync, or a read, flush or merge of tables is final (badgerkit.Keeper). The
+// engine reports it to Config.OnFatal once and rejects every later call, because Badger acknowledges writes after an error
 // and loses them at the next start. The process must exit.
 //
 // Callers: fsm (apply and reads) and snapshot (export, restore, generations).

@@ -37,9 +37,9 @@ type Engine struct {
 	db  *badger.DB
 	log *slog.Logger
 
-	keeper     *badgerkit.Keeper
-	data       *badgerkit.Database   // db as the keeper watches it
-	unverified *badgerkit.Unverified // verifies tables before each read
+	keeper *badgerkit.Keeper
+	data   *badgerkit.Database // db as the keeper watches it
+	tree   *badgerkit.Tree     // reads db and verifies what it reads
 
 	// batchBytes is the maximum size of a Badger transaction, as entryBytes counts it.
 	batchBytes int
@@ -52,10 +52,6 @@ type Engine struct {
 	readers readers
 	runs    runs
 
-	// gate is held for reading while a Badger iterator is opened, and for writing while parkAll closes all of them.
-	// Lock order: gate, Reader.mu, readers.mu.
-	gate sync.RWMutex
-
 	upkeep  upkeep
 	garbage garbage
 }
@@ -64,7 +60,7 @@ type Engine struct {
 type commit struct {
 	seq   uint64 // sequence number: the Badger timestamp of its last transaction
 	state []byte
-	// txn reads at seq. All readers of the commit share it: in managed mode Badger does not track read transactions.
+	// txn stands for seq in calls of get. It needs no Discard: in managed mode Badger does not track read transactions.
 	txn *badger.Txn
 }
 
@@ -84,7 +80,7 @@ var (
 // Open opens the database in cfg.Dir and creates it if there is none. It checks free space and table files, does the
 // recovery open, finds the newest complete commit, rolls back an incomplete one, and starts the background tasks.
 // This usually takes less than a second. Damaged files are reported as ErrCorrupt. Open does not read all data; the
-// rest is verified in the background, and before a read needs it.
+// rest is verified whenever it is read.
 func Open(cfg Config) (*Engine, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -110,19 +106,17 @@ func (e *Engine) open() (err error) {
 	if e.keeper, err = badgerkit.NewKeeper(e.keeping()); err != nil {
 		return err
 	}
-	if e.db, e.unverified, err = openDB(e.cfg, func(err error) { _ = e.keeper.Fail(err) }); err != nil {
+	if e.db, e.tree, err = openDB(e.cfg, func(err error) { _ = e.keeper.Fail(err) }); err != nil {
 		return err
 	}
 	e.data = e.keeper.Add(badgerkit.DatabaseConfig{
 		Name: "data", Dir: e.cfg.Dir, Collect: e.db.RunValueLogGC, DiscardRatio: e.cfg.GCDiscardRatio, Round: e.collecting, Close: e.closeDB,
 		Tables: e.db.Tables, MaxLevelZero: e.cfg.NumLevelZeroTablesStall,
 	})
-	tasks := []func(context.Context) error{e.unverified.Run, e.tendReaders}
+	tasks := []func(context.Context) error{e.tendReaders}
 	if e.cfg.GCEnabled {
 		tasks = append(tasks, e.freeTables)
 	}
-	// The tasks must start before the first write: the write may wait for a compaction, and the compaction for the
-	// verification of its tables.
 	e.publish(0, nil)
 	e.keeper.Start(tasks...)
 	if err := e.recover(); err != nil {
@@ -147,17 +141,8 @@ func (e *Engine) recover() error {
 
 // findNewest reads the newest complete commit from the database and publishes it.
 func (e *Engine) findNewest() error {
-	txn := e.db.NewTransactionAt(math.MaxUint64, false)
-	defer txn.Discard()
-	state, _, err := e.get(txn, stateKey)
+	state, seq, _, err := e.getAt(stateKey, math.MaxUint64)
 	if err != nil {
-		return err
-	}
-	var seq uint64
-	item, err := txn.Get(stateKey)
-	if err == nil {
-		seq = item.Version()
-	} else if !errors.Is(err, badger.ErrKeyNotFound) {
 		return fmt.Errorf("find the newest commit: %w", err)
 	}
 	e.publish(seq, state)
@@ -195,8 +180,8 @@ func (e *Engine) sync() error {
 }
 
 // ScrubTables starts a pass that compares all tables with their checksums. Each call of next verifies about size
-// bytes and returns the number of bytes read, or 0 at the end. Damage is reported as ErrCorrupt. Until the pass has
-// found it, reads don't find the keys of a damaged block and return no error. next must not be called concurrently.
+// bytes and returns the number of bytes read, or 0 at the end. Damage is reported as ErrCorrupt. The pass finds it in
+// blocks that no read needs. next must not be called concurrently.
 func (e *Engine) ScrubTables() (next func(size int) (read int, err error)) {
 	return badgerkit.NewTableScrub(e.cfg.options()).Next
 }

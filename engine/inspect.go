@@ -17,7 +17,7 @@ func Inspect(cfg Config, fn func(*Reader) error) error {
 	if err != nil {
 		return fmt.Errorf("inspect data store: %w", err)
 	}
-	e := &Engine{cfg: cfg, log: cfg.Logger, unverified: &badgerkit.Unverified{}}
+	e := &Engine{cfg: cfg, log: cfg.Logger, tree: new(badgerkit.Tree)}
 	keeping := e.keeping()
 	keeping.StopBytes, keeping.ReserveBytes = 0, nil // nothing is written
 	if e.keeper, err = badgerkit.NewKeeper(keeping); err != nil {
@@ -29,6 +29,7 @@ func Inspect(cfg Config, fn func(*Reader) error) error {
 	}); err != nil {
 		return fmt.Errorf("inspect data store: %w", err)
 	}
+	e.tree.Attach(e.db)
 	e.data = e.keeper.Add(badgerkit.DatabaseConfig{Name: "data", Dir: cfg.Dir, Close: e.db.Close})
 	e.readers.init()
 	return errors.Join(e.inspect(fn), e.keeper.Close())

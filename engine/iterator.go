@@ -2,10 +2,6 @@ package engine
 
 import (
 	"bytes"
-	"errors"
-	"fmt"
-
-	badger "github.com/dgraph-io/badger/v2"
 
 	"github.com/settkv/sett/internal/badgerkit"
 )
@@ -30,15 +26,11 @@ type Iterator struct {
 	ended bool
 	err   error
 
-	// it is Badger's iterator, nil while this iterator is parked. It also returns deleted keys and old versions, so
-	// that the scan recognizes the end of its range even if many of them follow. placed reports whether Badger's
-	// iterator is at the next entry to read. r.mu guards both.
-	it     *badger.Iterator
+	// it is nil while this iterator is parked. It also returns deleted keys and old versions, so that the scan
+	// recognizes the end of its range even if many of them follow. placed reports whether it is at the next entry to
+	// read. r.mu guards both.
+	it     *badgerkit.Cursor
 	placed bool
-	// until is the limit up to which the tables under Badger's iterator are verified, nil if there is none. unsound
-	// is the error that keeps the scan from continuing beyond until.
-	until   []byte
-	unsound error
 
 	// from is the position of the scan: the next key is at or after from, or before it in a reverse scan. If passed
 	// is set, from is outdated, and the position is after key (in a reverse scan: before key).
@@ -50,7 +42,7 @@ type Iterator struct {
 }
 
 // Scan returns an iterator that is positioned before the first key of the range. Next returns false after an error,
-// and Err returns it. Consecutive scans of one reader are cheap, because they reuse Badger's iterator.
+// and Err returns it. Consecutive scans of one reader are cheap, because they reuse a cursor.
 func (r *Reader) Scan(opt ScanOptions) *Iterator {
 	if bytes.Compare(opt.Start, firstKey) < 0 {
 		opt.Start = firstKey
@@ -111,30 +103,22 @@ func (it *Iterator) next() (found bool, err error) {
 	if err := r.enter(); err != nil {
 		return false, err
 	}
-	if idle := it.idle(); it.it == nil && *idle != nil {
-		it.it, *idle = *idle, nil
-		it.joinLocked()
-	}
-	if it.it == nil {
-		// The lock order requires the gate before r.mu.
-		r.mu.Unlock()
-		r.e.gate.RLock()
-		defer r.e.gate.RUnlock()
-		if err := r.enter(); err != nil {
-			return false, err
-		}
-		// Prefetching is off, because it would start a goroutine for each item.
-		it.it = r.at.txn.NewIterator(badger.IteratorOptions{Reverse: it.opt.Reverse, AllVersions: true})
-		it.joinLocked()
-	}
 	defer r.mu.Unlock()
+	if it.it == nil {
+		idle := it.idle()
+		if it.it, *idle = *idle, nil; it.it == nil {
+			it.it = r.e.tree.NewCursor(r.at.seq, it.opt.Reverse)
+		}
+		it.joinLocked()
+	}
+	defer it.it.Rest()
 	if !it.placed {
 		it.placeLocked()
 	}
 	it.position()
 	var dead stretch
-	for it.aheadLocked() {
-		it.key, it.passed = append(it.key[:0], it.it.Item().Key()...), true
+	for it.it.Valid() && !it.outside(it.it.Key()) {
+		it.key, it.passed = append(it.key[:0], it.it.Key()...), true
 		entries, found, err := it.loadLocked()
 		if err != nil {
 			return false, err
@@ -145,30 +129,11 @@ func (it *Iterator) next() (found bool, err error) {
 		}
 		dead.passLocked(it, entries)
 	}
-	if it.unsound != nil {
-		return false, it.unsound
+	if err := it.it.Err(); err != nil {
+		return false, err
 	}
 	dead.endLocked(it)
 	return false, nil
-}
-
-// aheadLocked reports whether Badger's iterator is at an entry of the range. It verifies more tables if necessary.
-func (it *Iterator) aheadLocked() bool {
-	for it.unsound == nil {
-		var key []byte
-		if it.it.Valid() {
-			key = it.it.Item().Key()
-		}
-		if it.until == nil || key != nil && bytes.Compare(key, it.until) < 0 != it.opt.Reverse {
-			return key != nil && !it.outside(key)
-		}
-		if it.outside(it.until) {
-			return false
-		}
-		it.from, it.passed = append(it.from[:0], it.until...), false
-		it.placeLocked()
-	}
-	return false
 }
 
 // outside reports whether key is past the end of the range, in the direction of the scan.
@@ -179,19 +144,16 @@ func (it *Iterator) outside(key []byte) bool {
 	return bytes.Compare(key, it.opt.End) >= 0
 }
 
-// placeLocked seeks Badger's iterator to the next entry to read. It skips known runs of deleted keys.
+// placeLocked seeks the cursor to the next entry to read. It skips known runs of deleted keys.
 func (it *Iterator) placeLocked() {
 	from := it.position()
 	if to, ok := it.r.e.runs.jump(from, it.r.at.seq, it.opt.Reverse); ok {
 		from = []byte(to)
 	}
 	it.placed = true
-	if it.until, it.unsound = it.r.e.unverified.Ahead(from, it.opt.Reverse); it.unsound != nil {
-		return
-	}
 	it.it.Seek(from)
-	// In reverse, Badger's Seek also finds from itself, with all its old versions.
-	for n := 1; it.opt.Reverse && it.it.Valid() && bytes.Compare(it.it.Item().Key(), from) >= 0; n++ {
+	// In reverse, Seek also finds from itself, with all its old versions.
+	for n := 1; it.opt.Reverse && it.it.Valid() && bytes.Compare(it.it.Key(), from) >= 0; n++ {
 		if n == maxSteps {
 			it.it.Seek(before(from))
 			break
@@ -214,39 +176,30 @@ func before(key []byte) []byte {
 
 // loadLocked reads all versions of it.key, reports whether the key exists, and loads its value.
 func (it *Iterator) loadLocked() (entries int, found bool, err error) {
-	for b := it.it; b.Valid(); b.Next() {
-		item := b.Item()
-		if entries > 0 && !bytes.Equal(item.Key(), it.key) {
-			break
-		}
+	c := it.it
+	for ; c.Valid() && (entries == 0 || bytes.Equal(c.Key(), it.key)); c.Next() {
 		// The newest version counts. It comes first, and in a reverse scan last.
 		if entries == 0 || it.opt.Reverse {
-			found = !item.IsDeletedOrExpired()
-			if found && !it.opt.KeysOnly {
-				if it.stored, err = item.ValueCopy(it.stored); err != nil {
-					return entries, false, fmt.Errorf("scan: %w", err)
-				}
+			var stored []byte
+			if stored, found = c.Value(); found && !it.opt.KeysOnly {
+				it.stored = append(it.stored[:0], stored...)
 			}
 		}
 		if entries++; entries < maxSteps {
 			continue
 		}
 		if !it.opt.Reverse {
-			b.Seek(append(bytes.Clone(it.key), 0))
+			c.Seek(append(bytes.Clone(it.key), 0))
 			break
 		}
-		b.Seek(before(it.key))
-		if item, err = it.r.at.txn.Get(it.key); errors.Is(err, badger.ErrKeyNotFound) {
-			return entries, false, nil
+		c.Seek(before(it.key))
+		if it.stored, _, found, err = it.r.e.tree.Get(it.key, it.r.at.seq); err != nil {
+			return entries, false, err
 		}
-		if err == nil && !it.opt.KeysOnly {
-			it.stored, err = item.ValueCopy(it.stored)
-		}
-		if err != nil {
-			return entries, false, fmt.Errorf("scan: %w", err)
-		}
-		found = true
 		break
+	}
+	if err := c.Err(); err != nil {
+		return entries, false, err
 	}
 	if found && !it.opt.KeysOnly {
 		it.value, err = it.r.e.unseal(it.key, it.stored)
@@ -262,15 +215,15 @@ func (it *Iterator) joinLocked() {
 	it.r.iters[it] = struct{}{}
 }
 
-// idle returns a pointer to the reader's idle Badger iterator for the scan's direction.
-func (it *Iterator) idle() **badger.Iterator {
+// idle returns a pointer to the reader's idle cursor for the scan's direction.
+func (it *Iterator) idle() **badgerkit.Cursor {
 	if it.opt.Reverse {
 		return &it.r.idle[1]
 	}
 	return &it.r.idle[0]
 }
 
-// parkLocked closes Badger's iterator. Next opens a new one at the same position.
+// parkLocked closes the cursor. Next opens a new one at the same position.
 func (it *Iterator) parkLocked() {
 	if it.it != nil {
 		it.it.Close()
@@ -295,7 +248,7 @@ func (it *Iterator) Close() {
 	it.r.mu.Lock()
 	defer it.r.mu.Unlock()
 	it.ended = true
-	if idle := it.idle(); it.it != nil && *idle == nil && it.r.err == nil {
+	if idle := it.idle(); it.it != nil && *idle == nil && it.r.err == nil && it.err == nil {
 		it.it, *idle = nil, it.it
 	}
 	it.parkLocked()

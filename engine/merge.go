@@ -70,9 +70,6 @@ func (e *Engine) SetNeeded(bytes uint64) { e.garbage.needed.Store(int64(bytes)) 
 
 // freeTables is the background task that merges tables when that frees enough space.
 func (e *Engine) freeTables(ctx context.Context) error {
-	if err := e.unverified.Wait(ctx); err != nil {
-		return err
-	}
 	for sleep.For(ctx, e.cfg.pollInterval) {
 		if !e.mergePays() {
 			continue
@@ -153,9 +150,6 @@ func (e *Engine) hasRoom(s badgerkit.MergeStep, flush uint64) bool {
 // Compact frees all disk space that can be freed. With much data this takes minutes. ctx can stop it between two
 // steps. Reads and commits continue meanwhile.
 func (e *Engine) Compact(ctx context.Context) error {
-	if err := e.unverified.Wait(ctx); err != nil {
-		return err
-	}
 	return e.data.Collect(ctx, func() error {
 		_, err := e.merge(ctx, e.hasRoom)
 		return err

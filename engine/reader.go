@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -85,9 +84,9 @@ type Reader struct {
 	mu    sync.Mutex
 	err   error // why the reader is closed, nil while it is open
 	iters map[*Iterator]struct{}
-	// idle holds Badger iterators that earlier scans have left for reuse: one ascending, one descending. Opening an
-	// iterator costs more than most scans.
-	idle [2]*badger.Iterator
+	// idle holds cursors that earlier scans have left for reuse: one ascending, one descending. Opening a cursor costs
+	// more than most scans.
+	idle [2]*badgerkit.Cursor
 }
 
 // Read opens a reader of the newest commit. It never waits for a commit.
@@ -128,7 +127,7 @@ func (r *Reader) Close() {
 	r.endLocked(ErrClosed)
 }
 
-// endLocked closes the reader's Badger iterators, then removes the reader from the registry. Keys and values that its
+// endLocked closes the reader's cursors, then removes the reader from the registry. Keys and values that its
 // iterators have returned stay valid, because they are copies.
 func (r *Reader) endLocked(reason error) {
 	if r.err != nil {
@@ -145,7 +144,7 @@ func (r *Reader) endLocked(reason error) {
 	}
 }
 
-// parkLocked closes all Badger iterators of the reader. Its scans continue at their positions with new ones.
+// parkLocked closes all cursors of the reader. Its scans continue at their positions with new ones.
 func (r *Reader) parkLocked() {
 	for it := range r.iters {
 		it.parkLocked()
@@ -194,25 +193,22 @@ func (r *Reader) Get(key []byte) (value []byte, found bool, err error) {
 	return r.e.get(r.at.txn, key)
 }
 
-// get returns a copy of key's value. It verifies the checksum.
+// get returns a copy of key's value at the timestamp of txn.
 func (e *Engine) get(txn *badger.Txn, key []byte) (value []byte, found bool, err error) {
+	value, _, found, err = e.getAt(key, txn.ReadTs())
+	return value, found, err
+}
+
+// getAt returns a copy of key's value at sequence number seq, and the sequence number that wrote it. It verifies the
+// checksum.
+func (e *Engine) getAt(key []byte, seq uint64) (value []byte, version uint64, found bool, err error) {
 	defer badgerkit.Panicked(&err)
-	if err := e.unverified.Need(key, key); err != nil {
-		return nil, false, err
-	}
-	item, err := txn.Get(key)
-	if errors.Is(err, badger.ErrKeyNotFound) {
-		return nil, false, nil
-	}
-	if err != nil {
-		return nil, false, fmt.Errorf("read: %w", err)
-	}
-	stored, err := item.ValueCopy(nil)
-	if err != nil {
-		return nil, false, fmt.Errorf("read: %w", err)
+	stored, version, found, err := e.tree.Get(key, seq)
+	if !found {
+		return nil, 0, false, err
 	}
 	value, err = e.unseal(key, stored)
-	return value, err == nil, err
+	return value, version, err == nil, err
 }
 
 // revokeOld revokes the readers that have kept replaced values on disk for too long.
@@ -253,11 +249,9 @@ func (e *Engine) evictReaders() {
 	}
 }
 
-// parkAll closes every Badger iterator; scans open a new one at their next call. Badger deletes collected log files
-// only at a moment when no iterator is open, and overlapping scans would leave no such moment.
+// parkAll closes every cursor; scans open a new one at their next call. A cursor keeps replaced tables on disk and
+// flushed memtables in memory.
 func (e *Engine) parkAll() {
-	e.gate.Lock()
-	defer e.gate.Unlock()
 	for _, r := range e.readers.all() {
 		r.mu.Lock()
 		r.parkLocked()

@@ -299,9 +299,7 @@ func openLayered(t *testing.T, dir string, change func(*Config)) *Engine {
 	eventually(t, "a table is below level 1", func() bool { return e.upperBytes() == 0 })
 	must(t, e.Close())
 	fill(24 << 20)
-	e = open(t, dir, still, change)
-	must(t, e.unverified.Wait(t.Context()))
-	return e
+	return open(t, dir, still, change)
 }
 
 // TestDeletesLeaveOnlyTheReserve: with a node's defaults, deletes leave 85 MiB for the keeper, and for a merge 48 MiB and the

@@ -27,18 +27,20 @@ type database struct {
 	writeMu sync.Mutex // held for one write or one range deletion
 
 	// Calls may use these handles only between Enter and Leave.
-	in inner
-	db *badger.DB
+	in   inner
+	db   *badger.DB
+	tree badgerkit.Tree // verifies what in reads
 }
 
-func newDatabase(keeper *badgerkit.Keeper, name string, opt badger.Options, seams seams) *database {
-	d := &database{name: name, opt: opt, seams: seams}
+func newDatabase(keeper *badgerkit.Keeper, name string, opt badger.Options, store Config) *database {
+	d := &database{name: name, seams: store.seams}
+	d.opt = d.tree.Options(opt, store.StallTimeout, func(err error) { _ = keeper.Fail(err) })
 	cfg := badgerkit.DatabaseConfig{
 		Name: name, Dir: opt.Dir, DiscardRatio: 0.7, Close: d.close,
 		Collect: func(ratio float64) error { return d.db.RunValueLogGC(ratio) },
 		Tables:  func(count bool) []badger.TableInfo { return d.db.Tables(count) }, MaxLevelZero: 8,
 	}
-	if !seams.exactLogs {
+	if !d.seams.exactLogs {
 		cfg.LogFileBytes = opt.ValueLogFileSize
 	}
 	d.Database = keeper.Add(cfg)
@@ -78,6 +80,7 @@ func (d *database) open() error {
 		in = d.seams.wrap(d.name, in)
 	}
 	d.in, d.db = in, db
+	d.tree.Attach(db)
 	return nil
 }
 

@@ -73,7 +73,10 @@ func inspect(opt badger.Options, keys [][]byte, fn func(inner, *badger.DB) error
 	}); err != nil {
 		return err
 	}
-	return errors.Join(fn(in, db), in.Close())
+	var tree badgerkit.Tree
+	tree.Attach(db)
+	err = tree.Verified([]byte{logPrefix}, []byte{0xff}, func() error { return fn(in, db) })
+	return errors.Join(err, in.Close())
 }
 
 func printStable(w io.Writer, name string, values map[string][]byte) {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -67,23 +68,32 @@ func (l *logStore) GetLog(index uint64, out *raft.Log) error {
 	// raft-badger's decoder reuses the buffers of the entry that it decodes into. A reader may still use those from an
 	// earlier call.
 	var fresh raft.Log
-	err := l.db.read(func(in inner) error { return in.GetLog(index, &fresh) })
+	err := l.db.read(func(in inner) error { return getVerified(in, &l.db.tree, index, &fresh) })
 	switch {
 	case err == nil && fresh.Index == index:
 		*out = fresh
 		return nil
-	case errors.Is(err, ErrClosed), errors.Is(err, ErrFailed):
+	case errors.Is(err, ErrClosed):
 		return err
+	case l.keeper.Err() != nil:
+		return l.keeper.Err()
 	case !l.has(index):
 		return raft.ErrLogNotFound // deleted in the meantime
 	case errors.Is(err, raft.ErrLogNotFound):
-		// A damaged block of a table can look like a missing entry, too.
-		return l.keeper.Fail(fmt.Errorf("%w: %w: no entry %d", ErrHole, ErrCorrupt, index))
+		err = fmt.Errorf("%w: %w: no entry %d", ErrHole, ErrCorrupt, index)
 	case err == nil:
-		return l.keeper.Fail(fmt.Errorf("%w: entry %d reads as entry %d", ErrCorrupt, index, fresh.Index))
+		err = fmt.Errorf("%w: entry %d reads as entry %d", ErrCorrupt, index, fresh.Index)
 	default:
-		return l.keeper.Fail(fmt.Errorf("%w: read entry %d: %w", ErrCorrupt, index, err))
+		err = fmt.Errorf("%w: read entry %d: %w", ErrCorrupt, index, err)
 	}
+	badgerkit.Doubt(l.db.opt.Dir)
+	return l.keeper.Fail(err)
+}
+
+// getVerified reads an entry and verifies the blocks that lead to it. Badger itself verifies an entry in the value log.
+func getVerified(in inner, tree *badgerkit.Tree, index uint64, out *raft.Log) error {
+	key := logKey(index)
+	return tree.Verified(key, key, func() error { return in.GetLog(index, out) })
 }
 
 func (l *logStore) has(index uint64) bool {
@@ -275,11 +285,19 @@ func (l *logStore) publish(b bounds) {
 
 // deleteChunkLocked deletes at most deleteChunk entries, which fit one transaction.
 func (l *logStore) deleteChunkLocked(lo, hi uint64) error {
-	return l.db.write("delete", func(in inner) error { return in.DeleteRange(lo, hi) })
+	// raft-badger deletes the keys that it reads until it finds a later entry, and a corrupt key could name any entry.
+	stop := hi + 1
+	if !l.has(stop) {
+		stop = math.MaxUint64
+	}
+	return l.db.write("delete", func(in inner) error {
+		return l.db.tree.Verified(logKey(lo), logKey(stop), func() error { return in.DeleteRange(lo, hi) })
+	})
 }
 
-// load sets the bounds at Open and reads the newest entries back.
-func (l *logStore) load(found scan) error {
+// load sets the bounds at Open and reads the newest entries back, or all of them. Recovery has just verified all
+// tables, but not the entries in older value-log files.
+func (l *logStore) load(found scan, all bool) error {
 	var b bounds
 	if err := l.db.read(func(in inner) (err error) {
 		if b.first, err = in.FirstIndex(); err == nil {
@@ -298,7 +316,7 @@ func (l *logStore) load(found scan) error {
 		return nil
 	}
 	from := b.first
-	if b.last-b.first >= verifyTail {
+	if !all && b.last-b.first >= verifyTail {
 		from = b.last - verifyTail + 1
 	}
 	for i := from; i <= b.last; i++ {
@@ -325,6 +343,8 @@ type scan struct {
 
 // logPrefix is the first byte of raft-badger's log keys.
 const logPrefix = 0x00
+
+func logKey(index uint64) []byte { return binary.BigEndian.AppendUint64([]byte{logPrefix}, index) }
 
 // scanLog reads the keys of the log, without the values, and fails at the first hole.
 func scanLog(db *badger.DB) (scan, error) {

@@ -50,14 +50,11 @@ func open(cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	guarded := func(o badger.Options) badger.Options {
-		return new(badgerkit.Unverified).Options(o, cfg.StallTimeout, func(err error) { _ = keeper.Fail(err) })
-	}
 	s := &Store{
 		cfg:    cfg,
 		keeper: keeper,
-		logDB:  newDatabase(keeper, "log", guarded(cfg.logOptions()), cfg.seams),
-		stabDB: newDatabase(keeper, "stable", guarded(cfg.stableOptions()), cfg.seams),
+		logDB:  newDatabase(keeper, "log", cfg.logOptions(), cfg),
+		stabDB: newDatabase(keeper, "stable", cfg.stableOptions(), cfg),
 	}
 	s.logs = &logStore{
 		keeper:    keeper,
@@ -84,6 +81,7 @@ func (s *Store) openDatabases() error {
 			return err
 		}
 	}
+	doubted := badgerkit.Doubted(s.logDB.opt.Dir)
 	var found scan
 	if err := s.logDB.recover(func(db *badger.DB) (err error) {
 		found, err = scanLog(db)
@@ -97,7 +95,11 @@ func (s *Store) openDatabases() error {
 	if err := s.logDB.open(); err != nil {
 		return err
 	}
-	return s.logs.load(found)
+	err := s.logs.load(found, doubted)
+	if errors.Is(err, ErrCorrupt) {
+		badgerkit.Doubt(s.logDB.opt.Dir)
+	}
+	return err
 }
 
 // Logs returns the log for raft. It also implements raft.MonotonicLogStore. It has a cache of its own and must not be

@@ -2,7 +2,12 @@
 
 package badgerkit
 
-import "os"
+import (
+	"os"
 
-func readParts(*os.File) {}
-func forget(*os.File)    {}
+	"github.com/dgraph-io/badger/v2/pb"
+)
+
+func readParts(*os.File)                   {}
+func readSoon(*os.File, []*pb.BlockOffset) {}
+func forget(*os.File)                      {}

@@ -9,13 +9,15 @@
 // value logs, and closes the databases in order.
 //
 // Damage: only damaged files match ErrCorrupt. The normal traces of a crash, and errors of the environment, don't. A
-// start reads only the index of each table. Badger does not find the keys of a damaged block and returns no error, so
-// the type Unverified compares blocks with their checksums before the first read that needs them, before a compaction
-// copies them, and in the background. If a value log is synced after every write, its last write may be torn, because
+// start reads only the index and a few blocks of each table. Badger does not find the keys of a corrupt block and
+// returns no error, so all reads go through a Tree, which compares each block with its checksum each time it reads it.
+// A compaction's tables are verified before it reads them and before it deletes them. The unexported fields of Badger
+// that this takes are in internals.go.
+// If a value log is synced after every write, its last write may be torn, because
 // it was not acknowledged.
 //
 // Compactions: Badger only logs the errors of its flushes and compactions. It deletes the tables that a compaction
-// has read even if it could not write all new ones. The logger that Unverified.Options installs makes these errors
+// has read even if it could not write all new ones. The logger that Tree.Options installs makes these errors
 // final and stops such a compaction in time.
 //
 // Invariant (two-crash recovery): Badger v2 moves its replay head forward before the entries of a transaction are in

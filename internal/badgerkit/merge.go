@@ -26,7 +26,7 @@ const busyPoll = 10 * time.Millisecond
 // It calls next before each step and stops if next returns false. done reports whether all steps were done.
 //
 // Badger's own compactions continue, so that writes don't wait for a merge. db must have been opened with
-// Unverified.Options, and all its tables must be verified.
+// Tree.Options.
 func Merge(db *badger.DB, next func(MergeStep) bool) (done bool, err error) {
 	for level := 0; ; level++ {
 		var newest uint64 // tables that reach the level later are left to the next merge

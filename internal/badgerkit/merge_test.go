@@ -31,10 +31,7 @@ func TestMerge(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	db, u, _ := openVerified(t, deepOptions(dir).WithNumLevelZeroTables(1))
-	if err := u.Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	db, _, _ = openVerified(t, deepOptions(dir).WithNumLevelZeroTables(1))
 	count := func(level int) (n int) {
 		for _, table := range db.Tables(false) {
 			if table.Level == level {

@@ -7,10 +7,17 @@ import (
 	"github.com/dgraph-io/badger/v2/options"
 )
 
-// blockBytes is the size of a table's block. Badger keeps about 100 bytes in memory for each block, and every garbage
-// collection scans them. Blocks bigger than Badger's default of 4 KiB reduce both costs. Reads are as fast as with
-// small blocks, because a block is searched in place, and the kernel reads 128 KiB around a missing page anyway.
-const blockBytes = 128 << 10
+// blockBytes is the size of a table's block. A read takes a whole block from the disk and verifies it. Smaller blocks
+// are hardly faster, and Badger keeps about 100 bytes in memory for each block, which every garbage collection scans.
+const blockBytes = 32 << 10
+
+// New blocks have longKeyBlockBytes while the keys in all indexes take more than indexKeyBytes, plus one byte for every
+// indexKeyShare bytes of tables. Keys of up to 256 bytes never do.
+const (
+	longKeyBlockBytes = 128 << 10
+	indexKeyBytes     = 1 << 20
+	indexKeyShare     = 128
+)
 
 // PackedBlockBytes is the size of a table's block if blocks are compressed or encrypted. Badger then unpacks a whole
 // block for every key that it reads, unless the block is in the block cache.
@@ -26,8 +33,8 @@ func tableBytes(memTableBytes int64) int64 { return memTableBytes - memTableByte
 // values come from measurements; callers change those that differ for their database. logger must come from Logger.
 //
 // Truncate must stay on: without it, an open after a torn write fails. Badger's own verification of tables is off,
-// because it would read all tables at each open and leave out a damaged one without an error. Recover verifies them
-// instead.
+// because it would read all tables at each open and leave out a damaged one without an error. Recover and Tree verify
+// them instead.
 func BaseOptions(dir string, memTableBytes int64, logger badger.Logger) badger.Options {
 	return badger.DefaultOptions(dir).
 		WithLogger(logger).

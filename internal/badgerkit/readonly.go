@@ -8,7 +8,8 @@ import (
 
 // ReadOnly returns opt changed to open the database read-only, with the one of keys that it is encrypted with. The
 // database must have been closed cleanly. ReadOnly returns an error if there is none, because Badger would create its
-// folder. Its errors for a wrong key are those of MasterKey.
+// folder. Its errors for a wrong key are those of MasterKey. It verifies what Badger reads of the tables when it opens
+// them.
 func ReadOnly(opt badger.Options, keys [][]byte) (badger.Options, error) {
 	present, err := exists(opt)
 	if err == nil && !present {
@@ -20,9 +21,6 @@ func ReadOnly(opt badger.Options, keys [][]byte) (badger.Options, error) {
 	if opt.EncryptionKey, err = MasterKey(opt.Dir, keys); err != nil {
 		return opt, err
 	}
-	manifest, err := readManifest(opt.Dir)
-	if err == nil {
-		_, err = dataKeys(opt, manifest)
-	}
+	err = verifyTables(opt, false)
 	return opt.WithReadOnly(true), err
 }

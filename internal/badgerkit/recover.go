@@ -35,20 +35,18 @@ const (
 // is set. It works for managed and ordinary databases, and discards no version of a key.
 //
 // Before the replay, Recover checks the value log and the index of each table. The blocks of the tables are verified
-// later: the caller must call Need or Ahead of the result before each read, open the database with its Options, and
-// call its Run.
+// when they are read: the caller must open the database with the Options of the result, and read it through the result.
 //
 // After an error the database must not be opened. The error matches ErrCorrupt if the files are damaged, also if
 // Badger panicked over them. Errors of the environment (see Guard) do not match it.
 //
 // Recover is for databases that may have been written without SyncWrites. It accepts the loss of the newest unsynced
 // writes; the caller must know how much data there has to be.
-func Recover(opt badger.Options) (*Unverified, error) {
-	u := &Unverified{ended: make(chan struct{})}
-	if err := (recovery{opt: opt, unverified: u}).run(); err != nil {
+func Recover(opt badger.Options) (*Tree, error) {
+	if err := (recovery{opt: opt}).run(); err != nil {
 		return nil, err
 	}
-	return u, nil
+	return new(Tree), nil
 }
 
 // RecoverInspect is like Recover, but for a small database that is always written with SyncWrites. It verifies all
@@ -57,15 +55,14 @@ func Recover(opt badger.Options) (*Unverified, error) {
 // with it. inspect may only read (db.View). Its error is returned after the close. inspect may be nil, and is not
 // called for a missing or empty folder.
 func RecoverInspect(opt badger.Options, inspect func(*badger.DB) error) error {
-	return recovery{opt: opt, unverified: new(Unverified), strict: true, inspect: inspect}.run()
+	return recovery{opt: opt, strict: true, inspect: inspect}.run()
 }
 
 // recovery is one recovery open.
 type recovery struct {
-	opt        badger.Options
-	unverified *Unverified
-	strict     bool // verify all tables, and accept only one torn write in the value log
-	inspect    func(*badger.DB) error
+	opt     badger.Options
+	strict  bool // verify all tables, and accept only one torn write in the value log
+	inspect func(*badger.DB) error
 }
 
 func (r recovery) run() error {
@@ -85,9 +82,9 @@ func (r recovery) open() error {
 			return err
 		}
 	}
-	// Load the tables after the check of the value logs, so that the pages that Badger reads next are still cached.
+	// Verify the tables after the check of the value logs, so that the pages that Badger reads next are still cached.
 	// Badger maps the tables, and for each missing page the kernel may read megabytes around it.
-	if err := r.unverified.load(r.opt, r.strict); err != nil {
+	if err := verifyAtStart(r.opt, r.strict); err != nil {
 		return err
 	}
 	ropt, err := recoveryOptions(r.opt)

@@ -8,8 +8,8 @@ import (
 	"github.com/dgraph-io/badger/v2/pb"
 )
 
-// TableScrub compares the tables of an open database with their checksums, step by step. Badger does not do this: it
-// does not find the keys of a damaged block, and returns no error. A TableScrub covers the tables that exist at the
+// TableScrub compares the tables of an open database with their checksums, step by step. It finds corrupt blocks
+// that nobody reads, while other nodes still have the data. A TableScrub covers the tables that exist at the
 // first call of Next. It must not be used concurrently.
 type TableScrub struct {
 	opt    badger.Options
@@ -59,7 +59,7 @@ func (s *TableScrub) Next(size int) (read int, err error) {
 	return int(s.read.Load()), nil
 }
 
-// step verifies the index of the first table, or one of its blocks if the index is already read.
+// step verifies the index of the first table, or a few of its blocks if the index is already read.
 func (s *TableScrub) step() error {
 	if s.blocks == nil {
 		index, err := s.left[0].index()
@@ -68,9 +68,10 @@ func (s *TableScrub) step() error {
 		}
 		return err
 	}
-	if err := s.left[0].check(s.blocks[0]); err != nil {
+	n := min(len(s.blocks), aheadBlocks)
+	if err := s.left[0].check(s.blocks[:n]...); err != nil {
 		return err
 	}
-	s.blocks = s.blocks[1:]
+	s.blocks = s.blocks[n:]
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/dgraph-io/badger/v2/table"
 	"github.com/dgraph-io/badger/v2/y"
 	"github.com/golang/snappy"
+	"github.com/klauspost/compress/zstd"
 )
 
 // tableFile reads and verifies the parts of a Badger table that have a checksum. Damage is an error that matches
@@ -28,7 +29,7 @@ type tableFile struct {
 	path        string
 	compression options.CompressionType
 	key         *pb.DataKey   // nil without encryption
-	read        *atomic.Int64 // counts the bytes read
+	read        *atomic.Int64 // counts the bytes read; may be nil
 }
 
 // namedTables returns the tables in the manifest by their ids.
@@ -68,10 +69,11 @@ func (t *tableFile) open() (*os.File, error) {
 	return f, err
 }
 
-// readAt reads size bytes at offset.
-func (t *tableFile) readAt(f *os.File, offset, size int64) ([]byte, error) {
-	b := make([]byte, size)
-	t.read.Add(size)
+// readAt fills b with the bytes at offset.
+func (t *tableFile) readAt(f *os.File, b []byte, offset int64) ([]byte, error) {
+	if t.read != nil {
+		t.read.Add(int64(len(b)))
+	}
 	if _, err := f.ReadAt(b, offset); errors.Is(err, io.EOF) {
 		return nil, t.damaged("it is cut off")
 	} else if err != nil {
@@ -82,7 +84,17 @@ func (t *tableFile) readAt(f *os.File, offset, size int64) ([]byte, error) {
 
 // index reads and verifies the index.
 func (t *tableFile) index() (*pb.TableIndex, error) {
-	data, err := t.indexData()
+	f, err := t.open()
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return t.indexOf(f)
+}
+
+// indexOf is like index, for the open file f.
+func (t *tableFile) indexOf(f *os.File) (*pb.TableIndex, error) {
+	data, err := t.indexDataOf(f)
 	if err != nil {
 		return nil, err
 	}
@@ -104,6 +116,10 @@ func (t *tableFile) indexData() ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
+	return t.indexDataOf(f)
+}
+
+func (t *tableFile) indexDataOf(f *os.File) ([]byte, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -114,7 +130,7 @@ func (t *tableFile) indexData() ([]byte, error) {
 			return nil, t.damaged("a length at its end is wrong")
 		}
 		end -= n
-		return t.readAt(f, end, n)
+		return t.readAt(f, make([]byte, n), end)
 	}
 	length := func(most int64) (int64, error) {
 		b, err := before(4)
@@ -148,36 +164,75 @@ func (t *tableFile) indexData() ([]byte, error) {
 	return data, nil
 }
 
-// check compares a block with its checksum.
-func (t *tableFile) check(block *pb.BlockOffset) error {
+// check compares blocks with their checksums. They must be in the order of the file.
+func (t *tableFile) check(blocks ...*pb.BlockOffset) error {
 	f, err := t.open()
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	b, err := t.readAt(f, int64(block.Offset), int64(block.Len))
-	if err != nil {
-		return err
-	}
-	bad := func() error { return t.damaged(fmt.Sprintf("the block at offset %d is damaged", block.Offset)) }
-	if b, err = t.decrypt(b); err != nil {
-		return err
-	}
-	switch t.compression {
-	case options.Snappy:
-		b, err = snappy.Decode(nil, b)
-	case options.ZSTD:
-		b, err = y.ZSTDDecompress(nil, b)
-	}
-	if err != nil || len(b) < 4 {
-		return bad()
-	}
-	end := len(b) - 4
-	n := int(y.BytesToU32(b[end:]))
-	if n > maxChecksumBytes || n > end || !matches(b[:end-n], b[end-n:end]) {
-		return bad()
+	return t.verify(f, blocks)
+}
+
+// verify is like check, for the open file f.
+func (t *tableFile) verify(f *os.File, blocks []*pb.BlockOffset) error {
+	buf := newBuffer()
+	defer buf.release()
+	for i, place := range blocks {
+		if i%aheadBlocks == 0 && len(blocks) >= aheadBlocks {
+			readSoon(f, blocks[i:min(len(blocks), i+2*aheadBlocks)])
+		}
+		if _, err := t.readBlock(f, place, buf); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+// aheadBlocks is the number of blocks after which a long read tells the kernel which ones it needs next.
+const aheadBlocks = 8
+
+// maxBlockBytes is more than any block has. It keeps a corrupt length in a compressed block from using up the memory.
+const maxBlockBytes = 16 << 20
+
+// packed reports whether the blocks are compressed or encrypted.
+func (t *tableFile) packed() bool { return t.key != nil || t.compression != options.None }
+
+// readBlock reads and verifies a block. Unless the table is packed, the result refers to buf.
+func (t *tableFile) readBlock(f *os.File, place *pb.BlockOffset, buf *buffer) (block, error) {
+	data, err := t.readAt(f, buf.room(int(place.Len)), int64(place.Offset))
+	if err == nil {
+		data, err = t.decrypt(data)
+	}
+	if err != nil {
+		return block{}, err
+	}
+	b, ok := parseBlock(t.decompress(data))
+	if !ok {
+		return block{}, t.damaged(fmt.Sprintf("the block at offset %d is damaged", place.Offset))
+	}
+	return b, nil
+}
+
+// decompress returns the content of a block, or nil if it cannot be decompressed.
+func (t *tableFile) decompress(b []byte) (content []byte) {
+	var err error
+	switch t.compression {
+	case options.None:
+		return b
+	case options.Snappy:
+		if size, bad := snappy.DecodedLen(b); bad == nil && size <= maxBlockBytes {
+			content, err = snappy.Decode(nil, b)
+		}
+	case options.ZSTD:
+		if h := new(zstd.Header); h.Decode(b) == nil && h.FrameContentSize <= maxBlockBytes {
+			content, err = y.ZSTDDecompress(nil, b)
+		}
+	}
+	if err != nil {
+		return nil
+	}
+	return content
 }
 
 // decrypt returns the decrypted content of b. The initialisation vector is at the end of b.

@@ -99,6 +99,8 @@ var doors = map[string]map[string]reach{
 		"engine": anywhere, "raftstore": anywhere, "internal/badgerkit": anywhere, "backup": inTests, "internal/framing": inTests,
 	},
 	"github.com/golang/snappy":           {"internal/badgerkit": oneFile},
+	"github.com/dgraph-io/ristretto/z":   {"internal/badgerkit": oneFile},
+	"github.com/dgryski/go-farm":         {"internal/badgerkit": oneFile},
 	"github.com/hashicorp/memberlist":    {"cluster": anywhere},
 	"github.com/gorilla/mux":             {"httpapi": anywhere},
 	"golang.org/x/net/http2/hpack":       {"httpapi": oneFile},
@@ -118,7 +120,7 @@ var doors = map[string]map[string]reach{
 	// Keeps the keys that a transaction changes in order, for reads of ranges.
 	"github.com/google/btree":               {"fsm": anywhere},
 	"golang.org/x/sys":                      {"peer": oneFile, "internal/badgerkit": anywhere, "internal/faulttest": oneFile},
-	"github.com/klauspost/compress":         {"backup": oneFile},
+	"github.com/klauspost/compress":         {"backup": oneFile, "internal/badgerkit": oneFile},
 	"filippo.io/age":                        {"backup": oneFile},
 	"github.com/schollz/progressbar":        {"cmd/sett": oneFile},
 	"github.com/KimMachineGun/automemlimit": {"cmd/sett": oneFile},

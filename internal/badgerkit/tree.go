@@ -1,0 +1,179 @@
+package badgerkit
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"sort"
+	"sync/atomic"
+
+	badger "github.com/dgraph-io/badger/v2"
+	"github.com/dgraph-io/badger/v2/skl"
+	"github.com/dgraph-io/badger/v2/table"
+	"github.com/dgraph-io/badger/v2/y"
+	farm "github.com/dgryski/go-farm"
+)
+
+// Tree reads the memtables and tables of an open database. It reads each block with a system call, compares the copy
+// with its checksum, and only then uses it. A corrupt block is an error that matches ErrCorrupt.
+//
+// Badger's own reads can't be used instead. They report a block that they can't read as a missing key, even with
+// verification turned on. And they use mapped files, where the kernel reads hundreds of kilobytes around a missing page.
+//
+// A Tree does not read the value log and ignores expiry times. Reads that need them go through Badger, within Verified.
+//
+// The zero Tree is ready for Options and Attach. A Tree is safe for concurrent use. No read may be in progress or
+// begin once the database is being closed.
+type Tree struct {
+	open atomic.Pointer[internals]
+	fail func(error) // set by Options
+
+	held atomic.Int64 // bytes of blocks that cursors hold
+}
+
+// Attach makes t read db. It must be called right after each open, because compactions wait for it.
+func (t *Tree) Attach(db *badger.DB) { t.open.Store(internalsOf(db)) }
+
+// failed makes the error of a read final, and returns it. The disk may have lost more than this read has found.
+func (t *Tree) failed(err error) error {
+	if opt := t.open.Load().options; errors.Is(err, ErrCorrupt) && !opt.ReadOnly {
+		Doubt(opt.Dir)
+	}
+	if t.fail != nil {
+		t.fail(err)
+	}
+	return err
+}
+
+// Get returns a copy of the newest value of key at timestamp ts, and its version. found is false if the key is missing
+// or deleted.
+func (t *Tree) Get(key []byte, ts uint64) (value []byte, version uint64, found bool, err error) {
+	in, at := t.open.Load(), y.KeyWithTs(key, ts)
+	v, found := in.fromMemtables(at)
+	if !found {
+		if v, found, err = in.fromTables(at); err != nil {
+			return nil, 0, false, t.failed(err)
+		}
+	}
+	if !found || v.Meta&deletedBit != 0 {
+		return nil, 0, false, nil
+	}
+	return v.Value, v.Version, true, nil
+}
+
+func (in *internals) fromMemtables(at []byte) (v y.ValueStruct, found bool) {
+	for _, m := range in.memtables(make([]*skl.Skiplist, 0, 4)) {
+		if !found {
+			v = m.Get(at)
+			found = v.Meta != 0 || v.Value != nil
+			v.Value = bytes.Clone(v.Value)
+		}
+		m.DecrRef()
+	}
+	return v, found
+}
+
+// fromTables searches the tables from the newest to the oldest. Like Badger, it relies on newer tables having the newer
+// versions.
+func (in *internals) fromTables(at []byte) (v y.ValueStruct, found bool, err error) {
+	hash, buf := farm.Fingerprint64(y.ParseKey(at)), newBuffer()
+	defer buf.release()
+	room := make([]*table.Table, 0, 16)
+	for i := 0; i < len(in.levels) && !found && err == nil; i++ {
+		pinned := in.levels[i].pin(room, func(tables []*table.Table) []*table.Table {
+			if i == 0 {
+				return tables
+			}
+			return tablesOf(tables, y.ParseKey(at), y.ParseKey(at))
+		})
+		for n := len(pinned) - 1; n >= 0 && !found && err == nil; n-- {
+			var t liveTable
+			if t, err = openLive(pinned[n]); err == nil && !t.lacks(hash) {
+				v, found, err = t.get(at, buf)
+			}
+		}
+		unpin(pinned)
+	}
+	if found {
+		v.Value = bytes.Clone(v.Value)
+	}
+	return v, found, err
+}
+
+// tablesOf returns those tables of a level below level 0 that can hold keys from first to last, both inclusive. All
+// versions of a key in such a level are in one table.
+func tablesOf(tables []*table.Table, first, last []byte) []*table.Table {
+	return tables[max(0, tableAfter(tables, first)-1):tableAfter(tables, last)]
+}
+
+// tableAfter returns the number of the first table that begins after key. It does not use the last keys of the tables,
+// because Badger takes them from a block that it does not verify.
+func tableAfter(tables []*table.Table, key []byte) int {
+	return sort.Search(len(tables), func(i int) bool { return bytes.Compare(y.ParseKey(tables[i].Smallest()), key) > 0 })
+}
+
+// movePrefix precedes the key under which Badger finds a value that it has moved to another value-log file.
+const movePrefix = "!badger!move"
+
+// Verified calls use, which reads the keys from first to last, both inclusive, through Badger. It compares the blocks
+// of these keys with their checksums before the call, so that Badger does not parse a corrupt one, and again after it,
+// because Badger reads the mapped file and not the verified copy. If Verified returns an error, the caller must
+// discard what use has read.
+func (t *Tree) Verified(first, last []byte, use func() error) (err error) {
+	in := t.open.Load()
+	before := in.pinAll()
+	defer unpin(before)
+	if err := verifyKeys(before, first, last); err != nil {
+		return t.failed(err)
+	}
+	err = func() (err error) {
+		defer Panicked(&err)
+		return use()
+	}()
+	after := in.pinAll()
+	defer unpin(after)
+	if !slices.Equal(before, after) {
+		after = slices.Concat(before, after)
+	}
+	if err := verifyKeys(after, first, last); err != nil {
+		return t.failed(err)
+	}
+	return err
+}
+
+func (in *internals) pinAll() (pinned []*table.Table) {
+	for _, l := range in.levels {
+		pinned = l.pin(pinned, allTables)
+	}
+	return pinned
+}
+
+// verifyKeys verifies the blocks that Badger reads for the keys from first to last.
+func verifyKeys(tables []*table.Table, first, last []byte) error {
+	if !bytes.Equal(first, last) {
+		return eachLive(tables, func(t *liveTable) error { return t.verify(t.file, blocksOf(t.blocks, first, last)) })
+	}
+	for _, key := range [][]byte{first, append([]byte(movePrefix), first...)} {
+		hash := farm.Fingerprint64(key)
+		if err := eachLive(tables, func(t *liveTable) error {
+			if t.lacks(hash) {
+				return nil
+			}
+			return t.verify(t.file, blocksOf(t.blocks, key, key))
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// eachLive calls fn for each of the pinned tables, until it returns an error.
+func eachLive(tables []*table.Table, fn func(*liveTable) error) (err error) {
+	var t liveTable
+	for i := 0; i < len(tables) && err == nil; i++ {
+		if t, err = openLive(tables[i]); err == nil {
+			err = fn(&t)
+		}
+	}
+	return err
+}

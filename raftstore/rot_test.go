@@ -1,0 +1,107 @@
+package raftstore
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// rottingLog returns a running store without a cache, whose entries 1 to 200 are in a table. With size above the
+// threshold, their data is in the value log.
+func rottingLog(t *testing.T, size int) (*Store, Config) {
+	t.Helper()
+	cfg := testConfig(t, t.TempDir())
+	cfg.CacheBytes, cfg.OnFatal = -1, func(error) {}
+	s := mustOpen(t, cfg)
+	mustStore(t, s.Logs(), entries(1, 200, 1, size))
+	mustClose(t, s)
+	return mustOpen(t, cfg), cfg
+}
+
+// rot flips the bit that choose selects in the log's only file with the given extension.
+func rot(t *testing.T, cfg Config, extension string, choose func(content []byte) (bit int)) {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(cfg.Dir, "log", "*"+extension))
+	if err != nil || len(paths) != 1 {
+		t.Fatalf("files %v, %v", paths, err)
+	}
+	content, err := os.ReadFile(paths[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := os.OpenFile(paths[0], os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	bit := choose(content)
+	_, err = f.WriteAt([]byte{content[bit/8] ^ 1<<(bit%8)}, int64(bit/8))
+	if err := errors.Join(err, f.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// inEntry selects a bit in the data of entry 5.
+func inEntry(size int) func([]byte) int {
+	return func(content []byte) int { return 8 * bytes.Index(content, entry(5, 1, size).Data) }
+}
+
+// TestFlippedBitsInARunningLog: a leader must never send an entry that differs from the one that it has stored.
+func TestFlippedBitsInARunningLog(t *testing.T) {
+	seed := uint64(time.Now().UnixNano())
+	t.Logf("seed %d", seed)
+	rnd := rand.New(rand.NewPCG(seed, 0))
+	for range 10 {
+		s, cfg := rottingLog(t, 100)
+		rot(t, cfg, ".sst", func(content []byte) int { return rnd.IntN(8 * len(content)) })
+		for i := uint64(1); i <= 200; i++ {
+			var got raft.Log
+			err := s.Logs().GetLog(i, &got)
+			if err == nil {
+				err = sameEntry(&got, entry(i, 1, 100))
+			}
+			if err != nil && (!errors.Is(err, ErrCorrupt) || s.Err() == nil) {
+				t.Fatalf("%v; the store reports %v", err, s.Err())
+			}
+		}
+	}
+}
+
+// TestCorruptEntryIsFoundAtTheNextStart: otherwise the node would start, lead, and stop at the same entry, again and again.
+func TestCorruptEntryIsFoundAtTheNextStart(t *testing.T) {
+	for extension, size := range map[string]int{".sst": 100, ".vlog": 20 << 10} {
+		t.Run(extension, func(t *testing.T) {
+			s, cfg := rottingLog(t, size)
+			rot(t, cfg, extension, inEntry(size))
+			if err := s.Logs().GetLog(5, new(raft.Log)); !errors.Is(err, ErrCorrupt) {
+				t.Fatalf("GetLog: %v", err)
+			}
+			running := cfg.Dir // stays locked
+			cfg.Dir = t.TempDir()
+			if err := os.CopyFS(cfg.Dir, os.DirFS(running)); err != nil {
+				t.Fatal(err)
+			}
+			for range 2 {
+				if _, err := Open(cfg); !errors.Is(err, ErrCorrupt) {
+					t.Fatalf("Open: %v", err)
+				}
+			}
+		})
+	}
+}
+
+// TestDeletionVerifiesWhatItReads: raft-badger deletes the keys that it finds in the tables.
+func TestDeletionVerifiesWhatItReads(t *testing.T) {
+	for _, hi := range []uint64{10, 200} {
+		s, cfg := rottingLog(t, 100)
+		rot(t, cfg, ".sst", inEntry(100))
+		if err := s.Logs().DeleteRange(1+hi/100, hi); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("deletion up to %d: %v", hi, err)
+		}
+	}
+}

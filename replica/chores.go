@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -168,8 +169,11 @@ func (r *Replica) watchVoters(ctx context.Context) {
 	for {
 		servers := r.room.ask(func() []cluster.ServerStatus { return r.cluster.Statuses(ctx) })
 		r.chore("raise the feature level", r.raiseLevel(ctx, servers))
-		if next := disks.successor(servers); next != nil {
-			r.chore("hand leadership over because of a slow disk", r.leaveLead(disks, next))
+		if next := roomySuccessor(r.cfg.ServerID, servers); next != nil {
+			r.leaveLead(next, fullRest, "this leader's disk is nearly full; handing leadership over to a node with free space: free space here")
+		} else if next := disks.successor(servers); next != nil {
+			r.leaveLead(next, yieldRest, "this leader's disk is slow; handing leadership over to a node with a faster one: check the disk",
+				slog.Duration("write", disks.mean[disks.self]), slog.Duration("its_write", disks.mean[next.ServerID]))
 		}
 		if !sleep.For(ctx, roomPeriod) {
 			return
@@ -259,13 +263,13 @@ func (r *Replica) expire(ctx context.Context, behind *backlog) error {
 	return nil
 }
 
-// compact removes the history that is older than the retention. While disks are nearly full it removes all
-// history. If that does not help, it also removes the pins that hold history, so that the cluster recovers
-// without an administrator.
+// compact removes the history that is older than the retention. While no quorum of voters has free space, it
+// removes all history. If that does not help, it also removes the pins that hold history, so that the cluster
+// recovers without an administrator. A full disk of the leader alone costs no history: another voter takes over.
 func (r *Replica) compact(ctx context.Context, full *int) error {
 	info := r.fsm.Info()
 	rev := info.Revision
-	if r.cfg.Disk.Full() || r.room.crowded.Load() {
+	if r.room.crowded.Load() {
 		*full++
 	} else {
 		*full = 0

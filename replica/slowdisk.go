@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/settkv/sett/cluster"
@@ -71,18 +72,17 @@ func (d *diskWatch) successor(servers []cluster.ServerStatus) *cluster.ServerSta
 	return best
 }
 
-// leaveLead hands leadership over to next, unless this node did so a short time ago.
-func (r *Replica) leaveLead(disks *diskWatch, next *cluster.ServerStatus) error {
-	if time.Since(time.Unix(0, r.yielded.Load())) < yieldRest {
-		return nil
+// leaveLead hands leadership over to next, unless this node has tried that within rest. It logs why, with the attributes.
+func (r *Replica) leaveLead(next *cluster.ServerStatus, rest time.Duration, why string, attrs ...slog.Attr) {
+	if time.Since(time.Unix(0, r.yielded.Load())) < rest {
+		return
 	}
-	r.log.Warn("this leader's disk is slow; handing leadership over to a node with a faster one: check the disk",
-		"write", disks.mean[disks.self], "to", next.Name, "its_write", disks.mean[next.ServerID])
+	r.log.LogAttrs(r.life, slog.LevelWarn, why, append(attrs, slog.String("to", next.Name))...)
 	// The context of the leader's background work ends with its leadership, before the transfer is complete.
 	ctx, cancel := context.WithTimeout(r.life, choreTimeout)
 	defer cancel()
+	_, err := r.cluster.Transfer(ctx, next.ServerID)
 	// A failed transfer counts too. Raft rejects writes during each attempt.
 	r.yielded.Store(time.Now().UnixNano())
-	_, err := r.cluster.Transfer(ctx, next.ServerID)
-	return err
+	r.chore("hand leadership over", err)
 }

@@ -36,7 +36,7 @@ func (n *Node) maxConns() (int, error) {
 	return conns, err
 }
 
-// countFiles returns the number of files below dir, without data that was given up, which stays closed. It ignores
+// countFiles returns the number of tables and value logs below dir, without data that was given up, which stays closed. It ignores
 // folders that it can't read: they hold no data of this node, as a volume's lost+found, or the stores return the error.
 func countFiles(dir string) (n int) {
 	// dir may be a symbolic link, which DirFS follows.
@@ -44,7 +44,7 @@ func countFiles(dir string) (n int) {
 		if err == nil && d.IsDir() && strings.HasPrefix(d.Name(), lostPrefix) {
 			return fs.SkipDir
 		}
-		if err == nil && d.Type().IsRegular() {
+		if err == nil && (strings.HasSuffix(d.Name(), ".sst") || strings.HasSuffix(d.Name(), ".vlog")) {
 			n++
 		}
 		return nil
@@ -53,12 +53,14 @@ func countFiles(dir string) (n int) {
 }
 
 // connsWithin returns how many of want connections fit under a limit on descriptors. It reserves two descriptors for each
-// data file, because an install makes a second copy of the data. With a lower limit the node still starts, as long as one
-// for each file is left: a node that has worked under this limit must not stay down after a crash.
+// data file, because an install makes a second copy of the data.
+//
+// A node that has worked under this limit must not stay down after a crash. So connsWithin fails only for a limit that is
+// too low for an empty node, or that is below the number of data files, all of which a running node holds open.
 func connsWithin(limit uint64, want, files int) (int, error) {
-	if need := uint64(files + spareDescriptors + leastConns); limit < need {
+	if limit < uint64(max(files, spareDescriptors+leastConns)) {
 		return 0, fmt.Errorf("this process may open %d files, but needs %d for the %d files of its data and some connections: raise the limit (ulimit -Hn in a shell, LimitNOFILE in systemd, --ulimit nofile in Docker)",
-			limit, need, files)
+			limit, files+spareDescriptors+leastConns, files)
 	}
 	left := int(min(limit, math.MaxInt)) - 2*files - spareDescriptors
 	return min(max(left, leastConns), want), nil

@@ -21,8 +21,22 @@ func TestClientsLeaveDescriptorsForData(t *testing.T) {
 	if got, err := connsWithin(700, 16384, 100); err != nil || got != leastConns {
 		t.Errorf("a limit of 700: %d connections: %v", got, err)
 	}
-	if _, err := connsWithin(600, 16384, 100); err == nil || !strings.Contains(err.Error(), "may open 600 files, but needs 676") {
-		t.Errorf("a limit of 600: %v", err)
+	if _, err := connsWithin(500, 16384, 100); err == nil || !strings.Contains(err.Error(), "may open 500 files, but needs 676") {
+		t.Errorf("a limit of 500: %v", err)
+	}
+	if _, err := connsWithin(600, 16384, 601); err == nil || !strings.Contains(err.Error(), "the 601 files of its data") {
+		t.Errorf("more files than the limit: %v", err)
+	}
+}
+
+// TestNodeRestartsUnderItsFileLimit: a limit that lets an empty node start also lets it start with as many files as it can open.
+func TestNodeRestartsUnderItsFileLimit(t *testing.T) {
+	for _, limit := range []int{spareDescriptors + leastConns, 600, 1024} {
+		for files := range limit {
+			if got, err := connsWithin(uint64(limit), 16384, files); err != nil || got < leastConns {
+				t.Fatalf("limit %d, %d files: %d connections: %v", limit, files, got, err)
+			}
+		}
 	}
 }
 
@@ -30,14 +44,14 @@ func TestClientsLeaveDescriptorsForData(t *testing.T) {
 // links to data in memory. Data that was given up does not count.
 func TestDataFilesAreCounted(t *testing.T) {
 	volume, link := t.TempDir(), filepath.Join(t.TempDir(), "data")
-	for _, name := range []string{"a", "b", "c"} {
+	for _, name := range []string{"1.sst", "2.sst", "1.vlog", "notes.txt"} {
 		if err := os.WriteFile(filepath.Join(volume, name), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	lost := filepath.Join(volume, lostPrefix+"20261222T000000.000Z")
 	if err := errors.Join(os.Mkdir(filepath.Join(volume, "lost+found"), 0), os.Symlink(volume, link),
-		os.Mkdir(lost, 0o700), os.WriteFile(filepath.Join(lost, "a"), nil, 0o600)); err != nil {
+		os.Mkdir(lost, 0o700), os.WriteFile(filepath.Join(lost, "1.sst"), nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	var limit syscall.Rlimit
@@ -48,7 +62,7 @@ func TestDataFilesAreCounted(t *testing.T) {
 		t.Skip(err)
 	} else {
 		t.Cleanup(func() { os.RemoveAll(memory) })
-		if err := errors.Join(os.Symlink(memory, filepath.Join(volume, stateName)), os.WriteFile(filepath.Join(memory, "d"), nil, 0o600)); err != nil {
+		if err := errors.Join(os.Symlink(memory, filepath.Join(volume, stateName)), os.WriteFile(filepath.Join(memory, "3.sst"), nil, 0o600)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/settkv/sett/internal/sleep"
 )
 
 // Request is an HTTP request to a node.
@@ -43,9 +45,18 @@ func mayHaveArrived(err error) bool { return !errors.Is(err, syscall.ECONNREFUSE
 // Cluster is the cluster to which the workers send requests.
 type Cluster struct {
 	Nodes int
+	// Prefix is the prefix of all keys. Two histories on one cluster need different prefixes.
+	Prefix string
+	// Pause is the time that a worker waits before each request.
+	Pause time.Duration
 	// Do sends one request to a node, without retries. After an error the request may or may not
 	// have arrived.
 	Do func(ctx context.Context, node int, r Request) (Answer, error)
+}
+
+// next waits until a worker may send its next request. It returns false if ctx has ended.
+func (c Cluster) next(ctx context.Context) bool {
+	return ctx.Err() == nil && (c.Pause == 0 || sleep.For(ctx, c.Pause))
 }
 
 // Recorder collects a history. It is safe for concurrent use.

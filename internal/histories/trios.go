@@ -110,26 +110,24 @@ var Trios = porcupine.NondeterministicModel{
 
 var trioKeys = [3]string{"a", "b", "c"}
 
-func trioKey(epoch int64, i int) string { return fmt.Sprintf("t%d/%s", epoch, trioKeys[i]) }
-
-func trioRequest(in trioInput) Request {
-	prefix := fmt.Sprintf("t%d/", in.epoch)
+func trioRequest(base string, in trioInput) Request {
+	prefix := fmt.Sprintf("%st%d/", base, in.epoch)
 	switch in.op {
 	case txnPut:
-		return Request{Method: http.MethodPut, Path: "/v1/kv/" + trioKey(in.epoch, in.key) + "?timeout=1s", Body: in.value}
+		return Request{Method: http.MethodPut, Path: "/v1/kv/" + prefix + trioKeys[in.key] + "?timeout=1s", Body: in.value}
 	case txnDelete:
-		return Request{Method: http.MethodDelete, Path: "/v1/kv/" + trioKey(in.epoch, in.key) + "?timeout=1s"}
+		return Request{Method: http.MethodDelete, Path: "/v1/kv/" + prefix + trioKeys[in.key] + "?timeout=1s"}
 	case txnClear:
 		return Request{Method: http.MethodDelete, Path: "/v1/kv?timeout=1s&prefix=" + url.QueryEscape(prefix)}
 	case txnRead:
 		return Request{Method: http.MethodGet, Path: "/v1/kv?timeout=1s&prefix=" + url.QueryEscape(prefix)}
 	}
-	cond := map[string]any{"key": trioKey(in.epoch, in.key), "exists": false}
+	cond := map[string]any{"key": prefix + trioKeys[in.key], "exists": false}
 	if in.cond != "" {
-		cond = map[string]any{"key": trioKey(in.epoch, in.key), "value": map[string]any{"eq": in.cond}}
+		cond = map[string]any{"key": prefix + trioKeys[in.key], "value": map[string]any{"eq": in.cond}}
 	}
 	put := func(i int, v string) map[string]any {
-		return map[string]any{"put": map[string]any{"key": trioKey(in.epoch, i%3), "value": v}}
+		return map[string]any{"put": map[string]any{"key": prefix + trioKeys[i%3], "value": v}}
 	}
 	all := map[string]any{"range": map[string]any{"prefix": prefix}}
 	body, err := json.Marshal(map[string]any{
@@ -205,7 +203,7 @@ func (r *Recorder) TrioWorker(ctx context.Context, c Cluster, rng *rand.Rand, nu
 	client := int(number.Add(1))
 	var seen trio
 	epoch := int64(-1)
-	for n := 0; ctx.Err() == nil; n++ {
+	for n := 0; c.next(ctx); n++ {
 		if now := r.Done.Load() / trioEpoch; now != epoch {
 			epoch, seen = now, trio{}
 		}
@@ -224,7 +222,7 @@ func (r *Recorder) TrioWorker(ctx context.Context, c Cluster, rng *rand.Rand, nu
 		}
 		rctx, cancel := context.WithTimeout(ctx, 1500*time.Millisecond)
 		call := time.Since(r.start)
-		a, err := c.Do(rctx, rng.IntN(c.Nodes), trioRequest(in))
+		a, err := c.Do(rctx, rng.IntN(c.Nodes), trioRequest(c.Prefix, in))
 		cancel()
 		out, counts := judgeTrio(in, a, err)
 		if !counts {

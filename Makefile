@@ -9,9 +9,11 @@ FREE_LAZILY := -X runtime.godebugDefault=madvdontneed=0
 # Arguments of `make bench`; see docs/benchmarks.md.
 BENCH      ?= -clients 1,64 -value-size 256 -duration 10s
 BENCH_ETCD ?= -clients 1,64 -value-size 256 -duration 5s -rounds 5
+# Arguments of `make soak`; `make soak SOAK=-h` lists them.
+SOAK ?= -duration 3m
 
 .DEFAULT_GOAL := help
-.PHONY: help build release run check lint test race fault mutants smoke bench bench-etcd image clean
+.PHONY: help build release run check lint test race fault soak mutants smoke bench bench-etcd image clean
 
 help: ## list the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -47,6 +49,10 @@ race: ## all tests under the race detector
 
 fault: ## kill -9 on real processes, fifty times
 	SETT_FAULT=ci $(GO) test -count=1 -v -timeout 15m -run Fault ./internal/faulttest/...
+
+soak: build ## random faults on real processes under load; five kinds need root
+	$(GO) build -o bin/soak ./scripts/soak
+	bin/soak $(SOAK)
 
 mutants: ## break the code on purpose; the tests must notice
 	bash scripts/mutants.sh

@@ -47,7 +47,7 @@ var ours = map[string][]string{
 	// A cluster in one process for tests, and its network, which injects faults.
 	"internal/testcluster": {"node", "config", "cluster", "internal/blackbox", "internal/faultnet", "internal/histories", "internal/sleep"},
 	"internal/faultnet":    {},
-	"internal/histories":   {},
+	"internal/histories":   {"internal/sleep"},
 
 	// Simulates crashes.
 	"internal/crash": {},
@@ -55,6 +55,9 @@ var ours = map[string][]string{
 	// Tests that use Sett as a user does, and their tools.
 	"internal/blackbox":    {"internal/sleep"},
 	"internal/faulttest":   {"client", "internal/blackbox", "internal/histories"},
+	"internal/faultdisk":   {"internal/sleep"},
+	"internal/soak":        {"internal/blackbox", "internal/faultdisk", "internal/histories", "internal/sleep"},
+	"scripts/soak":         {"internal/soak"},
 	"internal/importrules": {},
 	"scripts/bench":        {"internal/blackbox", "internal/sleep"},
 	"scripts/smoke":        {"internal/blackbox", "client", "kv"},
@@ -119,7 +122,7 @@ var doors = map[string]map[string]reach{
 	"github.com/gofrs/flock":        {"node": anywhere, "cmd/sett": oneFile},
 	// Keeps the keys that a transaction changes in order, for reads of ranges.
 	"github.com/google/btree":               {"fsm": anywhere},
-	"golang.org/x/sys":                      {"peer": oneFile, "internal/badgerkit": anywhere, "internal/faulttest": oneFile},
+	"golang.org/x/sys":                      {"peer": oneFile, "internal/badgerkit": anywhere, "internal/faulttest": oneFile, "internal/faultdisk": oneFile, "internal/soak": anywhere},
 	"github.com/klauspost/compress":         {"backup": oneFile, "internal/badgerkit": oneFile},
 	"filippo.io/age":                        {"backup": oneFile},
 	"github.com/schollz/progressbar":        {"cmd/sett": oneFile},
@@ -132,8 +135,9 @@ var doors = map[string]map[string]reach{
 	"github.com/pb33f/libopenapi":           {"httpapi": inTests},
 	"github.com/pb33f/libopenapi-validator": {"httpapi": inTests},
 	"github.com/prometheus/client_model/go": {everywhere: inTests},
+	"github.com/hanwen/go-fuse/v2":          {"internal/faultdisk": oneFile},
 	"pgregory.net/rapid":                    {everywhere: inTests},
-	"github.com/anishathalye/porcupine":     {"internal/histories": anywhere, "internal/testcluster": inTests, "internal/faulttest": inTests},
+	"github.com/anishathalye/porcupine":     {"internal/histories": anywhere, "internal/soak": oneFile, "internal/testcluster": inTests, "internal/faulttest": inTests},
 }
 
 // banned lists forbidden packages of the standard library, with the reason and the exceptions.

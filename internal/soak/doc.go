@@ -1,0 +1,24 @@
+// Package soak runs three real `sett` processes under random faults and a mixed load, and checks Sett's promises. It is the
+// program behind `make soak`, and runs on Linux only.
+//
+// A run consists of rounds. A round starts a load, injects up to four faults, at most two at a time, ends them, waits until
+// the cluster is whole, and checks its content. The seed decides the faults, their victims and their order. The exact moments
+// depend on the machine, so a repeated run may need several tries to fail again.
+//
+// A run fails if one of these rules is broken:
+//   - Every acknowledged write is on every node, and no key changes without a write.
+//   - No response is wrong. Package blackbox checks the reads of keys with one writer. Package histories checks that
+//     contended keys and transactions are linearizable.
+//   - All nodes have the same keys and the same digest.
+//   - Whenever two nodes are free of faults, two nodes serve a write and a linearizable read in time. Time in which the whole
+//     machine stalled doesn't count.
+//   - A node ends by itself only if its own disk or memory has a fault. It is then started again, as a supervisor would.
+//   - A node gives up its data only if a fault has destroyed that data.
+//   - After the faults all nodes become ready voters again.
+//
+// At most one fault of a round may destroy data, and only that of one node. A fault counts only with evidence of its effect,
+// such as dropped packets, lost sectors or a node's report of corruption.
+//
+// As root, a run has its own mount, network and process namespaces. Its mounts, loop devices, firewall rules and processes
+// therefore end with it, and runs can't disturb each other. Faults that the machine can't inject are reported as skipped.
+package soak

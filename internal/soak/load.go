@@ -1,0 +1,103 @@
+//go:build linux
+
+package soak
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+
+	"github.com/settkv/sett/internal/blackbox"
+	"github.com/settkv/sett/internal/histories"
+)
+
+// load is the traffic of one round: keys with one writer each, contended keys, and transactions.
+type load struct {
+	prefix           string // of the keys in the ledger
+	ledger           *blackbox.Ledger
+	registers, trios *histories.Recorder
+	// stop ends the load and waits for its requests. It may be called again.
+	stop func()
+}
+
+// startLoad starts a load whose ledger has the keys under prefix.
+func (r *run) startLoad(ctx context.Context, prefix string) *load {
+	l := &load{prefix: prefix + "/", ledger: blackbox.NewLedger(nil), registers: histories.NewRecorder(), trios: histories.NewRecorder()}
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	l.stop = func() {
+		cancel()
+		wg.Wait()
+	}
+	writers := blackbox.Load{Endpoints: urls(r.nodes), Ledger: l.ledger, Prefix: prefix, Writers: 8, Rate: 50, BigEvery: 33, Timeout: time.Second}
+	wg.Go(func() { writers.Run(ctx) })
+	on := histories.Cluster{Nodes: voters, Prefix: loosePrefix + l.prefix, Pause: 120 * time.Millisecond, Do: r.send}
+	var clients atomic.Int64
+	for i := range uint64(2) {
+		wg.Go(func() {
+			l.registers.RegisterWorker(ctx, on, rand.New(rand.NewPCG(r.seed+i, uint64(r.round)<<32)), &clients)
+		})
+		wg.Go(func() { l.trios.TrioWorker(ctx, on, rand.New(rand.NewPCG(r.seed-i-1, uint64(r.round)<<32)), &clients) })
+	}
+	return l
+}
+
+// send sends one request of a history.
+func (r *run) send(ctx context.Context, node int, h histories.Request) (histories.Answer, error) {
+	req, err := http.NewRequestWithContext(ctx, h.Method, r.nodes[node].url+h.Path, strings.NewReader(h.Body))
+	if err != nil {
+		return histories.Answer{}, err
+	}
+	for name := range h.Header {
+		req.Header.Set(name, h.Header.Get(name))
+	}
+	resp, err := blackbox.Do(req)
+	if err != nil {
+		return histories.Answer{}, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	return histories.Answer{Status: resp.StatusCode, Header: resp.Header, Body: body}, err
+}
+
+// wrongResponses returns the violations that the ledger has found so far.
+func (l *load) wrongResponses() error {
+	if bad := l.ledger.Violations(); len(bad) > 0 {
+		return errors.New("wrong responses:\n" + strings.Join(bad, "\n"))
+	}
+	return nil
+}
+
+// judge stops the load and checks all its responses.
+func (r *run) judge(l *load) error {
+	l.stop()
+	counts := l.ledger.Counts()
+	r.tally.acked += counts.Acked
+	r.tally.reads += counts.Reads
+	return errors.Join(l.wrongResponses(), r.linearizable(histories.Registers.ToModel(), l.registers), r.linearizable(histories.Trios.ToModel(), l.trios))
+}
+
+func (r *run) linearizable(model porcupine.Model, recorder *histories.Recorder) error {
+	history := recorder.Operations()
+	switch porcupine.CheckOperationsTimeout(model, history, 10*time.Second) {
+	case porcupine.Ok:
+		r.tally.linearized += len(history)
+	case porcupine.Unknown:
+		r.tally.undecided++
+	case porcupine.Illegal:
+		for _, o := range history {
+			fmt.Fprintf(r.journal, "client %d, %v to %v: %s\n", o.ClientId, time.Duration(o.Call), time.Duration(o.Return), model.DescribeOperation(o.Input, o.Output))
+		}
+		return fmt.Errorf("a history of %d operations is not linearizable; %s lists it", len(history), r.journal.Name())
+	}
+	return nil
+}

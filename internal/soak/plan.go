@@ -1,0 +1,141 @@
+//go:build linux
+
+package soak
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+const (
+	// voters is the size of the cluster.
+	voters = 3
+	quorum = voters/2 + 1
+	// maxActive is the number of faults that may be active at the same time.
+	maxActive = 2
+)
+
+// kind is a kind of fault.
+type kind struct {
+	name string
+	// weight is the relative frequency in plans.
+	weight int
+	// wide faults may hit several nodes at once.
+	wide bool
+	// destructive faults may cost their victim its data or its vote.
+	destructive bool
+	// replaces is set for a fault that replaces the data of the whole cluster. Its victim is only the node that is asked.
+	replaces bool
+}
+
+// lasts reports whether a fault stays active until all other faults have ended and the majority has served.
+func (k kind) lasts() bool { return k.destructive || k.replaces }
+
+var (
+	kill       = kind{name: "kill", weight: 4, wide: true}
+	stop       = kind{name: "stop", weight: 2, wide: true}
+	pause      = kind{name: "pause", weight: 3, wide: true}
+	partition  = kind{name: "partition", weight: 4}
+	powerCut   = kind{name: "power-cut", weight: 4, wide: true}
+	fullDisk   = kind{name: "full-disk", weight: 2}
+	memory     = kind{name: "memory-limit", weight: 2}
+	bitFlip    = kind{name: "bit-flip", weight: 5, destructive: true}
+	ioError    = kind{name: "io-error", weight: 2, destructive: true}
+	membership = kind{name: "membership", weight: 3, destructive: true}
+	away       = kind{name: "away", weight: 4, destructive: true}
+	restore    = kind{name: "restore", weight: 1, replaces: true}
+
+	kinds = []kind{kill, stop, pause, partition, powerCut, fullDisk, memory, bitFlip, ioError, membership, away, restore}
+)
+
+// fault is one planned fault.
+type fault struct {
+	kind kind
+	// victims are positions in the order of the nodes at the start of the round. Position 0 is the leader.
+	victims []int
+	// seed decides the details.
+	seed uint64
+}
+
+// step begins or ends a fault.
+type step struct {
+	fault *fault
+	begin bool
+	// hold is the least time until the next step.
+	hold time.Duration
+	// hurried means that the next step doesn't wait until the majority serves. It then hits an election or a recovery.
+	hurried bool
+}
+
+// planRound returns the steps of one round. Faults that last have no step that ends them.
+func planRound(seed uint64, round int, enabled []kind) []step {
+	rng := rand.New(rand.NewPCG(seed, uint64(round)))
+	var steps []step
+	var active []*fault
+	add := func(f *fault, begin bool) {
+		s := step{fault: f, begin: begin, hurried: rng.IntN(4) == 0}
+		switch {
+		case s.hurried:
+			s.hold = between(rng, 100*time.Millisecond, 600*time.Millisecond)
+		case begin && f.kind == pause && rng.IntN(12) == 0:
+			s.hold = 11 * time.Second // longer than a node waits for its disk
+		case begin:
+			s.hold = between(rng, time.Second, 2500*time.Millisecond)
+		}
+		steps = append(steps, s)
+	}
+	endOne := func() bool {
+		for _, i := range rng.Perm(len(active)) {
+			if f := active[i]; !f.kind.lasts() {
+				active = slices.Delete(active, i, i+1)
+				add(f, false)
+				return true
+			}
+		}
+		return false
+	}
+	for range 2 + rng.IntN(3) {
+		if len(active) == maxActive || rng.IntN(4) == 0 {
+			endOne()
+		}
+		if f := drawFault(rng, enabled, active); f != nil {
+			active = append(active, f)
+			add(f, true)
+		}
+	}
+	for endOne() {
+	}
+	steps[len(steps)-1].hurried = false
+	return steps
+}
+
+// drawFault returns a fault that may begin beside the active ones, or nil if there is none.
+func drawFault(rng *rand.Rand, enabled []kind, active []*fault) *fault {
+	var urn []kind
+	for _, k := range enabled {
+		excludes := func(f *fault) bool { return k.destructive && f.kind.destructive || k.replaces && f.kind.replaces }
+		if !slices.ContainsFunc(active, excludes) {
+			urn = append(urn, slices.Repeat([]kind{k}, k.weight)...)
+		}
+	}
+	if len(urn) == 0 || len(active) == maxActive {
+		return nil
+	}
+	f := &fault{kind: urn[rng.IntN(len(urn))], victims: rng.Perm(voters), seed: rng.Uint64()}
+	if f.kind.wide && rng.IntN(3) == 0 {
+		f.victims = f.victims[:quorum+rng.IntN(voters-quorum+1)]
+		return f
+	}
+	// Two faults of single nodes hit different nodes, because one would hide the other.
+	f.victims = slices.DeleteFunc(f.victims, func(v int) bool {
+		return slices.ContainsFunc(active, func(a *fault) bool { return !a.kind.replaces && slices.Equal(a.victims, []int{v}) })
+	})[:1]
+	return f
+}
+
+func between(rng *rand.Rand, least, most time.Duration) time.Duration {
+	return least + time.Duration(rng.Int64N(int64(most-least)))
+}
+
+func oneOf[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(choices))] }

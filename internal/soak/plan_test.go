@@ -1,0 +1,71 @@
+//go:build linux
+
+package soak
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+)
+
+func TestPlansNeverDestroyAMajority(t *testing.T) {
+	pairs := map[[2]kind]bool{}
+	for round := range 5000 {
+		var active []*fault
+		destroyed := 0
+		steps := planRound(1, round, kinds)
+		for _, s := range steps {
+			if !s.begin {
+				active = slices.DeleteFunc(active, func(f *fault) bool { return f == s.fault })
+				continue
+			}
+			for _, f := range active {
+				pairs[[2]kind{f.kind, s.fault.kind}] = true
+			}
+			if s.fault.kind.destructive {
+				destroyed += len(s.fault.victims)
+			}
+			if active = append(active, s.fault); len(active) > maxActive || destroyed > voters-quorum {
+				t.Fatalf("seed 1, round %d: %d faults are active, and %d nodes may have lost data", round, len(active), destroyed)
+			}
+		}
+		if slices.ContainsFunc(active, func(f *fault) bool { return !f.kind.lasts() }) || steps[len(steps)-1].hurried {
+			t.Fatalf("seed 1, round %d: the round does not end with a check of the majority after all short faults", round)
+		}
+	}
+	for _, first := range kinds {
+		for _, second := range kinds {
+			want := !(first.destructive && second.destructive) && !(first.replaces && second.replaces)
+			if got := pairs[[2]kind{first, second}]; got != want {
+				t.Errorf("%s began during %s: %v, want %v", second.name, first.name, got, want)
+			}
+		}
+	}
+}
+
+func TestEveryKindCanBePlannedAloneAndInjected(t *testing.T) {
+	for _, k := range kinds {
+		if injectors[k] == nil {
+			t.Errorf("%s has no injector", k.name)
+		}
+		for round := range 100 {
+			if steps := planRound(1, round, []kind{k}); steps[0].fault.kind != k {
+				t.Errorf("a plan of %s begins with %s", k.name, steps[0].fault.kind.name)
+			}
+		}
+	}
+}
+
+func TestPrintedArgumentsRepeatThePlan(t *testing.T) {
+	first, err := parseOptions([]string{"-faults", "away,kill,pause", "-serve-within", "20s", "--", "--log-level", "debug"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	second, err := parseOptions(first.arguments())
+	if err != nil || !reflect.DeepEqual(first, second) {
+		t.Fatalf("%v gives %+v, %v; want %+v", first.arguments(), second, err, first)
+	}
+	if !reflect.DeepEqual(planRound(first.seed, 3, first.faults), planRound(second.seed, 3, second.faults)) {
+		t.Errorf("seed %d gives two plans", first.seed)
+	}
+}

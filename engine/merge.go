@@ -41,11 +41,11 @@ const (
 	allLevels = 100
 )
 
-// flushMemtable writes a value under fillerKey and a deletion of farKey, which no caller uses. The key range of the
-// new table then overlaps all other tables, so that a merge includes all of them.
+// flushMemtable writes an empty value under nearKey and a deletion of farKey, which no caller uses. The key range of the new table then
+// overlaps all other tables, so that a merge includes all of them.
 var (
-	fillerKey = []byte{0, 'f'}
-	farKey    = bytes.Repeat([]byte{0xff}, 16)
+	nearKey = []byte{0, 'f'}
+	farKey  = bytes.Repeat([]byte{0xff}, 16)
 )
 
 // garbage estimates how much data in the tables is no longer needed, and schedules merges.
@@ -67,6 +67,9 @@ type garbage struct {
 // bytes in the tables as garbage, and merges the tables when there is enough of it. Before the first call of
 // SetNeeded, only Badger's own compactions free tables.
 func (e *Engine) SetNeeded(bytes uint64) { e.garbage.needed.Store(int64(bytes)) }
+
+// Merges returns the number of merges that were completed since Open.
+func (e *Engine) Merges() uint64 { return e.garbage.merges.Load() }
 
 // freeTables is the background task that merges tables when that frees enough space.
 func (e *Engine) freeTables(ctx context.Context) error {
@@ -212,22 +215,23 @@ func (e *Engine) letFlushes(ctx context.Context, s badgerkit.MergeStep) bool {
 var errIncomplete = errors.New("the merge is not complete")
 
 // flushMemtable makes Badger write its memtable to disk. Deletions free no space while they are in the memtable, and
-// on an idle store they would stay there forever. Badger has no call for this, so flushMemtable fills the memtable
-// with values of its own.
+// on an idle store they would stay there forever. Besides the table, flushMemtable writes only a few bytes, so merges that
+// stop for lack of disk space can be retried any number of times.
 func (e *Engine) flushMemtable(ctx context.Context) error {
 	before := e.newest.Load().seq
-	// fillerKey is the first key of its table, so the table's lowest key shows its version. Badger writes memtables
+	// nearKey is the first key of its table, so the table's lowest key shows its version. Badger writes memtables
 	// to disk in their order.
 	flushed := func() bool {
 		return slices.ContainsFunc(e.db.Tables(false), func(t badger.TableInfo) bool {
-			return bytes.Equal(y.ParseKey(t.Left), fillerKey) && y.ParseTs(t.Left) > before
+			return bytes.Equal(y.ParseKey(t.Left), nearKey) && y.ParseTs(t.Left) > before
 		})
 	}
-	filler := make([]byte, MaxValueBytes)
-	for written := int64(0); written < e.cfg.MemTableBytes && !flushed(); written += MaxValueBytes {
-		if err := e.fillMemtable(filler); err != nil {
-			return err
-		}
+	if err := e.commitMarks(); err != nil {
+		return err
+	}
+	badgerkit.FlushAtNextWrite(e.db)
+	if err := e.commitMarks(); err != nil {
+		return err
 	}
 	for !flushed() {
 		if !sleep.For(ctx, flushPoll) {
@@ -237,24 +241,20 @@ func (e *Engine) flushMemtable(ctx context.Context) error {
 			return err
 		}
 	}
-	return e.fillMemtable(nil)
+	return nil
 }
 
-// fillMemtable commits filler under fillerKey, or deletes fillerKey if filler is nil. The commit keeps the state.
-func (e *Engine) fillMemtable(filler []byte) error {
+// commitMarks commits the changes of nearKey and farKey. The commit keeps the state. nearKey has a value, because a
+// compaction could drop a deletion before flushMemtable has seen it.
+func (e *Engine) commitMarks() error {
 	e.writing.Lock()
 	defer e.writing.Unlock()
 	w := e.writer()
 	defer w.txn.Discard()
-	err := w.delete(farKey)
-	switch {
-	case err != nil:
-	case filler == nil:
-		err = w.delete(fillerKey)
-	default:
-		err = w.set(fillerKey, filler)
+	if err := w.delete(farKey); err != nil {
+		return err
 	}
-	if err != nil {
+	if err := w.set(nearKey, nil); err != nil {
 		return err
 	}
 	return w.complete(e.State())
@@ -278,8 +278,8 @@ func (e *Engine) upperBytes() uint64 {
 	return uint64(e.tableBytes(2))
 }
 
-// flushBytes is what a merge writes before its first step. flushMemtable fills the memtable, in the write-ahead log and
-// then in a table.
+// flushBytes is the most that a merge writes before its first step: the tables of the memtable and of a full one that
+// waits for its flush.
 func (e *Engine) flushBytes() uint64 { return 2 * uint64(e.cfg.MemTableBytes) }
 
 // firstStepBytes is what the first step of a merge writes: the levels 0 and 1, and the memtable.

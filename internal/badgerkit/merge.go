@@ -5,6 +5,7 @@ import (
 	"errors"
 	"reflect"
 	"slices"
+	"sync/atomic"
 	"time"
 	"unsafe"
 
@@ -18,6 +19,9 @@ type MergeStep struct {
 	Level int    // of the tree, 0 is the newest
 	Bytes uint64 // read, and at most written
 }
+
+// logRotatesToFlush is the option LogRotatesToFlush of BaseOptions.
+const logRotatesToFlush = 1
 
 // busyPoll is the interval at which Merge tries a level again whose tables Badger is compacting.
 const busyPoll = 10 * time.Millisecond
@@ -64,6 +68,13 @@ func Merge(db *badger.DB, next func(MergeStep) bool) (done bool, err error) {
 func compact(db *badger.DB, level int) error {
 	levels := reflect.ValueOf(db).Elem().FieldByName("lc").UnsafePointer()
 	return doCompact(levels, mergeID, compactionPriority{level: level, score: mergeScore})
+}
+
+// FlushAtNextWrite makes Badger write the memtable of db to disk when the next write arrives, however small the memtable
+// is. Badger has no call for this, but does it after it has begun new value-log files, which it counts.
+func FlushAtNextWrite(db *badger.DB) {
+	rotations := reflect.ValueOf(db).Elem().FieldByName("logRotates").Addr().UnsafePointer()
+	atomic.AddInt32((*int32)(rotations), logRotatesToFlush)
 }
 
 // Badger logs these two numbers with each compaction. Its own compactors have small ids, and DB.Flatten uses 175 and 1.71.

@@ -35,8 +35,15 @@ func (r *Replica) trim() {
 
 // scrub verifies all data repeatedly, at a bounded rate.
 func (r *Replica) scrub() {
-	began := time.Now()
+	pass := scrubPass{began: time.Now()}
 	for pause := time.Second; sleep.For(r.life, pause); {
+		now, merges := time.Now(), r.fsm.Merges()
+		if !pass.due(now, r.cfg.ScrubInterval, merges) {
+			continue
+		}
+		if !pass.ended.IsZero() {
+			pass = scrubPass{began: now, merges: merges}
+		}
 		bytes, done, err := r.fsm.ScrubStep()
 		pause = max(time.Millisecond, time.Duration(bytes)*time.Second/scrubRate)
 		switch {
@@ -47,8 +54,7 @@ func (r *Replica) scrub() {
 			r.log.Warn("could not verify the data", "error", err)
 			pause = time.Second
 		case done:
-			pause = max(time.Second, r.cfg.ScrubInterval-time.Since(began))
-			began = time.Now().Add(pause)
+			pause, pass.ended = time.Second, time.Now()
 		}
 	}
 }

@@ -57,6 +57,7 @@ type Database struct {
 	look atomic.Int64 // when to check level 0 again, in UnixNano
 
 	collection collection
+	newLogs    newLogs
 }
 
 // Add registers a database with k. It must be called before Start.
@@ -102,7 +103,10 @@ func (d *Database) Write(what string, f func() error) error {
 		if err := d.awaitRoom(); err != nil {
 			return err
 		}
-		return f()
+		if err := f(); err != nil {
+			return err
+		}
+		return d.newLogs.sync(d.cfg.Dir)
 	}); err != nil {
 		return d.keeper.Fail(fmt.Errorf("%s %s: %w", d.cfg.Name, what, err))
 	}

@@ -24,7 +24,8 @@ import (
 // without keys it is nil. It changes nothing in dir.
 //
 // A database that no key opens, or that is not encrypted although there are keys, is an error that matches
-// badger.ErrEncryptionKeyMismatch and never ErrCorrupt: the data can be read with the right key.
+// badger.ErrEncryptionKeyMismatch and never ErrCorrupt: the data can be read with the right key. Only if
+// one of keys is recognisably the right one is a corrupt registry reported as ErrCorrupt.
 func MasterKey(dir string, keys [][]byte) ([]byte, error) {
 	if len(keys) == 0 {
 		return nil, nil // dataKeys rejects an encrypted database
@@ -56,8 +57,44 @@ func MasterKey(dir string, keys [][]byte) ([]byte, error) {
 			return key, nil
 		}
 	}
+	for _, key := range keys {
+		if nearlyOpens(head, key) {
+			return nil, fmt.Errorf("%w: key registry %s: its beginning is wrong", ErrCorrupt, path)
+		}
+	}
 	return nil, fmt.Errorf("%w: no key in badger.encryption_key_file opens the data in %s: add the key with which the node ran last, "+
 		"on a line of its own; if it is there, %s is damaged: restore the data folder from a copy", badger.ErrEncryptionKeyMismatch, dir, path)
+}
+
+// nearlyOpens reports whether key is the master key of a registry whose head is corrupt: its text is right in all but a few
+// bytes, or with one byte of its initialisation vector changed. The head has no checksum. A wrong key passes with a
+// probability below 2^-60.
+func nearlyOpens(head, key []byte) bool {
+	block, err := aes.NewCipher(key)
+	if err != nil {
+		return false
+	}
+	iv, stream := bytes.Clone(head[:registryIVBytes]), make([]byte, aes.BlockSize)
+	wrongBytes := func() (n int) {
+		block.Encrypt(stream, iv) // the first block of the key stream in counter mode
+		for i, b := range head[registryIVBytes:] {
+			if b^stream[i] != registrySanity[i] {
+				n++
+			}
+		}
+		return n
+	}
+	if wrongBytes() <= 3 {
+		return true
+	}
+	for i := range iv {
+		for range 256 { // the last round restores the byte
+			if iv[i]++; wrongBytes() == 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // Rekey makes the first of keys the master key of the database in dir. The others are former master keys. It must run

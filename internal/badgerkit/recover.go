@@ -77,7 +77,8 @@ func (r recovery) run() error {
 }
 
 func (r recovery) open() error {
-	if !WasCleanClose(r.opt.Dir) { // after a clean close there is nothing to replay
+	crashed := !WasCleanClose(r.opt.Dir)
+	if crashed { // after a clean close there is nothing to replay
 		if err := checkValueLogs(r.opt, r.strict); err != nil {
 			return err
 		}
@@ -91,7 +92,12 @@ func (r recovery) open() error {
 	if err != nil {
 		return err
 	}
-	ropt.Logger = replayGate{Logger: ropt.Logger, opt: ropt}
+	if crashed {
+		if err := clearEmptyLog(r.opt); err != nil {
+			return err
+		}
+	}
+	ropt.Logger = replayGate{Logger: ropt.Logger, opt: ropt, torn: crashed && !r.strict}
 
 	// Use managed mode for ordinary databases too: there the discard timestamp is zero after an open, so the recovery
 	// open drops no old version.

@@ -61,7 +61,7 @@ const (
 //
 // Without synced, a power cut may have lost any part of the unsynced end, and zeros may replace entries that need not
 // be replayed. Only impossible lengths are damage then, because they make Badger fail or allocate gigabytes.
-// replayGate checks the replayed entries again.
+// replayGate checks the replayed entries again, and all of the newest file.
 func checkValueLogs(opt badger.Options, synced bool) error {
 	logs, err := valueLogs(opt)
 	if err != nil {
@@ -81,6 +81,9 @@ func checkValueLogs(opt badger.Options, synced bool) error {
 	for i := len(logs) - 1; i >= max(0, len(logs)-replayedLogs); i-- {
 		if !synced && looked > replayedBytes {
 			return nil
+		}
+		if !synced && i == len(logs)-1 {
+			continue
 		}
 		size, err := checkLogFile(logs[i], logCheck{newest: i == len(logs)-1 || !synced, synced: synced, keys: keys})
 		if err != nil {
@@ -108,6 +111,9 @@ type logCheck struct {
 type replayGate struct {
 	badger.Logger
 	opt badger.Options
+	// torn is true after a crash of a database without SyncWrites. The end of its newest file can then hold old blocks of
+	// the disk, if the file system writes the length of a file before its content.
+	torn bool
 }
 
 const replayMessage = "Replaying file id: %d at offset: %d\n"
@@ -131,10 +137,41 @@ func (g replayGate) check(id, offset uint32) error {
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(filepath.Dir(logs[0]), fmt.Sprintf("%06d.vlog", id))
-	_, err = checkLogFile(path, logCheck{newest: path == logs[len(logs)-1], from: int(offset)})
+	path := logPath(filepath.Dir(logs[0]), uint64(id))
+	newest := path == logs[len(logs)-1]
+	if newest && g.torn {
+		return cutTornEnd(path, int(offset))
+	}
+	_, err = checkLogFile(path, logCheck{newest: newest, from: int(offset)})
 	return err
 }
+
+// cutTornEnd truncates the newest file at an entry with impossible lengths, as Badger does at any other unreadable one.
+// The part before from, where the replay begins, was synced, so such an entry is corruption there.
+func cutTornEnd(path string, from int) error {
+	var bad *logError
+	if _, err := checkLogFile(path, logCheck{newest: true}); err != nil && (!errors.As(err, &bad) || bad.at < from) {
+		return err
+	}
+	_, err := checkLogFile(path, logCheck{newest: true, from: from})
+	if errors.As(err, &bad) {
+		return os.Truncate(path, int64(bad.at))
+	}
+	return err
+}
+
+// logError reports corruption at an offset of a value log. It matches ErrCorrupt.
+type logError struct {
+	path, what string
+	at         int
+	size       int64
+}
+
+func (e *logError) Error() string {
+	return fmt.Sprintf("%v: value log %s at offset %d of %d: %s", ErrCorrupt, e.path, e.at, e.size, e.what)
+}
+
+func (e *logError) Unwrap() error { return ErrCorrupt }
 
 // checkLogFile checks one file and returns its size.
 func checkLogFile(path string, c logCheck) (size int64, err error) {
@@ -171,7 +208,7 @@ func checkLogFile(path string, c logCheck) (size int64, err error) {
 	}()
 	at, what := c.damage(b)
 	if what != "" {
-		return size, fmt.Errorf("%w: value log %s at offset %d of %d: %s", ErrCorrupt, path, at, size, what)
+		return size, &logError{path: path, what: what, at: at, size: size}
 	}
 	return size, nil
 }
@@ -212,6 +249,10 @@ func (c logCheck) damage(b []byte) (at int, what string) {
 		e := c.cipher.readEntry(b, at)
 		if e.state != entryWhole {
 			return at, c.judge(b, at, before)
+		}
+		// The checksums are those of the encrypted bytes. With a wrong header, Badger would end the replay here.
+		if c.cipher != nil && e.flags&flagTxnEnd != 0 && !c.cipher.endsTransaction(b[:at+e.size]) {
+			return 0, "its header does not decrypt its entries"
 		}
 		before.pass(e)
 		at += e.size

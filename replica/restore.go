@@ -41,11 +41,15 @@ func (s *Session) Restore(ctx context.Context, b kv.BackupFiles, w *kv.Work) (kv
 	defer kept.Wait()
 	defer end()
 	loads, err := s.restoreEntries(ctx, id, b)
+	var rev kv.Revision
+	if err == nil {
+		rev, err = s.restoreRevision(ctx, id, b.Header())
+	}
 	if err != nil {
 		_, _ = s.restoreAbort(id) // the state machine ends the restore after a while
 		return kv.Restored{}, unchanged(err)
 	}
-	res, err := s.restoreStep(ctx, fsm.EncodeRestoreSwitch(id, loads, b.Header().Revision, b.SHA256()), w)
+	res, err := s.restoreStep(ctx, fsm.EncodeRestoreSwitch(id, loads, rev, b.SHA256()), w)
 	if err != nil {
 		// After the abort, the restore is either complete or will never be.
 		var aborted error
@@ -58,6 +62,31 @@ func (s *Session) Restore(ctx context.Context, b kv.BackupFiles, w *kv.Work) (kv
 	}
 	s.r.log.Info("a backup was restored", "event", "data-restored", "revision", res.Restored.Revision, "keys", res.Restored.Keys, "repeated", res.Restored.Repeated)
 	return res.Restored, nil
+}
+
+// restoreRevision returns the revision of the backup for the last command of a restore. The state machine skips revisions
+// only if that is above its own. The proposer chooses it, so nodes of all versions apply the command alike.
+func (s *Session) restoreRevision(ctx context.Context, id uint64, h kv.BackupHeader) (kv.Revision, error) {
+	if h.ClusterID == s.r.ClusterID() {
+		return h.Revision, nil
+	}
+	res, err := s.restoreStep(ctx, fsm.EncodeRestoreKeep(id), &kv.Work{}) // this node's own revision may be behind
+	return foreignRevision(h, res.Txn.Revision, time.Now()), err
+}
+
+// foreignRevision returns a revision above all that the backup's cluster can have reached by now, and above all that this
+// cluster, which is at current, can reach during one more command.
+//
+// No cluster makes more than one revision in a microsecond. The backup's age counts at that rate, so that two clusters
+// that are restored from one backup, one after the other, have no revision in common either.
+func foreignRevision(h kv.BackupHeader, current kv.Revision, now time.Time) kv.Revision {
+	const (
+		oneCommand = kv.Revision(2 * restoreStep / time.Microsecond)
+		// oldest keeps revisions below 2^53, which JSON numbers hold exactly, whatever the backup's clock said.
+		oldest = 20 * 365 * 24 * time.Hour
+	)
+	age := min(max(now.Sub(h.CreatedAt), 0), oldest)
+	return max(min(h.Revision, kv.MaxRestoredCount), current+oneCommand) + kv.Revision(age/time.Microsecond)
 }
 
 // restoreBegin executes the first command of a restore. If another restore is in progress, it waits a little, because

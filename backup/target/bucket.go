@@ -43,6 +43,7 @@ func openBucket(name, prefix string, getenv func(string) string) (Target, error)
 	if err != nil {
 		return nil, fmt.Errorf("use bucket %q: %w", name, err)
 	}
+	transport.DialContext = dialBounded(transport.DialContext)
 	if u.Scheme == "https" {
 		machine, _ := x509.SystemCertPool() // after an error it is nil
 		if transport.TLSClientConfig.RootCAs, err = roots(machine); err != nil {

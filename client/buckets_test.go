@@ -38,6 +38,9 @@ func (p *pairs) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler)
 	}
 	key := strings.TrimPrefix(r.URL.Path, "/v1/kv/")
+	if r.URL.Query().Has("key") {
+		key = r.URL.Query().Get("key")
+	}
 	value, exists := p.values[key]
 	switch r.Method {
 	case http.MethodPost:
@@ -84,7 +87,7 @@ func (p *pairs) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case 412:
 		refusal(kv.CodePreconditionFailed, status)(w, r)
 	default:
-		w.WriteHeader(status)
+		answerWith(status, "")(w, r)
 	}
 }
 

@@ -27,7 +27,9 @@ type Config struct {
 	// Default: DefaultTimeout.
 	Timeout time.Duration
 	// HTTPClient sends the requests. Its Timeout should be zero. By default the Client makes its
-	// own, and Close closes its idle connections.
+	// own, and Close closes its idle connections. The Client follows no redirect that changes the
+	// method or the query. An HTTPClient that retries writes must report each attempt through
+	// net/http/httptrace, as http.Transport does.
 	HTTPClient *http.Client
 	// Token is sent with every request, if it is not empty.
 	Token string
@@ -81,7 +83,9 @@ func New(cfg Config) (*Client, error) {
 		}
 		c.endpoints = append(c.endpoints, u)
 	}
-	if c.http == nil {
+	if c.http != nil {
+		c.http = withSafeRedirects(c.http)
+	} else {
 		c.own = true
 		c.http = &http.Client{
 			Transport:     newTransport(cfg.HTTP2, cfg.TLS),
@@ -90,6 +94,10 @@ func New(cfg Config) (*Client, error) {
 	}
 	return c, nil
 }
+
+// deadConnection is how long a connection may take for a TLS handshake, a write or a ping of HTTP/2. Those go on after their
+// call has ended, and all later calls would share a dead connection of HTTP/2.
+const deadConnection = 30 * time.Second
 
 func newTransport(http2 bool, secure *tls.Config) *http.Transport {
 	t := &http.Transport{
@@ -102,6 +110,9 @@ func newTransport(http2 bool, secure *tls.Config) *http.Transport {
 		DisableCompression: true,
 		ForceAttemptHTTP2:  true,
 		TLSClientConfig:    secure.Clone(),
+
+		TLSHandshakeTimeout: deadConnection,
+		HTTP2:               &http.HTTP2Config{SendPingTimeout: deadConnection, PingTimeout: deadConnection, WriteByteTimeout: deadConnection},
 	}
 	if http2 {
 		t.Protocols = new(http.Protocols)
@@ -182,7 +193,7 @@ func (c *Client) learn(i int, h http.Header, forLeader bool) {
 	if forLeader {
 		c.good = i
 	}
-	if id := h.Get("Sett-Node"); id != "" {
+	if id := h.Get(headerNode); id != "" {
 		c.nodes[i] = id
 	}
 	if id := h.Get("Sett-Leader"); id != "" {

@@ -33,18 +33,14 @@ func (c *Client) Status(ctx context.Context) (kv.Status, error) {
 
 // Ready returns nil if the node at the first endpoint is ready for requests. Otherwise its
 // error has the node's reason. It does not retry.
-func (c *Client) Ready(ctx context.Context) error { return c.probe(ctx, "/readyz") }
+func (c *Client) Ready(ctx context.Context) error { return c.probeFirst(ctx, "/readyz") }
 
 // Live returns nil if the node at the first endpoint answers and needs no restart. It does not
 // retry.
-func (c *Client) Live(ctx context.Context) error { return c.probe(ctx, "/livez") }
+func (c *Client) Live(ctx context.Context) error { return c.probeFirst(ctx, "/livez") }
 
-func (c *Client) probe(ctx context.Context, path string) error {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
-	defer cancel()
-	r := read(path)
-	r.untimed = true
-	if _, _, e := c.attempt(ctx, 0, &r); e != nil {
+func (c *Client) probeFirst(ctx context.Context, path string) error {
+	if _, e := c.probe(ctx, 0, path, c.timeout); e != nil {
 		return e
 	}
 	return nil

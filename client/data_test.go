@@ -419,14 +419,18 @@ func TestLoadErrors(t *testing.T) {
 	}
 
 	// If a node does not read the body, the load goes to another node.
-	refused := 0
+	refused, ready := 0, answerWith(200, "ok\n")
 	follower := newRawNode(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/readyz" {
+			ready(w, r)
+			return
+		}
 		refused++
 		refusal(kv.CodeNoLeader, 503)(w, r)
 	})
-	good := newNode(t, answerWith(200, `{"applied":1,"revision":2}`))
+	good := newNode(t, ready, answerWith(200, `{"applied":1,"revision":2}`))
 	res, err = dial(t, 5*time.Second, follower, good.URL).Load(t.Context(), strings.NewReader("the body"))
-	if err != nil || res.Applied != 1 || refused != 1 || good.seen()[0].body != "the body" {
+	if err != nil || res.Applied != 1 || refused != 1 || good.seen()[1].body != "the body" {
 		t.Errorf("%+v, %v", res, err)
 	}
 

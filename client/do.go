@@ -2,18 +2,13 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"net/http/httptrace"
 	"net/url"
-	"slices"
-	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
@@ -44,6 +39,10 @@ type request struct {
 	forwarded bool
 	// untimed is true if the request gets no timeout parameter from newRequest.
 	untimed bool
+	// heartbeat is true if the node writes to the stream at intervals, so that the stream needs no probes.
+	heartbeat bool
+	// cluster is the id of the cluster whose revisions the request continues, or "".
+	cluster string
 }
 
 // answer is a response with its complete body.
@@ -73,7 +72,7 @@ const (
 // do sends r and retries it until the result is final. Its error is a *kv.Error. If the error
 // came from an answer, do returns that answer too.
 func (c *Client) do(ctx context.Context, r request) (*answer, error) {
-	if err := r.checkKey(); err != nil {
+	if err := r.check(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := c.bounded(ctx)
@@ -93,21 +92,32 @@ func (c *Client) doUnbounded(ctx context.Context, r request) (*answer, error) {
 	deadline, limited := ctx.Deadline()
 	reserve := answerTime(time.Until(deadline))
 	needed := reserve / 2
-	for dead := 0; ; needed = reserve {
+	shortest := shortestTry(time.Until(deadline))
+	for dead, first := 0, true; ; needed, first = reserve, false {
 		reached := false
+		var foreign *kv.Error
 		for _, i := range c.order(r.forwarded) {
 			late := limited && r.write && !unsure && time.Until(deadline) < needed
 			if last != nil && (late || ctx.Err() != nil) {
 				return nil, c.gaveUp(ctx, &r, last, unsure)
 			}
+			if e := c.preflight(ctx, i, &r, first); e != nil {
+				last = e
+				c.forget(i)
+				continue
+			}
 			began := time.Now()
-			a, try := c.try(ctx, i, &r)
+			a, try := c.try(ctx, i, &r, shortest)
 			if try.err == nil {
 				return a, nil
 			}
 			last = try.err
-			reached = reached || try.sent
-			if !unsure && try.sent && r.repeat && last.Outcome == kv.OutcomeUnknown {
+			if try.foreign {
+				foreign = last
+			} else if try.sent {
+				reached = true
+			}
+			if !unsure && r.repeat && (try.resent || try.sent && last.Outcome == kv.OutcomeUnknown) {
 				unsure = true
 				var done context.CancelFunc
 				ctx, done = context.WithDeadline(ctx, began.Add(onceBudget))
@@ -117,6 +127,9 @@ func (c *Client) doUnbounded(ctx context.Context, r request) (*answer, error) {
 				return a, settle(last, &r, unsure)
 			}
 			c.forget(i)
+		}
+		if foreign != nil && !reached {
+			return nil, settle(foreign, &r, unsure)
 		}
 		if dead++; reached || unsure {
 			dead = 0
@@ -164,9 +177,6 @@ func (c *Client) gaveUp(ctx context.Context, r *request, last *kv.Error, unsure 
 // Invariant (no blind repetition): after an unknown outcome, only a write with an idempotency
 // key or an idempotent write is sent again. Any other write could be applied twice.
 func retriable(e *kv.Error, r *request) bool {
-	if r.upload != nil && r.upload.begun() {
-		return false
-	}
 	if r.write && e.Outcome == kv.OutcomeUnknown {
 		return r.repeat
 	}
@@ -185,41 +195,55 @@ type verdict struct {
 	err *kv.Error
 	// sent is true if some of the request may have left this machine.
 	sent bool
+	// resent is true if the HTTP client sent the request more than once. err then holds only for the last copy.
+	resent bool
+	// foreign is true if the endpoint leads to something else than the cluster, which a retry does not change.
+	foreign bool
 	// again is true if the request may be sent again.
 	again bool
 }
 
-// shortestTry is the shortest time that try gives an attempt when it divides the time left.
-const shortestTry = 2 * time.Second
+// shortestTry returns the shortest time that an attempt gets when try divides the time of a call, which is total.
+func shortestTry(total time.Duration) time.Duration {
+	return min(max(total/8, 500*time.Millisecond), 2*time.Second)
+}
 
 // try makes one attempt of a call that ends with ctx. If the request is safe to repeat, the
 // attempt gets half of the time left, so that a node that hangs does not use all of it.
-func (c *Client) try(ctx context.Context, i int, r *request) (*answer, verdict) {
+func (c *Client) try(ctx context.Context, i int, r *request, shortest time.Duration) (*answer, verdict) {
 	tryCtx, short := ctx, false
-	if deadline, ok := ctx.Deadline(); ok && len(c.endpoints) > 1 && r.upload == nil && (!r.write || r.repeat) {
-		if left := time.Until(deadline); left > 2*shortestTry {
+	if deadline, ok := ctx.Deadline(); ok && len(c.endpoints) > 1 && !r.singleUse() {
+		if left := time.Until(deadline); left > 2*shortest {
 			var cancel context.CancelFunc
 			tryCtx, cancel = context.WithTimeout(ctx, left/2)
 			defer cancel()
 			short = true
 		}
 	}
-	a, sent, err := c.attempt(tryCtx, i, r)
-	if err == nil {
-		return a, verdict{}
+	a, v := c.attempt(tryCtx, i, r)
+	if v.err == nil {
+		return a, v
 	}
-	again := !sent || retriable(err, r) || short && err.Code == kv.CodeTimeout && ctx.Err() == nil
-	if !again && a != nil {
+	v.again = !v.sent || retriable(v.err, r) || v.foreign && v.err.Outcome != kv.OutcomeUnknown ||
+		short && v.err.Code == kv.CodeTimeout && ctx.Err() == nil
+	v.again = v.again && !r.consumed()
+	if !v.again && a != nil && !v.foreign {
 		c.learn(i, a.header, r.forwarded)
 	}
-	return a, verdict{err: err, sent: sent, again: again}
+	return a, v
 }
 
-// attempt sends r to endpoint i once. sent is false if nothing left this machine; then nothing
-// was applied.
-func (c *Client) attempt(ctx context.Context, i int, r *request) (a *answer, sent bool, e *kv.Error) {
+// singleUse reports whether r must not be sent again once a node may have received it.
+func (r *request) singleUse() bool { return r.write && !r.repeat }
+
+// consumed reports whether the transport has begun to read a body that can be read only once.
+func (r *request) consumed() bool { return r.upload != nil && r.upload.begun() }
+
+// attempt sends r to endpoint i. It does not set verdict.again.
+func (c *Client) attempt(ctx context.Context, i int, r *request) (a *answer, v verdict) {
 	// ctx bounds only the start of a stream, so the request has a context of its own.
-	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	life, abort := context.WithCancelCause(context.WithoutCancel(ctx))
+	cancel := func() { abort(nil) }
 	unhook := context.AfterFunc(ctx, cancel)
 	defer func() {
 		if unhook(); a == nil || a.stream == nil {
@@ -229,51 +253,55 @@ func (c *Client) attempt(ctx context.Context, i int, r *request) (a *answer, sen
 	req, err := c.newRequest(ctx, i, r)
 	if err != nil {
 		// Nothing was sent. sent is true all the same, because other endpoints would fail too.
-		return nil, true, kv.NotApplied(kv.CodeInvalidArgument, "%v", err)
+		return nil, verdict{err: kv.NotApplied(kv.CodeInvalidArgument, "%v", err), sent: true}
+	}
+	if u := r.upload; u != nil {
+		req.Body = u.lend()
+		defer c.supervise(i, u.progress.Load, func() {
+			abort(errStalled)
+			u.stop()
+		})()
+	}
+	var copies sends
+	resp, err := c.http.Do(req.WithContext(copies.trace(life)))
+	if r.upload != nil {
+		r.upload.recall()
 	}
 	endpoint := c.endpoints[i].String()
-	var connected atomic.Bool
-	req = req.WithContext(httptrace.WithClientTrace(life, &httptrace.ClientTrace{
-		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
-	}))
-	resp, err := c.http.Do(req)
 	if err == nil {
 		a = &answer{endpoint: endpoint, status: resp.StatusCode, header: resp.Header}
-		if r.stream && success(a.status) {
-			a.stream = &lineStream{index: i, endpoint: endpoint, lines: newLineReader(resp.Body), body: resp.Body, cancel: cancel}
+		if r.stream && a.succeeded() && r.checkCluster(a) == nil {
+			body := resp.Body
+			if !r.heartbeat {
+				body = &supervisedBody{ReadCloser: body, c: c, index: i, abort: abort}
+			}
+			a.stream = &lineStream{index: i, endpoint: endpoint, lines: newLineReader(body), body: body, cancel: cancel}
 		} else {
-			a.body, err = io.ReadAll(io.LimitReader(resp.Body, maxBodyBytes))
-			resp.Body.Close()
+			err = r.readBody(a, resp.Body)
 		}
 	}
+	v = verdict{sent: true, resent: copies.repeated()}
 	if err != nil {
-		if cause := ctx.Err(); cause != nil {
-			err = cause // ctx ended and canceled life
+		if cause := cmp.Or(ctx.Err(), context.Cause(life)); cause != nil {
+			err = cause
 		}
-		sent := connected.Load() && !refusedCertificate(err) && !closedAtOnce(err)
-		return nil, sent, transportError(endpoint, r, sent, err)
+		v.sent = a != nil || copies.left(c.http.Transport, err)
+		v.err = transportError(endpoint, r, v.sent, err)
+		return nil, v
 	}
-	if success(a.status) {
+	if v.err, v.foreign = r.judge(a); v.err == nil {
 		c.learn(i, a.header, r.forwarded)
-		return a, true, nil
 	}
-	return a, true, answerError(a, r.write)
+	return a, v
 }
 
-// refusedCertificate reports whether the node has ended the TLS handshake because of the client's certificate, and so has read
-// no request. With TLS 1.3, a client learns that only after it has begun to send.
-func refusedCertificate(err error) bool {
-	// The alerts of RFC 8446: bad, unsupported, revoked, expired and unknown certificate, unknown authority, certificate required.
-	alerts := []tls.AlertError{42, 43, 44, 45, 46, 48, 116}
-	var op *net.OpError
-	// crypto/tls doesn't export the type of an alert that it has received, so only the texts can be compared.
-	return errors.As(err, &op) && slices.ContainsFunc(alerts, func(a tls.AlertError) bool { return a.Error() == op.Err.Error() })
-}
-
-// closedAtOnce reports whether a connection of HTTP/2 ended before its first request. net/http doesn't export that error, and
-// drops its cause.
-func closedAtOnce(err error) bool {
-	return strings.HasSuffix(err.Error(), "http2: client conn could not be established")
+// readBody reads body into a and closes it. It skips the body of a success that the client rejects, which may never end.
+func (r *request) readBody(a *answer, body io.ReadCloser) (err error) {
+	defer body.Close()
+	if !success(a.status) || a.succeeded() && !r.stream {
+		a.body, err = io.ReadAll(io.LimitReader(body, maxBodyBytes))
+	}
+	return err
 }
 
 func success(status int) bool { return status >= 200 && status < 300 }
@@ -342,12 +370,12 @@ func (c *Client) newRequest(ctx context.Context, i int, r *request) (*http.Reque
 	if r.body != nil {
 		body = bytes.NewReader(r.body)
 	}
-	if r.upload != nil {
-		body = r.upload
-	}
 	req, err := http.NewRequestWithContext(ctx, r.method, u.String(), body)
 	if err != nil {
 		return nil, fmt.Errorf("make the request: %w", err)
+	}
+	if r.singleUse() {
+		req.GetBody = nil // without it, net/http cannot send the request again
 	}
 	for k, v := range r.header {
 		req.Header[k] = v

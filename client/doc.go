@@ -21,6 +21,9 @@
 // the time ends while the outcome of a write is unknown, the error has kv.OutcomeUnknown and
 // names the idempotency key with which the caller can repeat the write.
 //
-// A Scanner and a Watcher are streams. They resume after a failure, and treat a connection
-// that is idle for too long as lost. They hold no goroutine.
+// Only a node's response counts as a success or as "not found". After a response of another
+// server, the client goes on to the next endpoint.
+//
+// A Scanner and a Watcher are streams. They resume after a failure, but never at another cluster,
+// and treat a connection that is idle for too long as lost. They hold no goroutine between calls.
 package client

@@ -20,6 +20,7 @@ func library() *httptest.Server {
 	say := func(text string) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			_, _ = io.Copy(io.Discard, r.Body)
+			w.Header().Set("Sett-Node", "node1")
 			w.Header().Set("Sett-Revision", "9")
 			_, _ = io.WriteString(w, text)
 		}

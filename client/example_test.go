@@ -18,6 +18,7 @@ func oneKey() *httptest.Server {
 	var value []byte
 	revision := 0
 	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Sett-Node", "node1")
 		switch {
 		case r.Method == http.MethodPut && r.Header.Get("If-None-Match") == "*" && revision > 0:
 			w.Header().Set("Content-Type", "application/problem+json")

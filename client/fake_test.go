@@ -54,6 +54,7 @@ func (n *node) serve(w http.ResponseWriter, r *http.Request) {
 		n.script = n.script[1:]
 	}
 	n.mu.Unlock()
+	w.Header().Set("Sett-Node", "n1")
 	h(w, r)
 }
 
@@ -67,12 +68,18 @@ func (n *node) seen() []call {
 // answerWith answers with a status, headers in pairs, and a body.
 func answerWith(status int, body string, headers ...string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Sett-Node", "n1")
 		for i := 0; i < len(headers); i += 2 {
 			w.Header().Set(headers[i], headers[i+1])
 		}
 		w.WriteHeader(status)
 		_, _ = io.WriteString(w, body)
 	}
+}
+
+// foreign is like answerWith for a server that is not a node.
+func foreign(status int, body string, headers ...string) http.HandlerFunc {
+	return answerWith(status, body, append(headers, "Sett-Node", "")...)
 }
 
 // problem answers with problem+json, as a node does.

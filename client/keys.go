@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"path"
 	"strconv"
 	"strings"
 	"time"
@@ -151,21 +152,42 @@ func setReadOptions(q url.Values, o kv.ReadOptions) {
 	}
 }
 
+// keyRequest returns a write of key. Proxies decode and clean paths, so a key that this could change goes into the query.
 func keyRequest(method, key string) request {
-	return request{
-		method: method, path: keyPrefix + key, rawPath: keyPrefix + escapeKey(key),
-		query: url.Values{}, header: http.Header{}, write: true, forwarded: true,
+	r := request{method: method, path: keyPrefix + key, query: url.Values{}, header: http.Header{}, write: true, forwarded: true}
+	if !plainKey(key) {
+		r.path = rangePath
+		r.query.Set("key", key)
 	}
+	return r
 }
 
-// checkKey rejects a key in the path of r that no cluster accepts. A node's HTTP library would
-// reject the request line before the node could tell why.
-func (r *request) checkKey() error {
+// plainKey reports whether key needs no escapes in a path, and has no segment that is empty or ends in a dot.
+func plainKey(key string) bool {
+	for segment := range strings.SplitSeq(key, "/") {
+		if segment == "" || strings.HasSuffix(segment, ".") || escapeKey(segment) != segment {
+			return false
+		}
+	}
+	return true
+}
+
+// check rejects a key that no cluster accepts, because a node's HTTP library would reject the request line before the node
+// could tell why. It also rejects a name such as ../x, which a proxy could turn into the path of another resource.
+func (r *request) check() error {
 	key, ok := strings.CutPrefix(r.path, keyPrefix)
-	if !ok || len(key) <= kv.MaxKeyBytesBound {
+	if !ok {
+		key = r.query.Get("key")
+	}
+	var e *kv.Error
+	switch dir, name := path.Split(r.path); {
+	case len(key) > kv.MaxKeyBytesBound:
+		e = kv.Errorf(kv.CodeTooLarge, "the key has %d bytes, and no cluster allows more than %d: use a shorter key", len(key), kv.MaxKeyBytesBound)
+	case name == "" || path.Clean(dir)+"/" != dir:
+		e = kv.Errorf(kv.CodeInvalidArgument, "the name or id in %s is empty or has a slash: check it", wire.Quote(r.path))
+	default:
 		return nil
 	}
-	e := kv.Errorf(kv.CodeTooLarge, "the key has %d bytes, and no cluster allows more than %d: use a shorter key", len(key), kv.MaxKeyBytesBound)
 	if r.write {
 		e.Outcome = kv.OutcomeNotApplied
 	}

@@ -222,6 +222,9 @@ func TestKeysArriveUnchanged(t *testing.T) {
 	var got string
 	n := newNode(t, func(w http.ResponseWriter, r *http.Request) {
 		got, _ = url.PathUnescape(strings.TrimPrefix(r.URL.EscapedPath(), "/v1/kv/"))
+		if r.URL.Path == "/v1/kv" {
+			got = r.URL.Query().Get("key")
+		}
 		created(w, r)
 	})
 	c := dial(t, 5*time.Second, n.URL+"/")

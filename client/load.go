@@ -30,7 +30,8 @@ type LoadResult struct {
 //
 // If a load fails, exactly the first kv.Error.Applied lines were applied, unless the outcome is
 // kv.OutcomeUnknown. kv.Error.Line is the number of the invalid line. ctx bounds the whole load,
-// and Config.Timeout bounds each batch. If Load returns early, one Read of r may still be in
+// and Config.Timeout bounds each batch. A load goes to a node that is ready, and fails if that node
+// stops responding for about Config.Timeout. If Load returns early, one Read of r may still be in
 // progress.
 func (c *Client) Load(ctx context.Context, r io.Reader) (LoadResult, error) {
 	return c.load(ctx, newUpload(r))
@@ -122,6 +123,33 @@ type upload struct {
 	ended chan struct{}
 	// failed is the error with which reading of from ended.
 	failed atomic.Pointer[error]
+	// progress counts the bytes that the transport has read.
+	progress atomic.Int64
+
+	mu sync.Mutex
+	// loan is the only body that may start to read, or nil.
+	loan *uploadBody
+}
+
+// uploadBody is the body of one attempt to send an upload. The transport may read it after the attempt has ended. It must
+// not take the first bytes then, or the next attempt would send only the rest.
+type uploadBody struct{ u *upload }
+
+// lend returns the body for an attempt. The caller must call recall when the attempt has a response or has failed.
+func (u *upload) lend() io.ReadCloser {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.loan = &uploadBody{u}
+	return u.loan
+}
+
+// recall makes reads of the lent body fail, unless they have begun. Afterwards begun is final for the attempt.
+func (u *upload) recall() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if !u.begun() {
+		u.loan = nil
+	}
 }
 
 func newUpload(r io.Reader) *upload {
@@ -139,7 +167,25 @@ func (u *upload) begun() bool {
 	}
 }
 
-func (u *upload) Read(p []byte) (int, error) {
+func (b *uploadBody) Read(p []byte) (int, error) {
+	if !b.u.start(b) {
+		return 0, io.ErrClosedPipe
+	}
+	n, err := b.u.pr.Read(p)
+	b.u.progress.Add(int64(n))
+	return n, err
+}
+
+// Close does nothing, because another attempt may need the upload.
+func (*uploadBody) Close() error { return nil }
+
+// start reports whether b may read, and starts the goroutine for its first read.
+func (u *upload) start(b *uploadBody) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.loan != b {
+		return false
+	}
 	u.once.Do(func() {
 		close(u.begin)
 		go func() {
@@ -151,7 +197,7 @@ func (u *upload) Read(p []byte) (int, error) {
 			u.pw.CloseWithError(err)
 		}()
 	})
-	return u.pr.Read(p)
+	return true
 }
 
 // stop ends a blocked read of the body and prevents further reads.

@@ -4,51 +4,117 @@ import (
 	"fmt"
 	"mime"
 	"net/http"
+	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
 
-// answerError returns the server's error from an answer that is not 2xx.
-func answerError(a *answer, write bool) *kv.Error {
-	kind, _, _ := mime.ParseMediaType(a.header.Get("Content-Type"))
-	var p wire.Problem
-	if kind != wire.ProblemType || wire.Unmarshal(a.body, &p) != nil || p.Code == "" {
-		return strangeAnswer(a, write, kind)
+const (
+	headerNode    = "Sett-Node"
+	headerCluster = "Sett-Cluster"
+)
+
+// succeeded reports whether a is a success that a node wrote. Login pages and other servers send status 200 too.
+func (a *answer) succeeded() bool { return success(a.status) && a.header.Get(headerNode) != "" }
+
+// judge returns the error that a reports for r, or nil for a success. foreign is as in verdict.
+//
+// Invariant (only nodes decide): a success, or an error with a code such as kv.CodeNotFound, needs a node's response.
+func (r *request) judge(a *answer) (e *kv.Error, foreign bool) {
+	if e := r.checkCluster(a); e != nil {
+		return e, true
 	}
-	e := p.Err()
+	if a.succeeded() {
+		return nil, false
+	}
+	p, ok := nodeProblem(a)
+	if !ok {
+		return r.foreignError(a), a.status < http.StatusInternalServerError
+	}
+	if p.Code == kv.CodeNotFound && !r.arrivedAt(p.Instance) {
+		e = kv.Errorf(kv.CodeInternal, "the node at %s received the path %s instead of %s: check the path of the endpoint, and the proxies before the node", a.endpoint, wire.Quote(p.Instance), wire.Quote(r.path))
+		e.Outcome = p.Outcome
+		return e, true
+	}
+	e = p.Err()
 	e.RetryAfter = retryAfter(a.header)
+	return e, false
+}
+
+// nodeProblem decodes the body of a. ok is false unless it is a problem that a node wrote. A node that refuses a connection
+// sends no Sett-Node, so the problem's type counts too.
+func nodeProblem(a *answer) (p wire.Problem, ok bool) {
+	if success(a.status) || a.mediaType() != wire.ProblemType || wire.Unmarshal(a.body, &p) != nil || p.Code == "" {
+		return p, false
+	}
+	return p, a.header.Get(headerNode) != "" || p.Type == wire.NewProblem(p.Err()).Type
+}
+
+func (a *answer) mediaType() string {
+	kind, _, _ := mime.ParseMediaType(a.header.Get("Content-Type"))
+	return kind
+}
+
+// arrivedAt reports whether instance, the escaped path that a problem names, can be the path of r. A node responds with
+// "not found" to a path that it does not know, which says nothing about the key.
+func (r *request) arrivedAt(instance string) bool {
+	const truncatedBytes = 512
+	got, err := url.PathUnescape(instance)
+	if err != nil || !strings.HasPrefix(got, "/") {
+		return true
+	}
+	return got == r.path || len(instance) == truncatedBytes && strings.HasPrefix(r.path, got)
+}
+
+// checkCluster returns an error if r continues at a revision of one cluster and a comes from another. Nodes of older
+// versions name no cluster.
+func (r *request) checkCluster(a *answer) *kv.Error {
+	id := a.header.Get(headerCluster)
+	if r.cluster == "" || id == "" || id == r.cluster {
+		return nil
+	}
+	return kv.Errorf(kv.CodeCompacted, "%s belongs to another cluster (%s, not %s), whose revisions are unrelated: check the endpoints, or read the data again", a.endpoint, id, r.cluster)
+}
+
+// foreignError returns the error of a response that no handler of a node wrote. It may come from
+// a proxy, from another kind of server, or from the node's HTTP library.
+func (r *request) foreignError(a *answer) *kv.Error {
+	said := fmt.Sprintf("%s responded %d %s", a.endpoint, a.status, http.StatusText(a.status))
+	e := kv.Errorf(kv.CodeInternal, "%s (%s): is this endpoint a Sett node?", said, a.mediaType())
+	switch {
+	case a.status >= http.StatusInternalServerError:
+		e = kv.Errorf(kv.CodeNotReady, "%s, which is not a node's own response: check the proxies between this client and the node", said)
+		e.RetryAfter = retryAfter(a.header)
+	case success(a.status):
+		e.Msg = fmt.Sprintf("%s (%s) without the header %s: is this endpoint a Sett node?", said, a.mediaType(), headerNode)
+	case a.status == http.StatusBadRequest || a.status == http.StatusRequestHeaderFieldsTooLarge:
+		e.Code = kv.CodeInvalidArgument
+	}
+	switch {
+	case !r.write:
+	case rejected(a.status) && !r.consumed():
+		e.Outcome = kv.OutcomeNotApplied
+	default:
+		// A proxy may have forwarded the write, or the first lines of a load.
+		return kv.Unknown(nil, "%s", e.Msg)
+	}
 	return e
 }
 
-// strangeAnswer returns the error of an answer that no handler of a node wrote. It may come from
-// a proxy, from another kind of server, or from the node's HTTP library.
-func strangeAnswer(a *answer, write bool, kind string) *kv.Error {
-	said := fmt.Sprintf("%s answered %d %s", a.endpoint, a.status, http.StatusText(a.status))
-	if a.status >= 500 {
-		if write {
-			// A proxy may have forwarded the write before it failed.
-			return kv.Unknown(nil, "%s, which is not a node's own answer: read the key to see whether the write was applied", said)
-		}
-		code, ok := wire.CodeOf(a.status)
-		if !ok {
-			code = kv.CodeNotReady
-		}
-		e := kv.Errorf(code, "%s, which is not a node's own answer: check the proxies between this client and the node", said)
-		e.RetryAfter = retryAfter(a.header)
-		return e
+// rejected reports whether a status says that the request was not executed.
+func rejected(status int) bool {
+	const clientClosedRequest = 499 // of nginx and other proxies
+	switch status {
+	case http.StatusMovedPermanently, http.StatusTemporaryRedirect, http.StatusPermanentRedirect:
+		return true
+	case http.StatusRequestTimeout, clientClosedRequest:
+		return false
 	}
-	code := kv.CodeInternal
-	if a.status == http.StatusBadRequest || a.status == http.StatusRequestHeaderFieldsTooLarge {
-		code = kv.CodeInvalidArgument
-	}
-	e := kv.Errorf(code, "%s (%s): is this endpoint a Sett node?", said, kind)
-	if write {
-		e.Outcome = kv.OutcomeNotApplied
-	}
-	return e
+	return status >= http.StatusBadRequest && status < http.StatusInternalServerError
 }
 
 func retryAfter(h http.Header) time.Duration {

@@ -19,7 +19,8 @@ type ListOptions struct {
 	// Limit is the largest number of items and common prefixes in a page, from 1 to
 	// kv.MaxRangeLimit. 0 means the server's default, 1000. A page also ends at 8 MiB.
 	Limit int
-	// After is Page.Next of the previous page, from a call with the same range and options.
+	// After is Page.Next of the previous page, from a call with the same range and options. Another
+	// cluster rejects it with kv.ErrCompacted.
 	After string
 	// Reverse lists from the last key to the first.
 	Reverse bool

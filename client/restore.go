@@ -12,7 +12,7 @@ import (
 
 // Restore replaces all data of the cluster by a backup. r is a full one, followed by those that continue it, in their
 // order. The old data is served until the restore is complete, and stays if it fails. ctx bounds the whole restore, and
-// Config.Timeout the time until a node accepts the backup.
+// Config.Timeout the time until a node accepts the backup. Restore fails if that node stops responding for about as long.
 //
 // Restore is not repeated after a lost answer, because writes may have followed it. If Restore returns early, one Read of
 // r may still be in progress.

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -42,6 +43,8 @@ type Scanner struct {
 
 	revision kv.Revision
 	stream   *lineStream
+	// cluster is the id of the cluster to which revision belongs, or "" if no node has named it.
+	cluster string
 	// lines counts the lines of the current stream, and count those of all streams.
 	lines, count uint64
 	broken       int
@@ -53,7 +56,7 @@ type Scanner struct {
 
 // Scan starts a scan of r. ctx and Config.Timeout bound only the start. If the cluster compacts
 // the scan's revision before the scan ends, the scan can fail with kv.ErrCompacted. Pin prevents
-// that.
+// that. A scan also fails with kv.ErrCompacted if it can continue only at another cluster.
 func (c *Client) Scan(ctx context.Context, r kv.Range, o ScanOptions) (*Scanner, error) {
 	s := &Scanner{c: c, scan: kv.Scan{Range: r, Reverse: o.Reverse, KeysOnly: o.KeysOnly}, opts: o.ReadOptions}
 	return s, s.start(ctx)
@@ -161,7 +164,7 @@ func (s *Scanner) resume(ctx context.Context) error {
 
 func (s *Scanner) start(ctx context.Context) error {
 	req := rangeRequest(http.MethodGet, s.scan.Range)
-	req.forwarded = s.opts.Consistency == kv.Leader
+	req.forwarded, req.cluster = s.opts.Consistency == kv.Leader, s.cluster
 	req.header.Set("Accept", wire.NDJSON)
 	setReadOptions(req.query, s.opts)
 	setFlag(req.query, "reverse", s.scan.Reverse)
@@ -170,7 +173,7 @@ func (s *Scanner) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.stream = a.stream
+	s.stream, s.cluster = a.stream, cmp.Or(s.cluster, a.header.Get(headerCluster))
 	if rev := revisionOf(a); s.revision == 0 {
 		s.revision = rev
 	}

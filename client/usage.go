@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -17,9 +18,14 @@ func (c *Client) Usage(ctx context.Context, directory string, depth int) ([]kv.U
 	r.query = url.Values{"prefix": {directory}, "depth": {strconv.Itoa(depth)}, "limit": {strconv.Itoa(kv.MaxUsageLimit)}}
 	var list []kv.Usage
 	for {
-		var f wire.Usage
-		if err := c.call(ctx, r, &f); err != nil {
+		a, err := c.do(ctx, r)
+		if err != nil {
 			return nil, err
+		}
+		r.cluster = cmp.Or(r.cluster, a.header.Get(headerCluster))
+		var f wire.Usage
+		if err := wire.Unmarshal(a.body, &f); err != nil {
+			return nil, r.unreadable(a, err)
 		}
 		more, err := f.List()
 		if err != nil {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -42,6 +43,8 @@ type Watcher struct {
 	// next is the first revision that Next has not returned.
 	next   kv.Revision
 	stream *lineStream
+	// cluster is the id of the cluster to which next belongs, or "" if no node has named it.
+	cluster string
 	// pending are the events of a revision whose last event has not arrived.
 	pending []*kv.Event
 	// fresh is true until the first line arrives. Only then may a watch go on after a restore, if it
@@ -74,9 +77,10 @@ func (w *Watcher) Revision() kv.Revision { return w.next - 1 }
 // of date.
 //
 // Next retries after failures until ctx ends. A later call then continues the watch. Any other
-// error is final. It is kv.ErrCompacted if the watch fell behind the kept history or if a restore
-// replaced the data. The caller must then read all data again and start a new watch;
-// kv.Error.OldestRevision is the oldest revision at which it can start.
+// error is final. It is kv.ErrCompacted if the watch fell behind the kept history, if a restore
+// replaced the data, or if the endpoints lead only to another cluster. The caller must then read all
+// data again and start a new watch; kv.Error.OldestRevision is the oldest revision at which it can
+// start, or 0 for another cluster.
 func (w *Watcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 	for w.err == nil {
 		if ctx.Err() != nil {
@@ -224,6 +228,7 @@ func final(e *kv.Error) bool {
 
 func (w *Watcher) start(ctx context.Context) error {
 	r := request{method: http.MethodGet, path: "/v1/watch", query: url.Values{}, header: http.Header{"Accept": {wire.NDJSON}}}
+	r.heartbeat, r.cluster = true, w.cluster
 	if key, ok := onlyKey(w.rng); ok {
 		r.query.Set("key", key)
 	} else {
@@ -237,7 +242,7 @@ func (w *Watcher) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.stream = a.stream
+	w.stream, w.cluster = a.stream, cmp.Or(w.cluster, a.header.Get(headerCluster))
 	if w.next == 0 {
 		rev := revisionOf(a)
 		if a.header.Get("Sett-Revision") == "" {

@@ -126,6 +126,7 @@ func TestAuth(t *testing.T) {
 func TestTokensAreNotLostWithTheAnswer(t *testing.T) {
 	lost := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {
+			w.Header().Set("Sett-Node", "n1")
 			_, _ = io.WriteString(w, `{"tokens":[{"name":"admin","policy":"admin"}]}`)
 			return
 		}

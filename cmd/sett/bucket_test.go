@@ -30,6 +30,7 @@ func (emptyBackup) Close()                 {}
 // newBackupNode returns a fake node that answers each request with an empty backup.
 func newBackupNode(t *testing.T) *httptest.Server {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Sett-Node", "n1")
 		w.Header().Set("Content-Encoding", "zstd")
 		if _, err := backup.WriteCompressed(w, emptyBackup{}); err != nil {
 			t.Error(err)
@@ -78,6 +79,7 @@ func TestBackupBreaksOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Sett-Node", "n1")
 		w.Header().Set("Content-Encoding", "zstd")
 		if _, err := w.Write(file.Bytes()[:file.Len()/2]); err != nil {
 			t.Error(err)

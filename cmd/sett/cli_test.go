@@ -71,6 +71,9 @@ func (f *fake) serve(w http.ResponseWriter, r *http.Request) {
 	h.Set("Sett-Revision", "12")
 	h.Set("Sett-Node", "n1")
 	key, isKey := strings.CutPrefix(r.URL.Path, "/v1/kv/")
+	if q := r.URL.Query(); r.URL.Path == "/v1/kv" && q.Has("key") {
+		key, isKey = q.Get("key"), true
+	}
 	write := kv.OutcomeNotApplied
 	if r.Method == http.MethodGet {
 		write = kv.OutcomeNone
@@ -272,8 +275,8 @@ func TestArgumentsArrive(t *testing.T) {
 	if r := sett(t, "ignored", env, "put", "k", ""); r.code != 0 || f.body != "" {
 		t.Errorf("an empty VALUE: %q, %s", f.body, r.stderr)
 	}
-	if r := sett(t, "", env, "get", "a//\xff/../b", "--output", "raw"); r.code != 0 || f.last.URL.Path != "/v1/kv/a//\xff/../b" {
-		t.Errorf("key: %q, %s", f.last.URL.Path, r.stderr)
+	if r := sett(t, "", env, "get", "a//\xff/../b", "--output", "raw"); r.code != 0 || f.last.URL.Query().Get("key") != "a//\xff/../b" {
+		t.Errorf("key: %q, %s", f.last.URL, r.stderr)
 	}
 	for _, args := range [][]string{{"incr", "k", "-5", "--output", "raw"}, {"--output", "raw", "incr", "k", "-6"}} {
 		if r := sett(t, "", env, args...); r.code != 0 || !slices.Contains(args, f.last.URL.Query().Get("by")) {

@@ -50,6 +50,7 @@ func (f *ranges) serve(w http.ResponseWriter, r *http.Request) {
 	f.once = append(f.once, r.Header.Get("Idempotency-Key"))
 	stream := f.stream
 	f.mu.Unlock()
+	w.Header().Set("Sett-Node", "n1")
 	w.Header().Set("Sett-Revision", "9")
 	switch r.Method + " " + r.URL.Path {
 	case "GET /v1/kv":
@@ -265,6 +266,7 @@ func TestWatchExec(t *testing.T) {
 func TestSignalEndsWatch(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Sett-Node", "n1")
 		w.Header().Set("Sett-Revision", "9")
 		_ = http.NewResponseController(w).Flush()
 		cancel()

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode"
 
@@ -80,7 +81,9 @@ func (a *app) snapshotSaveCommand() *cobra.Command {
 the backup of that revision.
 
 FILE gets its name once it is complete, checked and on disk. It may be an address
-s3://BUCKET/KEY, or - for standard output. With --pass-file or --key-file it is encrypted.`,
+s3://BUCKET/KEY, or - for standard output. With --pass-file or --key-file it is encrypted.
+If a node fails meanwhile, the backup starts again at the next endpoint, unless it goes to
+standard output or a pipe.`,
 		Args: cobra.ExactArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
@@ -108,26 +111,40 @@ s3://BUCKET/KEY, or - for standard output. With --pass-file or --key-file it is 
 				cl, q.Consistency = node, kv.Stale
 			}
 			var r backupReport
+			broken := false
 			write := func(w io.Writer) error {
+				broken = false
 				body, err := cl.Backup(ctx, q)
 				if err != nil {
 					return err
 				}
 				defer body.Close()
 				defer context.AfterFunc(ctx, func() { _ = body.Close() })()
-				r, err = a.saveBackup(&limited{ctx: ctx, r: body, rate: rate, begun: time.Now()}, w, secret, nil)
+				in := &limited{ctx: ctx, r: body, rate: rate, begun: time.Now()}
+				r, err = a.saveBackup(in, w, secret, nil)
+				broken = in.broken.Load()
 				return err
 			}
 			if isOutput(args[0]) {
 				return write(a.out)
 			}
-			if err := saveFile(ctx, args[0], force, write); err != nil {
+			err := saveFile(ctx, args[0], force, write)
+			for left := len(cl.Endpoints()) - 1; err != nil && broken && left > 0 && ctx.Err() == nil && !isDevice(args[0]); left-- {
+				err = saveFile(ctx, args[0], force, write) // the client tries the endpoint that failed last
+			}
+			if err != nil {
 				return err
 			}
 			return conn.printBackup(r, fmt.Sprintf("saved revision %d: %d entries", r.Revision, r.Keys))
 		})
 	}
 	return cmd
+}
+
+// isDevice reports whether name is a pipe or a device, whose reader cannot discard the start of a failed backup.
+func isDevice(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && !info.Mode().IsRegular()
 }
 
 // saveFile writes a file at a path or an s3:// address. It replaces an existing file only with force.
@@ -204,6 +221,8 @@ type limited struct {
 	rate  uint64
 	begun time.Time
 	n     uint64
+	// broken is set if r failed because of its node or its connection.
+	broken atomic.Bool
 }
 
 func (l *limited) Read(p []byte) (int, error) {
@@ -216,6 +235,9 @@ func (l *limited) Read(p []byte) (int, error) {
 	}
 	n, err := l.r.Read(p)
 	l.n += uint64(n)
+	if errors.Is(err, kv.ErrNotReady) {
+		l.broken.Store(true)
+	}
 	return n, err
 }
 

@@ -13,7 +13,7 @@ import (
 //
 // in base64url. The bound is the start of the remaining range, or its end for a reverse listing. The tag is a hash of the
 // listing's parameters and the other fields. It detects a modified cursor and the cursor of another listing. It is not a
-// secret: a forged cursor gives a client no more than a query of its own.
+// secret: a forged cursor gives a client no more than a query of its own. The bound usually ends in a stamp of the cluster.
 const (
 	cursorVersion  = 1
 	cursorHead     = 1 + 8
@@ -23,16 +23,21 @@ const (
 
 // encodeCursor returns the cursor for rest, the part of l.scan that is still to be read.
 func encodeCursor(l *listing, rev kv.Revision, rest kv.Scan) string {
-	bound := rest.Range.Start
-	if rest.Reverse {
-		bound = rest.Range.End
-	}
+	bound := boundOf(rest)
 	b := make([]byte, 0, cursorHead+len(bound)+cursorTagBytes)
 	b = append(b, cursorVersion)
 	b = binary.BigEndian.AppendUint64(b, uint64(rev))
 	b = append(b, bound...)
 	tag := cursorTag(l, b)
 	return base64.RawURLEncoding.EncodeToString(append(b, tag[:]...))
+}
+
+// boundOf returns the end of the range at which a scan begins.
+func boundOf(q kv.Scan) string {
+	if q.Reverse {
+		return q.Range.End
+	}
+	return q.Range.Start
 }
 
 // decodeCursor decodes a cursor of l. It returns the revision of the listing and the part of l.scan that is still to be

@@ -18,6 +18,7 @@ import (
 const (
 	headerRevision       = "Sett-Revision"
 	headerNode           = "Sett-Node"
+	headerCluster        = "Sett-Cluster"
 	headerServedBy       = "Sett-Served-By"
 	headerLeader         = "Sett-Leader"
 	headerRequestID      = "Sett-Request-Id"
@@ -205,6 +206,9 @@ func (x *exchange) describe(h http.Header) {
 	}
 	h.Set(headerRevision, strconv.FormatUint(uint64(x.revision), 10))
 	h.Set(headerServedBy, cmp.Or(x.work.By, x.s.cfg.ID))
+	if id := x.s.clusterID(); id != "" {
+		h.Set(headerCluster, id)
+	}
 	if leader, _ := x.s.cfg.Store.Leader(); leader.ID != "" {
 		h.Set(headerLeader, leader.ID)
 	}

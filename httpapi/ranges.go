@@ -138,6 +138,9 @@ func (x *exchange) parseListing(stream bool) (*listing, error) {
 	l.rest = l.scan
 	if p.has("after") {
 		rev, rest, err := decodeCursor(l, p["after"])
+		if err == nil {
+			err = checkStamp(x.s.clusterID(), rev, rest)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -236,7 +239,7 @@ func (x *exchange) readPage(ctx context.Context, l *listing, buf []byte) ([]byte
 	rest, ok := scan.Rest(last)
 	if more = more && ok; more {
 		buf = append(buf, `,"more":true,"next":"`...)
-		buf = append(buf, encodeCursor(l, rev, rest)...)
+		buf = append(buf, encodeCursor(l, rev, stamped(x.s.clusterID(), rev, rest, *sc.Entry()))...)
 		return append(buf, "\"}\n"...), nil
 	}
 	return append(buf, ",\"more\":false}\n"...), nil

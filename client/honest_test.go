@@ -452,3 +452,17 @@ func TestKeysSurviveProxyThatCleansPaths(t *testing.T) {
 		}
 	}
 }
+
+// After kv.OnceWindow the cluster has deleted the first result, and would apply a second copy.
+func TestNoHiddenReplayAfterOnceWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		late := func(w http.ResponseWriter, r *http.Request) {
+			<-time.After(kv.OnceWindow)
+			breakOff(w, r)
+		}
+		c := inMemory(t, time.Hour, inTurn(refusal(kv.CodeNoLeader, 503), late, answerWith(200, "2")))
+		if res, err := c.Incr(t.Context(), "k", 1, client.WriteOptions{}); !errors.Is(err, kv.ErrOutcomeUnknown) {
+			t.Errorf("%+v, %v", res, err)
+		}
+	})
+}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 )
 
 // sends counts how often an HTTP client has sent one request. net/http sends a request again without telling the caller:
@@ -23,9 +24,15 @@ type sends struct {
 
 // trace returns the context for the request.
 func (s *sends) trace(ctx context.Context) context.Context {
+	began := time.Now()
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { s.traced.Store(true) },
-		GotConn: func(httptrace.GotConnInfo) { s.count.Add(1) },
+		GotConn: func(info httptrace.GotConnInfo) {
+			if s.count.Add(1) > 1 && time.Since(began) > onceBudget && info.Conn != nil {
+				// The cluster could apply this copy a second time. Canceling the request would not stop it in time.
+				_ = info.Conn.Close()
+			}
+		},
 	})
 }
 

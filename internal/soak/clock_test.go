@@ -7,14 +7,15 @@ import (
 	"time"
 )
 
-func TestClockLeavesOutStalls(t *testing.T) {
+func TestClockLeavesOutStallsAndOverload(t *testing.T) {
 	var c clock
 	now := time.Now()
 	for _, gap := range []time.Duration{0, tick, 2 * tick, time.Minute} {
 		now = now.Add(gap)
-		c.readAt(now)
+		c.readAt(now, 0.5)
 	}
-	if ran, stalled := c.readAt(now); ran != 4*tick || stalled != time.Minute-tick {
-		t.Errorf("ran %v and stalled %v, want %v and %v", ran, stalled, 4*tick, time.Minute-tick)
+	want := reading{ran: 5 * tick, stalled: time.Minute - tick, crowded: tick}
+	if got := c.readAt(now.Add(2*tick), 2); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

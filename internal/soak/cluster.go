@@ -155,7 +155,7 @@ func (r *run) majorityServes(ctx context.Context) error {
 	if len(healthy) < quorum {
 		return nil
 	}
-	start, _ := r.clock.read()
+	start := r.clock.read().ran
 	ctx, cancel := r.clock.within(ctx, r.serveWithin)
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -170,8 +170,7 @@ func (r *run) majorityServes(ctx context.Context) error {
 		if err := <-results; err != nil {
 			errs = append(errs, err)
 		} else if served++; served == quorum {
-			now, _ := r.clock.read()
-			r.tally.longestOutage = max(r.tally.longestOutage, now-start)
+			r.tally.longestOutage = max(r.tally.longestOutage, r.clock.read().ran-start)
 			return nil
 		}
 	}
@@ -194,8 +193,8 @@ func (n *node) ready(ctx context.Context) error {
 	return err
 }
 
-// awaitWhole waits until the cluster consists of its voters, and all of them are ready. It then checks that only nodes with
-// destroyed data have become new servers. It returns the nodes with the leader first.
+// awaitWhole undoes changes of membership, and waits until the cluster consists of its voters and all of them are ready. It then
+// checks that only nodes with destroyed data have become new servers. It returns the nodes with the leader first.
 func (r *run) awaitWhole(ctx context.Context) ([]*node, error) {
 	var view blackbox.Cluster
 	err := r.await(ctx, "all nodes to be ready voters", func(ctx context.Context) (err error) {
@@ -235,6 +234,9 @@ func (r *run) checkWhole(ctx context.Context, view blackbox.Cluster) error {
 		status, err := blackbox.FetchStatus(ctx, n.url)
 		if err != nil {
 			return err
+		}
+		if n == r.demoted && !memberOf(view, n).Voter {
+			return errors.Join(fmt.Errorf("%s is demoted", n.id), r.changeMember(ctx, http.MethodPost, n.id+"/promote"))
 		}
 		if m := memberOf(view, n); len(view.Members) != voters || !m.Voter || m.ServerID != status.ServerID {
 			return fmt.Errorf("%s is the server %s, and the members are %+v", n.id, status.ServerID, view.Members)

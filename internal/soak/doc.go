@@ -11,7 +11,7 @@
 //     contended keys and transactions are linearizable.
 //   - All nodes have the same keys and the same digest.
 //   - Whenever two nodes are free of faults, two nodes serve a write and a linearizable read in time. Time in which the whole
-//     machine stalled doesn't count.
+//     machine stalled doesn't count, and time counts less while other programs overload it.
 //   - A node ends by itself only if its own disk or memory has a fault. It is then started again, as a supervisor would.
 //   - A node gives up its data only if a fault has destroyed that data.
 //   - After the faults all nodes become ready voters again.

@@ -33,12 +33,8 @@ func (r *run) changeMembership(ctx context.Context, t target) (ending, error) {
 		return r.grow(), nil
 	case 1:
 		demoted := r.requestChange(ctx, http.MethodPost, n.id+"/demote")
-		return func(ctx context.Context) (string, error) {
-			evidence := demoted("it was demoted")
-			return evidence, r.await(ctx, n.id+" to be promoted", func(ctx context.Context) error {
-				return r.changeMember(ctx, http.MethodPost, n.id+"/promote")
-			})
-		}, nil
+		r.demoted = n
+		return func(context.Context) (string, error) { return demoted("it was demoted, and is promoted"), nil }, nil
 	default:
 		removed := r.requestChange(ctx, http.MethodDelete, n.id)
 		return func(context.Context) (string, error) {

@@ -56,6 +56,7 @@ func (r *run) playRound(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.demoted = nil
 	r.say("round %d: %s leads", r.round, order[0].id)
 	r.load = r.startLoad(ctx, prefix)
 	defer r.load.stop()
@@ -164,8 +165,7 @@ func (r *run) violations() error {
 		errs = append(errs, n.takeTrouble())
 	}
 	// A node ends itself if its disk hangs for 10 s, and a stalled machine looks the same.
-	_, stalled := r.clock.read()
-	if err := errors.Join(errs...); err != nil && stalled-r.stalledBefore > 8*time.Second {
+	if err := errors.Join(errs...); err != nil && r.clock.read().stalled-r.stalledBefore > 8*time.Second {
 		r.say("  ignored, because the machine stalled: %v", err)
 		errs = nil
 	}

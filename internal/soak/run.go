@@ -45,6 +45,7 @@ type run struct {
 	round         int
 	load          *load
 	restoring     *restoring    // nil in a round without a restore
+	demoted       *node         // nil in a round without a demotion
 	stalledBefore time.Duration // for how long the machine had stalled before it
 }
 
@@ -56,7 +57,15 @@ func play(ctx context.Context, o options, dir string, isolated bool) (err error)
 	}
 	defer r.journal.Close()
 	r.out = io.MultiWriter(r.journal, os.Stdout)
-	go r.clock.run(ctx)
+	if err := os.Mkdir(filepath.Join(dir, workFolder), 0o700); err != nil {
+		return err
+	}
+	pulse, err := os.Create(filepath.Join(dir, workFolder, "pulse"))
+	if err != nil {
+		return err
+	}
+	defer pulse.Close()
+	go r.clock.run(ctx, pulse)
 
 	defer func() { err = errors.Join(err, r.closeDisks()) }()
 	if r.enable(); len(r.enabled) == 0 {
@@ -78,8 +87,9 @@ func play(ctx context.Context, o options, dir string, isolated bool) (err error)
 	}
 	r.endNodes(errors.Is(err, errViolation))
 	r.tally.print(r.out, r.enabled)
-	ran, stalled := r.clock.read()
-	fmt.Fprintf(r.out, "%d rounds in %v, of which the machine stalled for %v\n", r.round, (ran + stalled).Round(time.Second), stalled.Round(100*time.Millisecond))
+	t := r.clock.read()
+	fmt.Fprintf(r.out, "%d rounds in %v; waits don't include %v of stalls and %v of overload of the machine\n",
+		r.round, (t.ran + t.stalled + t.crowded).Round(time.Second), t.stalled.Round(time.Second), t.crowded.Round(time.Second))
 	return err
 }
 
@@ -129,7 +139,7 @@ func (r *run) playRounds(ctx context.Context) error {
 	}
 	for r.round == 0 || time.Now().Before(end) {
 		r.round++
-		_, r.stalledBefore = r.clock.read()
+		r.stalledBefore = r.clock.read().stalled
 		if err := r.playRound(ctx); err != nil {
 			return err
 		}

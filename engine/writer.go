@@ -17,6 +17,8 @@ const (
 	// entryOverheadBytes is added to the size of each entry's key and value. It exceeds the size of a node in
 	// Badger's memtable, so that a transaction within the limit on bytes is also within Badger's limit on entries.
 	entryOverheadBytes = 112
+	// storedOverheadBytes covers an entry's header, sequence number and checksums in the write-ahead log or a table.
+	storedOverheadBytes = 32
 	// keyListBytes is the approximate size of one list of keys in a part.
 	keyListBytes = 64 << 10
 	// spareBytes is the size of the biggest buffer that is kept for the next writer.
@@ -28,6 +30,10 @@ var reservedPrefix = []byte("!badger!")
 // entryBytes returns the size that an entry is counted with in a transaction. The key counts twice, because a part
 // also lists its keys.
 func entryBytes(key, value int) int { return 2*key + value + entryOverheadBytes }
+
+// StoredBytes returns the size on disk of an entry whose key and value have the given lengths, in the unit of
+// Engine.Room. It includes the copy of the key that a commit in parts writes.
+func StoredBytes(key, value int) int { return 2*key + value + storedOverheadBytes }
 
 func checkKey(key []byte) error {
 	switch {

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"time"
 
-	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/kv"
 )
 
@@ -348,28 +347,20 @@ func (b *batch) expire(limit int) (Result, error) {
 	}
 	s := &b.f.state
 	t := s.begin(b.view, &kv.Txn{}, &b.f.small.settings)
-	start := s.set.key(spaceExpiry, 0)
-	it := b.view.image.r.Scan(engine.ScanOptions{Start: start, End: s.set.expiryKey(s.clock, ""), KeysOnly: true})
-	defer it.Close()
 	n := 0
-	for ; n < limit && it.Next(); n++ {
-		ms, key, ok := splitTime(it.Key()[len(start):])
-		if !ok {
-			return Result{}, kv.Errorf(kv.CodeCorruption, "the expiry index has a malformed key")
-		}
+	err := b.view.image.eachExpired(s.clock, limit, func(key string, ms uint64) error {
 		o, err := t.at(key)
 		if err != nil {
-			return Result{}, err
+			return err
 		}
 		if o.next == nil || o.next.expires != ms {
-			return Result{}, fmt.Errorf("the expiry index names a key that does not expire at %d", ms)
+			return fmt.Errorf("the expiry index names a key that does not expire at %d", ms)
 		}
+		n++
 		o.expired = true
-		if err := t.remove(o); err != nil {
-			return Result{}, err
-		}
-	}
-	if err := it.Err(); err != nil {
+		return t.remove(o)
+	})
+	if err != nil {
 		return Result{}, err
 	}
 	if _, err := b.settle(t); err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"time"
+	"unsafe"
 
 	"github.com/settkv/sett/kv"
 )
@@ -166,6 +167,12 @@ func (d *decoder) bytes() []byte {
 }
 
 func (d *decoder) string() string { return string(d.bytes()) }
+
+// shared is like string, but the result shares the memory of the input, which must never change.
+func (d *decoder) shared() string {
+	v := d.bytes()
+	return unsafe.String(unsafe.SliceData(v), len(v))
+}
 
 func (d *decoder) bool() bool {
 	switch d.byte() {
@@ -458,12 +465,14 @@ func validateOp(op *kv.Op) error {
 	return nil
 }
 
+// decodeTxn decodes a transaction. Its keys and values share the memory of the command, so code that keeps one for long
+// must copy it.
 func decodeTxn(d *decoder) (kv.Txn, error) {
 	var t kv.Txn
 	n := d.count(5)
 	for range n {
 		t.If = append(t.If, kv.Cond{
-			Key: d.string(), Target: kv.CondTarget(d.byte()), Op: kv.CondOp(d.byte()),
+			Key: d.shared(), Target: kv.CondTarget(d.byte()), Op: kv.CondOp(d.byte()),
 			Number: d.uvarint(), Value: d.bytes(),
 		})
 	}
@@ -499,7 +508,7 @@ func (d *decoder) op() kv.Op {
 		op.Limit = int(limit)
 		return op
 	}
-	op.Key, op.Value, op.ContentType = d.string(), d.bytes(), d.string()
+	op.Key, op.Value, op.ContentType = d.shared(), d.bytes(), d.string()
 	ttl := d.uvarint()
 	switch {
 	case flags&opExpiresAt != 0:

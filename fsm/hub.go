@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -111,7 +112,7 @@ func (h *hub) batchBytes() int {
 }
 
 // collect returns the events of a transaction that is about to be settled, nil if they are too big for memory. It
-// copies values, because they may be slices of whole log entries.
+// copies keys and values, because they may be slices of whole log entries.
 func (h *hub) collect(t *txn) *revisionEvents {
 	re := &revisionEvents{rev: t.rev, events: make([]*kv.Event, 0, len(t.slots))}
 	for _, s := range t.slots {
@@ -124,10 +125,11 @@ func (h *hub) collect(t *txn) *revisionEvents {
 		if re.bytes > revisionBytes {
 			return nil
 		}
-		e := &kv.Event{Type: kv.EventPut, Revision: t.rev, Item: kv.Item{Key: s.key}}
+		key := strings.Clone(s.key)
+		e := &kv.Event{Type: kv.EventPut, Revision: t.rev, Item: kv.Item{Key: key}}
 		switch {
 		case s.next != nil && s.next.value != nil:
-			e.Item = *s.next.item(s.key)
+			e.Item = *s.next.item(key)
 			e.Item.Value = cloneValue(e.Item.Value)
 		case s.next != nil:
 			re.noValue = true
@@ -138,7 +140,7 @@ func (h *hub) collect(t *txn) *revisionEvents {
 		}
 		switch {
 		case s.cur != nil && s.cur.value != nil:
-			e.Previous = s.cur.item(s.key)
+			e.Previous = s.cur.item(key)
 			e.Previous.Value = cloneValue(e.Previous.Value)
 		case s.cur != nil:
 			re.noPrevious = true

@@ -1,9 +1,6 @@
 package fsm
 
 import (
-	"cmp"
-	"strings"
-
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/kv"
 )
@@ -144,62 +141,22 @@ func (f *FSM) Retained(ms, most uint64) (kv.Revision, error) {
 	return lo, nil
 }
 
-// changeBytes estimates what the deletion of a key writes in addition to its record and key: the headers of the entries
-// and its part of a change block.
+// changeBytes estimates what the deletion of a key writes in addition to the key.
 const changeBytes = 100
 
-// DeletedBytes estimates the size in bytes of the commit that applies tx, whose only writes are deletions. The history
-// gets a copy of each record. Both branches count. Its work and memory are bounded: it counts at most kv.MaxTouchedKeys
-// keys of each branch, because Apply rejects a transaction that visits more.
-func (f *FSM) DeletedBytes(tx kv.Txn) (n int64, err error) {
-	im, err := f.read()
-	if err != nil {
-		return 0, err
-	}
-	defer im.close()
-	for _, ops := range [][]kv.Op{tx.Then, tx.Else} {
-		left, last := kv.MaxTouchedKeys, ""
-		count := func(key string, r *record) {
-			left--
-			for name := range kv.Directories(key) {
-				if !strings.HasPrefix(last, name) { // its counter is written once
-					n += 2*int64(len(name)) + changeBytes
-				}
-			}
-			last = key
-			// The history, the tombstone, the change block and the engine's lists of both entries contain the key.
-			n += int64(r.cost(key)) + 4*int64(len(key)) + changeBytes
+// eachExpired calls fn with the keys that expire before cluster time now, oldest first, at most limit of them.
+func (im *image) eachExpired(now uint64, limit int, fn func(key string, expires uint64) error) error {
+	start := im.state.set.key(spaceExpiry, 0)
+	it := im.r.Scan(engine.ScanOptions{Start: start, End: im.state.set.expiryKey(now, ""), KeysOnly: true})
+	defer it.Close()
+	for ; limit > 0 && it.Next(); limit-- {
+		ms, key, ok := splitTime(it.Key()[len(start):])
+		if !ok {
+			return kv.Errorf(kv.CodeCorruption, "the expiry index has a malformed key")
 		}
-		for i := 0; i < len(ops) && left > 0; i++ {
-			switch op := &ops[i]; op.Kind {
-			case kv.OpDelete:
-				r, err := im.record(op.Key)
-				if err != nil {
-					return 0, f.noticed(err)
-				}
-				if r != nil {
-					count(op.Key, r)
-				}
-			case kv.OpDeleteRange:
-				if err := im.each(op.Range, min(cmp.Or(op.Limit, left), left), count); err != nil {
-					return 0, f.noticed(err)
-				}
-			}
-		}
-	}
-	return n, nil
-}
-
-// each calls fn with the first records of a range, at most limit of them.
-func (im *image) each(r kv.Range, limit int, fn func(string, *record)) error {
-	scan := im.scan(r, false)
-	defer scan.close()
-	for range limit {
-		key, rec, err := scan.next()
-		if err != nil || rec == nil {
+		if err := fn(key, ms); err != nil {
 			return err
 		}
-		fn(key, rec)
 	}
-	return nil
+	return it.Err()
 }

@@ -241,9 +241,9 @@ func (r *Replica) expire(ctx context.Context, behind *backlog) error {
 			*behind = 0
 			return nil
 		}
-		release, ok := r.room.claim(expireBytes)
+		release, ok, err := r.claimExpiry()
 		if !ok {
-			return nil // until the next tick
+			return err // until the next tick
 		}
 		began := time.Now()
 		res, err := r.do(ctx, fsm.EncodeExpire(expireBatch))

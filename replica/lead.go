@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
-	"math"
 	"strings"
 	"time"
 
@@ -84,8 +83,8 @@ func (r *Replica) propose(ctx context.Context, c command, w *kv.Work) (result fs
 	if err := r.checkLevel(c.body); err != nil {
 		return fsm.Result{}, err
 	}
-	// A delete may wait long for free space. Drain must not wait for it, so this step comes before work.enter.
-	release, err := r.checkRoom(ctx, c)
+	// A transaction may wait long for free space or memory. Drain must not wait for it, so this step comes before work.enter.
+	release, err := r.admit(ctx, c)
 	if err != nil {
 		return fsm.Result{}, err
 	}
@@ -119,39 +118,6 @@ func (r *Replica) propose(ctx context.Context, c command, w *kv.Work) (result fs
 	w.Apply = min(result.Took, w.Replicate)
 	w.Replicate -= w.Apply
 	return result, nil
-}
-
-// checkRoom rejects writes that enlarge the store while disks are nearly full. Deletes may have to wait. The caller must
-// call release with the error of the proposal.
-func (r *Replica) checkRoom(ctx context.Context, c command) (release func(error), err error) {
-	restored, restores := fsm.RestoredBytes(c.body)
-	switch {
-	case restores && (r.cfg.Disk.Full() || r.room.crowded.Load() || r.room.left() < int64(min(restored, math.MaxInt64)/restoreShare)):
-		return nil, kv.NotApplied(kv.CodeDiskFull, "a restore needs disk space for the old and the new data on every voter: free space there (sett status shows where)")
-	case len(c.txn.Then)+len(c.txn.Else) == 0: // not a transaction
-		return unclaimed, nil
-	case !grows(c.txn):
-		return r.awaitRoom(ctx, c.txn)
-	case r.cfg.Disk.Full(), len(c.body) >= bigWrite && r.room.left() < int64(len(c.body)):
-		return nil, kv.NotApplied(kv.CodeDiskFull, "the leader's disk is nearly full: free space or delete keys; reads and deletes are still served")
-	case r.room.crowded.Load():
-		return nil, kv.NotApplied(kv.CodeDiskFull, "the disks of too many voters are nearly full: free space there (sett status shows where) or delete keys; reads and deletes are still served")
-	}
-	return unclaimed, nil
-}
-
-// grows reports whether t can enlarge the store permanently. Deletes need space only until the next compaction.
-func grows(t kv.Txn) bool {
-	for _, ops := range [][]kv.Op{t.Then, t.Else} {
-		for i := range ops {
-			switch ops[i].Kind {
-			case kv.OpDelete, kv.OpDeleteRange, kv.OpGet, kv.OpRange:
-			default:
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // checkLevel rejects a command that some member's version may not support.

@@ -26,25 +26,20 @@ func (d *fakeDisk) Room() int64 {
 func (d *fakeDisk) Status() kv.DiskStatus  { return kv.DiskStatus{} }
 func (d *fakeDisk) Stats() kv.StorageStats { return kv.StorageStats{} }
 
-// freeRoom returns the room of a leader on which each delete writes a thousand bytes.
-func freeRoom(d *fakeDisk) room {
-	return room{own: d.Room, size: func(kv.Txn) (int64, error) { return 1000, nil }}
-}
-
 // TestDeletesAreAllowedOnAFullDisk: a full cluster must accept every kind of delete.
 func TestDeletesAreAllowedOnAFullDisk(t *testing.T) {
 	free := []kv.Op{
-		{Kind: kv.OpDelete, Key: "a"}, {Kind: kv.OpDeleteRange}, {Kind: kv.OpDeleteRange, Limit: 10},
+		{Kind: kv.OpDelete, Key: "a"}, {Kind: kv.OpDeleteRange, Limit: 100}, {Kind: kv.OpDeleteRange, Limit: 10},
 		{Kind: kv.OpGet, Key: "a"}, {Kind: kv.OpRange, Limit: 1},
 	}
-	full, crowded := &fakeDisk{}, &fakeDisk{}
+	full := &fakeDisk{}
 	full.full.Store(true)
-	a, b := &Replica{cfg: Config{Disk: full}}, &Replica{cfg: Config{Disk: crowded}}
-	a.room, b.room = freeRoom(&fakeDisk{}), freeRoom(&fakeDisk{})
+	a, b := newAdmitter(1<<20), newAdmitter(1<<20)
+	a.cfg.Disk = full
 	b.room.crowded.Store(true)
 	for _, r := range []*Replica{a, b} {
 		check := func(txn kv.Txn) error {
-			_, err := r.checkRoom(t.Context(), command{txn: txn})
+			_, err := r.admit(t.Context(), command{txn: txn})
 			return err
 		}
 		if err := check(kv.Txn{Then: free, Else: free}); err != nil {
@@ -60,18 +55,6 @@ func TestDeletesAreAllowedOnAFullDisk(t *testing.T) {
 		}
 		if err := check(kv.Txn{}); err != nil { // a command that is not a transaction, such as a change of the settings
 			t.Errorf("a command that is not a transaction: %v", err)
-		}
-	}
-}
-
-// TestBigWritesNeedRoom: a write that is bigger than the free space is rejected, even if the disk is not nearly
-// full.
-func TestBigWritesNeedRoom(t *testing.T) {
-	r := &Replica{cfg: Config{Disk: &fakeDisk{}}, room: freeRoom(&fakeDisk{})}
-	put := kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "a"}}}
-	for size, want := range map[int]error{1000: nil, bigWrite: kv.ErrDiskFull} {
-		if _, err := r.checkRoom(t.Context(), command{txn: put, body: make([]byte, size)}); !errors.Is(err, want) {
-			t.Errorf("%d bytes: %v", size, err)
 		}
 	}
 }
@@ -94,12 +77,13 @@ func TestDeletesWaitForRoom(t *testing.T) {
 				r, f, _ := newAsker("n1")
 				disk := &fakeDisk{}
 				disk.scarce.Store(true)
-				r.cfg.Disk, r.room = disk, freeRoom(disk)
+				r.cfg.Disk, r.room.own = disk, disk.Room
+				r.cost = func(t kv.Txn, _ int64) (fsm.Cost, error) { return fsm.MaxCost(t), nil }
 				time.AfterFunc(3*time.Second-time.Millisecond, func() { c.then(disk, f) })
 				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 				defer cancel()
 				start := time.Now()
-				_, err := r.checkRoom(ctx, command{txn: remove})
+				_, err := r.admit(ctx, command{txn: remove})
 				if time.Since(start) != c.took || c.err == nil && err != nil || c.err != nil && !errors.Is(err, c.err) {
 					t.Errorf("%v after %v", err, time.Since(start))
 				}

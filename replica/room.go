@@ -1,48 +1,43 @@
 package replica
 
 import (
-	"context"
 	"math"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/kv"
 )
 
 const (
-	// plentyBytes is more than all deletes in flight write. While every disk has that much free space, deletes
-	// reserve nothing.
+	// plentyBytes is more than the largest transaction writes.
 	plentyBytes = 1 << 30
-	// bigWrite is the size from which a write is compared with the free space. If a delete of that size finds
-	// no space, the error tells the client to split it.
-	bigWrite = 4 << 20
-	// expireBytes is the approximate size of the commit that deletes a batch of expired keys, unless the keys
-	// are very long.
-	expireBytes = 1 << 20
+	// spareBytes is the space that a disk has for small writes in flight as long as it is not nearly full.
+	spareBytes = 8 << 20
 	// doubtTime is how long the reservation of a write with an unknown outcome stays, because the write may
 	// still be applied.
 	doubtTime = 10 * time.Second
-	roomPoll  = 100 * time.Millisecond
 )
 
-// room tracks the free space on the voters' disks. Deletes write history and tombstones before compaction frees
-// any space, so each delete reserves the space that it needs until it is applied. All sizes are bytes of
-// commits.
+// room tracks the free space on the voters' disks. Each transaction reserves the space that it needs until it is
+// applied. Deletes do so too, because they write history and tombstones before compaction frees any space. All sizes
+// are bytes of commits.
 type room struct {
-	own  func() int64                // returns the free space of this node's disk
-	size func(kv.Txn) (int64, error) // returns the size of a delete's commit
+	own func() int64 // returns the free space of this node's disk
 
 	crowded atomic.Bool // at the last query, too few voters had disk space for growth
 
 	mu     sync.Mutex
 	others *int64 // the smallest free space of the other voters at the last query; nil if none answered
-	// claimed is the sum of all reservations so far, and released the sum of those that have ended. before is
-	// the part of released that the other voters had applied at the last query, so their free space accounts
-	// for it already.
-	claimed, released, before int64
+	// flying is the sum of the reservations in flight, and spare that of those that were taken from spareBytes.
+	flying, spare int64
+	// growing is the sum of the GrowthBytes of all reservations so far, and grown that of those that have ended.
+	growing, grown int64
+	// released is the sum of the lasting reservations that have ended. before is the part of released that the other
+	// voters had applied at the last query, so their free space accounts for it already.
+	released, before int64
 	// next becomes before once the other voters have applied its index.
 	next appliedClaims
 }
@@ -100,75 +95,86 @@ func (r *room) left() int64 {
 }
 
 func (r *room) leftLocked() int64 {
-	left := r.own() - (r.claimed - r.released)
+	left := r.own()
 	if r.others != nil {
-		left = min(left, *r.others-(r.claimed-r.before))
+		left = min(left, *r.others-(r.released-r.before))
 	}
-	return left
+	return left - r.flying
 }
 
-// claim reserves bytes. ok is false if a voter has too little free space. The caller must call release with the
-// error of the write. While every disk has plentyBytes, claim reserves nothing. Otherwise a voter that applies
-// nothing for hours, because it installs a snapshot or its disk hangs, would use up its space by reservations.
-func (r *room) claim(bytes int64) (release func(error), ok bool) {
+// capacity returns the smallest free space of a voter, without regard to reservations.
+func (r *room) capacity() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	left := r.leftLocked()
-	if left < bytes {
+	if r.others != nil {
+		return min(r.own(), *r.others)
+	}
+	return r.own()
+}
+
+// mark returns the value for need.since. Call it before a cost is measured.
+func (r *room) mark() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.grown
+}
+
+// need describes the disk space that a write needs.
+type need struct {
+	fsm.Cost
+	since int64 // room.grown before the cost was measured
+}
+
+// claim reserves the space for n. ok is false if a voter has too little free space. The caller must call release with the
+// error of the write.
+func (r *room) claim(n need) (release func(error), ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	left := r.leftLocked() - n.DiskBytes
+	if n.Measured { // the measurement has missed the keys of the writes that were in flight
+		left -= r.growing - n.since
+	}
+	if left < 0 {
 		return nil, false
 	}
-	if left >= plentyBytes {
-		return unclaimed, true
+	// With plenty of space, the reservation ends when the leader has applied the write. Otherwise a voter that applies
+	// nothing for hours, because it installs a snapshot or its disk hangs, would use up its space by reservations.
+	return r.reserveLocked(&r.flying, n.Cost, left < plentyBytes), true
+}
+
+// claimSpare is like claim, but takes the space from spareBytes and measures nothing. No disk may be nearly full.
+func (r *room) claimSpare(c fsm.Cost) (release func(error), ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.spare+c.DiskBytes > spareBytes {
+		return nil, false
 	}
-	r.claimed += bytes
-	end := func() {
+	return r.reserveLocked(&r.spare, c, false), true
+}
+
+// reserveLocked adds c to sum until the write has ended. With lasting, the other voters keep the reservation until they
+// have applied the write.
+func (r *room) reserveLocked(sum *int64, c fsm.Cost, lasting bool) (release func(error)) {
+	*sum += c.DiskBytes
+	r.growing += c.GrowthBytes
+	return whenDecided(func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.released += bytes
-	}
+		*sum -= c.DiskBytes
+		r.grown += c.GrowthBytes
+		if lasting {
+			r.released += c.DiskBytes
+		}
+	})
+}
+
+// whenDecided returns a release function that calls end, after doubtTime if the outcome of the write is unknown.
+func whenDecided(end func()) (release func(error)) {
 	return func(err error) {
 		if err != nil && kv.AsError(err).Outcome == kv.OutcomeUnknown {
 			time.AfterFunc(doubtTime, end)
 			return
 		}
 		end()
-	}, true
-}
-
-// unclaimed is the release function of a write that has reserved nothing.
-func unclaimed(error) {}
-
-// awaitRoom waits until all voters have space for the commit of t, which contains no writes but deletes. So a
-// full cluster can be emptied as fast as its disks allow.
-func (r *Replica) awaitRoom(ctx context.Context, t kv.Txn) (release func(error), err error) {
-	if r.room.left() >= plentyBytes {
-		return unclaimed, nil
 	}
-	bytes, err := r.room.size(t)
-	if err != nil {
-		return nil, err
-	}
-	for {
-		if release, ok := r.room.claim(bytes); ok {
-			return release, nil
-		}
-		if leader, ok := r.leadership.Leader(); !ok || !r.leads(leader) {
-			return unclaimed, nil // the proposal will fail; the next leader checks the space again
-		}
-		if !sleep.For(ctx, roomPoll) {
-			return nil, noRoom(bytes)
-		}
-	}
-}
-
-// noRoom returns the error of a delete that found no space in time.
-func noRoom(bytes int64) error {
-	if bytes >= bigWrite {
-		return kv.NotApplied(kv.CodeDiskFull, "a voter's disk is nearly full, and this delete writes about %d MiB before it frees anything: "+
-			"delete less at once (a range in pages, with atomic=0), or free space on the disk (sett status shows where)", bytes>>20)
-	}
-	e := kv.NotApplied(kv.CodeOverloaded, "a voter's disk is nearly full, and deletes wait until the space of those before is free: "+
-		"repeat the request; if that does not help, free space on the disk (sett status shows where)")
-	e.RetryAfter = time.Second
-	return e
 }

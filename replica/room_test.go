@@ -6,8 +6,11 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/kv"
 )
+
+func needOf(bytes int64) need { return need{Cost: fsm.Cost{DiskBytes: bytes}} }
 
 // TestDeletesClaimRoom: deletes reserve space on the leader's disk and on those of the other voters.
 func TestDeletesClaimRoom(t *testing.T) {
@@ -15,7 +18,7 @@ func TestDeletesClaimRoom(t *testing.T) {
 	r := room{own: func() int64 { return own }}
 	claim := func(bytes int64, want bool) func(error) {
 		t.Helper()
-		release, ok := r.claim(bytes)
+		release, ok := r.claim(needOf(bytes))
 		if ok != want {
 			t.Fatalf("a claim of %d with %d left: %v", bytes, r.left(), ok)
 		}
@@ -64,7 +67,7 @@ func TestDeletesWithoutRoomSayWhatToDo(t *testing.T) {
 		code   kv.Code
 		advice string
 	}{100: {kv.CodeOverloaded, "free space"}, 100 << 20: {kv.CodeDiskFull, "atomic=0"}} {
-		if e := kv.AsError(noRoom(bytes)); e.Code != want.code || e.Outcome != kv.OutcomeNotApplied || !strings.Contains(e.Msg, want.advice) {
+		if e := kv.AsError(noRoom(fsm.Cost{DiskBytes: bytes})); e.Code != want.code || e.Outcome != kv.OutcomeNotApplied || !strings.Contains(e.Msg, want.advice) {
 			t.Errorf("%d bytes: %+v", bytes, e)
 		}
 	}
@@ -83,7 +86,7 @@ func TestVotersBehindHaveLessRoom(t *testing.T) {
 		})
 	}
 	ask(10, 10, 1000)
-	release, ok := r.claim(600)
+	release, ok := r.claim(needOf(600))
 	if !ok {
 		t.Fatal("no room for 600 of 1000 bytes")
 	}
@@ -101,6 +104,7 @@ func TestVotersBehindHaveLessRoom(t *testing.T) {
 // TestPlentyOfRoomIsNotReserved: keys expire for as long as the disks have space, although a voter answers but
 // applies nothing.
 func TestPlentyOfRoomIsNotReserved(t *testing.T) {
+	const expireBytes = 1 << 20
 	r := room{own: func() int64 { return 4 * plentyBytes }}
 	for range 2 {
 		r.ask(func() []cluster.ServerStatus {
@@ -110,7 +114,7 @@ func TestPlentyOfRoomIsNotReserved(t *testing.T) {
 			}
 		})
 		for i := range 2 * plentyBytes / expireBytes {
-			release, ok := r.claim(expireBytes)
+			release, ok := r.claim(needOf(expireBytes))
 			if !ok {
 				t.Fatalf("batch %d finds no space, with %d bytes left", i, r.left())
 			}

@@ -22,7 +22,8 @@ func (s *Session) Txn(ctx context.Context, t kv.Txn, w *kv.Work) (kv.TxnResult, 
 		return kv.TxnResult{}, err
 	}
 	allowed := func(s *Session) error { return s.txn(&t) }
-	res, err := s.command(ctx, allowed, command{txn: t, body: cmd, big: readsValues(&t)}, txnRepetition(&t), w)
+	encode := func() ([]byte, error) { return fsm.EncodeTxn(t, born) }
+	res, err := s.command(ctx, allowed, command{txn: t, body: cmd, encode: encode, big: readsValues(&t)}, txnRepetition(&t), w)
 	if got, want := len(res.Txn.Ops), len(t.Branch(res.Txn.Succeeded)); err == nil && got != want {
 		err = fmt.Errorf("the state machine answered %d of %d operations", got, want)
 	}
@@ -135,9 +136,24 @@ func readsValues(t *kv.Txn) bool {
 type command struct {
 	txn  kv.Txn // the decoded command, if it is a transaction
 	body []byte
-	big  bool // whether the answer may be big
+	// encode, if not nil, returns body again. body can then be freed while the command is applied.
+	encode func() ([]byte, error)
+	big    bool // whether the answer may be big
 	// permit is that of the caller. It is nil for the chores of a leader.
 	permit *fsm.Permit
+}
+
+// take returns the command for one attempt. c keeps no reference to a body that it can encode again.
+func (c *command) take() (attempt command, err error) {
+	attempt = *c
+	if c.encode == nil {
+		return attempt, nil
+	}
+	if c.body == nil {
+		attempt.body, err = c.encode()
+	}
+	c.body = nil
+	return attempt, err
 }
 
 // command lets the leader propose c if allowed accepts the caller, and returns the state machine's result. An error in
@@ -145,10 +161,14 @@ type command struct {
 func (s *Session) command(ctx context.Context, allowed func(*Session) error, c command, how repetition, w *kv.Work) (res fsm.Result, err error) {
 	err = s.onLeader(ctx, allowed, how, func(ctx context.Context, leader kv.LeaderInfo, permit fsm.Permit) (err error) {
 		w.By, c.permit = leader.ID, &permit
+		attempt, err := c.take()
+		if err != nil {
+			return err
+		}
 		if s.r.leads(leader) {
-			res, err = s.r.propose(ctx, c, w)
+			res, err = s.r.propose(ctx, attempt, w)
 		} else {
-			res, err = s.r.forward(ctx, leader, c, w)
+			res, err = s.r.forward(ctx, leader, attempt, w)
 		}
 		if err == nil && res.Err != nil {
 			err = res.Err

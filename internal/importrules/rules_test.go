@@ -122,6 +122,7 @@ var doors = map[string]map[string]reach{
 	"github.com/gofrs/flock":        {"node": anywhere, "cmd/sett": oneFile},
 	// Keeps the keys that a transaction changes in order, for reads of ranges.
 	"github.com/google/btree":               {"fsm": anywhere},
+	"golang.org/x/sync/semaphore":           {"replica": anywhere},
 	"golang.org/x/sys":                      {"peer": oneFile, "internal/badgerkit": anywhere, "internal/faulttest": oneFile, "internal/faultdisk": oneFile, "internal/soak": anywhere},
 	"github.com/klauspost/compress":         {"backup": oneFile, "internal/badgerkit": oneFile},
 	"filippo.io/age":                        {"backup": oneFile},

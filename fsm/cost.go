@@ -1,0 +1,313 @@
+package fsm
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/kv"
+)
+
+// The sizes from which a cost is computed, in bytes.
+const (
+	// maxCostBytes is more than the largest transaction writes or holds in memory.
+	maxCostBytes = 1 << 30
+	// commandBytes covers the state of a commit, the head of a change block, and the outcome without its results.
+	commandBytes = 600
+	// operationBytes covers a condition or an operation in the command and its result in the outcome.
+	operationBytes = 40
+	// recordBytes covers a record without its content type and value.
+	recordBytes = 48
+	// runBytes covers a run of pieces in a record or in a change.
+	runBytes = 12
+	// prefixBytes covers the keyspace, the data set, and the revision or time in a key of the store.
+	prefixBytes = 14
+	// numberBytes is the length of the longest result of an increment.
+	numberBytes = 20
+
+	// The memory of a decoded operation with its result, of a slot, of a record, and of a directory's counter.
+	operationMemory = 256
+	slotMemory      = 160
+	recordMemory    = 192
+	counterMemory   = 128
+)
+
+// Cost is an upper bound of the resources that a transaction needs on each node. It describes the more expensive branch.
+type Cost struct {
+	// DiskBytes is the size of the command in the log and of its commit, in the unit of engine.Engine.Room.
+	DiskBytes int64
+	// GrowthBytes estimates how much the puts, increments, appends and touches add to the DiskBytes of later
+	// transactions. It is 0 only if the transaction can't enlarge the store permanently.
+	GrowthBytes int64
+	// MemoryBytes is the memory that Apply holds for the transaction.
+	MemoryBytes int64
+	// Measured reports whether the cost depends on the stored data. Earlier writes that are not applied yet can then
+	// raise DiskBytes by their GrowthBytes.
+	Measured bool
+}
+
+// MaxCost returns the cost of tx on the worst possible data. It reads nothing. A transaction that returns items or
+// deletes a range can cost as much as the largest one.
+func MaxCost(tx kv.Txn) Cost {
+	c, _ := estimator{}.txn(&tx) // only reads fail
+	return c
+}
+
+// Cost returns the cost of tx on the newest revision. It always reads the ranges of tx and the records that tx returns.
+// It reads the records that tx replaces only if DiskBytes would otherwise exceed enough. It needs little memory, and
+// reads at most kv.MaxTouchedKeys records for the ranges of a branch.
+func (f *FSM) Cost(tx kv.Txn, enough int64) (Cost, error) {
+	im, err := f.read()
+	if err != nil {
+		return Cost{}, err
+	}
+	defer im.close()
+	e := estimator{im: im, maxReturned: int64(im.state.begin(nil, &tx, &f.pub.Load().settings).maxReturned)}
+	c, err := e.txn(&tx)
+	if err == nil && c.DiskBytes > enough {
+		e.exact = true
+		c, err = e.txn(&tx)
+	}
+	return c, f.noticed(err)
+}
+
+// DeletedBytes estimates the size in bytes of the commit that applies tx.
+//
+// Deprecated: Use Cost.
+func (f *FSM) DeletedBytes(tx kv.Txn) (int64, error) {
+	c, err := f.Cost(tx, 0)
+	return c.DiskBytes, err
+}
+
+// Expiring returns a transaction that deletes the same keys as an expiry command with that limit at cluster time ms.
+// Its cost is that of the command.
+func (f *FSM) Expiring(ms uint64, limit int) (tx kv.Txn, err error) {
+	im, err := f.read()
+	if err != nil {
+		return tx, err
+	}
+	defer im.close()
+	err = im.eachExpired(ms, limit, func(key string, _ uint64) error {
+		tx.Then = append(tx.Then, kv.Op{Kind: kv.OpDelete, Key: key})
+		return nil
+	})
+	return tx, f.noticed(err)
+}
+
+// estimator adds up the cost of one branch. It follows batch.settle and batch.commit, but keeps no state for each key.
+// So a key that several operations change counts several times.
+type estimator struct {
+	im          *image // nil: assume the worst data
+	exact       bool   // read the records that operations on single keys replace
+	maxReturned int64
+
+	Cost
+	last     string // the last changed key
+	visited  int    // records read for ranges
+	deleted  int    // keys that the operations so far may have deleted
+	shifted  bool   // a range was read beyond its limit, to make up for deleted keys
+	written  int64  // size of the items that the operations so far may have written
+	returned int64  // size of the items in the result
+}
+
+// shape holds the sizes of a record that decide the cost of changing it. The zero value is an absent key.
+type shape struct {
+	bytes   int // of the encoded record
+	tail    int // of the incomplete last piece, which an append rewrites
+	expires bool
+}
+
+// worstShape ignores the runs of a value that was appended to hundreds of times. They are tiny beside the value.
+var worstShape = shape{bytes: recordBytes + maxContentTypeBytes + inlineBytes, tail: pieceBytes, expires: true}
+
+func shapeOf(r *record) shape {
+	if r == nil {
+		return shape{}
+	}
+	s := shape{bytes: recordBytes + len(r.contentType) + len(r.value), tail: int(r.size % pieceBytes), expires: r.expires != 0}
+	if r.inPieces() {
+		s.bytes += len(r.chain) + len(r.hash) + 2*runBytes*len(r.runs)
+	}
+	return s
+}
+
+// txn returns the cost of tx. The command contains both branches, but only one of them runs.
+func (e estimator) txn(tx *kv.Txn) (c Cost, err error) {
+	size, keys := int64(commandBytes), int64(0)
+	for i := range tx.If {
+		size += int64(operationBytes + len(tx.If[i].Key) + len(tx.If[i].Value))
+		keys += int64(operationMemory + slotMemory + recordMemory + len(tx.If[i].Key) + worstShape.bytes)
+	}
+	for _, ops := range [][]kv.Op{tx.Then, tx.Else} {
+		branch := e
+		for i := range ops {
+			op := &ops[i]
+			names := len(op.Key) + len(op.ContentType) + len(op.Range.Start) + len(op.Range.End)
+			size += int64(operationBytes + names + len(op.Value))
+			keys += int64(operationMemory + names)
+			if err := branch.op(op); err != nil {
+				return Cost{}, err
+			}
+		}
+		// The result is stored under the idempotency key. It is in memory as items and in encoded form.
+		returned := min(branch.returned, e.maxReturned)
+		c.DiskBytes = max(c.DiskBytes, branch.DiskBytes+returned+returned/100)
+		c.MemoryBytes = max(c.MemoryBytes, branch.MemoryBytes+3*returned)
+		c.GrowthBytes = max(c.GrowthBytes, branch.GrowthBytes)
+		c.Measured = c.Measured || branch.Measured
+	}
+	c.DiskBytes = min(c.DiskBytes+size, maxCostBytes)
+	c.GrowthBytes = min(c.GrowthBytes, maxCostBytes)
+	c.MemoryBytes = min(c.MemoryBytes+size+keys, maxCostBytes)
+	return c, nil
+}
+
+// op adds the cost of an operation.
+func (e *estimator) op(op *kv.Op) error {
+	if isRange(op.Kind) {
+		return e.scan(op)
+	}
+	old, returns := worstShape, op.Previous || op.Kind == kv.OpGet
+	switch {
+	case e.im == nil && returns:
+		e.giveUp()
+	case e.exact || returns:
+		r, err := e.im.record(op.Key)
+		if err != nil {
+			return err
+		}
+		old, e.Measured = shapeOf(r), true
+		if returns {
+			e.item(op.Key, r, true)
+			e.returned += e.written // earlier operations may have changed the key
+		}
+	}
+	switch op.Kind {
+	case kv.OpGet:
+		e.MemoryBytes += int64(slotMemory + recordMemory + old.bytes)
+	case kv.OpDelete:
+		e.remove(op.Key, old)
+	default:
+		e.write(op, old)
+	}
+	return nil
+}
+
+// giveUp assumes that the transaction is the largest one.
+func (e *estimator) giveUp() { e.DiskBytes, e.MemoryBytes = maxCostBytes, maxCostBytes }
+
+// scan adds the cost of an operation on a range.
+func (e *estimator) scan(op *kv.Op) error {
+	if e.im == nil {
+		e.giveUp()
+		return nil
+	}
+	e.Measured = true
+	limit := cmp.Or(op.Limit, maxVisitedKeys)
+	if op.Limit > 0 && e.deleted > 0 { // Apply skips the keys that earlier operations have deleted
+		limit, e.shifted = limit+e.deleted, true
+	}
+	if op.Kind == kv.OpRange {
+		e.returned += e.written
+	}
+	scan := e.im.scan(op.Range, op.Kind == kv.OpRange && op.Reverse)
+	defer scan.close()
+	for ; limit > 0 && e.visited < maxVisitedKeys && e.DiskBytes < maxCostBytes; limit-- {
+		key, r, err := scan.next()
+		if err != nil || r == nil {
+			return err
+		}
+		e.visited++
+		if op.Kind == kv.OpRange {
+			e.item(key, r, !op.KeysOnly)
+		} else {
+			e.remove(key, shapeOf(r))
+		}
+	}
+	// Apply rejects a transaction that visits more keys, unless it visits fewer than the estimator.
+	if e.visited == maxVisitedKeys && e.shifted {
+		e.giveUp()
+	}
+	return nil
+}
+
+// item adds a returned item. r may be nil.
+func (e *estimator) item(key string, r *record, withValue bool) {
+	if r == nil {
+		return
+	}
+	e.DiskBytes += recordBytes
+	e.MemoryBytes += 2 * resultBytes
+	e.returned += int64(len(key) + len(r.contentType))
+	if withValue {
+		e.returned += int64(r.size)
+	}
+}
+
+// entry adds an entry of the commit.
+func (e *estimator) entry(keyBytes, valueBytes int) {
+	e.DiskBytes += int64(engine.StoredBytes(prefixBytes+keyBytes, valueBytes))
+}
+
+// change adds the costs that all changes of a key have: the change block, the history, the old entry of the expiry
+// index, and the counters of the directories.
+func (e *estimator) change(key string, old shape) {
+	e.DiskBytes += int64(len(key) + len(key)/100 + recordBytes/2)
+	e.MemoryBytes += slotMemory
+	if old.bytes > 0 {
+		e.entry(len(key)+strings.Count(key, "\x00"), old.bytes)
+		e.MemoryBytes += int64(recordMemory + old.bytes)
+	}
+	if old.expires {
+		e.entry(len(key), 0)
+	}
+	for name := range kv.Directories(key) {
+		if e.last == "" || !strings.HasPrefix(e.last, name) { // a commit writes each counter once
+			e.entry(len(name), 0)
+			e.MemoryBytes += int64(counterMemory + len(name))
+		}
+	}
+	e.last = key
+}
+
+// remove adds the deletion of a key. Deleting a key that an earlier operation has created writes nothing.
+func (e *estimator) remove(key string, old shape) {
+	e.deleted++
+	e.MemoryBytes += int64(slotMemory + len(key))
+	if old.bytes > 0 {
+		e.change(key, old)
+		e.entry(len(key), 0)
+	}
+}
+
+// write adds a put, an increment, an append or a touch.
+func (e *estimator) write(op *kv.Op, old shape) {
+	before := e.DiskBytes
+	e.change(op.Key, old)
+	next, value := shape{bytes: recordBytes + len(op.ContentType), expires: op.TTL != 0 || !op.ExpiresAt.IsZero()}, len(op.Value)
+	if op.Kind != kv.OpPut {
+		next.bytes, next.expires = next.bytes+old.bytes, next.expires || old.expires
+	}
+	switch op.Kind {
+	case kv.OpIncr:
+		value = numberBytes
+	case kv.OpAppend:
+		value += old.tail
+		e.MemoryBytes += int64(value)
+	}
+	if value <= inlineBytes && op.Kind != kv.OpAppend {
+		next.bytes += value
+	} else {
+		next.bytes += 2*len(chain{}) + runBytes
+		pieces := int(piecesOf(uint64(value)))
+		e.DiskBytes += int64(value + pieces*engine.StoredBytes(2*prefixBytes, 0))
+		e.MemoryBytes += int64(pieces * slotMemory)
+	}
+	e.entry(len(op.Key), next.bytes)
+	if next.expires {
+		e.entry(len(op.Key), 0)
+	}
+	e.MemoryBytes += recordMemory
+	e.written += int64(recordBytes + len(op.Key) + len(op.ContentType) + len(op.Value) + numberBytes)
+	e.GrowthBytes += 2 * (e.DiskBytes - before) // a deletion also writes the history
+}

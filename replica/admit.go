@@ -1,0 +1,149 @@
+package replica
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// txnMemoryBytes bounds the memory of the big transactions in flight. The time for which a transaction holds other
+	// writes grows with its memory, so the bound also lets small writes in between big ones.
+	txnMemoryBytes = 96 << 20
+	// maxShareBytes is the most that one transaction counts for. The rest is left for smaller ones.
+	maxShareBytes = 64 << 20
+	// smallMemoryBytes is the memory up to which a transaction doesn't count as big.
+	smallMemoryBytes = 1 << 20
+	// roughShare is the inverse of the share of the free space up to which a rough estimate of a cost will do.
+	roughShare = 8
+	// bigDelete is the size from which the error of a delete that finds no space tells the client to split it.
+	bigDelete = 4 << 20
+	roomPoll  = 100 * time.Millisecond
+)
+
+// admit reserves the disk space and the memory that c needs on the voters. It rejects writes that enlarge the store
+// while disks are nearly full. The caller must call release with the error of the proposal.
+func (r *Replica) admit(ctx context.Context, c command) (release func(error), err error) {
+	full, crowded := r.cfg.Disk.Full(), r.room.crowded.Load()
+	if restored, ok := fsm.RestoredBytes(c.body); ok && (full || crowded || r.room.left() < int64(min(restored, math.MaxInt64)/restoreShare)) {
+		return nil, kv.NotApplied(kv.CodeDiskFull, "a restore needs disk space for the old and the new data on every voter: free space there (sett status shows where)")
+	}
+	if len(c.txn.Then)+len(c.txn.Else) == 0 { // not a transaction
+		return unclaimed, nil
+	}
+	switch worst := fsm.MaxCost(c.txn); {
+	case worst.GrowthBytes > 0 && full:
+		return nil, kv.NotApplied(kv.CodeDiskFull, "the leader's disk is nearly full: free space or delete keys; reads and deletes are still served")
+	case worst.GrowthBytes > 0 && crowded:
+		return nil, kv.NotApplied(kv.CodeDiskFull, "the disks of too many voters are nearly full: free space there (sett status shows where) or delete keys; reads and deletes are still served")
+	case !full && !crowded && worst.MemoryBytes <= smallMemoryBytes:
+		if release, ok := r.room.claimSpare(worst); ok {
+			return release, nil
+		}
+	}
+	return r.awaitRoom(ctx, c.txn)
+}
+
+// unclaimed is the release function of a write that has reserved nothing.
+func unclaimed(error) {}
+
+// awaitRoom waits until the voters have disk space and memory for t. A transaction that only deletes waits even if a
+// disk is too small for it, so that a full cluster can be emptied as fast as its disks allow.
+func (r *Replica) awaitRoom(ctx context.Context, t kv.Txn) (release func(error), err error) {
+	for {
+		n, free, err := r.awaitMemory(ctx, t)
+		if err != nil {
+			return nil, err
+		}
+		if release, ok := r.claim(n); ok {
+			return func(err error) { free(); release(err) }, nil
+		}
+		free() // the smaller deletes that can free the space may need the memory
+		if n.GrowthBytes > 0 && n.DiskBytes > max(r.room.capacity(), spareBytes) {
+			return nil, noRoom(n.Cost)
+		}
+		// Measuring a big transaction takes long, so it is repeated only when the last result would fit.
+		for waited := false; !waited || n.DiskBytes > max(r.room.left(), spareBytes); waited = true {
+			if leader, ok := r.leadership.Leader(); !ok || !r.leads(leader) {
+				return unclaimed, nil // the proposal will fail; the next leader checks the space again
+			}
+			if !sleep.For(ctx, roomPoll) {
+				return nil, noRoom(n.Cost)
+			}
+		}
+	}
+}
+
+// claim reserves disk space for n. While a quorum has space, a voter with little of it doesn't hold up small writes.
+func (r *Replica) claim(n need) (release func(error), ok bool) {
+	if release, ok = r.room.claim(n); ok || r.cfg.Disk.Full() || r.room.crowded.Load() {
+		return release, ok
+	}
+	return r.room.claimSpare(n.Cost)
+}
+
+// awaitMemory waits until t fits into txnMemoryBytes, and returns what t needs then. The caller must call free.
+func (r *Replica) awaitMemory(ctx context.Context, t kv.Txn) (n need, free func(), err error) {
+	if n, err = r.measure(t); err != nil || n.MemoryBytes <= smallMemoryBytes {
+		return n, func() {}, err
+	}
+	share := min(n.MemoryBytes, maxShareBytes)
+	free = func() { r.memory.Release(share) }
+	if r.memory.TryAcquire(share) {
+		return n, free, nil
+	}
+	if r.memory.Acquire(ctx, share) != nil {
+		e := kv.NotApplied(kv.CodeOverloaded, "this transaction is big, and the request timed out while it waited for other big ones: retry it with a longer timeout")
+		e.RetryAfter = time.Second
+		return n, nil, e
+	}
+	if n, err = r.measure(t); err != nil { // the transactions that it waited for have changed the data
+		free()
+	}
+	return n, free, err
+}
+
+// measure estimates what t needs on the data that this node has applied.
+func (r *Replica) measure(t kv.Txn) (n need, err error) {
+	n.since = r.room.mark()
+	if n.Cost, err = r.cost(t, r.room.left()/roughShare); err != nil {
+		e := *kv.AsError(err)
+		e.Outcome = kv.OutcomeNotApplied
+		return n, &e
+	}
+	return n, nil
+}
+
+// claimExpiry reserves the disk space for the next expiry command. ok is false if there is too little.
+func (r *Replica) claimExpiry() (release func(error), ok bool, err error) {
+	t, err := r.fsm.Expiring(r.fsm.Stamp(), expireBatch)
+	if err != nil {
+		return nil, false, err
+	}
+	n, err := r.measure(t)
+	if err != nil {
+		return nil, false, err
+	}
+	release, ok = r.claim(n)
+	return release, ok, nil
+}
+
+// noRoom returns the error of a transaction that found no disk space.
+func noRoom(c fsm.Cost) error {
+	switch {
+	case c.GrowthBytes > 0:
+		return kv.NotApplied(kv.CodeDiskFull, "a voter's disk has too little free space for this transaction, which writes about %d MiB: "+
+			"split it, or free space on the disk (sett status shows where)", c.DiskBytes>>20+1)
+	case c.DiskBytes >= bigDelete:
+		return kv.NotApplied(kv.CodeDiskFull, "a voter's disk is nearly full, and this delete writes about %d MiB before it frees anything: "+
+			"delete less at once (a range in pages, with atomic=0), or free space on the disk (sett status shows where)", c.DiskBytes>>20)
+	}
+	e := kv.NotApplied(kv.CodeOverloaded, "a voter's disk is nearly full, and deletes wait until the space of those before is free: "+
+		"repeat the request; if that does not help, free space on the disk (sett status shows where)")
+	e.RetryAfter = time.Second
+	return e
+}

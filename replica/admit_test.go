@@ -1,0 +1,114 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/kv"
+)
+
+// newAdmitter returns a leader with so much free space. Each key in a range costs it a KiB of disk space and of memory,
+// and the limit of a range is the number of its keys.
+func newAdmitter(free int64) *Replica {
+	r, _, _ := newAsker("n1")
+	r.cfg.Disk, r.memory = &fakeDisk{}, semaphore.NewWeighted(txnMemoryBytes)
+	r.room.own = func() int64 { return free }
+	r.cost = func(t kv.Txn, _ int64) (fsm.Cost, error) {
+		var single kv.Txn
+		var keys int64
+		for _, op := range t.Then {
+			if keys += int64(op.Limit); op.Limit == 0 && op.Kind != kv.OpGet {
+				single.Then = append(single.Then, op)
+			}
+		}
+		c := fsm.MaxCost(single)
+		c.DiskBytes, c.MemoryBytes, c.Measured = c.DiskBytes+keys<<10, c.MemoryBytes+keys<<10, keys > 0
+		return c, nil
+	}
+	return r
+}
+
+func deleteOf(keys int) kv.Op { return kv.Op{Kind: kv.OpDeleteRange, Limit: keys} }
+func putOf(bytes int) kv.Op   { return kv.Op{Kind: kv.OpPut, Key: "a", Value: make([]byte, bytes)} }
+
+// admitOps checks that admit returns the error want within a second.
+func admitOps(t *testing.T, r *Replica, want error, ops ...kv.Op) (release func(error)) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	release, err := r.admit(ctx, command{txn: kv.Txn{Then: ops}})
+	if !errors.Is(err, want) || err != nil && kv.AsError(err).Outcome != kv.OutcomeNotApplied {
+		t.Fatalf("got %v, want %v", err, want)
+	}
+	return release
+}
+
+func TestTransactionsNeedRoomWhateverTheyMix(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newAdmitter(20 << 20)
+		admitOps(t, r, kv.ErrDiskFull, deleteOf(30_000))
+		admitOps(t, r, kv.ErrDiskFull, deleteOf(30_000), putOf(1))
+		admitOps(t, r, kv.ErrDiskFull, putOf(12<<20)) // it is written to the log too
+		admitOps(t, r, nil, deleteOf(10_000), putOf(1))(nil)
+	})
+}
+
+func TestTransactionsInFlightShareTheFreeSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newAdmitter(40 << 20)
+		release := admitOps(t, r, nil, deleteOf(25_000), putOf(1))
+		admitOps(t, r, kv.ErrDiskFull, deleteOf(25_000), putOf(1))
+		admitOps(t, r, nil, putOf(1))(nil)
+		time.AfterFunc(time.Second/2, func() { release(nil) })
+		admitOps(t, r, nil, deleteOf(25_000), putOf(1))(nil)
+
+		// The range may contain the keys of a write in flight.
+		release = admitOps(t, r, nil, putOf(8<<20))
+		admitOps(t, r, kv.ErrDiskFull, deleteOf(15_000))
+		release(nil)
+		admitOps(t, r, nil, deleteOf(15_000))(nil)
+	})
+}
+
+func TestReservationsInFlightCountOnBigDisks(t *testing.T) {
+	r := room{own: func() int64 { return 2 * plentyBytes }}
+	for i := range 5 {
+		if _, ok := r.claim(needOf(plentyBytes / 2)); ok != (i < 4) {
+			t.Fatalf("claim %d: %v", i, ok)
+		}
+	}
+}
+
+func TestBigTransactionsTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newAdmitter(100 << 30)
+		release := admitOps(t, r, nil, deleteOf(100_000))
+		admitOps(t, r, kv.ErrOverloaded, deleteOf(100_000))
+		admitOps(t, r, nil, putOf(8<<20))(nil)
+		admitOps(t, r, nil, deleteOf(10))(nil)
+		time.AfterFunc(time.Second/2, func() { release(nil) })
+		admitOps(t, r, nil, deleteOf(100_000))(nil)
+	})
+}
+
+func TestVoterWithLittleSpaceDoesNotHoldUpSmallWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newAdmitter(100 << 30)
+		voter := func(role string, room int64) cluster.ServerStatus {
+			return cluster.ServerStatus{Voter: true, Answered: true, Live: true, Status: cluster.Status{Role: role, Room: room, DiskFull: room < 100}}
+		}
+		r.room.ask(func() []cluster.ServerStatus {
+			return []cluster.ServerStatus{voter(kv.RoleLeader, 100<<30), voter(kv.RoleFollower, 100<<30), voter(kv.RoleFollower, 10)}
+		})
+		admitOps(t, r, nil, putOf(1))(nil)
+		admitOps(t, r, nil, putOf(2<<20), deleteOf(10))(nil)
+		admitOps(t, r, kv.ErrDiskFull, deleteOf(100_000), putOf(1))
+	})
+}

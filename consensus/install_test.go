@@ -21,7 +21,7 @@ func TestFollowerThatHasTheEntriesGetsNoSnapshot(t *testing.T) {
 	id := raft.ServerID(followers[0].id)
 	err := leader.c.trans.InstallSnapshot(id, raft.ServerAddress(id+":7000"), &raft.InstallSnapshotRequest{
 		RPCHeader: headerOf(leader.id), SnapshotVersion: raft.SnapshotVersionMax, Term: of.term,
-		LastLogIndex: leader.c.LastIndex() - 1, LastLogTerm: of.term, Size: 1,
+		LastLogIndex: leader.c.LastIndex() - 1, LastLogTerm: of.term, Size: 1, Configuration: voters("n0", "n1", "n2"),
 	}, &resp, iotest.ErrReader(errors.New("the snapshot was read")))
 	if err != nil || !resp.Success || resp.Term != of.term {
 		t.Fatalf("response %+v: %v", resp, err)

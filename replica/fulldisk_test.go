@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/kv"
 )
 
 // TestFullLeaderNeedsAQuorumWithFreeSpace: a leader with a full disk gives its leadership up only if that lets the cluster grow.
@@ -35,5 +36,21 @@ func TestFullLeaderNeedsAQuorumWithFreeSpace(t *testing.T) {
 				t.Errorf("the successor is %q, want %q", got, c.want)
 			}
 		})
+	}
+}
+
+// TestFullMinorityLimitsNoWrite: the last free bytes of a voter that the quorum does not need don't bound the size of writes.
+func TestFullMinorityLimitsNoWrite(t *testing.T) {
+	const free = 1 << 29
+	r := room{own: func() int64 { return free }}
+	r.ask(func() []cluster.ServerStatus {
+		return []cluster.ServerStatus{
+			{Voter: true, Answered: true, Live: true, Status: cluster.Status{Role: kv.RoleLeader, Room: free}},
+			{Voter: true, Answered: true, Live: true, Status: cluster.Status{Role: kv.RoleFollower, Room: free}},
+			{Voter: true, Answered: true, Live: true, Status: cluster.Status{Role: kv.RoleFollower, Room: 1, DiskFull: true}},
+		}
+	})
+	if left := r.left(); left != free {
+		t.Errorf("writes may take %d bytes, want %d", left, free)
 	}
 }

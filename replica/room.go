@@ -66,7 +66,7 @@ func (r *room) ask(statuses func() []cluster.ServerStatus) []cluster.ServerStatu
 		case !s.Voter || !s.Answered:
 		case s.Role == kv.RoleLeader:
 			now.index = s.AppliedIndex
-		case growth && s.Room <= 0: // a quorum has space without this voter, so deletes don't wait for it either
+		case growth && (s.DiskFull || s.Room <= 0): // a quorum has space without this voter, so no write waits for it
 		default:
 			applied = min(applied, s.AppliedIndex)
 			if others == nil || s.Room < *others {

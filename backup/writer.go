@@ -29,7 +29,7 @@ func Write(w io.Writer, src kv.Backup) (Summary, error) {
 		return Summary{}, err
 	}
 	order := order{header: h}
-	var key, value []byte
+	var key, attributes []byte
 	for src.Next() {
 		e := src.Entry()
 		key = append(key[:0], e.Item.Key...)
@@ -38,8 +38,10 @@ func Write(w io.Writer, src kv.Backup) (Summary, error) {
 			return Summary{}, kv.Errorf(kv.CodeInternal, "write backup: revision %d of a key is out of order", r.Version)
 		}
 		if !e.Deleted {
-			value = appendItem(value[:0], &e.Item)
-			r.Value = value
+			bare := e.Item
+			bare.Value = nil
+			attributes = appendItem(attributes[:0], &bare)
+			r.Prefix, r.Value = attributes, e.Item.Value
 		}
 		if err := out.Add(&r); err != nil {
 			return Summary{}, err

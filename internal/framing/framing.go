@@ -38,7 +38,9 @@ type Format struct {
 // Record is a key and its value at a version. Badger requires a version above 0.
 type Record struct {
 	Key, Value []byte
-	Version    uint64
+	// Prefix is written as the beginning of the value, so that a writer need not join the two. A Reader never sets it.
+	Prefix  []byte
+	Version uint64
 	// Deleted marks a key that was removed. The record then has no value.
 	Deleted bool
 }

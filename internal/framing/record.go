@@ -35,12 +35,12 @@ func uvarintBytes(n uint64) int {
 	return size
 }
 
-func fieldBytes(b []byte) int { return 1 + uvarintBytes(uint64(len(b))) + len(b) }
+func fieldBytes(n int) int { return 1 + uvarintBytes(uint64(n)) + n }
 
 func kvBytes(r *Record) int {
-	size := fieldBytes(r.Key) + 1 + uvarintBytes(r.Version)
-	if len(r.Value) > 0 {
-		size += fieldBytes(r.Value)
+	size := fieldBytes(len(r.Key)) + 1 + uvarintBytes(r.Version)
+	if n := len(r.Prefix) + len(r.Value); n > 0 {
+		size += fieldBytes(n)
 	}
 	if r.Deleted {
 		size += 3
@@ -54,15 +54,15 @@ func recordBytes(r *Record) int {
 	return 1 + uvarintBytes(uint64(size)) + size
 }
 
-// appendHead appends the part of r's encoding before its value.
+// appendHead appends the part of r's encoding before r.Value.
 func appendHead(dst []byte, r *Record) []byte {
 	dst = binary.AppendUvarint(append(dst, tagListKV), uint64(kvBytes(r)))
 	dst = binary.AppendUvarint(append(dst, tagKVKey), uint64(len(r.Key)))
 	dst = append(dst, r.Key...)
-	if len(r.Value) > 0 {
-		dst = binary.AppendUvarint(append(dst, tagKVValue), uint64(len(r.Value)))
+	if n := len(r.Prefix) + len(r.Value); n > 0 {
+		dst = binary.AppendUvarint(append(dst, tagKVValue), uint64(n))
 	}
-	return dst
+	return append(dst, r.Prefix...)
 }
 
 // appendTail appends the part of r's encoding after its value.

@@ -44,6 +44,8 @@ type Answer struct {
 	Result []byte
 	// Work says how long that node took for each step.
 	Work kv.Work
+	// Sent, if a Handler sets it, is called once the answer or the error has left memory: it was written, or never will be.
+	Sent func()
 }
 
 // appendFrame appends a frame whose content is appended by body.

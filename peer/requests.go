@@ -104,7 +104,7 @@ func (s *server) serve(conn net.Conn) {
 			defer cancel()
 			a, err := s.handle(ctx, body)
 			// The error is ignored: if the stream has broken, the client reports an unknown outcome.
-			_ = w.send(func(b []byte) []byte { return appendAnswer(b, id, a, err) })
+			_ = w.sendThen(func(b []byte) []byte { return appendAnswer(b, id, a, err) }, a.Sent)
 		})
 	}
 }

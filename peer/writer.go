@@ -25,15 +25,23 @@ type writer struct {
 	mu      sync.Mutex
 	out     []byte // frames that are not being written yet
 	spare   []byte
+	sent    []func() // to call when out is gone
 	writing bool
 	err     error // the error of the first failed write; nothing is written after it
 }
 
 // send queues the frame that the function frame appends. If it returns an error, nothing of the frame was
 // written. A nil error does not mean that the frame was sent, because the write may fail later.
-func (w *writer) send(frame func([]byte) []byte) error {
+func (w *writer) send(frame func([]byte) []byte) error { return w.sendThen(frame, nil) }
+
+// sendThen is like send. It calls sent, unless that is nil, when the frame has been written or dropped. sent must not block.
+func (w *writer) sendThen(frame func([]byte) []byte, sent func()) error {
 	w.mu.Lock()
+	if sent != nil {
+		w.sent = append(w.sent, sent)
+	}
 	if w.err != nil {
+		w.dropLocked()
 		w.mu.Unlock()
 		return w.err
 	}
@@ -67,8 +75,8 @@ func (w *writer) waiting() int {
 // writeLocked writes the queued frames. It releases the lock while it writes. more reports whether frames were
 // queued meanwhile; the caller must write them.
 func (w *writer) writeLocked() (more bool) {
-	b := w.out
-	w.out, w.spare = w.spare[:0], nil
+	b, sent := w.out, w.sent
+	w.out, w.spare, w.sent = w.spare[:0], nil, nil
 	w.mu.Unlock()
 	var err error
 	for rest := b; len(rest) > 0 && err == nil; rest = rest[min(writeBytes, len(rest)):] {
@@ -76,17 +84,28 @@ func (w *writer) writeLocked() (more bool) {
 			_, err = w.conn.Write(rest[:min(writeBytes, len(rest))])
 		}
 	}
+	for _, f := range sent {
+		f()
+	}
 	w.mu.Lock()
 	if cap(b) <= spareBytes {
 		w.spare = b[:0]
 	}
 	if err != nil {
 		w.err = err
-		w.out = nil
+		w.dropLocked()
 		_ = w.conn.Close() // the goroutine that reads from it then ends the stream
 	}
 	w.writing = err == nil && len(w.out) > 0
 	return w.writing
+}
+
+// dropLocked forgets the queued frames.
+func (w *writer) dropLocked() {
+	for _, f := range w.sent {
+		f()
+	}
+	w.out, w.sent = nil, nil
 }
 
 func (w *writer) writeAll() {

@@ -1,0 +1,121 @@
+package budget
+
+import (
+	"sync"
+	"time"
+
+	"github.com/settkv/sett/kv"
+)
+
+// Account bounds the bytes, or the number, of things in flight. It never queues: it rejects what doesn't fit, so that
+// overload costs the node nothing. It is safe for concurrent use.
+//
+// One token may use the whole capacity. A quarter more is then left for the other tokens, so that it can't keep them out.
+type Account struct {
+	capacity int64
+
+	mu      sync.Mutex
+	used    int64
+	byToken map[string]int64 // no entry is 0
+}
+
+// NewAccount returns an empty account.
+func NewAccount(capacity int64) *Account {
+	return &Account{capacity: capacity, byToken: map[string]int64{}}
+}
+
+// Capacity returns the capacity without the reserve for tokens.
+func (a *Account) Capacity() int64 { return a.capacity }
+
+// Used returns what all grants hold.
+func (a *Account) Used() int64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.used
+}
+
+// inReserveLocked reports whether a token that holds little may take n beyond the capacity.
+func (a *Account) inReserveLocked(token string, n int64) bool {
+	reserve := a.capacity / 4
+	if token == "" || a.byToken[token]+n > reserve*3/4 {
+		return false
+	}
+	taken := a.capacity // or more, by a request that was alone
+	for _, held := range a.byToken {
+		taken = max(taken, held)
+	}
+	return a.used+n <= taken+reserve
+}
+
+func (a *Account) addLocked(token string, n int64) {
+	a.used += n
+	if a.byToken[token] += n; a.byToken[token] == 0 {
+		delete(a.byToken, token)
+	}
+}
+
+// Grant is the part of an account that one request holds. Only one goroutine may use it.
+type Grant struct {
+	Account *Account
+	// Token is the name of the caller's token, or "". It must not change while the grant holds anything.
+	Token string
+	// Spare is how far the request may exceed the capacity.
+	Spare int64
+	held  int64
+}
+
+// Fits reports whether the grant may grow by n. A request bigger than the whole capacity fits when no other request holds
+// anything.
+func (g *Grant) Fits(n int64) bool {
+	g.Account.mu.Lock()
+	defer g.Account.mu.Unlock()
+	return g.fitsLocked(n)
+}
+
+func (g *Grant) fitsLocked(n int64) bool {
+	a := g.Account
+	return a.used+n <= a.capacity+g.Spare || a.used == g.held || a.inReserveLocked(g.Token, n)
+}
+
+// Grow takes n more, or fails with code overloaded.
+func (g *Grant) Grow(n int64) error {
+	g.Account.mu.Lock()
+	defer g.Account.mu.Unlock()
+	if !g.fitsLocked(n) {
+		return Overloaded()
+	}
+	g.addLocked(n)
+	return nil
+}
+
+// Add takes n more even if it doesn't fit. It is for memory that can no longer be refused.
+func (g *Grant) Add(n int64) {
+	g.Account.mu.Lock()
+	defer g.Account.mu.Unlock()
+	g.addLocked(n)
+}
+
+// Release returns all that the grant holds. It may be called more than once.
+func (g *Grant) Release() {
+	if g.held != 0 {
+		g.Add(-g.held)
+	}
+}
+
+func (g *Grant) addLocked(n int64) {
+	g.held += n
+	g.Account.addLocked(g.Token, n)
+}
+
+// Overloaded returns the error of a request that doesn't fit.
+func Overloaded() *kv.Error {
+	return refusal("the requests in flight on this node have reached max-inflight-bytes; retry after the seconds in Retry-After, or use another node")
+}
+
+func errNoMemory() *kv.Error {
+	return refusal("the responses that this node is sending have reached their share of max-inflight-bytes; retry later, or use another node")
+}
+
+func refusal(msg string) *kv.Error {
+	return &kv.Error{Code: kv.CodeOverloaded, Outcome: kv.OutcomeNotApplied, Msg: msg, RetryAfter: time.Second}
+}

@@ -1,0 +1,82 @@
+package budget
+
+import (
+	"container/list"
+	"crypto/sha256"
+	"time"
+)
+
+const (
+	// FreeBytes is how much a response may hold without an account. The limits of requests and watches bound the sum.
+	FreeBytes = 8 << 10
+	// smallBytes is the most that a short response holds.
+	smallBytes = 256 << 10
+	// patience is how long a stream waits for memory.
+	patience = 20 * time.Second
+)
+
+// Budget is the memory of one node for requests and responses. It is safe for concurrent use.
+type Budget struct {
+	// Requests holds bodies and commands, and Streams the buffers of responses that last as long as their clients want.
+	Requests, Streams *Account
+
+	small, values *Account
+	// Guarded by values.mu.
+	shared  map[[sha256.Size]byte]*sharedValue
+	waiting list.List // of *waiter, the oldest first
+}
+
+// New returns the budget for the setting max-inflight-bytes.
+func New(inflightBytes int64) *Budget {
+	return &Budget{
+		Requests: NewAccount(inflightBytes), Streams: NewAccount(inflightBytes / 2),
+		small: NewAccount(inflightBytes / 4), values: NewAccount(inflightBytes - inflightBytes/4),
+		shared: map[[sha256.Size]byte]*sharedValue{},
+	}
+}
+
+// ResponseBytes returns what all responses hold.
+func (b *Budget) ResponseBytes() int64 { return b.Streams.Used() + b.small.Used() + b.values.Used() }
+
+// Waiting returns the number of streams that wait for memory.
+func (b *Budget) Waiting() int {
+	b.values.mu.Lock()
+	defer b.values.mu.Unlock()
+	return b.waiting.Len()
+}
+
+// Value is memory that is about to be spent.
+type Value struct {
+	Bytes int64
+	// Shared is the hash of a value whose readers all use the same memory. Such a value counts once. It is zero for others.
+	Shared [sha256.Size]byte
+}
+
+func (v *Value) isShared() bool { return v.Shared != [sha256.Size]byte{} }
+
+// sharedValue is a Value that some holds share. It counts for the token of the first.
+type sharedValue struct {
+	Value
+	token string
+	holds int
+}
+
+// waiter is a stream that waits for memory.
+type waiter struct {
+	hold     *Hold
+	values   []Value
+	admitted chan struct{}
+}
+
+// wakeLocked admits the waiting streams that fit, the oldest first. It runs before the lock is released, so that no new
+// request overtakes them.
+func (b *Budget) wakeLocked() {
+	for e := b.waiting.Front(); e != nil; {
+		next := e.Next()
+		if w, ok := e.Value.(*waiter); ok && w.hold.takeLocked(w.values) {
+			b.waiting.Remove(e)
+			close(w.admitted)
+		}
+		e = next
+	}
+}

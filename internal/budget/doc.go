@@ -1,0 +1,23 @@
+// Package budget admits the memory of clients' requests and responses before it is spent. A node has one Budget, which
+// all its front ends and its responses to other nodes share.
+//
+// The budget has a separate account for each use, so that one use can't starve another:
+//
+//	account    capacity  holds                                            without memory
+//	Requests   1         bodies and commands                              refused
+//	Streams    1/2       the buffers of streams and backups               refused
+//	small      1/4       short responses                                  the account of values is tried
+//	values     3/4       other responses, and the values of all streams   refused; a stream waits
+//
+// The capacities are multiples of max-inflight-bytes. A response of at most FreeBytes needs no account. Raft and the state
+// machine never ask the budget.
+//
+// A front end takes a Grant for a request and a Hold for its response. It passes the Hold down in the context, and the
+// packages that read values ask it first.
+//
+// Invariants:
+//   - Invariant (bounded values): a hold may grow while all others together are within the capacity. So the account of
+//     values exceeds its capacity, and its reserve for tokens, by one response at most, and no response is too big for it.
+//   - Invariant (no deadlock): only streams wait, and only for the account of values. They hold nothing of it meanwhile,
+//     except for the one restore in progress. Every wait has a time limit.
+package budget

@@ -1,0 +1,237 @@
+package budget
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// Hold is the memory of one response. It has two parts: bytes that are kept until Release, and the current values, which a
+// long response replaces as it goes on. Only one goroutine at a time may use it. A nil Hold admits everything.
+type Hold struct {
+	b      *Budget
+	stream context.Context // not nil if the response waits for memory
+
+	kept, current int64 // without shared values
+	shared        []*sharedValue
+	// At most one of them holds anything.
+	small, big Grant
+}
+
+// Hold returns an empty hold for a response to the bearer of the token with that name. The caller must release it.
+func (b *Budget) Hold(token string) Hold {
+	return Hold{b: b, small: Grant{Account: b.small, Token: token}, big: Grant{Account: b.values, Token: token}}
+}
+
+type holdKey struct{}
+
+// With returns a context whose reads are admitted by h.
+func With(ctx context.Context, h *Hold) context.Context { return context.WithValue(ctx, holdKey{}, h) }
+
+// From returns the hold of ctx, or nil.
+func From(ctx context.Context) *Hold {
+	h, _ := ctx.Value(holdKey{}).(*Hold)
+	return h
+}
+
+// Stream declares that the response lasts as long as its client wants, and is too far along to be refused. Next and Resize
+// then wait for memory, until ctx ends at the latest. A stream never uses the account of short responses.
+func (h *Hold) Stream(ctx context.Context) { h.stream = ctx }
+
+// Keep admits n bytes until Release. It never waits.
+func (h *Hold) Keep(n int64) error {
+	if h == nil {
+		return nil
+	}
+	if !h.Try(Value{Bytes: n}) {
+		return errNoMemory()
+	}
+	h.current -= n
+	h.kept += n
+	return nil
+}
+
+// Next replaces the current values by v. The caller must no longer refer to the old ones.
+func (h *Hold) Next(v Value) error {
+	h.Drop()
+	return h.take(v)
+}
+
+// Resize makes the current values n bytes, without giving up those that it has. They must not be shared.
+func (h *Hold) Resize(n int64) error {
+	switch {
+	case h == nil:
+	case n > h.current:
+		return h.take(Value{Bytes: n - h.current})
+	default:
+		h.current = n
+		h.giveBack()
+	}
+	return nil
+}
+
+func (h *Hold) take(v Value) error {
+	switch {
+	case h.Try(v):
+		return nil
+	case h.stream != nil:
+		return h.Await(h.stream, v)
+	}
+	return errNoMemory()
+}
+
+// Try adds all of the values to the current ones, or none. It never waits.
+func (h *Hold) Try(values ...Value) bool {
+	if h == nil {
+		return true
+	}
+	own, shares := h.kept+h.current, false
+	for i := range values {
+		own += values[i].Bytes
+		shares = shares || values[i].isShared()
+	}
+	if !shares && (own <= FreeBytes || h.growSmall(own)) {
+		h.current = own - h.kept
+		return true
+	}
+	h.b.values.mu.Lock()
+	ok := h.takeLocked(values)
+	h.b.values.mu.Unlock()
+	if ok {
+		h.small.Release()
+	}
+	return ok
+}
+
+// growSmall reports whether the account of short responses has taken over all own bytes.
+func (h *Hold) growSmall(own int64) bool {
+	return h.stream == nil && own <= smallBytes && h.big.held == 0 && h.small.Grow(own-h.small.held) == nil
+}
+
+// takeLocked adds values if the account of values can take them and all that h has in another account.
+func (h *Hold) takeLocked(values []Value) bool {
+	b, a := h.b, h.b.values
+	current, fresh := h.current, int64(0)
+	for i := range values {
+		if v := &values[i]; !v.isShared() {
+			current += v.Bytes
+		} else if b.shared[v.Shared] == nil {
+			fresh += v.Bytes
+		}
+	}
+	more := max(0, counted(h.kept+current)-h.big.held)
+	others := a.used - h.big.held
+	for _, s := range h.shared {
+		others -= s.Bytes
+	}
+	if more+fresh > 0 && others > a.capacity && !a.inReserveLocked(h.big.Token, more+fresh) {
+		return false
+	}
+	h.current = current
+	h.big.addLocked(more)
+	for i := range values {
+		if values[i].isShared() {
+			h.shareLocked(values[i])
+		}
+	}
+	return true
+}
+
+// counted returns how much of a response's own bytes an account must hold.
+func counted(own int64) int64 {
+	if own <= FreeBytes {
+		return 0
+	}
+	return own
+}
+
+func (h *Hold) shareLocked(v Value) {
+	s := h.b.shared[v.Shared]
+	if s == nil {
+		s = &sharedValue{Value: v, token: h.big.Token}
+		h.b.shared[v.Shared] = s
+		h.b.values.addLocked(s.token, s.Bytes)
+	}
+	if !slices.Contains(h.shared, s) {
+		s.holds++
+		h.shared = append(h.shared, s)
+	}
+}
+
+// Await is like Try for a stream, but waits for memory. It returns the error of ctx, or code overloaded if the wait takes
+// too long.
+func (h *Hold) Await(ctx context.Context, values ...Value) error {
+	if h == nil {
+		return nil
+	}
+	b := h.b
+	b.values.mu.Lock()
+	if h.takeLocked(values) {
+		b.values.mu.Unlock()
+		return nil
+	}
+	w := &waiter{hold: h, values: slices.Clone(values), admitted: make(chan struct{})}
+	place := b.waiting.PushBack(w)
+	b.values.mu.Unlock()
+
+	timer := time.NewTimer(patience)
+	defer timer.Stop()
+	var err error
+	select {
+	case <-w.admitted:
+		return nil
+	case <-ctx.Done():
+		err = ctx.Err()
+	case <-timer.C:
+		err = errNoMemory()
+	}
+	b.values.mu.Lock()
+	defer b.values.mu.Unlock()
+	select {
+	case <-w.admitted:
+		return nil
+	default:
+		b.waiting.Remove(place)
+		return err
+	}
+}
+
+// Drop gives the current values back.
+func (h *Hold) Drop() {
+	if h == nil || h.current == 0 && len(h.shared) == 0 {
+		return
+	}
+	h.current = 0
+	h.giveBack()
+}
+
+// Release gives everything back. It may be called more than once.
+func (h *Hold) Release() {
+	if h != nil {
+		h.kept, h.current = 0, 0
+		h.giveBack()
+	}
+}
+
+// giveBack returns the shared values, and what the accounts hold beyond the own bytes.
+func (h *Hold) giveBack() {
+	own := counted(h.kept + h.current)
+	if h.small.held > own {
+		h.small.Add(own - h.small.held)
+	}
+	if h.big.held <= own && len(h.shared) == 0 {
+		return
+	}
+	b := h.b
+	b.values.mu.Lock()
+	defer b.values.mu.Unlock()
+	h.big.addLocked(min(0, own-h.big.held))
+	for _, s := range h.shared {
+		if s.holds--; s.holds == 0 {
+			delete(b.shared, s.Shared)
+			b.values.addLocked(s.token, -s.Bytes)
+		}
+	}
+	h.shared = h.shared[:0]
+	b.wakeLocked()
+}

@@ -135,6 +135,7 @@ func (b *fullBackup) Next() bool {
 // its last change. So it sorts and collects nothing, and its cost depends on the number of changes only.
 type changesBackup struct {
 	*walk
+	admitted
 	header kv.BackupHeader
 	entry  kv.BackupEntry
 	check  *backupCheck
@@ -218,6 +219,9 @@ func (b *changesBackup) Next() bool {
 func (b *changesBackup) take(e *effect) (err error) {
 	b.entry = kv.BackupEntry{Item: kv.Item{Key: e.key, ModRevision: e.rev}, Deleted: true}
 	if rec := e.after; rec != nil {
+		if err := b.admit(rec); err != nil {
+			return err
+		}
 		if rec.value, err = b.im.verifiedValue(rec); err != nil {
 			return err
 		}

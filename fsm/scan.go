@@ -14,6 +14,7 @@ const refreshAfter = time.Second
 // Scanner iterates over a range at one revision. It is not safe for concurrent use, uses constant memory, and must be
 // closed. It holds history for a bounded time only. A longer scan ends with kv.ErrCompacted; it never omits keys.
 type Scanner struct {
+	admitted
 	f       *FSM
 	q       kv.Scan // rest of the scan
 	release func()
@@ -68,6 +69,7 @@ func (s *Scanner) Close() {
 	s.release = nil
 	s.scan.close()
 	s.im.close()
+	s.entry.Item.Value = nil
 }
 
 // Next moves to the next result and reports whether there is one.
@@ -117,6 +119,10 @@ func (s *Scanner) next() (bool, error) {
 		s.entry = kv.ScanEntry{Item: *rec.item(key)}
 		s.entry.Item.Value = nil
 		return true, nil
+	}
+	s.entry.Item.Value = nil
+	if err := s.admit(rec); err != nil {
+		return false, err
 	}
 	if rec.value, err = s.im.value(rec); err != nil {
 		return false, err

@@ -3,9 +3,11 @@ package fsm
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
@@ -29,6 +31,7 @@ const (
 // memory, others from disk. A slow watcher delays nobody. It fails if history is compacted before the watcher has read
 // it.
 type Watcher struct {
+	admitted
 	f     *FSM
 	watch kv.Watch
 	kind  int
@@ -133,6 +136,7 @@ func (w *Watcher) Close() {
 // too big for memory is returned in parts. If there are no events for Watch.Progress, Next returns the revision up to
 // which the watcher has received everything. It returns compacted if history was compacted before the watcher read it.
 func (w *Watcher) Next(ctx context.Context) (answer kv.WatchBatch, err error) {
+	w.hold.Drop()
 	if w.since.IsZero() {
 		w.since = time.Now()
 	}
@@ -161,6 +165,7 @@ func (w *Watcher) Next(ctx context.Context) (answer kv.WatchBatch, err error) {
 		}
 	}
 	w.debt = 0
+	paid := false // the first event from disk has been admitted
 	for {
 		revs, at, told, err := w.look()
 		if errors.Is(err, errRestored) {
@@ -193,8 +198,15 @@ func (w *Watcher) Next(ctx context.Context) (answer kv.WatchBatch, err error) {
 		fromDisk := !ok
 		if !ok {
 			before := w.f.pub.Load()
-			if batch, next, w.within, err = w.f.history(&w.watch, at, w.within); err != nil {
-				if err = w.pause(ctx, before, err); err != nil {
+			if batch, next, w.within, err = w.history(at, paid); err != nil {
+				w.hold.Drop()
+				var short *shortage
+				if paid = errors.As(err, &short); paid {
+					err = w.hold.Await(ctx, short.need...)
+				} else {
+					err = w.pause(ctx, before, err)
+				}
+				if err != nil {
 					return kv.WatchBatch{}, err
 				}
 				continue
@@ -265,11 +277,30 @@ func (w *Watcher) moveTo(next kv.Revision) {
 	w.next = next
 }
 
-// fromMemory selects the watcher's events from revs, which begin at revision at. ok is false if revs is empty, or if
-// the first revision lacks a value that the watcher needs.
+// fromMemory selects the watcher's events from revs, which begin at revision at. ok is false if revs is empty, if
+// the first revision lacks a value that the watcher needs, or if its events are not admitted. They need admission because
+// a slow watcher keeps them after the hub has dropped them.
 func (w *Watcher) fromMemory(revs []*revisionEvents, at kv.Revision) (batch []*kv.Event, next kv.Revision, ok bool) {
+	for _, most := range [...]int{w.f.hub.batchBytes(), budget.FreeBytes / 8} {
+		batch, next, ok = w.pick(revs, at, most)
+		var size int64
+		for _, e := range batch {
+			size += eventMemory(eventBytes(e))
+		}
+		if w.hold.Try(budget.Value{Bytes: size}) {
+			return batch, next, ok
+		}
+	}
+	return nil, at, false
+}
+
+// eventMemory estimates the memory of an event with so many bytes of keys and small values, its rendered form included.
+func eventMemory(bytes int) int64 { return int64(eventOverheadBytes + 2*bytes) }
+
+// pick is fromMemory for a batch that ends at most bytes, without admission.
+func (w *Watcher) pick(revs []*revisionEvents, at kv.Revision, most int) (batch []*kv.Event, next kv.Revision, ok bool) {
 	next = at
-	size, most := 0, w.f.hub.batchBytes()
+	size := 0
 	for _, re := range revs {
 		mine := 0
 		for _, e := range re.events {
@@ -327,10 +358,17 @@ func (w *Watcher) pause(ctx context.Context, before *published, err error) error
 	}
 }
 
-// history reads the events of a watch from the change blocks, starting with revision from and skipping its first passed
-// changes. next is the first revision that it has not read completely, and within the number of changes of next that it
-// has read. On an error, within equals passed.
-func (f *FSM) history(watch *kv.Watch, from kv.Revision, passed int) (batch []*kv.Event, next kv.Revision, within int, err error) {
+// shortage is the error of an event that was not admitted.
+type shortage struct{ need []budget.Value }
+
+func (*shortage) Error() string { return "no memory for an event" }
+
+// history reads events from the change blocks, starting with revision from and skipping its first w.within changes. next
+// is the first revision that it has not read completely, and within the number of changes of next that it has read. On an
+// error, within is unchanged. The batch ends before an event that is not admitted. If that is the first, the error is a
+// *shortage, so that the watcher can wait without an open image. paid reports that it has done so.
+func (w *Watcher) history(from kv.Revision, paid bool) (batch []*kv.Event, next kv.Revision, within int, err error) {
+	f, passed := w.f, w.within
 	fail := func(err error) ([]*kv.Event, kv.Revision, int, error) { return nil, 0, passed, f.noticed(err) }
 	im, err := f.read()
 	if err != nil {
@@ -370,13 +408,19 @@ func (f *FSM) history(watch *kv.Watch, from kv.Revision, passed int) (batch []*k
 					return batch, next, 0, nil
 				}
 			}
-			if n++; next == from && n <= passed || !watch.Range.Contains(c.key) {
+			if n++; next == from && n <= passed || !w.watch.Range.Contains(c.key) {
 				continue
 			}
 			if size > revisionBytes {
 				return batch, next, n - 1, nil
 			}
-			e, err := im.event(c, watch.Previous)
+			e, err := w.event(im, c, paid && len(batch) == 0)
+			if _, short := errors.AsType[*shortage](err); short && len(batch) > 0 {
+				if batch[len(batch)-1].Revision < next {
+					return batch, next, 0, nil // the batch ends with a whole revision
+				}
+				return batch, next, n - 1, nil
+			}
 			if err != nil {
 				return fail(err)
 			}
@@ -390,39 +434,62 @@ func (f *FSM) history(watch *kv.Watch, from kv.Revision, passed int) (batch []*k
 	return batch, next + 1, 0, nil
 }
 
-// event returns the event of a change, with the key as it was after the change and, if previous is set, before it.
-func (im *image) event(c *change, previous bool) (*kv.Event, error) {
-	e := &kv.Event{Type: c.kind, Revision: c.rev, Item: kv.Item{Key: c.key}}
-	read := func(rev kv.Revision) (*kv.Item, error) {
-		rec, err := im.version(c.key, rev)
-		switch {
-		case err != nil:
-			return nil, err
-		case rec == nil && rev < c.rev && c.rev <= im.state.compact:
-			// A trim may have removed the records that the oldest revision replaced, completely or in part.
-			err := kv.Errorf(kv.CodeCompacted, "the values that revision %d replaced are no longer kept; watch from %d on, or without previous", c.rev, c.rev+1)
-			err.OldestRevision = c.rev + 1
-			return nil, err
-		case rec == nil:
-			return nil, kv.Errorf(kv.CodeCorruption, "revision %d changed a key whose record of revision %d is missing", c.rev, rev)
-		}
-		if rec.value, err = im.value(rec); err != nil {
-			return nil, err
-		}
-		return rec.item(c.key), nil
-	}
+// event returns the event of a change, with the key as it was after the change and, if the watch asks for it, before it.
+// Unless paid is set, both values are admitted first, and together.
+func (w *Watcher) event(im *image, c *change, paid bool) (e *kv.Event, err error) {
+	var after, before *record
 	if c.kind == kv.EventPut {
-		it, err := read(c.rev)
-		if err != nil {
-			return nil, err
-		}
-		e.Item = *it
+		after, err = im.changed(c, c.rev)
 	}
-	if previous && c.replaced != 0 {
-		var err error
-		if e.Previous, err = read(c.replaced); err != nil {
+	if err == nil && w.watch.Previous && c.replaced != 0 {
+		before, err = im.changed(c, c.replaced)
+	}
+	if err != nil {
+		return nil, err
+	}
+	need := [...]budget.Value{{Bytes: eventMemory(len(c.key))}, after.inEvent(), before.inEvent()}
+	if !paid && !w.hold.Try(need[:]...) {
+		return nil, &shortage{slices.Clone(need[:])}
+	}
+	e = &kv.Event{Type: c.kind, Revision: c.rev, Item: kv.Item{Key: c.key}}
+	if after != nil {
+		if after.value, err = im.value(after); err != nil {
 			return nil, err
 		}
+		e.Item = *after.item(c.key)
+	}
+	if before != nil {
+		if before.value, err = im.value(before); err != nil {
+			return nil, err
+		}
+		e.Previous = before.item(c.key)
 	}
 	return e, nil
+}
+
+// inEvent returns what the value of r takes in an event. r may be nil.
+func (r *record) inEvent() budget.Value {
+	if r == nil {
+		return budget.Value{}
+	}
+	v := r.memory()
+	if r.size < pieceBytes {
+		v.Bytes *= 2 // see kv.Event.Memo
+	}
+	return v
+}
+
+// changed returns the record that revision rev wrote for the key of c.
+func (im *image) changed(c *change, rev kv.Revision) (*record, error) {
+	rec, err := im.version(c.key, rev)
+	switch {
+	case err != nil || rec != nil:
+		return rec, err
+	case rev < c.rev && c.rev <= im.state.compact:
+		// A trim may have removed the records that the oldest revision replaced, completely or in part.
+		err := kv.Errorf(kv.CodeCompacted, "the values that revision %d replaced are no longer kept; watch from %d on, or without previous", c.rev, c.rev+1)
+		err.OldestRevision = c.rev + 1
+		return nil, err
+	}
+	return nil, kv.Errorf(kv.CodeCorruption, "revision %d changed a key whose record of revision %d is missing", c.rev, rev)
 }

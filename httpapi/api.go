@@ -9,12 +9,15 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
 // Session executes the operations of one caller, and refuses what the caller may not do. Every node offers all of it. All
 // methods are safe for concurrent use and return when their context ends. Each error is a *kv.Error, whose outcome says
 // whether a write was applied. The *kv.Work is never nil.
+//
+// The contexts of Scan, Backup, Watch and Txn carry the response's part of the memory budget, which admits their values.
 type Session interface {
 	// Get reads one key. It returns the revision at which the answer is valid, also together with kv.ErrNotFound. It calls
 	// admit before it reads the value, and returns its error.
@@ -121,6 +124,8 @@ type Config struct {
 	// MaxInflightBytes bounds the bytes of the bodies and proposals in flight. Requests beyond it are answered with 429.
 	// Default 64 MiB.
 	MaxInflightBytes int64
+	// Budget admits the memory of requests and responses. Nil means a new one for MaxInflightBytes.
+	Budget *budget.Budget
 	// MaxConns bounds the open client connections. Connections beyond it are answered with 429 and closed. Default 16384.
 	MaxConns int
 	// MaxWatches bounds the open watches. Watches beyond it are answered with 429. Default 16384.
@@ -156,6 +161,9 @@ func (c Config) withDefaults() Config {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.Metrics = cmp.Or(c.Metrics, prometheus.NewRegistry())
 	c.MaxInflightBytes = cmp.Or(c.MaxInflightBytes, 64<<20)
+	if c.Budget == nil {
+		c.Budget = budget.New(c.MaxInflightBytes)
+	}
 	c.MaxConns = cmp.Or(c.MaxConns, 16384)
 	c.MaxWatches = cmp.Or(c.MaxWatches, 16384)
 	c.WatchProgress = cmp.Or(c.WatchProgress, 5*time.Second)

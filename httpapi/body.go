@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -164,11 +165,11 @@ func (x *exchange) linger() {
 	}
 	if x.r.ProtoMajor > 1 {
 		// One connection can have hundreds of such streams, so they count as requests in flight.
-		place := grant{a: x.s.requests}
-		if place.grow(1) != nil {
+		place := budget.Grant{Account: x.s.requests}
+		if place.Grow(1) != nil {
 			return
 		}
-		defer place.release()
+		defer place.Release()
 	}
 	end := time.Now().Add(lingerTime)
 	if err := x.ctl.SetReadDeadline(end); err != nil {
@@ -208,8 +209,8 @@ func (x *exchange) checkBody(what string, limit uint64) error {
 	if n > 0 && uint64(n) > limit {
 		return wire.TooLarge(what, limit)
 	}
-	if n > 0 && !x.grant.fits(n) {
-		return errOverloaded()
+	if n > 0 && !x.grant.Fits(n) {
+		return budget.Overloaded()
 	}
 	return nil
 }
@@ -227,7 +228,7 @@ func (x *exchange) readBody(what string, limit uint64) ([]byte, error) {
 		total = int64(limit)
 	}
 	size := min(total, firstReadBytes)
-	if err := x.grant.grow(size); err != nil {
+	if err := x.grant.Grow(size); err != nil {
 		return nil, err
 	}
 	// MaxBytesReader tells the server's own ResponseWriter to close the connection, so it must not get our wrapper.
@@ -239,7 +240,7 @@ func (x *exchange) readBody(what string, limit uint64) ([]byte, error) {
 		if len(room) == 0 {
 			if int64(cap(buf)) < total {
 				size = min(total, 2*int64(cap(buf)))
-				if err := x.grant.grow(size - int64(cap(buf))); err != nil {
+				if err := x.grant.Grow(size - int64(cap(buf))); err != nil {
 					return nil, err
 				}
 				buf = append(make([]byte, 0, size), buf...)

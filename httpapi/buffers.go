@@ -1,8 +1,11 @@
 package httpapi
 
 import (
+	"bytes"
 	"net/http"
 	"sync"
+
+	"github.com/settkv/sett/internal/budget"
 )
 
 const (
@@ -64,6 +67,7 @@ func (p *pieces) spill(buf []byte) []byte {
 func (p *pieces) send() {
 	if !p.begun {
 		p.begun = true
+		p.x.keepBuffer(p.buf)
 		p.x.Header().Set("Content-Type", p.kind)
 		p.x.WriteHeader(p.status)
 	}
@@ -73,24 +77,36 @@ func (p *pieces) send() {
 	p.buf = p.buf[:0]
 }
 
-// end sends the rest of the body.
-func (p *pieces) end() error {
-	if !p.begun {
-		return p.x.writeBytes(p.status, p.kind, p.buf)
-	}
-	p.send()
-	return nil
-}
-
 // writeParts answers with the JSON that build appends to a buffer. build calls next after each part, so that a long answer
 // is never in memory as a whole: the JSON form of a value can be six times as long as the value, and only the value counts
 // for the admission.
 func (x *exchange) writeParts(build func(buf []byte, next func([]byte) []byte) []byte) error {
 	buf := x.s.buffers.get()
-	defer x.s.buffers.put(buf)
 	out := pieces{x: x, status: http.StatusOK, kind: "application/json", buf: *buf}
-	out.buf = append(build(out.buf, out.spill), '\n')
-	err := out.end()
-	*buf = out.buf
-	return err
+	*buf = append(build(out.buf, out.spill), '\n')
+	if !out.begun && len(*buf) <= budget.FreeBytes {
+		// A client that doesn't read must not keep the whole buffer.
+		body := bytes.Clone(*buf)
+		x.s.buffers.put(buf)
+		return x.writeBytes(out.status, out.kind, body)
+	}
+	defer x.s.buffers.put(buf)
+	if out.buf = *buf; out.begun {
+		out.send()
+		return nil
+	}
+	if x.write {
+		x.keepBuffer(out.buf)
+	} else if err := x.hold.Keep(int64(cap(out.buf))); err != nil {
+		return err
+	}
+	return x.writeBytes(out.status, out.kind, out.buf)
+}
+
+// keepBuffer counts the buffer of a response that can no longer be refused. If responses have no memory left, it takes that
+// of requests, so that fewer of them are admitted.
+func (x *exchange) keepBuffer(buf []byte) {
+	if n := int64(cap(buf)); x.hold.Keep(n) != nil {
+		x.grant.Add(n)
+	}
 }

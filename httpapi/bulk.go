@@ -48,7 +48,7 @@ func (s *Server) postBulk(_ context.Context, x *exchange) error {
 	if n := x.r.ContentLength; n >= 0 {
 		weight = min(weight, 4*n)
 	}
-	if err := x.grant.grow(requestWeight + weight); err != nil {
+	if err := x.grant.Grow(requestWeight + weight); err != nil {
 		return err
 	}
 	x.deadline = time.Time{} // the timeout bounds each batch, and the minimum rate bounds the body
@@ -196,7 +196,7 @@ func (r *batchReader) room() bool {
 	}
 	size := 2 * cap(r.buf)
 	if size > batchBytes {
-		if err := r.x.grant.grow(2 * int64(size-cap(r.buf))); err != nil {
+		if err := r.x.grant.Grow(2 * int64(size-cap(r.buf))); err != nil {
 			r.err = err
 			return false
 		}

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -126,8 +127,8 @@ func TestBulkBatches(t *testing.T) {
 			t.Error("values differ")
 		}
 	}
-	if f.srv.admission.used != 0 {
-		t.Errorf("%d bytes are still admitted", f.srv.admission.used)
+	if f.srv.cfg.Budget.Requests.Used() != 0 {
+		t.Errorf("%d bytes are still admitted", f.srv.cfg.Budget.Requests.Used())
 	}
 }
 
@@ -234,7 +235,7 @@ func TestInterruptedBulkLoad(t *testing.T) {
 	}{
 		"full":     {kv.NotApplied(kv.CodeDiskFull, "full"), 507, kv.CodeDiskFull, "", "full"},
 		"leader":   {kv.NotApplied(kv.CodeNoLeader, "none"), 503, kv.CodeNoLeader, "", "none"},
-		"busy":     {errOverloaded(), 429, kv.CodeOverloaded, "", ""},
+		"busy":     {budget.Overloaded(), 429, kv.CodeOverloaded, "", ""},
 		"unknown":  {kv.Unknown(nil, "repeat it with its key"), 504, kv.CodeOutcomeUnknown, kv.OutcomeUnknown, "the last batch may have been applied"},
 		"internal": {errSecret, 500, kv.CodeInternal, kv.OutcomeUnknown, ""},
 	} {
@@ -349,9 +350,7 @@ func TestBulkClientGoesAway(t *testing.T) {
 		t.Errorf("%s %v", b, err)
 	}
 	eventually(t, "nothing is admitted any more", func() bool {
-		f.srv.admission.mu.Lock()
-		defer f.srv.admission.mu.Unlock()
-		return f.srv.admission.used == 0
+		return f.srv.cfg.Budget.Requests.Used() == 0
 	})
 	// A server that stops ends a load at the next batch.
 	f.srv.Drain()
@@ -363,17 +362,17 @@ func TestBulkClientGoesAway(t *testing.T) {
 
 func TestBulkAdmission(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.MaxInflightBytes = 1 << 20 })
-	other := grant{a: f.srv.admission}
-	if err := other.grow(1000); err != nil {
+	other := budget.Grant{Account: f.srv.cfg.Budget.Requests}
+	if err := other.Grow(1000); err != nil {
 		t.Fatal(err)
 	}
 	wantProblem(t, f.load(t, strings.Repeat(`{"delete":"a"}`+"\n", 100000)), 429, kv.CodeOverloaded)
 	if w := f.load(t, strings.Repeat(`{"delete":"a"}`+"\n", 1000)); w.Code != 200 {
 		t.Errorf("a small one: %d %s", w.Code, w.Body)
 	}
-	other.release()
-	if f.srv.admission.used != 0 {
-		t.Errorf("%d bytes are still admitted", f.srv.admission.used)
+	other.Release()
+	if f.srv.cfg.Budget.Requests.Used() != 0 {
+		t.Errorf("%d bytes are still admitted", f.srv.cfg.Budget.Requests.Used())
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	errNoRoom    = errors.New("too many clients are sending long headers")
+	errNoRoom    = errors.New("too many clients hold memory with headers and frames")
 	errPlainText = kv.NotApplied(kv.CodeInvalidArgument, "this node uses TLS; begin its address with https://")
 )
 
@@ -28,7 +28,8 @@ type conn struct {
 	release  func() // idempotent
 
 	http2  atomic.Bool
-	active atomic.Bool // over HTTP/1: a request has complete headers and no answer
+	ledger atomic.Pointer[ledger] // nil unless the connection uses HTTP/2
+	active atomic.Bool            // over HTTP/1: a request has complete headers and no answer
 	// known is closed by endCount, once the connection has carried a valid token over HTTP/2, or is closed.
 	known    chan struct{}
 	endCount func()
@@ -47,6 +48,7 @@ func (s *Server) newConn(nc net.Conn, release func()) *conn {
 	c.secure = sync.OnceValue(c.handshake)
 	c.endCount = sync.OnceFunc(func() {
 		c.share.end()
+		c.ledger.Load().begin()
 		close(c.known)
 	})
 	return c
@@ -99,8 +101,10 @@ func (c *conn) count(p []byte) error {
 		}
 		if c.opening = append(c.opening, p[:n]...); string(c.opening) == preface {
 			_ = c.SetReadDeadline(time.Time{}) // some releases of Go 1.26 would keep it
-			c.http2.Store(true)
 			c.frames, p = newFrameMeter(), p[n:]
+			c.frames.ledger = newLedger(&c.s.ledgers)
+			c.ledger.Store(c.frames.ledger)
+			c.http2.Store(true)
 		}
 	}
 	if c.http2.Load() {
@@ -112,29 +116,59 @@ func (c *conn) count(p []byte) error {
 	return errNoRoom
 }
 
-// countFrames takes room for frames of a stranger. Without room, it waits for an earlier request to show a valid token.
+// countFrames takes room for frames. Without room, a stranger waits for an earlier request to show a valid token.
 func (c *conn) countFrames(p []byte) error {
-	select {
-	case <-c.known:
-		c.frames = nil
-		return nil
-	default:
-	}
+	before := c.frames.ledger.taken.Load()
 	n, err := c.frames.measure(p)
-	if err != nil || c.share.grow(n) {
+	if err != nil {
 		return err
 	}
-	select {
-	case <-c.known:
-		return nil
-	case <-time.After(c.s.cfg.HeaderTimeout):
-		return errNoRoom
+	if !c.share.grow(n) {
+		select {
+		case <-c.known:
+		case <-time.After(c.s.cfg.HeaderTimeout):
+			return errNoRoom
+		}
 	}
+	if c.frames.ledger.taken.Load() <= before {
+		return nil // frames that take nothing pass, because they let streams end
+	}
+	return c.awaitRoom()
+}
+
+// awaitRoom holds back frames of a connection with a valid token until its ledger fits. The connection's own streams make
+// room as they are admitted or end, and so do those of other connections.
+func (c *conn) awaitRoom() error {
+	l := c.frames.ledger
+	if l.fits() {
+		return nil
+	}
+	const recheck = 50 * time.Millisecond
+	tick := time.NewTicker(recheck)
+	defer tick.Stop()
+	for end := time.Now().Add(c.s.cfg.ProgressTimeout); !l.fits(); {
+		if time.Now().After(end) {
+			return errNoRoom
+		}
+		select {
+		case <-l.freed:
+		case <-tick.C:
+		}
+	}
+	return nil
+}
+
+// Write implements net.Conn.
+func (c *conn) Write(p []byte) (int, error) {
+	n, err := c.Conn.Write(p)
+	c.ledger.Load().send(p[:n])
+	return n, err
 }
 
 // Close implements net.Conn.
 func (c *conn) Close() error {
 	c.endCount() // before the client can notice
+	c.ledger.Load().end()
 	defer c.release()
 	if c.s.stopped.Err() != nil {
 		// The server closes connections in turn, and TLS would wait up to 5 s for each client to take its last alert.
@@ -177,6 +211,16 @@ func withConn(ctx context.Context, c net.Conn) context.Context {
 func http2Conn(r *http.Request) *conn {
 	if c, ok := r.Context().Value(connKey{}).(*conn); ok && c.http2.Load() {
 		return c
+	}
+	return nil
+}
+
+// ledgerOf returns the ledger of a request's connection, or nil.
+func ledgerOf(r *http.Request) *ledger {
+	if r.ProtoMajor > 1 {
+		if c := http2Conn(r); c != nil {
+			return c.ledger.Load()
+		}
 	}
 	return nil
 }

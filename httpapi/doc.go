@@ -15,7 +15,8 @@
 //     or a delete in pages. Only Store retries.
 //   - Invariant (honest outcome): a failed write is reported as not applied only if its error says so or its code implies
 //     it.
-//   - Bodies, pages and batches are held in memory whole only if they were admitted. Streams and watches hold one piece.
+//   - Bodies, pages and values are in memory only after package budget has admitted them. JSON is sent in pieces. What the
+//     HTTP server takes on its own is counted below it (conn.go).
 //   - One function writes all errors, and one table maps codes to statuses. The internal cause of an error is logged and
 //     never sent.
 //

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
@@ -60,11 +61,12 @@ type exchange struct {
 	deadline time.Time
 	timeout  time.Duration // from start to deadline
 	// onceKey is the request's idempotency key, or empty.
-	onceKey string
-	grant   grant
-	reading int64 // bytes that admitRead has not taken from grant yet
-	body    bodyState
-	refused bool // the answer was given before the body was read
+	onceKey  string
+	grant    budget.Grant // the memory of the request
+	hold     budget.Hold  // the memory of the response, once the caller is known
+	body     bodyState
+	admitted bool // the request has a place among those in flight, or is a watch
+	refused  bool // the answer was given before the body was read
 
 	// revision is sent as Sett-Revision if revisionKnown is set. Otherwise this node's newest applied revision is sent.
 	revision      kv.Revision
@@ -88,7 +90,7 @@ func (s *Server) serve(next http.Handler) http.Handler {
 		x := &exchange{
 			ResponseWriter: w, s: s, r: r, ctl: http.NewResponseController(w), start: time.Now(),
 			route: "none", id: requestID(r), write: !safeMethod(r.Method),
-			grant: grant{a: s.admission},
+			grant: budget.Grant{Account: s.cfg.Budget.Requests},
 		}
 		if r.ProtoMajor > 1 {
 			release, ok := s.headers.take(r)
@@ -111,10 +113,12 @@ func (x *exchange) finish() {
 	if x.body.aside != nil {
 		x.awaitReader()
 	}
-	x.grant.release()
+	x.grant.Release()
+	x.hold.Release()
 	if x.refused {
 		x.linger()
 	}
+	ledgerOf(x.r).finish(x.admitted)
 	status, took := cmp.Or(x.status, http.StatusOK), time.Since(x.start)
 	x.s.metrics.observe(x.route, x.r.Method, status, took)
 	// Streams, watches and bulk loads take as long as their clients want.

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"encoding/binary"
 	"errors"
 	"strings"
 
@@ -16,8 +17,14 @@ const (
 
 	frameData         = 0
 	frameHeaders      = 1
+	frameReset        = 3
+	frameSettings     = 4
+	framePing         = 6
+	frameWindow       = 8
 	frameContinuation = 9
 
+	flagEndStream  = 0x01
+	flagAck        = 0x01
 	flagEndHeaders = 0x04
 	flagPadded     = 0x08
 	flagPriority   = 0x20
@@ -37,11 +44,45 @@ const (
 // the meter's.
 var errBadHeaders = errors.New("malformed frames of headers")
 
+// framePiece is a part of a frame's payload. Only a frame without payload has an empty piece.
+type framePiece struct {
+	kind, flags byte
+	stream      uint32
+	size, at    int // of the whole payload, and the offset of data in it
+	data        []byte
+}
+
+func (p *framePiece) last() bool { return p.at+len(p.data) == p.size }
+
+// frameCutter finds the frames in one direction of a connection.
+type frameCutter struct {
+	header [frameHeaderBytes]byte // of the current frame
+	filled int                    // bytes of it that have passed
+	at     int                    // bytes of the payload that have passed
+}
+
+// cut removes the next piece from the bytes in b. ok is false if they end before it.
+func (c *frameCutter) cut(b *[]byte) (p framePiece, ok bool) {
+	n := copy(c.header[c.filled:], *b)
+	if c.filled, *b = c.filled+n, (*b)[n:]; c.filled < frameHeaderBytes {
+		return p, false
+	}
+	h := &c.header
+	p = framePiece{kind: h[3], flags: h[4], stream: binary.BigEndian.Uint32(h[5:]) &^ (1 << 31), size: int(binary.BigEndian.Uint32(h[:]) >> 8), at: c.at}
+	n = min(len(*b), p.size-c.at)
+	p.data, *b = (*b)[:n], (*b)[n:]
+	if c.at += n; p.last() {
+		c.filled, c.at = 0, 0
+	}
+	return p, n > 0 || p.size == 0
+}
+
 // frameMeter estimates how much memory the frames of a connection can take in the HTTP/2 server.
 type frameMeter struct {
 	decoder *hpack.Decoder
-	header  []byte // of the current frame, as far as it has arrived
-	at      int    // bytes of its payload that have arrived
+	in      frameCutter
+	ledger  *ledger // may be nil
+	fields  int     // the part of cost that the current piece has in decoded headers
 	padding int
 	open    bool // the last frame left headers unfinished
 	bodies  int
@@ -52,9 +93,9 @@ type frameMeter struct {
 func newFrameMeter() *frameMeter {
 	m := &frameMeter{}
 	m.decoder = hpack.NewDecoder(headerTableBytes, func(f hpack.HeaderField) {
-		m.cost += len(f.Name) + len(f.Value) + fieldBytes
+		m.fields += len(f.Name) + len(f.Value) + fieldBytes
 		if f.Name == "trailer" { // the server makes a field of each name in it
-			m.cost += fieldBytes * strings.Count(f.Value, ",")
+			m.fields += fieldBytes * strings.Count(f.Value, ",")
 		}
 	})
 	m.decoder.SetMaxStringLength(2 * maxHeaderBytes) // more than the server accepts
@@ -62,30 +103,26 @@ func newFrameMeter() *frameMeter {
 }
 
 // measure returns the memory that the next bytes of the connection add. It fails if they hold headers that can't be decoded.
-func (m *frameMeter) measure(p []byte) (int, error) {
+func (m *frameMeter) measure(b []byte) (int, error) {
 	m.cost = 0
-	for len(p) > 0 {
-		n := min(len(p), frameHeaderBytes-len(m.header))
-		m.header, p = append(m.header, p[:n]...), p[n:]
-		if len(m.header) < frameHeaderBytes {
-			break
-		}
-		size := int(m.header[0])<<16 | int(m.header[1])<<8 | int(m.header[2])
-		n = min(len(p), size-m.at)
-		if err := m.payload(p[:n], size); err != nil {
+	for p, ok := m.in.cut(&b); ok; p, ok = m.in.cut(&b) {
+		m.fields = 0
+		if err := m.payload(&p); err != nil {
 			return 0, err
 		}
-		if m.at, p = m.at+n, p[n:]; m.at == size {
+		m.ledger.receive(&p, m.fields)
+		if m.cost += m.fields; p.last() {
 			m.cost += controlBytes
-			m.header, m.at, m.padding = m.header[:0], 0, 0
+			m.padding = 0
 		}
 	}
 	return m.cost, nil
 }
 
-// payload counts the next piece of a frame's payload, which has size bytes in all.
-func (m *frameMeter) payload(p []byte, size int) error {
-	kind, flags, last := m.header[3], m.header[4], m.at+len(p) == size
+// payload counts the next piece of a frame.
+func (m *frameMeter) payload(piece *framePiece) error {
+	kind, flags, last := piece.kind, piece.flags, piece.last()
+	p, at, size := piece.data, piece.at, piece.size
 	if m.open != (kind == frameContinuation) {
 		return errBadHeaders
 	}
@@ -95,7 +132,7 @@ func (m *frameMeter) payload(p []byte, size int) error {
 	case frameHeaders:
 		if flags&flagPadded != 0 {
 			start++
-			if m.at == 0 && len(p) > 0 {
+			if at == 0 && len(p) > 0 {
 				m.padding = int(p[0])
 			}
 		}
@@ -119,7 +156,7 @@ func (m *frameMeter) payload(p []byte, size int) error {
 	default:
 		return nil
 	}
-	if from, to := max(0, start-m.at), min(len(p), size-m.padding-m.at); from < to {
+	if from, to := max(0, start-at), min(len(p), size-m.padding-at); from < to {
 		if m.open || !final { // both decoders keep a field that spans frames
 			m.cost += 2 * (to - from)
 		}

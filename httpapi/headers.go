@@ -18,14 +18,15 @@ const (
 	maxShareBytes = 2 << 20
 )
 
-// headerRoom counts the headers of requests that have no answer yet, and the frames of strangers.
+// headerRoom counts memory that the HTTP server takes on its own. One room has the headers of requests without an answer
+// and the frames of strangers, another the ledgers.
 type headerRoom struct {
 	most int64
 	used atomic.Int64
 }
 
-// take takes room for the headers of a request over HTTP/2 until release is called, because a connection that has carried a
-// valid token doesn't count them. ok is false if there is no room.
+// take takes room for the headers of a request over HTTP/2 until release is called, because a handler may outlive its stream,
+// which the connection's ledger counts. ok is false if there is no room.
 func (h *headerRoom) take(r *http.Request) (release func(), ok bool) {
 	long := int64(len(r.RequestURI)) - freeHeaderBytes
 	for name, values := range r.Header {

@@ -14,11 +14,7 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-const (
-	keyPrefix = "/v1/kv/"
-	// freeValueBytes is how much a request may read without being counted by the admission.
-	freeValueBytes = 64 << 10
-)
+const keyPrefix = "/v1/kv/"
 
 // pathKey returns the key in an escaped path: the part after the prefix, percent-decoded once.
 func pathKey(escapedPath string) (string, error) {
@@ -262,7 +258,7 @@ func (x *exchange) write1(ctx context.Context, t kv.Txn, answer func(kv.OpResult
 	} else if err := x.noBody(); err != nil {
 		return err
 	}
-	if err := x.grant.grow(requestWeight + int64(len(op.Key))); err != nil {
+	if err := x.grant.Grow(requestWeight + int64(len(op.Key))); err != nil {
 		return err
 	}
 	if takesValue {

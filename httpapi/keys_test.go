@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -354,14 +355,14 @@ func TestWaitingRequestsAreBounded(t *testing.T) {
 	}
 	wantProblem(t, f.do(t, "GET", "/v1/kv/a", ""), 429, kv.CodeOverloaded)
 	runSteps(t, f, []step{{req: "GET /livez", status: 200}, {req: "GET /v1/status", status: 200}, {req: "GET /v1/cluster", status: 200}, {req: "GET /badger/stats", status: 200}})
-	admins := grant{a: f.srv.requests, spare: adminRequests}
-	if err := admins.grow(adminRequests); err != nil {
+	admins := budget.Grant{Account: f.srv.requests, Spare: adminRequests}
+	if err := admins.Grow(adminRequests); err != nil {
 		t.Fatal(err)
 	}
 	for _, path := range []string{"/v1/status", "/v1/cluster", "/badger/stats"} {
 		wantProblem(t, f.do(t, "GET", path, ""), 429, kv.CodeOverloaded)
 	}
-	admins.release()
+	admins.Release()
 	close(release)
 	for range most {
 		if code := <-done; code != 404 {
@@ -407,8 +408,8 @@ func TestAdmission(t *testing.T) {
 	if w := f.do(t, "PUT", "/v1/kv/big", strings.Repeat("x", 300<<10)); w.Code != 201 {
 		t.Errorf("a big put alone: %d %s", w.Code, w.Body)
 	}
-	if f.srv.admission.used != 0 {
-		t.Errorf("%d bytes were not released", f.srv.admission.used)
+	if f.srv.cfg.Budget.Requests.Used() != 0 {
+		t.Errorf("%d bytes were not released", f.srv.cfg.Budget.Requests.Used())
 	}
 }
 

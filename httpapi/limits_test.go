@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
@@ -290,27 +291,27 @@ func TestAllowedHosts(t *testing.T) {
 
 func TestOneTokenCannotKeepOthersOut(t *testing.T) {
 	f := newFixture(t)
-	for _, a := range []*admission{f.srv.admission, f.srv.requests} {
-		for _, n := range []int64{a.capacity, 3 * a.capacity} {
-			hog := grant{a: a, token: "hog"}
-			if err := hog.grow(n); err != nil {
+	for _, a := range []*budget.Account{f.srv.cfg.Budget.Requests, f.srv.requests} {
+		for _, n := range []int64{a.Capacity(), 3 * a.Capacity()} {
+			hog := budget.Grant{Account: a, Token: "hog"}
+			if err := hog.Grow(n); err != nil {
 				t.Fatal(err)
 			}
 			for caller, refused := range map[string]bool{"hog": true, "": true, "other": false} {
 				f.store.caller = caller
 				if w := f.do(t, http.MethodPut, "/v1/kv/k", "v"); (w.Code == http.StatusTooManyRequests) != refused {
-					t.Errorf("token %q beside %d of %d: %d", caller, n, a.capacity, w.Code)
+					t.Errorf("token %q beside %d of %d: %d", caller, n, a.Capacity(), w.Code)
 				}
 			}
-			hog.release()
+			hog.Release()
 		}
 	}
-	a := f.srv.admission
+	a := f.srv.cfg.Budget.Requests
 	for i := range 100 {
-		_ = (&grant{a: a, token: strconv.Itoa(i)}).grow(a.capacity / 16)
+		_ = (&budget.Grant{Account: a, Token: strconv.Itoa(i)}).Grow(a.Capacity() / 16)
 	}
-	if a.used != a.capacity*5/4 {
-		t.Errorf("many tokens hold %d of %d", a.used, a.capacity)
+	if a.Used() != a.Capacity()*5/4 {
+		t.Errorf("many tokens hold %d of %d", a.Used(), a.Capacity())
 	}
 }
 

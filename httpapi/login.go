@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
@@ -27,7 +28,8 @@ func (x *exchange) checkHost() error {
 func (x *exchange) login(ctx context.Context) error {
 	session, err := x.s.cfg.Login(ctx, bearer(x.r.Header.Values("Authorization")))
 	if err == nil { // with an error it may be a nil pointer, which is not nil here
-		x.session, x.grant.token = session, session.Caller()
+		x.session, x.grant.Token = session, session.Caller()
+		x.hold = x.s.cfg.Budget.Hold(x.grant.Token)
 		if c := http2Conn(x.r); c != nil {
 			c.endCount()
 		}
@@ -43,7 +45,7 @@ func (x *exchange) awaitLogin(ctx context.Context) error {
 		defer func() { <-x.s.logins }()
 		return x.login(ctx)
 	default:
-		return errOverloaded()
+		return budget.Overloaded()
 	}
 }
 
@@ -51,6 +53,8 @@ func (x *exchange) awaitLogin(ctx context.Context) error {
 func (x *exchange) admit(denied error, right kv.Right) error {
 	ctx, cancel := context.WithDeadline(x.r.Context(), x.deadline)
 	defer cancel()
+	x.admitted = true
+	ledgerOf(x.r).admit()
 	if denied != nil {
 		if err := x.awaitLogin(ctx); err != nil {
 			return err

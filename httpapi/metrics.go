@@ -10,16 +10,16 @@ import (
 // metrics are this package's metrics. Their labels are routes and methods of the route table, never text that a client
 // can choose.
 type metrics struct {
-	latency       *prometheus.HistogramVec
-	inflightBytes prometheus.Gauge
-	connections   prometheus.Gauge
-	refused       prometheus.Counter
-	serving       prometheus.Gauge
-	watches       prometheus.Gauge
-	panics        prometheus.Counter
+	latency     *prometheus.HistogramVec
+	connections prometheus.Gauge
+	refused     prometheus.Counter
+	panics      prometheus.Counter
 }
 
-func newMetrics(reg *prometheus.Registry) *metrics {
+func newMetrics(s *Server) *metrics {
+	used := func(name, help string, read func() int64) prometheus.Collector {
+		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(read()) })
+	}
 	gauge := func(name, help string) prometheus.Gauge {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
 	}
@@ -32,14 +32,18 @@ func newMetrics(reg *prometheus.Registry) *metrics {
 			Help:    "Time from a request's headers to the end of its answer, in seconds, by route, method and status class.",
 			Buckets: []float64{.0002, .0005, .001, .002, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30},
 		}, []string{"route", "method", "status"}),
-		inflightBytes: gauge("sett_http_inflight_bytes", "Bytes of bodies and proposals in flight, bounded by max-inflight-bytes."),
-		connections:   gauge("sett_http_connections", "Open client connections."),
-		refused:       counter("sett_http_connections_refused_total", "Connections refused because too many were open."),
-		serving:       gauge("sett_http_requests_serving", "Requests being served, without watches. Their number is bounded by max-inflight-bytes."),
-		watches:       gauge("sett_http_watches", "Open watches."),
-		panics:        counter("sett_http_panics_total", "Handlers that panicked; each is a bug."),
+		connections: gauge("sett_http_connections", "Open client connections."),
+		refused:     counter("sett_http_connections_refused_total", "Connections refused because too many were open."),
+		panics:      counter("sett_http_panics_total", "Handlers that panicked; each is a bug."),
 	}
-	reg.MustRegister(m.latency, m.inflightBytes, m.connections, m.refused, m.serving, m.watches, m.panics)
+	b := s.cfg.Budget
+	s.cfg.Metrics.MustRegister(m.latency, m.connections, m.refused, m.panics,
+		used("sett_http_inflight_bytes", "Bytes of bodies and proposals in flight, bounded by max-inflight-bytes.", b.Requests.Used),
+		used("sett_http_requests_serving", "Requests being served, without watches. Their number is bounded by max-inflight-bytes.", s.requests.Used),
+		used("sett_http_watches", "Open watches.", s.watches.Used),
+		used("sett_response_bytes", "Bytes that responses to clients and to other nodes hold, bounded by shares of max-inflight-bytes.", b.ResponseBytes),
+		used("sett_responses_waiting", "Streams, watches, backups and restores that wait for memory.", func() int64 { return int64(b.Waiting()) }),
+	)
 	return m
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
@@ -76,7 +77,7 @@ func digest(fields ...[]byte) [sha256.Size]byte {
 // transact executes t under the request's idempotency key. body is the request's body.
 func (x *exchange) transact(ctx context.Context, body []byte, t kv.Txn) (kv.TxnResult, error) {
 	t.Once = x.once(body)
-	result, err := x.session.Txn(ctx, t, &x.work)
+	result, err := x.session.Txn(budget.With(ctx, &x.hold), t, &x.work)
 	if err == nil || result.Revision != 0 {
 		x.setRevision(result.Revision)
 	}

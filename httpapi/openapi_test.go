@@ -23,6 +23,7 @@ import (
 	"github.com/pb33f/libopenapi/datamodel/high/base"
 	v3 "github.com/pb33f/libopenapi/datamodel/high/v3"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
@@ -501,7 +502,7 @@ func (d *description) seeFailures(t *testing.T) {
 			continue
 		}
 		f := newFixture(t)
-		f.srv.requests.used += f.srv.requests.capacity + adminRequests
+		(&budget.Grant{Account: f.srv.requests}).Add(f.srv.requests.Capacity() + adminRequests)
 		s.status = 429
 		d.see(t, f, s)
 	}

@@ -8,21 +8,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
-	"unicode/utf8"
 
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
 
-const (
-	// maxPageBytes is the size at which a page ends before its limit. A page of one item
-	// may be bigger.
-	maxPageBytes = 8 << 20
-	// checkEvery is the number of results after which a long scan checks its context.
-	checkEvery = 512
-	ndjson     = wire.NDJSON
-)
+const ndjson = wire.NDJSON
 
 // listing is a parsed request for a range.
 type listing struct {
@@ -93,12 +84,7 @@ func (s *Server) getRange(ctx context.Context, x *exchange) error {
 	if stream {
 		return s.streamRange(ctx, x, l)
 	}
-	buf := s.buffers.get()
-	defer s.buffers.put(buf)
-	if *buf, err = x.readPage(ctx, l, *buf); err != nil {
-		return err
-	}
-	return x.writeBytes(http.StatusOK, "application/json", *buf)
+	return x.sendPage(ctx, l)
 }
 
 // parseListing reads the query of a listing.
@@ -152,101 +138,6 @@ func (x *exchange) parseListing(stream bool) (*listing, error) {
 	return l, nil
 }
 
-// readPage appends a page of l to buf. The page's bytes count as admitted bytes.
-func (x *exchange) readPage(ctx context.Context, l *listing, buf []byte) ([]byte, error) {
-	scan := l.rest
-	scan.KeysOnly = scan.KeysOnly || l.countOnly
-	sc, err := x.session.Scan(ctx, scan, l.opts, &x.work)
-	if err != nil {
-		return buf, err
-	}
-	defer sc.Close()
-	began := time.Now()
-	defer func() { x.work.Read += time.Since(began) }()
-	rev := sc.Revision()
-	x.setRevision(rev)
-
-	buf = append(buf, `{"revision":`...)
-	buf = strconv.AppendUint(buf, uint64(rev), 10)
-	buf = append(buf, `,"items":[`...)
-	var prefixes, binary []byte // of common_prefixes and common_prefixes_base64
-	var count int
-	var items, more bool
-	var last kv.ScanEntry
-	held := min(cap(buf), freeValueBytes)
-	for sc.Next() {
-		if count%checkEvery == 0 {
-			if err := ctx.Err(); err != nil {
-				return buf, err
-			}
-		}
-		if l.countOnly {
-			count++
-			continue
-		}
-		if count == l.limit {
-			more = true
-			break
-		}
-		e := sc.Entry()
-		before, beforePrefixes, beforeBinary := len(buf), len(prefixes), len(binary)
-		switch {
-		case e.CommonPrefix == "":
-			if items {
-				buf = append(buf, ',')
-			}
-			if scan.KeysOnly {
-				buf = wire.AppendBareItem(buf, &e.Item)
-			} else {
-				buf = wire.AppendItem(buf, &e.Item, nil)
-			}
-		case utf8.ValidString(e.CommonPrefix):
-			prefixes = wire.AppendString(append(prefixes, ','), e.CommonPrefix)
-		default:
-			binary = wire.AppendString(append(binary, ','), e.CommonPrefix)
-		}
-		if size := len(buf) + len(prefixes) + len(binary); count > 0 && size > maxPageBytes {
-			buf, prefixes, binary = buf[:before], prefixes[:beforePrefixes], binary[:beforeBinary]
-			more = true
-			break
-		}
-		if grown := cap(buf) + cap(prefixes) + cap(binary) - held; grown > 0 {
-			if err := x.grant.grow(int64(grown)); err != nil {
-				return buf, err
-			}
-			held += grown
-		}
-		items = items || e.CommonPrefix == ""
-		last.Item.Key, last.CommonPrefix = e.Item.Key, e.CommonPrefix
-		count++
-	}
-	if err := sc.Err(); err != nil {
-		return buf, err
-	}
-	buf = append(buf, ']')
-	if l.scan.Delimiter != "" && !l.countOnly {
-		buf = append(buf, `,"common_prefixes":[`...)
-		buf = append(buf, afterComma(prefixes)...)
-		buf = append(buf, ']')
-		if len(binary) > 0 {
-			buf = append(buf, `,"common_prefixes_base64":[`...)
-			buf = append(buf, afterComma(binary)...)
-			buf = append(buf, ']')
-		}
-	}
-	buf = append(buf, `,"count":`...)
-	buf = strconv.AppendInt(buf, int64(count), 10)
-	rest, ok := scan.Rest(last)
-	if more = more && ok; more {
-		buf = append(buf, `,"more":true,"next":"`...)
-		buf = append(buf, encodeCursor(l, rev, stamped(x.s.clusterID(), rev, rest, *sc.Entry()))...)
-		return append(buf, "\"}\n"...), nil
-	}
-	return append(buf, ",\"more\":false}\n"...), nil
-}
-
-func afterComma(b []byte) []byte { return b[min(1, len(b)):] }
-
 // deleteRange serves DELETE of a range.
 func (s *Server) deleteRange(ctx context.Context, x *exchange) error {
 	p := x.params
@@ -272,7 +163,7 @@ func (s *Server) deleteRange(ctx context.Context, x *exchange) error {
 	if err := x.noBody(); err != nil {
 		return err
 	}
-	if err := x.grant.grow(requestWeight + int64(len(r.Start)+len(r.End))); err != nil {
+	if err := x.grant.Grow(requestWeight + int64(len(r.Start)+len(r.End))); err != nil {
 		return err
 	}
 	if paged := all && !p.has("atomic") || p.has("atomic") && !p.flag("atomic"); paged {

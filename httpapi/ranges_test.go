@@ -291,13 +291,13 @@ func TestBigPages(t *testing.T) {
 	for i := range 20 {
 		small.store.set(kv.Item{Key: fmt.Sprintf("k%02d", i), Value: v})
 	}
-	other := grant{a: small.srv.admission}
-	if err := other.grow(1 << 20); err != nil {
+	other := small.srv.cfg.Budget.Hold("")
+	if err := other.Keep(4 << 20); err != nil {
 		t.Fatal(err)
 	}
 	wantProblem(t, small.do(t, "GET", "/v1/kv", ""), 429, kv.CodeOverloaded)
-	other.release()
-	if used := small.srv.admission.used; used != 0 {
+	other.Release()
+	if used := small.srv.cfg.Budget.ResponseBytes(); used != 0 {
 		t.Errorf("%d bytes are still admitted", used)
 	}
 }

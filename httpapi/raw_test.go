@@ -133,9 +133,7 @@ func TestAnnouncedBytesAreNotReserved(t *testing.T) {
 		c := dial(t, addr)
 		send(t, c, "PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nContent-Length: 1000000\r\n\r\nx")
 	}
-	f.srv.admission.mu.Lock()
-	used := f.srv.admission.used
-	f.srv.admission.mu.Unlock()
+	used := f.srv.cfg.Budget.Requests.Used()
 	if used > 16*(firstReadBytes+requestWeight+64) {
 		t.Errorf("%d bytes reserved", used)
 	}
@@ -284,9 +282,7 @@ func TestSlowClients(t *testing.T) {
 	}
 	send(t, c, "GET /v1/kv/big HTTP/1.1\r\nHost: h\r\n\r\n")
 	held := func() int64 {
-		f.srv.admission.mu.Lock()
-		defer f.srv.admission.mu.Unlock()
-		return f.srv.admission.used
+		return f.srv.cfg.Budget.ResponseBytes()
 	}
 	eventually(t, "the value is weighed", func() bool { return held() > 0 })
 	eventually(t, "the reader who does not read is given up", func() bool { return held() == 0 })

@@ -16,9 +16,7 @@ func TestRestoreEndsWithTheServer(t *testing.T) {
 	file := backupFile()
 	send(t, c, "PUT /v1/snapshot HTTP/1.1\r\nHost: h\r\nContent-Length: 100000\r\n\r\n"+file[:len(file)/2])
 	eventually(t, "the restore has begun", func() bool {
-		f.srv.admission.mu.Lock()
-		defer f.srv.admission.mu.Unlock()
-		return f.srv.admission.used >= restoreWeight
+		return f.srv.cfg.Budget.Requests.Used() >= restoreWeight
 	})
 	f.srv.Drain()
 	b, err := io.ReadAll(c)

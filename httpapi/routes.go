@@ -11,6 +11,7 @@ import (
 	"github.com/gorilla/mux"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
@@ -186,16 +187,16 @@ func (x *exchange) run(rt route, allow string) error {
 		return nil
 	}
 	if !rt.open() {
-		place := grant{a: x.s.requests, token: x.grant.token, spare: rt.spare()}
-		if err := place.grow(1); err != nil {
+		place := budget.Grant{Account: x.s.requests, Token: x.grant.Token, Spare: rt.spare()}
+		if err := place.Grow(1); err != nil {
 			return err
 		}
-		defer place.release()
+		defer place.Release()
 		if err := x.admit(denied, rt.right); err != nil {
 			return err
 		}
 		if rt.name == "watch" {
-			place.release() // watches have a limit of their own
+			place.Release() // watches have a limit of their own
 		}
 	}
 	if len(rt.methods) == 0 {

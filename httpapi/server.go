@@ -11,27 +11,28 @@ import (
 	"sync"
 	"time"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/seldom"
 )
 
 // Server is a node's HTTP server, created by New. It is safe for concurrent use.
 type Server struct {
-	cfg       Config
-	log       *slog.Logger
-	handler   http.Handler
-	http      *http.Server
-	metrics   *metrics
-	admission *admission
+	cfg     Config
+	log     *slog.Logger
+	handler http.Handler
+	http    *http.Server
+	metrics *metrics
 	// crossOrigin detects requests that a browser sends for another site.
 	crossOrigin  *http.CrossOriginProtection
 	buffers      bufferPool
 	eventBuffers bufferPool
-	requests     *admission // all but watches
-	watches      *admission
+	requests     *budget.Account // all but watches
+	watches      *budget.Account
 	logins       chan struct{} // has an element for each awaitLogin
 	slow         slowLog
 	callers      callers
 	headers      headerRoom
+	ledgers      headerRoom
 	rationed     ration         // lines of the audit log
 	handshakes   seldom.Limiter // of warnings about failed ones
 
@@ -50,14 +51,13 @@ func New(cfg Config) *Server {
 	cfg = cfg.withDefaults()
 	s := &Server{cfg: cfg, log: cfg.Logger}
 	s.stopped, s.stop = context.WithCancel(context.Background())
-	s.metrics = newMetrics(cfg.Metrics)
-	s.requests = newAdmission(max(1, cfg.MaxInflightBytes/waitingBytes), s.metrics.serving)
-	s.logins = make(chan struct{}, max(1, s.requests.capacity/4))
+	s.requests = budget.NewAccount(max(1, cfg.MaxInflightBytes/waitingBytes))
+	s.logins = make(chan struct{}, max(1, s.requests.Capacity()/4))
 	s.callers.limits = cfg.Limits
 	s.handshakes.Every = 10 * time.Second
-	s.headers.most = maxHeaderRoom
-	s.watches = newAdmission(int64(cfg.MaxWatches), s.metrics.watches)
-	s.admission = newAdmission(cfg.MaxInflightBytes, s.metrics.inflightBytes)
+	s.headers.most, s.ledgers.most = maxHeaderRoom, maxLedgerRoom
+	s.watches = budget.NewAccount(int64(cfg.MaxWatches))
+	s.metrics = newMetrics(s)
 	s.crossOrigin = http.NewCrossOriginProtection()
 	s.buffers.size = pieceBytes + pieceBytes/4
 	s.eventBuffers.size = watchPieceBytes + watchPieceBytes/4

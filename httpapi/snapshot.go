@@ -5,13 +5,14 @@ import (
 	"net/http"
 
 	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
 const (
 	backupType = "application/octet-stream"
-	// backupWeight is the memory that a backup takes, beside a value that is bigger than a frame.
-	backupWeight = 8 << 20
+	// backupWeight is the memory of a backup's frame and its compressor.
+	backupWeight = 4 << 20
 )
 
 // getSnapshot serves GET /v1/snapshot: a backup file. The request's timeout bounds only the start. After the start, the
@@ -28,14 +29,16 @@ func (s *Server) getSnapshot(ctx context.Context, x *exchange) error {
 	if x.params.has("since") && q.Since == 0 {
 		return badParam("since", "revisions begin at 1; leave it out for a full backup")
 	}
-	b, err := x.session.Backup(ctx, q, &x.work)
+	b, err := x.session.Backup(budget.With(ctx, &x.hold), q, &x.work)
 	if err != nil {
 		return err
 	}
 	defer b.Close()
-	if err := x.grant.grow(backupWeight); err != nil {
+	end, err := x.beginStream(backupWeight)
+	if err != nil {
 		return err
 	}
+	defer end()
 	x.setRevision(b.Header().Revision)
 	h := x.Header()
 	h.Set("Content-Type", backupType)
@@ -46,7 +49,7 @@ func (s *Server) getSnapshot(ctx context.Context, x *exchange) error {
 	}
 	x.paused = true
 	x.WriteHeader(http.StatusOK)
-	if x.r.Method == http.MethodHead {
+	if x.r.Method == http.MethodHead || x.flush() != nil { // the first value may have to wait for memory
 		return nil
 	}
 	write := backup.Write

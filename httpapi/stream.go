@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -19,6 +20,21 @@ func (x *exchange) streamContext() (ctx context.Context, stop func()) {
 	}
 }
 
+// beginStream admits the buffers of a response that lasts as long as its client wants. From then on, its values wait for
+// memory. The caller must call end.
+func (x *exchange) beginStream(weight int64) (end func(), err error) {
+	buffers := budget.Grant{Account: x.s.cfg.Budget.Streams, Token: x.grant.Token}
+	if err := buffers.Grow(weight); err != nil {
+		return nil, err
+	}
+	ctx, stop := x.streamContext()
+	x.hold.Stream(ctx)
+	return func() {
+		stop()
+		buffers.Release()
+	}, nil
+}
+
 // isStopping reports whether the server has begun to stop.
 func (s *Server) isStopping() bool { return s.stopped.Err() != nil }
 
@@ -29,15 +45,17 @@ func errStopping() *kv.Error {
 // streamRange answers with a whole range, one line of JSON for each result. The request's timeout bounds only the start.
 // After the start, the client must receive the answer at the minimum rate.
 func (s *Server) streamRange(ctx context.Context, x *exchange, l *listing) error {
-	sc, err := x.session.Scan(ctx, l.scan, l.opts, &x.work)
+	sc, err := x.session.Scan(budget.With(ctx, &x.hold), l.scan, l.opts, &x.work)
 	if err != nil {
 		return err
 	}
 	defer sc.Close()
 	x.setRevision(sc.Revision())
-	if err := x.grant.grow(2 * pieceBytes); err != nil {
+	end, err := x.beginStream(2 * pieceBytes)
+	if err != nil {
 		return err
 	}
+	defer end()
 	x.Header().Set("Content-Type", ndjson)
 	if x.r.Method == http.MethodHead {
 		x.WriteHeader(http.StatusOK)
@@ -48,11 +66,16 @@ func (s *Server) streamRange(ctx context.Context, x *exchange, l *listing) error
 	out := &pieces{x: x, status: http.StatusOK, kind: ndjson, buf: *buf, begun: true}
 	x.paused = true
 	x.WriteHeader(http.StatusOK)
+	if x.flush() != nil { // the first value may have to wait for memory
+		return nil // the client is gone
+	}
 	count, err := out.lines(sc, l.scan.KeysOnly)
 	*buf = out.buf
 	switch {
 	case out.err != nil:
 		return nil // the client is gone
+	case err != nil && s.isStopping():
+		out.breakOff(errStopping())
 	case err != nil:
 		out.breakOff(err)
 	}

@@ -19,17 +19,17 @@ func (s *Server) postTxn(ctx context.Context, x *exchange) error {
 	if err := x.checkBody("request", limits.MaxRequestBytes); err != nil {
 		return err
 	}
-	if err := x.grant.grow(requestWeight); err != nil {
+	if err := x.grant.Grow(requestWeight); err != nil {
 		return err
 	}
 	body, err := x.readBody("request", limits.MaxRequestBytes)
 	if err != nil {
 		return err
 	}
-	if err := x.grant.grow(int64(len(body))); err != nil { // parsing copies the body
+	if err := x.grant.Grow(int64(len(body))); err != nil { // parsing copies the body
 		return err
 	}
-	t, err := wire.ParseTxn(body, limits, x.grant.grow)
+	t, err := wire.ParseTxn(body, limits, x.grant.Grow)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -178,7 +179,7 @@ func TestBigTxns(t *testing.T) {
 	if w.Code != 200 || len(got.Results) != 2 || got.Results[0].Range.Count != 2000 || !got.Results[0].Range.More || len(got.Results[1].Range.Items) != 3000 || got.Results[1].Range.More || got.Results[1].Range.Items[2999].value() != v {
 		t.Errorf("%d, %d bytes", w.Code, w.Body.Len())
 	}
-	if used := f.srv.admission.used; used != 0 {
+	if used := f.srv.cfg.Budget.Requests.Used(); used != 0 {
 		t.Errorf("%d bytes are still admitted", used)
 	}
 }
@@ -228,14 +229,14 @@ func TestReadOnlyTxn(t *testing.T) {
 // The parsed transaction takes memory, too. It is admitted before it is built.
 func TestTxnAdmission(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.MaxInflightBytes = 1 << 20 })
-	other := grant{a: f.srv.admission}
-	if err := other.grow(1000); err != nil {
+	other := budget.Grant{Account: f.srv.cfg.Budget.Requests}
+	if err := other.Grow(1000); err != nil {
 		t.Fatal(err)
 	}
 	b := `{"then":[` + strings.Repeat(`{"get":{"key":"a"}},`, 5000) + `{"get":{"key":"a"}}]}` // 100 KB
 	wantProblem(t, f.do(t, "POST", "/v1/txn", b), 429, kv.CodeOverloaded)
-	other.release()
-	if used := f.srv.admission.used; used != 0 || f.store.txnCount() != 0 {
+	other.Release()
+	if used := f.srv.cfg.Budget.Requests.Used(); used != 0 || f.store.txnCount() != 0 {
 		t.Errorf("%d bytes are still admitted, %d transactions", used, f.store.txnCount())
 	}
 }

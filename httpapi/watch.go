@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -23,19 +24,19 @@ func (s *Server) getWatch(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	place := grant{a: s.watches, token: x.grant.token}
-	if place.grow(1) != nil {
+	place := budget.Grant{Account: s.watches, Token: x.grant.Token}
+	if place.Grow(1) != nil {
 		e := kv.Errorf(kv.CodeOverloaded, "this node has reached its limit of open watches; use another node")
 		e.RetryAfter = retryAfterDefault
 		return e
 	}
-	defer place.release()
+	defer place.Release()
 	end, err := s.callers.watch(x.callers)
 	if err != nil {
 		return err
 	}
 	defer end()
-	w, err := x.session.Watch(ctx, q)
+	w, err := x.session.Watch(budget.With(ctx, &x.hold), q)
 	if err != nil {
 		return err
 	}
@@ -60,6 +61,7 @@ func (s *Server) getWatch(ctx context.Context, x *exchange) error {
 	}
 	wctx, stop := x.streamContext()
 	defer stop()
+	x.hold.Stream(wctx)
 	f.run(wctx)
 	return nil
 }

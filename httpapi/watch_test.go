@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
@@ -409,7 +410,7 @@ func TestWatchLimit(t *testing.T) {
 	watch(t, addr, "")
 	wantProblem(t, f.do(t, "GET", "/v1/watch", ""), 429, kv.CodeOverloaded)
 	_ = a.resp.Body.Close()
-	eventually(t, "there is room again", func() bool { return (&grant{a: f.srv.watches}).fits(1) })
+	eventually(t, "there is room again", func() bool { return (&budget.Grant{Account: f.srv.watches}).Fits(1) })
 	watch(t, addr, "")
 }
 

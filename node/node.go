@@ -23,6 +23,7 @@ import (
 	"github.com/settkv/sett/consensus"
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/httpapi"
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
@@ -228,9 +229,10 @@ func (n *Node) open(ctx context.Context) (err error) {
 		return err
 	}
 	n.cluster = c
+	memory := budget.New(n.cfg.MaxInflightBytes)
 	store := replica.Open(replica.Config{
 		ID: n.cfg.ID, ServerID: n.identity.ServerID, Version: n.opts.Version, ClusterName: n.cfg.ClusterName, Settings: n.ownSettings(),
-		RecoveryTokens: n.recovery, ScrubInterval: n.cfg.ScrubInterval, FSM: n.fsm, Consensus: n.consensus, Cluster: c, Port: n.port, Disk: disk{n},
+		RecoveryTokens: n.recovery, ScrubInterval: n.cfg.ScrubInterval, FSM: n.fsm, Consensus: n.consensus, Cluster: c, Port: n.port, Disk: disk{n}, Budget: memory,
 		OnFatal: n.fatal, WallClock: n.opts.WallClock, Logger: n.log,
 	})
 	n.replica.Store(store)
@@ -239,7 +241,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	}
 	n.http = httpapi.New(httpapi.Config{
 		ID: n.cfg.ID, Store: store, Login: func(ctx context.Context, token string) (httpapi.Session, error) { return store.Session(ctx, token) }, TLS: n.clientTLS.server(), Metrics: registry, Logger: n.log.With("component", "http"), Version: n.opts.Version,
-		MaxInflightBytes: n.cfg.MaxInflightBytes, MaxConns: conns, SlowRequest: n.cfg.SlowRequest, Audit: n.auditLog, HashAuditKeys: n.cfg.AuditKeys == config.AuditHash,
+		MaxInflightBytes: n.cfg.MaxInflightBytes, Budget: memory, MaxConns: conns, SlowRequest: n.cfg.SlowRequest, Audit: n.auditLog, HashAuditKeys: n.cfg.AuditKeys == config.AuditHash,
 		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins,
 		Limits: httpapi.Limits{Requests: int64(n.cfg.LimitRequests), Bytes: n.cfg.LimitBytes, Watches: n.cfg.LimitWatches, Connections: n.cfg.LimitConnections},
 	})

@@ -44,7 +44,10 @@ type guardedBackup struct {
 }
 
 // Next implements kv.Backup.
-func (g *guardedBackup) Next() bool { return g.Backup.Next() && g.holds() }
+func (g *guardedBackup) Next() bool {
+	g.Entry().Item.Value = nil // it no longer counts for the budget
+	return g.Backup.Next() && g.holds()
+}
 
 // Err implements kv.Backup.
 func (g *guardedBackup) Err() error { return cmp.Or(g.refusal, g.Backup.Err()) }

@@ -47,12 +47,7 @@ func (r *Replica) answer(ctx context.Context, b []byte) (a peer.Answer, err erro
 		if err != nil {
 			return a, err
 		}
-		res, err := r.propose(ctx, command{txn: t, body: body, permit: &permit}, &a.Work)
-		if err != nil {
-			return a, err
-		}
-		a.Result = fsm.EncodeResult(&res)
-		return a, nil
+		return r.answerCommand(ctx, command{txn: t, body: body, permit: &permit})
 	case askReadIndex, askRecentIndex:
 		index := r.consensus.ReadIndex
 		if kind == askRecentIndex {

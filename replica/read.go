@@ -7,6 +7,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/kv"
 )
@@ -33,6 +34,7 @@ func (s *Session) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.W
 	if err != nil {
 		return nil, err
 	}
+	scan.Admit(budget.From(ctx))
 	return &guardedScanner{scan, guard{session: s, allowed: allowed}}, nil
 }
 
@@ -46,6 +48,9 @@ func (s *Session) Backup(ctx context.Context, q kv.BackupQuery, w *kv.Work) (kv.
 	b, err := s.r.fsm.Backup(q, s.r.cfg.ID)
 	if err != nil {
 		return nil, err
+	}
+	if b, ok := b.(interface{ Admit(*budget.Hold) }); ok {
+		b.Admit(budget.From(ctx))
 	}
 	return &guardedBackup{b, guard{session: s, allowed: has(kv.RightSnapshots)}}, nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/consensus"
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
@@ -29,7 +30,7 @@ type Disk interface {
 	Stats() kv.StorageStats
 }
 
-// Config holds the settings of Open. All fields but WallClock are required.
+// Config holds the settings of Open. All fields but Budget and WallClock are required.
 type Config struct {
 	// ID is the node's name for people. ServerID identifies it in the Raft configuration.
 	ID, ServerID string
@@ -46,6 +47,8 @@ type Config struct {
 	Cluster   *cluster.Cluster
 	Port      *peer.Port
 	Disk      Disk
+	// Budget admits the results that are sent to other nodes. Nil admits all.
+	Budget *budget.Budget
 
 	// RecoveryTokens are the hashes of tokens that may do everything, without an entry in the replicated state.
 	RecoveryTokens [][sha256.Size]byte

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/kv"
 )
@@ -48,6 +49,7 @@ func (s *Session) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
 	if err != nil {
 		return nil, err
 	}
+	watcher.Admit(budget.From(ctx))
 	return &guardedWatcher{watcher, guard{session: s, allowed: allowed}}, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
@@ -23,7 +24,9 @@ func (s *Session) Txn(ctx context.Context, t kv.Txn, w *kv.Work) (kv.TxnResult, 
 	}
 	allowed := func(s *Session) error { return s.txn(&t) }
 	encode := func() ([]byte, error) { return fsm.EncodeTxn(t, born) }
-	res, err := s.command(ctx, allowed, command{txn: t, body: cmd, encode: encode, big: readsValues(&t)}, txnRepetition(&t), w)
+	res, err := s.r.admitResult(budget.From(ctx), &t, 1, func() (fsm.Result, error) {
+		return s.command(ctx, allowed, command{txn: t, body: cmd, encode: encode, big: readsValues(&t)}, txnRepetition(&t), w)
+	})
 	if got, want := len(res.Txn.Ops), len(t.Branch(res.Txn.Succeeded)); err == nil && got != want {
 		err = fmt.Errorf("the state machine answered %d of %d operations", got, want)
 	}

@@ -8,13 +8,13 @@ var ours = map[string][]string{
 	// The command line. It needs kv for the codes that determine exit codes.
 	"cmd/sett": {"backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/files", "internal/sleep"},
 	// Assembles a node from all other packages.
-	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "backup/schedule", "backup/target", "internal/files", "internal/seldom", "internal/sleep"},
+	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "backup/schedule", "backup/target", "internal/files", "internal/seldom", "internal/sleep", "internal/budget"},
 
 	// Offers the whole store on every node.
-	"replica": {"kv", "fsm", "consensus", "cluster", "peer", "internal/sleep"},
+	"replica": {"kv", "fsm", "consensus", "cluster", "peer", "internal/sleep", "internal/budget"},
 
 	// The API, its client and the configuration. None of them imports another.
-	"httpapi": {"kv", "wire", "backup", "internal/seldom"},
+	"httpapi": {"kv", "wire", "backup", "internal/seldom", "internal/budget"},
 	"client":  {"kv", "wire", "internal/sleep"},
 	"config":  {"kv"},
 	// The types that httpapi and client exchange.
@@ -25,7 +25,7 @@ var ours = map[string][]string{
 	"cluster":   {"kv", "peer", "internal/files", "internal/seldom", "internal/sleep"},
 	"consensus": {"kv", "peer", "internal/seldom", "internal/sleep"},
 
-	"fsm":      {"kv", "engine", "snapshot"},
+	"fsm":      {"kv", "engine", "snapshot", "internal/budget"},
 	"snapshot": {"kv", "engine", "internal/files", "internal/framing"},
 
 	// The format of backup files, the places where they are kept, and scheduled backups.
@@ -39,6 +39,7 @@ var ours = map[string][]string{
 	"engine":             {"internal/badgerkit", "internal/files", "internal/sleep"},
 	"raftstore":          {"internal/badgerkit", "internal/files"},
 	"internal/badgerkit": {"internal/files", "internal/sleep"},
+	"internal/budget":    {"kv"},
 	"internal/files":     {},
 	"internal/seldom":    {},
 	"internal/sleep":     {},

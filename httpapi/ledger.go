@@ -1,0 +1,163 @@
+package httpapi
+
+import (
+	"encoding/binary"
+	"sync"
+	"sync/atomic"
+)
+
+const (
+	// maxLedgerRoom bounds the memory that connections with a valid token take in the HTTP/2 server, beside the requests
+	// that were admitted.
+	maxLedgerRoom = 32 << 20
+	// freeLedgerBytes is how much each of them has beside that, so that others can slow it down but not stop it.
+	freeLedgerBytes = streamBytes + 2*maxFrameBytes
+	// ordinaryHeaderBytes are the headers that streamBytes includes.
+	ordinaryHeaderBytes = 4 << 10
+	// firstWindowBytes is the window with which a connection begins. The server then raises it to windowBytes.
+	firstWindowBytes = 1<<16 - 1
+)
+
+// ledger estimates the memory that one connection holds in the HTTP/2 server. Unlike a stranger's share, it gives memory
+// back: it follows the frames in both directions. It counts streams that the server answers itself, that were refused, or
+// whose last bytes the client doesn't take, and headers, unread bodies and unsent acknowledgements.
+type ledger struct {
+	room *headerRoom
+	// freed has a token after the connection has given memory back.
+	freed chan struct{}
+
+	mu      sync.Mutex
+	streams map[uint32]int // the bytes of the headers of each open stream
+	open    int            // memory of those streams
+	// reset is the memory of the streams that the client has reset. The server may keep them queued until a handler returns.
+	reset    int
+	admitted int   // requests that count for another limit
+	block    int   // encoded bytes of the current headers, if they span frames
+	longest  int   // of such blocks; both decoders keep a buffer of that size
+	received int64 // bytes of bodies
+	returned int64 // sum of the server's window updates
+	unacked  int   // frames
+	out      frameCutter
+	counts   bool // set between begin and end
+	ended    bool
+	taken    atomic.Int64 // from room
+}
+
+func newLedger(room *headerRoom) *ledger {
+	return &ledger{room: room, freed: make(chan struct{}, 1), streams: map[uint32]int{}}
+}
+
+// update calls change with the lock held, and then takes or returns room. l may be nil.
+func (l *ledger) update(change func()) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	change()
+	var need int64
+	if l.counts && !l.ended {
+		unread := l.received - max(0, l.returned-(windowBytes-firstWindowBytes))
+		streams := max(0, l.open+l.reset-l.admitted*streamBytes)
+		need = max(0, int64(streams+2*l.longest+l.unacked*controlBytes)+max(0, unread)-freeLedgerBytes)
+	}
+	more := need - l.taken.Swap(need)
+	if more != 0 {
+		l.room.used.Add(more)
+	}
+	if more < 0 {
+		select {
+		case l.freed <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// fits reports whether the server may have the frames that were counted.
+func (l *ledger) fits() bool { return l.taken.Load() == 0 || l.room.used.Load() <= l.room.most }
+
+// begin starts to take room, and end gives all of it back for good.
+func (l *ledger) begin() { l.update(func() { l.counts = true }) }
+func (l *ledger) end()   { l.update(func() { l.ended = true }) }
+
+// admit stops counting the stream of a request, but not its long headers, until finish is called.
+func (l *ledger) admit() { l.update(func() { l.admitted++ }) }
+
+// finish notes that a handler is about to return.
+func (l *ledger) finish(admitted bool) {
+	l.update(func() {
+		if l.reset = 0; admitted {
+			l.admitted--
+		}
+	})
+}
+
+// streamMemory returns the memory of a stream with so many bytes of decoded headers.
+func streamMemory(headers int) int { return streamBytes + max(0, headers-ordinaryHeaderBytes) }
+
+// receive counts a piece of a frame from the client. headers is the size of the fields that it completes.
+func (l *ledger) receive(p *framePiece, headers int) {
+	l.update(func() {
+		switch p.kind {
+		case frameHeaders, frameContinuation:
+			old, known := l.streams[p.stream]
+			if known {
+				l.open -= streamMemory(old)
+			}
+			l.streams[p.stream] = old + headers
+			l.open += streamMemory(old + headers)
+			if p.kind == frameHeaders && p.at == 0 {
+				l.block = 0
+			}
+			if p.kind == frameContinuation || p.flags&flagEndHeaders == 0 {
+				l.block += len(p.data)
+				l.longest = max(l.longest, l.block)
+			}
+		case frameData:
+			l.received += int64(len(p.data))
+		case frameReset:
+			l.reset += l.closeLocked(p.stream)
+		case frameSettings, framePing:
+			if p.last() && p.flags&flagAck == 0 {
+				l.unacked++
+			}
+		}
+	})
+}
+
+// send follows bytes that the server writes.
+func (l *ledger) send(b []byte) {
+	l.update(func() {
+		for p, ok := l.out.cut(&b); ok; p, ok = l.out.cut(&b) {
+			switch p.kind {
+			case frameData, frameHeaders:
+				if p.last() && p.flags&flagEndStream != 0 {
+					l.closeLocked(p.stream)
+				}
+			case frameReset:
+				l.closeLocked(p.stream)
+			case frameSettings, framePing:
+				if p.last() && p.flags&flagAck != 0 {
+					l.unacked = max(0, l.unacked-1)
+				}
+			case frameWindow:
+				if p.stream == 0 {
+					var increment [4]byte // the frame may be written in pieces
+					copy(increment[min(p.at, len(increment)):], p.data)
+					l.returned += int64(binary.BigEndian.Uint32(increment[:]))
+				}
+			}
+		}
+	})
+}
+
+// closeLocked forgets a stream and returns its memory.
+func (l *ledger) closeLocked(stream uint32) int {
+	headers, known := l.streams[stream]
+	if !known {
+		return 0
+	}
+	delete(l.streams, stream)
+	l.open -= streamMemory(headers)
+	return streamMemory(headers)
+}

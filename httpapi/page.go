@@ -1,0 +1,250 @@
+package httpapi
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"net/http"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+const (
+	// maxPageBytes is the size at which a page ends before its limit. A page of one item may be bigger.
+	maxPageBytes = 8 << 20
+	// checkEvery is the number of results after which a long scan checks its context.
+	checkEvery = 512
+)
+
+// text is JSON that waits to be sent. It is kept in parts, each admitted before it is allocated, and is never copied to grow.
+type text struct {
+	hold  *budget.Hold
+	parts [][]byte
+	bytes int    // of parts
+	buf   []byte // what follows the parts
+	err   error  // of the first part that was not admitted; the text is incomplete then
+}
+
+func (t *text) size() int { return t.bytes + len(t.buf) }
+
+// spill takes the buffer, makes it a part if it is long enough, and returns the buffer to continue with.
+func (t *text) spill(buf []byte) []byte {
+	if t.buf = buf; len(buf) >= pieceBytes {
+		t.cut()
+	}
+	return t.buf
+}
+
+// cut moves the content of buf to a part.
+func (t *text) cut() {
+	if t.err == nil {
+		t.err = t.hold.Keep(int64(len(t.buf)))
+	}
+	if t.err == nil {
+		t.parts = append(t.parts, bytes.Clone(t.buf))
+	}
+	t.bytes += len(t.buf)
+	t.buf = t.buf[:0]
+}
+
+// element begins the next element of a JSON array that is all of t.
+func (t *text) element() []byte {
+	if t.size() == 0 {
+		return t.buf
+	}
+	return append(t.buf, ',')
+}
+
+// appendArray appends a field whose value is the array with the elements in list.
+func (t *text) appendArray(name string, list *text) {
+	t.buf = append(append(append(t.buf, `,"`...), name...), `":[`...)
+	t.cut()
+	t.parts, t.bytes, t.err = append(t.parts, list.parts...), t.bytes+list.bytes, cmp.Or(t.err, list.err)
+	t.buf = append(append(t.buf, list.buf...), ']')
+}
+
+// draft is a page of a listing while it is read.
+type draft struct {
+	l    *listing
+	scan kv.Scan
+	rev  kv.Revision
+	// body is the response up to the last item. prefixes and binary are the elements of common_prefixes and
+	// common_prefixes_base64.
+	body, prefixes, binary text
+	count                  int
+	items                  bool
+	// last is the last result, and next the one after the page, if there is one. Both have only their names.
+	last kv.ScanEntry
+	next *kv.ScanEntry
+	// lone is the only item of a page if its JSON is bigger than a page. It is not in body.
+	lone *kv.Item
+}
+
+// sendPage responds with a page of l. The page is read completely before it is sent, so that an error has its own status.
+func (x *exchange) sendPage(ctx context.Context, l *listing) error {
+	empty := text{hold: &x.hold}
+	p := &draft{l: l, scan: l.rest, body: empty, prefixes: empty, binary: empty}
+	p.scan.KeysOnly = p.scan.KeysOnly || l.countOnly
+	sc, err := x.session.Scan(budget.With(ctx, &x.hold), p.scan, l.opts, &x.work)
+	if err != nil {
+		return err
+	}
+	defer sc.Close()
+	p.rev = sc.Revision()
+	x.setRevision(p.rev)
+
+	began, buf := time.Now(), x.s.buffers.get()
+	p.body.buf = *buf
+	err = p.read(ctx, sc)
+	if err == nil && p.lone != nil {
+		p.next, err = x.after(ctx, p)
+	}
+	p.body.cut()
+	head := len(p.body.parts)
+	p.finish(x.s.clusterID())
+	*buf, p.body.buf = p.body.buf, nil
+	x.s.buffers.put(buf)
+	x.work.Read += time.Since(began)
+	if err := cmp.Or(err, p.body.err); err != nil {
+		return err
+	}
+	if p.lone != nil {
+		return x.writeParts(func(buf []byte, next func([]byte) []byte) []byte {
+			buf = wire.AppendItem(append(buf, bytes.Join(p.body.parts[:head], nil)...), p.lone, next)
+			return append(buf, bytes.TrimSpace(bytes.Join(p.body.parts[head:], nil))...)
+		})
+	}
+	sc.Close()
+	x.hold.Drop()
+	x.Header().Set("Content-Type", "application/json")
+	x.Header().Set("Content-Length", strconv.Itoa(p.body.bytes))
+	x.WriteHeader(http.StatusOK)
+	for i := 0; i < len(p.body.parts) && x.r.Method != http.MethodHead; i++ {
+		if _, err := x.Write(p.body.parts[i]); err != nil {
+			break // the client is gone
+		}
+	}
+	return nil
+}
+
+// read adds the results of sc until the page is full.
+func (p *draft) read(ctx context.Context, sc kv.Scanner) error {
+	p.body.buf = append(strconv.AppendUint(append(p.body.buf, `{"revision":`...), uint64(p.rev), 10), `,"items":[`...)
+	for p.lone == nil && sc.Next() {
+		if p.count%checkEvery == 0 {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+		}
+		if p.l.countOnly {
+			p.count++
+			continue
+		}
+		e := sc.Entry()
+		switch {
+		case p.count < p.l.limit && p.fits(e):
+			p.add(e)
+		case p.count > 0:
+			p.next = new(nameOf(e))
+			return nil
+		default:
+			p.lone = &e.Item
+		}
+		if err := cmp.Or(p.body.err, p.prefixes.err, p.binary.err); err != nil {
+			return err
+		}
+		p.last = nameOf(e)
+		p.count++
+	}
+	return sc.Err()
+}
+
+func nameOf(e *kv.ScanEntry) kv.ScanEntry {
+	return kv.ScanEntry{Item: kv.Item{Key: e.Item.Key}, CommonPrefix: e.CommonPrefix}
+}
+
+// fits reports whether the page stays within maxPageBytes with e.
+func (p *draft) fits(e *kv.ScanEntry) bool {
+	const escaped, names = 6, 256 // the longest form of a byte, and of an item's field names and numbers
+	left, it := maxPageBytes-p.body.size()-p.prefixes.size()-p.binary.size(), &e.Item
+	switch {
+	case escaped*(len(e.CommonPrefix)+len(it.Key)+len(it.ContentType)+len(it.Value))+names <= left:
+		return true
+	case e.CommonPrefix != "":
+		return len(wire.AppendString(nil, e.CommonPrefix)) < left
+	case len(it.Value) >= left:
+		return false
+	}
+	rest := wire.AppendItem(nil, it, func(buf []byte) []byte {
+		left -= len(buf)
+		return buf[:0]
+	})
+	return len(rest) < left
+}
+
+func (p *draft) add(e *kv.ScanEntry) {
+	if e.CommonPrefix != "" {
+		list := &p.prefixes
+		if !utf8.ValidString(e.CommonPrefix) {
+			list = &p.binary
+		}
+		list.spill(wire.AppendString(list.element(), e.CommonPrefix))
+		return
+	}
+	buf := p.body.buf
+	if p.items {
+		buf = append(buf, ',')
+	}
+	p.items = true
+	if p.scan.KeysOnly {
+		p.body.spill(wire.AppendBareItem(buf, &e.Item))
+	} else {
+		p.body.spill(wire.AppendItem(buf, &e.Item, p.body.spill))
+	}
+}
+
+// after returns the result that follows the page, or nil. It uses a scan of its own, because the page's scanner must keep its value.
+func (x *exchange) after(ctx context.Context, p *draft) (*kv.ScanEntry, error) {
+	rest, ok := p.scan.Rest(p.last)
+	if !ok {
+		return nil, nil
+	}
+	opts := p.l.opts
+	rest.KeysOnly, opts.Revision = true, p.rev
+	sc, err := x.session.Scan(ctx, rest, opts, &kv.Work{})
+	if err != nil {
+		return nil, err
+	}
+	defer sc.Close()
+	if !sc.Next() {
+		return nil, sc.Err()
+	}
+	return new(nameOf(sc.Entry())), nil
+}
+
+// finish adds all that follows the items to the parts of body.
+func (p *draft) finish(cluster string) {
+	t := &p.body
+	t.buf = append(t.buf, ']')
+	if p.l.scan.Delimiter != "" && !p.l.countOnly {
+		t.appendArray("common_prefixes", &p.prefixes)
+		if p.binary.size() > 0 {
+			t.appendArray("common_prefixes_base64", &p.binary)
+		}
+	}
+	p.prefixes, p.binary = text{}, text{}
+	t.buf = strconv.AppendInt(append(t.buf, `,"count":`...), int64(p.count), 10)
+	if rest, ok := p.scan.Rest(p.last); p.next != nil && ok {
+		rest = stamped(cluster, p.rev, rest, *p.next)
+		t.buf = append(t.buf, `,"more":true,"next":"`...)
+		t.buf = append(append(t.buf, encodeCursor(p.l, p.rev, rest)...), "\"}\n"...)
+	} else {
+		t.buf = append(t.buf, ",\"more\":false}\n"...)
+	}
+	t.cut()
+}

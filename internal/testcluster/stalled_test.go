@@ -1,0 +1,282 @@
+package testcluster
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+const (
+	stalledKeys       = 24
+	stalledValueBytes = 1 << 20
+	stalledBudget     = 6 << 20
+)
+
+// stalling is a cluster with big values, and clients that take only the first bytes of a response.
+type stalling struct {
+	*Cluster
+	client    *http.Client
+	revisions [stalledKeys]int // of the values
+}
+
+// stalledValue returns a value that differs for each key, and is six times as long in JSON.
+func stalledValue(i int) string {
+	return fmt.Sprintf("%02d", i) + strings.Repeat("\x01", stalledValueBytes-2)
+}
+
+func startStalling(t *testing.T, nodes, keys int) *stalling {
+	t.Helper()
+	s := &stalling{Cluster: StartWith(t, nodes, seedOf(t), func(n *Node) {
+		productionTimeouts(n)
+		n.cfg.MaxInflightBytes = stalledBudget
+	})}
+	out, err := s.Net.Listen(Client, Client+":2")
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The network's buffers are in this process, too. A small window of HTTP/2 keeps them empty.
+	var h2 http.Protocols
+	h2.SetUnencryptedHTTP2(true)
+	s.client = &http.Client{Transport: &http.Transport{
+		DialContext: network{net: s.Net, id: Client, out: out}.DialContext,
+		Protocols:   &h2, HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 32 << 10},
+	}}
+	t.Cleanup(s.client.CloseIdleConnections)
+	for i := range keys {
+		a := s.must(t, s.Leader(), Request{Method: http.MethodPut, Path: fmt.Sprintf("/v1/kv/big/%02d", i), Body: stalledValue(i)})
+		if s.revisions[i], err = strconv.Atoi(a.Header.Get("Sett-Revision")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return s
+}
+
+func (s *stalling) must(t *testing.T, n *Node, r Request) Answer {
+	t.Helper()
+	a, err := s.Do(t.Context(), n, r)
+	if err != nil || a.Status/100 != 2 {
+		t.Fatalf("%s %s: %d %.200s %v", r.Method, r.Path, a.Status, a.Body, err)
+	}
+	return a
+}
+
+// open returns when the headers of the response have arrived. The response stays open until ctx ends.
+func (s *stalling) open(ctx context.Context, t *testing.T, n *Node, r Request) (int, *bufio.Reader) {
+	t.Helper()
+	req, err := http.NewRequestWithContext(ctx, r.Method, "http://"+n.ID+":80"+r.Path, strings.NewReader(r.Body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Header != nil {
+		req.Header = r.Header
+	}
+	resp, err := s.client.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	context.AfterFunc(ctx, func() { _ = resp.Body.Close() })
+	return resp.StatusCode, bufio.NewReader(resp.Body)
+}
+
+// gauge returns the value of a metric, or 0 if the node has none.
+func (s *stalling) gauge(t *testing.T, n *Node, name string) int {
+	t.Helper()
+	_, rest, _ := strings.Cut(string(s.must(t, n, Request{Method: http.MethodGet, Path: "/metrics?name[]=" + name}).Body), "\n"+name+" ")
+	v, _ := strconv.ParseFloat(strings.TrimSpace(rest), 64)
+	return int(v)
+}
+
+func (s *stalling) awaitGauge(t *testing.T, n *Node, name string, want func() int) {
+	t.Helper()
+	s.Await(20*time.Second, name, func() error {
+		if got, want := s.gauge(t, n, name), want(); got != want {
+			return fmt.Errorf("it is %d, want %d", got, want)
+		}
+		return nil
+	})
+}
+
+// hog fills the memory for big responses of n until free is called.
+func (s *stalling) hog(t *testing.T, n *Node) (free func()) {
+	t.Helper()
+	ctx, free := context.WithCancel(t.Context())
+	for range stalledKeys {
+		if status, _ := s.open(ctx, t, n, Request{Method: http.MethodGet, Path: "/v1/kv/big/00"}); status != http.StatusOK {
+			return free
+		}
+	}
+	t.Fatal("no get was refused")
+	return free
+}
+
+func liveHeap() int {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.GC() // empties the pools
+	runtime.ReadMemStats(&m)
+	return int(m.HeapAlloc)
+}
+
+// heapGrowth returns how much the live heap has grown. It measures again for a while if that is more than want, because the
+// stores take memory for a moment when they flush or merge. A stalled client is given up much later.
+func heapGrowth(before, want int) int {
+	for began := time.Now(); ; {
+		if took := liveHeap() - before; took <= want || time.Since(began) > 3*time.Second {
+			return took
+		}
+	}
+}
+
+// TestStalledReadersTakeBoundedMemory: on each path, clients ask for different big values and then read nothing. The node's
+// memory stays near its budget, and writes and small reads go on.
+func TestStalledReadersTakeBoundedMemory(t *testing.T) {
+	s := startStalling(t, 1, stalledKeys)
+	n := s.Nodes[0]
+	get := func(path, accept string) Request {
+		return Request{Method: http.MethodGet, Path: path, Header: http.Header{"Accept": {accept}}}
+	}
+	txn := func(ops string) Request {
+		return Request{Method: http.MethodPost, Path: "/v1/txn", Body: `{"then":[` + ops + `]}`}
+	}
+	for name, request := range map[string]func(key string, rev int) Request{
+		"get":     func(k string, _ int) Request { return get("/v1/kv/"+k, "application/json") },
+		"history": func(k string, rev int) Request { return get(fmt.Sprint("/v1/kv/", k, "?revision=", rev), "*/*") },
+		"page":    func(k string, _ int) Request { return get("/v1/kv?prefix="+k, "*/*") },
+		"stream":  func(k string, _ int) Request { return get("/v1/kv?prefix="+k, "application/x-ndjson") },
+		"watch":   func(k string, rev int) Request { return get(fmt.Sprint("/v1/watch?key=", k, "&from=", rev), "*/*") },
+		"read":    func(k string, _ int) Request { return txn(`{"get":{"key":"` + k + `"}}`) },
+		"write": func(k string, _ int) Request {
+			return txn(`{"put":{"key":"w","value":""}},{"get":{"key":"` + k + `"}}`)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx, hangUp := context.WithCancel(t.Context())
+			var readers sync.WaitGroup
+			defer s.awaitGauge(t, n, "sett_response_bytes", func() int { return 0 })
+			defer readers.Wait()
+			defer hangUp()
+			var empty atomic.Int64 // responses that have no byte yet
+			before, served := liveHeap(), 0
+			for i := range stalledKeys {
+				status, body := s.open(ctx, t, n, request(fmt.Sprintf("big/%02d", i), s.revisions[i]))
+				if status == http.StatusOK {
+					served++
+					empty.Add(1)
+					readers.Go(func() {
+						_, _ = body.ReadByte() // it fails at the end of the test if the response waits
+						empty.Add(-1)
+					})
+				} else if status != http.StatusTooManyRequests {
+					t.Fatalf("status %d", status)
+				}
+			}
+			s.awaitGauge(t, n, "sett_responses_waiting", func() int { return int(empty.Load()) })
+			took := heapGrowth(before, 3*stalledBudget)
+			t.Logf("%d responses, %d of which wait, take %d KiB", served, empty.Load(), took>>10)
+			if served == 0 || took > 3*stalledBudget {
+				t.Error("want some responses, and less memory")
+			}
+			s.must(t, n, Request{Method: http.MethodPut, Path: "/v1/kv/other", Body: strings.Repeat("v", 100<<10)})
+			s.must(t, n, get("/v1/kv/other", "application/json"))
+			s.must(t, n, get("/v1/kv?keys_only=1", "*/*"))
+		})
+	}
+}
+
+// TestPageOfABigValueIsNotBuiltWhole: a page with one value whose JSON is longer than a page costs about the value.
+func TestPageOfABigValueIsNotBuiltWhole(t *testing.T) {
+	const size = 4 << 20
+	s := startStalling(t, 1, 0)
+	n := s.Nodes[0]
+	s.must(t, n, Request{Method: http.MethodPut, Path: "/v1/kv/docs/big", Body: string(make([]byte, size))})
+	before := liveHeap()
+	ctx, hangUp := context.WithCancel(t.Context())
+	defer hangUp()
+	status, body := s.open(ctx, t, n, Request{Method: http.MethodGet, Path: "/v1/kv?prefix=docs/"})
+	if took := heapGrowth(before, 3*size); status != http.StatusOK || took > 3*size {
+		t.Errorf("status %d, %d KiB", status, took>>10)
+	}
+	page, err := io.ReadAll(body)
+	if text := string(page); err != nil || strings.Count(text, `\u0000`) != size || !strings.HasSuffix(text, `}],"count":1,"more":false}`+"\n") {
+		t.Errorf("%d bytes that end with %q: %v", len(text), text[max(0, len(text)-100):], err)
+	}
+}
+
+// TestLongResponsesWaitForMemory: responses that have begun, and a restore, wait while stalled clients hold all memory,
+// and then complete.
+func TestLongResponsesWaitForMemory(t *testing.T) {
+	s := startStalling(t, 1, 2)
+	n := s.Nodes[0]
+	s.must(t, n, Request{Method: http.MethodPut, Path: "/v1/kv/bigger", Body: strings.Repeat("b", 3<<20)})
+	waits := func(t *testing.T, begin func()) {
+		t.Helper()
+		s.awaitGauge(t, n, "sett_response_bytes", func() int { return 0 })
+		defer s.hog(t, n)()
+		begin()
+		s.awaitGauge(t, n, "sett_responses_waiting", func() int { return 1 })
+	}
+	since := strconv.Itoa(s.revisions[0])
+	for name, r := range map[string]Request{
+		"stream":  {Path: "/v1/kv?prefix=big/", Header: http.Header{"Accept": {"application/x-ndjson"}}},
+		"watch":   {Path: "/v1/watch?key=big/00&from=" + since},
+		"backup":  {Path: "/v1/snapshot"},
+		"changes": {Path: "/v1/snapshot?since=" + since},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var body *bufio.Reader
+			waits(t, func() { _, body = s.open(t.Context(), t, n, r) })
+			read := func() ([]byte, error) { return io.ReadAll(body) }
+			if name == "watch" {
+				read = func() ([]byte, error) { return body.ReadBytes('\n') }
+			}
+			if got, err := read(); err != nil || len(got) < stalledValueBytes {
+				t.Errorf("%d bytes: %v", len(got), err)
+			}
+		})
+	}
+	file := string(s.must(t, n, Request{Method: http.MethodGet, Path: "/v1/snapshot"}).Body)
+	var restore sync.WaitGroup
+	defer restore.Wait()
+	waits(t, func() {
+		restore.Go(func() {
+			if a, err := s.Do(t.Context(), n, Request{Method: http.MethodPut, Path: "/v1/snapshot", Body: file}); err != nil || a.Status != http.StatusOK {
+				t.Errorf("restore: %d %s %v", a.Status, a.Body, err)
+			}
+		})
+	})
+}
+
+// TestResultsBetweenNodesAreAdmitted: a write that would return a big value is refused, and not applied, if either the
+// follower or the leader has no memory for its result.
+func TestResultsBetweenNodesAreAdmitted(t *testing.T) {
+	s := startStalling(t, 2, 1)
+	leader, follower := s.Leader(), s.Nodes[0]
+	if follower == leader {
+		follower = s.Nodes[1]
+	}
+	write := Request{Method: http.MethodPost, Path: "/v1/txn", Body: `{"then":[{"incr":{"key":"n"}},{"get":{"key":"big/00"}}]}`}
+	for _, full := range []*Node{leader, follower} {
+		free := s.hog(t, full)
+		if a, err := s.Do(t.Context(), follower, write); err != nil || a.Status != http.StatusTooManyRequests {
+			t.Errorf("%s has no memory: %d %.200s %v", full.ID, a.Status, a.Body, err)
+		}
+		put(t, s.Cluster, follower, "small", "v")
+		free()
+		s.awaitGauge(t, full, "sett_response_bytes", func() int { return 0 })
+	}
+	if a := s.must(t, follower, write); !strings.Contains(string(a.Body), `{"incr":{"value":1}}`) {
+		t.Errorf("%.200s", a.Body)
+	}
+	for _, n := range s.Nodes {
+		s.awaitGauge(t, n, "sett_response_bytes", func() int { return 0 })
+	}
+}

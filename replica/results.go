@@ -1,0 +1,53 @@
+package replica
+
+import (
+	"context"
+	"errors"
+
+	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/peer"
+)
+
+// resultCopies is how many times a result is in memory while it passes between two nodes: decoded and encoded.
+const resultCopies = 2
+
+// admitResult calls execute, which applies t, after h has admitted the items that t is expected to return. The state
+// machine can't ask the budget, because it must never wait and must decide alike on all nodes. So the estimate comes from
+// this node's data. If the result is bigger and finds no memory, it is dropped. copies is the number of copies that stay.
+func (r *Replica) admitResult(h *budget.Hold, t *kv.Txn, copies int64, execute func() (fsm.Result, error)) (fsm.Result, error) {
+	if h == nil || !readsValues(t) {
+		return execute()
+	}
+	// A node that can't read its data at the moment can still pass a write on.
+	expected, err := r.fsm.ReturnedBytes(t)
+	if errors.Is(err, kv.ErrCorruption) {
+		e := *kv.AsError(err)
+		e.Outcome = kv.OutcomeNotApplied
+		return fsm.Result{}, &e
+	}
+	if err := h.Resize(resultCopies * expected); err != nil {
+		return fsm.Result{}, err
+	}
+	res, err := execute()
+	if h.Resize(copies*res.ItemBytes()) != nil {
+		return fsm.Result{}, kv.Unknown(nil,
+			"the write was decided, but its response was dropped because there was no memory for it; read the keys, or repeat the write with its idempotency key")
+	}
+	return res, err
+}
+
+// answerCommand proposes the command of another node. Its result counts for the budget until it has been sent.
+func (r *Replica) answerCommand(ctx context.Context, c command) (a peer.Answer, err error) {
+	var h *budget.Hold
+	if r.cfg.Budget != nil && readsValues(&c.txn) {
+		h = new(r.cfg.Budget.Hold(""))
+		a.Sent = h.Release
+	}
+	res, err := r.admitResult(h, &c.txn, resultCopies, func() (fsm.Result, error) { return r.propose(ctx, c, &a.Work) })
+	if err == nil {
+		a.Result = fsm.EncodeResult(&res)
+	}
+	return a, err
+}

@@ -50,11 +50,13 @@ const (
 )
 
 // Policy says what its tokens may do. Whatever it does not allow is forbidden.
+//
+// The JSON names of Policy, Rule and Token are part of the log and of the data store, and must never change.
 type Policy struct {
-	Name  string
-	Rules []Rule
+	Name  string `json:"Name"`
+	Rules []Rule `json:"Rules"`
 	// Cluster lists rights on the cluster.
-	Cluster []Right
+	Cluster []Right `json:"Cluster"`
 	// granted is made of Rules, or nil if the policy was not decoded from JSON.
 	granted grants
 }
@@ -78,8 +80,8 @@ type Rule struct {
 
 // ruleJSON has the prefix as bytes, because a text in JSON can't hold every key.
 type ruleJSON struct {
-	Prefix []byte
-	Rights []Right
+	Prefix []byte  `json:"Prefix"`
+	Rights []Right `json:"Rights"`
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -99,10 +101,10 @@ func (r *Rule) UnmarshalJSON(b []byte) error {
 
 // Token is the entry of a token. The token itself is known only to its bearer.
 type Token struct {
-	Name      string
-	Policy    string
-	Hash      [sha256.Size]byte
-	ExpiresAt time.Time // cluster time; zero means never
+	Name      string            `json:"Name"`
+	Policy    string            `json:"Policy"`
+	Hash      [sha256.Size]byte `json:"Hash"`
+	ExpiresAt time.Time         `json:"ExpiresAt"` // cluster time; zero means never
 }
 
 // AccessChange changes who may do what. The fields that are set are applied in their order, all or none.

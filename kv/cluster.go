@@ -57,12 +57,14 @@ type ClusterInfo struct {
 
 // ClusterSettings are the settings whose effect a client can observe. They are replicated
 // and equal on every node. Sizes are in bytes. HistoryRetentionBytes 0 means no bound.
+//
+// The JSON names are part of the log and of the data store, and must never change.
 type ClusterSettings struct {
-	HistoryRetention      time.Duration
-	HistoryRetentionBytes uint64
-	MaxKeyBytes           uint64
-	MaxValueBytes         uint64
-	MaxRequestBytes       uint64
+	HistoryRetention      time.Duration `json:"HistoryRetention"`
+	HistoryRetentionBytes uint64        `json:"HistoryRetentionBytes"`
+	MaxKeyBytes           uint64        `json:"MaxKeyBytes"`
+	MaxValueBytes         uint64        `json:"MaxValueBytes"`
+	MaxRequestBytes       uint64        `json:"MaxRequestBytes"`
 }
 
 // SettingsChange changes the cluster settings whose fields are not nil.

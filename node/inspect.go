@@ -49,8 +49,16 @@ func Inspect(out io.Writer, dir string, what Inspection) error {
 	return errors.Join(f.print(w, what), w.Flush())
 }
 
-// lockStopped locks the data folder of a stopped node. It creates no lock file if there is none.
+// lockStopped checks the format of the data folder of a stopped node, and locks the folder.
 func lockStopped(dir string) (*folder, error) {
+	if err := checkFormat(dir); err != nil {
+		return nil, err
+	}
+	return lockExisting(dir)
+}
+
+// lockExisting locks a data folder. It creates no lock file if there is none.
+func lockExisting(dir string) (*folder, error) {
 	f := &folder{dir: dir}
 	f.lock = flock.New(f.path(lockName), flock.SetFlag(os.O_RDONLY))
 	switch ok, err := f.lock.TryLock(); {
@@ -64,13 +72,6 @@ func lockStopped(dir string) (*folder, error) {
 
 // recover opens and closes the databases as a start of the node does.
 func (f *folder) recover(keys [][]byte) error {
-	st, err := cluster.OpenState(f.dir)
-	if err != nil {
-		return err
-	}
-	if err := fsm.CheckLevel(st.FeatureLevel()); err != nil {
-		return err
-	}
 	logs, err := raftstore.Open(raftstore.Config{Dir: f.path(raftName), EncryptionKeys: keys, MinFreeBytes: minFreeBytes, OnFatal: func(error) {}})
 	if err != nil {
 		return err

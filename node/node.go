@@ -116,6 +116,9 @@ func Open(ctx context.Context, cfg config.Config, opts Options) (*Node, error) {
 func RecoveryToken(secret []byte) (string, error) { return peer.RecoveryToken(secret) }
 
 func (n *Node) open(ctx context.Context) (err error) {
+	if err := checkFormat(n.cfg.DataDir); err != nil {
+		return err
+	}
 	if n.folder, err = openFolder(n.cfg.DataDir); err != nil {
 		return err
 	}

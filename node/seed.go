@@ -20,6 +20,9 @@ const seedName = "restoring"
 // If Seed fails, the folder stays empty.
 func Seed(ctx context.Context, cfg config.Config, opts Options, b kv.BackupFiles) (res kv.Restored, err error) {
 	dir := cfg.DataDir
+	if err := checkFormat(dir); err != nil {
+		return res, err
+	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return res, fmt.Errorf("create data folder: %w", err)
 	}

@@ -67,8 +67,8 @@ func (n *Node) openStores(ctx context.Context) error {
 	if n.state, err = cluster.OpenState(n.folder.dir); err != nil {
 		return err
 	}
-	// This check must come before any change in the folder, which may hold formats that this version doesn't know.
-	if err := fsm.CheckLevel(n.state.FeatureLevel()); err != nil {
+	// A file that was unreadable at the first check may tell another format now.
+	if err := checkFormat(n.folder.dir); err != nil {
 		return err
 	}
 	if err := n.folder.diverged(); err != nil {
@@ -142,7 +142,7 @@ func (n *Node) openStores(ctx context.Context) error {
 // claimLog writes this server's id beside its votes. It fails if the votes belong to another server, for example because
 // a volume or a copy has brought back an older folder. This server's own votes are then missing.
 func (n *Node) claimLog() error {
-	key := []byte("ServerID")
+	key := []byte(ownerKey)
 	owner, err := n.logs.Stable().Get(key)
 	if errors.Is(err, raftstore.ErrNotFound) {
 		return n.logs.Stable().Set(key, []byte(n.identity.ServerID))
@@ -175,7 +175,7 @@ func (n *Node) verify(ctx context.Context) error {
 func (n *Node) reconcileLog() error {
 	label, labelled := n.store.Label()
 	first, last := n.logs.Bounds()
-	current, err := n.logs.Stable().GetUint64([]byte("CurrentTerm"))
+	current, err := n.logs.Stable().GetUint64([]byte(termKey))
 	if err != nil && err.Error() != raftstore.ErrNotFound.Error() {
 		return fmt.Errorf("read the current term: %w", err)
 	}

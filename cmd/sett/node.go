@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"log/slog"
 
 	"github.com/spf13/cobra"
 
@@ -14,8 +16,20 @@ func (a *app) nodeCommand() *cobra.Command {
 	var keyFile string
 	cmd.PersistentFlags().Var((*nonEmpty)(&keyFile), "encryption-key-file", "the file of the node's badger.encryption_key_file, if its data is encrypted")
 	keys := func() ([][]byte, error) { return config.ReadKeyFile(keyFile) }
-	cmd.AddCommand(a.nodeInspectCommand(keys), a.nodeRecoverCommand(keys), a.nodeRestoreCommand(&keyFile))
+	cmd.AddCommand(a.nodeInspectCommand(keys), a.nodeRecoverCommand(keys), a.nodeRestoreCommand(&keyFile), a.nodeUpgradeCommand(&keyFile))
 	return cmd
+}
+
+// offlineConfig returns the settings and options of a command that writes a new data folder. cmd has the flags of sett serve.
+func (a *app) offlineConfig(cmd *cobra.Command, keyFile string) (config.Config, node.Options, error) {
+	loaded, err := config.Load(config.Sources{Flags: cmd.Flags(), Environ: a.environ})
+	if err != nil {
+		return config.Config{}, node.Options{}, usagef("%w", err)
+	}
+	cfg := loaded.Config
+	cfg.LogLevel = max(cfg.LogLevel, slog.LevelError)
+	cfg.Badger.EncryptionKeyFile = cmp.Or(keyFile, cfg.Badger.EncryptionKeyFile)
+	return cfg, node.Options{Logger: newLogger(a.err, cfg), Version: buildVersion(), Exit: a.fatal}, nil
 }
 
 func (a *app) nodeInspectCommand(keys func() ([][]byte, error)) *cobra.Command {

@@ -1,9 +1,7 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
-	"log/slog"
 
 	"github.com/spf13/cobra"
 
@@ -28,18 +26,14 @@ Give the node's --id too: it is kept in the folder.`,
 	config.AddFlags(cmd.Flags())
 	secrets.add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		loaded, err := config.Load(config.Sources{Flags: cmd.Flags(), Environ: a.environ})
+		cfg, opts, err := a.offlineConfig(cmd, *keyFile)
 		if err != nil {
-			return usagef("%w", err)
+			return err
 		}
 		secret, err := secrets.secret()
 		if err != nil {
 			return err
 		}
-		cfg := loaded.Config
-		cfg.LogLevel = max(cfg.LogLevel, slog.LevelError)
-		cfg.Badger.EncryptionKeyFile = cmp.Or(*keyFile, cfg.Badger.EncryptionKeyFile)
-		opts := node.Options{Logger: newLogger(a.err, cfg), Version: buildVersion(), Exit: a.fatal}
 		r := restore{paths: args, secret: secret}
 		return r.read(func(b kv.BackupFiles) error {
 			res, err := node.Seed(cmd.Context(), cfg, opts, b)

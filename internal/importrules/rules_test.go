@@ -8,7 +8,7 @@ var ours = map[string][]string{
 	// The command line. It needs kv for the codes that determine exit codes.
 	"cmd/sett": {"backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/files", "internal/sleep"},
 	// Assembles a node from all other packages.
-	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "backup/schedule", "backup/target", "internal/files", "internal/seldom", "internal/sleep", "internal/budget"},
+	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "backup/schedule", "backup/target", "internal/files", "internal/format1", "internal/seldom", "internal/sleep", "internal/budget"},
 
 	// Offers the whole store on every node.
 	"replica": {"kv", "fsm", "consensus", "cluster", "peer", "internal/sleep", "internal/budget"},
@@ -27,6 +27,9 @@ var ours = map[string][]string{
 
 	"fsm":      {"kv", "engine", "snapshot", "internal/budget"},
 	"snapshot": {"kv", "engine", "internal/files", "internal/framing"},
+
+	// Reads data folders of format 1, for sett node upgrade.
+	"internal/format1": {"kv", "snapshot", "internal/badgerkit"},
 
 	// The format of backup files, the places where they are kept, and scheduled backups.
 	"backup":           {"kv", "internal/framing"},
@@ -55,6 +58,7 @@ var ours = map[string][]string{
 
 	// Tests that use Sett as a user does, and their tools.
 	"internal/blackbox":    {"internal/sleep"},
+	"internal/compat":      {"internal/blackbox"},
 	"internal/faulttest":   {"client", "internal/blackbox", "internal/histories"},
 	"internal/faultdisk":   {"internal/sleep"},
 	"internal/soak":        {"internal/blackbox", "internal/faultdisk", "internal/histories", "internal/sleep"},
@@ -96,11 +100,11 @@ const everywhere = "*"
 // library that is not listed is forbidden.
 var doors = map[string]map[string]reach{
 	"github.com/hashicorp/raft": {
-		"raftstore": anywhere, "consensus": anywhere, "fsm": oneFile, "snapshot": oneFile, "internal/testcluster": inTests,
+		"raftstore": anywhere, "consensus": anywhere, "fsm": oneFile, "snapshot": oneFile, "internal/format1": oneFile, "node": inTests, "internal/testcluster": inTests,
 	},
-	"github.com/BBVA/raft-badger": {"raftstore": anywhere},
+	"github.com/BBVA/raft-badger": {"raftstore": anywhere, "internal/format1": oneFile},
 	"github.com/dgraph-io/badger/v2": {
-		"engine": anywhere, "raftstore": anywhere, "internal/badgerkit": anywhere, "backup": inTests, "internal/framing": inTests,
+		"engine": anywhere, "raftstore": anywhere, "internal/badgerkit": anywhere, "internal/format1": anywhere, "backup": inTests, "internal/framing": inTests,
 	},
 	"github.com/golang/snappy":           {"internal/badgerkit": oneFile},
 	"github.com/dgraph-io/ristretto/z":   {"internal/badgerkit": oneFile},
@@ -109,7 +113,7 @@ var doors = map[string]map[string]reach{
 	"github.com/gorilla/mux":             {"httpapi": anywhere},
 	"golang.org/x/net/http2/hpack":       {"httpapi": oneFile},
 	"github.com/go-json-experiment/json": {"wire": anywhere},
-	"go.yaml.in/yaml":                    {"config": anywhere},
+	"go.yaml.in/yaml":                    {"config": anywhere, "internal/compat": inTests},
 	"github.com/spf13/pflag":             {"config": anywhere},
 	"github.com/spf13/cobra":             {"cmd/sett": anywhere},
 
@@ -126,7 +130,7 @@ var doors = map[string]map[string]reach{
 	"golang.org/x/sync/semaphore":           {"replica": anywhere},
 	"golang.org/x/sys":                      {"peer": oneFile, "internal/badgerkit": anywhere, "internal/faulttest": oneFile, "internal/faultdisk": oneFile, "internal/soak": anywhere},
 	"github.com/klauspost/compress":         {"backup": oneFile, "internal/badgerkit": oneFile},
-	"filippo.io/age":                        {"backup": oneFile},
+	"filippo.io/age":                        {"backup": oneFile, "internal/compat": inTests},
 	"github.com/schollz/progressbar":        {"cmd/sett": oneFile},
 	"github.com/KimMachineGun/automemlimit": {"cmd/sett": oneFile},
 	"github.com/minio/minio-go":             {"backup/target": oneFile},

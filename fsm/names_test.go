@@ -1,0 +1,68 @@
+package fsm
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/kv"
+)
+
+// loggedAsJSON returns a value of each type that is stored as JSON in the log or the data store, with all fields set.
+func loggedAsJSON() []any {
+	settings := kv.ClusterSettings{HistoryRetention: time.Hour, HistoryRetentionBytes: 1, MaxKeyBytes: 2, MaxValueBytes: 3, MaxRequestBytes: 4}
+	policy := kv.Policy{Name: "shop", Rules: []kv.Rule{{Prefix: "a/\xff", Rights: []kv.Right{kv.RightRead, kv.RightWrite, kv.RightDelete, kv.RightWatch}}},
+		Cluster: []kv.Right{kv.RightMembers, kv.RightSnapshots, kv.RightAuth, kv.RightDebug}}
+	token := kv.Token{Name: "till", Policy: "shop", Hash: [32]byte{1, 2, 3}, ExpiresAt: timeOf(1_700_000_000_123)}
+	return []any{
+		settings, policy, token,
+		initCommand{ClusterID: "c-1", ClusterName: "sett", Settings: settings},
+		kv.SettingsChange{
+			HistoryRetention: &settings.HistoryRetention, HistoryRetentionBytes: &settings.HistoryRetentionBytes,
+			MaxKeyBytes: &settings.MaxKeyBytes, MaxValueBytes: &settings.MaxValueBytes, MaxRequestBytes: &settings.MaxRequestBytes,
+		},
+		kv.AccessChange{SetPolicy: &policy, DropPolicy: "p", SetToken: &token, DropToken: "t", Enable: true},
+		kv.MemberRecord{ServerID: "s-1", ID: "n1", HTTPAddr: "h:1", GossipAddr: "h:2", Nonvoter: true, Removed: true},
+		kv.Quota{Keys: 1, Bytes: 2},
+		accessJSON{Enabled: true},
+		clusterJSON{ID: "c-1", Name: "sett"},
+		pin{ID: "pin-7-1", Revision: 3, Expires: 4, Made: [2]uint64{7, 1}},
+		restored{ID: 1, Revision: 2, Keys: 3, SHA256: [32]byte{4}, Repeated: true},
+	}
+}
+
+// Nodes reject a JSON name that they don't know. So a new or changed name needs a feature level.
+func TestJSONNamesAreGolden(t *testing.T) {
+	var out bytes.Buffer
+	for _, v := range loggedAsJSON() {
+		text, back := encodeJSON(v), reflect.New(reflect.TypeOf(v)).Interface()
+		if err := decodeJSON(text, back); err != nil || !bytes.Equal(encodeJSON(back), text) {
+			t.Errorf("%s was decoded as %+v: %v", text, back, err)
+		}
+		fmt.Fprintf(&out, "%T: %s\n", v, text)
+	}
+	path := filepath.Join("testdata", "names.golden")
+	if *update {
+		if err := os.WriteFile(path, out.Bytes(), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want, err := os.ReadFile(path); err != nil || !bytes.Equal(out.Bytes(), want) {
+		t.Errorf("the JSON is\n%s\nand was\n%s\n%v", out.Bytes(), want, err)
+	}
+}
+
+// Without a tag, a new name of a Go field would change the format. A field that is not set would escape the golden file.
+func TestLoggedFieldsAreTaggedAndSet(t *testing.T) {
+	for _, value := range loggedAsJSON() {
+		for field, v := range reflect.ValueOf(value).Fields() {
+			if field.IsExported() && (field.Tag.Get("json") == "" || v.IsZero()) {
+				t.Errorf("the field %s of %T has no JSON name, or is not set in loggedAsJSON", field.Name, value)
+			}
+		}
+	}
+}

@@ -1,0 +1,11 @@
+// Package compat tests this version of Sett against earlier ones, which it builds from the git history. It has only tests,
+// and they run only if the environment variable SETT_COMPAT is 1.
+//
+//   - Everything that a program could use at commit de6367c still exists: the exported Go API, commands, flags, settings,
+//     exit codes, routes, fields and metrics.
+//   - A cluster of that commit is upgraded node by node under load, and its backups can be restored.
+//   - sett node upgrade converts a data folder of commit 7fe84ff.
+//
+// The tests need git, tar and a clone with the whole history. SETT_COMPAT_BINARY names a binary that they use instead of
+// building this version.
+package compat

@@ -1,0 +1,100 @@
+package format1
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	badger "github.com/dgraph-io/badger/v2"
+
+	"github.com/settkv/sett/internal/badgerkit"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/snapshot"
+)
+
+// version is the first byte of an entry, a record, the head of a revision, and the state in a label.
+const version = 1
+
+// Folder is an open data folder. It implements kv.Backup: it iterates over all keys at the newest revision, in their
+// order, and holds one value in memory. The header's CreatedAt is the cluster time.
+type Folder struct {
+	// ClusterName and Settings are zero if the cluster never had a leader.
+	ClusterName string
+	Settings    kv.ClusterSettings
+	// Unapplied is the number of puts and deletes that the log has and the data lacks. The node can't know whether they
+	// were committed. Other kinds of write are not counted, because they may have been applied without changing a key.
+	Unapplied int
+
+	*records
+	clock uint64 // cluster time in milliseconds
+}
+
+// Open opens the data folder dir read-only and verifies the checksums of all its tables. The node must have stopped
+// cleanly, and the caller must hold the folder's lock.
+func Open(ctx context.Context, dir string, log *slog.Logger) (*Folder, error) {
+	state := filepath.Join(dir, "state")
+	label, _, err := snapshot.PeekLabel(state) // it verifies CURRENT too
+	if err != nil {
+		return nil, err
+	}
+	current, err := os.ReadFile(filepath.Join(state, "CURRENT"))
+	if err != nil {
+		return nil, err
+	}
+	fields := strings.Fields(string(current)) // magic, version, generation, checksum
+	if len(fields) != 4 {
+		return nil, corrupt("%s names no generation", filepath.Join(state, "CURRENT"))
+	}
+	opt, err := verified(ctx, filepath.Join(state, fields[2], "db"), log)
+	if err != nil {
+		return nil, err
+	}
+	f := &Folder{}
+	if f.records, err = openRecords(opt); err != nil {
+		return nil, err
+	}
+	// Format 1 has the label's revision where format 2 has Applied.
+	if uint64(f.head.revision) < label.Applied {
+		err = corrupt("the data ends at revision %d, but the newest snapshot has revision %d", f.head.revision, label.Applied)
+	}
+	if err == nil {
+		opt, err = verified(ctx, filepath.Join(dir, "raft", "log"), log)
+	}
+	if err == nil {
+		err = f.replay(opt, label)
+	}
+	if err != nil {
+		f.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
+// Header implements kv.Backup.
+func (f *Folder) Header() kv.BackupHeader {
+	return kv.BackupHeader{CreatedAt: time.UnixMilli(int64(f.clock)).UTC(), Revision: f.head.revision, Keys: f.head.keys}
+}
+
+// verified verifies all tables of the database in dir, and returns the options that open it read-only. Badger itself
+// would skip a corrupt block without an error.
+func verified(ctx context.Context, dir string, log *slog.Logger) (badger.Options, error) {
+	const memTableBytes, stepBytes = 8 << 20, 8 << 20
+	opt, err := badgerkit.ReadOnly(badgerkit.BaseOptions(dir, memTableBytes, badgerkit.Logger(log, "format-1")), nil)
+	if err == nil {
+		err = badgerkit.CheckTables(dir, badgerkit.WasCleanClose(dir))
+	}
+	tables := badgerkit.NewTableScrub(opt)
+	for read := 1; err == nil && read > 0; err = errors.Join(err, ctx.Err()) {
+		read, err = tables.Next(stepBytes)
+	}
+	return opt, err
+}
+
+func corrupt(format string, args ...any) error {
+	return kv.Errorf(kv.CodeCorruption, "the data is corrupt: %s", fmt.Sprintf(format, args...))
+}

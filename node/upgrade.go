@@ -1,0 +1,199 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/format1"
+	"github.com/settkv/sett/kv"
+)
+
+// The folders within a data folder that Upgrade uses. Each is a whole data folder.
+const (
+	upgradeName = "upgrading" // the new data, while it is built
+	formerName  = "format-1"  // the old data, after the upgrade
+)
+
+// UpgradeOptions configure Upgrade.
+type UpgradeOptions struct {
+	Options
+	// DiscardUnapplied allows the upgrade of a folder whose log has writes that its data lacks. These writes are lost.
+	DiscardUnapplied bool
+}
+
+// Upgraded is the result of Upgrade.
+type Upgraded struct {
+	// ID is the id of the node.
+	ID string
+	// Converted is false if the data had been converted before. The fields below are then zero.
+	Converted bool
+	Keys      uint64
+	// Revision is the newest revision of the old data. The upgrade itself takes the next one.
+	Revision kv.Revision
+	// Former is the folder that holds the old data. The version that wrote the data can use it as its data folder.
+	Former string
+	// Notes tell the operator what was not kept, or is left to do.
+	Notes []string
+}
+
+// Upgrade converts the data folder of cfg from format 1 into that of a new cluster of one. The node must have stopped
+// cleanly. Upgrade keeps the node's id, the cluster's name and settings, and every key with its attributes and revisions.
+// The history counts as compacted. Of cfg it uses the settings of Badger, which may turn on encryption.
+//
+// The old data stays usable until the new data is complete, and is never deleted. After a crash, Upgrade can be repeated.
+// It changes nothing in a folder that has the current format.
+func Upgrade(ctx context.Context, cfg config.Config, opts UpgradeOptions) (res Upgraded, err error) {
+	f, err := lockExisting(cfg.DataDir)
+	if err != nil {
+		return res, err
+	}
+	defer func() { err = errors.Join(err, f.close()) }()
+	switch err := checkFormat(f.dir); {
+	case errors.Is(err, errFormat1):
+		if res, err = f.convert(ctx, cfg, opts); err != nil {
+			return res, err
+		}
+	case err != nil && !errors.Is(err, errInterrupted):
+		return res, err
+	}
+	if res.Converted || f.switching() {
+		for _, step := range f.switchSteps() {
+			if err := step(); err != nil {
+				return res, fmt.Errorf("put the new data in place: %w; run sett node upgrade again", err)
+			}
+		}
+	}
+	id, err := f.readIdentity()
+	if err != nil {
+		return res, err
+	}
+	res.ID = id.ID
+	if f.has(upgradeName, stateName) { // not a remainder of the switch, so it may be the only copy of some data
+		return res, nil
+	}
+	return res, os.RemoveAll(f.path(upgradeName))
+}
+
+// convert builds the new data in the folder upgradeName. It changes nothing else, and removes that folder if it fails.
+func (f *folder) convert(ctx context.Context, cfg config.Config, opts UpgradeOptions) (res Upgraded, err error) {
+	id, err := f.readIdentity()
+	if err == nil {
+		err = f.checkConvertible(id)
+	}
+	if err != nil {
+		return res, err
+	}
+	old, err := format1.Open(ctx, f.dir, opts.Logger)
+	if err != nil {
+		return res, fmt.Errorf("read data folder %s: %w", f.dir, err)
+	}
+	defer old.Close()
+	res = Upgraded{Converted: true, Revision: old.Header().Revision, Former: f.path(formerName)}
+	if old.Unapplied > 0 {
+		if !opts.DiscardUnapplied {
+			return Upgraded{}, fmt.Errorf("the log of data folder %s has writes that this node has not applied (at least %d), and other nodes may have acknowledged them: "+
+				"run the cluster with the old version and without clients until all nodes have the same revision, or upgrade another node; "+
+				"--discard-unapplied gives these writes up", f.dir, old.Unapplied)
+		}
+		res.Notes = append(res.Notes, fmt.Sprintf("writes that were not applied are discarded (at least %d)", old.Unapplied))
+	}
+	if cfg.Badger.Path != "" {
+		res.Notes = append(res.Notes, fmt.Sprintf("the data store is in %s; move its content to badger.path before the node starts", f.path(stateName)))
+	}
+	cfg.ID, cfg.DataDir, cfg.Badger.MemoryMode, cfg.Badger.Path = id.ID, f.path(upgradeName), false, ""
+	if s := old.Settings; old.ClusterName != "" {
+		cfg.ClusterName, cfg.HistoryRetention, cfg.HistoryRetentionBytes = old.ClusterName, s.HistoryRetention, s.HistoryRetentionBytes
+		cfg.MaxKeyBytes, cfg.MaxValueBytes, cfg.MaxRequestBytes = min(s.MaxKeyBytes, kv.MaxKeyBytesBound), s.MaxValueBytes, s.MaxRequestBytes
+		if cfg.MaxKeyBytes < s.MaxKeyBytes {
+			res.Notes = append(res.Notes, fmt.Sprintf("max_key_bytes is lowered from %d to %d, the most that this version allows", s.MaxKeyBytes, cfg.MaxKeyBytes))
+		}
+	}
+	// The result of an earlier attempt is never used, because the old version may have run since.
+	if err := os.RemoveAll(cfg.DataDir); err != nil {
+		return Upgraded{}, err
+	}
+	info, err := load(ctx, cfg, opts.Options, old)
+	if err != nil {
+		return Upgraded{}, errors.Join(fmt.Errorf("convert data folder %s, which keeps its old data: %w", f.dir, err), os.RemoveAll(cfg.DataDir))
+	}
+	res.Keys = info.Keys
+	return res, nil
+}
+
+// checkConvertible returns an error if the data of a folder of format 1 can't be trusted, or can't be moved.
+func (f *folder) checkConvertible(id identity) error {
+	state, err := cluster.OpenState(f.dir)
+	if err != nil {
+		return err
+	}
+	switch found, err := os.ReadFile(f.path("DAMAGED")); {
+	case err == nil || id.Reseeding:
+		return fmt.Errorf("the old version found data folder %s corrupt (%s): upgrade another node", f.dir, strings.TrimSpace(string(found)))
+	case f.has(runningName):
+		return fmt.Errorf("the node of data folder %s did not stop cleanly: start it with the old version, wait until it is ready, and stop it with SIGTERM", f.dir)
+	case state.Removed():
+		return fmt.Errorf("the node of data folder %s was removed from its cluster, so its data may be old: upgrade another node", f.dir)
+	}
+	if former, _ := os.ReadDir(f.path(formerName)); len(former) > 0 { // if it can't be read, the first step of the switch fails
+		return fmt.Errorf("the upgrade keeps the old data in %s, which is not empty: move that folder away", f.path(formerName))
+	}
+	var dir, store syscall.Stat_t
+	for _, name := range []string{raftName, stateName} {
+		if err := errors.Join(syscall.Stat(f.dir, &dir), syscall.Lstat(f.path(name), &store)); err != nil {
+			return fmt.Errorf("read %s: %w", f.path(name), err)
+		}
+		if store.Mode&syscall.S_IFMT != syscall.S_IFDIR || store.Dev != dir.Dev {
+			return fmt.Errorf("%s is a link or a volume of its own, which the upgrade can't move: copy the data folder with cp -aL, and upgrade the copy", f.path(name))
+		}
+	}
+	return nil
+}
+
+// switching reports whether an upgrade has given up the old data, and has not yet put all new data in its place.
+func (f *folder) switching() bool {
+	_, err := os.Lstat(f.path(upgradeName, identityName))
+	return err == nil && f.has(formerName, identityName) && !f.has(identityName)
+}
+
+// switchSteps returns the steps that move the old data to formerName and the new data from upgradeName into the data
+// folder. Each step is atomic and durable. After a crash all steps can be run again.
+//
+// No version starts without an identity. So the old identity leaves first, which commits the upgrade, and the new one
+// arrives last.
+func (f *folder) switchSteps() []func() error {
+	leave := func(name string) func() error {
+		return func() error {
+			if !f.has(upgradeName, name) { // the data folder has the new one
+				return nil
+			}
+			return moveDurably(name, f.dir, f.path(formerName))
+		}
+	}
+	arrive := func(name string) func() error {
+		return func() error { return moveDurably(name, f.path(upgradeName), f.dir) }
+	}
+	steps := []func() error{
+		func() error { return errors.Join(os.MkdirAll(f.path(formerName), 0o700), files.Sync(f.dir)) },
+		leave(identityName),
+	}
+	for _, name := range []string{clusterName, raftName, stateName} {
+		steps = append(steps, leave(name), arrive(name))
+	}
+	return append(steps, arrive(identityName))
+}
+
+// moveDurably moves the file or folder name from one folder to another, unless it is gone, and syncs both folders.
+func moveDurably(name, from, to string) error {
+	if err := os.Rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return errors.Join(files.Sync(to), files.Sync(from))
+}

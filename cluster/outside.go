@@ -22,52 +22,98 @@ import (
 // cfg is as for Open; ServerID is the id of the calling server. State, Consensus and Directory are not used. Join must list
 // the gossip addresses of other nodes, and Port must be for clusterID.
 func ConfirmQuorum(ctx context.Context, cfg Config, clusterID string) error {
+	_, err := askLeader(ctx, cfg, clusterID)
+	return err
+}
+
+// ConfirmMember is like ConfirmQuorum, and the leader must also confirm that the calling server is in its configuration.
+// That proves which cluster a server belongs to if its own files no longer tell.
+func ConfirmMember(ctx context.Context, cfg Config, clusterID string) error {
+	own, err := askLeader(ctx, cfg, clusterID)
+	if err == nil && !own.Member {
+		return fmt.Errorf("cluster %s has no server %s", clusterID, cfg.ServerID)
+	}
+	return err
+}
+
+// SeenClusters returns the ids of the clusters of the nodes in cfg.Join. The other nodes do not see the caller. cfg is as
+// for ConfirmQuorum, with a Port for no cluster.
+func SeenClusters(ctx context.Context, cfg Config) ([]string, error) {
+	var ids []string
+	for _, addr := range otherNodes(cfg) {
+		// Each address gets its own observer, which would otherwise tell one cluster about the nodes of another.
+		g, err := openObserver(ctx, outsider(cfg, ""))
+		if err != nil {
+			return nil, fmt.Errorf("ask the cluster: %w", err)
+		}
+		_, _ = g.ml.Join([]string{addr}) // if the join fails, g.alive is empty
+		for _, p := range g.alive() {
+			if p.ClusterID != "" && !slices.Contains(ids, p.ClusterID) {
+				ids = append(ids, p.ClusterID)
+			}
+		}
+		_ = g.ml.Shutdown() // an error changes nothing for the caller
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+	}
+	return ids, nil
+}
+
+// outsider returns a Cluster that can only observe gossip and call other nodes.
+func outsider(cfg Config, clusterID string) *Cluster {
 	cfg.defaults()
-	self := cfg.ServerID
 	// A new id: no other node knows it, so gossip about it changes nothing there.
 	cfg.ServerID, cfg.Logger = uuid.NewString(), slog.New(slog.DiscardHandler)
 	cfg.State = &State{}
 	cfg.State.cur.Store(&durable{ClusterID: clusterID})
-	c := &Cluster{cfg: cfg, log: cfg.Logger, state: cfg.State, warn: &seldom.Limiter{Every: cfg.Timing.WarnEvery}, poke: make(chan struct{}, 1)}
+	return &Cluster{cfg: cfg, log: cfg.Logger, state: cfg.State, warn: &seldom.Limiter{Every: cfg.Timing.WarnEvery}, poke: make(chan struct{}, 1)}
+}
 
+// otherNodes returns the addresses in cfg.Join without this node's own.
+func otherNodes(cfg Config) []string {
+	others := slices.Compact(slices.Sorted(slices.Values(cfg.Join)))
+	return slices.DeleteFunc(others, func(addr string) bool { return addr == cfg.GossipAddr || addr == cfg.GossipAdvertise })
+}
+
+// askLeader returns what the leader of the cluster knows about the calling server. Its errors are those of ConfirmQuorum.
+func askLeader(ctx context.Context, cfg Config, clusterID string) (own membershipAnswer, err error) {
+	c := outsider(cfg, clusterID)
 	g, err := openObserver(ctx, c)
 	if err != nil {
-		return fmt.Errorf("ask the cluster: %w", err)
+		return own, fmt.Errorf("ask the cluster: %w", err)
 	}
 	defer func() { _ = g.ml.Shutdown() }() // an error changes nothing for the caller
 
-	asked := map[string]bool{}
-	others := slices.Compact(slices.Sorted(slices.Values(cfg.Join)))
-	others = slices.DeleteFunc(others, func(addr string) bool { return addr == cfg.GossipAddr || addr == cfg.GossipAdvertise })
+	asked, others := map[string]bool{}, otherNodes(cfg)
 	for _, addr := range others {
 		// If the join fails, g.alive lacks the node at addr.
 		_, _ = g.ml.Join([]string{addr})
 		for _, p := range g.alive() {
 			if ctx.Err() != nil {
-				return ctx.Err()
+				return own, ctx.Err()
 			}
 			if asked[p.ServerID] || p.ClusterID != clusterID || p.Name == cfg.Name {
 				continue
 			}
 			asked[p.ServerID] = true
 			// Only a leader answers, and only after a quorum of voters has answered messages that it sent after this request.
-			var own membershipAnswer
-			if c.call(ctx, p.target(), post(pathMembership, membershipRequest{ServerID: self}), &own) != nil {
+			if c.call(ctx, p.target(), post(pathMembership, membershipRequest{ServerID: cfg.ServerID}), &own) != nil {
 				continue
 			}
 			if own.Removed {
-				return errors.New("this node was removed from its cluster, which would add it again")
+				return own, errors.New("this node was removed from its cluster, which would add it again")
 			}
-			return nil
+			return own, nil
 		}
 	}
 	switch {
 	case len(others) == 0:
-		return errors.New("no address of another node is known: set join")
+		return own, errors.New("no address of another node is known: set join")
 	case len(asked) == 0:
-		return fmt.Errorf("no node of cluster %s was reached at %s", clusterID, strings.Join(others, ", "))
+		return own, fmt.Errorf("no node of cluster %s was reached at %s", clusterID, strings.Join(others, ", "))
 	}
-	return fmt.Errorf("no leader with a quorum of voters is among the nodes that were reached (%d): start the missing ones", len(asked))
+	return own, fmt.Errorf("no leader with a quorum of voters is among the nodes that were reached (%d): start the missing ones", len(asked))
 }
 
 // openObserver opens gossip that sees the other nodes and stays invisible to them.

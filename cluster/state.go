@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/bits"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -231,6 +232,10 @@ func decodeState(raw []byte) (*durable, error) {
 	sum := sha256.Sum256(e.Body)
 	if e.SHA256 != hex.EncodeToString(sum[:]) {
 		return nil, errors.New("the checksum does not match")
+	}
+	// The checksum does not cover the version. No format gets a number that differs from stateVersion in one bit.
+	if bits.OnesCount(uint(e.Version^stateVersion)) == 1 {
+		return nil, fmt.Errorf("a bit of the format version is flipped: it is %d", e.Version)
 	}
 	if e.Version > stateVersion {
 		return nil, fmt.Errorf("format version %d: %w", e.Version, kv.ErrUnknownVersion)

@@ -10,12 +10,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/google/uuid"
+
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
+	"github.com/settkv/sett/raftstore"
 	"github.com/settkv/sett/snapshot"
 )
 
@@ -59,7 +62,7 @@ func (n *Node) settleDoubt(ctx context.Context, found error, l net.Listener) err
 		for _, dir := range n.folder.places() {
 			engine.DropCached(dir)
 		}
-		err := n.openStores(ctx)
+		err := n.reopen(ctx)
 		if !isDamage(err) {
 			if err == nil {
 				n.log.Warn("the disk can be read again; this node continues with its data", "found_before", found)
@@ -75,6 +78,16 @@ func (n *Node) settleDoubt(ctx context.Context, found error, l net.Listener) err
 		report(found, missing)
 		n.log.Warn("this node's data still seems damaged; the node keeps it", "found", found, "not_rebuilt_because", missing)
 	}
+}
+
+// reopen opens the stores. If the identity was corrupt so far, it reads that again first.
+func (n *Node) reopen(ctx context.Context) (err error) {
+	if n.identity.ServerID == "" {
+		if n.identity, err = n.folder.identify(n.cfg.ID); err != nil {
+			return err
+		}
+	}
+	return n.openStores(ctx)
 }
 
 // startOver moves the data aside, or deletes it if it is in memory, and opens empty stores for a new server with the same name.
@@ -94,7 +107,7 @@ func (n *Node) startOver(ctx context.Context, found error, clusterID string) (er
 // reason if not.
 func (n *Node) confirmQuorum(ctx context.Context) (clusterID string, missing error) {
 	cfg := n.clusterConfig()
-	cfg.ServerID, clusterID = n.identity.ServerID, n.identity.Rejoin
+	cfg.ServerID, clusterID = n.doubtedServer(), n.identity.Rejoin
 	if st, err := cluster.OpenState(n.folder.dir); err == nil {
 		if st.Removed() {
 			return "", errors.New("this node was removed from its cluster, and a rebuilt node would join the cluster again")
@@ -103,15 +116,42 @@ func (n *Node) confirmQuorum(ctx context.Context) (clusterID string, missing err
 		cfg.Join = slices.Concat(cfg.Join, st.Seeds())
 	}
 	if clusterID == "" {
-		label, _, err := snapshot.PeekLabel(n.folder.path(stateName))
-		if clusterID = label.ClusterID; clusterID == "" {
-			return "", errors.Join(errors.New("no readable file names the cluster of this data"), err)
+		label, _, _ := snapshot.PeekLabel(n.folder.path(stateName)) // after an error, the label names no cluster
+		clusterID = label.ClusterID
+	}
+	if clusterID != "" {
+		return clusterID, n.askCluster(ctx, cfg, clusterID, cluster.ConfirmQuorum)
+	}
+	// No file names the cluster, so it is the one that has this server.
+	var seen []string
+	err := n.askCluster(ctx, cfg, "", func(ctx context.Context, cfg cluster.Config, _ string) (err error) {
+		seen, err = cluster.SeenClusters(ctx, cfg)
+		return err
+	})
+	for _, id := range seen {
+		if err = n.askCluster(ctx, cfg, id, cluster.ConfirmMember); err == nil {
+			return id, nil
 		}
 	}
+	return "", fmt.Errorf("no readable file names the cluster of this data, and %w", cmp.Or(err, errors.New("no node of a cluster was reached at the addresses in join")))
+}
+
+// doubtedServer returns the id of the server whose data is in doubt. If node.json is corrupt, the id comes from the copy
+// beside the votes. Without that too, it is an id that no cluster knows.
+func (n *Node) doubtedServer() string {
+	if n.identity.ServerID != "" {
+		return n.identity.ServerID
+	}
+	votes, _ := raftstore.PeekVotes(n.folder.path(raftName)) // after an error, there are no values
+	return cmp.Or(string(votes[ownerKey]), uuid.NewString())
+}
+
+// askCluster calls ask with a port for the cluster clusterID.
+func (n *Node) askCluster(ctx context.Context, cfg cluster.Config, clusterID string, ask func(context.Context, cluster.Config, string) error) error {
 	// The port only dials out. The other nodes must see this node as dead until settleDoubt returns.
 	cfg.Port = peer.Open(peer.Config{
 		ServerID: cfg.ServerID, ClusterID: func() string { return clusterID }, Dial: n.network.DialContext, TLS: n.trust, Logger: cfg.Logger,
 	})
 	defer func() { n.logErr("close the connections to other nodes", cfg.Port.Close()) }()
-	return clusterID, cluster.ConfirmQuorum(ctx, cfg, clusterID)
+	return ask(ctx, cfg, clusterID)
 }

@@ -153,21 +153,31 @@ func (f *folder) identify(name string) (identity, error) {
 	return f.writeIdentity(newIdentity(name, id.Rejoin))
 }
 
+// readIdentity reads node.json. A corrupt file is a kv corruption error, and a file of a newer version matches
+// kv.ErrUnknownVersion.
 func (f *folder) readIdentity() (id identity, err error) {
-	b, err := os.ReadFile(f.path(identityName))
+	path := f.path(identityName)
+	b, err := os.ReadFile(path)
 	if err != nil {
 		return identity{}, fmt.Errorf("read identity: %w", err)
 	}
+	corrupt := func(why string) (identity, error) {
+		return identity{}, kv.Errorf(kv.CodeCorruption, "%s is damaged: %s", path, why)
+	}
 	if err := json.NewDecoder(bytes.NewReader(b)).Decode(&id); err != nil {
-		return identity{}, fmt.Errorf("%s is damaged: %w; %s", f.path(identityName), err, identityRemedy)
+		return corrupt(err.Error())
 	}
-	if id.Version != identityVersion {
-		return identity{}, fmt.Errorf("%s has format version %d, which this version of sett does not know", f.path(identityName), id.Version)
+	// The checksum covers the version. If it fits the known version, another number in the file is corrupt.
+	version := id.Version
+	id.Version = identityVersion
+	sum, err := id.sum()
+	switch matches := err == nil && sum == id.Checksum; {
+	case matches && version == identityVersion:
+		return id, nil
+	case !matches && version > identityVersion:
+		return identity{}, fmt.Errorf("%s has format version %d: %w", path, version, kv.ErrUnknownVersion)
 	}
-	if sum, err := id.sum(); err != nil || sum != id.Checksum {
-		return identity{}, fmt.Errorf("%s is damaged: its checksum does not match; %s", f.path(identityName), identityRemedy)
-	}
-	return id, nil
+	return corrupt("its checksum does not match")
 }
 
 func newIdentity(name, rejoin string) identity {

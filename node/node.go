@@ -156,7 +156,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if n.identity, err = n.folder.identify(n.cfg.ID); err != nil {
+	if n.identity, err = n.folder.identify(n.cfg.ID); err != nil && !isDamage(err) { // reopen finds damage again
 		return err
 	}
 	crashed, machineCrashed, err := n.folder.lastRun()
@@ -185,7 +185,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	// After damage, all data is verified, which can take minutes. That happens in settleDoubt, which answers the probes
 	// meanwhile.
 	if err = n.folder.metDamage(); err == nil {
-		err = n.openStores(ctx)
+		err = n.reopen(ctx)
 	}
 	if isDamage(err) {
 		n.closeStores()

@@ -1,0 +1,105 @@
+package testcluster
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+)
+
+// flipAfter flips one bit in a file of a stopped node: in the byte that follows marker.
+func flipAfter(t *testing.T, n *Node, pattern, marker string) {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(n.cfg.DataDir, pattern))
+	if err != nil || len(paths) != 1 {
+		t.Fatalf("%s: %v, %v", pattern, paths, err)
+	}
+	b, err := os.ReadFile(paths[0])
+	at := bytes.Index(b, []byte(marker))
+	if err != nil || at < 0 {
+		t.Fatalf("%s has no %q: %v", pattern, marker, err)
+	}
+	b[at+len(marker)] ^= 2
+	if err := os.WriteFile(paths[0], b, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// smallFile names the byte of a file that a test changes.
+type smallFile struct{ pattern, marker string }
+
+// healSmallFiles corrupts one file of a node after the other. Each time the node must come back by itself.
+func healSmallFiles(t *testing.T, c *Cluster, files []smallFile, before func(*Node)) {
+	t.Helper()
+	victim := c.Nodes[2]
+	for i, f := range files {
+		put(t, c, victim, fmt.Sprint("k", i), "v")
+		before(victim)
+		if err := victim.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		flipAfter(t, victim, f.pattern, f.marker)
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		err := victim.StartWithin(ctx)
+		cancel()
+		if err != nil {
+			t.Fatalf("%+v: %v", f, err)
+		}
+		c.AwaitReady(60 * time.Second)
+		sameContent(t, c)
+	}
+}
+
+// Before the first snapshot, only cluster.json names the cluster.
+func TestNodeWithACorruptIdentityIsRebuilt(t *testing.T) {
+	c := Start(t, 3, seedOf(t))
+	files := []smallFile{{"cluster.json", `"cluster_id":"`}, {"node.json", `"server_id": "`}}
+	healSmallFiles(t, c, files, func(*Node) {})
+	if lost := putAside(t, c.Nodes[2]); len(lost) != len(files) {
+		t.Errorf("put aside: %v", lost)
+	}
+}
+
+func TestFaultEverySmallFileHeals(t *testing.T) {
+	if os.Getenv("SETT_FAULT") == "" {
+		t.Skip("SKIPPED: set SETT_FAULT")
+	}
+	keyFile := filepath.Join(t.TempDir(), "key")
+	if err := os.WriteFile(keyFile, []byte("MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c := StartWith(t, 3, seedOf(t), func(n *Node) { n.cfg.Badger.EncryptionKeyFile = keyFile })
+	healSmallFiles(t, c, []smallFile{
+		{"cluster.json", `"version":`}, {"node.json", `"version": `}, {"node.json", `"id": "`},
+		{"raft/votes", "SETTVOTE"}, {"state/CURRENT", "SETTCURRENT "}, {"state/gen-*/label", "SETTLABL"},
+		{"state/gen-*/db/MANIFEST", "Bdgr"}, {"raft/log/MANIFEST", "Bdgr"}, {"raft/stable/MANIFEST", "Bdgr"},
+		{"state/gen-*/db/KEYREGISTRY", ""}, {"raft/log/KEYREGISTRY", ""}, {"raft/stable/KEYREGISTRY", ""},
+	}, func(n *Node) { takeSnapshot(t, c, n, 1) })
+}
+
+// The id beside the votes tells the leader who asks. Under a new id, the cluster would add the removed node again.
+func TestRemovedNodeStaysOutWithACorruptIdentity(t *testing.T) {
+	c := Start(t, 3, seedOf(t))
+	victim := c.Nodes[2]
+	if err := victim.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	c.Await(30*time.Second, "the removal of "+victim.ID, func() error {
+		a, err := c.Do(t.Context(), c.Nodes[0], Request{Method: http.MethodDelete, Path: "/v1/cluster/members/" + victim.ID})
+		if err == nil && a.Status != http.StatusNoContent {
+			err = fmt.Errorf("%d: %s", a.Status, a.Body)
+		}
+		return err
+	})
+	flipAfter(t, victim, "node.json", `"server_id": "`)
+	giveUp := beginStart(t, victim)
+	awaitDoubt(t, c, victim, "this node was removed from its cluster")
+	if err := giveUp(); !errors.Is(err, context.Canceled) {
+		t.Fatalf("the start ended with: %v", err)
+	}
+}

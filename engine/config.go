@@ -193,9 +193,6 @@ func (c Config) options() badger.Options {
 		WithSyncWrites(c.SyncWrites).
 		WithBlockCacheSize(c.BlockCacheBytes).
 		WithIndexCacheSize(c.IndexCacheBytes)
-	if c.packed() {
-		o = o.WithBlockSize(badgerkit.PackedBlockBytes)
-	}
 	switch c.Compression {
 	case "snappy":
 		o = o.WithCompression(options.Snappy)

@@ -143,7 +143,7 @@ func (c Config) encrypted(o badger.Options) badger.Options {
 	if len(c.EncryptionKeys) == 0 {
 		return o
 	}
-	return o.WithEncryptionKey(c.EncryptionKeys[0]).WithBlockSize(badgerkit.PackedBlockBytes)
+	return o.WithEncryptionKey(c.EncryptionKeys[0])
 }
 
 func (c Config) logOptions() badger.Options {

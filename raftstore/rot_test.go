@@ -17,18 +17,20 @@ import (
 func rottingLog(t *testing.T, size int) (*Store, Config) {
 	t.Helper()
 	cfg := testConfig(t, t.TempDir())
-	cfg.CacheBytes, cfg.OnFatal = -1, func(error) {}
+	cfg.CacheBytes, cfg.ValueLogFileBytes, cfg.OnFatal = -1, 1<<20, func(error) {}
 	s := mustOpen(t, cfg)
-	mustStore(t, s.Logs(), entries(1, 200, 1, size))
+	for first := uint64(1); first <= 200; first += 20 {
+		mustStore(t, s.Logs(), entries(first, first+19, 1, size))
+	}
 	mustClose(t, s)
 	return mustOpen(t, cfg), cfg
 }
 
-// rot flips the bit that choose selects in the log's only file with the given extension.
+// rot flips the bit that choose selects in the log's oldest file with the given extension.
 func rot(t *testing.T, cfg Config, extension string, choose func(content []byte) (bit int)) {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join(cfg.Dir, "log", "*"+extension))
-	if err != nil || len(paths) != 1 {
+	if err != nil || len(paths) == 0 {
 		t.Fatalf("files %v, %v", paths, err)
 	}
 	content, err := os.ReadFile(paths[0])
@@ -81,17 +83,37 @@ func TestCorruptEntryIsFoundAtTheNextStart(t *testing.T) {
 			if err := s.Logs().GetLog(5, new(raft.Log)); !errors.Is(err, ErrCorrupt) {
 				t.Fatalf("GetLog: %v", err)
 			}
-			running := cfg.Dir // stays locked
-			cfg.Dir = t.TempDir()
-			if err := os.CopyFS(cfg.Dir, os.DirFS(running)); err != nil {
-				t.Fatal(err)
-			}
-			for range 2 {
-				if _, err := Open(cfg); !errors.Is(err, ErrCorrupt) {
-					t.Fatalf("Open: %v", err)
-				}
-			}
+			checkNextStarts(t, cfg)
 		})
+	}
+}
+
+// TestLostValueLogIsFoundAtTheNextStart: Badger's collection takes a corrupt entry for the end of its file, and then
+// deletes the file. It reads the lost entries as empty.
+func TestLostValueLogIsFoundAtTheNextStart(t *testing.T) {
+	s, cfg := rottingLog(t, 20<<10)
+	mustClose(t, s)
+	if err := os.Remove(filepath.Join(cfg.Dir, "log", "000000.vlog")); err != nil {
+		t.Fatal(err)
+	}
+	if err := mustOpen(t, cfg).Logs().GetLog(5, new(raft.Log)); !errors.Is(err, ErrCorrupt) {
+		t.Fatalf("GetLog: %v", err)
+	}
+	checkNextStarts(t, cfg)
+}
+
+// checkNextStarts opens a copy of a failed store, whose folder stays locked, and expects ErrCorrupt each time.
+func checkNextStarts(t *testing.T, cfg Config) {
+	t.Helper()
+	failed := cfg.Dir
+	cfg.Dir = t.TempDir()
+	if err := os.CopyFS(cfg.Dir, os.DirFS(failed)); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if _, err := Open(cfg); !errors.Is(err, ErrCorrupt) {
+			t.Fatalf("Open: %v", err)
+		}
 	}
 }
 

@@ -136,7 +136,7 @@ func (r *run) enterTable(n int) bool {
 		return r.valid
 	}
 	var err error
-	r.table, err = openLive(r.tables[n])
+	r.table, err = r.cursor.tree.open.Load().openLive(r.tables[n])
 	r.tableNo, r.block = n, block{}
 	if err != nil {
 		r.table = liveTable{}

@@ -25,7 +25,9 @@ func (t *Tree) Options(opt badger.Options, patience time.Duration, fail func(err
 	opt.ChecksumVerificationMode = options.NoVerification
 	opt.Logger = &compactionGate{
 		Logger: opt.Logger, tree: t, fail: fail, written: written{dir: opt.Dir, patience: patience},
-		patience: patience, fitsBlocks: opt.BlockSize == blockBytes,
+		patience: patience,
+		// Bigger blocks would take too long to unpack.
+		fitsBlocks: opt.BlockSize == blockBytes && opt.Compression == options.None && len(opt.EncryptionKey) == 0,
 	}
 	return opt
 }
@@ -38,7 +40,7 @@ type compactionGate struct {
 	badger.Logger
 	tree       *Tree
 	patience   time.Duration
-	fitsBlocks bool // the size of blocks follows the length of keys
+	fitsBlocks bool // the size of blocks follows the size of the indexes
 	fail       func(error)
 	failed     atomic.Bool
 	written    written
@@ -133,7 +135,7 @@ func (g *compactionGate) verify(first, n int) error {
 		pinned = in.pinCompacted(pinned, l)
 	}
 	defer unpin(pinned)
-	if err := eachLive(pinned, func(t *liveTable) error {
+	if err := in.eachLive(pinned, func(t *liveTable) error {
 		if tableBlocks(t.table) == nil { // with an index cache, Badger may read the index again
 			if _, err := t.indexOf(t.file); err != nil {
 				return err
@@ -146,8 +148,7 @@ func (g *compactionGate) verify(first, n int) error {
 	return nil
 }
 
-// fitBlocks chooses the size of new blocks. Badger keeps the first key of every block in memory, so with long keys small
-// blocks would fill the memory.
+// fitBlocks chooses the size of new blocks.
 func (g *compactionGate) fitBlocks() {
 	in := g.tree.open.Load()
 	if !g.fitsBlocks || in == nil {
@@ -155,16 +156,13 @@ func (g *compactionGate) fitBlocks() {
 	}
 	pinned := in.pinAll()
 	defer unpin(pinned)
-	var keys, tables int64
+	var blocks, keys, tables int64
 	for _, t := range pinned {
 		tables += t.Size()
 		for _, b := range tableBlocks(t) {
+			blocks++
 			keys += int64(len(b.Key))
 		}
 	}
-	size := blockBytes
-	if keys > indexKeyBytes+tables/indexKeyShare {
-		size = longKeyBlockBytes
-	}
-	in.setBlockBytes(size)
+	in.setBlockBytes(blockBytesFor(blocks, keys, tables))
 }

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"unsafe"
 
 	badger "github.com/dgraph-io/badger/v2"
@@ -52,6 +53,10 @@ type internals struct {
 	options  *badger.Options
 
 	compactions *sync.RWMutex // guards the ranges of all levels
+
+	// advised holds the ids of tables for which readParts has been called, each at its id modulo the length. The call
+	// costs as much as the read of a block.
+	advised [1 << 12]atomic.Uint64
 }
 
 // level is a level of the tree. Tables of level 0 are ordered by age, oldest first, and all others by key.

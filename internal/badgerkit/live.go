@@ -5,6 +5,7 @@ import (
 	"math"
 	"os"
 	"sort"
+	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v2/pb"
 	"github.com/dgraph-io/badger/v2/table"
@@ -19,6 +20,8 @@ type liveTable struct {
 	file   *os.File
 	blocks []*pb.BlockOffset
 	filter *z.Bloom // nil if Badger keeps the filter in memory
+
+	advised *atomic.Uint64 // its place in internals.advised
 }
 
 // cachedIndex is a verified index in Badger's index cache.
@@ -27,12 +30,8 @@ type cachedIndex struct {
 	filter *z.Bloom
 }
 
-const (
-	// indexPart takes the place of a block's number in the cache key of an index.
-	indexPart = math.MaxUint32
-	// indexEntryBytes is the memory that an index needs for a block, apart from its key.
-	indexEntryBytes = 96
-)
+// indexPart takes the place of a block's number in the cache key of an index.
+const indexPart = math.MaxUint32
 
 // cacheKey returns the key of a verified part of the table in Badger's caches. Badger's own entries have other keys.
 // They are of no use here, because Badger does not verify them.
@@ -40,11 +39,11 @@ func (t *liveTable) cacheKey(part uint32) uint64 { return t.table.ID()<<32 | uin
 
 // openLive returns the reader of a pinned table. Without an index cache it uses the index and the bloom filter that
 // Badger has verified when it opened the table.
-func openLive(of *table.Table) (liveTable, error) {
+func (in *internals) openLive(of *table.Table) (liveTable, error) {
 	opt, file := tableOptions(of), tableFD(of)
 	t := liveTable{
 		tableFile: tableFile{path: file.Name(), compression: opt.Compression, key: opt.DataKey},
-		table:     of, file: file, blocks: tableBlocks(of),
+		table:     of, file: file, blocks: tableBlocks(of), advised: &in.advised[of.ID()%uint64(len(in.advised))],
 	}
 	if opt.IndexCache == nil {
 		return t, nil
@@ -86,7 +85,10 @@ func (t *liveTable) block(i int, buf *buffer) (block, error) {
 			buf = &buffer{stored: make([]byte, t.blocks[i].Len)} // the cache keeps it
 		}
 	}
-	readParts(t.file)
+	if id := t.table.ID(); t.advised.Load() != id {
+		readParts(t.file)
+		t.advised.Store(id)
+	}
 	b, err := t.readBlock(t.file, t.blocks[i], buf)
 	if err == nil && cache != nil {
 		cache.Set(t.cacheKey(uint32(i)), b, int64(cap(b.entries)))

@@ -7,21 +7,25 @@ import (
 	"github.com/dgraph-io/badger/v2/options"
 )
 
-// blockBytes is the size of a table's block. A read takes a whole block from the disk and verifies it. Smaller blocks
-// are hardly faster, and Badger keeps about 100 bytes in memory for each block, which every garbage collection scans.
-const blockBytes = 32 << 10
+// blockBytes is the size of a table's block. A read takes a whole block, verifies it, and unpacks it if it is compressed
+// or encrypted. Badger's default of 4 KiB would be hardly faster, and its indexes would take four times the memory.
+const blockBytes = 16 << 10
 
-// New blocks have longKeyBlockBytes while the keys in all indexes take more than indexKeyBytes, plus one byte for every
-// indexKeyShare bytes of tables. Keys of up to 256 bytes never do.
-const (
-	longKeyBlockBytes = 128 << 10
-	indexKeyBytes     = 1 << 20
-	indexKeyShare     = 128
-)
+// indexEntryBytes is the memory that Badger's index needs for a block, apart from the block's first key. Every garbage
+// collection scans it.
+const indexEntryBytes = 96
 
-// PackedBlockBytes is the size of a table's block if blocks are compressed or encrypted. Badger then unpacks a whole
-// block for every key that it reads, unless the block is in the block cache.
-const PackedBlockBytes = 16 << 10
+// blockBytesFor returns the size of new blocks in a database with the given number of blocks, bytes of keys in its
+// indexes, and bytes of tables. Blocks get bigger where the indexes would take too much memory.
+func blockBytesFor(blocks, keys, tables int64) int {
+	switch {
+	case keys > 1<<20+tables/64: // only with keys of more than 256 bytes
+		return 8 * blockBytes
+	case keys+blocks*indexEntryBytes > 16<<20: // from about 2 GB on
+		return 2 * blockBytes
+	}
+	return blockBytes
+}
 
 // tableBytes returns the size of tables for memtables of memTableBytes. It is a little less than memTableBytes, which
 // is usually a power of two. Badger builds a table in a buffer whose size doubles from 1 MiB on, ends a table only

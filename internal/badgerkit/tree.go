@@ -88,7 +88,7 @@ func (in *internals) fromTables(at []byte) (v y.ValueStruct, found bool, err err
 		})
 		for n := len(pinned) - 1; n >= 0 && !found && err == nil; n-- {
 			var t liveTable
-			if t, err = openLive(pinned[n]); err == nil && !t.lacks(hash) {
+			if t, err = in.openLive(pinned[n]); err == nil && !t.lacks(hash) {
 				v, found, err = t.get(at, buf)
 			}
 		}
@@ -123,7 +123,7 @@ func (t *Tree) Verified(first, last []byte, use func() error) (err error) {
 	in := t.open.Load()
 	before := in.pinAll()
 	defer unpin(before)
-	if err := verifyKeys(before, first, last); err != nil {
+	if err := in.verifyKeys(before, first, last); err != nil {
 		return t.failed(err)
 	}
 	err = func() (err error) {
@@ -135,7 +135,7 @@ func (t *Tree) Verified(first, last []byte, use func() error) (err error) {
 	if !slices.Equal(before, after) {
 		after = slices.Concat(before, after)
 	}
-	if err := verifyKeys(after, first, last); err != nil {
+	if err := in.verifyKeys(after, first, last); err != nil {
 		return t.failed(err)
 	}
 	return err
@@ -149,13 +149,13 @@ func (in *internals) pinAll() (pinned []*table.Table) {
 }
 
 // verifyKeys verifies the blocks that Badger reads for the keys from first to last.
-func verifyKeys(tables []*table.Table, first, last []byte) error {
+func (in *internals) verifyKeys(tables []*table.Table, first, last []byte) error {
 	if !bytes.Equal(first, last) {
-		return eachLive(tables, func(t *liveTable) error { return t.verify(t.file, blocksOf(t.blocks, first, last)) })
+		return in.eachLive(tables, func(t *liveTable) error { return t.verify(t.file, blocksOf(t.blocks, first, last)) })
 	}
 	for _, key := range [][]byte{first, append([]byte(movePrefix), first...)} {
 		hash := farm.Fingerprint64(key)
-		if err := eachLive(tables, func(t *liveTable) error {
+		if err := in.eachLive(tables, func(t *liveTable) error {
 			if t.lacks(hash) {
 				return nil
 			}
@@ -168,10 +168,10 @@ func verifyKeys(tables []*table.Table, first, last []byte) error {
 }
 
 // eachLive calls fn for each of the pinned tables, until it returns an error.
-func eachLive(tables []*table.Table, fn func(*liveTable) error) (err error) {
+func (in *internals) eachLive(tables []*table.Table, fn func(*liveTable) error) (err error) {
 	var t liveTable
 	for i := 0; i < len(tables) && err == nil; i++ {
-		if t, err = openLive(tables[i]); err == nil {
+		if t, err = in.openLive(tables[i]); err == nil {
 			err = fn(&t)
 		}
 	}

@@ -38,6 +38,23 @@ type listing struct {
 	keys     map[string]blackbox.Seen
 }
 
+// line is a line of a listing or of a watch.
+type line struct {
+	Type, Key, Value  string
+	KeyBytes          []byte `json:"key_base64"`
+	ValueBytes        []byte `json:"value_base64"`
+	ModRevision       uint64 `json:"mod_revision"`
+	Version, Revision uint64
+	End               bool
+	Error             json.RawMessage
+}
+
+func (l line) key() string { return l.Key + string(l.KeyBytes) }
+
+func (l line) seen() blackbox.Seen {
+	return blackbox.Seen{Exists: true, Value: append(l.ValueBytes, l.Value...), Revision: l.ModRevision, Version: l.Version}
+}
+
 // list reads all keys through the node, linearizably.
 func (n *node) list(ctx context.Context) (listing, error) {
 	body, err := call(ctx, http.MethodGet, n.url+"/v1/kv?timeout=2s", nil)
@@ -46,22 +63,14 @@ func (n *node) list(ctx context.Context) (listing, error) {
 	}
 	keys := map[string]blackbox.Seen{}
 	for text := range bytes.Lines(body) {
-		var line struct {
-			Key, Value        string
-			KeyBytes          []byte `json:"key_base64"`
-			ValueBytes        []byte `json:"value_base64"`
-			ModRevision       uint64 `json:"mod_revision"`
-			Version, Revision uint64
-			End               bool
-			Error             json.RawMessage
-		}
-		switch err := json.Unmarshal(text, &line); {
-		case err != nil || line.Error != nil:
+		var l line
+		switch err := json.Unmarshal(text, &l); {
+		case err != nil || l.Error != nil:
 			return listing{}, fmt.Errorf("the listing of %s has the line %.300s", n.id, text)
-		case line.End:
-			return listing{line.Revision, keys}, nil
+		case l.End:
+			return listing{l.Revision, keys}, nil
 		}
-		keys[line.Key+string(line.KeyBytes)] = blackbox.Seen{Exists: true, Value: append(line.ValueBytes, line.Value...), Revision: line.ModRevision, Version: line.Version}
+		keys[l.key()] = l.seen()
 	}
 	return listing{}, fmt.Errorf("the listing of %s has no end", n.id)
 }

@@ -8,7 +8,8 @@
 // A run fails if one of these rules is broken:
 //   - Every acknowledged write is on every node, and no key changes without a write.
 //   - No response is wrong. Package blackbox checks the reads of keys with one writer. Package histories checks that
-//     contended keys and transactions are linearizable.
+//     contended keys and transactions are linearizable. A watch that resumes on other nodes shows each change once. A
+//     retry with an idempotency key takes effect once.
 //   - All nodes have the same keys and the same digest.
 //   - Whenever two nodes are free of faults, two nodes serve a write and a linearizable read in time. Time in which the whole
 //     machine stalled doesn't count, and time counts less while other programs overload it.

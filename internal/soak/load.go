@@ -9,6 +9,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,13 +19,16 @@ import (
 
 	"github.com/settkv/sett/internal/blackbox"
 	"github.com/settkv/sett/internal/histories"
+	"github.com/settkv/sett/internal/sleep"
 )
 
-// load is the traffic of one round: keys with one writer each, contended keys, and transactions.
+// load is the traffic of one round: keys with one writer each, a watch of them, contended keys, transactions and a counter.
 type load struct {
 	prefix           string // of the keys in the ledger
 	ledger           *blackbox.Ledger
 	registers, trios *histories.Recorder
+	watcher          watcher
+	increments       int
 	// stop ends the load and waits for its requests. It may be called again.
 	stop func()
 }
@@ -40,6 +44,9 @@ func (r *run) startLoad(ctx context.Context, prefix string) *load {
 	}
 	writers := blackbox.Load{Endpoints: urls(r.nodes), Ledger: l.ledger, Prefix: prefix, Writers: 8, Rate: 50, BigEvery: 33, Timeout: time.Second}
 	wg.Go(func() { writers.Run(ctx) })
+	l.watcher.listing = listing{r.content.revision, map[string]blackbox.Seen{}}
+	wg.Go(func() { l.watcher.follow(ctx, l, r.nodes) })
+	wg.Go(func() { r.increment(ctx, l) })
 	on := histories.Cluster{Nodes: voters, Prefix: loosePrefix + l.prefix, Pause: 120 * time.Millisecond, Do: r.send}
 	var clients atomic.Int64
 	for i := range uint64(2) {
@@ -51,7 +58,28 @@ func (r *run) startLoad(ctx context.Context, prefix string) *load {
 	return l
 }
 
-// send sends one request of a history.
+// increment counts up until ctx ends. It retries each step under its idempotency key, so each must take effect exactly once.
+func (r *run) increment(ctx context.Context, l *load) {
+	for try := 0; sleep.For(ctx, 200*time.Millisecond); try++ {
+		want := strconv.Itoa(l.increments + 1)
+		request, cancel := context.WithTimeout(ctx, 1500*time.Millisecond)
+		got, err := r.send(request, try%voters, histories.Request{
+			Method: http.MethodPost, Path: "/v1/kv/" + loosePrefix + l.prefix + "counter?op=incr&timeout=1s",
+			Header: http.Header{"Idempotency-Key": {l.prefix + want}},
+		})
+		cancel()
+		if err != nil || got.Status != http.StatusOK {
+			continue
+		}
+		if strings.TrimSpace(string(got.Body)) != want {
+			l.ledger.Violate("increment %s of a counter through %s gave %q", want, r.nodes[try%voters].id, got.Body)
+			return
+		}
+		l.increments++
+	}
+}
+
+// send sends one request to a voter.
 func (r *run) send(ctx context.Context, node int, h histories.Request) (histories.Answer, error) {
 	req, err := http.NewRequestWithContext(ctx, h.Method, r.nodes[node].url+h.Path, strings.NewReader(h.Body))
 	if err != nil {
@@ -82,6 +110,8 @@ func (r *run) judge(l *load) error {
 	l.stop()
 	counts := l.ledger.Counts()
 	r.tally.acked += counts.Acked
+	r.tally.events += l.watcher.events
+	r.tally.increments += l.increments
 	r.tally.reads += counts.Reads
 	return errors.Join(l.wrongResponses(), r.linearizable(histories.Registers.ToModel(), l.registers), r.linearizable(histories.Trios.ToModel(), l.trios))
 }

@@ -185,5 +185,5 @@ func (r *run) checkLoad(ctx context.Context, l *load) error {
 		return err
 	}
 	r.content, err = r.content.after(l, got)
-	return err
+	return errors.Join(err, l.watcher.agrees(got, l.prefix))
 }

@@ -15,6 +15,8 @@ type tally struct {
 	skipped             map[kind]error
 
 	acked, reads  int // of keys with one writer
+	events        int // of watches
+	increments    int // with an idempotency key
 	linearized    int // operations in linearizable histories
 	undecided     int // histories whose check took too long
 	longestOutage time.Duration
@@ -41,7 +43,7 @@ func (t *tally) print(w io.Writer, enabled []kind) {
 		}
 	}
 	fmt.Fprintf(w, row, "all", injected, t.effectiveFaults())
-	fmt.Fprintf(w, "\nchecked: %d acknowledged writes, %d reads, %d operations in linearizable histories (%d histories undecided)\n",
-		t.acked, t.reads, t.linearized, t.undecided)
+	fmt.Fprintf(w, "\nchecked: %d acknowledged writes, %d reads, %d watch events, %d increments\n", t.acked, t.reads, t.events, t.increments)
+	fmt.Fprintf(w, "linearizable: %d operations; the check of %d histories took too long\n", t.linearized, t.undecided)
 	fmt.Fprintf(w, "longest wait for a healthy majority: %v\n", t.longestOutage.Round(100*time.Millisecond))
 }

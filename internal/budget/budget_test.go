@@ -76,6 +76,9 @@ func TestSharedValueCountsOnce(t *testing.T) {
 			t.Fatalf("reader %d was refused", i)
 		}
 	}
+	if page := b.Hold(""); !errors.Is(page.Next(v), kv.ErrOverloaded) {
+		t.Error("a response that is no stream shares the value")
+	}
 	for i := range holds {
 		if got := b.ResponseBytes(); got != v.Bytes {
 			t.Fatalf("%d readers hold %d bytes", len(holds)-i, got)

@@ -52,7 +52,13 @@ func (h *Hold) Keep(n int64) error {
 }
 
 // Next replaces the current values by v. The caller must no longer refer to the old ones.
+//
+// Only streams share values. A response that can still be refused counts in full, so that hundreds of them don't encode
+// the same big value at once, and all run out of time.
 func (h *Hold) Next(v Value) error {
+	if h != nil && h.stream == nil {
+		v = Value{Bytes: v.Bytes}
+	}
 	h.Drop()
 	return h.take(v)
 }

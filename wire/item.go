@@ -180,7 +180,10 @@ func appendEscaped[T bytesOrText](dst []byte, v T) []byte {
 			return dst
 		}
 		dst = appendEscape(dst, v[n])
-		v = v[n+1:]
+		for n++; n < len(v) && v[n] < ' '; n++ { // a run, such as one of zeros, needs no search
+			dst = appendEscape(dst, v[n])
+		}
+		v = v[n:]
 	}
 }
 

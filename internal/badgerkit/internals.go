@@ -30,9 +30,9 @@ var (
 )
 
 func tableField[T any](name string) func(*table.Table) T {
-	t := new(table.Table)
-	offset := uintptr(unsafe.Pointer(field[T](reflect.ValueOf(t).Elem(), name))) - uintptr(unsafe.Pointer(t))
-	return func(t *table.Table) T { return *(*T)(unsafe.Add(unsafe.Pointer(t), offset)) }
+	field[T](reflect.ValueOf(new(table.Table)).Elem(), name) // checks the type
+	f, _ := reflect.TypeFor[table.Table]().FieldByName(name)
+	return func(t *table.Table) T { return *(*T)(unsafe.Add(unsafe.Pointer(t), f.Offset)) }
 }
 
 // field returns a pointer to a field of the struct v.

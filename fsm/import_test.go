@@ -19,7 +19,7 @@ type importSource struct {
 }
 
 func (s *importSource) Header() kv.BackupHeader {
-	return kv.BackupHeader{Revision: s.rev, CreatedAt: timeOf(1<<42)}
+	return kv.BackupHeader{Revision: s.rev, CreatedAt: timeOf(1 << 42)}
 }
 func (s *importSource) Entry() *kv.BackupEntry { return &s.entry }
 func (*importSource) Err() error               { return nil }

@@ -4,7 +4,10 @@ import (
 	"archive/zip"
 	"bytes"
 	"crypto/sha256"
+	"encoding/binary"
+	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"log/slog"
 	"maps"
@@ -14,7 +17,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/kv"
 )
 
 // The data folders in testdata that the binary of commit 7fe84ff wrote. Each also holds the output of sett export. The tests
@@ -118,5 +124,74 @@ func TestFormat1IsRefusedUnchanged(t *testing.T) {
 			failOn(t, os.WriteFile(filepath.Join(cfg.DataDir, raftName, "votes.tmp"), nil, 0o600)) // a start would remove it
 			refusedByAll(t, cfg, "run sett node upgrade --data-dir "+cfg.DataDir)
 		})
+	}
+}
+
+func TestLaterFormatIsRefusedUnchanged(t *testing.T) {
+	castagnoli := crc32.MakeTable(crc32.Castagnoli)
+	version2 := func(b []byte) []byte { // of a file with 8 bytes of magic, the version, and a checksum at its end
+		b[8] = 2
+		return binary.LittleEndian.AppendUint32(b[:len(b)-4], crc32.Checksum(b[:len(b)-4], castagnoli))
+	}
+	upgraded := format1Config(t, format1WithLog)
+	_, err := Upgrade(t.Context(), upgraded, UpgradeOptions{Options: formatOptions})
+	failOn(t, err)
+	for name, change := range map[string]func(t *testing.T, dir string){
+		"identity": func(t *testing.T, dir string) {
+			id := newIdentity(upgraded.ID, "")
+			id.Version++
+			_, err := (&folder{dir: dir}).writeIdentity(id)
+			failOn(t, err)
+		},
+		"feature level": func(t *testing.T, dir string) {
+			state, err := cluster.OpenState(dir)
+			failOn(t, err)
+			failOn(t, state.RaiseFeatureLevel(fsm.Level+1))
+		},
+		"votes": func(t *testing.T, dir string) { rewrite(t, onlyFile(t, dir, "raft/votes"), version2) },
+		"label": func(t *testing.T, dir string) { rewrite(t, onlyFile(t, dir, "state/*/label"), version2) },
+		"pointer": func(t *testing.T, dir string) {
+			const line = "SETTCURRENT 2 other"
+			rewrite(t, onlyFile(t, dir, "state/CURRENT"), func([]byte) []byte {
+				return fmt.Appendf(nil, "%s %08x\n", line, crc32.Checksum([]byte(line), castagnoli))
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg := upgraded
+			cfg.DataDir = t.TempDir()
+			failOn(t, os.CopyFS(cfg.DataDir, os.DirFS(upgraded.DataDir)))
+			change(t, cfg.DataDir)
+			refusedByAll(t, cfg, "written by a newer version")
+			if _, err := Upgrade(t.Context(), cfg, UpgradeOptions{Options: formatOptions}); !errors.Is(err, kv.ErrUnknownVersion) {
+				t.Errorf("upgrade: %v", err)
+			}
+		})
+	}
+}
+
+// A flipped bit in a small file must neither look like another format, nor hide format 1 in a folder with a snapshot.
+func TestFlippedBitKeepsTheFormat(t *testing.T) {
+	old, current := format1Config(t, format1WithSnapshot), format1Config(t, format1WithSnapshot)
+	_, err := Upgrade(t.Context(), current, UpgradeOptions{Options: formatOptions})
+	failOn(t, err)
+	for dir, want := range map[string]error{old.DataDir: errFormat1, current.DataDir: nil} {
+		for _, pattern := range []string{identityName, clusterName, "raft/votes", "state/CURRENT", "state/*/label"} {
+			path := onlyFile(t, dir, pattern)
+			intact, err := os.ReadFile(path)
+			failOn(t, err)
+			f, err := os.OpenFile(path, os.O_WRONLY, 0)
+			failOn(t, err)
+			defer f.Close()
+			for i, b := range intact[:min(len(intact), 64)] { // the versions are at the beginning
+				for _, flipped := range []byte{1, 2, 4, 8, 16, 32, 64, 128, 0} {
+					_, err := f.WriteAt([]byte{b ^ flipped}, int64(i))
+					failOn(t, err)
+					if err := checkFormat(dir); !errors.Is(err, want) {
+						t.Errorf("byte %d of %s ^ %#x: %v, want %v", i, pattern, flipped, err, want)
+					}
+				}
+			}
+		}
 	}
 }

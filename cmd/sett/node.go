@@ -20,7 +20,8 @@ func (a *app) nodeCommand() *cobra.Command {
 	return cmd
 }
 
-// offlineConfig returns the settings and options of a command that writes a new data folder. cmd has the flags of sett serve.
+// offlineConfig returns the settings and options of a command that writes a new data folder, and limits its memory as sett
+// serve does. cmd has the flags of sett serve.
 func (a *app) offlineConfig(cmd *cobra.Command, keyFile string) (config.Config, node.Options, error) {
 	loaded, err := config.Load(config.Sources{Flags: cmd.Flags(), Environ: a.environ})
 	if err != nil {
@@ -29,7 +30,9 @@ func (a *app) offlineConfig(cmd *cobra.Command, keyFile string) (config.Config, 
 	cfg := loaded.Config
 	cfg.LogLevel = max(cfg.LogLevel, slog.LevelError)
 	cfg.Badger.EncryptionKeyFile = cmp.Or(keyFile, cfg.Badger.EncryptionKeyFile)
-	return cfg, node.Options{Logger: newLogger(a.err, cfg), Version: buildVersion(), Exit: a.fatal}, nil
+	log := newLogger(a.err, cfg)
+	limitMemory(cmd.Context(), log)
+	return cfg, node.Options{Logger: log, Version: buildVersion(), Exit: a.fatal}, nil
 }
 
 func (a *app) nodeInspectCommand(keys func() ([][]byte, error)) *cobra.Command {

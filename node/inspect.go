@@ -72,11 +72,7 @@ func lockExisting(dir string) (*folder, error) {
 
 // recover opens and closes the databases as a start of the node does.
 func (f *folder) recover(keys [][]byte) error {
-	logs, err := raftstore.Open(raftstore.Config{Dir: f.path(raftName), EncryptionKeys: keys, MinFreeBytes: minFreeBytes, OnFatal: func(error) {}})
-	if err != nil {
-		return err
-	}
-	if err := logs.Close(); err != nil {
+	if err := f.recoverLog(keys); err != nil {
 		return err
 	}
 	store, err := snapshot.OpenStore(snapshot.StoreConfig{Dir: f.path(stateName), Engine: engine.Config{MinFreeBytes: minFreeBytes, EncryptionKeys: keys}})
@@ -87,6 +83,14 @@ func (f *folder) recover(keys [][]byte) error {
 		return err
 	}
 	return f.unmarkRunning()
+}
+
+func (f *folder) recoverLog(keys [][]byte) error {
+	logs, err := raftstore.Open(raftstore.Config{Dir: f.path(raftName), EncryptionKeys: keys, MinFreeBytes: minFreeBytes, OnFatal: func(error) {}})
+	if err != nil {
+		return err
+	}
+	return logs.Close()
 }
 
 func (f *folder) print(w io.Writer, what Inspection) error {

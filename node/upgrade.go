@@ -56,12 +56,18 @@ func Upgrade(ctx context.Context, cfg config.Config, opts UpgradeOptions) (res U
 		return res, err
 	}
 	defer func() { err = errors.Join(err, f.close()) }()
-	switch err := checkFormat(f.dir); {
+	switch err = checkFormat(f.dir); {
 	case errors.Is(err, errFormat1):
-		if res, err = f.convert(ctx, cfg, opts); err != nil {
-			return res, err
+		res, err = f.convert(ctx, cfg, opts)
+	case errors.Is(err, errInterrupted):
+		err = nil
+	case err == nil && format1.HasData(ctx, f.dir, opts.Logger):
+		// A version without checkFormat has claimed the log, and has stopped itself at the first entry.
+		if err = errors.Join(f.recoverLog(nil), f.unmarkRunning()); err == nil {
+			res, err = f.convert(ctx, cfg, opts)
 		}
-	case err != nil && !errors.Is(err, errInterrupted):
+	}
+	if err != nil {
 		return res, err
 	}
 	if res.Converted || f.switching() {

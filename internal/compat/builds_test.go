@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 // The commits of the earlier versions.
@@ -54,13 +55,18 @@ func command(name string, args ...string) *exec.Cmd {
 
 // output runs cmd and returns its standard output. An error contains the standard error.
 func output(cmd *exec.Cmd) (string, error) {
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
+	var stdout, stderr bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	err := cmd.Start()
+	if err == nil {
+		// This is enough for a build with a cold cache, and ends a node that should have refused to start.
+		defer time.AfterFunc(5*time.Minute, func() { cmd.Process.Kill() }).Stop()
+		err = cmd.Wait()
+	}
 	if err != nil {
 		err = fmt.Errorf("%s: %w: %s", cmd, err, &stderr)
 	}
-	return string(out), err
+	return stdout.String(), err
 }
 
 // version is a version of Sett. Its functions do their work once, and return paths.

@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"bufio"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -108,6 +109,21 @@ func (c *cluster) settings(m *member) string {
 	text, err := json.Marshal(info)
 	must(c.t, err)
 	return string(text)
+}
+
+// watchUntil watches all keys from a revision on. It returns the response up to the first line with the text end, or up to the
+// first event.
+func (c *cluster) watchUntil(m *member, from uint64, end string) (text string) {
+	c.t.Helper()
+	req, err := http.NewRequestWithContext(c.ctx, http.MethodGet, fmt.Sprintf("%s/v1/watch?prefix=&from=%d", m.url, from), nil)
+	must(c.t, err)
+	resp, err := http.DefaultClient.Do(req)
+	must(c.t, err)
+	defer resp.Body.Close()
+	for lines := bufio.NewScanner(resp.Body); !strings.Contains(text, end) && !strings.Contains(text, `"key"`) && lines.Scan(); {
+		text += lines.Text()
+	}
+	return text
 }
 
 // otherSettings differ from all defaults.

@@ -111,6 +111,12 @@ func TestUpgradeOfFormat1Cluster(t *testing.T) {
 	if r := c.request(http.MethodPut, m.url+"/v1/kv/next?timeout=60s", "v"); r.header.Get("Sett-Revision") != fmt.Sprint(last.Revision+2) {
 		t.Errorf("the first write after revision %d: %+v", last.Revision, r)
 	}
+	// A watch that has seen everything continues. One that lacks the last change must read everything again.
+	for from, want := range map[uint64]string{last.Revision + 1: `"key":"next"`, last.Revision: "compacted"} {
+		if got := c.watchUntil(c.members[0], from, want); !strings.Contains(got, want) {
+			t.Errorf("a watch from revision %d got %q, want %q", from, got, want)
+		}
+	}
 }
 
 // A single node has no snapshot, so only its votes tell its format, and only its log has its settings.
@@ -153,4 +159,26 @@ func TestUpgradeOfFormat1Node(t *testing.T) {
 		}
 		c.stop(m)
 	}
+}
+
+// The baseline does not check the format. It appends to the log of format 1 and stops, and then neither version can start.
+func TestUpgradeAfterBaselineRanOnFormat1(t *testing.T) {
+	needCompat(t)
+	t.Parallel()
+	old, this := pathOf(t, format1Version.binary), pathOf(t, thisVersion.binary)
+	c := newCluster(t, old, 1)
+	m := c.members[0]
+	c.start(old, c.members, "--bootstrap-expect", "1")
+	c.putKeys()
+	items := c.export(m)
+	c.stop(m)
+	for _, run := range [][2]string{{pathOf(t, baselineVersion.binary), "newer version"}, {this, "run sett node upgrade"}} {
+		if _, err := output(command(run[0], m.args...)); err == nil || !strings.Contains(err.Error(), run[1]) {
+			t.Fatalf("got %v, want %q", err, run[1])
+		}
+	}
+	c.client = this
+	c.sett("node", "upgrade", "--data-dir", m.dir)
+	c.start(this, c.members)
+	c.sameItems(m.id, c.export(m), items)
 }

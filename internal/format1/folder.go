@@ -37,27 +37,15 @@ type Folder struct {
 // Open opens the data folder dir read-only and verifies the checksums of all its tables. The node must have stopped
 // cleanly, and the caller must hold the folder's lock.
 func Open(ctx context.Context, dir string, log *slog.Logger) (*Folder, error) {
-	state := filepath.Join(dir, "state")
-	label, _, err := snapshot.PeekLabel(state) // it verifies CURRENT too
-	if err != nil {
-		return nil, err
-	}
-	current, err := os.ReadFile(filepath.Join(state, "CURRENT"))
-	if err != nil {
-		return nil, err
-	}
-	fields := strings.Fields(string(current)) // magic, version, generation, checksum
-	if len(fields) != 4 {
-		return nil, corrupt("%s names no generation", filepath.Join(state, "CURRENT"))
-	}
-	opt, err := verified(ctx, filepath.Join(state, fields[2], "db"), log)
+	label, _, err := snapshot.PeekLabel(filepath.Join(dir, "state"))
 	if err != nil {
 		return nil, err
 	}
 	f := &Folder{}
-	if f.records, err = openRecords(opt); err != nil {
+	if f.records, err = openData(ctx, dir, log); err != nil {
 		return nil, err
 	}
+	var opt badger.Options
 	// Format 1 has the label's revision where format 2 has Applied.
 	if uint64(f.head.revision) < label.Applied {
 		err = corrupt("the data ends at revision %d, but the newest snapshot has revision %d", f.head.revision, label.Applied)
@@ -73,6 +61,39 @@ func Open(ctx context.Context, dir string, log *slog.Logger) (*Folder, error) {
 		return nil, err
 	}
 	return f, nil
+}
+
+// HasData reports whether the data folder dir has no snapshot, and a data store of format 1 with at least one revision. It
+// recognises a folder in which a version without a check of the format has run. Such a version left the data as it was, and
+// appended entries to the log that it never applied. The caller must hold the folder's lock.
+func HasData(ctx context.Context, dir string, log *slog.Logger) bool {
+	if _, labelled, err := snapshot.PeekLabel(filepath.Join(dir, "state")); labelled || err != nil {
+		return false
+	}
+	r, err := openData(ctx, dir, log)
+	if err != nil {
+		return false
+	}
+	defer r.Close()
+	return r.head.revision > 0
+}
+
+// openData opens the data store of the data folder dir. The caller has verified the file CURRENT with snapshot.PeekLabel.
+func openData(ctx context.Context, dir string, log *slog.Logger) (*records, error) {
+	path := filepath.Join(dir, "state", "CURRENT")
+	current, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	fields := strings.Fields(string(current)) // magic, version, generation, checksum
+	if len(fields) != 4 {
+		return nil, corrupt("%s names no generation", path)
+	}
+	opt, err := verified(ctx, filepath.Join(dir, "state", fields[2], "db"), log)
+	if err != nil {
+		return nil, err
+	}
+	return openRecords(opt)
 }
 
 // Header implements kv.Backup.

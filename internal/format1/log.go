@@ -111,6 +111,9 @@ func (f *Folder) replay(opt badger.Options, label snapshot.Label) error {
 func (r replayer) entry(index uint64, data []byte) error {
 	d := decoder{b: data}
 	v, kind := d.byte(), d.byte()
+	if v == version+1 && index > r.head.index {
+		return nil // see HasData
+	}
 	r.clock = max(r.clock, d.uvarint())
 	var commands [][]byte
 	switch kind {

@@ -78,7 +78,7 @@ func newestHead(db *badger.DB) (head, error) {
 	defer it.Close()
 	for it.Seek([]byte{spaceChanges + 1}); it.ValidForPrefix([]byte{spaceChanges}); it.Next() {
 		key := it.Item().Key()
-		if len(key) != 1+8+4 {
+		if len(key) != 1+8+4 { // those of format 2 are longer
 			return head{}, corrupt("the changes of a revision have a malformed key")
 		}
 		if binary.BigEndian.Uint32(key[9:]) != headPart {

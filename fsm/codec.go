@@ -251,7 +251,9 @@ func encodeChunk(en entry) []byte {
 
 func decodeEntry(b []byte) (entry, error) {
 	d := decoder{b: b}
-	if v := d.byte(); d.err == nil && v != entryVersion {
+	if v := d.byte(); v == 1 {
+		return entry{}, errors.New("the entry has format 1, which an earlier version of sett wrote: run sett node upgrade on the data folder")
+	} else if d.err == nil && v != entryVersion {
 		return entry{}, fmt.Errorf("entry format version %d: %w", v, kv.ErrUnknownVersion)
 	}
 	en := entry{kind: d.byte(), stamp: d.uvarint(), origin: d.uint64()}

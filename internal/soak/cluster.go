@@ -170,7 +170,11 @@ func (r *run) majorityServes(ctx context.Context) error {
 		if err := <-results; err != nil {
 			errs = append(errs, err)
 		} else if served++; served == quorum {
-			r.tally.longestOutage = max(r.tally.longestOutage, r.clock.read().ran-start)
+			took := r.clock.read().ran - start
+			if took > r.serveWithin/2 {
+				r.say("    the majority served only after %v", took.Round(100*time.Millisecond))
+			}
+			r.tally.longestOutage = max(r.tally.longestOutage, took)
 			return nil
 		}
 	}

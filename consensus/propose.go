@@ -249,8 +249,7 @@ func (c *Consensus) Propose(ctx context.Context, cmd []byte) (result any, timing
 		c.metrics.proposed(err)
 		return nil, Timing{Queue: time.Since(start)}, err
 	}
-	size := int64(len(cmd)) // a later use of cmd would keep a big command in memory while it is applied
-	if !c.queue.admit(size) {
+	if !c.queue.admit(int64(len(cmd))) {
 		err := kv.NotApplied(kv.CodeOverloaded,
 			"the writes in flight on this node have reached the limit max-inflight-bytes; try again")
 		err.RetryAfter = retryAfter
@@ -259,8 +258,9 @@ func (c *Consensus) Propose(ctx context.Context, cmd []byte) (result any, timing
 	}
 	var o outcome
 	if len(cmd)+perCommandBytes > maxBatchBytes {
+		// A later use of cmd, even of its length, would keep the command in memory while it is applied.
+		defer c.queue.inflight.Add(-int64(len(cmd)))
 		o = c.proposeChunks(ctx, cmd, start)
-		c.queue.inflight.Add(-size)
 	} else {
 		o = c.proposeShared(ctx, cmd, start)
 	}

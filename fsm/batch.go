@@ -2,6 +2,8 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
+	"sync"
 
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/kv"
@@ -41,6 +43,8 @@ const (
 	// batch has to skip them one by one. After the commit, the engine remembers long runs of deleted keys and skips
 	// them at once.
 	maxDeleted = 64
+	// stepKeys is the number of changed keys that a big commit hashes and writes in parallel, and then frees.
+	stepKeys = 4000
 )
 
 func (f *FSM) newBatch() (*batch, error) {
@@ -123,6 +127,9 @@ func (b *batch) settle(t *txn) (changed bool, err error) {
 			ended := *old
 			ended.end = t.rev
 			w.Set(s.set.historyKey(o.key, old.mod), encodeRecord(&ended))
+			if old == o.stored {
+				old.dropValue()
+			}
 		}
 		switch {
 		case old == nil:
@@ -179,14 +186,28 @@ func (b *batch) flush() error {
 	return b.open()
 }
 
-// commit writes the collected changes and the state in one transaction.
-func (b *batch) commit() error {
-	f, w, set := b.f, b.w, b.f.state.set
-	for _, o := range b.dirty {
+// hash adds changed keys to the digests.
+func (b *batch) hash(slots []*slot) {
+	f := b.f
+	for _, o := range slots {
 		f.digest.replace(o.key, o.stored, o.cur)
 		if f.scrub != nil {
 			f.scrub.changed(o.key, o.stored, o.cur)
 		}
+	}
+}
+
+// writeRecords writes the current records and the expiry index of changed keys, and adds the keys to the digests. It
+// then frees the records, so the view must not be used any more.
+func (b *batch) writeRecords(slots []*slot) {
+	w, set := b.w, b.f.state.set
+	var hashing sync.WaitGroup
+	if len(slots) == stepKeys {
+		hashing.Go(func() { b.hash(slots) })
+	} else {
+		b.hash(slots)
+	}
+	for _, o := range slots {
 		var was, is uint64
 		if o.stored != nil {
 			was = o.stored.expires
@@ -205,6 +226,19 @@ func (b *batch) commit() error {
 			w.Set(set.expiryKey(is, o.key), nil)
 		}
 	}
+	hashing.Wait()
+	for _, o := range slots {
+		o.stored, o.cur, o.next = nil, nil, nil
+	}
+}
+
+// commit writes the collected changes and the state in one transaction.
+func (b *batch) commit() error {
+	f, w, set := b.f, b.w, b.f.state.set
+	f.state.live += f.directories.write(w)
+	for slots := range slices.Chunk(b.dirty, stepKeys) {
+		b.writeRecords(slots)
+	}
 	for h, o := range b.outcomes {
 		if o == nil {
 			w.Delete(outcomeKey(h))
@@ -219,7 +253,6 @@ func (b *batch) commit() error {
 			w.Set(smallKey(name), v)
 		}
 	}
-	f.state.live += f.directories.write(w)
 	b.blocks.end(w, set, false)
 	f.uncovered += len(b.dirty)
 	if f.uncovered >= checkpointChanges {

@@ -228,3 +228,17 @@ func TestApplyDoesNotCopyLongKeys(t *testing.T) {
 		t.Errorf("Apply holds %d bytes beside a command of %d", held, command)
 	}
 }
+
+// A commit of more than stepKeys keys hashes them in another goroutine.
+func TestDigestOfABigTransaction(t *testing.T) {
+	m := newMachine(t)
+	for _, value := range []string{"first", "second"} {
+		ops := make([]kv.Op, stepKeys+10)
+		for i := range ops {
+			ops[i] = put(fmt.Sprint(i, "/a/k"), value)
+		}
+		m.mustTxn(ops...)
+	}
+	m.mustTxn(kv.Op{Kind: kv.OpDeleteRange, Limit: stepKeys + 5})
+	m.checkDigest()
+}

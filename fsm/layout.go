@@ -216,11 +216,14 @@ func (r *record) inPieces() bool { return r.size > inlineBytes }
 
 // valueHash returns the hash of the value. The size of the value alone decides how it is computed.
 func (r *record) valueHash() [sha256.Size]byte {
-	if r.inPieces() {
+	if r.inPieces() || r.value == nil && r.size > 0 {
 		return r.hash
 	}
 	return sha256.Sum256(r.value)
 }
+
+// dropValue frees the value. The record is then good for the digest only.
+func (r *record) dropValue() { r.hash, r.value = r.valueHash(), nil }
 
 // cost estimates the size of the record in the data store in bytes, without pieces.
 func (r *record) cost(key string) uint64 { return uint64(len(key)) + uint64(len(r.value)) + 48 }

@@ -69,12 +69,16 @@ func (ds *directories) at(r *engine.Reader, name string) (*counter, error) {
 	if err != nil {
 		return nil, err
 	}
+	return ds.remember(c), nil
+}
+
+func (ds *directories) remember(c *counter) *counter {
 	if ds.known == nil {
 		ds.known = map[string]*counter{}
 	}
 	ds.known[c.name] = c
 	ds.size += int(c.cost())
-	return c, nil
+	return c
 }
 
 // count changes the counters of a key's directories when the record old is replaced by cur. Either may be nil. r reads the
@@ -84,11 +88,21 @@ func (ds *directories) count(r *engine.Reader, key string, old, cur *record) err
 	if keys == 0 && bytes == 0 {
 		return nil
 	}
+	// A directory that holds no key but this one has the same counter as those below it, so these need not be read.
+	var above counter
+	own, alone := uint64(0), false
+	if old != nil {
+		own = 1
+	}
 	for name := range kv.Directories(key) {
+		if alone && ds.known[name] == nil {
+			ds.remember(&counter{name: strings.Clone(name), keys: own, bytes: above.bytes, stored: own > 0})
+		}
 		c, err := ds.at(r, name)
 		if err != nil {
 			return err
 		}
+		above, alone = *c, c.keys == own
 		c.keys += keys
 		c.bytes += bytes
 		if !c.changed {

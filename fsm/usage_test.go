@@ -25,3 +25,22 @@ func TestUsageReadsNoDeeperDirectories(t *testing.T) {
 		t.Errorf("reading one of %d directories allocates %v times", len(ops), allocations)
 	}
 }
+
+func TestKeysWithTheirOwnDirectoriesReadOneCounter(t *testing.T) {
+	m := newMachine(t)
+	ops := make([]kv.Op, 500)
+	for i := range ops {
+		ops[i] = put(fmt.Sprintf("%04d/a/b/k", i), "v")
+	}
+	for _, ops := range [][]kv.Op{ops, {{Kind: kv.OpDeleteRange}}} {
+		m.restart() // forgets the counters
+		before := m.store.Engine().Stats().Reads
+		m.mustTxn(ops...)
+		if reads := m.store.Engine().Stats().Reads - before; int(reads) > 510+len(ops) {
+			t.Errorf("%d operations on 500 keys took %d reads", len(ops), reads)
+		}
+	}
+	if list, _, _, err := m.Usage(kv.UsageQuery{Depth: kv.MaxDirectoryLevels, Limit: 10}); err != nil || len(list) > 0 {
+		t.Errorf("the counters of an empty store: %+v, %v", list, err)
+	}
+}

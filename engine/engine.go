@@ -110,8 +110,8 @@ func (e *Engine) open() (err error) {
 		return err
 	}
 	e.data = e.keeper.Add(badgerkit.DatabaseConfig{
-		Name: "data", Dir: e.cfg.Dir, Collect: e.db.RunValueLogGC, DiscardRatio: e.cfg.GCDiscardRatio, Round: e.collecting, Close: e.closeDB,
-		Tables: e.db.Tables, MaxLevelZero: e.cfg.NumLevelZeroTablesStall,
+		Name: "data", Dir: e.cfg.Dir, Collect: e.collect, DiscardRatio: e.cfg.GCDiscardRatio, Round: e.collecting, Close: e.closeDB,
+		Tables: e.db.Tables, MaxLevelZero: e.cfg.NumLevelZeroTablesStall, Burst: &e.tree.Burst,
 	})
 	tasks := []func(context.Context) error{e.tendReaders}
 	if e.cfg.GCEnabled {

@@ -23,6 +23,10 @@ const (
 	keyListBytes = 64 << 10
 	// spareBytes is the size of the biggest buffer that is kept for the next writer.
 	spareBytes = 1 << 20
+	// A commit becomes a burst (see badgerkit.Burst) when it has filled burstMemTables memtables. maxBurstBytes bounds
+	// level 0 meanwhile; it is more than the largest transaction writes.
+	burstMemTables = 2
+	maxBurstBytes  = 1 << 30
 )
 
 var reservedPrefix = []byte("!badger!")
@@ -91,6 +95,7 @@ type Writer struct {
 	// size is the size of the open transaction, total that of the whole commit, as entryBytes counts.
 	size, total int
 	lists       uint32 // key lists in the parts
+	burst       bool   // the commit has begun a burst
 	undo        bool   // set for a rollback, whose parts list no keys
 	err         error  // the first error of Set or Delete
 	ended       bool
@@ -99,6 +104,7 @@ type Writer struct {
 // buffers are reused by the next writer.
 type buffers struct {
 	keys  []writtenKey // of the open transaction
+	list  []byte       // for listKeys
 	bytes []byte       // stored values; the transaction refers to them, so a full buffer is replaced and not grown
 }
 
@@ -138,6 +144,21 @@ func (w *Writer) open() {
 // BatchBytes returns the approximate size, as counted by Writer.Bytes, up to which a commit takes a single Badger
 // transaction. Such commits are the cheapest.
 func (e *Engine) BatchBytes() int { return e.batchBytes }
+
+// Backlogged reports whether compactions have yet to catch up with earlier commits. Another big commit would then be slow.
+func (e *Engine) Backlogged() bool {
+	if e.data.Enter() != nil {
+		return false
+	}
+	defer e.data.Leave()
+	return e.data.LevelZero() >= e.cfg.NumLevelZeroTablesStall
+}
+
+// collect removes a file of the write-ahead log. It lets a burst finish first.
+func (e *Engine) collect(discardRatio float64) error {
+	e.tree.Burst.Wait()
+	return e.db.RunValueLogGC(discardRatio)
+}
 
 // Bytes returns the size of the commit so far, in the unit of BatchBytes.
 func (w *Writer) Bytes() int { return w.total }
@@ -187,7 +208,12 @@ func (w *Writer) delete(key []byte) error {
 // reserve makes room in the transaction for an entry. If necessary, it first writes a part.
 func (w *Writer) reserve(k writtenKey, valueBytes int) error {
 	n := entryBytes(len(k.key), valueBytes)
-	if len(w.buf.keys) > 0 && w.size+n > w.e.batchBytes {
+	limit := w.e.batchBytes
+	if w.burst {
+		// The last transaction overfills a memtable. If it is big, Badger doubles the buffer for the table once more.
+		limit /= 2
+	}
+	if len(w.buf.keys) > 0 && w.size+n > limit {
 		if err := w.writePart(); err != nil {
 			return err
 		}
@@ -214,6 +240,10 @@ func (w *Writer) writePart() error {
 		if err := w.listKeys(); err != nil {
 			return err
 		}
+		if table := w.e.cfg.MemTableBytes; !w.burst && int64(w.total) > burstMemTables*table {
+			w.burst = true
+			w.e.tree.Burst.Begin(int(maxBurstBytes / table))
+		}
 	}
 	if err := w.write(seq); err != nil {
 		return err
@@ -227,14 +257,15 @@ func partKey(n uint32) []byte { return binary.BigEndian.AppendUint32(bytes.Clone
 // listKeys adds the lists of the transaction's keys to the transaction. In a list, the length of each key precedes
 // it.
 func (w *Writer) listKeys() error {
-	var list []byte
+	list := w.buf.list[:0]
+	defer func() { w.buf.list = list }()
 	for i, k := range w.buf.keys {
 		list = append(binary.AppendUvarint(list, uint64(len(k.key))), k.key...)
 		if len(list) < keyListBytes && i < len(w.buf.keys)-1 {
 			continue
 		}
 		name := partKey(w.lists)
-		if err := w.check(w.txn.Set(name, appendSealed(nil, name, list))); err != nil {
+		if err := w.check(w.txn.Set(name, appendSealed(make([]byte, 0, len(list)+checksumBytes), name, list))); err != nil {
 			return err
 		}
 		w.lists++
@@ -313,6 +344,9 @@ func (w *Writer) Discard() {
 
 func (w *Writer) end() {
 	w.ended = true
+	if w.burst {
+		w.e.tree.Burst.End()
+	}
 	clear(w.buf.keys)
 	if cap(w.buf.bytes) <= spareBytes {
 		w.e.spare = w.buf

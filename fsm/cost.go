@@ -71,6 +71,10 @@ func (f *FSM) Cost(tx kv.Txn, enough int64) (Cost, error) {
 	return c, f.noticed(err)
 }
 
+// Backlogged reports whether the data store is still compacting earlier writes, so that a big transaction would hold other
+// writes for longer than usual.
+func (f *FSM) Backlogged() bool { return f.store.Engine().Backlogged() }
+
 // DeletedBytes estimates the size in bytes of the commit that applies tx.
 //
 // Deprecated: Use Cost.

@@ -18,12 +18,20 @@ const (
 	maxShareBytes = 64 << 20
 	// smallMemoryBytes is the memory up to which a transaction doesn't count as big.
 	smallMemoryBytes = 1 << 20
+	// pacedBytes is the size of the commit from which a transaction waits until compactions have caught up.
+	pacedBytes = 32 << 20
 	// roughShare is the inverse of the share of the free space up to which a rough estimate of a cost will do.
 	roughShare = 8
 	// bigDelete is the size from which the error of a delete that finds no space tells the client to split it.
 	bigDelete = 4 << 20
 	roomPoll  = 100 * time.Millisecond
 )
+
+// costs is the part of the state machine that admit needs.
+type costs interface {
+	Cost(t kv.Txn, enough int64) (fsm.Cost, error)
+	Backlogged() bool
+}
 
 // admit reserves the disk space and the memory that c needs on the voters. It rejects writes that enlarge the store
 // while disks are nearly full. The caller must call release with the error of the proposal.
@@ -86,31 +94,42 @@ func (r *Replica) claim(n need) (release func(error), ok bool) {
 	return r.room.claimSpare(n.Cost)
 }
 
-// awaitMemory waits until t fits into txnMemoryBytes, and returns what t needs then. The caller must call free.
+// awaitMemory waits until t fits into txnMemoryBytes and the data store is ready for it. It returns what t needs then.
+// The caller must call free.
 func (r *Replica) awaitMemory(ctx context.Context, t kv.Txn) (n need, free func(), err error) {
 	if n, err = r.measure(t); err != nil || n.MemoryBytes <= smallMemoryBytes {
 		return n, func() {}, err
 	}
 	share := min(n.MemoryBytes, maxShareBytes)
 	free = func() { r.memory.Release(share) }
-	if r.memory.TryAcquire(share) {
-		return n, free, nil
+	waited := !r.memory.TryAcquire(share)
+	if waited && r.memory.Acquire(ctx, share) != nil {
+		return n, nil, errBusy()
 	}
-	if r.memory.Acquire(ctx, share) != nil {
-		e := kv.NotApplied(kv.CodeOverloaded, "this transaction is big, and the request timed out while it waited for other big ones: retry it with a longer timeout")
-		e.RetryAfter = time.Second
-		return n, nil, e
+	for n.DiskBytes >= pacedBytes && r.costs.Backlogged() {
+		if waited = true; !sleep.For(ctx, roomPoll) {
+			free()
+			return n, nil, errBusy()
+		}
 	}
-	if n, err = r.measure(t); err != nil { // the transactions that it waited for have changed the data
-		free()
+	if waited { // the data has changed meanwhile
+		if n, err = r.measure(t); err != nil {
+			free()
+		}
 	}
 	return n, free, err
+}
+
+func errBusy() error {
+	e := kv.NotApplied(kv.CodeOverloaded, "this transaction is big, and the request timed out while it waited for earlier big writes: retry it with a longer timeout")
+	e.RetryAfter = time.Second
+	return e
 }
 
 // measure estimates what t needs on the data that this node has applied.
 func (r *Replica) measure(t kv.Txn) (n need, err error) {
 	n.since = r.room.mark()
-	if n.Cost, err = r.cost(t, r.room.left()/roughShare); err != nil {
+	if n.Cost, err = r.costs.Cost(t, r.room.left()/roughShare); err != nil {
 		e := *kv.AsError(err)
 		e.Outcome = kv.OutcomeNotApplied
 		return n, &e

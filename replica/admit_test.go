@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,24 +15,29 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// newAdmitter returns a leader with so much free space. Each key in a range costs it a KiB of disk space and of memory,
-// and the limit of a range is the number of its keys.
+// fakeCosts takes the limit of a range for the number of its keys. Each costs a KiB of disk space and of memory.
+type fakeCosts struct{ backlogged atomic.Bool }
+
+func (f *fakeCosts) Backlogged() bool { return f.backlogged.Load() }
+
+func (*fakeCosts) Cost(t kv.Txn, _ int64) (fsm.Cost, error) {
+	var single kv.Txn
+	var keys int64
+	for _, op := range t.Then {
+		if keys += int64(op.Limit); op.Limit == 0 && op.Kind != kv.OpGet {
+			single.Then = append(single.Then, op)
+		}
+	}
+	c := fsm.MaxCost(single)
+	c.DiskBytes, c.MemoryBytes, c.Measured = c.DiskBytes+keys<<10, c.MemoryBytes+keys<<10, keys > 0
+	return c, nil
+}
+
+// newAdmitter returns a leader with so much free space.
 func newAdmitter(free int64) *Replica {
 	r, _, _ := newAsker("n1")
-	r.cfg.Disk, r.memory = &fakeDisk{}, semaphore.NewWeighted(txnMemoryBytes)
+	r.cfg.Disk, r.costs, r.memory = &fakeDisk{}, &fakeCosts{}, semaphore.NewWeighted(txnMemoryBytes)
 	r.room.own = func() int64 { return free }
-	r.cost = func(t kv.Txn, _ int64) (fsm.Cost, error) {
-		var single kv.Txn
-		var keys int64
-		for _, op := range t.Then {
-			if keys += int64(op.Limit); op.Limit == 0 && op.Kind != kv.OpGet {
-				single.Then = append(single.Then, op)
-			}
-		}
-		c := fsm.MaxCost(single)
-		c.DiskBytes, c.MemoryBytes, c.Measured = c.DiskBytes+keys<<10, c.MemoryBytes+keys<<10, keys > 0
-		return c, nil
-	}
 	return r
 }
 
@@ -102,7 +108,7 @@ func TestVoterWithLittleSpaceDoesNotHoldUpSmallWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newAdmitter(100 << 30)
 		voter := func(role string, room int64) cluster.ServerStatus {
-			return cluster.ServerStatus{Voter: true, Answered: true, Live: true, Status: cluster.Status{Role: role, Room: room, DiskFull: room < 100}}
+			return cluster.ServerStatus{Voter: true, Answered: true, Live: true, Status: cluster.Status{Role: role, Room: room}}
 		}
 		r.room.ask(func() []cluster.ServerStatus {
 			return []cluster.ServerStatus{voter(kv.RoleLeader, 100<<30), voter(kv.RoleFollower, 100<<30), voter(kv.RoleFollower, 10)}
@@ -110,5 +116,17 @@ func TestVoterWithLittleSpaceDoesNotHoldUpSmallWrites(t *testing.T) {
 		admitOps(t, r, nil, putOf(1))(nil)
 		admitOps(t, r, nil, putOf(2<<20), deleteOf(10))(nil)
 		admitOps(t, r, kv.ErrDiskFull, deleteOf(100_000), putOf(1))
+	})
+}
+
+func TestBigTransactionsWaitForCompactions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, store := newAdmitter(100<<30), &fakeCosts{}
+		r.costs = store
+		store.backlogged.Store(true)
+		admitOps(t, r, kv.ErrOverloaded, deleteOf(100_000))
+		admitOps(t, r, nil, deleteOf(10_000))(nil)
+		time.AfterFunc(time.Second/2, func() { store.backlogged.Store(false) })
+		admitOps(t, r, nil, deleteOf(100_000))(nil)
 	})
 }

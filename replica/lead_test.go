@@ -78,7 +78,7 @@ func TestDeletesWaitForRoom(t *testing.T) {
 				disk := &fakeDisk{}
 				disk.scarce.Store(true)
 				r.cfg.Disk, r.room.own = disk, disk.Room
-				r.cost = func(t kv.Txn, _ int64) (fsm.Cost, error) { return fsm.MaxCost(t), nil }
+				r.costs = &fakeCosts{}
 				time.AfterFunc(3*time.Second-time.Millisecond, func() { c.then(disk, f) })
 				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 				defer cancel()

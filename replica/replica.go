@@ -75,8 +75,8 @@ type Replica struct {
 	chores   chores
 	work     gatekeeper
 	room     room
-	cost     func(kv.Txn, int64) (fsm.Cost, error) // see fsm.FSM.Cost
-	memory   *semaphore.Weighted                   // of the big transactions in flight, in bytes
+	costs    costs
+	memory   *semaphore.Weighted // of the big transactions in flight, in bytes
 	noted    notedSettings
 	differ   atomic.Int64 // see DifferentDigests
 	yielded  atomic.Int64 // when this node last handed leadership over because of its slow disk, in UnixNano
@@ -105,7 +105,7 @@ func Open(cfg Config) *Replica {
 	r.patience, r.hurry = context.WithCancel(r.life)
 	r.serve, r.end = context.WithCancelCause(r.life)
 	r.watches.Store(&r.serve)
-	r.room.own, r.cost, r.memory = cfg.Disk.Room, cfg.FSM.Cost, semaphore.NewWeighted(txnMemoryBytes)
+	r.room.own, r.costs, r.memory = cfg.Disk.Room, cfg.FSM, semaphore.NewWeighted(txnMemoryBytes)
 	for _, run := range []func(){r.followLeader, r.keepFresh, r.trim, r.scrub, r.guardWatches, r.compareDigests} {
 		r.wg.Go(run)
 	}

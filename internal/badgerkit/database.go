@@ -28,6 +28,8 @@ type DatabaseConfig struct {
 	// of them.
 	Tables       func(withKeysCount bool) []badger.TableInfo
 	MaxLevelZero int
+	// Burst, if not nil, raises MaxLevelZero for big commits. It must be that of the database's Tree.
+	Burst *Burst
 
 	// LogFileBytes, if not 0, is the length to which the newest value-log file is extended (see extend).
 	LogFileBytes int64
@@ -121,13 +123,13 @@ const (
 	lookRest = 50
 )
 
-// awaitRoom waits until level 0 has fewer than MaxLevelZero tables.
+// awaitRoom waits until level 0 is not full.
 func (d *Database) awaitRoom() error {
 	began := time.Now()
 	if began.UnixNano() < d.look.Load() {
 		return nil
 	}
-	for ; d.LevelZero() >= d.cfg.MaxLevelZero; began = time.Now() {
+	for ; d.levelZeroFull(); began = time.Now() {
 		select {
 		case <-time.After(lookPeriod):
 		case <-d.keeper.failed:

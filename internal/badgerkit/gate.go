@@ -71,7 +71,10 @@ func (g *compactionGate) judge(format string, args []any) {
 
 func (g *compactionGate) Debugf(format string, args ...any) {
 	switch format {
+	case attemptMessage:
+		g.tree.Burst.Wait()
 	case outputMessage:
+		g.tree.Burst.Wait() // before begin, because other compactions wait for a table that has begun
 		if keys, _ := args[0].(uint64); keys > 0 {
 			g.written.begin()
 		}

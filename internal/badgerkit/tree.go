@@ -25,6 +25,9 @@ import (
 // The zero Tree is ready for Options and Attach. A Tree is safe for concurrent use. No read may be in progress or
 // begin once the database is being closed.
 type Tree struct {
+	// Burst pauses the compactions of the database.
+	Burst Burst
+
 	open atomic.Pointer[internals]
 	fail func(error) // set by Options
 

@@ -1,0 +1,80 @@
+package badgerkit
+
+import "sync"
+
+// attemptMessage is logged by a compaction before it chooses its tables.
+const attemptMessage = "[Compactor: %d] Attempting to run compaction: %+v"
+
+// burstSpareBytes is the free space that a burst leaves beyond its needs, for the writes between two measurements.
+const burstSpareBytes = 256 << 20
+
+// Burst lets a big commit, for which all other writes wait, use the whole machine. During a burst, compactions pause, and
+// level 0 grows beyond its limit. Afterwards, writes continue while one compaction takes all of those tables. That is
+// also less work than many small compactions, each of which rewrites level 1.
+//
+// The zero value is ready for use. It is safe for concurrent use.
+type Burst struct {
+	mu    sync.Mutex
+	ended chan struct{} // nil if no burst runs
+	most  int           // tables on level 0 at which the burst ends
+	peak  int           // tables that the last burst has left on level 0; 0 once they are compacted
+}
+
+// Begin starts a burst. It ends by itself when level 0 has the given number of tables, or when free space runs short.
+// The caller must call End.
+func (b *Burst) Begin(tables int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.ended == nil {
+		b.ended, b.most = make(chan struct{}), tables
+	}
+}
+
+// End ends the burst, if one runs.
+func (b *Burst) End() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.endLocked()
+}
+
+func (b *Burst) endLocked() {
+	if b.ended != nil {
+		close(b.ended)
+		b.ended = nil
+	}
+}
+
+// Wait blocks while a burst runs. Background work calls it where it holds nothing that a write needs.
+func (b *Burst) Wait() {
+	b.mu.Lock()
+	ended := b.ended
+	b.mu.Unlock()
+	if ended != nil {
+		<-ended
+	}
+}
+
+// levelZeroFull reports whether writes must wait for a compaction of level 0. No burst runs if it returns true.
+func (d *Database) levelZeroFull() bool {
+	n, limit, b := d.LevelZero(), d.cfg.MaxLevelZero, d.cfg.Burst
+	if b == nil {
+		return n >= limit
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.ended != nil && n < b.most && d.keeper.affordsBurst() {
+		b.peak = n
+		return false
+	}
+	b.endLocked()
+	if n < max(limit, b.peak/2) {
+		b.peak = 0
+	}
+	return n >= limit+b.peak
+}
+
+// affordsBurst reports whether level 0 can grow further, and then be compacted, without the disk counting as nearly full.
+func (k *Keeper) affordsBurst() bool {
+	k.Full() // measures the free space and the reserve, which grows with level 0
+	return k.FreeBytes() >= k.cfg.MinFreeBytes+4*k.reserve.Load()+burstSpareBytes
+}

@@ -162,7 +162,7 @@ func nodeSettings() []setting {
 		{name: "remove-dead-after", def: "0", defDoc: "never", binding: bind(duration(0, 365*24*time.Hour), func(c *Config) *time.Duration { return &c.RemoveDeadAfter }),
 			help: "how long a server must be gone before the leader removes it from the cluster, if at least three live voters remain; 0 is never"},
 		{name: "scrub-interval", def: "24h", binding: bind(duration(time.Minute, 365*24*time.Hour), func(c *Config) *time.Duration { return &c.ScrubInterval }),
-			help: "how often a node reads all of its data again and compares it with its checksums and its digest, at 4 MiB a second at most"},
+			help: "longest time between two scrubs, in which a node compares all of its data with its checksums and its digest, at 4 MiB a second at most"},
 		{name: "backup-target", defDoc: "none", binding: bind(path(), func(c *Config) *string { return &c.BackupTarget }),
 			help: "where one node at a time keeps backups of the cluster: a folder that all nodes share, or `s3://BUCKET/PREFIX`; the same on all nodes, as are the next three"},
 		{name: "backup-interval", def: "24h", binding: bind(duration(time.Minute, 365*24*time.Hour), func(c *Config) *time.Duration { return &c.BackupInterval }),

@@ -5,7 +5,7 @@ info:
   summary: A replicated key-value store over plain HTTP
   description: |
     Any node serves any request, with the leader's help where it needs that. HEAD is taken wherever GET is. Every answer under /v1 carries Sett-Revision, Sett-Node, Sett-Served-By,
-    Sett-Leader (if known) and Sett-Request-Id; to somebody without a valid token only Sett-Node and Sett-Request-Id. Every error is application/problem+json; a method that a resource does
+    Sett-Leader and Sett-Cluster (if known) and Sett-Request-Id; to somebody without a valid token only Sett-Node and Sett-Request-Id. Every error is application/problem+json; a method that a resource does
     not have is 405 with Allow. The schema of application/x-ndjson is that of each of its lines. Unknown query parameters and unknown JSON fields are errors (400).
   license:
     name: Apache-2.0

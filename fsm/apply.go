@@ -106,15 +106,17 @@ func (b *batch) applyEntry(l Log) ([]Result, error) {
 		b.dropRestore()
 	}
 	cmds := en.commands
+	b.more = nil
 	if en.kind == entryChunk {
-		cmd, ok := f.staging.stage(l.Index, &en)
+		parts, ok := f.staging.stage(l.Index, &en)
 		switch {
 		case !ok && en.chunkLast:
 			return []Result{{Err: kv.NotApplied(kv.CodeOverloaded, "parts of the write were dropped before it was complete; try again")}}, nil
 		case !ok || !en.chunkLast:
 			return nil, nil
 		}
-		cmds = [][]byte{cmd}
+		cmds = make([][]byte, 1)
+		cmds[0], b.more = joinParts(parts)
 	}
 	results := make([]Result, len(cmds))
 	if done {
@@ -178,6 +180,7 @@ func (b *batch) applyCommand(cmd []byte, answer bool) (Result, error) {
 	r := Result{Txn: kv.TxnResult{Succeeded: true}}
 	switch kind {
 	case cmdTxn:
+		d.more, b.more = b.more, nil
 		return b.applyTxn(&d, answer)
 	case cmdPermit:
 		return b.applyPermitted(d.b, answer)

@@ -21,6 +21,7 @@ type batch struct {
 	view *view
 	w    *engine.Writer
 	at   position // the current command: entry, term, and number within the entry, from 1
+	more [][]byte // the later parts of the current command, if it is a transaction in chunks
 
 	since    uint64  // cluster time; the store contains all outcomes that were decided before
 	dirty    []*slot // keys whose current record may have changed

@@ -93,19 +93,56 @@ func (e *encoder) flags(on ...bool) (flags byte) {
 
 // decoder reads the types that encoder writes. After the first failure, err is set and later reads return zero values.
 type decoder struct {
-	b   []byte
-	err error
+	b []byte
+	// more is the input after b, if that has several parts. The decoder modifies the list, but not the parts.
+	more [][]byte
+	err  error
+}
+
+// left returns the number of unread bytes.
+func (d *decoder) left() int {
+	n := len(d.b)
+	for _, part := range d.more {
+		n += len(part)
+	}
+	return n
+}
+
+// has reports whether n bytes are left, and makes sure that b contains them.
+func (d *decoder) has(n uint64) bool { return n <= uint64(len(d.b)) || d.join(n) }
+
+// join is the slow path of has. It copies the n bytes only if they span several parts.
+func (d *decoder) join(n uint64) bool {
+	if n > uint64(d.left()) {
+		return false
+	}
+	for len(d.b) == 0 {
+		d.b, d.more = d.more[0], d.more[1:]
+	}
+	if n <= uint64(len(d.b)) {
+		return true
+	}
+	d.b = append(make([]byte, 0, n), d.b...)
+	for len(d.b) < int(n) {
+		part := d.more[0]
+		take := min(len(part), int(n)-len(d.b))
+		d.b, d.more[0] = append(d.b, part[:take]...), part[take:]
+		if take == len(part) {
+			d.more = d.more[1:]
+		}
+	}
+	return true
 }
 
 func (d *decoder) fail() {
 	if d.err == nil {
 		d.err = errMalformed
 	}
-	d.b = nil
+	d.b, d.more = nil, nil
 }
 
 func (d *decoder) byte() byte {
-	if len(d.b) == 0 {
+	if !d.has(1) {
 		d.fail()
 		return 0
 	}
@@ -116,6 +153,9 @@ func (d *decoder) byte() byte {
 
 func (d *decoder) uvarint() uint64 {
 	v, n := binary.Uvarint(d.b)
+	for n == 0 && d.has(uint64(len(d.b))+1) {
+		v, n = binary.Uvarint(d.b)
+	}
 	if n <= 0 {
 		d.fail()
 		return 0
@@ -126,7 +166,7 @@ func (d *decoder) uvarint() uint64 {
 
 // uint64 reads 8 bytes, big-endian.
 func (d *decoder) uint64() uint64 {
-	if len(d.b) < 8 {
+	if !d.has(8) {
 		d.fail()
 		return 0
 	}
@@ -137,7 +177,7 @@ func (d *decoder) uint64() uint64 {
 
 // hash fills h.
 func (d *decoder) hash(h []byte) {
-	if len(d.b) < len(h) {
+	if !d.has(uint64(len(h))) {
 		d.fail()
 		return
 	}
@@ -145,19 +185,14 @@ func (d *decoder) hash(h []byte) {
 }
 
 func (d *decoder) varint() int64 {
-	v, n := binary.Varint(d.b)
-	if n <= 0 {
-		d.fail()
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
+	v := d.uvarint()
+	return int64(v>>1) ^ -int64(v&1) // the zigzag encoding of binary.AppendVarint
 }
 
 // bytes returns a slice of the input, nil if empty.
 func (d *decoder) bytes() []byte {
 	n := d.uvarint()
-	if n > uint64(len(d.b)) {
+	if !d.has(n) {
 		d.fail()
 		return nil
 	}
@@ -189,7 +224,7 @@ func (d *decoder) bool() bool {
 // them, so that a malicious count cannot cause a large allocation.
 func (d *decoder) count(least int) int {
 	n := d.uvarint()
-	if n > uint64(len(d.b)/least) {
+	if n > uint64(d.left()/least) {
 		d.fail()
 		return 0
 	}
@@ -198,8 +233,8 @@ func (d *decoder) count(least int) int {
 
 // end returns the first failure, or an error if bytes are left over.
 func (d *decoder) end() error {
-	if d.err == nil && len(d.b) != 0 {
-		return fmt.Errorf("%w: %d bytes left over", errMalformed, len(d.b))
+	if d.err == nil && d.left() != 0 {
+		return fmt.Errorf("%w: %d bytes left over", errMalformed, d.left())
 	}
 	return d.err
 }

@@ -52,9 +52,9 @@ func (s *staging) enter(index, term uint64) {
 	}
 }
 
-// stage adds a chunk and keeps its bytes without a copy. With the last chunk it returns the whole command. ok is false
-// if an earlier chunk is missing; the command is then dropped.
-func (s *staging) stage(index uint64, en *entry) (cmd []byte, ok bool) {
+// stage adds a chunk and keeps its bytes without a copy. With the last chunk it returns the parts of the command. ok is
+// false if an earlier chunk is missing; the command is then dropped.
+func (s *staging) stage(index uint64, en *entry) (parts [][]byte, ok bool) {
 	st := s.staged[en.chunkID]
 	if st == nil {
 		if en.chunkSeq != 0 {
@@ -76,7 +76,26 @@ func (s *staging) stage(index uint64, en *entry) (cmd []byte, ok bool) {
 		return nil, true
 	}
 	s.drop(en.chunkID)
-	return slices.Concat(st.parts...), true
+	return st.parts, true
+}
+
+// joinParts returns a command that starts with cmd and continues in more. It joins the parts unless the command is a
+// transaction, which is decoded without a copy.
+func joinParts(parts [][]byte) (cmd []byte, more [][]byte) {
+	d := decoder{b: parts[0]}
+	kind := d.byte()
+	if kind == cmdPermit {
+		_, d.b, _ = CutPermit(d.b)
+		kind = d.byte()
+	}
+	if kind == cmdOnce {
+		d.once()
+		kind = d.byte()
+	}
+	if kind != cmdTxn {
+		return slices.Concat(parts...), nil
+	}
+	return parts[0], parts[1:]
 }
 
 func (s *staging) drop(id uint64) {

@@ -35,7 +35,7 @@ func heapBy() map[string]int64 {
 
 // With too many copies, the heap reaches the memory limit, and the garbage collector takes all of the CPU.
 func TestLeaderFreesABigCommandWhileItIsApplied(t *testing.T) {
-	const keys, keyBytes = 2000, 4000
+	const keys, keyBytes = 20_000, 400
 	const copyBytes = keys * keyBytes
 	c := Start(t, 1, seedOf(t))
 	ops := make([]string, keys)
@@ -52,8 +52,8 @@ func TestLeaderFreesABigCommandWhileItIsApplied(t *testing.T) {
 	sampling.Go(func() {
 		for ctx.Err() == nil && !freed.Load() {
 			heap := heapBy()
-			applying := heap["fsm.(*staging).stage"] >= copyBytes // Apply has joined the chunks
-			freed.Store(applying && heap["fsm.EncodeTxn"]+heap["fsm.EncodePermitted"] < copyBytes)
+			applying := heap["fsm.(*txn).set"] > 0 // it allocates the new records
+			freed.Store(applying && heap["fsm.EncodeTxn"]+heap["fsm.EncodePermitted"]+heap["fsm.joinParts"] < copyBytes)
 		}
 	})
 	for i := 0; !freed.Load(); i++ {

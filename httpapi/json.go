@@ -14,6 +14,11 @@ func (x *exchange) writeJSON(status int, v any) error {
 	if err != nil {
 		return err
 	}
+	if x.session != nil && !x.write { // a list of directories or policies can be long
+		if err := x.hold.Keep(int64(len(body))); err != nil {
+			return err
+		}
+	}
 	return x.writeBytes(status, "application/json", append(body, '\n'))
 }
 

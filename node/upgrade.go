@@ -51,7 +51,11 @@ type Upgraded struct {
 // The old data stays usable until the new data is complete, and is never deleted. After a crash, Upgrade can be repeated.
 // It changes nothing in a folder that has the current format.
 func Upgrade(ctx context.Context, cfg config.Config, opts UpgradeOptions) (res Upgraded, err error) {
-	f, err := lockExisting(cfg.DataDir)
+	lock := lockExisting
+	if (&folder{dir: cfg.DataDir}).has(identityName) {
+		lock = openFolder // a copy, and the old data of an earlier upgrade, may lack the lock file
+	}
+	f, err := lock(cfg.DataDir)
 	if err != nil {
 		return res, err
 	}

@@ -183,6 +183,7 @@ func TestUpgradeRefusesDoubtfulData(t *testing.T) {
 
 func TestUpgradeNotesWhatItGivesUp(t *testing.T) {
 	cfg := format1Config(t, format1WithLog)
+	failOn(t, os.Remove(filepath.Join(cfg.DataDir, lockName)))
 	appendFormat1(t, cfg.DataDir, []byte(unappliedPut))
 	appendFormat1(t, cfg.DataDir, []byte("\x04"+`{"MaxKeyBytes":32768}`))
 	res, err := Upgrade(t.Context(), cfg, UpgradeOptions{Options: formatOptions, DiscardUnapplied: true})

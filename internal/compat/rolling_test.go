@@ -2,6 +2,7 @@ package compat
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -101,9 +102,12 @@ func (c *cluster) restartBehind(m *member, bin string, args []string) {
 		}
 	}
 	c.start(bin, []*member{m}, args...)
-	if generation() == before {
-		c.t.Errorf("%s has caught up without a snapshot", m.id)
-	}
+	must(c.t, blackbox.Await(c.ctx, m.id+" to install a snapshot", func(context.Context) error {
+		if generation() == before {
+			return errors.New("it still has its own data")
+		}
+		return nil
+	}))
 }
 
 // lead makes a node the leader.

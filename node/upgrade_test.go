@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -155,8 +154,9 @@ func TestUpgradeRefusesDoubtfulData(t *testing.T) {
 		{"crashed", "did not stop cleanly", write(runningName, "{}")},
 		{"marked as corrupt", "a hole in the log", write("DAMAGED", "a hole in the log\n")},
 		{"earlier old data", "is not empty", write(formerName+"/"+identityName, "{}")},
-		{"corrupt content type", "checksum|damaged|corrupt", flip("state/*/db/*.sst", "application/json")},
-		{"corrupt log", "checksum|damaged|corrupt", flip("raft/log/*.sst", "cluster_name")},
+		{"corrupt content type", "the block at offset", flip("state/*/db/*.sst", "application/json")},
+		{"corrupt history", "the block at offset", flip("state/*/db/*.sst", "longlong")}, // in the middle of a table
+		{"corrupt log", "the block at offset", flip("raft/log/*.sst", "cluster_name")},
 		{"unapplied put", "--discard-unapplied", func(t *testing.T, dir string) { appendFormat1(t, dir, []byte(unappliedPut)) }},
 		{"in use", "is in use", func(t *testing.T, dir string) {
 			f, err := lockExisting(dir)
@@ -171,7 +171,7 @@ func TestUpgradeRefusesDoubtfulData(t *testing.T) {
 			cfg := format1Config(t, format1WithLog)
 			c.spoil(t, cfg.DataDir)
 			_, err := Upgrade(t.Context(), cfg, UpgradeOptions{Options: formatOptions})
-			if err == nil || !regexp.MustCompile(c.message).MatchString(err.Error()) {
+			if err == nil || !strings.Contains(err.Error(), c.message) {
 				t.Errorf("got %v, want %q", err, c.message)
 			}
 			if err := checkFormat(cfg.DataDir); !errors.Is(err, errFormat1) || (&folder{dir: cfg.DataDir}).has(upgradeName) {

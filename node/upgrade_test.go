@@ -155,7 +155,9 @@ func TestUpgradeRefusesDoubtfulData(t *testing.T) {
 		{"marked as corrupt", "a hole in the log", write("DAMAGED", "a hole in the log\n")},
 		{"earlier old data", "is not empty", write(formerName+"/"+identityName, "{}")},
 		{"corrupt content type", "the block at offset", flip("state/*/db/*.sst", "application/json")},
-		{"corrupt history", "the block at offset", flip("state/*/db/*.sst", "longlong")}, // in the middle of a table
+		{"corrupt middle of a table", "the block at offset", func(t *testing.T, dir string) {
+			rewrite(t, onlyFile(t, dir, "state/*/db/*.sst"), func(b []byte) []byte { b[len(b)/2] ^= 1; return b })
+		}},
 		{"corrupt log", "the block at offset", flip("raft/log/*.sst", "cluster_name")},
 		{"unapplied put", "--discard-unapplied", func(t *testing.T, dir string) { appendFormat1(t, dir, []byte(unappliedPut)) }},
 		{"in use", "is in use", func(t *testing.T, dir string) {

@@ -138,6 +138,9 @@ func DecodeResult(b []byte) (Result, error) {
 	r.Txn.Revision = kv.Revision(d.uvarint())
 	if flags&resultFailed != 0 {
 		e := &kv.Error{Code: kv.Code(d.string()), Outcome: kv.OutcomeNotApplied, Msg: d.string()}
+		if e.Code == kv.CodeOutcomeUnknown { // the state machine could not tell, for example because its store has failed
+			e.Outcome = kv.OutcomeUnknown
+		}
 		e.CurrentRevision, e.OldestRevision = kv.Revision(d.uvarint()), kv.Revision(d.uvarint())
 		after := d.uvarint()
 		if after > math.MaxInt32 {

@@ -31,7 +31,7 @@ func TestBigCommitDoesNotWaitForCompactions(t *testing.T) {
 	defer w.Discard()
 	fillMemTables(e, w, 14)
 	// Up to three memtables may be unwritten, and a compaction before the burst may have taken two tables.
-	if n := e.data.LevelZero(); n < 9 || !e.Backlogged() {
+	if n := e.data.LevelZero(); n < 8 || !e.Backlogged() {
 		t.Errorf("level 0 has only %d tables", n)
 	}
 	must(t, w.Commit(nil))

@@ -7,6 +7,7 @@
 //
 //   - leader.go finds the leader and contains the only retry loop.
 //   - write.go encodes commands. lead.go runs on the leader: it checks commands and proposes them.
+//     admit.go reserves the disk space and memory of a transaction before that.
 //   - read.go waits until this node may serve a read. watch.go does the same for watches.
 //   - restore.go replaces all data by a backup. members.go changes the cluster.
 //   - status.go describes this node and says whether it is ready. duty.go chooses the node for a scheduled backup.

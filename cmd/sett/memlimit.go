@@ -10,8 +10,10 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-// heapShare is the part of a control group's memory that the Go runtime may use. The rest caches the tables.
-const heapShare = 0.5
+// heapShare is the part of a control group's memory that the Go runtime may use. The largest transactions keep half of
+// 512 MiB alive, and the collector needs space beyond that. The limit binds only at such peaks: otherwise the heap stays at
+// twice its live size, and the rest caches the tables.
+const heapShare = 0.75
 
 // limitMemory sets the Go runtime's memory limit from the process's control group, unless GOMEMLIMIT is set. It follows
 // changes of the group's limit until ctx ends.

@@ -11,7 +11,7 @@ import (
 func (a *app) appendCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "append KEY [VALUE]",
-		Short: "Add to the end of a value; a missing VALUE is read from standard input",
+		Short: "Append to a value (default: from standard input)",
 		Args:  cobra.RangeArgs(1, 2),
 	}
 	conn := a.connectionFlags(cmd)

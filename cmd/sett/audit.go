@@ -38,8 +38,8 @@ func (a *app) auditCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "audit [FILE]",
 		Short: "Print a node's audit log as a table",
-		Long: `Print the audit log of a node, from its file or standard input: who asked for what, and
-what came of it. --output json prints the lines as they are. Lines of other logs are left
+		Long: `Print the audit log of a node, from its file or standard input: each request's
+token, target and outcome. --output json prints the lines as they are. Lines of other logs are left
 out.
 
   tail -f /var/log/sett/audit | sett audit --refused`,

@@ -19,11 +19,11 @@ import (
 )
 
 func (a *app) authCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "auth", Short: "Make requests need a token"}
+	cmd := &cobra.Command{Use: "auth", Short: "Enable authentication, or recover the administrator's token"}
 	enable := &cobra.Command{
 		Use:   "enable",
-		Short: "Make every request need a token from now on, and print the first administrator's",
-		Long: `Make every request need a token from now on, and print the first administrator's. This
+		Short: "Require tokens, and print the first administrator's token",
+		Long: `Require a token for every request, and print the first administrator's token. This
 can't be undone. Keep the token: the cluster knows only its hash.`,
 		Args: cobra.NoArgs,
 	}
@@ -38,9 +38,9 @@ func (a *app) authRecoverCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "recover --cluster-secret-file FILE",
-		Short: "Make a new administrator's token with the cluster secret, and print it",
-		Long: `Make a new token admin with the cluster secret, and print it. The former token admin
-ends. FILE has the first of the cluster's secrets in its first line.`,
+		Short: "Create a new administrator's token with the cluster secret",
+		Long: `Replace the token named admin, using the cluster secret, and print the new one. The old
+one is revoked. FILE has the first of the cluster's secrets in its first line.`,
 		Args: cobra.NoArgs,
 	}
 	cmd.Flags().StringVar(&file, "cluster-secret-file", "", "the nodes' file of the cluster secret")
@@ -104,23 +104,23 @@ func (a *app) printToken(token string, err error) error {
 }
 
 func (a *app) tokenCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "token", Short: "Hand out and revoke tokens"}
+	cmd := &cobra.Command{Use: "token", Short: "Create and revoke tokens"}
 	var policy, ttl string
 	create := &cobra.Command{
 		Use:   "create NAME --policy POLICY [--ttl 720h]",
-		Short: "Make a token that may do what a policy allows, and print it",
+		Short: "Create a token with a policy, and print it",
 		Args:  cobra.ExactArgs(1),
 	}
 	create.Flags().StringVar(&policy, "policy", "", "name of the policy")
 	create.Flags().StringVar(&ttl, "ttl", "", "how long the token is valid (default for ever)")
 	rotate := &cobra.Command{
 		Use:   "rotate NAME",
-		Short: "Replace the token of this name, and print the new one",
+		Short: "Replace a token, and print the new one",
 		Args:  cobra.ExactArgs(1),
 	}
 	revoke := &cobra.Command{
 		Use:   "revoke NAME",
-		Short: "End a token. Its watches end within a second",
+		Short: "Revoke a token; its watches end within a second",
 		Args:  cobra.ExactArgs(1),
 	}
 	list := &cobra.Command{Use: "list", Short: "List the names of all tokens, with their policies", Args: cobra.NoArgs}
@@ -200,22 +200,22 @@ func findToken(ctx context.Context, cl *client.Client, name string) (kv.Token, e
 }
 
 func (a *app) policyCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "policy", Short: "Say what tokens may do"}
+	cmd := &cobra.Command{Use: "policy", Short: "Manage access policies"}
 	var allow, cluster []string
 	put := &cobra.Command{
 		Use:   "put NAME [--allow PREFIX=RIGHTS]... [--cluster RIGHTS]",
-		Short: "Make or replace a policy",
-		Long: `Make or replace a policy. Each --allow gives rights on the keys with a prefix: read,
-write, delete and watch, comma separated. Of several prefixes the longest decides; with
-no rights it forbids everything. --cluster gives rights on the cluster: members,
+		Short: "Create or replace a policy",
+		Long: `Create or replace a policy. Each --allow grants permissions on the keys with a prefix:
+read, write, delete and watch, comma separated. The longest matching prefix decides; an
+empty list forbids everything. --cluster grants permissions on the cluster: members,
 snapshots, auth and debug.
 
   sett policy put shop --allow shop/=read,write,delete --allow shop/secrets/=`,
 		Args: cobra.ExactArgs(1),
 	}
 	put.Flags().StringArrayVar(&allow, "allow", nil, "PREFIX=RIGHTS")
-	put.Flags().StringSliceVar(&cluster, "cluster", nil, "rights on the cluster")
-	del := &cobra.Command{Use: "delete NAME", Short: "Delete a policy that no token has", Args: cobra.ExactArgs(1)}
+	put.Flags().StringSliceVar(&cluster, "cluster", nil, "permissions on the cluster")
+	del := &cobra.Command{Use: "delete NAME", Short: "Delete a policy that no token uses", Args: cobra.ExactArgs(1)}
 	get := &cobra.Command{Use: "get NAME", Short: "Print a policy", Args: cobra.ExactArgs(1)}
 	list := &cobra.Command{Use: "list", Short: "List all policies", Args: cobra.NoArgs}
 	cmd.AddCommand(

@@ -30,17 +30,17 @@ const (
 func (a *app) certCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "cert DIR [HOST...]",
-		Short: "Make a certificate authority and certificates for TLS, to try things out",
-		Long: `Make a certificate authority in DIR, and certificates of it: server.pem for nodes that
+		Short: "Create a CA and TLS certificates for testing",
+		Long: `Create a CA in DIR, and certificates signed by it: server.pem for nodes that
 clients reach as one of the HOSTs (default localhost, 127.0.0.1 and ::1), and
 client.pem for clients. The keys are in ca-key.pem, server-key.pem and client-key.pem.
-An authority that is there already is used again. The certificates last a year.
+An existing CA is reused. The certificates last a year.
 
   sett cert certs node1.example.com
   sett serve --tls-cert certs/server.pem --tls-key certs/server-key.pem …
   sett status --cacert certs/ca.pem --endpoints https://node1.example.com:8080
 
-In production, use the authority that your organisation has.`,
+In production, use your organisation's CA.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			hosts := args[1:]

@@ -14,7 +14,7 @@ import (
 func (a *app) compactCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "compact REV",
-		Short: "Let history go: REV is the oldest revision that stays readable, unless a pin holds an older one",
+		Short: "Discard history before REV, except pinned revisions",
 		Args:  cobra.ExactArgs(1),
 	}
 	conn := a.connectionFlags(cmd)

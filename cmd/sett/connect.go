@@ -57,15 +57,15 @@ func (a *app) connectionFlags(cmd *cobra.Command) *connection {
 	fs.StringVar(&c.timeout, "timeout", timeout, "how long to try, retries included (environment: SETT_TIMEOUT)")
 	a.outputFlag(cmd, &c.output)
 	c.token = a.getenv("SETT_TOKEN")
-	fs.Var((*secretFlag)(&c.token), "token", "token that the nodes want (environment: SETT_TOKEN, which other users of this machine can't see)")
-	fs.StringVar(&c.cacert, "cacert", a.getenv("SETT_CACERT"), "file with the authorities of the nodes' certificates (environment: SETT_CACERT; default those of the system)")
-	fs.StringVar(&c.cert, "cert", a.getenv("SETT_CERT"), "file with a certificate for nodes that want one (environment: SETT_CERT)")
-	fs.StringVar(&c.key, "key", a.getenv("SETT_KEY"), "file with the key of --cert (environment: SETT_KEY)")
+	fs.Var((*secretFlag)(&c.token), "token", "bearer token (environment: SETT_TOKEN, which other users of this machine can't see)")
+	fs.StringVar(&c.cacert, "cacert", a.getenv("SETT_CACERT"), "CA certificates that verify the nodes (environment: SETT_CACERT; default those of the system)")
+	fs.StringVar(&c.cert, "cert", a.getenv("SETT_CERT"), "client certificate, for nodes that require one (environment: SETT_CERT)")
+	fs.StringVar(&c.key, "key", a.getenv("SETT_KEY"), "private key of --cert (environment: SETT_KEY)")
 	return c
 }
 
 func (a *app) outputFlag(cmd *cobra.Command, output *string) {
-	cmd.Flags().StringVar(output, "output", a.getenv("SETT_OUTPUT"), "form of the answer: table, json or raw (environment: SETT_OUTPUT)")
+	cmd.Flags().StringVar(output, "output", a.getenv("SETT_OUTPUT"), "output format: table, json or raw (environment: SETT_OUTPUT)")
 }
 
 func checkOutput(output string) error {
@@ -214,7 +214,7 @@ func (s *nonEmpty) Set(v string) error {
 
 // onceFlag adds the flag --idempotency-key to a write.
 func onceFlag(cmd *cobra.Command, key *string) {
-	cmd.Flags().Var((*onceKey)(key), "idempotency-key", "name of this write: sent again under it, it is answered as before and changes nothing (default a random one)")
+	cmd.Flags().Var((*onceKey)(key), "idempotency-key", "idempotency key: a retry with the same key returns the first result and changes nothing (default random)")
 }
 
 // onceKey is the value of --idempotency-key. It must not be empty, for example because of an unset shell variable: the

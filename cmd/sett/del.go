@@ -17,13 +17,13 @@ func (a *app) delCommand() *cobra.Command {
 	var o client.WriteOptions
 	cmd := &cobra.Command{
 		Use:   "del KEY | del --prefix P",
-		Short: "Delete a key, exit code 3 if there is none; or all keys that begin with a prefix",
+		Short: "Delete a key (exit code 3 if it is absent), or all keys with a prefix",
 		Args:  cobra.MaximumNArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
-	cmd.Flags().StringVar(&match, "if-match", "", "only if the key's revision is this one; * is any")
-	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "delete all keys that begin with this, in one transaction")
-	cmd.Flags().BoolVar(&paged, "paged", false, fmt.Sprintf("with --prefix: in several transactions, as more than %d keys need", kv.MaxTouchedKeys))
+	cmd.Flags().StringVar(&match, "if-match", "", "only if the key has this revision; * matches any")
+	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "delete all keys with this prefix, in one transaction")
+	cmd.Flags().BoolVar(&paged, "paged", false, fmt.Sprintf("with --prefix: delete in several transactions; needed for more than %d keys", kv.MaxTouchedKeys))
 	onceFlag(cmd, &o.IdempotencyKey)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("prefix") {

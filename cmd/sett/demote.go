@@ -15,7 +15,7 @@ func (a *app) demoteCommand() *cobra.Command {
 		Short: "Make a voter a read replica",
 		Args:  cobra.ExactArgs(1),
 	}
-	cmd.Flags().BoolVar(&o.Force, "force", false, "also if too few live voters are left")
+	cmd.Flags().BoolVar(&o.Force, "force", false, "proceed even if the live voters would not be a quorum")
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		m, err := cl.Demote(ctx, args[0], o)
 		if err != nil {

@@ -13,9 +13,9 @@ func (a *app) devCommand() *cobra.Command {
 	var o devOptions
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a whole cluster on this machine, to try things out",
+		Short: "Run a local cluster for development",
 		Long: `Run a whole cluster on this machine, to try things out: real server processes on
-loopback, their HTTP ports one after the other. Ctrl-C stops all of it.
+loopback, with consecutive HTTP ports. Ctrl-C stops all of them.
 
 The data is in a temporary folder that is removed at the end. With --data-dir it
 stays, and the same command brings the cluster back with it.`,

@@ -15,18 +15,18 @@ func (a *app) exportCommand() *cobra.Command {
 	var prefix string
 	cmd := &cobra.Command{
 		Use:   "export [--prefix P] [FILE]",
-		Short: "Write keys and values as lines of JSON, of one revision, to a file or to standard output",
+		Short: "Export keys and values as JSON lines",
 		Long: `Write all keys, or those that begin with a prefix, as lines of JSON: {"begin":true,…},
-the JSON form of each key, {"end":true,"count":N,"revision":R}. All are of one revision,
-whatever is written meanwhile.
+the JSON form of each key, {"end":true,"count":N,"revision":R}. All come from one
+revision, even while writes continue.
 
-FILE gets its name once it is whole and on disk. What goes to standard output is whole if
-the exit code is 0; its last line says so, and sett import looks for it.`,
+FILE appears once it is complete and on disk. Standard output is complete if the exit
+code is 0. The last line marks a complete export, and sett import checks it.`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
 	reading := readFlags(cmd)
-	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "only keys that begin with this")
+	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "only keys with this prefix")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		o, err := reading.options()
 		if err != nil {

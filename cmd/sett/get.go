@@ -15,7 +15,7 @@ import (
 func (a *app) getCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get KEY",
-		Short: "Write the value of a key to standard output, its bytes and nothing else",
+		Short: "Print the raw value of a key",
 		Args:  cobra.ExactArgs(1),
 	}
 	conn := a.connectionFlags(cmd)

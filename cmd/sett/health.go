@@ -12,10 +12,10 @@ import (
 func (a *app) healthCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Tell by the exit code whether the node at the first endpoint is ready: 0 yes, 1 no",
+		Short: "Check whether the first endpoint is ready (exit code 0 or 1)",
 		Long: `Ask the node at the first endpoint whether it is ready (GET /readyz). The exit code
-is 0 if it is and 1 if not, or if it does not answer; the reason is on standard
-error. It is what the health check of the container image runs.`,
+is 0 if it is and 1 if not, or if it does not respond; the reason is on standard
+error. The container image uses this command as its health check.`,
 		Args: cobra.NoArgs,
 	}
 	return a.clientCommand(cmd, func(ctx context.Context, _ *connection, cl *client.Client, _ []string) error {

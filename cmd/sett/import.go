@@ -16,16 +16,16 @@ func (a *app) importCommand() *cobra.Command {
 	var o client.ImportOptions
 	cmd := &cobra.Command{
 		Use:   "import [FILE]",
-		Short: "Load lines of JSON, from a file or standard input, in large batches",
-		Long: `Load lines of JSON: the JSON form of a key puts it, {"delete":KEY} deletes one. An
-export, whose first line says that it is one, is refused if its end is missing, before
-anything is loaded if it is a file. Loading the same lines again does no harm.
+		Short: "Import keys from JSON lines",
+		Long: `Load lines of JSON: the JSON form of a key puts it, {"delete":KEY} deletes one. A
+truncated export is rejected; if it is a file, before anything is loaded.
+Loading the same lines again does no harm.
 
-If a line is bad, what came before it stands: the error says which line it is.`,
+If a line is invalid, the lines before it stay loaded, and the error names the line.`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
-	cmd.Flags().BoolVar(&o.Partial, "partial", false, "take an export that was cut off, as far as it goes")
+	cmd.Flags().BoolVar(&o.Partial, "partial", false, "load a truncated export up to its end")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		in, size := a.in, int64(-1)
 		if len(args) > 0 && args[0] != "-" {

@@ -15,7 +15,7 @@ import (
 func (a *app) incrCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "incr KEY [N]",
-		Short: "Add N (default 1, may be negative) to the integer in a key and print the new number",
+		Short: "Add N (default 1, may be negative) to an integer, and print the result",
 		Args:  cobra.RangeArgs(1, 2),
 	}
 	conn := a.connectionFlags(cmd)

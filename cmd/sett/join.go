@@ -14,9 +14,9 @@ func (a *app) joinCommand() *cobra.Command {
 	var nonvoter bool
 	cmd := &cobra.Command{
 		Use:   "join --id ID --raft-addr ADDR --http-addr ADDR",
-		Short: "Take a running node into the cluster",
-		Long: `Take a node into the cluster that --endpoints names. The node must run, with
-neither data nor another cluster. It becomes a voter once it has caught up, unless
+		Short: "Add a running node to the cluster",
+		Long: `Add a node to the cluster at --endpoints. The node must be running, without data
+and outside any cluster. It becomes a voter once it has caught up, unless
 --nonvoter keeps it a read replica.`,
 		Args: cobra.NoArgs,
 	}

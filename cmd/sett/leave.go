@@ -13,15 +13,15 @@ func (a *app) leaveCommand() *cobra.Command {
 	var o client.MemberOptions
 	cmd := &cobra.Command{
 		Use:   "leave",
-		Short: "Take a node out of the cluster for good: the one at --endpoints, or --id",
-		Long: `Take a node out of the cluster for good: the node at the endpoint, of which there
-must be exactly one, or the one that --id names. The node stops serving; it comes
-back only when asked to, with sett join. To stop a node for a while, send it SIGTERM.`,
+		Short: "Remove the node at --endpoints, or the node --id, from the cluster",
+		Long: `Remove a node from the cluster: the one that --id names, or else the node at the
+only endpoint. The node stops serving, and comes back only by sett join.
+To stop a node for a while, send it SIGTERM.`,
 		Args: cobra.NoArgs,
 	}
 	conn := a.connectionFlags(cmd)
 	cmd.Flags().Var((*nonEmpty)(&id), "id", "id of the node (default the node at the endpoint)")
-	cmd.Flags().BoolVar(&o.Force, "force", false, "also if too few live voters are left")
+	cmd.Flags().BoolVar(&o.Force, "force", false, "proceed even if the live voters would not be a quorum")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
 			if id == "" {

@@ -21,7 +21,7 @@ func (a *app) lsCommand() *cobra.Command {
 	var count bool
 	cmd := &cobra.Command{
 		Use:   "ls [PREFIX]",
-		Short: "List keys, one a line, as they are; all of them are of one revision",
+		Short: "List keys, one per line",
 		Long: `List the keys that begin with PREFIX, or all, one a line and byte for byte, from one
 revision. --output json prints the JSON form of each key with its value, a line each;
 --output table shows revision, version and size.`,
@@ -29,9 +29,9 @@ revision. --output json prints the JSON form of each key with its value, a line 
 	}
 	conn := a.connectionFlags(cmd)
 	reading := readFlags(cmd)
-	cmd.Flags().UintVar(&limit, "limit", 0, "list this many at most (default all)")
+	cmd.Flags().UintVar(&limit, "limit", 0, "list at most this many keys (default all)")
 	cmd.Flags().BoolVar(&o.Reverse, "reverse", false, "from the last key to the first")
-	cmd.Flags().StringVar(&o.Delimiter, "delimiter", "", "roll up keys that have this behind PREFIX, such as /")
+	cmd.Flags().StringVar(&o.Delimiter, "delimiter", "", "group keys by this delimiter after PREFIX, such as /")
 	cmd.Flags().BoolVar(&count, "count", false, "print only how many keys there are")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var err error

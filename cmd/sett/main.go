@@ -89,15 +89,21 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 	root.SetIn(a.in)
 	root.SetOut(a.out)
 	root.SetErr(a.err)
-	root.AddCommand(
-		a.serveCommand(), a.devCommand(),
-		a.putCommand(), a.getCommand(), a.delCommand(), a.incrCommand(), a.appendCommand(),
-		a.lsCommand(), a.txnCommand(), a.watchCommand(), a.exportCommand(), a.importCommand(),
-		a.compactCommand(), a.pinCommand(), a.pinsCommand(), a.unpinCommand(),
-		a.membersCommand(), a.statusCommand(), a.healthCommand(),
-		a.joinCommand(), a.leaveCommand(), a.removeCommand(), a.promoteCommand(), a.demoteCommand(), a.transferLeaderCommand(),
-		a.snapshotCommand(), a.nodeCommand(), a.secretCommand(), a.certCommand(), a.authCommand(), a.tokenCommand(), a.policyCommand(), a.auditCommand(), a.usageCommand(), a.quotaCommand(), a.versionCommand(),
-	)
+	group := func(title string, commands ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+		for _, c := range commands {
+			c.GroupID = title
+			root.AddCommand(c)
+		}
+	}
+	group("Run", a.serveCommand(), a.devCommand())
+	group("Keys", a.putCommand(), a.getCommand(), a.delCommand(), a.incrCommand(), a.appendCommand(), a.lsCommand(), a.txnCommand(), a.watchCommand())
+	group("History and space", a.compactCommand(), a.pinCommand(), a.pinsCommand(), a.unpinCommand(), a.usageCommand(), a.quotaCommand())
+	group("Backup and recovery", a.exportCommand(), a.importCommand(), a.snapshotCommand(), a.nodeCommand())
+	group("Cluster", a.membersCommand(), a.statusCommand(), a.healthCommand(),
+		a.joinCommand(), a.leaveCommand(), a.removeCommand(), a.promoteCommand(), a.demoteCommand(), a.transferLeaderCommand())
+	group("Security", a.secretCommand(), a.certCommand(), a.authCommand(), a.tokenCommand(), a.policyCommand(), a.auditCommand())
+	root.AddCommand(a.versionCommand())
 	root.Version = buildVersion()
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {

@@ -12,7 +12,7 @@ import (
 )
 
 func (a *app) nodeCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "node", Short: "Work on the data folder of a stopped node"}
+	cmd := &cobra.Command{Use: "node", Short: "Inspect, recover, restore or upgrade a stopped node's data folder"}
 	var keyFile string
 	cmd.PersistentFlags().Var((*nonEmpty)(&keyFile), "encryption-key-file", "the file of the node's badger.encryption_key_file, if its data is encrypted")
 	keys := func() ([][]byte, error) { return config.ReadKeyFile(keyFile) }
@@ -40,8 +40,8 @@ func (a *app) nodeInspectCommand(keys func() ([][]byte, error)) *cobra.Command {
 	var what node.Inspection
 	cmd := &cobra.Command{
 		Use:   "inspect --data-dir DIR",
-		Short: "Print what the data folder of a stopped node holds",
-		Long: `Print what the data folder of a stopped node holds: identity, cluster, votes, the
+		Short: "Print the content of a stopped node's data folder",
+		Long: `Print the content of a stopped node's data folder: identity, cluster, votes, the
 bounds of the Raft log, the newest snapshot, counters and settings. Nothing in the
 folder is changed.
 
@@ -58,7 +58,7 @@ use --recover on the copy.`,
 	cmd.Flags().Var((*nonEmpty)(&dir), "data-dir", "the data folder")
 	cmd.Flags().BoolVar(&what.Keys, "keys", false, "print every key of the data store too: records, history, changes, outcomes")
 	cmd.Flags().BoolVar(&what.Log, "log", false, "print every entry of the Raft log too")
-	cmd.Flags().BoolVar(&what.Recover, "recover", false, "finish first what a crash has cut off; only for a copy of the folder")
+	cmd.Flags().BoolVar(&what.Recover, "recover", false, "run crash recovery first; use it only on a copy of the folder")
 	return cmd
 }
 
@@ -67,12 +67,12 @@ func (a *app) nodeRecoverCommand(keys func() ([][]byte, error)) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "recover --data-dir DIR [--yes]",
-		Short: "Make a survivor of a lost quorum a cluster of one",
+		Short: "Recover from quorum loss by making this node a one-node cluster",
 		Long: `Make a stopped node a cluster of one with all its data. This is for a cluster that
 has lost a majority of its voters for good.
 
 Without --yes it only prints the term and the index of the node's last log entry, and
-changes nothing. Run it so on every node that is left, and with --yes on the one with
+changes nothing. Run it on every remaining node, and then with --yes on the one with
 the newest entry. Writes that only the lost nodes had are lost.
 
 The recovered cluster has a new id, so it rejects nodes with data of the old one.`,

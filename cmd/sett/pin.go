@@ -19,13 +19,13 @@ func (a *app) pinCommand() *cobra.Command {
 	var ttl string
 	cmd := &cobra.Command{
 		Use:   "pin REV --ttl 1h",
-		Short: "Hold history from REV on for some time, and print the id of the pin",
+		Short: "Keep history from REV on for a time, and print the pin's id",
 		Args:  cobra.ExactArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
 	var o client.OnceOptions
 	onceFlag(cmd, &o.IdempotencyKey)
-	cmd.Flags().StringVar(&ttl, "ttl", "", fmt.Sprintf("how long to hold it, at most %s", kv.MaxPinTTL))
+	cmd.Flags().StringVar(&ttl, "ttl", "", fmt.Sprintf("how long to keep the history, at most %s", kv.MaxPinTTL))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		rev, err := parseRevision("REV", args[0])
 		if err != nil {

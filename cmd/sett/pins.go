@@ -12,7 +12,7 @@ import (
 func (a *app) pinsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pins",
-		Short: "List the pins that hold history",
+		Short: "List pins",
 		Args:  cobra.NoArgs,
 	}
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {

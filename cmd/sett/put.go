@@ -16,13 +16,13 @@ func (a *app) putCommand() *cobra.Command {
 	var o client.WriteOptions
 	cmd := &cobra.Command{
 		Use:   "put KEY [VALUE]",
-		Short: "Store a value under a key; a missing VALUE is read from standard input",
+		Short: "Store a value (default: from standard input)",
 		Args:  cobra.RangeArgs(1, 2),
 	}
 	conn := a.connectionFlags(cmd)
-	cmd.Flags().StringVar(&ttl, "ttl", "", "end the key after this time, such as 30s (default never)")
+	cmd.Flags().StringVar(&ttl, "ttl", "", "expire the key after this time, such as 30s (default never)")
 	cmd.Flags().StringVar(&o.ContentType, "content-type", "", "media type to store with the value")
-	cmd.Flags().StringVar(&match, "if-match", "", "only if the key's revision is this one; * is any")
+	cmd.Flags().StringVar(&match, "if-match", "", "only if the key has this revision; * matches any")
 	cmd.Flags().BoolVar(&o.IfAbsent, "if-absent", false, "only if the key does not exist")
 	onceFlag(cmd, &o.IdempotencyKey)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

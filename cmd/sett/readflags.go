@@ -17,7 +17,7 @@ type reading struct {
 func readFlags(cmd *cobra.Command) *reading {
 	r := &reading{cmd: cmd}
 	fs := cmd.Flags()
-	fs.Uint64Var(&r.revision, "revision", 0, "read the past, as it was at this revision (default the newest)")
+	fs.Uint64Var(&r.revision, "revision", 0, "read at this revision (default the newest)")
 	fs.Uint64Var(&r.minRevision, "min-revision", 0, "wait until the node has reached this revision")
 	fs.StringVar(&r.consistency, "consistency", "linearizable", "linearizable, leader or stale")
 	fs.StringVar(&r.maxStaleness, "max-staleness", "", "with --consistency stale: refuse a node that may lag more, such as 5s")

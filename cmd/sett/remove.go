@@ -12,10 +12,10 @@ func (a *app) removeCommand() *cobra.Command {
 	var o client.MemberOptions
 	cmd := &cobra.Command{
 		Use:   "remove ID",
-		Short: "Take a server out of the cluster for good",
+		Short: "Remove a member from the cluster",
 		Args:  cobra.ExactArgs(1),
 	}
-	cmd.Flags().BoolVar(&o.Force, "force", false, "also if too few live voters are left")
+	cmd.Flags().BoolVar(&o.Force, "force", false, "proceed even if the live voters would not be a quorum")
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		return conn.remove(ctx, cl, args[0], o)
 	})

@@ -30,8 +30,8 @@ func (a *app) snapshotRestoreCommand() *cobra.Command {
 nodes switch at the same moment. Until then the old data is served, and it stays if the
 restore fails.
 
-With --prefix only keys with that prefix change: what differs from the backup is put and
-deleted in ordinary transactions, and the history of all keys is kept.
+With --prefix only keys with that prefix change: keys that differ from the backup are
+put or deleted in ordinary transactions, and the history of all keys is kept.
 
 With --dry-run nothing changes. The command reads the live data and prints how many keys
 would be added, changed and deleted.`,

@@ -15,7 +15,7 @@ import (
 )
 
 func (a *app) secretCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "secret", Short: "Make the secret that protects the traffic between nodes"}
+	cmd := &cobra.Command{Use: "secret", Short: "Create the secret that protects traffic between nodes"}
 	cmd.AddCommand(a.secretNewCommand())
 	return cmd
 }
@@ -24,8 +24,8 @@ func (a *app) secretNewCommand() *cobra.Command {
 	var path string
 	cmd := &cobra.Command{
 		Use:   "new",
-		Short: "Make a cluster secret",
-		Long: `Make a cluster secret: 32 random bytes in base64. All nodes of a cluster get the
+		Short: "Create a cluster secret",
+		Long: `Create a cluster secret: 32 random bytes in base64. All nodes of a cluster get the
 same one, as cluster-secret or in the file of cluster-secret-file.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {

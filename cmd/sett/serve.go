@@ -26,15 +26,15 @@ func (a *app) serveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run one node of a cluster",
-		Long: `Run one node of a cluster until SIGTERM or SIGINT, which stop it in order: finish
-what is in flight, hand leadership over, close. A second signal ends it at once.
+		Long: `Run one node of a cluster until SIGTERM or SIGINT, which stop it gracefully: it
+finishes requests and transfers leadership. A second signal ends it at once.
 
 Every setting is also an environment variable (--raft-addr is SETT_RAFT_ADDR) and a
-key of the YAML file of --config; first wins: flag, environment, file, default.`,
+key of the YAML file of --config; the order of precedence is flag, environment, file.`,
 		Args: cobra.NoArgs,
 	}
 	config.AddFlags(cmd.Flags())
-	cmd.Flags().BoolVar(&show, "print-config", false, "show each setting, its value and where that came from, and exit")
+	cmd.Flags().BoolVar(&show, "print-config", false, "print each setting with its value and source, and exit")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		loaded, err := config.Load(config.Sources{Flags: cmd.Flags(), Environ: a.environ})
 		if err != nil {

@@ -75,12 +75,12 @@ func (a *app) snapshotSaveCommand() *cobra.Command {
 	var secrets secretFlags
 	cmd := &cobra.Command{
 		Use:   "save FILE [--since REV] [--from NODE]",
-		Short: "Write a backup of all data, or of what changed since a revision, to a file",
-		Long: `Write a backup of all keys at one revision to FILE, whatever is written meanwhile. With
---since it has only what changed after that revision, deletions included, and continues
+		Short: "Save a full or incremental backup",
+		Long: `Write a backup of all keys at one revision to FILE, while writes continue. With
+--since it has only the changes after that revision, deletions included, and continues
 the backup of that revision.
 
-FILE gets its name once it is complete, checked and on disk. It may be an address
+FILE appears once it is complete, checked and on disk. It may be an address
 s3://BUCKET/KEY, or - for standard output. With --pass-file or --key-file it is encrypted.
 If a node fails meanwhile, the backup starts again at the next endpoint, unless it goes to
 standard output or a pipe.`,
@@ -324,7 +324,7 @@ func (c *connection) printBackup(r backupReport, line string) error {
 // offlineFlags adds --output to a command that asks no node.
 func (a *app) offlineFlags(cmd *cobra.Command) *connection {
 	c := &connection{app: a}
-	cmd.Flags().StringVar(&c.output, "output", a.getenv("SETT_OUTPUT"), "form of the answer: table, json or raw (environment: SETT_OUTPUT)")
+	cmd.Flags().StringVar(&c.output, "output", a.getenv("SETT_OUTPUT"), "output format: table, json or raw (environment: SETT_OUTPUT)")
 	return c
 }
 
@@ -381,7 +381,7 @@ func (a *app) snapshotInspectCommand() *cobra.Command {
 	var secrets secretFlags
 	cmd := &cobra.Command{
 		Use:   "inspect FILE",
-		Short: "Print what a backup holds: header, counts, sizes by prefix",
+		Short: "Print a backup's header, counts and sizes by prefix",
 		Args:  cobra.ExactArgs(1),
 	}
 	conn := a.offlineFlags(cmd)

@@ -19,7 +19,7 @@ import (
 func (a *app) statusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show every node: role, term, indices, lag, sizes and health, as each tells it itself",
+		Short: "Show each node's role, term, lag, disk use and health",
 		Args:  cobra.NoArgs,
 	}
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {

@@ -12,7 +12,7 @@ import (
 func (a *app) transferLeaderCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "transfer-leader [ID]",
-		Short: "Hand leadership to a member, or to the one that is furthest",
+		Short: "Transfer leadership (default: to the most up-to-date voter)",
 		Args:  cobra.MaximumNArgs(1),
 	}
 	conn := a.connectionFlags(cmd)

@@ -13,14 +13,14 @@ func (a *app) txnCommand() *cobra.Command {
 	var file, key string
 	cmd := &cobra.Command{
 		Use:   "txn [-f FILE]",
-		Short: "Do a transaction that is given as JSON, and print its result as JSON",
-		Long: `Do a transaction, atomically, and print its result: JSON both, as POST /v1/txn takes
-and gives it. It is read from FILE or from standard input.
+		Short: "Run a transaction given as JSON, and print its result",
+		Long: `Run a transaction atomically and print its result. Both are JSON, as for POST /v1/txn.
+The transaction is read from FILE or from standard input.
 
-A transaction that only gets and ranges is a read, and takes the flags of reads.
+A transaction with only gets and ranges is a read, and takes the flags of reads.
 
-The exit code is 0 also when the conditions did not hold and the "else" operations were
-done: "succeeded" in the result tells.`,
+The exit code is 0 even if the conditions failed and the "else" operations ran.
+The field "succeeded" of the result says which branch ran.`,
 		Example: `  echo '{"if":[{"key":"lock","exists":false}],"then":[{"put":{"key":"lock","value":"me"}}]}' | sett txn`,
 		Args:    cobra.NoArgs,
 	}

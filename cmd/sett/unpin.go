@@ -12,7 +12,7 @@ import (
 func (a *app) unpinCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "unpin ID",
-		Short: "Let go of history that a pin holds; exit code 3 if there is no such pin",
+		Short: "Delete a pin (exit code 3 if it is absent)",
 		Args:  cobra.ExactArgs(1),
 	}
 	var o client.OnceOptions

@@ -43,19 +43,19 @@ slash, up to three levels deep and 128 bytes long. Without one, all keys count.`
 }
 
 func (a *app) quotaCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "quota", Short: "Bound what directories may hold"}
+	cmd := &cobra.Command{Use: "quota", Short: "Limit the keys and bytes of directories"}
 	set := &cobra.Command{
 		Use:   "set DIRECTORY [--keys N] [--bytes SIZE]",
-		Short: "Refuse writes that make a directory grow beyond its quota",
-		Long: `Refuse writes that make a directory grow beyond its quota. It replaces the former one. A
-directory that holds more already can be read, and can shrink.
+		Short: "Set a directory's quota",
+		Long: `Set or replace a directory's quota. Writes that would grow the directory beyond it are
+rejected. A directory that already exceeds it can be read, and can shrink.
 
   sett quota set shop/ --keys 100000 --bytes 1GiB`,
 		Args: cobra.ExactArgs(1),
 	}
 	keys := set.Flags().Uint64("keys", 0, "number of keys (default any)")
 	bytes := set.Flags().String("bytes", "", "size of keys and values (default any)")
-	remove := &cobra.Command{Use: "delete DIRECTORY", Short: "Let a directory grow without bounds again", Args: cobra.ExactArgs(1)}
+	remove := &cobra.Command{Use: "delete DIRECTORY", Short: "Delete a directory's quota", Args: cobra.ExactArgs(1)}
 	list := &cobra.Command{Use: "list", Short: "List all quotas", Args: cobra.NoArgs}
 	cmd.AddCommand(
 		a.clientCommand(set, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {

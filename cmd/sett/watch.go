@@ -25,7 +25,7 @@ func (a *app) watchCommand() *cobra.Command {
 	var o client.WatchOptions
 	cmd := &cobra.Command{
 		Use:   "watch [KEY] [--prefix P]",
-		Short: "Follow changes: every one once, in order, through failures of nodes",
+		Short: "Print changes as they happen, each once and in order",
 		Long: `Follow the changes of a key, of the keys that begin with a prefix, or of all. Each is a
 line: revision, type (put, delete or expire), key and value, shortened; --output json
 prints the lines of GET /v1/watch, --output raw revision, type and key.
@@ -38,17 +38,17 @@ with the value on its standard input and these variables:
   SETT_EVENT_KEY_BASE64 the key in base64
   SETT_EVENT_REVISION   the revision of the change
 
-If CMD fails the watch ends, and says where to go on. sett serve ignores these
+If CMD fails the watch ends, and prints the revision to resume from. sett serve ignores these
 variables.
 
 The watch ends at a signal, exit code 0, or when the history it needs is gone.`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
-	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "watch the keys that begin with this")
-	cmd.Flags().Uint64Var(&from, "from", 0, "first revision to tell of (default the next)")
-	cmd.Flags().BoolVar(&o.Previous, "previous", false, "with --output json: tell what was there before each change, too")
-	cmd.Flags().Var((*nonEmpty)(&command), "exec", "run this by the shell for each change")
+	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "watch the keys with this prefix")
+	cmd.Flags().Uint64Var(&from, "from", 0, "first revision to print (default the next)")
+	cmd.Flags().BoolVar(&o.Previous, "previous", false, "with --output json: include the previous value of each change")
+	cmd.Flags().Var((*nonEmpty)(&command), "exec", "run this shell command for each change")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		r := kv.PrefixRange(prefix)
 		if len(args) > 0 {

@@ -102,8 +102,8 @@ then they form a cluster, once. With only ` + "`join`" + ` it is taken in by the
 `
 
 const manualTail = `
-Names are those of Badger. The defaults fit a container of 512 MiB. A node limits the Go runtime to half of its control
-group's memory, unless ` + "`GOMEMLIMIT`" + ` is set; the other half caches the tables. [tuning.md](tuning.md) shows what each setting does, measured, and has a profile for 16 GiB.
+Names are those of Badger. The defaults fit a container of 512 MiB. A node limits the Go runtime to three quarters of its control
+group's memory, unless ` + "`GOMEMLIMIT`" + ` is set. [tuning.md](tuning.md) shows what each setting does, measured, and has a profile for 16 GiB.
 
 The ` + "`badger:`" + ` block of a Badger plugin's configuration is accepted as it is. With ` + "`badger.path`" + `, the folder ` + "`state`" + ` in
 ` + "`data-dir`" + ` is a link to that path, and the commands for a stopped node follow it. To move an existing data store there,

@@ -184,13 +184,7 @@ func (im *image) scrubHistory(ctx context.Context) error {
 	if err := im.verifyHistory(ctx); err != nil {
 		return err
 	}
-	w := im.walk(ctx, im.state.compact)
-	defer w.close()
-	for {
-		if e, err := w.next(); err != nil || e == nil {
-			return err
-		}
-	}
+	return im.verifyChanges(ctx, im.state.compact)
 }
 
 // Merges returns the number of merges that the current database has completed. A merge rewrites all tables.

@@ -52,18 +52,30 @@ func (t *tally) addItem(it *kv.Item) {
 	t.replace(it.Key, nil, &rec)
 }
 
-// undo takes the changes of w back. t must be the tally of the revision at which w ends.
+// undo takes the changes of w back. t must be the tally of the revision at which w ends. undo reads the records of a key
+// only at its first change, so overwrites cost no lookups.
 func (t *tally) undo(w *walk) error {
 	for {
-		e, err := w.next()
+		c, err := w.change()
 		if err != nil {
 			return err
 		}
-		if e == nil {
+		if c == nil {
 			t.rev = w.from
-			return nil
+			return w.reaches(w.to)
 		}
-		t.replace(e.key, e.after, e.before)
+		before, first, err := w.begins(c)
+		if err != nil {
+			return err
+		}
+		if !first {
+			continue
+		}
+		after, err := w.im.record(c.key)
+		if err != nil {
+			return err
+		}
+		t.replace(c.key, after, before)
 	}
 }
 

@@ -51,6 +51,9 @@ func (im *image) verifyKeys(ctx context.Context) error {
 	}
 	// The stored digest may be of an earlier revision. The key count is always that of the newest one.
 	keys := got.keys
+	if err := im.verifyChanges(ctx, cp.rev); err != nil {
+		return err
+	}
 	w := im.walk(ctx, cp.rev)
 	defer w.close()
 	if err := got.undo(w); err != nil {
@@ -58,6 +61,17 @@ func (im *image) verifyKeys(ctx context.Context) error {
 	}
 	got.keys = keys
 	return got.match(&tally{rev: im.rev, keys: im.state.keys, digest: cp.digest})
+}
+
+// verifyChanges compares each change after revision from with the records of its key.
+func (im *image) verifyChanges(ctx context.Context, from kv.Revision) error {
+	w := im.walk(ctx, from)
+	defer w.close()
+	for {
+		if e, err := w.next(); err != nil || e == nil {
+			return err
+		}
+	}
 }
 
 // verifyRecord checks the parts of a key that are stored outside its current record.

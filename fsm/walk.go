@@ -9,7 +9,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// walk iterates over the changes after revision from, up to revision to, in constant memory. It compares each change with
+// walk iterates over the changes after revision from, up to revision to, in constant memory. next compares each change with
 // the stored records, and fails with a corruption error if a change or a record is missing.
 type walk struct {
 	from, to kv.Revision
@@ -81,6 +81,30 @@ func (w *walk) next() (*effect, error) {
 		}
 	}
 	return e, nil
+}
+
+// begins reports whether c is the first change of its key in the walk. If so, before is the record that it ended, nil if
+// the key was absent.
+func (w *walk) begins(c *change) (before *record, first bool, err error) {
+	switch {
+	case c.replaced > w.from:
+		return nil, false, nil
+	case c.replaced != 0:
+		before, err = w.im.replacedBy(c)
+		return before, true, err
+	}
+	// c creates the key, which an earlier change may have deleted.
+	set := w.im.state.set
+	it := w.im.r.Scan(engine.ScanOptions{Start: set.historyKey(c.key, c.rev-1), End: set.historyEnd(c.key)})
+	defer it.Close()
+	if !it.Next() {
+		return nil, true, it.Err()
+	}
+	ended, err := w.im.decode(it.Value())
+	if err != nil {
+		return nil, false, damaged(err, "a record in the history of a key cannot be read")
+	}
+	return nil, ended.end <= w.from, nil
 }
 
 // reaches returns an error if the blocks that were read end before revision rev.

@@ -242,3 +242,13 @@ func TestDigestOfABigTransaction(t *testing.T) {
 	m.mustTxn(kv.Op{Kind: kv.OpDeleteRange, Limit: stepKeys + 5})
 	m.checkDigest()
 }
+
+func TestCostOfALimitedRangeSkipsDeletedKeys(t *testing.T) {
+	m := newMachine(t)
+	const long = 4000
+	m.mustTxn(put("a", "v"), put("b"+strings.Repeat("k", long), "v"))
+	first := kv.Op{Kind: kv.OpDeleteRange, Limit: 1}
+	if c := mustCost(t, m, kv.Txn{Then: []kv.Op{first, first}}, 0); c.DiskBytes < 3*long {
+		t.Errorf("the cost %+v lacks the second key", c)
+	}
+}

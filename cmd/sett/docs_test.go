@@ -19,6 +19,9 @@ func TestDocsNameCommandsThatExist(t *testing.T) {
 	block := regexp.MustCompile(`(?:^|\s)sett ([^#|]+)`)
 	found := 0
 	for _, name := range append(files, "../../README.md", "../../CHANGELOG.md") {
+		if filepath.Base(name) == "cli.md" { // it is generated from the commands
+			continue
+		}
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

@@ -263,7 +263,7 @@ func (c *Client) attempt(ctx context.Context, i int, r *request) (a *answer, v v
 		})()
 	}
 	var copies sends
-	resp, err := c.http.Do(req.WithContext(copies.trace(life)))
+	resp, err := c.http.Do(req.WithContext(copies.trace(life))) //nolint:bodyclose // readBody or the stream closes it
 	if r.upload != nil {
 		r.upload.recall()
 	}

@@ -75,9 +75,14 @@ func (b block) search(buf *[]byte, key []byte) int {
 // buffer is memory for one block and one key.
 type buffer struct{ stored, key []byte }
 
-var buffers = sync.Pool{New: func() any { return new(buffer) }}
+var buffers sync.Pool
 
-func newBuffer() *buffer { return buffers.Get().(*buffer) }
+func newBuffer() *buffer {
+	if b, ok := buffers.Get().(*buffer); ok {
+		return b
+	}
+	return new(buffer)
+}
 
 func (b *buffer) release() { buffers.Put(b) }
 

@@ -123,7 +123,8 @@ func (r *run) fillDisk(_ context.Context, t target) (ending, error) {
 		return nil, err
 	}
 	// If the space doesn't suffice, the file takes all of it.
-	if err := unix.Fallocate(int(filler.Fd()), 0, 0, max(1, int64(stat.Bavail)*int64(stat.Bsize)-leftBytes)); err != nil && !errors.Is(err, unix.ENOSPC) {
+	freeBytes := int64(stat.Bavail * uint64(stat.Bsize))
+	if err := unix.Fallocate(int(filler.Fd()), 0, 0, max(1, freeBytes-leftBytes)); err != nil && !errors.Is(err, unix.ENOSPC) {
 		return nil, err
 	}
 	return func(context.Context) (string, error) {

@@ -41,7 +41,7 @@ func (r *run) flipBit(ctx context.Context, t target) (ending, error) {
 	n.excuse(true)
 	report := n.watchLog(reportsCorruption)
 	f, ok := drawFlip(t.rng, n.files())
-	if !ok || f.toggle() != nil { // the node may have removed the file
+	if flipped := ok && f.toggle() == nil; !flipped { // the node may have removed the file
 		return func(context.Context) (string, error) { return "", nil }, nil
 	}
 	r.say("    bit %#02x at offset %d of %s %s", f.mask, f.offset, strings.TrimPrefix(f.path, n.dir+"/"), f.key)

@@ -36,12 +36,13 @@ func (n *Node) maxConns() (int, error) {
 	return conns, err
 }
 
-// countFiles returns the number of tables and value logs below dir, without data that was given up, which stays closed. It ignores
-// folders that it can't read: they hold no data of this node, as a volume's lost+found, or the stores return the error.
+// countFiles returns the number of tables and value logs below dir. It leaves out data that stays closed: what was given up,
+// and what an upgrade has left. It ignores folders that it can't read: they hold no data of this node, as a volume's
+// lost+found, or the stores return the error.
 func countFiles(dir string) (n int) {
 	// dir may be a symbolic link, which DirFS follows.
 	_ = fs.WalkDir(os.DirFS(dir), ".", func(_ string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && strings.HasPrefix(d.Name(), lostPrefix) {
+		if err == nil && d.IsDir() && (strings.HasPrefix(d.Name(), lostPrefix) || d.Name() == formerName || d.Name() == upgradeName) {
 			return fs.SkipDir
 		}
 		if err == nil && (strings.HasSuffix(d.Name(), ".sst") || strings.HasSuffix(d.Name(), ".vlog")) {

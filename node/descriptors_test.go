@@ -41,7 +41,7 @@ func TestNodeRestartsUnderItsFileLimit(t *testing.T) {
 }
 
 // TestDataFilesAreCounted: the data folder may be a symbolic link to a volume whose lost+found only root can read, and hold
-// links to data in memory. Data that was given up does not count.
+// links to data in memory. Data that was given up or upgraded does not count.
 func TestDataFilesAreCounted(t *testing.T) {
 	volume, link := t.TempDir(), filepath.Join(t.TempDir(), "data")
 	for _, name := range []string{"1.sst", "2.sst", "1.vlog", "notes.txt"} {
@@ -49,9 +49,13 @@ func TestDataFilesAreCounted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	lost := filepath.Join(volume, lostPrefix+"20261222T000000.000Z")
-	if err := errors.Join(os.Mkdir(filepath.Join(volume, "lost+found"), 0), os.Symlink(volume, link),
-		os.Mkdir(lost, 0o700), os.WriteFile(filepath.Join(lost, "1.sst"), nil, 0o600)); err != nil {
+	for _, name := range []string{lostPrefix + "20261222T000000.000Z", formerName, upgradeName} {
+		closed := filepath.Join(volume, name)
+		if err := errors.Join(os.Mkdir(closed, 0o700), os.WriteFile(filepath.Join(closed, "1.sst"), nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join(os.Mkdir(filepath.Join(volume, "lost+found"), 0), os.Symlink(volume, link)); err != nil {
 		t.Fatal(err)
 	}
 	var limit syscall.Rlimit

@@ -17,7 +17,7 @@ import (
 const seedName = "restoring"
 
 // Seed fills the empty data folder of cfg with the content of a backup. The node that starts with it is a cluster of one.
-// If Seed fails, the folder stays empty.
+// If Seed fails, the folder and badger.path stay empty.
 func Seed(ctx context.Context, cfg config.Config, opts Options, b kv.BackupFiles) (res kv.Restored, err error) {
 	dir := cfg.DataDir
 	if err := checkFormat(dir); err != nil {
@@ -38,7 +38,7 @@ func Seed(ctx context.Context, cfg config.Config, opts Options, b kv.BackupFiles
 	build := filepath.Join(dir, seedName)
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, os.RemoveAll(build))
+			err = errors.Join(err, (&folder{dir: build}).discardData(cfg.Badger.Path, dir), os.RemoveAll(build))
 		}
 	}()
 	// Other nodes and clients must not find this node, so it listens on free ports of the loopback interface.

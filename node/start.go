@@ -91,7 +91,7 @@ func (n *Node) openStores(ctx context.Context) error {
 		return err
 	}
 	if !b.MemoryMode {
-		if err := n.folder.placeData(b.Path); err != nil {
+		if err := n.folder.placeData(b.Path, n.identity.ServerID); err != nil {
 			return err
 		}
 	}

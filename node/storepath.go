@@ -1,13 +1,16 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/gofrs/flock"
+	"github.com/google/uuid"
 
 	"github.com/settkv/sett/internal/files"
 )
@@ -15,12 +18,48 @@ import (
 // With badger.path, the folder state in the data folder is a link to that path. So the commands for a stopped node find
 // the data store without the setting.
 
-// placeData makes the folder state lead to path, and locks path. An empty path leaves the data store where it is. placeData
-// never moves data, and it lets a new node use only an empty folder.
-func (f *folder) placeData(path string) error {
-	if path == "" || f.storeLock != nil {
+// ownerPrefix and a server id are the name of an empty file in badger.path. It tells which server the data store belongs to.
+const ownerPrefix = "server-"
+
+// placeData makes the folder state lead to path, locks path, and claims it for the server. An empty path leaves the data
+// store where it is. placeData never moves data, and it lets a new node use only an empty folder.
+//
+// Invariant (one identity, one log): a server never opens the data store of another one. It would apply its log to that
+// data, or drop its log because of that store's snapshot.
+func (f *folder) placeData(path, serverID string) error {
+	owned, err := ownsStore(cmp.Or(path, f.path(stateName)), serverID)
+	if err != nil || path == "" {
+		return err
+	}
+	if f.storeLock == nil {
+		if err := f.lockData(path, owned); err != nil {
+			return err
+		}
+	}
+	if owned {
 		return nil
 	}
+	// The file has no content, so it can't be torn or corrupt.
+	if err := os.WriteFile(filepath.Join(path, ownerPrefix+serverID), nil, 0o600); err != nil {
+		return fmt.Errorf("claim badger.path: %w", err)
+	}
+	return files.Sync(path)
+}
+
+// ownsStore reports whether the server has claimed the data store in dir. It fails if another server has.
+func ownsStore(dir, serverID string) (owned bool, err error) {
+	names, err := storeEntries(dir)
+	for _, name := range names {
+		if owner, ok := strings.CutPrefix(name, ownerPrefix); ok && uuid.Validate(owner) == nil && owner != serverID {
+			return false, fmt.Errorf("the data store in %s belongs to server %s, but the data folder to server %s: set badger.path to this node's own data store, "+
+				"or to an empty folder if the node is new; give each node its own", dir, owner, serverID)
+		}
+	}
+	return slices.Contains(names, ownerPrefix+serverID), err
+}
+
+// lockData locks path, and makes the folder state lead to it. owned tells whether this server has claimed path.
+func (f *folder) lockData(path string, owned bool) error {
 	link := f.path(stateName)
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return fmt.Errorf("create badger.path: %w", err)
@@ -33,7 +72,7 @@ func (f *folder) placeData(path string) error {
 		return fmt.Errorf("badger.path %s is in use by another process: give each node its own", path)
 	}
 	if !sameFile(link, path) {
-		if err := f.linkData(path); err != nil {
+		if err := f.linkData(path, owned); err != nil {
 			return errors.Join(err, lock.Close())
 		}
 	}
@@ -42,7 +81,7 @@ func (f *folder) placeData(path string) error {
 }
 
 // linkData replaces the folder state, which does not lead to path, by a link to path.
-func (f *folder) linkData(path string) error {
+func (f *folder) linkData(path string, owned bool) error {
 	link := f.path(stateName)
 	here, err := storeEntries(link)
 	if err != nil {
@@ -55,10 +94,10 @@ func (f *folder) linkData(path string) error {
 	_, linkErr := os.Readlink(link)
 	_, logErr := os.Lstat(f.path(raftName))
 	switch {
-	case len(here) > 0 && (len(there) == 0 || linkErr != nil):
+	case len(here) > 0 && (!owned || linkErr != nil):
 		return fmt.Errorf("the data store is in %s, but badger.path is %s: move the content of the first folder to the second, or unset badger.path", link, path)
-	case len(there) > 0 && logErr != nil:
-		return fmt.Errorf("badger.path %s holds %q, but data folder %s is new: empty badger.path, or set data-dir to the folder that belongs to it", path, there[0], f.dir)
+	case len(there) > 0 && !owned && logErr != nil:
+		return fmt.Errorf("badger.path %s holds %q, but data folder %s is new: choose an empty folder as badger.path, or set data-dir to the folder that belongs to it", path, there[0], f.dir)
 	}
 	target, err := filepath.Abs(path)
 	if err != nil {
@@ -74,6 +113,22 @@ func (f *folder) linkData(path string) error {
 		return fmt.Errorf("link to badger.path: %w", err)
 	}
 	return errors.Join(files.Sync(filepath.Dir(filepath.Clean(path))), files.Sync(f.dir))
+}
+
+// discardData deletes the data store that this new data folder has created in path, if any. It removes path too if that
+// lies in the folder within.
+func (f *folder) discardData(path, within string) error {
+	if !sameFile(f.path(stateName), path) { // the link is made only to an empty folder
+		return nil
+	}
+	names, err := storeEntries(path)
+	for _, name := range names {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(path, name)))
+	}
+	if _, inside := relativeTo(within, path); inside {
+		err = errors.Join(err, os.Remove(path))
+	}
+	return err
 }
 
 // storeEntries returns the names in the folder of a store, except those of data that was moved aside. The folder may be missing.

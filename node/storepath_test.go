@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/settkv/sett/config"
 )
@@ -42,7 +44,9 @@ func stopNode(t *testing.T, n *Node) {
 
 func wantRefusal(t *testing.T, cfg config.Config, want string) {
 	t.Helper()
-	n, err := Open(t.Context(), cfg, Options{Logger: slog.New(slog.DiscardHandler)})
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second) // a node that doubts its data waits forever
+	defer cancel()
+	n, err := Open(ctx, cfg, Options{Logger: slog.New(slog.DiscardHandler)})
 	if err == nil {
 		stopNode(t, n)
 	}
@@ -67,9 +71,9 @@ func TestNodeRunsWithThePluginBlock(t *testing.T) {
 
 	n := openAlone(t, cfg)
 	request(t, n, http.MethodPut, "kept")
-	wantRefusal(t, other, "in use by another process")
+	wantRefusal(t, other, "belongs to server")
 	stopNode(t, n)
-	wantRefusal(t, other, "data folder other is new")
+	wantRefusal(t, other, "belongs to server")
 	if len(holding(t, "data/badger", "kept")) == 0 {
 		t.Error("the value is not in badger.path")
 	}
@@ -111,7 +115,7 @@ func TestDataStoreMovesToBadgerPath(t *testing.T) {
 
 func TestReseedEmptiesBadgerPath(t *testing.T) {
 	f, path := openTestFolder(t, filepath.Join(t.TempDir(), "data")), t.TempDir()
-	if err := f.placeData(path); err != nil {
+	if err := f.placeData(path, "lost"); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(f.path(stateName, "CURRENT"), []byte("x"), 0o600); err != nil {
@@ -125,5 +129,86 @@ func TestReseedEmptiesBadgerPath(t *testing.T) {
 	}
 	if kept, _ := filepath.Glob(filepath.Join(path, lostPrefix+"*", "CURRENT")); len(kept) != 1 {
 		t.Errorf("the old data is kept as %q", kept)
+	}
+	if err := f.placeData(path, "new"); err != nil || !f.has(stateName, ownerPrefix+"new") {
+		t.Errorf("the new server has not claimed badger.path: %v", err)
+	}
+}
+
+// TestDataStoreOfAnotherServerIsRefused: badger.path has been given to a new data folder, and the old data folder returns.
+// Its log must neither be applied to the other store, nor be dropped because of that store's snapshot.
+func TestDataStoreOfAnotherServerIsRefused(t *testing.T) {
+	cfg := aloneConfig(t)
+	freeAddrs(&cfg)
+	cfg.Badger.Path = filepath.Join(t.TempDir(), "store")
+	n := openAlone(t, cfg)
+	request(t, n, http.MethodPut, "kept")
+	stopNode(t, n)
+	moved := cfg
+	moved.Badger.Path += ".old"
+	if err := os.Rename(cfg.Badger.Path, moved.Badger.Path); err != nil {
+		t.Fatal(err)
+	}
+	other := cfg
+	other.DataDir = t.TempDir()
+	n = openAlone(t, other)
+	request(t, n, http.MethodPut, "other")
+	stopNode(t, n)
+
+	const want = "belongs to server"
+	wantRefusal(t, cfg, want)
+	if err := Recover(t.Context(), cfg.DataDir, nil); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("a recovery, which follows the link: %v", err)
+	}
+	n = openAlone(t, moved)
+	defer stopNode(t, n)
+	if got := request(t, n, http.MethodGet, ""); got != "200 kept" {
+		t.Errorf("with its own store: %s", got)
+	}
+}
+
+// TestBadgerPathDoesNotChangeToForeignData: the folder may hold the database of another program, which a rebuild would move.
+func TestBadgerPathDoesNotChangeToForeignData(t *testing.T) {
+	dir, first, second := t.TempDir(), t.TempDir(), t.TempDir()
+	f := openTestFolder(t, dir)
+	if err := errors.Join(f.placeData(first, "server"), os.Mkdir(f.path(raftName), 0o700), os.WriteFile(filepath.Join(second, "MANIFEST"), nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if err := (&folder{dir: dir}).placeData(second, "server"); err == nil || !sameFile(f.path(stateName), first) {
+		t.Errorf("the node has left its data store: %v", err)
+	}
+	other := openTestFolder(t, t.TempDir())
+	for path, want := range map[string]string{first: "in use by another process", second: "is new"} {
+		if err := other.placeData(path, "server"); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("another data folder: %v, want %q", err, want)
+		}
+	}
+}
+
+func TestFailedSeedLeavesBadgerPathEmpty(t *testing.T) {
+	opts := Options{Logger: slog.New(slog.DiscardHandler), HeartbeatTimeout: 100 * time.Millisecond}
+	cfg := aloneConfig(t)
+	freeAddrs(&cfg)
+	broken := errors.New("broken file")
+	for _, cfg.Badger.Path = range []string{t.TempDir(), filepath.Join(cfg.DataDir, "inside")} {
+		if _, err := Seed(t.Context(), cfg, opts, &oneKey{err: broken}); !errors.Is(err, broken) {
+			t.Fatalf("a corrupt backup: %v", err)
+		}
+		if names, err := storeEntries(cfg.Badger.Path); len(names) > 0 || err != nil {
+			t.Fatalf("badger.path holds %q: %v", names, err)
+		}
+	}
+	if _, err := Seed(t.Context(), cfg, opts, &oneKey{}); err != nil {
+		t.Fatal(err)
+	}
+	other := cfg
+	other.DataDir = t.TempDir()
+	if _, err := Seed(t.Context(), other, opts, &oneKey{}); err == nil {
+		t.Error("a restore has used the data store of another node")
+	}
+	n := openAlone(t, cfg)
+	defer stopNode(t, n)
+	if got := request(t, n, http.MethodGet, ""); got != "200 v" {
+		t.Error(got)
 	}
 }

@@ -30,6 +30,9 @@ const (
 // Main runs the program with its command line, including argument 0, and returns the exit code: 0 if the run has passed, 1 if
 // it has failed or was interrupted, and 2 for wrong arguments.
 func Main(args []string) int {
+	// A closed standard output must not end a process before it has cleaned up. The signal doesn't end the run either, because a
+	// write to the connection of a killed node raises it too.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	var err error
 	switch args[0] {
 	case roleDisk:
@@ -62,7 +65,7 @@ func oversee(o options) error {
 	if _, err := exec.LookPath(o.binary); err != nil {
 		return err
 	}
-	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
+	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer cancel()
 	dir, err := os.MkdirTemp("", "sett-soak-")
 	if err != nil {
@@ -112,7 +115,7 @@ func work(role, dir string, args []string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGPIPE)
+	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer cancel()
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin) // any end of the input ends the run

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,8 +17,9 @@ func TestWatchWithoutMemory(t *testing.T) {
 	for _, size := range []int{400, 1500} { // from memory and from disk
 		m := newMachine(t)
 		b := budget.New(1 << 20)
-		hog, hold := b.Hold(""), b.Hold("")
-		if err := hog.Keep(2 << 20); err != nil {
+		hog, stream, hold := b.Hold(""), b.Hold(""), b.Hold("")
+		stream.Stream(t.Context())
+		if err := errors.Join(hog.Keep(2<<20), stream.Keep(128<<10)); err != nil {
 			t.Fatal(err)
 		}
 		w, err := m.Watch(kv.Watch{Range: kv.PrefixRange("b/")})

@@ -9,7 +9,7 @@ import (
 const (
 	// FreeBytes is how much a response may hold without an account. The limits of requests and watches bound the sum.
 	FreeBytes = 8 << 10
-	// smallBytes is the most that a short response holds.
+	// smallBytes is the most that a response holds in the accounts small and streamed.
 	smallBytes = 256 << 10
 	// patience is how long a stream waits for memory.
 	patience = 20 * time.Second
@@ -20,7 +20,7 @@ type Budget struct {
 	// Requests holds bodies and commands, and Streams the buffers of responses that last as long as their clients want.
 	Requests, Streams *Account
 
-	small, values *Account
+	small, streamed, values *Account
 	// Guarded by values.mu.
 	shared  map[[sha256.Size]byte]*sharedValue
 	waiting list.List // of *waiter, the oldest first
@@ -30,13 +30,15 @@ type Budget struct {
 func New(inflightBytes int64) *Budget {
 	return &Budget{
 		Requests: NewAccount(inflightBytes), Streams: NewAccount(inflightBytes / 2),
-		small: NewAccount(inflightBytes / 4), values: NewAccount(inflightBytes - inflightBytes/4),
+		small: NewAccount(inflightBytes / 4), streamed: NewAccount(inflightBytes / 8), values: NewAccount(inflightBytes - inflightBytes/4),
 		shared: map[[sha256.Size]byte]*sharedValue{},
 	}
 }
 
 // ResponseBytes returns what all responses hold.
-func (b *Budget) ResponseBytes() int64 { return b.Streams.Used() + b.small.Used() + b.values.Used() }
+func (b *Budget) ResponseBytes() int64 {
+	return b.Streams.Used() + b.small.Used() + b.streamed.Used() + b.values.Used()
+}
 
 // Waiting returns the number of streams that wait for memory.
 func (b *Budget) Waiting() int {

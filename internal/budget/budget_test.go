@@ -26,7 +26,7 @@ func fill(t *testing.T, b *Budget, token string) *Hold {
 
 func wantEmpty(t *testing.T, b *Budget) {
 	t.Helper()
-	if b.ResponseBytes() != 0 || len(b.shared)+len(b.values.byToken)+len(b.small.byToken)+b.Waiting() != 0 {
+	if b.ResponseBytes() != 0 || len(b.shared)+len(b.values.byToken)+len(b.small.byToken)+len(b.streamed.byToken)+b.Waiting() != 0 {
 		t.Errorf("%d bytes, %d shared values and %d waiters are left", b.ResponseBytes(), len(b.shared), b.Waiting())
 	}
 }
@@ -41,7 +41,7 @@ func TestBigResponsesStarveNobodyElse(t *testing.T) {
 		want   bool
 	}{
 		{"hog", mib, false, false}, {"", mib, false, false}, {"other", 8 * mib, false, true},
-		{"hog", smallBytes, false, true}, {"hog", smallBytes, true, false}, {"hog", FreeBytes, true, true},
+		{"hog", smallBytes, false, true}, {"hog", smallBytes, true, true}, {"hog", smallBytes + 1, true, false},
 	} {
 		h := b.Hold(tt.token)
 		if tt.stream {
@@ -57,6 +57,19 @@ func TestBigResponsesStarveNobodyElse(t *testing.T) {
 	}
 	hog.Release()
 	wantEmpty(t, b)
+}
+
+func TestSmallValuesOfStreamsStarveNoShortResponse(t *testing.T) {
+	b := New(64 * mib)
+	fill(t, b, "")
+	for admitted := true; admitted; {
+		h := b.Hold("")
+		h.Stream(t.Context())
+		admitted = h.Try(Value{Bytes: smallBytes})
+	}
+	if h := b.Hold(""); h.Keep(smallBytes) != nil || b.streamed.Used() != b.streamed.capacity {
+		t.Errorf("streams hold %d bytes, and short responses %d", b.streamed.Used(), b.small.Used())
+	}
 }
 
 func TestGrownResponseLeavesTheSmallAccount(t *testing.T) {
@@ -134,7 +147,7 @@ func TestStreamsNeverDeadlock(t *testing.T) {
 					if id := rng.IntN(8); id < 4 {
 						v = Value{Bytes: biggest >> id, Shared: [32]byte{1, byte(id)}}
 					}
-					if err := h.Next(v); err != nil || b.ResponseBytes() > b.values.capacity+biggest {
+					if err := h.Next(v); err != nil || b.values.Used() > b.values.capacity+biggest {
 						t.Errorf("seed %d: %d bytes are held: %v", seed, b.ResponseBytes(), err)
 						return
 					}

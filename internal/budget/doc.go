@@ -7,7 +7,8 @@
 //	Requests   1         bodies and commands                              refused
 //	Streams    1/2       the buffers of streams and backups               refused
 //	small      1/4       short responses                                  the account of values is tried
-//	values     3/4       other responses, and the values of all streams   refused; a stream waits
+//	streamed   1/8       small values of streams                          the account of values is tried
+//	values     3/4       other responses, and other values of streams     refused; a stream waits
 //
 // The capacities are multiples of max-inflight-bytes. A response of at most FreeBytes needs no account. Raft and the state
 // machine never ask the budget.

@@ -35,8 +35,11 @@ func From(ctx context.Context) *Hold {
 }
 
 // Stream declares that the response lasts as long as its client wants, and is too far along to be refused. Next and Resize
-// then wait for memory, until ctx ends at the latest. A stream never uses the account of short responses.
-func (h *Hold) Stream(ctx context.Context) { h.stream = ctx }
+// then wait for memory, until ctx ends at the latest. The hold must be empty.
+//
+// The small values of streams have an account of their own. So they starve no short response, and don't wait for slow
+// readers of big values.
+func (h *Hold) Stream(ctx context.Context) { h.stream, h.small.Account = ctx, h.b.streamed }
 
 // Keep admits n bytes until Release. It never waits.
 func (h *Hold) Keep(n int64) error {
@@ -109,9 +112,9 @@ func (h *Hold) Try(values ...Value) bool {
 	return ok
 }
 
-// growSmall reports whether the account of short responses has taken over all own bytes.
+// growSmall reports whether the account for small amounts has taken over all own bytes.
 func (h *Hold) growSmall(own int64) bool {
-	return h.stream == nil && own <= smallBytes && h.big.held == 0 && h.small.Grow(own-h.small.held) == nil
+	return own <= smallBytes && h.big.held == 0 && h.small.Grow(own-h.small.held) == nil
 }
 
 // takeLocked adds values if the account of values can take them and all that h has in another account.

@@ -17,7 +17,7 @@ import (
 // ConfirmQuorum returns nil if the leader of the cluster clusterID confirms that a quorum of its voters answers it.
 // Call it on a node that runs neither Raft nor gossip, so that the quorum does not include this node. If there is no such
 // confirmation, the error says why. A server that was removed also gets an error, because under a new id the cluster would
-// add it again.
+// add it again. So does a member that has another name than cfg.Name, because a new server would not replace it.
 //
 // cfg is as for Open; ServerID is the id of the calling server. State, Consensus and Directory are not used. Join must list
 // the gossip addresses of other nodes, and Port must be for clusterID.
@@ -103,6 +103,10 @@ func askLeader(ctx context.Context, cfg Config, clusterID string) (own membershi
 			}
 			if own.Removed {
 				return own, errors.New("this node was removed from its cluster, which would add it again")
+			}
+			if own.Member && own.Name != "" && own.Name != cfg.Name {
+				return own, fmt.Errorf("this data belongs to node %s, not %s, and a node can't be renamed: start it with its id, "+
+					"and undo any edit of node.json", own.Name, cfg.Name)
 			}
 			return own, nil
 		}

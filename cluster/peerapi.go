@@ -69,6 +69,8 @@ type membershipRequest struct {
 type membershipAnswer struct {
 	Member  bool `json:"member"`  // in the Raft configuration
 	Removed bool `json:"removed"` // recorded as removed
+	// Name is the name of the server's node. It is empty if it is unknown, and from earlier versions.
+	Name string `json:"name,omitempty"`
 }
 
 type clockAnswer struct {
@@ -206,7 +208,7 @@ func (c *Cluster) onMembership(ctx context.Context, in membershipRequest) (membe
 		return membershipAnswer{}, err
 	}
 	r, _ := c.cfg.Directory.Record(in.ServerID)
-	return membershipAnswer{Member: c.inConfiguration(in.ServerID), Removed: r.Removed}, nil
+	return membershipAnswer{Member: c.inConfiguration(in.ServerID), Removed: r.Removed, Name: c.describe(in.ServerID).ID}, nil
 }
 
 // request is a call to another node. Without a body it is a GET, otherwise a POST.

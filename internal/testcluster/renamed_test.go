@@ -1,0 +1,45 @@
+package testcluster
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// An edited node.json looks corrupt. The cluster would not accept the rebuilt node beside the server with its old name, so
+// the node must keep its data.
+func TestRenamedNodeKeepsItsData(t *testing.T) {
+	c := Start(t, 3, seedOf(t))
+	n := c.Nodes[2]
+	put(t, c, n, "k", "v")
+	if err := n.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(n.cfg.DataDir, "node.json")
+	intact, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	name := func(id string) {
+		n.cfg.ID = id
+		if err := os.WriteFile(path, bytes.Replace(intact, []byte(`"`+n.ID+`"`), []byte(`"`+id+`"`), 1), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	name("renamed")
+	giveUp := beginStart(t, n)
+	awaitDoubt(t, c, n, "belongs to node "+n.ID)
+	if err := giveUp(); err == nil {
+		t.Fatal("the node has started")
+	}
+
+	name(n.ID)
+	if err := n.Start(); err != nil {
+		t.Fatal(err)
+	}
+	if lost := putAside(t, n); len(lost) > 0 {
+		t.Errorf("put aside: %v", lost)
+	}
+}

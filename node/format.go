@@ -58,6 +58,10 @@ func checkFormat(dir string) error {
 	if labelled && format1.IsLabel(label) || !labelled && votes[termKey] != nil && votes[ownerKey] == nil {
 		return needsUpgrade(dir, errFormat1)
 	}
+	// Without a label and without votes, only the data store tells. It can be opened read-only after a clean stop.
+	if votesErr != nil && !f.has(runningName) && format1.HasData(dir) {
+		return needsUpgrade(dir, errFormat1)
+	}
 	return nil
 }
 

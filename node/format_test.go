@@ -195,3 +195,32 @@ func TestFlippedBitKeepsTheFormat(t *testing.T) {
 		}
 	}
 }
+
+// Without a snapshot and without votes, only the data store shows format 1.
+func TestFormat1IsRecognisedByItsData(t *testing.T) {
+	for name, change := range map[string]func(t *testing.T, dir string){
+		"missing votes": func(t *testing.T, dir string) { failOn(t, os.Remove(onlyFile(t, dir, "raft/votes"))) },
+		"corrupt votes": func(t *testing.T, dir string) {
+			rewrite(t, onlyFile(t, dir, "raft/votes"), func(b []byte) []byte { b[len(b)/2] ^= 1; return b })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cfg := format1Config(t, format1WithLog)
+			change(t, cfg.DataDir)
+			if err := checkFormat(cfg.DataDir); !errors.Is(err, errFormat1) {
+				t.Fatalf("the check of the format: %v", err)
+			}
+			refusedByAll(t, cfg, "run sett node upgrade")
+			upgradeAndCompare(t, cfg)
+		})
+	}
+}
+
+func TestCurrentFormatWithoutVotesIsNotFormat1(t *testing.T) {
+	cfg := aloneConfig(t)
+	freeAddrs(&cfg)
+	writeMarkers(t, cfg, "kept")
+	failOn(t, os.Remove(onlyFile(t, cfg.DataDir, "raft/votes")))
+	failOn(t, checkFormat(cfg.DataDir))
+}

@@ -65,7 +65,7 @@ func Upgrade(ctx context.Context, cfg config.Config, opts UpgradeOptions) (res U
 		res, err = f.convert(ctx, cfg, opts)
 	case errors.Is(err, errInterrupted):
 		err = nil
-	case err == nil && format1.HasData(ctx, f.dir, opts.Logger):
+	case err == nil && format1.HasData(f.dir):
 		// A version without checkFormat has claimed the log, and has stopped itself at the first entry.
 		if err = errors.Join(f.recoverLog(nil), f.unmarkRunning()); err == nil {
 			res, err = f.convert(ctx, cfg, opts)
@@ -111,7 +111,8 @@ func (f *folder) convert(ctx context.Context, cfg config.Config, opts UpgradeOpt
 		if !opts.DiscardUnapplied {
 			return Upgraded{}, fmt.Errorf("the log of data folder %s has writes that this node has not applied (at least %d), and other nodes may have acknowledged them: "+
 				"run the cluster with the old version and without clients until all nodes have the same revision, or upgrade another node; "+
-				"--discard-unapplied gives these writes up", f.dir, old.Unapplied)
+				"--discard-unapplied gives these writes up. A rejected transaction counts too, so nothing is lost if all nodes have stopped at revision %d",
+				f.dir, old.Unapplied, res.Revision)
 		}
 		res.Notes = append(res.Notes, fmt.Sprintf("writes that were not applied are discarded (at least %d)", old.Unapplied))
 	}

@@ -64,13 +64,15 @@ func Open(ctx context.Context, dir string, log *slog.Logger) (*Folder, error) {
 }
 
 // HasData reports whether the data folder dir has no snapshot, and a data store of format 1 with at least one revision. It
-// recognises a folder in which a version without a check of the format has run. Such a version left the data as it was, and
-// appended entries to the log that it never applied. The caller must hold the folder's lock.
-func HasData(ctx context.Context, dir string, log *slog.Logger) bool {
+// is false if that store is in use, is corrupt, or was not closed cleanly.
+//
+// It also recognises a folder in which a version without a check of the format has run. Such a version left the data as it
+// was, and appended entries to the log that it never applied.
+func HasData(dir string) bool {
 	if _, labelled, err := snapshot.PeekLabel(filepath.Join(dir, "state")); labelled || err != nil {
 		return false
 	}
-	r, err := openData(ctx, dir, log)
+	r, err := openData(context.Background(), dir, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return false
 	}

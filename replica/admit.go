@@ -5,6 +5,8 @@ import (
 	"math"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/kv"
@@ -100,18 +102,32 @@ func (r *Replica) awaitMemory(ctx context.Context, t kv.Txn) (n need, free func(
 	if n, err = r.measure(t); err != nil || n.MemoryBytes <= smallMemoryBytes {
 		return n, func() {}, err
 	}
-	share := min(n.MemoryBytes, maxShareBytes)
-	free = func() { r.memory.Release(share) }
-	waited := !r.memory.TryAcquire(share)
-	if waited && r.memory.Acquire(ctx, share) != nil {
+	share, turns := min(n.MemoryBytes, maxShareBytes), int64(0)
+	// A semaphore serves its waiters in order. So the transactions that may wait long do that for their turn, where no
+	// smaller one queues behind them.
+	if share > txnMemoryBytes-maxShareBytes || n.DiskBytes >= pacedBytes {
+		turns = 1
+	}
+	waited := false
+	acquire := func(s *semaphore.Weighted, weight int64) bool {
+		if weight == 0 || s.TryAcquire(weight) {
+			return true
+		}
+		waited = true
+		return s.Acquire(ctx, weight) == nil
+	}
+	if !acquire(r.turn, turns) {
 		return n, nil, errBusy()
 	}
-	for n.DiskBytes >= pacedBytes && r.costs.Backlogged() {
-		if waited = true; !sleep.For(ctx, roomPoll) {
-			free()
-			return n, nil, errBusy()
-		}
+	inTime := true
+	for inTime && n.DiskBytes >= pacedBytes && r.costs.Backlogged() {
+		waited, inTime = true, sleep.For(ctx, roomPoll)
 	}
+	if !inTime || !acquire(r.memory, share) {
+		r.turn.Release(turns)
+		return n, nil, errBusy()
+	}
+	free = func() { r.memory.Release(share); r.turn.Release(turns) }
 	if waited { // the data has changed meanwhile
 		if n, err = r.measure(t); err != nil {
 			free()

@@ -36,7 +36,8 @@ func (*fakeCosts) Cost(t kv.Txn, _ int64) (fsm.Cost, error) {
 // newAdmitter returns a leader with so much free space.
 func newAdmitter(free int64) *Replica {
 	r, _, _ := newAsker("n1")
-	r.cfg.Disk, r.costs, r.memory = &fakeDisk{}, &fakeCosts{}, semaphore.NewWeighted(txnMemoryBytes)
+	r.cfg.Disk, r.costs = &fakeDisk{}, &fakeCosts{}
+	r.memory, r.turn = semaphore.NewWeighted(txnMemoryBytes), semaphore.NewWeighted(1)
 	r.room.own = func() int64 { return free }
 	return r
 }

@@ -77,6 +77,7 @@ type Replica struct {
 	room     room
 	costs    costs
 	memory   *semaphore.Weighted // of the big transactions in flight, in bytes
+	turn     *semaphore.Weighted // of the biggest ones, which run one at a time
 	noted    notedSettings
 	differ   atomic.Int64 // see DifferentDigests
 	yielded  atomic.Int64 // when this node last handed leadership over because of its slow disk, in UnixNano
@@ -105,7 +106,8 @@ func Open(cfg Config) *Replica {
 	r.patience, r.hurry = context.WithCancel(r.life)
 	r.serve, r.end = context.WithCancelCause(r.life)
 	r.watches.Store(&r.serve)
-	r.room.own, r.costs, r.memory = cfg.Disk.Room, cfg.FSM, semaphore.NewWeighted(txnMemoryBytes)
+	r.room.own, r.costs = cfg.Disk.Room, cfg.FSM
+	r.memory, r.turn = semaphore.NewWeighted(txnMemoryBytes), semaphore.NewWeighted(1)
 	for _, run := range []func(){r.followLeader, r.keepFresh, r.trim, r.scrub, r.guardWatches, r.compareDigests} {
 		r.wg.Go(run)
 	}

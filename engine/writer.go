@@ -345,7 +345,7 @@ func (w *Writer) Discard() {
 func (w *Writer) end() {
 	w.ended = true
 	if w.burst {
-		w.e.tree.Burst.End()
+		w.e.tree.Burst.End(w.e.data.LevelZero())
 	}
 	clear(w.buf.keys)
 	if cap(w.buf.bytes) <= spareBytes {

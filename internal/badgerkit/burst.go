@@ -30,10 +30,13 @@ func (b *Burst) Begin(tables int) {
 	}
 }
 
-// End ends the burst, if one runs.
-func (b *Burst) End() {
+// End ends the burst, if one runs. tables is the current size of level 0, which writes check only now and then.
+func (b *Burst) End(tables int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if b.ended != nil {
+		b.peak = tables
+	}
 	b.endLocked()
 }
 

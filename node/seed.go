@@ -36,6 +36,9 @@ func Seed(ctx context.Context, cfg config.Config, opts Options, b kv.BackupFiles
 		}
 	}
 	build := filepath.Join(dir, seedName)
+	if rel, inside := nameWithin(dir, cfg.Badger.Path); inside { // it moves into place with the rest
+		cfg.Badger.Path = filepath.Join(build, rel)
+	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, (&folder{dir: build}).discardData(cfg.Badger.Path, dir), os.RemoveAll(build))
@@ -56,6 +59,14 @@ func Seed(ctx context.Context, cfg config.Config, opts Options, b kv.BackupFiles
 		return res, err
 	}
 	return res, moveSeed(build, dir)
+}
+
+// nameWithin returns path relative to dir, and reports whether its name lies in dir. path may be empty, or not exist yet.
+func nameWithin(dir, path string) (string, bool) {
+	absDir, dirErr := filepath.Abs(dir)
+	absPath, pathErr := filepath.Abs(path)
+	rel, err := filepath.Rel(absDir, absPath)
+	return rel, path != "" && errors.Join(dirErr, pathErr, err) == nil && filepath.IsLocal(rel)
 }
 
 // moveSeed moves the data from the folder build into the data folder dir. The identity comes last, because a node does

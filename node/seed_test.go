@@ -67,3 +67,22 @@ func TestSeed(t *testing.T) {
 		t.Errorf("a folder whose restore was interrupted: %v", err)
 	}
 }
+
+// A badger.path within the data folder may be the folder state itself. A copy of the restored folder has its own data.
+func TestSeedWithBadgerPathInside(t *testing.T) {
+	for _, name := range []string{stateName, "stores/badger"} {
+		cfg := aloneConfig(t)
+		freeAddrs(&cfg)
+		cfg.Badger.Path = filepath.Join(cfg.DataDir, name)
+		_, err := Seed(t.Context(), cfg, formatOptions, &oneKey{})
+		failOn(t, err)
+		if target, _ := os.Readlink(filepath.Join(cfg.DataDir, stateName)); filepath.IsAbs(target) {
+			t.Errorf("a copy of the data folder would use %s", target)
+		}
+		n := openAlone(t, cfg)
+		if got := request(t, n, http.MethodGet, ""); got != "200 v" {
+			t.Errorf("in %s: %s", name, got)
+		}
+		stopNode(t, n)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,6 +38,32 @@ func TestConnectionFailsOnlyWhenIdle(t *testing.T) {
 		}
 		if err := <-read; !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("read from a silent server: %v", err)
+		}
+	})
+}
+
+// TestDownloadFailsOnlyWhenIdle: during a download the client writes nothing, so each read must move the deadline.
+func TestDownloadFailsOnlyWhenIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const parts = 5
+		near, far := net.Pipe()
+		defer far.Close()
+		var server sync.WaitGroup
+		defer server.Wait()
+		defer near.Close()
+		server.Go(func() {
+			_, _ = far.Read(make([]byte, 1)) // the client reports every failure
+			for range parts {
+				<-time.After(idleLimit / 2)
+				_, _ = far.Write([]byte{1})
+			}
+		})
+		c := boundedConn{near}
+		if _, err := c.Write([]byte{1}); err != nil {
+			t.Fatal(err)
+		}
+		if n, err := io.Copy(io.Discard, c); n != parts || !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("the download ended after %d of %d parts: %v", n, parts, err)
 		}
 	})
 }

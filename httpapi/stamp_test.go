@@ -53,3 +53,18 @@ func TestLongBoundWithoutStampIsAccepted(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestCursorBetweenOrdinaryKeysHasAStamp(t *testing.T) {
+	for _, c := range []struct {
+		reverse    bool
+		last, next string
+	}{{false, "a", "b"}, {true, "b", "a"}} {
+		rest, _ := kv.Scan{Reverse: c.reverse}.Rest(kv.ScanEntry{Item: kv.Item{Key: c.last}})
+		rest = stamped("ours", 7, rest, kv.ScanEntry{Item: kv.Item{Key: c.next}})
+		for cluster, want := range map[string]error{"ours": nil, "theirs": kv.ErrCompacted, "": kv.ErrNotReady} {
+			if err := checkStamp(cluster, 7, rest); !errors.Is(err, want) {
+				t.Errorf("%+v at cluster %q: got %v, want %v", c, cluster, err, want)
+			}
+		}
+	}
+}

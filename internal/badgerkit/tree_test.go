@@ -270,8 +270,9 @@ func TestCorruptBlockIsAnError(t *testing.T) {
 		err := readKey(tree, i)
 		if errors.Is(err, ErrCorrupt) {
 			corrupt++
-			if err := tree.Verified(key(i), key(i), func() error { return errors.New("called") }); !errors.Is(err, ErrCorrupt) {
-				t.Errorf("Verified of key %d: %v", i, err)
+			called := false
+			if err := tree.Verified(key(i), key(i), func() error { called = true; return nil }); called || !errors.Is(err, ErrCorrupt) {
+				t.Errorf("Verified of key %d: %v; Badger may read the block: %v", i, err, called)
 			}
 		} else if err != nil {
 			t.Fatal(err)
@@ -391,6 +392,29 @@ func TestReadsDuringCompaction(t *testing.T) {
 			_, err := os.Stat(path)
 			return errors.Is(err, os.ErrNotExist)
 		})
+	}
+}
+
+// TestCursorKeepsItsTables: a table that a compaction has replaced stays until its last reader is closed.
+func TestCursorKeepsItsTables(t *testing.T) {
+	dir := oneTable(t)
+	db, tree, _ := openVerified(t, deepOptions(dir).WithNumCompactors(0))
+	c := tree.NewCursor(math.MaxUint64, false)
+	if err := compact(db, 1); err != nil {
+		t.Error(err)
+	}
+	n := 0
+	for c.Seek(key(0)); c.Valid(); c.Next() {
+		if got, _ := c.Value(); bytes.Equal(got, value(n)) {
+			n++
+		}
+	}
+	if n != 500 || c.Err() != nil {
+		t.Errorf("the cursor has read %d keys: %v", n, c.Err())
+	}
+	c.Close()
+	if files, _, err := tableFiles(dir); err != nil || len(files) != 1 {
+		t.Errorf("tables %v, %v", files, err)
 	}
 }
 

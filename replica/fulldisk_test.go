@@ -16,6 +16,7 @@ func TestFullLeaderNeedsAQuorumWithFreeSpace(t *testing.T) {
 	}{
 		{"most free space", func(_, _, _ *cluster.ServerStatus) {}, "c"},
 		{"the roomiest lags", func(_, _, c *cluster.ServerStatus) { c.AppliedIndex-- }, "b"},
+		{"only the leader has applied everything", func(a, _, _ *cluster.ServerStatus) { a.AppliedIndex++ }, "c"},
 		{"the leader has free space", func(a, b, _ *cluster.ServerStatus) { a.DiskFull, b.DiskFull = false, true }, ""},
 		{"two are full", func(_, b, _ *cluster.ServerStatus) { b.DiskFull = true }, ""},
 		{"one is down", func(_, b, _ *cluster.ServerStatus) { b.Answered, b.Live = false, false }, ""},
@@ -27,6 +28,9 @@ func TestFullLeaderNeedsAQuorumWithFreeSpace(t *testing.T) {
 					ServerID: id, Voter: true, Answered: true, Live: true, Status: cluster.Status{AppliedIndex: 9, Room: int64(i), DiskFull: id == "a"},
 				})
 			}
+			servers = append(servers, cluster.ServerStatus{
+				ServerID: "nonvoter", Answered: true, Live: true, Status: cluster.Status{AppliedIndex: 9, Room: 100},
+			})
 			c.change(&servers[0], &servers[1], &servers[2])
 			got := ""
 			if next := roomySuccessor("a", servers); next != nil {

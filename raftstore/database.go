@@ -37,7 +37,7 @@ func newDatabase(keeper *badgerkit.Keeper, name string, opt badger.Options, stor
 	d.opt = d.tree.Options(opt, store.StallTimeout, func(err error) { _ = keeper.Fail(err) })
 	cfg := badgerkit.DatabaseConfig{
 		Name: name, Dir: opt.Dir, DiscardRatio: 0.7, Close: d.close,
-		Collect: func(ratio float64) error { return d.db.RunValueLogGC(ratio) },
+		Collect: d.tree.Collect,
 		Tables:  func(count bool) []badger.TableInfo { return d.db.Tables(count) }, MaxLevelZero: 8,
 	}
 	if !d.seams.exactLogs {

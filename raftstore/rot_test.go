@@ -88,8 +88,7 @@ func TestCorruptEntryIsFoundAtTheNextStart(t *testing.T) {
 	}
 }
 
-// TestLostValueLogIsFoundAtTheNextStart: Badger's collection takes a corrupt entry for the end of its file, and then
-// deletes the file. It reads the lost entries as empty.
+// TestLostValueLogIsFoundAtTheNextStart: Badger reads the entries of a missing file as empty.
 func TestLostValueLogIsFoundAtTheNextStart(t *testing.T) {
 	s, cfg := rottingLog(t, 20<<10)
 	mustClose(t, s)

@@ -20,7 +20,7 @@ type DatabaseConfig struct {
 	// Dir is the folder with the value log.
 	Dir string
 
-	// Collect is DB.RunValueLogGC, and DiscardRatio its argument.
+	// Collect is DB.RunValueLogGC or Tree.Collect, and DiscardRatio its argument.
 	Collect      func(discardRatio float64) error
 	DiscardRatio float64
 

@@ -12,7 +12,7 @@
 // start reads only the index and a few blocks of each table. Badger does not find the keys of a corrupt block and
 // returns no error, so all reads go through a Tree, which compares each block with its checksum each time it reads it.
 // A compaction's tables are verified before it reads them and before it deletes them. The unexported fields of Badger
-// that this takes are in internals.go.
+// that this takes are in internals.go. Tree.Collect does the same for a value-log file and the blocks of its keys.
 // If a value log is synced after every write, its last write may be torn, because
 // it was not acknowledged.
 //

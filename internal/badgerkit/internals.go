@@ -16,8 +16,8 @@ import (
 	"github.com/dgraph-io/badger/v2/y"
 )
 
-// This file is the only one through which a Tree reaches unexported fields of Badger. Each field is found by its name
-// and checked for its type, so with another version of Badger the first open panics.
+// Through this file and rewrite.go a Tree reaches unexported fields of Badger. Each field is found by its name
+// and checked for its type, so with another version of Badger the first open or collection panics.
 
 // deletedBit marks a deletion in the Meta of a value.
 const deletedBit = 1

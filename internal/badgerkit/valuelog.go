@@ -77,8 +77,11 @@ func checkValueLogs(opt badger.Options, synced bool) error {
 			return err
 		}
 	}
-	looked := uint64(0)
-	for i := len(logs) - 1; i >= max(0, len(logs)-replayedLogs); i-- {
+	looked, oldest := uint64(0), max(0, len(logs)-replayedLogs)
+	if synced && Doubted(opt.Dir) { // a collection would stop at the same corrupt entry after each start
+		oldest = 0
+	}
+	for i := len(logs) - 1; i >= oldest; i-- {
 		if !synced && looked > replayedBytes {
 			return nil
 		}
@@ -103,6 +106,9 @@ type logCheck struct {
 	// keys are needed with synced only, to read the timestamps of encrypted entries.
 	keys   map[uint64]*pb.DataKey
 	cipher *logCipher // set by damage
+
+	// visit, if not nil, is called with the key of each intact entry. The file then stays cached for the next reader.
+	visit func(key []byte)
 }
 
 // replayGate is a logger that checks each value log right before Badger replays it. The check begins where the replay
@@ -198,7 +204,9 @@ func checkLogFile(path string, c logCheck) (size int64, err error) {
 	}
 	defer func() {
 		_ = unix.Munmap(b) // a failure only wastes address space
-		forget(f)
+		if c.visit == nil {
+			forget(f)
+		}
 	}()
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -253,6 +261,9 @@ func (c logCheck) damage(b []byte) (at int, what string) {
 		// The checksums are those of the encrypted bytes. With a wrong header, Badger would end the replay here.
 		if c.cipher != nil && e.flags&flagTxnEnd != 0 && !c.cipher.endsTransaction(b[:at+e.size]) {
 			return 0, "its header does not decrypt its entries"
+		}
+		if c.visit != nil {
+			c.visit(c.cipher.decrypt(b[at+e.keyStart:at+e.keyEnd], at))
 		}
 		before.pass(e)
 		at += e.size
@@ -373,11 +384,12 @@ const (
 
 // entry describes an entry of a value log. Unless state is entryWhole, the other fields may be wrong.
 type entry struct {
-	state  entryState
-	flags  byte
-	size   int    // with header and checksum
-	keyEnd int    // where its key ends
-	stamp  uint64 // the timestamp of its transaction; 0 if it belongs to none
+	state    entryState
+	flags    byte
+	size     int    // with header and checksum
+	keyStart int    // where its key begins
+	keyEnd   int    // where its key ends
+	stamp    uint64 // the timestamp of its transaction; 0 if it belongs to none
 }
 
 // readEntry reads the entry at offset start of the file b. An entry consists of flags (2 bytes), the length of the key,
@@ -405,7 +417,7 @@ func (c *logCipher) readEntry(b []byte, start int) (e entry) {
 		return entry{state: entryAbsurd}
 	}
 	key := at
-	e.flags, e.keyEnd = b[0], key+int(fields[0])
+	e.flags, e.keyStart, e.keyEnd = b[0], key, key+int(fields[0])
 	end := e.keyEnd + int(fields[1])
 	e.size = end + crc32.Size
 	if e.size > len(b) {

@@ -111,6 +111,7 @@ var doors = map[string]map[string]reach{
 	"github.com/dgryski/go-farm":         {"internal/badgerkit": oneFile},
 	"github.com/hashicorp/memberlist":    {"cluster": anywhere},
 	"github.com/gorilla/mux":             {"httpapi": anywhere},
+	"golang.org/x/net/trace":             {"internal/badgerkit": oneFile},
 	"golang.org/x/net/http2/hpack":       {"httpapi": oneFile},
 	"github.com/go-json-experiment/json": {"wire": anywhere},
 	"go.yaml.in/yaml":                    {"config": anywhere, "internal/compat": inTests},

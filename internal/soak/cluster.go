@@ -23,6 +23,9 @@ import (
 // patience bounds every wait for which Sett promises no time, such as the rebuild of a node.
 const patience = 90 * time.Second
 
+// trailingLogs is the number of entries that most nodes keep behind a snapshot.
+const trailingLogs = 8
+
 // busySettings make snapshots, truncations of the log, merges of tables and replacements of servers frequent with little data.
 var busySettings = strings.Fields(`--log-format text --snapshot-interval 1s --snapshot-threshold 24 --history-retention 5s
 	--replace-after 1s --badger-value-log-file-size 4MiB --badger-num-level0-tables 2 --badger-value-log-gc-interval-in-seconds 2`)
@@ -51,12 +54,12 @@ func (r *run) addNodes() error {
 			n.disk, n.dir = r.disks[i], filepath.Join(r.disks[i].Dir, id)
 		}
 		// Followers of the last voter mostly catch up from its log. The other voters have to send snapshots.
-		trailing := "8"
+		trailing := trailingLogs
 		if i == voters-1 {
-			trailing = "256"
+			trailing = 256
 		}
 		n.command = slices.Concat([]string{
-			r.binary, "serve", "--id", id, "--data-dir", n.dir, "--join", strings.Join(join, ","), "--trailing-logs", trailing,
+			r.binary, "serve", "--id", id, "--data-dir", n.dir, "--join", strings.Join(join, ","), "--trailing-logs", strconv.Itoa(trailing),
 			"--http-addr", address(p[0]), "--raft-addr", address(p[1]), "--gossip-addr", address(p[2]),
 		}, busySettings, r.nodeFlags)
 		if i == voters {

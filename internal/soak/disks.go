@@ -128,8 +128,18 @@ func (r *run) fillDisk(_ context.Context, t target) (ending, error) {
 		return nil, err
 	}
 	return func(context.Context) (string, error) {
-		return complaint(), os.RemoveAll(filler.Name()) // a power cut may have removed it
+		return complaint(), removeDurably(filler.Name())
 	}, nil
+}
+
+// removeDurably removes a file, if a power cut hasn't, so that no later fault of the disk brings it back.
+func removeDurably(path string) error {
+	dir, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	return errors.Join(os.RemoveAll(path), unix.Syncfs(int(dir.Fd())))
 }
 
 // failDisk makes requests to a node's disk fail. The fault ends with a restart of the node's machine, because ext4 may have

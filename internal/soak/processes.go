@@ -72,6 +72,24 @@ func (r *run) pause(_ context.Context, t target) (ending, error) {
 	}, nil
 }
 
+// truncateLogs writes through n and makes the healthy nodes take a snapshot. A node that is out of touch meanwhile then needs
+// a snapshot, however slow the load is. It gives up at the first failure.
+func (r *run) truncateLogs(ctx context.Context, n *node) {
+	ctx, cancel := r.clock.within(ctx, 2*time.Second)
+	defer cancel()
+	for range trailingLogs + 2 {
+		if n.serves(ctx) != nil {
+			return
+		}
+	}
+	for _, other := range r.healthy() {
+		if _, err := blackbox.Fetch(ctx, http.MethodPost, other.url+"/v1/snapshot"); err != nil {
+			return
+		}
+	}
+	_ = n.serves(ctx) // an entry after the snapshot, if possible
+}
+
 // stayAway kills a node whose data never comes back. In half of the cases the outage also restarts the other nodes. An empty
 // node takes its place only after the others have served without it.
 func (r *run) stayAway(ctx context.Context, t target) (ending, error) {
@@ -81,6 +99,7 @@ func (r *run) stayAway(ctx context.Context, t target) (ending, error) {
 	if t.rng.IntN(2) == 0 {
 		r.say("    the other nodes restart")
 		hit = r.nodes
+		r.truncateLogs(ctx, n)
 	}
 	if _, err := takeDown(hit, syscall.SIGKILL)(ctx); err != nil {
 		return nil, err

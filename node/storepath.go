@@ -31,6 +31,10 @@ func (f *folder) placeData(path, serverID string) error {
 	if err != nil || path == "" {
 		return err
 	}
+	if f.storeLock != nil && !sameFile(f.path(stateName), path) { // a rebuild moves path aside if it is the folder state itself
+		_ = f.storeLock.Close() // its folder is no longer in use
+		f.storeLock = nil
+	}
 	if f.storeLock == nil {
 		if err := f.lockData(path, owned); err != nil {
 			return err

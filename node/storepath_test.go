@@ -212,3 +212,19 @@ func TestFailedSeedLeavesBadgerPathEmpty(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// TestRebuildWithBadgerPathAtTheDefaultPlace: the folder state is then no link, so a rebuild moves it aside with its lock.
+func TestRebuildWithBadgerPathAtTheDefaultPlace(t *testing.T) {
+	f := openTestFolder(t, filepath.Join(t.TempDir(), "data"))
+	path := f.path(stateName)
+	failOn(t, f.placeData(path, "lost"))
+	id, err := f.reseed("n1", "cluster")
+	failOn(t, err)
+	failOn(t, f.placeData(path, id.ServerID))
+	if !f.has(stateName, ownerPrefix+id.ServerID) {
+		t.Error("the new server has not claimed badger.path")
+	}
+	if err := openTestFolder(t, t.TempDir()).placeData(path, id.ServerID); err == nil || !strings.Contains(err.Error(), "in use") {
+		t.Errorf("badger.path is not locked: %v", err)
+	}
+}

@@ -363,7 +363,7 @@ func TestBulkClientGoesAway(t *testing.T) {
 func TestBulkAdmission(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.MaxInflightBytes = 1 << 20 })
 	other := budget.Grant{Account: f.srv.cfg.Budget.Requests}
-	if err := other.Grow(1000); err != nil {
+	if err := other.Grow(200 << 10); err != nil {
 		t.Fatal(err)
 	}
 	wantProblem(t, f.load(t, strings.Repeat(`{"delete":"a"}`+"\n", 100000)), 429, kv.CodeOverloaded)

@@ -297,6 +297,10 @@ func TestOneTokenCannotKeepOthersOut(t *testing.T) {
 			if err := hog.Grow(n); err != nil {
 				t.Fatal(err)
 			}
+			small := budget.Grant{Account: a, Token: "hog"}
+			if allowance := a.Capacity() / 8; small.Fits(allowance) {
+				small.Add(allowance)
+			}
 			for caller, refused := range map[string]bool{"hog": true, "": true, "other": false} {
 				f.store.caller = caller
 				if w := f.do(t, http.MethodPut, "/v1/kv/k", "v"); (w.Code == http.StatusTooManyRequests) != refused {
@@ -304,6 +308,7 @@ func TestOneTokenCannotKeepOthersOut(t *testing.T) {
 				}
 			}
 			hog.Release()
+			small.Release()
 		}
 	}
 	a := f.srv.cfg.Budget.Requests

@@ -230,7 +230,7 @@ func TestReadOnlyTxn(t *testing.T) {
 func TestTxnAdmission(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.MaxInflightBytes = 1 << 20 })
 	other := budget.Grant{Account: f.srv.cfg.Budget.Requests}
-	if err := other.Grow(1000); err != nil {
+	if err := other.Grow(200 << 10); err != nil {
 		t.Fatal(err)
 	}
 	b := `{"then":[` + strings.Repeat(`{"get":{"key":"a"}},`, 5000) + `{"get":{"key":"a"}}]}` // 100 KB

@@ -13,15 +13,25 @@ import (
 // One token may use the whole capacity. A quarter more is then left for the other tokens, so that it can't keep them out.
 type Account struct {
 	capacity int64
+	// allowance is what all other grants may hold beside one that is too big to leave them as much of the capacity.
+	allowance int64
 
 	mu      sync.Mutex
 	used    int64
 	byToken map[string]int64 // no entry is 0
+	major   int64            // what the grant holds that leaves less than the allowance; 0 if there is none
 }
 
 // NewAccount returns an empty account.
 func NewAccount(capacity int64) *Account {
 	return &Account{capacity: capacity, byToken: map[string]int64{}}
+}
+
+// newRequestAccount returns an empty account in which a request of any size and small ones don't keep each other out.
+func newRequestAccount(capacity int64) *Account {
+	a := NewAccount(capacity)
+	a.allowance = capacity / 8
+	return a
 }
 
 // Capacity returns the capacity without the reserve for tokens.
@@ -62,10 +72,11 @@ type Grant struct {
 	// Spare is how far the request may exceed the capacity.
 	Spare int64
 	held  int64
+	major bool // held is Account.major
 }
 
-// Fits reports whether the grant may grow by n. A request bigger than the whole capacity fits when no other request holds
-// anything.
+// Fits reports whether the grant may grow by n. Beyond the capacity, it fits if all grants except the biggest stay within
+// the account's allowance. So a request bigger than the whole capacity fits when the others hold little or nothing.
 func (g *Grant) Fits(n int64) bool {
 	g.Account.mu.Lock()
 	defer g.Account.mu.Unlock()
@@ -74,7 +85,8 @@ func (g *Grant) Fits(n int64) bool {
 
 func (g *Grant) fitsLocked(n int64) bool {
 	a := g.Account
-	return a.used+n <= a.capacity+g.Spare || a.used == g.held || a.inReserveLocked(g.Token, n)
+	others := a.used + n - max(a.major, g.held+n)
+	return a.used+n <= a.capacity+g.Spare || others <= a.allowance || a.inReserveLocked(g.Token, n)
 }
 
 // Grow takes n more, or fails with code overloaded.
@@ -103,8 +115,15 @@ func (g *Grant) Release() {
 }
 
 func (g *Grant) addLocked(n int64) {
+	a := g.Account
 	g.held += n
-	g.Account.addLocked(g.Token, n)
+	a.addLocked(g.Token, n)
+	if g.major {
+		g.major, a.major = false, 0
+	}
+	if a.allowance > 0 && a.major == 0 && g.held > a.capacity-a.allowance {
+		g.major, a.major = true, g.held
+	}
 }
 
 // Overloaded returns the error of a request that doesn't fit.

@@ -29,7 +29,7 @@ type Budget struct {
 // New returns the budget for the setting max-inflight-bytes.
 func New(inflightBytes int64) *Budget {
 	return &Budget{
-		Requests: NewAccount(inflightBytes), Streams: NewAccount(inflightBytes / 2),
+		Requests: newRequestAccount(inflightBytes), Streams: NewAccount(inflightBytes / 2),
 		small: NewAccount(inflightBytes / 4), streamed: NewAccount(inflightBytes / 8), values: NewAccount(inflightBytes - inflightBytes/4),
 		shared: map[[sha256.Size]byte]*sharedValue{},
 	}

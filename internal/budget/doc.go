@@ -17,6 +17,8 @@
 // packages that read values ask it first.
 //
 // Invariants:
+//   - Invariant (one oversized request): a request may exceed the capacity of Requests while all others together hold an
+//     eighth of it at most. They may use that eighth until it ends, so neither starves the other.
 //   - Invariant (bounded values): a hold may grow while all others together are within the capacity. So the account of
 //     values exceeds its capacity, and its reserve for tokens, by one response at most, and no response is too big for it.
 //   - Invariant (no deadlock): only streams wait, and only for the account of values. They hold nothing of it meanwhile,

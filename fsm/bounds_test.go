@@ -160,6 +160,7 @@ func TestRotIsNotServed(t *testing.T) {
 			m := newMachine(t)
 			m.mustTxn(kv.Op{Kind: kv.OpPut, Key: "k", Value: bytes.Repeat([]byte("rot in here "), 20)})
 			m.restart() // flushes everything to tables
+			m.rots.Store(true)
 			flipInTables(t, m.dir, []byte("rot in here"))
 			var fatal error
 			m.onFatal = func(err error) { fatal = err }

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,6 +26,8 @@ import (
 
 // machine is an FSM under test with its log.
 type machine struct {
+	// rots is set by a test that corrupts the data store, which may then fail.
+	rots  atomic.Bool
 	t     testing.TB
 	dir   string
 	store *snapshot.Store
@@ -69,7 +72,11 @@ func (m *machine) open() {
 	var err error
 	m.store, err = snapshot.OpenStore(snapshot.StoreConfig{
 		Dir: m.dir, Engine: engine.Config{MinFreeBytes: 1 << 20}, Logger: slog.New(slog.DiscardHandler),
-		OnFatal: func(err error) { panic(fmt.Sprintf("fatal: %v", err)) },
+		OnFatal: func(err error) {
+			if !m.rots.Load() || !errors.Is(err, engine.ErrCorrupt) {
+				panic(fmt.Sprintf("fatal: %v", err))
+			}
+		},
 	})
 	if err != nil {
 		m.t.Fatal(err)

@@ -61,6 +61,7 @@ func TestScrubReadsHistory(t *testing.T) {
 	m.mustTxn(put("k", "a value of the past"))
 	m.mustTxn(put("k", ""))
 	m.restart() // flushes everything to tables
+	m.rots.Store(true)
 	flipInTables(t, m.dir, []byte("a value of the past"))
 	var err error
 	for done := false; !done && err == nil; {
@@ -104,6 +105,7 @@ func TestScrubReadsAll(t *testing.T) {
 		}
 		m.mustTxn(put("k", ""))
 		m.restart() // flushes everything to tables
+		m.rots.Store(true)
 		flipInTables(t, m.dir, []byte(text))
 		if err := m.Scrub(context.Background()); !errors.Is(err, engine.ErrCorrupt) {
 			t.Errorf("%q: %v", text, err)

@@ -107,7 +107,8 @@ group's memory, unless ` + "`GOMEMLIMIT`" + ` is set. [tuning.md](tuning.md) sho
 
 The ` + "`badger:`" + ` block of a Badger plugin's configuration is accepted as it is. With ` + "`badger.path`" + `, the folder ` + "`state`" + ` in
 ` + "`data-dir`" + ` is a link to that path, and the commands for a stopped node follow it. To move an existing data store there,
-stop the node, move the content of ` + "`state`" + `, and set the path. Copy or empty both folders together.
+stop the node, move the content of ` + "`state`" + `, and set the path. Copy or empty both folders together. An empty file ` + "`server-ID`" + ` there names
+the owner, and a node refuses the data store of another server.
 
 Values never leave the LSM tree, because collecting a value log moves data
 and can lose it in a power cut; big values are stored in pieces instead, so ` + "`value_threshold`" + ` only has a

@@ -199,7 +199,7 @@ func (b *batch) hash(slots []*slot) {
 }
 
 // writeRecords writes the current records and the expiry index of changed keys, and adds the keys to the digests. It
-// then frees the records, so the view must not be used any more.
+// then frees keys and records, so the view must not be used any more.
 func (b *batch) writeRecords(slots []*slot) {
 	w, set := b.w, b.f.state.set
 	var hashing sync.WaitGroup
@@ -229,13 +229,14 @@ func (b *batch) writeRecords(slots []*slot) {
 	}
 	hashing.Wait()
 	for _, o := range slots {
-		o.stored, o.cur, o.next = nil, nil, nil
+		*o = slot{}
 	}
 }
 
 // commit writes the collected changes and the state in one transaction.
 func (b *batch) commit() error {
 	f, w, set := b.f, b.w, b.f.state.set
+	b.view.slots, b.view.sorted = nil, nil // they would keep the keys that writeRecords frees
 	f.state.live += f.directories.write(w)
 	for slots := range slices.Chunk(b.dirty, stepKeys) {
 		b.writeRecords(slots)

@@ -1,0 +1,41 @@
+package fsm
+
+import (
+	"runtime"
+	"strings"
+	"testing"
+	"unsafe"
+	"weak"
+
+	"github.com/settkv/sett/kv"
+)
+
+// The keys are most of the memory of a big range delete. They must be freed while its commit is written.
+func TestCommitFreesTheKeysThatItHasWritten(t *testing.T) {
+	m := newMachine(t)
+	m.mustTxn(put(strings.Repeat("k", 4000), "v"))
+	cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpDeleteRange}}}, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	b, err := m.newBatch()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.close()
+	if _, err := b.applyCommand(cmd, false); err != nil || len(b.dirty) != 1 {
+		t.Fatalf("%d keys have changed: %v", len(b.dirty), err)
+	}
+	slots := b.dirty // a commit holds them until its last step
+	key := weak.Make(unsafe.StringData(slots[0].key))
+	if err := b.commit(); err != nil {
+		t.Fatal(err)
+	}
+	runtime.GC()
+	if key.Value() != nil {
+		t.Error("the key is still in memory")
+	}
+	runtime.KeepAlive(slots)
+}

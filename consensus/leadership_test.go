@@ -309,11 +309,15 @@ func TestNextLeaderAfterShutdown(t *testing.T) {
 		cfg.HeartbeatTimeout, cfg.LeaseTimeout = heartbeat, heartbeat/2
 	})
 	l := tc.leader()
+	// A leader is ready with one follower. The other one can only miss a leader that it has heard from.
+	tc.until("all servers follow the leader", func() bool {
+		return !slices.ContainsFunc(tc.nodes, func(n *testNode) bool { return n.c.Leader() != l.id || n.c.CommitIndex() < l.c.CommitIndex() })
+	})
 	start := time.Now()
 	tc.stop(l)
 	tc.stop(l) // a second stop must return the same result
 	next := tc.leader(l)
-	// Without a transfer of leadership, the others would first wait for their heartbeat timeout.
+	// If they did not notice the closed connections, the others would first wait for their heartbeat timeout.
 	if took := time.Since(start); took > heartbeat {
 		t.Errorf("the next leader was ready after %v", took)
 	}

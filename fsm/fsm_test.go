@@ -27,7 +27,7 @@ import (
 // machine is an FSM under test with its log.
 type machine struct {
 	// rots is set by a test that corrupts the data store, which may then fail.
-	rots  atomic.Bool
+	rots  *atomic.Bool
 	t     testing.TB
 	dir   string
 	store *snapshot.Store
@@ -69,11 +69,13 @@ func newMachineOf(t testing.TB, origin uint64) *machine {
 
 func (m *machine) open() {
 	m.t.Helper()
+	rots := new(atomic.Bool)
+	m.rots = rots
 	var err error
 	m.store, err = snapshot.OpenStore(snapshot.StoreConfig{
 		Dir: m.dir, Engine: engine.Config{MinFreeBytes: 1 << 20}, Logger: slog.New(slog.DiscardHandler),
 		OnFatal: func(err error) {
-			if !m.rots.Load() || !errors.Is(err, engine.ErrCorrupt) {
+			if !rots.Load() || !errors.Is(err, engine.ErrCorrupt) {
 				panic(fmt.Sprintf("fatal: %v", err))
 			}
 		},

@@ -199,7 +199,7 @@ func (l *Loaded) check() error {
 		l.warn("max-value-bytes", "is more than max-request-bytes (%d): no request can carry so big a value", c.MaxRequestBytes)
 	}
 	if uint64(c.MaxInflightBytes) < c.MaxRequestBytes {
-		l.warn("max-inflight-bytes", "is less than max-request-bytes (%d): the biggest requests can never be admitted", c.MaxRequestBytes)
+		l.warn("max-inflight-bytes", "is less than max-request-bytes (%d): the biggest requests are admitted only while the node is nearly idle", c.MaxRequestBytes)
 	}
 	if asked := c.Badger.ValueThreshold; asked < MinValueThreshold {
 		l.warn("badger.value_threshold", "%d is raised to %d: values stay inside the LSM tree, where they are safe", asked, MinValueThreshold)

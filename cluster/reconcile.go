@@ -266,7 +266,7 @@ func (c *Cluster) setAddress(ctx context.Context, s kv.Server) error {
 	return c.noteChange(memberMoved, s, "it has a new address", set(ctx, s.ID, s.Addr))
 }
 
-// The events that noteChange logs. Operators rely on these names, which docs/operations.md lists.
+// The events that noteChange logs. Operators rely on these names, which docs/monitoring.md lists.
 const (
 	memberAdded    = "member-added"
 	memberPromoted = "member-promoted"

@@ -45,10 +45,26 @@ func collectOldest(t *testing.T, s *Store, cfg Config, prepare func()) (gone boo
 			}
 			return nil
 		})
-		_, missing := os.Stat(filepath.Join(cfg.Dir, "log", "000000.vlog"))
-		gone = missing != nil
+		gone = oldestIsGone(cfg)
 	}
 	return gone, err
+}
+
+func oldestIsGone(cfg Config) bool {
+	_, err := os.Stat(filepath.Join(cfg.Dir, "log", "000000.vlog"))
+	return err != nil
+}
+
+// awaitCompactions waits until the tables of the log stay as they are.
+func awaitCompactions(t *testing.T, s *Store, cfg Config) {
+	t.Helper()
+	eventually(t, time.Minute, "the compactions have ended", func() bool {
+		if s.logDB.LevelZero() >= s.logDB.opt.NumLevelZeroTables {
+			return false
+		}
+		files, err := filepath.Glob(filepath.Join(cfg.Dir, "log", "*.sst"))
+		return err == nil && len(files) == len(s.logDB.db.Tables(false))
+	})
 }
 
 func TestCollectionKeepsLiveEntries(t *testing.T) {
@@ -69,12 +85,25 @@ func TestCollectionStopsAtCorruption(t *testing.T) {
 		".sst": func(b []byte) int { return 8*bytes.LastIndex(b, []byte("\x71\xff\xff\xff\xff\xff\xff\xff")) + 7 },
 	} {
 		t.Run(extension, func(t *testing.T) {
-			s, cfg := collectableLog(t, nil)
-			gone, err := collectOldest(t, s, cfg, func() { rot(t, cfg, extension, choose) })
-			if gone || !errors.Is(err, ErrCorrupt) {
-				t.Fatalf("file deleted: %v, error: %v", gone, err)
+			for range 10 {
+				s, cfg := collectableLog(t, nil)
+				late := false // the store collects by itself soon after it opens
+				gone, err := collectOldest(t, s, cfg, func() {
+					if late = oldestIsGone(cfg); !late {
+						awaitCompactions(t, s, cfg)
+						rot(t, cfg, extension, choose)
+					}
+				})
+				if late {
+					continue
+				}
+				if gone || !errors.Is(err, ErrCorrupt) {
+					t.Fatalf("file deleted: %v, error: %v", gone, err)
+				}
+				checkNextStarts(t, cfg)
+				return
 			}
-			checkNextStarts(t, cfg)
+			t.Fatal("the store collected the file before the test could corrupt it")
 		})
 	}
 }

@@ -26,26 +26,34 @@ func rottingLog(t *testing.T, size int) (*Store, Config) {
 	return mustOpen(t, cfg), cfg
 }
 
-// rot flips the bit that choose selects in the log's oldest file with the given extension.
+// rot flips a bit in the log's oldest file with the given extension in which choose selects one. choose returns a negative
+// number for other files.
 func rot(t *testing.T, cfg Config, extension string, choose func(content []byte) (bit int)) {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join(cfg.Dir, "log", "*"+extension))
-	if err != nil || len(paths) == 0 {
-		t.Fatalf("files %v, %v", paths, err)
-	}
-	content, err := os.ReadFile(paths[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := os.OpenFile(paths[0], os.O_WRONLY, 0)
-	if err != nil {
-		t.Fatal(err)
+	for _, path := range paths {
+		content, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		bit := choose(content)
+		if bit < 0 {
+			continue
+		}
+		f, err := os.OpenFile(path, os.O_WRONLY, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = f.WriteAt([]byte{content[bit/8] ^ 1<<(bit%8)}, int64(bit/8))
+		if err := errors.Join(err, f.Close()); err != nil {
+			t.Fatal(err)
+		}
+		return
 	}
-	bit := choose(content)
-	_, err = f.WriteAt([]byte{content[bit/8] ^ 1<<(bit%8)}, int64(bit/8))
-	if err := errors.Join(err, f.Close()); err != nil {
-		t.Fatal(err)
-	}
+	t.Fatalf("none of the files %v has the bit", paths)
 }
 
 // inEntry selects a bit in the data of entry 5.

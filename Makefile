@@ -48,7 +48,7 @@ race: ## all tests under the race detector
 	CGO_ENABLED=1 $(GO) test -race ./...
 
 fault: ## kill -9 on real processes, fifty times
-	SETT_FAULT=ci $(GO) test -count=1 -v -timeout 15m -run '^TestFault' ./internal/faulttest ./internal/testcluster
+	SETT_FAULT=ci $(GO) test -count=1 -v -timeout 15m -run '^TestFault' ./internal/testing/faulttest ./internal/testing/testcluster
 
 soak: build ## random faults on real processes under load; five kinds need root
 	$(GO) build -o bin/soak ./scripts/soak

@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/settkv/sett/internal/faultnet"
+	"github.com/settkv/sett/internal/testing/faultnet"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 )

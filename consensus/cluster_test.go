@@ -16,7 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/faultnet"
+	"github.com/settkv/sett/internal/testing/faultnet"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 )

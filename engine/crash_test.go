@@ -15,7 +15,7 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/crash"
+	"github.com/settkv/sett/internal/testing/crash"
 )
 
 // Crash tests kill real child processes. A child is the test binary itself; these environment variables give it a

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/crash"
+	"github.com/settkv/sett/internal/testing/crash"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
 )

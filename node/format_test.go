@@ -24,7 +24,7 @@ import (
 )
 
 // The data folders in testdata that the binary of commit 7fe84ff wrote. Each also holds the output of sett export. The tests
-// of internal/compat write them with -update.
+// of internal/testing/compat write them with -update.
 const (
 	format1WithSnapshot = "format1-snapshot" // one of three nodes
 	format1WithLog      = "format1-log"      // a single node without a snapshot

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/faultnet"
+	"github.com/settkv/sett/internal/testing/faultnet"
 	"github.com/settkv/sett/kv"
 )
 

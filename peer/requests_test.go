@@ -17,7 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/settkv/sett/internal/faultnet"
+	"github.com/settkv/sett/internal/testing/faultnet"
 	"github.com/settkv/sett/kv"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/faultnet"
+	"github.com/settkv/sett/internal/testing/faultnet"
 )
 
 func secret(b byte) []byte { return slices.Repeat([]byte{b}, MinSecretBytes) }

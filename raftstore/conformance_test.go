@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/internal/badgerkit"
-	"github.com/settkv/sett/internal/crash"
+	"github.com/settkv/sett/internal/testing/crash"
 )
 
 // subject is an open store under test.

@@ -18,7 +18,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/crash"
+	"github.com/settkv/sett/internal/testing/crash"
 )
 
 // The crash tests start this test binary again as a child process. An environment variable names its role.

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
 
-	"github.com/settkv/sett/internal/crash"
+	"github.com/settkv/sett/internal/testing/crash"
 )
 
 // model is the expected content of the log.

@@ -18,8 +18,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/crash"
 	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/testing/crash"
 	"github.com/settkv/sett/kv"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/crash"
+	"github.com/settkv/sett/internal/testing/crash"
 )
 
 func testOptions(dir string) badger.Options {

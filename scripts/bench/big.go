@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/settkv/sett/internal/blackbox"
+	"github.com/settkv/sett/internal/testing/blackbox"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/settkv/sett/internal/blackbox"
+	"github.com/settkv/sett/internal/testing/blackbox"
 )
 
 // figures are the results of one measurement. `etcd load` prints them as JSON.

@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/settkv/sett/internal/blackbox"
 	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/testing/blackbox"
 )
 
 // server is a `sett serve` process that can be killed and started again.

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/settkv/sett/internal/blackbox"
+	"github.com/settkv/sett/internal/testing/blackbox"
 )
 
 // measureSecure compares a cluster with secret, TLS and tokens with one that has none of them.

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/settkv/sett/internal/blackbox"
+	"github.com/settkv/sett/internal/testing/blackbox"
 )
 
 // tuned has the figures of one node with certain settings: the time of a bulk load, the processor time of the node for

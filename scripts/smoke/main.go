@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/settkv/sett/internal/blackbox"
+	"github.com/settkv/sett/internal/testing/blackbox"
 )
 
 const usage = `usage: smoke [flags] COMMAND URL…

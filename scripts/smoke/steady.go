@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/blackbox"
+	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/kv"
 )
 

@@ -1,0 +1,121 @@
+package compat
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// The commits of the earlier versions.
+const (
+	// baseline is the version with which this one must stay compatible.
+	baseline = "de6367c"
+	// format1 is the last version with data folders of format 1.
+	format1 = "7fe84ff"
+)
+
+// root is the folder of this version's source.
+const root = "../../.."
+
+// work is a temporary folder for sources and binaries.
+var work string
+
+func TestMain(m *testing.M) {
+	var err error
+	if work, err = os.MkdirTemp("", "sett-compat"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	defer os.RemoveAll(work)
+	m.Run()
+}
+
+func needCompat(t *testing.T) {
+	t.Helper()
+	if os.Getenv("SETT_COMPAT") != "1" {
+		t.Skip("SKIPPED: this test builds earlier versions from the git history; set SETT_COMPAT=1 to run it")
+	}
+}
+
+// command returns a command whose environment has no settings of sett. With -trimpath, Go's build cache serves a source in
+// any folder.
+func command(name string, args ...string) *exec.Cmd {
+	cmd := exec.Command(name, args...)
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "SETT_") })
+	cmd.Env = append(cmd.Env, "CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false")
+	return cmd
+}
+
+// output runs cmd and returns its standard output. An error contains the standard error.
+func output(cmd *exec.Cmd) (string, error) {
+	var stdout, stderr bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	err := cmd.Start()
+	if err == nil {
+		// This is enough for a build with a cold cache, and ends a node that should have refused to start.
+		defer time.AfterFunc(5*time.Minute, func() { cmd.Process.Kill() }).Stop()
+		err = cmd.Wait()
+	}
+	if err != nil {
+		err = fmt.Errorf("%s: %w: %s", cmd, err, &stderr)
+	}
+	return stdout.String(), err
+}
+
+// version is a version of Sett. Its functions do their work once, and return paths.
+type version struct{ source, binary func() (string, error) }
+
+var (
+	baselineVersion = fromHistory(baseline)
+	format1Version  = fromHistory(format1)
+	thisVersion     = newVersion("this", func() (string, error) { return root, nil })
+)
+
+func fromHistory(commit string) version {
+	return newVersion(commit, func() (string, error) {
+		dir, archive := filepath.Join(work, commit), filepath.Join(work, commit+".tar")
+		if _, err := output(command("git", "-C", root, "archive", "--prefix", commit+"/", "-o", archive, commit)); err != nil {
+			return "", fmt.Errorf("%w; a shallow clone needs git fetch --unshallow", err)
+		}
+		_, err := output(command("tar", "-xf", archive, "-C", work))
+		return dir, err
+	})
+}
+
+func newVersion(name string, source func() (string, error)) version {
+	source = sync.OnceValues(source)
+	return version{source: source, binary: sync.OnceValues(func() (string, error) {
+		if bin := os.Getenv("SETT_COMPAT_BINARY"); bin != "" && name == "this" {
+			return bin, nil
+		}
+		dir, err := source()
+		if err != nil {
+			return "", err
+		}
+		bin := filepath.Join(work, "sett-"+name)
+		_, err = output(command("go", "-C", dir, "build", "-ldflags", "-s -w -X main.version="+name, "-o", bin, "./cmd/sett"))
+		return bin, err
+	})}
+}
+
+// pathOf returns the result of a function of a version.
+func pathOf(t *testing.T, get func() (string, error)) string {
+	t.Helper()
+	path, err := get()
+	must(t, err)
+	return path
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

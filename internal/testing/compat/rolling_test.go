@@ -1,0 +1,213 @@
+package compat
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"filippo.io/age"
+
+	"github.com/settkv/sett/internal/testing/blackbox"
+)
+
+// trailingLogs is the number of entries that the nodes keep behind a snapshot.
+const trailingLogs = 10
+
+// stored is everything besides the load that a cluster holds.
+type stored struct {
+	items, past []item
+	pinned      string            // the revision of past
+	lists       map[string]string // the output of commands, by their arguments
+	settings    string
+	shopToken   string
+}
+
+// fill stores everything that a cluster can store.
+func (c *cluster) fill() (s stored) {
+	c.token = c.sett("auth", "enable")
+	c.t.Setenv("SETT_TOKEN", c.token) // for package blackbox
+	c.changeSettings(otherSettings)
+	c.sett("policy", "put", "shop", "--allow", "data/=read,write", "--allow", "data/size/=", "--cluster", "debug")
+	s.shopToken = c.sett("token", "create", "shop", "--policy", "shop", "--ttl", "720h")
+	c.putKeys()
+	c.sett("put", "full/1", "v")
+	c.sett("quota", "set", "full/", "--keys", "1", "--bytes", "1MiB")
+	s.pinned = fmt.Sprint(c.status(c.members[0]).Revision)
+	c.sett("pin", s.pinned, "--ttl", "1h")
+	s.past = c.export(c.members[0], "--revision", s.pinned)
+	c.sett("compact", "3")
+	c.sett("del", "data/typed")
+	c.sett("incr", "data/counter", "--idempotency-key", "once")
+	s.items, s.settings, s.lists = c.export(c.members[0]), c.settings(c.members[0]), map[string]string{}
+	for _, args := range []string{"policy list", "policy get shop", "token list", "quota list", "pins", "usage data/"} {
+		s.lists[args] = c.sett(strings.Fields(args)...)
+	}
+	return s
+}
+
+// check compares what one node holds with s.
+func (c *cluster) check(m *member, s stored) {
+	t := c.t
+	t.Helper()
+	if got := c.sett("incr", "data/counter", "--idempotency-key", "once", "--endpoints", m.url); got != "4" {
+		t.Errorf("%s: a retry of the increment returned %s, want 4", m.id, got)
+	}
+	c.sameItems(m.id, c.export(m), s.items)
+	c.sameItems(m.id+" at the pinned revision", c.export(m, "--revision", s.pinned), s.past)
+	if got := c.settings(m); got != s.settings {
+		t.Errorf("%s has the settings %s, want %s", m.id, got, s.settings)
+	}
+	for args, want := range s.lists {
+		if got := c.sett(append(strings.Fields(args), "--endpoints", m.url)...); got != want {
+			t.Errorf("%s: sett %s printed\n%s\nwant\n%s", m.id, args, got, want)
+		}
+	}
+	for _, r := range []struct {
+		method, path, token string
+		status              int
+		body                string
+	}{
+		{http.MethodGet, "data/first?", s.shopToken, http.StatusOK, "1"},
+		{http.MethodGet, "data/size/512?", s.shopToken, http.StatusForbidden, "forbidden"},
+		{http.MethodGet, "data/first?", "unknown", http.StatusUnauthorized, ""},
+		{http.MethodGet, "data/first?revision=2&", c.token, http.StatusGone, "compacted"},
+		{http.MethodPut, "full/2?", c.token, http.StatusInsufficientStorage, "quota"},
+	} {
+		if got := c.request(r.method, m.url+"/v1/kv/"+r.path+"timeout=60s", "", "Authorization", "Bearer "+r.token); got.status != r.status || !strings.Contains(got.body, r.body) {
+			t.Errorf("%s: %s %s: %+v, want %d with %q", m.id, r.method, r.path, got, r.status, r.body)
+		}
+	}
+}
+
+// restartBehind stops a node, and starts it with bin when the others have dropped the entries that it lacks. So it must
+// install a snapshot of the leader.
+func (c *cluster) restartBehind(m *member, bin string, args []string) {
+	c.t.Helper()
+	generation := func() string {
+		b, err := os.ReadFile(filepath.Join(m.dir, "state", "CURRENT"))
+		must(c.t, err)
+		return string(b)
+	}
+	c.stop(m)
+	before := generation()
+	for _, other := range c.members {
+		if other != m {
+			c.awaitSnapshot(other, c.status(other).LastLogIndex+2*trailingLogs)
+		}
+	}
+	c.start(bin, []*member{m}, args...)
+	must(c.t, blackbox.Await(c.ctx, m.id+" to install a snapshot", func(context.Context) error {
+		if generation() == before {
+			return errors.New("it still has its own data")
+		}
+		return nil
+	}))
+}
+
+// lead makes a node the leader.
+func (c *cluster) lead(m *member) {
+	c.t.Helper()
+	must(c.t, blackbox.Await(c.ctx, m.id+" to lead", func(context.Context) error {
+		_, err := output(c.command("transfer-leader", m.id))
+		if role := c.status(m).Role; role != "leader" {
+			return fmt.Errorf("it is a %s: %v", role, err)
+		}
+		return nil
+	}))
+}
+
+// The nodes of the baseline are replaced one by one under load. Each version leads the other, and sends it a snapshot. The
+// commands are those of the baseline throughout.
+func TestRollingUpgrade(t *testing.T) {
+	needCompat(t)
+	old, this := pathOf(t, baselineVersion.binary), pathOf(t, thisVersion.binary)
+	c := newCluster(t, old, 3)
+	n1, n2, n3 := c.members[0], c.members[1], c.members[2]
+	file := func(name string) string { return filepath.Join(filepath.Dir(n1.dir), name) }
+	c.sett("secret", "new", "--file", file("secret"))
+	c.sett("secret", "new", "--file", file("key"))
+	args := []string{
+		"--bootstrap-expect", "3", "--cluster-secret-file", file("secret"), "--badger-encryption-key-file", file("key"),
+		"--snapshot-threshold", "20", "--snapshot-interval", "1s", "--trailing-logs", fmt.Sprint(trailingLogs),
+	}
+	c.start(old, c.members, args...)
+	s := c.fill()
+	backupAt := fmt.Sprint(c.status(n1).Revision)
+	c.sett("snapshot", "save", file("full"), "--key-file", backupKey(t, file("age")))
+	c.sett("put", "later", "in the increment")
+	c.sett("snapshot", "save", file("increment"), "--since", backupAt, "--key-file", file("age"))
+
+	ledger := blackbox.NewLedger(nil)
+	loading, cancel := context.WithCancel(c.ctx)
+	var load sync.WaitGroup
+	load.Go(func() { blackbox.Load{Endpoints: c.urls, Ledger: ledger, Rate: 100}.Run(loading) })
+	stopLoad := func() { cancel(); load.Wait() }
+	defer stopLoad()
+
+	c.sett("put", "brief", "v", "--ttl", "5s")
+	c.restartBehind(n1, this, args)
+	c.check(n1, s)
+	c.lead(n1)
+	c.restartBehind(n2, old, args)
+	// The old followers must apply the new leader's commands of every kind.
+	c.sett("policy", "put", "mixed", "--allow", "=read")
+	c.sett("token", "create", "mixed", "--policy", "mixed")
+	c.sett("token", "revoke", "mixed")
+	c.sett("policy", "delete", "mixed")
+	c.sett("quota", "set", "full/", "--keys", "1", "--bytes", "1MiB")
+	c.sett("unpin", c.sett("pin", s.pinned, "--ttl", "1h"))
+	c.changeSettings(otherSettings)
+	c.check(n2, s)
+	for _, m := range []*member{n2, n3} { // these open their own data
+		c.stop(m)
+		c.start(this, []*member{m}, args...)
+		must(t, blackbox.AwaitAcked(c.ctx, ledger, ledger.Counts().Acked+20))
+		c.check(m, s)
+	}
+	stopLoad()
+	must(t, blackbox.Await(c.ctx, "a key to expire", func(context.Context) error {
+		if r := c.request(http.MethodGet, n1.url+"/v1/kv/brief", ""); r.status != http.StatusNotFound {
+			return fmt.Errorf("%+v", r)
+		}
+		return nil
+	}))
+	_, err := blackbox.AwaitEqual(c.ctx, c.urls)
+	must(t, err)
+	violations := ledger.Violations()
+	for _, url := range c.urls {
+		found, err := blackbox.Verify(c.ctx, url, ledger)
+		must(t, err)
+		violations = append(violations, found...)
+	}
+	if len(violations) > 0 {
+		t.Errorf("the load found violations:\n%s", strings.Join(violations, "\n"))
+	}
+	t.Log(ledger.Counts())
+
+	c.client = this
+	c.sett("del", "data/first")
+	c.sett("snapshot", "restore", file("full"), file("increment"), "--key-file", file("age"))
+	restored := c.export(n3)
+	for i := range min(len(restored), len(s.items)) { // a restore gives all keys a new revision
+		restored[i].CreateRevision, restored[i].ModRevision = s.items[i].CreateRevision, s.items[i].ModRevision
+	}
+	c.sameItems("restored", restored, s.items)
+	if got := c.sett("get", "later"); got != "in the increment" {
+		t.Errorf("the key of the increment has the value %q", got)
+	}
+}
+
+// backupKey writes a key for encrypted backups to path, and returns path.
+func backupKey(t *testing.T, path string) string {
+	t.Helper()
+	key, err := age.GenerateX25519Identity()
+	must(t, err)
+	must(t, os.WriteFile(path, []byte(key.String()+"\n"), 0o600))
+	return path
+}

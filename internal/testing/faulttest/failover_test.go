@@ -1,0 +1,148 @@
+package faulttest
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/testing/blackbox"
+)
+
+// TestFaultDeadLeaders kills the leader repeatedly under load.
+func TestFaultDeadLeaders(t *testing.T) {
+	c := newCluster(t)
+	c.replaceLeaders(func(leader *node) (back func()) {
+		c.must(leader.cmd.Process.Signal(syscall.SIGKILL))
+		return func() {
+			<-leader.gone
+			leader.start(t)
+		}
+	})
+}
+
+// TestFaultSilentLeaders stops the leader's process, or cuts it off from the network, in turn. Nobody refuses connections
+// then, so only a timeout shows that the leader is gone.
+func TestFaultSilentLeaders(t *testing.T) {
+	c := newCluster(t)
+	cut := false
+	c.replaceLeaders(func(leader *node) (back func()) {
+		if cut = !cut; cut {
+			return c.cutOff(leader)
+		}
+		c.must(leader.cmd.Process.Signal(syscall.SIGSTOP))
+		return func() { c.must(leader.cmd.Process.Signal(syscall.SIGCONT)) }
+	})
+}
+
+// TestFaultPulledCable cuts off a follower for some seconds. It needs the kernel's TCP, which repeats lost data at growing
+// intervals, here after 6 and after 13 s. The follower must serve requests as soon as the network is back.
+func TestFaultPulledCable(t *testing.T) {
+	c := newCluster(t)
+	follower := c.others(c.leader())[0]
+	put := func(limit time.Duration) {
+		t.Helper()
+		c.must(blackbox.Await(c.within(limit), "a write", func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, time.Second)
+			defer cancel()
+			return c.put(ctx, follower)
+		}))
+	}
+	put(10 * time.Second)
+	back := c.cutOff(follower)
+	lost, cancel := context.WithTimeout(t.Context(), 8*time.Second) // the duration is a part of the fault
+	defer cancel()
+	if c.put(lost, follower) == nil {
+		t.Fatal("a node that was cut off has acknowledged a write")
+	}
+	<-lost.Done()
+	back()
+	began := time.Now()
+	put(3 * time.Second)
+	t.Logf("%s serves %v after its return", follower.id, time.Since(began).Round(time.Millisecond))
+}
+
+// replaceLeaders takes the leader away repeatedly under load, and brings it back. It prints the time from each loss until
+// another node acknowledges a write that began after it. SETT_FAULT_LEADERS sets the number of losses.
+func (c *cluster) replaceLeaders(lose func(leader *node) (back func())) {
+	c.t.Helper()
+	losses := 3
+	if inCI(c.t) {
+		losses = 5
+	}
+	losses = setting(c.t, "SETT_FAULT_LEADERS", losses)
+	ledger, stop := c.load(blackbox.Load{})
+	var took []time.Duration
+	for len(took) < losses {
+		c.goesOn(ledger, 100)
+		leader := c.leader()
+		before, err := blackbox.FetchStatus(c.t.Context(), leader.url)
+		c.must(err)
+		began := time.Now()
+		back := lose(leader)
+		next := c.firstWrite(leader).Sub(began)
+		after, err := blackbox.FetchStatus(c.t.Context(), c.others(leader)[0].url)
+		c.must(err)
+		if after.Term > before.Term { // else it had lost the leadership already
+			took = append(took, next)
+			c.t.Logf("%s lost: the next write took %v, term %d after %d", leader.id, next.Round(time.Millisecond), after.Term, before.Term)
+		}
+		back()
+		c.must(blackbox.AwaitReady(c.within(60*time.Second), c.urls...))
+	}
+	stop()
+	c.judge(ledger)
+	slices.Sort(took)
+	c.t.Logf("%d leaders lost: median %v, longest %v until the next write", losses,
+		took[len(took)/2].Round(time.Millisecond), took[len(took)-1].Round(time.Millisecond))
+}
+
+// firstWrite writes through all nodes except dead and returns the time of the first acknowledgement.
+func (c *cluster) firstWrite(dead *node) time.Time {
+	c.t.Helper()
+	ctx, cancel := context.WithCancel(c.within(30 * time.Second))
+	defer cancel()
+	acked := make(chan time.Time, len(c.nodes))
+	for _, n := range c.others(dead) {
+		go func() {
+			for ctx.Err() == nil {
+				if c.put(ctx, n) == nil {
+					acked <- time.Now()
+					return
+				}
+			}
+		}()
+	}
+	select {
+	case at := <-acked:
+		return at
+	case <-ctx.Done():
+		c.t.Fatal("no write was acknowledged after the leader's death")
+		return time.Time{}
+	}
+}
+
+// put writes a key through n. It returns an error if the write was not acknowledged.
+func (c *cluster) put(ctx context.Context, n *node) error {
+	return c.putKey(ctx, n, "written", []byte(n.id))
+}
+
+func (c *cluster) putKey(ctx context.Context, n *node, key string, value []byte) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPut, n.url+"/v1/kv/"+key, bytes.NewReader(value))
+	if err != nil {
+		return err
+	}
+	resp, err := blackbox.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode >= 300 {
+		return fmt.Errorf("%s: %s", n.id, resp.Status)
+	}
+	return nil
+}

@@ -1,0 +1,207 @@
+package faulttest
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/settkv/sett/internal/testing/blackbox"
+)
+
+// fullNode is a single node on a small disk of its own.
+type fullNode struct {
+	*cluster
+	*node
+	disk string
+	keys int // number of loaded keys
+}
+
+// newFullNode starts a node and loads small values until the node rejects growth.
+func newFullNode(t *testing.T) *fullNode {
+	t.Helper()
+	disk := filepath.Join(t.TempDir(), "disk")
+	if err := os.Mkdir(disk, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=700m"); err != nil {
+		t.Skipf("SKIPPED: a disk of its own needs root: %v", err)
+	}
+	t.Cleanup(func() {
+		if err := unix.Unmount(disk, unix.MNT_DETACH); err != nil {
+			t.Error(err)
+		}
+	})
+	bin, err := binary()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &cluster{t: t}
+	f := &fullNode{cluster: c, node: c.add(bin, "n1", disk), disk: disk}
+	f.log = filepath.Join(t.TempDir(), "log")
+	c.start("--bootstrap-expect", "1")
+	c.needTokens()
+	t.Setenv("SETT_TOKEN", c.admin) // these tests delete all keys
+	const batch = 20_000
+	value := strings.Repeat("v", 400)
+	for {
+		var lines bytes.Buffer
+		for range batch {
+			fmt.Fprintf(&lines, `{"key":"%012d","value":"%s"}`+"\n", f.keys, value)
+			f.keys++
+		}
+		switch status, answer := f.ask(http.MethodPost, "/v1/kv", lines.Bytes()); status {
+		case http.StatusInsufficientStorage:
+			f.keys -= batch
+			t.Logf("growth is rejected after %d keys, with %d MiB free", f.keys, f.free()>>20)
+			return f
+		case http.StatusOK:
+		default:
+			t.Fatalf("load: %d %s", status, answer)
+		}
+	}
+}
+
+// ask returns the answer to a request. If there is none, status is 0 and answer has the error.
+func (f *fullNode) ask(method, target string, body []byte) (status int, answer string) {
+	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, f.url+target, bytes.NewReader(body))
+	if err != nil {
+		return 0, err.Error()
+	}
+	req.Header.Set("Content-Type", "application/x-ndjson")
+	resp, err := blackbox.Do(req)
+	if err != nil {
+		return 0, err.Error()
+	}
+	defer resp.Body.Close()
+	b, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return 0, err.Error()
+	}
+	return resp.StatusCode, string(b)
+}
+
+// await repeats a request until it is answered with the status want. It fails the test if the node doesn't answer at all.
+func (f *fullNode) await(what string, want int, method, target string, body []byte) {
+	f.t.Helper()
+	f.must(blackbox.Await(f.within(4*time.Minute), what, func(context.Context) error {
+		status, answer := f.ask(method, target, body)
+		if status == 0 {
+			f.t.Fatalf("%s %s: %s", method, target, answer)
+		}
+		if status != want {
+			return fmt.Errorf("%s %s: %d %s", method, target, status, answer)
+		}
+		return nil
+	}))
+}
+
+func (f *fullNode) free() uint64 {
+	f.t.Helper()
+	var st unix.Statfs_t
+	f.must(unix.Statfs(f.disk, &st))
+	return st.Bavail * uint64(st.Bsize)
+}
+
+// settle waits until the free space has not changed for some seconds. A merge takes up space before it frees any.
+func (f *fullNode) settle() {
+	f.t.Helper()
+	var last uint64
+	var since time.Time
+	f.must(blackbox.Await(f.within(4*time.Minute), "the use of the disk settles", func(context.Context) error {
+		if now := f.free(); now != last {
+			last, since = now, time.Now()
+		}
+		if time.Since(since) < 3*time.Second {
+			return fmt.Errorf("%d MiB are free", last>>20)
+		}
+		return nil
+	}))
+}
+
+// heals deletes everything and waits until the node accepts growth again.
+func (f *fullNode) heals() {
+	f.t.Helper()
+	f.await("everything is deleted", http.StatusOK, http.MethodDelete, "/v1/kv?all=true&timeout=5s", nil)
+	f.await("there is room again", http.StatusCreated, http.MethodPut, "/v1/kv/a", []byte("b"))
+}
+
+// A full disk must be recoverable by deletes. Each delete writes about as much as it frees later, so that deletes at full
+// speed can use up the remaining space.
+func TestFaultFullDisk(t *testing.T) {
+	newFullNode(t).heals()
+}
+
+// One transaction that deletes 100 000 values writes more than 100 MB before it frees any space.
+func TestFaultAtomicDeletesOnAFullDisk(t *testing.T) {
+	f := newFullNode(t)
+	const most = 100_000
+	ranges := f.keys / most // a shorter range would be told to wait, not to use pages
+	if ranges == 0 {
+		t.Fatalf("the disk took only %d keys", f.keys)
+	}
+	statuses := make(chan string, ranges)
+	for from := 0; from < ranges*most; from += most {
+		go func() {
+			status, answer := f.ask(http.MethodDelete, fmt.Sprintf("/v1/kv?start=%012d&end=%012d&timeout=30s", from, from+most), nil)
+			statuses <- fmt.Sprint(status, " ", answer)
+		}()
+	}
+	for range ranges {
+		s := <-statuses
+		t.Log(s)
+		switch {
+		case strings.HasPrefix(s, "200"):
+		case strings.HasPrefix(s, "507") && strings.Contains(s, "atomic=0"):
+		case strings.HasPrefix(s, "504") && strings.Contains(s, `"outcome":"unknown"`): // it found room just before its timeout
+		default:
+			t.Errorf("an atomic delete was answered with %s", s)
+		}
+	}
+	f.heals()
+}
+
+// crowd grows the file at path until at most left bytes of the disk are free.
+func (f *fullNode) crowd(path string, left uint64) {
+	f.t.Helper()
+	free := f.free()
+	if free <= left {
+		return
+	}
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o600)
+	f.must(err)
+	size, err := file.Seek(0, io.SeekEnd)
+	f.must(err)
+	f.must(unix.Fallocate(int(file.Fd()), 0, size, int64(free-left)))
+	f.must(file.Close())
+}
+
+// Another program leaves only the space that deletes need according to docs/operations.md. It also takes the space that the
+// node frees, before each delete.
+func TestFaultDeletesBesideAFiller(t *testing.T) {
+	f := newFullNode(t)
+	f.settle()
+	const left = 200 << 20
+	filler := filepath.Join(f.disk, "filler")
+	for i := range 1000 {
+		f.crowd(filler, left)
+		if status, answer := f.ask(http.MethodDelete, fmt.Sprintf("/v1/kv/%012d?timeout=30s", i), nil); status != http.StatusOK && status != http.StatusNoContent {
+			t.Fatalf("delete key %d with %d MiB free: %d %s", i, f.free()>>20, status, answer)
+		}
+	}
+	if status, answer := f.ask(http.MethodPut, "/v1/kv/a", []byte("b")); status != http.StatusInsufficientStorage {
+		t.Errorf("put: %d %s", status, answer)
+	}
+	f.must(os.Remove(filler))
+	f.heals()
+}

@@ -1,0 +1,100 @@
+package faulttest
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/testing/blackbox"
+)
+
+// A base and two increments are restored while nodes are killed with SIGKILL, in the running cluster and into the empty
+// folder of a stopped node. The content is then the old or the restored one, and nothing in between.
+func TestFaultRestore(t *testing.T) {
+	keys, rounds := 3000, 2
+	if inCI(t) {
+		keys, rounds = 60_000, 3
+	}
+	seed := uint64(setting(t, "SETT_FAULT_SEED", int(time.Now().UnixNano()>>10)))
+	t.Logf("seed %d (SETT_FAULT_SEED=%d repeats the plan)", seed, seed)
+	rng := rand.New(rand.NewPCG(seed, 9))
+	c := newCluster(t)
+	dir := t.TempDir()
+	content := func(urls ...string) string {
+		t.Helper()
+		s, err := blackbox.AwaitEqual(c.within(30*time.Second), urls)
+		c.must(err)
+		return s.Digest.ContentHash
+	}
+	var files []string
+	save := []string{"snapshot", "save"}
+	for i, prefix := range []string{"a", "b", "a"} { // the last one changes the keys of the first
+		c.must(blackbox.Fill(c.within(time.Minute), c.urls, prefix, keys/(1+2*i), 100+i))
+		file := filepath.Join(dir, fmt.Sprint(i))
+		c.must(c.sett(append(save, file)...))
+		s, err := blackbox.AwaitEqual(c.within(30*time.Second), c.urls)
+		c.must(err)
+		save = []string{"snapshot", "save", "--since", fmt.Sprint(s.Digest.Revision)}
+		files = append(files, file)
+	}
+	restored := content(c.urls...)
+
+	restore := append([]string{"snapshot", "restore"}, files...)
+	began := time.Now()
+	c.must(c.sett(restore...))
+	took := time.Since(began)
+	for round := range rounds {
+		c.must(c.sett("put", fmt.Sprint("since/", round), "v"))
+		old := content(c.urls...)
+		done := make(chan error)
+		go func() { done <- c.sett(restore...) }()
+		after := time.NewTimer(time.Duration(rng.Int64N(int64(took))))
+		<-after.C
+		victims := []*node{c.nodes[rng.IntN(3)]}
+		if round == 2 {
+			victims = c.nodes
+		}
+		for _, n := range victims {
+			n.kill()
+		}
+		for _, n := range victims {
+			n.start(t)
+		}
+		err := <-done
+		c.must(blackbox.AwaitReady(c.within(60*time.Second), c.urls...))
+		switch now := content(c.urls...); {
+		case err == nil && now != restored, now != old && now != restored:
+			t.Errorf("round %d, %d killed: the content is %s, before it was %s, the backup's is %s: %v", round, len(victims), now, old, restored, err)
+		default:
+			t.Logf("round %d, %d killed: the restored data is there: %v; %.200v", round, len(victims), now == restored, err)
+		}
+	}
+
+	// Into an empty folder. After a kill, the folder has to be emptied.
+	n := c.nodes[0]
+	for _, o := range c.nodes {
+		o.kill()
+	}
+	alone := filepath.Join(dir, "alone")
+	offline := exec.Command(n.bin, append([]string{"node", "restore", "--data-dir", alone, "--id", "alone"}, files...)...)
+	offline.Env = withoutSettings(os.Environ())
+	c.must(offline.Start())
+	after := time.NewTimer(took / 3)
+	<-after.C
+	_ = offline.Process.Kill()
+	if err := offline.Wait(); err == nil {
+		t.Log("the offline restore was done before it was killed")
+	}
+	c.must(os.RemoveAll(alone))
+	c.must(c.sett(append([]string{"node", "restore", "--data-dir", alone, "--id", "alone"}, files...)...))
+	n.args = append(n.args, "--id", "alone", "--data-dir", alone)
+	n.start(t)
+	c.must(blackbox.AwaitReady(c.within(60*time.Second), n.url))
+	if got := content(n.url); got != restored {
+		t.Errorf("the content of a node that was restored offline is %s, want %s", got, restored)
+	}
+}

@@ -1,0 +1,171 @@
+package importrules
+
+const module = "github.com/settkv/sett"
+
+// ours lists which packages of Sett each package may import. Packages are named by their folder. All other imports of
+// this module are forbidden.
+var ours = map[string][]string{
+	// The command line. It needs kv for the codes that determine exit codes.
+	"cmd/sett": {"backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/files", "internal/sleep"},
+	// Assembles a node from all other packages.
+	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "backup/schedule", "backup/target", "internal/files", "internal/format1", "internal/seldom", "internal/sleep", "internal/budget"},
+
+	// Offers the whole store on every node.
+	"replica": {"kv", "fsm", "consensus", "cluster", "peer", "internal/sleep", "internal/budget"},
+
+	// The API, its client and the configuration. None of them imports another.
+	"httpapi": {"kv", "wire", "backup", "internal/seldom", "internal/budget"},
+	"client":  {"kv", "wire", "internal/sleep"},
+	"config":  {"kv"},
+	// The types that httpapi and client exchange.
+	"wire": {"kv"},
+
+	// Connections between nodes, and the packages that use them.
+	"peer":      {"kv", "internal/seldom"},
+	"cluster":   {"kv", "peer", "internal/files", "internal/seldom", "internal/sleep"},
+	"consensus": {"kv", "peer", "internal/seldom", "internal/sleep"},
+
+	"fsm":      {"kv", "engine", "snapshot", "internal/budget"},
+	"snapshot": {"kv", "engine", "internal/files", "internal/framing"},
+
+	// Reads data folders of format 1, for sett node upgrade.
+	"internal/format1": {"kv", "snapshot", "internal/badgerkit"},
+
+	// The format of backup files, the places where they are kept, and scheduled backups.
+	"backup":           {"kv", "internal/framing"},
+	"backup/diff":      {"kv", "engine"},
+	"backup/target":    {"internal/files"},
+	"backup/schedule":  {"kv", "backup", "backup/target", "internal/sleep"},
+	"internal/framing": {"kv"},
+
+	// The lowest level. Both packages that open Badger databases use badgerkit.
+	"engine":             {"internal/badgerkit", "internal/files", "internal/sleep"},
+	"raftstore":          {"internal/badgerkit", "internal/files"},
+	"internal/badgerkit": {"internal/files", "internal/sleep"},
+	"internal/budget":    {"kv"},
+	"internal/files":     {},
+	"internal/seldom":    {},
+	"internal/sleep":     {},
+	"kv":                 {},
+
+	// A cluster in one process for tests, and its network, which injects faults.
+	"internal/testing/testcluster": {"node", "config", "cluster", "internal/testing/blackbox", "internal/testing/faultnet", "internal/testing/histories", "internal/sleep"},
+	"internal/testing/faultnet":    {},
+	"internal/testing/histories":   {"internal/sleep"},
+
+	// Separates the long tests from the quick ones.
+	"internal/testing/long": {},
+	// Simulates crashes.
+	"internal/testing/crash": {},
+
+	// Tests that use Sett as a user does, and their tools.
+	"internal/testing/blackbox":    {"internal/sleep"},
+	"internal/testing/compat":      {"internal/testing/blackbox"},
+	"internal/testing/faulttest":   {"client", "internal/testing/blackbox", "internal/testing/histories"},
+	"internal/testing/faultdisk":   {"internal/sleep"},
+	"internal/testing/soak":        {"internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/sleep"},
+	"scripts/soak":                 {"internal/testing/soak"},
+	"internal/testing/importrules": {},
+	"scripts/bench":                {"internal/testing/blackbox", "internal/sleep"},
+	"scripts/smoke":                {"internal/testing/blackbox", "client", "kv"},
+}
+
+// oursInTests lists the packages that only the test files of a package may import.
+var oursInTests = map[string][]string{
+	everywhere:                     {"internal/testing/long"},
+	"peer":                         {"internal/testing/faultnet"},
+	"cluster":                      {"internal/testing/faultnet"},
+	"consensus":                    {"internal/testing/faultnet"},
+	"internal/testing/testcluster": {"kv", "engine", "fsm", "snapshot", "peer", "replica", "httpapi"},
+	"internal/badgerkit":           {"internal/testing/crash"},
+	"engine":                       {"internal/testing/crash"},
+	"raftstore":                    {"internal/testing/crash"},
+	"snapshot":                     {"internal/testing/crash"},
+	"fsm":                          {"internal/testing/crash"},
+	"backup":                       {"internal/badgerkit"},
+}
+
+// reach is the part of a package that may import a library.
+type reach int
+
+const (
+	anywhere reach = iota + 1
+	// oneFile allows one file of the package, which adapts the library for the others.
+	oneFile
+	// inTests allows only the test files of the package.
+	inTests
+)
+
+// everywhere is a key in doors and oursInTests that stands for every package.
+const everywhere = "*"
+
+// doors lists which packages may import each third-party library. The longest import path that matches applies. A
+// library that is not listed is forbidden.
+var doors = map[string]map[string]reach{
+	"github.com/hashicorp/raft": {
+		"raftstore": anywhere, "consensus": anywhere, "fsm": oneFile, "snapshot": oneFile, "internal/format1": oneFile, "node": inTests, "internal/testing/testcluster": inTests,
+	},
+	"github.com/BBVA/raft-badger": {"raftstore": anywhere, "internal/format1": oneFile},
+	"github.com/dgraph-io/badger/v2": {
+		"engine": anywhere, "raftstore": anywhere, "internal/badgerkit": anywhere, "internal/format1": anywhere, "backup": inTests, "internal/framing": inTests,
+	},
+	"github.com/golang/snappy":           {"internal/badgerkit": oneFile},
+	"github.com/dgraph-io/ristretto/z":   {"internal/badgerkit": oneFile},
+	"github.com/dgryski/go-farm":         {"internal/badgerkit": oneFile},
+	"github.com/hashicorp/memberlist":    {"cluster": anywhere},
+	"github.com/gorilla/mux":             {"httpapi": anywhere},
+	"golang.org/x/net/trace":             {"internal/badgerkit": oneFile},
+	"golang.org/x/net/http2/hpack":       {"httpapi": oneFile},
+	"github.com/go-json-experiment/json": {"wire": anywhere},
+	"go.yaml.in/yaml":                    {"config": anywhere, "internal/testing/compat": inTests},
+	"github.com/spf13/pflag":             {"config": anywhere},
+	"github.com/spf13/cobra":             {"cmd/sett": anywhere},
+
+	"github.com/prometheus/client_golang": {
+		"httpapi": anywhere, "consensus": anywhere, "node": anywhere,
+	},
+	// raft logs to hclog; consensus converts this to log/slog.
+	"github.com/hashicorp/go-hclog": {"consensus": anywhere, "raftstore": inTests},
+	"github.com/cenkalti/backoff":   {"client": anywhere},
+	"github.com/google/uuid":        {"cluster": anywhere, "node": anywhere},
+	"github.com/gofrs/flock":        {"node": anywhere, "cmd/sett": oneFile},
+	// Keeps the keys that a transaction changes in order, for reads of ranges.
+	"github.com/google/btree":               {"fsm": anywhere},
+	"golang.org/x/sync/semaphore":           {"replica": anywhere},
+	"golang.org/x/sys":                      {"peer": oneFile, "internal/badgerkit": anywhere, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
+	"github.com/klauspost/compress":         {"backup": oneFile, "internal/badgerkit": oneFile},
+	"filippo.io/age":                        {"backup": oneFile, "internal/testing/compat": inTests},
+	"github.com/schollz/progressbar":        {"cmd/sett": oneFile},
+	"github.com/KimMachineGun/automemlimit": {"cmd/sett": oneFile},
+	"github.com/minio/minio-go":             {"backup/target": oneFile},
+	"golang.org/x/crypto/x509roots":         {"backup/target": oneFile},
+
+	"github.com/hashicorp/go-metrics":       {"consensus": inTests},
+	"github.com/johannesboyne/gofakes3":     {"backup/target": inTests, "cmd/sett": inTests},
+	"github.com/pb33f/libopenapi":           {"httpapi": inTests},
+	"github.com/pb33f/libopenapi-validator": {"httpapi": inTests},
+	"github.com/prometheus/client_model/go": {everywhere: inTests},
+	"github.com/hanwen/go-fuse/v2":          {"internal/testing/faultdisk": oneFile},
+	"pgregory.net/rapid":                    {everywhere: inTests},
+	"github.com/anishathalye/porcupine":     {"internal/testing/histories": anywhere, "internal/testing/soak": oneFile, "internal/testing/testcluster": inTests, "internal/testing/faulttest": inTests},
+}
+
+// banned lists forbidden packages of the standard library, with the reason and the exceptions.
+var banned = map[string]ban{
+	// cluster and consensus need it for the loggers of memberlist and raft.
+	"log": {why: "log/slog is passed in; nothing is global", except: []string{"cluster", "consensus"}},
+	// cmd/sett serves them at debug-addr, and nothing serves http.DefaultServeMux.
+	"net/http/pprof": {why: "it registers itself with http.DefaultServeMux", except: []string{"cmd/sett"}},
+	"expvar":         {why: "it registers itself with http.DefaultServeMux", except: []string{"cmd/sett"}},
+}
+
+type ban struct {
+	why    string
+	except []string
+}
+
+// impure lists packages that the state machine must not import, except in its tests. Invariant (pure apply): the
+// result of a command depends on the state and the log only.
+var impure = map[string][]string{
+	"fsm": {"math/rand/v2", "crypto/rand", "os", "net", "net/http"},
+}

@@ -1,0 +1,261 @@
+//go:build linux
+
+package soak
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/settkv/sett/internal/testing/blackbox"
+)
+
+// patience bounds every wait for which Sett promises no time, such as the rebuild of a node.
+const patience = 90 * time.Second
+
+// trailingLogs is the number of entries that most nodes keep behind a snapshot.
+const trailingLogs = 8
+
+// busySettings make snapshots, truncations of the log, merges of tables and replacements of servers frequent with little data.
+var busySettings = strings.Fields(`--log-format text --snapshot-interval 1s --snapshot-threshold 24 --history-retention 5s
+	--replace-after 1s --badger-value-log-file-size 4MiB --badger-num-level0-tables 2 --badger-value-log-gc-interval-in-seconds 2`)
+
+// addNodes makes the voters and the spare node, all of them held.
+func (r *run) addNodes() error {
+	ports, err := blackbox.FreePorts(3 * (voters + 1))
+	if err != nil {
+		return err
+	}
+	address := func(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
+	var join []string
+	for i := range voters {
+		join = append(join, address(ports[3*i+2]))
+	}
+	for i := range voters + 1 {
+		id, p := fmt.Sprint("n", i+1), ports[3*i:]
+		n := &node{id: id, url: "http://" + address(p[0]), dir: filepath.Join(r.dir, workFolder, id), peerPorts: [2]int{p[1], p[2]}, holds: 1}
+		if n.log, err = os.OpenFile(filepath.Join(r.dir, id+".log"), os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o600); err != nil {
+			return err
+		}
+		if r.isolated {
+			n.group = 60001 + i
+		}
+		if i < len(r.disks) {
+			n.disk, n.dir = r.disks[i], filepath.Join(r.disks[i].Dir, id)
+		}
+		// Followers of the last voter mostly catch up from its log. The other voters have to send snapshots.
+		trailing := trailingLogs
+		if i == voters-1 {
+			trailing = 256
+		}
+		n.command = slices.Concat([]string{
+			r.binary, "serve", "--id", id, "--data-dir", n.dir, "--join", strings.Join(join, ","), "--trailing-logs", strconv.Itoa(trailing),
+			"--http-addr", address(p[0]), "--raft-addr", address(p[1]), "--gossip-addr", address(p[2]),
+		}, busySettings, r.nodeFlags)
+		if i == voters {
+			r.spare = n
+			break
+		}
+		n.command = append(n.command, "--bootstrap-expect", strconv.Itoa(voters))
+		r.nodes = append(r.nodes, n)
+	}
+	return nil
+}
+
+// everyNode returns the voters and the spare node.
+func (r *run) everyNode() []*node { return append(slices.Clone(r.nodes), r.spare) }
+
+// healthy returns the voters without an active fault.
+func (r *run) healthy() []*node {
+	return slices.DeleteFunc(slices.Clone(r.nodes), func(n *node) bool { return n.faults > 0 })
+}
+
+func urls(nodes []*node) (all []string) {
+	for _, n := range nodes {
+		all = append(all, n.url)
+	}
+	return all
+}
+
+func names(nodes []*node) string {
+	var all []string
+	for _, n := range nodes {
+		all = append(all, n.id)
+	}
+	return strings.Join(all, "+")
+}
+
+const ndjson = "application/x-ndjson"
+
+// call sends a request and returns the body of a response with a status of 2xx. A body and a listing are in NDJSON, unless the
+// route has another format. It waits at most 20 s.
+func call(ctx context.Context, method, url string, body []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	if req.URL.Path == "/v1/kv" {
+		req.Header.Set("Content-Type", ndjson)
+		req.Header.Set("Accept", ndjson)
+	}
+	resp, err := blackbox.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	got, err := io.ReadAll(resp.Body)
+	if err == nil && resp.StatusCode/100 != 2 {
+		err = fmt.Errorf("%s %s: %d %s", method, url, resp.StatusCode, bytes.TrimSpace(got))
+	}
+	return got, err
+}
+
+// await retries check until it returns nil, for as long as patience allows.
+func (r *run) await(ctx context.Context, what string, check func(context.Context) error) error {
+	ctx, cancel := r.clock.within(ctx, patience)
+	defer cancel()
+	return retry(ctx, what, check)
+}
+
+// retry is blackbox.Await, but it reports the last error that the end of ctx has not caused.
+func retry(ctx context.Context, what string, check func(context.Context) error) error {
+	var last error
+	return blackbox.Await(ctx, what, func(ctx context.Context) error {
+		if err := check(ctx); err == nil || last == nil || ctx.Err() == nil {
+			last = err
+		}
+		return last
+	})
+}
+
+// insist retries a request through the voters in turn until it succeeds.
+func (r *run) insist(ctx context.Context, method, path string, body []byte) (response []byte, err error) {
+	try := 0
+	err = r.await(ctx, method+" "+path, func(ctx context.Context) (err error) {
+		try++
+		response, err = call(ctx, method, r.nodes[try%voters].url+path, body)
+		return err
+	})
+	return response, err
+}
+
+// majorityServes checks that a quorum of the healthy nodes serves a write and a linearizable read in time. It checks nothing
+// if too few nodes are healthy.
+func (r *run) majorityServes(ctx context.Context) error {
+	healthy := r.healthy()
+	if len(healthy) < quorum {
+		return nil
+	}
+	start := r.clock.read().ran
+	ctx, cancel := r.clock.within(ctx, r.serveWithin)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer cancel()
+	results := make(chan error, len(healthy))
+	for _, n := range healthy {
+		wg.Go(func() { results <- retry(ctx, n.id, n.serves) })
+	}
+	var errs []error
+	served := 0
+	for range healthy {
+		if err := <-results; err != nil {
+			errs = append(errs, err)
+		} else if served++; served == quorum {
+			took := r.clock.read().ran - start
+			if took > r.serveWithin/2 {
+				r.say("    the majority served only after %v", took.Round(100*time.Millisecond))
+			}
+			r.tally.longestOutage = max(r.tally.longestOutage, took)
+			return nil
+		}
+	}
+	return fmt.Errorf("the healthy majority %s did not serve within %v:\n%w", names(healthy), r.serveWithin, errors.Join(errs...))
+}
+
+// serves writes a key through the node and reads it.
+func (n *node) serves(ctx context.Context) error {
+	url := n.url + "/v1/kv/" + loosePrefix + n.id + "?timeout=1s"
+	_, err := call(ctx, http.MethodPut, url, []byte("probe"))
+	if err == nil {
+		// A listing succeeds even if a restore has just removed the key.
+		_, err = call(ctx, http.MethodGet, n.url+"/v1/kv?timeout=1s&prefix="+loosePrefix+n.id, nil)
+	}
+	return err
+}
+
+func (n *node) ready(ctx context.Context) error {
+	_, err := blackbox.Fetch(ctx, http.MethodGet, n.url+"/readyz")
+	return err
+}
+
+// awaitWhole undoes changes of membership, and waits until the cluster consists of its voters and all of them are ready. It then
+// checks that only nodes with destroyed data have become new servers. It returns the nodes with the leader first.
+func (r *run) awaitWhole(ctx context.Context) ([]*node, error) {
+	var view blackbox.Cluster
+	err := r.await(ctx, "all nodes to be ready voters", func(ctx context.Context) (err error) {
+		if view, err = blackbox.FetchCluster(ctx, urls(r.nodes)); err != nil {
+			return err
+		}
+		return r.checkWhole(ctx, view)
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range r.nodes {
+		now := memberOf(view, n).ServerID
+		if n.serverID != "" && n.serverID != now && !n.destroyed {
+			return nil, fmt.Errorf("%s gave up its data and became a new server, though no fault had destroyed its data", n.id)
+		}
+		n.serverID = now
+		lost, _ := filepath.Glob(filepath.Join(n.dir, "lost-*")) // the pattern is valid
+		for _, dir := range lost {
+			if err := os.RemoveAll(dir); err != nil {
+				return nil, err
+			}
+		}
+	}
+	first := max(0, slices.IndexFunc(r.nodes, func(n *node) bool { return n.id == view.Leader }))
+	return slices.Concat(r.nodes[first:], r.nodes[:first]), nil
+}
+
+func (r *run) checkWhole(ctx context.Context, view blackbox.Cluster) error {
+	if memberOf(view, r.spare).ID != "" {
+		return errors.Join(errors.New("the spare node is a member"), r.changeMember(ctx, http.MethodDelete, r.spare.id))
+	}
+	for _, n := range r.nodes {
+		if err := n.ready(ctx); err != nil {
+			return err
+		}
+		status, err := blackbox.FetchStatus(ctx, n.url)
+		if err != nil {
+			return err
+		}
+		if n == r.demoted && !memberOf(view, n).Voter {
+			return errors.Join(fmt.Errorf("%s is demoted", n.id), r.changeMember(ctx, http.MethodPost, n.id+"/promote"))
+		}
+		if m := memberOf(view, n); len(view.Members) != voters || !m.Voter || m.ServerID != status.ServerID {
+			return fmt.Errorf("%s is the server %s, and the members are %+v", n.id, status.ServerID, view.Members)
+		}
+	}
+	return nil
+}
+
+// memberOf returns the member with the node's id, or the zero value.
+func memberOf(view blackbox.Cluster, n *node) blackbox.Member {
+	if i := slices.IndexFunc(view.Members, func(m blackbox.Member) bool { return m.ID == n.id }); i >= 0 {
+		return view.Members[i]
+	}
+	return blackbox.Member{}
+}

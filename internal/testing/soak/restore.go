@@ -1,0 +1,86 @@
+//go:build linux
+
+package soak
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/settkv/sett/internal/testing/blackbox"
+)
+
+const restorePath = "/v1/snapshot?timeout=15s"
+
+// restoring is the state of a round with a restore.
+type restoring struct {
+	backup []byte
+	saved  content // what the backup holds
+	acked  bool
+}
+
+// prepareRestore saves a backup and then changes the content, so that a restore makes a difference.
+func (r *run) prepareRestore(ctx context.Context, prefix string) error {
+	backup, err := r.insist(ctx, http.MethodGet, "/v1/snapshot", nil)
+	if err != nil {
+		return err
+	}
+	r.restoring = &restoring{backup: backup, saved: r.content}
+	l := r.startLoad(ctx, prefix)
+	defer l.stop()
+	if err := r.await(ctx, "writes after the backup", func(ctx context.Context) error { return blackbox.AwaitAcked(ctx, l.ledger, 20) }); err != nil {
+		return err
+	}
+	return r.checkLoad(ctx, l)
+}
+
+// beginRestore sends the backup to a node. The restore runs beside the following faults.
+func (r *run) beginRestore(ctx context.Context, t target) (ending, error) {
+	done, backup := make(chan error, 1), r.restoring.backup
+	go func() {
+		// A node that is down gets some time to come back.
+		tries, cancel := context.WithTimeout(ctx, 3*time.Second)
+		defer cancel()
+		_ = retry(tries, "the node", t.nodes[0].ready) // the restore then reports the cause
+		_, err := call(ctx, http.MethodPut, t.nodes[0].url+restorePath, backup)
+		done <- err
+	}()
+	return func(context.Context) (string, error) {
+		err := <-done
+		if r.restoring.acked = err == nil; r.restoring.acked {
+			return "the cluster acknowledged the restore", nil
+		}
+		r.say("    %.300v", err)
+		return "", nil
+	}, nil
+}
+
+// checkRestore checks that all nodes have the content of the backup. After a failed restore they may have the old content
+// instead, but no mixture; the restore is then retried, so that the failed one can't take effect in a later round.
+func (r *run) checkRestore(ctx context.Context) error {
+	got, err := r.listAll(ctx)
+	if err != nil {
+		return err
+	}
+	saved := r.restoring.saved
+	if !r.restoring.acked {
+		if err := r.content.unchanged(got, loosePrefix); err != nil && sameValues(saved.listing, got) != nil {
+			return fmt.Errorf("after a failed restore the content is neither that of the backup nor the old one:\n%w", err)
+		}
+		if _, err := r.insist(ctx, http.MethodPut, restorePath, r.restoring.backup); err != nil {
+			return err
+		}
+		if got, err = r.listAll(ctx); err != nil {
+			return err
+		}
+	}
+	if err := sameValues(saved.listing, got); err != nil {
+		return fmt.Errorf("after a restore the content is not that of the backup:\n%w", err)
+	}
+	if revision := got.keys[stillKey(0)].Revision; revision <= r.content.revision {
+		return fmt.Errorf("restored keys have revision %d, but the cluster had reached %d", revision, r.content.revision)
+	}
+	r.content = content{got, saved.loads}
+	return nil
+}

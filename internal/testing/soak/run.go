@@ -1,0 +1,170 @@
+//go:build linux
+
+package soak
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/settkv/sett/internal/testing/faultdisk"
+)
+
+const (
+	// timeFormat shows the time of day as the logs of the nodes do.
+	timeFormat = "15:04:05.000"
+	// workFolder is the part of a run's folder that is removed even after a failure.
+	workFolder = "work"
+)
+
+// run is the state of a run.
+type run struct {
+	options
+	dir      string
+	isolated bool     // the process has its own namespaces
+	journal  *os.File // has a copy of the output
+	out      io.Writer
+	clock    clock
+	tally    tally
+	enabled  []kind
+
+	disks []*faultdisk.Disk
+	nodes []*node // the voters
+	spare *node   // joins for some changes of membership
+
+	content    content
+	partitions int // so far
+	limited    int // active memory limits
+
+	// The current round.
+	round         int
+	load          *load
+	restoring     *restoring    // nil in a round without a restore
+	demoted       *node         // nil in a round without a demotion
+	stalledBefore time.Duration // for how long the machine had stalled before it
+}
+
+// play runs rounds in the folder dir until the time is over, a rule is broken or ctx ends.
+func play(ctx context.Context, o options, dir string, isolated bool) (err error) {
+	r := &run{options: o, dir: dir, isolated: isolated, tally: tally{injected: map[kind]int{}, effective: map[kind]int{}, skipped: map[kind]error{}}}
+	if r.journal, err = os.Create(filepath.Join(dir, "soak.log")); err != nil {
+		return err
+	}
+	defer r.journal.Close()
+	r.out = io.MultiWriter(r.journal, os.Stdout)
+	if err := os.Mkdir(filepath.Join(dir, workFolder), 0o700); err != nil {
+		return err
+	}
+	pulse, err := os.Create(filepath.Join(dir, workFolder, "pulse"))
+	if err != nil {
+		return err
+	}
+	defer pulse.Close()
+	go r.clock.run(ctx, pulse)
+
+	defer func() { err = errors.Join(err, r.closeDisks()) }()
+	if r.enable(); len(r.enabled) == 0 {
+		return errors.New("this machine can inject none of the chosen faults")
+	}
+	if err := r.addNodes(); err != nil {
+		return err
+	}
+	r.say("seed %d, %v of %s, logs in %s", r.seed, r.duration, r.binary, dir)
+	err = r.playRounds(ctx)
+	switch {
+	case ctx.Err() != nil:
+		err = ctx.Err()
+	case err != nil:
+		r.say("VIOLATION in round %d: %v", r.round, err)
+		err = errViolation
+	case r.tally.effectiveFaults() == 0:
+		err = errors.New("no fault had an effect")
+	}
+	r.endNodes(errors.Is(err, errViolation))
+	r.tally.print(r.out, r.enabled)
+	t := r.clock.read()
+	fmt.Fprintf(r.out, "%d rounds in %v; waits don't include %v of stalls and %v of overload of the machine\n",
+		r.round, (t.ran + t.stalled + t.crowded).Round(time.Second), t.stalled.Round(time.Second), t.crowded.Round(time.Second))
+	return err
+}
+
+var errViolation = errors.New("a rule was broken, see VIOLATION above")
+
+// enable prepares the machine for the chosen faults, and skips those that it can't inject.
+func (r *run) enable() {
+	var disks, firewall, cgroups error
+	if r.isolated {
+		disks, firewall, cgroups = r.openDisks(), tryFirewall(), cgroupOf(r.dir).create()
+	} else {
+		disks = errors.New("it needs root, and the permission to make namespaces")
+		firewall, cgroups = disks, disks
+	}
+	obstacles := map[kind]error{powerCut: disks, fullDisk: disks, ioError: disks, partition: firewall, memory: cgroups}
+	for _, k := range r.faults {
+		if why := obstacles[k]; why != nil {
+			r.tally.skipped[k] = why
+			r.say("SKIPPED: %s: %v", k.name, why)
+		} else {
+			r.enabled = append(r.enabled, k)
+		}
+	}
+}
+
+func (r *run) playRounds(ctx context.Context) error {
+	end := time.Now().Add(r.duration)
+	for _, n := range r.nodes {
+		n.release()
+	}
+	var exits error // a node that rejects its flags needs no patience
+	err := r.await(ctx, "the cluster to form", func(ctx context.Context) error {
+		if exits = r.nodes[0].takeTrouble(); exits == nil {
+			return r.nodes[0].ready(ctx)
+		}
+		return nil
+	})
+	if err := errors.Join(exits, err); err != nil {
+		return err
+	}
+	if err := r.writeStillKeys(ctx); err != nil {
+		return err
+	}
+	// An orderly stop writes the keys to tables, where the first flipped bit can hit them.
+	if _, err := takeDown(r.nodes, syscall.SIGTERM)(ctx); err != nil {
+		return err
+	}
+	for r.round == 0 || time.Now().Before(end) {
+		r.round++
+		r.stalledBefore = r.clock.read().stalled
+		if err := r.playRound(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// endNodes ends all nodes. For a diagnosis it makes them log their stacks, and keeps a copy of their data.
+func (r *run) endNodes(diagnose bool) {
+	signal := syscall.SIGKILL
+	if diagnose {
+		signal = syscall.SIGQUIT
+	}
+	takeDown(r.everyNode(), signal)
+	for _, n := range r.everyNode() {
+		if _, err := os.Stat(n.dir); diagnose && err == nil {
+			if err := os.CopyFS(filepath.Join(r.dir, n.id), os.DirFS(n.dir)); err != nil {
+				r.say("the copy of the data of %s is incomplete: %v", n.id, err)
+			}
+		}
+		_ = n.log.Close() // only the node's output is in it
+	}
+}
+
+// say prints a line with the time of day.
+func (r *run) say(format string, args ...any) {
+	fmt.Fprintln(r.out, time.Now().Format(timeFormat), fmt.Sprintf(format, args...))
+}

@@ -1,0 +1,118 @@
+package testcluster
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/testing/faultnet"
+)
+
+// crowd opens client connections to a node until the node refuses one. It holds them until stop is called.
+func crowd(t *testing.T, clients *faultnet.Stream, n *Node) (stop func()) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(context.Background())
+	refused := make(chan struct{})
+	var once sync.Once
+	var wg sync.WaitGroup
+	hold := func() {
+		conn, err := clients.DialContext(ctx, "", n.ID+":80")
+		if err != nil {
+			return
+		}
+		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+		defer func() { _ = conn.Close() }()
+		_, _ = io.WriteString(conn, "GET /v1/watch HTTP/1.1\r\nHost: x\r\n\r\n")
+		r := bufio.NewReader(conn)
+		if status, _ := r.ReadString('\n'); strings.Contains(status, " 429 ") {
+			once.Do(func() { close(refused) })
+		}
+		_, _ = io.Copy(io.Discard, r)
+	}
+	for range n.cfg.MaxConnections + 20 {
+		wg.Go(func() {
+			again := time.NewTicker(20 * time.Millisecond) // clients retry, too
+			defer again.Stop()
+			for ctx.Err() == nil {
+				hold()
+				<-again.C
+			}
+		})
+	}
+	stop = func() {
+		cancel()
+		wg.Wait()
+	}
+	select {
+	case <-refused:
+	case <-time.After(30 * time.Second):
+		stop()
+		t.Fatalf("%s accepts any number of connections", n.ID)
+	}
+	return stop
+}
+
+// The HTTP ports of all followers are filled with client connections. Then the connections between the nodes break once,
+// and later the leader is lost. The cluster must work as if there were no clients.
+func TestClientsCannotDisconnectNodes(t *testing.T) {
+	c := StartWith(t, 3, seedOf(t), productionTimeouts)
+	for _, n := range c.Nodes {
+		if err := n.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		n.cfg.MaxConnections = 50
+		if err := n.Start(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.AwaitReady(30 * time.Second)
+	leader := c.Leader()
+	put(t, c, leader, "a", "1")
+	clients, err := c.Net.Listen(Client, Client+":crowd")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer clients.Close()
+	c.http.CloseIdleConnections()
+	for _, n := range c.Nodes {
+		if n != leader {
+			defer crowd(t, clients, n)()
+		}
+	}
+
+	ids := c.IDs()
+	for i, a := range ids {
+		for _, b := range ids[:i] {
+			c.Net.Drop(a, b)
+		}
+	}
+	// The leader asks the others for their disk space every two seconds, and acts on the second answer.
+	often := time.NewTicker(100 * time.Millisecond)
+	defer often.Stop()
+	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); <-often.C {
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		a, err := c.Do(ctx, leader, Request{Method: http.MethodPut, Path: "/v1/kv/b", Body: "2"})
+		cancel()
+		if err != nil || a.Status >= 300 {
+			t.Fatalf("a write through the leader: %d %s, %v", a.Status, a.Body, err)
+		}
+	}
+
+	c.Net.Isolate(leader.ID, append(ids, Client)...)
+	began := time.Now()
+	c.Await(5*time.Second, "a new leader to be ready", func() error {
+		for _, n := range c.Nodes {
+			if _, ready := n.Running().Consensus().Ready(); ready && n != leader {
+				return nil
+			}
+		}
+		return errors.New("there is no leader")
+	})
+	t.Logf("a new leader was ready after %v", time.Since(began).Round(time.Millisecond))
+}

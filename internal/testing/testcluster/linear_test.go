@@ -1,0 +1,278 @@
+package testcluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+	"github.com/hashicorp/raft"
+
+	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/testing/histories"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/snapshot"
+)
+
+// Clients work on all nodes while leaders are disconnected, killed and transferred, and the network is partitioned in
+// different ways. The history must be linearizable, and all nodes must have the same content.
+func TestLinearizable(t *testing.T) {
+	l := linearizable{faults: 14, enough: 2000, workers: 6, work: (*histories.Recorder).RegisterWorker, model: histories.Registers.ToModel()}
+	if testing.Short() {
+		l.faults, l.enough = 5, 300
+	}
+	l.check(t)
+}
+
+// forHistories adapts the cluster to the recorders of package histories.
+func (c *Cluster) forHistories() histories.Cluster {
+	return histories.Cluster{Nodes: len(c.Nodes), Do: func(ctx context.Context, i int, r Request) (Answer, error) { return c.Do(ctx, c.Nodes[i], r) }}
+}
+
+// Transactions and range reads over several keys, together with range deletes and single writes, must form one
+// linearizable history.
+func TestLinearizableTransactions(t *testing.T) {
+	l := linearizable{faults: 9, enough: 1500, workers: 5, work: (*histories.Recorder).TrioWorker, model: histories.Trios.ToModel()}
+	if testing.Short() {
+		l.faults, l.enough = 3, 250
+	}
+	l.check(t)
+}
+
+// linearizable is a test of a history: the operations of the workers during faults must fit the model.
+type linearizable struct {
+	faults  int
+	enough  int64 // number of operations with a known outcome
+	workers int
+	work    func(*histories.Recorder, context.Context, histories.Cluster, *rand.Rand, *atomic.Int64)
+	model   porcupine.Model
+}
+
+func (l linearizable) check(t *testing.T) {
+	t.Helper()
+	seed := seedOf(t)
+	c := Start(t, 3, seed)
+	rng := rand.New(rand.NewPCG(seed, 7))
+	rec := histories.NewRecorder()
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	var wg sync.WaitGroup
+	var number atomic.Int64
+	for i := range l.workers {
+		wrng := rand.New(rand.NewPCG(seed, uint64(100+i)))
+		wg.Go(func() { l.work(rec, ctx, c.forHistories(), wrng, &number) })
+	}
+	progress := getOn(c, &rec.Done)
+	progress(50)
+	counts := storm(t, c, rng, l.faults, progress)
+	for rec.Done.Load() < l.enough {
+		progress(min(50, l.enough-rec.Done.Load()))
+	}
+	cancel()
+	wg.Wait()
+	ops := rec.Operations()
+	t.Logf("faults: %v; %d operations, %d with a known outcome", counts, len(ops), rec.Done.Load())
+
+	result, info := porcupine.CheckOperationsVerbose(l.model, ops, time.Minute)
+	if result != porcupine.Ok {
+		path := filepath.Join(os.TempDir(), fmt.Sprintf("sett-%s-%d.html", t.Name(), seed))
+		t.Errorf("history is %s; picture in %s: %v", result, path, porcupine.VisualizePath(l.model, info, path))
+	}
+	sameContent(t, c)
+}
+
+// seedOf returns a random seed for a test, or that of SETT_SEED, and logs how to repeat the run.
+func seedOf(t *testing.T) uint64 {
+	t.Helper()
+	seed := rand.Uint64()
+	if s := os.Getenv("SETT_SEED"); s != "" {
+		var err error
+		if seed, err = strconv.ParseUint(s, 10, 64); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Logf("seed %d: SETT_SEED=%d go test -run '^%s$' ./internal/testing/testcluster", seed, seed, t.Name())
+	return seed
+}
+
+// getOn returns a function that waits until done has grown by n.
+func getOn(c *Cluster, done *atomic.Int64) func(n int64) {
+	return func(n int64) {
+		c.t.Helper()
+		from := done.Load()
+		c.Await(30*time.Second, "the clients to get on", func() error {
+			if got := done.Load() - from; got < n {
+				return fmt.Errorf("%d of %d operations", got, n)
+			}
+			return nil
+		})
+	}
+}
+
+// storm injects faults, one after another, and lets the cluster recover after each. It returns how often each fault
+// occurred.
+func storm(t *testing.T, c *Cluster, rng *rand.Rand, faults int, progress func(int64)) map[string]int {
+	t.Helper()
+	counts := map[string]int{}
+	for range faults {
+		counts[fault(t, c, rng, progress)]++
+		c.Net.Heal()
+		c.AwaitReady(30 * time.Second)
+		progress(30)
+	}
+	return counts
+}
+
+// fault injects one fault and returns its name.
+func fault(t *testing.T, c *Cluster, rng *rand.Rand, progress func(int64)) string {
+	t.Helper()
+	pause := func(d time.Duration) {
+		// Here the duration is a part of the fault.
+		timer := time.NewTimer(d)
+		defer timer.Stop()
+		<-timer.C
+	}
+	leader := c.Leader()
+	ids := c.IDs()
+	others := c.others(leader.ID)
+	short := time.Duration(100+rng.IntN(700)) * time.Millisecond
+	switch rng.IntN(7) {
+	case 0:
+		// Clients still reach the disconnected leader. It must not answer with old data.
+		c.Net.Isolate(leader.ID, others...)
+		progress(30)
+		pause(short)
+		return "leader cut off"
+	case 1:
+		c.Net.Isolate(others[rng.IntN(len(others))], ids...)
+		progress(30)
+		return "follower cut off"
+	case 2:
+		// In one direction only: the leader receives nothing, but its messages arrive.
+		for _, o := range others {
+			c.Net.Block(o, leader.ID)
+		}
+		pause(short)
+		return "leader deaf"
+	case 3:
+		for _, o := range others {
+			c.Net.Block(leader.ID, o)
+		}
+		progress(20)
+		return "leader mute"
+	case 4:
+		if err := leader.Kill(); err != nil {
+			t.Fatalf("kill %s: %v", leader.ID, err)
+		}
+		progress(30)
+		if err := leader.Start(); err != nil {
+			t.Fatalf("start %s: %v", leader.ID, err)
+		}
+		return "leader killed"
+	case 5:
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		defer cancel()
+		if _, err := c.Do(ctx, leader, Request{Method: http.MethodPost, Path: "/v1/cluster/transfer", Body: "{}"}); err != nil {
+			t.Logf("transfer: %v", err)
+		}
+		return "leadership moved"
+	default:
+		// Two followers can't reach each other, but the leader reaches both.
+		c.Net.Block(others[0], others[1])
+		c.Net.Block(others[1], others[0])
+		c.Net.SetResetRate(0.01)
+		pause(short)
+		c.Net.SetResetRate(0)
+		return "bridge"
+	}
+}
+
+// sameContent compares the content of all nodes at one revision: the stored digest, one computed from disk, and one of an
+// export. Writes of clients that gave up, and keys that expire, can still change a node during the comparison. So it
+// repeats the comparison until all nodes agree. Nodes with a real difference never do.
+func sameContent(t *testing.T, c *Cluster) {
+	t.Helper()
+	var want kv.Digest
+	c.Await(30*time.Second, "equal content at one revision on all nodes", func() error {
+		want = c.Nodes[0].Running().FSM().Digest()
+		for _, n := range c.Nodes {
+			if err := contentIs(n, want); err != nil {
+				return fmt.Errorf("%s: %w", n.ID, err)
+			}
+		}
+		return nil
+	})
+	t.Logf("revision %d, digest %s on all nodes", want.Revision, want.Hash[:16])
+}
+
+// contentIs compares a node's content with a digest, in three ways.
+func contentIs(n *Node, want kv.Digest) error {
+	m := n.Running().FSM()
+	if got := m.Digest(); got != want {
+		return fmt.Errorf("digest %+v, want %+v", got, want)
+	}
+	if err := m.Scrub(context.Background()); err != nil {
+		return err
+	}
+	l, r, err := m.Capture()
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	dir, err := os.MkdirTemp("", "sett-export-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	exported, err := installedDigest(dir, l, r)
+	if err != nil || exported != want {
+		return fmt.Errorf("digest of an export %+v, want %+v: %w", exported, want, err)
+	}
+	return nil
+}
+
+// installedDigest installs the content of r in an empty folder, as a follower does, and returns the digest of the new state
+// machine after it has verified it.
+func installedDigest(dir string, l snapshot.Label, r *engine.Reader) (kv.Digest, error) {
+	log := slog.New(slog.DiscardHandler)
+	store, err := snapshot.OpenStore(snapshot.StoreConfig{Dir: filepath.Join(dir, "state"), Logger: log})
+	if err != nil {
+		return kv.Digest{}, err
+	}
+	defer store.Close()
+	m, err := fsm.Open(fsm.Config{Store: store, Logger: log})
+	if err != nil {
+		return kv.Digest{}, err
+	}
+	defer m.Close()
+	sink, err := store.Raft().Create(raft.SnapshotVersionMax, l.Index, l.Term, raft.DecodeConfiguration(l.Configuration), l.ConfigurationIndex, nil)
+	if err != nil {
+		return kv.Digest{}, err
+	}
+	if _, err := snapshot.WriteStream(sink, snapshot.Header{Label: l}, r); err != nil {
+		return kv.Digest{}, errors.Join(err, sink.Cancel())
+	}
+	if err := sink.Close(); err != nil {
+		return kv.Digest{}, err
+	}
+	_, installed, err := store.Raft().Open(sink.ID())
+	if err != nil {
+		return kv.Digest{}, err
+	}
+	defer installed.Close()
+	if err := m.Install(installed); err != nil {
+		return kv.Digest{}, err
+	}
+	return m.Digest(), m.Scrub(context.Background())
+}

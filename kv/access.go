@@ -1,7 +1,6 @@
 package kv
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 	"slices"
@@ -10,33 +9,33 @@ import (
 	"time"
 )
 
-// Right is what a policy can allow.
-type Right string
+// Permission is what a policy can allow.
+type Permission string
 
 // The rights on keys, which a policy gives by prefix.
 const (
-	// RightRead allows to see keys, values and attributes, also in conditions and previous values.
-	RightRead   Right = "read"
-	RightWrite  Right = "write"
-	RightDelete Right = "delete"
-	RightWatch  Right = "watch"
+	// PermissionRead allows to see keys, values and attributes, also in conditions and previous values.
+	PermissionRead   Permission = "read"
+	PermissionWrite  Permission = "write"
+	PermissionDelete Permission = "delete"
+	PermissionWatch  Permission = "watch"
 )
 
 // The rights on the cluster.
 const (
-	// RightMembers allows to change members, leader, settings and history, and to see the cluster and pins.
-	RightMembers Right = "members"
-	// RightSnapshots allows backups and restores, so it includes all rights on keys.
-	RightSnapshots Right = "snapshots"
-	// RightAuth allows to change tokens and policies, so it includes all other rights.
-	RightAuth Right = "auth"
-	// RightDebug allows to see metrics and the state of nodes.
-	RightDebug Right = "debug"
+	// PermissionMembers allows to change members, leader, settings and history, and to see the cluster and pins.
+	PermissionMembers Permission = "members"
+	// PermissionSnapshots allows backups and restores, so it includes all rights on keys.
+	PermissionSnapshots Permission = "snapshots"
+	// PermissionAuth allows to change tokens and policies, so it includes all other rights.
+	PermissionAuth Permission = "auth"
+	// PermissionDebug allows to see metrics and the state of nodes.
+	PermissionDebug Permission = "debug"
 )
 
 var (
-	keyRights     = []Right{RightRead, RightWrite, RightDelete, RightWatch}
-	clusterRights = []Right{RightMembers, RightSnapshots, RightAuth, RightDebug}
+	keyRights     = []Permission{PermissionRead, PermissionWrite, PermissionDelete, PermissionWatch}
+	clusterRights = []Permission{PermissionMembers, PermissionSnapshots, PermissionAuth, PermissionDebug}
 )
 
 const (
@@ -56,7 +55,7 @@ type Policy struct {
 	Name  string `json:"Name"`
 	Rules []Rule `json:"Rules"`
 	// Cluster lists rights on the cluster.
-	Cluster []Right `json:"Cluster"`
+	Cluster []Permission `json:"Cluster"`
 	// granted is made of Rules, or nil if the policy was not decoded from JSON.
 	granted grants
 }
@@ -64,9 +63,7 @@ type Policy struct {
 // UnmarshalJSON implements json.Unmarshaler.
 func (p *Policy) UnmarshalJSON(b []byte) error {
 	type plain Policy // without this method
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.DisallowUnknownFields()
-	err := d.Decode((*plain)(p))
+	err := UnmarshalStrict(b, (*plain)(p))
 	p.granted = newGrants(p.Rules)
 	return err
 }
@@ -75,13 +72,13 @@ func (p *Policy) UnmarshalJSON(b []byte) error {
 // forbids everything.
 type Rule struct {
 	Prefix string
-	Rights []Right
+	Rights []Permission
 }
 
 // ruleJSON has the prefix as bytes, because a text in JSON can't hold every key.
 type ruleJSON struct {
-	Prefix []byte  `json:"Prefix"`
-	Rights []Right `json:"Rights"`
+	Prefix []byte       `json:"Prefix"`
+	Rights []Permission `json:"Rights"`
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -92,9 +89,7 @@ func (r Rule) MarshalJSON() ([]byte, error) {
 // UnmarshalJSON implements json.Unmarshaler.
 func (r *Rule) UnmarshalJSON(b []byte) error {
 	var f ruleJSON
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.DisallowUnknownFields()
-	err := d.Decode(&f)
+	err := UnmarshalStrict(b, &f)
 	*r = Rule{string(f.Prefix), f.Rights}
 	return err
 }
@@ -180,7 +175,7 @@ func (p *Policy) Check() error {
 	return checkRights(p.Cluster, clusterRights)
 }
 
-func checkRights(rights, known []Right) error {
+func checkRights(rights, known []Permission) error {
 	for i, r := range rights {
 		if !slices.Contains(known, r) || slices.Contains(rights[:i], r) {
 			return NotApplied(CodeInvalidArgument, "bad right %q: want each of %s at most once", r, joinRights(known))
@@ -189,7 +184,7 @@ func checkRights(rights, known []Right) error {
 	return nil
 }
 
-func joinRights(rights []Right) string {
+func joinRights(rights []Permission) string {
 	var b strings.Builder
 	for i, r := range rights {
 		if i > 0 {
@@ -201,19 +196,19 @@ func joinRights(rights []Right) string {
 }
 
 // Has reports whether the policy gives a right on the cluster.
-func (p *Policy) Has(right Right) bool {
-	return slices.Contains(p.Cluster, right) || slices.Contains(p.Cluster, RightAuth)
+func (p *Policy) Has(right Permission) bool {
+	return slices.Contains(p.Cluster, right) || slices.Contains(p.Cluster, PermissionAuth)
 }
 
 // Allows reports whether the policy gives a right on a key.
-func (p *Policy) Allows(key string, right Right) bool {
+func (p *Policy) Allows(key string, right Permission) bool {
 	return p.AllowsRange(Range{Start: key, End: key + "\x00"}, right)
 }
 
 // AllowsRange reports whether the policy gives a right on every key that r can contain. For a policy that was decoded from
 // JSON, as all policies in force are, the time grows with the logarithm of the number of its rules.
-func (p *Policy) AllowsRange(r Range, right Right) bool {
-	if p.Has(RightSnapshots) { // a backup has all keys
+func (p *Policy) AllowsRange(r Range, right Permission) bool {
+	if p.Has(PermissionSnapshots) { // a backup has all keys
 		return true
 	}
 	granted := p.granted
@@ -225,7 +220,7 @@ func (p *Policy) AllowsRange(r Range, right Right) bool {
 
 // grants has the ranges of keys on which a policy gives each right. Those of one right are sorted, and between two of them is
 // at least one key without the right.
-type grants map[Right][]Range
+type grants map[Permission][]Range
 
 func newGrants(rules []Rule) grants {
 	g := grants{}
@@ -253,7 +248,7 @@ func (g grants) add(rules []Rule) (rest []Rule) {
 }
 
 // give adds rights on r, which begins where the last range of any right ends, or later.
-func (g grants) give(rights []Right, r Range) {
+func (g grants) give(rights []Permission, r Range) {
 	if r.Empty() {
 		return
 	}
@@ -267,7 +262,7 @@ func (g grants) give(rights []Right, r Range) {
 }
 
 // cover reports whether the policy gives a right on every key of r.
-func (g grants) cover(r Range, right Right) bool {
+func (g grants) cover(r Range, right Permission) bool {
 	ranges := g[right]
 	after := sort.Search(len(ranges), func(i int) bool { return ranges[i].Start > r.Start })
 	if after == 0 {

@@ -11,15 +11,15 @@ import (
 
 func TestPolicy(t *testing.T) {
 	p := Policy{Name: "p", Rules: []Rule{
-		{Prefix: "app/", Rights: []Right{RightRead, RightWrite}},
+		{Prefix: "app/", Rights: []Permission{PermissionRead, PermissionWrite}},
 		{Prefix: "app/secret/"},
-		{Prefix: "app/secret/mine/", Rights: []Right{RightRead}},
+		{Prefix: "app/secret/mine/", Rights: []Permission{PermissionRead}},
 	}}
 	for _, c := range []struct {
 		key  string
 		want bool
 	}{{"app/x", true}, {"app", false}, {"app/secret/x", false}, {"app/secret", true}, {"app/secret/mine/x", true}, {"", false}} {
-		if got := p.Allows(c.key, RightRead); got != c.want {
+		if got := p.Allows(c.key, PermissionRead); got != c.want {
 			t.Errorf("read %q: %v", c.key, got)
 		}
 	}
@@ -30,15 +30,15 @@ func TestPolicy(t *testing.T) {
 		{PrefixRange("app/"), false}, {PrefixRange("app/a"), true}, {PrefixRange("app/secret/mine/"), true}, {PrefixRange(""), false},
 		{Range{"app/", "app/secret/"}, true}, {Range{"app/", "app/secret/\x00"}, false}, {Range{"app/secret0", "app0"}, true}, {Range{"app/t", "b"}, false},
 	} {
-		if got := p.AllowsRange(c.r, RightRead); got != c.want {
+		if got := p.AllowsRange(c.r, PermissionRead); got != c.want {
 			t.Errorf("read %q: %v", c.r, got)
 		}
 	}
-	if p.Allows("app/x", RightDelete) || p.Allows("app/secret/mine/x", RightWrite) {
+	if p.Allows("app/x", PermissionDelete) || p.Allows("app/secret/mine/x", PermissionWrite) {
 		t.Error("a right was given that no rule names")
 	}
-	admin := Policy{Cluster: []Right{RightAuth}}
-	if !admin.AllowsRange(Range{}, RightDelete) || !admin.Has(RightMembers) || (&Policy{Cluster: []Right{RightMembers}}).Allows("k", RightRead) {
+	admin := Policy{Cluster: []Permission{PermissionAuth}}
+	if !admin.AllowsRange(Range{}, PermissionDelete) || !admin.Has(PermissionMembers) || (&Policy{Cluster: []Permission{PermissionMembers}}).Allows("k", PermissionRead) {
 		t.Error("only auth and snapshots include the rights on keys")
 	}
 }
@@ -58,7 +58,7 @@ func TestPolicyFollowsModel(t *testing.T) {
 		for _, prefix := range rapid.SliceOfNDistinct(text, 0, 8, rapid.ID[string]).Draw(t, "prefixes") {
 			r := Rule{Prefix: prefix}
 			if rapid.Bool().Draw(t, "allowed") {
-				r.Rights = []Right{RightRead}
+				r.Rights = []Permission{PermissionRead}
 			}
 			p.Rules = append(p.Rules, r)
 		}
@@ -71,12 +71,12 @@ func TestPolicyFollowsModel(t *testing.T) {
 					allowed, length = len(rule.Rights) > 0, len(rule.Prefix)
 				}
 			}
-			if p.Allows(k, RightRead) != allowed {
+			if p.Allows(k, PermissionRead) != allowed {
 				t.Fatalf("%+v on %q: want %v", p.Rules, k, allowed)
 			}
 			all = all && (allowed || !r.Contains(k))
 		}
-		if !r.Empty() && p.AllowsRange(r, RightRead) != all {
+		if !r.Empty() && p.AllowsRange(r, PermissionRead) != all {
 			t.Fatalf("%+v on %q: want %v", p.Rules, r, all)
 		}
 	})
@@ -86,9 +86,9 @@ func TestPolicyFollowsModel(t *testing.T) {
 func TestRangesAreCheckedWithoutPassingAllRules(t *testing.T) {
 	var rules []Rule
 	for i := range MaxPolicyRules - 1 {
-		rules = append(rules, Rule{fmt.Sprintf("app/%04d/", i), []Right{RightRead}})
+		rules = append(rules, Rule{fmt.Sprintf("app/%04d/", i), []Permission{PermissionRead}})
 	}
-	stored, err := json.Marshal(Policy{Name: "p", Rules: append(rules, Rule{"app/", []Right{RightRead, RightWrite}})})
+	stored, err := json.Marshal(Policy{Name: "p", Rules: append(rules, Rule{"app/", []Permission{PermissionRead, PermissionWrite}})})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,15 +96,15 @@ func TestRangesAreCheckedWithoutPassingAllRules(t *testing.T) {
 	if err := json.Unmarshal(stored, &p); err != nil {
 		t.Fatal(err)
 	}
-	if n := len(p.granted[RightRead]); n != 1 { // they touch each other
+	if n := len(p.granted[PermissionRead]); n != 1 { // they touch each other
 		t.Errorf("the right to read has %d ranges, want 1", n)
 	}
-	if !p.AllowsRange(PrefixRange("app/"), RightRead) || p.AllowsRange(PrefixRange("app/"), RightWrite) {
+	if !p.AllowsRange(PrefixRange("app/"), PermissionRead) || p.AllowsRange(PrefixRange("app/"), PermissionWrite) {
 		t.Error("the stored policy decides otherwise")
 	}
 	// Work on the rules would allocate: their order, or the ends of their prefixes.
 	r := PrefixRange("app/")
-	if n := testing.AllocsPerRun(10, func() { p.AllowsRange(r, RightWrite) }); n != 0 {
+	if n := testing.AllocsPerRun(10, func() { p.AllowsRange(r, PermissionWrite) }); n != 0 {
 		t.Errorf("a check allocates %v times", n)
 	}
 }

@@ -1,9 +1,6 @@
 package kv
 
-import (
-	"strings"
-	"time"
-)
+import "time"
 
 // Roles of a server, as the HTTP API spells them.
 const (
@@ -214,16 +211,4 @@ type MemberRecord struct {
 	// Nonvoter is true if the server stays a read replica.
 	Nonvoter bool `json:"nonvoter,omitempty"`
 	Removed  bool `json:"removed,omitempty"`
-}
-
-// FormatDuration is like time.Duration.String, but returns "1h" instead of "1h0m0s". Settings and messages use it.
-func FormatDuration(d time.Duration) string {
-	s := d.String()
-	if strings.HasSuffix(s, "m0s") {
-		s = strings.TrimSuffix(s, "0s")
-	}
-	if strings.HasSuffix(s, "h0m") {
-		s = strings.TrimSuffix(s, "0m")
-	}
-	return s
 }

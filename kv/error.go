@@ -31,9 +31,9 @@ const (
 	CodeCorruption         Code = "corruption"
 )
 
-// Decided reports whether errors with this code come from the state machine. It knows earlier attempts with the same
+// FromStateMachine reports whether errors with this code come from the state machine. It knows earlier attempts with the same
 // idempotency key, so such an error holds for them too. Any other error holds only for the last attempt.
-func (c Code) Decided() bool {
+func (c Code) FromStateMachine() bool {
 	switch c {
 	case CodeNotFound, CodeConflict, CodePreconditionFailed, CodeTooLarge, CodeQuotaExceeded:
 		return true
@@ -52,7 +52,8 @@ const (
 )
 
 // Error is the error type that packages, nodes and clients exchange. Msg is for people and
-// says what to do next. Err is the internal cause; it is logged but never sent to a client.
+// says what to do next. Below the front ends it names no route, header or parameter: each front end derives that advice from
+// Code and its own request. Err is the internal cause; it is logged but never sent to a client.
 // The JSON form is for other nodes; package wire has that for clients.
 type Error struct {
 	Code    Code    `json:"code"`

@@ -3,7 +3,6 @@ package kv
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -26,15 +25,6 @@ type Item struct {
 	// ExpiresAt is the cluster time at which the key expires, in UTC with millisecond
 	// resolution. The zero time means never.
 	ExpiresAt time.Time
-}
-
-// CheckContentType rejects a content type that is too long or not valid in an HTTP header.
-func CheckContentType(v string) error {
-	const limit = 255
-	if len(v) > limit || strings.ContainsFunc(v, func(c rune) bool { return c < ' ' || c > '~' }) {
-		return Errorf(CodeInvalidArgument, "a content type may have %d bytes of printable ASCII", limit)
-	}
-	return nil
 }
 
 // OpKind is the kind of an Op.
@@ -136,20 +126,41 @@ type Txn struct {
 	Then []Op
 	Else []Op
 	// Once, if its key is not empty, makes the transaction idempotent.
-	Once Once
-	// Patient makes the transaction wait while the leader is overloaded, instead of failing. It requires a key in Once.
-	// The parts of a bigger request use it.
+	Once Idempotency
+	// Patient means retry on overload: the node retries the transaction while the leader is overloaded, instead of failing.
+	// It requires a key in Once. Only the pages of a bigger request, such as a bulk load, use it.
 	Patient bool
+}
+
+// Parts iterates over all conditions of t and the operations of both branches: for c, op := range t.Parts. Exactly one of c
+// and op is not nil. Code that must see everything that t can touch, such as the policy check, uses it or Ops, never the
+// fields. It allocates nothing.
+func (t Txn) Parts(yield func(*Cond, *Op) bool) {
+	for i := range t.If {
+		if !yield(&t.If[i], nil) {
+			return
+		}
+	}
+	for _, ops := range [...][]Op{t.Then, t.Else} {
+		for i := range ops {
+			if !yield(nil, &ops[i]) {
+				return
+			}
+		}
+	}
+}
+
+// Ops iterates over the operations among the Parts of t.
+func (t Txn) Ops(yield func(*Op) bool) {
+	t.Parts(func(_ *Cond, op *Op) bool { return op == nil || yield(op) })
 }
 
 // ReadOnly reports whether neither branch of t can change a key. Such a transaction is served
 // as a read: it never enters the log, and its Once is ignored.
 func (t Txn) ReadOnly() bool {
-	for _, ops := range [][]Op{t.Then, t.Else} {
-		for i := range ops {
-			if ops[i].Kind != OpGet && ops[i].Kind != OpRange {
-				return false
-			}
+	for op := range t.Ops {
+		if op.Kind != OpGet && op.Kind != OpRange {
+			return false
 		}
 	}
 	return true
@@ -166,11 +177,11 @@ func (t Txn) Branch(succeeded bool) []Op {
 // MaxOnceKeyBytes is the greatest length of an idempotency key.
 const MaxOnceKeyBytes = 128
 
-// Once identifies a write. A repeated write with the same Once gets the result of the first
-// one and changes nothing. The state machine keeps the result for at least OnceWindow.
-type Once struct {
-	// Key is the idempotency key, of 1 to MaxOnceKeyBytes bytes. All callers share one key space.
-	// Keys that begin with a NUL byte are reserved for the nodes.
+// Idempotency identifies a write. A retry with the same Idempotency gets the result of the first
+// attempt and changes nothing. The state machine keeps the result for at least OnceWindow.
+type Idempotency struct {
+	// Key is the idempotency key, of 1 to MaxOnceKeyBytes bytes. Each token has its own key space; callers without a
+	// token share one. Keys that begin with a NUL byte are reserved for the nodes.
 	Key string
 	// Request is a hash of the request's content. The same key with another hash is a conflict.
 	Request [32]byte
@@ -265,8 +276,8 @@ func (a Admit) Ask(bytes int) error {
 	return a(bytes)
 }
 
-// Work records which node served a request and how long each stage took.
-type Work struct {
+// Trace records which node served a request and how long each stage took.
+type Trace struct {
 	// By is the id of the node that served the request, or "" if the node that received it did.
 	By        string
 	Forward   time.Duration

@@ -29,7 +29,7 @@ type Session struct {
 }
 
 // everything is the policy while requests need no token, that of the recovery token, and that of this node.
-var everything = kv.Policy{Name: "everything", Cluster: []kv.Right{kv.RightAuth}}
+var everything = kv.Policy{Name: "everything", Cluster: []kv.Permission{kv.PermissionAuth}}
 
 // recoveryName is the name under which the recovery token appears. No other token can have it.
 const recoveryName = "(recovery)"
@@ -75,7 +75,7 @@ func (s *Session) now() (*Session, error) {
 }
 
 func errNoToken() error {
-	return kv.NotApplied(kv.CodeUnauthenticated, "this needs a valid token: send it as Authorization: Bearer TOKEN")
+	return kv.NotApplied(kv.CodeUnauthenticated, "this request needs a valid token")
 }
 
 // passed reports whether the end of a token is over.
@@ -153,11 +153,11 @@ func (r *Replica) checkPermit(ctx context.Context, p fsm.Permit) error {
 }
 
 // has returns a condition for allow: a right on the cluster.
-func has(right kv.Right) func(*Session) error {
+func has(right kv.Permission) func(*Session) error {
 	return func(s *Session) error { return s.has(right) }
 }
 
-func (s *Session) has(right kv.Right) error {
+func (s *Session) has(right kv.Permission) error {
 	if s.policy.Has(right) {
 		return nil
 	}
@@ -165,7 +165,7 @@ func (s *Session) has(right kv.Right) error {
 }
 
 // May returns an error if the caller lacks a right on the cluster.
-func (s *Session) May(ctx context.Context, right kv.Right) error {
+func (s *Session) May(ctx context.Context, right kv.Permission) error {
 	_, err := s.allow(ctx, has(right))
 	return err
 }
@@ -179,18 +179,18 @@ func (s *Session) Err() error {
 // Caller returns the name of the caller's token, or "" while requests need none.
 func (s *Session) Caller() string { return s.name }
 
-func (s *Session) refused(right kv.Right, what string) error {
+func (s *Session) refused(right kv.Permission, what string) error {
 	return kv.NotApplied(kv.CodeForbidden, "the token %s has no right to %s %s; its policy is %s", s.name, right, what, s.policy.Name)
 }
 
-func (s *Session) on(right kv.Right, key string) error {
+func (s *Session) on(right kv.Permission, key string) error {
 	if s.policy.Allows(key, right) {
 		return nil
 	}
 	return s.refused(right, fmt.Sprintf("the key %q", key))
 }
 
-func (s *Session) in(right kv.Right, r kv.Range) error {
+func (s *Session) in(right kv.Permission, r kv.Range) error {
 	if s.policy.AllowsRange(r, right) {
 		return nil
 	}
@@ -199,23 +199,21 @@ func (s *Session) in(right kv.Right, r kv.Range) error {
 
 // txn checks each key that t can touch, in both branches. An incr and a condition tell about the value, so they need the
 // right to read it.
-func (s *Session) txn(t *kv.Txn) error {
+func (s *Session) txn(t *kv.Txn) (err error) {
 	if s.name == "" {
 		return nil // spare open clusters the work
 	}
-	for i := range t.If {
-		if err := s.on(kv.RightRead, t.If[i].Key); err != nil {
-			return err
+	for c, op := range t.Parts {
+		if c != nil {
+			err = s.on(kv.PermissionRead, c.Key)
+		} else {
+			err = s.op(op)
+		}
+		if err != nil {
+			break
 		}
 	}
-	for _, ops := range [][]kv.Op{t.Then, t.Else} {
-		for i := range ops {
-			if err := s.op(&ops[i]); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return err
 }
 
 func (s *Session) op(o *kv.Op) error {
@@ -223,24 +221,24 @@ func (s *Session) op(o *kv.Op) error {
 	var err error
 	switch o.Kind {
 	case kv.OpRange:
-		return s.in(kv.RightRead, o.Range)
+		return s.in(kv.PermissionRead, o.Range)
 	case kv.OpDeleteRange:
-		if err = s.in(kv.RightDelete, o.Range); err == nil && reads {
-			err = s.in(kv.RightRead, o.Range)
+		if err = s.in(kv.PermissionDelete, o.Range); err == nil && reads {
+			err = s.in(kv.PermissionRead, o.Range)
 		}
 		return err
 	case kv.OpGet:
-		return s.on(kv.RightRead, o.Key)
+		return s.on(kv.PermissionRead, o.Key)
 	case kv.OpDelete:
-		err = s.on(kv.RightDelete, o.Key)
+		err = s.on(kv.PermissionDelete, o.Key)
 	case kv.OpIncr:
 		reads = true
 		fallthrough
 	default:
-		err = s.on(kv.RightWrite, o.Key)
+		err = s.on(kv.PermissionWrite, o.Key)
 	}
 	if err == nil && reads {
-		err = s.on(kv.RightRead, o.Key)
+		err = s.on(kv.PermissionRead, o.Key)
 	}
 	return err
 }
@@ -248,7 +246,7 @@ func (s *Session) op(o *kv.Op) error {
 // once gives each token idempotency keys of its own. It does so before requests need a token too. Otherwise a write that is
 // repeated after that moment would be applied twice. It would be, too, if the nodes disagreed about the name of a new token,
 // so a node that doesn't know the token catches up first.
-func (s *Session) once(ctx context.Context, o kv.Once) (kv.Once, error) {
+func (s *Session) once(ctx context.Context, o kv.Idempotency) (kv.Idempotency, error) {
 	if o.Key == "" || s.own || s.hash == kv.HashToken("") {
 		return o, nil
 	}

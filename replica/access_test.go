@@ -9,8 +9,8 @@ import (
 
 func TestTransactionsNeedEachRight(t *testing.T) {
 	s := &Session{name: "t", policy: kv.Policy{Name: "p", Rules: []kv.Rule{
-		{Prefix: "r/", Rights: []kv.Right{kv.RightRead}}, {Prefix: "w/", Rights: []kv.Right{kv.RightWrite}}, {Prefix: "d/", Rights: []kv.Right{kv.RightDelete}},
-		{Prefix: "rw/", Rights: []kv.Right{kv.RightRead, kv.RightWrite, kv.RightDelete}},
+		{Prefix: "r/", Rights: []kv.Permission{kv.PermissionRead}}, {Prefix: "w/", Rights: []kv.Permission{kv.PermissionWrite}}, {Prefix: "d/", Rights: []kv.Permission{kv.PermissionDelete}},
+		{Prefix: "rw/", Rights: []kv.Permission{kv.PermissionRead, kv.PermissionWrite, kv.PermissionDelete}},
 	}}}
 	get := kv.Op{Kind: kv.OpGet, Key: "r/k"}
 	for _, c := range []struct {

@@ -42,7 +42,7 @@ func (r *Replica) admit(ctx context.Context, c command) (release func(error), er
 	if restored, ok := fsm.RestoredBytes(c.body); ok && (full || crowded || r.room.left() < int64(min(restored, math.MaxInt64)/restoreShare)) {
 		return nil, kv.NotApplied(kv.CodeDiskFull, "a restore needs disk space for the old and the new data on every voter: free space there (sett status shows where)")
 	}
-	if len(c.txn.Then)+len(c.txn.Else) == 0 { // not a transaction
+	if !hasOps(c.txn) { // also every command that is not a transaction
 		return unclaimed, nil
 	}
 	switch worst := fsm.MaxCost(c.txn); {
@@ -56,6 +56,13 @@ func (r *Replica) admit(ctx context.Context, c command) (release func(error), er
 		}
 	}
 	return r.awaitRoom(ctx, c.txn)
+}
+
+func hasOps(t kv.Txn) bool {
+	for range t.Ops {
+		return true
+	}
+	return false
 }
 
 // unclaimed is the release function of a write that has reserved nothing.
@@ -175,7 +182,7 @@ func noRoom(c fsm.Cost) error {
 			"split it, or free space on the disk (sett status shows where)", c.DiskBytes>>20+1)
 	case c.DiskBytes >= bigDelete:
 		return kv.NotApplied(kv.CodeDiskFull, "a voter's disk is nearly full, and this delete writes about %d MiB before it frees anything: "+
-			"delete less at once (a range in pages, with atomic=0), or free space on the disk (sett status shows where)", c.DiskBytes>>20)
+			"delete less at once (a range in pages), or free space on the disk (sett status shows where)", c.DiskBytes>>20)
 	}
 	e := kv.NotApplied(kv.CodeOverloaded, "a voter's disk is nearly full, and deletes wait until the space of those before is free: "+
 		"repeat the request; if that does not help, free space on the disk (sett status shows where)")

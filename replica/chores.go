@@ -131,7 +131,7 @@ func medianOf(clocks []time.Time) (median time.Time, spread time.Duration) {
 func (r *Replica) do(ctx context.Context, cmd []byte) (fsm.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, choreTimeout)
 	defer cancel()
-	res, err := r.propose(ctx, command{body: cmd}, &kv.Work{})
+	res, err := r.propose(ctx, command{body: cmd}, &kv.Trace{})
 	if err == nil && res.Err != nil {
 		err = res.Err
 	}

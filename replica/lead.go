@@ -74,7 +74,7 @@ func (r *Replica) answer(ctx context.Context, b []byte) (a peer.Answer, err erro
 // machine is in the result, not in err.
 //
 // Invariant (honest outcome): success needs the commit of the entry and the state machine's answer.
-func (r *Replica) propose(ctx context.Context, c command, w *kv.Work) (result fsm.Result, err error) {
+func (r *Replica) propose(ctx context.Context, c command, w *kv.Trace) (result fsm.Result, err error) {
 	if err := r.checkLevel(c.body); err != nil {
 		return fsm.Result{}, err
 	}

@@ -94,25 +94,25 @@ func settle(err error, how repetition, unsure bool) error {
 	}
 	e := *kv.AsError(err)
 	switch {
-	case how == repeatable && e.Code.Decided():
+	case how == repeatable && e.Code.FromStateMachine():
 		e.Outcome = kv.OutcomeUnknown
 		return &e
 	case how == repeatable:
 		return kv.Unknown(err, "the change may have been made, but the leader's answer was lost; repeat the request, which is safe")
-	case e.Code.Decided():
+	case e.Code.FromStateMachine():
 		return err
 	}
 	return kv.Unknown(err,
-		"the write may have been applied, but the leader's answer was lost; repeat it with the same Idempotency-Key to get its result")
+		"the write may have been applied, but the leader's response was lost; retry it with the same idempotency key to get its result")
 }
 
 func (r *Replica) errNoLeader() *kv.Error {
 	if r.leadership.ClusterID() == "" {
-		e := notReady("this node belongs to no cluster yet; see /readyz?verbose")
+		e := notReady("this node belongs to no cluster yet; its readiness checks say what it waits for")
 		e.Outcome = kv.OutcomeNotApplied
 		return e
 	}
-	e := kv.NotApplied(kv.CodeNoLeader, "no leader is known or reachable; if this lasts, look at /readyz of the nodes: a majority of voters must be up and in touch")
+	e := kv.NotApplied(kv.CodeNoLeader, "no leader is known or reachable; if this lasts, check the readiness of the nodes: a majority of the voters must be up and connected")
 	e.RetryAfter = time.Second
 	return e
 }

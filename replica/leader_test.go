@@ -187,12 +187,12 @@ func TestLaterRejectionKeepsOutcomeUnknown(t *testing.T) {
 		outcome kv.Outcome
 		hint    string
 	}{
-		{keyed, kv.NotApplied(kv.CodeNoLeader, "x"), kv.CodeOutcomeUnknown, kv.OutcomeUnknown, "same Idempotency-Key"},
-		{keyed, kv.NotApplied(kv.CodeNotReady, "x"), kv.CodeOutcomeUnknown, kv.OutcomeUnknown, "same Idempotency-Key"},
-		{keyed, kv.NotApplied(kv.CodeOverloaded, "x"), kv.CodeOutcomeUnknown, kv.OutcomeUnknown, "same Idempotency-Key"},
-		{keyed, kv.NotApplied(kv.CodeDiskFull, "x"), kv.CodeOutcomeUnknown, kv.OutcomeUnknown, "same Idempotency-Key"},
-		{keyed, kv.NotApplied(kv.CodeTimeout, "x"), kv.CodeOutcomeUnknown, kv.OutcomeUnknown, "same Idempotency-Key"},
-		{keyed, kv.Unknown(nil, "x"), kv.CodeOutcomeUnknown, kv.OutcomeUnknown, "same Idempotency-Key"},
+		{keyed, kv.NotApplied(kv.CodeNoLeader, "x"), kv.CodeOutcomeUnknown, kv.OutcomeUnknown, "same idempotency key"},
+		{keyed, kv.NotApplied(kv.CodeNotReady, "x"), kv.CodeOutcomeUnknown, kv.OutcomeUnknown, "same idempotency key"},
+		{keyed, kv.NotApplied(kv.CodeOverloaded, "x"), kv.CodeOutcomeUnknown, kv.OutcomeUnknown, "same idempotency key"},
+		{keyed, kv.NotApplied(kv.CodeDiskFull, "x"), kv.CodeOutcomeUnknown, kv.OutcomeUnknown, "same idempotency key"},
+		{keyed, kv.NotApplied(kv.CodeTimeout, "x"), kv.CodeOutcomeUnknown, kv.OutcomeUnknown, "same idempotency key"},
+		{keyed, kv.Unknown(nil, "x"), kv.CodeOutcomeUnknown, kv.OutcomeUnknown, "same idempotency key"},
 		{patient, kv.NotApplied(kv.CodeOverloaded, "x"), kv.CodeOutcomeUnknown, kv.OutcomeUnknown, ""},
 		{keyed, kv.NotApplied(kv.CodeConflict, "x"), kv.CodeConflict, kv.OutcomeNotApplied, ""},
 		{keyed, kv.NotApplied(kv.CodePreconditionFailed, "x"), kv.CodePreconditionFailed, kv.OutcomeNotApplied, ""},
@@ -239,7 +239,7 @@ func TestHowRequestsAreRepeated(t *testing.T) {
 			t.Errorf("%+v: %d, want %d", c.change, got, c.want)
 		}
 	}
-	key := kv.Once{Key: "k"}
+	key := kv.Idempotency{Key: "k"}
 	for _, c := range []struct {
 		txn  kv.Txn
 		want repetition

@@ -37,7 +37,7 @@ type changed struct {
 
 // AddMember adds a server. If the server is already a member with the same id and addresses, nothing changes
 // and added is false.
-func (s *Session) AddMember(ctx context.Context, spec kv.MemberSpec, w *kv.Work) (m kv.Member, added bool, err error) {
+func (s *Session) AddMember(ctx context.Context, spec kv.MemberSpec, w *kv.Trace) (m kv.Member, added bool, err error) {
 	res, err := s.member(ctx, change{Add: &spec}, w)
 	return res.Member, res.Added, err
 }
@@ -45,34 +45,34 @@ func (s *Session) AddMember(ctx context.Context, spec kv.MemberSpec, w *kv.Work)
 // RemoveMember removes a server. force skips the check that the remaining live voters are a quorum.
 // RemoveMember succeeds if the server was removed before, and fails with kv.ErrNotFound if it never was a
 // member.
-func (s *Session) RemoveMember(ctx context.Context, id string, force bool, w *kv.Work) error {
+func (s *Session) RemoveMember(ctx context.Context, id string, force bool, w *kv.Trace) error {
 	_, err := s.member(ctx, change{Remove: id, Force: force}, w)
 	return err
 }
 
 // Promote gives a nonvoter a vote.
-func (s *Session) Promote(ctx context.Context, id string, w *kv.Work) (kv.Member, error) {
+func (s *Session) Promote(ctx context.Context, id string, w *kv.Trace) (kv.Member, error) {
 	res, err := s.member(ctx, change{Promote: id}, w)
 	return res.Member, err
 }
 
 // Demote makes a voter a nonvoter. force skips the check that the remaining live voters are a quorum.
-func (s *Session) Demote(ctx context.Context, id string, force bool, w *kv.Work) (kv.Member, error) {
+func (s *Session) Demote(ctx context.Context, id string, force bool, w *kv.Trace) (kv.Member, error) {
 	res, err := s.member(ctx, change{Demote: id, Force: force}, w)
 	return res.Member, err
 }
 
 // Transfer transfers leadership to a member, or to any voter if to is "". It returns the id of the new leader
 // once that leads.
-func (s *Session) Transfer(ctx context.Context, to string, w *kv.Work) (leader string, err error) {
+func (s *Session) Transfer(ctx context.Context, to string, w *kv.Trace) (leader string, err error) {
 	res, err := s.member(ctx, change{Transfer: &to}, w)
 	return res.Leader, err
 }
 
 // member sends a membership change to the leader, or makes it if this node leads.
-func (s *Session) member(ctx context.Context, c change, w *kv.Work) (res changed, err error) {
+func (s *Session) member(ctx context.Context, c change, w *kv.Trace) (res changed, err error) {
 	r := s.r
-	err = s.onLeader(ctx, has(kv.RightMembers), c.repetition(), func(ctx context.Context, leader kv.LeaderInfo, permit fsm.Permit) (err error) {
+	err = s.onLeader(ctx, has(kv.PermissionMembers), c.repetition(), func(ctx context.Context, leader kv.LeaderInfo, permit fsm.Permit) (err error) {
 		w.By = leader.ID
 		if r.leads(leader) {
 			res, err = r.changeMembers(ctx, permit, c)

@@ -14,8 +14,8 @@ import (
 
 // Get reads a key. It returns the revision of the answer, which is also valid with kv.ErrNotFound. admit is called before
 // the value is read.
-func (s *Session) Get(ctx context.Context, key string, o kv.ReadOptions, admit kv.Admit, w *kv.Work) (kv.Item, kv.Revision, error) {
-	if err := s.prepare(ctx, func(s *Session) error { return s.on(kv.RightRead, key) }, o, w); err != nil {
+func (s *Session) Get(ctx context.Context, key string, o kv.ReadOptions, admit kv.Admit, w *kv.Trace) (kv.Item, kv.Revision, error) {
+	if err := s.prepare(ctx, func(s *Session) error { return s.on(kv.PermissionRead, key) }, o, w); err != nil {
 		return kv.Item{}, 0, err
 	}
 	start := time.Now()
@@ -25,8 +25,8 @@ func (s *Session) Get(ctx context.Context, key string, o kv.ReadOptions, admit k
 }
 
 // Scan reads a range at one revision. ctx bounds only the start of the scan. The caller must close the scanner.
-func (s *Session) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.Work) (kv.Scanner, error) {
-	allowed := func(s *Session) error { return s.in(kv.RightRead, q.Range) }
+func (s *Session) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.Trace) (kv.Scanner, error) {
+	allowed := func(s *Session) error { return s.in(kv.PermissionRead, q.Range) }
 	if err := s.prepare(ctx, allowed, o, w); err != nil {
 		return nil, err
 	}
@@ -39,10 +39,10 @@ func (s *Session) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.W
 }
 
 // Backup reads a backup of the data from this node. ctx bounds only the start. The caller must close the backup.
-func (s *Session) Backup(ctx context.Context, q kv.BackupQuery, w *kv.Work) (kv.Backup, error) {
+func (s *Session) Backup(ctx context.Context, q kv.BackupQuery, w *kv.Trace) (kv.Backup, error) {
 	o := q.ReadOptions
 	o.Revision = max(o.Revision, q.Since) // both must be applied here
-	if err := s.prepare(ctx, has(kv.RightSnapshots), o, w); err != nil {
+	if err := s.prepare(ctx, has(kv.PermissionSnapshots), o, w); err != nil {
 		return nil, err
 	}
 	b, err := s.r.fsm.Backup(q, s.r.cfg.ID)
@@ -52,11 +52,11 @@ func (s *Session) Backup(ctx context.Context, q kv.BackupQuery, w *kv.Work) (kv.
 	if b, ok := b.(interface{ Admit(*budget.Hold) }); ok {
 		b.Admit(budget.From(ctx))
 	}
-	return &guardedBackup{b, guard{session: s, allowed: has(kv.RightSnapshots)}}, nil
+	return &guardedBackup{b, guard{session: s, allowed: has(kv.PermissionSnapshots)}}, nil
 }
 
 // View evaluates the read-only transaction t at one revision. admit is called before each item is read.
-func (s *Session) View(ctx context.Context, t kv.Txn, o kv.ReadOptions, admit kv.Admit, w *kv.Work) (kv.TxnResult, error) {
+func (s *Session) View(ctx context.Context, t kv.Txn, o kv.ReadOptions, admit kv.Admit, w *kv.Trace) (kv.TxnResult, error) {
 	if err := s.prepare(ctx, func(s *Session) error { return s.txn(&t) }, o, w); err != nil {
 		return kv.TxnResult{}, err
 	}
@@ -67,16 +67,16 @@ func (s *Session) View(ctx context.Context, t kv.Txn, o kv.ReadOptions, admit kv
 }
 
 // Pins returns the pins that hold history, in the order of their creation.
-func (s *Session) Pins(ctx context.Context, o kv.ReadOptions, w *kv.Work) ([]kv.Pin, error) {
-	if err := s.prepare(ctx, has(kv.RightMembers), o, w); err != nil {
+func (s *Session) Pins(ctx context.Context, o kv.ReadOptions, w *kv.Trace) ([]kv.Pin, error) {
+	if err := s.prepare(ctx, has(kv.PermissionMembers), o, w); err != nil {
 		return nil, err
 	}
 	return s.r.fsm.Pins(), nil
 }
 
 // Usage returns what directories hold. next and rev are those of fsm.FSM.Usage.
-func (s *Session) Usage(ctx context.Context, q kv.UsageQuery, w *kv.Work) (list []kv.Usage, next string, rev kv.Revision, err error) {
-	allowed := func(s *Session) error { return s.in(kv.RightRead, kv.PrefixRange(q.Directory)) }
+func (s *Session) Usage(ctx context.Context, q kv.UsageQuery, w *kv.Trace) (list []kv.Usage, next string, rev kv.Revision, err error) {
+	allowed := func(s *Session) error { return s.in(kv.PermissionRead, kv.PrefixRange(q.Directory)) }
 	if err := s.prepare(ctx, allowed, q.ReadOptions, w); err != nil {
 		return nil, "", 0, err
 	}
@@ -84,16 +84,16 @@ func (s *Session) Usage(ctx context.Context, q kv.UsageQuery, w *kv.Work) (list 
 }
 
 // Quotas returns all quotas in the order of the directories.
-func (s *Session) Quotas(ctx context.Context, w *kv.Work) ([]kv.DirectoryQuota, error) {
-	if err := s.prepare(ctx, has(kv.RightMembers), kv.ReadOptions{}, w); err != nil {
+func (s *Session) Quotas(ctx context.Context, w *kv.Trace) ([]kv.DirectoryQuota, error) {
+	if err := s.prepare(ctx, has(kv.PermissionMembers), kv.ReadOptions{}, w); err != nil {
 		return nil, err
 	}
 	return s.r.fsm.Quotas(), nil
 }
 
 // Access returns all policies and tokens, without the tokens' hashes.
-func (s *Session) Access(ctx context.Context, w *kv.Work) (policies []kv.Policy, tokens []kv.Token, err error) {
-	if err := s.prepare(ctx, has(kv.RightAuth), kv.ReadOptions{}, w); err != nil {
+func (s *Session) Access(ctx context.Context, w *kv.Trace) (policies []kv.Policy, tokens []kv.Token, err error) {
+	if err := s.prepare(ctx, has(kv.PermissionAuth), kv.ReadOptions{}, w); err != nil {
 		return nil, nil, err
 	}
 	a := s.r.fsm.Access()
@@ -106,7 +106,7 @@ func (s *Session) Access(ctx context.Context, w *kv.Work) (policies []kv.Policy,
 
 // prepare waits until this node may serve a read with the options o to the caller. allowed decides again after the wait if
 // tokens or policies have changed or the token has expired, so that the answer is never newer than the rules that allowed it.
-func (s *Session) prepare(ctx context.Context, allowed func(*Session) error, o kv.ReadOptions, w *kv.Work) error {
+func (s *Session) prepare(ctx context.Context, allowed func(*Session) error, o kv.ReadOptions, w *kv.Trace) error {
 	now, err := s.allow(ctx, allowed)
 	if err == nil {
 		err = s.r.prepare(ctx, o, w)
@@ -118,7 +118,7 @@ func (s *Session) prepare(ctx context.Context, allowed func(*Session) error, o k
 }
 
 // prepare waits until this node may serve a read with the options o.
-func (r *Replica) prepare(ctx context.Context, o kv.ReadOptions, w *kv.Work) error {
+func (r *Replica) prepare(ctx context.Context, o kv.ReadOptions, w *kv.Trace) error {
 	start := time.Now()
 	defer func() { w.Queue = time.Since(start) }()
 	return r.whileServing(ctx, func(ctx context.Context) error {
@@ -135,7 +135,7 @@ func (r *Replica) prepare(ctx context.Context, o kv.ReadOptions, w *kv.Work) err
 			return err
 		}
 		if o.MinRevision > r.Revision() && r.fsm.WaitRevision(ctx, o.MinRevision) != nil {
-			return &kv.Error{Code: kv.CodeTimeout, Msg: "min_revision was not reached in time; check that it is a revision of this cluster", Err: ctx.Err()}
+			return &kv.Error{Code: kv.CodeTimeout, Msg: "the minimum revision was not reached in time; check that it is a revision of this cluster", Err: ctx.Err()}
 		}
 		// The cluster may have reached a revision that this node has not applied yet.
 		if o.Revision > r.Revision() && o.Consistency == kv.Stale {
@@ -211,7 +211,7 @@ func (r *Replica) readIndex(ctx context.Context) (index uint64, asked time.Time,
 
 // followRecent waits until this node has applied every entry that the leader knew to be committed. A quorum has
 // confirmed that leader within the last second.
-func (r *Replica) followRecent(ctx context.Context, w *kv.Work) error {
+func (r *Replica) followRecent(ctx context.Context, w *kv.Trace) error {
 	var index uint64
 	err := r.onLeader(ctx, harmless, func(ctx context.Context, leader kv.LeaderInfo) (err error) {
 		w.By = leader.ID
@@ -323,7 +323,7 @@ func (r *Replica) checkAge(ctx context.Context, most time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	if err := r.catchUp(ctx); err != nil || time.Since(*r.caughtUp.Load()) > most {
-		e := notReady("this node may lag by more than max_staleness; ask another node")
+		e := notReady("this node may lag by more than the maximum staleness; retry on another node")
 		e.Err = err
 		return e
 	}
@@ -394,7 +394,7 @@ func (r *Replica) Settings() kv.ClusterSettings {
 
 // Snapshot takes a Raft snapshot on this node and returns the log index of its last entry.
 func (s *Session) Snapshot(ctx context.Context) (index uint64, err error) {
-	if err := s.May(ctx, kv.RightMembers); err != nil {
+	if err := s.May(ctx, kv.PermissionMembers); err != nil {
 		return 0, err
 	}
 	return s.r.consensus.Snapshot(ctx)

@@ -26,7 +26,7 @@ const (
 
 // Restore replaces all data of the cluster by the content of b. The old data is served until the restore is complete, and
 // stays if it fails. ctx bounds the restore.
-func (s *Session) Restore(ctx context.Context, b kv.BackupFiles, w *kv.Work) (kv.Restored, error) {
+func (s *Session) Restore(ctx context.Context, b kv.BackupFiles, w *kv.Trace) (kv.Restored, error) {
 	id := rand.Uint64()
 	if err := s.restoreBegin(ctx, fsm.EncodeRestoreBegin(id, b.Header().Bytes), w); err != nil {
 		return kv.Restored{}, unchanged(err)
@@ -35,7 +35,7 @@ func (s *Session) Restore(ctx context.Context, b kv.BackupFiles, w *kv.Work) (kv
 	var kept sync.WaitGroup
 	kept.Go(func() {
 		for sleep.For(keeping, fsm.RestoreIdle/4) {
-			_, _ = s.restoreStep(keeping, fsm.EncodeRestoreKeep(id), &kv.Work{}) // a later command reports that the restore has ended
+			_, _ = s.restoreStep(keeping, fsm.EncodeRestoreKeep(id), &kv.Trace{}) // a later command reports that the restore has ended
 		}
 	})
 	defer kept.Wait()
@@ -70,7 +70,7 @@ func (s *Session) restoreRevision(ctx context.Context, id uint64, h kv.BackupHea
 	if h.ClusterID == s.r.ClusterID() {
 		return h.Revision, nil
 	}
-	res, err := s.restoreStep(ctx, fsm.EncodeRestoreKeep(id), &kv.Work{}) // this node's own revision may be behind
+	res, err := s.restoreStep(ctx, fsm.EncodeRestoreKeep(id), &kv.Trace{}) // this node's own revision may be behind
 	return foreignRevision(h, res.Txn.Revision, time.Now()), err
 }
 
@@ -91,7 +91,7 @@ func foreignRevision(h kv.BackupHeader, current kv.Revision, now time.Time) kv.R
 
 // restoreBegin executes the first command of a restore. If another restore is in progress, it waits a little, because
 // the node of that one may have died.
-func (s *Session) restoreBegin(ctx context.Context, cmd []byte, w *kv.Work) error {
+func (s *Session) restoreBegin(ctx context.Context, cmd []byte, w *kv.Trace) error {
 	for end := time.Now().Add(fsm.RestoreIdle + time.Second); ; {
 		_, err := s.restoreStep(ctx, cmd, w)
 		if !errors.Is(err, kv.ErrConflict) || time.Now().After(end) || !sleep.For(ctx, time.Second) {
@@ -117,7 +117,7 @@ func (s *Session) restoreEntries(ctx context.Context, id uint64, b kv.Backup) (l
 			return err
 		}
 		go func(cmd []byte) {
-			_, err := s.restoreStep(ctx, cmd, &kv.Work{})
+			_, err := s.restoreStep(ctx, cmd, &kv.Trace{})
 			sent <- err
 		}(load.Command())
 		loads++
@@ -142,10 +142,10 @@ func (s *Session) restoreEntries(ctx context.Context, id uint64, b kv.Backup) (l
 }
 
 // restoreStep executes one command of a restore. The state machine recognises a repeated one by its id and number.
-func (s *Session) restoreStep(ctx context.Context, cmd []byte, w *kv.Work) (fsm.Result, error) {
+func (s *Session) restoreStep(ctx context.Context, cmd []byte, w *kv.Trace) (fsm.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, restoreStep)
 	defer cancel()
-	return s.command(ctx, has(kv.RightSnapshots), command{body: cmd}, patient, w)
+	return s.command(ctx, has(kv.PermissionSnapshots), command{body: cmd}, patient, w)
 }
 
 // restoreAbort ends a restore without an effect. If the restore is complete already, it returns its result.
@@ -153,7 +153,7 @@ func (s *Session) restoreAbort(id uint64) (fsm.Result, error) {
 	ctx, cancel := context.WithTimeout(s.r.life, choreTimeout)
 	defer cancel()
 	own := s.r.Own() // the caller may have lost the right by now
-	return own.restoreStep(ctx, fsm.EncodeRestoreAbort(id), &kv.Work{})
+	return own.restoreStep(ctx, fsm.EncodeRestoreAbort(id), &kv.Trace{})
 }
 
 // unchanged returns the error of a restore that failed before its last command, and so changed nothing. It returns an

@@ -66,7 +66,7 @@ func TestDeletesWithoutRoomSayWhatToDo(t *testing.T) {
 	for bytes, want := range map[int64]struct {
 		code   kv.Code
 		advice string
-	}{100: {kv.CodeOverloaded, "free space"}, 100 << 20: {kv.CodeDiskFull, "atomic=0"}} {
+	}{100: {kv.CodeOverloaded, "free space"}, 100 << 20: {kv.CodeDiskFull, "in pages"}} {
 		if e := kv.AsError(noRoom(fsm.Cost{DiskBytes: bytes})); e.Code != want.code || e.Outcome != kv.OutcomeNotApplied || !strings.Contains(e.Msg, want.advice) {
 			t.Errorf("%d bytes: %+v", bytes, e)
 		}

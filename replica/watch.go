@@ -26,9 +26,9 @@ const (
 func (s *Session) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
 	r := s.r
 	allowed := func(s *Session) error {
-		err := s.in(kv.RightWatch, w.Range)
+		err := s.in(kv.PermissionWatch, w.Range)
 		if err == nil && w.Previous {
-			err = s.in(kv.RightRead, w.Range)
+			err = s.in(kv.PermissionRead, w.Range)
 		}
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 
 // Txn executes the transaction t and returns the state machine's result. If the result contains a Revision
 // beside an error, the decision was made at that revision.
-func (s *Session) Txn(ctx context.Context, t kv.Txn, w *kv.Work) (kv.TxnResult, error) {
+func (s *Session) Txn(ctx context.Context, t kv.Txn, w *kv.Trace) (kv.TxnResult, error) {
 	born := s.r.born()
 	var err error
 	if t.Once, err = s.once(ctx, t.Once); err != nil {
@@ -34,30 +34,30 @@ func (s *Session) Txn(ctx context.Context, t kv.Txn, w *kv.Work) (kv.TxnResult, 
 }
 
 // Compact discards the history before rev, except the part that pins hold.
-func (s *Session) Compact(ctx context.Context, rev kv.Revision, w *kv.Work) (kv.Compaction, error) {
-	res, err := s.command(ctx, has(kv.RightMembers), command{body: fsm.EncodeCompact(rev)}, repeatable, w)
+func (s *Session) Compact(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv.Compaction, error) {
+	res, err := s.command(ctx, has(kv.PermissionMembers), command{body: fsm.EncodeCompact(rev)}, repeatable, w)
 	return res.Compaction, err
 }
 
 // SetSettings changes the cluster settings that c names. It returns all settings.
-func (s *Session) SetSettings(ctx context.Context, c kv.SettingsChange, w *kv.Work) (kv.ClusterSettings, error) {
+func (s *Session) SetSettings(ctx context.Context, c kv.SettingsChange, w *kv.Trace) (kv.ClusterSettings, error) {
 	res, err := s.change(ctx, fsm.EncodeSettings(c), w)
 	return res.Settings, err
 }
 
 // SetQuota replaces the quota of a directory.
-func (s *Session) SetQuota(ctx context.Context, q kv.DirectoryQuota, w *kv.Work) error {
+func (s *Session) SetQuota(ctx context.Context, q kv.DirectoryQuota, w *kv.Trace) error {
 	_, err := s.change(ctx, fsm.EncodeQuota(q), w)
 	return err
 }
 
 // ChangeAccess changes policies and tokens. It is repeated only under an idempotency key, because a repeat could undo a
 // revocation. replayed has the same meaning as for Pin.
-func (s *Session) ChangeAccess(ctx context.Context, c kv.AccessChange, once kv.Once, w *kv.Work) (replayed bool, err error) {
+func (s *Session) ChangeAccess(ctx context.Context, c kv.AccessChange, once kv.Idempotency, w *kv.Trace) (replayed bool, err error) {
 	if err := c.Check(); err != nil {
 		return false, err
 	}
-	res, err := s.onceCommand(ctx, kv.RightAuth, fsm.EncodeAccess(c), once, w)
+	res, err := s.onceCommand(ctx, kv.PermissionAuth, fsm.EncodeAccess(c), once, w)
 	if err == nil {
 		s.r.showChange(ctx)
 	}
@@ -65,8 +65,8 @@ func (s *Session) ChangeAccess(ctx context.Context, c kv.AccessChange, once kv.O
 }
 
 // change executes a command that changes the small state, and may be repeated.
-func (s *Session) change(ctx context.Context, cmd []byte, w *kv.Work) (fsm.Result, error) {
-	res, err := s.command(ctx, has(kv.RightMembers), command{body: cmd}, repeatable, w)
+func (s *Session) change(ctx context.Context, cmd []byte, w *kv.Trace) (fsm.Result, error) {
+	res, err := s.command(ctx, has(kv.PermissionMembers), command{body: cmd}, repeatable, w)
 	if err == nil {
 		s.r.showChange(ctx)
 	}
@@ -75,18 +75,18 @@ func (s *Session) change(ctx context.Context, cmd []byte, w *kv.Work) (fsm.Resul
 
 // Pin keeps the history from rev on for ttl. replayed says that the answer is the stored answer of an earlier
 // request with the same idempotency key. It is also valid with an error.
-func (s *Session) Pin(ctx context.Context, rev kv.Revision, ttl time.Duration, once kv.Once, w *kv.Work) (p kv.Pin, replayed bool, err error) {
-	res, err := s.onceCommand(ctx, kv.RightMembers, fsm.EncodePin(rev, ttl), once, w)
+func (s *Session) Pin(ctx context.Context, rev kv.Revision, ttl time.Duration, once kv.Idempotency, w *kv.Trace) (p kv.Pin, replayed bool, err error) {
+	res, err := s.onceCommand(ctx, kv.PermissionMembers, fsm.EncodePin(rev, ttl), once, w)
 	return res.Pin, res.Txn.Replayed, err
 }
 
 // Unpin removes a pin. replayed has the same meaning as for Pin.
-func (s *Session) Unpin(ctx context.Context, id string, once kv.Once, w *kv.Work) (replayed bool, err error) {
-	res, err := s.onceCommand(ctx, kv.RightMembers, fsm.EncodeUnpin(id), once, w)
+func (s *Session) Unpin(ctx context.Context, id string, once kv.Idempotency, w *kv.Trace) (replayed bool, err error) {
+	res, err := s.onceCommand(ctx, kv.PermissionMembers, fsm.EncodeUnpin(id), once, w)
 	return res.Txn.Replayed, err
 }
 
-func (s *Session) onceCommand(ctx context.Context, right kv.Right, cmd []byte, once kv.Once, w *kv.Work) (fsm.Result, error) {
+func (s *Session) onceCommand(ctx context.Context, right kv.Permission, cmd []byte, once kv.Idempotency, w *kv.Trace) (fsm.Result, error) {
 	if once.Key != "" {
 		born := s.r.born()
 		named, err := s.once(ctx, once)
@@ -107,7 +107,7 @@ func txnRepetition(t *kv.Txn) repetition {
 	return how
 }
 
-func repetitionOf(o kv.Once) repetition {
+func repetitionOf(o kv.Idempotency) repetition {
 	if o.Key == "" {
 		return unrepeatable
 	}
@@ -125,11 +125,9 @@ func (r *Replica) born() uint64 {
 
 // readsValues reports whether the answer to t may be big.
 func readsValues(t *kv.Txn) bool {
-	for _, ops := range [][]kv.Op{t.Then, t.Else} {
-		for i := range ops {
-			if ops[i].Previous || ops[i].Kind == kv.OpGet || ops[i].Kind == kv.OpRange {
-				return true
-			}
+	for op := range t.Ops {
+		if op.Previous || op.Kind == kv.OpGet || op.Kind == kv.OpRange {
+			return true
 		}
 	}
 	return false
@@ -161,7 +159,7 @@ func (c *command) take() (attempt command, err error) {
 
 // command lets the leader propose c if allowed accepts the caller, and returns the state machine's result. An error in
 // the result is also returned as err.
-func (s *Session) command(ctx context.Context, allowed func(*Session) error, c command, how repetition, w *kv.Work) (res fsm.Result, err error) {
+func (s *Session) command(ctx context.Context, allowed func(*Session) error, c command, how repetition, w *kv.Trace) (res fsm.Result, err error) {
 	err = s.onLeader(ctx, allowed, how, func(ctx context.Context, leader kv.LeaderInfo, permit fsm.Permit) (err error) {
 		w.By, c.permit = leader.ID, &permit
 		attempt, err := c.take()
@@ -182,7 +180,7 @@ func (s *Session) command(ctx context.Context, allowed func(*Session) error, c c
 }
 
 // forward sends c to the leader.
-func (r *Replica) forward(ctx context.Context, leader kv.LeaderInfo, c command, w *kv.Work) (fsm.Result, error) {
+func (r *Replica) forward(ctx context.Context, leader kv.LeaderInfo, c command, w *kv.Trace) (fsm.Result, error) {
 	start := time.Now()
 	a, err := r.ask(ctx, leader, request{kind: askCommand, permit: *c.permit, body: c.body, big: c.big})
 	a.Work.By, a.Work.Forward = w.By, max(0, time.Since(start)-a.Work.Queue-a.Work.Replicate-a.Work.Apply)

@@ -11,24 +11,24 @@ import (
 
 // Policy is the JSON form of a kv.Policy.
 type Policy struct {
-	Name     string     `json:"name,omitzero"` // in answers; a request has it in its path
-	Prefixes []Rule     `json:"prefixes"`
-	Cluster  []kv.Right `json:"cluster"`
+	Name     string          `json:"name,omitzero"` // in answers; a request has it in its path
+	Prefixes []Rule          `json:"prefixes"`
+	Cluster  []kv.Permission `json:"cluster"`
 }
 
 // Rule is the JSON form of a kv.Rule.
 type Rule struct {
-	Prefix       text       `json:"prefix,omitzero"`
-	PrefixBase64 blob       `json:"prefix_base64,omitzero"`
-	Rights       []kv.Right `json:"rights"`
+	Prefix       text            `json:"prefix,omitzero"`
+	PrefixBase64 blob            `json:"prefix_base64,omitzero"`
+	Rights       []kv.Permission `json:"rights"`
 }
 
 // NewPolicy returns the JSON form of p.
 func NewPolicy(p kv.Policy) Policy {
-	f := Policy{Name: p.Name, Prefixes: make([]Rule, len(p.Rules)), Cluster: append([]kv.Right{}, p.Cluster...)}
+	f := Policy{Name: p.Name, Prefixes: make([]Rule, len(p.Rules)), Cluster: append([]kv.Permission{}, p.Cluster...)}
 	for i, r := range p.Rules {
 		f.Prefixes[i].Prefix, f.Prefixes[i].PrefixBase64 = split(r.Prefix)
-		f.Prefixes[i].Rights = append([]kv.Right{}, r.Rights...)
+		f.Prefixes[i].Rights = append([]kv.Permission{}, r.Rights...)
 	}
 	return f
 }

@@ -52,25 +52,13 @@ func ParseSettings(body []byte) (c kv.SettingsChange, err error) {
 	}
 	if f.HistoryRetention != nil {
 		d, err := time.ParseDuration(*f.HistoryRetention)
-		if err != nil || d < 0 || d > kv.HistoryRetentionBound {
-			return kv.SettingsChange{}, badBody(`has a bad value: history_retention %s is not a duration such as "1h" or "30m", up to %s`,
-				Quote(*f.HistoryRetention), kv.FormatDuration(kv.HistoryRetentionBound))
+		if err != nil {
+			return kv.SettingsChange{}, badBody(`has a bad value: history_retention %s is not a duration such as "1h" or "30m"`, Quote(*f.HistoryRetention))
 		}
 		c.HistoryRetention = &d
 	}
-	for _, b := range []struct {
-		name      string
-		n         *uint64
-		low, high uint64
-	}{
-		{"history_retention_bytes", c.HistoryRetentionBytes, 0, kv.HistoryBytesBound},
-		{"max_key_bytes", c.MaxKeyBytes, kv.MaxKeyBytesFloor, kv.MaxKeyBytesBound},
-		{"max_value_bytes", c.MaxValueBytes, kv.MaxValueBytesFloor, kv.MaxValueBytesBound},
-		{"max_request_bytes", c.MaxRequestBytes, kv.MaxRequestBytesFloor, kv.MaxRequestBytesBound},
-	} {
-		if b.n != nil && (*b.n < b.low || *b.n > b.high) {
-			return kv.SettingsChange{}, badBody("has a bad value: %s is %d to %d", b.name, b.low, b.high)
-		}
+	if err := c.Check(); err != nil {
+		return kv.SettingsChange{}, badBody("has a bad value: %s", kv.AsError(err).Msg)
 	}
 	return c, nil
 }

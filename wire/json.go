@@ -63,6 +63,14 @@ func badBody(format string, args ...any) *kv.Error {
 	return kv.Errorf(kv.CodeInvalidArgument, "the JSON body "+format, args...)
 }
 
+// needsPlace strips the code from an invalid-argument error of a check, so that explain adds the place in the body.
+func needsPlace(err error) error {
+	if errors.Is(err, kv.ErrInvalidArgument) {
+		return errors.New(kv.AsError(err).Msg)
+	}
+	return err
+}
+
 // explain converts an error of the JSON library to an error for the client.
 func explain(err error) error {
 	var known *kv.Error

@@ -16,9 +16,9 @@ import (
 // NDJSON is the media type of bodies with one JSON value on each line.
 const NDJSON = "application/x-ndjson"
 
-// Mark is a line of an export or a range stream that is not an item: the first line of an export, the last
+// StreamMarker is a line of an export or a range stream that is not an item: the first line of an export, the last
 // line, or the error that ended the stream early.
-type Mark struct {
+type StreamMarker struct {
 	Begin bool `json:"begin,omitzero"`
 	End   bool `json:"end,omitzero"`
 	// Count is the number of items before the last line.
@@ -31,15 +31,15 @@ type Mark struct {
 }
 
 // BeginExport returns the first line of an export of the keys with a prefix.
-func BeginExport(rev kv.Revision, prefix string) Mark {
-	m := Mark{Begin: true, Revision: rev}
+func BeginExport(rev kv.Revision, prefix string) StreamMarker {
+	m := StreamMarker{Begin: true, Revision: rev}
 	m.Prefix, m.PrefixBase64 = split(prefix)
 	return m
 }
 
 // EndExport returns the last line of an export or a stream.
-func EndExport(rev kv.Revision, count uint64) Mark {
-	return Mark{End: true, Count: &count, Revision: rev}
+func EndExport(rev kv.Revision, count uint64) StreamMarker {
+	return StreamMarker{End: true, Count: &count, Revision: rev}
 }
 
 // AppendPut appends the line of a bulk load that puts an item. It uses only Key, Value, ContentType and
@@ -66,17 +66,20 @@ type LineParser struct {
 //   - A put: the JSON form of an item. Only the key and the value are required. A ttl may replace expires_at.
 //     Revisions and version are ignored, so that an export can be loaded.
 //   - A delete: {"delete": KEY} or {"delete_base64": KEY}.
-//   - A Mark, which may contain unknown fields. op.Kind is 0 then.
-func (p *LineParser) Parse(line []byte) (op kv.Op, m Mark, err error) {
+//   - A StreamMarker, which may contain unknown fields. op.Kind is 0 then.
+func (p *LineParser) Parse(line []byte) (op kv.Op, m StreamMarker, err error) {
 	f := &p.form
 	*f = lineForm{}
 	if err := Parse(line, f); err != nil {
 		return op, m, err
 	}
 	if f.Begin || f.End || f.Error != nil {
-		return op, f.Mark, nil
+		return op, f.StreamMarker, nil
 	}
-	if op, err = f.op(&p.Limits); err != nil {
+	if op, err = f.op(); err == nil {
+		err = needsPlace(p.Limits.CheckOp(&op))
+	}
+	if err != nil {
 		err = explain(&json.SemanticError{Err: err})
 	}
 	return op, m, err
@@ -87,11 +90,11 @@ type lineForm struct {
 	TTL          TTL  `json:"ttl"`
 	Delete       text `json:"delete"`
 	DeleteBase64 blob `json:"delete_base64"`
-	Mark
+	StreamMarker
 	Unknown jsontext.Value `json:",embed"`
 }
 
-func (f *lineForm) op(limits *kv.ClusterSettings) (op kv.Op, err error) {
+func (f *lineForm) op() (op kv.Op, err error) {
 	switch {
 	case f.Unknown != nil:
 		dec := jsontext.NewDecoder(bytes.NewReader(f.Unknown))
@@ -107,7 +110,7 @@ func (f *lineForm) op(limits *kv.ClusterSettings) (op kv.Op, err error) {
 			return op, errors.New(`a line with "delete" has nothing else`)
 		}
 		op.Kind = kv.OpDelete
-		op.Key, err = key.key(limits)
+		op.Key, err = key.key()
 		return op, err
 	}
 	op = kv.Op{Kind: kv.OpPut, ContentType: f.ContentType, TTL: time.Duration(f.TTL)}
@@ -121,8 +124,6 @@ func (f *lineForm) op(limits *kv.ClusterSettings) (op kv.Op, err error) {
 			op.ExpiresAt = op.ExpiresAt.Add(time.Millisecond)
 		}
 	}
-	if err = kv.CheckContentType(op.ContentType); err == nil {
-		op.Key, op.Value, err = f.pair(limits)
-	}
+	op.Key, op.Value, err = f.pair()
 	return op, err
 }

@@ -84,14 +84,12 @@ const partBytes = 512
 func ParseTxn(body []byte, limits kv.ClusterSettings, grow func(bytes int64) error) (kv.Txn, error) {
 	parts := 0
 	count := func() error {
-		if parts == kv.MaxTouchedKeys {
-			return kv.NotApplied(kv.CodeTooLarge, "a transaction may have %d conditions and operations; split it", kv.MaxTouchedKeys)
-		}
 		const atOnce = 64
-		if parts++; parts%atOnce == 1 {
-			return grow(atOnce * partBytes)
+		parts++
+		if err := kv.CheckParts(parts); err != nil || parts%atOnce != 1 {
+			return err
 		}
-		return nil
+		return grow(atOnce * partBytes)
 	}
 	var t struct {
 		If   []kv.Cond `json:"if"`
@@ -100,13 +98,12 @@ func ParseTxn(body []byte, limits kv.ClusterSettings, grow func(bytes int64) err
 	}
 	nulls := nullRule(body)
 	err := parse(body, &t, json.JoinUnmarshalers(nulls,
-		eachAs(count, nulls, func(f *condForm) (kv.Cond, error) { return f.cond(&limits) }),
-		eachAs(count, nulls, func(f *opForm) (kv.Op, error) { return f.op(&limits) })))
+		eachAs(count, nulls, (*condForm).cond, limits.CheckCond), eachAs(count, nulls, (*opForm).op, limits.CheckOp)))
 	return kv.Txn{If: t.If, Then: t.Then, Else: t.Else}, err
 }
 
-// eachAs parses each T by parsing its JSON form F and converting it with value. It calls before first.
-func eachAs[T, F any](before func() error, nulls *json.Unmarshalers, value func(*F) (T, error)) *json.Unmarshalers {
+// eachAs parses each T by parsing its JSON form F and converting it with value. It calls before first, and check last.
+func eachAs[T, F any](before func() error, nulls *json.Unmarshalers, value func(*F) (T, error), check func(*T) error) *json.Unmarshalers {
 	rules := json.WithUnmarshalers(nulls) // only the rule for null: F contains no T
 	return json.UnmarshalFromFunc(func(dec *jsontext.Decoder, to *T) error {
 		var f F
@@ -116,6 +113,9 @@ func eachAs[T, F any](before func() error, nulls *json.Unmarshalers, value func(
 		}
 		if err == nil {
 			*to, err = value(&f)
+		}
+		if err == nil {
+			err = needsPlace(check(to))
 		}
 		return err
 	})
@@ -188,7 +188,7 @@ func newOpForm(op *kv.Op) (*opForm, error) {
 }
 
 // op converts f to an operation.
-func (f *opForm) op(limits *kv.ClusterSettings) (op kv.Op, err error) {
+func (f *opForm) op() (op kv.Op, err error) {
 	given := 0
 	for _, set := range []bool{f.Put != nil, f.Get != nil, f.Range != nil, f.Delete != nil, f.Incr != nil, f.Append != nil, f.Touch != nil} {
 		if set {
@@ -201,31 +201,26 @@ func (f *opForm) op(limits *kv.ClusterSettings) (op kv.Op, err error) {
 	switch {
 	case f.Put != nil:
 		op.Kind, op.ContentType, op.TTL = kv.OpPut, f.Put.ContentType, time.Duration(f.Put.TTL)
-		if err = kv.CheckContentType(op.ContentType); err == nil {
-			op.Key, op.Value, err = f.Put.pair(limits)
-		}
+		op.Key, op.Value, err = f.Put.pair()
 	case f.Append != nil:
 		op.Kind = kv.OpAppend
-		op.Key, op.Value, err = f.Append.pair(limits)
+		op.Key, op.Value, err = f.Append.pair()
 	case f.Get != nil:
 		op.Kind = kv.OpGet
-		op.Key, err = f.Get.key(limits)
+		op.Key, err = f.Get.key()
 	case f.Incr != nil:
 		if op.Kind, op.By = kv.OpIncr, 1; f.Incr.By != nil {
 			op.By = *f.Incr.By
 		}
-		op.Key, err = f.Incr.key(limits)
+		op.Key, err = f.Incr.key()
 	case f.Touch != nil:
 		if op.Kind, op.TTL = kv.OpTouch, time.Duration(f.Touch.TTL); op.TTL == 0 {
 			return op, errors.New(`touch needs a ttl, for example {"key": "a", "ttl": "30s"}`)
 		}
-		op.Key, err = f.Touch.key(limits)
+		op.Key, err = f.Touch.key()
 	case f.Range != nil:
 		if op.Limit = DefaultLimit; f.Range.Limit != nil {
 			op.Limit = *f.Range.Limit
-		}
-		if op.Limit < 1 || op.Limit > kv.MaxRangeLimit {
-			return op, fmt.Errorf("limit is 1 to %d", kv.MaxRangeLimit)
 		}
 		op.Kind, op.Reverse, op.KeysOnly = kv.OpRange, f.Range.Reverse, f.Range.KeysOnly
 		op.Range, _, err = f.Range.bounds()
@@ -239,7 +234,7 @@ func (f *opForm) op(limits *kv.ClusterSettings) (op kv.Op, err error) {
 			err = errors.New("delete takes either a key or a range: a prefix, or start and end")
 		case keyed:
 			op = kv.Op{Kind: kv.OpDelete}
-			op.Key, err = f.Delete.key(limits)
+			op.Key, err = f.Delete.key()
 		}
 	}
 	return op, err
@@ -256,44 +251,23 @@ func newPairForm(key string, value []byte) (f pairForm) {
 	return f
 }
 
-func (f *keyForm) key(limits *kv.ClusterSettings) (string, error) {
+func (f *keyForm) key() (string, error) {
 	key, err := join(f.Key, f.KeyBase64)
-	switch {
-	case err != nil:
-		return "", err
-	case key == nil:
-		return "", errors.New("it needs a key, or a key_base64")
-	case len(key) == 0:
-		return "", errors.New("the key is empty; a key has at least one byte")
-	case uint64(len(key)) > limits.MaxKeyBytes:
-		return "", TooLarge("key", limits.MaxKeyBytes)
+	if err == nil && key == nil {
+		err = errors.New("it needs a key, or a key_base64")
 	}
-	return string(key), nil
+	return string(key), err
 }
 
-func (f *pairForm) pair(limits *kv.ClusterSettings) (key string, v []byte, err error) {
-	if key, err = f.key(limits); err != nil {
+func (f *pairForm) pair() (key string, v []byte, err error) {
+	if key, err = f.key(); err != nil {
 		return "", nil, err
 	}
-	v, err = value(f.Value, f.ValueBase64, limits)
+	v, err = join(f.Value, f.ValueBase64)
 	if err == nil && v == nil {
 		err = errors.New("it needs a value, or a value_base64")
 	}
 	return key, v, err
-}
-
-// value is like join, and checks the size limit of values.
-func value(t text, b blob, limits *kv.ClusterSettings) ([]byte, error) {
-	v, err := join(t, b)
-	if err == nil && uint64(len(v)) > limits.MaxValueBytes {
-		err = TooLarge("value", limits.MaxValueBytes)
-	}
-	return v, err
-}
-
-// TooLarge returns the error for a key, value or request that exceeds a cluster setting.
-func TooLarge(what string, limit uint64) *kv.Error {
-	return kv.NotApplied(kv.CodeTooLarge, "the %s is bigger than the cluster's limit of %d bytes (settings max_key_bytes, max_value_bytes, max_request_bytes)", what, limit)
 }
 
 func newRangeForm(r kv.Range) (f rangeForm) {
@@ -320,23 +294,11 @@ func (f *rangeForm) bounds() (r kv.Range, given bool, err error) {
 	case err1 != nil || err2 != nil || err3 != nil:
 		return r, true, errTwice
 	case prefix == nil:
-		return r, bounded, CheckRange(r)
+		return r, bounded, nil
 	case bounded:
 		return r, true, errors.New("prefix does not go with start and end; give one or the other")
 	}
-	r = kv.PrefixRange(string(prefix))
-	return r, true, CheckRange(r)
-}
-
-// CheckRange rejects a range that can't contain a key, and bounds that are longer than any key.
-func CheckRange(r kv.Range) error {
-	if r.Empty() {
-		return kv.Errorf(kv.CodeInvalidArgument, "the range runs backwards or is empty: its start must come before its end (exclusive), bytewise; for the other direction use reverse")
-	}
-	if max(len(r.Start), len(r.End)) > kv.MaxKeyBytesBound+1 {
-		return TooLarge("start or end of the range", kv.MaxKeyBytesBound+1)
-	}
-	return nil
+	return kv.PrefixRange(string(prefix)), true, nil
 }
 
 func newCondForm(c *kv.Cond) (*condForm, error) {
@@ -373,7 +335,7 @@ func newCondForm(c *kv.Cond) (*condForm, error) {
 }
 
 // cond converts f to a condition.
-func (f *condForm) cond(limits *kv.ClusterSettings) (c kv.Cond, err error) {
+func (f *condForm) cond() (c kv.Cond, err error) {
 	targets := 0
 	for target, number := range [...]map[string]uint64{kv.CondModRevision: f.ModRevision, kv.CondCreateRevision: f.CreateRevision, kv.CondVersion: f.Version} {
 		if number == nil {
@@ -397,7 +359,7 @@ func (f *condForm) cond(limits *kv.ClusterSettings) (c kv.Cond, err error) {
 	if f.Value != nil || f.ValueBase64 != nil {
 		targets++
 		c.Target, c.Op = kv.CondValue, kv.CmpEqual
-		if c.Value, err = value(f.Value["eq"], f.ValueBase64["eq"], limits); err != nil {
+		if c.Value, err = join(f.Value["eq"], f.ValueBase64["eq"]); err != nil {
 			return c, err
 		}
 		if c.Value == nil || len(f.Value)+len(f.ValueBase64) != 1 {
@@ -407,6 +369,6 @@ func (f *condForm) cond(limits *kv.ClusterSettings) (c kv.Cond, err error) {
 	if targets != 1 {
 		return c, errors.New("a condition compares one thing: mod_revision, create_revision, version, value or exists; give several conditions for several")
 	}
-	c.Key, err = f.key(limits)
+	c.Key, err = f.key()
 	return c, err
 }

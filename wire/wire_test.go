@@ -32,7 +32,7 @@ func TestForms(t *testing.T) {
 		{HoldHistory{4, TTL(time.Hour)}, `{"revision":4,"ttl":"1h0m0s"}`}, {Pins{[]Pin{{"p", 4, end}}}, `{"pins":[{"id":"p","revision":4,"expires_at":"2030-01-02T03:04:05Z"}]}`},
 		{Loaded{5, 9}, `{"applied":5,"revision":9}`}, {Deleted{5, 9}, `{"deleted":5,"revision":9}`},
 		{BeginExport(9, "a"), `{"begin":true,"revision":9,"prefix":"a"}`}, {BeginExport(9, "\xff"), `{"begin":true,"revision":9,"prefix_base64":"/w=="}`}, {EndExport(9, 0), `{"end":true,"count":0,"revision":9}`},
-		{Mark{Error: &Problem{Type: "t", Title: "T", Status: 410, Code: kv.CodeCompacted, OldestRevision: &rev, Applied: &count}}, `{"error":{"type":"t","title":"T","status":410,"code":"compacted","oldest_revision":0,"applied":0}}`},
+		{StreamMarker{Error: &Problem{Type: "t", Title: "T", Status: 410, Code: kv.CodeCompacted, OldestRevision: &rev, Applied: &count}}, `{"error":{"type":"t","title":"T","status":410,"code":"compacted","oldest_revision":0,"applied":0}}`},
 		{WatchFailure{"error", kv.CodeNotReady, "stopping", nil}, `{"type":"error","code":"not-ready","detail":"stopping"}`},
 	} {
 		data, err := Marshal(c.form)
@@ -186,7 +186,7 @@ func FuzzTxn(f *testing.F) {
 		}
 		for _, op := range append(txn.Then, txn.Else...) {
 			ranged := op.Kind == kv.OpRange || op.Kind == kv.OpDeleteRange
-			if ranged != (op.Key == "") || len(op.Key) > 64 || op.Range.Empty() || len(op.Value) > 1000 || op.Kind == 0 || op.TTL < 0 || op.TTL > MaxTTL {
+			if ranged != (op.Key == "") || len(op.Key) > 64 || op.Range.Empty() || len(op.Value) > 1000 || op.Kind == 0 || op.TTL < 0 || op.TTL > kv.MaxTTL {
 				t.Fatalf("operation %+v", op)
 			}
 			if op.Kind == kv.OpRange && (op.Limit < 1 || op.Limit > kv.MaxRangeLimit) {

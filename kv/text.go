@@ -1,0 +1,40 @@
+package kv
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"strings"
+	"time"
+)
+
+// UnmarshalStrict decodes JSON that a node has stored. Unlike json.Unmarshal, it rejects unknown fields.
+func UnmarshalStrict(b []byte, v any) error {
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.DisallowUnknownFields()
+	err := d.Decode(v)
+	if err == nil && len(bytes.TrimLeft(b[d.InputOffset():], " \t\r\n")) > 0 {
+		return errors.New("data follows the JSON value")
+	}
+	return err
+}
+
+// ParseDuration parses a duration such as "1h30m", or a number of seconds.
+func ParseDuration(v string) (time.Duration, error) {
+	if v != "" && strings.Trim(v, "0123456789.") == "" {
+		v += "s"
+	}
+	return time.ParseDuration(v)
+}
+
+// FormatDuration is like time.Duration.String, but returns "1h" instead of "1h0m0s". Settings and messages use it.
+func FormatDuration(d time.Duration) string {
+	s := d.String()
+	if strings.HasSuffix(s, "m0s") {
+		s = strings.TrimSuffix(s, "0s")
+	}
+	if strings.HasSuffix(s, "h0m") {
+		s = strings.TrimSuffix(s, "0m")
+	}
+	return s
+}

@@ -12,6 +12,7 @@ import (
 )
 
 func TestThreeFormAndAFourthComesIn(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 3)
 	r.with(func() {
@@ -50,6 +51,7 @@ func TestThreeFormAndAFourthComesIn(t *testing.T) {
 }
 
 func TestNewcomerWaitsUntilCaughtUp(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 1)
 	var id string
@@ -74,6 +76,7 @@ func TestNewcomerWaitsUntilCaughtUp(t *testing.T) {
 
 // A server that has just died must not become a voter, because it would raise the quorum.
 func TestSilentServerGetsNoVote(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 1)
 	var id string
@@ -91,6 +94,7 @@ func TestSilentServerGetsNoVote(t *testing.T) {
 // A lone voter takes two newcomers or none. If one of them has just died, the other must not become the second voter of
 // two.
 func TestBothNewcomersMustAnswer(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	patient := func(c *Config) { c.Timing.LiveWithin = time.Second }
 	nodes := form(t, r, 1, patient)
@@ -114,6 +118,7 @@ func TestBothNewcomersMustAnswer(t *testing.T) {
 // Once a node has adopted the cluster, it becomes a member also if the request to add it fails. So the failure must not
 // be reported as not applied.
 func TestOutcomeOfAnInterruptedJoin(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	l := form(t, r, 1)[0]
 	n2 := startNode(t, r, "n2", nil)
@@ -133,6 +138,7 @@ func TestOutcomeOfAnInterruptedJoin(t *testing.T) {
 }
 
 func TestStrangersAreRefused(t *testing.T) {
+	t.Parallel()
 	ra := newFakeRaft()
 	rb := ra.another()
 	a := form(t, ra, 1)[0]
@@ -176,6 +182,7 @@ func TestStrangersAreRefused(t *testing.T) {
 }
 
 func TestGossipKeyRotation(t *testing.T) {
+	t.Parallel()
 	k := func(b byte) []byte { return slices.Repeat([]byte{b}, 32) }
 	r := newFakeRaft()
 	keys := func(ks ...[]byte) func(*Config) { return func(c *Config) { c.GossipKeys = ks } }
@@ -201,6 +208,7 @@ func TestGossipKeyRotation(t *testing.T) {
 }
 
 func TestTwoLiveNodesOfOneName(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 3)
 	twin := startNode(t, r, "n2", joining(nodes...))
@@ -216,6 +224,7 @@ func TestTwoLiveNodesOfOneName(t *testing.T) {
 // Invariant (a lost disk is a new server): a node that lost its data comes back by itself as a
 // new server, and the old server is removed permanently.
 func TestWipedNodeComesBackAsNewServer(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 3)
 	lost := follower(t, nodes)
@@ -250,6 +259,7 @@ func TestWipedNodeComesBackAsNewServer(t *testing.T) {
 }
 
 func TestRemovedNodeLearnsItAndComesBackWhenAsked(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 3)
 	l, f := leaderOf(t, nodes), follower(t, nodes)
@@ -285,6 +295,7 @@ func TestRemovedNodeLearnsItAndComesBackWhenAsked(t *testing.T) {
 
 // A node that is added again may still ask about its removal. The answer can be older than the new membership.
 func TestNodeAddedAgainForgetsItsRemoval(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 3)
 	l, f := leaderOf(t, nodes), follower(t, nodes)
@@ -306,6 +317,7 @@ func TestNodeAddedAgainForgetsItsRemoval(t *testing.T) {
 
 // A node that is told of its removal asks the leader for confirmation.
 func TestForgedRemovalIsIgnored(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 3)
 	f := follower(t, nodes)
@@ -315,6 +327,7 @@ func TestForgedRemovalIsIgnored(t *testing.T) {
 }
 
 func TestRemovedLeaderTransfersLeadershipFirst(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 3)
 	l := leaderOf(t, nodes)
@@ -335,6 +348,7 @@ func TestRemovedLeaderTransfersLeadershipFirst(t *testing.T) {
 }
 
 func TestDemotePromoteTransfer(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 3)
 	l, f := leaderOf(t, nodes), follower(t, nodes)
@@ -364,6 +378,7 @@ func TestDemotePromoteTransfer(t *testing.T) {
 
 // A promotion that was reported as not applied must not happen later.
 func TestFailedPromotionStaysUndone(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 3)
 	l := leaderOf(t, nodes)
@@ -388,6 +403,7 @@ func TestFailedPromotionStaysUndone(t *testing.T) {
 // Another server can win the election that a transfer begins. Its name must not be the answer to a transfer to a
 // certain server.
 func TestTransferReachesTheNamedServer(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 3)
 	l := leaderOf(t, nodes)
@@ -405,6 +421,7 @@ func TestTransferReachesTheNamedServer(t *testing.T) {
 // Invariant (quorum guard): while one voter of three is down, the removal of another is refused
 // unless forced.
 func TestQuorumGuard(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 3)
 	l := leaderOf(t, nodes)
@@ -443,6 +460,7 @@ func TestQuorumGuard(t *testing.T) {
 }
 
 func TestNodeRestartsOnOtherAddresses(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 3)
 	f := follower(t, nodes)
@@ -464,6 +482,7 @@ func TestNodeRestartsOnOtherAddresses(t *testing.T) {
 }
 
 func TestAddMemberChecks(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 1)
 	l := nodes[0]
@@ -500,6 +519,7 @@ func TestAddMemberChecks(t *testing.T) {
 
 // A node that can't be added must not cost the lost server of its name its place.
 func TestRefusedSuccessorReplacesNobody(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 3)
 	l, lost := leaderOf(t, nodes), follower(t, nodes)
@@ -539,6 +559,7 @@ func TestRefusedSuccessorReplacesNobody(t *testing.T) {
 }
 
 func TestClocks(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	ahead := time.Hour
 	nodes := make([]*testNode, 0, 3)
@@ -568,6 +589,7 @@ func TestClocks(t *testing.T) {
 // Invariant (gossip informs): a member that gossip no longer sees, but that has Raft contact,
 // keeps its place in the configuration.
 func TestGossipDeathChangesNothing(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 3)
 	l, f := leaderOf(t, nodes), follower(t, nodes)
@@ -590,6 +612,7 @@ func TestGossipDeathChangesNothing(t *testing.T) {
 // Invariant (quorum guard): a voter that has not answered since the administrator's request does
 // not count as live, even if it answered just before.
 func TestFreshlyDeadVoterIsNotLive(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 3)
 	l := leaderOf(t, nodes)
@@ -613,6 +636,7 @@ func TestFreshlyDeadVoterIsNotLive(t *testing.T) {
 }
 
 func TestRoomForGrowth(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 3)
 	l := leaderOf(t, nodes)
@@ -645,6 +669,7 @@ func TestRoomForGrowth(t *testing.T) {
 
 // TestDeadServerIsRemovedByItself: four nodes are left with three voters, and then keep them.
 func TestDeadServerIsRemovedByItself(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	nodes := form(t, r, 3, func(c *Config) { c.RemoveDeadAfter = 300 * time.Millisecond })
 	n4 := startNode(t, r, "n4", joining(nodes[0]))

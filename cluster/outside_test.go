@@ -10,6 +10,7 @@ import (
 )
 
 func TestConfirmQuorum(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	r.noQuorum.Store(true)
 	var nodes []*testNode

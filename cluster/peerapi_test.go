@@ -17,6 +17,7 @@ import (
 )
 
 func TestPeerCallsAreGuarded(t *testing.T) {
+	t.Parallel()
 	r := newFakeRaft()
 	formed := form(t, r, 1)[0]
 	unformed := startNode(t, r.another(), "u", nil)
@@ -86,6 +87,7 @@ func TestPeerCallsAreGuarded(t *testing.T) {
 
 // A node that holds a promise can be adopted only by the cluster that it promised to form.
 func TestAdoptionKeepsPromises(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, newFakeRaft(), "n", func(c *Config) { c.BootstrapExpect = 3 })
 	p := &promise{Proposer: "a", ClusterID: "X", Founders: []founder{testFounder("a"), testFounder("b"), {ID: n.id(), Name: "n"}}}
 	p.Founders[0].RaftAddr, p.Founders[1].RaftAddr = "nowhere:1", "nowhere:1"
@@ -110,6 +112,7 @@ func TestAdoptionKeepsPromises(t *testing.T) {
 }
 
 func TestOpenChecksItsConfiguration(t *testing.T) {
+	t.Parallel()
 	open := func(change func(*Config)) error {
 		st := &State{dir: t.TempDir()}
 		st.cur.Store(&durable{})
@@ -152,6 +155,7 @@ func TestOpenChecksItsConfiguration(t *testing.T) {
 
 // Many similar warnings of memberlist make one log line.
 func TestGossipWarningsAreRateLimited(t *testing.T) {
+	t.Parallel()
 	log := &logBuffer{}
 	b := &logBridge{&gossip{c: &Cluster{log: slog.New(slog.NewTextHandler(log, nil)), warn: &seldom.Limiter{Every: time.Hour}}}}
 	for i := range 5 {
@@ -168,6 +172,7 @@ func TestGossipWarningsAreRateLimited(t *testing.T) {
 
 // Both sides log once why gossip can't connect two nodes whose secrets differ.
 func TestDifferentSecretsAreLogged(t *testing.T) {
+	t.Parallel()
 	a, b := [][]byte{bytes.Repeat([]byte{1}, 32)}, [][]byte{bytes.Repeat([]byte{2}, 32)}
 	for _, test := range []struct {
 		member, joiner     [][]byte

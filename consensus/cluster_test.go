@@ -435,9 +435,9 @@ func (tc *testCluster) put(cmd string) *testNode {
 	return by
 }
 
-// keptPromises checks that all servers are equal, that each acknowledged write was applied once, and that no
+// checkOutcomes checks that all servers are equal, that each acknowledged write was applied once, and that no
 // rejected one was.
-func (tc *testCluster) keptPromises(acked, refused map[string]bool) {
+func (tc *testCluster) checkOutcomes(acked, refused map[string]bool) {
 	tc.t.Helper()
 	tc.sameEverywhere()
 	count := map[string]int{}

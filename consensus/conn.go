@@ -13,9 +13,9 @@ const (
 	// snapshotStall bounds one read or write of a snapshot's bytes. raft's own timeout for the sender grows
 	// with the size (eleven hours for 1 GiB), and the receiver, whose main loop waits for the bytes, has none.
 	snapshotStall = 30 * time.Second
-	// snapshotAnswer bounds the time in which the receiver verifies and installs the snapshot after its last
+	// installTimeout bounds the time in which the receiver verifies and installs the snapshot after its last
 	// byte.
-	snapshotAnswer = 10 * time.Minute
+	installTimeout = 10 * time.Minute
 	// maxMessageBytes bounds a received message that is not a snapshot. A message holds up to maxBodyBytes of
 	// entries, or one larger entry, and some overhead.
 	maxMessageBytes = 8 << 20
@@ -47,10 +47,7 @@ var errMessageTooBig = errors.New("a raft message exceeds its limit")
 func (c *conn) Close() error {
 	c.link.sending.CompareAndSwap(c, nil)
 	err := c.Conn.Close()
-	select {
-	case c.ended <- struct{}{}:
-	default:
-	}
+	signal(c.ended)
 	return err
 }
 
@@ -92,7 +89,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		if c.inMessage {
 			c.inMessage = false
 			if c.snapshot {
-				_ = c.Conn.SetReadDeadline(time.Now().Add(snapshotAnswer))
+				_ = c.Conn.SetReadDeadline(time.Now().Add(installTimeout))
 			}
 		}
 		return c.Conn.Read(b)

@@ -165,7 +165,7 @@ type Consensus struct {
 	staleQuorum atomic.Bool // this server took entries or a snapshot as a candidate; see votes
 
 	transferMu sync.Mutex // held while a leadership transfer runs
-	blocked    blockage
+	blocked    transferStall
 
 	fatalOnce sync.Once
 	ctx       context.Context // ends when Shutdown begins to stop the goroutines
@@ -184,7 +184,7 @@ func Open(cfg Config) (*Consensus, error) {
 		return nil, fmt.Errorf("open consensus: %w", err)
 	}
 	cfg.setDefaults()
-	if err := healBootstrap(cfg.Logs, cfg.Stable, cfg.Snapshots); err != nil {
+	if err := repairBootstrap(cfg.Logs, cfg.Stable, cfg.Snapshots); err != nil {
 		return nil, fmt.Errorf("open consensus: %w", err)
 	}
 	c := &Consensus{
@@ -221,7 +221,7 @@ func Open(cfg Config) (*Consensus, error) {
 	rc.BatchApplyCh = false // with a buffer, some futures would never resolve after a shutdown
 	rc.ShutdownOnRemove = false
 	rc.SnapshotInterval, rc.SnapshotThreshold = cfg.SnapshotInterval, cfg.SnapshotThreshold
-	rc.TrailingLogs = 1 // earlyLogs.DeleteRange keeps more
+	rc.TrailingLogs = 1 // raftLogs.DeleteRange keeps more
 	rc.NoSnapshotRestoreOnStart = cfg.NoSnapshotRestoreOnStart
 	rc.NoLegacyTelemetry = true
 	rc.NotifyCh = notify
@@ -229,7 +229,7 @@ func Open(cfg Config) (*Consensus, error) {
 	// rc.RestoreCommittedLogs stays off: it deadlocks and loses the configuration.
 
 	var err error
-	c.raft, err = raft.NewRaft(rc, cfg.FSM, earlyLogs{c.logs, c.trans}, &votes{StableStore: cfg.Stable, c: c}, &keepingSnapshots{cfg.Snapshots, c}, c.trans)
+	c.raft, err = raft.NewRaft(rc, cfg.FSM, raftLogs{c.logs, c.trans}, &votes{StableStore: cfg.Stable, c: c}, &keepingSnapshots{cfg.Snapshots, c}, c.trans)
 	if err != nil {
 		c.cancel()
 		_ = c.trans.Close()
@@ -259,14 +259,14 @@ func Open(cfg Config) (*Consensus, error) {
 	c.goRun(c.runFailover)
 	c.goRun(c.runLogKeeper)
 	for range proposeWindow {
-		c.goRun(c.runSealer)
+		c.goRun(c.runProposer)
 	}
 	return c, nil
 }
 
-// healBootstrap repairs a bootstrap that a crash interrupted between its two writes: term 1 is stored, but the
+// repairBootstrap repairs a bootstrap that a crash interrupted between its two writes: term 1 is stored, but the
 // first entry is not. raft would then neither elect a leader nor bootstrap again.
-func healBootstrap(logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore) error {
+func repairBootstrap(logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore) error {
 	term, err := stable.GetUint64([]byte("CurrentTerm"))
 	if err != nil || term != 1 {
 		return ignoreNotFound(err)
@@ -302,12 +302,16 @@ func (c *Consensus) goRun(fn func()) bool {
 	if c.ctx.Err() != nil {
 		return false
 	}
-	c.wg.Add(1)
-	go func() {
-		defer c.wg.Done()
-		fn()
-	}()
+	c.wg.Go(fn)
 	return true
+}
+
+// signal sends to ch, unless that would block.
+func signal(ch chan<- struct{}) {
+	select {
+	case ch <- struct{}{}:
+	default:
+	}
 }
 
 // fatal reports the first error after which the process must be restarted.

@@ -11,10 +11,11 @@
 //   - No entry exceeds MaxEntryBytes. Proposals in flight are bounded in bytes
 //     (Config.MaxInflightBytes), and so is each AppendEntries message.
 //   - Log for the installer: while a follower installs a snapshot, the leader keeps the log
-//     after it (logs.go).
+//     after it (retention.go).
 //   - No commit before a quorum: a majority forms without a commit and without the other servers. A follower
 //     that has a snapshot's entries gets no snapshot (install.go), a silent sender does not block its receiver
 //     (conn.go), and a server votes for candidates that joined while it was down (votes.go).
+//     A follower accepts the entries after a snapshot or a truncation (logmatch.go).
 //   - Heartbeats in the main loop: only raft's main loop changes the term, the role or the log.
 //     While it is busy, the inbox confirms the current leader without it (inbox.go).
 //   - One message at a time: one AppendEntries is in flight to each follower (transport.go).
@@ -32,6 +33,8 @@
 //
 // Connections between servers come from package peer. Its handshake rejects messages of other
 // clusters and messages for another server. Votes are recorded for server ids, not addresses.
+//
+// The package is internal to Sett and not meant as an API: programs use package client or node.
 //
 // Every method of Consensus is safe for concurrent use. ADR 0003 describes the read path.
 package consensus

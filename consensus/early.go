@@ -1,16 +1,15 @@
 package consensus
 
 import (
-	"errors"
 	"runtime"
 	"sync"
 
 	"github.com/hashicorp/raft"
 )
 
-// earlyLogs is the log store that raft uses. It sends new entries to the followers while this leader writes
-// them, so that all disks work at the same time (Ongaro's thesis, 10.2.1). raft alone sends an entry only after
-// the leader has written it.
+// StoreLogs implements raft.LogStore. It sends new entries to the followers while this leader writes them, so that all
+// disks work at the same time (Ongaro's thesis, 10.2.1). raft alone sends an entry only after the leader has written it.
+// raft calls StoreLogs on its main goroutine, so the term and the role don't change during the call.
 //
 // Invariant: the leader counts itself for an entry only after its own fsync. This follows from the order of
 // raft's steps, which stays the same. StoreLogs returns after the fsync. Then raft counts this server for the
@@ -20,67 +19,12 @@ import (
 // If this server crashes or fails during the write, followers may have entries that it lacks. The next leader
 // commits or replaces them, as after any leader's failure during replication. This server never writes other
 // entries with the same index and term: raft steps down when StoreLogs fails, and no server leads a term twice.
-type earlyLogs struct {
-	*meteredLogs
-	trans *transport
-}
-
-// StoreLogs implements raft.LogStore. raft calls it on its main goroutine, so the term and the role don't
-// change during the call.
-func (l earlyLogs) StoreLogs(logs []*raft.Log) error {
+func (l raftLogs) StoreLogs(logs []*raft.Log) error {
 	<-l.trans.ready
 	l.trans.c.staleQuorum.Store(l.trans.c.raft.State() == raft.Candidate)
 	l.trans.sendEarly(logs)
 	return l.meteredLogs.StoreLogs(logs)
 }
-
-// GetLog implements raft.LogStore. On a follower it also answers for two kinds of entries that are not in the log.
-//
-// For the last entry of the newest snapshot it returns the index and the term. raft v1.8.0 asks for this entry if
-// the leader's entries follow directly on the snapshot and the follower's log has conflicting entries there.
-// Without an answer the follower would reject every message, and the leader would send snapshots forever.
-//
-// An entry after the end of the log reads as one of term 0, which no real entry has. raft v1.8.0 can assume that
-// the log is longer than it is: after it has installed a snapshot over a longer log that conflicts with it, and
-// after a full disk has rejected the entries that replace conflicting ones. It then compares the leader's entries
-// with the deleted ones, and must find that they differ.
-//
-// A leader gets neither answer. It asks for entries to send them, and a follower would store the answer in place
-// of the entry.
-func (l earlyLogs) GetLog(index uint64, out *raft.Log) error {
-	err := l.meteredLogs.GetLog(index, out)
-	if !errors.Is(err, raft.ErrLogNotFound) || index <= 1 { // no entry precedes entry 1
-		return err
-	}
-	select {
-	case <-l.trans.ready:
-		if l.trans.c.IsLeader() {
-			return err
-		}
-	default: // raft is starting as a follower
-	}
-	last, lastErr := l.LastIndex()
-	list, listErr := l.trans.c.cfg.Snapshots.List()
-	if lastErr != nil || listErr != nil {
-		return err
-	}
-	var snapshot raft.SnapshotMeta
-	if len(list) > 0 {
-		snapshot = *list[0]
-	}
-	switch {
-	case index == snapshot.Index:
-		*out = raft.Log{Index: index, Term: snapshot.Term}
-	case index > max(last, snapshot.Index):
-		*out = raft.Log{Index: index, Type: noEntry}
-	default:
-		return err
-	}
-	return nil
-}
-
-// noEntry is the type of an entry that does not exist. raft panics if it has to apply one.
-const noEntry = raft.LogType(255)
 
 // earlyAppend is an AppendEntries message that was sent before raft requested it.
 type earlyAppend struct {

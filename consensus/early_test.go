@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -300,9 +301,9 @@ func TestLeaderCountsItselfAfterItsWrite(t *testing.T) {
 	dc.sameEverywhere()
 }
 
-// TestEarlyAnswersCount: followers answer while the leader writes an entry. Once the leader has written it, the
+// TestEarlyResponsesCount: followers answer while the leader writes an entry. Once the leader has written it, the
 // entry is committed without another message.
-func TestEarlyAnswersCount(t *testing.T) {
+func TestEarlyResponsesCount(t *testing.T) {
 	t.Parallel()
 	dc := newDiskCluster(t)
 	w := dc.holdWrite("a", stepWritten, 2)
@@ -320,10 +321,7 @@ func TestEarlyAnswersCount(t *testing.T) {
 func TestRandomCrashesWhileWriting(t *testing.T) {
 	t.Parallel()
 	dc := newDiskCluster(t)
-	rounds := 20
-	if testing.Short() {
-		rounds = 5
-	}
+	rounds := long.Size(3, 20)
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	var mu sync.Mutex
@@ -385,5 +383,5 @@ func TestRandomCrashesWhileWriting(t *testing.T) {
 	stop()
 	clients.Wait()
 	t.Logf("%d writes acknowledged, %d refused", len(acked), len(refused))
-	dc.keptPromises(acked, refused)
+	dc.checkOutcomes(acked, refused)
 }

@@ -25,12 +25,12 @@ const (
 	// retryPause is the time between two attempts to connect to a leader that may be dead, and between two
 	// rounds of questions to the other voters.
 	retryPause = 10 * time.Millisecond
-	// answerTimeout bounds one connection attempt, and the wait for the other voters' answers.
-	answerTimeout = 100 * time.Millisecond
-	// goneQuestion marks an AppendEntries message as a question to another voter: is the leader Addr of the term
+	// pollTimeout bounds one connection attempt, and the wait for the other voters' answers.
+	pollTimeout = 100 * time.Millisecond
+	// leaderGonePoll marks an AppendEntries message as a question to another voter: is the leader Addr of the term
 	// Term gone for you? It takes the place of raft's protocol version, so a server that does not know
 	// the question rejects the message.
-	goneQuestion raft.ProtocolVersion = 100
+	leaderGonePoll raft.ProtocolVersion = 100
 )
 
 // runFailover replaces the leader if it is gone. It checks the leader whenever a connection that another server has
@@ -96,7 +96,7 @@ func (c *Consensus) replaceIfGone(t tenure) {
 		if !c.follows(t) || c.stream.Connected(t.leader) {
 			return
 		}
-		conn, err := c.stream.Dial(c.trans.target(leader.ID, leader.Address), answerTimeout)
+		conn, err := c.stream.Dial(c.trans.target(leader.ID, leader.Address), pollTimeout)
 		switch {
 		case err == nil:
 			_ = conn.Close()
@@ -139,7 +139,7 @@ func (c *Consensus) gone(t tenure) bool {
 // stands.
 func (c *Consensus) shouldStand(t tenure, others []raft.Server, quorum int) bool {
 	question := &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: goneQuestion, ID: []byte(c.cfg.ServerID), Addr: []byte(t.leader)},
+		RPCHeader: raft.RPCHeader{ProtocolVersion: leaderGonePoll, ID: []byte(c.cfg.ServerID), Addr: []byte(t.leader)},
 		Term:      t.term,
 	}
 	answers := make(chan raft.AppendEntriesResponse, len(others))
@@ -154,8 +154,8 @@ func (c *Consensus) shouldStand(t tenure, others []raft.Server, quorum int) bool
 			answers <- a
 		}()
 	}
-	own := c.answerQuestion(question)
-	late := time.After(answerTimeout)
+	own := c.respondToPoll(question)
+	late := time.After(pollTimeout)
 	seen := 1
 	for range others {
 		select {
@@ -175,17 +175,56 @@ func (c *Consensus) shouldStand(t tenure, others []raft.Server, quorum int) bool
 	return seen >= quorum
 }
 
-// answerQuestion answers another voter's question. Success means that the leader is gone for this server too. Term and
+// respondToPoll answers another voter's question. Success means that the leader is gone for this server too. Term and
 // LastLog are the term and index of this server's last entry. It changes no state.
 //
 // NoRetryBackoff means that raft itself has noticed the leader's silence. It is then a candidate that nobody votes for
 // while the others still have a leader, and stand would change nothing.
-func (c *Consensus) answerQuestion(q *raft.AppendEntriesRequest) *raft.AppendEntriesResponse {
+func (c *Consensus) respondToPoll(q *raft.AppendEntriesRequest) *raft.AppendEntriesResponse {
 	var last raft.Log // zero if the log has no entries after a snapshot: the other servers then stand first
 	_ = c.logs.GetLog(c.raft.LastIndex(), &last)
 	candidate := c.raft.State() == raft.Candidate && c.raft.CurrentTerm() == q.Term && c.stood.Load() != q.Term
 	return &raft.AppendEntriesResponse{
 		RPCHeader: raft.RPCHeader{ID: []byte(c.cfg.ServerID)}, Term: last.Term, LastLog: last.Index,
 		Success: candidate || c.gone(tenure{string(q.Addr), q.Term}), NoRetryBackoff: candidate,
+	}
+}
+
+// stand makes raft stand for election if, after all earlier messages, the leader of is still gone. It holds other
+// messages back meanwhile. Otherwise raft could vote for another server first, and then depose that server.
+func (t *transport) stand(of tenure) {
+	release := t.holdMessages()
+	defer release()
+	if !t.c.gone(of) {
+		return
+	}
+	t.c.stood.Store(of.term)
+	t.timeOut()
+}
+
+// forgetSilentLeader makes a candidate forget its leader if that leader is silent.
+//
+// A candidate of raft v1.8.0 can record a leader and remain a candidate: when it gets a snapshot, or a heartbeat after
+// TimeoutNow. Only followers forget a silent leader, so this server would reject all other candidates for good.
+func (t *transport) forgetSilentLeader() {
+	stuck := func() bool { return t.c.raft.State() == raft.Candidate && t.c.Leader() != "" && t.c.silent() }
+	if !stuck() {
+		return
+	}
+	release := t.holdMessages()
+	defer release()
+	if stuck() {
+		t.timeOut()
+	}
+}
+
+// timeOut makes raft forget its leader. A follower then stands for election; a candidate goes on with its election.
+func (t *transport) timeOut() {
+	select {
+	case t.inbox.toRaft <- raft.RPC{
+		Command:  &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}},
+		RespChan: make(chan raft.RPCResponse, 1),
+	}:
+	case <-t.c.ctx.Done():
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// allThink runs replaceIfGone on all servers at once and waits until it returns on all of them.
-func allThink(of tenure, nodes []*testNode) {
+// replaceIfGoneOnAll runs replaceIfGone on all servers at once and waits until it returns on all of them.
+func replaceIfGoneOnAll(of tenure, nodes []*testNode) {
 	var wg sync.WaitGroup
 	for _, n := range nodes {
 		wg.Go(func() { n.c.replaceIfGone(of) })
@@ -68,7 +68,7 @@ func TestSilentLeaderIsReplaced(t *testing.T) {
 	// The leader's last messages must be handled before deafen.
 	tc.until("the leader steps down", func() bool { return !leader.c.IsLeader() })
 	deafen(followers...)
-	allThink(of, followers)
+	replaceIfGoneOnAll(of, followers)
 	if next := tc.leader(leader); next.c.Term() != of.term+1 {
 		t.Errorf("%s leads in term %d, want %d", next.id, next.c.Term(), of.term+1)
 	}
@@ -142,7 +142,7 @@ func TestLivingLeaderStays(t *testing.T) {
 			for _, f := range followers[:tt.lost] {
 				tc.until(f.id+" has lost the leader", func() bool { return !f.c.stream.Connected(of.leader) || f.c.Term() != of.term })
 			}
-			allThink(of, followers)
+			replaceIfGoneOnAll(of, followers)
 			for _, f := range followers {
 				_ = f.c.raft.VerifyLeader().Error() // waits until raft has processed what came before
 				if term, state := f.c.Term(), f.c.Role(); term != of.term || state != "follower" {

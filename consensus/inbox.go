@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"errors"
-	"strconv"
 	"sync"
 	"time"
 
@@ -47,8 +46,8 @@ func (t *transport) deliver(rpc raft.RPC) {
 	var busy, late <-chan time.Time
 	a, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	if ok {
-		if a.ProtocolVersion == goneQuestion {
-			rpc.Respond(t.c.answerQuestion(a), nil)
+		if a.ProtocolVersion == leaderGonePoll {
+			rpc.Respond(t.c.respondToPoll(a), nil)
 			return
 		}
 		if a.Term >= t.c.raft.CurrentTerm() {
@@ -83,50 +82,12 @@ func (t *transport) deliver(rpc raft.RPC) {
 	}
 }
 
-var errLate = errors.New("this server was busy for too long")
+var errLate = errors.New("this server was too busy to process the message in time")
 
-// matchSnapshot makes raft accept a message that follows directly on the snapshot that this server has installed.
-//
-// An installation deletes the log, but raft v1.8.0 remembers its last entry. If that entry has the snapshot's index, raft
-// expects the term of the deleted entry in the next message. It would reject every message, and the leader would send
-// snapshots forever. So a message that matches the snapshot gets the term that raft expects.
-//
-// matchSnapshot returns the channel for raft's answer. raft rejects the changed message if it has appended entries
-// meanwhile. The leader then gets an error, so that it repeats the message and does not go back to the snapshot.
-func (c *Consensus) matchSnapshot(a *raft.AppendEntriesRequest, toLeader chan<- raft.RPCResponse) chan<- raft.RPCResponse {
-	if last, err := c.logs.LastIndex(); err != nil || last >= a.PrevLogEntry {
-		return toLeader
-	}
-	stats := c.raft.Stats() // the only way to the remembered term
-	stat := func(name string) uint64 {
-		n, _ := strconv.ParseUint(stats[name], 10, 64)
-		return n
-	}
-	matches := a.PrevLogEntry == stat("last_snapshot_index") && a.PrevLogTerm == stat("last_snapshot_term")
-	if !matches || a.PrevLogEntry != stat("last_log_index") || a.PrevLogTerm == stat("last_log_term") {
-		return toLeader
-	}
-	a.PrevLogTerm = stat("last_log_term")
-	fromRaft := make(chan raft.RPCResponse, 1)
-	go func() {
-		select {
-		case answer := <-fromRaft:
-			if resp, ok := answer.Response.(*raft.AppendEntriesResponse); ok && !resp.Success && resp.Term == a.Term {
-				answer.Error = errRepeat
-			}
-			toLeader <- answer
-		case <-c.ctx.Done():
-		}
-	}()
-	return fromRaft
-}
-
-var errRepeat = errors.New("the first message after a snapshot was not accepted; send it again")
-
-// answeredBesideRaft reports whether the inbox of the other server gave this successful answer, not its raft.
+// fromInbox reports whether the inbox of the other server gave this successful answer, not its raft.
 // Such an answer confirms nothing about the log. NoRetryBackoff marks it; raft itself sets that field only when
 // it rejects entries.
-func answeredBesideRaft(resp *raft.AppendEntriesResponse) bool { return resp.NoRetryBackoff }
+func fromInbox(resp *raft.AppendEntriesResponse) bool { return resp.NoRetryBackoff }
 
 // tenure is a term and its leader.
 type tenure struct {
@@ -145,43 +106,4 @@ func (t *transport) holdMessages() (release func()) {
 	// raft answers VerifyLeader after it has processed the last message that it received.
 	_ = t.c.waitFuture(t.c.ctx, t.c.raft.VerifyLeader())
 	return t.inbox.gate.Unlock
-}
-
-// stand makes raft stand for election if, after all earlier messages, the leader of is still gone. It holds other
-// messages back meanwhile. Otherwise raft could vote for another server first, and then depose that server.
-func (t *transport) stand(of tenure) {
-	release := t.holdMessages()
-	defer release()
-	if !t.c.gone(of) {
-		return
-	}
-	t.c.stood.Store(of.term)
-	t.timeOut()
-}
-
-// forgetSilentLeader makes a candidate forget its leader if that leader is silent.
-//
-// A candidate of raft v1.8.0 can record a leader and remain a candidate: when it gets a snapshot, or a heartbeat after
-// TimeoutNow. Only followers forget a silent leader, so this server would reject all other candidates for good.
-func (t *transport) forgetSilentLeader() {
-	stuck := func() bool { return t.c.raft.State() == raft.Candidate && t.c.Leader() != "" && t.c.silent() }
-	if !stuck() {
-		return
-	}
-	release := t.holdMessages()
-	defer release()
-	if stuck() {
-		t.timeOut()
-	}
-}
-
-// timeOut makes raft forget its leader. A follower then stands for election; a candidate goes on with its election.
-func (t *transport) timeOut() {
-	select {
-	case t.inbox.toRaft <- raft.RPC{
-		Command:  &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}},
-		RespChan: make(chan raft.RPCResponse, 1),
-	}:
-	case <-t.c.ctx.Done():
-	}
 }

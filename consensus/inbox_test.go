@@ -72,7 +72,7 @@ func TestBusyFollowerConfirmsItsLeaderOnly(t *testing.T) {
 	refused := make(chan raft.AppendEntriesResponse, 1)
 	go func() { refused <- heartbeat(deposed, of.term) }()
 	for range 3 { // a wrong answer to the deposed leader would come before the last of these
-		if resp := heartbeat(next, next.c.Term()); !resp.Success || !answeredBesideRaft(&resp) {
+		if resp := heartbeat(next, next.c.Term()); !resp.Success || !fromInbox(&resp) {
 			t.Errorf("the leader's heartbeat: %+v", resp)
 		}
 	}

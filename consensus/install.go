@@ -23,7 +23,7 @@ func (t *transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, a
 		if c, ok := data.(io.Closer); ok {
 			_ = c.Close()
 		}
-		t.awaitAnswer(id, args.Term)
+		t.awaitResponse(id, args.Term)
 	}
 	return err
 }
@@ -61,7 +61,7 @@ func (t *transport) probe(id raft.ServerID, addr raft.ServerAddress, snapshot *r
 		err := t.append(id, addr, &raft.AppendEntriesRequest{
 			RPCHeader: snapshot.RPCHeader, Term: snapshot.Term, PrevLogEntry: snapshot.LastLogIndex, PrevLogTerm: snapshot.LastLogTerm,
 		}, &resp)
-		if err != nil || !resp.Success || !answeredBesideRaft(&resp) {
+		if err != nil || !resp.Success || !fromInbox(&resp) {
 			return resp, err
 		}
 	}
@@ -129,5 +129,5 @@ func (c *Consensus) needs(id raft.ServerID) bool {
 			servers[i].ID = "" // it stays a voter, without an ack
 		}
 	}
-	return quorumSent(servers, quorumQuestion{c.cfg.ServerID, c.raft.CurrentTerm(), time.Now().Add(-c.cfg.HeartbeatTimeout), c.acks}) < 0
+	return quorumSent(servers, quorumQuery{c.cfg.ServerID, c.raft.CurrentTerm(), time.Now().Add(-c.cfg.HeartbeatTimeout), c.acks}) < 0
 }

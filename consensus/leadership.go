@@ -225,15 +225,15 @@ func (c *Consensus) noteTransferState(err error) {
 	}
 }
 
-// blockage measures for how long raft has returned nothing but ErrLeadershipTransferInProgress.
-type blockage struct {
+// transferStall measures for how long raft has returned nothing but ErrLeadershipTransferInProgress.
+type transferStall struct {
 	mu    sync.Mutex
 	watch sleep.Stopwatch
 }
 
 // note records the result of a future and returns that duration. The time between two results counts as maxGap at most,
 // because the process may have been paused.
-func (b *blockage) note(err error, maxGap time.Duration) time.Duration {
+func (b *transferStall) note(err error, maxGap time.Duration) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
@@ -303,7 +303,7 @@ func (c *Consensus) awaitTarget(ctx context.Context, id string, term uint64) (ra
 		case err != nil:
 			return target, err
 		case target.ID == "" && time.Since(began) >= c.cfg.HeartbeatTimeout: // a new leader has not heard from all yet
-			return target, kv.NotApplied(kv.CodeConflict, "no voter that could take over the leadership answers")
+			return target, kv.NotApplied(kv.CodeConflict, "no voter that could take over the leadership responds")
 		case target.ID != "" && match+minTrailing >= c.raft.LastIndex():
 			return target, nil
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -77,10 +78,10 @@ func TestTransferUnderLoadLosesNothing(t *testing.T) {
 	if moved < 3 {
 		t.Error("too few transfers or writes for a meaningful test")
 	}
-	tc.keptPromises(acked, refused)
+	tc.checkOutcomes(acked, refused)
 }
 
-func TestTransferRefusals(t *testing.T) {
+func TestTransferRejections(t *testing.T) {
 	t.Parallel()
 	tc := newCluster(t, 3, nil)
 	l := tc.leader()
@@ -138,6 +139,7 @@ func TestTransferPassesOverSilentServers(t *testing.T) {
 // TestTransferToALaggingServer: writes go on while the next leader is still far behind. Two failed transfers to the
 // same server would block raft.
 func TestTransferToALaggingServer(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	tc := newCluster(t, 3, func(_ string, cfg *Config) {
 		cfg.OnFatal = func(err error) { t.Errorf("the leader must restart: %v", err) }
@@ -303,6 +305,7 @@ func TestReadinessWaitsForLeaderCommand(t *testing.T) {
 // TestNextLeaderAfterShutdown: when a leader shuts down, another one leads within much less than an election timeout.
 // Later calls on the old one fail at once.
 func TestNextLeaderAfterShutdown(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const heartbeat = 3 * time.Second
 	tc := newCluster(t, 3, func(_ string, cfg *Config) {

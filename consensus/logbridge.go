@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -17,7 +16,7 @@ import (
 
 // logBridge passes raft's log messages to slog. It logs raft's errors as warnings, because most of them mean
 // that another server does not answer, which is temporary. raft repeats a message at each attempt, so the same
-// warning is logged at most once in bridgeRepeat.
+// warning is logged at most once in warnEvery.
 type logBridge struct {
 	log     *slog.Logger
 	name    string
@@ -25,12 +24,12 @@ type logBridge struct {
 	warn    *seldom.Limiter // shared by all loggers derived from one; raft's messages are constants
 }
 
-const bridgeRepeat = 10 * time.Second
+const warnEvery = 10 * time.Second
 
 var _ hclog.Logger = (*logBridge)(nil)
 
 func newLogBridge(l *slog.Logger) *logBridge {
-	return &logBridge{log: l.With("library", "raft"), name: "raft", warn: &seldom.Limiter{Every: bridgeRepeat}}
+	return &logBridge{log: l.With("library", "raft"), name: "raft", warn: &seldom.Limiter{Every: warnEvery}}
 }
 
 func slogLevel(l hclog.Level) slog.Level {
@@ -124,12 +123,5 @@ func (b *logBridge) StandardLogger(*hclog.StandardLoggerOptions) *log.Logger {
 }
 
 func (b *logBridge) StandardWriter(*hclog.StandardLoggerOptions) io.Writer {
-	return bridgeWriter{b}
-}
-
-type bridgeWriter struct{ b *logBridge }
-
-func (w bridgeWriter) Write(p []byte) (int, error) {
-	w.b.Info(string(bytes.TrimSpace(p)))
-	return len(p), nil
+	return slog.NewLogLogger(b.log.Handler(), slog.LevelInfo).Writer()
 }

@@ -176,6 +176,7 @@ func (monotonicLogs) IsMonotonic() bool { return true }
 
 // TestMeteredLogsStayMonotonic: meteredLogs reports the IsMonotonic of the store below.
 func TestMeteredLogsStayMonotonic(t *testing.T) {
+	t.Parallel()
 	var plain, monotonic raft.LogStore = newMeteredLogs(raft.NewInmemStore(), 1), newMeteredLogs(monotonicLogs{raft.NewInmemStore()}, 1)
 	if m, ok := plain.(raft.MonotonicLogStore); ok && m.IsMonotonic() {
 		t.Error("a store that is not monotonic is reported as monotonic")
@@ -244,6 +245,7 @@ func (tc *testCluster) resume(id string, snaps *raft.InmemSnapshotStore, term ui
 // snapshot. It must replace them by the leader's entries. In this test nothing can be committed without that
 // follower.
 func TestLogThatConflictsRightBehindTheSnapshot(t *testing.T) {
+	t.Parallel()
 	tc := newEmptyCluster(t, func(_ string, cfg *Config) { cfg.NoSnapshotRestoreOnStart = true })
 	servers := raft.Configuration{Servers: []raft.Server{{ID: "ahead", Address: "ahead:7000"}, {ID: "behind", Address: "behind:7000"}}}
 	log := []*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(servers)}}
@@ -260,6 +262,7 @@ func TestLogThatConflictsRightBehindTheSnapshot(t *testing.T) {
 // TestLeaderReadsNoEntryThatIsGone: a snapshot can delete entries while the leader reads them to send them. The
 // leader must then not send something else in their place.
 func TestLeaderReadsNoEntryThatIsGone(t *testing.T) {
+	t.Parallel()
 	tc := newCluster(t, 1, nil)
 	l := tc.put("entry")
 	index, err := l.c.Snapshot(tc.ctx(testPatience))
@@ -270,7 +273,7 @@ func TestLeaderReadsNoEntryThatIsGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got raft.Log
-	if err := (earlyLogs{l.c.logs, l.c.trans}).GetLog(index, &got); !errors.Is(err, raft.ErrLogNotFound) {
+	if err := (raftLogs{l.c.logs, l.c.trans}).GetLog(index, &got); !errors.Is(err, raft.ErrLogNotFound) {
 		t.Errorf("entry %d reads as %+v, %v", index, got, err)
 	}
 }
@@ -296,9 +299,9 @@ func TestInstallOverAConflictingLog(t *testing.T) {
 	}
 }
 
-// TestRepeatAfterAnInstallIsNotRejected: the first message after a snapshot arrives twice before raft has processed it.
+// TestDuplicateAfterAnInstallIsNotRejected: the first message after a snapshot arrives twice before raft has processed it.
 // A rejection would send the leader back to the snapshot, which the follower refuses by then.
-func TestRepeatAfterAnInstallIsNotRejected(t *testing.T) {
+func TestDuplicateAfterAnInstallIsNotRejected(t *testing.T) {
 	t.Parallel()
 	n := newEmptyCluster(t, nil).resume("f", raft.NewInmemSnapshotStore(), 2, []*raft.Log{{Index: 1, Term: 2, Type: raft.LogNoop}})
 	installAt(t, n, 1, 3, voters("a"))
@@ -336,6 +339,7 @@ func (l *fullOnce) StoreLogs(logs []*raft.Log) error {
 // TestFullDiskAfterTruncation: a follower deletes conflicting entries, and its disk has no room for the leader's.
 // It must take them once there is room. In this test nothing can be committed without that follower.
 func TestFullDiskAfterTruncation(t *testing.T) {
+	t.Parallel()
 	tc := newEmptyCluster(t, func(id string, cfg *Config) {
 		if id == "behind" {
 			cfg.Logs = &fullOnce{monotonicLogs: monotonicLogs{cfg.Logs}}
@@ -356,6 +360,7 @@ func TestFullDiskAfterTruncation(t *testing.T) {
 
 // TestTrailingLogsByBytes: the part of the log that stays has a size in bytes, whatever the sizes of the entries are.
 func TestTrailingLogsByBytes(t *testing.T) {
+	t.Parallel()
 	const limit = 1 << 20
 	store := raft.NewInmemStore()
 	logs := newMeteredLogs(store, limit)
@@ -415,6 +420,7 @@ func TestTrailingLogsByBytes(t *testing.T) {
 
 // TestInstallIsPaced: a snapshot is sent at InstallRate, but at least twice as fast as the log grows.
 func TestInstallIsPaced(t *testing.T) {
+	t.Parallel()
 	tc := newCluster(t, 1, func(_ string, cfg *Config) { cfg.InstallRate = 1 << 20 })
 	l := tc.leader()
 	began := time.Now()
@@ -437,6 +443,7 @@ func TestInstallIsPaced(t *testing.T) {
 // TestLogIsKeptUntilCaughtUp: after the installation the log stays until the follower has it, but not if that takes more
 // log than the snapshot has bytes, and not on a full disk.
 func TestLogIsKeptUntilCaughtUp(t *testing.T) {
+	t.Parallel()
 	var full atomic.Bool
 	tc := newCluster(t, 3, func(_ string, cfg *Config) {
 		cfg.SnapshotThresholdBytes, cfg.DiskFull = 1<<20, full.Load

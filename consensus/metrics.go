@@ -48,7 +48,7 @@ func newMetrics(c *Consensus) *metrics {
 	m.readRounds = counter("read_rounds_total",
 		"Rounds of messages that confirm the leader for linearizable reads, by result: confirmed or failed.", "result")
 	m.readsPerRound = histogram("read_round_readers", "Readers that shared one round.", 1, 12)
-	m.readSeconds = histogram("read_index_seconds", "From ReadIndex to its confirmation, in seconds.", 0.0001, 18)
+	m.readSeconds = histogram("read_index_seconds", "Time until a quorum confirmed the leader for a linearizable read, in seconds.", 0.0001, 18)
 	gauge("last_index", "Index of the last entry of this node's log.", func() float64 { return float64(c.LastIndex()) })
 	gauge("inflight_bytes",
 		"Size of the proposed commands that have no result yet, in bytes.", func() float64 { return float64(c.queue.inflight.Load()) })

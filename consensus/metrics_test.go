@@ -20,6 +20,7 @@ func counterValue(t *testing.T, c prometheus.Counter) float64 {
 // TestMetricsAreRegisteredOnce: Open fails for a second instance with the same registry, and unregisters the
 // metrics that it has registered.
 func TestMetricsAreRegisteredOnce(t *testing.T) {
+	t.Parallel()
 	reg := prometheus.NewRegistry()
 	tc := newCluster(t, 1, func(_ string, cfg *Config) { cfg.Registerer = reg })
 	tc.put("x")

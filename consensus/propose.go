@@ -2,9 +2,8 @@ package consensus
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/binary"
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,12 +30,12 @@ const (
 	// proposeWindow is how many entries of shared commands are in flight at once. The next entry is written
 	// while the previous one is acknowledged, applied and answered.
 	proposeWindow = 2
-	// lightFlight and fullBatch decide whether a second entry is proposed while one is in flight. With fewer
-	// than lightFlight commands in flight, a new command is proposed at once. Otherwise new commands wait until
+	// lightLoad and fullBatch decide whether a second entry is proposed while one is in flight. With fewer
+	// than lightLoad commands in flight, a new command is proposed at once. Otherwise new commands wait until
 	// those in flight are done, or until fullBatch commands wait. Each entry costs every server a round of
 	// work, so a busy cluster is faster with few large entries.
-	lightFlight = 4
-	fullBatch   = 128
+	lightLoad = 4
+	fullBatch = 128
 	// maxGather bounds the time for which new commands wait for others after an entry, and maxSkips the number of
 	// entries without such a wait after one that was useless (see gather).
 	maxGather = 10 * time.Millisecond
@@ -60,7 +59,7 @@ type Timing struct {
 const (
 	// The states of a proposal. A proposal leaves stateQueued exactly once.
 	stateQueued int32 = iota
-	stateSealed
+	stateProposed
 	stateAbandoned
 )
 
@@ -79,17 +78,17 @@ type outcome struct {
 
 // queue holds the commands that wait for an entry.
 type queue struct {
-	mu        sync.Mutex
-	waiting   []*proposal
-	flying    int // commands in entries that are in flight
-	wanted    int // when so many commands wait, gathered gets a token
-	gathered  chan struct{}
-	skip      int           // how many more calls of gather don't wait
-	skips     int           // skip after the last useless wait; 0 after a useful one
-	wake      chan struct{} // at most one token per sealer
-	inflight  atomic.Int64  // bytes of the commands that have no result yet
-	limit     int64
-	bigTokens chan struct{}
+	mu               sync.Mutex
+	waiting          []*proposal
+	commandsInFlight int // commands in entries that are in flight
+	wanted           int // when so many commands wait, gathered gets a token
+	gathered         chan struct{}
+	skip             int           // how many more calls of gather don't wait
+	skips            int           // skip after the last useless wait; 0 after a useful one
+	wake             chan struct{} // at most one token per proposer
+	inflight         atomic.Int64  // bytes of the commands that have no result yet
+	limit            int64
+	bigTokens        chan struct{}
 }
 
 func (q *queue) init(limit int64) {
@@ -115,13 +114,10 @@ func (q *queue) push(p *proposal) {
 	q.mu.Lock()
 	q.waiting = append(q.waiting, p)
 	if len(q.waiting) == q.wanted {
-		select {
-		case q.gathered <- struct{}{}:
-		default:
-		}
+		signal(q.gathered)
 	}
 	q.mu.Unlock()
-	q.signal()
+	signal(q.wake)
 }
 
 // abandon gives up a command that waits for an entry, and frees its memory. It returns false if the command is in an entry
@@ -137,13 +133,6 @@ func (q *queue) abandon(p *proposal) bool {
 	q.inflight.Add(-int64(len(p.cmd)))
 	p.cmd = nil
 	return true
-}
-
-func (q *queue) signal() {
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
 }
 
 // gather waits for the next commands of the clients that have just got the results of an entry. The entry had n
@@ -184,7 +173,7 @@ func (q *queue) gather(n int, took time.Duration) {
 	q.skip = q.skips
 }
 
-// take removes the commands of the next entry from the queue and marks them as sealed. more reports whether
+// take removes the commands of the next entry from the queue and marks them as proposed. more reports whether
 // other commands wait.
 func (q *queue) take() (batch []*proposal, more bool) {
 	q.mu.Lock()
@@ -192,24 +181,24 @@ func (q *queue) take() (batch []*proposal, more bool) {
 	return q.takeLocked()
 }
 
-// fly is like take, for an entry that is in flight until land. It returns nothing if the commands should wait
-// for those in flight. Call fly again after land; nothing else wakes the queue.
-func (q *queue) fly() (batch []*proposal, more bool) {
+// takeBatch is like take, for an entry that is in flight until batchDone. It returns nothing if the commands should
+// wait for those in flight. Call takeBatch again after batchDone; nothing else wakes the queue.
+func (q *queue) takeBatch() (batch []*proposal, more bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.flying >= lightFlight && len(q.waiting) < fullBatch {
+	if q.commandsInFlight >= lightLoad && len(q.waiting) < fullBatch {
 		return nil, false
 	}
 	batch, more = q.takeLocked()
-	q.flying += len(batch)
+	q.commandsInFlight += len(batch)
 	return batch, more
 }
 
-// land records that n commands are no longer in flight.
-func (q *queue) land(n int) {
+// batchDone records that n commands are no longer in flight.
+func (q *queue) batchDone(n int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.flying -= n
+	q.commandsInFlight -= n
 }
 
 func (q *queue) takeLocked() (batch []*proposal, more bool) {
@@ -220,7 +209,7 @@ func (q *queue) takeLocked() (batch []*proposal, more bool) {
 			break
 		}
 		n++
-		if p.state.CompareAndSwap(stateQueued, stateSealed) {
+		if p.state.CompareAndSwap(stateQueued, stateProposed) {
 			batch = append(batch, p)
 			size += cost
 		}
@@ -292,13 +281,13 @@ func (c *Consensus) proposeShared(ctx context.Context, cmd []byte, start time.Ti
 		return o
 	default:
 		return outcome{err: kv.Unknown(context.Cause(ctx),
-			"the write was proposed, but not confirmed in time; read before trying again, or repeat it with its idempotency key")}
+			"the write was proposed, but not confirmed in time; read before trying again, or retry it with its idempotency key")}
 	}
 }
 
-// runSealer takes waiting commands from the queue, proposes them as one entry and delivers the results.
-// proposeWindow sealers run at the same time.
-func (c *Consensus) runSealer() {
+// runProposer takes waiting commands from the queue, proposes them as one entry and delivers the results.
+// proposeWindow proposers run at the same time.
+func (c *Consensus) runProposer() {
 	for {
 		select {
 		case <-c.queue.wake:
@@ -307,19 +296,19 @@ func (c *Consensus) runSealer() {
 			return
 		}
 		for {
-			batch, more := c.queue.fly()
+			batch, more := c.queue.takeBatch()
 			if len(batch) == 0 {
 				break
 			}
 			if more {
-				c.queue.signal()
+				signal(c.queue.wake)
 			}
 			began := time.Now()
 			c.proposeBatch(batch)
-			if len(batch) >= lightFlight {
+			if len(batch) >= lightLoad {
 				c.queue.gather(len(batch), time.Since(began))
 			}
-			c.queue.land(len(batch))
+			c.queue.batchDone(len(batch))
 		}
 	}
 }
@@ -383,18 +372,18 @@ func (c *Consensus) apply(ctx context.Context, entry []byte, want int) ([]any, u
 	future := c.raft.Apply(entry, c.enqueueTimeout(ctx))
 	if err := c.waitFuture(ctx, future); err != nil {
 		return nil, 0, proposalError(err,
-			"the write was proposed, but whether it was committed is not known; read before trying again, or repeat it with its idempotency key")
+			"the write was proposed, but whether it was committed is not known; read before trying again, or retry it with its idempotency key")
 	}
 	results, ok := future.Response().([]any)
 	if !ok || len(results) != want {
-		return nil, 0, kv.Unknown(fmt.Errorf("the state machine answered entry %d with %T", future.Index(), future.Response()),
+		return nil, 0, kv.Unknown(fmt.Errorf("the result of entry %d from the state machine is a %T", future.Index(), future.Response()),
 			"the write was committed, but its result is unknown")
 	}
 	return results, future.Index(), nil
 }
 
 // maxEntryWait bounds the wait for an entry. Every caller has a shorter deadline of its own. This one frees the
-// sealer for other entries.
+// proposer for other entries.
 const maxEntryWait = 30 * time.Second
 
 // proposeChunks proposes a command in parts. The parts before the last one change nothing that a reader can
@@ -414,10 +403,7 @@ func (c *Consensus) proposeChunks(ctx context.Context, cmd []byte, start time.Ti
 		timing.Replicate = time.Since(sealed)
 		return outcome{timing: timing, err: err}
 	}
-	var idBytes [8]byte
-	_, _ = rand.Read(idBytes[:]) // never fails
-	id := binary.LittleEndian.Uint64(idBytes[:])
-
+	id := rand.Uint64()
 	window := make([]raft.ApplyFuture, 0, chunkWindow)
 	seq := 0
 	for ; len(cmd) > maxBatchBytes; seq++ {

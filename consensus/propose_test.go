@@ -236,7 +236,7 @@ func TestContextEndsInQueueOrInFlight(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range proposeWindow {
 		wg.Go(func() {
-			_, _, err := l.c.Propose(tc.ctx(testHeartbeat), fmt.Appendf(nil, "flying %d", i))
+			_, _, err := l.c.Propose(tc.ctx(testHeartbeat), fmt.Appendf(nil, "in flight %d", i))
 			if kv.AsError(err).Outcome != kv.OutcomeUnknown || !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("in flight: %v", err)
 			}
@@ -256,7 +256,7 @@ func TestContextEndsInQueueOrInFlight(t *testing.T) {
 	if slices.Contains(l.fsm.applied(), "queued") {
 		t.Error("a write that was reported as not applied was applied")
 	}
-	if !slices.Contains(l.fsm.applied(), "flying 0") {
+	if !slices.Contains(l.fsm.applied(), "in flight 0") {
 		t.Error("a write in flight was not applied, though nothing prevented it")
 	}
 }

@@ -4,7 +4,8 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"reflect"
+	"os/exec"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"sync"
@@ -13,9 +14,9 @@ import (
 	"time"
 
 	gometrics "github.com/hashicorp/go-metrics"
-	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // parkingSink is a metrics sink that blocks raft's main goroutine after it has taken a proposal and before it
@@ -47,9 +48,12 @@ func (p *parkingSink) AddSampleWithLabels(key []string, _ float32, _ []gometrics
 // another version of raft has no such line.
 func raftApplyFrame(t *testing.T) string {
 	t.Helper()
-	pc := runtime.FuncForPC(reflect.ValueOf((*raft.Raft).Apply).Pointer())
-	file, _ := pc.FileLine(pc.Entry())
-	source, err := os.ReadFile(strings.TrimSuffix(file, "api.go") + "raft.go")
+	// With -trimpath, the binary does not know where its sources are.
+	dir, err := exec.CommandContext(t.Context(), "go", "list", "-f", "{{.Dir}}", "github.com/hashicorp/raft").Output()
+	if err != nil {
+		t.Fatalf("find the source of raft: %v", err)
+	}
+	source, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(dir)), "raft.go"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,11 +85,9 @@ func raftApplyFrame(t *testing.T) string {
 //
 // Invariant (heartbeats in the main loop). The mutant heartbeat_fast_path must fail this test.
 func TestRaft695(t *testing.T) {
+	long.Test(t)
 	const atOnce = 10 // clusters, because raft reports to the sink only once a second
-	batches := 2
-	if testing.Short() {
-		batches = 1
-	}
+	const batches = 2
 	sink := &parkingSink{frame: raftApplyFrame(t), caught: make(chan struct{})}
 	conf := gometrics.DefaultConfig("raft695")
 	conf.EnableRuntimeMetrics, conf.EnableHostname = false, false

@@ -65,7 +65,7 @@ func (c *Consensus) confirm() (uint64, error) {
 	}
 	t0 := time.Now()
 	index := c.raft.CommitIndex()
-	deadline := time.NewTimer(c.roundTimeout())
+	deadline := time.NewTimer(2 * c.cfg.HeartbeatTimeout) // ReadIndex then starts a new round
 	defer deadline.Stop()
 	acked, stop := c.acks.watch()
 	defer stop()
@@ -78,12 +78,9 @@ func (c *Consensus) confirm() (uint64, error) {
 			break
 		}
 		if !kicked {
-			select {
-			// VerifyLeader makes raft send heartbeats at once. Its own result is not used: it counts nonvoters,
-			// and answers to messages that were sent before t0.
-			case c.kick <- struct{}{}:
-			default: // a request is waiting already, and its heartbeats will be sent after t0
-			}
+			// VerifyLeader makes raft send heartbeats at once. Its own result is not used: it counts nonvoters, and
+			// responses to messages that were sent before t0. A kick that is pending already also sends them after t0.
+			signal(c.kick)
 		}
 		select {
 		case <-acked:
@@ -100,16 +97,13 @@ func (c *Consensus) confirm() (uint64, error) {
 	return index, nil
 }
 
-// roundTimeout is how long a round may take before ReadIndex starts a new one.
-func (c *Consensus) roundTimeout() time.Duration { return 2 * c.cfg.HeartbeatTimeout }
-
 // quorumSent calls the function quorumSent for the current configuration.
 func (c *Consensus) quorumSent(term uint64, t0 time.Time) time.Duration {
-	return quorumSent(c.raft.GetConfiguration().Configuration().Servers, quorumQuestion{c.cfg.ServerID, term, t0, c.acks})
+	return quorumSent(c.raft.GetConfiguration().Configuration().Servers, quorumQuery{c.cfg.ServerID, term, t0, c.acks})
 }
 
-// quorumQuestion holds the arguments of quorumSent.
-type quorumQuestion struct {
+// quorumQuery holds the arguments of quorumSent.
+type quorumQuery struct {
 	self string // this server's id; it always counts as confirmed
 	term uint64
 	t0   time.Time
@@ -119,7 +113,7 @@ type quorumQuestion struct {
 // quorumSent returns the largest d such that a quorum of the voters among servers has answered messages of
 // q.term that were sent at q.t0+d or later. The result is negative if a quorum has answered only messages sent
 // before q.t0, or none.
-func quorumSent(servers []raft.Server, q quorumQuestion) time.Duration {
+func quorumSent(servers []raft.Server, q quorumQuery) time.Duration {
 	const never = time.Duration(-1 << 62)
 	var ages []time.Duration
 	voters := 0

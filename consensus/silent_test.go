@@ -7,11 +7,14 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // TestReturningFollowerCatchesUpAtOnce: the longer a server was down, the longer raft would wait before it
 // replicates to it again.
 func TestReturningFollowerCatchesUpAtOnce(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	tc := newCluster(t, 3, production)
 	leader := tc.put("first")

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 )
@@ -54,7 +55,7 @@ func TestGarbageAfterHandshake(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for name, bomb := range bombs {
-		c := dial(2 * time.Second)
+		c := dial(long.Size(testHeartbeat/3, 2*time.Second))
 		_, _ = c.Write(bomb)
 		if _, err := io.Copy(io.Discard, io.LimitReader(c, 1<<20)); err != nil && !errors.Is(err, context.DeadlineExceeded) && !strings.Contains(err.Error(), "timeout") {
 			t.Logf("%s: %v", name, err)

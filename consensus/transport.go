@@ -5,7 +5,6 @@ import (
 	"io"
 	"net"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/internal/sleep"
-	"github.com/settkv/sett/kv"
 )
 
 const (
@@ -100,7 +98,7 @@ func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	err := t.replicate(id, addr, args, resp)
 	if err != nil {
 		args.Entries = nil // up to 16 MiB, which raft reads again for the next message
-		t.awaitAnswer(id, args.Term)
+		t.awaitResponse(id, args.Term)
 	}
 	return err
 }
@@ -126,13 +124,13 @@ func (t *transport) heartbeat(id raft.ServerID, addr raft.ServerAddress, args *r
 	return t.append(id, addr, args, resp)
 }
 
-// awaitAnswer blocks until server id has answered a heartbeat that was sent after the call, or until raft must
+// awaitResponse blocks until server id has answered a heartbeat that was sent after the call, or until raft must
 // no longer replicate to that server.
 //
 // raft repeats a failed message after a pause that grows with each error, up to 10 s. A server that comes back
 // would get no entries during that pause. So raft learns of an error only when the server answers again. If that
 // server has a newer term, raft must send the next message to find out that it has to step down.
-func (t *transport) awaitAnswer(id raft.ServerID, term uint64) {
+func (t *transport) awaitResponse(id raft.ServerID, term uint64) {
 	since := time.Now()
 	for t.leads(term) && t.c.knows(id) {
 		if a, ok := t.c.acks.get(string(id), term); a.term > term || ok && a.toRaft.After(since) {
@@ -172,7 +170,7 @@ func (t *transport) append(id raft.ServerID, addr raft.ServerAddress, args *raft
 		return err
 	}
 	a := ack{term: args.Term, sent: sent}
-	if !answeredBesideRaft(resp) {
+	if !fromInbox(resp) {
 		a.toRaft, a.match, a.matchTerm = sent, last, lastTerm
 	}
 	t.c.acks.record(string(id), a)
@@ -233,18 +231,6 @@ func call(fn func() error) error {
 	return err
 }
 
-var errNoVote = errors.New("this server is not a voter and can't lead")
-
-// RequestVote implements raft.Transport. It fails on a server that has lost its vote during the election. raft does not vote
-// for itself then, so the check of votes.Set does not run.
-func (t *transport) RequestVote(id raft.ServerID, addr raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	<-t.ready
-	if !slices.ContainsFunc(t.c.Configuration(), func(s kv.Server) bool { return s.ID == t.c.cfg.ServerID && s.Voter }) {
-		return errNoVote
-	}
-	return call(func() error { return t.NetworkTransport.RequestVote(id, t.target(id, addr), args, resp) })
-}
-
 // RequestPreVote implements raft.WithPreVote.
 func (t *transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	return call(func() error { return t.NetworkTransport.RequestPreVote(id, t.target(id, addr), args, resp) })
@@ -259,77 +245,4 @@ func (t *transport) TimeoutNow(id raft.ServerID, addr raft.ServerAddress, args *
 // flight (see MaxRPCsInFlight).
 func (t *transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
-}
-
-// ack holds the newest confirmations that this leader has from one server.
-type ack struct {
-	term uint64
-	// sent is when the newest successfully answered message was sent. The time of the answer would prove less:
-	// another leader may have been elected while the answer was delayed.
-	sent time.Time
-	// toRaft is like sent, but only for messages that raft itself has answered there, not the inbox. It is
-	// older than sent while that server's disk hangs.
-	toRaft time.Time
-	// match is the last index up to which the server's log equals ours. matchTerm is the term of that entry.
-	match, matchTerm uint64
-}
-
-// ackTable holds one ack for each server that has ever answered.
-type ackTable struct {
-	mu       sync.Mutex
-	acks     map[string]ack
-	watchers map[chan struct{}]struct{}
-}
-
-func newAckTable() *ackTable {
-	return &ackTable{acks: make(map[string]ack), watchers: make(map[chan struct{}]struct{})}
-}
-
-// record merges a into the server's ack. It ignores acks of an older term.
-func (t *ackTable) record(id string, a ack) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	old := t.acks[id]
-	if old.term > a.term {
-		return
-	}
-	if old.term == a.term {
-		if old.sent.After(a.sent) {
-			a.sent = old.sent
-		}
-		if old.toRaft.After(a.toRaft) {
-			a.toRaft = old.toRaft
-		}
-		if a.match == 0 || a.match < old.match { // a heartbeat, or an answer that arrived late
-			a.match, a.matchTerm = old.match, old.matchTerm
-		}
-	}
-	t.acks[id] = a
-	for w := range t.watchers {
-		select {
-		case w <- struct{}{}:
-		default:
-		}
-	}
-}
-
-// get returns the ack of server id. The bool is false if the server has confirmed nothing in term.
-func (t *ackTable) get(id string, term uint64) (ack, bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	a, ok := t.acks[id]
-	return a, ok && a.term == term
-}
-
-// watch returns a channel that receives a value after new acks. Several acks may share one value.
-func (t *ackTable) watch() (ch <-chan struct{}, stop func()) {
-	w := make(chan struct{}, 1)
-	t.mu.Lock()
-	t.watchers[w] = struct{}{}
-	t.mu.Unlock()
-	return w, func() {
-		t.mu.Lock()
-		delete(t.watchers, w)
-		t.mu.Unlock()
-	}
 }

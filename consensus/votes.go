@@ -77,3 +77,15 @@ func (c *Consensus) admitCandidate(message any) {
 		header.ID = []byte(voters[0].ID)
 	}
 }
+
+var errNoVote = errors.New("this server is not a voter and can't lead")
+
+// RequestVote implements raft.Transport. It fails on a server that has lost its vote during the election. raft does not vote
+// for itself then, so the check of votes.Set does not run.
+func (t *transport) RequestVote(id raft.ServerID, addr raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	<-t.ready
+	if !slices.ContainsFunc(t.c.Configuration(), func(s kv.Server) bool { return s.ID == t.c.cfg.ServerID && s.Voter }) {
+		return errNoVote
+	}
+	return call(func() error { return t.NetworkTransport.RequestVote(id, t.target(id, addr), args, resp) })
+}

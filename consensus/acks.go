@@ -1,0 +1,76 @@
+package consensus
+
+import (
+	"sync"
+	"time"
+)
+
+// ack holds the newest confirmations that this leader has from one server.
+type ack struct {
+	term uint64
+	// sent is when the newest successfully answered message was sent. The time of the answer would prove less:
+	// another leader may have been elected while the answer was delayed.
+	sent time.Time
+	// toRaft is like sent, but only for messages that raft itself has answered there, not the inbox. It is
+	// older than sent while that server's disk hangs.
+	toRaft time.Time
+	// match is the last index up to which the server's log equals ours. matchTerm is the term of that entry.
+	match, matchTerm uint64
+}
+
+// ackTable holds one ack for each server that has ever answered.
+type ackTable struct {
+	mu       sync.Mutex
+	acks     map[string]ack
+	watchers map[chan struct{}]struct{}
+}
+
+func newAckTable() *ackTable {
+	return &ackTable{acks: make(map[string]ack), watchers: make(map[chan struct{}]struct{})}
+}
+
+// record merges a into the server's ack. It ignores acks of an older term.
+func (t *ackTable) record(id string, a ack) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	old := t.acks[id]
+	if old.term > a.term {
+		return
+	}
+	if old.term == a.term {
+		if old.sent.After(a.sent) {
+			a.sent = old.sent
+		}
+		if old.toRaft.After(a.toRaft) {
+			a.toRaft = old.toRaft
+		}
+		if a.match == 0 || a.match < old.match { // a heartbeat, or an answer that arrived late
+			a.match, a.matchTerm = old.match, old.matchTerm
+		}
+	}
+	t.acks[id] = a
+	for w := range t.watchers {
+		signal(w)
+	}
+}
+
+// get returns the ack of server id. The bool is false if the server has confirmed nothing in term.
+func (t *ackTable) get(id string, term uint64) (ack, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	a, ok := t.acks[id]
+	return a, ok && a.term == term
+}
+
+// watch returns a channel that receives a value after new acks. Several acks may share one value.
+func (t *ackTable) watch() (ch <-chan struct{}, stop func()) {
+	w := make(chan struct{}, 1)
+	t.mu.Lock()
+	t.watchers[w] = struct{}{}
+	t.mu.Unlock()
+	return w, func() {
+		t.mu.Lock()
+		delete(t.watchers, w)
+		t.mu.Unlock()
+	}
+}

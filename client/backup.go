@@ -27,7 +27,7 @@ func (c *Client) Backup(ctx context.Context, q kv.BackupQuery) (io.ReadCloser, e
 	return &fileStream{c, a.stream}, nil
 }
 
-// fileStream reads the body of an answer that has no lines.
+// fileStream reads the body of a response that has no lines.
 type fileStream struct {
 	c *Client
 	s *lineStream

@@ -95,9 +95,9 @@ func (f Filter) Delete(ctx context.Context, key []byte) error { return f.keys.De
 // atomic step: of all callers that add the same key, exactly one gets false. A key that exists
 // keeps its TTL.
 //
-// If an answer is lost, CheckThenAdd repeats the request, and the cluster returns the first
+// If a response is lost, CheckThenAdd retries the request, and the cluster returns the first
 // result again. If the time ends before that, the error has kv.OutcomeUnknown. To learn the
-// result, repeat the call within kv.OnceWindow with the same AddOptions.IdempotencyKey.
+// result, retry the call within kv.OnceWindow with the same AddOptions.IdempotencyKey.
 func (f Filter) CheckThenAdd(ctx context.Context, key []byte, o AddOptions) (existed bool, err error) {
 	_, err = f.keys.c.Put(ctx, f.keys.prefix+string(key), nil, WriteOptions{IfAbsent: true, TTL: o.TTL, IdempotencyKey: o.IdempotencyKey})
 	if errors.Is(err, kv.ErrPreconditionFailed) {

@@ -23,7 +23,7 @@ type pairs struct {
 	values  map[string]string
 	ttls    map[string]string
 	results map[string]int // idempotency key → status
-	lose    int            // number of answers to writes that get lost
+	lose    int            // number of responses to writes that get lost
 }
 
 func newPairs() *pairs {
@@ -49,14 +49,14 @@ func (p *pairs) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			panic(fmt.Sprintf("%s: %v", body, err))
 		}
 		_, exists = p.values[t.If[0].Key]
-		answerWith(200, fmt.Sprintf(`{"succeeded":%t,"revision":9,"results":[]}`, exists))(w, r)
+		respondWith(200, fmt.Sprintf(`{"succeeded":%t,"revision":9,"results":[]}`, exists))(w, r)
 		return
 	case http.MethodGet:
 		if !exists {
 			refusal(kv.CodeNotFound, 404)(w, r)
 			return
 		}
-		answerWith(200, value, "ETag", `"7"`, "Sett-Create-Revision", "5", "Sett-Version", "2")(w, r)
+		respondWith(200, value, "ETag", `"7"`, "Sett-Create-Revision", "5", "Sett-Version", "2")(w, r)
 		return
 	}
 	once := r.Header.Get("Idempotency-Key")
@@ -87,11 +87,11 @@ func (p *pairs) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case 412:
 		refusal(kv.CodePreconditionFailed, status)(w, r)
 	default:
-		answerWith(status, "")(w, r)
+		respondWith(status, "")(w, r)
 	}
 }
 
-// loseAnswers makes the cluster apply the next n writes without an answer.
+// loseAnswers makes the cluster apply the next n writes without a response.
 func (p *pairs) loseAnswers(n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -186,6 +186,7 @@ func TestAddAndDelete(t *testing.T) {
 }
 
 func TestCheckThenAddIgnoresItsOwnLostAttempts(t *testing.T) {
+	t.Parallel()
 	p := newPairs()
 	f := dial(t, 5*time.Second, newRawNode(t, p.ServeHTTP)).Filter("seen")
 	for i, want := range []bool{false, true, true} {
@@ -194,7 +195,7 @@ func TestCheckThenAddIgnoresItsOwnLostAttempts(t *testing.T) {
 			t.Errorf("call %d: %t, %v", i, existed, err)
 		}
 	}
-	// The caller repeats a call that ended without an answer.
+	// The caller retries a call that ended without a response.
 	o := client.AddOptions{IdempotencyKey: "mine"}
 	p.loseAnswers(1 << 30)
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)

@@ -55,15 +55,15 @@ type Client struct {
 	singleBucket bool
 
 	mu sync.Mutex
-	// good is the index of the endpoint that answered the last request for the leader.
+	// good is the index of the endpoint that responded to the last request for the leader.
 	good int
 	// turn is the index of the endpoint for the next read.
 	turn int
-	// failed has the time of each endpoint's last failure, or zero once it has answered again.
+	// failed has the time of each endpoint's last failure, or zero once it has responded again.
 	failed []time.Time
 	// nodes has the id of the node at each endpoint, or "" if unknown.
 	nodes []string
-	// leader is the id of the leader that the last answer named.
+	// leader is the id of the leader that the last response named.
 	leader string
 }
 
@@ -158,7 +158,7 @@ func parseEndpoint(text string) (*url.URL, error) {
 const sidelined = 5 * time.Second
 
 // order returns the indices of the endpoints in the order to try them. A request for the
-// leader goes to the leader if its endpoint is known, else to the endpoint that answered the
+// leader goes to the leader if its endpoint is known, else to the endpoint that responded to the
 // last such request. Reads go to each endpoint in turn. Endpoints that failed recently come last.
 func (c *Client) order(forLeader bool) []int {
 	c.mu.Lock()
@@ -185,7 +185,7 @@ func (c *Client) order(forLeader bool) []int {
 	return append(list, bad...)
 }
 
-// learn records that endpoint i answered, and the node and the leader that the headers name.
+// learn records that endpoint i responded, and the node and the leader that the headers name.
 func (c *Client) learn(i int, h http.Header, forLeader bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

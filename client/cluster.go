@@ -24,7 +24,7 @@ func (c *Client) Cluster(ctx context.Context) (kv.ClusterInfo, error) {
 	return f.ClusterInfo, nil
 }
 
-// Status returns the status of the first node that answers. For the status of a particular
+// Status returns the status of the first node that responds. For the status of a particular
 // node use a Client with only its endpoint.
 func (c *Client) Status(ctx context.Context) (kv.Status, error) {
 	var s kv.Status
@@ -35,7 +35,7 @@ func (c *Client) Status(ctx context.Context) (kv.Status, error) {
 // error has the node's reason. It does not retry.
 func (c *Client) Ready(ctx context.Context) error { return c.probeFirst(ctx, "/readyz") }
 
-// Live returns nil if the node at the first endpoint answers and needs no restart. It does not
+// Live returns nil if the node at the first endpoint responds and needs no restart. It does not
 // retry.
 func (c *Client) Live(ctx context.Context) error { return c.probeFirst(ctx, "/livez") }
 
@@ -46,8 +46,8 @@ func (c *Client) probeFirst(ctx context.Context, path string) error {
 	return nil
 }
 
-// Changes of the cluster are idempotent, so the client repeats them after a lost answer without
-// an idempotency key. After an error with an unknown outcome, the caller can safely repeat the
+// Changes of the cluster are idempotent, so the client retries them after a lost response without
+// an idempotency key. After an error with an unknown outcome, the caller can safely retry the
 // call.
 
 // AddMember adds a server. If it is already a member with the same id and addresses, nothing
@@ -82,15 +82,15 @@ func (c *Client) Demote(ctx context.Context, id string, o MemberOptions) (kv.Mem
 }
 
 // Transfer transfers leadership to the member to, or to any voter if to is empty. It returns
-// the id of the new leader once that node leads. With an empty to the client does not repeat
-// the request after a lost answer, because a repetition could transfer leadership back.
+// the id of the new leader once that node leads. With an empty to the client does not retry
+// the request after a lost response, because a retry could transfer leadership back.
 func (c *Client) Transfer(ctx context.Context, to string) (string, error) {
 	var f wire.Transfer
 	if to != "" {
 		f.To = &to
 	}
 	r := change(http.MethodPost, "/v1/cluster/transfer", f)
-	r.repeat = to != ""
+	r.idempotent = to != ""
 	var res wire.Leader
 	if err := c.call(ctx, r, &res); err != nil {
 		return "", err
@@ -103,7 +103,7 @@ func (c *Client) SetSettings(ctx context.Context, s kv.ClusterSettings) error {
 	return c.call(ctx, change(http.MethodPut, "/v1/cluster/settings", wire.NewSettings(s)), nil)
 }
 
-// Snapshot makes the first node that answers take a Raft snapshot, and returns the snapshot's
+// Snapshot makes the first node that responds take a Raft snapshot, and returns the snapshot's
 // index. For a particular node use a Client with only its endpoint.
 func (c *Client) Snapshot(ctx context.Context) (uint64, error) {
 	r := change(http.MethodPost, "/v1/snapshot", nil)
@@ -116,7 +116,7 @@ func read(path string) request { return request{method: http.MethodGet, path: pa
 
 // change returns an administrative request with a JSON body, or without a body if it is nil.
 func change(method, path string, body any) request {
-	r := request{method: method, path: path, header: http.Header{}, write: true, forwarded: true, repeat: true}
+	r := request{method: method, path: path, header: http.Header{}, write: true, forwarded: true, idempotent: true}
 	if body != nil {
 		r.body, _ = wire.Marshal(body) // strings and numbers always marshal
 		r.header.Set("Content-Type", "application/json")
@@ -128,7 +128,7 @@ func memberRequest(method, id, action string, o MemberOptions) request {
 	const prefix = "/v1/cluster/members/"
 	r := request{
 		method: method, path: prefix + id + action, rawPath: prefix + escapeKey(id) + action,
-		query: url.Values{}, write: true, forwarded: true, repeat: true,
+		query: url.Values{}, write: true, forwarded: true, idempotent: true,
 	}
 	if o.Force {
 		r.query.Set("force", "1")
@@ -136,7 +136,7 @@ func memberRequest(method, id, action string, o MemberOptions) request {
 	return r
 }
 
-// call sends r and decodes the JSON body of the answer into out. out may be nil.
+// call sends r and decodes the JSON body of the response into out. out may be nil.
 func (c *Client) call(ctx context.Context, r request, out any) error {
 	a, err := c.do(ctx, r)
 	if err != nil {

@@ -41,11 +41,11 @@ func TestDataRequests(t *testing.T) {
 		return func(c *client.Client) error { _, err := c.List(ctx, r, o); return err }
 	}
 	tests := []struct {
-		name   string
-		do     func(*client.Client) error
-		answer string
-		want   string
-		once   bool
+		name     string
+		do       func(*client.Client) error
+		response string
+		want     string
+		once     bool
 	}{
 		{"list all", list(kv.Range{}, client.ListOptions{}), "{}", "GET /v1/kv", false},
 		{"list a prefix", list(kv.PrefixRange("a/"), client.ListOptions{
@@ -126,7 +126,7 @@ func TestDataRequests(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			n := newNode(t, answerWith(200, tt.answer))
+			n := newNode(t, respondWith(200, tt.response))
 			if err := tt.do(dial(t, 5*time.Second, n.URL)); err != nil {
 				t.Fatal(err)
 			}
@@ -142,7 +142,7 @@ func TestDataRequests(t *testing.T) {
 }
 
 func TestPage(t *testing.T) {
-	n := newNode(t, answerWith(200, `{"revision":9,"items":[{"key":"a","value":"1","create_revision":1,"mod_revision":2,"version":2},{"key_base64":"/w==","value_base64":"/g==","create_revision":3,"mod_revision":3,"version":1}],
+	n := newNode(t, respondWith(200, `{"revision":9,"items":[{"key":"a","value":"1","create_revision":1,"mod_revision":2,"version":2},{"key_base64":"/w==","value_base64":"/g==","create_revision":3,"mod_revision":3,"version":1}],
 		"common_prefixes":["b/"],"common_prefixes_base64":["/y8="],"count":4,"more":true,"next":"C"}`))
 	p, err := dial(t, 5*time.Second, n.URL).List(t.Context(), kv.Range{}, client.ListOptions{})
 	want := client.Page{
@@ -188,9 +188,9 @@ func TestTxn(t *testing.T) {
 		`"then":[{"put":{"key":"a","value":"","content_type":"text/x","ttl":"30s"}},{"put":{"key_base64":"/w==","value_base64":"/g=="}},{"get":{"key":"a"}},{"get":{"key":"b"}},` +
 		`{"range":{"prefix":"p","limit":2,"reverse":true,"keys_only":true}},{"range":{"start":"a","end_base64":"/w==","limit":1}},{"delete":{"key":"a"}},{"delete":{"prefix":""}},{"incr":{"key":"n","by":-2}},{"append":{"key":"a","value":"+"}},{"touch":{"key":"a","ttl":"1m0s"}}],` +
 		`"else":[{"incr":{"key":"n","by":0}}]}`
-	answer := `{"succeeded":true,"revision":9,"results":[{"put":{"created":true,"mod_revision":9}},{"put":{"created":false,"mod_revision":9}},{"get":{"key":"a","value":"","create_revision":9,"mod_revision":9,"version":1}},{"get":null},
+	response := `{"succeeded":true,"revision":9,"results":[{"put":{"created":true,"mod_revision":9}},{"put":{"created":false,"mod_revision":9}},{"get":{"key":"a","value":"","create_revision":9,"mod_revision":9,"version":1}},{"get":null},
 		{"range":{"items":[{"key":"p","create_revision":1,"mod_revision":1,"version":1}],"count":1,"more":true}},{"range":{"items":[],"count":0,"more":false}},{"delete":{"deleted":1}},{"delete":{"deleted":7}},{"incr":{"value":-2}},{"append":{"created":true,"mod_revision":9}},{"touch":{"mod_revision":9}}]}`
-	n := newNode(t, answerWith(200, answer, "Sett-Replayed", "true", "Sett-Revision", "9"))
+	n := newNode(t, respondWith(200, response, "Sett-Replayed", "true", "Sett-Revision", "9"))
 	res, err := dial(t, 5*time.Second, n.URL).Txn(t.Context(), txn)
 	if err != nil {
 		t.Fatal(err)
@@ -218,7 +218,7 @@ func TestTxn(t *testing.T) {
 }
 
 func TestTxnWithoutJSONFormIsRejected(t *testing.T) {
-	n := newNode(t, answerWith(200, `{"succeeded":true,"revision":1,"results":[]}`))
+	n := newNode(t, respondWith(200, `{"succeeded":true,"revision":1,"results":[]}`))
 	c := dial(t, 5*time.Second, n.URL)
 	for name, txn := range map[string]kv.Txn{
 		"previous":         {Then: []kv.Op{{Kind: kv.OpPut, Key: "a", Previous: true}}},
@@ -236,13 +236,13 @@ func TestTxnWithoutJSONFormIsRejected(t *testing.T) {
 	if len(n.seen()) != 0 {
 		t.Errorf("%d requests", len(n.seen()))
 	}
-	// The answer has too few results. The transaction was applied, but its result is unknown.
+	// The response has too few results. The transaction was applied, but its result is unknown.
 	if _, err := c.Txn(t.Context(), kv.Txn{Then: []kv.Op{{Kind: kv.OpDelete, Key: "a"}}}); kv.AsError(err).Outcome != kv.OutcomeUnknown {
 		t.Errorf("%v", err)
 	}
 }
 
-// store is a fake node that streams keys. It cuts its first answers after a given number of bytes.
+// store is a fake node that streams keys. It cuts its first responds after a given number of bytes.
 type store struct {
 	keys []string
 	cuts []int
@@ -333,9 +333,9 @@ func TestScanEnds(t *testing.T) {
 		"no end, a line": {item, nil}, // the scan reads the rest from another stream
 	} {
 		t.Run(name, func(t *testing.T) {
-			script := []http.HandlerFunc{answerWith(200, tt.text, "Sett-Revision", "5")}
+			script := []http.HandlerFunc{respondWith(200, tt.text, "Sett-Revision", "5")}
 			if name == "no end, a line" {
-				script = append(script, answerWith(200, `{"end":true,"count":0,"revision":5}`+"\n", "Sett-Revision", "5"))
+				script = append(script, respondWith(200, `{"end":true,"count":0,"revision":5}`+"\n", "Sett-Revision", "5"))
 			}
 			n := newNode(t, script...)
 			s, err := dial(t, 5*time.Second, n.URL).Scan(t.Context(), kv.PrefixRange("a"), client.ScanOptions{KeysOnly: true})
@@ -357,7 +357,7 @@ func TestScanEnds(t *testing.T) {
 
 func TestScanOfALongLine(t *testing.T) {
 	value := strings.Repeat("x", 3<<20)
-	n := newNode(t, answerWith(200, fmt.Sprintf(`{"key":"a","value":%q,"create_revision":1,"mod_revision":1,"version":1}`+"\n"+`{"end":true,"count":1}`+"\n", value), "Sett-Revision", "5"))
+	n := newNode(t, respondWith(200, fmt.Sprintf(`{"key":"a","value":%q,"create_revision":1,"mod_revision":1,"version":1}`+"\n"+`{"end":true,"count":1}`+"\n", value), "Sett-Revision", "5"))
 	s, err := dial(t, 5*time.Second, n.URL).Scan(t.Context(), kv.Range{}, client.ScanOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -369,7 +369,7 @@ func TestScanOfALongLine(t *testing.T) {
 }
 
 func TestLoad(t *testing.T) {
-	n := newNode(t, answerWith(200, `{"applied":2,"revision":9}`))
+	n := newNode(t, respondWith(200, `{"applied":2,"revision":9}`))
 	c := dial(t, 5*time.Second, n.URL)
 	text := `{"key":"a","value":"1"}` + "\n" + `{"delete":"b"}` + "\n"
 	res, err := c.Load(t.Context(), iotest.OneByteReader(strings.NewReader(text)))
@@ -419,7 +419,7 @@ func TestLoadErrors(t *testing.T) {
 	}
 
 	// If a node does not read the body, the load goes to another node.
-	refused, ready := 0, answerWith(200, "ok\n")
+	refused, ready := 0, respondWith(200, "ok\n")
 	follower := newRawNode(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/readyz" {
 			ready(w, r)
@@ -428,7 +428,7 @@ func TestLoadErrors(t *testing.T) {
 		refused++
 		refusal(kv.CodeNoLeader, 503)(w, r)
 	})
-	good := newNode(t, ready, answerWith(200, `{"applied":1,"revision":2}`))
+	good := newNode(t, ready, respondWith(200, `{"applied":1,"revision":2}`))
 	res, err = dial(t, 5*time.Second, follower, good.URL).Load(t.Context(), strings.NewReader("the body"))
 	if err != nil || res.Applied != 1 || refused != 1 || good.seen()[1].body != "the body" {
 		t.Errorf("%+v, %v", res, err)
@@ -500,7 +500,7 @@ func loader(w http.ResponseWriter, r *http.Request) {
 			applied++
 		}
 	}
-	answerWith(200, fmt.Sprintf(`{"applied":%d,"revision":7}`, applied))(w, r)
+	respondWith(200, fmt.Sprintf(`{"applied":%d,"revision":7}`, applied))(w, r)
 }
 
 func TestExportAndImport(t *testing.T) {

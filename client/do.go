@@ -26,13 +26,13 @@ type request struct {
 	body          []byte
 	// upload is a body that can be read only once.
 	upload *upload
-	// stream is true if the caller reads the body of a successful answer as a stream.
+	// stream is true if the caller reads the body of a successful response as a stream.
 	stream bool
 	// write is true if the request changes something.
 	write bool
-	// repeat is true if a write may be sent again after an unknown outcome: it has an
+	// idempotent is true if a write may be sent again after an unknown outcome: it has an
 	// idempotency key, or it is an idempotent change of the cluster.
-	repeat bool
+	idempotent bool
 	// once is the idempotency key, or "".
 	once string
 	// forwarded is true if the leader serves the request, so that the client tries it first.
@@ -45,13 +45,13 @@ type request struct {
 	cluster string
 }
 
-// answer is a response with its complete body.
-type answer struct {
+// response is an HTTP response with its complete body.
+type response struct {
 	endpoint string
 	status   int
 	header   http.Header
 	body     []byte
-	// stream replaces body for a successful answer if request.stream is set.
+	// stream replaces body for a successful response if request.stream is set.
 	stream *lineStream
 }
 
@@ -65,13 +65,13 @@ const (
 	deadRounds = 6
 	// longestTimeout is the longest timeout that a node accepts.
 	longestTimeout = 10 * time.Minute
-	// maxBodyBytes bounds the body of an answer. It is more than any value or page has.
+	// maxBodyBytes bounds the body of a response. It is more than any value or page has.
 	maxBodyBytes = 256 << 20
 )
 
 // do sends r and retries it until the result is final. Its error is a *kv.Error. If the error
-// came from an answer, do returns that answer too.
-func (c *Client) do(ctx context.Context, r request) (*answer, error) {
+// came from a response, do returns that response too.
+func (c *Client) do(ctx context.Context, r request) (*response, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
@@ -81,25 +81,25 @@ func (c *Client) do(ctx context.Context, r request) (*answer, error) {
 }
 
 // doUnbounded is like do, but does not apply Config.Timeout.
-func (c *Client) doUnbounded(ctx context.Context, r request) (*answer, error) {
+func (c *Client) doUnbounded(ctx context.Context, r request) (*response, error) {
 	pause := backoff.NewExponentialBackOff()
 	pause.InitialInterval, pause.MaxInterval = firstPause, longestPause
 	var last *kv.Error
-	unsure := false
+	unknown := false
 	// A write that was only rejected until now is not sent again if less time than needed is left. Its
-	// answer could come too late, and its outcome would become unknown. The first round needs less,
-	// because a node without a leader has answered late, and the next endpoint may have one.
+	// response could come too late, and its outcome would become unknown. The first round needs less,
+	// because a node without a leader has responded late, and the next endpoint may have one.
 	deadline, limited := ctx.Deadline()
-	reserve := answerTime(time.Until(deadline))
+	reserve := responseTime(time.Until(deadline))
 	needed := reserve / 2
 	shortest := shortestTry(time.Until(deadline))
 	for dead, first := 0, true; ; needed, first = reserve, false {
 		reached := false
 		var foreign *kv.Error
 		for _, i := range c.order(r.forwarded) {
-			late := limited && r.write && !unsure && time.Until(deadline) < needed
+			late := limited && r.write && !unknown && time.Until(deadline) < needed
 			if last != nil && (late || ctx.Err() != nil) {
-				return nil, c.gaveUp(ctx, &r, last, unsure)
+				return nil, c.gaveUp(ctx, &r, last, unknown)
 			}
 			if e := c.preflight(ctx, i, &r, first); e != nil {
 				last = e
@@ -117,21 +117,21 @@ func (c *Client) doUnbounded(ctx context.Context, r request) (*answer, error) {
 			} else if try.sent {
 				reached = true
 			}
-			if !unsure && r.repeat && (try.resent || try.sent && last.Outcome == kv.OutcomeUnknown) {
-				unsure = true
+			if !unknown && r.idempotent && (try.resent || try.sent && last.Outcome == kv.OutcomeUnknown) {
+				unknown = true
 				var done context.CancelFunc
 				ctx, done = context.WithDeadline(ctx, began.Add(onceBudget))
 				defer done()
 			}
 			if !try.again {
-				return a, settle(last, &r, unsure)
+				return a, finalError(last, &r, unknown)
 			}
 			c.forget(i)
 		}
 		if foreign != nil && !reached {
-			return nil, settle(foreign, &r, unsure)
+			return nil, finalError(foreign, &r, unknown)
 		}
-		if dead++; reached || unsure {
+		if dead++; reached || unknown {
 			dead = 0
 		}
 		if dead == deadRounds {
@@ -157,9 +157,9 @@ func (c *Client) bounded(ctx context.Context) (context.Context, context.CancelFu
 }
 
 // gaveUp returns the error of a call whose context ended. last is the error of the last attempt.
-func (c *Client) gaveUp(ctx context.Context, r *request, last *kv.Error, unsure bool) error {
-	if unsure {
-		return settle(last, r, true)
+func (c *Client) gaveUp(ctx context.Context, r *request, last *kv.Error, unknown bool) error {
+	if unknown {
+		return finalError(last, r, true)
 	}
 	if errors.Is(context.Cause(ctx), context.Canceled) {
 		e := kv.Errorf(kv.CodeTimeout, "canceled by the caller")
@@ -178,7 +178,7 @@ func (c *Client) gaveUp(ctx context.Context, r *request, last *kv.Error, unsure 
 // key or an idempotent write is sent again. Any other write could be applied twice.
 func retriable(e *kv.Error, r *request) bool {
 	if r.write && e.Outcome == kv.OutcomeUnknown {
-		return r.repeat
+		return r.idempotent
 	}
 	if r.write && e.Outcome != kv.OutcomeNotApplied {
 		return false
@@ -208,9 +208,9 @@ func shortestTry(total time.Duration) time.Duration {
 	return min(max(total/8, 500*time.Millisecond), 2*time.Second)
 }
 
-// try makes one attempt of a call that ends with ctx. If the request is safe to repeat, the
+// try makes one attempt of a call that ends with ctx. If the request is safe to retry, the
 // attempt gets half of the time left, so that a node that hangs does not use all of it.
-func (c *Client) try(ctx context.Context, i int, r *request, shortest time.Duration) (*answer, verdict) {
+func (c *Client) try(ctx context.Context, i int, r *request, shortest time.Duration) (*response, verdict) {
 	tryCtx, short := ctx, false
 	if deadline, ok := ctx.Deadline(); ok && len(c.endpoints) > 1 && !r.singleUse() {
 		if left := time.Until(deadline); left > 2*shortest {
@@ -234,13 +234,13 @@ func (c *Client) try(ctx context.Context, i int, r *request, shortest time.Durat
 }
 
 // singleUse reports whether r must not be sent again once a node may have received it.
-func (r *request) singleUse() bool { return r.write && !r.repeat }
+func (r *request) singleUse() bool { return r.write && !r.idempotent }
 
 // consumed reports whether the transport has begun to read a body that can be read only once.
 func (r *request) consumed() bool { return r.upload != nil && r.upload.begun() }
 
 // attempt sends r to endpoint i. It does not set verdict.again.
-func (c *Client) attempt(ctx context.Context, i int, r *request) (a *answer, v verdict) {
+func (c *Client) attempt(ctx context.Context, i int, r *request) (a *response, v verdict) {
 	// ctx bounds only the start of a stream, so the request has a context of its own.
 	life, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	cancel := func() { abort(nil) }
@@ -269,7 +269,7 @@ func (c *Client) attempt(ctx context.Context, i int, r *request) (a *answer, v v
 	}
 	endpoint := c.endpoints[i].String()
 	if err == nil {
-		a = &answer{endpoint: endpoint, status: resp.StatusCode, header: resp.Header}
+		a = &response{endpoint: endpoint, status: resp.StatusCode, header: resp.Header}
 		if r.stream && a.succeeded() && r.checkCluster(a) == nil {
 			body := resp.Body
 			if !r.heartbeat {
@@ -280,7 +280,7 @@ func (c *Client) attempt(ctx context.Context, i int, r *request) (a *answer, v v
 			err = r.readBody(a, resp.Body)
 		}
 	}
-	v = verdict{sent: true, resent: copies.repeated()}
+	v = verdict{sent: true, resent: copies.resent()}
 	if err != nil {
 		if cause := cmp.Or(ctx.Err(), context.Cause(life)); cause != nil {
 			err = cause
@@ -289,14 +289,14 @@ func (c *Client) attempt(ctx context.Context, i int, r *request) (a *answer, v v
 		v.err = transportError(endpoint, r, v.sent, err)
 		return nil, v
 	}
-	if v.err, v.foreign = r.judge(a); v.err == nil {
+	if v.err, v.foreign = r.checkResponse(a); v.err == nil {
 		c.learn(i, a.header, r.forwarded)
 	}
 	return a, v
 }
 
 // readBody reads body into a and closes it. It skips the body of a success that the client rejects, which may never end.
-func (r *request) readBody(a *answer, body io.ReadCloser) (err error) {
+func (r *request) readBody(a *response, body io.ReadCloser) (err error) {
 	defer body.Close()
 	if !success(a.status) || a.succeeded() && !r.stream {
 		a.body, err = io.ReadAll(io.LimitReader(body, maxBodyBytes))
@@ -306,7 +306,7 @@ func (r *request) readBody(a *answer, body io.ReadCloser) (err error) {
 
 func success(status int) bool { return status >= 200 && status < 300 }
 
-// transportError returns the error of a request without a complete answer.
+// transportError returns the error of a request without a complete response.
 func transportError(endpoint string, r *request, sent bool, err error) *kv.Error {
 	// Drop the method and the URL, which don't help the caller.
 	var ue *url.Error
@@ -316,7 +316,7 @@ func transportError(endpoint string, r *request, sent bool, err error) *kv.Error
 	var e *kv.Error
 	switch {
 	case !sent:
-		advice := "check that the node runs and the endpoint is right"
+		advice := "check that the node runs and the endpoint is correct"
 		if closedAtOnce(err) {
 			advice = "the node may have refused the client certificate; its log says why"
 		} else if refusedCertificate(err) {
@@ -327,12 +327,12 @@ func transportError(endpoint string, r *request, sent bool, err error) *kv.Error
 			e.Outcome = kv.OutcomeNotApplied
 		}
 	case r.write:
-		e = kv.Unknown(nil, "no answer from %s: %v: read back to see whether the write was applied", endpoint, reason(err))
+		e = kv.Unknown(nil, "no response from %s: %v: read back to see whether the write was applied", endpoint, reason(err))
 	case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled):
-		e = kv.Errorf(kv.CodeTimeout, "no answer from %s in time: try again, or allow more time", endpoint)
+		e = kv.Errorf(kv.CodeTimeout, "no response from %s in time: try again, or allow more time", endpoint)
 	default:
-		// The answer of a read was lost. With CodeNotReady the client tries another endpoint.
-		e = kv.Errorf(kv.CodeNotReady, "no answer from %s: %v", endpoint, reason(err))
+		// The response of a read was lost. With CodeNotReady the client tries another endpoint.
+		e = kv.Errorf(kv.CodeNotReady, "no response from %s: %v", endpoint, reason(err))
 	}
 	e.Err = err
 	return e
@@ -386,17 +386,17 @@ func (c *Client) newRequest(ctx context.Context, i int, r *request) (*http.Reque
 	return req, nil
 }
 
-// answerTime returns the part of the time left that is reserved for an answer to arrive.
-func answerTime(left time.Duration) time.Duration { return min(left/4, 250*time.Millisecond) }
+// responseTime returns the part of the time left that is reserved for a response to arrive.
+func responseTime(left time.Duration) time.Duration { return min(left/4, 250*time.Millisecond) }
 
 // serverTimeout returns a timeout for the server that is a little shorter than the time left in
-// ctx. So the server's own answer arrives in time and tells whether a write was applied.
+// ctx. So the server's own response arrives in time and tells whether a write was applied.
 func serverTimeout(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		return DefaultTimeout
 	}
 	left := time.Until(deadline)
-	left -= answerTime(left)
+	left -= responseTime(left)
 	return min(max(left.Round(time.Millisecond), time.Millisecond), longestTimeout)
 }

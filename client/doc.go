@@ -13,13 +13,13 @@
 //   - requests that a server did not apply because it has no leader, is not ready or is
 //     overloaded;
 //   - reads, after any failure of the transport;
-//   - writes whose answer was lost, because repeating them is safe. Writes of keys,
+//   - writes whose response was lost, because retrying them is safe. Writes of keys,
 //     transactions, deletes of ranges and pins carry an idempotency key, so the cluster
 //     applies them once. Changes of the cluster are idempotent without a key.
 //
-// After a lost answer the client does not retry a bulk load or a Transfer to any member. If
+// After a lost response the client does not retry a bulk load or a Transfer to any member. If
 // the time ends while the outcome of a write is unknown, the error has kv.OutcomeUnknown and
-// names the idempotency key with which the caller can repeat the write.
+// names the idempotency key with which the caller can retry the write.
 //
 // Only a node's response counts as a success or as "not found". After a response of another
 // server, the client goes on to the next endpoint.

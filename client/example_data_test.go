@@ -15,7 +15,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// library is a fake cluster with fixed answers.
+// library is a fake cluster with fixed responds.
 func library() *httptest.Server {
 	say := func(text string) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {

@@ -113,8 +113,8 @@ type edges struct {
 
 func (e *edges) Read(p []byte) (int, error) {
 	n, err := e.r.Read(p)
-	if room := edgeBytes - len(e.head); room > 0 {
-		e.head = append(e.head, p[:min(n, room)]...)
+	if free := edgeBytes - len(e.head); free > 0 {
+		e.head = append(e.head, p[:min(n, free)]...)
 	}
 	e.tail = append(e.tail, p[max(0, n-edgeBytes):n]...)
 	if len(e.tail) > 8*edgeBytes {

@@ -21,7 +21,7 @@ type call struct {
 	body         string
 }
 
-// node is a fake node. It answers each call with the next handler of its script, and repeats the
+// node is a fake node. It responds each call with the next handler of its script, and retries the
 // last handler.
 type node struct {
 	*httptest.Server
@@ -65,8 +65,8 @@ func (n *node) seen() []call {
 	return append([]call(nil), n.calls...)
 }
 
-// answerWith answers with a status, headers in pairs, and a body.
-func answerWith(status int, body string, headers ...string) http.HandlerFunc {
+// respondWith responds with a status, headers in pairs, and a body.
+func respondWith(status int, body string, headers ...string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Sett-Node", "n1")
 		for i := 0; i < len(headers); i += 2 {
@@ -77,19 +77,19 @@ func answerWith(status int, body string, headers ...string) http.HandlerFunc {
 	}
 }
 
-// foreign is like answerWith for a server that is not a node.
+// foreign is like respondWith for a server that is not a node.
 func foreign(status int, body string, headers ...string) http.HandlerFunc {
-	return answerWith(status, body, append(headers, "Sett-Node", "")...)
+	return respondWith(status, body, append(headers, "Sett-Node", "")...)
 }
 
-// problem answers with problem+json, as a node does.
+// problem responds with problem+json, as a node does.
 func problem(status int, members map[string]any, headers ...string) http.HandlerFunc {
 	members["status"] = status
 	body, err := json.Marshal(members)
 	if err != nil {
 		panic(err)
 	}
-	return answerWith(status, string(body), append(headers, "Content-Type", "application/problem+json")...)
+	return respondWith(status, string(body), append(headers, "Content-Type", "application/problem+json")...)
 }
 
 func refusal(code kv.Code, status int) http.HandlerFunc {
@@ -99,7 +99,7 @@ func refusal(code kv.Code, status int) http.HandlerFunc {
 // breakOff reads the request and then closes the connection.
 func breakOff(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
-// hang sends no answer and returns when the client has closed the connection.
+// hang sends no response and returns when the client has closed the connection.
 func hang(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
 
 // dead returns an endpoint on which nothing listens.

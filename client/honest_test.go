@@ -76,7 +76,7 @@ func inMemory(t *testing.T, timeout time.Duration, handlers ...http.HandlerFunc)
 	return c
 }
 
-// inTurn responds to each request with the next handler, and repeats the last.
+// inTurn responds to each request with the next handler, and retries the last.
 func inTurn(script ...http.HandlerFunc) http.HandlerFunc {
 	var n atomic.Int64
 	return func(w http.ResponseWriter, r *http.Request) { script[min(int(n.Add(1)), len(script))-1](w, r) }
@@ -85,7 +85,7 @@ func inTurn(script ...http.HandlerFunc) http.HandlerFunc {
 // begins sends the start of a stream and continues with then.
 func begins(text string, then http.HandlerFunc, headers ...string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		answerWith(200, text, append(headers, "Sett-Revision", "5")...)(w, r)
+		respondWith(200, text, append(headers, "Sett-Revision", "5")...)(w, r)
 		_ = http.NewResponseController(w).Flush()
 		then(w, r)
 	}
@@ -276,14 +276,14 @@ func TestNextEndpointGetsWholeUpload(t *testing.T) {
 		w := httptest.NewRecorder()
 		switch {
 		case r.Body == nil:
-			answerWith(200, "ok\n")(w, r)
+			respondWith(200, "ok\n")(w, r)
 		case rejected == nil:
 			rejected = r.Body
 			refusal(kv.CodeOverloaded, 429)(w, r)
 		default:
 			_, _ = rejected.Read(make([]byte, len("first\n")))
 			got, _ = io.ReadAll(r.Body)
-			answerWith(200, "{}")(w, r)
+			respondWith(200, "{}")(w, r)
 		}
 		return w.Result(), nil
 	})
@@ -310,7 +310,7 @@ func withinHour(t *testing.T, name string, test func(context.Context, *testing.T
 }
 
 func TestCallsPassUselessEndpoint(t *testing.T) {
-	healthy := drained(answerWith(200, `{"sha256":"`+strings.Repeat("0", 64)+`"}`, "Sett-Revision", "5"))
+	healthy := drained(respondWith(200, `{"sha256":"`+strings.Repeat("0", 64)+`"}`, "Sett-Revision", "5"))
 	for name, first := range map[string]http.HandlerFunc{"frozen": hang, "no leader": drained(refusal(kv.CodeNoLeader, 503)), "login page": drained(foreign(200, ""))} {
 		for _, timeout := range []time.Duration{2 * time.Second, client.DefaultTimeout} {
 			withinHour(t, fmt.Sprint(name, " ", timeout), func(ctx context.Context, t *testing.T) {
@@ -349,10 +349,10 @@ func TestTransferEndsWhenNodeFreezes(t *testing.T) {
 		"after an upload":  {load, drained, kv.ErrOutcomeUnknown},
 		"during a backup":  {backup, func(then http.HandlerFunc) http.HandlerFunc { return begins("half", then) }, kv.ErrNotReady},
 	} {
-		alive := answerWith(200, "ok\n")
-		for probes, limit := range map[string]time.Duration{"unanswered": 2 * timeout, "answered": 6 * time.Minute} {
+		alive := respondWith(200, "ok\n")
+		for probes, limit := range map[string]time.Duration{"pending": 2 * timeout, "responded": 6 * time.Minute} {
 			withinHour(t, name+", probes "+probes, func(ctx context.Context, t *testing.T) {
-				probe := map[string]http.HandlerFunc{"unanswered": hang, "answered": alive}[probes]
+				probe := map[string]http.HandlerFunc{"pending": hang, "responded": alive}[probes]
 				began := time.Now()
 				err := tt.do(ctx, inMemory(t, timeout, inTurn(tt.first(hang), probe)))
 				if took := time.Since(began); !errors.Is(err, tt.want) || took > limit {
@@ -383,7 +383,7 @@ const (
 func TestExportLeavesFrozenNode(t *testing.T) {
 	withinHour(t, "in the middle", func(ctx context.Context, t *testing.T) {
 		began := time.Now()
-		c := inMemory(t, 5*time.Second, inTurn(begins(firstItem, hang), hang), answerWith(200, emptyRest))
+		c := inMemory(t, 5*time.Second, inTurn(begins(firstItem, hang), hang), respondWith(200, emptyRest))
 		res, err := c.Export(ctx, io.Discard, "", kv.ReadOptions{})
 		if took := time.Since(began); err != nil || res.Count != 1 || took > 10*time.Second {
 			t.Errorf("after %v: %+v, %v", took, res, err)
@@ -411,7 +411,7 @@ func TestStreamsStayInTheirCluster(t *testing.T) {
 	} {
 		withinHour(t, name, func(ctx context.Context, t *testing.T) {
 			start := begins(tt.start, breakOff, "Sett-Cluster", "ours")
-			of := func(cluster string) http.HandlerFunc { return answerWith(200, tt.rest, "Sett-Cluster", cluster) }
+			of := func(cluster string) http.HandlerFunc { return respondWith(200, tt.rest, "Sett-Cluster", cluster) }
 			if err := tt.do(ctx, inMemory(t, time.Second, inTurn(start, of("theirs")))); !errors.Is(err, kv.ErrCompacted) {
 				t.Errorf("replaced cluster: %v", err)
 			}
@@ -460,7 +460,7 @@ func TestNoHiddenReplayAfterOnceWindow(t *testing.T) {
 			<-time.After(kv.OnceWindow)
 			breakOff(w, r)
 		}
-		c := inMemory(t, time.Hour, inTurn(refusal(kv.CodeNoLeader, 503), late, answerWith(200, "2")))
+		c := inMemory(t, time.Hour, inTurn(refusal(kv.CodeNoLeader, 503), late, respondWith(200, "2")))
 		if res, err := c.Incr(t.Context(), "k", 1, client.WriteOptions{}); !errors.Is(err, kv.ErrOutcomeUnknown) {
 			t.Errorf("%+v, %v", res, err)
 		}

@@ -46,7 +46,7 @@ type WriteResult struct {
 	// key was absent.
 	Previous *kv.Item
 	// Replayed is true if an earlier request with the same idempotency key was already applied.
-	// That can be an attempt of this call whose answer was lost. The result is that request's.
+	// That can be an attempt of this call whose response was lost. The result is that request's.
 	Replayed bool
 }
 
@@ -79,12 +79,12 @@ func (c *Client) Incr(ctx context.Context, key string, by int64, o WriteOptions)
 	r := keyRequest(http.MethodPost, key)
 	r.query.Set("op", "incr")
 	r.query.Set("by", strconv.FormatInt(by, 10))
-	res, a, err := c.writeAnswer(ctx, r, o)
+	res, a, err := c.writeWithResponse(ctx, r, o)
 	if err != nil {
 		return res, err
 	}
 	if o.Previous {
-		// The answer holds the item before the increment, so compute the sum here.
+		// The response holds the item before the increment, so compute the sum here.
 		var before int64
 		if res.Previous != nil {
 			before, err = strconv.ParseInt(string(res.Previous.Value), 10, 64)
@@ -195,11 +195,11 @@ func (r *request) check() error {
 }
 
 func (c *Client) write(ctx context.Context, r request, o WriteOptions) (WriteResult, error) {
-	res, _, err := c.writeAnswer(ctx, r, o)
+	res, _, err := c.writeWithResponse(ctx, r, o)
 	return res, err
 }
 
-func (c *Client) writeAnswer(ctx context.Context, r request, o WriteOptions) (WriteResult, *answer, error) {
+func (c *Client) writeWithResponse(ctx context.Context, r request, o WriteOptions) (WriteResult, *response, error) {
 	switch {
 	case o.IfMatch != 0:
 		r.header.Set("If-Match", `"`+formatRevision(o.IfMatch)+`"`)
@@ -231,10 +231,10 @@ func (c *Client) writeAnswer(ctx context.Context, r request, o WriteOptions) (Wr
 	return res, a, nil
 }
 
-// unreadable returns the error of a successful answer whose content is invalid. If r is a
+// unreadable returns the error of a successful response whose content is invalid. If r is a
 // write, it was applied, but its result is lost, so the outcome is unknown.
-func (r *request) unreadable(a *answer, err error) *kv.Error {
-	e := kv.Errorf(kv.CodeInternal, "%s answered %d with content that cannot be read: is it a Sett node of this version?", a.endpoint, a.status)
+func (r *request) unreadable(a *response, err error) *kv.Error {
+	e := kv.Errorf(kv.CodeInternal, "%s responded %d with content that cannot be read: is it a Sett node of this version?", a.endpoint, a.status)
 	if r.write {
 		e.Code, e.Outcome = kv.CodeOutcomeUnknown, kv.OutcomeUnknown
 	}
@@ -268,7 +268,7 @@ func escapeKey(key string) string {
 func formatRevision(r kv.Revision) string { return strconv.FormatUint(uint64(r), 10) }
 
 // revisionOf returns the header Sett-Revision, or 0 if there is none.
-func revisionOf(a *answer) kv.Revision {
+func revisionOf(a *response) kv.Revision {
 	if a == nil {
 		return 0
 	}
@@ -279,8 +279,8 @@ func revisionOf(a *answer) kv.Revision {
 	return kv.Revision(n)
 }
 
-// itemOf decodes an item from an answer whose body is the value and whose headers are the rest.
-func itemOf(key string, a *answer) (kv.Item, error) {
+// itemOf decodes an item from a response whose body is the value and whose headers are the rest.
+func itemOf(key string, a *response) (kv.Item, error) {
 	var number [3]uint64
 	for i, text := range []string{strings.Trim(a.header.Get("ETag"), `"`), a.header.Get("Sett-Create-Revision"), a.header.Get("Sett-Version")} {
 		n, err := strconv.ParseUint(text, 10, 64)

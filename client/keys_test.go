@@ -19,10 +19,10 @@ import (
 
 func TestRequests(t *testing.T) {
 	tests := []struct {
-		name   string
-		do     func(*client.Client) error
-		answer http.HandlerFunc
-		want   string // method, path, query without timeout, headers, body
+		name     string
+		do       func(*client.Client) error
+		response http.HandlerFunc
+		want     string // method, path, query without timeout, headers, body
 	}{
 		{"put", func(c *client.Client) error {
 			_, err := c.Put(t.Context(), "a", []byte("v"), client.WriteOptions{TTL: 90 * time.Second, ContentType: "text/x", IfMatch: 12})
@@ -35,19 +35,19 @@ func TestRequests(t *testing.T) {
 		{"delete", func(c *client.Client) error {
 			_, err := c.Delete(t.Context(), "a", client.WriteOptions{IfExists: true, Previous: true})
 			return err
-		}, answerWith(200, "null"), `DELETE /v1/kv/a previous=1 If-Match:* `},
+		}, respondWith(200, "null"), `DELETE /v1/kv/a previous=1 If-Match:* `},
 		{"incr", func(c *client.Client) error {
 			_, err := c.Incr(t.Context(), "a", math.MinInt64, client.WriteOptions{})
 			return err
-		}, answerWith(200, "5"), `POST /v1/kv/a by=-9223372036854775808&op=incr  `},
+		}, respondWith(200, "5"), `POST /v1/kv/a by=-9223372036854775808&op=incr  `},
 		{"append", func(c *client.Client) error {
 			_, err := c.Append(t.Context(), "a", []byte("+"), client.WriteOptions{})
 			return err
-		}, answerWith(200, ""), `POST /v1/kv/a op=append  +`},
+		}, respondWith(200, ""), `POST /v1/kv/a op=append  +`},
 		{"touch", func(c *client.Client) error {
 			_, err := c.Touch(t.Context(), "a", time.Second, client.WriteOptions{})
 			return err
-		}, answerWith(200, ""), `POST /v1/kv/a op=touch&ttl=1s  `},
+		}, respondWith(200, ""), `POST /v1/kv/a op=touch&ttl=1s  `},
 		{"get", func(c *client.Client) error {
 			_, _, err := c.Get(t.Context(), "a", kv.ReadOptions{Consistency: kv.Stale, MaxStaleness: 5 * time.Second, MinRevision: 3, Revision: 4})
 			return err
@@ -59,45 +59,45 @@ func TestRequests(t *testing.T) {
 		{"add member", func(c *client.Client) error {
 			_, err := c.AddMember(t.Context(), kv.MemberSpec{ID: "n4", RaftAddr: "h:1", HTTPAddr: "h:2", Voter: true})
 			return err
-		}, answerWith(201, `{"id":"n4"}`), `POST /v1/cluster/members  Content-Type:application/json {"id":"n4","raft_addr":"h:1","http_addr":"h:2","voter":true}`},
+		}, respondWith(201, `{"id":"n4"}`), `POST /v1/cluster/members  Content-Type:application/json {"id":"n4","raft_addr":"h:1","http_addr":"h:2","voter":true}`},
 		{"remove member", func(c *client.Client) error {
 			return c.RemoveMember(t.Context(), "n/4", client.MemberOptions{Force: true})
-		}, answerWith(204, ""), `DELETE /v1/cluster/members/n%2F4 force=1  `},
+		}, respondWith(204, ""), `DELETE /v1/cluster/members/n%2F4 force=1  `},
 		{"promote", func(c *client.Client) error { _, err := c.Promote(t.Context(), "n4"); return err },
-			answerWith(200, "{}"), `POST /v1/cluster/members/n4/promote   `},
+			respondWith(200, "{}"), `POST /v1/cluster/members/n4/promote   `},
 		{"demote", func(c *client.Client) error {
 			_, err := c.Demote(t.Context(), "n4", client.MemberOptions{})
 			return err
-		}, answerWith(200, "{}"), `POST /v1/cluster/members/n4/demote   `},
+		}, respondWith(200, "{}"), `POST /v1/cluster/members/n4/demote   `},
 		{"transfer", func(c *client.Client) error {
 			leader, err := c.Transfer(t.Context(), "n2")
 			if leader != "n2" {
 				return errors.New("leader " + leader)
 			}
 			return err
-		}, answerWith(200, `{"leader":"n2"}`), `POST /v1/cluster/transfer  Content-Type:application/json {"to":"n2"}`},
+		}, respondWith(200, `{"leader":"n2"}`), `POST /v1/cluster/transfer  Content-Type:application/json {"to":"n2"}`},
 		{"transfer to any", func(c *client.Client) error {
 			leader, err := c.Transfer(t.Context(), "")
 			if leader != "n3" {
 				return errors.New("leader " + leader)
 			}
 			return err
-		}, answerWith(200, `{"leader":"n3"}`), `POST /v1/cluster/transfer  Content-Type:application/json {}`},
+		}, respondWith(200, `{"leader":"n3"}`), `POST /v1/cluster/transfer  Content-Type:application/json {}`},
 		{"settings", func(c *client.Client) error {
 			return c.SetSettings(t.Context(), kv.ClusterSettings{HistoryRetention: time.Hour, MaxKeyBytes: 1})
-		}, answerWith(200, "{}"), `PUT /v1/cluster/settings  Content-Type:application/json {"history_retention":"1h","history_retention_bytes":0,"max_key_bytes":1,"max_value_bytes":0,"max_request_bytes":0}`},
+		}, respondWith(200, "{}"), `PUT /v1/cluster/settings  Content-Type:application/json {"history_retention":"1h","history_retention_bytes":0,"max_key_bytes":1,"max_value_bytes":0,"max_request_bytes":0}`},
 		{"snapshot", func(c *client.Client) error {
 			index, err := c.Snapshot(t.Context())
 			if index != 12 {
 				return errors.New("index " + strconv.FormatUint(index, 10))
 			}
 			return err
-		}, answerWith(200, `{"snapshot_index":12}`), `POST /v1/snapshot   `},
-		{"ready", func(c *client.Client) error { return c.Ready(t.Context()) }, answerWith(200, "ok\n"), `GET /readyz   `},
+		}, respondWith(200, `{"snapshot_index":12}`), `POST /v1/snapshot   `},
+		{"ready", func(c *client.Client) error { return c.Ready(t.Context()) }, respondWith(200, "ok\n"), `GET /readyz   `},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			n := newNode(t, tt.answer)
+			n := newNode(t, tt.response)
 			if err := tt.do(dial(t, 5*time.Second, n.URL)); err != nil {
 				t.Fatal(err)
 			}
@@ -128,11 +128,11 @@ func TestRequests(t *testing.T) {
 
 func TestResults(t *testing.T) {
 	n := newNode(t,
-		answerWith(200, "value\n\x00\xff", "Sett-Revision", "12", "ETag", `"7"`, "Sett-Create-Revision", "5", "Sett-Version", "3", "Content-Type", "text/x", "Sett-Expires-At", "2030-01-02T03:04:05.678Z"),
-		answerWith(200, "-41", "Sett-Revision", "13"),
-		answerWith(200, `{"key_base64":"/w==","value":"40","create_revision":1,"mod_revision":2,"version":3,"content_type":"text/x"}`, "Sett-Revision", "14"),
-		answerWith(200, "null", "Sett-Revision", "15"),
-		answerWith(204, "", "Sett-Revision", "16"),
+		respondWith(200, "value\n\x00\xff", "Sett-Revision", "12", "ETag", `"7"`, "Sett-Create-Revision", "5", "Sett-Version", "3", "Content-Type", "text/x", "Sett-Expires-At", "2030-01-02T03:04:05.678Z"),
+		respondWith(200, "-41", "Sett-Revision", "13"),
+		respondWith(200, `{"key_base64":"/w==","value":"40","create_revision":1,"mod_revision":2,"version":3,"content_type":"text/x"}`, "Sett-Revision", "14"),
+		respondWith(200, "null", "Sett-Revision", "15"),
+		respondWith(204, "", "Sett-Revision", "16"),
 	)
 	c := dial(t, 5*time.Second, n.URL)
 	item, rev, err := c.Get(t.Context(), "k", kv.ReadOptions{})
@@ -160,10 +160,10 @@ func TestResults(t *testing.T) {
 
 func TestCluster(t *testing.T) {
 	n := newNode(t,
-		answerWith(200, `{"id":"c","name":"sett","leader":"n1","term":4,"members":[{"id":"n1","voter":true,"role":"leader"}],
+		respondWith(200, `{"id":"c","name":"sett","leader":"n1","term":4,"members":[{"id":"n1","voter":true,"role":"leader"}],
 			"settings":{"history_retention":"1h","history_retention_bytes":0,"max_key_bytes":4096,"max_value_bytes":1,"max_request_bytes":2}}`),
-		answerWith(200, `{"id":"n1","role":"leader","term":4,"digest":{"revision":3,"hash":"ab"},"disk":{"free_bytes":7}}`),
-		answerWith(200, `{"id":`),
+		respondWith(200, `{"id":"n1","role":"leader","term":4,"digest":{"revision":3,"hash":"ab"},"disk":{"free_bytes":7}}`),
+		respondWith(200, `{"id":`),
 		problem(503, map[string]any{"code": "not-ready", "detail": "raft: no leader"}),
 	)
 	c := dial(t, 5*time.Second, n.URL)
@@ -247,7 +247,7 @@ func TestKeysArriveUnchanged(t *testing.T) {
 }
 
 func TestKeyThatNoClusterAcceptsIsNotSent(t *testing.T) {
-	n := newNode(t, answerWith(431, ""))
+	n := newNode(t, respondWith(431, ""))
 	c := dial(t, 5*time.Second, n.URL)
 	key := strings.Repeat("k", kv.MaxKeyBytesBound+1)
 	_, err := c.Put(t.Context(), key, nil, client.WriteOptions{})

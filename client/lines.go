@@ -18,7 +18,7 @@ const (
 	maxLineBytes = maxBodyBytes
 )
 
-// lineStream is an answer that consists of lines. Only one goroutine may use it.
+// lineStream is a response that consists of lines. Only one goroutine may use it.
 type lineStream struct {
 	// index is the index of the endpoint.
 	index    int
@@ -66,7 +66,7 @@ func (s *lineStream) broken(err error) *kv.Error {
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
-	out := kv.Errorf(kv.CodeNotReady, "the answer of %s ended early: %v: try again", s.endpoint, reason(err))
+	out := kv.Errorf(kv.CodeNotReady, "the response of %s ended early: %v: try again", s.endpoint, reason(err))
 	out.Err = err
 	return out
 }
@@ -125,7 +125,7 @@ func (l *lineReader) next() ([]byte, error) {
 }
 
 // open starts a stream. ctx and Config.Timeout bound only the start.
-func (c *Client) open(ctx context.Context, r request) (*answer, error) {
+func (c *Client) open(ctx context.Context, r request) (*response, error) {
 	r.stream = true
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()

@@ -26,7 +26,7 @@ type LoadResult struct {
 
 // Load sends lines that the cluster applies in large batches. An item in JSON puts its key, and
 // {"delete":KEY} deletes a key. A load is not atomic. It uses constant memory in the client and
-// in the node, and it may be repeated.
+// in the node, and it may be resent.
 //
 // If a load fails, exactly the first kv.Error.Applied lines were applied, unless the outcome is
 // kv.OutcomeUnknown. kv.Error.Line is the number of the invalid line. ctx bounds the whole load,
@@ -76,7 +76,7 @@ func (c *Client) load(ctx context.Context, u *upload) (LoadResult, error) {
 
 // send sends r, a write, with u as its body. ctx bounds the whole request, and Config.Timeout the time until a node
 // accepts the body.
-func (c *Client) send(ctx context.Context, u *upload, r *request) (*answer, error) {
+func (c *Client) send(ctx context.Context, u *upload, r *request) (*response, error) {
 	start, cancel := context.WithTimeout(context.Background(), c.timeout)
 	defer cancel()
 	r.write, r.forwarded, r.upload, r.untimed = true, true, u, true

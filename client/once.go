@@ -13,7 +13,7 @@ const (
 	headerReplayed       = "Sett-Replayed"
 )
 
-// onceBudget is the longest time for which a write is repeated after an attempt with an unknown
+// onceBudget is the longest time for which a write is resent after an attempt with an unknown
 // outcome. The cluster keeps results for kv.OnceWindow, and a repetition after that could be
 // applied a second time. The margin is larger than the drift of the clocks in that time.
 const onceBudget = kv.OnceWindow - 2*time.Minute
@@ -33,16 +33,16 @@ func (r *request) setOnce(key string) {
 		r.header = http.Header{}
 	}
 	r.header.Set(headerIdempotencyKey, key)
-	r.once, r.repeat = key, true
+	r.once, r.idempotent = key, true
 }
 
-func replayed(a *answer) bool { return a != nil && a.header.Get(headerReplayed) == "true" }
+func replayed(a *response) bool { return a != nil && a.header.Get(headerReplayed) == "true" }
 
-// settle returns the error to report for a request whose last attempt failed with e. unsure is
+// finalError returns the error to report for a request whose last attempt failed with e. unknown is
 // true if the outcome of any attempt is unknown.
-func settle(e *kv.Error, r *request, unsure bool) *kv.Error {
+func finalError(e *kv.Error, r *request, unknown bool) *kv.Error {
 	switch {
-	case !unsure:
+	case !unknown:
 		return e
 	case e.Code.Decided() && r.once == "":
 		// Without a key the error holds only for the last attempt.
@@ -52,13 +52,13 @@ func settle(e *kv.Error, r *request, unsure bool) *kv.Error {
 	case e.Code.Decided() && e.Outcome != kv.OutcomeUnknown:
 		return e
 	}
-	text := "the write may have been applied and its answer was lost"
+	text := "the write may have been applied and its response was lost"
 	if e.Msg != "" {
 		text += " (last: " + e.Msg + ")"
 	}
-	then := "repeat it, which is safe, to be sure"
+	then := "retry it, which is safe"
 	if r.once != "" {
-		then = "repeat it with the idempotency key " + r.once + " within 10 minutes to learn what became of it"
+		then = "retry it with the idempotency key " + r.once + " within 10 minutes to get its result"
 	}
 	u := kv.Unknown(e.Err, "%s: %s", text, then)
 	u.Leader = e.Leader

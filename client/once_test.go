@@ -41,7 +41,7 @@ func writes(key string) map[string]func(*client.Client, *testing.T) error {
 	}
 }
 
-// The client repeats a write whose answer was lost with the same idempotency key, also at other
+// The client retries a write whose response was lost with the same idempotency key, also at other
 // endpoints, until it gets the result.
 func TestWriteIsRepeatedAfterLostAnswer(t *testing.T) {
 	unknown := problem(504, map[string]any{"code": "outcome-unknown", "outcome": "unknown"})
@@ -49,12 +49,12 @@ func TestWriteIsRepeatedAfterLostAnswer(t *testing.T) {
 		for name, do := range writes(key) {
 			t.Run(name+" "+key, func(t *testing.T) {
 				t.Parallel()
-				ok := answerWith(200, "0", "Sett-Revision", "7", "Sett-Replayed", "true")
+				ok := respondWith(200, "0", "Sett-Revision", "7", "Sett-Replayed", "true")
 				if name == "delete range" {
-					ok = answerWith(200, "{}")
+					ok = respondWith(200, "{}")
 				}
 				n := newNode(t, breakOff, refusal(kv.CodeNoLeader, 503), ok)
-				m := newNode(t, unknown, answerWith(502, "bad gateway"), ok)
+				m := newNode(t, unknown, respondWith(502, "bad gateway"), ok)
 				if err := do(dial(t, 20*time.Second, n.URL, m.URL), t); err != nil {
 					t.Fatal(err)
 				}
@@ -73,7 +73,7 @@ func TestWriteIsRepeatedAfterLostAnswer(t *testing.T) {
 	}
 }
 
-// Changes of the cluster are idempotent, so the client repeats them without a key.
+// Changes of the cluster are idempotent, so the client retries them without a key.
 func TestAdministrationIsRepeatedAfterLostAnswer(t *testing.T) {
 	for name, do := range map[string]func(*client.Client, *testing.T) error{
 		"add": func(c *client.Client, t *testing.T) error {
@@ -91,7 +91,7 @@ func TestAdministrationIsRepeatedAfterLostAnswer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := newNode(t, breakOff, answerWith(200, "{}"))
+			n := newNode(t, breakOff, respondWith(200, "{}"))
 			if err := do(dial(t, 5*time.Second, n.URL), t); err != nil {
 				t.Fatal(err)
 			}
@@ -104,13 +104,13 @@ func TestAdministrationIsRepeatedAfterLostAnswer(t *testing.T) {
 				t.Errorf("%#v", e)
 			}
 			n = newNode(t, breakOff)
-			if e := kv.AsError(do(dial(t, 300*time.Millisecond, n.URL), t)); e.Code != kv.CodeOutcomeUnknown || !strings.Contains(e.Msg, "repeat it, which is safe") {
+			if e := kv.AsError(do(dial(t, 300*time.Millisecond, n.URL), t)); e.Code != kv.CodeOutcomeUnknown || !strings.Contains(e.Msg, "retry it, which is safe") {
 				t.Errorf("%#v", e)
 			}
 		})
 	}
-	// A repeated transfer to any member could transfer leadership back.
-	n := newNode(t, breakOff, answerWith(200, "{}"))
+	// A resent transfer to any member could transfer leadership back.
+	n := newNode(t, breakOff, respondWith(200, "{}"))
 	if _, err := dial(t, 5*time.Second, n.URL).Transfer(t.Context(), ""); !errors.Is(err, kv.ErrOutcomeUnknown) || len(n.seen()) != 1 {
 		t.Errorf("%v after %d requests", err, len(n.seen()))
 	}
@@ -131,7 +131,7 @@ func TestEachCallHasItsOwnIdempotencyKey(t *testing.T) {
 }
 
 func TestReplayed(t *testing.T) {
-	n := newNode(t, breakOff, answerWith(204, "", "Sett-Revision", "7", "Sett-Replayed", "true"), created)
+	n := newNode(t, breakOff, respondWith(204, "", "Sett-Revision", "7", "Sett-Replayed", "true"), created)
 	c := dial(t, 5*time.Second, n.URL)
 	if r, err := c.Put(t.Context(), "k", nil, client.WriteOptions{}); err != nil || !r.Replayed || r.Revision != 7 {
 		t.Errorf("%+v, %v", r, err)
@@ -141,7 +141,7 @@ func TestReplayed(t *testing.T) {
 	}
 }
 
-// After a lost answer, the rejection of a later attempt leaves the outcome unknown, unless the
+// After a lost response, the rejection of a later attempt leaves the outcome unknown, unless the
 // state machine decided it.
 func TestDoubtStays(t *testing.T) {
 	tests := []struct {
@@ -187,9 +187,10 @@ func TestDoubtStays(t *testing.T) {
 	})
 }
 
-// A node that hangs does not use the whole timeout of a call, so another node can answer it.
+// A node that hangs does not use the whole timeout of a call, so another node can respond to it.
 func TestHangingNode(t *testing.T) {
-	bad, good := newNode(t, hang), newNode(t, answerWith(204, "", "Sett-Revision", "7"))
+	t.Parallel()
+	bad, good := newNode(t, hang), newNode(t, respondWith(204, "", "Sett-Revision", "7"))
 	began := time.Now()
 	c := dial(t, 9*time.Second, bad.URL, good.URL)
 	if r, err := c.Put(t.Context(), "k", nil, client.WriteOptions{}); err != nil || r.Revision != 7 {
@@ -205,7 +206,7 @@ func TestReadsGoRound(t *testing.T) {
 	var urls []string
 	for i := range 3 {
 		id := fmt.Sprintf("n%d", i)
-		n := newNode(t, answerWith(200, "v", "Sett-Revision", "9", "ETag", `"7"`, "Sett-Create-Revision", "5", "Sett-Version", "2", "Sett-Node", id, "Sett-Leader", "n2"))
+		n := newNode(t, respondWith(200, "v", "Sett-Revision", "9", "ETag", `"7"`, "Sett-Create-Revision", "5", "Sett-Version", "2", "Sett-Node", id, "Sett-Leader", "n2"))
 		nodes, urls = append(nodes, n), append(urls, n.URL)
 	}
 	c := dial(t, 5*time.Second, urls...)
@@ -264,7 +265,7 @@ func TestHTTP2(t *testing.T) {
 	}
 }
 
-// broken is a network that accepts requests and never answers.
+// broken is a network that accepts requests and never responds.
 type broken struct{ sent int }
 
 func (b *broken) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -273,7 +274,7 @@ func (b *broken) RoundTrip(r *http.Request) (*http.Response, error) {
 	return nil, io.ErrUnexpectedEOF
 }
 
-// The client must not repeat a write after the cluster has deleted the result of the first
+// The client must not retry a write after the cluster has deleted the result of the first
 // attempt, because the write would be applied a second time.
 func TestRepeatsEndBeforeOnceWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -19,12 +19,12 @@ const (
 )
 
 // succeeded reports whether a is a success that a node wrote. Login pages and other servers send status 200 too.
-func (a *answer) succeeded() bool { return success(a.status) && a.header.Get(headerNode) != "" }
+func (a *response) succeeded() bool { return success(a.status) && a.header.Get(headerNode) != "" }
 
-// judge returns the error that a reports for r, or nil for a success. foreign is as in verdict.
+// checkResponse returns the error that a reports for r, or nil for a success. foreign is as in verdict.
 //
 // Invariant (only nodes decide): a success, or an error with a code such as kv.CodeNotFound, needs a node's response.
-func (r *request) judge(a *answer) (e *kv.Error, foreign bool) {
+func (r *request) checkResponse(a *response) (e *kv.Error, foreign bool) {
 	if e := r.checkCluster(a); e != nil {
 		return e, true
 	}
@@ -47,14 +47,14 @@ func (r *request) judge(a *answer) (e *kv.Error, foreign bool) {
 
 // nodeProblem decodes the body of a. ok is false unless it is a problem that a node wrote. A node that refuses a connection
 // sends no Sett-Node, so the problem's type counts too.
-func nodeProblem(a *answer) (p wire.Problem, ok bool) {
+func nodeProblem(a *response) (p wire.Problem, ok bool) {
 	if success(a.status) || a.mediaType() != wire.ProblemType || wire.Unmarshal(a.body, &p) != nil || p.Code == "" {
 		return p, false
 	}
 	return p, a.header.Get(headerNode) != "" || p.Type == wire.NewProblem(p.Err()).Type
 }
 
-func (a *answer) mediaType() string {
+func (a *response) mediaType() string {
 	kind, _, _ := mime.ParseMediaType(a.header.Get("Content-Type"))
 	return kind
 }
@@ -72,7 +72,7 @@ func (r *request) arrivedAt(instance string) bool {
 
 // checkCluster returns an error if r continues at a revision of one cluster and a comes from another. Nodes of older
 // versions name no cluster.
-func (r *request) checkCluster(a *answer) *kv.Error {
+func (r *request) checkCluster(a *response) *kv.Error {
 	id := a.header.Get(headerCluster)
 	if r.cluster == "" || id == "" || id == r.cluster {
 		return nil
@@ -82,7 +82,7 @@ func (r *request) checkCluster(a *answer) *kv.Error {
 
 // foreignError returns the error of a response that no handler of a node wrote. It may come from
 // a proxy, from another kind of server, or from the node's HTTP library.
-func (r *request) foreignError(a *answer) *kv.Error {
+func (r *request) foreignError(a *response) *kv.Error {
 	said := fmt.Sprintf("%s responded %d %s", a.endpoint, a.status, http.StatusText(a.status))
 	e := kv.Errorf(kv.CodeInternal, "%s (%s): is this endpoint a Sett node?", said, a.mediaType())
 	switch {

@@ -14,13 +14,13 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-var created = answerWith(http.StatusCreated, "", "Sett-Revision", "7", "Sett-Node", "n1", "Sett-Leader", "n1")
+var created = respondWith(http.StatusCreated, "", "Sett-Revision", "7", "Sett-Node", "n1", "Sett-Leader", "n1")
 
 func found(value string) http.HandlerFunc {
-	return answerWith(http.StatusOK, value, "Sett-Revision", "9", "ETag", `"7"`, "Sett-Create-Revision", "5", "Sett-Version", "2", "Content-Type", "text/plain")
+	return respondWith(http.StatusOK, value, "Sett-Revision", "9", "ETag", `"7"`, "Sett-Create-Revision", "5", "Sett-Version", "2", "Content-Type", "text/plain")
 }
 
-// Invariant (no blind repetition): a write without an idempotency key is repeated only if it was
+// Invariant (no blind repetition): a write without an idempotency key is resent only if it was
 // certainly not applied.
 func TestWritesWithoutAKeyAreRetriedOnlyWhenSafe(t *testing.T) {
 	tests := []struct {
@@ -37,11 +37,11 @@ func TestWritesWithoutAKeyAreRetriedOnlyWhenSafe(t *testing.T) {
 		{"no leader, outcome not told", problem(503, map[string]any{"code": "no-leader"}), false, kv.CodeNoLeader, ""},
 		{"no leader, outcome unknown", problem(503, map[string]any{"code": "no-leader", "outcome": "unknown"}), false, kv.CodeNoLeader, kv.OutcomeUnknown},
 		{"connection broken", breakOff, false, kv.CodeOutcomeUnknown, kv.OutcomeUnknown},
-		{"a proxy's 502", answerWith(502, "bad gateway"), false, kv.CodeOutcomeUnknown, kv.OutcomeUnknown},
-		{"a proxy's 503", answerWith(503, "no backend"), false, kv.CodeOutcomeUnknown, kv.OutcomeUnknown},
+		{"a proxy's 502", respondWith(502, "bad gateway"), false, kv.CodeOutcomeUnknown, kv.OutcomeUnknown},
+		{"a proxy's 503", respondWith(503, "no backend"), false, kv.CodeOutcomeUnknown, kv.OutcomeUnknown},
 		{"precondition", refusal(kv.CodePreconditionFailed, 412), false, kv.CodePreconditionFailed, kv.OutcomeNotApplied},
 		{"disk full", refusal(kv.CodeDiskFull, 507), false, kv.CodeDiskFull, kv.OutcomeNotApplied},
-		{"another server", answerWith(404, "<html>", "Content-Type", "text/html"), false, kv.CodeInternal, kv.OutcomeNotApplied},
+		{"another server", respondWith(404, "<html>", "Content-Type", "text/html"), false, kv.CodeInternal, kv.OutcomeNotApplied},
 		{"internal", problem(500, map[string]any{"code": "internal", "outcome": "unknown"}), false, kv.CodeInternal, kv.OutcomeUnknown},
 	}
 	for _, tt := range tests {
@@ -72,7 +72,7 @@ func TestReadsAreRetriedFreely(t *testing.T) {
 	for name, first := range map[string]http.HandlerFunc{
 		"no leader":         problem(503, map[string]any{"code": "no-leader"}),
 		"connection broken": breakOff,
-		"a proxy's 502":     answerWith(502, "bad gateway"),
+		"a proxy's 502":     respondWith(502, "bad gateway"),
 		"cut short": func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Length", "100")
 			_, _ = w.Write([]byte("half"))
@@ -115,8 +115,8 @@ func TestNextEndpoint(t *testing.T) {
 }
 
 func TestLeaderIsAskedFirst(t *testing.T) {
-	follower := newNode(t, answerWith(204, "", "Sett-Revision", "1", "Sett-Node", "n1", "Sett-Leader", "n2"))
-	leader := newNode(t, answerWith(204, "", "Sett-Revision", "2", "Sett-Node", "n2", "Sett-Leader", "n2"))
+	follower := newNode(t, respondWith(204, "", "Sett-Revision", "1", "Sett-Node", "n1", "Sett-Leader", "n2"))
+	leader := newNode(t, respondWith(204, "", "Sett-Revision", "2", "Sett-Node", "n2", "Sett-Leader", "n2"))
 	c := dial(t, 5*time.Second, follower.URL, leader.URL)
 	put := func() kv.Revision {
 		t.Helper()
@@ -129,12 +129,12 @@ func TestLeaderIsAskedFirst(t *testing.T) {
 	if got := put(); got != 1 {
 		t.Fatalf("the first endpoint was not asked first: %d", got)
 	}
-	// The client learns the endpoint of n2 only from an answer of n2.
+	// The client learns the endpoint of n2 only from a response of n2.
 	follower.mu.Lock()
 	follower.script = []http.HandlerFunc{refusal(kv.CodeNotReady, 503), follower.script[0]}
 	follower.mu.Unlock()
 	if got := put(); got != 2 {
-		t.Fatalf("answer of %d", got)
+		t.Fatalf("respond of %d", got)
 	}
 	for range 3 {
 		if got := put(); got != 2 {
@@ -144,6 +144,7 @@ func TestLeaderIsAskedFirst(t *testing.T) {
 }
 
 func TestCallFailsEarlyIfNobodyListens(t *testing.T) {
+	t.Parallel()
 	c := dial(t, time.Minute, dead(t), dead(t))
 	began := time.Now()
 	_, err := c.Put(t.Context(), "k", nil, client.WriteOptions{})
@@ -160,6 +161,7 @@ func TestCallFailsEarlyIfNobodyListens(t *testing.T) {
 }
 
 func TestTimeout(t *testing.T) {
+	t.Parallel()
 	n := newNode(t, hang)
 	c := dial(t, 150*time.Millisecond, n.URL)
 	_, err := c.Put(t.Context(), "k", nil, client.WriteOptions{})
@@ -195,7 +197,7 @@ func TestTimeout(t *testing.T) {
 }
 
 // leaderless is a cluster without a leader. It waits for one during the timeout of each request, as a
-// node does, and its answers take 50 ms to arrive.
+// node does, and its responses take 50 ms to arrive.
 type leaderless struct{}
 
 func (leaderless) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -275,7 +277,7 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// The server gets less time than the caller has left, so that its answer arrives in time.
+// The server gets less time than the caller has left, so that its response arrives in time.
 func TestServerTimeout(t *testing.T) {
 	n := newNode(t, created)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)

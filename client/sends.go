@@ -36,12 +36,12 @@ func (s *sends) trace(ctx context.Context) context.Context {
 	})
 }
 
-func (s *sends) repeated() bool { return s.count.Load() > 1 }
+func (s *sends) resent() bool { return s.count.Load() > 1 }
 
 // left reports whether some of a request that failed with err may have left this machine.
 func (s *sends) left(transport http.RoundTripper, err error) bool {
 	if s.count.Load() > 0 {
-		return s.repeated() || !refusedCertificate(err) && !closedAtOnce(err)
+		return s.resent() || !refusedCertificate(err) && !closedAtOnce(err)
 	}
 	if _, standard := transport.(*http.Transport); standard || transport == nil || s.traced.Load() {
 		return false

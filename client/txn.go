@@ -47,7 +47,7 @@ func (c *Client) txn(ctx context.Context, t kv.Txn, o kv.ReadOptions) (kv.TxnRes
 	return res, nil
 }
 
-// TxnJSON executes a transaction in the JSON form of the HTTP API and returns the API's answer.
+// TxnJSON executes a transaction in the JSON form of the HTTP API and returns the API's response.
 // idempotencyKey is for transactions that can change a key; if it is empty, TxnJSON generates a
 // random one. o is for read-only transactions.
 func (c *Client) TxnJSON(ctx context.Context, body []byte, idempotencyKey string, o kv.ReadOptions) ([]byte, error) {

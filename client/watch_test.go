@@ -41,8 +41,8 @@ func (h history) lines(from int) string {
 	return b.String()
 }
 
-// serve answers the first watch with only the first cut bytes and then breaks the connection. It
-// answers later watches completely. broken selects how the connection breaks.
+// serve responds to the first watch with only the first cut bytes and then breaks the connection. It
+// responds later watches completely. broken selects how the connection breaks.
 func (h history) serve(cut int, broken func(http.ResponseWriter)) http.HandlerFunc {
 	first := true
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -98,6 +98,7 @@ func (h history) want() (want []string) {
 // A watch returns each event once, in order and in complete revisions, wherever its connection
 // breaks.
 func TestWatchResumesAtEveryByte(t *testing.T) {
+	t.Parallel()
 	h := history{{"a"}, {"b", "c", "d"}, {}, {"e"}, {"f", "g"}}
 	breaks := map[string]func(http.ResponseWriter){
 		"cut":  func(http.ResponseWriter) { panic(http.ErrAbortHandler) },
@@ -136,6 +137,7 @@ func TestWatchResumesAtEveryByte(t *testing.T) {
 
 // Random histories whose connections break several times, at random places.
 func TestWatchResumesAfterRandomFailures(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		h := history(rapid.SliceOfN(rapid.SliceOfN(rapid.StringMatching("[a-c]{1,3}"), 0, 4), 1, 8).Draw(rt, "history"))
 		cuts := rapid.SliceOfN(rapid.IntRange(0, 400), 0, 3).Draw(rt, "cuts")
@@ -254,9 +256,9 @@ func TestWatchEndsAtFinalError(t *testing.T) {
 		oldest kv.Revision
 	}{
 		{"fell behind", []http.HandlerFunc{lines(6, event, `{"type":"error","code":"compacted","detail":"x","oldest_revision":20}`)}, 0, 1, kv.ErrCompacted, 20},
-		{"fell behind while away", []http.HandlerFunc{answerWith(200, event+"\n", "Sett-Revision", "6"), gone}, 0, 1, kv.ErrCompacted, 20},
+		{"fell behind while away", []http.HandlerFunc{respondWith(200, event+"\n", "Sett-Revision", "6"), gone}, 0, 1, kv.ErrCompacted, 20},
 		{"restored", []http.HandlerFunc{lines(6, event, `{"type":"restored","revision":8}`)}, 0, 1, kv.ErrCompacted, 8},
-		{"restored while away", []http.HandlerFunc{answerWith(200, event+"\n", "Sett-Revision", "6"), lines(9, `{"type":"restored","revision":8}`)}, 0, 1, kv.ErrCompacted, 8},
+		{"restored while away", []http.HandlerFunc{respondWith(200, event+"\n", "Sett-Revision", "6"), lines(9, `{"type":"restored","revision":8}`)}, 0, 1, kv.ErrCompacted, 8},
 		{"a watch of the restore", []http.HandlerFunc{lines(7, `{"type":"restored","revision":6}`, event, `{"type":"error","code":"forbidden"}`)}, 6, 1, &kv.Error{Code: kv.CodeForbidden}, 0},
 		{"no event", []http.HandlerFunc{lines(6, `{"type":"put"}`)}, 0, 0, kv.ErrInternal, 0},
 		{"no JSON", []http.HandlerFunc{lines(6, `<html>`)}, 0, 0, kv.ErrInternal, 0},

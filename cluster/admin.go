@@ -24,13 +24,13 @@ func (c *Cluster) noLeader() *kv.Error {
 }
 
 // unreachable explains a network error. It returns an error that the node itself reported unchanged.
-func unreachable(name, addr string, err error) error {
+func unreachable(addr string, err error) error {
 	var e *kv.Error
 	if errors.As(err, &e) {
 		return err
 	}
 	return &kv.Error{Code: kv.CodeConflict, Outcome: kv.OutcomeNotApplied, Err: err,
-		Msg: name + " does not answer at raft address " + addr + " (" + rootCause(err) + "): start it, or check the address"}
+		Msg: "the node does not respond at raft address " + addr + " (" + rootCause(err) + "): start it, or check the address"}
 }
 
 type conditionKey struct{}
@@ -60,7 +60,7 @@ func (c *Cluster) lockChange(ctx context.Context) (w *world, unlock func(), err 
 	return w, func() { <-c.change; c.wakeReconciler() }, nil
 }
 
-// AddMember adds the node that answers at spec.RaftAddr; leader only. It returns once the
+// AddMember adds the node that responds at spec.RaftAddr; leader only. It returns once the
 // node is a nonvoter. The reconciler promotes the node after it has caught up, unless spec
 // or the node's own configuration makes it a permanent nonvoter. If the node is already a
 // member, added is false and at most its address changes. AddMember also adds a node again
@@ -105,22 +105,22 @@ func (c *Cluster) AddMember(ctx context.Context, spec kv.MemberSpec) (m kv.Membe
 			return m, false, err
 		}
 	}
-	if err := c.takeIn(ctx, id, admission{nonvoter: !spec.Voter || id.Nonvoter, rejoin: true}); err != nil {
+	if err := c.addServer(ctx, id, admission{nonvoter: !spec.Voter || id.Nonvoter, rejoin: true}); err != nil {
 		return m, false, err
 	}
 	m, err = c.member(ctx, id.ServerID)
 	return m, true, err
 }
 
-// lockLoss is lockChange for a removal or a demotion. It also finds the server with the
+// lockRemoval is lockChange for a removal or a demotion. It also finds the server with the
 // name or server id id; ok is false if there is none.
 //
 // Invariant (quorum guard): the change must leave a quorum of live voters. Here a voter
-// counts as live only if it answered a message sent after the administrator's request.
+// counts as live only if it responded to a message sent after the administrator's request.
 // Otherwise a voter that died a second ago would count, and the change could cost the
-// quorum. lockLoss repeats the check until every voter had time to answer. A new leader
+// quorum. lockRemoval retries the check until every voter had time to respond. A new leader
 // waits longer, because it may have to connect to the voters first.
-func (c *Cluster) lockLoss(ctx context.Context, id string, force bool) (w *world, s kv.Server, ok bool, unlock func(), err error) {
+func (c *Cluster) lockRemoval(ctx context.Context, id string, force bool) (w *world, s kv.Server, ok bool, unlock func(), err error) {
 	asked := time.Now()
 	for {
 		if w, unlock, err = c.lockChange(ctx); err != nil {
@@ -129,9 +129,9 @@ func (c *Cluster) lockLoss(ctx context.Context, id string, force bool) (w *world
 		if s, ok = w.byName(id); !ok {
 			return w, s, false, unlock, nil
 		}
-		hopeless := w.guardLoss(s.ID, force) != nil && w.now.Sub(w.readySince) > w.liveWithin
+		hopeless := w.checkQuorumWithout(s.ID, force) != nil && w.now.Sub(w.readySince) > w.liveWithin
 		w.askedAt = asked
-		if err = w.guardLoss(s.ID, force); err == nil {
+		if err = w.checkQuorumWithout(s.ID, force); err == nil {
 			return w, s, true, unlock, nil
 		}
 		unlock()
@@ -143,12 +143,12 @@ func (c *Cluster) lockLoss(ctx context.Context, id string, force bool) (w *world
 }
 
 // RemoveMember removes a server permanently; leader only. id is its name or its server id.
-// It succeeds if the server was already removed, so a request whose answer was lost can be
-// repeated. It fails with kv.ErrNotFound if no member ever had that id. A leader that
+// It succeeds if the server was already removed, so a request whose response was lost can be
+// retried. It fails with kv.ErrNotFound if no member ever had that id. A leader that
 // removes itself transfers leadership first, and fails with kv.ErrNoLeader: the new leader must be asked.
 // Without force RemoveMember refuses a removal that would leave no quorum of live voters.
 func (c *Cluster) RemoveMember(ctx context.Context, id string, force bool) error {
-	w, s, ok, unlock, err := c.lockLoss(ctx, id, force)
+	w, s, ok, unlock, err := c.lockRemoval(ctx, id, force)
 	if err != nil {
 		return err
 	}
@@ -157,10 +157,10 @@ func (c *Cluster) RemoveMember(ctx context.Context, id string, force bool) error
 		return c.removeAbsent(ctx, w, id)
 	}
 	c.warnForced(w, s, force)
-	if s.ID == w.self && c.handOver(ctx, w) {
-		return handedOver()
+	if s.ID == w.self && c.transferToAny(ctx, w) {
+		return leadershipMoved()
 	}
-	if err := c.takeOut(ctx, w, s, byAdmin); err != nil {
+	if err := c.removeServer(ctx, w, s, byAdmin); err != nil {
 		return err
 	}
 	if p, ok := w.peers[s.ID]; ok && s.ID != w.self {
@@ -186,14 +186,14 @@ func (c *Cluster) removeAbsent(ctx context.Context, w *world, id string) error {
 		}
 	}
 	if !known {
-		return kv.NotApplied(kv.CodeNotFound, "there is no member %s, and there never was one", id)
+		return kv.NotApplied(kv.CodeNotFound, "unknown member %q; `sett members` lists them", id)
 	}
 	return nil
 }
 
 // warnForced logs a change that the quorum guard would have refused without force.
 func (c *Cluster) warnForced(w *world, s kv.Server, force bool) {
-	if force && w.guardLoss(s.ID, false) != nil {
+	if force && w.checkQuorumWithout(s.ID, false) != nil {
 		total, live := w.voters(s.ID)
 		c.log.Warn("quorum guard overridden by force", "node", w.name(s.ID), "server", s.ID, "voters", total, "live", live)
 	}
@@ -226,18 +226,18 @@ func (c *Cluster) promote(ctx context.Context, id string) (serverID string, done
 	defer unlock()
 	s, ok := w.byName(id)
 	if !ok {
-		return "", false, kv.NotApplied(kv.CodeNotFound, "there is no member %s", id)
+		return "", false, kv.NotApplied(kv.CodeNotFound, "unknown member %q; `sett members` lists them", id)
 	}
 	if !s.Voter {
 		if !w.isCaughtUp(s.ID) {
 			return s.ID, false, nil
 		}
-		if err := c.giveVote(ctx, s, byAdmin); err != nil {
+		if err := c.makeVoter(ctx, s, byAdmin); err != nil {
 			return "", false, err
 		}
 	}
 	if err := c.recordNonvoter(ctx, w, s.ID, false); err != nil {
-		return "", false, kv.Unknown(err, "%s votes, but its record does not say so yet; repeat the request, which is safe", id)
+		return "", false, kv.Unknown(err, "%s votes, but its record does not say so yet; retry the request, which is safe", id)
 	}
 	return s.ID, true, nil
 }
@@ -257,25 +257,25 @@ func (c *Cluster) recordNonvoter(ctx context.Context, w *world, serverID string,
 }
 
 // Demote makes a voter a permanent nonvoter; leader only. As with RemoveMember, the quorum
-// guard may refuse it, and a leader that demotes itself has its successor asked.
+// guard may reject it. To demote itself, the leader transfers leadership; the caller retries on the new leader.
 func (c *Cluster) Demote(ctx context.Context, id string, force bool) (kv.Member, error) {
-	w, s, ok, unlock, err := c.lockLoss(ctx, id, force)
+	w, s, ok, unlock, err := c.lockRemoval(ctx, id, force)
 	if err != nil {
 		return kv.Member{}, err
 	}
 	defer unlock()
 	if !ok {
-		return kv.Member{}, kv.NotApplied(kv.CodeNotFound, "there is no member %s", id)
+		return kv.Member{}, kv.NotApplied(kv.CodeNotFound, "unknown member %q; `sett members` lists them", id)
 	}
 	c.warnForced(w, s, force)
-	if s.ID == w.self && c.handOver(ctx, w) {
-		return kv.Member{}, handedOver()
+	if s.ID == w.self && c.transferToAny(ctx, w) {
+		return kv.Member{}, leadershipMoved()
 	}
 	if err := c.recordNonvoter(ctx, w, s.ID, true); err != nil {
 		return kv.Member{}, err
 	}
 	if s.Voter {
-		if err := c.noteChange(memberDemoted, s, byAdmin, c.cfg.Consensus.Demote(ctx, s.ID)); err != nil {
+		if err := c.logChange(memberDemoted, s, byAdmin, c.cfg.Consensus.Demote(ctx, s.ID)); err != nil {
 			return kv.Member{}, err
 		}
 	}
@@ -296,13 +296,13 @@ func (c *Cluster) Transfer(ctx context.Context, to string) (leader string, err e
 		s, ok := w.byName(to)
 		switch {
 		case !ok:
-			return "", kv.NotApplied(kv.CodeNotFound, "there is no member %s", to)
+			return "", kv.NotApplied(kv.CodeNotFound, "unknown member %q; `sett members` lists them", to)
 		case s.ID == w.self:
 			return c.cfg.Name, nil
 		case !s.Voter:
 			return "", kv.NotApplied(kv.CodeConflict, "%s is a nonvoter and can't lead; promote it first", to)
 		case !w.live(s.ID):
-			return "", kv.NotApplied(kv.CodeConflict, "%s does not answer, so it can't take over", to)
+			return "", kv.NotApplied(kv.CodeConflict, "%s does not respond, so it can't take over", to)
 		}
 		serverID = s.ID
 	} else if total, live := w.voters(w.self); total == 0 || live == 0 {
@@ -313,15 +313,15 @@ func (c *Cluster) Transfer(ctx context.Context, to string) (leader string, err e
 	}
 	next, err := c.nextLeader(ctx)
 	if err == nil && serverID != "" && next.ServerID != serverID {
-		return "", handedOver() // another server has won the election
+		return "", leadershipMoved() // another server has won the election
 	}
 	return next.ID, err
 }
 
-// handOver transfers leadership to any voter. It returns false if that fails or if no other
+// transferToAny transfers leadership to any voter. It returns false if that fails or if no other
 // voter is live. The leader then makes the change itself: Raft allows a leader to remove
 // itself, and it steps down afterwards.
-func (c *Cluster) handOver(ctx context.Context, w *world) bool {
+func (c *Cluster) transferToAny(ctx context.Context, w *world) bool {
 	if _, live := w.voters(w.self); live == 0 {
 		return false
 	}
@@ -332,9 +332,9 @@ func (c *Cluster) handOver(ctx context.Context, w *world) bool {
 	return err == nil
 }
 
-// handedOver is the error of a request that this server's successor must execute. The caller repeats it there.
-func handedOver() error {
-	return kv.NotApplied(kv.CodeNoLeader, "this node led, and has handed leadership over; ask the new leader")
+// leadershipMoved is the error of a request that this server's successor must execute. The caller retries it there.
+func leadershipMoved() error {
+	return kv.NotApplied(kv.CodeNoLeader, "this node has transferred leadership; retry on the new leader")
 }
 
 // nextLeader returns who leads after a transfer. It waits for an election. The result is this server if it was elected again.

@@ -28,7 +28,7 @@ type Consensus interface {
 	Leader() string
 	// LeaderChanged returns a channel that is closed when the result of Leader changes.
 	LeaderChanged() <-chan struct{}
-	// ReadIndex fails unless a quorum of voters answers messages that this leader sends after the call.
+	// ReadIndex fails unless a quorum of voters responds to messages that this leader sends after the call.
 	ReadIndex(ctx context.Context) (uint64, error)
 	Configuration() []kv.Server
 	AddNonvoter(ctx context.Context, id, addr string) error
@@ -39,7 +39,7 @@ type Consensus interface {
 	// once leadership is handed over.
 	Transfer(ctx context.Context, id string) error
 	// LastContact returns the time at which the leader sent the newest message that the
-	// server answered. It returns false if the server has answered none in this term.
+	// server responded. It returns false if the server has responded to none in this term.
 	LastContact(id string) (time.Time, bool)
 	// Match returns the last log index known to be stored at the server.
 	Match(id string) (index uint64, ok bool)
@@ -151,7 +151,7 @@ type Cluster struct {
 	state  *State
 	warn   *seldom.Limiter
 	gossip *gossip
-	form   *former
+	form   *bootstrapper
 	recon  *reconciler
 
 	change chan struct{} // a semaphore: one membership change at a time on this node
@@ -160,12 +160,12 @@ type Cluster struct {
 	wg     sync.WaitGroup
 	closed sync.Once
 
-	refusal    atomic.Pointer[refusal] // the last reason for which a leader refused this node
-	tokens     atomic.Bool             // see AnnounceTokens
-	tokensSeen atomic.Bool             // see TokensAnnounced
+	rejection  atomic.Pointer[rejection] // the last reason for which a leader refused this node
+	tokens     atomic.Bool               // see AnnounceTokens
+	tokensSeen atomic.Bool               // see TokensAnnounced
 }
 
-type refusal struct {
+type rejection struct {
 	reason string
 	at     time.Time
 }
@@ -181,7 +181,7 @@ func Open(ctx context.Context, cfg Config) (*Cluster, error) {
 		cfg: cfg, log: cfg.Logger, state: cfg.State, warn: &seldom.Limiter{Every: cfg.Timing.WarnEvery},
 		change: make(chan struct{}, 1), poke: make(chan struct{}, 1),
 	}
-	c.form = newFormer(c)
+	c.form = newBootstrapper(c)
 	c.recon = newReconciler(c)
 	g, err := openGossip(ctx, c)
 	if err != nil {
@@ -246,8 +246,8 @@ func (c *Cluster) Close() error {
 		err = c.gossip.close(c.cfg.Timing.LeaveWithin)
 		_ = c.cfg.Port.Streams(peer.Calls).Close()
 		c.wg.Wait()
-		c.form.wait()
-		c.recon.wait()
+		c.form.wg.Wait()
+		c.recon.wg.Wait()
 	})
 	return err
 }

@@ -87,13 +87,13 @@ func TestSilentServerGetsNoVote(t *testing.T) {
 	eventually(t, "n2 is a nonvoter", func() bool { _, ok := r.row(id); return ok && n2.Ready()[0].OK })
 	r.with(func() { r.silent[id] = time.Now() }) // recent, but before the decision
 	if _, err := nodes[0].Promote(t.Context(), "n2"); err == nil || isVoter(r, id) {
-		t.Errorf("a server that does not answer was promoted: %v", err)
+		t.Errorf("a server that does not respond was promoted: %v", err)
 	}
 }
 
 // A lone voter takes two newcomers or none. If one of them has just died, the other must not become the second voter of
 // two.
-func TestBothNewcomersMustAnswer(t *testing.T) {
+func TestBothNewcomersMustRespond(t *testing.T) {
 	t.Parallel()
 	r := newFakeRaft()
 	patient := func(c *Config) { c.Timing.LiveWithin = time.Second }
@@ -137,7 +137,7 @@ func TestOutcomeOfAnInterruptedJoin(t *testing.T) {
 	eventually(t, "n2 is a member", func() bool { _, in := r.row(n2.id()); return in })
 }
 
-func TestStrangersAreRefused(t *testing.T) {
+func TestForeignNodesAreRejected(t *testing.T) {
 	t.Parallel()
 	ra := newFakeRaft()
 	rb := ra.another()
@@ -151,7 +151,7 @@ func TestStrangersAreRefused(t *testing.T) {
 	b := startNodeIn(t, first.dir, rb, "b", func(c *Config) { c.ServerID = first.id(); joining(a)(c) })
 	// c has another cluster name and the same join list.
 	c := startNode(t, ra.another(), "c", func(c *Config) { c.ClusterName = "other"; joining(a)(c) })
-	eventually(t, "the refusal is loud", func() bool {
+	eventually(t, "the rejection is loud", func() bool {
 		return strings.Contains(b.log.String(), "another cluster refused") || strings.Contains(a.log.String(), "refused")
 	})
 	eventually(t, "the other name is refused loudly", func() bool { return strings.Contains(a.log.String(), "unacceptable label") })
@@ -166,7 +166,7 @@ func TestStrangersAreRefused(t *testing.T) {
 	}
 
 	// Calls between the clusters are refused too.
-	err := b.call(t.Context(), a.at(), get(pathClock), &clockAnswer{})
+	err := b.call(t.Context(), a.at(), get(pathClock), &clockResponse{})
 	if !errors.Is(err, kv.ErrConflict) {
 		t.Errorf("a stranger was told the clock: %v", err)
 	}
@@ -293,7 +293,7 @@ func TestRemovedNodeLearnsItAndComesBackWhenAsked(t *testing.T) {
 	eventually(t, "it is a voter again", func() bool { return isVoter(r, f.id()) && !f.Removed() && f.Ready()[0].OK })
 }
 
-// A node that is added again may still ask about its removal. The answer can be older than the new membership.
+// A node that is added again may still ask about its removal. The response can be older than the new membership.
 func TestNodeAddedAgainForgetsItsRemoval(t *testing.T) {
 	t.Parallel()
 	r := newFakeRaft()
@@ -388,7 +388,7 @@ func TestFailedPromotionStaysUndone(t *testing.T) {
 	short, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	if _, err := l.Promote(short, "replica"); kv.AsError(err).Outcome != kv.OutcomeNotApplied {
-		t.Fatalf("a server that does not answer was promoted: %v", err)
+		t.Fatalf("a server that does not respond was promoted: %v", err)
 	}
 	r.with(func() { clear(r.silent) })
 	throughout(t, 400*time.Millisecond, "the replica has no vote", func() bool { return !isVoter(r, replica.id()) })
@@ -400,7 +400,7 @@ func TestFailedPromotionStaysUndone(t *testing.T) {
 	}
 }
 
-// Another server can win the election that a transfer begins. Its name must not be the answer to a transfer to a
+// Another server can win the election that a transfer begins. Its name must not be the response to a transfer to a
 // certain server.
 func TestTransferReachesTheNamedServer(t *testing.T) {
 	t.Parallel()
@@ -576,7 +576,7 @@ func TestClocks(t *testing.T) {
 		return !slices.ContainsFunc(nodes, func(n *testNode) bool { return !n.Ready()[0].OK })
 	})
 	var clocks []time.Time
-	eventually(t, "all nodes answer within clockGrace", func() bool {
+	eventually(t, "all nodes respond within clockGrace", func() bool {
 		clocks = nodes[0].Clocks(t.Context())
 		return len(clocks) == 3
 	})
@@ -609,8 +609,8 @@ func TestGossipDeathChangesNothing(t *testing.T) {
 	throughout(t, 2*l.cfg.ReplaceAfter, "membership stays", func() bool { return len(r.log()) == before })
 }
 
-// Invariant (quorum guard): a voter that has not answered since the administrator's request does
-// not count as live, even if it answered just before.
+// Invariant (quorum guard): a voter that has not responded since the administrator's request does
+// not count as live, even if it responded just before.
 func TestFreshlyDeadVoterIsNotLive(t *testing.T) {
 	t.Parallel()
 	r := newFakeRaft()
@@ -662,7 +662,7 @@ func TestRoomForGrowth(t *testing.T) {
 	}
 	r.net.Isolate(l.cfg.Name, others...)
 	if s := l.Statuses(t.Context()); !RoomForGrowth(s) || slices.ContainsFunc(s, func(s ServerStatus) bool { return s.Answered != (s.Name == l.cfg.Name) }) {
-		t.Errorf("two that don't answer, and are in touch over Raft, count as full: %+v", s)
+		t.Errorf("two that don't respond, and are in touch over Raft, count as full: %+v", s)
 	}
 	r.net.Heal()
 }

@@ -7,7 +7,7 @@
 //   - Gossip (hashicorp/memberlist) reports which nodes are alive, and their addresses.
 //     Invariant (gossip informs): gossip never adds, removes or promotes a server.
 //   - Formation runs once in a cluster's life. formation.go is a pure state machine;
-//     former.go sends its messages. Invariant (one formation): two halves of a cluster
+//     bootstrapper.go sends its messages. Invariant (one formation): two halves of a cluster
 //     never form two clusters.
 //   - The reconciler runs on the leader only. It adds new servers as nonvoters, promotes
 //     them once they have caught up and stayed caught up, updates changed addresses, and
@@ -17,13 +17,15 @@
 //     a change that would leave too few live voters.
 //   - Calls between nodes (peerapi.go): JSON over HTTP on connections of package peer,
 //     which refuses nodes of other clusters and calls that are meant for another server.
-//   - The file cluster.json in the data folder holds the cluster id, the formation
+//   - The file cluster.json in the data directory holds the cluster id, the formation
 //     promise and the mark of a removed node.
 //
 // The package keeps no replicated state (Directory does), runs no Raft (Consensus does)
 // and serves no clients (httpapi does). Package node connects them.
 //
+// The package is internal to Sett and not meant as an API: programs use package client or node.
+//
 // Words: a server is a row of the Raft configuration; its id is a UUID made with its data
-// folder. A member is a server as people see it, under its name. A sighting is a node as
+// directory. A member is a server as people see it, under its name. A sighting is a node as
 // gossip sees it. A founder is a server of the first configuration.
 package cluster

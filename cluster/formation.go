@@ -26,7 +26,7 @@ import (
 //     the step is therefore either complete or never happened.
 //
 // An abort is always safe. The proposer aborts if a founder refuses, or if it misses
-// answers for some seconds. A founder that holds a promise keeps asking for the state of
+// responses for some seconds. A founder that holds a promise keeps asking for the state of
 // the proposal. It accepts "decided" from any founder, but "aborted" only from the
 // proposer. Lost messages therefore cost only time. If the proposer never comes back, its
 // founders wait, and their readiness check names the proposer.
@@ -59,7 +59,7 @@ type message struct {
 	Founders  []founder `json:"founders"`
 }
 
-// Answers to a message.
+// Responses to a message.
 const (
 	ansGranted = "granted" // to promise: the target holds this promise
 	ansRefused = "refused"
@@ -70,7 +70,7 @@ const (
 	ansUnknown = "unknown" // to status
 )
 
-type answer struct {
+type response struct {
 	Kind string `json:"kind"`
 	// PromisedTo is the proposer to which the refusing node is already promised.
 	PromisedTo string `json:"promised_to,omitempty"`
@@ -110,16 +110,16 @@ type formation struct {
 	rng      *rand.Rand
 
 	// The fields below are only in memory. Formation does not need them after a crash.
-	proposal  string            // the cluster id to which granted and troubles belong
-	granted   map[string]bool   // founders that have promised
-	troubles  map[string]string // by founder: why it has not promised
-	giveUp    bool
-	deadline  time.Time
-	nextSend  time.Time
-	nextTry   time.Time // earliest time of the next proposal
-	pause     time.Duration
-	committed map[string]bool // founders that have confirmed this node's decision
-	telling   bool            // this node decided, and some founders have not confirmed it
+	proposal   string            // the cluster id to which granted and failures belong
+	granted    map[string]bool   // founders that have promised
+	failures   map[string]string // by founder: why it has not promised
+	giveUp     bool
+	deadline   time.Time
+	nextSend   time.Time
+	nextTry    time.Time // earliest time of the next proposal
+	pause      time.Duration
+	committed  map[string]bool // founders that have confirmed this node's decision
+	announcing bool            // this node decided, and some founders have not confirmed it
 
 	lastView  string
 	viewSince time.Time
@@ -130,7 +130,7 @@ func (f *formation) tick(now time.Time, v view) ([]message, error) {
 	d := f.ledger.load()
 	switch {
 	case d.ClusterID != "":
-		return f.tellDecision(now, d), nil
+		return f.announceDecision(now, d), nil
 	case d.Promise == nil:
 		if err := f.propose(now, v); err != nil {
 			return nil, err
@@ -208,11 +208,11 @@ func (f *formation) adopt(now time.Time, id string) {
 	if f.proposal == id {
 		return
 	}
-	f.proposal, f.granted, f.troubles = id, map[string]bool{f.self.ID: true}, map[string]string{}
+	f.proposal, f.granted, f.failures = id, map[string]bool{f.self.ID: true}, map[string]string{}
 	f.giveUp, f.nextSend, f.deadline = false, now, now.Add(giveUpAfter)
 }
 
-// drive advances this node's own proposal: it decides, aborts, or repeats its requests.
+// drive advances this node's own proposal: it decides, aborts, or retries its requests.
 func (f *formation) drive(now time.Time, v view, d *durable) ([]message, error) {
 	p := d.Promise
 	f.adopt(now, p.ClusterID)
@@ -221,7 +221,7 @@ func (f *formation) drive(now time.Time, v view, d *durable) ([]message, error) 
 	}
 	if x, formed := v.formed(); formed && f.expect > 1 {
 		f.giveUp = true
-		f.troubles[x.ServerID] = "it belongs to cluster " + x.ClusterID
+		f.failures[x.ServerID] = "it belongs to cluster " + x.ClusterID
 	}
 	if f.giveUp || now.After(f.deadline) {
 		return f.abort(now, p)
@@ -257,8 +257,8 @@ func (f *formation) decide(now time.Time) ([]message, error) {
 	if err := f.ledger.update(keepPromise); err != nil {
 		return nil, err
 	}
-	f.telling, f.committed, f.nextSend = true, map[string]bool{f.self.ID: true}, now
-	return f.tellDecision(now, f.ledger.load()), nil
+	f.announcing, f.committed, f.nextSend = true, map[string]bool{f.self.ID: true}, now
+	return f.announceDecision(now, f.ledger.load()), nil
 }
 
 // keepPromise makes the node a member of the cluster that it promised to form.
@@ -267,18 +267,18 @@ func keepPromise(d *durable) error {
 	return nil
 }
 
-// tellDecision returns the commit messages for founders that have not confirmed the
+// announceDecision returns the commit messages for founders that have not confirmed the
 // decision. After a restart it sends none: the other founders then ask by themselves.
-func (f *formation) tellDecision(now time.Time, d *durable) []message {
-	if !f.telling || now.Before(f.nextSend) {
+func (f *formation) announceDecision(now time.Time, d *durable) []message {
+	if !f.announcing || now.Before(f.nextSend) {
 		return nil
 	}
 	f.nextSend = now.Add(resendEvery)
-	f.telling = false
+	f.announcing = false
 	var out []message
 	for _, to := range d.Founders {
 		if !f.committed[to.ID] {
-			f.telling = true
+			f.announcing = true
 			out = append(out, f.message(msgCommit, to.ID, &promise{Proposer: f.self.ID, ClusterID: d.ClusterID, Founders: d.Founders}))
 		}
 	}
@@ -307,7 +307,7 @@ func (f *formation) abort(now time.Time, p *promise) ([]message, error) {
 func (f *formation) ask(now time.Time, d *durable) []message {
 	p := d.Promise
 	if f.proposal != p.ClusterID {
-		f.proposal, f.troubles = p.ClusterID, map[string]string{}
+		f.proposal, f.failures = p.ClusterID, map[string]string{}
 		f.granted = nil
 		f.nextSend = now.Add(2 * resendEvery) // usually the proposer sends its message first
 	}
@@ -324,36 +324,36 @@ func (f *formation) ask(now time.Time, d *durable) []message {
 	return out
 }
 
-// handle answers a message. The answer may be sent only if err is nil.
-func (f *formation) handle(m message, v view) (answer, error) {
+// handle responds to a message. The response may be sent only if err is nil.
+func (f *formation) handle(m message, v view) (response, error) {
 	if m.Target != f.self.ID {
-		return answer{Kind: ansRefused, Reason: "this is server " + f.self.ID}, nil
+		return response{Kind: ansRefused, Reason: "this is server " + f.self.ID}, nil
 	}
 	switch m.Kind {
 	case msgPromise:
 		return f.onPromise(m, v)
 	case msgAbort:
-		return answer{Kind: ansDone}, f.release(m.ClusterID, m.From)
+		return response{Kind: ansDone}, f.release(m.ClusterID, m.From)
 	case msgCommit:
 		return f.onCommit(m)
 	case msgStatus:
 		return f.status(m), nil
 	}
-	return answer{Kind: ansRefused, Reason: "unknown message"}, nil
+	return response{Kind: ansRefused, Reason: "unknown message"}, nil
 }
 
-func (f *formation) onPromise(m message, v view) (answer, error) {
+func (f *formation) onPromise(m message, v view) (response, error) {
 	d := f.ledger.load()
-	refuse := func(why string) (answer, error) { return answer{Kind: ansRefused, Reason: why}, nil }
+	refuse := func(why string) (response, error) { return response{Kind: ansRefused, Reason: why}, nil }
 	switch {
 	case d.ClusterID == m.ClusterID && m.ClusterID != "":
-		return answer{Kind: ansGranted}, nil // already decided
+		return response{Kind: ansGranted}, nil // already decided
 	case d.ClusterID != "":
 		return refuse("it belongs to cluster " + d.ClusterID)
 	case d.Promise != nil && d.Promise.ClusterID == m.ClusterID && d.Promise.Proposer == m.From:
-		return answer{Kind: ansGranted}, nil
+		return response{Kind: ansGranted}, nil
 	case d.Promise != nil:
-		return answer{Kind: ansRefused, PromisedTo: d.Promise.Proposer, Reason: "it has promised itself to " + d.Promise.proposer().Name}, nil
+		return response{Kind: ansRefused, PromisedTo: d.Promise.Proposer, Reason: "it has promised itself to " + d.Promise.proposer().Name}, nil
 	case !f.eligible || len(m.Founders) != f.expect || f.expect < 2:
 		return refuse("its bootstrap-expect differs, or it may not take part in formation")
 	case m.ClusterID == "" || m.Proposer != m.From || !slices.ContainsFunc(m.Founders, func(x founder) bool { return x.ID == m.From }):
@@ -365,7 +365,7 @@ func (f *formation) onPromise(m message, v view) (answer, error) {
 		return refuse("it sees cluster " + x.ClusterID)
 	}
 	p := &promise{Proposer: m.From, ClusterID: m.ClusterID, Founders: slices.Clone(m.Founders)}
-	return answer{Kind: ansGranted}, f.hold(p)
+	return response{Kind: ansGranted}, f.hold(p)
 }
 
 // release gives up this node's promise because its proposer has aborted the proposal.
@@ -391,34 +391,34 @@ func (f *formation) learn(clusterID string) (bool, error) {
 	return true, f.ledger.update(keepPromise)
 }
 
-func (f *formation) onCommit(m message) (answer, error) {
+func (f *formation) onCommit(m message) (response, error) {
 	ok, err := f.learn(m.ClusterID)
 	if !ok {
-		return answer{Kind: ansRefused, Reason: "it has made no such promise"}, err
+		return response{Kind: ansRefused, Reason: "it has made no such promise"}, err
 	}
-	return answer{Kind: ansDone}, err
+	return response{Kind: ansDone}, err
 }
 
-// status returns the state of a proposal. Only the proposer answers "aborted", because
+// status returns the state of a proposal. Only the proposer responds "aborted", because
 // only the proposer decides. If it neither holds the proposal nor belongs to its cluster,
 // it has aborted it.
-func (f *formation) status(m message) answer {
+func (f *formation) status(m message) response {
 	d := f.ledger.load()
 	switch {
 	case m.ClusterID == "":
-		return answer{Kind: ansUnknown}
+		return response{Kind: ansUnknown}
 	case d.ClusterID == m.ClusterID:
-		return answer{Kind: ansDecided}
+		return response{Kind: ansDecided}
 	case d.Promise != nil && d.Promise.ClusterID == m.ClusterID:
-		return answer{Kind: ansPending}
+		return response{Kind: ansPending}
 	case m.Proposer == f.self.ID:
-		return answer{Kind: ansAborted}
+		return response{Kind: ansAborted}
 	}
-	return answer{Kind: ansUnknown}
+	return response{Kind: ansUnknown}
 }
 
-// onAnswer handles the answer to a message of this node. It may return more messages to send.
-func (f *formation) onAnswer(now time.Time, m message, a answer) ([]message, error) {
+// onResponse handles the response to a message of this node. It may return more messages to send.
+func (f *formation) onResponse(now time.Time, m message, a response) ([]message, error) {
 	d := f.ledger.load()
 	p := d.Promise
 	switch m.Kind {
@@ -429,21 +429,21 @@ func (f *formation) onAnswer(now time.Time, m message, a answer) ([]message, err
 		f.adopt(now, p.ClusterID)
 		if a.Kind == ansGranted {
 			f.granted[m.Target] = true
-			delete(f.troubles, m.Target)
+			delete(f.failures, m.Target)
 			if all(p.Founders, f.granted) {
 				return f.decide(now)
 			}
 			return nil, nil
 		}
-		f.troubles[m.Target] = a.Reason
+		f.failures[m.Target] = a.Reason
 		// If the founder is promised to a proposer with a higher id, this one waits: the
 		// other proposer aborts as soon as a founder refuses it for a lower one. No other
-		// refusal goes away by waiting.
+		// rejection goes away by waiting.
 		if a.PromisedTo == "" || a.PromisedTo < f.self.ID {
 			f.giveUp = true
 		}
 	case msgCommit:
-		if a.Kind == ansDone && f.telling {
+		if a.Kind == ansDone && f.announcing {
 			f.committed[m.Target] = true
 		}
 	case msgStatus:
@@ -461,9 +461,9 @@ func (f *formation) onAnswer(now time.Time, m message, a answer) ([]message, err
 	return nil, nil
 }
 
-// unreachable records why a founder did not answer, for the readiness check.
+// unreachable records why a founder did not respond, for the readiness check.
 func (f *formation) unreachable(m message, why string) {
-	if f.troubles != nil && f.proposal == m.ClusterID {
-		f.troubles[m.Target] = why
+	if f.failures != nil && f.proposal == m.ClusterID {
+		f.failures[m.Target] = why
 	}
 }

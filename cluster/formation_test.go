@@ -45,13 +45,13 @@ type simNode struct {
 	started string     // the configuration with which its Raft was bootstrapped
 }
 
-// letter is a message or an answer in flight.
+// letter is a message or a response in flight.
 type letter struct {
-	m      message
-	answer *answer
+	m        message
+	response *response
 }
 
-// sim runs several nodes with network partitions, crashes, and lost, repeated and late messages.
+// sim runs several nodes with network partitions, crashes, and lost, retried and late messages.
 type sim struct {
 	t      *testing.T
 	seed   uint64
@@ -130,7 +130,7 @@ func (s *sim) after(n *simNode, out []message, err error) bool {
 	return true
 }
 
-// bootstrap does what former.startRaft does.
+// bootstrap does what bootstrapper.startRaft does.
 func (s *sim) bootstrap(n *simNode) {
 	d := n.disk.d
 	if d.ClusterID == "" || d.Started || len(d.Founders) == 0 {
@@ -155,21 +155,21 @@ func (s *sim) bootstrap(n *simNode) {
 
 func (s *sim) deliver(l letter) {
 	from, to := l.m.From, l.m.Target
-	if l.answer != nil {
+	if l.response != nil {
 		from, to = to, from
 	}
 	n := s.nodes[to]
 	if n.machine == nil || s.side[from] != s.side[to] {
 		return
 	}
-	if l.answer != nil {
-		out, err := n.machine.onAnswer(s.now, l.m, *l.answer)
+	if l.response != nil {
+		out, err := n.machine.onResponse(s.now, l.m, *l.response)
 		s.after(n, out, err)
 		return
 	}
 	a, err := n.machine.handle(l.m, s.view(n, 4))
 	if s.after(n, nil, err) {
-		s.mail = append(s.mail, letter{m: l.m, answer: &a})
+		s.mail = append(s.mail, letter{m: l.m, response: &a})
 	}
 }
 
@@ -244,7 +244,7 @@ func (s *sim) heal() bool {
 	return false
 }
 
-// Invariant (one formation): with any lost, late or repeated messages, partitions and crashes, at
+// Invariant (one formation): with any lost, late or retried messages, partitions and crashes, at
 // most one configuration is ever started. After the faults end, exactly one is.
 func TestFormationCannotSplit(t *testing.T) {
 	base := rand.Uint64()
@@ -326,7 +326,7 @@ func TestPromiseIsGivenOnce(t *testing.T) {
 			f, disk := testMachine("b", 3, tt.d.clone())
 			a, err := f.handle(tt.m, tt.v)
 			if err != nil || a.Kind != tt.want || a.PromisedTo != tt.to {
-				t.Fatalf("answer %+v, %v; want %s, promised to %q", a, err, tt.want, tt.to)
+				t.Fatalf("respond %+v, %v; want %s, promised to %q", a, err, tt.want, tt.to)
 			}
 			if tt.want == ansGranted && disk.d.ClusterID == "" && (disk.d.Promise == nil || disk.d.Promise.ClusterID != tt.m.ClusterID) {
 				t.Errorf("granted, and the promise on disk is %+v", disk.d.Promise)
@@ -358,7 +358,7 @@ func TestOnlyTheProposerReleases(t *testing.T) {
 			}
 		}
 	})
-	t.Run("by answer", func(t *testing.T) {
+	t.Run("by respond", func(t *testing.T) {
 		for _, tt := range []struct {
 			target, kind string
 			released     bool
@@ -368,7 +368,7 @@ func TestOnlyTheProposerReleases(t *testing.T) {
 			{"c", ansDecided, true, "X"}, {"a", ansDecided, true, "X"},
 		} {
 			f, disk := testMachine("b", 3, held.clone())
-			if _, err := f.onAnswer(time.Unix(9, 0), status(tt.target), answer{Kind: tt.kind}); err != nil {
+			if _, err := f.onResponse(time.Unix(9, 0), status(tt.target), response{Kind: tt.kind}); err != nil {
 				t.Fatal(err)
 			}
 			if got := disk.d.Promise == nil; got != tt.released || disk.d.ClusterID != tt.cluster {
@@ -376,7 +376,7 @@ func TestOnlyTheProposerReleases(t *testing.T) {
 			}
 		}
 	})
-	t.Run("what is answered", func(t *testing.T) {
+	t.Run("what is responded", func(t *testing.T) {
 		for _, tt := range []struct {
 			id   string
 			d    *durable
@@ -387,7 +387,7 @@ func TestOnlyTheProposerReleases(t *testing.T) {
 		} {
 			f, _ := testMachine(tt.id, 3, tt.d.clone())
 			if a, err := f.handle(status(tt.id), view{}); err != nil || a.Kind != tt.want {
-				t.Errorf("%s with %+v answers %+v, %v; want %s", tt.id, tt.d, a, err, tt.want)
+				t.Errorf("%s with %+v responds %+v, %v; want %s", tt.id, tt.d, a, err, tt.want)
 			}
 		}
 	})
@@ -450,7 +450,7 @@ func TestProposerContinuesAfterRestart(t *testing.T) {
 		t.Fatalf("sends %+v, %v", out, err)
 	}
 	for i, m := range out {
-		more, err := f.onAnswer(now, m, answer{Kind: ansGranted})
+		more, err := f.onResponse(now, m, response{Kind: ansGranted})
 		if err != nil || (i == 1) != (len(more) == 2) {
 			t.Fatalf("after %d promises it sends %+v, %v", i+1, more, err)
 		}
@@ -461,7 +461,7 @@ func TestProposerContinuesAfterRestart(t *testing.T) {
 }
 
 // A proposer aborts at once if a founder is promised to a lower proposer, and after giveUpAfter
-// if it is promised to a higher one. It then answers "aborted".
+// if it is promised to a higher one. It then responds "aborted".
 func TestRefusedProposerAborts(t *testing.T) {
 	founders := []founder{testFounder("b"), testFounder("c"), testFounder("d")}
 	for _, tt := range []struct {
@@ -475,7 +475,7 @@ func TestRefusedProposerAborts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := f.onAnswer(now, out[0], answer{Kind: ansRefused, PromisedTo: tt.promisedTo, Reason: "no"}); err != nil {
+		if _, err := f.onResponse(now, out[0], response{Kind: ansRefused, PromisedTo: tt.promisedTo, Reason: "no"}); err != nil {
 			t.Fatal(err)
 		}
 		out, err = f.tick(now.Add(tt.at), view{})
@@ -494,7 +494,7 @@ func TestRefusedProposerAborts(t *testing.T) {
 				t.Errorf("says of it %+v, %v", a, err)
 			}
 			// A promise that arrives after the abort does not lead to a decision.
-			if _, err := f.onAnswer(now, message{Kind: msgPromise, From: "b", Proposer: "b", Target: "c", ClusterID: "X", Founders: founders}, answer{Kind: ansGranted}); err != nil || disk.d.ClusterID != "" {
+			if _, err := f.onResponse(now, message{Kind: msgPromise, From: "b", Proposer: "b", Target: "c", ClusterID: "X", Founders: founders}, response{Kind: ansGranted}); err != nil || disk.d.ClusterID != "" {
 				t.Errorf("a late promise decided: %+v, %v", disk.d, err)
 			}
 		}

@@ -256,7 +256,7 @@ func (g *gossip) missing() []string {
 func (g *gossip) runJoin(ctx context.Context) {
 	t := &g.c.cfg.Timing
 	next := t.JoinMin // the next pause
-	lonelyMax := max(t.JoinMax/4, t.JoinMin)
+	aloneMax := max(t.JoinMax/4, t.JoinMin)
 	for {
 		reached := false
 		for _, addr := range g.missing() {
@@ -265,7 +265,7 @@ func (g *gossip) runJoin(ctx context.Context) {
 			}
 			if _, err := g.ml.Join([]string{addr}); err == nil {
 				reached = true
-			} else if !g.warnOfSecret(err.Error(), addr) && next >= lonelyMax && g.c.warn.Allow("join "+addr) {
+			} else if !g.warnOfSecret(err.Error(), addr) && next >= aloneMax && g.c.warn.Allow("join "+addr) {
 				// The first failures are normal when servers start at the same time, so they are not logged.
 				g.c.log.Warn("can't reach gossip address; retrying", "addr", addr, "error", rootCause(err))
 			}
@@ -273,8 +273,8 @@ func (g *gossip) runJoin(ctx context.Context) {
 		if next = min(next*2, t.JoinMax); reached {
 			next = t.JoinMax
 		}
-		if g.lonely() {
-			next = min(next, lonelyMax)
+		if g.alone() {
+			next = min(next, aloneMax)
 		}
 		if !sleep.For(ctx, jitter(next)) {
 			return
@@ -308,18 +308,18 @@ func (g *gossip) warnOfSecret(msg, addr string) bool {
 	return false
 }
 
-func (g *gossip) lonely() bool {
+func (g *gossip) alone() bool {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
 	return len(g.peers) == 0
 }
 
-// stranger decodes a node's metadata. It returns the reason to refuse the node, or "" if
+// vet decodes a node's metadata. It returns the reason to refuse the node, or "" if
 // the node is acceptable.
 //
 // Invariant (one formation): a node of another cluster is refused, also if a member of
 // this cluster relayed its address. Otherwise two clusters could merge.
-func (g *gossip) stranger(n *memberlist.Node) (meta, string) {
+func (g *gossip) vet(n *memberlist.Node) (meta, string) {
 	m, err := decodeMeta(n.Meta)
 	if err != nil {
 		return m, err.Error()
@@ -342,8 +342,8 @@ func (g *gossip) NotifyAlive(n *memberlist.Node) error {
 	if n.Name == g.c.cfg.ServerID {
 		return nil
 	}
-	if _, why := g.stranger(n); why != "" {
-		if g.c.warn.Allow("stranger " + n.Name) {
+	if _, why := g.vet(n); why != "" {
+		if g.c.warn.Allow("rejected " + n.Name) {
 			g.c.log.Warn("gossip refused a node", "server", n.Name, "addr", n.Address(), "why", why)
 		}
 		g.mu.Lock()
@@ -359,7 +359,7 @@ func (g *gossip) NotifyAlive(n *memberlist.Node) error {
 func (g *gossip) NotifyMerge(nodes []*memberlist.Node) error {
 	var why string
 	for _, n := range nodes {
-		_, w := g.stranger(n)
+		_, w := g.vet(n)
 		if w == "" {
 			return nil
 		}
@@ -384,7 +384,7 @@ func (g *gossip) notice(n *memberlist.Node, msg string) {
 	if n.Name == g.c.cfg.ServerID {
 		return
 	}
-	m, why := g.stranger(n)
+	m, why := g.vet(n)
 	if why != "" {
 		return // the node joined another cluster after NotifyAlive
 	}

@@ -36,7 +36,7 @@ type fakeRaft struct {
 	commit  uint64
 	records map[string]kv.MemberRecord
 	state   map[string]bool      // has Raft state on disk
-	silent  map[string]time.Time // last contact of servers that don't answer
+	silent  map[string]time.Time // last contact of servers that don't respond
 	behind  map[string]bool      // servers that have not caught up
 	boots   map[string]bool      // distinct configurations that were bootstrapped
 	changes []string
@@ -388,8 +388,8 @@ func (n *testNode) crash(t *testing.T) {
 	}
 	_ = n.cfg.Port.Close()
 	n.wg.Wait()
-	n.form.wait()
-	n.recon.wait()
+	n.form.wg.Wait()
+	n.recon.wg.Wait()
 }
 
 func (n *testNode) id() string { return n.cfg.ServerID }

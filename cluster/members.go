@@ -12,7 +12,7 @@ import (
 	"github.com/settkv/sett/peer"
 )
 
-// statusTimeout is how long Members and Statuses wait for the nodes' answers.
+// statusTimeout is how long Members and Statuses wait for the nodes' responses.
 const statusTimeout = 500 * time.Millisecond
 
 // Members returns the servers of the Raft configuration, ordered by name. It asks each of
@@ -46,9 +46,9 @@ type ServerStatus struct {
 	ServerID string
 	Name     string
 	Voter    bool
-	// Answered is false if the server did not answer in time; Status is then empty.
+	// Answered is false if the server did not respond in time; Status is then empty.
 	Answered bool
-	// Live is true if the server answered or had recent Raft contact with this node.
+	// Live is true if the server responded or had recent Raft contact with this node.
 	Live bool
 	Status
 }
@@ -178,16 +178,16 @@ func (c *Cluster) inConfiguration(serverID string) bool {
 }
 
 const (
-	// clockGrace is how long Clocks waits for more voters after a majority has answered.
+	// clockGrace is how long Clocks waits for more voters after a majority has responded.
 	clockGrace = 50 * time.Millisecond
-	// clockPatience is how much longer it waits if those clocks differ by more than a second.
-	clockPatience = time.Second
+	// clockSkewGrace is how much longer it waits if those clocks differ by more than a second.
+	clockSkewGrace = time.Second
 )
 
-// Clocks returns the wall clocks of the voters that answer, including this node's clock.
+// Clocks returns the wall clocks of the voters that response, including this node's clock.
 // It corrects them to the same instant, with half the round-trip time as the delay of an
-// answer. It does not wait for all voters, because writes wait for it, and a leader that
-// has just failed never answers. It takes at most Timing.Call.
+// respond. It does not wait for all voters, because writes wait for it, and a leader that
+// has just failed never responds. It takes at most Timing.Call.
 func (c *Cluster) Clocks(ctx context.Context) []time.Time {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -198,19 +198,19 @@ func (c *Cluster) Clocks(ctx context.Context) []time.Time {
 			voters = append(voters, s)
 		}
 	}
-	answers := make(chan time.Duration, len(voters)) // offsets to this node's clock
+	responses := make(chan time.Duration, len(voters)) // offsets to this node's clock
 	for _, s := range voters {
 		wg.Go(func() {
 			var off time.Duration
 			if s.ID != c.cfg.ServerID {
 				start, own := time.Now(), c.cfg.WallClock()
-				var a clockAnswer
+				var a clockResponse
 				if err := c.call(ctx, c.Target(s.ID), get(pathClock), &a); err != nil {
 					return
 				}
 				off = time.Unix(0, a.UnixNano).Sub(own.Round(0).Add(time.Since(start) / 2))
 			}
-			answers <- off
+			responses <- off
 		})
 	}
 	all := make(chan struct{})
@@ -223,7 +223,7 @@ func (c *Cluster) Clocks(ctx context.Context) []time.Time {
 	patient := false
 	for waiting := true; waiting && len(offsets) < len(voters); {
 		select {
-		case off := <-answers:
+		case off := <-responses:
 			offsets = append(offsets, off)
 			if len(offsets) == quorum(len(voters)) {
 				enough = time.After(clockGrace)
@@ -232,13 +232,13 @@ func (c *Cluster) Clocks(ctx context.Context) []time.Time {
 			// If the clocks differ, wait for another voter, so that the median is reliable.
 			if slices.Max(offsets)-slices.Min(offsets) > time.Second && !patient {
 				patient = true
-				enough = time.After(clockPatience)
+				enough = time.After(clockSkewGrace)
 				continue
 			}
 			waiting = false
 		case <-all:
-			for len(answers) > 0 {
-				offsets = append(offsets, <-answers)
+			for len(responses) > 0 {
+				offsets = append(offsets, <-responses)
 			}
 			waiting = false
 		}
@@ -254,7 +254,7 @@ func (c *Cluster) Clocks(ctx context.Context) []time.Time {
 }
 
 // runRemovalCheck corrects this node's mark of removal if a notice of the leader was lost, or if
-// the leader's answer was overtaken by a new membership. It asks the leader while the mark differs
+// the leader's response was overtaken by a new membership. It asks the leader while the mark differs
 // from the state that was replicated to this node.
 func (c *Cluster) runRemovalCheck(ctx context.Context) {
 	t := time.NewTicker(4 * c.cfg.Timing.Reconcile)
@@ -281,12 +281,12 @@ func (c *Cluster) looksRemoved() bool {
 	return r.Removed || len(servers) > 0 && !c.inConfiguration(c.cfg.ServerID)
 }
 
-// verifyRemoval asks the leader whether this node was removed, and stores the answer durably.
+// verifyRemoval asks the leader whether this node was removed, and stores the response durably.
 // first, if set, is the server to ask first.
 func (c *Cluster) verifyRemoval(ctx context.Context, first string) error {
 	var err error = c.noLeader()
 	for _, to := range c.leaderGuesses(first) {
-		var a membershipAnswer
+		var a membershipResponse
 		if err = c.call(ctx, to, post(pathMembership, membershipRequest{ServerID: c.cfg.ServerID}), &a); err != nil {
 			continue // not the leader, or unreachable
 		}
@@ -337,17 +337,17 @@ func (c *Cluster) leaderGuesses(first string) []peer.Target {
 	return out
 }
 
-// refusalFor is how long the readiness check shows a leader's refusal after its last arrival.
-const refusalFor = 30 * time.Second
+// rejectionShownFor is how long the readiness check shows a leader's rejection after its last arrival.
+const rejectionShownFor = 30 * time.Second
 
 // Ready reports whether this node is a member of a cluster. If not, the detail gives the
 // reason and the remedy.
 func (c *Cluster) Ready() []kv.Check {
-	ok, detail := c.standing()
+	ok, detail := c.readiness()
 	return []kv.Check{{Name: "membership", OK: ok, Detail: detail}}
 }
 
-func (c *Cluster) standing() (ok bool, detail string) {
+func (c *Cluster) readiness() (ok bool, detail string) {
 	d := c.state.load()
 	if d.Removed {
 		return false, "this node was removed from cluster " + d.ClusterID + "; it comes back when an administrator adds it: " + c.joinCommand()
@@ -355,7 +355,7 @@ func (c *Cluster) standing() (ok bool, detail string) {
 	if d.ClusterID != "" && c.inConfiguration(c.cfg.ServerID) {
 		return true, ""
 	}
-	if r := c.refusal.Load(); r != nil && time.Since(r.at) < refusalFor {
+	if r := c.rejection.Load(); r != nil && time.Since(r.at) < rejectionShownFor {
 		return false, "the cluster does not accept this node: " + r.reason
 	}
 	if d.ClusterID != "" {
@@ -368,7 +368,7 @@ func (c *Cluster) standing() (ok bool, detail string) {
 		return false, s
 	}
 	if len(c.cfg.Join) > 0 {
-		return false, "no member of a cluster answers at " + strings.Join(c.cfg.Join, ", ") + " yet; retrying: check join, cluster-name and cluster-secret"
+		return false, "no member of a cluster responds at " + strings.Join(c.cfg.Join, ", ") + " yet; retrying: check join, cluster-name and cluster-secret"
 	}
 	return false, "this node belongs to no cluster: start it with bootstrap-expect or join, or send to a member of a running cluster: " + c.joinCommand()
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/settkv/sett/internal/seldom"
 )
 
-// ConfirmQuorum returns nil if the leader of the cluster clusterID confirms that a quorum of its voters answers it.
+// ConfirmQuorum returns nil if the leader of the cluster clusterID confirms that a quorum of its voters responds to it.
 // Call it on a node that runs neither Raft nor gossip, so that the quorum does not include this node. If there is no such
 // confirmation, the error says why. A server that was removed also gets an error, because under a new id the cluster would
 // add it again. So does a member that has another name than cfg.Name, because a new server would not replace it.
@@ -77,7 +77,7 @@ func otherNodes(cfg Config) []string {
 }
 
 // askLeader returns what the leader of the cluster knows about the calling server. Its errors are those of ConfirmQuorum.
-func askLeader(ctx context.Context, cfg Config, clusterID string) (own membershipAnswer, err error) {
+func askLeader(ctx context.Context, cfg Config, clusterID string) (own membershipResponse, err error) {
 	c := outsider(cfg, clusterID)
 	g, err := openObserver(ctx, c)
 	if err != nil {
@@ -97,7 +97,7 @@ func askLeader(ctx context.Context, cfg Config, clusterID string) (own membershi
 				continue
 			}
 			asked[p.ServerID] = true
-			// Only a leader answers, and only after a quorum of voters has answered messages that it sent after this request.
+			// Only a leader responds, and only after a quorum of voters has responded to messages that it sent after this request.
 			if c.call(ctx, p.target(), post(pathMembership, membershipRequest{ServerID: cfg.ServerID}), &own) != nil {
 				continue
 			}

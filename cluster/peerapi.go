@@ -32,7 +32,7 @@ const (
 
 type empty struct{}
 
-// identity is a node's answer to a caller that knows only its address.
+// identity is a node's response to a caller that knows only its address.
 type identity struct {
 	ServerID    string `json:"server_id"`
 	ID          string `json:"id"`
@@ -66,18 +66,18 @@ type membershipRequest struct {
 	ServerID string `json:"server_id"`
 }
 
-type membershipAnswer struct {
+type membershipResponse struct {
 	Member  bool `json:"member"`  // in the Raft configuration
 	Removed bool `json:"removed"` // recorded as removed
 	// Name is the name of the server's node. It is empty if it is unknown, and from earlier versions.
 	Name string `json:"name,omitempty"`
 }
 
-type clockAnswer struct {
+type clockResponse struct {
 	UnixNano int64 `json:"unix_nano"`
 }
 
-// handler answers the calls of other nodes. Bodies are bounded to 1 MiB.
+// handler responds to the calls of other nodes. Bodies are bounded to 1 MiB.
 func (c *Cluster) handler() http.Handler {
 	mux := peerMux{ServeMux: http.NewServeMux(), c: c}
 	// Nodes without a cluster use these calls for formation and adoption.
@@ -85,15 +85,15 @@ func (c *Cluster) handler() http.Handler {
 	handle(mux, "POST "+pathAdopt, anyone, c.onAdopt)
 	handle(mux, "POST "+pathRefused, anyone, c.onRefused)
 	for _, kind := range []string{msgPromise, msgAbort, msgCommit, msgStatus} {
-		handle(mux, "POST "+pathFormation+kind, anyone, func(_ context.Context, m message) (answer, error) {
+		handle(mux, "POST "+pathFormation+kind, anyone, func(_ context.Context, m message) (response, error) {
 			m.Kind = kind
 			return c.form.receive(m)
 		})
 	}
 	handle(mux, "POST "+pathRemoved, members, c.onRemoved)
 	handle(mux, "POST "+pathMembership, members, c.onMembership)
-	handle(mux, "GET "+pathClock, members, func(context.Context, empty) (clockAnswer, error) {
-		return clockAnswer{UnixNano: c.cfg.WallClock().UnixNano()}, nil
+	handle(mux, "GET "+pathClock, members, func(context.Context, empty) (clockResponse, error) {
+		return clockResponse{UnixNano: c.cfg.WallClock().UnixNano()}, nil
 	})
 	handle(mux, "GET "+pathStatus, members, func(context.Context, empty) (Status, error) { return c.ownStatus(), nil })
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
@@ -139,7 +139,7 @@ func handle[In, Out any](mux peerMux, pattern string, who access, fn func(contex
 			writePeerError(w, e)
 			return
 		}
-		_ = json.NewEncoder(w).Encode(out) // if the connection is lost, the caller repeats the call
+		_ = json.NewEncoder(w).Encode(out) // if the connection is lost, the caller retries the call
 	})
 }
 
@@ -163,7 +163,7 @@ func (c *Cluster) admit(r *http.Request, who access) *kv.Error {
 // writePeerError sends an error. The status is always 409; the caller reads the code from the body.
 func writePeerError(w http.ResponseWriter, e *kv.Error) {
 	w.WriteHeader(http.StatusConflict)
-	_, _ = w.Write(peer.EncodeError(e)) // if the connection is lost, the caller repeats the call
+	_, _ = w.Write(peer.EncodeError(e)) // if the connection is lost, the caller retries the call
 }
 
 func (c *Cluster) identity() identity {
@@ -189,7 +189,7 @@ func (c *Cluster) onAdopt(_ context.Context, in adoptRequest) (empty, error) {
 
 func (c *Cluster) onRefused(_ context.Context, in refusedRequest) (empty, error) {
 	reason := in.Reason[:min(len(in.Reason), maxReason)]
-	c.refusal.Store(&refusal{reason: reason, at: time.Now()})
+	c.rejection.Store(&rejection{reason: reason, at: time.Now()})
 	if c.warn.Allow("refused") {
 		c.log.Warn("the cluster does not accept this node", "why", reason)
 	}
@@ -202,13 +202,13 @@ func (c *Cluster) onRemoved(ctx context.Context, in removedRequest) (empty, erro
 	return empty{}, c.verifyRemoval(ctx, in.From)
 }
 
-// onMembership answers only on a leader that a quorum of voters confirms, because the caller acts on the answer.
-func (c *Cluster) onMembership(ctx context.Context, in membershipRequest) (membershipAnswer, error) {
+// onMembership responds only on a leader that a quorum of voters confirms, because the caller acts on the response.
+func (c *Cluster) onMembership(ctx context.Context, in membershipRequest) (membershipResponse, error) {
 	if _, err := c.cfg.Consensus.ReadIndex(ctx); err != nil {
-		return membershipAnswer{}, err
+		return membershipResponse{}, err
 	}
 	r, _ := c.cfg.Directory.Record(in.ServerID)
-	return membershipAnswer{Member: c.inConfiguration(in.ServerID), Removed: r.Removed, Name: c.describe(in.ServerID).ID}, nil
+	return membershipResponse{Member: c.inConfiguration(in.ServerID), Removed: r.Removed, Name: c.describe(in.ServerID).ID}, nil
 }
 
 // request is a call to another node. Without a body it is a GET, otherwise a POST.
@@ -220,7 +220,7 @@ type request struct {
 func get(path string) request            { return request{path: path} }
 func post(path string, body any) request { return request{path: path, body: body} }
 
-// call makes a request and decodes the answer into out. An error that the other node reported
+// call makes a request and decodes the response into out. An error that the other node reported
 // is a *kv.Error; any other error comes from the network.
 func (c *Cluster) call(ctx context.Context, to peer.Target, r request, out any) error {
 	if to.Addr == "" {
@@ -255,7 +255,7 @@ func (c *Cluster) call(ctx context.Context, to peer.Target, r request, out any) 
 	if e, ok := peer.DecodeError(raw); ok {
 		return e
 	}
-	return fmt.Errorf("%s answered %s", to.Addr, resp.Status)
+	return fmt.Errorf("%s responded %s", to.Addr, resp.Status)
 }
 
 // rootCause returns the innermost text of an error, for messages that people read.

@@ -76,7 +76,7 @@ func TestPeerCallsAreGuarded(t *testing.T) {
 				}
 			}
 			if e.Code != tt.want {
-				t.Errorf("answer %d, %v, %v, want %q", status, e, err, tt.want)
+				t.Errorf("respond %d, %v, %v, want %q", status, e, err, tt.want)
 			}
 		})
 	}
@@ -98,7 +98,7 @@ func TestAdoptionKeepsPromises(t *testing.T) {
 	if _, err := n.onAdopt(t.Context(), adopt); !errors.Is(err, kv.ErrConflict) || n.ClusterID() != "" {
 		t.Errorf("adopted by another cluster: %v", err)
 	}
-	if !detailHas(n, false, "name-a") || !detailHas(n, false, "delete their data folders") {
+	if !detailHas(n, false, "name-a") || !detailHas(n, false, "delete their data directories") {
 		t.Errorf("stuck, it says %+v", n.Ready())
 	}
 	adopt.ClusterID = "X"

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -105,11 +106,11 @@ func (w *world) voters(except string) (total, live int) {
 	return total, live
 }
 
-// guardLoss returns an error if a server must not be removed or demoted.
+// checkQuorumWithout returns an error if a server must not be removed or demoted.
 //
 // Invariant (quorum guard): a change that would leave fewer live voters than a quorum is
 // refused unless forced. The last voter always stays.
-func (w *world) guardLoss(id string, force bool) error {
+func (w *world) checkQuorumWithout(id string, force bool) error {
 	s, ok := w.server(id)
 	if !ok || !s.Voter {
 		return nil
@@ -188,7 +189,7 @@ type step struct {
 	server kv.Server
 	peer   sighting
 	record kv.MemberRecord
-	with   []kv.Server // stepPromote: other servers that must answer now too
+	with   []kv.Server // stepPromote: other servers that must respond now too
 	reason string
 	clash  bool // stepRefuse: two live servers of one name
 }
@@ -204,7 +205,7 @@ func (w *world) plan() []step {
 	out := w.planRecords()
 	newcomers, notes := w.newcomers()
 	out = append(out, notes...)
-	for _, s := range slices.Concat(w.upkeep(), newcomers, w.dead()) {
+	for _, s := range slices.Concat(w.memberUpdates(), newcomers, w.dead()) {
 		if !w.failed[s.key()] {
 			return append(out, s)
 		}
@@ -247,14 +248,9 @@ func (w *world) planRecords() []step {
 // newcomers returns the changes that add new servers, replacements first. notes are the
 // notices for new servers that can't be added yet.
 func (w *world) newcomers() (changes, notes []step) {
-	ids := make([]string, 0, len(w.peers))
-	for id := range w.peers {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
 	var invites []step
 	taken := map[string]string{} // name → server id of an earlier newcomer
-	for _, id := range ids {
+	for _, id := range slices.Sorted(maps.Keys(w.peers)) {
 		p := w.peers[id]
 		if _, member := w.server(id); member || id == w.self || p.ClusterID != "" && p.ClusterID != w.clusterID {
 			continue
@@ -306,12 +302,12 @@ func (w *world) usesAddr(addr, except string) (kv.Server, bool) {
 	return kv.Server{}, false
 }
 
-// upkeep returns the changes for servers that are in the configuration: new
+// memberUpdates returns the changes for servers that are in the configuration: new
 // addresses, then promotions.
 //
 // With a single voter it promotes either two nonvoters or none, because a cluster of two voters stops when either fails.
-// So the second one must answer when the first gets its vote. An administrator can still promote a single one.
-func (w *world) upkeep() []step {
+// So the second one must respond when the first gets its vote. An administrator can still promote a single one.
+func (w *world) memberUpdates() []step {
 	var out []step
 	servers := slices.Clone(w.servers)
 	slices.SortFunc(servers, func(a, b kv.Server) int { return strings.Compare(a.ID, b.ID) })
@@ -359,7 +355,7 @@ func (w *world) dead() []step {
 		if w.removeDeadAfter == 0 || seen || w.live(s.ID) || w.silence(s.ID) < w.removeDeadAfter {
 			continue
 		}
-		if _, live := w.voters(s.ID); s.Voter && (live < minVotersLeft || w.guardLoss(s.ID, false) != nil) {
+		if _, live := w.voters(s.ID); s.Voter && (live < minVotersLeft || w.checkQuorumWithout(s.ID, false) != nil) {
 			continue
 		}
 		out = append(out, step{kind: stepRemove, server: s})

@@ -353,14 +353,14 @@ func TestGuardLoss(t *testing.T) {
 			for _, id := range strings.Fields(tt.dead) {
 				w.lose(id, time.Minute)
 			}
-			err := w.guardLoss(tt.lose, tt.force)
+			err := w.checkQuorumWithout(tt.lose, tt.force)
 			if (err == nil) != tt.ok {
 				t.Errorf("%v", err)
 			}
 			if err != nil && (!errors.Is(err, kv.ErrConflict) || kv.AsError(err).Outcome != kv.OutcomeNotApplied) {
 				t.Errorf("%#v", err)
 			}
-			if err := w.guardLoss("replica", false); err != nil {
+			if err := w.checkQuorumWithout("replica", false); err != nil {
 				t.Errorf("a nonvoter may always go: %v", err)
 			}
 		})

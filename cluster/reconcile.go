@@ -1,9 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -28,17 +30,15 @@ type reconciler struct {
 	caughtUp map[string]time.Time // nonvoters
 
 	failed   map[string]time.Time // changes, by key
-	takenOut map[string]time.Time // servers whose removal this node proposed
+	removing map[string]time.Time // servers whose removal this node proposed
 
 	told map[string]time.Time // notices that were sent; used by the loop's goroutine only
 	wg   sync.WaitGroup
 }
 
 func newReconciler(c *Cluster) *reconciler {
-	return &reconciler{c: c, caughtUp: map[string]time.Time{}, failed: map[string]time.Time{}, takenOut: map[string]time.Time{}, told: map[string]time.Time{}}
+	return &reconciler{c: c, caughtUp: map[string]time.Time{}, failed: map[string]time.Time{}, removing: map[string]time.Time{}, told: map[string]time.Time{}}
 }
-
-func (r *reconciler) wait() { r.wg.Wait() }
 
 func (r *reconciler) run(ctx context.Context) {
 	t := time.NewTicker(r.c.cfg.Timing.Reconcile)
@@ -114,11 +114,11 @@ func (r *reconciler) world() (*world, error) {
 			delete(r.failed, key)
 		}
 	}
-	for id, t := range r.takenOut {
+	for id, t := range r.removing {
 		if now.Sub(t) < 2*changeTimeout {
 			w.leaving[id] = true
 		} else {
-			delete(r.takenOut, id)
+			delete(r.removing, id)
 		}
 	}
 	for _, p := range c.gossip.alive() {
@@ -135,15 +135,8 @@ func (r *reconciler) world() (*world, error) {
 		if m, ok := cons.Match(s.ID); ok {
 			w.match[s.ID] = m
 		}
-	}
-	for _, s := range w.servers {
-		if s.Voter || !w.isCaughtUp(s.ID) {
-			continue
-		}
-		if t, ok := r.caughtUp[s.ID]; ok {
-			w.caughtUp[s.ID] = t
-		} else {
-			w.caughtUp[s.ID] = now
+		if !s.Voter && w.isCaughtUp(s.ID) {
+			w.caughtUp[s.ID] = cmp.Or(r.caughtUp[s.ID], now)
 		}
 	}
 	r.caughtUp = w.caughtUp
@@ -178,24 +171,24 @@ func (r *reconciler) exec(ctx context.Context, w *world, s step) error {
 		}
 		return c.setAddress(ctx, s.server)
 	case stepPromote:
-		return c.giveVote(ctx, s.server, "it has caught up", s.with...)
+		return c.makeVoter(ctx, s.server, "it has caught up", s.with...)
 	case stepReplace:
 		return c.replace(ctx, w, s.server, s.peer.target())
 	case stepRemove:
-		return c.takeOut(ctx, w, s.server, fmt.Sprintf("it was gone for %v", w.silence(s.server.ID).Round(time.Second)))
+		return c.removeServer(ctx, w, s.server, fmt.Sprintf("it was gone for %v", w.silence(s.server.ID).Round(time.Second)))
 	case stepInvite:
 		id, err := c.askIdentity(ctx, s.peer.target())
 		if err != nil {
 			return err
 		}
-		return c.takeIn(ctx, id, admission{nonvoter: s.peer.Nonvoter})
+		return c.addServer(ctx, id, admission{nonvoter: s.peer.Nonvoter})
 	}
 	return nil
 }
 
-// giveVote makes a nonvoter a voter after it, and the servers in with, have answered a message that was sent after this
+// makeVoter makes a nonvoter a voter after it, and the servers in with, have responded to a message that was sent after this
 // call. Otherwise a server that has just died could become a voter and raise the quorum.
-func (c *Cluster) giveVote(ctx context.Context, s kv.Server, why string, with ...kv.Server) error {
+func (c *Cluster) makeVoter(ctx context.Context, s kv.Server, why string, with ...kv.Server) error {
 	decided := time.Now()
 	wait, cancel := context.WithTimeout(ctx, c.cfg.Timing.LiveWithin)
 	defer cancel()
@@ -205,11 +198,11 @@ func (c *Cluster) giveVote(ctx context.Context, s kv.Server, why string, with ..
 				break
 			}
 			if !sleep.For(wait, c.cfg.Timing.LiveWithin/100) {
-				return kv.NotApplied(kv.CodeConflict, "server %s does not answer now, so server %s does not become a voter; see sett members, and try again", must.ID, s.ID)
+				return kv.NotApplied(kv.CodeConflict, "server %s does not respond now, so server %s does not become a voter; see sett members, and try again", must.ID, s.ID)
 			}
 		}
 	}
-	return c.noteChange(memberPromoted, s, why, c.cfg.Consensus.AddVoter(ctx, s.ID, s.Addr))
+	return c.logChange(memberPromoted, s, why, c.cfg.Consensus.AddVoter(ctx, s.ID, s.Addr))
 }
 
 // tell sends a notice to a node in the background, at most once per tellEvery.
@@ -219,11 +212,7 @@ func (r *reconciler) tell(ctx context.Context, p sighting, path string, body any
 	if t, ok := r.told[key]; ok && now.Sub(t) < tellEvery {
 		return
 	}
-	for k, t := range r.told {
-		if now.Sub(t) >= tellEvery {
-			delete(r.told, k)
-		}
-	}
+	maps.DeleteFunc(r.told, func(_ string, t time.Time) bool { return now.Sub(t) >= tellEvery })
 	r.told[key] = now
 	r.notify(ctx, p, path, body)
 }
@@ -263,10 +252,10 @@ func (c *Cluster) setAddress(ctx context.Context, s kv.Server) error {
 	if s.Voter {
 		set = c.cfg.Consensus.AddVoter
 	}
-	return c.noteChange(memberMoved, s, "it has a new address", set(ctx, s.ID, s.Addr))
+	return c.logChange(memberMoved, s, "it has a new address", set(ctx, s.ID, s.Addr))
 }
 
-// The events that noteChange logs. Operators rely on these names, which docs/monitoring.md lists.
+// The events that logChange logs. Operators rely on these names, which docs/monitoring.md lists.
 const (
 	memberAdded    = "member-added"
 	memberPromoted = "member-promoted"
@@ -275,9 +264,9 @@ const (
 	memberRemoved  = "member-removed"
 )
 
-// noteChange logs a change of the servers, unless it has failed and was not applied. err is the result of the change, and
-// noteChange returns it.
-func (c *Cluster) noteChange(event string, s kv.Server, why string, err error) error {
+// logChange logs a change of the servers, unless it has failed and was not applied. err is the result of the change, and
+// logChange returns it.
+func (c *Cluster) logChange(event string, s kv.Server, why string, err error) error {
 	attrs := []any{"event", event, "node", c.describe(s.ID).ID, "server", s.ID, "raft", s.Addr, "why", why}
 	switch {
 	case err == nil:
@@ -288,34 +277,34 @@ func (c *Cluster) noteChange(event string, s kv.Server, why string, err error) e
 	return err
 }
 
-// admission holds the options of takeIn.
+// admission holds the options of addServer.
 type admission struct {
 	nonvoter bool // the server stays a nonvoter
 	rejoin   bool // an administrator adds the server, also if it was removed
 }
 
-// takeIn adds a server as a nonvoter: the server adopts the cluster id, then its record is
+// addServer adds a server as a nonvoter: the server adopts the cluster id, then its record is
 // written, then Raft adds it. Every part is idempotent. The reconciler promotes the server
 // once it has caught up. The caller holds c.change and has checked that the server's name
 // and address are free.
-func (c *Cluster) takeIn(ctx context.Context, id identity, how admission) error {
+func (c *Cluster) addServer(ctx context.Context, id identity, how admission) error {
 	err := c.call(ctx, peer.Target{Server: id.ServerID, Addr: id.RaftAddr}, post(pathAdopt,
 		adoptRequest{ClusterID: c.ClusterID(), ClusterName: c.cfg.ClusterName, Seeds: c.seeds(), Rejoin: how.rejoin}), &empty{})
 	if refused := (*kv.Error)(nil); errors.As(err, &refused) {
 		return err
 	}
 	if err == nil {
-		err = c.enrol(ctx, id, how)
+		err = c.addRecordedNonvoter(ctx, id, how)
 	}
 	if err != nil {
 		// A node that has adopted the cluster id joins gossip, and the reconciler adds it.
-		return kv.Unknown(err, "adding %s was interrupted, and it may still become a member; repeat the request, which is safe", id.ID)
+		return kv.Unknown(err, "adding %s was interrupted, and it may still become a member; retry the request, which is safe", id.ID)
 	}
 	return nil
 }
 
-// enrol makes a server that has adopted the cluster id a member.
-func (c *Cluster) enrol(ctx context.Context, id identity, how admission) error {
+// addRecordedNonvoter makes a server that has adopted the cluster id a member.
+func (c *Cluster) addRecordedNonvoter(ctx context.Context, id identity, how admission) error {
 	rec := kv.MemberRecord{ServerID: id.ServerID, ID: id.ID, HTTPAddr: id.HTTPAddr, GossipAddr: id.GossipAddr, Nonvoter: how.nonvoter}
 	if old, ok := c.cfg.Directory.Record(id.ServerID); !ok || old != rec {
 		if err := c.cfg.Directory.PutRecord(ctx, rec); err != nil {
@@ -323,17 +312,17 @@ func (c *Cluster) enrol(ctx context.Context, id identity, how admission) error {
 		}
 	}
 	c.recon.mu.Lock()
-	delete(c.recon.takenOut, id.ServerID)
+	delete(c.recon.removing, id.ServerID)
 	c.recon.mu.Unlock()
 	why := "it has joined"
 	if how.rejoin {
 		why = byAdmin
 	}
 	err := c.cfg.Consensus.AddNonvoter(ctx, id.ServerID, id.RaftAddr)
-	return c.noteChange(memberAdded, kv.Server{ID: id.ServerID, Addr: id.RaftAddr}, why, err)
+	return c.logChange(memberAdded, kv.Server{ID: id.ServerID, Addr: id.RaftAddr}, why, err)
 }
 
-// replace removes a lost server after its successor has answered. A later step adds the successor.
+// replace removes a lost server after its successor has responded. A later step adds the successor.
 func (c *Cluster) replace(ctx context.Context, w *world, old kv.Server, successor peer.Target) error {
 	id, err := c.askIdentity(ctx, successor)
 	if err != nil {
@@ -342,21 +331,21 @@ func (c *Cluster) replace(ctx context.Context, w *world, old kv.Server, successo
 	if id.ID != w.name(old.ID) {
 		return kv.NotApplied(kv.CodeConflict, "server %s is not the successor of %s any more", id.ServerID, w.name(old.ID))
 	}
-	return c.takeOut(ctx, w, old, fmt.Sprintf("it was gone for %v, and server %s takes its place", w.silence(old.ID).Round(time.Millisecond), id.ServerID))
+	return c.removeServer(ctx, w, old, fmt.Sprintf("it was gone for %v, and server %s takes its place", w.silence(old.ID).Round(time.Millisecond), id.ServerID))
 }
 
-// takeOut records a server as removed and then removes it. After a crash between the two,
+// removeServer records a server as removed and then removes it. After a crash between the two,
 // the next leader corrects the record.
-func (c *Cluster) takeOut(ctx context.Context, w *world, s kv.Server, why string) error {
+func (c *Cluster) removeServer(ctx context.Context, w *world, s kv.Server, why string) error {
 	c.recon.mu.Lock()
-	c.recon.takenOut[s.ID] = time.Now()
+	c.recon.removing[s.ID] = time.Now()
 	c.recon.mu.Unlock()
 	rec := w.records[s.ID]
 	rec.ServerID, rec.ID, rec.Removed = s.ID, w.name(s.ID), true
 	if err := c.cfg.Directory.PutRecord(ctx, rec); err != nil {
 		return err
 	}
-	return c.noteChange(memberRemoved, s, why, c.cfg.Consensus.Remove(ctx, s.ID))
+	return c.logChange(memberRemoved, s, why, c.cfg.Consensus.Remove(ctx, s.ID))
 }
 
 // seeds returns gossip addresses for a new server.
@@ -370,15 +359,15 @@ func (c *Cluster) seeds() []string {
 	return out
 }
 
-// askIdentity asks a node for its identity. It returns an error if another server answers, or a
+// askIdentity asks a node for its identity. It returns an error if another server responds, or a
 // node that can't be a member of this cluster.
 func (c *Cluster) askIdentity(ctx context.Context, to peer.Target) (identity, error) {
 	var id identity
 	if err := c.call(ctx, to, get(pathIdentity), &id); err != nil {
-		return id, unreachable("the node", to.Addr, err)
+		return id, unreachable(to.Addr, err)
 	}
 	if id.ServerID == "" || id.ID == "" || id.RaftAddr == "" || to.Server != "" && id.ServerID != to.Server {
-		return id, kv.NotApplied(kv.CodeConflict, "another node answers at %s", to.Addr)
+		return id, kv.NotApplied(kv.CodeConflict, "another node responds at %s", to.Addr)
 	}
 	if id.ClusterName != c.cfg.ClusterName {
 		return id, kv.NotApplied(kv.CodeConflict, "%s is for a cluster named %q, this is %q", id.ID, id.ClusterName, c.cfg.ClusterName)

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -87,8 +86,8 @@ type State struct {
 	cur atomic.Pointer[durable]
 }
 
-// OpenState reads cluster.json in the data folder dir. If there is no such file, the state is
-// empty. A damaged file is a kv corruption error.
+// OpenState reads cluster.json in the data directory dir. If there is no such file, the state is
+// empty. A corrupt file is a kv corruption error.
 func OpenState(dir string) (*State, error) {
 	s := &State{dir: dir}
 	d := &durable{}
@@ -101,7 +100,7 @@ func OpenState(dir string) (*State, error) {
 		if d, err = decodeState(raw); errors.Is(err, kv.ErrUnknownVersion) {
 			return nil, fmt.Errorf("read %s: %w", stateFile, err)
 		} else if err != nil {
-			return nil, &kv.Error{Code: kv.CodeCorruption, Msg: stateFile + " is damaged", Err: err}
+			return nil, &kv.Error{Code: kv.CodeCorruption, Msg: stateFile + " is corrupt", Err: err}
 		}
 	}
 	s.cur.Store(d)
@@ -114,7 +113,7 @@ func (s *State) ClusterID() string { return s.load().ClusterID }
 // Removed reports whether this node was removed from its cluster.
 func (s *State) Removed() bool { return s.load().Removed }
 
-// Started says whether there was an entry or a snapshot of Raft in this data folder.
+// Started says whether there was an entry or a snapshot of Raft in this data directory.
 func (s *State) Started() bool { return s.load().Started }
 
 // Named reports whether the file names a cluster, or one that this node has promised to form. Every node with Raft state has
@@ -144,12 +143,12 @@ func (s *State) RaiseFeatureLevel(level uint64) error {
 	})
 }
 
-// SetClusterID sets the cluster id of a data folder that was made offline. It returns an
-// error if the folder already has another id.
+// SetClusterID sets the cluster id of a data directory that was made offline. It returns an
+// error if the directory already has another id.
 func (s *State) SetClusterID(id string) error {
 	return s.update(func(d *durable) error {
 		if d.ClusterID != "" && d.ClusterID != id {
-			return kv.Errorf(kv.CodeConflict, "the data folder belongs to cluster %s", d.ClusterID)
+			return kv.Errorf(kv.CodeConflict, "the data directory belongs to cluster %s", d.ClusterID)
 		}
 		d.ClusterID, d.Promise = id, nil
 		return nil
@@ -223,7 +222,7 @@ func decodeState(raw []byte) (*durable, error) {
 		return nil, fmt.Errorf("%d bytes is too long", len(raw))
 	}
 	var e stateEnvelope
-	if err := strictJSON(raw, &e); err != nil {
+	if err := kv.UnmarshalStrict(raw, &e); err != nil {
 		return nil, err
 	}
 	if e.Magic != stateMagic {
@@ -244,7 +243,7 @@ func decodeState(raw []byte) (*durable, error) {
 		return nil, fmt.Errorf("there never was a format version %d", e.Version)
 	}
 	d := &durable{}
-	if err := strictJSON(e.Body, d); err != nil {
+	if err := kv.UnmarshalStrict(e.Body, d); err != nil {
 		return nil, err
 	}
 	if d.ClusterID != "" && d.Promise != nil {
@@ -254,16 +253,4 @@ func decodeState(raw []byte) (*durable, error) {
 		return nil, errors.New("an incomplete promise")
 	}
 	return d, nil
-}
-
-func strictJSON(raw []byte, v any) error {
-	dec := json.NewDecoder(bytes.NewReader(raw))
-	dec.DisallowUnknownFields()
-	if err := dec.Decode(v); err != nil {
-		return err
-	}
-	if dec.More() {
-		return errors.New("trailing data")
-	}
-	return nil
 }

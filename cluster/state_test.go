@@ -27,7 +27,7 @@ func TestStateSurvives(t *testing.T) {
 	dir := t.TempDir()
 	s, err := OpenState(dir)
 	if err != nil || s.ClusterID() != "" || s.Removed() || s.Started() {
-		t.Fatalf("an empty folder: %+v, %v", s.load(), err)
+		t.Fatalf("an empty directory: %+v, %v", s.load(), err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, stateFile)); err == nil {
 		t.Error("reading wrote a file")
@@ -85,7 +85,7 @@ func TestStateGolden(t *testing.T) {
 	}
 }
 
-func TestEveryDamagedByteIsDetected(t *testing.T) {
+func TestEveryCorruptByteIsDetected(t *testing.T) {
 	dir := t.TempDir()
 	good := encodeState(testDurable())
 	path := filepath.Join(dir, stateFile)
@@ -95,7 +95,7 @@ func TestEveryDamagedByteIsDetected(t *testing.T) {
 				t.Fatal(err)
 			}
 			if s, err := OpenState(dir); !errors.Is(err, kv.ErrCorruption) {
-				t.Fatalf("byte %d damaged: %v, %+v", i, err, s)
+				t.Fatalf("byte %d corrupt: %v, %+v", i, err, s)
 			}
 		}
 	}

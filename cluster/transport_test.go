@@ -11,7 +11,7 @@ import (
 )
 
 // Somebody without the secret can't make a node hold much of what he sends to gossip-addr, or many of his connections.
-func TestStrangersTakeLittleMemoryOfGossip(t *testing.T) {
+func TestUnauthenticatedGossipTakesLittleMemory(t *testing.T) {
 	n := startNode(t, newFakeRaft(), "n1", func(c *Config) {
 		c.GossipKeys = [][]byte{make([]byte, 32)}
 		c.Timing.Call = time.Minute // memberlist's own time limit must not end the connections

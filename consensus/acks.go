@@ -8,17 +8,17 @@ import (
 // ack holds the newest confirmations that this leader has from one server.
 type ack struct {
 	term uint64
-	// sent is when the newest successfully answered message was sent. The time of the answer would prove less:
-	// another leader may have been elected while the answer was delayed.
+	// sent is when the newest acknowledged message was sent. The time of the response would prove less:
+	// another leader may have been elected while the response was delayed.
 	sent time.Time
-	// toRaft is like sent, but only for messages that raft itself has answered there, not the inbox. It is
+	// toRaft is like sent, but only for messages that raft itself has acknowledged there, not the inbox. It is
 	// older than sent while that server's disk hangs.
 	toRaft time.Time
 	// match is the last index up to which the server's log equals ours. matchTerm is the term of that entry.
 	match, matchTerm uint64
 }
 
-// ackTable holds one ack for each server that has ever answered.
+// ackTable holds one ack for each server that has ever responded.
 type ackTable struct {
 	mu       sync.Mutex
 	acks     map[string]ack
@@ -44,7 +44,7 @@ func (t *ackTable) record(id string, a ack) {
 		if old.toRaft.After(a.toRaft) {
 			a.toRaft = old.toRaft
 		}
-		if a.match == 0 || a.match < old.match { // a heartbeat, or an answer that arrived late
+		if a.match == 0 || a.match < old.match { // a heartbeat, or a response that arrived late
 			a.match, a.matchTerm = old.match, old.matchTerm
 		}
 	}

@@ -270,12 +270,12 @@ func led(t *testing.T) (tc *testCluster, of tenure, leader *testNode, followers 
 
 // park blocks a server's raft main loop until release is called.
 func park(n *testNode) (release func()) {
-	answer := make(chan raft.RPCResponse) // unbuffered, so that raft blocks until it is read
+	response := make(chan raft.RPCResponse) // unbuffered, so that raft blocks until it is read
 	n.c.trans.inbox.toRaft <- raft.RPC{
 		Command:  &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}, // rejected: term 0
-		RespChan: answer,
+		RespChan: response,
 	}
-	return func() { <-answer }
+	return func() { <-response }
 }
 
 // headerOf returns the header of the messages of server id.
@@ -283,11 +283,11 @@ func headerOf(id string) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(id)}
 }
 
-// tell passes a message to a server's raft and returns the answer. snapshot is nil unless the message installs one.
+// tell passes a message to a server's raft and returns the response. snapshot is nil unless the message installs one.
 func tell(n *testNode, message any, snapshot io.Reader) raft.RPCResponse {
-	answer := make(chan raft.RPCResponse, 1)
-	n.c.trans.inbox.toRaft <- raft.RPC{Command: message, Reader: snapshot, RespChan: answer}
-	return <-answer
+	response := make(chan raft.RPCResponse, 1)
+	n.c.trans.inbox.toRaft <- raft.RPC{Command: message, Reader: snapshot, RespChan: response}
+	return <-response
 }
 
 func newEmptyCluster(t testing.TB, tune func(id string, cfg *Config)) *testCluster {

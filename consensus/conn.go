@@ -24,7 +24,7 @@ const (
 	minRate = 64 << 10
 )
 
-// conn is a connection after its handshake. raft sends one request and then waits for its answer (no
+// conn is a connection after its handshake. raft sends one request and then waits for its response (no
 // pipelining). So the first byte after a change of direction is the first byte of a message and tells its type.
 type conn struct {
 	net.Conn
@@ -64,7 +64,7 @@ func (c *conn) deadline() time.Time {
 	return c.began.Add(c.ioTimeout + time.Duration(c.seen)*time.Second/minRate)
 }
 
-// Write sends bytes of a request (outbound) or of an answer (inbound).
+// Write sends bytes of a request (outbound) or of a response (inbound).
 func (c *conn) Write(b []byte) (int, error) {
 	if c.outbound {
 		if !c.inMessage && len(b) > 0 {
@@ -83,7 +83,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// Read receives bytes of a request (inbound) or of an answer (outbound).
+// Read receives bytes of a request (inbound) or of a response (outbound).
 func (c *conn) Read(b []byte) (int, error) {
 	if c.outbound {
 		if c.inMessage {

@@ -13,7 +13,7 @@ import (
 //
 // Invariant: the leader counts itself for an entry only after its own fsync. This follows from the order of
 // raft's steps, which stays the same. StoreLogs returns after the fsync. Then raft counts this server for the
-// commit. Then raft passes the same entries to the transport, which returns the follower's answer to the early
+// commit. Then raft passes the same entries to the transport, which returns the follower's response to the early
 // message. So no entry is committed or applied here before it is durable here.
 //
 // If this server crashes or fails during the write, followers may have entries that it lacks. The next leader

@@ -291,7 +291,7 @@ func TestLeaderCountsItselfAfterItsWrite(t *testing.T) {
 	select {
 	case err := <-w.err:
 		t.Fatalf("the write returned %v while only one server of three has the entry", err)
-	case <-time.After(2 * testHeartbeat): // no answer may come, however long the test waits
+	case <-time.After(2 * testHeartbeat): // no response may come, however long the test waits
 	}
 	if c := w.l.c.CommitIndex(); c >= w.index {
 		t.Errorf("entry %d is not durable at a quorum; the commit index is %d", w.index, c)
@@ -301,7 +301,7 @@ func TestLeaderCountsItselfAfterItsWrite(t *testing.T) {
 	dc.sameEverywhere()
 }
 
-// TestEarlyResponsesCount: followers answer while the leader writes an entry. Once the leader has written it, the
+// TestEarlyResponsesCount: followers respond while the leader writes an entry. Once the leader has written it, the
 // entry is committed without another message.
 func TestEarlyResponsesCount(t *testing.T) {
 	t.Parallel()

@@ -25,7 +25,7 @@ const (
 	// retryPause is the time between two attempts to connect to a leader that may be dead, and between two
 	// rounds of questions to the other voters.
 	retryPause = 10 * time.Millisecond
-	// pollTimeout bounds one connection attempt, and the wait for the other voters' answers.
+	// pollTimeout bounds one connection attempt, and the wait for the other voters' responses.
 	pollTimeout = 100 * time.Millisecond
 	// leaderGonePoll marks an AppendEntries message as a question to another voter: is the leader Addr of the term
 	// Term gone for you? It takes the place of raft's protocol version, so a server that does not know
@@ -142,7 +142,7 @@ func (c *Consensus) shouldStand(t tenure, others []raft.Server, quorum int) bool
 		RPCHeader: raft.RPCHeader{ProtocolVersion: leaderGonePoll, ID: []byte(c.cfg.ServerID), Addr: []byte(t.leader)},
 		Term:      t.term,
 	}
-	answers := make(chan raft.AppendEntriesResponse, len(others))
+	responses := make(chan raft.AppendEntriesResponse, len(others))
 	for _, s := range others {
 		go func() {
 			var a raft.AppendEntriesResponse
@@ -151,7 +151,7 @@ func (c *Consensus) shouldStand(t tenure, others []raft.Server, quorum int) bool
 			}); err != nil {
 				a.Success = false
 			}
-			answers <- a
+			responses <- a
 		}()
 	}
 	own := c.respondToPoll(question)
@@ -159,7 +159,7 @@ func (c *Consensus) shouldStand(t tenure, others []raft.Server, quorum int) bool
 	seen := 1
 	for range others {
 		select {
-		case a := <-answers:
+		case a := <-responses:
 			if !a.Success {
 				continue
 			}
@@ -175,7 +175,7 @@ func (c *Consensus) shouldStand(t tenure, others []raft.Server, quorum int) bool
 	return seen >= quorum
 }
 
-// respondToPoll answers another voter's question. Success means that the leader is gone for this server too. Term and
+// respondToPoll responds to another voter's question. Success means that the leader is gone for this server too. Term and
 // LastLog are the term and index of this server's last entry. It changes no state.
 //
 // NoRetryBackoff means that raft itself has noticed the leader's silence. It is then a candidate that nobody votes for

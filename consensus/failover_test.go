@@ -171,7 +171,7 @@ func TestNonvoterNeverStands(t *testing.T) {
 	}
 }
 
-// TestLateCandidateDeposesNobody: a server is about to stand for election, but must first answer another
+// TestLateCandidateDeposesNobody: a server is about to stand for election, but must first respond to another
 // server's vote request. After it has voted it must not stand.
 func TestLateCandidateDeposesNobody(t *testing.T) {
 	t.Parallel()

@@ -14,8 +14,8 @@ const maxHang = 3 * time.Second
 
 // inbox passes messages of other servers to raft's main loop, one at a time.
 //
-// While the main loop waits for the disk, the inbox itself answers messages without entries if they come from
-// the leader that this server follows. Otherwise the leader would step down after its lease. Such an answer
+// While the main loop waits for the disk, the inbox itself responds to messages without entries if they come from
+// the leader that this server follows. Otherwise the leader would step down after its lease. Such a response
 // changes no state. It only confirms that this server has not voted in a later term. That is true because raft
 // increments its current term before it votes.
 type inbox struct {
@@ -39,7 +39,7 @@ func (t *transport) receive() {
 	}
 }
 
-// deliver passes a message to raft. It drops a small one when its sender no longer waits for the answer. Otherwise
+// deliver passes a message to raft. It drops a small one when its sender no longer waits for the response. Otherwise
 // a late request to take over could depose a leader that has gone on after the transfer failed.
 func (t *transport) deliver(rpc raft.RPC) {
 	t.c.admitCandidate(rpc.Command)
@@ -84,8 +84,8 @@ func (t *transport) deliver(rpc raft.RPC) {
 
 var errLate = errors.New("this server was too busy to process the message in time")
 
-// fromInbox reports whether the inbox of the other server gave this successful answer, not its raft.
-// Such an answer confirms nothing about the log. NoRetryBackoff marks it; raft itself sets that field only when
+// fromInbox reports whether the inbox of the other server gave this successful response, not its raft.
+// Such a response confirms nothing about the log. NoRetryBackoff marks it; raft itself sets that field only when
 // it rejects entries.
 func fromInbox(resp *raft.AppendEntriesResponse) bool { return resp.NoRetryBackoff }
 
@@ -103,7 +103,7 @@ func (c *Consensus) follows(t tenure) bool {
 // holdMessages keeps new messages from raft until release is called, and waits until raft has processed all earlier ones.
 func (t *transport) holdMessages() (release func()) {
 	t.inbox.gate.Lock()
-	// raft answers VerifyLeader after it has processed the last message that it received.
+	// raft responds to VerifyLeader after it has processed the last message that it received.
 	_ = t.c.waitFuture(t.c.ctx, t.c.raft.VerifyLeader())
 	return t.inbox.gate.Unlock
 }

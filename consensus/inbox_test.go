@@ -49,7 +49,7 @@ func TestHangingDisksCostNoLeader(t *testing.T) {
 	tc.sameEverywhere()
 }
 
-// TestBusyFollowerConfirmsItsLeaderOnly: while raft's main loop is blocked, a follower answers the heartbeats
+// TestBusyFollowerConfirmsItsLeaderOnly: while raft's main loop is blocked, a follower responds to the heartbeats
 // of its current leader. Heartbeats of a deposed leader wait for raft, which rejects them.
 func TestBusyFollowerConfirmsItsLeaderOnly(t *testing.T) {
 	t.Parallel()
@@ -71,7 +71,7 @@ func TestBusyFollowerConfirmsItsLeaderOnly(t *testing.T) {
 	}
 	refused := make(chan raft.AppendEntriesResponse, 1)
 	go func() { refused <- heartbeat(deposed, of.term) }()
-	for range 3 { // a wrong answer to the deposed leader would come before the last of these
+	for range 3 { // a wrong response to the deposed leader would come before the last of these
 		if resp := heartbeat(next, next.c.Term()); !resp.Success || !fromInbox(&resp) {
 			t.Errorf("the leader's heartbeat: %+v", resp)
 		}

@@ -315,7 +315,7 @@ func (c *Consensus) awaitTarget(ctx context.Context, id string, term uint64) (ra
 }
 
 // transferTarget returns the server that is to lead next, and its ack.match. That is server id, or, if id is "",
-// the voter with the most complete log. If it has not answered recently, best.ID is "".
+// the voter with the most complete log. If it has not responded recently, best.ID is "".
 func (c *Consensus) transferTarget(id string, term uint64) (best raft.Server, match uint64, err error) {
 	found := id == ""
 	for _, s := range c.raft.GetConfiguration().Configuration().Servers {

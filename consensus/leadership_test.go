@@ -172,7 +172,7 @@ func TestTransferToALaggingServer(t *testing.T) {
 	}
 }
 
-// TestTransferByANewLeader: the next leader is far away, and has not answered the new leader yet.
+// TestTransferByANewLeader: the next leader is far away, and has not responded to the new leader yet.
 func TestTransferByANewLeader(t *testing.T) {
 	t.Parallel()
 	tc, _, leader, followers := led(t)

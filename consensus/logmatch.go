@@ -9,18 +9,18 @@ import (
 
 // This file makes a follower match the leader's entries where raft v1.8.0 is wrong about the end of its own log.
 
-// GetLog implements raft.LogStore. On a follower it also answers for two kinds of entries that are not in the log.
+// GetLog implements raft.LogStore. On a follower it also responds for two kinds of entries that are not in the log.
 //
 // For the last entry of the newest snapshot it returns the index and the term. raft v1.8.0 asks for this entry if
 // the leader's entries follow directly on the snapshot and the follower's log has conflicting entries there.
-// Without an answer the follower would reject every message, and the leader would send snapshots forever.
+// Without a response the follower would reject every message, and the leader would send snapshots forever.
 //
 // An entry after the end of the log reads as one of term 0, which no real entry has. raft v1.8.0 can assume that
 // the log is longer than it is: after it has installed a snapshot over a longer log that conflicts with it, and
 // after a full disk has rejected the entries that replace conflicting ones. It then compares the leader's entries
 // with the deleted ones, and must find that they differ.
 //
-// A leader gets neither answer. It asks for entries to send them, and a follower would store the answer in place
+// A leader gets neither response. It asks for entries to send them, and a follower would store the response in place
 // of the entry.
 func (l raftLogs) GetLog(index uint64, out *raft.Log) error {
 	err := l.meteredLogs.GetLog(index, out)
@@ -63,8 +63,8 @@ const noEntry = raft.LogType(255)
 // expects the term of the deleted entry in the next message. It would reject every message, and the leader would send
 // snapshots forever. So a message that matches the snapshot gets the term that raft expects.
 //
-// matchSnapshot returns the channel for raft's answer. raft rejects the changed message if it has appended entries
-// meanwhile. The leader then gets an error, so that it repeats the message and does not go back to the snapshot.
+// matchSnapshot returns the channel for raft's response. raft rejects the changed message if it has appended entries
+// meanwhile. The leader then gets an error, so that it retries the message and does not go back to the snapshot.
 func (c *Consensus) matchSnapshot(a *raft.AppendEntriesRequest, toLeader chan<- raft.RPCResponse) chan<- raft.RPCResponse {
 	if last, err := c.logs.LastIndex(); err != nil || last >= a.PrevLogEntry {
 		return toLeader
@@ -82,11 +82,11 @@ func (c *Consensus) matchSnapshot(a *raft.AppendEntriesRequest, toLeader chan<- 
 	fromRaft := make(chan raft.RPCResponse, 1)
 	go func() {
 		select {
-		case answer := <-fromRaft:
-			if resp, ok := answer.Response.(*raft.AppendEntriesResponse); ok && !resp.Success && resp.Term == a.Term {
-				answer.Error = errResend
+		case response := <-fromRaft:
+			if resp, ok := response.Response.(*raft.AppendEntriesResponse); ok && !resp.Success && resp.Term == a.Term {
+				response.Error = errResend
 			}
-			toLeader <- answer
+			toLeader <- response
 		case <-c.ctx.Done():
 		}
 	}()

@@ -305,16 +305,16 @@ func TestDuplicateAfterAnInstallIsNotRejected(t *testing.T) {
 	t.Parallel()
 	n := newEmptyCluster(t, nil).resume("f", raft.NewInmemSnapshotStore(), 2, []*raft.Log{{Index: 1, Term: 2, Type: raft.LogNoop}})
 	installAt(t, n, 1, 3, voters("a"))
-	answers := make(chan raft.RPCResponse, 1)
+	responses := make(chan raft.RPCResponse, 1)
 	arrive := func() raft.RPC {
 		a := &raft.AppendEntriesRequest{
 			RPCHeader: headerOf("a"), Term: 3, PrevLogEntry: 1, PrevLogTerm: 3, Entries: []*raft.Log{{Index: 2, Term: 3, Type: raft.LogNoop}},
 		}
-		return raft.RPC{Command: a, RespChan: n.c.matchSnapshot(a, answers)}
+		return raft.RPC{Command: a, RespChan: n.c.matchSnapshot(a, responses)}
 	}
 	for i, rpc := range []raft.RPC{arrive(), arrive()} {
 		n.c.trans.inbox.toRaft <- rpc
-		if got := <-answers; got.Error == nil && !got.Response.(*raft.AppendEntriesResponse).Success {
+		if got := <-responses; got.Error == nil && !got.Response.(*raft.AppendEntriesResponse).Success {
 			t.Errorf("message %d was rejected", i)
 		}
 	}

@@ -28,7 +28,7 @@ const (
 	maxBatchCommands = 2048
 
 	// proposeWindow is how many entries of shared commands are in flight at once. The next entry is written
-	// while the previous one is acknowledged, applied and answered.
+	// while the previous one is acknowledged, applied and returned.
 	proposeWindow = 2
 	// lightLoad and fullBatch decide whether a second entry is proposed while one is in flight. With fewer
 	// than lightLoad commands in flight, a new command is proposed at once. Otherwise new commands wait until

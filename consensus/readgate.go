@@ -110,8 +110,8 @@ type quorumQuery struct {
 	acks *ackTable
 }
 
-// quorumSent returns the largest d such that a quorum of the voters among servers has answered messages of
-// q.term that were sent at q.t0+d or later. The result is negative if a quorum has answered only messages sent
+// quorumSent returns the largest d such that a quorum of the voters among servers has responded to messages of
+// q.term that were sent at q.t0+d or later. The result is negative if a quorum has responded only to messages sent
 // before q.t0, or none.
 func quorumSent(servers []raft.Server, q quorumQuery) time.Duration {
 	const never = time.Duration(-1 << 62)

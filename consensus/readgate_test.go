@@ -80,10 +80,10 @@ func TestNonvoterIsNotCounted(t *testing.T) {
 		t.Errorf("%v, want %s", err, kv.CodeTimeout)
 	}
 	if contact, ok := l.c.LastContact("nonvoter"); !ok || time.Since(contact) > time.Second {
-		t.Fatalf("the nonvoter does not answer (%v), so nothing was tested", contact)
+		t.Fatalf("the nonvoter does not respond (%v), so nothing was tested", contact)
 	}
-	// The nonvoter does not confirm reads at the level kv.Leader either, once the voters' answers are old.
-	tc.until("the voters' answers are old", func() bool {
+	// The nonvoter does not confirm reads at the level kv.Leader either, once the voters' responses are old.
+	tc.until("the voters' responses are old", func() bool {
 		return l.c.quorumSent(l.c.Term(), time.Now().Add(-maxLeaderReadAge)) < 0 || !l.c.IsLeader()
 	})
 	tc.net.Heal()
@@ -114,26 +114,26 @@ func TestNoStaleReadAfterPause(t *testing.T) {
 		return ok
 	})
 	tc.put("before")
-	// At first only the followers' answers are delayed. The followers answer this leader's messages with
-	// success, and the answers arrive after the pause.
+	// At first only the followers' responses are delayed. The followers respond to this leader's messages with
+	// success, and the responses arrive after the pause.
 	followers := tc.followers(old)
 	term := old.c.Term()
-	known := make(map[string]time.Time) // by follower: when the newest message that it answered was sent
+	known := make(map[string]time.Time) // by follower: when the newest message that it responded was sent
 	for _, f := range followers {
 		tc.net.Block(f.id, old.id)
 	}
 	cut := time.Now()
-	tc.until("answers under way", func() bool { return time.Since(cut) > 4*commitTimeout })
+	tc.until("responds in flight", func() bool { return time.Since(cut) > 4*commitTimeout })
 	for _, f := range followers {
 		ack, _ := old.c.acks.get(f.id, term)
 		known[f.id] = ack.sent
 	}
 	tc.net.Isolate(old.id, tc.ids()...)
-	type answer struct {
+	type response struct {
 		index uint64
 		err   error
 	}
-	asked := make(chan answer, 1)
+	asked := make(chan response, 1)
 	next := tc.leader(old)
 	_, timing, err := next.c.Propose(tc.ctx(testPatience), []byte("newer"))
 	if err != nil {
@@ -144,14 +144,14 @@ func TestNoStaleReadAfterPause(t *testing.T) {
 	}
 	go func() { // starts after the new write was acknowledged, while the old leader is isolated
 		index, err := old.c.ReadIndex(tc.ctx(testPatience))
-		asked <- answer{index, err}
+		asked <- response{index, err}
 	}()
 	select {
 	case a := <-asked:
 		if a.err == nil && a.index < timing.Index {
 			t.Fatalf("stale read: index %d, but %d was acknowledged before", a.index, timing.Index)
 		}
-		t.Fatalf("an isolated leader answered %d, %v", a.index, a.err)
+		t.Fatalf("an isolated leader responded %d, %v", a.index, a.err)
 	case <-time.After(4 * testHeartbeat): // the read must wait, because no quorum can confirm it
 	}
 	tc.net.Heal() // the delayed messages arrive now
@@ -160,13 +160,13 @@ func TestNoStaleReadAfterPause(t *testing.T) {
 		t.Fatalf("stale read: index %d, but %d was acknowledged before", a.index, timing.Index)
 	}
 	if !errors.Is(a.err, kv.ErrNoLeader) {
-		t.Errorf("the deposed leader answered %d, %v", a.index, a.err)
+		t.Errorf("the deposed leader responded %d, %v", a.index, a.err)
 	}
 	// Or the test shows less than it should.
-	tc.until("an answer from before the pause comes after it", func() bool {
+	tc.until("a response from before the pause comes after it", func() bool {
 		return slices.ContainsFunc(followers, func(f *testNode) bool {
 			ack, ok := old.c.acks.get(f.id, term)
-			// An answer with the newer term comes after it, and replaces it in the table.
+			// A response with the newer term comes after it, and replaces it in the table.
 			return ack.term > term || ok && ack.sent.After(known[f.id])
 		})
 	})
@@ -308,7 +308,7 @@ func TestFollowerLearnsCommitIndexWithRead(t *testing.T) {
 }
 
 // TestQuorumSent compares quorumSent with its definition: the largest time t such that a quorum of voters has
-// answered a message sent at t or later.
+// responded to a message sent at t or later.
 func TestQuorumSent(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		voters := rapid.IntRange(1, 7).Draw(rt, "voters")
@@ -339,7 +339,7 @@ func TestQuorumSent(t *testing.T) {
 				}
 			}
 			if want := count > voters/2; (got >= at) != want {
-				rt.Fatalf("%d of %d voters answered at %v or later, quorumSent says %v", count, voters, at, got)
+				rt.Fatalf("%d of %d voters responded at %v or later, quorumSent says %v", count, voters, at, got)
 			}
 		}
 	})

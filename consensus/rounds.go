@@ -11,8 +11,8 @@ import (
 // Rounds lets concurrent reads share a question for a read index. One question is in flight at a time. Readers that
 // come meanwhile share the next one. Followers ask the leader, and the leader asks a quorum of voters.
 //
-// Invariant (confirmed reads): a read uses only the answer to a question that was sent after the read came. An
-// earlier answer may miss writes that the read must see.
+// Invariant (confirmed reads): a read uses only the response to a question that was sent after the read came. An
+// earlier response may miss writes that the read must see.
 type Rounds struct {
 	wake  chan struct{} // holds a token while next waits for Run
 	ended chan struct{} // closed when Run returns
@@ -29,12 +29,12 @@ type round struct {
 	err     error
 }
 
-// NewRounds returns Rounds that answer no reader until Run is called.
+// NewRounds returns Rounds that response no reader until Run is called.
 func NewRounds() *Rounds {
 	return &Rounds{wake: make(chan struct{}, 1), ended: make(chan struct{})}
 }
 
-// Join returns the answer to the next question, and when the question was sent. If ctx ends first, the error has the code
+// Join returns the response to the next question, and when the question was sent. If ctx ends first, the error has the code
 // kv.CodeTimeout.
 func (s *Rounds) Join(ctx context.Context) (index uint64, asked time.Time, err error) {
 	s.mu.Lock()

@@ -12,10 +12,10 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// TestReadersUseNoEarlierQuestion: the answer to a question that was sent before a read came may miss writes
+// TestReadersUseNoEarlierQuestion: the response to a question that was sent before a read came may miss writes
 // that the read must see.
 //
-// Invariant (confirmed reads): a read uses only the answer to a question that was sent after the read came.
+// Invariant (confirmed reads): a read uses only the response to a question that was sent after the read came.
 func TestReadersUseNoEarlierQuestion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var committed, sent, shared atomic.Uint64
@@ -24,7 +24,7 @@ func TestReadersUseNoEarlierQuestion(t *testing.T) {
 			sent.Add(1)
 			shared.Add(uint64(readers))
 			index := committed.Load()
-			<-time.After(time.Second) // delays the answer
+			<-time.After(time.Second) // delays the response
 			return index, nil
 		})
 		var readers sync.WaitGroup

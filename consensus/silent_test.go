@@ -32,7 +32,7 @@ func TestReturningFollowerCatchesUpAtOnce(t *testing.T) {
 	index := leader.c.CommitIndex()
 	tc.until("it has the log", func() bool { return f.c.LastIndex() >= index })
 	if took := time.Since(began); took > time.Second {
-		t.Errorf("the follower got the log %v after it had answered", took)
+		t.Errorf("the follower got the log %v after it had responded", took)
 	}
 }
 

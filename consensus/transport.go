@@ -56,7 +56,7 @@ func newTransport(c *Consensus, log hclog.Logger) *transport {
 // Invariant (heartbeats in the main loop): only raft's main loop may change the term or the role. With a
 // handler, heartbeats change them on a connection's goroutine. The main loop may then store a client's write
 // with the term of the next leader, and the logs diverge (hashicorp/raft #695, open in v1.8.0). Without a
-// handler, heartbeats go through the main loop. The inbox answers them while the main loop is busy.
+// handler, heartbeats go through the main loop. The inbox responds to them while the main loop is busy.
 func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // EncodePeer identifies a server by its id alone. raft records votes under this name. With addresses instead,
@@ -124,11 +124,11 @@ func (t *transport) heartbeat(id raft.ServerID, addr raft.ServerAddress, args *r
 	return t.append(id, addr, args, resp)
 }
 
-// awaitResponse blocks until server id has answered a heartbeat that was sent after the call, or until raft must
+// awaitResponse blocks until server id has responded to a heartbeat that was sent after the call, or until raft must
 // no longer replicate to that server.
 //
-// raft repeats a failed message after a pause that grows with each error, up to 10 s. A server that comes back
-// would get no entries during that pause. So raft learns of an error only when the server answers again. If that
+// raft retries a failed message after a pause that grows with each error, up to 10 s. A server that comes back
+// would get no entries during that pause. So raft learns of an error only when the server responds again. If that
 // server has a newer term, raft must send the next message to find out that it has to step down.
 func (t *transport) awaitResponse(id raft.ServerID, term uint64) {
 	since := time.Now()
@@ -147,7 +147,7 @@ func (c *Consensus) knows(id raft.ServerID) bool {
 	return slices.ContainsFunc(c.raft.GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return s.ID == id })
 }
 
-// append sends a message, and records what the answer confirms.
+// append sends a message, and records what the response confirms.
 //
 // Invariant (commit what matches): the commit index in a message never exceeds the message's last entry. The follower's
 // log may differ from ours after that entry, and raft v1.8.0 would apply those entries too. raft builds such messages:
@@ -213,7 +213,7 @@ func (t *transport) withCommitIndex(id raft.ServerID, args *raft.AppendEntriesRe
 	return &out
 }
 
-// call repeats fn while it fails because a pooled connection was closed, for example after the other server has
+// call retries fn while it fails because a pooled connection was closed, for example after the other server has
 // restarted or moved. Otherwise raft would count a lost vote, or back off. The messages sent by fn are harmless
 // if they arrive twice.
 func call(fn func() error) error {

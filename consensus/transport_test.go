@@ -35,7 +35,7 @@ func TestFollowerCommitsOnlyMatchedEntries(t *testing.T) {
 
 			message.RPCHeader, message.Term = header, leader.c.Term()
 			leader.c.acks.record("f", ack{term: message.Term, match: 2, matchTerm: 1})
-			tc.until("the follower's raft has answered", func() bool {
+			tc.until("the follower's raft has responded", func() bool {
 				return leader.c.trans.AppendEntries("f", "f:7000", &message, &resp) == nil && resp.Success && !fromInbox(&resp)
 			})
 			if got := follower.c.CommitIndex(); got != 2 {

@@ -25,7 +25,7 @@ type (
 	callerKey struct{}
 )
 
-// ServeCalls answers the calls of other nodes with h until the streams of kind Calls are closed. It returns
+// ServeCalls responds to the calls of other nodes with h until the streams of kind Calls are closed. It returns
 // when all handlers have returned.
 func (p *Port) ServeCalls(h http.Handler) {
 	srv := &http.Server{

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// deposedGrace is how long a stream still waits for the answers of a deposed leader. A leader that
-	// transfers its leadership answers within this time. A frozen or isolated one would let the clients wait
+	// deposedGrace is how long a stream still waits for the responses of a deposed leader. A leader that
+	// transfers its leadership responds within this time. A frozen or isolated one would let the clients wait
 	// until they time out.
 	deposedGrace = 500 * time.Millisecond
 	// idleAfter is the shortest time after which an unused stream is closed. The longest is twice as long.
@@ -31,7 +31,7 @@ var (
 // ones, which would delay the small ones. Requests to an old leader have streams of their own, so they don't
 // disturb those to the new leader. NewClient makes a Client. Its methods are safe for concurrent use.
 //
-// Invariant (honest outcome): if a request may have left this process and has no answer, its outcome is
+// Invariant (honest outcome): if a request may have left this process and has no response, its outcome is
 // unknown. The client sends no request twice.
 type Client struct {
 	port *Port
@@ -50,7 +50,7 @@ type lane struct {
 	big    bool
 }
 
-// maxBig bounds the number of big requests in flight, because their answers are held in memory.
+// maxBig bounds the number of big requests in flight, because their responses are held in memory.
 const maxBig = 16
 
 // NewClient returns a client without open connections.
@@ -62,7 +62,7 @@ func NewClient(p *Port) *Client {
 type Request struct {
 	To   Target
 	Body []byte
-	// BigAnswer says that the answer may be big. It is not needed for a request with a big body.
+	// BigAnswer says that the response may be big. It is not needed for a request with a big body.
 	BigAnswer bool
 }
 
@@ -82,13 +82,13 @@ type leaderStream struct {
 	broken error  // why the stream has ended
 }
 
-// reply is the result of a call: an answer, or an error from the leader or the stream.
+// reply is the result of a call: a response, or an error from the leader or the stream.
 type reply struct {
 	Answer
 	err *kv.Error
 }
 
-// Do sends a request and returns the answer. The leader gets a deadline a little before that of ctx. The error
+// Do sends a request and returns the response. The leader gets a deadline a little before that of ctx. The error
 // is a *kv.Error with the exact outcome: the leader's own error, kv.CodeNoLeader if nothing was sent, or an
 // unknown outcome.
 func (c *Client) Do(ctx context.Context, r Request) (Answer, error) {
@@ -149,13 +149,13 @@ func (c *Client) send(ctx context.Context, l lane, r Request) (Answer, error) {
 }
 
 func notSent(err error) *kv.Error {
-	e := kv.NotApplied(kv.CodeNoLeader, "the leader can't be reached; if this lasts, look at /readyz of the nodes: a majority of voters must be up and in touch")
+	e := kv.NotApplied(kv.CodeNoLeader, "the leader can't be reached; if this lasts, check the readiness of the nodes: a majority of the voters must be up and connected")
 	e.Err = err
 	return e
 }
 
 func lost(err error) *kv.Error {
-	return kv.Unknown(err, "the request was sent to the leader and its answer was lost; check whether it was done before trying again, or repeat it with its idempotency key")
+	return kv.Unknown(err, "the request was sent to the leader and its response was lost; check whether it was done before trying again, or retry it with its idempotency key")
 }
 
 // stream returns the open stream of a lane. If there is none, it starts to open one.
@@ -217,7 +217,7 @@ func (c *Client) Close() {
 	c.wg.Wait()
 }
 
-// run opens a stream and delivers its answers until it ends.
+// run opens a stream and delivers its responses until it ends.
 func (c *Client) run(ctx context.Context, s *leaderStream) {
 	conn, err := c.port.streams[Requests].Dial(ctx, s.to)
 	if err == nil {
@@ -249,7 +249,7 @@ func (s *leaderStream) use(conn net.Conn) error {
 	return nil
 }
 
-// receive delivers answers until the connection breaks.
+// receive delivers responses until the connection breaks.
 func (s *leaderStream) receive(r *bufio.Reader) error {
 	for {
 		n, err := readLength(r)
@@ -260,7 +260,7 @@ func (s *leaderStream) receive(r *bufio.Reader) error {
 		if err != nil {
 			return err
 		}
-		id, a, refusal, err := parseAnswer(b)
+		id, a, rejection, err := parseResponse(b)
 		if err != nil {
 			return err
 		}
@@ -269,7 +269,7 @@ func (s *leaderStream) receive(r *bufio.Reader) error {
 		delete(s.calls, id)
 		s.mu.Unlock()
 		if done != nil {
-			done <- reply{a, refusal}
+			done <- reply{a, rejection}
 		}
 	}
 }

@@ -18,5 +18,7 @@
 // Calls may also come from, or go to, nodes that belong to no cluster yet. Their handlers decide
 // which requests such nodes may send.
 //
+// The package is internal to Sett and not meant as an API: programs use package client or node.
+//
 // The package knows nothing about commands, results or members. ADR 0025 explains why it exists.
 package peer

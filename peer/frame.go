@@ -14,9 +14,9 @@ import (
 //
 //	uvarint length of the rest
 //	request: uvarint number · uvarint budget in ms · body
-//	answer:  uvarint number · kind · result with timing, or error
+//	response:  uvarint number · kind · result with timing, or error
 //
-// Answers come in any order.
+// Responses come in any order.
 const (
 	// maxSmallBytes is the size of the biggest small request. Bigger ones use a stream of their own.
 	maxSmallBytes = 64 << 10
@@ -33,27 +33,27 @@ var (
 	errFrameLength = errors.New("a frame exceeds the size limit")
 )
 
-// The kinds of answers.
+// The kinds of responses.
 const (
 	kindResult byte = iota + 1
 	kindError
 )
 
-// Answer is another node's answer to a request.
+// Answer is another node's response to a request.
 type Answer struct {
 	Result []byte
 	// Work says how long that node took for each step.
 	Work kv.Work
-	// Sent, if a Handler sets it, is called once the answer or the error has left memory: it was written, or never will be.
+	// Sent, if a Handler sets it, is called once the response or the error has left memory: it was written, or never will be.
 	Sent func()
 }
 
 // appendFrame appends a frame whose content is appended by body.
 func appendFrame(b []byte, body func([]byte) []byte) []byte {
-	const room = 4 // bytes of a uvarint below 256 MiB
+	const lengthBytes = 4 // bytes of a uvarint below 256 MiB
 	start := len(b)
-	b = body(append(b, make([]byte, room)...))
-	n := uint32(len(b) - start - room)
+	b = body(append(b, make([]byte, lengthBytes)...))
+	n := uint32(len(b) - start - lengthBytes)
 	// The length is a uvarint of fixed size: each byte but the last has the continuation bit set.
 	b[start], b[start+1], b[start+2], b[start+3] = byte(n)|0x80, byte(n>>7)|0x80, byte(n>>14)|0x80, byte(n>>21)
 	return b
@@ -80,7 +80,7 @@ func parseRequest(b []byte) (id uint64, budget time.Duration, body []byte, err e
 	return id, time.Duration(ms) * time.Millisecond, b[n:], nil
 }
 
-func appendAnswer(b []byte, id uint64, a Answer, err error) []byte {
+func appendResponse(b []byte, id uint64, a Answer, err error) []byte {
 	return appendFrame(b, func(b []byte) []byte {
 		b = binary.AppendUvarint(b, id)
 		if err != nil {
@@ -94,9 +94,9 @@ func appendAnswer(b []byte, id uint64, a Answer, err error) []byte {
 	})
 }
 
-// parseAnswer parses the frame of an answer. refusal is the leader's error. err says that the frame is
+// parseResponse parses the frame of a response. rejection is the leader's error. err says that the frame is
 // malformed.
-func parseAnswer(b []byte) (id uint64, a Answer, refusal *kv.Error, err error) {
+func parseResponse(b []byte) (id uint64, a Answer, rejection *kv.Error, err error) {
 	id, n := binary.Uvarint(b)
 	if n <= 0 || len(b) < n+1 {
 		return 0, Answer{}, nil, errFrame
@@ -104,11 +104,11 @@ func parseAnswer(b []byte) (id uint64, a Answer, refusal *kv.Error, err error) {
 	kind, b := b[n], b[n+1:]
 	switch kind {
 	case kindError:
-		refusal, ok := DecodeError(b)
+		rejection, ok := DecodeError(b)
 		if !ok {
 			return 0, Answer{}, nil, errFrame
 		}
-		return id, Answer{}, refusal, nil
+		return id, Answer{}, rejection, nil
 	case kindResult:
 		for _, d := range []*time.Duration{&a.Work.Queue, &a.Work.Replicate, &a.Work.Apply} {
 			v, n := binary.Uvarint(b)

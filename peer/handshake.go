@@ -6,10 +6,10 @@ import (
 	"io"
 )
 
-// Every connection begins with a hello of the dialer and an answer of the acceptor:
+// Every connection begins with a hello of the dialer and a response of the acceptor:
 //
 //	hello   magic[8] version[1] kind[1] cluster from to
-//	answer  magic[8] version[1] status[1] from
+//	response  magic[8] version[1] status[1] from
 //
 // A name is a byte with its length and that many bytes. The names protect what follows:
 // with a reused address, Raft's messages of a higher term would take over a node of another
@@ -51,14 +51,14 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", byte(k))
 }
 
-// The statuses of an answer. The numbers are part of the protocol.
+// The statuses of a response. The numbers are part of the protocol.
 const (
 	statusOK             byte = 0
 	statusForeignCluster byte = 1 // the acceptor belongs to another cluster, or to none
 	statusWrongServer    byte = 2 // the dialer asked for another server
 	statusVersion        byte = 3 // the acceptor has another version of the protocol
 	statusFull           byte = 4 // too many connections of this kind are open
-	// statusSilence is never sent. It means that the acceptor closes the connection without an answer.
+	// statusSilence is never sent. It means that the acceptor closes the connection without a response.
 	statusSilence byte = 255
 )
 
@@ -136,11 +136,11 @@ func readHello(r io.Reader) (h hello, err error) {
 	return h, nil
 }
 
-func encodeAnswer(status byte, from string) []byte {
+func encodeResponse(status byte, from string) []byte {
 	return appendName(append([]byte(magic), version, status), from)
 }
 
-func readAnswer(r io.Reader) (status byte, from string, err error) {
+func readResponse(r io.Reader) (status byte, from string, err error) {
 	if status, err = readPreamble(r); err != nil {
 		return 0, "", err
 	}

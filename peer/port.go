@@ -174,7 +174,7 @@ func (p *Port) welcome(c *conn) {
 		status = statusSilence
 	}
 	if status != statusSilence {
-		_, err = c.Write(encodeAnswer(status, p.cfg.ServerID))
+		_, err = c.Write(encodeResponse(status, p.cfg.ServerID))
 	}
 	if err != nil || status != statusOK {
 		_ = c.Close()
@@ -188,7 +188,7 @@ func (p *Port) welcome(c *conn) {
 	}
 }
 
-// judge returns the status that answers a hello; err is the error of reading it. Only connections of kind Calls
+// judge returns the status of the response to a hello; err is the error of reading it. Only connections of kind Calls
 // may come from, or go to, a node that belongs to no cluster.
 func (p *Port) judge(c *conn, h hello, err error) byte {
 	own, lenient := p.cfg.ClusterID(), h.Kind == Calls

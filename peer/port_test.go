@@ -113,18 +113,18 @@ func next(t *testing.T, accepted <-chan net.Conn) net.Conn {
 
 func TestHandshake(t *testing.T) {
 	for _, tt := range []struct {
-		name            string
-		kinds           []Kind
-		theirs, ours    string // cluster ids
-		to              Target
-		refusal, logged string
+		name              string
+		kinds             []Kind
+		theirs, ours      string // cluster ids
+		to                Target
+		rejection, logged string
 	}{
 		{"same cluster", []Kind{Raft, Requests, Calls}, "A", "A", at("b"), "", ""},
 		{"another cluster", []Kind{Raft, Requests, Calls}, "A", "B", at("b"), "another cluster", "from another cluster"},
 		{"acceptor without a cluster", []Kind{Raft, Requests}, "A", "", at("b"), "another cluster, or to none", "belongs to no cluster yet"},
 		{"dialer without a cluster", []Kind{Raft, Requests}, "", "B", at("b"), "no cluster yet", ""},
-		{"address of another server", []Kind{Raft, Requests, Calls}, "A", "A", Target{Server: "c", Addr: "b:70"}, "server b answers", "meant for another server"},
-		{"any server", []Kind{Raft, Requests}, "A", "A", Target{Addr: "b:70"}, "server b answers", "meant for another server"},
+		{"address of another server", []Kind{Raft, Requests, Calls}, "A", "A", Target{Server: "c", Addr: "b:70"}, "server b responds", "meant for another server"},
+		{"any server", []Kind{Raft, Requests}, "A", "A", Target{Addr: "b:70"}, "server b responds", "meant for another server"},
 		{"calls to any server", []Kind{Calls}, "A", "A", Target{Addr: "b:70"}, "", ""},
 		{"calls to no cluster", []Kind{Calls}, "A", "", at("b"), "", ""},
 		{"calls from no cluster", []Kind{Calls}, "", "B", Target{Addr: "b:70"}, "", ""},
@@ -135,9 +135,9 @@ func TestHandshake(t *testing.T) {
 				a, b := newPort(t, nw, "a", tt.theirs), newPort(t, nw, "b", tt.ours)
 				accepted := acceptAll(b.Streams(kind))
 				c, err := a.Streams(kind).Dial(t.Context(), tt.to)
-				if tt.refusal != "" {
-					if err == nil || !strings.Contains(err.Error(), tt.refusal) || tt.theirs != "" && !errors.Is(err, kv.ErrConflict) {
-						t.Errorf("dial: %v, want %q", err, tt.refusal)
+				if tt.rejection != "" {
+					if err == nil || !strings.Contains(err.Error(), tt.rejection) || tt.theirs != "" && !errors.Is(err, kv.ErrConflict) {
+						t.Errorf("dial: %v, want %q", err, tt.rejection)
 					}
 					if !strings.Contains(b.log.String(), tt.logged) || len(accepted) > 0 {
 						t.Errorf("%d accepted, log %s, want %q", len(accepted), b.log, tt.logged)
@@ -360,7 +360,7 @@ func FuzzHandshake(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(good)
-	f.Add(encodeAnswer(statusWrongServer, "x"))
+	f.Add(encodeResponse(statusWrongServer, "x"))
 	f.Add([]byte(magic))
 	f.Add(append([]byte(magic), 1, 255, 0))
 	f.Fuzz(func(t *testing.T, in []byte) {
@@ -372,8 +372,8 @@ func FuzzHandshake(f *testing.F) {
 			}
 		}
 		r.Reset(in)
-		if status, from, err := readAnswer(r); err == nil {
-			if again := encodeAnswer(status, from); !bytes.Equal(again, in[:len(in)-r.Len()]) {
+		if status, from, err := readResponse(r); err == nil {
+			if again := encodeResponse(status, from); !bytes.Equal(again, in[:len(in)-r.Len()]) {
 				t.Errorf("%q was read as %d, %q, which is written as %q", in, status, from, again)
 			}
 		}

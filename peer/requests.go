@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// maxInFlight bounds the unanswered requests of a stream. While there are that many, no more are read.
+	// maxInFlight bounds the pending requests of a stream. While there are that many, no more are read.
 	maxInFlight = 4096
 	// maxBigBytes bounds the size of all big requests that a port holds at once. Further ones are rejected. A
 	// request that is bigger than the limit is accepted if it is the only one. While more bytes than that wait for a
@@ -79,7 +79,7 @@ func (s *server) serve(conn net.Conn) {
 		if err != nil {
 			return
 		}
-		// An answer stays queued when its client has stopped waiting for it.
+		// A response stays queued when its client has stopped waiting for it.
 		if w.waiting() > maxBigBytes || !s.admit(n) {
 			if s.refuse(r, w, n) != nil {
 				return
@@ -104,7 +104,7 @@ func (s *server) serve(conn net.Conn) {
 			defer cancel()
 			a, err := s.handle(ctx, body)
 			// The error is ignored: if the stream has broken, the client reports an unknown outcome.
-			_ = w.sendThen(func(b []byte) []byte { return appendAnswer(b, id, a, err) }, a.Sent)
+			_ = w.sendThen(func(b []byte) []byte { return appendResponse(b, id, a, err) }, a.Sent)
 		})
 	}
 }
@@ -122,7 +122,7 @@ func (s *server) refuse(r *bufio.Reader, w *writer, n uint64) error {
 	if _, err := r.Discard(int(n)); err != nil {
 		return err
 	}
-	e := kv.NotApplied(kv.CodeOverloaded, "the leader has too many big requests or answers in flight; try again")
+	e := kv.NotApplied(kv.CodeOverloaded, "the leader has too many big requests or responses in flight; try again")
 	e.RetryAfter = time.Second
-	return w.send(func(b []byte) []byte { return appendAnswer(b, id, Answer{}, e) })
+	return w.send(func(b []byte) []byte { return appendResponse(b, id, Answer{}, e) })
 }

@@ -61,7 +61,7 @@ func wantError(t *testing.T, err error, code kv.Code, outcome kv.Outcome) {
 	}
 }
 
-// TestEachCallerGetsItsOwnAnswer: many callers share one connection, and the answers come in any order.
+// TestEachCallerGetsItsOwnAnswer: many callers share one connection, and the responses come in any order.
 func TestEachCallerGetsItsOwnAnswer(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
@@ -173,9 +173,10 @@ func TestLostAnswer(t *testing.T) {
 	}
 }
 
-// TestRequestEndsWithItsContext: the leader's deadline is a little before the caller's, so the leader's answer
+// TestRequestEndsWithItsContext: the leader's deadline is a little before the caller's, so the leader's response
 // still arrives.
 func TestRequestEndsWithItsContext(t *testing.T) {
+	t.Parallel()
 	ended := make(chan error, 1)
 	g := newRig(t)
 	to := g.serve(t, "leader", func(ctx context.Context, _ []byte) (Answer, error) {
@@ -198,8 +199,9 @@ func TestRequestEndsWithItsContext(t *testing.T) {
 }
 
 // TestRequestsToDeposedLeaderEnd: when another server leads, streams to the old leader end, and with them the
-// requests that wait for its answers.
+// requests that wait for its responses.
 func TestRequestsToDeposedLeaderEnd(t *testing.T) {
+	t.Parallel()
 	arrived, release := make(chan struct{}, 2), make(chan struct{})
 	g := newRig(t)
 	old := g.serve(t, "old", func(context.Context, []byte) (Answer, error) {
@@ -232,8 +234,9 @@ func TestRequestsToDeposedLeaderEnd(t *testing.T) {
 // TestFrozenLeaderIsGivenUp: requests that wait for a connection to a frozen leader fail soon after another
 // server leads, so the caller can ask that one.
 func TestFrozenLeaderIsGivenUp(t *testing.T) {
+	t.Parallel()
 	g := newRig(t)
-	newPort(t, g.net, "old", "A") // it accepts connections and never answers
+	newPort(t, g.net, "old", "A") // it accepts connections and never responds
 	g.LeaderIs("old")
 	time.AfterFunc(10*time.Millisecond, func() { g.LeaderIs("new") })
 	began := time.Now()
@@ -328,7 +331,7 @@ func TestMalformedFrameEndsTheStream(t *testing.T) {
 		_ = conn.SetDeadline(time.Now().Add(patience))
 		_, _ = conn.Write(frame)
 		if b, err := io.ReadAll(conn); err != nil || len(b) > 0 {
-			t.Errorf("%s: answered %q, %v", name, b, err)
+			t.Errorf("%s: responded %q, %v", name, b, err)
 		}
 	}
 }
@@ -346,9 +349,10 @@ func TestClosedClientSendsNothing(t *testing.T) {
 	wantError(t, err, kv.CodeNoLeader, kv.OutcomeNotApplied)
 }
 
-// TestBigRequestsHaveTheirOwnStream checks that big requests and answers arrive complete, and don't share a
+// TestBigRequestsHaveTheirOwnStream checks that big requests and responds arrive complete, and don't share a
 // connection with small ones.
 func TestBigRequestsHaveTheirOwnStream(t *testing.T) {
+	t.Parallel()
 	held, release := make(chan struct{}), make(chan struct{})
 	g := newRig(t)
 	to := g.serve(t, "leader", func(_ context.Context, body []byte) (Answer, error) {
@@ -371,7 +375,7 @@ func TestBigRequestsHaveTheirOwnStream(t *testing.T) {
 	go func() {
 		a, err := g.Do(ctx, Request{To: to, Body: big})
 		if err == nil && !bytes.Equal(a.Result, big) {
-			err = errors.New("the answer is another")
+			err = errors.New("the response is another")
 		}
 		answered <- err
 	}()
@@ -382,7 +386,7 @@ func TestBigRequestsHaveTheirOwnStream(t *testing.T) {
 	_, err := g.Do(ctx, Request{To: to, Body: big[1:]})
 	wantError(t, err, kv.CodeOverloaded, kv.OutcomeNotApplied)
 	if a, err := g.Do(ctx, Request{To: to, Body: []byte("x"), BigAnswer: true}); err != nil || string(a.Result) != "x" {
-		t.Errorf("after a refusal: %q: %v", a.Result, err)
+		t.Errorf("after a rejection: %q: %v", a.Result, err)
 	}
 	close(release)
 	if err := <-answered; err != nil {
@@ -392,6 +396,7 @@ func TestBigRequestsHaveTheirOwnStream(t *testing.T) {
 
 // TestBigRequestsEndInTime: a big request ends with its context even if the server reads nothing.
 func TestBigRequestsEndInTime(t *testing.T) {
+	t.Parallel()
 	g := newRig(t)
 	acceptAll(newPort(t, g.net, "leader", "A").Streams(Requests))
 	began := time.Now()
@@ -405,6 +410,7 @@ func TestBigRequestsEndInTime(t *testing.T) {
 // TestSlowConnectionHoldsFewRequests: requests that have ended still wait for a slow connection. Clients that try again
 // and again must not fill the memory with them.
 func TestSlowConnectionHoldsFewRequests(t *testing.T) {
+	t.Parallel()
 	g := newRig(t)
 	acceptAll(newPort(t, g.net, "leader", "A").Streams(Requests))
 	body := make([]byte, 8<<20)
@@ -419,15 +425,16 @@ func TestSlowConnectionHoldsFewRequests(t *testing.T) {
 	t.Error("60 requests of 8 MiB wait for the connection")
 }
 
-// TestSlowConnectionHoldsFewAnswers: the answers to requests that have ended still wait for a slow connection. A leader
+// TestSlowConnectionHoldsFewAnswers: the responses to requests that have ended still wait for a slow connection. A leader
 // executes no more requests then.
 func TestSlowConnectionHoldsFewAnswers(t *testing.T) {
+	t.Parallel()
 	g := newRig(t)
-	answer := Answer{Result: make([]byte, 8<<20)}
+	response := Answer{Result: make([]byte, 8<<20)}
 	var executed atomic.Int64
 	to := g.serve(t, "leader", func(context.Context, []byte) (Answer, error) {
 		executed.Add(1)
-		return answer, nil
+		return response, nil
 	})
 	conn, err := g.port.Streams(Requests).Dial(t.Context(), to)
 	if err != nil {
@@ -445,7 +452,7 @@ func TestSlowConnectionHoldsFewAnswers(t *testing.T) {
 			}
 		}
 	}
-	t.Errorf("%d answers of 8 MiB wait for the connection", executed.Load())
+	t.Errorf("%d responds of 8 MiB wait for the connection", executed.Load())
 }
 
 // TestClosedPortEndsRequests: closing a port cancels the requests in progress, so they don't delay the

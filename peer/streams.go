@@ -13,7 +13,7 @@ import (
 
 // Target is the destination of a connection.
 type Target struct {
-	// Server is the id of the server that must answer. For calls it may be empty; any server may answer then.
+	// Server is the id of the server that must respond. For calls it may be empty; any server may respond then.
 	Server string
 	Addr   string
 }
@@ -155,12 +155,12 @@ func (s *Streams) Dial(ctx context.Context, to Target) (net.Conn, error) {
 	return c, nil
 }
 
-// introduce sends a hello and checks the answer.
+// introduce sends a hello and checks the response.
 func (p *Port) introduce(c *conn, greeting []byte) error {
 	if _, err := c.Write(greeting); err != nil {
 		return fmt.Errorf("shake hands with %s: %w", c.to.Addr, secretError(err))
 	}
-	status, from, err := readAnswer(c)
+	status, from, err := readResponse(c)
 	if err != nil {
 		return fmt.Errorf("shake hands with %s: %w", c.to.Addr, secretError(err))
 	}
@@ -168,7 +168,7 @@ func (p *Port) introduce(c *conn, greeting []byte) error {
 	case status == statusForeignCluster:
 		err = kv.NotApplied(kv.CodeConflict, "server %s at %s belongs to another cluster, or to none", from, c.to.Addr)
 	case status == statusWrongServer || c.to.Server != "" && from != c.to.Server:
-		err = kv.NotApplied(kv.CodeConflict, "server %s answers at %s, not %s", from, c.to.Addr, c.to.Server)
+		err = kv.NotApplied(kv.CodeConflict, "server %s responds at %s, not %s", from, c.to.Addr, c.to.Server)
 	case status == statusVersion:
 		err = errVersion
 	case status == statusFull:

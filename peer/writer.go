@@ -59,13 +59,13 @@ func (w *writer) sendThen(frame func([]byte) []byte, sent func()) error {
 	more := len(w.out) > 2*maxSmallBytes || w.writeLocked()
 	w.mu.Unlock()
 	if more {
-		// Another goroutine writes the rest, because the caller must wait for its answer.
+		// Another goroutine writes the rest, because the caller must wait for its response.
 		go w.writeAll()
 	}
 	return nil
 }
 
-// waiting returns the size of the queued frames. A frame stays queued when its caller has stopped waiting for the answer.
+// waiting returns the size of the queued frames. A frame stays queued when its caller has stopped waiting for the response.
 func (w *writer) waiting() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()

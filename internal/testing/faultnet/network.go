@@ -77,7 +77,7 @@ func (n *Network) set(from, to string, blocked bool) {
 	n.announceLocked()
 }
 
-// Blocked reports whether the direction from node from to node to is blocked. A request with an answer
+// Blocked reports whether the direction from node from to node to is blocked. A request with a response
 // needs both directions; see Reachable.
 func (n *Network) Blocked(from, to string) bool {
 	n.mu.Lock()

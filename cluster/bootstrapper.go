@@ -15,9 +15,9 @@ import (
 	"github.com/settkv/sett/peer"
 )
 
-// former sends and receives the messages of the formation machine, and starts Raft after
+// bootstrapper sends and receives the messages of the formation machine, and starts Raft after
 // the decision.
-type former struct {
+type bootstrapper struct {
 	c    *Cluster
 	wake chan struct{}
 
@@ -28,9 +28,9 @@ type former struct {
 	wg sync.WaitGroup // calls
 }
 
-func newFormer(c *Cluster) *former {
+func newBootstrapper(c *Cluster) *bootstrapper {
 	cfg := &c.cfg
-	return &former{
+	return &bootstrapper{
 		c: c, wake: make(chan struct{}, 1), inflight: map[string]bool{},
 		machine: &formation{
 			self:   founder{ID: cfg.ServerID, Name: cfg.Name, RaftAddr: cfg.RaftAddr, HTTPAddr: cfg.HTTPAddr},
@@ -40,13 +40,13 @@ func newFormer(c *Cluster) *former {
 	}
 }
 
-func (f *former) run(ctx context.Context) {
+func (f *bootstrapper) run(ctx context.Context) {
 	t := time.NewTicker(f.c.cfg.Timing.Formation)
 	defer t.Stop()
 	for {
 		f.step(ctx)
 		if f.done() {
-			// Raft has started. The machine only answers the other founders, so it can run slower.
+			// Raft has started. The machine only responds to the other founders, so it can run slower.
 			t.Reset(10 * f.c.cfg.Timing.Formation)
 		}
 		select {
@@ -58,16 +58,14 @@ func (f *former) run(ctx context.Context) {
 	}
 }
 
-func (f *former) wait() { f.wg.Wait() }
-
-func (f *former) done() bool {
+func (f *bootstrapper) done() bool {
 	d := f.c.state.load()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return d.ClusterID != "" && d.Started && !f.machine.telling
+	return d.ClusterID != "" && d.Started && !f.machine.announcing
 }
 
-func (f *former) step(ctx context.Context) {
+func (f *bootstrapper) step(ctx context.Context) {
 	before := f.c.state.load()
 	f.mu.Lock()
 	out, err := f.machine.tick(time.Now(), f.view())
@@ -78,16 +76,16 @@ func (f *former) step(ctx context.Context) {
 	f.changed(before)
 }
 
-func (f *former) view() view { return view{peers: f.c.gossip.alive()} }
+func (f *bootstrapper) view() view { return view{peers: f.c.gossip.alive()} }
 
-func (f *former) report(err error) {
+func (f *bootstrapper) report(err error) {
 	if err != nil && f.c.warn.Allow("formation state") {
 		f.c.log.Error("can't write the formation state", "error", err)
 	}
 }
 
 // changed logs and announces a change of the durable state since before.
-func (f *former) changed(before *durable) {
+func (f *bootstrapper) changed(before *durable) {
 	after := f.c.state.load()
 	if after == before {
 		return
@@ -105,7 +103,7 @@ func (f *former) changed(before *durable) {
 
 // startRaft gives Raft its first configuration, once. After a crash between Bootstrap and
 // the write of Started, the next start finds Raft state and only writes Started.
-func (f *former) startRaft() {
+func (f *bootstrapper) startRaft() {
 	d := f.c.state.load()
 	if d.ClusterID == "" || d.Started {
 		return
@@ -137,7 +135,7 @@ func (f *former) startRaft() {
 
 // send delivers messages concurrently. It drops a message if one of the same kind to the
 // same target is still in flight.
-func (f *former) send(ctx context.Context, out []message) {
+func (f *bootstrapper) send(ctx context.Context, out []message) {
 	for _, m := range out {
 		key := m.Kind + " " + m.Target
 		f.mu.Lock()
@@ -151,8 +149,8 @@ func (f *former) send(ctx context.Context, out []message) {
 	}
 }
 
-func (f *former) deliver(ctx context.Context, m message, key string) {
-	var a answer
+func (f *bootstrapper) deliver(ctx context.Context, m message, key string) {
+	var a response
 	to := peer.Target{Server: m.Target}
 	for _, x := range m.Founders {
 		if x.ID == m.Target {
@@ -168,9 +166,9 @@ func (f *former) deliver(ctx context.Context, m message, key string) {
 	delete(f.inflight, key)
 	var more []message
 	if err != nil {
-		f.machine.unreachable(m, "no answer: "+rootCause(err))
+		f.machine.unreachable(m, "no response: "+rootCause(err))
 	} else {
-		more, err = f.machine.onAnswer(time.Now(), m, a)
+		more, err = f.machine.onResponse(time.Now(), m, a)
 		if err != nil {
 			defer f.report(err)
 		}
@@ -181,21 +179,21 @@ func (f *former) deliver(ctx context.Context, m message, key string) {
 	f.poke()
 }
 
-func (f *former) poke() {
+func (f *bootstrapper) poke() {
 	select {
 	case f.wake <- struct{}{}:
 	default:
 	}
 }
 
-// receive answers a founder's message.
-func (f *former) receive(m message) (answer, error) {
+// receive responds to a founder's message.
+func (f *bootstrapper) receive(m message) (response, error) {
 	before := f.c.state.load()
 	f.mu.Lock()
 	a, err := f.machine.handle(m, f.view())
 	f.mu.Unlock()
 	if err != nil {
-		return answer{}, fmt.Errorf("formation: %w", err)
+		return response{}, fmt.Errorf("formation: %w", err)
 	}
 	f.changed(before)
 	f.poke()
@@ -203,7 +201,7 @@ func (f *former) receive(m message) (answer, error) {
 }
 
 // adopt makes this node a member of an existing cluster, at the request of its leader.
-func (f *former) adopt(in adoptRequest) error {
+func (f *bootstrapper) adopt(in adoptRequest) error {
 	before := f.c.state.load()
 	f.mu.Lock()
 	err := f.c.state.update(func(d *durable) error {
@@ -227,7 +225,7 @@ func (f *former) adopt(in adoptRequest) error {
 	if err != nil {
 		return err
 	}
-	f.c.refusal.Store(nil)
+	f.c.rejection.Store(nil)
 	f.c.gossip.addSeeds(in.Seeds)
 	f.changed(before)
 	f.poke()
@@ -237,11 +235,11 @@ func (f *former) adopt(in adoptRequest) error {
 func promiseAdvice(p *promise) string {
 	x := p.proposer()
 	return fmt.Sprintf("has promised itself to a first configuration of %s (server %s, http %s) and waits for it: bring that node back; "+
-		"if it is lost for good, stop every node that says this, delete their data folders (they hold no data yet) and start them again", x.Name, x.ID, x.HTTPAddr)
+		"if it is lost for good, stop every node that says this, delete their data directories (they hold no data yet) and start them again", x.Name, x.ID, x.HTTPAddr)
 }
 
 // detail describes, for the readiness check, why formation is not complete.
-func (f *former) detail() string {
+func (f *bootstrapper) detail() string {
 	d := f.c.state.load()
 	v := f.view()
 	f.mu.Lock()
@@ -254,7 +252,7 @@ func (f *former) detail() string {
 		var waits []string
 		for _, x := range p.Founders {
 			if m.granted == nil || !m.granted[x.ID] {
-				waits = append(waits, fmt.Sprintf("%s (%s): %s", x.Name, x.RaftAddr, cmp.Or(m.troubles[x.ID], "asked")))
+				waits = append(waits, fmt.Sprintf("%s (%s): %s", x.Name, x.RaftAddr, cmp.Or(m.failures[x.ID], "asked")))
 			}
 		}
 		return "this node proposes the first configuration and waits for the promises of: " + strings.Join(waits, "; ")

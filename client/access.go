@@ -15,14 +15,14 @@ import (
 // tokenPrefix makes a token recognisable, for example to tools that search for leaked ones.
 const tokenPrefix = "sett_"
 
-// NewToken returns a random token. The cluster gets only its hash, so nobody can look it up later.
+// NewToken returns a random token. The cluster stores only its hash, so the token can't be retrieved later.
 func NewToken() string {
 	b := make([]byte, 32)
 	rand.Read(b) // never fails
 	return tokenPrefix + base64.RawURLEncoding.EncodeToString(b)
 }
 
-// EnableAuth makes every request need a token, for ever. token is that of the first administrator.
+// EnableAuth requires a token for every later request; this can't be undone. token becomes the first administrator's token.
 func (c *Client) EnableAuth(ctx context.Context, token string) error {
 	return c.changeAccess(ctx, http.MethodPost, "/v1/auth/enable", wire.EnableAccess{SHA256: hashOf(token)})
 }
@@ -43,7 +43,7 @@ func (c *Client) Policies(ctx context.Context) ([]kv.Policy, error) {
 	return list, nil
 }
 
-// Policy returns the policy of a name.
+// Policy returns the policy with the given name.
 func (c *Client) Policy(ctx context.Context, name string) (kv.Policy, error) {
 	var f wire.Policy
 	if err := c.call(ctx, read("/v1/auth/policies/"+name), &f); err != nil {
@@ -52,14 +52,14 @@ func (c *Client) Policy(ctx context.Context, name string) (kv.Policy, error) {
 	return f.Policy(f.Name)
 }
 
-// PutPolicy makes or replaces a policy.
+// PutPolicy creates or replaces a policy.
 func (c *Client) PutPolicy(ctx context.Context, p kv.Policy) error {
 	f := wire.NewPolicy(p)
 	f.Name = ""
 	return c.changeAccess(ctx, http.MethodPut, "/v1/auth/policies/"+p.Name, f)
 }
 
-// DeletePolicy deletes a policy that no token has. It succeeds if there is none.
+// DeletePolicy deletes a policy that no token uses. It succeeds if the policy does not exist.
 func (c *Client) DeletePolicy(ctx context.Context, name string) error {
 	return c.changeAccess(ctx, http.MethodDelete, "/v1/auth/policies/"+name, nil)
 }
@@ -77,7 +77,7 @@ func (c *Client) Tokens(ctx context.Context) ([]kv.Token, error) {
 	return list, nil
 }
 
-// PutToken gives a token a name, a policy and an end. A former token of that name ends. The zero time means no end.
+// PutToken stores a token with a name, a policy and an expiry time (zero: never). It revokes any other token of that name.
 func (c *Client) PutToken(ctx context.Context, name, policy, token string, expires time.Time) error {
 	f := wire.Token{Policy: policy, SHA256: hashOf(token), ExpiresAt: expires}
 	return c.changeAccess(ctx, http.MethodPut, "/v1/auth/tokens/"+name, f)

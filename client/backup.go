@@ -11,7 +11,7 @@ import (
 )
 
 // Backup requests a backup and returns the file, compressed with zstd. ctx and Config.Timeout bound only the start. The
-// caller must read the file to its end and close it. A backup that breaks off is an error of Read, and its file is
+// caller must read the file to its end and close it. If the backup is interrupted, Read fails and the file is
 // incomplete. A Read fails if the node stops responding for about Config.Timeout, or sends nothing for five minutes. The next
 // call then starts at another endpoint.
 func (c *Client) Backup(ctx context.Context, q kv.BackupQuery) (io.ReadCloser, error) {

@@ -91,8 +91,8 @@ func (p *pairs) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// loseAnswers makes the cluster apply the next n writes without a response.
-func (p *pairs) loseAnswers(n int) {
+// loseResponses makes the cluster apply the next n writes without a response.
+func (p *pairs) loseResponses(n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lose = n
@@ -190,20 +190,20 @@ func TestCheckThenAddIgnoresItsOwnLostAttempts(t *testing.T) {
 	p := newPairs()
 	f := dial(t, 5*time.Second, newRawNode(t, p.ServeHTTP)).Filter("seen")
 	for i, want := range []bool{false, true, true} {
-		p.loseAnswers(2)
+		p.loseResponses(2)
 		if existed, err := f.CheckThenAdd(t.Context(), []byte("k"), client.AddOptions{}); existed != want || err != nil {
 			t.Errorf("call %d: %t, %v", i, existed, err)
 		}
 	}
 	// The caller retries a call that ended without a response.
 	o := client.AddOptions{IdempotencyKey: "mine"}
-	p.loseAnswers(1 << 30)
+	p.loseResponses(1 << 30)
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	if _, err := f.CheckThenAdd(ctx, []byte("l"), o); kv.AsError(err).Outcome != kv.OutcomeUnknown {
 		t.Errorf("%v", err)
 	}
-	p.loseAnswers(0)
+	p.loseResponses(0)
 	if existed, err := f.CheckThenAdd(t.Context(), []byte("l"), o); existed || err != nil {
 		t.Errorf("%t, %v", existed, err)
 	}

@@ -242,7 +242,7 @@ func TestTxnWithoutJSONFormIsRejected(t *testing.T) {
 	}
 }
 
-// store is a fake node that streams keys. It cuts its first responds after a given number of bytes.
+// store is a fake node that streams keys. It cuts its first responses after a given number of bytes.
 type store struct {
 	keys []string
 	cuts []int

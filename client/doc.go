@@ -13,7 +13,7 @@
 //   - requests that a server did not apply because it has no leader, is not ready or is
 //     overloaded;
 //   - reads, after any failure of the transport;
-//   - writes whose response was lost, because retrying them is safe. Writes of keys,
+//   - writes whose response was lost, because they are idempotent. Writes of keys,
 //     transactions, deletes of ranges and pins carry an idempotency key, so the cluster
 //     applies them once. Changes of the cluster are idempotent without a key.
 //

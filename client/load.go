@@ -26,7 +26,7 @@ type LoadResult struct {
 
 // Load sends lines that the cluster applies in large batches. An item in JSON puts its key, and
 // {"delete":KEY} deletes a key. A load is not atomic. It uses constant memory in the client and
-// in the node, and it may be resent.
+// in the node, and it is safe to retry.
 //
 // If a load fails, exactly the first kv.Error.Applied lines were applied, unless the outcome is
 // kv.OutcomeUnknown. kv.Error.Line is the number of the invalid line. ctx bounds the whole load,

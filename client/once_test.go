@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -43,7 +44,7 @@ func writes(key string) map[string]func(*client.Client, *testing.T) error {
 
 // The client retries a write whose response was lost with the same idempotency key, also at other
 // endpoints, until it gets the result.
-func TestWriteIsRepeatedAfterLostAnswer(t *testing.T) {
+func TestWriteIsRetriedAfterLostResponse(t *testing.T) {
 	unknown := problem(504, map[string]any{"code": "outcome-unknown", "outcome": "unknown"})
 	for _, key := range []string{"", "mine"} {
 		for name, do := range writes(key) {
@@ -74,7 +75,7 @@ func TestWriteIsRepeatedAfterLostAnswer(t *testing.T) {
 }
 
 // Changes of the cluster are idempotent, so the client retries them without a key.
-func TestAdministrationIsRepeatedAfterLostAnswer(t *testing.T) {
+func TestAdministrationIsRetriedAfterLostResponse(t *testing.T) {
 	for name, do := range map[string]func(*client.Client, *testing.T) error{
 		"add": func(c *client.Client, t *testing.T) error {
 			_, err := c.AddMember(t.Context(), kv.MemberSpec{ID: "n4"})
@@ -143,7 +144,7 @@ func TestReplayed(t *testing.T) {
 
 // After a lost response, the rejection of a later attempt leaves the outcome unknown, unless the
 // state machine decided it.
-func TestDoubtStays(t *testing.T) {
+func TestUnknownOutcomeStaysUnknown(t *testing.T) {
 	tests := []struct {
 		name string
 		then http.HandlerFunc
@@ -192,7 +193,7 @@ func TestHangingNode(t *testing.T) {
 	t.Parallel()
 	bad, good := newNode(t, hang), newNode(t, respondWith(204, "", "Sett-Revision", "7"))
 	began := time.Now()
-	c := dial(t, 9*time.Second, bad.URL, good.URL)
+	c := dial(t, long.Size(5*time.Second, 9*time.Second), bad.URL, good.URL)
 	if r, err := c.Put(t.Context(), "k", nil, client.WriteOptions{}); err != nil || r.Revision != 7 {
 		t.Errorf("%+v, %v after %s", r, err, time.Since(began))
 	}

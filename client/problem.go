@@ -87,7 +87,7 @@ func (r *request) foreignError(a *response) *kv.Error {
 	e := kv.Errorf(kv.CodeInternal, "%s (%s): is this endpoint a Sett node?", said, a.mediaType())
 	switch {
 	case a.status >= http.StatusInternalServerError:
-		e = kv.Errorf(kv.CodeNotReady, "%s, which is not a node's own response: check the proxies between this client and the node", said)
+		e = kv.Errorf(kv.CodeNotReady, "%s; the response did not come from Sett: check the proxies between this client and the node", said)
 		e.RetryAfter = retryAfter(a.header)
 	case success(a.status):
 		e.Msg = fmt.Sprintf("%s (%s) without the header %s: is this endpoint a Sett node?", said, a.mediaType(), headerNode)

@@ -10,11 +10,11 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-// Restore replaces all data of the cluster by a backup. r is a full one, followed by those that continue it, in their
+// Restore replaces all data of the cluster with a backup. r holds a full backup, followed by its incremental backups in
 // order. The old data is served until the restore is complete, and stays if it fails. ctx bounds the whole restore, and
 // Config.Timeout the time until a node accepts the backup. Restore fails if that node stops responding for about as long.
 //
-// Restore is not resent after a lost response, because writes may have followed it. If Restore returns early, one Read of
+// Restore is not retried after a lost response, because writes may have followed it. If Restore returns early, one Read of
 // r may still be in progress.
 func (c *Client) Restore(ctx context.Context, r io.Reader) (kv.Restored, error) {
 	put := request{method: http.MethodPut, path: "/v1/snapshot", header: http.Header{"Content-Type": {"application/octet-stream"}}}

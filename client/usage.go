@@ -11,7 +11,7 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-// Usage returns what a directory and those below it hold, depth levels down. A long list comes in several responses, each at a
+// Usage returns the usage of a directory and its subdirectories, depth levels down. A long list comes in several responses, each at a
 // revision of its own.
 func (c *Client) Usage(ctx context.Context, directory string, depth int) ([]kv.Usage, error) {
 	r := read("/v1/usage")

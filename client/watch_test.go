@@ -42,7 +42,7 @@ func (h history) lines(from int) string {
 }
 
 // serve responds to the first watch with only the first cut bytes and then breaks the connection. It
-// responds later watches completely. broken selects how the connection breaks.
+// serves later watches completely. broken selects how the connection breaks.
 func (h history) serve(cut int, broken func(http.ResponseWriter)) http.HandlerFunc {
 	first := true
 	return func(w http.ResponseWriter, r *http.Request) {

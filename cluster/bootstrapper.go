@@ -151,12 +151,7 @@ func (f *bootstrapper) send(ctx context.Context, out []message) {
 
 func (f *bootstrapper) deliver(ctx context.Context, m message, key string) {
 	var a response
-	to := peer.Target{Server: m.Target}
-	for _, x := range m.Founders {
-		if x.ID == m.Target {
-			to.Addr = x.RaftAddr
-		}
-	}
+	to := peer.Target{Server: m.Target, Addr: findFounder(m.Founders, m.Target).RaftAddr}
 	if p, ok := f.c.gossip.peer(m.Target); ok {
 		to = p.target() // the address in gossip is newer
 	}
@@ -176,14 +171,7 @@ func (f *bootstrapper) deliver(ctx context.Context, m message, key string) {
 	f.mu.Unlock()
 	f.changed(before)
 	f.send(ctx, more)
-	f.poke()
-}
-
-func (f *bootstrapper) poke() {
-	select {
-	case f.wake <- struct{}{}:
-	default:
-	}
+	signal(f.wake)
 }
 
 // receive responds to a founder's message.
@@ -196,7 +184,7 @@ func (f *bootstrapper) receive(m message) (response, error) {
 		return response{}, fmt.Errorf("formation: %w", err)
 	}
 	f.changed(before)
-	f.poke()
+	signal(f.wake)
 	return a, nil
 }
 
@@ -228,7 +216,7 @@ func (f *bootstrapper) adopt(in adoptRequest) error {
 	f.c.rejection.Store(nil)
 	f.c.gossip.addSeeds(in.Seeds)
 	f.changed(before)
-	f.poke()
+	signal(f.wake)
 	return nil
 }
 
@@ -251,7 +239,7 @@ func (f *bootstrapper) detail() string {
 		}
 		var waits []string
 		for _, x := range p.Founders {
-			if m.granted == nil || !m.granted[x.ID] {
+			if !m.granted[x.ID] {
 				waits = append(waits, fmt.Sprintf("%s (%s): %s", x.Name, x.RaftAddr, cmp.Or(m.failures[x.ID], "asked")))
 			}
 		}

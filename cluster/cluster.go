@@ -68,7 +68,7 @@ type Status struct {
 	Level uint64 `json:"level"`
 	// DiskFull is true if the node refuses writes that add data.
 	DiskFull bool `json:"disk_full,omitempty"`
-	// Room is the number of bytes of commits that fit on the node's disk. It is negative if not even a delete fits:
+	// Room is the free space on the node's disk, in bytes of commits. It is negative if not even a delete fits:
 	// a delete also writes before it frees space.
 	Room int64 `json:"room"`
 	// LogWrites is the number of writes to the Raft log that have ended since the node's start. LogWriteTime is how long all
@@ -299,9 +299,12 @@ func (c *Cluster) Leader() (l kv.LeaderInfo, ok bool) {
 // it before Leader, so that no change is missed.
 func (c *Cluster) LeaderChanged() <-chan struct{} { return c.cfg.Consensus.LeaderChanged() }
 
-func (c *Cluster) wakeReconciler() {
+func (c *Cluster) wakeReconciler() { signal(c.poke) }
+
+// signal sends to ch, unless that would block.
+func signal(ch chan<- struct{}) {
 	select {
-	case c.poke <- struct{}{}:
+	case ch <- struct{}{}:
 	default:
 	}
 }
@@ -328,12 +331,8 @@ func (c *Cluster) describe(serverID string) kv.MemberRecord {
 		}
 	}
 	if !recorded {
-		d := c.state.load()
-		for _, f := range d.founders() {
-			if f.ID == serverID {
-				r.ID, r.HTTPAddr = f.Name, f.HTTPAddr
-			}
-		}
+		f := findFounder(c.state.load().founders(), serverID)
+		r.ID, r.HTTPAddr = f.Name, f.HTTPAddr
 	}
 	return r
 }

@@ -155,7 +155,7 @@ func TestForeignNodesAreRejected(t *testing.T) {
 		return strings.Contains(b.log.String(), "another cluster refused") || strings.Contains(a.log.String(), "refused")
 	})
 	eventually(t, "the other name is refused loudly", func() bool { return strings.Contains(a.log.String(), "unacceptable label") })
-	throughout(t, 500*time.Millisecond, "strangers don't see each other", func() bool {
+	throughout(t, 500*time.Millisecond, "outsiders don't see each other", func() bool {
 		return len(a.gossip.alive()) == 0 && len(b.gossip.alive()) == 0 && len(c.gossip.alive()) == 0 && c.ClusterID() == ""
 	})
 	if a.ClusterID() == b.ClusterID() {
@@ -168,7 +168,7 @@ func TestForeignNodesAreRejected(t *testing.T) {
 	// Calls between the clusters are refused too.
 	err := b.call(t.Context(), a.at(), get(pathClock), &clockResponse{})
 	if !errors.Is(err, kv.ErrConflict) {
-		t.Errorf("a stranger was told the clock: %v", err)
+		t.Errorf("a outsider was told the clock: %v", err)
 	}
 	if _, _, err := a.AddMember(t.Context(), kv.MemberSpec{ID: "b", RaftAddr: b.cfg.RaftAddr, HTTPAddr: b.cfg.HTTPAddr, Voter: true}); !errors.Is(err, kv.ErrConflict) {
 		t.Errorf("adding a member of another cluster: %v", err)
@@ -642,15 +642,15 @@ func TestRoomForGrowth(t *testing.T) {
 	l := leaderOf(t, nodes)
 	room := func() bool { return RoomForGrowth(l.Statuses(t.Context())) }
 	if !room() {
-		t.Fatal("no room while all three have some")
+		t.Fatal("no free space while all three have some")
 	}
 	nodes[0].full.Store(true)
 	if !room() {
-		t.Error("no room while two of three have some")
+		t.Error("no free space while two of three have some")
 	}
 	nodes[1].full.Store(true)
 	if room() {
-		t.Error("room while two of three have none")
+		t.Error("free space while two of three have none")
 	}
 	nodes[0].full.Store(false)
 	nodes[1].full.Store(false)

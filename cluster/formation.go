@@ -216,7 +216,7 @@ func (f *formation) adopt(now time.Time, id string) {
 func (f *formation) drive(now time.Time, v view, d *durable) ([]message, error) {
 	p := d.Promise
 	f.adopt(now, p.ClusterID)
-	if all(p.Founders, f.granted) {
+	if f.allGranted(p) {
 		return f.decide(now)
 	}
 	if x, formed := v.formed(); formed && f.expect > 1 {
@@ -230,26 +230,21 @@ func (f *formation) drive(now time.Time, v view, d *durable) ([]message, error) 
 		return nil, nil
 	}
 	f.nextSend = now.Add(resendEvery)
-	var out []message
+	return f.messages(msgPromise, p, f.granted), nil
+}
+
+func (f *formation) allGranted(p *promise) bool {
+	return !slices.ContainsFunc(p.Founders, func(x founder) bool { return !f.granted[x.ID] })
+}
+
+// messages returns a message about p for each founder that is not in skip.
+func (f *formation) messages(kind string, p *promise, skip map[string]bool) (out []message) {
 	for _, to := range p.Founders {
-		if !f.granted[to.ID] {
-			out = append(out, f.message(msgPromise, to.ID, p))
+		if !skip[to.ID] {
+			out = append(out, message{Kind: kind, From: f.self.ID, Target: to.ID, Proposer: p.Proposer, ClusterID: p.ClusterID, Founders: p.Founders})
 		}
 	}
-	return out, nil
-}
-
-func all(founders []founder, in map[string]bool) bool {
-	for _, x := range founders {
-		if !in[x.ID] {
-			return false
-		}
-	}
-	return true
-}
-
-func (f *formation) message(kind, to string, p *promise) message {
-	return message{Kind: kind, From: f.self.ID, Target: to, Proposer: p.Proposer, ClusterID: p.ClusterID, Founders: p.Founders}
+	return out
 }
 
 // decide stores the decision durably. After that the cluster exists.
@@ -274,14 +269,8 @@ func (f *formation) announceDecision(now time.Time, d *durable) []message {
 		return nil
 	}
 	f.nextSend = now.Add(resendEvery)
-	f.announcing = false
-	var out []message
-	for _, to := range d.Founders {
-		if !f.committed[to.ID] {
-			f.announcing = true
-			out = append(out, f.message(msgCommit, to.ID, &promise{Proposer: f.self.ID, ClusterID: d.ClusterID, Founders: d.Founders}))
-		}
-	}
+	out := f.messages(msgCommit, &promise{Proposer: f.self.ID, ClusterID: d.ClusterID, Founders: d.Founders}, f.committed)
+	f.announcing = len(out) > 0
 	return out
 }
 
@@ -293,13 +282,7 @@ func (f *formation) abort(now time.Time, p *promise) ([]message, error) {
 	}
 	f.pause = min(max(2*f.pause, proposePauseLo), proposePauseHi)
 	f.nextTry = now.Add(time.Duration(f.rng.Int64N(int64(f.pause)) + 1))
-	var out []message
-	for _, to := range p.Founders {
-		if to.ID != f.self.ID {
-			out = append(out, f.message(msgAbort, to.ID, p))
-		}
-	}
-	return out, nil
+	return f.messages(msgAbort, p, map[string]bool{f.self.ID: true}), nil
 }
 
 // ask returns the messages that ask the other founders for the state of the proposal to
@@ -315,13 +298,7 @@ func (f *formation) ask(now time.Time, d *durable) []message {
 		return nil
 	}
 	f.nextSend = now.Add(2 * resendEvery)
-	var out []message
-	for _, to := range p.Founders {
-		if to.ID != f.self.ID {
-			out = append(out, f.message(msgStatus, to.ID, p))
-		}
-	}
-	return out
+	return f.messages(msgStatus, p, map[string]bool{f.self.ID: true})
 }
 
 // handle responds to a message. The response may be sent only if err is nil.
@@ -430,7 +407,7 @@ func (f *formation) onResponse(now time.Time, m message, a response) ([]message,
 		if a.Kind == ansGranted {
 			f.granted[m.Target] = true
 			delete(f.failures, m.Target)
-			if all(p.Founders, f.granted) {
+			if f.allGranted(p) {
 				return f.decide(now)
 			}
 			return nil, nil

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,35 +74,26 @@ func (g *gossip) config(ctx context.Context) (*memberlist.Config, error) {
 	conf.Delegate, conf.Events, conf.Alive, conf.Merge = g, g, g, g
 	conf.Logger = log.New(&logBridge{g}, "", 0)
 
-	host, port, err := splitAddr(cfg.GossipAddr)
+	ip, port, err := resolveAddr(ctx, cfg.GossipAddr)
 	if err != nil {
 		return nil, fmt.Errorf("gossip-addr: %w", err)
 	}
-	if conf.BindAddr, err = resolveIP(ctx, host); err != nil {
-		return nil, fmt.Errorf("gossip-addr: %w", err)
-	}
-	conf.BindPort, conf.AdvertisePort = port, port
+	conf.BindAddr, conf.BindPort, conf.AdvertisePort = ip, port, port
 	if cfg.GossipAdvertise != "" {
-		host, port, err := splitAddr(cfg.GossipAdvertise)
-		if err != nil {
+		if conf.AdvertiseAddr, port, err = resolveAddr(ctx, cfg.GossipAdvertise); err != nil {
 			return nil, fmt.Errorf("gossip-advertise: %w", err)
 		}
-		if conf.AdvertiseAddr, err = resolveIP(ctx, host); err != nil {
-			return nil, fmt.Errorf("gossip-advertise: %w", err)
-		}
-		if port != 0 {
-			conf.AdvertisePort = port
-		}
+		conf.AdvertisePort = cmp.Or(port, conf.AdvertisePort)
 	}
 	if len(cfg.GossipKeys) > 0 {
 		if conf.Keyring, err = memberlist.NewKeyring(cfg.GossipKeys, cfg.GossipKeys[0]); err != nil {
-			return nil, fmt.Errorf("key of gossip: %w", err)
+			return nil, fmt.Errorf("gossip key: %w", err)
 		}
 	}
 	return conf, nil
 }
 
-func splitAddr(addr string) (host string, port int, err error) {
+func resolveAddr(ctx context.Context, addr string) (ip string, port int, err error) {
 	host, p, err := net.SplitHostPort(addr)
 	if err != nil {
 		return "", 0, err
@@ -110,7 +102,8 @@ func splitAddr(addr string) (host string, port int, err error) {
 	if err != nil {
 		return "", 0, fmt.Errorf("%q is not a port", p)
 	}
-	return host, int(n), nil
+	ip, err = resolveIP(ctx, host)
+	return ip, int(n), err
 }
 
 // resolveIP resolves a host name to one IP address, because memberlist accepts no names.
@@ -166,12 +159,7 @@ func (c *Cluster) AnnounceTokens() {
 func (c *Cluster) TokensAnnounced() bool { return c.tokensSeen.Load() }
 
 // announce asks runUpdates to send this node's changed metadata. It never blocks.
-func (g *gossip) announce() {
-	select {
-	case g.dirty <- struct{}{}:
-	default:
-	}
-}
+func (g *gossip) announce() { signal(g.dirty) }
 
 func (g *gossip) runUpdates(ctx context.Context) {
 	for {

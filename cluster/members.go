@@ -186,7 +186,7 @@ const (
 
 // Clocks returns the wall clocks of the voters that response, including this node's clock.
 // It corrects them to the same instant, with half the round-trip time as the delay of an
-// respond. It does not wait for all voters, because writes wait for it, and a leader that
+// response. It does not wait for all voters, because writes wait for it, and a leader that
 // has just failed never responds. It takes at most Timing.Call.
 func (c *Cluster) Clocks(ctx context.Context) []time.Time {
 	ctx, cancel := context.WithCancel(ctx)
@@ -293,13 +293,13 @@ func (c *Cluster) verifyRemoval(ctx context.Context, first string) error {
 		if a.Member == a.Removed {
 			return kv.Errorf(kv.CodeConflict, "the leader is changing the membership of this node")
 		}
-		news := false
+		changed := false
 		err = c.state.update(func(d *durable) error {
-			news = d.Removed != a.Removed
+			changed = d.Removed != a.Removed
 			d.Removed = a.Removed
 			return nil
 		})
-		if err != nil || !news {
+		if err != nil || !changed {
 			return err
 		}
 		if a.Removed {

@@ -31,14 +31,14 @@ func TestPeerCallsAreGuarded(t *testing.T) {
 		want          kv.Code // "" for success
 	}{
 		{"identity for anybody", formed, "GET", pathIdentity, "", "", "", ""},
-		{"identity for a stranger", formed, "GET", pathIdentity, "other", "", "", kv.CodeConflict},
+		{"identity for a outsider", formed, "GET", pathIdentity, "other", "", "", kv.CodeConflict},
 		{"identity of somebody else", formed, "GET", pathIdentity, own, "another", "", kv.CodeConflict},
 		{"identity of the unformed", unformed, "GET", pathIdentity, "any", "", "", ""},
 		{"clock for a member", formed, "GET", pathClock, own, formed.id(), "", ""},
 		{"clock for nobody", formed, "GET", pathClock, "", "", "", kv.CodeConflict},
 		{"clock of the unformed", unformed, "GET", pathClock, own, "", "", kv.CodeNotReady},
 		{"status for a member", formed, "GET", pathStatus, own, "", "", ""},
-		{"status for a stranger", formed, "GET", pathStatus, "other", "", "", kv.CodeConflict},
+		{"status for a outsider", formed, "GET", pathStatus, "other", "", "", kv.CodeConflict},
 		{"a removal by nobody", formed, "POST", pathRemoved, "", "", `{"from":"n1"}`, kv.CodeConflict},
 		{"adoption by another", formed, "POST", pathAdopt, "", "", `{"cluster_id":"other","cluster_name":"test"}`, kv.CodeConflict},
 		{"adoption under another name", unformed, "POST", pathAdopt, "", "", `{"cluster_id":"x","cluster_name":"other"}`, kv.CodeConflict},

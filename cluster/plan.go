@@ -72,12 +72,7 @@ func (w *world) name(id string) string {
 	if r, ok := w.records[id]; ok {
 		return r.ID
 	}
-	for _, f := range w.founders {
-		if f.ID == id {
-			return f.Name
-		}
-	}
-	return ""
+	return findFounder(w.founders, id).Name
 }
 
 // byName finds a server by its name or by its server id.
@@ -170,7 +165,6 @@ func (w *world) replaceable(old kv.Server) (why string, clash bool) {
 	return "", false
 }
 
-// Kinds of step.
 type stepKind int
 
 const (
@@ -232,11 +226,8 @@ func (w *world) planRecords() []step {
 				want.Nonvoter = p.Nonvoter
 			}
 		} else if !ok {
-			for _, f := range w.founders {
-				if f.ID == s.ID {
-					want.ID, want.HTTPAddr = f.Name, f.HTTPAddr
-				}
-			}
+			f := findFounder(w.founders, s.ID)
+			want.ID, want.HTTPAddr = f.Name, f.HTTPAddr
 		}
 		if want.ID != "" && (!ok || want != r) {
 			out = append(out, step{kind: stepRecord, record: want})

@@ -44,13 +44,14 @@ type promise struct {
 	Founders  []founder `json:"founders"`
 }
 
-func (p *promise) proposer() founder {
-	for _, f := range p.Founders {
-		if f.ID == p.Proposer {
-			return f
-		}
+func (p *promise) proposer() founder { return findFounder(p.Founders, p.Proposer) }
+
+// findFounder returns the founder with a server id. If there is none, only ID is set in the result.
+func findFounder(founders []founder, id string) founder {
+	if i := slices.IndexFunc(founders, func(f founder) bool { return f.ID == id }); i >= 0 {
+		return founders[i]
 	}
-	return founder{ID: p.Proposer}
+	return founder{ID: id}
 }
 
 // durable is the content of cluster.json. A published value is immutable; update replaces it.

@@ -33,7 +33,7 @@ func TestUnauthenticatedGossipTakesLittleMemory(t *testing.T) {
 	head := append([]byte{244, 4}, "test\x0a"...) // the cluster's name, and the type of an encrypted message
 	message := append(binary.BigEndian.AppendUint32(head, size), make([]byte, size)...)
 	if sent, err := dial().Write(message); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("the node took %d bytes of a stranger: %v", sent, err)
+		t.Errorf("the node took %d bytes of a outsider: %v", sent, err)
 	}
 
 	first := dial()
@@ -41,6 +41,6 @@ func TestUnauthenticatedGossipTakesLittleMemory(t *testing.T) {
 		dial()
 	}
 	if _, err := io.ReadAll(first); errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("the node holds more than %d connections of strangers", maxStreams)
+		t.Errorf("the node holds more than %d connections of outsiders", maxStreams)
 	}
 }

@@ -20,13 +20,13 @@ type ack struct {
 
 // ackTable holds one ack for each server that has ever responded.
 type ackTable struct {
-	mu       sync.Mutex
-	acks     map[string]ack
-	watchers map[chan struct{}]struct{}
+	mu      sync.Mutex
+	acks    map[string]ack
+	changed chan struct{} // holds a token after new acks; only confirm receives from it
 }
 
 func newAckTable() *ackTable {
-	return &ackTable{acks: make(map[string]ack), watchers: make(map[chan struct{}]struct{})}
+	return &ackTable{acks: make(map[string]ack), changed: make(chan struct{}, 1)}
 }
 
 // record merges a into the server's ack. It ignores acks of an older term.
@@ -49,9 +49,7 @@ func (t *ackTable) record(id string, a ack) {
 		}
 	}
 	t.acks[id] = a
-	for w := range t.watchers {
-		signal(w)
-	}
+	signal(t.changed)
 }
 
 // get returns the ack of server id. The bool is false if the server has confirmed nothing in term.
@@ -60,17 +58,4 @@ func (t *ackTable) get(id string, term uint64) (ack, bool) {
 	defer t.mu.Unlock()
 	a, ok := t.acks[id]
 	return a, ok && a.term == term
-}
-
-// watch returns a channel that receives a value after new acks. Several acks may share one value.
-func (t *ackTable) watch() (ch <-chan struct{}, stop func()) {
-	w := make(chan struct{}, 1)
-	t.mu.Lock()
-	t.watchers[w] = struct{}{}
-	t.mu.Unlock()
-	return w, func() {
-		t.mu.Lock()
-		delete(t.watchers, w)
-		t.mu.Unlock()
-	}
 }

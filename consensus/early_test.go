@@ -212,7 +212,7 @@ func (dc *diskCluster) holdWrite(cmd string, at step, reached int) write {
 	for {
 		w := write{l: dc.leader(), err: make(chan error, 1)}
 		w.followers = dc.followers(w.l)
-		answered := func(index uint64) func() bool {
+		responded := func(index uint64) func() bool {
 			return func() bool {
 				return !slices.ContainsFunc(w.followers[:reached], func(f *testNode) bool {
 					match, _ := w.l.c.Match(f.id)
@@ -220,7 +220,7 @@ func (dc *diskCluster) holdWrite(cmd string, at step, reached int) write {
 				})
 			}
 		}
-		dc.until("the followers caught up", answered(w.l.c.LastIndex()))
+		dc.until("the followers caught up", responded(w.l.c.LastIndex()))
 		for _, f := range w.followers[reached:] {
 			dc.net.Block(w.l.id, f.id)
 		}
@@ -231,7 +231,7 @@ func (dc *diskCluster) holdWrite(cmd string, at step, reached int) write {
 		}()
 		select {
 		case w.index = <-w.hold.reached:
-			dc.until("the followers have the entry", answered(w.index))
+			dc.until("the followers have the entry", responded(w.index))
 			return w
 		case <-w.err: // the leader was deposed before the append
 			close(w.hold.release) // so that the hold blocks no later append

@@ -146,8 +146,6 @@ func (c *Consensus) startLeading() (stop func()) {
 // lead makes this node a ready leader of term, and then waits until ctx ends.
 func (c *Consensus) lead(ctx context.Context, term uint64) {
 	c.log.Info("elected leader", "term", term)
-	retry := time.NewTicker(max(c.cfg.HeartbeatTimeout/10, 5*time.Millisecond))
-	defer retry.Stop()
 	for {
 		err := c.proposeLeaderCommand(ctx, term)
 		if err == nil {
@@ -157,10 +155,8 @@ func (c *Consensus) lead(ctx context.Context, term uint64) {
 			return
 		}
 		c.log.Warn("the new leader's first command failed; trying again", "term", term, "error", err)
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, max(c.cfg.HeartbeatTimeout/10, 5*time.Millisecond)) {
 			return
-		case <-retry.C:
 		}
 	}
 	c.leadership.mu.Lock()

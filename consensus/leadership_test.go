@@ -495,7 +495,7 @@ func TestHalfBootstrapIsHealed(t *testing.T) {
 // TestForeignClusterCantDisturb: a server of another cluster uses this cluster's addresses by mistake.
 func TestForeignClusterCantDisturb(t *testing.T) {
 	t.Parallel()
-	// So patient that only a stranger could move its term.
+	// So patient that only a outsider could move its term.
 	tc := newCluster(t, 3, func(_ string, cfg *Config) {
 		cfg.HeartbeatTimeout, cfg.LeaseTimeout = 4*testHeartbeat, 4*testHeartbeat
 	})
@@ -512,7 +512,7 @@ func TestForeignClusterCantDisturb(t *testing.T) {
 		t.Fatal(err)
 	}
 	start := time.Now()
-	tc.until("several elections of the stranger", func() bool { return time.Since(start) > 4*testHeartbeat })
+	tc.until("several elections of the outsider", func() bool { return time.Since(start) > 4*testHeartbeat })
 	if x.c.IsLeader() {
 		t.Error("a server won an election with the votes of another cluster")
 	}

@@ -24,15 +24,8 @@ import (
 // of the entry.
 func (l raftLogs) GetLog(index uint64, out *raft.Log) error {
 	err := l.meteredLogs.GetLog(index, out)
-	if !errors.Is(err, raft.ErrLogNotFound) || index <= 1 { // no entry precedes entry 1
+	if !errors.Is(err, raft.ErrLogNotFound) || index <= 1 || l.trans.isLeader() { // no entry precedes entry 1
 		return err
-	}
-	select {
-	case <-l.trans.ready:
-		if l.trans.c.IsLeader() {
-			return err
-		}
-	default: // raft is starting as a follower
 	}
 	last, lastErr := l.LastIndex()
 	list, listErr := l.trans.c.cfg.Snapshots.List()

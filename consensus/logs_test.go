@@ -336,8 +336,8 @@ func (l *fullOnce) StoreLogs(logs []*raft.Log) error {
 	return l.monotonicLogs.StoreLogs(logs)
 }
 
-// TestFullDiskAfterTruncation: a follower deletes conflicting entries, and its disk has no room for the leader's.
-// It must take them once there is room. In this test nothing can be committed without that follower.
+// TestFullDiskAfterTruncation: a follower deletes conflicting entries, and its disk has no free space for the leader's.
+// It must take them once there is free space. In this test nothing can be committed without that follower.
 func TestFullDiskAfterTruncation(t *testing.T) {
 	t.Parallel()
 	tc := newEmptyCluster(t, func(id string, cfg *Config) {

@@ -67,8 +67,6 @@ func (c *Consensus) confirm() (uint64, error) {
 	index := c.raft.CommitIndex()
 	deadline := time.NewTimer(2 * c.cfg.HeartbeatTimeout) // ReadIndex then starts a new round
 	defer deadline.Stop()
-	acked, stop := c.acks.watch()
-	defer stop()
 	for kicked := false; ; kicked = true {
 		changed := c.leadership.wait() // taken before the checks, so that no change is missed
 		if c.raft.CurrentTerm() != term || !c.IsLeader() {
@@ -83,7 +81,7 @@ func (c *Consensus) confirm() (uint64, error) {
 			signal(c.kick)
 		}
 		select {
-		case <-acked:
+		case <-c.acks.changed:
 		case <-changed:
 		case <-deadline.C:
 			return 0, errUnconfirmed

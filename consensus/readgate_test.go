@@ -68,7 +68,7 @@ func TestNonvoterIsNotCounted(t *testing.T) {
 	for _, v := range voters {
 		tc.net.Isolate(v.id, l.id, "nonvoter")
 	}
-	// Answers that the voters sent before the partition may still arrive.
+	// Responses that the voters sent before the partition may still arrive.
 	index, err := l.c.ReadIndex(tc.ctx(400 * time.Millisecond))
 	if err == nil {
 		t.Fatalf("a leader with nobody but a nonvoter confirmed a read at %d", index)

@@ -92,13 +92,9 @@ func (s *keepingSnapshots) Create(version raft.SnapshotVersion, index, term uint
 
 // Open implements raft.SnapshotStore.
 func (s *keepingSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	select {
-	case <-s.c.trans.ready:
-		if s.c.IsLeader() {
-			// The content will be at least as new as the newest snapshot.
-			defer s.c.installing(opening, &install{has: s.c.SnapshotIndex()})()
-		}
-	default: // raft restores the state machine during NewRaft
+	if s.c.trans.isLeader() {
+		// The content will be at least as new as the newest snapshot.
+		defer s.c.installing(opening, &install{has: s.c.SnapshotIndex()})()
 	}
 	return s.SnapshotStore.Open(id)
 }

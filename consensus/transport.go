@@ -40,7 +40,7 @@ func newTransport(c *Consensus, log hclog.Logger) *transport {
 			Stream:  c.stream,
 			MaxPool: maxPool,
 			// Invariant (one message at a time): one AppendEntries is in flight to each follower. With two, a
-			// temporary error of a follower can end its replication for good (hashicorp/raft #612).
+			// temporary error of a follower can end its replication for good (hashicorp/raft #612). 1 disables pipelining.
 			MaxRPCsInFlight: 1,
 			Timeout:         c.cfg.RPCTimeout,
 		}),
@@ -75,14 +75,19 @@ func (t *transport) target(id raft.ServerID, configured raft.ServerAddress) raft
 
 // leads reports whether this server is still the leader of term.
 func (t *transport) leads(term uint64) bool {
+	// The role comes first. In the other order, both could be true if this server has lost the term between them and
+	// leads a later one.
+	return t.isLeader() && t.c.raft.CurrentTerm() == term
+}
+
+// isLeader is IsLeader for calls that raft may make before NewRaft has returned.
+func (t *transport) isLeader() bool {
 	select {
 	case <-t.ready:
+		return t.c.IsLeader()
 	default:
 		return false
 	}
-	// The role comes first. In the other order, both could be true if this server has lost the term between them and
-	// leads a later one.
-	return t.c.raft.State() == raft.Leader && t.c.raft.CurrentTerm() == term
 }
 
 // AppendEntries sends entries or a heartbeat.
@@ -239,10 +244,4 @@ func (t *transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, ar
 // TimeoutNow implements raft.Transport.
 func (t *transport) TimeoutNow(id raft.ServerID, addr raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
 	return call(func() error { return t.NetworkTransport.TimeoutNow(id, t.target(id, addr), args, resp) })
-}
-
-// AppendEntriesPipeline implements raft.Transport. It is not supported, because only one message may be in
-// flight (see MaxRPCsInFlight).
-func (t *transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
-	return nil, raft.ErrPipelineReplicationNotSupported
 }

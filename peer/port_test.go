@@ -178,16 +178,16 @@ func TestSilentAndGarbageConnections(t *testing.T) {
 	nw := faultnet.New(1)
 	a, b := newPort(t, nw, "a", "A"), newPort(t, nw, "b", "A")
 	acceptAll(b.Streams(Raft))
-	stranger, err := nw.Listen("stranger", "stranger:1")
+	outsider, err := nw.Listen("outsider", "outsider:1")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var silent []net.Conn
 	for i := range 3 * maxGreeting {
-		c, err := stranger.Dial("b:70", time.Second)
+		c, err := outsider.Dial("b:70", time.Second)
 		for deadline := time.Now().Add(patience); err != nil && time.Now().Before(deadline); {
 			runtime.Gosched() // the backlog is full
-			c, err = stranger.Dial("b:70", time.Second)
+			c, err = outsider.Dial("b:70", time.Second)
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -61,8 +61,8 @@ func wantError(t *testing.T, err error, code kv.Code, outcome kv.Outcome) {
 	}
 }
 
-// TestEachCallerGetsItsOwnAnswer: many callers share one connection, and the responses come in any order.
-func TestEachCallerGetsItsOwnAnswer(t *testing.T) {
+// TestEachCallerGetsItsOwnResponse: many callers share one connection, and the responses come in any order.
+func TestEachCallerGetsItsOwnResponse(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	var most atomic.Int64
@@ -143,9 +143,9 @@ func TestUnsentRequestIsNotApplied(t *testing.T) {
 	}
 }
 
-// TestLostAnswer: if a stream breaks, the outcome of its requests in flight is unknown. The next request opens
+// TestLostResponse: if a stream breaks, the outcome of its requests in flight is unknown. The next request opens
 // a new stream.
-func TestLostAnswer(t *testing.T) {
+func TestLostResponse(t *testing.T) {
 	arrived, release := make(chan struct{}), make(chan struct{})
 	g := newRig(t)
 	to := g.serve(t, "leader", func(_ context.Context, cmd []byte) (Answer, error) {
@@ -371,13 +371,13 @@ func TestBigRequestsHaveTheirOwnStream(t *testing.T) {
 		big[i] = byte(i >> 10)
 	}
 	big[0] = 'h'
-	answered := make(chan error, 1)
+	responded := make(chan error, 1)
 	go func() {
 		a, err := g.Do(ctx, Request{To: to, Body: big})
 		if err == nil && !bytes.Equal(a.Result, big) {
 			err = errors.New("the response is another")
 		}
-		answered <- err
+		responded <- err
 	}()
 	<-held
 	if n := g.net.Connections("f", "leader"); n != 2 {
@@ -389,7 +389,7 @@ func TestBigRequestsHaveTheirOwnStream(t *testing.T) {
 		t.Errorf("after a rejection: %q: %v", a.Result, err)
 	}
 	close(release)
-	if err := <-answered; err != nil {
+	if err := <-responded; err != nil {
 		t.Error(err)
 	}
 }
@@ -425,9 +425,9 @@ func TestSlowConnectionHoldsFewRequests(t *testing.T) {
 	t.Error("60 requests of 8 MiB wait for the connection")
 }
 
-// TestSlowConnectionHoldsFewAnswers: the responses to requests that have ended still wait for a slow connection. A leader
+// TestSlowConnectionHoldsFewResponses: the responses to requests that have ended still wait for a slow connection. A leader
 // executes no more requests then.
-func TestSlowConnectionHoldsFewAnswers(t *testing.T) {
+func TestSlowConnectionHoldsFewResponses(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
 	response := Answer{Result: make([]byte, 8<<20)}

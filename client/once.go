@@ -13,7 +13,7 @@ const (
 	headerReplayed       = "Sett-Replayed"
 )
 
-// onceBudget is the longest time for which a write is resent after an attempt with an unknown
+// onceBudget is the longest time for which a write is retried after an attempt with an unknown
 // outcome. The cluster keeps results for kv.OnceWindow, and a repetition after that could be
 // applied a second time. The margin is larger than the drift of the clocks in that time.
 const onceBudget = kv.OnceWindow - 2*time.Minute

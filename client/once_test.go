@@ -110,7 +110,7 @@ func TestAdministrationIsRetriedAfterLostResponse(t *testing.T) {
 			}
 		})
 	}
-	// A resent transfer to any member could transfer leadership back.
+	// A retried transfer to any member could transfer leadership back.
 	n := newNode(t, breakOff, respondWith(200, "{}"))
 	if _, err := dial(t, 5*time.Second, n.URL).Transfer(t.Context(), ""); !errors.Is(err, kv.ErrOutcomeUnknown) || len(n.seen()) != 1 {
 		t.Errorf("%v after %d requests", err, len(n.seen()))

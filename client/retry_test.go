@@ -20,7 +20,7 @@ func found(value string) http.HandlerFunc {
 	return respondWith(http.StatusOK, value, "Sett-Revision", "9", "ETag", `"7"`, "Sett-Create-Revision", "5", "Sett-Version", "2", "Content-Type", "text/plain")
 }
 
-// Invariant (no blind repetition): a write without an idempotency key is resent only if it was
+// Invariant (no blind repetition): a write without an idempotency key is retried only if it was
 // certainly not applied.
 func TestWritesWithoutAKeyAreRetriedOnlyWhenSafe(t *testing.T) {
 	tests := []struct {

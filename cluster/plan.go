@@ -56,10 +56,12 @@ func (w *world) silence(id string) time.Duration {
 }
 
 func (w *world) server(id string) (kv.Server, bool) {
-	for _, s := range w.servers {
-		if s.ID == id {
-			return s, true
-		}
+	return w.find(func(s kv.Server) bool { return s.ID == id })
+}
+
+func (w *world) find(match func(kv.Server) bool) (kv.Server, bool) {
+	if i := slices.IndexFunc(w.servers, match); i >= 0 {
+		return w.servers[i], true
 	}
 	return kv.Server{}, false
 }
@@ -77,10 +79,8 @@ func (w *world) name(id string) string {
 
 // byName finds a server by its name or by its server id.
 func (w *world) byName(name string) (kv.Server, bool) {
-	for _, s := range w.servers {
-		if w.name(s.ID) == name {
-			return s, true
-		}
+	if s, ok := w.find(func(s kv.Server) bool { return w.name(s.ID) == name }); ok {
+		return s, true
 	}
 	return w.server(name)
 }
@@ -131,12 +131,8 @@ func (w *world) isCaughtUp(id string) bool {
 
 // catchingUp returns a live nonvoter that will become a voter.
 func (w *world) catchingUp() (string, bool) {
-	for _, s := range w.servers {
-		if !s.Voter && !w.records[s.ID].Nonvoter && w.live(s.ID) {
-			return s.ID, true
-		}
-	}
-	return "", false
+	s, ok := w.find(func(s kv.Server) bool { return !s.Voter && !w.records[s.ID].Nonvoter && w.live(s.ID) })
+	return s.ID, ok
 }
 
 // replaceable returns the reason why a new server with the same name can't replace the
@@ -285,12 +281,7 @@ func (w *world) newcomers() (changes, notes []step) {
 
 // usesAddr finds the server with a Raft address, ignoring the server except.
 func (w *world) usesAddr(addr, except string) (kv.Server, bool) {
-	for _, s := range w.servers {
-		if s.Addr == addr && s.ID != except {
-			return s, true
-		}
-	}
-	return kv.Server{}, false
+	return w.find(func(s kv.Server) bool { return s.Addr == addr && s.ID != except })
 }
 
 // memberUpdates returns the changes for servers that are in the configuration: new

@@ -59,7 +59,7 @@ const edgeBytes = 64 << 10
 
 // errNoEnd returns the error of a truncated export.
 func errNoEnd() *kv.Error {
-	return kv.Errorf(kv.CodeCorruption, "the export has a beginning and no end, so it is not whole: export again, or load the incomplete file with --partial")
+	return kv.Errorf(kv.CodeCorruption, "the export has a beginning and no end, so it is not whole: make it again, or load what there is with --partial")
 }
 
 // CheckExport returns an error with the code kv.CodeCorruption if f is a truncated export. size

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // burstEngine opens an engine whose writes wait at three tables on level 0.
@@ -26,6 +28,7 @@ func fillMemTables(e *Engine, w *Writer, n int) (most int) {
 }
 
 func TestBigCommitDoesNotWaitForCompactions(t *testing.T) {
+	long.Test(t)
 	e := burstEngine(t, 100<<30)
 	w := begin(t, e)
 	defer w.Discard()
@@ -46,6 +49,7 @@ func TestBigCommitDoesNotWaitForCompactions(t *testing.T) {
 }
 
 func TestBigCommitWaitsForCompactionsOnASmallDisk(t *testing.T) {
+	long.Test(t)
 	e := burstEngine(t, 400<<20)
 	w := begin(t, e)
 	defer w.Discard()

@@ -3,6 +3,7 @@ package engine
 import (
 	"bufio"
 	"bytes"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -16,6 +17,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 
 	"github.com/settkv/sett/internal/testing/crash"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // Crash tests kill real child processes. A child is the test binary itself; these environment variables give it a
@@ -32,6 +34,9 @@ func TestMain(m *testing.M) {
 			os.Exit(1)
 		}
 		os.Exit(0)
+	}
+	if !long.Enabled() {
+		flag.Set("rapid.checks", "10") //nolint:errcheck // the command line, which is parsed later, overrides it
 	}
 	os.Exit(m.Run())
 }
@@ -227,6 +232,7 @@ func missing(t *testing.T, dir string, last int) []string {
 // TestEngineTwoCrashesInARow kills a process under load, and then the next one right after its start. No acknowledged
 // commit may be lost. Without the recovery open, a commit in the middle of history loses keys.
 func TestEngineTwoCrashesInARow(t *testing.T) {
+	long.Test(t)
 	for trial := range 2 {
 		dir := freshDir(t)
 		// The writer stops when level 0 is full.
@@ -280,10 +286,7 @@ func copies(t *testing.T, dir string, out *[]string) func(*Config) {
 // TestCrashAtEachStepOfABigCommit simulates a crash after each transaction of a commit in parts, and after each
 // transaction of the rollback that follows. The next start must restore the previous commit and accept new ones.
 func TestCrashAtEachStepOfABigCommit(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes long under the race detector")
-	}
-	for _, before := range []int{0, 3} {
+	for _, before := range long.Size([]int{0}, []int{0, 3}) {
 		dir := freshDir(t)
 		e := open(t, dir, small)
 		for n := range before {
@@ -332,9 +335,7 @@ func TestCrashAtEachStepOfABigCommit(t *testing.T) {
 // TestCrashesAmongBigCommits repeatedly kills a writer of big commits, and the start that follows, at random moments.
 // Between some of the kills it cuts off the end of the log, as a power cut can.
 func TestCrashesAmongBigCommits(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes long under the race detector")
-	}
+	long.Test(t)
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))

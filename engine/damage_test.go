@@ -12,12 +12,15 @@ import (
 	"time"
 
 	badger "github.com/dgraph-io/badger/v2"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // TestFlippedBytes changes one byte of a file. Open must return ErrCorrupt or succeed. After a success, every later
 // error must be ErrCorrupt too. No other error and no panic is allowed. The test does not check whether the newest,
 // unsynced writes are still there; that is the state machine's task.
 func TestFlippedBytes(t *testing.T) {
+	long.Test(t)
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))
@@ -269,9 +272,7 @@ func TestWrongKeyIsNoDamage(t *testing.T) {
 // TestCloseGivesUpOverDamage: a node crashes with level 0 full, and one block is damaged. After the next start no
 // compaction can make room, and Badger's Close would wait for one forever.
 func TestCloseGivesUpOverDamage(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes hundreds of megabytes")
-	}
+	long.Test(t)
 	dir := freshDir(t)
 	e := open(t, dir, func(c *Config) {
 		c.NumLevelZeroTablesStall = 1000

@@ -21,6 +21,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 
 	"github.com/settkv/sett/internal/badgerkit"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // TestFirstErrorIsFinal: after a failed commit the engine acknowledges nothing and reports the error once. The files
@@ -212,9 +213,7 @@ func limit(t testing.TB, resource int, n uint64) (undo func()) {
 // TestCompactionLosesNoTable: the process briefly has no file descriptor left while a compaction creates one of its
 // tables. Badger itself would continue without the new table and delete the old ones.
 func TestCompactionLosesNoTable(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes long under the race detector")
-	}
+	long.Test(t)
 	outputs, restore := 0, func() {}
 	dir := freshDir(t)
 	e := open(t, dir, func(c *Config) {
@@ -308,6 +307,7 @@ func TestFailedFlushIsFinal(t *testing.T) {
 // TestNothingFollowsAnIncompleteChange: a merge writes only a part of its change to the manifest. Nothing may be appended
 // to it, or the next start would take the manifest for damaged.
 func TestNothingFollowsAnIncompleteChange(t *testing.T) {
+	long.Test(t)
 	if !alone(t) {
 		return
 	}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	badger "github.com/dgraph-io/badger/v2"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // newestLog returns the path and the size of the log file that Badger is writing.
@@ -28,6 +30,7 @@ func newestLog(t testing.TB, dir string) (path string, size int64) {
 // TestPowerCutAfterPartsKeepsOldValues: a commit in parts, or its rollback, is complete, and a compaction has dropped
 // the values that the parts replaced. Then a power cut removes everything that was not synced.
 func TestPowerCutAfterPartsKeepsOldValues(t *testing.T) {
+	long.Test(t)
 	t.Run("commit", func(t *testing.T) { powerCutAfterParts(t, true) })
 	t.Run("rollback", func(t *testing.T) { powerCutAfterParts(t, false) })
 }
@@ -133,7 +136,7 @@ func TestPowerCutLeavesWholeCommits(t *testing.T) {
 	}
 	e := open(t, dir, change)
 	last := 0
-	for range 6 {
+	for range long.Size(1, 6) {
 		for range 150 + rnd.IntN(100) {
 			last++
 			must(t, tryCommit(e, last, entries(last)))

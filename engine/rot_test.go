@@ -11,6 +11,8 @@ import (
 	"time"
 
 	badger "github.com/dgraph-io/badger/v2"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // toggleBit flips a bit of a file in place.
@@ -70,8 +72,8 @@ func TestFlippedBitsInARunningEngine(t *testing.T) {
 			r := read(t, e) // stays usable after the engine has failed
 			tables, err := filepath.Glob(filepath.Join(e.cfg.Dir, "*.sst"))
 			must(t, err)
-			noticed := 0
-			for range 200 {
+			flips, noticed := long.Size(50, 200), 0
+			for range flips {
 				path := tables[rnd.IntN(len(tables))]
 				info, err := os.Stat(path)
 				must(t, err)
@@ -83,7 +85,7 @@ func TestFlippedBitsInARunningEngine(t *testing.T) {
 				}
 				toggleBit(t, path, bit)
 			}
-			if noticed < 50 || !errors.Is(e.Err(), ErrCorrupt) {
+			if noticed < flips/4 || !errors.Is(e.Err(), ErrCorrupt) {
 				t.Errorf("%d flips were noticed, and the engine reports %v", noticed, e.Err())
 			}
 		})

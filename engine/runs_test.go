@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // first returns the first key of the range and the number of entries of deleted keys that the scan passed.
@@ -27,7 +29,8 @@ func first(t testing.TB, r *Reader, opt ScanOptions) (key string, passed uint64)
 // TestQueueStaysFast removes keys from one end of a queue, one per commit, while others are added at the other end.
 // An old reader stays open meanwhile. Except for the first time, finding the next key must pass few deleted ones.
 func TestQueueStaysFast(t *testing.T) {
-	const dead, pops = 50_000, 1000
+	const pops = 1000
+	dead := long.Size(5000, 50_000)
 	for _, reverse := range []bool{false, true} {
 		e := open(t, freshDir(t))
 		name := func(i int) []byte {
@@ -58,7 +61,7 @@ func TestQueueStaysFast(t *testing.T) {
 				t.Fatalf("pop %d: %q, want %q", i, key, want)
 			}
 			r.Close()
-			if i == 0 && passed < dead {
+			if i == 0 && passed < uint64(dead) {
 				t.Fatalf("only %d entries passed: too small a test", passed)
 			}
 			if i > 0 {
@@ -85,7 +88,7 @@ func TestQueueStaysFast(t *testing.T) {
 // TestLongDeletedKeysArePassedOnce: scans remember runs of deleted keys even if the keys are long.
 func TestLongDeletedKeysArePassedOnce(t *testing.T) {
 	const keys = 10 * runEntries
-	for _, length := range []int{10, 2000, MaxKeyBytes - 1} {
+	for _, length := range long.Size([]int{10, 2000}, []int{10, 2000, MaxKeyBytes - 1}) {
 		e := open(t, freshDir(t))
 		var entries []entry
 		for i := range keys {
@@ -192,7 +195,7 @@ func TestRunsFollowCommits(t *testing.T) {
 		})
 	}
 	known := 0
-	for range 20_000 {
+	for range long.Size(1500, 20_000) {
 		next := name()
 		if next == at {
 			continue

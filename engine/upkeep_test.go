@@ -15,6 +15,7 @@ import (
 
 	"github.com/settkv/sett/internal/badgerkit"
 	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // busyUpkeep makes the background tasks run often.
@@ -35,9 +36,7 @@ func noise(n int) []byte {
 // moment. After each part of the test, tables and log must become small again. During a part they may grow, depending
 // on the machine's speed.
 func TestDiskStaysBounded(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes hundreds of megabytes")
-	}
+	long.Test(t)
 	e := open(t, freshDir(t), busyUpkeep)
 	const (
 		commits   = 8_000
@@ -151,7 +150,7 @@ func TestDeletedDataGoesFromAnIdleStore(t *testing.T) {
 
 // TestCloseDuringUpkeep closes the engine during collections, reads and syncs.
 func TestCloseDuringUpkeep(t *testing.T) {
-	for range 5 {
+	for range long.Size(1, 5) {
 		e := open(t, freshDir(t), func(c *Config) {
 			c.GCEnabled = true
 			c.GCInterval = time.Millisecond
@@ -211,9 +210,7 @@ func TestCompactEndsWithItsContext(t *testing.T) {
 // TestDeletesFreeAFullDisk: the tables fill nearly the whole disk, but their data is no longer needed. A merge then
 // writes little, so it must run although there is little room.
 func TestDeletesFreeAFullDisk(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes hundreds of megabytes")
-	}
+	long.Test(t)
 	const disk = 450 << 20
 	dir := freshDir(t)
 	e := open(t, dir, busyUpkeep, func(c *Config) {
@@ -305,6 +302,7 @@ func openLayered(t *testing.T, dir string, change func(*Config)) *Engine {
 // TestDeletesLeaveOnlyTheReserve: with a node's defaults, deletes leave 85 MiB for the keeper, and for a merge 48 MiB and the
 // size of levels 0 and 1. The figures in docs/operations.md and in TestFaultDeletesBesideAFiller follow from these.
 func TestDeletesLeaveOnlyTheReserve(t *testing.T) {
+	long.Test(t)
 	var free atomic.Uint64
 	free.Store(1 << 40)
 	e := openLayered(t, freshDir(t), func(c *Config) {
@@ -324,6 +322,7 @@ func TestDeletesLeaveOnlyTheReserve(t *testing.T) {
 // TestMergeGainsRoomForDeletes: some room is left, but less than the next delete needs, so deletes wait. There is little
 // garbage, but a merge that empties levels 0 and 1 still gains room.
 func TestMergeGainsRoomForDeletes(t *testing.T) {
+	long.Test(t)
 	var free atomic.Uint64
 	free.Store(1 << 40)
 	e := openLayered(t, freshDir(t), func(c *Config) {
@@ -343,6 +342,7 @@ func TestMergeGainsRoomForDeletes(t *testing.T) {
 // TestMergesLeaveTheLastSpace: the disk has room for the memtable that a merge writes out first, but then not for the
 // first step. The merge must not begin, or the space that it has used would stay used and end the node.
 func TestMergesLeaveTheLastSpace(t *testing.T) {
+	long.Test(t)
 	var disk atomic.Int64
 	disk.Store(1 << 40)
 	dir := freshDir(t)

@@ -68,6 +68,7 @@ func awaitCompactions(t *testing.T, s *Store, cfg Config) {
 }
 
 func TestCollectionKeepsLiveEntries(t *testing.T) {
+	t.Parallel()
 	for _, keys := range [][][]byte{nil, {bytes.Repeat([]byte{7}, 32)}} {
 		s, cfg := collectableLog(t, keys)
 		if gone, err := collectOldest(t, s, cfg, func() {}); !gone || err != nil {
@@ -79,6 +80,7 @@ func TestCollectionKeepsLiveEntries(t *testing.T) {
 
 // TestCollectionStopsAtCorruption: Badger would take the live entries for garbage, and delete their file.
 func TestCollectionStopsAtCorruption(t *testing.T) {
+	t.Parallel()
 	for extension, choose := range map[string]func([]byte) int{
 		".vlog": func(b []byte) int { return 8 * bytes.Index(b, entry(110, 1, inTable).Data) },
 		// The last byte of the index in the key of entry 113, and the beginning of the timestamp.

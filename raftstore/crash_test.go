@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/internal/testing/crash"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // The crash tests start this test binary again as a child process. An environment variable names its role.
@@ -34,7 +35,7 @@ func TestMain(m *testing.M) {
 		given := false
 		flag.Visit(func(f *flag.Flag) { given = given || f.Name == "rapid.checks" })
 		if !given {
-			flag.Set("rapid.checks", "40") //nolint:errcheck // a run takes a tenth of a second
+			flag.Set("rapid.checks", long.Size("5", "40")) //nolint:errcheck // a run takes a tenth of a second
 		}
 		os.Exit(m.Run())
 	case "writer":
@@ -158,6 +159,7 @@ func (c *child) kill(t *testing.T) (rest []string) {
 // during the open and after it. All acknowledged entries must still be there. Without the recovery open, a part of the
 // log is missing.
 func TestTwoCrashesInARow(t *testing.T) {
+	long.Test(t)
 	dir := t.TempDir()
 	acked := uint64(0)
 	ack := func(line string) {
@@ -276,7 +278,7 @@ func childTruncater(dir string) {
 // Invariant (contiguous log): a process that is killed between two chunks of a suffix deletion leaves a log without a
 // hole.
 func TestSuffixDeletionCrash(t *testing.T) {
-	for _, chunks := range []int{1, 3, 10} {
+	for _, chunks := range long.Size([]int{3}, []int{1, 3, 10}) {
 		t.Run(fmt.Sprintf("after %d chunks", chunks), func(t *testing.T) {
 			dir := t.TempDir()
 			c := startChild(t, "truncater", dir)

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // sealed appends the checksum of a file of votes.
@@ -24,6 +26,7 @@ func sealed(b []byte) []byte {
 // If any byte of any file is damaged, Open either succeeds with all acknowledged data or returns ErrCorrupt. Damage of a
 // big entry, which stays in the value log, may be found only when the entry is read.
 func TestFlippedBytes(t *testing.T) {
+	long.Test(t)
 	const small, n = 300, 260
 	s := mustOpen(t, testConfig(t, t.TempDir()))
 	want := entries(1, n, 1, small)
@@ -142,7 +145,7 @@ func TestTornAppendIsNoDamage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	step := (after.Size() - before.Size()) / 9
+	step := (after.Size() - before.Size()) / long.Size[int64](2, 9)
 	for size := before.Size(); size < after.Size(); size += step {
 		for _, zeros := range []int64{0, 500, 64 << 20} {
 			dir := mustCopy(t, crashed)

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/internal/testing/crash"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // faulty opens a store and collects the errors that OnFatal receives. before is called before each call of the database
@@ -109,6 +110,7 @@ func TestENOSPCLatch(t *testing.T) {
 		})
 	}
 	t.Run("on a full file system", func(t *testing.T) {
+		long.Test(t) // mounting needs root
 		dir, unmount := mountTmpfs(t, 64<<20)
 		defer unmount()
 		if dir == "" {
@@ -216,6 +218,7 @@ func TestReadErrorLatches(t *testing.T) {
 // The store fails if a write hangs, because raft would keep its leadership with heartbeats alone. If the write succeeds
 // later, it is not acknowledged.
 func TestStalledWriteLatches(t *testing.T) {
+	t.Parallel()
 	hang, hung := make(chan struct{}), make(chan struct{})
 	var on atomic.Bool
 	cfg := testConfig(t, t.TempDir())
@@ -250,6 +253,7 @@ func TestStalledWriteLatches(t *testing.T) {
 
 // The watchdog runs until the last write has ended.
 func TestCloseNoticesStall(t *testing.T) {
+	t.Parallel()
 	hang, hung := make(chan struct{}), make(chan struct{})
 	cfg := testConfig(t, t.TempDir())
 	cfg.StallTimeout = 300 * time.Millisecond
@@ -280,6 +284,7 @@ func TestCloseNoticesStall(t *testing.T) {
 // Invariant (room for compaction): below MinFreeBytes the store reports Full. It fails before a compaction can run out of
 // space, and it doesn't open below that limit.
 func TestFreeSpaceFloors(t *testing.T) {
+	t.Parallel()
 	var free atomic.Uint64
 	free.Store(1 << 40)
 	f := new(fatals)

@@ -63,6 +63,7 @@ func startRaft(t *testing.T, s *Store, snaps raft.SnapshotStore, fsm raft.FSM) *
 
 // raft bootstraps, applies, compacts, restarts and recovers on this store.
 func TestRaftRunsOnIt(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	snaps := raft.NewInmemSnapshotStore()
 	const perRun = 300

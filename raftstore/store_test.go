@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/internal/badgerkit"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 func TestConfigIsChecked(t *testing.T) {
@@ -299,6 +300,7 @@ func TestAppendsDuringPrefixDeletion(t *testing.T) {
 // Disk use stays bounded for small entries, which are in the tables, and for big ones, which are in the value log. The
 // test appends ten times more than the log keeps.
 func TestDiskStaysBounded(t *testing.T) {
+	long.Test(t)
 	for _, c := range []struct {
 		name                string
 		size, batch         int

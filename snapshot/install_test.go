@@ -20,6 +20,7 @@ import (
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/internal/testing/crash"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -583,6 +584,7 @@ func TestSwitchToNothing(t *testing.T) {
 
 // The memory of an install does not grow with the data.
 func TestInstallMemoryIsBounded(t *testing.T) {
+	long.Test(t)
 	const records = 100_000
 	value := bytes.Repeat([]byte("v"), 2000)
 	leader := startMachine(t, nil)

@@ -83,6 +83,7 @@ func countIn(t *testing.T, db *badger.DB) int {
 
 // TestRecoverLeavesNothingToReplay: after Recover all data is in tables, and the next open replays nothing.
 func TestRecoverLeavesNothingToReplay(t *testing.T) {
+	t.Parallel()
 	const n = 30_000 // several memtables
 	dir := t.TempDir()
 	fill(t, dir, n)

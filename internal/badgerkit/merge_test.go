@@ -9,6 +9,7 @@ import (
 // TestMerge: a merge can be stopped before each step. Badger's own compactions continue meanwhile, so that writes don't
 // have to wait.
 func TestMerge(t *testing.T) {
+	t.Parallel()
 	dir := deep(t, plain)
 	write := func(db *badger.DB, from int) {
 		t.Helper()

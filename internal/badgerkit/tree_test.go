@@ -183,6 +183,7 @@ func layered(t *testing.T, opt badger.Options, rnd *rand.Rand) (db *badger.DB, t
 // TestTreeReadsWhatBadgerReads guards what a Tree knows of Badger: its fields, the format of blocks, the hash of bloom
 // filters, the mark of a deletion, and the order of memtables and tables.
 func TestTreeReadsWhatBadgerReads(t *testing.T) {
+	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	for name, format := range formats {
@@ -369,6 +370,7 @@ func TestCompactionNeverDropsACorruptBlock(t *testing.T) {
 
 // TestReadsDuringCompaction: a compaction moves and deletes tables while they are read.
 func TestReadsDuringCompaction(t *testing.T) {
+	t.Parallel()
 	dir := deep(t, plain)
 	before, err := filepath.Glob(filepath.Join(dir, "*.sst"))
 	if err != nil {

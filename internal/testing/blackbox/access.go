@@ -1,6 +1,7 @@
 package blackbox
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -49,6 +50,13 @@ func Trust(files ...string) (*tls.Config, error) {
 	return c, nil
 }
 
+type tokenKey struct{}
+
+// WithToken returns a context whose requests carry token instead of SETT_TOKEN. With an empty token they carry none.
+func WithToken(ctx context.Context, token string) context.Context {
+	return context.WithValue(ctx, tokenKey{}, token)
+}
+
 // access adds the token to every request.
 type access struct {
 	*http.Transport
@@ -59,7 +67,11 @@ func (a access) RoundTrip(req *http.Request) (*http.Response, error) {
 	if a.err != nil {
 		return nil, a.err
 	}
-	if token := os.Getenv("SETT_TOKEN"); token != "" {
+	token, ok := req.Context().Value(tokenKey{}).(string)
+	if !ok {
+		token = os.Getenv("SETT_TOKEN")
+	}
+	if token != "" {
 		req = req.Clone(req.Context())
 		req.Header.Set("Authorization", "Bearer "+token)
 	}

@@ -116,7 +116,7 @@ func FetchCluster(ctx context.Context, endpoints []string) (Cluster, error) {
 	return Cluster{}, errors.Join(errs...)
 }
 
-// Await repeats check every 50 ms until it returns nil. If ctx ends first, Await returns the last
+// Await calls check every 50 ms until it returns nil. If ctx ends first, Await returns the last
 // error of check.
 func Await(ctx context.Context, what string, check func(context.Context) error) error {
 	start := time.Now()
@@ -247,11 +247,11 @@ const (
 	portCount = 4000
 )
 
-// reservations keeps the garbage collector from closing the sockets of reserve.
+// reservations holds the socket of each reserved port.
 var reservations sync.Map
 
-// reserve reserves port p until this process ends. It returns false if any process has reserved p already. A reservation is
-// a UDP socket on the port p+portCount.
+// reserve reserves port p. It returns false if any process has reserved p already. A reservation is a UDP socket on the port
+// p+portCount.
 func reserve(p int) bool {
 	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: p + portCount})
 	if err != nil {
@@ -261,8 +261,8 @@ func reserve(p int) bool {
 	return true
 }
 
-// FreePorts returns n ports on loopback that are free for TCP and UDP. While this process runs, no other call returns
-// them, in any process.
+// FreePorts returns n ports on loopback that are free for TCP and UDP. No other call returns them, in any process, until
+// ReleasePorts is called or this process ends.
 func FreePorts(n int) ([]int, error) {
 	var ports []int
 	for range 2000 {
@@ -275,6 +275,16 @@ func FreePorts(n int) ([]int, error) {
 		}
 	}
 	return nil, fmt.Errorf("found %d free ports of %d", len(ports), n)
+}
+
+// ReleasePorts lets FreePorts return ports again. Call it when no node listens on them or knows them any more.
+func ReleasePorts(ports []int) {
+	for _, p := range ports {
+		socket, _ := reservations.LoadAndDelete(p)
+		if socket, ok := socket.(*net.UDPConn); ok {
+			_ = socket.Close() // nothing was written to it
+		}
+	}
 }
 
 // PortFree reports whether a port on loopback is free for TCP and UDP.

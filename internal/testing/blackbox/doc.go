@@ -8,7 +8,7 @@
 //
 // All requests trust the authorities in the file SETT_CACERT and carry the token SETT_TOKEN, if these
 // environment variables are set, as the commands of sett do. The file is read once, the token before
-// each request.
+// each request. WithToken sets another token.
 //
 // A Ledger checks these rules:
 //   - An acknowledged write exists, with its value and its revision, until a later write of the

@@ -117,9 +117,10 @@ func problem(w http.ResponseWriter, status int, code, outcome string) {
 // The ledger must find violations in each store that sometimes breaks one rule, and none in a
 // correct store.
 func TestLedgerCatchesLies(t *testing.T) {
+	var all sync.WaitGroup // the loads mostly wait, and t.Parallel would run only one for each CPU
+	defer all.Wait()
 	for _, lie := range []string{"", "lose", "not-applied applied", "twice", "same revision", "no outcome", "stale read"} {
-		t.Run("lie="+lie, func(t *testing.T) {
-			t.Parallel()
+		test := func(t *testing.T) {
 			srv := httptest.NewServer(&fakeNode{data: map[string]stored{}, old: map[string]stored{}, lie: lie})
 			defer srv.Close()
 			var file bytes.Buffer
@@ -130,7 +131,7 @@ func TestLedgerCatchesLies(t *testing.T) {
 				defer close(done)
 				Load{Endpoints: []string{srv.URL}, Ledger: ledger, Writers: 4, Rate: 2000, BigEvery: 1 << 30}.Run(ctx)
 			}()
-			wait, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			wait, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			if err := AwaitAcked(wait, ledger, 1200); err != nil {
 				t.Fatal(err)
@@ -156,7 +157,8 @@ func TestLedgerCatchesLies(t *testing.T) {
 					t.Errorf("%s: %d broken promises found: %s", name, len(bad), strings.Join(bad, "\n"))
 				}
 			}
-		})
+		}
+		all.Go(func() { t.Run("lie="+lie, test) })
 	}
 }
 
@@ -169,13 +171,13 @@ func TestReadLedgerRefusesCutLine(t *testing.T) {
 }
 
 func TestFreePortsDiffer(t *testing.T) {
-	t.Cleanup(reservations.Clear) // the garbage collector then closes the sockets
 	seen := map[int]bool{}
 	for range 100 {
 		ports, err := FreePorts(3)
 		if err != nil {
 			t.Fatal(err)
 		}
+		defer ReleasePorts(ports)
 		for _, p := range ports {
 			if seen[p] {
 				t.Fatalf("port %d was given twice", p)
@@ -185,11 +187,22 @@ func TestFreePortsDiffer(t *testing.T) {
 	}
 }
 
+func TestReleasedPortsDoNotRunOut(t *testing.T) {
+	for range portCount/10 + 1 {
+		ports, err := FreePorts(10)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ReleasePorts(ports)
+	}
+}
+
 func TestAwaitSaysWhatWasMissing(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 120*time.Millisecond)
 	defer cancel()
-	err := AwaitReady(ctx, "http://127.0.0.1:1")
-	if err == nil || !strings.Contains(err.Error(), "127.0.0.1:1") {
+	srv := httptest.NewServer(http.NotFoundHandler())
+	defer srv.Close()
+	if err := AwaitReady(ctx, srv.URL); err == nil || !strings.Contains(err.Error(), srv.URL) {
 		t.Fatalf("got %v", err)
 	}
 }

@@ -77,6 +77,7 @@ func pattern(output []string) *regexp.Regexp {
 // TestAPIExamples runs the commands of docs/api.md on a new cluster, in order and in one shell. Each must print the
 // documented output.
 func TestAPIExamples(t *testing.T) {
+	t.Parallel()
 	for _, tool := range []string{"bash", "curl"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skipf("SKIPPED: the examples of docs/api.md need %s, which is not installed", tool)
@@ -86,10 +87,7 @@ func TestAPIExamples(t *testing.T) {
 	if len(list) < 30 {
 		t.Fatalf("only %d examples were found", len(list))
 	}
-	bin, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	bin := mustBinary(t)
 	c := newClusterOf(t, bin)
 	const mark = "--- end of example"
 	var script strings.Builder

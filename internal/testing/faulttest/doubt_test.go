@@ -46,6 +46,7 @@ func (c *cluster) followers() []*node {
 // A follower catches up on three writes to one big key at once. The touch does not carry the value, but the append needs
 // it.
 func TestFollowerReplaysTouchedBigValue(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	ids := c.serverIDs()
 	away := c.followers()[0]
@@ -70,6 +71,7 @@ func TestFollowerReplaysTouchedBigValue(t *testing.T) {
 // The data of a stopped node is damaged. While there is no quorum without it, the node keeps the data, reports the
 // damage, and still stops on SIGTERM. Later it is rebuilt from the others.
 func TestDamagedNodeWaitsForQuorum(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "--replace-after", "2s")
 	ids := c.serverIDs()
 	c.must(blackbox.Fill(c.within(time.Minute), c.urls, "fill", 500, 100))

@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // TestFaultDeadLeaders kills the leader repeatedly under load.
 func TestFaultDeadLeaders(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.replaceLeaders(func(leader *node) (back func()) {
 		c.must(leader.cmd.Process.Signal(syscall.SIGKILL))
@@ -28,6 +30,8 @@ func TestFaultDeadLeaders(t *testing.T) {
 // TestFaultSilentLeaders stops the leader's process, or cuts it off from the network, in turn. Nobody refuses connections
 // then, so only a timeout shows that the leader is gone.
 func TestFaultSilentLeaders(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	c := newCluster(t)
 	cut := false
 	c.replaceLeaders(func(leader *node) (back func()) {
@@ -42,6 +46,8 @@ func TestFaultSilentLeaders(t *testing.T) {
 // TestFaultPulledCable cuts off a follower for some seconds. It needs the kernel's TCP, which repeats lost data at growing
 // intervals, here after 6 and after 13 s. The follower must serve requests as soon as the network is back.
 func TestFaultPulledCable(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	c := newCluster(t)
 	follower := c.others(c.leader())[0]
 	put := func(limit time.Duration) {
@@ -54,7 +60,7 @@ func TestFaultPulledCable(t *testing.T) {
 	}
 	put(10 * time.Second)
 	back := c.cutOff(follower)
-	lost, cancel := context.WithTimeout(t.Context(), 8*time.Second) // the duration is a part of the fault
+	lost, cancel := context.WithTimeout(c.context(), 8*time.Second) // the duration is a part of the fault
 	defer cancel()
 	if c.put(lost, follower) == nil {
 		t.Fatal("a node that was cut off has acknowledged a write")
@@ -70,22 +76,18 @@ func TestFaultPulledCable(t *testing.T) {
 // another node acknowledges a write that began after it. SETT_FAULT_LEADERS sets the number of losses.
 func (c *cluster) replaceLeaders(lose func(leader *node) (back func())) {
 	c.t.Helper()
-	losses := 3
-	if inCI(c.t) {
-		losses = 5
-	}
-	losses = setting(c.t, "SETT_FAULT_LEADERS", losses)
+	losses := setting(c.t, "SETT_FAULT_LEADERS", long.Size(2, 5))
 	ledger, stop := c.load(blackbox.Load{})
 	var took []time.Duration
 	for len(took) < losses {
 		c.goesOn(ledger, 100)
 		leader := c.leader()
-		before, err := blackbox.FetchStatus(c.t.Context(), leader.url)
+		before, err := blackbox.FetchStatus(c.context(), leader.url)
 		c.must(err)
 		began := time.Now()
 		back := lose(leader)
 		next := c.firstWrite(leader).Sub(began)
-		after, err := blackbox.FetchStatus(c.t.Context(), c.others(leader)[0].url)
+		after, err := blackbox.FetchStatus(c.context(), c.others(leader)[0].url)
 		c.must(err)
 		if after.Term > before.Term { // else it had lost the leadership already
 			took = append(took, next)

@@ -12,18 +12,15 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // TestFaultLeaderFreezesWhileItSendsASnapshot stops the leader for good in the middle of a snapshot. The receiver and the third
 // node must accept writes, although the snapshot takes more than half a minute at the configured rate.
 func TestFaultLeaderFreezesWhileItSendsASnapshot(t *testing.T) {
-	if !inCI(t) {
-		t.Skip("SKIPPED: runs only with SETT_FAULT=ci")
-	}
-	bin, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	long.Test(t)
+	t.Parallel()
+	bin := mustBinary(t)
 	c := newClusterOf(t, bin, "--install-rate", "1MiB", "--trailing-logs", "1")
 	leader := c.leader()
 	ahead, behind := c.others(leader)[0], c.others(leader)[1]

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // fullNode is a single node on a small disk of its own.
@@ -40,16 +41,13 @@ func newFullNode(t *testing.T) *fullNode {
 			t.Error(err)
 		}
 	})
-	bin, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	bin := mustBinary(t)
 	c := &cluster{t: t}
 	f := &fullNode{cluster: c, node: c.add(bin, "n1", disk), disk: disk}
 	f.log = filepath.Join(t.TempDir(), "log")
 	c.start("--bootstrap-expect", "1")
 	c.needTokens()
-	t.Setenv("SETT_TOKEN", c.admin) // these tests delete all keys
+	c.token = c.admin // these tests delete all keys
 	const batch = 20_000
 	value := strings.Repeat("v", 400)
 	for {
@@ -72,7 +70,7 @@ func newFullNode(t *testing.T) *fullNode {
 
 // ask returns the answer to a request. If there is none, status is 0 and answer has the error.
 func (f *fullNode) ask(method, target string, body []byte) (status int, answer string) {
-	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(f.context(), time.Minute)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, f.url+target, bytes.NewReader(body))
 	if err != nil {
@@ -139,11 +137,15 @@ func (f *fullNode) heals() {
 // A full disk must be recoverable by deletes. Each delete writes about as much as it frees later, so that deletes at full
 // speed can use up the remaining space.
 func TestFaultFullDisk(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	newFullNode(t).heals()
 }
 
 // One transaction that deletes 100 000 values writes more than 100 MB before it frees any space.
 func TestFaultAtomicDeletesOnAFullDisk(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	f := newFullNode(t)
 	const most = 100_000
 	ranges := f.keys / most // a shorter range would be told to wait, not to use pages
@@ -189,6 +191,8 @@ func (f *fullNode) crowd(path string, left uint64) {
 // Another program leaves only the space that deletes need according to docs/operations.md. It also takes the space that the
 // node frees, before each delete.
 func TestFaultDeletesBesideAFiller(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	f := newFullNode(t)
 	f.settle()
 	const left = 200 << 20

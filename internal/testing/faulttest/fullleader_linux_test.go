@@ -11,15 +11,15 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // TestFaultLeaderWithAFullDiskHandsOver shrinks the disk of the leader alone. The others must accept growth and keep their
 // history.
 func TestFaultLeaderWithAFullDiskHandsOver(t *testing.T) {
-	bin, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	long.Test(t)
+	t.Parallel()
+	bin := mustBinary(t)
 	c := &cluster{t: t}
 	var join []string
 	for _, id := range []string{"n1", "n2", "n3"} {
@@ -49,7 +49,7 @@ func TestFaultLeaderWithAFullDiskHandsOver(t *testing.T) {
 	}
 
 	c.must(unix.Mount("tmpfs", filepath.Dir(full.dir), "tmpfs", unix.MS_REMOUNT, "size=200m"))
-	_, err = blackbox.AwaitLeader(c.within(20*time.Second), c.urls, full.id)
+	_, err := blackbox.AwaitLeader(c.within(20*time.Second), c.urls, full.id)
 	c.must(err)
 	ask(http.MethodPut, "/v1/kv/more")
 	ask(http.MethodGet, "/v1/kv/k?revision=2")

@@ -11,18 +11,21 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // An empty node joins while clients write as fast as the cluster can, and becomes a voter. The leader keeps little log, and
 // at install-rate the log would grow by far more than that while the snapshot is sent. Without the log after it, the node
 // would need one snapshot after another.
 func TestFaultJoinUnderFullLoad(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	const mib = "1048576"
 	small := []string{"--snapshot-threshold-bytes", mib, "--trailing-logs-bytes", mib, "--install-rate", mib}
 	c := newCluster(t, small...)
 	c.must(blackbox.Fill(c.within(2*time.Minute), c.urls, "fill", 3000, 16<<10))
 
-	ctx, stop := context.WithCancel(t.Context())
+	ctx, stop := context.WithCancel(c.context())
 	ended := make(chan error, 1)
 	go func() {
 		for ctx.Err() == nil { // the same keys again and again

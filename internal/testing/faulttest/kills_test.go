@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // The phases in which nodes are killed, named as in the nodes' metrics.
@@ -87,16 +88,14 @@ func killArgs() []string {
 // Nodes are killed repeatedly under load, within each phase in which a crash could lose data. At the end, every node must
 // return every acknowledged write, and every node must have restarted by itself with its old identity.
 func TestFaultKills(t *testing.T) {
-	kills, fillKeys := 6, 1500
-	if inCI(t) {
-		kills, fillKeys = 50, 4000
-	}
-	kills = setting(t, "SETT_FAULT_KILLS", kills)
+	long.Test(t)
+	t.Parallel()
+	const fillKeys = 4000
+	kills := setting(t, "SETT_FAULT_KILLS", 30)
 	if kills < len(phases) {
 		t.Fatalf("%d kills are too few for %d phases", kills, len(phases))
 	}
-	seed := uint64(setting(t, "SETT_FAULT_SEED", int(time.Now().UnixNano()>>10)))
-	t.Logf("seed %d (SETT_FAULT_SEED=%d repeats the plan)", seed, seed)
+	seed := seedOf(t)
 	rng := rand.New(rand.NewPCG(seed, seed))
 
 	c := newCluster(t, killArgs()...)
@@ -310,16 +309,12 @@ func (k *killer) keepSnapshotting(ctx context.Context, n *node) func() {
 
 // wait waits for d. The duration is a part of the fault, not a synchronisation.
 func (k *killer) wait(d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-k.t.Context().Done():
-	}
+	<-k.within(d).Done()
 }
 
 // Every plan must contain every phase and every target, for any seed.
 func TestPlanReachesAll(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(200) {
 		for _, n := range []int{6, 50} {
 			byPhase, byTarget := map[string]int{}, map[target]int{}

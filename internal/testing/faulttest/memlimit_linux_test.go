@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // memoryCgroup makes a cgroup with a memory limit and returns its folder. With version 1 it is below the cgroup of this
@@ -44,6 +45,7 @@ func memoryCgroup(t *testing.T, limitBytes int) string {
 
 // TestRuntimeLimitFollowsTheCgroup: the Go runtime gets three quarters of the cgroup's memory, unless GOMEMLIMIT is set.
 func TestRuntimeLimitFollowsTheCgroup(t *testing.T) {
+	long.Test(t)
 	for _, tt := range []struct {
 		name, setting string
 		want          float64

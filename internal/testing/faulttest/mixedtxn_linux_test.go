@@ -9,10 +9,14 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // The disk is not nearly full, so it accepts growth. The request is tiny, but writes more than is free.
 func TestFaultMixedTransactionOnASmallDisk(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	f := newFullNode(t)
 	f.must(unix.Mount("tmpfs", f.disk, "tmpfs", unix.MS_REMOUNT, "size=1600m"))
 	f.await("growth is accepted", http.StatusCreated, http.MethodPut, "/v1/kv/first", []byte("v"))

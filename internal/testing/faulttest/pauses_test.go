@@ -17,13 +17,14 @@ import (
 
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/histories"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // forHistories adapts the cluster to the recorders of package histories.
 func (c *cluster) forHistories() histories.Cluster {
 	client := blackbox.NewClient()
 	c.t.Cleanup(client.CloseIdleConnections)
-	return histories.Cluster{Nodes: len(c.nodes), Do: func(ctx context.Context, i int, r histories.Request) (histories.Answer, error) {
+	return histories.Cluster{Nodes: len(c.nodes), Pause: 5 * time.Millisecond, Do: func(ctx context.Context, i int, r histories.Request) (histories.Answer, error) {
 		req, err := http.NewRequestWithContext(ctx, r.Method, c.urls[i]+r.Path, strings.NewReader(r.Body))
 		if err != nil {
 			return histories.Answer{}, err
@@ -60,16 +61,14 @@ func (n *node) pause(t *testing.T, d time.Duration) {
 // Leaders and followers are paused and continued, and leaders are killed. The operations on single keys and the
 // transactions over several keys must each form a linearizable history.
 func TestFaultPausesAreLinearizable(t *testing.T) {
-	rounds := 3
-	if inCI(t) {
-		rounds = 10
-	}
-	seed := uint64(setting(t, "SETT_FAULT_SEED", int(time.Now().UnixNano()>>10)))
-	t.Logf("seed %d (SETT_FAULT_SEED=%d repeats the plan)", seed, seed)
+	long.Test(t)
+	t.Parallel()
+	const rounds = 10
+	seed := seedOf(t)
 	rng := rand.New(rand.NewPCG(seed, 81))
 	c := newCluster(t)
 	on := c.forHistories()
-	ctx, cancel := context.WithCancel(t.Context())
+	ctx, cancel := context.WithCancel(c.context())
 	defer cancel()
 
 	keys, transactions := histories.NewRecorder(), histories.NewRecorder()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/base64"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,11 +14,13 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // work is a folder for the binary and the certificates. TestMain makes and removes it.
@@ -31,6 +34,15 @@ var binary = sync.OnceValues(func() (string, error) {
 	path := filepath.Join(work, "sett")
 	return path, build(path)
 })
+
+func mustBinary(t *testing.T) string {
+	t.Helper()
+	bin, err := binary()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return bin
+}
 
 // certificates makes two certificate authorities once, each in a folder of work with a certificate for nodes on loopback.
 // The clients of the tests trust both. The nodes use a certificate of the first one.
@@ -54,10 +66,13 @@ var certificates = sync.OnceValue(func() error {
 	return os.WriteFile(os.Getenv("SETT_CACERT"), both, 0o600)
 })
 
-// build compiles sett to path.
+// build compiles sett to path. The long tests use a static binary, like a release. The quick tests keep the settings of
+// `go test`, whose compiled packages are in the build cache.
 func build(path string, flags ...string) error {
-	cmd := exec.Command("go", append(append([]string{"build"}, flags...), "-o", path, "github.com/settkv/sett/cmd/sett")...)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	cmd := exec.Command("go", append(append([]string{"build", "-ldflags=-w"}, flags...), "-o", path, "github.com/settkv/sett/cmd/sett")...)
+	if long.Enabled() {
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	}
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build sett: %w\n%s", err, out)
 	}
@@ -79,6 +94,11 @@ func run(m *testing.M) int {
 	}()
 	// For package blackbox and the commands of sett.
 	if err := os.Setenv("SETT_CACERT", filepath.Join(work, "authorities.pem")); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	// The tests mostly wait, so more of them run at once than there are CPUs. The flag -parallel overrides that.
+	if err := flag.Set("test.parallel", long.Size("8", "4")); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
@@ -221,19 +241,17 @@ type cluster struct {
 	t      *testing.T
 	nodes  []*node
 	urls   []string
+	ports  []int
 	secret string // path of the file with the cluster secrets; "" for a cluster without
 	admin  string // token of the administrator, or ""
+	token  string // token of the test's clients, or ""
 }
 
 // newCluster starts three nodes with additional arguments and waits until they are ready. The nodes use secret, TLS and
 // tokens, and stop when the test ends. If the test fails, their logs are printed.
 func newCluster(t *testing.T, args ...string) *cluster {
 	t.Helper()
-	bin, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := newClusterOf(t, bin, args...)
+	c := newClusterOf(t, mustBinary(t), args...)
 	c.needTokens()
 	return c
 }
@@ -252,16 +270,20 @@ func newClusterOf(t *testing.T, bin string, args ...string) *cluster {
 	return c
 }
 
+// nodesAdded counts the nodes of all tests.
+var nodesAdded atomic.Int64
+
 // add adds a node that was not started yet. Its data folder and its log are in dir.
 func (c *cluster) add(bin, id, dir string) *node {
 	c.t.Helper()
 	c.must(certificates())
 	ports, err := blackbox.FreePorts(3)
 	c.must(err)
+	c.ports = append(c.ports, ports...)
 	at := func(i int) string { return "127.0.0.1:" + strconv.Itoa(ports[i]) }
 	n := &node{
 		bin: bin, id: id, url: "https://" + at(0), dir: filepath.Join(dir, id), log: filepath.Join(dir, id+".log"),
-		group: 10*os.Getpid() + len(c.nodes), // so that a rule of the firewall that a killed test has left harms no other one
+		group: 1000*os.Getpid() + int(nodesAdded.Add(1)%1000), // so that a firewall rule left by a killed test harms no other one
 	}
 	n.args = []string{
 		"serve", "--id", id, "--data-dir", n.dir, "--log-format", "text", "--http-addr", at(0), "--raft-addr", at(1), "--gossip-addr", at(2),
@@ -305,7 +327,7 @@ func (c *cluster) useToken(name string) {
 	c.t.Helper()
 	token, err := c.output(c.admin, "token", "create", name, "--policy", "tests")
 	c.must(err)
-	c.t.Setenv("SETT_TOKEN", token)
+	c.token = token
 }
 
 // output runs a command of the command line against the cluster, with a token, and returns its output.
@@ -356,6 +378,7 @@ func (c *cluster) end() {
 	for _, text := range last {
 		c.t.Log(text)
 	}
+	blackbox.ReleasePorts(c.ports)
 }
 
 // must ends the test at once if err is not nil.
@@ -366,9 +389,12 @@ func (c *cluster) must(err error) {
 	}
 }
 
+// context returns a context that ends with the test. Its requests carry the current token of the test's clients.
+func (c *cluster) context() context.Context { return blackbox.WithToken(c.t.Context(), c.token) }
+
 // within returns a context that ends after d or with the test.
 func (c *cluster) within(d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(c.t.Context(), d)
+	ctx, cancel := context.WithTimeout(c.context(), d)
 	c.t.Cleanup(cancel)
 	return ctx
 }
@@ -410,7 +436,7 @@ func (c *cluster) mustRun() {
 func (c *cluster) load(l blackbox.Load) (*blackbox.Ledger, func()) {
 	ledger := blackbox.NewLedger(nil)
 	l.Endpoints, l.Ledger = c.urls, ledger
-	ctx, cancel := context.WithCancel(c.t.Context())
+	ctx, cancel := context.WithCancel(c.context())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -482,16 +508,10 @@ func setting(t *testing.T, name string, otherwise int) int {
 	return n
 }
 
-// inCI reports whether SETT_FAULT requests the length of a CI run.
-func inCI(t *testing.T) bool {
+// seedOf returns a random seed, or that of SETT_FAULT_SEED, and logs it.
+func seedOf(t *testing.T) uint64 {
 	t.Helper()
-	switch mode := os.Getenv("SETT_FAULT"); mode {
-	case "":
-		return false
-	case "ci":
-		return true
-	default:
-		t.Fatalf("SETT_FAULT=%q: want ci or an empty value", mode)
-		return false
-	}
+	seed := setting(t, "SETT_FAULT_SEED", int(time.Now().UnixNano()>>10))
+	t.Logf("SETT_FAULT_SEED=%d reproduces the plan", seed)
+	return uint64(seed)
 }

@@ -7,18 +7,15 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // TestFaultRestartIsFast fills the store, kills a node and measures the time until it is ready. That time must not depend
-// on the amount of data.
+// on the amount of data. The test runs alone, because it asserts a time.
 func TestFaultRestartIsFast(t *testing.T) {
-	// The promised limit is three seconds. Without SETT_FAULT=ci, the tests of other packages run at the same time, so
-	// the limit is higher.
-	keys, limit := 3000, 12*time.Second
-	if inCI(t) {
-		keys, limit = 100_000, 3*time.Second
-	}
-	keys = setting(t, "SETT_FAULT_KEYS", keys)
+	long.Test(t)
+	const limit = 3 * time.Second
+	keys := setting(t, "SETT_FAULT_KEYS", 100_000)
 
 	c := newCluster(t)
 	began := time.Now()
@@ -61,7 +58,9 @@ func TestFaultRestartIsFast(t *testing.T) {
 // The data folder of a stopped node is removed. Started with the same arguments, the node must come back by itself, as a
 // new server with its old name.
 func TestFaultWipedNode(t *testing.T) {
-	c := newCluster(t, "--replace-after", "3s")
+	long.Test(t) // gossip takes ten seconds to give up the killed server
+	t.Parallel()
+	c := newCluster(t, "--replace-after", "1s")
 	before := c.serverIDs()
 	ledger, stop := c.load(blackbox.Load{Prefix: "wiped"})
 	c.goesOn(ledger, 100)

@@ -10,17 +10,16 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // A base and two increments are restored while nodes are killed with SIGKILL, in the running cluster and into the empty
 // folder of a stopped node. The content is then the old or the restored one, and nothing in between.
 func TestFaultRestore(t *testing.T) {
-	keys, rounds := 3000, 2
-	if inCI(t) {
-		keys, rounds = 60_000, 3
-	}
-	seed := uint64(setting(t, "SETT_FAULT_SEED", int(time.Now().UnixNano()>>10)))
-	t.Logf("seed %d (SETT_FAULT_SEED=%d repeats the plan)", seed, seed)
+	long.Test(t)
+	t.Parallel()
+	const keys, rounds = 60_000, 3
+	seed := seedOf(t)
 	rng := rand.New(rand.NewPCG(seed, 9))
 	c := newCluster(t)
 	dir := t.TempDir()

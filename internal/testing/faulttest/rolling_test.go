@@ -16,12 +16,15 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // Clients write while leadership is handed over, while the nodes' certificates and the clients' token are replaced, and while
 // every node is restarted in turn, the leader last. That is done three times, to change the cluster secret. No write may fail.
 // The times without an acknowledged write are printed.
 func TestFaultRollingRestart(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	// The nodes read their certificate through a link, which certify changes in one step, as Kubernetes does.
 	link := filepath.Join(t.TempDir(), "certs")
 	certify := func(authority string) {
@@ -44,14 +47,14 @@ func TestFaultRollingRestart(t *testing.T) {
 		}
 		trust, err := blackbox.Trust(authorities...)
 		c.must(err)
-		next, err := client.New(client.Config{Endpoints: c.urls, TLS: trust, Token: os.Getenv("SETT_TOKEN")})
+		next, err := client.New(client.Config{Endpoints: c.urls, TLS: trust, Token: c.token})
 		c.must(err)
 		use.Lock()
 		defer use.Unlock()
 		cl = next
 	}
 	connect("first")
-	ctx, stop := context.WithCancel(t.Context())
+	ctx, stop := context.WithCancel(c.context())
 	var (
 		mu    sync.Mutex
 		acked []time.Time
@@ -123,7 +126,7 @@ func TestFaultRollingRestart(t *testing.T) {
 		connect("second")
 	})
 	measure("the client gets another token", func() {
-		old := os.Getenv("SETT_TOKEN")
+		old := c.token
 		c.useToken("second")
 		connect("second")
 		_, err := c.output(c.admin, "token", "revoke", "first")

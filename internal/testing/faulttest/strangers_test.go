@@ -18,10 +18,13 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // Somebody who can reach the ports for other nodes, but has no secret or another cluster's, changes nothing there.
 func TestStrangersChangeNothing(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	c := newCluster(t)
 	c.must(blackbox.Fill(c.within(time.Minute), c.urls, "k", 100, 100))
 	before, err := blackbox.AwaitEqual(c.within(20*time.Second), c.urls)
@@ -152,15 +155,14 @@ func memory(t *testing.T, n *node) (kb int) {
 
 // The traffic between the nodes shows the values of clients only without a secret.
 func TestTrafficBetweenNodesIsEncrypted(t *testing.T) {
+	t.Parallel()
 	for _, secret := range []bool{false, true} {
 		t.Run(fmt.Sprintf("secret=%v", secret), func(t *testing.T) {
+			t.Parallel()
 			marker := []byte("a marker that nobody else writes")
 			var mu sync.Mutex
 			found := false
-			bin, err := binary()
-			if err != nil {
-				t.Fatal(err)
-			}
+			bin := mustBinary(t)
 			c := &cluster{t: t}
 			if secret {
 				c.secret = filepath.Join(t.TempDir(), "secret")
@@ -179,7 +181,7 @@ func TestTrafficBetweenNodesIsEncrypted(t *testing.T) {
 			}
 			c.start("--bootstrap-expect", "3", "--join", strings.Join(join, ","))
 			for _, n := range c.nodes {
-				req, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+				req, cancel := context.WithTimeout(c.context(), 10*time.Second)
 				c.must(c.putKey(req, n, "written", marker))
 				cancel()
 			}

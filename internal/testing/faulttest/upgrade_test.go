@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // buildOfLevel builds a sett that supports feature levels up to level. In this build, pins need level 2.
@@ -101,6 +102,8 @@ func content(t *testing.T, dir string) map[string]string {
 // The nodes are replaced one by one by a version with a higher feature level. Its new command must be rejected until the
 // last node was replaced. An old version that starts afterwards must not change its data.
 func TestFaultRollingUpgrade(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	before, after := buildOfLevel(t, 1), buildOfLevel(t, 2)
 	c := newClusterOf(t, before)
 	c.needTokens()

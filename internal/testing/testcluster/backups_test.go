@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 var verified = regexp.MustCompile(`component=backup .*file=(\S+) .*made_by=(\S+)`)
@@ -22,21 +24,10 @@ func (c *Cluster) verifiers() map[string][]*Node {
 
 // One follower makes each scheduled backup, in turn, and the others replace one that is down.
 func TestScheduledBackups(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes long")
-	}
-	c := Start(t, 3, seedOf(t))
+	long.Test(t)
+	t.Parallel()
 	dir := t.TempDir()
-	for _, n := range c.Nodes {
-		if err := n.Stop(); err != nil {
-			t.Fatal(err)
-		}
-		n.cfg.BackupTarget, n.cfg.BackupInterval, n.cfg.BackupKeep = dir, 2*time.Second, 5
-		if err := n.Start(); err != nil {
-			t.Fatal(err)
-		}
-		c.AwaitReady(time.Minute)
-	}
+	c := StartWith(t, 3, seedOf(t), func(n *Node) { n.cfg.BackupTarget, n.cfg.BackupInterval, n.cfg.BackupKeep = dir, 2*time.Second, 5 })
 	// On a busy machine a node can seem to be down for a moment. Then two nodes verify a backup.
 	alone := func(files int, nodes int) func() error {
 		before := c.verifiers()

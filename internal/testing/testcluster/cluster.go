@@ -35,6 +35,8 @@ type Cluster struct {
 
 	t    testing.TB
 	http *http.Client
+	// spareGossip is the gossip address for a node that joins later. It stays reserved until all nodes have stopped.
+	spareGossip string
 }
 
 // Node is a node of the cluster. Running returns nil while it is stopped.
@@ -42,12 +44,12 @@ type Node struct {
 	// ID is its id and its name in the network.
 	ID string
 
-	cluster  *Cluster
-	cfg      config.Config
-	log      *logBuffer
-	timeouts bool         // whether it has the timeouts of production, not the short ones of tests
-	skew     atomic.Int64 // difference of its wall clock from the real time, in nanoseconds
-	slow     atomic.Int64 // see SlowLog
+	cluster   *Cluster
+	cfg       config.Config
+	log       *logBuffer
+	heartbeat time.Duration // Raft's heartbeat timeout
+	skew      atomic.Int64  // difference of its wall clock from the real time, in nanoseconds
+	slow      atomic.Int64  // see SlowLog
 
 	mu  sync.Mutex
 	n   *node.Node
@@ -88,7 +90,8 @@ func StartWith(t testing.TB, n int, seed uint64, setUp func(*Node)) *Cluster {
 		DialContext:         network{net: c.Net, id: Client, out: out}.DialContext,
 		MaxIdleConnsPerHost: 64,
 	}}
-	gossip := freePorts(t, n)
+	gossip := freePorts(t, n+1)
+	gossip, c.spareGossip = gossip[:n], gossip[n]
 	dir := t.TempDir()
 	for i := range n {
 		id := fmt.Sprintf("n%d", i+1)
@@ -104,7 +107,7 @@ func StartWith(t testing.TB, n int, seed uint64, setUp func(*Node)) *Cluster {
 		cfg.BootstrapExpect, cfg.Join = n, gossip
 		cfg.ReplaceAfter = 500 * time.Millisecond
 		cfg.SnapshotThreshold, cfg.TrailingLogs, cfg.SnapshotInterval = 200, 100, time.Second
-		c.Nodes = append(c.Nodes, &Node{ID: id, cluster: c, cfg: cfg, log: &logBuffer{}})
+		c.Nodes = append(c.Nodes, &Node{ID: id, cluster: c, cfg: cfg, log: &logBuffer{}, heartbeat: time.Second})
 		setUp(c.Nodes[i])
 	}
 	t.Cleanup(func() {
@@ -134,6 +137,10 @@ func StartWith(t testing.TB, n int, seed uint64, setUp func(*Node)) *Cluster {
 	return c
 }
 
+// FastElections is a setUp for StartWith that shortens the heartbeat timeout. A busy machine can then depose the leader, so
+// use it only in tests that tolerate a change of the leader at any moment.
+func FastElections(n *Node) { n.heartbeat = 250 * time.Millisecond }
+
 // Start starts a stopped node with its existing data.
 func (n *Node) Start() error { return n.StartWithin(context.Background()) }
 
@@ -153,13 +160,12 @@ func (n *Node) StartWithin(ctx context.Context) error {
 				sleep.For(context.Background(), time.Duration(n.slow.Load()))
 			}
 		},
-	}
-	if !n.timeouts {
-		const beat = 150 * time.Millisecond
-		opts.HeartbeatTimeout, opts.Timing = beat, cluster.Timing{
-			Probe: 200 * time.Millisecond, Gossip: 20 * time.Millisecond, JoinMin: 20 * time.Millisecond, JoinMax: 200 * time.Millisecond,
-			Formation: 20 * time.Millisecond, Reconcile: 50 * time.Millisecond, Stabilize: 100 * time.Millisecond, LiveWithin: 3 * beat,
-		}
+		HeartbeatTimeout: n.heartbeat,
+		Timing: cluster.Timing{
+			Probe: n.heartbeat, Gossip: 50 * time.Millisecond, JoinMin: 20 * time.Millisecond, JoinMax: 200 * time.Millisecond,
+			Formation: 20 * time.Millisecond, Reconcile: 100 * time.Millisecond, Stabilize: 100 * time.Millisecond,
+			LiveWithin: 3 * n.heartbeat, LeaveWithin: 100 * time.Millisecond,
+		},
 	}
 	started, err := node.Open(ctx, n.cfg, opts)
 	if err != nil {
@@ -272,7 +278,7 @@ func (c *Cluster) Await(limit time.Duration, what string, done func() error) {
 	c.t.Helper()
 	deadline := time.NewTimer(limit)
 	defer deadline.Stop()
-	tick := time.NewTicker(5 * time.Millisecond)
+	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for {
 		err := done()
@@ -319,6 +325,7 @@ func freePorts(t testing.TB, n int) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { blackbox.ReleasePorts(ports) })
 	var addrs []string
 	for _, p := range ports {
 		addrs = append(addrs, fmt.Sprint("127.0.0.1:", p))

@@ -14,9 +14,7 @@ import (
 // One node gets a wrong value and leads. Another node loses its disk and installs the leader's snapshot. The two agree with
 // each other, but the third node has the only right data and must keep it.
 func TestCopiesDoNotOutvoteAnIntactNode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes long")
-	}
+	t.Parallel()
 	c := StartWith(t, 3, seedOf(t), func(n *Node) { n.cfg.TrailingLogs = 1 })
 	intact := c.Leader()
 	var others []*Node
@@ -78,9 +76,7 @@ func TestCopiesDoNotOutvoteAnIntactNode(t *testing.T) {
 
 // A copy that agrees with the other nodes gets its vote, or no cluster with a rebuilt node could ever outvote a wrong one.
 func TestCopyIsConfirmedByTheOthers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes long")
-	}
+	t.Parallel()
 	c := StartWith(t, 3, seedOf(t), func(n *Node) { n.cfg.TrailingLogs = 1 })
 	leader := c.Leader()
 	copied := c.Nodes[0]

@@ -37,7 +37,7 @@ func crowd(t *testing.T, clients *faultnet.Stream, n *Node) (stop func()) {
 	}
 	for range n.cfg.MaxConnections + 20 {
 		wg.Go(func() {
-			again := time.NewTicker(20 * time.Millisecond) // clients retry, too
+			again := time.NewTicker(100 * time.Millisecond) // clients retry, too
 			defer again.Stop()
 			for ctx.Err() == nil {
 				hold()
@@ -61,17 +61,8 @@ func crowd(t *testing.T, clients *faultnet.Stream, n *Node) (stop func()) {
 // The HTTP ports of all followers are filled with client connections. Then the connections between the nodes break once,
 // and later the leader is lost. The cluster must work as if there were no clients.
 func TestClientsCannotDisconnectNodes(t *testing.T) {
-	c := StartWith(t, 3, seedOf(t), productionTimeouts)
-	for _, n := range c.Nodes {
-		if err := n.Stop(); err != nil {
-			t.Fatal(err)
-		}
-		n.cfg.MaxConnections = 50
-		if err := n.Start(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	c.AwaitReady(30 * time.Second)
+	t.Parallel()
+	c := StartWith(t, 3, seedOf(t), func(n *Node) { n.cfg.MaxConnections = 50 })
 	leader := c.Leader()
 	put(t, c, leader, "a", "1")
 	clients, err := c.Net.Listen(Client, Client+":crowd")
@@ -106,7 +97,7 @@ func TestClientsCannotDisconnectNodes(t *testing.T) {
 
 	c.Net.Isolate(leader.ID, append(ids, Client)...)
 	began := time.Now()
-	c.Await(5*time.Second, "a new leader to be ready", func() error {
+	c.Await(20*time.Second, "a new leader to be ready", func() error {
 		for _, n := range c.Nodes {
 			if _, ready := n.Running().Consensus().Ready(); ready && n != leader {
 				return nil

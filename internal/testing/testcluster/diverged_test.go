@@ -16,11 +16,10 @@ import (
 // way. The node notices that, whether it follows or leads, stops, and its next start makes it a new server with the right
 // data.
 func TestNodeWithOtherDataIsRebuilt(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes long")
-	}
+	t.Parallel()
 	for _, leads := range []bool{false, true} {
 		t.Run(fmt.Sprintf("leads=%v", leads), func(t *testing.T) {
+			t.Parallel()
 			c := Start(t, 3, seedOf(t))
 			leader := c.Leader()
 			victim := c.Nodes[0]

@@ -85,6 +85,7 @@ func doors(backup string) map[string]door {
 
 // Every route asks for a token that may do this. A refusal changes nothing, and a stranger learns nothing.
 func TestEveryRouteNeedsItsRight(t *testing.T) {
+	t.Parallel()
 	c := StartWith(t, 1, seedOf(t), func(n *Node) { n.cfg.SnapshotThreshold = 1 << 20 })
 	put(t, c, c.Nodes[0], "k", "v")
 	ask := func(token, method, path, body string) Answer {

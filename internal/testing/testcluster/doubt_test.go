@@ -140,6 +140,7 @@ func startWithoutQuorum(t *testing.T) (c *Cluster, victim, other *Node, old stri
 // The tables of a follower are damaged. While another voter is stopped, the node keeps its data. Once both others are
 // healthy, it comes back as a new server.
 func TestDamagedFollowerIsRebuiltOnlyFromAQuorum(t *testing.T) {
+	t.Parallel()
 	c, victim, other, old := startWithoutQuorum(t)
 	damageTables(t, victim)
 	giveUp := beginStart(t, victim)
@@ -165,6 +166,7 @@ func TestDamagedFollowerIsRebuiltOnlyFromAQuorum(t *testing.T) {
 
 // The tables are repaired before a quorum is healthy. The node must keep its identity.
 func TestTransientDamageKeepsIdentity(t *testing.T) {
+	t.Parallel()
 	c, victim, other, old := startWithoutQuorum(t)
 	mend := damageTables(t, victim)
 	giveUp := beginStart(t, victim)
@@ -196,8 +198,10 @@ func TestTransientDamageKeepsIdentity(t *testing.T) {
 // A removed node must keep its damaged data. If it gave the data up, it would become a new server, which the cluster
 // would add.
 func TestRemovedNodeStaysOutWithDamagedData(t *testing.T) {
+	t.Parallel()
 	for _, knows := range []bool{true, false} {
 		t.Run(fmt.Sprintf("it knows of the removal: %v", knows), func(t *testing.T) {
+			t.Parallel()
 			c := Start(t, 3, 1)
 			victim := c.Nodes[2]
 			put(t, c, victim, "k0", "v")
@@ -236,6 +240,7 @@ func TestRemovedNodeStaysOutWithDamagedData(t *testing.T) {
 
 // No other node can rebuild a single node, so its data must stay unchanged, however often the node checks it.
 func TestSingleNodeKeepsDamagedData(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 1, 1)
 	n := c.Nodes[0]
 	for i := range 50 {

@@ -10,6 +10,7 @@ import (
 
 // A token that has ended stays ended while its node restarts and doesn't know the time yet.
 func TestExpiredTokensStayExpiredThroughRestarts(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 1, seedOf(t))
 	n := c.Nodes[0]
 	admin := func(method, path, body string) {

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -62,12 +64,10 @@ func (m *mortals) waiting() (n int) {
 // No key expires early, whatever happens to the leader, the nodes and the clock of one node. Every key expires in the
 // end.
 func TestExpiryKeepsTheTime(t *testing.T) {
+	t.Parallel()
 	seed := seedOf(t)
-	faults := 5
-	if testing.Short() {
-		faults = 2
-	}
-	c := Start(t, 3, seed)
+	faults := long.Size(2, 5)
+	c := StartWith(t, 3, seed, FastElections)
 	rng := rand.New(rand.NewPCG(seed, 71))
 	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
 	defer cancel()
@@ -87,7 +87,7 @@ func TestExpiryKeepsTheTime(t *testing.T) {
 		return true
 	}
 	// These keys must still exist at the end. A clock that jumps by an hour would expire them.
-	long := func(name string) {
+	putLasting := func(name string) {
 		c.Await(20*time.Second, "a key for most of an hour", func() error {
 			if !put(ctx, c.Nodes[0], name, 50*time.Minute) {
 				return fmt.Errorf("%s was not written", name)
@@ -95,7 +95,7 @@ func TestExpiryKeepsTheTime(t *testing.T) {
 			return nil
 		})
 	}
-	long("long/before")
+	putLasting("long/before")
 
 	var upTo atomic.Uint64
 	watcher := &observer{name: "expiry", query: "prefix=", roams: true, c: c, next: 1, rng: rand.New(rand.NewPCG(seed, 72)), told: all.note}
@@ -106,7 +106,7 @@ func TestExpiryKeepsTheTime(t *testing.T) {
 	for i := range 3 {
 		wrng := rand.New(rand.NewPCG(seed, uint64(700+i)))
 		writing.Go(func() {
-			for n := 0; wctx.Err() == nil; n++ {
+			for n := 0; sleep.For(wctx, workerPause); n++ {
 				ttl := time.Duration(100+wrng.IntN(2500)) * time.Millisecond
 				if put(wctx, c.Nodes[wrng.IntN(3)], fmt.Sprintf("k/%d/%d", i, n), ttl) {
 					done.Add(1)
@@ -131,7 +131,7 @@ func TestExpiryKeepsTheTime(t *testing.T) {
 	}
 	stopWriting()
 	writing.Wait()
-	long("long/after")
+	putLasting("long/after")
 	c.Await(60*time.Second, "all keys to expire", func() error {
 		if n := all.waiting(); n > 0 {
 			return fmt.Errorf("%d keys have not expired", n)
@@ -173,6 +173,7 @@ func TestExpiryKeepsTheTime(t *testing.T) {
 // A node that was down at the last write receives that write late. If it leads next, the cluster's clock must not go on
 // from the time of that write: keys would live longer by the time since then.
 func TestReturningNodeKnowsTheTime(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	leader := c.Leader()
 	back := c.Nodes[0]
@@ -212,6 +213,7 @@ func TestReturningNodeKnowsTheTime(t *testing.T) {
 // A load leaves out the keys that have expired. A follower must know the time for that, also if the last write was long
 // ago. Otherwise the load would replace newer keys, which would then expire.
 func TestFollowerImportsNoExpiredKeys(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	leader := c.Leader()
 	follower := c.Nodes[0]
@@ -241,6 +243,7 @@ func TestFollowerImportsNoExpiredKeys(t *testing.T) {
 // After a start of all nodes, only a leader knows how long they were down. A load must wait for it, or it would take keys
 // that have expired meanwhile for live ones.
 func TestImportAfterAStartKnowsTheTime(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	if a, err := c.Do(t.Context(), c.Nodes[0], Request{Method: http.MethodPut, Path: "/v1/kv/a", Body: "new"}); err != nil || a.Status != http.StatusCreated {
 		t.Fatalf("put: %d %s, %v", a.Status, a.Body, err)

@@ -43,6 +43,7 @@ func files(t *testing.T, dir string) map[string]string {
 // TestInspect prints the data folder of a stopped node. The folder has every durable format, and must be unchanged
 // afterwards.
 func TestInspect(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 1, seedOf(t))
 	n := c.Nodes[0]
 	big := strings.Repeat("b", 100_000)

@@ -16,15 +16,15 @@ func addNode(t *testing.T, c *Cluster) *Node {
 	cfg := c.Nodes[0].cfg
 	cfg.ID, cfg.DataDir, cfg.BootstrapExpect = "n4", filepath.Join(filepath.Dir(cfg.DataDir), "n4"), 0
 	cfg.HTTPAddr, cfg.HTTPAdvertise, cfg.RaftAddr, cfg.RaftAdvertise = "n4:80", "n4:80", "n4:70", "n4:70"
-	cfg.GossipAddr = freePorts(t, 1)[0]
-	cfg.GossipAdvertise = cfg.GossipAddr
-	n := &Node{ID: "n4", cluster: c, cfg: cfg, log: &logBuffer{}, timeouts: c.Nodes[0].timeouts}
+	cfg.GossipAddr, cfg.GossipAdvertise = c.spareGossip, c.spareGossip
+	n := &Node{ID: "n4", cluster: c, cfg: cfg, log: &logBuffer{}, heartbeat: c.Nodes[0].heartbeat}
 	c.Nodes = append(c.Nodes, n)
 	return n
 }
 
 // TestReadReplica: a nonvoter gets all data, serves stale reads without any other node, and never votes.
 func TestReadReplica(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	replica := addNode(t, c)
 	replica.cfg.Nonvoter = true
@@ -65,6 +65,7 @@ func TestReadReplica(t *testing.T) {
 // TestNewNodeStoppedDuringItsFirstInstall stops a node that a running cluster has just taken in, while the snapshot is on its way to
 // it. Nothing is lost on its disk: it must go on as the server it is.
 func TestNewNodeStoppedDuringItsFirstInstall(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, 1)
 	big := strings.Repeat("v", 200<<10)
 	for i := range 350 {

@@ -9,11 +9,15 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // TestLateSnapshotTakesNothingBack delays the message with a snapshot until the leader has given it up, has sent the snapshot again, and the
 // follower has acknowledged what came after it. The follower must refuse it: as the next leader it would give the old state to all others.
 func TestLateSnapshotTakesNothingBack(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	for range 5 {
 		arranged := false
 		if !t.Run("attempt", func(t *testing.T) { arranged = tryLateSnapshot(t) }) || arranged {

@@ -20,7 +20,9 @@ import (
 
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/internal/testing/histories"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
 )
@@ -28,25 +30,25 @@ import (
 // Clients work on all nodes while leaders are disconnected, killed and transferred, and the network is partitioned in
 // different ways. The history must be linearizable, and all nodes must have the same content.
 func TestLinearizable(t *testing.T) {
-	l := linearizable{faults: 14, enough: 2000, workers: 6, work: (*histories.Recorder).RegisterWorker, model: histories.Registers.ToModel()}
-	if testing.Short() {
-		l.faults, l.enough = 5, 300
-	}
+	t.Parallel()
+	l := linearizable{faults: long.Size(5, 14), enough: long.Size[int64](300, 2000), workers: 6, work: (*histories.Recorder).RegisterWorker, model: histories.Registers.ToModel()}
 	l.check(t)
 }
 
+// workerPause is the time between two requests of a client that runs during faults. Without a pause, the clients take all CPU
+// that is left.
+var workerPause = long.Size(10*time.Millisecond, time.Millisecond)
+
 // forHistories adapts the cluster to the recorders of package histories.
 func (c *Cluster) forHistories() histories.Cluster {
-	return histories.Cluster{Nodes: len(c.Nodes), Do: func(ctx context.Context, i int, r Request) (Answer, error) { return c.Do(ctx, c.Nodes[i], r) }}
+	return histories.Cluster{Nodes: len(c.Nodes), Pause: workerPause, Do: func(ctx context.Context, i int, r Request) (Answer, error) { return c.Do(ctx, c.Nodes[i], r) }}
 }
 
 // Transactions and range reads over several keys, together with range deletes and single writes, must form one
 // linearizable history.
 func TestLinearizableTransactions(t *testing.T) {
-	l := linearizable{faults: 9, enough: 1500, workers: 5, work: (*histories.Recorder).TrioWorker, model: histories.Trios.ToModel()}
-	if testing.Short() {
-		l.faults, l.enough = 3, 250
-	}
+	t.Parallel()
+	l := linearizable{faults: long.Size(3, 9), enough: long.Size[int64](250, 1500), workers: 5, work: (*histories.Recorder).TrioWorker, model: histories.Trios.ToModel()}
 	l.check(t)
 }
 
@@ -62,7 +64,7 @@ type linearizable struct {
 func (l linearizable) check(t *testing.T) {
 	t.Helper()
 	seed := seedOf(t)
-	c := Start(t, 3, seed)
+	c := StartWith(t, 3, seed, FastElections)
 	rng := rand.New(rand.NewPCG(seed, 7))
 	rec := histories.NewRecorder()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -137,22 +139,16 @@ func storm(t *testing.T, c *Cluster, rng *rand.Rand, faults int, progress func(i
 // fault injects one fault and returns its name.
 func fault(t *testing.T, c *Cluster, rng *rand.Rand, progress func(int64)) string {
 	t.Helper()
-	pause := func(d time.Duration) {
-		// Here the duration is a part of the fault.
-		timer := time.NewTimer(d)
-		defer timer.Stop()
-		<-timer.C
-	}
 	leader := c.Leader()
 	ids := c.IDs()
 	others := c.others(leader.ID)
-	short := time.Duration(100+rng.IntN(700)) * time.Millisecond
+	short := time.Duration(100+rng.IntN(1000)) * time.Millisecond
 	switch rng.IntN(7) {
 	case 0:
 		// Clients still reach the disconnected leader. It must not answer with old data.
 		c.Net.Isolate(leader.ID, others...)
 		progress(30)
-		pause(short)
+		sleep.For(t.Context(), short)
 		return "leader cut off"
 	case 1:
 		c.Net.Isolate(others[rng.IntN(len(others))], ids...)
@@ -163,7 +159,7 @@ func fault(t *testing.T, c *Cluster, rng *rand.Rand, progress func(int64)) strin
 		for _, o := range others {
 			c.Net.Block(o, leader.ID)
 		}
-		pause(short)
+		sleep.For(t.Context(), short)
 		return "leader deaf"
 	case 3:
 		for _, o := range others {
@@ -192,7 +188,7 @@ func fault(t *testing.T, c *Cluster, rng *rand.Rand, progress func(int64)) strin
 		c.Net.Block(others[0], others[1])
 		c.Net.Block(others[1], others[0])
 		c.Net.SetResetRate(0.01)
-		pause(short)
+		sleep.For(t.Context(), short)
 		c.Net.SetResetRate(0)
 		return "bridge"
 	}

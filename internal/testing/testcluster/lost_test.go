@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -31,7 +32,8 @@ func put(t *testing.T, c *Cluster, n *Node, key, value string) {
 // Parts of a node's disk are removed while the node is stopped. The node must find the loss, never vote again under its
 // old identity, and come back by itself with all data.
 func TestLostDataComesBackAsNewServer(t *testing.T) {
-	for _, c := range []struct {
+	t.Parallel()
+	for i, c := range []struct {
 		name     string
 		snapshot bool // taken just before the loss
 		lose     func(dir string) error
@@ -50,6 +52,10 @@ func TestLostDataComesBackAsNewServer(t *testing.T) {
 		{"cluster.json", true, func(dir string) error { return os.Remove(filepath.Join(dir, "cluster.json")) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			if i > 2 {
+				long.Test(t)
+			}
+			t.Parallel()
 			cl := Start(t, 3, 1)
 			for i := range 300 {
 				put(t, cl, cl.Nodes[i%3], fmt.Sprintf("k%d", i), "v")
@@ -105,6 +111,7 @@ func takeSnapshot(t *testing.T, c *Cluster, n *Node, least uint64) {
 
 // Data in the format of a newer version is refused and stays unchanged.
 func TestNewerFormatIsNotDamage(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 1, 1)
 	n := c.Nodes[0]
 	put(t, c, n, "k", "v")
@@ -137,6 +144,7 @@ func TestNewerFormatIsNotDamage(t *testing.T) {
 
 // A node comes back after the others have dropped the log entries that it needs. It must install a snapshot.
 func TestInstallOverNetwork(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, 1)
 	away := c.Nodes[1]
 	id := away.Running().ServerID()

@@ -10,6 +10,7 @@ import (
 // TestRestartedLeaderSendsASnapshotBeforeItsFirstCommit: the only other running voter needs a snapshot, so nothing is
 // committed until it has one.
 func TestRestartedLeaderSendsASnapshotBeforeItsFirstCommit(t *testing.T) {
+	t.Parallel()
 	c := StartWith(t, 3, 1, func(n *Node) { n.cfg.TrailingLogs, n.cfg.SnapshotInterval = 2, time.Hour })
 	gone := c.Leader()
 	rest := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n == gone })

@@ -10,6 +10,7 @@ import (
 // TestMemoryMode: a node in memory mode that stops frees its memory and comes back as a new server with all data. If the
 // others are no quorum, it keeps the data, and continues as the same server.
 func TestMemoryMode(t *testing.T) {
+	t.Parallel()
 	if _, err := os.Stat("/dev/shm"); err != nil {
 		t.Skip(err)
 	}

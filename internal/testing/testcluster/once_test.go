@@ -11,6 +11,9 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // incr is one increment, or one pin, under its own idempotency key, with the answer to it.
@@ -47,6 +50,7 @@ func (w *incrementer) do(ctx context.Context, in *incr) {
 				w.problems = append(w.problems, fmt.Sprintf("%s: %d %s", in.key, a.Status, a.Body))
 				return
 			}
+			sleep.For(ctx, workerPause)
 			continue
 		}
 		replayed := a.Header.Get("Sett-Replayed") == "true"
@@ -75,16 +79,12 @@ const pinEach = 21
 // retry each request that was not answered, and some that were. Each request must be applied exactly once, and a retry
 // must get the first answer.
 func TestExactlyOnce(t *testing.T) {
+	t.Parallel()
 	seed := seedOf(t)
-	counted, faults, wantReplays := 1000, 10, int64(50)
-	if testing.Short() {
-		counted, faults, wantReplays = 300, 3, 15
-	}
+	counted, faults, wantReplays := long.Size(300, 1000), long.Size(3, 10), long.Size[int64](15, 50)
 	total := counted * pinEach / (pinEach - 1)
-	c := Start(t, 3, seed)
-	if a, err := c.Do(context.Background(), c.Nodes[0], Request{Method: http.MethodPut, Path: "/v1/kv/first", Body: "v"}); err != nil || a.Status != http.StatusCreated {
-		t.Fatalf("%+v, %v", a, err)
-	}
+	c := StartWith(t, 3, seed, FastElections)
+	put(t, c, c.Nodes[0], "first", "v")
 	rng := rand.New(rand.NewPCG(seed, 31))
 	incrs := make([]incr, total)
 	var next, done, replays atomic.Int64

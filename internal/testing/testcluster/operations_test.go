@@ -20,6 +20,7 @@ import (
 // Each administrative request is sent through every node at the same time, and then through every node again. All are
 // answered with success, and the change is made and logged once.
 func TestAdministrationCanBeRepeated(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 5, seedOf(t))
 	nodes := slices.Clone(c.Nodes)
 	send := func(n *Node, method, path, body string) Answer {
@@ -80,7 +81,7 @@ func TestAdministrationCanBeRepeated(t *testing.T) {
 		nodes = slices.DeleteFunc(nodes, func(other *Node) bool { return other == n })
 		repeat("DELETE", "/v1/cluster/members/"+n.ID, "", "", 204)
 	}
-	repeat("DELETE", "/v1/cluster/members/nobody", "", "there never was", 404)
+	repeat("DELETE", "/v1/cluster/members/nobody", "", "unknown member", 404)
 
 	back := gone.cfg
 	spec := fmt.Sprintf(`{"id":%q,"raft_addr":%q,"http_addr":%q}`, back.ID, back.RaftAdvertise, back.HTTPAdvertise)
@@ -112,6 +113,7 @@ func TestAdministrationCanBeRepeated(t *testing.T) {
 
 // GET /badger/stats counts writes and reads, and agrees with /metrics.
 func TestStorageStats(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 1, seedOf(t))
 	n := c.Nodes[0]
 	fetch := func(path string) string {

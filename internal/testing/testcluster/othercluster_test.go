@@ -9,6 +9,7 @@ import (
 
 // Two clusters have the same revisions for different changes. Neither a cursor nor a backup of one may mix them up.
 func TestRevisionsOfAnotherCluster(t *testing.T) {
+	t.Parallel()
 	seed := seedOf(t)
 	lost, next := Start(t, 1, seed), Start(t, 1, seed+1)
 	revision := func(a Answer) uint64 {

@@ -13,6 +13,7 @@ import (
 // Transactions read a big value many times on an idle cluster, each under its own idempotency key. Read-only transactions
 // must not be recorded, or their results would fill the table of idempotency keys.
 func TestTransactionsThatReadCostNothing(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	value := strings.Repeat("v", 1<<20)
 	put(t, c, c.Nodes[0], "big", value)

@@ -11,6 +11,7 @@ import (
 
 // Once a node reports that it was removed, it also forwards no requests to the leader.
 func TestRemovedNodeAnswersNobody(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	leader := c.Leader()
 	var gone *Node

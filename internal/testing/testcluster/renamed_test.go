@@ -10,6 +10,7 @@ import (
 // An edited node.json looks corrupt. The cluster would not accept the rebuilt node beside the server with its old name, so
 // the node must keep its data.
 func TestRenamedNodeKeepsItsData(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	n := c.Nodes[2]
 	put(t, c, n, "k", "v")

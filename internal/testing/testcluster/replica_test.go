@@ -16,7 +16,8 @@ import (
 // requests. A forwarded request must not be forwarded again, because two nodes with old information could send it back
 // and forth.
 func TestRequestsOfNodesAreNotSentOn(t *testing.T) {
-	c := StartWith(t, 3, seedOf(t), productionTimeouts)
+	t.Parallel()
+	c := Start(t, 3, seedOf(t))
 	leader := c.Leader()
 	const id = "n9"
 	out, err := c.Net.Listen(id, id+":out")
@@ -71,6 +72,7 @@ func TestRequestsOfNodesAreNotSentOn(t *testing.T) {
 // Requests go through a follower to a leader that has just stopped responding. The test measures the time from the
 // election of the next leader to their answers.
 func TestRequestsLeaveAFrozenLeader(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	leader := c.Leader()
 	var asked *Node

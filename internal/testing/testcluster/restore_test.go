@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // backups makes random changes and takes a full backup and two increments between them. It returns the files and the
@@ -93,6 +95,7 @@ func (c *Cluster) content() (hash string) {
 
 // The data of one cluster can be restored into another one, and into the same one after more writes.
 func TestRestore(t *testing.T) {
+	t.Parallel()
 	seed := seedOf(t)
 	rng := rand.New(rand.NewPCG(seed, 5))
 	from, to := Start(t, 3, seed), Start(t, 3, seed+1)
@@ -141,9 +144,8 @@ func (h *half) Read(p []byte) (int, error) {
 // A node that crashes during a restore leaves the cluster with the old or the new data. If it is another node than the
 // one that was asked, the restore succeeds.
 func TestRestoreThroughCrashes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes long")
-	}
+	long.Test(t)
+	t.Parallel()
 	seed := seedOf(t)
 	rng := rand.New(rand.NewPCG(seed, 6))
 	c := Start(t, 3, seed)

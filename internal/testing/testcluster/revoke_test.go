@@ -73,6 +73,7 @@ func (l locked) revoked() bool {
 }
 
 func TestTokenCannotOutrunItsRevocation(t *testing.T) {
+	t.Parallel()
 	l := startLocked(t, 1)
 	l.SlowLog(5 * time.Millisecond)
 	for range 10 {
@@ -98,6 +99,7 @@ func TestTokenCannotOutrunItsRevocation(t *testing.T) {
 }
 
 func TestReadsEndWithTheirToken(t *testing.T) {
+	t.Parallel()
 	l, ctx := startLocked(t, 1), t.Context()
 	refused := func(what string, err error) {
 		t.Helper()
@@ -147,6 +149,7 @@ func TestReadsEndWithTheirToken(t *testing.T) {
 }
 
 func TestRetryDoesNotReviveToken(t *testing.T) {
+	t.Parallel()
 	l := startLocked(t, 1)
 	r := putToken(time.Time{})
 	r.Header = http.Header{"Idempotency-Key": {"k"}}
@@ -158,6 +161,7 @@ func TestRetryDoesNotReviveToken(t *testing.T) {
 }
 
 func TestJoiningNodeTellsStrangersNothing(t *testing.T) {
+	t.Parallel()
 	c := startLocked(t, 1).cluster
 	joiner := addNode(t, c)
 	c.Net.Partition([]string{"n1"}, []string{joiner.ID}) // gossip has a network of its own
@@ -175,6 +179,7 @@ func TestJoiningNodeTellsStrangersNothing(t *testing.T) {
 }
 
 func TestMistakesInTokensAndPoliciesAreRefused(t *testing.T) {
+	t.Parallel()
 	l := startLocked(t, 1)
 	for path, body := range map[string]string{
 		"tokens/empty": fmt.Sprintf(`{"policy":"admin","sha256":"%x"}`, kv.HashToken("")),
@@ -188,6 +193,7 @@ func TestMistakesInTokensAndPoliciesAreRefused(t *testing.T) {
 }
 
 func TestWaitingChangeOfMembersEndsWithItsToken(t *testing.T) {
+	t.Parallel()
 	l := startLocked(t, 1)
 	silent, err := l.cluster.Net.Listen("silent", "silent:70")
 	if err != nil {

@@ -8,15 +8,16 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
-// TestSlowDiskCostsTheLead: with production's timeouts, a leader whose log takes 300 ms for each write hands leadership
+// TestSlowDiskCostsTheLead: a leader whose log takes 300 ms for each write hands leadership
 // over to the node whose disk is fast, not to the other slow one. No write fails, and the cluster keeps the new leader.
 func TestSlowDiskCostsTheLead(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes long")
-	}
-	c := StartWith(t, 3, seedOf(t), productionTimeouts)
+	long.Test(t)
+	t.Parallel()
+	c := Start(t, 3, seedOf(t))
 	old := c.Leader()
 	var slow, fast *Node
 	for _, n := range c.Nodes {
@@ -61,6 +62,3 @@ func TestSlowDiskCostsTheLead(t *testing.T) {
 		t.Errorf("the leader changed again: term %d, then %d", term, now)
 	}
 }
-
-// productionTimeouts is a setUp for StartWith. With the short timeouts of tests, a busy machine can depose the leader.
-func productionTimeouts(n *Node) { n.timeouts = true }

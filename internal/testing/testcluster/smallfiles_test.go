@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // flipAfter flips one bit in a file of a stopped node: in the byte that follows marker.
@@ -57,6 +59,7 @@ func healSmallFiles(t *testing.T, c *Cluster, files []smallFile, before func(*No
 
 // Before the first snapshot, only cluster.json names the cluster.
 func TestNodeWithACorruptIdentityIsRebuilt(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	files := []smallFile{{"cluster.json", `"cluster_id":"`}, {"node.json", `"server_id": "`}}
 	healSmallFiles(t, c, files, func(*Node) {})
@@ -66,9 +69,8 @@ func TestNodeWithACorruptIdentityIsRebuilt(t *testing.T) {
 }
 
 func TestFaultEverySmallFileHeals(t *testing.T) {
-	if os.Getenv("SETT_FAULT") == "" {
-		t.Skip("SKIPPED: set SETT_FAULT")
-	}
+	long.Test(t)
+	t.Parallel()
 	keyFile := filepath.Join(t.TempDir(), "key")
 	if err := os.WriteFile(keyFile, []byte("MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -84,6 +86,7 @@ func TestFaultEverySmallFileHeals(t *testing.T) {
 
 // The id beside the votes tells the leader who asks. Under a new id, the cluster would add the removed node again.
 func TestRemovedNodeStaysOutWithACorruptIdentity(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	victim := c.Nodes[2]
 	if err := victim.Stop(); err != nil {

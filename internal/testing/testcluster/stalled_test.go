@@ -35,10 +35,7 @@ func stalledValue(i int) string {
 
 func startStalling(t *testing.T, nodes, keys int) *stalling {
 	t.Helper()
-	s := &stalling{Cluster: StartWith(t, nodes, seedOf(t), func(n *Node) {
-		productionTimeouts(n)
-		n.cfg.MaxInflightBytes = stalledBudget
-	})}
+	s := &stalling{Cluster: StartWith(t, nodes, seedOf(t), func(n *Node) { n.cfg.MaxInflightBytes = stalledBudget })}
 	out, err := s.Net.Listen(Client, Client+":2")
 	if err != nil {
 		t.Fatal(err)
@@ -214,6 +211,7 @@ func TestPageOfABigValueIsNotBuiltWhole(t *testing.T) {
 // TestLongResponsesWaitForMemory: responses that have begun, and a restore, wait while stalled clients hold all memory,
 // and then complete.
 func TestLongResponsesWaitForMemory(t *testing.T) {
+	t.Parallel()
 	s := startStalling(t, 1, 2)
 	n := s.Nodes[0]
 	s.must(t, n, Request{Method: http.MethodPut, Path: "/v1/kv/bigger", Body: strings.Repeat("b", 3<<20)})
@@ -258,6 +256,7 @@ func TestLongResponsesWaitForMemory(t *testing.T) {
 // TestResultsBetweenNodesAreAdmitted: a write that would return a big value is refused, and not applied, if either the
 // follower or the leader has no memory for its result.
 func TestResultsBetweenNodesAreAdmitted(t *testing.T) {
+	t.Parallel()
 	s := startStalling(t, 2, 1)
 	leader, follower := s.Leader(), s.Nodes[0]
 	if follower == leader {

@@ -10,6 +10,7 @@ import (
 // TestSlowReadersOfBigValuesDoNotStopOtherStreams: while stalled clients hold all memory for big values, watches, streams and
 // backups of ordinary values continue.
 func TestSlowReadersOfBigValuesDoNotStopOtherStreams(t *testing.T) {
+	t.Parallel()
 	s := startStalling(t, 1, 1)
 	n := s.Nodes[0]
 	value := strings.Repeat("v", 20<<10)

@@ -26,6 +26,7 @@ func (d raftDialer) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
 
 // A Raft client knows the ids of the cluster and of the leader, and claims a higher term. Only the secret keeps it out.
 func TestRaftClientNeedsTheSecret(t *testing.T) {
+	t.Parallel()
 	const term = 1000
 	secret := func(b byte) [][]byte { return [][]byte{bytes.Repeat([]byte{b}, peer.MinSecretBytes)} }
 	c := StartWith(t, 1, seedOf(t), func(n *Node) { n.cfg.ClusterSecrets = secret('1') })

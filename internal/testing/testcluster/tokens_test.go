@@ -29,7 +29,8 @@ func as(token string) http.Header { return http.Header{"Authorization": {"Bearer
 
 // A request that lasts longer than its token, or that came to a node before it knew of tokens, gets no further than others.
 func TestTokensThatEndDuringRequests(t *testing.T) {
-	c := StartWith(t, 3, seedOf(t), productionTimeouts)
+	t.Parallel()
+	c := Start(t, 3, seedOf(t))
 	put(t, c, c.Nodes[0], "k", "v")
 	admin := func(method, path, body string) {
 		t.Helper()
@@ -105,6 +106,7 @@ func TestTokensThatEndDuringRequests(t *testing.T) {
 
 // A write that is repeated is applied once, also if requests need a token since the first attempt.
 func TestRepeatAfterTokensAreEnabled(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 1, seedOf(t))
 	send := func(method, path, token, body string) Answer {
 		t.Helper()
@@ -125,7 +127,8 @@ func TestRepeatAfterTokensAreEnabled(t *testing.T) {
 
 // A write that is repeated on another node is applied once, also if the first node did not know its new token yet.
 func TestRepeatWithNewToken(t *testing.T) {
-	c := StartWith(t, 3, seedOf(t), productionTimeouts)
+	t.Parallel()
+	c := Start(t, 3, seedOf(t))
 	leader := c.Leader()
 	followers := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n == leader })
 	followers[0].SlowLog(time.Second)
@@ -146,6 +149,7 @@ func TestRepeatWithNewToken(t *testing.T) {
 
 // Every operation of a session is refused to a token without rights.
 func TestNothingIsAllowedByItself(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 1, seedOf(t))
 	r := c.Nodes[0].Running().Replica()
 	p := kv.Policy{Name: "none"}
@@ -197,8 +201,9 @@ func (noBackup) Header() kv.BackupHeader { return kv.BackupHeader{} }
 // A right that one node has confirmed holds at once on all of them, and so does its end: also on those that lag, and for
 // operations that the leader executes for another node.
 func TestRightsHoldOnAllNodesAtOnce(t *testing.T) {
+	t.Parallel()
 	seed := seedOf(t)
-	c := StartWith(t, 3, seed, productionTimeouts)
+	c := Start(t, 3, seed)
 	change := func(n *Node, change kv.AccessChange) {
 		t.Helper()
 		if _, err := n.Running().Replica().Own().ChangeAccess(t.Context(), change, kv.Once{}, &kv.Work{}); err != nil {
@@ -238,8 +243,9 @@ func TestRightsHoldOnAllNodesAtOnce(t *testing.T) {
 
 // A restore whose token is revoked while its body is being sent changes nothing.
 func TestRestoreEndsWithItsToken(t *testing.T) {
+	t.Parallel()
 	seed := seedOf(t)
-	c := StartWith(t, 3, seed, productionTimeouts)
+	c := Start(t, 3, seed)
 	rng := rand.New(rand.NewPCG(seed, 8))
 	files, _ := c.backups(rng)
 	c.scribble(rng, 20)

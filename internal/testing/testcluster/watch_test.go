@@ -16,6 +16,9 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // eventLine is a line of a watch.
@@ -71,6 +74,7 @@ func (o *observer) watch(ctx context.Context, upTo *atomic.Uint64) error {
 		if !errors.Is(err, errGone) {
 			return err
 		}
+		sleep.For(ctx, workerPause)
 		o.breaks++
 		o.open = nil
 		if o.roams {
@@ -150,9 +154,7 @@ func (o *observer) stream(ctx context.Context, upTo *atomic.Uint64) error {
 type slowly struct{ io.Reader }
 
 func (s *slowly) Read(p []byte) (int, error) {
-	timer := time.NewTimer(3 * time.Millisecond)
-	defer timer.Stop()
-	<-timer.C
+	sleep.For(context.Background(), 3*time.Millisecond)
 	return s.Reader.Read(p[:min(len(p), 200)])
 }
 
@@ -197,7 +199,7 @@ func (o *observer) take(line []byte) error {
 // scribble changes random keys until ctx ends.
 func scribble(ctx context.Context, c *Cluster, rng *rand.Rand, done *atomic.Int64) {
 	key := func() string { return [...]string{"w/a", "w/b", "w/c", "x/a", "x/b", "y"}[rng.IntN(6)] }
-	for n := 0; ctx.Err() == nil; n++ {
+	for n := 0; sleep.For(ctx, workerPause); n++ {
 		value := fmt.Sprintf("%d-%d", n, rng.Uint32())
 		r := Request{Method: http.MethodPut, Path: "/v1/kv/" + key() + "?timeout=1s", Body: value}
 		switch p := rng.IntN(20); {
@@ -221,12 +223,10 @@ func scribble(ctx context.Context, c *Cluster, rng *rand.Rand, done *atomic.Int6
 
 // Watchers of every kind receive every change once, in order and in complete revisions, during all faults.
 func TestWatchUnderFaults(t *testing.T) {
+	t.Parallel()
 	seed := seedOf(t)
-	faults := 9
-	if testing.Short() {
-		faults = 3
-	}
-	c := Start(t, 3, seed)
+	faults := long.Size(3, 9)
+	c := StartWith(t, 3, seed, FastElections)
 	rng := rand.New(rand.NewPCG(seed, 51))
 	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
 	defer cancel()

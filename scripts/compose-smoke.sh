@@ -9,7 +9,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-limit=${LIMIT:-240}
+limit=${LIMIT:-400}
 if [ -z "${SMOKE_INNER:-}" ]; then
   exec timeout --signal=TERM --kill-after=60 "$limit" env SMOKE_INNER=1 bash "$0" "$@"
 fi
@@ -22,7 +22,7 @@ read -r -a compose <<<"$COMPOSE"
 project=settsmoke$$
 work=$(mktemp -d)
 load_pid=
-export COMPOSE_PROJECT_NAME=$project SETT_IMAGE=sett:$project COMPOSE_FILE=docker-compose.yml:deploy/tls.yml
+export COMPOSE_PROJECT_NAME=$project SETT_IMAGE=sett:$project GO_IMAGE=toolchain:$project COMPOSE_FILE=docker-compose.yml:deploy/tls.yml
 
 cleanup() {
   rc=$?
@@ -42,7 +42,8 @@ cleanup() {
   docker ps -aq --filter "label=com.docker.compose.project=$project" | xargs -r docker rm -fv >/dev/null
   docker volume ls -q --filter "label=com.docker.compose.project=$project" | xargs -r docker volume rm -f >/dev/null
   docker network ls -q --filter "label=com.docker.compose.project=$project" | xargs -r docker network rm >/dev/null
-  docker image inspect "$SETT_IMAGE" >/dev/null 2>&1 && docker rmi -f "$SETT_IMAGE" >/dev/null
+  docker rmi -f "$SETT_IMAGE" ${new_image:+"$new_image"} >/dev/null 2>&1
+  docker images -q --filter "label=sett.smoke=$project" | xargs -r docker rmi -f >/dev/null 2>&1
   rm -rf "$work"
   exit $rc
 }
@@ -57,6 +58,15 @@ sett=("$work/context/bin/sett")
 goes_on() { smoke -file "$work/ledger" -n 40 -timeout 20s progress; }
 address_of() { docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "$(id_of "$1")"; }
 id_of() { docker ps -aq --filter "label=com.docker.compose.project=$project" --filter "label=com.docker.compose.service=$1"; }
+await_health() {
+  for _ in $(seq 100); do
+    health=$(docker inspect -f '{{.State.Health.Status}}' "$(id_of "$1")")
+    [ "$health" = healthy ] && return
+    sleep 0.3
+  done
+  echo "$1 is $health: $(docker inspect -f '{{json .State.Health.Log}}' "$(id_of "$1")")" >&2
+  exit 1
+}
 
 echo "compose smoke: project $project, $("${compose[@]}" version --short 2>/dev/null || echo unknown) ($COMPOSE)"
 
@@ -81,6 +91,29 @@ for p in "${ports[@]}"; do urls+=("https://127.0.0.1:$p"); done
 three=("${urls[@]:0:3}")
 url_of() { echo "${urls[${1#node} - 1]}"; }
 
+# The README's first command, on a machine that has no image of Sett. Instead of the Go toolchain, the build gets an image that
+# holds the binary already and skips each RUN. The name of the new image points to an unused port of this test, so a service
+# that tries to pull it fails at once.
+cp "$work/smoke" "$work/context"
+docker build --tag "$GO_IMAGE" --file - "$work/context" >"$work/build.log" 2>&1 <<EOF || { cat "$work/build.log" >&2; exit 1; }
+FROM scratch
+LABEL sett.smoke=$project
+COPY smoke /smoke
+COPY bin/sett /out/sett
+SHELL ["/smoke", "true"]
+EOF
+new_image=127.0.0.1:$NODE4_PORT/sett:$project
+for files in docker-compose.yml "$COMPOSE_FILE"; do
+  (
+    export COMPOSE_FILE=$files SETT_IMAGE=$new_image
+    "${compose[@]}" up -d --build >"$work/up.log" 2>&1 </dev/null || { cat "$work/up.log" >&2; exit 1; }
+    for n in node1 node2 node3; do await_health $n; done
+    "${compose[@]}" down --volumes >"$work/up.log" 2>&1 || { cat "$work/up.log" >&2; exit 1; }
+  )
+  docker rmi "$new_image" >/dev/null
+  pass "up --build without an image: $files"
+done
+
 "${compose[@]}" up -d --no-build >"$work/up.log" 2>&1 || { cat "$work/up.log" >&2; exit 1; }
 # The access of all clients below.
 docker cp "$(id_of node1):/secret/certs/ca.pem" "$work" >/dev/null
@@ -100,14 +133,7 @@ pass "no container has rights, or can write to its image"
 smoke -timeout 20s everywhere "${three[@]}"
 pass "a write through each node is read through every node"
 
-for n in node1 node2 node3; do
-  for _ in $(seq 50); do
-    health=$(docker inspect -f '{{.State.Health.Status}}' "$(id_of $n)")
-    [ "$health" = healthy ] && break
-    sleep 0.3
-  done
-  [ "$health" = healthy ] || { echo "$n is $health: $(docker inspect -f '{{json .State.Health.Log}}' "$(id_of $n)")" >&2; exit 1; }
-done
+for n in node1 node2 node3; do await_health $n; done
 pass "the health check inside each container says healthy"
 
 "$work/smoke" -file "$work/ledger" load "${three[@]}" >"$work/load.log" 2>&1 &

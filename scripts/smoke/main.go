@@ -21,6 +21,7 @@ import (
 
 const usage = `usage: smoke [flags] COMMAND URL…
   ports            print -n free ports
+  true             ignore the arguments and succeed
   ready            wait until every node is ready
   leader           wait for a leader other than -not and print its id
   voters           wait until the cluster has exactly -n members, all alive voters
@@ -71,6 +72,8 @@ func run(command string, o options) error {
 			fmt.Println(p)
 		}
 		return err
+	case "true":
+		return nil
 	case "ready":
 		return blackbox.AwaitReady(ctx, o.urls...)
 	case "leader":

@@ -26,8 +26,8 @@ type fullNode struct {
 	keys int // number of loaded keys
 }
 
-// newFullNode starts a node and loads small values until the node rejects growth.
-func newFullNode(t *testing.T) *fullNode {
+// newSmallNode starts an empty node on a small disk.
+func newSmallNode(t *testing.T) *fullNode {
 	t.Helper()
 	disk := filepath.Join(t.TempDir(), "disk")
 	if err := os.Mkdir(disk, 0o700); err != nil {
@@ -48,6 +48,13 @@ func newFullNode(t *testing.T) *fullNode {
 	c.start("--bootstrap-expect", "1")
 	c.needTokens()
 	c.token = c.admin // these tests delete all keys
+	return f
+}
+
+// newFullNode starts a node and loads small values until the node rejects growth.
+func newFullNode(t *testing.T) *fullNode {
+	t.Helper()
+	f := newSmallNode(t)
 	const batch = 20_000
 	value := strings.Repeat("v", 400)
 	for {
@@ -208,4 +215,30 @@ func TestFaultDeletesBesideAFiller(t *testing.T) {
 	}
 	f.must(os.Remove(filler))
 	f.heals()
+}
+
+// The permission to delete must still hold when the wait for free space ends.
+func TestFaultWaitingDeleteEndsWithItsToken(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	f := newSmallNode(t)
+	idle := f.serving(f.node)
+	f.await("a key is written", http.StatusCreated, http.MethodPut, "/v1/kv/kept", []byte("v"))
+	filler := filepath.Join(f.disk, "filler")
+	f.crowd(filler, 110<<20) // enough for the Raft log, too little for a delete
+	f.await("deletes wait", http.StatusTooManyRequests, http.MethodDelete, "/v1/kv/absent?timeout=200ms", nil)
+	f.awaitServing(f.node, idle)
+
+	f.useToken("revoked")
+	deleted := f.sendLater(http.MethodDelete, f.url+"/v1/kv/kept?timeout=60s")
+	f.token = f.admin
+	f.awaitServing(f.node, idle+1)
+	f.must(f.sett("token", "revoke", "revoked"))
+	f.must(os.Remove(filler))
+	if got := <-deleted; !strings.HasPrefix(got, "401") {
+		t.Errorf("the delete ended with %s, want 401", got)
+	}
+	if status, body := f.ask(http.MethodGet, "/v1/kv/kept", nil); status != http.StatusOK {
+		t.Errorf("get the key: %d %s", status, body)
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/replica"
 )
@@ -146,6 +147,54 @@ func TestReadsEndWithTheirToken(t *testing.T) {
 	})
 	l.must("PUT", "/v1/kv/k", "newer")
 	refused("a read that waited", <-waited)
+}
+
+// signallingContext signals when a context is derived from it. A watch derives one whenever it begins to wait.
+type signallingContext struct {
+	context.Context
+	derived chan struct{}
+}
+
+func (c signallingContext) Done() <-chan struct{} {
+	select {
+	case c.derived <- struct{}{}:
+	default:
+	}
+	return c.Context.Done()
+}
+
+// A change of any token interrupts all watches, which check their permission and wait again. A revocation right after that
+// must interrupt them once more.
+func TestWatchEndsAfterTwoQuickTokenChanges(t *testing.T) {
+	t.Parallel()
+	l := startLocked(t, 1)
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	w, err := l.second(time.Time{}).Watch(ctx, kv.Watch{Progress: time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+	waits, ended := signallingContext{ctx, make(chan struct{}, 1)}, make(chan error, 1)
+	go func() {
+		defer w.Close()
+		var err error
+		for err == nil {
+			_, err = w.Next(waits)
+		}
+		ended <- err
+	}()
+	sleep.For(ctx, time.Second) // until the interruption for the token's creation has passed
+	<-waits.derived
+	l.must("PUT", "/v1/auth/tokens/other", fmt.Sprintf(`{"policy":"admin","sha256":%q}`, hashOf("other")))
+	select {
+	case <-waits.derived:
+	case <-ctx.Done():
+		t.Fatal("the first change did not interrupt the watch")
+	}
+	l.revoke()
+	if err := <-ended; ctx.Err() != nil || kv.AsError(err).Code != kv.CodeUnauthenticated {
+		t.Errorf("the watch ended with %v; its context: %v", err, ctx.Err())
+	}
 }
 
 func TestRetryDoesNotReviveToken(t *testing.T) {

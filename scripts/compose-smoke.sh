@@ -125,10 +125,10 @@ smoke -n 3 -timeout 30s voters "${three[@]}"
 pass "three nodes formed a cluster and are ready; requests need a token"
 
 for n in node1 node2 node3; do
-  rights=$(docker inspect -f '{{.HostConfig.ReadonlyRootfs}} {{.HostConfig.CapDrop}} {{.HostConfig.SecurityOpt}}' "$(id_of $n)")
-  [ "$rights" = "true [ALL] [no-new-privileges:true]" ] || { echo "$n runs with: $rights" >&2; exit 1; }
+  privileges=$(docker inspect -f '{{.HostConfig.ReadonlyRootfs}} {{.HostConfig.CapDrop}} {{.HostConfig.SecurityOpt}}' "$(id_of $n)")
+  [ "$privileges" = "true [ALL] [no-new-privileges:true]" ] || { echo "$n runs with: $privileges" >&2; exit 1; }
 done
-pass "no container has rights, or can write to its image"
+pass "no container has capabilities, or can write to its image"
 
 smoke -timeout 20s everywhere "${three[@]}"
 pass "a write through each node is read through every node"
@@ -186,14 +186,14 @@ pass "all four restarted one by one under load"
 moved=node2
 before=$(address_of $moved)
 docker stop -t 25 "$(id_of $moved)" >/dev/null
-stranger=$(docker run -d --label "com.docker.compose.project=$project" --label "com.docker.compose.service=stranger" \
-  --network "$network" --env SETT_CLUSTER_NAME=stranger --env SETT_INSECURE=true "$SETT_IMAGE")
+outsider=$(docker run -d --label "com.docker.compose.project=$project" --label "com.docker.compose.service=outsider" \
+  --network "$network" --env SETT_CLUSTER_NAME=outsider --env SETT_INSECURE=true "$SETT_IMAGE")
 docker start "$(id_of $moved)" >/dev/null
 after=$(address_of $moved)
 [ "$before" != "$after" ] || { echo "$moved got its old address $before back, so the test did not run" >&2; exit 1; }
 smoke -timeout 40s ready "$(url_of $moved)"
 smoke -n 4 -timeout 40s voters "${urls[@]}"
-docker rm -fv "$stranger" >/dev/null
+docker rm -fv "$outsider" >/dev/null
 goes_on
 pass "$moved moved from $before to $after and was found again"
 

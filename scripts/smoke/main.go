@@ -1,4 +1,4 @@
-// Command smoke sends the requests of scripts/compose-smoke.sh and checks the answers. So the script needs neither curl
+// Command smoke sends the requests of scripts/compose-smoke.sh and checks the responses. So the script needs neither curl
 // nor jq. It uses the authorities of SETT_CACERT and the token SETT_TOKEN.
 package main
 

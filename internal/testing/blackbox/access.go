@@ -60,7 +60,7 @@ func WithToken(ctx context.Context, token string) context.Context {
 // access adds the token to every request.
 type access struct {
 	*http.Transport
-	err error // of reading the authorities; it is the answer to every request
+	err error // of reading the authorities; every request fails with it
 }
 
 func (a access) RoundTrip(req *http.Request) (*http.Response, error) {

@@ -59,7 +59,7 @@ type Cluster struct {
 	Members []Member `json:"members"`
 }
 
-// Fetch sends a request without a body and returns the body of the answer. If the status is not
+// Fetch sends a request without a body and returns the body of the response. If the status is not
 // 2xx, it returns an error with the body. It waits at most 5 s.
 func Fetch(ctx context.Context, method, url string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -75,7 +75,7 @@ func Fetch(ctx context.Context, method, url string) ([]byte, error) {
 	defer func() { _ = resp.Body.Close() }() // read to its end below
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
-		return nil, fmt.Errorf("%s %s: read answer: %w", method, url, err)
+		return nil, fmt.Errorf("%s %s: read response: %w", method, url, err)
 	}
 	if resp.StatusCode/100 != 2 {
 		return nil, fmt.Errorf("%s %s: %d %s", method, url, resp.StatusCode, strings.TrimSpace(string(body)))
@@ -89,7 +89,7 @@ func fetchJSON(ctx context.Context, url string, into any) error {
 		return err
 	}
 	if err := json.Unmarshal(body, into); err != nil {
-		return fmt.Errorf("parse the answer of %s: %w", url, err)
+		return fmt.Errorf("parse the response of %s: %w", url, err)
 	}
 	return nil
 }
@@ -101,7 +101,7 @@ func FetchStatus(ctx context.Context, endpoint string) (Status, error) {
 	return s, err
 }
 
-// FetchCluster asks the nodes in turn for the cluster and returns the first answer that names a
+// FetchCluster asks the nodes in turn for the cluster and returns the first response that names a
 // leader.
 func FetchCluster(ctx context.Context, endpoints []string) (Cluster, error) {
 	var errs []error
@@ -131,7 +131,7 @@ func Await(ctx context.Context, what string, check func(context.Context) error) 
 	}
 }
 
-// AwaitReady waits until every endpoint answers 200 on /readyz.
+// AwaitReady waits until every endpoint returns 200 on /readyz.
 func AwaitReady(ctx context.Context, endpoints ...string) error {
 	for _, e := range endpoints {
 		if err := Await(ctx, e+" to be ready", func(ctx context.Context) error {

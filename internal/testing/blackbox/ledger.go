@@ -36,15 +36,15 @@ type Counts struct {
 
 // String returns the counts as one line for people.
 func (c Counts) String() string {
-	return fmt.Sprintf("%d acknowledged, %d not applied, %d in doubt, %d checked reads", c.Acked, c.NotApplied, c.InDoubt, c.Reads)
+	return fmt.Sprintf("%d acknowledged, %d not applied, %d of unknown outcome, %d checked reads", c.Acked, c.NotApplied, c.InDoubt, c.Reads)
 }
 
-// history holds the possible states of one key. last is the newest acknowledged write. doubts are
+// history holds the possible states of one key. last is the newest acknowledged write. unknown has
 // the writes of unknown outcome. Each may take effect at any time after it was sent, even after a
 // later acknowledged write.
 type history struct {
 	last    *Record
-	doubts  []Record
+	unknown []Record
 	acked   int
 	deletes bool
 }
@@ -109,7 +109,7 @@ func (l *Ledger) Add(rec Record) {
 		h.last = &rec
 	case InDoubt:
 		l.counts.InDoubt++
-		h.doubts = append(h.doubts, rec)
+		h.unknown = append(h.unknown, rec)
 	default:
 		l.counts.NotApplied++
 	}
@@ -203,9 +203,9 @@ func (l *Ledger) Check(key string, seen Seen) string {
 		return bad
 	}
 	if seen.Exists && !h.deletes {
-		least, most := uint64(h.acked), uint64(h.acked+len(h.doubts))
+		least, most := uint64(h.acked), uint64(h.acked+len(h.unknown))
 		if seen.Version < least || seen.Version > most {
-			return fmt.Sprintf("%s: version %d after %d acknowledged puts and %d in doubt", key, seen.Version, h.acked, len(h.doubts))
+			return fmt.Sprintf("%s: version %d after %d acknowledged puts and %d of unknown outcome", key, seen.Version, h.acked, len(h.unknown))
 		}
 	}
 	return ""
@@ -222,8 +222,8 @@ func (h *history) checkValue(key string, seen Seen) string {
 		}
 		return ""
 	}
-	for i := range h.doubts {
-		if h.doubts[i].matches(seen) {
+	for i := range h.unknown {
+		if h.unknown[i].matches(seen) {
 			return ""
 		}
 	}
@@ -231,7 +231,7 @@ func (h *history) checkValue(key string, seen Seen) string {
 	if h.last != nil {
 		want = h.last.describe()
 	}
-	return fmt.Sprintf("%s: want %s, or one of %d in doubt; found %s", key, want, len(h.doubts), describeSeen(seen))
+	return fmt.Sprintf("%s: want %s, or one of %d of unknown outcome; found %s", key, want, len(h.unknown), describeSeen(seen))
 }
 
 func (r *Record) matches(seen Seen) bool {

@@ -97,7 +97,7 @@ func (w *writer) run(ctx context.Context, tick <-chan time.Time) {
 		case <-tick:
 		}
 		// The request does not end with ctx, so that its outcome is known. The node gets a shorter
-		// timeout, so that its own answer with the outcome arrives in time.
+		// timeout, so that its own response with the outcome arrives in time.
 		rctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.load.Timeout+time.Second)
 		if seq%readEvery == 0 {
 			key, _ := w.plan(w.earlier(seq))
@@ -157,8 +157,8 @@ func (w *writer) write(ctx context.Context, key string, seq uint64, isDelete boo
 	w.load.Ledger.Add(rec)
 }
 
-// judge returns the outcome of a write from its answer, and checks the answer against the API.
-func (w *writer) judge(rec Record, a answer, err error) (Outcome, uint64) {
+// judge returns the outcome of a write from its response, and checks the response against the API.
+func (w *writer) judge(rec Record, a response, err error) (Outcome, uint64) {
 	if err != nil {
 		var op *net.OpError
 		if errors.As(err, &op) && op.Op == "dial" {
@@ -182,7 +182,7 @@ func (w *writer) judge(rec Record, a answer, err error) (Outcome, uint64) {
 	case a.outcome == "not-applied":
 		return NotApplied, 0
 	case a.outcome != "unknown":
-		w.load.Ledger.Violate("%s: a write was answered %d %q without an outcome", rec.Key, a.status, a.code)
+		w.load.Ledger.Violate("%s: a write got the response %d %q without an outcome", rec.Key, a.status, a.code)
 	}
 	return InDoubt, 0
 }
@@ -223,8 +223,8 @@ type request struct {
 	timeout           time.Duration
 }
 
-// answer has the parts of a response that the tests use.
-type answer struct {
+// response has the parts of a response that the tests use.
+type response struct {
 	status   int
 	body     []byte
 	revision uint64 // Sett-Revision
@@ -234,8 +234,8 @@ type answer struct {
 	outcome  string
 }
 
-// seen returns the result of a GET. ok is false if the answer does not tell the state of the key.
-func (a answer) seen() (Seen, bool) {
+// seen returns the result of a GET. ok is false if the response does not tell the state of the key.
+func (a response) seen() (Seen, bool) {
 	switch {
 	case a.status == http.StatusOK:
 		return Seen{Exists: true, Value: a.body, Revision: a.etag, Version: a.version}, true
@@ -245,35 +245,35 @@ func (a answer) seen() (Seen, bool) {
 	return Seen{}, false
 }
 
-func send(ctx context.Context, c *http.Client, r request) (answer, error) {
+func send(ctx context.Context, c *http.Client, r request) (response, error) {
 	url := fmt.Sprintf("%s/v1/kv/%s?timeout=%dms", strings.TrimSuffix(r.base, "/"), r.key, r.timeout.Milliseconds())
 	if r.query != "" {
 		url += "&" + r.query
 	}
 	req, err := http.NewRequestWithContext(ctx, r.method, url, bytes.NewReader(r.body))
 	if err != nil {
-		return answer{}, fmt.Errorf("make request: %w", err)
+		return response{}, fmt.Errorf("make request: %w", err)
 	}
 	if r.method == http.MethodPut {
 		req.Header.Set("Content-Type", "application/octet-stream")
 	}
 	resp, err := c.Do(req)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	defer func() { _ = resp.Body.Close() }() // read to its end below
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
-		return answer{}, fmt.Errorf("read answer: %w", err)
+		return response{}, fmt.Errorf("read response: %w", err)
 	}
-	a := answer{status: resp.StatusCode, body: body}
+	a := response{status: resp.StatusCode, body: body}
 	a.revision, _ = strconv.ParseUint(resp.Header.Get("Sett-Revision"), 10, 64)
 	a.version, _ = strconv.ParseUint(resp.Header.Get("Sett-Version"), 10, 64)
 	a.etag, _ = strconv.ParseUint(strings.Trim(resp.Header.Get("ETag"), `"`), 10, 64)
 	if strings.HasPrefix(resp.Header.Get("Content-Type"), "application/problem+json") {
 		var p struct{ Code, Outcome string }
 		if err := json.Unmarshal(body, &p); err != nil {
-			return answer{}, fmt.Errorf("parse problem: %w", err)
+			return response{}, fmt.Errorf("parse problem: %w", err)
 		}
 		a.code, a.outcome = p.Code, p.Outcome
 	}

@@ -139,7 +139,7 @@ func TestLedgerCatchesLies(t *testing.T) {
 			stop()
 			<-done
 			if c := ledger.Counts(); c.InDoubt == 0 || c.NotApplied == 0 || c.Reads == 0 {
-				t.Fatalf("the load met no doubt, no refusal or no read: %s", c)
+				t.Fatalf("the load met no unknown outcome, no rejection or no read: %s", c)
 			}
 
 			// A ledger that another process reads from the file must find the same violations.
@@ -162,7 +162,7 @@ func TestLedgerCatchesLies(t *testing.T) {
 	}
 }
 
-func TestReadLedgerRefusesCutLine(t *testing.T) {
+func TestReadLedgerRejectsTruncatedLine(t *testing.T) {
 	for _, text := range []string{"A load/1/once/1 1 200 17", "A load/1/once/1 1 200", "A"} {
 		if _, err := ReadLedger(strings.NewReader("A load/0/once/1 1 200 16 .\n" + text)); err == nil {
 			t.Errorf("a ledger that ends in %q was taken", text)

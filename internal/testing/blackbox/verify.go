@@ -16,7 +16,7 @@ import (
 const maxReported = 20
 
 // Verify reads every key of the ledger through one node, linearizably. It returns the violations: at
-// most 20 lines, and then the number of further ones. It repeats failed reads until ctx ends, and
+// most 20 lines, and then the number of further ones. It retries failed reads until ctx ends, and
 // then returns an error. No load may run at the same time.
 func Verify(ctx context.Context, endpoint string, l *Ledger) ([]string, error) {
 	keys := l.Keys()
@@ -75,13 +75,13 @@ func readDecided(ctx context.Context, c *http.Client, endpoint, key string) (See
 			return seen, nil
 		}
 		if !sleep.For(ctx, 100*time.Millisecond) {
-			return Seen{}, fmt.Errorf("read %s through %s (last answer %d %q, %w)", key, endpoint, a.status, a.code, cmp.Or(err, ctx.Err()))
+			return Seen{}, fmt.Errorf("read %s through %s (last response %d %q, %w)", key, endpoint, a.status, a.code, cmp.Or(err, ctx.Err()))
 		}
 	}
 }
 
 // Fill puts n keys with values of valueBytes under prefix, so that a cluster holds some data. It puts
-// many keys concurrently and repeats failed puts. The keys are in no ledger.
+// many keys concurrently and retries failed puts. The keys are in no ledger.
 func Fill(ctx context.Context, endpoints []string, prefix string, n, valueBytes int) error {
 	numbers := make(chan int)
 	errs := make(chan error, 1)
@@ -131,7 +131,7 @@ func fillOne(ctx context.Context, c *http.Client, endpoint, key string, valueByt
 			return fmt.Errorf("put %s through %s: %d %s", key, endpoint, a.status, a.body)
 		}
 		if !sleep.For(ctx, 50*time.Millisecond) {
-			return fmt.Errorf("put %s through %s (last answer %d %q, %w)", key, endpoint, a.status, a.code, cmp.Or(err, ctx.Err()))
+			return fmt.Errorf("put %s through %s (last response %d %q, %w)", key, endpoint, a.status, a.code, cmp.Or(err, ctx.Err()))
 		}
 	}
 }

@@ -18,7 +18,7 @@ func attributes(group int) *syscall.SysProcAttr {
 	return a
 }
 
-// cutOff drops every packet that the node sends, until back is called. Its answers are lost too.
+// cutOff drops every packet that the node sends, until back is called. Its responses are lost too.
 func (c *cluster) cutOff(n *node) (back func()) {
 	c.t.Helper()
 	group := strconv.Itoa(n.group)

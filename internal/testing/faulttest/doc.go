@@ -1,6 +1,6 @@
 // Package faulttest tests real `sett` processes under the faults of real machines, with clients writing all the time:
 // kill -9 of one node, of the leader or of all three at once, a second kill during the restart, and the loss of a data
-// folder.
+// directory.
 //
 // The tests build the binary once and run three nodes on loopback, with a cluster secret, TLS and tokens. They use only the
 // command line, the HTTP API and the metrics. internal/testing/blackbox checks the guarantees.

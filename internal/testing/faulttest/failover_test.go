@@ -43,7 +43,7 @@ func TestFaultSilentLeaders(t *testing.T) {
 	})
 }
 
-// TestFaultPulledCable cuts off a follower for some seconds. It needs the kernel's TCP, which repeats lost data at growing
+// TestFaultPulledCable cuts off a follower for some seconds. It needs the kernel's TCP, which retransmits lost data at growing
 // intervals, here after 6 and after 13 s. The follower must serve requests as soon as the network is back.
 func TestFaultPulledCable(t *testing.T) {
 	long.Test(t)

@@ -63,20 +63,20 @@ func newFullNode(t *testing.T) *fullNode {
 			fmt.Fprintf(&lines, `{"key":"%012d","value":"%s"}`+"\n", f.keys, value)
 			f.keys++
 		}
-		switch status, answer := f.ask(http.MethodPost, "/v1/kv", lines.Bytes()); status {
+		switch status, response := f.ask(http.MethodPost, "/v1/kv", lines.Bytes()); status {
 		case http.StatusInsufficientStorage:
 			f.keys -= batch
 			t.Logf("growth is rejected after %d keys, with %d MiB free", f.keys, f.free()>>20)
 			return f
 		case http.StatusOK:
 		default:
-			t.Fatalf("load: %d %s", status, answer)
+			t.Fatalf("load: %d %s", status, response)
 		}
 	}
 }
 
-// ask returns the answer to a request. If there is none, status is 0 and answer has the error.
-func (f *fullNode) ask(method, target string, body []byte) (status int, answer string) {
+// ask returns the response to a request. If there is none, status is 0 and response has the error.
+func (f *fullNode) ask(method, target string, body []byte) (status int, response string) {
 	ctx, cancel := context.WithTimeout(f.context(), time.Minute)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, f.url+target, bytes.NewReader(body))
@@ -96,16 +96,16 @@ func (f *fullNode) ask(method, target string, body []byte) (status int, answer s
 	return resp.StatusCode, string(b)
 }
 
-// await repeats a request until it is answered with the status want. It fails the test if the node doesn't answer at all.
+// await retries a request until it gets the status want. It fails the test if the node doesn't respond at all.
 func (f *fullNode) await(what string, want int, method, target string, body []byte) {
 	f.t.Helper()
 	f.must(blackbox.Await(f.within(4*time.Minute), what, func(context.Context) error {
-		status, answer := f.ask(method, target, body)
+		status, response := f.ask(method, target, body)
 		if status == 0 {
-			f.t.Fatalf("%s %s: %s", method, target, answer)
+			f.t.Fatalf("%s %s: %s", method, target, response)
 		}
 		if status != want {
-			return fmt.Errorf("%s %s: %d %s", method, target, status, answer)
+			return fmt.Errorf("%s %s: %d %s", method, target, status, response)
 		}
 		return nil
 	}))
@@ -138,7 +138,7 @@ func (f *fullNode) settle() {
 func (f *fullNode) heals() {
 	f.t.Helper()
 	f.await("everything is deleted", http.StatusOK, http.MethodDelete, "/v1/kv?all=true&timeout=5s", nil)
-	f.await("there is room again", http.StatusCreated, http.MethodPut, "/v1/kv/a", []byte("b"))
+	f.await("there is free space again", http.StatusCreated, http.MethodPut, "/v1/kv/a", []byte("b"))
 }
 
 // A full disk must be recoverable by deletes. Each delete writes about as much as it frees later, so that deletes at full
@@ -162,8 +162,8 @@ func TestFaultAtomicDeletesOnAFullDisk(t *testing.T) {
 	statuses := make(chan string, ranges)
 	for from := 0; from < ranges*most; from += most {
 		go func() {
-			status, answer := f.ask(http.MethodDelete, fmt.Sprintf("/v1/kv?start=%012d&end=%012d&timeout=30s", from, from+most), nil)
-			statuses <- fmt.Sprint(status, " ", answer)
+			status, response := f.ask(http.MethodDelete, fmt.Sprintf("/v1/kv?start=%012d&end=%012d&timeout=30s", from, from+most), nil)
+			statuses <- fmt.Sprint(status, " ", response)
 		}()
 	}
 	for range ranges {
@@ -172,9 +172,9 @@ func TestFaultAtomicDeletesOnAFullDisk(t *testing.T) {
 		switch {
 		case strings.HasPrefix(s, "200"):
 		case strings.HasPrefix(s, "507") && strings.Contains(s, "atomic=0"):
-		case strings.HasPrefix(s, "504") && strings.Contains(s, `"outcome":"unknown"`): // it found room just before its timeout
+		case strings.HasPrefix(s, "504") && strings.Contains(s, `"outcome":"unknown"`): // it found free space just before its timeout
 		default:
-			t.Errorf("an atomic delete was answered with %s", s)
+			t.Errorf("an atomic delete got the response %s", s)
 		}
 	}
 	f.heals()
@@ -206,12 +206,12 @@ func TestFaultDeletesBesideAFiller(t *testing.T) {
 	filler := filepath.Join(f.disk, "filler")
 	for i := range 1000 {
 		f.crowd(filler, left)
-		if status, answer := f.ask(http.MethodDelete, fmt.Sprintf("/v1/kv/%012d?timeout=30s", i), nil); status != http.StatusOK && status != http.StatusNoContent {
-			t.Fatalf("delete key %d with %d MiB free: %d %s", i, f.free()>>20, status, answer)
+		if status, response := f.ask(http.MethodDelete, fmt.Sprintf("/v1/kv/%012d?timeout=30s", i), nil); status != http.StatusOK && status != http.StatusNoContent {
+			t.Fatalf("delete key %d with %d MiB free: %d %s", i, f.free()>>20, status, response)
 		}
 	}
-	if status, answer := f.ask(http.MethodPut, "/v1/kv/a", []byte("b")); status != http.StatusInsufficientStorage {
-		t.Errorf("put: %d %s", status, answer)
+	if status, response := f.ask(http.MethodPut, "/v1/kv/a", []byte("b")); status != http.StatusInsufficientStorage {
+		t.Errorf("put: %d %s", status, response)
 	}
 	f.must(os.Remove(filler))
 	f.heals()

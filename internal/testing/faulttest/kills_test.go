@@ -253,7 +253,7 @@ func (k *killer) holdBack(n *node) {
 }
 
 // awaitPhase waits until the node reports the phase, and returns the time of that request. An install can end before the
-// node answers. The time is then zero.
+// node responds. The time is then zero.
 func (k *killer) awaitPhase(n *node, phase string) time.Time {
 	k.t.Helper()
 	ctx := k.within(90 * time.Second) // a collection may be too short to be seen until the load has filled a memtable

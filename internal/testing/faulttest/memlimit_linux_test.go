@@ -12,7 +12,7 @@ import (
 	"github.com/settkv/sett/internal/testing/long"
 )
 
-// memoryCgroup makes a cgroup with a memory limit and returns its folder. With version 1 it is below the cgroup of this
+// memoryCgroup makes a cgroup with a memory limit and returns its directory. With version 1 it is below the cgroup of this
 // process, whose limit so stays in force. Version 2 allows no limits below a cgroup with processes.
 func memoryCgroup(t *testing.T, limitBytes int) string {
 	t.Helper()

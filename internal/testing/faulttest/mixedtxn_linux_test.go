@@ -31,8 +31,8 @@ func TestFaultMixedTransactionOnASmallDisk(t *testing.T) {
 	f.crowd(filepath.Join(f.disk, "filler"), 400<<20)
 	f.await("a put is accepted", http.StatusCreated, http.MethodPut, "/v1/kv/second", []byte("v"))
 	const replace = `{"then":[{"delete":{"prefix":"cache/"}},{"put":{"key":"cache/generation","value":"2"}}]}`
-	if status, answer := f.ask(http.MethodPost, "/v1/txn?timeout=40s", []byte(replace)); status != http.StatusInsufficientStorage {
-		t.Fatalf("the response is %d %s", status, answer)
+	if status, response := f.ask(http.MethodPost, "/v1/txn?timeout=40s", []byte(replace)); status != http.StatusInsufficientStorage {
+		t.Fatalf("the response is %d %s", status, response)
 	}
 	f.await("the node serves", http.StatusCreated, http.MethodPut, "/v1/kv/third", []byte("v"))
 }

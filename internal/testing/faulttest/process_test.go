@@ -23,7 +23,7 @@ import (
 	"github.com/settkv/sett/internal/testing/long"
 )
 
-// work is a folder for the binary and the certificates. TestMain makes and removes it.
+// work is a directory for the binary and the certificates. TestMain makes and removes it.
 var work string
 
 // binary builds sett once for this test process, or returns the binary of SETT_FAULT_BINARY.
@@ -44,7 +44,7 @@ func mustBinary(t *testing.T) string {
 	return bin
 }
 
-// certificates makes two certificate authorities once, each in a folder of work with a certificate for nodes on loopback.
+// certificates makes two certificate authorities once, each in a directory of work with a certificate for nodes on loopback.
 // The clients of the tests trust both. The nodes use a certificate of the first one.
 var certificates = sync.OnceValue(func() error {
 	bin, err := binary()
@@ -123,7 +123,7 @@ type node struct {
 	bin  string // path of the binary
 	id   string
 	url  string
-	dir  string // its data folder
+	dir  string // its data directory
 	log  string // file with the output of all its runs
 	args []string
 	// group is the process's group on Linux, if this test runs as root. The firewall knows a node's packets by it.
@@ -185,7 +185,7 @@ func (n *node) stop() {
 	<-n.gone
 }
 
-// inspect returns the output of `sett node inspect` for the node's data folder, including errors.
+// inspect returns the output of `sett node inspect` for the node's data directory, including errors.
 func (n *node) inspect(flags ...string) (string, error) {
 	out, err := exec.Command(n.bin, append([]string{"node", "inspect", "--data-dir", n.dir}, flags...)...).CombinedOutput()
 	return string(out), err
@@ -273,7 +273,7 @@ func newClusterOf(t *testing.T, bin string, args ...string) *cluster {
 // nodesAdded counts the nodes of all tests.
 var nodesAdded atomic.Int64
 
-// add adds a node that was not started yet. Its data folder and its log are in dir.
+// add adds a node that was not started yet. Its data directory and its log are in dir.
 func (c *cluster) add(bin, id, dir string) *node {
 	c.t.Helper()
 	c.must(certificates())
@@ -307,7 +307,7 @@ func (c *cluster) start(args ...string) {
 	c.must(blackbox.AwaitReady(c.within(60*time.Second), c.urls...))
 }
 
-// forbidden is the prefix of keys that the token of the tests has no rights on.
+// forbidden is the prefix of keys that the token of the tests has no permissions for.
 const forbidden = "forbidden/"
 
 // needTokens makes every request need a token. The clients of the test get one with a policy that forbids some keys. The

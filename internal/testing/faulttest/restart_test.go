@@ -55,7 +55,7 @@ func TestFaultRestartIsFast(t *testing.T) {
 	}
 }
 
-// The data folder of a stopped node is removed. Started with the same arguments, the node must come back by itself, as a
+// The data directory of a stopped node is removed. Started with the same arguments, the node must come back by itself, as a
 // new server with its old name.
 func TestFaultWipedNode(t *testing.T) {
 	long.Test(t) // gossip takes ten seconds to give up the killed server
@@ -71,9 +71,9 @@ func TestFaultWipedNode(t *testing.T) {
 		victim = c.nodes[1]
 	}
 	victim.kill()
-	// The folder is removed anyway, so the test inspects it first. After a crash, inspect needs --recover.
+	// The directory is removed anyway, so the test inspects it first. After a crash, inspect needs --recover.
 	if out, err := victim.inspect(); err == nil || !strings.Contains(out, "copy the folder and inspect the copy with --recover") {
-		t.Errorf("inspect of a crashed node's folder: %v, %s", err, out)
+		t.Errorf("inspect of a crashed node's directory: %v, %s", err, out)
 	}
 	if out, err := victim.inspect("--recover", "--log", "--keys"); err != nil || !strings.Contains(out, "\nraft log: entries 1 to ") || !strings.Contains(out, "\nkey \"wiped/") {
 		t.Errorf("inspect --recover: %v, %s", err, out)

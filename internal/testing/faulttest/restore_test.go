@@ -14,7 +14,7 @@ import (
 )
 
 // A base and two increments are restored while nodes are killed with SIGKILL, in the running cluster and into the empty
-// folder of a stopped node. The content is then the old or the restored one, and nothing in between.
+// directory of a stopped node. The content is then the old or the restored one, and nothing in between.
 func TestFaultRestore(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -73,7 +73,7 @@ func TestFaultRestore(t *testing.T) {
 		}
 	}
 
-	// Into an empty folder. After a kill, the folder has to be emptied.
+	// Into an empty directory. After a kill, the directory has to be emptied.
 	n := c.nodes[0]
 	for _, o := range c.nodes {
 		o.kill()

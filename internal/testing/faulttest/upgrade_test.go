@@ -57,7 +57,7 @@ func buildOfLevel(t *testing.T, level int) string {
 	return bin
 }
 
-// pin requests a pin with this timeout and returns the status and the body of the answer.
+// pin requests a pin with this timeout and returns the status and the body of the response.
 func pin(ctx context.Context, url, timeout string) (int, string, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url+"/v1/pins?timeout="+timeout, strings.NewReader(`{"revision":1,"ttl":"1m"}`))
 	if err != nil {
@@ -73,7 +73,7 @@ func pin(ctx context.Context, url, timeout string) (int, string, error) {
 	return resp.StatusCode, string(body), err
 }
 
-// content returns a hash of each file below dir, and the modification times of files and folders.
+// content returns a hash of each file below dir, and the modification times of files and directories.
 func content(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
@@ -109,25 +109,25 @@ func TestFaultRollingUpgrade(t *testing.T) {
 	c.needTokens()
 	ledger, stop := c.load(blackbox.Load{Prefix: "upgrade", Rate: 50})
 
-	refused := func(by *node, timeout, because string, repeats int) {
+	rejected := func(by *node, timeout, because string, retries int) {
 		t.Helper()
 		status, body, err := pin(c.within(10*time.Second), by.url, timeout)
 		// The timeout can end while a follower asks the leader again. The follower then does not know the outcome.
-		for ; status == http.StatusGatewayTimeout && repeats > 0; repeats-- {
+		for ; status == http.StatusGatewayTimeout && retries > 0; retries-- {
 			status, body, err = pin(c.within(10*time.Second), by.url, timeout)
 		}
 		c.must(err)
 		for _, part := range []string{`"code":"not-ready"`, `"outcome":"not-applied"`, because} {
 			if status != http.StatusServiceUnavailable || !strings.Contains(body, part) {
-				t.Errorf("a pin was answered %d %s, want 503 with %s", status, body, part)
+				t.Errorf("a pin got the response %d %s, want 503 with %s", status, body, part)
 			}
 		}
 	}
 	for i, n := range c.nodes {
-		refused(c.leader(), "500ms", c.nodes[len(c.nodes)-1].id+" runs v1", 0)
+		rejected(c.leader(), "500ms", c.nodes[len(c.nodes)-1].id+" runs v1", 0)
 		n.stop()
 		// This takes longer than the interval at which the leader checks the versions.
-		refused(c.nodes[(i+1)%len(c.nodes)], "3s", n.id+" does not answer", 3)
+		rejected(c.nodes[(i+1)%len(c.nodes)], "3s", n.id+" does not answer", 3)
 		n.bin = after
 		n.start(t)
 		c.must(blackbox.AwaitReady(c.within(60*time.Second), c.urls...))
@@ -164,7 +164,7 @@ func TestFaultRollingUpgrade(t *testing.T) {
 		t.Errorf("the old node said %q, want %q", said, sentence)
 	}
 	if now := content(t, n.dir); !maps.Equal(files, now) {
-		t.Errorf("the old node changed its data folder from\n%v to\n%v", files, now)
+		t.Errorf("the old node changed its data directory from\n%v to\n%v", files, now)
 	}
 	n.bin = after
 	n.start(t)

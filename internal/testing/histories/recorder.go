@@ -21,7 +21,7 @@ type Request struct {
 	Body         string
 }
 
-// Answer is an HTTP answer with its complete body.
+// Answer is an HTTP response with its complete body.
 type Answer struct {
 	Status int
 	Header http.Header

@@ -60,7 +60,7 @@ var Registers = porcupine.NondeterministicModel{
 	Init: func() []any { return []any{cell{}} },
 	Step: func(state, in, out any) []any {
 		s, i, o := as[cell](state), as[input](in), as[output](out)
-		// written is the key after a write. If the answer was lost, its revision is unknown (0), and
+		// written is the key after a write. If the response was lost, its revision is unknown (0), and
 		// the next read may return any revision.
 		written := cell{present: true, value: i.value, rev: o.rev}
 		switch i.op {
@@ -101,7 +101,7 @@ var Registers = porcupine.NondeterministicModel{
 				return nil
 			}
 			if o.ok {
-				s.rev = o.rev // after a lost answer this read reveals the revision
+				s.rev = o.rev // after a lost response this read reveals the revision
 			}
 			return []any{s}
 		}
@@ -162,7 +162,7 @@ func judge(in input, a Answer, err error) (out output, counts bool) {
 	rev := func(name string) uint64 {
 		v, err := strconv.ParseUint(string(bytes.Trim([]byte(a.Header.Get(name)), `"`)), 10, 64)
 		if err != nil {
-			panic(fmt.Sprintf("%s: %q in an answer %d to %+v", name, a.Header.Get(name), a.Status, in))
+			panic(fmt.Sprintf("%s: %q in a response %d to %+v", name, a.Header.Get(name), a.Status, in))
 		}
 		return v
 	}

@@ -145,7 +145,7 @@ func FastElections(n *Node) { n.heartbeat = 250 * time.Millisecond }
 func (n *Node) Start() error { return n.StartWithin(context.Background()) }
 
 // StartWithin does the same as Start for a node whose start may never end. It stops the attempt when ctx ends. Until it
-// returns, the node answers only the probes.
+// returns, the node serves only the probes.
 func (n *Node) StartWithin(ctx context.Context) error {
 	out, err := n.cluster.Net.Listen(n.ID, n.ID+":out")
 	if err != nil {
@@ -206,7 +206,7 @@ func (n *Node) Stop() error {
 }
 
 // Kill disconnects a node from all others and from the test, and then stops it. So the others receive no message of a
-// shutdown and no answer that was in flight. The databases are closed in order, because a process can't kill a part of
+// shutdown and no response that was in flight. The databases are closed in order, because a process can't kill a part of
 // itself. Package faulttest kills real processes.
 func (n *Node) Kill() error {
 	for _, id := range append(n.cluster.others(n.ID), Client) {
@@ -293,7 +293,7 @@ func (c *Cluster) Await(limit time.Duration, what string, done func() error) {
 	}
 }
 
-// Answer is an HTTP answer with its whole body.
+// Answer is an HTTP response with its whole body.
 type Answer = histories.Answer
 
 // Request is an HTTP request to a node.

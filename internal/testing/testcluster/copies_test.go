@@ -12,7 +12,7 @@ import (
 )
 
 // One node gets a wrong value and leads. Another node loses its disk and installs the leader's snapshot. The two agree with
-// each other, but the third node has the only right data and must keep it.
+// each other, but the third node has the only correct data and must keep it.
 func TestCopiesDoNotOutvoteAnIntactNode(t *testing.T) {
 	t.Parallel()
 	c := StartWith(t, 3, seedOf(t), func(n *Node) { n.cfg.TrailingLogs = 1 })
@@ -27,8 +27,8 @@ func TestCopiesDoNotOutvoteAnIntactNode(t *testing.T) {
 	if err := errors.Join(copied.Stop(), os.RemoveAll(copied.cfg.DataDir)); err != nil {
 		t.Fatal(err)
 	}
-	c.Net.Tamper(intact.ID, wrong.ID, func(b []byte) { copy(b, bytes.ReplaceAll(b, []byte("the right value"), []byte("the wrong value"))) })
-	put(t, c, intact, "k", "the right value")
+	c.Net.Tamper(intact.ID, wrong.ID, func(b []byte) { copy(b, bytes.ReplaceAll(b, []byte("the valid value"), []byte("the wrong value"))) })
+	put(t, c, intact, "k", "the valid value")
 	c.Net.Tamper(intact.ID, wrong.ID, nil)
 	takeSnapshot(t, c, wrong, intact.Running().FSM().Info().Applied)
 	c.Net.Block(intact.ID, copied.ID)
@@ -41,7 +41,7 @@ func TestCopiesDoNotOutvoteAnIntactNode(t *testing.T) {
 		}
 		var err error
 		if r := intact.Running(); r.Consensus().IsLeader() {
-			_, err = r.Replica().Own().Transfer(t.Context(), wrong.ID, &kv.Work{})
+			_, err = r.Replica().Own().Transfer(t.Context(), wrong.ID, &kv.Trace{})
 		}
 		return errors.Join(errors.New("there is none"), err)
 	})

@@ -14,11 +14,11 @@ import (
 	"github.com/settkv/sett/internal/testing/faultnet"
 )
 
-// crowd opens client connections to a node until the node refuses one. It holds them until stop is called.
+// crowd opens client connections to a node until the node rejects one. It holds them until stop is called.
 func crowd(t *testing.T, clients *faultnet.Stream, n *Node) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	refused := make(chan struct{})
+	rejected := make(chan struct{})
 	var once sync.Once
 	var wg sync.WaitGroup
 	hold := func() {
@@ -31,7 +31,7 @@ func crowd(t *testing.T, clients *faultnet.Stream, n *Node) (stop func()) {
 		_, _ = io.WriteString(conn, "GET /v1/watch HTTP/1.1\r\nHost: x\r\n\r\n")
 		r := bufio.NewReader(conn)
 		if status, _ := r.ReadString('\n'); strings.Contains(status, " 429 ") {
-			once.Do(func() { close(refused) })
+			once.Do(func() { close(rejected) })
 		}
 		_, _ = io.Copy(io.Discard, r)
 	}
@@ -50,7 +50,7 @@ func crowd(t *testing.T, clients *faultnet.Stream, n *Node) (stop func()) {
 		wg.Wait()
 	}
 	select {
-	case <-refused:
+	case <-rejected:
 	case <-time.After(30 * time.Second):
 		stop()
 		t.Fatalf("%s accepts any number of connections", n.ID)
@@ -83,7 +83,7 @@ func TestClientsCannotDisconnectNodes(t *testing.T) {
 			c.Net.Drop(a, b)
 		}
 	}
-	// The leader asks the others for their disk space every two seconds, and acts on the second answer.
+	// The leader asks the others for their disk space every two seconds, and acts on the second response.
 	often := time.NewTicker(100 * time.Millisecond)
 	defer often.Stop()
 	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); <-often.C {

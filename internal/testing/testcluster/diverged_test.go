@@ -13,7 +13,7 @@ import (
 )
 
 // TestNodeWithOtherDataIsRebuilt: one node receives another value than the others, because the network changes it on the
-// way. The node notices that, whether it follows or leads, stops, and its next start makes it a new server with the right
+// way. The node notices that, whether it follows or leads, stops, and its next start makes it a new server with the correct
 // data.
 func TestNodeWithOtherDataIsRebuilt(t *testing.T) {
 	t.Parallel()
@@ -29,16 +29,16 @@ func TestNodeWithOtherDataIsRebuilt(t *testing.T) {
 			old := victim.Running().ServerID()
 			changed := make(chan struct{}, 100)
 			c.Net.Tamper(leader.ID, victim.ID, func(b []byte) {
-				if i := bytes.Index(b, []byte("the right value")); i >= 0 {
+				if i := bytes.Index(b, []byte("the valid value")); i >= 0 {
 					copy(b[i:], "the wrong value")
 					changed <- struct{}{}
 				}
 			})
-			put(t, c, leader, "k", "the right value")
+			put(t, c, leader, "k", "the valid value")
 			<-changed
 			c.Net.Tamper(leader.ID, victim.ID, nil)
 			if leads {
-				if _, err := leader.Running().Replica().Own().Transfer(t.Context(), victim.ID, &kv.Work{}); err != nil {
+				if _, err := leader.Running().Replica().Own().Transfer(t.Context(), victim.ID, &kv.Trace{}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -64,8 +64,8 @@ func TestNodeWithOtherDataIsRebuilt(t *testing.T) {
 			if victim.Running().ServerID() == old {
 				t.Error("the node kept its identity and its data")
 			}
-			if lost := putAside(t, victim); len(lost) != 1 {
-				t.Errorf("put aside: %v", lost)
+			if lost := movedAside(t, victim); len(lost) != 1 {
+				t.Errorf("moved aside: %v", lost)
 			}
 			sameContent(t, c)
 		})

@@ -16,52 +16,52 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// mortal is a key with a ttl, and the times of its events.
-type mortal struct {
+// expiringKey is a key with a ttl, and the times of its events.
+type expiringKey struct {
 	ttl         time.Duration
 	sent, acked time.Time // acked is zero until the write is acknowledged
-	told        time.Time // when a watcher received its expiry
+	notified    time.Time // when a watcher received its expiry
 }
 
-// mortals are the keys of an expiry test.
-type mortals struct {
+// expiringKeys are the keys of an expiry test.
+type expiringKeys struct {
 	mu   sync.Mutex
-	keys map[string]*mortal
+	keys map[string]*expiringKey
 }
 
-func (m *mortals) add(key string, ttl time.Duration) {
+func (m *expiringKeys) add(key string, ttl time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.keys[key] = &mortal{ttl: ttl, sent: time.Now()}
+	m.keys[key] = &expiringKey{ttl: ttl, sent: time.Now()}
 }
 
-func (m *mortals) acked(key string) {
+func (m *expiringKeys) acked(key string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.keys[key].acked = time.Now()
 }
 
-func (m *mortals) note(e *eventLine) {
+func (m *expiringKeys) note(e *eventLine) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if k := m.keys[e.Key]; k != nil && e.Type == "expire" {
-		k.told = time.Now()
+		k.notified = time.Now()
 	}
 }
 
 // waiting counts the keys with a ttl of at most a minute that were acknowledged and have not expired.
-func (m *mortals) waiting() (n int) {
+func (m *expiringKeys) waiting() (n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, k := range m.keys {
-		if !k.acked.IsZero() && k.ttl < time.Minute && k.told.IsZero() {
+		if !k.acked.IsZero() && k.ttl < time.Minute && k.notified.IsZero() {
 			n++
 		}
 	}
 	return n
 }
 
-// No key expires early, whatever happens to the leader, the nodes and the clock of one node. Every key expires in the
+// No key expires early, despite faults of the leader, the network and the clock of one node. Every key expires in the
 // end.
 func TestExpiryKeepsTheTime(t *testing.T) {
 	t.Parallel()
@@ -74,7 +74,7 @@ func TestExpiryKeepsTheTime(t *testing.T) {
 	wctx, stopWriting := context.WithCancel(ctx)
 	defer stopWriting()
 
-	all := &mortals{keys: map[string]*mortal{}}
+	all := &expiringKeys{keys: map[string]*expiringKey{}}
 	put := func(ctx context.Context, n *Node, key string, ttl time.Duration) bool {
 		all.add(key, ttl)
 		rctx, cancel := context.WithTimeout(ctx, 2*time.Second)
@@ -98,7 +98,7 @@ func TestExpiryKeepsTheTime(t *testing.T) {
 	putLasting("long/before")
 
 	var upTo atomic.Uint64
-	watcher := &observer{name: "expiry", query: "prefix=", roams: true, c: c, next: 1, rng: rand.New(rand.NewPCG(seed, 72)), told: all.note}
+	watcher := &observer{name: "expiry", query: "prefix=", roams: true, c: c, next: 1, rng: rand.New(rand.NewPCG(seed, 72)), notified: all.note}
 	var watching, writing sync.WaitGroup
 	var watchErr error
 	watching.Go(func() { watchErr = watcher.watch(ctx, &upTo) })
@@ -114,10 +114,10 @@ func TestExpiryKeepsTheTime(t *testing.T) {
 			}
 		})
 	}
-	progress := getOn(c, &done)
+	progress := progressOf(c, &done)
 	counts := map[string]int{}
 	for range faults {
-		// One clock is wrong by an hour, in either direction, and the others are right.
+		// One clock is wrong by an hour, in either direction, and the others are correct.
 		off := c.Nodes[rng.IntN(len(c.Nodes))]
 		for _, n := range c.Nodes {
 			n.SetClock(0)
@@ -153,15 +153,15 @@ func TestExpiryKeepsTheTime(t *testing.T) {
 
 	ended, latest := 0, time.Duration(0)
 	for key, k := range all.keys {
-		if k.told.IsZero() {
+		if k.notified.IsZero() {
 			continue // never acknowledged, or with a long ttl
 		}
 		ended++
-		if early := k.sent.Add(k.ttl).Sub(k.told); early > 0 {
+		if early := k.sent.Add(k.ttl).Sub(k.notified); early > 0 {
 			t.Errorf("%s with ttl %v expired %v early", key, k.ttl, early)
 		}
 		if !k.acked.IsZero() {
-			latest = max(latest, k.told.Sub(k.acked.Add(k.ttl)))
+			latest = max(latest, k.notified.Sub(k.acked.Add(k.ttl)))
 		}
 	}
 	if ended < 20*faults {
@@ -198,10 +198,10 @@ func TestReturningNodeKnowsTheTime(t *testing.T) {
 	}
 	c.AwaitReady(30 * time.Second)
 	before := clockOf(t, leader)
-	if _, err := leader.Running().Replica().Own().Transfer(t.Context(), back.ID, &kv.Work{}); err != nil {
+	if _, err := leader.Running().Replica().Own().Transfer(t.Context(), back.ID, &kv.Trace{}); err != nil {
 		t.Fatal(err)
 	}
-	// The answer of a write shows that the new leader has set its clock.
+	// The response of a write shows that the new leader has set its clock.
 	if a, err := c.Do(t.Context(), back, Request{Method: http.MethodPut, Path: "/v1/kv/next", Body: "v"}); err != nil || a.Status != http.StatusCreated {
 		t.Fatalf("put: %d %s, %v", a.Status, a.Body, err)
 	}

@@ -8,8 +8,8 @@ import (
 )
 
 // A revision that the cluster has not reached can be neither compacted nor pinned. After such a compaction, every read
-// would be answered with 410.
-func TestFutureHistoryIsRefused(t *testing.T) {
+// would fail with 410.
+func TestFutureHistoryIsRejected(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)

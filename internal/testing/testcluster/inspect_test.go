@@ -14,7 +14,7 @@ import (
 	"github.com/settkv/sett/node"
 )
 
-// files returns the content and the modification time of all files and folders below dir.
+// files returns the content and the modification time of all files and directories below dir.
 func files(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -40,7 +40,7 @@ func files(t *testing.T, dir string) map[string]string {
 	return all
 }
 
-// TestInspect prints the data folder of a stopped node. The folder has every durable format, and must be unchanged
+// TestInspect prints the data directory of a stopped node. The directory has every durable format, and must be unchanged
 // afterwards.
 func TestInspect(t *testing.T) {
 	t.Parallel()
@@ -84,7 +84,7 @@ func TestInspect(t *testing.T) {
 		t.Error(err)
 	}
 	if !maps.Equal(before, files(t, dir)) {
-		t.Error("the data folder has changed")
+		t.Error("the data directory has changed")
 	}
 	for _, part := range []string{
 		"node: ", `cluster: {"cluster_id":`, "votes, written ", "votes in the database: CurrentTerm=2 ", "raft log: entries 1 to ",

@@ -88,7 +88,7 @@ func TestNewNodeStoppedDuringItsFirstInstall(t *testing.T) {
 	id := joiner.Running().ServerID()
 	c.Await(30*time.Second, "the install to begin", func() error {
 		if found, _ := filepath.Glob(filepath.Join(joiner.cfg.DataDir, "state", "gen-*")); len(found) < 2 {
-			return errors.New("there is no folder for it")
+			return errors.New("there is no directory for it")
 		}
 		return nil
 	})
@@ -106,7 +106,7 @@ func TestNewNodeStoppedDuringItsFirstInstall(t *testing.T) {
 	if got := joiner.Running().ServerID(); got != id {
 		t.Errorf("the node is server %s, was %s", got, id)
 	}
-	if lost := putAside(t, joiner); len(lost) != 0 {
-		t.Errorf("it has put data aside: %v", lost)
+	if lost := movedAside(t, joiner); len(lost) != 0 {
+		t.Errorf("it has moved data aside: %v", lost)
 	}
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // TestLateSnapshotTakesNothingBack delays the message with a snapshot until the leader has given it up, has sent the snapshot again, and the
-// follower has acknowledged what came after it. The follower must refuse it: as the next leader it would give the old state to all others.
+// follower has acknowledged what came after it. The follower must reject it: as the next leader it would give the old state to all others.
 func TestLateSnapshotTakesNothingBack(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -63,7 +63,7 @@ func tryLateSnapshot(t *testing.T) bool {
 	}
 	c.AwaitReady(late - time.Second)
 	if second := victim.Running().Consensus().SnapshotIndex(); second != held.Load() {
-		t.Logf("an entry came between the two attempts: the late snapshot at %d is older than the one at %d, and refused", held.Load(), second)
+		t.Logf("an entry came between the two attempts: the late snapshot at %d is older than the one at %d, and rejected", held.Load(), second)
 		return false
 	}
 	for i := range 20 {
@@ -79,7 +79,7 @@ func tryLateSnapshot(t *testing.T) bool {
 		return nil
 	}
 	c.Await(5*time.Second, "all nodes to have all", haveAll)
-	c.Await(late+5*time.Second, "the late snapshot to be refused", func() error {
+	c.Await(late+5*time.Second, "the late snapshot to be rejected", func() error {
 		if !bytes.Contains(victim.log.tail(1<<20), []byte("failed to copy snapshot")) {
 			return errors.Join(errors.New("it has not arrived"), haveAll())
 		}

@@ -75,7 +75,7 @@ func (l linearizable) check(t *testing.T) {
 		wrng := rand.New(rand.NewPCG(seed, uint64(100+i)))
 		wg.Go(func() { l.work(rec, ctx, c.forHistories(), wrng, &number) })
 	}
-	progress := getOn(c, &rec.Done)
+	progress := progressOf(c, &rec.Done)
 	progress(50)
 	counts := storm(t, c, rng, l.faults, progress)
 	for rec.Done.Load() < l.enough {
@@ -94,7 +94,7 @@ func (l linearizable) check(t *testing.T) {
 	sameContent(t, c)
 }
 
-// seedOf returns a random seed for a test, or that of SETT_SEED, and logs how to repeat the run.
+// seedOf returns a random seed for a test, or that of SETT_SEED, and logs how to reproduce the run.
 func seedOf(t *testing.T) uint64 {
 	t.Helper()
 	seed := rand.Uint64()
@@ -108,12 +108,12 @@ func seedOf(t *testing.T) uint64 {
 	return seed
 }
 
-// getOn returns a function that waits until done has grown by n.
-func getOn(c *Cluster, done *atomic.Int64) func(n int64) {
+// progressOf returns a function that waits until done has grown by n.
+func progressOf(c *Cluster, done *atomic.Int64) func(n int64) {
 	return func(n int64) {
 		c.t.Helper()
 		from := done.Load()
-		c.Await(30*time.Second, "the clients to get on", func() error {
+		c.Await(30*time.Second, "the clients to make progress", func() error {
 			if got := done.Load() - from; got < n {
 				return fmt.Errorf("%d of %d operations", got, n)
 			}
@@ -145,7 +145,7 @@ func fault(t *testing.T, c *Cluster, rng *rand.Rand, progress func(int64)) strin
 	short := time.Duration(100+rng.IntN(1000)) * time.Millisecond
 	switch rng.IntN(7) {
 	case 0:
-		// Clients still reach the disconnected leader. It must not answer with old data.
+		// Clients still reach the disconnected leader. It must not serve stale data.
 		c.Net.Isolate(leader.ID, others...)
 		progress(30)
 		sleep.For(t.Context(), short)
@@ -196,7 +196,7 @@ func fault(t *testing.T, c *Cluster, rng *rand.Rand, progress func(int64)) strin
 
 // sameContent compares the content of all nodes at one revision: the stored digest, one computed from disk, and one of an
 // export. Writes of clients that gave up, and keys that expire, can still change a node during the comparison. So it
-// repeats the comparison until all nodes agree. Nodes with a real difference never do.
+// retries the comparison until all nodes agree. Nodes with a real difference never do.
 func sameContent(t *testing.T, c *Cluster) {
 	t.Helper()
 	var want kv.Digest
@@ -238,7 +238,7 @@ func contentIs(n *Node, want kv.Digest) error {
 	return nil
 }
 
-// installedDigest installs the content of r in an empty folder, as a follower does, and returns the digest of the new state
+// installedDigest installs the content of r in an empty directory, as a follower does, and returns the digest of the new state
 // machine after it has verified it.
 func installedDigest(dir string, l snapshot.Label, r *engine.Reader) (kv.Digest, error) {
 	log := slog.New(slog.DiscardHandler)

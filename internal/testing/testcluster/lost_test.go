@@ -109,8 +109,8 @@ func takeSnapshot(t *testing.T, c *Cluster, n *Node, least uint64) {
 	})
 }
 
-// Data in the format of a newer version is refused and stays unchanged.
-func TestNewerFormatIsNotDamage(t *testing.T) {
+// Data in the format of a newer version is rejected and stays unchanged.
+func TestNewerFormatIsNotCorruption(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 1, 1)
 	n := c.Nodes[0]

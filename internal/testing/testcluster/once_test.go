@@ -16,16 +16,16 @@ import (
 	"github.com/settkv/sett/internal/testing/long"
 )
 
-// incr is one increment, or one pin, under its own idempotency key, with the answer to it.
+// incr is one increment, or one pin, under its own idempotency key, with the response to it.
 type incr struct {
 	key      string
 	pin      bool
-	answered bool
+	acked    bool
 	body     string
 	revision string
 }
 
-// incrementer sends increments. It retries each one until it is answered, and sends some of them again afterwards.
+// incrementer sends increments. It retries each one until it gets a response, and sends some of them again afterwards.
 type incrementer struct {
 	c        *Cluster
 	rng      *rand.Rand
@@ -58,13 +58,13 @@ func (w *incrementer) do(ctx context.Context, in *incr) {
 			w.replays.Add(1)
 		}
 		body, revision := strings.TrimSpace(string(a.Body)), a.Header.Get("Sett-Revision")
-		if in.answered {
+		if in.acked {
 			if !replayed || body != in.body || (revision != in.revision && !in.pin) {
 				w.problems = append(w.problems, fmt.Sprintf("%s: %s at revision %s (replayed: %v), was %s at %s", in.key, body, revision, replayed, in.body, in.revision))
 			}
 			return
 		}
-		in.answered, in.body, in.revision = true, body, revision
+		in.acked, in.body, in.revision = true, body, revision
 		w.done.Add(1)
 		if !again {
 			return
@@ -76,8 +76,8 @@ func (w *incrementer) do(ctx context.Context, in *incr) {
 const pinEach = 21
 
 // Clients increment a counter and make some pins under idempotency keys, while leaders are killed and disconnected. They
-// retry each request that was not answered, and some that were. Each request must be applied exactly once, and a retry
-// must get the first answer.
+// retry each request that got no response, and some that got one. Each request must be applied exactly once, and a retry
+// must get the first response.
 func TestExactlyOnce(t *testing.T) {
 	t.Parallel()
 	seed := seedOf(t)
@@ -127,7 +127,7 @@ func TestExactlyOnce(t *testing.T) {
 		counts[fault(t, c, rng, func(n int64) {
 			n, from := min(n, 10), done.Load()
 			release(int(n) + len(workers)) // all earlier operations may be done
-			c.Await(30*time.Second, "the clients to get on", func() error {
+			c.Await(30*time.Second, "the clients to make progress", func() error {
 				if got := done.Load() - from; got < n {
 					return fmt.Errorf("%d of %d operations", got, n)
 				}
@@ -151,8 +151,8 @@ func TestExactlyOnce(t *testing.T) {
 	numbers := map[string]bool{}
 	pins := map[string]bool{}
 	for _, in := range incrs {
-		if !in.answered || numbers[in.body] {
-			t.Errorf("%+v: not answered, or with the answer of another request", in)
+		if !in.acked || numbers[in.body] {
+			t.Errorf("%+v: no response, or the response to another request", in)
 		}
 		numbers[in.body] = true
 		var pin struct{ ID string }
@@ -169,11 +169,11 @@ func TestExactlyOnce(t *testing.T) {
 		HeldBy []string `json:"held_by"`
 	}
 	if err != nil || json.Unmarshal(held.Body, &compaction) != nil || len(pins) != total-counted || len(compaction.HeldBy) != len(pins) {
-		t.Errorf("%d pins were made and %d were answered, of %d: %v", len(compaction.HeldBy), len(pins), total-counted, err)
+		t.Errorf("%d pins were made and %d were acknowledged, of %d: %v", len(compaction.HeldBy), len(pins), total-counted, err)
 	}
 	for _, id := range compaction.HeldBy {
 		if !pins[id] {
-			t.Errorf("pin %s was made, but no client got an answer with it", id)
+			t.Errorf("pin %s was made, but no client got a response with it", id)
 		}
 	}
 	if replays.Load() < wantReplays {

@@ -17,9 +17,9 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// Each administrative request is sent through every node at the same time, and then through every node again. All are
-// answered with success, and the change is made and logged once.
-func TestAdministrationCanBeRepeated(t *testing.T) {
+// Each administrative request is sent through every node at the same time, and then through every node again. All
+// succeed, and the change is made and logged once.
+func TestAdministrationCanBeRetried(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 5, seedOf(t))
 	nodes := slices.Clone(c.Nodes)
@@ -32,8 +32,8 @@ func TestAdministrationCanBeRepeated(t *testing.T) {
 		}
 		return a
 	}
-	// repeat returns the statuses of the answers, each of which must contain text.
-	repeat := func(method, path, body, text string, statuses ...int) (seen []int) {
+	// sendEverywhere returns the statuses of the responses, each of which must contain text.
+	sendEverywhere := func(method, path, body, text string, statuses ...int) (seen []int) {
 		t.Helper()
 		var mu sync.Mutex
 		check := func(n *Node) {
@@ -62,31 +62,31 @@ func TestAdministrationCanBeRepeated(t *testing.T) {
 
 	for range 2 {
 		to := follower().ID
-		repeat("POST", "/v1/cluster/transfer", fmt.Sprintf(`{"to":%q}`, to), fmt.Sprintf(`{"leader":%q}`, to), 200)
+		sendEverywhere("POST", "/v1/cluster/transfer", fmt.Sprintf(`{"to":%q}`, to), fmt.Sprintf(`{"leader":%q}`, to), 200)
 		if l := c.Leader(); l.ID != to {
 			t.Errorf("%s leads, not %s", l.ID, to)
 		}
 	}
 	for _, id := range []string{follower().ID, c.Leader().ID} {
-		repeat("POST", "/v1/cluster/members/"+id+"/demote", "", `"voter":false`, 200)
-		repeat("POST", "/v1/cluster/members/"+id+"/promote", "", `"voter":true`, 200)
+		sendEverywhere("POST", "/v1/cluster/members/"+id+"/demote", "", `"voter":false`, 200)
+		sendEverywhere("POST", "/v1/cluster/members/"+id+"/promote", "", `"voter":true`, 200)
 	}
-	repeat("PUT", "/v1/cluster/settings", `{"max_key_bytes":99}`, `"max_key_bytes":99,`, 200)
-	repeat("POST", "/v1/snapshot", "", "snapshot_index", 200)
+	sendEverywhere("PUT", "/v1/cluster/settings", `{"max_key_bytes":99}`, `"max_key_bytes":99,`, 200)
+	sendEverywhere("POST", "/v1/snapshot", "", "snapshot_index", 200)
 	put(t, c, nodes[0], "a", "1")
-	repeat("POST", "/v1/compact", `{"revision":1}`, `{"compacted_to":1,`, 200)
+	sendEverywhere("POST", "/v1/compact", `{"revision":1}`, `{"compacted_to":1,`, 200)
 
 	gone := follower()
 	for _, n := range []*Node{gone, c.Leader()} {
 		nodes = slices.DeleteFunc(nodes, func(other *Node) bool { return other == n })
-		repeat("DELETE", "/v1/cluster/members/"+n.ID, "", "", 204)
+		sendEverywhere("DELETE", "/v1/cluster/members/"+n.ID, "", "", 204)
 	}
-	repeat("DELETE", "/v1/cluster/members/nobody", "", "unknown member", 404)
+	sendEverywhere("DELETE", "/v1/cluster/members/nobody", "", "unknown member", 404)
 
 	back := gone.cfg
 	spec := fmt.Sprintf(`{"id":%q,"raft_addr":%q,"http_addr":%q}`, back.ID, back.RaftAdvertise, back.HTTPAdvertise)
 	added := 0
-	for _, status := range repeat("POST", "/v1/cluster/members", spec, fmt.Sprintf(`"id":%q`, back.ID), 200, 201) {
+	for _, status := range sendEverywhere("POST", "/v1/cluster/members", spec, fmt.Sprintf(`"id":%q`, back.ID), 200, 201) {
 		if status == http.StatusCreated {
 			added++
 		}
@@ -149,7 +149,7 @@ func TestStorageStats(t *testing.T) {
 	if after.Writes <= before.Writes || after.Reads <= before.Reads || after.Log.Writes <= before.Log.Writes {
 		t.Errorf("a put and a get changed %+v to %+v", before, after)
 	}
-	// The node writes by itself, too, so the two answers can differ for a moment.
+	// The node writes by itself, too, so the two responses can differ for a moment.
 	c.Await(20*time.Second, "the metrics to agree", func() error {
 		s, metrics := stats(), fetch("/metrics")
 		if got, want := metric(metrics, "sett_data_bytes"), s.LSMBytes+s.ValueLogBytes; got != float64(want) {

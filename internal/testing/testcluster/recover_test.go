@@ -57,7 +57,7 @@ func TestRecoverLostQuorum(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !maps.Equal(before, files(t, n.cfg.DataDir)) {
-			t.Errorf("reading the folder of %s has changed it", n.ID)
+			t.Errorf("reading the directory of %s has changed it", n.ID)
 		}
 		found = append(found, [2]uint64{term, index})
 	}
@@ -103,7 +103,7 @@ func TestRecoverLostQuorum(t *testing.T) {
 	})
 	put(t, c, older, "later", "v")
 	if a, err := c.Do(t.Context(), lost[0], Request{Method: http.MethodGet, Path: "/v1/kv/later?timeout=100ms"}); err != nil || a.Status != http.StatusServiceUnavailable {
-		t.Errorf("the lost node answers %d %s, %v", a.Status, a.Body, err)
+		t.Errorf("the lost node returns %d %s, %v", a.Status, a.Body, err)
 	}
 	r := newest.Running().Consensus()
 	if !r.IsLeader() || r.Term() != term || !slices.Equal(r.Configuration(), servers) {

@@ -10,7 +10,7 @@ import (
 )
 
 // Once a node reports that it was removed, it also forwards no requests to the leader.
-func TestRemovedNodeAnswersNobody(t *testing.T) {
+func TestRemovedNodeServesNoRequests(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	leader := c.Leader()

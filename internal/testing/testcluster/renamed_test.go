@@ -31,7 +31,7 @@ func TestRenamedNodeKeepsItsData(t *testing.T) {
 
 	name("renamed")
 	giveUp := beginStart(t, n)
-	awaitDoubt(t, c, n, "belongs to node "+n.ID)
+	awaitCorrupt(t, c, n, "belongs to node "+n.ID)
 	if err := giveUp(); err == nil {
 		t.Fatal("the node has started")
 	}
@@ -40,7 +40,7 @@ func TestRenamedNodeKeepsItsData(t *testing.T) {
 	if err := n.Start(); err != nil {
 		t.Fatal(err)
 	}
-	if lost := putAside(t, n); len(lost) > 0 {
-		t.Errorf("put aside: %v", lost)
+	if lost := movedAside(t, n); len(lost) > 0 {
+		t.Errorf("moved aside: %v", lost)
 	}
 }

@@ -15,7 +15,7 @@ import (
 // Followers get requests that only the leader executes, as if another node took them for the leader. They reject the
 // requests. A forwarded request must not be forwarded again, because two nodes with old information could send it back
 // and forth.
-func TestRequestsOfNodesAreNotSentOn(t *testing.T) {
+func TestForwardedRequestsAreNotForwardedAgain(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	leader := c.Leader()
@@ -70,7 +70,7 @@ func TestRequestsOfNodesAreNotSentOn(t *testing.T) {
 }
 
 // Requests go through a follower to a leader that has just stopped responding. The test measures the time from the
-// election of the next leader to their answers.
+// election of the next leader to their responses.
 func TestRequestsLeaveAFrozenLeader(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, seedOf(t))
@@ -84,36 +84,36 @@ func TestRequestsLeaveAFrozenLeader(t *testing.T) {
 	store := asked.Running().Replica().Own()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	incr := func(key string, once kv.Once) (kv.TxnResult, error) {
-		return store.Txn(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: key, By: 1}}, Once: once}, &kv.Work{})
+	incr := func(key string, once kv.Idempotency) (kv.TxnResult, error) {
+		return store.Txn(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: key, By: 1}}, Once: once}, &kv.Trace{})
 	}
-	if _, err := incr("warm", kv.Once{}); err != nil {
+	if _, err := incr("warm", kv.Idempotency{}); err != nil {
 		t.Fatal(err)
 	}
 
 	c.Net.Isolate(leader.ID, c.others(leader.ID)...)
-	type answer struct {
+	type result struct {
 		what string
 		at   time.Time
 		err  error
 	}
-	answers := make(chan answer, 3)
+	responses := make(chan result, 3)
 	send := func(what string, do func() error) {
 		go func() {
 			err := do()
-			answers <- answer{what, time.Now(), err}
+			responses <- result{what, time.Now(), err}
 		}()
 	}
 	send("read", func() error {
-		_, _, err := store.Get(ctx, "warm", kv.ReadOptions{}, nil, &kv.Work{})
+		_, _, err := store.Get(ctx, "warm", kv.ReadOptions{}, nil, &kv.Trace{})
 		return err
 	})
 	send("write with a key", func() error {
-		_, err := incr("keyed", kv.Once{Key: "k"})
+		_, err := incr("keyed", kv.Idempotency{Key: "k"})
 		return err
 	})
 	send("write without a key", func() error {
-		_, err := incr("plain", kv.Once{})
+		_, err := incr("plain", kv.Idempotency{})
 		return err
 	})
 	c.Await(20*time.Second, "a new leader to be ready", func() error {
@@ -125,16 +125,16 @@ func TestRequestsLeaveAFrozenLeader(t *testing.T) {
 		return errors.New("there is no new leader")
 	})
 	elected := time.Now()
-	for range cap(answers) {
-		a := <-answers
+	for range cap(responses) {
+		a := <-responses
 		after := a.at.Sub(elected)
-		t.Logf("%s: answered %v after the election: %v", a.what, after.Round(time.Millisecond), a.err)
-		limit := 1500 * time.Millisecond // writes wait briefly for the old leader's answer
+		t.Logf("%s: ended %v after the election: %v", a.what, after.Round(time.Millisecond), a.err)
+		limit := 1500 * time.Millisecond // writes wait briefly for the old leader's response
 		if a.what == "read" {
 			limit = 300 * time.Millisecond
 		}
 		if after > limit {
-			t.Errorf("%s: answered %v after the election", a.what, after)
+			t.Errorf("%s: ended %v after the election", a.what, after)
 		}
 		switch {
 		case a.what == "write without a key" && !errors.Is(a.err, kv.ErrOutcomeUnknown):
@@ -144,7 +144,7 @@ func TestRequestsLeaveAFrozenLeader(t *testing.T) {
 		}
 	}
 	for key, want := range map[string]string{"keyed": "1", "plain": ""} {
-		it, _, err := store.Get(ctx, key, kv.ReadOptions{}, nil, &kv.Work{})
+		it, _, err := store.Get(ctx, key, kv.ReadOptions{}, nil, &kv.Trace{})
 		if got := string(it.Value); got != want {
 			t.Errorf("%s is %q, want %q: %v", key, got, want, err)
 		}

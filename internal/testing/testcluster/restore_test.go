@@ -171,16 +171,16 @@ func TestRestoreThroughCrashes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		status, answer := 0, ""
+		status, response := 0, ""
 		resp, err := c.http.Do(req)
 		if err == nil {
 			var b []byte
 			b, err = io.ReadAll(resp.Body)
-			status, answer = resp.StatusCode, string(b)
+			status, response = resp.StatusCode, string(b)
 			resp.Body.Close()
 		}
 		if asked != victim && (err != nil || status != http.StatusOK) {
-			t.Errorf("round %d: the restore was answered with %d %s, %v", round, status, answer, err)
+			t.Errorf("round %d: the restore got the response %d %s, %v", round, status, response, err)
 		}
 		if err := victim.Start(); err != nil {
 			t.Fatal(err)
@@ -188,7 +188,7 @@ func TestRestoreThroughCrashes(t *testing.T) {
 		c.AwaitReady(time.Minute)
 		got := c.content()
 		if status == http.StatusOK && got != restored || got != restored && got != old {
-			t.Errorf("round %d: the answer was %d and the content is %s; before %s, in the backup %s", round, status, got, old, restored)
+			t.Errorf("round %d: the response was %d and the content is %s; before %s, in the backup %s", round, status, got, old, restored)
 		}
 		t.Logf("round %d: %s was killed, %s was asked: %d", round, victim.ID, asked.ID, status)
 	}

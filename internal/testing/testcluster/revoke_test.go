@@ -26,7 +26,7 @@ func startLocked(t *testing.T, nodes int) locked {
 	return l
 }
 
-// status sends a request with a token and returns the status of the answer.
+// status sends a request with a token and returns the status of the response.
 func (l locked) status(token string, r Request) int {
 	if r.Header = r.Header.Clone(); r.Header == nil {
 		r.Header = http.Header{}
@@ -102,7 +102,7 @@ func TestTokenCannotOutrunItsRevocation(t *testing.T) {
 func TestReadsEndWithTheirToken(t *testing.T) {
 	t.Parallel()
 	l, ctx := startLocked(t, 1), t.Context()
-	refused := func(what string, err error) {
+	rejected := func(what string, err error) {
 		t.Helper()
 		if err == nil || kv.AsError(err).Code != kv.CodeUnauthenticated {
 			t.Errorf("%s after the end of its token: %v", what, err)
@@ -110,8 +110,8 @@ func TestReadsEndWithTheirToken(t *testing.T) {
 	}
 	l.must("PUT", "/v1/kv/k", "old")
 	s := l.second(time.Time{})
-	scan, err1 := s.Scan(ctx, kv.Scan{}, kv.ReadOptions{}, &kv.Work{})
-	backup, err2 := s.Backup(ctx, kv.BackupQuery{}, &kv.Work{})
+	scan, err1 := s.Scan(ctx, kv.Scan{}, kv.ReadOptions{}, &kv.Trace{})
+	backup, err2 := s.Backup(ctx, kv.BackupQuery{}, &kv.Trace{})
 	watch, err3 := s.Watch(ctx, kv.Watch{Progress: time.Hour})
 	if err := errors.Join(err1, err2, err3); err != nil {
 		t.Fatal(err)
@@ -126,17 +126,17 @@ func TestReadsEndWithTheirToken(t *testing.T) {
 	}()
 	l.revoke()
 	l.must("PUT", "/v1/kv/k", "new")
-	refused("a watch", <-waited)
+	rejected("a watch", <-waited)
 	if scanned, saved := scan.Next(), backup.Next(); scanned || saved {
 		t.Errorf("the scan goes on: %v, the backup: %v", scanned, saved)
 	}
-	refused("a scan", scan.Err())
-	refused("a backup", backup.Err())
+	rejected("a scan", scan.Err())
+	rejected("a backup", backup.Err())
 
 	s = l.second(time.Now().Add(3 * time.Second))
 	next := kv.ReadOptions{MinRevision: l.Running().Replica().Revision() + 1}
 	go func() {
-		_, _, err := s.Get(ctx, "k", next, nil, &kv.Work{})
+		_, _, err := s.Get(ctx, "k", next, nil, &kv.Trace{})
 		waited <- err
 	}()
 	l.cluster.Await(time.Minute, "the token to expire", func() error {
@@ -146,7 +146,7 @@ func TestReadsEndWithTheirToken(t *testing.T) {
 		return nil
 	})
 	l.must("PUT", "/v1/kv/k", "newer")
-	refused("a read that waited", <-waited)
+	rejected("a read that waited", <-waited)
 }
 
 // signallingContext signals when a context is derived from it. A watch derives one whenever it begins to wait.
@@ -205,11 +205,11 @@ func TestRetryDoesNotReviveToken(t *testing.T) {
 	first := l.status("admin", r)
 	l.revoke()
 	if again := l.status("admin", r); first != http.StatusNoContent || again != first || !l.revoked() {
-		t.Errorf("answers %d and %d, revoked: %v", first, again, l.revoked())
+		t.Errorf("responses %d and %d, revoked: %v", first, again, l.revoked())
 	}
 }
 
-func TestJoiningNodeTellsStrangersNothing(t *testing.T) {
+func TestJoiningNodeRejectsUnknownTokens(t *testing.T) {
 	t.Parallel()
 	c := startLocked(t, 1).cluster
 	joiner := addNode(t, c)
@@ -221,13 +221,13 @@ func TestJoiningNodeTellsStrangersNothing(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
 		if _, err := joiner.Running().Replica().Session(ctx, "guess"); err == nil {
-			return errors.New("it lets a stranger in")
+			return errors.New("it accepts an unknown token")
 		}
 		return nil
 	})
 }
 
-func TestMistakesInTokensAndPoliciesAreRefused(t *testing.T) {
+func TestInvalidTokensAndPoliciesAreRejected(t *testing.T) {
 	t.Parallel()
 	l := startLocked(t, 1)
 	for path, body := range map[string]string{
@@ -253,14 +253,14 @@ func TestWaitingChangeOfMembersEndsWithItsToken(t *testing.T) {
 	var first sync.WaitGroup
 	defer first.Wait()
 	first.Go(func() { // holds up all other changes
-		_, _, _ = s.AddMember(t.Context(), kv.MemberSpec{ID: "silent", RaftAddr: "silent:70", HTTPAddr: "silent:80"}, &kv.Work{})
+		_, _, _ = s.AddMember(t.Context(), kv.MemberSpec{ID: "silent", RaftAddr: "silent:70", HTTPAddr: "silent:80"}, &kv.Trace{})
 	})
 	conn, err := silent.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
 	go func() {
-		_, err := s.Transfer(t.Context(), "n1", &kv.Work{})
+		_, err := s.Transfer(t.Context(), "n1", &kv.Trace{})
 		ended <- err
 	}()
 	l.revoke()

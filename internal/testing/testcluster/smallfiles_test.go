@@ -63,8 +63,8 @@ func TestNodeWithACorruptIdentityIsRebuilt(t *testing.T) {
 	c := Start(t, 3, seedOf(t))
 	files := []smallFile{{"cluster.json", `"cluster_id":"`}, {"node.json", `"server_id": "`}}
 	healSmallFiles(t, c, files, func(*Node) {})
-	if lost := putAside(t, c.Nodes[2]); len(lost) != len(files) {
-		t.Errorf("put aside: %v", lost)
+	if lost := movedAside(t, c.Nodes[2]); len(lost) != len(files) {
+		t.Errorf("moved aside: %v", lost)
 	}
 }
 
@@ -101,7 +101,7 @@ func TestRemovedNodeStaysOutWithACorruptIdentity(t *testing.T) {
 	})
 	flipAfter(t, victim, "node.json", `"server_id": "`)
 	giveUp := beginStart(t, victim)
-	awaitDoubt(t, c, victim, "this node was removed from its cluster")
+	awaitCorrupt(t, c, victim, "this node was removed from its cluster")
 	if err := giveUp(); !errors.Is(err, context.Canceled) {
 		t.Fatalf("the start ended with: %v", err)
 	}

@@ -111,7 +111,7 @@ func (s *stalling) hog(t *testing.T, n *Node) (free func()) {
 			return free
 		}
 	}
-	t.Fatal("no get was refused")
+	t.Fatal("no get was rejected")
 	return free
 }
 
@@ -253,7 +253,7 @@ func TestLongResponsesWaitForMemory(t *testing.T) {
 	})
 }
 
-// TestResultsBetweenNodesAreAdmitted: a write that would return a big value is refused, and not applied, if either the
+// TestResultsBetweenNodesAreAdmitted: a write that would return a big value is rejected, and not applied, if either the
 // follower or the leader has no memory for its result.
 func TestResultsBetweenNodesAreAdmitted(t *testing.T) {
 	t.Parallel()

@@ -48,7 +48,7 @@ func TestTokensThatEndDuringRequests(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, r := range []Request{
-		{Method: "PUT", Path: "/v1/kv/stranger?timeout=30s", Body: "v"}, {Method: "GET", Path: "/v1/kv/k?timeout=30s"},
+		{Method: "PUT", Path: "/v1/kv/new?timeout=30s", Body: "v"}, {Method: "GET", Path: "/v1/kv/k?timeout=30s"},
 	} {
 		if a, err := c.Do(t.Context(), joiner, r); err != nil || a.Status != http.StatusUnauthorized {
 			t.Errorf("%s at a new node without a token: %v %d %s", r.Method, err, a.Status, a.Body)
@@ -104,8 +104,8 @@ func TestTokensThatEndDuringRequests(t *testing.T) {
 	}
 }
 
-// A write that is repeated is applied once, also if requests need a token since the first attempt.
-func TestRepeatAfterTokensAreEnabled(t *testing.T) {
+// A write that is retried is applied once, also if requests need a token since the first attempt.
+func TestRetryAfterTokensAreEnabled(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 1, seedOf(t))
 	send := func(method, path, token, body string) Answer {
@@ -121,12 +121,12 @@ func TestRepeatAfterTokensAreEnabled(t *testing.T) {
 	first := send("POST", "/v1/kv/n?op=incr", "writer", "")
 	send("POST", "/v1/auth/enable", "", fmt.Sprintf(`{"sha256":%q}`, hashOf("admin")))
 	if again := send("POST", "/v1/kv/n?op=incr", "writer", ""); string(again.Body) != string(first.Body) {
-		t.Errorf("the first answer was %s, the second %s", first.Body, again.Body)
+		t.Errorf("the first response was %s, the second %s", first.Body, again.Body)
 	}
 }
 
-// A write that is repeated on another node is applied once, also if the first node did not know its new token yet.
-func TestRepeatWithNewToken(t *testing.T) {
+// A write that is retried on another node is applied once, also if the first node did not know its new token yet.
+func TestRetryWithNewToken(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	leader := c.Leader()
@@ -134,7 +134,7 @@ func TestRepeatWithNewToken(t *testing.T) {
 	followers[0].SlowLog(time.Second)
 	_, err := leader.Running().Replica().Own().ChangeAccess(t.Context(), kv.AccessChange{
 		SetPolicy: &kv.Policy{Name: "all"}, SetToken: &kv.Token{Name: "writer", Policy: "all", Hash: kv.HashToken("writer")},
-	}, kv.Once{}, &kv.Work{})
+	}, kv.Idempotency{}, &kv.Trace{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,17 +147,17 @@ func TestRepeatWithNewToken(t *testing.T) {
 	}
 }
 
-// Every operation of a session is refused to a token without rights.
-func TestNothingIsAllowedByItself(t *testing.T) {
+// A session of a token without permissions rejects every operation.
+func TestEveryOperationNeedsAPermission(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 1, seedOf(t))
 	r := c.Nodes[0].Running().Replica()
 	p := kv.Policy{Name: "none"}
 	for _, change := range []kv.AccessChange{
-		{Enable: true, SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Right{kv.RightAuth}}, SetToken: &kv.Token{Name: "admin", Policy: "admin", Hash: kv.HashToken("admin")}},
+		{Enable: true, SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}}, SetToken: &kv.Token{Name: "admin", Policy: "admin", Hash: kv.HashToken("admin")}},
 		{SetPolicy: &p, SetToken: &kv.Token{Name: "t", Policy: p.Name, Hash: kv.HashToken("t")}},
 	} {
-		if _, err := r.Own().ChangeAccess(t.Context(), change, kv.Once{}, &kv.Work{}); err != nil {
+		if _, err := r.Own().ChangeAccess(t.Context(), change, kv.Idempotency{}, &kv.Trace{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -176,8 +176,8 @@ func TestNothingIsAllowedByItself(t *testing.T) {
 			switch of := m.Type().In(j); of {
 			case reflect.TypeFor[context.Context]():
 				args[j] = reflect.ValueOf(t.Context())
-			case reflect.TypeFor[*kv.Work]():
-				args[j] = reflect.ValueOf(&kv.Work{})
+			case reflect.TypeFor[*kv.Trace]():
+				args[j] = reflect.ValueOf(&kv.Trace{})
 			case reflect.TypeFor[kv.Txn]():
 				args[j] = reflect.ValueOf(kv.Txn{Then: []kv.Op{{Kind: kv.OpGet, Key: "k"}}})
 			case reflect.TypeFor[kv.BackupFiles]():
@@ -198,26 +198,26 @@ type noBackup struct{ kv.BackupFiles }
 
 func (noBackup) Header() kv.BackupHeader { return kv.BackupHeader{} }
 
-// A right that one node has confirmed holds at once on all of them, and so does its end: also on those that lag, and for
+// A permission that one node has confirmed holds at once on all of them, and so does its end: also on those that lag, and for
 // operations that the leader executes for another node.
-func TestRightsHoldOnAllNodesAtOnce(t *testing.T) {
+func TestPermissionsHoldOnAllNodesAtOnce(t *testing.T) {
 	t.Parallel()
 	seed := seedOf(t)
 	c := Start(t, 3, seed)
 	change := func(n *Node, change kv.AccessChange) {
 		t.Helper()
-		if _, err := n.Running().Replica().Own().ChangeAccess(t.Context(), change, kv.Once{}, &kv.Work{}); err != nil {
+		if _, err := n.Running().Replica().Own().ChangeAccess(t.Context(), change, kv.Idempotency{}, &kv.Trace{}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	put(t, c, c.Nodes[0], "a/k", "v")
 	change(c.Nodes[0], kv.AccessChange{
-		Enable: true, SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Right{kv.RightAuth}}, SetToken: &kv.Token{Name: "admin", Policy: "admin", Hash: kv.HashToken("admin")},
+		Enable: true, SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}}, SetToken: &kv.Token{Name: "admin", Policy: "admin", Hash: kv.HashToken("admin")},
 	})
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for round := range 60 {
 		token := fmt.Sprint("t", round)
-		rule := kv.Rule{Prefix: "a/", Rights: []kv.Right{kv.RightRead, kv.RightWrite}}
+		rule := kv.Rule{Prefix: "a/", Rights: []kv.Permission{kv.PermissionRead, kv.PermissionWrite}}
 		change(c.Nodes[rng.IntN(3)], kv.AccessChange{SetPolicy: &kv.Policy{Name: "p", Rules: []kv.Rule{rule}}, SetToken: &kv.Token{Name: "t", Policy: "p", Hash: kv.HashToken(token)}})
 		expect := func(status ...int) {
 			t.Helper()
@@ -267,7 +267,7 @@ func TestRestoreEndsWithItsToken(t *testing.T) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusUnauthorized {
-		t.Errorf("the restore was answered with %s", resp.Status)
+		t.Errorf("the restore got the response %s", resp.Status)
 	}
 	c.must(0, Request{Method: "GET", Path: "/v1/kv?limit=1", Header: as("admin")}) // n1 has then applied all that was committed
 	a := c.must(0, Request{Method: "GET", Path: "/v1/status", Header: as("admin")})

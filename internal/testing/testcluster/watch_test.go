@@ -58,7 +58,7 @@ type observer struct {
 	rng  *rand.Rand
 	node int
 
-	told func(*eventLine) // called with each event once its revision is complete; may be nil
+	notified func(*eventLine) // called with each event once its revision is complete; may be nil
 
 	next   uint64 // first revision that was not received completely
 	events []*eventLine
@@ -186,8 +186,8 @@ func (o *observer) take(line []byte) error {
 	o.open = append(o.open, &e)
 	if e.Last {
 		for _, e := range o.open {
-			if o.told != nil {
-				o.told(e)
+			if o.notified != nil {
+				o.notified(e)
 			}
 		}
 		o.events = append(o.events, o.open...)
@@ -255,7 +255,7 @@ func TestWatchUnderFaults(t *testing.T) {
 		o.c, o.next, o.rng = c, 1, rand.New(rand.NewPCG(seed, uint64(600+i)))
 		watchers.Go(func() { errs[i] = o.watch(ctx, &upTo) })
 	}
-	progress := getOn(c, &done)
+	progress := progressOf(c, &done)
 	progress(30)
 	counts := storm(t, c, rng, faults, progress)
 	progress(50)

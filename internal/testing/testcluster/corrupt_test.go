@@ -37,9 +37,9 @@ func beginStart(t *testing.T, n *Node) (giveUp func() error) {
 	return giveUp
 }
 
-// awaitDoubt waits until a node reports on /readyz that it keeps its data because of why. It then checks the node's other
-// answers.
-func awaitDoubt(t *testing.T, c *Cluster, n *Node, why string) {
+// awaitCorrupt waits until a node reports on /readyz that it keeps its data because of why. It then checks the node's other
+// responses.
+func awaitCorrupt(t *testing.T, c *Cluster, n *Node, why string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -47,7 +47,7 @@ func awaitDoubt(t *testing.T, c *Cluster, n *Node, why string) {
 		a, err := c.Do(ctx, n, Request{Method: method, Path: path})
 		return a.Status, string(a.Body), err
 	}
-	c.Await(30*time.Second, n.ID+" to be in doubt", func() error {
+	c.Await(30*time.Second, n.ID+" to report corrupt data", func() error {
 		status, body, err := get(http.MethodGet, "/readyz?verbose")
 		if err == nil && (status != http.StatusServiceUnavailable || !strings.Contains(body, "seems damaged") || !strings.Contains(body, why)) {
 			err = fmt.Errorf("%d: %s", status, body)
@@ -70,8 +70,8 @@ func awaitDoubt(t *testing.T, c *Cluster, n *Node, why string) {
 	}
 }
 
-// damageTables flips a byte in the middle of each table of a node's data. mend restores the tables.
-func damageTables(t *testing.T, n *Node) (mend func()) {
+// corruptTables flips a byte in the middle of each table of a node's data. repair restores the tables.
+func corruptTables(t *testing.T, n *Node) (repair func()) {
 	t.Helper()
 	tables, err := filepath.Glob(filepath.Join(n.cfg.DataDir, "state", "gen-*", "*", "*.sst"))
 	if err != nil || len(tables) == 0 {
@@ -93,7 +93,7 @@ func damageTables(t *testing.T, n *Node) (mend func()) {
 	return flip
 }
 
-// contents returns the hash of each file in a node's data folder.
+// contents returns the hash of each file in a node's data directory.
 func contents(t *testing.T, n *Node) map[string][sha256.Size]byte {
 	t.Helper()
 	sums := map[string][sha256.Size]byte{}
@@ -111,7 +111,7 @@ func contents(t *testing.T, n *Node) map[string][sha256.Size]byte {
 	return sums
 }
 
-func putAside(t *testing.T, n *Node) []string {
+func movedAside(t *testing.T, n *Node) []string {
 	t.Helper()
 	lost, err := filepath.Glob(filepath.Join(n.cfg.DataDir, "lost-*"))
 	if err != nil {
@@ -137,15 +137,15 @@ func startWithoutQuorum(t *testing.T) (c *Cluster, victim, other *Node, old stri
 	return c, victim, other, old
 }
 
-// The tables of a follower are damaged. While another voter is stopped, the node keeps its data. Once both others are
+// The tables of a follower are corrupt. While another voter is stopped, the node keeps its data. Once both others are
 // healthy, it comes back as a new server.
-func TestDamagedFollowerIsRebuiltOnlyFromAQuorum(t *testing.T) {
+func TestCorruptFollowerIsRebuiltOnlyFromAQuorum(t *testing.T) {
 	t.Parallel()
 	c, victim, other, old := startWithoutQuorum(t)
-	damageTables(t, victim)
+	corruptTables(t, victim)
 	giveUp := beginStart(t, victim)
-	awaitDoubt(t, c, victim, "no leader with a quorum")
-	if lost := putAside(t, victim); len(lost) != 0 {
+	awaitCorrupt(t, c, victim, "no leader with a quorum")
+	if lost := movedAside(t, victim); len(lost) != 0 {
 		t.Fatalf("data was moved aside without a quorum: %v", lost)
 	}
 	if err := other.Start(); err != nil {
@@ -156,22 +156,22 @@ func TestDamagedFollowerIsRebuiltOnlyFromAQuorum(t *testing.T) {
 		t.Fatal(err)
 	}
 	if victim.Running().ServerID() == old {
-		t.Fatal("the node kept its identity, with damaged data")
+		t.Fatal("the node kept its identity, with corrupt data")
 	}
-	if lost := putAside(t, victim); len(lost) != 1 {
+	if lost := movedAside(t, victim); len(lost) != 1 {
 		t.Fatalf("moved aside: %v", lost)
 	}
 	sameContent(t, c)
 }
 
 // The tables are repaired before a quorum is healthy. The node must keep its identity.
-func TestTransientDamageKeepsIdentity(t *testing.T) {
+func TestTransientCorruptionKeepsIdentity(t *testing.T) {
 	t.Parallel()
 	c, victim, other, old := startWithoutQuorum(t)
-	mend := damageTables(t, victim)
+	repair := corruptTables(t, victim)
 	giveUp := beginStart(t, victim)
-	awaitDoubt(t, c, victim, "no leader with a quorum")
-	mend()
+	awaitCorrupt(t, c, victim, "no leader with a quorum")
+	repair()
 	// Two of three nodes are a quorum again.
 	c.Await(30*time.Second, victim.ID+" to go on", func() error {
 		if victim.Running() == nil {
@@ -189,15 +189,15 @@ func TestTransientDamageKeepsIdentity(t *testing.T) {
 	if got := victim.Running().ServerID(); got != old {
 		t.Fatalf("the node is server %s, was %s", got, old)
 	}
-	if lost := putAside(t, victim); len(lost) != 0 {
+	if lost := movedAside(t, victim); len(lost) != 0 {
 		t.Fatalf("data was moved aside: %v", lost)
 	}
 	sameContent(t, c)
 }
 
-// A removed node must keep its damaged data. If it gave the data up, it would become a new server, which the cluster
+// A removed node must keep its corrupt data. If it gave the data up, it would become a new server, which the cluster
 // would add.
-func TestRemovedNodeStaysOutWithDamagedData(t *testing.T) {
+func TestRemovedNodeStaysOutWithCorruptData(t *testing.T) {
 	t.Parallel()
 	for _, knows := range []bool{true, false} {
 		t.Run(fmt.Sprintf("it knows of the removal: %v", knows), func(t *testing.T) {
@@ -225,13 +225,13 @@ func TestRemovedNodeStaysOutWithDamagedData(t *testing.T) {
 			if err := victim.Stop(); err != nil {
 				t.Fatal(err)
 			}
-			damageTables(t, victim)
+			corruptTables(t, victim)
 			giveUp := beginStart(t, victim)
-			awaitDoubt(t, c, victim, "this node was removed from its cluster")
+			awaitCorrupt(t, c, victim, "this node was removed from its cluster")
 			if err := giveUp(); !errors.Is(err, context.Canceled) {
 				t.Fatalf("the start ended with: %v", err)
 			}
-			if lost := putAside(t, victim); len(lost) != 0 {
+			if lost := movedAside(t, victim); len(lost) != 0 {
 				t.Fatalf("data was moved aside: %v", lost)
 			}
 		})
@@ -239,7 +239,7 @@ func TestRemovedNodeStaysOutWithDamagedData(t *testing.T) {
 }
 
 // No other node can rebuild a single node, so its data must stay unchanged, however often the node checks it.
-func TestSingleNodeKeepsDamagedData(t *testing.T) {
+func TestSingleNodeKeepsCorruptData(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 1, 1)
 	n := c.Nodes[0]
@@ -249,10 +249,10 @@ func TestSingleNodeKeepsDamagedData(t *testing.T) {
 	if err := n.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	mend := damageTables(t, n)
+	repair := corruptTables(t, n)
 	before := contents(t, n)
 	giveUp := beginStart(t, n)
-	awaitDoubt(t, c, n, "no address of another node is known")
+	awaitCorrupt(t, c, n, "no address of another node is known")
 	if err := giveUp(); !errors.Is(err, context.Canceled) {
 		t.Fatalf("the start ended with: %v", err)
 	}
@@ -267,7 +267,7 @@ func TestSingleNodeKeepsDamagedData(t *testing.T) {
 			t.Errorf("%s is new", path)
 		}
 	}
-	mend()
+	repair()
 	if err := n.Start(); err != nil {
 		t.Fatal(err)
 	}

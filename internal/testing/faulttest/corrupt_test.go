@@ -23,10 +23,10 @@ func (c *cluster) send(method, url string, body io.Reader) {
 	resp, err := blackbox.Do(req)
 	c.must(err)
 	defer func() { _ = resp.Body.Close() }() // the body is read to its end below
-	answer, err := io.ReadAll(resp.Body)
+	response, err := io.ReadAll(resp.Body)
 	c.must(err)
 	if resp.StatusCode/100 != 2 {
-		c.t.Fatalf("%s %s: %d %s", method, url, resp.StatusCode, answer)
+		c.t.Fatalf("%s %s: %d %s", method, url, resp.StatusCode, response)
 	}
 }
 
@@ -68,9 +68,9 @@ func TestFollowerReplaysTouchedBigValue(t *testing.T) {
 	}
 }
 
-// The data of a stopped node is damaged. While there is no quorum without it, the node keeps the data, reports the
-// damage, and still stops on SIGTERM. Later it is rebuilt from the others.
-func TestDamagedNodeWaitsForQuorum(t *testing.T) {
+// The data of a stopped node is corrupt. While there is no quorum without it, the node keeps the data, reports the
+// corruption, and still stops on SIGTERM. Later it is rebuilt from the others.
+func TestCorruptNodeWaitsForQuorum(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "--replace-after", "2s")
 	ids := c.serverIDs()

@@ -31,7 +31,7 @@ func TestRaftClientNeedsTheSecret(t *testing.T) {
 	secret := func(b byte) [][]byte { return [][]byte{bytes.Repeat([]byte{b}, peer.MinSecretBytes)} }
 	c := StartWith(t, 1, seedOf(t), func(n *Node) { n.cfg.ClusterSecrets = secret('1') })
 	victim := c.Leader().Running()
-	out, err := c.Net.Listen("stranger", "stranger:1")
+	out, err := c.Net.Listen("outsider", "outsider:1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,20 +41,20 @@ func TestRaftClientNeedsTheSecret(t *testing.T) {
 			t.Fatal(err)
 		}
 		if trust != nil {
-			trust.InsecureSkipVerify = true // the victim must do the refusing
+			trust.InsecureSkipVerify = true // the victim must reject the connection
 		}
 		port := peer.Open(peer.Config{
-			ServerID: "stranger", ClusterID: victim.Replica().ClusterID, Dial: out.DialContext, TLS: trust, Logger: slog.New(slog.DiscardHandler),
+			ServerID: "outsider", ClusterID: victim.Replica().ClusterID, Dial: out.DialContext, TLS: trust, Logger: slog.New(slog.DiscardHandler),
 		})
 		defer port.Close()
 		client := raft.NewNetworkTransport(raftDialer{port.Streams(peer.Raft), peer.Target{Server: victim.ServerID(), Addr: "n1:70"}}, 1, 10*time.Second, io.Discard)
 		defer client.Close()
-		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("stranger"), Addr: []byte("stranger:1")}
+		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("outsider"), Addr: []byte("outsider:1")}
 		t.Log(client.AppendEntries("", "", &raft.AppendEntriesRequest{RPCHeader: header, Term: term}, &raft.AppendEntriesResponse{}))
 		return victim.Consensus().Term() >= term
 	}
 	if deposes(nil) || deposes(secret('2')) {
-		t.Error("a stranger has deposed the leader")
+		t.Error("a client without the secret has deposed the leader")
 	}
 	if !deposes(secret('1')) {
 		t.Error("the client fails with the secret too, so this test shows nothing")

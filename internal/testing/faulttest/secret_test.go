@@ -22,7 +22,7 @@ import (
 )
 
 // Somebody who can reach the ports for other nodes, but has no secret or another cluster's, changes nothing there.
-func TestStrangersChangeNothing(t *testing.T) {
+func TestUnauthenticatedPeersChangeNothing(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	c := newCluster(t)
@@ -59,11 +59,11 @@ func TestStrangersChangeNothing(t *testing.T) {
 					if err != nil {
 						continue
 					}
-					// The node refuses the certificate only after the client's handshake.
+					// The node rejects the certificate only after the client's handshake.
 					_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
 					_, _ = conn.Write([]byte("SettPeer\x02\x03\x00\x01x\x00")) // a call from the server x, of no cluster
-					if answer, _ := io.ReadAll(io.LimitReader(conn, 1)); len(answer) > 0 {
-						t.Errorf("%s answers somebody with %d certificates, none of them its cluster's", n.id, len(certificate.Certificate))
+					if response, _ := io.ReadAll(io.LimitReader(conn, 1)); len(response) > 0 {
+						t.Errorf("%s responds to a peer with %d certificates, none of them its cluster's", n.id, len(certificate.Certificate))
 					}
 					_ = conn.Close()
 				}
@@ -84,8 +84,8 @@ func TestStrangersChangeNothing(t *testing.T) {
 		if secret != nil {
 			reasons = map[*node]string{s: "has another cluster-secret", c.nodes[0]: "has another cluster-secret"}
 		}
-		for n, why := range reasons { // afterwards the stranger listens on its ports
-			c.must(blackbox.Await(c.within(20*time.Second), n.id+" to log why "+name+" is refused", func(context.Context) error {
+		for n, why := range reasons { // afterwards the new node listens on its ports
+			c.must(blackbox.Await(c.within(20*time.Second), n.id+" to log why "+name+" is rejected", func(context.Context) error {
 				log, err := os.ReadFile(n.log)
 				if err == nil && !strings.Contains(string(log), "no gossip with a node: the other node "+why) {
 					err = errors.New("it does not")
@@ -93,7 +93,7 @@ func TestStrangersChangeNothing(t *testing.T) {
 				return err
 			}))
 		}
-		// A member that invites the stranger must not reach it either.
+		// A member that invites the node must not reach it either.
 		err = c.sett("join", "--id", name, "--raft-addr", argument(s, "--raft-addr"), "--http-addr", argument(s, "--http-addr"), "--timeout", "3s")
 		if err == nil {
 			t.Errorf("the node %s was taken in", name)
@@ -121,7 +121,7 @@ func TestStrangersChangeNothing(t *testing.T) {
 	}
 }
 
-// send opens a connection and sends b. The other side may refuse all of it.
+// send opens a connection and sends b. The other side may reject all of it.
 func send(t *testing.T, network, addr string, b []byte) {
 	t.Helper()
 	conn, err := net.DialTimeout(network, addr, 5*time.Second)

@@ -17,41 +17,41 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// door is a request to one route, and what its caller needs for it.
-type door struct {
-	anybody bool       // the route needs no token
-	need    []kv.Right // the rights that are just enough; with none, every valid token is
+// routeCase is a request to one route, and what its caller needs for it.
+type routeCase struct {
+	anybody bool            // the route needs no token
+	need    []kv.Permission // the permissions that are just enough; with none, every valid token is
 	query   string
 	body    string
 }
 
 var (
-	rightsOnKeys    = []kv.Right{kv.RightRead, kv.RightWrite, kv.RightDelete, kv.RightWatch}
-	rightsOnCluster = []kv.Right{kv.RightMembers, kv.RightSnapshots, kv.RightAuth, kv.RightDebug}
+	keyPermissions     = []kv.Permission{kv.PermissionRead, kv.PermissionWrite, kv.PermissionDelete, kv.PermissionWatch}
+	clusterPermissions = []kv.Permission{kv.PermissionMembers, kv.PermissionSnapshots, kv.PermissionAuth, kv.PermissionDebug}
 )
 
-// doors has each method of each route. HEAD is as GET. Where a route takes a name, the test sends "nobody", and as a key "k".
-func doors(backup string) map[string]door {
-	need := func(r ...kv.Right) []kv.Right { return r }
-	members, auth, debug := need(kv.RightMembers), need(kv.RightAuth), need(kv.RightDebug)
+// routeCases has each method of each route. HEAD is as GET. Where a route takes a name, the test sends "nobody", and as a key "k".
+func routeCases(backup string) map[string]routeCase {
+	need := func(r ...kv.Permission) []kv.Permission { return r }
+	members, auth, debug := need(kv.PermissionMembers), need(kv.PermissionAuth), need(kv.PermissionDebug)
 	sum := strings.Repeat("ab", 32)
-	return map[string]door{
-		"GET /v1/kv/":    {need: need(kv.RightRead)},
-		"PUT /v1/kv/":    {need: need(kv.RightWrite), body: "v"},
-		"POST /v1/kv/":   {need: need(kv.RightWrite), query: "op=append", body: "v"},
-		"DELETE /v1/kv/": {need: need(kv.RightDelete)},
-		"GET /v1/kv":     {need: need(kv.RightRead), query: "prefix=k"},
-		"PUT /v1/kv":     {need: need(kv.RightWrite), query: "key=k", body: "v"},
-		"POST /v1/kv":    {need: need(kv.RightWrite), body: `{"key":"k","value":"v"}`},
-		"DELETE /v1/kv":  {need: need(kv.RightDelete), query: "prefix=k"},
-		"POST /v1/txn": {need: rightsOnKeys[:3], body: `{"if":[{"key":"k","exists":true}],"then":[{"put":{"key":"k","value":"v"}}],
+	return map[string]routeCase{
+		"GET /v1/kv/":    {need: need(kv.PermissionRead)},
+		"PUT /v1/kv/":    {need: need(kv.PermissionWrite), body: "v"},
+		"POST /v1/kv/":   {need: need(kv.PermissionWrite), query: "op=append", body: "v"},
+		"DELETE /v1/kv/": {need: need(kv.PermissionDelete)},
+		"GET /v1/kv":     {need: need(kv.PermissionRead), query: "prefix=k"},
+		"PUT /v1/kv":     {need: need(kv.PermissionWrite), query: "key=k", body: "v"},
+		"POST /v1/kv":    {need: need(kv.PermissionWrite), body: `{"key":"k","value":"v"}`},
+		"DELETE /v1/kv":  {need: need(kv.PermissionDelete), query: "prefix=k"},
+		"POST /v1/txn": {need: keyPermissions[:3], body: `{"if":[{"key":"k","exists":true}],"then":[{"put":{"key":"k","value":"v"}}],
 			"else":[{"delete":{"key":"k"}}]}`},
-		"GET /v1/watch":                         {need: need(kv.RightWatch), query: "prefix=k"},
+		"GET /v1/watch":                         {need: need(kv.PermissionWatch), query: "prefix=k"},
 		"POST /v1/compact":                      {need: members, body: `{"revision":1}`},
 		"GET /v1/pins":                          {need: members},
 		"POST /v1/pins":                         {need: members, body: `{"revision":5,"ttl":"1h"}`},
 		"DELETE /v1/pins/{id}":                  {need: members},
-		"GET /v1/usage":                         {need: need(kv.RightRead), query: "prefix=k/"},
+		"GET /v1/usage":                         {need: need(kv.PermissionRead), query: "prefix=k/"},
 		"GET /v1/quotas":                        {need: members},
 		"PUT /v1/quotas":                        {need: members, body: `{"prefix":"k/","keys":1}`},
 		"GET /v1/cluster":                       {},
@@ -71,9 +71,9 @@ func doors(backup string) map[string]door {
 		"DELETE /v1/auth/tokens/{name}":         {need: auth},
 		"POST /v1/auth/enable":                  {need: auth, body: `{"sha256":"` + sum + `"}`},
 		"GET /v1/status":                        {},
-		"GET /v1/snapshot":                      {need: need(kv.RightSnapshots)},
+		"GET /v1/snapshot":                      {need: need(kv.PermissionSnapshots)},
 		"POST /v1/snapshot":                     {need: members},
-		"PUT /v1/snapshot":                      {need: need(kv.RightSnapshots), body: backup},
+		"PUT /v1/snapshot":                      {need: need(kv.PermissionSnapshots), body: backup},
 		"GET /livez":                            {anybody: true},
 		"GET /readyz":                           {anybody: true},
 		"GET /healthz":                          {anybody: true},
@@ -83,7 +83,7 @@ func doors(backup string) map[string]door {
 	}
 }
 
-// Every route asks for a token that may do this. A refusal changes nothing, and a stranger learns nothing.
+// Every route asks for a token that may do this. A rejected request changes nothing, and an unauthenticated client learns nothing.
 func TestEveryRouteNeedsItsRight(t *testing.T) {
 	t.Parallel()
 	c := StartWith(t, 1, seedOf(t), func(n *Node) { n.cfg.SnapshotThreshold = 1 << 20 })
@@ -128,13 +128,13 @@ func TestEveryRouteNeedsItsRight(t *testing.T) {
 	}
 	must("POST", "/v1/auth/enable", fmt.Sprintf(`{"sha256":%q}`, hashOf("admin")))
 
-	// bearerOf returns a token with exactly these rights. Those on keys are for keys that begin with k.
+	// bearerOf returns a token with exactly these permissions. Those on keys are for keys that begin with k.
 	bearers := map[string]bool{}
-	bearerOf := func(rights []kv.Right) string {
+	bearerOf := func(permissions []kv.Permission) string {
 		t.Helper()
 		var onKeys, onCluster []string
-		for _, r := range rights {
-			if slices.Contains(rightsOnKeys, r) {
+		for _, r := range permissions {
+			if slices.Contains(keyPermissions, r) {
 				onKeys = append(onKeys, string(r))
 			} else {
 				onCluster = append(onCluster, string(r))
@@ -149,10 +149,10 @@ func TestEveryRouteNeedsItsRight(t *testing.T) {
 		}
 		return name
 	}
-	// without returns all rights but one, and those that include it.
-	without := func(right kv.Right) []kv.Right {
-		return slices.DeleteFunc(slices.Concat(rightsOnKeys, rightsOnCluster), func(r kv.Right) bool {
-			return r == right || r == kv.RightAuth || r == kv.RightSnapshots && slices.Contains(rightsOnKeys, right)
+	// without returns all permissions but one, and those that include it.
+	without := func(permission kv.Permission) []kv.Permission {
+		return slices.DeleteFunc(slices.Concat(keyPermissions, clusterPermissions), func(r kv.Permission) bool {
+			return r == permission || r == kv.PermissionAuth || r == kv.PermissionSnapshots && slices.Contains(keyPermissions, permission)
 		})
 	}
 	bearerOf(nil)
@@ -164,7 +164,7 @@ func TestEveryRouteNeedsItsRight(t *testing.T) {
 	var status map[string]map[string]any
 	_ = json.Unmarshal(ask("may-", "GET", "/v1/status", "").Body, &status) // fails for the fields of other types
 	if d := status["digest"]; d["revision"] == nil || d["hash"] != "" || d["content_hash"] != "" {
-		t.Errorf("a token without rights sees the digest %v", d)
+		t.Errorf("a token without permissions sees the digest %v", d)
 	}
 
 	// state is all that a request could have changed.
@@ -185,7 +185,7 @@ func TestEveryRouteNeedsItsRight(t *testing.T) {
 			must("GET", "/v1/pins", ""), must("GET", "/v1/auth/policies", ""), must("GET", "/v1/auth/tokens", ""))
 	}
 
-	all := doors(must("GET", "/v1/snapshot", ""))
+	all := routeCases(must("GET", "/v1/snapshot", ""))
 	r := c.Nodes[0].Running().Replica()
 	routes := httpapi.New(httpapi.Config{ID: "n1", Store: r}).Routes()
 	for _, route := range slices.Sorted(maps.Keys(routes)) {
@@ -201,7 +201,7 @@ func TestEveryRouteNeedsItsRight(t *testing.T) {
 			name := method + " " + regexp.MustCompile(`:[^}]*\}`).ReplaceAllString(route, "}")
 			d, ok := all[strings.Replace(name, http.MethodHead, http.MethodGet, 1)]
 			if !ok {
-				t.Errorf("%s: this test has no line that says which right it needs", name)
+				t.Errorf("%s: this test has no line that says which permission it needs", name)
 				continue
 			}
 			target := path
@@ -215,8 +215,8 @@ func TestEveryRouteNeedsItsRight(t *testing.T) {
 				continue
 			}
 			var wrong []string
-			for _, right := range d.need {
-				wrong = append(wrong, bearerOf(without(right)))
+			for _, permission := range d.need {
+				wrong = append(wrong, bearerOf(without(permission)))
 			}
 			enough := bearerOf(d.need)
 
@@ -227,11 +227,11 @@ func TestEveryRouteNeedsItsRight(t *testing.T) {
 			}
 			for _, token := range []string{"unknown", "expired", "revoked"} {
 				if got, want := seen(ask(token, method, target, d.body)), seen(none); got != want {
-					t.Errorf("%s: the answer to a token that is %s differs from that without one:\n%s\n%s", name, token, got, want)
+					t.Errorf("%s: the response to a token that is %s differs from that without one:\n%s\n%s", name, token, got, want)
 				}
 			}
 			if s := seen(none); strings.Contains(s, "Sett-") || strings.Contains(s, "leader") || strings.Contains(s, "revision") {
-				t.Errorf("%s tells a stranger about the cluster:\n%s", name, s)
+				t.Errorf("%s tells an unauthenticated client about the cluster:\n%s", name, s)
 			}
 			for _, token := range wrong {
 				if a := ask(token, method, target, d.body); a.Status != http.StatusForbidden {
@@ -239,7 +239,7 @@ func TestEveryRouteNeedsItsRight(t *testing.T) {
 				}
 			}
 			if after := state(); after != before {
-				t.Errorf("%s: a refused request has changed something:\n%s\n%s", name, before, after)
+				t.Errorf("%s: a rejected request has changed something:\n%s\n%s", name, before, after)
 			}
 
 			switch a := ask(enough, method, target, d.body); a.Status {
@@ -250,7 +250,7 @@ func TestEveryRouteNeedsItsRight(t *testing.T) {
 	}
 }
 
-// seen returns an answer without its id and its time.
+// seen returns a response without its id and its time.
 func seen(a Answer) string {
 	id := a.Header.Get("Sett-Request-Id")
 	h := a.Header.Clone()

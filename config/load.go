@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 
+	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/kv"
 )
 
@@ -172,6 +172,7 @@ func (l *Loaded) check() error {
 				"or set insecure to true if you trust everybody in this network")
 		}
 	}
+	_, dataInStore := files.Within(c.Badger.Path, c.DataDir)
 	switch {
 	case len(c.ClusterSecrets) > 0 && c.ClusterSecretFile != "":
 		return l.conflict("cluster-secret-file", "cannot go with cluster-secret: keep one of them")
@@ -179,7 +180,7 @@ func (l *Loaded) check() error {
 		return l.conflict("tls-cert", "and tls-key go together: set both, or neither")
 	case c.TLS.ClientCA != "" && c.TLS.Cert == "":
 		return l.conflict("tls-client-ca", "needs tls-cert and tls-key")
-	case c.Badger.Path != "" && contains(c.Badger.Path, c.DataDir):
+	case dataInStore:
 		return l.conflict("badger.path", "must not be data-dir (%s) or contain it: choose a folder beside it", c.DataDir)
 	case c.BootstrapExpect == 1 && c.Nonvoter:
 		return l.conflict("nonvoter", "cannot go with bootstrap-expect 1: a cluster of one needs its one voter")
@@ -207,14 +208,6 @@ func (l *Loaded) check() error {
 		c.Badger.ValueThreshold = MinValueThreshold
 	}
 	return nil
-}
-
-// contains reports whether path is the folder dir or lies in it.
-func contains(dir, path string) bool {
-	dir, dirErr := filepath.Abs(dir)
-	path, pathErr := filepath.Abs(path)
-	rel, err := filepath.Rel(dir, path)
-	return errors.Join(dirErr, pathErr, err) == nil && filepath.IsLocal(rel)
 }
 
 func (l *Loaded) warn(name, format string, args ...any) {

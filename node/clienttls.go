@@ -15,8 +15,8 @@ import (
 	"github.com/settkv/sett/config"
 )
 
-// lookAgain is the interval at which the files of the certificates are compared with those in use.
-const lookAgain = 10 * time.Second
+// reloadInterval is the interval at which the files of the certificates are compared with those in use.
+const reloadInterval = 10 * time.Second
 
 // clientTLS has the TLS settings for clients. They follow their files, and open connections keep theirs.
 type clientTLS struct {
@@ -110,7 +110,7 @@ func (c *clientTLS) close() {
 }
 
 func (c *clientTLS) run(ctx context.Context) {
-	tick := time.NewTicker(lookAgain)
+	tick := time.NewTicker(reloadInterval)
 	defer tick.Stop()
 	var last string
 	for {

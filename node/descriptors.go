@@ -12,8 +12,8 @@ import (
 const (
 	// spareDescriptors are reserved for connections to other nodes and for temporary files.
 	spareDescriptors = 512
-	// leastConns is the smallest number of client connections with which a node starts.
-	leastConns = 64
+	// minConns is the smallest number of client connections with which a node starts.
+	minConns = 64
 )
 
 // maxConns returns how many connections clients may open. The other file descriptors are left for the data, because the
@@ -24,7 +24,7 @@ func (n *Node) maxConns() (int, error) {
 		return 0, fmt.Errorf("read the limit on open files: %w", err)
 	}
 	files := 0
-	for _, dir := range n.folder.places() {
+	for _, dir := range n.dir.places() {
 		files += countFiles(dir)
 	}
 	want := n.cfg.MaxConnections
@@ -59,10 +59,10 @@ func countFiles(dir string) (n int) {
 // A node that has worked under this limit must not stay down after a crash. So connsWithin fails only for a limit that is
 // too low for an empty node, or that is below the number of data files, all of which a running node holds open.
 func connsWithin(limit uint64, want, files int) (int, error) {
-	if limit < uint64(max(files, spareDescriptors+leastConns)) {
+	if limit < uint64(max(files, spareDescriptors+minConns)) {
 		return 0, fmt.Errorf("this process may open %d files, but needs %d for the %d files of its data and some connections: raise the limit (ulimit -Hn in a shell, LimitNOFILE in systemd, --ulimit nofile in Docker)",
-			limit, files+spareDescriptors+leastConns, files)
+			limit, files+spareDescriptors+minConns, files)
 	}
 	left := int(min(limit, math.MaxInt)) - 2*files - spareDescriptors
-	return min(max(left, leastConns), want), nil
+	return min(max(left, minConns), want), nil
 }

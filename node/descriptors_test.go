@@ -18,7 +18,7 @@ func TestClientsLeaveDescriptorsForData(t *testing.T) {
 			t.Errorf("limit %d: %d connections, want %d: %v", limit, got, want, err)
 		}
 	}
-	if got, err := connsWithin(700, 16384, 100); err != nil || got != leastConns {
+	if got, err := connsWithin(700, 16384, 100); err != nil || got != minConns {
 		t.Errorf("a limit of 700: %d connections: %v", got, err)
 	}
 	if _, err := connsWithin(500, 16384, 100); err == nil || !strings.Contains(err.Error(), "may open 500 files, but needs 676") {
@@ -31,9 +31,9 @@ func TestClientsLeaveDescriptorsForData(t *testing.T) {
 
 // TestNodeRestartsUnderItsFileLimit: a limit that lets an empty node start also lets it start with as many files as it can open.
 func TestNodeRestartsUnderItsFileLimit(t *testing.T) {
-	for _, limit := range []int{spareDescriptors + leastConns, 600, 1024} {
+	for _, limit := range []int{spareDescriptors + minConns, 600, 1024} {
 		for files := range limit {
-			if got, err := connsWithin(uint64(limit), 16384, files); err != nil || got < leastConns {
+			if got, err := connsWithin(uint64(limit), 16384, files); err != nil || got < minConns {
 				t.Fatalf("limit %d, %d files: %d connections: %v", limit, files, got, err)
 			}
 		}
@@ -74,7 +74,7 @@ func TestDataFilesAreCounted(t *testing.T) {
 	if err != nil {
 		t.Skip(err)
 	}
-	n := &Node{folder: &folder{dir: link}, log: slog.New(slog.DiscardHandler)}
+	n := &Node{dir: &dataDir{root: link}, log: slog.New(slog.DiscardHandler)}
 	n.cfg.MaxConnections = math.MaxInt
 	if got, err := n.maxConns(); got != want || err != nil {
 		t.Errorf("%d connections, want %d: %v", got, want, err)

@@ -17,7 +17,7 @@ func (d disk) Room() int64 { return d.n.store.Engine().Room() }
 // freeBytes returns the free space of the disk that has less.
 func (d disk) freeBytes() uint64 {
 	free := d.n.logs.FreeBytes()
-	if data, err := engine.FreeBytes(d.n.folder.path(stateName)); err == nil {
+	if data, err := engine.FreeBytes(d.n.dir.path(stateName)); err == nil {
 		free = min(free, data)
 	}
 	return free
@@ -31,7 +31,7 @@ func (d disk) Status() kv.DiskStatus {
 		FreeBytes: d.freeBytes(), Full: d.Full(),
 	}
 	var all uint64
-	for _, dir := range d.n.folder.places() {
+	for _, dir := range d.n.dir.places() {
 		size, err := files.DirBytes(dir)
 		if err != nil {
 			d.n.log.Warn("measure the data folder", "error", err)

@@ -8,7 +8,7 @@
 // Stop: not ready, finish the proposals in flight, hand leadership over, stop HTTP, raft, gossip, state machine, log
 // store. Invariant (orderly close): the databases close after raft.
 //
-// Inspect, Recover, Seed and Upgrade work on the folder of a stopped node. They check its format first too.
+// Inspect, Recover, RestoreOffline and Upgrade work on the folder of a stopped node. They check its format first too.
 //
 // Package replica does all work on the data, and this package holds none.
 package node

@@ -10,7 +10,7 @@ import (
 )
 
 func TestFlippedBitInTheIdentityIsCorruption(t *testing.T) {
-	f := openTestFolder(t, t.TempDir())
+	f := openTestDir(t, t.TempDir())
 	want, err := f.writeIdentity(newIdentity("n1", "cluster"))
 	if err != nil {
 		t.Fatal(err)
@@ -25,7 +25,7 @@ func TestFlippedBitInTheIdentityIsCorruption(t *testing.T) {
 		if err := os.WriteFile(f.path(identityName), raw, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := f.readIdentity(); !isDamage(err) && (err != nil || got != want) {
+		if got, err := f.readIdentity(); !isCorruption(err) && (err != nil || got != want) {
 			t.Errorf("%s: %+v, %v", raw, got, err)
 		}
 	}
@@ -33,7 +33,7 @@ func TestFlippedBitInTheIdentityIsCorruption(t *testing.T) {
 	if _, err := f.writeIdentity(want); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.readIdentity(); isDamage(err) || !errors.Is(err, kv.ErrUnknownVersion) {
+	if _, err := f.readIdentity(); isCorruption(err) || !errors.Is(err, kv.ErrUnknownVersion) {
 		t.Errorf("a newer format: %v", err)
 	}
 }

@@ -3,7 +3,6 @@ package node
 import (
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/fsm"
@@ -35,7 +34,7 @@ func needsUpgrade(dir string, cause error) error {
 // Only an intact file tells a format. checkFormat ignores a file that is missing, corrupt or unreadable; the code that opens
 // the stores reports it.
 func checkFormat(dir string) error {
-	f := &folder{dir: dir}
+	f := &dataDir{root: dir}
 	if f.switching() {
 		return needsUpgrade(dir, errInterrupted)
 	}
@@ -63,10 +62,4 @@ func checkFormat(dir string) error {
 		return needsUpgrade(dir, errFormat1)
 	}
 	return nil
-}
-
-// has reports whether a file, folder or link may exist in the data folder.
-func (f *folder) has(name ...string) bool {
-	_, err := os.Lstat(f.path(name...))
-	return !errors.Is(err, os.ErrNotExist)
 }

@@ -49,14 +49,14 @@ func format1Config(t *testing.T, name string) config.Config {
 	failOn(t, err)
 	defer archive.Close()
 	failOn(t, os.CopyFS(cfg.DataDir, archive))
-	id, err := (&folder{dir: cfg.DataDir}).readIdentity()
+	id, err := (&dataDir{root: cfg.DataDir}).readIdentity()
 	failOn(t, err)
 	cfg.ID = id.ID
 	return cfg
 }
 
-// folderContent returns the modification time and the hash of each file below dir.
-func folderContent(t *testing.T, dir string) map[string]string {
+// dirContent returns the modification time and the hash of each file below dir.
+func dirContent(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	content := map[string]string{}
 	failOn(t, fs.WalkDir(os.DirFS(dir), ".", func(path string, e fs.DirEntry, err error) error {
@@ -89,10 +89,10 @@ func rewrite(t *testing.T, path string, change func([]byte) []byte) {
 	failOn(t, os.WriteFile(path, change(b), 0o600))
 }
 
-// refusedByAll checks that a node and every offline command but the upgrade fail with a message, and change nothing.
-func refusedByAll(t *testing.T, cfg config.Config, message string) {
+// rejectedByAll checks that a node and every offline command but the upgrade fail with a message, and change nothing.
+func rejectedByAll(t *testing.T, cfg config.Config, message string) {
 	t.Helper()
-	before := folderContent(t, cfg.DataDir)
+	before := dirContent(t, cfg.DataDir)
 	for name, run := range map[string]func() error{
 		"serve": func() error {
 			n, err := Open(t.Context(), cfg, formatOptions)
@@ -105,12 +105,12 @@ func refusedByAll(t *testing.T, cfg config.Config, message string) {
 		"inspect --recover": func() error { return Inspect(new(bytes.Buffer), cfg.DataDir, Inspection{Recover: true}) },
 		"recover":           func() error { _, _, err := LastEntry(cfg.DataDir, nil); return err },
 		"recover --yes":     func() error { return Recover(t.Context(), cfg.DataDir, nil) },
-		"restore":           func() error { _, err := Seed(t.Context(), cfg, formatOptions, &oneKey{}); return err },
+		"restore":           func() error { _, err := RestoreOffline(t.Context(), cfg, formatOptions, &oneKey{}); return err },
 	} {
 		if err := run(); err == nil || !strings.Contains(err.Error(), message) {
 			t.Errorf("%s: %v, want %q", name, err, message)
 		}
-		if !maps.Equal(before, folderContent(t, cfg.DataDir)) {
+		if !maps.Equal(before, dirContent(t, cfg.DataDir)) {
 			t.Fatalf("%s has changed the folder", name)
 		}
 	}
@@ -122,7 +122,7 @@ func TestFormat1IsRefusedUnchanged(t *testing.T) {
 			cfg := format1Config(t, name)
 			cfg.AuditLog = filepath.Join(cfg.DataDir, "audit")
 			failOn(t, os.WriteFile(filepath.Join(cfg.DataDir, raftName, "votes.tmp"), nil, 0o600)) // a start would remove it
-			refusedByAll(t, cfg, "run sett node upgrade --data-dir "+cfg.DataDir)
+			rejectedByAll(t, cfg, "run sett node upgrade --data-dir "+cfg.DataDir)
 		})
 	}
 }
@@ -140,7 +140,7 @@ func TestLaterFormatIsRefusedUnchanged(t *testing.T) {
 		"identity": func(t *testing.T, dir string) {
 			id := newIdentity(upgraded.ID, "")
 			id.Version++
-			_, err := (&folder{dir: dir}).writeIdentity(id)
+			_, err := (&dataDir{root: dir}).writeIdentity(id)
 			failOn(t, err)
 		},
 		"feature level": func(t *testing.T, dir string) {
@@ -162,7 +162,7 @@ func TestLaterFormatIsRefusedUnchanged(t *testing.T) {
 			cfg.DataDir = t.TempDir()
 			failOn(t, os.CopyFS(cfg.DataDir, os.DirFS(upgraded.DataDir)))
 			change(t, cfg.DataDir)
-			refusedByAll(t, cfg, "written by a newer version")
+			rejectedByAll(t, cfg, "written by a newer version")
 			if _, err := Upgrade(t.Context(), cfg, UpgradeOptions{Options: formatOptions}); !errors.Is(err, kv.ErrUnknownVersion) {
 				t.Errorf("upgrade: %v", err)
 			}
@@ -211,7 +211,7 @@ func TestFormat1IsRecognisedByItsData(t *testing.T) {
 			if err := checkFormat(cfg.DataDir); !errors.Is(err, errFormat1) {
 				t.Fatalf("the check of the format: %v", err)
 			}
-			refusedByAll(t, cfg, "run sett node upgrade")
+			rejectedByAll(t, cfg, "run sett node upgrade")
 			upgradeAndCompare(t, cfg)
 		})
 	}

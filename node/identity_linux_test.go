@@ -10,7 +10,7 @@ import (
 
 // A mount point can't be renamed. Without a special case, the node would fail at every start.
 func TestReseedWithLogOnItsOwnVolume(t *testing.T) {
-	f := openTestFolder(t, filepath.Join(t.TempDir(), "data"))
+	f := openTestDir(t, filepath.Join(t.TempDir(), "data"))
 	old, err := f.identify("n1")
 	if err := errors.Join(err, os.Mkdir(f.path(raftName), 0o700)); err != nil {
 		t.Fatal(err)

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-func openTestFolder(t *testing.T, dir string) *folder {
+func openTestDir(t *testing.T, dir string) *dataDir {
 	t.Helper()
-	f, err := openFolder(dir)
+	f, err := openDataDir(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -19,7 +19,7 @@ func openTestFolder(t *testing.T, dir string) *folder {
 }
 
 func TestIdentityIsKept(t *testing.T) {
-	f := openTestFolder(t, filepath.Join(t.TempDir(), "data"))
+	f := openTestDir(t, filepath.Join(t.TempDir(), "data"))
 	alone, err := f.identify("n1")
 	if err != nil {
 		t.Fatal(err)
@@ -57,15 +57,15 @@ func TestIdentityIsKept(t *testing.T) {
 
 func TestFolderIsLockedAndOurs(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	openTestFolder(t, dir)
-	if _, err := openFolder(dir); err == nil || !strings.Contains(err.Error(), "in use by another process") {
+	openTestDir(t, dir)
+	if _, err := openDataDir(dir); err == nil || !strings.Contains(err.Error(), "in use by another process") {
 		t.Fatalf("a second time: %v", err)
 	}
 	foreign := t.TempDir()
 	if err := os.WriteFile(filepath.Join(foreign, "precious.txt"), []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := openFolder(foreign); err == nil || !strings.Contains(err.Error(), "not a Sett data folder") {
+	if _, err := openDataDir(foreign); err == nil || !strings.Contains(err.Error(), "not a Sett data folder") {
 		t.Fatalf("a foreign folder: %v", err)
 	}
 	entries, err := os.ReadDir(foreign)
@@ -77,11 +77,11 @@ func TestFolderIsLockedAndOurs(t *testing.T) {
 // A data folder without its identity file is not an unknown folder. The advice to choose an empty folder would cost a
 // single node its data.
 func TestLostIdentityIsNoForeignFolder(t *testing.T) {
-	f := openTestFolder(t, filepath.Join(t.TempDir(), "data"))
+	f := openTestDir(t, filepath.Join(t.TempDir(), "data"))
 	if err := errors.Join(f.markRunning(), os.Mkdir(f.path(stateName), 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := openFolder(f.dir); err == nil || !strings.Contains(err.Error(), "restore the file from a copy; or, if a quorum of other voters is healthy") {
+	if _, err := openDataDir(f.root); err == nil || !strings.Contains(err.Error(), "restore the file from a copy; or, if a quorum of other voters is healthy") {
 		t.Fatalf("opened with: %v", err)
 	}
 }
@@ -91,7 +91,7 @@ func TestLostIdentityIsNoForeignFolder(t *testing.T) {
 func TestReseedSurvivesCrashes(t *testing.T) {
 	for _, step := range []string{"identity written", "log moved", "done"} {
 		t.Run(step, func(t *testing.T) {
-			f := openTestFolder(t, filepath.Join(t.TempDir(), "data"))
+			f := openTestDir(t, filepath.Join(t.TempDir(), "data"))
 			old, err := f.identify("n1")
 			if err != nil {
 				t.Fatal(err)
@@ -131,7 +131,7 @@ func TestReseedSurvivesCrashes(t *testing.T) {
 }
 
 func TestRunningMarker(t *testing.T) {
-	f := openTestFolder(t, filepath.Join(t.TempDir(), "data"))
+	f := openTestDir(t, filepath.Join(t.TempDir(), "data"))
 	for _, c := range []struct {
 		name             string
 		prepare          func() error

@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-
-	"github.com/gofrs/flock"
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/engine"
@@ -50,28 +47,15 @@ func Inspect(out io.Writer, dir string, what Inspection) error {
 }
 
 // lockStopped checks the format of the data folder of a stopped node, and locks the folder.
-func lockStopped(dir string) (*folder, error) {
+func lockStopped(dir string) (*dataDir, error) {
 	if err := checkFormat(dir); err != nil {
 		return nil, err
 	}
 	return lockExisting(dir)
 }
 
-// lockExisting locks a data folder. It creates no lock file if there is none.
-func lockExisting(dir string) (*folder, error) {
-	f := &folder{dir: dir}
-	f.lock = flock.New(f.path(lockName), flock.SetFlag(os.O_RDONLY))
-	switch ok, err := f.lock.TryLock(); {
-	case err != nil:
-		return nil, fmt.Errorf("lock data folder: %w; check that %s is the data folder of a node", err, dir)
-	case !ok:
-		return nil, fmt.Errorf("data folder %s is in use: stop its node first", dir)
-	}
-	return f, nil
-}
-
 // recover opens and closes the databases as a start of the node does.
-func (f *folder) recover(keys [][]byte) error {
+func (f *dataDir) recover(keys [][]byte) error {
 	if err := f.recoverLog(keys); err != nil {
 		return err
 	}
@@ -85,7 +69,7 @@ func (f *folder) recover(keys [][]byte) error {
 	return f.unmarkRunning()
 }
 
-func (f *folder) recoverLog(keys [][]byte) error {
+func (f *dataDir) recoverLog(keys [][]byte) error {
 	logs, err := raftstore.Open(raftstore.Config{Dir: f.path(raftName), EncryptionKeys: keys, MinFreeBytes: minFreeBytes, OnFatal: func(error) {}})
 	if err != nil {
 		return err
@@ -93,13 +77,13 @@ func (f *folder) recoverLog(keys [][]byte) error {
 	return logs.Close()
 }
 
-func (f *folder) print(w io.Writer, what Inspection) error {
+func (f *dataDir) print(w io.Writer, what Inspection) error {
 	id, err := f.readIdentity()
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(w, "node: %+v\n", id)
-	st, err := cluster.OpenState(f.dir)
+	st, err := cluster.OpenState(f.root)
 	if err != nil {
 		return err
 	}

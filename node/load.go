@@ -23,24 +23,24 @@ func load(ctx context.Context, cfg config.Config, opts Options, src kv.Backup) (
 	if n.keys, err = config.ReadKeyFile(cfg.Badger.EncryptionKeyFile); err != nil {
 		return info, err
 	}
-	if n.folder, err = openFolder(cfg.DataDir); err != nil {
+	if n.dir, err = openDataDir(cfg.DataDir); err != nil {
 		return info, err
 	}
-	if n.identity, err = n.folder.identify(cfg.ID); err == nil {
+	if n.identity, err = n.dir.identify(cfg.ID); err == nil {
 		err = n.openStores(ctx)
 	}
 	if err == nil {
-		err = n.found(ctx, src)
+		err = n.importKeys(ctx, src)
 	}
 	if err != nil {
 		n.closeStores()
-		return info, errors.Join(err, n.folder.close())
+		return info, errors.Join(err, n.dir.close())
 	}
 	return n.fsm.Info(), n.closeSurvivor()
 }
 
-// found fills the open, empty stores with the keys of src, and makes the node a new cluster of one.
-func (n *Node) found(ctx context.Context, src kv.Backup) error {
+// importKeys fills the open, empty stores with the keys of src, and makes the node a new cluster of one.
+func (n *Node) importKeys(ctx context.Context, src kv.Backup) error {
 	clusterID := uuid.NewString()
 	if err := n.state.SetClusterID(clusterID); err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/files"
 )
 
 // In memory mode, the folders raft and state in the data folder are links to folders in Linux' file system in memory. So
@@ -24,7 +25,7 @@ const (
 )
 
 // inMemory returns the folder in memory that the link called name leads to, or "" if it is no such link.
-func (f *folder) inMemory(name string) string {
+func (f *dataDir) inMemory(name string) string {
 	target, err := os.Readlink(f.path(name))
 	if err != nil || !strings.HasPrefix(target, memoryPrefix) {
 		return ""
@@ -34,10 +35,10 @@ func (f *folder) inMemory(name string) string {
 
 // places returns the folders that hold the node's files: the data folder, and the stores in it that are links to other
 // places, as in memory mode.
-func (f *folder) places() []string {
-	dirs := []string{f.dir}
+func (f *dataDir) places() []string {
+	dirs := []string{f.root}
 	for _, name := range []string{raftName, stateName} {
-		if _, inside := relativeTo(f.dir, f.path(name)); !inside && isLinkedFolder(f.path(name)) {
+		if _, inside := files.Within(resolved(f.root), resolved(f.path(name))); !inside && isLinkedDir(f.path(name)) {
 			dirs = append(dirs, f.path(name))
 		}
 	}
@@ -46,7 +47,7 @@ func (f *folder) places() []string {
 
 // placeStores makes sure that the folders of the stores are in memory with memory set, and on the disk without. It creates
 // missing links. It never moves data.
-func (f *folder) placeStores(memory bool) error {
+func (f *dataDir) placeStores(memory bool) error {
 	for _, name := range []string{raftName, stateName} {
 		path, target := f.path(name), f.inMemory(name)
 		_, err := os.Lstat(path)
@@ -84,7 +85,7 @@ func (f *folder) placeStores(memory bool) error {
 }
 
 // freeMemory deletes the stores that are in memory.
-func (f *folder) freeMemory() error {
+func (f *dataDir) freeMemory() error {
 	var errs []error
 	for _, name := range []string{raftName, stateName} {
 		if target := f.inMemory(name); target != "" {
@@ -102,8 +103,8 @@ func (n *Node) leaveMemory() {
 	ctx, cancel := context.WithTimeout(context.Background(), memoryTimeout)
 	defer cancel()
 	if _, missing := n.confirmQuorum(ctx); missing != nil {
-		n.log.Warn("this node's data stays in memory until the next start, because the others may need it", "folder", n.folder.path(stateName), "because", missing)
+		n.log.Warn("this node's data stays in memory until the next start, because the others may need it", "folder", n.dir.path(stateName), "because", missing)
 		return
 	}
-	n.logErr("free the memory of the data", n.folder.freeMemory())
+	n.logErr("free the memory of the data", n.dir.freeMemory())
 }

@@ -82,7 +82,7 @@ func (n *Node) recoverySteps() ([]func() error, error) {
 		func() error { return n.state.ReplaceClusterID(id) },
 		func() error {
 			n.identity.Rejoin = "" // it may name the lost cluster
-			_, err := n.folder.writeIdentity(n.identity)
+			_, err := n.dir.writeIdentity(n.identity)
 			return err
 		},
 		func() error { return s.Logs.StoreLogs(entries) },
@@ -90,7 +90,7 @@ func (n *Node) recoverySteps() ([]func() error, error) {
 }
 
 // lockSurvivor locks the data folder of a stopped node. It rejects a node without Raft state, and a removed one.
-func lockSurvivor(dir string) (*folder, error) {
+func lockSurvivor(dir string) (*dataDir, error) {
 	f, err := lockStopped(dir)
 	if err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ func openSurvivor(ctx context.Context, dir string, keys [][]byte) (*Node, error)
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{folder: f, keys: keys, log: slog.New(slog.DiscardHandler), done: make(chan struct{})}
+	n := &Node{dir: f, keys: keys, log: slog.New(slog.DiscardHandler), done: make(chan struct{})}
 	n.cfg.Badger.MemoryMode = f.inMemory(raftName) != ""
 	n.metrics = newMetrics(n, prometheus.NewRegistry())
 	if n.identity, err = f.readIdentity(); err == nil {
@@ -135,14 +135,14 @@ func (n *Node) closeSurvivor() error {
 	n.fsm.Close()
 	err := errors.Join(n.store.Close(), n.logs.Close(), n.Err())
 	if err == nil {
-		err = n.folder.unmarkRunning()
+		err = n.dir.unmarkRunning()
 	}
-	return errors.Join(err, n.folder.close())
+	return errors.Join(err, n.dir.close())
 }
 
 // unusable adds the remedy to an error that means damage.
 func unusable(err error) error {
-	if !isDamage(err) {
+	if !isCorruption(err) {
 		return err
 	}
 	return fmt.Errorf("this node's data is damaged: %w; use another node of the cluster, or restore this data folder from a copy", err)

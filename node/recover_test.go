@@ -156,7 +156,7 @@ func TestRecoverAfterCrash(t *testing.T) {
 
 func TestRecoverRefusesUnusableFolder(t *testing.T) {
 	dir := t.TempDir()
-	f := openTestFolder(t, dir)
+	f := openTestDir(t, dir)
 	if _, err := f.identify("n1"); err != nil {
 		t.Fatal(err)
 	}
@@ -203,7 +203,7 @@ func memoryConfig(t *testing.T) config.Config {
 	cfg.HTTPAdvertise, cfg.RaftAdvertise, cfg.GossipAdvertise = "127.0.0.1:0", "", ""
 	cfg.Badger.MemoryMode = true
 	t.Cleanup(func() {
-		if err := (&folder{dir: cfg.DataDir}).freeMemory(); err != nil {
+		if err := (&dataDir{root: cfg.DataDir}).freeMemory(); err != nil {
 			t.Error(err)
 		}
 	})
@@ -216,7 +216,7 @@ func TestOtherBytesInMemoryMode(t *testing.T) {
 	const size = 16 << 20
 	d := disk{n}
 	before := d.Status().OtherBytes
-	if err := os.WriteFile(n.folder.path(stateName, "installing"), bytes.Repeat([]byte{1}, size), 0o600); err != nil {
+	if err := os.WriteFile(n.dir.path(stateName, "installing"), bytes.Repeat([]byte{1}, size), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if got := d.Status().OtherBytes; got < before+size/2 { // the stores change meanwhile

@@ -26,7 +26,7 @@ const ownerPrefix = "server-"
 //
 // Invariant (one identity, one log): a server never opens the data store of another one. It would apply its log to that
 // data, or drop its log because of that store's snapshot.
-func (f *folder) placeData(path, serverID string) error {
+func (f *dataDir) placeData(path, serverID string) error {
 	owned, err := ownsStore(cmp.Or(path, f.path(stateName)), serverID)
 	if err != nil || path == "" {
 		return err
@@ -63,7 +63,7 @@ func ownsStore(dir, serverID string) (owned bool, err error) {
 }
 
 // lockData locks path, and makes the folder state lead to it. owned tells whether this server has claimed path.
-func (f *folder) lockData(path string, owned bool) error {
+func (f *dataDir) lockData(path string, owned bool) error {
 	link := f.path(stateName)
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return fmt.Errorf("create badger.path: %w", err)
@@ -85,7 +85,7 @@ func (f *folder) lockData(path string, owned bool) error {
 }
 
 // linkData replaces the folder state, which does not lead to path, by a link to path.
-func (f *folder) linkData(path string, owned bool) error {
+func (f *dataDir) linkData(path string, owned bool) error {
 	link := f.path(stateName)
 	here, err := storeEntries(link)
 	if err != nil {
@@ -101,13 +101,13 @@ func (f *folder) linkData(path string, owned bool) error {
 	case len(here) > 0 && (!owned || linkErr != nil):
 		return fmt.Errorf("the data store is in %s, but badger.path is %s: move the content of the first folder to the second, or unset badger.path", link, path)
 	case len(there) > 0 && !owned && logErr != nil:
-		return fmt.Errorf("badger.path %s holds %q, but data folder %s is new: choose an empty folder as badger.path, or set data-dir to the folder that belongs to it", path, there[0], f.dir)
+		return fmt.Errorf("badger.path %s holds %q, but data folder %s is new: choose an empty folder as badger.path, or set data-dir to the folder that belongs to it", path, there[0], f.root)
 	}
 	target, err := filepath.Abs(path)
 	if err != nil {
 		return fmt.Errorf("resolve badger.path: %w", err)
 	}
-	if rel, ok := relativeTo(f.dir, path); ok {
+	if rel, ok := files.Within(resolved(f.root), resolved(path)); ok {
 		target = rel // so that a copy of the data folder does not lead to the original's data
 	}
 	if err := os.Remove(link); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -116,12 +116,12 @@ func (f *folder) linkData(path string, owned bool) error {
 	if err := os.Symlink(target, link); err != nil {
 		return fmt.Errorf("link to badger.path: %w", err)
 	}
-	return errors.Join(files.Sync(filepath.Dir(filepath.Clean(path))), files.Sync(f.dir))
+	return errors.Join(files.Sync(filepath.Dir(filepath.Clean(path))), files.Sync(f.root))
 }
 
 // discardData deletes the data store that this new data folder has created in path, if any. It removes path too if that
 // lies in the folder within.
-func (f *folder) discardData(path, within string) error {
+func (f *dataDir) discardData(path, within string) error {
 	if !sameFile(f.path(stateName), path) { // the link is made only to an empty folder
 		return nil
 	}
@@ -129,7 +129,7 @@ func (f *folder) discardData(path, within string) error {
 	for _, name := range names {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(path, name)))
 	}
-	if _, inside := relativeTo(within, path); inside {
+	if _, inside := files.Within(resolved(within), resolved(path)); inside {
 		err = errors.Join(err, os.Remove(path))
 	}
 	return err
@@ -150,20 +150,16 @@ func storeEntries(dir string) ([]string, error) {
 	return names, nil
 }
 
-// relativeTo returns path relative to dir, and reports whether it lies in dir. Both must exist.
-func relativeTo(dir, path string) (string, bool) {
-	var resolved [2]string
-	for i, p := range []string{dir, path} {
-		abs, err := filepath.Abs(p)
-		if err == nil {
-			resolved[i], err = filepath.EvalSymlinks(abs)
-		}
-		if err != nil {
-			return "", false
-		}
+// resolved returns path without symbolic links, or "" if it does not exist.
+func resolved(path string) string {
+	abs, err := filepath.Abs(path)
+	if err == nil {
+		abs, err = filepath.EvalSymlinks(abs)
 	}
-	rel, err := filepath.Rel(resolved[0], resolved[1])
-	return rel, err == nil && filepath.IsLocal(rel)
+	if err != nil {
+		return ""
+	}
+	return abs
 }
 
 // sameFile reports whether both paths exist and lead to the same file or folder.
@@ -176,8 +172,8 @@ func sameFile(a, b string) bool {
 	return err == nil && os.SameFile(first, second)
 }
 
-// isLinkedFolder reports whether path is a link to a folder.
-func isLinkedFolder(path string) bool {
+// isLinkedDir reports whether path is a link to a folder.
+func isLinkedDir(path string) bool {
 	if _, err := os.Readlink(path); err != nil {
 		return false
 	}

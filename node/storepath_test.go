@@ -42,7 +42,7 @@ func stopNode(t *testing.T, n *Node) {
 	}
 }
 
-func wantRefusal(t *testing.T, cfg config.Config, want string) {
+func wantStartError(t *testing.T, cfg config.Config, want string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second) // a node that doubts its data waits forever
 	defer cancel()
@@ -71,9 +71,9 @@ func TestNodeRunsWithThePluginBlock(t *testing.T) {
 
 	n := openAlone(t, cfg)
 	request(t, n, http.MethodPut, "kept")
-	wantRefusal(t, other, "belongs to server")
+	wantStartError(t, other, "belongs to server")
 	stopNode(t, n)
-	wantRefusal(t, other, "belongs to server")
+	wantStartError(t, other, "belongs to server")
 	if len(holding(t, "data/badger", "kept")) == 0 {
 		t.Error("the value is not in badger.path")
 	}
@@ -94,7 +94,7 @@ func TestDataStoreMovesToBadgerPath(t *testing.T) {
 	from := filepath.Join(cfg.DataDir, stateName)
 	for _, to := range []string{filepath.Join(t.TempDir(), "beside"), filepath.Join(cfg.DataDir, "inside")} {
 		cfg.Badger.Path = to
-		wantRefusal(t, cfg, "move the content")
+		wantStartError(t, cfg, "move the content")
 		if err := os.Remove(to); err != nil {
 			t.Fatal(err)
 		}
@@ -114,7 +114,7 @@ func TestDataStoreMovesToBadgerPath(t *testing.T) {
 }
 
 func TestReseedEmptiesBadgerPath(t *testing.T) {
-	f, path := openTestFolder(t, filepath.Join(t.TempDir(), "data")), t.TempDir()
+	f, path := openTestDir(t, filepath.Join(t.TempDir(), "data")), t.TempDir()
 	if err := f.placeData(path, "lost"); err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +156,7 @@ func TestDataStoreOfAnotherServerIsRefused(t *testing.T) {
 	stopNode(t, n)
 
 	const want = "belongs to server"
-	wantRefusal(t, cfg, want)
+	wantStartError(t, cfg, want)
 	if err := Recover(t.Context(), cfg.DataDir, nil); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("a recovery, which follows the link: %v", err)
 	}
@@ -170,14 +170,14 @@ func TestDataStoreOfAnotherServerIsRefused(t *testing.T) {
 // TestBadgerPathDoesNotChangeToForeignData: the folder may hold the database of another program, which a rebuild would move.
 func TestBadgerPathDoesNotChangeToForeignData(t *testing.T) {
 	dir, first, second := t.TempDir(), t.TempDir(), t.TempDir()
-	f := openTestFolder(t, dir)
+	f := openTestDir(t, dir)
 	if err := errors.Join(f.placeData(first, "server"), os.Mkdir(f.path(raftName), 0o700), os.WriteFile(filepath.Join(second, "MANIFEST"), nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if err := (&folder{dir: dir}).placeData(second, "server"); err == nil || !sameFile(f.path(stateName), first) {
+	if err := (&dataDir{root: dir}).placeData(second, "server"); err == nil || !sameFile(f.path(stateName), first) {
 		t.Errorf("the node has left its data store: %v", err)
 	}
-	other := openTestFolder(t, t.TempDir())
+	other := openTestDir(t, t.TempDir())
 	for path, want := range map[string]string{first: "in use by another process", second: "is new"} {
 		if err := other.placeData(path, "server"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("another data folder: %v, want %q", err, want)
@@ -191,19 +191,19 @@ func TestFailedSeedLeavesBadgerPathEmpty(t *testing.T) {
 	freeAddrs(&cfg)
 	broken := errors.New("broken file")
 	for _, cfg.Badger.Path = range []string{t.TempDir(), filepath.Join(cfg.DataDir, "inside")} {
-		if _, err := Seed(t.Context(), cfg, opts, &oneKey{err: broken}); !errors.Is(err, broken) {
+		if _, err := RestoreOffline(t.Context(), cfg, opts, &oneKey{err: broken}); !errors.Is(err, broken) {
 			t.Fatalf("a corrupt backup: %v", err)
 		}
 		if names, err := storeEntries(cfg.Badger.Path); len(names) > 0 || err != nil {
 			t.Fatalf("badger.path holds %q: %v", names, err)
 		}
 	}
-	if _, err := Seed(t.Context(), cfg, opts, &oneKey{}); err != nil {
+	if _, err := RestoreOffline(t.Context(), cfg, opts, &oneKey{}); err != nil {
 		t.Fatal(err)
 	}
 	other := cfg
 	other.DataDir = t.TempDir()
-	if _, err := Seed(t.Context(), other, opts, &oneKey{}); err == nil {
+	if _, err := RestoreOffline(t.Context(), other, opts, &oneKey{}); err == nil {
 		t.Error("a restore has used the data store of another node")
 	}
 	n := openAlone(t, cfg)
@@ -215,7 +215,7 @@ func TestFailedSeedLeavesBadgerPathEmpty(t *testing.T) {
 
 // TestRebuildWithBadgerPathAtTheDefaultPlace: the folder state is then no link, so a rebuild moves it aside with its lock.
 func TestRebuildWithBadgerPathAtTheDefaultPlace(t *testing.T) {
-	f := openTestFolder(t, filepath.Join(t.TempDir(), "data"))
+	f := openTestDir(t, filepath.Join(t.TempDir(), "data"))
 	path := f.path(stateName)
 	failOn(t, f.placeData(path, "lost"))
 	id, err := f.reseed("n1", "cluster")
@@ -224,7 +224,7 @@ func TestRebuildWithBadgerPathAtTheDefaultPlace(t *testing.T) {
 	if !f.has(stateName, ownerPrefix+id.ServerID) {
 		t.Error("the new server has not claimed badger.path")
 	}
-	if err := openTestFolder(t, t.TempDir()).placeData(path, id.ServerID); err == nil || !strings.Contains(err.Error(), "in use") {
+	if err := openTestDir(t, t.TempDir()).placeData(path, id.ServerID); err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("badger.path is not locked: %v", err)
 	}
 }

@@ -52,20 +52,20 @@ type Upgraded struct {
 // It changes nothing in a folder that has the current format.
 func Upgrade(ctx context.Context, cfg config.Config, opts UpgradeOptions) (res Upgraded, err error) {
 	lock := lockExisting
-	if (&folder{dir: cfg.DataDir}).has(identityName) {
-		lock = openFolder // a copy, and the old data of an earlier upgrade, may lack the lock file
+	if (&dataDir{root: cfg.DataDir}).has(identityName) {
+		lock = openDataDir // a copy, and the old data of an earlier upgrade, may lack the lock file
 	}
 	f, err := lock(cfg.DataDir)
 	if err != nil {
 		return res, err
 	}
 	defer func() { err = errors.Join(err, f.close()) }()
-	switch err = checkFormat(f.dir); {
+	switch err = checkFormat(f.root); {
 	case errors.Is(err, errFormat1):
 		res, err = f.convert(ctx, cfg, opts)
 	case errors.Is(err, errInterrupted):
 		err = nil
-	case err == nil && format1.HasData(f.dir):
+	case err == nil && format1.HasData(f.root):
 		// A version without checkFormat has claimed the log, and has stopped itself at the first entry.
 		if err = errors.Join(f.recoverLog(nil), f.unmarkRunning()); err == nil {
 			res, err = f.convert(ctx, cfg, opts)
@@ -93,7 +93,7 @@ func Upgrade(ctx context.Context, cfg config.Config, opts UpgradeOptions) (res U
 }
 
 // convert builds the new data in the folder upgradeName. It changes nothing else, and removes that folder if it fails.
-func (f *folder) convert(ctx context.Context, cfg config.Config, opts UpgradeOptions) (res Upgraded, err error) {
+func (f *dataDir) convert(ctx context.Context, cfg config.Config, opts UpgradeOptions) (res Upgraded, err error) {
 	id, err := f.readIdentity()
 	if err == nil {
 		err = f.checkConvertible(id)
@@ -101,9 +101,9 @@ func (f *folder) convert(ctx context.Context, cfg config.Config, opts UpgradeOpt
 	if err != nil {
 		return res, err
 	}
-	old, err := format1.Open(ctx, f.dir, opts.Logger)
+	old, err := format1.Open(ctx, f.root, opts.Logger)
 	if err != nil {
-		return res, fmt.Errorf("read data folder %s: %w", f.dir, err)
+		return res, fmt.Errorf("read data folder %s: %w", f.root, err)
 	}
 	defer old.Close()
 	res = Upgraded{Converted: true, Revision: old.Header().Revision, Former: f.path(formerName)}
@@ -112,7 +112,7 @@ func (f *folder) convert(ctx context.Context, cfg config.Config, opts UpgradeOpt
 			return Upgraded{}, fmt.Errorf("the log of data folder %s has writes that this node has not applied (at least %d), and other nodes may have acknowledged them: "+
 				"run the cluster with the old version and without clients until all nodes have the same revision, or upgrade another node; "+
 				"--discard-unapplied gives these writes up. A rejected transaction counts too, so nothing is lost if all nodes have stopped at revision %d",
-				f.dir, old.Unapplied, res.Revision)
+				f.root, old.Unapplied, res.Revision)
 		}
 		res.Notes = append(res.Notes, fmt.Sprintf("writes that were not applied are discarded (at least %d)", old.Unapplied))
 	}
@@ -133,32 +133,32 @@ func (f *folder) convert(ctx context.Context, cfg config.Config, opts UpgradeOpt
 	}
 	info, err := load(ctx, cfg, opts.Options, old)
 	if err != nil {
-		return Upgraded{}, errors.Join(fmt.Errorf("convert data folder %s, which keeps its old data: %w", f.dir, err), os.RemoveAll(cfg.DataDir))
+		return Upgraded{}, errors.Join(fmt.Errorf("convert data folder %s, which keeps its old data: %w", f.root, err), os.RemoveAll(cfg.DataDir))
 	}
 	res.Keys = info.Keys
 	return res, nil
 }
 
 // checkConvertible returns an error if the data of a folder of format 1 can't be trusted, or can't be moved.
-func (f *folder) checkConvertible(id identity) error {
-	state, err := cluster.OpenState(f.dir)
+func (f *dataDir) checkConvertible(id identity) error {
+	state, err := cluster.OpenState(f.root)
 	if err != nil {
 		return err
 	}
 	switch found, err := os.ReadFile(f.path("DAMAGED")); {
 	case err == nil || id.Reseeding:
-		return fmt.Errorf("the old version found data folder %s corrupt (%s): upgrade another node", f.dir, strings.TrimSpace(string(found)))
+		return fmt.Errorf("the old version found data folder %s corrupt (%s): upgrade another node", f.root, strings.TrimSpace(string(found)))
 	case f.has(runningName):
-		return fmt.Errorf("the node of data folder %s did not stop cleanly: start it with the old version, wait until it is ready, and stop it with SIGTERM", f.dir)
+		return fmt.Errorf("the node of data folder %s did not stop cleanly: start it with the old version, wait until it is ready, and stop it with SIGTERM", f.root)
 	case state.Removed():
-		return fmt.Errorf("the node of data folder %s was removed from its cluster, so its data may be old: upgrade another node", f.dir)
+		return fmt.Errorf("the node of data folder %s was removed from its cluster, so its data may be old: upgrade another node", f.root)
 	}
 	if former, _ := os.ReadDir(f.path(formerName)); len(former) > 0 { // if it can't be read, the first step of the switch fails
 		return fmt.Errorf("the upgrade keeps the old data in %s, which is not empty: move that folder away", f.path(formerName))
 	}
 	var dir, store syscall.Stat_t
 	for _, name := range []string{raftName, stateName} {
-		if err := errors.Join(syscall.Stat(f.dir, &dir), syscall.Lstat(f.path(name), &store)); err != nil {
+		if err := errors.Join(syscall.Stat(f.root, &dir), syscall.Lstat(f.path(name), &store)); err != nil {
 			return fmt.Errorf("read %s: %w", f.path(name), err)
 		}
 		if store.Mode&syscall.S_IFMT != syscall.S_IFDIR || store.Dev != dir.Dev {
@@ -169,7 +169,7 @@ func (f *folder) checkConvertible(id identity) error {
 }
 
 // switching reports whether an upgrade has given up the old data, and has not yet put all new data in its place.
-func (f *folder) switching() bool {
+func (f *dataDir) switching() bool {
 	_, err := os.Lstat(f.path(upgradeName, identityName))
 	return err == nil && f.has(formerName, identityName) && !f.has(identityName)
 }
@@ -179,20 +179,20 @@ func (f *folder) switching() bool {
 //
 // No version starts without an identity. So the old identity leaves first, which commits the upgrade, and the new one
 // arrives last.
-func (f *folder) switchSteps() []func() error {
+func (f *dataDir) switchSteps() []func() error {
 	leave := func(name string) func() error {
 		return func() error {
 			if !f.has(upgradeName, name) { // the data folder has the new one
 				return nil
 			}
-			return moveDurably(name, f.dir, f.path(formerName))
+			return moveDurably(name, f.root, f.path(formerName))
 		}
 	}
 	arrive := func(name string) func() error {
-		return func() error { return moveDurably(name, f.path(upgradeName), f.dir) }
+		return func() error { return moveDurably(name, f.path(upgradeName), f.root) }
 	}
 	steps := []func() error{
-		func() error { return errors.Join(os.MkdirAll(f.path(formerName), 0o700), files.Sync(f.dir)) },
+		func() error { return errors.Join(os.MkdirAll(f.path(formerName), 0o700), files.Sync(f.root)) },
 		leave(identityName),
 	}
 	for _, name := range []string{clusterName, raftName, stateName} {

@@ -28,7 +28,7 @@ func upgradeAndCompare(t *testing.T, cfg config.Config) kv.ClusterSettings {
 	t.Helper()
 	_, err := Upgrade(t.Context(), cfg, UpgradeOptions{Options: formatOptions})
 	failOn(t, err)
-	if f := (&folder{dir: cfg.DataDir}); f.has(upgradeName) || !errors.Is(checkFormat(f.path(formerName)), errFormat1) {
+	if f := (&dataDir{root: cfg.DataDir}); f.has(upgradeName) || !errors.Is(checkFormat(f.path(formerName)), errFormat1) {
 		t.Error("the upgrade has left its work folder, or has not kept the old data")
 	}
 	n := openAlone(t, cfg)
@@ -78,8 +78,8 @@ func TestUpgradeKeepsKeysAndSettings(t *testing.T) {
 	if err := Inspect(io.Discard, cfg.DataDir, Inspection{}); err == nil || !strings.Contains(err.Error(), "encrypted") {
 		t.Errorf("the new data can be read without its key: %v", err)
 	}
-	before := folderContent(t, cfg.DataDir)
-	if res, err := Upgrade(t.Context(), cfg, UpgradeOptions{Options: formatOptions}); err != nil || res.Converted || !maps.Equal(before, folderContent(t, cfg.DataDir)) {
+	before := dirContent(t, cfg.DataDir)
+	if res, err := Upgrade(t.Context(), cfg, UpgradeOptions{Options: formatOptions}); err != nil || res.Converted || !maps.Equal(before, dirContent(t, cfg.DataDir)) {
 		t.Errorf("a second upgrade must change nothing: %+v, %v", res, err)
 	}
 }
@@ -87,14 +87,14 @@ func TestUpgradeKeepsKeysAndSettings(t *testing.T) {
 // After each step, either the old data is whole in the folder, or no version can start. The next upgrade completes the work.
 func TestUpgradeAfterCrash(t *testing.T) {
 	built := format1Config(t, format1WithLog)
-	old := folderContent(t, built.DataDir)
-	f := &folder{dir: built.DataDir}
+	old := dirContent(t, built.DataDir)
+	f := &dataDir{root: built.DataDir}
 	_, err := f.convert(t.Context(), built, UpgradeOptions{Options: formatOptions})
 	failOn(t, err)
 	steps := f.switchSteps()
 	for i, step := range append([]func() error{func() error { return nil }}, steps...) {
 		failOn(t, step())
-		switch content := folderContent(t, f.dir); {
+		switch content := dirContent(t, f.root); {
 		case i == len(steps):
 		case f.has(identityName):
 			for path, was := range old {
@@ -103,11 +103,11 @@ func TestUpgradeAfterCrash(t *testing.T) {
 				}
 			}
 		default:
-			refusedByAll(t, built, "interrupted upgrade: run sett node upgrade")
+			rejectedByAll(t, built, "interrupted upgrade: run sett node upgrade")
 		}
 		cfg := built
 		cfg.DataDir = t.TempDir()
-		failOn(t, os.CopyFS(cfg.DataDir, os.DirFS(f.dir)))
+		failOn(t, os.CopyFS(cfg.DataDir, os.DirFS(f.root)))
 		if i == 0 { // a crash during the conversion leaves anything there
 			failOn(t, os.RemoveAll(filepath.Join(cfg.DataDir, upgradeName, stateName)))
 		}
@@ -176,7 +176,7 @@ func TestUpgradeRefusesDoubtfulData(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), c.message) {
 				t.Errorf("got %v, want %q", err, c.message)
 			}
-			if err := checkFormat(cfg.DataDir); !errors.Is(err, errFormat1) || (&folder{dir: cfg.DataDir}).has(upgradeName) {
+			if err := checkFormat(cfg.DataDir); !errors.Is(err, errFormat1) || (&dataDir{root: cfg.DataDir}).has(upgradeName) {
 				t.Errorf("the folder has changed: %v", err)
 			}
 		})

@@ -36,7 +36,7 @@ Give the node's --id too: it is kept in the folder.`,
 		}
 		r := restore{paths: args, secret: secret}
 		return r.read(func(b kv.BackupFiles) error {
-			res, err := node.Seed(cmd.Context(), cfg, opts, b)
+			res, err := node.RestoreOffline(cmd.Context(), cfg, opts, b)
 			if err == nil {
 				fmt.Fprintf(a.out, "restored %d keys at revision %d; start node %s with this folder\n", res.Keys, res.Revision, cfg.ID)
 			}

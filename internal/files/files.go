@@ -82,6 +82,15 @@ func Sync(path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
+// Within returns path relative to dir, and reports whether path is dir or lies in it. It compares the names and follows no
+// links. It reports false if either name is empty.
+func Within(dir, path string) (rel string, inside bool) {
+	absDir, dirErr := filepath.Abs(dir)
+	absPath, pathErr := filepath.Abs(path)
+	rel, err := filepath.Rel(absDir, absPath)
+	return rel, dir != "" && path != "" && errors.Join(dirErr, pathErr, err) == nil && filepath.IsLocal(rel)
+}
+
 // DirBytes returns the disk space that the regular files below dir take. With exts, it counts only files with one of these
 // extensions, which include the dot. A missing folder has size 0. Files that are deleted meanwhile are not counted.
 func DirBytes(dir string, exts ...string) (uint64, error) {

@@ -16,7 +16,7 @@ var ours = map[string][]string{
 	// The API, its client and the configuration. None of them imports another.
 	"httpapi": {"kv", "wire", "backup", "internal/seldom", "internal/budget"},
 	"client":  {"kv", "wire", "internal/sleep"},
-	"config":  {"kv"},
+	"config":  {"kv", "internal/files"},
 	// The types that httpapi and client exchange.
 	"wire": {"kv"},
 

@@ -29,10 +29,10 @@ func lost(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", errLost, fmt.Errorf(format, args...))
 }
 
-// isDamage reports whether err means that files are damaged or missing. System errors (I/O, a full disk, permissions), a
+// isCorruption reports whether err means that files are damaged or missing. System errors (I/O, a full disk, permissions), a
 // wrong encryption key and the format of a newer version are not damage, because the data can still be read with another
 // disk, key or version.
-func isDamage(err error) bool {
+func isCorruption(err error) bool {
 	var errno syscall.Errno
 	if errors.Is(err, kv.ErrUnknownVersion) || errors.As(err, &errno) && errno != syscall.ENOENT {
 		return false
@@ -61,17 +61,17 @@ func (n *Node) closeStores() {
 }
 
 // openStores opens everything durable and checks that the parts fit each other. If they don't, the error is damage (see
-// isDamage). After an error the caller closes the stores that are open.
+// isCorruption). After an error the caller closes the stores that are open.
 func (n *Node) openStores(ctx context.Context) error {
 	var err error
-	if n.state, err = cluster.OpenState(n.folder.dir); err != nil {
+	if n.state, err = cluster.OpenState(n.dir.root); err != nil {
 		return err
 	}
 	// A file that was unreadable at the first check may tell another format now.
-	if err := checkFormat(n.folder.dir); err != nil {
+	if err := checkFormat(n.dir.root); err != nil {
 		return err
 	}
-	if err := n.folder.diverged(); err != nil {
+	if err := n.dir.diverged(); err != nil {
 		return err
 	}
 	if n.identity.Rejoin != "" && n.state.ClusterID() == "" {
@@ -79,19 +79,19 @@ func (n *Node) openStores(ctx context.Context) error {
 			return err
 		}
 	}
-	_, statErr := os.Stat(n.folder.path(raftName))
+	_, statErr := os.Stat(n.dir.path(raftName))
 	if n.state.Started() && errors.Is(statErr, os.ErrNotExist) {
 		if n.cfg.Badger.MemoryMode {
 			return lost("badger.memory_mode is true, and the data in memory ended with the last run")
 		}
-		return lost("the folder %s is gone", n.folder.path(raftName))
+		return lost("the folder %s is gone", n.dir.path(raftName))
 	}
 	b := n.cfg.Badger
-	if err := n.folder.placeStores(b.MemoryMode); err != nil {
+	if err := n.dir.placeStores(b.MemoryMode); err != nil {
 		return err
 	}
 	if !b.MemoryMode {
-		if err := n.folder.placeData(b.Path, n.identity.ServerID); err != nil {
+		if err := n.dir.placeData(b.Path, n.identity.ServerID); err != nil {
 			return err
 		}
 	}
@@ -100,13 +100,13 @@ func (n *Node) openStores(ctx context.Context) error {
 	go func() {
 		var err error
 		n.logs, err = raftstore.Open(raftstore.Config{
-			Dir: n.folder.path(raftName), EncryptionKeys: n.keys, MemTableBytes: max(b.MemTableBytes, 8<<20), MinFreeBytes: minFreeBytes,
+			Dir: n.dir.path(raftName), EncryptionKeys: n.keys, MemTableBytes: max(b.MemTableBytes, 8<<20), MinFreeBytes: minFreeBytes,
 			ValueLogFileBytes: logFileBytes, Logger: n.log.With("component", "raftstore"), OnFatal: n.fatal, Phase: n.phase,
 		})
 		logs <- err
 	}()
 	n.store, err = snapshot.OpenStore(snapshot.StoreConfig{
-		Dir: n.folder.path(stateName),
+		Dir: n.dir.path(stateName),
 		Engine: engine.Config{
 			MemTableBytes: b.MemTableBytes, NumMemTables: b.NumMemTables,
 			NumLevelZeroTables: b.NumLevelZeroTables, NumLevelZeroTablesStall: b.NumLevelZeroTablesStall,
@@ -148,7 +148,7 @@ func (n *Node) claimLog() error {
 		return n.logs.Stable().Set(key, []byte(n.identity.ServerID))
 	}
 	if err == nil && string(owner) != n.identity.ServerID {
-		err = lost("the Raft log and votes in %s belong to server %s, but this is server %s", n.folder.path(raftName), owner, n.identity.ServerID)
+		err = lost("the Raft log and votes in %s belong to server %s, but this is server %s", n.dir.path(raftName), owner, n.identity.ServerID)
 	}
 	return err
 }
@@ -156,8 +156,8 @@ func (n *Node) claimLog() error {
 // verify reads all data if an earlier run has recorded damage. A normal start reads only a small part and would not find
 // it.
 func (n *Node) verify(ctx context.Context) error {
-	met := n.folder.metDamage()
-	if !isDamage(met) {
+	met := n.dir.recordedCorruption()
+	if !isCorruption(met) {
 		return met
 	}
 	n.log.Warn("verifying all data", "because", met)
@@ -165,7 +165,7 @@ func (n *Node) verify(ctx context.Context) error {
 		return fmt.Errorf("verify the data: %w", err)
 	}
 	n.log.Info("all data was verified")
-	return os.Remove(n.folder.path(verifyName))
+	return os.Remove(n.dir.path(verifyName))
 }
 
 // reconcileLog compares the log with the newest snapshot and with the applied index of the data.

@@ -24,24 +24,24 @@ import (
 
 // The pause between two checks of a disk that seems damaged. It doubles after each check. Tests set other values.
 const (
-	firstDoubtPause   = time.Second
-	longestDoubtPause = 30 * time.Second
+	firstRecheckPause   = time.Second
+	longestRecheckPause = 30 * time.Second
 )
 
-// settleDoubt opens the stores of a node whose data seems damaged or incomplete. It returns when the data can be read
+// recoverCorruptData opens the stores of a node whose data seems damaged or incomplete. It returns when the data can be read
 // again, when the node has been reset to be rebuilt, or when ctx ends. That may take for ever. Until then the node runs
 // neither Raft nor gossip, and answers only the probes, on l.
 //
 // Invariant (doubt destroys nothing): the node gives up its data and identity only if a second read of the disk finds
 // damage again, and if a quorum of voters is healthy without this node, so that it can be rebuilt. If the data can be
 // read, the node keeps its identity.
-func (n *Node) settleDoubt(ctx context.Context, found error, l net.Listener) error {
+func (n *Node) recoverCorruptData(ctx context.Context, found error, l net.Listener) error {
 	n.log.Error("this node's data seems damaged; the node keeps the data, answers only the probes and checks the disk again", "found", found)
 	var detail atomic.Pointer[string]
 	report := func(found, missing error) {
 		s := fmt.Sprintf("the data in %s seems damaged: %v. The node keeps the data. It continues when the disk can be read again, or "+
 			"when a quorum of healthy voters can rebuild it, which is not possible yet: %v. If there are no other voters, or they are lost "+
-			"for good, restore the data folder from a copy, or move it away to start without its data", n.folder.dir, found, missing)
+			"for good, restore the data folder from a copy, or move it away to start without its data", n.dir.root, found, missing)
 		detail.Store(&s)
 	}
 	report(found, errors.New("the voters were not asked yet"))
@@ -54,16 +54,16 @@ func (n *Node) settleDoubt(ctx context.Context, found error, l net.Listener) err
 		n.logErr("serve the probes", <-served)
 	}()
 
-	longest := cmp.Or(n.opts.Timing.JoinMax, longestDoubtPause)
-	for pause := cmp.Or(n.opts.Timing.JoinMin, firstDoubtPause); ; pause = min(2*pause, longest) {
+	longest := cmp.Or(n.opts.Timing.JoinMax, longestRecheckPause)
+	for pause := cmp.Or(n.opts.Timing.JoinMin, firstRecheckPause); ; pause = min(2*pause, longest) {
 		if !sleep.For(ctx, pause) {
 			return ctx.Err()
 		}
-		for _, dir := range n.folder.places() {
+		for _, dir := range n.dir.places() {
 			engine.DropCached(dir)
 		}
 		err := n.reopen(ctx)
-		if !isDamage(err) {
+		if !isCorruption(err) {
 			if err == nil {
 				n.log.Warn("the disk can be read again; this node continues with its data", "found_before", found)
 			}
@@ -73,7 +73,7 @@ func (n *Node) settleDoubt(ctx context.Context, found error, l net.Listener) err
 		found = err
 		clusterID, missing := n.confirmQuorum(ctx)
 		if missing == nil {
-			return n.startOver(ctx, found, clusterID)
+			return n.rebuild(ctx, found, clusterID)
 		}
 		report(found, missing)
 		n.log.Warn("this node's data still seems damaged; the node keeps it", "found", found, "not_rebuilt_because", missing)
@@ -83,20 +83,20 @@ func (n *Node) settleDoubt(ctx context.Context, found error, l net.Listener) err
 // reopen opens the stores. If the identity was corrupt so far, it reads that again first.
 func (n *Node) reopen(ctx context.Context) (err error) {
 	if n.identity.ServerID == "" {
-		if n.identity, err = n.folder.identify(n.cfg.ID); err != nil {
+		if n.identity, err = n.dir.identify(n.cfg.ID); err != nil {
 			return err
 		}
 	}
 	return n.openStores(ctx)
 }
 
-// startOver moves the data aside, or deletes it if it is in memory, and opens empty stores for a new server with the same name.
-func (n *Node) startOver(ctx context.Context, found error, clusterID string) (err error) {
+// rebuild moves the data aside, or deletes it if it is in memory, and opens empty stores for a new server with the same name.
+func (n *Node) rebuild(ctx context.Context, found error, clusterID string) (err error) {
 	n.log.Error("this node's data is damaged; it is moved aside, and the node comes back as a new server", "found", found, "server_id", n.identity.ServerID)
-	if err := n.folder.freeMemory(); err != nil {
+	if err := n.dir.freeMemory(); err != nil {
 		return err
 	}
-	if n.identity, err = n.folder.reseed(n.cfg.ID, clusterID); err != nil {
+	if n.identity, err = n.dir.reseed(n.cfg.ID, clusterID); err != nil {
 		return err
 	}
 	n.log.Warn("this node has a new identity", "server_id", n.identity.ServerID)
@@ -107,8 +107,8 @@ func (n *Node) startOver(ctx context.Context, found error, clusterID string) (er
 // reason if not.
 func (n *Node) confirmQuorum(ctx context.Context) (clusterID string, missing error) {
 	cfg := n.clusterConfig()
-	cfg.ServerID, clusterID = n.doubtedServer(), n.identity.Rejoin
-	if st, err := cluster.OpenState(n.folder.dir); err == nil {
+	cfg.ServerID, clusterID = n.corruptServerID(), n.identity.Rejoin
+	if st, err := cluster.OpenState(n.dir.root); err == nil {
 		if st.Removed() {
 			return "", errors.New("this node was removed from its cluster, and a rebuilt node would join the cluster again")
 		}
@@ -116,7 +116,7 @@ func (n *Node) confirmQuorum(ctx context.Context) (clusterID string, missing err
 		cfg.Join = slices.Concat(cfg.Join, st.Seeds())
 	}
 	if clusterID == "" {
-		label, _, _ := snapshot.PeekLabel(n.folder.path(stateName)) // after an error, the label names no cluster
+		label, _, _ := snapshot.PeekLabel(n.dir.path(stateName)) // after an error, the label names no cluster
 		clusterID = label.ClusterID
 	}
 	if clusterID != "" {
@@ -136,19 +136,19 @@ func (n *Node) confirmQuorum(ctx context.Context) (clusterID string, missing err
 	return "", fmt.Errorf("no readable file names the cluster of this data, and %w", cmp.Or(err, errors.New("no node of a cluster was reached at the addresses in join")))
 }
 
-// doubtedServer returns the id of the server whose data is in doubt. If node.json is corrupt, the id comes from the copy
+// corruptServerID returns the id of the server whose data is in doubt. If node.json is corrupt, the id comes from the copy
 // beside the votes. Without that too, it is an id that no cluster knows.
-func (n *Node) doubtedServer() string {
+func (n *Node) corruptServerID() string {
 	if n.identity.ServerID != "" {
 		return n.identity.ServerID
 	}
-	votes, _ := raftstore.PeekVotes(n.folder.path(raftName)) // after an error, there are no values
+	votes, _ := raftstore.PeekVotes(n.dir.path(raftName)) // after an error, there are no values
 	return cmp.Or(string(votes[ownerKey]), uuid.NewString())
 }
 
 // askCluster calls ask with a port for the cluster clusterID.
 func (n *Node) askCluster(ctx context.Context, cfg cluster.Config, clusterID string, ask func(context.Context, cluster.Config, string) error) error {
-	// The port only dials out. The other nodes must see this node as dead until settleDoubt returns.
+	// The port only dials out. The other nodes must see this node as dead until recoverCorruptData returns.
 	cfg.Port = peer.Open(peer.Config{
 		ServerID: cfg.ServerID, ClusterID: func() string { return clusterID }, Dial: n.network.DialContext, TLS: n.trust, Logger: cfg.Logger,
 	})

@@ -13,12 +13,12 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// seedName is the folder within a data folder in which Seed builds the data.
-const seedName = "restoring"
+// restoreName is the folder within a data folder in which RestoreOffline builds the data.
+const restoreName = "restoring"
 
-// Seed fills the empty data folder of cfg with the content of a backup. The node that starts with it is a cluster of one.
-// If Seed fails, the folder and badger.path stay empty.
-func Seed(ctx context.Context, cfg config.Config, opts Options, b kv.BackupFiles) (res kv.Restored, err error) {
+// RestoreOffline fills the empty data folder of cfg with the content of a backup. The node that starts with it is a cluster of one.
+// If RestoreOffline fails, the folder and badger.path stay empty.
+func RestoreOffline(ctx context.Context, cfg config.Config, opts Options, b kv.BackupFiles) (res kv.Restored, err error) {
 	dir := cfg.DataDir
 	if err := checkFormat(dir); err != nil {
 		return res, err
@@ -35,13 +35,13 @@ func Seed(ctx context.Context, cfg config.Config, opts Options, b kv.BackupFiles
 			return res, fmt.Errorf("data folder %s holds %q: name an empty folder, or empty this one", dir, e.Name())
 		}
 	}
-	build := filepath.Join(dir, seedName)
-	if rel, inside := nameWithin(dir, cfg.Badger.Path); inside { // it moves into place with the rest
+	build := filepath.Join(dir, restoreName)
+	if rel, inside := files.Within(dir, cfg.Badger.Path); inside { // it moves into place with the rest
 		cfg.Badger.Path = filepath.Join(build, rel)
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, (&folder{dir: build}).discardData(cfg.Badger.Path, dir), os.RemoveAll(build))
+			err = errors.Join(err, (&dataDir{root: build}).discardData(cfg.Badger.Path, dir), os.RemoveAll(build))
 		}
 	}()
 	// Other nodes and clients must not find this node, so it listens on free ports of the loopback interface.
@@ -58,20 +58,19 @@ func Seed(ctx context.Context, cfg config.Config, opts Options, b kv.BackupFiles
 	if err := errors.Join(err, n.Shutdown(stop)); err != nil {
 		return res, err
 	}
-	return res, moveSeed(build, dir)
+	return res, moveRestored(build, dir)
 }
 
-// nameWithin returns path relative to dir, and reports whether its name lies in dir. path may be empty, or not exist yet.
-func nameWithin(dir, path string) (string, bool) {
-	absDir, dirErr := filepath.Abs(dir)
-	absPath, pathErr := filepath.Abs(path)
-	rel, err := filepath.Rel(absDir, absPath)
-	return rel, path != "" && errors.Join(dirErr, pathErr, err) == nil && filepath.IsLocal(rel)
+// Seed calls RestoreOffline.
+//
+// Deprecated: Use RestoreOffline.
+func Seed(ctx context.Context, cfg config.Config, opts Options, b kv.BackupFiles) (kv.Restored, error) {
+	return RestoreOffline(ctx, cfg, opts, b)
 }
 
-// moveSeed moves the data from the folder build into the data folder dir. The identity comes last, because a node does
+// moveRestored moves the data from the folder build into the data folder dir. The identity comes last, because a node does
 // not start without it.
-func moveSeed(build, dir string) error {
+func moveRestored(build, dir string) error {
 	entries, err := os.ReadDir(build)
 	if err != nil {
 		return fmt.Errorf("move the restored data: %w", err)

@@ -61,7 +61,7 @@ func TestOnlyDamagedContentIsDamage(t *testing.T) {
 		{fmt.Errorf("open: %w", engine.ErrCorrupt), true},
 		{fmt.Errorf("open: %w", fsm.ErrLostData), true},
 	} {
-		if got := isDamage(c.err); got != c.want {
+		if got := isCorruption(c.err); got != c.want {
 			t.Errorf("%v: damage %v, want %v", c.err, got, c.want)
 		}
 	}
@@ -89,7 +89,7 @@ func TestProbesAreAnsweredWhileDataIsVerified(t *testing.T) {
 	}
 	cfg := aloneConfig(t)
 	cfg.RaftAddr, cfg.RaftAdvertise = "127.0.0.1:0", ""
-	f := openTestFolder(t, cfg.DataDir)
+	f := openTestDir(t, cfg.DataDir)
 	_, err = f.identify("n1")
 	if err := errors.Join(err, files.Replace(f.path(verifyName), []byte("a block is bad\n")), f.close()); err != nil {
 		t.Fatal(err)
@@ -141,7 +141,7 @@ func TestVotesOfAnotherServerAreNotUsed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	f := openTestFolder(t, cfg.DataDir)
+	f := openTestDir(t, cfg.DataDir)
 	_, err := f.writeIdentity(newIdentity("n1", ""))
 	if err := errors.Join(err, f.close()); err != nil {
 		t.Fatal(err)

@@ -35,17 +35,17 @@ func TestSeed(t *testing.T) {
 	cfg := aloneConfig(t)
 	opts := Options{Logger: slog.New(slog.DiscardHandler), HeartbeatTimeout: 100 * time.Millisecond}
 	broken := errors.New("broken file")
-	if _, err := Seed(t.Context(), cfg, opts, &oneKey{err: broken}); !errors.Is(err, broken) {
+	if _, err := RestoreOffline(t.Context(), cfg, opts, &oneKey{err: broken}); !errors.Is(err, broken) {
 		t.Errorf("a damaged backup: %v", err)
 	}
 	if entries, err := os.ReadDir(cfg.DataDir); err != nil || len(entries) > 0 {
 		t.Errorf("left after a damaged backup: %v, %v", entries, err)
 	}
-	res, err := Seed(t.Context(), cfg, opts, &oneKey{})
+	res, err := RestoreOffline(t.Context(), cfg, opts, &oneKey{})
 	if err != nil || res.Keys != 1 || res.Revision <= 40 {
 		t.Fatalf("%+v, %v", res, err)
 	}
-	if _, err := Seed(t.Context(), cfg, opts, &oneKey{}); err == nil || !strings.Contains(err.Error(), "empty folder") {
+	if _, err := RestoreOffline(t.Context(), cfg, opts, &oneKey{}); err == nil || !strings.Contains(err.Error(), "empty folder") {
 		t.Errorf("a folder with data: %v", err)
 	}
 	if _, _, err := LastEntry(cfg.DataDir, nil); err != nil {
@@ -60,7 +60,7 @@ func TestSeed(t *testing.T) {
 	}
 
 	cfg = aloneConfig(t)
-	if err := os.MkdirAll(filepath.Join(cfg.DataDir, seedName), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Join(cfg.DataDir, restoreName), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(t.Context(), cfg, opts); err == nil || !strings.Contains(err.Error(), "interrupted") {
@@ -74,7 +74,7 @@ func TestSeedWithBadgerPathInside(t *testing.T) {
 		cfg := aloneConfig(t)
 		freeAddrs(&cfg)
 		cfg.Badger.Path = filepath.Join(cfg.DataDir, name)
-		_, err := Seed(t.Context(), cfg, formatOptions, &oneKey{})
+		_, err := RestoreOffline(t.Context(), cfg, formatOptions, &oneKey{})
 		failOn(t, err)
 		if target, _ := os.Readlink(filepath.Join(cfg.DataDir, stateName)); filepath.IsAbs(target) {
 			t.Errorf("a copy of the data folder would use %s", target)

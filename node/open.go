@@ -1,0 +1,254 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/consensus"
+	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/httpapi"
+	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/peer"
+	"github.com/settkv/sett/replica"
+)
+
+// open starts the parts of the node, each after those that it needs.
+func (n *Node) open(ctx context.Context) (err error) {
+	if err := checkFormat(n.cfg.DataDir); err != nil {
+		return err
+	}
+	if n.dir, err = openDataDir(n.cfg.DataDir); err != nil {
+		return err
+	}
+	if err := n.loadSecrets(); err != nil {
+		return err
+	}
+	if n.clientTLS, err = openClientTLS(n.cfg.TLS, n.log); err != nil {
+		return err
+	}
+	if err := n.openAudit(); err != nil {
+		return err
+	}
+	backups, err := n.openTarget()
+	if err != nil {
+		return err
+	}
+	conns, err := n.maxConns()
+	if err != nil {
+		return err
+	}
+	if err := n.identify(); err != nil {
+		return err
+	}
+	registry := prometheus.NewRegistry()
+	n.metrics = newMetrics(n, registry)
+	ports, err := n.listenAndOpenStores(ctx)
+	if err == nil {
+		err = n.openConsensus(ports.raft, registry)
+	}
+	if err == nil {
+		err = n.openCluster(ctx)
+	}
+	if err != nil {
+		ports.close()
+		return err
+	}
+	memory := budget.New(n.cfg.MaxInflightBytes)
+	n.openReplica(memory)
+	if backups != nil {
+		n.scheduleBackups(backups, registry)
+	}
+	n.serveClients(ports.http, conns, memory, registry)
+	n.log.Info("node started", "version", n.opts.Version, "server_id", n.identity.ServerID, "http", n.httpAddr,
+		"raft", n.raftAddr, "gossip", n.GossipAddr(), "data_dir", n.cfg.DataDir, "revision", n.fsm.Info().Revision)
+	return nil
+}
+
+// loadSecrets reads the encryption keys and the cluster secrets, and derives the node's credentials from the secrets.
+func (n *Node) loadSecrets() (err error) {
+	if n.keys, err = config.ReadKeyFile(n.cfg.Badger.EncryptionKeyFile); err != nil {
+		return err
+	}
+	secrets, err := n.cfg.Secrets()
+	if err != nil {
+		return err
+	}
+	for _, s := range secrets {
+		token, err := RecoveryToken(s)
+		if err != nil {
+			return err
+		}
+		n.recovery = append(n.recovery, kv.HashToken(token))
+	}
+	if n.trust, err = peer.Trust(secrets); err != nil {
+		return err
+	}
+	n.gossip, err = peer.GossipKeys(secrets)
+	return err
+}
+
+// identify reads or creates the node's identity, and logs a crash of the last run. It leaves a corrupt identity to reopen.
+func (n *Node) identify() (err error) {
+	if n.identity, err = n.dir.identify(n.cfg.ID); err != nil && !isCorruption(err) {
+		return err
+	}
+	crashed, machineCrashed, err := n.dir.lastRun()
+	if crashed {
+		n.log.Warn("the last run of this node did not stop cleanly; recovering", "machine_crashed", machineCrashed)
+	}
+	return err
+}
+
+// listenAndOpenStores listens first, so that a port in use is found before the stores change. The caller closes ports, also
+// after an error.
+func (n *Node) listenAndOpenStores(ctx context.Context) (ports listeners, err error) {
+	if ports, err = n.listen(); err != nil {
+		return ports, err
+	}
+	// After corruption, all data is verified, which can take minutes. recoverCorruptData does that, and serves the probes meanwhile.
+	if err = n.dir.recordedCorruption(); err == nil {
+		err = n.reopen(ctx)
+	}
+	if isCorruption(err) {
+		n.closeStores()
+		_ = ports.raft.Close() // until recoverCorruptData returns, the other nodes must see this server as dead
+		if err = n.recoverCorruptData(ctx, err, ports.http); err == nil {
+			ports, err = n.listen()
+		}
+	}
+	if err != nil {
+		return ports, err
+	}
+	return ports, n.dir.markRunning()
+}
+
+func (n *Node) openConsensus(l net.Listener, registry *prometheus.Registry) (err error) {
+	n.port = peer.Open(peer.Config{
+		ServerID: n.identity.ServerID, ClusterID: n.state.ClusterID, Listener: l, Addr: n.raftAddr,
+		Dial: n.network.DialContext, TLS: n.trust, Logger: n.log.With("component", "peer"),
+	})
+	n.consensus, err = consensus.Open(consensus.Config{
+		ServerID: n.identity.ServerID, Streams: n.port.Streams(peer.Raft),
+		Logs: n.logs.Logs(), Stable: n.logs.Stable(), Snapshots: n.store.Raft(), FSM: fsm.RaftFSM{FSM: n.fsm},
+		Envelope: n.fsm, LeaderCommand: n.leaderCommand, Resolve: n.resolve,
+		HeartbeatTimeout: n.opts.HeartbeatTimeout,
+		SnapshotInterval: n.cfg.SnapshotInterval, SnapshotThreshold: n.cfg.SnapshotThreshold,
+		SnapshotThresholdBytes: n.cfg.SnapshotThresholdBytes, TrailingLogsBytes: n.cfg.TrailingLogsBytes,
+		// The newest entry always stays, so 1 keeps as much as 0, which consensus takes for its default.
+		TrailingLogs: max(n.cfg.TrailingLogs, 1),
+		InstallRate:  n.cfg.InstallRate, DiskFull: disk{n}.Full,
+		// A snapshot's label and its data are in one folder. fsm.Open has checked that the data covers the newest snapshot.
+		NoSnapshotRestoreOnStart: true,
+		MaxInflightBytes:         n.cfg.MaxInflightBytes, Logger: n.log,
+		OnLeadership: func(leads bool, term uint64) { n.replica.Load().Leadership(leads, term) }, OnFatal: n.fatal, Registerer: registry,
+	})
+	return err
+}
+
+func (n *Node) openCluster(ctx context.Context) (err error) {
+	cc := n.clusterConfig()
+	cc.ServerID, cc.RaftAddr, cc.HTTPAddr, cc.Port = n.identity.ServerID, n.raftAddr, n.httpAddr, n.port
+	cc.State, cc.Consensus, cc.Directory = n.state, n.consensus, directory{n.fsm, n.consensus}
+	cc.Status = n.peerStatus
+	n.cluster, err = cluster.Open(ctx, cc)
+	return err
+}
+
+func (n *Node) openReplica(memory *budget.Budget) {
+	n.replica.Store(replica.Open(replica.Config{
+		ID: n.cfg.ID, ServerID: n.identity.ServerID, Version: n.opts.Version, ClusterName: n.cfg.ClusterName, Settings: n.ownSettings(),
+		RecoveryTokens: n.recovery, ScrubInterval: n.cfg.ScrubInterval, FSM: n.fsm, Consensus: n.consensus, Cluster: n.cluster, Port: n.port, Disk: disk{n}, Budget: memory,
+		OnFatal: n.fatal, WallClock: n.opts.WallClock, Logger: n.log,
+	}))
+}
+
+// serveClients starts the HTTP API on l, with at most conns connections.
+func (n *Node) serveClients(l net.Listener, conns int, memory *budget.Budget, registry *prometheus.Registry) {
+	store := n.replica.Load()
+	n.http = httpapi.New(httpapi.Config{
+		ID: n.cfg.ID, Store: store, Login: func(ctx context.Context, token string) (httpapi.Session, error) { return store.Session(ctx, token) }, TLS: n.clientTLS.server(), Metrics: registry, Logger: n.log.With("component", "http"), Version: n.opts.Version,
+		MaxInflightBytes: n.cfg.MaxInflightBytes, Budget: memory, MaxConns: conns, SlowRequest: n.cfg.SlowRequest, Audit: n.auditLog, HashAuditKeys: n.cfg.AuditKeys == config.AuditHash,
+		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins,
+		Limits: httpapi.Limits{Requests: int64(n.cfg.LimitRequests), Bytes: n.cfg.LimitBytes, Watches: n.cfg.LimitWatches, Connections: n.cfg.LimitConnections},
+	})
+	n.wg.Go(func() {
+		if err := n.http.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {
+			n.fatal(fmt.Errorf("serve http: %w", err))
+		}
+	})
+	n.clientTLS.follow()
+}
+
+// listeners accept the connections of clients and of other nodes.
+type listeners struct{ http, raft net.Listener }
+
+// close closes both listeners. It may be called after their servers have closed them.
+func (l listeners) close() {
+	if l.raft != nil {
+		_ = l.http.Close()
+		_ = l.raft.Close()
+	}
+}
+
+func (n *Node) listen() (l listeners, err error) {
+	if l.http, err = n.network.Listen(n.cfg.HTTPAddr); err != nil {
+		return listeners{}, fmt.Errorf("listen on http-addr: %w: free the port, or choose another http-addr", err)
+	}
+	n.httpAddr = withPort(n.cfg.HTTPAdvertise, l.http.Addr())
+	if l.raft, err = n.network.Listen(n.cfg.RaftAddr); err != nil {
+		_ = l.http.Close()
+		return listeners{}, fmt.Errorf("listen on raft-addr: %w: free the port, or choose another raft-addr", err)
+	}
+	n.raftAddr = withPort(cmp.Or(n.cfg.RaftAdvertise, l.raft.Addr().String()), l.raft.Addr())
+	return l, nil
+}
+
+// clusterConfig returns the part of the configuration that needs no stores.
+func (n *Node) clusterConfig() cluster.Config {
+	return cluster.Config{
+		Name: n.cfg.ID, Version: n.opts.Version, ClusterName: n.cfg.ClusterName,
+		GossipAddr: n.cfg.GossipAddr, GossipAdvertise: n.cfg.GossipAdvertise, GossipKeys: n.gossip,
+		Join: n.cfg.Join, BootstrapExpect: n.cfg.BootstrapExpect, Nonvoter: n.cfg.Nonvoter, ReplaceAfter: n.cfg.ReplaceAfter,
+		RemoveDeadAfter: n.cfg.RemoveDeadAfter, Timing: n.opts.Timing, WallClock: n.opts.WallClock, Logger: n.log.With("component", "cluster"),
+	}
+}
+
+// resolve returns the address of a server to consensus. It finds none until gossip runs, which starts after consensus.
+func (n *Node) resolve(serverID string) (string, bool) {
+	if n.replica.Load() == nil {
+		return "", false
+	}
+	return n.cluster.Resolve(serverID)
+}
+
+var errStarting = errors.New("this node is still starting")
+
+func (n *Node) leaderCommand(ctx context.Context, _ uint64) ([]byte, error) {
+	if r := n.replica.Load(); r != nil {
+		return r.LeaderCommand(ctx)
+	}
+	return nil, errStarting
+}
+
+// withPort replaces port 0 in an advertised address by the port that was bound.
+func withPort(advertise string, bound net.Addr) string {
+	host, ok := strings.CutSuffix(advertise, ":0")
+	if !ok {
+		return advertise
+	}
+	_, port, err := net.SplitHostPort(bound.String())
+	if err != nil {
+		return advertise
+	}
+	return host + ":" + port
+}

@@ -221,14 +221,12 @@ func duration(low, high time.Duration) valueType[time.Duration] {
 // ParseDuration parses a duration in Go's format ("1h30m") or a plain number of seconds
 // ("90", "0.5"). A negative duration is an error.
 func ParseDuration(s string) (time.Duration, error) {
-	d, err := time.ParseDuration(s)
+	if f, err := strconv.ParseFloat(s, 64); err == nil { // kv rejects numbers such as 1e3 and +5
+		s = strconv.FormatFloat(f, 'f', -1, 64) + "s"
+	}
+	d, err := kv.ParseDuration(s)
 	if err != nil {
-		f, ferr := strconv.ParseFloat(s, 64)
-		// time.Duration holds about 9.2e9 seconds. Larger numbers would overflow.
-		if ferr != nil || math.IsNaN(f) || math.Abs(f) > 9e9 {
-			return 0, errors.New("want a duration such as 30s or 1h30m, or a number of seconds")
-		}
-		d = time.Duration(f * float64(time.Second))
+		return 0, errors.New("want a duration such as 30s or 1h30m, or a number of seconds")
 	}
 	if d < 0 {
 		return 0, errors.New("want a duration that is not negative")

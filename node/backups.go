@@ -70,5 +70,5 @@ func (s backupStore) OnDuty(ctx context.Context, number uint64) bool {
 }
 
 func (s backupStore) Backup(ctx context.Context) (kv.Backup, error) {
-	return s.n.replica.Load().Own().Backup(ctx, kv.BackupQuery{}, &kv.Work{})
+	return s.n.replica.Load().Own().Backup(ctx, kv.BackupQuery{}, &kv.Trace{})
 }

@@ -52,7 +52,7 @@ func RestoreOffline(ctx context.Context, cfg config.Config, opts Options, b kv.B
 	if err != nil {
 		return res, err
 	}
-	res, err = n.replica.Load().Own().Restore(ctx, b, &kv.Work{})
+	res, err = n.replica.Load().Own().Restore(ctx, b, &kv.Trace{})
 	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
 	if err := errors.Join(err, n.Shutdown(stop)); err != nil {

@@ -7,10 +7,12 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/internal/devcluster"
 )
 
 func (a *app) devCommand() *cobra.Command {
-	var o devOptions
+	var o devcluster.Options
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a local cluster for development",
@@ -21,30 +23,30 @@ The data is in a temporary folder that is removed at the end. With --data-dir it
 stays, and the same command brings the cluster back with it.`,
 		Args: cobra.NoArgs,
 	}
-	cmd.Flags().IntVar(&o.nodes, "nodes", 3, "number of nodes")
-	cmd.Flags().Var((*nonEmpty)(&o.dir), "data-dir", "folder for data and logs, kept at exit (default a temporary one)")
-	cmd.Flags().IntVar(&o.httpBase, "http-base", 8080, "HTTP port of the first node; 0 takes free ones")
+	cmd.Flags().IntVar(&o.Nodes, "nodes", 3, "number of nodes")
+	cmd.Flags().Var((*nonEmpty)(&o.Dir), "data-dir", "folder for data and logs, kept at exit (default a temporary one)")
+	cmd.Flags().IntVar(&o.HTTPBase, "http-base", 8080, "HTTP port of the first node; 0 takes free ones")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if o.nodes < 1 || o.nodes > maxDevNodes {
-			return usagef("bad value %d for --nodes: want 1 to %d", o.nodes, maxDevNodes)
+		if o.Nodes < 1 || o.Nodes > devcluster.MaxNodes {
+			return usagef("bad value %d for --nodes: want 1 to %d", o.Nodes, devcluster.MaxNodes)
 		}
-		if o.httpBase < 0 || o.httpBase+o.nodes > 1<<16 {
-			return usagef("bad value %d for --http-base: want a port with room for %d nodes", o.httpBase, o.nodes)
+		if o.HTTPBase < 0 || o.HTTPBase+o.Nodes > 1<<16 {
+			return usagef("bad value %d for --http-base: want 0, or the first of %d consecutive ports up to 65535", o.HTTPBase, o.Nodes)
 		}
-		o.nodesGiven = cmd.Flags().Changed("nodes")
+		o.NodesGiven = cmd.Flags().Changed("nodes")
 		program, err := os.Executable()
 		if err != nil {
 			return fmt.Errorf("find this program: %w", err)
 		}
-		o.program, o.environ, o.out = program, a.environ, a.out
+		o.Program, o.Environ, o.Out = program, a.environ, a.out
 		signals := make(chan os.Signal, 2)
 		signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 		defer signal.Stop(signals)
-		// Ctrl-C ends a reader of the output as well, such as tee. The nodes are stopped in
-		// order and the folder is removed all the same.
+		// Ctrl-C ends a reader of the output as well, such as tee. The nodes must still
+		// stop cleanly, and the directory must be removed.
 		signal.Ignore(syscall.SIGPIPE)
-		o.signals = signals
-		return runDev(cmd.Context(), o)
+		o.Signals = signals
+		return devcluster.Run(cmd.Context(), o)
 	}
 	return cmd
 }

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -327,59 +326,4 @@ func TestServeReportsWhyItCannotStart(t *testing.T) {
 		t.Errorf("SIGTERM: %v", err)
 	}
 	refused("another id", "b", `"a"`)
-}
-
-// sett dev refuses a folder with other files, and a folder in which another sett dev runs.
-func TestDevFolder(t *testing.T) {
-	dir := t.TempDir()
-	lock, err := takeDevFolder(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := takeDevFolder(dir); err == nil || exitCode(err) == exitUsage {
-		t.Errorf("a folder in use: %v", err)
-	}
-	if err := lock.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if lock, err = takeDevFolder(dir); err != nil {
-		t.Fatalf("a folder of an earlier run: %v", err)
-	}
-	if err := lock.Close(); err != nil {
-		t.Fatal(err)
-	}
-	older := t.TempDir()
-	if err := os.WriteFile(filepath.Join(older, devPlanName), []byte("{}"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if lock, err = takeDevFolder(older); err != nil {
-		t.Errorf("a folder from before there was a lock: %v", err)
-	} else if err := lock.Close(); err != nil {
-		t.Fatal(err)
-	}
-	foreign := t.TempDir()
-	if err := os.WriteFile(filepath.Join(foreign, "file"), []byte("hi"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := takeDevFolder(foreign); exitCode(err) != exitUsage {
-		t.Errorf("a folder of something else: %v", err)
-	}
-	if entries, err := os.ReadDir(foreign); err != nil || len(entries) != 1 {
-		t.Errorf("it was changed: %v, %v", entries, err)
-	}
-}
-
-// The kernel could give an ephemeral port to another socket before the node listens on it.
-func TestDevAvoidsEphemeralPorts(t *testing.T) {
-	plan, err := planDev(t.TempDir(), devOptions{nodes: 3})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range plan.Nodes {
-		for _, addr := range []string{n.HTTP, n.Raft, n.Gossip} {
-			if port := netip.MustParseAddrPort(addr).Port(); port == 0 || port >= 32768 {
-				t.Errorf("%s has the address %s", n.ID, addr)
-			}
-		}
-	}
 }

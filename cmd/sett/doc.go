@@ -1,9 +1,9 @@
 // Command sett is the server, the client and the administration tool of Sett.
 //
-// Each command has a file of its own. The file parses the arguments, calls the package that does
-// the work, and prints the answer. serve and node call package node, dev starts processes of
-// serve, and the other commands call package client.
+// Each top-level command has a file of its name, and so do the larger subcommands. A command parses its arguments, calls
+// the package that does the work, and prints the result. serve and node call package node, dev calls internal/devcluster,
+// and the commands for a running cluster call package client.
 //
-// The commands share main.go (start and exit), exit.go (exit codes and error lines), connect.go
-// (flags of client commands) and output.go (output formats).
+// The commands share main.go (start and exit), exit.go (exit codes and error lines), connect.go and readflags.go (flags of
+// client commands), output.go and progress.go (output), backupfiles.go (reading backups) and wholefile.go (writing files).
 package main

@@ -2,9 +2,11 @@ package main
 
 import (
 	"io"
+	"os"
 	"time"
 
 	"github.com/schollz/progressbar/v3"
+	"golang.org/x/term"
 )
 
 // progress returns a writer that counts its bytes and shows them in a progress bar on standard
@@ -22,4 +24,9 @@ func (a *app) progress(what string, size int64) (w io.Writer, done func()) {
 		progressbar.OptionClearOnFinish(),
 	)
 	return bar, func() { _ = bar.Finish() } // an error affects only the display
+}
+
+func isTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
 }

@@ -71,15 +71,6 @@ func newLogger(w io.Writer, c config.Config) *slog.Logger {
 	return slog.New(slog.NewJSONHandler(w, options))
 }
 
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
-}
-
 // serve runs a node until a signal arrives or ctx ends. The node calls exit if it can't continue,
 // and exit must end the process.
 func serve(ctx context.Context, loaded *config.Loaded, log *slog.Logger, exit func(error)) error {

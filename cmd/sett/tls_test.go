@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bufio"
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,25 +15,37 @@ import (
 // serveNode starts a cluster of one, and returns its process and its HTTP address. It doesn't wait until the node is ready.
 func serveNode(t *testing.T, dir string, args ...string) (node *exec.Cmd, addr string) {
 	t.Helper()
-	var held portSet
-	addr, err := held.takeOrFree("", false)
-	held.release()
+	node = program(t, append([]string{"serve", "--data-dir", filepath.Join(dir, "data"), "--bootstrap-expect", "1", "--http-addr", "127.0.0.1:0", "--log-format", "json",
+		"--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0"}, args...)...)
+	pipe, err := node.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	node = program(t, append([]string{"serve", "--data-dir", filepath.Join(dir, "data"), "--bootstrap-expect", "1", "--http-addr", addr,
-		"--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0"}, args...)...)
-	var log strings.Builder
-	node.Stderr = &log
 	if err := node.Start(); err != nil {
 		t.Fatal(err)
 	}
+	var log strings.Builder
+	started := make(chan string, 1) // closed at the end of the log
+	go func() {
+		defer close(started)
+		for lines := bufio.NewScanner(pipe); lines.Scan(); {
+			log.WriteString(lines.Text() + "\n")
+			var line struct{ Msg, HTTP string }
+			if json.Unmarshal(lines.Bytes(), &line) == nil && line.Msg == "node started" {
+				started <- line.HTTP
+			}
+		}
+	}()
 	t.Cleanup(func() {
 		_ = node.Process.Signal(syscall.SIGTERM)
+		<-started
 		if err := node.Wait(); err != nil || t.Failed() {
 			t.Errorf("%v\n%s", err, log.String())
 		}
 	})
+	if addr = <-started; addr == "" {
+		t.Fatal("the node did not start")
+	}
 	return node, addr
 }
 

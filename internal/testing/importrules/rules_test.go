@@ -6,7 +6,9 @@ const module = "github.com/settkv/sett"
 // this module are forbidden.
 var ours = map[string][]string{
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/files", "internal/sleep"},
+	"cmd/sett": {"backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/files", "internal/sleep", "internal/devcluster"},
+	// Runs the processes of sett dev.
+	"internal/devcluster": {"client", "kv", "internal/files"},
 	// Assembles a node from all other packages.
 	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "backup/schedule", "backup/target", "internal/files", "internal/format1", "internal/seldom", "internal/sleep", "internal/budget"},
 
@@ -128,13 +130,15 @@ var doors = map[string]map[string]reach{
 	"github.com/hashicorp/go-hclog": {"consensus": anywhere, "raftstore": inTests},
 	"github.com/cenkalti/backoff":   {"client": anywhere},
 	"github.com/google/uuid":        {"cluster": anywhere, "node": anywhere},
-	"github.com/gofrs/flock":        {"node": anywhere, "cmd/sett": oneFile},
+	"github.com/gofrs/flock":        {"node": anywhere, "internal/devcluster": oneFile},
 	// Keeps the keys that a transaction changes in order, for reads of ranges.
 	"github.com/google/btree":               {"fsm": anywhere},
 	"golang.org/x/sync/semaphore":           {"replica": anywhere},
 	"golang.org/x/sys":                      {"peer": oneFile, "internal/badgerkit": anywhere, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
 	"github.com/klauspost/compress":         {"backup": oneFile, "internal/badgerkit": oneFile},
 	"filippo.io/age":                        {"backup": oneFile, "internal/testing/compat": inTests},
+	"golang.org/x/time/rate":                {"cmd/sett": oneFile},
+	"golang.org/x/term":                     {"cmd/sett": oneFile},
 	"github.com/schollz/progressbar":        {"cmd/sett": oneFile},
 	"github.com/KimMachineGun/automemlimit": {"cmd/sett": oneFile},
 	"github.com/minio/minio-go":             {"backup/target": oneFile},

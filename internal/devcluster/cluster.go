@@ -1,7 +1,8 @@
-package main
+package devcluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,72 +17,74 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/kv"
 )
 
-// devOptions are the options of sett dev.
-type devOptions struct {
-	nodes      int
-	nodesGiven bool
-	dir        string // "" means a temporary folder
-	httpBase   int
-	program    string
-	environ    []string
-	out        io.Writer
-	signals    <-chan os.Signal
+// Options configure Run.
+type Options struct {
+	Nodes      int    // 1 to MaxNodes
+	NodesGiven bool   // reject a stored cluster of another size
+	Dir        string // "" means a temporary directory
+	HTTPBase   int    // the first node's HTTP port; 0 picks free ports
+	Program    string // the path of sett
+	Environ    []string
+	Out        io.Writer
+	Signals    <-chan os.Signal // the first stops the nodes, the second kills them
 }
 
 const (
-	// devPoll is the interval at which sett dev polls the nodes.
-	devPoll = 200 * time.Millisecond
-	// devPatience is the time without progress after which sett dev prints why nodes are not ready.
-	devPatience = 10 * time.Second
-	// devStopTimeout is the time that the nodes have to stop before sett dev kills them.
-	devStopTimeout = 30 * time.Second
+	// pollInterval is the interval at which sett dev polls the nodes.
+	pollInterval = 200 * time.Millisecond
+	// reportAfter is the time without progress after which sett dev prints why nodes are not ready.
+	reportAfter = 10 * time.Second
+	// stopTimeout is the time that the nodes have to stop before sett dev kills them.
+	stopTimeout = 30 * time.Second
 )
 
-// devCluster is a running cluster of processes. Only one goroutine may use it.
-type devCluster struct {
+// cluster is a running cluster of processes. Only one goroutine may use it.
+type cluster struct {
 	out     io.Writer
 	signals <-chan os.Signal
-	procs   []*devProc
-	exits   chan *devProc // receives each process once, after it has ended
+	procs   []*process
+	exits   chan *process // receives each process once, after it has ended
 	running int
 }
 
-// devProc is one node's process.
-type devProc struct {
-	devNode
-	cmd   *exec.Cmd
-	log   string
-	err   error // the result of cmd.Wait
-	ended bool
-	up    bool // it has answered a request
-	ready bool
-	why   string // why it is not ready
+// process is one node's process.
+type process struct {
+	node
+	cmd    *exec.Cmd
+	client *client.Client
+	log    string
+	err    error // the result of cmd.Wait
+	ended  bool
+	up     bool // it has responded to a request
+	ready  bool
+	why    string // why it is not ready
 }
 
-// runDev runs a cluster until a signal.
-func runDev(ctx context.Context, o devOptions) (err error) {
+// Run runs a cluster until a signal arrives or ctx ends. Options that do not fit Dir give kv.ErrInvalidArgument.
+func Run(ctx context.Context, o Options) (err error) {
 	// The nodes must die with this process. Linux kills a child when the thread that started it
 	// ends, so this goroutine must keep its thread.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 
-	dir, temporary := o.dir, o.dir == ""
+	dir, temporary := o.Dir, o.Dir == ""
 	if temporary {
 		if dir, err = os.MkdirTemp("", "sett-dev-"); err != nil {
-			return fmt.Errorf("make a temporary folder: %w", err)
+			return fmt.Errorf("create a temporary folder: %w", err)
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	} else if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("make the data folder: %w", err)
+		return fmt.Errorf("create the data folder: %w", err)
 	}
-	lock, err := takeDevFolder(dir)
+	lock, err := lockDir(dir)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	plan, err := planDev(dir, o)
+	plan, err := makePlan(dir, o)
 	if err != nil {
 		return err
 	}
@@ -89,9 +92,9 @@ func runDev(ctx context.Context, o devOptions) (err error) {
 	if temporary {
 		kept = "removed at exit"
 	}
-	fmt.Fprintf(o.out, "Starting a cluster of %s in %s (%s)\n", count(len(plan.Nodes), "node"), dir, kept)
+	fmt.Fprintf(o.Out, "Starting a cluster of %s in %s (%s)\n", countNodes(len(plan.Nodes)), dir, kept)
 
-	c := &devCluster{out: o.out, signals: o.signals, exits: make(chan *devProc, len(plan.Nodes))}
+	c := &cluster{out: o.Out, signals: o.Signals, exits: make(chan *process, len(plan.Nodes))}
 	defer func() {
 		// Report the first error.
 		if stopErr := c.stop(); err == nil {
@@ -111,16 +114,20 @@ func runDev(ctx context.Context, o devOptions) (err error) {
 	return c.watch(ctx)
 }
 
-func count(n int, what string) string {
+func countNodes(n int) string {
 	if n == 1 {
-		return "1 " + what
+		return "1 node"
 	}
-	return strconv.Itoa(n) + " " + what + "s"
+	return strconv.Itoa(n) + " nodes"
 }
 
 // start starts the process of n.
-func (c *devCluster) start(n devNode, plan devPlan, dir string, o devOptions) error {
-	p := &devProc{devNode: n, log: filepath.Join(dir, n.ID+".log")}
+func (c *cluster) start(n node, plan clusterPlan, dir string, o Options) error {
+	p := &process{node: n, log: filepath.Join(dir, n.ID+".log")}
+	var err error
+	if p.client, err = client.New(client.Config{Endpoints: []string{n.url()}, Timeout: time.Second}); err != nil {
+		return err
+	}
 	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return fmt.Errorf("open the log of %s: %w", n.ID, err)
@@ -130,15 +137,15 @@ func (c *devCluster) start(n devNode, plan devPlan, dir string, o devOptions) er
 	for _, m := range plan.Nodes {
 		gossip = append(gossip, m.Gossip)
 	}
-	p.cmd = exec.Command(o.program, "serve",
+	p.cmd = exec.Command(o.Program, "serve",
 		"--id", n.ID, "--data-dir", filepath.Join(dir, n.ID),
 		"--http-addr", n.HTTP, "--raft-addr", n.Raft, "--gossip-addr", n.Gossip,
 		"--bootstrap-expect", strconv.Itoa(len(plan.Nodes)), "--join", strings.Join(gossip, ","),
 		"--cluster-name", "sett-dev", "--log-format", "text")
 	// SETT_ variables in the environment are settings for other nodes.
-	for _, kv := range o.environ {
-		if !strings.HasPrefix(kv, "SETT_") {
-			p.cmd.Env = append(p.cmd.Env, kv)
+	for _, v := range o.Environ {
+		if !strings.HasPrefix(v, "SETT_") {
+			p.cmd.Env = append(p.cmd.Env, v)
 		}
 	}
 	p.cmd.Stdout, p.cmd.Stderr = log, log
@@ -157,11 +164,11 @@ func (c *devCluster) start(n devNode, plan devPlan, dir string, o devOptions) er
 }
 
 // form waits until every node is ready. It returns false if a signal arrives or ctx ends first.
-func (c *devCluster) form(ctx context.Context) (bool, error) {
+func (c *cluster) form(ctx context.Context) (bool, error) {
 	fmt.Fprintln(c.out, "Waiting for the nodes to find each other and to elect a leader")
-	tick := time.NewTicker(devPoll)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
-	told := time.Now()
+	reported := time.Now()
 	for {
 		select {
 		case <-ctx.Done():
@@ -178,9 +185,9 @@ func (c *devCluster) form(ctx context.Context) (bool, error) {
 			return true, nil
 		}
 		if progress {
-			told = time.Now()
-		} else if time.Since(told) > devPatience {
-			told = time.Now()
+			reported = time.Now()
+		} else if time.Since(reported) > reportAfter {
+			reported = time.Now()
 			for _, p := range c.procs {
 				if !p.ready {
 					fmt.Fprintf(c.out, "  %s  still waiting: %s\n", p.ID, p.why)
@@ -192,52 +199,40 @@ func (c *devCluster) form(ctx context.Context) (bool, error) {
 
 // poll polls the nodes that are not ready yet and prints their progress. all is true if every
 // node is ready.
-func (c *devCluster) poll(ctx context.Context) (progress, all bool) {
+func (c *cluster) poll(ctx context.Context) (progress, all bool) {
 	all = true
 	for _, p := range c.procs {
 		if p.ready {
 			continue
 		}
-		cl, err := client.New(client.Config{Endpoints: []string{p.url()}, Timeout: time.Second})
-		if err != nil {
-			p.why, all = err.Error(), false
-			continue
-		}
-		if err = cl.Ready(ctx); err == nil {
+		if err := p.client.Ready(ctx); err == nil {
 			p.up, p.ready, progress = true, true, true
 			fmt.Fprintf(c.out, "  %s  ready\n", p.ID)
 		} else {
-			p.why, all = errorLine(err), false
-			if !p.up && cl.Live(ctx) == nil {
+			p.why, all = cmp.Or(kv.AsError(err).Msg, err.Error()), false
+			if !p.up && p.client.Live(ctx) == nil {
 				p.up, progress = true, true
 				fmt.Fprintf(c.out, "  %s  listening on %s\n", p.ID, p.url())
 			}
 		}
-		cl.Close()
 	}
 	return progress, all
 }
 
 // leader returns the id of the leader, or "" if no running node knows it.
-func (c *devCluster) leader(ctx context.Context) string {
+func (c *cluster) leader(ctx context.Context) string {
 	for _, p := range c.procs {
 		if p.ended {
 			continue
 		}
-		cl, err := client.New(client.Config{Endpoints: []string{p.url()}, Timeout: time.Second})
-		if err != nil {
-			continue
-		}
-		s, err := cl.Status(ctx)
-		cl.Close()
-		if err == nil && s.Leader != "" {
+		if s, err := p.client.Status(ctx); err == nil && s.Leader != "" {
 			return s.Leader
 		}
 	}
 	return ""
 }
 
-func (c *devCluster) welcome() {
+func (c *cluster) welcome() {
 	urls := make([]string, 0, len(c.procs))
 	for _, p := range c.procs {
 		urls = append(urls, p.url())
@@ -260,8 +255,8 @@ Ctrl-C stops all of it.
 
 // watch prints changes of the leader and nodes that stop. It returns at a signal, or with an
 // error if no node is left.
-func (c *devCluster) watch(ctx context.Context) error {
-	tick := time.NewTicker(5 * devPoll)
+func (c *cluster) watch(ctx context.Context) error {
+	tick := time.NewTicker(5 * pollInterval)
 	defer tick.Stop()
 	leader := c.leader(ctx)
 	for {
@@ -285,20 +280,21 @@ func (c *devCluster) watch(ctx context.Context) error {
 	}
 }
 
-func (c *devCluster) ended(p *devProc) {
+func (c *cluster) ended(p *process) {
+	p.client.Close()
 	p.ended = true
 	c.running--
 }
 
 // stop sends SIGTERM to every running node and waits for them. It kills those that still run
-// after devStopTimeout, or at once if another signal arrives.
-func (c *devCluster) stop() error {
+// after stopTimeout, or at once if another signal arrives.
+func (c *cluster) stop() error {
 	if c.running == 0 {
 		return nil
 	}
-	fmt.Fprintf(c.out, "\nStopping %s\n", count(c.running, "node"))
+	fmt.Fprintf(c.out, "\nStopping %s\n", countNodes(c.running))
 	c.signal(syscall.SIGTERM)
-	timer := time.NewTimer(devStopTimeout)
+	timer := time.NewTimer(stopTimeout)
 	defer timer.Stop()
 	var failed error
 	for c.running > 0 {
@@ -307,7 +303,7 @@ func (c *devCluster) stop() error {
 			c.ended(p)
 			fmt.Fprintf(c.out, "  %s  stopped\n", p.ID)
 			if p.err != nil && !p.terminated() {
-				failed = errors.Join(failed, fmt.Errorf("%s did not stop in order (%s)", p.ID, p.end()))
+				failed = errors.Join(failed, fmt.Errorf("%s did not stop cleanly (%s)", p.ID, p.end()))
 			}
 		case <-c.signals:
 			c.signal(syscall.SIGKILL)
@@ -319,7 +315,7 @@ func (c *devCluster) stop() error {
 	return failed
 }
 
-func (c *devCluster) signal(s os.Signal) {
+func (c *cluster) signal(s os.Signal) {
 	for _, p := range c.procs {
 		if !p.ended {
 			// An error means that the process has just ended. It arrives on c.exits.
@@ -330,14 +326,14 @@ func (c *devCluster) signal(s os.Signal) {
 
 // terminated reports whether SIGTERM killed the process, because the process had not installed
 // its signal handler yet.
-func (p *devProc) terminated() bool {
+func (p *process) terminated() bool {
 	status, ok := p.cmd.ProcessState.Sys().(syscall.WaitStatus)
 	return ok && status.Signaled() && status.Signal() == syscall.SIGTERM
 }
 
 // end describes how the process ended. If no signal killed it, the text includes the last line of
 // its log.
-func (p *devProc) end() string {
+func (p *process) end() string {
 	var exit *exec.ExitError
 	if errors.As(p.err, &exit) && exit.ExitCode() < 0 {
 		return exit.Error() + ", log in " + p.log

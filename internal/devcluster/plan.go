@@ -1,4 +1,4 @@
-package main
+package devcluster
 
 import (
 	"encoding/json"
@@ -13,51 +13,53 @@ import (
 	"strconv"
 
 	"github.com/gofrs/flock"
+
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/kv"
 )
 
-// maxDevNodes is the largest number of nodes of sett dev.
-const maxDevNodes = 9
+// MaxNodes is the largest number of nodes of sett dev.
+const MaxNodes = 9
 
-// devPlan lists the nodes of a cluster of sett dev. It is stored in the data folder, so that the
+// clusterPlan lists the nodes of a cluster of sett dev. It is stored in the data folder, so that the
 // next start uses the same nodes.
-type devPlan struct {
-	Format int       `json:"format"`
-	Nodes  []devNode `json:"nodes"`
+type clusterPlan struct {
+	Format int    `json:"format"`
+	Nodes  []node `json:"nodes"`
 }
 
-// devPlanName is the file that holds the plan.
-const devPlanName = "dev.json"
+// planName is the file that holds the plan.
+const planName = "dev.json"
 
-// devLockName is the lock file. It is the first file in the folder, and sett dev holds its lock
+// lockName is the lock file. It is the first file in the folder, and sett dev holds its lock
 // while the cluster runs.
-const devLockName = "dev.lock"
+const lockName = "dev.lock"
 
-// devPlanFormat is the format version of the plan.
-const devPlanFormat = 1
+// planFormat is the format version of the plan.
+const planFormat = 1
 
-// devNode is one node. Its addresses are host:port on loopback.
-type devNode struct {
+// node is one node. Its addresses are host:port on loopback.
+type node struct {
 	ID     string `json:"id"`
 	HTTP   string `json:"http"`
 	Raft   string `json:"raft"`
 	Gossip string `json:"gossip"`
 }
 
-func (n devNode) url() string { return "http://" + n.HTTP }
+func (n node) url() string { return "http://" + n.HTTP }
 
-// takeDevFolder locks a folder, so that only one sett dev uses it at a time. It returns an error
+// lockDir locks a folder, so that only one sett dev uses it at a time. It returns an error
 // if the folder holds other files.
-func takeDevFolder(dir string) (*flock.Flock, error) {
+func lockDir(dir string) (*flock.Flock, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return nil, fmt.Errorf("look at the data folder: %w", err)
+		return nil, fmt.Errorf("read the data folder: %w", err)
 	}
-	// Folders of older versions may have a plan and no lock file.
-	ours := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == devLockName || e.Name() == devPlanName })
+	ours := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == lockName || e.Name() == planName })
 	if len(entries) > 0 && !ours {
-		return nil, usagef("%s is not empty and holds no cluster of sett dev: name an empty folder, or one that does not exist", dir)
+		return nil, kv.NotApplied(kv.CodeInvalidArgument, "%s is not empty and holds no cluster of sett dev: name an empty folder, or one that does not exist", dir)
 	}
-	lock := flock.New(filepath.Join(dir, devLockName), flock.SetPermissions(0o600))
+	lock := flock.New(filepath.Join(dir, lockName), flock.SetPermissions(0o600))
 	switch ok, err := lock.TryLock(); {
 	case err != nil:
 		return nil, fmt.Errorf("lock the data folder: %w", err)
@@ -67,32 +69,32 @@ func takeDevFolder(dir string) (*flock.Flock, error) {
 	return lock, nil
 }
 
-// planDev returns the plan for a start in dir. It reads the stored plan, or makes a new one if
+// makePlan returns the plan for a start in dir. It reads the stored plan, or makes a new one if
 // there is none, and replaces ports that are not free.
-func planDev(dir string, o devOptions) (devPlan, error) {
-	file := filepath.Join(dir, devPlanName)
-	plan, err := readDevPlan(file)
+func makePlan(dir string, o Options) (clusterPlan, error) {
+	file := filepath.Join(dir, planName)
+	plan, err := readPlan(file)
 	if err != nil {
 		return plan, err
 	}
 	if len(plan.Nodes) == 0 {
-		for i := range o.nodes {
-			plan.Nodes = append(plan.Nodes, devNode{ID: "node" + strconv.Itoa(i+1)})
+		for i := range o.Nodes {
+			plan.Nodes = append(plan.Nodes, node{ID: "node" + strconv.Itoa(i+1)})
 		}
-	} else if o.nodesGiven && len(plan.Nodes) != o.nodes {
-		return plan, usagef("%s holds a cluster of %d nodes: leave --nodes out, or choose another --data-dir", dir, len(plan.Nodes))
+	} else if o.NodesGiven && len(plan.Nodes) != o.Nodes {
+		return plan, kv.NotApplied(kv.CodeInvalidArgument, "%s holds a cluster of %d nodes: leave --nodes out, or choose another --data-dir", dir, len(plan.Nodes))
 	}
 	var held portSet
 	defer held.release()
 	for i := range plan.Nodes {
 		n := &plan.Nodes[i]
-		if o.httpBase == 0 {
+		if o.HTTPBase == 0 {
 			if n.HTTP, err = held.takeOrFree("", false); err != nil {
 				return plan, fmt.Errorf("find a free port: %w", err)
 			}
 			continue
 		}
-		port := o.httpBase + i
+		port := o.HTTPBase + i
 		if n.HTTP, err = held.take(loopback(port), false); err != nil {
 			return plan, fmt.Errorf("port %d is needed for the HTTP API of %s and is in use: choose other ports with --http-base", port, n.ID)
 		}
@@ -106,11 +108,11 @@ func planDev(dir string, o devOptions) (devPlan, error) {
 			return plan, fmt.Errorf("find a free port: %w", err)
 		}
 	}
-	return plan, writeDevPlan(file, plan)
+	return plan, writePlan(file, plan)
 }
 
-func readDevPlan(file string) (devPlan, error) {
-	plan := devPlan{Format: devPlanFormat}
+func readPlan(file string) (clusterPlan, error) {
+	plan := clusterPlan{Format: planFormat}
 	data, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return plan, nil
@@ -118,22 +120,21 @@ func readDevPlan(file string) (devPlan, error) {
 	if err != nil {
 		return plan, fmt.Errorf("read the plan of the cluster: %w", err)
 	}
-	if err := json.Unmarshal(data, &plan); err != nil || plan.Format != devPlanFormat || len(plan.Nodes) == 0 {
+	if err := json.Unmarshal(data, &plan); err != nil || plan.Format != planFormat || len(plan.Nodes) == 0 {
 		return plan, fmt.Errorf("%s is not a plan of this version of sett dev: choose another --data-dir", file)
 	}
 	return plan, nil
 }
 
-func writeDevPlan(file string, plan devPlan) error {
+func writePlan(file string, plan clusterPlan) error {
 	data, err := json.MarshalIndent(plan, "", "  ")
 	if err != nil {
 		return err
 	}
-	next := file + ".new"
-	if err := os.WriteFile(next, append(data, '\n'), 0o600); err != nil {
-		return fmt.Errorf("keep the plan of the cluster: %w", err)
+	if err := files.Replace(file, append(data, '\n')); err != nil {
+		return fmt.Errorf("write the plan of the cluster: %w", err)
 	}
-	return os.Rename(next, file)
+	return nil
 }
 
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
@@ -141,8 +142,8 @@ func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.It
 // Free ports are chosen below the ephemeral range. The kernel could give an ephemeral port to another socket before the
 // node listens on it.
 const (
-	firstDevPort = 10000
-	devPorts     = 14000
+	firstPort = 10000
+	portCount = 14000
 )
 
 // portSet keeps the ports of a plan open until the plan is complete, so that no port is used twice.
@@ -179,7 +180,7 @@ func (p *portSet) takeOrFree(addr string, withUDP bool) (string, error) {
 	var err error
 	for range 20 {
 		var got string
-		if got, err = p.take(loopback(firstDevPort+rand.IntN(devPorts)), withUDP); err == nil {
+		if got, err = p.take(loopback(firstPort+rand.IntN(portCount)), withUDP); err == nil {
 			return got, nil
 		}
 	}

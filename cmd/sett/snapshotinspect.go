@@ -1,0 +1,83 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/kv"
+)
+
+// maxPrefixes bounds the prefixes that inspect lists. The keys of all others are counted together.
+const maxPrefixes = 1000
+
+type prefixSize struct{ keys, bytes, deleted uint64 }
+
+func (a *app) snapshotInspectCommand() *cobra.Command {
+	var secrets secretFlags
+	cmd := &cobra.Command{
+		Use:   "inspect FILE",
+		Short: "Print a backup's header, counts and sizes by prefix",
+		Args:  cobra.ExactArgs(1),
+	}
+	conn := a.offlineFlags(cmd)
+	secrets.add(cmd)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		sizes := map[string]*prefixSize{}
+		r, err := a.checkBackups(args, &secrets, func(e *kv.BackupEntry) {
+			s := group(sizes, e.Item.Key)
+			if e.Deleted {
+				s.deleted++
+				return
+			}
+			s.keys++
+			s.bytes += uint64(len(e.Item.Key) + len(e.Item.Value))
+		})
+		if r.FormatVersion == 0 {
+			return err // there is no header
+		}
+		// An incomplete backup is shown as far as it can be read, and is an error.
+		return errors.Join(conn.printInspection(r, sizes), err)
+	}
+	return cmd
+}
+
+// printable quotes a text of a file if a terminal could take parts of it for commands.
+func printable(s string) string {
+	if strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return strconv.Quote(s)
+	}
+	return s
+}
+
+func (c *connection) printInspection(r backupReport, sizes map[string]*prefixSize) error {
+	if c.output == outputJSON {
+		return printJSON(c.app.out, r)
+	}
+	if c.output == outputRaw {
+		return printTable(c.app.out, c.output, [][]string{{}, {r.SHA256}})
+	}
+	rows := [][]string{
+		{"format", fmt.Sprint(r.FormatVersion)}, {"cluster", printable(r.ClusterID)}, {"node", printable(r.Node)}, {"created", r.CreatedAt.Format(time.RFC3339)},
+		{"revisions", fmt.Sprintf("%d to %d", r.BaseRevision+1, r.Revision)}, {"entries", fmt.Sprint(r.Keys)}, {"bytes", fmt.Sprint(r.Bytes)},
+		{"sha256", r.SHA256}, {"complete", fmt.Sprint(r.Complete)},
+	}
+	for _, row := range rows {
+		if _, err := fmt.Fprintf(c.app.out, "%-10s %s\n", row[0], row[1]); err != nil {
+			return err
+		}
+	}
+	table := [][]string{{"PREFIX", "KEYS", "BYTES", "DELETED"}}
+	for _, name := range slices.Sorted(maps.Keys(sizes)) {
+		s := sizes[name]
+		table = append(table, []string{groupName(name), fmt.Sprint(s.keys), fmt.Sprint(s.bytes), fmt.Sprint(s.deleted)})
+	}
+	return printTable(c.app.out, c.output, table)
+}

@@ -1,0 +1,128 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+// makeToken creates a token and prints it.
+func (a *app) makeToken(ctx context.Context, cl *client.Client, name, policy string, expires time.Time) error {
+	token := client.NewToken()
+	return a.printToken(token, cl.PutToken(ctx, name, policy, token, expires))
+}
+
+// printToken prints a token whose hash was sent to the cluster. err is the error of that request. If its outcome is
+// unknown, printToken still prints the token: it could be the only administrator's.
+func (a *app) printToken(token string, err error) error {
+	if err != nil && kv.AsError(err).Outcome != kv.OutcomeUnknown {
+		return err
+	}
+	_, failed := fmt.Fprintln(a.out, token)
+	return cmp.Or(err, failed)
+}
+
+func (a *app) tokenCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "token", Short: "Create and revoke tokens"}
+	var policy, ttl string
+	create := &cobra.Command{
+		Use:   "create NAME --policy POLICY [--ttl 720h]",
+		Short: "Create a token with a policy, and print it",
+		Args:  cobra.ExactArgs(1),
+	}
+	create.Flags().StringVar(&policy, "policy", "", "name of the policy")
+	create.Flags().StringVar(&ttl, "ttl", "", "how long the token is valid (default forever)")
+	rotate := &cobra.Command{
+		Use:   "rotate NAME",
+		Short: "Replace a token, and print the new one",
+		Args:  cobra.ExactArgs(1),
+	}
+	revoke := &cobra.Command{
+		Use:   "revoke NAME",
+		Short: "Revoke a token; its watches end within a second",
+		Args:  cobra.ExactArgs(1),
+	}
+	list := &cobra.Command{Use: "list", Short: "List the names of all tokens, with their policies", Args: cobra.NoArgs}
+	cmd.AddCommand(
+		a.clientCommand(create, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
+			if policy == "" {
+				return usagef("token create needs --policy")
+			}
+			var expires time.Time
+			if ttl != "" {
+				d, err := config.ParseDuration(ttl)
+				if err == nil && d <= 0 {
+					err = errors.New("want more than 0")
+				}
+				if err != nil {
+					return usagef("bad value %q for --ttl: %w", ttl, err)
+				}
+				expires = time.Now().Add(d).Truncate(time.Second)
+			}
+			switch _, err := findToken(ctx, cl, args[0]); {
+			case err == nil:
+				return fmt.Errorf("token %s already exists: replace it with sett token rotate, or choose another name", args[0])
+			case !errors.Is(err, kv.ErrNotFound):
+				return err
+			}
+			return a.makeToken(ctx, cl, args[0], policy, expires)
+		}),
+		a.clientCommand(rotate, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
+			old, err := findToken(ctx, cl, args[0])
+			if err != nil {
+				return err
+			}
+			if !old.ExpiresAt.IsZero() && old.ExpiresAt.Before(time.Now()) {
+				return fmt.Errorf("the token %s has expired, and a rotation keeps the expiry time: revoke it, and create it again", old.Name)
+			}
+			return a.makeToken(ctx, cl, old.Name, old.Policy, old.ExpiresAt)
+		}),
+		a.clientCommand(revoke, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
+			if _, err := findToken(ctx, cl, args[0]); err != nil { // a mistyped name must not look like a revocation
+				return err
+			}
+			return cl.DeleteToken(ctx, args[0])
+		}),
+		a.clientCommand(list, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
+			tokens, err := cl.Tokens(ctx)
+			if err != nil {
+				return err
+			}
+			if conn.output == outputJSON {
+				return printJSON(a.out, wire.NewTokens(tokens))
+			}
+			rows := [][]string{{"NAME", "POLICY", "EXPIRES"}}
+			for _, t := range tokens {
+				expires := "never"
+				if !t.ExpiresAt.IsZero() {
+					expires = t.ExpiresAt.Format(time.RFC3339)
+				}
+				rows = append(rows, []string{t.Name, t.Policy, expires})
+			}
+			return printTable(a.out, conn.output, rows)
+		}),
+	)
+	return cmd
+}
+
+func findToken(ctx context.Context, cl *client.Client, name string) (kv.Token, error) {
+	tokens, err := cl.Tokens(ctx)
+	if err != nil {
+		return kv.Token{}, err
+	}
+	for _, t := range tokens {
+		if t.Name == name {
+			return t, nil
+		}
+	}
+	return kv.Token{}, kv.NotApplied(kv.CodeNotFound, "there is no token %s; sett token list shows all", name)
+}

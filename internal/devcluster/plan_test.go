@@ -1,0 +1,66 @@
+package devcluster
+
+import (
+	"errors"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/settkv/sett/kv"
+)
+
+// sett dev refuses a folder with other files, and a folder in which another sett dev runs.
+func TestLockDir(t *testing.T) {
+	dir := t.TempDir()
+	lock, err := lockDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := lockDir(dir); err == nil || errors.Is(err, kv.ErrInvalidArgument) {
+		t.Errorf("a folder in use: %v", err)
+	}
+	if err := lock.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if lock, err = lockDir(dir); err != nil {
+		t.Fatalf("a folder of an earlier run: %v", err)
+	}
+	if err := lock.Close(); err != nil {
+		t.Fatal(err)
+	}
+	copied := t.TempDir()
+	if err := os.WriteFile(filepath.Join(copied, planName), []byte("{}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if lock, err = lockDir(copied); err != nil {
+		t.Errorf("a plan without a lock file: %v", err)
+	} else if err := lock.Close(); err != nil {
+		t.Fatal(err)
+	}
+	foreign := t.TempDir()
+	if err := os.WriteFile(filepath.Join(foreign, "file"), []byte("hi"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := lockDir(foreign); !errors.Is(err, kv.ErrInvalidArgument) {
+		t.Errorf("a folder of something else: %v", err)
+	}
+	if entries, err := os.ReadDir(foreign); err != nil || len(entries) != 1 {
+		t.Errorf("it was changed: %v, %v", entries, err)
+	}
+}
+
+// The kernel could give an ephemeral port to another socket before the node listens on it.
+func TestPlanAvoidsEphemeralPorts(t *testing.T) {
+	plan, err := makePlan(t.TempDir(), Options{Nodes: 3})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range plan.Nodes {
+		for _, addr := range []string{n.HTTP, n.Raft, n.Gossip} {
+			if port := netip.MustParseAddrPort(addr).Port(); port == 0 || port >= 32768 {
+				t.Errorf("%s has the address %s", n.ID, addr)
+			}
+		}
+	}
+}

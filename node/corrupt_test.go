@@ -39,6 +39,7 @@ func aloneConfig(t *testing.T) config.Config {
 }
 
 func TestOnlyDamagedContentIsDamage(t *testing.T) {
+	t.Parallel()
 	corrupt := func(cause error) error {
 		return fmt.Errorf("open: %w", &kv.Error{Code: kv.CodeCorruption, Msg: "damaged", Err: cause})
 	}
@@ -83,6 +84,7 @@ func (k knownPort) Listen(bind string) (net.Listener, error) {
 
 // Without answers to its probes, an orchestrator would kill a node that needs minutes to start, and do so at every start.
 func TestProbesAreAnsweredWhileDataIsVerified(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -126,6 +128,7 @@ func TestProbesAreAnsweredWhileDataIsVerified(t *testing.T) {
 
 // A new server must not start on the log that an old server has left.
 func TestVotesOfAnotherServerAreNotUsed(t *testing.T) {
+	t.Parallel()
 	cfg := aloneConfig(t)
 	cfg.HTTPAddr, cfg.RaftAddr, cfg.GossipAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.HTTPAdvertise, cfg.RaftAdvertise, cfg.GossipAdvertise = "", "", ""
@@ -156,6 +159,7 @@ func TestVotesOfAnotherServerAreNotUsed(t *testing.T) {
 // A node fails as after an error of Apply that reports damage. The next start must find the data undamaged and continue
 // with it.
 func TestFatalErrorLeavesTheDiskAlone(t *testing.T) {
+	t.Parallel()
 	cfg := aloneConfig(t)
 	cfg.DataDir = filepath.Join(cfg.DataDir, "data")
 	cfg.HTTPAddr, cfg.RaftAddr, cfg.GossipAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"

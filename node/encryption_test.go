@@ -72,6 +72,7 @@ func freeAddrs(cfg *config.Config) {
 // TestEncryptionAtRest: no file of an encrypted node shows a byte of a client, the key can be changed in two steps, and a
 // start with wrong keys says what to do and changes no data.
 func TestEncryptionAtRest(t *testing.T) {
+	t.Parallel()
 	const marker = "the marker of a client"
 	plain := aloneConfig(t)
 	freeAddrs(&plain)

@@ -10,6 +10,7 @@ import (
 )
 
 func TestFlippedBitInTheIdentityIsCorruption(t *testing.T) {
+	t.Parallel()
 	f := openTestDir(t, t.TempDir())
 	want, err := f.writeIdentity(newIdentity("n1", "cluster"))
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -117,6 +118,7 @@ func rejectedByAll(t *testing.T, cfg config.Config, message string) {
 }
 
 func TestFormat1IsRefusedUnchanged(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{format1WithSnapshot, format1WithLog} {
 		t.Run(name, func(t *testing.T) {
 			cfg := format1Config(t, name)
@@ -128,6 +130,7 @@ func TestFormat1IsRefusedUnchanged(t *testing.T) {
 }
 
 func TestLaterFormatIsRefusedUnchanged(t *testing.T) {
+	t.Parallel()
 	castagnoli := crc32.MakeTable(crc32.Castagnoli)
 	version2 := func(b []byte) []byte { // of a file with 8 bytes of magic, the version, and a checksum at its end
 		b[8] = 2
@@ -172,6 +175,7 @@ func TestLaterFormatIsRefusedUnchanged(t *testing.T) {
 
 // A flipped bit in a small file must neither look like another format, nor hide format 1 in a folder with a snapshot.
 func TestFlippedBitKeepsTheFormat(t *testing.T) {
+	t.Parallel()
 	old, current := format1Config(t, format1WithSnapshot), format1Config(t, format1WithSnapshot)
 	_, err := Upgrade(t.Context(), current, UpgradeOptions{Options: formatOptions})
 	failOn(t, err)
@@ -183,7 +187,7 @@ func TestFlippedBitKeepsTheFormat(t *testing.T) {
 			f, err := os.OpenFile(path, os.O_WRONLY, 0)
 			failOn(t, err)
 			defer f.Close()
-			for i, b := range intact[:min(len(intact), 64)] { // the versions are at the beginning
+			for i, b := range intact[:min(len(intact), long.Size(16, 64))] { // the versions are at the beginning
 				for _, flipped := range []byte{1, 2, 4, 8, 16, 32, 64, 128, 0} {
 					_, err := f.WriteAt([]byte{b ^ flipped}, int64(i))
 					failOn(t, err)
@@ -198,6 +202,7 @@ func TestFlippedBitKeepsTheFormat(t *testing.T) {
 
 // Without a snapshot and without votes, only the data store shows format 1.
 func TestFormat1IsRecognisedByItsData(t *testing.T) {
+	t.Parallel()
 	for name, change := range map[string]func(t *testing.T, dir string){
 		"missing votes": func(t *testing.T, dir string) { failOn(t, os.Remove(onlyFile(t, dir, "raft/votes"))) },
 		"corrupt votes": func(t *testing.T, dir string) {
@@ -218,6 +223,7 @@ func TestFormat1IsRecognisedByItsData(t *testing.T) {
 }
 
 func TestCurrentFormatWithoutVotesIsNotFormat1(t *testing.T) {
+	t.Parallel()
 	cfg := aloneConfig(t)
 	freeAddrs(&cfg)
 	writeMarkers(t, cfg, "kept")

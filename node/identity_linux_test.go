@@ -6,10 +6,13 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // A mount point can't be renamed. Without a special case, the node would fail at every start.
 func TestReseedWithLogOnItsOwnVolume(t *testing.T) {
+	long.Test(t) // mounting needs root
 	f := openTestDir(t, filepath.Join(t.TempDir(), "data"))
 	old, err := f.identify("n1")
 	if err := errors.Join(err, os.Mkdir(f.path(raftName), 0o700)); err != nil {

@@ -15,6 +15,7 @@ var updatePage = flag.Bool("update", false, "write the table of docs/monitoring.
 
 // TestMetricsPage compares the table at the end of docs/monitoring.md with the metrics of a running node.
 func TestMetricsPage(t *testing.T) {
+	t.Parallel()
 	const page, head = "../docs/monitoring.md", "\n| metric | type | meaning |\n|---|---|---|\n"
 	cfg := aloneConfig(t)
 	freeAddrs(&cfg)

@@ -72,6 +72,7 @@ func request(t *testing.T, n *Node, method, body string) string {
 // TestRecoverAfterCrash stops a recovery after each of its steps. The node must never lead the old cluster alone, it must
 // start, and another recovery must complete.
 func TestRecoverAfterCrash(t *testing.T) {
+	t.Parallel()
 	cfg := aloneConfig(t)
 	cfg.HTTPAddr, cfg.RaftAddr, cfg.GossipAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.HTTPAdvertise, cfg.RaftAdvertise, cfg.GossipAdvertise = "127.0.0.1:0", "", ""
@@ -155,6 +156,7 @@ func TestRecoverAfterCrash(t *testing.T) {
 }
 
 func TestRecoverRefusesUnusableFolder(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	f := openTestDir(t, dir)
 	if _, err := f.identify("n1"); err != nil {
@@ -173,6 +175,7 @@ func TestRecoverRefusesUnusableFolder(t *testing.T) {
 
 // A majority of a cluster in memory mode can be lost, too. The data of the others is still in memory.
 func TestRecoverInMemoryMode(t *testing.T) {
+	t.Parallel()
 	cfg := memoryConfig(t)
 	n := openAlone(t, cfg)
 	if got := request(t, n, http.MethodPut, "v"); got != "201 " {
@@ -212,6 +215,7 @@ func memoryConfig(t *testing.T) config.Config {
 
 // A snapshot that is being installed counts for the other files, also in memory mode.
 func TestOtherBytesInMemoryMode(t *testing.T) {
+	t.Parallel()
 	n := openAlone(t, memoryConfig(t))
 	const size = 16 << 20
 	d := disk{n}

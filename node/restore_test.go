@@ -32,6 +32,7 @@ func (*oneKey) Entry() *kv.BackupEntry {
 
 // A node that starts with a restored folder is a cluster of one. A restore that fails, or finds other files, changes nothing.
 func TestSeed(t *testing.T) {
+	t.Parallel()
 	cfg := aloneConfig(t)
 	opts := Options{Logger: slog.New(slog.DiscardHandler), HeartbeatTimeout: 100 * time.Millisecond}
 	broken := errors.New("broken file")
@@ -70,6 +71,7 @@ func TestSeed(t *testing.T) {
 
 // A badger.path within the data folder may be the folder state itself. A copy of the restored folder has its own data.
 func TestSeedWithBadgerPathInside(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{stateName, "stores/badger"} {
 		cfg := aloneConfig(t)
 		freeAddrs(&cfg)

@@ -88,6 +88,7 @@ func TestNodeRunsWithThePluginBlock(t *testing.T) {
 }
 
 func TestDataStoreMovesToBadgerPath(t *testing.T) {
+	t.Parallel()
 	cfg := aloneConfig(t)
 	freeAddrs(&cfg)
 	writeMarkers(t, cfg, "kept")
@@ -114,6 +115,7 @@ func TestDataStoreMovesToBadgerPath(t *testing.T) {
 }
 
 func TestReseedEmptiesBadgerPath(t *testing.T) {
+	t.Parallel()
 	f, path := openTestDir(t, filepath.Join(t.TempDir(), "data")), t.TempDir()
 	if err := f.placeData(path, "lost"); err != nil {
 		t.Fatal(err)
@@ -138,6 +140,7 @@ func TestReseedEmptiesBadgerPath(t *testing.T) {
 // TestDataStoreOfAnotherServerIsRefused: badger.path has been given to a new data folder, and the old data folder returns.
 // Its log must neither be applied to the other store, nor be dropped because of that store's snapshot.
 func TestDataStoreOfAnotherServerIsRefused(t *testing.T) {
+	t.Parallel()
 	cfg := aloneConfig(t)
 	freeAddrs(&cfg)
 	cfg.Badger.Path = filepath.Join(t.TempDir(), "store")
@@ -169,6 +172,7 @@ func TestDataStoreOfAnotherServerIsRefused(t *testing.T) {
 
 // TestBadgerPathDoesNotChangeToForeignData: the folder may hold the database of another program, which a rebuild would move.
 func TestBadgerPathDoesNotChangeToForeignData(t *testing.T) {
+	t.Parallel()
 	dir, first, second := t.TempDir(), t.TempDir(), t.TempDir()
 	f := openTestDir(t, dir)
 	if err := errors.Join(f.placeData(first, "server"), os.Mkdir(f.path(raftName), 0o700), os.WriteFile(filepath.Join(second, "MANIFEST"), nil, 0o600)); err != nil {
@@ -186,6 +190,7 @@ func TestBadgerPathDoesNotChangeToForeignData(t *testing.T) {
 }
 
 func TestFailedSeedLeavesBadgerPathEmpty(t *testing.T) {
+	t.Parallel()
 	opts := Options{Logger: slog.New(slog.DiscardHandler), HeartbeatTimeout: 100 * time.Millisecond}
 	cfg := aloneConfig(t)
 	freeAddrs(&cfg)
@@ -215,6 +220,7 @@ func TestFailedSeedLeavesBadgerPathEmpty(t *testing.T) {
 
 // TestRebuildWithBadgerPathAtTheDefaultPlace: the folder state is then no link, so a rebuild moves it aside with its lock.
 func TestRebuildWithBadgerPathAtTheDefaultPlace(t *testing.T) {
+	t.Parallel()
 	f := openTestDir(t, filepath.Join(t.TempDir(), "data"))
 	path := f.path(stateName)
 	failOn(t, f.placeData(path, "lost"))

@@ -6,6 +6,7 @@ import (
 )
 
 func TestNoTrailingLogs(t *testing.T) {
+	t.Parallel()
 	cfg := aloneConfig(t)
 	freeAddrs(&cfg)
 	cfg.TrailingLogs = 0

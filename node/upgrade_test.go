@@ -63,6 +63,7 @@ func exportedKeys(t *testing.T, r io.Reader) map[string]bool {
 }
 
 func TestUpgradeKeepsKeysAndSettings(t *testing.T) {
+	t.Parallel()
 	want := kv.ClusterSettings{HistoryRetention: 7 * time.Hour, HistoryRetentionBytes: 900_000_000, MaxKeyBytes: 3000, MaxValueBytes: 5_000_000, MaxRequestBytes: 20_000_000}
 	if got := upgradeAndCompare(t, format1Config(t, format1WithLog)); got != want {
 		t.Errorf("the settings in the log became %+v, want %+v", got, want)
@@ -86,6 +87,7 @@ func TestUpgradeKeepsKeysAndSettings(t *testing.T) {
 
 // After each step, either the old data is whole in the folder, or no version can start. The next upgrade completes the work.
 func TestUpgradeAfterCrash(t *testing.T) {
+	t.Parallel()
 	built := format1Config(t, format1WithLog)
 	old := dirContent(t, built.DataDir)
 	f := &dataDir{root: built.DataDir}
@@ -132,6 +134,7 @@ func appendFormat1(t *testing.T, dir string, command []byte) {
 const unappliedPut = "\x01\x00\x01\x01\x00\x01k\x01v\x00\x00\x00\x00"
 
 func TestUpgradeRefusesDoubtfulData(t *testing.T) {
+	t.Parallel()
 	write := func(name, content string) func(*testing.T, string) {
 		return func(t *testing.T, dir string) {
 			path := filepath.Join(dir, name)
@@ -184,6 +187,7 @@ func TestUpgradeRefusesDoubtfulData(t *testing.T) {
 }
 
 func TestUpgradeNotesWhatItGivesUp(t *testing.T) {
+	t.Parallel()
 	cfg := format1Config(t, format1WithLog)
 	failOn(t, os.Remove(filepath.Join(cfg.DataDir, lockName)))
 	appendFormat1(t, cfg.DataDir, []byte(unappliedPut))

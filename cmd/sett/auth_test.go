@@ -13,6 +13,7 @@ import (
 
 // Tokens are handed out, used, replaced and revoked by the command line, and the cluster secret makes a new administrator.
 func TestAuth(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	secret := filepath.Join(dir, "secret")
 	if out, err := program(t, "secret", "new", "--file", secret).CombinedOutput(); err != nil {
@@ -123,7 +124,8 @@ func TestAuth(t *testing.T) {
 }
 
 // If the answer is lost, the cluster may know the token, so it must not be lost too.
-func TestTokensAreNotLostWithTheAnswer(t *testing.T) {
+func TestTokenIsPrintedAfterLostResponse(t *testing.T) {
+	t.Parallel()
 	lost := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {
 			w.Header().Set("Sett-Node", "n1")
@@ -146,14 +148,16 @@ func TestTokensAreNotLostWithTheAnswer(t *testing.T) {
 }
 
 // The token of the cluster secret never leaves this machine in plain text.
-func TestRecoveryNeedsAPrivateWay(t *testing.T) {
+func TestRecoveryNeedsLoopbackOrTLS(t *testing.T) {
+	t.Parallel()
 	secret := filepath.Join(t.TempDir(), "secret")
 	if r := sett(t, "", nil, "secret", "new", "--file", secret); r.code != 0 {
 		t.Fatalf("%+v", r)
 	}
 	f := newFake(t)
+	notLoopback := strings.Replace(f.URL, "127.0.0.1", "0.0.0.0", 1)
 	recovery := []string{"auth", "recover", "--cluster-secret-file", secret, "--timeout", "1s", "--endpoints"}
-	if r := sett(t, "", nil, append(recovery, f.URL+",http://192.0.2.1:8080")...); r.code != 2 || f.last != nil {
+	if r := sett(t, "", nil, append(recovery, f.URL+","+notLoopback)...); r.code != 2 || f.last != nil {
 		t.Errorf("over the network: %+v, sent %v", r, f.last != nil)
 	}
 	if sett(t, "", nil, append(recovery, f.URL)...); f.last == nil {

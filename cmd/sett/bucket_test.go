@@ -13,6 +13,7 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
 	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -74,6 +75,7 @@ func TestSnapshotsInBuckets(t *testing.T) {
 
 // A node that ends while it sends a backup is no mistake in the command line.
 func TestBackupBreaksOff(t *testing.T) {
+	t.Parallel()
 	var file bytes.Buffer
 	if _, err := backup.WriteCompressed(&file, emptyBackup{}); err != nil {
 		t.Fatal(err)
@@ -98,17 +100,19 @@ func TestBackupBreaksOff(t *testing.T) {
 
 // Scripts must be able to tell a damaged file from a wrong command line, wherever the damage is.
 func TestDamagedBackups(t *testing.T) {
+	t.Parallel()
 	var file bytes.Buffer
 	if _, err := backup.Write(&file, emptyBackup{}); err != nil {
 		t.Fatal(err)
 	}
 	path := filepath.Join(t.TempDir(), "backup")
-	for _, n := range []int{0, 10, file.Len() - 1} {
+	env := []string{"SETT_ENDPOINTS=" + newFake(t).URL}
+	for _, n := range long.Size([]int{file.Len() - 1}, []int{0, 10, file.Len() - 1}) {
 		if err := os.WriteFile(path, file.Bytes()[:n], 0o600); err != nil {
 			t.Fatal(err)
 		}
 		for _, command := range []string{"snapshot verify", "snapshot inspect", "snapshot restore --dry-run", "node restore --data-dir " + t.TempDir()} {
-			if r := sett(t, "", nil, append(strings.Fields(command), path)...); r.code != exitOther || !strings.Contains(r.stderr, "truncated") {
+			if r := sett(t, "", env, append(strings.Fields(command), path)...); r.code != exitOther || !strings.Contains(r.stderr, "truncated") {
 				t.Errorf("%s: %d bytes: %+v", command, n, r)
 			}
 		}

@@ -145,6 +145,7 @@ func (f *fake) serve(w http.ResponseWriter, r *http.Request) {
 
 // Scripts depend on the exit codes.
 func TestExitCodes(t *testing.T) {
+	t.Parallel()
 	f := newFake(t)
 	gone := httptest.NewServer(http.NotFoundHandler())
 	gone.Close()
@@ -230,6 +231,7 @@ func TestExitCodes(t *testing.T) {
 }
 
 func TestOutput(t *testing.T) {
+	t.Parallel()
 	f := newFake(t)
 	tests := []struct {
 		line, in, want string
@@ -264,6 +266,7 @@ func TestOutput(t *testing.T) {
 }
 
 func TestArgumentsArrive(t *testing.T) {
+	t.Parallel()
 	f := newFake(t)
 	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_OUTPUT=json"}
 	if r := sett(t, "from\nstdin\x00", env, "put", "k", "--ttl", "30", "--content-type", "text/x", "--if-absent"); r.code != 0 {
@@ -297,6 +300,7 @@ func TestArgumentsArrive(t *testing.T) {
 
 // A flag overrides the environment.
 func TestEndpointsPrecedence(t *testing.T) {
+	t.Parallel()
 	f := newFake(t)
 	r := sett(t, "", []string{"SETT_ENDPOINTS=http://127.0.0.1:1", "SETT_OUTPUT=json"}, "get", "k", "--endpoints", f.URL, "--output", "raw")
 	if r.code != 0 || r.out != "raw\x00bytes" {
@@ -305,8 +309,9 @@ func TestEndpointsPrecedence(t *testing.T) {
 }
 
 func TestValueTooLong(t *testing.T) {
+	t.Parallel()
 	a := &app{in: io.LimitReader(zeros{}, maxInputBytes+5), out: io.Discard, err: io.Discard}
-	if code := a.run(context.Background(), []string{"put", "k"}); code != exitOther {
+	if code := a.run(context.Background(), []string{"put", "k", "--endpoints", newFake(t).URL}); code != exitOther {
 		t.Errorf("exit code %d", code)
 	}
 }
@@ -316,6 +321,7 @@ type zeros struct{}
 func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
 func TestStatusTable(t *testing.T) {
+	t.Parallel()
 	f := newFake(t)
 	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=1s"}
 	r := sett(t, "", env, "status")
@@ -342,6 +348,7 @@ func TestStatusTable(t *testing.T) {
 
 // The member n2 does not answer at its endpoint 127.0.0.1:1, and no member has the endpoint 127.0.0.1:2, as after a removal.
 func TestSilentEndpoints(t *testing.T) {
+	t.Parallel()
 	f := newFake(t)
 	env := []string{"SETT_ENDPOINTS=" + f.URL + ",127.0.0.1:1,127.0.0.1:2", "SETT_TIMEOUT=1s"}
 	r := sett(t, "", env, "status", "--output", "json")
@@ -355,6 +362,7 @@ func TestSilentEndpoints(t *testing.T) {
 }
 
 func TestStatusPrintsReasonsBelowTable(t *testing.T) {
+	t.Parallel()
 	f := newFake(t)
 	const reason = "membership: this node was removed from cluster c1; it comes back when an administrator adds it"
 	f.unready = reason
@@ -374,6 +382,7 @@ func TestStatusPrintsReasonsBelowTable(t *testing.T) {
 
 // An empty argument is most likely an unset shell variable. It must not turn a guarded command into an unguarded one.
 func TestEmptyArgumentsAreRejected(t *testing.T) {
+	t.Parallel()
 	f := newFake(t)
 	for _, args := range [][]string{
 		{"put", "k", "v", "--if-match", ""},
@@ -402,6 +411,7 @@ func TestEmptyArgumentsAreRejected(t *testing.T) {
 
 // If an argument that begins with a dash is rejected as a flag, the advice in the error must work.
 func TestArgumentsWithADash(t *testing.T) {
+	t.Parallel()
 	f := newFake(t)
 	env := []string{"SETT_ENDPOINTS=" + f.URL}
 	for line, want := range map[string]string{
@@ -423,6 +433,7 @@ func TestArgumentsWithADash(t *testing.T) {
 }
 
 func TestErrorLines(t *testing.T) {
+	t.Parallel()
 	f := newFake(t)
 	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=500ms"}
 	for line, want := range map[string]string{
@@ -443,6 +454,7 @@ func TestErrorLines(t *testing.T) {
 }
 
 func TestPrintConfig(t *testing.T) {
+	t.Parallel()
 	r := sett(t, "", []string{"SETT_RAFT_ADDR=127.0.0.2:7000", "SETT_ENDPOINTS=x"}, "serve", "--id", "n7", "--print-config")
 	var rows []string
 	for line := range strings.Lines(r.out) {
@@ -456,6 +468,7 @@ func TestPrintConfig(t *testing.T) {
 }
 
 func TestVersionAndCompletion(t *testing.T) {
+	t.Parallel()
 	if r := sett(t, "", nil, "version"); r.code != 0 || !strings.HasPrefix(r.out, "sett ") {
 		t.Errorf("%+v", r)
 	}
@@ -470,6 +483,7 @@ func TestVersionAndCompletion(t *testing.T) {
 }
 
 func TestByteCount(t *testing.T) {
+	t.Parallel()
 	for n, want := range map[uint64]string{0: "0B", 1023: "1023B", 1024: "1.0KiB", 1536 << 10: "1.5MiB", 5 << 40: "5.0TiB"} {
 		if got := byteCount(n); got != want {
 			t.Errorf("%d: %s, want %s", n, got, want)
@@ -478,6 +492,7 @@ func TestByteCount(t *testing.T) {
 }
 
 func TestSecretNew(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "etc", "secret")
 	var made []string
 	for range 2 { // the second call keeps the file

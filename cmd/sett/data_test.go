@@ -137,6 +137,7 @@ func (f *ranges) seen() (calls, once []string) {
 }
 
 func TestDataCommands(t *testing.T) {
+	t.Parallel()
 	f := newRanges(t)
 	tests := []struct {
 		line, in string
@@ -224,6 +225,7 @@ func TestDataCommands(t *testing.T) {
 }
 
 func TestWatchOutput(t *testing.T) {
+	t.Parallel()
 	f := newRanges(t)
 	for output, want := range map[string]string{
 		"":      "10\tput\t\"a\"\t\"one\"\n10\tdelete\t\"\\xff\"\n11\texpire\t\"n\\x00l\"\n",
@@ -245,6 +247,7 @@ func TestWatchOutput(t *testing.T) {
 }
 
 func TestWatchExec(t *testing.T) {
+	t.Parallel()
 	f := newRanges(t)
 	env := []string{"SETT_ENDPOINTS=" + f.URL, "PATH=" + os.Getenv("PATH"), "SETT_EVENT_KEY=outer"}
 	const show = `echo "$SETT_EVENT_TYPE,$SETT_EVENT_KEY,$SETT_EVENT_KEY_BASE64,$SETT_EVENT_REVISION,$(cat)"`
@@ -264,6 +267,7 @@ func TestWatchExec(t *testing.T) {
 }
 
 func TestSignalEndsWatch(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Sett-Node", "n1")
@@ -282,6 +286,7 @@ func TestSignalEndsWatch(t *testing.T) {
 }
 
 func TestIdempotencyKeys(t *testing.T) {
+	t.Parallel()
 	f := newRanges(t)
 	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_OUTPUT=json"}
 	const txn = `{"then":[{"incr":{"key":"k"}}]}`
@@ -308,6 +313,7 @@ func TestIdempotencyKeys(t *testing.T) {
 }
 
 func TestExportWritesFileCompletelyOrNotAtAll(t *testing.T) {
+	t.Parallel()
 	f := newRanges(t)
 	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=1s"}
 	dir := t.TempDir()
@@ -345,6 +351,7 @@ func TestExportWritesFileCompletelyOrNotAtAll(t *testing.T) {
 }
 
 func TestTruncatedFileIsRejectedBeforeImport(t *testing.T) {
+	t.Parallel()
 	f := newRanges(t)
 	env := []string{"SETT_ENDPOINTS=" + f.URL}
 	name := filepath.Join(t.TempDir(), "cut")

@@ -9,6 +9,7 @@ import (
 )
 
 func TestDebugServer(t *testing.T) {
+	t.Parallel()
 	s, err := serveDebug("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -161,9 +161,10 @@ func httpDo(t *testing.T, method, url, body string) (int, string) {
 // sett dev starts three nodes that accept reads and writes. Ctrl-C leaves no process and no
 // temporary file. With --data-dir the next start brings the cluster back.
 func TestDev(t *testing.T) {
-	tmp := t.TempDir()
-
+	t.Parallel()
 	t.Run("temporary", func(t *testing.T) {
+		t.Parallel()
+		tmp := t.TempDir()
 		d := startDev(t, tmp, "--http-base", "0")
 		pids := d.processes(3)
 		urls := d.endpoints(3)
@@ -207,9 +208,10 @@ func TestDev(t *testing.T) {
 	})
 
 	t.Run("data folder", func(t *testing.T) {
+		t.Parallel()
 		dir := filepath.Join(t.TempDir(), "data")
 		for round := range 2 {
-			d := startDev(t, tmp, "--nodes", "1", "--http-base", "0", "--data-dir", dir)
+			d := startDev(t, t.TempDir(), "--nodes", "1", "--http-base", "0", "--data-dir", dir)
 			d.processes(1)
 			url := d.endpoints(1)[0] + "/v1/kv/kept"
 			if round == 0 {
@@ -228,11 +230,12 @@ func TestDev(t *testing.T) {
 	})
 
 	t.Run("killed", func(t *testing.T) {
+		t.Parallel()
 		if runtime.GOOS != "linux" {
 			t.Log("only Linux lets children die with their parent")
 			return
 		}
-		d := startDev(t, tmp, "--nodes", "2", "--http-base", "0")
+		d := startDev(t, t.TempDir(), "--nodes", "2", "--http-base", "0")
 		pids := d.processes(2)
 		if err := d.cmd.Process.Kill(); err != nil {
 			t.Fatal(err)
@@ -251,6 +254,7 @@ func TestDev(t *testing.T) {
 	})
 
 	t.Run("output that nobody reads", func(t *testing.T) {
+		t.Parallel()
 		tmp := t.TempDir()
 		cmd := program(t, "dev", "--nodes", "1", "--http-base", "0")
 		cmd.Env = append(cmd.Env, "TMPDIR="+tmp)
@@ -277,6 +281,7 @@ func TestDev(t *testing.T) {
 	})
 
 	t.Run("busy port", func(t *testing.T) {
+		t.Parallel()
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
@@ -293,6 +298,7 @@ func TestDev(t *testing.T) {
 
 // serve prints one line with the reason why it can't start.
 func TestServeReportsWhyItCannotStart(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	args := []string{"serve", "--data-dir", dir, "--http-addr", "127.0.0.1:0", "--raft-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0", "--bootstrap-expect", "1", "--log-format", "json"}
 	first := program(t, append(args, "--id", "a")...)

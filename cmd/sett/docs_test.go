@@ -6,18 +6,21 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
 )
 
 // TestDocsNameCommandsThatExist checks the commands and flags in the code spans and the
 // code blocks of the documents.
 func TestDocsNameCommandsThatExist(t *testing.T) {
+	t.Parallel()
 	files, err := filepath.Glob("../../docs/*.md")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("%v, %v", files, err)
 	}
 	span := regexp.MustCompile("`sett ([^`]+)`")
 	block := regexp.MustCompile(`(?:^|\s)sett ([^#|]+)`)
-	found := 0
+	root, found := (&app{}).root(), 0
 	for _, name := range append(files, "../../README.md", "../../CHANGELOG.md") {
 		if filepath.Base(name) == "cli.md" { // it is generated from the commands
 			continue
@@ -38,7 +41,7 @@ func TestDocsNameCommandsThatExist(t *testing.T) {
 			}
 			for _, m := range pattern.FindAllStringSubmatch(line, -1) {
 				found++
-				if problem := checkCommandLine(strings.Fields(m[1])); problem != "" {
+				if problem := checkCommandLine(root, strings.Fields(m[1])); problem != "" {
 					t.Errorf("%s:%d: sett %s: %s", name, i+1, m[1], problem)
 				}
 			}
@@ -50,8 +53,8 @@ func TestDocsNameCommandsThatExist(t *testing.T) {
 }
 
 // checkCommandLine returns the mistake in the command or the flags of a command line, or "".
-func checkCommandLine(args []string) string {
-	cmd, rest, err := (&app{}).root().Find(args)
+func checkCommandLine(root *cobra.Command, args []string) string {
+	cmd, rest, err := root.Find(args)
 	if err != nil {
 		return err.Error()
 	}

@@ -10,6 +10,7 @@ import (
 )
 
 func TestNoCommandSucceedsAtAnotherServer(t *testing.T) {
+	t.Parallel()
 	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		_, _ = io.WriteString(w, "{}")
@@ -28,6 +29,7 @@ func TestNoCommandSucceedsAtAnotherServer(t *testing.T) {
 }
 
 func TestBrokenBackupStartsAgainAtNextEndpoint(t *testing.T) {
+	t.Parallel()
 	dying := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Sett-Node", "n1")
 		_ = http.NewResponseController(w).Flush()

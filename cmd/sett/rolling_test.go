@@ -10,6 +10,7 @@ import (
 
 // The newest backups are kept, also those of a new cluster, whose revisions are low again.
 func TestPruneKeepsTheNewest(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for age, name := range []string{"n1-7.backup", "n1-5.backup", "n1-900.backup", "n1-100.backup", "n1-x.backup", "n1-1-3.backup", "n2-1.backup"} {
 		path := filepath.Join(dir, name)

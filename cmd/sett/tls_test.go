@@ -51,6 +51,7 @@ func serveNode(t *testing.T, dir string, args ...string) (node *exec.Cmd, addr s
 
 // A node serves TLS, wants certificates of clients, and takes new certificates without a restart.
 func TestServeTLS(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	certs := func(args ...string) {
 		t.Helper()

@@ -6,6 +6,7 @@ import (
 )
 
 func TestUsageAndQuotas(t *testing.T) {
+	t.Parallel()
 	_, addr := serveNode(t, t.TempDir())
 	run := func(args ...string) string {
 		out, err := program(t, append(args, "--endpoints", "http://"+addr, "--timeout", "30s")...).CombinedOutput()

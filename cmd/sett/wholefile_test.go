@@ -39,6 +39,7 @@ func TestBucketsAreNoPaths(t *testing.T) {
 
 // A link stays, and its file is replaced. Otherwise sett export /dev/stdout > FILE, run by root, would replace /dev/stdout.
 func TestWriteWholeKeepsLinks(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	file, link := filepath.Join(dir, "file"), filepath.Join(dir, "link")
 	if err := os.WriteFile(file, []byte("former content"), 0o600); err != nil {

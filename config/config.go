@@ -23,7 +23,7 @@ const (
 type Config struct {
 	// ID is the name of the node for people and for the API.
 	ID string
-	// DataDir is the folder of all durable data of the node.
+	// DataDir is the directory of all durable data of the node.
 	DataDir string
 
 	// HTTPAddr, RaftAddr and GossipAddr are the addresses to listen on, as host:port. An empty
@@ -43,7 +43,7 @@ type Config struct {
 	Join []string
 	// Nonvoter is true if the node stays a read replica.
 	Nonvoter bool
-	// ClusterName is the gossip label. Gossip refuses nodes with another label.
+	// ClusterName is the gossip label. Gossip rejects nodes with another label.
 	ClusterName string
 	// ClusterSecrets and ClusterSecretFile are two ways to give the cluster secrets; see Secrets.
 	ClusterSecrets    [][]byte
@@ -76,7 +76,7 @@ type Config struct {
 	// MaxInflightBytes bounds the request bodies and proposals that this node holds at the same time.
 	MaxInflightBytes int64
 	MaxConnections   int
-	// AllowedHosts are the host names for which the HTTP API answers; none means all names.
+	// AllowedHosts are the host names that the HTTP API serves; none means all names.
 	AllowedHosts []string
 	CORSOrigins  []string
 	// The limits hold for each token and for each address, LimitConnections for addresses only; 0 means no limit.
@@ -84,7 +84,7 @@ type Config struct {
 	LimitBytes       int64 // a second
 	LimitWatches     int
 	LimitConnections int
-	// AuditLog is the path of the file that gets a line for each write and each refusal, "-" for standard output, or empty.
+	// AuditLog is the path of the file that gets a line for each write and each rejected request, "-" for standard output, or empty.
 	AuditLog string
 	// AuditKeys is AuditPlain, or AuditHash to have hashes instead of keys in the audit log.
 	AuditKeys string
@@ -96,7 +96,7 @@ type Config struct {
 	// ScrubInterval is the time between the starts of two scrubs. A scrub reads and verifies all data.
 	ScrubInterval time.Duration
 
-	// BackupTarget is the folder, or the s3:// address, of the scheduled backups. If it is empty, there are none. One is
+	// BackupTarget is the directory, or the s3:// address, of the scheduled backups. If it is empty, there are none. One is
 	// made in each BackupInterval. It is deleted if there are BackupKeep newer ones and it is older than BackupKeepFor.
 	BackupTarget   string
 	BackupInterval time.Duration
@@ -126,7 +126,7 @@ type TLS struct {
 
 // Badger is the tuning of the data store's Badger. Sizes are in bytes.
 type Badger struct {
-	// Path is the folder of the data store. If it is empty, the data store is in DataDir.
+	// Path is the directory of the data store. If it is empty, the data store is in DataDir.
 	Path string
 	// These settings of a Badger plugin are accepted and change nothing.
 	enabled, singleBucket bool

@@ -27,8 +27,8 @@ type input struct {
 	yaml string
 }
 
-// load runs Load with the input. It writes the YAML text to sett.yaml in a temporary folder and
-// removes the folder's name from the error and the sources.
+// load runs Load with the input. It writes the YAML text to sett.yaml in a temporary directory and
+// removes the directory's name from the error and the sources.
 func load(t testing.TB, in input) (*config.Loaded, string, error) {
 	t.Helper()
 	dir := t.TempDir()
@@ -250,7 +250,7 @@ func TestIgnoredVariables(t *testing.T) {
 	mustLoad(t, input{env: env})
 }
 
-func TestRefusals(t *testing.T) {
+func TestBadSettingsAreRejected(t *testing.T) {
 	tests := []struct {
 		name string
 		in   input

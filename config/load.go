@@ -181,7 +181,7 @@ func (l *Loaded) check() error {
 	case c.TLS.ClientCA != "" && c.TLS.Cert == "":
 		return l.conflict("tls-client-ca", "needs tls-cert and tls-key")
 	case dataInStore:
-		return l.conflict("badger.path", "must not be data-dir (%s) or contain it: choose a folder beside it", c.DataDir)
+		return l.conflict("badger.path", "must not be data-dir (%s) or contain it: choose a directory beside it", c.DataDir)
 	case c.BootstrapExpect == 1 && c.Nonvoter:
 		return l.conflict("nonvoter", "cannot go with bootstrap-expect 1: a cluster of one needs its one voter")
 	case c.RemoveDeadAfter != 0 && c.RemoveDeadAfter <= c.ReplaceAfter:

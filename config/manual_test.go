@@ -94,21 +94,21 @@ set the three ` + "`…-advertise`" + ` settings. A node may come back on other 
 
 **Cluster settings** change what a client can observe, so they are kept in the replicated state: the first
 configuration seeds them when the cluster is formed, afterwards ` + "`PUT /v1/cluster/settings`" + ` changes them. A node
-whose own value differs warns and goes by the cluster's.
+whose own value differs warns and uses the cluster's.
 
 **Forming or joining.** With ` + "`bootstrap-expect`" + ` a node without data waits until so many servers see each other,
-then they form a cluster, once. With only ` + "`join`" + ` it is taken in by the cluster it finds. With neither it waits for
-` + "`sett join`" + `. The same start line is right for the first and for every later start.
+then they form a cluster, once. With only ` + "`join`" + ` it joins the cluster that it finds. With neither it waits for
+` + "`sett join`" + `. The same start line works for the first and for every later start.
 `
 
 const manualTail = `
 Names are those of Badger. The defaults fit a container of 512 MiB. A node limits the Go runtime to three quarters of its control
 group's memory, unless ` + "`GOMEMLIMIT`" + ` is set. [tuning.md](tuning.md) shows what each setting does, measured, and has a profile for 16 GiB.
 
-The ` + "`badger:`" + ` block of a Badger plugin's configuration is accepted as it is. With ` + "`badger.path`" + `, the folder ` + "`state`" + ` in
+The ` + "`badger:`" + ` block of a Badger plugin's configuration is accepted as it is. With ` + "`badger.path`" + `, the directory ` + "`state`" + ` in
 ` + "`data-dir`" + ` is a link to that path, and the commands for a stopped node follow it. To move an existing data store there,
-stop the node, move the content of ` + "`state`" + `, and set the path. Copy or empty both folders together. An empty file ` + "`server-ID`" + ` there names
-the owner, and a node refuses the data store of another server.
+stop the node, move the content of ` + "`state`" + `, and set the path. Copy or empty both directories together. An empty file ` + "`server-ID`" + ` there names
+the owner, and a node rejects the data store of another server.
 
 Values never leave the LSM tree, because collecting a value log moves data
 and can lose it in a power cut; big values are stored in pieces instead, so ` + "`value_threshold`" + ` only has a

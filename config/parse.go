@@ -87,7 +87,7 @@ func bindList[T any](t valueType[T], field func(*Config) *[]T) binding {
 
 func same(s string) string { return s }
 
-// path is the type of a folder's path, which must not be empty.
+// path is the type of a directory's path, which must not be empty.
 func path() valueType[string] {
 	return valueType[string]{"path", func(s string) (string, error) {
 		if s == "" {

@@ -24,7 +24,7 @@ type auditFile struct {
 	torn bool // the file ends within a line
 }
 
-// openAudit opens the audit log, if there is to be one.
+// openAudit opens the audit log, if one is configured.
 func (n *Node) openAudit() error {
 	if n.cfg.AuditLog == "" {
 		return nil
@@ -34,7 +34,7 @@ func (n *Node) openAudit() error {
 	return n.audit.open()
 }
 
-// open opens the path anew, so that the former file can be rotated. After an error the former file stays in use.
+// open reopens the path, so that the former file can be rotated. After an error the former file stays in use.
 func (a *auditFile) open() error {
 	if a == nil || a.path == "-" {
 		return nil
@@ -63,7 +63,7 @@ func (a *auditFile) Write(line []byte) (int, error) {
 	if err != nil {
 		a.torn = a.torn || n > 0
 		if lost := a.lost.Add(1); a.alarms.Allow("") {
-			a.log.Error("the audit log can't be written, and requests go on without it; free space for it", "error", err, "lost_lines", lost)
+			a.log.Error("the audit log can't be written, and requests continue without it; free space for it", "error", err, "lost_lines", lost)
 		}
 	}
 	return n, err

@@ -33,7 +33,7 @@ func (n *Node) scheduleBackups(t target.Target, reg *prometheus.Registry) {
 	registerBackups(reg, n.backups, n.cfg.BackupInterval)
 }
 
-// closeBackups ends the scheduled backups. It does not wait for long, because a target such as a network folder can hang.
+// closeBackups ends the scheduled backups. It does not wait for long, because a target such as a network directory can hang.
 func (n *Node) closeBackups() {
 	if n.backups == nil {
 		return
@@ -48,7 +48,7 @@ func (n *Node) closeBackups() {
 	select {
 	case <-ended:
 	case <-timer.C:
-		n.log.Warn("a scheduled backup does not end; the node stops without it")
+		n.log.Warn("a scheduled backup is still running; the node stops without waiting for it")
 	}
 }
 
@@ -57,7 +57,7 @@ type backupStore struct{ n *Node }
 
 func (s backupStore) ClusterID() string { return s.n.fsm.Info().ClusterID }
 
-// Now returns this node's wall clock until the node has heard the cluster's time.
+// Now returns this node's wall clock until the node has learned the cluster's time.
 func (s backupStore) Now() time.Time {
 	if now, ok := s.n.fsm.Elapsed(); ok {
 		return now

@@ -84,7 +84,7 @@ func (c *clientTLS) reload() (changed bool, err error) {
 		}
 	}
 	if until := time.Until(cert.Leaf.NotAfter); until < 0 {
-		c.log.Warn("the certificate for clients has expired; clients will refuse it", "file", c.cfg.Cert, "expired", cert.Leaf.NotAfter)
+		c.log.Warn("the certificate for clients has expired; clients will reject it", "file", c.cfg.Cert, "expired", cert.Leaf.NotAfter)
 	}
 	c.seen = seen
 	c.now.Store(next)
@@ -125,7 +125,7 @@ func (c *clientTLS) run(ctx context.Context) {
 		switch {
 		case err != nil:
 			if text = err.Error(); text != last {
-				c.log.Warn("the new certificates can't be used; the former ones stay", "error", err)
+				c.log.Warn("the new certificates are unusable; the previous ones stay in use", "error", err)
 			}
 		case changed:
 			c.log.Info("new certificates for clients are in use", "file", c.cfg.Cert)
@@ -134,7 +134,7 @@ func (c *clientTLS) run(ctx context.Context) {
 	}
 }
 
-// Reload opens the audit log anew, and makes the node read the TLS files for clients if they have changed.
+// Reload opens the audit log again, and makes the node read the TLS files for clients if they have changed.
 func (n *Node) Reload() {
 	n.logErr("rotate the audit log", n.audit.open())
 	if n.clientTLS == nil {

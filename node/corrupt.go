@@ -22,29 +22,29 @@ import (
 	"github.com/settkv/sett/snapshot"
 )
 
-// The pause between two checks of a disk that seems damaged. It doubles after each check. Tests set other values.
+// The pause between two checks of a disk that seems corrupt. It doubles after each check. Tests set other values.
 const (
 	firstRecheckPause   = time.Second
 	longestRecheckPause = 30 * time.Second
 )
 
-// recoverCorruptData opens the stores of a node whose data seems damaged or incomplete. It returns when the data can be read
-// again, when the node has been reset to be rebuilt, or when ctx ends. That may take for ever. Until then the node runs
-// neither Raft nor gossip, and answers only the probes, on l.
+// recoverCorruptData opens the stores of a node whose data seems corrupt or incomplete. It returns when the data can be read
+// again, when the node has been reset to be rebuilt, or when ctx ends. That may take forever. Until then the node runs
+// neither Raft nor gossip, and serves only the probes, on l.
 //
 // Invariant (doubt destroys nothing): the node gives up its data and identity only if a second read of the disk finds
-// damage again, and if a quorum of voters is healthy without this node, so that it can be rebuilt. If the data can be
+// corruption again, and if a quorum of voters is healthy without this node, so that it can be rebuilt. If the data can be
 // read, the node keeps its identity.
 func (n *Node) recoverCorruptData(ctx context.Context, found error, l net.Listener) error {
-	n.log.Error("this node's data seems damaged; the node keeps the data, answers only the probes and checks the disk again", "found", found)
+	n.log.Error("this node's data seems damaged; the node keeps the data, serves only the probes and checks the disk again", "found", found)
 	var detail atomic.Pointer[string]
 	report := func(found, missing error) {
 		s := fmt.Sprintf("the data in %s seems damaged: %v. The node keeps the data. It continues when the disk can be read again, or "+
 			"when a quorum of healthy voters can rebuild it, which is not possible yet: %v. If there are no other voters, or they are lost "+
-			"for good, restore the data folder from a copy, or move it away to start without its data", n.dir.root, found, missing)
+			"permanently, restore the data directory from a copy, or move it away to start without its data", n.dir.root, found, missing)
 		detail.Store(&s)
 	}
-	report(found, errors.New("the voters were not asked yet"))
+	report(found, errors.New("the voters have not been asked yet"))
 	server := httpapi.NewWaiting(func() []kv.Check { return []kv.Check{{Name: "storage", Detail: *detail.Load()}} },
 		httpapi.Config{ID: n.cfg.ID, TLS: n.clientTLS.server(), Logger: n.log.With("component", "http"), Version: n.opts.Version})
 	served := make(chan error, 1)
@@ -92,7 +92,7 @@ func (n *Node) reopen(ctx context.Context) (err error) {
 
 // rebuild moves the data aside, or deletes it if it is in memory, and opens empty stores for a new server with the same name.
 func (n *Node) rebuild(ctx context.Context, found error, clusterID string) (err error) {
-	n.log.Error("this node's data is damaged; it is moved aside, and the node comes back as a new server", "found", found, "server_id", n.identity.ServerID)
+	n.log.Error("this node's data is corrupt; it is moved aside, and the node comes back as a new server", "found", found, "server_id", n.identity.ServerID)
 	if err := n.dir.freeMemory(); err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (n *Node) confirmQuorum(ctx context.Context) (clusterID string, missing err
 	return "", fmt.Errorf("no readable file names the cluster of this data, and %w", cmp.Or(err, errors.New("no node of a cluster was reached at the addresses in join")))
 }
 
-// corruptServerID returns the id of the server whose data is in doubt. If node.json is corrupt, the id comes from the copy
+// corruptServerID returns the id of the server whose data seems corrupt. If node.json is corrupt, the id comes from the copy
 // beside the votes. Without that too, it is an id that no cluster knows.
 func (n *Node) corruptServerID() string {
 	if n.identity.ServerID != "" {

@@ -38,10 +38,10 @@ func aloneConfig(t *testing.T) config.Config {
 	return cfg
 }
 
-func TestOnlyDamagedContentIsDamage(t *testing.T) {
+func TestIsCorruption(t *testing.T) {
 	t.Parallel()
 	corrupt := func(cause error) error {
-		return fmt.Errorf("open: %w", &kv.Error{Code: kv.CodeCorruption, Msg: "damaged", Err: cause})
+		return fmt.Errorf("open: %w", &kv.Error{Code: kv.CodeCorruption, Msg: "corrupt", Err: cause})
 	}
 	for _, c := range []struct {
 		err  error
@@ -63,7 +63,7 @@ func TestOnlyDamagedContentIsDamage(t *testing.T) {
 		{fmt.Errorf("open: %w", fsm.ErrLostData), true},
 	} {
 		if got := isCorruption(c.err); got != c.want {
-			t.Errorf("%v: damage %v, want %v", c.err, got, c.want)
+			t.Errorf("%v: corruption %v, want %v", c.err, got, c.want)
 		}
 	}
 }
@@ -82,8 +82,8 @@ func (k knownPort) Listen(bind string) (net.Listener, error) {
 	return k.tcpNetwork.Listen(bind)
 }
 
-// Without answers to its probes, an orchestrator would kill a node that needs minutes to start, and do so at every start.
-func TestProbesAreAnsweredWhileDataIsVerified(t *testing.T) {
+// Without responses to its probes, an orchestrator would kill a node that needs minutes to start, and do so at every start.
+func TestProbesAreServedWhileDataIsVerified(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -108,7 +108,7 @@ func TestProbesAreAnsweredWhileDataIsVerified(t *testing.T) {
 		}
 		ended <- err
 	}()
-	for path, want := range map[string]string{"/livez": "ok", "/readyz?verbose": "the last run met damage: a block is bad"} {
+	for path, want := range map[string]string{"/livez": "ok", "/readyz?verbose": "the last run found corruption: a block is bad"} {
 		client := http.Client{Timeout: 10 * time.Second}
 		resp, err := client.Get("http://" + l.Addr().String() + path)
 		if err != nil {
@@ -156,7 +156,7 @@ func TestVotesOfAnotherServerAreNotUsed(t *testing.T) {
 	}
 }
 
-// A node fails as after an error of Apply that reports damage. The next start must find the data undamaged and continue
+// A node fails as after an error of Apply that reports corruption. The next start must find the data intact and continue
 // with it.
 func TestFatalErrorLeavesTheDiskAlone(t *testing.T) {
 	t.Parallel()
@@ -186,7 +186,7 @@ func TestFatalErrorLeavesTheDiskAlone(t *testing.T) {
 		}
 		want := append(more, lockName, runningName, clusterName, identityName, raftName, stateName)
 		if slices.Sort(want); !slices.Equal(names, want) {
-			t.Errorf("the data folder holds %v, want %v", names, want)
+			t.Errorf("the data directory holds %v, want %v", names, want)
 		}
 	}
 

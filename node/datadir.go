@@ -13,13 +13,13 @@ import (
 	"github.com/settkv/sett/internal/files"
 )
 
-// The files in a data folder that this package owns. cluster owns cluster.json, raftstore owns raft/, and snapshot owns
+// The files in a data directory that this package owns. cluster owns cluster.json, raftstore owns raft/, and snapshot owns
 // state/.
 const (
 	lockName     = "LOCK"
 	identityName = "node.json"
 	runningName  = "RUNNING"
-	verifyName   = "VERIFY"   // the damage because of which the next start must verify all data; see Node.verify
+	verifyName   = "VERIFY"   // the corruption because of which the next start must verify all data; see Node.verify
 	divergedName = "DIVERGED" // why the data differs from that of the other nodes, so that the next start must give it up
 	oldName      = "node.json.old"
 	raftName     = "raft"
@@ -28,10 +28,10 @@ const (
 	lostPrefix   = "lost-"
 
 	// identityRemedy must not advise to start without the data if this may be the cluster's only node.
-	identityRemedy = "restore the file from a copy; or, if a quorum of other voters is healthy, move the data folder away and start again, the node then comes back as a new server"
+	identityRemedy = "restore the file from a copy; or, if a quorum of other voters is healthy, move the data directory away and start again, the node then comes back as a new server"
 )
 
-// dataDir is a locked data folder.
+// dataDir is a locked data directory.
 type dataDir struct {
 	root string
 	lock *flock.Flock
@@ -39,11 +39,11 @@ type dataDir struct {
 	storeLock *flock.Flock
 }
 
-// openDataDir locks the data folder, and creates it if it doesn't exist. It rejects a folder with other files that is not
-// a data folder, and never changes such files.
+// openDataDir locks the data directory, and creates it if it doesn't exist. It rejects a directory with other files that is not
+// a data directory, and never changes such files.
 func openDataDir(dir string) (*dataDir, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("create data folder: %w; choose another data-dir or fix its permissions", err)
+		return nil, fmt.Errorf("create data directory: %w; choose another data-dir or fix its permissions", err)
 	}
 	if err := checkForeign(dir); err != nil {
 		return nil, err
@@ -51,10 +51,10 @@ func openDataDir(dir string) (*dataDir, error) {
 	l := flock.New(filepath.Join(dir, lockName))
 	ok, err := l.TryLock()
 	if err != nil {
-		return nil, fmt.Errorf("lock data folder: %w; choose another data-dir or fix its permissions", err)
+		return nil, fmt.Errorf("lock data directory: %w; choose another data-dir or fix its permissions", err)
 	}
 	if !ok {
-		return nil, fmt.Errorf("data folder %s is in use by another process: stop that one, or give this node its own data-dir", dir)
+		return nil, fmt.Errorf("data directory %s is in use by another process: stop that one, or give this node its own data-dir", dir)
 	}
 	return &dataDir{root: dir, lock: l}, nil
 }
@@ -64,11 +64,11 @@ func checkForeign(dir string) error {
 		return nil
 	}
 	if _, err := os.Stat(filepath.Join(dir, restoreName)); err == nil {
-		return fmt.Errorf("a restore into data folder %s was interrupted: empty the folder and run sett node restore again", dir)
+		return fmt.Errorf("a restore into data directory %s was interrupted: empty the directory and run sett node restore again", dir)
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return fmt.Errorf("read data folder: %w", err)
+		return fmt.Errorf("read data directory: %w", err)
 	}
 	foreign := ""
 	for _, e := range entries {
@@ -76,13 +76,13 @@ func checkForeign(dir string) error {
 		// An empty ext4 volume holds "lost+found"
 		case n == lockName, n == identityName+files.TempSuffix, n == "lost+found", strings.HasPrefix(n, lostPrefix):
 		case n == raftName, n == stateName:
-			return fmt.Errorf("folder %s holds %q but no %s: if it is a Sett data folder, %s; else choose an empty folder as data-dir", dir, n, identityName, identityRemedy)
+			return fmt.Errorf("directory %s holds %q but no %s: if it is a Sett data directory, %s; else choose an empty directory as data-dir", dir, n, identityName, identityRemedy)
 		default:
 			foreign = n
 		}
 	}
 	if foreign != "" {
-		return fmt.Errorf("folder %s holds %q but no %s, so it is not a Sett data folder: choose an empty folder as data-dir", dir, foreign, identityName)
+		return fmt.Errorf("directory %s holds %q but no %s, so it is not a Sett data directory: choose an empty directory as data-dir", dir, foreign, identityName)
 	}
 	return nil
 }
@@ -99,27 +99,27 @@ func (f *dataDir) close() error {
 	return errors.Join(err, f.lock.Close())
 }
 
-// has reports whether a file, folder or link may exist in the data folder.
+// has reports whether a file, directory or link may exist in the data directory.
 func (f *dataDir) has(name ...string) bool {
 	_, err := os.Lstat(f.path(name...))
 	return !errors.Is(err, os.ErrNotExist)
 }
 
-// lockExisting locks a data folder. It creates no lock file if there is none.
+// lockExisting locks a data directory. It creates no lock file if there is none.
 func lockExisting(dir string) (*dataDir, error) {
 	f := &dataDir{root: dir}
 	f.lock = flock.New(f.path(lockName), flock.SetFlag(os.O_RDONLY))
 	switch ok, err := f.lock.TryLock(); {
 	case err != nil:
-		return nil, fmt.Errorf("lock data folder: %w; check that %s is the data folder of a node", err, dir)
+		return nil, fmt.Errorf("lock data directory: %w; check that %s is the data directory of a node", err, dir)
 	case !ok:
-		return nil, fmt.Errorf("data folder %s is in use: stop its node first", dir)
+		return nil, fmt.Errorf("data directory %s is in use: stop its node first", dir)
 	}
 	return f, nil
 }
 
-// moveTo moves a file or folder into the folder aside. A mount point or a link to a folder stays. Its content is moved into
-// a new folder on the same volume, with the name of aside.
+// moveTo moves a file or directory into the directory aside. A mount point or a link to a directory stays. Its content is moved into
+// a new directory on the same volume, with the name of aside.
 func moveTo(aside, path string) error {
 	if !isLinkedDir(path) {
 		if err := os.Rename(path, filepath.Join(aside, filepath.Base(path))); !errors.Is(err, syscall.EBUSY) {

@@ -37,7 +37,7 @@ func (n *Node) maxConns() (int, error) {
 }
 
 // countFiles returns the number of tables and value logs below dir. It leaves out data that stays closed: what was given up,
-// and what an upgrade has left. It ignores folders that it can't read: they hold no data of this node, as a volume's
+// and what an upgrade has left. It ignores directories that it can't read: they hold no data of this node, as a volume's
 // lost+found, or the stores return the error.
 func countFiles(dir string) (n int) {
 	// dir may be a symbolic link, which DirFS follows.

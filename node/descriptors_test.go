@@ -40,7 +40,7 @@ func TestNodeRestartsUnderItsFileLimit(t *testing.T) {
 	}
 }
 
-// TestDataFilesAreCounted: the data folder may be a symbolic link to a volume with an unreadable lost+found, and hold
+// TestDataFilesAreCounted: the data directory may be a symbolic link to a volume with an unreadable lost+found, and hold
 // links to data in memory. Data that was given up or upgraded does not count.
 func TestDataFilesAreCounted(t *testing.T) {
 	volume, link := t.TempDir(), filepath.Join(t.TempDir(), "data")

@@ -1,14 +1,14 @@
 // Package node assembles one Sett process from a configuration. Only this package decides the order in which the parts
 // start and stop.
 //
-// Start: check the format of the data folder without writing to it, lock it, listen, open the log store, the data store and
+// Start: check the format of the data directory without writing to it, lock it, listen, open the log store, the data store and
 // the state machine, and check that they fit each other (a node whose log lost entries never votes again under its old
 // identity). Then open the connections to other nodes, consensus, gossip and the HTTP API.
 //
 // Stop: not ready, finish the proposals in flight, hand leadership over, stop HTTP, raft, gossip, state machine, log
 // store. Invariant (orderly close): the databases close after raft.
 //
-// Inspect, Recover, RestoreOffline and Upgrade work on the folder of a stopped node. They check its format first too.
+// Inspect, Recover, RestoreOffline and Upgrade work on the directory of a stopped node. They check its format first too.
 //
 // Package replica does all work on the data, and this package holds none.
 package node

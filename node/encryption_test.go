@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -110,8 +111,8 @@ func TestEncryptionAtRest(t *testing.T) {
 		if err := Inspect(&bytes.Buffer{}, c.dir, Inspection{EncryptionKeys: keys}); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s, inspect: %v, want %q", name, err, c.want)
 		}
-		if lost := holding(t, c.dir, "damage"); len(lost) > 0 {
-			t.Errorf("%s counts as damage: %q", name, lost)
+		if lost := slices.Concat(holding(t, c.dir, "damage"), holding(t, c.dir, "corrupt")); len(lost) > 0 {
+			t.Errorf("%s counts as corruption: %q", name, lost)
 		}
 	}
 

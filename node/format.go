@@ -18,18 +18,18 @@ const (
 	ownerKey = "ServerID" // see Node.claimLog
 )
 
-// Errors about a data folder that only Upgrade may open.
+// Errors about a data directory that only Upgrade may open.
 var (
 	errFormat1     = errors.New("has format 1, which an earlier version of sett wrote")
 	errInterrupted = errors.New("is in the middle of an interrupted upgrade")
 )
 
 func needsUpgrade(dir string, cause error) error {
-	return fmt.Errorf("data folder %s %w: run sett node upgrade --data-dir %s (see its --help first)", dir, cause, dir)
+	return fmt.Errorf("data directory %s %w: run sett node upgrade --data-dir %s (see its --help first)", dir, cause, dir)
 }
 
-// checkFormat returns an error if the data folder dir has an earlier or a later format than this version writes. It only
-// reads, and must be called before anything in the folder is written.
+// checkFormat returns an error if the data directory dir has an earlier or a later format than this version writes. It only
+// reads, and must be called before anything in the directory is written.
 //
 // Only an intact file tells a format. checkFormat ignores a file that is missing, corrupt or unreadable; the code that opens
 // the stores reports it.

@@ -24,7 +24,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// The data folders in testdata that the binary of commit 7fe84ff wrote. Each also holds the output of sett export. The tests
+// The data directories in testdata that the binary of commit 7fe84ff wrote. Each also holds the output of sett export. The tests
 // of internal/testing/compat write them with -update.
 const (
 	format1WithSnapshot = "format1-snapshot" // one of three nodes
@@ -40,7 +40,7 @@ func failOn(t *testing.T, err error) {
 	}
 }
 
-// format1Config unpacks a data folder of testdata, and returns the configuration of its node.
+// format1Config unpacks a data directory of testdata, and returns the configuration of its node.
 func format1Config(t *testing.T, name string) config.Config {
 	t.Helper()
 	cfg := aloneConfig(t)
@@ -112,12 +112,12 @@ func rejectedByAll(t *testing.T, cfg config.Config, message string) {
 			t.Errorf("%s: %v, want %q", name, err, message)
 		}
 		if !maps.Equal(before, dirContent(t, cfg.DataDir)) {
-			t.Fatalf("%s has changed the folder", name)
+			t.Fatalf("%s has changed the directory", name)
 		}
 	}
 }
 
-func TestFormat1IsRefusedUnchanged(t *testing.T) {
+func TestFormat1IsRejectedUnchanged(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{format1WithSnapshot, format1WithLog} {
 		t.Run(name, func(t *testing.T) {
@@ -129,7 +129,7 @@ func TestFormat1IsRefusedUnchanged(t *testing.T) {
 	}
 }
 
-func TestLaterFormatIsRefusedUnchanged(t *testing.T) {
+func TestLaterFormatIsRejectedUnchanged(t *testing.T) {
 	t.Parallel()
 	castagnoli := crc32.MakeTable(crc32.Castagnoli)
 	version2 := func(b []byte) []byte { // of a file with 8 bytes of magic, the version, and a checksum at its end
@@ -173,7 +173,7 @@ func TestLaterFormatIsRefusedUnchanged(t *testing.T) {
 	}
 }
 
-// A flipped bit in a small file must neither look like another format, nor hide format 1 in a folder with a snapshot.
+// A flipped bit in a small file must neither look like another format, nor hide format 1 in a directory with a snapshot.
 func TestFlippedBitKeepsTheFormat(t *testing.T) {
 	t.Parallel()
 	old, current := format1Config(t, format1WithSnapshot), format1Config(t, format1WithSnapshot)

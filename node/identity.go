@@ -18,9 +18,9 @@ import (
 const identityVersion = 1
 
 // identity is the identity of a node. ServerID names its server in the Raft configuration. It is created with the data
-// folder.
+// directory.
 //
-// Invariant (one identity, one log): a ServerID is never used again after the folder's log was lost.
+// Invariant (one identity, one log): a ServerID is never used again after the directory's log was lost.
 type identity struct {
 	Version  int       `json:"version"`
 	ServerID string    `json:"server_id"`
@@ -42,7 +42,7 @@ func (id identity) sum() (uint32, error) {
 	return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)), err
 }
 
-// identify reads the identity, or creates one for a new folder. It replaces an identity without any data: either the
+// identify reads the identity, or creates one for a new directory. It replaces an identity without any data: either the
 // identity was never used, or the server has lost its log and its votes, on which the other servers still rely.
 func (f *dataDir) identify(name string) (identity, error) {
 	id, err := f.readIdentity()
@@ -52,7 +52,7 @@ func (f *dataDir) identify(name string) (identity, error) {
 	case err != nil:
 		return identity{}, err
 	case id.ID != name:
-		return identity{}, fmt.Errorf("data folder %s belongs to node %q, not %q: start it with id %q, or choose another data-dir", f.root, id.ID, name, id.ID)
+		return identity{}, fmt.Errorf("data directory %s belongs to node %q, not %q: start it with id %q, or choose another data-dir", f.root, id.ID, name, id.ID)
 	case id.Reseeding:
 		return f.moveAside(id)
 	}
@@ -73,7 +73,7 @@ func (f *dataDir) readIdentity() (id identity, err error) {
 		return identity{}, fmt.Errorf("read identity: %w", err)
 	}
 	corrupt := func(why string) (identity, error) {
-		return identity{}, kv.Errorf(kv.CodeCorruption, "%s is damaged: %s", path, why)
+		return identity{}, kv.Errorf(kv.CodeCorruption, "%s is corrupt: %s", path, why)
 	}
 	if err := json.NewDecoder(bytes.NewReader(b)).Decode(&id); err != nil {
 		return corrupt(err.Error())

@@ -42,20 +42,20 @@ func TestIdentityIsKept(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, damaged := range []string{
+	for _, corrupt := range []string{
 		"", "{", strings.Replace(string(raw), a.ServerID[:8], "00000000", 1),
 		strings.Replace(string(raw), `"version": 1`, `"version": 9`, 1),
 	} {
-		if err := os.WriteFile(f.path(identityName), []byte(damaged), 0o600); err != nil {
+		if err := os.WriteFile(f.path(identityName), []byte(corrupt), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if id, err := f.identify("n1"); err == nil {
-			t.Errorf("a damaged identity was accepted: %+v", id)
+			t.Errorf("a corrupt identity was accepted: %+v", id)
 		}
 	}
 }
 
-func TestFolderIsLockedAndOurs(t *testing.T) {
+func TestDirIsLockedAndOurs(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	openTestDir(t, dir)
 	if _, err := openDataDir(dir); err == nil || !strings.Contains(err.Error(), "in use by another process") {
@@ -65,18 +65,18 @@ func TestFolderIsLockedAndOurs(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(foreign, "precious.txt"), []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := openDataDir(foreign); err == nil || !strings.Contains(err.Error(), "not a Sett data folder") {
-		t.Fatalf("a foreign folder: %v", err)
+	if _, err := openDataDir(foreign); err == nil || !strings.Contains(err.Error(), "not a Sett data directory") {
+		t.Fatalf("a foreign directory: %v", err)
 	}
 	entries, err := os.ReadDir(foreign)
 	if err != nil || len(entries) != 1 {
-		t.Fatalf("the foreign folder was touched: %v, %v", entries, err)
+		t.Fatalf("the foreign directory was touched: %v, %v", entries, err)
 	}
 }
 
-// A data folder without its identity file is not an unknown folder. The advice to choose an empty folder would cost a
+// A data directory without its identity file is not an unknown directory. The advice to choose an empty directory would cost a
 // single node its data.
-func TestLostIdentityIsNoForeignFolder(t *testing.T) {
+func TestLostIdentityIsNoForeignDir(t *testing.T) {
 	f := openTestDir(t, filepath.Join(t.TempDir(), "data"))
 	if err := errors.Join(f.markRunning(), os.Mkdir(f.path(stateName), 0o700)); err != nil {
 		t.Fatal(err)
@@ -142,7 +142,7 @@ func TestRunningMarker(t *testing.T) {
 		{"after a crash of the machine", func() error {
 			return os.WriteFile(f.path(runningName), []byte(`{"boot_id":"another"}`), 0o600)
 		}, true, true},
-		{"a damaged marker", func() error { return os.WriteFile(f.path(runningName), []byte("{"), 0o600) }, true, true},
+		{"a corrupt marker", func() error { return os.WriteFile(f.path(runningName), []byte("{"), 0o600) }, true, true},
 		{"after an orderly stop", f.unmarkRunning, false, false},
 	} {
 		if err := c.prepare(); err != nil {

@@ -17,13 +17,13 @@ import (
 type Inspection struct {
 	Keys bool // everything in the data store
 	Log  bool // every entry of the Raft log
-	// Recover completes interrupted work after a crash, as a start does. It changes the folder.
+	// Recover completes interrupted work after a crash, as a start does. It changes the directory.
 	Recover bool
-	// EncryptionKeys are the encryption keys of the folder (see config.ReadKeyFile).
+	// EncryptionKeys are the encryption keys of the directory (see config.ReadKeyFile).
 	EncryptionKeys [][]byte
 }
 
-// Inspect prints the content of a stopped node's data folder for people. Without Recover it changes nothing there.
+// Inspect prints the content of a stopped node's data directory for people. Without Recover it changes nothing there.
 func Inspect(out io.Writer, dir string, what Inspection) error {
 	f, err := lockStopped(dir)
 	if err != nil {
@@ -37,7 +37,7 @@ func Inspect(out io.Writer, dir string, what Inspection) error {
 	if what.Recover {
 		err = f.recover(what.EncryptionKeys)
 	} else if crashed {
-		err = fmt.Errorf("the node of data folder %s did not stop in order: copy the folder and inspect the copy with --recover", dir)
+		err = fmt.Errorf("the node of data directory %s did not stop cleanly: copy the directory and inspect the copy with --recover", dir)
 	}
 	if err != nil {
 		return err
@@ -46,7 +46,7 @@ func Inspect(out io.Writer, dir string, what Inspection) error {
 	return errors.Join(f.print(w, what), w.Flush())
 }
 
-// lockStopped checks the format of the data folder of a stopped node, and locks the folder.
+// lockStopped checks the format of the data directory of a stopped node, and locks the directory.
 func lockStopped(dir string) (*dataDir, error) {
 	if err := checkFormat(dir); err != nil {
 		return nil, err

@@ -14,9 +14,9 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// load creates the data folder of cfg with the keys of src, and keeps their revisions (see fsm.Import). The folder is that
+// load creates the data directory of cfg with the keys of src, and keeps their revisions (see fsm.Import). The directory is that
 // of a new cluster of one, with the name and the cluster settings of cfg. load opens no port, and verifies the stored data
-// before it returns. After an error the folder must be deleted.
+// before it returns. After an error the directory must be deleted.
 func load(ctx context.Context, cfg config.Config, opts Options, src kv.Backup) (info fsm.Info, err error) {
 	n := &Node{cfg: cfg, opts: opts, log: opts.Logger, done: make(chan struct{})}
 	n.metrics = newMetrics(n, prometheus.NewRegistry())

@@ -13,7 +13,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// recordedCorruption returns the damage that an earlier run recorded and that no start has verified yet. It returns nil if there
+// recordedCorruption returns the corruption that an earlier run recorded and that no start has verified yet. It returns nil if there
 // is none.
 func (f *dataDir) recordedCorruption() error {
 	found, err := os.ReadFile(f.path(verifyName))
@@ -21,20 +21,20 @@ func (f *dataDir) recordedCorruption() error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("read the record of damage: %w", err)
+		return fmt.Errorf("read the corruption marker: %w", err)
 	}
-	return kv.Errorf(kv.CodeCorruption, "the last run met damage: %s", strings.TrimSpace(string(found)))
+	return kv.Errorf(kv.CodeCorruption, "the last run found corruption: %s", strings.TrimSpace(string(found)))
 }
 
 // diverged returns an error if an earlier run has found that this node's data differs from that of the other nodes. Reading
-// the disk again can't clear that up.
+// the disk again can't fix that.
 func (f *dataDir) diverged() error {
 	found, err := os.ReadFile(f.path(divergedName))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("read the record of a difference: %w", err)
+		return fmt.Errorf("read the divergence marker: %w", err)
 	}
 	return lost("%s (to keep the data nevertheless, delete the file %s)", strings.TrimSpace(string(found)), f.path(divergedName))
 }

@@ -13,18 +13,18 @@ import (
 	"github.com/settkv/sett/internal/files"
 )
 
-// In memory mode, the folders raft and state in the data folder are links to folders in Linux' file system in memory. So
+// In memory mode, the directories raft and state in the data directory are links to directories in Linux' file system in memory. So
 // the stores work as on a disk, and their content survives the process but not the machine.
 const (
 	memoryRoot   = "/dev/shm"
 	memoryPrefix = memoryRoot + "/sett-"
 	// minMemoryBytes must be free there before a node begins to use it.
 	minMemoryBytes = 2 * minFreeBytes
-	// memoryTimeout bounds the question whether the others have the data of a node that stops.
+	// memoryTimeout bounds the check that the other nodes have the data of a node that stops.
 	memoryTimeout = 10 * time.Second
 )
 
-// inMemory returns the folder in memory that the link called name leads to, or "" if it is no such link.
+// inMemory returns the directory in memory that the link called name leads to, or "" if it is no such link.
 func (f *dataDir) inMemory(name string) string {
 	target, err := os.Readlink(f.path(name))
 	if err != nil || !strings.HasPrefix(target, memoryPrefix) {
@@ -33,7 +33,7 @@ func (f *dataDir) inMemory(name string) string {
 	return target
 }
 
-// places returns the folders that hold the node's files: the data folder, and the stores in it that are links to other
+// places returns the directories that hold the node's files: the data directory, and the stores in it that are links to other
 // places, as in memory mode.
 func (f *dataDir) places() []string {
 	dirs := []string{f.root}
@@ -45,7 +45,7 @@ func (f *dataDir) places() []string {
 	return dirs
 }
 
-// placeStores makes sure that the folders of the stores are in memory with memory set, and on the disk without. It creates
+// placeStores makes sure that the directories of the stores are in memory with memory set, and on the disk without. It creates
 // missing links. It never moves data.
 func (f *dataDir) placeStores(memory bool) error {
 	for _, name := range []string{raftName, stateName} {
@@ -53,11 +53,11 @@ func (f *dataDir) placeStores(memory bool) error {
 		_, err := os.Lstat(path)
 		switch {
 		case !memory && target != "":
-			return fmt.Errorf("%s is in memory, but badger.memory_mode is false: set it to true; or, if a quorum of other voters is healthy, start with an empty data folder", path)
+			return fmt.Errorf("%s is in memory, but badger.memory_mode is false: set it to true; or, if a quorum of other voters is healthy, start with an empty data directory", path)
 		case !memory:
 			continue
 		case err == nil && target == "":
-			return fmt.Errorf("%s is on the disk, but badger.memory_mode is true: set it to false; or, if a quorum of other voters is healthy, start with an empty data folder", path)
+			return fmt.Errorf("%s is on the disk, but badger.memory_mode is true: set it to false; or, if a quorum of other voters is healthy, start with an empty data directory", path)
 		case target != "":
 			if err := os.MkdirAll(target, 0o700); err != nil { // the machine has restarted before the node was part of a cluster
 				return fmt.Errorf("create %s: %w", target, err)
@@ -71,7 +71,7 @@ func (f *dataDir) placeStores(memory bool) error {
 			return fmt.Errorf("badger.memory_mode needs %s: %w", memoryRoot, err)
 		}
 		if free < minMemoryBytes {
-			return fmt.Errorf("badger.memory_mode needs at least %d MiB free in %s, there are %d: make it bigger (docker: --shm-size 2g; Kubernetes: "+
+			return fmt.Errorf("badger.memory_mode needs at least %d MiB free in %s, but has %d MiB: enlarge it (docker: --shm-size 2g; Kubernetes: "+
 				"mount an emptyDir of medium Memory there)", minMemoryBytes>>20, memoryRoot, free>>20)
 		}
 		if target, err = os.MkdirTemp(memoryRoot, filepath.Base(memoryPrefix)); err == nil {
@@ -103,7 +103,7 @@ func (n *Node) leaveMemory() {
 	ctx, cancel := context.WithTimeout(context.Background(), memoryTimeout)
 	defer cancel()
 	if _, missing := n.confirmQuorum(ctx); missing != nil {
-		n.log.Warn("this node's data stays in memory until the next start, because the others may need it", "folder", n.dir.path(stateName), "because", missing)
+		n.log.Warn("this node's data stays in memory until the next start, because the others may need it", "directory", n.dir.path(stateName), "because", missing)
 		return
 	}
 	n.logErr("free the memory of the data", n.dir.freeMemory())

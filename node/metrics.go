@@ -86,7 +86,7 @@ func newMetrics(n *Node, reg *prometheus.Registry) *metrics {
 		return float64(vlog)
 	})
 	gauge("sett_log_bytes", "Bytes of the Raft log on disk.", func() float64 { return float64(n.logs.DiskBytes()) })
-	gauge("sett_other_bytes", "Bytes of other files in the data folder: a snapshot that is being installed, and data that was put aside.", func() float64 {
+	gauge("sett_other_bytes", "Bytes of other files in the data directory: a snapshot that is being installed, and data that was moved aside.", func() float64 {
 		return float64(disk{n}.Status().OtherBytes)
 	})
 	gauge("sett_live_bytes", "Size of the current keys with their values, without the data store's overhead.", func() float64 {
@@ -95,7 +95,7 @@ func newMetrics(n *Node, reg *prometheus.Registry) *metrics {
 	gauge("sett_history_bytes", "Size of the old revisions on this node, without the data store's overhead.", func() float64 {
 		return float64(n.fsm.Info().HistoryBytes)
 	})
-	gauge("sett_disk_free_bytes", "Bytes that can still be written to the disk of the data folder, or to that of badger.path if it has less.", func() float64 {
+	gauge("sett_disk_free_bytes", "Bytes that can still be written to the disk of the data directory, or to that of badger.path if it has less.", func() float64 {
 		return float64(disk{n}.freeBytes())
 	})
 	gauge("sett_install_received_bytes", "Bytes that have arrived of the snapshot that this node is installing, 0 if there is none.", func() float64 {

@@ -114,18 +114,18 @@ func RecoveryToken(secret []byte) (string, error) { return peer.RecoveryToken(se
 
 // fatal ends the node. Nothing is acknowledged afterwards, and the process must exit.
 //
-// Invariant (doubt destroys nothing): fatal leaves the data as it is, even if err reports damage. The next start then
+// Invariant (doubt destroys nothing): fatal leaves the data as it is, even if err reports corruption. The next start then
 // verifies all data.
 func (n *Node) fatal(err error) {
 	n.fatalOnce.Do(func() {
 		n.fatalErr.Store(&err)
-		n.log.Error("this node stops", "error", err)
+		n.log.Error("this node has failed and is stopping", "error", err)
 		if errors.Is(err, replica.ErrDiverged) {
 			n.logErr("record that the data differs", files.Replace(n.dir.path(divergedName), []byte(err.Error()+"\n")))
 		} else if isCorruption(err) {
 			text := err.Error()
 			if len(n.keys) > 0 { // the error may name a client's key
-				text = "the node's log of that time has the details"
+				text = "see the node's log for details"
 			}
 			n.logErr("record that the data must be verified", files.Replace(n.dir.path(verifyName), []byte(text+"\n")))
 		}
@@ -133,7 +133,7 @@ func (n *Node) fatal(err error) {
 			n.opts.Exit(err)
 		}
 		if r := n.replica.Load(); r != nil {
-			r.Stop(&kv.Error{Code: kv.CodeNotReady, Msg: "this node is stopping after a failure; ask another node", Err: err, Final: true})
+			r.Stop(&kv.Error{Code: kv.CodeNotReady, Msg: "this node is stopping after a failure; retry on another node", Err: err, Final: true})
 		}
 		close(n.done)
 	})
@@ -246,8 +246,8 @@ func (n *Node) abort() {
 	n.wg.Wait()
 	n.closeStores()
 	if n.dir != nil {
-		// abort leaves a marker in place. Only a shutdown in order removes it.
-		n.logErr("unlock the data folder", n.dir.close())
+		// abort leaves a marker in place. Only a clean shutdown removes it.
+		n.logErr("unlock the data directory", n.dir.close())
 	}
 }
 

@@ -147,7 +147,7 @@ func (n *Node) openConsensus(l net.Listener, registry *prometheus.Registry) (err
 		// The newest entry always stays, so 1 keeps as much as 0, which consensus takes for its default.
 		TrailingLogs: max(n.cfg.TrailingLogs, 1),
 		InstallRate:  n.cfg.InstallRate, DiskFull: disk{n}.Full,
-		// A snapshot's label and its data are in one folder. fsm.Open has checked that the data covers the newest snapshot.
+		// A snapshot's label and its data are in one directory. fsm.Open has checked that the data covers the newest snapshot.
 		NoSnapshotRestoreOnStart: true,
 		MaxInflightBytes:         n.cfg.MaxInflightBytes, Logger: n.log,
 		OnLeadership: func(leads bool, term uint64) { n.replica.Load().Leadership(leads, term) }, OnFatal: n.fatal, Registerer: registry,

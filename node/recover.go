@@ -17,7 +17,7 @@ import (
 	"github.com/settkv/sett/snapshot"
 )
 
-// LastEntry returns the term and the index of the last log entry of a stopped node. It changes nothing in the data folder
+// LastEntry returns the term and the index of the last log entry of a stopped node. It changes nothing in the data directory
 // dir. keys are its encryption keys (see config.ReadKeyFile).
 func LastEntry(dir string, keys [][]byte) (term, index uint64, err error) {
 	f, err := lockSurvivor(dir)
@@ -32,7 +32,7 @@ func LastEntry(dir string, keys [][]byte) (term, index uint64, err error) {
 		err = os.CopyFS(tmp, os.DirFS(f.path(raftName)))
 	}
 	if err != nil {
-		return 0, 0, fmt.Errorf("copy the Raft log: %w; set TMPDIR to a folder with room for it", err)
+		return 0, 0, fmt.Errorf("copy the Raft log: %w; set TMPDIR to a directory with enough free space", err)
 	}
 	logs, err := raftstore.Open(raftstore.Config{Dir: tmp, EncryptionKeys: keys, MinFreeBytes: 1, OnFatal: func(error) {}})
 	if err != nil {
@@ -45,8 +45,8 @@ func LastEntry(dir string, keys [][]byte) (term, index uint64, err error) {
 	return term, index, errors.Join(unusable(err), logs.Close())
 }
 
-// Recover makes the stopped node of the data folder dir a cluster of one, with all entries of its log and a new cluster
-// id. It is for a cluster that has lost its quorum for good. If it is interrupted, it can be repeated. keys are the folder's
+// Recover makes the stopped node of the data directory dir a cluster of one, with all entries of its log and a new cluster
+// id. It is for a cluster that has lost its quorum permanently. If it is interrupted, it can be run again. keys are the directory's
 // encryption keys (see config.ReadKeyFile).
 func Recover(ctx context.Context, dir string, keys [][]byte) error {
 	n, err := openSurvivor(ctx, dir, keys)
@@ -89,7 +89,7 @@ func (n *Node) recoverySteps() ([]func() error, error) {
 	}, nil
 }
 
-// lockSurvivor locks the data folder of a stopped node. It rejects a node without Raft state, and a removed one.
+// lockSurvivor locks the data directory of a stopped node. It rejects a node without Raft state, and a removed one.
 func lockSurvivor(dir string) (*dataDir, error) {
 	f, err := lockStopped(dir)
 	if err != nil {
@@ -99,7 +99,7 @@ func lockSurvivor(dir string) (*dataDir, error) {
 	switch {
 	case err != nil:
 	case !st.Started():
-		err = fmt.Errorf("data folder %s holds no data of a cluster: use the folder of another node", dir)
+		err = fmt.Errorf("data directory %s holds no data of a cluster: use the directory of another node", dir)
 	case st.Removed(): // the log of a node that was down at its removal doesn't show it
 		err = consensus.ErrRemoved
 	}
@@ -140,10 +140,10 @@ func (n *Node) closeSurvivor() error {
 	return errors.Join(err, n.dir.close())
 }
 
-// unusable adds the remedy to an error that means damage.
+// unusable adds the remedy to an error that means corruption.
 func unusable(err error) error {
 	if !isCorruption(err) {
 		return err
 	}
-	return fmt.Errorf("this node's data is damaged: %w; use another node of the cluster, or restore this data folder from a copy", err)
+	return fmt.Errorf("this node's data is corrupt: %w; use another node of the cluster, or restore this data directory from a copy", err)
 }

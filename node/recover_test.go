@@ -20,7 +20,7 @@ import (
 )
 
 // loseQuorum runs a node that writes the key k and adds a second voter, which doesn't exist. It returns a copy of the data
-// folder that was made while the node ran, as if it had crashed.
+// directory that was made while the node ran, as if it had crashed.
 func loseQuorum(t *testing.T, cfg config.Config) (crashed string) {
 	t.Helper()
 	n := openAlone(t, cfg)
@@ -77,15 +77,15 @@ func TestRecoverAfterCrash(t *testing.T) {
 	cfg.HTTPAddr, cfg.RaftAddr, cfg.GossipAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.HTTPAdvertise, cfg.RaftAdvertise, cfg.GossipAdvertise = "127.0.0.1:0", "", ""
 	crashed := loseQuorum(t, cfg)
-	t.Run("damaged", func(t *testing.T) {
+	t.Run("corrupt", func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "data")
 		err := os.CopyFS(dir, os.DirFS(crashed))
-		if err := errors.Join(err, os.WriteFile(filepath.Join(dir, raftName, "votes"), []byte("damaged"), 0o600)); err != nil {
+		if err := errors.Join(err, os.WriteFile(filepath.Join(dir, raftName, "votes"), []byte("corrupt"), 0o600)); err != nil {
 			t.Fatal(err)
 		}
 		_, _, readErr := LastEntry(dir, nil)
 		for _, err := range []error{readErr, Recover(t.Context(), dir, nil)} {
-			if err == nil || !strings.Contains(err.Error(), "use another node of the cluster, or restore this data folder") {
+			if err == nil || !strings.Contains(err.Error(), "use another node of the cluster, or restore this data directory") {
 				t.Error(err)
 			}
 		}
@@ -155,7 +155,7 @@ func TestRecoverAfterCrash(t *testing.T) {
 	}
 }
 
-func TestRecoverRefusesUnusableFolder(t *testing.T) {
+func TestRecoverRejectsUnusableDir(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	f := openTestDir(t, dir)

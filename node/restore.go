@@ -13,26 +13,26 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// restoreName is the folder within a data folder in which RestoreOffline builds the data.
+// restoreName is the directory within a data directory in which RestoreOffline builds the data.
 const restoreName = "restoring"
 
-// RestoreOffline fills the empty data folder of cfg with the content of a backup. The node that starts with it is a cluster of one.
-// If RestoreOffline fails, the folder and badger.path stay empty.
+// RestoreOffline fills the empty data directory of cfg with the content of a backup. The node that starts with it is a cluster of one.
+// If RestoreOffline fails, the directory and badger.path stay empty.
 func RestoreOffline(ctx context.Context, cfg config.Config, opts Options, b kv.BackupFiles) (res kv.Restored, err error) {
 	dir := cfg.DataDir
 	if err := checkFormat(dir); err != nil {
 		return res, err
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return res, fmt.Errorf("create data folder: %w", err)
+		return res, fmt.Errorf("create data directory: %w", err)
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return res, fmt.Errorf("read data folder: %w", err)
+		return res, fmt.Errorf("read data directory: %w", err)
 	}
 	for _, e := range entries {
 		if e.Name() != "lost+found" {
-			return res, fmt.Errorf("data folder %s holds %q: name an empty folder, or empty this one", dir, e.Name())
+			return res, fmt.Errorf("data directory %s holds %q: name an empty directory, or empty this one", dir, e.Name())
 		}
 	}
 	build := filepath.Join(dir, restoreName)
@@ -68,7 +68,7 @@ func Seed(ctx context.Context, cfg config.Config, opts Options, b kv.BackupFiles
 	return RestoreOffline(ctx, cfg, opts, b)
 }
 
-// moveRestored moves the data from the folder build into the data folder dir. The identity comes last, because a node does
+// moveRestored moves the data from the directory build into the data directory dir. The identity comes last, because a node does
 // not start without it.
 func moveRestored(build, dir string) error {
 	entries, err := os.ReadDir(build)

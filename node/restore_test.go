@@ -30,27 +30,27 @@ func (*oneKey) Entry() *kv.BackupEntry {
 	return &kv.BackupEntry{Item: kv.Item{Key: "k", Value: []byte("v"), CreateRevision: 2, ModRevision: 3, Version: 2}}
 }
 
-// A node that starts with a restored folder is a cluster of one. A restore that fails, or finds other files, changes nothing.
-func TestSeed(t *testing.T) {
+// A node that starts with a restored directory is a cluster of one. A restore that fails, or finds other files, changes nothing.
+func TestRestoreOffline(t *testing.T) {
 	t.Parallel()
 	cfg := aloneConfig(t)
 	opts := Options{Logger: slog.New(slog.DiscardHandler), HeartbeatTimeout: 100 * time.Millisecond}
 	broken := errors.New("broken file")
 	if _, err := RestoreOffline(t.Context(), cfg, opts, &oneKey{err: broken}); !errors.Is(err, broken) {
-		t.Errorf("a damaged backup: %v", err)
+		t.Errorf("a corrupt backup: %v", err)
 	}
 	if entries, err := os.ReadDir(cfg.DataDir); err != nil || len(entries) > 0 {
-		t.Errorf("left after a damaged backup: %v, %v", entries, err)
+		t.Errorf("left after a corrupt backup: %v, %v", entries, err)
 	}
 	res, err := RestoreOffline(t.Context(), cfg, opts, &oneKey{})
 	if err != nil || res.Keys != 1 || res.Revision <= 40 {
 		t.Fatalf("%+v, %v", res, err)
 	}
-	if _, err := RestoreOffline(t.Context(), cfg, opts, &oneKey{}); err == nil || !strings.Contains(err.Error(), "empty folder") {
-		t.Errorf("a folder with data: %v", err)
+	if _, err := RestoreOffline(t.Context(), cfg, opts, &oneKey{}); err == nil || !strings.Contains(err.Error(), "empty directory") {
+		t.Errorf("a directory with data: %v", err)
 	}
 	if _, _, err := LastEntry(cfg.DataDir, nil); err != nil {
-		t.Errorf("the restored folder cannot be read before the first start: %v", err)
+		t.Errorf("the restored directory cannot be read before the first start: %v", err)
 	}
 	n := openAlone(t, cfg)
 	if got := request(t, n, http.MethodGet, ""); got != "200 v" {
@@ -65,12 +65,12 @@ func TestSeed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Open(t.Context(), cfg, opts); err == nil || !strings.Contains(err.Error(), "interrupted") {
-		t.Errorf("a folder whose restore was interrupted: %v", err)
+		t.Errorf("a directory whose restore was interrupted: %v", err)
 	}
 }
 
-// A badger.path within the data folder may be the folder state itself. A copy of the restored folder has its own data.
-func TestSeedWithBadgerPathInside(t *testing.T) {
+// A badger.path within the data directory may be the directory state itself. A copy of the restored directory has its own data.
+func TestRestoreOfflineWithBadgerPathInside(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{stateName, "stores/badger"} {
 		cfg := aloneConfig(t)
@@ -79,7 +79,7 @@ func TestSeedWithBadgerPathInside(t *testing.T) {
 		_, err := RestoreOffline(t.Context(), cfg, formatOptions, &oneKey{})
 		failOn(t, err)
 		if target, _ := os.Readlink(filepath.Join(cfg.DataDir, stateName)); filepath.IsAbs(target) {
-			t.Errorf("a copy of the data folder would use %s", target)
+			t.Errorf("a copy of the data directory would use %s", target)
 		}
 		n := openAlone(t, cfg)
 		if got := request(t, n, http.MethodGet, ""); got != "200 v" {

@@ -15,14 +15,14 @@ import (
 	"github.com/settkv/sett/internal/files"
 )
 
-// With badger.path, the folder state in the data folder is a link to that path. So the commands for a stopped node find
+// With badger.path, the directory state in the data directory is a link to that path. So the commands for a stopped node find
 // the data store without the setting.
 
 // ownerPrefix and a server id are the name of an empty file in badger.path. It tells which server the data store belongs to.
 const ownerPrefix = "server-"
 
-// placeData makes the folder state lead to path, locks path, and claims it for the server. An empty path leaves the data
-// store where it is. placeData never moves data, and it lets a new node use only an empty folder.
+// placeData makes the directory state lead to path, locks path, and claims it for the server. An empty path leaves the data
+// store where it is. placeData never moves data, and it lets a new node use only an empty directory.
 //
 // Invariant (one identity, one log): a server never opens the data store of another one. It would apply its log to that
 // data, or drop its log because of that store's snapshot.
@@ -31,8 +31,8 @@ func (f *dataDir) placeData(path, serverID string) error {
 	if err != nil || path == "" {
 		return err
 	}
-	if f.storeLock != nil && !sameFile(f.path(stateName), path) { // a rebuild moves path aside if it is the folder state itself
-		_ = f.storeLock.Close() // its folder is no longer in use
+	if f.storeLock != nil && !sameFile(f.path(stateName), path) { // a rebuild moves path aside if it is the directory state itself
+		_ = f.storeLock.Close() // its directory is no longer in use
 		f.storeLock = nil
 	}
 	if f.storeLock == nil {
@@ -55,14 +55,14 @@ func ownsStore(dir, serverID string) (owned bool, err error) {
 	names, err := storeEntries(dir)
 	for _, name := range names {
 		if owner, ok := strings.CutPrefix(name, ownerPrefix); ok && uuid.Validate(owner) == nil && owner != serverID {
-			return false, fmt.Errorf("the data store in %s belongs to server %s, but the data folder to server %s: set badger.path to this node's own data store, "+
-				"or to an empty folder if the node is new; give each node its own", dir, owner, serverID)
+			return false, fmt.Errorf("the data store in %s belongs to server %s, but the data directory to server %s: set badger.path to this node's own data store, "+
+				"or to an empty directory if the node is new; give each node its own", dir, owner, serverID)
 		}
 	}
 	return slices.Contains(names, ownerPrefix+serverID), err
 }
 
-// lockData locks path, and makes the folder state lead to it. owned tells whether this server has claimed path.
+// lockData locks path, and makes the directory state lead to it. owned tells whether this server has claimed path.
 func (f *dataDir) lockData(path string, owned bool) error {
 	link := f.path(stateName)
 	if err := os.MkdirAll(path, 0o700); err != nil {
@@ -84,7 +84,7 @@ func (f *dataDir) lockData(path string, owned bool) error {
 	return nil
 }
 
-// linkData replaces the folder state, which does not lead to path, by a link to path.
+// linkData replaces the directory state, which does not lead to path, by a link to path.
 func (f *dataDir) linkData(path string, owned bool) error {
 	link := f.path(stateName)
 	here, err := storeEntries(link)
@@ -99,16 +99,16 @@ func (f *dataDir) linkData(path string, owned bool) error {
 	_, logErr := os.Lstat(f.path(raftName))
 	switch {
 	case len(here) > 0 && (!owned || linkErr != nil):
-		return fmt.Errorf("the data store is in %s, but badger.path is %s: move the content of the first folder to the second, or unset badger.path", link, path)
+		return fmt.Errorf("the data store is in %s, but badger.path is %s: move the content of the first directory to the second, or unset badger.path", link, path)
 	case len(there) > 0 && !owned && logErr != nil:
-		return fmt.Errorf("badger.path %s holds %q, but data folder %s is new: choose an empty folder as badger.path, or set data-dir to the folder that belongs to it", path, there[0], f.root)
+		return fmt.Errorf("badger.path %s holds %q, but data directory %s is new: choose an empty directory as badger.path, or set data-dir to the directory that belongs to it", path, there[0], f.root)
 	}
 	target, err := filepath.Abs(path)
 	if err != nil {
 		return fmt.Errorf("resolve badger.path: %w", err)
 	}
 	if rel, ok := files.Within(resolved(f.root), resolved(path)); ok {
-		target = rel // so that a copy of the data folder does not lead to the original's data
+		target = rel // so that a copy of the data directory does not lead to the original's data
 	}
 	if err := os.Remove(link); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("link to badger.path: %w", err)
@@ -119,10 +119,10 @@ func (f *dataDir) linkData(path string, owned bool) error {
 	return errors.Join(files.Sync(filepath.Dir(filepath.Clean(path))), files.Sync(f.root))
 }
 
-// discardData deletes the data store that this new data folder has created in path, if any. It removes path too if that
-// lies in the folder within.
+// discardData deletes the data store that this new data directory has created in path, if any. It removes path too if that
+// lies in the directory within.
 func (f *dataDir) discardData(path, within string) error {
-	if !sameFile(f.path(stateName), path) { // the link is made only to an empty folder
+	if !sameFile(f.path(stateName), path) { // the link is made only to an empty directory
 		return nil
 	}
 	names, err := storeEntries(path)
@@ -135,7 +135,7 @@ func (f *dataDir) discardData(path, within string) error {
 	return err
 }
 
-// storeEntries returns the names in the folder of a store, except those of data that was moved aside. The folder may be missing.
+// storeEntries returns the names in the directory of a store, except those of data that was moved aside. The directory may be missing.
 func storeEntries(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -162,7 +162,7 @@ func resolved(path string) string {
 	return abs
 }
 
-// sameFile reports whether both paths exist and lead to the same file or folder.
+// sameFile reports whether both paths exist and lead to the same file or directory.
 func sameFile(a, b string) bool {
 	first, err := os.Stat(a)
 	if err != nil {
@@ -172,7 +172,7 @@ func sameFile(a, b string) bool {
 	return err == nil && os.SameFile(first, second)
 }
 
-// isLinkedDir reports whether path is a link to a folder.
+// isLinkedDir reports whether path is a link to a directory.
 func isLinkedDir(path string) bool {
 	if _, err := os.Readlink(path); err != nil {
 		return false

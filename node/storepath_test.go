@@ -44,7 +44,7 @@ func stopNode(t *testing.T, n *Node) {
 
 func wantStartError(t *testing.T, cfg config.Config, want string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second) // a node that doubts its data waits forever
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second) // a node with corrupt data waits forever
 	defer cancel()
 	n, err := Open(ctx, cfg, Options{Logger: slog.New(slog.DiscardHandler)})
 	if err == nil {
@@ -110,7 +110,7 @@ func TestDataStoreMovesToBadgerPath(t *testing.T) {
 		from = to
 	}
 	if target, err := os.Readlink(filepath.Join(cfg.DataDir, stateName)); target != "inside" {
-		t.Errorf("a copy of the data folder would use %q: %v", target, err)
+		t.Errorf("a copy of the data directory would use %q: %v", target, err)
 	}
 }
 
@@ -137,9 +137,9 @@ func TestReseedEmptiesBadgerPath(t *testing.T) {
 	}
 }
 
-// TestDataStoreOfAnotherServerIsRefused: badger.path has been given to a new data folder, and the old data folder returns.
+// TestDataStoreOfAnotherServerIsRejected: badger.path has been given to a new data directory, and the old data directory returns.
 // Its log must neither be applied to the other store, nor be dropped because of that store's snapshot.
-func TestDataStoreOfAnotherServerIsRefused(t *testing.T) {
+func TestDataStoreOfAnotherServerIsRejected(t *testing.T) {
 	t.Parallel()
 	cfg := aloneConfig(t)
 	freeAddrs(&cfg)
@@ -170,7 +170,7 @@ func TestDataStoreOfAnotherServerIsRefused(t *testing.T) {
 	}
 }
 
-// TestBadgerPathDoesNotChangeToForeignData: the folder may hold the database of another program, which a rebuild would move.
+// TestBadgerPathDoesNotChangeToForeignData: the directory may hold the database of another program, which a rebuild would move.
 func TestBadgerPathDoesNotChangeToForeignData(t *testing.T) {
 	t.Parallel()
 	dir, first, second := t.TempDir(), t.TempDir(), t.TempDir()
@@ -184,12 +184,12 @@ func TestBadgerPathDoesNotChangeToForeignData(t *testing.T) {
 	other := openTestDir(t, t.TempDir())
 	for path, want := range map[string]string{first: "in use by another process", second: "is new"} {
 		if err := other.placeData(path, "server"); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("another data folder: %v, want %q", err, want)
+			t.Errorf("another data directory: %v, want %q", err, want)
 		}
 	}
 }
 
-func TestFailedSeedLeavesBadgerPathEmpty(t *testing.T) {
+func TestFailedRestoreLeavesBadgerPathEmpty(t *testing.T) {
 	t.Parallel()
 	opts := Options{Logger: slog.New(slog.DiscardHandler), HeartbeatTimeout: 100 * time.Millisecond}
 	cfg := aloneConfig(t)
@@ -218,7 +218,7 @@ func TestFailedSeedLeavesBadgerPathEmpty(t *testing.T) {
 	}
 }
 
-// TestRebuildWithBadgerPathAtTheDefaultPlace: the folder state is then no link, so a rebuild moves it aside with its lock.
+// TestRebuildWithBadgerPathAtTheDefaultPlace: the directory state is then no link, so a rebuild moves it aside with its lock.
 func TestRebuildWithBadgerPathAtTheDefaultPlace(t *testing.T) {
 	t.Parallel()
 	f := openTestDir(t, filepath.Join(t.TempDir(), "data"))

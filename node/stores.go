@@ -29,16 +29,16 @@ func lost(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", errLost, fmt.Errorf(format, args...))
 }
 
-// isCorruption reports whether err means that files are damaged or missing. System errors (I/O, a full disk, permissions), a
-// wrong encryption key and the format of a newer version are not damage, because the data can still be read with another
+// isCorruption reports whether err means that files are corrupt or missing. System errors (I/O, a full disk, permissions), a
+// wrong encryption key and the format of a newer version are not corruption, because the data can still be read with another
 // disk, key or version.
 func isCorruption(err error) bool {
 	var errno syscall.Errno
 	if errors.Is(err, kv.ErrUnknownVersion) || errors.As(err, &errno) && errno != syscall.ENOENT {
 		return false
 	}
-	for _, damage := range []error{errLost, raftstore.ErrHole, raftstore.ErrCorrupt, fsm.ErrLostData, engine.ErrCorrupt, kv.ErrCorruption} {
-		if errors.Is(err, damage) {
+	for _, target := range []error{errLost, raftstore.ErrHole, raftstore.ErrCorrupt, fsm.ErrLostData, engine.ErrCorrupt, kv.ErrCorruption} {
+		if errors.Is(err, target) {
 			return true
 		}
 	}
@@ -60,7 +60,7 @@ func (n *Node) closeStores() {
 	}
 }
 
-// openStores opens everything durable and checks that the parts fit each other. If they don't, the error is damage (see
+// openStores opens everything durable and checks that the parts fit each other. If they don't, the error is corruption (see
 // isCorruption). After an error the caller closes the stores that are open.
 func (n *Node) openStores(ctx context.Context) error {
 	var err error
@@ -84,7 +84,7 @@ func (n *Node) openStores(ctx context.Context) error {
 		if n.cfg.Badger.MemoryMode {
 			return lost("badger.memory_mode is true, and the data in memory ended with the last run")
 		}
-		return lost("the folder %s is gone", n.dir.path(raftName))
+		return lost("the directory %s is gone", n.dir.path(raftName))
 	}
 	b := n.cfg.Badger
 	if err := n.dir.placeStores(b.MemoryMode); err != nil {
@@ -140,7 +140,7 @@ func (n *Node) openStores(ctx context.Context) error {
 }
 
 // claimLog writes this server's id beside its votes. It fails if the votes belong to another server, for example because
-// a volume or a copy has brought back an older folder. This server's own votes are then missing.
+// a volume or a copy has brought back an older directory. This server's own votes are then missing.
 func (n *Node) claimLog() error {
 	key := []byte(ownerKey)
 	owner, err := n.logs.Stable().Get(key)
@@ -153,14 +153,14 @@ func (n *Node) claimLog() error {
 	return err
 }
 
-// verify reads all data if an earlier run has recorded damage. A normal start reads only a small part and would not find
+// verify reads all data if an earlier run has recorded corruption. A normal start reads only a small part and would not find
 // it.
 func (n *Node) verify(ctx context.Context) error {
-	met := n.dir.recordedCorruption()
-	if !isCorruption(met) {
-		return met
+	found := n.dir.recordedCorruption()
+	if !isCorruption(found) {
+		return found
 	}
-	n.log.Warn("verifying all data", "because", met)
+	n.log.Warn("verifying all data", "because", found)
 	if err := n.fsm.Scrub(ctx); err != nil {
 		return fmt.Errorf("verify the data: %w", err)
 	}
@@ -170,7 +170,7 @@ func (n *Node) verify(ctx context.Context) error {
 
 // reconcileLog compares the log with the newest snapshot and with the applied index of the data.
 //
-// Invariant (one identity, one log): if the log lost entries or votes that this server acknowledged, the error is damage,
+// Invariant (one identity, one log): if the log lost entries or votes that this server acknowledged, the error is corruption,
 // and the server never votes again under its id.
 func (n *Node) reconcileLog() error {
 	label, labelled := n.store.Label()

@@ -16,7 +16,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// The folders within a data folder that Upgrade uses. Each is a whole data folder.
+// The directories within a data directory that Upgrade uses. Each is a whole data directory.
 const (
 	upgradeName = "upgrading" // the new data, while it is built
 	formerName  = "format-1"  // the old data, after the upgrade
@@ -25,7 +25,7 @@ const (
 // UpgradeOptions configure Upgrade.
 type UpgradeOptions struct {
 	Options
-	// DiscardUnapplied allows the upgrade of a folder whose log has writes that its data lacks. These writes are lost.
+	// DiscardUnapplied allows the upgrade of a directory whose log has writes that its data lacks. These writes are lost.
 	DiscardUnapplied bool
 }
 
@@ -38,18 +38,18 @@ type Upgraded struct {
 	Keys      uint64
 	// Revision is the newest revision of the old data. The upgrade itself takes the next one.
 	Revision kv.Revision
-	// Former is the folder that holds the old data. The version that wrote the data can use it as its data folder.
+	// Former is the directory that holds the old data. The version that wrote the data can use it as its data directory.
 	Former string
 	// Notes tell the operator what was not kept, or is left to do.
 	Notes []string
 }
 
-// Upgrade converts the data folder of cfg from format 1 into that of a new cluster of one. The node must have stopped
+// Upgrade converts the data directory of cfg from format 1 into that of a new cluster of one. The node must have stopped
 // cleanly. Upgrade keeps the node's id, the cluster's name and settings, and every key with its attributes and revisions.
 // The history counts as compacted. Of cfg it uses the settings of Badger, which may turn on encryption.
 //
-// The old data stays usable until the new data is complete, and is never deleted. After a crash, Upgrade can be repeated.
-// It changes nothing in a folder that has the current format.
+// The old data stays usable until the new data is complete, and is never deleted. After a crash, Upgrade can be run again.
+// It changes nothing in a directory that has the current format.
 func Upgrade(ctx context.Context, cfg config.Config, opts UpgradeOptions) (res Upgraded, err error) {
 	lock := lockExisting
 	if (&dataDir{root: cfg.DataDir}).has(identityName) {
@@ -92,7 +92,7 @@ func Upgrade(ctx context.Context, cfg config.Config, opts UpgradeOptions) (res U
 	return res, os.RemoveAll(f.path(upgradeName))
 }
 
-// convert builds the new data in the folder upgradeName. It changes nothing else, and removes that folder if it fails.
+// convert builds the new data in the directory upgradeName. It changes nothing else, and removes that directory if it fails.
 func (f *dataDir) convert(ctx context.Context, cfg config.Config, opts UpgradeOptions) (res Upgraded, err error) {
 	id, err := f.readIdentity()
 	if err == nil {
@@ -103,15 +103,15 @@ func (f *dataDir) convert(ctx context.Context, cfg config.Config, opts UpgradeOp
 	}
 	old, err := format1.Open(ctx, f.root, opts.Logger)
 	if err != nil {
-		return res, fmt.Errorf("read data folder %s: %w", f.root, err)
+		return res, fmt.Errorf("read data directory %s: %w", f.root, err)
 	}
 	defer old.Close()
 	res = Upgraded{Converted: true, Revision: old.Header().Revision, Former: f.path(formerName)}
 	if old.Unapplied > 0 {
 		if !opts.DiscardUnapplied {
-			return Upgraded{}, fmt.Errorf("the log of data folder %s has writes that this node has not applied (at least %d), and other nodes may have acknowledged them: "+
+			return Upgraded{}, fmt.Errorf("the log of data directory %s has writes that this node has not applied (at least %d), and other nodes may have acknowledged them: "+
 				"run the cluster with the old version and without clients until all nodes have the same revision, or upgrade another node; "+
-				"--discard-unapplied gives these writes up. A rejected transaction counts too, so nothing is lost if all nodes have stopped at revision %d",
+				"--discard-unapplied discards these writes. A rejected transaction counts too, so nothing is lost if all nodes have stopped at revision %d",
 				f.root, old.Unapplied, res.Revision)
 		}
 		res.Notes = append(res.Notes, fmt.Sprintf("writes that were not applied are discarded (at least %d)", old.Unapplied))
@@ -133,13 +133,13 @@ func (f *dataDir) convert(ctx context.Context, cfg config.Config, opts UpgradeOp
 	}
 	info, err := load(ctx, cfg, opts.Options, old)
 	if err != nil {
-		return Upgraded{}, errors.Join(fmt.Errorf("convert data folder %s, which keeps its old data: %w", f.root, err), os.RemoveAll(cfg.DataDir))
+		return Upgraded{}, errors.Join(fmt.Errorf("convert data directory %s, which keeps its old data: %w", f.root, err), os.RemoveAll(cfg.DataDir))
 	}
 	res.Keys = info.Keys
 	return res, nil
 }
 
-// checkConvertible returns an error if the data of a folder of format 1 can't be trusted, or can't be moved.
+// checkConvertible returns an error if the data of a directory of format 1 can't be trusted, or can't be moved.
 func (f *dataDir) checkConvertible(id identity) error {
 	state, err := cluster.OpenState(f.root)
 	if err != nil {
@@ -147,14 +147,14 @@ func (f *dataDir) checkConvertible(id identity) error {
 	}
 	switch found, err := os.ReadFile(f.path("DAMAGED")); {
 	case err == nil || id.Reseeding:
-		return fmt.Errorf("the old version found data folder %s corrupt (%s): upgrade another node", f.root, strings.TrimSpace(string(found)))
+		return fmt.Errorf("the old version found data directory %s corrupt (%s): upgrade another node", f.root, strings.TrimSpace(string(found)))
 	case f.has(runningName):
-		return fmt.Errorf("the node of data folder %s did not stop cleanly: start it with the old version, wait until it is ready, and stop it with SIGTERM", f.root)
+		return fmt.Errorf("the node of data directory %s did not stop cleanly: start it with the old version, wait until it is ready, and stop it with SIGTERM", f.root)
 	case state.Removed():
-		return fmt.Errorf("the node of data folder %s was removed from its cluster, so its data may be old: upgrade another node", f.root)
+		return fmt.Errorf("the node of data directory %s was removed from its cluster, so its data may be old: upgrade another node", f.root)
 	}
 	if former, _ := os.ReadDir(f.path(formerName)); len(former) > 0 { // if it can't be read, the first step of the switch fails
-		return fmt.Errorf("the upgrade keeps the old data in %s, which is not empty: move that folder away", f.path(formerName))
+		return fmt.Errorf("the upgrade keeps the old data in %s, which is not empty: move that directory away", f.path(formerName))
 	}
 	var dir, store syscall.Stat_t
 	for _, name := range []string{raftName, stateName} {
@@ -162,7 +162,7 @@ func (f *dataDir) checkConvertible(id identity) error {
 			return fmt.Errorf("read %s: %w", f.path(name), err)
 		}
 		if store.Mode&syscall.S_IFMT != syscall.S_IFDIR || store.Dev != dir.Dev {
-			return fmt.Errorf("%s is a link or a volume of its own, which the upgrade can't move: copy the data folder with cp -aL, and upgrade the copy", f.path(name))
+			return fmt.Errorf("%s is a link or a volume of its own, which the upgrade can't move: copy the data directory with cp -aL, and upgrade the copy", f.path(name))
 		}
 	}
 	return nil
@@ -175,14 +175,14 @@ func (f *dataDir) switching() bool {
 }
 
 // switchSteps returns the steps that move the old data to formerName and the new data from upgradeName into the data
-// folder. Each step is atomic and durable. After a crash all steps can be run again.
+// directory. Each step is atomic and durable. After a crash all steps can be run again.
 //
 // No version starts without an identity. So the old identity leaves first, which commits the upgrade, and the new one
 // arrives last.
 func (f *dataDir) switchSteps() []func() error {
 	leave := func(name string) func() error {
 		return func() error {
-			if !f.has(upgradeName, name) { // the data folder has the new one
+			if !f.has(upgradeName, name) { // the data directory has the new one
 				return nil
 			}
 			return moveDurably(name, f.root, f.path(formerName))
@@ -201,7 +201,7 @@ func (f *dataDir) switchSteps() []func() error {
 	return append(steps, arrive(identityName))
 }
 
-// moveDurably moves the file or folder name from one folder to another, unless it is gone, and syncs both folders.
+// moveDurably moves the file or directory name from one directory to another, unless it is gone, and syncs both directories.
 func moveDurably(name, from, to string) error {
 	if err := os.Rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err

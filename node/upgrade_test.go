@@ -23,13 +23,13 @@ import (
 	"github.com/settkv/sett/raftstore"
 )
 
-// upgradeAndCompare upgrades a folder of testdata, starts its node, and compares all keys with the old version's export.
+// upgradeAndCompare upgrades a directory of testdata, starts its node, and compares all keys with the old version's export.
 func upgradeAndCompare(t *testing.T, cfg config.Config) kv.ClusterSettings {
 	t.Helper()
 	_, err := Upgrade(t.Context(), cfg, UpgradeOptions{Options: formatOptions})
 	failOn(t, err)
 	if f := (&dataDir{root: cfg.DataDir}); f.has(upgradeName) || !errors.Is(checkFormat(f.path(formerName)), errFormat1) {
-		t.Error("the upgrade has left its work folder, or has not kept the old data")
+		t.Error("the upgrade has left its work directory, or has not kept the old data")
 	}
 	n := openAlone(t, cfg)
 	defer func() { failOn(t, n.Shutdown(context.Background())) }()
@@ -85,7 +85,7 @@ func TestUpgradeKeepsKeysAndSettings(t *testing.T) {
 	}
 }
 
-// After each step, either the old data is whole in the folder, or no version can start. The next upgrade completes the work.
+// After each step, either the old data is whole in the directory, or no version can start. The next upgrade completes the work.
 func TestUpgradeAfterCrash(t *testing.T) {
 	t.Parallel()
 	built := format1Config(t, format1WithLog)
@@ -120,7 +120,7 @@ func TestUpgradeAfterCrash(t *testing.T) {
 	}
 }
 
-// appendFormat1 appends an entry with one command to the log of a folder of format 1.
+// appendFormat1 appends an entry with one command to the log of a directory of format 1.
 func appendFormat1(t *testing.T, dir string, command []byte) {
 	t.Helper()
 	logs, err := raftstore.Open(raftstore.Config{Dir: filepath.Join(dir, raftName), MinFreeBytes: 1, OnFatal: func(error) {}})
@@ -133,7 +133,7 @@ func appendFormat1(t *testing.T, dir string, command []byte) {
 // unappliedPut is a transaction of format 1 that puts the value v under the key k.
 const unappliedPut = "\x01\x00\x01\x01\x00\x01k\x01v\x00\x00\x00\x00"
 
-func TestUpgradeRefusesDoubtfulData(t *testing.T) {
+func TestUpgradeRejectsUnsafeData(t *testing.T) {
 	t.Parallel()
 	write := func(name, content string) func(*testing.T, string) {
 		return func(t *testing.T, dir string) {
@@ -180,7 +180,7 @@ func TestUpgradeRefusesDoubtfulData(t *testing.T) {
 				t.Errorf("got %v, want %q", err, c.message)
 			}
 			if err := checkFormat(cfg.DataDir); !errors.Is(err, errFormat1) || (&dataDir{root: cfg.DataDir}).has(upgradeName) {
-				t.Errorf("the folder has changed: %v", err)
+				t.Errorf("the directory has changed: %v", err)
 			}
 		})
 	}

@@ -48,7 +48,7 @@ out.
 	a.outputFlag(cmd, &output)
 	cmd.Flags().Var((*nonEmpty)(&token), "token", "only requests with the token of this name")
 	cmd.Flags().Var((*nonEmpty)(&since), "since", "only requests of the last 2h, for example, or since a time such as 2026-01-02T15:04:05Z")
-	cmd.Flags().BoolVar(&refused, "refused", false, "only requests that were refused")
+	cmd.Flags().BoolVar(&refused, "refused", false, "only requests that were rejected")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		if err := checkOutput(output); err != nil {
 			return err
@@ -136,7 +136,7 @@ func printAudit(out io.Writer, output string, in io.Reader, want func(*auditReco
 		return fmt.Errorf("read line %d of the audit log: %w", lines+1, err)
 	}
 	if lines > 0 && records == 0 {
-		return errors.New("no line is one of an audit log; name the file of the node's setting audit-log")
+		return errors.New("the input has no audit records; name the file that the node's audit-log setting names")
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func (a *app) authRecoverCommand() *cobra.Command {
 one is revoked. FILE has the first of the cluster's secrets in its first line.`,
 		Args: cobra.NoArgs,
 	}
-	cmd.Flags().StringVar(&file, "cluster-secret-file", "", "the nodes' file of the cluster secret")
+	cmd.Flags().StringVar(&file, "cluster-secret-file", "", "file with the cluster secret, as given to the nodes")
 	conn := a.connectionFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		secrets, err := (&config.Config{ClusterSecretFile: file}).Secrets()

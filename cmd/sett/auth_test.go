@@ -123,7 +123,7 @@ func TestAuth(t *testing.T) {
 	}
 }
 
-// If the answer is lost, the cluster may know the token, so it must not be lost too.
+// If the response is lost, the cluster may know the token, so it must not be lost too.
 func TestTokenIsPrintedAfterLostResponse(t *testing.T) {
 	t.Parallel()
 	lost := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -139,7 +139,7 @@ func TestTokenIsPrintedAfterLostResponse(t *testing.T) {
 	for _, line := range []string{"auth enable", "token create a --policy p", "token rotate admin"} {
 		args := append(strings.Fields(line), "--timeout", "500ms", "--endpoints")
 		if r := sett(t, "", nil, append(args, lost.URL)...); r.code != 6 || !strings.HasPrefix(r.out, "sett_") {
-			t.Errorf("%s without an answer: %+v", line, r)
+			t.Errorf("%s without a response: %+v", line, r)
 		}
 		if r := sett(t, "", nil, append(args, refuses.URL)...); r.code == 0 || r.out != "" {
 			t.Errorf("%s, refused: %+v", line, r)

@@ -28,7 +28,7 @@ func (emptyBackup) Entry() *kv.BackupEntry { return nil }
 func (emptyBackup) Err() error             { return nil }
 func (emptyBackup) Close()                 {}
 
-// newBackupNode returns a fake node that answers each request with an empty backup.
+// newBackupNode returns a fake node that responds to each request with an empty backup.
 func newBackupNode(t *testing.T) *httptest.Server {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Sett-Node", "n1")
@@ -53,7 +53,7 @@ func TestSnapshotsInBuckets(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "key")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
 	t.Setenv("AWS_REGION", "us-east-1")
-	const file = "s3://backups/some/folder/all.backup"
+	const file = "s3://backups/some/directory/all.backup"
 	for _, tt := range []struct {
 		command string
 		code    int
@@ -98,8 +98,8 @@ func TestBackupBreaksOff(t *testing.T) {
 	}
 }
 
-// Scripts must be able to tell a damaged file from a wrong command line, wherever the damage is.
-func TestDamagedBackups(t *testing.T) {
+// Scripts must be able to tell a corrupt file from a wrong command line, wherever the corruption is.
+func TestCorruptBackups(t *testing.T) {
 	t.Parallel()
 	var file bytes.Buffer
 	if _, err := backup.Write(&file, emptyBackup{}); err != nil {

@@ -29,7 +29,7 @@ func sett(t *testing.T, in string, environ []string, args ...string) result {
 	t.Helper()
 	var out, stderr bytes.Buffer
 	a := &app{in: strings.NewReader(in), out: &out, err: &stderr, environ: environ}
-	code := a.run(context.Background(), args)
+	code := a.run(context.Background(), append([]string{}, args...)) // with nil, cobra reads os.Args
 	if lines := strings.Count(stderr.String(), "\n"); code != 0 && (lines != 1 || !strings.HasPrefix(stderr.String(), "sett: ")) {
 		t.Errorf("%q: want one line of error, got %q", args, stderr.String())
 	}
@@ -39,7 +39,7 @@ func sett(t *testing.T, in string, environ []string, args ...string) result {
 	return result{code, out.String(), stderr.String()}
 }
 
-// fake is a fake node. The name of a key selects its answer.
+// fake is a fake node. The name of a key selects its response.
 type fake struct {
 	*httptest.Server
 	mu   sync.Mutex
@@ -346,7 +346,7 @@ func TestStatusTable(t *testing.T) {
 	}
 }
 
-// The member n2 does not answer at its endpoint 127.0.0.1:1, and no member has the endpoint 127.0.0.1:2, as after a removal.
+// The member n2 does not respond at its endpoint 127.0.0.1:1, and no member has the endpoint 127.0.0.1:2, as after a removal.
 func TestSilentEndpoints(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
@@ -356,7 +356,7 @@ func TestSilentEndpoints(t *testing.T) {
 	if err := json.Unmarshal([]byte(r.out), &nodes); err != nil || len(nodes) != 3 || nodes[1].ID != "n2" || nodes[2].ID != "" {
 		t.Errorf("%s: %v", r.out, err)
 	}
-	if r := sett(t, "", env, "snapshot", "rolling", t.TempDir()); !strings.Contains(r.stderr, "node n2 does not answer at http://127.0.0.1:1:") {
+	if r := sett(t, "", env, "snapshot", "rolling", t.TempDir()); !strings.Contains(r.stderr, "node n2 does not respond at http://127.0.0.1:1:") {
 		t.Errorf("%+v", r)
 	}
 }
@@ -415,10 +415,10 @@ func TestArgumentsWithADash(t *testing.T) {
 	f := newFake(t)
 	env := []string{"SETT_ENDPOINTS=" + f.URL}
 	for line, want := range map[string]string{
-		"put k -5":         `; if -5 is no flag, put -- before the arguments: sett put -- KEY [VALUE]; see "sett put --help"`,
+		"put k -5":         `; if -5 is not a flag, put -- before the arguments: sett put -- KEY [VALUE]; see "sett put --help"`,
 		"put k --abc":      `unknown flag: --abc; see "sett put --help"`,
-		"get -x":           `; if -x is no flag, put -- before the arguments: sett get -- KEY; see "sett get --help"`,
-		"del -x":           `; if -x is no flag, put -- before the arguments: sett del -- KEY; see "sett del --help"`,
+		"get -x":           `; if -x is not a flag, put -- before the arguments: sett get -- KEY; see "sett get --help"`,
+		"del -x":           `; if -x is not a flag, put -- before the arguments: sett del -- KEY; see "sett del --help"`,
 		"status --x":       `unknown flag: --x; see "sett status --help"`,
 		"ls --limit x a b": `; see "sett ls --help"`,
 	} {

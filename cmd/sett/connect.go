@@ -218,7 +218,7 @@ func onceFlag(cmd *cobra.Command, key *string) {
 }
 
 // onceKey is the value of --idempotency-key. It must not be empty, for example because of an unset shell variable: the
-// client would generate a random key, and a repeated command would write a second time.
+// client would generate a random key, and a retried command would write a second time.
 type onceKey string
 
 func (k *onceKey) String() string { return string(*k) }

@@ -27,7 +27,7 @@ type ranges struct {
 	mu    sync.Mutex
 	calls []string
 	once  []string
-	// stream, if not empty, replaces the answer to scans.
+	// stream, if not empty, replaces the response to scans.
 	stream string
 }
 
@@ -163,10 +163,10 @@ func TestDataCommands(t *testing.T) {
 		{"del --prefix a --output raw", "", 0, "10\n", "-"},
 		{"del --prefix huge", "", 1, "use atomic=0", "-"},
 		{"del --prefix=", "", 2, `invalid argument "" for "--prefix" flag: it is empty; give it a value, or leave the flag out; see "sett del --help"`, ""},
-		{"del k --prefix a", "", 2, "--prefix goes with neither a KEY nor --if-match", ""},
-		{"del --prefix a --if-match 3", "", 2, "--prefix goes with neither a KEY nor --if-match", ""},
-		{"del", "", 2, "del takes a KEY, or --prefix P, which --paged goes with", ""},
-		{"del k --paged", "", 2, "del takes a KEY, or --prefix P, which --paged goes with", ""},
+		{"del k --prefix a", "", 2, "--prefix can't be combined with a KEY or --if-match", ""},
+		{"del --prefix a --if-match 3", "", 2, "--prefix can't be combined with a KEY or --if-match", ""},
+		{"del", "", 2, "del takes a KEY or --prefix P; --paged needs --prefix", ""},
+		{"del k --paged", "", 2, "del takes a KEY or --prefix P; --paged needs --prefix", ""},
 
 		{"txn", `{"then":[]}`, 0, `{"succeeded":false,"revision":9,"results":[]}` + "\n", `POST /v1/txn  {"then":[]}`},
 		{"txn -f -", `{"then":[ ]}`, 0, `{"succeeded":false,"revision":9,"results":[]}` + "\n", `POST /v1/txn  {"then":[ ]}`},
@@ -186,7 +186,7 @@ func TestDataCommands(t *testing.T) {
 		{"import", `{"begin":true}` + "\n" + formA + "\n", 1, "1 keys were loaded, and then the input ended: the export has a beginning and no end, so it is not whole: make it again, or load what there is with --partial", "-"},
 		{"import --partial", `{"begin":true}` + "\n" + formA + "\n" + `{"key":"b`, 0, "loaded 1 lines, the last at revision 12\n", "-"},
 		{"import /nonexistent", "", 1, "open /nonexistent: no such file or directory", ""},
-		{"import /", "", 2, "/ is a folder; name the file in it", ""},
+		{"import /", "", 2, "/ is a directory; name the file in it", ""},
 
 		{"watch", "", 1, "fell behind (the oldest revision is 20)", "GET /v1/watch"},
 		{"watch k --from 10 --previous --output json", "", 1, "-", "GET /v1/watch from=10&key=k&previous=1"},
@@ -257,7 +257,7 @@ func TestWatchExec(t *testing.T) {
 		t.Errorf("got %q, want %q", r.out, want)
 	}
 	r = sett(t, "", env, "watch", "--exec", show+`; [ $SETT_EVENT_TYPE != delete ]`)
-	if want := "sett: the command failed on the delete of \"\\xff\" at revision 10: exit status 1; go on with --from 10, which has that revision again\n"; r.stderr != want || strings.Count(r.out, "\n") != 2 || r.code != exitOther {
+	if want := "sett: the command failed on the delete of \"\\xff\" at revision 10: exit status 1; continue with --from 10, which replays that revision\n"; r.stderr != want || strings.Count(r.out, "\n") != 2 || r.code != exitOther {
 		t.Errorf("%+v", r)
 	}
 	// Load ignores the variables that watch sets.
@@ -345,7 +345,7 @@ func TestExportWritesFileCompletelyOrNotAtAll(t *testing.T) {
 	if after, err := os.ReadFile(name); err != nil || !bytes.Equal(after, whole) {
 		t.Errorf("what was there was lost: %q, %v", after, err)
 	}
-	if r := sett(t, "", env, "export", filepath.Join(dir, "no", "folder")); r.code != exitOther {
+	if r := sett(t, "", env, "export", filepath.Join(dir, "no", "directory")); r.code != exitOther {
 		t.Errorf("%+v", r)
 	}
 }

@@ -26,7 +26,7 @@ func serveDebug(addr string) (*http.Server, error) {
 	mux.HandleFunc("/debug/vars", serveVars)
 	local := func(w http.ResponseWriter, r *http.Request) {
 		if !config.IsLoopback(r.Host) { // a web page can let its own name point to this machine
-			http.Error(w, "debug-addr answers only for localhost and loopback addresses", http.StatusForbidden)
+			http.Error(w, "debug-addr serves only localhost and loopback addresses", http.StatusForbidden)
 			return
 		}
 		mux.ServeHTTP(w, r)

@@ -28,7 +28,7 @@ func (a *app) delCommand() *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("prefix") {
 			if len(args) > 0 || cmd.Flags().Changed("if-match") {
-				return usagef("--prefix goes with neither a KEY nor --if-match")
+				return usagef("--prefix can't be combined with a KEY or --if-match")
 			}
 			return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
 				r, err := cl.DeleteRange(ctx, kv.PrefixRange(prefix), client.DeleteRangeOptions{Paged: paged, IdempotencyKey: o.IdempotencyKey})
@@ -39,7 +39,7 @@ func (a *app) delCommand() *cobra.Command {
 			})
 		}
 		if len(args) == 0 || paged {
-			return usagef("del takes a KEY, or --prefix P, which --paged goes with")
+			return usagef("del takes a KEY or --prefix P; --paged needs --prefix")
 		}
 		if err := parseMatch(cmd, match, &o); err != nil {
 			return err

@@ -19,13 +19,13 @@ func (a *app) devCommand() *cobra.Command {
 		Long: `Run a whole cluster on this machine, to try things out: real server processes on
 loopback, with consecutive HTTP ports. Ctrl-C stops all of them.
 
-The data is in a temporary folder that is removed at the end. With --data-dir it
+The data is in a temporary directory that is removed at the end. With --data-dir it
 stays, and the same command brings the cluster back with it.`,
 		Args: cobra.NoArgs,
 	}
 	cmd.Flags().IntVar(&o.Nodes, "nodes", 3, "number of nodes")
-	cmd.Flags().Var((*nonEmpty)(&o.Dir), "data-dir", "folder for data and logs, kept at exit (default a temporary one)")
-	cmd.Flags().IntVar(&o.HTTPBase, "http-base", 8080, "HTTP port of the first node; 0 takes free ones")
+	cmd.Flags().Var((*nonEmpty)(&o.Dir), "data-dir", "directory for data and logs, kept at exit (default a temporary one)")
+	cmd.Flags().IntVar(&o.HTTPBase, "http-base", 8080, "HTTP port of the first node; 0 picks free ports")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if o.Nodes < 1 || o.Nodes > devcluster.MaxNodes {
 			return usagef("bad value %d for --nodes: want 1 to %d", o.Nodes, devcluster.MaxNodes)

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"crypto/rand"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -27,6 +28,10 @@ const beSett = "TEST_BE_SETT"
 func TestMain(m *testing.M) {
 	if os.Getenv(beSett) != "" {
 		main()
+	}
+	// The tests mostly wait for elections and disks, so more of them than CPUs can run at once. -parallel overrides this.
+	if err := flag.Set("test.parallel", "8"); err != nil {
+		panic(err)
 	}
 	os.Exit(m.Run())
 }
@@ -136,7 +141,7 @@ func (d *devRun) end() error {
 
 func alive(pid int) bool { return !errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }
 
-// httpDo sends one request. The idempotency key lets a node send a write again if its leader dies before the answer.
+// httpDo sends one request. The idempotency key lets a node send a write again if its leader dies before the response.
 func httpDo(t *testing.T, method, url, body string) (int, string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
@@ -207,7 +212,7 @@ func TestDev(t *testing.T) {
 		}
 	})
 
-	t.Run("data folder", func(t *testing.T) {
+	t.Run("data directory", func(t *testing.T) {
 		t.Parallel()
 		dir := filepath.Join(t.TempDir(), "data")
 		for round := range 2 {
@@ -310,7 +315,7 @@ func TestServeReportsWhyItCannotStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = first.Process.Kill() }()
-	if !bufio.NewScanner(pipe).Scan() { // the node has locked its folder before the first line of log
+	if !bufio.NewScanner(pipe).Scan() { // the node has locked its directory before the first line of log
 		t.Fatal("the first node logs nothing")
 	}
 	go func() { _, _ = io.Copy(io.Discard, pipe) }()
@@ -324,7 +329,7 @@ func TestServeReportsWhyItCannotStart(t *testing.T) {
 			t.Errorf("%s: %v: %s", what, err, out)
 		}
 	}
-	refused("a locked folder", "a", dir)
+	refused("a locked directory", "a", dir)
 	if err := first.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}

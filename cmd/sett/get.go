@@ -34,7 +34,7 @@ func (a *app) getCommand() *cobra.Command {
 				_, err = a.out.Write(item.Value)
 				return err
 			}
-			// The answer with the bare value does not tell whether a content type was stored with it.
+			// The response with the bare value does not tell whether a content type was stored with it.
 			r, err := cl.View(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpGet, Key: args[0]}}}, o)
 			if err != nil {
 				return err

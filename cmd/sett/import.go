@@ -61,7 +61,7 @@ func checkFile(f *os.File, o client.ImportOptions) (int64, error) {
 	case err != nil:
 		return 0, err
 	case info.IsDir():
-		return 0, usagef("%s is a folder; name the file in it", f.Name())
+		return 0, usagef("%s is a directory; name the file in it", f.Name())
 	case !info.Mode().IsRegular():
 		return -1, nil
 	case o.Partial:

@@ -39,7 +39,7 @@ revision. --output json prints the JSON form of each key with its value, a line 
 			return err
 		}
 		if limit == 0 && cmd.Flags().Changed("limit") {
-			return usagef("--limit 0 would list nothing: give a number above it, or leave it out to list all")
+			return usagef("--limit 0 would list nothing: give 1 or more, or leave it out to list all")
 		}
 		if count && (limit != 0 || o.Delimiter != "") {
 			return usagef("--count counts all keys: leave out --limit and --delimiter")

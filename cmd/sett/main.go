@@ -62,7 +62,7 @@ func dashHint(cmd *cobra.Command, err error) string {
 	if names == nil {
 		return ""
 	}
-	return fmt.Sprintf("; if %s is no flag, put -- before the arguments: %s -- %s", arg, cmd.CommandPath(), strings.Join(names, " "))
+	return fmt.Sprintf("; if %s is not a flag, put -- before the arguments: %s -- %s", arg, cmd.CommandPath(), strings.Join(names, " "))
 }
 
 func (a *app) root() *cobra.Command {

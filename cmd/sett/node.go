@@ -12,7 +12,7 @@ import (
 )
 
 func (a *app) nodeCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "node", Short: "Inspect, recover, restore or upgrade a stopped node's data folder"}
+	cmd := &cobra.Command{Use: "node", Short: "Inspect, recover, restore or upgrade a stopped node's data directory"}
 	var keyFile string
 	cmd.PersistentFlags().Var((*nonEmpty)(&keyFile), "encryption-key-file", "the file of the node's badger.encryption_key_file, if its data is encrypted")
 	keys := func() ([][]byte, error) { return config.ReadKeyFile(keyFile) }
@@ -20,7 +20,7 @@ func (a *app) nodeCommand() *cobra.Command {
 	return cmd
 }
 
-// offlineConfig returns the settings and options of a command that writes a new data folder, and limits its memory as sett
+// offlineConfig returns the settings and options of a command that writes a new data directory, and limits its memory as sett
 // serve does. cmd has the flags of sett serve.
 func (a *app) offlineConfig(cmd *cobra.Command, keyFile string) (config.Config, node.Options, error) {
 	loaded, err := config.Load(config.Sources{Flags: cmd.Flags(), Environ: a.environ})
@@ -40,12 +40,12 @@ func (a *app) nodeInspectCommand(keys func() ([][]byte, error)) *cobra.Command {
 	var what node.Inspection
 	cmd := &cobra.Command{
 		Use:   "inspect --data-dir DIR",
-		Short: "Print the content of a stopped node's data folder",
-		Long: `Print the content of a stopped node's data folder: identity, cluster, votes, the
+		Short: "Print the content of a stopped node's data directory",
+		Long: `Print the content of a stopped node's data directory: identity, cluster, votes, the
 bounds of the Raft log, the newest snapshot, counters and settings. Nothing in the
-folder is changed.
+directory is changed.
 
-After a crash the folder has to be recovered first, which changes it: copy it, and
+After a crash the directory has to be recovered first, which changes it: copy it, and
 use --recover on the copy.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) (err error) {
@@ -55,10 +55,10 @@ use --recover on the copy.`,
 			return node.Inspect(a.out, dir, what)
 		},
 	}
-	cmd.Flags().Var((*nonEmpty)(&dir), "data-dir", "the data folder")
+	cmd.Flags().Var((*nonEmpty)(&dir), "data-dir", "the data directory")
 	cmd.Flags().BoolVar(&what.Keys, "keys", false, "print every key of the data store too: records, history, changes, outcomes")
 	cmd.Flags().BoolVar(&what.Log, "log", false, "print every entry of the Raft log too")
-	cmd.Flags().BoolVar(&what.Recover, "recover", false, "run crash recovery first; use it only on a copy of the folder")
+	cmd.Flags().BoolVar(&what.Recover, "recover", false, "run crash recovery first; use it only on a copy of the directory")
 	return cmd
 }
 
@@ -85,7 +85,7 @@ The recovered cluster has a new id, so it rejects nodes with data of the old one
 			if yes {
 				err := node.Recover(cmd.Context(), dir, keys)
 				if err == nil {
-					fmt.Fprintln(a.out, "This node is a cluster of one: start it. Then start the others with empty data folders "+
+					fmt.Fprintln(a.out, "This node is a cluster of one: start it. Then start the others with empty data directories "+
 						"and without bootstrap-expect, and they join it.")
 				}
 				return err
@@ -98,7 +98,7 @@ The recovered cluster has a new id, so it rejects nodes with data of the old one
 			return err
 		},
 	}
-	cmd.Flags().Var((*nonEmpty)(&dir), "data-dir", "the data folder")
+	cmd.Flags().Var((*nonEmpty)(&dir), "data-dir", "the data directory")
 	cmd.Flags().BoolVar(&yes, "yes", false, "make this node a cluster of one")
 	return cmd
 }

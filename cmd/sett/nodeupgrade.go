@@ -13,13 +13,13 @@ func (a *app) nodeUpgradeCommand(keyFile *string) *cobra.Command {
 	var opts node.UpgradeOptions
 	cmd := &cobra.Command{
 		Use:   "upgrade --data-dir DIR",
-		Short: "Convert a data folder of format 1 into that of a cluster of one",
-		Long: `Convert a data folder of format 1, which versions up to commit 7fe84ff wrote.
+		Short: "Convert a data directory of format 1 into that of a cluster of one",
+		Long: `Convert a data directory of format 1, which versions up to commit 7fe84ff wrote.
 
 Stop all clients, and wait until sett status of the old version shows the same revision on
 every node. Stop all nodes with SIGTERM, and run this command on one of them, as the user
 that runs the node. Then start that node: it is a cluster of one. The others join it with
-empty data folders and without bootstrap-expect.
+empty data directories and without bootstrap-expect.
 
 Every key keeps its value, content type, expiry, version and both revisions. The cluster
 keeps its name and its settings. Older history counts as compacted. Pins, and the results
@@ -33,7 +33,7 @@ With an encryption key, the new data is encrypted.`,
 		Args: cobra.NoArgs,
 	}
 	config.AddFlags(cmd.Flags())
-	cmd.Flags().BoolVar(&opts.DiscardUnapplied, "discard-unapplied", false, "give up writes that are in the node's log but not in its data")
+	cmd.Flags().BoolVar(&opts.DiscardUnapplied, "discard-unapplied", false, "discard writes that are in the node's log but not in its data")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		var cfg config.Config
 		if cfg, opts.Options, err = a.offlineConfig(cmd, *keyFile); err != nil {
@@ -44,15 +44,15 @@ With an encryption key, the new data is encrypted.`,
 			return err
 		}
 		if !res.Converted {
-			fmt.Fprintf(a.out, "The data folder has the current format: start node %s with it.\n", res.ID)
+			fmt.Fprintf(a.out, "The data directory has the current format: start node %s with it.\n", res.ID)
 			return nil
 		}
 		fmt.Fprintf(a.out, "Converted %d keys of revision %d.\n", res.Keys, res.Revision)
 		for _, note := range res.Notes {
 			fmt.Fprintf(a.out, "Note: %s.\n", note)
 		}
-		fmt.Fprintf(a.out, "Start node %s with this folder: it is a cluster of one. The others join it with empty data folders and without bootstrap-expect.\n"+
-			"The old data is in %s. Delete that folder when you no longer need it.\n", res.ID, res.Former)
+		fmt.Fprintf(a.out, "Start node %s with this directory: it is a cluster of one. The others join it with empty data directories and without bootstrap-expect.\n"+
+			"The old data is in %s. Delete that directory when you no longer need it.\n", res.ID, res.Former)
 		return nil
 	}
 	return cmd

@@ -20,7 +20,7 @@ func readFlags(cmd *cobra.Command) *reading {
 	fs.Uint64Var(&r.revision, "revision", 0, "read at this revision (default the newest)")
 	fs.Uint64Var(&r.minRevision, "min-revision", 0, "wait until the node has reached this revision")
 	fs.StringVar(&r.consistency, "consistency", "linearizable", "linearizable, leader or stale")
-	fs.StringVar(&r.maxStaleness, "max-staleness", "", "with --consistency stale: refuse a node that may lag more, such as 5s")
+	fs.StringVar(&r.maxStaleness, "max-staleness", "", "with --consistency stale: reject a node that may lag more, such as 5s")
 	return r
 }
 

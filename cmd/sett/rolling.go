@@ -28,7 +28,7 @@ func (a *app) snapshotRollingCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rolling DIR [--keep N]",
 		Short: "Back up every node in turn, and check that all have the same content",
-		Long: `Write a backup from the disk of every node to the folder DIR, one after another: the
+		Long: `Write a backup from the disk of every node to the directory DIR, one after another: the
 followers first, the leader last. All are of the same revision. Each is verified, and the
 command fails if the content of two nodes differs.
 
@@ -83,7 +83,7 @@ func (r *rolling) run(ctx context.Context, cl *client.Client) (err error) {
 	var rev kv.Revision
 	for _, n := range nodes {
 		if strings.HasPrefix(n.Health, unreachable) {
-			return fmt.Errorf("node %s does not answer at %s: start it, or remove it with sett remove", n.ID, n.Endpoint)
+			return fmt.Errorf("node %s does not respond at %s: start it, or remove it with sett remove", n.ID, n.Endpoint)
 		}
 		rev = max(rev, n.Revision)
 	}

@@ -46,6 +46,6 @@ same one, as cluster-secret or in the file of cluster-secret-file.`,
 			return files.Replace(path, []byte(line))
 		},
 	}
-	cmd.Flags().Var((*nonEmpty)(&path), "file", "write the secret to this file; a file that exists is kept")
+	cmd.Flags().Var((*nonEmpty)(&path), "file", "write the secret to this file; an existing file is never replaced")
 	return cmd
 }

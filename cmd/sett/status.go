@@ -54,7 +54,7 @@ func printReasons(w io.Writer, nodes []nodeHealth) error {
 	return err
 }
 
-// unreachable is the health of a node that does not answer.
+// unreachable is the health of a node that does not respond.
 const unreachable = "unreachable"
 
 // nodeHealth is one row of the status table.
@@ -71,7 +71,7 @@ type nodeHealth struct {
 
 func (n nodeHealth) row() []string {
 	s := n.Status
-	if s.Version == "" { // it did not answer
+	if s.Version == "" { // it did not respond
 		return []string{s.ID, n.Health, s.Role, "", "", "", "", fmt.Sprint(s.AppliedIndex), "", fmt.Sprint(n.Lag), "", "", "", "", "", "", "", "", "", n.Endpoint}
 	}
 	return []string{
@@ -83,22 +83,22 @@ func (n nodeHealth) row() []string {
 }
 
 // nodeStatus asks all given endpoints and all other members of the cluster for their status. It
-// returns an error only if no node answers.
+// returns an error only if no node responds.
 func (c *connection) nodeStatus(ctx context.Context, cl *client.Client) ([]nodeHealth, error) {
 	nodes := c.askAll(ctx, cl.Endpoints())
-	// This fails without a leader. The status of the nodes that answered is still useful.
+	// This fails without a leader. The status of the nodes that responded is still useful.
 	info, err := cl.Cluster(ctx)
-	if err != nil && !anyAnswered(nodes) {
+	if err != nil && !anyResponded(nodes) {
 		return nil, err
 	}
 	return c.addMembers(ctx, nodes, info.Members), nil
 }
 
-// clusterInfo describes the cluster. It returns an error if the node that answers belongs to none.
+// clusterInfo describes the cluster. It returns an error if the node that responds belongs to none.
 func clusterInfo(ctx context.Context, cl *client.Client) (kv.ClusterInfo, error) {
 	info, err := cl.Cluster(ctx)
 	if err == nil && len(info.Members) == 0 {
-		err = kv.Errorf(kv.CodeNotReady, "the node that answered belongs to no cluster yet; see sett status, and name only members in --endpoints")
+		err = kv.Errorf(kv.CodeNotReady, "the node that responded belongs to no cluster yet; see sett status, and name only members in --endpoints")
 	}
 	return info, err
 }
@@ -129,7 +129,7 @@ func (c *connection) addMembers(ctx context.Context, nodes []nodeHealth, members
 	for i := range nodes {
 		n := &nodes[i]
 		for _, m := range members {
-			if n.ID == "" && n.Endpoint == scheme+"://"+m.HTTPAddr { // it did not answer
+			if n.ID == "" && n.Endpoint == scheme+"://"+m.HTTPAddr { // it did not respond
 				n.ID, n.Role, n.AppliedIndex, n.ServerID = m.ID, m.Role, m.AppliedIndex, m.ServerID
 				n.Health += " (" + m.State + " to the leader)"
 			}
@@ -141,7 +141,7 @@ func (c *connection) addMembers(ctx context.Context, nodes []nodeHealth, members
 	return nodes
 }
 
-func anyAnswered(nodes []nodeHealth) bool {
+func anyResponded(nodes []nodeHealth) bool {
 	for _, n := range nodes {
 		if n.ID != "" {
 			return true
@@ -150,7 +150,7 @@ func anyAnswered(nodes []nodeHealth) bool {
 	return false
 }
 
-// askAll asks all endpoints concurrently and returns the answers in the order of the endpoints.
+// askAll asks all endpoints concurrently and returns the responses in the order of the endpoints.
 func (c *connection) askAll(ctx context.Context, endpoints []string) []nodeHealth {
 	nodes := make([]nodeHealth, len(endpoints))
 	var wg sync.WaitGroup

@@ -89,7 +89,7 @@ func (c *connection) watch(ctx context.Context, cl *client.Client, w watch) erro
 		switch {
 		case err != nil:
 		case batch.Restored && w.command != "":
-			err = fmt.Errorf("a restore replaced all data at revision %d: read it anew; go on with --from %d", batch.Revision, batch.Revision+1)
+			err = fmt.Errorf("a restore replaced all data at revision %d: read it again, then continue with --from %d", batch.Revision, batch.Revision+1)
 		case w.command == "":
 			err = c.printBatch(batch, w.WatchOptions)
 		default:
@@ -147,7 +147,7 @@ func (a *app) execAll(ctx context.Context, command string, events []*kv.Event) e
 			return ctx.Err()
 		}
 		if err != nil {
-			return fmt.Errorf("the command failed on the %s of %q at revision %d: %w; go on with --from %d, which has that revision again", e.Type, e.Item.Key, e.Revision, err, e.Revision)
+			return fmt.Errorf("the command failed on the %s of %q at revision %d: %w; continue with --from %d, which replays that revision", e.Type, e.Item.Key, e.Revision, err, e.Revision)
 		}
 	}
 	return nil

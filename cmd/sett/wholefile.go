@@ -29,7 +29,7 @@ func isOutput(name string) bool {
 	return slices.Contains([]string{"-", "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"}, name)
 }
 
-// local returns an error if name is the address of a bucket. As a path, s3://BUCKET would be a folder on this machine.
+// local returns an error if name is the address of a bucket. As a path, s3://BUCKET would be a directory on this machine.
 func local(name string) error {
 	if target.Remote(name) {
 		return usagef("%s is in a bucket, but this command writes to a path on this machine", name)

@@ -23,7 +23,7 @@ func TestSnapshotToOutput(t *testing.T) {
 	}
 }
 
-// As paths, the addresses of buckets would be folders below the current one.
+// As paths, the addresses of buckets would be directories below the current one.
 func TestBucketsAreNoPaths(t *testing.T) {
 	f := newFake(t)
 	t.Chdir(t.TempDir())

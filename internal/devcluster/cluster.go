@@ -73,11 +73,11 @@ func Run(ctx context.Context, o Options) (err error) {
 	dir, temporary := o.Dir, o.Dir == ""
 	if temporary {
 		if dir, err = os.MkdirTemp("", "sett-dev-"); err != nil {
-			return fmt.Errorf("create a temporary folder: %w", err)
+			return fmt.Errorf("create a temporary directory: %w", err)
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	} else if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("create the data folder: %w", err)
+		return fmt.Errorf("create the data directory: %w", err)
 	}
 	lock, err := lockDir(dir)
 	if err != nil {

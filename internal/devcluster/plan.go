@@ -21,7 +21,7 @@ import (
 // MaxNodes is the largest number of nodes of sett dev.
 const MaxNodes = 9
 
-// clusterPlan lists the nodes of a cluster of sett dev. It is stored in the data folder, so that the
+// clusterPlan lists the nodes of a cluster of sett dev. It is stored in the data directory, so that the
 // next start uses the same nodes.
 type clusterPlan struct {
 	Format int    `json:"format"`
@@ -31,7 +31,7 @@ type clusterPlan struct {
 // planName is the file that holds the plan.
 const planName = "dev.json"
 
-// lockName is the lock file. It is the first file in the folder, and sett dev holds its lock
+// lockName is the lock file. It is the first file in the directory, and sett dev holds its lock
 // while the cluster runs.
 const lockName = "dev.lock"
 
@@ -48,21 +48,21 @@ type node struct {
 
 func (n node) url() string { return "http://" + n.HTTP }
 
-// lockDir locks a folder, so that only one sett dev uses it at a time. It returns an error
-// if the folder holds other files.
+// lockDir locks a directory, so that only one sett dev uses it at a time. It returns an error
+// if the directory holds other files.
 func lockDir(dir string) (*flock.Flock, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return nil, fmt.Errorf("read the data folder: %w", err)
+		return nil, fmt.Errorf("read the data directory: %w", err)
 	}
 	ours := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == lockName || e.Name() == planName })
 	if len(entries) > 0 && !ours {
-		return nil, kv.NotApplied(kv.CodeInvalidArgument, "%s is not empty and holds no cluster of sett dev: name an empty folder, or one that does not exist", dir)
+		return nil, kv.NotApplied(kv.CodeInvalidArgument, "%s is not empty and holds no cluster of sett dev: name an empty directory, or one that does not exist", dir)
 	}
 	lock := flock.New(filepath.Join(dir, lockName), flock.SetPermissions(0o600))
 	switch ok, err := lock.TryLock(); {
 	case err != nil:
-		return nil, fmt.Errorf("lock the data folder: %w", err)
+		return nil, fmt.Errorf("lock the data directory: %w", err)
 	case !ok:
 		return nil, fmt.Errorf("another sett dev runs in %s: stop it, or choose another --data-dir", dir)
 	}

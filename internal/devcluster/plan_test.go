@@ -10,7 +10,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// sett dev refuses a folder with other files, and a folder in which another sett dev runs.
+// sett dev rejects a directory with other files, and a directory in which another sett dev runs.
 func TestLockDir(t *testing.T) {
 	dir := t.TempDir()
 	lock, err := lockDir(dir)
@@ -18,13 +18,13 @@ func TestLockDir(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := lockDir(dir); err == nil || errors.Is(err, kv.ErrInvalidArgument) {
-		t.Errorf("a folder in use: %v", err)
+		t.Errorf("a directory in use: %v", err)
 	}
 	if err := lock.Close(); err != nil {
 		t.Fatal(err)
 	}
 	if lock, err = lockDir(dir); err != nil {
-		t.Fatalf("a folder of an earlier run: %v", err)
+		t.Fatalf("a directory of an earlier run: %v", err)
 	}
 	if err := lock.Close(); err != nil {
 		t.Fatal(err)
@@ -43,7 +43,7 @@ func TestLockDir(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := lockDir(foreign); !errors.Is(err, kv.ErrInvalidArgument) {
-		t.Errorf("a folder of something else: %v", err)
+		t.Errorf("a directory of something else: %v", err)
 	}
 	if entries, err := os.ReadDir(foreign); err != nil || len(entries) != 1 {
 		t.Errorf("it was changed: %v, %v", entries, err)

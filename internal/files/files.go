@@ -1,5 +1,5 @@
 // Package files replaces files so that a crash leaves either all of the old content or all of the new, and measures
-// folders.
+// directories.
 package files
 
 import (
@@ -44,7 +44,7 @@ func Replace(path string, data []byte) error {
 const PartialSuffix = ".sett-partial"
 
 // Write replaces the file at path, or creates it, with what write writes. When it returns nil, the content is durable.
-// Only the owner can read the file. Write uses a temporary file of its own in the same folder, which a crash can leave, so
+// Only the owner can read the file. Write uses a temporary file of its own in the same directory, which a crash can leave, so
 // several processes may write the same file; the last one wins.
 func Write(path string, write func(io.Writer) error) (err error) {
 	dir := filepath.Dir(path)
@@ -73,7 +73,7 @@ func Write(path string, write func(io.Writer) error) (err error) {
 	return Sync(dir)
 }
 
-// Sync makes a file durable, or the names in a folder.
+// Sync makes a file durable, or the names in a directory.
 func Sync(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -92,7 +92,7 @@ func Within(dir, path string) (rel string, inside bool) {
 }
 
 // DirBytes returns the disk space that the regular files below dir take. With exts, it counts only files with one of these
-// extensions, which include the dot. A missing folder has size 0. Files that are deleted meanwhile are not counted.
+// extensions, which include the dot. A missing directory has size 0. Files that are deleted meanwhile are not counted.
 func DirBytes(dir string, exts ...string) (uint64, error) {
 	var sum uint64
 	// With the separator, WalkDir follows dir if it is a symbolic link.

@@ -24,12 +24,12 @@ func TestReplace(t *testing.T) {
 }
 
 func TestFailedReplaceKeepsTheFile(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "folder")
+	path := filepath.Join(t.TempDir(), "directory")
 	if err := os.MkdirAll(filepath.Join(path, "full"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if err := Replace(path, nil); err == nil {
-		t.Error("a folder was replaced")
+		t.Error("a directory was replaced")
 	}
 	if _, err := os.Stat(path + TempSuffix); !os.IsNotExist(err) {
 		t.Errorf("the temporary file is left: %v", err)
@@ -62,9 +62,9 @@ func TestDirBytes(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n, err := DirBytes(link); n != 3214 || err != nil {
-		t.Errorf("a link to the folder: %d, %v", n, err)
+		t.Errorf("a link to the directory: %d, %v", n, err)
 	}
 	if n, err := DirBytes(filepath.Join(dir, "missing")); n != 0 || err != nil {
-		t.Errorf("missing folder: %d, %v", n, err)
+		t.Errorf("missing directory: %d, %v", n, err)
 	}
 }

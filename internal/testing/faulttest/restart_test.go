@@ -72,7 +72,7 @@ func TestFaultWipedNode(t *testing.T) {
 	}
 	victim.kill()
 	// The directory is removed anyway, so the test inspects it first. After a crash, inspect needs --recover.
-	if out, err := victim.inspect(); err == nil || !strings.Contains(out, "copy the folder and inspect the copy with --recover") {
+	if out, err := victim.inspect(); err == nil || !strings.Contains(out, "copy the directory and inspect the copy with --recover") {
 		t.Errorf("inspect of a crashed node's directory: %v, %s", err, out)
 	}
 	if out, err := victim.inspect("--recover", "--log", "--keys"); err != nil || !strings.Contains(out, "\nraft log: entries 1 to ") || !strings.Contains(out, "\nkey \"wiped/") {

@@ -125,12 +125,17 @@ func splitList(text string) []string {
 
 // limit parses --timeout.
 func (c *connection) limit() (time.Duration, error) {
-	d, err := config.ParseDuration(c.timeout)
+	return positiveDuration("--timeout (or SETT_TIMEOUT)", c.timeout)
+}
+
+// positiveDuration parses text, the value of a flag.
+func positiveDuration(flag, text string) (time.Duration, error) {
+	d, err := config.ParseDuration(text)
 	if err == nil && d == 0 {
 		err = errors.New("want more than 0")
 	}
 	if err != nil {
-		return 0, usagef("bad value %q for --timeout (or SETT_TIMEOUT): %w", c.timeout, err)
+		return 0, usagef("bad value %q for %s: %w", text, flag, err)
 	}
 	return d, nil
 }

@@ -13,11 +13,7 @@ import (
 )
 
 func (a *app) getCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "get KEY",
-		Short: "Print the raw value of a key",
-		Args:  cobra.ExactArgs(1),
-	}
+	cmd := &cobra.Command{Use: "get KEY", Short: "Print the raw value of a key", Args: cobra.ExactArgs(1)}
 	conn := a.connectionFlags(cmd)
 	reading := readFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -11,11 +11,7 @@ import (
 )
 
 func (a *app) membersCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "members",
-		Short: "List the servers of the cluster, as the leader sees them",
-		Args:  cobra.NoArgs,
-	}
+	cmd := &cobra.Command{Use: "members", Short: "List the servers of the cluster, as the leader sees them", Args: cobra.NoArgs}
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
 		info, err := clusterInfo(ctx, cl)
 		if err != nil {

@@ -19,7 +19,7 @@ func (c *connection) printBackup(r backupReport, line string) error {
 // offlineFlags adds --output to a command that asks no node.
 func (a *app) offlineFlags(cmd *cobra.Command) *connection {
 	c := &connection{app: a}
-	cmd.Flags().StringVar(&c.output, "output", a.getenv("SETT_OUTPUT"), "output format: table, json or raw (environment: SETT_OUTPUT)")
+	a.outputFlag(cmd, &c.output)
 	return c
 }
 

@@ -22,11 +22,7 @@ type prefixSize struct{ keys, bytes, deleted uint64 }
 
 func (a *app) snapshotInspectCommand() *cobra.Command {
 	var secrets secretFlags
-	cmd := &cobra.Command{
-		Use:   "inspect FILE",
-		Short: "Print a backup's header, counts and sizes by prefix",
-		Args:  cobra.ExactArgs(1),
-	}
+	cmd := &cobra.Command{Use: "inspect FILE", Short: "Print a backup's header, counts and sizes by prefix", Args: cobra.ExactArgs(1)}
 	conn := a.offlineFlags(cmd)
 	secrets.add(cmd)
 	cmd.RunE = func(_ *cobra.Command, args []string) error {

@@ -17,11 +17,7 @@ import (
 )
 
 func (a *app) statusCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "status",
-		Short: "Show each node's role, term, lag, disk use and health",
-		Args:  cobra.NoArgs,
-	}
+	cmd := &cobra.Command{Use: "status", Short: "Show each node's role, term, lag, disk use and health", Args: cobra.NoArgs}
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
 		nodes, err := conn.nodeStatus(ctx, cl)
 		if err != nil {
@@ -88,7 +84,7 @@ func (c *connection) nodeStatus(ctx context.Context, cl *client.Client) ([]nodeH
 	nodes := c.askAll(ctx, cl.Endpoints())
 	// This fails without a leader. The status of the nodes that responded is still useful.
 	info, err := cl.Cluster(ctx)
-	if err != nil && !anyResponded(nodes) {
+	if err != nil && !slices.ContainsFunc(nodes, func(n nodeHealth) bool { return n.ID != "" }) {
 		return nil, err
 	}
 	return c.addMembers(ctx, nodes, info.Members), nil
@@ -141,15 +137,6 @@ func (c *connection) addMembers(ctx context.Context, nodes []nodeHealth, members
 	return nodes
 }
 
-func anyResponded(nodes []nodeHealth) bool {
-	for _, n := range nodes {
-		if n.ID != "" {
-			return true
-		}
-	}
-	return false
-}
-
 // askAll asks all endpoints concurrently and returns the responses in the order of the endpoints.
 func (c *connection) askAll(ctx context.Context, endpoints []string) []nodeHealth {
 	nodes := make([]nodeHealth, len(endpoints))
@@ -196,4 +183,23 @@ func byteCount(n uint64) string {
 		f, units = f/(1<<10), units[1:]
 	}
 	return fmt.Sprintf("%.1f%ciB", f, units[0])
+}
+
+func (a *app) healthCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "health",
+		Short: "Check whether the first endpoint is ready (exit code 0 or 1)",
+		Long: `Ask the node at the first endpoint whether it is ready (GET /readyz). The exit code
+is 0 if it is and 1 if not, or if it does not respond; the reason is on standard
+error. The container image uses this command as its health check.`,
+		Args: cobra.NoArgs,
+	}
+	return a.clientCommand(cmd, func(ctx context.Context, _ *connection, cl *client.Client, _ []string) error {
+		if err := cl.Ready(ctx); err != nil {
+			// A plain error gives exit code 1. Health probes expect only 0 and 1.
+			return fmt.Errorf("not ready: %s", errorLine(err))
+		}
+		_, err := fmt.Fprintln(a.out, "ready")
+		return err
+	})
 }

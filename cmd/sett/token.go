@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -41,16 +40,8 @@ func (a *app) tokenCommand() *cobra.Command {
 	}
 	create.Flags().StringVar(&policy, "policy", "", "name of the policy")
 	create.Flags().StringVar(&ttl, "ttl", "", "how long the token is valid (default forever)")
-	rotate := &cobra.Command{
-		Use:   "rotate NAME",
-		Short: "Replace a token, and print the new one",
-		Args:  cobra.ExactArgs(1),
-	}
-	revoke := &cobra.Command{
-		Use:   "revoke NAME",
-		Short: "Revoke a token; its watches end within a second",
-		Args:  cobra.ExactArgs(1),
-	}
+	rotate := &cobra.Command{Use: "rotate NAME", Short: "Replace a token, and print the new one", Args: cobra.ExactArgs(1)}
+	revoke := &cobra.Command{Use: "revoke NAME", Short: "Revoke a token; its watches end within a second", Args: cobra.ExactArgs(1)}
 	list := &cobra.Command{Use: "list", Short: "List the names of all tokens, with their policies", Args: cobra.NoArgs}
 	cmd.AddCommand(
 		a.clientCommand(create, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
@@ -59,12 +50,9 @@ func (a *app) tokenCommand() *cobra.Command {
 			}
 			var expires time.Time
 			if ttl != "" {
-				d, err := config.ParseDuration(ttl)
-				if err == nil && d <= 0 {
-					err = errors.New("want more than 0")
-				}
+				d, err := positiveDuration("--ttl", ttl)
 				if err != nil {
-					return usagef("bad value %q for --ttl: %w", ttl, err)
+					return err
 				}
 				expires = time.Now().Add(d).Truncate(time.Second)
 			}

@@ -90,7 +90,7 @@ func makePlan(dir string, o Options) (clusterPlan, error) {
 		n := &plan.Nodes[i]
 		if o.HTTPBase == 0 {
 			if n.HTTP, err = held.takeOrFree("", false); err != nil {
-				return plan, fmt.Errorf("find a free port: %w", err)
+				return plan, err
 			}
 			continue
 		}
@@ -102,10 +102,10 @@ func makePlan(dir string, o Options) (clusterPlan, error) {
 	for i := range plan.Nodes {
 		n := &plan.Nodes[i]
 		if n.Raft, err = held.takeOrFree(n.Raft, false); err != nil {
-			return plan, fmt.Errorf("find a free port: %w", err)
+			return plan, err
 		}
 		if n.Gossip, err = held.takeOrFree(n.Gossip, true); err != nil {
-			return plan, fmt.Errorf("find a free port: %w", err)
+			return plan, err
 		}
 	}
 	return plan, writePlan(file, plan)
@@ -184,7 +184,7 @@ func (p *portSet) takeOrFree(addr string, withUDP bool) (string, error) {
 			return got, nil
 		}
 	}
-	return "", err
+	return "", fmt.Errorf("find a free port: %w", err)
 }
 
 func (p *portSet) release() {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,29 @@ import (
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
+
+func (a *app) compactCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "compact REV", Short: "Discard history before REV, except pinned revisions", Args: cobra.ExactArgs(1)}
+	conn := a.connectionFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		rev, err := parseRevision("REV", args[0])
+		if err != nil {
+			return err
+		}
+		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
+			res, err := cl.Compact(ctx, rev)
+			if err != nil {
+				return err
+			}
+			sentence := fmt.Sprintf("compacted to revision %d", res.To)
+			if len(res.HeldBy) > 0 {
+				sentence += " only, which these pins hold: " + strings.Join(res.HeldBy, ", ")
+			}
+			return conn.printResult(wire.Compaction(res), res.To, sentence)
+		})
+	}
+	return cmd
+}
 
 func (a *app) pinCommand() *cobra.Command {
 	var ttl string
@@ -73,4 +97,31 @@ func parseRevision(name, text string) (kv.Revision, error) {
 		return 0, usagef("bad value %q for %s: want a revision, such as 12", text, name)
 	}
 	return kv.Revision(n), nil
+}
+
+func (a *app) pinsCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "pins", Short: "List pins", Args: cobra.NoArgs}
+	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
+		pins, err := cl.Pins(ctx)
+		if err != nil {
+			return err
+		}
+		if conn.output != outputJSON {
+			return printPins(a.out, conn.output, pins)
+		}
+		return printJSON(a.out, wire.NewPins(pins))
+	})
+}
+
+func (a *app) unpinCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "unpin ID", Short: "Delete a pin (exit code 3 if it is absent)", Args: cobra.ExactArgs(1)}
+	var o client.OnceOptions
+	onceFlag(cmd, &o.IdempotencyKey)
+	return a.clientCommand(cmd, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
+		if err := cl.Unpin(ctx, args[0], o); err != nil {
+			return err
+		}
+		_, err := fmt.Fprintf(a.out, "%s holds nothing any more\n", args[0])
+		return err
+	})
 }

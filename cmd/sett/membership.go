@@ -1,0 +1,143 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+func (a *app) joinCommand() *cobra.Command {
+	var spec kv.MemberSpec
+	var nonvoter bool
+	cmd := &cobra.Command{
+		Use:   "join --id ID --raft-addr ADDR --http-addr ADDR",
+		Short: "Add a running node to the cluster",
+		Long: `Add a node to the cluster at --endpoints. The node must be running, without data
+and outside any cluster. It becomes a voter once it has caught up, unless
+--nonvoter keeps it a read replica.`,
+		Args: cobra.NoArgs,
+	}
+	conn := a.connectionFlags(cmd)
+	cmd.Flags().StringVar(&spec.ID, "id", "", "the node's id")
+	cmd.Flags().StringVar(&spec.RaftAddr, "raft-addr", "", "the node's Raft address, host:port")
+	cmd.Flags().StringVar(&spec.HTTPAddr, "http-addr", "", "the node's HTTP address, host:port")
+	cmd.Flags().BoolVar(&nonvoter, "nonvoter", false, "keep it a read replica")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if spec.ID == "" || spec.RaftAddr == "" || spec.HTTPAddr == "" {
+			return usagef("join needs --id, --raft-addr and --http-addr of the node to add")
+		}
+		spec.Voter = !nonvoter
+		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
+			m, err := cl.AddMember(ctx, spec)
+			if err != nil {
+				return err
+			}
+			if m.Voter || nonvoter {
+				return conn.printDone(m, "%s is a member", spec.ID)
+			}
+			return conn.printDone(m, "%s is a member; it becomes a voter once it has caught up", spec.ID)
+		})
+	}
+	return cmd
+}
+
+func (a *app) leaveCommand() *cobra.Command {
+	var id string
+	var o client.MemberOptions
+	cmd := &cobra.Command{
+		Use:   "leave",
+		Short: "Remove the node at --endpoints, or the node --id, from the cluster",
+		Long: `Remove a node from the cluster: the one that --id names, or else the node at the
+only endpoint. The node stops serving, and comes back only by sett join.
+To stop a node for a while, send it SIGTERM.`,
+		Args: cobra.NoArgs,
+	}
+	cmd.Flags().Var((*nonEmpty)(&id), "id", "id of the node (default the node at the endpoint)")
+	cmd.Flags().BoolVar(&o.Force, "force", false, "proceed even if the live voters would not be a quorum")
+	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
+		if id == "" {
+			if len(cl.Endpoints()) != 1 {
+				return usagef("--endpoints names several nodes: name the one that leaves with --id, or its endpoint only")
+			}
+			s, err := cl.Status(ctx)
+			if err != nil {
+				return err
+			}
+			id = s.ID
+		}
+		return conn.remove(ctx, cl, id, o)
+	})
+}
+
+// remove removes a server and prints the result.
+func (c *connection) remove(ctx context.Context, cl *client.Client, id string, o client.MemberOptions) error {
+	if err := cl.RemoveMember(ctx, id, o); err != nil {
+		return err
+	}
+	v := struct {
+		Removed string `json:"removed"`
+	}{id}
+	return c.printDone(v, "%s is no longer a member", id)
+}
+
+func (a *app) removeCommand() *cobra.Command {
+	var o client.MemberOptions
+	cmd := &cobra.Command{Use: "remove ID", Short: "Remove a member from the cluster", Args: cobra.ExactArgs(1)}
+	cmd.Flags().BoolVar(&o.Force, "force", false, "proceed even if the live voters would not be a quorum")
+	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
+		return conn.remove(ctx, cl, args[0], o)
+	})
+}
+
+func (a *app) promoteCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "promote ID", Short: "Make a read replica a voter", Args: cobra.ExactArgs(1)}
+	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
+		m, err := cl.Promote(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		return conn.printDone(m, "%s is a voter", args[0])
+	})
+}
+
+func (a *app) demoteCommand() *cobra.Command {
+	var o client.MemberOptions
+	cmd := &cobra.Command{Use: "demote ID", Short: "Make a voter a read replica", Args: cobra.ExactArgs(1)}
+	cmd.Flags().BoolVar(&o.Force, "force", false, "proceed even if the live voters would not be a quorum")
+	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
+		m, err := cl.Demote(ctx, args[0], o)
+		if err != nil {
+			return err
+		}
+		return conn.printDone(m, "%s is a read replica", args[0])
+	})
+}
+
+func (a *app) transferLeaderCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "transfer-leader [ID]",
+		Short: "Transfer leadership (default: to the most up-to-date voter)",
+		Args:  cobra.MaximumNArgs(1),
+	}
+	conn := a.connectionFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		to := ""
+		if len(args) > 0 {
+			if to = args[0]; to == "" {
+				return usagef("the ID is empty; leave it out to hand leadership to any member")
+			}
+		}
+		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
+			leader, err := cl.Transfer(ctx, to)
+			if err != nil {
+				return err
+			}
+			return conn.printDone(wire.Leader{Leader: leader}, "%s leads", leader)
+		})
+	}
+	return cmd
+}

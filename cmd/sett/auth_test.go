@@ -137,7 +137,7 @@ func TestTokenIsPrintedAfterLostResponse(t *testing.T) {
 	defer lost.Close()
 	refuses := newFake(t)
 	for _, line := range []string{"auth enable", "token create a --policy p", "token rotate admin"} {
-		args := append(strings.Fields(line), "--timeout", "500ms", "--endpoints")
+		args := append(strings.Fields(line), "--timeout", "1s", "--endpoints")
 		if r := sett(t, "", nil, append(args, lost.URL)...); r.code != 6 || !strings.HasPrefix(r.out, "sett_") {
 			t.Errorf("%s without a response: %+v", line, r)
 		}

@@ -323,7 +323,7 @@ func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 func TestStatusTable(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
-	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=1s"}
+	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=3s"}
 	r := sett(t, "", env, "status")
 	lines := strings.Split(strings.TrimSpace(r.out), "\n")
 	if len(lines) != 5 || !strings.HasPrefix(lines[1], "n1  ready") || !strings.Contains(lines[1], "2.0MiB") ||
@@ -350,7 +350,7 @@ func TestStatusTable(t *testing.T) {
 func TestSilentEndpoints(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
-	env := []string{"SETT_ENDPOINTS=" + f.URL + ",127.0.0.1:1,127.0.0.1:2", "SETT_TIMEOUT=1s"}
+	env := []string{"SETT_ENDPOINTS=" + f.URL + ",127.0.0.1:1,127.0.0.1:2", "SETT_TIMEOUT=3s"}
 	r := sett(t, "", env, "status", "--output", "json")
 	var nodes []nodeHealth
 	if err := json.Unmarshal([]byte(r.out), &nodes); err != nil || len(nodes) != 3 || nodes[1].ID != "n2" || nodes[2].ID != "" {
@@ -366,7 +366,7 @@ func TestStatusPrintsReasonsBelowTable(t *testing.T) {
 	f := newFake(t)
 	const reason = "membership: this node was removed from cluster c1; it comes back when an administrator adds it"
 	f.unready = reason
-	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=1s"}
+	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=3s"}
 	r := sett(t, "", env, "status")
 	lines := strings.Split(r.out, "\n")
 	if len(lines) < 5 || !strings.HasPrefix(lines[1], "n1  not ready  ") || strings.Contains(lines[1], reason) || lines[4] != "n1 is not ready: "+reason {

@@ -68,3 +68,18 @@ func TestDirBytes(t *testing.T) {
 		t.Errorf("missing directory: %d, %v", n, err)
 	}
 }
+
+func TestWithin(t *testing.T) {
+	for _, c := range []struct {
+		dir, path, rel string
+		inside         bool
+	}{
+		{"/a", "/a", ".", true}, {"/a/", "/a/b/c", "b/c", true}, {"a", "./a/b", "b", true},
+		{"/a", "/ab", "", false}, {"/a/b", "/a", "", false}, {"/a", "/a/../b", "", false},
+		{"", "a", "", false}, {".", "", "", false},
+	} {
+		if rel, inside := Within(c.dir, c.path); inside != c.inside || inside && rel != c.rel {
+			t.Errorf("Within(%q, %q) = %q, %v", c.dir, c.path, rel, inside)
+		}
+	}
+}

@@ -442,12 +442,12 @@ func TestSizesAndDurationsRoundTrip(t *testing.T) {
 
 func TestDurationAsNumberOfSeconds(t *testing.T) {
 	for text, want := range map[string]time.Duration{"0": 0, "1.5": 1500 * time.Millisecond, "1e3": 1000 * time.Second, "+5": 5 * time.Second, "9e9": 9e9 * time.Second} {
-		if got, err := ParseDuration(text); err != nil || got != want {
+		if got, err := config.ParseDuration(text); err != nil || got != want {
 			t.Errorf("%s: %s, %v", text, got, err)
 		}
 	}
 	for _, text := range []string{"", "-1", "1e10", "NaN", "Inf"} {
-		if got, err := ParseDuration(text); err == nil {
+		if got, err := config.ParseDuration(text); err == nil {
 			t.Errorf("%q was accepted as %s", text, got)
 		}
 	}

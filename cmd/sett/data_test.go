@@ -183,7 +183,7 @@ func TestDataCommands(t *testing.T) {
 		{"import - --output json", formA + "\n" + formB, 0, `{"applied":2,"revision":12}` + "\n", "-"},
 		{"import --output raw", formA, 0, "1\n", "-"},
 		{"import", formA + "\n" + `{"key":"bad"}` + "\n", 1, "line 2: it is bad; lines loaded before it: 1", "-"},
-		{"import", `{"begin":true}` + "\n" + formA + "\n", 1, "1 keys were loaded, and then the input ended: the export has a beginning and no end, so it is not whole: export again, or load the incomplete file with --partial", "-"},
+		{"import", `{"begin":true}` + "\n" + formA + "\n", 1, "1 keys were loaded, and then the input ended: the export has a beginning and no end, so it is not whole: make it again, or load what there is with --partial", "-"},
 		{"import --partial", `{"begin":true}` + "\n" + formA + "\n" + `{"key":"b`, 0, "loaded 1 lines, the last at revision 12\n", "-"},
 		{"import /nonexistent", "", 1, "open /nonexistent: no such file or directory", ""},
 		{"import /", "", 2, "/ is a directory; name the file in it", ""},

@@ -153,8 +153,6 @@ const (
 	defaultTimeout = 10 * time.Second
 	// idleTimeout is how long a connection may be idle.
 	idleTimeout = 2 * time.Minute
-	// maxHeaderBytes bounds a request's line and headers. The longest key, percent-encoded, fits.
-	maxHeaderBytes = 256 << 10
 )
 
 func (c Config) withDefaults() Config {

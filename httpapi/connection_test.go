@@ -294,31 +294,3 @@ func TestFirstRequestAtTheLastMoment(t *testing.T) {
 		t.Errorf("%d %s", resp.StatusCode, b)
 	}
 }
-
-// TestHTTP2HasNoTimeForItsHeaders: the first byte of a connection starts the time for the headers
-// over HTTP/1 only.
-func TestHTTP2HasNoTimeForItsHeaders(t *testing.T) {
-	for first, want := range map[string]bool{preface: false, "PUT /v1/kv/a": true} {
-		c := &deadlineConn{first: first}
-		if _, err := newFixture(t).srv.newConn(c, func() {}).Read(make([]byte, len(preface))); err != nil {
-			t.Fatal(err)
-		}
-		if c.timed != want {
-			t.Errorf("%q: a deadline was set: %v", first, c.timed)
-		}
-	}
-}
-
-// deadlineConn delivers first and notices a read deadline.
-type deadlineConn struct {
-	net.Conn
-	first string
-	timed bool
-}
-
-func (c *deadlineConn) Read(p []byte) (int, error) { return copy(p, c.first), nil }
-
-func (c *deadlineConn) SetReadDeadline(at time.Time) error {
-	c.timed = !at.IsZero()
-	return nil
-}

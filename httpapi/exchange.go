@@ -93,7 +93,7 @@ func (s *Server) serve(next http.Handler) http.Handler {
 			grant: budget.Grant{Account: s.cfg.Budget.Requests},
 		}
 		if r.ProtoMajor > 1 {
-			release, ok := s.headers.take(r)
+			release, ok := s.conns.HoldHeaders(headerBytes(r))
 			defer release()
 			if !ok {
 				panic(http.ErrAbortHandler) // a client that doesn't read could keep an answer, and so the headers, waiting
@@ -118,7 +118,7 @@ func (x *exchange) finish() {
 	if x.refused {
 		x.linger()
 	}
-	ledgerOf(x.r).finish(x.admitted)
+	http2Conn(x.r).Finish(x.admitted)
 	status, took := cmp.Or(x.status, http.StatusOK), time.Since(x.start)
 	x.s.metrics.observe(x.route, x.r.Method, status, took)
 	// Streams, watches and bulk loads take as long as their clients want.
@@ -196,7 +196,7 @@ func (x *exchange) WriteHeader(status int) {
 	}
 	if x.mayTell(status) {
 		x.describe(h)
-	} else if c := http2Conn(x.r); c != nil && c.share.tight() {
+	} else if http2Conn(x.r).ShouldClose() {
 		h.Set("Connection", "close") // the server sends GOAWAY, and the client goes on with a new connection
 	}
 	x.extendWrite()

@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"runtime"
@@ -19,6 +18,7 @@ import (
 
 	"golang.org/x/net/http2/hpack"
 
+	"github.com/settkv/sett/internal/listener"
 	"github.com/settkv/sett/kv"
 )
 
@@ -98,7 +98,7 @@ func TestStrangersTakeLittleMemoryOverHTTP2(t *testing.T) {
 						c.TLS = server
 					}
 				})
-				f.srv.headers.most = 2 << 20
+				f.srv.conns.Headers.Max = 2 << 20
 				addr := f.listen(t)
 				before := liveBytes()
 				var all sync.WaitGroup
@@ -150,7 +150,7 @@ func fetch(t *testing.T, c *http.Client, request, body string, headers ...string
 
 func TestValidTokensNeedNoRoomOfStrangers(t *testing.T) {
 	f := lockedFixture(t)
-	f.srv.headers.most = 0
+	f.srv.conns.Headers.Max = 0
 	f.store.settings.MaxKeyBytes = 4096
 	addr := f.listen(t)
 	var all sync.WaitGroup
@@ -168,7 +168,7 @@ func TestValidTokensNeedNoRoomOfStrangers(t *testing.T) {
 
 func TestProbesOverHTTP2NeverRunOutOfRoom(t *testing.T) {
 	f := lockedFixture(t)
-	f.srv.headers.most = 4 << 20
+	f.srv.conns.Headers.Max = 4 << 20
 	addr, c := f.listen(t), http2Client(t)
 	for i := range 500 {
 		if got := fetch(t, c, "GET http://"+addr+"/livez", ""); got != http.StatusOK {
@@ -177,59 +177,24 @@ func TestProbesOverHTTP2NeverRunOutOfRoom(t *testing.T) {
 	}
 	eventually(t, "all room is free", func() bool {
 		c.CloseIdleConnections()
-		return f.srv.headers.used.Load() == 0
+		return f.srv.conns.Headers.Used() == 0
 	})
 }
 
-func TestFrameMeterIgnoresPaddingAndPieces(t *testing.T) {
-	block := requestFrames(1, 0, slices.Repeat([]string{"cookie", strings.Repeat("c", 1000)}, 20)...)[frameHeaderBytes:]
-	rest := frame(frameContinuation, flagEndHeaders, 1, block[100:]) + frame(frameData, 0, 1, "") + frame(frameData, 0, 1, "body")
-	want, err := newFrameMeter().measure([]byte(frame(frameHeaders, 0, 1, block[:100]) + rest))
-	if err != nil || want < 20*1000 {
-		t.Fatalf("%d bytes, %v", want, err)
-	}
-	padded := frame(frameHeaders, flagPadded|flagPriority, 1, "\x03\x80\x80\x80\x80\x80"+block[:100]+"\x80\x80\x80") + rest
-	for seed := range uint64(100) {
-		rng, m, got := rand.New(rand.NewPCG(seed, 0)), newFrameMeter(), 0
-		for p := []byte(padded); len(p) > 0; {
-			n := min(len(p), rng.IntN(20))
-			cost, err := m.measure(p[:n])
-			if err != nil {
-				t.Fatalf("seed %d: %v", seed, err)
-			}
-			got, p = got+cost, p[n:]
-		}
-		if got != want {
-			t.Fatalf("seed %d: %d bytes, want %d", seed, got, want)
-		}
-	}
-}
-
-// The server survives some malformed frames without decoding them. The meter's table of headers would differ from its own then.
-func TestFrameMeterRefusesMalformedHeaders(t *testing.T) {
-	for name, frames := range map[string]string{
-		"long padding":      frame(frameHeaders, flagPadded, 1, "\xff"),
-		"short priority":    frame(frameHeaders, flagPriority, 1, "ab"),
-		"lone continuation": frame(frameContinuation, flagEndHeaders, 1, "\x82"),
-		"interrupted":       frame(frameHeaders, 0, 1, "\x82") + frame(frameData, 0, 1, ""),
-	} {
-		if _, err := newFrameMeter().measure([]byte(frames)); err == nil {
-			t.Errorf("%s: no error", name)
-		}
-	}
-}
-
-func TestEachAnnouncedTrailerCounts(t *testing.T) {
-	names := strings.Repeat("a,", 1000)
-	n, err := newFrameMeter().measure([]byte(requestFrames(1, flagEndHeaders, "trailer", names)))
-	if plain := headerBytes([]byte("Trailer: " + names)); err != nil || min(n, plain) < 1000*fieldBytes {
-		t.Errorf("%d bytes over HTTP/1, %d over HTTP/2: %v", plain, n, err)
-	}
+func TestEachAnnouncedTrailerCountsAfterLogin(t *testing.T) {
 	r := &http.Request{Trailer: http.Header{}} // the server moves the names there from Header
 	for i := range 1000 {
 		r.Trailer[fmt.Sprint(i)] = nil
 	}
-	if _, ok := new(headerRoom).take(r); ok {
-		t.Error("after a valid token, announced trailers need no room")
+	if n := headerBytes(r); n < 1000*listener.FieldBytes {
+		t.Errorf("1000 announced trailers count as %d bytes", n)
 	}
 }
+
+// Parts of HTTP/2 (RFC 9113).
+const (
+	preface                                = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+	frameHeaderBytes                       = 9
+	frameData, frameHeaders, frameSettings = 0, 1, 4
+	flagEndStream, flagEndHeaders          = 1, 4
+)

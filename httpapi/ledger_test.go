@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/listener"
 )
 
 func TestValidTokensTakeLittleMemoryOverHTTP2(t *testing.T) {
@@ -24,7 +26,7 @@ func TestValidTokensTakeLittleMemoryOverHTTP2(t *testing.T) {
 	}
 	cookies := slices.Repeat([]string{"cookie", strings.Repeat("c", 3500)}, 70)
 	upload := rest(flagEndHeaders, "te", "bad")
-	upload = upload[:frameHeaderBytes+int(upload[2])] + strings.Repeat(frame(frameData, 0, 3, strings.Repeat("b", maxFrameBytes)), 60)
+	upload = upload[:frameHeaderBytes+int(upload[2])] + strings.Repeat(frame(frameData, 0, 3, strings.Repeat("b", listener.MaxFrameBytes)), 60)
 	for name, tt := range map[string]struct {
 		conns  int
 		frames string
@@ -35,7 +37,7 @@ func TestValidTokensTakeLittleMemoryOverHTTP2(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := lockedFixture(t)
-			f.srv.ledgers.most = 2 << 20
+			f.srv.conns.Ledgers.Max = 2 << 20
 			addr := f.listen(t)
 			before := liveBytes()
 			var all sync.WaitGroup
@@ -72,7 +74,7 @@ func TestValidTokensTakeLittleMemoryOverHTTP2(t *testing.T) {
 // Without any shared room, a connection still serves many requests at once, and its ledger returns to nothing.
 func TestLedgerGivesEverythingBack(t *testing.T) {
 	f := lockedFixture(t)
-	f.srv.ledgers.most = 0
+	f.srv.conns.Ledgers.Max = 0
 	addr, c := f.listen(t), http2Client(t)
 	var all sync.WaitGroup
 	for range 40 {
@@ -88,22 +90,5 @@ func TestLedgerGivesEverythingBack(t *testing.T) {
 		})
 	}
 	all.Wait()
-	eventually(t, "all room is free", func() bool { return f.srv.ledgers.used.Load() == 0 })
-}
-
-func TestLedgerKeepsResetStreamsUntilAHandlerReturns(t *testing.T) {
-	room := &headerRoom{}
-	m := newFrameMeter()
-	m.ledger = newLedger(room)
-	m.ledger.begin()
-	frames := requestFrames(10, flagEndHeaders)
-	for i := range 10 {
-		frames += frame(frameReset, 0, 2*i+1, "\x00\x00\x00\x08")
-	}
-	if _, err := m.measure([]byte(frames)); err != nil || room.used.Load() != 10*streamBytes-freeLedgerBytes {
-		t.Errorf("%d bytes: %v", room.used.Load(), err)
-	}
-	if m.ledger.finish(false); room.used.Load() != 0 {
-		t.Errorf("%d bytes are left", room.used.Load())
-	}
+	eventually(t, "all room is free", func() bool { return f.srv.conns.Ledgers.Used() == 0 })
 }

@@ -204,29 +204,24 @@ func (c *callers) watch(names []string) (end func(), err error) {
 	}, nil
 }
 
-// connect counts a connection from an address until disconnect is called, or returns why there are too many.
-func (c *callers) connect(addr net.Addr) *kv.Error {
+// connect counts a connection from an address until release is called, or returns why there are too many.
+func (c *callers) connect(addr net.Addr) (release func(), err *kv.Error) {
 	if c.limits.Connections == 0 {
-		return nil
+		return func() {}, nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	name := addressOf(addr.String())
 	u := c.atLocked(name)[0]
 	if u.conns >= c.limits.Connections {
-		return errLimit(name, "connections", time.Second)
+		return nil, errLimit(name, "connections", time.Second)
 	}
 	u.conns++
-	return nil
-}
-
-func (c *callers) disconnect(addr net.Addr) {
-	if c.limits.Connections == 0 {
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.all[addressOf(addr.String())].conns--
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		u.conns--
+	}, nil
 }
 
 // addressOf returns the address for which a client at host:port is counted. That is its /64 for IPv6, because a client can

@@ -30,9 +30,7 @@ func (x *exchange) login(ctx context.Context) error {
 	if err == nil { // with an error it may be a nil pointer, which is not nil here
 		x.session, x.grant.Token = session, session.Caller()
 		x.hold = x.s.cfg.Budget.Hold(x.grant.Token)
-		if c := http2Conn(x.r); c != nil {
-			c.endCount()
-		}
+		http2Conn(x.r).Authenticate()
 	}
 	return err
 }
@@ -54,7 +52,7 @@ func (x *exchange) admit(denied error, right kv.Right) error {
 	ctx, cancel := context.WithDeadline(x.r.Context(), x.deadline)
 	defer cancel()
 	x.admitted = true
-	ledgerOf(x.r).admit()
+	http2Conn(x.r).Admit()
 	if denied != nil {
 		if err := x.awaitLogin(ctx); err != nil {
 			return err

@@ -10,18 +10,13 @@ import (
 // metrics are this package's metrics. Their labels are routes and methods of the route table, never text that a client
 // can choose.
 type metrics struct {
-	latency     *prometheus.HistogramVec
-	connections prometheus.Gauge
-	refused     prometheus.Counter
-	panics      prometheus.Counter
+	latency *prometheus.HistogramVec
+	panics  prometheus.Counter
 }
 
 func newMetrics(s *Server) *metrics {
 	used := func(name, help string, read func() int64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(read()) })
-	}
-	gauge := func(name, help string) prometheus.Gauge {
-		return prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
 	}
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
@@ -32,12 +27,13 @@ func newMetrics(s *Server) *metrics {
 			Help:    "Time from a request's headers to the end of its answer, in seconds, by route, method and status class.",
 			Buckets: []float64{.0002, .0005, .001, .002, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30},
 		}, []string{"route", "method", "status"}),
-		connections: gauge("sett_http_connections", "Open client connections."),
-		refused:     counter("sett_http_connections_refused_total", "Connections refused because too many were open."),
-		panics:      counter("sett_http_panics_total", "Handlers that panicked; each is a bug."),
+		panics: counter("sett_http_panics_total", "Handlers that panicked; each is a bug."),
 	}
 	b := s.cfg.Budget
-	s.cfg.Metrics.MustRegister(m.latency, m.connections, m.refused, m.panics,
+	s.cfg.Metrics.MustRegister(m.latency, m.panics,
+		used("sett_http_connections", "Open client connections.", s.conns.Open),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "sett_http_connections_refused_total", Help: "Connections rejected because too many were open."},
+			func() float64 { return float64(s.conns.Rejected()) }),
 		used("sett_http_inflight_bytes", "Bytes of bodies and proposals in flight, bounded by max-inflight-bytes.", b.Requests.Used),
 		used("sett_http_requests_serving", "Requests being served, without watches. Their number is bounded by max-inflight-bytes.", s.requests.Used),
 		used("sett_http_watches", "Open watches.", s.watches.Used),

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/listener"
 	"github.com/settkv/sett/kv"
 )
 
@@ -389,12 +390,12 @@ func TestRawTargets(t *testing.T) {
 // Long headers of many clients have bounded memory. Those with short headers are served meanwhile.
 func TestLongHeadersHaveBoundedRoom(t *testing.T) {
 	f := newFixture(t)
-	f.srv.headers.most = 40 << 10
+	f.srv.conns.Headers.Max = 40 << 10
 	addr := f.listen(t)
 	long := "GET /livez HTTP/1.1\r\nHost: h\r\nX: " + strings.Repeat("x", 40<<10)
 	first, second := dial(t, addr), dial(t, addr)
 	send(t, first, long)
-	for f.srv.headers.used.Load() < int64(len(long)-freeHeaderBytes) {
+	for f.srv.conns.Headers.Used() < int64(len(long)-16<<10) {
 		runtime.Gosched()
 	}
 	_, _ = io.WriteString(second, long) // the server may close the connection first
@@ -410,7 +411,7 @@ func TestLongHeadersHaveBoundedRoom(t *testing.T) {
 	if err := first.Close(); err != nil {
 		t.Fatal(err)
 	}
-	for f.srv.headers.used.Load() != 0 {
+	for f.srv.conns.Headers.Used() != 0 {
 		runtime.Gosched()
 	}
 }
@@ -418,7 +419,7 @@ func TestLongHeadersHaveBoundedRoom(t *testing.T) {
 // The same holds for requests that share a connection of HTTP/2, also if their headers are compressed.
 func TestLongHeadersHaveBoundedRoomHTTP2(t *testing.T) {
 	f := newFixture(t)
-	f.srv.headers.most = 60 << 10
+	f.srv.conns.Headers.Max = 60 << 10
 	begun, goOn := make(chan struct{}), make(chan struct{})
 	f.store.onTxn = func(context.Context, kv.Txn) (kv.TxnResult, error) {
 		begun <- struct{}{}
@@ -461,7 +462,7 @@ func TestLongHeadersHaveBoundedRoomHTTP2(t *testing.T) {
 	if err := <-first; err != nil {
 		t.Errorf("the first request: %v", err)
 	}
-	for f.srv.headers.used.Load() != 0 {
+	for f.srv.conns.Headers.Used() != 0 {
 		runtime.Gosched()
 	}
 	if err := do(http.MethodGet, "/livez", many); err != nil {
@@ -472,7 +473,7 @@ func TestLongHeadersHaveBoundedRoomHTTP2(t *testing.T) {
 // Bodies over HTTP/2 need no room for headers, and a connection that only sends frames doesn't use up the room of others.
 func TestBodiesNeedNoRoomForHeaders(t *testing.T) {
 	f := newFixture(t)
-	f.srv.headers.most = maxHeaderBytes
+	f.srv.conns.Headers.Max = listener.MaxHeaderBytes
 	addr := f.listen(t)
 	idle := dial(t, addr)
 	unknown := "\x00\x40\x00\xfa\x00\x00\x00\x00\x00" + strings.Repeat("x", 16<<10) // a frame of an unknown type

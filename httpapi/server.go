@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/budget"
-	"github.com/settkv/sett/internal/seldom"
+	"github.com/settkv/sett/internal/listener"
 )
 
 // Server is a node's HTTP server, created by New. It is safe for concurrent use.
@@ -31,10 +31,8 @@ type Server struct {
 	logins       chan struct{} // has an element for each awaitLogin
 	slow         slowLog
 	callers      callers
-	headers      headerRoom
-	ledgers      headerRoom
-	rationed     ration         // lines of the audit log
-	handshakes   seldom.Limiter // of warnings about failed ones
+	conns        *listener.Pool
+	rationed     ration // lines of the audit log
 
 	// stopped ends when the server begins to stop. Streams, watches, bulk loads and deletes in pages end with it.
 	stopped context.Context
@@ -54,8 +52,9 @@ func New(cfg Config) *Server {
 	s.requests = budget.NewAccount(max(1, cfg.MaxInflightBytes/waitingBytes))
 	s.logins = make(chan struct{}, max(1, s.requests.Capacity()/4))
 	s.callers.limits = cfg.Limits
-	s.handshakes.Every = 10 * time.Second
-	s.headers.most, s.ledgers.most = maxHeaderRoom, maxLedgerRoom
+	s.conns = listener.NewPool(listener.Config{
+		MaxConns: cfg.MaxConns, Connect: s.callers.connect, HeaderTimeout: cfg.HeaderTimeout, ProgressTimeout: cfg.ProgressTimeout, Logger: cfg.Logger,
+	})
 	s.watches = budget.NewAccount(int64(cfg.MaxWatches))
 	s.metrics = newMetrics(s)
 	s.crossOrigin = http.NewCrossOriginProtection()
@@ -65,13 +64,13 @@ func New(cfg Config) *Server {
 
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)
-	protocols.SetUnencryptedHTTP2(true) // conn hides TLS from the server
+	protocols.SetUnencryptedHTTP2(true) // the listener hides TLS from the server
 	s.http = &http.Server{
 		Handler:           s.handler,
 		Protocols:         &protocols,
 		ReadHeaderTimeout: cfg.HeaderTimeout,
 		IdleTimeout:       idleTimeout,
-		MaxHeaderBytes:    maxHeaderBytes,
+		MaxHeaderBytes:    listener.MaxHeaderBytes,
 		ConnState:         noteState,
 		ConnContext:       withConn,
 		// The router answers OPTIONS *, too.
@@ -79,9 +78,9 @@ func New(cfg Config) *Server {
 		ErrorLog:                     slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams:          250,
-			MaxReadFrameSize:              maxFrameBytes,
-			MaxDecoderHeaderTableSize:     headerTableBytes,
-			MaxReceiveBufferPerConnection: windowBytes,
+			MaxReadFrameSize:              listener.MaxFrameBytes,
+			MaxDecoderHeaderTableSize:     listener.HeaderTableBytes,
+			MaxReceiveBufferPerConnection: listener.WindowBytes,
 			SendPingTimeout:               30 * time.Second,
 			PingTimeout:                   15 * time.Second,
 			WriteByteTimeout:              cfg.ProgressTimeout,
@@ -112,8 +111,8 @@ func (s *Server) Serve(l net.Listener) error {
 	s.serving.Add(1)
 	s.mu.Unlock()
 	defer s.serving.Done()
-	limited := &limitListener{Listener: l, s: s}
-	defer limited.wait()
+	limited := &listener.Listener{Listener: l, Pool: s.conns, TLS: s.cfg.TLS, RejectTLS: onlyHTTP1(s.cfg.TLS), Reject: writeRejection, Stopping: s.isStopping}
+	defer limited.Wait()
 	err := s.http.Serve(limited)
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil

@@ -1,4 +1,4 @@
-package httpapi
+package listener
 
 import (
 	"encoding/binary"
@@ -7,22 +7,19 @@ import (
 )
 
 const (
-	// maxLedgerRoom bounds the memory that connections with a valid token take in the HTTP/2 server, beside the requests
-	// that were admitted.
-	maxLedgerRoom = 32 << 20
-	// freeLedgerBytes is how much each of them has beside that, so that others can slow it down but not stop it.
-	freeLedgerBytes = streamBytes + 2*maxFrameBytes
+	// freeLedgerBytes is how much each connection has beside Pool.Ledgers, so that others can slow it down but not stop it.
+	freeLedgerBytes = streamBytes + 2*MaxFrameBytes
 	// ordinaryHeaderBytes are the headers that streamBytes includes.
 	ordinaryHeaderBytes = 4 << 10
-	// firstWindowBytes is the window with which a connection begins. The server then raises it to windowBytes.
+	// firstWindowBytes is the window with which a connection begins. The server then raises it to WindowBytes.
 	firstWindowBytes = 1<<16 - 1
 )
 
-// ledger estimates the memory that one connection holds in the HTTP/2 server. Unlike a stranger's share, it gives memory
-// back: it follows the frames in both directions. It counts streams that the server answers itself, that were refused, or
+// ledger estimates the memory that one connection holds in the HTTP/2 server. Unlike the share of an unauthenticated client, it gives memory
+// back: it follows the frames in both directions. It counts streams that the server serves itself, that were rejected, or
 // whose last bytes the client doesn't take, and headers, unread bodies and unsent acknowledgements.
 type ledger struct {
-	room *headerRoom
+	memory *Memory
 	// freed has a token after the connection has given memory back.
 	freed chan struct{}
 
@@ -40,14 +37,14 @@ type ledger struct {
 	out      frameCutter
 	counts   bool // set between begin and end
 	ended    bool
-	taken    atomic.Int64 // from room
+	taken    atomic.Int64 // from memory
 }
 
-func newLedger(room *headerRoom) *ledger {
-	return &ledger{room: room, freed: make(chan struct{}, 1), streams: map[uint32]int{}}
+func newLedger(memory *Memory) *ledger {
+	return &ledger{memory: memory, freed: make(chan struct{}, 1), streams: map[uint32]int{}}
 }
 
-// update calls change with the lock held, and then takes or returns room. l may be nil.
+// update calls change with the lock held, and then takes or returns memory. l may be nil.
 func (l *ledger) update(change func()) {
 	if l == nil {
 		return
@@ -57,13 +54,13 @@ func (l *ledger) update(change func()) {
 	change()
 	var need int64
 	if l.counts && !l.ended {
-		unread := l.received - max(0, l.returned-(windowBytes-firstWindowBytes))
+		unread := l.received - max(0, l.returned-(WindowBytes-firstWindowBytes))
 		streams := max(0, l.open+l.reset-l.admitted*streamBytes)
 		need = max(0, int64(streams+2*l.longest+l.unacked*controlBytes)+max(0, unread)-freeLedgerBytes)
 	}
 	more := need - l.taken.Swap(need)
 	if more != 0 {
-		l.room.used.Add(more)
+		l.memory.used.Add(more)
 	}
 	if more < 0 {
 		select {
@@ -74,16 +71,14 @@ func (l *ledger) update(change func()) {
 }
 
 // fits reports whether the server may have the frames that were counted.
-func (l *ledger) fits() bool { return l.taken.Load() == 0 || l.room.used.Load() <= l.room.most }
+func (l *ledger) fits() bool { return l.taken.Load() == 0 || l.memory.used.Load() <= l.memory.Max }
 
-// begin starts to take room, and end gives all of it back for good.
+// begin starts to take memory, and end gives all of it back for good.
 func (l *ledger) begin() { l.update(func() { l.counts = true }) }
 func (l *ledger) end()   { l.update(func() { l.ended = true }) }
 
-// admit stops counting the stream of a request, but not its long headers, until finish is called.
 func (l *ledger) admit() { l.update(func() { l.admitted++ }) }
 
-// finish notes that a handler is about to return.
 func (l *ledger) finish(admitted bool) {
 	l.update(func() {
 		if l.reset = 0; admitted {

@@ -1,4 +1,4 @@
-package httpapi
+package listener
 
 import (
 	"crypto/aes"
@@ -16,19 +16,20 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
-func TestLongHandshakesAreRefused(t *testing.T) {
+func TestLongHandshakesAreRejected(t *testing.T) {
 	server, short := testTLS()
 	long := short.Clone()
 	long.NextProtos = append(long.NextProtos, slices.Repeat([]string{strings.Repeat("x", 128)}, maxHandshakeBytes/128)...)
-	full := lockedFixture(t, func(c *Config) { c.TLS, c.MaxConns = server, 1 }).listen(t)
+	full := serve(t, newListener(server, 1))
 	if err := tls.Client(dial(t, full), short).Handshake(); err != nil {
 		t.Fatal(err)
 	}
 	for name, addr := range map[string]string{
-		"within the limit of connections": lockedFixture(t, func(c *Config) { c.TLS = server }).listen(t),
+		"within the limit of connections": serve(t, newListener(server, 1)),
 		"beyond the limit of connections": full,
 	} {
 		if tls.Client(dial(t, addr), long).Handshake() == nil {
@@ -71,7 +72,7 @@ func lateHandshakes(t *testing.T, raw net.Conn, client *tls.Config) func(p []byt
 
 func TestLateHandshakeMessagesAreBounded(t *testing.T) {
 	server, client := testTLS()
-	raw := dial(t, lockedFixture(t, func(c *Config) { c.TLS, c.HeaderTimeout = server, time.Hour }).listen(t))
+	raw := dial(t, serve(t, newListener(server, 1)))
 	send := lateHandshakes(t, raw, client)
 	send([]byte{11, 4, 0, 0}) // announces a certificate of 256 KiB
 	for range 5 {
@@ -82,35 +83,38 @@ func TestLateHandshakeMessagesAreBounded(t *testing.T) {
 
 func TestUnreadKeyUpdateEndsTheConnection(t *testing.T) {
 	server, client := testTLS()
-	server.SessionTicketsDisabled = true
-	f := lockedFixture(t, func(c *Config) { c.TLS, c.ProgressTimeout = server, 2*time.Second })
-	raw, socket := net.Pipe() // has no buffer, like a socket that is full
-	defer raw.Close()
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		_, _ = io.Copy(io.Discard, f.srv.newConn(socket, func() {}))
-	}()
-	lateHandshakes(t, raw, client)([]byte{24, 0, 0, 1, 1}) // a key update that asks for an answer
-	select {
-	case <-ended:
-	case <-time.After(15 * time.Second):
-		t.Error("the server still waits for the client to read its key update")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		server.SessionTicketsDisabled = true
+		l := newListener(server, 1)
+		l.Pool.cfg.ProgressTimeout = 2 * time.Second
+		raw, socket := net.Pipe() // has no buffer, like a socket that is full
+		defer raw.Close()
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			_, _ = io.Copy(io.Discard, l.newConn(socket, func() {}))
+		}()
+		lateHandshakes(t, raw, client)([]byte{24, 0, 0, 1, 1}) // a key update that asks for a response
+		select {
+		case <-ended:
+		case <-time.After(15 * time.Second):
+			t.Error("the server still waits for the client to read its key update")
+		}
+	})
 }
 
 func TestStoppingServerWritesNothingToClose(t *testing.T) {
 	server, client := testTLS()
 	server.SessionTicketsDisabled = true
-	f := lockedFixture(t, func(c *Config) { c.TLS = server })
+	l := newListener(server, 1)
 	raw, socket := net.Pipe() // a write fails after its deadline, because nobody reads
 	defer raw.Close()
-	c := f.srv.newConn(socket, func() {})
+	c := l.newConn(socket, func() {})
 	go func() { _ = tls.Client(raw, client).Handshake() }()
 	if err := c.secure(); err != nil {
 		t.Fatal(err)
 	}
-	f.srv.Drain()
+	l.Stopping = func() bool { return true }
 	if err := c.Close(); err != nil {
 		t.Error(err)
 	}
@@ -129,13 +133,13 @@ func (c *tappedConn) Read(p []byte) (int, error) {
 }
 
 // TestErrorsOfTLSAreFinal: the HTTP server drops an error that comes within a line, and TLS 1.2 can be read on after it has
-// refused a handshake message. Each line of a request could then add 16 KiB to its buffer.
+// rejected a handshake message. Each line of a request could then add 16 KiB to its buffer.
 func TestErrorsOfTLSAreFinal(t *testing.T) {
 	server, client := testTLS()
 	var keys strings.Builder
 	client.KeyLogWriter, client.MaxVersion = &keys, tls.VersionTLS12
 	client.CipherSuites = []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}
-	raw := &tappedConn{Conn: dial(t, lockedFixture(t, func(c *Config) { c.TLS, c.HeaderTimeout = server, time.Hour }).listen(t))}
+	raw := &tappedConn{Conn: dial(t, serve(t, newListener(server, 1)))}
 	if err := tls.Client(raw, client).Handshake(); err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package httpapi
+package listener
 
 import (
 	"crypto/tls"
@@ -12,7 +12,7 @@ import (
 // so does the biggest record.
 const maxHandshakeBytes = 32 << 10
 
-var errLongHandshake = errors.New("the client sent more than 32 KiB; use a shorter chain of certificates")
+var errLongHandshake = errors.New("the client's TLS handshake exceeds 32 KiB; use a shorter certificate chain")
 
 // tlsConn is the server's side of TLS, with a bound on handshake messages. crypto/tls buffers up to 256 KiB of them, even
 // after the handshake.
@@ -62,7 +62,7 @@ func (b *boundedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write implements net.Conn. It closes the connection if a write takes longer than writeTimeout. crypto/tls answers key
+// Write implements net.Conn. It closes the connection if a write takes longer than writeTimeout. crypto/tls responds to key
 // updates within Read, when the HTTP server has set no deadline for writes.
 func (b *boundedConn) Write(p []byte) (int, error) {
 	stalled := time.AfterFunc(b.writeTimeout, func() { _ = b.Close() })

@@ -1,4 +1,4 @@
-package httpapi
+package listener
 
 import (
 	"encoding/binary"
@@ -12,7 +12,6 @@ import (
 const (
 	preface          = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 	frameHeaderBytes = 9
-	headerTableBytes = 4096
 	priorityBytes    = 5
 
 	frameData         = 0
@@ -31,18 +30,20 @@ const (
 )
 
 const (
-	// maxFrameBytes bounds a frame. The server allocates the announced size at once, so this is the least that HTTP/2 allows.
-	maxFrameBytes = 16 << 10
-	// windowBytes bounds the unread bodies of a connection.
-	windowBytes = 1 << 20
-	// streamBytes estimates the memory of a request without its headers, and controlBytes that of the answer to a frame.
+	// HeaderTableBytes bounds the HPACK table. The server must be configured with it and with the next two bounds.
+	HeaderTableBytes = 4096
+	// MaxFrameBytes bounds a frame. The server allocates the announced size at once, so this is the least that HTTP/2 allows.
+	MaxFrameBytes = 16 << 10
+	// WindowBytes bounds the unread bodies of a connection.
+	WindowBytes = 1 << 20
+	// streamBytes estimates the memory of a request without its headers, and controlBytes that of the response to a frame.
 	streamBytes  = 32 << 10
 	controlBytes = 128
 )
 
 // errBadHeaders ends a connection. The server would skip some such frames, and its table of headers would then differ from
 // the meter's.
-var errBadHeaders = errors.New("malformed frames of headers")
+var errBadHeaders = errors.New("malformed HTTP/2 header frames")
 
 // framePiece is a part of a frame's payload. Only a frame without payload has an empty piece.
 type framePiece struct {
@@ -92,13 +93,13 @@ type frameMeter struct {
 
 func newFrameMeter() *frameMeter {
 	m := &frameMeter{}
-	m.decoder = hpack.NewDecoder(headerTableBytes, func(f hpack.HeaderField) {
-		m.fields += len(f.Name) + len(f.Value) + fieldBytes
+	m.decoder = hpack.NewDecoder(HeaderTableBytes, func(f hpack.HeaderField) {
+		m.fields += len(f.Name) + len(f.Value) + FieldBytes
 		if f.Name == "trailer" { // the server makes a field of each name in it
-			m.fields += fieldBytes * strings.Count(f.Value, ",")
+			m.fields += FieldBytes * strings.Count(f.Value, ",")
 		}
 	})
-	m.decoder.SetMaxStringLength(2 * maxHeaderBytes) // more than the server accepts
+	m.decoder.SetMaxStringLength(2 * MaxHeaderBytes) // more than the server accepts
 	return m
 }
 
@@ -149,7 +150,7 @@ func (m *frameMeter) payload(piece *framePiece) error {
 		}
 	case frameContinuation:
 	case frameData:
-		n := min(len(p), windowBytes-m.bodies)
+		n := min(len(p), WindowBytes-m.bodies)
 		m.bodies += n
 		m.cost += n
 		return nil

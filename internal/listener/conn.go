@@ -1,0 +1,220 @@
+package listener
+
+import (
+	"crypto/tls"
+	"errors"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/settkv/sett/kv"
+)
+
+var (
+	errNoMemory  = errors.New("too many clients hold memory with headers and frames")
+	errPlainText = kv.NotApplied(kv.CodeInvalidArgument, "this node uses TLS; begin its address with https://")
+)
+
+// Conn is a client's connection. It does TLS itself, so that it can count what the HTTP server is about to read (ADR 0036).
+// The server takes it for plain text, and recognises HTTP/2 by its preface.
+type Conn struct {
+	net.Conn // socket, or TLS on it
+	socket   net.Conn
+	l        *Listener
+	pool     *Pool
+	share    share
+	release  func() // idempotent
+
+	ledger atomic.Pointer[ledger] // nil unless the connection uses HTTP/2
+	active atomic.Bool            // over HTTP/1: a request has complete headers and no response
+	// known is closed by endCount, once the connection has carried a valid token over HTTP/2, or is closed.
+	known    chan struct{}
+	endCount func()
+
+	// Only Read uses these.
+	secure  func() error // does the handshake once
+	opening []byte       // the first bytes, as many as the preface has
+	frames  *frameMeter
+}
+
+func (l *Listener) newConn(nc net.Conn, release func()) *Conn {
+	c := &Conn{Conn: nc, socket: nc, l: l, pool: l.Pool, share: share{memory: &l.Pool.Headers}, release: sync.OnceFunc(release), known: make(chan struct{})}
+	if l.TLS != nil {
+		c.Conn = newTLSConn(nc, l.TLS, l.Pool.cfg.ProgressTimeout)
+	}
+	c.secure = sync.OnceValue(c.handshake)
+	c.endCount = sync.OnceFunc(func() {
+		c.share.end()
+		c.ledger.Load().begin()
+		close(c.known)
+	})
+	return c
+}
+
+// handshake does the TLS handshake, if the connection has TLS.
+func (c *Conn) handshake() error {
+	t, ok := c.Conn.(*tlsConn)
+	if !ok {
+		return nil
+	}
+	_ = t.SetDeadline(time.Now().Add(c.pool.cfg.HeaderTimeout)) // if it fails, so does the handshake
+	err := t.Handshake()
+	var plain tls.RecordHeaderError
+	switch {
+	case err == nil:
+		t.below.read = 0
+		return errors.Join(t.SetWriteDeadline(time.Time{}), t.SetReadDeadline(time.Now().Add(c.pool.cfg.HeaderTimeout)))
+	case errors.As(err, &plain) && plain.Conn != nil:
+		c.l.reject(c.socket, errPlainText)
+	default:
+		awaitClose(c.socket) // the client must get the alert that says why
+	}
+	if t.below.read > 0 && c.pool.handshakes.Allow("") { // load balancers connect and send nothing
+		c.pool.cfg.Logger.Warn("a client's TLS handshake failed", "remote", c.RemoteAddr().String(), "error", err)
+	}
+	return err
+}
+
+// Read implements net.Conn. Its own errors are a net.OpError, because the HTTP server responds to all others with 400.
+func (c *Conn) Read(p []byte) (int, error) {
+	if err := c.secure(); err != nil {
+		return 0, &net.OpError{Op: "read", Err: err}
+	}
+	n, err := c.Conn.Read(p)
+	if err := c.count(p[:n]); err != nil {
+		_ = c.socket.Close() // bytes are lost, so no later read may succeed
+		return 0, &net.OpError{Op: "read", Err: err}
+	}
+	return n, err
+}
+
+// count takes memory for bytes that were read.
+func (c *Conn) count(p []byte) error {
+	if n := min(len(p), len(preface)-len(c.opening)); n > 0 {
+		if len(c.opening) == 0 {
+			// The HTTP server counts the time for the headers from the start of the connection. If it ends between two
+			// reads of the request line, the server takes the first part for all of it and responds with 400.
+			_ = c.SetReadDeadline(time.Now().Add(c.pool.cfg.HeaderTimeout)) // if it fails, so does the next read
+		}
+		if c.opening = append(c.opening, p[:n]...); string(c.opening) == preface {
+			_ = c.SetReadDeadline(time.Time{}) // some releases of Go 1.26 would keep it
+			c.frames, p = newFrameMeter(), p[n:]
+			c.frames.ledger = newLedger(&c.pool.Ledgers)
+			c.ledger.Store(c.frames.ledger)
+		}
+	}
+	if c.frames != nil {
+		return c.countFrames(p)
+	}
+	if c.active.Load() || c.share.grow(headerBytes(p)) {
+		return nil
+	}
+	return errNoMemory
+}
+
+// countFrames takes memory for frames. If they don't fit, an unauthenticated client waits for an earlier request's login.
+func (c *Conn) countFrames(p []byte) error {
+	before := c.frames.ledger.taken.Load()
+	n, err := c.frames.measure(p)
+	if err != nil {
+		return err
+	}
+	if !c.share.grow(n) {
+		select {
+		case <-c.known:
+		case <-time.After(c.pool.cfg.HeaderTimeout):
+			return errNoMemory
+		}
+	}
+	if c.frames.ledger.taken.Load() <= before {
+		return nil // frames that take nothing pass, because they let streams end
+	}
+	return c.awaitMemory()
+}
+
+// awaitMemory holds back frames of a connection with a valid token until its ledger fits. The connection's own streams free
+// memory as they are admitted or end, and so do those of other connections.
+func (c *Conn) awaitMemory() error {
+	l := c.frames.ledger
+	if l.fits() {
+		return nil
+	}
+	const recheck = 50 * time.Millisecond
+	tick := time.NewTicker(recheck)
+	defer tick.Stop()
+	for end := time.Now().Add(c.pool.cfg.ProgressTimeout); !l.fits(); {
+		if time.Now().After(end) {
+			return errNoMemory
+		}
+		select {
+		case <-l.freed:
+		case <-tick.C:
+		}
+	}
+	return nil
+}
+
+// SetActive tells an HTTP/1 connection that the headers of a request are complete, or that its response is.
+func (c *Conn) SetActive(active bool) {
+	if c.ledger.Load() != nil {
+		return
+	}
+	if c.active.Store(active); !active {
+		c.share.release()
+	}
+}
+
+// Authenticate notes that an HTTP/2 connection has carried a valid token. Like Admit, Finish and ShouldClose, it accepts a nil c.
+func (c *Conn) Authenticate() {
+	if c != nil {
+		c.endCount()
+	}
+}
+
+// Admit stops counting the stream of an HTTP/2 request, but not its long headers, until Finish is called.
+func (c *Conn) Admit() {
+	if c != nil {
+		c.ledger.Load().admit()
+	}
+}
+
+// Finish notes that the handler of an HTTP/2 request is about to return.
+func (c *Conn) Finish(admitted bool) {
+	if c != nil {
+		c.ledger.Load().finish(admitted)
+	}
+}
+
+// ShouldClose reports whether an unauthenticated client is short of memory and should continue on a new connection.
+func (c *Conn) ShouldClose() bool { return c != nil && c.share.tight() }
+
+// Write implements net.Conn.
+func (c *Conn) Write(p []byte) (int, error) {
+	n, err := c.Conn.Write(p)
+	c.ledger.Load().send(p[:n])
+	return n, err
+}
+
+// Close implements net.Conn.
+func (c *Conn) Close() error {
+	c.endCount() // before the client can notice
+	c.ledger.Load().end()
+	defer c.release()
+	if c.l.Stopping() {
+		// The server closes connections in turn, and TLS would wait up to 5 s for each client to take its last alert.
+		return c.socket.Close()
+	}
+	return c.Conn.Close()
+}
+
+// CloseWrite half-closes the connection. The server uses it so that a client that is still sending receives the response
+// that rejected its request.
+func (c *Conn) CloseWrite() error { return closeWrite(c.Conn) }
+
+func closeWrite(c net.Conn) error {
+	if half, ok := c.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return nil
+}

@@ -1,0 +1,139 @@
+package listener
+
+import (
+	"crypto/tls"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/settkv/sett/internal/seldom"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// maxRejecting bounds the goroutines that send rejections. Further connections are closed without a response.
+	maxRejecting = 32
+	// rejectTime is how long a client has to receive a rejection.
+	rejectTime = time.Second
+)
+
+var errConnections = kv.NotApplied(kv.CodeOverloaded, "this node has reached max-connections; close some or use another node")
+
+// Config configures a Pool. All fields are required.
+type Config struct {
+	MaxConns int
+	// Connect counts a connection from an address until release is called, or returns why there are too many.
+	Connect func(net.Addr) (release func(), err *kv.Error)
+	// HeaderTimeout bounds a TLS handshake and the first headers. ProgressTimeout bounds a TLS write and a wait for memory.
+	HeaderTimeout, ProgressTimeout time.Duration
+	Logger                         *slog.Logger
+}
+
+// Pool holds the limits that all listeners of a node share. It is safe for concurrent use.
+type Pool struct {
+	// Headers counts the headers of requests without a response, and the frames of unauthenticated clients. Ledgers
+	// counts the frames of authenticated clients, except those of admitted requests.
+	Headers, Ledgers Memory
+
+	cfg            Config
+	handshakes     seldom.Limiter // of warnings about failed ones
+	open, rejected atomic.Int64
+	accepting      sync.Mutex // held while open is checked and raised
+	rejecting      chan struct{}
+}
+
+// NewPool creates a pool without listeners.
+func NewPool(cfg Config) *Pool {
+	return &Pool{
+		Headers: Memory{Max: 32 << 20}, Ledgers: Memory{Max: 32 << 20},
+		cfg: cfg, handshakes: seldom.Limiter{Every: 10 * time.Second}, rejecting: make(chan struct{}, maxRejecting),
+	}
+}
+
+// Open returns the number of open connections, and Rejected the number of those that a limit has rejected.
+func (p *Pool) Open() int64     { return p.open.Load() }
+func (p *Pool) Rejected() int64 { return p.rejected.Load() }
+
+// admit counts a connection until release is called.
+func (p *Pool) admit(addr net.Addr) (release func(), err *kv.Error) {
+	p.accepting.Lock()
+	defer p.accepting.Unlock()
+	if p.open.Load() >= int64(p.cfg.MaxConns) {
+		return nil, errConnections
+	}
+	disconnect, err := p.cfg.Connect(addr)
+	if err != nil {
+		return nil, err
+	}
+	p.open.Add(1)
+	return func() { disconnect(); p.open.Add(-1) }, nil
+}
+
+// Listener accepts connections of type *Conn within the limits of its pool. It rejects and closes a connection beyond a
+// limit at once. Otherwise that connection would wait in the backlog until another one is closed.
+type Listener struct {
+	net.Listener
+	Pool *Pool
+	// TLS is nil for plain text. RejectTLS replaces it beyond a limit, and offers only the protocol that Reject speaks.
+	TLS, RejectTLS *tls.Config
+	// Reject writes why a connection is rejected. The request is not read, so it is certainly not applied.
+	Reject func(w io.Writer, why *kv.Error) error
+	// Stopping reports whether the server has begun to stop.
+	Stopping func() bool
+
+	rejections sync.WaitGroup
+}
+
+// Accept implements net.Listener.
+func (l *Listener) Accept() (net.Conn, error) {
+	for {
+		c, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		release, why := l.Pool.admit(c.RemoteAddr())
+		if why == nil {
+			return l.newConn(c, release), nil
+		}
+		l.Pool.rejected.Add(1)
+		select {
+		case l.Pool.rejecting <- struct{}{}:
+			l.rejections.Go(func() { l.rejectAndClose(c, why) })
+		default:
+			_ = c.Close()
+		}
+	}
+}
+
+// Wait blocks until every rejection has been sent. Call it after the last Accept.
+func (l *Listener) Wait() { l.rejections.Wait() }
+
+func (l *Listener) rejectAndClose(c net.Conn, why *kv.Error) {
+	defer func() { _ = c.Close(); <-l.Pool.rejecting }()
+	client := c
+	if l.TLS != nil {
+		client = newTLSConn(c, l.RejectTLS, rejectTime)
+	}
+	// A client may drop a response that comes before its request. After an error, the rejection fails too or does no harm.
+	_ = client.SetDeadline(time.Now().Add(rejectTime))
+	_, _ = client.Read(make([]byte, 1))
+	l.reject(client, why)
+}
+
+// reject sends a rejection. The caller must close c.
+func (l *Listener) reject(c net.Conn, why *kv.Error) {
+	if c.SetWriteDeadline(time.Now().Add(rejectTime)) == nil && l.Reject(c, why) == nil {
+		awaitClose(c)
+	}
+}
+
+// awaitClose stops sending and then reads for a moment. Closing a socket with unread bytes resets the connection, and the
+// reset can overtake the response.
+func awaitClose(c net.Conn) {
+	if closeWrite(c) == nil && c.SetReadDeadline(time.Now().Add(rejectTime)) == nil {
+		_, _ = io.CopyN(io.Discard, c, 64<<10)
+	}
+}

@@ -1,0 +1,93 @@
+package listener
+
+import (
+	"bytes"
+	"sync"
+	"sync/atomic"
+)
+
+const (
+	// MaxHeaderBytes bounds a request's line and headers. The longest key, percent-encoded, fits.
+	MaxHeaderBytes = 256 << 10
+	// freeHeaderBytes is how much each connection, and each request over HTTP/2, has beside Pool.Headers. An escaped key of 4 KiB fits.
+	freeHeaderBytes = 16 << 10
+	// FieldBytes estimates the memory of a header beside its name and value.
+	FieldBytes = 128
+	// maxShareBytes bounds the share of one connection. At half of it, an unauthenticated HTTP/2 connection is asked to close.
+	maxShareBytes = 2 << 20
+)
+
+// Memory counts bytes that a server allocates on its own, before a handler can admit them.
+type Memory struct {
+	// Max must not change once a listener accepts connections.
+	Max  int64
+	used atomic.Int64
+}
+
+// Used returns the bytes in use.
+func (m *Memory) Used() int64 { return m.used.Load() }
+
+// HoldHeaders counts n bytes of headers of a request over HTTP/2 until release is called, because a handler may outlive its
+// stream, which the connection's ledger counts. ok is false if they don't fit; release must be called then, too.
+func (p *Pool) HoldHeaders(n int) (release func(), ok bool) {
+	long := int64(max(0, n-freeHeaderBytes))
+	return func() { p.Headers.used.Add(-long) }, p.Headers.used.Add(long) <= p.Headers.Max || long == 0
+}
+
+// share is the part of Pool.Headers that one connection holds.
+type share struct {
+	memory *Memory
+
+	mu    sync.Mutex
+	bytes int64 // the free ones included
+	ended bool
+}
+
+// grow adds n bytes and reports whether they fit.
+func (s *share) grow(n int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ended {
+		return true
+	}
+	if s.bytes+int64(n) > maxShareBytes {
+		return false
+	}
+	more := min(int64(n), s.bytes+int64(n)-freeHeaderBytes)
+	if more > 0 && s.memory.used.Add(more) > s.memory.Max {
+		s.memory.used.Add(-more)
+		return false
+	}
+	s.bytes += int64(n)
+	return true
+}
+
+// tight reports whether the share should not grow much more.
+func (s *share) tight() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.ended && (s.bytes > maxShareBytes/2 || s.memory.used.Load() > s.memory.Max/2)
+}
+
+// release gives all bytes back.
+func (s *share) release() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.memory.used.Add(-max(0, s.bytes-freeHeaderBytes))
+	s.bytes = 0
+}
+
+// end gives all bytes back and stops counting. A read may still be in progress.
+func (s *share) end() {
+	s.mu.Lock()
+	s.ended = true
+	s.mu.Unlock()
+	s.release()
+}
+
+// headerBytes estimates the memory of the HTTP/1 headers with which p begins. Commas count, because the server makes a
+// field of each name in a Trailer header.
+func headerBytes(p []byte) int {
+	p, _, _ = bytes.Cut(p, []byte("\r\n\r\n"))
+	return len(p) + FieldBytes*(bytes.Count(p, []byte("\n"))+bytes.Count(p, []byte(",")))
+}

@@ -16,9 +16,11 @@ var ours = map[string][]string{
 	"replica": {"kv", "fsm", "consensus", "cluster", "peer", "internal/sleep", "internal/budget"},
 
 	// The API, its client and the configuration. None of them imports another.
-	"httpapi": {"kv", "wire", "backup", "internal/seldom", "internal/budget"},
+	"httpapi": {"kv", "wire", "backup", "internal/seldom", "internal/budget", "internal/listener"},
 	"client":  {"kv", "wire", "internal/sleep"},
 	"config":  {"kv", "internal/files"},
+	// Accepts the connections of all front ends.
+	"internal/listener": {"kv", "internal/seldom"},
 	// The types that httpapi and client exchange.
 	"wire": {"kv"},
 
@@ -57,6 +59,8 @@ var ours = map[string][]string{
 
 	// Separates the long tests from the quick ones.
 	"internal/testing/long": {},
+	// A real single node for the tests of front ends.
+	"internal/testing/testnode": {"node", "config", "cluster", "kv", "internal/sleep"},
 	// Simulates crashes.
 	"internal/testing/crash": {},
 
@@ -117,7 +121,7 @@ var doors = map[string]map[string]reach{
 	"github.com/hashicorp/memberlist":    {"cluster": anywhere},
 	"github.com/gorilla/mux":             {"httpapi": anywhere},
 	"golang.org/x/net/trace":             {"internal/badgerkit": oneFile},
-	"golang.org/x/net/http2/hpack":       {"httpapi": oneFile},
+	"golang.org/x/net/http2/hpack":       {"internal/listener": oneFile, "httpapi": inTests},
 	"github.com/go-json-experiment/json": {"wire": anywhere},
 	"go.yaml.in/yaml":                    {"config": anywhere, "internal/testing/compat": inTests},
 	"github.com/spf13/pflag":             {"config": anywhere},

@@ -58,8 +58,10 @@ func Open(dir string, change ...func(*config.Config, *node.Options)) (*node.Node
 		return nil, err
 	}
 	for r := n.Replica(); ; sleep.For(ctx, soon) {
-		checks := r.Ready()
-		if l, _ := r.Leader(); l.HTTPAddr != "" && !slices.ContainsFunc(checks, func(c kv.Check) bool { return !c.OK }) {
+		// A linearizable read makes the node notice at once that it has caught up.
+		_, err := r.Own().Pins(ctx, kv.ReadOptions{}, &kv.Trace{})
+		checks, formed := r.Ready(), err == nil && n.FSM().Info().ClusterID != ""
+		if l, _ := r.Leader(); formed && l.HTTPAddr != "" && !slices.ContainsFunc(checks, func(c kv.Check) bool { return !c.OK }) {
 			return n, nil
 		}
 		if ctx.Err() != nil {

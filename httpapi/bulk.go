@@ -99,7 +99,11 @@ func (x *exchange) loadBatch(b batch, at loaded) (loaded, error) {
 	if x.s.isStopping() {
 		return fail(errStopping(), 0)
 	}
-	now, err := x.now()
+	ctx := x.r.Context()
+	if ctx.Err() != nil { // over HTTP/1 a failed read ends it, but the complete lines before that must be applied
+		ctx = context.WithoutCancel(ctx)
+	}
+	now, err := x.now(ctx)
 	if err != nil {
 		return fail(err, 0)
 	}
@@ -109,7 +113,7 @@ func (x *exchange) loadBatch(b batch, at loaded) (loaded, error) {
 	badLine := p.parse(b.data)
 	if len(p.ops) > 0 || badLine == nil {
 		// A batch that changes no key is proposed too, because the answer names the revision at which it was decided.
-		result, err := x.part(kv.Txn{Then: p.ops, Once: kv.Once{Key: newPartKey()}})
+		result, err := x.part(ctx, kv.Txn{Then: p.ops, Once: kv.Once{Key: newPartKey()}})
 		if err != nil {
 			return fail(err, 0)
 		}
@@ -123,8 +127,8 @@ func (x *exchange) loadBatch(b batch, at loaded) (loaded, error) {
 }
 
 // now returns the cluster's time, within the request's timeout.
-func (x *exchange) now() (time.Time, error) {
-	ctx, cancel := context.WithTimeout(x.r.Context(), x.timeout)
+func (x *exchange) now(ctx context.Context) (time.Time, error) {
+	ctx, cancel := context.WithTimeout(ctx, x.timeout)
 	defer cancel()
 	return x.s.cfg.Store.Now(ctx)
 }

@@ -29,8 +29,8 @@ func pageKey(key string, page int) string {
 }
 
 // part executes one part of the request, within the request's timeout.
-func (x *exchange) part(t kv.Txn) (kv.TxnResult, error) {
-	ctx, cancel := context.WithTimeout(x.r.Context(), x.timeout)
+func (x *exchange) part(ctx context.Context, t kv.Txn) (kv.TxnResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, x.timeout)
 	defer cancel()
 	t.Patient = true
 	x.notes.ops[0] = t.Then
@@ -55,7 +55,7 @@ func (s *Server) deletePages(x *exchange, r kv.Range) error {
 		if x.onceKey != "" {
 			key = pageKey(x.onceKey, page)
 		}
-		res, err := x.part(kv.Txn{
+		res, err := x.part(x.r.Context(), kv.Txn{
 			Then: []kv.Op{{Kind: kv.OpDeleteRange, Range: r, Limit: deletePageKeys}},
 			Once: kv.Once{Key: key, Request: request},
 		})

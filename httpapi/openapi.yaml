@@ -4,8 +4,8 @@ info:
   version: "1"
   summary: A replicated key-value store over plain HTTP
   description: |
-    Any node serves any request, with the leader's help where it needs that. HEAD is taken wherever GET is. Every answer under /v1 carries Sett-Revision, Sett-Node, Sett-Served-By,
-    Sett-Leader and Sett-Cluster (if known) and Sett-Request-Id; to somebody without a valid token only Sett-Node and Sett-Request-Id. Every error is application/problem+json; a method that a resource does
+    Any node serves any request, and asks the leader if necessary. Every resource with GET also supports HEAD. Every response under /v1 carries Sett-Revision, Sett-Node, Sett-Served-By,
+    Sett-Leader and Sett-Cluster (if known) and Sett-Request-Id; an unauthenticated client gets only Sett-Node and Sett-Request-Id. Every error is application/problem+json; a method that a resource does
     not have is 405 with Allow. The schema of application/x-ndjson is that of each of its lines. Unknown query parameters and unknown JSON fields are errors (400).
   license:
     name: Apache-2.0
@@ -17,9 +17,9 @@ tags:
   - {name: keys, description: Single keys}
   - {name: ranges, description: Many keys at once}
   - {name: transactions, description: Atomic changes of many keys}
-  - {name: history, description: Changes as they come and as they were}
+  - {name: history, description: Watches and history}
   - {name: cluster, description: Members and settings}
-  - {name: access, description: Tokens and what they may do}
+  - {name: access, description: Tokens and policies}
   - {name: node, description: One node}
 
 paths:
@@ -50,7 +50,7 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Value"}
         "206": {$ref: "#/components/responses/PartialValue"}
-        "304": {description: The key is as If-None-Match says, headers: {ETag: {$ref: "#/components/headers/ETag"}}}
+        "304": {description: The key matches If-None-Match, headers: {ETag: {$ref: "#/components/headers/ETag"}}}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -67,7 +67,7 @@ paths:
     head:
       tags: [keys]
       operationId: headKey
-      summary: Read what there is to know of a key but its value
+      summary: Read a key's metadata without its value
       parameters: *readKey
       responses:
         "200": {description: The key's attributes, headers: {ETag: {$ref: "#/components/headers/ETag"}}}
@@ -129,7 +129,7 @@ paths:
       requestBody: *value
       responses:
         "200":
-          description: The new number after incr; what was there before with previous=1; otherwise nothing
+          description: The new number after incr; the previous item with previous=1; otherwise nothing
           headers: {ETag: {$ref: "#/components/headers/ETag"}}
           content:
             text/plain: {schema: {type: string, pattern: '^-?[0-9]+$'}}
@@ -173,7 +173,7 @@ paths:
 
   /v1/kv:
     description: |
-      With key=K it is the same resource as /v1/kv/{key}, for clients that rewrite paths, and takes what that takes.
+      With key=K it is the same resource as /v1/kv/{key}, for clients that rewrite paths, and accepts the same parameters.
       Without key it is a range of keys.
     parameters:
       - {$ref: "#/components/parameters/timeout"}
@@ -187,14 +187,14 @@ paths:
       description: |
         A page is read at one revision, and its cursor (next) carries that revision, so that the pages of a listing fit
         together. With Accept: application/x-ndjson the whole range is streamed instead, a line an item. The stream's
-        last line has "end", or "error" if it is not whole; then the connection breaks.
+        last line has "end", or "error" if the stream is incomplete; the connection is then aborted.
       parameters: &readMany
         - {$ref: "#/components/parameters/key"}
         - {$ref: "#/components/parameters/prefix"}
         - {$ref: "#/components/parameters/start"}
         - {$ref: "#/components/parameters/end"}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
-        - {name: after, in: query, description: "next of the page before, as it is; all else but limit as it was", schema: {type: string}}
+        - {name: after, in: query, description: "the previous page's next, unchanged; of the listing's parameters only limit may differ", schema: {type: string}}
         - {name: reverse, in: query, schema: {$ref: "#/components/schemas/Switch"}}
         - {name: keys_only, in: query, schema: {$ref: "#/components/schemas/Switch"}}
         - {name: count_only, in: query, description: count of the whole range and no items, schema: {$ref: "#/components/schemas/Switch"}}
@@ -216,7 +216,7 @@ paths:
             application/x-ndjson: {schema: {$ref: "#/components/schemas/RangeLine"}}
             "*/*": {schema: {}}
         "206": {$ref: "#/components/responses/PartialValue"}
-        "304": {description: The key is as If-None-Match says}
+        "304": {description: The key matches If-None-Match}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -286,7 +286,7 @@ paths:
       summary: Load in bulk, or with key change a key in place
       description: |
         Lines are applied in large batches, in their order. A bad line stops the load: the problem has its number as line,
-        and the number of lines that stand as applied. An Idempotency-Key is not taken without key.
+        and the number of applied lines. An Idempotency-Key is rejected without key.
       parameters:
         - {$ref: "#/components/parameters/key"}
         - {name: op, in: query, schema: {enum: [incr, append, touch]}}
@@ -301,7 +301,7 @@ paths:
           "*/*": {schema: {}}
       responses:
         "200":
-          description: What was loaded; with key as for /v1/kv/{key}
+          description: The result of the load; with key as for /v1/kv/{key}
           content:
             application/json:
               schema:
@@ -331,14 +331,14 @@ paths:
         - {$ref: "#/components/parameters/prefix"}
         - {$ref: "#/components/parameters/start"}
         - {$ref: "#/components/parameters/end"}
-        - {name: all, in: query, description: every key there is, schema: {$ref: "#/components/schemas/Switch"}}
+        - {name: all, in: query, description: all keys, schema: {$ref: "#/components/schemas/Switch"}}
         - {name: atomic, in: query, description: "0: in pages, each of which is atomic; default 1, and 0 with all", schema: {$ref: "#/components/schemas/Switch"}}
         - {$ref: "#/components/parameters/previous"}
         - {$ref: "#/components/parameters/if-match"}
         - {$ref: "#/components/parameters/idempotency-key"}
       responses:
         "200":
-          description: How many keys were deleted; with key what was there before
+          description: How many keys were deleted; with key the previous item
           content:
             application/json:
               schema:
@@ -372,7 +372,7 @@ paths:
       summary: Change many keys atomically
       description: |
         If every condition holds the operations of "then" are done, else those of "else", in order and all at one revision.
-        A later operation sees the earlier ones. One that fails, say incr of a text, fails the whole.
+        A later operation sees the earlier ones. If one fails, such as incr of a text, the whole transaction fails.
         A transaction that has only get and range is a read: the node that is asked serves it, it takes the read parameters
         (400 for any other), and its Idempotency-Key has no effect.
       parameters:
@@ -411,7 +411,7 @@ paths:
     get:
       tags: [history]
       operationId: watch
-      summary: Follow changes
+      summary: Watch changes
       description: |
         Every change exactly once, in the order of revisions. timeout bounds the start only. With
         Accept: text/event-stream the lines come as server-sent events; else as application/x-ndjson.
@@ -422,11 +422,11 @@ paths:
         - {$ref: "#/components/parameters/end"}
         - {name: from, in: query, description: "the first revision wanted; default: the one after Sett-Revision", schema: {type: integer, format: int64, minimum: 1}}
         - {$ref: "#/components/parameters/previous"}
-        - {name: Last-Event-ID, in: header, description: "goes on behind this revision, whatever from says", schema: {type: string}}
+        - {name: Last-Event-ID, in: header, description: "resumes after this revision; overrides from", schema: {type: string}}
         - {name: Accept, in: header, schema: {type: string}}
       responses:
         "200":
-          description: Events as they come
+          description: A stream of events
           content:
             application/x-ndjson: {schema: {$ref: "#/components/schemas/WatchLine"}}
             text/event-stream: {schema: {type: string, description: "each data: is a WatchLine"}}
@@ -449,10 +449,10 @@ paths:
     post:
       tags: [history]
       operationId: compact
-      summary: Let history go
+      summary: Compact the history
       parameters:
         - {$ref: "#/components/parameters/ignored-key"}
-      description: History below the revision goes, as far as no pin holds it.
+      description: Discards the history before the revision, except pinned revisions.
       requestBody:
         required: true
         content:
@@ -507,7 +507,7 @@ paths:
     post:
       tags: [history]
       operationId: pin
-      summary: Hold history
+      summary: Pin history
       parameters:
         - {$ref: "#/components/parameters/idempotency-key"}
       requestBody:
@@ -547,11 +547,11 @@ paths:
     delete:
       tags: [history]
       operationId: unpin
-      summary: Hold history no longer
+      summary: Delete a pin
       parameters:
         - {$ref: "#/components/parameters/idempotency-key"}
       responses:
-        "204": {description: The pin is gone}
+        "204": {description: The pin was deleted}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -573,7 +573,7 @@ paths:
         - {name: prefix, in: query, description: a directory; without one all keys count, schema: {type: string}, example: app/}
         - {name: depth, in: query, description: levels below it, schema: {type: integer, minimum: 0, maximum: 3, default: 1}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
-        - {name: after, in: query, description: next of the last page, schema: {type: string}}
+        - {name: after, in: query, description: the previous page's next, schema: {type: string}}
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/max_staleness"}
         - {$ref: "#/components/parameters/min_revision"}
@@ -628,7 +628,7 @@ paths:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/DirectoryQuota"}}}
       responses:
-        "204": {description: It is in force}
+        "204": {description: The quota is in force}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -686,14 +686,14 @@ paths:
     put:
       tags: [access]
       operationId: putPolicy
-      summary: Make or replace a policy
+      summary: Create or replace a policy
       parameters:
         - {$ref: "#/components/parameters/idempotency-key"}
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/PolicyForm"}}}
       responses:
-        "204": {description: It is in force}
+        "204": {description: The quota is in force}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -711,7 +711,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/idempotency-key"}
       responses:
-        "204": {description: There is no such policy any more}
+        "204": {description: The policy does not exist any more}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -768,14 +768,14 @@ paths:
     put:
       tags: [access]
       operationId: putToken
-      summary: Make a token, or give it another secret or policy
+      summary: Create a token, or change its secret or policy
       parameters:
         - {$ref: "#/components/parameters/idempotency-key"}
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/TokenForm"}}}
       responses:
-        "204": {description: It is in force}
+        "204": {description: The quota is in force}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -793,7 +793,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/idempotency-key"}
       responses:
-        "204": {description: There is no such token any more}
+        "204": {description: The token does not exist any more}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -809,7 +809,7 @@ paths:
     post:
       tags: [access]
       operationId: enableAuth
-      summary: Make all requests need a token, for ever
+      summary: Require a token for all requests, permanently
       parameters:
         - {$ref: "#/components/parameters/idempotency-key"}
       requestBody:
@@ -818,7 +818,7 @@ paths:
           application/json:
             schema: {type: object, required: [sha256], additionalProperties: false, properties: {sha256: {$ref: "#/components/schemas/SHA256"}}}
       responses:
-        "204": {description: The token admin with this hash may do everything}
+        "204": {description: The token admin with this hash has all permissions}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -849,7 +849,7 @@ paths:
     post:
       tags: [cluster]
       operationId: addMember
-      summary: Add a node that waits to be taken in
+      summary: Add a node that waits to join
       parameters:
         - {$ref: "#/components/parameters/ignored-key"}
       requestBody:
@@ -943,7 +943,7 @@ paths:
     post:
       tags: [cluster]
       operationId: transferLeadership
-      summary: Hand leadership over
+      summary: Transfer leadership
       parameters:
         - {$ref: "#/components/parameters/ignored-key"}
       requestBody:
@@ -952,7 +952,7 @@ paths:
             schema: {type: object, additionalProperties: false, properties: {to: {type: string, description: "a member's id; default: any voter"}}}
       responses:
         "200":
-          description: The new leader leads
+          description: Leadership was transferred
           content: {application/json: {schema: {type: object, required: [leader], additionalProperties: false, properties: {leader: {type: string}}}}}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
@@ -1010,7 +1010,7 @@ paths:
       operationId: backup
       summary: A backup of all keys at one revision, or of what changed since another
       description: >-
-        docs/backup.md describes the file. A file that breaks off lacks its end record, and is not accepted by a restore.
+        docs/backup.md describes the file. A truncated file lacks its end record, and a restore rejects it.
         A client that accepts zstd gets the file compressed.
       parameters:
         - {name: since, in: query, description: only what changed after this revision, schema: {type: integer, minimum: 1}}
@@ -1037,9 +1037,9 @@ paths:
       operationId: restore
       summary: Replace all data by a backup
       description: >-
-        The body is a full backup, and after it those that continue it, in their order; each may be compressed with zstd. All nodes switch to the new data
-        at once. Until then the old data is served, and it stays if the restore fails. A restore repeated right after itself changes nothing.
-        An Idempotency-Key is not taken.
+        The body is a full backup, followed by its incremental backups in order; each may be compressed with zstd. All nodes switch to the new data
+        at once. Until then the old data is served, and it stays if the restore fails. An immediate retry of a restore changes nothing.
+        An Idempotency-Key is rejected.
       requestBody:
         required: true
         content: {application/octet-stream: {schema: {}}}
@@ -1055,8 +1055,8 @@ paths:
                 properties:
                   revision: {type: integer, minimum: 1, description: "the restored keys have this revision, and no older one can be read"}
                   keys: {type: integer, minimum: 0}
-                  sha256: {type: string, description: "of a file, or of several that of their hashes in order"}
-                  repeated: {type: boolean, description: "the data was there already"}
+                  sha256: {type: string, description: "the file's hash; for several files, the hash of their hashes in order"}
+                  repeated: {type: boolean, description: "this backup was already restored"}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -1090,10 +1090,10 @@ paths:
     get:
       tags: [node]
       operationId: livez
-      summary: Whether the process should be left alone
+      summary: Liveness probe
       parameters: [{name: verbose, in: query, schema: {$ref: "#/components/schemas/Switch"}}]
       responses:
-        "200": {description: It should, content: {text/plain: {schema: {type: string}}}}
+        "200": {description: The check passed, content: {text/plain: {schema: {type: string}}}}
         "400": {$ref: "#/components/responses/Invalid"}
         "503":
           description: The cause, and what to do
@@ -1105,10 +1105,10 @@ paths:
     get:
       tags: [node]
       operationId: readyz
-      summary: Whether requests should come here
+      summary: Readiness probe
       parameters: [{name: verbose, in: query, schema: {$ref: "#/components/schemas/Switch"}}]
       responses:
-        "200": {description: It should, content: {text/plain: {schema: {type: string}}}}
+        "200": {description: The check passed, content: {text/plain: {schema: {type: string}}}}
         "400": {$ref: "#/components/responses/Invalid"}
         "503":
           description: The cause, and what to do
@@ -1120,10 +1120,10 @@ paths:
     get:
       tags: [node]
       operationId: healthz
-      summary: Both
+      summary: Liveness and readiness probe
       parameters: [{name: verbose, in: query, schema: {$ref: "#/components/schemas/Switch"}}]
       responses:
-        "200": {description: It should, content: {text/plain: {schema: {type: string}}}}
+        "200": {description: The check passed, content: {text/plain: {schema: {type: string}}}}
         "400": {$ref: "#/components/responses/Invalid"}
         "503":
           description: The cause, and what to do
@@ -1169,30 +1169,30 @@ components:
     key: {name: key, in: query, description: a key; in a query + is a space, schema: {type: string, minLength: 1}}
     prefix: {name: prefix, in: query, description: all keys that begin with it; not with start or end, schema: {type: string}}
     start: {name: start, in: query, description: the first key of the range, schema: {type: string}}
-    end: {name: end, in: query, description: the first key behind the range, schema: {type: string}}
+    end: {name: end, in: query, description: the first key after the range, schema: {type: string}}
     timeout: {name: timeout, in: query, description: "bounds the request, waiting for an election included; default 10s, at most 10m", schema: {type: string}, example: 5s}
-    redirect: {name: redirect, in: query, description: "307 where the leader does the work, and another node was asked", schema: {$ref: "#/components/schemas/Switch"}}
+    redirect: {name: redirect, in: query, description: "responds with 307 if the leader executes the request and this node is not the leader", schema: {$ref: "#/components/schemas/Switch"}}
     timing: {name: timing, in: query, description: adds Server-Timing, schema: {$ref: "#/components/schemas/Switch"}}
-    previous: {name: previous, in: query, description: asks for what was there before, schema: {$ref: "#/components/schemas/Switch"}}
+    previous: {name: previous, in: query, description: asks for the previous item, schema: {$ref: "#/components/schemas/Switch"}}
     force: {name: force, in: query, description: even if the quorum would be lost, schema: {$ref: "#/components/schemas/Switch"}}
     ttl: {name: ttl, in: query, description: "a duration, or seconds; 100ms to 100 years", schema: {type: string}, example: 30s}
     consistency: {name: consistency, in: query, schema: {enum: [linearizable, leader, stale], default: linearizable}}
     max_staleness: {name: max_staleness, in: query, description: with stale, schema: {type: string}, example: 5s}
     min_revision: {name: min_revision, in: query, description: waits until the node has reached it, schema: {type: integer, format: int64, minimum: 0}}
     revision: {name: revision, in: query, description: reads the past, schema: {type: integer, format: int64, minimum: 1}}
-    request-id: {name: Sett-Request-Id, in: header, description: is repeated in the answer and in the node's log, schema: {type: string, maxLength: 128}}
+    request-id: {name: Sett-Request-Id, in: header, description: is echoed in the response and in the node's log, schema: {type: string, maxLength: 128}}
     if-match: {name: If-Match, in: header, description: "a revision in quotes, or *", schema: {type: string}, example: '"42"'}
     if-none-match: {name: If-None-Match, in: header, description: "revisions in quotes, or *", schema: {type: string}}
     idempotency-key:
       name: Idempotency-Key
       in: header
-      description: names the request, so that a repeat of it within ten minutes is answered as the first one was, with the header Sett-Replayed, and changes nothing
+      description: identifies the request; a retry within ten minutes changes nothing and gets the first response, with the header Sett-Replayed
       schema: {type: string, minLength: 1, maxLength: 128}
 
     ignored-key:
       name: Idempotency-Key
       in: header
-      description: has no effect, since it is safe to repeat this request
+      description: has no effect, because this request is safe to retry
       schema: {type: string, minLength: 1, maxLength: 128}
 
   headers:
@@ -1215,7 +1215,7 @@ components:
       headers: {Content-Range: {schema: {type: string}}}
       content: {"*/*": {schema: {}}}
     Previous:
-      description: With previous=1, what was there before
+      description: With previous=1, the previous item
       content: {application/json: {schema: {$ref: "#/components/schemas/ItemOrNull"}}}
     Redirect:
       description: With redirect=1, where the leader is
@@ -1227,7 +1227,7 @@ components:
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Forbidden: {description: "forbidden: the token's policy does not allow this, or a browser sent it on behalf of another site", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     NotFound: {description: "not-found: there is no such key, member or pin", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-    Conflict: {description: "conflict: the value is no integer, the idempotency key is another request's, the quorum would be lost", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
+    Conflict: {description: "conflict: the value is not an integer, the idempotency key belongs to another request, or the quorum would be lost", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     Compacted: {description: "compacted: history is kept from oldest_revision on", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     PreconditionFailed: {description: "precondition-failed: the key is at current_revision, 0 if there is none", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     TooLarge: {description: "too-large: the key, the value, the request, or what one transaction would change", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
@@ -1242,8 +1242,8 @@ components:
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Internal: {description: "internal or corruption: the node's log has the cause", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     Timeout: {description: "timeout: the read could not be confirmed in time", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-    OutcomeUnknown: {description: "outcome-unknown: the write was proposed and its fate is not known; or timeout: it was not applied", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-    DiskFull: {description: "quota-exceeded: a directory would grow beyond its quota; disk-full: writes are refused, reads and deletes are served, but for an atomic delete that writes more than there is room for", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
+    OutcomeUnknown: {description: "outcome-unknown: the write was proposed and may have been applied; or timeout: it was not applied", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
+    DiskFull: {description: "quota-exceeded: a directory would grow beyond its quota; disk-full: writes are rejected; reads and deletes are served, except an atomic delete that needs more than the free space", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
 
   schemas:
     Revision: {type: integer, format: int64, minimum: 0}
@@ -1306,7 +1306,7 @@ components:
         revision: {$ref: "#/components/schemas/Revision", description: history is held from here on}
         expires_at: {type: string, format: date-time}
     Quota:
-      description: most keys, and most bytes of keys and values; a missing one is no bound
+      description: the maximum number of keys, and of bytes of keys and values; a missing field is no limit
       type: object
       additionalProperties: false
       properties:
@@ -1334,7 +1334,7 @@ components:
         quota: {$ref: "#/components/schemas/Quota"}
     SHA256: {type: string, pattern: '^[0-9a-fA-F]{64}$', description: of the token}
     Rule:
-      description: rights on the keys with a prefix; of several rules the one with the longest prefix decides
+      description: permissions on the keys with a prefix; of several rules the one with the longest prefix decides
       type: object
       required: [rights]
       oneOf: [{required: [prefix]}, {required: [prefix_base64]}]
@@ -1609,14 +1609,14 @@ components:
         detail: {type: string, description: for people; says what to do}
         instance: {type: string}
         code: {$ref: "#/components/schemas/Code"}
-        outcome: {enum: [not-applied, unknown], description: "of a write: not-applied is a promise, unknown is all that is in doubt"}
+        outcome: {enum: [not-applied, unknown], description: "of a write: not-applied is certain; unknown means that it may have been applied"}
         request_id: {type: string}
         leader: {type: string}
         current_revision: {$ref: "#/components/schemas/Revision"}
         oldest_revision: {$ref: "#/components/schemas/Revision"}
         restored_at: {type: integer, minimum: 1, description: the revision of a restore that has replaced the history}
         line: {type: integer, minimum: 1, description: the bad line of a bulk load}
-        applied: {type: integer, minimum: 0, description: how many lines of a bulk load stand}
+        applied: {type: integer, minimum: 0, description: how many lines of a bulk load were applied}
     Member:
       type: object
       required: [id, server_id, raft_addr, http_addr, gossip_addr, voter, state, role, last_contact_ms, applied_index, lag, version]
@@ -1691,8 +1691,8 @@ components:
           additionalProperties: false
           properties:
             revision: {$ref: "#/components/schemas/Revision"}
-            hash: {type: string, description: Empty without the right debug.}
-            content_hash: {type: string, description: Empty without the right debug.}
+            hash: {type: string, description: Empty without the debug permission.}
+            content_hash: {type: string, description: Empty without the debug permission.}
             verified_at: {type: string, format: date-time}
         disk:
           type: object
@@ -1702,13 +1702,13 @@ components:
             data_bytes: {type: integer, minimum: 0, description: the data store}
             wal_bytes: {type: integer, minimum: 0, description: "the data store's write-ahead log, which data_bytes includes"}
             log_bytes: {type: integer, minimum: 0, description: the Raft log}
-            other_bytes: {type: integer, minimum: 0, description: "a snapshot that is being installed, and data that was put aside"}
+            other_bytes: {type: integer, minimum: 0, description: "a snapshot that is being installed, and data that was set aside"}
             live_bytes: {type: integer, minimum: 0, description: "size of the current keys with their values, without overhead"}
             history_bytes: {type: integer, minimum: 0, description: "size of the old revisions, without overhead"}
             free_bytes: {type: integer, minimum: 0}
             full: {type: boolean}
         version: {type: string}
-        feature_level: {type: integer, minimum: 0, description: "the cluster's, as far as this node has come"}
+        feature_level: {type: integer, minimum: 0, description: "the cluster's value, as far as this node has applied the log"}
         uptime_s: {type: integer, minimum: 0}
     DatabaseStats:
       description: "counters begin at 0 when the node starts; those of the data store also when it installs a snapshot"

@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"log/slog"
@@ -7,11 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/kv"
 )
 
 func TestAuditNamesTheKeysInBodies(t *testing.T) {
-	for key, hash := range map[string]bool{"my/key": false, hashedKey("my/key"): true} {
+	for key, hash := range map[string]bool{"my/key": false, httpapi.HashedKey("my/key"): true} {
 		var out strings.Builder
 		f := newFixture(t, func(c *Config) { c.Audit, c.HashAuditKeys = slog.New(slog.NewJSONHandler(&out, nil)), hash })
 		f.do(t, http.MethodPost, "/v1/txn", `{"then":[{"put":{"key":"my/key","value":"a value"}}],"else":[{"delete":{"key":"other"}}]}`)
@@ -27,7 +28,7 @@ func TestAuditNamesTheKeysInBodies(t *testing.T) {
 
 func TestAuditLinesOfRefusalsAreShort(t *testing.T) {
 	var out strings.Builder
-	f := lockedFixture(t, func(c *Config) { c.Audit = slog.New(slog.NewJSONHandler(&out, nil)) })
+	f := sharedFixture(t, locked, func(c *Config) { c.Audit = slog.New(slog.NewJSONHandler(&out, nil)) })
 	f.store.fail = kv.NotApplied(kv.CodeForbidden, "no")
 	long, get := strings.Repeat("X", 100_000), `{"get":{"key":"`+strings.Repeat("k", 50)+`"}}`
 	for i, r := range [][3]string{

@@ -1,10 +1,8 @@
-package httpapi
+package httpapi_test
 
 import (
 	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -16,9 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/wire"
 )
 
 const loadType = "Content-Type: application/x-ndjson"
@@ -29,6 +27,7 @@ func (f *fixture) load(t testing.TB, lines string, headers ...string) *httptest.
 }
 
 func TestBulk(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.store.set(kv.Item{Key: "old"}, kv.Item{Key: "old\xff"}, kv.Item{Key: "kept", Value: []byte("x")})
 	lines := strings.Join([]string{
@@ -49,7 +48,7 @@ func TestBulk(t *testing.T) {
 			t.Errorf("%q is %q, want %q", k, got, v)
 		}
 	}
-	if it := f.store.atLocked("b", 3); !it.ExpiresAt.Equal(time.Date(2030, 1, 2, 4, 4, 5, 678e6, time.UTC)) {
+	if it := f.store.item("b"); !it.ExpiresAt.Equal(time.Date(2030, 1, 2, 4, 4, 5, 678e6, time.UTC)) {
 		t.Errorf("b ends at %v", it.ExpiresAt)
 	}
 	for lines, want := range map[string]string{
@@ -90,8 +89,8 @@ func contentOf(t *testing.T, text string) string {
 
 // A load of many batches arrives completely, with any line lengths and any chunks.
 func TestBulkBatches(t *testing.T) {
-	f := newFixture(t)
-	f.store.settings.MaxRequestBytes, f.store.settings.MaxValueBytes = 4<<20, 4<<20
+	t.Parallel()
+	f := fixtureWithLimits(t, 4<<20, 4<<20)
 	var in bytes.Buffer
 	const n = 12000
 	big := strings.Repeat("v", 3<<20)
@@ -127,8 +126,8 @@ func TestBulkBatches(t *testing.T) {
 			t.Error("values differ")
 		}
 	}
-	if f.srv.cfg.Budget.Requests.Used() != 0 {
-		t.Errorf("%d bytes are still admitted", f.srv.cfg.Budget.Requests.Used())
+	if f.budget.Requests.Used() != 0 {
+		t.Errorf("%d bytes are still admitted", f.budget.Requests.Used())
 	}
 }
 
@@ -141,6 +140,7 @@ func (c *chunkReader) Read(p []byte) (int, error) { return c.r.Read(p[:min(len(p
 
 // A bad line stops the load. The problem names the line and the number of applied lines.
 func TestBulkBadLines(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	for bad, code := range map[string]kv.Code{
 		`x`: kv.CodeInvalidArgument, `[]`: kv.CodeInvalidArgument, `{}`: kv.CodeInvalidArgument, `{"key":"a"}`: kv.CodeInvalidArgument, `{"value":"a"}`: kv.CodeInvalidArgument, `{"key":"","value":"a"}`: kv.CodeInvalidArgument,
@@ -169,14 +169,14 @@ func TestBulkBadLines(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 	// The same holds for lines in a later batch.
-	lines := strings.Repeat(`{"delete":"a"}`+"\n", batchLines-1) + `{"end":true,"count":4999}` + "\n"
+	lines := strings.Repeat(`{"delete":"a"}`+"\n", httpapi.BatchLines-1) + `{"end":true,"count":4999}` + "\n"
 	if w := f.load(t, lines+"\n\n \n"); w.Code != 200 {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 	if p := wantProblem(t, f.load(t, lines+"\n"+`{"delete":"b"}`), 400, kv.CodeInvalidArgument); p.Line != 5002 || *p.Applied != 4999 {
 		t.Errorf("%+v", p)
 	}
-	lines = strings.Repeat(`{"delete":"a"}`+"\n", 2*batchLines+7)
+	lines = strings.Repeat(`{"delete":"a"}`+"\n", 2*httpapi.BatchLines+7)
 	if p := wantProblem(t, f.load(t, lines+"x\n"+lines), 400, kv.CodeInvalidArgument); p.Line != 10008 || *p.Applied != 10007 {
 		t.Errorf("%+v", p)
 	}
@@ -186,6 +186,7 @@ func TestBulkBadLines(t *testing.T) {
 }
 
 func TestBadBulkRequests(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	for _, h := range [][]string{{}, {"Content-Type: application/json"}, {"Content-Type: text/x-ndjson"}, {loadType, `If-Match: "2"`}, {loadType, "If-None-Match: *"}, {loadType, "Content-Encoding: gzip"}, {loadType, "Content-Range: bytes 1-2/3"}, {loadType, "Idempotency-Key: k"}} {
 		runSteps(t, f, []step{{req: "POST /v1/kv", body: `{"key":"a","value":"b"}`, headers: h, status: 400, code: kv.CodeInvalidArgument}})
@@ -199,11 +200,12 @@ func TestBadBulkRequests(t *testing.T) {
 	}
 }
 
-// A batch has an idempotency key, so that it can be retried if its answer is lost. It waits while the leader is
+// A batch has an idempotency key, so that it can be retried if its response is lost. It waits while the leader is
 // overloaded.
 func TestBulkBatchesHaveKeys(t *testing.T) {
-	f := newFixture(t)
-	if w := f.load(t, strings.Repeat(`{"delete":"a"}`+"\n", 3*batchLines)); w.Code != 200 {
+	t.Parallel()
+	f := sharedFixture(t)
+	if w := f.load(t, strings.Repeat(`{"delete":"a"}`+"\n", 3*httpapi.BatchLines)); w.Code != 200 {
 		t.Fatalf("%d %s", w.Code, w.Body)
 	}
 	wantParts(t, f.store.txns, 3)
@@ -226,6 +228,7 @@ func wantParts(t *testing.T, txns []kv.Txn, atLeast int) {
 
 // An interrupted load reports how many lines it applied. Its outcome is unknown only if the last batch's is.
 func TestInterruptedBulkLoad(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		fail    error
 		status  int
@@ -236,11 +239,11 @@ func TestInterruptedBulkLoad(t *testing.T) {
 		"full":     {kv.NotApplied(kv.CodeDiskFull, "full"), 507, kv.CodeDiskFull, "", "full"},
 		"leader":   {kv.NotApplied(kv.CodeNoLeader, "none"), 503, kv.CodeNoLeader, "", "none"},
 		"busy":     {budget.Overloaded(), 429, kv.CodeOverloaded, "", ""},
-		"unknown":  {kv.Unknown(nil, "repeat it with its key"), 504, kv.CodeOutcomeUnknown, kv.OutcomeUnknown, "the last batch may have been applied"},
+		"unknown":  {kv.Unknown(nil, "retry it with its key"), 504, kv.CodeOutcomeUnknown, kv.OutcomeUnknown, "the last batch may have been applied"},
 		"internal": {errSecret, 500, kv.CodeInternal, kv.OutcomeUnknown, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newFixture(t)
+			f := sharedFixture(t)
 			n := 0
 			f.store.onTxn = func(context.Context, kv.Txn) (kv.TxnResult, error) {
 				if n++; n > 2 {
@@ -248,8 +251,8 @@ func TestInterruptedBulkLoad(t *testing.T) {
 				}
 				return kv.TxnResult{}, errGoOn
 			}
-			p := wantProblem(t, f.load(t, strings.Repeat(`{"delete":"a"}`+"\n", 4*batchLines)), c.status, c.code)
-			if p.Applied == nil || *p.Applied == 0 || *p.Applied > 2*batchLines || p.Line != 0 || p.Outcome != c.outcome || !strings.Contains(p.Detail, c.detail) {
+			p := wantProblem(t, f.load(t, strings.Repeat(`{"delete":"a"}`+"\n", 4*httpapi.BatchLines)), c.status, c.code)
+			if p.Applied == nil || *p.Applied == 0 || *p.Applied > 2*httpapi.BatchLines || p.Line != 0 || p.Outcome != c.outcome || !strings.Contains(p.Detail, c.detail) {
 				t.Errorf("%+v", p)
 			}
 			if n != 3 {
@@ -262,6 +265,7 @@ func TestInterruptedBulkLoad(t *testing.T) {
 // The server slows down a client that sends faster than batches are applied. Such a load may take longer than the
 // request's timeout.
 func TestBulkBackPressure(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	gate := make(chan struct{})
 	var once sync.Once
@@ -279,7 +283,7 @@ func TestBulkBackPressure(t *testing.T) {
 	line := []byte(`{"key":"a","value":"` + strings.Repeat("x", 1000) + `"}` + "\n")
 	var sent atomic.Int64
 	body := &funcReader{func(p []byte) (int, error) {
-		const total = 64 << 20
+		const total = 32 << 20
 		n := sent.Load()
 		if n >= total {
 			return 0, io.EOF
@@ -335,6 +339,7 @@ func (f *funcReader) Read(p []byte) (int, error) { return f.read(p) }
 
 // If the client disconnects or is too slow, the complete lines before that are applied.
 func TestBulkClientGoesAway(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.ProgressTimeout = 50 * time.Millisecond })
 	addr := f.listen(t)
 	c := dial(t, addr)
@@ -342,15 +347,15 @@ func TestBulkClientGoesAway(t *testing.T) {
 	send(t, c, "1b\r\n"+`{"key":"a","value":"12345"}`+"\r\n1\r\n\n\r\n8\r\n"+`{"key":"`+"\r\n")
 	eventually(t, "the complete line is applied", func() bool { return f.store.value("a") == "12345" })
 	_ = c.Close()
-	// A slow client gets an answer.
+	// A slow client gets a response.
 	c = dial(t, addr)
 	send(t, c, "POST /v1/kv HTTP/1.1\r\nHost: h\r\nContent-Type: application/x-ndjson\r\nContent-Length: 1000\r\n\r\n"+`{"key":"b","value":"1"}`+"\n{")
-	b, err := io.ReadAll(c)
+	b, err := readRejection(c)
 	if err != nil || !strings.Contains(string(b), `"code":"timeout"`) || !strings.Contains(string(b), `"applied":1`) || f.store.value("b") != "1" {
 		t.Errorf("%s %v", b, err)
 	}
 	eventually(t, "nothing is admitted any more", func() bool {
-		return f.srv.cfg.Budget.Requests.Used() == 0
+		return f.budget.Requests.Used() == 0
 	})
 	// A server that stops ends a load at the next batch.
 	f.srv.Drain()
@@ -361,8 +366,9 @@ func TestBulkClientGoesAway(t *testing.T) {
 }
 
 func TestBulkAdmission(t *testing.T) {
-	f := newFixture(t, func(c *Config) { c.MaxInflightBytes = 1 << 20 })
-	other := budget.Grant{Account: f.srv.cfg.Budget.Requests}
+	t.Parallel()
+	f := sharedFixture(t, func(c *Config) { c.MaxInflightBytes = 1 << 20 })
+	other := budget.Grant{Account: f.budget.Requests}
 	if err := other.Grow(200 << 10); err != nil {
 		t.Fatal(err)
 	}
@@ -371,43 +377,9 @@ func TestBulkAdmission(t *testing.T) {
 		t.Errorf("a small one: %d %s", w.Code, w.Body)
 	}
 	other.Release()
-	if f.srv.cfg.Budget.Requests.Used() != 0 {
-		t.Errorf("%d bytes are still admitted", f.srv.cfg.Budget.Requests.Used())
+	if f.budget.Requests.Used() != 0 {
+		t.Errorf("%d bytes are still admitted", f.budget.Requests.Used())
 	}
-}
-
-// FuzzBulkLines checks the parser's counts, and compares ordinary puts with encoding/json.
-func FuzzBulkLines(f *testing.F) {
-	f.Add([]byte(`{"begin":true}` + "\n" + `{"key":"a","value":"1","ttl":"30s"}` + "\n" + `{"delete":"b"}` + "\n" + `{"end":true,"count":2}`))
-	f.Add([]byte(`{"key_base64":"/w==","value_base64":"AP8=","expires_at":"2030-01-02T03:04:05Z","create_revision":2,"mod_revision":3,"version":3}`))
-	f.Add([]byte("\r\n \n{\"error\":{}}\n"))
-	limits := kv.ClusterSettings{MaxKeyBytes: 64, MaxValueBytes: 1000}
-	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-	f.Fuzz(func(t *testing.T, data []byte) {
-		p := lineParser{json: wire.LineParser{Limits: limits}, now: now}
-		err := p.parse(data)
-		if uint64(len(p.ops)) > p.applied || p.applied > p.lines || p.lines > uint64(bytes.Count(data, []byte("\n")))+1 {
-			t.Fatalf("%d operations, %d applied, %d lines", len(p.ops), p.applied, p.lines)
-		}
-		if err != nil {
-			var e *kv.Error
-			if !errors.As(err, &e) || (e.Code != kv.CodeInvalidArgument && e.Code != kv.CodeTooLarge) {
-				t.Fatalf("error %v", err)
-			}
-		}
-		for _, op := range p.ops {
-			if op.Key == "" || len(op.Key) > 64 || len(op.Value) > 1000 || op.TTL < 0 || op.TTL > wire.MaxTTL || (op.Kind != kv.OpPut && op.Kind != kv.OpDelete) {
-				t.Fatalf("operation %+v", op)
-			}
-		}
-		// A single line that encoding/json reads as a plain put must give the same put.
-		var plain map[string]string
-		if err == nil && len(p.ops) == 1 && p.lines == 1 && json.Unmarshal(data, &plain) == nil && len(plain) == 2 {
-			if v, ok := plain["value"]; ok && (string(p.ops[0].Value) != v || p.ops[0].Key != plain["key"]) && plain["key"] != "" {
-				t.Fatalf("%q: %+v", data, p.ops[0])
-			}
-		}
-	})
 }
 
 // BenchmarkBulk measures the HTTP side of a load, including its client.
@@ -437,9 +409,10 @@ func BenchmarkBulk(b *testing.B) {
 	b.ReportMetric(float64(n)*float64(b.N)/b.Elapsed().Seconds(), "keys/s")
 }
 
-// A load that changes nothing answers with the revision at which the leader decided it, not with the newest revision of
+// A load that changes nothing responds with the revision at which the leader decided it, not with the newest revision of
 // this node.
 func TestBulkThatChangesNothing(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.store.lead("n2", "h:1")
 	for i := range 3 {
@@ -450,8 +423,8 @@ func TestBulkThatChangesNothing(t *testing.T) {
 	f.store.behind = 2
 	for _, body := range []string{"", "\n", `{"end":true,"count":0}`, `{"delete":"none"}`, `{"key":"b","value":"x","expires_at":"2000-01-01T00:00:00Z"}`, `{"key":"b","value":"x","expires_at":"0001-01-01T00:00:00Z"}`} {
 		w := f.do(t, "POST", "/v1/kv", body, loadType)
-		if w.Code != 200 || !strings.Contains(w.Body.String(), `"revision":4}`) || w.Header().Get(headerRevision) != "4" {
-			t.Errorf("%q: %d %s, %s", body, w.Code, w.Body, w.Header().Get(headerRevision))
+		if w.Code != 200 || !strings.Contains(w.Body.String(), `"revision":4}`) || w.Header().Get("Sett-Revision") != "4" {
+			t.Errorf("%q: %d %s, %s", body, w.Code, w.Body, w.Header().Get("Sett-Revision"))
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"bufio"
@@ -14,27 +14,29 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/httpapi"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
-// refusedRequest is a request with a body that the server rejects.
-type refusedRequest struct {
+// rejectedRequest is a request with a body that the server rejects.
+type rejectedRequest struct {
 	name, target string // target is the method and the path
 	headers      []string
 	body         string
 	status       int
 }
 
-// refusedRequests returns requests that are rejected before their body is read, in the middle of it and at its end. They
-// need the limits and the store of newRefusing.
-func refusedRequests() []refusedRequest {
+// rejectedRequests returns requests that are rejected before their body is read, in the middle of it and at its end. They
+// need the limits and the store of newRejecting.
+func rejectedRequests() []rejectedRequest {
 	load := []string{loadType}
 	good := strings.Repeat(`{"key":"a","value":"some text"}`+"\n", 3000)
-	lines := func(name, body string, status int) refusedRequest {
-		return refusedRequest{name: "load: " + name, target: "POST /v1/kv", headers: load, body: body, status: status}
+	lines := func(name, body string, status int) rejectedRequest {
+		return rejectedRequest{name: "load: " + name, target: "POST /v1/kv", headers: load, body: body, status: status}
 	}
 	big := strings.Repeat("v", 300<<10)
-	return []refusedRequest{
+	return []rejectedRequest{
 		lines("nonsense", "nonsense", 400),
 		lines("bad first line", "{\n"+good, 400),
 		lines("bad line in the middle", good+`{"key":""}`+"\n"+good, 400),
@@ -68,11 +70,10 @@ func refusedRequests() []refusedRequest {
 	}
 }
 
-// newRefusing starts a server that rejects the requests of refusedRequests. Its store reports a request whose context was
+// newRejecting starts a server that rejects the requests of rejectedRequests. Its store reports a request whose context was
 // canceled before the store was called.
-func newRefusing(t *testing.T) (addr string) {
-	f := newFixture(t)
-	f.store.settings.MaxValueBytes, f.store.settings.MaxRequestBytes = 64<<10, 200<<10
+func newRejecting(t *testing.T) (addr string) {
+	f := fixtureWithLimits(t, 64<<10, 200<<10)
 	f.store.onTxn = func(ctx context.Context, txn kv.Txn) (kv.TxnResult, error) {
 		if err := ctx.Err(); err != nil {
 			return kv.TxnResult{}, err
@@ -105,27 +106,28 @@ func (r *randomPieces) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// refusedTries is the number of requests that TestConnectionAfterRefusal sends over each protocol.
-const refusedTries = 500
+// rejectedTries is the number of requests that TestConnectionAfterRejection sends over each protocol.
+var rejectedTries = long.Size(100, 500)
 
-// The connection of a rejected request either serves the next request or is closed after the answer.
-func TestConnectionAfterRefusal(t *testing.T) {
+// The connection of a rejected request either serves the next request or is closed after the response.
+func TestConnectionAfterRejection(t *testing.T) {
+	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	t.Run("HTTP1", func(t *testing.T) {
-		addr, rnd := newRefusing(t), rand.New(rand.NewPCG(seed, 1))
+		addr, rnd := newRejecting(t), rand.New(rand.NewPCG(seed, 1))
 		var conn net.Conn
 		var r *bufio.Reader
 		kept := 0
-		for i := range refusedTries {
+		for i := range rejectedTries {
 			if conn == nil {
 				conn = dial(t, addr)
 				r = bufio.NewReader(conn)
 			}
-			all := refusedRequests()
+			all := rejectedRequests()
 			c := all[rnd.IntN(len(all))]
 			how := fmt.Sprintf("request %d, %s", i, c.name)
-			resp := sendRefused(t, rnd, conn, r, &c, &how)
+			resp := sendRejected(t, rnd, conn, r, &c, &how)
 			if resp.StatusCode != c.status {
 				t.Fatalf("%s: status %d, want %d", how, resp.StatusCode, c.status)
 			}
@@ -138,16 +140,16 @@ func TestConnectionAfterRefusal(t *testing.T) {
 			}
 			kept++
 			send(t, conn, "PUT /v1/kv/next HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\n\r\nv")
-			if resp, b := answer(t, r); resp.StatusCode >= 300 || resp.Close {
+			if resp, b := readResponse(t, r); resp.StatusCode >= 300 || resp.Close {
 				t.Fatalf("%s: the next request on the connection: %d %s", how, resp.StatusCode, b)
 			}
 		}
-		if kept < refusedTries/5 {
-			t.Errorf("only %d of %d connections were kept", kept, refusedTries)
+		if kept < rejectedTries/long.Size(10, 5) {
+			t.Errorf("only %d of %d connections were kept", kept, rejectedTries)
 		}
 	})
 	t.Run("HTTP2", func(t *testing.T) {
-		addr, rnd := newRefusing(t), rand.New(rand.NewPCG(seed, 2))
+		addr, rnd := newRejecting(t), rand.New(rand.NewPCG(seed, 2))
 		dials := 0
 		var protocols http.Protocols
 		protocols.SetUnencryptedHTTP2(true)
@@ -174,8 +176,8 @@ func TestConnectionAfterRefusal(t *testing.T) {
 			}
 			return resp.StatusCode, string(b)
 		}
-		for i := range refusedTries {
-			all := refusedRequests()
+		for i := range rejectedTries {
+			all := rejectedRequests()
 			c := all[rnd.IntN(len(all))]
 			how := fmt.Sprintf("request %d, %s", i, c.name)
 			var body io.Reader = strings.NewReader(c.body)
@@ -187,8 +189,8 @@ func TestConnectionAfterRefusal(t *testing.T) {
 			if status, b := do(how, c.target, c.headers, body); status != c.status {
 				t.Fatalf("%s: %d %s, want %d", how, status, b, c.status)
 			}
-			if took := time.Since(began); took > lingerTime {
-				t.Errorf("%s: the answer took %v", how, took)
+			if took := time.Since(began); took > httpapi.LingerTime {
+				t.Errorf("%s: the response took %v", how, took)
 			}
 			if status, b := do(how, "PUT /v1/kv/next", nil, strings.NewReader("v")); status >= 300 {
 				t.Fatalf("%s: the next request on the connection: %d %s", how, status, b)
@@ -200,9 +202,9 @@ func TestConnectionAfterRefusal(t *testing.T) {
 	})
 }
 
-// sendRefused sends c over HTTP/1.1, in a random one of the ways in which clients send a body, and returns the answer. It
+// sendRejected sends c over HTTP/1.1, in a random one of the ways in which clients send a body, and returns the response. It
 // adds the way to how.
-func sendRefused(t *testing.T, rnd *rand.Rand, conn net.Conn, r *bufio.Reader, c *refusedRequest, how *string) *http.Response {
+func sendRejected(t *testing.T, rnd *rand.Rand, conn net.Conn, r *bufio.Reader, c *rejectedRequest, how *string) *http.Response {
 	t.Helper()
 	body := []byte(c.body)
 	headers := slices.Clone(c.headers)
@@ -228,13 +230,13 @@ func sendRefused(t *testing.T, rnd *rand.Rand, conn net.Conn, r *bufio.Reader, c
 	head := c.target + " HTTP/1.1\r\nHost: h\r\n" + strings.Join(headers, "\r\n") + "\r\n\r\n"
 	if ask {
 		send(t, conn, head)
-		if resp, _ := answer(t, r); resp.StatusCode != http.StatusContinue {
+		if resp, _ := readResponse(t, r); resp.StatusCode != http.StatusContinue {
 			return resp
 		}
 	} else {
 		body = append([]byte(head), body...)
 	}
-	// The client sends everything before it reads the answer.
+	// The client sends everything before it reads the response.
 	for pieces := rnd.IntN(3); len(body) > 0; pieces-- {
 		n := len(body)
 		if pieces > 0 {
@@ -247,10 +249,10 @@ func sendRefused(t *testing.T, rnd *rand.Rand, conn net.Conn, r *bufio.Reader, c
 	}
 	resp, err := http.ReadResponse(r, nil)
 	if err != nil {
-		t.Fatalf("%s: no answer: %v", *how, err)
+		t.Fatalf("%s: no response: %v", *how, err)
 	}
 	if _, err := io.Copy(io.Discard, resp.Body); err != nil {
-		t.Fatalf("%s: the answer was cut off: %v", *how, err)
+		t.Fatalf("%s: the response was cut off: %v", *how, err)
 	}
 	_ = resp.Body.Close()
 	return resp
@@ -280,8 +282,9 @@ func (c *lateConn) Read(p []byte) (int, error) {
 }
 
 // TestFirstRequestAtTheLastMoment: a request that comes when the time for its headers is nearly
-// over is answered, not taken for a malformed one.
+// over is served, not taken for a malformed one.
 func TestFirstRequestAtTheLastMoment(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.HeaderTimeout = time.Second })
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -290,7 +293,7 @@ func TestFirstRequestAtTheLastMoment(t *testing.T) {
 	go func() { _ = f.srv.Serve(lateListener{l, 1100 * time.Millisecond}) }()
 	conn := dial(t, l.Addr().String())
 	send(t, conn, "PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\n\r\nv")
-	if resp, b := answer(t, bufio.NewReader(conn)); resp.StatusCode != http.StatusCreated {
+	if resp, b := readResponse(t, bufio.NewReader(conn)); resp.StatusCode != http.StatusCreated {
 		t.Errorf("%d %s", resp.StatusCode, b)
 	}
 }

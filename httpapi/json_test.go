@@ -1,15 +1,26 @@
-package httpapi
+package httpapi_test
 
 import (
+	"context"
 	"testing"
 
 	"github.com/settkv/sett/kv"
 )
 
+// manyPins is a session with more pins than a test can create quickly.
+type manyPins struct{ *store }
+
+func (manyPins) Pins(context.Context, kv.ReadOptions, *kv.Trace) ([]kv.Pin, error) {
+	return make([]kv.Pin, 10_000), nil
+}
+
 func TestLongListsAreAdmitted(t *testing.T) {
-	f := newFixture(t, func(c *Config) { c.MaxInflightBytes = 1 << 20 })
-	f.store.pins = make([]kv.Pin, 10_000)
-	hog := f.srv.cfg.Budget.Hold("")
+	t.Parallel()
+	f := sharedFixture(t, func(c *Config) {
+		c.MaxInflightBytes = 1 << 20
+		c.Login = func(context.Context, string) (Session, error) { return manyPins{c.Store.(*store)}, nil }
+	})
+	hog := f.budget.Hold("")
 	if err := hog.Keep(1 << 20); err != nil {
 		t.Fatal(err)
 	}

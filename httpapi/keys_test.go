@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"context"
@@ -8,17 +8,19 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
 
-// step is a request and the expected answer.
+// step is a request and the expected response.
 type step struct {
 	req     string // "METHOD target"
 	body    string
@@ -35,7 +37,7 @@ func body(s string) *string { return &s }
 func runSteps(t *testing.T, f *fixture, steps []step) {
 	t.Helper()
 	for i, s := range steps {
-		method, target, _ := strings.Cut(s.req, " ")
+		method, target, _ := strings.Cut(f.store.withPin(s.req), " ")
 		w := f.do(t, method, target, s.body, s.headers...)
 		name := fmt.Sprintf("step %d %s", i, s.req)
 		if w.Code != s.status {
@@ -50,11 +52,11 @@ func runSteps(t *testing.T, f *fixture, steps []step) {
 				t.Errorf("%s: no current_revision", name)
 			}
 		}
-		if s.want != nil && w.Body.String() != *s.want {
+		if s.want != nil && !f.matches(t, w.Body.String(), f.store.withPin(*s.want)) {
 			t.Errorf("%s: body %q, want %q", name, w.Body, *s.want)
 		}
 		for h, v := range s.has {
-			if got := w.Header().Get(h); got != v {
+			if got := w.Header().Get(h); !f.matches(t, got, v) {
 				t.Errorf("%s: %s %q, want %q", name, h, got, v)
 			}
 		}
@@ -62,6 +64,7 @@ func runSteps(t *testing.T, f *fixture, steps []step) {
 }
 
 func TestLifeOfAKey(t *testing.T) {
+	t.Parallel()
 	for _, at := range []string{"/v1/kv/a?", "/v1/kv?key=a&"} {
 		runSteps(t, newFixture(t), []step{
 			{req: "GET " + at, status: 404, code: kv.CodeNotFound, has: map[string]string{"Sett-Revision": "1", "ETag": ""}},
@@ -90,6 +93,7 @@ func TestLifeOfAKey(t *testing.T) {
 }
 
 func TestConditions(t *testing.T) {
+	t.Parallel()
 	runSteps(t, newFixture(t), []step{
 		{req: "PUT /v1/kv/a", headers: []string{`If-Match: "2"`}, status: 412, code: kv.CodePreconditionFailed, current: 1},
 		{req: "PUT /v1/kv/a", headers: []string{`If-Match: "0"`}, status: 412, code: kv.CodePreconditionFailed, current: 1},
@@ -120,14 +124,14 @@ func TestConditions(t *testing.T) {
 	bad := []string{`If-Match: 1`, `If-Match: "x"`, `If-Match: ""`, `If-Match: "01"`, `If-Match: "+1"`, `If-Match: "-1"`, `If-Match: W/"1"`, `If-Match: "1", "2"`, `If-Match: "18446744073709551616"`, `If-Match: `}
 	for _, h := range bad {
 		for _, req := range []string{"PUT /v1/kv/a", "DELETE /v1/kv/a", "POST /v1/kv/a?op=incr", "POST /v1/kv/a?op=touch&ttl=1s"} {
-			runSteps(t, newFixture(t), []step{{req: req, headers: []string{h}, status: 400, code: kv.CodeInvalidArgument}})
+			runSteps(t, sharedFixture(t), []step{{req: req, headers: []string{h}, status: 400, code: kv.CodeInvalidArgument}})
 		}
 	}
 	for _, h := range []string{`If-None-Match: "2"`, "If-None-Match: *x", "Content-Range: bytes 0-1/2", "Content-Encoding: gzip"} {
-		runSteps(t, newFixture(t), []step{{req: "PUT /v1/kv/a", headers: []string{h}, status: 400, code: kv.CodeInvalidArgument}})
+		runSteps(t, sharedFixture(t), []step{{req: "PUT /v1/kv/a", headers: []string{h}, status: 400, code: kv.CodeInvalidArgument}})
 	}
 	for _, req := range []string{"DELETE /v1/kv/a", "POST /v1/kv/a?op=incr"} {
-		runSteps(t, newFixture(t), []step{{req: req, headers: []string{"If-None-Match: *"}, status: 400, code: kv.CodeInvalidArgument}})
+		runSteps(t, sharedFixture(t), []step{{req: req, headers: []string{"If-None-Match: *"}, status: 400, code: kv.CodeInvalidArgument}})
 	}
 	twice := []step{
 		{req: "PUT /v1/kv/a", headers: []string{"If-Match: *", "If-Match: *"}, status: 400, code: kv.CodeInvalidArgument},
@@ -135,10 +139,11 @@ func TestConditions(t *testing.T) {
 		{req: "PUT /v1/kv/a", headers: []string{"Content-Type: a/" + strings.Repeat("b", 254)}, status: 400, code: kv.CodeInvalidArgument},
 		{req: "PUT /v1/kv/a", headers: []string{"Content-Type: caf\xe9"}, status: 400, code: kv.CodeInvalidArgument},
 	}
-	runSteps(t, newFixture(t), twice)
+	runSteps(t, sharedFixture(t), twice)
 }
 
 func TestPost(t *testing.T) {
+	t.Parallel()
 	runSteps(t, newFixture(t), []step{
 		{req: "POST /v1/kv/n?op=incr", status: 200, want: body("1"), has: map[string]string{"ETag": `"2"`, "Content-Type": "text/plain; charset=utf-8"}},
 		{req: "POST /v1/kv/n?op=incr&by=-43", status: 200, want: body("-42")},
@@ -153,12 +158,13 @@ func TestPost(t *testing.T) {
 		"", "?op=", "?op=cas", "?op=incr&by=", "?op=incr&by=x", "?op=incr&by=1.5", "?op=incr&by=9223372036854775808", "?op=incr&ttl=1s",
 		"?op=append&by=1", "?op=append&ttl=1s", "?op=touch", "?op=touch&ttl=", "?op=touch&ttl=1s&by=2", "?op=INCR", "?op=incr&op=incr",
 	} {
-		runSteps(t, newFixture(t), []step{{req: "POST /v1/kv/n" + q, status: 400, code: kv.CodeInvalidArgument}})
+		runSteps(t, sharedFixture(t), []step{{req: "POST /v1/kv/n" + q, status: 400, code: kv.CodeInvalidArgument}})
 	}
-	runSteps(t, newFixture(t), []step{{req: "POST /v1/kv/n?op=incr", body: "5", status: 400, code: kv.CodeInvalidArgument}})
+	runSteps(t, sharedFixture(t), []step{{req: "POST /v1/kv/n?op=incr", body: "5", status: 400, code: kv.CodeInvalidArgument}})
 }
 
 func TestPrevious(t *testing.T) {
+	t.Parallel()
 	const first = `{"key":"a","value":"one","create_revision":2,"mod_revision":2,"version":1,"content_type":"t/x"}` + "\n"
 	runSteps(t, newFixture(t), []step{
 		{req: "PUT /v1/kv/a?previous=1", body: "one", headers: []string{"Content-Type: t/x"}, status: 200, want: body("null\n"), has: map[string]string{"ETag": `"2"`, "Content-Type": "application/json"}},
@@ -173,6 +179,7 @@ func TestPrevious(t *testing.T) {
 }
 
 func TestBinaryJSONForm(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.do(t, "PUT", "/v1/kv/%FF%00", "\xfe\x00<")
 	w := f.do(t, "GET", "/v1/kv/%FF%00", "", "Accept: application/json")
@@ -189,6 +196,7 @@ func TestBinaryJSONForm(t *testing.T) {
 }
 
 func TestRange(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.do(t, "PUT", "/v1/kv/a", "0123456789")
 	f.do(t, "PUT", "/v1/kv/empty", "")
@@ -237,6 +245,7 @@ func TestRange(t *testing.T) {
 }
 
 func TestReadOptionsReachTheStore(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.do(t, "PUT", "/v1/kv/a", "v")
 	for q, want := range map[string]kv.ReadOptions{
@@ -261,10 +270,10 @@ func TestReadOptionsReachTheStore(t *testing.T) {
 			t.Errorf("%s: status %d, reads %+v", q, w.Code, f.store.reads)
 		}
 	}
-	if got := f.do(t, "GET", "/v1/kv/a?timing=1", "").Header().Get("Server-Timing"); got != "forward;dur=0.000, queue;dur=0.000, replicate;dur=0.000, apply;dur=0.000, read;dur=1.000" {
+	if got := f.do(t, "GET", "/v1/kv/a?timing=1", "").Header().Get("Server-Timing"); !regexp.MustCompile(`^forward;dur=\d+\.\d{3}, queue;dur=\d+\.\d{3}, replicate;dur=0\.000, apply;dur=0\.000, read;dur=\d+\.\d{3}$`).MatchString(got) {
 		t.Errorf("Server-Timing %q", got)
 	}
-	if got := f.do(t, "PUT", "/v1/kv/a?timing=1", "").Header().Get("Server-Timing"); !strings.Contains(got, "replicate;dur=0.020, apply;dur=0.010") {
+	if got := f.do(t, "PUT", "/v1/kv/a?timing=1", "").Header().Get("Server-Timing"); !strings.Contains(got, "replicate;dur=") || strings.Contains(got, "replicate;dur=0.000") {
 		t.Errorf("Server-Timing %q", got)
 	}
 	if got := f.do(t, "GET", "/v1/kv/a", "").Header().Get("Server-Timing"); got != "" {
@@ -273,7 +282,8 @@ func TestReadOptionsReachTheStore(t *testing.T) {
 }
 
 func TestBadQueries(t *testing.T) {
-	f := newFixture(t)
+	t.Parallel()
+	f := sharedFixture(t)
 	for _, req := range []string{
 		"GET /v1/kv/a?x=1", "GET /v1/kv/a?ttl=1s", "GET /v1/kv/a?previous=1", "GET /v1/kv/a?key=a", "PUT /v1/kv/a?revision=2", "PUT /v1/kv/a?op=incr",
 		"DELETE /v1/kv/a?consistency=stale", "GET /v1/kv/a?revision=2&revision=2", "GET /v1/kv?key=a&key=a", "GET /v1/kv?key=a&%6bey=b", "GET /v1/kv/a?Revision=1",
@@ -294,18 +304,20 @@ func TestBadQueries(t *testing.T) {
 }
 
 func TestTTL(t *testing.T) {
+	t.Parallel()
 	for text, want := range map[string]time.Duration{
 		"100ms": 100 * time.Millisecond, "0.1": 100 * time.Millisecond, "30s": 30 * time.Second, "30": 30 * time.Second, "1h30m": 90 * time.Minute,
 		"876600h": wire.MaxTTL, "3155760000": wire.MaxTTL, "100000001ns": 101 * time.Millisecond, "%2B5s": 5 * time.Second,
 	} {
-		f := newFixture(t)
-		if w := f.do(t, "PUT", "/v1/kv/a?ttl="+text, "v"); w.Code != 201 || f.store.txns[0].Then[0].TTL != want {
+		f := sharedFixture(t)
+		if w := f.do(t, "PUT", "/v1/kv/a?ttl="+text, "v"); w.Code/100 != 2 || f.store.txns[0].Then[0].TTL != want {
 			t.Errorf("ttl=%s: %d %s, ttl %v, want %v", text, w.Code, w.Body, f.store.txns, want)
 		}
 	}
 }
 
 func TestLimits(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	k := strings.Repeat("k", 64)
 	v := strings.Repeat("v", 1<<20)
@@ -318,15 +330,13 @@ func TestLimits(t *testing.T) {
 		{req: "PUT /v1/kv/a", body: v + "v", status: 413, code: kv.CodeTooLarge},
 		{req: "POST /v1/kv/a?op=append", body: v + "v", status: 413, code: kv.CodeTooLarge},
 	})
-	f.store.settings.MaxRequestBytes = 10
-	runSteps(t, f, []step{
+	runSteps(t, fixtureWithLimits(t, 1<<20, 10), []step{
 		{req: "PUT /v1/kv/b", body: "0123456789", status: 201},
 		{req: "PUT /v1/kv/b", body: "0123456789a", status: 413, code: kv.CodeTooLarge},
 	})
 	// The limit is exact for a body of unknown length, too.
 	for size, status := range map[int]int{10: 201, 11: 413, 1 << 20: 413} {
-		f := newFixture(t)
-		f.store.settings.MaxValueBytes = 10
+		f := fixtureWithLimits(t, 10, 2<<20)
 		r := httptest.NewRequest(http.MethodPut, "/v1/kv/c", struct{ *strings.Reader }{strings.NewReader(strings.Repeat("x", size))})
 		r.ContentLength = -1
 		w := httptest.NewRecorder()
@@ -340,8 +350,9 @@ func TestLimits(t *testing.T) {
 // Requests without a body count as well. Otherwise thousands of requests that wait for a leader would use up the node's
 // memory.
 func TestWaitingRequestsAreBounded(t *testing.T) {
+	t.Parallel()
 	const most = 5
-	f := newFixture(t, func(c *Config) { c.MaxInflightBytes = most * waitingBytes })
+	f := newFixture(t, func(c *Config) { c.MaxInflightBytes = most * httpapi.WaitingBytes })
 	entered, release := make(chan struct{}), make(chan struct{})
 	f.store.onGet = func(context.Context, string, kv.ReadOptions) (kv.Item, kv.Revision, error) {
 		entered <- struct{}{}
@@ -355,8 +366,8 @@ func TestWaitingRequestsAreBounded(t *testing.T) {
 	}
 	wantProblem(t, f.do(t, "GET", "/v1/kv/a", ""), 429, kv.CodeOverloaded)
 	runSteps(t, f, []step{{req: "GET /livez", status: 200}, {req: "GET /v1/status", status: 200}, {req: "GET /v1/cluster", status: 200}, {req: "GET /badger/stats", status: 200}})
-	admins := budget.Grant{Account: f.srv.requests, Spare: adminRequests}
-	if err := admins.Grow(adminRequests); err != nil {
+	admins := budget.Grant{Account: f.srv.Requests(), Spare: httpapi.AdminRequests}
+	if err := admins.Grow(httpapi.AdminRequests); err != nil {
 		t.Fatal(err)
 	}
 	for _, path := range []string{"/v1/status", "/v1/cluster", "/badger/stats"} {
@@ -372,6 +383,7 @@ func TestWaitingRequestsAreBounded(t *testing.T) {
 }
 
 func TestAdmission(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.MaxInflightBytes = 100 << 10 })
 	release := make(chan struct{})
 	entered := make(chan struct{}, 1)
@@ -408,8 +420,8 @@ func TestAdmission(t *testing.T) {
 	if w := f.do(t, "PUT", "/v1/kv/big", strings.Repeat("x", 300<<10)); w.Code != 201 {
 		t.Errorf("a big put alone: %d %s", w.Code, w.Body)
 	}
-	if f.srv.cfg.Budget.Requests.Used() != 0 {
-		t.Errorf("%d bytes were not released", f.srv.cfg.Budget.Requests.Used())
+	if f.budget.Requests.Used() != 0 {
+		t.Errorf("%d bytes were not released", f.budget.Requests.Used())
 	}
 }
 
@@ -429,7 +441,7 @@ func FuzzKeyPath(f *testing.F) {
 	for _, k := range []string{"a", "/", "//", "a//b", "a/../b", "a/", "/a", "..", ".", "%", "%2F", "%252F", "\x00", "\xff\xfe", "a b", "a+b", "a?b", "a#b", "a;b", "a&b=c", "é", "\r\n", "http://x/y"} {
 		f.Add(k)
 	}
-	fx := newFixture(f)
+	fx := sharedFixture(f)
 	addr := fx.listen(f)
 	c := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	f.Fuzz(func(t *testing.T, key string) {
@@ -479,11 +491,11 @@ func FuzzKeyPath(f *testing.F) {
 			t.Fatalf("over the wire: status %d and key %q", resp.StatusCode, got)
 		}
 		// The URL to which the leader's address is added names the same key.
-		to, err := leaderURL("h:1", httptest.NewRequest(http.MethodGet, spell["as a path segment"], nil).URL, false)
+		to, err := httpapi.LeaderURL("h:1", httptest.NewRequest(http.MethodGet, spell["as a path segment"], nil).URL, false)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if back, err := pathKey(httptest.NewRequest(http.MethodGet, to.String(), nil).URL.EscapedPath()); err != nil || back != key {
+		if back, err := httpapi.PathKey(httptest.NewRequest(http.MethodGet, to.String(), nil).URL.EscapedPath()); err != nil || back != key {
 			t.Fatalf("redirected to %q: key %q, %v", to, back, err)
 		}
 	})
@@ -499,8 +511,7 @@ func (discard) Write(p []byte) (int, error) { return len(p), nil }
 // TestJSONFormsTakeLittleMemory: a value that is six times as long in JSON is sent in pieces, because only the value
 // counts for the admission.
 func TestJSONFormsTakeLittleMemory(t *testing.T) {
-	f := newFixture(t)
-	f.store.settings.MaxValueBytes, f.store.settings.MaxRequestBytes = 8<<20, 32<<20
+	f := fixtureWithLimits(t, 8<<20, 32<<20)
 	const size = 4 << 20
 	if w := f.do(t, "PUT", "/v1/kv/a", strings.Repeat("\x01", size)); w.Code != http.StatusCreated {
 		t.Fatal(w.Code, w.Body)
@@ -517,7 +528,7 @@ func TestJSONFormsTakeLittleMemory(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		f.srv.Handler().ServeHTTP(discard{}, r)
 		runtime.ReadMemStats(&after)
-		if took := after.TotalAlloc - before.TotalAlloc; took > 3*size { // the fake store copies the value
+		if took := after.TotalAlloc - before.TotalAlloc; took > 3*size { // the node copies the value
 			t.Errorf("%s %s took %d bytes for a value of %d", c[0], c[1], took, size)
 		}
 	}

@@ -1,38 +1,56 @@
-package httpapi
+package httpapi_test
 
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/kv"
 )
 
 func TestClusterPages(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
+	f.store.stats = &kv.StorageStats{
+		DatabaseStats: kv.DatabaseStats{LSMBytes: 1, ValueLogBytes: 2, PendingWrites: 3, Reads: 4, Writes: 5, ValueLogsCollected: 6},
+		Log:           kv.DatabaseStats{LSMBytes: 7},
+	}
+	c := f.store.Cluster(t.Context())
+	page := f.do(t, "GET", "/v1/cluster", "").Body.String()
+	if !regexp.MustCompile(fmt.Sprintf(`^\{"id":%q,"name":"sett","leader":"n1","term":%d,"feature_level":\d+,"members":\[\{"id":"n1",.*\}\],`, c.ID, c.Term) +
+		`"settings":\{"history_retention":"1h","history_retention_bytes":0,"max_key_bytes":64,"max_value_bytes":1048576,"max_request_bytes":2097152\}\}\n$`).MatchString(page) {
+		t.Errorf("cluster %s", page)
+	}
+	if w := f.do(t, "POST", "/v1/snapshot", ""); w.Code != 200 || !regexp.MustCompile(`^\{"snapshot_index":[1-9]\d*\}\n$`).Match(w.Body.Bytes()) {
+		t.Errorf("snapshot: %d %s", w.Code, w.Body)
+	}
 	runSteps(t, f, []step{
-		{req: "GET /v1/cluster", status: 200, want: body(`{"id":"c-1","name":"sett","leader":"n1","term":3,"feature_level":0,"members":[],` +
-			`"settings":{"history_retention":"1h","history_retention_bytes":0,"max_key_bytes":64,"max_value_bytes":1048576,"max_request_bytes":2097152}}` + "\n")},
 		{req: "HEAD /v1/cluster", status: 200, want: body("")},
-		{req: "POST /v1/snapshot", status: 200, want: body(`{"snapshot_index":77}` + "\n")},
 		{req: "PUT /v1/snapshot", body: "not a backup", status: 400, code: kv.CodeInvalidArgument},
-		{req: "PUT /v1/snapshot", body: backupFile(), status: 200, has: map[string]string{"Sett-Revision": "2"}},
 		{req: "GET /v1/snapshot?since=0", status: 400, code: kv.CodeInvalidArgument},
 		{req: "GET /badger/stats", status: 200, want: body(`{"lsm_size":1,"vlog_size":2,"pending_writes":3,"num_reads":4,"num_writes":5,"vlog_files_collected":6,` +
 			`"log":{"lsm_size":7,"vlog_size":0,"pending_writes":0,"num_reads":0,"num_writes":0,"vlog_files_collected":0}}` + "\n")},
 	})
-	w := f.do(t, "GET", "/v1/status", "")
+	w := f.do(t, "PUT", "/v1/snapshot", backupFile(t))
+	restored := fmt.Sprint(f.store.Revision())
+	if w.Code != 200 || w.Header().Get("Sett-Revision") != restored || f.store.value("a") != "v-a" {
+		t.Errorf("restore at revision %s: %d %v", restored, w.Code, w.Header())
+	}
+	w = f.do(t, "GET", "/v1/status", "")
 	var st kv.Status
-	if err := json.Unmarshal(w.Body.Bytes(), &st); err != nil || st.ID != "n1" || w.Header().Get(headerRevision) != "5" {
-		t.Errorf("status %s, %v, revision %s", w.Body, err, w.Header().Get(headerRevision))
+	if err := json.Unmarshal(w.Body.Bytes(), &st); err != nil || st.ID != "n1" || w.Header().Get("Sett-Revision") != restored {
+		t.Errorf("status %s, %v, revision %s", w.Body, err, w.Header().Get("Sett-Revision"))
 	}
 }
 
 func TestMembers(t *testing.T) {
-	f := newFixture(t)
+	t.Parallel()
+	f := sharedFixture(t)
 	runSteps(t, f, []step{
 		{req: "POST /v1/cluster/members", body: `{"id":"n4","raft_addr":"10.0.0.4:7000","http_addr":"[::1]:8080","voter":false}`, status: 201},
 		{req: "POST /v1/cluster/members", body: `{"id":"n4","raft_addr":"10.0.0.4:7000","http_addr":"[::1]:8080"}`, status: 200},
@@ -68,6 +86,7 @@ func TestMembers(t *testing.T) {
 }
 
 func TestBadAdminJSON(t *testing.T) {
+	t.Parallel()
 	const good = `"id":"n4","raft_addr":"h:1","http_addr":"h:2"`
 	deep := strings.Repeat("[", 30000)
 	bad := map[string][]string{
@@ -88,19 +107,20 @@ func TestBadAdminJSON(t *testing.T) {
 	for req, bodies := range bad {
 		method, target, _ := strings.Cut(req, " ")
 		for _, b := range bodies {
-			f := newFixture(t)
+			f := sharedFixture(t)
 			w := f.do(t, method, target, b)
 			p := wantProblem(t, w, 400, kv.CodeInvalidArgument)
 			if p.Outcome != kv.OutcomeNotApplied || len(f.store.calls) != 0 {
 				t.Errorf("%s %s: outcome %q, did %v", req, b, p.Outcome, f.store.calls)
 			}
 		}
-		f := newFixture(t)
-		wantProblem(t, f.do(t, method, target, `{"x":"`+strings.Repeat("x", MaxAdminBodyBytes)+`"}`), 413, kv.CodeTooLarge)
+		f := sharedFixture(t)
+		wantProblem(t, f.do(t, method, target, `{"x":"`+strings.Repeat("x", httpapi.MaxAdminBodyBytes)+`"}`), 413, kv.CodeTooLarge)
 	}
 }
 
 func TestSettings(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	runSteps(t, f, []step{
 		{req: "PUT /v1/cluster/settings", body: `{}`, status: 200, want: body(`{"history_retention":"1h","history_retention_bytes":0,"max_key_bytes":64,"max_value_bytes":1048576,"max_request_bytes":2097152}` + "\n")},
@@ -109,7 +129,7 @@ func TestSettings(t *testing.T) {
 		{req: "PUT /v1/cluster/settings", body: `{"history_retention_bytes":0}`, status: 200},
 		{req: "PUT /v1/kv/a", body: strings.Repeat("x", 2001), status: 413, code: kv.CodeTooLarge},
 	})
-	if got := f.store.settings; got.HistoryRetention != 90*time.Minute || got.HistoryRetentionBytes != 0 {
+	if got := f.store.Settings(); got.HistoryRetention != 90*time.Minute || got.HistoryRetentionBytes != 0 {
 		t.Errorf("settings %+v", got)
 	}
 	// A setting below its minimum could make the cluster unusable.
@@ -130,7 +150,7 @@ func TestSettings(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if got := f.store.settings; got.MaxKeyBytes != 100 || got.MaxValueBytes != 200 || got.MaxRequestBytes != 3_000_000 || got.HistoryRetentionBytes != 400 {
+	if got := f.store.Settings(); got.MaxKeyBytes != 100 || got.MaxValueBytes != 200 || got.MaxRequestBytes != 3_000_000 || got.HistoryRetentionBytes != 400 {
 		t.Errorf("settings %+v", got)
 	}
 }

@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"context"
@@ -8,8 +8,9 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// A retry with the same key gets the answer of the first request and changes nothing.
+// A retry with the same key gets the response of the first request and changes nothing.
 func TestIdempotencyKey(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.store.set(kv.Item{Key: "text", Value: []byte("no number")}, kv.Item{Key: "del"}, kv.Item{Key: "r/1"}, kv.Item{Key: "r/2"})
 	for i, s := range []step{
@@ -34,7 +35,7 @@ func TestIdempotencyKey(t *testing.T) {
 		h := append(s.headers, "Idempotency-Key: key-"+string(rune('a'+i)), "Sett-Request-Id: r")
 		first := f.do(t, method, target, s.body, h...)
 		if first.Header().Get("Sett-Replayed") != "" {
-			t.Fatalf("%s: the first request is answered as a replay", s.req)
+			t.Fatalf("%s: the first request is reported as a replay", s.req)
 		}
 		f.store.set(kv.Item{Key: "other"})
 		rev := f.store.Revision()
@@ -81,24 +82,25 @@ func TestIdempotencyKey(t *testing.T) {
 
 // Pins and transactions share one table of idempotency keys.
 func TestIdempotencyKeyOfPins(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	for range 9 {
 		f.store.set(kv.Item{Key: "k"})
 	}
 	for i, s := range []step{
 		{req: "POST /v1/pins", body: `{"revision":4,"ttl":"1h"}`, status: 200},
-		{req: "DELETE /v1/pins/pin-1", status: 204},
-		{req: "DELETE /v1/pins/pin-1", status: 404},
+		{req: "DELETE /v1/pins/{pin}", status: 204},
+		{req: "DELETE /v1/pins/{pin}", status: 404},
 	} {
-		method, target, _ := strings.Cut(s.req, " ")
+		method, target, _ := strings.Cut(f.store.withPin(s.req), " ")
 		h := []string{"Idempotency-Key: key-" + string(rune('a'+i)), "Sett-Request-Id: r"}
 		first := f.do(t, method, target, s.body, h...)
 		if first.Code != s.status || first.Header().Get("Sett-Replayed") != "" {
 			t.Errorf("%s: %d %s, Sett-Replayed %q", s.req, first.Code, first.Body, first.Header().Get("Sett-Replayed"))
 		}
-		pins := len(f.store.pins)
+		pins := len(f.store.pins())
 		again := f.do(t, method, target+"?timeout=7s", s.body, h...)
-		if again.Code != first.Code || again.Body.String() != first.Body.String() || again.Header().Get("Sett-Replayed") != "true" || len(f.store.pins) != pins {
+		if again.Code != first.Code || again.Body.String() != first.Body.String() || again.Header().Get("Sett-Replayed") != "true" || len(f.store.pins()) != pins {
 			t.Errorf("%s: %d %s, at first %d %s; Sett-Replayed %q", s.req, again.Code, again.Body, first.Code, first.Body, again.Header().Get("Sett-Replayed"))
 		}
 		if s.body != "" {
@@ -112,6 +114,7 @@ func TestIdempotencyKeyOfPins(t *testing.T) {
 
 // Administrative requests are safe to retry without an idempotency key. They accept a key and ignore it.
 func TestAdministrativeRequestsIgnoreKeys(t *testing.T) {
+	t.Parallel()
 	const member = `{"id":"n4","raft_addr":"h:1","http_addr":"h:2"}`
 	f := newFixture(t)
 	put(t, f, "a")
@@ -133,9 +136,10 @@ func TestAdministrativeRequestsIgnoreKeys(t *testing.T) {
 	}
 }
 
-// If the store's error has an outcome, the answer has the same, whatever its code implies. Only the store retries:
+// If the store's error has an outcome, the response has the same, whatever its code implies. Only the store retries:
 // httpapi calls it once.
 func TestStoreDecidesTheOutcome(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		err     *kv.Error
 		status  int
@@ -143,12 +147,12 @@ func TestStoreDecidesTheOutcome(t *testing.T) {
 	}{
 		{kv.Unknown(nil, "lost"), 504, kv.OutcomeUnknown},
 		{kv.NotApplied(kv.CodeNoLeader, "none"), 503, kv.OutcomeNotApplied},
-		// If the answer to the first attempt was lost, a rejected retry does not say whether the first attempt was
+		// If the response to the first attempt was lost, a rejected retry does not say whether the first attempt was
 		// applied.
 		{&kv.Error{Code: kv.CodeConflict, Outcome: kv.OutcomeUnknown, Msg: "the quorum would be lost"}, 409, kv.OutcomeUnknown},
 	} {
 		for _, req := range []string{"PUT /v1/kv/a", "DELETE /v1/kv?prefix=a", "DELETE /v1/kv?all=1", "DELETE /v1/cluster/members/n4", "POST /v1/cluster/transfer"} {
-			f := newFixture(t)
+			f := sharedFixture(t)
 			txns := 0
 			f.store.onTxn = func(context.Context, kv.Txn) (kv.TxnResult, error) {
 				txns++
@@ -167,6 +171,7 @@ func TestStoreDecidesTheOutcome(t *testing.T) {
 }
 
 func TestBadIdempotencyKeys(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	for _, h := range [][]string{{"Idempotency-Key: "}, {"Idempotency-Key: " + strings.Repeat("k", 129)}, {"Idempotency-Key: a", "Idempotency-Key: a"}} {
 		for _, req := range []string{"PUT /v1/kv/a", "DELETE /v1/kv?prefix=a", "POST /v1/txn"} {
@@ -176,7 +181,7 @@ func TestBadIdempotencyKeys(t *testing.T) {
 	runSteps(t, f, []step{
 		{req: "PUT /v1/kv/a", body: "v", headers: []string{"Idempotency-Key: " + strings.Repeat("k", 128)}, status: 201},
 		{req: "POST /v1/kv", body: "{}", headers: []string{"Idempotency-Key: a", "Content-Type: application/x-ndjson"}, status: 400, code: kv.CodeInvalidArgument},
-		{req: "PUT /v1/snapshot", body: backupFile(), headers: []string{"Idempotency-Key: a"}, status: 400, code: kv.CodeInvalidArgument},
+		{req: "PUT /v1/snapshot", body: backupFile(t), headers: []string{"Idempotency-Key: a"}, status: 400, code: kv.CodeInvalidArgument},
 		{req: "GET /v1/kv/a", headers: []string{"Idempotency-Key: a"}, status: 200}, // a read ignores the key
 		// Requests that are rejected before the state machine sees them are not recorded.
 		{req: "POST /v1/txn", body: `{"then":1}`, headers: []string{"Idempotency-Key: z"}, status: 400, code: kv.CodeInvalidArgument},

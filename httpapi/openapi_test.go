@@ -1,6 +1,6 @@
 //go:build !fuzz
 
-package httpapi
+package httpapi_test
 
 import (
 	"context"
@@ -23,24 +23,26 @@ import (
 	"github.com/pb33f/libopenapi/datamodel/high/base"
 	v3 "github.com/pb33f/libopenapi/datamodel/high/v3"
 
+	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
 // description is openapi.yaml, with a record of the parts that the tests have seen.
 type description struct {
-	check   validator.Validator
-	schemas map[string]*base.Schema
-	ops     map[string]*v3.Operation // "GET /v1/kv"
-	paths   map[string]*regexp.Regexp
-	seen    map[string]bool     // "GET /v1/kv 200"
-	query   map[string][]string // the query parameters of an operation, sorted
-	once    map[string]bool     // the operations that take an Idempotency-Key
+	requests []step // see theRequests
+	check    validator.Validator
+	schemas  map[string]*base.Schema
+	ops      map[string]*v3.Operation // "GET /v1/kv"
+	paths    map[string]*regexp.Regexp
+	seen     map[string]bool     // "GET /v1/kv 200"
+	query    map[string][]string // the query parameters of an operation, sorted
+	once     map[string]bool     // the operations that take an Idempotency-Key
 }
 
 func readDescription(t *testing.T) *description {
 	t.Helper()
-	doc, err := libopenapi.NewDocument(openAPI)
+	doc, err := libopenapi.NewDocument(sharedFixture(t).do(t, "GET", "/openapi.yaml", "").Body.Bytes())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +70,7 @@ func readDescription(t *testing.T) *description {
 				if p.In == "query" {
 					d.query[name] = append(d.query[name], p.Name)
 				}
-				if p.Name == headerIdempotencyKey {
+				if p.Name == "Idempotency-Key" {
 					d.once[name] = true
 				}
 			}
@@ -102,7 +104,7 @@ func (d *description) see(t *testing.T, f *fixture, s step) {
 
 func (d *description) see1(t *testing.T, f *fixture, s step) {
 	t.Helper()
-	method, target, _ := strings.Cut(s.req, " ")
+	method, target, _ := strings.Cut(f.store.withPin(s.req), " ")
 	request := func() *http.Request {
 		var body io.Reader
 		if s.body != "" {
@@ -142,7 +144,7 @@ func (d *description) see1(t *testing.T, f *fixture, s step) {
 			continue // a HEAD has no body to check
 		}
 		if ok, errs := d.check.ValidateHttpResponse(request(), resp); !ok {
-			t.Errorf("%s: the answer %d %s is not as described: %s\n%.300s", s.req, w.Code, kind, reasons(errs), part)
+			t.Errorf("%s: the response %d %s is not as described: %s\n%.300s", s.req, w.Code, kind, reasons(errs), part)
 		}
 	}
 	if kind == eventStream {
@@ -179,34 +181,24 @@ func (d *description) line(t *testing.T, req, schema, line string) {
 	}
 }
 
-// TestOpenAPI compares openapi.yaml with the handlers in both directions: every answer is described, and every described
-// answer occurs.
+// TestOpenAPI compares openapi.yaml with the handlers in both directions: every response is described, and every described
+// response occurs.
 func TestOpenAPI(t *testing.T) {
+	t.Parallel()
 	d := readDescription(t)
+	d.requests = theRequests(backupFile(t))
 
 	// Exactly the existing routes are described.
 	routes := map[string]bool{}
-	for _, rt := range newFixture(t).srv.routeTable() {
-		path := regexp.MustCompile(`:[^}]*\}`).ReplaceAllString(rt.path, "}")
-		if rt.prefix {
-			path += "{key}"
+	for op, takes := range sharedFixture(t).srv.Parameters() {
+		if routes[op] = true; d.ops[op] == nil {
+			t.Errorf("%s is not described", op)
 		}
-		for method := range rt.methods {
-			routes[method+" "+path] = true
-			if d.ops[method+" "+path] == nil {
-				t.Errorf("%s %s is not described", method, path)
-			}
-			takes := slices.Clone(rt.methods[method].params)
-			if strings.HasPrefix(path, "/v1/") {
-				takes = append(takes, commonParams()...)
-			}
-			if got := d.once[method+" "+path]; got != (!safeMethod(method) && method+" "+path != "PUT /v1/snapshot") {
-				t.Errorf("%s %s: an Idempotency-Key is described: %v", method, path, got)
-			}
-			slices.Sort(takes)
-			if got := d.query[method+" "+path]; !slices.Equal(got, takes) {
-				t.Errorf("%s %s takes %v, and %v are described", method, path, takes, got)
-			}
+		if got := d.once[op]; got != (!strings.HasPrefix(op, "GET ") && op != "PUT /v1/snapshot") {
+			t.Errorf("%s: an Idempotency-Key is described: %v", op, got)
+		}
+		if got := d.query[op]; !slices.Equal(got, takes) {
+			t.Errorf("%s takes %v, and %v are described", op, takes, got)
 		}
 	}
 	for name := range d.ops {
@@ -232,7 +224,6 @@ func TestOpenAPI(t *testing.T) {
 // seeSuccess makes every operation succeed, in each of its forms.
 func (d *description) seeSuccess(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.WatchProgress = time.Millisecond })
-	f.store.members = []kv.Member{{ID: "n1", ServerID: "s", RaftAddr: "h:1", HTTPAddr: "h:2", State: kv.StateAlive, Role: kv.RoleLeader}}
 	nd := []string{loadType}
 	steps := []step{
 		{req: "POST /v1/txn", status: 200, headers: []string{"Content-Type: application/json", "Idempotency-Key: t"}, body: `{"if":[{"key":"none","exists":false},{"key":"none","mod_revision":{"eq":0}},{"key_base64":"/w==","version":{"lt":9}}],
@@ -252,10 +243,9 @@ func (d *description) seeSuccess(t *testing.T) {
 		{req: "GET /v1/watch?prefix=b&from=3&previous=1", status: 200}, {req: "GET /v1/watch?key=b&from=2", headers: []string{"Accept: text/event-stream", "Last-Event-ID: 2"}, status: 200},
 		{req: "POST /v1/pins", headers: []string{"Content-Type: application/json"}, body: `{"revision":3,"ttl":"1h"}`, status: 200},
 		{req: "POST /v1/compact", headers: []string{"Content-Type: application/json"}, body: `{"revision":4}`, status: 200},
-		{req: "GET /v1/pins?consistency=stale&max_staleness=5s&min_revision=1", status: 200}, {req: "DELETE /v1/pins/pin-1", status: 204}, {req: "GET /v1/pins", status: 200},
+		{req: "GET /v1/pins?consistency=stale&max_staleness=5s&min_revision=1", status: 200}, {req: "DELETE /v1/pins/{pin}", status: 204}, {req: "GET /v1/pins", status: 200},
 		{req: "GET /v1/cluster", status: 200}, {req: "GET /v1/status", status: 200}, {req: "POST /v1/snapshot", status: 200},
-		{req: "GET /v1/snapshot?since=3&revision=5&consistency=stale", status: 200},
-		{req: "PUT /v1/snapshot", headers: []string{"Content-Type: application/octet-stream"}, body: backupFile(), status: 200},
+		{req: "GET /v1/snapshot?since=3&revision=4&consistency=stale", status: 200},
 		{req: "POST /v1/cluster/members", headers: []string{"Content-Type: application/json"}, body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2","voter":false}`, status: 201},
 		{req: "POST /v1/cluster/members", headers: []string{"Content-Type: application/json"}, body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2"}`, status: 200},
 		{req: "POST /v1/cluster/members", headers: []string{"Content-Type: application/json", "Idempotency-Key: m"}, body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2"}`, status: 200},
@@ -268,7 +258,6 @@ func (d *description) seeSuccess(t *testing.T) {
 		{req: "GET /v1/quotas", status: 200}, {req: "GET /v1/usage", status: 200}, {req: "GET /v1/usage?prefix=a/&depth=2&limit=5&after=YS9iLw&consistency=stale&max_staleness=5s&min_revision=1", status: 200},
 		{req: "GET /v1/auth/policies", status: 200}, {req: "GET /v1/auth/tokens", status: 200}, {req: "GET /v1/auth/policies/p", status: 200}, {req: "GET /v1/auth/tokens/t", status: 200},
 		{req: "GET /v1/auth/policies/none", status: 404}, {req: "GET /v1/auth/tokens/none", status: 404}, {req: "DELETE /v1/auth/tokens/t", status: 204}, {req: "DELETE /v1/auth/policies/p", status: 204},
-		{req: "POST /v1/auth/enable", headers: []string{"Content-Type: application/json"}, body: anAdmin, status: 204},
 		{req: "GET /livez?verbose=1", status: 200}, {req: "GET /readyz", status: 200}, {req: "GET /healthz?verbose", status: 200},
 		{req: "GET /badger/stats", status: 200}, {req: "GET /metrics", status: 200}, {req: "GET /openapi.yaml", status: 200},
 	}
@@ -295,6 +284,8 @@ func (d *description) seeSuccess(t *testing.T) {
 		step{req: "GET /v1/kv?revision=2", status: 410}, step{req: "GET /v1/watch?from=2", status: 410}, step{req: "GET /v1/snapshot?since=2", status: 410}, step{req: "POST /v1/pins", body: `{"revision":2,"ttl":"1h"}`, status: 410}, step{req: "DELETE /v1/pins/none", status: 404},
 		step{req: "POST /v1/pins", body: `{"revision":2,"ttl":"1h"}`, headers: []string{"Idempotency-Key: t"}, status: 409}, step{req: "DELETE /v1/pins/none", headers: []string{"Idempotency-Key: t"}, status: 409},
 		step{req: "POST /v1/txn?revision=2", body: `{"then":[{"get":{"key":"a"}}]}`, status: 410},
+		step{req: "PUT /v1/snapshot", headers: []string{"Content-Type: application/octet-stream"}, body: backupFile(t), status: 200},
+		step{req: "POST /v1/auth/enable", headers: []string{"Content-Type: application/json"}, body: anAdmin, status: 204},
 	)
 	for _, s := range steps {
 		s.headers = append(s.headers, "Sett-Request-Id: r-1")
@@ -318,16 +309,14 @@ func (d *description) seeSuccess(t *testing.T) {
 // seeWatch reads a watch until its server stops.
 func (d *description) seeWatch(t *testing.T, f *fixture, s step) {
 	t.Helper()
-	other := newFixture(t, func(c *Config) { c.WatchProgress = time.Millisecond })
-	other.store = f.store
-	other.srv.cfg.Store = f.store
+	other := fixtureOf(t, f.store.node, func(c *Config) { c.WatchProgress = time.Millisecond })
 	stop := time.AfterFunc(30*time.Millisecond, other.srv.Drain)
 	defer stop.Stop()
 	d.see(t, other, s)
 }
 
 // theRequests returns a valid request for each operation that can fail in the common ways.
-func theRequests() []step {
+func theRequests(backupFile string) []step {
 	js := []string{"Content-Type: application/json"}
 	return []step{
 		{req: "GET /v1/kv/k?"}, {req: "PUT /v1/kv/k?", body: "v"}, {req: "POST /v1/kv/k?op=incr&"}, {req: "DELETE /v1/kv/k?"},
@@ -337,7 +326,7 @@ func theRequests() []step {
 		{req: "GET /v1/cluster?"}, {req: "POST /v1/cluster/members?", body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2"}`, headers: js}, {req: "DELETE /v1/cluster/members/n4?"},
 		{req: "POST /v1/cluster/members/n4/promote?"}, {req: "POST /v1/cluster/members/n4/demote?"}, {req: "POST /v1/cluster/transfer?", body: `{}`, headers: js},
 		{req: "PUT /v1/cluster/settings?", body: `{}`, headers: js}, {req: "GET /v1/status?"}, {req: "GET /badger/stats?"}, {req: "POST /v1/snapshot?"}, {req: "GET /v1/snapshot?"},
-		{req: "PUT /v1/snapshot?", body: backupFile(), headers: []string{"Content-Type: application/octet-stream"}},
+		{req: "PUT /v1/snapshot?", body: backupFile, headers: []string{"Content-Type: application/octet-stream"}},
 		{req: "GET /v1/usage?"}, {req: "GET /v1/quotas?"}, {req: "PUT /v1/quotas?", body: `{"prefix":"a/","keys":5}`, headers: js},
 		{req: "GET /v1/auth/policies?"}, {req: "GET /v1/auth/policies/p?"}, {req: "GET /v1/auth/tokens/t?"}, {req: "PUT /v1/auth/policies/p?", body: `{}`, headers: js}, {req: "DELETE /v1/auth/policies/p?"},
 		{req: "GET /v1/auth/tokens?"}, {req: "PUT /v1/auth/tokens/t?", body: aToken, headers: js}, {req: "DELETE /v1/auth/tokens/t?"}, {req: "POST /v1/auth/enable?", body: anAdmin, headers: js},
@@ -379,8 +368,7 @@ func (d *description) seeMalformed(t *testing.T) {
 			header = loadType
 		}
 		for _, body := range bodies {
-			f := newFixture(t)
-			f.store.set(kv.Item{Key: "k"})
+			f := sharedFixture(t)
 			request := func() *http.Request {
 				r := httptest.NewRequest(method, target, strings.NewReader(body))
 				addHeaders(t, r, []string{header})
@@ -400,8 +388,8 @@ func (d *description) seeMalformed(t *testing.T) {
 
 // seeBadRequests sends requests with the errors that every operation rejects.
 func (d *description) seeBadRequests(t *testing.T) {
-	for _, s := range theRequests() {
-		f := newFixture(t)
+	for _, s := range d.requests {
+		f := sharedFixture(t)
 		bad := s
 		bad.req, bad.status = s.req+"nonsense=1", 400
 		d.see(t, f, bad)
@@ -422,8 +410,8 @@ func (d *description) seeBadRequests(t *testing.T) {
 			d.see(t, f, redirect)
 		}
 	}
-	d.seeRefused(t)
-	f := newFixture(t)
+	d.seeRejected(t)
+	f := sharedFixture(t)
 	long := strings.Repeat("k", 65)
 	for _, s := range []step{
 		{req: "GET /v1/kv/" + long}, {req: "PUT /v1/kv/" + long, body: "v"}, {req: "POST /v1/kv/" + long + "?op=incr"}, {req: "DELETE /v1/kv/" + long},
@@ -433,18 +421,18 @@ func (d *description) seeBadRequests(t *testing.T) {
 		s.status = 413
 		d.see(t, f, s)
 	}
-	for _, s := range theRequests() {
+	for _, s := range d.requests {
 		if s.body != "" && !strings.HasPrefix(s.req, "PUT /v1/kv") && !strings.HasPrefix(s.req, "PUT /v1/snapshot") && !strings.HasPrefix(s.req, "POST /v1/kv") && !strings.HasPrefix(s.req, "POST /v1/txn") {
-			s.body, s.status = strings.Repeat(" ", MaxAdminBodyBytes+1), 413
+			s.body, s.status = strings.Repeat(" ", httpapi.MaxAdminBodyBytes+1), 413
 			d.see(t, f, s)
 		}
 	}
 }
 
-// seeRefused sends requests without a valid token, and with one that may not send them.
-func (d *description) seeRefused(t *testing.T) {
-	for _, s := range append(theRequests(), step{req: "GET /metrics"}) {
-		f := newFixture(t, func(c *Config) {
+// seeRejected sends requests without a valid token, and with one that may not send them.
+func (d *description) seeRejected(t *testing.T) {
+	for _, s := range append(slices.Clone(d.requests), step{req: "GET /metrics"}) {
+		f := sharedFixture(t, func(c *Config) {
 			c.Login = func(context.Context, string) (Session, error) {
 				return nil, kv.NotApplied(kv.CodeUnauthenticated, "who?")
 			}
@@ -452,7 +440,7 @@ func (d *description) seeRefused(t *testing.T) {
 		s.status = 401
 		d.see(t, f, s)
 		if s.req != "GET /v1/cluster?" && s.req != "GET /v1/status?" {
-			f := newFixture(t)
+			f := sharedFixture(t)
 			f.store.fail = kv.NotApplied(kv.CodeForbidden, "no")
 			s.status = 403
 			d.see(t, f, s)
@@ -478,9 +466,9 @@ func (d *description) seeFailures(t *testing.T) {
 		}
 		return all
 	}
-	for _, s := range theRequests() {
+	for _, s := range d.requests {
 		if s.req == "GET /v1/cluster?" || s.req == "GET /v1/status?" || s.req == "GET /badger/stats?" { // these fail only through a bug
-			f := newFixture(t)
+			f := sharedFixture(t)
 			f.store.panics = true
 			s.status = 500
 			d.see(t, f, s)
@@ -490,28 +478,28 @@ func (d *description) seeFailures(t *testing.T) {
 			continue
 		}
 		for code := range strings.FieldsSeq(may(s)) {
-			f := newFixture(t)
+			f := sharedFixture(t)
 			f.store.fail = kv.NotApplied(kv.Code(code), "as a test has it")
 			s.status, _ = statusOf(kv.Code(code))
 			d.see(t, f, s)
 		}
 	}
 	// A node that serves as many requests as it can. Watches have their own limit.
-	for _, s := range theRequests() {
+	for _, s := range d.requests {
 		if strings.HasPrefix(s.req, "GET /v1/watch") {
 			continue
 		}
-		f := newFixture(t)
-		(&budget.Grant{Account: f.srv.requests}).Add(f.srv.requests.Capacity() + adminRequests)
+		f := sharedFixture(t)
+		(&budget.Grant{Account: f.srv.Requests()}).Add(f.srv.Requests().Capacity() + httpapi.AdminRequests)
 		s.status = 429
 		d.see(t, f, s)
 	}
 	// Errors with an unknown outcome.
-	for _, s := range theRequests() {
+	for _, s := range d.requests {
 		if strings.HasPrefix(s.req, "GET ") {
 			continue
 		}
-		f := newFixture(t)
+		f := sharedFixture(t)
 		f.store.fail = kv.Unknown(nil, "lost")
 		s.status = 504
 		d.see(t, f, s)

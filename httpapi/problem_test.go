@@ -1,9 +1,8 @@
-package httpapi
+package httpapi_test
 
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +12,7 @@ import (
 
 // Errors of the state machine and of consensus, as the client of a write and of a read sees them.
 func TestErrorsOnTheWire(t *testing.T) {
+	t.Parallel()
 	tests := []struct {
 		err          error
 		status       int
@@ -34,7 +34,7 @@ func TestErrorsOnTheWire(t *testing.T) {
 		{err: &kv.Error{Code: kv.CodeCompacted, Msg: "m", OldestRevision: 9}, status: 410, code: kv.CodeCompacted, outcome: kv.OutcomeNotApplied},
 	}
 	for _, tt := range tests {
-		f := newFixture(t)
+		f := sharedFixture(t)
 		f.store.onTxn = func(context.Context, kv.Txn) (kv.TxnResult, error) { return kv.TxnResult{Revision: 4}, tt.err }
 		f.store.onGet = func(context.Context, string, kv.ReadOptions) (kv.Item, kv.Revision, error) {
 			return kv.Item{}, 0, tt.err
@@ -44,8 +44,8 @@ func TestErrorsOnTheWire(t *testing.T) {
 		if p.Outcome != tt.outcome {
 			t.Errorf("%v: outcome %q, want %q", tt.err, p.Outcome, tt.outcome)
 		}
-		if w.Header().Get(headerRevision) != "4" {
-			t.Errorf("%v: Sett-Revision %q", tt.err, w.Header().Get(headerRevision))
+		if w.Header().Get("Sett-Revision") != "4" {
+			t.Errorf("%v: Sett-Revision %q", tt.err, w.Header().Get("Sett-Revision"))
 		}
 		if strings.Contains(w.Body.String(), "secret") {
 			t.Errorf("internal detail sent: %s", w.Body)
@@ -68,7 +68,8 @@ func TestErrorsOnTheWire(t *testing.T) {
 }
 
 func TestRetryAfterRoundsUp(t *testing.T) {
-	f := newFixture(t)
+	t.Parallel()
+	f := sharedFixture(t)
 	f.store.onTxn = func(context.Context, kv.Txn) (kv.TxnResult, error) {
 		e := kv.NotApplied(kv.CodeOverloaded, "m")
 		e.RetryAfter = 2100 * time.Millisecond
@@ -80,7 +81,8 @@ func TestRetryAfterRoundsUp(t *testing.T) {
 }
 
 func TestUnknownRoutesAndMethods(t *testing.T) {
-	f := newFixture(t)
+	t.Parallel()
+	f := sharedFixture(t)
 	for _, target := range []string{"/", "/v1", "/v1/", "/v2/kv/a", "//v1/kv/a", "/v1%2Fkv/a", "/v1/txn/", "/v1/watch/x", "/v1/pins/", "/v1/cluster/", "/v1/cluster/members/", "/debug/pprof/", "/internal/x", "/metrics/", "/v1/status/"} {
 		for _, method := range []string{"GET", "POST", "PUT", "DELETE", "BREW"} {
 			w := f.do(t, method, target, "")
@@ -109,7 +111,8 @@ func TestUnknownRoutesAndMethods(t *testing.T) {
 }
 
 func TestPanicIsA500(t *testing.T) {
-	f := newFixture(t)
+	t.Parallel()
+	f := sharedFixture(t)
 	f.store.panics = true
 	w := f.do(t, "GET", "/v1/status", "")
 	wantProblem(t, w, 500, kv.CodeInternal)
@@ -119,33 +122,30 @@ func TestPanicIsA500(t *testing.T) {
 }
 
 func TestCommonHeaders(t *testing.T) {
-	f := newFixture(t)
+	t.Parallel()
+	f := sharedFixture(t)
 	f.do(t, "PUT", "/v1/kv/a", "v")
 	for _, target := range []string{"/v1/kv/a", "/v1/kv/none", "/v1/kv/", "/v1/cluster", "/v1/status", "/v1/none", "/v1/kv/a?bad=1"} {
 		w := f.do(t, "GET", target, "", "Sett-Request-Id: my-id.1")
-		for name, want := range map[string]string{headerNode: "n1", headerServedBy: "n1", headerLeader: "n1", headerRequestID: "my-id.1"} {
+		for name, want := range map[string]string{"Sett-Node": "n1", "Sett-Served-By": "n1", "Sett-Leader": "n1", "Sett-Request-Id": "my-id.1"} {
 			if got := w.Header().Get(name); got != want {
 				t.Errorf("%s: %s %q, want %q", target, name, got, want)
 			}
 		}
-		if w.Header().Get(headerRevision) == "" {
+		if w.Header().Get("Sett-Revision") == "" {
 			t.Errorf("%s: no revision", target)
 		}
 	}
 	for _, bad := range []string{"", "a b", "a\tb", "caf\xc3\xa9", strings.Repeat("x", 129)} {
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		r.Header[headerRequestID] = []string{bad}
-		if got := requestID(r); got == bad || len(got) < 16 {
+		if got := f.do(t, "GET", "/", "", "Sett-Request-Id: "+bad).Header().Get("Sett-Request-Id"); got == bad || len(got) < 16 {
 			t.Errorf("request id %q for %q", got, bad)
 		}
 	}
 }
 
-func TestBrowsersOfOtherSitesAreRefused(t *testing.T) {
-	f := newFixture(t)
+func TestBrowsersOfOtherSitesAreRejected(t *testing.T) {
+	t.Parallel()
+	f := sharedFixture(t)
 	wantProblem(t, f.do(t, "POST", "/v1/kv/a?op=incr", "", "Sec-Fetch-Site: cross-site", "Origin: http://evil.example"), 403, kv.CodeForbidden)
 	if f.store.txnCount() != 0 {
 		t.Error("the request was executed")

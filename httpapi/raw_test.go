@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"bufio"
@@ -15,7 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/listener"
+	"github.com/settkv/sett/httpapi"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -40,8 +41,8 @@ func send(t testing.TB, c net.Conn, s string) {
 	}
 }
 
-// answer reads one response with its body.
-func answer(t testing.TB, r *bufio.Reader) (*http.Response, string) {
+// readResponse reads one response with its body.
+func readResponse(t testing.TB, r *bufio.Reader) (*http.Response, string) {
 	t.Helper()
 	resp, err := http.ReadResponse(r, nil)
 	if err != nil {
@@ -57,6 +58,22 @@ func answer(t testing.TB, r *bufio.Reader) (*http.Response, string) {
 	return resp, string(b)
 }
 
+// stopSending half-closes c in the quick tests, so that the server doesn't wait for the rest of a rejected body. The long
+// tests see it give up by itself.
+func stopSending(c net.Conn) {
+	if !long.Enabled() {
+		_ = c.(*net.TCPConn).CloseWrite() // the server may have closed the connection
+	}
+}
+
+// readRejection reads from c until the server closes it.
+func readRejection(c net.Conn) ([]byte, error) {
+	r := bufio.NewReader(c)
+	_, _ = r.Peek(1) // if it fails, so does ReadAll
+	stopSending(c)
+	return io.ReadAll(r)
+}
+
 // wantClosed checks that the server closes the connection.
 func wantClosed(t testing.TB, r *bufio.Reader) {
 	t.Helper()
@@ -68,17 +85,19 @@ func wantClosed(t testing.TB, r *bufio.Reader) {
 // A body that is too big is rejected on its headers. The server neither asks for it, nor waits for it, nor stores any of
 // it.
 func TestOversizeBodyIsRejectedUnread(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	addr := f.listen(t)
 	for _, h := range []string{"Content-Length: 2000000", "Content-Length: 9000000000000000000", "Content-Length: 2000000\r\nExpect: 100-continue"} {
 		c := dial(t, addr)
 		send(t, c, "PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\n"+h+"\r\n\r\n")
 		r := bufio.NewReader(c)
-		resp, b := answer(t, r)
+		resp, b := readResponse(t, r)
 		parseProblem(t, resp.Header, []byte(b), 413, kv.CodeTooLarge)
 		if resp.StatusCode != http.StatusRequestEntityTooLarge || !resp.Close {
 			t.Errorf("%s: %d, close %v", h, resp.StatusCode, resp.Close)
 		}
+		stopSending(c)
 		wantClosed(t, r)
 	}
 	if f.store.txnCount() != 0 {
@@ -88,24 +107,25 @@ func TestOversizeBodyIsRejectedUnread(t *testing.T) {
 	c := dial(t, addr)
 	send(t, c, "PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nContent-Length: 3\r\nExpect: 100-continue\r\n\r\n")
 	r := bufio.NewReader(c)
-	if resp, _ := answer(t, r); resp.StatusCode != http.StatusContinue {
+	if resp, _ := readResponse(t, r); resp.StatusCode != http.StatusContinue {
 		t.Fatalf("no 100 Continue: %d", resp.StatusCode)
 	}
 	send(t, c, "abc")
-	if resp, b := answer(t, r); resp.StatusCode != http.StatusCreated {
+	if resp, b := readResponse(t, r); resp.StatusCode != http.StatusCreated {
 		t.Fatalf("%d %s", resp.StatusCode, b)
 	}
 	// The next body on the same connection is requested, too, but not one with a malformed precondition.
 	send(t, c, "PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nContent-Length: 3\r\nExpect: 100-continue\r\nIf-Match: x\r\n\r\n")
-	if resp, b := answer(t, r); resp.StatusCode != http.StatusBadRequest {
+	if resp, b := readResponse(t, r); resp.StatusCode != http.StatusBadRequest {
 		t.Fatalf("%d %s", resp.StatusCode, b)
 	}
+	stopSending(c)
 	wantClosed(t, r)
 }
 
 // The server reads a bounded part of an endless chunked body, with bounded memory.
 func TestEndlessChunks(t *testing.T) {
-	f := newFixture(t)
+	f := sharedFixture(t)
 	c := dial(t, f.listen(t))
 	send(t, c, "PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n")
 	chunk := []byte("10000\r\n" + strings.Repeat("x", 0x10000) + "\r\n")
@@ -118,7 +138,7 @@ func TestEndlessChunks(t *testing.T) {
 			}
 		}
 	}()
-	resp, b := answer(t, bufio.NewReader(c))
+	resp, b := readResponse(t, bufio.NewReader(c))
 	parseProblem(t, resp.Header, []byte(b), 413, kv.CodeTooLarge)
 	runtime.ReadMemStats(&after)
 	if grown := after.TotalAlloc - before.TotalAlloc; grown > 16<<20 {
@@ -128,14 +148,15 @@ func TestEndlessChunks(t *testing.T) {
 
 // Memory and admission grow with the bytes that arrive, not with the Content-Length.
 func TestAnnouncedBytesAreNotReserved(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.MaxInflightBytes = 4 << 20 })
 	addr := f.listen(t)
 	for range 16 {
 		c := dial(t, addr)
 		send(t, c, "PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nContent-Length: 1000000\r\n\r\nx")
 	}
-	used := f.srv.cfg.Budget.Requests.Used()
-	if used > 16*(firstReadBytes+requestWeight+64) {
+	used := f.budget.Requests.Used()
+	if used > 16*(httpapi.FirstReadBytes+httpapi.RequestWeight+64) {
 		t.Errorf("%d bytes reserved", used)
 	}
 	if w := f.do(t, "PUT", "/v1/kv/b", strings.Repeat("x", 1<<20)); w.Code != 201 {
@@ -144,6 +165,7 @@ func TestAnnouncedBytesAreNotReserved(t *testing.T) {
 }
 
 func TestWrongContentLength(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	addr := f.listen(t)
 	// The body is shorter than its Content-Length, and the client half-closes the connection.
@@ -152,7 +174,7 @@ func TestWrongContentLength(t *testing.T) {
 	if err := c.(*net.TCPConn).CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
-	resp, b := answer(t, bufio.NewReader(c))
+	resp, b := readResponse(t, bufio.NewReader(c))
 	p := parseProblem(t, resp.Header, []byte(b), 400, kv.CodeInvalidArgument)
 	if p.Outcome != kv.OutcomeNotApplied || f.store.txnCount() != 0 {
 		t.Errorf("outcome %q, %d transactions", p.Outcome, f.store.txnCount())
@@ -161,10 +183,10 @@ func TestWrongContentLength(t *testing.T) {
 	c = dial(t, addr)
 	send(t, c, "PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nContent-Length: 3\r\n\r\nabcdef\r\n\r\n")
 	r := bufio.NewReader(c)
-	if resp, _ := answer(t, r); resp.StatusCode != http.StatusCreated {
+	if resp, _ := readResponse(t, r); resp.StatusCode != http.StatusCreated {
 		t.Errorf("status %d", resp.StatusCode)
 	}
-	if resp, _ := answer(t, r); resp.StatusCode != http.StatusBadRequest {
+	if resp, _ := readResponse(t, r); resp.StatusCode != http.StatusBadRequest {
 		t.Errorf("status of the rest %d", resp.StatusCode)
 	}
 	if string(f.store.txns[0].Then[0].Value) != "abc" || f.store.txnCount() != 1 {
@@ -174,7 +196,8 @@ func TestWrongContentLength(t *testing.T) {
 
 // Requests that two servers could parse differently are rejected, and the connection closes.
 func TestRequestSmugglingIsRejected(t *testing.T) {
-	f := newFixture(t)
+	t.Parallel()
+	f := sharedFixture(t)
 	addr := f.listen(t)
 	const get = "GET /v1/kv/smuggled HTTP/1.1\r\nHost: h\r\n\r\n"
 	for name, req := range map[string]string{
@@ -202,7 +225,7 @@ func TestRequestSmugglingIsRejected(t *testing.T) {
 		r := bufio.NewReader(c)
 		resp, err := http.ReadResponse(r, nil)
 		if errors.Is(err, syscall.ECONNRESET) {
-			continue // closed with the second request unread, so the answer may be lost
+			continue // closed with the second request unread, so the response may be lost
 		}
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
@@ -227,16 +250,19 @@ func TestRequestSmugglingIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := bufio.NewReader(c)
-	if resp, _ := answer(t, r); resp.StatusCode == http.StatusCreated && string(f.store.txns[0].Then[0].Value) != "abc" {
+	if resp, _ := readResponse(t, r); resp.StatusCode == http.StatusCreated && string(f.store.txns[0].Then[0].Value) != "abc" {
 		t.Errorf("stored %q", f.store.txns[0].Then[0].Value)
 	}
 	wantClosed(t, r)
 }
 
-// A client that sends its headers or its body too slowly, or doesn't read the answer, loses its connection. The bytes
+// A client that sends its headers or its body too slowly, or doesn't read the response, loses its connection. The bytes
 // admitted for it are released.
 func TestSlowClients(t *testing.T) {
-	f := newFixture(t, func(c *Config) { c.HeaderTimeout, c.ProgressTimeout = 50*time.Millisecond, 150*time.Millisecond })
+	t.Parallel()
+	f := fixtureWithLimits(t, 16<<20, 32<<20)
+	f.store.set(kv.Item{Key: "big", Value: bytes.Repeat([]byte("x"), 16<<20)})
+	f = fixtureOf(t, f.store.node, func(c *Config) { c.HeaderTimeout, c.ProgressTimeout = 50*time.Millisecond, 150*time.Millisecond })
 	addr := f.listen(t)
 
 	c := dial(t, addr)
@@ -265,7 +291,7 @@ func TestSlowClients(t *testing.T) {
 		}
 	}()
 	began := time.Now()
-	resp, b := answer(t, bufio.NewReader(c))
+	resp, b := readResponse(t, bufio.NewReader(c))
 	if took := time.Since(began); took > 5*time.Second {
 		t.Errorf("the slow body was accepted for %v", took)
 	}
@@ -276,21 +302,21 @@ func TestSlowClients(t *testing.T) {
 		t.Errorf("outcome %q, close %v", p.Outcome, resp.Close)
 	}
 
-	f.store.set(kv.Item{Key: "big", Value: bytes.Repeat([]byte("x"), 64<<20)})
 	c = dial(t, addr)
 	if err := c.(*net.TCPConn).SetReadBuffer(4096); err != nil {
 		t.Fatal(err)
 	}
 	send(t, c, "GET /v1/kv/big HTTP/1.1\r\nHost: h\r\n\r\n")
 	held := func() int64 {
-		return f.srv.cfg.Budget.ResponseBytes()
+		return f.budget.ResponseBytes()
 	}
-	eventually(t, "the value is weighed", func() bool { return held() > 0 })
-	eventually(t, "the reader who does not read is given up", func() bool { return held() == 0 })
+	eventually(t, "the value is admitted", func() bool { return held() > 0 })
+	eventually(t, "the server drops the client that does not read", func() bool { return held() == 0 })
 }
 
 // The read deadline of a body ends with the body. It must not end a request that is still being executed.
 func TestReadDeadlineEndsWithTheBody(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.ProgressTimeout = 50 * time.Millisecond })
 	addr := f.listen(t)
 	f.store.onTxn = func(ctx context.Context, _ kv.Txn) (kv.TxnResult, error) {
@@ -310,7 +336,7 @@ func TestReadDeadlineEndsWithTheBody(t *testing.T) {
 		"Transfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n",
 	} {
 		send(t, c, fmt.Sprintf("PUT /v1/kv/k%d HTTP/1.1\r\nHost: h\r\n", i)+req)
-		if resp, b := answer(t, r); resp.StatusCode != http.StatusCreated {
+		if resp, b := readResponse(t, r); resp.StatusCode != http.StatusCreated {
 			t.Fatalf("%d %s", resp.StatusCode, b)
 		}
 	}
@@ -318,6 +344,7 @@ func TestReadDeadlineEndsWithTheBody(t *testing.T) {
 
 // The same holds over HTTP/2, where each stream has its own deadline.
 func TestReadDeadlineEndsWithTheBodyHTTP2(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.ProgressTimeout = 50 * time.Millisecond })
 	addr := f.listen(t)
 	f.store.onTxn = func(ctx context.Context, _ kv.Txn) (kv.TxnResult, error) {
@@ -349,9 +376,10 @@ func TestReadDeadlineEndsWithTheBodyHTTP2(t *testing.T) {
 	}
 }
 
-// A client that sends everything before it reads gets the answer, and not just a connection reset.
-func TestClientThatSendsFirstGetsTheAnswer(t *testing.T) {
-	f := newFixture(t)
+// A client that sends everything before it reads gets the response, and not just a connection reset.
+func TestClientThatSendsFirstGetsTheResponse(t *testing.T) {
+	t.Parallel()
+	f := sharedFixture(t)
 	addr := f.listen(t)
 	for _, size := range []int{100 << 10, 2 << 20} {
 		c := dial(t, addr)
@@ -361,7 +389,7 @@ func TestClientThatSendsFirstGetsTheAnswer(t *testing.T) {
 			defer close(sent)
 			_, _ = c.Write(bytes.Repeat([]byte("x"), size)) // the server may close the connection meanwhile
 		}()
-		resp, b := answer(t, bufio.NewReader(c))
+		resp, b := readResponse(t, bufio.NewReader(c))
 		parseProblem(t, resp.Header, []byte(b), 400, kv.CodeInvalidArgument)
 		<-sent
 	}
@@ -369,6 +397,7 @@ func TestClientThatSendsFirstGetsTheAnswer(t *testing.T) {
 
 // Request targets that proxies like to rewrite reach the server unchanged.
 func TestRawTargets(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	addr := f.listen(t)
 	for target, key := range map[string]string{
@@ -381,126 +410,8 @@ func TestRawTargets(t *testing.T) {
 		f.store.set(kv.Item{Key: key, Value: []byte("found")})
 		c := dial(t, addr)
 		send(t, c, "GET "+target+" HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n")
-		if resp, b := answer(t, bufio.NewReader(c)); resp.StatusCode != http.StatusOK || b != "found" {
+		if resp, b := readResponse(t, bufio.NewReader(c)); resp.StatusCode != http.StatusOK || b != "found" {
 			t.Errorf("%s: %d %s", target, resp.StatusCode, b)
-		}
-	}
-}
-
-// Long headers of many clients have bounded memory. Those with short headers are served meanwhile.
-func TestLongHeadersHaveBoundedRoom(t *testing.T) {
-	f := newFixture(t)
-	f.srv.conns.Headers.Max = 40 << 10
-	addr := f.listen(t)
-	long := "GET /livez HTTP/1.1\r\nHost: h\r\nX: " + strings.Repeat("x", 40<<10)
-	first, second := dial(t, addr), dial(t, addr)
-	send(t, first, long)
-	for f.srv.conns.Headers.Used() < int64(len(long)-16<<10) {
-		runtime.Gosched()
-	}
-	_, _ = io.WriteString(second, long) // the server may close the connection first
-	if n, err := io.Copy(io.Discard, second); n > 0 || err != nil && strings.Contains(err.Error(), "i/o timeout") {
-		t.Errorf("more headers than there is room for: %d bytes, %v", n, err)
-	}
-	for _, rest := range []string{"\r\n\r\n", long + "\r\n\r\n"} { // the second request has the room of the first
-		send(t, first, rest)
-		if resp, b := answer(t, bufio.NewReader(first)); resp.StatusCode != http.StatusOK {
-			t.Errorf("%s %s", resp.Status, b)
-		}
-	}
-	if err := first.Close(); err != nil {
-		t.Fatal(err)
-	}
-	for f.srv.conns.Headers.Used() != 0 {
-		runtime.Gosched()
-	}
-}
-
-// The same holds for requests that share a connection of HTTP/2, also if their headers are compressed.
-func TestLongHeadersHaveBoundedRoomHTTP2(t *testing.T) {
-	f := newFixture(t)
-	f.srv.conns.Headers.Max = 60 << 10
-	begun, goOn := make(chan struct{}), make(chan struct{})
-	f.store.onTxn = func(context.Context, kv.Txn) (kv.TxnResult, error) {
-		begun <- struct{}{}
-		<-goOn
-		return kv.TxnResult{}, errGoOn
-	}
-	var p http.Protocols
-	p.SetUnencryptedHTTP2(true)
-	tr := &http.Transport{Protocols: &p}
-	defer tr.CloseIdleConnections()
-	addr := f.listen(t)
-	do := func(method, path string, headers int) error {
-		req, err := http.NewRequestWithContext(t.Context(), method, "http://"+addr+path, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for range headers {
-			req.Header.Add("X", "y")
-		}
-		resp, err := tr.RoundTrip(req)
-		if err != nil {
-			return err
-		}
-		return resp.Body.Close()
-	}
-	if err := do(http.MethodGet, "/livez", 1); err != nil { // the connection is no stranger's after it
-		t.Fatal(err)
-	}
-	const many = 450 // about 60 KB
-	first := make(chan error)
-	go func() { first <- do(http.MethodPut, "/v1/kv/a", many) }()
-	<-begun
-	if err := do(http.MethodGet, "/livez", many); err == nil {
-		t.Error("more headers than there is room for were accepted")
-	}
-	if err := do(http.MethodGet, "/livez", 1); err != nil {
-		t.Errorf("short headers: %v", err)
-	}
-	close(goOn)
-	if err := <-first; err != nil {
-		t.Errorf("the first request: %v", err)
-	}
-	for f.srv.conns.Headers.Used() != 0 {
-		runtime.Gosched()
-	}
-	if err := do(http.MethodGet, "/livez", many); err != nil {
-		t.Errorf("after the first request: %v", err)
-	}
-}
-
-// Bodies over HTTP/2 need no room for headers, and a connection that only sends frames doesn't use up the room of others.
-func TestBodiesNeedNoRoomForHeaders(t *testing.T) {
-	f := newFixture(t)
-	f.srv.conns.Headers.Max = listener.MaxHeaderBytes
-	addr := f.listen(t)
-	idle := dial(t, addr)
-	unknown := "\x00\x40\x00\xfa\x00\x00\x00\x00\x00" + strings.Repeat("x", 16<<10) // a frame of an unknown type
-	ping := "\x00\x00\x08\x06\x00\x00\x00\x00\x00all read"
-	send(t, idle, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"+strings.Repeat(unknown, 64)+ping)
-	for r, got := bufio.NewReader(idle), ""; !strings.HasSuffix(got, "all read"); {
-		b, err := r.ReadByte()
-		if err != nil {
-			t.Fatal(err)
-		}
-		got += string(b)
-	}
-	var p http.Protocols
-	p.SetUnencryptedHTTP2(true)
-	tr := &http.Transport{Protocols: &p}
-	defer tr.CloseIdleConnections()
-	for i := range 50 {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+addr+"/v1/kv/a", strings.NewReader(strings.Repeat("v", 250<<10)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		resp, err := tr.RoundTrip(req)
-		if err != nil {
-			t.Fatalf("upload %d: %v", i, err)
-		}
-		if err := resp.Body.Close(); err != nil {
-			t.Fatal(err)
 		}
 	}
 }

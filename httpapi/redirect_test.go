@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"context"
@@ -9,11 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/kv"
 )
 
-// The headers of an answer name the node that was asked, the node that did the work, and the leader.
+// The headers of a response name the node that was asked, the node that did the work, and the leader.
 func TestServedBy(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.store.lead("n2", "h:1")
 	by := func(id string) map[string]string {
@@ -33,7 +35,7 @@ func TestServedBy(t *testing.T) {
 		{req: "GET /v1/kv?consistency=leader", status: 200, has: by("n2")},
 		{req: "POST /v1/pins", body: `{"revision":2,"ttl":"1h"}`, status: 200, has: by("n2")},
 		{req: "GET /v1/pins?consistency=leader", status: 200, has: by("n2")},
-		{req: "DELETE /v1/pins/pin-1", status: 204, has: by("n2")},
+		{req: "DELETE /v1/pins/{pin}", status: 204, has: by("n2")},
 		{req: "POST /v1/compact", body: `{"revision":2}`, status: 200, has: by("n2")},
 		{req: "PUT /v1/cluster/settings", body: `{"max_key_bytes":99}`, status: 200, has: by("n2")},
 		{req: "POST /v1/cluster/members", body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2"}`, status: 201, has: by("n2")},
@@ -52,15 +54,16 @@ func TestServedBy(t *testing.T) {
 	})
 	// There is no leader, or the leader's name is not known yet.
 	for _, leader := range []kv.LeaderInfo{{}, {ServerID: "uuid"}} {
-		f.store.leader = leader
+		f.store.leader = &leader
 		h := f.do(t, "GET", "/v1/kv/a?consistency=stale", "").Header()
-		if got, ok := h[headerLeader]; ok || h.Get(headerServedBy) != "n1" {
-			t.Errorf("%+v: Sett-Leader %q, Sett-Served-By %q", leader, got, h.Get(headerServedBy))
+		if got, ok := h["Sett-Leader"]; ok || h.Get("Sett-Served-By") != "n1" {
+			t.Errorf("%+v: Sett-Leader %q, Sett-Served-By %q", leader, got, h.Get("Sett-Served-By"))
 		}
 	}
 }
 
 func TestRedirect(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.store.lead("n2", "h:1")
 	for _, req := range []string{
@@ -71,7 +74,7 @@ func TestRedirect(t *testing.T) {
 	} {
 		method, target, _ := strings.Cut(req, " ")
 		w := f.do(t, method, target, "")
-		if w.Code != 307 || w.Header().Get("Location") != "http://h:1"+target || w.Header().Get(headerServedBy) != "n1" {
+		if w.Code != 307 || w.Header().Get("Location") != "http://h:1"+target || w.Header().Get("Sett-Served-By") != "n1" {
 			t.Errorf("%s: %d to %q", req, w.Code, w.Header().Get("Location"))
 		}
 	}
@@ -97,13 +100,14 @@ func TestRedirect(t *testing.T) {
 }
 
 func TestLeaderAddresses(t *testing.T) {
+	t.Parallel()
 	from := httptest.NewRequest(http.MethodGet, "/v1/kv/a%2f?x=1", nil).URL
 	from.RawQuery = "key=a b\"\xff"
 	for addr, want := range map[string]string{
 		"h:1": "http://h:1/v1/kv/a%2f?key=a%20b%22%FF", "https://h:1": "https://h:1/v1/kv/a%2f?key=a%20b%22%FF", "[::1]:80": "http://[::1]:80/v1/kv/a%2f?key=a%20b%22%FF",
 		"": "", "http://": "", "a b": "",
 	} {
-		u, err := leaderURL(addr, from, false)
+		u, err := httpapi.LeaderURL(addr, from, false)
 		if want == "" {
 			if !errors.Is(err, kv.ErrNoLeader) {
 				t.Errorf("%q: %v %v", addr, u, err)
@@ -119,7 +123,8 @@ func TestLeaderAddresses(t *testing.T) {
 // The timeout of a request bounds the call of the store. For a bulk load or a delete in pages, it bounds the call for
 // each part.
 func TestTimeoutReachesTheStore(t *testing.T) {
-	f := newFixture(t)
+	t.Parallel()
+	f := sharedFixture(t)
 	f.store.onTxn = func(ctx context.Context, _ kv.Txn) (kv.TxnResult, error) {
 		if d, ok := ctx.Deadline(); !ok || time.Until(d) > 50*time.Millisecond {
 			t.Errorf("deadline in %v", time.Until(d))

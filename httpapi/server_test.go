@@ -1,8 +1,9 @@
-package httpapi
+package httpapi_test
 
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -12,11 +13,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/kv"
 )
 
 func TestProbes(t *testing.T) {
-	f := newFixture(t)
+	t.Parallel()
+	f := sharedFixture(t)
 	f.store.checks = []kv.Check{{Name: "raft", OK: true}, {Name: "disk", OK: true, Detail: "12 GiB free"}}
 	for _, target := range []string{"/livez", "/readyz", "/healthz"} {
 		runSteps(t, f, []step{{req: "GET " + target, status: 200, want: body("ok\n")}, {req: "HEAD " + target, status: 200, want: body("")}})
@@ -40,11 +43,12 @@ func TestProbes(t *testing.T) {
 	wantProblem(t, f.do(t, "GET", "/livez", ""), 503, kv.CodeNotReady)
 }
 
-// A node that has no data to serve, or was removed from its cluster, answers only the probes.
+// A node that has no data to serve, or was removed from its cluster, serves only the probes.
 func TestAbsentNode(t *testing.T) {
+	t.Parallel()
 	waits := []kv.Check{{Name: "storage", Detail: "its disk was replaced"}}
-	waiting := &fixture{srv: NewWaiting(func() []kv.Check { return waits }, Config{ID: "n1"})}
-	removed := newFixture(t)
+	waiting := &fixture{srv: httpapi.NewWaiting(func() []kv.Check { return waits }, Config{ID: "n1"})}
+	removed := sharedFixture(t)
 	removed.store.absent = kv.NotApplied(kv.CodeNotReady, "it was removed")
 	removed.store.checks = waits
 	for _, f := range []*fixture{waiting, removed} {
@@ -62,7 +66,8 @@ func TestAbsentNode(t *testing.T) {
 }
 
 func TestMetricsPage(t *testing.T) {
-	f := newFixture(t)
+	t.Parallel()
+	f := sharedFixture(t)
 	f.do(t, "PUT", "/v1/kv/secret-key", "v")
 	f.do(t, "GET", "/v1/kv/none", "")
 	f.do(t, "BREW", "/x", "")
@@ -84,7 +89,8 @@ func TestMetricsPage(t *testing.T) {
 
 // One port serves HTTP/1.1 and HTTP/2, both without TLS.
 func TestProtocols(t *testing.T) {
-	f := newFixture(t)
+	t.Parallel()
+	f := sharedFixture(t)
 	addr := f.listen(t)
 	for _, h2 := range []bool{false, true} {
 		var p http.Protocols
@@ -126,19 +132,20 @@ func TestProtocols(t *testing.T) {
 }
 
 func TestConnectionLimit(t *testing.T) {
-	f := newFixture(t, func(c *Config) { c.MaxConns = 2 })
+	t.Parallel()
+	f := sharedFixture(t, func(c *Config) { c.MaxConns = 2 })
 	addr := f.listen(t)
 	first, second := dial(t, addr), dial(t, addr)
 	for _, c := range []net.Conn{first, second} { // both are accepted
 		send(t, c, "GET /livez HTTP/1.1\r\nHost: h\r\n\r\n")
-		if resp, _ := answer(t, bufio.NewReader(c)); resp.StatusCode != http.StatusOK {
+		if resp, _ := readResponse(t, bufio.NewReader(c)); resp.StatusCode != http.StatusOK {
 			t.Fatal(resp.StatusCode)
 		}
 	}
 	c := dial(t, addr)
 	send(t, c, "PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\n\r\nx")
 	r := bufio.NewReader(c)
-	resp, b := answer(t, r)
+	resp, b := readResponse(t, r)
 	if resp.StatusCode != http.StatusTooManyRequests || !strings.Contains(b, `"outcome":"not-applied"`) || !resp.Close || resp.Header.Get("Retry-After") == "" {
 		t.Errorf("%d %s", resp.StatusCode, b)
 	}
@@ -146,18 +153,19 @@ func TestConnectionLimit(t *testing.T) {
 	if err := first.Close(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "room for another", func() bool {
+	eventually(t, "another connection is accepted", func() bool {
 		c := dial(t, addr)
 		send(t, c, "GET /livez HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n")
 		resp, err := http.ReadResponse(bufio.NewReader(c), nil)
 		return err == nil && resp.StatusCode == http.StatusOK
 	})
 	if f.store.txnCount() != 0 {
-		t.Error("the refused write was applied")
+		t.Error("the rejected write was applied")
 	}
 }
 
 func TestShutdownFinishesRequestsInFlight(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	addr := f.listen(t)
 	entered, release := make(chan struct{}), make(chan struct{})
@@ -186,7 +194,7 @@ func TestShutdownFinishesRequestsInFlight(t *testing.T) {
 	}
 	close(release)
 	r := bufio.NewReader(c)
-	if resp, _ := answer(t, r); resp.StatusCode != http.StatusCreated || !resp.Close {
+	if resp, _ := readResponse(t, r); resp.StatusCode != http.StatusCreated || !resp.Close {
 		t.Errorf("%d, close %v", resp.StatusCode, resp.Close)
 	}
 	if err := <-down; err != nil {
@@ -198,7 +206,8 @@ func TestShutdownFinishesRequestsInFlight(t *testing.T) {
 }
 
 func TestShutdownDeadline(t *testing.T) {
-	f := newFixture(t)
+	t.Parallel()
+	f := sharedFixture(t)
 	addr := f.listen(t)
 	entered := make(chan struct{})
 	f.store.onTxn = func(ctx context.Context, _ kv.Txn) (kv.TxnResult, error) {
@@ -216,8 +225,9 @@ func TestShutdownDeadline(t *testing.T) {
 	}
 }
 
-// No answer can run a script in a browser, and no page of another site can read one.
+// No response can run a script in a browser, and no page of another site can read one.
 func TestBrowsersAreHeldBack(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	f.do(t, http.MethodPut, "/v1/kv/page", "<script>alert(1)</script>", "Content-Type: text/html")
 	for path := range f.srv.Routes() {
@@ -225,7 +235,7 @@ func TestBrowsersAreHeldBack(t *testing.T) {
 			path += "page"
 		}
 		if path == "/v1/watch" {
-			continue // it doesn't end; the answer to HEAD is below
+			continue // it doesn't end; the response to HEAD is below
 		}
 		for _, method := range []string{http.MethodGet, http.MethodOptions} {
 			w := f.do(t, method, path, "", "Origin: http://evil.example", "Access-Control-Request-Method: PUT")
@@ -248,14 +258,15 @@ func checkProtection(t *testing.T, what string, h http.Header) {
 	}
 	for name := range h {
 		if strings.HasPrefix(name, "Access-Control-") {
-			t.Errorf("%s: the answer has %s", what, name)
+			t.Errorf("%s: the response has %s", what, name)
 		}
 	}
 }
 
 func TestOnlyConfiguredOriginsGetCORS(t *testing.T) {
+	t.Parallel()
 	const app = "https://app.example"
-	f := lockedFixture(t, func(c *Config) { c.CORSOrigins = []string{app} })
+	f := newFixture(t, locked, func(c *Config) { c.CORSOrigins = []string{app} })
 	for _, tt := range []struct {
 		origin, method, header string
 		status                 int
@@ -272,5 +283,45 @@ func TestOnlyConfiguredOriginsGetCORS(t *testing.T) {
 		if w.Code != tt.status || shared != map[string]string{app: app}[tt.origin] || !slices.Contains(w.Header().Values("Vary"), "Origin") {
 			t.Errorf("%+v: %d %v", tt, w.Code, w.Header())
 		}
+	}
+}
+
+func TestAllowedHosts(t *testing.T) {
+	t.Parallel()
+	f := sharedFixture(t, func(c *Config) { c.AllowedHosts = []string{"node1", "::1"} })
+	for target, want := range map[string]int{
+		"http://node1:8080/v1/status": 200, "http://NODE1/v1/status": 200, "http://[::1]:8080/v1/status": 200, "http://[::1]/v1/status": 200,
+		"http://evil.example/v1/status": 403, "http://evil.example/livez": 200,
+	} {
+		if w := f.do(t, http.MethodGet, target, ""); w.Code != want {
+			t.Errorf("%s: %d, want %d", target, w.Code, want)
+		}
+	}
+}
+
+func TestConnectionsOfOneAddress(t *testing.T) {
+	t.Parallel()
+	server, client := testTLS()
+	reloaded := &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return server, nil }}
+	for _, cfg := range []*tls.Config{nil, reloaded} {
+		addr := sharedFixture(t, func(c *Config) { c.Limits, c.TLS, c.HeaderTimeout = httpapi.Limits{Connections: 2}, cfg, time.Minute }).listen(t)
+		gets := func(status string) bool {
+			c := dial(t, addr)
+			defer c.Close()
+			if cfg != nil {
+				c = tls.Client(c, client)
+			}
+			_, _ = io.WriteString(c, "GET /livez HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n")
+			b, _ := io.ReadAll(c)
+			if s, ok := c.(*tls.Conn); ok && status == "429" && s.ConnectionState().NegotiatedProtocol == "h2" {
+				t.Error("a rejection in HTTP/1 follows a promise of HTTP/2")
+			}
+			return strings.HasPrefix(string(b), "HTTP/1.1 "+status)
+		}
+		first := dial(t, addr)
+		dial(t, addr)
+		eventually(t, "a third connection is rejected", func() bool { return gets("429") })
+		_ = first.Close()
+		eventually(t, "a closed connection doesn't count", func() bool { return gets("200") })
 	}
 }

@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"errors"
@@ -11,10 +11,12 @@ import (
 
 // A backup is sent as it is, or compressed to a client that accepts it. If it fails after its start, the connection
 // breaks, so that the client sees an error.
-func TestBackupAnswer(t *testing.T) {
+func TestBackupResponse(t *testing.T) {
+	t.Parallel()
 	for _, encoding := range []string{"identity", "zstd"} {
 		for _, fails := range []error{nil, errors.New("disk broke")} {
 			f := newFixture(t)
+			put(t, f, "a", "a", "a", "a")
 			f.store.breakBackup = fails
 			addr := f.listen(t)
 			req, err := http.NewRequest(http.MethodGet, "http://"+addr+"/v1/snapshot", nil)

@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"context"
@@ -13,11 +13,12 @@ import (
 )
 
 func TestTxn(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	txn := func(b string, want string) {
 		t.Helper()
 		w := f.do(t, "POST", "/v1/txn", b)
-		if w.Code != 200 || w.Body.String() != want+"\n" || w.Header().Get("Content-Type") != "application/json" {
+		if w.Code != 200 || !f.matches(t, w.Body.String(), want+"\n") || w.Header().Get("Content-Type") != "application/json" {
 			t.Errorf("%s:\n%d %s, want\n%s", b, w.Code, w.Body, want)
 		}
 	}
@@ -51,7 +52,7 @@ func TestTxn(t *testing.T) {
 		{req: "GET /v1/kv/x", status: 404, code: kv.CodeNotFound},
 	})
 	ttl := func(text string) time.Duration {
-		f := newFixture(t)
+		f := sharedFixture(t)
 		if w := f.do(t, "POST", "/v1/txn", `{"then":[{"put":{"key":"a","value":"","ttl":`+text+`}}]}`); w.Code != 200 {
 			t.Fatalf("%s: %s", text, w.Body)
 		}
@@ -65,7 +66,8 @@ func TestTxn(t *testing.T) {
 }
 
 func TestBadTxns(t *testing.T) {
-	f := newFixture(t)
+	t.Parallel()
+	f := sharedFixture(t)
 	deep := strings.Repeat(`[`, 20000)
 	for _, b := range []string{
 		``, ` `, `null`, `[]`, `"x"`, `7`, `{`, `{}x`, `{}{}`, `{},`, `{"then":null}`, `{"then":{}}`, `{"then":[`, `{"then":[]`, `{"then":[],}`, `{"then":[,]}`, `{"when":[]}`, `{"Then":[]}`, `{"then":[],"then":[]}`, `{"th\u0065n":[],"then":[]}`,
@@ -120,8 +122,8 @@ func TestBadTxns(t *testing.T) {
 }
 
 func TestBigTxns(t *testing.T) {
-	f := newFixture(t)
-	f.store.settings.MaxRequestBytes = 32 << 20
+	t.Parallel()
+	f := fixtureWithLimits(t, 1<<20, 32<<20)
 	ops := func(n int) string {
 		var b strings.Builder
 		b.WriteString(`{"then":[`)
@@ -156,7 +158,7 @@ func TestBigTxns(t *testing.T) {
 	if f.store.txnCount() != before {
 		t.Error("the transaction reached the store")
 	}
-	// The answer of a range may be long.
+	// The response of a range may be long.
 	v := strings.Repeat("v", 1000)
 	var items []kv.Item
 	for i := range 3000 {
@@ -179,13 +181,14 @@ func TestBigTxns(t *testing.T) {
 	if w.Code != 200 || len(got.Results) != 2 || got.Results[0].Range.Count != 2000 || !got.Results[0].Range.More || len(got.Results[1].Range.Items) != 3000 || got.Results[1].Range.More || got.Results[1].Range.Items[2999].value() != v {
 		t.Errorf("%d, %d bytes", w.Code, w.Body.Len())
 	}
-	if used := f.srv.cfg.Budget.Requests.Used(); used != 0 {
+	if used := f.budget.Requests.Used(); used != 0 {
 		t.Errorf("%d bytes are still admitted", used)
 	}
 }
 
 // A transaction that cannot change a key is executed as a read by the node that is asked.
 func TestReadOnlyTxn(t *testing.T) {
+	t.Parallel()
 	const reads = `{"if":[{"key":"a","exists":true}],"then":[{"get":{"key":"a"}},{"range":{"prefix":"b"}}],"else":[{"get":{"key":"c"}}]}`
 	f := newFixture(t)
 	f.store.lead("n2", "h:1")
@@ -228,30 +231,32 @@ func TestReadOnlyTxn(t *testing.T) {
 
 // The parsed transaction takes memory, too. It is admitted before it is built.
 func TestTxnAdmission(t *testing.T) {
-	f := newFixture(t, func(c *Config) { c.MaxInflightBytes = 1 << 20 })
-	other := budget.Grant{Account: f.srv.cfg.Budget.Requests}
+	t.Parallel()
+	f := sharedFixture(t, func(c *Config) { c.MaxInflightBytes = 1 << 20 })
+	other := budget.Grant{Account: f.budget.Requests}
 	if err := other.Grow(200 << 10); err != nil {
 		t.Fatal(err)
 	}
 	b := `{"then":[` + strings.Repeat(`{"get":{"key":"a"}},`, 5000) + `{"get":{"key":"a"}}]}` // 100 KB
 	wantProblem(t, f.do(t, "POST", "/v1/txn", b), 429, kv.CodeOverloaded)
 	other.Release()
-	if used := f.srv.cfg.Budget.Requests.Used(); used != 0 || f.store.txnCount() != 0 {
+	if used := f.budget.Requests.Used(); used != 0 || f.store.txnCount() != 0 {
 		t.Errorf("%d bytes are still admitted, %d transactions", used, f.store.txnCount())
 	}
 }
 
 func TestHistory(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	put(t, f, "a", "b", "c", "d")
 	runSteps(t, f, []step{
-		{req: "POST /v1/pins", body: `{"revision":3,"ttl":"24h"}`, status: 200, want: body(`{"id":"pin-1","revision":3,"expires_at":"2030-01-03T03:04:05.678Z"}` + "\n")},
-		{req: "POST /v1/compact", body: `{"revision":4}`, status: 200, want: body(`{"compacted_to":3,"held_by":["pin-1"]}` + "\n")},
-		{req: "GET /v1/pins", status: 200, want: body(`{"pins":[{"id":"pin-1","revision":3,"expires_at":"2030-01-03T03:04:05.678Z"}]}` + "\n")},
-		{req: "DELETE /v1/pins/pin-1", status: 204, want: body("")},
+		{req: "POST /v1/pins", body: `{"revision":3,"ttl":"24h"}`, status: 200, want: body(`{"id":"{pin}","revision":3,"expires_at":"2030-01-03T03:04:05.678Z"}` + "\n")},
+		{req: "POST /v1/compact", body: `{"revision":4}`, status: 200, want: body(`{"compacted_to":3,"held_by":["{pin}"]}` + "\n")},
+		{req: "GET /v1/pins", status: 200, want: body(`{"pins":[{"id":"{pin}","revision":3,"expires_at":"2030-01-03T03:04:05.678Z"}]}` + "\n")},
+		{req: "DELETE /v1/pins/{pin}", status: 204, want: body("")},
 		{req: "GET /v1/pins?consistency=stale", status: 200, want: body(`{"pins":[]}` + "\n")},
 		{req: "GET /v1/pins?revision=2", status: 400, code: kv.CodeInvalidArgument},
-		{req: "DELETE /v1/pins/pin-1", status: 404, code: kv.CodeNotFound},
+		{req: "DELETE /v1/pins/{pin}", status: 404, code: kv.CodeNotFound},
 		{req: "POST /v1/compact", body: `{"revision":4}`, status: 200, want: body(`{"compacted_to":4,"held_by":[]}` + "\n")},
 		{req: "GET /v1/kv/c?revision=4", status: 200},
 		{req: "GET /v1/kv/b?revision=3", status: 410, code: kv.CodeCompacted},

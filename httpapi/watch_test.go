@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"bufio"
@@ -68,6 +68,7 @@ func (w *watching) want(t testing.TB, lines ...string) {
 func quiet(c *Config) { c.WatchProgress = time.Hour }
 
 func TestWatch(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, quiet)
 	put(t, f, "a/old")
 	addr := f.listen(t)
@@ -87,25 +88,25 @@ func TestWatch(t *testing.T) {
 			t.Fatal(r.Body)
 		}
 	}
-	f.store.expire("a/2", "b")
+	f.store.write(kv.Op{Kind: kv.OpDelete, Key: "a/2"}, kv.Op{Kind: kv.OpDelete, Key: "b"})
 	const put1 = `{"type":"put","revision":3,"key":"a/1","value":"x","create_revision":3,"mod_revision":3,"version":1,"content_type":"text/x"`
 	const put2 = `{"type":"put","revision":3,"key_base64":"YS//","value_base64":"/w==","create_revision":3,"mod_revision":3,"version":1`
 	const incr = `{"type":"put","revision":5,"key":"a/2","value":"1","create_revision":5,"mod_revision":5,"version":1`
 	w.want(t, put1+`}`, put2+`,"last":true}`,
-		`{"type":"delete","revision":5,"key":"a/1","mod_revision":5}`, incr+`,"last":true}`,
-		`{"type":"expire","revision":6,"key":"a/2","mod_revision":6,"last":true}`)
+		incr+`}`, `{"type":"delete","revision":5,"key":"a/1","mod_revision":5,"last":true}`,
+		`{"type":"delete","revision":6,"key":"a/2","mod_revision":6,"last":true}`)
 	prev.want(t, `{"type":"put","revision":2,"key":"a/old","value":"v-a/old","create_revision":2,"mod_revision":2,"version":1,"previous":null,"last":true}`,
 		put1+`,"previous":null}`, put2+`,"previous":null,"last":true}`,
-		`{"type":"delete","revision":5,"key":"a/1","mod_revision":5,"previous":{"key":"a/1","value":"x","create_revision":3,"mod_revision":3,"version":1,"content_type":"text/x"}}`,
-		incr+`,"previous":null,"last":true}`,
-		`{"type":"expire","revision":6,"key":"a/2","mod_revision":6,"previous":{"key":"a/2","value":"1","create_revision":5,"mod_revision":5,"version":1},"last":true}`)
+		incr+`,"previous":null}`,
+		`{"type":"delete","revision":5,"key":"a/1","mod_revision":5,"previous":{"key":"a/1","value":"x","create_revision":3,"mod_revision":3,"version":1,"content_type":"text/x"},"last":true}`,
+		`{"type":"delete","revision":6,"key":"a/2","mod_revision":6,"previous":{"key":"a/2","value":"1","create_revision":5,"mod_revision":5,"version":1},"last":true}`)
 	one.want(t, put1+`,"last":true}`, `{"type":"delete","revision":5,"key":"a/1","mod_revision":5,"last":true}`)
 	for range 8 {
 		all.line(t)
 	}
 	// Another watch from an old revision gets the same events.
 	again := watch(t, addr, "prefix=a/&from=5")
-	again.want(t, `{"type":"delete","revision":5,"key":"a/1","mod_revision":5}`, incr+`,"last":true}`)
+	again.want(t, incr+`}`, `{"type":"delete","revision":5,"key":"a/1","mod_revision":5,"last":true}`)
 	for _, x := range []*watching{w, prev, one, all, again} {
 		_ = x.resp.Body.Close()
 	}
@@ -117,20 +118,25 @@ func TestWatch(t *testing.T) {
 }
 
 func TestWatchSSE(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, quiet)
 	addr := f.listen(t)
 	w := watch(t, addr, "prefix=a", "Accept: text/event-stream")
 	if h := w.resp.Header; h.Get("Content-Type") != eventStream {
 		t.Errorf("headers %v", h)
 	}
-	f.store.set(kv.Item{Key: "a1", Value: []byte("two\nlines")}, kv.Item{Key: "a2"})
-	f.store.expire("a1")
+	f.store.write(kv.Op{Kind: kv.OpPut, Key: "a1", Value: []byte("two\nlines"), TTL: 100 * time.Millisecond}, kv.Op{Kind: kv.OpPut, Key: "a2"})
+
 	events := []string{
-		"event: put", `data: {"type":"put","revision":2,"key":"a1","value":"two\nlines","create_revision":2,"mod_revision":2,"version":1}`, "",
+		"event: put", `data: {"type":"put","revision":2,"key":"a1","value":"two\nlines","create_revision":2,"mod_revision":2,"version":1,"expires_at":"2030-01-02T03:04:05.778Z"}`, "",
 		"event: put", "id: 2", `data: {"type":"put","revision":2,"key":"a2","value":"","create_revision":2,"mod_revision":2,"version":1,"last":true}`, "",
 		"event: expire", "id: 3", `data: {"type":"expire","revision":3,"key":"a1","mod_revision":3,"last":true}`, "",
 	}
-	w.want(t, events...)
+	for i, want := range events {
+		if events[i] = w.line(t); !f.matches(t, events[i], want) {
+			t.Fatalf("line %s\nwant %s", events[i], want)
+		}
+	}
 	// Last-Event-ID overrides from: the watch continues after that event.
 	w = watch(t, addr, "prefix=a&from=2", "Accept: text/event-stream", "Last-Event-ID: 2")
 	w.want(t, events[7:]...)
@@ -143,6 +149,7 @@ func TestWatchSSE(t *testing.T) {
 }
 
 func TestWatchProgress(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.WatchProgress = 5 * time.Millisecond })
 	put(t, f, "b", "c")
 	addr := f.listen(t)
@@ -196,9 +203,10 @@ func TestWatchProgress(t *testing.T) {
 }
 
 func TestBadWatches(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t)
 	put(t, f, "a", "b", "c")
-	f.store.oldest = 3
+	f.store.compact(3)
 	for _, q := range []string{
 		"key=a&prefix=a", "key=a&start=a", "key=a&end=b", "key=", "prefix=a&start=a", "start=b&end=a", "start=a&end=a", "from=0", "from=-1", "from=x", "from=", "from=18446744073709551616", "from=6", "previous=2",
 		"limit=1", "revision=2", "consistency=stale", "x=1", "from=3&from=4", "min_revision=1",
@@ -249,6 +257,7 @@ func (w *scriptedWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 }
 
 func TestWatchEnds(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		err  error
 		want string
@@ -259,7 +268,7 @@ func TestWatchEnds(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, accept := range []string{ndjson, eventStream} {
-				f := newFixture(t, quiet)
+				f := sharedFixture(t, quiet)
 				sw := newScriptedWatcher()
 				f.store.onWatch = func(context.Context, kv.Watch) (kv.Watcher, error) { return sw, nil }
 				w := watch(t, f.listen(t), "", "Accept: "+accept)
@@ -274,8 +283,8 @@ func TestWatchEnds(t *testing.T) {
 		})
 	}
 	t.Run("stop", func(t *testing.T) {
-		f := newFixture(t, quiet)
-		w := watch(t, f.listen(t), "")
+		f := sharedFixture(t, quiet)
+		w := watch(t, f.listen(t), "key=unused")
 		f.srv.Drain()
 		if got := w.line(t); !strings.HasPrefix(got, `{"type":"error","code":"not-ready",`) || w.line(t) != "" {
 			t.Errorf("line %s", got)
@@ -286,9 +295,10 @@ func TestWatchEnds(t *testing.T) {
 
 // A restore ends a watch, unless the watch began at its revision.
 func TestWatchTellsOfRestore(t *testing.T) {
+	t.Parallel()
 	for from, ends := range map[string]bool{"": true, "from=7": false} {
 		for _, accept := range []string{ndjson, eventStream} {
-			f := newFixture(t, quiet)
+			f := sharedFixture(t, quiet)
 			sw := newScriptedWatcher()
 			f.store.onWatch = func(context.Context, kv.Watch) (kv.Watcher, error) { return sw, nil }
 			w := watch(t, f.listen(t), from, "Accept: "+accept)
@@ -313,7 +323,8 @@ func TestWatchTellsOfRestore(t *testing.T) {
 
 // A client that stops reading loses its watch. Until then the server holds one piece for it.
 func TestSlowWatcher(t *testing.T) {
-	f := newFixture(t, quiet, func(c *Config) { c.ProgressTimeout = 100 * time.Millisecond })
+	t.Parallel()
+	f := sharedFixture(t, quiet, func(c *Config) { c.ProgressTimeout = 100 * time.Millisecond })
 	sw := newScriptedWatcher()
 	f.store.onWatch = func(context.Context, kv.Watch) (kv.Watcher, error) { return sw, nil }
 	addr := f.listen(t)
@@ -339,6 +350,7 @@ func TestSlowWatcher(t *testing.T) {
 // HTTP/2 has deadlines for each stream. An idle watch must last longer than the time that a write may take, and so must a
 // scan that finds nothing for a long time.
 func TestIdleWatchHTTP2(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, quiet, func(c *Config) { c.ProgressTimeout = 20 * time.Millisecond })
 	addr := f.listen(t)
 	var protocols http.Protocols
@@ -367,7 +379,8 @@ func TestIdleWatchHTTP2(t *testing.T) {
 
 // An event is rendered once for all of its watchers.
 func TestEventsAreRenderedOnce(t *testing.T) {
-	f := newFixture(t, quiet)
+	t.Parallel()
+	f := sharedFixture(t, quiet)
 	e := &kv.Event{Type: kv.EventPut, Revision: 2, Item: kv.Item{Key: "a", Value: []byte("v")}, Previous: &kv.Item{Key: "a"}}
 	addr := f.listen(t)
 	var ws []*watching
@@ -404,18 +417,20 @@ func TestEventsAreRenderedOnce(t *testing.T) {
 }
 
 func TestWatchLimit(t *testing.T) {
-	f := newFixture(t, quiet, func(c *Config) { c.MaxWatches = 2 })
+	t.Parallel()
+	f := sharedFixture(t, quiet, func(c *Config) { c.MaxWatches = 2 })
 	addr := f.listen(t)
 	a := watch(t, addr, "")
 	watch(t, addr, "")
 	wantProblem(t, f.do(t, "GET", "/v1/watch", ""), 429, kv.CodeOverloaded)
 	_ = a.resp.Body.Close()
-	eventually(t, "there is room again", func() bool { return (&budget.Grant{Account: f.srv.watches}).Fits(1) })
+	eventually(t, "another watch fits", func() bool { return (&budget.Grant{Account: f.srv.Watches()}).Fits(1) })
 	watch(t, addr, "")
 }
 
 // A watch reports each key in the same JSON form as a listing.
 func TestWatchLinesAreForms(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, quiet)
 	addr := f.listen(t)
 	w := watch(t, addr, "from=2&previous=1")
@@ -438,7 +453,7 @@ func TestWatchLinesAreForms(t *testing.T) {
 		}
 		got = append(got, fmt.Sprintf("%s %d %q=%q %v %v", l.Type, l.Revision, l.key(), l.value(), l.Previous != nil, l.Last))
 	}
-	want := []string{`put 2 "k"="\xfe" false false`, `put 2 "\xff"="é\x00" false true`, `put 3 "k"="\xfe" true false`, `put 3 "\xff"="é\x00" true true`}
+	want := []string{`put 2 "\xff"="é\x00" false false`, `put 2 "k"="\xfe" false true`, `put 3 "\xff"="é\x00" true false`, `put 3 "k"="\xfe" true true`}
 	if !slices.Equal(got, want) {
 		t.Errorf("%q", got)
 	}
@@ -498,8 +513,9 @@ func BenchmarkWatchFanOut(b *testing.B) {
 
 // If a revision arrives in several batches, only its last event has "last", and no progress is reported in between.
 func TestWatchInParts(t *testing.T) {
+	t.Parallel()
 	for _, accept := range []string{ndjson, eventStream} {
-		f := newFixture(t, func(c *Config) { c.WatchProgress = time.Nanosecond })
+		f := sharedFixture(t, func(c *Config) { c.WatchProgress = time.Nanosecond })
 		sw := newScriptedWatcher()
 		f.store.onWatch = func(context.Context, kv.Watch) (kv.Watcher, error) { return sw, nil }
 		event := func(key string) []*kv.Event {
@@ -519,5 +535,15 @@ func TestWatchInParts(t *testing.T) {
 		if accept == eventStream && strings.Index(got, "id: ") < strings.Index(got, `"key":"b"`) {
 			t.Errorf("an id within a revision: %s", got)
 		}
+	}
+}
+
+func TestExpiryHasThePreviousItem(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, quiet)
+	f.store.write(kv.Op{Kind: kv.OpPut, Key: "a", Value: []byte("1"), TTL: 100 * time.Millisecond})
+	const want = `{"type":"expire","revision":3,"key":"a","mod_revision":3,"previous":{"key":"a","value":"1","create_revision":2,"mod_revision":2,"version":1,"expires_at":"2030-01-02T03:04:05.778Z"},"last":true}`
+	if got := watch(t, f.listen(t), "from=3&previous=1").line(t); !f.matches(t, got, want) {
+		t.Errorf("line %s\nwant %s", got, want)
 	}
 }

@@ -79,6 +79,7 @@ var ours = map[string][]string{
 // oursInTests lists the packages that only the test files of a package may import.
 var oursInTests = map[string][]string{
 	everywhere:                     {"internal/testing/long"},
+	"httpapi":                      {"config", "node", "replica", "internal/testing/testnode"},
 	"peer":                         {"internal/testing/faultnet"},
 	"cluster":                      {"internal/testing/faultnet"},
 	"consensus":                    {"internal/testing/faultnet"},

@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"bufio"
@@ -15,10 +15,10 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// A client that sends its whole body before it reads gets the answer that rejects it, over HTTP/1.1 and HTTP/2.
-func TestRefusalArrives(t *testing.T) {
-	f := newFixture(t)
-	f.store.settings.MaxValueBytes, f.store.settings.MaxRequestBytes = 8<<20, 32<<20
+// A client that sends its whole body before it reads gets the response that rejects it, over HTTP/1.1 and HTTP/2.
+func TestRejectionArrives(t *testing.T) {
+	t.Parallel()
+	f := fixtureWithLimits(t, 8<<20, 32<<20)
 	addr := f.listen(t)
 	huge := bytes.Repeat([]byte("v"), 32<<20+1)
 	big := huge[:8<<20+1]
@@ -35,7 +35,7 @@ func TestRefusalArrives(t *testing.T) {
 		conn := dial(t, addr)
 		_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
 		head := fmt.Sprintf("PUT %s HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n", c.target, len(c.body))
-		// The client sends its body in pieces and reads the answer only afterwards.
+		// The client sends its body in pieces and reads the response only afterwards.
 		if _, err := io.Copy(conn, io.MultiReader(bytes.NewReader([]byte(head)), bytes.NewReader(c.body))); err != nil {
 			t.Errorf("%s, %d bytes: the client could not send: %v", c.target, len(c.body), err)
 			continue
@@ -66,10 +66,11 @@ func TestRefusalArrives(t *testing.T) {
 	}
 }
 
-// TestRefusalArrivesBeforeReset: a client that sends on after the answer over HTTP/2, as curl
-// does, gets the whole answer without its stream being reset. libcurl drops the answer otherwise.
-func TestRefusalArrivesBeforeReset(t *testing.T) {
-	f := newFixture(t)
+// TestRejectionArrivesBeforeReset: a client that sends on after the response over HTTP/2, as curl
+// does, gets the whole response without its stream being reset. libcurl drops the response otherwise.
+func TestRejectionArrivesBeforeReset(t *testing.T) {
+	t.Parallel()
+	f := sharedFixture(t)
 	addr := f.listen(t)
 	load := strings.Repeat(`{"key":"a","value":"some text"}`+"\n", 10000)
 	for _, c := range []struct{ method, path, contentType, body string }{
@@ -84,7 +85,7 @@ func TestRefusalArrivesBeforeReset(t *testing.T) {
 	}
 }
 
-// sendAll sends a request over HTTP/2, all of its body whatever the server answers, frame by
+// sendAll sends a request over HTTP/2, all of its body regardless of what the server sends, frame by
 // frame (RFC 9113). It returns an error if the stream is reset.
 func sendAll(t *testing.T, addr, method, path, contentType, body string) error {
 	t.Helper()
@@ -144,7 +145,8 @@ func sendAll(t *testing.T, addr, method, path, contentType, body string) error {
 
 // A precondition that the server can't check is rejected, not ignored.
 func TestIfUnmodifiedSinceIsRejected(t *testing.T) {
-	f := newFixture(t)
+	t.Parallel()
+	f := sharedFixture(t)
 	for _, req := range []string{"PUT", "DELETE", "POST"} {
 		w := f.do(t, req, "/v1/kv/a", "", "If-Unmodified-Since: Thu, 26 Nov 2020 12:30:28 GMT")
 		wantProblem(t, w, 400, kv.CodeInvalidArgument)

@@ -1,0 +1,48 @@
+package httpapi
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/listener"
+)
+
+// Sizes that the black-box tests depend on.
+const (
+	BatchLines     = batchLines
+	FirstReadBytes = firstReadBytes
+	LingerTime     = lingerTime
+	RestoreWeight  = restoreWeight
+	RequestWeight  = requestWeight
+	WaitingBytes   = waitingBytes
+	AdminRequests  = adminRequests
+	DeletePageKeys = deletePageKeys
+)
+
+var LeaderURL, PathKey, HeaderBytes = leaderURL, pathKey, headerBytes
+
+func (s *Server) Conns() *listener.Pool     { return s.conns }
+func (s *Server) Requests() *budget.Account { return s.requests }
+func (s *Server) Watches() *budget.Account  { return s.watches }
+
+// Parameters returns the sorted query parameters of each operation, such as "GET /v1/kv/{key}".
+func (s *Server) Parameters() map[string][]string {
+	ops := map[string][]string{}
+	for _, rt := range s.routeTable() {
+		path := regexp.MustCompile(`:[^}]*\}`).ReplaceAllString(rt.path, "}")
+		if rt.prefix {
+			path += "{key}"
+		}
+		for method, e := range rt.methods {
+			takes := slices.Clone(e.params)
+			if strings.HasPrefix(path, "/v1/") {
+				takes = append(takes, commonParams()...)
+			}
+			slices.Sort(takes)
+			ops[method+" "+path] = takes
+		}
+	}
+	return ops
+}

@@ -1,0 +1,46 @@
+package httpapi
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+// FuzzBulkLines checks the parser's counts, and compares ordinary puts with encoding/json.
+func FuzzBulkLines(f *testing.F) {
+	f.Add([]byte(`{"begin":true}` + "\n" + `{"key":"a","value":"1","ttl":"30s"}` + "\n" + `{"delete":"b"}` + "\n" + `{"end":true,"count":2}`))
+	f.Add([]byte(`{"key_base64":"/w==","value_base64":"AP8=","expires_at":"2030-01-02T03:04:05Z","create_revision":2,"mod_revision":3,"version":3}`))
+	f.Add([]byte("\r\n \n{\"error\":{}}\n"))
+	limits := kv.ClusterSettings{MaxKeyBytes: 64, MaxValueBytes: 1000}
+	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	f.Fuzz(func(t *testing.T, data []byte) {
+		p := lineParser{json: wire.LineParser{Limits: limits}, now: now}
+		err := p.parse(data)
+		if uint64(len(p.ops)) > p.applied || p.applied > p.lines || p.lines > uint64(bytes.Count(data, []byte("\n")))+1 {
+			t.Fatalf("%d operations, %d applied, %d lines", len(p.ops), p.applied, p.lines)
+		}
+		if err != nil {
+			var e *kv.Error
+			if !errors.As(err, &e) || (e.Code != kv.CodeInvalidArgument && e.Code != kv.CodeTooLarge) {
+				t.Fatalf("error %v", err)
+			}
+		}
+		for _, op := range p.ops {
+			if op.Key == "" || len(op.Key) > 64 || len(op.Value) > 1000 || op.TTL < 0 || op.TTL > wire.MaxTTL || (op.Kind != kv.OpPut && op.Kind != kv.OpDelete) {
+				t.Fatalf("operation %+v", op)
+			}
+		}
+		// A single line that encoding/json reads as a plain put must give the same put.
+		var plain map[string]string
+		if err == nil && len(p.ops) == 1 && p.lines == 1 && json.Unmarshal(data, &plain) == nil && len(plain) == 2 {
+			if v, ok := plain["value"]; ok && (string(p.ops[0].Value) != v || p.ops[0].Key != plain["key"]) && plain["key"] != "" {
+				t.Fatalf("%q: %+v", data, p.ops[0])
+			}
+		}
+	})
+}

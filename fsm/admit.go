@@ -8,7 +8,7 @@ import (
 // itemOverheadBytes estimates the memory of an item of a result, without its key and its value.
 const itemOverheadBytes = 256
 
-// admitted is the part of a scanner, a backup or a watcher that asks the budget before values are read.
+// admitted is the part of a scanner or a backup that asks the budget before values are read.
 type admitted struct{ hold *budget.Hold }
 
 // Admit makes the values that Next reads count for h, until Next is called again.

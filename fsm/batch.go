@@ -99,25 +99,20 @@ func (b *batch) settle(t *txn) (changed bool, err error) {
 	}
 	s, w := &b.f.state, b.w
 	s.rev = t.rev
-	if b.f.hub.watching.Load() > 0 {
-		b.f.fresh.add(b.f.hub.collect(t), b.f.hub.ringMax)
+	if b.f.hub.Watched() {
+		b.f.hub.Add(t.events())
 	}
 	for _, o := range slots {
 		old, cur := o.cur, o.next
 		if err := b.f.directories.count(b.view.image.r, o.key, old, cur); err != nil {
 			return false, err
 		}
-		c := change{kind: kv.EventPut, rev: t.rev, key: o.key}
+		c := change{kind: o.eventType(), rev: t.rev, key: o.key}
 		s.written += uint64(len(o.key))
-		switch {
-		case cur != nil:
+		if cur != nil {
 			bytes := b.writePieces(cur, t.rev)
 			s.written += bytes + uint64(len(cur.value))
 			s.live += bytes + cur.cost(o.key)
-		case o.expired:
-			c.kind = kv.EventExpire
-		default:
-			c.kind = kv.EventDelete
 		}
 		if old != nil {
 			// Pieces that the new record shares remain part of live.

@@ -320,8 +320,7 @@ func TestReturnedBytesIncludeAttributes(t *testing.T) {
 	}
 }
 
-// One delivery may hold many small commands with big results. Neither the changes of the batch nor the events for
-// watchers may exceed their bounds.
+// One delivery may hold many small commands with big results. The changes of the batch must not exceed their bound.
 func TestDeliveryIsBounded(t *testing.T) {
 	oneThread(t)
 	m := newMachine(t)
@@ -352,8 +351,8 @@ func TestDeliveryIsBounded(t *testing.T) {
 		for _, o := range b.outcomes {
 			gathered += len(o.body)
 		}
-		if gathered > m.batchBytes+pieceBytes || m.fresh.bytes > ringBytes {
-			t.Fatalf("after %d commands the outcomes take %d bytes and the events %d", i+1, gathered, m.fresh.bytes)
+		if gathered > m.batchBytes+pieceBytes {
+			t.Fatalf("after %d commands the outcomes take %d bytes", i+1, gathered)
 		}
 		if b.full() {
 			if err := b.flush(); err != nil {

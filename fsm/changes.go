@@ -244,3 +244,36 @@ func (s *blocks) next() (*block, error) {
 }
 
 func (s *blocks) close() { s.it.Close() }
+
+// Retained returns the oldest revision that a retention keeps. It keeps the state at cluster time ms and all later
+// changes, but at most most bytes of changed keys and values (0: no limit). The revisions of one change block are kept
+// or compacted together.
+func (f *FSM) Retained(ms, most uint64) (kv.Revision, error) {
+	im, err := f.read()
+	if err != nil {
+		return 0, err
+	}
+	defer im.close()
+	s := &im.state
+	// Clocks and totals never decrease from block to block, so binary search works. lo may be the answer, and
+	// everything after hi is kept.
+	lo, hi := s.compact, s.rev
+	for lo < hi {
+		bs := im.readBlocks(lo + (hi-lo+1)/2)
+		bs.head = true
+		b, err := bs.next()
+		bs.close()
+		if err == nil && b == nil {
+			err = kv.Errorf(kv.CodeCorruption, "the changes up to revision %d are missing", hi)
+		}
+		if err != nil {
+			return 0, f.noticed(err)
+		}
+		if b.clock < ms || most > 0 && s.written-b.written > most {
+			lo = min(hi, max(b.last, lo+1))
+		} else {
+			hi = max(lo, b.from-1)
+		}
+	}
+	return lo, nil
+}

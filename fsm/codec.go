@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 	"unsafe"
 
@@ -52,9 +51,6 @@ const (
 	maxExpiresAt = 253_402_300_799_999 // milliseconds; the end of the year 9999
 	maxTTL       = 100 * 366 * 24 * time.Hour
 )
-
-// MaxExpire is the largest number of keys that one expiry command deletes.
-const MaxExpire = 1000
 
 var errMalformed = errors.New("malformed")
 
@@ -612,10 +608,6 @@ func EncodePin(rev kv.Revision, ttl time.Duration) []byte {
 // EncodeUnpin encodes the command that ends a pin.
 func EncodeUnpin(id string) []byte { return append([]byte{cmdUnpin}, id...) }
 
-// EncodeExpire encodes the command that deletes expired keys and outcomes, oldest first, at most limit of each. limit
-// is 1 to MaxExpire.
-func EncodeExpire(limit int) []byte { return encodeNumbers(cmdExpire, uint64(limit)) }
-
 // EncodeOnce adds an idempotency key to a command. born is the cluster time in milliseconds at which a node received
 // the request, 0 if unknown.
 func EncodeOnce(o kv.Once, born uint64, cmd []byte) []byte {
@@ -623,20 +615,4 @@ func EncodeOnce(o kv.Once, born uint64, cmd []byte) []byte {
 	e.byte(cmdOnce)
 	e.once(o, born)
 	return append(e.b, cmd...)
-}
-
-func millis(t time.Time) uint64 {
-	ms := t.UnixMilli()
-	if ms < 0 {
-		return 0
-	}
-	return uint64(ms)
-}
-
-// timeOf converts milliseconds of cluster time to a time; 0 is the zero time.
-func timeOf(ms uint64) time.Time {
-	if ms == 0 || ms > math.MaxInt64 {
-		return time.Time{}
-	}
-	return time.UnixMilli(int64(ms)).UTC()
 }

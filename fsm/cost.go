@@ -75,29 +75,6 @@ func (f *FSM) Cost(tx kv.Txn, enough int64) (Cost, error) {
 // writes for longer than usual.
 func (f *FSM) Backlogged() bool { return f.store.Engine().Backlogged() }
 
-// DeletedBytes estimates the size in bytes of the commit that applies tx.
-//
-// Deprecated: Use Cost.
-func (f *FSM) DeletedBytes(tx kv.Txn) (int64, error) {
-	c, err := f.Cost(tx, 0)
-	return c.DiskBytes, err
-}
-
-// Expiring returns a transaction that deletes the same keys as an expiry command with that limit at cluster time ms.
-// Its cost is that of the command.
-func (f *FSM) Expiring(ms uint64, limit int) (tx kv.Txn, err error) {
-	im, err := f.read()
-	if err != nil {
-		return tx, err
-	}
-	defer im.close()
-	err = im.eachExpired(ms, limit, func(key string, _ uint64) error {
-		tx.Then = append(tx.Then, kv.Op{Kind: kv.OpDelete, Key: key})
-		return nil
-	})
-	return tx, f.noticed(err)
-}
-
 // estimator adds up the cost of one branch. It follows batch.settle and batch.commit, but keeps no state for each key.
 // So a key that several operations change counts several times.
 type estimator struct {

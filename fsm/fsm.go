@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/clock"
+	"github.com/settkv/sett/internal/watch"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
 )
@@ -65,8 +67,8 @@ type FSM struct {
 
 	failed atomic.Pointer[error]
 	pub    atomic.Pointer[published]
-	hub    *hub
-	clock  clock
+	hub    *watch.Hub
+	clock  clock.Clock
 	holds  holds
 	// scrubbed is nil before the first step of scrubbing.
 	scrubbed atomic.Pointer[scrubProgress]
@@ -91,8 +93,6 @@ type FSM struct {
 	uncovered int
 	trimming  bool   // a trim is running, or the next one has a data set to remove
 	scrub     *scrub // nil between two passes
-	// fresh holds the events of revisions that are not published yet, for watchers.
-	fresh ring
 	// answered is the memory of the current delivery's results, in bytes.
 	answered uint64
 
@@ -132,15 +132,16 @@ type published struct {
 }
 
 // Close ends all watches. It does not close the store, which the caller owns.
-func (f *FSM) Close() { f.hub.close() }
+func (f *FSM) Close() { f.hub.Close() }
 
 // Open reads the state from the store. Its cost does not grow with the data. If it returns ErrLostData, the store must
 // not be used under this identity.
 func Open(cfg Config) (*FSM, error) {
 	f := &FSM{
-		limits: defaultOnceLimits(), hub: newHub(), store: cfg.Store, raftLog: cfg.Log, serverID: cfg.ServerID, log: cfg.Logger,
+		limits: defaultOnceLimits(), store: cfg.Store, raftLog: cfg.Log, serverID: cfg.ServerID, log: cfg.Logger,
 		onFatal: cfg.OnFatal, onLevel: cfg.OnLevel, phase: cfg.Phase, origin: cfg.Origin,
 	}
+	f.hub = watch.NewHub(history{f})
 	if f.phase == nil {
 		f.phase = func(string, bool) {}
 	}
@@ -273,8 +274,7 @@ func (f *FSM) publish() {
 	if !f.trimming {
 		f.store.Engine().SetNeeded(f.needed())
 	}
-	f.hub.publish(f.state.rev, f.state.base, f.fresh.revs)
-	f.fresh = ring{}
+	f.hub.Publish(f.state.rev, f.state.base)
 }
 
 // fatal records the first failure and ends all reads and watches. Invariant (doubt destroys nothing): an error in Apply
@@ -292,7 +292,7 @@ func (f *FSM) fatal(err error) {
 				close(p.changed)
 			}
 		}
-		f.hub.end()
+		f.hub.Stop(f.err())
 	}
 }
 

@@ -112,8 +112,12 @@ func TestWatcherPassesOverTheRestore(t *testing.T) {
 	m.mustTxn(put("a", "1"))
 	next(t, w)
 	res := m.restore(9)
-	if _, at, _, err := w.look(); !errors.Is(err, errRestored) || at != res.Revision {
-		t.Errorf("the watcher continues at revision %d, %v; want the restore at %d", at, err, res.Revision)
+	if b := next(t, w); !b.Restored || b.Revision != res.Revision {
+		t.Errorf("the watcher continues with %+v; want the restore at %d", b, res.Revision)
+	}
+	rev := m.mustTxn(put("a", "2")).Revision
+	if b := next(t, w); len(b.Events) != 1 || b.Revision != rev {
+		t.Errorf("after the restore: %+v, want revision %d", b, rev)
 	}
 }
 

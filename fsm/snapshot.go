@@ -88,20 +88,19 @@ func (f *FSM) Capture() (snapshot.Label, *engine.Reader, error) {
 	return l, r, nil
 }
 
-// Admit implements snapshot.Source. It rejects a late snapshot that would take back entries that this server has
-// applied or acknowledged.
+// CheckSnapshot rejects a late snapshot that would take back entries that this server has applied or acknowledged.
 //
 // A snapshot can arrive after its leader has given up on the message, sent the snapshot again, and had new entries
 // acknowledged, all in one term. raft v1.8.0 compares only the term. After the install it would delete the whole log
 // and still claim the log's old last entry in elections.
 //
-// If the log continues the snapshot, the leader may have committed the later entries with this server's help, so Admit
-// rejects the snapshot. If the log has another term at the snapshot's last entry, its tail conflicts with committed
+// If the log continues the snapshot, the leader may have committed the later entries with this server's help, so the
+// snapshot is rejected. If the log has another term at the snapshot's last entry, its tail conflicts with committed
 // entries. So the tail was never committed and may be deleted. If the log ends at the snapshot or before it, nothing
 // can be lost, and a repeated install succeeds.
 //
 // A leader needs no snapshot for a server whose log continues it: package consensus asks the server first.
-func (f *FSM) Admit(l snapshot.Label) error {
+func (f *FSM) CheckSnapshot(l snapshot.Label) error {
 	if applied, _ := f.Applied(); applied > l.Index {
 		return kv.Errorf(kv.CodeConflict, "the snapshot ends at entry %d, this server has applied entry %d", l.Index, applied)
 	}

@@ -17,6 +17,8 @@ import (
 // Compaction is replicated and sets the oldest revision that can be read. Each node removes the history before it at
 // its own pace, in small steps between deliveries.
 const (
+	// changeBytes estimates what the deletion of a key writes in addition to the key.
+	changeBytes = 100
 	// trimChanges is the approximate number of changes that one step removes.
 	trimChanges = 500
 	// trimKeys bounds the keys that one commit removes, because Apply waits for it. A big value has hundreds of pieces,

@@ -140,15 +140,15 @@ func (v *follower) check(t *testing.T, o *model, rev kv.Revision) {
 // TestWatch follows random transactions with many watchers from all starting revisions, and compares their events with
 // the model. The hub's memory is so small that watchers often read history.
 func TestWatch(t *testing.T) {
-	for _, ring := range []int{ringBytes, 4000, 0} {
+	for _, ring := range []int{16 << 20, 4000, 0} {
 		t.Run(fmt.Sprintf("ring of %d", ring), func(t *testing.T) {
 			seed := rand.Uint64()
 			t.Logf("seed %d", seed)
 			rng := rand.New(rand.NewPCG(seed, 21))
 			m, o := newMachine(t), newModel()
 			t.Cleanup(func() { m.FSM.Close() })
-			m.hub.ringMax = ring
-			m.hub.crowd = 1000 // see TestPacedWatch
+			m.hub.RingBytes = ring
+			m.hub.Crowd = 1000 // see TestPacedWatch
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 
@@ -251,7 +251,7 @@ func TestWatchStarts(t *testing.T) {
 func TestWatchIsCompacted(t *testing.T) {
 	m := newMachine(t)
 	t.Cleanup(func() { m.FSM.Close() })
-	m.hub.ringMax = 0
+	m.hub.RingBytes = 0
 	m.mustTxn(put("k", "0"))
 	w, err := m.Watch(kv.Watch{})
 	if err != nil {
@@ -418,24 +418,6 @@ func TestWatchEndsWhenTheStoreIsGone(t *testing.T) {
 	}
 }
 
-// The hub must not keep a closed watcher, at whatever point Close is called.
-func TestClosedWatcherLeavesTheHub(t *testing.T) {
-	m := newMachine(t)
-	t.Cleanup(func() { m.FSM.Close() })
-	m.mustTxn(put("a", "1"))
-	w, err := m.Watch(kv.Watch{Range: kv.PrefixRange("a")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.Close()
-	if b, err := w.Next(context.Background()); !errors.Is(err, kv.ErrNotReady) {
-		t.Errorf("%+v: %v", b, err)
-	}
-	if m.hub.idle != 0 || m.hub.watching.Load() != 0 {
-		t.Errorf("%d idle of %d watchers are left", m.hub.idle, m.hub.watching.Load())
-	}
-}
-
 // A revision that has lost a change block must not be reported as complete.
 func TestWatchMissesNoPart(t *testing.T) {
 	for part := range uint32(3) {
@@ -482,7 +464,7 @@ func TestWatchMissesNoPart(t *testing.T) {
 func TestPacedWatch(t *testing.T) {
 	m := newMachine(t)
 	t.Cleanup(func() { m.FSM.Close() })
-	m.hub.crowd, m.hub.ringMax = 2, 4000
+	m.hub.Crowd, m.hub.RingBytes = 2, 4000
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	const revisions, watchers = 60, 20 // from revision 2 on
@@ -519,7 +501,7 @@ func TestWatchBigRevision(t *testing.T) {
 	m.mustTxn(put("b/after", "x"))
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	m.hub.crowd = 0 // the watcher is paced, and progress is due each time
+	m.hub.Crowd = 0 // the watcher is paced, and progress is due each time
 	w, err := m.Watch(kv.Watch{Range: kv.PrefixRange(""), From: r.Revision, Previous: true, Progress: time.Nanosecond})
 	if err != nil {
 		t.Fatal(err)
@@ -534,13 +516,15 @@ func TestWatchBigRevision(t *testing.T) {
 		}
 		size := 0
 		for _, e := range b.Events {
-			size += eventBytes(e)
+			if size += len(e.Item.Value); e.Previous != nil {
+				size += len(e.Previous.Value)
+			}
 			told = append(told, fmt.Sprintf("%d %s", e.Revision, e.Item.Key))
 			if e.Type == kv.EventDelete && (e.Previous == nil || len(e.Previous.Value) != len(value)) {
 				t.Errorf("%s: previous %v", e.Item.Key, e.Previous == nil)
 			}
 		}
-		if size > revisionBytes+2<<20 {
+		if size > 6<<20 {
 			t.Errorf("a batch of %d bytes", size)
 		}
 		if open && len(b.Events) == 0 {
@@ -613,23 +597,4 @@ func TestWatchGoesOnWhereTold(t *testing.T) {
 	if b, err := next(e.OldestRevision); err != nil || len(b.Events) != 1 {
 		t.Errorf("from %d, as told: %+v, %v", e.OldestRevision, b, err)
 	}
-}
-
-// A watch reports its progress in time, also if each call of Next is interrupted before.
-func TestInterruptedWatchReportsProgress(t *testing.T) {
-	m := newMachine(t)
-	w, err := m.Watch(kv.Watch{Progress: 100 * time.Millisecond})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer w.Close()
-	for range 1000 {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-		_, err := w.Next(ctx)
-		cancel()
-		if err == nil {
-			return
-		}
-	}
-	t.Error("no progress was reported")
 }

@@ -29,8 +29,12 @@ var ours = map[string][]string{
 	"cluster":   {"kv", "peer", "internal/files", "internal/seldom", "internal/sleep"},
 	"consensus": {"kv", "peer", "internal/seldom", "internal/sleep"},
 
-	"fsm":      {"kv", "engine", "snapshot", "internal/budget"},
+	"fsm":      {"kv", "engine", "snapshot", "internal/budget", "internal/clock", "internal/watch"},
 	"snapshot": {"kv", "engine", "internal/files", "internal/framing"},
+
+	// Watch fan-out and the cluster clock, which are not replicated state.
+	"internal/watch": {"kv", "internal/budget"},
+	"internal/clock": {},
 
 	// Reads data folders of format 1, for sett node upgrade.
 	"internal/format1": {"kv", "snapshot", "internal/badgerkit"},

@@ -1,4 +1,4 @@
-package fsm
+package watch
 
 import (
 	"context"
@@ -13,19 +13,19 @@ const (
 	// crowd is the number of watchers up to which none is paced.
 	crowd = 16
 	// pacePeriod is the interval at which the pace is adjusted. shortOfCPU is the time that goroutines wait for a
-	// processor from which on the pace is lowered.
+	// CPU from which on the pace is lowered.
 	pacePeriod = 100 * time.Millisecond
 	shortOfCPU = 200 * time.Microsecond
 	// The bounds of the pace, in bytes of events per second.
-	leastPace = 4 << 20
-	mostPace  = 256 << 20
+	minPace = 4 << 20
+	maxPace = 256 << 20
 	// batchCost is the cost of a batch besides its bytes, and diskCost the extra cost of an event that was read from
 	// disk. Both are in bytes.
 	batchCost = 4 << 10
 	diskCost  = 8 << 10
 )
 
-// pacer limits the rate at which more than crowd watchers receive events, so that writes keep enough processor time. A
+// pacer limits the rate at which more than crowd watchers receive events, so that writes keep enough CPU time. A
 // thousand watchers of a busy prefix receive a thousand times the bytes that are written. The watchers queue. The first
 // in the queue waits for as long as the cost of its last batch takes at the current pace.
 type pacer struct {
@@ -39,7 +39,7 @@ type pacer struct {
 }
 
 func newPacer() *pacer {
-	return &pacer{first: make(chan struct{}, 1), pace: mostPace, sample: []metrics.Sample{{Name: "/sched/latencies:seconds"}}}
+	return &pacer{first: make(chan struct{}, 1), pace: maxPace, sample: []metrics.Sample{{Name: "/sched/latencies:seconds"}}}
 }
 
 // wait blocks for the time that cost takes at the current pace. It returns false if ctx, progress or stop ended it
@@ -67,7 +67,7 @@ func (p *pacer) wait(ctx context.Context, cost int, progress <-chan time.Time, s
 	return false
 }
 
-// adjust returns the pace. Once per pacePeriod it divides the pace by four if goroutines have to wait for a processor,
+// adjust returns the pace. Once per pacePeriod it divides the pace by four if goroutines have to wait for a CPU,
 // and else raises it by about a sixteenth.
 func (p *pacer) adjust() float64 {
 	p.mu.Lock()
@@ -77,14 +77,14 @@ func (p *pacer) adjust() float64 {
 	}
 	p.adjusted = time.Now()
 	if p.waitLocked() > shortOfCPU.Seconds() {
-		p.pace = max(leastPace, p.pace/4)
+		p.pace = max(minPace, p.pace/4)
 	} else {
-		p.pace = min(mostPace, p.pace*17/16+leastPace/16)
+		p.pace = min(maxPace, p.pace*17/16+minPace/16)
 	}
 	return p.pace
 }
 
-// waitLocked returns how long three of four goroutines waited for a processor, at most, since the last call. It returns
+// waitLocked returns how long three of four goroutines waited for a CPU, at most, since the last call. It returns
 // seconds, 0 if unknown.
 func (p *pacer) waitLocked() float64 {
 	metrics.Read(p.sample)

@@ -78,48 +78,23 @@ func TestExpiryIsNeverEarly(t *testing.T) {
 	}
 }
 
-// A node that has just received an old entry must not take its stamp for the time. The clock advances from what the leader
-// says, and follows it if it runs slower.
-func TestElapsed(t *testing.T) {
+// A node that has just received an old entry must not take its stamp for the time. As the leader, it never stamps an earlier one.
+func TestClusterTimeComesFromTheLeader(t *testing.T) {
 	m := newMachine(t)
-	m.ApplyBatch([]Log{m.entry(4000, mustTxnCommand(t, put("a", "1")))})
-	m.Hear(0, time.Now())
-	if now, ok := m.Elapsed(); ok {
+	m.ApplyBatch([]Log{m.entry(4_000_000, mustTxnCommand(t, put("a", "1")))})
+	if now, ok := m.ClusterTime(); ok {
 		t.Errorf("an entry in the log says that it is %v", now)
 	}
-	m.Hear(5000, time.Now())
-	if now, ok := m.Elapsed(); !ok || now.Before(timeOf(5000)) {
+	m.ObserveLeaderTime(5000, time.Now())
+	if now, ok := m.ClusterTime(); !ok || now.Before(timeOf(5000)) || !now.Before(timeOf(4_000_000)) {
 		t.Errorf("%v, %v", now, ok)
 	}
-	m.Hear(4500, time.Now().Add(-time.Second)) // a late answer
-	if now, _ := m.Elapsed(); now.Before(timeOf(5000)) {
-		t.Errorf("the clock went back to %v", now)
-	}
-	// For 100 s this node's clock has run faster than the leader's.
-	m.clock.heard.Store(&clockAnchor{clock: 5000, at: time.Now().Add(-100 * time.Second)})
-	m.Hear(104_950, time.Now())
-	if now, _ := m.Elapsed(); now.Before(timeOf(104_950)) || !now.Before(timeOf(105_000)) {
-		t.Errorf("the leader said 104950, and it is %d", millis(now))
-	}
 	m.Lead()
-	if s := m.Stamp(); s < 104_950 || s > 104_950+uint64(time.Minute/time.Millisecond) {
+	if s := m.Stamp(); s < 4_000_000 {
 		t.Errorf("a leader begins at %d", s)
 	}
 	m.Follow()
-	if now, ok := m.Elapsed(); m.Stamp() != 0 || !ok || now.Before(timeOf(104_950)) {
-		t.Errorf("after its leadership: %v, %v", now, ok)
-	}
-}
-
-// TestClockFollowsTheLeader: a leader that has just started may go by a clock behind that of its predecessor. If a follower
-// kept the old time and led next, the keys written since would end early.
-func TestClockFollowsTheLeader(t *testing.T) {
-	m := newMachine(t)
-	m.Hear(10_000, time.Now())
-	asked := time.Now()
-	m.Hear(9_500, asked)
-	now, _ := m.Elapsed()
-	if most := 9_501 + uint64(time.Since(asked)/time.Millisecond); millis(now) > most {
-		t.Errorf("the leader's clock is at %d at most, and it is %d", most, millis(now))
+	if s := m.Stamp(); s != 0 {
+		t.Errorf("a follower stamps %d", s)
 	}
 }

@@ -1,8 +1,7 @@
-package fsm
+package watch
 
 import (
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,7 +11,7 @@ import (
 
 const (
 	// ringBytes bounds the events of the newest revisions that are kept in memory for watchers. A revision with more
-	// than revisionBytes is not kept; watchers read it from the change blocks.
+	// than revisionBytes is not kept; watchers read it from the History.
 	ringBytes     = 16 << 20
 	revisionBytes = 4 << 20
 	// eventOverheadBytes estimates the memory of an event without keys and values.
@@ -22,30 +21,37 @@ const (
 	// same lock at the end of each delivery.
 	matchBudget = 2000
 	// wakePause is how long the dispatcher pauses for each watcher that it woke beyond the first wakeFree. With many
-	// watchers, each of them then receives more events at once, and writes get the processor in the meantime.
+	// watchers, each of them then receives more events at once, and writes get the CPU in the meantime.
 	wakePause = 50 * time.Microsecond
 	wakeFree  = 16
 )
 
-// revisionEvents holds the events of one revision.
-type revisionEvents struct {
-	rev    kv.Revision
-	events []*kv.Event
-	bytes  int
-	// noValue and noPrevious report that some event lacks a value or previous value that must be read from disk.
-	noValue, noPrevious bool
+// Revision holds the events of one revision.
+type Revision struct {
+	Rev    kv.Revision
+	Events []*kv.Event
+	// NoValue and NoPrevious report that some event lacks a value or previous value that must be read from the History.
+	NoValue, NoPrevious bool
+	bytes               int
+}
+
+// Reserve counts the memory of an event with so many bytes of key and values. It returns false if the revision becomes too
+// big for memory.
+func (r *Revision) Reserve(key, values int) bool {
+	r.bytes += eventOverheadBytes + 2*key + 3*values // including its rendered form
+	return r.bytes <= revisionBytes
 }
 
 // ring holds consecutive revisions, the newest last.
 type ring struct {
-	revs  []*revisionEvents
+	revs  []*Revision
 	bytes int
 }
 
-// add appends a revision and drops the oldest ones beyond most bytes. re is nil if the revision is too big for memory;
+// add appends a revision and drops the oldest ones beyond limit bytes. re is nil if the revision is too big for memory;
 // the ring is then empty.
-func (r *ring) add(re *revisionEvents, most int) {
-	if re == nil || len(r.revs) > 0 && r.revs[len(r.revs)-1].rev+1 != re.rev {
+func (r *ring) add(re *Revision, limit int) {
+	if re == nil || len(r.revs) > 0 && r.revs[len(r.revs)-1].Rev+1 != re.Rev {
 		*r = ring{}
 	}
 	if re == nil {
@@ -53,22 +59,28 @@ func (r *ring) add(re *revisionEvents, most int) {
 	}
 	r.revs = append(r.revs, re)
 	r.bytes += re.bytes
-	for r.bytes > most {
+	for r.bytes > limit {
 		r.bytes -= r.revs[0].bytes
 		r.revs[0] = nil
 		r.revs = r.revs[1:]
 	}
 }
 
-// hub keeps the newest revisions in memory and wakes the watchers that a change concerns (ADR 0012). Apply reports each
-// delivery to it and never waits for a watcher.
-type hub struct {
-	watching atomic.Int64 // watchers, read by Apply without the lock
-	ringMax  int
-	crowd    int64 // number of watchers up to which none is paced
+// Hub keeps the newest revisions in memory and wakes the watchers that a change concerns. Calls of Add and Publish must not
+// overlap. All other methods are safe for concurrent use.
+type Hub struct {
+	// RingBytes bounds the memory of the newest revisions, and Crowd is the number of watchers up to which none is paced.
+	// Tests change them before the first watch.
+	RingBytes int
+	Crowd     int64
+
+	history  History
+	watching atomic.Int64 // number of watchers; Apply reads it without the lock
 	pacer    *pacer
+	fresh    ring // not published yet
 
 	stop     chan struct{} // closed when all watches must end
+	reason   error         // set before stop is closed
 	stopOnce sync.Once
 	wake     chan struct{} // one token
 	running  sync.WaitGroup
@@ -82,110 +94,94 @@ type hub struct {
 	// Idle watchers, indexed by their range. An idle watcher has received every event that concerns it. It is removed
 	// when a new one concerns it, and added again when it has caught up.
 	idle    int
-	keys    map[string]map[*Watcher]struct{}
-	prefix  map[string]map[*Watcher]struct{}
+	keys    map[string]watchers
+	prefix  map[string]watchers
 	lengths map[int]int // number of prefixes of each length
-	ranges  map[*Watcher]struct{}
+	ranges  watchers
 }
 
-func newHub() *hub {
-	return &hub{
-		ringMax: ringBytes, crowd: crowd, pacer: newPacer(), stop: make(chan struct{}), wake: make(chan struct{}, 1),
-		keys: map[string]map[*Watcher]struct{}{}, prefix: map[string]map[*Watcher]struct{}{}, lengths: map[int]int{}, ranges: map[*Watcher]struct{}{},
+type watchers map[*Watcher]struct{}
+
+// NewHub returns a hub whose watchers read older revisions from history.
+func NewHub(history History) *Hub {
+	return &Hub{
+		RingBytes: ringBytes, Crowd: crowd, history: history, pacer: newPacer(), stop: make(chan struct{}), wake: make(chan struct{}, 1),
+		keys: map[string]watchers{}, prefix: map[string]watchers{}, lengths: map[int]int{}, ranges: watchers{},
 	}
 }
 
-// close ends all watches and waits for the dispatcher. It is idempotent.
-func (h *hub) close() {
-	h.end()
+// Stop ends all watches with the error reason. Only the first call has an effect.
+func (h *Hub) Stop(reason error) {
+	h.stopOnce.Do(func() {
+		h.reason = reason
+		close(h.stop)
+	})
+}
+
+// Close ends all watches and waits for the dispatcher. It is idempotent.
+func (h *Hub) Close() {
+	h.Stop(&kv.Error{Code: kv.CodeNotReady, Msg: "this node is stopping; watch on another node", RetryAfter: time.Second})
 	h.running.Wait()
 }
 
-func (h *hub) end() { h.stopOnce.Do(func() { close(h.stop) }) }
+// Watched reports whether there is a watcher. Without one, the state machine need not call Add.
+func (h *Hub) Watched() bool { return h.watching.Load() > 0 }
+
+// Add keeps the next revision for Publish. re is nil if the revision is too big for memory.
+func (h *Hub) Add(re *Revision) { h.fresh.add(re, h.RingBytes) }
 
 // batchBytes returns the size in bytes at which a watcher's batch ends.
-func (h *hub) batchBytes() int {
-	if h.watching.Load() > h.crowd {
+func (h *Hub) batchBytes() int {
+	if h.watching.Load() > h.Crowd {
 		return crowdBytes
 	}
 	return batchBytes
 }
 
-// collect returns the events of a transaction that is about to be settled, nil if they are too big for memory. It
-// copies keys and values, because they may be slices of whole log entries.
-func (h *hub) collect(t *txn) *revisionEvents {
-	re := &revisionEvents{rev: t.rev, events: make([]*kv.Event, 0, len(t.slots))}
-	for _, s := range t.slots {
-		re.bytes += eventOverheadBytes + 2*len(s.key)
-		for _, r := range []*record{s.cur, s.next} {
-			if r != nil {
-				re.bytes += 3 * len(r.value) // including its rendered form
-			}
-		}
-		if re.bytes > revisionBytes {
-			return nil
-		}
-		key := strings.Clone(s.key)
-		e := &kv.Event{Type: kv.EventPut, Revision: t.rev, Item: kv.Item{Key: key}}
-		switch {
-		case s.next != nil && s.next.value != nil:
-			e.Item = *s.next.item(key)
-			e.Item.Value = cloneValue(e.Item.Value)
-		case s.next != nil:
-			re.noValue = true
-		case s.expired:
-			e.Type = kv.EventExpire
-		default:
-			e.Type = kv.EventDelete
-		}
-		switch {
-		case s.cur != nil && s.cur.value != nil:
-			e.Previous = s.cur.item(key)
-			e.Previous.Value = cloneValue(e.Previous.Value)
-		case s.cur != nil:
-			re.noPrevious = true
-		}
-		re.events = append(re.events, e)
-	}
-	return re
-}
-
-// publish makes the revisions from base to rev available to watchers. fresh holds the events of the newest ones.
-func (h *hub) publish(rev, base kv.Revision, fresh []*revisionEvents) {
+// Publish makes the revisions up to rev available to watchers. base is the first revision of the data set. A new base tells
+// watchers that a restore has replaced the data.
+func (h *Hub) Publish(rev, base kv.Revision) {
+	fresh := h.fresh.revs
+	h.fresh = ring{}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if rev == h.newest {
 		return
 	}
 	for _, re := range fresh {
-		h.ring.add(re, h.ringMax)
+		h.ring.add(re, h.RingBytes)
 	}
-	if n := len(h.ring.revs); n > 0 && h.ring.revs[n-1].rev != rev {
+	if n := len(h.ring.revs); n > 0 && h.ring.revs[n-1].Rev != rev {
 		h.ring = ring{}
 	}
 	h.newest, h.base = rev, base
-	if h.watching.Load() == 0 {
+	if !h.Watched() {
 		h.ring = ring{}
 		h.seen = rev
 		return
 	}
+	signal(h.wake)
+}
+
+// signal puts a token into wake, unless it has one.
+func signal(wake chan<- struct{}) {
 	select {
-	case h.wake <- struct{}{}:
+	case wake <- struct{}{}:
 	default:
 	}
 }
 
 // fromLocked returns up to batchRevisions revisions, starting with rev. It returns nil if rev is not in memory.
-func (h *hub) fromLocked(rev kv.Revision) []*revisionEvents {
-	if len(h.ring.revs) == 0 || rev < h.ring.revs[0].rev || rev > h.newest {
+func (h *Hub) fromLocked(rev kv.Revision) []*Revision {
+	if len(h.ring.revs) == 0 || rev < h.ring.revs[0].Rev || rev > h.newest {
 		return nil
 	}
-	i := int(rev - h.ring.revs[0].rev)
+	i := int(rev - h.ring.revs[0].Rev)
 	return slices.Clone(h.ring.revs[i:min(len(h.ring.revs), i+batchRevisions)])
 }
 
 // run is the dispatcher's goroutine. It wakes watchers until the hub stops.
-func (h *hub) run() {
+func (h *Hub) run() {
 	for {
 		select {
 		case <-h.wake:
@@ -193,21 +189,15 @@ func (h *hub) run() {
 			return
 		}
 		woken := 0
-		for {
-			n, more := h.dispatch()
-			woken += n
-			if !more {
-				break
-			}
+		for n, more := 0, true; more; woken += n {
+			n, more = h.dispatch()
 		}
 		if woken <= wakeFree {
 			continue
 		}
-		timer := time.NewTimer(time.Duration(woken-wakeFree) * wakePause)
 		select {
-		case <-timer.C:
+		case <-time.After(time.Duration(woken-wakeFree) * wakePause):
 		case <-h.stop:
-			timer.Stop()
 			return
 		}
 	}
@@ -215,39 +205,39 @@ func (h *hub) run() {
 
 // dispatch checks some of the new revisions and wakes the idle watchers that they concern. It returns the number of
 // woken watchers, and whether revisions are left to check.
-func (h *hub) dispatch() (woken int, more bool) {
+func (h *Hub) dispatch() (woken int, more bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.seen >= h.newest {
 		return 0, false
 	}
 	next := h.seen + 1
-	if len(h.ring.revs) == 0 || h.ring.revs[0].rev > next {
+	if len(h.ring.revs) == 0 || h.ring.revs[0].Rev > next {
 		// Some revisions are not in memory. They may concern any watcher.
 		woken = h.wakeAllLocked(next)
 		h.seen = h.newest
 		if len(h.ring.revs) > 0 {
-			h.seen = h.ring.revs[0].rev - 1
+			h.seen = h.ring.revs[0].Rev - 1
 		}
 		return woken, h.seen < h.newest
 	}
 	cost := 0
 	for h.seen < h.newest && cost < matchBudget {
-		re := h.ring.revs[int(h.seen+1-h.ring.revs[0].rev)]
+		re := h.ring.revs[int(h.seen+1-h.ring.revs[0].Rev)]
 		if h.idle > 0 {
-			for _, e := range re.events {
-				n := h.matchLocked(e.Item.Key, re.rev)
+			for _, e := range re.Events {
+				n := h.matchLocked(e.Item.Key, re.Rev)
 				woken += n
 				cost += 1 + n + len(h.ranges) + len(h.lengths)
 			}
 		}
 		cost++
-		h.seen = re.rev
+		h.seen = re.Rev
 	}
 	return woken, h.seen < h.newest
 }
 
-func (h *hub) matchLocked(key string, rev kv.Revision) (woken int) {
+func (h *Hub) matchLocked(key string, rev kv.Revision) (woken int) {
 	woken += h.wakeSetLocked(h.keys[key], rev)
 	for n := range h.lengths {
 		if n <= len(key) {
@@ -262,7 +252,7 @@ func (h *hub) matchLocked(key string, rev kv.Revision) (woken int) {
 	return woken
 }
 
-func (h *hub) wakeSetLocked(set map[*Watcher]struct{}, rev kv.Revision) (woken int) {
+func (h *Hub) wakeSetLocked(set watchers, rev kv.Revision) (woken int) {
 	for w := range set {
 		woken += h.wakeLocked(w, rev)
 	}
@@ -270,15 +260,15 @@ func (h *hub) wakeSetLocked(set map[*Watcher]struct{}, rev kv.Revision) (woken i
 }
 
 // wakeAllLocked wakes all idle watchers. Each reads from rev on, or from its own position if that is later.
-func (h *hub) wakeAllLocked(rev kv.Revision) (woken int) {
-	all := func(set map[*Watcher]struct{}) {
+func (h *Hub) wakeAllLocked(rev kv.Revision) (woken int) {
+	all := func(set watchers) {
 		for w := range set {
 			if at := max(rev, w.next); at <= h.newest {
 				woken += h.wakeLocked(w, at)
 			}
 		}
 	}
-	for _, sets := range []map[string]map[*Watcher]struct{}{h.keys, h.prefix} {
+	for _, sets := range []map[string]watchers{h.keys, h.prefix} {
 		for _, set := range sets {
 			all(set)
 		}
@@ -288,29 +278,26 @@ func (h *hub) wakeAllLocked(rev kv.Revision) (woken int) {
 }
 
 // wakeLocked wakes an idle watcher to read from rev on, unless it has received rev already.
-func (h *hub) wakeLocked(w *Watcher, rev kv.Revision) int {
+func (h *Hub) wakeLocked(w *Watcher, rev kv.Revision) int {
 	if rev < w.next {
 		return 0
 	}
 	h.leaveLocked(w)
 	w.next = rev
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
+	signal(w.wake)
 	return 1
 }
 
 // restLocked makes w idle. w must have received all events that concern it before w.next.
-func (h *hub) restLocked(w *Watcher) {
+func (h *Hub) restLocked(w *Watcher) {
 	w.idle = true
 	h.idle++
 	set := h.ranges
 	switch w.kind {
 	case watchKey:
-		set = joined(h.keys, w.watch.Range.Start)
+		set = setOf(h.keys, w.watch.Range.Start)
 	case watchPrefix:
-		set = joined(h.prefix, w.watch.Range.Start)
+		set = setOf(h.prefix, w.watch.Range.Start)
 		if len(set) == 0 {
 			h.lengths[len(w.watch.Range.Start)]++
 		}
@@ -318,17 +305,17 @@ func (h *hub) restLocked(w *Watcher) {
 	set[w] = struct{}{}
 }
 
-func joined(sets map[string]map[*Watcher]struct{}, key string) map[*Watcher]struct{} {
+func setOf(sets map[string]watchers, key string) watchers {
 	set := sets[key]
 	if set == nil {
-		set = map[*Watcher]struct{}{}
+		set = watchers{}
 		sets[key] = set
 	}
 	return set
 }
 
 // leaveLocked removes w from the idle watchers.
-func (h *hub) leaveLocked(w *Watcher) {
+func (h *Hub) leaveLocked(w *Watcher) {
 	if !w.idle {
 		return
 	}

@@ -1,0 +1,31 @@
+package fsm
+
+import (
+	"time"
+
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/snapshot"
+)
+
+// Elapsed returns the cluster time.
+//
+// Deprecated: Use ClusterTime.
+func (f *FSM) Elapsed() (now time.Time, ok bool) { return f.ClusterTime() }
+
+// Hear sets this node's clock.
+//
+// Deprecated: Use ObserveLeaderTime.
+func (f *FSM) Hear(stamp uint64, asked time.Time) { f.ObserveLeaderTime(stamp, asked) }
+
+// Admit implements snapshot.Source.
+//
+// Deprecated: Use CheckSnapshot.
+func (f *FSM) Admit(l snapshot.Label) error { return f.CheckSnapshot(l) }
+
+// DeletedBytes estimates the size in bytes of the commit that applies tx.
+//
+// Deprecated: Use Cost.
+func (f *FSM) DeletedBytes(tx kv.Txn) (int64, error) {
+	c, err := f.Cost(tx, 0)
+	return c.DiskBytes, err
+}

@@ -1,0 +1,130 @@
+package fsm
+
+import (
+	"fmt"
+
+	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/kv"
+)
+
+// MaxExpire is the largest number of keys that one expiry command deletes.
+const MaxExpire = 1000
+
+// EncodeExpire encodes the command that deletes expired keys and outcomes, oldest first, at most limit of each. limit
+// is 1 to MaxExpire.
+func EncodeExpire(limit int) []byte { return encodeNumbers(cmdExpire, uint64(limit)) }
+
+// expire deletes expired keys, oldest first, and removes expired outcomes, at most limit of each. A key whose time
+// equals the clock is not expired yet: stamps are whole milliseconds, so it may have a fraction of one left. The expiry
+// index lacks the changes of this batch, so expire commits them first.
+func (b *batch) expire(limit int) (Result, error) {
+	if err := b.flush(); err != nil {
+		return Result{}, err
+	}
+	if err := b.settleOutcomes(); err != nil {
+		return Result{}, err
+	}
+	s := &b.f.state
+	t := s.begin(b.view, &kv.Txn{}, &b.f.small.settings)
+	n := 0
+	err := b.view.image.eachExpired(s.clock, limit, func(key string, ms uint64) error {
+		o, err := t.at(key)
+		if err != nil {
+			return err
+		}
+		if o.next == nil || o.next.expires != ms {
+			return fmt.Errorf("the expiry index names a key that does not expire at %d", ms)
+		}
+		n++
+		o.expired = true
+		return t.remove(o)
+	})
+	if err != nil {
+		return Result{}, err
+	}
+	if _, err := b.settle(t); err != nil {
+		return Result{}, err
+	}
+	if err := b.forget(limit); err != nil {
+		return Result{}, err
+	}
+	return Result{Txn: kv.TxnResult{Succeeded: true, Revision: s.rev, Ops: []kv.OpResult{{Kind: kv.OpDelete, Deleted: uint64(n)}}}}, nil
+}
+
+// eachExpired calls fn with the keys that expire before cluster time now, oldest first, at most limit of them.
+func (im *image) eachExpired(now uint64, limit int, fn func(key string, expires uint64) error) error {
+	start := im.state.set.key(spaceExpiry, 0)
+	it := im.r.Scan(engine.ScanOptions{Start: start, End: im.state.set.expiryKey(now, ""), KeysOnly: true})
+	defer it.Close()
+	for ; limit > 0 && it.Next(); limit-- {
+		ms, key, ok := splitTime(it.Key()[len(start):])
+		if !ok {
+			return kv.Errorf(kv.CodeCorruption, "the expiry index has a malformed key")
+		}
+		if err := fn(key, ms); err != nil {
+			return err
+		}
+	}
+	return it.Err()
+}
+
+// NextExpiry returns the cluster time after which the next expiry command has something to remove: an expired key or pin, an
+// abandoned restore, or an expired outcome that no new outcome has removed. ok is false if there is nothing.
+func (f *FSM) NextExpiry() (ms uint64, ok bool, err error) {
+	im, err := f.read()
+	if err != nil {
+		return 0, false, err
+	}
+	defer im.close()
+	set := im.state.set
+	for _, index := range []struct {
+		start, end []byte
+		after      uint64
+	}{{set.key(spaceExpiry, 0), set.end(spaceExpiry), 0}, {[]byte{spaceOutcomeTimes}, []byte{spaceOutcomeTimes + 1}, onceKeep + forgetLate}} {
+		first, found, err := im.firstTime(index.start, index.end)
+		if err != nil {
+			return 0, false, f.noticed(err)
+		}
+		if found && (!ok || first+index.after < ms) {
+			ms, ok = first+index.after, true
+		}
+	}
+	p := f.pub.Load()
+	for _, pin := range p.pins {
+		if !ok || pin.Expires < ms {
+			ms, ok = pin.Expires, true
+		}
+	}
+	if r := p.restoring; r != nil && (!ok || r.ends() < ms) {
+		ms, ok = r.ends(), true
+	}
+	return ms, ok, nil
+}
+
+// firstTime returns the earliest time in an index by time. All keys of the index begin with start.
+func (im *image) firstTime(start, end []byte) (ms uint64, found bool, err error) {
+	it := im.r.Scan(engine.ScanOptions{Start: start, End: end, KeysOnly: true})
+	defer it.Close()
+	if !it.Next() {
+		return 0, false, it.Err()
+	}
+	if ms, _, found = splitTime(it.Key()[len(start):]); !found {
+		return 0, false, kv.Errorf(kv.CodeCorruption, "an index by time has a malformed key")
+	}
+	return ms, true, nil
+}
+
+// Expiring returns a transaction that deletes the same keys as an expiry command with that limit at cluster time ms.
+// Its cost is that of the command.
+func (f *FSM) Expiring(ms uint64, limit int) (tx kv.Txn, err error) {
+	im, err := f.read()
+	if err != nil {
+		return tx, err
+	}
+	defer im.close()
+	err = im.eachExpired(ms, limit, func(key string, _ uint64) error {
+		tx.Then = append(tx.Then, kv.Op{Kind: kv.OpDelete, Key: key})
+		return nil
+	})
+	return tx, f.noticed(err)
+}

@@ -1,0 +1,147 @@
+package watch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/kv"
+)
+
+// store is a hub with a history in memory. Revision i+2 has put keys[i].
+type store struct {
+	*Hub
+	keys  []string
+	reads int
+}
+
+func newStore(t *testing.T) *store {
+	s := &store{}
+	s.Hub = NewHub(s)
+	s.Publish(1, 1)
+	t.Cleanup(s.Close)
+	return s
+}
+
+func event(rev kv.Revision, key string) *kv.Event {
+	return &kv.Event{Type: kv.EventPut, Revision: rev, Item: kv.Item{Key: key}}
+}
+
+func (s *store) Read(_ context.Context, from kv.Revision, r *Reading) error {
+	s.reads++
+	for rev := from; int(rev) < len(s.keys)+2 && !r.Done(); rev++ {
+		if key := s.keys[rev-2]; r.Offer(rev, key) && r.Admit(key, budget.Value{}, budget.Value{}) {
+			r.Add(event(rev, key))
+		}
+	}
+	return nil
+}
+
+func (s *store) put(keys ...string) {
+	for _, key := range keys {
+		s.keys = append(s.keys, key)
+		rev := kv.Revision(len(s.keys) + 1)
+		re := &Revision{Rev: rev, Events: []*kv.Event{event(rev, key)}}
+		re.Reserve(len(key), 0)
+		s.Add(re)
+	}
+	s.Publish(kv.Revision(len(s.keys)+1), 1)
+}
+
+func (s *store) watch(t *testing.T, q kv.Watch) *Watcher {
+	t.Helper()
+	w, err := s.Watch(q)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(w.Close)
+	return w
+}
+
+func TestWatchersReceiveTheirRange(t *testing.T) {
+	for _, ring := range []int{ringBytes, 0} {
+		for q, want := range map[kv.Range][]string{
+			{Start: "a", End: "a\x00"}: {"a"}, kv.PrefixRange("a"): {"a", "ab"}, {Start: "ab", End: "c"}: {"ab", "b"},
+		} {
+			synctest.Test(t, func(t *testing.T) {
+				s := newStore(t)
+				s.RingBytes = ring
+				w := s.watch(t, kv.Watch{Range: q})
+				s.put("0", "a", "ab", "b", "c")
+				b, err := w.Next(t.Context())
+				var got []string
+				for _, e := range b.Events {
+					got = append(got, e.Item.Key)
+				}
+				if err != nil || !slices.Equal(got, want) || b.Revision != 6 || (s.reads > 0) != (ring == 0) {
+					t.Errorf("%q with a ring of %d: %q up to %d in %d reads of history, want %q: %v", q, ring, got, b.Revision, s.reads, want, err)
+				}
+			})
+		}
+	}
+}
+
+func TestHistoryComesInBatches(t *testing.T) {
+	s := newStore(t)
+	const keys = 2*batchEvents + 1
+	for i := range keys {
+		s.put(fmt.Sprint(i))
+	}
+	w := s.watch(t, kv.Watch{From: 1})
+	for next := kv.Revision(2); next < keys+2; {
+		b, err := w.Next(t.Context())
+		if n := len(b.Events); err != nil || n == 0 || n > batchEvents || b.Events[0].Revision != next || b.Events[n-1].Revision != b.Revision || b.Partial {
+			t.Fatalf("from %d: %d events up to %d: %v", next, n, b.Revision, err)
+		}
+		next = b.Revision + 1
+	}
+}
+
+func TestClosedWatcherLeavesTheHub(t *testing.T) {
+	s := newStore(t)
+	s.put("a")
+	w := s.watch(t, kv.Watch{Range: kv.PrefixRange("a")})
+	w.Close()
+	if b, err := w.Next(t.Context()); !errors.Is(err, kv.ErrNotReady) {
+		t.Errorf("%+v: %v", b, err)
+	}
+	if s.idle != 0 || s.Watched() {
+		t.Errorf("%d idle of %d watchers are left", s.idle, s.watching.Load())
+	}
+}
+
+// A watch reports its progress in time, also if each call of Next is interrupted before.
+func TestInterruptedWatchReportsProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newStore(t).watch(t, kv.Watch{Progress: 100 * time.Millisecond})
+		for range 101 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+			_, err := w.Next(ctx)
+			cancel()
+			if err == nil {
+				return
+			}
+		}
+		t.Error("no progress was reported")
+	})
+}
+
+// One delivery may hold many revisions with big values.
+func TestUnpublishedRevisionsAreBounded(t *testing.T) {
+	s := newStore(t)
+	for rev := range kv.Revision(1000) {
+		re := &Revision{Rev: rev + 2}
+		re.Reserve(3, 64<<10)
+		if s.Add(re); s.fresh.bytes > ringBytes {
+			t.Fatalf("%d revisions take %d bytes", rev+1, s.fresh.bytes)
+		}
+	}
+	if (&Revision{}).Reserve(3, revisionBytes) {
+		t.Error("a big revision is kept in memory")
+	}
+}

@@ -56,21 +56,27 @@ func (a *access) load(name string, v []byte) (ok bool, err error) {
 // EncodeAccess encodes the command that changes policies and tokens.
 func EncodeAccess(c kv.AccessChange) []byte { return encodeJSONCommand(cmdAccess, c) }
 
+func checkAccess(d *decoder) kv.AccessChange {
+	c := fromJSON[kv.AccessChange](d)
+	d.failWith(c.Check())
+	return c
+}
+
 // changeAccess applies c. A repeated change has no effect.
-func (b *batch) changeAccess(c kv.AccessChange) *kv.Error {
+func (b *batch) changeAccess(c kv.AccessChange) Result {
 	old := b.f.small.access
 	next := &access{accessJSON{old.Enabled || c.Enable}, maps.Clone(old.policies), maps.Clone(old.tokens), maps.Clone(old.names), maps.Clone(old.sums)}
 	writes := map[string][]byte{smallAccess: encodeJSON(next.accessJSON)}
 	if c.Enable && old.Enabled && (c.SetToken == nil || old.names[c.SetToken.Hash] != c.SetToken.Name) {
-		return kv.NotApplied(kv.CodeConflict, "tokens are in use already; the first administrator's token was printed when they were enabled")
+		return rejected(kv.CodeConflict, "tokens are in use already; the first administrator's token was printed when they were enabled")
 	}
 	if p := c.SetPolicy; p != nil {
 		if _, ok := next.policies[p.Name]; !ok && len(next.policies) >= kv.MaxAccessEntries {
-			return kv.NotApplied(kv.CodeConflict, "there are %d policies already; delete some", kv.MaxAccessEntries)
+			return rejected(kv.CodeConflict, "there are %d policies already; delete some", kv.MaxAccessEntries)
 		}
 		next.policies[p.Name] = *p
 		if next.memory() > maxRuleBytes {
-			return kv.NotApplied(kv.CodeConflict, "the policies have too many prefixes together; delete policies, or give them fewer prefixes")
+			return rejected(kv.CodeConflict, "the policies have too many prefixes together; delete policies, or give them fewer prefixes")
 		}
 		writes[smallPolicies+p.Name] = encodeJSON(p)
 		next.sums[p.Name] = policySum(writes[smallPolicies+p.Name])
@@ -78,7 +84,7 @@ func (b *batch) changeAccess(c kv.AccessChange) *kv.Error {
 	if name := c.DropPolicy; name != "" {
 		for _, t := range slices.Sorted(maps.Keys(next.tokens)) {
 			if next.tokens[t].Policy == name {
-				return kv.NotApplied(kv.CodeConflict, "the token %s has the policy %s; give it another one, or revoke it", t, name)
+				return rejected(kv.CodeConflict, "the token %s has the policy %s; give it another one, or revoke it", t, name)
 			}
 		}
 		if _, ok := next.policies[name]; ok { // a name that no policy has may be too long for the database
@@ -92,11 +98,11 @@ func (b *batch) changeAccess(c kv.AccessChange) *kv.Error {
 		_, known := next.policies[t.Policy]
 		switch other, taken := next.names[t.Hash]; {
 		case !known:
-			return kv.NotApplied(kv.CodeInvalidArgument, "there is no policy %s", t.Policy)
+			return rejected(kv.CodeInvalidArgument, "there is no policy %s", t.Policy)
 		case taken && other != t.Name:
-			return kv.NotApplied(kv.CodeConflict, "the token %s has this hash already; make another token", other)
+			return rejected(kv.CodeConflict, "the token %s has this hash already; make another token", other)
 		case !exists && len(next.tokens) >= kv.MaxAccessEntries:
-			return kv.NotApplied(kv.CodeConflict, "there are %d tokens already; revoke some", kv.MaxAccessEntries)
+			return rejected(kv.CodeConflict, "there are %d tokens already; revoke some", kv.MaxAccessEntries)
 		}
 		if exists {
 			delete(next.names, was.Hash)
@@ -112,13 +118,13 @@ func (b *batch) changeAccess(c kv.AccessChange) *kv.Error {
 		}
 	}
 	if next.Enabled && !next.administered() {
-		return kv.NotApplied(kv.CodeConflict, "no token without an end would have the right auth any more; give it to another one first")
+		return rejected(kv.CodeConflict, msgLastAdministrator)
 	}
 	for name, v := range writes {
 		b.set(name, v)
 	}
 	b.f.small.access = next
-	return nil
+	return Result{}
 }
 
 // memory estimates the size of the rules of all policies.

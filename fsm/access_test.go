@@ -58,7 +58,7 @@ func TestAccess(t *testing.T) {
 	}
 	change(kv.AccessChange{DropPolicy: strings.Repeat("n", 70_000)}, nil)
 	change(kv.AccessChange{DropToken: strings.Repeat("n", 70_000)}, nil)
-	if _, err := check(EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "no name"}})); !errors.Is(err, kv.ErrInvalidArgument) {
+	if _, err := Check(EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "no name"}})); !errors.Is(err, kv.ErrInvalidArgument) {
 		t.Errorf("a malformed policy would enter the log: %v", err)
 	}
 }
@@ -96,7 +96,7 @@ func TestPolicyFitsTheStore(t *testing.T) {
 	for i := range kv.MaxPolicyRules {
 		rules = append(rules, kv.Rule{Prefix: fmt.Sprintf("%0300d", i)})
 	}
-	if _, err := check(EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "p", Rules: rules}})); !errors.Is(err, kv.ErrInvalidArgument) {
+	if _, err := Check(EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "p", Rules: rules}})); !errors.Is(err, kv.ErrInvalidArgument) {
 		t.Errorf("a policy with %d bytes of prefixes would enter the log: %v", 300*len(rules), err)
 	}
 }

@@ -1,9 +1,7 @@
 package fsm
 
 import (
-	"errors"
 	"fmt"
-	"maps"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -101,12 +99,10 @@ func (b *batch) applyEntry(l Log) ([]Result, error) {
 	f.staging.enter(l.Index, l.Term)
 	done := l.Index <= f.state.whole()
 	if !done {
-		f.state.clock = max(f.state.clock, en.stamp)
-		b.dropPins()
-		b.dropRestore()
+		b.advance(en.stamp)
 	}
 	cmds := en.commands
-	b.more = nil
+	b.body.more = nil
 	if en.kind == entryChunk {
 		parts, ok := f.staging.stage(l.Index, &en)
 		switch {
@@ -116,7 +112,7 @@ func (b *batch) applyEntry(l Log) ([]Result, error) {
 			return nil, nil
 		}
 		cmds = make([][]byte, 1)
-		cmds[0], b.more = joinParts(parts)
+		cmds[0], b.body.more = joinParts(parts)
 	}
 	results := make([]Result, len(cmds))
 	if done {
@@ -168,172 +164,4 @@ func (r *Result) heldBytes() uint64 {
 		}
 	}
 	return r.returned + uint64(n)*resultBytes
-}
-
-// applyCommand applies one command. Without answer, the result lacks the items that the command read.
-func (b *batch) applyCommand(cmd []byte, answer bool) (Result, error) {
-	if len(cmd) == 0 {
-		return Result{}, errMalformed
-	}
-	f, s := b.f, &b.f.state
-	kind, d := cmd[0], decoder{b: cmd[1:]}
-	r := Result{Txn: kv.TxnResult{Succeeded: true}}
-	switch kind {
-	case cmdTxn:
-		d.more, b.more = b.more, nil
-		return b.applyTxn(&d, answer)
-	case cmdPermit:
-		return b.applyPermitted(d.b, answer)
-	case cmdOnce:
-		return b.applyOnce(d.b, answer)
-	case cmdRestore:
-		return b.applyRestore(&d)
-	case cmdExpire:
-		limit := d.uvarint()
-		if err := d.end(); err != nil || limit < 1 || limit > MaxExpire {
-			return Result{}, fmt.Errorf("decode expire: %w", errMalformed)
-		}
-		return b.expire(int(limit))
-	case cmdCompact:
-		rev := kv.Revision(d.uvarint())
-		if d.err == nil {
-			r.Compaction, r.Err = b.compactTo(rev)
-		}
-	case cmdPin:
-		rev, ttl := kv.Revision(d.uvarint()), d.uvarint()
-		if d.err == nil {
-			r.Pin, r.Err = b.pin(rev, ttl)
-		}
-	case cmdUnpin:
-		if !b.unpin(string(d.b)) {
-			r.Err = kv.NotApplied(kv.CodeNotFound, "there is no such pin; it may have ended by itself")
-		}
-		d.b = nil
-	case cmdLead:
-		// Drop expired pins here, not with the next entry. If a crash interrupts this entry, applyEntry drops them at
-		// the new time before it continues with the next command. That command must see the same pins on all nodes.
-		s.clock = max(s.clock, d.uvarint())
-		b.dropPins()
-		b.dropRestore()
-	case cmdLevel:
-		if level := d.uvarint(); level > s.level {
-			if err := f.enter(level); err != nil {
-				return Result{}, err
-			}
-			s.level, b.changed = level, true
-		}
-	case cmdInit:
-		var c initCommand
-		if err := decodeJSON(d.b, &c); err != nil {
-			return Result{}, fmt.Errorf("decode init: %w", err)
-		}
-		if f.small.clusterID == "" {
-			f.small.clusterID, f.small.clusterName, f.small.settings = c.ClusterID, c.ClusterName, c.Settings
-			b.set(smallCluster, encodeJSON(clusterJSON{c.ClusterID, c.ClusterName}))
-			b.set(smallSettings, encodeJSON(c.Settings))
-		}
-		d.b = nil
-	case cmdRecover:
-		// If the cluster has no id here, cmdInit comes later and brings the new one.
-		if f.small.clusterID != "" {
-			f.small.clusterID = string(d.b)
-			b.set(smallCluster, encodeJSON(clusterJSON{f.small.clusterID, f.small.clusterName}))
-		}
-		for id := range f.small.records {
-			b.set(smallMembers+id, nil)
-		}
-		f.small.records = map[string]kv.MemberRecord{} // readers hold the old map
-		b.skipLost()
-		d.b = nil
-	case cmdSettings:
-		var c kv.SettingsChange
-		if err := decodeJSON(d.b, &c); err != nil {
-			return Result{}, fmt.Errorf("decode settings: %w", err)
-		}
-		r.Settings = c.Apply(f.small.settings)
-		f.small.settings = r.Settings
-		b.set(smallSettings, encodeJSON(r.Settings))
-		d.b = nil
-	case cmdAccess:
-		var c kv.AccessChange
-		if err := decodeJSON(d.b, &c); err != nil {
-			return Result{}, fmt.Errorf("decode a change of access: %w", err)
-		}
-		r.Err = b.changeAccess(c)
-		d.b = nil
-	case cmdQuota:
-		if c := d.directoryQuota(); d.err == nil {
-			r.Err = b.setQuota(c)
-		}
-	case cmdMember:
-		var m kv.MemberRecord
-		if err := decodeJSON(d.b, &m); err != nil {
-			return Result{}, fmt.Errorf("decode member: %w", err)
-		}
-		f.small.records = maps.Clone(f.small.records) // readers hold the old map
-		f.small.records[m.ServerID] = m
-		b.set(smallMembers+m.ServerID, encodeJSON(m))
-		d.b = nil
-	default:
-		// A node that skipped an unknown command would diverge from the others.
-		return Result{}, fmt.Errorf("command kind %d: %w", kind, kv.ErrUnknownVersion)
-	}
-	if err := d.end(); err != nil {
-		return Result{}, fmt.Errorf("decode command of kind %d: %w", kind, err)
-	}
-	r.Txn.Succeeded = r.Err == nil
-	r.Txn.Revision = s.rev
-	return r, nil
-}
-
-// lostRevisions is more than the number of revisions that a survivor of a lost quorum, or the last backup of a lost cluster,
-// can lack.
-const lostRevisions = 1_000_000_000
-
-// skipLost makes the next revision one that the lost nodes never gave to a change, and ends the history before it. A client
-// that has seen lost changes is then told that it must read everything again, and its ETags fit no key.
-func (b *batch) skipLost() {
-	s := &b.f.state
-	for _, p := range b.f.small.pins {
-		b.unpin(p.ID)
-	}
-	from := s.rev + 1
-	s.rev += lostRevisions
-	s.compact = s.rev
-	b.blocks.skip(b.w, from, s)
-	b.changed = true
-}
-
-func (b *batch) applyTxn(d *decoder, answer bool) (Result, error) {
-	f, s := b.f, &b.f.state
-	tx, err := decodeTxn(d)
-	if err != nil {
-		return Result{}, err
-	}
-	t := s.begin(b.view, &tx, &f.small.settings)
-	t.answer = answer
-	res, err := t.run(&tx)
-	if err == nil {
-		err = b.checkQuotas(t)
-	}
-	if err == nil && b.once {
-		err = b.checkAnswer(len(res.Ops), t.returned+uint64(t.items)*answerItemBytes)
-	}
-	if err != nil {
-		t.undo()
-		var e *kv.Error
-		if errors.As(err, &e) && e.Outcome == kv.OutcomeNotApplied {
-			return Result{Err: e, Txn: kv.TxnResult{Revision: s.rev}}, nil
-		}
-		return Result{}, err
-	}
-	changed, err := b.settle(t)
-	if err != nil {
-		return Result{}, err
-	}
-	if !changed {
-		t.unmade(&res, s.rev)
-	}
-	res.Revision = s.rev
-	return Result{Txn: res, returned: t.returned}, nil
 }

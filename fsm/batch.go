@@ -17,11 +17,12 @@ import (
 //
 // Nodes split the log into batches differently. Only the ends of change blocks may depend on it.
 type batch struct {
-	f    *FSM
-	view *view
-	w    *engine.Writer
-	at   position // the current command: entry, term, and number within the entry, from 1
-	more [][]byte // the later parts of the current command, if it is a transaction in chunks
+	f      *FSM
+	view   *view
+	w      *engine.Writer
+	at     position // the current command: entry, term, and number within the entry, from 1
+	body   decoder  // of the current command; a field, because a variable would escape to the heap
+	wanted bool     // a client waits for the items that the current command reads
 
 	since    uint64  // cluster time; the store contains all outcomes that were decided before
 	dirty    []*slot // keys whose current record may have changed

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"encoding/binary"
-	"fmt"
 
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/kv"
@@ -73,16 +72,16 @@ func (e *encoder) change(c *change, from kv.Revision) {
 
 func (d *decoder) change(from kv.Revision) change {
 	flags := d.byte()
-	c := change{kind: kv.EventType(flags & changeKind), rev: from + kv.Revision(d.uvarint()), key: d.string()}
+	c := change{kind: kv.EventType(flags & changeKind), rev: from + d.revision(), key: d.string()}
 	if flags&^changeFlags != 0 || c.kind == 0 {
 		d.fail()
 	}
 	if flags&changeReplaced != 0 {
-		c.replaced, c.replacedBytes = c.rev-kv.Revision(d.uvarint()), d.uvarint()
+		c.replaced, c.replacedBytes = c.rev-d.revision(), d.uvarint()
 	}
 	if flags&changePieces != 0 {
 		for range d.count(4) {
-			c.ended = append(c.ended, run{c.rev - kv.Revision(d.uvarint()), uint32(d.uvarint()), uint32(d.uvarint()), uint32(d.uvarint())})
+			c.ended = append(c.ended, run{c.rev - d.revision(), uint32(d.uvarint()), uint32(d.uvarint()), uint32(d.uvarint())})
 		}
 	}
 	return c
@@ -172,19 +171,14 @@ func (bw *blockWriter) write(w *engine.Writer, set dataset, continues bool) {
 func decodeBlock(k, v []byte, changes bool) (*block, error) {
 	_, k = splitKey(k)
 	if len(k) != 12 {
-		return nil, fmt.Errorf("decode change block: key: %w", errMalformed)
+		return nil, errMalformed
 	}
 	b := &block{last: kv.Revision(binary.BigEndian.Uint64(k)), part: binary.BigEndian.Uint32(k[8:])}
 	d := decoder{b: v}
-	if v := d.byte(); d.err == nil && v != blockVersion {
-		return nil, fmt.Errorf("change block format version %d: %w", v, kv.ErrUnknownVersion)
-	}
-	flags := d.byte()
-	if flags&^blockFlags != 0 {
-		return nil, fmt.Errorf("change block with flags %#x: %w", flags, kv.ErrUnknownVersion)
-	}
+	d.version(blockVersion)
+	flags := d.flags(blockFlags)
 	b.continued, b.continues = flags&blockContinued != 0, flags&blockContinues != 0
-	b.from = b.last - kv.Revision(d.uvarint())
+	b.from = b.last - d.revision()
 	b.clock, b.written = d.uvarint(), d.uvarint()
 	n := d.count(3)
 	if changes && d.err == nil {
@@ -192,14 +186,9 @@ func decodeBlock(k, v []byte, changes bool) (*block, error) {
 		for range n {
 			b.changes = append(b.changes, d.change(b.from))
 		}
-		if err := d.end(); err != nil {
-			return nil, fmt.Errorf("decode change block: %w", err)
-		}
+		return b, d.end()
 	}
-	if d.err != nil {
-		return nil, fmt.Errorf("decode change block: %w", d.err)
-	}
-	return b, nil
+	return b, d.err
 }
 
 // blocks iterates over the change blocks, starting with the one that contains a revision. It fails if a block is

@@ -49,9 +49,26 @@ func TestCheckRefusesNodeCommands(t *testing.T) {
 	for _, cmd := range [][]byte{
 		EncodeExpire(MaxExpire), EncodeLead(time.Now()), EncodeLevel(9), EncodeMember(kv.MemberRecord{}),
 		EncodeInit("c", "n", kv.ClusterSettings{}), EncodeRecover("c"), EncodeOnce(kv.Once{Key: "k"}, 0, EncodeExpire(1)), {0xff}, {},
+		EncodePermitted(PermitAlways, EncodeCompact(1)), EncodeOnce(kv.Idempotency{Key: "k"}, 0, EncodeRestoreAbort(1)), EncodeQuota(kv.DirectoryQuota{Directory: "a"}),
 	} {
 		if _, err := Check(cmd); !errors.Is(err, kv.ErrInvalidArgument) {
 			t.Errorf("%x: %v", cmd, err)
+		}
+	}
+}
+
+func TestDescribeCommand(t *testing.T) {
+	for want, cmd := range map[string][]byte{
+		`txn put "a" "1" delete "b"`:                    mustTxnCommand(t, put("a", "1"), del("b")),
+		"permit(2a) pin 3 1000":                         EncodePermitted(PermitAlways, EncodePin(3, time.Second)),
+		"unpin pin-7-1":                                 EncodeUnpin("pin-7-1"),
+		`quota of "a/": 1 keys, 2 bytes`:                EncodeQuota(kv.DirectoryQuota{Directory: "a/", Quota: kv.Quota{Keys: 1, Bytes: 2}}),
+		"restore step 4 of 7, 0 bytes":                  EncodeRestoreAbort(7),
+		`access {"drop_token":"t"}`:                     EncodeAccess(kv.AccessChange{DropToken: "t"}),
+		fmt.Sprintf("once %x compact 5", hashOnce("k")): EncodeOnce(kv.Idempotency{Key: "k"}, 0, EncodeCompact(5)),
+	} {
+		if got := describeCommand(cmd); got != want {
+			t.Errorf("%q, want %q", got, want)
 		}
 	}
 }

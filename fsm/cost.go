@@ -112,21 +112,30 @@ func shapeOf(r *record) shape {
 	return s
 }
 
+// partBytes bounds the size in a command of the condition c or, if that is nil, the operation op.
+func partBytes(c *kv.Cond, op *kv.Op) int {
+	if c != nil {
+		return operationBytes + len(c.Key) + len(c.Value)
+	}
+	return operationBytes + len(op.Key) + len(op.Value) + len(op.ContentType) + len(op.Range.Start) + len(op.Range.End)
+}
+
 // txn returns the cost of tx. The command contains both branches, but only one of them runs.
 func (e estimator) txn(tx *kv.Txn) (c Cost, err error) {
 	size, keys := int64(commandBytes), int64(0)
-	for i := range tx.If {
-		size += int64(operationBytes + len(tx.If[i].Key) + len(tx.If[i].Value))
-		keys += int64(operationMemory + slotMemory + recordMemory + len(tx.If[i].Key) + worstShape.bytes)
+	for c, op := range tx.Parts {
+		n := int64(partBytes(c, op))
+		size, keys = size+n, keys+operationMemory
+		if c != nil {
+			keys += int64(slotMemory + recordMemory + len(c.Key) + worstShape.bytes)
+		} else {
+			keys += n - int64(operationBytes+len(op.Value))
+		}
 	}
 	for _, ops := range [][]kv.Op{tx.Then, tx.Else} {
 		branch := e
 		for i := range ops {
-			op := &ops[i]
-			names := len(op.Key) + len(op.ContentType) + len(op.Range.Start) + len(op.Range.End)
-			size += int64(operationBytes + names + len(op.Value))
-			keys += int64(operationMemory + names)
-			if err := branch.op(op); err != nil {
+			if err := branch.op(&ops[i]); err != nil {
 				return Cost{}, err
 			}
 		}

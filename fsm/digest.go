@@ -6,7 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
-	"fmt"
+	"math/bits"
 
 	"github.com/settkv/sett/kv"
 )
@@ -118,15 +118,12 @@ func (g *digest) append(b []byte) []byte {
 	return b
 }
 
-func (g *digest) decode(b []byte) bool {
-	if len(b) < digestBytes {
-		return false
+func (d *decoder) digest(g *digest) {
+	for _, h := range []*setHash{&g.full, &g.content} {
+		for i := range h {
+			h[i] = bits.ReverseBytes64(d.uint64()) // little-endian
+		}
 	}
-	for i := range g.full {
-		g.full[i] = binary.LittleEndian.Uint64(b[i*8:])
-		g.content[i] = binary.LittleEndian.Uint64(b[vectorBytes+i*8:])
-	}
-	return true
 }
 
 // equal reports whether both hashes are equal.
@@ -175,12 +172,8 @@ func (c *checkpoint) encode() []byte {
 
 func decodeCheckpoint(b []byte) (*checkpoint, error) {
 	d := decoder{b: b}
-	if v := d.byte(); d.err == nil && v != checkpointVersion {
-		return nil, fmt.Errorf("digest format version %d: %w", v, kv.ErrUnknownVersion)
-	}
-	c := &checkpoint{rev: kv.Revision(d.uvarint())}
-	if d.err != nil || len(d.b) != digestBytes || !c.digest.decode(d.b) {
-		return nil, fmt.Errorf("decode digest: %w", errMalformed)
-	}
-	return c, nil
+	d.version(checkpointVersion)
+	c := &checkpoint{rev: d.revision()}
+	d.digest(&c.digest)
+	return c, d.end()
 }

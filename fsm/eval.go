@@ -84,7 +84,7 @@ func (t *txn) drop(old, next *record) {
 
 func (t *txn) visit(n int) error {
 	if t.visited += n; t.visited > maxVisitedKeys {
-		return kv.NotApplied(kv.CodeTooLarge, "a transaction may visit %d keys at most; split it, or name smaller ranges (a delete of its own can also go in pages, atomic=0)", maxVisitedKeys)
+		return kv.NotApplied(kv.CodeTooLarge, msgTooManyKeys)
 	}
 	return nil
 }

@@ -17,7 +17,11 @@ func EncodeExpire(limit int) []byte { return encodeNumbers(cmdExpire, uint64(lim
 // expire deletes expired keys, oldest first, and removes expired outcomes, at most limit of each. A key whose time
 // equals the clock is not expired yet: stamps are whole milliseconds, so it may have a fraction of one left. The expiry
 // index lacks the changes of this batch, so expire commits them first.
-func (b *batch) expire(limit int) (Result, error) {
+func (b *batch) expire(d *decoder) (Result, error) {
+	limit := int(min(d.uvarint(), MaxExpire+1))
+	if d.end() != nil || limit < 1 || limit > MaxExpire {
+		return Result{}, errMalformed
+	}
 	if err := b.flush(); err != nil {
 		return Result{}, err
 	}
@@ -45,10 +49,7 @@ func (b *batch) expire(limit int) (Result, error) {
 	if _, err := b.settle(t); err != nil {
 		return Result{}, err
 	}
-	if err := b.forget(limit); err != nil {
-		return Result{}, err
-	}
-	return Result{Txn: kv.TxnResult{Succeeded: true, Revision: s.rev, Ops: []kv.OpResult{{Kind: kv.OpDelete, Deleted: uint64(n)}}}}, nil
+	return Result{Txn: kv.TxnResult{Succeeded: true, Ops: []kv.OpResult{{Kind: kv.OpDelete, Deleted: uint64(n)}}}}, b.forget(limit)
 }
 
 // eachExpired calls fn with the keys that expire before cluster time now, oldest first, at most limit of them.
@@ -95,7 +96,7 @@ func (f *FSM) NextExpiry() (ms uint64, ok bool, err error) {
 			ms, ok = pin.Expires, true
 		}
 	}
-	if r := p.restoring; r != nil && (!ok || r.ends() < ms) {
+	if r := p.restore; r != nil && (!ok || r.ends() < ms) {
 		ms, ok = r.ends(), true
 	}
 	return ms, ok, nil

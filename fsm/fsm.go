@@ -116,19 +116,11 @@ type FSM struct {
 // each delivery.
 type published struct {
 	state
-	applied     uint64 // newest entry whose commands are all applied
-	settings    kv.ClusterSettings
-	clusterID   string
-	clusterName string
-	records     map[string]kv.MemberRecord
-	pins        []pin
-	restoring   *restoring
-	access      *access
-	quotas      map[string]kv.Quota
-	digest      digest
-	generation  uint64
-	switching   bool
-	changed     chan struct{}
+	small
+	digest     digest
+	generation uint64
+	switching  bool
+	changed    chan struct{}
 }
 
 // Close ends all watches. It does not close the store, which the caller owns.
@@ -263,11 +255,7 @@ func (f *FSM) checkpoint(w *engine.Writer) {
 
 // publish makes the current state visible to readers. It is called with mu held.
 func (f *FSM) publish() {
-	s := f.small
-	p := &published{
-		state: f.state, applied: f.state.whole(), settings: s.settings, clusterID: s.clusterID, clusterName: s.clusterName,
-		records: s.records, pins: s.pins, restoring: s.restore, access: s.access, quotas: s.quotas, digest: *f.digest, generation: f.generation, switching: f.switching, changed: make(chan struct{}),
-	}
+	p := &published{state: f.state, small: *f.small, digest: *f.digest, generation: f.generation, switching: f.switching, changed: make(chan struct{})}
 	if old := f.pub.Swap(p); old != nil {
 		close(old.changed)
 	}
@@ -334,7 +322,7 @@ func (f *FSM) wait(ctx context.Context, ok func(*published) bool) (*published, e
 // WaitApplied blocks until the state machine has applied every entry up to index that it receives. Raft's own applied
 // index runs ahead of that. It returns ctx's error, or the failure of the state machine.
 func (f *FSM) WaitApplied(ctx context.Context, index uint64) error {
-	_, err := f.wait(ctx, func(p *published) bool { return p.applied >= index })
+	_, err := f.wait(ctx, func(p *published) bool { return p.whole() >= index })
 	return err
 }
 
@@ -363,7 +351,7 @@ type Info struct {
 func (f *FSM) Info() Info {
 	p := f.pub.Load()
 	return Info{
-		Revision: p.rev, Oldest: p.compact, Applied: p.applied, Term: p.term, Keys: p.keys,
+		Revision: p.rev, Oldest: p.compact, Applied: p.whole(), Term: p.term, Keys: p.keys,
 		LiveBytes: p.live, HistoryBytes: p.history, Clock: timeOf(p.state.clock),
 		Level: p.level, Settings: p.settings, ClusterID: p.clusterID, ClusterName: p.clusterName,
 	}
@@ -403,16 +391,6 @@ func (f *FSM) Record(serverID string) (kv.MemberRecord, bool) {
 
 // Records returns all member records in the order of their server ids.
 func (f *FSM) Records() []kv.MemberRecord { return sorted(f.pub.Load().records) }
-
-// Check validates a command that another node has sent. It returns an error if clients may not request such a command,
-// or if it cannot be applied. If it is a transaction, Check returns that too.
-func Check(cmd []byte) (kv.Txn, error) {
-	t, err := check(cmd)
-	if err != nil {
-		return kv.Txn{}, kv.NotApplied(kv.CodeInvalidArgument, "the node that was asked has sent a malformed command: %v; run the same version of sett on all nodes", err)
-	}
-	return t, nil
-}
 
 // Batch implements the consensus package's envelope. It encodes several commands as one entry.
 func (f *FSM) Batch(cmds [][]byte) []byte { return encodeBatch(f.Stamp(), f.origin, cmds) }

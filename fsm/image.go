@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -71,6 +70,21 @@ func (f *FSM) imageAt(rev kv.Revision) (*image, error) {
 	return im, nil
 }
 
+// reopen opens the newest commit at revision to, for a reader that holds the history after revision from.
+func (f *FSM) reopen(from, to kv.Revision) (*image, error) {
+	im, err := f.imageAt(0)
+	if err != nil {
+		return nil, err
+	}
+	if from < im.state.trimmed || to > im.state.rev || !f.holds.keeps(from) {
+		// The hold has expired, or an installed snapshot has replaced the history.
+		im.close()
+		return nil, im.state.compacted(from)
+	}
+	im.rev = to
+	return im, nil
+}
+
 // errSwitching is returned to reads while an installed snapshot replaces the database.
 func errSwitching() error {
 	return &kv.Error{Code: kv.CodeNotReady, Msg: "this node is switching to a newer copy of the data; try again", RetryAfter: time.Second}
@@ -90,55 +104,53 @@ func (s *state) compacted(rev kv.Revision) error {
 // decode decodes a record. Restored records are stored without a revision; theirs is the first one of the data set.
 func (im *image) decode(v []byte) (*record, error) {
 	rec, err := decodeRecord(v)
-	if err == nil && rec.mod == 0 {
+	if err != nil {
+		return nil, damaged(err, "the record of a key cannot be read")
+	}
+	if rec.mod == 0 {
 		rec.create, rec.mod = im.state.base, im.state.base
 	}
-	return rec, err
+	return rec, nil
+}
+
+// get returns the record under a key of the store, nil if there is none.
+func (im *image) get(k []byte) (*record, error) {
+	v, found, err := im.r.Get(k)
+	if err != nil || !found {
+		return nil, err
+	}
+	return im.decode(v)
 }
 
 // record returns the key's record at the image's revision, nil if the key is absent.
 func (im *image) record(key string) (*record, error) {
-	v, found, err := im.r.Get(im.state.set.currentKey(key))
-	if err != nil {
-		return nil, err
-	}
-	if found {
-		rec, err := im.decode(v)
-		if err != nil {
-			return nil, damaged(err, "the record of a key cannot be read")
-		}
-		if rec.mod <= im.rev {
-			return rec, nil
-		}
-	}
-	if im.newest() {
+	rec, err := im.get(im.state.set.currentKey(key))
+	switch {
+	case err != nil || rec != nil && rec.mod <= im.rev:
+		return rec, err
+	case im.newest():
 		return nil, nil
 	}
 	return im.ended(key)
 }
 
-// ended returns the record in the key's history that was current at the image's revision, nil if there was none.
-func (im *image) ended(key string) (*record, error) {
-	it := im.r.Scan(engine.ScanOptions{Start: im.state.set.historyKey(key, im.rev), End: im.state.set.historyEnd(key)})
+// lastEnded returns the newest record in the key's history that was written at revision rev or before, nil if there is none.
+func (im *image) lastEnded(key string, rev kv.Revision) (*record, error) {
+	it := im.r.Scan(engine.ScanOptions{Start: im.state.set.historyKey(key, rev), End: im.state.set.historyEnd(key)})
 	defer it.Close()
 	if !it.Next() {
 		return nil, it.Err()
 	}
-	rec, err := im.current(it.Value())
-	if rec != nil {
-		rec.value = cloneValue(rec.value)
-	}
-	return rec, err
+	return im.decode(cloneValue(it.Value()))
 }
 
-// current decodes a record of the history. It returns nil if the record had ended by the image's revision.
-func (im *image) current(v []byte) (*record, error) {
-	rec, err := im.decode(v)
-	if err != nil {
-		return nil, damaged(err, "a record in the history of a key cannot be read")
-	}
-	if rec.end <= im.rev {
-		return nil, nil
+// ended returns the record in the key's history that was current at the image's revision, nil if there was none.
+func (im *image) ended(key string) (*record, error) { return im.current(im.lastEnded(key, im.rev)) }
+
+// current returns a record of the history, or nil if it had ended by the image's revision.
+func (im *image) current(rec *record, err error) (*record, error) {
+	if rec == nil || rec.end <= im.rev {
+		return nil, err
 	}
 	return rec, nil
 }
@@ -146,23 +158,10 @@ func (im *image) current(v []byte) (*record, error) {
 // version returns the record that revision mod wrote for the key, from the current records or the history. It returns
 // nil if the record was trimmed.
 func (im *image) version(key string, mod kv.Revision) (*record, error) {
-	for _, k := range [][]byte{im.state.set.currentKey(key), im.state.set.historyKey(key, mod)} {
-		v, found, err := im.r.Get(k)
-		if err != nil {
-			return nil, err
-		}
-		if !found {
-			continue
-		}
-		rec, err := im.decode(v)
-		if err != nil {
-			return nil, damaged(err, "the record of a key cannot be read")
-		}
-		if rec.mod == mod {
-			return rec, nil
-		}
+	if rec, err := im.get(im.state.set.currentKey(key)); err != nil || rec != nil && rec.mod == mod {
+		return rec, err
 	}
-	return nil, nil
+	return im.get(im.state.set.historyKey(key, mod))
 }
 
 func cloneValue(v []byte) []byte {
@@ -255,7 +254,7 @@ func (s *recordScan) next() (key string, rec *record, err error) {
 		if order <= 0 {
 			c.used = true
 			if rec, err = s.im.decode(c.it.Value()); err != nil {
-				return "", nil, damaged(err, "the record of a key cannot be read")
+				return "", nil, err
 			}
 			if rec.mod > s.im.rev {
 				rec = nil
@@ -331,12 +330,8 @@ func (s *recordScan) ended(key string) (*record, error) {
 	}
 	for range nearby {
 		k := p.it.Key()
-		if mod := kv.Revision(^binary.BigEndian.Uint64(k[len(k)-8:])); mod <= s.im.rev {
-			v, found, err := s.im.r.Get(k)
-			if err != nil || !found {
-				return nil, err
-			}
-			return s.im.current(v)
+		if mod := revisionOfHistory(k); mod <= s.im.rev {
+			return s.im.current(s.im.get(k))
 		}
 		if p.end = !p.it.Next(); p.end {
 			return nil, p.it.Err()

@@ -152,6 +152,11 @@ func keyOfHistory(k []byte) (string, bool) {
 	return string(bytes.ReplaceAll(rest[:len(rest)-historySuffixBytes], []byte{0, escape}, []byte{0})), true
 }
 
+// revisionOfHistory returns the revision that wrote the record under a history key.
+func revisionOfHistory(k []byte) kv.Revision {
+	return kv.Revision(^binary.BigEndian.Uint64(k[len(k)-8:]))
+}
+
 // ofHistory reports whether k is a history key of key.
 func ofHistory(k []byte, key string) bool {
 	_, k = splitKey(k)
@@ -228,10 +233,10 @@ func (r *record) dropValue() { r.hash, r.value = r.valueHash(), nil }
 // cost estimates the size of the record in the data store in bytes, without pieces.
 func (r *record) cost(key string) uint64 { return uint64(len(key)) + uint64(len(r.value)) + 48 }
 
-// appendRecord appends the encoding of r: version, flags, mod, mod−create, number of changes; depending on the flags,
+// encodeRecord encodes r: version, flags, mod, mod−create, number of changes; depending on the flags,
 // the expiry, the content type and end−mod; and then the value, or its size, runs and hashes.
-func appendRecord(b []byte, r *record) []byte {
-	e := encoder{b: b}
+func encodeRecord(r *record) []byte {
+	e := encoder{b: make([]byte, 0, 48+len(r.contentType)+sha256.Size+min(len(r.value), inlineBytes))}
 	e.byte(recordVersion)
 	e.flags(r.expires != 0, r.contentType != "", r.inPieces(), r.end != 0)
 	e.uvarint(uint64(r.mod))
@@ -262,26 +267,13 @@ func appendRecord(b []byte, r *record) []byte {
 	return append(e.b, r.hash[:]...)
 }
 
-func encodeRecord(r *record) []byte {
-	size := 48 + len(r.contentType) + sha256.Size
-	if !r.inPieces() {
-		size += len(r.value)
-	}
-	return appendRecord(make([]byte, 0, size), r)
-}
-
 // decodeRecord decodes a record. Its value is a slice of b.
 func decodeRecord(b []byte) (*record, error) {
 	d := decoder{b: b}
-	if v := d.byte(); d.err == nil && v != recordVersion {
-		return nil, fmt.Errorf("record format version %d: %w", v, kv.ErrUnknownVersion)
-	}
-	flags := d.byte()
-	if flags&^recordFlags != 0 {
-		return nil, fmt.Errorf("record with flags %#x: %w", flags, kv.ErrUnknownVersion)
-	}
-	r := &record{mod: kv.Revision(d.uvarint())}
-	r.create, r.version = r.mod-kv.Revision(d.uvarint()), d.uvarint()
+	d.version(recordVersion)
+	flags := d.flags(recordFlags)
+	r := &record{mod: d.revision()}
+	r.create, r.version = r.mod-d.revision(), d.uvarint()
 	if flags&flagExpires != 0 {
 		r.expires = d.uvarint()
 	}
@@ -289,7 +281,7 @@ func decodeRecord(b []byte) (*record, error) {
 		r.contentType = d.string()
 	}
 	if flags&flagEnded != 0 {
-		r.end = r.mod + kv.Revision(d.uvarint())
+		r.end = r.mod + d.revision()
 	}
 	if flags&flagPieces == 0 {
 		r.value, r.size = d.b, uint64(len(d.b))
@@ -300,7 +292,7 @@ func decodeRecord(b []byte) (*record, error) {
 		r.size = d.uvarint()
 		next := uint32(0)
 		for range d.count(3) {
-			u := run{rev: r.mod - kv.Revision(d.uvarint()), n: uint32(d.uvarint()), first: next, count: uint32(d.uvarint())}
+			u := run{rev: r.mod - d.revision(), n: uint32(d.uvarint()), first: next, count: uint32(d.uvarint())}
 			r.runs = append(r.runs, u)
 			next += u.count
 		}

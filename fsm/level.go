@@ -13,19 +13,56 @@ const firstLevel = 1
 // Level is the highest feature level that this version knows.
 const Level = firstLevel
 
-// commandLevels maps each kind of command that is newer than the first level to its feature level.
-var commandLevels = map[byte]uint64{}
-
-// CommandLevel returns the feature level that a command needs. The command must not be proposed while the cluster's
-// level is lower.
-func CommandLevel(cmd []byte) uint64 {
-	d := decoder{b: cmd}
-	kind := d.byte()
-	if kind == cmdOnce {
-		d.once()
-		kind = d.byte()
+// The feature levels of the parts of a transaction. A kind, target or comparison without a level is invalid.
+var (
+	opLevels = [256]uint8{
+		kv.OpPut: 1, kv.OpDelete: 1, kv.OpIncr: 1, kv.OpAppend: 1, kv.OpTouch: 1, kv.OpGet: 1, kv.OpRange: 1, kv.OpDeleteRange: 1,
 	}
-	return max(firstLevel, commandLevels[kind])
+	opFlagLevels     = [256]uint8{opPrevious: 1, opReverse: 1, opKeysOnly: 1, opExpiresAt: 1}
+	condTargetLevels = [256]uint8{kv.CondModRevision: 1, kv.CondCreateRevision: 1, kv.CondVersion: 1, kv.CondExists: 1, kv.CondValue: 1}
+	condOpLevels     = [256]uint8{kv.CmpEqual: 1, kv.CmpNotEqual: 1, kv.CmpLess: 1, kv.CmpGreater: 1, kv.CmpLessEqual: 1, kv.CmpGreaterEqual: 1}
+)
+
+// CommandLevel returns the feature level that a valid command needs, with all conditions, operations and flags of a
+// transaction. The command must not be proposed while the cluster's level is lower.
+func CommandLevel(cmd []byte) uint64 {
+	c, err := parseCommand(cmd)
+	switch {
+	case err != nil:
+		return firstLevel
+	case c.contentLevel != nil:
+		return max(c.level, c.contentLevel(c.body))
+	}
+	return c.level
+}
+
+func txnLevel(body []byte) uint64 {
+	t, _ := checkTxn(body) // EncodeTxn or Check has validated it
+	var level uint8
+	for c, op := range t.Parts {
+		if c != nil {
+			level = max(level, condTargetLevels[c.Target], condOpLevels[c.Op])
+			continue
+		}
+		level = max(level, opLevels[op.Kind])
+		for flags := flagsOf(op); flags != 0; flags &= flags - 1 {
+			level = max(level, opFlagLevels[flags&-flags]) // the lowest bit
+		}
+	}
+	return uint64(level)
+}
+
+// EncodeLevel encodes the command that raises the cluster's feature level.
+func EncodeLevel(level uint64) []byte { return encodeNumbers(cmdLevel, level) }
+
+func (b *batch) raiseLevel(d *decoder) (Result, error) {
+	level, err := d.uvarint(), d.end()
+	if err == nil && level > b.f.state.level {
+		if err = b.f.enter(level); err == nil {
+			b.f.state.level, b.changed = level, true
+		}
+	}
+	return Result{Txn: kv.TxnResult{Succeeded: true}}, err
 }
 
 // CheckLevel returns an error that matches kv.ErrUnknownVersion if this version does not support the feature level of a

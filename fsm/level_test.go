@@ -2,6 +2,9 @@ package fsm
 
 import (
 	"errors"
+	"fmt"
+	"math/bits"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -10,15 +13,62 @@ import (
 )
 
 func TestCommandLevel(t *testing.T) {
-	commandLevels[cmdPin] = 2
-	defer delete(commandLevels, cmdPin)
+	commandTypes[cmdPin].level = 2
+	defer func() { commandTypes[cmdPin].level = firstLevel }()
 	pin := EncodePin(1, time.Minute)
 	for _, c := range []struct {
 		cmd  []byte
 		want uint64
-	}{{EncodeUnpin("a"), firstLevel}, {pin, 2}, {EncodeOnce(kv.Once{Key: "k"}, 0, pin), 2}} {
+	}{{EncodeUnpin("a"), firstLevel}, {pin, 2}, {EncodeOnce(kv.Idempotency{Key: "k"}, 0, pin), 2}, {EncodePermitted(PermitAlways, pin), 2}} {
 		if got := CommandLevel(c.cmd); got != c.want {
 			t.Errorf("command of kind %d: level %d, want %d", c.cmd[0], got, c.want)
+		}
+	}
+}
+
+func TestCommandLevelSeesInsideTransactions(t *testing.T) {
+	for name, c := range map[string]struct {
+		level *uint8
+		txn   kv.Txn
+	}{
+		"operation":    {&opLevels[kv.OpDelete], kv.Txn{Then: []kv.Op{put("a", "1"), del("b")}}},
+		"other branch": {&opLevels[kv.OpDelete], kv.Txn{Else: []kv.Op{del("b")}, Once: kv.Idempotency{Key: "k"}}},
+		"flag":         {&opFlagLevels[opExpiresAt], kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "a", Previous: true, ExpiresAt: timeOf(1)}}}},
+		"target":       {&condTargetLevels[kv.CondVersion], kv.Txn{If: []kv.Cond{{Key: "a", Target: kv.CondVersion, Op: kv.CmpEqual}}}},
+		"comparison":   {&condOpLevels[kv.CmpLess], kv.Txn{If: []kv.Cond{{Key: "a", Target: kv.CondVersion, Op: kv.CmpLess}}}},
+	} {
+		cmd, err := EncodeTxn(c.txn, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		*c.level = 2
+		if with, without := CommandLevel(cmd), CommandLevel(mustTxnCommand(t, put("a", "1"))); with != 2 || without != firstLevel {
+			t.Errorf("%s: level %d with it and %d without, want 2 and 1", name, with, without)
+		}
+		*c.level = firstLevel
+	}
+}
+
+// An older node stops at anything that it can't decode, so everything that a command can contain needs a level.
+func TestEverythingInACommandHasALevel(t *testing.T) {
+	check := func(what string, exists bool, level uint64) {
+		if exists != (level != 0) || level > Level {
+			t.Errorf("%s has the feature level %d; give it one from 1 to %d in level.go or command.go", what, level, Level)
+		}
+	}
+	for kind, c := range commandTypes {
+		check(fmt.Sprint("command ", kind), c.apply != nil, c.level)
+		if c.apply != nil && (c.name == "" || c.describe == nil) {
+			t.Errorf("command %d has no name or no description", kind)
+		}
+	}
+	for i := range 256 {
+		check(fmt.Sprint("operation ", i), kv.OpKind(i).String() != "invalid", uint64(opLevels[i]))
+		check(fmt.Sprint("flag ", i), bits.OnesCount(uint(i)) == 1 && i&opFlags != 0, uint64(opFlagLevels[i]))
+	}
+	for typ, fields := range map[reflect.Type]int{reflect.TypeFor[kv.Txn](): 5, reflect.TypeFor[kv.Cond](): 5, reflect.TypeFor[kv.Op](): 12} {
+		if typ.NumField() != fields {
+			t.Errorf("%v has %d fields; encode a new one behind a flag that has a level, then count it here", typ, typ.NumField())
 		}
 	}
 }

@@ -257,10 +257,10 @@ func (r *modelRun) entry() {
 			}
 			res = o.txn(tx)
 		}
-		if r.rng.IntN(2) == 0 {
-			cmd = EncodePermitted(PermitAlways, cmd)
-		}
 		cmds, want = append(cmds, cmd), append(want, res)
+		if r.rng.IntN(2) == 0 {
+			cmds[len(cmds)-1] = EncodePermitted(PermitAlways, cmd)
+		}
 		if o.policies["admin"] && r.rng.IntN(8) == 0 { // requests need a token, so this one is skipped
 			cmds, want = append(cmds, EncodePermitted(PermitOpen, cmd)), append(want, Result{Err: &kv.Error{Code: kv.CodeNotReady}})
 		}

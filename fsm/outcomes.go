@@ -3,7 +3,6 @@ package fsm
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"fmt"
 	"time"
 
 	"github.com/settkv/sett/engine"
@@ -83,19 +82,14 @@ func (o *outcome) encode() []byte {
 
 func decodeOutcome(b []byte) (*outcome, error) {
 	d := decoder{b: b}
-	if v := d.byte(); d.err == nil && v != outcomeVersion {
-		return nil, fmt.Errorf("outcome format version %d: %w", v, kv.ErrUnknownVersion)
-	}
+	d.version(outcomeVersion)
 	o := &outcome{request: d.onceHash(), decided: d.uvarint(), size: d.uvarint()}
-	switch {
-	case d.err != nil:
-		return nil, fmt.Errorf("decode outcome: %w", d.err)
-	case o.pieces() == 0 && uint64(len(d.b)) == o.size:
-		o.body = d.b
-	case o.pieces() == 0 || len(d.b) != 0:
-		return nil, fmt.Errorf("decode outcome: %w", errMalformed)
+	if o.pieces() == 0 {
+		if o.body, d.b = d.b, nil; uint64(len(o.body)) != o.size {
+			d.fail()
+		}
 	}
-	return o, nil
+	return o, d.end()
 }
 
 func outcomeKey(h onceHash) []byte { return append([]byte{spaceOutcomes}, h[:]...) }
@@ -274,6 +268,15 @@ type onceHead struct {
 	born    uint64 // cluster milliseconds at which a node received the request; 0: unknown
 }
 
+// EncodeOnce adds an idempotency key to a command. born is the cluster time in milliseconds at which a node received
+// the request, 0 if unknown.
+func EncodeOnce(o kv.Once, born uint64, cmd []byte) []byte {
+	e := encoder{b: make([]byte, 0, len(cmd)+64)}
+	e.byte(cmdOnce)
+	e.once(o, born)
+	return append(e.b, cmd...)
+}
+
 func (e *encoder) once(o kv.Once, born uint64) {
 	h := hashOnce(o.Key)
 	e.b = append(e.b, h[:]...)
@@ -292,16 +295,11 @@ func (d *decoder) once() onceHead {
 
 // applyOnce applies a command with an idempotency key. If the outcome of the key is stored, it returns that and applies
 // nothing.
-func (b *batch) applyOnce(body []byte, answer bool) (Result, error) {
-	d := decoder{b: body}
-	head := d.once()
-	if d.err != nil || len(d.b) == 0 || d.b[0] == cmdOnce {
-		return Result{}, fmt.Errorf("decode command: %w", errMalformed)
-	}
+func (b *batch) applyOnce(c *command, answer bool) (Result, error) {
 	if err := b.settleOutcomes(); err != nil {
 		return Result{}, err
 	}
-	s := &b.f.state
+	s, head := &b.f.state, c.once
 	refuse := func(e *kv.Error) (Result, error) { return Result{Err: e, Txn: kv.TxnResult{Revision: s.rev}}, nil }
 	was, err := b.outcome(head.hash)
 	if err != nil {
@@ -326,15 +324,13 @@ func (b *batch) applyOnce(body []byte, answer bool) (Result, error) {
 		return Result{}, err
 	}
 	limits := b.f.limits
-	if d.b[0] == cmdAccess { // an administrator must be able to revoke the token that has filled the table
+	if c.reserved {
 		limits = onceLimits{2 * limits.outcomes, 2 * limits.bytes}
 	}
 	if was == nil && (s.outcomes >= limits.outcomes || s.answerBytes() >= limits.bytes) {
 		return refuse(errOnceFull())
 	}
-	b.once = true
-	res, err := b.applyCommand(d.b, true)
-	b.once = false
+	res, err := b.run(c, true)
 	if err != nil || res.Err != nil && res.Err.Code == kv.CodeOverloaded {
 		return res, err // not stored, because the client retries with the same key
 	}

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"crypto/sha256"
-	"fmt"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -63,18 +62,4 @@ func CutPermit(b []byte) (p Permit, rest []byte, ok bool) {
 func EncodePermitted(p Permit, cmd []byte) []byte {
 	b := append(make([]byte, 0, 2+len(p)+len(cmd)), cmdPermit)
 	return append(AppendPermit(b, p), cmd...)
-}
-
-// applyPermitted applies a command if its permit holds.
-//
-// Invariant (same rules everywhere): no command of a token takes effect behind the token's revocation in the log.
-func (b *batch) applyPermitted(body []byte, answer bool) (Result, error) {
-	p, cmd, ok := CutPermit(body)
-	if !ok {
-		return Result{}, fmt.Errorf("decode permit: %w", errMalformed)
-	}
-	if e := (Access{b.f.small.access}).CheckPermit(p, timeOf(b.f.state.clock)); e != nil {
-		return Result{Err: e}, nil //nolint:nilerr // a refusal is a result
-	}
-	return b.applyCommand(cmd, answer)
 }

@@ -26,67 +26,80 @@ func (p pin) report() kv.Pin {
 	return kv.Pin{ID: p.ID, Revision: p.Revision, ExpiresAt: timeOf(p.Expires)}
 }
 
-// dropPins removes the pins that have expired by the cluster clock.
-func (b *batch) dropPins() {
-	f := b.f
-	for _, p := range f.small.pins {
-		if p.Expires < f.state.clock {
+// dropPins removes the pins that expire before cluster time ms.
+func (b *batch) dropPins(ms uint64) {
+	for _, p := range b.f.small.pins {
+		if p.Expires < ms {
 			b.unpin(p.ID)
 		}
 	}
 }
 
+// EncodePin encodes the command that keeps the history from rev on for ttl.
+func EncodePin(rev kv.Revision, ttl time.Duration) []byte {
+	return encodeNumbers(cmdPin, uint64(rev), uint64(max(0, ttl)/time.Millisecond))
+}
+
+// pinCommand is the body of cmdPin.
+type pinCommand struct {
+	rev kv.Revision
+	ttl uint64 // milliseconds
+}
+
+func (d *decoder) pin() pinCommand { return pinCommand{d.revision(), d.uvarint()} }
+
 // pin creates a pin. Its id contains the log position of the command.
-func (b *batch) pin(rev kv.Revision, ttl uint64) (kv.Pin, *kv.Error) {
-	f := b.f
+func (b *batch) pin(c pinCommand) Result {
+	f, rev := b.f, c.rev
 	switch {
 	case rev < f.state.compact:
 		e := kv.NotApplied(kv.CodeCompacted, "revision %d is no longer kept; the oldest is %d", rev, f.state.compact)
 		e.OldestRevision = f.state.compact
-		return kv.Pin{}, e
+		return Result{Err: e}
 	case rev > f.state.rev:
-		return kv.Pin{}, errFuture(rev, f.state.rev)
+		return Result{Err: errFuture(rev, f.state.rev)}
 	case len(f.small.pins) >= maxPins:
 		e := kv.NotApplied(kv.CodeOverloaded, "there are %d pins already; delete some, or wait until they end", maxPins)
 		e.RetryAfter = time.Second
-		return kv.Pin{}, e
+		return Result{Err: e}
 	}
 	p := pin{ID: fmt.Sprintf("pin-%d-%d", b.at.index, b.at.sub), Revision: rev, Made: [2]uint64{b.at.index, b.at.sub}}
-	p.Expires = f.state.clock + min(ttl, uint64(kv.MaxPinTTL/time.Millisecond))
+	p.Expires = f.state.clock + min(c.ttl, uint64(kv.MaxPinTTL/time.Millisecond))
 	f.small.pins = append(slices.Clip(f.small.pins), p)
 	b.set(smallPins+p.ID, encodeJSON(p))
-	return p.report(), nil
+	return Result{Pin: p.report()}
 }
 
-func (b *batch) unpin(id string) bool {
+// EncodeUnpin encodes the command that ends a pin.
+func EncodeUnpin(id string) []byte { return append([]byte{cmdUnpin}, id...) }
+
+func (b *batch) unpin(id string) Result {
 	i := slices.IndexFunc(b.f.small.pins, func(p pin) bool { return p.ID == id })
 	if i < 0 {
-		return false
+		return rejected(kv.CodeNotFound, "there is no such pin; it may have ended by itself")
 	}
 	b.f.small.pins = slices.Delete(slices.Clone(b.f.small.pins), i, i+1)
 	b.set(smallPins+id, nil)
-	return true
+	return Result{}
 }
 
-// compactTo compacts the history before rev, but keeps what a pin holds.
-func (b *batch) compactTo(rev kv.Revision) (kv.Compaction, *kv.Error) {
-	var c kv.Compaction
+// EncodeCompact encodes the command that compacts the history before rev, except for pinned revisions.
+func EncodeCompact(rev kv.Revision) []byte { return encodeNumbers(cmdCompact, uint64(rev)) }
+
+func (b *batch) compact(rev kv.Revision) Result {
 	s := &b.f.state
 	if rev > s.rev {
-		return c, errFuture(rev, s.rev)
+		return Result{Err: errFuture(rev, s.rev)}
 	}
+	c := kv.Compaction{To: rev}
 	for _, p := range b.f.small.pins {
 		if p.Revision < rev {
-			c.HeldBy = append(c.HeldBy, p.ID)
+			c.To, c.HeldBy = min(c.To, p.Revision), append(c.HeldBy, p.ID)
 		}
 	}
-	for _, p := range b.f.small.pins {
-		rev = min(rev, p.Revision)
-	}
-	s.compact = max(s.compact, rev)
-	b.changed = true
-	c.To = s.compact
-	return c, nil
+	s.compact = max(s.compact, c.To)
+	c.To, b.changed = s.compact, true
+	return Result{Compaction: c}
 }
 
 func errFuture(rev, newest kv.Revision) *kv.Error {

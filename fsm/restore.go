@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -52,16 +53,12 @@ func (r *restoring) encode() []byte {
 
 func decodeRestoring(b []byte) (*restoring, error) {
 	d := decoder{b: b}
-	if v := d.byte(); d.err == nil && v != restoringVersion {
-		return nil, fmt.Errorf("restore format version %d: %w", v, kv.ErrUnknownVersion)
-	}
+	d.version(restoringVersion)
 	r := &restoring{
 		id: d.uvarint(), set: dataset(d.uvarint()), next: d.uvarint(), touched: d.uvarint(), keys: d.uvarint(), live: d.uvarint(), values: uint32(d.uvarint()),
 	}
-	if d.err != nil || len(d.b) != digestBytes || !r.digest.decode(d.b) {
-		return nil, fmt.Errorf("decode restore: %w", errMalformed)
-	}
-	return r, nil
+	d.digest(&r.digest)
+	return r, d.end()
 }
 
 // maxRestored is the number of complete restores that are remembered. A node that lost an answer asks for the result again,
@@ -82,11 +79,7 @@ func (r *restored) report() kv.Restored {
 }
 
 func encodeRestore(step byte, id uint64, more int) encoder {
-	e := encoder{b: make([]byte, 0, 32+more)}
-	e.byte(cmdRestore)
-	e.byte(step)
-	e.b = binary.BigEndian.AppendUint64(e.b, id)
-	return e
+	return encoder{binary.BigEndian.AppendUint64(append(make([]byte, 0, 32+more), cmdRestore, step), id)}
 }
 
 // EncodeRestoreBegin encodes the command that begins a restore. id is a random number that identifies it. bytes is the
@@ -201,8 +194,8 @@ func (d *decoder) restoredEntry() (key string, rec *record) {
 }
 
 // checkRestore validates a command of a restore that another node has sent.
-func checkRestore(d *decoder) error {
-	step := d.byte()
+func checkRestore(d *decoder) (step byte) {
+	step = d.byte()
 	d.uint64()
 	switch step {
 	case restoreAbort, restoreKeep:
@@ -220,7 +213,11 @@ func checkRestore(d *decoder) error {
 	default:
 		d.fail()
 	}
-	return d.end()
+	return step
+}
+
+func describeRestore(d *decoder) string {
+	return fmt.Sprintf("step %d of %x, %d bytes", d.byte(), d.uint64(), len(d.b))
 }
 
 // applyRestore applies a command of a restore.
@@ -237,7 +234,7 @@ func (b *batch) applyRestore(d *decoder) (Result, error) {
 	var res Result
 	switch {
 	case d.err != nil || step < restoreBegin || step > restoreKeep:
-		return res, fmt.Errorf("decode restore: %w", errMalformed)
+		return res, errMalformed
 	case done && step != restoreLoad:
 		res.Restored = f.small.restored[at].report()
 	case step == restoreAbort:
@@ -258,17 +255,16 @@ func (b *batch) applyRestore(d *decoder) (Result, error) {
 	default:
 		seq := d.uvarint()
 		switch {
-		case step == restoreLoad && seq < r.next: // repeated
+		case step == restoreLoad && seq < r.next: // retried
 			d.b = nil
 		case seq != r.next:
 			res.Err = kv.NotApplied(kv.CodeConflict, "a part of the restore is missing; start it again")
-			d.b = nil
 		case step == restoreLoad:
 			if err := b.load(r, d); err != nil {
 				return res, err
 			}
 		default:
-			rev := kv.Revision(d.uvarint())
+			rev := d.revision()
 			next := restored{ID: id, Keys: r.keys}
 			d.hash(next.SHA256[:])
 			if d.err == nil {
@@ -279,11 +275,8 @@ func (b *batch) applyRestore(d *decoder) (Result, error) {
 	if res.Err != nil || done || step == restoreBegin {
 		d.b = nil
 	}
-	if err := d.end(); err != nil {
-		return res, fmt.Errorf("decode restore: %w", err)
-	}
-	res.Txn.Succeeded, res.Txn.Revision = res.Err == nil, s.rev
-	return res, nil
+	res.Txn.Succeeded = res.Err == nil
+	return res, d.end()
 }
 
 // restoring stores the progress of a restore.
@@ -301,13 +294,6 @@ func (b *batch) endRestore() {
 	b.set(smallRestore, nil)
 }
 
-// dropRestore ends a restore for which nothing has come for a long time.
-func (b *batch) dropRestore() {
-	if r := b.f.small.restore; r != nil && r.ends() < b.f.state.clock {
-		b.endRestore()
-	}
-}
-
 // ends returns the cluster time after which the restore ends if no command comes for it.
 func (r *restoring) ends() uint64 { return r.touched + restoreIdle }
 
@@ -321,24 +307,18 @@ func (b *batch) load(was *restoring, d *decoder) error {
 	for len(d.b) > 0 {
 		key, rec := d.restoredEntry()
 		if d.err != nil {
-			return fmt.Errorf("decode restore: %w", d.err)
+			return d.err
 		}
 		if _, ok := entries[key]; !ok {
 			keys = append(keys, key)
 		}
 		entries[key] = rec
 	}
-	counters := directories{set: r.set}
+	counters, staged := directories{set: r.set}, image{r: b.view.image.r} // its base is 0
 	for _, key := range keys {
-		v, found, err := b.view.image.r.Get(r.set.currentKey(key))
+		old, err := staged.get(r.set.currentKey(key))
 		if err != nil {
 			return err
-		}
-		var old *record
-		if found {
-			if old, err = decodeRecord(v); err != nil {
-				return damaged(err, "the record of a restored key cannot be read")
-			}
 		}
 		rec := entries[key]
 		if rec != nil && rec.expires != 0 && rec.expires < b.f.state.clock {
@@ -416,9 +396,7 @@ func (b *batch) switchTo(r *restoring, rev kv.Revision, next restored) kv.Restor
 	}
 	s.rev, s.set, s.base, s.compact, s.trimmed = next.Revision, r.set, next.Revision, next.Revision, next.Revision
 	s.keys, s.live, s.history = r.keys, r.live, 0
-	for _, p := range f.small.pins {
-		b.unpin(p.ID) // the history that it held is gone
-	}
+	b.dropPins(math.MaxUint64) // the history that they held is gone
 	f.digest = &digest{full: r.digest.full, content: r.digest.content, base: s.base}
 	f.checkpoint(b.w)
 	f.directories = directories{set: r.set}

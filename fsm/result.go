@@ -27,6 +27,10 @@ type Result struct {
 	returned uint64 // size of the values in the answer, counted even if they were not loaded
 }
 
+func rejected(code kv.Code, format string, args ...any) Result {
+	return Result{Err: kv.NotApplied(code, format, args...)}
+}
+
 // The flags of a result.
 const (
 	resultFailed = 1 << iota
@@ -48,6 +52,29 @@ const (
 	opResultFlags = 1<<iota - 1
 )
 
+const (
+	msgTooManyKeys       = "a transaction may visit 100000 keys at most; split it, or name smaller ranges"
+	msgLastAdministrator = "no token without an expiry would have the permission auth any more; grant it to another token first"
+)
+
+// storedMessages pairs messages with their text in encoded results. That text is part of the format: its size counts towards
+// the limit of stored results, so nodes with different texts could reject different writes. To reword an error of a command,
+// add a row.
+var storedMessages = [...][2]string{
+	{msgTooManyKeys, msgTooManyKeys + " (a delete of its own can also go in pages, atomic=0)"},
+	{msgLastAdministrator, "no token without an end would have the right auth any more; give it to another one first"},
+}
+
+// reworded translates msg between two columns of storedMessages.
+func reworded(msg string, from, to int) string {
+	for _, texts := range storedMessages {
+		if texts[from] == msg {
+			return texts[to]
+		}
+	}
+	return msg
+}
+
 // EncodeResult encodes the result of a client's command, or its error. The encoding is stored to answer a repeated
 // command, and sent to the node that forwarded the command.
 func EncodeResult(r *Result) []byte {
@@ -58,7 +85,7 @@ func EncodeResult(r *Result) []byte {
 	e.uvarint(uint64(t.Revision))
 	if !ok {
 		e.string(string(r.Err.Code))
-		e.string(r.Err.Msg)
+		e.string(reworded(r.Err.Msg, 0, 1))
 		e.uvarint(uint64(r.Err.CurrentRevision))
 		e.uvarint(uint64(r.Err.OldestRevision))
 		e.uvarint(uint64(r.Err.RetryAfter / time.Millisecond))
@@ -126,22 +153,17 @@ func (e *encoder) item(it *kv.Item) {
 // DecodeResult decodes the output of EncodeResult.
 func DecodeResult(b []byte) (Result, error) {
 	d := decoder{b: b}
-	if v := d.byte(); d.err == nil && v != resultVersion {
-		return Result{}, fmt.Errorf("result format version %d: %w", v, kv.ErrUnknownVersion)
-	}
+	d.version(resultVersion)
 	var r Result
-	flags := d.byte()
-	if flags&^resultFlags != 0 {
-		return Result{}, fmt.Errorf("result with flags %#x: %w", flags, kv.ErrUnknownVersion)
-	}
+	flags := d.flags(resultFlags)
 	r.Txn.Replayed = flags&resultReplayed != 0
-	r.Txn.Revision = kv.Revision(d.uvarint())
+	r.Txn.Revision = d.revision()
 	if flags&resultFailed != 0 {
-		e := &kv.Error{Code: kv.Code(d.string()), Outcome: kv.OutcomeNotApplied, Msg: d.string()}
+		e := &kv.Error{Code: kv.Code(d.string()), Outcome: kv.OutcomeNotApplied, Msg: reworded(d.string(), 1, 0)}
 		if e.Code == kv.CodeOutcomeUnknown { // the state machine could not tell, for example because its store has failed
 			e.Outcome = kv.OutcomeUnknown
 		}
-		e.CurrentRevision, e.OldestRevision = kv.Revision(d.uvarint()), kv.Revision(d.uvarint())
+		e.CurrentRevision, e.OldestRevision = d.revision(), d.revision()
 		after := d.uvarint()
 		if after > math.MaxInt32 {
 			d.fail()
@@ -151,10 +173,10 @@ func DecodeResult(b []byte) (Result, error) {
 	} else {
 		r.Txn.Succeeded = flags&resultSucceeded != 0
 		if flags&resultPin != 0 {
-			r.Pin = kv.Pin{ID: d.string(), Revision: kv.Revision(d.uvarint()), ExpiresAt: timeOf(d.uvarint())}
+			r.Pin = kv.Pin{ID: d.string(), Revision: d.revision(), ExpiresAt: timeOf(d.uvarint())}
 		}
 		if flags&resultCompaction != 0 {
-			r.Compaction.To = kv.Revision(d.uvarint())
+			r.Compaction.To = d.revision()
 			for range d.count(1) {
 				r.Compaction.HeldBy = append(r.Compaction.HeldBy, d.string())
 			}
@@ -163,11 +185,11 @@ func DecodeResult(b []byte) (Result, error) {
 			d.fail()
 		}
 		if flags&resultRestored != 0 {
-			r.Restored.Revision, r.Restored.Keys = kv.Revision(d.uvarint()), d.uvarint()
+			r.Restored.Revision, r.Restored.Keys = d.revision(), d.uvarint()
 			d.hash(r.Restored.SHA256[:])
 			r.Restored.Repeated = d.bool()
 		}
-		r.Txn.FailedRevision = kv.Revision(d.uvarint())
+		r.Txn.FailedRevision = d.revision()
 		n := d.count(6)
 		for range n {
 			r.Txn.Ops = append(r.Txn.Ops, d.opResult())
@@ -181,12 +203,9 @@ func DecodeResult(b []byte) (Result, error) {
 
 func (d *decoder) opResult() kv.OpResult {
 	o := kv.OpResult{Kind: kv.OpKind(d.byte())}
-	flags := d.byte()
-	if flags&^opResultFlags != 0 {
-		d.fail()
-	}
+	flags := d.flags(opResultFlags)
 	o.Created, o.More = flags&opCreated != 0, flags&opMore != 0
-	o.ModRevision, o.Deleted, o.Number = kv.Revision(d.uvarint()), d.uvarint(), d.varint()
+	o.ModRevision, o.Deleted, o.Number = d.revision(), d.uvarint(), d.varint()
 	if flags&opHasItem != 0 {
 		it := d.item()
 		o.Item = &it
@@ -207,7 +226,7 @@ func (d *decoder) item() kv.Item {
 	if d.bool() {
 		it.Value = append([]byte{}, d.bytes()...)
 	}
-	it.CreateRevision, it.ModRevision, it.Version = kv.Revision(d.uvarint()), kv.Revision(d.uvarint()), d.uvarint()
+	it.CreateRevision, it.ModRevision, it.Version = d.revision(), d.revision(), d.uvarint()
 	it.ContentType, it.ExpiresAt = d.string(), timeOf(d.uvarint())
 	return it
 }

@@ -96,9 +96,13 @@ func (s *Scanner) next() (bool, error) {
 	}
 	switch {
 	case old:
-		if err := s.refresh(); err != nil {
+		im, err := s.f.reopen(s.im.rev, s.im.rev)
+		if err != nil {
 			return false, err
 		}
+		s.scan.close()
+		s.im.close()
+		s.read(im)
 	case rolled && s.q.Reverse:
 		s.scan.seek(s.q.Range.End)
 	case rolled:
@@ -129,23 +133,4 @@ func (s *Scanner) next() (bool, error) {
 	}
 	s.entry = kv.ScanEntry{Item: *rec.item(key)}
 	return true, nil
-}
-
-// refresh continues the scan in the newest commit.
-func (s *Scanner) refresh() error {
-	rev := s.im.rev
-	im, err := s.f.read()
-	if err != nil {
-		return err
-	}
-	if rev < im.state.trimmed || rev > im.state.rev || !s.f.holds.keeps(rev) {
-		// The hold has expired, or an installed snapshot has replaced the history.
-		im.close()
-		return im.state.compacted(rev)
-	}
-	im.rev, im.values = rev, &s.f.values
-	s.scan.close()
-	s.im.close()
-	s.read(im)
-	return nil
 }

@@ -1,11 +1,6 @@
 package fsm
 
-import (
-	"fmt"
-	"slices"
-
-	"github.com/settkv/sett/kv"
-)
+import "slices"
 
 // Staging holds the chunks of a big command until the last one completes it. Two limits bound it, and both depend on
 // the log only. Beyond either limit the oldest command is dropped, and its last chunk then changes nothing. So a
@@ -82,17 +77,7 @@ func (s *staging) stage(index uint64, en *entry) (parts [][]byte, ok bool) {
 // joinParts returns a command that starts with cmd and continues in more. It joins the parts unless the command is a
 // transaction, which is decoded without a copy.
 func joinParts(parts [][]byte) (cmd []byte, more [][]byte) {
-	d := decoder{b: parts[0]}
-	kind := d.byte()
-	if kind == cmdPermit {
-		_, d.b, _ = CutPermit(d.b)
-		kind = d.byte()
-	}
-	if kind == cmdOnce {
-		d.once()
-		kind = d.byte()
-	}
-	if kind != cmdTxn {
+	if c, err := parseCommand(parts[0]); err != nil || !c.inParts {
 		return slices.Concat(parts...), nil
 	}
 	return parts[0], parts[1:]
@@ -128,9 +113,7 @@ func (s *staging) encode() []byte {
 
 func decodeStaging(b []byte) (*staging, error) {
 	d := decoder{b: b}
-	if v := d.byte(); d.err == nil && v != stagingVersion {
-		return nil, fmt.Errorf("format version %d of unfinished commands: %w", v, kv.ErrUnknownVersion)
-	}
+	d.version(stagingVersion)
 	s := newStaging()
 	s.term = d.uvarint()
 	for range d.count(4) {
@@ -142,8 +125,5 @@ func decodeStaging(b []byte) (*staging, error) {
 		s.oldest = append(s.oldest, id)
 		s.waiting += st.size
 	}
-	if err := d.end(); err != nil {
-		return nil, fmt.Errorf("decode unfinished commands: %w", err)
-	}
-	return s, nil
+	return s, d.end()
 }

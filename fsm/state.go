@@ -1,11 +1,8 @@
 package fsm
 
 import (
-	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -198,12 +195,7 @@ func encodeJSON(v any) []byte {
 // decodeJSON decodes the output of encodeJSON. A field that this version does not know is an error, because a node that
 // ignored it would diverge from the others.
 func decodeJSON(b []byte, v any) error {
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.DisallowUnknownFields()
-	err := d.Decode(v)
-	if err == nil && !errors.Is(d.Decode(&struct{}{}), io.EOF) {
-		return errMalformed // more data follows
-	}
+	err := kv.UnmarshalStrict(b, v)
 	if err != nil && json.Valid(b) {
 		return fmt.Errorf("%w: %w", kv.ErrUnknownVersion, err)
 	}

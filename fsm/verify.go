@@ -129,7 +129,7 @@ func (im *image) verifyHistory(ctx context.Context) error {
 	for ctx.Err() == nil && it.Next() {
 		rec, err := im.decode(it.Value())
 		if err != nil {
-			return damaged(err, "a record in the history of a key cannot be read")
+			return err
 		}
 		if key, _ := keyOfHistory(it.Key()); rec.end > im.state.compact {
 			got.add(key, rec.mod, rec.end)

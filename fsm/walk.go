@@ -2,10 +2,8 @@ package fsm
 
 import (
 	"context"
-	"encoding/binary"
 	"time"
 
-	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/kv"
 )
 
@@ -94,17 +92,8 @@ func (w *walk) begins(c *change) (before *record, first bool, err error) {
 		return before, true, err
 	}
 	// c creates the key, which an earlier change may have deleted.
-	set := w.im.state.set
-	it := w.im.r.Scan(engine.ScanOptions{Start: set.historyKey(c.key, c.rev-1), End: set.historyEnd(c.key)})
-	defer it.Close()
-	if !it.Next() {
-		return nil, true, it.Err()
-	}
-	ended, err := w.im.decode(it.Value())
-	if err != nil {
-		return nil, false, damaged(err, "a record in the history of a key cannot be read")
-	}
-	return nil, ended.end <= w.from, nil
+	ended, err := w.im.lastEnded(c.key, c.rev-1)
+	return nil, ended == nil || ended.end <= w.from, err
 }
 
 // reaches returns an error if the blocks that were read end before revision rev.
@@ -121,9 +110,12 @@ func (w *walk) change() (*change, error) {
 		return nil, nil
 	}
 	if w.f != nil && time.Since(w.opened) > refreshAfter {
-		if err := w.refresh(); err != nil {
+		im, err := w.f.reopen(w.from, w.to)
+		if err != nil {
 			return nil, err
 		}
+		w.close()
+		w.im, w.opened = im, time.Now()
 	}
 	skip := 0
 	if len(w.changes) == 0 && w.blocks == nil {
@@ -172,22 +164,6 @@ func (w *walk) block() (*block, error) {
 	return b, nil
 }
 
-// refresh continues in the newest commit, at the same revision.
-func (w *walk) refresh() error {
-	im, err := w.f.read()
-	if err != nil {
-		return err
-	}
-	if w.from < im.state.trimmed || w.to > im.state.rev || !w.f.holds.keeps(w.from) {
-		im.close()
-		return im.state.compacted(w.from)
-	}
-	im.rev, im.values = w.to, &w.f.values
-	w.close()
-	w.im, w.opened = im, time.Now()
-	return nil
-}
-
 // result reports whether c is the last change of its key up to the image's revision. If so, rec is the record that it
 // wrote, nil for a deletion.
 func (im *image) result(c *change) (rec *record, last bool, err error) {
@@ -196,9 +172,11 @@ func (im *image) result(c *change) (rec *record, last bool, err error) {
 	}
 	switch put := c.kind == kv.EventPut; {
 	case rec == nil:
-		ended, err := im.lastEnded(c.key)
-		if err != nil {
+		var ended kv.Revision
+		if rec, err = im.lastEnded(c.key, im.rev); err != nil {
 			return nil, false, err
+		} else if rec != nil {
+			ended = rec.mod
 		}
 		if ended >= c.rev || !put && ended == c.replaced {
 			return nil, ended < c.rev, nil
@@ -211,29 +189,11 @@ func (im *image) result(c *change) (rec *record, last bool, err error) {
 	return nil, false, kv.Errorf(kv.CodeCorruption, "the records of a key lack the change of revision %d", c.rev)
 }
 
-// lastEnded returns the revision of the newest record in the key's history, up to the image's revision.
-func (im *image) lastEnded(key string) (kv.Revision, error) {
-	it := im.r.Scan(engine.ScanOptions{Start: im.state.set.historyKey(key, im.rev), End: im.state.set.historyEnd(key), KeysOnly: true})
-	defer it.Close()
-	if !it.Next() {
-		return 0, it.Err()
-	}
-	k := it.Key()
-	return kv.Revision(^binary.BigEndian.Uint64(k[len(k)-8:])), nil
-}
-
 // replacedBy returns the record that c has ended.
 func (im *image) replacedBy(c *change) (*record, error) {
-	v, found, err := im.r.Get(im.state.set.historyKey(c.key, c.replaced))
-	if err != nil {
-		return nil, err
+	rec, err := im.get(im.state.set.historyKey(c.key, c.replaced))
+	if err == nil && rec == nil {
+		err = kv.Errorf(kv.CodeCorruption, "the record that revision %d ended is missing", c.rev)
 	}
-	if !found {
-		return nil, kv.Errorf(kv.CodeCorruption, "the record that revision %d ended is missing", c.rev)
-	}
-	rec, err := im.decode(v)
-	if err != nil {
-		return nil, damaged(err, "a record in the history of a key cannot be read")
-	}
-	return rec, nil
+	return rec, err
 }

@@ -115,7 +115,7 @@ func TestAuth(t *testing.T) {
 
 	refused(admin, "there is no token typo", "token", "revoke", "typo")
 	refused(admin, "there is no policy", "policy", "delete", "typo")
-	refused(admin, "no token without an end would have the right auth", "token", "revoke", "admin")
+	refused(admin, "no token without an expiry would have the permission auth", "token", "revoke", "admin")
 	again := must("", "auth", "recover", "--cluster-secret-file", secret)
 	refused(admin, "needs a valid token", "token", "list")
 	if list := must(again, "token", "list", "--output", "raw"); !strings.HasPrefix(list, "admin") || strings.Contains(list, "reader") {

@@ -1,0 +1,100 @@
+package fsm
+
+import (
+	"maps"
+	"math"
+	"time"
+
+	"github.com/settkv/sett/kv"
+)
+
+// initCommand is the body of cmdInit.
+type initCommand struct {
+	ClusterID   string             `json:"cluster_id"`
+	ClusterName string             `json:"cluster_name"`
+	Settings    kv.ClusterSettings `json:"settings"`
+}
+
+// EncodeInit encodes the command that gives a new cluster its identity and settings. Only the first one that is applied
+// has an effect.
+func EncodeInit(clusterID, clusterName string, s kv.ClusterSettings) []byte {
+	return encodeJSONCommand(cmdInit, initCommand{clusterID, clusterName, s})
+}
+
+func (b *batch) initCluster(c initCommand) Result {
+	if m := b.f.small; m.clusterID == "" {
+		m.clusterID, m.clusterName, m.settings = c.ClusterID, c.ClusterName, c.Settings
+		b.set(smallCluster, encodeJSON(clusterJSON{c.ClusterID, c.ClusterName}))
+		b.set(smallSettings, encodeJSON(c.Settings))
+	}
+	return Result{}
+}
+
+// lostRevisions is more than the number of revisions that a survivor of a lost quorum, or the last backup of a lost cluster,
+// can lack.
+const lostRevisions = 1_000_000_000
+
+// EncodeRecover encodes the command that gives a cluster recovered from a lost quorum its new id. The records of all
+// members are deleted, because the lost members stay in the old cluster.
+func EncodeRecover(clusterID string) []byte { return append([]byte{cmdRecover}, clusterID...) }
+
+// recoverCluster also makes the next revision one that the lost nodes never gave to a change, and ends the history before it. A
+// client that has seen lost changes must then read everything again, and no revision that it knows matches a key.
+func (b *batch) recoverCluster(id string) Result {
+	m, s := b.f.small, &b.f.state
+	if m.clusterID != "" { // otherwise cmdInit comes later and brings the new id
+		m.clusterID = id
+		b.set(smallCluster, encodeJSON(clusterJSON{id, m.clusterName}))
+	}
+	for id := range m.records {
+		b.set(smallMembers+id, nil)
+	}
+	m.records = map[string]kv.MemberRecord{} // readers hold the old map
+	b.dropPins(math.MaxUint64)
+	from := s.rev + 1
+	s.rev += lostRevisions
+	s.compact, b.changed = s.rev, true
+	b.blocks.skip(b.w, from, s)
+	return Result{}
+}
+
+// EncodeLead encodes a new leader's first command. It moves the cluster clock forwards to clock, never backwards.
+func EncodeLead(clock time.Time) []byte { return encodeNumbers(cmdLead, millis(clock)) }
+
+// lead drops expired pins at once, not with the next entry. If a crash interrupts this entry, applyEntry drops them at
+// the new time before it continues with the next command. That command must see the same pins on all nodes.
+func (b *batch) lead(ms uint64) Result {
+	b.advance(ms)
+	return Result{}
+}
+
+// advance moves the cluster clock forwards to ms. It ends expired pins, and a restore that has been idle for too long.
+func (b *batch) advance(ms uint64) {
+	s := &b.f.state
+	s.clock = max(s.clock, ms)
+	b.dropPins(s.clock)
+	if r := b.f.small.restore; r != nil && r.ends() < s.clock {
+		b.endRestore()
+	}
+}
+
+// EncodeSettings encodes the command that changes cluster settings.
+func EncodeSettings(c kv.SettingsChange) []byte { return encodeJSONCommand(cmdSettings, c) }
+
+func (b *batch) changeSettings(c kv.SettingsChange) Result {
+	m := b.f.small
+	m.settings = c.Apply(m.settings)
+	b.set(smallSettings, encodeJSON(m.settings))
+	return Result{Settings: m.settings}
+}
+
+// EncodeMember encodes the command that stores a member record.
+func EncodeMember(r kv.MemberRecord) []byte { return encodeJSONCommand(cmdMember, r) }
+
+func (b *batch) setMember(r kv.MemberRecord) Result {
+	m := b.f.small
+	m.records = maps.Clone(m.records) // readers hold the old map
+	m.records[r.ServerID] = r
+	b.set(smallMembers+r.ServerID, encodeJSON(r))
+	return Result{}
+}

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/settkv/sett/kv"
 )
@@ -32,25 +31,6 @@ type accessJSON struct {
 
 func newAccess() *access {
 	return &access{policies: map[string]kv.Policy{}, tokens: map[string]kv.Token{}, names: map[[sha256.Size]byte]string{}, sums: map[string]string{}}
-}
-
-// load adds an entry of the small state; ok is false if the entry is not about access.
-func (a *access) load(name string, v []byte) (ok bool, err error) {
-	switch {
-	case name == smallAccess:
-		err = decodeJSON(v, &a.accessJSON)
-	case strings.HasPrefix(name, smallPolicies):
-		var p kv.Policy
-		err = decodeJSON(v, &p)
-		a.policies[p.Name], a.sums[p.Name] = p, policySum(v)
-	case strings.HasPrefix(name, smallTokens):
-		var t kv.Token
-		err = decodeJSON(v, &t)
-		a.tokens[t.Name], a.names[t.Hash] = t, t.Name
-	default:
-		return false, nil
-	}
-	return true, err
 }
 
 // EncodeAccess encodes the command that changes policies and tokens.

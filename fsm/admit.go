@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
@@ -40,59 +42,41 @@ func (f *FSM) ReturnedBytes(tx *kv.Txn) (int64, error) {
 		return 0, err
 	}
 	defer im.close()
-	settings := f.Info().Settings
-	limit := int64(im.state.begin(nil, tx, &settings).maxReturned)
-	var most int64
-	for _, ops := range [][]kv.Op{tx.Then, tx.Else} {
-		n, err := im.returnedBytes(ops, limit)
-		if err != nil {
-			return 0, f.noticed(err)
-		}
-		most = max(most, n)
-	}
-	return most, nil
+	limit := int64(im.state.begin(nil, tx, &f.pub.Load().settings).maxReturned)
+	then, thenErr := im.returnedBytes(tx.Then, limit)
+	other, otherErr := im.returnedBytes(tx.Else, limit)
+	return max(then, other), f.noticed(cmp.Or(thenErr, otherErr))
 }
 
 // returnedBytes estimates the memory of the items that ops return. Their keys and values count up to limit.
-func (im *image) returnedBytes(ops []kv.Op, limit int64) (int64, error) {
-	var bytes int64
+func (im *image) returnedBytes(ops []kv.Op, limit int64) (bytes int64, err error) {
 	items, visits := 0, 0
-	for i := 0; i < len(ops) && visits < maxVisitedKeys && bytes < limit; i++ {
+	for i := 0; err == nil && i < len(ops) && visits < maxVisitedKeys && bytes < limit; i++ {
 		op := &ops[i]
-		count := func(key string, r *record) {
-			items++
-			visits++
+		count := func(key string, r *record, readErr error) (found bool) {
+			if err = readErr; r == nil {
+				return false
+			}
+			items, visits = items+1, visits+1
 			if bytes += int64(len(key) + len(r.contentType)); !op.KeysOnly {
 				bytes += int64(r.size)
 			}
+			return true
 		}
 		switch {
 		case op.Kind == kv.OpRange:
 			visits += rangeCost
 			scan := im.scan(op.Range, op.Reverse)
-			for n := 0; n < op.Limit && bytes < limit; n++ {
-				key, r, err := scan.next()
-				if err != nil {
-					scan.close()
-					return 0, err
-				}
-				if r == nil {
-					break
-				}
-				count(key, r)
+			for n := 0; n < op.Limit && bytes < limit && count(scan.next()); {
+				n++
 			}
 			scan.close()
 		case op.Kind == kv.OpGet || op.Previous:
 			r, err := im.record(op.Key)
-			if err != nil {
-				return 0, err
-			}
-			if r != nil {
-				count(op.Key, r)
-			}
+			count(op.Key, r, err)
 		}
 	}
-	return min(bytes, limit) + int64(items)*itemOverheadBytes, nil
+	return min(bytes, limit) + int64(items)*itemOverheadBytes, err
 }
 
 // ItemBytes returns the memory of the items in r, as ReturnedBytes estimates it.

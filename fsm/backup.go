@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -37,9 +38,7 @@ func (f *FSM) Backup(q kv.BackupQuery, node string) (kv.Backup, error) {
 }
 
 func (f *FSM) backupHeader(q kv.BackupQuery, node string, im *image) kv.BackupHeader {
-	return kv.BackupHeader{
-		ClusterID: f.Info().ClusterID, Node: node, CreatedAt: time.Now().UTC(), Base: q.Since, Revision: im.rev,
-	}
+	return kv.BackupHeader{ClusterID: f.Info().ClusterID, Node: node, CreatedAt: time.Now().UTC(), Base: q.Since, Revision: im.rev}
 }
 
 // backupCheck compares the entries of a backup with the digest in memory.
@@ -163,13 +162,10 @@ func (f *FSM) backupChanges(q kv.BackupQuery, node string) (kv.Backup, error) {
 	b := &changesBackup{walk: f.walk(q.Since, im.rev), header: f.backupHeader(q, node, im), check: check}
 	b.im, b.opened = im, time.Now()
 	// The number of changed keys is unknown. Overwritten values count for the bytes.
-	first, err := im.writtenAt(q.Since)
-	if err == nil {
-		var last uint64
-		last, err = im.writtenAt(im.rev)
-		b.header.Bytes = last - min(first, last)
-	}
-	if err != nil {
+	first, firstErr := im.writtenAt(q.Since)
+	last, lastErr := im.writtenAt(im.rev)
+	b.header.Bytes = last - min(first, last)
+	if err := cmp.Or(firstErr, lastErr); err != nil {
 		b.Close()
 		return nil, f.noticed(err)
 	}
@@ -178,11 +174,8 @@ func (f *FSM) backupChanges(q kv.BackupQuery, node string) (kv.Backup, error) {
 
 // writtenAt estimates how many bytes were written up to revision rev.
 func (im *image) writtenAt(rev kv.Revision) (uint64, error) {
-	bs := im.readBlocks(rev)
-	bs.head = true
-	defer bs.close()
-	b, err := bs.next()
-	if err != nil || b == nil {
+	b, err := im.blockHead(rev)
+	if b == nil {
 		return im.state.written, err
 	}
 	return b.written, nil

@@ -56,16 +56,12 @@ func (e *encoder) change(c *change, from kv.Revision) {
 	e.uvarint(uint64(c.rev - from))
 	e.string(c.key)
 	if c.replaced != 0 {
-		e.uvarint(uint64(c.rev - c.replaced))
-		e.uvarint(c.replacedBytes)
+		e.uvarint(uint64(c.rev-c.replaced), c.replacedBytes)
 	}
 	if len(c.ended) > 0 {
 		e.uvarint(uint64(len(c.ended)))
 		for _, u := range c.ended {
-			e.uvarint(uint64(c.rev - u.rev))
-			e.uvarint(uint64(u.n))
-			e.uvarint(uint64(u.first))
-			e.uvarint(uint64(u.count))
+			e.uvarint(uint64(c.rev-u.rev), uint64(u.n), uint64(u.first), uint64(u.count))
 		}
 	}
 }
@@ -159,10 +155,7 @@ func (bw *blockWriter) write(w *engine.Writer, set dataset, continues bool) {
 	e := encoder{b: make([]byte, 0, len(bw.body.b)+32)}
 	e.byte(blockVersion)
 	e.flags(bw.within, continues)
-	e.uvarint(uint64(bw.last - bw.from))
-	e.uvarint(bw.clock)
-	e.uvarint(bw.written)
-	e.uvarint(bw.n)
+	e.uvarint(uint64(bw.last-bw.from), bw.clock, bw.written, bw.n)
 	w.Set(set.blockKey(bw.last, bw.part), append(e.b, bw.body.b...))
 	bw.cut, bw.within, bw.n, bw.body.b = bw.last, continues, 0, bw.body.b[:0]
 }
@@ -203,6 +196,14 @@ type blocks struct {
 func (im *image) readBlocks(from kv.Revision) *blocks {
 	set := im.state.set
 	return &blocks{start: from, it: im.r.Scan(engine.ScanOptions{Start: set.blockKey(from, 0), End: set.end(spaceChanges)})}
+}
+
+// blockHead returns the block that contains rev without its changes, nil if there is none.
+func (im *image) blockHead(rev kv.Revision) (*block, error) {
+	bs := im.readBlocks(rev)
+	defer bs.close()
+	bs.head = true
+	return bs.next()
 }
 
 // next returns the next block, nil at the end.
@@ -248,10 +249,7 @@ func (f *FSM) Retained(ms, most uint64) (kv.Revision, error) {
 	// everything after hi is kept.
 	lo, hi := s.compact, s.rev
 	for lo < hi {
-		bs := im.readBlocks(lo + (hi-lo+1)/2)
-		bs.head = true
-		b, err := bs.next()
-		bs.close()
+		b, err := im.blockHead(lo + (hi-lo+1)/2)
 		if err == nil && b == nil {
 			err = kv.Errorf(kv.CodeCorruption, "the changes up to revision %d are missing", hi)
 		}

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"maps"
-	"math"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -50,7 +49,7 @@ func (b *batch) recoverCluster(id string) Result {
 		b.set(smallMembers+id, nil)
 	}
 	m.records = map[string]kv.MemberRecord{} // readers hold the old map
-	b.dropPins(math.MaxUint64)
+	b.dropPins(never)
 	from := s.rev + 1
 	s.rev += lostRevisions
 	s.compact, b.changed = s.rev, true

@@ -28,9 +28,13 @@ var errMalformed = errors.New("malformed")
 // encoder appends the primitive types of the formats to a buffer.
 type encoder struct{ b []byte }
 
-func (e *encoder) byte(v byte)      { e.b = append(e.b, v) }
-func (e *encoder) uvarint(v uint64) { e.b = binary.AppendUvarint(e.b, v) }
-func (e *encoder) varint(v int64)   { e.b = binary.AppendVarint(e.b, v) }
+func (e *encoder) byte(v byte) { e.b = append(e.b, v) }
+func (e *encoder) uvarint(numbers ...uint64) {
+	for _, n := range numbers {
+		e.b = binary.AppendUvarint(e.b, n)
+	}
+}
+func (e *encoder) varint(v int64) { e.b = binary.AppendVarint(e.b, v) }
 func (e *encoder) bytes(v []byte) {
 	e.uvarint(uint64(len(v)))
 	e.b = append(e.b, v...)
@@ -130,13 +134,9 @@ func (d *decoder) uvarint() uint64 {
 
 // uint64 reads 8 bytes, big-endian.
 func (d *decoder) uint64() uint64 {
-	if !d.has(8) {
-		d.fail()
-		return 0
-	}
-	v := binary.BigEndian.Uint64(d.b)
-	d.b = d.b[8:]
-	return v
+	var b [8]byte
+	d.hash(b[:])
+	return binary.BigEndian.Uint64(b[:])
 }
 
 // hash fills h.

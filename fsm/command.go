@@ -182,9 +182,7 @@ func describeCommand(cmd []byte) (text string) {
 
 func encodeNumbers(kind byte, numbers ...uint64) []byte {
 	e := encoder{b: []byte{kind}}
-	for _, n := range numbers {
-		e.uvarint(n)
-	}
+	e.uvarint(numbers...)
 	return e.b
 }
 

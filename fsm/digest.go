@@ -6,8 +6,10 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"fmt"
 	"math/bits"
 
+	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/kv"
 )
 
@@ -90,19 +92,15 @@ func (g *digest) add(key string, r *record) {
 	g.full.add(&full, &g.buf)
 }
 
-func (g *digest) remove(key string, r *record) {
-	content, full := g.elements(key, r)
-	g.content.remove(&content, &g.buf)
-	g.full.remove(&full, &g.buf)
-}
-
 // replace replaces the key's record old by cur; nil means that the key is absent.
 func (g *digest) replace(key string, old, cur *record) {
 	if old == cur {
 		return
 	}
 	if old != nil {
-		g.remove(key, old)
+		content, full := g.elements(key, old)
+		g.content.remove(&content, &g.buf)
+		g.full.remove(&full, &g.buf)
 	}
 	if cur != nil {
 		g.add(key, cur)
@@ -176,4 +174,62 @@ func decodeCheckpoint(b []byte) (*checkpoint, error) {
 	c := &checkpoint{rev: d.revision()}
 	d.digest(&c.digest)
 	return c, d.end()
+}
+
+// loadDigest loads the digest from its checkpoint and adds the changes up to the newest revision.
+func (f *FSM) loadDigest(im *image, cp *checkpoint) error {
+	f.digest, f.covered, f.uncovered = &cp.digest, cp.rev, 0
+	f.digest.base = im.state.base
+	if cp.rev == im.rev {
+		return nil
+	}
+	if cp.rev < im.state.trimmed || cp.rev > im.rev {
+		return kv.Errorf(kv.CodeCorruption, "the digest of revision %d does not fit the history from %d to %d", cp.rev, im.state.trimmed, im.rev)
+	}
+	changed := map[string]struct{}{}
+	bs := im.readBlocks(cp.rev + 1)
+	defer bs.close()
+	at := cp.rev
+	for {
+		b, err := bs.next()
+		if err != nil {
+			return err
+		}
+		if b == nil {
+			break
+		}
+		if b.from > at+1 {
+			return fmt.Errorf("%w: the changes of revision %d are missing", ErrLostData, at+1)
+		}
+		at = b.last
+		for i := range b.changes {
+			if c := &b.changes[i]; c.rev > cp.rev {
+				changed[c.key] = struct{}{}
+			}
+		}
+	}
+	if at != im.rev {
+		return fmt.Errorf("%w: the newest revision is %d, the changes end at %d", ErrLostData, im.rev, at)
+	}
+	before := *im
+	before.rev = cp.rev
+	for key := range changed {
+		old, err := before.record(key)
+		if err != nil {
+			return err
+		}
+		cur, err := im.record(key)
+		if err != nil {
+			return err
+		}
+		f.digest.replace(key, old, cur)
+	}
+	f.uncovered = len(changed)
+	return nil
+}
+
+// checkpoint adds the digest to the transaction w.
+func (f *FSM) checkpoint(w *engine.Writer) {
+	w.Set(smallKey(smallDigest), (&checkpoint{f.state.rev, *f.digest}).encode())
+	f.covered, f.uncovered = f.state.rev, 0
 }

@@ -255,15 +255,8 @@ func (t *txn) item(key string, r *record) (*kv.Item, error) {
 	if err := t.giveBack(key, r, r.size); err != nil || !t.answer {
 		return nil, err
 	}
-	v, err := t.v.image.value(r)
-	if err != nil {
-		return nil, err
-	}
-	it := r.item(key)
-	if v != nil {
-		it.Value = v
-	}
-	return it, nil
+	it, err := t.v.image.item(key, r)
+	return &it, err
 }
 
 // creates reports whether a change of s creates the key. A key that existed before the transaction is never created,

@@ -1,7 +1,9 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/kv"
@@ -58,11 +60,11 @@ func (im *image) eachExpired(now uint64, limit int, fn func(key string, expires 
 	it := im.r.Scan(engine.ScanOptions{Start: start, End: im.state.set.expiryKey(now, ""), KeysOnly: true})
 	defer it.Close()
 	for ; limit > 0 && it.Next(); limit-- {
-		ms, key, ok := splitTime(it.Key()[len(start):])
-		if !ok {
-			return kv.Errorf(kv.CodeCorruption, "the expiry index has a malformed key")
+		ms, key, err := splitTime(it.Key()[len(start):])
+		if err == nil {
+			err = fn(key, ms)
 		}
-		if err := fn(key, ms); err != nil {
+		if err != nil {
 			return err
 		}
 	}
@@ -77,42 +79,37 @@ func (f *FSM) NextExpiry() (ms uint64, ok bool, err error) {
 		return 0, false, err
 	}
 	defer im.close()
-	set := im.state.set
-	for _, index := range []struct {
-		start, end []byte
-		after      uint64
-	}{{set.key(spaceExpiry, 0), set.end(spaceExpiry), 0}, {[]byte{spaceOutcomeTimes}, []byte{spaceOutcomeTimes + 1}, onceKeep + forgetLate}} {
-		first, found, err := im.firstTime(index.start, index.end)
-		if err != nil {
-			return 0, false, f.noticed(err)
-		}
-		if found && (!ok || first+index.after < ms) {
-			ms, ok = first+index.after, true
-		}
+	set, p := im.state.set, f.pub.Load()
+	key, keyErr := im.firstTime(set.key(spaceExpiry, 0), set.end(spaceExpiry))
+	result, resultErr := im.firstTime([]byte{spaceOutcomeTimes}, []byte{spaceOutcomeTimes + 1})
+	if err := cmp.Or(keyErr, resultErr); err != nil {
+		return 0, false, f.noticed(err)
 	}
-	p := f.pub.Load()
+	ms = min(key, result+onceKeep+forgetLate)
 	for _, pin := range p.pins {
-		if !ok || pin.Expires < ms {
-			ms, ok = pin.Expires, true
-		}
+		ms = min(ms, pin.Expires)
 	}
-	if r := p.restore; r != nil && (!ok || r.ends() < ms) {
-		ms, ok = r.ends(), true
+	if p.restore != nil {
+		ms = min(ms, p.restore.ends())
 	}
-	return ms, ok, nil
+	if ms == never {
+		return 0, false, nil
+	}
+	return ms, true, nil
 }
 
-// firstTime returns the earliest time in an index by time. All keys of the index begin with start.
-func (im *image) firstTime(start, end []byte) (ms uint64, found bool, err error) {
+// never is later than any cluster time.
+const never = math.MaxInt64
+
+// firstTime returns the earliest time in an index by time, or never. All keys of the index begin with start.
+func (im *image) firstTime(start, end []byte) (uint64, error) {
 	it := im.r.Scan(engine.ScanOptions{Start: start, End: end, KeysOnly: true})
 	defer it.Close()
 	if !it.Next() {
-		return 0, false, it.Err()
+		return never, it.Err()
 	}
-	if ms, _, found = splitTime(it.Key()[len(start):]); !found {
-		return 0, false, kv.Errorf(kv.CodeCorruption, "an index by time has a malformed key")
-	}
-	return ms, true, nil
+	ms, _, err := splitTime(it.Key()[len(start):])
+	return ms, err
 }
 
 // Expiring returns a transaction that deletes the same keys as an expiry command with that limit at cluster time ms.

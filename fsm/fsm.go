@@ -195,64 +195,6 @@ func (f *FSM) load() error {
 	return nil
 }
 
-// loadDigest loads the digest from its checkpoint and adds the changes up to the newest revision.
-func (f *FSM) loadDigest(im *image, cp *checkpoint) error {
-	f.digest, f.covered, f.uncovered = &cp.digest, cp.rev, 0
-	f.digest.base = im.state.base
-	if cp.rev == im.rev {
-		return nil
-	}
-	if cp.rev < im.state.trimmed || cp.rev > im.rev {
-		return kv.Errorf(kv.CodeCorruption, "the digest of revision %d does not fit the history from %d to %d", cp.rev, im.state.trimmed, im.rev)
-	}
-	changed := map[string]struct{}{}
-	bs := im.readBlocks(cp.rev + 1)
-	defer bs.close()
-	at := cp.rev
-	for {
-		b, err := bs.next()
-		if err != nil {
-			return err
-		}
-		if b == nil {
-			break
-		}
-		if b.from > at+1 {
-			return fmt.Errorf("%w: the changes of revision %d are missing", ErrLostData, at+1)
-		}
-		at = b.last
-		for i := range b.changes {
-			if c := &b.changes[i]; c.rev > cp.rev {
-				changed[c.key] = struct{}{}
-			}
-		}
-	}
-	if at != im.rev {
-		return fmt.Errorf("%w: the newest revision is %d, the changes end at %d", ErrLostData, im.rev, at)
-	}
-	before := *im
-	before.rev = cp.rev
-	for key := range changed {
-		old, err := before.record(key)
-		if err != nil {
-			return err
-		}
-		cur, err := im.record(key)
-		if err != nil {
-			return err
-		}
-		f.digest.replace(key, old, cur)
-	}
-	f.uncovered = len(changed)
-	return nil
-}
-
-// checkpoint adds the digest to the transaction w.
-func (f *FSM) checkpoint(w *engine.Writer) {
-	w.Set(smallKey(smallDigest), (&checkpoint{f.state.rev, *f.digest}).encode())
-	f.covered, f.uncovered = f.state.rev, 0
-}
-
 // publish makes the current state visible to readers. It is called with mu held.
 func (f *FSM) publish() {
 	p := &published{state: f.state, small: *f.small, digest: *f.digest, generation: f.generation, switching: f.switching, changed: make(chan struct{})}
@@ -301,20 +243,17 @@ func (f *FSM) err() error {
 	return nil
 }
 
-// wait returns the first published state for which ok holds.
-func (f *FSM) wait(ctx context.Context, ok func(*published) bool) (*published, error) {
+// wait blocks until ok holds for the published state.
+func (f *FSM) wait(ctx context.Context, ok func(*published) bool) error {
 	for {
 		p := f.pub.Load()
-		if err := f.err(); err != nil {
-			return nil, err
-		}
-		if ok(p) {
-			return p, nil
+		if err := f.err(); err != nil || ok(p) {
+			return err
 		}
 		select {
 		case <-p.changed:
 		case <-ctx.Done():
-			return p, ctx.Err()
+			return ctx.Err()
 		}
 	}
 }
@@ -322,14 +261,12 @@ func (f *FSM) wait(ctx context.Context, ok func(*published) bool) (*published, e
 // WaitApplied blocks until the state machine has applied every entry up to index that it receives. Raft's own applied
 // index runs ahead of that. It returns ctx's error, or the failure of the state machine.
 func (f *FSM) WaitApplied(ctx context.Context, index uint64) error {
-	_, err := f.wait(ctx, func(p *published) bool { return p.whole() >= index })
-	return err
+	return f.wait(ctx, func(p *published) bool { return p.whole() >= index })
 }
 
 // WaitRevision blocks until the state machine has reached rev.
 func (f *FSM) WaitRevision(ctx context.Context, rev kv.Revision) error {
-	_, err := f.wait(ctx, func(p *published) bool { return p.rev >= rev })
-	return err
+	return f.wait(ctx, func(p *published) bool { return p.rev >= rev })
 }
 
 // Info is a consistent view of the published state.

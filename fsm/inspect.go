@@ -89,30 +89,18 @@ func describe(k, v []byte) (string, error) {
 		return text, nil
 	case k[0] == spaceOutcomes && n == 1+onceHashBytes:
 		o, err := decodeOutcome(v)
-		if err != nil {
-			return "", err
-		}
-		return fmt.Sprintf("outcome of %x: request %x, decided %d, %d bytes", name, o.request, o.decided, o.size), nil
+		return fmt.Sprintf("outcome of %x: request %x, decided %d, %d bytes", name, o.request, o.decided, o.size), err
 	case k[0] == spaceOutcomes && n == 1+onceHashBytes+4:
 		return fmt.Sprintf("piece %d of the outcome of %x: %d bytes", binary.BigEndian.Uint32(k[1+onceHashBytes:]), k[1:1+onceHashBytes], len(v)), nil
 	case k[0] == spaceExpiry:
-		ms, key, ok := splitTime(rest)
-		if !ok {
-			return "", errMalformed
-		}
-		return fmt.Sprintf("expiry at %d of %q of set %d", ms, key, set), nil
+		ms, key, err := splitTime(rest)
+		return fmt.Sprintf("expiry at %d of %q of set %d", ms, key, set), err
 	case k[0] == spaceOutcomeTimes:
-		ms, hash, ok := splitTime(k[1:])
-		if !ok {
-			return "", errMalformed
-		}
-		return fmt.Sprintf("outcome at %d of %x", ms, hash), nil
+		ms, hash, err := splitTime(k[1:])
+		return fmt.Sprintf("outcome at %d of %x", ms, hash), err
 	case k[0] == spaceSmall && name == smallDigest:
 		c, err := decodeCheckpoint(v)
-		if err != nil {
-			return "", err
-		}
-		return fmt.Sprintf("digest: %+v", c.digest.report(c.rev)), nil
+		return fmt.Sprintf("digest: %+v", c.digest.report(c.rev)), err
 	case k[0] == spaceSmall:
 		return name + ": " + string(v), nil
 	}

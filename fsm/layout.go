@@ -53,8 +53,11 @@ const (
 // The longest history key must not exceed the engine's limit. This constant does not compile if it does.
 const _ uint = engine.MaxKeyBytes - (1 + binary.MaxVarintLen64 + 2*maxKeyBytes + historySuffixBytes)
 
-// damaged returns the error for data on disk that cannot be read. Data of a newer version is not damaged.
+// damaged returns the error for data on disk that cannot be read, nil if cause is nil. Data of a newer version is not damaged.
 func damaged(cause error, format string, args ...any) error {
+	if cause == nil {
+		return nil
+	}
 	if errors.Is(cause, kv.ErrUnknownVersion) {
 		return fmt.Errorf(format+": %w", append(args, cause)...)
 	}
@@ -182,11 +185,11 @@ func outcomeTimeKey(ms uint64, hash string) []byte {
 }
 
 // splitTime splits a key of an index by time. k lacks the bytes that all keys of the index have in common.
-func splitTime(k []byte) (ms uint64, rest string, ok bool) {
+func splitTime(k []byte) (ms uint64, rest string, err error) {
 	if len(k) < 9 {
-		return 0, "", false
+		return 0, "", kv.Errorf(kv.CodeCorruption, "an index by time has a malformed key")
 	}
-	return binary.BigEndian.Uint64(k), string(k[8:]), true
+	return binary.BigEndian.Uint64(k), string(k[8:]), nil
 }
 
 // record is the state of a key at a revision.
@@ -239,9 +242,7 @@ func encodeRecord(r *record) []byte {
 	e := encoder{b: make([]byte, 0, 48+len(r.contentType)+sha256.Size+min(len(r.value), inlineBytes))}
 	e.byte(recordVersion)
 	e.flags(r.expires != 0, r.contentType != "", r.inPieces(), r.end != 0)
-	e.uvarint(uint64(r.mod))
-	e.uvarint(uint64(r.mod - r.create))
-	e.uvarint(r.version)
+	e.uvarint(uint64(r.mod), uint64(r.mod-r.create), r.version)
 	if r.expires != 0 {
 		e.uvarint(r.expires)
 	}
@@ -254,12 +255,9 @@ func encodeRecord(r *record) []byte {
 	if !r.inPieces() {
 		return append(e.b, r.value...)
 	}
-	e.uvarint(r.size)
-	e.uvarint(uint64(len(r.runs)))
+	e.uvarint(r.size, uint64(len(r.runs)))
 	for _, u := range r.runs {
-		e.uvarint(uint64(r.mod - u.rev))
-		e.uvarint(uint64(u.n))
-		e.uvarint(uint64(u.count))
+		e.uvarint(uint64(r.mod-u.rev), uint64(u.n), uint64(u.count))
 	}
 	if r.size >= pieceBytes {
 		e.b = append(e.b, r.chain[:]...)

@@ -72,8 +72,7 @@ func (o *outcome) encode() []byte {
 	e := encoder{b: make([]byte, 0, 48+min(len(o.body), pieceBytes))}
 	e.byte(outcomeVersion)
 	e.b = append(e.b, o.request[:]...)
-	e.uvarint(o.decided)
-	e.uvarint(o.size)
+	e.uvarint(o.decided, o.size)
 	if o.pieces() == 0 {
 		e.b = append(e.b, o.body...)
 	}
@@ -108,10 +107,7 @@ func (b *batch) outcome(h onceHash) (*outcome, error) {
 		return nil, err
 	}
 	o, err := decodeOutcome(v)
-	if err != nil {
-		return nil, damaged(err, "a remembered outcome cannot be read")
-	}
-	return o, nil
+	return o, damaged(err, "a remembered outcome cannot be read")
 }
 
 // setOutcome replaces the outcome old under h by o. Either may be nil. commit writes the record itself.
@@ -206,8 +202,8 @@ func (b *batch) loadAging() error {
 	it := b.view.image.r.Scan(engine.ScanOptions{Start: []byte{spaceOutcomeTimes}, End: outcomeTimeKey(b.since, ""), KeysOnly: true})
 	defer it.Close()
 	for len(f.aging.next) < agingWindow && it.Next() {
-		ms, hash, ok := splitTime(it.Key()[1:])
-		if !ok || len(hash) != onceHashBytes {
+		ms, hash, err := splitTime(it.Key()[1:])
+		if err != nil || len(hash) != onceHashBytes {
 			return kv.Errorf(kv.CodeCorruption, "the index of remembered outcomes has a malformed key")
 		}
 		if b.gone(onceHash([]byte(hash)), ms) {
@@ -251,14 +247,6 @@ func errOnceFull() *kv.Error {
 	e := kv.NotApplied(kv.CodeOverloaded, "the cluster cannot store more outcomes of idempotency keys; try again later, or without a key")
 	e.RetryAfter = 5 * time.Second
 	return e
-}
-
-func errOnceOther() *kv.Error {
-	return kv.NotApplied(kv.CodeConflict, "the idempotency key was used for another request; choose a new one")
-}
-
-func errOnceLate() *kv.Error {
-	return kv.NotApplied(kv.CodeTimeout, "the write reached the log too late for its idempotency key, and the outcome of an earlier attempt may be gone; read the keys before trying again")
 }
 
 // onceHead precedes a command that has an idempotency key.
@@ -307,7 +295,7 @@ func (b *batch) applyOnce(c *command, answer bool) (Result, error) {
 	}
 	if was != nil && was.live(s.clock) {
 		if was.request != head.request {
-			return refuse(errOnceOther())
+			return refuse(kv.NotApplied(kv.CodeConflict, "the idempotency key was used for another request; choose a new one"))
 		}
 		if !answer {
 			return Result{returned: was.size}, nil
@@ -315,7 +303,8 @@ func (b *batch) applyOnce(c *command, answer bool) (Result, error) {
 		return b.replay(head.hash, was)
 	}
 	if head.born > 0 && s.clock > head.born+onceWindow {
-		return refuse(errOnceLate())
+		return refuse(kv.NotApplied(kv.CodeTimeout,
+			"the write reached the log too late for its idempotency key, and the result of an earlier attempt may be gone; read the keys before you retry"))
 	}
 	if err := b.forget(forgetAtOnce); err != nil {
 		return Result{}, err
@@ -343,15 +332,19 @@ func (b *batch) applyOnce(c *command, answer bool) (Result, error) {
 func (b *batch) replay(h onceHash, o *outcome) (Result, error) {
 	body := o.body
 	if o.pieces() > 0 && body == nil {
-		var err error
-		if body, err = readPieces(b.view.image.r, o.size, func(i uint32) []byte { return outcomePieceKey(h, i) }); err != nil {
-			return Result{}, err
+		body = make([]byte, 0, o.size)
+		for i := range o.pieces() {
+			piece, _, err := b.view.image.r.Get(outcomePieceKey(h, i))
+			if err != nil {
+				return Result{}, err
+			}
+			body = append(body, piece...)
 		}
 	}
-	res, err := DecodeResult(body)
-	if err != nil {
-		return Result{}, damaged(err, "a remembered outcome cannot be read")
+	if uint64(len(body)) != o.size {
+		return Result{}, kv.Errorf(kv.CodeCorruption, "the pieces of a stored result of %d bytes have %d", o.size, len(body))
 	}
+	res, err := DecodeResult(body)
 	res.Txn.Replayed, res.returned = true, o.size
-	return res, nil
+	return res, damaged(err, "a remembered outcome cannot be read")
 }

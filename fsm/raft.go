@@ -15,9 +15,7 @@ type RaftFSM struct{ FSM *FSM }
 
 var (
 	_ raft.BatchingFSM = RaftFSM{}
-	_ raft.FSMSnapshot = labelSnapshot{}
 	_ snapshot.Source  = (*FSM)(nil)
-	_ raft.FSM         = RaftFSM{}
 )
 
 // ApplyBatch implements raft.BatchingFSM. The response to an entry is a []any with

@@ -20,10 +20,8 @@ func (f *FSM) Get(key string, rev kv.Revision, admit kv.Admit) (kv.Item, kv.Revi
 	if err := admit.Ask(int(rec.size)); err != nil {
 		return kv.Item{}, im.rev, err
 	}
-	if rec.value, err = im.value(rec); err != nil {
-		return kv.Item{}, im.rev, f.noticed(err)
-	}
-	return *rec.item(key), im.rev, nil
+	it, err := im.item(key, rec)
+	return it, im.rev, f.noticed(err)
 }
 
 // View evaluates a read-only transaction at revision rev; 0 means the newest. admit is called before each item is read.

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -45,9 +44,7 @@ type restoring struct {
 func (r *restoring) encode() []byte {
 	e := encoder{b: make([]byte, 0, digestBytes+64)}
 	e.byte(restoringVersion)
-	for _, n := range []uint64{r.id, uint64(r.set), r.next, r.touched, r.keys, r.live, uint64(r.values)} {
-		e.uvarint(n)
-	}
+	e.uvarint(r.id, uint64(r.set), r.next, r.touched, r.keys, r.live, uint64(r.values))
 	return r.digest.append(e.b)
 }
 
@@ -100,8 +97,7 @@ func EncodeRestoreKeep(id uint64) []byte { return encodeRestore(restoreKeep, id,
 // of RestoreLoads. rev is the revision of the backup, and sum identifies its files.
 func EncodeRestoreSwitch(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
 	e := encodeRestore(restoreSwitch, id, 64)
-	e.uvarint(seq)
-	e.uvarint(uint64(rev))
+	e.uvarint(seq, uint64(rev))
 	return append(e.b, sum[:]...)
 }
 
@@ -352,7 +348,7 @@ func (b *batch) loadRecord(r *restoring, key string, old, rec *record) {
 		if old.expires != 0 && (rec == nil || rec.expires != old.expires) {
 			w.Delete(r.set.expiryKey(old.expires, key))
 		}
-		r.digest.remove(key, old)
+		r.digest.replace(key, old, nil)
 	}
 	if rec == nil {
 		if old != nil {
@@ -396,7 +392,7 @@ func (b *batch) switchTo(r *restoring, rev kv.Revision, next restored) kv.Restor
 	}
 	s.rev, s.set, s.base, s.compact, s.trimmed = next.Revision, r.set, next.Revision, next.Revision, next.Revision
 	s.keys, s.live, s.history = r.keys, r.live, 0
-	b.dropPins(math.MaxUint64) // the history that they held is gone
+	b.dropPins(never) // the history that they held is gone
 	f.digest = &digest{full: r.digest.full, content: r.digest.content, base: s.base}
 	f.checkpoint(b.w)
 	f.directories = directories{set: r.set}

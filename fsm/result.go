@@ -86,19 +86,15 @@ func EncodeResult(r *Result) []byte {
 	if !ok {
 		e.string(string(r.Err.Code))
 		e.string(reworded(r.Err.Msg, 0, 1))
-		e.uvarint(uint64(r.Err.CurrentRevision))
-		e.uvarint(uint64(r.Err.OldestRevision))
-		e.uvarint(uint64(r.Err.RetryAfter / time.Millisecond))
+		e.uvarint(uint64(r.Err.CurrentRevision), uint64(r.Err.OldestRevision), uint64(r.Err.RetryAfter/time.Millisecond))
 		return e.b
 	}
 	if flags&resultPin != 0 {
 		e.string(r.Pin.ID)
-		e.uvarint(uint64(r.Pin.Revision))
-		e.uvarint(millis(r.Pin.ExpiresAt))
+		e.uvarint(uint64(r.Pin.Revision), millis(r.Pin.ExpiresAt))
 	}
 	if flags&resultCompaction != 0 {
-		e.uvarint(uint64(r.Compaction.To))
-		e.uvarint(uint64(len(r.Compaction.HeldBy)))
+		e.uvarint(uint64(r.Compaction.To), uint64(len(r.Compaction.HeldBy)))
 		for _, id := range r.Compaction.HeldBy {
 			e.string(id)
 		}
@@ -107,13 +103,11 @@ func EncodeResult(r *Result) []byte {
 		e.bytes(encodeJSON(r.Settings))
 	}
 	if flags&resultRestored != 0 {
-		e.uvarint(uint64(r.Restored.Revision))
-		e.uvarint(r.Restored.Keys)
+		e.uvarint(uint64(r.Restored.Revision), r.Restored.Keys)
 		e.b = append(e.b, r.Restored.SHA256[:]...)
 		e.bool(r.Restored.Repeated)
 	}
-	e.uvarint(uint64(t.FailedRevision))
-	e.uvarint(uint64(len(t.Ops)))
+	e.uvarint(uint64(t.FailedRevision), uint64(len(t.Ops)))
 	for i := range t.Ops {
 		e.opResult(&t.Ops[i])
 	}
@@ -123,8 +117,7 @@ func EncodeResult(r *Result) []byte {
 func (e *encoder) opResult(o *kv.OpResult) {
 	e.byte(byte(o.Kind))
 	e.flags(o.Created, o.More, o.Item != nil, o.Previous != nil)
-	e.uvarint(uint64(o.ModRevision))
-	e.uvarint(o.Deleted)
+	e.uvarint(uint64(o.ModRevision), o.Deleted)
 	e.varint(o.Number)
 	for _, it := range []*kv.Item{o.Item, o.Previous} {
 		if it != nil {
@@ -143,9 +136,7 @@ func (e *encoder) item(it *kv.Item) {
 	if it.Value != nil {
 		e.bytes(it.Value)
 	}
-	e.uvarint(uint64(it.CreateRevision))
-	e.uvarint(uint64(it.ModRevision))
-	e.uvarint(it.Version)
+	e.uvarint(uint64(it.CreateRevision), uint64(it.ModRevision), it.Version)
 	e.string(it.ContentType)
 	e.uvarint(millis(it.ExpiresAt))
 }

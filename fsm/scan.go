@@ -119,18 +119,13 @@ func (s *Scanner) next() (bool, error) {
 			return true, nil
 		}
 	}
+	s.entry = kv.ScanEntry{Item: *rec.item(key)}
+	s.entry.Item.Value = nil
 	if s.q.KeysOnly {
-		s.entry = kv.ScanEntry{Item: *rec.item(key)}
-		s.entry.Item.Value = nil
 		return true, nil
 	}
-	s.entry.Item.Value = nil
-	if err := s.admit(rec); err != nil {
-		return false, err
+	if err = s.admit(rec); err == nil {
+		s.entry.Item, err = s.im.item(key, rec)
 	}
-	if rec.value, err = s.im.value(rec); err != nil {
-		return false, err
-	}
-	s.entry = kv.ScanEntry{Item: *rec.item(key)}
-	return true, nil
+	return true, err
 }

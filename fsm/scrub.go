@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -167,7 +168,8 @@ func (f *FSM) Scrub(ctx context.Context) error {
 		return err
 	}
 	defer im.close()
-	if err := im.scrubHistory(ctx); err != nil {
+	// Both checks together find all corruption that can end a backup or a snapshot.
+	if err := cmp.Or(im.verifyHistory(ctx), im.verifyChanges(ctx, im.state.compact)); err != nil {
 		return err
 	}
 	// Read the rest too, to have its checksums verified: outcomes, and big values of the history.
@@ -176,15 +178,6 @@ func (f *FSM) Scrub(ctx context.Context) error {
 	for ctx.Err() == nil && it.Next() {
 	}
 	return errors.Join(ctx.Err(), it.Err())
-}
-
-// scrubHistory verifies the history, and compares each change with the records of its key. So it finds the corruption
-// that can end a backup or a snapshot.
-func (im *image) scrubHistory(ctx context.Context) error {
-	if err := im.verifyHistory(ctx); err != nil {
-		return err
-	}
-	return im.verifyChanges(ctx, im.state.compact)
 }
 
 // Merges returns the number of merges that the current database has completed. A merge rewrites all tables.

@@ -96,14 +96,10 @@ func (s *staging) drop(id uint64) {
 func (s *staging) encode() []byte {
 	e := encoder{b: make([]byte, 0, 16+s.waiting)}
 	e.byte(stagingVersion)
-	e.uvarint(s.term)
-	e.uvarint(uint64(len(s.oldest)))
+	e.uvarint(s.term, uint64(len(s.oldest)))
 	for _, id := range s.oldest {
 		st := s.staged[id]
-		e.uvarint(id)
-		e.uvarint(st.first)
-		e.uvarint(st.next)
-		e.uvarint(uint64(st.size))
+		e.uvarint(id, st.first, st.next, uint64(st.size))
 		for _, p := range st.parts {
 			e.b = append(e.b, p...)
 		}

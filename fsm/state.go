@@ -88,20 +88,14 @@ func decodeState(b []byte) (s state, err error) {
 		return state{rev: firstRevision, base: firstRevision, compact: firstRevision, level: firstLevel}, nil
 	}
 	d := decoder{b: b}
-	switch v := d.byte(); {
-	case d.err != nil:
-	case v > 0 && v < stateVersion:
-		return s, olderFormatError(v)
-	case v != stateVersion:
-		return s, fmt.Errorf("state format version %d: %w", v, kv.ErrUnknownVersion)
+	if len(b) > 0 && b[0] > 0 && b[0] < stateVersion {
+		return s, olderFormatError(b[0])
 	}
+	d.version(stateVersion)
 	for _, n := range s.fields() {
 		*n = d.uvarint()
 	}
-	if err := d.end(); err != nil {
-		return s, damaged(err, "the state of the data store cannot be read")
-	}
-	return s, nil
+	return s, damaged(d.end(), "the state of the data store cannot be read")
 }
 
 // The names of the entries of the small state.
@@ -168,13 +162,20 @@ func loadSmall(r *engine.Reader) (*small, *checkpoint, error) {
 			var q kv.Quota
 			err = decodeJSON(v, &q)
 			s.quotas[strings.TrimPrefix(name, smallQuotas)] = q
+		case name == smallAccess:
+			err = decodeJSON(v, &s.access.accessJSON)
+		case strings.HasPrefix(name, smallPolicies):
+			var p kv.Policy
+			err = decodeJSON(v, &p)
+			s.access.policies[p.Name], s.access.sums[p.Name] = p, policySum(v)
+		case strings.HasPrefix(name, smallTokens):
+			var t kv.Token
+			err = decodeJSON(v, &t)
+			s.access.tokens[t.Name], s.access.names[t.Hash] = t, t.Name
 		case name == smallDigest:
 			cp, err = decodeCheckpoint(v)
 		default:
-			var ok bool
-			if ok, err = s.access.load(name, v); !ok {
-				err = kv.ErrUnknownVersion
-			}
+			err = kv.ErrUnknownVersion
 		}
 		if err != nil {
 			return nil, nil, damaged(err, "the state %q cannot be read", name)

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
@@ -57,12 +58,9 @@ func (t *tally) addItem(it *kv.Item) {
 func (t *tally) undo(w *walk) error {
 	for {
 		c, err := w.change()
-		if err != nil {
-			return err
-		}
 		if c == nil {
 			t.rev = w.from
-			return w.reaches(w.to)
+			return cmp.Or(err, w.reaches(w.to))
 		}
 		before, first, err := w.begins(c)
 		if err != nil {

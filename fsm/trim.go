@@ -110,13 +110,10 @@ func (f *FSM) Trim(ctx context.Context) (int, error) {
 	defer t.end()
 	for ctx.Err() == nil {
 		more, err := t.step()
-		if errors.Is(err, errNoRoom) {
-			break
-		}
-		if err != nil {
+		if err != nil && !errors.Is(err, errNoRoom) {
 			return t.removed, fmt.Errorf("trim history: %w", f.noticed(err))
 		}
-		if !more {
+		if err != nil || !more {
 			break
 		}
 	}

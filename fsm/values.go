@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/kv"
 )
 
@@ -131,6 +130,16 @@ func (im *image) value(r *record) ([]byte, error) {
 	return im.join(r)
 }
 
+// item returns a record with its whole value, which must not be modified.
+func (im *image) item(key string, r *record) (kv.Item, error) {
+	it := *r.item(key)
+	v, err := im.value(r)
+	if v != nil {
+		it.Value = v
+	}
+	return it, err
+}
+
 // join reads all pieces of a value.
 func (im *image) join(r *record) ([]byte, error) {
 	v := make([]byte, 0, r.size)
@@ -158,23 +167,4 @@ func (im *image) piece(p pieceName) ([]byte, error) {
 		err = kv.Errorf(kv.CodeCorruption, "piece %d of a value is missing", p.i)
 	}
 	return b, err
-}
-
-// readPieces reads the pieces of an outcome and joins them. key returns the key of piece i.
-func readPieces(r *engine.Reader, size uint64, key func(i uint32) []byte) ([]byte, error) {
-	v := make([]byte, 0, size)
-	for i := range piecesOf(size) {
-		b, found, err := r.Get(key(i))
-		if err != nil {
-			return nil, err
-		}
-		if !found {
-			return nil, kv.Errorf(kv.CodeCorruption, "piece %d of an outcome is missing", i)
-		}
-		v = append(v, b...)
-	}
-	if uint64(len(v)) != size {
-		return nil, kv.Errorf(kv.CodeCorruption, "the pieces of an outcome of %d bytes have %d", size, len(v))
-	}
-	return v, nil
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"hash/maphash"
@@ -154,11 +155,8 @@ func (im *image) endedByChanges(ctx context.Context, set *endedSet) error {
 	w.blocks.start = im.state.compact
 	for {
 		b, err := w.block()
-		if err != nil {
-			return err
-		}
 		if b == nil {
-			return w.reaches(im.rev)
+			return cmp.Or(err, w.reaches(im.rev))
 		}
 		for i := range b.changes {
 			if c := &b.changes[i]; c.replaced != 0 && c.rev > im.state.compact {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -63,11 +64,8 @@ func (w *walk) close() {
 // next returns the next change, nil after the last one.
 func (w *walk) next() (*effect, error) {
 	c, err := w.change()
-	if err != nil {
-		return nil, err
-	}
 	if c == nil {
-		return nil, w.reaches(w.to)
+		return nil, cmp.Or(err, w.reaches(w.to))
 	}
 	e := &effect{change: c}
 	if e.after, e.last, err = w.im.result(c); err != nil {

@@ -139,19 +139,14 @@ func (im *image) addEvent(r *watch.Reading, c *change) (err error) {
 	}
 	e := &kv.Event{Type: c.kind, Revision: c.rev, Item: kv.Item{Key: c.key}}
 	if after != nil {
-		if after.value, err = im.value(after); err != nil {
-			return err
-		}
-		e.Item = *after.item(c.key)
+		e.Item, err = im.item(c.key, after)
 	}
-	if before != nil {
-		if before.value, err = im.value(before); err != nil {
-			return err
-		}
-		e.Previous = before.item(c.key)
+	if before != nil && err == nil {
+		e.Previous = new(kv.Item)
+		*e.Previous, err = im.item(c.key, before)
 	}
-	r.Add(e)
-	return nil
+	r.Add(e) // the watcher discards the batch after an error
+	return err
 }
 
 // inEvent returns the memory of the value of r in an event. r may be nil.

@@ -93,20 +93,33 @@ type Hub struct {
 	seen    kv.Revision // newest revision that the dispatcher has checked
 	// Idle watchers, indexed by their range. An idle watcher has received every event that concerns it. It is removed
 	// when a new one concerns it, and added again when it has caught up.
-	idle    int
-	keys    map[string]watchers
-	prefix  map[string]watchers
-	lengths map[int]int // number of prefixes of each length
-	ranges  watchers
+	idle    map[group]watchers
+	lengths map[int]int // number of idle prefixes of each length
 }
 
 type watchers map[*Watcher]struct{}
+
+// group names the watchers of one key or one prefix. The zero value names those of all other ranges.
+type group struct {
+	key    string
+	prefix bool
+}
+
+func groupOf(r kv.Range) group {
+	if r.End == r.Start+"\x00" {
+		return group{key: r.Start}
+	}
+	if _, ok := r.Prefix(); ok {
+		return group{r.Start, true}
+	}
+	return group{}
+}
 
 // NewHub returns a hub whose watchers read older revisions from history.
 func NewHub(history History) *Hub {
 	return &Hub{
 		RingBytes: ringBytes, Crowd: crowd, history: history, pacer: newPacer(), stop: make(chan struct{}), wake: make(chan struct{}, 1),
-		keys: map[string]watchers{}, prefix: map[string]watchers{}, lengths: map[int]int{}, ranges: watchers{},
+		idle: map[group]watchers{{}: {}}, lengths: map[int]int{},
 	}
 }
 
@@ -224,12 +237,14 @@ func (h *Hub) dispatch() (woken int, more bool) {
 	cost := 0
 	for h.seen < h.newest && cost < matchBudget {
 		re := h.ring.revs[int(h.seen+1-h.ring.revs[0].Rev)]
-		if h.idle > 0 {
-			for _, e := range re.Events {
-				n := h.matchLocked(e.Item.Key, re.Rev)
-				woken += n
-				cost += 1 + n + len(h.ranges) + len(h.lengths)
+		for _, e := range re.Events {
+			ranges := len(h.idle[group{}])
+			if ranges == 0 && len(h.idle) == 1 {
+				break // no watcher is idle
 			}
+			n := h.matchLocked(e.Item.Key, re.Rev)
+			woken += n
+			cost += 1 + n + ranges + len(h.lengths)
 		}
 		cost++
 		h.seen = re.Rev
@@ -237,43 +252,34 @@ func (h *Hub) dispatch() (woken int, more bool) {
 	return woken, h.seen < h.newest
 }
 
+// matchLocked wakes the idle watchers whose range contains key.
 func (h *Hub) matchLocked(key string, rev kv.Revision) (woken int) {
-	woken += h.wakeSetLocked(h.keys[key], rev)
+	wake := func(g group) {
+		for w := range h.idle[g] {
+			if w.watch.Range.Contains(key) {
+				woken += h.wakeLocked(w, rev)
+			}
+		}
+	}
+	wake(group{})
+	wake(group{key: key})
 	for n := range h.lengths {
 		if n <= len(key) {
-			woken += h.wakeSetLocked(h.prefix[key[:n]], rev)
+			wake(group{key[:n], true})
 		}
-	}
-	for w := range h.ranges {
-		if w.watch.Range.Contains(key) {
-			woken += h.wakeLocked(w, rev)
-		}
-	}
-	return woken
-}
-
-func (h *Hub) wakeSetLocked(set watchers, rev kv.Revision) (woken int) {
-	for w := range set {
-		woken += h.wakeLocked(w, rev)
 	}
 	return woken
 }
 
 // wakeAllLocked wakes all idle watchers. Each reads from rev on, or from its own position if that is later.
 func (h *Hub) wakeAllLocked(rev kv.Revision) (woken int) {
-	all := func(set watchers) {
+	for _, set := range h.idle {
 		for w := range set {
 			if at := max(rev, w.next); at <= h.newest {
 				woken += h.wakeLocked(w, at)
 			}
 		}
 	}
-	for _, sets := range []map[string]watchers{h.keys, h.prefix} {
-		for _, set := range sets {
-			all(set)
-		}
-	}
-	all(h.ranges)
 	return woken
 }
 
@@ -291,27 +297,13 @@ func (h *Hub) wakeLocked(w *Watcher, rev kv.Revision) int {
 // restLocked makes w idle. w must have received all events that concern it before w.next.
 func (h *Hub) restLocked(w *Watcher) {
 	w.idle = true
-	h.idle++
-	set := h.ranges
-	switch w.kind {
-	case watchKey:
-		set = setOf(h.keys, w.watch.Range.Start)
-	case watchPrefix:
-		set = setOf(h.prefix, w.watch.Range.Start)
-		if len(set) == 0 {
-			h.lengths[len(w.watch.Range.Start)]++
+	if h.idle[w.group] == nil {
+		h.idle[w.group] = watchers{}
+		if w.group.prefix {
+			h.lengths[len(w.group.key)]++
 		}
 	}
-	set[w] = struct{}{}
-}
-
-func setOf(sets map[string]watchers, key string) watchers {
-	set := sets[key]
-	if set == nil {
-		set = watchers{}
-		sets[key] = set
-	}
-	return set
+	h.idle[w.group][w] = struct{}{}
 }
 
 // leaveLocked removes w from the idle watchers.
@@ -320,23 +312,14 @@ func (h *Hub) leaveLocked(w *Watcher) {
 		return
 	}
 	w.idle = false
-	h.idle--
-	key := w.watch.Range.Start
-	switch w.kind {
-	case watchKey:
-		delete(h.keys[key], w)
-		if len(h.keys[key]) == 0 {
-			delete(h.keys, key)
+	g := w.group
+	if delete(h.idle[g], w); len(h.idle[g]) > 0 || g == (group{}) { // the zero group is never removed
+		return
+	}
+	delete(h.idle, g)
+	if n := len(g.key); g.prefix {
+		if h.lengths[n]--; h.lengths[n] == 0 {
+			delete(h.lengths, n)
 		}
-	case watchPrefix:
-		delete(h.prefix[key], w)
-		if len(h.prefix[key]) == 0 {
-			delete(h.prefix, key)
-			if h.lengths[len(key)]--; h.lengths[len(key)] == 0 {
-				delete(h.lengths, len(key))
-			}
-		}
-	default:
-		delete(h.ranges, w)
 	}
 }

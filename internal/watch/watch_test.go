@@ -110,8 +110,8 @@ func TestClosedWatcherLeavesTheHub(t *testing.T) {
 	if b, err := w.Next(t.Context()); !errors.Is(err, kv.ErrNotReady) {
 		t.Errorf("%+v: %v", b, err)
 	}
-	if s.idle != 0 || s.Watched() {
-		t.Errorf("%d idle of %d watchers are left", s.idle, s.watching.Load())
+	if len(s.idle) > 1 || len(s.lengths) > 0 || s.Watched() {
+		t.Errorf("%v are idle of %d watchers", s.idle, s.watching.Load())
 	}
 }
 

@@ -18,21 +18,14 @@ const (
 	batchRevisions = 4096
 )
 
-// The kinds of watched ranges, by which the hub indexes its watchers.
-const (
-	watchRange = iota
-	watchKey
-	watchPrefix
-)
-
 // Watcher follows the changes of a range. It is not safe for concurrent use, except for Close. Recent events come from
-// memory, others from disk. A slow watcher delays nobody. It fails if history is compacted before the watcher has read
+// memory, others from disk. A slow watcher delays neither writes nor other watchers. It fails if history is compacted before the watcher has read
 // it.
 type Watcher struct {
 	hub   *Hub
 	hold  *budget.Hold
 	watch kv.Watch
-	kind  int
+	group group
 	begun kv.Revision
 	wake  chan struct{} // one token
 	// debt is the cost of the last batch, for which the watcher has not waited yet. See pacer.
@@ -57,12 +50,7 @@ type Watcher struct {
 // Watch starts to follow changes. It returns invalid-argument if watch.From is later than the revision after the newest
 // one. The caller must check afterwards that watch.From is not compacted, and must close the watcher.
 func (h *Hub) Watch(watch kv.Watch) (*Watcher, error) {
-	w := &Watcher{hub: h, watch: watch, wake: make(chan struct{}, 1)}
-	if watch.Range.End == watch.Range.Start+"\x00" {
-		w.kind = watchKey
-	} else if _, ok := watch.Range.Prefix(); ok {
-		w.kind = watchPrefix
-	}
+	w := &Watcher{hub: h, watch: watch, group: groupOf(watch.Range), wake: make(chan struct{}, 1)}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	select {

@@ -8,7 +8,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// access has the policies and tokens. It is replaced, never changed. Policies and tokens are small state: no backup has
+// access has the policies and tokens. It is replaced, never changed. Policies and tokens are metadata: no backup has
 // them, and a restore leaves them as they are.
 type access struct {
 	accessJSON
@@ -24,7 +24,7 @@ const (
 	ruleBytes    = 256
 )
 
-// accessJSON is stored as smallAccess.
+// accessJSON is stored as metaAccess.
 type accessJSON struct {
 	Enabled bool `json:"enabled"`
 }
@@ -42,11 +42,11 @@ func checkAccess(d *decoder) kv.AccessChange {
 	return c
 }
 
-// changeAccess applies c. A repeated change has no effect.
+// changeAccess applies c. A retried change has no effect.
 func (b *batch) changeAccess(c kv.AccessChange) Result {
-	old := b.f.small.access
+	old := b.f.metadata.access
 	next := &access{accessJSON{old.Enabled || c.Enable}, maps.Clone(old.policies), maps.Clone(old.tokens), maps.Clone(old.names), maps.Clone(old.sums)}
-	writes := map[string][]byte{smallAccess: encodeJSON(next.accessJSON)}
+	writes := map[string][]byte{metaAccess: encodeJSON(next.accessJSON)}
 	if c.Enable && old.Enabled && (c.SetToken == nil || old.names[c.SetToken.Hash] != c.SetToken.Name) {
 		return rejected(kv.CodeConflict, "tokens are in use already; the first administrator's token was printed when they were enabled")
 	}
@@ -58,8 +58,8 @@ func (b *batch) changeAccess(c kv.AccessChange) Result {
 		if next.memory() > maxRuleBytes {
 			return rejected(kv.CodeConflict, "the policies have too many prefixes together; delete policies, or give them fewer prefixes")
 		}
-		writes[smallPolicies+p.Name] = encodeJSON(p)
-		next.sums[p.Name] = policySum(writes[smallPolicies+p.Name])
+		writes[metaPolicies+p.Name] = encodeJSON(p)
+		next.sums[p.Name] = policySum(writes[metaPolicies+p.Name])
 	}
 	if name := c.DropPolicy; name != "" {
 		for _, t := range slices.Sorted(maps.Keys(next.tokens)) {
@@ -70,7 +70,7 @@ func (b *batch) changeAccess(c kv.AccessChange) Result {
 		if _, ok := next.policies[name]; ok { // a name that no policy has may be too long for the database
 			delete(next.policies, name)
 			delete(next.sums, name)
-			writes[smallPolicies+name] = nil
+			writes[metaPolicies+name] = nil
 		}
 	}
 	if t := c.SetToken; t != nil {
@@ -88,13 +88,13 @@ func (b *batch) changeAccess(c kv.AccessChange) Result {
 			delete(next.names, was.Hash)
 		}
 		next.tokens[t.Name], next.names[t.Hash] = *t, t.Name
-		writes[smallTokens+t.Name] = encodeJSON(t)
+		writes[metaTokens+t.Name] = encodeJSON(t)
 	}
 	if name := c.DropToken; name != "" {
 		if t, ok := next.tokens[name]; ok {
 			delete(next.names, t.Hash)
 			delete(next.tokens, name)
-			writes[smallTokens+name] = nil
+			writes[metaTokens+name] = nil
 		}
 	}
 	if next.Enabled && !next.administered() {
@@ -103,7 +103,7 @@ func (b *batch) changeAccess(c kv.AccessChange) Result {
 	for name, v := range writes {
 		b.set(name, v)
 	}
-	b.f.small.access = next
+	b.f.metadata.access = next
 	return Result{}
 }
 
@@ -117,11 +117,11 @@ func (a *access) memory() (n int) {
 	return n
 }
 
-// administered reports whether somebody can still change tokens.
+// administered reports whether a token without an expiry can change tokens.
 func (a *access) administered() bool {
 	for _, t := range a.tokens {
 		p := a.policies[t.Policy]
-		if t.ExpiresAt.IsZero() && p.Has(kv.RightAuth) {
+		if t.ExpiresAt.IsZero() && p.Has(kv.PermissionAuth) {
 			return true
 		}
 	}

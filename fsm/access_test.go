@@ -10,8 +10,9 @@ import (
 )
 
 func TestAccess(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
-	admin := &kv.Policy{Name: "admin", Cluster: []kv.Right{kv.RightAuth}}
+	admin := &kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}}
 	token := func(name, policy, secret string) *kv.Token {
 		return &kv.Token{Name: name, Policy: policy, Hash: kv.HashToken(secret)}
 	}
@@ -29,9 +30,9 @@ func TestAccess(t *testing.T) {
 	change(kv.AccessChange{SetToken: token("t", "none", "x")}, kv.ErrInvalidArgument)
 	enable := kv.AccessChange{Enable: true, SetPolicy: admin, SetToken: token("admin", "admin", "secret")}
 	change(enable, nil)
-	change(enable, nil) // repeated
+	change(enable, nil) // retried
 	change(kv.AccessChange{Enable: true, SetPolicy: admin, SetToken: token("admin", "admin", "another")}, kv.ErrConflict)
-	change(kv.AccessChange{SetPolicy: &kv.Policy{Name: "reader", Rules: []kv.Rule{{Prefix: "a/", Rights: []kv.Right{kv.RightRead}}, {Prefix: "a/\xff"}}}}, nil)
+	change(kv.AccessChange{SetPolicy: &kv.Policy{Name: "reader", Rules: []kv.Rule{{Prefix: "a/", Rights: []kv.Permission{kv.PermissionRead}}, {Prefix: "a/\xff"}}}}, nil)
 	change(kv.AccessChange{SetToken: token("r", "reader", "r1")}, nil)
 	change(kv.AccessChange{SetToken: token("s", "reader", "r1")}, kv.ErrConflict)
 	change(kv.AccessChange{DropPolicy: "reader"}, kv.ErrConflict)
@@ -43,7 +44,7 @@ func TestAccess(t *testing.T) {
 		if _, _, ok := a.Token(kv.HashToken("r1")); ok || !a.Enabled() {
 			t.Errorf("%s: the old secret of a token is accepted", when)
 		}
-		if tok, p, ok := a.Token(kv.HashToken("r2")); !ok || tok.Name != "r" || !p.Allows("a/b", kv.RightRead) || p.Allows("b", kv.RightRead) || p.Allows("a/\xff", kv.RightRead) {
+		if tok, p, ok := a.Token(kv.HashToken("r2")); !ok || tok.Name != "r" || !p.Allows("a/b", kv.PermissionRead) || p.Allows("b", kv.PermissionRead) || p.Allows("a/\xff", kv.PermissionRead) {
 			t.Errorf("%s: %+v %+v %v", when, tok, p, ok)
 		}
 		if len(a.Tokens()) != 2 || len(a.Policies()) != 2 {
@@ -65,10 +66,11 @@ func TestAccess(t *testing.T) {
 
 // Every node holds all policies in memory, from its start on.
 func TestPoliciesTakeBoundedMemory(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	var rules []kv.Rule
 	for i := range kv.MaxPolicyRules {
-		rules = append(rules, kv.Rule{Prefix: fmt.Sprintf("%04d", i), Rights: []kv.Right{kv.RightRead}})
+		rules = append(rules, kv.Rule{Prefix: fmt.Sprintf("%04d", i), Rights: []kv.Permission{kv.PermissionRead}})
 	}
 	set := func(name string) *kv.Error {
 		return m.apply(EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: name, Rules: rules}}))[0].Err
@@ -86,12 +88,13 @@ func TestPoliciesTakeBoundedMemory(t *testing.T) {
 	}
 	m.apply(EncodeAccess(kv.AccessChange{DropPolicy: "p1"}))
 	if err := set("other"); err != nil {
-		t.Errorf("no room after a deletion: %v", err)
+		t.Errorf("no space after a deletion: %v", err)
 	}
 }
 
 // A policy that the data store can't hold would stop every node for good.
 func TestPolicyFitsTheStore(t *testing.T) {
+	t.Parallel()
 	var rules []kv.Rule
 	for i := range kv.MaxPolicyRules {
 		rules = append(rules, kv.Rule{Prefix: fmt.Sprintf("%0300d", i)})
@@ -102,25 +105,26 @@ func TestPolicyFitsTheStore(t *testing.T) {
 }
 
 func TestCommandsNeedTheirPermit(t *testing.T) {
+	t.Parallel()
 	const start, end = 1_000_000, 2_000_000
 	token := kv.Token{Name: "t", Policy: "p", Hash: kv.HashToken("t"), ExpiresAt: timeOf(end)}
-	policy := kv.Policy{Name: "p", Cluster: []kv.Right{kv.RightMembers}}
+	policy := kv.Policy{Name: "p", Cluster: []kv.Permission{kv.PermissionMembers}}
 	for name, tt := range map[string]struct {
 		change kv.AccessChange
 		at     uint64
 		holds  bool
 	}{
-		"same rules":     {kv.AccessChange{SetPolicy: &policy, SetToken: &token}, end - 1, true},
-		"another token":  {kv.AccessChange{SetToken: &kv.Token{Name: "u", Policy: "p"}}, start, true},
-		"expired":        {kv.AccessChange{}, end, false},
-		"revoked":        {kv.AccessChange{DropToken: "t"}, start, false},
-		"rotated":        {kv.AccessChange{SetToken: &kv.Token{Name: "t", Policy: "p"}}, start, false},
-		"fewer rights":   {kv.AccessChange{SetPolicy: &kv.Policy{Name: "p"}}, start, false},
-		"another policy": {kv.AccessChange{SetPolicy: &kv.Policy{Name: "q"}, SetToken: &kv.Token{Name: "t", Policy: "q", Hash: token.Hash}}, start, false},
+		"same rules":        {kv.AccessChange{SetPolicy: &policy, SetToken: &token}, end - 1, true},
+		"another token":     {kv.AccessChange{SetToken: &kv.Token{Name: "u", Policy: "p"}}, start, true},
+		"expired":           {kv.AccessChange{}, end, false},
+		"revoked":           {kv.AccessChange{DropToken: "t"}, start, false},
+		"rotated":           {kv.AccessChange{SetToken: &kv.Token{Name: "t", Policy: "p"}}, start, false},
+		"fewer permissions": {kv.AccessChange{SetPolicy: &kv.Policy{Name: "p"}}, start, false},
+		"another policy":    {kv.AccessChange{SetPolicy: &kv.Policy{Name: "q"}, SetToken: &kv.Token{Name: "t", Policy: "q", Hash: token.Hash}}, start, false},
 	} {
 		m := newMachine(t)
 		m.ApplyBatch([]Log{m.entry(start, EncodeAccess(kv.AccessChange{SetPolicy: &policy, SetToken: &token}), EncodeAccess(kv.AccessChange{
-			Enable: true, SetPolicy: &kv.Policy{Name: "a", Cluster: []kv.Right{kv.RightAuth}}, SetToken: &kv.Token{Name: "a", Policy: "a", Hash: kv.HashToken("a")},
+			Enable: true, SetPolicy: &kv.Policy{Name: "a", Cluster: []kv.Permission{kv.PermissionAuth}}, SetToken: &kv.Token{Name: "a", Policy: "a", Hash: kv.HashToken("a")},
 		}))})
 		permit := m.Access().Permit(token)
 		m.restart()
@@ -134,26 +138,29 @@ func TestCommandsNeedTheirPermit(t *testing.T) {
 
 // Otherwise a thief could hold up its revocation by changing the administrator's policy again and again.
 func TestAdministratorsPermitSurvivesChangesOfPolicy(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	token := kv.Token{Name: "a", Policy: "a"}
-	m.apply(EncodeAccess(kv.AccessChange{Enable: true, SetPolicy: &kv.Policy{Name: "a", Cluster: []kv.Right{kv.RightAuth}}, SetToken: &token}))
-	change := EncodePermitted(m.Access().Permit(token), EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "a", Cluster: []kv.Right{kv.RightAuth, kv.RightDebug}}}))
+	m.apply(EncodeAccess(kv.AccessChange{Enable: true, SetPolicy: &kv.Policy{Name: "a", Cluster: []kv.Permission{kv.PermissionAuth}}, SetToken: &token}))
+	change := EncodePermitted(m.Access().Permit(token), EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "a", Cluster: []kv.Permission{kv.PermissionAuth, kv.PermissionDebug}}}))
 	if r := m.apply(change, change); r[1].Err != nil {
 		t.Error(r[1].Err)
 	}
 }
 
 func TestFullTableOfOutcomesTakesRevocations(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
-	m.limits.outcomes = 1
-	once := func(key string, cmd []byte) []byte { return EncodeOnce(kv.Once{Key: key}, 0, cmd) }
+	m.limits.results = 1
+	once := func(key string, cmd []byte) []byte { return EncodeOnce(kv.Idempotency{Key: key}, 0, cmd) }
 	r := m.apply(once("a", EncodeUnpin("p")), once("b", EncodeUnpin("p")), once("c", EncodeAccess(kv.AccessChange{DropToken: "t"})))
 	if !errors.Is(r[1].Err, kv.ErrOverloaded) || r[2].Err != nil {
 		t.Errorf("another command: %v; a revocation: %v", r[1].Err, r[2].Err)
 	}
 }
 
-func TestEndThatCannotBeStoredIsRefused(t *testing.T) {
+func TestEndThatCannotBeStoredIsRejected(t *testing.T) {
+	t.Parallel()
 	if _, err := Check(append([]byte{cmdAccess}, `{"set_token":{"Name":"t","Policy":"p","ExpiresAt":"2030-01-01T00:00:00+24:00"}}`...)); err == nil {
 		t.Error("the command may enter the log")
 	}

@@ -45,7 +45,7 @@ func (f *FSM) ReturnedBytes(tx *kv.Txn) (int64, error) {
 	limit := int64(im.state.begin(nil, tx, &f.pub.Load().settings).maxReturned)
 	then, thenErr := im.returnedBytes(tx.Then, limit)
 	other, otherErr := im.returnedBytes(tx.Else, limit)
-	return max(then, other), f.noticed(cmp.Or(thenErr, otherErr))
+	return max(then, other), f.failIfCorrupt(cmp.Or(thenErr, otherErr))
 }
 
 // returnedBytes estimates the memory of the items that ops return. Their keys and values count up to limit.

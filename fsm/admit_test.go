@@ -14,6 +14,7 @@ import (
 // Without any memory in the budget, a watcher still gets all small events, in batches that need none. A batch is partial
 // only if its last revision goes on.
 func TestWatchWithoutMemory(t *testing.T) {
+	t.Parallel()
 	for _, size := range []int{400, 1500} { // from memory and from disk
 		m := newMachine(t)
 		b := budget.New(1 << 20)
@@ -64,6 +65,7 @@ func TestWatchWithoutMemory(t *testing.T) {
 }
 
 func TestReturnedBytesEqualTheResult(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.mustTxn(put("a", "small"), put("b", strings.Repeat("v", 100<<10)), put("c", ""))
 	for i, op := range []kv.Op{

@@ -8,12 +8,12 @@ import (
 )
 
 const (
-	// maxAnswerBytes bounds the memory of one delivery's results. The result that exceeds it is still kept; later big
+	// maxResponseBytes bounds the memory of one delivery's results. The result that exceeds it is still kept; later big
 	// ones are dropped.
-	maxAnswerBytes = 64 << 20
+	maxResponseBytes = 64 << 20
 	// resultBytes estimates the memory of an item, or of an operation's result, without keys and values.
 	resultBytes = 128
-	// fewOps is the largest number of operations whose results are kept beyond maxAnswerBytes, if they contain no
+	// fewOps is the largest number of operations whose results are kept beyond maxResponseBytes, if they contain no
 	// items. They take hardly more memory than an error.
 	fewOps = 10
 )
@@ -62,7 +62,7 @@ func (f *FSM) applyLocked(logs []Log, out [][]Result) error {
 		return err
 	}
 	defer b.close()
-	f.answered = 0
+	f.responseBytes = 0
 	for i, l := range logs {
 		if f.skipReplayed(l.Index) {
 			continue
@@ -123,7 +123,7 @@ func (b *batch) applyEntry(l Log) ([]Result, error) {
 		if f.state.done(l.Index, b.at.sub) {
 			continue
 		}
-		if results[i], err = b.answer(c, en.origin == f.origin); err != nil {
+		if results[i], err = b.respond(c, en.origin == f.origin); err != nil {
 			return nil, fmt.Errorf("apply command %d of entry %d (term %d): %w", b.at.sub, l.Index, l.Term, err)
 		}
 		f.state.position = b.at
@@ -136,19 +136,19 @@ func (b *batch) applyEntry(l Log) ([]Result, error) {
 	return results, nil
 }
 
-// answer applies one command. It returns the result only if wanted is set, which means that a client waits for it.
-func (b *batch) answer(cmd []byte, wanted bool) (Result, error) {
+// respond applies one command. It returns the result only if wanted is set, which means that a client waits for it.
+func (b *batch) respond(cmd []byte, wanted bool) (Result, error) {
 	f := b.f
-	room := f.answered < maxAnswerBytes
-	r, err := b.applyCommand(cmd, wanted && room)
+	fits := f.responseBytes < maxResponseBytes
+	r, err := b.applyCommand(cmd, wanted && fits)
 	switch {
 	case err != nil || !wanted:
 		return Result{}, err
-	case room:
-		f.answered += r.heldBytes()
+	case fits:
+		f.responseBytes += r.heldBytes()
 	case r.returned > 0 || len(r.Txn.Ops) > fewOps:
 		r = Result{Txn: kv.TxnResult{Revision: f.state.rev}, Err: kv.Unknown(nil,
-			"the write was decided, but its answer was dropped because too many big answers were pending; read the keys, or repeat the write with its idempotency key")}
+			"the write was decided, but its response was dropped because too many big responses were pending; read the keys, or retry the write with its idempotency key")}
 	}
 	r.returned = 0
 	return r, nil

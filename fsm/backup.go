@@ -71,7 +71,7 @@ func (c *backupCheck) end(err error) {
 	if err == nil {
 		err = c.compare()
 	}
-	c.err = c.f.noticed(err)
+	c.err = c.f.failIfCorrupt(err)
 	c.close()
 }
 
@@ -167,7 +167,7 @@ func (f *FSM) backupChanges(q kv.BackupQuery, node string) (kv.Backup, error) {
 	b.header.Bytes = last - min(first, last)
 	if err := cmp.Or(firstErr, lastErr); err != nil {
 		b.Close()
-		return nil, f.noticed(err)
+		return nil, f.failIfCorrupt(err)
 	}
 	return b, nil
 }

@@ -10,6 +10,7 @@ import (
 // A backup sends nothing while it compares its entries with the digest. If that took a lookup for each later change, the
 // client would give up on the backup of an old pin.
 func TestBackupOfThePastLooksUpEachKeyOnce(t *testing.T) {
+	t.Parallel()
 	const keys, rounds = 10, 50
 	m := newRotting(t)
 	var past kv.Revision

@@ -16,6 +16,7 @@ func backupAt(since, rev kv.Revision) kv.BackupQuery {
 }
 
 func TestBackupOfMissingHistory(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	for i := range 5 {
 		m.mustTxn(put("a", fmt.Sprint(i)))
@@ -39,6 +40,7 @@ func TestBackupOfMissingHistory(t *testing.T) {
 
 // A backup keeps the history that it needs, although all of it is compacted and trimmed meanwhile.
 func TestBackupHoldsItsHistory(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	const keys = 300
 	name := func(i int) string { return fmt.Sprintf("%s/%03d", strings.Repeat("n", 200), i) }
@@ -96,6 +98,7 @@ func TestBackupHoldsItsHistory(t *testing.T) {
 
 // A backup that nobody finishes must not keep a full disk full.
 func TestHeldHistoryCanBeDropped(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	for i := range 10 {
 		m.mustTxn(put("a", fmt.Sprint(i)), put("b", fmt.Sprint(i)))

@@ -10,7 +10,7 @@ import (
 )
 
 // batch collects the changes of several commands and commits them in one transaction of the engine: data, history,
-// change blocks, small state, outcomes and the log position. When the transaction is full, the batch commits it and
+// change blocks, metadata, stored results and the log position. When the transaction is full, the batch commits it and
 // starts another, always between two commands. Invariant (one commit): after a crash the store is at the end of some
 // command. A command that is bigger than a transaction is also committed atomically, because the engine writes it in
 // parts and shows none of them before the last.
@@ -24,11 +24,11 @@ type batch struct {
 	body   decoder  // of the current command; a field, because a variable would escape to the heap
 	wanted bool     // a client waits for the items that the current command reads
 
-	since    uint64  // cluster time; the store contains all outcomes that were decided before
+	since    uint64  // cluster time; the store contains all stored results that were decided before
 	dirty    []*slot // keys whose current record may have changed
-	pending  int     // estimated bytes of those records and of the outcomes
-	small    map[string][]byte
-	outcomes map[onceHash]*outcome // nil: removed
+	pending  int     // estimated bytes of those records and of the stored results
+	metadata map[string][]byte
+	results  map[onceHash]*storedResult // nil: removed
 	blocks   blockWriter
 	changed  bool // commit the state even if nothing else has changed
 	switched bool // a restore has replaced the data set, so the view is out of date
@@ -65,7 +65,7 @@ func (b *batch) open() error {
 		return err
 	}
 	b.view, b.since, b.switched = newView(im), b.f.state.clock, false
-	b.small, b.outcomes = map[string][]byte{}, map[onceHash]*outcome{}
+	b.metadata, b.results = map[string][]byte{}, map[onceHash]*storedResult{}
 	if b.w, err = b.f.store.Engine().Begin(); err != nil {
 		return fmt.Errorf("begin a commit: %w", err)
 	}
@@ -81,9 +81,9 @@ func (b *batch) close() {
 	}
 }
 
-// set stores small state under a name; a nil value removes it.
+// set stores metadata under a name; a nil value removes it.
 func (b *batch) set(name string, v []byte) {
-	b.small[name] = v
+	b.metadata[name] = v
 	b.changed = true
 }
 
@@ -237,18 +237,18 @@ func (b *batch) commit() error {
 	for slots := range slices.Chunk(b.dirty, stepKeys) {
 		b.writeRecords(slots)
 	}
-	for h, o := range b.outcomes {
+	for h, o := range b.results {
 		if o == nil {
-			w.Delete(outcomeKey(h))
+			w.Delete(resultKey(h))
 		} else {
-			w.Set(outcomeKey(h), o.encode())
+			w.Set(resultKey(h), o.encode())
 		}
 	}
-	for name, v := range b.small {
+	for name, v := range b.metadata {
 		if v == nil {
-			w.Delete(smallKey(name))
+			w.Delete(metadataKey(name))
 		} else {
-			w.Set(smallKey(name), v)
+			w.Set(metadataKey(name), v)
 		}
 	}
 	b.blocks.end(w, set, false)

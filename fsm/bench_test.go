@@ -12,7 +12,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// usage returns the resources that this process has used so far: processor time, and bytes written to files.
+// usage returns the resources that this process has used so far: CPU time, and bytes written to files.
 func usage(b *testing.B) (cpu time.Duration, written int64) {
 	b.Helper()
 	var r syscall.Rusage

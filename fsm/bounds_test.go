@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"os"
 	"path/filepath"
@@ -16,12 +15,14 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
 // TestFollowerReplaysBundledEntries delivers a big value, a touch of it and an append to it at once, as to a follower
 // that was down.
 func TestFollowerReplaysBundledEntries(t *testing.T) {
+	t.Parallel()
 	value := bytes.Repeat([]byte("0123456789abcdef"), 5<<16)
 	ops := []kv.Op{
 		{Kind: kv.OpPut, Key: "k", Value: value}, {Kind: kv.OpTouch, Key: "k", TTL: time.Hour}, {Kind: kv.OpAppend, Key: "k", Value: []byte("+")},
@@ -47,7 +48,7 @@ func TestFollowerReplaysBundledEntries(t *testing.T) {
 
 // Only the process that proposed an entry waits for its results, and results can be big.
 func TestResultsAreBuiltForTheProposer(t *testing.T) {
-	oneThread(t)
+	long.Test(t)
 	const size = 4 << 20
 	m := newMachine(t)
 	m.apply(EncodeInit("c", "sett", kv.ClusterSettings{MaxValueBytes: size}))
@@ -56,7 +57,7 @@ func TestResultsAreBuiltForTheProposer(t *testing.T) {
 	for i := range 40 {
 		tx := kv.Txn{Then: []kv.Op{put("small", "x"), {Kind: kv.OpGet, Key: "big"}}}
 		if i%2 == 1 {
-			tx.Once = kv.Once{Key: fmt.Sprint(i)}
+			tx.Once = kv.Idempotency{Key: fmt.Sprint(i)}
 		}
 		cmd, err := EncodeTxn(tx, 0)
 		if err != nil {
@@ -85,21 +86,21 @@ func TestResultsAreBuiltForTheProposer(t *testing.T) {
 		t.Errorf("a follower holds %d bytes of results, %d are unknown", n, unknown)
 	}
 	n, unknown := held(m.ApplyBatch(logs))
-	if n < maxAnswerBytes || n > maxAnswerBytes+2*size || unknown != len(logs)-n/size {
+	if n < maxResponseBytes || n > maxResponseBytes+2*size || unknown != len(logs)-n/size {
 		t.Errorf("the leader holds %d bytes of results, %d of %d are unknown", n, unknown, len(logs))
 	}
 	if got, want := follower.dump(), m.dump(); got != want {
 		t.Errorf("they differ:\n%s", firstDifference(got, want))
 	}
-	// The idempotency key still returns the answer that was dropped.
-	if r, err := m.txn(kv.Txn{Then: []kv.Op{put("small", "x"), {Kind: kv.OpGet, Key: "big"}}, Once: kv.Once{Key: "39"}}); err != nil || !r.Replayed || len(r.Ops[1].Item.Value) != size {
+	// The idempotency key still returns the result that was dropped.
+	if r, err := m.txn(kv.Txn{Then: []kv.Op{put("small", "x"), {Kind: kv.OpGet, Key: "big"}}, Once: kv.Idempotency{Key: "39"}}); err != nil || !r.Replayed || len(r.Ops[1].Item.Value) != size {
 		t.Errorf("%+v", err)
 	}
 }
 
 // Nodes remove deleted keys at different times, so deleted keys must not count towards the limits of a transaction.
 func TestDeletedKeysDontCount(t *testing.T) {
-	oneThread(t)
+	long.Test(t)
 	m := newMachine(t)
 	for i := range 3 {
 		ops := make([]kv.Op, 60_000)
@@ -119,107 +120,10 @@ func TestDeletedKeysDontCount(t *testing.T) {
 	}
 }
 
-// A node must not skip an unknown command, and must leave the disk as it is.
-func TestUnknownCommandStopsTheNode(t *testing.T) {
-	m := newMachine(t)
-	var fatal error
-	m.onFatal = func(err error) { fatal = err }
-	if r := m.apply([]byte{200, 1, 2}); r[0].Err == nil || r[0].Err.Outcome != kv.OutcomeUnknown {
-		t.Errorf("%+v", r)
-	}
-	if !errors.Is(fatal, kv.ErrUnknownVersion) {
-		t.Errorf("%v", fatal)
-	}
-}
-
-// A damaged value makes every read of it fail and stops the node. No write may build on it.
-func TestRotIsNotServed(t *testing.T) {
-	for name, use := range map[string]func(m *machine) error{
-		"get": func(m *machine) error { _, _, err := m.Get("k", 0); return err },
-		"view": func(m *machine) error {
-			_, err := m.View(kv.Txn{Then: []kv.Op{{Kind: kv.OpGet, Key: "k"}}}, 0, nil)
-			return err
-		},
-		"append": func(m *machine) error {
-			_, err := m.txn(kv.Txn{Then: []kv.Op{{Kind: kv.OpAppend, Key: "k", Value: []byte("+")}}})
-			return err
-		},
-		"scrub": func(m *machine) error { return m.Scrub(context.Background()) },
-		"scan": func(m *machine) error {
-			s, err := m.Scan(kv.Scan{}, 0)
-			if err != nil {
-				return err
-			}
-			defer s.Close()
-			for s.Next() {
-			}
-			return s.Err()
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			m := newMachine(t)
-			m.mustTxn(kv.Op{Kind: kv.OpPut, Key: "k", Value: bytes.Repeat([]byte("rot in here "), 20)})
-			m.restart() // flushes everything to tables
-			m.rots.Store(true)
-			flipInTables(t, m.dir, []byte("rot in here"))
-			var fatal error
-			m.onFatal = func(err error) { fatal = err }
-			err := use(m)
-			if err == nil || fatal == nil && name != "scrub" {
-				t.Errorf("%v, the node stops with %v", err, fatal)
-			}
-		})
-	}
-}
-
-// flipInTables changes a bit of text in the open tables of a data store. Badger does not compare its checksums again.
-func flipInTables(t *testing.T, dir string, text []byte) {
-	t.Helper()
-	tables, err := filepath.Glob(filepath.Join(dir, "gen-*", "db", "*.sst"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	flipped := false
-	for _, path := range tables {
-		b, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		at := bytes.Index(b, text)
-		if at < 0 {
-			continue
-		}
-		f, err := os.OpenFile(path, os.O_WRONLY, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, err = f.WriteAt([]byte{b[at] ^ 4}, int64(at))
-		if err := errors.Join(err, f.Close()); err != nil {
-			t.Fatal(err)
-		}
-		flipped = true
-	}
-	if !flipped {
-		t.Fatal("the value is in no table")
-	}
-}
-
-// A node that ignored an unknown field would diverge from the nodes that know it.
-func TestUnknownFieldStopsTheNode(t *testing.T) {
-	for _, kind := range []byte{cmdInit, cmdSettings, cmdMember} {
-		m := newMachine(t)
-		var fatal error
-		m.onFatal = func(err error) { fatal = err }
-		m.apply(append([]byte{kind}, `{"of_a_later_version":1}`...))
-		if !errors.Is(fatal, kv.ErrUnknownVersion) {
-			t.Errorf("command %d: %v", kind, fatal)
-		}
-	}
-}
-
 // TestLongestKeys changes and deletes keys of the greatest length with various bytes, because the history escapes some
 // bytes.
 func TestLongestKeys(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	for _, b := range []string{"\x00", "k", "\xff"} {
 		key := strings.Repeat(b, kv.MaxKeyBytesBound)
@@ -242,6 +146,7 @@ func TestLongestKeys(t *testing.T) {
 // A transaction that EncodeTxn accepts must be applicable, or it would stop every node. A command holds whole
 // milliseconds.
 func TestEncodedTransactionsApply(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.mustTxn(put("k", ""))
 	for _, ttl := range []time.Duration{1, time.Millisecond - 1, time.Millisecond, time.Millisecond + 1, maxTTL, maxTTL + 1} {
@@ -257,14 +162,15 @@ func TestEncodedTransactionsApply(t *testing.T) {
 	}
 }
 
-// The outcome of a dropped answer is unknown, even if the answer contained only an empty value.
-func TestDroppedAnswerIsNoAbsentKey(t *testing.T) {
+// The outcome of a dropped response is unknown, even if the result contained only an empty value.
+func TestDroppedResponseIsNoAbsentKey(t *testing.T) {
+	t.Parallel()
 	const size = 8 << 20
 	m := newMachine(t)
 	m.apply(EncodeInit("c", "sett", kv.ClusterSettings{MaxValueBytes: size}))
 	m.mustTxn(put("big", strings.Repeat("v", size)), put("empty", ""))
 	var logs []Log
-	for range maxAnswerBytes / size {
+	for range maxResponseBytes / size {
 		logs = append(logs, m.entry(0, mustTxnCommand(t, put("w", ""), kv.Op{Kind: kv.OpGet, Key: "big"})))
 	}
 	logs = append(logs, m.entry(0, mustTxnCommand(t, kv.Op{Kind: kv.OpDelete, Key: "empty", Previous: true})))
@@ -275,8 +181,8 @@ func TestDroppedAnswerIsNoAbsentKey(t *testing.T) {
 }
 
 // Keys without values, and results of operations that return nothing, take memory too.
-func TestAnswersWithoutValuesAreBounded(t *testing.T) {
-	oneThread(t)
+func TestResponsesWithoutValuesAreBounded(t *testing.T) {
+	long.Test(t)
 	m := newMachine(t)
 	keys := make([]kv.Op, kv.MaxRangeLimit)
 	for i := range keys {
@@ -298,7 +204,7 @@ func TestAnswersWithoutValuesAreBounded(t *testing.T) {
 			}
 			held, most = held+one, max(most, one)
 		}
-		if held > maxAnswerBytes+most || held < maxAnswerBytes/2 || unknown == 0 {
+		if held > maxResponseBytes+most || held < maxResponseBytes/2 || unknown == 0 {
 			t.Errorf("%s: the results take %d bytes, %d of 20 are unknown", name, held, unknown)
 		}
 	}
@@ -306,6 +212,7 @@ func TestAnswersWithoutValuesAreBounded(t *testing.T) {
 
 // Keys without values count as returned bytes, because an idempotency key makes the cluster store them.
 func TestReturnedBytesIncludeAttributes(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.apply(EncodeInit("c", "sett", kv.ClusterSettings{MaxValueBytes: 1 << 20}))
 	ops := make([]kv.Op, 2000)
@@ -322,7 +229,7 @@ func TestReturnedBytesIncludeAttributes(t *testing.T) {
 
 // One delivery may hold many small commands with big results. The changes of the batch must not exceed their bound.
 func TestDeliveryIsBounded(t *testing.T) {
-	oneThread(t)
+	long.Test(t)
 	m := newMachine(t)
 	w, err := m.Watch(kv.Watch{Range: kv.PrefixRange("none")})
 	if err != nil {
@@ -340,19 +247,19 @@ func TestDeliveryIsBounded(t *testing.T) {
 		if i >= 500 {
 			ops = []kv.Op{{Kind: kv.OpAppend, Key: "big", Value: []byte("x")}}
 		}
-		cmd, err := EncodeTxn(kv.Txn{Then: ops, Once: kv.Once{Key: fmt.Sprint(i)}}, 0)
+		cmd, err := EncodeTxn(kv.Txn{Then: ops, Once: kv.Idempotency{Key: fmt.Sprint(i)}}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := b.answer(cmd, false); err != nil {
+		if _, err := b.respond(cmd, false); err != nil {
 			t.Fatal(err)
 		}
 		gathered := 0
-		for _, o := range b.outcomes {
+		for _, o := range b.results {
 			gathered += len(o.body)
 		}
 		if gathered > m.batchBytes+pieceBytes {
-			t.Fatalf("after %d commands the outcomes take %d bytes", i+1, gathered)
+			t.Fatalf("after %d commands the stored results take %d bytes", i+1, gathered)
 		}
 		if b.full() {
 			if err := b.flush(); err != nil {
@@ -365,6 +272,7 @@ func TestDeliveryIsBounded(t *testing.T) {
 // A batch keeps only the pieces of big values that it will write, because only those count towards its size. A
 // transaction with a thousand appends creates the last piece a thousand times.
 func TestReplacedPiecesTakeNoMemory(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.mustTxn(put("k", strings.Repeat("v", pieceBytes-2000)))
 	appends := make([]kv.Op, 1000)
@@ -383,7 +291,7 @@ func TestReplacedPiecesTakeNoMemory(t *testing.T) {
 		"made and deleted":    {put("new", big), del("new")},
 		"appended and failed": {put("k", big), appends[0], {Kind: kv.OpIncr, Key: "k"}},
 	} {
-		if _, err := b.answer(mustTxnCommand(t, ops...), false); err != nil {
+		if _, err := b.respond(mustTxnCommand(t, ops...), false); err != nil {
 			t.Fatal(err)
 		}
 		kept := 0
@@ -396,39 +304,10 @@ func TestReplacedPiecesTakeNoMemory(t *testing.T) {
 	}
 }
 
-// After a crash between two commands, the entry is delivered again. Its commands must see the same pins as without the
-// crash.
-func TestCrashWithinAnEntry(t *testing.T) {
-	whole, crashed := newMachine(t), newMachine(t)
-	crashed.batchBytes = 1 // each command is committed by itself
-	var last Log
-	for _, m := range []*machine{whole, crashed} {
-		for i := range 9 {
-			m.mustTxn(put("k", fmt.Sprint(i)))
-		}
-		m.ApplyBatch([]Log{m.entry(1000, EncodePin(4, time.Second))})
-		last = m.entry(1500, EncodeLead(time.UnixMilli(5000)), mustTxnCommand(t, put("x", "")), EncodeCompact(8))
-	}
-	whole.ApplyBatch([]Log{last})
-	// An unknown command stops the machine in the middle of the entry, like a crash.
-	en, err := decodeEntry(last.Data)
-	if err != nil {
-		t.Fatal(err)
-	}
-	crashed.onFatal = func(error) {}
-	crashed.ApplyBatch([]Log{{Index: last.Index, Term: last.Term, Data: encodeBatch(en.stamp, en.origin, [][]byte{en.commands[0], en.commands[1], {0xff}})}})
-	if crashed.err() == nil || crashed.state.sub != 2 {
-		t.Fatalf("it came to %+v", crashed.state.position)
-	}
-	crashed.crash()
-	if got, want := crashed.dump(), whole.dump(); got != want {
-		t.Errorf("they differ:\n%s", firstDifference(got, want))
-	}
-}
-
 // A session that renews its key every second must not use up the retained bytes of the history, nor increase the size
 // of the data that the store needs.
 func TestTouchedValueCountsOnce(t *testing.T) {
+	t.Parallel()
 	const size = 1 << 20
 	m := newMachine(t)
 	m.mustTxn(put("k", strings.Repeat("v", size)))
@@ -448,106 +327,26 @@ func TestTouchedValueCountsOnce(t *testing.T) {
 	}
 }
 
-// A running trim must not skip history of the installed database that the old database had trimmed already.
-func TestTrimThroughInstall(t *testing.T) {
-	leader, lagging := newMachine(t), newMachine(t)
-	both := func(cmd []byte) {
-		leader.ApplyBatch([]Log{leader.entry(0, cmd)})
-		lagging.ApplyBatch([]Log{lagging.entry(0, cmd)})
-	}
-	for i := range 5000 {
-		both(mustTxnCommand(t, put("k", fmt.Sprint(i))))
-	}
-	both(EncodeCompact(4900))
-	leader.mustTxn(put("k", "last"))
-	trim := trimmer{f: lagging.FSM}
-	for range 5 {
-		if _, err := trim.step(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	leader.snapshot()
-	meta, rc, err := openSnapshot(leader.store)
-	if err != nil {
-		t.Fatal(err)
-	}
-	sink, err := createSink(lagging.store, meta)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := io.Copy(sink, rc); err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(rc.Close(), sink.Close()); err != nil {
-		t.Fatal(err)
-	}
-	if err := restoreSink(lagging, sink.ID()); err != nil {
-		t.Fatal(err)
-	}
-	if lagging.state.trimmed != 0 {
-		t.Fatalf("trimmed up to %d", lagging.state.trimmed)
-	}
-	for more := true; more; {
-		if more, err = trim.step(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if _, err := leader.Trim(context.Background()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := lagging.Trim(context.Background()); err != nil {
-		t.Fatal(err)
-	}
-	if got, want := lagging.dump(), leader.dump(); got != want {
-		t.Errorf("the histories differ:\n%s", firstDifference(got, want))
-	}
-}
-
 // Reads of the status must not wait for entries that are being applied, because that may never end on a hung disk.
 func TestStatusDoesNotWait(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.mustTxn(put("k", ""))
 	want := m.Digest()
 	m.mu.Lock() // as ApplyBatch does
 	defer m.mu.Unlock()
-	told := make(chan kv.Digest)
+	reported := make(chan kv.Digest)
 	go func() {
 		m.Applied()
-		told <- m.Digest()
+		reported <- m.Digest()
 	}()
 	select {
-	case got := <-told:
+	case got := <-reported:
 		if got != want || got.Revision != 2 {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 	case <-time.After(10 * time.Second):
 		t.Error("it waits")
-	}
-}
-
-// Removed history counts only once, even if a node stops several times while it trims a big revision.
-func TestTrimsCutOff(t *testing.T) {
-	m := newMachine(t)
-	ops := make([]kv.Op, 8000)
-	for i := range ops {
-		ops[i] = put(fmt.Sprintf("%05d", i), strings.Repeat("v", 500))
-	}
-	m.mustTxn(ops...)
-	m.mustTxn(kv.Op{Kind: kv.OpDeleteRange})
-	m.apply(EncodeCompact(m.state.rev))
-	want := m.state.history
-	m.mustTxn(ops...)
-	m.mustTxn(ops...)
-	for range 5 {
-		trim := trimmer{f: m.FSM}
-		for range 2 {
-			if _, err := trim.step(); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	if _, err := m.Trim(context.Background()); err != nil || m.state.history != want {
-		t.Errorf("the history takes %d bytes, want %d, %v", m.state.history, want, err)
 	}
 }
 
@@ -569,7 +368,7 @@ func TestPopsAreCheap(t *testing.T) {
 	pop := mustTxnCommand(t, kv.Op{Kind: kv.OpDeleteRange, Limit: 1})
 	pops := 0
 	for ; !b.full() && pops < len(ops); pops++ {
-		if _, err := b.answer(pop, false); err != nil {
+		if _, err := b.respond(pop, false); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -581,6 +380,7 @@ func TestPopsAreCheap(t *testing.T) {
 // A command may have thousands of ranges. Each of them must skip only a few keys that the same delivery has deleted, or
 // looked up without finding them.
 func TestRangesPassFewAbsentKeys(t *testing.T) {
+	t.Parallel()
 	ops := func(fn func(key string) kv.Op) (ops []kv.Op) {
 		for i := range 1000 {
 			ops = append(ops, fn(fmt.Sprintf("q/%04d", i)))
@@ -617,7 +417,7 @@ func TestRangesPassFewAbsentKeys(t *testing.T) {
 
 // Badger cannot split a table between two versions of one key, so the history of a key must lie under many keys.
 func TestHotKeyMakesNoBigTable(t *testing.T) {
-	oneThread(t)
+	long.Test(t)
 	m, value := newMachine(t), bytes.Repeat([]byte("v"), inlineBytes)
 	for range 100 {
 		m.applyPuts(1000, func() string { return "hot" }, value)
@@ -646,6 +446,7 @@ func (m *machine) biggestTable() (size int64) {
 
 // Transactions that change nothing write nothing, but the keys that they have read still take memory.
 func TestNoChangesTakeNoMemory(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	b, err := m.newBatch()
 	if err != nil {
@@ -669,7 +470,7 @@ func TestNoChangesTakeNoMemory(t *testing.T) {
 
 // On a disk that is nearly full, a delete is admitted by the size of its writes to the write-ahead log and to a table.
 func TestDeletedBytes(t *testing.T) {
-	oneThread(t)
+	long.Test(t)
 	for _, size := range []int{0, 400, 100_000} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			m := newMachine(t)
@@ -704,6 +505,7 @@ func TestDeletedBytes(t *testing.T) {
 // TestDeletedBytesOfManyRanges: a transaction that names a range again and again costs the leader no more work than one
 // that Apply accepts.
 func TestDeletedBytesOfManyRanges(t *testing.T) {
+	t.Parallel()
 	const keys = 1000
 	m := newMachine(t)
 	var puts, ops []kv.Op
@@ -752,6 +554,7 @@ func TestReadsAreAdmittedFirst(t *testing.T) {
 
 // Long directories of their own must not multiply what a key takes, because one command can delete 64 MiB of keys.
 func TestLongDirectoriesTakeLittle(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	ops, keys := make([]kv.Op, 100), 0
 	for i := range ops {

@@ -219,7 +219,7 @@ func (s *blocks) next() (*block, error) {
 	}
 	b, err := decodeBlock(s.it.Key(), s.it.Value(), !s.head)
 	if err != nil {
-		return nil, damaged(err, "a change block cannot be read")
+		return nil, corrupt(err, "a change block cannot be read")
 	}
 	missing := b.continued && b.from >= s.start
 	if p := s.prev; p != nil {
@@ -236,16 +236,16 @@ func (s *blocks) next() (*block, error) {
 func (s *blocks) close() { s.it.Close() }
 
 // Retained returns the oldest revision that a retention keeps. It keeps the state at cluster time ms and all later
-// changes, but at most most bytes of changed keys and values (0: no limit). The revisions of one change block are kept
+// changes, but at most maxBytes of changed keys and values (0: no limit). The revisions of one change block are kept
 // or compacted together.
-func (f *FSM) Retained(ms, most uint64) (kv.Revision, error) {
+func (f *FSM) Retained(ms, maxBytes uint64) (kv.Revision, error) {
 	im, err := f.read()
 	if err != nil {
 		return 0, err
 	}
 	defer im.close()
 	s := &im.state
-	// Clocks and totals never decrease from block to block, so binary search works. lo may be the answer, and
+	// Clocks and totals never decrease from block to block, so binary search works. lo may be the result, and
 	// everything after hi is kept.
 	lo, hi := s.compact, s.rev
 	for lo < hi {
@@ -254,9 +254,9 @@ func (f *FSM) Retained(ms, most uint64) (kv.Revision, error) {
 			err = kv.Errorf(kv.CodeCorruption, "the changes up to revision %d are missing", hi)
 		}
 		if err != nil {
-			return 0, f.noticed(err)
+			return 0, f.failIfCorrupt(err)
 		}
-		if b.clock < ms || most > 0 && s.written-b.written > most {
+		if b.clock < ms || maxBytes > 0 && s.written-b.written > maxBytes {
 			lo = min(hi, max(b.last, lo+1))
 		} else {
 			hi = max(lo, b.from-1)

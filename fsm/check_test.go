@@ -12,6 +12,7 @@ import (
 // TestCheckAcceptsClientCommands checks that another node may send every command that a client can request, and no
 // malformed one. A malformed command in the log would stop every node.
 func TestCheckAcceptsClientCommands(t *testing.T) {
+	t.Parallel()
 	tx := goldenTxn()
 	txn, err := EncodeTxn(tx, 7)
 	if err != nil {
@@ -21,7 +22,7 @@ func TestCheckAcceptsClientCommands(t *testing.T) {
 	for name, cmd := range map[string][]byte{
 		"txn": txn, "compact": EncodeCompact(300), "pin": EncodePin(300, time.Hour), "settings": EncodeSettings(kv.SettingsChange{MaxValueBytes: &limit}),
 	} {
-		for _, cmd := range [][]byte{cmd, EncodeOnce(kv.Once{Key: "k"}, 1<<40, cmd)} {
+		for _, cmd := range [][]byte{cmd, EncodeOnce(kv.Idempotency{Key: "k"}, 1<<40, cmd)} {
 			got, err := Check(cmd)
 			if err != nil {
 				t.Errorf("%s: %v", name, err)
@@ -44,11 +45,12 @@ func TestCheckAcceptsClientCommands(t *testing.T) {
 	}
 }
 
-// TestCheckRefusesNodeCommands checks that another node cannot send a command that only a leader may propose.
-func TestCheckRefusesNodeCommands(t *testing.T) {
+// TestCheckRejectsNodeCommands checks that another node cannot send a command that only a leader may propose.
+func TestCheckRejectsNodeCommands(t *testing.T) {
+	t.Parallel()
 	for _, cmd := range [][]byte{
 		EncodeExpire(MaxExpire), EncodeLead(time.Now()), EncodeLevel(9), EncodeMember(kv.MemberRecord{}),
-		EncodeInit("c", "n", kv.ClusterSettings{}), EncodeRecover("c"), EncodeOnce(kv.Once{Key: "k"}, 0, EncodeExpire(1)), {0xff}, {},
+		EncodeInit("c", "n", kv.ClusterSettings{}), EncodeRecover("c"), EncodeOnce(kv.Idempotency{Key: "k"}, 0, EncodeExpire(1)), {0xff}, {},
 		EncodePermitted(PermitAlways, EncodeCompact(1)), EncodeOnce(kv.Idempotency{Key: "k"}, 0, EncodeRestoreAbort(1)), EncodeQuota(kv.DirectoryQuota{Directory: "a"}),
 	} {
 		if _, err := Check(cmd); !errors.Is(err, kv.ErrInvalidArgument) {
@@ -58,6 +60,7 @@ func TestCheckRefusesNodeCommands(t *testing.T) {
 }
 
 func TestDescribeCommand(t *testing.T) {
+	t.Parallel()
 	for want, cmd := range map[string][]byte{
 		`txn put "a" "1" delete "b"`:                    mustTxnCommand(t, put("a", "1"), del("b")),
 		"permit(2a) pin 3 1000":                         EncodePermitted(PermitAlways, EncodePin(3, time.Second)),

@@ -21,10 +21,10 @@ func EncodeInit(clusterID, clusterName string, s kv.ClusterSettings) []byte {
 }
 
 func (b *batch) initCluster(c initCommand) Result {
-	if m := b.f.small; m.clusterID == "" {
+	if m := b.f.metadata; m.clusterID == "" {
 		m.clusterID, m.clusterName, m.settings = c.ClusterID, c.ClusterName, c.Settings
-		b.set(smallCluster, encodeJSON(clusterJSON{c.ClusterID, c.ClusterName}))
-		b.set(smallSettings, encodeJSON(c.Settings))
+		b.set(metaCluster, encodeJSON(clusterJSON{c.ClusterID, c.ClusterName}))
+		b.set(metaSettings, encodeJSON(c.Settings))
 	}
 	return Result{}
 }
@@ -40,13 +40,13 @@ func EncodeRecover(clusterID string) []byte { return append([]byte{cmdRecover}, 
 // recoverCluster also makes the next revision one that the lost nodes never gave to a change, and ends the history before it. A
 // client that has seen lost changes must then read everything again, and no revision that it knows matches a key.
 func (b *batch) recoverCluster(id string) Result {
-	m, s := b.f.small, &b.f.state
+	m, s := b.f.metadata, &b.f.state
 	if m.clusterID != "" { // otherwise cmdInit comes later and brings the new id
 		m.clusterID = id
-		b.set(smallCluster, encodeJSON(clusterJSON{id, m.clusterName}))
+		b.set(metaCluster, encodeJSON(clusterJSON{id, m.clusterName}))
 	}
 	for id := range m.records {
-		b.set(smallMembers+id, nil)
+		b.set(metaMembers+id, nil)
 	}
 	m.records = map[string]kv.MemberRecord{} // readers hold the old map
 	b.dropPins(never)
@@ -72,7 +72,7 @@ func (b *batch) advance(ms uint64) {
 	s := &b.f.state
 	s.clock = max(s.clock, ms)
 	b.dropPins(s.clock)
-	if r := b.f.small.restore; r != nil && r.ends() < s.clock {
+	if r := b.f.metadata.restore; r != nil && r.ends() < s.clock {
 		b.endRestore()
 	}
 }
@@ -81,9 +81,9 @@ func (b *batch) advance(ms uint64) {
 func EncodeSettings(c kv.SettingsChange) []byte { return encodeJSONCommand(cmdSettings, c) }
 
 func (b *batch) changeSettings(c kv.SettingsChange) Result {
-	m := b.f.small
+	m := b.f.metadata
 	m.settings = c.Apply(m.settings)
-	b.set(smallSettings, encodeJSON(m.settings))
+	b.set(metaSettings, encodeJSON(m.settings))
 	return Result{Settings: m.settings}
 }
 
@@ -91,9 +91,9 @@ func (b *batch) changeSettings(c kv.SettingsChange) Result {
 func EncodeMember(r kv.MemberRecord) []byte { return encodeJSONCommand(cmdMember, r) }
 
 func (b *batch) setMember(r kv.MemberRecord) Result {
-	m := b.f.small
+	m := b.f.metadata
 	m.records = maps.Clone(m.records) // readers hold the old map
 	m.records[r.ServerID] = r
-	b.set(smallMembers+r.ServerID, encodeJSON(r))
+	b.set(metaMembers+r.ServerID, encodeJSON(r))
 	return Result{}
 }

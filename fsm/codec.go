@@ -181,11 +181,11 @@ func (d *decoder) bool() bool {
 	return v == 1
 }
 
-// count reads the number of elements that follow, each of at least least bytes. It fails if the input is too short for
+// count reads the number of elements that follow, each of at least minBytes. It fails if the input is too short for
 // them, so that a malicious count cannot cause a large allocation.
-func (d *decoder) count(least int) int {
+func (d *decoder) count(minBytes int) int {
 	n := d.uvarint()
-	if n > uint64(d.left()/least) {
+	if n > uint64(d.left()/minBytes) {
 		d.fail()
 		return 0
 	}

@@ -128,7 +128,7 @@ func (b *batch) applyCommand(cmd []byte, wanted bool) (Result, error) {
 		return Result{}, err
 	}
 	if c.permitted {
-		if e := (Access{b.f.small.access}).CheckPermit(c.permit, timeOf(b.f.state.clock)); e != nil {
+		if e := (Access{b.f.metadata.access}).CheckPermit(c.permit, timeOf(b.f.state.clock)); e != nil {
 			return Result{Err: e}, nil //nolint:nilerr // a rejection is a result
 		}
 	}

@@ -12,9 +12,9 @@ import (
 const (
 	// maxCostBytes is more than the largest transaction writes or holds in memory.
 	maxCostBytes = 1 << 30
-	// commandBytes covers the state of a commit, the head of a change block, and the outcome without its results.
+	// commandBytes covers the state of a commit, the head of a change block, and a stored result without its operations.
 	commandBytes = 600
-	// operationBytes covers a condition or an operation in the command and its result in the outcome.
+	// operationBytes covers a condition or an operation in the command and in the stored result.
 	operationBytes = 40
 	// recordBytes covers a record without its content type and value.
 	recordBytes = 48
@@ -68,7 +68,7 @@ func (f *FSM) Cost(tx kv.Txn, enough int64) (Cost, error) {
 		e.exact = true
 		c, err = e.txn(&tx)
 	}
-	return c, f.noticed(err)
+	return c, f.failIfCorrupt(err)
 }
 
 // Backlogged reports whether the data store is still compacting earlier writes, so that a big transaction would hold other

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -68,7 +69,7 @@ func (d costDice) put(key string) kv.Op {
 
 // TestCostBoundsWhatTransactionsWrite compares the cost with the command and the growth of the write-ahead log.
 func TestCostBoundsWhatTransactionsWrite(t *testing.T) {
-	oneThread(t)
+	long.Test(t)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	d, m := newCostDice(seed), newMachine(t)
@@ -124,6 +125,7 @@ func mustCost(t *testing.T, m *machine, tx kv.Txn, enough int64) Cost {
 }
 
 func TestCostOfExpiryCountsLongKeys(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	var ops []kv.Op
 	for i := range 100 {
@@ -173,7 +175,7 @@ func heldByApply(t *testing.T, m *machine, tx kv.Txn) (held, command int64) {
 		t.Fatal(err)
 	}
 	run, counters := m.state.begin(newView(im), &decoded, &kv.ClusterSettings{}), directories{set: m.state.set}
-	run.answer = true
+	run.wanted = true
 	res, err := run.run(&decoded)
 	for i := 0; err == nil && i < len(run.slots); i++ {
 		err = counters.count(im.r, run.slots[i].key, run.slots[i].cur, run.slots[i].next)
@@ -189,7 +191,7 @@ func heldByApply(t *testing.T, m *machine, tx kv.Txn) (held, command int64) {
 }
 
 func TestCostBoundsTheMemoryOfApply(t *testing.T) {
-	oneThread(t)
+	long.Test(t)
 	each := func(op kv.Op) (ops []kv.Op) {
 		for i := range 3000 {
 			op.Key = fmt.Sprintf("%04d/a/b/%0100d", i, i)
@@ -219,7 +221,7 @@ func TestCostBoundsTheMemoryOfApply(t *testing.T) {
 }
 
 func TestApplyDoesNotCopyLongKeys(t *testing.T) {
-	oneThread(t)
+	long.Test(t)
 	var tx kv.Txn
 	for i := range 1000 {
 		tx.Then = append(tx.Then, put(fmt.Sprintf("%04000d", i), "v"))
@@ -231,6 +233,7 @@ func TestApplyDoesNotCopyLongKeys(t *testing.T) {
 
 // A commit of more than stepKeys keys hashes them in another goroutine.
 func TestDigestOfABigTransaction(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	for _, value := range []string{"first", "second"} {
 		ops := make([]kv.Op, stepKeys+10)
@@ -244,6 +247,7 @@ func TestDigestOfABigTransaction(t *testing.T) {
 }
 
 func TestCostOfALimitedRangeSkipsDeletedKeys(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	const long = 4000
 	m.mustTxn(put("a", "v"), put("b"+strings.Repeat("k", long), "v"))

@@ -230,6 +230,6 @@ func (f *FSM) loadDigest(im *image, cp *checkpoint) error {
 
 // checkpoint adds the digest to the transaction w.
 func (f *FSM) checkpoint(w *engine.Writer) {
-	w.Set(smallKey(smallDigest), (&checkpoint{f.state.rev, *f.digest}).encode())
+	w.Set(metadataKey(metaDigest), (&checkpoint{f.state.rev, *f.digest}).encode())
 	f.covered, f.uncovered = f.state.rev, 0
 }

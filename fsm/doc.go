@@ -1,8 +1,8 @@
 // Package fsm is Sett's replicated state machine. Only this package changes data, and only committed Raft entries make it
-// do so. It decodes entries, evaluates commands, commits their changes, and answers reads at any revision that is kept.
+// do so. It decodes entries, evaluates commands, commits their changes, and serves reads at any revision that is kept.
 //
 // One delivery of entries is one commit of the engine, or several, each of which ends between two commands. A commit
-// contains records, history, change blocks, small state, outcomes of idempotency keys, and the log position, revision and
+// contains records, history, change blocks, metadata, stored results of idempotency keys, and the log position, revision and
 // counters that belong to them (layout.go describes the keyspaces).
 //
 // Invariants:
@@ -14,8 +14,10 @@
 //   - bounded apply: work and memory are bounded for each command and each delivery. Deleted keys do not count.
 //   - doubt destroys nothing: an error in Apply stops the process and leaves the disk as it is.
 //
+// A new command needs a row in commandTypes and a file with its encoder and its apply function.
+//
 // How a command is applied: FSM.ApplyBatch → batch.applyCommand → txn.run on a view → batch.settle → batch.commit.
 // How a key is read: FSM.Get → image.record → image.value.
 //
-// The package does not know HTTP, Raft's consensus or gossip. Package node wires it.
+// The package is not an API for other programs. Watch fan-out is in internal/watch, and the node's clock in internal/clock.
 package fsm

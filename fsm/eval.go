@@ -31,8 +31,8 @@ type txn struct {
 	rev      kv.Revision // revision of this transaction if it changes anything
 	clock    uint64
 	maxValue uint64
-	// answer reports whether a client waits for the items that are read. Without it they are counted but not loaded.
-	answer bool
+	// wanted reports whether a client waits for the items that are read. Without it they are counted but not loaded.
+	wanted bool
 	admit  kv.Admit // called before each item is read; nil if the transaction is not a read
 
 	slots       []*slot // changed slots, in the order of their first change
@@ -96,8 +96,8 @@ func (t *txn) write(n int) error {
 	return nil
 }
 
-// giveBack counts a returned key and value bytes of its value. It fails if the transaction returns too much.
-func (t *txn) giveBack(key string, r *record, value uint64) error {
+// countReturned counts a returned key and value bytes of its value. It fails if the transaction returns too much.
+func (t *txn) countReturned(key string, r *record, value uint64) error {
 	n := uint64(len(key)+len(r.contentType)) + value
 	t.items++
 	if t.returned += n; t.returned > t.maxReturned {
@@ -245,14 +245,13 @@ func (t *txn) op(op *kv.Op) (kv.OpResult, error) {
 	return res, err
 }
 
-// item returns the record as an item of the answer. It returns nil if the key is absent or no client waits for the
-// answer.
+// item returns the record as an item of the result. It returns nil if the key is absent or no client waits for it.
 func (t *txn) item(key string, r *record) (*kv.Item, error) {
 	if r == nil {
 		return nil, nil
 	}
 	// Count the value before reading it, so that the limit bounds work and memory.
-	if err := t.giveBack(key, r, r.size); err != nil || !t.answer {
+	if err := t.countReturned(key, r, r.size); err != nil || !t.wanted {
 		return nil, err
 	}
 	it, err := t.v.image.item(key, r)
@@ -283,7 +282,7 @@ func (t *txn) incr(op *kv.Op, s *slot) (n int64, err error) {
 			n, err = strconv.ParseInt(string(s.next.value), 10, 64)
 		}
 		if err != nil || s.next.size > 20 {
-			return 0, kv.NotApplied(kv.CodeConflict, "incr: the value is not a 64-bit decimal integer%s", hint(s.next.value))
+			return 0, kv.NotApplied(kv.CodeConflict, "incr: the value is not a 64-bit decimal integer%s", newlineHint(s.next.value))
 		}
 		r.contentType, r.expires = s.next.contentType, s.next.expires
 	}
@@ -295,8 +294,8 @@ func (t *txn) incr(op *kv.Op, s *slot) (n int64, err error) {
 	return n, t.set(s, r)
 }
 
-// hint explains the most common reason why a value that looks like a number is not one.
-func hint(v []byte) string {
+// newlineHint explains the most common reason why a value that looks like a number is not one.
+func newlineHint(v []byte) string {
 	if bytes.HasSuffix(v, []byte{'\n'}) {
 		return " (it ends in a newline; store it without one, for example with printf)"
 	}
@@ -407,9 +406,9 @@ func (t *txn) settled() []*slot {
 	return out
 }
 
-// unmade corrects the results of a transaction that changes nothing in effect. It gets no revision, so the revision in
+// capRevisions corrects the results of a transaction that changes nothing in effect. It gets no revision, so the revision in
 // its results would be that of the next transaction.
-func (t *txn) unmade(r *kv.TxnResult, decided kv.Revision) {
+func (t *txn) capRevisions(r *kv.TxnResult, decided kv.Revision) {
 	fix := func(revs ...*kv.Revision) {
 		for _, rev := range revs {
 			*rev = min(*rev, decided)
@@ -467,7 +466,7 @@ func (t *txn) readRange(op *kv.Op) (kv.OpResult, error) {
 		var it *kv.Item
 		if !op.KeysOnly {
 			it, err = t.item(key, rec)
-		} else if err = t.giveBack(key, rec, 0); t.answer {
+		} else if err = t.countReturned(key, rec, 0); t.wanted {
 			it = rec.item(key)
 			it.Value = nil
 		}

@@ -12,11 +12,11 @@ import (
 // MaxExpire is the largest number of keys that one expiry command deletes.
 const MaxExpire = 1000
 
-// EncodeExpire encodes the command that deletes expired keys and outcomes, oldest first, at most limit of each. limit
+// EncodeExpire encodes the command that deletes expired keys and stored results, oldest first, at most limit of each. limit
 // is 1 to MaxExpire.
 func EncodeExpire(limit int) []byte { return encodeNumbers(cmdExpire, uint64(limit)) }
 
-// expire deletes expired keys, oldest first, and removes expired outcomes, at most limit of each. A key whose time
+// expire deletes expired keys, oldest first, and removes expired results, at most limit of each. A key whose time
 // equals the clock is not expired yet: stamps are whole milliseconds, so it may have a fraction of one left. The expiry
 // index lacks the changes of this batch, so expire commits them first.
 func (b *batch) expire(d *decoder) (Result, error) {
@@ -27,11 +27,11 @@ func (b *batch) expire(d *decoder) (Result, error) {
 	if err := b.flush(); err != nil {
 		return Result{}, err
 	}
-	if err := b.settleOutcomes(); err != nil {
+	if err := b.settleResults(); err != nil {
 		return Result{}, err
 	}
 	s := &b.f.state
-	t := s.begin(b.view, &kv.Txn{}, &b.f.small.settings)
+	t := s.begin(b.view, &kv.Txn{}, &b.f.metadata.settings)
 	n := 0
 	err := b.view.image.eachExpired(s.clock, limit, func(key string, ms uint64) error {
 		o, err := t.at(key)
@@ -72,7 +72,7 @@ func (im *image) eachExpired(now uint64, limit int, fn func(key string, expires 
 }
 
 // NextExpiry returns the cluster time after which the next expiry command has something to remove: an expired key or pin, an
-// abandoned restore, or an expired outcome that no new outcome has removed. ok is false if there is nothing.
+// abandoned restore, or an expired result that no new one has removed. ok is false if there is nothing.
 func (f *FSM) NextExpiry() (ms uint64, ok bool, err error) {
 	im, err := f.read()
 	if err != nil {
@@ -81,9 +81,9 @@ func (f *FSM) NextExpiry() (ms uint64, ok bool, err error) {
 	defer im.close()
 	set, p := im.state.set, f.pub.Load()
 	key, keyErr := im.firstTime(set.key(spaceExpiry, 0), set.end(spaceExpiry))
-	result, resultErr := im.firstTime([]byte{spaceOutcomeTimes}, []byte{spaceOutcomeTimes + 1})
+	result, resultErr := im.firstTime([]byte{spaceResultTimes}, []byte{spaceResultTimes + 1})
 	if err := cmp.Or(keyErr, resultErr); err != nil {
-		return 0, false, f.noticed(err)
+		return 0, false, f.failIfCorrupt(err)
 	}
 	ms = min(key, result+onceKeep+forgetLate)
 	for _, pin := range p.pins {
@@ -124,5 +124,5 @@ func (f *FSM) Expiring(ms uint64, limit int) (tx kv.Txn, err error) {
 		tx.Then = append(tx.Then, kv.Op{Kind: kv.OpDelete, Key: key})
 		return nil
 	})
-	return tx, f.noticed(err)
+	return tx, f.failIfCorrupt(err)
 }

@@ -9,6 +9,7 @@ import (
 )
 
 func TestExpiry(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	const t0 = 1_000_000
 	cmd := func(op kv.Op) []byte {
@@ -56,6 +57,7 @@ func TestExpiry(t *testing.T) {
 // Stamps are whole milliseconds. A key that is written at the end of one millisecond and expires at the beginning of
 // another must have lived for its whole ttl.
 func TestExpiryIsNeverEarly(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	at := func(stamp uint64, cmd []byte) Result { return m.ApplyBatch([]Log{m.entry(stamp, cmd)})[0][0] }
 	cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "k", Value: []byte("v"), TTL: 100 * time.Millisecond}}}, 0)
@@ -72,7 +74,7 @@ func TestExpiryIsNeverEarly(t *testing.T) {
 		if r := at(s.stamp, EncodeExpire(10)); r.Txn.Ops[0].Deleted != s.deleted {
 			t.Errorf("at %d: %d have ended, want %d", s.stamp, r.Txn.Ops[0].Deleted, s.deleted)
 		}
-		if c := at(s.stamp, EncodeCompact(1)).Compaction; s.held && len(m.small.pins) != 1 || !s.held && len(m.small.pins) != 0 {
+		if c := at(s.stamp, EncodeCompact(1)).Compaction; s.held && len(m.metadata.pins) != 1 || !s.held && len(m.metadata.pins) != 0 {
 			t.Errorf("at %d: pin %s, held %v: %+v", s.stamp, pin.ID, !s.held, c)
 		}
 	}
@@ -80,6 +82,7 @@ func TestExpiryIsNeverEarly(t *testing.T) {
 
 // A node that has just received an old entry must not take its stamp for the time. As the leader, it never stamps an earlier one.
 func TestClusterTimeComesFromTheLeader(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.ApplyBatch([]Log{m.entry(4_000_000, mustTxnCommand(t, put("a", "1")))})
 	if now, ok := m.ClusterTime(); ok {

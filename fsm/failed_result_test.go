@@ -10,6 +10,7 @@ import (
 // The other nodes apply a committed entry even if the leader's store has failed. So the follower that forwarded the write must
 // not report it as not applied.
 func TestForwardedResultOfAFailedStoreHasAnUnknownOutcome(t *testing.T) {
+	t.Parallel()
 	sent := Result{Err: kv.Unknown(errors.New("a corrupt block"), "the leader's data store failed")}
 	got, err := DecodeResult(EncodeResult(&sent))
 	if err != nil {

@@ -39,7 +39,7 @@ type Config struct {
 	Phase func(phase string, begin bool)
 }
 
-// RaftLog tells the state machine the bounds and terms of Raft's log.
+// RaftLog provides the bounds and terms of Raft's log.
 type RaftLog interface {
 	// Bounds returns the first and the last index, 0 if the log is empty.
 	Bounds() (first, last uint64)
@@ -76,13 +76,13 @@ type FSM struct {
 	backedUp backupTallies
 
 	// mu is held while entries are applied, while a trim commits, and while other code needs an unchanged state.
-	mu     sync.Mutex
-	state  state
-	small  *small
-	limits onceLimits
+	mu       sync.Mutex
+	state    state
+	metadata *metadata
+	limits   onceLimits
 	// batchBytes is the size at which a batch is committed.
 	batchBytes int
-	// mayFree reports whether the disk has room for a commit of so many bytes that frees space.
+	// mayFree reports whether the disk has enough free space for a commit of so many bytes that frees space.
 	mayFree     func(bytes int) bool
 	aging       aging
 	directories directories
@@ -93,8 +93,8 @@ type FSM struct {
 	uncovered int
 	trimming  bool   // a trim is running, or the next one has a data set to remove
 	scrub     *scrub // nil between two passes
-	// answered is the memory of the current delivery's results, in bytes.
-	answered uint64
+	// responseBytes is the memory of the current delivery's results, in bytes.
+	responseBytes uint64
 
 	// After a start, Raft delivers all entries after the newest snapshot's label again. delivered is the last entry
 	// delivered so far. Up to the state's position, entries are applied already and only rebuild staging.
@@ -116,7 +116,7 @@ type FSM struct {
 // each delivery.
 type published struct {
 	state
-	small
+	metadata
 	digest     digest
 	generation uint64
 	switching  bool
@@ -162,11 +162,11 @@ func (f *FSM) load() error {
 	if err := CheckLevel(f.state.level); err != nil {
 		return err
 	}
-	small, cp, err := loadSmall(im.r)
+	small, cp, err := loadMetadata(im.r)
 	if err != nil {
 		return err
 	}
-	f.small = small
+	f.metadata = small
 	f.delivered, f.deliveredTerm, f.configuration, f.configurationIndex = 0, 0, nil, 0
 	if l, ok := f.store.Label(); ok {
 		// Invariant (data before log): the data was synced before this snapshot was published, so an older state means
@@ -180,7 +180,7 @@ func (f *FSM) load() error {
 			return err
 		}
 		if f.staging, err = decodeStaging(staged); err != nil {
-			return damaged(err, "the label of snapshot %d cannot be read", l.Index)
+			return corrupt(err, "the label of snapshot %d cannot be read", l.Index)
 		}
 		f.delivered, f.deliveredTerm = l.Index, l.Term
 		f.configuration, f.configurationIndex = l.Configuration, l.ConfigurationIndex
@@ -197,7 +197,7 @@ func (f *FSM) load() error {
 
 // publish makes the current state visible to readers. It is called with mu held.
 func (f *FSM) publish() {
-	p := &published{state: f.state, small: *f.small, digest: *f.digest, generation: f.generation, switching: f.switching, changed: make(chan struct{})}
+	p := &published{state: f.state, metadata: *f.metadata, digest: *f.digest, generation: f.generation, switching: f.switching, changed: make(chan struct{})}
 	if old := f.pub.Swap(p); old != nil {
 		close(old.changed)
 	}
@@ -211,7 +211,7 @@ func (f *FSM) publish() {
 // ends the process and leaves the disk as it is.
 func (f *FSM) fatal(err error) {
 	if f.failed.CompareAndSwap(nil, &err) {
-		f.log.Error("the state machine cannot go on; this node stops", "error", err)
+		f.log.Error("the state machine has failed; this node stops", "error", err)
 		if f.onFatal != nil {
 			f.onFatal(err)
 		}
@@ -226,19 +226,19 @@ func (f *FSM) fatal(err error) {
 	}
 }
 
-// noticed returns the error of a read. If the error means that data is damaged, noticed also stops the process, because
-// other data may be damaged too.
-func (f *FSM) noticed(err error) error {
+// failIfCorrupt returns the error of a read. If it reports corruption, failIfCorrupt also stops the process, because other
+// data may be corrupt too.
+func (f *FSM) failIfCorrupt(err error) error {
 	if !errors.Is(err, engine.ErrCorrupt) && !errors.Is(err, kv.ErrCorruption) {
 		return err
 	}
 	f.fatal(err)
-	return &kv.Error{Code: kv.CodeCorruption, Msg: "this node's data is damaged and the node is stopping; ask another node", Err: err}
+	return &kv.Error{Code: kv.CodeCorruption, Msg: "this node's data is corrupt and the node is stopping; retry on another node", Err: err}
 }
 
 func (f *FSM) err() error {
 	if e := f.failed.Load(); e != nil {
-		return &kv.Error{Code: kv.CodeInternal, Msg: "this node's data store failed and the node is stopping; ask another node", Err: *e}
+		return &kv.Error{Code: kv.CodeInternal, Msg: "this node's data store failed and the node is stopping; retry on another node", Err: *e}
 	}
 	return nil
 }

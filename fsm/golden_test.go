@@ -39,7 +39,7 @@ func TestFormatsAreGolden(t *testing.T) {
 	}
 	small := record{create: 3, mod: 9, version: 2, contentType: "text/plain", expires: 1_700_000_000_000, size: 5, value: []byte("value")}
 	big := record{create: 3, mod: 9, version: 1, size: 2*pieceBytes + 1, runs: []run{{8, 300, 0, 1}, {9, 1, 1, 2}}, chain: chain{1, 2}, hash: sha256.Sum256([]byte("big")), end: 12}
-	st := state{position: position{12, 3, 2}, rev: 9, set: 1, sets: 2, base: 2, compact: 4, clock: 1_700_000_000_000, level: 1, keys: 8, live: 700, written: 99, outcomes: 1, outcomeBytes: 130, trimmed: 3, history: 400}
+	st := state{position: position{12, 3, 2}, rev: 9, set: 1, sets: 2, base: 2, compact: 4, clock: 1_700_000_000_000, level: 1, keys: 8, live: 700, written: 99, results: 1, resultBytes: 130, trimmed: 3, history: 400}
 	g := new(digest)
 	g.add("a", &small)
 	cp := checkpoint{9, *g}
@@ -48,9 +48,9 @@ func TestFormatsAreGolden(t *testing.T) {
 	unfinished.enter(7, 5)
 	unfinished.stage(7, &entry{chunkID: 11, chunk: []byte("part")})
 	key := hashOnce("w")
-	o := &outcome{request: onceHash{1, 2, 3}, decided: 1234, size: 4, body: []byte("body")}
+	o := &storedResult{request: onceHash{1, 2, 3}, decided: 1234, size: 4, body: []byte("body")}
 	withKey := goldenTxn()
-	withKey.Once = kv.Once{Key: "key", Request: sha256.Sum256([]byte("request"))}
+	withKey.Once = kv.Idempotency{Key: "key", Request: sha256.Sum256([]byte("request"))}
 	once, err := EncodeTxn(withKey, 1_700_000_000_000)
 	if err != nil {
 		t.Fatal(err)
@@ -64,7 +64,7 @@ func TestFormatsAreGolden(t *testing.T) {
 		{Kind: kv.OpPut, Created: true, ModRevision: 9, Previous: &item}, {Kind: kv.OpGet, Item: &item, ModRevision: 2}, {Kind: kv.OpRange, Items: []kv.Item{item}, More: true},
 		{Kind: kv.OpDeleteRange, Deleted: 3}, {Kind: kv.OpIncr, Number: -5, ModRevision: 9},
 	}}}
-	refused := Result{Err: kv.NotApplied(kv.CodeConflict, "no"), Txn: kv.TxnResult{Revision: 8}}
+	rejection := Result{Err: kv.NotApplied(kv.CodeConflict, "no"), Txn: kv.TxnResult{Revision: 8}}
 	pinned := Result{Txn: kv.TxnResult{Succeeded: true, Revision: 8}, Pin: kv.Pin{ID: "pin-7-1", Revision: 3, ExpiresAt: timeOf(99)}}
 
 	load := NewRestoreLoad(7, 0, 0)
@@ -107,11 +107,11 @@ func TestFormatsAreGolden(t *testing.T) {
 		{"unfinished commands", unfinished.encode()},
 		{"outcome", o.encode()},
 		{"result", EncodeResult(&result)},
-		{"error", EncodeResult(&refused)},
+		{"error", EncodeResult(&rejection)},
 		{"pin", EncodeResult(&pinned)},
 		{"restored", EncodeResult(&restoredResult)},
 		{"current key", dataset(300).currentKey("k/\x00")}, {"counter key", dataset(300).counterKey("k/")}, {"history key", dataset(3).historyKey("k\x00/", 258)}, {"piece key", dataset(3).pieceKey(pieceName{258, 3, 1})}, {"block key", dataset(3).blockKey(258, 1)},
-		{"small key", smallKey(smallSettings)}, {"expiry key", dataset(3).expiryKey(258, "k")}, {"outcome key", outcomeKey(key)}, {"outcome piece key", outcomePieceKey(key, 258)},
+		{"small key", metadataKey(metaSettings)}, {"expiry key", dataset(3).expiryKey(258, "k")}, {"outcome key", resultKey(key)}, {"outcome piece key", resultPieceKey(key, 258)},
 	} {
 		fmt.Fprintf(&out, "%s: %s\n", row.name, hex.EncodeToString(row.b))
 	}
@@ -130,15 +130,15 @@ func TestFormatsAreGolden(t *testing.T) {
 	}
 
 	// They can be decoded again.
-	replayed, replayedRefusal := result, refused
-	replayed.Txn.Replayed, replayedRefusal.Txn.Replayed = true, true
-	for _, r := range []Result{result, refused, replayed, replayedRefusal, pinned, restoredResult} {
+	replayed, replayedRejection := result, rejection
+	replayed.Txn.Replayed, replayedRejection.Txn.Replayed = true, true
+	for _, r := range []Result{result, rejection, replayed, replayedRejection, pinned, restoredResult} {
 		if got, err := DecodeResult(EncodeResult(&r)); err != nil || !reflect.DeepEqual(got, r) {
 			t.Errorf("result %+v, want %+v: %v", got, r, err)
 		}
 	}
-	if got, err := decodeOutcome(o.encode()); err != nil || !reflect.DeepEqual(got, o) {
-		t.Errorf("outcome %+v: %v", got, err)
+	if got, err := decodeStoredResult(o.encode()); err != nil || !reflect.DeepEqual(got, o) {
+		t.Errorf("stored result %+v: %v", got, err)
 	}
 	en, err := decodeEntry(encodeBatch(9, 77, [][]byte{cmd}))
 	if err != nil || en.stamp != 9 || en.origin != 77 || len(en.commands) != 1 {
@@ -162,7 +162,7 @@ func TestFormatsAreGolden(t *testing.T) {
 	if got, err := decodeStaging(unfinished.encode()); err != nil || !reflect.DeepEqual(got, unfinished) {
 		t.Errorf("unfinished commands %+v: %v", got, err)
 	}
-	// Fields that this version does not know are not damage.
+	// Fields that this version does not know are not corruption.
 	unknown := encodeRecord(&small)
 	unknown[1] |= 0x80
 	if _, err := decodeRecord(unknown); !errors.Is(err, kv.ErrUnknownVersion) {
@@ -238,7 +238,7 @@ func FuzzDecodeEntry(f *testing.F) {
 			}
 		}
 		_, _ = decodeBlock(dataset(0).blockKey(9, 0), b, true)
-		_, _ = decodeOutcome(b)
+		_, _ = decodeStoredResult(b)
 		_, _ = decodeState(b)
 		_, _ = decodeStaging(b)
 		if r, err := DecodeResult(b); err == nil {

@@ -105,7 +105,7 @@ func (s *state) compacted(rev kv.Revision) error {
 func (im *image) decode(v []byte) (*record, error) {
 	rec, err := decodeRecord(v)
 	if err != nil {
-		return nil, damaged(err, "the record of a key cannot be read")
+		return nil, corrupt(err, "the record of a key cannot be read")
 	}
 	if rec.mod == 0 {
 		rec.create, rec.mod = im.state.base, im.state.base

@@ -12,7 +12,7 @@ import (
 // version and both revisions of each key. The cluster time advances to the header's CreatedAt.
 //
 // The import itself takes the revision after that of src, which has no changes and is the oldest one. So a watch that has
-// seen all changes of src continues without a gap, and an earlier one is told that its history is compacted.
+// seen all changes of src continues without a gap, and an earlier one fails as compacted.
 //
 // Import bypasses the Raft log. It must be called before Raft first runs, and other nodes must receive the data
 // in a snapshot. After an error the store must be discarded.

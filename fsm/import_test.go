@@ -33,6 +33,7 @@ func (s *importSource) Next() bool {
 }
 
 func TestImportKeepsRevisions(t *testing.T) {
+	t.Parallel()
 	var items []kv.Item
 	for i := range 300 {
 		it := kv.Item{
@@ -74,6 +75,7 @@ func TestImportKeepsRevisions(t *testing.T) {
 }
 
 func TestImportRejectsKeysThatCannotBeStored(t *testing.T) {
+	t.Parallel()
 	for message, change := range map[string]func(*kv.Item){
 		"shorter name": func(it *kv.Item) { it.Key = strings.Repeat("k", maxKeyBytes+1) },
 		"out of order": func(it *kv.Item) { it.Key = "a" },

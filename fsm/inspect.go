@@ -11,8 +11,7 @@ import (
 	"github.com/settkv/sett/snapshot"
 )
 
-// PrintState prints the state of a data store for people: what its label and its newest commit contain, and the small
-// replicated state.
+// PrintState prints the state of a data store for people: what its label and its newest commit contain, and the metadata.
 func PrintState(w io.Writer, l snapshot.Label, r *engine.Reader) error {
 	if l.State != nil {
 		if s, err := decodeStaging(l.State); err != nil {
@@ -26,15 +25,15 @@ func PrintState(w io.Writer, l snapshot.Label, r *engine.Reader) error {
 		return err
 	}
 	fmt.Fprintf(w, "state: %+v\n", s)
-	return printRange(w, r, engine.ScanOptions{Start: smallKey(""), End: []byte{spaceSmall + 1}})
+	return printRange(w, r, engine.ScanOptions{Start: metadataKey(""), End: []byte{spaceMetadata + 1}})
 }
 
 // PrintKeys prints all other keys of a data store. It uses constant memory.
 func PrintKeys(w io.Writer, r *engine.Reader) error {
-	if err := printRange(w, r, engine.ScanOptions{End: smallKey("")}); err != nil {
+	if err := printRange(w, r, engine.ScanOptions{End: metadataKey("")}); err != nil {
 		return err
 	}
-	return printRange(w, r, engine.ScanOptions{Start: []byte{spaceSmall + 1}})
+	return printRange(w, r, engine.ScanOptions{Start: []byte{spaceMetadata + 1}})
 }
 
 func printRange(w io.Writer, r *engine.Reader, o engine.ScanOptions) error {
@@ -87,21 +86,21 @@ func describe(k, v []byte) (string, error) {
 			text += fmt.Sprintf(" %d %v %q,", c.rev, c.kind, c.key)
 		}
 		return text, nil
-	case k[0] == spaceOutcomes && n == 1+onceHashBytes:
-		o, err := decodeOutcome(v)
-		return fmt.Sprintf("outcome of %x: request %x, decided %d, %d bytes", name, o.request, o.decided, o.size), err
-	case k[0] == spaceOutcomes && n == 1+onceHashBytes+4:
-		return fmt.Sprintf("piece %d of the outcome of %x: %d bytes", binary.BigEndian.Uint32(k[1+onceHashBytes:]), k[1:1+onceHashBytes], len(v)), nil
+	case k[0] == spaceResults && n == 1+onceHashBytes:
+		o, err := decodeStoredResult(v)
+		return fmt.Sprintf("stored result of %x: request %x, decided %d, %d bytes", name, o.request, o.decided, o.size), err
+	case k[0] == spaceResults && n == 1+onceHashBytes+4:
+		return fmt.Sprintf("piece %d of the stored result of %x: %d bytes", binary.BigEndian.Uint32(k[1+onceHashBytes:]), k[1:1+onceHashBytes], len(v)), nil
 	case k[0] == spaceExpiry:
 		ms, key, err := splitTime(rest)
 		return fmt.Sprintf("expiry at %d of %q of set %d", ms, key, set), err
-	case k[0] == spaceOutcomeTimes:
+	case k[0] == spaceResultTimes:
 		ms, hash, err := splitTime(k[1:])
-		return fmt.Sprintf("outcome at %d of %x", ms, hash), err
-	case k[0] == spaceSmall && name == smallDigest:
+		return fmt.Sprintf("stored result at %d of %x", ms, hash), err
+	case k[0] == spaceMetadata && name == metaDigest:
 		c, err := decodeCheckpoint(v)
 		return fmt.Sprintf("digest: %+v", c.digest.report(c.rev)), err
-	case k[0] == spaceSmall:
+	case k[0] == spaceMetadata:
 		return name + ": " + string(v), nil
 	}
 	return "", kv.ErrUnknownVersion

@@ -18,25 +18,25 @@ import (
 //	'd' set directory             what the directory holds
 //	'e' set revision part         change block: the changes of some revisions; revision is the last of these
 //	'h' set escaped-key ^revision an ended record, under the revision that wrote it
-//	'o' hash [piece]              the outcome of a write with an idempotency key
+//	'o' hash [piece]              the stored result of a write with an idempotency key
 //	'p' set revision number piece a piece of a value that is too big for its record
-//	's' name                      small replicated state: settings, members, pins, the digest
-//	't' time hash                 outcomes in the order in which they were decided
+//	's' name                      metadata: settings, members, pins, the digest
+//	't' time hash                 stored results in the order in which they were decided
 //	'x' set time key              keys that expire, in the order of their expiry
 //
 // Revisions and times take 8 bytes, numbers and pieces 4, all big-endian; ^ inverts all bits, so that the newest
 // record of a key comes first. Reads of the newest revision touch 'c' and 'p' only, so they never meet history. set is
 // the number of a data set, a varint.
 const (
-	spaceCurrent      = 'c'
-	spaceCounters     = 'd'
-	spaceChanges      = 'e'
-	spaceHistory      = 'h'
-	spaceOutcomes     = 'o'
-	spacePieces       = 'p'
-	spaceSmall        = 's'
-	spaceOutcomeTimes = 't'
-	spaceExpiry       = 'x'
+	spaceCurrent     = 'c'
+	spaceCounters    = 'd'
+	spaceChanges     = 'e'
+	spaceHistory     = 'h'
+	spaceResults     = 'o'
+	spacePieces      = 'p'
+	spaceMetadata    = 's'
+	spaceResultTimes = 't'
+	spaceExpiry      = 'x'
 
 	// inlineBytes is the size of the longest value that is stored in its record. An overwritten record is copied to the
 	// history, so a longer value is stored once, in pieces that never change.
@@ -53,8 +53,8 @@ const (
 // The longest history key must not exceed the engine's limit. This constant does not compile if it does.
 const _ uint = engine.MaxKeyBytes - (1 + binary.MaxVarintLen64 + 2*maxKeyBytes + historySuffixBytes)
 
-// damaged returns the error for data on disk that cannot be read, nil if cause is nil. Data of a newer version is not damaged.
-func damaged(cause error, format string, args ...any) error {
+// corrupt returns the error for data on disk that cannot be read, nil if cause is nil. Data of a newer version is not corrupt.
+func corrupt(cause error, format string, args ...any) error {
 	if cause == nil {
 		return nil
 	}
@@ -173,15 +173,15 @@ func ofHistory(k []byte, key string) bool {
 	return string(k) == string(appendEscaped(nil, key))
 }
 
-func smallKey(name string) []byte { return append([]byte{spaceSmall}, name...) }
+func metadataKey(name string) []byte { return append([]byte{spaceMetadata}, name...) }
 
 func (d dataset) expiryKey(ms uint64, key string) []byte {
 	return append(binary.BigEndian.AppendUint64(d.key(spaceExpiry, 8+len(key)), ms), key...)
 }
 
-func outcomeTimeKey(ms uint64, hash string) []byte {
+func resultTimeKey(ms uint64, hash string) []byte {
 	b := make([]byte, 0, 9+len(hash))
-	return append(binary.BigEndian.AppendUint64(append(b, spaceOutcomeTimes), ms), hash...)
+	return append(binary.BigEndian.AppendUint64(append(b, spaceResultTimes), ms), hash...)
 }
 
 // splitTime splits a key of an index by time. k lacks the bytes that all keys of the index have in common.

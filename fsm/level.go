@@ -6,7 +6,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// The feature level tells which commands and formats every member of a cluster supports. It is replicated and never
+// The feature level says which commands and formats every member of a cluster supports. It is replicated and never
 // falls. No node writes anything that needs a higher level than the cluster's.
 const firstLevel = 1
 

@@ -76,6 +76,7 @@ func TestEverythingInACommandHasALevel(t *testing.T) {
 // TestHigherLevelStopsBeforeTheData receives an unknown feature level from the log and from a snapshot. In both cases
 // the level must be recorded, the machine must fail, and its data must be unchanged.
 func TestHigherLevelStopsBeforeTheData(t *testing.T) {
+	t.Parallel()
 	for name, receive := range map[string]func(t *testing.T, m *machine){
 		"log": func(_ *testing.T, m *machine) { m.apply(EncodeLevel(Level + 1)) },
 		"snapshot": func(t *testing.T, m *machine) {
@@ -92,13 +93,13 @@ func TestHigherLevelStopsBeforeTheData(t *testing.T) {
 			m := newMachine(t)
 			m.mustTxn(put("older", "1"))
 			before := m.store.Engine().State()
-			var told uint64
+			var reported uint64
 			var failed error
-			m.onLevel = func(level uint64) error { told = level; return nil }
+			m.onLevel = func(level uint64) error { reported = level; return nil }
 			m.onFatal = func(err error) { failed = err }
 			receive(t, m)
-			if told != Level+1 {
-				t.Errorf("level %d was recorded, want %d", told, Level+1)
+			if reported != Level+1 {
+				t.Errorf("level %d was recorded, want %d", reported, Level+1)
 			}
 			if !errors.Is(failed, kv.ErrUnknownVersion) || !strings.Contains(failed.Error(), "is at feature level 2 and this version of sett knows levels up to 1;") {
 				t.Errorf("the machine failed with %v", failed)
@@ -110,7 +111,8 @@ func TestHigherLevelStopsBeforeTheData(t *testing.T) {
 	}
 }
 
-func TestOlderStateIsNoDamage(t *testing.T) {
+func TestOlderStateIsNotCorrupt(t *testing.T) {
+	t.Parallel()
 	if _, err := decodeState([]byte{stateVersion - 1}); !errors.Is(err, kv.ErrUnknownVersion) || !strings.Contains(err.Error(), "older") {
 		t.Errorf("%v", err)
 	}

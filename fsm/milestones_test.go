@@ -11,6 +11,7 @@ import (
 // TestMilestonesDontDependOnDelivery: nodes that get the log in different bundles, and are at different revisions, can still
 // compare their data at the last milestones.
 func TestMilestonesDontDependOnDelivery(t *testing.T) {
+	t.Parallel()
 	const last = (milestones+2)*milestoneEvery + 100
 	digests := func(bundle int) map[kv.Revision]string {
 		m := newMachine(t)

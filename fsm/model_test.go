@@ -3,22 +3,17 @@ package fsm
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/testing/crash"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -90,20 +85,18 @@ func randomTxn(rng *rand.Rand, before []kv.Txn) kv.Txn {
 		tx.If, tx.Else = []kv.Cond{{Key: modelKeys[rng.IntN(len(modelKeys))], Target: kv.CondExists, Op: kv.CmpEqual, Number: rng.Uint64N(2)}}, randomOps(rng)
 	}
 	if rng.IntN(2) == 0 {
-		tx.Once = kv.Once{Key: "key " + strconv.Itoa(rng.IntN(30)), Request: [32]byte{byte(rng.Uint32()), byte(rng.Uint32())}}
+		tx.Once = kv.Idempotency{Key: "key " + strconv.Itoa(rng.IntN(30)), Request: [32]byte{byte(rng.Uint32()), byte(rng.Uint32())}}
 	}
 	return tx
 }
 
 // TestModel runs random operations of every kind against a model, with restarts, crashes, snapshots and installs in
-// between. It compares every answer and every kept revision. A second machine then receives the same log in other
-// deliveries and with other events in between. It must give the same answers and have the same records, history,
+// between. It compares every result and every kept revision. A second machine then receives the same log in other
+// deliveries and with other events in between. It must give the same results and have the same records, history,
 // changes and state. SETT_SEEDS is the number of seeds; SETT_SEED repeats one.
 func TestModel(t *testing.T) {
-	seeds := 60
-	if testing.Short() {
-		seeds = 10
-	}
+	t.Parallel()
+	seeds := long.Size(4, 60)
 	if s := os.Getenv("SETT_SEEDS"); s != "" {
 		var err error
 		if seeds, err = strconv.Atoi(s); err != nil {
@@ -137,7 +130,7 @@ type modelRun struct {
 	m        *machine
 	o        *model
 	before   []kv.Txn
-	// want contains the expected answers to all entries of m.log except the first.
+	// want contains the expected results to all entries of m.log except the first.
 	want [][]Result
 	term uint64
 	big  []*bigTxn // not complete yet
@@ -187,7 +180,7 @@ func (m *machine) tiny(rng *rand.Rand) {
 	m.batchBytes = m.batch
 }
 
-// entry adds an entry of several commands to the log, and the model's answers to want.
+// entry adds an entry of several commands to the log, and the model's results to want.
 func (r *modelRun) entry() {
 	r.t.Helper()
 	var cmds [][]byte
@@ -195,7 +188,7 @@ func (r *modelRun) entry() {
 	o := r.o
 	o.advance(uint64(r.rng.IntN(3000)))
 	if r.rng.IntN(25) == 0 {
-		o.advance(onceKeep / 2) // some outcomes expire
+		o.advance(onceKeep / 2) // some stored results expire
 	}
 	if r.rng.IntN(40) == 0 {
 		r.term++
@@ -278,7 +271,7 @@ func (r *modelRun) part() {
 	r.t.Helper()
 	if len(r.big) == 0 || r.rng.IntN(3) == 0 {
 		b := &bigTxn{txn: randomTxn(r.rng, nil), id: r.rng.Uint64()}
-		b.txn.Once = kv.Once{} // the model does not cover the window of a key here
+		b.txn.Once = kv.Idempotency{} // the model does not cover the window of a key here
 		cmd, err := EncodeTxn(b.txn, r.o.clock)
 		if err != nil {
 			r.t.Fatal(err)
@@ -305,13 +298,13 @@ func (r *modelRun) part() {
 	}
 }
 
-// restore returns a step of a restore, and the expected answer.
+// restore returns a step of a restore, and the expected result.
 func (r *modelRun) restore() ([]byte, Result) {
 	o := r.o
 	ok := func(done kv.Restored) Result {
 		return Result{Txn: kv.TxnResult{Succeeded: true, Revision: o.rev}, Restored: done}
 	}
-	refused := Result{Txn: kv.TxnResult{Revision: o.rev}, Err: &kv.Error{Code: kv.CodeConflict}}
+	rejection := Result{Txn: kv.TxnResult{Revision: o.rev}, Err: &kv.Error{Code: kv.CodeConflict}}
 	last := o.restored
 	switch p := o.restore; {
 	case r.rng.IntN(12) == 0 && last != nil: // a late repetition
@@ -320,13 +313,13 @@ func (r *modelRun) restore() ([]byte, Result) {
 		}
 		return EncodeRestoreSwitch(last.id, last.next, 3, [32]byte{}), ok(last.res)
 	case p == nil && r.rng.IntN(8) == 0:
-		return EncodeRestoreSwitch(r.rng.Uint64()|1, 0, 1, [32]byte{}), refused
+		return EncodeRestoreSwitch(r.rng.Uint64()|1, 0, 1, [32]byte{}), rejection
 	case p == nil:
 		p = &modelRestore{id: r.rng.Uint64() | 1, touched: o.clock, keys: map[string]kv.Item{}}
 		o.restore = p
 		return EncodeRestoreBegin(p.id, 0), ok(kv.Restored{})
 	case r.rng.IntN(15) == 0:
-		return EncodeRestoreBegin(p.id+1, 0), refused
+		return EncodeRestoreBegin(p.id+1, 0), rejection
 	case r.rng.IntN(15) == 0:
 		p.touched = o.clock
 		return EncodeRestoreKeep(p.id), ok(kv.Restored{})
@@ -334,8 +327,8 @@ func (r *modelRun) restore() ([]byte, Result) {
 		o.restore = nil
 		return EncodeRestoreAbort(p.id), ok(kv.Restored{})
 	case r.rng.IntN(15) == 0:
-		return NewRestoreLoad(p.id, p.next+1, 0).Command(), refused
-	case r.rng.IntN(10) == 0 && p.next > 0: // repeated
+		return NewRestoreLoad(p.id, p.next+1, 0).Command(), rejection
+	case r.rng.IntN(10) == 0 && p.next > 0: // retried
 		return NewRestoreLoad(p.id, p.next-1, 0).Command(), ok(kv.Restored{})
 	case r.rng.IntN(5) == 0:
 		rev, sum := o.rev-min(o.rev, 5)+kv.Revision(r.rng.IntN(10)), [32]byte{byte(r.rng.IntN(2))}
@@ -364,7 +357,7 @@ func (r *modelRun) restore() ([]byte, Result) {
 	}
 }
 
-// access returns a change of policies or tokens, and the expected answer.
+// access returns a change of policies or tokens, and the expected result.
 func (r *modelRun) access() ([]byte, Result) {
 	o := r.o
 	policy, token := fmt.Sprint("p", r.rng.IntN(3)), fmt.Sprint("t", r.rng.IntN(3))
@@ -372,10 +365,10 @@ func (r *modelRun) access() ([]byte, Result) {
 	var code kv.Code
 	switch r.rng.IntN(5) {
 	case 4:
-		c = kv.AccessChange{Enable: true, SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Right{kv.RightAuth}}, SetToken: &kv.Token{Name: "admin", Policy: "admin", Hash: kv.HashToken("admin")}}
+		c = kv.AccessChange{Enable: true, SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}}, SetToken: &kv.Token{Name: "admin", Policy: "admin", Hash: kv.HashToken("admin")}}
 		o.policies["admin"], o.tokens["admin"] = true, "admin"
 	case 0:
-		c.SetPolicy = &kv.Policy{Name: policy, Rules: []kv.Rule{{Prefix: modelKeys[r.rng.IntN(len(modelKeys))], Rights: []kv.Right{kv.RightRead}}}}
+		c.SetPolicy = &kv.Policy{Name: policy, Rules: []kv.Rule{{Prefix: modelKeys[r.rng.IntN(len(modelKeys))], Rights: []kv.Permission{kv.PermissionRead}}}}
 		o.policies[policy] = true
 	case 1:
 		c.DropPolicy = policy
@@ -406,9 +399,9 @@ func (r *modelRun) pin(id string) ([]byte, Result) {
 	o := r.o
 	rev := o.oldest + kv.Revision(r.rng.Uint64N(uint64(o.rev-o.oldest)+1))
 	ttl := time.Duration(1+r.rng.IntN(20)) * time.Second
-	cmd, once := EncodePin(rev, ttl), kv.Once{}
+	cmd, once := EncodePin(rev, ttl), kv.Idempotency{}
 	if r.rng.IntN(2) == 0 {
-		once = kv.Once{Key: "key " + strconv.Itoa(r.rng.IntN(30)), Request: [32]byte{byte(r.rng.IntN(2))}}
+		once = kv.Idempotency{Key: "key " + strconv.Itoa(r.rng.IntN(30)), Request: [32]byte{byte(r.rng.IntN(2))}}
 		cmd = EncodeOnce(once, o.clock, cmd)
 	}
 	return cmd, o.do(once, func() Result {
@@ -418,7 +411,7 @@ func (r *modelRun) pin(id string) ([]byte, Result) {
 	})
 }
 
-// deliver applies some entries of the log at once, at most as many as Raft may, and compares the answers.
+// deliver applies some entries of the log at once, at most as many as Raft may, and compares the results.
 func (r *modelRun) deliver(m *machine) {
 	r.t.Helper()
 	for first := m.index; first == m.index || m == r.m && m.index < uint64(len(m.log)); {
@@ -458,7 +451,7 @@ func showResult(r Result) string {
 	return s[:min(len(s), 2000)]
 }
 
-// event restarts, crashes or otherwise disturbs a machine. The machine's answers must not change.
+// event restarts, crashes or otherwise disturbs a machine. The machine's results must not change.
 func (r *modelRun) event(m *machine) {
 	switch r.rng.IntN(12) {
 	case 0:
@@ -496,392 +489,5 @@ func (r *modelRun) event(m *machine) {
 				r.t.Fatal(err)
 			}
 		}
-	}
-}
-
-// compareScan compares a random scan of a kept revision with the model.
-func (r *modelRun) compareScan(rev kv.Revision) {
-	r.t.Helper()
-	q := kv.Scan{Range: randomRange(r.rng), Reverse: r.rng.IntN(2) == 0}
-	if r.rng.IntN(2) == 0 {
-		q.Delimiter = "/"
-	}
-	if q.Range.Empty() {
-		return
-	}
-	want := wantScan(slices.Collect(maps.Keys(r.o.past[rev])), q)
-	s, err := r.m.Scan(q, rev)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	defer s.Close()
-	var got []string
-	for s.Next() {
-		if r.rng.IntN(4) == 0 {
-			s.opened = time.Time{} // makes the scan continue in a new commit
-		}
-		if e := s.Entry(); e.CommonPrefix != "" {
-			got = append(got, "prefix "+e.CommonPrefix)
-		} else if got = append(got, "item "+e.Item.Key); !reflect.DeepEqual(e.Item, r.o.past[rev][e.Item.Key]) {
-			r.t.Fatalf("%+v at %d: %+v, want %+v", q, rev, short(e.Item), short(r.o.past[rev][e.Item.Key]))
-		}
-	}
-	if s.Err() != nil || !slices.Equal(got, want) {
-		r.t.Fatalf("%+v at %d: %q, want %q: %v", q, rev, got, want, s.Err())
-	}
-}
-
-// compareUsage compares what random directories hold with the model.
-func (r *modelRun) compareUsage() {
-	r.t.Helper()
-	q := kv.UsageQuery{Directory: modelDirectories[r.rng.IntN(len(modelDirectories))], Depth: r.rng.IntN(4), Limit: 1 + r.rng.IntN(3)}
-	var got, want []kv.Usage
-	for more := true; more; more = q.From != "" {
-		list, next, rev, err := r.m.Usage(q)
-		if err != nil || rev != r.o.rev || next != "" && (len(list) != q.Limit || next <= q.From) {
-			r.t.Fatalf("%+v: %v at %d: %v", q, list, rev, err)
-		}
-		got, q.From = append(got, list...), next
-	}
-	for _, dir := range modelDirectories {
-		if u := usageOf(r.o.keys, dir); u.Keys > 0 && strings.HasPrefix(dir, q.Directory) && strings.Count(dir, "/")-strings.Count(q.Directory, "/") <= q.Depth {
-			u.Quota = r.o.quotas[dir]
-			want = append(want, u)
-		}
-	}
-	if !slices.Equal(got, want) {
-		r.t.Fatalf("%+v: %v, want %v", q, got, want)
-	}
-}
-
-// compareBackups compares a full backup of revision base, and one of the changes after it up to rev, with the model.
-func (r *modelRun) compareBackups(base, rev kv.Revision) {
-	r.t.Helper()
-	data := map[string]kv.Item{}
-	read := func(q kv.BackupQuery) {
-		b, err := r.m.Backup(q, "n1")
-		if err != nil {
-			r.t.Fatal(err)
-		}
-		defer b.Close()
-		seen, last := map[string]bool{}, kv.Revision(0)
-		for b.Next() {
-			e := b.Entry()
-			if seen[e.Item.Key] || e.Item.ModRevision <= q.Since || e.Item.ModRevision > q.Revision || q.Since != 0 && e.Item.ModRevision < last {
-				r.t.Fatalf("%+v has %+v, which is out of place", q, short(e.Item))
-			}
-			seen[e.Item.Key], last = true, e.Item.ModRevision
-			if delete(data, e.Item.Key); !e.Deleted {
-				it := e.Item
-				it.Value = append([]byte{}, it.Value...)
-				data[it.Key] = it
-			}
-			if r.rng.IntN(4) == 0 { // makes the backup continue in a new commit
-				switch b := b.(type) {
-				case *fullBackup:
-					b.opened = time.Time{}
-				case *changesBackup:
-					b.opened = time.Time{}
-				}
-			}
-		}
-		if h := b.Header(); b.Err() != nil || h.Base != q.Since || h.Revision != q.Revision {
-			r.t.Fatalf("%+v: header %+v, %v", q, h, b.Err())
-		}
-	}
-	full := kv.BackupQuery{ReadOptions: kv.ReadOptions{Revision: base}}
-	read(full)
-	read(kv.BackupQuery{Since: base, ReadOptions: kv.ReadOptions{Revision: rev}})
-	if want := r.o.past[rev]; !maps.EqualFunc(data, want, func(a, b kv.Item) bool { return reflect.DeepEqual(a, b) }) {
-		r.t.Fatalf("backups of %d and %d have %d keys, want %d, or they differ", base, rev, len(data), len(want))
-	}
-}
-
-// compareHistory reads and scans every kept revision and compares it with the model.
-func (r *modelRun) compareHistory() {
-	r.t.Helper()
-	m, o := r.m, r.o
-	for range 5 {
-		r.compareUsage()
-	}
-	for rev := o.oldest; rev <= o.rev; rev++ {
-		r.compareScan(rev)
-		r.compareBackups(o.oldest+kv.Revision(r.rng.Uint64N(uint64(rev-o.oldest)+1)), rev)
-		for _, key := range modelKeys {
-			got, _, err := m.Get(key, rev)
-			want, exists := o.past[rev][key]
-			if !exists {
-				if !errors.Is(err, kv.ErrNotFound) {
-					r.t.Fatalf("%q at %d: %v, want not-found", key, rev, err)
-				}
-				continue
-			}
-			if err != nil || !reflect.DeepEqual(got, want) {
-				r.t.Fatalf("%q at %d: %+v, want %+v: %v", key, rev, short(got), short(want), err)
-			}
-		}
-	}
-	if o.oldest > 1 {
-		var e *kv.Error
-		if _, _, err := m.Get("a", o.oldest-1); !errors.As(err, &e) || e.Code != kv.CodeCompacted || e.OldestRevision != o.oldest {
-			r.t.Fatalf("below the oldest revision %d: %v", o.oldest, err)
-		}
-	}
-}
-
-func short(it kv.Item) kv.Item {
-	it.Value = it.Value[:min(8, len(it.Value))]
-	return it
-}
-
-// dump returns all data that must be equal on all nodes. It omits the ends of change blocks and the progress of
-// trimming. It trims first, so that the rest is comparable.
-func (m *machine) dump() string {
-	m.t.Helper()
-	if _, err := m.Trim(context.Background()); err != nil {
-		m.t.Fatal(err)
-	}
-	im, err := m.read()
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	defer im.close()
-	var out strings.Builder
-	it := im.r.Scan(engine.ScanOptions{})
-	defer it.Close()
-	for it.Next() {
-		k, v := it.Key(), it.Value()
-		switch {
-		case k[0] == spaceChanges:
-			b, err := decodeBlock(k, v, true)
-			if err != nil {
-				m.t.Fatal(err)
-			}
-			for _, c := range b.changes {
-				if c.rev >= im.state.compact {
-					fmt.Fprintf(&out, "%+v\n", c)
-				}
-			}
-		case string(k) != string(smallKey(smallDigest)):
-			fmt.Fprintf(&out, "%q %x\n", k, sha256.Sum256(v))
-		}
-	}
-	if err := it.Err(); err != nil {
-		m.t.Fatal(err)
-	}
-	s := im.state
-	s.position = position{}
-	fmt.Fprintf(&out, "%+v\n%+v", s, m.Digest().Hash)
-	return out.String()
-}
-
-// checkSpace checks that each piece of a value belongs to a record, that each record has its pieces, and that the
-// counters match the data.
-func (m *machine) checkSpace() {
-	m.t.Helper()
-	im, err := m.read()
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	defer im.close()
-	type piece struct {
-		set dataset
-		pieceName
-	}
-	var live, history, staged uint64
-	owners, pieces := map[piece]*uint64{}, map[piece]int{}
-	holds, counted := map[string]counter{}, map[string]counter{} // what directories hold, by the keys and by the counters
-	var restore *restoring
-	if v, ok, err := im.r.Get(smallKey(smallRestore)); err != nil {
-		m.t.Fatal(err)
-	} else if ok {
-		if restore, err = decodeRestoring(v); err != nil {
-			m.t.Fatal(err)
-		}
-	}
-	it := im.r.Scan(engine.ScanOptions{})
-	defer it.Close()
-	for it.Next() {
-		k, count := it.Key(), &live
-		set, rest := splitKey(k)
-		switch {
-		case set == im.state.set:
-		case restore != nil && set == restore.set:
-			count = &staged
-		default: // not trimmed yet
-			continue
-		}
-		switch k[0] {
-		case spaceCounters:
-			c := counter{name: string(k)}
-			if err := c.decode(it.Value()); err != nil {
-				m.t.Fatal(err)
-			}
-			counted[c.name] = c
-			*count += uint64(len(rest)) + counterBytes
-			continue
-		case spacePieces:
-			p, _ := splitPieceKey(k)
-			pieces[piece{set, p}] = len(it.Value())
-			continue
-		case spaceHistory:
-			count = &history
-		case spaceCurrent:
-		default:
-			continue
-		}
-		rec, err := decodeRecord(it.Value())
-		if err != nil {
-			m.t.Fatal(err)
-		}
-		key := string(rest)
-		if count == &history {
-			key, _ = keyOfHistory(k)
-		} else {
-			for dir := range kv.Directories(key) {
-				name := string(set.counterKey(dir))
-				c := holds[name]
-				holds[name] = counter{name: name, keys: c.keys + 1, bytes: c.bytes + uint64(len(key)) + rec.size}
-			}
-		}
-		*count += rec.cost(key)
-		for _, u := range rec.runs {
-			for i := range u.count {
-				if p := (piece{set, u.piece(i)}); owners[p] != &live { // current records come first
-					owners[p] = count
-				}
-			}
-		}
-	}
-	if err := it.Err(); err != nil {
-		m.t.Fatal(err)
-	}
-	if !maps.Equal(holds, counted) {
-		m.t.Fatalf("directories hold %v and are counted as %v", holds, counted)
-	}
-	for p, count := range owners {
-		if pieces[p] == 0 {
-			m.t.Fatalf("the piece %+v is missing", p)
-		}
-		*count += uint64(pieces[p])
-		delete(pieces, p)
-	}
-	if len(pieces) > 0 {
-		m.t.Fatalf("no record has the pieces %v", pieces)
-	}
-	bs := im.readBlocks(0)
-	defer bs.close()
-	for {
-		b, err := bs.next()
-		if err != nil {
-			m.t.Fatal(err)
-		}
-		if b == nil {
-			break
-		}
-		for _, c := range b.changes {
-			if c.rev > im.state.trimmed {
-				history += c.cost() - c.replacedBytes // replacedBytes was counted above
-			}
-		}
-	}
-	if restore != nil && restore.live != staged {
-		m.t.Fatalf("%d bytes of a restore are counted as %d", staged, restore.live)
-	}
-	if s := im.state; s.live != live || s.history != history {
-		m.t.Fatalf("%d bytes live and %d of history are counted as %d and %d", live, history, s.live, s.history)
-	}
-}
-
-func firstDifference(got, want string) string {
-	g, w := strings.Split(got, "\n"), strings.Split(want, "\n")
-	for i := range min(len(g), len(w)) {
-		if g[i] != w[i] {
-			return g[i] + "\nand\n" + w[i]
-		}
-	}
-	return fmt.Sprintf("%d and %d lines", len(g), len(w))
-}
-
-// crash continues with a copy of the folder, made while the machine runs. The copy is in the state that a killed
-// process leaves.
-func (m *machine) crash() {
-	m.t.Helper()
-	dir := filepath.Join(m.t.TempDir(), "state")
-	if err := crash.Copy(m.dir, dir); err != nil {
-		m.t.Fatal(err)
-	}
-	if err := m.store.Close(); err != nil {
-		m.t.Fatal(err)
-	}
-	m.dir = dir
-	m.open()
-	m.redeliver()
-}
-
-// A node that crashed between two commands of an entry must equal the others after it has received the log again.
-func TestCrashAtAnyCommand(t *testing.T) {
-	oneThread(t)
-	first := rand.Uint64()
-	for seed := first; seed < first+30; seed++ {
-		rng := rand.New(rand.NewPCG(seed, 77))
-		a, b := newMachine(t), newMachine(t)
-		clock := uint64(1000)
-		var logs []Log
-		for len(logs) < 40 {
-			stamp := clock
-			var cmds [][]byte
-			for range 1 + rng.IntN(6) {
-				clock += rng.Uint64N(900)
-				if rng.IntN(20) == 0 {
-					clock += onceKeep / 2
-				}
-				switch rng.IntN(10) {
-				case 0:
-					cmds = append(cmds, encodeNumbers(cmdLead, clock))
-				case 1:
-					cmds = append(cmds, EncodeExpire(1+rng.IntN(3)))
-				case 2:
-					cmds = append(cmds, EncodeCompact(kv.Revision(rng.IntN(100))))
-				case 3:
-					cmds = append(cmds, EncodePin(kv.Revision(rng.IntN(80)), time.Duration(rng.IntN(5))*time.Second))
-				default:
-					tx := kv.Txn{Then: randomOps(rng)}
-					if rng.IntN(2) == 0 {
-						tx.Once.Key = strconv.Itoa(rng.IntN(9))
-					}
-					cmd, err := EncodeTxn(tx, stamp)
-					if err != nil {
-						t.Fatal(err)
-					}
-					cmds = append(cmds, cmd)
-				}
-			}
-			logs = append(logs, a.entry(stamp, cmds...))
-		}
-		a.ApplyBatch(logs)
-		b.log, b.index = a.log, a.index
-		at := rng.IntN(len(logs))
-		en, err := decodeEntry(logs[at].Data)
-		if err != nil {
-			t.Fatal(err)
-		}
-		b.batch = 1 << rng.IntN(12)
-		b.batchBytes = b.batch
-		cut := rng.IntN(len(en.commands) + 1)
-		// An unknown command stops the machine after cut commands, like a crash.
-		torn := logs[at]
-		torn.Data = encodeBatch(en.stamp, en.origin, append(slices.Clone(en.commands[:cut]), []byte{0xff}))
-		b.onFatal = func(error) {}
-		b.ApplyBatch(append(slices.Clone(logs[:at]), torn))
-		b.crash()
-		a.snapshot()
-		b.snapshot()
-		if got, want := b.dump(), a.dump(); got != want {
-			t.Fatalf("seed %d, entry %d command %d: %s", seed, at, cut, firstDifference(got, want))
-		}
-		b.checkDigest()
-		_ = a.store.Close()
-		_ = b.store.Close()
 	}
 }

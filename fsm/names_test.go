@@ -15,8 +15,8 @@ import (
 // loggedAsJSON returns a value of each type that is stored as JSON in the log or the data store, with all fields set.
 func loggedAsJSON() []any {
 	settings := kv.ClusterSettings{HistoryRetention: time.Hour, HistoryRetentionBytes: 1, MaxKeyBytes: 2, MaxValueBytes: 3, MaxRequestBytes: 4}
-	policy := kv.Policy{Name: "shop", Rules: []kv.Rule{{Prefix: "a/\xff", Rights: []kv.Right{kv.RightRead, kv.RightWrite, kv.RightDelete, kv.RightWatch}}},
-		Cluster: []kv.Right{kv.RightMembers, kv.RightSnapshots, kv.RightAuth, kv.RightDebug}}
+	policy := kv.Policy{Name: "shop", Rules: []kv.Rule{{Prefix: "a/\xff", Rights: []kv.Permission{kv.PermissionRead, kv.PermissionWrite, kv.PermissionDelete, kv.PermissionWatch}}},
+		Cluster: []kv.Permission{kv.PermissionMembers, kv.PermissionSnapshots, kv.PermissionAuth, kv.PermissionDebug}}
 	token := kv.Token{Name: "till", Policy: "shop", Hash: [32]byte{1, 2, 3}, ExpiresAt: timeOf(1_700_000_000_123)}
 	return []any{
 		settings, policy, token,
@@ -58,6 +58,7 @@ func TestJSONNamesAreGolden(t *testing.T) {
 
 // Without a tag, a new name of a Go field would change the format. A field that is not set would escape the golden file.
 func TestLoggedFieldsAreTaggedAndSet(t *testing.T) {
+	t.Parallel()
 	for _, value := range loggedAsJSON() {
 		for field, v := range reflect.ValueOf(value).Fields() {
 			if field.IsExported() && (field.Tag.Get("json") == "" || v.IsZero()) {

@@ -37,8 +37,9 @@ func (a Access) CheckPermit(p Permit, now time.Time) *kv.Error {
 	var hash [sha256.Size]byte
 	sum := string(p[copy(hash[:], p):])
 	t, policy, ok := a.Token(hash)
-	// The right auth allows everything, so a thief can't hold up its revocation by changing the administrator's policy.
-	if ok && (sum == a.a.sums[t.Policy] || policy.Has(kv.RightAuth)) && (t.ExpiresAt.IsZero() || now.Before(t.ExpiresAt)) {
+	// The permission auth allows everything, so the bearer of a stolen token can't delay its revocation
+	// by changing the administrator's policy.
+	if ok && (sum == a.a.sums[t.Policy] || policy.Has(kv.PermissionAuth)) && (t.ExpiresAt.IsZero() || now.Before(t.ExpiresAt)) {
 		return nil
 	}
 	e := kv.NotApplied(kv.CodeNotReady, "the token or its policy has just changed; try again")

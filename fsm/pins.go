@@ -28,7 +28,7 @@ func (p pin) report() kv.Pin {
 
 // dropPins removes the pins that expire before cluster time ms.
 func (b *batch) dropPins(ms uint64) {
-	for _, p := range b.f.small.pins {
+	for _, p := range b.f.metadata.pins {
 		if p.Expires < ms {
 			b.unpin(p.ID)
 		}
@@ -58,15 +58,15 @@ func (b *batch) pin(c pinCommand) Result {
 		return Result{Err: e}
 	case rev > f.state.rev:
 		return Result{Err: errFuture(rev, f.state.rev)}
-	case len(f.small.pins) >= maxPins:
+	case len(f.metadata.pins) >= maxPins:
 		e := kv.NotApplied(kv.CodeOverloaded, "there are %d pins already; delete some, or wait until they end", maxPins)
 		e.RetryAfter = time.Second
 		return Result{Err: e}
 	}
 	p := pin{ID: fmt.Sprintf("pin-%d-%d", b.at.index, b.at.sub), Revision: rev, Made: [2]uint64{b.at.index, b.at.sub}}
 	p.Expires = f.state.clock + min(c.ttl, uint64(kv.MaxPinTTL/time.Millisecond))
-	f.small.pins = append(slices.Clip(f.small.pins), p)
-	b.set(smallPins+p.ID, encodeJSON(p))
+	f.metadata.pins = append(slices.Clip(f.metadata.pins), p)
+	b.set(metaPins+p.ID, encodeJSON(p))
 	return Result{Pin: p.report()}
 }
 
@@ -74,12 +74,12 @@ func (b *batch) pin(c pinCommand) Result {
 func EncodeUnpin(id string) []byte { return append([]byte{cmdUnpin}, id...) }
 
 func (b *batch) unpin(id string) Result {
-	i := slices.IndexFunc(b.f.small.pins, func(p pin) bool { return p.ID == id })
+	i := slices.IndexFunc(b.f.metadata.pins, func(p pin) bool { return p.ID == id })
 	if i < 0 {
 		return rejected(kv.CodeNotFound, "there is no such pin; it may have ended by itself")
 	}
-	b.f.small.pins = slices.Delete(slices.Clone(b.f.small.pins), i, i+1)
-	b.set(smallPins+id, nil)
+	b.f.metadata.pins = slices.Delete(slices.Clone(b.f.metadata.pins), i, i+1)
+	b.set(metaPins+id, nil)
 	return Result{}
 }
 
@@ -92,7 +92,7 @@ func (b *batch) compact(rev kv.Revision) Result {
 		return Result{Err: errFuture(rev, s.rev)}
 	}
 	c := kv.Compaction{To: rev}
-	for _, p := range b.f.small.pins {
+	for _, p := range b.f.metadata.pins {
 		if p.Revision < rev {
 			c.To, c.HeldBy = min(c.To, p.Revision), append(c.HeldBy, p.ID)
 		}

@@ -10,7 +10,7 @@ import (
 
 // checkQuotas returns an error if t makes a directory grow beyond its quota.
 func (b *batch) checkQuotas(t *txn) error {
-	quotas := b.f.small.quotas
+	quotas := b.f.metadata.quotas
 	if len(quotas) == 0 {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (b *batch) checkQuotas(t *txn) error {
 	return nil
 }
 
-// EncodeQuota encodes the command that changes the quota of a directory. It may be repeated.
+// EncodeQuota encodes the command that changes the quota of a directory. It is idempotent.
 func EncodeQuota(c kv.DirectoryQuota) []byte {
 	return append(encodeNumbers(cmdQuota, c.Keys, c.Bytes), c.Directory...)
 }
@@ -70,9 +70,9 @@ func describeQuota(d *decoder) string {
 }
 
 func (b *batch) setQuota(c kv.DirectoryQuota) Result {
-	quotas := maps.Clone(b.f.small.quotas) // readers hold the old map
+	quotas := maps.Clone(b.f.metadata.quotas) // readers hold the old map
 	_, exists := quotas[c.Directory]
-	name := smallQuotas + c.Directory
+	name := metaQuotas + c.Directory
 	switch {
 	case c.Quota == kv.Quota{} && !exists:
 		return Result{}
@@ -85,7 +85,7 @@ func (b *batch) setQuota(c kv.DirectoryQuota) Result {
 		quotas[c.Directory] = c.Quota
 		b.set(name, encodeJSON(c.Quota))
 	}
-	b.f.small.quotas = quotas
+	b.f.metadata.quotas = quotas
 	return Result{}
 }
 

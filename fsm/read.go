@@ -2,7 +2,7 @@ package fsm
 
 import "github.com/settkv/sett/kv"
 
-// Get returns the key at revision rev, 0 meaning the newest, and the revision that the answer is valid at; that is
+// Get returns the key at revision rev, 0 meaning the newest, and the revision of the read; that is
 // returned with a not-found error too. The value must not be modified. admit is called before it is read.
 func (f *FSM) Get(key string, rev kv.Revision, admit kv.Admit) (kv.Item, kv.Revision, error) {
 	im, err := f.imageAt(rev)
@@ -12,7 +12,7 @@ func (f *FSM) Get(key string, rev kv.Revision, admit kv.Admit) (kv.Item, kv.Revi
 	defer im.close()
 	rec, err := im.record(key)
 	if err != nil {
-		return kv.Item{}, im.rev, f.noticed(err)
+		return kv.Item{}, im.rev, f.failIfCorrupt(err)
 	}
 	if rec == nil {
 		return kv.Item{}, im.rev, kv.Errorf(kv.CodeNotFound, "there is no such key at revision %d", im.rev)
@@ -21,7 +21,7 @@ func (f *FSM) Get(key string, rev kv.Revision, admit kv.Admit) (kv.Item, kv.Revi
 		return kv.Item{}, im.rev, err
 	}
 	it, err := im.item(key, rec)
-	return it, im.rev, f.noticed(err)
+	return it, im.rev, f.failIfCorrupt(err)
 }
 
 // View evaluates a read-only transaction at revision rev; 0 means the newest. admit is called before each item is read.
@@ -38,10 +38,10 @@ func (f *FSM) View(tx kv.Txn, rev kv.Revision, admit kv.Admit) (kv.TxnResult, er
 	}
 	defer im.close()
 	t := im.state.begin(newView(im), &tx, &kv.ClusterSettings{})
-	t.answer, t.admit = true, admit
+	t.wanted, t.admit = true, admit
 	res, err := t.run(&tx)
 	if err != nil {
-		return kv.TxnResult{Revision: im.rev}, f.noticed(asRead(err))
+		return kv.TxnResult{Revision: im.rev}, f.failIfCorrupt(asRead(err))
 	}
 	res.Revision = im.rev
 	return res, nil

@@ -8,6 +8,7 @@ import (
 )
 
 func TestRecoverKeepsDataAndSettings(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.apply(EncodeInit("old", "sett", kv.ClusterSettings{MaxValueBytes: 100}))
 	m.apply(EncodeMember(kv.MemberRecord{ServerID: "s-1", ID: "n1"}))
@@ -30,6 +31,7 @@ func TestRecoverKeepsDataAndSettings(t *testing.T) {
 
 // The cluster is lost before its first command was applied. The first leader then sends the settings with the new id.
 func TestRecoverBeforeInit(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.apply(EncodeRecover("new"))
 	m.apply(EncodeInit("new", "sett", kv.ClusterSettings{MaxValueBytes: 100}))
@@ -41,6 +43,7 @@ func TestRecoverBeforeInit(t *testing.T) {
 // Lost nodes may have given the next revisions to changes that clients saw. No later change may have one of them, and no
 // history may seem to continue there.
 func TestRecoverSkipsLostRevisions(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	t.Cleanup(func() { m.FSM.Close() })
 	m.apply(EncodeInit("old", "sett", kv.ClusterSettings{}))

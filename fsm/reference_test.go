@@ -16,7 +16,7 @@ var modelKeys = []string{"a", "a\x00", "a/1", "a/2", "b/", "b/1", "b0", "\xff", 
 
 var modelDirectories = []string{"", "a/", "b/", "d/", "d/y/", "d/y//"}
 
-// model is a simple implementation of the state machine, with which its state and answers are compared.
+// model is a simple implementation of the state machine, with which its state and results are compared.
 type model struct {
 	rev    kv.Revision
 	clock  uint64
@@ -55,7 +55,7 @@ func newModel() *model {
 }
 
 // do applies a command that may have an idempotency key. The errors that it returns have only a code.
-func (o *model) do(once kv.Once, decide func() Result) Result {
+func (o *model) do(once kv.Idempotency, decide func() Result) Result {
 	if once.Key == "" {
 		return decide()
 	}

@@ -11,6 +11,7 @@ import (
 // TestSnapshotIsSentBeforeRaftDeliversAgain restarts a machine whose data is ahead of its label, in the middle of an entry and
 // of a chunked command. Its snapshot must hold everything that the receiver needs to continue.
 func TestSnapshotIsSentBeforeRaftDeliversAgain(t *testing.T) {
+	t.Parallel()
 	incr := func(key string) []byte {
 		cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: key, By: 1}}}, 0)
 		if err != nil {
@@ -78,6 +79,7 @@ func TestSnapshotIsSentBeforeRaftDeliversAgain(t *testing.T) {
 
 // TestSnapshotThatEndsWithAnUndeliveredEntryIsSent: Raft can take a snapshot right after the empty first entry of a term.
 func TestSnapshotThatEndsWithAnUndeliveredEntryIsSent(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.mustTxn(put("k", "v"))
 	l, eng, err := m.Label()

@@ -10,17 +10,17 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// A restore is a series of commands. They bring the entries of a backup into a data set of its own, which nobody reads.
+// A restore is a series of commands. They bring the entries of a backup into a data set of its own, which clients do not read.
 // The last command makes it the data set of all clients, in one commit and at the same log index on every node. Each
 // node then removes the old data set at its own pace.
 //
-// The commands have a restore's id and a sequence number, so that they can be repeated after a lost answer.
+// The commands have a restore's id and a sequence number, so that they can be retried after a lost response.
 const (
 	restoreBegin  = 1 // the command's second byte; body: id, expected size
 	restoreLoad   = 2 // body: id, sequence number, entries up to the end of the command
 	restoreSwitch = 3 // body: id, sequence number, revision of the backup, SHA-256 of its files
 	restoreAbort  = 4 // body: id
-	restoreKeep   = 5 // body: id; tells that the restore goes on
+	restoreKeep   = 5 // body: id; keeps an idle restore alive
 
 	restoringVersion = 1
 	restoreIdle      = uint64(RestoreIdle / time.Millisecond)
@@ -29,7 +29,7 @@ const (
 // RestoreIdle is the time after which an unfinished restore ends if no command has come for it. Its node may have died.
 const RestoreIdle = 20 * time.Second
 
-// restoring is the progress of a restore. It is part of the small state.
+// restoring is the progress of a restore. It is part of the metadata.
 type restoring struct {
 	id      uint64
 	set     dataset
@@ -58,7 +58,7 @@ func decodeRestoring(b []byte) (*restoring, error) {
 	return r, d.end()
 }
 
-// maxRestored is the number of complete restores that are remembered. A node that lost an answer asks for the result again,
+// maxRestored is the number of complete restores that are remembered. A node that lost a response asks for the result again,
 // perhaps after others have restored too.
 const maxRestored = 10
 
@@ -224,15 +224,15 @@ func (b *batch) applyRestore(d *decoder) (Result, error) {
 	}
 	f, s := b.f, &b.f.state
 	step, id := d.byte(), d.uint64()
-	r := f.small.restore
-	at := slices.IndexFunc(f.small.restored, func(r restored) bool { return r.ID == id })
+	r := f.metadata.restore
+	at := slices.IndexFunc(f.metadata.restored, func(r restored) bool { return r.ID == id })
 	done := at >= 0
 	var res Result
 	switch {
 	case d.err != nil || step < restoreBegin || step > restoreKeep:
 		return res, errMalformed
 	case done && step != restoreLoad:
-		res.Restored = f.small.restored[at].report()
+		res.Restored = f.metadata.restored[at].report()
 	case step == restoreAbort:
 		if r != nil && r.id == id {
 			b.endRestore()
@@ -242,7 +242,7 @@ func (b *batch) applyRestore(d *decoder) (Result, error) {
 	case step == restoreBegin && r == nil:
 		s.sets++
 		b.restoring(&restoring{id: id, set: s.sets})
-	case step == restoreBegin: // repeated
+	case step == restoreBegin: // retried
 	case r == nil:
 		res.Err = kv.NotApplied(kv.CodeConflict, "the restore has ended without an effect, because nothing arrived for it for %v; start it again", RestoreIdle)
 	case step == restoreKeep:
@@ -278,16 +278,16 @@ func (b *batch) applyRestore(d *decoder) (Result, error) {
 // restoring stores the progress of a restore.
 func (b *batch) restoring(r *restoring) {
 	r.touched = b.f.state.clock
-	b.f.small.restore = r
-	b.set(smallRestore, r.encode())
+	b.f.metadata.restore = r
+	b.set(metaRestore, r.encode())
 }
 
 func (b *batch) endRestore() {
 	// The next trim removes a data set: that of the restore, or the one that it replaces. If the engine merged its tables
 	// before that, it would free nothing, and then wait for a long time.
 	b.f.trimming = true
-	b.f.small.restore = nil
-	b.set(smallRestore, nil)
+	b.f.metadata.restore = nil
+	b.set(metaRestore, nil)
 }
 
 // ends returns the cluster time after which the restore ends if no command comes for it.
@@ -296,7 +296,7 @@ func (r *restoring) ends() uint64 { return r.touched + restoreIdle }
 // load writes entries into the data set of a restore. A restored record has no revision of its own, because the revision
 // of the switch is not known yet.
 func (b *batch) load(was *restoring, d *decoder) error {
-	r := *was // readers of the small state hold the old one
+	r := *was // readers of the metadata hold the old one
 	// A key of several files can occur more than once. The last entry counts, because a commit may change a key only once.
 	entries := map[string]*record{}
 	var keys []string
@@ -380,8 +380,8 @@ func (b *batch) loadRecord(r *restoring, key string, old, rec *record) {
 func (b *batch) switchTo(r *restoring, rev kv.Revision, next restored) kv.Restored {
 	f, s := b.f, &b.f.state
 	b.endRestore()
-	if n := len(f.small.restored); n > 0 {
-		if last := f.small.restored[n-1]; last.SHA256 == next.SHA256 && last.Revision == s.rev {
+	if n := len(f.metadata.restored); n > 0 {
+		if last := f.metadata.restored[n-1]; last.SHA256 == next.SHA256 && last.Revision == s.rev {
 			last.ID, last.Repeated = next.ID, true
 			return b.remember(last)
 		}
@@ -405,8 +405,8 @@ func (b *batch) switchTo(r *restoring, rev kv.Revision, next restored) kv.Restor
 
 // remember stores the result of a restore, and returns it.
 func (b *batch) remember(r restored) kv.Restored {
-	s := b.f.small
+	s := b.f.metadata
 	s.restored = append(slices.Clone(s.restored[max(0, len(s.restored)+1-maxRestored):]), r)
-	b.set(smallRestored, encodeJSON(s.restored))
+	b.set(metaRestored, encodeJSON(s.restored))
 	return r.report()
 }

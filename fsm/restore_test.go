@@ -53,6 +53,7 @@ func watchFrom(t *testing.T, m *machine, from kv.Revision) *Watcher {
 
 // A restore ends every watch, whether it was idle or behind. A watch from the revision of the restore begins with it.
 func TestRestoreIsReportedToWatchers(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.mustTxn(put("a", "1"))
 	m.mustTxn(put("a", "2"))
@@ -84,6 +85,7 @@ func TestRestoreIsReportedToWatchers(t *testing.T) {
 // A cluster that replaces a lost one begins with its last backup. Clients may have seen later changes of the lost cluster.
 // No new change may have the revision of one of those, and no history may seem to continue there.
 func TestRestoreSkipsLostRevisions(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	const saved, lost = 40, 1_000_000
 	m.apply(EncodeRestoreBegin(1, 0))
@@ -105,8 +107,9 @@ func TestRestoreSkipsLostRevisions(t *testing.T) {
 }
 
 // A watcher that has read everything before a restore must not look for changes at the revision of the restore. There are
-// none, which would count as damage and stop the node.
+// none, which would count as corruption and stop the node.
 func TestWatcherPassesOverTheRestore(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	w := watchFrom(t, m, 0)
 	m.mustTxn(put("a", "1"))
@@ -123,6 +126,7 @@ func TestWatcherPassesOverTheRestore(t *testing.T) {
 
 // The data set that a restore has replaced, and one whose restore was abandoned, leave nothing behind.
 func TestReplacedDataIsRemoved(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	big := strings.Repeat("x", 3*pieceBytes)
 	for i := range 20 {
@@ -156,7 +160,7 @@ func TestReplacedDataIsRemoved(t *testing.T) {
 	defer it.Close()
 	n := 0
 	for it.Next() {
-		if k := it.Key(); k[0] != spaceSmall {
+		if k := it.Key(); k[0] != spaceMetadata {
 			if set, _ := splitKey(k); set != im.state.set {
 				t.Errorf("left: %q", k)
 			}
@@ -172,6 +176,7 @@ func TestReplacedDataIsRemoved(t *testing.T) {
 
 // A trim keeps the data of a restore in progress, whatever the numbers of the data sets are.
 func TestTrimKeepsARestoreInProgress(t *testing.T) {
+	t.Parallel()
 	for _, sets := range []dataset{1, 126, 127, 254, 255, 382, 16_382} {
 		m := newMachine(t)
 		m.state.sets = sets
@@ -194,8 +199,9 @@ func TestTrimKeepsARestoreInProgress(t *testing.T) {
 	}
 }
 
-// A node that lost the answer to the last command of its restore learns the result, although another restore followed.
+// A node that lost the response to the last command of its restore learns the result, although another restore followed.
 func TestResultOfAnEarlierRestore(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	first := m.restore(1, kv.Item{Key: "a", Version: 1})
 	for id := range uint64(maxRestored - 1) {
@@ -208,13 +214,14 @@ func TestResultOfAnEarlierRestore(t *testing.T) {
 		}
 	}
 	m.restore(100)
-	if n := len(m.small.restored); n != maxRestored {
+	if n := len(m.metadata.restored); n != maxRestored {
 		t.Errorf("%d restores are remembered", n)
 	}
 }
 
 // A backup can name any revision. The store that it fills must be able to count on, and its own backups must be readable.
 func TestRestoreOfAbsurdNumbers(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	l := NewRestoreLoad(1, 0, 0)
 	if err := l.Add(&kv.BackupEntry{Item: kv.Item{Key: "k", Value: []byte("v"), Version: math.MaxUint64}}); err != nil {

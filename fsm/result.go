@@ -11,7 +11,7 @@ import (
 // resultVersion is the version of the format of results.
 const resultVersion = 2
 
-// Result is the state machine's answer to one command. If Err is set, the command was rejected and changed nothing.
+// Result is the state machine's response to one command. If Err is set, the command was rejected and changed nothing.
 type Result struct {
 	Txn kv.TxnResult
 	Err *kv.Error
@@ -24,7 +24,7 @@ type Result struct {
 	// the state.
 	Took time.Duration
 
-	returned uint64 // size of the values in the answer, counted even if they were not loaded
+	returned uint64 // size of the returned values, counted even if they were not loaded
 }
 
 func rejected(code kv.Code, format string, args ...any) Result {
@@ -75,7 +75,7 @@ func reworded(msg string, from, to int) string {
 	return msg
 }
 
-// EncodeResult encodes the result of a client's command, or its error. The encoding is stored to answer a repeated
+// EncodeResult encodes the result of a client's command, or its error. The encoding is stored for a retried
 // command, and sent to the node that forwarded the command.
 func EncodeResult(r *Result) []byte {
 	var e encoder

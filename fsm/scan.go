@@ -79,7 +79,7 @@ func (s *Scanner) Next() bool {
 	}
 	ok, err := s.next()
 	if !ok || err != nil {
-		s.err = s.f.noticed(err)
+		s.err = s.f.failIfCorrupt(err)
 		s.Close()
 		return false
 	}

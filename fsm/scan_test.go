@@ -90,6 +90,7 @@ func fill(m *machine, keys []string) {
 }
 
 func TestScan(t *testing.T) {
+	t.Parallel()
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 11))
@@ -169,6 +170,7 @@ func FuzzScan(f *testing.F) {
 
 // The revision of a scan must exist, and its history must still be kept.
 func TestScanOfThePast(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	big := bytes.Repeat([]byte("0123456789"), 20_000) // in pieces
 	m.mustTxn(kv.Op{Kind: kv.OpPut, Key: "big", Value: big})

@@ -63,7 +63,7 @@ func (f *FSM) ScrubStep() (bytes int, done bool, err error) {
 		bytes, done, err = f.scrubKeys(s)
 	}
 	if errors.Is(err, engine.ErrCorrupt) {
-		err = damaged(err, "stored data does not match its checksum")
+		err = corrupt(err, "stored data does not match its checksum")
 	}
 	return bytes, done, err
 }
@@ -172,7 +172,7 @@ func (f *FSM) Scrub(ctx context.Context) error {
 	if err := cmp.Or(im.verifyHistory(ctx), im.verifyChanges(ctx, im.state.compact)); err != nil {
 		return err
 	}
-	// Read the rest too, to have its checksums verified: outcomes, and big values of the history.
+	// Read the rest too, to have its checksums verified: stored results, and big values of the history.
 	it := im.r.Scan(engine.ScanOptions{})
 	defer it.Close()
 	for ctx.Err() == nil && it.Next() {

@@ -16,7 +16,8 @@ import (
 
 // A value that has changed on disk since the start is reported as corruption, on which the node acts, and not as a
 // temporary read error.
-func TestScrubReportsDamage(t *testing.T) {
+func TestScrubReportsCorruption(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	value := strings.Repeat("value", 50)
 	m.mustTxn(put("k", value))
@@ -57,6 +58,7 @@ func TestScrubReportsDamage(t *testing.T) {
 
 // The digest does not cover the history.
 func TestScrubReadsHistory(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.mustTxn(put("k", "a value of the past"))
 	m.mustTxn(put("k", ""))
@@ -72,8 +74,9 @@ func TestScrubReadsHistory(t *testing.T) {
 	}
 }
 
-// A damaged block looks like missing keys. If the expiry index loses keys, this node keeps keys that all others delete.
+// A corrupt block looks like missing keys. If the expiry index loses keys, this node keeps keys that all others delete.
 func TestScrubFindsLostExpiry(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.mustTxn(kv.Op{Kind: kv.OpPut, Key: "k", TTL: time.Hour})
 	if err := m.Scrub(context.Background()); err != nil {
@@ -92,12 +95,13 @@ func TestScrubFindsLostExpiry(t *testing.T) {
 	}
 }
 
-// The scrub must find all damage that can stop a node. Otherwise the node would start, find the damage again and stop,
+// The scrub must find all corruption that can stop a node. Otherwise the node would start, find the corruption again and stop,
 // without end.
 func TestScrubReadsAll(t *testing.T) {
+	t.Parallel()
 	for text, tx := range map[string]kv.Txn{
 		"a big value of the past": {Then: []kv.Op{put("k", strings.Repeat("a big value of the past", 1000))}},
-		"\x01k\x01\x07outcome":    {Then: []kv.Op{put("k", "outcome"), {Kind: kv.OpGet, Key: "k"}}, Once: kv.Once{Key: "o"}},
+		"\x01k\x01\x07outcome":    {Then: []kv.Op{put("k", "outcome"), {Kind: kv.OpGet, Key: "k"}}, Once: kv.Idempotency{Key: "o"}},
 	} {
 		m := newMachine(t)
 		if _, err := m.txn(tx); err != nil {
@@ -113,8 +117,9 @@ func TestScrubReadsAll(t *testing.T) {
 	}
 }
 
-// A node that stopped in the middle of a step of a trim is not damaged.
+// A node that stopped in the middle of a step of a trim is not corrupt.
 func TestScrubWithinATrim(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	var logs []Log
 	for i := range 4 { // one delivery, so that one block contains all changes

@@ -11,7 +11,7 @@ import (
 // sharedBytes is the size from which concurrent readers of a value share its memory.
 const sharedBytes = 256 << 10
 
-// sharedValues holds the big values that somebody is reading, by their hash. Hundreds of slow clients can read or watch
+// sharedValues holds the big values that are being read, by their hash. Hundreds of slow clients can read or watch
 // the same key. The garbage collector frees a value when its last reader has finished.
 type sharedValues struct {
 	mu sync.Mutex
@@ -52,7 +52,7 @@ func (s *sharedValues) load(r *record, read func(*record) ([]byte, error)) ([]by
 	return b, nil
 }
 
-// forget removes a value that nobody reads any more.
+// forget removes a value that has no reader.
 func (s *sharedValues) forget(hash [sha256.Size]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -42,7 +42,7 @@ func (f *FSM) labelLocked() (snapshot.Label, error) {
 		Index: f.delivered, Term: f.deliveredTerm,
 		Configuration: f.configuration, ConfigurationIndex: f.configurationIndex,
 		Applied: f.state.index, Revision: uint64(f.state.rev), State: f.staging.encode(),
-		ClusterID: f.small.clusterID, ServerID: f.labelServer(), Time: time.Now().UTC(),
+		ClusterID: f.metadata.clusterID, ServerID: f.labelServer(), Time: time.Now().UTC(),
 	}, nil
 }
 
@@ -97,7 +97,7 @@ func (f *FSM) Capture() (snapshot.Label, *engine.Reader, error) {
 // If the log continues the snapshot, the leader may have committed the later entries with this server's help, so the
 // snapshot is rejected. If the log has another term at the snapshot's last entry, its tail conflicts with committed
 // entries. So the tail was never committed and may be deleted. If the log ends at the snapshot or before it, nothing
-// can be lost, and a repeated install succeeds.
+// can be lost, and a retried install succeeds.
 //
 // A leader needs no snapshot for a server whose log continues it: package consensus asks the server first.
 func (f *FSM) CheckSnapshot(l snapshot.Label) error {

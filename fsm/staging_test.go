@@ -10,8 +10,9 @@ import (
 )
 
 func TestTransactionsDecodeAlikeInParts(t *testing.T) {
+	t.Parallel()
 	tx := goldenTxn()
-	tx.Once, tx.Else = kv.Once{}, append(tx.Else, kv.Op{Kind: kv.OpIncr, Key: "n", By: math.MinInt64}, kv.Op{Kind: kv.OpIncr, Key: "n", By: math.MaxInt64})
+	tx.Once, tx.Else = kv.Idempotency{}, append(tx.Else, kv.Op{Kind: kv.OpIncr, Key: "n", By: math.MinInt64}, kv.Op{Kind: kv.OpIncr, Key: "n", By: math.MaxInt64})
 	cmd, err := EncodeTxn(tx, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -32,10 +33,11 @@ func TestTransactionsDecodeAlikeInParts(t *testing.T) {
 }
 
 func TestChunksMayEndAnywhereInACommand(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	for cut := range 70 {
 		value := fmt.Sprint("value ", cut)
-		cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{put("a key of some length", value)}, Once: kv.Once{Key: value}}, 0)
+		cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{put("a key of some length", value)}, Once: kv.Idempotency{Key: value}}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

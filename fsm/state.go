@@ -12,7 +12,7 @@ import (
 
 const stateVersion = 3
 
-// olderFormatError reports the version of a state from before the first release. Such data is not damaged.
+// olderFormatError reports the version of a state from before the first release. Such data is not corrupt.
 type olderFormatError byte
 
 func (v olderFormatError) Error() string {
@@ -56,8 +56,8 @@ type state struct {
 	live    uint64      // their size in the store, in bytes
 	written uint64      // bytes of keys and values of all changes so far
 
-	outcomes     uint64 // number of stored outcomes
-	outcomeBytes uint64
+	results     uint64 // number of stored results
+	resultBytes uint64
 
 	// The fields below are not replicated, because each node removes compacted history at its own pace. Records that
 	// ended at or before revision trimmed are removed. history is the size of the remaining ones and of the change
@@ -69,7 +69,7 @@ type state struct {
 func (s *state) fields() [17]*uint64 {
 	return [...]*uint64{
 		&s.index, &s.term, &s.sub, (*uint64)(&s.rev), (*uint64)(&s.set), (*uint64)(&s.sets), (*uint64)(&s.base), (*uint64)(&s.compact), &s.clock, &s.level, &s.keys, &s.live, &s.written,
-		&s.outcomes, &s.outcomeBytes, (*uint64)(&s.trimmed), &s.history,
+		&s.results, &s.resultBytes, (*uint64)(&s.trimmed), &s.history,
 	}
 }
 
@@ -95,26 +95,26 @@ func decodeState(b []byte) (s state, err error) {
 	for _, n := range s.fields() {
 		*n = d.uvarint()
 	}
-	return s, damaged(d.end(), "the state of the data store cannot be read")
+	return s, corrupt(d.end(), "the state of the data store cannot be read")
 }
 
-// The names of the entries of the small state.
+// The names of the entries of the metadata.
 const (
-	smallCluster  = "cluster"
-	smallSettings = "settings"
-	smallMembers  = "member/"
-	smallPins     = "pin/"
-	smallDigest   = "digest"
-	smallRestore  = "restore"
-	smallRestored = "restored"
-	smallAccess   = "access"
-	smallPolicies = "policy/"
-	smallTokens   = "token/"
-	smallQuotas   = "quota/"
+	metaCluster  = "cluster"
+	metaSettings = "settings"
+	metaMembers  = "member/"
+	metaPins     = "pin/"
+	metaDigest   = "digest"
+	metaRestore  = "restore"
+	metaRestored = "restored"
+	metaAccess   = "access"
+	metaPolicies = "policy/"
+	metaTokens   = "token/"
+	metaQuotas   = "quota/"
 )
 
-// small is the replicated state other than keys. It is stored in the data store and cached in memory.
-type small struct {
+// metadata is the replicated state other than keys. It is stored in the data store and cached in memory.
+type metadata struct {
 	clusterID   string
 	clusterName string
 	settings    kv.ClusterSettings
@@ -131,54 +131,54 @@ type clusterJSON struct {
 	Name string `json:"name"`
 }
 
-// loadSmall reads the small state, and the digest's newest checkpoint if there is one.
-func loadSmall(r *engine.Reader) (*small, *checkpoint, error) {
-	s, cp := &small{records: map[string]kv.MemberRecord{}, access: newAccess(), quotas: map[string]kv.Quota{}}, &checkpoint{rev: firstRevision}
-	it := r.Scan(engine.ScanOptions{Start: smallKey(""), End: []byte{spaceSmall + 1}})
+// loadMetadata reads the metadata, and the digest's newest checkpoint if there is one.
+func loadMetadata(r *engine.Reader) (*metadata, *checkpoint, error) {
+	s, cp := &metadata{records: map[string]kv.MemberRecord{}, access: newAccess(), quotas: map[string]kv.Quota{}}, &checkpoint{rev: firstRevision}
+	it := r.Scan(engine.ScanOptions{Start: metadataKey(""), End: []byte{spaceMetadata + 1}})
 	defer it.Close()
 	for it.Next() {
 		name, v := string(it.Key()[1:]), it.Value()
 		var err error
 		switch {
-		case name == smallCluster:
+		case name == metaCluster:
 			var c clusterJSON
 			err = decodeJSON(v, &c)
 			s.clusterID, s.clusterName = c.ID, c.Name
-		case name == smallSettings:
+		case name == metaSettings:
 			err = decodeJSON(v, &s.settings)
-		case strings.HasPrefix(name, smallMembers):
+		case strings.HasPrefix(name, metaMembers):
 			var m kv.MemberRecord
 			err = decodeJSON(v, &m)
 			s.records[m.ServerID] = m
-		case strings.HasPrefix(name, smallPins):
+		case strings.HasPrefix(name, metaPins):
 			var p pin
 			err = decodeJSON(v, &p)
 			s.pins = append(s.pins, p)
-		case name == smallRestore:
+		case name == metaRestore:
 			s.restore, err = decodeRestoring(v)
-		case name == smallRestored:
+		case name == metaRestored:
 			err = decodeJSON(v, &s.restored)
-		case strings.HasPrefix(name, smallQuotas):
+		case strings.HasPrefix(name, metaQuotas):
 			var q kv.Quota
 			err = decodeJSON(v, &q)
-			s.quotas[strings.TrimPrefix(name, smallQuotas)] = q
-		case name == smallAccess:
+			s.quotas[strings.TrimPrefix(name, metaQuotas)] = q
+		case name == metaAccess:
 			err = decodeJSON(v, &s.access.accessJSON)
-		case strings.HasPrefix(name, smallPolicies):
+		case strings.HasPrefix(name, metaPolicies):
 			var p kv.Policy
 			err = decodeJSON(v, &p)
 			s.access.policies[p.Name], s.access.sums[p.Name] = p, policySum(v)
-		case strings.HasPrefix(name, smallTokens):
+		case strings.HasPrefix(name, metaTokens):
 			var t kv.Token
 			err = decodeJSON(v, &t)
 			s.access.tokens[t.Name], s.access.names[t.Hash] = t, t.Name
-		case name == smallDigest:
+		case name == metaDigest:
 			cp, err = decodeCheckpoint(v)
 		default:
 			err = kv.ErrUnknownVersion
 		}
 		if err != nil {
-			return nil, nil, damaged(err, "the state %q cannot be read", name)
+			return nil, nil, corrupt(err, "the state %q cannot be read", name)
 		}
 	}
 	slices.SortFunc(s.pins, pin.compare)

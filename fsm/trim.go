@@ -44,9 +44,9 @@ type hold struct {
 	until time.Time
 }
 
-// take holds the history after rev until release is called, or for the time most. ok is false if some of that history may
+// take holds the history after rev until release is called, or for at most d. ok is false if some of that history may
 // already be trimmed.
-func (h *holds) take(rev kv.Revision, most time.Duration) (release func(), ok bool) {
+func (h *holds) take(rev kv.Revision, d time.Duration) (release func(), ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if rev < h.floor {
@@ -55,7 +55,7 @@ func (h *holds) take(rev kv.Revision, most time.Duration) (release func(), ok bo
 	if h.revs == nil {
 		h.revs = map[*hold]struct{}{}
 	}
-	o := &hold{rev, time.Now().Add(most)}
+	o := &hold{rev, time.Now().Add(d)}
 	h.revs[o] = struct{}{}
 	return func() {
 		h.mu.Lock()
@@ -100,8 +100,8 @@ func (h *holds) limit(rev kv.Revision) kv.Revision {
 	return rev
 }
 
-// errNoRoom ends a trim because the disk is too full. The next trim continues.
-var errNoRoom = errors.New("no room for a commit that frees space")
+// errNoSpace ends a trim because the disk is too full. The next trim continues.
+var errNoSpace = errors.New("the disk is too full even for a commit that frees space")
 
 // Trim removes compacted history until none is left, the disk is too full, or ctx ends. It returns the number of
 // removed changes.
@@ -110,8 +110,8 @@ func (f *FSM) Trim(ctx context.Context) (int, error) {
 	defer t.end()
 	for ctx.Err() == nil {
 		more, err := t.step()
-		if err != nil && !errors.Is(err, errNoRoom) {
-			return t.removed, fmt.Errorf("trim history: %w", f.noticed(err))
+		if err != nil && !errors.Is(err, errNoSpace) {
+			return t.removed, fmt.Errorf("trim history: %w", f.failIfCorrupt(err))
 		}
 		if err != nil || !more {
 			break
@@ -144,9 +144,9 @@ type trimmer struct {
 	// stay, and a trim that was interrupted reads them again. So the size counts only when all of them are done.
 	unfinished uint64
 
-	// oldest is the compaction revision to which much refers. much reports whether it replaced more than oldestBytes.
+	// oldest is the compaction revision to which big refers. big reports whether it replaced more than oldestBytes.
 	oldest kv.Revision
-	much   bool
+	big    bool
 }
 
 // limit returns the last revision whose replaced records may be removed.
@@ -155,7 +155,7 @@ func (t *trimmer) limit(im *image) (kv.Revision, error) {
 	if t.oldest != oldest {
 		// The blocks of the former oldest revision still exist. They are removed next.
 		t.last, t.part, t.unfinished = 0, 0, 0
-		t.oldest, t.much = oldest, false
+		t.oldest, t.big = oldest, false
 		bs := im.readBlocks(oldest)
 		defer bs.close()
 		var replaced uint64
@@ -174,9 +174,9 @@ func (t *trimmer) limit(im *image) (kv.Revision, error) {
 			}
 			past = b.last > oldest
 		}
-		t.much = replaced > oldestBytes
+		t.big = replaced > oldestBytes
 	}
-	if !t.much {
+	if !t.big {
 		oldest--
 	}
 	return t.f.holds.limit(oldest), nil
@@ -278,14 +278,14 @@ func (t *trimmer) step() (more bool, err error) {
 // removeUnused removes some keys of the data sets that were replaced, or whose restore has ended without an effect.
 func (t *trimmer) removeUnused(im *image) (more bool, err error) {
 	used := []dataset{im.state.set}
-	v, found, err := im.r.Get(smallKey(smallRestore))
+	v, found, err := im.r.Get(metadataKey(metaRestore))
 	if err != nil {
 		return false, err
 	}
 	if found {
 		r, err := decodeRestoring(v)
 		if err != nil {
-			return false, damaged(err, "the progress of a restore cannot be read")
+			return false, corrupt(err, "the progress of a restore cannot be read")
 		}
 		used = append(used, r.set)
 	}
@@ -332,14 +332,14 @@ func (t *trimmer) commit(keys [][]byte, freed uint64, trimmed kv.Revision) error
 	if f.generation != t.generation {
 		return nil // an installed snapshot has replaced the database
 	}
-	// Check the room before deleting anything. Long keys can fill a commit in several parts, and rolling them back
+	// Check the free space before deleting anything. Long keys can fill a commit in several parts, and rolling them back
 	// would write the same amount again.
 	bytes := 0
 	for _, k := range keys {
 		bytes += 2*len(k) + changeBytes
 	}
 	if !f.mayFree(bytes) {
-		return errNoRoom
+		return errNoSpace
 	}
 	w, err := f.store.Engine().Begin()
 	if err != nil {
@@ -366,8 +366,8 @@ func (t *trimmer) commit(keys [][]byte, freed uint64, trimmed kv.Revision) error
 
 // needed estimates how many bytes the data store has to keep. It is called with mu held.
 func (f *FSM) needed() uint64 {
-	n := f.state.live + f.state.history + f.state.outcomeBytes
-	if r := f.small.restore; r != nil {
+	n := f.state.live + f.state.history + f.state.resultBytes
+	if r := f.metadata.restore; r != nil {
 		n += r.live
 	}
 	return min(n, math.MaxInt64)

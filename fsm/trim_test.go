@@ -10,12 +10,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
 // The oldest revision fills many change blocks, which stay until another revision is the oldest. That may happen
 // between two steps of a trim.
 func TestTrimGoesOnWhenHistoryIsCompactedMeanwhile(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	for page := range 10 {
 		ops := make([]kv.Op, 1000)
@@ -56,6 +58,8 @@ func TestTrimGoesOnWhenHistoryIsCompactedMeanwhile(t *testing.T) {
 // A node that crashed while it trimmed the history of a revision must start, even if its stored digest is that of the
 // revision before.
 func TestStartWithinATrim(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	for _, oldest := range []kv.Revision{3, 4} {
 		m := newMachine(t)
 		ops := make([]kv.Op, checkpointChanges) // enough changes for the digest to be stored with them
@@ -85,6 +89,7 @@ func TestStartWithinATrim(t *testing.T) {
 
 // A watch may start at the oldest revision while the values that it replaced are being removed.
 func TestWatchWithinATrim(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	ops := make([]kv.Op, 5000)
 	for i := range ops {
@@ -114,6 +119,7 @@ func TestWatchWithinATrim(t *testing.T) {
 // A scan whose hold has expired must not continue with keys missing, even if only the revision after its own is being
 // trimmed.
 func TestScanOutlivesItsHold(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	ops := make([]kv.Op, 5000)
 	for i := range ops {
@@ -149,6 +155,7 @@ func TestScanOutlivesItsHold(t *testing.T) {
 
 // The sender of a snapshot may have removed a part of the history that a scan on the receiver reads.
 func TestScanThroughInstallAmidATrim(t *testing.T) {
+	t.Parallel()
 	leader, follower := newMachine(t), newMachine(t)
 	both := func(cmd []byte) {
 		leader.apply(cmd)
@@ -192,6 +199,7 @@ func TestScanThroughInstallAmidATrim(t *testing.T) {
 
 // Apply waits for each commit of a trim, so the commits must be small.
 func TestTrimmingBigValuesIsNoBigCommit(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.mustTxn(put("k", "1"))
 	m.mustTxn(put("k", "2"))
@@ -219,8 +227,9 @@ func TestTrimmingBigValuesIsNoBigCommit(t *testing.T) {
 	}
 }
 
-// A node that cannot read its change blocks would keep all history from then on, so it must report the damage.
-func TestTrimReportsDamage(t *testing.T) {
+// A node that cannot read its change blocks would keep all history from then on, so it must report the corruption.
+func TestTrimReportsCorruption(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	for range 4 {
 		m.mustTxn(put("k", ""))
@@ -240,7 +249,7 @@ func TestTrimReportsDamage(t *testing.T) {
 	if _, err := m.Trim(context.Background()); !errors.Is(err, kv.ErrCorruption) || !errors.Is(fatal, kv.ErrCorruption) {
 		t.Errorf("%v, the node stops with %v", err, fatal)
 	}
-	// A scrub at the next start must find the same damage. Otherwise the node would stop again and again.
+	// A scrub at the next start must find the same corruption. Otherwise the node would stop again and again.
 	m.restart()
 	if err := m.Scrub(context.Background()); !errors.Is(err, kv.ErrCorruption) {
 		t.Errorf("the verification after the restart: %v", err)
@@ -289,6 +298,7 @@ func TestInstallDoesNotWaitForATrim(t *testing.T) {
 // Long keys fill more than one transaction of the engine. A trim that is rejected again and again must not use up the
 // remaining space.
 func TestTrimWithoutRoomWritesNothing(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	write := func() {
 		for page := range 10 {
@@ -300,8 +310,8 @@ func TestTrimWithoutRoomWritesNothing(t *testing.T) {
 		}
 		m.apply(EncodeCompact(m.mustTxn(put("a", "1")).Revision))
 	}
-	trim := func(room bool) (commits uint64) {
-		m.mayFree = func(int) bool { return room }
+	trim := func(free bool) (commits uint64) {
+		m.mayFree = func(int) bool { return free }
 		before := m.store.Engine().Stats().Commits
 		if _, err := m.Trim(t.Context()); err != nil {
 			t.Fatal(err)
@@ -312,7 +322,7 @@ func TestTrimWithoutRoomWritesNothing(t *testing.T) {
 	trim(true)
 	write()
 	if n := trim(false); n > 0 {
-		t.Errorf("%d commits without room", n)
+		t.Errorf("%d commits without free space", n)
 	}
 	if n := trim(true); n == 0 || m.state.history > 1000 {
 		t.Errorf("%d commits, and %d bytes of history are left", n, m.state.history)

@@ -14,10 +14,10 @@ const (
 	maxTTL       = 100 * 366 * 24 * time.Hour
 )
 
-// EncodeTxn encodes the command of a client's transaction. born is the cluster time in milliseconds at which a node
+// EncodeTxn encodes the command of a client's transaction. receivedAt is the cluster time in milliseconds at which a node
 // received the request, 0 if unknown; it is used only with an idempotency key. EncodeTxn returns invalid-argument or
 // too-large if the transaction could never be applied.
-func EncodeTxn(t kv.Txn, born uint64) ([]byte, error) {
+func EncodeTxn(t kv.Txn, receivedAt uint64) ([]byte, error) {
 	if n := len(t.If) + max(len(t.Then), len(t.Else)); n > kv.MaxTouchedKeys {
 		return nil, kv.NotApplied(kv.CodeTooLarge, "a transaction may have %d conditions and operations at most, this one has %d; split it", kv.MaxTouchedKeys, n)
 	}
@@ -31,7 +31,7 @@ func EncodeTxn(t kv.Txn, born uint64) ([]byte, error) {
 	e := encoder{b: make([]byte, 0, size)}
 	if t.Once.Key != "" {
 		e.byte(cmdOnce)
-		e.once(t.Once, born)
+		e.once(t.Once, receivedAt)
 	}
 	e.byte(cmdTxn)
 	e.txn(&t)
@@ -216,14 +216,14 @@ func (b *batch) applyTxn(d *decoder) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	t := s.begin(b.view, &tx, &f.small.settings)
-	t.answer = b.wanted
+	t := s.begin(b.view, &tx, &f.metadata.settings)
+	t.wanted = b.wanted
 	res, err := t.run(&tx)
 	if err == nil {
 		err = b.checkQuotas(t)
 	}
 	if err == nil && b.once {
-		err = b.checkAnswer(len(res.Ops), t.returned+uint64(t.items)*answerItemBytes)
+		err = b.checkResultFits(len(res.Ops), t.returned+uint64(t.items)*resultItemBytes)
 	}
 	if err != nil {
 		t.undo()
@@ -237,7 +237,7 @@ func (b *batch) applyTxn(d *decoder) (Result, error) {
 		return Result{}, err
 	}
 	if !changed {
-		t.unmade(&res, s.rev)
+		t.capRevisions(&res, s.rev)
 	}
 	return Result{Txn: res, returned: t.returned}, nil
 }

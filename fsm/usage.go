@@ -48,7 +48,7 @@ func (c *counter) decode(v []byte) error {
 	d := decoder{b: v}
 	c.keys, c.bytes = d.uvarint(), d.uvarint()
 	if err := d.end(); err != nil {
-		return damaged(err, "the counter of the directory %q cannot be read", c.name)
+		return corrupt(err, "the counter of the directory %q cannot be read", c.name)
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ func (ds *directories) write(w *engine.Writer) (more uint64) {
 }
 
 // Usage returns what the directories of q hold. next is the first directory that the limit has left out, or "". rev is the
-// revision of the answer.
+// revision of the result.
 func (f *FSM) Usage(q kv.UsageQuery) (list []kv.Usage, next string, rev kv.Revision, err error) {
 	im, err := f.read()
 	if err != nil {
@@ -176,14 +176,14 @@ func (f *FSM) Usage(q kv.UsageQuery) (list []kv.Usage, next string, rev kv.Revis
 			continue
 		}
 		if err := c.decode(it.Value()); err != nil {
-			return nil, "", 0, f.noticed(err)
+			return nil, "", 0, f.failIfCorrupt(err)
 		}
 		if len(list) == q.Limit {
 			return list, c.name, im.rev, nil
 		}
 		list = append(list, kv.Usage{Directory: c.name, Keys: c.keys, Bytes: c.bytes, Quota: quotas[c.name]})
 	}
-	return list, "", im.rev, f.noticed(it.Err())
+	return list, "", im.rev, f.failIfCorrupt(it.Err())
 }
 
 // ancestor returns the directory above name that has the given number of slashes, or name if it has no more.

@@ -27,6 +27,7 @@ func TestUsageReadsNoDeeperDirectories(t *testing.T) {
 }
 
 func TestKeysWithTheirOwnDirectoriesReadOneCounter(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	ops := make([]kv.Op, 500)
 	for i := range ops {

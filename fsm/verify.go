@@ -30,7 +30,7 @@ func (f *FSM) VerifyContent(ctx context.Context, r *engine.Reader) error {
 
 // verifyKeys compares the current records with the key count and the stored digest.
 func (im *image) verifyKeys(ctx context.Context) error {
-	_, cp, err := loadSmall(im.r)
+	_, cp, err := loadMetadata(im.r)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
 )
@@ -133,6 +134,7 @@ func (m *rotting) sendUnchecked(to *machine) error {
 }
 
 func TestCorruptionDoesNotSpread(t *testing.T) {
+	t.Parallel()
 	const set dataset = 0
 	for _, c := range []struct {
 		name   string
@@ -142,8 +144,8 @@ func TestCorruptionDoesNotSpread(t *testing.T) {
 		{"nothing", func(*rotting) {}, ""},
 		{"an old key is lost", func(m *rotting) { m.rot(set.currentKey("old"), nil) }, "full past send receive"},
 		{"an old value is wrong", func(m *rotting) { m.flip(set.currentKey("old")) }, "full past send receive"},
-		{"a new key is lost", func(m *rotting) { m.rot(set.currentKey("big"), nil) }, "full incremental send receive"},
-		{"a new value is wrong", func(m *rotting) { m.flip(set.currentKey("changed")) }, "full incremental send"},
+		{"a new key is lost", func(m *rotting) { m.rot(set.currentKey("big"), nil) }, "receive full incremental send"},
+		{"a new value is wrong", func(m *rotting) { m.flip(set.currentKey("changed")) }, "send full incremental"},
 		{"a stale record shows", func(m *rotting) { m.rot(set.currentKey("changed"), m.stale) }, "full incremental send receive"},
 		{"a deleted key is back", func(m *rotting) { m.rot(set.currentKey("deleted"), m.stale) }, "full incremental send receive"},
 		{"a piece is wrong", func(m *rotting) { m.flip(set.pieceKey(m.firstPiece("big"))) }, "full incremental send receive"},
@@ -151,6 +153,7 @@ func TestCorruptionDoesNotSpread(t *testing.T) {
 		{"the first changes are lost", func(m *rotting) { m.rot(set.blockKey(m.base+1, 0), nil) }, "incremental send receive"},
 		{"the last changes are lost", func(m *rotting) { m.rot(set.blockKey(m.base+3, 0), nil) }, "incremental send receive"},
 	} {
+		first, _, _ := strings.Cut(c.failed, " ")
 		for name, read := range map[string]func(*rotting) error{
 			"full":        func(m *rotting) error { return m.backUp(0, 0) },
 			"past":        func(m *rotting) error { return m.backUp(0, m.base) },
@@ -158,7 +161,8 @@ func TestCorruptionDoesNotSpread(t *testing.T) {
 			"send":        (*rotting).send,
 			"receive":     func(m *rotting) error { return m.sendUnchecked(newMachine(m.t)) },
 		} {
-			if c.failed != "" && !strings.Contains(c.failed, name) {
+			// The quick tests try one reader for each kind of corruption.
+			if c.failed != "" && !strings.Contains(long.Size(first, c.failed), name) {
 				continue
 			}
 			t.Run(c.name+"/"+name, func(t *testing.T) {
@@ -183,6 +187,7 @@ func TestCorruptionDoesNotSpread(t *testing.T) {
 // A start rebuilds the digest from the records of the last changes. The check that follows a failed backup must not
 // accept a stale record because of that, or the node would keep it.
 func TestScrubFindsAStaleRecordAfterARestart(t *testing.T) {
+	t.Parallel()
 	m := newRotting(t)
 	m.rot(dataset(0).currentKey("changed"), m.stale)
 	m.restart()

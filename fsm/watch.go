@@ -77,7 +77,7 @@ type history struct{ *FSM }
 // Read pauses the watcher while a snapshot is being installed, or until a restore that it has found is published.
 func (f history) Read(ctx context.Context, from kv.Revision, r *watch.Reading) error {
 	before := f.pub.Load()
-	err := f.noticed(f.readEvents(from, r))
+	err := f.failIfCorrupt(f.readEvents(from, r))
 	if err == nil {
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -94,7 +95,7 @@ func (v *follower) take(ctx context.Context, f *FSM, rev kv.Revision) error {
 		}
 		for _, e := range batch.Events {
 			if e.Revision < v.next || e.Revision < last {
-				return fmt.Errorf("revision %d after %d was told up to %d", e.Revision, last, v.next-1)
+				return fmt.Errorf("revision %d after %d was reported up to %d", e.Revision, last, v.next-1)
 			}
 			if e.Revision != last {
 				flush()
@@ -102,11 +103,11 @@ func (v *follower) take(ctx context.Context, f *FSM, rev kv.Revision) error {
 			last = e.Revision
 			lines = append(lines, showEvent(e, v.w.Previous))
 		}
-		told := batch.Revision
+		reported := batch.Revision
 		if batch.Partial {
-			told++ // the rest of the revision follows
+			reported++ // the rest of the revision follows
 		}
-		if last > told || batch.Revision+1 < v.next {
+		if last > reported || batch.Revision+1 < v.next {
 			return fmt.Errorf("progress to %d with an event of %d, after %d", batch.Revision, last, v.next-1)
 		}
 		v.next = batch.Revision + 1
@@ -140,6 +141,7 @@ func (v *follower) check(t *testing.T, o *model, rev kv.Revision) {
 // TestWatch follows random transactions with many watchers from all starting revisions, and compares their events with
 // the model. The hub's memory is so small that watchers often read history.
 func TestWatch(t *testing.T) {
+	t.Parallel()
 	for _, ring := range []int{16 << 20, 4000, 0} {
 		t.Run(fmt.Sprintf("ring of %d", ring), func(t *testing.T) {
 			seed := rand.Uint64()
@@ -200,6 +202,7 @@ func TestWatch(t *testing.T) {
 
 // TestWatchStarts checks the revisions at which a watch may start.
 func TestWatchStarts(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	t.Cleanup(func() { m.FSM.Close() })
 	for i := range 10 {
@@ -249,6 +252,7 @@ func TestWatchStarts(t *testing.T) {
 
 // A watcher whose history was compacted receives an error.
 func TestWatchIsCompacted(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	t.Cleanup(func() { m.FSM.Close() })
 	m.hub.RingBytes = 0
@@ -271,6 +275,7 @@ func TestWatchIsCompacted(t *testing.T) {
 
 // An installed snapshot does not interrupt watches. Watchers read the new changes from the history in the snapshot.
 func TestWatchThroughInstall(t *testing.T) {
+	t.Parallel()
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 22))
@@ -331,6 +336,8 @@ func TestWatchThroughInstall(t *testing.T) {
 
 // One revision is one batch, even if it exceeds the usual size of a batch.
 func TestBigRevisionIsWatchedWhole(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
 	m := newMachine(t)
 	t.Cleanup(func() { m.FSM.Close() })
 	w, err := m.Watch(kv.Watch{})
@@ -370,6 +377,7 @@ func TestBigRevisionIsWatchedWhole(t *testing.T) {
 }
 
 func TestWatchesEndWithTheMachine(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	w, err := m.Watch(kv.Watch{})
 	if err != nil {
@@ -392,6 +400,7 @@ func TestWatchesEndWithTheMachine(t *testing.T) {
 
 // A watcher that still has history to read must not retry without end.
 func TestWatchEndsWhenTheStoreIsGone(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.mustTxn(put("a", "1"))
 	watch := func() *Watcher {
@@ -420,6 +429,7 @@ func TestWatchEndsWhenTheStoreIsGone(t *testing.T) {
 
 // A revision that has lost a change block must not be reported as complete.
 func TestWatchMissesNoPart(t *testing.T) {
+	t.Parallel()
 	for part := range uint32(3) {
 		m := newMachine(t)
 		t.Cleanup(func() { m.FSM.Close() })
@@ -447,7 +457,7 @@ func TestWatchMissesNoPart(t *testing.T) {
 		for err == nil {
 			var b kv.WatchBatch
 			if b, err = watch.Next(context.Background()); err == nil && b.Revision >= 3 {
-				t.Fatalf("revision 3 was told without block %d", part)
+				t.Fatalf("revision 3 was reported without block %d", part)
 			}
 		}
 		if !errors.Is(err, kv.ErrCorruption) {
@@ -462,6 +472,7 @@ func TestWatchMissesNoPart(t *testing.T) {
 
 // Many watchers are paced, but still receive every event.
 func TestPacedWatch(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	t.Cleanup(func() { m.FSM.Close() })
 	m.hub.Crowd, m.hub.RingBytes = 2, 4000
@@ -490,6 +501,7 @@ func TestPacedWatch(t *testing.T) {
 // A revision that is too big for memory is returned in parts. Each event comes once, and the revision is not reported
 // as received before the last part.
 func TestWatchBigRevision(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	const keys = 40
 	value := strings.Repeat("v", 1<<20)
@@ -507,7 +519,7 @@ func TestWatchBigRevision(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer w.Close()
-	var told []string
+	var reported []string
 	parts, open := 0, false
 	for upTo := kv.Revision(0); upTo <= r.Revision; {
 		b, err := w.Next(ctx)
@@ -519,7 +531,7 @@ func TestWatchBigRevision(t *testing.T) {
 			if size += len(e.Item.Value); e.Previous != nil {
 				size += len(e.Previous.Value)
 			}
-			told = append(told, fmt.Sprintf("%d %s", e.Revision, e.Item.Key))
+			reported = append(reported, fmt.Sprintf("%d %s", e.Revision, e.Item.Key))
 			if e.Type == kv.EventDelete && (e.Previous == nil || len(e.Previous.Value) != len(value)) {
 				t.Errorf("%s: previous %v", e.Item.Key, e.Previous == nil)
 			}
@@ -528,12 +540,12 @@ func TestWatchBigRevision(t *testing.T) {
 			t.Errorf("a batch of %d bytes", size)
 		}
 		if open && len(b.Events) == 0 {
-			t.Error("progress was told within a revision")
+			t.Error("progress was reported within a revision")
 		}
 		if open = b.Partial; open {
 			parts++
 			if b.Revision != r.Revision-1 {
-				t.Errorf("a part of revision %d says that all up to %d was told", r.Revision, b.Revision)
+				t.Errorf("a part of revision %d says that all up to %d was reported", r.Revision, b.Revision)
 			}
 		}
 		upTo = b.Revision
@@ -544,9 +556,9 @@ func TestWatchBigRevision(t *testing.T) {
 	}
 	want = append(want, fmt.Sprintf("%d b/end", r.Revision), fmt.Sprintf("%d b/after", r.Revision+1))
 	slices.Sort(want)
-	got := slices.Sorted(slices.Values(told))
+	got := slices.Sorted(slices.Values(reported))
 	if !slices.Equal(got, want) {
-		t.Errorf("told %q, want %q", got, want)
+		t.Errorf("reported %q, want %q", got, want)
 	}
 	if parts < 5 {
 		t.Errorf("%d parts", parts)
@@ -555,6 +567,7 @@ func TestWatchBigRevision(t *testing.T) {
 
 // An event of a few bytes must not keep a log entry of a megabyte in memory, so it has a copy of its value.
 func TestEventsDontHoldEntries(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	w, err := m.Watch(kv.Watch{Previous: true})
 	if err != nil {
@@ -572,7 +585,8 @@ func TestEventsDontHoldEntries(t *testing.T) {
 
 // A watch for previous values may be rejected at the oldest revision, because the values that it replaced took too much
 // space and were trimmed. The error names a revision at which the watch works.
-func TestWatchGoesOnWhereTold(t *testing.T) {
+func TestWatchGoesOnAtTheReportedRevision(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.mustTxn(put("big", strings.Repeat("v", 2*oldestBytes)))
 	oldest := m.mustTxn(del("big")).Revision
@@ -595,6 +609,6 @@ func TestWatchGoesOnWhereTold(t *testing.T) {
 		t.Fatalf("%v", err)
 	}
 	if b, err := next(e.OldestRevision); err != nil || len(b.Events) != 1 {
-		t.Errorf("from %d, as told: %+v, %v", e.OldestRevision, b, err)
+		t.Errorf("from %d, as reported: %+v, %v", e.OldestRevision, b, err)
 	}
 }

@@ -9,36 +9,38 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// A repeated request that arrives while the outcome is promised may reach the log much later.
-func TestDelayedRepeatIsNotApplied(t *testing.T) {
+// A retry that arrives while the stored result is promised may reach the log much later.
+func TestDelayedRetryIsNotApplied(t *testing.T) {
+	t.Parallel()
 	const decided = 1_000_000
 	for _, after := range []uint64{0, 11_000, onceWindow / 2, onceWindow} {
 		for _, delay := range []uint64{0, onceWindow - 1000, onceWindow, onceWindow + 1, 2 * onceWindow} {
 			m := newMachine(t)
-			at := func(born, clock uint64) Result {
-				cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: "n", By: 1}}, Once: kv.Once{Key: "k"}}, born)
+			at := func(receivedAt, clock uint64) Result {
+				cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: "n", By: 1}}, Once: kv.Idempotency{Key: "k"}}, receivedAt)
 				if err != nil {
 					t.Fatal(err)
 				}
 				return m.ApplyBatch([]Log{m.entry(clock, cmd)})[0][0]
 			}
 			at(decided, decided)
-			born := decided + after
-			if r := at(born, born+delay); m.state.rev != 2 || delay <= onceWindow && !r.Txn.Replayed {
-				t.Errorf("a repeat taken %d ms after the first was decided and %d ms on its way: %+v", after, delay, r)
+			receivedAt := decided + after
+			if r := at(receivedAt, receivedAt+delay); m.state.rev != 2 || delay <= onceWindow && !r.Txn.Replayed {
+				t.Errorf("a retry received %d ms after the first was decided and %d ms on its way: %+v", after, delay, r)
 			}
 		}
 	}
 }
 
-// A few big answers can't fill the table of outcomes, so that nobody else could write.
-func TestBigAnswersLeaveRoomForOutcomes(t *testing.T) {
+// A few big results can't fill the table of stored results, so that nobody else could write.
+func TestBigResultsLeaveSpaceForSmallOnes(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.limits.bytes = 1 << 20
 	n := 0
 	once := func(ops ...kv.Op) *kv.Error {
 		n++
-		cmd, err := EncodeTxn(kv.Txn{Then: ops, Once: kv.Once{Key: fmt.Sprint(n)}}, 0)
+		cmd, err := EncodeTxn(kv.Txn{Then: ops, Once: kv.Idempotency{Key: fmt.Sprint(n)}}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -54,20 +56,21 @@ func TestBigAnswersLeaveRoomForOutcomes(t *testing.T) {
 		before := m.Info().Revision
 		if err := once([][]kv.Op{{again}, many}[i%2]...); err != nil {
 			if err.Code != kv.CodeOverloaded || m.Info().Revision != before {
-				t.Fatalf("refused at revision %d, before %d: %v", m.Info().Revision, before, err)
+				t.Fatalf("rejected at revision %d, before %d: %v", m.Info().Revision, before, err)
 			}
 		}
 	}
 	if err := once(put("k", "v")); err != nil {
-		t.Errorf("after big answers: %v", err)
+		t.Errorf("after big results: %v", err)
 	}
 	if once(append(slices.Repeat([]kv.Op{{Kind: kv.OpGet, Key: "k"}}, 20), del("absent"))...) == nil {
-		t.Error("twenty items count as a small answer")
+		t.Error("twenty items count as a small result")
 	}
 }
 
-// Many small outcomes refuse no big answers: a bulk load works beside a busy client.
-func TestSmallOutcomesLeaveRoomForBigAnswers(t *testing.T) {
+// Many small stored results reject no big results: a bulk load works beside a busy client.
+func TestSmallResultsLeaveSpaceForBigOnes(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.limits.bytes = 8 << 10
 	for i := range 101 {
@@ -75,7 +78,7 @@ func TestSmallOutcomesLeaveRoomForBigAnswers(t *testing.T) {
 		if i == 100 {
 			ops = slices.Repeat(ops, 100)
 		}
-		cmd, err := EncodeTxn(kv.Txn{Then: ops, Once: kv.Once{Key: fmt.Sprint(i)}}, 0)
+		cmd, err := EncodeTxn(kv.Txn{Then: ops, Once: kv.Idempotency{Key: fmt.Sprint(i)}}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -85,13 +88,14 @@ func TestSmallOutcomesLeaveRoomForBigAnswers(t *testing.T) {
 	}
 }
 
-// A full table of outcomes rejects new commands and removes no outcome early. Expired outcomes make room.
+// A full table of stored results rejects new commands and removes none early. Expired results free space.
 func TestOnceIsBounded(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
-	m.limits = onceLimits{outcomes: 3, bytes: 1 << 20}
+	m.limits = onceLimits{results: 3, bytes: 1 << 20}
 	clock := uint64(1_000_000)
 	once := func(key string, op kv.Op) Result {
-		cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{op}, Once: kv.Once{Key: key}}, clock)
+		cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{op}, Once: kv.Idempotency{Key: key}}, clock)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -116,10 +120,10 @@ func TestOnceIsBounded(t *testing.T) {
 	if r := once("0", put("k", "v")); r.Err != nil || r.Txn.Replayed || r.Txn.Revision != 5 {
 		t.Fatalf("past its time: %+v", r)
 	}
-	if m.state.outcomes > 2 {
-		t.Errorf("%d outcomes are kept", m.state.outcomes)
+	if m.state.results > 2 {
+		t.Errorf("%d stored results are kept", m.state.results)
 	}
-	// The outcome of a command that changes nothing is stored too.
+	// The result of a command that changes nothing is stored too.
 	if r := once("none", del("absent")); r.Err != nil || r.Txn.Replayed {
 		t.Fatalf("%+v", r)
 	}
@@ -127,18 +131,18 @@ func TestOnceIsBounded(t *testing.T) {
 	if r := once("none", del("absent")); r.Err != nil || !r.Txn.Replayed {
 		t.Fatalf("%+v", r)
 	}
-	// Without new outcomes, the expiry command removes the expired ones.
+	// Without new stored results, the expiry command removes the expired ones.
 	next, ok, err := m.NextExpiry()
 	if err != nil || !ok || next <= clock {
 		t.Fatalf("%d at %d, %v: %v", next, clock, ok, err)
 	}
 	m.ApplyBatch([]Log{m.entry(next+1, EncodeExpire(10))})
-	if _, ok, err := m.NextExpiry(); ok || err != nil || m.state.outcomes != 0 || m.state.outcomeBytes != 0 {
-		t.Fatalf("%d outcomes of %d bytes are left: %v", m.state.outcomes, m.state.outcomeBytes, err)
+	if _, ok, err := m.NextExpiry(); ok || err != nil || m.state.results != 0 || m.state.resultBytes != 0 {
+		t.Fatalf("%d stored results of %d bytes are left: %v", m.state.results, m.state.resultBytes, err)
 	}
 	clock = next + 1
 	// A command that took too long to reach the log is rejected.
-	cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{put("k", "v")}, Once: kv.Once{Key: "late"}}, clock-onceWindow-1)
+	cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{put("k", "v")}, Once: kv.Idempotency{Key: "late"}}, clock-onceWindow-1)
 	if err != nil {
 		t.Fatal(err)
 	}

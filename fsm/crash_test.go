@@ -1,0 +1,97 @@
+package fsm
+
+import (
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/testing/crash"
+	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/kv"
+)
+
+// crash continues with a copy of the directory, made while the machine runs. The copy is in the state that a killed
+// process leaves.
+func (m *machine) crash() {
+	m.t.Helper()
+	dir := filepath.Join(m.t.TempDir(), "state")
+	if err := crash.Copy(m.dir, dir); err != nil {
+		m.t.Fatal(err)
+	}
+	if err := m.store.Close(); err != nil {
+		m.t.Fatal(err)
+	}
+	m.dir = dir
+	m.open()
+	m.redeliver()
+}
+
+// A node that crashed between two commands of an entry must equal the others after it has received the log again.
+func TestCrashAtAnyCommand(t *testing.T) {
+	t.Parallel()
+	first := rand.Uint64()
+	for seed := first; seed < first+long.Size[uint64](3, 30); seed++ {
+		rng := rand.New(rand.NewPCG(seed, 77))
+		a, b := newMachine(t), newMachine(t)
+		clock := uint64(1000)
+		var logs []Log
+		for len(logs) < 40 {
+			stamp := clock
+			var cmds [][]byte
+			for range 1 + rng.IntN(6) {
+				clock += rng.Uint64N(900)
+				if rng.IntN(20) == 0 {
+					clock += onceKeep / 2
+				}
+				switch rng.IntN(10) {
+				case 0:
+					cmds = append(cmds, encodeNumbers(cmdLead, clock))
+				case 1:
+					cmds = append(cmds, EncodeExpire(1+rng.IntN(3)))
+				case 2:
+					cmds = append(cmds, EncodeCompact(kv.Revision(rng.IntN(100))))
+				case 3:
+					cmds = append(cmds, EncodePin(kv.Revision(rng.IntN(80)), time.Duration(rng.IntN(5))*time.Second))
+				default:
+					tx := kv.Txn{Then: randomOps(rng)}
+					if rng.IntN(2) == 0 {
+						tx.Once.Key = strconv.Itoa(rng.IntN(9))
+					}
+					cmd, err := EncodeTxn(tx, stamp)
+					if err != nil {
+						t.Fatal(err)
+					}
+					cmds = append(cmds, cmd)
+				}
+			}
+			logs = append(logs, a.entry(stamp, cmds...))
+		}
+		a.ApplyBatch(logs)
+		b.log, b.index = a.log, a.index
+		at := rng.IntN(len(logs))
+		en, err := decodeEntry(logs[at].Data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.batch = 1 << rng.IntN(12)
+		b.batchBytes = b.batch
+		cut := rng.IntN(len(en.commands) + 1)
+		// An unknown command stops the machine after cut commands, like a crash.
+		torn := logs[at]
+		torn.Data = encodeBatch(en.stamp, en.origin, append(slices.Clone(en.commands[:cut]), []byte{0xff}))
+		b.onFatal = func(error) {}
+		b.ApplyBatch(append(slices.Clone(logs[:at]), torn))
+		b.crash()
+		a.snapshot()
+		b.snapshot()
+		if got, want := b.dump(), a.dump(); got != want {
+			t.Fatalf("seed %d, entry %d command %d: %s", seed, at, cut, firstDifference(got, want))
+		}
+		b.checkDigest()
+		_ = a.store.Close()
+		_ = b.store.Close()
+	}
+}

@@ -1,0 +1,231 @@
+package fsm
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/kv"
+)
+
+// A node must not skip an unknown command, and must leave the disk as it is.
+func TestUnknownCommandStopsTheNode(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	var fatal error
+	m.onFatal = func(err error) { fatal = err }
+	if r := m.apply([]byte{200, 1, 2}); r[0].Err == nil || r[0].Err.Outcome != kv.OutcomeUnknown {
+		t.Errorf("%+v", r)
+	}
+	if !errors.Is(fatal, kv.ErrUnknownVersion) {
+		t.Errorf("%v", fatal)
+	}
+}
+
+// A corrupt value makes every read of it fail and stops the node. No write may build on it.
+func TestRotIsNotServed(t *testing.T) {
+	t.Parallel()
+	for name, use := range map[string]func(m *machine) error{
+		"get": func(m *machine) error { _, _, err := m.Get("k", 0); return err },
+		"view": func(m *machine) error {
+			_, err := m.View(kv.Txn{Then: []kv.Op{{Kind: kv.OpGet, Key: "k"}}}, 0, nil)
+			return err
+		},
+		"append": func(m *machine) error {
+			_, err := m.txn(kv.Txn{Then: []kv.Op{{Kind: kv.OpAppend, Key: "k", Value: []byte("+")}}})
+			return err
+		},
+		"scrub": func(m *machine) error { return m.Scrub(context.Background()) },
+		"scan": func(m *machine) error {
+			s, err := m.Scan(kv.Scan{}, 0)
+			if err != nil {
+				return err
+			}
+			defer s.Close()
+			for s.Next() {
+			}
+			return s.Err()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMachine(t)
+			m.mustTxn(kv.Op{Kind: kv.OpPut, Key: "k", Value: bytes.Repeat([]byte("rot in here "), 20)})
+			m.restart() // flushes everything to tables
+			m.rots.Store(true)
+			flipInTables(t, m.dir, []byte("rot in here"))
+			var fatal error
+			m.onFatal = func(err error) { fatal = err }
+			err := use(m)
+			if err == nil || fatal == nil && name != "scrub" {
+				t.Errorf("%v, the node stops with %v", err, fatal)
+			}
+		})
+	}
+}
+
+// flipInTables changes a bit of text in the open tables of a data store. Badger does not compare its checksums again.
+func flipInTables(t *testing.T, dir string, text []byte) {
+	t.Helper()
+	tables, err := filepath.Glob(filepath.Join(dir, "gen-*", "db", "*.sst"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	flipped := false
+	for _, path := range tables {
+		b, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		at := bytes.Index(b, text)
+		if at < 0 {
+			continue
+		}
+		f, err := os.OpenFile(path, os.O_WRONLY, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = f.WriteAt([]byte{b[at] ^ 4}, int64(at))
+		if err := errors.Join(err, f.Close()); err != nil {
+			t.Fatal(err)
+		}
+		flipped = true
+	}
+	if !flipped {
+		t.Fatal("the value is in no table")
+	}
+}
+
+// A node that ignored an unknown field would diverge from the nodes that know it.
+func TestUnknownFieldStopsTheNode(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []byte{cmdInit, cmdSettings, cmdMember} {
+		m := newMachine(t)
+		var fatal error
+		m.onFatal = func(err error) { fatal = err }
+		m.apply(append([]byte{kind}, `{"of_a_later_version":1}`...))
+		if !errors.Is(fatal, kv.ErrUnknownVersion) {
+			t.Errorf("command %d: %v", kind, fatal)
+		}
+	}
+}
+
+// After a crash between two commands, the entry is delivered again. Its commands must see the same pins as without the
+// crash.
+func TestCrashWithinAnEntry(t *testing.T) {
+	t.Parallel()
+	whole, crashed := newMachine(t), newMachine(t)
+	crashed.batchBytes = 1 // each command is committed by itself
+	var last Log
+	for _, m := range []*machine{whole, crashed} {
+		for i := range 9 {
+			m.mustTxn(put("k", fmt.Sprint(i)))
+		}
+		m.ApplyBatch([]Log{m.entry(1000, EncodePin(4, time.Second))})
+		last = m.entry(1500, EncodeLead(time.UnixMilli(5000)), mustTxnCommand(t, put("x", "")), EncodeCompact(8))
+	}
+	whole.ApplyBatch([]Log{last})
+	// An unknown command stops the machine in the middle of the entry, like a crash.
+	en, err := decodeEntry(last.Data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	crashed.onFatal = func(error) {}
+	crashed.ApplyBatch([]Log{{Index: last.Index, Term: last.Term, Data: encodeBatch(en.stamp, en.origin, [][]byte{en.commands[0], en.commands[1], {0xff}})}})
+	if crashed.err() == nil || crashed.state.sub != 2 {
+		t.Fatalf("it came to %+v", crashed.state.position)
+	}
+	crashed.crash()
+	if got, want := crashed.dump(), whole.dump(); got != want {
+		t.Errorf("they differ:\n%s", firstDifference(got, want))
+	}
+}
+
+// A running trim must not skip history of the installed database that the old database had trimmed already.
+func TestTrimThroughInstall(t *testing.T) {
+	t.Parallel()
+	leader, lagging := newMachine(t), newMachine(t)
+	both := func(cmd []byte) {
+		leader.ApplyBatch([]Log{leader.entry(0, cmd)})
+		lagging.ApplyBatch([]Log{lagging.entry(0, cmd)})
+	}
+	for i := range 5000 {
+		both(mustTxnCommand(t, put("k", fmt.Sprint(i))))
+	}
+	both(EncodeCompact(4900))
+	leader.mustTxn(put("k", "last"))
+	trim := trimmer{f: lagging.FSM}
+	for range 5 {
+		if _, err := trim.step(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	leader.snapshot()
+	meta, rc, err := openSnapshot(leader.store)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sink, err := createSink(lagging.store, meta)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.Copy(sink, rc); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(rc.Close(), sink.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if err := restoreSink(lagging, sink.ID()); err != nil {
+		t.Fatal(err)
+	}
+	if lagging.state.trimmed != 0 {
+		t.Fatalf("trimmed up to %d", lagging.state.trimmed)
+	}
+	for more := true; more; {
+		if more, err = trim.step(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := leader.Trim(context.Background()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := lagging.Trim(context.Background()); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := lagging.dump(), leader.dump(); got != want {
+		t.Errorf("the histories differ:\n%s", firstDifference(got, want))
+	}
+}
+
+// Removed history counts only once, even if a node stops several times while it trims a big revision.
+func TestTrimsCutOff(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	ops := make([]kv.Op, 8000)
+	for i := range ops {
+		ops[i] = put(fmt.Sprintf("%05d", i), strings.Repeat("v", 500))
+	}
+	m.mustTxn(ops...)
+	m.mustTxn(kv.Op{Kind: kv.OpDeleteRange})
+	m.apply(EncodeCompact(m.state.rev))
+	want := m.state.history
+	m.mustTxn(ops...)
+	m.mustTxn(ops...)
+	for range 5 {
+		trim := trimmer{f: m.FSM}
+		for range 2 {
+			if _, err := trim.step(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if _, err := m.Trim(context.Background()); err != nil || m.state.history != want {
+		t.Errorf("the history takes %d bytes, want %d, %v", m.state.history, want, err)
+	}
+}

@@ -1,0 +1,320 @@
+package fsm
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/kv"
+)
+
+// compareScan compares a random scan of a kept revision with the model.
+func (r *modelRun) compareScan(rev kv.Revision) {
+	r.t.Helper()
+	q := kv.Scan{Range: randomRange(r.rng), Reverse: r.rng.IntN(2) == 0}
+	if r.rng.IntN(2) == 0 {
+		q.Delimiter = "/"
+	}
+	if q.Range.Empty() {
+		return
+	}
+	want := wantScan(slices.Collect(maps.Keys(r.o.past[rev])), q)
+	s, err := r.m.Scan(q, rev)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	defer s.Close()
+	var got []string
+	for s.Next() {
+		if r.rng.IntN(4) == 0 {
+			s.opened = time.Time{} // makes the scan continue in a new commit
+		}
+		if e := s.Entry(); e.CommonPrefix != "" {
+			got = append(got, "prefix "+e.CommonPrefix)
+		} else if got = append(got, "item "+e.Item.Key); !reflect.DeepEqual(e.Item, r.o.past[rev][e.Item.Key]) {
+			r.t.Fatalf("%+v at %d: %+v, want %+v", q, rev, short(e.Item), short(r.o.past[rev][e.Item.Key]))
+		}
+	}
+	if s.Err() != nil || !slices.Equal(got, want) {
+		r.t.Fatalf("%+v at %d: %q, want %q: %v", q, rev, got, want, s.Err())
+	}
+}
+
+// compareUsage compares what random directories hold with the model.
+func (r *modelRun) compareUsage() {
+	r.t.Helper()
+	q := kv.UsageQuery{Directory: modelDirectories[r.rng.IntN(len(modelDirectories))], Depth: r.rng.IntN(4), Limit: 1 + r.rng.IntN(3)}
+	var got, want []kv.Usage
+	for more := true; more; more = q.From != "" {
+		list, next, rev, err := r.m.Usage(q)
+		if err != nil || rev != r.o.rev || next != "" && (len(list) != q.Limit || next <= q.From) {
+			r.t.Fatalf("%+v: %v at %d: %v", q, list, rev, err)
+		}
+		got, q.From = append(got, list...), next
+	}
+	for _, dir := range modelDirectories {
+		if u := usageOf(r.o.keys, dir); u.Keys > 0 && strings.HasPrefix(dir, q.Directory) && strings.Count(dir, "/")-strings.Count(q.Directory, "/") <= q.Depth {
+			u.Quota = r.o.quotas[dir]
+			want = append(want, u)
+		}
+	}
+	if !slices.Equal(got, want) {
+		r.t.Fatalf("%+v: %v, want %v", q, got, want)
+	}
+}
+
+// compareBackups compares a full backup of revision base, and one of the changes after it up to rev, with the model.
+func (r *modelRun) compareBackups(base, rev kv.Revision) {
+	r.t.Helper()
+	data := map[string]kv.Item{}
+	read := func(q kv.BackupQuery) {
+		b, err := r.m.Backup(q, "n1")
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		defer b.Close()
+		seen, last := map[string]bool{}, kv.Revision(0)
+		for b.Next() {
+			e := b.Entry()
+			if seen[e.Item.Key] || e.Item.ModRevision <= q.Since || e.Item.ModRevision > q.Revision || q.Since != 0 && e.Item.ModRevision < last {
+				r.t.Fatalf("%+v has %+v, which is out of place", q, short(e.Item))
+			}
+			seen[e.Item.Key], last = true, e.Item.ModRevision
+			if delete(data, e.Item.Key); !e.Deleted {
+				it := e.Item
+				it.Value = append([]byte{}, it.Value...)
+				data[it.Key] = it
+			}
+			if r.rng.IntN(4) == 0 { // makes the backup continue in a new commit
+				switch b := b.(type) {
+				case *fullBackup:
+					b.opened = time.Time{}
+				case *changesBackup:
+					b.opened = time.Time{}
+				}
+			}
+		}
+		if h := b.Header(); b.Err() != nil || h.Base != q.Since || h.Revision != q.Revision {
+			r.t.Fatalf("%+v: header %+v, %v", q, h, b.Err())
+		}
+	}
+	full := kv.BackupQuery{ReadOptions: kv.ReadOptions{Revision: base}}
+	read(full)
+	read(kv.BackupQuery{Since: base, ReadOptions: kv.ReadOptions{Revision: rev}})
+	if want := r.o.past[rev]; !maps.EqualFunc(data, want, func(a, b kv.Item) bool { return reflect.DeepEqual(a, b) }) {
+		r.t.Fatalf("backups of %d and %d have %d keys, want %d, or they differ", base, rev, len(data), len(want))
+	}
+}
+
+// compareHistory reads and scans every kept revision and compares it with the model.
+func (r *modelRun) compareHistory() {
+	r.t.Helper()
+	m, o := r.m, r.o
+	for range 5 {
+		r.compareUsage()
+	}
+	for rev := o.oldest; rev <= o.rev; rev++ {
+		r.compareScan(rev)
+		r.compareBackups(o.oldest+kv.Revision(r.rng.Uint64N(uint64(rev-o.oldest)+1)), rev)
+		for _, key := range modelKeys {
+			got, _, err := m.Get(key, rev)
+			want, exists := o.past[rev][key]
+			if !exists {
+				if !errors.Is(err, kv.ErrNotFound) {
+					r.t.Fatalf("%q at %d: %v, want not-found", key, rev, err)
+				}
+				continue
+			}
+			if err != nil || !reflect.DeepEqual(got, want) {
+				r.t.Fatalf("%q at %d: %+v, want %+v: %v", key, rev, short(got), short(want), err)
+			}
+		}
+	}
+	if o.oldest > 1 {
+		var e *kv.Error
+		if _, _, err := m.Get("a", o.oldest-1); !errors.As(err, &e) || e.Code != kv.CodeCompacted || e.OldestRevision != o.oldest {
+			r.t.Fatalf("below the oldest revision %d: %v", o.oldest, err)
+		}
+	}
+}
+
+func short(it kv.Item) kv.Item {
+	it.Value = it.Value[:min(8, len(it.Value))]
+	return it
+}
+
+// dump returns all data that must be equal on all nodes. It omits the ends of change blocks and the progress of
+// trimming. It trims first, so that the rest is comparable.
+func (m *machine) dump() string {
+	m.t.Helper()
+	if _, err := m.Trim(context.Background()); err != nil {
+		m.t.Fatal(err)
+	}
+	im, err := m.read()
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	defer im.close()
+	var out strings.Builder
+	it := im.r.Scan(engine.ScanOptions{})
+	defer it.Close()
+	for it.Next() {
+		k, v := it.Key(), it.Value()
+		switch {
+		case k[0] == spaceChanges:
+			b, err := decodeBlock(k, v, true)
+			if err != nil {
+				m.t.Fatal(err)
+			}
+			for _, c := range b.changes {
+				if c.rev >= im.state.compact {
+					fmt.Fprintf(&out, "%+v\n", c)
+				}
+			}
+		case string(k) != string(metadataKey(metaDigest)):
+			fmt.Fprintf(&out, "%q %x\n", k, sha256.Sum256(v))
+		}
+	}
+	if err := it.Err(); err != nil {
+		m.t.Fatal(err)
+	}
+	s := im.state
+	s.position = position{}
+	fmt.Fprintf(&out, "%+v\n%+v", s, m.Digest().Hash)
+	return out.String()
+}
+
+// checkSpace checks that each piece of a value belongs to a record, that each record has its pieces, and that the
+// counters match the data.
+func (m *machine) checkSpace() {
+	m.t.Helper()
+	im, err := m.read()
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	defer im.close()
+	type piece struct {
+		set dataset
+		pieceName
+	}
+	var live, history, staged uint64
+	owners, pieces := map[piece]*uint64{}, map[piece]int{}
+	holds, counted := map[string]counter{}, map[string]counter{} // what directories hold, by the keys and by the counters
+	var restore *restoring
+	if v, ok, err := im.r.Get(metadataKey(metaRestore)); err != nil {
+		m.t.Fatal(err)
+	} else if ok {
+		if restore, err = decodeRestoring(v); err != nil {
+			m.t.Fatal(err)
+		}
+	}
+	it := im.r.Scan(engine.ScanOptions{})
+	defer it.Close()
+	for it.Next() {
+		k, count := it.Key(), &live
+		set, rest := splitKey(k)
+		switch {
+		case set == im.state.set:
+		case restore != nil && set == restore.set:
+			count = &staged
+		default: // not trimmed yet
+			continue
+		}
+		switch k[0] {
+		case spaceCounters:
+			c := counter{name: string(k)}
+			if err := c.decode(it.Value()); err != nil {
+				m.t.Fatal(err)
+			}
+			counted[c.name] = c
+			*count += uint64(len(rest)) + counterBytes
+			continue
+		case spacePieces:
+			p, _ := splitPieceKey(k)
+			pieces[piece{set, p}] = len(it.Value())
+			continue
+		case spaceHistory:
+			count = &history
+		case spaceCurrent:
+		default:
+			continue
+		}
+		rec, err := decodeRecord(it.Value())
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		key := string(rest)
+		if count == &history {
+			key, _ = keyOfHistory(k)
+		} else {
+			for dir := range kv.Directories(key) {
+				name := string(set.counterKey(dir))
+				c := holds[name]
+				holds[name] = counter{name: name, keys: c.keys + 1, bytes: c.bytes + uint64(len(key)) + rec.size}
+			}
+		}
+		*count += rec.cost(key)
+		for _, u := range rec.runs {
+			for i := range u.count {
+				if p := (piece{set, u.piece(i)}); owners[p] != &live { // current records come first
+					owners[p] = count
+				}
+			}
+		}
+	}
+	if err := it.Err(); err != nil {
+		m.t.Fatal(err)
+	}
+	if !maps.Equal(holds, counted) {
+		m.t.Fatalf("directories hold %v and are counted as %v", holds, counted)
+	}
+	for p, count := range owners {
+		if pieces[p] == 0 {
+			m.t.Fatalf("the piece %+v is missing", p)
+		}
+		*count += uint64(pieces[p])
+		delete(pieces, p)
+	}
+	if len(pieces) > 0 {
+		m.t.Fatalf("no record has the pieces %v", pieces)
+	}
+	bs := im.readBlocks(0)
+	defer bs.close()
+	for {
+		b, err := bs.next()
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		if b == nil {
+			break
+		}
+		for _, c := range b.changes {
+			if c.rev > im.state.trimmed {
+				history += c.cost() - c.replacedBytes // replacedBytes was counted above
+			}
+		}
+	}
+	if restore != nil && restore.live != staged {
+		m.t.Fatalf("%d bytes of a restore are counted as %d", staged, restore.live)
+	}
+	if s := im.state; s.live != live || s.history != history {
+		m.t.Fatalf("%d bytes live and %d of history are counted as %d and %d", live, history, s.live, s.history)
+	}
+}
+
+func firstDifference(got, want string) string {
+	g, w := strings.Split(got, "\n"), strings.Split(want, "\n")
+	for i := range min(len(g), len(w)) {
+		if g[i] != w[i] {
+			return g[i] + "\nand\n" + w[i]
+		}
+	}
+	return fmt.Sprintf("%d and %d lines", len(g), len(w))
+}

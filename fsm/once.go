@@ -1,0 +1,350 @@
+package fsm
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"time"
+
+	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/kv"
+)
+
+// The result of a command with an idempotency key is stored, so that a retried command gets the same result (ADR
+// 0011). It is written in the same commit as the command's changes. Everything here is a function of state and log.
+const (
+	onceHashBytes       = 16
+	storedResultVersion = 2
+	// onceWindow is the longest time that a command with an idempotency key may take from the request to its
+	// application, in cluster milliseconds. It equals the longest time of a request. onceKeep is how long a result is
+	// stored. A retry may arrive at the end of the promised time and take another onceWindow. It must still
+	// find the stored result, or it would be applied a second time.
+	onceWindow = uint64(kv.OnceWindow / time.Millisecond)
+	onceKeep   = 2*onceWindow + 10_000
+	// resultOverheadBytes is the size that a stored result counts for in addition to its body.
+	resultOverheadBytes = 96
+	// forgetAtOnce is the number of expired results that each new one removes. The expiry command removes those
+	// that are left forgetLate milliseconds after they expired.
+	forgetAtOnce = 2
+	forgetLate   = 10_000
+	// agingWindow is the number of the oldest stored results that are kept in memory.
+	agingWindow = 1000
+)
+
+// onceLimits bounds the number of stored results, and the bytes of their bodies. The limits are constants of the format; tests use
+// smaller ones.
+type onceLimits struct{ results, bytes uint64 }
+
+func defaultOnceLimits() onceLimits { return onceLimits{results: 16 << 20, bytes: 2 << 30} }
+
+type onceHash [onceHashBytes]byte
+
+// hashOnce returns a 16-byte hash of an idempotency key. A collision of two keys takes about 2^64 tries, and the hash
+// of the request then still differs.
+func hashOnce(key string) onceHash {
+	sum := sha256.Sum256([]byte(key))
+	return onceHash(sum[:onceHashBytes])
+}
+
+// storedResult is the result of a command with an idempotency key.
+type storedResult struct {
+	request onceHash
+	decided uint64 // cluster milliseconds
+	size    uint64 // of the body, in bytes
+	body    []byte // an encoded Result; nil if it lies in pieces that were not read
+}
+
+func (o *storedResult) live(clock uint64) bool { return o.decided+onceKeep > clock }
+func (o *storedResult) bytes() uint64          { return o.size + resultOverheadBytes }
+
+// resultBodyBytes returns the size of the bodies of all stored results. Their overhead doesn't count for the limit of
+// bytes: that of many small results would leave no space for big ones.
+func (s *state) resultBodyBytes() uint64 { return s.resultBytes - s.results*resultOverheadBytes }
+
+// pieces returns the number of pieces of the body, 0 if the body is in the record itself.
+func (o *storedResult) pieces() uint32 {
+	if o.size <= pieceBytes {
+		return 0
+	}
+	return piecesOf(o.size)
+}
+
+func (o *storedResult) encode() []byte {
+	e := encoder{b: make([]byte, 0, 48+min(len(o.body), pieceBytes))}
+	e.byte(storedResultVersion)
+	e.b = append(e.b, o.request[:]...)
+	e.uvarint(o.decided, o.size)
+	if o.pieces() == 0 {
+		e.b = append(e.b, o.body...)
+	}
+	return e.b
+}
+
+func decodeStoredResult(b []byte) (*storedResult, error) {
+	d := decoder{b: b}
+	d.version(storedResultVersion)
+	o := &storedResult{request: d.onceHash(), decided: d.uvarint(), size: d.uvarint()}
+	if o.pieces() == 0 {
+		if o.body, d.b = d.b, nil; uint64(len(o.body)) != o.size {
+			d.fail()
+		}
+	}
+	return o, d.end()
+}
+
+func resultKey(h onceHash) []byte { return append([]byte{spaceResults}, h[:]...) }
+
+func resultPieceKey(h onceHash, i uint32) []byte {
+	return binary.BigEndian.AppendUint32(resultKey(h), i)
+}
+
+// storedResult returns the result under h, nil if there is none.
+func (b *batch) storedResult(h onceHash) (*storedResult, error) {
+	if o, ok := b.results[h]; ok {
+		return o, nil
+	}
+	v, found, err := b.view.image.r.Get(resultKey(h))
+	if err != nil || !found {
+		return nil, err
+	}
+	o, err := decodeStoredResult(v)
+	return o, corrupt(err, "a stored result cannot be read")
+}
+
+// setResult replaces the stored result old under h by o. Either may be nil. commit writes the record itself.
+func (b *batch) setResult(h onceHash, old, o *storedResult) {
+	s, w := &b.f.state, b.w
+	var pieces, oldPieces uint32
+	if old != nil {
+		s.results--
+		s.resultBytes -= old.bytes()
+		oldPieces = old.pieces()
+		w.Delete(resultTimeKey(old.decided, string(h[:])))
+	}
+	if o != nil {
+		s.results++
+		s.resultBytes += o.bytes()
+		pieces = o.pieces()
+		w.Set(resultTimeKey(o.decided, string(h[:])), nil)
+		for i := range pieces {
+			w.Set(resultPieceKey(h, i), pieceOf(o.body, i))
+		}
+		if pieces == 0 {
+			b.pending += len(o.body)
+		}
+	}
+	for i := pieces; i < oldPieces; i++ {
+		w.Delete(resultPieceKey(h, i))
+	}
+	b.results[h] = o
+}
+
+// aging caches the oldest stored results, which expire first. It only saves work and is not part of the state.
+type aging struct {
+	next []agingResult
+	// none is the cluster time before which no stored result that is missing in next expires.
+	none uint64
+}
+
+type agingResult struct {
+	decided uint64
+	hash    onceHash
+}
+
+// settleResults commits the batch if one of its results may have expired, so that forget finds every expired result
+// in the store. Invariant (pure apply): the stored results that forget removes must not depend on how the log is split into
+// deliveries. Call settleResults before a command changes anything, because it may commit the earlier changes.
+func (b *batch) settleResults() error {
+	switch {
+	case len(b.results) == 0:
+		b.since = b.f.state.clock
+	case b.f.state.clock >= b.since+onceKeep:
+		return b.flush()
+	}
+	return nil
+}
+
+// forget deletes up to limit expired results, oldest first.
+func (b *batch) forget(limit int) error {
+	f := b.f
+	for n := 0; n < limit; {
+		if len(f.aging.next) == 0 {
+			if f.state.clock < f.aging.none {
+				return nil
+			}
+			if err := b.loadAging(); err != nil {
+				return err
+			}
+			if len(f.aging.next) == 0 {
+				return nil
+			}
+		}
+		a := f.aging.next[0]
+		if a.decided+onceKeep > f.state.clock {
+			return nil
+		}
+		f.aging.next = f.aging.next[1:]
+		o, err := b.storedResult(a.hash)
+		if err != nil {
+			return err
+		}
+		if o != nil && o.decided == a.decided { // else the idempotency key was used again since then
+			b.setResult(a.hash, o, nil)
+			n++
+		}
+	}
+	return nil
+}
+
+// loadAging reads the oldest stored results that were decided before since. It leaves out those of the time since itself,
+// because more of them may follow.
+func (b *batch) loadAging() error {
+	f := b.f
+	it := b.view.image.r.Scan(engine.ScanOptions{Start: []byte{spaceResultTimes}, End: resultTimeKey(b.since, ""), KeysOnly: true})
+	defer it.Close()
+	for len(f.aging.next) < agingWindow && it.Next() {
+		ms, hash, err := splitTime(it.Key()[1:])
+		if err != nil || len(hash) != onceHashBytes {
+			return kv.Errorf(kv.CodeCorruption, "the index of stored results has a malformed key")
+		}
+		if b.gone(onceHash([]byte(hash)), ms) {
+			continue
+		}
+		f.aging.next = append(f.aging.next, agingResult{ms, onceHash([]byte(hash))})
+	}
+	if len(f.aging.next) == 0 {
+		f.aging.none = b.since + onceKeep
+	}
+	return it.Err()
+}
+
+// gone reports whether this batch has removed or replaced the stored result that was decided at ms.
+func (b *batch) gone(h onceHash, ms uint64) bool {
+	o, ok := b.results[h]
+	return ok && (o == nil || o.decided != ms)
+}
+
+const (
+	// smallResultBytes is the largest size of a small result.
+	smallResultBytes = 256
+	// resultOpBytes estimates the size of an operation in a stored result, without keys and values.
+	resultOpBytes = 8
+	// resultItemBytes estimates the size of the attributes of an item.
+	resultItemBytes = 20
+)
+
+// checkResultFits returns an error if there is no space to store the result of a transaction with so many operations that returns so
+// many bytes of items. Only small results may fill the second half of the table. Otherwise a client could fill it
+// by 256 requests for a value of 8 MiB, or by some thousand requests of 100 000 operations, and keep the writes of all others
+// out.
+func (b *batch) checkResultFits(ops int, returned uint64) error {
+	if uint64(ops)*resultOpBytes+returned > smallResultBytes && b.f.state.resultBodyBytes() >= b.f.limits.bytes/2 {
+		return errOnceFull()
+	}
+	return nil
+}
+
+func errOnceFull() *kv.Error {
+	e := kv.NotApplied(kv.CodeOverloaded, "the cluster cannot store more results of idempotency keys; retry later, or without a key")
+	e.RetryAfter = 5 * time.Second
+	return e
+}
+
+// onceHead precedes a command that has an idempotency key.
+type onceHead struct {
+	hash       onceHash
+	request    onceHash
+	receivedAt uint64 // cluster milliseconds at which a node received the request; 0: unknown
+}
+
+// EncodeOnce adds an idempotency key to a command. receivedAt is the cluster time in milliseconds at which a node received
+// the request, 0 if unknown.
+func EncodeOnce(o kv.Idempotency, receivedAt uint64, cmd []byte) []byte {
+	e := encoder{b: make([]byte, 0, len(cmd)+64)}
+	e.byte(cmdOnce)
+	e.once(o, receivedAt)
+	return append(e.b, cmd...)
+}
+
+func (e *encoder) once(o kv.Idempotency, receivedAt uint64) {
+	h := hashOnce(o.Key)
+	e.b = append(e.b, h[:]...)
+	e.b = append(e.b, o.Request[:onceHashBytes]...)
+	e.uvarint(receivedAt)
+}
+
+func (d *decoder) onceHash() (h onceHash) {
+	d.hash(h[:])
+	return h
+}
+
+func (d *decoder) once() onceHead {
+	return onceHead{hash: d.onceHash(), request: d.onceHash(), receivedAt: d.uvarint()}
+}
+
+// applyOnce applies a command with an idempotency key. If a result is stored for the key, it returns that and applies
+// nothing.
+func (b *batch) applyOnce(c *command, wanted bool) (Result, error) {
+	if err := b.settleResults(); err != nil {
+		return Result{}, err
+	}
+	s, head := &b.f.state, c.once
+	reject := func(e *kv.Error) (Result, error) { return Result{Err: e, Txn: kv.TxnResult{Revision: s.rev}}, nil }
+	was, err := b.storedResult(head.hash)
+	if err != nil {
+		return Result{}, err
+	}
+	if was != nil && was.live(s.clock) {
+		if was.request != head.request {
+			return reject(kv.NotApplied(kv.CodeConflict, "the idempotency key was used for another request; choose a new one"))
+		}
+		if !wanted {
+			return Result{returned: was.size}, nil
+		}
+		return b.replay(head.hash, was)
+	}
+	if head.receivedAt > 0 && s.clock > head.receivedAt+onceWindow {
+		return reject(kv.NotApplied(kv.CodeTimeout,
+			"the write reached the log too late for its idempotency key, and the result of an earlier attempt may be gone; read the keys before you retry"))
+	}
+	if err := b.forget(forgetAtOnce); err != nil {
+		return Result{}, err
+	}
+	if was, err = b.storedResult(head.hash); err != nil { // forget may have removed it
+		return Result{}, err
+	}
+	limits := b.f.limits
+	if c.reserved {
+		limits = onceLimits{2 * limits.results, 2 * limits.bytes}
+	}
+	if was == nil && (s.results >= limits.results || s.resultBodyBytes() >= limits.bytes) {
+		return reject(errOnceFull())
+	}
+	res, err := b.run(c, true)
+	if err != nil || res.Err != nil && res.Err.Code == kv.CodeOverloaded {
+		return res, err // not stored, because the client retries with the same key
+	}
+	o := &storedResult{request: head.request, decided: s.clock, body: EncodeResult(&res)}
+	o.size = uint64(len(o.body))
+	b.setResult(head.hash, was, o)
+	return res, nil
+}
+
+func (b *batch) replay(h onceHash, o *storedResult) (Result, error) {
+	body := o.body
+	if o.pieces() > 0 && body == nil {
+		body = make([]byte, 0, o.size)
+		for i := range o.pieces() {
+			piece, _, err := b.view.image.r.Get(resultPieceKey(h, i))
+			if err != nil {
+				return Result{}, err
+			}
+			body = append(body, piece...)
+		}
+	}
+	if uint64(len(body)) != o.size {
+		return Result{}, kv.Errorf(kv.CodeCorruption, "the pieces of a stored result of %d bytes have %d", o.size, len(body))
+	}
+	res, err := DecodeResult(body)
+	res.Txn.Replayed, res.returned = true, o.size
+	return res, corrupt(err, "a stored result cannot be read")
+}

@@ -15,7 +15,7 @@ type Outcome byte
 const (
 	Acked      Outcome = 'A' // the status was 2xx
 	NotApplied Outcome = 'N' // the outcome was "not-applied", or nothing was sent
-	InDoubt    Outcome = 'U' // the outcome is unknown
+	Unknown    Outcome = 'U' // the outcome is unknown
 )
 
 // Record is one finished write. SizeBytes is -1 for a delete. Revision is the revision that the
@@ -31,12 +31,12 @@ type Record struct {
 
 // Counts has the number of writes of each outcome, and the number of checked reads.
 type Counts struct {
-	Acked, NotApplied, InDoubt, Reads int
+	Acked, NotApplied, Unknown, Reads int
 }
 
 // String returns the counts as one line for people.
 func (c Counts) String() string {
-	return fmt.Sprintf("%d acknowledged, %d not applied, %d of unknown outcome, %d checked reads", c.Acked, c.NotApplied, c.InDoubt, c.Reads)
+	return fmt.Sprintf("%d acknowledged, %d not applied, %d of unknown outcome, %d checked reads", c.Acked, c.NotApplied, c.Unknown, c.Reads)
 }
 
 // history holds the possible states of one key. last is the newest acknowledged write. unknown has
@@ -107,8 +107,8 @@ func (l *Ledger) Add(rec Record) {
 		h.acked++
 		l.checkRevisionLocked(rec, h)
 		h.last = &rec
-	case InDoubt:
-		l.counts.InDoubt++
+	case Unknown:
+		l.counts.Unknown++
 		h.unknown = append(h.unknown, rec)
 	default:
 		l.counts.NotApplied++

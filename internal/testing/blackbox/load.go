@@ -164,7 +164,7 @@ func (w *writer) judge(rec Record, a response, err error) (Outcome, uint64) {
 		if errors.As(err, &op) && op.Op == "dial" {
 			return NotApplied, 0
 		}
-		return InDoubt, 0
+		return Unknown, 0
 	}
 	deleted := rec.SizeBytes < 0
 	switch {
@@ -184,7 +184,7 @@ func (w *writer) judge(rec Record, a response, err error) (Outcome, uint64) {
 	case a.outcome != "unknown":
 		w.load.Ledger.Violate("%s: a write got the response %d %q without an outcome", rec.Key, a.status, a.code)
 	}
-	return InDoubt, 0
+	return Unknown, 0
 }
 
 func (w *writer) read(ctx context.Context, key string) {

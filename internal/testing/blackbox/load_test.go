@@ -138,7 +138,7 @@ func TestLedgerCatchesLies(t *testing.T) {
 			}
 			stop()
 			<-done
-			if c := ledger.Counts(); c.InDoubt == 0 || c.NotApplied == 0 || c.Reads == 0 {
+			if c := ledger.Counts(); c.Unknown == 0 || c.NotApplied == 0 || c.Reads == 0 {
 				t.Fatalf("the load met no unknown outcome, no rejection or no read: %s", c)
 			}
 

@@ -1,10 +1,10 @@
 package faulttest
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"testing"
 	"time"
 
@@ -12,32 +12,20 @@ import (
 	"github.com/settkv/sett/internal/testing/long"
 )
 
-// memoryCgroup makes a cgroup with a memory limit and returns its directory. With version 1 it is below the cgroup of this
-// process, whose limit so stays in force. Version 2 allows no limits below a cgroup with processes.
+// memoryCgroup makes a cgroup with a memory limit and returns its directory.
 func memoryCgroup(t *testing.T, limitBytes int) string {
 	t.Helper()
-	own, err := os.ReadFile("/proc/self/cgroup")
-	if err != nil {
-		t.Skipf("SKIPPED: this system has no cgroups: %v", err)
-	}
-	parent, limitFile := "/sys/fs/cgroup", "memory.max"
-	if match := regexp.MustCompile(`(?m)^\d+:memory:(.*)$`).FindSubmatch(own); match != nil {
-		parent, limitFile = filepath.Join(parent, "memory", string(match[1])), "memory.limit_in_bytes"
-	}
-	dir, err := os.MkdirTemp(parent, "sett-fault")
-	if err != nil {
-		t.Skipf("SKIPPED: a cgroup of its own needs root: %v", err)
-	}
+	parent := blackbox.CgroupOf(fmt.Sprint("sett-fault", os.Getpid()))
 	t.Cleanup(func() {
-		if err := os.Remove(dir); err != nil {
+		if err := parent.Remove(); err != nil {
 			t.Error(err)
 		}
 	})
-	limitFile = filepath.Join(dir, limitFile)
-	if _, err := os.Stat(limitFile); err != nil {
-		t.Skipf("SKIPPED: new cgroups can't limit memory: %v", err)
+	if err := parent.Create(); err != nil {
+		t.Skipf("SKIPPED: a memory cgroup of its own needs root: %v", err)
 	}
-	if err := os.WriteFile(limitFile, []byte(strconv.Itoa(limitBytes)), 0o600); err != nil {
+	dir := filepath.Join(string(parent), "node")
+	if err := errors.Join(os.Mkdir(dir, 0o755), blackbox.Cgroup(dir).Limit(limitBytes)); err != nil {
 		t.Fatal(err)
 	}
 	return dir

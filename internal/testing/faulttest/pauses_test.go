@@ -24,10 +24,10 @@ import (
 func (c *cluster) forHistories() histories.Cluster {
 	client := blackbox.NewClient()
 	c.t.Cleanup(client.CloseIdleConnections)
-	return histories.Cluster{Nodes: len(c.nodes), Pause: 5 * time.Millisecond, Do: func(ctx context.Context, i int, r histories.Request) (histories.Answer, error) {
+	return histories.Cluster{Nodes: len(c.nodes), Pause: 5 * time.Millisecond, Do: func(ctx context.Context, i int, r histories.Request) (histories.Response, error) {
 		req, err := http.NewRequestWithContext(ctx, r.Method, c.urls[i]+r.Path, strings.NewReader(r.Body))
 		if err != nil {
-			return histories.Answer{}, err
+			return histories.Response{}, err
 		}
 		if r.Header != nil {
 			req.Header = r.Header
@@ -35,11 +35,11 @@ func (c *cluster) forHistories() histories.Cluster {
 		req.GetBody = nil // the transport must not retry a request by itself
 		resp, err := client.Do(req)
 		if err != nil {
-			return histories.Answer{}, err
+			return histories.Response{}, err
 		}
 		defer resp.Body.Close()
 		b, err := io.ReadAll(resp.Body)
-		return histories.Answer{Status: resp.StatusCode, Header: resp.Header, Body: b}, err
+		return histories.Response{Status: resp.StatusCode, Header: resp.Header, Body: b}, err
 	}}
 }
 

@@ -21,8 +21,8 @@ type Request struct {
 	Body         string
 }
 
-// Answer is an HTTP response with its complete body.
-type Answer struct {
+// Response is an HTTP response with its complete body.
+type Response struct {
 	Status int
 	Header http.Header
 	Body   []byte
@@ -51,7 +51,7 @@ type Cluster struct {
 	Pause time.Duration
 	// Do sends one request to a node, without retries. After an error the request may or may not
 	// have arrived.
-	Do func(ctx context.Context, node int, r Request) (Answer, error)
+	Do func(ctx context.Context, node int, r Request) (Response, error)
 }
 
 // next waits until a worker may send its next request. It returns false if ctx has ended.

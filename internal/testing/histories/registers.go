@@ -155,7 +155,7 @@ func (r *Recorder) RegisterWorker(ctx context.Context, c Cluster, rng *rand.Rand
 }
 
 // judge returns the output of an operation. counts is false if the operation certainly had no effect and returned nothing.
-func judge(in input, a Answer, err error) (out output, counts bool) {
+func judge(in input, a Response, err error) (out output, counts bool) {
 	if err != nil {
 		return output{unknown: true}, in.op != opGet && mayHaveArrived(err)
 	}

@@ -156,7 +156,7 @@ func (j itemsJSON) trio() (s trio) {
 
 // judgeTrio returns the output of an operation. counts is false if the operation certainly had no effect and returned
 // nothing.
-func judgeTrio(in trioInput, a Answer, err error) (out trioOutput, counts bool) {
+func judgeTrio(in trioInput, a Response, err error) (out trioOutput, counts bool) {
 	decode := func(v any) {
 		if err := json.Unmarshal(a.Body, v); err != nil {
 			panic(fmt.Sprintf("%+v: %d %q: %v", in, a.Status, a.Body, err))

@@ -16,7 +16,7 @@ func TestContentCheck(t *testing.T) {
 	}
 	old, current := &load{prefix: "old/", ledger: blackbox.NewLedger(nil)}, &load{prefix: "new/", ledger: blackbox.NewLedger(nil)}
 	old.ledger.Add(blackbox.Record{Outcome: blackbox.Acked, Key: "old/acked", Seq: 1, Revision: 3})
-	old.ledger.Add(blackbox.Record{Outcome: blackbox.InDoubt, Key: "old/doubt", Seq: 2})
+	old.ledger.Add(blackbox.Record{Outcome: blackbox.Unknown, Key: "old/doubt", Seq: 2})
 	current.ledger.Add(blackbox.Record{Outcome: blackbox.Acked, Key: "new/acked", Seq: 1, Revision: 6})
 	before := content{listing{5, map[string]blackbox.Seen{"still": seen("a", 2), "old/acked": seen("old/acked#1;", 3)}}, []*load{old}}
 

@@ -80,21 +80,21 @@ func (r *run) increment(ctx context.Context, l *load) {
 }
 
 // send sends one request to a voter.
-func (r *run) send(ctx context.Context, node int, h histories.Request) (histories.Answer, error) {
+func (r *run) send(ctx context.Context, node int, h histories.Request) (histories.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, h.Method, r.nodes[node].url+h.Path, strings.NewReader(h.Body))
 	if err != nil {
-		return histories.Answer{}, err
+		return histories.Response{}, err
 	}
 	for name := range h.Header {
 		req.Header.Set(name, h.Header.Get(name))
 	}
 	resp, err := blackbox.Do(req)
 	if err != nil {
-		return histories.Answer{}, err
+		return histories.Response{}, err
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
-	return histories.Answer{Status: resp.StatusCode, Header: resp.Header, Body: body}, err
+	return histories.Response{Status: resp.StatusCode, Header: resp.Header, Body: body}, err
 }
 
 // wrongResponses returns the violations that the ledger has found so far.

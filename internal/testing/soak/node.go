@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/faultdisk"
 )
 
@@ -38,9 +39,9 @@ type node struct {
 	process *os.Process   // nil while none runs
 	gone    chan struct{} // closed when process has ended
 	holds   int
-	cgroup  cgroup // for new processes; empty for none
-	excused bool   // a fault of this round may make the node end by itself
-	trouble error  // failed starts, and exits without an excuse
+	cgroup  blackbox.Cgroup // for new processes; empty for none
+	excused bool            // a fault of this round may make the node end by itself
+	trouble error           // failed starts, and exits without an excuse
 }
 
 // release undoes one hold, and starts the process after the last one. A new node is held once.

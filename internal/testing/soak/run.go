@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/faultdisk"
 )
 
@@ -99,7 +100,7 @@ var errViolation = errors.New("a rule was broken, see VIOLATION above")
 func (r *run) enable() {
 	var disks, firewall, cgroups error
 	if r.isolated {
-		disks, firewall, cgroups = r.openDisks(), tryFirewall(), cgroupOf(r.dir).create()
+		disks, firewall, cgroups = r.openDisks(), tryFirewall(), blackbox.CgroupOf(r.dir).Create()
 	} else {
 		disks = errors.New("it needs root, and the permission to make namespaces")
 		firewall, cgroups = disks, disks

@@ -293,17 +293,17 @@ func (c *Cluster) Await(limit time.Duration, what string, done func() error) {
 	}
 }
 
-// Answer is an HTTP response with its whole body.
-type Answer = histories.Answer
+// Response is an HTTP response with its whole body.
+type Response = histories.Response
 
 // Request is an HTTP request to a node.
 type Request = histories.Request
 
 // Do sends one HTTP request to a node, from the test's place in the network.
-func (c *Cluster) Do(ctx context.Context, n *Node, r Request) (Answer, error) {
+func (c *Cluster) Do(ctx context.Context, n *Node, r Request) (Response, error) {
 	req, err := http.NewRequestWithContext(ctx, r.Method, "http://"+n.ID+":80"+r.Path, strings.NewReader(r.Body))
 	if err != nil {
-		return Answer{}, err
+		return Response{}, err
 	}
 	if r.Header != nil {
 		req.Header = r.Header
@@ -312,11 +312,11 @@ func (c *Cluster) Do(ctx context.Context, n *Node, r Request) (Answer, error) {
 	req.GetBody = nil
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return Answer{}, err
+		return Response{}, err
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(resp.Body)
-	return Answer{Status: resp.StatusCode, Header: resp.Header, Body: b}, err
+	return Response{Status: resp.StatusCode, Header: resp.Header, Body: b}, err
 }
 
 func freePorts(t testing.TB, n int) []string {

@@ -41,7 +41,7 @@ var workerPause = long.Size(10*time.Millisecond, time.Millisecond)
 
 // forHistories adapts the cluster to the recorders of package histories.
 func (c *Cluster) forHistories() histories.Cluster {
-	return histories.Cluster{Nodes: len(c.Nodes), Pause: workerPause, Do: func(ctx context.Context, i int, r Request) (Answer, error) { return c.Do(ctx, c.Nodes[i], r) }}
+	return histories.Cluster{Nodes: len(c.Nodes), Pause: workerPause, Do: func(ctx context.Context, i int, r Request) (Response, error) { return c.Do(ctx, c.Nodes[i], r) }}
 }
 
 // Transactions and range reads over several keys, together with range deletes and single writes, must form one

@@ -14,7 +14,7 @@ func TestLoadKeepsContent(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	ctx := context.Background()
-	do := func(node int, method, path, body string, header ...string) Answer {
+	do := func(node int, method, path, body string, header ...string) Response {
 		t.Helper()
 		h := http.Header{}
 		for i := 0; i < len(header); i += 2 {

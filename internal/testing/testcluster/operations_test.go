@@ -23,7 +23,7 @@ func TestAdministrationCanBeRetried(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 5, seedOf(t))
 	nodes := slices.Clone(c.Nodes)
-	send := func(n *Node, method, path, body string) Answer {
+	send := func(n *Node, method, path, body string) Response {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		defer cancel()
 		a, err := c.Do(ctx, n, Request{Method: method, Path: path, Body: body, Header: http.Header{"Idempotency-Key": {"one for all"}}})

@@ -12,7 +12,7 @@ func TestRevisionsOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	seed := seedOf(t)
 	lost, next := Start(t, 1, seed), Start(t, 1, seed+1)
-	revision := func(a Answer) uint64 {
+	revision := func(a Response) uint64 {
 		t.Helper()
 		rev, err := strconv.ParseUint(a.Header.Get("Sett-Revision"), 10, 64)
 		if err != nil {
@@ -20,7 +20,7 @@ func TestRevisionsOfAnotherCluster(t *testing.T) {
 		}
 		return rev
 	}
-	put := func(c *Cluster, keys ...string) (a Answer) {
+	put := func(c *Cluster, keys ...string) (a Response) {
 		for _, key := range keys {
 			a = c.must(0, Request{Method: http.MethodPut, Path: "/v1/kv/" + key, Body: "v"})
 		}

@@ -54,7 +54,7 @@ func (c *Cluster) scribble(rng *rand.Rand, n int) {
 	}
 }
 
-func (c *Cluster) must(node int, r Request) Answer {
+func (c *Cluster) must(node int, r Request) Response {
 	c.t.Helper()
 	a, err := c.Do(context.Background(), c.Nodes[node], r)
 	if err != nil || a.Status >= 300 {

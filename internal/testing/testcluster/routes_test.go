@@ -84,11 +84,11 @@ func routeCases(backup string) map[string]routeCase {
 }
 
 // Every route asks for a token that may do this. A rejected request changes nothing, and an unauthenticated client learns nothing.
-func TestEveryRouteNeedsItsRight(t *testing.T) {
+func TestEveryRouteNeedsItsPermission(t *testing.T) {
 	t.Parallel()
 	c := StartWith(t, 1, seedOf(t), func(n *Node) { n.cfg.SnapshotThreshold = 1 << 20 })
 	put(t, c, c.Nodes[0], "k", "v")
-	ask := func(token, method, path, body string) Answer {
+	ask := func(token, method, path, body string) Response {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
@@ -110,7 +110,7 @@ func TestEveryRouteNeedsItsRight(t *testing.T) {
 			t.Fatalf("%s %s: %v", method, path, err)
 		}
 		defer resp.Body.Close()
-		a := Answer{Status: resp.StatusCode, Header: resp.Header}
+		a := Response{Status: resp.StatusCode, Header: resp.Header}
 		if !strings.HasPrefix(path, "/v1/watch") || resp.StatusCode != http.StatusOK { // a watch doesn't end
 			if a.Body, err = io.ReadAll(resp.Body); err != nil {
 				t.Fatalf("%s %s: %v", method, path, err)
@@ -251,7 +251,7 @@ func TestEveryRouteNeedsItsRight(t *testing.T) {
 }
 
 // seen returns a response without its id and its time.
-func seen(a Answer) string {
+func seen(a Response) string {
 	id := a.Header.Get("Sett-Request-Id")
 	h := a.Header.Clone()
 	h.Del("Sett-Request-Id")

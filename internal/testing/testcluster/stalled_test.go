@@ -57,7 +57,7 @@ func startStalling(t *testing.T, nodes, keys int) *stalling {
 	return s
 }
 
-func (s *stalling) must(t *testing.T, n *Node, r Request) Answer {
+func (s *stalling) must(t *testing.T, n *Node, r Request) Response {
 	t.Helper()
 	a, err := s.Do(t.Context(), n, r)
 	if err != nil || a.Status/100 != 2 {

@@ -108,7 +108,7 @@ func TestTokensThatEndDuringRequests(t *testing.T) {
 func TestRetryAfterTokensAreEnabled(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 1, seedOf(t))
-	send := func(method, path, token, body string) Answer {
+	send := func(method, path, token, body string) Response {
 		t.Helper()
 		a, err := c.Do(t.Context(), c.Nodes[0], Request{Method: method, Path: path, Body: body, Header: http.Header{"Authorization": {"Bearer " + token}, "Idempotency-Key": {path}}})
 		if err != nil || a.Status >= 300 {

@@ -9,8 +9,8 @@
 # The toolchain; any image with Go, a shell and CA certificates will do.
 ARG GO_IMAGE=golang:1.26-bookworm
 
-# An empty folder to copy: a scratch image has no mkdir, and a new volume takes
-# the owner of the folder that it is mounted on.
+# An empty directory to copy: a scratch image has no mkdir, and a new volume takes
+# the owner of the directory that it is mounted on.
 FROM scratch AS empty
 WORKDIR /empty
 

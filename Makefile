@@ -4,7 +4,7 @@ GO       ?= go
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 GOLANGCI := bin/golangci-lint
 # GODEBUG=madvdontneed=0 by default: freed memory stays mapped until the kernel needs it. Badger allocates big buffers
-# all the time, and mapping new memory for them takes a tenth of the processor time of a busy node.
+# all the time, and mapping new memory for them takes a tenth of the CPU time of a busy node.
 FREE_LAZILY := -X runtime.godebugDefault=madvdontneed=0
 # Arguments of `make bench`; see docs/benchmarks.md.
 BENCH      ?= -clients 1,64 -value-size 256 -duration 10s

@@ -11,7 +11,7 @@
 # The ports are published on loopback only; PUBLISH_ON=0.0.0.0 opens them to the
 # network. To use an image that is there already, set SETT_IMAGE and leave out --build.
 
-# The containers have no rights, and write only to their volumes.
+# The containers have no privileges, and write only to their volumes.
 x-sett: &sett
   image: ${SETT_IMAGE:-sett:dev}
   build:

@@ -42,7 +42,7 @@ overlay() {
     sep=', '
   done < <(sed -n 's,^+++ [a-z]/,,p' "$patch")
   printf '}}\n' >>"$dir.json"
-  # Within a repository, git apply would skip files outside the current folder silently.
+  # Within a repository, git apply would skip files outside the current directory silently.
   (cd "$dir" && GIT_DIR=$work/none git apply --whitespace=nowarn "$patch")
 }
 

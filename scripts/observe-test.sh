@@ -54,14 +54,14 @@ pass "the configuration is valid, and each alert fires when it should"
 
 # await WHAT COMMAND…: repeats the command until it succeeds. All waits together take 50 s at most.
 deadline=$((SECONDS + 50))
-touch "$work/answer"
+touch "$work/response"
 await() {
   local what=$1
   shift
   until "$@"; do
     if [ $SECONDS -ge $deadline ]; then
       echo "waited in vain: $what" >&2
-      head -c 2000 "$work/answer" >&2
+      head -c 2000 "$work/response" >&2
       echo >&2
       exit 1
     fi
@@ -85,9 +85,9 @@ address() { grep -om 1 'address=127.0.0.1:[1-9][0-9]*' "$work/prometheus.log"; }
 await "Prometheus listens" address >"$work/address"
 prometheus=http://$(sed 's/address=//' "$work/address")
 
-# ask PATH FILTER [CURL-OPTION…]: asks Prometheus, and reports whether the answer fits the filter.
+# ask PATH FILTER [CURL-OPTION…]: asks Prometheus, and reports whether the response fits the filter.
 ask() {
-  curl -s --max-time 5 --get "${@:3}" "$prometheus/api/v1/$1" >"$work/answer" && jq -e "$2" "$work/answer" >/dev/null
+  curl -s --max-time 5 --get "${@:3}" "$prometheus/api/v1/$1" >"$work/response" && jq -e "$2" "$work/response" >/dev/null
 }
 await "all nodes are scraped" ask targets '.data.activeTargets | length == 3 and all(.health == "up")'
 pass "Prometheus scrapes three nodes"

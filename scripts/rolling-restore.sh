@@ -5,7 +5,7 @@
 #   scripts/rolling-restore.sh FILE [INCREMENT…]
 #
 # SETT is the command line, "sett" by default; SETT_ENDPOINTS names the nodes. REPLACE is a command that gets the id of a
-# node: it must stop the node, empty its data folder, and start it again. By default the nodes are services of
+# node: it must stop the node, empty its data directory, and start it again. By default the nodes are services of
 # docker-compose.yml, each with a volume of its name. A node may take LIMIT seconds until it votes again, 600 by default.
 set -euo pipefail
 [ $# -gt 0 ] || { sed -n '2,11s/^# \{0,1\}//p' "$0" >&2; exit 2; }

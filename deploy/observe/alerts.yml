@@ -6,7 +6,7 @@ groups:
         expr: up{job="sett"} == 0
         for: 1m
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} does not respond"
           description: Look at its /readyz and its log.
 
       - alert: SettNoLeader

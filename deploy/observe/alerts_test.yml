@@ -18,7 +18,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: sett, instance: node1}
             exp_annotations:
-              summary: node1 does not answer
+              summary: node1 does not respond
               description: Look at its /readyz and its log.
       - eval_time: 3m
         alertname: SettNoLeader

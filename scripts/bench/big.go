@@ -27,7 +27,7 @@ func measureBig(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(data) }() // an error can only leave files in the temporary folder
+	defer func() { _ = os.RemoveAll(data) }() // an error can only leave files in the temporary directory
 	servers, urls, err := startServers(ctx, o.sett, data)
 	defer killAll(servers)
 	if err != nil {

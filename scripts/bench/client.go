@@ -14,7 +14,7 @@ import (
 const clientTimeout = 10 * time.Second
 
 // client sends one request after another over one connection. It has no goroutines, unlike net/http's client, because the
-// load shares the processor cores with the nodes.
+// load shares the CPU cores with the nodes.
 type client struct {
 	host   string
 	access *access  // nil if the cluster is open
@@ -41,7 +41,7 @@ func (c *client) close() {
 	}
 }
 
-// do sends one request, with value as the body of a PUT, and reads the whole answer. 404 for a missing key counts as
+// do sends one request, with value as the body of a PUT, and reads the whole response. 404 for a missing key counts as
 // success.
 func (c *client) do(method, target string, value []byte) error {
 	status, err := c.exchange(method, target, value)

@@ -24,7 +24,7 @@ type figures struct {
 	P50       time.Duration `json:"p50_ns"`
 	P99       time.Duration `json:"p99_ns"`
 	Errors    int           `json:"errors"`
-	// CPU is the processor time of all nodes together, for each operation.
+	// CPU is the CPU time of all nodes together, for each operation.
 	CPU time.Duration `json:"-"`
 }
 
@@ -141,7 +141,7 @@ func etcdSide(o options, etcd *etcdCluster) side {
 	}}
 }
 
-// cpuTime returns the processor time that the processes have used so far, or 0 without /proc.
+// cpuTime returns the CPU time that the processes have used so far, or 0 without /proc.
 func cpuTime(pids []int) time.Duration {
 	const tick = 10 * time.Millisecond // USER_HZ is 100 on every Linux
 	var sum time.Duration

@@ -88,11 +88,11 @@ func measureOverwrites(ctx context.Context, o options, urls []string) error {
 }
 
 // measureDisk puts o.disk megabytes, overwrites them and deletes them, and compacts the history after each step. It
-// prints the disk use of the first node and the processor time of all nodes, also while the store is idle afterwards.
+// prints the disk use of the first node and the CPU time of all nodes, also while the store is idle afterwards.
 func measureDisk(ctx context.Context, o options, urls []string, pids []int) error {
 	load := lines{prefix: "disk/", keys: o.disk * 1_000_000 / diskValueBytes, valueBytes: diskValueBytes}
 	put := func() error { _, err := bulk(ctx, urls[0], load); return err }
-	fmt.Printf("%d MB in values of %d bytes; MB on disk of one node, and processor time of all nodes in each step\n", o.disk, diskValueBytes)
+	fmt.Printf("%d MB in values of %d bytes; MB on disk of one node, and CPU time of all nodes in each step\n", o.disk, diskValueBytes)
 	fmt.Printf("%-12s %8s %8s %8s %8s\n", "phase", "time", "data", "log", "cpu")
 	began, cpu := time.Now(), cpuTime(pids)
 	sample := func(phase string) error {
@@ -142,7 +142,7 @@ func measureDisk(ctx context.Context, o options, urls []string, pids []int) erro
 	return nil
 }
 
-// call sends one request and decodes the JSON answer into out, unless out is nil.
+// call sends one request and decodes the JSON response into out, unless out is nil.
 func call(ctx context.Context, method, url string, body []byte, out any) error {
 	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {

@@ -1,5 +1,5 @@
 // Command bench measures a cluster of real processes on this machine. It starts `sett dev`, sends requests over HTTP from
-// clients that wait for each answer, and prints throughput, latencies and memory. `make bench` runs it. With --etcd it
+// clients that wait for each response, and prints throughput, latencies and memory. `make bench` runs it. With --etcd it
 // also measures etcd, in alternate rounds, and prints the ratios. `make bench-etcd` runs that.
 package main
 
@@ -119,7 +119,7 @@ func run(ctx context.Context, o options) (err error) {
 		if err != nil {
 			return err
 		}
-		defer func() { _ = etcd.stop() }() // an error can only leave files in the temporary folder
+		defer func() { _ = etcd.stop() }() // an error can only leave files in the temporary directory
 		if err := (comparison{o, [2]side{settSide("sett", o, urls, pids, nil), etcdSide(o, etcd)}}).run(ctx); err != nil {
 			return err
 		}

@@ -18,7 +18,7 @@ func measureSecure(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(data) }() // an error can only leave files in the temporary folder
+	defer func() { _ = os.RemoveAll(data) }() // an error can only leave files in the temporary directory
 	certs, secret := filepath.Join(data, "certs"), filepath.Join(data, "secret")
 	run := func(args ...string) (string, error) {
 		cmd := exec.CommandContext(ctx, o.sett, args...)

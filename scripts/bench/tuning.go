@@ -16,9 +16,9 @@ import (
 	"github.com/settkv/sett/internal/testing/blackbox"
 )
 
-// tuned has the figures of one node with certain settings: the time of a bulk load, the processor time of the node for
+// tuned has the figures of one node with certain settings: the time of a bulk load, the CPU time of the node for
 // a load, a put and a get, its most resident memory, and the size of all files after a clean stop. Unlike other
-// times, processor time hardly depends on what else the machine does.
+// times, CPU time hardly depends on what else the machine does.
 type tuned [6]float64
 
 var tunedNames = [len(tuned{})]string{"load", "load/cpu", "put/cpu", "get/cpu", "memory", "disk"}
@@ -62,12 +62,12 @@ func measureSettings(ctx context.Context, o options, flags []string) (t tuned, e
 	}
 	dir := filepath.Join(data, "node")
 	defer func() {
-		for _, name := range []string{"raft", "state"} { // in memory mode, links to folders in memory
+		for _, name := range []string{"raft", "state"} { // in memory mode, links to directories in memory
 			if target, err := os.Readlink(filepath.Join(dir, name)); err == nil {
 				_ = os.RemoveAll(target)
 			}
 		}
-		_ = os.RemoveAll(data) // an error can only leave files in the temporary folder
+		_ = os.RemoveAll(data) // an error can only leave files in the temporary directory
 	}()
 	ports, err := blackbox.FreePorts(3)
 	if err != nil {
@@ -89,7 +89,7 @@ func measureSettings(ctx context.Context, o options, flags []string) (t tuned, e
 	}
 	pids := []int{s.cmd.Process.Pid}
 	began, cpu := time.Now(), cpuTime(pids)
-	used := func() float64 { // processor seconds since the last call
+	used := func() float64 { // CPU seconds since the last call
 		before := cpu
 		cpu = cpuTime(pids)
 		return (cpu - before).Seconds()

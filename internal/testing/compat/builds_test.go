@@ -17,14 +17,14 @@ import (
 const (
 	// baseline is the version with which this one must stay compatible.
 	baseline = "de6367c"
-	// format1 is the last version with data folders of format 1.
+	// format1 is the last version with data directories of format 1.
 	format1 = "7fe84ff"
 )
 
-// root is the folder of this version's source.
+// root is the directory of this version's source.
 const root = "../../.."
 
-// work is a temporary folder for sources and binaries.
+// work is a temporary directory for sources and binaries.
 var work string
 
 func TestMain(m *testing.M) {
@@ -45,7 +45,7 @@ func needCompat(t *testing.T) {
 }
 
 // command returns a command whose environment has no settings of sett. With -trimpath, Go's build cache serves a source in
-// any folder.
+// any directory.
 func command(name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(name, args...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "SETT_") })

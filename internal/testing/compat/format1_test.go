@@ -18,9 +18,9 @@ import (
 	"github.com/settkv/sett/internal/testing/blackbox"
 )
 
-var update = flag.Bool("update", false, "rewrite the data folders of format 1 in node/testdata")
+var update = flag.Bool("update", false, "rewrite the data directories of format 1 in node/testdata")
 
-// hashes returns the hash of each file below dir, and the names of the folders.
+// hashes returns the hash of each file below dir, and the names of the directories.
 func hashes(t *testing.T, dir string) map[string][sha256.Size]byte {
 	t.Helper()
 	files := map[string][sha256.Size]byte{}
@@ -35,7 +35,7 @@ func hashes(t *testing.T, dir string) map[string][sha256.Size]byte {
 	return files
 }
 
-// refuses runs a command that must fail with a message, and must not change the node's data folder.
+// refuses runs a command that must fail with a message, and must not change the node's data directory.
 func (c *cluster) refuses(m *member, message, bin string, args ...string) {
 	c.t.Helper()
 	before := hashes(c.t, m.dir)
@@ -43,11 +43,11 @@ func (c *cluster) refuses(m *member, message, bin string, args ...string) {
 		c.t.Errorf("got %v, want exit status 1 and %q", err, message)
 	}
 	if !maps.Equal(before, hashes(c.t, m.dir)) {
-		c.t.Errorf("sett %v has changed the data folder", args)
+		c.t.Errorf("sett %v has changed the data directory", args)
 	}
 }
 
-// saveFixture writes a data folder and its export into node/testdata, if the test runs with -update.
+// saveFixture writes a data directory and its export into node/testdata, if the test runs with -update.
 func saveFixture(t *testing.T, name, dir, export string) {
 	t.Helper()
 	if !*update {

@@ -18,7 +18,7 @@ import (
 
 // Disk is a disk with a file system. Its methods must not be called concurrently.
 type Disk struct {
-	// Dir is the folder at which Mount mounts the file system.
+	// Dir is the directory at which Mount mounts the file system.
 	Dir string
 
 	fuseDir string
@@ -27,7 +27,7 @@ type Disk struct {
 	mounted bool
 }
 
-// Open makes an empty file system of sizeBytes in the new folder dir. server must be a command that calls Serve.
+// Open makes an empty file system of sizeBytes in the new directory dir. server must be a command that calls Serve.
 //
 // Open all disks before mounting one. Each server gets a copy of the mounts, which would keep a file system in use.
 func Open(dir string, sizeBytes int64, server *exec.Cmd) (*Disk, error) {

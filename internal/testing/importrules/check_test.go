@@ -16,7 +16,7 @@ import (
 
 // source describes a Go file of the module.
 type source struct {
-	pkg     string // path of the folder in the module, with slashes
+	pkg     string // path of the directory in the module, with slashes
 	name    string
 	imports []string
 }
@@ -135,7 +135,7 @@ func readModule(t *testing.T, root string) []source {
 			return err
 		}
 		if d.IsDir() {
-			return skipFolder(root, p, d.Name())
+			return skipDir(root, p, d.Name())
 		}
 		if !strings.HasSuffix(d.Name(), ".go") {
 			return nil
@@ -165,8 +165,8 @@ func readModule(t *testing.T, root string) []source {
 	return files
 }
 
-// skipFolder skips the folders that the go tool ignores: hidden folders, test data and other modules.
-func skipFolder(root, p, name string) error {
+// skipDir skips the directories that the go tool ignores: hidden directories, test data and other modules.
+func skipDir(root, p, name string) error {
 	if p == root {
 		return nil
 	}

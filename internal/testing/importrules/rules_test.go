@@ -2,7 +2,7 @@ package importrules
 
 const module = "github.com/settkv/sett"
 
-// ours lists which packages of Sett each package may import. Packages are named by their folder. All other imports of
+// ours lists which packages of Sett each package may import. Packages are named by their directory. All other imports of
 // this module are forbidden.
 var ours = map[string][]string{
 	// The command line. It needs kv for the codes that determine exit codes.
@@ -36,7 +36,7 @@ var ours = map[string][]string{
 	"internal/watch": {"kv", "internal/budget"},
 	"internal/clock": {},
 
-	// Reads data folders of format 1, for sett node upgrade.
+	// Reads data directories of format 1, for sett node upgrade.
 	"internal/format1": {"kv", "snapshot", "internal/badgerkit"},
 
 	// The format of backup files, the places where they are kept, and scheduled backups.

@@ -43,7 +43,7 @@ func (r *run) addNodes() error {
 	}
 	for i := range voters + 1 {
 		id, p := fmt.Sprint("n", i+1), ports[3*i:]
-		n := &node{id: id, url: "http://" + address(p[0]), dir: filepath.Join(r.dir, workFolder, id), peerPorts: [2]int{p[1], p[2]}, holds: 1}
+		n := &node{id: id, url: "http://" + address(p[0]), dir: filepath.Join(r.dir, workDir, id), peerPorts: [2]int{p[1], p[2]}, holds: 1}
 		if n.log, err = os.OpenFile(filepath.Join(r.dir, id+".log"), os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o600); err != nil {
 			return err
 		}

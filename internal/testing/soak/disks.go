@@ -28,7 +28,7 @@ func (r *run) openDisks() error {
 	var err error
 	for i := 0; i < voters && err == nil; i++ {
 		var d *faultdisk.Disk
-		if d, err = faultdisk.Open(filepath.Join(r.dir, workFolder, "disk"+string(rune('1'+i))), diskBytes, self(roleDisk)); err == nil {
+		if d, err = faultdisk.Open(filepath.Join(r.dir, workDir, "disk"+string(rune('1'+i))), diskBytes, self(roleDisk)); err == nil {
 			r.disks = append(r.disks, d)
 		}
 	}

@@ -133,7 +133,7 @@ func work(role, dir string, args []string) error {
 // cleanUp removes what the namespaces of a run don't take with them, except for the logs. Both the overseer and the worker call
 // it, because either may be killed.
 func cleanUp(dir string) error {
-	return errors.Join(blackbox.CgroupOf(dir).Remove(), os.RemoveAll(filepath.Join(dir, workFolder)))
+	return errors.Join(blackbox.CgroupOf(dir).Remove(), os.RemoveAll(filepath.Join(dir, workDir)))
 }
 
 // raiseLoopback brings up the loopback interface, which is down in a new network namespace.

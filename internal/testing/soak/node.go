@@ -28,7 +28,7 @@ type node struct {
 	log          *os.File        // the output of all its processes
 	peerPorts    [2]int          // for Raft and for gossip
 	group        int             // the firewall knows the node's packets by this group id; 0 without a firewall
-	disk         *faultdisk.Disk // nil if dir is a plain folder
+	disk         *faultdisk.Disk // nil if dir is a plain directory
 
 	// Only the goroutine of the run uses these fields.
 	serverID  string
@@ -136,7 +136,7 @@ func (n *node) whileDown(f func() error) error {
 	return f()
 }
 
-// wipe deletes the data folder. The node must be down.
+// wipe deletes the data directory. The node must be down.
 func (n *node) wipe() error { return os.RemoveAll(n.dir) }
 
 // excuse sets whether the node may end by itself.

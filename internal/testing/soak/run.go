@@ -19,8 +19,8 @@ import (
 const (
 	// timeFormat shows the time of day as the logs of the nodes do.
 	timeFormat = "15:04:05.000"
-	// workFolder is the part of a run's folder that is removed even after a failure.
-	workFolder = "work"
+	// workDir is the part of a run's directory that is removed even after a failure.
+	workDir = "work"
 )
 
 // run is the state of a run.
@@ -50,7 +50,7 @@ type run struct {
 	stalledBefore time.Duration // for how long the machine had stalled before it
 }
 
-// play runs rounds in the folder dir until the time is over, a rule is broken or ctx ends.
+// play runs rounds in the directory dir until the time is over, a rule is broken or ctx ends.
 func play(ctx context.Context, o options, dir string, isolated bool) (err error) {
 	r := &run{options: o, dir: dir, isolated: isolated, tally: tally{injected: map[kind]int{}, effective: map[kind]int{}, skipped: map[kind]error{}}}
 	if r.journal, err = os.Create(filepath.Join(dir, "soak.log")); err != nil {
@@ -58,10 +58,10 @@ func play(ctx context.Context, o options, dir string, isolated bool) (err error)
 	}
 	defer r.journal.Close()
 	r.out = io.MultiWriter(r.journal, os.Stdout)
-	if err := os.Mkdir(filepath.Join(dir, workFolder), 0o700); err != nil {
+	if err := os.Mkdir(filepath.Join(dir, workDir), 0o700); err != nil {
 		return err
 	}
-	pulse, err := os.Create(filepath.Join(dir, workFolder, "pulse"))
+	pulse, err := os.Create(filepath.Join(dir, workDir, "pulse"))
 	if err != nil {
 		return err
 	}

@@ -105,7 +105,7 @@ func ready(ctx context.Context, c *clientv3.Client) error {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return fmt.Errorf("etcd does not answer: %w", err)
+			return fmt.Errorf("etcd does not respond: %w", err)
 		}
 	}
 }

@@ -1,5 +1,5 @@
 // Command etcd runs the etcd side of the comparison. `etcd node` is one member of a cluster with etcd's default settings.
-// `etcd load` sends requests over gRPC from clients that wait for each answer, and prints the results as JSON. `make
+// `etcd load` sends requests over gRPC from clients that wait for each response, and prints the results as JSON. `make
 // bench-etcd` runs both; see ../main.go.
 package main
 

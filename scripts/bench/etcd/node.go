@@ -9,13 +9,13 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 )
 
-// runNode runs one member until ctx ends. Only names, folders and addresses differ from etcd's defaults. Writes are
+// runNode runs one member until ctx ends. Only names, directories and addresses differ from etcd's defaults. Writes are
 // synced to disk.
 func runNode(ctx context.Context, args []string) error {
 	cfg := embed.NewConfig()
 	flags := flag.NewFlagSet("node", flag.ContinueOnError)
 	flags.StringVar(&cfg.Name, "name", "", "name of the member")
-	flags.StringVar(&cfg.Dir, "data-dir", "", "its folder")
+	flags.StringVar(&cfg.Dir, "data-dir", "", "its directory")
 	flags.StringVar(&cfg.InitialCluster, "initial-cluster", "", "name=peer URL of all members, comma separated")
 	client := flags.String("client", "", "URL for clients")
 	peer := flags.String("peer", "", "URL for the other members")

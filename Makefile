@@ -13,7 +13,7 @@ BENCH_ETCD ?= -clients 1,64 -value-size 256 -duration 5s -rounds 5
 SOAK ?= -duration 3m
 
 .DEFAULT_GOAL := help
-.PHONY: help build release run check lint test race fault soak mutants smoke bench bench-etcd image clean
+.PHONY: help build release run check lint test test-long race fault soak mutants smoke bench bench-etcd image clean
 
 help: ## list the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -32,7 +32,7 @@ check: lint ## everything that must hold before a commit
 	@test -z "$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go'))" || { gofmt -d $$(git ls-files -co --exclude-standard '*.go'); exit 1; }
 	$(GO) mod tidy -diff
 	$(GO) vet ./...
-	CGO_ENABLED=1 $(GO) test -race -short ./...
+	CGO_ENABLED=1 $(GO) test -race ./...
 
 lint: $(GOLANGCI) ## golangci-lint, staticcheck included
 	$(GOLANGCI) run ./...
@@ -41,14 +41,18 @@ lint: $(GOLANGCI) ## golangci-lint, staticcheck included
 $(GOLANGCI): scripts/tools/go.mod
 	$(GO) -C scripts/tools build -o ../../$(GOLANGCI) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
-test: ## all tests, as a newcomer runs them
+test: ## the quick tests of every package, as a newcomer runs them
 	$(GO) test ./...
 
-race: ## all tests under the race detector
+# Many tests wait more than they work, so three packages run at a time. The longest ones start first.
+test-long: ## all tests at their full size; some need root
+	TEST_LONG=1 $(GO) test -p 3 -timeout 20m ./internal/testing/faulttest ./internal/testing/testcluster ./fsm ./...
+
+race: ## the quick tests under the race detector
 	CGO_ENABLED=1 $(GO) test -race ./...
 
 fault: ## kill -9 on real processes, fifty times
-	SETT_FAULT=ci $(GO) test -count=1 -v -timeout 15m -run '^TestFault' ./internal/testing/faulttest ./internal/testing/testcluster
+	TEST_LONG=1 SETT_FAULT_KILLS=50 $(GO) test -count=1 -v -timeout 15m ./internal/testing/faulttest
 
 soak: build ## random faults on real processes under load; five kinds need root
 	$(GO) build -o bin/soak ./scripts/soak

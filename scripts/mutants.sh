@@ -17,6 +17,7 @@
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
+export TEST_LONG=1 # some of the tests are long ones
 limit=${MUTANT_LIMIT:-240s}
 
 work=$(mktemp -d) || exit

@@ -45,7 +45,7 @@ func program(t *testing.T, args ...string) *exec.Cmd {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(self, args...)
-	// sett serve rejects variables that are not settings, such as SETT_LONG.
+	// sett serve rejects variables that are not settings, such as SETT_SEEDS.
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "SETT_") }), beSett+"=1")
 	return cmd
 }

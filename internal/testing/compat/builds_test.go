@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // The commits of the earlier versions.
@@ -40,7 +42,7 @@ func TestMain(m *testing.M) {
 func needCompat(t *testing.T) {
 	t.Helper()
 	if os.Getenv("SETT_COMPAT") != "1" {
-		t.Skip("SKIPPED: this test builds earlier versions from the git history; set SETT_COMPAT=1 to run it")
+		long.Test(t)
 	}
 }
 

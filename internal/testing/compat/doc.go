@@ -1,5 +1,5 @@
 // Package compat tests this version of Sett against earlier ones, which it builds from the git history. It has only tests,
-// and they run only if the environment variable SETT_COMPAT is 1.
+// and they run only with the long tests, or if the environment variable SETT_COMPAT is 1.
 //
 //   - Everything that a program could use at commit de6367c still exists: the exported Go API, commands, flags, settings,
 //     exit codes, routes, fields and metrics.

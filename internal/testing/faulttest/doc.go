@@ -7,7 +7,7 @@
 //
 // A plain `go test` runs the quick tests, which need no root. These environment variables change what runs:
 //
-//	SETT_LONG=1           runs all tests; those with disks, firewall rules or cgroups of their own need root
+//	TEST_LONG=1           runs all tests; those with disks, firewall rules or cgroups of their own need root
 //	SETT_FAULT_KILLS=N    number of kills; default 30
 //	SETT_FAULT_LEADERS=N  number of lost leaders
 //	SETT_FAULT_KEYS=N     number of keys before the timed restart; default 100 000

@@ -1,5 +1,5 @@
 // Package long separates the long tests from the quick ones. `go test ./...` runs the quick ones. `make test-long`
-// sets SETT_LONG=1 and runs all tests at their full size.
+// sets TEST_LONG=1 and runs all tests at their full size. (A node would reject a variable that begins with SETT_.)
 package long
 
 import (
@@ -8,7 +8,7 @@ import (
 )
 
 // Enabled reports whether the long tests run.
-func Enabled() bool { return os.Getenv("SETT_LONG") == "1" }
+func Enabled() bool { return os.Getenv("TEST_LONG") == "1" }
 
 // Test skips t unless the long tests run.
 func Test(t testing.TB) {

@@ -1,14 +1,12 @@
 package client_test
 
 import (
-	"flag"
 	"testing"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
-// TestMain raises the default of -parallel, because these tests wait for timers and use little CPU.
 func TestMain(m *testing.M) {
-	if err := flag.Set("test.parallel", "16"); err != nil {
-		panic(err)
-	}
+	long.Parallel(16)
 	m.Run()
 }

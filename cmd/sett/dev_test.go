@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"crypto/rand"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -20,6 +19,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // beSett in the environment makes this test binary run as sett, and so do its child processes. The
@@ -30,10 +31,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(beSett) != "" {
 		main()
 	}
-	// The tests mostly wait for elections and disks, so more of them than CPUs can run at once. -parallel overrides this.
-	if err := flag.Set("test.parallel", "8"); err != nil {
-		panic(err)
-	}
+	long.Parallel(8)
 	os.Exit(m.Run())
 }
 

@@ -120,13 +120,7 @@ func (r *Replica) lacksTokens() bool { return r.caughtUp.Load() == nil && r.clus
 
 // catchUpToWrite is catchUp for what a write needs to know. After an error, the write was not applied.
 func (r *Replica) catchUpToWrite(ctx context.Context) error {
-	err := r.whileServing(ctx, r.catchUp)
-	if err == nil {
-		return nil
-	}
-	e := *kv.AsError(err)
-	e.Outcome = kv.OutcomeNotApplied
-	return &e
+	return notApplied(r.whileServing(ctx, r.catchUp))
 }
 
 // onLeader is Replica.onLeader for the caller. Before each attempt allowed decides again, because a big write or a restore

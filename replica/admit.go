@@ -38,8 +38,8 @@ type costs interface {
 // admit reserves the disk space and the memory that c needs on the voters. It rejects writes that enlarge the store
 // while disks are nearly full. The caller must call release with the error of the proposal.
 func (r *Replica) admit(ctx context.Context, c command) (release func(error), err error) {
-	full, crowded := r.cfg.Disk.Full(), r.room.crowded.Load()
-	if restored, ok := fsm.RestoredBytes(c.body); ok && (full || crowded || r.room.left() < int64(min(restored, math.MaxInt64)/restoreShare)) {
+	full, quorumFull := r.cfg.Disk.Full(), r.disks.quorumFull.Load()
+	if restored, ok := fsm.RestoredBytes(c.body); ok && (full || quorumFull || r.disks.left() < int64(min(restored, math.MaxInt64)/restoreShare)) {
 		return nil, kv.NotApplied(kv.CodeDiskFull, "a restore needs disk space for the old and the new data on every voter: free space there (sett status shows where)")
 	}
 	if !hasOps(c.txn) { // also every command that is not a transaction
@@ -48,10 +48,10 @@ func (r *Replica) admit(ctx context.Context, c command) (release func(error), er
 	switch worst := fsm.MaxCost(c.txn); {
 	case worst.GrowthBytes > 0 && full:
 		return nil, kv.NotApplied(kv.CodeDiskFull, "the leader's disk is nearly full: free space or delete keys; reads and deletes are still served")
-	case worst.GrowthBytes > 0 && crowded:
+	case worst.GrowthBytes > 0 && quorumFull:
 		return nil, kv.NotApplied(kv.CodeDiskFull, "the disks of too many voters are nearly full: free space there (sett status shows where) or delete keys; reads and deletes are still served")
-	case !full && !crowded && worst.MemoryBytes <= smallMemoryBytes:
-		if release, ok := r.room.claimSpare(worst); ok {
+	case !full && !quorumFull && worst.MemoryBytes <= smallMemoryBytes:
+		if release, ok := r.disks.claimSpare(worst); ok {
 			return release, nil
 		}
 	}
@@ -80,11 +80,11 @@ func (r *Replica) awaitRoom(ctx context.Context, t kv.Txn) (release func(error),
 			return func(err error) { free(); release(err) }, nil
 		}
 		free() // the smaller deletes that can free the space may need the memory
-		if n.GrowthBytes > 0 && n.DiskBytes > max(r.room.capacity(), spareBytes) {
+		if n.GrowthBytes > 0 && n.DiskBytes > max(r.disks.capacity(), spareBytes) {
 			return nil, noRoom(n.Cost)
 		}
 		// Measuring a big transaction takes long, so it is repeated only when the last result would fit.
-		for waited := false; !waited || n.DiskBytes > max(r.room.left(), spareBytes); waited = true {
+		for waited := false; !waited || n.DiskBytes > max(r.disks.left(), spareBytes); waited = true {
 			if leader, ok := r.leadership.Leader(); !ok || !r.leads(leader) {
 				return unclaimed, nil // the proposal will fail; the next leader checks the space again
 			}
@@ -97,10 +97,10 @@ func (r *Replica) awaitRoom(ctx context.Context, t kv.Txn) (release func(error),
 
 // claim reserves disk space for n. While a quorum has space, a voter with little of it doesn't hold up small writes.
 func (r *Replica) claim(n need) (release func(error), ok bool) {
-	if release, ok = r.room.claim(n); ok || r.cfg.Disk.Full() || r.room.crowded.Load() {
+	if release, ok = r.disks.claim(n); ok || r.cfg.Disk.Full() || r.disks.quorumFull.Load() {
 		return release, ok
 	}
-	return r.room.claimSpare(n.Cost)
+	return r.disks.claimSpare(n.Cost)
 }
 
 // awaitMemory waits until t fits into txnMemoryBytes and the data store is ready for it. It returns what t needs then.
@@ -144,34 +144,14 @@ func (r *Replica) awaitMemory(ctx context.Context, t kv.Txn) (n need, free func(
 }
 
 func errBusy() error {
-	e := kv.NotApplied(kv.CodeOverloaded, "this transaction is big, and the request timed out while it waited for earlier big writes: retry it with a longer timeout")
-	e.RetryAfter = time.Second
-	return e
+	return retryLater(kv.CodeOverloaded, "this transaction is big, and the request timed out while it waited for earlier big writes: retry it with a longer timeout")
 }
 
 // measure estimates what t needs on the data that this node has applied.
 func (r *Replica) measure(t kv.Txn) (n need, err error) {
-	n.since = r.room.mark()
-	if n.Cost, err = r.costs.Cost(t, r.room.left()/roughShare); err != nil {
-		e := *kv.AsError(err)
-		e.Outcome = kv.OutcomeNotApplied
-		return n, &e
-	}
-	return n, nil
-}
-
-// claimExpiry reserves the disk space for the next expiry command. ok is false if there is too little.
-func (r *Replica) claimExpiry() (release func(error), ok bool, err error) {
-	t, err := r.fsm.Expiring(r.fsm.Stamp(), expireBatch)
-	if err != nil {
-		return nil, false, err
-	}
-	n, err := r.measure(t)
-	if err != nil {
-		return nil, false, err
-	}
-	release, ok = r.claim(n)
-	return release, ok, nil
+	n.since = r.disks.mark()
+	n.Cost, err = r.costs.Cost(t, r.disks.left()/roughShare)
+	return n, notApplied(err)
 }
 
 // noRoom returns the error of a transaction that found no disk space.
@@ -184,8 +164,6 @@ func noRoom(c fsm.Cost) error {
 		return kv.NotApplied(kv.CodeDiskFull, "a voter's disk is nearly full, and this delete writes about %d MiB before it frees anything: "+
 			"delete less at once (a range in pages), or free space on the disk (sett status shows where)", c.DiskBytes>>20)
 	}
-	e := kv.NotApplied(kv.CodeOverloaded, "a voter's disk is nearly full, and deletes wait until the space of those before is free: "+
+	return retryLater(kv.CodeOverloaded, "a voter's disk is nearly full, and deletes wait until the space of those before is free: "+
 		"repeat the request; if that does not help, free space on the disk (sett status shows where)")
-	e.RetryAfter = time.Second
-	return e
 }

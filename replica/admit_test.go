@@ -38,7 +38,7 @@ func newAdmitter(free int64) *Replica {
 	r, _, _ := newAsker("n1")
 	r.cfg.Disk, r.costs = &fakeDisk{}, &fakeCosts{}
 	r.memory, r.turn = semaphore.NewWeighted(txnMemoryBytes), semaphore.NewWeighted(1)
-	r.room.own = func() int64 { return free }
+	r.disks.own = func() int64 { return free }
 	return r
 }
 
@@ -85,7 +85,7 @@ func TestTransactionsInFlightShareTheFreeSpace(t *testing.T) {
 }
 
 func TestReservationsInFlightCountOnBigDisks(t *testing.T) {
-	r := room{own: func() int64 { return 2 * plentyBytes }}
+	r := diskBudget{own: func() int64 { return 2 * plentyBytes }}
 	for i := range 5 {
 		if _, ok := r.claim(needOf(plentyBytes / 2)); ok != (i < 4) {
 			t.Fatalf("claim %d: %v", i, ok)
@@ -111,7 +111,7 @@ func TestVoterWithLittleSpaceDoesNotHoldUpSmallWrites(t *testing.T) {
 		voter := func(role string, room int64) cluster.ServerStatus {
 			return cluster.ServerStatus{Voter: true, Answered: true, Live: true, Status: cluster.Status{Role: role, Room: room}}
 		}
-		r.room.ask(func() []cluster.ServerStatus {
+		r.disks.survey(func() []cluster.ServerStatus {
 			return []cluster.ServerStatus{voter(kv.RoleLeader, 100<<30), voter(kv.RoleFollower, 100<<30), voter(kv.RoleFollower, 10)}
 		})
 		admitOps(t, r, nil, putOf(1))(nil)
@@ -130,4 +130,20 @@ func TestBigTransactionsWaitForCompactions(t *testing.T) {
 		time.AfterFunc(time.Second/2, func() { store.backlogged.Store(false) })
 		admitOps(t, r, nil, deleteOf(100_000))(nil)
 	})
+}
+
+// A big transaction that waits, for another one or for compactions, must not keep smaller ones waiting behind it.
+func TestWaitingBigTransactionsLetSmallerOnesPass(t *testing.T) {
+	for _, backlogged := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			r, store := newAdmitter(100<<30), &fakeCosts{}
+			r.costs = store
+			store.backlogged.Store(backlogged)
+			for range 3 {
+				go func() { _, _ = r.admit(t.Context(), command{txn: kv.Txn{Then: []kv.Op{deleteOf(100_000)}}}) }()
+				synctest.Wait()
+			}
+			admitOps(t, r, nil, putOf(2<<20))(nil)
+		})
+	}
 }

@@ -5,15 +5,12 @@
 // Only this package finds the leader, decides whether a request may be repeated, and derives the outcome of a request
 // from an error:
 //
-//   - leader.go finds the leader and contains the only retry loop.
-//   - write.go encodes commands. lead.go runs on the leader: it checks commands and proposes them.
-//     admit.go reserves the disk space and memory of a transaction before that.
+//   - retry.go finds the leader and contains the only retry loop. access.go checks permissions.
+//   - write.go encodes commands. onleader.go runs on the leader: it checks commands and proposes them. Before that,
+//     admit.go reserves memory and disk space, which diskbudget.go tracks for all voters.
 //   - read.go waits until this node may serve a read. watch.go does the same for watches.
-//   - restore.go replaces all data by a backup. members.go changes the cluster.
-//   - status.go describes this node and says whether it is ready. duty.go chooses the node for a scheduled backup.
-//   - chores.go runs the leader's background work: clock, expiry, compaction, feature level. For it, room.go tracks the
-//     free space on all disks, slowdisk.go notices a slow one, and settings.go logs changed settings.
-//   - upkeep.go and digests.go run on every node. They delete old history, and verify this node's data.
+//   - restore.go replaces all data by a backup. members.go changes the cluster. status.go describes this node.
+//   - jobs.go connects the background jobs of internal/maintenance.
 //
 // A request is forwarded at most once: a node executes another node's request itself or rejects it. A request whose
 // outcome is unknown is repeated only if it has an idempotency key, or if applying it twice has the same effect.

@@ -134,3 +134,21 @@ func (r *Replica) Cluster(ctx context.Context) kv.ClusterInfo {
 		FeatureLevel: r.fsm.Info().Level, Members: r.cluster.Members(ctx), Settings: r.Settings(),
 	}
 }
+
+// Absent checks the membership. It returns an error if this node was removed from its cluster, else nil.
+func (r *Replica) Absent() error {
+	if !r.cluster.Removed() {
+		return nil
+	}
+	e := notReady("this node was removed from its cluster; ask another node, or take it in again with sett join")
+	e.Final, e.Outcome = true, kv.OutcomeNotApplied
+	return e
+}
+
+// Snapshot takes a Raft snapshot on this node and returns the log index of its last entry.
+func (s *Session) Snapshot(ctx context.Context) (index uint64, err error) {
+	if err := s.May(ctx, kv.PermissionMembers); err != nil {
+		return 0, err
+	}
+	return s.r.consensus.Snapshot(ctx)
+}

@@ -145,39 +145,6 @@ func (r *Replica) prepare(ctx context.Context, o kv.ReadOptions, w *kv.Trace) er
 	})
 }
 
-// whileServing calls do with a context that ends when this node stops serving requests.
-func (r *Replica) whileServing(ctx context.Context, do func(context.Context) error) error {
-	if err := r.serving(); err != nil {
-		return err
-	}
-	wctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(r.serve, cancel)()
-	err := do(wctx)
-	if err != nil && ctx.Err() == nil && r.serve.Err() != nil {
-		return context.Cause(r.serve)
-	}
-	return err
-}
-
-// serving returns why this node answers no requests about data, nil if it does.
-func (r *Replica) serving() error {
-	if r.serve.Err() != nil {
-		return context.Cause(r.serve)
-	}
-	return r.Absent()
-}
-
-// Absent returns an error if this node was removed from its cluster, else nil.
-func (r *Replica) Absent() error {
-	if !r.cluster.Removed() {
-		return nil
-	}
-	e := notReady("this node was removed from its cluster; ask another node, or take it in again with sett join")
-	e.Final, e.Outcome = true, kv.OutcomeNotApplied
-	return e
-}
-
 // catchUp waits until this node has applied every write that the cluster had acknowledged when the call began.
 func (r *Replica) catchUp(ctx context.Context) error {
 	index, asked, err := r.readIndex(ctx)
@@ -259,7 +226,7 @@ func (r *Replica) askIndex(ctx context.Context, leader kv.LeaderInfo, kind byte)
 			return errors.New("the leader's answer can't be read")
 		}
 		index = i
-		if stamp, n := binary.Uvarint(a.Result[n:]); n > 0 { // earlier versions send none
+		if stamp, n := binary.Uvarint(a.Result[n:]); n > 0 { // the leader's clock is optional
 			r.fsm.Hear(stamp, asked)
 		}
 		return nil
@@ -352,50 +319,4 @@ func (r *Replica) keepFresh() {
 			return
 		}
 	}
-}
-
-// Revision returns the newest revision that this node has applied.
-func (r *Replica) Revision() kv.Revision { return r.fsm.Info().Revision }
-
-// Now returns the cluster's time. A node that has not heard it since its start asks the leader. After an error, the write
-// that needs the time was not applied.
-func (r *Replica) Now(ctx context.Context) (time.Time, error) {
-	if _, ok := r.fsm.Elapsed(); !ok {
-		if err := r.whileServing(ctx, r.learnTime); err != nil {
-			e := *kv.AsError(err)
-			e.Outcome = kv.OutcomeNotApplied
-			return time.Time{}, &e
-		}
-	}
-	if now, ok := r.fsm.Elapsed(); ok {
-		return now, nil
-	}
-	return r.fsm.Info().Clock, nil // a new leader has just set it
-}
-
-// learnTime waits until this node knows the cluster's time. The leader's answer to a question has it, unless the leader was
-// just elected. The log has it then.
-func (r *Replica) learnTime(ctx context.Context) error {
-	index, _, err := r.readIndex(ctx)
-	if _, known := r.fsm.Elapsed(); known || err != nil {
-		return err
-	}
-	return r.waitApplied(ctx, index)
-}
-
-// Settings returns the cluster settings that this node has applied. Before a cluster exists, it returns those
-// of this node's configuration.
-func (r *Replica) Settings() kv.ClusterSettings {
-	if i := r.fsm.Info(); i.ClusterID != "" {
-		return i.Settings
-	}
-	return r.cfg.Settings
-}
-
-// Snapshot takes a Raft snapshot on this node and returns the log index of its last entry.
-func (s *Session) Snapshot(ctx context.Context) (index uint64, err error) {
-	if err := s.May(ctx, kv.PermissionMembers); err != nil {
-		return 0, err
-	}
-	return s.r.consensus.Snapshot(ctx)
 }

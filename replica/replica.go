@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/settkv/sett/consensus"
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/maintenance"
 	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
@@ -69,18 +71,15 @@ type Replica struct {
 	leaders   *peer.Client
 	leadership
 
-	rounds   *consensus.Rounds // questions for a read index, if another server leads
-	caughtUp atomic.Pointer[time.Time]
-	watches  atomic.Pointer[context.Context] // see watchLife
-	chores   chores
-	work     gatekeeper
-	room     room
-	costs    costs
-	memory   *semaphore.Weighted // of the big transactions in flight, in bytes
-	turn     *semaphore.Weighted // of the biggest ones, which run one at a time
-	noted    notedSettings
-	differ   atomic.Int64 // see DifferentDigests
-	yielded  atomic.Int64 // when this node last handed leadership over because of its slow disk, in UnixNano
+	rounds    *consensus.Rounds // questions for a read index, if another server leads
+	caughtUp  atomic.Pointer[time.Time]
+	watches   atomic.Pointer[context.Context] // see watchLife
+	jobs      *maintenance.Jobs
+	proposals *semaphore.Weighted // of the proposals in flight; Drain acquires all of it
+	disks     diskBudget
+	costs     costs
+	memory    *semaphore.Weighted // of the big transactions in flight, in bytes
+	turn      *semaphore.Weighted // of the biggest ones, which run one at a time
 
 	// serve ends when this node stops serving reads; its cause is the reason. patience ends when requests must
 	// no longer wait for a leader. life ends when Close begins.
@@ -100,15 +99,19 @@ func Open(cfg Config) *Replica {
 	}
 	r := &Replica{
 		cfg: cfg, log: cfg.Logger, started: time.Now(), fsm: cfg.FSM, consensus: cfg.Consensus, cluster: cfg.Cluster, leadership: cfg.Cluster,
-		leaders: peer.NewClient(cfg.Port), rounds: consensus.NewRounds(),
+		leaders: peer.NewClient(cfg.Port), rounds: consensus.NewRounds(), proposals: semaphore.NewWeighted(math.MaxInt64),
 	}
 	r.life, r.cancel = context.WithCancel(context.Background())
 	r.patience, r.hurry = context.WithCancel(r.life)
 	r.serve, r.end = context.WithCancelCause(r.life)
 	r.watches.Store(&r.serve)
-	r.room.own, r.costs = cfg.Disk.Room, cfg.FSM
+	r.disks.own, r.costs = cfg.Disk.Room, cfg.FSM
 	r.memory, r.turn = semaphore.NewWeighted(txnMemoryBytes), semaphore.NewWeighted(1)
-	for _, run := range []func(){r.followLeader, r.keepFresh, r.trim, r.scrub, r.guardWatches, r.compareDigests} {
+	r.jobs = maintenance.Start(r.life, jobStore{r}, maintenance.Config{
+		ServerID: cfg.ServerID, ClusterName: cfg.ClusterName, ScrubInterval: cfg.ScrubInterval,
+		FSM: cfg.FSM, Cluster: cfg.Cluster, OnFatal: cfg.OnFatal, WallClock: cfg.WallClock, Logger: cfg.Logger,
+	})
+	for _, run := range []func(){r.followLeader, r.keepFresh, r.guardWatches} {
 		r.wg.Go(run)
 	}
 	r.wg.Go(func() { r.rounds.Run(r.life, r.askRound) })
@@ -147,7 +150,9 @@ func (r *Replica) Drain(ctx context.Context) {
 	r.Stop(stopping())
 	defer r.hurry()
 	dctx, cancel := context.WithTimeout(ctx, drainTimeout)
-	r.work.close(dctx)
+	if r.proposals.Acquire(dctx, math.MaxInt64) == nil {
+		r.proposals.Release(math.MaxInt64)
+	}
 	cancel()
 	if !r.consensus.IsLeader() || r.voters() < 2 {
 		return
@@ -170,7 +175,7 @@ func (r *Replica) Close() {
 // Wait waits until the background work has ended. Close consensus and the port before, because the work may
 // wait for them.
 func (r *Replica) Wait() {
-	r.endChores()
+	r.jobs.Wait()
 	r.wg.Wait()
 }
 
@@ -184,6 +189,23 @@ func notReady(msg string) *kv.Error {
 	return &kv.Error{Code: kv.CodeNotReady, Msg: msg, RetryAfter: time.Second}
 }
 
+// notApplied returns a copy of err, the error of a step before a proposal, with the outcome "not applied". It keeps nil.
+func notApplied(err error) error {
+	if err == nil {
+		return nil
+	}
+	e := *kv.AsError(err)
+	e.Outcome = kv.OutcomeNotApplied
+	return &e
+}
+
+// retryLater returns the error of a request that was not applied and may succeed in a second.
+func retryLater(code kv.Code, format string, args ...any) *kv.Error {
+	e := kv.NotApplied(code, format, args...)
+	e.RetryAfter = time.Second
+	return e
+}
+
 // voters returns how many servers have a vote.
 func (r *Replica) voters() (n int) {
 	for _, s := range r.consensus.Configuration() {
@@ -194,37 +216,25 @@ func (r *Replica) voters() (n int) {
 	return n
 }
 
-// gatekeeper counts operations in progress. Once it is closed, it admits no more.
-type gatekeeper struct {
-	mu     sync.Mutex
-	closed bool
-	wg     sync.WaitGroup
+// whileServing calls do with a context that ends when this node stops serving requests.
+func (r *Replica) whileServing(ctx context.Context, do func(context.Context) error) error {
+	if err := r.serving(); err != nil {
+		return err
+	}
+	wctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.serve, cancel)()
+	err := do(wctx)
+	if err != nil && ctx.Err() == nil && r.serve.Err() != nil {
+		return context.Cause(r.serve)
+	}
+	return err
 }
 
-func (g *gatekeeper) enter() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.closed {
-		return false
+// serving returns why this node answers no requests about data, nil if it does.
+func (r *Replica) serving() error {
+	if r.serve.Err() != nil {
+		return context.Cause(r.serve)
 	}
-	g.wg.Add(1)
-	return true
-}
-
-func (g *gatekeeper) leave() { g.wg.Done() }
-
-// close stops admitting operations and waits for those in progress until ctx ends.
-func (g *gatekeeper) close(ctx context.Context) {
-	g.mu.Lock()
-	g.closed = true
-	g.mu.Unlock()
-	empty := make(chan struct{})
-	go func() {
-		g.wg.Wait()
-		close(empty)
-	}()
-	select {
-	case <-empty:
-	case <-ctx.Done():
-	}
+	return r.Absent()
 }

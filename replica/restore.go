@@ -18,7 +18,8 @@ const (
 	restoreLoadBytes   = 512 << 10
 	restoreLoadEntries = 2000
 	// restoreStep bounds the time of one command, an election included.
-	restoreStep = time.Minute
+	restoreStep  = time.Minute
+	abortTimeout = 10 * time.Second
 	// restoreShare relates the size of restored data to that of a commit for which there must be room. The room for a
 	// commit counts three times its size, and a restore needs about one and a half times its size.
 	restoreShare = 2
@@ -150,7 +151,7 @@ func (s *Session) restoreStep(ctx context.Context, cmd []byte, w *kv.Trace) (fsm
 
 // restoreAbort ends a restore without an effect. If the restore is complete already, it returns its result.
 func (s *Session) restoreAbort(id uint64) (fsm.Result, error) {
-	ctx, cancel := context.WithTimeout(s.r.life, choreTimeout)
+	ctx, cancel := context.WithTimeout(s.r.life, abortTimeout)
 	defer cancel()
 	own := s.r.Own() // the caller may have lost the right by now
 	return own.restoreStep(ctx, fsm.EncodeRestoreAbort(id), &kv.Trace{})
@@ -168,6 +169,5 @@ func unchanged(err error) error {
 		e = *kv.NotApplied(kv.CodeNoLeader, "nothing was restored, because the cluster did not answer in time; look at sett status, and try again")
 		e.Err = err
 	}
-	e.Outcome = kv.OutcomeNotApplied
-	return &e
+	return notApplied(&e)
 }

@@ -23,9 +23,7 @@ func (r *Replica) admitResult(h *budget.Hold, t *kv.Txn, copies int64, execute f
 	// A node that can't read its data at the moment can still pass a write on.
 	expected, err := r.fsm.ReturnedBytes(t)
 	if errors.Is(err, kv.ErrCorruption) {
-		e := *kv.AsError(err)
-		e.Outcome = kv.OutcomeNotApplied
-		return fsm.Result{}, &e
+		return fsm.Result{}, notApplied(err)
 	}
 	if err := h.Resize(resultCopies * expected); err != nil {
 		return fsm.Result{}, err

@@ -55,3 +55,36 @@ func (r *Replica) Ready() []kv.Check {
 		check("disk", !r.cfg.Disk.Full(), "the disk is nearly full and only deletes are accepted: free space or delete keys"),
 	)
 }
+
+// Revision returns the newest revision that this node has applied.
+func (r *Replica) Revision() kv.Revision { return r.fsm.Info().Revision }
+
+// Now returns the cluster's time. A node that has not heard it since its start asks the leader. After an error, the write
+// that needs the time was not applied.
+func (r *Replica) Now(ctx context.Context) (time.Time, error) {
+	if _, ok := r.fsm.Elapsed(); !ok {
+		if err := r.whileServing(ctx, r.learnTime); err != nil {
+			return time.Time{}, notApplied(err)
+		}
+	}
+	return r.clock(), nil
+}
+
+// learnTime waits until this node knows the cluster's time. The leader's answer to a question has it, unless the leader was
+// just elected. The log has it then.
+func (r *Replica) learnTime(ctx context.Context) error {
+	index, _, err := r.readIndex(ctx)
+	if _, known := r.fsm.Elapsed(); known || err != nil {
+		return err
+	}
+	return r.waitApplied(ctx, index)
+}
+
+// Settings returns the cluster settings that this node has applied. Before a cluster exists, it returns those
+// of this node's configuration.
+func (r *Replica) Settings() kv.ClusterSettings {
+	if i := r.fsm.Info(); i.ClusterID != "" {
+		return i.Settings
+	}
+	return r.cfg.Settings
+}

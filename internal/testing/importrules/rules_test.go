@@ -13,7 +13,8 @@ var ours = map[string][]string{
 	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "backup/schedule", "backup/target", "internal/files", "internal/format1", "internal/seldom", "internal/sleep", "internal/budget"},
 
 	// Offers the whole store on every node.
-	"replica": {"kv", "fsm", "consensus", "cluster", "peer", "internal/sleep", "internal/budget"},
+	"internal/maintenance": {"kv", "fsm", "cluster", "internal/sleep"},
+	"replica":              {"kv", "fsm", "consensus", "cluster", "peer", "internal/maintenance", "internal/sleep", "internal/budget"},
 
 	// The API, its client and the configuration. None of them imports another.
 	"httpapi": {"kv", "wire", "backup", "internal/seldom", "internal/budget", "internal/listener"},

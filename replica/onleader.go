@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"strings"
-	"time"
 
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/kv"
@@ -75,10 +74,10 @@ func (r *Replica) answer(ctx context.Context, b []byte) (a peer.Answer, err erro
 //
 // Invariant (honest outcome): success needs the commit of the entry and the state machine's answer.
 func (r *Replica) propose(ctx context.Context, c command, w *kv.Trace) (result fsm.Result, err error) {
-	if err := r.checkLevel(c.body); err != nil {
+	if err := r.checkLevel(c); err != nil {
 		return fsm.Result{}, err
 	}
-	// A transaction may wait long for free space or memory. Drain must not wait for it, so this step comes before work.enter.
+	// A transaction may wait long for free space or memory. Drain must not wait for it, so it does not count as in flight yet.
 	release, err := r.admit(ctx, c)
 	if err != nil {
 		return fsm.Result{}, err
@@ -91,13 +90,14 @@ func (r *Replica) propose(ctx context.Context, c command, w *kv.Trace) (result f
 		}
 		c.body = fsm.EncodePermitted(*c.permit, c.body)
 	}
-	// After a fatal error this node must acknowledge nothing, although raft may still run.
-	if r.serve.Err() != nil || !r.work.enter() {
-		e := kv.NotApplied(kv.CodeNoLeader, "this node is stopping and transfers its leadership; ask another node")
-		e.RetryAfter = time.Second
-		return fsm.Result{}, e
+	entered := r.proposals.TryAcquire(1)
+	if entered {
+		defer r.proposals.Release(1)
 	}
-	defer r.work.leave()
+	// After a fatal error this node must acknowledge nothing, although raft may still run.
+	if !entered || r.serve.Err() != nil {
+		return fsm.Result{}, retryLater(kv.CodeNoLeader, "this node is stopping and transfers its leadership; retry on another node")
+	}
 	res, t, err := r.consensus.Propose(ctx, c.body)
 	w.Queue, w.Replicate = t.Queue, t.Replicate
 	if err != nil {
@@ -108,7 +108,7 @@ func (r *Replica) propose(ctx context.Context, c command, w *kv.Trace) (result f
 		return result, kv.Unknown(nil, "the state machine gave no answer; check whether the write was applied")
 	}
 	if result.Settings != (kv.ClusterSettings{}) {
-		r.noteSettings()
+		r.jobs.LogSettings()
 	}
 	w.Apply = min(result.Took, w.Replicate)
 	w.Replicate -= w.Apply
@@ -116,8 +116,12 @@ func (r *Replica) propose(ctx context.Context, c command, w *kv.Trace) (result f
 }
 
 // checkLevel rejects a command that some member's version may not support.
-func (r *Replica) checkLevel(cmd []byte) error {
-	need, level := fsm.CommandLevel(cmd), r.fsm.Info().Level
+func (r *Replica) checkLevel(c command) error {
+	level := r.fsm.Info().Level
+	if level >= fsm.Level && hasOps(c.txn) { // outside an upgrade, CommandLevel need not decode every transaction
+		return nil
+	}
+	need := fsm.CommandLevel(c.body)
 	if need <= level {
 		return nil
 	}
@@ -130,8 +134,6 @@ func (r *Replica) checkLevel(cmd []byte) error {
 			behind = append(behind, s.Name+" runs "+s.Version)
 		}
 	}
-	e := kv.NotApplied(kv.CodeNotReady, "this request needs feature level %d and the cluster is at %d, until every member runs a version of sett that knows it: %s",
+	return retryLater(kv.CodeNotReady, "this request needs feature level %d and the cluster is at %d, until every member runs a version of sett that knows it: %s",
 		need, level, cmp.Or(strings.Join(behind, ", "), "all of them do by now; try again"))
-	e.RetryAfter = time.Second
-	return e
 }

@@ -1,4 +1,4 @@
-package replica
+package maintenance
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// ErrDiverged means that this node's data differs from that of a majority of the voters. The node must give its data up.
+// ErrDiverged means that this node must discard its data.
 var ErrDiverged = errors.New("this node's data differs from that of a majority of the voters")
 
 const (
@@ -28,21 +28,21 @@ const (
 // Invariant (majority of digests): a node whose digest differs from that of a majority of the voters at the same revision
 // stops at once. It serves and leads no more, and its next start gives the data up, if a healthy quorum can rebuild it.
 // An unconfirmed copy has no vote, because it repeats any error of the node that sent it.
-func (r *Replica) compareDigests() {
+func (j *Jobs) compareDigests() {
 	outvoted, reported := 0, ""
-	for pause := comparePeriod; sleep.For(r.life, pause); {
+	for pause := comparePeriod; sleep.For(j.life, pause); {
 		var c comparison
-		if err := r.fsm.ConfirmCopy(func() bool {
-			servers := r.cluster.Statuses(r.life)
-			c = compare(r.cfg.ServerID, servers)
-			return confirmed(r.cfg.ServerID, servers)
+		if err := j.cfg.FSM.ConfirmCopy(func() bool {
+			servers := j.cfg.Cluster.Statuses(j.life)
+			c = compare(j.cfg.ServerID, servers)
+			return confirmed(j.cfg.ServerID, servers)
 		}); err != nil {
-			r.log.Warn("could not record that the installed snapshot agrees with the other nodes", "error", err)
+			j.cfg.Logger.Warn("could not record that the installed snapshot agrees with the other nodes", "error", err)
 		}
-		r.differ.Store(int64(len(c.others)))
+		j.differ.Store(int64(len(c.others)))
 		if others := strings.Join(c.others, ", "); others != reported {
 			if reported = others; others != "" {
-				r.reportDifference(c)
+				j.reportDifference(c)
 			}
 		}
 		pause = comparePeriod
@@ -51,20 +51,20 @@ func (r *Replica) compareDigests() {
 			continue
 		}
 		if outvoted++; outvoted >= comparisons {
-			r.cfg.OnFatal(fmt.Errorf("%w at revision %d", ErrDiverged, c.revision))
+			j.cfg.OnFatal(fmt.Errorf("%w at revision %d", ErrDiverged, c.revision))
 			return
 		}
 		pause = comparePeriod / 10
 	}
 }
 
-func (r *Replica) reportDifference(c comparison) {
+func (j *Jobs) reportDifference(c comparison) {
 	text := "the data of nodes differs; the majority of the voters is right, and the others stop and are rebuilt"
 	if !c.majority {
 		text = "the data of nodes differs, and no majority of independent voters decides, so all nodes keep their data; " +
 			"start the missing voters, or compare the data and replace the nodes that are wrong"
 	}
-	r.log.Error(text, "revision", c.revision, "differ_from_this_node", strings.Join(c.others, ", "), "majority", c.majority,
+	j.cfg.Logger.Error(text, "revision", c.revision, "differ_from_this_node", strings.Join(c.others, ", "), "majority", c.majority,
 		"unconfirmed_copies", strings.Join(c.copies, ", "))
 }
 
@@ -147,4 +147,4 @@ func countVoters(servers []cluster.ServerStatus) (n int) {
 }
 
 // DifferentDigests returns how many other servers had different data at the last comparison.
-func (r *Replica) DifferentDigests() int { return int(r.differ.Load()) }
+func (j *Jobs) DifferentDigests() int { return int(j.differ.Load()) }

@@ -1,8 +1,10 @@
-package replica
+package maintenance
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/settkv/sett/cluster"
@@ -15,12 +17,12 @@ const (
 	slowWrite = 50 * time.Millisecond
 	// muchFaster is how many times faster the writes of the next leader must be.
 	muchFaster = 4
-	// slowReports is the number of reports in a row, roomPeriod apart, in which the leader's writes must be slow. A shorter
+	// slowReports is the number of reports in a row, surveyPeriod apart, in which the leader's writes must be slow. A shorter
 	// hiccup costs no leadership. Reports without a write don't count.
 	slowReports = 6
-	// yieldRest is how long a node that has handed leadership over, and leads again, keeps it. Otherwise two nodes whose
+	// slowPause is how long a node that has handed leadership over, and leads again, keeps it. Otherwise two nodes whose
 	// disks are slow only while they lead would exchange it all the time.
-	yieldRest = time.Minute
+	slowPause = time.Minute
 )
 
 // diskWatch compares how long the voters take to write to their Raft logs. It lives as long as this node leads.
@@ -72,17 +74,43 @@ func (d *diskWatch) successor(servers []cluster.ServerStatus) *cluster.ServerSta
 	return best
 }
 
-// leaveLead hands leadership over to next, unless this node has tried that within rest. It logs why, with the attributes.
-func (r *Replica) leaveLead(next *cluster.ServerStatus, rest time.Duration, why string, attrs ...slog.Attr) {
-	if time.Since(time.Unix(0, r.yielded.Load())) < rest {
+// handOver hands leadership over to next, unless this node has tried that within rest. It logs why, with the attributes.
+func (j *Jobs) handOver(next *cluster.ServerStatus, rest time.Duration, why string, attrs ...slog.Attr) {
+	if time.Since(time.Unix(0, j.handedOver.Load())) < rest {
 		return
 	}
-	r.log.LogAttrs(r.life, slog.LevelWarn, why, append(attrs, slog.String("to", next.Name))...)
+	j.cfg.Logger.LogAttrs(j.life, slog.LevelWarn, why, append(attrs, slog.String("to", next.Name))...)
 	// The context of the leader's background work ends with its leadership, before the transfer is complete.
-	ctx, cancel := context.WithTimeout(r.life, choreTimeout)
+	ctx, cancel := context.WithTimeout(j.life, jobTimeout)
 	defer cancel()
-	_, err := r.cluster.Transfer(ctx, next.ServerID)
+	_, err := j.cfg.Cluster.Transfer(ctx, next.ServerID)
 	// A failed transfer counts too. Raft rejects writes during each attempt.
-	r.yielded.Store(time.Now().UnixNano())
-	r.chore("hand leadership over", err)
+	j.handedOver.Store(time.Now().UnixNano())
+	j.logFailure("hand leadership over", err)
+}
+
+// fullPause is the shortest time between two attempts of a leader with a full disk to hand leadership over. The successor
+// has free space, so it does not hand leadership back.
+const fullPause = 3 * time.Second
+
+// successorWithSpace returns the voter that should lead because the disk of the leader self is nearly full, or nil. A leader
+// with a full disk rejects all growth, while a full follower is harmless as long as a quorum has free space. Without such
+// a quorum no leader would do better.
+func successorWithSpace(self string, servers []cluster.ServerStatus) *cluster.ServerStatus {
+	full := slices.ContainsFunc(servers, func(s cluster.ServerStatus) bool { return s.ServerID == self && s.DiskFull })
+	if !full || !cluster.RoomForGrowth(servers) {
+		return nil
+	}
+	var best *cluster.ServerStatus
+	for i := range servers {
+		s := &servers[i]
+		if !s.Voter || !s.Answered || s.DiskFull {
+			continue
+		}
+		// A transfer to a voter that lags would fail.
+		if best == nil || cmp.Or(cmp.Compare(s.AppliedIndex, best.AppliedIndex), cmp.Compare(s.Room, best.Room)) > 0 {
+			best = s
+		}
+	}
+	return best
 }

@@ -1,35 +1,21 @@
-package replica
+package maintenance
 
 import (
 	"log/slog"
-	"sync"
 
 	"github.com/settkv/sett/kv"
 )
 
-// notedSettings are the cluster settings that the log of this leader shows.
-type notedSettings struct {
-	mu  sync.Mutex
-	now kv.ClusterSettings
-}
-
-// set records the settings with which a leader begins.
-func (n *notedSettings) set(s kv.ClusterSettings) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.now = s
-}
-
-// noteSettings logs which cluster settings have changed since the last call. Only the leader calls it. Operators rely on the
+// LogSettings logs which cluster settings have changed since the last call. Only the leader calls it. Operators rely on the
 // name of the event and of the settings.
-func (r *Replica) noteSettings() {
-	r.noted.mu.Lock()
-	defer r.noted.mu.Unlock()
-	old, now := r.noted.now, r.Settings()
+func (j *Jobs) LogSettings() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	old, now := j.logged, j.store.Settings()
 	if old == now {
 		return
 	}
-	r.noted.now = now
+	j.logged = now
 	attrs := []any{"event", "settings-changed"}
 	for _, s := range []struct {
 		name     string
@@ -45,5 +31,5 @@ func (r *Replica) noteSettings() {
 			attrs = append(attrs, slog.Group(s.name, "from", s.from, "to", s.to))
 		}
 	}
-	r.log.Info("the cluster settings have changed", attrs...)
+	j.cfg.Logger.Info("the cluster settings have changed", attrs...)
 }

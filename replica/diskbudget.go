@@ -21,13 +21,13 @@ const (
 	doubtTime = 10 * time.Second
 )
 
-// room tracks the free space on the voters' disks. Each transaction reserves the space that it needs until it is
+// diskBudget tracks the free space on the voters' disks. Each transaction reserves the space that it needs until it is
 // applied. Deletes do so too, because they write history and tombstones before compaction frees any space. All sizes
 // are bytes of commits.
-type room struct {
+type diskBudget struct {
 	own func() int64 // returns the free space of this node's disk
 
-	crowded atomic.Bool // at the last query, too few voters had disk space for growth
+	quorumFull atomic.Bool // at the last query, too few voters had disk space for growth
 
 	mu     sync.Mutex
 	others *int64 // the smallest free space of the other voters at the last query; nil if none answered
@@ -49,15 +49,15 @@ type appliedClaims struct {
 	index    uint64
 }
 
-// ask calls statuses, which queries the voters, and records their free space. It returns the result of
+// survey calls statuses, which queries the voters, and records their free space. It returns the result of
 // statuses.
-func (r *room) ask(statuses func() []cluster.ServerStatus) []cluster.ServerStatus {
+func (r *diskBudget) survey(statuses func() []cluster.ServerStatus) []cluster.ServerStatus {
 	r.mu.Lock()
 	now := appliedClaims{released: r.released}
 	r.mu.Unlock()
 	servers := statuses()
 	growth := cluster.RoomForGrowth(servers)
-	r.crowded.Store(!growth)
+	r.quorumFull.Store(!growth)
 	var others *int64
 	applied := uint64(math.MaxUint64) // the lowest applied index of the other voters
 	for i := range servers {
@@ -88,13 +88,13 @@ func (r *room) ask(statuses func() []cluster.ServerStatus) []cluster.ServerStatu
 }
 
 // left returns how many bytes can still be reserved on every voter.
-func (r *room) left() int64 {
+func (r *diskBudget) left() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.leftLocked()
 }
 
-func (r *room) leftLocked() int64 {
+func (r *diskBudget) leftLocked() int64 {
 	left := r.own()
 	if r.others != nil {
 		left = min(left, *r.others-(r.released-r.before))
@@ -103,7 +103,7 @@ func (r *room) leftLocked() int64 {
 }
 
 // capacity returns the smallest free space of a voter, without regard to reservations.
-func (r *room) capacity() int64 {
+func (r *diskBudget) capacity() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.others != nil {
@@ -113,7 +113,7 @@ func (r *room) capacity() int64 {
 }
 
 // mark returns the value for need.since. Call it before a cost is measured.
-func (r *room) mark() int64 {
+func (r *diskBudget) mark() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.grown
@@ -122,12 +122,12 @@ func (r *room) mark() int64 {
 // need describes the disk space that a write needs.
 type need struct {
 	fsm.Cost
-	since int64 // room.grown before the cost was measured
+	since int64 // diskBudget.grown before the cost was measured
 }
 
 // claim reserves the space for n. ok is false if a voter has too little free space. The caller must call release with the
 // error of the write.
-func (r *room) claim(n need) (release func(error), ok bool) {
+func (r *diskBudget) claim(n need) (release func(error), ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	left := r.leftLocked() - n.DiskBytes
@@ -143,7 +143,7 @@ func (r *room) claim(n need) (release func(error), ok bool) {
 }
 
 // claimSpare is like claim, but takes the space from spareBytes and measures nothing. No disk may be nearly full.
-func (r *room) claimSpare(c fsm.Cost) (release func(error), ok bool) {
+func (r *diskBudget) claimSpare(c fsm.Cost) (release func(error), ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.spare+c.DiskBytes > spareBytes {
@@ -154,7 +154,7 @@ func (r *room) claimSpare(c fsm.Cost) (release func(error), ok bool) {
 
 // reserveLocked adds c to sum until the write has ended. With lasting, the other voters keep the reservation until they
 // have applied the write.
-func (r *room) reserveLocked(sum *int64, c fsm.Cost, lasting bool) (release func(error)) {
+func (r *diskBudget) reserveLocked(sum *int64, c fsm.Cost, lasting bool) (release func(error)) {
 	*sum += c.DiskBytes
 	r.growing += c.GrowthBytes
 	return whenDecided(func() {

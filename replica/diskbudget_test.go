@@ -15,7 +15,7 @@ func needOf(bytes int64) need { return need{Cost: fsm.Cost{DiskBytes: bytes}} }
 // TestDeletesClaimRoom: deletes reserve space on the leader's disk and on those of the other voters.
 func TestDeletesClaimRoom(t *testing.T) {
 	own := int64(1000)
-	r := room{own: func() int64 { return own }}
+	r := diskBudget{own: func() int64 { return own }}
 	claim := func(bytes int64, want bool) func(error) {
 		t.Helper()
 		release, ok := r.claim(needOf(bytes))
@@ -34,28 +34,28 @@ func TestDeletesClaimRoom(t *testing.T) {
 	}
 	silent, nonvoter, leader := voter(0), voter(0), voter(0)
 	silent.Answered, nonvoter.Voter, leader.Role = false, false, kv.RoleLeader
-	r.ask(func() []cluster.ServerStatus {
+	r.survey(func() []cluster.ServerStatus {
 		first(nil) // released after the query began, so the answers may not include it
 		return []cluster.ServerStatus{silent, voter(900), nonvoter, voter(700), leader}
 	})
 	claim(101, false)
 	claim(100, true)(nil)
 	claim(1, false) // the space is free only after the next query
-	r.ask(func() []cluster.ServerStatus { return []cluster.ServerStatus{voter(700)} })
+	r.survey(func() []cluster.ServerStatus { return []cluster.ServerStatus{voter(700)} })
 	claim(700, true)(kv.Unknown(nil, "it may be applied yet"))
-	r.ask(func() []cluster.ServerStatus { return nil })
+	r.survey(func() []cluster.ServerStatus { return nil })
 	claim(301, false)
 	full := voter(-1)
-	r.ask(func() []cluster.ServerStatus { return []cluster.ServerStatus{full, voter(700), voter(900)} })
+	r.survey(func() []cluster.ServerStatus { return []cluster.ServerStatus{full, voter(700), voter(900)} })
 	claim(0, true)(nil) // a quorum has space, so writes are accepted as well
 	full.DiskFull = true
-	r.ask(func() []cluster.ServerStatus { return []cluster.ServerStatus{full, full, leader} })
+	r.survey(func() []cluster.ServerStatus { return []cluster.ServerStatus{full, full, leader} })
 	claim(0, false)
-	if !r.crowded.Load() {
+	if !r.quorumFull.Load() {
 		t.Error("growth is accepted after two of three voters have reported a full disk")
 	}
-	r.ask(func() []cluster.ServerStatus { return nil })
-	if r.crowded.Load() {
+	r.survey(func() []cluster.ServerStatus { return nil })
+	if r.quorumFull.Load() {
 		t.Error("growth is rejected by a leader that knows of no full disk")
 	}
 	own = -1
@@ -76,9 +76,9 @@ func TestDeletesWithoutRoomSayWhatToDo(t *testing.T) {
 // TestVotersBehindHaveLessRoom: a voter reports its free space before it has applied all writes of the leader.
 // The space for those writes stays reserved.
 func TestVotersBehindHaveLessRoom(t *testing.T) {
-	r := room{own: func() int64 { return 1 << 30 }}
+	r := diskBudget{own: func() int64 { return 1 << 30 }}
 	ask := func(leader, follower uint64, room int64) {
-		r.ask(func() []cluster.ServerStatus {
+		r.survey(func() []cluster.ServerStatus {
 			return []cluster.ServerStatus{
 				{Voter: true, Answered: true, Live: true, Status: cluster.Status{Role: kv.RoleLeader, AppliedIndex: leader}},
 				{Voter: true, Answered: true, Live: true, Status: cluster.Status{Role: kv.RoleFollower, AppliedIndex: follower, Room: room}},
@@ -105,9 +105,9 @@ func TestVotersBehindHaveLessRoom(t *testing.T) {
 // applies nothing.
 func TestPlentyOfRoomIsNotReserved(t *testing.T) {
 	const expireBytes = 1 << 20
-	r := room{own: func() int64 { return 4 * plentyBytes }}
+	r := diskBudget{own: func() int64 { return 4 * plentyBytes }}
 	for range 2 {
-		r.ask(func() []cluster.ServerStatus {
+		r.survey(func() []cluster.ServerStatus {
 			return []cluster.ServerStatus{
 				{Voter: true, Answered: true, Live: true, Status: cluster.Status{Role: kv.RoleLeader, AppliedIndex: 20}},
 				{Voter: true, Answered: true, Live: true, Status: cluster.Status{Role: kv.RoleFollower, AppliedIndex: 10, Room: 2 * plentyBytes}},
@@ -120,5 +120,21 @@ func TestPlentyOfRoomIsNotReserved(t *testing.T) {
 			}
 			release(nil)
 		}
+	}
+}
+
+// TestFullMinorityLimitsNoWrite: the last free bytes of a voter that the quorum does not need don't bound the size of writes.
+func TestFullMinorityLimitsNoWrite(t *testing.T) {
+	const free = 1 << 29
+	r := diskBudget{own: func() int64 { return free }}
+	r.survey(func() []cluster.ServerStatus {
+		return []cluster.ServerStatus{
+			{Voter: true, Answered: true, Live: true, Status: cluster.Status{Role: kv.RoleLeader, Room: free}},
+			{Voter: true, Answered: true, Live: true, Status: cluster.Status{Role: kv.RoleFollower, Room: free}},
+			{Voter: true, Answered: true, Live: true, Status: cluster.Status{Role: kv.RoleFollower, Room: 1, DiskFull: true}},
+		}
+	})
+	if left := r.left(); left != free {
+		t.Errorf("writes may take %d bytes, want %d", left, free)
 	}
 }

@@ -36,7 +36,7 @@ func TestDeletesAreAllowedOnAFullDisk(t *testing.T) {
 	full.full.Store(true)
 	a, b := newAdmitter(1<<20), newAdmitter(1<<20)
 	a.cfg.Disk = full
-	b.room.crowded.Store(true)
+	b.disks.quorumFull.Store(true)
 	for _, r := range []*Replica{a, b} {
 		check := func(txn kv.Txn) error {
 			_, err := r.admit(t.Context(), command{txn: txn})
@@ -77,7 +77,7 @@ func TestDeletesWaitForRoom(t *testing.T) {
 				r, f, _ := newAsker("n1")
 				disk := &fakeDisk{}
 				disk.scarce.Store(true)
-				r.cfg.Disk, r.room.own = disk, disk.Room
+				r.cfg.Disk, r.disks.own = disk, disk.Room
 				r.costs = &fakeCosts{}
 				time.AfterFunc(3*time.Second-time.Millisecond, func() { c.then(disk, f) })
 				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -122,15 +122,5 @@ func TestRequestsOfNodesAreChecked(t *testing.T) {
 	}
 	if _, err := r.changeMembers(t.Context(), fsm.PermitAlways, change{Force: true}); !errors.Is(err, kv.ErrInvalidArgument) {
 		t.Errorf("an empty change: %v", err)
-	}
-}
-
-// TestLeaderThatKnowsTheTimeAsksNobody: a voter that has just died or hangs does not delay the next leader. This replica
-// can't ask any, so it would panic.
-func TestLeaderThatKnowsTheTimeAsksNobody(t *testing.T) {
-	r := &Replica{fsm: new(fsm.FSM)}
-	r.fsm.Hear(uint64(time.Now().UnixMilli()), time.Now())
-	if cmd, err := r.LeaderCommand(t.Context()); err != nil || len(cmd) == 0 {
-		t.Errorf("%x, %v", cmd, err)
 	}
 }

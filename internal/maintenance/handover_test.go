@@ -1,4 +1,4 @@
-package replica
+package maintenance
 
 import (
 	"testing"
@@ -74,5 +74,41 @@ func TestHangingWriteIsSlow(t *testing.T) {
 		if next := d.successor(servers); (next != nil) != (round == slowReports) {
 			t.Fatalf("report %d: the next leader is %v", round, next)
 		}
+	}
+}
+
+// TestFullLeaderNeedsAQuorumWithFreeSpace: a leader with a full disk gives its leadership up only if that lets the cluster grow.
+func TestFullLeaderNeedsAQuorumWithFreeSpace(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		change func(a, b, c *cluster.ServerStatus)
+		want   string
+	}{
+		{"most free space", func(_, _, _ *cluster.ServerStatus) {}, "c"},
+		{"the one with most space lags", func(_, _, c *cluster.ServerStatus) { c.AppliedIndex-- }, "b"},
+		{"only the leader has applied everything", func(a, _, _ *cluster.ServerStatus) { a.AppliedIndex++ }, "c"},
+		{"the leader has free space", func(a, b, _ *cluster.ServerStatus) { a.DiskFull, b.DiskFull = false, true }, ""},
+		{"two are full", func(_, b, _ *cluster.ServerStatus) { b.DiskFull = true }, ""},
+		{"one is down", func(_, b, _ *cluster.ServerStatus) { b.Answered, b.Live = false, false }, ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			var servers []cluster.ServerStatus
+			for i, id := range []string{"a", "b", "c"} {
+				servers = append(servers, cluster.ServerStatus{
+					ServerID: id, Voter: true, Answered: true, Live: true, Status: cluster.Status{AppliedIndex: 9, Room: int64(i), DiskFull: id == "a"},
+				})
+			}
+			servers = append(servers, cluster.ServerStatus{
+				ServerID: "nonvoter", Answered: true, Live: true, Status: cluster.Status{AppliedIndex: 9, Room: 100},
+			})
+			c.change(&servers[0], &servers[1], &servers[2])
+			got := ""
+			if next := successorWithSpace("a", servers); next != nil {
+				got = next.ServerID
+			}
+			if got != c.want {
+				t.Errorf("the successor is %q, want %q", got, c.want)
+			}
+		})
 	}
 }

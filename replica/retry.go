@@ -112,9 +112,7 @@ func (r *Replica) errNoLeader() *kv.Error {
 		e.Outcome = kv.OutcomeNotApplied
 		return e
 	}
-	e := kv.NotApplied(kv.CodeNoLeader, "no leader is known or reachable; if this lasts, check the readiness of the nodes: a majority of the voters must be up and connected")
-	e.RetryAfter = time.Second
-	return e
+	return retryLater(kv.CodeNoLeader, "no leader is known or reachable; if this lasts, check the readiness of the nodes: a majority of the voters must be up and connected")
 }
 
 // AwaitLeader returns the current leader. It waits until a leader with a known HTTP address exists, or until

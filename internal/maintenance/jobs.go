@@ -1,0 +1,64 @@
+package maintenance
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/kv"
+)
+
+// Store is the part of package replica that the jobs need.
+type Store interface {
+	// Propose replicates a command. This node must lead. An error of the state machine is in the result.
+	Propose(ctx context.Context, cmd []byte) (fsm.Result, error)
+	// Reserve reserves disk space for t, if there is enough. The caller must call release with the error of the proposal.
+	Reserve(t kv.Txn) (release func(error), ok bool, err error)
+	// Survey calls statuses, records the free space of the voters and returns the result.
+	Survey(statuses func() []cluster.ServerStatus) []cluster.ServerStatus
+	QuorumFull() bool // whether too few voters had free space at the last Survey
+	DiskFull() bool   // whether this node's disk is nearly full
+	Voters() int
+	Settings() kv.ClusterSettings
+}
+
+// Config holds the settings of Start. replica.Config documents them.
+type Config struct {
+	ServerID, ClusterName string
+	ScrubInterval         time.Duration
+	FSM                   *fsm.FSM
+	Cluster               *cluster.Cluster
+	OnFatal               func(error)
+	WallClock             func() time.Time
+	Logger                *slog.Logger
+}
+
+// Jobs runs the background jobs of one node. It is safe for concurrent use.
+type Jobs struct {
+	cfg        Config
+	store      Store
+	life       context.Context
+	differ     atomic.Int64 // see DifferentDigests
+	handedOver atomic.Int64 // when this node last tried to transfer leadership, in UnixNano
+
+	mu      sync.Mutex
+	endTerm context.CancelFunc // ends the leader's jobs
+	logged  kv.ClusterSettings // the settings at the last LogSettings
+	wg      sync.WaitGroup
+}
+
+// Start starts the jobs of every node. All jobs end when life ends.
+func Start(life context.Context, store Store, cfg Config) *Jobs {
+	j := &Jobs{cfg: cfg, store: store, life: life, endTerm: func() {}}
+	for _, run := range []func(){j.trim, j.scrub, j.compareDigests} {
+		j.wg.Go(run)
+	}
+	return j
+}
+
+// Wait blocks until all jobs have ended.
+func (j *Jobs) Wait() { j.wg.Wait() }

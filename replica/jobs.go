@@ -1,0 +1,54 @@
+package replica
+
+import (
+	"context"
+
+	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/maintenance"
+	"github.com/settkv/sett/kv"
+)
+
+// ErrDiverged means that this node's data differs from that of a majority of the voters. The node must discard its data.
+var ErrDiverged = maintenance.ErrDiverged
+
+// Leadership starts and stops the leader's clock and background jobs. The consensus layer calls it, in order.
+func (r *Replica) Leadership(leads bool, term uint64) { r.jobs.Leadership(leads, term) }
+
+// LeaderCommand returns the first command of a new leader. It sets the time from which the cluster clock continues.
+func (r *Replica) LeaderCommand(ctx context.Context) ([]byte, error) {
+	return r.jobs.LeaderCommand(ctx)
+}
+
+// DifferentDigests returns how many other servers had different data at the last comparison.
+func (r *Replica) DifferentDigests() int { return r.jobs.DifferentDigests() }
+
+// OnDuty reports whether this node runs a task for the whole cluster, such as a scheduled backup. number counts the tasks.
+// During a leader change or a network partition, no node or several may be on duty.
+func (r *Replica) OnDuty(ctx context.Context, number uint64) bool {
+	leader, ok := r.Leader()
+	return ok && r.caughtUp.Load() != nil && maintenance.Duty(r.cluster.Statuses(ctx), leader.ID, number) == r.cfg.ID
+}
+
+// jobStore implements maintenance.Store, without adding its methods to the API of Replica.
+type jobStore struct{ *Replica }
+
+func (s jobStore) QuorumFull() bool { return s.disks.quorumFull.Load() }
+func (s jobStore) DiskFull() bool   { return s.cfg.Disk.Full() }
+func (s jobStore) Voters() int      { return s.voters() }
+
+func (s jobStore) Propose(ctx context.Context, cmd []byte) (fsm.Result, error) {
+	return s.propose(ctx, command{body: cmd}, &kv.Trace{})
+}
+
+func (s jobStore) Reserve(t kv.Txn) (release func(error), ok bool, err error) {
+	n, err := s.measure(t)
+	if err == nil {
+		release, ok = s.claim(n)
+	}
+	return release, ok, err
+}
+
+func (s jobStore) Survey(statuses func() []cluster.ServerStatus) []cluster.ServerStatus {
+	return s.disks.survey(statuses)
+}

@@ -12,30 +12,30 @@ import (
 // Permission is what a policy can allow.
 type Permission string
 
-// The rights on keys, which a policy gives by prefix.
+// The permissions on keys, which a policy gives by prefix.
 const (
-	// PermissionRead allows to see keys, values and attributes, also in conditions and previous values.
+	// PermissionRead allows reading keys, values and attributes, also in conditions and previous values.
 	PermissionRead   Permission = "read"
 	PermissionWrite  Permission = "write"
 	PermissionDelete Permission = "delete"
 	PermissionWatch  Permission = "watch"
 )
 
-// The rights on the cluster.
+// The permissions on the cluster.
 const (
-	// PermissionMembers allows to change members, leader, settings and history, and to see the cluster and pins.
+	// PermissionMembers allows changing members, leader, settings, quotas and history, and listing pins and quotas.
 	PermissionMembers Permission = "members"
-	// PermissionSnapshots allows backups and restores, so it includes all rights on keys.
+	// PermissionSnapshots allows backups and restores, so it includes all permissions on keys.
 	PermissionSnapshots Permission = "snapshots"
-	// PermissionAuth allows to change tokens and policies, so it includes all other rights.
+	// PermissionAuth allows changing tokens and policies, so it includes all other permissions.
 	PermissionAuth Permission = "auth"
-	// PermissionDebug allows to see metrics and the state of nodes.
+	// PermissionDebug allows reading metrics, storage statistics and the hashes of the digest. Every token may read the status.
 	PermissionDebug Permission = "debug"
 )
 
 var (
-	keyRights     = []Permission{PermissionRead, PermissionWrite, PermissionDelete, PermissionWatch}
-	clusterRights = []Permission{PermissionMembers, PermissionSnapshots, PermissionAuth, PermissionDebug}
+	keyPermissions     = []Permission{PermissionRead, PermissionWrite, PermissionDelete, PermissionWatch}
+	clusterPermissions = []Permission{PermissionMembers, PermissionSnapshots, PermissionAuth, PermissionDebug}
 )
 
 const (
@@ -48,13 +48,13 @@ const (
 	maxNameBytes     = 128
 )
 
-// Policy says what its tokens may do. Whatever it does not allow is forbidden.
+// Policy says what its tokens may do. Everything else is forbidden.
 //
 // The JSON names of Policy, Rule and Token are part of the log and of the data store, and must never change.
 type Policy struct {
 	Name  string `json:"Name"`
 	Rules []Rule `json:"Rules"`
-	// Cluster lists rights on the cluster.
+	// Cluster lists permissions on the cluster.
 	Cluster []Permission `json:"Cluster"`
 	// granted is made of Rules, or nil if the policy was not decoded from JSON.
 	granted grants
@@ -68,14 +68,14 @@ func (p *Policy) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-// Rule gives rights on the keys with a prefix. Of several rules, the one with the longest prefix decides. Without rights it
+// Rule gives permissions on the keys with a prefix. Of several rules, the one with the longest prefix decides. Without permissions it
 // forbids everything.
 type Rule struct {
 	Prefix string
-	Rights []Permission
+	Rights []Permission // the permissions
 }
 
-// ruleJSON has the prefix as bytes, because a text in JSON can't hold every key.
+// ruleJSON has the prefix as bytes, because a JSON string can't hold every key.
 type ruleJSON struct {
 	Prefix []byte       `json:"Prefix"`
 	Rights []Permission `json:"Rights"`
@@ -94,7 +94,7 @@ func (r *Rule) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-// Token is the entry of a token. The token itself is known only to its bearer.
+// Token is the entry of a token. The token itself is known only to its holder.
 type Token struct {
 	Name      string            `json:"Name"`
 	Policy    string            `json:"Policy"`
@@ -127,13 +127,13 @@ func (c *AccessChange) Check() error {
 
 func (t *Token) check() error {
 	if !ValidName(t.Name) {
-		return NotApplied(CodeInvalidArgument, "%.200q is no name of a token; it takes letters, digits, dots, hyphens and underscores", t.Name)
+		return NotApplied(CodeInvalidArgument, "invalid token name %.200q; use letters, digits, dots, hyphens and underscores", t.Name)
 	}
 	if !ValidName(t.Policy) {
-		return NotApplied(CodeInvalidArgument, "%.200q is no name of a policy", t.Policy)
+		return NotApplied(CodeInvalidArgument, "invalid policy name %.200q; use letters, digits, dots, hyphens and underscores", t.Policy)
 	}
 	if t.Hash == HashToken("") {
-		return NotApplied(CodeInvalidArgument, "sha256 is the hash of an empty token, which nobody can use; hash a long random text")
+		return NotApplied(CodeInvalidArgument, "sha256 is the hash of an empty token, which is unusable; hash a long random string")
 	}
 	if _, err := t.ExpiresAt.MarshalJSON(); err != nil { // some times can be decoded, but not encoded
 		return NotApplied(CodeInvalidArgument, "expires_at is out of range; give it in UTC")
@@ -154,7 +154,7 @@ func ValidName(name string) bool {
 // Check returns an error if p can't be stored.
 func (p *Policy) Check() error {
 	if !ValidName(p.Name) {
-		return NotApplied(CodeInvalidArgument, "a name has 1 to %d letters, digits, dots, hyphens and underscores", maxNameBytes)
+		return NotApplied(CodeInvalidArgument, "invalid policy name %.200q; use 1 to %d letters, digits, dots, hyphens and underscores", p.Name, maxNameBytes)
 	}
 	if len(p.Rules) > MaxPolicyRules {
 		return NotApplied(CodeInvalidArgument, "the policy has %d prefixes; at most %d are allowed", len(p.Rules), MaxPolicyRules)
@@ -168,46 +168,35 @@ func (p *Policy) Check() error {
 			return NotApplied(CodeInvalidArgument, "the policy names the prefix %q twice", r.Prefix)
 		}
 		seen[r.Prefix] = true
-		if err := checkRights(r.Rights, keyRights); err != nil {
+		if err := checkPermissions(r.Rights, keyPermissions); err != nil {
 			return err
 		}
 	}
-	return checkRights(p.Cluster, clusterRights)
+	return checkPermissions(p.Cluster, clusterPermissions)
 }
 
-func checkRights(rights, known []Permission) error {
-	for i, r := range rights {
-		if !slices.Contains(known, r) || slices.Contains(rights[:i], r) {
-			return NotApplied(CodeInvalidArgument, "bad right %q: want each of %s at most once", r, joinRights(known))
+func checkPermissions(permissions, known []Permission) error {
+	for i, r := range permissions {
+		if !slices.Contains(known, r) || slices.Contains(permissions[:i], r) {
+			return NotApplied(CodeInvalidArgument, "invalid permission %q: want each of %v at most once", r, known)
 		}
 	}
 	return nil
 }
 
-func joinRights(rights []Permission) string {
-	var b strings.Builder
-	for i, r := range rights {
-		if i > 0 {
-			b.WriteString(", ")
-		}
-		b.WriteString(string(r))
-	}
-	return b.String()
+// Has reports whether the policy gives a permission on the cluster.
+func (p *Policy) Has(permission Permission) bool {
+	return slices.Contains(p.Cluster, permission) || slices.Contains(p.Cluster, PermissionAuth)
 }
 
-// Has reports whether the policy gives a right on the cluster.
-func (p *Policy) Has(right Permission) bool {
-	return slices.Contains(p.Cluster, right) || slices.Contains(p.Cluster, PermissionAuth)
+// Allows reports whether the policy gives a permission on a key.
+func (p *Policy) Allows(key string, permission Permission) bool {
+	return p.AllowsRange(Range{Start: key, End: key + "\x00"}, permission)
 }
 
-// Allows reports whether the policy gives a right on a key.
-func (p *Policy) Allows(key string, right Permission) bool {
-	return p.AllowsRange(Range{Start: key, End: key + "\x00"}, right)
-}
-
-// AllowsRange reports whether the policy gives a right on every key that r can contain. For a policy that was decoded from
+// AllowsRange reports whether the policy gives a permission on every key that r can contain. For a policy that was decoded from
 // JSON, as all policies in force are, the time grows with the logarithm of the number of its rules.
-func (p *Policy) AllowsRange(r Range, right Permission) bool {
+func (p *Policy) AllowsRange(r Range, permission Permission) bool {
 	if p.Has(PermissionSnapshots) { // a backup has all keys
 		return true
 	}
@@ -215,11 +204,11 @@ func (p *Policy) AllowsRange(r Range, right Permission) bool {
 	if granted == nil {
 		granted = newGrants(p.Rules)
 	}
-	return granted.cover(r, right)
+	return granted.cover(r, permission)
 }
 
-// grants has the ranges of keys on which a policy gives each right. Those of one right are sorted, and between two of them is
-// at least one key without the right.
+// grants has the ranges of keys on which a policy gives each permission. Those of one permission are sorted, and between two of them is
+// at least one key without the permission.
 type grants map[Permission][]Range
 
 func newGrants(rules []Rule) grants {
@@ -247,23 +236,23 @@ func (g grants) add(rules []Rule) (rest []Rule) {
 	return rest
 }
 
-// give adds rights on r, which begins where the last range of any right ends, or later.
-func (g grants) give(rights []Permission, r Range) {
+// give adds permissions on r, which begins where the last range of any permission ends, or later.
+func (g grants) give(permissions []Permission, r Range) {
 	if r.Empty() {
 		return
 	}
-	for _, right := range rights {
-		if have := g[right]; len(have) > 0 && have[len(have)-1].End == r.Start {
+	for _, permission := range permissions {
+		if have := g[permission]; len(have) > 0 && have[len(have)-1].End == r.Start {
 			have[len(have)-1].End = r.End
 		} else {
-			g[right] = append(have, r)
+			g[permission] = append(have, r)
 		}
 	}
 }
 
-// cover reports whether the policy gives a right on every key of r.
-func (g grants) cover(r Range, right Permission) bool {
-	ranges := g[right]
+// cover reports whether the policy gives a permission on every key of r.
+func (g grants) cover(r Range, permission Permission) bool {
+	ranges := g[permission]
 	after := sort.Search(len(ranges), func(i int) bool { return ranges[i].Start > r.Start })
 	if after == 0 {
 		return false

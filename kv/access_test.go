@@ -35,11 +35,11 @@ func TestPolicy(t *testing.T) {
 		}
 	}
 	if p.Allows("app/x", PermissionDelete) || p.Allows("app/secret/mine/x", PermissionWrite) {
-		t.Error("a right was given that no rule names")
+		t.Error("a permission was given that no rule names")
 	}
 	admin := Policy{Cluster: []Permission{PermissionAuth}}
 	if !admin.AllowsRange(Range{}, PermissionDelete) || !admin.Has(PermissionMembers) || (&Policy{Cluster: []Permission{PermissionMembers}}).Allows("k", PermissionRead) {
-		t.Error("only auth and snapshots include the rights on keys")
+		t.Error("only auth and snapshots include the permissions on keys")
 	}
 }
 
@@ -97,7 +97,7 @@ func TestRangesAreCheckedWithoutPassingAllRules(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := len(p.granted[PermissionRead]); n != 1 { // they touch each other
-		t.Errorf("the right to read has %d ranges, want 1", n)
+		t.Errorf("the permission to read has %d ranges, want 1", n)
 	}
 	if !p.AllowsRange(PrefixRange("app/"), PermissionRead) || p.AllowsRange(PrefixRange("app/"), PermissionWrite) {
 		t.Error("the stored policy decides otherwise")

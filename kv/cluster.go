@@ -40,7 +40,7 @@ type Install struct {
 	TotalBytes    uint64 `json:"total_bytes"`
 }
 
-// ClusterInfo is the answer to GET /v1/cluster.
+// ClusterInfo is the response to GET /v1/cluster.
 type ClusterInfo struct {
 	ID     string `json:"id"`
 	Name   string `json:"name"`
@@ -146,7 +146,7 @@ type DiskStatus struct {
 	Full         bool   `json:"full"`
 }
 
-// Status is the answer to GET /v1/status. It describes the node that answers.
+// Status is the response to GET /v1/status. It describes the node that responds.
 type Status struct {
 	ID             string     `json:"id"`
 	ServerID       string     `json:"server_id"`
@@ -179,7 +179,7 @@ type DatabaseStats struct {
 	ValueLogsCollected uint64 `json:"vlog_files_collected"` // value-log files deleted
 }
 
-// StorageStats is the answer to GET /badger/stats. It describes the data store and, in Log, the Raft log.
+// StorageStats is the response to GET /badger/stats. It describes the data store and, in Log, the Raft log.
 type StorageStats struct {
 	DatabaseStats
 	Log DatabaseStats `json:"log"`

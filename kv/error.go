@@ -121,7 +121,7 @@ var (
 )
 
 // ErrUnknownVersion is wrapped by errors about data in a format that this version of sett
-// does not know. A newer version wrote the data, and it is not damaged.
+// does not know. A newer version wrote the data, and it is not corrupt.
 var ErrUnknownVersion = errors.New("written by a newer version of sett: start it with that version or a later one")
 
 // Errorf returns an Error with a formatted message and no outcome.

@@ -264,7 +264,7 @@ type ReadOptions struct {
 	MaxStaleness time.Duration
 }
 
-// Admit is called with the number of bytes that are about to be read into memory. It returns an error if there is no room
+// Admit is called with the number of bytes that are about to be read into memory. It returns an error if there is no memory
 // for them. A nil Admit admits everything.
 type Admit func(bytes int) error
 

@@ -35,7 +35,7 @@ type Scan struct {
 	Reverse bool
 	// KeysOnly omits the values: Item.Value is nil.
 	KeysOnly bool
-	// Delimiter, if not empty, groups keys like folders. The scan looks for it after the first
+	// Delimiter, if not empty, groups keys like directories. The scan looks for it after the first
 	// len(Prefix) bytes of a key. All keys that are equal up to and including its first occurrence
 	// become one entry with that common prefix.
 	Delimiter string

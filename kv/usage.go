@@ -13,7 +13,7 @@ const (
 	MaxDirectoryBytes = 128
 	// MaxQuotas bounds the number of directories with a quota.
 	MaxQuotas = 1000
-	// MaxUsageLimit bounds the directories of one answer.
+	// MaxUsageLimit bounds the directories of one response.
 	MaxUsageLimit = 10_000
 )
 
@@ -41,7 +41,7 @@ type DirectoryQuota struct {
 type UsageQuery struct {
 	Directory string
 	Depth     int
-	// From, if not empty, is the first directory of the answer.
+	// From, if not empty, is the first directory of the response.
 	From  string
 	Limit int
 	ReadOptions
@@ -66,10 +66,10 @@ func Directories(key string) iter.Seq[string] {
 	}
 }
 
-// CheckDirectory returns an error if name is no directory.
+// CheckDirectory returns an error if name is not a directory.
 func CheckDirectory(name string) error {
 	if name != "" && !strings.HasSuffix(name, "/") || strings.Count(name, "/") > MaxDirectoryLevels || len(name) > MaxDirectoryBytes {
-		return NotApplied(CodeInvalidArgument, "%.100q is no directory: that is a prefix that ends in a slash and has %d slashes and %d bytes at most", name, MaxDirectoryLevels, MaxDirectoryBytes)
+		return NotApplied(CodeInvalidArgument, "%.100q is not a directory; a directory is a prefix that ends in a slash and has %d slashes and %d bytes at most", name, MaxDirectoryLevels, MaxDirectoryBytes)
 	}
 	return nil
 }

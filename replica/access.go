@@ -11,11 +11,11 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// Session executes the operations of one caller, and refuses those that the policy of the caller's token does not allow.
+// Session executes the operations of one caller, and rejects those that the policy of the caller's token does not allow.
 // Every operation of a client passes here. A Session belongs to one request.
 //
-// Invariant (same rules everywhere): a node allows by the tokens and policies that it has applied. Before it refuses, it
-// catches up, because a new token or right may be on its way. A write carries a permit, and the state machine skips it if
+// Invariant (same rules everywhere): a node allows by the tokens and policies that it has applied. Before it rejects, it
+// catches up, because a new token or permission may be on its way. A write carries a permit, and the state machine skips it if
 // its token or its policy has changed meanwhile.
 type Session struct {
 	r      *Replica
@@ -34,7 +34,7 @@ var everything = kv.Policy{Name: "everything", Cluster: []kv.Permission{kv.Permi
 // recoveryName is the name under which the recovery token appears. No other token can have it.
 const recoveryName = "(recovery)"
 
-// Session returns a session for the bearer of a token. While requests need no token, it ignores the token.
+// Session returns a session for the holder of a token. While requests need no token, it ignores the token.
 func (r *Replica) Session(ctx context.Context, token string) (*Session, error) {
 	s := &Session{r: r, hash: kv.HashToken(token)}
 	if token == "" && (r.fsm.Access().Enabled() || r.lacksTokens()) {
@@ -85,7 +85,7 @@ func (r *Replica) passed(end time.Time) bool {
 
 // clock returns the cluster's time as far as this node knows it.
 func (r *Replica) clock() time.Time {
-	if now, ok := r.fsm.Elapsed(); ok {
+	if now, ok := r.fsm.ClusterTime(); ok {
 		return now
 	}
 	return r.fsm.Info().Clock
@@ -100,10 +100,10 @@ func (s *Session) allow(ctx context.Context, allowed func(*Session) error) (*Ses
 		}
 		return now, err
 	}
-	_, timed := s.r.fsm.Elapsed()
-	now, refused := check()
+	_, timed := s.r.fsm.ClusterTime()
+	now, denied := check()
 	switch {
-	case refused != nil: // a new token or right may be on its way
+	case denied != nil: // a new token or permission may be on its way
 	case !timed && !now.until.IsZero(): // after a start, an expired token looks valid until this node has heard a leader
 	case now.permit == fsm.PermitOpen && s.r.lacksTokens():
 	default:
@@ -125,7 +125,7 @@ func (r *Replica) catchUpToWrite(ctx context.Context) error {
 
 // onLeader is Replica.onLeader for the caller. Before each attempt allowed decides again, because a big write or a restore
 // can last longer than its token. do passes the permit on to the leader.
-func (s *Session) onLeader(ctx context.Context, allowed func(*Session) error, how repetition, do func(ctx context.Context, leader kv.LeaderInfo, permit fsm.Permit) error) error {
+func (s *Session) onLeader(ctx context.Context, allowed func(*Session) error, how retryPolicy, do func(ctx context.Context, leader kv.LeaderInfo, permit fsm.Permit) error) error {
 	return s.r.onLeader(ctx, how, func(ctx context.Context, leader kv.LeaderInfo) error {
 		now, err := s.allow(ctx, allowed)
 		if err != nil {
@@ -146,21 +146,21 @@ func (r *Replica) checkPermit(ctx context.Context, p fsm.Permit) error {
 	return nil
 }
 
-// has returns a condition for allow: a right on the cluster.
-func has(right kv.Permission) func(*Session) error {
-	return func(s *Session) error { return s.has(right) }
+// has returns a condition for allow: a permission on the cluster.
+func has(permission kv.Permission) func(*Session) error {
+	return func(s *Session) error { return s.has(permission) }
 }
 
-func (s *Session) has(right kv.Permission) error {
-	if s.policy.Has(right) {
+func (s *Session) has(permission kv.Permission) error {
+	if s.policy.Has(permission) {
 		return nil
 	}
-	return kv.NotApplied(kv.CodeForbidden, "the token %s lacks the right %s; its policy is %s", s.name, right, s.policy.Name)
+	return kv.NotApplied(kv.CodeForbidden, "the token %s lacks the permission %s; its policy is %s", s.name, permission, s.policy.Name)
 }
 
-// May returns an error if the caller lacks a right on the cluster.
-func (s *Session) May(ctx context.Context, right kv.Permission) error {
-	_, err := s.allow(ctx, has(right))
+// May returns an error if the caller lacks a permission on the cluster.
+func (s *Session) May(ctx context.Context, permission kv.Permission) error {
+	_, err := s.allow(ctx, has(permission))
 	return err
 }
 
@@ -173,26 +173,26 @@ func (s *Session) Err() error {
 // Caller returns the name of the caller's token, or "" while requests need none.
 func (s *Session) Caller() string { return s.name }
 
-func (s *Session) refused(right kv.Permission, what string) error {
-	return kv.NotApplied(kv.CodeForbidden, "the token %s has no right to %s %s; its policy is %s", s.name, right, what, s.policy.Name)
+func (s *Session) forbidden(permission kv.Permission, what string) error {
+	return kv.NotApplied(kv.CodeForbidden, "the token %s has no permission to %s %s; its policy is %s", s.name, permission, what, s.policy.Name)
 }
 
-func (s *Session) on(right kv.Permission, key string) error {
-	if s.policy.Allows(key, right) {
+func (s *Session) on(permission kv.Permission, key string) error {
+	if s.policy.Allows(key, permission) {
 		return nil
 	}
-	return s.refused(right, fmt.Sprintf("the key %q", key))
+	return s.forbidden(permission, fmt.Sprintf("the key %q", key))
 }
 
-func (s *Session) in(right kv.Permission, r kv.Range) error {
-	if s.policy.AllowsRange(r, right) {
+func (s *Session) in(permission kv.Permission, r kv.Range) error {
+	if s.policy.AllowsRange(r, permission) {
 		return nil
 	}
-	return s.refused(right, fmt.Sprintf("every key from %q to %q", r.Start, r.End))
+	return s.forbidden(permission, fmt.Sprintf("every key from %q to %q", r.Start, r.End))
 }
 
 // txn checks each key that t can touch, in both branches. An incr and a condition tell about the value, so they need the
-// right to read it.
+// permission to read it.
 func (s *Session) txn(t *kv.Txn) (err error) {
 	if s.name == "" {
 		return nil // spare open clusters the work
@@ -238,7 +238,7 @@ func (s *Session) op(o *kv.Op) error {
 }
 
 // once gives each token idempotency keys of its own. It does so before requests need a token too. Otherwise a write that is
-// repeated after that moment would be applied twice. It would be, too, if the nodes disagreed about the name of a new token,
+// retried after that moment would be applied twice. It would be, too, if the nodes disagreed about the name of a new token,
 // so a node that doesn't know the token catches up first.
 func (s *Session) once(ctx context.Context, o kv.Idempotency) (kv.Idempotency, error) {
 	if o.Key == "" || s.own || s.hash == kv.HashToken("") {

@@ -7,7 +7,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-func TestTransactionsNeedEachRight(t *testing.T) {
+func TestTransactionsNeedEachPermission(t *testing.T) {
 	s := &Session{name: "t", policy: kv.Policy{Name: "p", Rules: []kv.Rule{
 		{Prefix: "r/", Rights: []kv.Permission{kv.PermissionRead}}, {Prefix: "w/", Rights: []kv.Permission{kv.PermissionWrite}}, {Prefix: "d/", Rights: []kv.Permission{kv.PermissionDelete}},
 		{Prefix: "rw/", Rights: []kv.Permission{kv.PermissionRead, kv.PermissionWrite, kv.PermissionDelete}},
@@ -26,8 +26,8 @@ func TestTransactionsNeedEachRight(t *testing.T) {
 		{"put", kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "w/k"}}}, true},
 		{"put that shows what was there", kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "w/k", Previous: true}}}, false},
 		{"incr", kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: "w/k"}}}, false},
-		{"incr with both rights", kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: "rw/k", Previous: true}}}, true},
-		{"delete with the right to write", kv.Txn{Then: []kv.Op{{Kind: kv.OpDelete, Key: "w/k"}}}, false},
+		{"incr with both permissions", kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: "rw/k", Previous: true}}}, true},
+		{"delete with the permission to write", kv.Txn{Then: []kv.Op{{Kind: kv.OpDelete, Key: "w/k"}}}, false},
 		{"delete", kv.Txn{Then: []kv.Op{{Kind: kv.OpDelete, Key: "d/k"}}}, true},
 		{"delete of a range", kv.Txn{Then: []kv.Op{{Kind: kv.OpDeleteRange, Range: kv.PrefixRange("d/")}}}, true},
 		{"delete of more than is allowed", kv.Txn{Then: []kv.Op{{Kind: kv.OpDeleteRange, Range: kv.PrefixRange("d")}}}, false},

@@ -26,7 +26,7 @@ const (
 	roughShare = 8
 	// bigDelete is the size from which the error of a delete that finds no space tells the client to split it.
 	bigDelete = 4 << 20
-	roomPoll  = 100 * time.Millisecond
+	spacePoll = 100 * time.Millisecond
 )
 
 // costs is the part of the state machine that admit needs.
@@ -55,7 +55,7 @@ func (r *Replica) admit(ctx context.Context, c command) (release func(error), er
 			return release, nil
 		}
 	}
-	return r.awaitRoom(ctx, c.txn)
+	return r.awaitSpace(ctx, c.txn)
 }
 
 func hasOps(t kv.Txn) bool {
@@ -68,9 +68,9 @@ func hasOps(t kv.Txn) bool {
 // unclaimed is the release function of a write that has reserved nothing.
 func unclaimed(error) {}
 
-// awaitRoom waits until the voters have disk space and memory for t. A transaction that only deletes waits even if a
+// awaitSpace waits until the voters have disk space and memory for t. A transaction that only deletes waits even if a
 // disk is too small for it, so that a full cluster can be emptied as fast as its disks allow.
-func (r *Replica) awaitRoom(ctx context.Context, t kv.Txn) (release func(error), err error) {
+func (r *Replica) awaitSpace(ctx context.Context, t kv.Txn) (release func(error), err error) {
 	for {
 		n, free, err := r.awaitMemory(ctx, t)
 		if err != nil {
@@ -81,15 +81,15 @@ func (r *Replica) awaitRoom(ctx context.Context, t kv.Txn) (release func(error),
 		}
 		free() // the smaller deletes that can free the space may need the memory
 		if n.GrowthBytes > 0 && n.DiskBytes > max(r.disks.capacity(), spareBytes) {
-			return nil, noRoom(n.Cost)
+			return nil, errNoSpace(n.Cost)
 		}
-		// Measuring a big transaction takes long, so it is repeated only when the last result would fit.
+		// Measuring a big transaction takes long, so it runs again only when the last result would fit.
 		for waited := false; !waited || n.DiskBytes > max(r.disks.left(), spareBytes); waited = true {
 			if leader, ok := r.leadership.Leader(); !ok || !r.leads(leader) {
 				return unclaimed, nil // the proposal will fail; the next leader checks the space again
 			}
-			if !sleep.For(ctx, roomPoll) {
-				return nil, noRoom(n.Cost)
+			if !sleep.For(ctx, spacePoll) {
+				return nil, errNoSpace(n.Cost)
 			}
 		}
 	}
@@ -128,7 +128,7 @@ func (r *Replica) awaitMemory(ctx context.Context, t kv.Txn) (n need, free func(
 	}
 	inTime := true
 	for inTime && n.DiskBytes >= pacedBytes && r.costs.Backlogged() {
-		waited, inTime = true, sleep.For(ctx, roomPoll)
+		waited, inTime = true, sleep.For(ctx, spacePoll)
 	}
 	if !inTime || !acquire(r.memory, share) {
 		r.turn.Release(turns)
@@ -154,8 +154,8 @@ func (r *Replica) measure(t kv.Txn) (n need, err error) {
 	return n, notApplied(err)
 }
 
-// noRoom returns the error of a transaction that found no disk space.
-func noRoom(c fsm.Cost) error {
+// errNoSpace returns the error of a transaction that found no disk space.
+func errNoSpace(c fsm.Cost) error {
 	switch {
 	case c.GrowthBytes > 0:
 		return kv.NotApplied(kv.CodeDiskFull, "a voter's disk has too little free space for this transaction, which writes about %d MiB: "+
@@ -164,6 +164,6 @@ func noRoom(c fsm.Cost) error {
 		return kv.NotApplied(kv.CodeDiskFull, "a voter's disk is nearly full, and this delete writes about %d MiB before it frees anything: "+
 			"delete less at once (a range in pages), or free space on the disk (sett status shows where)", c.DiskBytes>>20)
 	}
-	return retryLater(kv.CodeOverloaded, "a voter's disk is nearly full, and deletes wait until the space of those before is free: "+
-		"repeat the request; if that does not help, free space on the disk (sett status shows where)")
+	return retryLater(kv.CodeOverloaded, "a voter's disk is nearly full, and deletes wait until earlier deletes have freed space: "+
+		"retry the request; if that does not help, free space on the disk (sett status shows where)")
 }

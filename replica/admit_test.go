@@ -57,7 +57,7 @@ func admitOps(t *testing.T, r *Replica, want error, ops ...kv.Op) (release func(
 	return release
 }
 
-func TestTransactionsNeedRoomWhateverTheyMix(t *testing.T) {
+func TestMixedTransactionsNeedFreeSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newAdmitter(20 << 20)
 		admitOps(t, r, kv.ErrDiskFull, deleteOf(30_000))

@@ -16,9 +16,9 @@ const (
 	plentyBytes = 1 << 30
 	// spareBytes is the space that a disk has for small writes in flight as long as it is not nearly full.
 	spareBytes = 8 << 20
-	// doubtTime is how long the reservation of a write with an unknown outcome stays, because the write may
+	// unknownOutcomeHold is how long the reservation of a write with an unknown outcome stays, because the write may
 	// still be applied.
-	doubtTime = 10 * time.Second
+	unknownOutcomeHold = 10 * time.Second
 )
 
 // diskBudget tracks the free space on the voters' disks. Each transaction reserves the space that it needs until it is
@@ -30,9 +30,9 @@ type diskBudget struct {
 	quorumFull atomic.Bool // at the last query, too few voters had disk space for growth
 
 	mu     sync.Mutex
-	others *int64 // the smallest free space of the other voters at the last query; nil if none answered
-	// flying is the sum of the reservations in flight, and spare that of those that were taken from spareBytes.
-	flying, spare int64
+	others *int64 // the smallest free space of the other voters at the last query; nil if none responded
+	// inFlight is the sum of the reservations in flight, and spare that of those that were taken from spareBytes.
+	inFlight, spare int64
 	// growing is the sum of the GrowthBytes of all reservations so far, and grown that of those that have ended.
 	growing, grown int64
 	// released is the sum of the lasting reservations that have ended. before is the part of released that the other
@@ -99,7 +99,7 @@ func (r *diskBudget) leftLocked() int64 {
 	if r.others != nil {
 		left = min(left, *r.others-(r.released-r.before))
 	}
-	return left - r.flying
+	return left - r.inFlight
 }
 
 // capacity returns the smallest free space of a voter, without regard to reservations.
@@ -139,7 +139,7 @@ func (r *diskBudget) claim(n need) (release func(error), ok bool) {
 	}
 	// With plenty of space, the reservation ends when the leader has applied the write. Otherwise a voter that applies
 	// nothing for hours, because it installs a snapshot or its disk hangs, would use up its space by reservations.
-	return r.reserveLocked(&r.flying, n.Cost, left < plentyBytes), true
+	return r.reserveLocked(&r.inFlight, n.Cost, left < plentyBytes), true
 }
 
 // claimSpare is like claim, but takes the space from spareBytes and measures nothing. No disk may be nearly full.
@@ -168,11 +168,11 @@ func (r *diskBudget) reserveLocked(sum *int64, c fsm.Cost, lasting bool) (releas
 	})
 }
 
-// whenDecided returns a release function that calls end, after doubtTime if the outcome of the write is unknown.
+// whenDecided returns a release function that calls end, after unknownOutcomeHold if the outcome of the write is unknown.
 func whenDecided(end func()) (release func(error)) {
 	return func(err error) {
 		if err != nil && kv.AsError(err).Outcome == kv.OutcomeUnknown {
-			time.AfterFunc(doubtTime, end)
+			time.AfterFunc(unknownOutcomeHold, end)
 			return
 		}
 		end()

@@ -12,8 +12,8 @@ import (
 
 func needOf(bytes int64) need { return need{Cost: fsm.Cost{DiskBytes: bytes}} }
 
-// TestDeletesClaimRoom: deletes reserve space on the leader's disk and on those of the other voters.
-func TestDeletesClaimRoom(t *testing.T) {
+// TestDeletesReserveSpace: deletes reserve space on the leader's disk and on those of the other voters.
+func TestDeletesReserveSpace(t *testing.T) {
 	own := int64(1000)
 	r := diskBudget{own: func() int64 { return own }}
 	claim := func(bytes int64, want bool) func(error) {
@@ -35,7 +35,7 @@ func TestDeletesClaimRoom(t *testing.T) {
 	silent, nonvoter, leader := voter(0), voter(0), voter(0)
 	silent.Answered, nonvoter.Voter, leader.Role = false, false, kv.RoleLeader
 	r.survey(func() []cluster.ServerStatus {
-		first(nil) // released after the query began, so the answers may not include it
+		first(nil) // released after the query began, so the responses may not include it
 		return []cluster.ServerStatus{silent, voter(900), nonvoter, voter(700), leader}
 	})
 	claim(101, false)
@@ -62,20 +62,20 @@ func TestDeletesClaimRoom(t *testing.T) {
 	claim(0, false)
 }
 
-func TestDeletesWithoutRoomSayWhatToDo(t *testing.T) {
+func TestDeletesWithoutSpaceSayWhatToDo(t *testing.T) {
 	for bytes, want := range map[int64]struct {
 		code   kv.Code
 		advice string
 	}{100: {kv.CodeOverloaded, "free space"}, 100 << 20: {kv.CodeDiskFull, "in pages"}} {
-		if e := kv.AsError(noRoom(fsm.Cost{DiskBytes: bytes})); e.Code != want.code || e.Outcome != kv.OutcomeNotApplied || !strings.Contains(e.Msg, want.advice) {
+		if e := kv.AsError(errNoSpace(fsm.Cost{DiskBytes: bytes})); e.Code != want.code || e.Outcome != kv.OutcomeNotApplied || !strings.Contains(e.Msg, want.advice) {
 			t.Errorf("%d bytes: %+v", bytes, e)
 		}
 	}
 }
 
-// TestVotersBehindHaveLessRoom: a voter reports its free space before it has applied all writes of the leader.
+// TestVotersBehindHaveLessSpace: a voter reports its free space before it has applied all writes of the leader.
 // The space for those writes stays reserved.
-func TestVotersBehindHaveLessRoom(t *testing.T) {
+func TestVotersBehindHaveLessSpace(t *testing.T) {
 	r := diskBudget{own: func() int64 { return 1 << 30 }}
 	ask := func(leader, follower uint64, room int64) {
 		r.survey(func() []cluster.ServerStatus {
@@ -88,7 +88,7 @@ func TestVotersBehindHaveLessRoom(t *testing.T) {
 	ask(10, 10, 1000)
 	release, ok := r.claim(needOf(600))
 	if !ok {
-		t.Fatal("no room for 600 of 1000 bytes")
+		t.Fatal("no space for 600 of 1000 bytes")
 	}
 	release(nil)
 	ask(11, 10, 1000)
@@ -101,9 +101,9 @@ func TestVotersBehindHaveLessRoom(t *testing.T) {
 	}
 }
 
-// TestPlentyOfRoomIsNotReserved: keys expire for as long as the disks have space, although a voter answers but
+// TestPlentyOfSpaceIsNotReserved: keys expire for as long as the disks have space, although a voter responds but
 // applies nothing.
-func TestPlentyOfRoomIsNotReserved(t *testing.T) {
+func TestPlentyOfSpaceIsNotReserved(t *testing.T) {
 	const expireBytes = 1 << 20
 	r := diskBudget{own: func() int64 { return 4 * plentyBytes }}
 	for range 2 {

@@ -1,8 +1,8 @@
 // Package replica offers every operation of the store as a typed call, on any node. It serves reads from this node's
 // disk after it has asked the leader for a read index. It sends writes and cluster changes to the leader. Protocols such
-// as httpapi only translate requests and answers.
+// as httpapi only translate requests and responses.
 //
-// Only this package finds the leader, decides whether a request may be repeated, and derives the outcome of a request
+// Only this package finds the leader, decides whether a request may be retried, and derives the outcome of a request
 // from an error:
 //
 //   - retry.go finds the leader and contains the only retry loop. access.go checks permissions.
@@ -13,7 +13,7 @@
 //   - jobs.go connects the background jobs of internal/maintenance.
 //
 // A request is forwarded at most once: a node executes another node's request itself or rejects it. A request whose
-// outcome is unknown is repeated only if it has an idempotency key, or if applying it twice has the same effect.
+// outcome is unknown is retried only if it has an idempotency key, or if applying it twice has the same effect.
 //
 // The caller opens and closes the state machine, consensus and membership.
 package replica

@@ -6,24 +6,24 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// guard ends a long read when its caller loses the right to it. Only one goroutine may use it.
+// guard ends a long read when its caller loses the permission to it. Only one goroutine may use it.
 type guard struct {
 	session *Session // that allowed has accepted
 	allowed func(*Session) error
-	refusal error
+	denied  error
 }
 
-// holds reports whether the caller still has the right, by the tokens and policies that this node has applied. Call it after
+// holds reports whether the caller still has the permission, by the tokens and policies that this node has applied. Call it after
 // reading, so that no result is newer than the rules that allowed it.
 func (g *guard) holds() bool {
-	if g.refusal != nil {
+	if g.denied != nil {
 		return false
 	}
 	now, err := g.session.now()
 	if err == nil && now != g.session {
 		g.session, err = now, g.allowed(now)
 	}
-	g.refusal = err
+	g.denied = err
 	return err == nil
 }
 
@@ -36,7 +36,7 @@ type guardedScanner struct {
 func (g *guardedScanner) Next() bool { return g.Scanner.Next() && g.holds() }
 
 // Err implements kv.Scanner.
-func (g *guardedScanner) Err() error { return cmp.Or(g.refusal, g.Scanner.Err()) }
+func (g *guardedScanner) Err() error { return cmp.Or(g.denied, g.Scanner.Err()) }
 
 type guardedBackup struct {
 	kv.Backup
@@ -50,4 +50,4 @@ func (g *guardedBackup) Next() bool {
 }
 
 // Err implements kv.Backup.
-func (g *guardedBackup) Err() error { return cmp.Or(g.refusal, g.Backup.Err()) }
+func (g *guardedBackup) Err() error { return cmp.Or(g.denied, g.Backup.Err()) }

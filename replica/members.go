@@ -20,12 +20,12 @@ type change struct {
 	Force    bool           `json:"force,omitempty"`
 }
 
-// repetition says when c may be repeated.
-func (c change) repetition() repetition {
+// retryPolicy says when c may be retried.
+func (c change) retryPolicy() retryPolicy {
 	if c.Transfer != nil && *c.Transfer == "" {
-		return unrepeatable // a second transfer could return the leadership to the old leader
+		return atMostOnce // a second transfer could return the leadership to the old leader
 	}
-	return repeatable
+	return idempotent
 }
 
 // changed is the result of a change.
@@ -72,7 +72,7 @@ func (s *Session) Transfer(ctx context.Context, to string, w *kv.Trace) (leader 
 // member sends a membership change to the leader, or makes it if this node leads.
 func (s *Session) member(ctx context.Context, c change, w *kv.Trace) (res changed, err error) {
 	r := s.r
-	err = s.onLeader(ctx, has(kv.PermissionMembers), c.repetition(), func(ctx context.Context, leader kv.LeaderInfo, permit fsm.Permit) (err error) {
+	err = s.onLeader(ctx, has(kv.PermissionMembers), c.retryPolicy(), func(ctx context.Context, leader kv.LeaderInfo, permit fsm.Permit) (err error) {
 		w.By = leader.ID
 		if r.leads(leader) {
 			res, err = r.changeMembers(ctx, permit, c)
@@ -88,7 +88,7 @@ func (s *Session) member(ctx context.Context, c change, w *kv.Trace) (res change
 		}
 		res = changed{} // clear fields that an earlier attempt may have set
 		if err := json.Unmarshal(a.Result, &res); err != nil {
-			return kv.Unknown(err, "the leader's answer can't be read; list the members to see whether the change was made")
+			return kv.Unknown(err, "the leader's response can't be read; list the members to see whether the change was made")
 		}
 		if c.Remove != r.cfg.ID && c.Remove != r.cfg.ServerID { // a removed node learns of no more changes
 			r.showChange(ctx)
@@ -140,7 +140,7 @@ func (r *Replica) Absent() error {
 	if !r.cluster.Removed() {
 		return nil
 	}
-	e := notReady("this node was removed from its cluster; ask another node, or take it in again with sett join")
+	e := notReady("this node was removed from its cluster; retry on another node, or add it again with sett join")
 	e.Final, e.Outcome = true, kv.OutcomeNotApplied
 	return e
 }

@@ -15,10 +15,10 @@ import (
 const (
 	// The types of requests between nodes. Each request begins with a byte that holds its type, and the permit of its
 	// caller. The numbers are part of the protocol.
-	askCommand     = 1 // body: a command; answer: its result
-	askReadIndex   = 2 // answer: the index and the leader's clock (see fsm.Stamp), as uvarints
+	askCommand     = 1 // body: a command; response: its result
+	askReadIndex   = 2 // response: the index and the leader's clock (see fsm.Stamp), as uvarints
 	askRecentIndex = 3 // like askReadIndex, for reads at the level kv.Leader
-	askMembers     = 4 // body: a change of the membership as JSON; answer: its result as JSON
+	askMembers     = 4 // body: a change of the membership as JSON; response: its result as JSON
 )
 
 // request is a request of this node to the leader.
@@ -26,7 +26,7 @@ type request struct {
 	kind   byte
 	permit fsm.Permit // see Session.onLeader
 	body   []byte
-	big    bool // whether the answer may be big
+	big    bool // whether the response may be big
 }
 
 func (r *Replica) ask(ctx context.Context, leader kv.LeaderInfo, q request) (peer.Answer, error) {
@@ -34,8 +34,8 @@ func (r *Replica) ask(ctx context.Context, leader kv.LeaderInfo, q request) (pee
 	return r.leaders.Do(ctx, peer.Request{To: r.cluster.Target(leader.ServerID), Body: append(body, q.body...), BigAnswer: q.big})
 }
 
-// answer executes another node's request, if this node leads. It never forwards a request.
-func (r *Replica) answer(ctx context.Context, b []byte) (a peer.Answer, err error) {
+// serveRequest executes another node's request, if this node leads. It never forwards a request.
+func (r *Replica) serveRequest(ctx context.Context, b []byte) (a peer.Answer, err error) {
 	permit, body, ok := fsm.CutPermit(b[min(1, len(b)):])
 	if !ok {
 		return a, kv.NotApplied(kv.CodeInvalidArgument, "another node sent a truncated request")
@@ -46,7 +46,7 @@ func (r *Replica) answer(ctx context.Context, b []byte) (a peer.Answer, err erro
 		if err != nil {
 			return a, err
 		}
-		return r.answerCommand(ctx, command{txn: t, body: body, permit: &permit})
+		return r.serveCommand(ctx, command{txn: t, body: body, permit: &permit})
 	case askReadIndex, askRecentIndex:
 		index := r.consensus.ReadIndex
 		if kind == askRecentIndex {
@@ -72,7 +72,7 @@ func (r *Replica) answer(ctx context.Context, b []byte) (a peer.Answer, err erro
 // propose checks whether c may be proposed, and replicates it. This node must lead. An error of the state
 // machine is in the result, not in err.
 //
-// Invariant (honest outcome): success needs the commit of the entry and the state machine's answer.
+// Invariant (honest outcome): success needs the commit of the entry and the state machine's result.
 func (r *Replica) propose(ctx context.Context, c command, w *kv.Trace) (result fsm.Result, err error) {
 	if err := r.checkLevel(c); err != nil {
 		return fsm.Result{}, err
@@ -105,7 +105,7 @@ func (r *Replica) propose(ctx context.Context, c command, w *kv.Trace) (result f
 	}
 	result, ok := res.(fsm.Result)
 	if !ok {
-		return result, kv.Unknown(nil, "the state machine gave no answer; check whether the write was applied")
+		return result, kv.Unknown(nil, "the state machine returned no result; check whether the write was applied")
 	}
 	if result.Settings != (kv.ClusterSettings{}) {
 		r.jobs.LogSettings()
@@ -129,11 +129,11 @@ func (r *Replica) checkLevel(c command) error {
 	for _, s := range r.cluster.Statuses(r.life) {
 		switch {
 		case !s.Answered:
-			behind = append(behind, s.Name+" does not answer")
+			behind = append(behind, s.Name+" does not respond")
 		case s.Level < need:
 			behind = append(behind, s.Name+" runs "+s.Version)
 		}
 	}
 	return retryLater(kv.CodeNotReady, "this request needs feature level %d and the cluster is at %d, until every member runs a version of sett that knows it: %s",
-		need, level, cmp.Or(strings.Join(behind, ", "), "all of them do by now; try again"))
+		need, level, cmp.Or(strings.Join(behind, ", "), "all of them do by now; retry"))
 }

@@ -59,8 +59,8 @@ func TestDeletesAreAllowedOnAFullDisk(t *testing.T) {
 	}
 }
 
-// TestDeletesWaitForRoom: deletes wait while the disk has no space for them, unless this node no longer leads.
-func TestDeletesWaitForRoom(t *testing.T) {
+// TestDeletesWaitForSpace: deletes wait while the disk has no space for them, unless this node no longer leads.
+func TestDeletesWaitForSpace(t *testing.T) {
 	remove := kv.Txn{Then: []kv.Op{{Kind: kv.OpDelete, Key: "a"}}}
 	for _, c := range []struct {
 		name string
@@ -68,7 +68,7 @@ func TestDeletesWaitForRoom(t *testing.T) {
 		took time.Duration
 		err  *kv.Error
 	}{
-		{"until there is room", func(d *fakeDisk, _ *fakeLeadership) { d.scarce.Store(false) }, 3 * time.Second, nil},
+		{"until there is space", func(d *fakeDisk, _ *fakeLeadership) { d.scarce.Store(false) }, 3 * time.Second, nil},
 		{"until another node leads", func(_ *fakeDisk, f *fakeLeadership) { f.lead("n2") }, 3 * time.Second, nil},
 		{"until the request ends", func(*fakeDisk, *fakeLeadership) {}, 10 * time.Second, kv.ErrOverloaded},
 	} {
@@ -115,7 +115,7 @@ func TestRequestsOfNodesAreChecked(t *testing.T) {
 		"an identity":              command(fsm.EncodeInit("c-2", "other", kv.ClusterSettings{})),
 		"a change that is no JSON": {askMembers, 0, '{'},
 	} {
-		a, err := r.answer(t.Context(), b)
+		a, err := r.serveRequest(t.Context(), b)
 		if e := kv.AsError(err); err == nil || e.Code != kv.CodeInvalidArgument || e.Outcome != kv.OutcomeNotApplied || a.Result != nil {
 			t.Errorf("%s: %+v, %v", name, a, err)
 		}

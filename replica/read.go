@@ -12,7 +12,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// Get reads a key. It returns the revision of the answer, which is also valid with kv.ErrNotFound. admit is called before
+// Get reads a key. It returns the revision of the response, which is also valid with kv.ErrNotFound. admit is called before
 // the value is read.
 func (s *Session) Get(ctx context.Context, key string, o kv.ReadOptions, admit kv.Admit, w *kv.Trace) (kv.Item, kv.Revision, error) {
 	if err := s.prepare(ctx, func(s *Session) error { return s.on(kv.PermissionRead, key) }, o, w); err != nil {
@@ -105,7 +105,7 @@ func (s *Session) Access(ctx context.Context, w *kv.Trace) (policies []kv.Policy
 }
 
 // prepare waits until this node may serve a read with the options o to the caller. allowed decides again after the wait if
-// tokens or policies have changed or the token has expired, so that the answer is never newer than the rules that allowed it.
+// tokens or policies have changed or the token has expired, so that the response is never newer than the rules that allowed it.
 func (s *Session) prepare(ctx context.Context, allowed func(*Session) error, o kv.ReadOptions, w *kv.Trace) error {
 	now, err := s.allow(ctx, allowed)
 	if err == nil {
@@ -198,7 +198,7 @@ func (r *Replica) followRecent(ctx context.Context, w *kv.Trace) error {
 func (r *Replica) waitApplied(ctx context.Context, index uint64) error {
 	err := r.fsm.WaitApplied(ctx, index)
 	if err != nil && ctx.Err() != nil {
-		return &kv.Error{Code: kv.CodeTimeout, Msg: "this node has not caught up with the cluster in time; try again, or ask another node", Err: err}
+		return &kv.Error{Code: kv.CodeTimeout, Msg: "this node has not caught up with the cluster in time; retry, or use another node", Err: err}
 	}
 	return err
 }
@@ -211,7 +211,7 @@ func unconfirmed(err error) error {
 		read.Outcome = kv.OutcomeNone
 		return &read
 	}
-	return &kv.Error{Code: kv.CodeTimeout, Msg: "the read could not be confirmed in time; try again, or with a longer timeout", Err: err}
+	return &kv.Error{Code: kv.CodeTimeout, Msg: "the read could not be confirmed in time; retry, perhaps with a longer timeout", Err: err}
 }
 
 func (r *Replica) askIndex(ctx context.Context, leader kv.LeaderInfo, kind byte) (index uint64, err error) {
@@ -223,19 +223,19 @@ func (r *Replica) askIndex(ctx context.Context, leader kv.LeaderInfo, kind byte)
 		}
 		i, n := binary.Uvarint(a.Result)
 		if n <= 0 {
-			return errors.New("the leader's answer can't be read")
+			return errors.New("the leader's response can't be read")
 		}
 		index = i
 		if stamp, n := binary.Uvarint(a.Result[n:]); n > 0 { // the leader's clock is optional
-			r.fsm.Hear(stamp, asked)
+			r.fsm.ObserveLeaderTime(stamp, asked)
 		}
 		return nil
 	})
 	return index, err
 }
 
-// whileLeads calls do with a context that ends when the leader changes. A reader can't use the answer of a
-// deposed leader, and a frozen or isolated one would never answer.
+// whileLeads calls do with a context that ends when the leader changes. A reader can't use the response of a
+// deposed leader, and a frozen or isolated one would never respond.
 func (r *Replica) whileLeads(ctx context.Context, leader kv.LeaderInfo, do func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -253,8 +253,8 @@ func (r *Replica) whileLeads(ctx context.Context, leader kv.LeaderInfo, do func(
 	return do(ctx)
 }
 
-// questionTimeout bounds one question. A reader asks again if its question fails.
-const questionTimeout = 3 * time.Second
+// indexTimeout bounds one request for a read index. A reader retries if it fails.
+const indexTimeout = 3 * time.Second
 
 // askRound asks the leader for a read index.
 func (r *Replica) askRound(int) (uint64, error) {
@@ -262,7 +262,7 @@ func (r *Replica) askRound(int) (uint64, error) {
 	if !ok || r.leads(leader) {
 		return 0, r.errNoLeader()
 	}
-	ctx, cancel := context.WithTimeout(r.life, questionTimeout)
+	ctx, cancel := context.WithTimeout(r.life, indexTimeout)
 	defer cancel()
 	return r.askIndex(ctx, leader, askReadIndex)
 }
@@ -281,12 +281,12 @@ func (r *Replica) noteCaughtUp(asked time.Time) {
 func (r *Replica) checkAge(ctx context.Context, most time.Duration) error {
 	at := r.caughtUp.Load()
 	if at == nil {
-		return notReady("this node has not caught up with the cluster since it started; ask another node, or wait")
+		return notReady("this node has not caught up with the cluster since it started; retry on another node, or wait")
 	}
 	if most <= 0 || time.Since(*at) <= most {
 		return nil
 	}
-	// keepFresh may be due just now: a question of our own decides.
+	// keepFresh may be due just now: catch up before rejecting the read.
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	if err := r.catchUp(ctx); err != nil || time.Since(*r.caughtUp.Load()) > most {

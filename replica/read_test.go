@@ -27,7 +27,7 @@ func TestReadersFollowTheLeaderAtOnce(t *testing.T) {
 			})
 		})
 		if took := time.Since(start); err != nil || took != 777*time.Millisecond {
-			t.Errorf("answered after %v: %v", took, err)
+			t.Errorf("returned after %v: %v", took, err)
 		}
 	})
 }

@@ -54,7 +54,7 @@ type Config struct {
 
 	// RecoveryTokens are the hashes of tokens that may do everything, without an entry in the replicated state.
 	RecoveryTokens [][sha256.Size]byte
-	// OnFatal is called when this node's data is damaged. The process must then exit.
+	// OnFatal is called when this node's data is corrupt. The process must then exit.
 	OnFatal   func(error)
 	WallClock func() time.Time // default: time.Now
 	Logger    *slog.Logger
@@ -71,7 +71,7 @@ type Replica struct {
 	leaders   *peer.Client
 	leadership
 
-	rounds    *consensus.Rounds // questions for a read index, if another server leads
+	rounds    *consensus.Rounds // requests for a read index, if another server leads
 	caughtUp  atomic.Pointer[time.Time]
 	watches   atomic.Pointer[context.Context] // see watchLife
 	jobs      *maintenance.Jobs
@@ -115,7 +115,7 @@ func Open(cfg Config) *Replica {
 		r.wg.Go(run)
 	}
 	r.wg.Go(func() { r.rounds.Run(r.life, r.askRound) })
-	r.wg.Go(func() { cfg.Port.ServeRequests(r.answer) })
+	r.wg.Go(func() { cfg.Port.ServeRequests(r.serveRequest) })
 	return r
 }
 
@@ -180,7 +180,7 @@ func (r *Replica) Wait() {
 }
 
 func stopping() *kv.Error {
-	e := notReady("this node is stopping; ask another node")
+	e := notReady("this node is stopping; retry on another node")
 	e.Final = true
 	return e
 }
@@ -231,7 +231,7 @@ func (r *Replica) whileServing(ctx context.Context, do func(context.Context) err
 	return err
 }
 
-// serving returns why this node answers no requests about data, nil if it does.
+// serving returns why this node serves no requests about data, nil if it does.
 func (r *Replica) serving() error {
 	if r.serve.Err() != nil {
 		return context.Cause(r.serve)

@@ -20,7 +20,7 @@ const (
 	// restoreStep bounds the time of one command, an election included.
 	restoreStep  = time.Minute
 	abortTimeout = 10 * time.Second
-	// restoreShare relates the size of restored data to that of a commit for which there must be room. The room for a
+	// restoreShare relates the size of restored data to that of a commit for which there must be free space. The space for a
 	// commit counts three times its size, and a restore needs about one and a half times its size.
 	restoreShare = 2
 )
@@ -55,7 +55,7 @@ func (s *Session) Restore(ctx context.Context, b kv.BackupFiles, w *kv.Trace) (k
 		// After the abort, the restore is either complete or will never be.
 		var aborted error
 		if res, aborted = s.restoreAbort(id); aborted != nil {
-			return kv.Restored{}, kv.Unknown(err, "the backup may have been restored, but the leader's answer was lost; look at the data, or restore it again")
+			return kv.Restored{}, kv.Unknown(err, "the backup may have been restored, but the leader's response was lost; check the data, or restore it again")
 		}
 		if res.Restored.Revision == 0 {
 			return kv.Restored{}, unchanged(err)
@@ -83,7 +83,7 @@ func (s *Session) restoreRevision(ctx context.Context, id uint64, h kv.BackupHea
 func foreignRevision(h kv.BackupHeader, current kv.Revision, now time.Time) kv.Revision {
 	const (
 		oneCommand = kv.Revision(2 * restoreStep / time.Microsecond)
-		// oldest keeps revisions below 2^53, which JSON numbers hold exactly, whatever the backup's clock said.
+		// oldest keeps revisions below 2^53, which JSON numbers hold exactly, even if the backup's clock was wrong.
 		oldest = 20 * 365 * 24 * time.Hour
 	)
 	age := min(max(now.Sub(h.CreatedAt), 0), oldest)
@@ -142,7 +142,7 @@ func (s *Session) restoreEntries(ctx context.Context, id uint64, b kv.Backup) (l
 	return loads, send()
 }
 
-// restoreStep executes one command of a restore. The state machine recognises a repeated one by its id and number.
+// restoreStep executes one command of a restore. The state machine recognises a retry by its id and number.
 func (s *Session) restoreStep(ctx context.Context, cmd []byte, w *kv.Trace) (fsm.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, restoreStep)
 	defer cancel()
@@ -153,7 +153,7 @@ func (s *Session) restoreStep(ctx context.Context, cmd []byte, w *kv.Trace) (fsm
 func (s *Session) restoreAbort(id uint64) (fsm.Result, error) {
 	ctx, cancel := context.WithTimeout(s.r.life, abortTimeout)
 	defer cancel()
-	own := s.r.Own() // the caller may have lost the right by now
+	own := s.r.Own() // the caller may have lost the permission by now
 	return own.restoreStep(ctx, fsm.EncodeRestoreAbort(id), &kv.Trace{})
 }
 
@@ -166,7 +166,7 @@ func unchanged(err error) error {
 	}
 	e := *found
 	if e.Code == kv.CodeOutcomeUnknown { // that of the last command that was sent
-		e = *kv.NotApplied(kv.CodeNoLeader, "nothing was restored, because the cluster did not answer in time; look at sett status, and try again")
+		e = *kv.NotApplied(kv.CodeNoLeader, "nothing was restored, because the cluster did not respond in time; check sett status, and retry")
 		e.Err = err
 	}
 	return notApplied(&e)

@@ -11,7 +11,7 @@ import (
 
 // A restore that failed before its last command changed nothing, whatever is known of the commands before.
 func TestUnchanged(t *testing.T) {
-	for _, err := range []error{kv.Unknown(nil, "lost"), kv.Errorf(kv.CodeInvalidArgument, "damaged")} {
+	for _, err := range []error{kv.Unknown(nil, "lost"), kv.Errorf(kv.CodeInvalidArgument, "corrupt")} {
 		if e := kv.AsError(unchanged(err)); e.Outcome != kv.OutcomeNotApplied || e.Code == kv.CodeOutcomeUnknown {
 			t.Errorf("%v: %+v", err, e)
 		}

@@ -31,13 +31,13 @@ func (r *Replica) admitResult(h *budget.Hold, t *kv.Txn, copies int64, execute f
 	res, err := execute()
 	if h.Resize(copies*res.ItemBytes()) != nil {
 		return fsm.Result{}, kv.Unknown(nil,
-			"the write was decided, but its response was dropped because there was no memory for it; read the keys, or repeat the write with its idempotency key")
+			"the write was decided, but its response was dropped because there was no memory for it; read the keys, or retry the write with its idempotency key")
 	}
 	return res, err
 }
 
-// answerCommand proposes the command of another node. Its result counts for the budget until it has been sent.
-func (r *Replica) answerCommand(ctx context.Context, c command) (a peer.Answer, err error) {
+// serveCommand proposes the command of another node. Its result counts for the budget until it has been sent.
+func (r *Replica) serveCommand(ctx context.Context, c command) (a peer.Answer, err error) {
 	var h *budget.Hold
 	if r.cfg.Budget != nil && readsValues(&c.txn) {
 		h = new(r.cfg.Budget.Hold(""))

@@ -8,21 +8,21 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// repetition says when a request to the leader may be repeated.
-type repetition int
+// retryPolicy says when a request to the leader may be retried.
+type retryPolicy int
 
 const (
-	// unrepeatable requests are repeated only if the last attempt was certainly not applied.
-	unrepeatable repetition = iota
-	// keyed requests carry an idempotency key, by which the state machine recognises a repeated request. Its
+	// atMostOnce requests are retried only if the last attempt was certainly not applied.
+	atMostOnce retryPolicy = iota
+	// keyed requests carry an idempotency key, by which the state machine recognises a retry. Its
 	// decision applies to all attempts.
 	keyed
-	// patient requests are keyed, and also repeated while the leader is overloaded.
+	// patient requests are keyed, and also retried while the leader is overloaded.
 	patient
-	// repeatable requests have the same effect if they are applied twice. If an attempt is rejected, an earlier
+	// idempotent requests have the same effect if they are applied twice. If an attempt is rejected, an earlier
 	// one may still have been applied.
-	repeatable
-	// harmless requests change nothing and are repeated after every error.
+	idempotent
+	// harmless requests change nothing and are retried after every error.
 	harmless
 )
 
@@ -40,24 +40,24 @@ type leadership interface {
 	ClusterID() string
 }
 
-// onLeader calls do with the leader. It repeats the call while there is no leader or the leader is not ready,
+// onLeader calls do with the leader. It retries the call while there is no leader or the leader is not ready,
 // until ctx ends.
 //
-// Invariant (no blind repetition): a request whose outcome is unknown is repeated only if it has an idempotency
+// Invariant (no blind repetition): a request whose outcome is unknown is retried only if it has an idempotency
 // key, or if applying it twice has the same effect. Otherwise it could be applied twice.
-func (r *Replica) onLeader(ctx context.Context, how repetition, do func(context.Context, kv.LeaderInfo) error) error {
-	pause, unsure := firstPause, false
+func (r *Replica) onLeader(ctx context.Context, how retryPolicy, do func(context.Context, kv.LeaderInfo) error) error {
+	pause, unknown := firstPause, false
 	for {
 		changed := r.leadership.LeaderChanged()
 		err := error(r.errNoLeader())
 		if leader, ok := r.leadership.Leader(); ok {
 			err = do(ctx, leader)
 		}
-		doubt := errors.Is(err, kv.ErrOutcomeUnknown) && how != unrepeatable && how != harmless
-		unsure = unsure || doubt
-		again := doubt || passes(err) || how == harmless || how == patient && errors.Is(err, kv.ErrOverloaded)
+		lost := errors.Is(err, kv.ErrOutcomeUnknown) && how != atMostOnce && how != harmless
+		unknown = unknown || lost
+		again := lost || retryable(err) || how == harmless || how == patient && errors.Is(err, kv.ErrOverloaded)
 		if err == nil || !again || !r.awaitLeader(ctx, changed, pause) {
-			return settle(err, how, unsure)
+			return settle(err, how, unknown)
 		}
 		pause = min(2*pause, lastPause)
 	}
@@ -77,28 +77,28 @@ func (r *Replica) awaitLeader(ctx context.Context, changed <-chan struct{}, paus
 	return ctx.Err() == nil && r.patience.Err() == nil
 }
 
-// passes reports whether err is temporary: nothing was applied, because there was no leader or it was not
+// retryable reports whether err is temporary: nothing was applied, because there was no leader or it was not
 // ready.
-func passes(err error) bool {
+func retryable(err error) bool {
 	var e *kv.Error
 	return errors.As(err, &e) && !e.Final && e.Outcome == kv.OutcomeNotApplied && (e.Code == kv.CodeNoLeader || e.Code == kv.CodeNotReady)
 }
 
-// settle returns the error that a client gets for a request whose last attempt ended with err. unsure says that
+// settle returns the error that a client gets for a request whose last attempt ended with err. unknown says that
 // the outcome of an earlier attempt is unknown. If a later attempt is rejected, the outcome of the request
 // stays unknown. The exception is a decision of the state machine about a keyed request, because it applies to
 // all attempts.
-func settle(err error, how repetition, unsure bool) error {
-	if err == nil || !unsure {
+func settle(err error, how retryPolicy, unknown bool) error {
+	if err == nil || !unknown {
 		return err
 	}
 	e := *kv.AsError(err)
 	switch {
-	case how == repeatable && e.Code.FromStateMachine():
+	case how == idempotent && e.Code.FromStateMachine():
 		e.Outcome = kv.OutcomeUnknown
 		return &e
-	case how == repeatable:
-		return kv.Unknown(err, "the change may have been made, but the leader's answer was lost; repeat the request, which is safe")
+	case how == idempotent:
+		return kv.Unknown(err, "the change may have been made, but the leader's response was lost; retry the request, which is safe")
 	case e.Code.FromStateMachine():
 		return err
 	}

@@ -53,7 +53,7 @@ func newAsker(leader string) (r *Replica, f *fakeLeadership, hurry func()) {
 }
 
 func TestRequestsWaitForALeader(t *testing.T) {
-	for _, how := range []repetition{unrepeatable, keyed, patient, repeatable, harmless} {
+	for _, how := range []retryPolicy{atMostOnce, keyed, patient, idempotent, harmless} {
 		synctest.Test(t, func(t *testing.T) {
 			r, f, _ := newAsker("")
 			start := time.Now()
@@ -70,13 +70,13 @@ func TestRequestsWaitForALeader(t *testing.T) {
 	}
 }
 
-// TestRefusedRequestsAreRetried has a leader that rejects requests at first: it steps down, and then it is not
+// TestRejectedRequestsAreRetried has a leader that rejects requests at first: it steps down, and then it is not
 // ready.
-func TestRefusedRequestsAreRetried(t *testing.T) {
+func TestRejectedRequestsAreRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _, _ := newAsker("n2")
 		start, attempts := time.Now(), 0
-		err := r.onLeader(t.Context(), unrepeatable, func(context.Context, kv.LeaderInfo) error {
+		err := r.onLeader(t.Context(), atMostOnce, func(context.Context, kv.LeaderInfo) error {
 			attempts++
 			switch since := time.Since(start); {
 			case since < time.Second:
@@ -100,10 +100,10 @@ func TestWaitingForALeaderEnds(t *testing.T) {
 		code                  kv.Code
 	}{
 		{name: "with its context, without a leader", cluster: "c", code: kv.CodeNoLeader},
-		{name: "with its context, while the leader refuses", cluster: "c", leader: "n2", code: kv.CodeNoLeader},
+		{name: "with its context, while the leader rejects", cluster: "c", leader: "n2", code: kv.CodeNoLeader},
 		{name: "with its context, without a cluster", code: kv.CodeNotReady},
 		{name: "when the node drains, without a leader", cluster: "c", drains: true, code: kv.CodeNoLeader},
-		{name: "when the node drains, while the leader refuses", cluster: "c", leader: "n2", drains: true, code: kv.CodeNoLeader},
+		{name: "when the node drains, while the leader rejects", cluster: "c", leader: "n2", drains: true, code: kv.CodeNoLeader},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -126,31 +126,31 @@ func TestWaitingForALeaderEnds(t *testing.T) {
 	}
 }
 
-// TestOnlySafeRequestsAreRepeated: whether a request is repeated depends on the error of the last attempt and
+// TestOnlySafeRequestsAreRepeated: whether a request is retried depends on the error of the last attempt and
 // on the kind of the request.
 //
-// Invariant (no blind repetition): a request whose outcome is unknown is repeated only if it has an idempotency
+// Invariant (no blind repetition): a request whose outcome is unknown is retried only if it has an idempotency
 // key, or if applying it twice has the same effect.
 func TestOnlySafeRequestsAreRepeated(t *testing.T) {
 	final := kv.NotApplied(kv.CodeNotReady, "removed")
 	final.Final = true
-	every := []repetition{unrepeatable, keyed, patient, repeatable, harmless}
+	every := []retryPolicy{atMostOnce, keyed, patient, idempotent, harmless}
 	for _, c := range []struct {
 		name string
 		err  error
-		by   []repetition
+		by   []retryPolicy
 	}{
 		{"no leader", kv.NotApplied(kv.CodeNoLeader, "x"), every},
 		{"not ready", kv.NotApplied(kv.CodeNotReady, "x"), every},
-		{"never ready", final, []repetition{harmless}},
-		{"no leader, and nothing is said of the outcome", kv.Errorf(kv.CodeNoLeader, "x"), []repetition{harmless}},
-		{"no leader, and the outcome is unknown", &kv.Error{Code: kv.CodeNoLeader, Outcome: kv.OutcomeUnknown}, []repetition{harmless}},
-		{"lost", kv.Unknown(nil, "x"), []repetition{keyed, patient, repeatable, harmless}},
-		{"overloaded", kv.NotApplied(kv.CodeOverloaded, "x"), []repetition{patient, harmless}},
-		{"disk full", kv.NotApplied(kv.CodeDiskFull, "x"), []repetition{harmless}},
-		{"too late", kv.NotApplied(kv.CodeTimeout, "x"), []repetition{harmless}},
-		{"decided", kv.NotApplied(kv.CodePreconditionFailed, "x"), []repetition{harmless}},
-		{"something else", errors.New("x"), []repetition{harmless}},
+		{"never ready", final, []retryPolicy{harmless}},
+		{"no leader, and nothing is said of the outcome", kv.Errorf(kv.CodeNoLeader, "x"), []retryPolicy{harmless}},
+		{"no leader, and the outcome is unknown", &kv.Error{Code: kv.CodeNoLeader, Outcome: kv.OutcomeUnknown}, []retryPolicy{harmless}},
+		{"lost", kv.Unknown(nil, "x"), []retryPolicy{keyed, patient, idempotent, harmless}},
+		{"overloaded", kv.NotApplied(kv.CodeOverloaded, "x"), []retryPolicy{patient, harmless}},
+		{"disk full", kv.NotApplied(kv.CodeDiskFull, "x"), []retryPolicy{harmless}},
+		{"too late", kv.NotApplied(kv.CodeTimeout, "x"), []retryPolicy{harmless}},
+		{"decided", kv.NotApplied(kv.CodePreconditionFailed, "x"), []retryPolicy{harmless}},
+		{"something else", errors.New("x"), []retryPolicy{harmless}},
 	} {
 		for _, how := range every {
 			synctest.Test(t, func(t *testing.T) {
@@ -169,7 +169,7 @@ func TestOnlySafeRequestsAreRepeated(t *testing.T) {
 					}
 				}
 				if attempts != want || want == 1 && !errors.Is(err, c.err) || want == 2 && err != nil {
-					t.Errorf("%s, repetition %d: %d attempts, want %d: %v", c.name, how, attempts, want, err)
+					t.Errorf("%s, policy %d: %d attempts, want %d: %v", c.name, how, attempts, want, err)
 				}
 			})
 		}
@@ -181,7 +181,7 @@ func TestOnlySafeRequestsAreRepeated(t *testing.T) {
 // their key.
 func TestLaterRejectionKeepsOutcomeUnknown(t *testing.T) {
 	for _, c := range []struct {
-		how     repetition
+		how     retryPolicy
 		then    *kv.Error
 		code    kv.Code
 		outcome kv.Outcome
@@ -198,8 +198,8 @@ func TestLaterRejectionKeepsOutcomeUnknown(t *testing.T) {
 		{keyed, kv.NotApplied(kv.CodePreconditionFailed, "x"), kv.CodePreconditionFailed, kv.OutcomeNotApplied, ""},
 		{keyed, kv.NotApplied(kv.CodeNotFound, "x"), kv.CodeNotFound, kv.OutcomeNotApplied, ""},
 		{keyed, kv.NotApplied(kv.CodeTooLarge, "x"), kv.CodeTooLarge, kv.OutcomeNotApplied, ""},
-		{repeatable, kv.NotApplied(kv.CodeConflict, "x"), kv.CodeConflict, kv.OutcomeUnknown, ""},
-		{repeatable, kv.NotApplied(kv.CodeNotReady, "x"), kv.CodeOutcomeUnknown, kv.OutcomeUnknown, "repeat the request"},
+		{idempotent, kv.NotApplied(kv.CodeConflict, "x"), kv.CodeConflict, kv.OutcomeUnknown, ""},
+		{idempotent, kv.NotApplied(kv.CodeNotReady, "x"), kv.CodeOutcomeUnknown, kv.OutcomeUnknown, "retry the request"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r, _, _ := newAsker("n2")
@@ -213,7 +213,7 @@ func TestLaterRejectionKeepsOutcomeUnknown(t *testing.T) {
 				return c.then
 			})
 			if e := kv.AsError(err); e.Code != c.code || e.Outcome != c.outcome || !strings.Contains(e.Msg, c.hint) || attempts < 2 {
-				t.Errorf("repetition %d, then %s: %v (%s) after %d attempts", c.how, c.then.Code, err, e.Outcome, attempts)
+				t.Errorf("policy %d, then %s: %v (%s) after %d attempts", c.how, c.then.Code, err, e.Outcome, attempts)
 			}
 			if c.then.Outcome == kv.OutcomeNotApplied && c.then.Msg != "x" {
 				t.Error("the leader's error value was modified")
@@ -222,34 +222,34 @@ func TestLaterRejectionKeepsOutcomeUnknown(t *testing.T) {
 	}
 }
 
-func TestHowRequestsAreRepeated(t *testing.T) {
+func TestRetryPolicyOfRequests(t *testing.T) {
 	anybody, somebody := "", "n2"
 	for _, c := range []struct {
 		change change
-		want   repetition
+		want   retryPolicy
 	}{
-		{change{Transfer: &anybody}, unrepeatable},
-		{change{Transfer: &somebody}, repeatable},
-		{change{Add: &kv.MemberSpec{}}, repeatable},
-		{change{Remove: "n2", Force: true}, repeatable},
-		{change{Promote: "n2"}, repeatable},
-		{change{Demote: "n2"}, repeatable},
+		{change{Transfer: &anybody}, atMostOnce},
+		{change{Transfer: &somebody}, idempotent},
+		{change{Add: &kv.MemberSpec{}}, idempotent},
+		{change{Remove: "n2", Force: true}, idempotent},
+		{change{Promote: "n2"}, idempotent},
+		{change{Demote: "n2"}, idempotent},
 	} {
-		if got := c.change.repetition(); got != c.want {
+		if got := c.change.retryPolicy(); got != c.want {
 			t.Errorf("%+v: %d, want %d", c.change, got, c.want)
 		}
 	}
 	key := kv.Idempotency{Key: "k"}
 	for _, c := range []struct {
 		txn  kv.Txn
-		want repetition
+		want retryPolicy
 	}{
-		{kv.Txn{}, unrepeatable},
+		{kv.Txn{}, atMostOnce},
 		{kv.Txn{Once: key}, keyed},
 		{kv.Txn{Once: key, Patient: true}, patient},
-		{kv.Txn{Patient: true}, unrepeatable},
+		{kv.Txn{Patient: true}, atMostOnce},
 	} {
-		if got := txnRepetition(&c.txn); got != c.want {
+		if got := txnRetryPolicy(&c.txn); got != c.want {
 			t.Errorf("%+v: %d, want %d", c.txn, got, c.want)
 		}
 	}

@@ -24,7 +24,7 @@ func (r *Replica) Status() kv.Status {
 	}
 }
 
-// StorageStats describes this node's databases. It reads their folders.
+// StorageStats describes this node's databases. It reads their directories.
 func (r *Replica) StorageStats() kv.StorageStats { return r.cfg.Disk.Stats() }
 
 // Live returns the error after which this process must exit, or nil if there was none.
@@ -62,7 +62,7 @@ func (r *Replica) Revision() kv.Revision { return r.fsm.Info().Revision }
 // Now returns the cluster's time. A node that has not heard it since its start asks the leader. After an error, the write
 // that needs the time was not applied.
 func (r *Replica) Now(ctx context.Context) (time.Time, error) {
-	if _, ok := r.fsm.Elapsed(); !ok {
+	if _, ok := r.fsm.ClusterTime(); !ok {
 		if err := r.whileServing(ctx, r.learnTime); err != nil {
 			return time.Time{}, notApplied(err)
 		}
@@ -70,11 +70,11 @@ func (r *Replica) Now(ctx context.Context) (time.Time, error) {
 	return r.clock(), nil
 }
 
-// learnTime waits until this node knows the cluster's time. The leader's answer to a question has it, unless the leader was
+// learnTime waits until this node knows the cluster's time. The leader's read index comes with it, unless the leader was
 // just elected. The log has it then.
 func (r *Replica) learnTime(ctx context.Context) error {
 	index, _, err := r.readIndex(ctx)
-	if _, known := r.fsm.Elapsed(); known || err != nil {
+	if _, known := r.fsm.ClusterTime(); known || err != nil {
 		return err
 	}
 	return r.waitApplied(ctx, index)

@@ -22,7 +22,7 @@ const (
 // reached when Watch was called, unless w names one. ctx bounds only the start. The caller must close the
 // watcher.
 //
-// The watch ends within a second after the caller has lost the right to it.
+// The watch ends within a second after the caller has lost the permission to it.
 func (s *Session) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
 	r := s.r
 	allowed := func(s *Session) error {
@@ -66,7 +66,7 @@ func (g *guardedWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 	for {
 		life := r.watchLife()
 		if !g.holds() {
-			return kv.WatchBatch{}, g.refusal
+			return kv.WatchBatch{}, g.denied
 		}
 		wctx, cancel := context.WithCancelCause(ctx)
 		stop := context.AfterFunc(life, func() { cancel(context.Cause(life)) })

@@ -13,29 +13,29 @@ import (
 // Txn executes the transaction t and returns the state machine's result. If the result contains a Revision
 // beside an error, the decision was made at that revision.
 func (s *Session) Txn(ctx context.Context, t kv.Txn, w *kv.Trace) (kv.TxnResult, error) {
-	born := s.r.born()
+	received := s.r.receivedAt()
 	var err error
 	if t.Once, err = s.once(ctx, t.Once); err != nil {
 		return kv.TxnResult{}, err
 	}
-	cmd, err := fsm.EncodeTxn(t, born)
+	cmd, err := fsm.EncodeTxn(t, received)
 	if err != nil {
 		return kv.TxnResult{}, err
 	}
 	allowed := func(s *Session) error { return s.txn(&t) }
-	encode := func() ([]byte, error) { return fsm.EncodeTxn(t, born) }
+	encode := func() ([]byte, error) { return fsm.EncodeTxn(t, received) }
 	res, err := s.r.admitResult(budget.From(ctx), &t, 1, func() (fsm.Result, error) {
-		return s.command(ctx, allowed, command{txn: t, body: cmd, encode: encode, big: readsValues(&t)}, txnRepetition(&t), w)
+		return s.command(ctx, allowed, command{txn: t, body: cmd, encode: encode, big: readsValues(&t)}, txnRetryPolicy(&t), w)
 	})
 	if got, want := len(res.Txn.Ops), len(t.Branch(res.Txn.Succeeded)); err == nil && got != want {
-		err = fmt.Errorf("the state machine answered %d of %d operations", got, want)
+		err = fmt.Errorf("the state machine returned %d results for %d operations", got, want)
 	}
 	return res.Txn, err
 }
 
 // Compact discards the history before rev, except the part that pins hold.
 func (s *Session) Compact(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv.Compaction, error) {
-	res, err := s.command(ctx, has(kv.PermissionMembers), command{body: fsm.EncodeCompact(rev)}, repeatable, w)
+	res, err := s.command(ctx, has(kv.PermissionMembers), command{body: fsm.EncodeCompact(rev)}, idempotent, w)
 	return res.Compaction, err
 }
 
@@ -51,7 +51,7 @@ func (s *Session) SetQuota(ctx context.Context, q kv.DirectoryQuota, w *kv.Trace
 	return err
 }
 
-// ChangeAccess changes policies and tokens. It is repeated only under an idempotency key, because a repeat could undo a
+// ChangeAccess changes policies and tokens. It is retried only under an idempotency key, because a retry could undo a
 // revocation. replayed has the same meaning as for Pin.
 func (s *Session) ChangeAccess(ctx context.Context, c kv.AccessChange, once kv.Idempotency, w *kv.Trace) (replayed bool, err error) {
 	if err := c.Check(); err != nil {
@@ -64,16 +64,16 @@ func (s *Session) ChangeAccess(ctx context.Context, c kv.AccessChange, once kv.I
 	return res.Txn.Replayed, err
 }
 
-// change executes a command that changes the small state, and may be repeated.
+// change executes a command that changes the metadata, and may be retried.
 func (s *Session) change(ctx context.Context, cmd []byte, w *kv.Trace) (fsm.Result, error) {
-	res, err := s.command(ctx, has(kv.PermissionMembers), command{body: cmd}, repeatable, w)
+	res, err := s.command(ctx, has(kv.PermissionMembers), command{body: cmd}, idempotent, w)
 	if err == nil {
 		s.r.showChange(ctx)
 	}
 	return res, err
 }
 
-// Pin keeps the history from rev on for ttl. replayed says that the answer is the stored answer of an earlier
+// Pin keeps the history from rev on for ttl. replayed says that this is the stored result of an earlier
 // request with the same idempotency key. It is also valid with an error.
 func (s *Session) Pin(ctx context.Context, rev kv.Revision, ttl time.Duration, once kv.Idempotency, w *kv.Trace) (p kv.Pin, replayed bool, err error) {
 	res, err := s.onceCommand(ctx, kv.PermissionMembers, fsm.EncodePin(rev, ttl), once, w)
@@ -86,44 +86,44 @@ func (s *Session) Unpin(ctx context.Context, id string, once kv.Idempotency, w *
 	return res.Txn.Replayed, err
 }
 
-func (s *Session) onceCommand(ctx context.Context, right kv.Permission, cmd []byte, once kv.Idempotency, w *kv.Trace) (fsm.Result, error) {
+func (s *Session) onceCommand(ctx context.Context, permission kv.Permission, cmd []byte, once kv.Idempotency, w *kv.Trace) (fsm.Result, error) {
 	if once.Key != "" {
-		born := s.r.born()
+		received := s.r.receivedAt()
 		named, err := s.once(ctx, once)
 		if err != nil {
 			return fsm.Result{}, err
 		}
-		cmd = fsm.EncodeOnce(named, born, cmd)
+		cmd = fsm.EncodeOnce(named, received, cmd)
 	}
-	return s.command(ctx, has(right), command{body: cmd}, repetitionOf(once), w)
+	return s.command(ctx, has(permission), command{body: cmd}, retryPolicyOf(once), w)
 }
 
-// txnRepetition says when t may be repeated.
-func txnRepetition(t *kv.Txn) repetition {
-	how := repetitionOf(t.Once)
+// txnRetryPolicy says when t may be retried.
+func txnRetryPolicy(t *kv.Txn) retryPolicy {
+	how := retryPolicyOf(t.Once)
 	if how == keyed && t.Patient {
 		return patient
 	}
 	return how
 }
 
-func repetitionOf(o kv.Idempotency) repetition {
+func retryPolicyOf(o kv.Idempotency) retryPolicy {
 	if o.Key == "" {
-		return unrepeatable
+		return atMostOnce
 	}
 	return keyed
 }
 
-// born returns the current cluster time in milliseconds, or 0 if this node does not know it. The state machine
+// receivedAt returns the current cluster time in milliseconds, or 0 if this node does not know it. The state machine
 // uses it to reject a command that arrives so late that the result of an earlier attempt may be forgotten.
-func (r *Replica) born() uint64 {
-	if now, ok := r.fsm.Elapsed(); ok {
+func (r *Replica) receivedAt() uint64 {
+	if now, ok := r.fsm.ClusterTime(); ok {
 		return uint64(now.UnixMilli())
 	}
 	return 0
 }
 
-// readsValues reports whether the answer to t may be big.
+// readsValues reports whether the response to t may be big.
 func readsValues(t *kv.Txn) bool {
 	for op := range t.Ops {
 		if op.Previous || op.Kind == kv.OpGet || op.Kind == kv.OpRange {
@@ -139,8 +139,8 @@ type command struct {
 	body []byte
 	// encode, if not nil, returns body again. body can then be freed while the command is applied.
 	encode func() ([]byte, error)
-	big    bool // whether the answer may be big
-	// permit is that of the caller. It is nil for the chores of a leader.
+	big    bool // whether the response may be big
+	// permit is that of the caller. It is nil for the leader's background jobs.
 	permit *fsm.Permit
 }
 
@@ -159,7 +159,7 @@ func (c *command) take() (attempt command, err error) {
 
 // command lets the leader propose c if allowed accepts the caller, and returns the state machine's result. An error in
 // the result is also returned as err.
-func (s *Session) command(ctx context.Context, allowed func(*Session) error, c command, how repetition, w *kv.Trace) (res fsm.Result, err error) {
+func (s *Session) command(ctx context.Context, allowed func(*Session) error, c command, how retryPolicy, w *kv.Trace) (res fsm.Result, err error) {
 	err = s.onLeader(ctx, allowed, how, func(ctx context.Context, leader kv.LeaderInfo, permit fsm.Permit) (err error) {
 		w.By, c.permit = leader.ID, &permit
 		attempt, err := c.take()
@@ -191,7 +191,7 @@ func (r *Replica) forward(ctx context.Context, leader kv.LeaderInfo, c command, 
 	res, err := fsm.DecodeResult(a.Result)
 	if err != nil {
 		return fsm.Result{}, kv.Unknown(err,
-			"the write was proposed, but the leader's answer can't be read; run the same version of sett on all nodes")
+			"the write was proposed, but the leader's response can't be read; run the same version of sett on all nodes")
 	}
 	return res, nil
 }

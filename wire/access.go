@@ -3,7 +3,6 @@ package wire
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -11,7 +10,7 @@ import (
 
 // Policy is the JSON form of a kv.Policy.
 type Policy struct {
-	Name     string          `json:"name,omitzero"` // in answers; a request has it in its path
+	Name     string          `json:"name,omitzero"` // in responses; a request has it in its path
 	Prefixes []Rule          `json:"prefixes"`
 	Cluster  []kv.Permission `json:"cluster"`
 }
@@ -55,13 +54,7 @@ type Policies struct {
 }
 
 // NewPolicies returns the list of all policies.
-func NewPolicies(policies []kv.Policy) Policies {
-	list := Policies{Policies: make([]Policy, len(policies))}
-	for i, p := range policies {
-		list.Policies[i] = NewPolicy(p)
-	}
-	return list
-}
+func NewPolicies(policies []kv.Policy) Policies { return Policies{mapped(policies, NewPolicy)} }
 
 // Tokens lists all tokens.
 type Tokens struct {
@@ -69,17 +62,11 @@ type Tokens struct {
 }
 
 // NewTokens returns the list of all tokens.
-func NewTokens(tokens []kv.Token) Tokens {
-	list := Tokens{Tokens: make([]Token, len(tokens))}
-	for i, t := range tokens {
-		list.Tokens[i] = NewToken(t)
-	}
-	return list
-}
+func NewTokens(tokens []kv.Token) Tokens { return Tokens{mapped(tokens, NewToken)} }
 
 // Token is the JSON form of a kv.Token. SHA256 is in hex, and only in requests.
 type Token struct {
-	Name      string    `json:"name,omitzero"` // in answers; a request has it in its path
+	Name      string    `json:"name,omitzero"` // in responses; a request has it in its path
 	Policy    string    `json:"policy"`
 	SHA256    string    `json:"sha256,omitzero"`
 	ExpiresAt time.Time `json:"expires_at,omitzero"`
@@ -104,11 +91,8 @@ func (f *Token) Token(name string) (kv.Token, error) {
 // ParseSHA256 parses the hash of a token.
 func ParseSHA256(s string) (sum [sha256.Size]byte, err error) {
 	b, err := hex.DecodeString(s)
-	if err == nil && len(b) != len(sum) {
-		err = errors.New("bad length")
-	}
-	if err != nil {
-		return sum, badBody("needs the token's SHA-256 in hex as sha256; the token itself stays with its bearer")
+	if err != nil || len(b) != len(sum) {
+		return sum, badBody("needs the token's SHA-256 in hex as sha256; never send the token itself")
 	}
 	copy(sum[:], b)
 	return sum, nil

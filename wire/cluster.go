@@ -63,23 +63,23 @@ func ParseSettings(body []byte) (c kv.SettingsChange, err error) {
 	return c, nil
 }
 
-// Cluster is the answer to GET /v1/cluster.
+// Cluster is the response to GET /v1/cluster.
 type Cluster struct {
 	kv.ClusterInfo
 	Settings Settings `json:"settings"`
 }
 
-// These types are the small requests and answers. kv.MemberSpec, kv.Member and kv.Status are sent as they are.
+// These types are the small requests and responses. kv.MemberSpec, kv.Member and kv.Status are sent as they are.
 type (
 	// Transfer requests another leader. If To is nil, any voter may become leader.
 	Transfer struct {
 		To *string `json:"to,omitzero"`
 	}
-	// Leader answers a Transfer.
+	// Leader is the response to a Transfer.
 	Leader struct {
 		Leader string `json:"leader"`
 	}
-	// Snapshot answers a request for a Raft snapshot.
+	// Snapshot is the response to a request for a Raft snapshot.
 	Snapshot struct {
 		Index uint64 `json:"snapshot_index"`
 	}
@@ -87,7 +87,7 @@ type (
 	Compact struct {
 		Revision kv.Revision `json:"revision"`
 	}
-	// Compaction answers a Compact. It is the JSON form of kv.Compaction.
+	// Compaction is the response to a Compact. It is the JSON form of kv.Compaction.
 	Compaction struct {
 		To     kv.Revision `json:"compacted_to"`
 		HeldBy []string    `json:"held_by"`
@@ -107,12 +107,12 @@ type (
 	Pins struct {
 		Pins []Pin `json:"pins"`
 	}
-	// Loaded answers a bulk load.
+	// Loaded is the response to a bulk load.
 	Loaded struct {
 		Applied  uint64      `json:"applied"`
 		Revision kv.Revision `json:"revision"`
 	}
-	// Deleted answers the deletion of a range.
+	// Deleted is the response to the deletion of a range.
 	Deleted struct {
 		Deleted  uint64      `json:"deleted"`
 		Revision kv.Revision `json:"revision"`
@@ -131,14 +131,10 @@ type (
 
 // NewPins returns the list of all pins.
 func NewPins(pins []kv.Pin) Pins {
-	list := Pins{Pins: make([]Pin, len(pins))}
-	for i, p := range pins {
-		list.Pins[i] = Pin(p)
-	}
-	return list
+	return Pins{mapped(pins, func(p kv.Pin) Pin { return Pin(p) })}
 }
 
-// Restored is the answer to a restore.
+// Restored is the response to a restore.
 type Restored struct {
 	Revision kv.Revision `json:"revision"`
 	Keys     uint64      `json:"keys"`
@@ -146,18 +142,16 @@ type Restored struct {
 	Repeated bool        `json:"repeated"`
 }
 
-// NewRestored returns the answer for r.
+// NewRestored returns the response for r.
 func NewRestored(r kv.Restored) Restored {
 	return Restored{Revision: r.Revision, Keys: r.Keys, SHA256: hex.EncodeToString(r.SHA256[:]), Repeated: r.Repeated}
 }
 
 // Result returns the result that r describes.
 func (r Restored) Result() (kv.Restored, error) {
-	res := kv.Restored{Revision: r.Revision, Keys: r.Keys, Repeated: r.Repeated}
-	sum, err := hex.DecodeString(r.SHA256)
-	if err != nil || len(sum) != len(res.SHA256) {
-		return res, fmt.Errorf("%s is no SHA-256", Quote(r.SHA256))
+	sum, err := ParseSHA256(r.SHA256)
+	if err != nil {
+		err = fmt.Errorf("%s is not a SHA-256 hash", Quote(r.SHA256))
 	}
-	copy(res.SHA256[:], sum)
-	return res, nil
+	return kv.Restored{Revision: r.Revision, Keys: r.Keys, SHA256: sum, Repeated: r.Repeated}, err
 }

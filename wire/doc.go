@@ -3,7 +3,7 @@
 // bulk loads and exports, settings, members, pins, and problems with the table of codes.
 //
 // Requests are parsed strictly: Parse rejects unknown fields, duplicate fields, null and
-// invalid UTF-8, and its error names the place. Answers are parsed leniently: Unmarshal ignores
+// invalid UTF-8, and its error names the place. Responses are parsed leniently: Unmarshal ignores
 // unknown fields, so that an old client understands a newer node.
 //
 // Keys and values are bytes. If they are valid UTF-8, a field such as "key" holds them as a

@@ -20,10 +20,10 @@ import (
 // Marshal returns the JSON of v. It replaces invalid UTF-8, which an error message may quote.
 func Marshal(v any) ([]byte, error) { return json.Marshal(v, jsontext.AllowInvalidUTF8(true)) }
 
-// Unmarshal parses a node's answer into v, which may contain values of type kv.Item. It ignores unknown fields.
-func Unmarshal(data []byte, v any) error { return json.Unmarshal(data, v, answers) }
+// Unmarshal parses a node's response into v, which may contain values of type kv.Item. It ignores unknown fields.
+func Unmarshal(data []byte, v any) error { return json.Unmarshal(data, v, responses) }
 
-var answers = json.WithUnmarshalers(json.UnmarshalFromFunc(readItem))
+var responses = json.WithUnmarshalers(json.UnmarshalFromFunc(readItem))
 
 // Parse parses the JSON body of a request into v. It rejects unknown and duplicate fields and null. Fields that
 // are missing in the body keep their values in v. The error is a *kv.Error that names the mistake and its
@@ -32,27 +32,27 @@ func Parse(body []byte, v any) error { return parse(body, v, nullRule(body)) }
 
 func parse(body []byte, v any, rules *json.Unmarshalers) error {
 	err := json.Unmarshal(body, v, json.RejectUnknownMembers(true), json.WithUnmarshalers(rules))
-	if err != nil && len(bytes.TrimSpace(body)) == 0 {
+	switch {
+	case err == nil:
+		return nil
+	case len(bytes.TrimSpace(body)) == 0:
 		return badBody("is empty")
 	}
-	if err != nil {
-		return explain(err)
-	}
-	return nil
+	return explain(err)
 }
 
 // nullRule returns the unmarshalers that reject null, or nil if body does not contain null. They are called for
 // every value, which takes as long as the rest of the parsing.
 func nullRule(body []byte) *json.Unmarshalers {
 	if bytes.Contains(body, []byte("null")) {
-		return refuseNull
+		return rejectNull
 	}
 	return nil
 }
 
 var errNull = errors.New("it is null; leave the field out instead")
 
-var refuseNull = json.UnmarshalFromFunc(func(dec *jsontext.Decoder, _ any) error {
+var rejectNull = json.UnmarshalFromFunc(func(dec *jsontext.Decoder, _ any) error {
 	if dec.PeekKind() == jsontext.KindNull {
 		return errNull
 	}
@@ -201,4 +201,13 @@ func join(t text, b blob) ([]byte, error) {
 		return b, nil
 	}
 	return nil, errTwice
+}
+
+// mapped converts each element of list. The result is never nil.
+func mapped[T, F any](list []T, convert func(T) F) []F {
+	forms := make([]F, len(list))
+	for i, v := range list {
+		forms[i] = convert(v)
+	}
+	return forms
 }

@@ -34,7 +34,7 @@ var codes = []struct {
 	{kv.CodeCorruption, http.StatusInternalServerError, "Corruption"},
 }
 
-// CodeOf returns the code of an answer without a problem body, by its status. ok is false if no code has that
+// CodeOf returns the code of a response without a problem body, by its status. ok is false if no code has that
 // status.
 func CodeOf(status int) (code kv.Code, ok bool) {
 	for _, row := range codes {

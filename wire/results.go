@@ -9,7 +9,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// AppendTxnResult appends the answer to t, with one result for each executed operation. r must be a result of
+// AppendTxnResult appends the response to t, with one result for each executed operation. r must be a result of
 // t. After each part AppendTxnResult calls next with the buffer. next returns the buffer for the following
 // part.
 func AppendTxnResult(dst []byte, t *kv.Txn, r *kv.TxnResult, next func([]byte) []byte) []byte {
@@ -57,7 +57,7 @@ func appendOpResult(dst []byte, op *kv.Op, r *kv.OpResult, next func([]byte) []b
 	return append(dst, '}')
 }
 
-// ParseTxnResult parses the answer to t.
+// ParseTxnResult parses the response to t.
 func ParseTxnResult(data []byte, t *kv.Txn) (r kv.TxnResult, err error) {
 	var f struct {
 		Succeeded bool                        `json:"succeeded"`

@@ -155,7 +155,7 @@ func forms[T, F any](what string, list []T, form func(*T) (*F, error)) ([]*F, er
 
 func newOpForm(op *kv.Op) (*opForm, error) {
 	if op.Previous {
-		return nil, errors.New("previous values are not part of a transaction's answer; get the key in an operation before")
+		return nil, errors.New("previous values are not part of a transaction's response; get the key in an operation before")
 	}
 	key := newKeyForm(op.Key)
 	switch op.Kind {

@@ -1,8 +1,6 @@
 package wire
 
-import (
-	"github.com/settkv/sett/kv"
-)
+import "github.com/settkv/sett/kv"
 
 // Usage is the JSON form of what directories hold. Next continues the list, if the limit has ended it.
 type Usage struct {
@@ -50,13 +48,7 @@ type Quotas struct {
 }
 
 // NewQuotas returns the list of all quotas.
-func NewQuotas(quotas []kv.DirectoryQuota) Quotas {
-	list := Quotas{Quotas: make([]Quota, len(quotas))}
-	for i, q := range quotas {
-		list.Quotas[i] = NewQuota(q)
-	}
-	return list
-}
+func NewQuotas(quotas []kv.DirectoryQuota) Quotas { return Quotas{mapped(quotas, NewQuota)} }
 
 // Quota is the JSON form of a kv.DirectoryQuota.
 type Quota struct {

@@ -62,9 +62,9 @@ func TestAuth(t *testing.T) {
 	if got := must(token, "get", "app/k"); got != "v" {
 		t.Errorf("get: %s", got)
 	}
-	refused(token, "has no right to write", "put", "app/k", "w")
-	refused(token, "has no right to read", "ls", "app/")
-	refused(token, "lacks the right auth", "token", "list")
+	refused(token, "has no permission to write", "put", "app/k", "w")
+	refused(token, "has no permission to read", "ls", "app/")
+	refused(token, "lacks the permission auth", "token", "list")
 	refused(admin, "already", "token", "create", "reader", "--policy", "app")
 	next := must(admin, "token", "rotate", "reader")
 	refused(token, "needs a valid token", "get", "app/k")

@@ -23,7 +23,7 @@ func TestUsageAndQuotas(t *testing.T) {
 		{"put shop/more v", "failed: sett: "}, {"put shop/k vv", ""}, {"del shop/k", ""}, {"put shop/more v", ""},
 		{"usage shop/ --depth 2 --output raw", "\"shop/cart/\"\t1\t12\tany"},
 		{"quota delete shop/", ""}, {"put shop/k v", ""},
-		{"quota set shop --keys 1", "is no directory"}, {"quota set shop/", "needs --keys or --bytes"}, {"usage --depth 9", "not a number from 0 to 3"},
+		{"quota set shop --keys 1", "is not a directory"}, {"quota set shop/", "needs --keys or --bytes"}, {"usage --depth 9", "not a number from 0 to 3"},
 	} {
 		if got := run(strings.Fields(c.args)...); !strings.Contains(got, c.want) || c.want == "" && strings.HasPrefix(got, "failed") {
 			t.Errorf("sett %s: %s, want %q", c.args, got, c.want)

@@ -24,7 +24,7 @@ const (
 // little time at each change of leader, and a jump would expire keys early by the time lost. Clients wait for this
 // command, so the node then asks no other one.
 func (j *Jobs) LeaderCommand(ctx context.Context) ([]byte, error) {
-	if now, ok := j.cfg.FSM.Elapsed(); ok {
+	if now, ok := j.cfg.FSM.ClusterTime(); ok {
 		return fsm.EncodeLead(now), nil
 	}
 	now, err := j.wallTime(ctx)

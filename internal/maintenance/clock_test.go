@@ -11,7 +11,7 @@ import (
 // can't ask any, so they would panic.
 func TestLeaderThatKnowsTheTimeAsksNobody(t *testing.T) {
 	j := &Jobs{cfg: Config{FSM: new(fsm.FSM)}}
-	j.cfg.FSM.Hear(uint64(time.Now().UnixMilli()), time.Now())
+	j.cfg.FSM.ObserveLeaderTime(uint64(time.Now().UnixMilli()), time.Now())
 	if cmd, err := j.LeaderCommand(t.Context()); err != nil || len(cmd) == 0 {
 		t.Errorf("%x, %v", cmd, err)
 	}

@@ -22,12 +22,12 @@ const (
 	comparisons = 2
 )
 
-// compareDigests compares the digest of this node's data with those of all other servers again and again. Each node judges
-// only itself, so nobody has to trust a leader whose own data may be wrong.
+// compareDigests compares the digest of this node's data with those of all other servers periodically. Each node judges
+// only itself, so no node has to trust a leader whose own data may be wrong.
 //
 // Invariant (majority of digests): a node whose digest differs from that of a majority of the voters at the same revision
-// stops at once. It serves and leads no more, and its next start gives the data up, if a healthy quorum can rebuild it.
-// An unconfirmed copy has no vote, because it repeats any error of the node that sent it.
+// stops at once. It serves and leads no more, and its next start discards the data, if a healthy quorum can rebuild it.
+// An unconfirmed copy has no vote, because it inherits any error of the node that sent it.
 func (j *Jobs) compareDigests() {
 	outvoted, reported := 0, ""
 	for pause := comparePeriod; sleep.For(j.life, pause); {
@@ -59,7 +59,7 @@ func (j *Jobs) compareDigests() {
 }
 
 func (j *Jobs) reportDifference(c comparison) {
-	text := "the data of nodes differs; the majority of the voters is right, and the others stop and are rebuilt"
+	text := "the data of nodes differs; the nodes that differ from the majority of the voters stop and are rebuilt"
 	if !c.majority {
 		text = "the data of nodes differs, and no majority of independent voters decides, so all nodes keep their data; " +
 			"start the missing voters, or compare the data and replace the nodes that are wrong"

@@ -12,7 +12,7 @@ import (
 // TestDigestsAreDecidedByTheMajority: this node is a. It gives up only if a majority of all voters agrees on other data.
 func TestDigestsAreDecidedByTheMajority(t *testing.T) {
 	for _, c := range []struct {
-		name, digests      string // of a, b, c …: at revision 7; "-": no answer, or another revision; capitals: no vote; "*": a copy
+		name, digests      string // of a, b, c …: at revision 7; "-": no response, or another revision; capitals: no vote; "*": a copy
 		others             string
 		majority, outvoted bool
 	}{

@@ -11,7 +11,7 @@ import (
 )
 
 // A leader writes every entry, so a disk that syncs slowly slows all clients down, while a follower's slow disk costs
-// nobody anything as long as a quorum is fast. This file hands leadership over to a voter with a faster disk (ADR 0029).
+// nothing as long as a quorum is fast. So the leader transfers leadership to a voter with a faster disk (ADR 0029).
 const (
 	// slowWrite is the mean duration from which the writes of a leader's log count as slow.
 	slowWrite = 50 * time.Millisecond
@@ -86,7 +86,7 @@ func (j *Jobs) handOver(next *cluster.ServerStatus, rest time.Duration, why stri
 	_, err := j.cfg.Cluster.Transfer(ctx, next.ServerID)
 	// A failed transfer counts too. Raft rejects writes during each attempt.
 	j.handedOver.Store(time.Now().UnixNano())
-	j.logFailure("hand leadership over", err)
+	j.logFailure("transfer leadership", err)
 }
 
 // fullPause is the shortest time between two attempts of a leader with a full disk to hand leadership over. The successor

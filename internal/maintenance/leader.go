@@ -24,7 +24,7 @@ const (
 	expireRun     = 15
 	compactPeriod = 5 * time.Second
 	// surveyPeriod is the pause between two queries of the voters' free space. In the time from a full disk to the
-	// next answer, the followers may still write hundreds of megabytes.
+	// next response, the followers may still write hundreds of megabytes.
 	surveyPeriod = 500 * time.Millisecond
 	// pinsAfter is the number of compactPeriods for which a disk must have been nearly full before pins are
 	// removed too. Freeing the space of compacted history takes up to a minute.
@@ -85,7 +85,7 @@ func (j *Jobs) lead(ctx context.Context) {
 }
 
 // watchVoters follows the free space, the speed of the disks and the versions of the other servers. It has its own goroutine, because a server
-// that does not answer delays it.
+// that does not respond delays it.
 func (j *Jobs) watchVoters(ctx context.Context) {
 	defer j.store.Survey(func() []cluster.ServerStatus { return nil })
 	disks := newDiskWatch(j.cfg.ServerID)
@@ -93,9 +93,9 @@ func (j *Jobs) watchVoters(ctx context.Context) {
 		servers := j.store.Survey(func() []cluster.ServerStatus { return j.cfg.Cluster.Statuses(ctx) })
 		j.logFailure("raise the feature level", j.raiseLevel(ctx, servers))
 		if next := successorWithSpace(j.cfg.ServerID, servers); next != nil {
-			j.handOver(next, fullPause, "this leader's disk is nearly full; handing leadership over to a node with free space: free space here")
+			j.handOver(next, fullPause, "this leader's disk is nearly full; transferring leadership to a node with free space: free space here")
 		} else if next := disks.successor(servers); next != nil {
-			j.handOver(next, slowPause, "this leader's disk is slow; handing leadership over to a node with a faster one: check the disk",
+			j.handOver(next, slowPause, "this leader's disk is slow; transferring leadership to a node with a faster one: check the disk",
 				slog.Duration("write", disks.mean[disks.self]), slog.Duration("its_write", disks.mean[next.ServerID]))
 		}
 		if !sleep.For(ctx, surveyPeriod) {
@@ -124,7 +124,7 @@ func (j *Jobs) initCluster(ctx context.Context) error {
 }
 
 // raiseLevel raises the cluster's feature level to the highest level that the versions of all servers support.
-// The level does not rise while a server does not answer.
+// The level does not rise while a server does not respond.
 func (j *Jobs) raiseLevel(ctx context.Context, servers []cluster.ServerStatus) error {
 	level := uint64(fsm.Level)
 	for _, s := range servers {

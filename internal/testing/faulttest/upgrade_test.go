@@ -127,7 +127,7 @@ func TestFaultRollingUpgrade(t *testing.T) {
 		rejected(c.leader(), "500ms", c.nodes[len(c.nodes)-1].id+" runs v1", 0)
 		n.stop()
 		// This takes longer than the interval at which the leader checks the versions.
-		rejected(c.nodes[(i+1)%len(c.nodes)], "3s", n.id+" does not answer", 3)
+		rejected(c.nodes[(i+1)%len(c.nodes)], "3s", n.id+" does not respond", 3)
 		n.bin = after
 		n.start(t)
 		c.must(blackbox.AwaitReady(c.within(60*time.Second), c.urls...))

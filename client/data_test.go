@@ -110,7 +110,7 @@ func TestDataRequests(t *testing.T) {
 			return err
 		}, `{}`, `POST /v1/txn consistency=stale {"then":[{"get":{"key":"a"}}],"else":[{"range":{}}]}`, false},
 		{"transaction that reads", func(c *client.Client) error {
-			_, err := c.Txn(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpGet, Key: "a"}}, Once: kv.Once{Key: "mine"}})
+			_, err := c.Txn(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpGet, Key: "a"}}, Once: kv.Idempotency{Key: "mine"}})
 			return err
 		}, `{"succeeded":true,"revision":7,"results":[{"get":null}]}`, `POST /v1/txn  {"then":[{"get":{"key":"a"}}]}`, false},
 		{"view", func(c *client.Client) error {
@@ -182,7 +182,7 @@ func TestTxn(t *testing.T) {
 			{Kind: kv.OpTouch, Key: "a", TTL: time.Minute},
 		},
 		Else: []kv.Op{{Kind: kv.OpIncr, Key: "n"}},
-		Once: kv.Once{Key: "mine"},
+		Once: kv.Idempotency{Key: "mine"},
 	}
 	body := `{"if":[{"key":"a","mod_revision":{"eq":0}},{"key":"a","create_revision":{"ne":2}},{"key":"a","version":{"ge":3}},{"key":"a","exists":true},{"key":"a","exists":false},{"key":"a","value":{"eq":""}},{"key_base64":"/w==","value_base64":{"eq":"/g=="}}],` +
 		`"then":[{"put":{"key":"a","value":"","content_type":"text/x","ttl":"30s"}},{"put":{"key_base64":"/w==","value_base64":"/g=="}},{"get":{"key":"a"}},{"get":{"key":"b"}},` +

@@ -42,7 +42,7 @@ func (c *Client) Export(ctx context.Context, w io.Writer, prefix string, o kv.Re
 	return res, writeLine(w, wire.EndExport(res.Revision, res.Count))
 }
 
-func writeLine(w io.Writer, m wire.Mark) error {
+func writeLine(w io.Writer, m wire.StreamMarker) error {
 	data, err := wire.Marshal(m)
 	if err == nil {
 		_, err = w.Write(append(data, '\n'))
@@ -93,7 +93,7 @@ func readAt(f io.ReaderAt, at, n int64) ([]byte, error) {
 // begins reports whether the first line is the "begin" line of an export.
 func begins(head []byte) bool {
 	line, _, _ := bytes.Cut(head, []byte{'\n'})
-	var m wire.Mark
+	var m wire.StreamMarker
 	return wire.Unmarshal(line, &m) == nil && m.Begin
 }
 
@@ -101,7 +101,7 @@ func begins(head []byte) bool {
 func ends(tail []byte) bool {
 	tail = bytes.TrimSpace(tail)
 	line := tail[bytes.LastIndexByte(tail, '\n')+1:]
-	var m wire.Mark
+	var m wire.StreamMarker
 	return wire.Unmarshal(line, &m) == nil && m.End
 }
 

@@ -44,12 +44,12 @@ func finalError(e *kv.Error, r *request, unknown bool) *kv.Error {
 	switch {
 	case !unknown:
 		return e
-	case e.Code.Decided() && r.once == "":
+	case e.Code.FromStateMachine() && r.once == "":
 		// Without a key the error holds only for the last attempt.
 		last := *e
 		last.Outcome = kv.OutcomeUnknown
 		return &last
-	case e.Code.Decided() && e.Outcome != kv.OutcomeUnknown:
+	case e.Code.FromStateMachine() && e.Outcome != kv.OutcomeUnknown:
 		return e
 	}
 	text := "the write may have been applied and its response was lost"

@@ -111,7 +111,7 @@ func (s *Scanner) nextLine(ctx context.Context) bool {
 
 // last handles a line that is not an item: the end of the scan, or an error.
 func (s *Scanner) last(line []byte) {
-	var m wire.Mark
+	var m wire.StreamMarker
 	err := wire.Unmarshal(line, &m)
 	switch {
 	case err == nil && m.Error != nil:

@@ -59,7 +59,7 @@ func (s backupStore) ClusterID() string { return s.n.fsm.Info().ClusterID }
 
 // Now returns this node's wall clock until the node has learned the cluster's time.
 func (s backupStore) Now() time.Time {
-	if now, ok := s.n.fsm.Elapsed(); ok {
+	if now, ok := s.n.fsm.ClusterTime(); ok {
 		return now
 	}
 	return time.Now()

@@ -32,7 +32,7 @@ const (
 // again, when the node has been reset to be rebuilt, or when ctx ends. That may take forever. Until then the node runs
 // neither Raft nor gossip, and serves only the probes, on l.
 //
-// Invariant (doubt destroys nothing): the node gives up its data and identity only if a second read of the disk finds
+// Invariant (errors destroy nothing): the node gives up its data and identity only if a second read of the disk finds
 // corruption again, and if a quorum of voters is healthy without this node, so that it can be rebuilt. If the data can be
 // read, the node keeps its identity.
 func (n *Node) recoverCorruptData(ctx context.Context, found error, l net.Listener) error {

@@ -97,7 +97,7 @@ func (f *dataDir) freeMemory() error {
 
 // leaveMemory frees the memory of a node that has stopped, if the others have its data.
 //
-// Invariant (doubt destroys nothing): a quorum that does not include this node must confirm that it is healthy. So if all
+// Invariant (errors destroy nothing): a quorum that does not include this node must confirm that it is healthy. So if all
 // nodes stop at the same time, a majority keeps the data, and the cluster continues when they start again.
 func (n *Node) leaveMemory() {
 	ctx, cancel := context.WithTimeout(context.Background(), memoryTimeout)

@@ -114,7 +114,7 @@ func RecoveryToken(secret []byte) (string, error) { return peer.RecoveryToken(se
 
 // fatal ends the node. Nothing is acknowledged afterwards, and the process must exit.
 //
-// Invariant (doubt destroys nothing): fatal leaves the data as it is, even if err reports corruption. The next start then
+// Invariant (errors destroy nothing): fatal leaves the data as it is, even if err reports corruption. The next start then
 // verifies all data.
 func (n *Node) fatal(err error) {
 	n.fatalOnce.Do(func() {

@@ -43,7 +43,7 @@ const (
 type Answer struct {
 	Result []byte
 	// Work says how long that node took for each step.
-	Work kv.Work
+	Work kv.Trace
 	// Sent, if a Handler sets it, is called once the response or the error has left memory: it was written, or never will be.
 	Sent func()
 }

@@ -76,7 +76,7 @@ func TestEachCallerGetsItsOwnResponse(t *testing.T) {
 		if cmd[0]%7 == 3 {
 			return Answer{}, kv.NotApplied(kv.CodeConflict, "%x", cmd)
 		}
-		return Answer{Result: append([]byte("re "), cmd...), Work: kv.Work{Queue: 1, Replicate: time.Duration(cmd[0]), Apply: 3}}, nil
+		return Answer{Result: append([]byte("re "), cmd...), Work: kv.Trace{Queue: 1, Replicate: time.Duration(cmd[0]), Apply: 3}}, nil
 	})
 	ctx := within(t, 30*time.Second)
 	var wg sync.WaitGroup

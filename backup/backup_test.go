@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -22,6 +23,7 @@ import (
 
 	"github.com/settkv/sett/internal/badgerkit"
 	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -89,7 +91,12 @@ func read(r io.Reader) ([]kv.BackupEntry, Summary, error) {
 	return list, b.Summary(), b.Err()
 }
 
+// valueSizes ends with a value that almost fills a frame, and one that needs a frame of its own.
+var valueSizes = []int{0, 1, 1000, 1<<20 - 30, 3 << 20}
+
 func TestRoundTrip(t *testing.T) {
+	t.Parallel()
+	sizes := long.Size(valueSizes[:3], valueSizes)
 	rapid.Check(t, func(t *rapid.T) {
 		keys := rapid.SliceOfNDistinct(rapid.StringN(1, 20, -1), 0, 12, rapid.ID).Draw(t, "keys")
 		h := header(rapid.SampledFrom([]kv.Revision{0, 7}).Draw(t, "base"), 1000)
@@ -101,7 +108,7 @@ func TestRoundTrip(t *testing.T) {
 				Key: k, ModRevision: rev, CreateRevision: rev - rapid.SampledFrom([]kv.Revision{0, rev / 2}).Draw(t, "age"),
 				Version:     rapid.Uint64Range(1, maxCount).Draw(t, "version"),
 				ContentType: rapid.StringMatching(`[ -~]{0,10}`).Draw(t, "type"),
-				Value:       bytes.Repeat([]byte{'v'}, rapid.SampledFrom([]int{0, 1, 1000, 1<<20 - 30, 3 << 20}).Draw(t, "size")),
+				Value:       bytes.Repeat([]byte{'v'}, rapid.SampledFrom(sizes).Draw(t, "size")),
 			}
 			if rapid.Bool().Draw(t, "expires") {
 				it.ExpiresAt = time.UnixMilli(rapid.Int64Range(1, 1<<42).Draw(t, "at")).UTC()
@@ -112,28 +119,32 @@ func TestRoundTrip(t *testing.T) {
 			}
 		}
 		if h.Base == 0 {
-			sortByKey(want)
+			slices.SortFunc(want, func(a, b kv.BackupEntry) int { return strings.Compare(a.Item.Key, b.Item.Key) })
 		}
-		var buf bytes.Buffer
-		wrote, err := Write(&buf, &content{header: h, entries: want})
-		if err != nil {
-			t.Fatal(err)
-		}
-		got, sum, err := read(iotest.HalfReader(bytes.NewReader(buf.Bytes())))
-		if err != nil || !reflect.DeepEqual(got, want) {
-			t.Fatalf("read %d entries, wrote %d, or they differ: %v", len(got), len(want), err)
-		}
-		if sum != wrote || sum.Bytes != uint64(buf.Len()) || sum.Entries != uint64(len(want)) {
-			t.Fatalf("read %+v, wrote %+v", sum, wrote)
-		}
+		roundTrip(t, h, want)
 	})
 }
 
-func sortByKey(list []kv.BackupEntry) {
-	for i := range list {
-		for j := i; j > 0 && list[j].Item.Key < list[j-1].Item.Key; j-- {
-			list[j], list[j-1] = list[j-1], list[j]
-		}
+func TestLargeValuesRoundTrip(t *testing.T) {
+	var want []kv.BackupEntry
+	for i, size := range slices.Concat(valueSizes, valueSizes) {
+		want = append(want, put(fmt.Sprint("key-", i), strings.Repeat("v", size), 5))
+	}
+	roundTrip(t, header(0, 5), want)
+}
+
+func roundTrip(t rapid.TB, h kv.BackupHeader, want []kv.BackupEntry) {
+	var buf bytes.Buffer
+	wrote, err := Write(&buf, &content{header: h, entries: want})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, sum, err := read(iotest.HalfReader(bytes.NewReader(buf.Bytes())))
+	if err != nil || !reflect.DeepEqual(got, want) {
+		t.Fatalf("read %d entries, wrote %d, or they differ: %v", len(got), len(want), err)
+	}
+	if sum != wrote || sum.Bytes != uint64(buf.Len()) || sum.Entries != uint64(len(want)) {
+		t.Fatalf("read %+v, wrote %+v", sum, wrote)
 	}
 }
 
@@ -196,14 +207,15 @@ func TestWrongChains(t *testing.T) {
 }
 
 // A file that is truncated or altered in any bit is rejected.
-func TestDamagedFileIsNeverAccepted(t *testing.T) {
+func TestCorruptFileIsNeverAccepted(t *testing.T) {
+	t.Parallel()
 	whole := chain(t)[0]
 	for n := range whole {
 		if _, _, err := read(bytes.NewReader(whole[:n])); !errors.Is(err, kv.ErrInvalidArgument) {
 			t.Fatalf("cut to %d of %d bytes: %v", n, len(whole), err)
 		}
 	}
-	for i := range len(whole) * 8 {
+	for i := 0; i < len(whole)*8; i += long.Size(7, 1) {
 		b := bytes.Clone(whole)
 		b[i/8] ^= 1 << (i % 8)
 		if _, _, err := read(bytes.NewReader(b)); !errors.Is(err, kv.ErrInvalidArgument) {

@@ -10,6 +10,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -49,6 +50,7 @@ func unwrap(file []byte, secret *Secret) ([]byte, error) {
 }
 
 func TestFilesAreRecognised(t *testing.T) {
+	t.Parallel()
 	plain := chain(t)[0]
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
@@ -70,6 +72,10 @@ func TestFilesAreRecognised(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if !long.Enabled() { // each use of age's default work factor takes a second
+		phrase.recipients[0].(*age.ScryptRecipient).SetWorkFactor(10)
+	}
+	withPhrase := wrap(t, plain, phrase)
 	for name, c := range map[string]struct {
 		file   []byte
 		secret *Secret
@@ -78,10 +84,10 @@ func TestFilesAreRecognised(t *testing.T) {
 		"plain":               {plain, nil, ""},
 		"compressed":          {wrap(t, plain, nil), nil, ""},
 		"key":                 {wrap(t, plain, public), private, ""},
-		"pass phrase":         {wrap(t, plain, phrase), phrase, ""},
-		"no secret":           {wrap(t, plain, phrase), nil, "is encrypted"},
+		"pass phrase":         {withPhrase, phrase, ""},
+		"no secret":           {withPhrase, nil, "is encrypted"},
 		"only the public key": {wrap(t, plain, private), public, "is encrypted"},
-		"wrong pass phrase":   {wrap(t, plain, phrase), wrong, "cannot be decrypted"},
+		"wrong pass phrase":   {withPhrase, wrong, "cannot be decrypted"},
 	} {
 		got, err := unwrap(c.file, c.secret)
 		switch {

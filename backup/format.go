@@ -26,22 +26,18 @@ var format = framing.Format{
 // appendHeader appends the header of a file: base, revision, time in milliseconds, keys and bytes, 8 bytes each and
 // little-endian, and the cluster's id and the node's name, each after its length.
 func appendHeader(b []byte, h kv.BackupHeader) []byte {
-	le := binary.LittleEndian
 	for _, n := range []uint64{uint64(h.Base), uint64(h.Revision), uint64(h.CreatedAt.UnixMilli()), h.Keys, h.Bytes} {
-		b = le.AppendUint64(b, n)
+		b = binary.LittleEndian.AppendUint64(b, n)
 	}
-	for _, s := range []string{h.ClusterID, h.Node} {
-		b = appendString(b, s)
-	}
-	return b
+	return appendString(appendString(b, h.ClusterID), h.Node)
 }
 
 func decodeHeader(b []byte) (kv.BackupHeader, error) {
-	d := decoder{b: b}
-	h := kv.BackupHeader{Base: kv.Revision(d.uint64()), Revision: kv.Revision(d.uint64()), CreatedAt: time.UnixMilli(int64(d.uint64())).UTC()}
-	h.Keys, h.Bytes = d.uint64(), d.uint64()
-	h.ClusterID, h.Node = string(d.bytes()), string(d.bytes())
-	if d.bad || len(d.b) > 0 || h.Revision == 0 || h.Revision > maxCount || h.Base > h.Revision {
+	d := framing.Decoder{Rest: b}
+	h := kv.BackupHeader{Base: kv.Revision(d.Uint64()), Revision: kv.Revision(d.Uint64()), CreatedAt: time.UnixMilli(int64(d.Uint64())).UTC()}
+	h.Keys, h.Bytes = d.Uint64(), d.Uint64()
+	h.ClusterID, h.Node = string(d.Bytes()), string(d.Bytes())
+	if d.Bad || len(d.Rest) > 0 || h.Revision == 0 || h.Revision > maxCount || h.Base > h.Revision {
 		return h, kv.Errorf(kv.CodeInvalidArgument, "backup has a malformed header")
 	}
 	return h, nil
@@ -79,24 +75,24 @@ func appendItem(b []byte, it *kv.Item) []byte {
 
 // decodeItem decodes the attributes and the value of it, which is a slice of b. it has its key and ModRevision.
 func decodeItem(it *kv.Item, b []byte) error {
-	d := decoder{b: b}
-	version, flags := d.byte(), d.byte()
-	if !d.bad && (version != entryVersion || flags&^entryFlags != 0) {
+	d := framing.Decoder{Rest: b}
+	version, flags := d.Byte(), d.Byte()
+	if !d.Bad && (version != entryVersion || flags&^entryFlags != 0) {
 		return &kv.Error{
 			Code: kv.CodeInvalidArgument, Err: kv.ErrUnknownVersion,
 			Msg: fmt.Sprintf("backup has entries of format %d with flags %#x, which this version of sett does not know; use a newer one", version, flags),
 		}
 	}
-	age := d.uvarint()
-	it.CreateRevision, it.Version = it.ModRevision-kv.Revision(age), d.uvarint()
+	age := d.Uvarint()
+	it.CreateRevision, it.Version = it.ModRevision-kv.Revision(age), d.Uvarint()
 	if flags&flagExpires != 0 {
-		it.ExpiresAt = time.UnixMilli(int64(d.uvarint())).UTC()
+		it.ExpiresAt = time.UnixMilli(int64(d.Uvarint())).UTC()
 	}
 	if flags&flagContentType != 0 {
-		it.ContentType = string(d.bytes())
+		it.ContentType = string(d.Bytes())
 	}
-	it.Value = d.b
-	if d.bad || age >= uint64(it.ModRevision) || it.Version == 0 || it.Version > maxCount {
+	it.Value = d.Rest
+	if d.Bad || age >= uint64(it.ModRevision) || it.Version == 0 || it.Version > maxCount {
 		return kv.Errorf(kv.CodeInvalidArgument, "backup has a malformed entry")
 	}
 	return kv.CheckContentType(it.ContentType)
@@ -105,43 +101,3 @@ func decodeItem(it *kv.Item, b []byte) error {
 func appendString(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
-
-// decoder removes fields from the beginning of b. After a field that is malformed, bad is set and all fields are zero.
-type decoder struct {
-	b   []byte
-	bad bool
-}
-
-func (d *decoder) take(n uint64) []byte {
-	if d.bad = d.bad || n > uint64(len(d.b)); d.bad {
-		return nil
-	}
-	v := d.b[:n]
-	d.b = d.b[n:]
-	return v
-}
-
-func (d *decoder) byte() byte {
-	if v := d.take(1); v != nil {
-		return v[0]
-	}
-	return 0
-}
-
-func (d *decoder) uint64() uint64 {
-	if v := d.take(8); v != nil {
-		return binary.LittleEndian.Uint64(v)
-	}
-	return 0
-}
-
-func (d *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(d.b)
-	if d.bad = d.bad || n <= 0; d.bad {
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
-}
-
-func (d *decoder) bytes() []byte { return d.take(d.uvarint()) }

@@ -149,10 +149,8 @@ func continues(last, h kv.BackupHeader) error {
 // finish adds a file that was read to its end to the summary, and determines whether another one follows.
 func (b *Reader) finish() error {
 	s := b.file.Summary()
-	b.file = nil
+	b.sum, b.file = b.Summary(), nil
 	b.sum.Files++
-	b.sum.Entries += s.Keys
-	b.sum.Bytes += s.Bytes
 	b.chain.Write(s.SHA256[:])
 	if b.sum.SHA256 = s.SHA256; b.sum.Files > 1 {
 		b.chain.Sum(b.sum.SHA256[:0])

@@ -32,7 +32,6 @@ const batchBytes = 1 << 20
 // Index holds the keys of a backup that lie in a range.
 type Index struct {
 	rng kv.Range
-	now time.Time
 	dir string
 	eng *engine.Engine
 	w   *engine.Writer // of the commit in progress, or nil
@@ -51,7 +50,7 @@ const (
 // Open reads b to its end and indexes the keys of r in a temporary folder. Keys that have expired at the time now do not
 // count.
 func Open(b kv.Backup, r kv.Range, now time.Time) (_ *Index, err error) {
-	x := &Index{rng: r, now: now}
+	x := &Index{rng: r}
 	if x.dir, err = os.MkdirTemp("", "sett-diff-"); err != nil {
 		return nil, fmt.Errorf("make a temporary folder: %w", err)
 	}
@@ -68,27 +67,21 @@ func Open(b kv.Backup, r kv.Range, now time.Time) (_ *Index, err error) {
 		if !r.Contains(e.Item.Key) {
 			continue
 		}
-		if e.Deleted || x.expired(&e.Item) {
-			err = x.write(spaceBackup, e.Item.Key, nil)
-		} else {
-			sum := hash(&e.Item)
-			err = x.write(spaceBackup, e.Item.Key, append(revision(&e.Item), sum[:]...))
+		var value []byte
+		if expired := !e.Item.ExpiresAt.IsZero() && e.Item.ExpiresAt.Before(now); !e.Deleted && !expired {
+			value = append(revision(&e.Item), hash(&e.Item)...)
 		}
-		if err != nil {
+		if err := x.write(spaceBackup, e.Item.Key, value); err != nil {
 			return nil, err
 		}
 	}
 	return x, errors.Join(b.Err(), x.commit())
 }
 
-func (x *Index) expired(it *kv.Item) bool {
-	return !it.ExpiresAt.IsZero() && it.ExpiresAt.Before(x.now)
-}
-
 func revision(it *kv.Item) []byte { return binary.BigEndian.AppendUint64(nil, uint64(it.ModRevision)) }
 
 // hash returns the hash of the parts of an item that a restore brings back.
-func hash(it *kv.Item) [sha256.Size]byte {
+func hash(it *kv.Item) []byte {
 	var ms int64
 	if !it.ExpiresAt.IsZero() {
 		ms = it.ExpiresAt.UnixMilli()
@@ -96,7 +89,7 @@ func hash(it *kv.Item) [sha256.Size]byte {
 	h := sha256.New()
 	fmt.Fprintf(h, "%d %q ", ms, it.ContentType)
 	h.Write(it.Value)
-	return [sha256.Size]byte(h.Sum(nil))
+	return h.Sum(nil)
 }
 
 // write sets a key of the index, or deletes it if value is nil.
@@ -170,11 +163,8 @@ func (x *Index) Compare(live func() (*kv.Item, error), found func(key string, ki
 		case order < 0:
 			key, kind = string(it.Key()[1:]), Added
 			err = x.write(spacePut, key, bytes.Clone(it.Value()[:8]))
-		default:
-			if sum := hash(cur); !bytes.Equal(it.Value()[8:], sum[:]) {
-				key, kind = cur.Key, Changed
-				err = x.write(spacePut, key, bytes.Clone(it.Value()[:8]))
-			}
+		case !bytes.Equal(it.Value()[8:], hash(cur)):
+			key, kind, err = cur.Key, Changed, x.write(spacePut, cur.Key, bytes.Clone(it.Value()[:8]))
 		}
 		if err != nil {
 			return err

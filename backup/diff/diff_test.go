@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -30,7 +31,7 @@ func TestChangesUndoTheDifferences(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 1))
-	for range 20 {
+	for range long.Size(5, 20) {
 		item := func(rev int) kv.Item {
 			it := kv.Item{Key: fmt.Sprintf("%c/%d", 'a'+rng.IntN(3), rng.IntN(30)), Value: []byte{byte(rng.IntN(3))}, ModRevision: kv.Revision(rev)}
 			if rng.IntN(4) == 0 {

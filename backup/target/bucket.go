@@ -23,6 +23,7 @@ const partBytes = 16 << 20
 type bucket struct {
 	client       *minio.Client
 	name, prefix string
+	partBytes    uint64
 }
 
 func openBucket(name, prefix string, getenv func(string) string) (Target, error) {
@@ -57,7 +58,7 @@ func openBucket(name, prefix string, getenv func(string) string) (Target, error)
 	if err != nil {
 		return nil, fmt.Errorf("use bucket %q: %w", name, err)
 	}
-	return &bucket{client: client, name: name, prefix: prefix}, nil
+	return &bucket{client: client, name: name, prefix: prefix, partBytes: partBytes}, nil
 }
 
 func (t *bucket) Put(ctx context.Context, name string, write func(io.Writer) error) error {
@@ -68,7 +69,7 @@ func (t *bucket) Put(ctx context.Context, name string, write func(io.Writer) err
 		// After an error the client tells the server to discard the parts that it has. It tries that for up to a minute,
 		// even after the end of ctx, and Put does not wait for it then.
 		_, err := t.client.PutObject(ctx, t.name, t.prefix+name, r, -1, minio.PutObjectOptions{
-			PartSize: partBytes, SendContentMd5: true,
+			PartSize: t.partBytes, SendContentMd5: true,
 			DisableContentSha256: true, // over plain HTTP it needs signed chunks, which not all servers know
 		})
 		_ = r.CloseWithError(cmp.Or(err, io.ErrClosedPipe))

@@ -22,7 +22,11 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
 	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/testing/long"
 )
+
+// testPartBytes is the part size of the tests' buckets. S3 allows no less than 5 MiB.
+var testPartBytes = long.Size(5<<20, partBytes)
 
 // server is an S3-compatible server with one bucket, "backups". fault, if not nil, answers requests instead of it if it returns
 // true.
@@ -58,6 +62,7 @@ func (s *server) open(t *testing.T, address string) Target {
 	if err != nil {
 		t.Fatal(err)
 	}
+	out.(*bucket).partBytes = uint64(testPartBytes)
 	return out
 }
 
@@ -99,15 +104,17 @@ func targets(t *testing.T) map[string]Target {
 }
 
 func TestTargets(t *testing.T) {
+	t.Parallel()
 	for kind, target := range targets(t) {
 		t.Run(kind, func(t *testing.T) {
 			ctx := t.Context()
 			mustList(t, target, "")
-			big := make([]byte, partBytes*2+5)
+			big := make([]byte, testPartBytes*2+5)
 			seed := rand.Uint64()
 			t.Log("seed", seed)
-			for i := range big {
-				big[i] = byte(seed >> (i % 57))
+			rng := rand.New(rand.NewPCG(seed, 0))
+			for i := 0; i < len(big); i += 1000 {
+				big[i] = byte(rng.Uint32())
 			}
 			for _, name := range []string{"a1", "a2", "b"} {
 				if err := target.Put(ctx, name, text("first "+name)); err != nil {
@@ -138,13 +145,14 @@ func TestTargets(t *testing.T) {
 
 // A writer that fails leaves the old file, or none.
 func TestFailedWriterLeavesNothing(t *testing.T) {
+	t.Parallel()
 	for kind, target := range targets(t) {
 		t.Run(kind, func(t *testing.T) {
 			if err := target.Put(t.Context(), "old", text("old")); err != nil {
 				t.Fatal(err)
 			}
 			for _, failure := range []error{errors.New("broken"), io.ErrUnexpectedEOF, io.EOF} {
-				for _, size := range []int{5, partBytes + 5} {
+				for _, size := range []int{5, testPartBytes + 5} {
 					for _, name := range []string{"old", "new"} {
 						err := target.Put(t.Context(), name, func(w io.Writer) error {
 							if _, err := w.Write(make([]byte, size)); err != nil {
@@ -167,10 +175,11 @@ func TestFailedWriterLeavesNothing(t *testing.T) {
 }
 
 func TestBucketFaults(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	target := s.open(t, "s3://backups")
 	big := func(w io.Writer) error {
-		_, err := w.Write(make([]byte, 3*partBytes))
+		_, err := w.Write(make([]byte, 3*testPartBytes))
 		return err
 	}
 

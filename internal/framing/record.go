@@ -3,6 +3,7 @@ package framing
 import (
 	"encoding/binary"
 	"errors"
+	"math/bits"
 )
 
 // Records are elements of Badger's protocol-buffer KVList, so plain Badger's DB.Load can read a sequence of frames. This
@@ -27,13 +28,8 @@ var (
 	errMeta    = errors.New("bad mark of a deletion")
 )
 
-func uvarintBytes(n uint64) int {
-	size := 1
-	for ; n >= 0x80; n >>= 7 {
-		size++
-	}
-	return size
-}
+// uvarintBytes returns the length of n as a varint, which holds 7 bits in each byte.
+func uvarintBytes(n uint64) int { return (bits.Len64(n|1) + 6) / 7 }
 
 func fieldBytes(n int) int { return 1 + uvarintBytes(uint64(n)) + n }
 
@@ -49,10 +45,7 @@ func kvBytes(r *Record) int {
 }
 
 // recordBytes returns the length of r's encoding.
-func recordBytes(r *Record) int {
-	size := kvBytes(r)
-	return 1 + uvarintBytes(uint64(size)) + size
-}
+func recordBytes(r *Record) int { return fieldBytes(kvBytes(r)) }
 
 // appendHead appends the part of r's encoding before r.Value.
 func appendHead(dst []byte, r *Record) []byte {

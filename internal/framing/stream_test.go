@@ -18,6 +18,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -78,42 +79,60 @@ func read(r io.Reader) (header []byte, list []Record, sum Summary, err error) {
 	return header, list, s.Summary(), nil
 }
 
+// largeSizes has values that share a frame, almost fill one, and need one of their own.
+var largeSizes = []int{0, 0, 300 << 10, frameTargetBytes - 10, 3 << 20}
+
 func TestStreamRoundTrip(t *testing.T) {
+	t.Parallel()
+	sizes := long.Size(largeSizes[:1], largeSizes)
 	rapid.Check(t, func(t *rapid.T) {
 		header := rapid.SliceOfN(rapid.Byte(), 1, 100).Draw(t, "header")
 		var want []Record
 		for range rapid.IntRange(0, 8).Draw(t, "records") {
 			r := drawRecord(t)
-			if n := rapid.SampledFrom([]int{0, 0, 300 << 10, frameTargetBytes - 10, 3 << 20}).Draw(t, "bytes"); n > 0 && !r.Deleted {
+			if n := rapid.SampledFrom(sizes).Draw(t, "bytes"); n > 0 && !r.Deleted {
 				r.Value = bytes.Repeat(r.Key[:1], n)
 			}
 			want = append(want, r)
 		}
-		measured, err := write(nil, header, want...)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var buf bytes.Buffer
-		wrote, err := write(&buf, header, want...)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if uint64(buf.Len()) != measured.Bytes || measured.BodyBytes != wrote.BodyBytes || wrote.Bytes != measured.Bytes {
-			t.Fatalf("measured %+v, wrote %d bytes, %+v", measured, buf.Len(), wrote)
-		}
-		h, got, sum, err := read(iotest.HalfReader(bytes.NewReader(buf.Bytes())))
-		if err != nil || !bytes.Equal(h, header) || !reflect.DeepEqual(got, want) {
-			t.Fatalf("read %d records, wrote %d, or they differ: %v", len(got), len(want), err)
-		}
-		if sum != wrote {
-			t.Fatalf("read %+v, wrote %+v", sum, wrote)
-		}
+		roundTrip(t, header, want)
 	})
+}
+
+func TestLargeRecordsRoundTrip(t *testing.T) {
+	want := records(2 * len(largeSizes))
+	for i := range want {
+		want[i].Value = append(want[i].Value, bytes.Repeat([]byte{byte(i)}, largeSizes[i%len(largeSizes)])...)
+	}
+	roundTrip(t, []byte("header"), want)
+}
+
+func roundTrip(t rapid.TB, header []byte, want []Record) {
+	measured, err := write(nil, header, want...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var buf bytes.Buffer
+	wrote, err := write(&buf, header, want...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if uint64(buf.Len()) != measured.Bytes || measured.BodyBytes != wrote.BodyBytes || wrote.Bytes != measured.Bytes {
+		t.Fatalf("measured %+v, wrote %d bytes, %+v", measured, buf.Len(), wrote)
+	}
+	h, got, sum, err := read(iotest.HalfReader(bytes.NewReader(buf.Bytes())))
+	if err != nil || !bytes.Equal(h, header) || !reflect.DeepEqual(got, want) {
+		t.Fatalf("read %d records, wrote %d, or they differ: %v", len(got), len(want), err)
+	}
+	if sum != wrote {
+		t.Fatalf("read %+v, wrote %+v", sum, wrote)
+	}
 }
 
 // A stream that is truncated, has additional bytes, or is altered in any byte is rejected.
 func TestTornStreamIsNeverAccepted(t *testing.T) {
-	whole, _ := mustWrite(t, "header", records(40)...)
+	t.Parallel()
+	whole, _ := mustWrite(t, "header", records(long.Size(10, 40))...)
 	if _, _, _, err := read(bytes.NewReader(whole)); err != nil {
 		t.Fatalf("the whole stream: %v", err)
 	}
@@ -140,7 +159,7 @@ func TestTornStreamIsNeverAccepted(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
-	for range 2000 {
+	for range long.Size(200, 2000) {
 		from := rnd.IntN(len(whole))
 		to := min(from+1+rnd.IntN(64), len(whole))
 		refuse(fmt.Sprintf("bytes %d to %d lost", from, to), append(bytes.Clone(whole[:from]), whole[to:]...))

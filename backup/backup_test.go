@@ -67,7 +67,7 @@ func write(t testing.TB, h kv.BackupHeader, entries ...kv.BackupEntry) ([]byte, 
 	return buf.Bytes(), sum
 }
 
-// chain returns a full backup and two increments.
+// chain returns a full backup and two incremental backups.
 func chain(t testing.TB) [3][]byte {
 	typed := put("b", strings.Repeat("v", 300), 4)
 	typed.Item.ContentType, typed.Item.ExpiresAt = "text/plain", time.UnixMilli(1800000000123).UTC()
@@ -324,7 +324,7 @@ func TestGolden(t *testing.T) {
 		}
 		want, err := os.ReadFile(path)
 		if err != nil || !bytes.Equal(b, want) {
-			t.Errorf("%s differs from what is written now: %v", path, err)
+			t.Errorf("%s differs from the output of Write: %v", path, err)
 		}
 	}
 }
@@ -368,7 +368,7 @@ func TestContentTypesAreChecked(t *testing.T) {
 	}
 }
 
-// A restore goes on from the revision of the backup and from the versions of its keys. Neither may overflow.
+// A restore continues from the revision of the backup and from the versions of its keys. Neither may overflow.
 func TestCountsAreBounded(t *testing.T) {
 	e := put("a", "1", 5)
 	e.Item.Version = maxCount + 1

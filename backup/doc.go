@@ -1,12 +1,16 @@
 // Package backup defines the format of backup files. A file has a header, one entry for each key, and an end record; its
 // body is a Badger backup stream, so plain Badger can load it. docs/backup.md describes the format.
 //
-// Write writes a file from a kv.Backup. Reader reads a chain of files and is a kv.Backup itself. Both use constant memory.
+// A full backup holds all keys at one revision. An incremental backup holds the changes after the revision of an earlier
+// backup. A chain is a full backup followed by its incremental backups, concatenated in order.
+//
+// [Write] and [WriteCompressed] write a file from a [kv.Backup]; [Secret.Encrypt] encrypts it. To read a chain, pass it
+// through [Unwrap] to [NewReader]. Writing and reading use constant memory.
 //
 // Invariants:
 //
-//   - A file that is truncated, altered, out of order or of another cluster is never read to its end without an error.
-//   - Only keys, values and their attributes are in a backup. Settings, members and outcomes of writes are not.
+//   - Reading a chain fails if a file is truncated, corrupt, out of order, or from another cluster than the first.
+//   - A backup holds only keys, values and their attributes: no settings, members or stored results of writes.
 //
-// The package does not know where a backup's content comes from or goes to. Package fsm reads and restores it.
+// The package does not access a store. Package fsm produces a backup's content and restores it.
 package backup

@@ -13,27 +13,25 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// Files are compressed with zstd, and may then be encrypted in the format of age. Readers recognise both by the first
-// bytes, so they take plain files too.
+// Files are compressed with zstd, and may then be encrypted with age. Unwrap detects both by their magic
+// bytes, so it accepts plain files too.
 const (
 	zstdMagic = "\x28\xb5\x2f\xfd"
 	ageMagic  = "age-encryption.org/"
 	// windowBytes bounds the memory of a compressor, and maxWindowBytes that of a decompressor.
 	windowBytes    = 1 << 20
 	maxWindowBytes = 8 << 20
-	// maxWorkFactor bounds the memory for a pass phrase: 1 KiB times two to that power, 256 MiB. Age writes files with
-	// this factor.
+	// maxWorkFactor bounds scrypt's memory for a pass phrase to 2^18 KiB, or 256 MiB. It is age's default.
 	maxWorkFactor = 18
 )
 
-// Compress returns a writer that compresses a backup into w. Its Close completes the data and does not close w.
+// Compress returns a writer that compresses a backup into w. Closing it completes the stream but does not close w.
 func Compress(w io.Writer) (io.WriteCloser, error) {
 	return zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(windowBytes),
 		zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true))
 }
 
-// WriteCompressed writes the whole content of src to w as one compressed file, in constant memory. After an error the file
-// is incomplete, and every reader rejects it.
+// WriteCompressed is like [Write], but compresses the file.
 func WriteCompressed(w io.Writer, src kv.Backup) (Summary, error) {
 	z, err := Compress(w)
 	if err != nil {
@@ -46,13 +44,13 @@ func WriteCompressed(w io.Writer, src kv.Backup) (Summary, error) {
 	return sum, z.Close()
 }
 
-// Secret encrypts and decrypts backups. A secret from a file with public keys only encrypts.
+// Secret encrypts and decrypts backups. A Secret made from public keys can only encrypt.
 type Secret struct {
 	recipients []age.Recipient
 	identities []age.Identity
 }
 
-// PassPhrase returns the secret for a pass phrase.
+// PassPhrase returns a Secret that encrypts and decrypts with the pass phrase text.
 func PassPhrase(text string) (*Secret, error) {
 	r, err := age.NewScryptRecipient(text)
 	if err != nil {
@@ -66,13 +64,13 @@ func PassPhrase(text string) (*Secret, error) {
 	return &Secret{recipients: []age.Recipient{r}, identities: []age.Identity{id}}, nil
 }
 
-// ParseKeys reads a key file of age: private keys, as age-keygen writes them, or public keys.
+// ParseKeys parses the content of an age key file: either private keys, as age-keygen writes them, or public keys.
 func ParseKeys(file []byte) (*Secret, error) {
 	ids, err := age.ParseIdentities(bytes.NewReader(file))
 	if err != nil {
 		recipients, rerr := age.ParseRecipients(bytes.NewReader(file))
 		if rerr != nil {
-			return nil, errors.New("the key file has neither private nor public keys of age; make one with age-keygen")
+			return nil, errors.New("the key file contains no private or public age keys; create one with age-keygen")
 		}
 		return &Secret{recipients: recipients}, nil
 	}
@@ -88,23 +86,23 @@ func ParseKeys(file []byte) (*Secret, error) {
 	return s, nil
 }
 
-// Encrypt returns a writer that encrypts into w. Its Close completes the data and does not close w.
+// Encrypt returns a writer that encrypts into w. Closing it completes the stream but does not close w.
 func (s *Secret) Encrypt(w io.Writer) (io.WriteCloser, error) { return age.Encrypt(w, s.recipients...) }
 
-// source wraps io.ErrUnexpectedEOF, with which a connection breaks. Between two files, the decompressor takes a bare one
-// for the end of the data, and a chain would then be complete without its last files.
+// source wraps the io.ErrUnexpectedEOF of a broken connection. Between two files, the decompressor treats the unwrapped
+// error as the end of the data, so a chain would look complete without its last files.
 type source struct{ r io.Reader }
 
 func (s source) Read(p []byte) (int, error) {
 	n, err := s.r.Read(p)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		err = fmt.Errorf("the data breaks off: %w", err)
+		err = fmt.Errorf("the stream was interrupted: %w", err)
 	}
 	return n, err
 }
 
-// Unwrap returns the plain content of a file: it decrypts it and decompresses it if necessary. secret may be nil. The
-// caller closes the result, which does not close r.
+// Unwrap returns the content of r, decrypted and decompressed as needed. secret may be nil if r is not encrypted. The
+// caller must close the result; that does not close r.
 func Unwrap(r io.Reader, secret *Secret) (io.ReadCloser, error) {
 	br := bufio.NewReaderSize(source{r}, 64<<10)
 	if head, _ := br.Peek(len(ageMagic)); string(head) == ageMagic { // a read reports the error again
@@ -112,11 +110,11 @@ func Unwrap(r io.Reader, secret *Secret) (io.ReadCloser, error) {
 			return nil, kv.Errorf(kv.CodeInvalidArgument, "the backup is encrypted; give its pass phrase or private key")
 		}
 		plain, err := age.Decrypt(br, secret.identities...)
-		if other := (*age.NoIdentityMatchError)(nil); errors.As(err, &other) {
+		if noMatch := (*age.NoIdentityMatchError)(nil); errors.As(err, &noMatch) {
 			return nil, &kv.Error{Code: kv.CodeInvalidArgument, Msg: "the backup cannot be decrypted; check the pass phrase or key", Err: err}
 		}
 		if err != nil {
-			return nil, fmt.Errorf("the header of the encrypted backup is damaged or truncated: %w", err)
+			return nil, fmt.Errorf("the header of the encrypted backup is corrupt or truncated: %w", err)
 		}
 		br = bufio.NewReaderSize(plain, 64<<10)
 	}

@@ -112,7 +112,7 @@ func TestFilesAreRecognised(t *testing.T) {
 }
 
 // A connection that breaks between two files of a chain does not end the chain.
-func TestChainBreaksOffBetweenFiles(t *testing.T) {
+func TestChainInterruptedBetweenFiles(t *testing.T) {
 	sent := wrap(t, chain(t)[0], nil)
 	plain, err := Unwrap(io.MultiReader(bytes.NewReader(sent), iotest.ErrReader(io.ErrUnexpectedEOF)), nil)
 	if err != nil {

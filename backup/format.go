@@ -12,19 +12,19 @@ import (
 // FormatVersion is the version of the format of backup files. docs/backup.md describes the format.
 const FormatVersion = 1
 
-// maxCount bounds revisions and numbers of changes. It is far more than the highest ones with which a restored store begins
-// to count (see kv.MaxRestoredCount), so the backups of that store can be read.
+// maxCount bounds revisions and key versions. It is far above kv.MaxRestoredCount, the highest count that a restored store
+// starts from, so that store's backups stay readable.
 const maxCount = 1 << 63
 
 var format = framing.Format{
 	Magic: "SETTBACK", Version: FormatVersion, Name: "backup", Code: kv.CodeInvalidArgument,
 	MaxHeaderBytes: 4 << 10,
-	// A frame has room for the biggest value, its key and its attributes.
+	// A frame must hold the largest value with its key and its attributes.
 	MaxFrameBytes: kv.MaxValueBytesBound + 1<<20,
 }
 
 // appendHeader appends the header of a file: base, revision, time in milliseconds, keys and bytes, 8 bytes each and
-// little-endian, and the cluster's id and the node's name, each after its length.
+// little-endian, then the cluster's id and the node's name, each length-prefixed.
 func appendHeader(b []byte, h kv.BackupHeader) []byte {
 	for _, n := range []uint64{uint64(h.Base), uint64(h.Revision), uint64(h.CreatedAt.UnixMilli()), h.Keys, h.Bytes} {
 		b = binary.LittleEndian.AppendUint64(b, n)
@@ -43,9 +43,9 @@ func decodeHeader(b []byte) (kv.BackupHeader, error) {
 	return h, nil
 }
 
-// The value of a record in a file is version u8, flags u8, the number of revisions since the key was created, the
-// number of its changes, depending on the flags the expiry in milliseconds and the content type after its length, and then
-// the value. Numbers are varints.
+// A record's value has these fields: entry version u8, flags u8, ModRevision minus CreateRevision, the key's version, the
+// expiry in milliseconds (if flagExpires), the length-prefixed content type (if flagContentType), and the user's value.
+// Numbers are varints.
 const (
 	entryVersion = 1
 
@@ -73,14 +73,14 @@ func appendItem(b []byte, it *kv.Item) []byte {
 	return append(b, it.Value...)
 }
 
-// decodeItem decodes the attributes and the value of it, which is a slice of b. it has its key and ModRevision.
+// decodeItem decodes b into it, whose Key and ModRevision must be set. it.Value points into b.
 func decodeItem(it *kv.Item, b []byte) error {
 	d := framing.Decoder{Rest: b}
 	version, flags := d.Byte(), d.Byte()
 	if !d.Bad && (version != entryVersion || flags&^entryFlags != 0) {
 		return &kv.Error{
 			Code: kv.CodeInvalidArgument, Err: kv.ErrUnknownVersion,
-			Msg: fmt.Sprintf("backup has entries of format %d with flags %#x, which this version of sett does not know; use a newer one", version, flags),
+			Msg: fmt.Sprintf("backup has entries of format %d with flags %#x, which this version of sett does not support; use a newer one", version, flags),
 		}
 	}
 	age := d.Uvarint()

@@ -12,11 +12,11 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// Reader reads a chain: a full backup, and after it in the same stream the backups that continue it, in their order. It
-// implements kv.Backup. It holds one frame in memory: 1 MiB, or the biggest value.
+// Reader reads a chain: a full backup followed, in the same stream, by its incremental backups in order. It implements
+// [kv.Backup]. It holds one frame in memory: 1 MiB, or the largest value.
 //
-// Next returns false without an error only after the end record of every file was verified. Until then, do not rely on
-// the entries. Errors about the files are of code invalid-argument and say what to do.
+// Next returns false without an error only after it has verified the end record of every file. Do not trust the entries
+// until then. Errors about the content of the files match [kv.ErrInvalidArgument].
 type Reader struct {
 	r      *bufio.Reader
 	file   *framing.Reader // nil after the end of a file
@@ -31,7 +31,8 @@ type Reader struct {
 
 var _ kv.BackupFiles = (*Reader)(nil)
 
-// NewReader reads the header of the first file. The chain must begin with a full backup.
+// NewReader returns a Reader of the chain in r, which must begin with a full backup. It reads the first file's header. The
+// data must be neither compressed nor encrypted; see [Unwrap].
 func NewReader(r io.Reader) (*Reader, error) {
 	b, err := NewPartReader(r)
 	if err != nil {
@@ -43,8 +44,8 @@ func NewReader(r io.Reader) (*Reader, error) {
 	return b, nil
 }
 
-// NewPartReader is like NewReader, but the chain may begin with a backup of changes. Its content is then no complete
-// data set.
+// NewPartReader is like [NewReader], but the chain may begin with an incremental backup. The entries are then not a
+// complete data set.
 func NewPartReader(r io.Reader) (*Reader, error) {
 	b := &Reader{r: bufio.NewReaderSize(r, 64<<10), chain: sha256.New()}
 	if err := b.open(); err != nil {
@@ -53,20 +54,20 @@ func NewPartReader(r io.Reader) (*Reader, error) {
 	return b, nil
 }
 
-// Header returns the header of the file that contains the current entry. Before the first call of Next, it is that of
-// the first file.
+// Header returns the header of the file that contains the current entry. Before the first call to Next, it returns the
+// first file's header.
 func (b *Reader) Header() kv.BackupHeader { return b.header }
 
-// Entry returns the current entry.
+// Entry returns the current entry. The entry and its value are valid until the next call to Next.
 func (b *Reader) Entry() *kv.BackupEntry { return &b.entry }
 
-// Err returns the error that ended the iteration, nil at the end of the chain.
+// Err returns the error that ended the iteration, or nil at the end of the chain.
 func (b *Reader) Err() error { return b.err }
 
 // Close does nothing. The caller closes the underlying reader.
 func (b *Reader) Close() {}
 
-// Summary describes what was read so far. Its SHA-256 is valid after Next has returned false without an error.
+// Summary describes the data read so far. Its SHA-256 is valid after Next has returned false without an error.
 func (b *Reader) Summary() Summary {
 	sum := b.sum
 	if b.file != nil {
@@ -77,7 +78,7 @@ func (b *Reader) Summary() Summary {
 	return sum
 }
 
-// SHA256 implements kv.BackupFiles.
+// SHA256 returns the SHA-256 of the [Summary]. It implements [kv.BackupFiles].
 func (b *Reader) SHA256() [sha256.Size]byte { return b.sum.SHA256 }
 
 // Next moves to the next entry and reports whether there is one.
@@ -137,9 +138,9 @@ func (b *Reader) open() error {
 func continues(last, h kv.BackupHeader) error {
 	switch {
 	case h.Base == 0:
-		return kv.Errorf(kv.CodeInvalidArgument, "backup is a full one, which can only be the first")
+		return kv.Errorf(kv.CodeInvalidArgument, "backup is a full backup, which can only be the first file of a chain")
 	case h.ClusterID != last.ClusterID:
-		return kv.Errorf(kv.CodeInvalidArgument, "backup is of cluster %q, the one before it of cluster %q", h.ClusterID, last.ClusterID)
+		return kv.Errorf(kv.CodeInvalidArgument, "backup is from cluster %q, but the one before it is from cluster %q", h.ClusterID, last.ClusterID)
 	case h.Base != last.Revision:
 		return kv.Errorf(kv.CodeInvalidArgument, "backup has the changes after revision %d, but the one before it ends at revision %d; order them by revision, without a gap", h.Base, last.Revision)
 	}
@@ -165,7 +166,7 @@ func (b *Reader) finish() error {
 	return nil
 }
 
-// inFile adds the number of the file to an error about one that is not the first.
+// inFile prefixes err with the current file's position in the chain, unless it is the first file.
 func (b *Reader) inFile(err error) error {
 	var e *kv.Error
 	if b.sum.Files == 0 || !errors.As(err, &e) {

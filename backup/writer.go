@@ -15,13 +15,13 @@ type Summary struct {
 	// Entries is the number of keys and deletions.
 	Entries uint64
 	Bytes   uint64
-	// SHA256 identifies the content. For one file it is the one in the file's end record. For several it is the hash of
-	// theirs, in order.
+	// SHA256 identifies the content. For one file it is the hash in the end record. For a chain it is the hash of the
+	// files' hashes, in order.
 	SHA256 [sha256.Size]byte
 }
 
-// Write writes the whole content of src to w as one file, in constant memory. After an error the file is incomplete, and
-// every reader rejects it.
+// Write writes all entries of src to w as one uncompressed file, in constant memory. It closes neither src nor w. After an
+// error the file is incomplete, and every reader rejects it.
 func Write(w io.Writer, src kv.Backup) (Summary, error) {
 	h := src.Header()
 	out, err := framing.NewWriter(w, &format, appendHeader(nil, h))
@@ -54,8 +54,8 @@ func Write(w io.Writer, src kv.Backup) (Summary, error) {
 	return Summary{Files: 1, Entries: sum.Keys, Bytes: sum.Bytes, SHA256: sum.SHA256}, err
 }
 
-// order checks the order of the records in a file. A full backup is sorted by key, so each key occurs once. A backup of
-// changes is sorted by revision.
+// order checks the order of the records in a file. A full backup is sorted by key, so each key occurs once. An incremental
+// backup is sorted by revision.
 type order struct {
 	header kv.BackupHeader
 	key    []byte

@@ -1,7 +1,7 @@
 // Package diff finds the differences between a backup and live data, and the changes that undo them. It keeps an index of
 // the backup's keys in a temporary database, so its memory is constant.
 //
-// The package does not talk to a cluster. The command line gives it the live data, and loads the changes.
+// The package does not connect to a cluster. The caller supplies the live data and applies the changes.
 package diff
 
 import (
@@ -21,12 +21,12 @@ import (
 
 // The keys of the index begin with one of these bytes and end with the user's key.
 const (
-	spaceBackup = 'b' // value: mod_revision, and the hash of what counts
+	spaceBackup = 'b' // value: mod_revision, and the item's hash
 	spacePut    = 'p' // the backup's key must be put; value: mod_revision
 	spaceDelete = 'd' // the live key must be deleted
 )
 
-// batchBytes is the size at which a commit of the index ends.
+// batchBytes is the size at which a batch of index writes is committed.
 const batchBytes = 1 << 20
 
 // Index holds the keys of a backup that lie in a range.
@@ -47,12 +47,12 @@ const (
 	Deleted                 // only the live data has the key
 )
 
-// Open reads b to its end and indexes the keys of r in a temporary folder. Keys that have expired at the time now do not
-// count.
+// Open reads b to its end and indexes the keys of r in a temporary directory. It ignores keys that expire before now.
+// The caller must close the Index.
 func Open(b kv.Backup, r kv.Range, now time.Time) (_ *Index, err error) {
 	x := &Index{rng: r}
 	if x.dir, err = os.MkdirTemp("", "sett-diff-"); err != nil {
-		return nil, fmt.Errorf("make a temporary folder: %w", err)
+		return nil, fmt.Errorf("create a temporary directory: %w", err)
 	}
 	defer func() {
 		if err != nil {
@@ -80,7 +80,7 @@ func Open(b kv.Backup, r kv.Range, now time.Time) (_ *Index, err error) {
 
 func revision(it *kv.Item) []byte { return binary.BigEndian.AppendUint64(nil, uint64(it.ModRevision)) }
 
-// hash returns the hash of the parts of an item that a restore brings back.
+// hash returns the SHA-256 of an item's expiry, content type and value.
 func hash(it *kv.Item) []byte {
 	var ms int64
 	if !it.ExpiresAt.IsZero() {
@@ -133,7 +133,7 @@ func (x *Index) Close() error {
 	return errors.Join(err, os.RemoveAll(x.dir))
 }
 
-// Compare calls found with each difference from the live data, in the order of the keys, and records what undoes it.
+// Compare calls found with each difference from the live data, in key order, and records the change that undoes it.
 // live returns the items of the range in that order, and nil at the end.
 func (x *Index) Compare(live func() (*kv.Item, error), found func(key string, kind Kind)) error {
 	r, err := x.eng.Read()
@@ -223,7 +223,7 @@ func (x *Index) changes(ctx context.Context, b kv.Backup, yield func(Change) boo
 		if e.Deleted || !x.rng.Contains(e.Item.Key) {
 			continue
 		}
-		// An increment may have changed the key again.
+		// An incremental backup may have changed the key again.
 		rev, found, err := r.Get(append([]byte{spacePut}, e.Item.Key...))
 		if err != nil {
 			return err

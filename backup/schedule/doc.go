@@ -1,11 +1,11 @@
 // Package schedule makes backups of the cluster at intervals, verifies them and deletes old ones.
 //
 // Every node runs a Schedule. Store.OnDuty decides which node makes a backup, and the target's listing tells whether it was
-// made, so nothing about backups is stored in the cluster. If the nodes disagree about who is on duty, for instance during a
-// change of leader, two of them may make a backup each.
+// made, so nothing about backups is stored in the cluster. If the nodes disagree about which one is on duty, for instance during
+// a leader change, two of them may make a backup each.
 //
 // Invariants:
 //
 //   - Only backups of this cluster are deleted, and only after a newer one was read back from the target and verified.
-//   - A target that fails or does not answer costs the node no more than the memory of one backup and a log line.
+//   - A target that fails or does not respond costs the node no more than the memory of one backup and a log line.
 package schedule

@@ -34,14 +34,14 @@ type Config struct {
 	Target target.Target
 	Store  Store
 	Logger *slog.Logger
-	// Interval is the time between two backups. The intervals begin at round times: those of a day at midnight UTC.
+	// Interval is the time between two backups. Intervals are aligned: daily ones begin at midnight UTC.
 	Interval time.Duration
 	// A backup is deleted if there are Keep newer ones and it is older than KeepFor.
 	Keep    int
 	KeepFor time.Duration
 }
 
-// stallTimeout is how long the target may take no data and send none.
+// stallTimeout is how long a transfer to or from the target may make no progress.
 const stallTimeout = 5 * time.Minute
 
 // Schedule makes backups until it is closed.
@@ -63,13 +63,13 @@ func Open(cfg Config) *Schedule {
 	return s
 }
 
-// Close stops the schedule and waits for it. A backup that is being made is abandoned.
+// Close stops the schedule and waits for it. A backup in progress is aborted.
 func (s *Schedule) Close() {
 	s.cancel()
 	<-s.ended
 }
 
-// LastVerified returns the Unix time at which this node last verified a backup at the target, 0 if it has not.
+// LastVerified returns the Unix time at which this node last verified a backup at the target, or 0 if it never has.
 func (s *Schedule) LastVerified() int64 { return s.verified.Load() }
 
 // Failures returns how many attempts of this node have failed.
@@ -77,9 +77,9 @@ func (s *Schedule) Failures() uint64 { return s.failures.Load() }
 
 func (s *Schedule) run(ctx context.Context) {
 	defer close(s.ended)
-	look := min(time.Minute, s.cfg.Interval/10) // between two looks at the clock
-	for pause := look; sleep.For(ctx, pause); {
-		pause = look
+	pollInterval := min(time.Minute, s.cfg.Interval/10)
+	for pause := pollInterval; sleep.For(ctx, pause); {
+		pause = pollInterval
 		if err := s.poll(ctx); err != nil && ctx.Err() == nil {
 			s.failures.Add(1)
 			pause = min(s.cfg.Interval/10, time.Hour)
@@ -88,7 +88,7 @@ func (s *Schedule) run(ctx context.Context) {
 	}
 }
 
-// poll makes and verifies the backup of the current interval if this node is on duty and that was not done.
+// poll makes and verifies the backup of the current interval if this node is on duty and has not done so yet.
 func (s *Schedule) poll(ctx context.Context) error {
 	now, id := s.cfg.Store.Now().UTC(), s.cfg.Store.ClusterID()
 	due := now.Truncate(s.cfg.Interval).Truncate(time.Second) // names have no fractions
@@ -98,7 +98,7 @@ func (s *Schedule) poll(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stall := time.AfterFunc(stallTimeout, func() {
-		cancel(fmt.Errorf("the target took no data and sent none for %v; check it and the network to it", stallTimeout))
+		cancel(fmt.Errorf("the backup target made no progress for %v; check the target and the network", stallTimeout))
 	})
 	defer stall.Stop()
 	progress := func() { stall.Reset(stallTimeout) }
@@ -110,7 +110,7 @@ func (s *Schedule) poll(ctx context.Context) error {
 	}
 	progress()
 	files := series.files(names)
-	// A file can be there already: another node has made it, or this one could not verify it.
+	// The file may exist already: another node made it, or this one could not verify it.
 	i := slices.IndexFunc(files, func(f file) bool { return !f.at.Before(due) && f.at.Before(due.Add(s.cfg.Interval)) })
 	if i < 0 {
 		i, files = len(files), append(files, series.file(now))
@@ -125,10 +125,10 @@ func (s *Schedule) poll(ctx context.Context) error {
 	}
 	s.done = due
 	s.verified.Store(time.Now().Unix())
-	s.cfg.Logger.Info("the newest backup is at the target and verified", "file", current.name, "revision", header.Revision, "made_by", header.Node)
+	s.cfg.Logger.Info("verified the newest backup at the target", "file", current.name, "revision", header.Revision, "made_by", header.Node)
 	for _, f := range expired(slices.Delete(files, i, i+1), now, s.cfg) {
 		if err := s.cfg.Target.Delete(ctx, f.name); err != nil {
-			s.cfg.Logger.Warn("could not delete an old backup; the next run tries again", "file", f.name, "error", err)
+			s.cfg.Logger.Warn("could not delete an old backup; the next run retries", "file", f.name, "error", err)
 			break
 		}
 		progress()
@@ -148,7 +148,7 @@ func (s *Schedule) save(ctx context.Context, name string, progress func()) error
 	})
 }
 
-// verify reads a file from the target. If the file is damaged, verify deletes it, so that the next attempt makes another one.
+// verify reads a file from the target. If the file is corrupt, verify deletes it, so that the next attempt makes another one.
 // If the file can't be read, or a newer version has written it, it stays.
 func (s *Schedule) verify(ctx context.Context, name string, progress func()) (kv.BackupHeader, error) {
 	f, err := s.cfg.Target.Open(ctx, name)
@@ -161,7 +161,7 @@ func (s *Schedule) verify(ctx context.Context, name string, progress func()) (kv
 	if err == nil || r.err != nil || errors.Is(err, kv.ErrUnknownVersion) {
 		return h, cmp.Or(r.err, err)
 	}
-	err = fmt.Errorf("the target returned a damaged file: %w", err)
+	err = fmt.Errorf("the target returned a corrupt file: %w", err)
 	return h, errors.Join(err, s.cfg.Target.Delete(ctx, name))
 }
 
@@ -194,7 +194,7 @@ func (w writer) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// reader reports progress after each read, and keeps the error that ended the file too early.
+// reader reports progress after each read, and records any error other than io.EOF.
 type reader struct {
 	r        io.Reader
 	progress func()

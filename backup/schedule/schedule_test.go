@@ -103,7 +103,7 @@ func config(t target.Target, log io.Writer) Config {
 	return Config{Target: t, Store: node{}, Logger: slog.New(slog.NewTextHandler(log, nil)), Interval: time.Hour, Keep: 3}
 }
 
-// Two nodes share a folder. Each interval gets one backup, old ones go, and other files stay.
+// Two nodes share a directory. Each interval gets one backup, old ones go, and other files stay.
 func TestOneBackupEachInterval(t *testing.T) {
 	dir := t.TempDir()
 	others := []string{"notes.txt", "sett-c1-notes.backup", "sett-c2-20000101T000000Z.backup"}
@@ -112,13 +112,13 @@ func TestOneBackupEachInterval(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	folder, err := target.Open(dir, os.Getenv)
+	shared, err := target.Open(dir, os.Getenv)
 	if err != nil {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		first, second := config(folder, &log), config(folder, io.Discard)
+		first, second := config(shared, &log), config(shared, io.Discard)
 		second.Store = node{number: 1}
 		a, b := Open(first), Open(second)
 		defer a.Close()
@@ -126,7 +126,7 @@ func TestOneBackupEachInterval(t *testing.T) {
 		<-time.After(30 * time.Minute)
 		for hour := range 6 {
 			synctest.Wait()
-			names, err := folder.List(t.Context(), "sett-c1-2")
+			names, err := shared.List(t.Context(), "sett-c1-2")
 			if err != nil || len(names) != min(hour+1, 3) {
 				t.Errorf("in hour %d there are %q, %v", hour, names, err)
 			}
@@ -143,7 +143,7 @@ func TestOneBackupEachInterval(t *testing.T) {
 	})
 	for _, name := range others {
 		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
-			t.Errorf("a file of somebody else is gone: %v", err)
+			t.Errorf("another program's file is gone: %v", err)
 		}
 	}
 }
@@ -154,9 +154,9 @@ func TestFaults(t *testing.T) {
 		<-ctx.Done()
 		return context.Cause(ctx)
 	}
-	refuse := func(context.Context) error { return errors.New("refused") }
+	reject := func(context.Context) error { return errors.New("rejected") }
 	for _, op := range []string{"list", "put", "open"} {
-		for want, fault := range map[string]func(context.Context) error{"refused": refuse, "took no data and sent none": hang} {
+		for want, fault := range map[string]func(context.Context) error{"rejected": reject, "made no progress": hang} {
 			t.Run(op+" "+want, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					var log bytes.Buffer
@@ -192,18 +192,18 @@ type always struct{ node }
 
 func (always) OnDuty(context.Context, uint64) bool { return true }
 
-// A damaged backup is replaced, and no older one is deleted before that.
-func TestDamagedBackupIsReplaced(t *testing.T) {
+// A corrupt backup is replaced, and no older one is deleted before that.
+func TestCorruptBackupIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		f := &flaky{files: map[string][]byte{"sett-c1-19990101T000000Z.backup": nil}}
 		deleted := []string{}
-		damaged := false
+		corrupt := false
 		f.fault = func(_ context.Context, op string) error {
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			if op == "open" && !damaged {
-				damaged = true
+			if op == "open" && !corrupt {
+				corrupt = true
 				for name, b := range f.files {
 					if len(b) > 0 {
 						b[len(b)/2] ^= 1
@@ -223,8 +223,8 @@ func TestDamagedBackupIsReplaced(t *testing.T) {
 		synctest.Wait()
 		s.Close()
 		names := f.names(t)
-		if len(names) != 1 || len(deleted) != 1 || names[0] == deleted[0] || s.Failures() != 1 || !strings.Contains(log.String(), "damaged") {
-			t.Errorf("left %q, damaged %q, %d failures; log:\n%s", names, deleted, s.Failures(), &log)
+		if len(names) != 1 || len(deleted) != 1 || names[0] == deleted[0] || s.Failures() != 1 || !strings.Contains(log.String(), "corrupt") {
+			t.Errorf("left %q, corrupt %q, %d failures; log:\n%s", names, deleted, s.Failures(), &log)
 		}
 	})
 }

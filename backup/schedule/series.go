@@ -12,7 +12,7 @@ const (
 	suffix     = ".backup"
 )
 
-// series is the beginning of the names of all backups of one cluster.
+// series is the name prefix of all backups of one cluster.
 type series string
 
 // file is a backup at the target.
@@ -39,7 +39,7 @@ func (s series) files(names []string) []file {
 	return out
 }
 
-// expired returns the files to delete. others are the files beside the one that was just verified, oldest first.
+// expired returns the files to delete. others are all files except the one just verified, oldest first.
 func expired(others []file, now time.Time, cfg Config) []file {
 	n := max(0, len(others)+1-cfg.Keep)
 	for n > 0 && now.Sub(others[n-1].at) <= cfg.KeepFor {

@@ -15,11 +15,10 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
-// partBytes is the size of the parts in which a file is sent, and the memory that this takes. A file has 10,000 parts at
-// most, 156 GiB.
+// partBytes is the part size of a multipart upload, and its memory use. S3 allows 10,000 parts, so a file can have 156 GiB.
 const partBytes = 16 << 20
 
-// bucket is a prefix in a bucket.
+// bucket is a Target under a key prefix in an S3 bucket.
 type bucket struct {
 	client       *minio.Client
 	name, prefix string
@@ -28,7 +27,7 @@ type bucket struct {
 
 func openBucket(name, prefix string, getenv func(string) string) (Target, error) {
 	if err := s3utils.CheckValidBucketName(name); err != nil {
-		// The error does not show the name, because somebody may have put a key there.
+		// The error omits the name, because it may contain credentials.
 		return nil, fmt.Errorf("the address does not name a bucket (%w); write s3://BUCKET/PREFIX", err)
 	}
 	key, secret := getenv("AWS_ACCESS_KEY_ID"), getenv("AWS_SECRET_ACCESS_KEY")
@@ -44,10 +43,10 @@ func openBucket(name, prefix string, getenv func(string) string) (Target, error)
 	if err != nil {
 		return nil, fmt.Errorf("use bucket %q: %w", name, err)
 	}
-	transport.DialContext = dialBounded(transport.DialContext)
+	transport.DialContext = withIdleTimeout(transport.DialContext)
 	if u.Scheme == "https" {
-		machine, _ := x509.SystemCertPool() // after an error it is nil
-		if transport.TLSClientConfig.RootCAs, err = roots(machine); err != nil {
+		system, _ := x509.SystemCertPool() // after an error it is nil
+		if transport.TLSClientConfig.RootCAs, err = roots(system); err != nil {
 			return nil, err
 		}
 	}
@@ -66,18 +65,18 @@ func (t *bucket) Put(ctx context.Context, name string, write func(io.Writer) err
 	defer context.AfterFunc(ctx, func() { _ = r.CloseWithError(context.Cause(ctx)) })()
 	sent := make(chan error, 1)
 	go func() {
-		// After an error the client tells the server to discard the parts that it has. It tries that for up to a minute,
-		// even after the end of ctx, and Put does not wait for it then.
+		// After an error the client aborts the multipart upload. It retries that for up to a minute, even after ctx
+		// is done; Put does not wait for it then.
 		_, err := t.client.PutObject(ctx, t.name, t.prefix+name, r, -1, minio.PutObjectOptions{
 			PartSize: t.partBytes, SendContentMd5: true,
-			DisableContentSha256: true, // over plain HTTP it needs signed chunks, which not all servers know
+			DisableContentSha256: true, // over plain HTTP it needs signed chunks, which not all servers support
 		})
 		_ = r.CloseWithError(cmp.Or(err, io.ErrClosedPipe))
 		sent <- err
 	}()
 	err := write(w)
 	if err != nil {
-		// The client takes some errors of package io for the end of the file, unless they are wrapped.
+		// The client treats some errors of package io as the end of the file, unless they are wrapped.
 		err = fmt.Errorf("write the file: %w", err)
 	}
 	_ = w.CloseWithError(err)
@@ -117,7 +116,7 @@ func (t *bucket) Delete(ctx context.Context, name string) error {
 	return t.explain(ctx, t.client.RemoveObject(ctx, t.name, t.prefix+name, minio.RemoveObjectOptions{}))
 }
 
-// explain adds to an error what to do about it.
+// explain adds advice to an error.
 func (t *bucket) explain(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
@@ -127,9 +126,9 @@ func (t *bucket) explain(ctx context.Context, err error) error {
 	}
 	switch minio.ToErrorResponse(err).Code {
 	case minio.AccessDenied, "InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken":
-		return fmt.Errorf("bucket %q refuses the key: %w: check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and that the key may list, read, write and delete", t.name, err)
+		return fmt.Errorf("bucket %q rejected the credentials: %w: check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and that the key may list, read, write and delete", t.name, err)
 	case minio.NoSuchBucket:
-		return fmt.Errorf("there is no bucket %q: create it, or check AWS_REGION and AWS_ENDPOINT_URL: %w", t.name, err)
+		return fmt.Errorf("bucket %q does not exist: create it, or check AWS_REGION and AWS_ENDPOINT_URL: %w", t.name, err)
 	}
 	return err
 }

@@ -17,7 +17,7 @@ func TestConnectionFailsOnlyWhenIdle(t *testing.T) {
 		near, far := net.Pipe()
 		defer far.Close()
 		go func() { _, _ = io.Copy(io.Discard, far) }()
-		c, err := dialBounded(func(context.Context, string, string) (net.Conn, error) { return near, nil })(t.Context(), "", "")
+		c, err := withIdleTimeout(func(context.Context, string, string) (net.Conn, error) { return near, nil })(t.Context(), "", "")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -30,7 +30,7 @@ func TestConnectionFailsOnlyWhenIdle(t *testing.T) {
 			select {
 			case err := <-read:
 				t.Fatalf("the wait for the response ended during the upload: %v", err)
-			case <-time.After(idleLimit / 2):
+			case <-time.After(idleTimeout / 2):
 			}
 			if _, err := c.Write([]byte("part")); err != nil {
 				t.Fatal(err)
@@ -54,11 +54,11 @@ func TestDownloadFailsOnlyWhenIdle(t *testing.T) {
 		server.Go(func() {
 			_, _ = far.Read(make([]byte, 1)) // the client reports every failure
 			for range parts {
-				<-time.After(idleLimit / 2)
+				<-time.After(idleTimeout / 2)
 				_, _ = far.Write([]byte{1})
 			}
 		})
-		c := boundedConn{near}
+		c := idleConn{near}
 		if _, err := c.Write([]byte{1}); err != nil {
 			t.Fatal(err)
 		}

@@ -8,12 +8,11 @@ import (
 	"strings"
 )
 
-// Target is a place for files. It is safe for concurrent use.
+// Target stores files by name. It is safe for concurrent use.
 type Target interface {
-	// Put stores what write writes under a name, and replaces a file of that name. After an error the name has no part of
-	// the new file.
+	// Put stores the output of write as the file name, replacing any existing file. A partial file is never visible.
 	Put(ctx context.Context, name string, write func(io.Writer) error) error
-	// List returns the names that begin with prefix, in order.
+	// List returns the names that begin with prefix, sorted.
 	List(ctx context.Context, prefix string) ([]string, error)
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
 	Delete(ctx context.Context, name string) error
@@ -21,9 +20,9 @@ type Target interface {
 
 const scheme = "s3://"
 
-// Open returns the target with an address: a folder, which must exist when it is used, or s3://BUCKET/PREFIX. Open does not
-// connect to it. getenv returns the variables of the environment: for a bucket AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
-// AWS_SESSION_TOKEN, AWS_REGION, and AWS_ENDPOINT_URL for other servers than Amazon's.
+// Open returns the target at address: a directory, which must exist when it is used, or s3://BUCKET/PREFIX. Open does not
+// connect to it. getenv looks up environment variables. A bucket uses AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
+// AWS_SESSION_TOKEN, AWS_REGION, and, for servers other than Amazon's, AWS_ENDPOINT_URL.
 func Open(address string, getenv func(string) string) (Target, error) {
 	if rest, ok := strings.CutPrefix(address, scheme); ok {
 		bucket, prefix, _ := strings.Cut(rest, "/")
@@ -33,24 +32,23 @@ func Open(address string, getenv func(string) string) (Target, error) {
 		return openBucket(bucket, prefix, getenv)
 	}
 	if kind, _, ok := strings.Cut(address, "://"); ok {
-		return nil, fmt.Errorf("backups cannot be kept at %s:// addresses; use a folder or s3://BUCKET/PREFIX", kind)
+		return nil, fmt.Errorf("backups cannot be stored at %s:// addresses; use a directory or s3://BUCKET/PREFIX", kind)
 	}
-	return folder(address), nil
+	return directory(address), nil
 }
 
-// Locate returns the target that holds the file with an address, and the name of the file there. The address is a path, or
-// s3://BUCKET/KEY.
+// Locate returns the target that holds the file at address, and the file's name in it. address is a path or s3://BUCKET/KEY.
 func Locate(address string, getenv func(string) string) (t Target, name string, err error) {
 	if !Remote(address) {
-		return folder(filepath.Dir(address)), filepath.Base(address), nil
+		return directory(filepath.Dir(address)), filepath.Base(address), nil
 	}
 	i := strings.LastIndexByte(address, '/')
 	if name = address[i+1:]; name == "" || i < len(scheme) {
-		return nil, "", fmt.Errorf("%s names no file; write s3://BUCKET/KEY", address)
+		return nil, "", fmt.Errorf("%s does not name a file; write s3://BUCKET/KEY", address)
 	}
 	t, err = Open(address[:i], getenv)
 	return t, name, err
 }
 
-// Remote reports whether an address is not a path on this machine.
+// Remote reports whether address is in a bucket rather than a local path.
 func Remote(address string) bool { return strings.HasPrefix(address, scheme) }

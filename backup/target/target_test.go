@@ -28,8 +28,8 @@ import (
 // testPartBytes is the part size of the tests' buckets. S3 allows no less than 5 MiB.
 var testPartBytes = long.Size(5<<20, partBytes)
 
-// server is an S3-compatible server with one bucket, "backups". fault, if not nil, answers requests instead of it if it returns
-// true.
+// server is an S3-compatible server with one bucket, "backups". fault, if not nil, sees each request first, and returns
+// true if it has handled the request.
 type server struct {
 	*httptest.Server
 	fault atomic.Pointer[func(http.ResponseWriter, *http.Request) bool]
@@ -98,9 +98,9 @@ func read(t *testing.T, target Target, name string) []byte {
 	return b
 }
 
-// targets returns a folder and a prefix in a bucket.
+// targets returns a directory and a prefix in a bucket.
 func targets(t *testing.T) map[string]Target {
-	return map[string]Target{"folder": folder(t.TempDir()), "bucket": startServer(t).open(t, "s3://backups/some/prefix/")}
+	return map[string]Target{"directory": directory(t.TempDir()), "bucket": startServer(t).open(t, "s3://backups/some/prefix/")}
 }
 
 func TestTargets(t *testing.T) {
@@ -191,11 +191,11 @@ func TestBucketFaults(t *testing.T) {
 	_, err := target.List(t.Context(), "")
 	for _, err := range []error{err, target.Put(t.Context(), "x", big), target.Delete(t.Context(), "x")} {
 		if err == nil || !strings.Contains(err.Error(), "check AWS_ACCESS_KEY_ID") || strings.Contains(err.Error(), "hidden") {
-			t.Errorf("a bucket that refuses the key: %v", err)
+			t.Errorf("a bucket that rejects the credentials: %v", err)
 		}
 	}
 
-	// The second part is refused; the first one is discarded.
+	// The second part is rejected; the first one is discarded.
 	var aborted atomic.Bool
 	s.fail(func(w http.ResponseWriter, r *http.Request) bool {
 		if r.Method == http.MethodDelete {
@@ -212,7 +212,7 @@ func TestBucketFaults(t *testing.T) {
 	}
 	mustList(t, target, "")
 
-	// Put returns at the end of its context, even if the server answers nothing, not even to the abort.
+	// Put returns at the end of its context, even if the server never responds, not even to the abort.
 	ctx, cancel := context.WithCancelCause(t.Context())
 	release := make(chan struct{})
 	defer close(release)
@@ -228,13 +228,13 @@ func TestBucketFaults(t *testing.T) {
 	mustList(t, target, "")
 }
 
-func TestFolderErrorsSayWhatToDo(t *testing.T) {
-	missing := folder(filepath.Join(t.TempDir(), "missing"))
+func TestDirectoryErrorsSayWhatToDo(t *testing.T) {
+	missing := directory(filepath.Join(t.TempDir(), "missing"))
 	if err := missing.Put(t.Context(), "x", text("x")); err == nil || !strings.Contains(err.Error(), "create or mount") {
-		t.Errorf("a missing folder: %v", err)
+		t.Errorf("a missing directory: %v", err)
 	}
 	dir := t.TempDir()
-	full := folder(dir)
+	full := directory(dir)
 	if err := full.Put(t.Context(), "x", func(io.Writer) error { return syscall.ENOSPC }); err == nil || !strings.Contains(err.Error(), "free space") {
 		t.Errorf("a full disk: %v", err)
 	}
@@ -256,10 +256,10 @@ func TestAbandonedFilesAreDeleted(t *testing.T) {
 	if err := errors.Join(os.Chtimes(old, past, past), os.Chtimes(foreign, past, past)); err != nil {
 		t.Fatal(err)
 	}
-	if err := folder(dir).Put(t.Context(), "x", text("x")); err != nil {
+	if err := directory(dir).Put(t.Context(), "x", text("x")); err != nil {
 		t.Fatal(err)
 	}
-	mustList(t, folder(dir), "", filepath.Base(foreign), filepath.Base(fresh), "x")
+	mustList(t, directory(dir), "", filepath.Base(foreign), filepath.Base(fresh), "x")
 }
 
 func TestAddresses(t *testing.T) {
@@ -272,7 +272,7 @@ func TestAddresses(t *testing.T) {
 		{"s3://key:hidden@backups/x", "", "does not name a bucket"},
 		{"s3://", "", "does not name a bucket"},
 		{"s3:///x", "", "does not name a bucket"},
-		{"gs://b/x", "", "use a folder or s3://"},
+		{"gs://b/x", "", "use a directory or s3://"},
 	} {
 		env["AWS_ENDPOINT_URL"] = tt.endpoint
 		_, err := Open(tt.address, environment(env))

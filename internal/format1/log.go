@@ -32,10 +32,10 @@ const (
 )
 
 const (
-	onceHashBytes = 16
-	// A command with an idempotency key is rejected if it is older than onceWindow. Its key is kept for onceKeep.
-	onceWindow = uint64(10 * time.Minute / time.Millisecond)
-	onceKeep   = onceWindow + 10_000
+	hashBytes = 16
+	// A command with an idempotency key is rejected if it is older than retryWindow. Its key is kept for keyRetention.
+	retryWindow  = uint64(10 * time.Minute / time.Millisecond)
+	keyRetention = retryWindow + 10_000
 )
 
 // state has the fields of the JSON in a label, in cmdInit and in cmdLead.
@@ -56,7 +56,7 @@ func labelState(l snapshot.Label) (s state, ok bool) {
 	return s, ok
 }
 
-// IsLabel reports whether l is the label of a folder of format 1.
+// IsLabel reports whether l is the label of a directory of format 1.
 func IsLabel(l snapshot.Label) bool {
 	_, ok := labelState(l)
 	return ok
@@ -64,19 +64,19 @@ func IsLabel(l snapshot.Label) bool {
 
 // replayer applies log entries to the state that is not in the data store.
 type replayer struct {
-	*Folder
+	*Dir
 	decided map[string]uint64 // the cluster time of each idempotency key of cmdKeyed, by its hash in hex
 }
 
 // replay reads the state in the label, which is zero if there is none, and applies the entries after it. opt opens the log.
-func (f *Folder) replay(opt badger.Options, label snapshot.Label) error {
-	r := replayer{Folder: f, decided: map[string]uint64{}}
+func (d *Dir) replay(opt badger.Options, label snapshot.Label) error {
+	r := replayer{Dir: d, decided: map[string]uint64{}}
 	if label.Index > 0 {
 		s, ok := labelState(label)
 		if !ok {
 			return corrupt("the label of snapshot %d cannot be read", label.Index)
 		}
-		f.ClusterName, f.Settings, f.clock = s.ClusterName, s.Settings, s.Clock
+		d.ClusterName, d.Settings, d.clock = s.ClusterName, s.Settings, s.Clock
 		for _, k := range s.Keyed {
 			r.decided[k.Hash] = k.Decided
 		}
@@ -93,8 +93,8 @@ func (f *Folder) replay(opt badger.Options, label snapshot.Label) error {
 	if err != nil {
 		return err
 	}
-	if f.head.index > max(last, label.Index) {
-		return corrupt("the data has applied entry %d, but the log ends at entry %d", f.head.index, max(last, label.Index))
+	if d.head.index > max(last, label.Index) {
+		return corrupt("the data has applied entry %d, but the log ends at entry %d", d.head.index, max(last, label.Index))
 	}
 	for i := label.Index + 1; i <= last; i++ {
 		var l raft.Log
@@ -144,20 +144,20 @@ func (r replayer) entry(index uint64, data []byte) error {
 	return nil
 }
 
-// command applies a command. applied reports whether it precedes the newest revision or made it.
+// command applies a command. applied reports whether it precedes or created the newest revision.
 func (r replayer) command(d *decoder, applied bool) error {
 	kind := d.byte()
-	var once []byte
+	var keyHash []byte
 	if kind == cmdOnce || kind == cmdKeyed {
-		once = d.take(onceHashBytes)
-		d.take(onceHashBytes) // the hash of the request
-		if born := d.uvarint(); born > 0 && r.clock > born+onceWindow {
+		keyHash = d.take(hashBytes)
+		d.take(hashBytes) // the hash of the request
+		if issuedAt := d.uvarint(); issuedAt > 0 && r.clock > issuedAt+retryWindow {
 			return nil
 		}
 	}
 	if kind == cmdKeyed {
-		hash := hex.EncodeToString(once)
-		if at, ok := r.decided[hash]; ok && at+onceKeep > r.clock {
+		hash := hex.EncodeToString(keyHash)
+		if at, ok := r.decided[hash]; ok && at+keyRetention > r.clock {
 			return nil // a retry changes nothing
 		}
 		r.decided[hash], kind = r.clock, d.byte()
@@ -176,15 +176,15 @@ func (r replayer) command(d *decoder, applied bool) error {
 		err = json.Unmarshal(d.b, &r.Settings)
 	case cmdTxn, cmdOnce:
 		if !applied {
-			err = r.unapplied(d, once)
+			err = r.unapplied(d, keyHash)
 		}
 	}
 	return err
 }
 
 // unapplied counts a transaction after the newest revision if it would have made a revision: it has no condition, it is
-// no retry, and it begins with a put or with the delete of an existing key. once is the hash of its idempotency key, or nil.
-func (r replayer) unapplied(d *decoder, once []byte) (err error) {
+// not a retry, and it begins with a put or with the delete of an existing key. keyHash is the hash of its idempotency key, or nil.
+func (r replayer) unapplied(d *decoder, keyHash []byte) (err error) {
 	conditions, ops := d.uvarint(), d.uvarint()
 	kind := kv.OpKind(d.byte())
 	d.byte() // flags
@@ -192,8 +192,8 @@ func (r replayer) unapplied(d *decoder, once []byte) (err error) {
 	if d.bad || conditions > 0 || ops == 0 {
 		return nil
 	}
-	if once != nil {
-		if retry, err := r.has(spaceOutcomes, once); retry || err != nil {
+	if keyHash != nil {
+		if retry, err := r.has(spaceResults, keyHash); retry || err != nil {
 			return err
 		}
 	}

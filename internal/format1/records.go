@@ -16,10 +16,10 @@ import (
 
 // The first bytes of the keys in the data store.
 const (
-	spaceRecords  = 'd'
-	spaceChanges  = 'e'
-	spaceOutcomes = 'i'
-	spacePieces   = 'p'
+	spaceRecords = 'd'
+	spaceChanges = 'e'
+	spaceResults = 'i'
+	spacePieces  = 'p'
 )
 
 // The flags of a record.
@@ -34,7 +34,7 @@ const headPart = math.MaxUint32
 // head is the state that the data store keeps with a revision.
 type head struct {
 	revision kv.Revision
-	// Command number command, from 1, of the log entry index made the revision.
+	// index is the log entry that created the revision, and command the position in that entry, from 1.
 	index, command uint64
 	keys           uint64
 }

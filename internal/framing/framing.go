@@ -1,11 +1,11 @@
-// Package framing writes and reads streams of records that prove to be complete. Raft snapshots and backup files use it.
+// Package framing writes and reads checksummed streams of records. Raft snapshots and backup files use it.
 //
 // A stream has a header that the caller defines, records in the format of a Badger backup, and an end record with
 // counts and a SHA-256. All numbers are little-endian:
 //
 //	magic [8]  version u32  length u32               prelude
 //	header, length bytes
-//	crc32c u32                                       of all before it
+//	crc32c u32                                       of all preceding bytes
 //	[length u64  KVList]…                            Badger backup frames
 //	end marker u64                                   no frame is that long
 //	keys u64  body bytes u64  sha256 [32]  complete u8  crc32c u32

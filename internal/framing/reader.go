@@ -38,8 +38,8 @@ func NewReader(r *bufio.Reader, f *Format) (*Reader, []byte, error) {
 	return s, header, nil
 }
 
-// full appends n bytes of the stream to dst. It allocates memory in steps, so a false length costs none.
-func (s *Reader) full(dst []byte, n int, what string) ([]byte, error) {
+// appendNext appends the next n bytes of the stream to dst. It grows dst in steps, so a corrupt length wastes no memory.
+func (s *Reader) appendNext(dst []byte, n int, what string) ([]byte, error) {
 	for end := len(dst) + n; len(dst) < end; {
 		if len(dst) == cap(dst) {
 			dst = slices.Grow(dst, min(end-len(dst), max(len(dst), 64<<10)))
@@ -64,7 +64,7 @@ func (s *Reader) readError(err error, what string) error {
 }
 
 func (s *Reader) header() ([]byte, error) {
-	b, err := s.full(nil, PreludeBytes, "header")
+	b, err := s.appendNext(nil, PreludeBytes, "header")
 	if err != nil {
 		return nil, err
 	}
@@ -75,26 +75,26 @@ func (s *Reader) header() ([]byte, error) {
 	if v := le.Uint32(b[8:]); v != s.f.Version {
 		return nil, &kv.Error{
 			Code: kv.CodeInvalidArgument, Err: kv.ErrUnknownVersion,
-			Msg: fmt.Sprintf("%s has format %d, but this version of sett knows only format %d; use a newer one", s.f.Name, v, s.f.Version),
+			Msg: fmt.Sprintf("%s has format %d, but this version of sett supports only format %d; use a newer one", s.f.Name, v, s.f.Version),
 		}
 	}
 	n := le.Uint32(b[12:])
 	if uint64(n) > uint64(s.f.MaxHeaderBytes) {
 		return nil, s.f.malformed("header of %d bytes exceeds %d", n, s.f.MaxHeaderBytes)
 	}
-	if b, err = s.full(b, int(n)+checksumBytes, "header"); err != nil {
+	if b, err = s.appendNext(b, int(n)+checksumBytes, "header"); err != nil {
 		return nil, err
 	}
 	s.hash.Write(b)
 	body := b[:len(b)-checksumBytes]
 	if le.Uint32(b[len(body):]) != crc32.Checksum(body, castagnoli) {
-		return nil, s.f.malformed("is damaged: its header does not match its checksum")
+		return nil, s.f.malformed("is corrupt: its header does not match its checksum")
 	}
 	return body[PreludeBytes:], nil
 }
 
 // Next returns the next record. Its key and value are valid until the next call. Next returns io.EOF after it has
-// compared the end record with everything that was read. An error is final.
+// compared the end record with everything that was read. After an error, every call returns that error.
 func (s *Reader) Next() (Record, error) {
 	if s.err != nil {
 		return Record{}, s.err
@@ -106,7 +106,7 @@ func (s *Reader) Next() (Record, error) {
 	}
 	r, rest, err := takeRecord(s.list)
 	if err != nil {
-		e := s.f.malformed("is damaged: it has a malformed record after %d keys", s.sum.Keys)
+		e := s.f.malformed("is corrupt: it has a malformed record after %d keys", s.sum.Keys)
 		e.Err, s.err = err, e
 		return Record{}, e
 	}
@@ -118,7 +118,7 @@ func (s *Reader) Next() (Record, error) {
 // fill reads the next frame, or the end of the stream.
 func (s *Reader) fill() error {
 	var err error
-	if s.frame, err = s.full(s.frame[:0], prefixBytes, "body"); err != nil {
+	if s.frame, err = s.appendNext(s.frame[:0], prefixBytes, "body"); err != nil {
 		return err
 	}
 	n := binary.LittleEndian.Uint64(s.frame)
@@ -126,9 +126,9 @@ func (s *Reader) fill() error {
 		return s.finish()
 	}
 	if n == 0 || n > uint64(s.f.MaxFrameBytes) {
-		return s.f.malformed("is damaged: a frame of %d bytes is out of bounds", n)
+		return s.f.malformed("is corrupt: a frame of %d bytes is out of bounds", n)
 	}
-	if s.frame, err = s.full(s.frame, int(n), "body"); err != nil {
+	if s.frame, err = s.appendNext(s.frame, int(n), "body"); err != nil {
 		return err
 	}
 	s.hash.Write(s.frame)
@@ -139,7 +139,7 @@ func (s *Reader) fill() error {
 
 // finish compares the end record with everything that was read, and returns io.EOF if it matches.
 func (s *Reader) finish() error {
-	b, err := s.full(nil, endRecordBytes, "end record")
+	b, err := s.appendNext(nil, endRecordBytes, "end record")
 	if err != nil {
 		return err
 	}
@@ -147,13 +147,13 @@ func (s *Reader) finish() error {
 	s.hash.Sum(s.sum.SHA256[:0])
 	switch {
 	case le.Uint32(b[endRecordBytes-checksumBytes:]) != crc32.Checksum(b[:endRecordBytes-checksumBytes], castagnoli):
-		return s.f.malformed("is damaged: its end record does not match its checksum")
+		return s.f.malformed("is corrupt: its end record does not match its checksum")
 	case b[16+sha256.Size] != endComplete:
-		return s.f.malformed("is incomplete, as its end record says")
+		return s.f.malformed("is marked as incomplete in its end record")
 	case le.Uint64(b[0:]) != s.sum.Keys || le.Uint64(b[8:]) != s.sum.BodyBytes:
-		return s.f.malformed("is damaged: its content differs from the counts in its end record")
+		return s.f.malformed("is corrupt: its content differs from the counts in its end record")
 	case !bytes.Equal(b[16:16+sha256.Size], s.sum.SHA256[:]):
-		return s.f.malformed("is damaged: its content does not match its SHA-256")
+		return s.f.malformed("is corrupt: its content does not match its SHA-256")
 	}
 	return io.EOF
 }

@@ -16,16 +16,16 @@ const (
 	tagKVValue   = 2<<3 | 2
 	tagKVVersion = 4 << 3
 	tagKVMeta    = 6<<3 | 2
-	// metaDeleted is Badger's mark of a deleted key.
+	// metaDeleted is Badger's tombstone bit.
 	metaDeleted = 1
 )
 
 var (
-	errElement = errors.New("bad list element")
+	errElement = errors.New("invalid list element")
 	errKey     = errors.New("record without a key")
-	errValue   = errors.New("bad value")
+	errValue   = errors.New("invalid value")
 	errVersion = errors.New("record without a version")
-	errMeta    = errors.New("bad mark of a deletion")
+	errMeta    = errors.New("invalid tombstone")
 )
 
 // uvarintBytes returns the length of n as a varint, which holds 7 bits in each byte.

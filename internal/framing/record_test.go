@@ -39,8 +39,8 @@ func appendAll(list []byte, records ...Record) []byte {
 	return list
 }
 
-// TestRecordIsBadgers: Badger's protocol-buffer code and this package read and write the same bytes.
-func TestRecordIsBadgers(t *testing.T) {
+// TestRecordEncodingMatchesBadger: Badger's protocol-buffer code and this package read and write the same bytes.
+func TestRecordEncodingMatchesBadger(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := rapid.SliceOfN(rapid.Custom(drawRecord), 1, 20).Draw(t, "records")
 		list := appendAll(nil, want...)

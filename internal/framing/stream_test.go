@@ -136,38 +136,38 @@ func TestTornStreamIsNeverAccepted(t *testing.T) {
 	if _, _, _, err := read(bytes.NewReader(whole)); err != nil {
 		t.Fatalf("the whole stream: %v", err)
 	}
-	refuse := func(what string, b []byte) {
+	mustReject := func(what string, b []byte) {
 		t.Helper()
 		if _, _, _, err := read(bytes.NewReader(b)); err == nil {
 			t.Fatalf("%s was accepted", what)
 		}
 	}
 	for n := range whole {
-		refuse(fmt.Sprintf("a stream cut to %d of %d bytes", n, len(whole)), whole[:n])
+		mustReject(fmt.Sprintf("a stream cut to %d of %d bytes", n, len(whole)), whole[:n])
 	}
 	for i := range whole {
 		for bit := range 8 {
 			b := bytes.Clone(whole)
 			b[i] ^= 1 << bit
-			refuse(fmt.Sprintf("bit %d of byte %d flipped", bit, i), b)
+			mustReject(fmt.Sprintf("bit %d of byte %d flipped", bit, i), b)
 		}
 	}
-	refuse("one byte more", append(bytes.Clone(whole), 0))
-	refuse("the stream twice", append(bytes.Clone(whole), whole...))
+	mustReject("one byte more", append(bytes.Clone(whole), 0))
+	mustReject("the stream twice", append(bytes.Clone(whole), whole...))
 
-	// Bytes are missing, repeated or zeroed in the middle.
+	// Bytes are missing, duplicated or zeroed in the middle.
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	for range long.Size(200, 2000) {
 		from := rnd.IntN(len(whole))
 		to := min(from+1+rnd.IntN(64), len(whole))
-		refuse(fmt.Sprintf("bytes %d to %d lost", from, to), append(bytes.Clone(whole[:from]), whole[to:]...))
-		refuse(fmt.Sprintf("bytes %d to %d repeated", from, to), append(bytes.Clone(whole[:to]), whole[from:]...))
+		mustReject(fmt.Sprintf("bytes %d to %d lost", from, to), append(bytes.Clone(whole[:from]), whole[to:]...))
+		mustReject(fmt.Sprintf("bytes %d to %d duplicated", from, to), append(bytes.Clone(whole[:to]), whole[from:]...))
 		zeroed := bytes.Clone(whole)
 		clear(zeroed[from:to])
 		if !bytes.Equal(zeroed, whole) {
-			refuse(fmt.Sprintf("bytes %d to %d zeroed", from, to), zeroed)
+			mustReject(fmt.Sprintf("bytes %d to %d zeroed", from, to), zeroed)
 		}
 	}
 }
@@ -220,7 +220,7 @@ func TestReaderErrorIsReported(t *testing.T) {
 	}
 }
 
-// Great lengths in a short stream do not make the reader allocate memory.
+// Large lengths in a short stream do not make the reader allocate memory.
 func TestFalseLengthsCostNoMemory(t *testing.T) {
 	head := appendHeader(nil, &sample, []byte("header"))
 	over := bytes.Clone(head)

@@ -15,7 +15,7 @@ type Writer struct {
 	w     io.Writer // nil: only measure
 	hash  hash.Hash
 	sum   Summary
-	frame []byte // the collected records, after room for the frame's length
+	frame []byte // the collected records, after space for the frame's length
 }
 
 // NewWriter writes a header to w. If w is nil, the Writer only measures the stream.

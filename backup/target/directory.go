@@ -15,20 +15,20 @@ import (
 	"github.com/settkv/sett/internal/files"
 )
 
-// abandonedAfter is how long a temporary file must be unchanged before Put deletes it. A process that was killed has left it.
+// abandonedAfter is how long a temporary file must be unchanged before Put deletes it. A killed process leaves such files.
 const abandonedAfter = time.Hour
 
-// folder is the path of a folder.
-type folder string
+// directory is a Target in the local directory with this path.
+type directory string
 
-func (t folder) path(name string) string { return filepath.Join(string(t), name) }
+func (t directory) path(name string) string { return filepath.Join(string(t), name) }
 
-func (t folder) Put(ctx context.Context, name string, write func(io.Writer) error) error {
+func (t directory) Put(ctx context.Context, name string, write func(io.Writer) error) error {
 	if err := t.clean(); err != nil {
 		return t.explain(err)
 	}
 	return t.explain(files.Write(t.path(name), func(w io.Writer) error {
-		if err := write(untilDone{ctx, w}); err != nil {
+		if err := write(contextWriter{ctx, w}); err != nil {
 			return err
 		}
 		return ctx.Err()
@@ -36,7 +36,7 @@ func (t folder) Put(ctx context.Context, name string, write func(io.Writer) erro
 }
 
 // clean deletes the temporary files of writers that were killed. They may fill the disk.
-func (t folder) clean() error {
+func (t directory) clean() error {
 	entries, err := os.ReadDir(string(t))
 	if err != nil {
 		return err
@@ -46,23 +46,23 @@ func (t folder) clean() error {
 			continue
 		}
 		if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > abandonedAfter {
-			_ = os.Remove(t.path(e.Name())) // the next Put tries again
+			_ = os.Remove(t.path(e.Name())) // the next Put retries
 		}
 	}
 	return nil
 }
 
-func (t folder) explain(err error) error {
+func (t directory) explain(err error) error {
 	switch {
 	case errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT):
 		return fmt.Errorf("%w: free space in %s, or keep fewer backups", err, string(t))
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("%w: create or mount the folder %s", err, string(t))
+		return fmt.Errorf("%w: create or mount the directory %s", err, string(t))
 	}
 	return err
 }
 
-func (t folder) List(_ context.Context, prefix string) ([]string, error) {
+func (t directory) List(_ context.Context, prefix string) ([]string, error) {
 	entries, err := os.ReadDir(string(t))
 	if err != nil {
 		return nil, t.explain(err)
@@ -76,21 +76,21 @@ func (t folder) List(_ context.Context, prefix string) ([]string, error) {
 	return names, nil
 }
 
-func (t folder) Open(_ context.Context, name string) (io.ReadCloser, error) {
+func (t directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	return os.Open(t.path(name))
 }
 
-func (t folder) Delete(_ context.Context, name string) error { return os.Remove(t.path(name)) }
+func (t directory) Delete(_ context.Context, name string) error { return os.Remove(t.path(name)) }
 
-// untilDone writes until ctx ends.
-type untilDone struct {
+// contextWriter fails once ctx is done.
+type contextWriter struct {
 	ctx context.Context //nolint:containedctx // io.Writer has no parameter for it
 	w   io.Writer
 }
 
-func (u untilDone) Write(p []byte) (int, error) {
-	if err := context.Cause(u.ctx); err != nil {
+func (c contextWriter) Write(p []byte) (int, error) {
+	if err := context.Cause(c.ctx); err != nil {
 		return 0, err
 	}
-	return u.w.Write(p)
+	return c.w.Write(p)
 }

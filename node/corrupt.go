@@ -36,10 +36,10 @@ const (
 // corruption again, and if a quorum of voters is healthy without this node, so that it can be rebuilt. If the data can be
 // read, the node keeps its identity.
 func (n *Node) recoverCorruptData(ctx context.Context, found error, l net.Listener) error {
-	n.log.Error("this node's data seems damaged; the node keeps the data, serves only the probes and checks the disk again", "found", found)
+	n.log.Error("this node's data seems corrupt; the node keeps the data, serves only the probes and checks the disk again", "found", found)
 	var detail atomic.Pointer[string]
 	report := func(found, missing error) {
-		s := fmt.Sprintf("the data in %s seems damaged: %v. The node keeps the data. It continues when the disk can be read again, or "+
+		s := fmt.Sprintf("the data in %s seems corrupt: %v. The node keeps the data. It continues when the disk can be read again, or "+
 			"when a quorum of healthy voters can rebuild it, which is not possible yet: %v. If there are no other voters, or they are lost "+
 			"permanently, restore the data directory from a copy, or move it away to start without its data", n.dir.root, found, missing)
 		detail.Store(&s)
@@ -76,7 +76,7 @@ func (n *Node) recoverCorruptData(ctx context.Context, found error, l net.Listen
 			return n.rebuild(ctx, found, clusterID)
 		}
 		report(found, missing)
-		n.log.Warn("this node's data still seems damaged; the node keeps it", "found", found, "not_rebuilt_because", missing)
+		n.log.Warn("this node's data still seems corrupt; the node keeps it", "found", found, "not_rebuilt_because", missing)
 	}
 }
 

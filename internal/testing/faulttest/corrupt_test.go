@@ -94,7 +94,7 @@ func TestCorruptNodeWaitsForQuorum(t *testing.T) {
 			t.Fatalf("%s ended by itself: %v", victim.id, victim.err)
 		}
 		_, err := blackbox.Fetch(ctx, http.MethodGet, victim.url+"/readyz?verbose")
-		if err != nil && strings.Contains(err.Error(), "seems damaged") && strings.Contains(err.Error(), "no leader with a quorum") {
+		if err != nil && strings.Contains(err.Error(), "seems corrupt") && strings.Contains(err.Error(), "no leader with a quorum") {
 			return nil
 		}
 		return fmt.Errorf("the node reports: %w", err)

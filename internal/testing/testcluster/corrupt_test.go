@@ -49,7 +49,7 @@ func awaitCorrupt(t *testing.T, c *Cluster, n *Node, why string) {
 	}
 	c.Await(30*time.Second, n.ID+" to report corrupt data", func() error {
 		status, body, err := get(http.MethodGet, "/readyz?verbose")
-		if err == nil && (status != http.StatusServiceUnavailable || !strings.Contains(body, "seems damaged") || !strings.Contains(body, why)) {
+		if err == nil && (status != http.StatusServiceUnavailable || !strings.Contains(body, "seems corrupt") || !strings.Contains(body, why)) {
 			err = fmt.Errorf("%d: %s", status, body)
 		}
 		return err

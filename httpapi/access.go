@@ -1,8 +1,8 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
-	"log/slog"
 	"net/http"
 
 	"github.com/settkv/sett/kv"
@@ -17,12 +17,12 @@ const (
 )
 
 func (s *Server) getPolicies(ctx context.Context, x *exchange) error {
-	policies, _, err := x.session.Access(ctx, &x.work)
+	policies, _, err := x.session.Access(ctx)
 	return x.writeResult(wire.NewPolicies(policies), err)
 }
 
 func (s *Server) getTokens(ctx context.Context, x *exchange) error {
-	_, tokens, err := x.session.Access(ctx, &x.work)
+	_, tokens, err := x.session.Access(ctx)
 	return x.writeResult(wire.NewTokens(tokens), err)
 }
 
@@ -31,7 +31,7 @@ func (s *Server) getPolicy(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	policies, _, err := x.session.Access(ctx, &x.work)
+	policies, _, err := x.session.Access(ctx)
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func (s *Server) getToken(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	_, tokens, err := x.session.Access(ctx, &x.work)
+	_, tokens, err := x.session.Access(ctx)
 	if err != nil {
 		return err
 	}
@@ -83,16 +83,12 @@ func (s *Server) putToken(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	x.notes.subject = slog.String("policy", t.Policy)
 	return x.changeAccess(ctx, body, kv.AccessChange{SetToken: &t})
 }
 
 func (s *Server) deletePolicy(ctx context.Context, x *exchange) error {
 	name, err := x.pathID(policyPrefix)
-	if err == nil {
-		err = x.noBody()
-	}
-	if err != nil {
+	if err := cmp.Or(err, x.noBody()); err != nil {
 		return err
 	}
 	return x.changeAccess(ctx, nil, kv.AccessChange{DropPolicy: name})
@@ -100,10 +96,7 @@ func (s *Server) deletePolicy(ctx context.Context, x *exchange) error {
 
 func (s *Server) deleteToken(ctx context.Context, x *exchange) error {
 	name, err := x.pathID(tokenPrefix)
-	if err == nil {
-		err = x.noBody()
-	}
-	if err != nil {
+	if err := cmp.Or(err, x.noBody()); err != nil {
 		return err
 	}
 	return x.changeAccess(ctx, nil, kv.AccessChange{DropToken: name})
@@ -121,7 +114,7 @@ func (s *Server) postEnable(ctx context.Context, x *exchange) error {
 		return err
 	}
 	return x.changeAccess(ctx, body, kv.AccessChange{
-		Enable: true, SetPolicy: &kv.Policy{Name: administrator, Cluster: []kv.Right{kv.RightAuth}},
+		Enable: true, SetPolicy: &kv.Policy{Name: administrator, Cluster: []kv.Permission{kv.PermissionAuth}},
 		SetToken: &kv.Token{Name: administrator, Policy: administrator, Hash: sum},
 	})
 }
@@ -136,11 +129,5 @@ func (x *exchange) accessForm(prefix string, form any) (name string, body []byte
 }
 
 func (x *exchange) changeAccess(ctx context.Context, body []byte, c kv.AccessChange) error {
-	replayed, err := x.session.ChangeAccess(ctx, c, x.once(body), &x.work)
-	x.setReplayed(replayed)
-	if err != nil {
-		return err
-	}
-	x.WriteHeader(http.StatusNoContent)
-	return nil
+	return x.writeDone(x.session.ChangeAccess(ctx, c, x.once(body)))
 }

@@ -7,12 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/kv"
 )
 
 func TestAuditNamesTheKeysInBodies(t *testing.T) {
-	for key, hash := range map[string]bool{"my/key": false, httpapi.HashedKey("my/key"): true} {
+	for key, hash := range map[string]bool{"my/key": false, "sha256-7c7c2ec989acc9c7320197f8c025145f5476e5f2e73671e419e9eba397712dba": true} {
 		var out strings.Builder
 		f := newFixture(t, func(c *Config) { c.Audit, c.HashAuditKeys = slog.New(slog.NewJSONHandler(&out, nil)), hash })
 		f.do(t, http.MethodPost, "/v1/txn", `{"then":[{"put":{"key":"my/key","value":"a value"}}],"else":[{"delete":{"key":"other"}}]}`)

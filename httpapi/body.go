@@ -10,7 +10,6 @@ import (
 
 	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/wire"
 )
 
 // firstReadBytes is the size of the first buffer, and of the first reservation, for a big body or one without a
@@ -21,13 +20,12 @@ const firstReadBytes = 64 << 10
 // and must send the whole body before the request's deadline. The HTTP server removes the last read deadline at the end
 // of the body.
 type bodyState struct {
-	x     *exchange
-	taken int64 // bytes that were read
-	src   io.ReadCloser
-	left  int         // bytes until the read deadline moves
-	last  time.Time   // end of the last Read of a body without a deadline
-	eof   atomic.Bool // the whole body has been read
-	slow  bool        // reading ended at a deadline
+	x    *exchange
+	src  io.ReadCloser
+	left int         // bytes until the read deadline moves
+	last time.Time   // end of the last Read of a body without a deadline
+	eof  atomic.Bool // the whole body has been read
+	slow bool        // reading ended at a deadline
 	// begun is set by the first Read, which asks a client that sent Expect: 100-continue for the body.
 	begun bool
 	// stop, if not nil, is closed to end reading.
@@ -87,19 +85,16 @@ func (b *bodyState) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	b.begun = true
-	paced := b.x.deadline.IsZero() && b.x.s.cfg.Limits.Bytes > 0
-	if paced {
-		p = p[:min(len(p), ProgressBytes)]
-	}
-	if b.x.deadline.IsZero() && time.Since(b.last) > time.Second {
+	upload := b.x.call.Uploading()
+	if upload && time.Since(b.last) > time.Second {
 		b.left = 0 // the handler did not read for a while, so the read deadline may have passed
 	}
 	if b.left <= 0 {
-		if err := b.x.tokenErr(); err != nil {
+		if err := b.x.call.TokenErr(); err != nil {
 			return 0, err
 		}
 		d := time.Now().Add(b.x.s.cfg.ProgressTimeout)
-		if !b.x.deadline.IsZero() && b.x.deadline.Before(d) {
+		if !upload && b.x.deadline.Before(d) {
 			d = b.x.deadline
 		}
 		_ = b.x.ctl.SetReadDeadline(d) // a recorder in a test has none
@@ -112,18 +107,13 @@ func (b *bodyState) Read(p []byte) (int, error) {
 		return 0, errBodyStopped
 	default:
 	}
-	n, err := b.src.Read(p)
+	n, err := b.src.Read(p[:b.x.call.Allowance(len(p))])
 	b.left -= n
-	if !paced || b.taken < ProgressBytes {
-		b.x.s.callers.used(b.x.callers, n)
-	}
-	if paced && endsPiece(b.taken, n) {
+	b.x.call.Received(n, func() {
 		_ = b.x.ctl.SetReadDeadline(time.Time{}) // over HTTP/2 it would end the stream during the wait
-		b.x.pace(b.stop)
 		b.left = 0
-	}
-	b.taken += int64(n)
-	if b.x.deadline.IsZero() {
+	}, b.stop)
+	if upload {
 		b.last = time.Now()
 	}
 	if err != nil {
@@ -151,7 +141,7 @@ func (x *exchange) refuseBody() {
 		x.Header().Set("Connection", "close")
 		_ = x.ctl.SetReadDeadline(time.Now().Add(lingerTime)) // a recorder in a test has none
 	}
-	x.refused = true
+	x.rejected = true
 }
 
 // linger reads and discards more of a rejected body after the answer was sent. A client that sends its whole body before
@@ -165,7 +155,7 @@ func (x *exchange) linger() {
 	}
 	if x.r.ProtoMajor > 1 {
 		// One connection can have hundreds of such streams, so they count as requests in flight.
-		place := budget.Grant{Account: x.s.requests}
+		place := budget.Grant{Account: x.s.gate.Calls}
 		if place.Grow(1) != nil {
 			return
 		}
@@ -207,9 +197,9 @@ func (u *untilPause) Read(p []byte) (int, error) {
 func (x *exchange) checkBody(what string, limit uint64) error {
 	n := x.r.ContentLength
 	if n > 0 && uint64(n) > limit {
-		return wire.TooLarge(what, limit)
+		return kv.TooLarge(what, limit)
 	}
-	if n > 0 && !x.grant.Fits(n) {
+	if n > 0 && !x.call.Fits(n) {
 		return budget.Overloaded()
 	}
 	return nil
@@ -228,7 +218,7 @@ func (x *exchange) readBody(what string, limit uint64) ([]byte, error) {
 		total = int64(limit)
 	}
 	size := min(total, firstReadBytes)
-	if err := x.grant.Grow(size); err != nil {
+	if err := x.call.Grow(size); err != nil {
 		return nil, err
 	}
 	// MaxBytesReader tells the server's own ResponseWriter to close the connection, so it must not get our wrapper.
@@ -240,7 +230,7 @@ func (x *exchange) readBody(what string, limit uint64) ([]byte, error) {
 		if len(room) == 0 {
 			if int64(cap(buf)) < total {
 				size = min(total, 2*int64(cap(buf)))
-				if err := x.grant.Grow(size - int64(cap(buf))); err != nil {
+				if err := x.call.Grow(size - int64(cap(buf))); err != nil {
 					return nil, err
 				}
 				buf = append(make([]byte, 0, size), buf...)
@@ -270,13 +260,17 @@ func (x *exchange) bodyError(err error, what string, limit uint64) error {
 	case errors.As(err, &ended):
 		return ended
 	case errors.As(err, &tooBig):
-		return wire.TooLarge(what, limit)
+		return kv.TooLarge(what, limit)
 	case x.body.slow:
-		e := kv.NotApplied(kv.CodeTimeout, "the body arrived too slowly, or not within the request's timeout; send it faster or give a longer timeout parameter")
-		e.Err = err
-		return e
+		return errSlowBody(err)
 	}
 	e := kv.NotApplied(kv.CodeInvalidArgument, "the body could not be read: it ended early or is badly framed")
+	e.Err = err
+	return e
+}
+
+func errSlowBody(err error) error {
+	e := kv.NotApplied(kv.CodeTimeout, "the body arrived too slowly, or not within the request's timeout; send it faster or give a longer timeout parameter")
 	e.Err = err
 	return e
 }

@@ -95,9 +95,9 @@ func (x *exchange) writeParts(build func(buf []byte, next func([]byte) []byte) [
 		out.send()
 		return nil
 	}
-	if x.write {
+	if x.call.Write {
 		x.keepBuffer(out.buf)
-	} else if err := x.hold.Keep(int64(cap(out.buf))); err != nil {
+	} else if err := x.call.Hold.Keep(int64(cap(out.buf))); err != nil {
 		return err
 	}
 	return x.writeBytes(out.status, out.kind, out.buf)
@@ -106,7 +106,7 @@ func (x *exchange) writeParts(build func(buf []byte, next func([]byte) []byte) [
 // keepBuffer counts the buffer of a response that can no longer be refused. If responses have no memory left, it takes that
 // of requests, so that fewer of them are admitted.
 func (x *exchange) keepBuffer(buf []byte) {
-	if n := int64(cap(buf)); x.hold.Keep(n) != nil {
-		x.grant.Add(n)
+	if n := int64(cap(buf)); x.call.Hold.Keep(n) != nil {
+		x.call.Force(n)
 	}
 }

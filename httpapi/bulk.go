@@ -2,13 +2,13 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"mime"
-	"net/http"
-	"time"
 
+	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -22,9 +22,8 @@ const (
 
 // loaded is the progress of a bulk load.
 type loaded struct {
-	applied  uint64 // lines that put or delete a key
-	revision kv.Revision
-	ended    bool // the line that ends a load was read
+	applied uint64 // lines that put or delete a key
+	ended   bool   // the line that ends a load was read
 }
 
 // postBulk serves POST /v1/kv without a key: a bulk load.
@@ -36,10 +35,7 @@ func (s *Server) postBulk(_ context.Context, x *exchange) error {
 	if x.onceKey != "" {
 		return kv.Errorf(kv.CodeInvalidArgument, "a bulk load takes no Idempotency-Key: it retries its batches itself, and its error says how many lines were applied")
 	}
-	if err := x.refuseHeaders("If-Match", "If-None-Match", "Content-Range"); err != nil {
-		return err
-	}
-	if err := x.refuseEncoding(); err != nil {
+	if err := cmp.Or(x.refuseHeaders("If-Match", "If-None-Match", "Content-Range"), x.refuseEncoding()); err != nil {
 		return err
 	}
 	// Two batches are in memory at once: one is read while the other is applied. Each counts twice, because parsing
@@ -48,20 +44,19 @@ func (s *Server) postBulk(_ context.Context, x *exchange) error {
 	if n := x.r.ContentLength; n >= 0 {
 		weight = min(weight, 4*n)
 	}
-	if err := x.grant.Grow(requestWeight + weight); err != nil {
+	if err := x.call.Grow(gate.RequestBytes + weight); err != nil {
 		return err
 	}
-	x.deadline = time.Time{} // the timeout bounds each batch, and the minimum rate bounds the body
-	at, err := x.load()
-	if err != nil {
+	var at loaded
+	_ = x.session.Load(func(apply gate.Apply) error { // err is the same error, with the progress of the load
+		at, err = x.load(apply)
 		return err
-	}
-	x.setRevision(at.revision)
-	return x.writeJSON(http.StatusOK, wire.Loaded{Applied: at.applied, Revision: at.revision})
+	})
+	return x.writeResult(wire.Loaded{Applied: at.applied, Revision: x.call.Revision}, err)
 }
 
 // load reads the body in batches. It applies one batch while it reads the next.
-func (x *exchange) load() (at loaded, err error) {
+func (x *exchange) load(apply gate.Apply) (at loaded, err error) {
 	stop := make(chan struct{})
 	in := &batchReader{x: x, limit: x.s.cfg.Store.Settings().MaxRequestBytes, stop: stop, out: make(chan batch)}
 	endReading := x.body.readAside(stop, in.run)
@@ -69,12 +64,12 @@ func (x *exchange) load() (at loaded, err error) {
 	given := false
 	for b := range in.out {
 		given = true
-		if at, err = x.loadBatch(b, at); err != nil {
+		if at, err = x.loadBatch(b, at, apply); err != nil {
 			break
 		}
 	}
 	if !given && in.err == nil {
-		at, err = x.loadBatch(batch{}, at)
+		at, err = x.loadBatch(batch{}, at, apply)
 	}
 	if err == nil && in.err != nil {
 		err = &loadError{err: in.err, line: in.errLine, applied: at.applied}
@@ -83,7 +78,7 @@ func (x *exchange) load() (at loaded, err error) {
 }
 
 // loadBatch applies all lines of b before the first bad one in one transaction. It returns the progress of the load.
-func (x *exchange) loadBatch(b batch, at loaded) (loaded, error) {
+func (x *exchange) loadBatch(b batch, at loaded, apply gate.Apply) (loaded, error) {
 	fail := func(err error, line uint64) (loaded, error) {
 		return at, &loadError{err: err, line: line, applied: at.applied}
 	}
@@ -96,14 +91,13 @@ func (x *exchange) loadBatch(b batch, at loaded) (loaded, error) {
 		}
 		return at, nil
 	}
-	if x.s.isStopping() {
-		return fail(errStopping(), 0)
-	}
 	ctx := x.r.Context()
 	if ctx.Err() != nil { // over HTTP/1 a failed read ends it, but the complete lines before that must be applied
 		ctx = context.WithoutCancel(ctx)
 	}
-	now, err := x.now(ctx)
+	wait, cancel := context.WithTimeout(ctx, x.call.Timeout)
+	defer cancel()
+	now, err := x.s.cfg.Store.Now(wait)
 	if err != nil {
 		return fail(err, 0)
 	}
@@ -113,24 +107,15 @@ func (x *exchange) loadBatch(b batch, at loaded) (loaded, error) {
 	badLine := p.parse(b.data)
 	if len(p.ops) > 0 || badLine == nil {
 		// A batch that changes no key is proposed too, because the answer names the revision at which it was decided.
-		result, err := x.part(ctx, kv.Txn{Then: p.ops, Once: kv.Once{Key: newPartKey()}})
-		if err != nil {
+		if err := apply(ctx, p.ops); err != nil {
 			return fail(err, 0)
 		}
-		at.revision = result.Revision
 	}
 	at.applied, at.ended = p.applied, p.ended
 	if badLine != nil {
 		return fail(errLine(p.lines, badLine), p.lines)
 	}
 	return at, nil
-}
-
-// now returns the cluster's time, within the request's timeout.
-func (x *exchange) now(ctx context.Context) (time.Time, error) {
-	ctx, cancel := context.WithTimeout(ctx, x.timeout)
-	defer cancel()
-	return x.s.cfg.Store.Now(ctx)
 }
 
 // batch holds whole lines of a bulk load.
@@ -200,7 +185,7 @@ func (r *batchReader) room() bool {
 	}
 	size := 2 * cap(r.buf)
 	if size > batchBytes {
-		if err := r.x.grant.Grow(2 * int64(size-cap(r.buf))); err != nil {
+		if err := r.x.call.Grow(2 * int64(size-cap(r.buf))); err != nil {
 			r.err = err
 			return false
 		}
@@ -220,7 +205,7 @@ func (r *batchReader) scan() bool {
 		if uint64(next-r.end) > r.limit {
 			line := r.before + r.lines + 1
 			if r.handOver(true) {
-				r.err, r.errLine = errLine(line, wire.TooLarge("line", r.limit)), line
+				r.err, r.errLine = errLine(line, kv.TooLarge("line", r.limit)), line
 			}
 			return false
 		}

@@ -22,16 +22,15 @@ func (x *exchange) shareAnswer(h http.Header) {
 	}
 }
 
-// preflight answers the request if it is a preflight of a trusted origin, and reports whether it did. Browsers send no
-// token with a preflight.
-func (x *exchange) preflight() bool {
-	if x.r.Method != http.MethodOptions || x.r.Header.Get("Access-Control-Request-Method") == "" || x.body.unread() || !x.trustedOrigin() {
-		return false
-	}
+// isPreflight reports whether the request is a preflight of a trusted origin. Browsers send no token with it.
+func (x *exchange) isPreflight() bool {
+	return x.r.Method == http.MethodOptions && x.r.Header.Get("Access-Control-Request-Method") != "" && !x.body.unread() && x.trustedOrigin()
+}
+
+func (x *exchange) writePreflight() error {
 	h := x.Header()
 	h.Set("Access-Control-Allow-Methods", "GET, HEAD, PUT, POST, DELETE")
 	h.Set("Access-Control-Allow-Headers", "*, Authorization") // * excludes Authorization
 	h.Set("Access-Control-Max-Age", "600")
-	x.WriteHeader(http.StatusNoContent)
-	return true
+	return x.writeDone(nil)
 }

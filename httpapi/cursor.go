@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 
+	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/kv"
 )
 
@@ -85,6 +86,6 @@ func cursorTag(l *listing, head []byte) [cursorTagBytes]byte {
 		}
 	}
 	r := l.scan.Range
-	sum := digest([]byte("cursor"), []byte(r.Start), []byte(r.End), []byte(l.scan.Prefix), []byte(l.scan.Delimiter), flags[:], head)
+	sum := gate.Digest([]byte("cursor"), []byte(r.Start), []byte(r.End), []byte(l.scan.Prefix), []byte(l.scan.Delimiter), flags[:], head)
 	return [cursorTagBytes]byte(sum[:])
 }

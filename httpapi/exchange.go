@@ -9,9 +9,10 @@ import (
 	"net/http"
 	"runtime/debug"
 	"strconv"
+	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/kv"
 )
 
@@ -43,40 +44,26 @@ const maxRequestIDBytes = 128
 // all answers share. Only the goroutine that serves the request may use it.
 type exchange struct {
 	http.ResponseWriter
-	s     *Server
-	r     *http.Request
-	ctl   *http.ResponseController
-	start time.Time
+	s   *Server
+	r   *http.Request
+	ctl *http.ResponseController
 
-	route    string   // name in the route table, "none" if there is none
-	allowed  []string // names of the query parameters that the route knows
-	id       string
-	write    bool // the method can change data: errors carry an outcome
-	session  Session
-	callers  []string   // whose limits the request counts for
-	outcome  kv.Outcome // of a failed write
-	notes    auditNotes
-	params   params
-	work     kv.Work
+	call    *gate.Call
+	session gate.Session // valid once the request is admitted, unless its route is open
+	failure *kv.Error    // for the audit log
+	allowed []string     // names of the query parameters that the route knows
+	params  params
+	// deadline ends the request, unless it is an upload or a stream.
 	deadline time.Time
-	timeout  time.Duration // from start to deadline
-	// onceKey is the request's idempotency key, or empty.
-	onceKey  string
-	grant    budget.Grant // the memory of the request
-	hold     budget.Hold  // the memory of the response, once the caller is known
+	onceKey  string // the request's idempotency key, or empty
 	body     bodyState
-	admitted bool // the request has a place among those in flight, or is a watch
-	refused  bool // the answer was given before the body was read
+	admitted bool // the request has a slot among those in flight, or is a watch
+	rejected bool // the response was sent before the body was read
+	// deletesRange is set if the request deletes a range in one transaction, and could do so in pages.
+	deletesRange bool
 
-	// revision is sent as Sett-Revision if revisionKnown is set. Otherwise this node's newest applied revision is sent.
-	revision      kv.Revision
-	revisionKnown bool
-	// paused is set for an answer that may write nothing for longer than Config.ProgressTimeout.
-	paused bool
 	armed  bool // the write deadline was moved and nothing was written since
-
-	late   int  // pieces since the token has ended
-	cut    bool // the answer must end incomplete
+	cut    bool // the response must end incomplete
 	status int
 	sent   int64
 }
@@ -84,49 +71,48 @@ type exchange struct {
 // Unwrap lets http.ResponseController find the connection.
 func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
 
-// serve wraps the router. It creates the exchange and handles panics, metrics and the access log.
-func (s *Server) serve(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		x := &exchange{
-			ResponseWriter: w, s: s, r: r, ctl: http.NewResponseController(w), start: time.Now(),
-			route: "none", id: requestID(r), write: !safeMethod(r.Method),
-			grant: budget.Grant{Account: s.cfg.Budget.Requests},
+// serve serves a request for a route. It begins and ends the call, and handles errors, panics, metrics and the access log.
+func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *route) {
+	if r.ProtoMajor > 1 {
+		release, ok := s.conns.HoldHeaders(headerBytes(r))
+		defer release()
+		if !ok {
+			panic(http.ErrAbortHandler) // a client that doesn't read could keep a response, and so the headers, waiting
 		}
-		if r.ProtoMajor > 1 {
-			release, ok := s.conns.HoldHeaders(headerBytes(r))
-			defer release()
-			if !ok {
-				panic(http.ErrAbortHandler) // a client that doesn't read could keep an answer, and so the headers, waiting
-			}
-		}
-		x.body.init(x)
-		defer x.finish()
-		defer x.onPanic()
-		next.ServeHTTP(x, r)
-		if x.cut {
-			panic(http.ErrAbortHandler)
-		}
+	}
+	x := &exchange{ResponseWriter: w, s: s, r: r, ctl: http.NewResponseController(w), allowed: rt.allowed[r.Method]}
+	x.body.init(x)
+	x.call = s.gate.Begin(r.Context(), gate.Request{
+		Operation: gate.Operation{
+			Route: rt.name, Method: r.Method, Write: !safeMethod(r.Method), Permission: rt.permission,
+			Open: rt.open || x.isPreflight(), Probe: rt.probe, Reserved: rt.reserved, Audited: rt.audited,
+		},
+		ID: requestID(r), Remote: r.RemoteAddr, Token: bearer(r.Header.Values("Authorization")), Rejection: x.checkHost(),
+		Metered: true, Path: r.URL.EscapedPath(), Target: x.auditTarget, Success: http.StatusOK,
 	})
+	defer x.finish()
+	defer x.onPanic()
+	if err := x.run(rt); err != nil {
+		x.writeProblem(err)
+	}
+	if x.cut {
+		panic(http.ErrAbortHandler)
+	}
 }
 
 func (x *exchange) finish() {
 	if x.body.aside != nil {
 		x.awaitReader()
 	}
-	x.grant.Release()
-	x.hold.Release()
-	if x.refused {
+	x.call.End()
+	if x.rejected {
 		x.linger()
 	}
 	http2Conn(x.r).Finish(x.admitted)
-	status, took := cmp.Or(x.status, http.StatusOK), time.Since(x.start)
-	x.s.metrics.observe(x.route, x.r.Method, status, took)
-	// Streams, watches and bulk loads take as long as their clients want.
-	if limit := x.s.cfg.SlowRequest; limit > 0 && took > limit && !x.paused && !x.deadline.IsZero() {
-		x.s.slow.add(x, status, took)
-	}
+	status, took := cmp.Or(x.status, http.StatusOK), time.Since(x.call.Start)
+	x.s.metrics.observe(x.call.Route, x.r.Method, status, took)
 	if x.s.log.Enabled(context.Background(), slog.LevelDebug) {
-		x.s.log.Debug("request", "request_id", x.id, "method", x.r.Method, "path", x.r.URL.EscapedPath(), "route", x.route,
+		x.s.log.Debug("request", "request_id", x.call.ID, "method", x.r.Method, "path", x.r.URL.EscapedPath(), "route", x.call.Route,
 			"status", status, "bytes", x.sent, "took", took, "remote", x.r.RemoteAddr)
 	}
 }
@@ -142,7 +128,7 @@ func (x *exchange) onPanic() {
 		panic(p)
 	}
 	x.s.metrics.panics.Inc()
-	x.s.log.Error("handler panicked", "request_id", x.id, "route", x.route, "panic", p, "stack", string(debug.Stack()))
+	x.s.log.Error("handler panicked", "request_id", x.call.ID, "route", x.call.Route, "panic", p, "stack", string(debug.Stack()))
 	if x.status != 0 {
 		panic(http.ErrAbortHandler)
 	}
@@ -155,25 +141,12 @@ func safeMethod(m string) bool {
 
 // requestID returns the client's request id if it can be logged and sent back safely, and a new one otherwise.
 func requestID(r *http.Request) string {
-	if v := r.Header.Values(headerRequestID); len(v) == 1 && visibleASCII(v[0], maxRequestIDBytes) {
+	if v := r.Header.Values(headerRequestID); len(v) == 1 && v[0] != "" && len(v[0]) <= maxRequestIDBytes &&
+		!strings.ContainsFunc(v[0], func(c rune) bool { return c <= ' ' || c > '~' }) {
 		return v[0]
 	}
 	return rand.Text()
 }
-
-func visibleASCII(s string, limit int) bool {
-	if s == "" || len(s) > limit {
-		return false
-	}
-	for i := range len(s) {
-		if s[i] <= ' ' || s[i] > '~' {
-			return false
-		}
-	}
-	return true
-}
-
-func (x *exchange) setRevision(r kv.Revision) { x.revision, x.revisionKnown = r, true }
 
 // WriteHeader implements http.ResponseWriter.
 func (x *exchange) WriteHeader(status int) {
@@ -181,10 +154,10 @@ func (x *exchange) WriteHeader(status int) {
 		return
 	}
 	x.status = status
-	x.audit(status)
+	x.call.Report(status, x.failure)
 	h := x.Header()
 	h.Set(headerNode, x.s.cfg.ID)
-	h.Set(headerRequestID, x.id)
+	h.Set(headerRequestID, x.call.ID)
 	for name, value := range protection {
 		if _, ok := h[name]; !ok {
 			h[name] = value
@@ -205,11 +178,15 @@ func (x *exchange) WriteHeader(status int) {
 
 // describe adds the headers about the cluster and about the work that the request took.
 func (x *exchange) describe(h http.Header) {
-	if !x.revisionKnown {
-		x.revision = x.s.cfg.Store.Revision()
+	rev := x.call.Revision
+	if rev == 0 {
+		rev = x.s.cfg.Store.Revision()
 	}
-	h.Set(headerRevision, strconv.FormatUint(uint64(x.revision), 10))
-	h.Set(headerServedBy, cmp.Or(x.work.By, x.s.cfg.ID))
+	if x.call.Replayed {
+		h.Set(headerReplayed, "true")
+	}
+	h.Set(headerRevision, strconv.FormatUint(uint64(rev), 10))
+	h.Set(headerServedBy, cmp.Or(x.call.Trace.By, x.s.cfg.ID))
 	if id := x.s.clusterID(); id != "" {
 		h.Set(headerCluster, id)
 	}
@@ -217,7 +194,7 @@ func (x *exchange) describe(h http.Header) {
 		h.Set(headerLeader, leader.ID)
 	}
 	if x.params.flag("timing") {
-		h.Set("Server-Timing", serverTiming(x.work))
+		h.Set("Server-Timing", serverTiming(x.call.Trace))
 	}
 }
 
@@ -230,13 +207,7 @@ func (x *exchange) Write(p []byte) (int, error) {
 	done := 0
 	for {
 		piece := p[done:min(len(p), done+ProgressBytes)]
-		if !x.paused || x.sent < ProgressBytes {
-			x.s.callers.used(x.callers, len(piece))
-		}
-		if !x.cut && endsPiece(x.sent, len(piece)) { // short answers and progress marks pass
-			x.checkpoint()
-		}
-		if x.cut {
+		if x.cut = x.cut || x.call.Sending(len(piece)) != nil; x.cut {
 			return done, http.ErrAbortHandler
 		}
 		if !x.armed {
@@ -246,34 +217,16 @@ func (x *exchange) Write(p []byte) (int, error) {
 		n, err := x.ResponseWriter.Write(piece)
 		done += n
 		x.sent += int64(n)
-		if err != nil || done == len(p) {
-			x.rest()
+		if x.rest(); err != nil || done == len(p) {
 			return done, err
 		}
-	}
-}
-
-// gracePieces is how many ProgressBytes an answer may send after the end of its token. A stream needs them to reach the line
-// that says why it ends.
-const gracePieces = 4
-
-// checkpoint runs once for each ProgressBytes of an answer. It paces a stream, and counts the pieces after the end of the token.
-func (x *exchange) checkpoint() {
-	if x.paused && x.s.cfg.Limits.Bytes > 0 {
-		x.rest()
-		x.pace(nil)
-		x.cut = x.r.Context().Err() != nil // pace doesn't wait then, but a client that has half-closed reads on
-	}
-	if x.tokenErr() != nil {
-		x.late++
-		x.cut = x.cut || x.late > gracePieces
 	}
 }
 
 // rest removes the write deadline after a write if the answer may pause. Over HTTP/2, an expired deadline ends a stream
 // even if nothing is being written.
 func (x *exchange) rest() {
-	if x.paused {
+	if x.call.Streaming() {
 		x.armed = false
 		_ = x.ctl.SetWriteDeadline(time.Time{}) // an error has no effect, as in extendWrite
 	}
@@ -306,4 +259,12 @@ func (x *exchange) writeBytes(status int, contentType string, body []byte) error
 		_, _ = x.Write(body) // an error means that the client is gone
 	}
 	return nil
+}
+
+// writeDone responds with 204, or returns err if it is not nil.
+func (x *exchange) writeDone(err error) error {
+	if err == nil {
+		x.WriteHeader(http.StatusNoContent)
+	}
+	return err
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/internal/listener"
 )
 
@@ -14,18 +15,19 @@ const (
 	BatchLines     = batchLines
 	FirstReadBytes = firstReadBytes
 	LingerTime     = lingerTime
-	RestoreWeight  = restoreWeight
-	RequestWeight  = requestWeight
-	WaitingBytes   = waitingBytes
-	AdminRequests  = adminRequests
-	DeletePageKeys = deletePageKeys
+	RestoreWeight  = 16 << 20
+	RequestWeight  = gate.RequestBytes
+	WaitingBytes   = 14 << 10
+	AdminRequests  = 64
+	DeletePageKeys = 10_000
+	Burst          = 2
 )
 
 var LeaderURL, PathKey, HeaderBytes = leaderURL, pathKey, headerBytes
 
 func (s *Server) Conns() *listener.Pool     { return s.conns }
-func (s *Server) Requests() *budget.Account { return s.requests }
-func (s *Server) Watches() *budget.Account  { return s.watches }
+func (s *Server) Requests() *budget.Account { return s.gate.Calls }
+func (s *Server) Watches() *budget.Account  { return s.gate.Watches }
 
 // Parameters returns the sorted query parameters of each operation, such as "GET /v1/kv/{key}".
 func (s *Server) Parameters() map[string][]string {

@@ -1,11 +1,10 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
-	"net/http"
 	"time"
 
-	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
 
@@ -17,10 +16,7 @@ func (s *Server) postCompact(ctx context.Context, x *exchange) error {
 	if _, err := x.readForm(false, &f); err != nil {
 		return err
 	}
-	if f.Revision == 0 {
-		return kv.Errorf(kv.CodeInvalidArgument, `the JSON body names no revision; it takes {"revision": R}, R being the oldest revision to be kept`)
-	}
-	c, err := x.session.Compact(ctx, f.Revision, &x.work)
+	c, err := x.session.Compact(ctx, f.Revision)
 	return x.writeResult(wire.Compaction(c), err)
 }
 
@@ -30,7 +26,7 @@ func (s *Server) getPins(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	pins, err := x.session.Pins(ctx, opts, &x.work)
+	pins, err := x.session.Pins(ctx, opts)
 	return x.writeResult(wire.NewPins(pins), err)
 }
 
@@ -41,32 +37,15 @@ func (s *Server) postPin(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	ttl := time.Duration(f.TTL)
-	if f.Revision == 0 || ttl == 0 {
-		return kv.Errorf(kv.CodeInvalidArgument, `the JSON body needs a revision and a ttl, for example {"revision": 42, "ttl": "1h"}`)
-	}
-	if ttl > kv.MaxPinTTL {
-		return kv.Errorf(kv.CodeInvalidArgument, "the JSON body has a ttl of more than %s, which is how long a pin may hold history", kv.FormatDuration(kv.MaxPinTTL))
-	}
-	p, replayed, err := x.session.Pin(ctx, f.Revision, ttl, x.once(body), &x.work)
-	x.setReplayed(replayed)
+	p, err := x.session.Pin(ctx, f.Revision, time.Duration(f.TTL), x.once(body))
 	return x.writeResult(wire.Pin(p), err)
 }
 
 // deletePin serves DELETE /v1/pins/{id}.
 func (s *Server) deletePin(ctx context.Context, x *exchange) error {
 	id, err := x.pathID(pinPrefix)
-	if err != nil {
+	if err := cmp.Or(err, x.noBody()); err != nil {
 		return err
 	}
-	if err := x.noBody(); err != nil {
-		return err
-	}
-	replayed, err := x.session.Unpin(ctx, id, x.once(nil), &x.work)
-	x.setReplayed(replayed)
-	if err != nil {
-		return err
-	}
-	x.WriteHeader(http.StatusNoContent)
-	return nil
+	return x.writeDone(x.session.Unpin(ctx, id, x.once(nil)))
 }

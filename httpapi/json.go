@@ -14,8 +14,8 @@ func (x *exchange) writeJSON(status int, v any) error {
 	if err != nil {
 		return err
 	}
-	if x.session != nil && !x.write { // a list of directories or policies can be long
-		if err := x.hold.Keep(int64(len(body))); err != nil {
+	if x.call.Authenticated() && !x.call.Write { // a list of directories or policies can be long
+		if err := x.call.Hold.Keep(int64(len(body))); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -28,7 +29,7 @@ func pathKey(escapedPath string) (string, error) {
 // key returns the key that the request names. It rejects an empty key and one that is longer than the cluster allows.
 func (x *exchange) key() (string, error) {
 	var key string
-	if x.route != routeKey {
+	if x.call.Route != routeKey {
 		if !x.params.has("key") {
 			return "", kv.Errorf(kv.CodeInvalidArgument, "name a key: /v1/kv/{key} or /v1/kv?key=K")
 		}
@@ -39,13 +40,7 @@ func (x *exchange) key() (string, error) {
 			return "", err
 		}
 	}
-	if key == "" {
-		return "", kv.Errorf(kv.CodeInvalidArgument, "the key is empty; a key has at least one byte")
-	}
-	if limit := x.s.cfg.Store.Settings().MaxKeyBytes; uint64(len(key)) > limit {
-		return "", wire.TooLarge("key", limit)
-	}
-	return key, nil
+	return key, x.s.cfg.Store.Settings().CheckKey(key)
 }
 
 // getKey serves GET and HEAD of a key.
@@ -66,15 +61,7 @@ func (s *Server) getKey(ctx context.Context, x *exchange) error {
 		return err
 	}
 
-	item, rev, err := x.session.Get(ctx, key, opts, x.admitRead, &x.work)
-	if err == nil || errors.Is(err, kv.ErrNotFound) {
-		x.setRevision(rev)
-	}
-	return x.answerItem(item, ifMatch, err)
-}
-
-// answerItem answers a read of one key. err is the error of the read.
-func (x *exchange) answerItem(item kv.Item, ifMatch match, err error) error {
+	item, err := x.session.Get(ctx, key, opts)
 	if errors.Is(err, kv.ErrNotFound) && ifMatch.present {
 		return &kv.Error{Code: kv.CodePreconditionFailed, Msg: "there is no such key"}
 	}
@@ -144,7 +131,7 @@ func (s *Server) putKey(ctx context.Context, x *exchange) error {
 	if ifAbsent {
 		conds = append(conds, kv.Cond{Key: key, Target: kv.CondExists, Op: kv.CmpEqual, Number: 0})
 	}
-	return x.write1(ctx, kv.Txn{If: conds, Then: []kv.Op{op}}, func(r kv.OpResult) error {
+	return x.writeKey(ctx, kv.Txn{If: conds, Then: []kv.Op{op}}, func(r kv.OpResult) error {
 		if op.Previous {
 			return x.writeItem(r.Previous)
 		}
@@ -172,7 +159,7 @@ func (s *Server) deleteKey(ctx context.Context, x *exchange) error {
 		return err
 	}
 	op := kv.Op{Kind: kv.OpDelete, Key: key, Previous: x.params.flag("previous")}
-	return x.write1(ctx, kv.Txn{If: ifMatch.conds(key), Then: []kv.Op{op}}, func(r kv.OpResult) error {
+	return x.writeKey(ctx, kv.Txn{If: ifMatch.conds(key), Then: []kv.Op{op}}, func(r kv.OpResult) error {
 		switch {
 		case op.Previous:
 			return x.writeItem(r.Previous)
@@ -224,7 +211,7 @@ func (s *Server) postKey(ctx context.Context, x *exchange) error {
 	if err := x.refuseHeaders("If-None-Match"); err != nil {
 		return err
 	}
-	return x.write1(ctx, kv.Txn{If: ifMatch.conds(key), Then: []kv.Op{op}}, func(r kv.OpResult) error {
+	return x.writeKey(ctx, kv.Txn{If: ifMatch.conds(key), Then: []kv.Op{op}}, func(r kv.OpResult) error {
 		switch {
 		case op.Previous:
 			return x.writeItem(r.Previous)
@@ -235,9 +222,9 @@ func (s *Server) postKey(ctx context.Context, x *exchange) error {
 	})
 }
 
-// write1 executes a transaction with one operation. It reads the operation's value from the body, and answers errors and
+// writeKey executes a transaction with one operation. It reads the operation's value from the body, and answers errors and
 // failed preconditions. answer writes the answer to a successful operation.
-func (x *exchange) write1(ctx context.Context, t kv.Txn, answer func(kv.OpResult) error) error {
+func (x *exchange) writeKey(ctx context.Context, t kv.Txn, answer func(kv.OpResult) error) error {
 	op := &t.Then[0]
 	if err := x.refuseHeaders("Content-Range"); err != nil {
 		return err
@@ -258,7 +245,7 @@ func (x *exchange) write1(ctx context.Context, t kv.Txn, answer func(kv.OpResult
 	} else if err := x.noBody(); err != nil {
 		return err
 	}
-	if err := x.grant.Grow(requestWeight + int64(len(op.Key))); err != nil {
+	if err := x.call.Grow(gate.RequestBytes + int64(len(op.Key))); err != nil {
 		return err
 	}
 	if takesValue {
@@ -268,7 +255,8 @@ func (x *exchange) write1(ctx context.Context, t kv.Txn, answer func(kv.OpResult
 		}
 	}
 
-	result, err := x.transact(ctx, op.Value, t)
+	t.Once = x.once(op.Value)
+	result, err := x.session.Txn(ctx, t)
 	switch {
 	case err != nil:
 		return err

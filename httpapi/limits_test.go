@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/budget"
@@ -148,14 +149,14 @@ func TestAuditOfStrangers(t *testing.T) {
 		if out.Len() == 0 || out.Len() > 2000 {
 			t.Errorf("the line has %d bytes", out.Len())
 		}
-		f.srv.SetAuditRation(1)
-		for range 5 {
+		const ration = httpapi.Burst * 100
+		for range ration - 1 + 4 {
 			f.do(t, http.MethodGet, "/v1/kv/k", "")
 		}
-		f.srv.SetAuditRation(1)
+		<-time.After(time.Second)
 		f.do(t, http.MethodGet, "/v1/kv/k", "")
 		lines := strings.Split(strings.TrimSpace(out.String()), "\n")
-		if last := lines[len(lines)-1]; len(lines) != 3 || !strings.Contains(last, `"omitted":4`) {
+		if last := lines[len(lines)-1]; len(lines) != ration+1 || !strings.Contains(last, `"omitted":4`) {
 			t.Errorf("a flood of refusals:\n%s", out.String())
 		}
 	})
@@ -256,13 +257,20 @@ func TestStreamsKeepToTheLimitOfBytes(t *testing.T) {
 	for i := 0; lines.Len() < httpapi.Burst*rate+rate/2; i++ {
 		fmt.Fprintf(&lines, "{\"key\":\"%d\",\"value\":%q}\n", i, strings.Repeat("v", 10_000))
 	}
-	f := newFixture(t, func(c *Config) { c.Limits.Bytes = rate })
+	n := newFixture(t).store.node
 	for _, tt := range [][3]string{{http.MethodPost, lines.String(), "Content-Type: "}, {http.MethodGet, "", "Accept: "}} {
-		f.srv.ForgetCallers()
+		f, start := fixtureOf(t, n, func(c *Config) { c.Limits.Bytes = rate }), time.Now()
 		if w := f.do(t, tt[0], "/v1/kv", tt[1], tt[2]+ndjson); w.Code != http.StatusOK {
 			t.Fatalf("%d %s", w.Code, w.Body)
 		}
-		f.srv.CheckStreamWasPaced(t, tt[0])
+		if took := time.Since(start); took < time.Second/3 {
+			t.Errorf("%s: half a second's bytes beyond the burst took %v", tt[0], took)
+		}
+		for range 2 { // the first would overdraw a bucket that the stream had emptied
+			if w := f.do(t, http.MethodGet, "/v1/kv?limit=50", ""); w.Code != http.StatusOK {
+				t.Errorf("%s: a request after the stream: %d %s", tt[0], w.Code, w.Body)
+			}
+		}
 	}
 }
 
@@ -286,9 +294,9 @@ func TestLongAnswerEndsWithItsToken(t *testing.T) {
 
 // A client that closes only its sending side ends the request's context, and can still read.
 func TestHalfCloseDoesNotLiftTheLimitOfBytes(t *testing.T) {
-	f := newFixture(t, func(c *Config) { c.Limits.Bytes = httpapi.ProgressBytes })
+	f := newFixture(t)
 	f.do(t, http.MethodPut, "/v1/kv/k", strings.Repeat("v", 20*httpapi.ProgressBytes))
-	f.srv.ForgetCallers()
+	f = fixtureOf(t, f.store.node, func(c *Config) { c.Limits.Bytes = httpapi.ProgressBytes })
 	ctx, halfClose := context.WithCancel(t.Context())
 	w := hookedRecorder{httptest.NewRecorder(), halfClose}
 	defer func() {

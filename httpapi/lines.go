@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -71,8 +72,9 @@ func (p *lineParser) line(line []byte) error {
 	case m.Begin || m.End:
 		p.ended = m.End
 		return nil
-	case op.ExpiresAt.Sub(p.now) > wire.MaxTTL:
-		return kv.Errorf(kv.CodeInvalidArgument, "expires_at is more than %s away", kv.FormatDuration(wire.MaxTTL))
+	}
+	if err := gate.CheckExpiry(&op, p.now); err != nil {
+		return err
 	}
 	p.applied++
 	if op.ExpiresAt.IsZero() || op.ExpiresAt.After(p.now) {

@@ -18,25 +18,22 @@ func newMetrics(s *Server) *metrics {
 	used := func(name, help string, read func() int64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(read()) })
 	}
-	counter := func(name, help string) prometheus.Counter {
-		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
-	}
 	m := &metrics{
 		latency: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "sett_http_request_seconds",
 			Help:    "Time from a request's headers to the end of its answer, in seconds, by route, method and status class.",
 			Buckets: []float64{.0002, .0005, .001, .002, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30},
 		}, []string{"route", "method", "status"}),
-		panics: counter("sett_http_panics_total", "Handlers that panicked; each is a bug."),
+		panics: prometheus.NewCounter(prometheus.CounterOpts{Name: "sett_http_panics_total", Help: "Handlers that panicked; each is a bug."}),
 	}
-	b := s.cfg.Budget
+	b := s.gate.Budget
 	s.cfg.Metrics.MustRegister(m.latency, m.panics,
 		used("sett_http_connections", "Open client connections.", s.conns.Open),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "sett_http_connections_refused_total", Help: "Connections rejected because too many were open."},
 			func() float64 { return float64(s.conns.Rejected()) }),
 		used("sett_http_inflight_bytes", "Bytes of bodies and proposals in flight, bounded by max-inflight-bytes.", b.Requests.Used),
-		used("sett_http_requests_serving", "Requests being served, without watches. Their number is bounded by max-inflight-bytes.", s.requests.Used),
-		used("sett_http_watches", "Open watches.", s.watches.Used),
+		used("sett_http_requests_serving", "Requests being served, without watches. Their number is bounded by max-inflight-bytes.", s.gate.Calls.Used),
+		used("sett_http_watches", "Open watches.", s.gate.Watches.Used),
 		used("sett_response_bytes", "Bytes that responses to clients and to other nodes hold, bounded by shares of max-inflight-bytes.", b.ResponseBytes),
 		used("sett_responses_waiting", "Streams, watches, backups and restores that wait for memory.", func() int64 { return int64(b.Waiting()) }),
 	)

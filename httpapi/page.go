@@ -87,29 +87,30 @@ type draft struct {
 
 // sendPage responds with a page of l. The page is read completely before it is sent, so that an error has its own status.
 func (x *exchange) sendPage(ctx context.Context, l *listing) error {
-	empty := text{hold: &x.hold}
+	empty := text{hold: &x.call.Hold}
 	p := &draft{l: l, scan: l.rest, body: empty, prefixes: empty, binary: empty}
 	p.scan.KeysOnly = p.scan.KeysOnly || l.countOnly
-	sc, err := x.session.Scan(budget.With(ctx, &x.hold), p.scan, l.opts, &x.work)
+	sc, err := x.session.Scan(ctx, p.scan, l.opts)
 	if err != nil {
 		return err
 	}
 	defer sc.Close()
 	p.rev = sc.Revision()
-	x.setRevision(p.rev)
 
 	began, buf := time.Now(), x.s.buffers.get()
 	p.body.buf = *buf
 	err = p.read(ctx, sc)
 	if err == nil && p.lone != nil {
-		p.next, err = x.after(ctx, p)
+		if rest, ok := p.scan.Rest(p.last); ok {
+			p.next, err = x.session.Peek(ctx, rest, l.opts)
+		}
 	}
 	p.body.cut()
 	head := len(p.body.parts)
 	p.finish(x.s.clusterID())
 	*buf, p.body.buf = p.body.buf, nil
 	x.s.buffers.put(buf)
-	x.work.Read += time.Since(began)
+	x.call.Trace.Read += time.Since(began)
 	if err := cmp.Or(err, p.body.err); err != nil {
 		return err
 	}
@@ -120,7 +121,7 @@ func (x *exchange) sendPage(ctx context.Context, l *listing) error {
 		})
 	}
 	sc.Close()
-	x.hold.Drop()
+	x.call.Hold.Drop()
 	x.Header().Set("Content-Type", "application/json")
 	x.Header().Set("Content-Length", strconv.Itoa(p.body.bytes))
 	x.WriteHeader(http.StatusOK)
@@ -206,25 +207,6 @@ func (p *draft) add(e *kv.ScanEntry) {
 	} else {
 		p.body.spill(wire.AppendItem(buf, &e.Item, p.body.spill))
 	}
-}
-
-// after returns the result that follows the page, or nil. It uses a scan of its own, because the page's scanner must keep its value.
-func (x *exchange) after(ctx context.Context, p *draft) (*kv.ScanEntry, error) {
-	rest, ok := p.scan.Rest(p.last)
-	if !ok {
-		return nil, nil
-	}
-	opts := p.l.opts
-	rest.KeysOnly, opts.Revision = true, p.rev
-	sc, err := x.session.Scan(ctx, rest, opts, &kv.Work{})
-	if err != nil {
-		return nil, err
-	}
-	defer sc.Close()
-	if !sc.Next() {
-		return nil, sc.Err()
-	}
-	return new(nameOf(sc.Entry())), nil
 }
 
 // finish adds all that follows the items to the parts of body.

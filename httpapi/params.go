@@ -94,7 +94,7 @@ func (p params) revision(name string) (kv.Revision, error) {
 // duration parses "1m30s", "500ms" or a number of seconds. The result must be between low and high, inclusive.
 func (p params) duration(name string, low, high time.Duration) (time.Duration, error) {
 	v := p[name]
-	d, err := wire.ParseDuration(v)
+	d, err := kv.ParseDuration(v)
 	tooBig := err != nil && v != "" && strings.Trim(v, "0123456789") == ""
 	if err != nil && !tooBig {
 		return 0, badParam(name, "%s is neither a duration such as 30s or 1h30m nor a number of seconds", quote(v))
@@ -142,9 +142,20 @@ func (p params) readOptions() (o kv.ReadOptions, err error) {
 		if level != kv.Stale {
 			return o, badParam("max_staleness", "it goes with consistency=stale; the other levels are never stale")
 		}
-		if o.MaxStaleness, err = p.duration("max_staleness", time.Millisecond, wire.MaxTTL); err != nil {
+		if o.MaxStaleness, err = p.duration("max_staleness", time.Millisecond, kv.MaxTTL); err != nil {
 			return o, err
 		}
 	}
 	return o, nil
+}
+
+// pathID returns the element of the path after prefix, percent-decoded.
+func (x *exchange) pathID(prefix string) (string, error) {
+	rest := strings.TrimPrefix(x.r.URL.EscapedPath(), prefix)
+	rest, _, _ = strings.Cut(rest, "/")
+	id, err := url.PathUnescape(rest)
+	if err != nil {
+		return "", kv.Errorf(kv.CodeInvalidArgument, "the path has a malformed percent-escape")
+	}
+	return id, nil
 }

@@ -7,25 +7,28 @@ import (
 	"math"
 	"net/http"
 	"strconv"
-	"time"
+	"strings"
 
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
 
-// retryAfterDefault is the Retry-After of a 429 or 503 whose error names none.
-const retryAfterDefault = time.Second
-
 // rangeError reports a Range header that can't be satisfied. It is the only error whose status (416) doesn't follow from
 // its code, because RFC 9110 defines the status.
 type rangeError struct{ size int }
 
-func (e *rangeError) Error() string { return "range not satisfiable" }
+func (e *rangeError) Error() string { return e.Unwrap().Error() }
+func (e *rangeError) Unwrap() error {
+	return kv.Errorf(kv.CodeInvalidArgument, "the range lies outside the value, which has %d bytes", e.size)
+}
 
 // methodError reports a method that the route does not support.
 type methodError struct{ allow string }
 
-func (e *methodError) Error() string { return "method not allowed" }
+func (e *methodError) Error() string { return e.Unwrap().Error() }
+func (e *methodError) Unwrap() error {
+	return kv.Errorf(kv.CodeMethodNotAllowed, "this resource takes %s", e.allow)
+}
 
 // loadError is the error that ended a bulk load, with the progress of the load.
 type loadError struct {
@@ -40,68 +43,41 @@ func (e *loadError) Unwrap() error { return e.err }
 // maxInstanceBytes bounds the part of the path that an error repeats.
 const maxInstanceBytes = 512
 
-// normalise converts err to the kv.Error that the client gets.
-//
-// Invariant (honest outcome): a write is reported as not applied only if that is certain. Every other failed write has an
-// unknown outcome, and the client must check before it retries. A read has no outcome.
-func normalise(err error, write bool) *kv.Error {
-	e := new(kv.Error)
-	var method *methodError
-	var rng *rangeError
-	var known *kv.Error
-	switch {
-	case errors.As(err, &known):
-		*e = *known
-	case errors.As(err, &method):
-		*e = kv.Error{Code: kv.CodeMethodNotAllowed, Msg: "this resource takes " + method.allow}
-	case errors.As(err, &rng):
-		*e = kv.Error{Code: kv.CodeInvalidArgument, Msg: "the range lies outside the value, which has " + strconv.Itoa(rng.size) + " bytes"}
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		*e = kv.Error{Code: kv.CodeTimeout, Msg: "the request was not finished within its timeout; try again, or give it a longer timeout parameter", Err: err}
-	default:
-		*e = *kv.AsError(err)
+// advice returns what a client can do about e in terms of HTTP, and the name by which a message shows that it says so
+// already, as those of older nodes do.
+func (x *exchange) advice(e *kv.Error) (text, name string) {
+	switch c := e.Code; {
+	case c == kv.CodeUnauthenticated:
+		return "send the token as Authorization: Bearer TOKEN", "Bearer"
+	case c == kv.CodeOverloaded:
+		return "Retry-After has the seconds to wait", "Retry-After"
+	case (c == kv.CodeNoLeader || c == kv.CodeNotReady) && !x.call.Probe:
+		return "see /readyz?verbose", "/readyz"
+	case c == kv.CodeOutcomeUnknown && x.onceKey != "":
+		return "a retry with the same Idempotency-Key is safe", "Idempotency-Key"
+	case c == kv.CodeTimeout:
+		return "the query parameter timeout sets the time limit", "parameter"
+	case (c == kv.CodeTooLarge || c == kv.CodeDiskFull) && x.deletesRange:
+		return "DELETE /v1/kv with atomic=0 deletes a range in pages", "atomic=0"
 	}
-	if !write {
-		e.Outcome = kv.OutcomeNone
-		if e.Code == kv.CodeOutcomeUnknown {
-			e.Code = kv.CodeTimeout
-		}
-		return e
-	}
-	if e.Outcome == kv.OutcomeNone {
-		e.Outcome = impliedOutcome(e.Code)
-	}
-	if e.Code == kv.CodeTimeout && e.Outcome == kv.OutcomeUnknown {
-		e.Code = kv.CodeOutcomeUnknown
-		e.Msg = "the write was proposed, and it is not known whether it was applied; read the key before you retry"
-	}
-	return e
-}
-
-// impliedOutcome returns the outcome of a failed write whose error names none.
-func impliedOutcome(c kv.Code) kv.Outcome {
-	switch c {
-	case kv.CodeInternal, kv.CodeCorruption, kv.CodeTimeout, kv.CodeOutcomeUnknown:
-		return kv.OutcomeUnknown
-	}
-	return kv.OutcomeNotApplied
+	return "", ""
 }
 
 // problemOf returns err in the form that is sent, and the kv.Error from which that was made.
 func (x *exchange) problemOf(err error) (*wire.Problem, *kv.Error) {
-	e := normalise(err, x.write)
+	e := x.call.Explain(err)
+	if text, name := x.advice(e); x.status == 0 && !strings.Contains(e.Msg, name) {
+		e.Msg += "; " + text
+	}
 	var load *loadError
 	isLoad := errors.As(err, &load)
 	if isLoad && e.Outcome != kv.OutcomeUnknown {
 		e.Outcome = kv.OutcomeNone // some lines may have been applied
 	}
 	p := wire.NewProblem(e)
-	p.Instance, p.RequestID = x.r.URL.EscapedPath(), x.id
+	p.Instance, p.RequestID = x.call.Path[:min(len(x.call.Path), maxInstanceBytes)], x.call.ID
 	if isLoad {
 		p.Line, p.Applied = load.line, &load.applied
-	}
-	if len(p.Instance) > maxInstanceBytes {
-		p.Instance = p.Instance[:maxInstanceBytes]
 	}
 	if !x.mayTell(p.Status) {
 		p.Leader = ""
@@ -135,16 +111,12 @@ func (x *exchange) writeProblem(err error) {
 		h.Set("WWW-Authenticate", `Bearer realm="sett"`)
 	}
 	if p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable {
-		after := e.RetryAfter
-		if after <= 0 {
-			after = retryAfterDefault
-		}
-		h.Set("Retry-After", strconv.Itoa(int(math.Ceil(after.Seconds()))))
+		h.Set("Retry-After", strconv.Itoa(int(max(1, math.Ceil(e.RetryAfter.Seconds())))))
 	}
 	if x.body.unread() {
 		x.refuseBody()
 	}
-	x.outcome = e.Outcome
+	x.failure = e
 	x.logProblem(e, p.Status)
 
 	body, err := wire.Marshal(p)
@@ -164,6 +136,6 @@ func (x *exchange) logProblem(e *kv.Error, status int) {
 		level = slog.LevelError
 	}
 	x.s.log.Log(context.Background(), level, "request failed",
-		"request_id", x.id, "route", x.route, "method", x.r.Method, "status", status, "code", string(e.Code),
+		"request_id", x.call.ID, "route", x.call.Route, "method", x.r.Method, "status", status, "code", string(e.Code),
 		"outcome", string(e.Outcome), "error", e)
 }

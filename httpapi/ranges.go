@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -37,28 +38,21 @@ func (p params) rangeOf() (kv.Range, error) {
 		}
 		r = kv.PrefixRange(p["prefix"])
 	}
-	return r, wire.CheckRange(r)
+	return r, r.Check()
 }
 
 // byKey combines two endpoints that share a path. Requests with the parameter key go to one, all others to many. Each
 // endpoint accepts only its own parameters.
 func (s *Server) byKey(one, many endpoint) endpoint {
-	allowed := func(e endpoint, common []string) []string {
-		p := slices.Concat(e.params, common)
-		slices.Sort(p)
-		return p
-	}
-	oneParams, manyParams := allowed(one, commonParams()), allowed(many, commonParams())
-	union := slices.Concat(one.params, many.params)
-	slices.Sort(union)
+	oneParams, manyParams := one.withCommonParams(), many.withCommonParams()
 	return endpoint{
-		params: slices.Compact(union), leader: one.leader,
+		params: slices.Compact(slices.Sorted(slices.Values(slices.Concat(one.params, many.params)))), leader: one.leader,
 		handle: func(ctx context.Context, x *exchange) error {
 			e, takes := many, manyParams
 			if x.params.has("key") {
 				e, takes = one, oneParams
 			} else {
-				x.route = routeRange
+				x.call.Route = routeRange
 			}
 			for _, name := range slices.Sorted(maps.Keys(x.params)) {
 				if !slices.Contains(takes, name) {
@@ -163,26 +157,22 @@ func (s *Server) deleteRange(ctx context.Context, x *exchange) error {
 	if err := x.noBody(); err != nil {
 		return err
 	}
-	if err := x.grant.Grow(requestWeight + int64(len(r.Start)+len(r.End))); err != nil {
+	if err := x.call.Grow(gate.RequestBytes + int64(len(r.Start)+len(r.End))); err != nil {
 		return err
 	}
 	if paged := all && !p.has("atomic") || p.has("atomic") && !p.flag("atomic"); paged {
-		return s.deletePages(x, r)
+		n, err := x.session.DeletePages(r, x.once(nil))
+		return x.writeResult(wire.Deleted{Deleted: n, Revision: x.call.Revision}, err)
 	}
-	result, err := x.transact(ctx, nil, kv.Txn{Then: []kv.Op{{Kind: kv.OpDeleteRange, Range: r}}})
-	switch {
-	case errors.Is(err, kv.ErrTooLarge):
-		e := *kv.AsError(err)
-		e.Msg = "the range has more keys, or keys with more bytes, than one transaction may change (" + strconv.Itoa(kv.MaxTouchedKeys) + " keys); delete it in pages with atomic=0, or narrow it"
-		return &e
-	case err != nil:
+	x.deletesRange = true
+	result, err := x.session.Txn(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpDeleteRange, Range: r}}, Once: x.once(nil)})
+	if errors.Is(err, kv.ErrTooLarge) {
+		return kv.Errorf(kv.CodeTooLarge, "the range has more keys, or keys with more bytes, than one transaction may change (%d keys); narrow it", kv.MaxTouchedKeys)
+	}
+	if err != nil {
 		return err
 	}
-	return x.writeDeleted(result.Ops[0].Deleted, result.Revision)
-}
-
-func (x *exchange) writeDeleted(n uint64, rev kv.Revision) error {
-	return x.writeJSON(http.StatusOK, wire.Deleted{Deleted: n, Revision: rev})
+	return x.writeJSON(http.StatusOK, wire.Deleted{Deleted: result.Ops[0].Deleted, Revision: result.Revision})
 }
 
 // accepts reports whether the Accept header lists mediaType by name and without q=0. Wildcards don't count: they select

@@ -25,6 +25,7 @@ func (x *exchange) redirect(ctx context.Context) (done bool, err error) {
 	if x.body.unread() {
 		x.refuseBody()
 	}
+	x.failure = kv.NotApplied(kv.CodeNoLeader, "redirected to the leader")
 	x.Header().Set("Location", u.String())
 	return true, x.writeBytes(http.StatusTemporaryRedirect, "", nil)
 }

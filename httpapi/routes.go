@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"net/http"
@@ -11,7 +10,7 @@ import (
 	"github.com/gorilla/mux"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/kv"
 )
 
@@ -37,9 +36,11 @@ type endpoint struct {
 type route struct {
 	name, path string
 	prefix     bool // the route includes all paths below path
-	// right is one on the cluster that the caller needs, besides what the session asks for.
-	right   kv.Right
-	methods map[string]endpoint
+	// These become the fields of gate.Operation with the same names.
+	open, probe, reserved, audited bool
+	permission                     kv.Permission
+	methods                        map[string]endpoint
+	allowed                        map[string][]string // the sorted query parameters of each method; set by serveRoute
 }
 
 // routeTable returns all routes of the API.
@@ -84,34 +85,34 @@ func (s *Server) routeTable() []route {
 		{name: "pin", path: pinPrefix + "{id:[^/]+}", methods: onLeader(http.MethodDelete, s.deletePin)},
 		{name: "usage", path: "/v1/usage", methods: only(http.MethodGet, s.getUsage, "prefix", "depth", "limit", "after", "consistency", "max_staleness", "min_revision")},
 		{name: "quotas", path: "/v1/quotas", methods: map[string]endpoint{http.MethodGet: {handle: s.getQuotas}, http.MethodPut: {handle: s.putQuota, leader: true}}},
-		{name: "cluster", path: "/v1/cluster", methods: only(http.MethodGet, s.getCluster)},
-		{name: "members", path: "/v1/cluster/members", methods: onLeader(http.MethodPost, s.postMember)},
-		{name: "member", path: member, methods: onLeader(http.MethodDelete, s.deleteMember, "force")},
-		{name: "member_promote", path: member + "/promote", methods: onLeader(http.MethodPost, s.promoteMember)},
-		{name: "member_demote", path: member + "/demote", methods: onLeader(http.MethodPost, s.demoteMember, "force")},
-		{name: "transfer", path: "/v1/cluster/transfer", methods: onLeader(http.MethodPost, s.postTransfer)},
-		{name: "settings", path: "/v1/cluster/settings", methods: onLeader(http.MethodPut, s.putSettings)},
-		{name: "policies", path: "/v1/auth/policies", methods: only(http.MethodGet, s.getPolicies)},
-		{name: "policy", path: policyPrefix + "{name:[^/]+}", methods: map[string]endpoint{
+		{name: "cluster", path: "/v1/cluster", reserved: true, methods: only(http.MethodGet, s.getCluster)},
+		{name: "members", path: "/v1/cluster/members", reserved: true, methods: onLeader(http.MethodPost, s.postMember)},
+		{name: "member", path: member, reserved: true, methods: onLeader(http.MethodDelete, s.deleteMember, "force")},
+		{name: "member_promote", path: member + "/promote", reserved: true, methods: onLeader(http.MethodPost, s.promoteMember)},
+		{name: "member_demote", path: member + "/demote", reserved: true, methods: onLeader(http.MethodPost, s.demoteMember, "force")},
+		{name: "transfer", path: "/v1/cluster/transfer", reserved: true, methods: onLeader(http.MethodPost, s.postTransfer)},
+		{name: "settings", path: "/v1/cluster/settings", reserved: true, methods: onLeader(http.MethodPut, s.putSettings)},
+		{name: "policies", path: "/v1/auth/policies", audited: true, methods: only(http.MethodGet, s.getPolicies)},
+		{name: "policy", path: policyPrefix + "{name:[^/]+}", audited: true, methods: map[string]endpoint{
 			http.MethodGet: {handle: s.getPolicy}, http.MethodPut: {handle: s.putPolicy, leader: true}, http.MethodDelete: {handle: s.deletePolicy, leader: true},
 		}},
-		{name: "tokens", path: "/v1/auth/tokens", methods: only(http.MethodGet, s.getTokens)},
-		{name: "token", path: tokenPrefix + "{name:[^/]+}", methods: map[string]endpoint{
+		{name: "tokens", path: "/v1/auth/tokens", audited: true, methods: only(http.MethodGet, s.getTokens)},
+		{name: "token", path: tokenPrefix + "{name:[^/]+}", audited: true, methods: map[string]endpoint{
 			http.MethodGet: {handle: s.getToken}, http.MethodPut: {handle: s.putToken, leader: true}, http.MethodDelete: {handle: s.deleteToken, leader: true},
 		}},
-		{name: "auth_enable", path: "/v1/auth/enable", methods: onLeader(http.MethodPost, s.postEnable)},
-		{name: "status", path: "/v1/status", methods: only(http.MethodGet, s.getStatus)},
-		{name: "snapshot", path: "/v1/snapshot", methods: map[string]endpoint{
-			http.MethodGet:  {handle: s.getSnapshot, params: append(read, "since")},
+		{name: "auth_enable", path: "/v1/auth/enable", audited: true, methods: onLeader(http.MethodPost, s.postEnable)},
+		{name: "status", path: "/v1/status", reserved: true, methods: only(http.MethodGet, s.getStatus)},
+		{name: "snapshot", path: "/v1/snapshot", audited: true, methods: map[string]endpoint{
+			http.MethodGet:  {handle: s.getBackup, params: append(read, "since")},
 			http.MethodPost: {handle: s.postSnapshot},
-			http.MethodPut:  {handle: s.putSnapshot, leader: true},
+			http.MethodPut:  {handle: s.putBackup, leader: true},
 		}},
-		{name: "livez", path: "/livez", methods: only(http.MethodGet, s.probe(s.liveness), "verbose")},
-		{name: "readyz", path: "/readyz", methods: only(http.MethodGet, s.probe(s.cfg.Store.Ready), "verbose")},
-		{name: "healthz", path: "/healthz", methods: only(http.MethodGet, s.probe(all), "verbose")},
-		{name: "openapi", path: "/openapi.yaml", methods: only(http.MethodGet, s.getOpenAPI)},
-		{name: "badger_stats", path: "/badger/stats", right: kv.RightDebug, methods: only(http.MethodGet, s.getStorageStats)},
-		{name: "metrics", path: "/metrics", right: kv.RightDebug, methods: only(http.MethodGet, s.metricsHandler(), "name[]")},
+		{name: "livez", path: "/livez", probe: true, methods: only(http.MethodGet, s.probe(s.liveness), "verbose")},
+		{name: "readyz", path: "/readyz", probe: true, methods: only(http.MethodGet, s.probe(s.cfg.Store.Ready), "verbose")},
+		{name: "healthz", path: "/healthz", probe: true, methods: only(http.MethodGet, s.probe(all), "verbose")},
+		{name: "openapi", path: "/openapi.yaml", open: true, methods: only(http.MethodGet, s.getOpenAPI)},
+		{name: "badger_stats", path: "/badger/stats", permission: kv.PermissionDebug, reserved: true, methods: only(http.MethodGet, s.getStorageStats)},
+		{name: "metrics", path: "/metrics", permission: kv.PermissionDebug, reserved: true, methods: only(http.MethodGet, s.metricsHandler(), "name[]")},
 	}
 }
 
@@ -131,82 +132,51 @@ func (s *Server) routes() http.Handler {
 			r.Path(rt.path).Handler(h)
 		}
 	}
-	r.NotFoundHandler = s.serveRoute(route{name: "none"})
-	return s.serve(r)
+	r.NotFoundHandler = s.serveRoute(route{name: gate.NoRoute, reserved: true})
+	return r
 }
 
 // commonParams returns the query parameters that every request under /v1 accepts.
 func commonParams() []string { return []string{"timeout", "timing", "redirect"} }
 
-// serveRoute returns the handler of one route. It performs the steps that all routes share, the cheapest checks first.
+// serveRoute returns the handler of one route.
 func (s *Server) serveRoute(rt route) http.Handler {
-	allow := strings.Join(slices.Sorted(maps.Keys(rt.methods)), ", ")
-	allowed := map[string][]string{}
-	v1 := strings.HasPrefix(rt.path, "/v1/")
+	rt.allowed = map[string][]string{}
 	for method, e := range rt.methods {
-		p := slices.Clone(e.params)
-		if v1 {
-			p = append(p, commonParams()...)
+		if rt.allowed[method] = slices.Sorted(slices.Values(e.params)); strings.HasPrefix(rt.path, "/v1/") {
+			rt.allowed[method] = e.withCommonParams()
 		}
-		slices.Sort(p)
-		allowed[method] = p
 	}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		x, ok := w.(*exchange)
-		if !ok { // serve always wraps the router
-			panic("httpapi: route served without an exchange")
-		}
-		x.route, x.allowed = rt.name, allowed[r.Method]
-		if err := x.run(rt, allow); err != nil {
-			x.writeProblem(err)
-		}
-	})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, &rt) })
 }
 
-// expired is a context that has ended.
-var expired = func() context.Context {
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	return ctx
-}()
+// withCommonParams returns all parameters of an endpoint under /v1, sorted.
+func (e endpoint) withCommonParams() []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(e.params, commonParams()))))
+}
 
-func (x *exchange) run(rt route, allow string) error {
-	x.deadline = x.start.Add(defaultTimeout)
-	denied := x.login(expired) // probes never wait, and others only once they are admitted
-	if !rt.isProbe() {
-		if err := cmp.Or(x.checkHost(), x.s.cfg.Store.Absent()); err != nil {
-			return err
-		}
-		// Strangers, who may be guessing tokens, count for their address too.
-		x.callers = []string{addressOf(x.r.RemoteAddr)}
-		if err := x.s.callers.begin(x.callers); err != nil {
-			return err
-		}
+// run performs the steps that all routes share, the cheapest checks first, and then calls the handler.
+func (x *exchange) run(rt *route) (err error) {
+	if x.session, err = x.call.Admit(); x.call.Authenticated() {
+		http2Conn(x.r).Authenticate()
 	}
-	if x.preflight() {
-		return nil
-	}
-	if !rt.open() {
-		place := budget.Grant{Account: x.s.requests, Token: x.grant.Token, Spare: rt.spare()}
-		if err := place.Grow(1); err != nil {
-			return err
-		}
-		defer place.Release()
-		if err := x.admit(denied, rt.right); err != nil {
-			return err
-		}
-		if rt.name == "watch" {
-			place.Release() // watches have a limit of their own
-		}
+	switch {
+	case err != nil:
+		return err
+	case x.isPreflight():
+		return x.writePreflight()
+	case !rt.open && !rt.probe:
+		x.admitted = true
+		http2Conn(x.r).Admit()
 	}
 	if len(rt.methods) == 0 {
 		return kv.Errorf(kv.CodeNotFound, "there is no such resource; the API is described in docs/api.md")
 	}
 	e, ok := rt.methods[x.r.Method]
 	if !ok {
-		return &methodError{allow}
+		return &methodError{strings.Join(slices.Sorted(maps.Keys(rt.methods)), ", ")}
 	}
-	if x.write {
+	if x.call.Write {
 		// A page of another site must not write to this node through its visitor's browser.
 		if err := x.s.crossOrigin.Check(x.r); err != nil && !x.trustedOrigin() {
 			return kv.Errorf(kv.CodeForbidden, "a browser sent this on behalf of another site, which is not in cors-origins")
@@ -228,13 +198,11 @@ func (x *exchange) run(rt route, allow string) error {
 	}
 	x.params = p
 	if p.has("timeout") {
-		d, err := p.duration("timeout", minTimeout, MaxTimeout)
-		if err != nil {
+		if x.call.Timeout, err = p.duration("timeout", minTimeout, MaxTimeout); err != nil {
 			return err
 		}
-		x.deadline = x.start.Add(d)
 	}
-	x.timeout = x.deadline.Sub(x.start)
+	x.deadline = x.call.Start.Add(x.call.Timeout)
 	ctx, cancel := context.WithDeadline(x.r.Context(), x.deadline)
 	defer cancel()
 	if e.leader || p["consistency"] == kv.Leader.String() {
@@ -242,20 +210,12 @@ func (x *exchange) run(rt route, allow string) error {
 			return err
 		}
 	}
-	if !x.write {
+	if !x.call.Write {
 		if err := x.noBody(); err != nil {
 			return err
 		}
 	}
 	return e.handle(ctx, x)
-}
-
-// spare returns how many requests of a route are admitted beyond the limit. Administrators get in when clients don't any more.
-func (rt *route) spare() int64 {
-	if rt.name == "status" || strings.HasPrefix(rt.path, "/v1/cluster") || !strings.HasPrefix(rt.path, "/v1/") {
-		return adminRequests
-	}
-	return 0
 }
 
 // metricsHandler serves the registry.

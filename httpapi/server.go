@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/internal/listener"
 )
 
@@ -19,6 +19,7 @@ import (
 type Server struct {
 	cfg     Config
 	log     *slog.Logger
+	gate    *gate.Gate
 	handler http.Handler
 	http    *http.Server
 	metrics *metrics
@@ -26,17 +27,8 @@ type Server struct {
 	crossOrigin  *http.CrossOriginProtection
 	buffers      bufferPool
 	eventBuffers bufferPool
-	requests     *budget.Account // all but watches
-	watches      *budget.Account
-	logins       chan struct{} // has an element for each awaitLogin
-	slow         slowLog
-	callers      callers
 	conns        *listener.Pool
-	rationed     ration // lines of the audit log
 
-	// stopped ends when the server begins to stop. Streams, watches, bulk loads and deletes in pages end with it.
-	stopped context.Context
-	stop    context.CancelFunc
 	serving sync.WaitGroup
 	// mu guards closed. No Serve starts once closed is set.
 	mu     sync.Mutex
@@ -47,15 +39,10 @@ type Server struct {
 // serve only one server.
 func New(cfg Config) *Server {
 	cfg = cfg.withDefaults()
-	s := &Server{cfg: cfg, log: cfg.Logger}
-	s.stopped, s.stop = context.WithCancel(context.Background())
-	s.requests = budget.NewAccount(max(1, cfg.MaxInflightBytes/waitingBytes))
-	s.logins = make(chan struct{}, max(1, s.requests.Capacity()/4))
-	s.callers.limits = cfg.Limits
+	s := &Server{cfg: cfg, log: cfg.Logger, gate: cfg.Gate}
 	s.conns = listener.NewPool(listener.Config{
-		MaxConns: cfg.MaxConns, Connect: s.callers.connect, HeaderTimeout: cfg.HeaderTimeout, ProgressTimeout: cfg.ProgressTimeout, Logger: cfg.Logger,
+		MaxConns: cfg.MaxConns, Connect: s.gate.Connect, HeaderTimeout: cfg.HeaderTimeout, ProgressTimeout: cfg.ProgressTimeout, Logger: cfg.Logger,
 	})
-	s.watches = budget.NewAccount(int64(cfg.MaxWatches))
 	s.metrics = newMetrics(s)
 	s.crossOrigin = http.NewCrossOriginProtection()
 	s.buffers.size = pieceBytes + pieceBytes/4
@@ -111,7 +98,7 @@ func (s *Server) Serve(l net.Listener) error {
 	s.serving.Add(1)
 	s.mu.Unlock()
 	defer s.serving.Done()
-	limited := &listener.Listener{Listener: l, Pool: s.conns, TLS: s.cfg.TLS, RejectTLS: onlyHTTP1(s.cfg.TLS), Reject: writeRejection, Stopping: s.isStopping}
+	limited := &listener.Listener{Listener: l, Pool: s.conns, TLS: s.cfg.TLS, RejectTLS: onlyHTTP1(s.cfg.TLS), Reject: writeRejection, Stopping: func() bool { return s.gate.Stopping() != nil }}
 	defer limited.Wait()
 	err := s.http.Serve(limited)
 	if errors.Is(err, http.ErrServerClosed) {
@@ -123,7 +110,7 @@ func (s *Server) Serve(l net.Listener) error {
 // Drain makes clients move to other nodes: every answer closes its connection, and streams, watches, bulk loads and
 // deletes in pages end. The server still accepts connections, so that probes can read the node's readiness.
 func (s *Server) Drain() {
-	s.stop()
+	s.gate.Drain()
 	s.http.SetKeepAlivesEnabled(false)
 }
 

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"encoding/binary"
 
+	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/kv"
 )
 
@@ -71,11 +72,11 @@ func checkStamp(cluster string, rev kv.Revision, rest kv.Scan) error {
 }
 
 func clusterHash(cluster string) string {
-	sum := digest([]byte("cluster"), []byte(cluster))
+	sum := gate.Digest([]byte("cluster"), []byte(cluster))
 	return string(sum[:stampClusterBytes])
 }
 
 func stampCheck(rev kv.Revision, before string) string {
-	sum := digest([]byte("stamp"), binary.BigEndian.AppendUint64(nil, uint64(rev)), []byte(before))
+	sum := gate.Digest([]byte("stamp"), binary.BigEndian.AppendUint64(nil, uint64(rev)), []byte(before))
 	return string(sum[:stampBytes-stampClusterBytes])
 }

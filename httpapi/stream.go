@@ -1,61 +1,22 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
-	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
 
-// streamContext returns a context for an answer that may take longer than the request's timeout. It ends when the client
-// disconnects or the server begins to stop. The caller must call stop to release it.
-func (x *exchange) streamContext() (ctx context.Context, stop func()) {
-	ctx, cancel := context.WithCancel(x.r.Context())
-	unhook := context.AfterFunc(x.s.stopped, cancel)
-	return ctx, func() {
-		unhook()
-		cancel()
-	}
-}
-
-// beginStream admits the buffers of a response that lasts as long as its client wants. From then on, its values wait for
-// memory. The caller must call end.
-func (x *exchange) beginStream(weight int64) (end func(), err error) {
-	buffers := budget.Grant{Account: x.s.cfg.Budget.Streams, Token: x.grant.Token}
-	if err := buffers.Grow(weight); err != nil {
-		return nil, err
-	}
-	ctx, stop := x.streamContext()
-	x.hold.Stream(ctx)
-	return func() {
-		stop()
-		buffers.Release()
-	}, nil
-}
-
-// isStopping reports whether the server has begun to stop.
-func (s *Server) isStopping() bool { return s.stopped.Err() != nil }
-
-func errStopping() *kv.Error {
-	return kv.Errorf(kv.CodeNotReady, "this node is stopping; continue at another one")
-}
-
 // streamRange answers with a whole range, one line of JSON for each result. The request's timeout bounds only the start.
 // After the start, the client must receive the answer at the minimum rate.
 func (s *Server) streamRange(ctx context.Context, x *exchange, l *listing) error {
-	sc, err := x.session.Scan(budget.With(ctx, &x.hold), l.scan, l.opts, &x.work)
+	sc, err := x.session.Stream(ctx, l.scan, l.opts)
 	if err != nil {
 		return err
 	}
 	defer sc.Close()
-	x.setRevision(sc.Revision())
-	end, err := x.beginStream(2 * pieceBytes)
-	if err != nil {
-		return err
-	}
-	defer end()
 	x.Header().Set("Content-Type", ndjson)
 	if x.r.Method == http.MethodHead {
 		x.WriteHeader(http.StatusOK)
@@ -64,7 +25,6 @@ func (s *Server) streamRange(ctx context.Context, x *exchange, l *listing) error
 	buf := s.buffers.get()
 	defer s.buffers.put(buf)
 	out := &pieces{x: x, status: http.StatusOK, kind: ndjson, buf: *buf, begun: true}
-	x.paused = true
 	x.WriteHeader(http.StatusOK)
 	if x.flush() != nil { // the first value may have to wait for memory
 		return nil // the client is gone
@@ -74,10 +34,8 @@ func (s *Server) streamRange(ctx context.Context, x *exchange, l *listing) error
 	switch {
 	case out.err != nil:
 		return nil // the client is gone
-	case err != nil && s.isStopping():
-		out.breakOff(errStopping())
 	case err != nil:
-		out.breakOff(err)
+		out.breakOff(cmp.Or(s.gate.Stopping(), err))
 	}
 	out.mark(wire.EndExport(sc.Revision(), count))
 	*buf = out.buf
@@ -102,11 +60,8 @@ func (p *pieces) lines(sc kv.Scanner, bare bool) (count uint64, err error) {
 		if len(p.buf) > before { // nothing was sent
 			continue
 		}
-		if p.err != nil {
-			return count, p.err
-		}
-		if p.x.s.isStopping() {
-			return count, errStopping()
+		if err := cmp.Or(p.err, p.x.s.gate.Stopping()); err != nil {
+			return count, err
 		}
 	}
 	return count, sc.Err()

@@ -8,7 +8,7 @@ import (
 )
 
 // serverTiming formats the stages as the value of a Server-Timing header, in milliseconds.
-func serverTiming(t kv.Work) string {
+func serverTiming(t kv.Trace) string {
 	b := make([]byte, 0, 128)
 	for i, stage := range []struct {
 		name string

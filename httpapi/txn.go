@@ -1,39 +1,38 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 
+	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
 
 // postTxn serves POST /v1/txn.
 func (s *Server) postTxn(ctx context.Context, x *exchange) error {
-	if err := x.refuseHeaders("If-Match", "If-None-Match", "Content-Range"); err != nil {
-		return err
-	}
-	if err := x.refuseEncoding(); err != nil {
+	if err := cmp.Or(x.refuseHeaders("If-Match", "If-None-Match", "Content-Range"), x.refuseEncoding()); err != nil {
 		return err
 	}
 	limits := s.cfg.Store.Settings()
 	if err := x.checkBody("request", limits.MaxRequestBytes); err != nil {
 		return err
 	}
-	if err := x.grant.Grow(requestWeight); err != nil {
+	if err := x.call.Grow(gate.RequestBytes); err != nil {
 		return err
 	}
 	body, err := x.readBody("request", limits.MaxRequestBytes)
 	if err != nil {
 		return err
 	}
-	if err := x.grant.Grow(int64(len(body))); err != nil { // parsing copies the body
+	if err := x.call.Grow(int64(len(body))); err != nil { // parsing copies the body
 		return err
 	}
-	t, err := wire.ParseTxn(body, limits, x.grant.Grow)
+	t, err := wire.ParseTxn(body, limits, x.call.Grow)
 	if err != nil {
 		return err
 	}
-	x.notes.ops = [2][]kv.Op{t.Then, t.Else}
+	x.call.ListOps(t)
 	if t.ReadOnly() {
 		return x.readTxn(ctx, t)
 	}
@@ -45,26 +44,28 @@ func (s *Server) postTxn(ctx context.Context, x *exchange) error {
 	if redirected, err := x.redirect(ctx); redirected || err != nil {
 		return err
 	}
-	result, err := x.transact(ctx, body, t)
+	for op := range t.Ops {
+		x.deletesRange = x.deletesRange || op.Kind == kv.OpDeleteRange
+	}
+	t.Once = x.once(body)
+	result, err := x.session.Txn(ctx, t)
 	if err != nil {
 		return err
 	}
-	x.notes.ops = [2][]kv.Op{t.Branch(result.Succeeded)}
 	return x.writeResults(&t, &result)
 }
 
 // readTxn answers a transaction that cannot change a key. It is a read, and its idempotency key has no effect.
 func (x *exchange) readTxn(ctx context.Context, t kv.Txn) error {
-	x.write = false
+	x.call.Write = false
 	opts, err := x.params.readOptions()
 	if err != nil {
 		return err
 	}
-	result, err := x.session.View(ctx, t, opts, x.admitRead, &x.work)
+	result, err := x.session.View(ctx, t, opts)
 	if err != nil {
 		return err
 	}
-	x.setRevision(result.Revision)
 	return x.writeResults(&t, &result)
 }
 

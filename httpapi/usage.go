@@ -3,7 +3,6 @@ package httpapi
 import (
 	"context"
 	"encoding/base64"
-	"log/slog"
 	"net/http"
 	"strconv"
 	"strings"
@@ -46,19 +45,18 @@ func (s *Server) getUsage(ctx context.Context, x *exchange) error {
 			return badParam("after", "it does not continue this list; copy \"next\" from the last page")
 		}
 	}
-	list, next, rev, err := x.session.Usage(ctx, q, &x.work)
+	list, next, err := x.session.Usage(ctx, q)
 	if err != nil {
 		return err
 	}
-	x.setRevision(rev)
-	f := wire.NewUsage(list, rev)
+	f := wire.NewUsage(list, x.call.Revision)
 	f.Next = base64.RawURLEncoding.EncodeToString([]byte(next))
 	return x.writeJSON(http.StatusOK, f)
 }
 
 // getQuotas serves GET /v1/quotas.
 func (s *Server) getQuotas(ctx context.Context, x *exchange) error {
-	quotas, err := x.session.Quotas(ctx, &x.work)
+	quotas, err := x.session.Quotas(ctx)
 	return x.writeResult(wire.NewQuotas(quotas), err)
 }
 
@@ -72,10 +70,5 @@ func (s *Server) putQuota(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	x.notes.subject = slog.String("directory", x.auditKey(q.Directory))
-	if err := x.session.SetQuota(ctx, q, &x.work); err != nil {
-		return err
-	}
-	x.WriteHeader(http.StatusNoContent)
-	return nil
+	return x.writeDone(x.session.SetQuota(ctx, q))
 }

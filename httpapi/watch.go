@@ -1,12 +1,12 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strconv"
 	"time"
 
-	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -24,24 +24,11 @@ func (s *Server) getWatch(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	place := budget.Grant{Account: s.watches, Token: x.grant.Token}
-	if place.Grow(1) != nil {
-		e := kv.Errorf(kv.CodeOverloaded, "this node has reached its limit of open watches; use another node")
-		e.RetryAfter = retryAfterDefault
-		return e
-	}
-	defer place.Release()
-	end, err := s.callers.watch(x.callers)
-	if err != nil {
-		return err
-	}
-	defer end()
-	w, err := x.session.Watch(budget.With(ctx, &x.hold), q)
+	w, life, err := x.session.Watch(ctx, q)
 	if err != nil {
 		return err
 	}
 	defer w.Close()
-	x.setRevision(w.Revision())
 
 	f := feed{x: x, w: w, from: q.From, sse: accepts(x.r.Header, eventStream), previous: q.Previous}
 	h := x.Header()
@@ -52,17 +39,9 @@ func (s *Server) getWatch(ctx context.Context, x *exchange) error {
 	h.Set("Vary", "Accept")
 	h.Set("X-Accel-Buffering", "no") // tells proxies to pass events on at once
 	x.WriteHeader(http.StatusOK)
-	if x.r.Method == http.MethodHead {
-		return nil
+	if x.r.Method != http.MethodHead && x.flush() == nil { // otherwise the client is gone
+		f.run(life)
 	}
-	x.paused = true
-	if x.flush() != nil {
-		return nil // the client is gone
-	}
-	wctx, stop := x.streamContext()
-	defer stop()
-	x.hold.Stream(wctx)
-	f.run(wctx)
 	return nil
 }
 
@@ -198,10 +177,7 @@ func (f *feed) mark(kind string, rev kv.Revision, line func([]byte, kv.Revision)
 
 // fail sends the error that ends the watch.
 func (f *feed) fail(err error) {
-	if f.x.s.isStopping() {
-		err = errStopping()
-	}
-	p, e := f.x.problemOf(err)
+	p, e := f.x.problemOf(cmp.Or(f.x.s.gate.Stopping(), err))
 	f.x.logProblem(e, http.StatusOK)
 	text, jsonErr := wire.Marshal(wire.WatchFailure{Type: "error", Code: p.Code, Detail: p.Detail, OldestRevision: p.OldestRevision})
 	if jsonErr != nil { // strings and numbers always marshal

@@ -17,6 +17,7 @@ import (
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 	"github.com/settkv/sett/replica"
@@ -175,11 +176,16 @@ func (n *Node) openReplica(memory *budget.Budget) {
 // serveClients starts the HTTP API on l, with at most conns connections.
 func (n *Node) serveClients(l net.Listener, conns int, memory *budget.Budget, registry *prometheus.Registry) {
 	store := n.replica.Load()
+	httpLog := n.log.With("component", "http")
+	shared := gate.New(gate.Config{
+		Store: store, Login: func(ctx context.Context, token string) (gate.Backend, error) { return store.Session(ctx, token) },
+		Limits:           gate.Limits{Requests: int64(n.cfg.LimitRequests), Bytes: n.cfg.LimitBytes, Watches: n.cfg.LimitWatches, Connections: n.cfg.LimitConnections},
+		MaxInflightBytes: n.cfg.MaxInflightBytes, Budget: memory, Logger: httpLog, SlowRequest: n.cfg.SlowRequest,
+		Audit: n.auditLog, HashAuditKeys: n.cfg.AuditKeys == config.AuditHash,
+	})
 	n.http = httpapi.New(httpapi.Config{
-		ID: n.cfg.ID, Store: store, Login: func(ctx context.Context, token string) (httpapi.Session, error) { return store.Session(ctx, token) }, TLS: n.clientTLS.server(), Metrics: registry, Logger: n.log.With("component", "http"), Version: n.opts.Version,
-		MaxInflightBytes: n.cfg.MaxInflightBytes, Budget: memory, MaxConns: conns, SlowRequest: n.cfg.SlowRequest, Audit: n.auditLog, HashAuditKeys: n.cfg.AuditKeys == config.AuditHash,
-		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins,
-		Limits: httpapi.Limits{Requests: int64(n.cfg.LimitRequests), Bytes: n.cfg.LimitBytes, Watches: n.cfg.LimitWatches, Connections: n.cfg.LimitConnections},
+		ID: n.cfg.ID, Store: store, Gate: shared, TLS: n.clientTLS.server(), Metrics: registry, Logger: httpLog, Version: n.opts.Version,
+		MaxConns: conns, AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins,
 	})
 	n.wg.Go(func() {
 		if err := n.http.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {

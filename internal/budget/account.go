@@ -128,7 +128,7 @@ func (g *Grant) addLocked(n int64) {
 
 // Overloaded returns the error of a request that doesn't fit.
 func Overloaded() *kv.Error {
-	return refusal("the requests in flight on this node have reached max-inflight-bytes; retry after the seconds in Retry-After, or use another node")
+	return refusal("the requests in flight on this node have reached max-inflight-bytes; retry later, or use another node")
 }
 
 func errNoMemory() *kv.Error {

@@ -10,18 +10,20 @@ var ours = map[string][]string{
 	// Runs the processes of sett dev.
 	"internal/devcluster": {"client", "kv", "internal/files"},
 	// Assembles a node from all other packages.
-	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "backup/schedule", "backup/target", "internal/files", "internal/format1", "internal/seldom", "internal/sleep", "internal/budget"},
+	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "backup/schedule", "backup/target", "internal/files", "internal/format1", "internal/seldom", "internal/sleep", "internal/budget", "internal/gate"},
 
 	// Offers the whole store on every node.
 	"internal/maintenance": {"kv", "fsm", "cluster", "internal/sleep"},
 	"replica":              {"kv", "fsm", "consensus", "cluster", "peer", "internal/maintenance", "internal/sleep", "internal/budget"},
 
 	// The API, its client and the configuration. None of them imports another.
-	"httpapi": {"kv", "wire", "backup", "internal/seldom", "internal/budget", "internal/listener"},
+	"httpapi": {"kv", "wire", "backup", "internal/budget", "internal/gate", "internal/listener"},
 	"client":  {"kv", "wire", "internal/sleep"},
 	"config":  {"kv", "internal/files"},
 	// Accepts the connections of all front ends.
 	"internal/listener": {"kv", "internal/seldom"},
+	// The limits, the rules and the audit log of all front ends.
+	"internal/gate": {"kv", "backup", "internal/budget", "internal/seldom"},
 	// The types that httpapi and client exchange.
 	"wire": {"kv"},
 
@@ -84,6 +86,7 @@ var ours = map[string][]string{
 // oursInTests lists the packages that only the test files of a package may import.
 var oursInTests = map[string][]string{
 	everywhere:                     {"internal/testing/long"},
+	"internal/gate":                {"httpapi", "internal/testing/testnode"},
 	"httpapi":                      {"config", "node", "replica", "internal/testing/testnode"},
 	"peer":                         {"internal/testing/faultnet"},
 	"cluster":                      {"internal/testing/faultnet"},
@@ -147,7 +150,7 @@ var doors = map[string]map[string]reach{
 	"golang.org/x/sys":                      {"peer": oneFile, "internal/badgerkit": anywhere, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
 	"github.com/klauspost/compress":         {"backup": oneFile, "internal/badgerkit": oneFile},
 	"filippo.io/age":                        {"backup": oneFile, "internal/testing/compat": inTests},
-	"golang.org/x/time/rate":                {"cmd/sett": oneFile},
+	"golang.org/x/time/rate":                {"cmd/sett": oneFile, "internal/gate": oneFile},
 	"golang.org/x/term":                     {"cmd/sett": oneFile},
 	"github.com/schollz/progressbar":        {"cmd/sett": oneFile},
 	"github.com/KimMachineGun/automemlimit": {"cmd/sett": oneFile},

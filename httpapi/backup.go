@@ -1,0 +1,83 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+const backupType = "application/octet-stream"
+
+// getBackup serves GET /v1/snapshot: a backup file. The request's timeout bounds only the start. After the start, the
+// client must receive the file at the minimum rate.
+func (s *Server) getBackup(ctx context.Context, x *exchange) error {
+	var q kv.BackupQuery
+	var err error
+	if q.ReadOptions, err = x.params.readOptions(); err != nil {
+		return err
+	}
+	if q.Since, err = x.params.revision("since"); err != nil {
+		return err
+	}
+	if x.params.has("since") && q.Since == 0 {
+		return badParam("since", "revisions begin at 1; leave it out for a full backup")
+	}
+	b, err := x.session.Backup(ctx, q)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	h := x.Header()
+	h.Set("Content-Type", backupType)
+	h.Set("Vary", "Accept-Encoding")
+	compress := lists(x.r.Header, "Accept-Encoding", "zstd")
+	if compress {
+		h.Set("Content-Encoding", "zstd")
+	}
+	x.WriteHeader(http.StatusOK)
+	if x.r.Method == http.MethodHead || x.flush() != nil { // the first value may have to wait for memory
+		return nil
+	}
+	write := backup.Write
+	if compress {
+		write = backup.WriteCompressed
+	}
+	if _, err := write(untilStop{x}, b); err != nil {
+		s.log.Warn("backup ended early", "request_id", x.call.ID, "error", err)
+		// The client must not take the file for complete.
+		panic(http.ErrAbortHandler)
+	}
+	return nil
+}
+
+// untilStop writes an answer until the server begins to stop.
+type untilStop struct{ x *exchange }
+
+func (w untilStop) Write(p []byte) (int, error) {
+	if err := w.x.s.gate.Stopping(); err != nil {
+		return 0, err
+	}
+	return w.x.Write(p)
+}
+
+// putBackup serves PUT /v1/snapshot: it replaces all data by the content of the backup in the body.
+func (s *Server) putBackup(_ context.Context, x *exchange) error {
+	if x.onceKey != "" {
+		return kv.Errorf(kv.CodeInvalidArgument, "a restore takes no Idempotency-Key: retry it if its response was lost; if nothing was written since, that changes nothing")
+	}
+	if err := x.refuseHeaders("If-Match", "If-None-Match", "Content-Range"); err != nil {
+		return err
+	}
+	// A deadline ends a Read that waits for the client. It does no harm to later requests, because the connection closes.
+	defer context.AfterFunc(s.gate.Draining, func() { _ = x.ctl.SetReadDeadline(time.Now()) })()
+	res, err := x.session.Restore(&x.body)
+	if err != nil && x.body.slow {
+		return cmp.Or(s.gate.Stopping(), errSlowBody(err))
+	}
+	return x.writeResult(wire.NewRestored(res), err)
+}

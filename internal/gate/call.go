@@ -1,0 +1,230 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/kv"
+)
+
+// NoRoute is the Route of a request for an operation that the front end doesn't have.
+const NoRoute = "none"
+
+// Operation describes something that a front end offers. Only Route is required.
+type Operation struct {
+	// Route and Method name the operation in logs.
+	Route, Method string
+	// Open operations need no token and get no Session. A Probe is an open one that is never limited or rejected.
+	Open, Probe bool
+	// Reserved operations are admitted when those of clients are not any more. An administrator must reach a node whose
+	// clients all wait for a leader.
+	Reserved bool
+	// Write, Audited and Permission are for what happens outside a Session, which knows them for its own methods. A write is
+	// audited, and its errors have an outcome. Permission is one on the cluster that Admit requires.
+	Write, Audited bool
+	Permission     kv.Permission
+}
+
+// Request says who calls, from where, and which operation. The fields after Token are optional.
+type Request struct {
+	Operation
+	ID     string // for logs
+	Remote string // host:port
+	Token  string
+	// Rejection is the front end's own reason not to admit the call.
+	Rejection error
+	// Metered is set if the front end calls Grow, Received and Sending as bytes cross the wire, which is earlier and more exact.
+	// Otherwise the Session calls them for keys and values.
+	Metered bool
+	// Path is the request's target for the slow log, and Target returns it for the audit log. Without them the logs have the
+	// Session's arguments.
+	Path   string
+	Target func() (target, query string)
+	// Success is the status of a successful call in the front end's protocol.
+	Success int
+}
+
+// Call is one request, from Begin to End. A front end that carries many watches on one stream begins a call for each. One
+// goroutine at a time may use it, except that another may call Grow and Received during an upload.
+type Call struct {
+	Request
+	Start time.Time
+	// Timeout bounds each part of a bulk load or a paged delete.
+	Timeout time.Duration
+	// Hold is the memory of the response. It is valid once the caller is authenticated.
+	Hold budget.Hold
+	// The Session sets Trace, the Revision at which its result is valid (0 if unknown), and Replayed if the result is that of an
+	// earlier request with the same idempotency key.
+	Trace    kv.Trace
+	Revision kv.Revision
+	Replayed bool
+
+	g       *Gate
+	ctx     context.Context // ends when the client is gone
+	backend Backend         // nil without a valid token
+	names   []string        // of the clients whose limits the call counts for
+	slot    budget.Grant    // among the calls in flight
+	memory  budget.Grant    // of the request
+	cleanup []func()
+	in, out flow
+	record  record
+}
+
+// Begin begins a call. ctx ends when the client is gone; it has no timeout. The caller must call End.
+func (g *Gate) Begin(ctx context.Context, r Request) *Call {
+	return &Call{Request: r, Start: time.Now(), Timeout: DefaultTimeout, g: g, ctx: ctx, memory: budget.Grant{Account: g.Budget.Requests}}
+}
+
+// expired is a context that has ended. Backends decide at once with it.
+var expired = func() context.Context {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return ctx
+}()
+
+// Admit authenticates the caller and applies the limits, the cheapest checks first. It may wait, because a new token may not
+// have reached this node yet. The Session is valid only without an error, and not for an open operation.
+func (c *Call) Admit() (Session, error) {
+	if err := c.admit(); err != nil || c.Open || c.Probe {
+		return Session{}, c.settle(err)
+	}
+	return Session{c}, nil
+}
+
+func (c *Call) admit() error {
+	g := c.g
+	denied := c.login(expired) // probes never wait, and other calls only once they have a slot
+	if c.Probe {
+		return nil
+	}
+	if err := cmp.Or(c.Rejection, g.cfg.Store.Absent()); err != nil {
+		return err
+	}
+	// Unauthenticated clients, who may be guessing tokens, count for their address too.
+	c.names = []string{addressOf(c.Remote)}
+	if err := g.clients.begin(c.names); err != nil || c.Open {
+		return err
+	}
+	if c.slot = (budget.Grant{Account: g.Calls, Token: c.memory.Token}); c.Reserved {
+		c.slot.Spare = reservedCalls
+	}
+	if err := c.slot.Grow(1); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithDeadline(c.ctx, c.Start.Add(DefaultTimeout))
+	defer cancel()
+	if denied != nil {
+		if err := c.awaitLogin(ctx); err != nil {
+			return err
+		}
+	}
+	if name := c.backend.Caller(); name != "" {
+		c.names = append(c.names, "token "+name)
+		if err := g.clients.begin(c.names[1:]); err != nil {
+			return err
+		}
+	}
+	if c.Permission == "" {
+		return nil
+	}
+	return c.backend.May(ctx, c.Permission)
+}
+
+func (c *Call) login(ctx context.Context) error {
+	b, err := c.g.cfg.Login(ctx, c.Token)
+	if err == nil { // with an error, b may hold a nil pointer
+		c.backend, c.memory.Token = b, b.Caller()
+		c.Hold = c.g.Budget.Hold(b.Caller())
+	}
+	return err
+}
+
+// awaitLogin is login for a token that this node doesn't know. Without a leader such calls wait long, so they may take only
+// some of the slots. Otherwise unauthenticated clients could keep everybody else out.
+func (c *Call) awaitLogin(ctx context.Context) error {
+	select {
+	case c.g.logins <- struct{}{}:
+		defer func() { <-c.g.logins }()
+		return c.login(ctx)
+	default:
+		return budget.Overloaded()
+	}
+}
+
+// Authenticated reports whether the caller had a valid token at the login, or needed none.
+func (c *Call) Authenticated() bool { return c.backend != nil }
+
+// TokenErr returns an error if the caller's token has ended since the login.
+func (c *Call) TokenErr() error {
+	if c.backend == nil {
+		return nil
+	}
+	return c.backend.Err()
+}
+
+// Explain converts err to the error that the client gets. A failed write has an unknown outcome unless it was certainly not
+// applied. A read has no outcome.
+func (c *Call) Explain(err error) *kv.Error {
+	e := *kv.AsError(err)
+	if !errors.As(err, new(*kv.Error)) && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)) {
+		e.Code, e.Msg = kv.CodeTimeout, "the request did not finish within its timeout; retry it, or give it a longer timeout"
+	}
+	if !c.Write {
+		if e.Outcome = kv.OutcomeNone; e.Code == kv.CodeOutcomeUnknown {
+			e.Code = kv.CodeTimeout
+		}
+		return &e
+	}
+	switch e.Code {
+	case kv.CodeInternal, kv.CodeCorruption, kv.CodeTimeout, kv.CodeOutcomeUnknown:
+		e.Outcome = cmp.Or(e.Outcome, kv.OutcomeUnknown)
+	default:
+		e.Outcome = cmp.Or(e.Outcome, kv.OutcomeNotApplied)
+	}
+	if e.Code == kv.CodeTimeout && e.Outcome == kv.OutcomeUnknown {
+		e.Code, e.Msg = kv.CodeOutcomeUnknown, "the write was proposed, and it is not known whether it was applied; read the key before you retry"
+	}
+	return &e
+}
+
+// settle notes err, which may be nil, as the call's result so far, and returns it as Explain does.
+func (c *Call) settle(err error) error {
+	if err == nil {
+		c.record.status, c.record.failure = c.Success, nil
+		return nil
+	}
+	c.record.status, c.record.failure = 0, c.Explain(err)
+	return c.record.failure
+}
+
+// Report writes the audit record at once, with the front end's status and error, which is nil for a success. A front end calls it
+// if it sends its response before End, because a client can delay that. A failed call gives up its slot.
+func (c *Call) Report(status int, failure *kv.Error) {
+	c.record.status, c.record.failure = status, failure
+	if c.audit(); failure != nil {
+		c.slot.Release()
+	}
+}
+
+// End writes the audit record unless Report has, returns all that the call holds, and logs it if it was slow.
+func (c *Call) End() {
+	c.audit()
+	for _, f := range c.cleanup {
+		f()
+	}
+	c.slot.Release()
+	c.memory.Release()
+	c.Hold.Release()
+	took, limit := time.Since(c.Start), c.g.cfg.SlowRequest
+	if limit <= 0 || took <= limit || c.in.paced || c.out.paced { // streams take as long as their clients want
+		return
+	}
+	if ok, others := c.g.slow.Count(""); ok {
+		t := &c.Trace
+		c.g.cfg.Logger.Warn("slow request", "request_id", c.ID, "method", c.Method, "path", cmp.Or(c.Path, c.Route), "status", c.record.status, "took", took,
+			"forward", t.Forward, "queue", t.Queue, "replicate", t.Replicate, "apply", t.Apply, "read", t.Read, "others", others)
+	}
+}

@@ -1,0 +1,82 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/seldom"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// DefaultTimeout bounds the admission of a call, and is the default for its operation.
+	DefaultTimeout = 10 * time.Second
+	// waitingBytes is the memory of a waiting call, for example one that waits for a leader: its goroutine, its
+	// connection's buffers and its headers. It was measured with 20 000 HTTP requests.
+	waitingBytes = 14 << 10
+	// reservedCalls is how many calls of Reserved operations are admitted beyond the limit.
+	reservedCalls = 64
+)
+
+// Config configures a Gate. Store and Login are required.
+type Config struct {
+	Store Store
+	// Login returns the backend for the bearer of a token, which may be empty.
+	Login  func(ctx context.Context, token string) (Backend, error)
+	Limits Limits
+	// MaxInflightBytes bounds the number of calls in flight, and the default Budget. Default 64 MiB.
+	MaxInflightBytes int64
+	Budget           *budget.Budget
+	// MaxWatches bounds the open watches. Default 16384.
+	MaxWatches int
+	// Audit, if not nil, gets the audit records. With HashAuditKeys they have the SHA-256 of each key instead of the key.
+	Audit         *slog.Logger
+	HashAuditKeys bool
+	// Logger, if not nil, gets a warning about calls that take longer than SlowRequest, unless that is 0.
+	Logger      *slog.Logger
+	SlowRequest time.Duration
+}
+
+// Gate admits the calls of all front ends of a node. It is safe for concurrent use.
+type Gate struct {
+	cfg Config
+	// Budget is the node's memory. Calls counts the calls in flight other than watches, and Watches counts those.
+	Budget         *budget.Budget
+	Calls, Watches *budget.Account
+	// Draining ends when Drain is called.
+	Draining context.Context
+	// Drain ends all streams, watches, bulk loads, restores and paged deletes, because the node is shutting down.
+	Drain context.CancelFunc
+
+	logins  chan struct{} // has an element for each awaitLogin
+	clients clients
+	slow    seldom.Limiter // an overloaded node has thousands of slow calls a second
+	ration  bucket         // of audit records that no other limit bounds
+	omitted atomic.Int64   // records beyond the ration since the last one within it
+}
+
+// New returns a gate. It starts no goroutine.
+func New(cfg Config) *Gate {
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	inflight := cmp.Or(cfg.MaxInflightBytes, 64<<20)
+	g := &Gate{
+		cfg: cfg, Budget: cmp.Or(cfg.Budget, budget.New(inflight)),
+		Calls: budget.NewAccount(max(1, inflight/waitingBytes)), Watches: budget.NewAccount(int64(cmp.Or(cfg.MaxWatches, 16384))),
+		clients: clients{limits: cfg.Limits, all: map[string]*client{}}, slow: seldom.Limiter{Every: time.Second}, ration: newBucket(rationedRecords),
+	}
+	g.logins = make(chan struct{}, max(1, g.Calls.Capacity()/4))
+	g.Draining, g.Drain = context.WithCancel(context.Background())
+	return g
+}
+
+// Stopping returns the error that ends long calls once Drain was called, and nil until then.
+func (g *Gate) Stopping() error {
+	if g.Draining.Err() == nil {
+		return nil
+	}
+	return kv.Errorf(kv.CodeNotReady, "this node is shutting down; retry on another node")
+}

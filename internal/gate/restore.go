@@ -1,0 +1,97 @@
+package gate
+
+import (
+	"cmp"
+	"errors"
+	"io"
+
+	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// restoreBytes is the memory that a restore takes while no entry is bigger than ordinaryEntryBytes.
+	restoreBytes       = 16 << 20
+	ordinaryEntryBytes = 2 << 20
+	// entryCopies is how often a bigger entry is in memory: as read, in the command that is replicated, and in the next one.
+	entryCopies = 3
+)
+
+// Restore replaces all data by the content of a backup file. It lasts as long as its client wants; the backend bounds each step.
+func (s Session) Restore(file io.Reader) (res kv.Restored, err error) {
+	c := s.c
+	err = s.write("", nil, func() error {
+		if res, err = c.restore(file); err == nil || errors.As(err, new(*kv.Error)) {
+			c.Revision = res.Revision
+			return err
+		}
+		e := kv.NotApplied(kv.CodeInvalidArgument, "the backup could not be read: it ended early or is corrupt; check the file with sett snapshot verify")
+		e.Err = err
+		return cmp.Or(c.g.Stopping(), error(e))
+	})
+	return res, err
+}
+
+func (c *Call) restore(file io.Reader) (res kv.Restored, err error) {
+	if err := c.Grow(restoreBytes); err != nil {
+		return res, err
+	}
+	if _, err := c.stream(&c.in, 0); err != nil {
+		return res, err
+	}
+	plain, err := backup.Unwrap(upload{file, c}, nil)
+	if err != nil {
+		return res, err
+	}
+	defer plain.Close()
+	meter := &entryMeter{r: plain, c: c}
+	if meter.BackupFiles, err = backup.NewReader(meter); err != nil {
+		return res, err
+	}
+	return c.backend.Restore(c.ctx, meter, &c.Trace)
+}
+
+// upload reads a file until the gate drains.
+type upload struct {
+	r io.Reader
+	c *Call
+}
+
+func (u upload) Read(p []byte) (int, error) {
+	if err := u.c.g.Stopping(); err != nil {
+		return 0, err
+	}
+	if u.c.Metered {
+		return u.r.Read(p)
+	}
+	n, err := u.r.Read(p[:u.c.Allowance(len(p))])
+	u.c.Received(n, func() {}, nil)
+	return n, err
+}
+
+// entryMeter admits the big entries of a backup while their bytes arrive. It is below the backup's reader to see the bytes, and
+// above it to see where each entry begins. That reader keeps its biggest buffer, so the memory stays admitted.
+type entryMeter struct {
+	kv.BackupFiles
+	r       io.Reader
+	c       *Call
+	entry   int64 // bytes that were read for the current entry
+	biggest int64
+}
+
+func (m *entryMeter) Read(p []byte) (int, error) {
+	if size := m.entry + int64(len(p)); size > max(ordinaryEntryBytes, m.biggest) {
+		if err := m.c.Hold.Resize(entryCopies * size); err != nil {
+			return 0, err
+		}
+		m.biggest = size
+	}
+	n, err := m.r.Read(p)
+	m.entry += int64(n)
+	return n, err
+}
+
+func (m *entryMeter) Next() bool {
+	m.entry = 0
+	return m.BackupFiles.Next()
+}

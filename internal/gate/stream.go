@@ -1,0 +1,163 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// streamBytes is the memory of the buffers of a streamed range, and backupBytes that of a backup's frame and compressor.
+	streamBytes = 128 << 10
+	backupBytes = 4 << 20
+)
+
+// Scan reads a range for a response that the front end builds before it sends it. The caller must close the scanner.
+func (s Session) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions) (sc kv.Scanner, err error) {
+	c := s.c
+	err = s.read(q.Range.Start, q.Range.Check(), func() error {
+		if sc, err = c.backend.Scan(budget.With(ctx, &c.Hold), q, o, &c.Trace); err == nil {
+			c.Revision = sc.Revision()
+		}
+		return err
+	})
+	if err != nil || c.Metered {
+		return sc, err
+	}
+	return &meteredScanner{Scanner: sc, c: c}, nil
+}
+
+// Stream is Scan for a response that lasts as long as its client wants. ctx bounds only the start.
+func (s Session) Stream(ctx context.Context, q kv.Scan, o kv.ReadOptions) (kv.Scanner, error) {
+	sc, err := s.Scan(ctx, q, o)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := s.c.stream(&s.c.out, streamBytes); err != nil {
+		sc.Close()
+		return nil, s.c.settle(err)
+	}
+	return sc, nil
+}
+
+// Peek returns the name of the first result of q at the revision of the last Scan, or nil. That scanner keeps its value.
+func (s Session) Peek(ctx context.Context, q kv.Scan, o kv.ReadOptions) (*kv.ScanEntry, error) {
+	q.KeysOnly, o.Revision = true, s.c.Revision
+	sc, err := s.c.backend.Scan(ctx, q, o, &kv.Trace{})
+	if err != nil {
+		return nil, s.c.settle(err)
+	}
+	defer sc.Close()
+	if !sc.Next() {
+		return nil, s.c.settle(sc.Err())
+	}
+	return &kv.ScanEntry{Item: kv.Item{Key: sc.Entry().Item.Key}, CommonPrefix: sc.Entry().CommonPrefix}, nil
+}
+
+// Backup reads a backup, and writes the audit record before it returns. The caller must close it. ctx bounds only the start.
+func (s Session) Backup(ctx context.Context, q kv.BackupQuery) (b kv.Backup, err error) {
+	c := s.c
+	err = s.read("", nil, func() error {
+		c.Audited = true
+		if b, err = c.backend.Backup(budget.With(ctx, &c.Hold), q, &c.Trace); err != nil {
+			return err
+		}
+		if _, err = c.stream(&c.out, backupBytes); err != nil {
+			b.Close()
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	c.Revision = b.Header().Revision
+	if c.audit(); c.Metered {
+		return b, nil
+	}
+	return &meteredBackup{Backup: b, c: c}, nil
+}
+
+// Watch follows changes. The watch counts until the call ends, and life is the context for its Next. The caller must close the
+// watcher. ctx bounds only the start.
+func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life context.Context, err error) {
+	c, g := s.c, s.c.g
+	err = s.read(q.Range.Start, q.Range.Check(), func() error {
+		c.slot.Release() // watches have a limit of their own
+		if c.slot = (budget.Grant{Account: g.Watches, Token: c.memory.Token}); c.slot.Grow(1) != nil {
+			return kv.Errorf(kv.CodeOverloaded, "this node has reached its limit of open watches; use another node")
+		}
+		release, full := g.clients.open(c.names, "open watches", g.cfg.Limits.Watches, func(u *client) *int { return &u.watches })
+		if full != nil {
+			return full
+		}
+		c.cleanup = append(c.cleanup, release)
+		if w, err = c.backend.Watch(budget.With(ctx, &c.Hold), q); err == nil {
+			c.Revision = w.Revision()
+			life, err = c.stream(&c.out, 0)
+		}
+		return err
+	})
+	if err != nil || c.Metered {
+		return w, life, err
+	}
+	return meteredWatcher{w, c}, life, nil
+}
+
+// These types call Sending for a front end that is not Metered.
+type (
+	meteredScanner struct {
+		kv.Scanner
+		c   *Call
+		err error
+	}
+	meteredBackup struct {
+		kv.Backup
+		c   *Call
+		err error
+	}
+	meteredWatcher struct {
+		kv.Watcher
+		c *Call
+	}
+)
+
+// pass counts the next item of a scan or a backup. It ends a stream when the gate drains.
+func (c *Call) pass(it *kv.Item) error {
+	if err := c.Sending(sizeOf(it)); err != nil || !c.out.paced {
+		return err
+	}
+	return c.g.Stopping()
+}
+
+func (m *meteredScanner) Err() error { return cmp.Or(m.err, m.Scanner.Err()) }
+func (m *meteredBackup) Err() error  { return cmp.Or(m.err, m.Backup.Err()) }
+
+func (m *meteredScanner) Next() bool {
+	if m.err != nil || !m.Scanner.Next() {
+		return false
+	}
+	m.err = m.c.pass(&m.Entry().Item)
+	return m.err == nil
+}
+
+func (m *meteredBackup) Next() bool {
+	if m.err != nil || !m.Backup.Next() {
+		return false
+	}
+	m.err = m.c.pass(&m.Entry().Item)
+	return m.err == nil
+}
+
+func (m meteredWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
+	b, err := m.Watcher.Next(ctx)
+	if err != nil {
+		return b, cmp.Or(m.c.g.Stopping(), err)
+	}
+	n := 0
+	for _, e := range b.Events {
+		n += sizeOf(&e.Item) + sizeOf(e.Previous)
+	}
+	return b, m.c.Sending(n)
+}

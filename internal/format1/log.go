@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/internal/badgerkit"
+	"github.com/settkv/sett/internal/framing"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
 )
@@ -50,8 +51,8 @@ type state struct {
 }
 
 func labelState(l snapshot.Label) (s state, ok bool) {
-	d := decoder{b: l.State}
-	v, text := d.byte(), d.bytes()
+	d := framing.Decoder{Rest: l.State}
+	v, text := d.Byte(), d.Bytes()
 	ok = v == version && len(text) > 0 && text[0] == '{' && json.Unmarshal(text, &s) == nil
 	return s, ok
 }
@@ -109,35 +110,35 @@ func (d *Dir) replay(opt badger.Options, label snapshot.Label) error {
 }
 
 func (r replayer) entry(index uint64, data []byte) error {
-	d := decoder{b: data}
-	v, kind := d.byte(), d.byte()
+	d := framing.Decoder{Rest: data}
+	v, kind := d.Byte(), d.Byte()
 	if v == version+1 && index > r.head.index {
 		return nil // see HasData
 	}
-	r.clock = max(r.clock, d.uvarint())
+	r.clock = max(r.clock, d.Uvarint())
 	var commands [][]byte
 	switch kind {
 	case entryBatch:
-		for n := d.uvarint(); n > 0 && !d.bad; n-- {
-			commands = append(commands, d.bytes())
+		for n := d.Uvarint(); n > 0 && !d.Bad; n-- {
+			commands = append(commands, d.Bytes())
 		}
 	case entryChunk:
-		d.take(8)
-		first := d.uvarint() == 0
-		d.byte()
+		d.Take(8)
+		first := d.Uvarint() == 0
+		d.Byte()
 		// Only transactions are big enough for chunks, and the first chunk has all that unapplied reads.
-		if part := d.bytes(); first {
+		if part := d.Bytes(); first {
 			commands = append(commands, part)
 		}
 	default:
-		d.bad = true
+		d.Bad = true
 	}
-	if d.bad || v != version {
+	if d.Bad || v != version {
 		return corrupt("the entry is not of format 1")
 	}
 	for i, c := range commands {
 		applied := index < r.head.index || index == r.head.index && uint64(i) < r.head.command
-		if err := r.command(&decoder{b: c}, applied); err != nil {
+		if err := r.command(&framing.Decoder{Rest: c}, applied); err != nil {
 			return err
 		}
 	}
@@ -145,13 +146,13 @@ func (r replayer) entry(index uint64, data []byte) error {
 }
 
 // command applies a command. applied reports whether it precedes or created the newest revision.
-func (r replayer) command(d *decoder, applied bool) error {
-	kind := d.byte()
+func (r replayer) command(d *framing.Decoder, applied bool) error {
+	kind := d.Byte()
 	var keyHash []byte
 	if kind == cmdOnce || kind == cmdKeyed {
-		keyHash = d.take(hashBytes)
-		d.take(hashBytes) // the hash of the request
-		if issuedAt := d.uvarint(); issuedAt > 0 && r.clock > issuedAt+retryWindow {
+		keyHash = d.Take(hashBytes)
+		d.Take(hashBytes) // the hash of the request
+		if issuedAt := d.Uvarint(); issuedAt > 0 && r.clock > issuedAt+retryWindow {
 			return nil
 		}
 	}
@@ -160,20 +161,20 @@ func (r replayer) command(d *decoder, applied bool) error {
 		if at, ok := r.decided[hash]; ok && at+keyRetention > r.clock {
 			return nil // a retry changes nothing
 		}
-		r.decided[hash], kind = r.clock, d.byte()
+		r.decided[hash], kind = r.clock, d.Byte()
 	}
 	var s state
 	var err error
 	switch kind {
 	case cmdLead:
-		err = json.Unmarshal(d.b, &s)
+		err = json.Unmarshal(d.Rest, &s)
 		r.clock = max(r.clock, s.Clock)
 	case cmdInit:
-		if err = json.Unmarshal(d.b, &s); r.ClusterName == "" { // only the first one counts
+		if err = json.Unmarshal(d.Rest, &s); r.ClusterName == "" { // only the first one counts
 			r.ClusterName, r.Settings = s.ClusterName, s.Settings
 		}
 	case cmdSettings:
-		err = json.Unmarshal(d.b, &r.Settings)
+		err = json.Unmarshal(d.Rest, &r.Settings)
 	case cmdTxn, cmdOnce:
 		if !applied {
 			err = r.unapplied(d, keyHash)
@@ -184,12 +185,12 @@ func (r replayer) command(d *decoder, applied bool) error {
 
 // unapplied counts a transaction after the newest revision if it would have made a revision: it has no condition, it is
 // not a retry, and it begins with a put or with the delete of an existing key. keyHash is the hash of its idempotency key, or nil.
-func (r replayer) unapplied(d *decoder, keyHash []byte) (err error) {
-	conditions, ops := d.uvarint(), d.uvarint()
-	kind := kv.OpKind(d.byte())
-	d.byte() // flags
-	key := d.bytes()
-	if d.bad || conditions > 0 || ops == 0 {
+func (r replayer) unapplied(d *framing.Decoder, keyHash []byte) (err error) {
+	conditions, ops := d.Uvarint(), d.Uvarint()
+	kind := kv.OpKind(d.Byte())
+	d.Byte() // flags
+	key := d.Bytes()
+	if d.Bad || conditions > 0 || ops == 0 {
 		return nil
 	}
 	if keyHash != nil {

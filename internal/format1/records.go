@@ -11,6 +11,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 
 	"github.com/settkv/sett/internal/badgerkit"
+	"github.com/settkv/sett/internal/framing"
 	"github.com/settkv/sett/kv"
 )
 
@@ -89,15 +90,15 @@ func newestHead(db *badger.DB) (head, error) {
 		if err != nil {
 			return head{}, err
 		}
-		d := decoder{b: value}
-		v := d.byte()
-		d.byte() // whether a digest follows
-		h.index = d.uvarint()
-		d.uvarint() // term
-		h.command = d.uvarint()
-		d.uvarint() // clock
-		d.uvarint() // oldest revision
-		if h.keys = d.uvarint(); d.bad || v != version {
+		d := framing.Decoder{Rest: value}
+		v := d.Byte()
+		d.Byte() // whether a digest follows
+		h.index = d.Uvarint()
+		d.Uvarint() // term
+		h.command = d.Uvarint()
+		d.Uvarint() // clock
+		d.Uvarint() // oldest revision
+		if h.keys = d.Uvarint(); d.Bad || v != version {
 			return head{}, corrupt("revision %d cannot be read", h.revision)
 		}
 		return h, nil
@@ -129,18 +130,18 @@ func (r *records) decode(record *badger.Item) (kv.Item, error) {
 	if err != nil {
 		return it, err
 	}
-	d := decoder{b: b}
-	v, flags := d.byte(), d.byte()
-	it.CreateRevision, it.Version = kv.Revision(d.uvarint()), d.uvarint()
+	d := framing.Decoder{Rest: b}
+	v, flags := d.Byte(), d.Byte()
+	it.CreateRevision, it.Version = kv.Revision(d.Uvarint()), d.Uvarint()
 	if flags&flagExpires != 0 {
-		it.ExpiresAt = time.UnixMilli(int64(d.uvarint())).UTC()
+		it.ExpiresAt = time.UnixMilli(int64(d.Uvarint())).UTC()
 	}
-	it.ContentType = string(d.bytes())
-	hash, size := d.take(sha256.Size), d.uvarint()
-	if d.bad || v != version || size > kv.MaxValueBytesBound {
+	it.ContentType = string(d.Bytes())
+	hash, size := d.Take(sha256.Size), d.Uvarint()
+	if d.Bad || v != version || size > kv.MaxValueBytesBound {
 		return it, corrupt("the record of key %.200q cannot be read", it.Key)
 	}
-	if it.Value = d.b; flags&flagPieces != 0 {
+	if it.Value = d.Rest; flags&flagPieces != 0 {
 		if it.Value, err = r.join(it.Key, size); err != nil {
 			return it, err
 		}

@@ -40,7 +40,7 @@ var ours = map[string][]string{
 	"internal/clock": {},
 
 	// Reads data directories of format 1, for sett node upgrade.
-	"internal/format1": {"kv", "snapshot", "internal/badgerkit"},
+	"internal/format1": {"kv", "snapshot", "internal/badgerkit", "internal/framing"},
 
 	// The format of backup files, the places where they are kept, and scheduled backups.
 	"backup":           {"kv", "internal/framing"},

@@ -106,7 +106,7 @@ func (c Config) withDefaults() Config {
 	c.ValueLogMaxEntries = cmp.Or(c.ValueLogMaxEntries, 1_000_000)
 	c.ValueThreshold = cmp.Or(c.ValueThreshold, 1<<20)
 	c.Compression = cmp.Or(c.Compression, "none")
-	if c.packed() {
+	if c.Compression != "none" || len(c.EncryptionKeys) > 0 {
 		c.BlockCacheBytes = cmp.Or(c.BlockCacheBytes, 16<<20)
 	}
 	c.GCDiscardRatio = cmp.Or(c.GCDiscardRatio, 0.5)
@@ -125,9 +125,6 @@ func (c Config) withDefaults() Config {
 	}
 	return c
 }
-
-// packed reports whether the blocks of tables are compressed or encrypted.
-func (c Config) packed() bool { return c.Compression != "none" || len(c.EncryptionKeys) > 0 }
 
 // CloseBytes returns the free disk space that Close needs. With less, Close leaves the database open.
 func (c Config) CloseBytes() uint64 {
@@ -242,17 +239,14 @@ func openDB(c Config, fail func(error)) (db *badger.DB, tree *badgerkit.Tree, er
 	// Invariant (two-crash recovery): without a recovery open, two crashes in a row lose acknowledged data. The
 	// recovery open replays the log into a memtable that the replay cannot fill, so that no flush happens during the
 	// replay.
-	if tree, err = badgerkit.Recover(o); err != nil {
+	if err := badgerkit.Recover(o); err != nil {
 		return nil, nil, err
 	}
-	err = badgerkit.Guard(o, func() (err error) {
-		if fail != nil {
-			o = tree.Options(o, c.StallTimeout, fail)
-		}
-		db, err = badger.OpenManaged(o)
-		return err
-	})
-	if err != nil {
+	tree = new(badgerkit.Tree)
+	if fail != nil {
+		o = tree.Options(o, c.StallTimeout, fail)
+	}
+	if db, err = badgerkit.OpenManaged(o); err != nil {
 		return nil, nil, err
 	}
 	tree.Attach(db)

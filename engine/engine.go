@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math"
 	"os"
 	"sync"
@@ -35,7 +34,6 @@ var (
 type Engine struct {
 	cfg Config
 	db  *badger.DB
-	log *slog.Logger
 
 	keeper *badgerkit.Keeper
 	data   *badgerkit.Database // db as the keeper watches it
@@ -60,8 +58,6 @@ type Engine struct {
 type commit struct {
 	seq   uint64 // sequence number: the Badger timestamp of its last transaction
 	state []byte
-	// txn stands for seq in calls of get. It needs no Discard: in managed mode Badger does not track read transactions.
-	txn *badger.Txn
 }
 
 // Keys that begin with byte 0x00 are reserved for the engine.
@@ -87,7 +83,7 @@ func Open(cfg Config) (*Engine, error) {
 	}
 	cfg = cfg.withDefaults()
 	e := &Engine{
-		cfg: cfg, log: cfg.Logger,
+		cfg: cfg,
 		// Badger allows 15 % of a table. The difference is left for the entries that the engine adds.
 		batchBytes: int(cfg.options().MaxTableSize * 12 / 100),
 	}
@@ -130,9 +126,7 @@ func (e *Engine) recover() error {
 	if err := e.findNewest(); err != nil {
 		return err
 	}
-	txn := e.db.NewTransactionAt(math.MaxUint64, false)
-	defer txn.Discard()
-	_, torn, err := e.get(txn, partKey(0))
+	_, _, torn, err := e.getAt(partKey(0), math.MaxUint64)
 	if err != nil || !torn {
 		return err
 	}
@@ -154,7 +148,7 @@ func (e *Engine) publish(seq uint64, state []byte) {
 	if len(state) == 0 {
 		state = nil
 	}
-	e.newest.Store(&commit{seq: seq, state: state, txn: e.db.NewTransactionAt(seq, false)})
+	e.newest.Store(&commit{seq: seq, state: state})
 }
 
 // State returns the state of the newest commit, or nil before the first one. The caller must not modify it.

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	badger "github.com/dgraph-io/badger/v2"
-
 	"github.com/settkv/sett/internal/badgerkit"
 )
 
@@ -17,16 +15,13 @@ func Inspect(cfg Config, fn func(*Reader) error) error {
 	if err != nil {
 		return fmt.Errorf("inspect data store: %w", err)
 	}
-	e := &Engine{cfg: cfg, log: cfg.Logger, tree: new(badgerkit.Tree)}
+	e := &Engine{cfg: cfg, tree: new(badgerkit.Tree)}
 	keeping := e.keeping()
 	keeping.StopBytes, keeping.ReserveBytes = 0, nil // nothing is written
 	if e.keeper, err = badgerkit.NewKeeper(keeping); err != nil {
 		return fmt.Errorf("inspect data store: %w", err)
 	}
-	if err := badgerkit.Guard(o, func() (err error) {
-		e.db, err = badger.OpenManaged(o)
-		return err
-	}); err != nil {
+	if e.db, err = badgerkit.OpenManaged(o); err != nil {
 		return fmt.Errorf("inspect data store: %w", err)
 	}
 	e.tree.Attach(e.db)

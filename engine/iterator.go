@@ -109,7 +109,10 @@ func (it *Iterator) next() (found bool, err error) {
 		if it.it, *idle = *idle, nil; it.it == nil {
 			it.it = r.e.tree.NewCursor(r.at.seq, it.opt.Reverse)
 		}
-		it.joinLocked()
+		if r.iters == nil {
+			r.iters = make(map[*Iterator]struct{})
+		}
+		r.iters[it] = struct{}{} // so that the reader can park it
 	}
 	defer it.it.Rest()
 	if !it.placed {
@@ -205,14 +208,6 @@ func (it *Iterator) loadLocked() (entries int, found bool, err error) {
 		it.value, err = it.r.e.unseal(it.key, it.stored)
 	}
 	return entries, found, err
-}
-
-// joinLocked registers the iterator with its reader, which parks it if necessary.
-func (it *Iterator) joinLocked() {
-	if it.r.iters == nil {
-		it.r.iters = make(map[*Iterator]struct{})
-	}
-	it.r.iters[it] = struct{}{}
 }
 
 // idle returns a pointer to the reader's idle cursor for the scan's direction.

@@ -3,7 +3,6 @@ package engine
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -175,12 +174,11 @@ func (e *Engine) merge(ctx context.Context, may func(s badgerkit.MergeStep, flus
 		return false, err
 	}
 	e.purge()
+	var complete bool // valid once merged has delivered
 	merged := make(chan error, 1)
 	go func() { // may hang forever after a failure
-		complete, err := badgerkit.Merge(e.db, func(s badgerkit.MergeStep) bool { return e.letFlushes(ctx, s) && may(s, 0) })
-		if err == nil && !complete {
-			err = errIncomplete
-		}
+		var err error
+		complete, err = badgerkit.Merge(e.db, func(s badgerkit.MergeStep) bool { return e.letFlushes(ctx, s) && may(s, 0) })
 		merged <- err
 	}()
 	select {
@@ -188,15 +186,14 @@ func (e *Engine) merge(ctx context.Context, may func(s badgerkit.MergeStep, flus
 	case <-e.keeper.Failed():
 		return false, e.Err()
 	}
-	if errors.Is(err, errIncomplete) {
-		return false, ctx.Err()
-	}
 	if err != nil {
 		// Invariant (first error is final): a failed step may have changed some of the tables.
 		return false, e.keeper.Fail(fmt.Errorf("merge tables: %w", err))
 	}
-	e.garbage.merges.Add(1)
-	return true, ctx.Err()
+	if complete {
+		e.garbage.merges.Add(1)
+	}
+	return complete, ctx.Err()
 }
 
 // letFlushes waits while Badger needs level 1 to compact a full level 0, before a step that would use level 1. Otherwise one
@@ -210,9 +207,6 @@ func (e *Engine) letFlushes(ctx context.Context, s badgerkit.MergeStep) bool {
 	}
 	return ctx.Err() == nil
 }
-
-// errIncomplete reports that a merge stopped before its last step.
-var errIncomplete = errors.New("the merge is not complete")
 
 // flushMemtable makes Badger write its memtable to disk. Deletions free no space while they are in the memtable, and
 // on an idle store they would stay there forever. Besides the table, flushMemtable writes only a few bytes, so merges that

@@ -6,8 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	badger "github.com/dgraph-io/badger/v2"
-
 	"github.com/settkv/sett/internal/badgerkit"
 )
 
@@ -190,12 +188,7 @@ func (r *Reader) Get(key []byte) (value []byte, found bool, err error) {
 	}
 	defer r.mu.Unlock()
 	r.e.upkeep.reads.Add(1)
-	return r.e.get(r.at.txn, key)
-}
-
-// get returns a copy of key's value at the timestamp of txn.
-func (e *Engine) get(txn *badger.Txn, key []byte) (value []byte, found bool, err error) {
-	value, _, found, err = e.getAt(key, txn.ReadTs())
+	value, _, found, err = r.e.getAt(key, r.at.seq)
 	return value, found, err
 }
 

@@ -14,12 +14,6 @@ type upkeep struct {
 	passed                atomic.Uint64 // entries of deleted keys that scans have read
 }
 
-// committed counts a commit of size bytes.
-func (u *upkeep) committed(size int) {
-	u.commits.Add(1)
-	u.bytes.Add(uint64(size))
-}
-
 // tendReaders is the background task that revokes old readers and lets Badger drop versions that no reader can see.
 func (e *Engine) tendReaders(ctx context.Context) error {
 	for sleep.For(ctx, e.cfg.pollInterval) {

@@ -323,7 +323,8 @@ func (w *Writer) complete(state []byte) error {
 		}
 	}
 	w.e.publish(w.seq, state)
-	w.e.upkeep.committed(w.total)
+	w.e.upkeep.commits.Add(1)
+	w.e.upkeep.bytes.Add(uint64(w.total))
 	return nil
 }
 
@@ -388,13 +389,11 @@ func (w *Writer) write(seq uint64) error {
 // it and writes the same values at the same sequence number.
 func (e *Engine) rollBack() error {
 	last := e.newest.Load()
-	torn := e.db.NewTransactionAt(last.seq+1, false)
-	defer torn.Discard()
 	w := e.writer()
 	defer w.txn.Discard()
 	w.undo = true
 	for ; ; w.lists++ {
-		list, found, err := e.get(torn, partKey(w.lists))
+		list, _, found, err := e.getAt(partKey(w.lists), last.seq+1)
 		if err != nil {
 			return fmt.Errorf("roll back: %w", err)
 		}
@@ -408,7 +407,7 @@ func (e *Engine) rollBack() error {
 	if err := w.complete(last.state); err != nil {
 		return fmt.Errorf("roll back: %w", err)
 	}
-	e.log.Info("rolled back an incomplete commit", "bytes", w.total)
+	e.cfg.Logger.Info("rolled back an incomplete commit", "bytes", w.total)
 	return nil
 }
 
@@ -421,7 +420,7 @@ func (w *Writer) restore(last *commit, list []byte) error {
 		}
 		key := list[used : used+int(n)]
 		list = list[used+int(n):]
-		value, found, err := w.e.get(last.txn, key)
+		value, _, found, err := w.e.getAt(key, last.seq)
 		if err != nil {
 			return err
 		}

@@ -68,12 +68,8 @@ func (d *database) open() error {
 	if d.seams.tune != nil {
 		opt = d.seams.tune(d.name, opt)
 	}
-	var in inner
-	var db *badger.DB
-	if err := badgerkit.Guard(opt, func() (err error) {
-		in, db, err = openInner(opt)
-		return err
-	}); err != nil {
+	in, db, err := openInner(opt)
+	if err != nil {
 		return fmt.Errorf("open %s: %w", d.name, err)
 	}
 	if d.seams.wrap != nil {

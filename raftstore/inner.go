@@ -7,6 +7,8 @@ import (
 	raftbadger "github.com/BBVA/raft-badger"
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
+
+	"github.com/settkv/sett/internal/badgerkit"
 )
 
 // inner has the methods of raftbadger.BadgerStore that this layer uses. Tests wrap it to inject faults.
@@ -24,12 +26,12 @@ type inner interface {
 // openInner opens raft-badger with the options opt. raft-badger's own value-log collector stays off: its goroutine never
 // ends, keeps the database reachable after Close, and can read tables that Close has unmapped.
 func openInner(opt badger.Options) (inner, *badger.DB, error) {
-	private := opt // New changes the options that it is given
-	store, err := raftbadger.New(raftbadger.Options{
-		Path:          opt.Dir,
-		BadgerOptions: &private,
-		NoSync:        false, // Invariant (synced before acknowledged)
-		ValueLogGC:    false,
+	var store *raftbadger.BadgerStore
+	err := badgerkit.Guard(opt, func() (err error) {
+		private := opt // New changes the options that it is given
+		// Invariant (synced before acknowledged): NoSync stays off.
+		store, err = raftbadger.New(raftbadger.Options{Path: opt.Dir, BadgerOptions: &private, NoSync: false, ValueLogGC: false})
+		return err
 	})
 	if err != nil {
 		return nil, nil, err

@@ -65,12 +65,8 @@ func inspect(opt badger.Options, keys [][]byte, fn func(inner, *badger.DB) error
 	if err != nil {
 		return err
 	}
-	var in inner
-	var db *badger.DB
-	if err := badgerkit.Guard(opt, func() (err error) {
-		in, db, err = openInner(opt)
-		return err
-	}); err != nil {
+	in, db, err := openInner(opt)
+	if err != nil {
 		return err
 	}
 	var tree badgerkit.Tree

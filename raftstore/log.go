@@ -264,11 +264,10 @@ func (l *logStore) dropAllLocked() error {
 	if b.last == 0 {
 		return l.db.Usable()
 	}
+	l.publish(bounds{})
 	if b.last-b.first < deleteChunk {
-		l.publish(bounds{})
 		return l.deleteChunkLocked(b.first, b.last)
 	}
-	l.publish(bounds{})
 	return l.db.replace()
 }
 

@@ -5,20 +5,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-
-	"github.com/settkv/sett/internal/files"
 )
 
 // copyName is an empty file in a generation that was installed from another server and is not confirmed yet.
 const copyName = "COPY"
-
-// markCopy durably marks the generation in dir as a copy.
-func markCopy(dir string) error {
-	if err := files.Replace(filepath.Join(dir, copyName), nil); err != nil {
-		return fmt.Errorf("mark the generation as a copy: %w", err)
-	}
-	return nil
-}
 
 // Copy returns the name of the current generation if it was installed from another server and ConfirmCopy was not
 // called for it since, also before a restart. Otherwise it returns "". A copy repeats any error in its sender's data.

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/kv"
 )
 
@@ -148,8 +149,8 @@ func (in *install) receive(r io.Reader) (*generation, error) {
 	if err := syncTree(in.dir()); err != nil {
 		return nil, err
 	}
-	if err := markCopy(in.dir()); err != nil {
-		return nil, err
+	if err := files.Replace(filepath.Join(in.dir(), copyName), nil); err != nil {
+		return nil, fmt.Errorf("mark the generation as a copy: %w", err)
 	}
 	if err := s.writeLabel(in.dir(), d.header.Label); err != nil {
 		return nil, err
@@ -162,11 +163,7 @@ func (in *install) receive(r io.Reader) (*generation, error) {
 	if g.eng, err = engine.Open(s.engineConfig(g.dir)); err != nil {
 		return nil, err
 	}
-	err = verifyDatabase(g.eng, sum)
-	if err == nil {
-		err = s.verifyInstalled(g.eng)
-	}
-	if err == nil {
+	if err = s.verifyInstalled(g.eng, sum); err == nil {
 		err = s.hasRoom(0) // the tables of small records are bigger than their stream
 	}
 	if err != nil {
@@ -245,8 +242,9 @@ func (in *install) fill(d *decoder) (Summary, error) {
 	return d.summary(), nil
 }
 
-// verifyDatabase exports the database again and checks that the result equals the stream from which it was made.
-func verifyDatabase(eng *engine.Engine, want Summary) error {
+// verifyInstalled exports an installed database again, compares the result with its stream, and checks the content.
+// An error in the content is the sender's, so it does not stop this server.
+func (s *Store) verifyInstalled(eng *engine.Engine, want Summary) error {
 	r, err := eng.Read()
 	if err != nil {
 		return fmt.Errorf("read installed database: %w", err)
@@ -259,16 +257,6 @@ func verifyDatabase(eng *engine.Engine, want Summary) error {
 	if got.SHA256 != want.SHA256 {
 		return corrupt("installed database differs from its stream: %d of %d keys", got.Keys, want.Keys)
 	}
-	return nil
-}
-
-// verifyInstalled checks the content of an installed database. An error is the sender's, so it does not stop this server.
-func (s *Store) verifyInstalled(eng *engine.Engine) error {
-	r, err := eng.Read()
-	if err != nil {
-		return fmt.Errorf("read installed database: %w", err)
-	}
-	defer r.Close()
 	return s.verifyContent(context.Background(), r)
 }
 

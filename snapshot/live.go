@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -142,8 +144,6 @@ func (st *liveStream) content() *engine.Reader {
 	return st.reader
 }
 
-func (st *liveStream) captured() bool { return st.content() != nil }
-
 func (st *liveStream) release() {
 	st.reader.Close()
 	close(st.released)
@@ -152,13 +152,10 @@ func (st *liveStream) release() {
 // stop ends the stream with cause, unless it was ended before.
 func (st *liveStream) stop(cause error) {
 	st.mu.Lock()
-	first := st.cause == nil
-	if first {
+	defer st.mu.Unlock()
+	if st.cause == nil {
 		st.cause = cause
 		close(st.stopped)
-	}
-	st.mu.Unlock()
-	if first {
 		_ = st.pw.CloseWithError(cause)
 	}
 }
@@ -175,7 +172,6 @@ func (st *liveStream) Read(p []byte) (int, error) {
 	n, err := st.pr.Read(p)
 	if err == nil {
 		st.stall.Reset(st.store.cfg.StallTimeout)
-		return n, nil
 	}
 	return n, err
 }
@@ -197,14 +193,11 @@ func (st *liveStream) Close() error {
 // as soon as it gets it.
 func (s *Store) endStreams(cause error) {
 	s.mu.Lock()
-	var all []*liveStream
-	for st := range s.streams {
-		all = append(all, st)
-	}
+	all := slices.Collect(maps.Keys(s.streams))
 	s.mu.Unlock()
 	for _, st := range all {
 		st.stop(cause)
-		if st.captured() {
+		if st.content() != nil {
 			<-st.released
 		}
 	}

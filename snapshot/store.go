@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -415,10 +416,7 @@ func (s *Store) Close() error {
 		return nil
 	}
 	s.closed = true
-	var installs []*install
-	for in := range s.installs {
-		installs = append(installs, in)
-	}
+	installs := slices.Collect(maps.Keys(s.installs))
 	s.mu.Unlock()
 
 	s.endStreams(ErrClosed)

@@ -148,7 +148,7 @@ func TestRecoverKeepsHistory(t *testing.T) {
 	dir = crashed(t, dir)
 	opt = testOptions(dir)
 	for range 2 {
-		if _, err := Recover(opt); err != nil {
+		if err := Recover(opt); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -179,7 +179,7 @@ func TestRecoverInAnyFolder(t *testing.T) {
 	if err := crash.Copy(dir, killed); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Recover(testOptions(killed)); err != nil {
+	if err := Recover(testOptions(killed)); err != nil {
 		t.Fatal(err)
 	}
 	if n := count(t, killed); n != 100 {
@@ -216,7 +216,7 @@ func TestRecoverReportsInspection(t *testing.T) {
 	if err := RecoverInspect(testOptions(dir), func(*badger.DB) error { return boom }); !errors.Is(err, boom) {
 		t.Fatalf("got %v", err)
 	}
-	if _, err := Recover(testOptions(dir)); err != nil { // the database must have been closed
+	if err := Recover(testOptions(dir)); err != nil { // the database must have been closed
 		t.Fatal(err)
 	}
 }

@@ -3,6 +3,7 @@ package badgerkit
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -38,6 +39,15 @@ func Guard(opt badger.Options, open func() error) (err error) {
 	return nil
 }
 
+// OpenManaged is badger.OpenManaged within Guard.
+func OpenManaged(opt badger.Options) (db *badger.DB, err error) {
+	err = Guard(opt, func() (err error) {
+		db, err = badger.OpenManaged(opt)
+		return err
+	})
+	return db, err
+}
+
 // Panicked converts a panic of Badger over damaged data into an error that matches ErrCorrupt. Deferred in a function
 // that reads:
 //
@@ -53,7 +63,7 @@ func Panicked(err *error) {
 }
 
 // environment lists the system errors that do not indicate damaged content.
-var environment = [...]syscall.Errno{
+var environment = []syscall.Errno{
 	syscall.EIO, syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.ENOMEM, syscall.EMFILE, syscall.ENFILE,
 	syscall.EACCES, syscall.EPERM, syscall.EAGAIN, syscall.EINTR, syscall.EBUSY, syscall.ENODEV, syscall.ENXIO,
 	syscall.ESTALE, syscall.ETIMEDOUT, syscall.EFBIG, syscall.ENOTDIR, syscall.ENAMETOOLONG, syscall.ENOENT,
@@ -62,20 +72,11 @@ var environment = [...]syscall.Errno{
 // environmental reports whether err has a cause other than the files' content. If an error of a failing disk counted
 // as damage, the node would discard data that it could read after a restart.
 func environmental(err error) bool {
-	if errors.Is(err, ErrNoSpace) || errors.Is(err, badger.ErrEncryptionKeyMismatch) ||
-		errors.Is(err, badger.ErrInvalidEncryptionKey) {
-		return true
-	}
 	var errno syscall.Errno
-	if errors.As(err, &errno) {
+	if errors.As(err, &errno) || errors.Is(err, ErrNoSpace) ||
+		errors.Is(err, badger.ErrEncryptionKeyMismatch) || errors.Is(err, badger.ErrInvalidEncryptionKey) {
 		return true
 	}
 	// Badger converts most causes to text, so only the text can identify them.
-	text := err.Error()
-	for _, e := range environment {
-		if strings.Contains(text, e.Error()) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(environment, func(e syscall.Errno) bool { return strings.Contains(err.Error(), e.Error()) })
 }

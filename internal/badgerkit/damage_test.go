@@ -45,7 +45,7 @@ func TestGuard(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	if _, err := Recover(testOptions(there)); err == nil || errors.Is(err, ErrCorrupt) {
+	if err := Recover(testOptions(there)); err == nil || errors.Is(err, ErrCorrupt) {
 		t.Errorf("recovery of a database that is open: %v", err)
 	}
 }

@@ -200,7 +200,7 @@ func (d *Database) extend() {
 	defer d.life.Unlock()
 	d.progress(1) // All calls wait now. If the disk hangs, the keeper must notice it as for a write.
 	defer d.progress(-1)
-	logs, err := valueLogs(badger.Options{Dir: d.cfg.Dir})
+	logs, err := valueLogs(d.cfg.Dir)
 	if err != nil || len(logs) == 0 || d.Usable() != nil {
 		return
 	}

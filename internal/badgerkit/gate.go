@@ -24,8 +24,7 @@ func (t *Tree) Options(opt badger.Options, patience time.Duration, fail func(err
 	t.fail = fail
 	opt.ChecksumVerificationMode = options.NoVerification
 	opt.Logger = &compactionGate{
-		Logger: opt.Logger, tree: t, fail: fail, written: written{dir: opt.Dir, patience: patience},
-		patience: patience,
+		Logger: opt.Logger, tree: t, patience: patience, written: written{dir: opt.Dir, patience: patience},
 		// Bigger blocks would take too long to unpack.
 		fitsBlocks: opt.BlockSize == blockBytes && opt.Compression == options.None && len(opt.EncryptionKey) == 0,
 	}
@@ -41,7 +40,6 @@ type compactionGate struct {
 	tree       *Tree
 	patience   time.Duration
 	fitsBlocks bool // the size of blocks follows the size of the indexes
-	fail       func(error)
 	failed     atomic.Bool
 	written    written
 }
@@ -96,7 +94,7 @@ func (g *compactionGate) Infof(format string, args ...any) {
 	case strings.HasPrefix(format, compactionMessage):
 		level, _ := args[2].(int)
 		if err := g.verify(level, 2); err != nil {
-			g.fail(err)
+			g.tree.fail(err)
 			runtime.Goexit()
 		}
 	}
@@ -110,7 +108,7 @@ func (g *compactionGate) Infof(format string, args ...any) {
 func (g *compactionGate) halt(err error) {
 	if err != nil {
 		g.failed.Store(true)
-		g.fail(err)
+		g.tree.fail(err)
 	}
 	if g.failed.Load() {
 		select {}
@@ -138,14 +136,7 @@ func (g *compactionGate) verify(first, n int) error {
 		pinned = in.pinCompacted(pinned, l)
 	}
 	defer unpin(pinned)
-	if err := in.eachLive(pinned, func(t *liveTable) error {
-		if tableBlocks(t.table) == nil { // with an index cache, Badger may read the index again
-			if _, err := t.indexOf(t.file); err != nil {
-				return err
-			}
-		}
-		return t.verify(t.file, t.blocks)
-	}); err != nil {
+	if err := in.eachLive(pinned, func(t *liveTable) error { return t.verifyWithIndex(t.blocks) }); err != nil {
 		return g.tree.failed(fmt.Errorf("a compaction was stopped: %w", err))
 	}
 	return nil

@@ -1,9 +1,11 @@
 package badgerkit
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 
 	badger "github.com/dgraph-io/badger/v2"
@@ -17,9 +19,7 @@ var recovered = []string{"Truncating vlog file", "Found an incomplete txn", "STA
 // debug messages. name is added to each message as the name of the database. If l is nil, nothing is logged. The
 // result is never nil, because Badger dereferences its logger on some error paths.
 func Logger(l *slog.Logger, name string) badger.Logger {
-	if l == nil {
-		l = slog.New(slog.DiscardHandler)
-	}
+	l = cmp.Or(l, slog.New(slog.DiscardHandler))
 	return &bridge{log: l.With(slog.String("database", name))}
 }
 
@@ -31,13 +31,8 @@ func (b *bridge) Infof(format string, args ...any)    { b.emit(slog.LevelDebug, 
 func (b *bridge) Debugf(format string, args ...any)   { b.emit(slog.LevelDebug, format, args) }
 
 func (b *bridge) emit(level slog.Level, format string, args []any) {
-	if level == slog.LevelDebug {
-		for _, p := range recovered {
-			if strings.HasPrefix(format, p) {
-				level = slog.LevelWarn
-				break
-			}
-		}
+	if level == slog.LevelDebug && slices.ContainsFunc(recovered, func(p string) bool { return strings.HasPrefix(format, p) }) {
+		level = slog.LevelWarn
 	}
 	ctx := context.Background()
 	if !b.log.Enabled(ctx, level) {

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"sync"
 
-	badger "github.com/dgraph-io/badger/v2"
-
 	"github.com/settkv/sett/internal/files"
 )
 
@@ -31,7 +29,7 @@ func (n *newLogs) sync(dir string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.path == "" {
-		logs, err := valueLogs(badger.Options{Dir: dir})
+		logs, err := valueLogs(dir)
 		if err != nil || len(logs) == 0 {
 			return err
 		}
@@ -60,8 +58,8 @@ func (n *newLogs) sync(dir string) error {
 func logPath(dir string, id uint64) string { return filepath.Join(dir, fmt.Sprintf("%06d.vlog", id)) }
 
 // clearEmptyLog empties the newest value-log file if it has only a header. Badger then writes a new header.
-func clearEmptyLog(opt badger.Options) error {
-	logs, err := valueLogs(opt)
+func clearEmptyLog(dir string) error {
+	logs, err := valueLogs(dir)
 	if err != nil || len(logs) == 0 {
 		return err
 	}

@@ -31,7 +31,7 @@ func TestOldBlocksInTheUnsyncedEndAreNoCorruption(t *testing.T) {
 			if err := os.WriteFile(path, append(synced, c.old...), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := Recover(testOptions(dir)); err != nil {
+			if err := Recover(testOptions(dir)); err != nil {
 				t.Fatal(err)
 			}
 			db := fill(t, dir, 0)

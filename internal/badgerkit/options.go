@@ -56,7 +56,7 @@ func BaseOptions(dir string, memTableBytes int64, logger badger.Logger) badger.O
 		WithLevelOneSize(64 << 20).
 		WithNumCompactors(2).
 		WithValueLogFileSize(64 << 20).
-		WithLogRotatesToFlush(1).
+		WithLogRotatesToFlush(logRotatesToFlush).
 		WithValueLogLoadingMode(options.FileIO).
 		WithTableLoadingMode(options.MemoryMap).
 		WithCompactL0OnClose(false).

@@ -35,19 +35,14 @@ const (
 // is set. It works for managed and ordinary databases, and discards no version of a key.
 //
 // Before the replay, Recover checks the value log and the index of each table. The blocks of the tables are verified
-// when they are read: the caller must open the database with the Options of the result, and read it through the result.
+// when they are read: the caller must open the database with the Options of a Tree, and read it through that Tree.
 //
 // After an error the database must not be opened. The error matches ErrCorrupt if the files are damaged, also if
 // Badger panicked over them. Errors of the environment (see Guard) do not match it.
 //
 // Recover is for databases that may have been written without SyncWrites. It accepts the loss of the newest unsynced
 // writes; the caller must know how much data there has to be.
-func Recover(opt badger.Options) (*Tree, error) {
-	if err := (recovery{opt: opt}).run(); err != nil {
-		return nil, err
-	}
-	return new(Tree), nil
-}
+func Recover(opt badger.Options) error { return recovery{opt: opt}.run() }
 
 // RecoverInspect is like Recover, but for a small database that is always written with SyncWrites. It verifies all
 // tables at once. No acknowledged write may be missing, so an error matches ErrCorrupt if the value log is damaged
@@ -93,7 +88,7 @@ func (r recovery) open() error {
 		return err
 	}
 	if crashed {
-		if err := clearEmptyLog(r.opt); err != nil {
+		if err := clearEmptyLog(r.opt.Dir); err != nil {
 			return err
 		}
 	}
@@ -101,11 +96,8 @@ func (r recovery) open() error {
 
 	// Use managed mode for ordinary databases too: there the discard timestamp is zero after an open, so the recovery
 	// open drops no old version.
-	var db *badger.DB
-	if err := Guard(ropt, func() (err error) {
-		db, err = badger.OpenManaged(ropt)
-		return err
-	}); err != nil {
+	db, err := OpenManaged(ropt)
+	if err != nil {
 		return fmt.Errorf("open: %w", err)
 	}
 	if r.inspect != nil {
@@ -124,7 +116,7 @@ func (r recovery) open() error {
 
 // recoveryOptions converts the options of the normal open into those of the recovery open.
 func recoveryOptions(opt badger.Options) (badger.Options, error) {
-	logs, err := valueLogs(opt)
+	logs, err := valueLogs(opt.Dir)
 	if err != nil {
 		return opt, err
 	}
@@ -136,8 +128,7 @@ func recoveryOptions(opt badger.Options) (badger.Options, error) {
 		}
 		vlog += info.Size()
 	}
-	factor := int64(math.Ceil(float64(opt.NumMemtables+3) * 1.3))
-	factor = max(factor, recoveryFactor)
+	factor := max(int64(math.Ceil(float64(opt.NumMemtables+3)*1.3)), recoveryFactor)
 	size := max(factor*opt.MaxTableSize, recoveryFloorBytes)
 	if vlog < math.MaxInt64/replayExpansion {
 		size = min(size, max(opt.MaxTableSize, vlog*replayExpansion))
@@ -159,9 +150,6 @@ func recoveryOptions(opt badger.Options) (badger.Options, error) {
 
 // exists reports whether there is a database in the folder of opt.
 func exists(opt badger.Options) (bool, error) {
-	if opt.InMemory || opt.Dir == "" {
-		return false, nil
-	}
 	_, err := os.Stat(filepath.Join(opt.Dir, badger.ManifestFilename))
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil

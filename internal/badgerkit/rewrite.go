@@ -117,12 +117,7 @@ func (r rewrite) verifyBlocks(first, last []byte) error {
 	pinned := in.pinAll()
 	defer unpin(pinned)
 	return in.eachLive(pinned, func(t *liveTable) error {
-		if tableBlocks(t.table) == nil { // with an index cache, Badger may read the index again
-			if _, err := t.indexOf(t.file); err != nil {
-				return err
-			}
-		}
-		err := t.verify(t.file, blocksOf(t.blocks, []byte(ownPrefix), []byte(ownPrefix+"\xff")))
+		err := t.verifyWithIndex(blocksOf(t.blocks, []byte(ownPrefix), []byte(ownPrefix+"\xff")))
 		if err != nil || first == nil {
 			return err
 		}

@@ -18,14 +18,12 @@ var ErrNoSpace = errors.New("too little free disk space")
 // FreeBytes returns how many bytes an unprivileged user can still write to the file system of dir. dir must exist.
 func FreeBytes(dir string) (uint64, error) {
 	var st unix.Statfs_t
-	for {
-		err := unix.Statfs(dir, &st)
-		if err == nil {
-			break
-		}
-		if !errors.Is(err, unix.EINTR) {
-			return 0, fmt.Errorf("free space of %s: %w", dir, err)
-		}
+	err := unix.Statfs(dir, &st)
+	for errors.Is(err, unix.EINTR) {
+		err = unix.Statfs(dir, &st)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("free space of %s: %w", dir, err)
 	}
 	return st.Bavail * uint64(st.Bsize), nil
 }

@@ -25,7 +25,6 @@ import (
 // block may be compressed and then encrypted. Each length takes four bytes.
 type tableFile struct {
 	id          uint64
-	level       int
 	path        string
 	compression options.CompressionType
 	key         *pb.DataKey   // nil without encryption
@@ -48,7 +47,7 @@ func namedTables(opt badger.Options) (map[uint64]*tableFile, error) {
 			return nil, fmt.Errorf("%w: the key of table %d is not in the key registry of %s", ErrCorrupt, id, opt.Dir)
 		}
 		tables[id] = &tableFile{
-			id: id, level: int(t.Level), path: table.NewFilename(id, opt.Dir), compression: t.Compression, key: keys[t.KeyID],
+			id: id, path: table.NewFilename(id, opt.Dir), compression: t.Compression, key: keys[t.KeyID],
 		}
 	}
 	return tables, nil
@@ -94,7 +93,7 @@ func (t *tableFile) index() (*pb.TableIndex, error) {
 
 // indexOf is like index, for the open file f.
 func (t *tableFile) indexOf(f *os.File) (*pb.TableIndex, error) {
-	data, err := t.indexDataOf(f)
+	data, err := t.indexData(f)
 	if err != nil {
 		return nil, err
 	}
@@ -110,16 +109,7 @@ func (t *tableFile) indexOf(f *os.File) (*pb.TableIndex, error) {
 
 // indexData returns the stored form of the index. It fails if the table was not written completely, because then the
 // checksum does not match.
-func (t *tableFile) indexData() ([]byte, error) {
-	f, err := t.open()
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return t.indexDataOf(f)
-}
-
-func (t *tableFile) indexDataOf(f *os.File) ([]byte, error) {
+func (t *tableFile) indexData(f *os.File) ([]byte, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err

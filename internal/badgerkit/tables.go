@@ -79,12 +79,10 @@ func CheckTables(dir string, cleanClose bool) error {
 		}
 	}
 	if len(missing) > 0 {
-		slices.Sort(missing)
 		return fmt.Errorf("check tables: %w: %d tables of the manifest are not in %s: %s",
 			ErrCorrupt, len(missing), dir, idList(missing))
 	}
 	if cleanClose && len(unnamed) > 0 {
-		slices.Sort(unnamed)
 		return fmt.Errorf("check tables: %w: %d tables in %s are not in the manifest although it was closed cleanly: %s",
 			ErrCorrupt, len(unnamed), dir, idList(unnamed))
 	}
@@ -116,9 +114,10 @@ func tableFiles(dir string) (ids map[uint64]bool, vlogs int, err error) {
 	return ids, vlogs, nil
 }
 
-// idList formats the first few ids.
+// idList sorts ids and formats the first few.
 func idList(ids []uint64) string {
 	const most = 8
+	slices.Sort(ids)
 	if len(ids) <= most {
 		return fmt.Sprint(ids)
 	}

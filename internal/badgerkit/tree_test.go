@@ -70,7 +70,7 @@ func plain(o badger.Options) badger.Options { return o }
 func openVerified(t *testing.T, opt badger.Options) (db *badger.DB, u *Tree, damaged <-chan error) {
 	t.Helper()
 	errs := make(chan error, 8)
-	u, err := Recover(opt)
+	u, err := new(Tree), Recover(opt)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -284,7 +284,7 @@ func TestCorruptBlockIsAnError(t *testing.T) {
 	}
 	dir = crashed(t, dir)
 	for range 2 {
-		if _, err := Recover(deepOptions(dir)); !errors.Is(err, ErrCorrupt) {
+		if err := Recover(deepOptions(dir)); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("a later start: %v", err)
 		}
 	}
@@ -294,7 +294,7 @@ func TestCorruptBlockIsAnError(t *testing.T) {
 		t.Fatal(err)
 	}
 	flipBit(t, path, info.Size()/2*8) // back
-	if _, err := Recover(deepOptions(dir)); err != nil || Doubted(dir) {
+	if err := Recover(deepOptions(dir)); err != nil || Doubted(dir) {
 		t.Errorf("a start with intact tables: %v, doubted %v", err, Doubted(dir))
 	}
 }

@@ -63,7 +63,7 @@ const (
 // be replayed. Only impossible lengths are damage then, because they make Badger fail or allocate gigabytes.
 // replayGate checks the replayed entries again, and all of the newest file.
 func checkValueLogs(opt badger.Options, synced bool) error {
-	logs, err := valueLogs(opt)
+	logs, err := valueLogs(opt.Dir)
 	if err != nil {
 		return err
 	}
@@ -139,7 +139,7 @@ func (g replayGate) Infof(format string, args ...any) {
 }
 
 func (g replayGate) check(id, offset uint32) error {
-	logs, err := valueLogs(g.opt)
+	logs, err := valueLogs(g.opt.Dir)
 	if err != nil {
 		return err
 	}

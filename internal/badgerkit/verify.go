@@ -2,7 +2,6 @@ package badgerkit
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -142,7 +141,7 @@ func encrypted(opt badger.Options, manifest badger.Manifest) (bool, error) {
 			return true, nil
 		}
 	}
-	logs, err := valueLogs(opt)
+	logs, err := valueLogs(opt.Dir)
 	if err != nil {
 		return false, err
 	}
@@ -164,9 +163,8 @@ func encrypted(opt badger.Options, manifest badger.Manifest) (bool, error) {
 	return false, nil
 }
 
-// valueLogs returns the paths of the value-log files of opt, oldest first.
-func valueLogs(opt badger.Options) ([]string, error) {
-	dir := cmp.Or(opt.ValueDir, opt.Dir)
+// valueLogs returns the paths of the value-log files in dir, oldest first.
+func valueLogs(dir string) ([]string, error) {
 	files, err := os.ReadDir(dir) // filepath.Glob would find nothing if dir contains "["
 	if err != nil {
 		return nil, err

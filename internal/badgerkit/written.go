@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/dgraph-io/badger/v2/table"
@@ -88,8 +87,12 @@ func (w *written) isWhole(id uint64, mapped map[uint64]bool) bool {
 	if len(mapped) > 0 {
 		return mapped[id]
 	}
-	t := tableFile{path: table.NewFilename(id, w.dir), read: new(atomic.Int64)}
-	_, err := t.indexData()
+	t := tableFile{path: table.NewFilename(id, w.dir)}
+	f, err := t.open()
+	if err == nil {
+		defer f.Close()
+		_, err = t.indexData(f)
+	}
 	return err == nil
 }
 

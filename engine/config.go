@@ -29,7 +29,7 @@ const (
 // Config configures an Engine. A zero value means the default given here. The defaults fit a container of 512 MiB.
 // Sizes are in bytes.
 type Config struct {
-	// Dir is the database's folder; required. It is created if missing.
+	// Dir is the database's directory; required. It is created if missing.
 	Dir string
 	// MemTableBytes is the size of memtables and tables: 8 MiB by default, from 8 to 128 MiB.
 	MemTableBytes int64
@@ -66,7 +66,7 @@ type Config struct {
 	GCDiscardRatio float64
 	GCInterval     time.Duration
 	// MinFreeBytes is the free disk space below which Full returns true, 64 MiB by default. The bound is higher while
-	// the upper levels hold much data, because their compaction needs room. The engine fails when less than a third
+	// the upper levels hold much data, because their compaction needs space. The engine fails when less than a third
 	// of MinFreeBytes, or less than two memtables, is free.
 	MinFreeBytes uint64
 	// MaxReaderAge is how long a reader may keep replaced values on disk, 10 minutes by default.
@@ -132,13 +132,13 @@ func (c Config) CloseBytes() uint64 {
 	return 2 * uint64(c.MemTableBytes) * uint64(c.NumMemTables+1)
 }
 
-// Validate returns an error that names the first invalid setting as users know it, or nil if Open can use c. Zero
+// Validate returns an error that names the first invalid setting by its name in the configuration file, or nil if Open can use c. Zero
 // values count as their defaults.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	switch {
 	case c.Dir == "":
-		return fmt.Errorf("engine: no folder given")
+		return fmt.Errorf("engine: Config.Dir is empty")
 	case c.MemTableBytes < MinMemTableBytes:
 		return fmt.Errorf("badger.mem_table_size is %d, but must be at least %d (8 MiB): a smaller one cannot hold the biggest values that the cluster may store", c.MemTableBytes, MinMemTableBytes)
 	case c.MemTableBytes > MaxMemTableBytes:
@@ -163,7 +163,7 @@ func (c Config) Validate() error {
 	case c.GCDiscardRatio <= 0 || c.GCDiscardRatio >= 1:
 		return fmt.Errorf("badger.value_log_gc_discard_ratio is %v, but must be between 0 and 1", c.GCDiscardRatio)
 	case c.GCInterval < 0 || c.MaxReaderAge < 0 || c.CloseGrace < 0 || c.StallTimeout < 0:
-		return fmt.Errorf("engine: a duration is negative")
+		return fmt.Errorf("engine: GCInterval, MaxReaderAge, CloseGrace and StallTimeout must not be negative")
 	}
 	switch c.Compression {
 	case "none", "snappy", "zstd":
@@ -205,13 +205,13 @@ func (c Config) options() badger.Options {
 	return o
 }
 
-// keeping returns the configuration of the engine's keeper.
-func (e *Engine) keeping() badgerkit.KeeperConfig {
+// supervision returns the configuration of the engine's supervisor.
+func (e *Engine) supervision() badgerkit.SupervisorConfig {
 	c := e.cfg
-	k := badgerkit.KeeperConfig{
-		Name: "data store", StallTimeout: c.StallTimeout, LookEvery: c.pollInterval, Logger: c.Logger,
+	k := badgerkit.SupervisorConfig{
+		Name: "data store", StallTimeout: c.StallTimeout, PollInterval: c.pollInterval, Logger: c.Logger,
 		Dir: c.Dir, FreeBytes: c.freeBytes, MinFreeBytes: c.MinFreeBytes, SpareBytes: c.MinFreeBytes / 4,
-		// Half of it is reserved for a memtable that is written to disk during a merge (see Keeper.Spares).
+		// Half of it is reserved for a memtable that is written to disk during a merge (see Supervisor.FitsCleanup).
 		StopBytes: max(c.MinFreeBytes/3, 2*uint64(c.MemTableBytes)), ReserveBytes: e.reserve,
 		OnFatal: func(err error) {
 			if c.OnFatal != nil {

@@ -21,7 +21,7 @@ import (
 )
 
 // Crash tests kill real child processes. A child is the test binary itself; these environment variables give it a
-// role and a folder.
+// role and a directory.
 const (
 	childRole = "ENGINE_TEST_ROLE"
 	childDir  = "ENGINE_TEST_DIR"
@@ -269,7 +269,7 @@ func checkBig(t *testing.T, e *Engine, n int) {
 	}
 }
 
-// copies returns a change of the configuration that copies the folder after each transaction. A copy is what a crash
+// copies returns a change of the configuration that copies the directory after each transaction. A copy is what a crash
 // at that moment leaves.
 func copies(t *testing.T, dir string, out *[]string) func(*Config) {
 	return func(c *Config) {

@@ -23,7 +23,7 @@ var (
 	ErrRevoked = errors.New("reader was open for too long")
 	// ErrInvalid: a key, a value or the order of records breaks a rule; nothing was written.
 	ErrInvalid = errors.New("invalid write")
-	// ErrCorrupt: files of the database are damaged or missing, or a stored value does not match its checksum. An I/O
+	// ErrCorrupt: files of the database are corrupt or missing, or a stored value does not match its checksum. An I/O
 	// error never matches ErrCorrupt.
 	ErrCorrupt = badgerkit.ErrCorrupt
 	// ErrFatal: the engine has failed; the process must exit.
@@ -35,9 +35,9 @@ type Engine struct {
 	cfg Config
 	db  *badger.DB
 
-	keeper *badgerkit.Keeper
-	data   *badgerkit.Database // db as the keeper watches it
-	tree   *badgerkit.Tree     // reads db and verifies what it reads
+	supervisor *badgerkit.Supervisor
+	data       *badgerkit.Database // db as the supervisor watches it
+	tree       *badgerkit.Tree     // reads db and verifies what it reads
 
 	// batchBytes is the maximum size of a Badger transaction, as entryBytes counts it.
 	batchBytes int
@@ -46,12 +46,12 @@ type Engine struct {
 	writing sync.Mutex
 	spare   buffers
 
-	newest  atomic.Pointer[commit]
-	readers readers
-	runs    runs
+	newest     atomic.Pointer[commit]
+	readers    readers
+	tombstones tombstoneRanges
 
-	upkeep  upkeep
-	garbage garbage
+	counters counters
+	garbage  garbage
 }
 
 // commit is a complete commit, as readers see it.
@@ -75,7 +75,7 @@ var (
 
 // Open opens the database in cfg.Dir and creates it if there is none. It checks free space and table files, does the
 // recovery open, finds the newest complete commit, rolls back an incomplete one, and starts the background tasks.
-// This usually takes less than a second. Damaged files are reported as ErrCorrupt. Open does not read all data; the
+// This usually takes less than a second. Corrupt files are reported as ErrCorrupt. Open does not read all data; the
 // rest is verified whenever it is read.
 func Open(cfg Config) (*Engine, error) {
 	if err := cfg.Validate(); err != nil {
@@ -99,22 +99,22 @@ func (e *Engine) open() (err error) {
 	if err := os.MkdirAll(e.cfg.Dir, 0o700); err != nil {
 		return err
 	}
-	if e.keeper, err = badgerkit.NewKeeper(e.keeping()); err != nil {
+	if e.supervisor, err = badgerkit.NewSupervisor(e.supervision()); err != nil {
 		return err
 	}
-	if e.db, e.tree, err = openDB(e.cfg, func(err error) { _ = e.keeper.Fail(err) }); err != nil {
+	if e.db, e.tree, err = openDB(e.cfg, func(err error) { _ = e.supervisor.Fail(err) }); err != nil {
 		return err
 	}
-	e.data = e.keeper.Add(badgerkit.DatabaseConfig{
+	e.data = e.supervisor.Add(badgerkit.DatabaseConfig{
 		Name: "data", Dir: e.cfg.Dir, Collect: e.collect, DiscardRatio: e.cfg.GCDiscardRatio, Round: e.collecting, Close: e.closeDB,
 		Tables: e.db.Tables, MaxLevelZero: e.cfg.NumLevelZeroTablesStall, Burst: &e.tree.Burst,
 	})
-	tasks := []func(context.Context) error{e.tendReaders}
+	tasks := []func(context.Context) error{e.expireReaders}
 	if e.cfg.GCEnabled {
 		tasks = append(tasks, e.freeTables)
 	}
 	e.publish(0, nil)
-	e.keeper.Start(tasks...)
+	e.supervisor.Start(tasks...)
 	if err := e.recover(); err != nil {
 		return errors.Join(err, e.Close())
 	}
@@ -174,33 +174,33 @@ func (e *Engine) sync() error {
 }
 
 // ScrubTables starts a pass that compares all tables with their checksums. Each call of next verifies about size
-// bytes and returns the number of bytes read, or 0 at the end. Damage is reported as ErrCorrupt. The pass finds it in
+// bytes and returns the number of bytes read, or 0 at the end. Corruption is reported as ErrCorrupt. The pass finds it in
 // blocks that no read needs. next must not be called concurrently.
 func (e *Engine) ScrubTables() (next func(size int) (read int, err error)) {
 	return badgerkit.NewTableScrub(e.cfg.options()).Next
 }
 
 // Err returns the fatal error, which matches ErrFatal, or nil if the engine has not failed.
-func (e *Engine) Err() error { return e.keeper.Err() }
+func (e *Engine) Err() error { return e.supervisor.Err() }
 
 // Close stops the background tasks, waits for the open writer, and waits up to Config.CloseGrace for open readers. It
 // then closes the remaining readers (their next call returns ErrClosed), syncs, and closes the database. Close is
 // idempotent; a second call waits for the first.
 //
 // After a fatal error, or if the disk is full, Close leaves the files as a crash would leave them and returns an
-// error. The next start recovers them. The folder stays locked until the process exits.
+// error. The next start recovers them. The directory stays locked until the process exits.
 func (e *Engine) Close() error {
-	err := e.keeper.Close()
-	e.evictReaders() // after a failure the keeper does not call closeDB
+	err := e.supervisor.Close()
+	e.evictReaders() // after a failure the supervisor does not call closeDB
 	return err
 }
 
-// The keeper calls closeDB when no call of the database is in progress.
+// The supervisor calls closeDB when no call of the database is in progress.
 func (e *Engine) closeDB() error {
 	// Invariant (orderly close): Badger panics if a reader is still open when it closes.
 	e.evictReaders()
 	if err := e.db.Sync(); err != nil {
-		return e.keeper.Fail(fmt.Errorf("sync: %w", err))
+		return e.supervisor.Fail(fmt.Errorf("sync: %w", err))
 	}
 	free, err := e.cfg.freeBytes(e.cfg.Dir)
 	if err != nil {

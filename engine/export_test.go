@@ -172,7 +172,7 @@ func TestRestoreRejectsInvalidRecords(t *testing.T) {
 	}
 	e = open(t, dir)
 	if _, found, _ := read(t, e).Get([]byte("da")); !found {
-		t.Error("the refusal harmed the database")
+		t.Error("the rejection harmed the database")
 	}
 }
 

@@ -123,7 +123,7 @@ func writeUntilFull(e *Engine) error {
 			fmt.Println(n)
 		default:
 			failed = true
-			// The engine must stay failed after the disk has room again.
+			// The engine must stay failed after the disk has space again.
 			if err := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &syscall.Rlimit{Cur: math.MaxUint64, Max: math.MaxUint64}); err != nil {
 				return err
 			}
@@ -265,7 +265,7 @@ func alone(t *testing.T) bool {
 }
 
 // TestFailedFlushIsFinal: writing a memtable to disk fails, but would succeed a second later. Badger itself would try
-// again and leave a part of a table behind, which the start after a clean close takes for damage.
+// again and leave a part of a table behind, which the start after a clean close takes for corruption.
 func TestFailedFlushIsFinal(t *testing.T) {
 	if !alone(t) {
 		return
@@ -305,7 +305,7 @@ func TestFailedFlushIsFinal(t *testing.T) {
 }
 
 // TestNothingFollowsAnIncompleteChange: a merge writes only a part of its change to the manifest. Nothing may be appended
-// to it, or the next start would take the manifest for damaged.
+// to it, or the next start would take the manifest for corrupt.
 func TestNothingFollowsAnIncompleteChange(t *testing.T) {
 	long.Test(t)
 	if !alone(t) {
@@ -367,7 +367,7 @@ func TestFreeSpaceFloors(t *testing.T) {
 	full := func(mib uint64, want bool) {
 		t.Helper()
 		free.Store(mib << 20)
-		eventually(t, "space is measured", func() bool { return e.keeper.FreeBytes() == mib<<20 })
+		eventually(t, "space is measured", func() bool { return e.supervisor.FreeBytes() == mib<<20 })
 		eventually(t, fmt.Sprintf("full %v at %d MiB", want, mib), func() bool { return e.Full() == want })
 	}
 	full(1000, false)
@@ -428,9 +428,9 @@ func fill(t testing.TB, e *Engine, keys, n int) model {
 	return m
 }
 
-// TestDamagedFilesStopTheStart: Open must fail if a table is missing, or damaged in a place that Badger reads at its
+// TestCorruptFilesStopTheStart: Open must fail if a table is missing, or corrupt in a place that Badger reads at its
 // start. Otherwise keys would appear to be missing.
-func TestDamagedFilesStopTheStart(t *testing.T) {
+func TestCorruptFilesStopTheStart(t *testing.T) {
 	dir := freshDir(t)
 	e := open(t, dir)
 	fill(t, e, 500, 30)
@@ -457,11 +457,11 @@ func TestDamagedFilesStopTheStart(t *testing.T) {
 	}
 
 	for _, at := range []int{10, len(b) - 10} {
-		damaged := copyDir(t, dir)
+		corrupted := copyDir(t, dir)
 		bad := bytes.Clone(b)
 		bad[at] ^= 0x40
-		must(t, os.WriteFile(filepath.Join(damaged, name), bad, 0o600))
-		if _, err := Open(testConfig(t, damaged)); !errors.Is(err, ErrCorrupt) {
+		must(t, os.WriteFile(filepath.Join(corrupted, name), bad, 0o600))
+		if _, err := Open(testConfig(t, corrupted)); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("open with byte %d of a table changed: %v", at, err)
 		}
 	}

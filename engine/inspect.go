@@ -8,7 +8,7 @@ import (
 )
 
 // Inspect opens a database read-only and calls fn with a reader of the newest commit. The database must have been
-// closed cleanly. Inspect changes nothing in the folder.
+// closed cleanly. Inspect changes nothing in the directory.
 func Inspect(cfg Config, fn func(*Reader) error) error {
 	cfg = cfg.withDefaults()
 	o, err := badgerkit.ReadOnly(cfg.options(), cfg.EncryptionKeys)
@@ -16,18 +16,18 @@ func Inspect(cfg Config, fn func(*Reader) error) error {
 		return fmt.Errorf("inspect data store: %w", err)
 	}
 	e := &Engine{cfg: cfg, tree: new(badgerkit.Tree)}
-	keeping := e.keeping()
-	keeping.StopBytes, keeping.ReserveBytes = 0, nil // nothing is written
-	if e.keeper, err = badgerkit.NewKeeper(keeping); err != nil {
+	supervision := e.supervision()
+	supervision.StopBytes, supervision.ReserveBytes = 0, nil // nothing is written
+	if e.supervisor, err = badgerkit.NewSupervisor(supervision); err != nil {
 		return fmt.Errorf("inspect data store: %w", err)
 	}
 	if e.db, err = badgerkit.OpenManaged(o); err != nil {
 		return fmt.Errorf("inspect data store: %w", err)
 	}
 	e.tree.Attach(e.db)
-	e.data = e.keeper.Add(badgerkit.DatabaseConfig{Name: "data", Dir: cfg.Dir, Close: e.db.Close})
+	e.data = e.supervisor.Add(badgerkit.DatabaseConfig{Name: "data", Dir: cfg.Dir, Close: e.db.Close})
 	e.readers.init()
-	return errors.Join(e.inspect(fn), e.keeper.Close())
+	return errors.Join(e.inspect(fn), e.supervisor.Close())
 }
 
 func (e *Engine) inspect(fn func(*Reader) error) error {

@@ -98,7 +98,7 @@ func (it *Iterator) position() []byte {
 }
 
 func (it *Iterator) next() (found bool, err error) {
-	defer badgerkit.Panicked(&err)
+	defer badgerkit.CatchPanic(&err)
 	r := it.r
 	if err := r.enter(); err != nil {
 		return false, err
@@ -119,7 +119,7 @@ func (it *Iterator) next() (found bool, err error) {
 		it.placeLocked()
 	}
 	it.position()
-	var dead stretch
+	var dead tombstoneSpan
 	for it.it.Valid() && !it.outside(it.it.Key()) {
 		it.key, it.passed = append(it.key[:0], it.it.Key()...), true
 		entries, found, err := it.loadLocked()
@@ -147,15 +147,15 @@ func (it *Iterator) outside(key []byte) bool {
 	return bytes.Compare(key, it.opt.End) >= 0
 }
 
-// placeLocked seeks the cursor to the next entry to read. It skips known runs of deleted keys.
+// placeLocked seeks the cursor to the next entry to read. It skips known tombstone ranges.
 func (it *Iterator) placeLocked() {
 	from := it.position()
-	if to, ok := it.r.e.runs.jump(from, it.r.at.seq, it.opt.Reverse); ok {
+	if to, ok := it.r.e.tombstones.jump(from, it.r.at.seq, it.opt.Reverse); ok {
 		from = []byte(to)
 	}
 	it.placed = true
 	it.it.Seek(from)
-	// In reverse, Seek also finds from itself, with all its old versions.
+	// A reverse Seek includes the start key; skip all its versions.
 	for n := 1; it.opt.Reverse && it.it.Valid() && bytes.Compare(it.it.Key(), from) >= 0; n++ {
 		if n == maxSteps {
 			it.it.Seek(before(from))

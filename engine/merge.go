@@ -24,18 +24,18 @@ const (
 	// of the tables, unless the disk is nearly full.
 	mergeMinBytes = 32 << 20
 	// After a merge the next one waits mergeRest times as long as the merge took. After a merge that was stopped for
-	// lack of disk space, or that freed little, it waits at least twice as long as the last time, up to mergePatience, or
-	// up to fullPatience while the disk is nearly full.
-	mergeRest     = 2
-	mergePatience = 10 * time.Minute
-	fullPatience  = 10 * time.Second
-	// mergeRoom is the value of Room below which levels 0 and 1 are merged to gain room. It is above zero because a
+	// lack of disk space, or that freed little, it waits at least twice as long as the last time, up to maxBackoff, or
+	// up to maxBackoffWhenFull while the disk is nearly full.
+	mergeRest          = 2
+	maxBackoff         = 10 * time.Minute
+	maxBackoffWhenFull = 10 * time.Second
+	// mergeBelowBytes is the value of Room below which levels 0 and 1 are merged to gain space. It is above zero because a
 	// delete already has to wait when Room is less than the delete needs.
-	mergeRoom = 4 << 20
+	mergeBelowBytes = 4 << 20
 	// flushPoll is the interval at which flushMemtable checks whether the memtable is on disk.
 	flushPoll = 5 * time.Millisecond
-	// letFlushesFor bounds the time for which a step of a merge waits for Badger to compact level 0.
-	letFlushesFor = 2 * time.Second
+	// maxYield bounds the time for which a step of a merge waits for Badger to compact level 0.
+	maxYield = 2 * time.Second
 	// allLevels is greater than the number of Badger's levels.
 	allLevels = 100
 )
@@ -58,8 +58,8 @@ type garbage struct {
 	settled, later int64
 	seq            uint64
 	overhead       int64     // bytes that the last complete merge kept beyond what was needed
-	ended          time.Time // end of the last merge; the next one waits for the longer of rest and patience
-	rest, patience time.Duration
+	ended          time.Time // end of the last merge; the next one waits for the longer of rest and backoff
+	rest, backoff  time.Duration
 }
 
 // SetNeeded tells the engine how many bytes of keys and values the caller still needs. The engine counts all other
@@ -73,7 +73,7 @@ func (e *Engine) Merges() uint64 { return e.garbage.merges.Load() }
 // freeTables is the background task that merges tables when that frees enough space.
 func (e *Engine) freeTables(ctx context.Context) error {
 	for sleep.For(ctx, e.cfg.pollInterval) {
-		if !e.mergePays() {
+		if !e.shouldMerge() {
 			continue
 		}
 		if err := e.freeGarbage(ctx); err != nil {
@@ -87,8 +87,8 @@ func (e *Engine) freeTables(ctx context.Context) error {
 	return nil
 }
 
-// mergePays updates the estimates and reports whether a merge would free enough space.
-func (e *Engine) mergePays() bool {
+// shouldMerge updates the estimates and reports whether a merge would free enough space.
+func (e *Engine) shouldMerge() bool {
 	g := &e.garbage
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -96,14 +96,14 @@ func (e *Engine) mergePays() bool {
 		g.settled, g.later, g.seq = g.later, g.needed.Load(), e.newest.Load().seq
 	}
 	tables := e.tableBytes(allLevels)
-	least, patience := max(mergeMinBytes, tables/4), g.patience
+	least, backoff := max(mergeMinBytes, tables/4), g.backoff
 	if e.Full() {
-		least, patience = mergeMinBytes, min(patience, fullPatience)
+		least, backoff = mergeMinBytes, min(backoff, maxBackoffWhenFull)
 	}
-	if g.needed.Load() < 0 || time.Since(g.ended) < max(g.rest, patience) {
+	if g.needed.Load() < 0 || time.Since(g.ended) < max(g.rest, backoff) {
 		return false
 	}
-	if upper := e.tableBytes(2); e.Room() < mergeRoom && upper > 0 && upper < tables {
+	if upper := e.tableBytes(2); e.Room() < mergeBelowBytes && upper > 0 && upper < tables {
 		return true // Room grows when levels 0 and 1 are empty
 	}
 	return tables-g.keptLocked()-g.overhead >= least
@@ -114,30 +114,30 @@ func (g *garbage) keptLocked() int64 { return max(g.settled, g.needed.Load(), 0)
 
 // freeGarbage merges the tables and updates the estimates. It stops before a step that would fill the disk.
 func (e *Engine) freeGarbage(ctx context.Context) error {
-	began, written, before := time.Now(), e.upkeep.bytes.Load(), e.tableBytes(allLevels)
-	done, err := e.merge(ctx, e.hasRoom)
-	after, meanwhile := e.tableBytes(allLevels), int64(e.upkeep.bytes.Load()-written)
+	began, written, before := time.Now(), e.counters.bytes.Load(), e.tableBytes(allLevels)
+	done, err := e.merge(ctx, e.hasSpace)
+	after, meanwhile := e.tableBytes(allLevels), int64(e.counters.bytes.Load()-written)
 	g := &e.garbage
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.ended, g.rest = time.Now(), mergeRest*time.Since(began)
 	switch {
 	case !done:
-		g.patience = min(max(2*g.patience, e.cfg.GCInterval), mergePatience)
+		g.backoff = min(max(2*g.backoff, e.cfg.GCInterval), maxBackoff)
 	case meanwhile <= 2*int64(e.flushBytes()):
-		g.overhead, g.patience = max(0, after-g.keptLocked()), 0
+		g.overhead, g.backoff = max(0, after-g.keptLocked()), 0
 	case before+meanwhile-after < after/8:
 		// The merge freed little. With many writes it cannot tell overhead from new garbage.
-		g.patience = min(2*max(g.patience, g.rest), mergePatience)
+		g.backoff = min(2*max(g.backoff, g.rest), maxBackoff)
 	default:
-		g.patience = 0
+		g.backoff = 0
 	}
 	return err
 }
 
-// hasRoom reports whether the disk has room for a step's new tables, after flush bytes were written. The step deletes the
+// hasSpace reports whether the disk has space for a step's new tables, after flush bytes were written. The step deletes the
 // old tables only at its end.
-func (e *Engine) hasRoom(s badgerkit.MergeStep, flush uint64) bool {
+func (e *Engine) hasSpace(s badgerkit.MergeStep, flush uint64) bool {
 	g := &e.garbage
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -146,14 +146,14 @@ func (e *Engine) hasRoom(s badgerkit.MergeStep, flush uint64) bool {
 	if s.Level > 0 {
 		meanwhile += e.upperBytes() // and Badger's compaction of them
 	}
-	return e.keeper.Spares(flush, min(s.Bytes, kept)+meanwhile)
+	return e.supervisor.FitsCleanup(flush, min(s.Bytes, kept)+meanwhile)
 }
 
 // Compact frees all disk space that can be freed. With much data this takes minutes. ctx can stop it between two
 // steps. Reads and commits continue meanwhile.
 func (e *Engine) Compact(ctx context.Context) error {
 	return e.data.Collect(ctx, func() error {
-		_, err := e.merge(ctx, e.hasRoom)
+		_, err := e.merge(ctx, e.hasSpace)
 		return err
 	})
 }
@@ -166,7 +166,7 @@ func (e *Engine) merge(ctx context.Context, may func(s badgerkit.MergeStep, flus
 		return false, err
 	}
 	defer e.data.Leave()
-	// If the first step were refused only after the flush, the space would stay used.
+	// If the first step were rejected only after the flush, the space would stay used.
 	if !may(badgerkit.MergeStep{Bytes: e.firstStepBytes()}, e.flushBytes()) {
 		return false, nil
 	}
@@ -178,17 +178,17 @@ func (e *Engine) merge(ctx context.Context, may func(s badgerkit.MergeStep, flus
 	merged := make(chan error, 1)
 	go func() { // may hang forever after a failure
 		var err error
-		complete, err = badgerkit.Merge(e.db, func(s badgerkit.MergeStep) bool { return e.letFlushes(ctx, s) && may(s, 0) })
+		complete, err = badgerkit.Merge(e.db, func(s badgerkit.MergeStep) bool { return e.yieldToLevelZero(ctx, s) && may(s, 0) })
 		merged <- err
 	}()
 	select {
 	case err = <-merged:
-	case <-e.keeper.Failed():
+	case <-e.supervisor.Failed():
 		return false, e.Err()
 	}
 	if err != nil {
 		// Invariant (first error is final): a failed step may have changed some of the tables.
-		return false, e.keeper.Fail(fmt.Errorf("merge tables: %w", err))
+		return false, e.supervisor.Fail(fmt.Errorf("merge tables: %w", err))
 	}
 	if complete {
 		e.garbage.merges.Add(1)
@@ -196,11 +196,11 @@ func (e *Engine) merge(ctx context.Context, may func(s badgerkit.MergeStep, flus
 	return complete, ctx.Err()
 }
 
-// letFlushes waits while Badger needs level 1 to compact a full level 0, before a step that would use level 1. Otherwise one
-// step followed the other, and writes would wait for level 0. It returns false if ctx has ended.
-func (e *Engine) letFlushes(ctx context.Context, s badgerkit.MergeStep) bool {
+// yieldToLevelZero waits while Badger needs level 1 to compact a full level 0, before a step that would use level 1. Otherwise one
+// step would follow the other, and writes would wait for level 0. It returns false if ctx has ended.
+func (e *Engine) yieldToLevelZero(ctx context.Context, s badgerkit.MergeStep) bool {
 	full := func() bool { return e.data.LevelZero() >= e.cfg.NumLevelZeroTables }
-	for end := time.Now().Add(letFlushesFor); s.Level == 1 && time.Now().Before(end) && full() && e.data.Usable() == nil; {
+	for end := time.Now().Add(maxYield); s.Level == 1 && time.Now().Before(end) && full() && e.data.Usable() == nil; {
 		if !sleep.For(ctx, flushPoll) {
 			return false
 		}
@@ -220,11 +220,11 @@ func (e *Engine) flushMemtable(ctx context.Context) error {
 			return bytes.Equal(y.ParseKey(t.Left), nearKey) && y.ParseTs(t.Left) > before
 		})
 	}
-	if err := e.commitMarks(); err != nil {
+	if err := e.commitMarkers(); err != nil {
 		return err
 	}
 	badgerkit.FlushAtNextWrite(e.db)
-	if err := e.commitMarks(); err != nil {
+	if err := e.commitMarkers(); err != nil {
 		return err
 	}
 	for !flushed() {
@@ -238,9 +238,9 @@ func (e *Engine) flushMemtable(ctx context.Context) error {
 	return nil
 }
 
-// commitMarks commits the changes of nearKey and farKey. The commit keeps the state. nearKey has a value, because a
+// commitMarkers commits the changes of nearKey and farKey. The commit keeps the state. nearKey has a value, because a
 // compaction could drop a deletion before flushMemtable has seen it.
-func (e *Engine) commitMarks() error {
+func (e *Engine) commitMarkers() error {
 	e.writing.Lock()
 	defer e.writing.Unlock()
 	w := e.writer()
@@ -272,18 +272,18 @@ func (e *Engine) upperBytes() uint64 {
 	return uint64(e.tableBytes(2))
 }
 
-// flushBytes is the most that a merge writes before its first step: the tables of the memtable and of a full one that
+// flushBytes is the most bytes that a merge writes before its first step: the tables of the memtable and of a full one that
 // waits for its flush.
 func (e *Engine) flushBytes() uint64 { return 2 * uint64(e.cfg.MemTableBytes) }
 
-// firstStepBytes is what the first step of a merge writes: the levels 0 and 1, and the memtable.
+// firstStepBytes is the number of bytes that the first step of a merge writes: the levels 0 and 1, and the memtable.
 func (e *Engine) firstStepBytes() uint64 { return uint64(e.cfg.MemTableBytes) + e.upperBytes() }
 
-// fullMemtableBytes is what the commits in a full memtable still write before a merge begins (a table), and add to its
-// first step.
+// fullMemtableBytes is the space that the commits in a full memtable still need: a table before a merge begins, and
+// the same again in its first step.
 func (e *Engine) fullMemtableBytes() uint64 { return 2 * uint64(e.cfg.MemTableBytes) }
 
-// reserve is the free space, beyond the Keeper's StopBytes, that growth and deletes leave for a merge, which frees space.
+// reserve is the free space, beyond the Supervisor's StopBytes, that growth and deletes leave for a merge, which frees space.
 // Without it a full disk could stay full. A compaction by Badger itself needs less.
 func (e *Engine) reserve() uint64 {
 	meanwhile := uint64(e.cfg.MemTableBytes) // concurrent commits

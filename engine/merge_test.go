@@ -7,7 +7,7 @@ import (
 	"github.com/settkv/sett/internal/testing/long"
 )
 
-// On a nearly full disk, a merge can have room for its first step and not for a later one. It is then retried every few
+// On a nearly full disk, a merge can have space for its first step and not for a later one. It is then retried every few
 // seconds, and must not use up the rest of the disk.
 func TestIncompleteMergesUseNoSpace(t *testing.T) {
 	long.Test(t)

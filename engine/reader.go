@@ -76,8 +76,8 @@ type Reader struct {
 	prev, next *Reader
 	maxAge     time.Duration
 
-	// doomed holds the reason why the engine closes the reader. It is set before the reader is closed.
-	doomed atomic.Pointer[error]
+	// evicted holds the reason why the engine closes the reader. It is set before the reader is closed.
+	evicted atomic.Pointer[error]
 
 	mu    sync.Mutex
 	err   error // why the reader is closed, nil while it is open
@@ -158,7 +158,7 @@ func (r *Reader) parkLocked() {
 // enter begins a call. It locks mu, or returns an error if the reader is closed or must close.
 func (r *Reader) enter() error {
 	r.mu.Lock()
-	if d := r.doomed.Load(); d != nil {
+	if d := r.evicted.Load(); d != nil {
 		r.endLocked(*d)
 	}
 	if r.err != nil {
@@ -169,13 +169,13 @@ func (r *Reader) enter() error {
 	return nil
 }
 
-// take closes the reader for the engine. It waits for a call in progress. That call still reads complete data,
+// evict closes the reader on behalf of the engine. It waits for a call in progress. That call still reads complete data,
 // because the reader leaves the registry only afterwards.
-func (r *Reader) take(reason error) {
-	r.doomed.CompareAndSwap(nil, &reason)
+func (r *Reader) evict(reason error) {
+	r.evicted.CompareAndSwap(nil, &reason)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.endLocked(*r.doomed.Load())
+	r.endLocked(*r.evicted.Load())
 }
 
 // Get returns the value of key. The caller owns the slice.
@@ -187,7 +187,7 @@ func (r *Reader) Get(key []byte) (value []byte, found bool, err error) {
 		return nil, false, err
 	}
 	defer r.mu.Unlock()
-	r.e.upkeep.reads.Add(1)
+	r.e.counters.reads.Add(1)
 	value, _, found, err = r.e.getAt(key, r.at.seq)
 	return value, found, err
 }
@@ -195,7 +195,7 @@ func (r *Reader) Get(key []byte) (value []byte, found bool, err error) {
 // getAt returns a copy of key's value at sequence number seq, and the sequence number that wrote it. It verifies the
 // checksum.
 func (e *Engine) getAt(key []byte, seq uint64) (value []byte, version uint64, found bool, err error) {
-	defer badgerkit.Panicked(&err)
+	defer badgerkit.CatchPanic(&err)
 	stored, version, found, err := e.tree.Get(key, seq)
 	if !found {
 		return nil, 0, false, err
@@ -218,7 +218,7 @@ func (e *Engine) revokeOld() {
 	rs.revoked += uint64(len(old))
 	rs.mu.Unlock()
 	for _, r := range old {
-		r.take(ErrRevoked)
+		r.evict(ErrRevoked)
 	}
 }
 
@@ -238,7 +238,7 @@ func (e *Engine) evictReaders() {
 	}
 	rs.mu.Unlock()
 	for _, r := range rs.all() {
-		r.take(ErrClosed)
+		r.evict(ErrClosed)
 	}
 }
 

@@ -157,8 +157,8 @@ func TestManyValuesOfAKey(t *testing.T) {
 	}
 }
 
-// TestDamagedValueIsNoMissingKey writes damaged values directly to Badger. Reads must return an error.
-func TestDamagedValueIsNoMissingKey(t *testing.T) {
+// TestCorruptValueIsNoMissingKey writes corrupt values directly to Badger. Reads must return an error.
+func TestCorruptValueIsNoMissingKey(t *testing.T) {
 	e := open(t, freshDir(t))
 	commitAll(t, e, "", put("da", "right"), put("db", "other"))
 	txn := e.db.NewTransactionAt(e.newest.Load().seq, true)
@@ -211,7 +211,7 @@ func TestInvalidWritesAreRejected(t *testing.T) {
 		}
 	}
 	if got := scan(t, read(t, e), ScanOptions{}); !reflect.DeepEqual(got, []string{"da=1"}) || string(e.State()) != "1" {
-		t.Errorf("a refused write left something behind: %q", got)
+		t.Errorf("a rejected write left something behind: %q", got)
 	}
 	// The engine still works after it has rejected writes.
 	biggest := long[1:]

@@ -35,7 +35,7 @@ const (
 	restoredSeq = 1
 )
 
-// CreateRestore starts a restore into cfg.Dir, which must be missing or empty. The folder holds a usable database
+// CreateRestore starts a restore into cfg.Dir, which must be missing or empty. The directory holds a usable database
 // only after Close has returned nil.
 func CreateRestore(cfg Config) (*RestoreWriter, error) {
 	if err := cfg.Validate(); err != nil {
@@ -127,8 +127,8 @@ func (w *RestoreWriter) send() error {
 	return err
 }
 
-// Close writes the remaining records, syncs and closes the database. Only if Close returns nil does the folder hold a
-// database, which the caller must then open and compare with the records. After an error Close removes the folder, like
+// Close writes the remaining records, syncs and closes the database. Only if Close returns nil does the directory hold a
+// database, which the caller must then open and compare with the records. After an error Close removes the directory, like
 // Abort.
 func (w *RestoreWriter) Close() error {
 	if w.ended {

@@ -96,9 +96,9 @@ func TestFlippedBitsInARunningEngine(t *testing.T) {
 func readEverything(t *testing.T, r *Reader, want model) (corrupt bool) {
 	t.Helper()
 	errs := []error{
-		scanDamaged(t, r, want, ScanOptions{}), scanDamaged(t, r, want, ScanOptions{Reverse: true}),
-		scanDamaged(t, r, want, ScanOptions{KeysOnly: true, Start: []byte("k070")}),
-		scanDamaged(t, r, want, ScanOptions{KeysOnly: true, Reverse: true, End: []byte("k070")}),
+		scanCorrupt(t, r, want, ScanOptions{}), scanCorrupt(t, r, want, ScanOptions{Reverse: true}),
+		scanCorrupt(t, r, want, ScanOptions{KeysOnly: true, Start: []byte("k070")}),
+		scanCorrupt(t, r, want, ScanOptions{KeysOnly: true, Reverse: true, End: []byte("k070")}),
 	}
 	for i := range 150 {
 		key := fmt.Sprintf("k%03d", i)

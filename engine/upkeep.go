@@ -8,14 +8,14 @@ import (
 	"github.com/settkv/sett/internal/sleep"
 )
 
-// upkeep holds the engine's counters.
-type upkeep struct {
+// counters count the engine's work since Open.
+type counters struct {
 	reads, commits, bytes atomic.Uint64
 	passed                atomic.Uint64 // entries of deleted keys that scans have read
 }
 
-// tendReaders is the background task that revokes old readers and lets Badger drop versions that no reader can see.
-func (e *Engine) tendReaders(ctx context.Context) error {
+// expireReaders is the background task that revokes old readers and lets Badger drop versions that no reader can see.
+func (e *Engine) expireReaders(ctx context.Context) error {
 	for sleep.For(ctx, e.cfg.pollInterval) {
 		e.revokeOld()
 		e.purge()
@@ -25,25 +25,25 @@ func (e *Engine) tendReaders(ctx context.Context) error {
 
 // Full reports whether free disk space is below the floor. The caller must then reject writes that make the store
 // grow; deletes may continue. Full returns false again only when a quarter more than the floor is free.
-func (e *Engine) Full() bool { return e.keeper.Full() }
+func (e *Engine) Full() bool { return e.supervisor.Full() }
 
 // commitCost is the disk space that a commit needs before a compaction frees anything, as a multiple of its size:
 // once in the write-ahead log, once in a table, and once in the table that a compaction makes from it.
 const commitCost = 3
 
-// Room returns how many bytes of commits fit on the disk. If it is negative, even deletes must wait, because they
-// write before they free space.
-func (e *Engine) Room() int64 { return e.keeper.Left() / commitCost }
+// Room returns the free space that commits may use, in bytes as StoredBytes counts them. If it is negative, even
+// deletes must wait, because they write before they free space.
+func (e *Engine) Room() int64 { return e.supervisor.Available() / commitCost }
 
-// MayFree reports whether there is room for a commit of the given size that removes data which nobody needs, and for the
+// MayFree reports whether there is space for a commit of the given size that removes unneeded data, and for the
 // merge that then frees the space. Such a commit is allowed even if Room is used up, because nothing else would free
 // space.
 func (e *Engine) MayFree(bytes int) bool {
 	lasting := e.fullMemtableBytes() + e.flushBytes()
-	return e.keeper.Spares(commitCost*uint64(bytes)+lasting, e.reserve()-lasting)
+	return e.supervisor.FitsCleanup(commitCost*uint64(bytes)+lasting, e.reserve()-lasting)
 }
 
-// The keeper calls collecting when a collection of the write-ahead log begins and ends. All values are in the tree
+// The supervisor calls collecting when a collection of the write-ahead log begins and ends. All values are in the tree
 // too, so Badger can delete every log file that recovery does not need.
 func (e *Engine) collecting(begins bool) {
 	if !begins {
@@ -53,7 +53,7 @@ func (e *Engine) collecting(begins bool) {
 }
 
 // Sizes returns the size on disk of the tables (lsm) and of the write-ahead log (vlog), in bytes. It reads the
-// folder.
+// directory.
 func (e *Engine) Sizes() (lsm, vlog uint64) {
 	lsm, _ = files.DirBytes(e.cfg.Dir, ".sst") // after an error, the sizes are those of the files that were found
 	vlog, _ = files.DirBytes(e.cfg.Dir, ".vlog")
@@ -78,7 +78,7 @@ type Stats struct {
 	Merges         uint64
 }
 
-// Stats returns the engine's statistics, for people and metrics. It reads the folder, so it is too slow for each
+// Stats returns the engine's statistics, for people and metrics. It reads the directory, so it is too slow for each
 // request. The result is zero after Close or a fatal error.
 func (e *Engine) Stats() Stats {
 	if e.data.Enter() != nil {
@@ -88,7 +88,7 @@ func (e *Engine) Stats() Stats {
 	data := e.data.Stats()
 	s := Stats{
 		LSMBytes: data.LSMBytes, ValueLogBytes: data.ValueLogBytes, Sequence: e.newest.Load().seq,
-		Reads: e.upkeep.reads.Load(), Commits: e.upkeep.commits.Load(), CommittedBytes: e.upkeep.bytes.Load(),
+		Reads: e.counters.reads.Load(), Commits: e.counters.commits.Load(), CommittedBytes: e.counters.bytes.Load(),
 		PendingWrites: data.PendingWrites, GCRuns: data.CollectedFiles, Merges: e.garbage.merges.Load(),
 	}
 	rs := &e.readers

@@ -125,7 +125,7 @@ func TestDeletedDataGoesFromAnIdleStore(t *testing.T) {
 	}
 	must(t, w.Commit([]byte("state")))
 	e.SetNeeded(10 * valueSize)
-	if e.mergePays() {
+	if e.shouldMerge() {
 		t.Error("a merge beside a reader that needs all")
 	}
 	if got := scan(t, reader, ScanOptions{KeysOnly: true}); len(got) != keys {
@@ -143,7 +143,7 @@ func TestDeletedDataGoesFromAnIdleStore(t *testing.T) {
 	}
 	// No more merges must follow.
 	eventually(t, "the merge is complete", func() bool { return e.Stats().Merges > 0 })
-	if n := e.Stats().Merges; e.mergePays() {
+	if n := e.Stats().Merges; e.shouldMerge() {
 		t.Errorf("one more merge after %d", n)
 	}
 }
@@ -208,7 +208,7 @@ func TestCompactEndsWithItsContext(t *testing.T) {
 }
 
 // TestDeletesFreeAFullDisk: the tables fill nearly the whole disk, but their data is no longer needed. A merge then
-// writes little, so it must run although there is little room.
+// writes little, so it must run although there is little space.
 func TestDeletesFreeAFullDisk(t *testing.T) {
 	long.Test(t)
 	const disk = 450 << 20
@@ -235,35 +235,35 @@ func TestDeletesFreeAFullDisk(t *testing.T) {
 		commitAll(t, e, "", del(fmt.Sprintf("d%06d", i)))
 	}
 	e.SetNeeded(0)
-	eventually(t, "there is room again", func() bool { return !e.Full() })
+	eventually(t, "there is space again", func() bool { return !e.Full() })
 }
 
-// TestTrimsAndMergesNeedNoRoom: trims and merges are allowed when deletes have to wait, because nothing else frees
+// TestTrimsAndMergesNeedNoSpace: trims and merges are allowed when deletes have to wait, because nothing else frees
 // space.
-func TestTrimsAndMergesNeedNoRoom(t *testing.T) {
+func TestTrimsAndMergesNeedNoSpace(t *testing.T) {
 	for _, memTable := range []int64{MinMemTableBytes, 32 << 20, 64 << 20, MaxMemTableBytes} {
 		free := uint64(1 << 40)
 		e := &Engine{cfg: Config{
 			MemTableBytes: memTable, MinFreeBytes: 256 << 20, freeBytes: func(string) (uint64, error) { return free, nil },
 		}.withDefaults()}
 		var err error
-		e.keeper, err = badgerkit.NewKeeper(e.keeping())
+		e.supervisor, err = badgerkit.NewSupervisor(e.supervision())
 		must(t, err)
 		e.SetNeeded(1 << 40)
 		use := func(bytes int64) {
 			free -= uint64(bytes)
-			must(t, e.keeper.Room(0)) // measures the free space
+			must(t, e.supervisor.AwaitSpace(0)) // measures the free space
 		}
 		use(e.Room() * commitCost)
 		// The last commits may fill the memtable. Badger then writes it to level 0.
 		merges := func() bool {
 			use(memTable)
 			defer use(-memTable)
-			return e.hasRoom(badgerkit.MergeStep{Bytes: e.firstStepBytes() + uint64(memTable)}, e.flushBytes())
+			return e.hasSpace(badgerkit.MergeStep{Bytes: e.firstStepBytes() + uint64(memTable)}, e.flushBytes())
 		}
 		const trim = 4 << 20
-		if room := e.Room(); room > 0 || !e.MayFree(trim) || !merges() {
-			t.Errorf("memtables of %d MiB, %d MiB free, room for %d bytes: trims go on %v, merges %v", memTable>>20, free>>20, room, e.MayFree(trim), merges())
+		if space := e.Room(); space > 0 || !e.MayFree(trim) || !merges() {
+			t.Errorf("memtables of %d MiB, %d MiB free, space for %d bytes: trims go on %v, merges %v", memTable>>20, free>>20, space, e.MayFree(trim), merges())
 		}
 		for e.MayFree(trim / 100) {
 			use(trim / 100)
@@ -299,7 +299,7 @@ func openLayered(t *testing.T, dir string, change func(*Config)) *Engine {
 	return open(t, dir, still, change)
 }
 
-// TestDeletesLeaveOnlyTheReserve: with a node's defaults, deletes leave 85 MiB for the keeper, and for a merge 48 MiB and the
+// TestDeletesLeaveOnlyTheReserve: with a node's defaults, deletes leave 85 MiB for the supervisor, and for a merge 48 MiB and the
 // size of levels 0 and 1. The figures in docs/operations.md and in TestFaultDeletesBesideAFiller follow from these.
 func TestDeletesLeaveOnlyTheReserve(t *testing.T) {
 	long.Test(t)
@@ -312,34 +312,34 @@ func TestDeletesLeaveOnlyTheReserve(t *testing.T) {
 	})
 	for mib, want := range map[uint64]bool{133: false, 134: true} {
 		free.Store(mib<<20 + e.upperBytes())
-		must(t, e.keeper.Room(0)) // measures the new free space
-		if room := e.Room(); !e.Full() || (room > 0) != want {
-			t.Errorf("%d MiB free: full %v, room for %d bytes; want full, and room: %v", free.Load()>>20, e.Full(), room, want)
+		must(t, e.supervisor.AwaitSpace(0)) // measures the new free space
+		if space := e.Room(); !e.Full() || (space > 0) != want {
+			t.Errorf("%d MiB free: full %v, space for %d bytes; want full, and space: %v", free.Load()>>20, e.Full(), space, want)
 		}
 	}
 }
 
-// TestMergeGainsRoomForDeletes: some room is left, but less than the next delete needs, so deletes wait. There is little
-// garbage, but a merge that empties levels 0 and 1 still gains room.
-func TestMergeGainsRoomForDeletes(t *testing.T) {
+// TestMergeGainsSpaceForDeletes: some space is left, but less than the next delete needs, so deletes wait. There is little
+// garbage, but a merge that empties levels 0 and 1 still gains space.
+func TestMergeGainsSpaceForDeletes(t *testing.T) {
 	long.Test(t)
 	var free atomic.Uint64
 	free.Store(1 << 40)
 	e := openLayered(t, freshDir(t), func(c *Config) {
 		c.freeBytes = func(string) (uint64, error) { return free.Load(), nil }
 	})
-	must(t, e.keeper.Room(0)) // measures the reserve for these tables
+	must(t, e.supervisor.AwaitSpace(0)) // measures the reserve for these tables
 	e.SetNeeded(1 << 40)
-	if e.mergePays() {
+	if e.shouldMerge() {
 		t.Error("a merge pays that frees nothing")
 	}
 	free.Store(free.Load() - uint64(e.Room())*commitCost + 3<<20)
-	if room := e.Room(); room <= 0 || room >= mergeRoom || !e.mergePays() {
-		t.Errorf("room for %d bytes, and no merge makes more", room)
+	if space := e.Room(); space <= 0 || space >= mergeBelowBytes || !e.shouldMerge() {
+		t.Errorf("space for %d bytes, and no merge makes more", space)
 	}
 }
 
-// TestMergesLeaveTheLastSpace: the disk has room for the memtable that a merge writes out first, but then not for the
+// TestMergesLeaveTheLastSpace: the disk has space for the memtable that a merge writes out first, but then not for the
 // first step. The merge must not begin, or the space that it has used would stay used and end the node.
 func TestMergesLeaveTheLastSpace(t *testing.T) {
 	long.Test(t)
@@ -358,9 +358,9 @@ func TestMergesLeaveTheLastSpace(t *testing.T) {
 	size, err := files.DirBytes(dir)
 	must(t, err)
 	e.SetNeeded(1 << 40)
-	mergeWith := func(room int64) {
-		disk.Store(int64(size) + room)
-		must(t, e.keeper.Room(0)) // measures the new free space
+	mergeWith := func(space int64) {
+		disk.Store(int64(size) + space)
+		must(t, e.supervisor.AwaitSpace(0)) // measures the new free space
 		must(t, e.freeGarbage(t.Context()))
 	}
 	tight := max(stop, stop/2+int64(e.firstStepBytes())+2*e.cfg.MemTableBytes) + 1<<20

@@ -75,7 +75,7 @@ func appendSealed(dst, key, value []byte) []byte {
 func (e *Engine) unseal(key, stored []byte) ([]byte, error) {
 	n := len(stored) - checksumBytes
 	if n < 0 || binary.LittleEndian.Uint32(stored[n:]) != checksum(key, stored[:n]) {
-		badgerkit.Doubt(e.cfg.Dir)
+		badgerkit.ScheduleVerify(e.cfg.Dir)
 		return nil, fmt.Errorf("%w: the value of key %q, %d bytes, does not match its checksum", ErrCorrupt, key, len(stored))
 	}
 	return stored[:n:n], nil
@@ -205,7 +205,7 @@ func (w *Writer) delete(key []byte) error {
 	return w.check(w.txn.Delete(key))
 }
 
-// reserve makes room in the transaction for an entry. If necessary, it first writes a part.
+// reserve makes space in the transaction for an entry. If necessary, it first writes a part.
 func (w *Writer) reserve(k writtenKey, valueBytes int) error {
 	n := entryBytes(len(k.key), valueBytes)
 	limit := w.e.batchBytes
@@ -227,7 +227,7 @@ func (w *Writer) reserve(k writtenKey, valueBytes int) error {
 // check makes an error of Badger final. The entry has been checked, so Badger has no reason to reject it.
 func (w *Writer) check(err error) error {
 	if err != nil {
-		return w.e.keeper.Fail(fmt.Errorf("prepare commit: %w", err))
+		return w.e.supervisor.Fail(fmt.Errorf("prepare commit: %w", err))
 	}
 	return nil
 }
@@ -323,8 +323,8 @@ func (w *Writer) complete(state []byte) error {
 		}
 	}
 	w.e.publish(w.seq, state)
-	w.e.upkeep.commits.Add(1)
-	w.e.upkeep.bytes.Add(uint64(w.total))
+	w.e.counters.commits.Add(1)
+	w.e.counters.bytes.Add(uint64(w.total))
 	return nil
 }
 
@@ -337,7 +337,7 @@ func (w *Writer) Discard() {
 	w.txn.Discard()
 	if w.lists > 0 && w.e.Err() == nil {
 		if err := w.e.rollBack(); err != nil {
-			_ = w.e.keeper.Fail(err)
+			_ = w.e.supervisor.Fail(err)
 		}
 	}
 	w.end()
@@ -363,7 +363,7 @@ func (w *Writer) end() {
 func (w *Writer) write(seq uint64) error {
 	e := w.e
 	defer w.txn.Discard()
-	e.runs.cut(w.buf.keys, w.seq)
+	e.tombstones.cut(w.buf.keys, w.seq)
 	if err := e.Err(); err != nil {
 		return err
 	}
@@ -378,14 +378,14 @@ func (w *Writer) write(seq uint64) error {
 				err = e.cfg.commitFault(seq)
 			}
 			return err
-		case <-e.keeper.Failed(): // the write may hang forever
+		case <-e.supervisor.Failed(): // the write may hang forever
 			return e.Err()
 		}
 	})
 }
 
 // rollBack restores all keys that an incomplete commit has written to their values at the newest complete commit. It
-// does this in a commit of its own, which keeps the state. If a crash interrupts the rollback, the next start repeats
+// does this in a commit of its own, which keeps the state. If a crash interrupts the rollback, the next start retries
 // it and writes the same values at the same sequence number.
 func (e *Engine) rollBack() error {
 	last := e.newest.Load()
@@ -416,7 +416,7 @@ func (w *Writer) restore(last *commit, list []byte) error {
 	for len(list) > 0 {
 		n, used := binary.Uvarint(list)
 		if used <= 0 || n > uint64(len(list)-used) {
-			return fmt.Errorf("%w: a list of keys is damaged", ErrCorrupt)
+			return fmt.Errorf("%w: a key list of an incomplete commit has an invalid length", ErrCorrupt)
 		}
 		key := list[used : used+int(n)]
 		list = list[used+int(n):]

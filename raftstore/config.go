@@ -44,7 +44,7 @@ const (
 
 // Config configures a Store. Only Dir and OnFatal are required.
 type Config struct {
-	// Dir is the folder of the store. Open creates log/ and stable/ in it.
+	// Dir is the directory of the store. Open creates log/ and stable/ in it.
 	Dir string
 
 	// OnFatal is called once with the cause when the store fails. The process must then end, because the store serves no
@@ -93,13 +93,13 @@ type seams struct {
 	free func(dir string) (uint64, error)                   // instead of statfs
 
 	exactLogs   bool         // don't extend value logs beyond their content
-	fileWritten func() error // between the file of votes and Badger, in each stable write
+	fileWritten func() error // between the votes file and Badger, in each stable write
 }
 
 // withDefaults checks c and sets defaults for zero fields.
 func (c Config) withDefaults() (Config, error) {
 	if c.Dir == "" {
-		return c, errors.New("the folder (Dir) is missing")
+		return c, errors.New("Dir is missing")
 	}
 	if c.OnFatal == nil {
 		return c, errors.New("OnFatal is missing")
@@ -112,7 +112,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.GCInterval = cmp.Or(c.GCInterval, 30*time.Second)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.MemTableBytes < minMemTableBytes {
-		return c, fmt.Errorf("MemTableBytes is %d, at least %d are needed", c.MemTableBytes, minMemTableBytes)
+		return c, fmt.Errorf("MemTableBytes is %d, must be at least %d", c.MemTableBytes, minMemTableBytes)
 	}
 	if c.ValueLogFileBytes < 1<<20 || c.ValueLogFileBytes > 1<<30 {
 		return c, fmt.Errorf("ValueLogFileBytes is %d, must be from 1 MiB to 1 GiB", c.ValueLogFileBytes)
@@ -129,10 +129,10 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
-func (c Config) keeper() badgerkit.KeeperConfig {
-	return badgerkit.KeeperConfig{
+func (c Config) supervisor() badgerkit.SupervisorConfig {
+	return badgerkit.SupervisorConfig{
 		Name: "raft store", OnFatal: c.OnFatal, CollectEvery: c.GCInterval, Logger: c.Logger,
-		StallTimeout: c.StallTimeout, LookEvery: min(time.Second, max(c.StallTimeout/8, time.Millisecond)),
+		StallTimeout: c.StallTimeout, PollInterval: min(time.Second, max(c.StallTimeout/8, time.Millisecond)),
 		Dir: c.Dir, FreeBytes: c.seams.free, MinFreeBytes: c.MinFreeBytes,
 		StopBytes: c.MinFreeBytes / 3,
 	}

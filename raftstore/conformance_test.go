@@ -78,7 +78,7 @@ func implementations() []implementation {
 				"append with a gap inside":  "takes it",
 				"append over what is there": "overwrites, and keeps what follows",
 				"append of index 0":         "takes it",
-				"append of a big batch":     "one transaction for all: refused for ever, replication stops",
+				"append of a big batch":     "one transaction for all: rejected for ever, replication stops",
 				"delete in the middle":      "leaves a hole",
 				"delete beside stable keys": "runs into the stable keys and wipes the whole log",
 				"read into a used entry":    "decodes into the buffer of the earlier entry",
@@ -104,7 +104,7 @@ func openBare(dir string) (*subject, error) {
 	return &subject{s, s, s.Close}, nil
 }
 
-// fixture is the store of one case, with its folder.
+// fixture is the store of one case, with its directory.
 type fixture struct {
 	*subject
 	dir        string
@@ -130,7 +130,7 @@ func (f *fixture) openAt(dir string) error {
 	return nil
 }
 
-// crash continues with a copy of the folder as a killed process would have left it. change may alter the copy.
+// crash continues with a copy of the directory as a killed process would have left it. change may alter the copy.
 func (f *fixture) crash(change func(dir string) error) error {
 	copied := f.dir + "-crashed"
 	if err := crash.Copy(f.dir, copied); err != nil {
@@ -190,7 +190,7 @@ func (f *fixture) wantLog(first, last, term uint64) error {
 	return nil
 }
 
-func (f *fixture) refuse(what string, err error, first, last uint64) error {
+func (f *fixture) reject(what string, err error, first, last uint64) error {
 	if err == nil {
 		return fmt.Errorf("%s was accepted", what)
 	}
@@ -237,22 +237,22 @@ var conformance = map[string]func(f *fixture) error{
 	"append with a gap": func(f *fixture) error {
 		return steps(
 			func() error { return f.fill(1, 10) },
-			func() error { return f.refuse("a gap", f.StoreLog(entry(12, 1, caseSize)), 1, 10) })
+			func() error { return f.reject("a gap", f.StoreLog(entry(12, 1, caseSize)), 1, 10) })
 	},
 	"append with a gap inside": func(f *fixture) error {
 		return steps(
 			func() error { return f.fill(1, 10) },
 			func() error {
-				return f.refuse("a gap", f.StoreLogs([]*raft.Log{entry(11, 1, caseSize), entry(13, 1, caseSize)}), 1, 10)
+				return f.reject("a gap", f.StoreLogs([]*raft.Log{entry(11, 1, caseSize), entry(13, 1, caseSize)}), 1, 10)
 			})
 	},
 	"append over what is there": func(f *fixture) error {
 		return steps(
 			func() error { return f.fill(1, 10) },
-			func() error { return f.refuse("an old index", f.StoreLog(entry(5, 2, caseSize)), 1, 10) })
+			func() error { return f.reject("an old index", f.StoreLog(entry(5, 2, caseSize)), 1, 10) })
 	},
 	"append of index 0": func(f *fixture) error {
-		return f.refuse("index 0", f.StoreLog(entry(0, 1, caseSize)), 0, 0)
+		return f.reject("index 0", f.StoreLog(entry(0, 1, caseSize)), 0, 0)
 	},
 	"append of a big batch": func(f *fixture) error {
 		return steps(
@@ -354,7 +354,7 @@ var conformance = map[string]func(f *fixture) error{
 	"delete in the middle": func(f *fixture) error {
 		return steps(
 			func() error { return f.fill(1, 20) },
-			func() error { return f.refuse("a deletion in the middle", f.DeleteRange(5, 10), 1, 20) })
+			func() error { return f.reject("a deletion in the middle", f.DeleteRange(5, 10), 1, 20) })
 	},
 	"delete beside stable keys": func(f *fixture) error {
 		for _, k := range []string{"CurrentTerm", "LastVoteTerm"} {

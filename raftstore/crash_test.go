@@ -249,7 +249,7 @@ const (
 )
 
 // childTruncater fills a log and deletes its suffix, and prints a line after each. It also prints a line after each deleted
-// chunk and waits for an answer, so that the parent can kill it between two chunks.
+// chunk and waits for a response, so that the parent can kill it between two chunks.
 func childTruncater(dir string) {
 	cfg := childConfig(dir)
 	cfg.seams.wrap = func(name string, in inner) inner {
@@ -258,7 +258,7 @@ func childTruncater(dir string) {
 		}
 		return &hooked{inner: in, afterDelete: func(lo, hi uint64) {
 			fmt.Println("chunk", lo, hi)
-			bufio.NewReader(os.Stdin).ReadString('\n') //nolint:errcheck // waits until the parent answers or kills it
+			bufio.NewReader(os.Stdin).ReadString('\n') //nolint:errcheck // waits until the parent responds or kills it
 		}}
 	}
 	s, err := Open(cfg)
@@ -315,7 +315,7 @@ func TestSuffixDeletionCrash(t *testing.T) {
 }
 
 // A crash after any chunk of a prefix deletion leaves a log without a hole, with all entries that were to be kept. The
-// crash is a copy of the folder that is made between two chunks.
+// crash is a copy of the directory that is made between two chunks.
 func TestPrefixDeletionCrash(t *testing.T) {
 	root := t.TempDir()
 	cfg := testConfig(t, root+"/live")

@@ -16,7 +16,7 @@ import (
 	"github.com/settkv/sett/internal/files"
 )
 
-// database is one of the two BadgerStores. The store's keeper watches it.
+// database is one of the two BadgerStores. The store's supervisor watches it.
 type database struct {
 	*badgerkit.Database
 	name  string
@@ -32,9 +32,9 @@ type database struct {
 	tree badgerkit.Tree // verifies what in reads
 }
 
-func newDatabase(keeper *badgerkit.Keeper, name string, opt badger.Options, store Config) *database {
+func newDatabase(supervisor *badgerkit.Supervisor, name string, opt badger.Options, store Config) *database {
 	d := &database{name: name, seams: store.seams}
-	d.opt = d.tree.Options(opt, store.StallTimeout, func(err error) { _ = keeper.Fail(err) })
+	d.opt = d.tree.Options(opt, store.StallTimeout, func(err error) { _ = supervisor.Fail(err) })
 	cfg := badgerkit.DatabaseConfig{
 		Name: name, Dir: opt.Dir, DiscardRatio: 0.7, Close: d.close,
 		Collect: d.tree.Collect,
@@ -43,11 +43,11 @@ func newDatabase(keeper *badgerkit.Keeper, name string, opt badger.Options, stor
 	if !d.seams.exactLogs {
 		cfg.LogFileBytes = opt.ValueLogFileSize
 	}
-	d.Database = keeper.Add(cfg)
+	d.Database = supervisor.Add(cfg)
 	return d
 }
 
-// recover prepares the folder for open: it removes dropped logs, checks the tables and replays the write-ahead log.
+// recover prepares the directory for open: it removes dropped logs, checks the tables and replays the write-ahead log.
 func (d *database) recover(inspect func(*badger.DB) error) error {
 	if err := d.removeDeleted(); err != nil {
 		return err
@@ -60,7 +60,7 @@ func (d *database) recover(inspect func(*badger.DB) error) error {
 
 // open opens the BadgerStore. The caller must have called recover.
 func (d *database) open() error {
-	// The folder's own directory entry must be durable before any write in it is acknowledged.
+	// The directory's own directory entry must be durable before any write in it is acknowledged.
 	if err := makeDir(d.opt.Dir); err != nil {
 		return err
 	}
@@ -87,17 +87,17 @@ func (d *database) write(what string, f func(inner) error) error {
 		return err
 	}
 	defer d.Leave()
-	var refused error
+	var rejected error
 	if err := d.Write(what, func() error {
 		err := f(d.in)
 		if errors.Is(err, badger.ErrTxnTooBig) {
-			refused, err = err, nil
+			rejected, err = err, nil
 		}
 		return err
 	}); err != nil {
 		return err
 	}
-	return refused
+	return rejected
 }
 
 // read runs the read f. Its errors are not final here: the caller decides. A panic in f becomes an error that matches
@@ -108,11 +108,11 @@ func (d *database) read(f func(inner) error) (err error) {
 	}
 	defer d.Leave()
 	d.reads.Add(1)
-	defer badgerkit.Panicked(&err)
+	defer badgerkit.CatchPanic(&err)
 	return f(d.in)
 }
 
-// replace drops all data: it closes the database, renames its folder and opens a new database. The rename makes the
+// replace drops all data: it closes the database, renames its directory and opens a new database. The rename makes the
 // change atomic, so a crash keeps all of the data or none. The caller holds writeMu. Every error is final.
 func (d *database) replace() error {
 	return d.Replace("drop everything", func() error {
@@ -129,7 +129,7 @@ func (d *database) replace() error {
 	})
 }
 
-// discard drops the folder of a closed database, so that open creates a new one. A crash keeps all of the folder or none.
+// discard drops the directory of a closed database, so that open creates a new one. A crash keeps all of the directory or none.
 func (d *database) discard() error {
 	if _, err := os.Lstat(d.opt.Dir); errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -140,7 +140,7 @@ func (d *database) discard() error {
 	return d.removeDeleted()
 }
 
-// deletedName is in the name of each folder that was dropped and is still to be removed.
+// deletedName is in the name of each directory that was dropped and is still to be removed.
 const deletedName = ".deleted-"
 
 func (d *database) renameAway() error {

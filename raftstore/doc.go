@@ -10,10 +10,10 @@
 //     in order. Deletions are limited to existing entries and done in chunks, a suffix from its end, so that a crash
 //     leaves no hole. A whole log is dropped by one rename.
 //   - Invariant (first error is final): after the first I/O error of either database, a write that hangs, or too little
-//     free disk space, every call fails. badgerkit.Keeper detects it and calls Config.OnFatal once.
+//     free disk space, every call fails. badgerkit.Supervisor detects it and calls Config.OnFatal once.
 //   - Invariant (one identity, one log): Open verifies all tables and the value log, replays in a recovery open, checks
 //     the log for holes (ErrHole) and reads its newest entries back. After ErrHole or ErrCorrupt the node must come back
-//     as a new server. An append that a power cut tore is not damage: it was never acknowledged, and the log ends before
+//     as a new server. An append that a power cut tore is not corruption: it was never acknowledged, and the log ends before
 //     it.
 //   - Each read and each deletion of entries verifies the blocks that raft-badger reads for it. A corrupt entry makes the
 //     store fail and is never returned. The next Open then reads all entries back.
@@ -21,16 +21,17 @@
 //     Badger has lost is restored from the file (see stableStore).
 //   - First and last index are kept in memory, because finding them in Badger means reading over the tombstones of
 //     deleted entries. A cache, bounded in bytes, holds the newest entries for replication.
-//   - The keeper collects the value logs while the store runs, so that disk use stays bounded. Close stops the collection
+//   - The supervisor collects the value logs while the store runs, so that disk use stays bounded. Close stops the collection
 //     before it closes Badger. raft-badger's own collector is off, because it outlives Close. Its Badger handle is not
 //     exported and is read from the struct (see handle).
 //
 // The format on disk is that of raft-badger: key 0x00+BE64(index) → the raft.Log in msgpack of go-msgpack v0.5.5 (log/),
-// key 0x01+name → value, numbers as BE64 (stable/). Any raft-badger v1.0.x with Badger v2 opens these folders. The file
-// votes lies beside them (format in votes.go). A folder log.deleted-N is a dropped log whose removal was interrupted.
+// key 0x01+name → value, numbers as BE64 (stable/). Any raft-badger v1.0.x with Badger v2 opens these directories. The file
+// votes lies beside them (format in votes.go). A directory log.deleted-N is a dropped log whose removal was interrupted.
 //
 // The package makes no decisions for Raft. The caller checks at start whether the log fits the snapshot and the state
 // machine. The package does not implement raft.CommitTrackingLogStore, which must stay off.
 //
-// Package node opens and closes the store. Package consensus passes Logs and Stable to raft, and calls Full.
+// The package is not meant as an API. Package node opens and closes the store. Package consensus passes Logs and Stable
+// to raft, and calls Full.
 package raftstore

@@ -18,7 +18,7 @@ var (
 	// the node must not vote under its identity again and must come back as a new server.
 	ErrHole = errors.New("raft log has a hole")
 
-	// ErrCorrupt means that files or their content are damaged, or older than any crash can leave them. The node must
+	// ErrCorrupt means that files or their content are corrupt, or older than any crash can leave them. The node must
 	// come back as a new server, as after ErrHole.
 	ErrCorrupt = badgerkit.ErrCorrupt
 

@@ -16,7 +16,7 @@ import (
 
 // Inspect prints the content of a store that was closed in order: both copies of the stable values and the bounds of the
 // log. If describe is not nil, Inspect prints every entry too, with describe's text for the data of a command. It changes
-// nothing in the folder. keys are the encryption keys of Config.
+// nothing in the directory. keys are the encryption keys of Config.
 func Inspect(w io.Writer, dir string, keys [][]byte, describe func(data []byte) string) error {
 	cfg, err := Config{Dir: dir, EncryptionKeys: keys, OnFatal: func(error) {}}.withDefaults()
 	if err != nil {

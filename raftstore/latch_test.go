@@ -175,7 +175,7 @@ func testRealENOSPC(t *testing.T, dir string) {
 		t.Fatalf("OnFatal was called %d times", n)
 	}
 
-	// The next start has all acknowledged entries. It runs on a copy, as a dead process leaves the folder.
+	// The next start has all acknowledged entries. It runs on a copy, as a dead process leaves the directory.
 	copied := t.TempDir()
 	if err := crash.Copy(cfg.Dir, copied); err != nil {
 		t.Fatal(err)
@@ -244,7 +244,7 @@ func TestStalledWriteLatches(t *testing.T) {
 	}
 	close(hang)
 	if err := <-result; !errors.Is(err, ErrStalled) {
-		t.Errorf("the hung write was answered %v after it went through", err)
+		t.Errorf("the hung write returned %v after it went through", err)
 	}
 	if err := s.Err(); !errors.Is(err, ErrStalled) {
 		t.Errorf("Err: %v", err)
@@ -281,7 +281,7 @@ func TestCloseNoticesStall(t *testing.T) {
 	writer.Wait()
 }
 
-// Invariant (room for compaction): below MinFreeBytes the store reports Full. It fails before a compaction can run out of
+// Invariant (space for compaction): below MinFreeBytes the store reports Full. It fails before a compaction can run out of
 // space, and it doesn't open below that limit.
 func TestFreeSpaceFloors(t *testing.T) {
 	t.Parallel()

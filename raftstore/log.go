@@ -19,10 +19,10 @@ type bounds struct{ first, last uint64 }
 
 // logStore implements raft.LogStore and raft.MonotonicLogStore.
 type logStore struct {
-	keeper *badgerkit.Keeper
-	db     *database
-	cache  *cache
-	phase  func(string, bool)
+	supervisor *badgerkit.Supervisor
+	db         *database
+	cache      *cache
+	phase      func(string, bool)
 
 	txnBytes  int64 // how many bytes one append transaction may add to the memtable
 	threshold int   // entries of at least this encoded size go to the value log
@@ -75,8 +75,8 @@ func (l *logStore) GetLog(index uint64, out *raft.Log) error {
 		return nil
 	case errors.Is(err, ErrClosed):
 		return err
-	case l.keeper.Err() != nil:
-		return l.keeper.Err()
+	case l.supervisor.Err() != nil:
+		return l.supervisor.Err()
 	case !l.has(index):
 		return raft.ErrLogNotFound // deleted in the meantime
 	case errors.Is(err, raft.ErrLogNotFound):
@@ -86,8 +86,8 @@ func (l *logStore) GetLog(index uint64, out *raft.Log) error {
 	default:
 		err = fmt.Errorf("%w: read entry %d: %w", ErrCorrupt, index, err)
 	}
-	badgerkit.Doubt(l.db.opt.Dir)
-	return l.keeper.Fail(err)
+	badgerkit.ScheduleVerify(l.db.opt.Dir)
+	return l.supervisor.Fail(err)
 }
 
 // getVerified reads an entry and verifies the blocks that lead to it. Badger itself verifies an entry in the value log.
@@ -131,12 +131,12 @@ func (l *logStore) StoreLogs(logs []*raft.Log) error {
 		}
 		n := len(log.Data) + len(log.Extensions)
 		if n > MaxEntryBytes {
-			return fmt.Errorf("%w: entry %d has %d bytes, at most %d are possible", ErrEntryTooBig, log.Index, n, MaxEntryBytes)
+			return fmt.Errorf("%w: entry %d has %d bytes, the limit is %d", ErrEntryTooBig, log.Index, n, MaxEntryBytes)
 		}
 		total += encodedBytes(log)
 		next++
 	}
-	if err := l.keeper.Room(total); err != nil {
+	if err := l.supervisor.AwaitSpace(total); err != nil {
 		return err
 	}
 	for len(logs) > 0 {

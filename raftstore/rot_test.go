@@ -109,7 +109,7 @@ func TestLostValueLogIsFoundAtTheNextStart(t *testing.T) {
 	checkNextStarts(t, cfg)
 }
 
-// checkNextStarts opens a copy of a failed store, whose folder stays locked, and expects ErrCorrupt each time.
+// checkNextStarts opens a copy of a failed store, whose directory stays locked, and expects ErrCorrupt each time.
 func checkNextStarts(t *testing.T, cfg Config) {
 	t.Helper()
 	failed := cfg.Dir

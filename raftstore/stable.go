@@ -18,7 +18,7 @@ import (
 // stableStore implements raft.StableStore. It stores Raft's term and vote.
 //
 // The values are stored twice, because a server that forgets one of them could vote twice in a term, and Badger can lose
-// them without an error: it truncates the unreadable end of its log. Each write goes first to the file of votes and then
+// them without an error: it truncates the unreadable end of its log. Each write goes first to the votes file and then
 // to Badger. So after any crash the file is at least as new as Badger. A value that only the file has was written and
 // perhaps acknowledged. A value that only Badger has shows that the file is not the newest one.
 type stableStore struct {
@@ -94,8 +94,8 @@ func (s *stableStore) GetUint64(key []byte) (uint64, error) {
 }
 
 // open opens the database, compares it with the file and makes both equal. The file wins, because it is never older: open
-// writes missing values into Badger again, and all values if Badger's files are damaged. An error matches ErrCorrupt if
-// votes may be lost. Without an undamaged file, there is no way to tell which ones.
+// writes missing values into Badger again, and all values if Badger's files are corrupt. An error matches ErrCorrupt if
+// votes may be lost. Without an intact file, there is no way to tell which ones.
 func (s *stableStore) open() error {
 	file, found, err := s.file.read()
 	if err != nil {
@@ -107,8 +107,8 @@ func (s *stableStore) open() error {
 		return err
 	})
 	if errors.Is(err, ErrCorrupt) && found {
-		s.log.Warn("the database of raft's stable values is damaged; it is rebuilt from the file of votes",
-			slog.String("database", s.db.opt.Dir), slog.Any("damage", err))
+		s.log.Warn("the database of raft's term and vote is corrupt; rebuilding it from the votes file",
+			slog.String("database", s.db.opt.Dir), slog.Any("error", err))
 		inBadger = stableScan{}
 		err = s.db.discard()
 	}
@@ -117,7 +117,7 @@ func (s *stableStore) open() error {
 	}
 	switch {
 	case !found && inBadger.any():
-		return fmt.Errorf("%w: %s is gone and %s holds values: they may be older than the last vote", ErrCorrupt, s.file.path(), s.db.opt.Dir)
+		return fmt.Errorf("%w: %s is missing and %s holds values, which may be older than the last vote", ErrCorrupt, s.file.path(), s.db.opt.Dir)
 	case !found:
 		// As far as this package knows, the node never voted.
 	default:
@@ -142,7 +142,7 @@ func (s *stableStore) repair(file votes, has stableScan) error {
 		if old, ok := has.values[key]; ok && bytes.Equal(old, val) {
 			continue
 		}
-		s.log.Warn("a stable value of raft was missing or old in the database and is taken from the file of votes",
+		s.log.Warn("raft's term or vote is missing or stale in the database; restoring it from the votes file",
 			slog.String("key", key), slog.Uint64("sequence", file.seq))
 		s.db.writeMu.Lock()
 		err := s.db.write("repair", func(in inner) error { return in.Set([]byte(key), val) })
@@ -174,7 +174,7 @@ func scanStable(db *badger.DB) (stableScan, error) {
 		for it.Rewind(); it.Valid(); it.Next() {
 			val, err := it.Item().ValueCopy(nil)
 			if err != nil {
-				s.unreadable++ // a long value whose record in the value log is damaged
+				s.unreadable++ // a long value whose record in the value log is corrupt
 				continue
 			}
 			s.values[string(it.Item().Key()[1:])] = val
@@ -192,7 +192,7 @@ func (s stableScan) newerThan(file votes) error {
 	for _, key := range slices.Sorted(maps.Keys(s.values)) {
 		val, ok := file.values[key]
 		if !ok {
-			return fmt.Errorf("it lacks the value %q", key)
+			return fmt.Errorf("the file lacks %q", key)
 		}
 		if key != "CurrentTerm" && key != "LastVoteTerm" || len(val) != 8 || len(s.values[key]) != 8 {
 			continue
@@ -200,7 +200,7 @@ func (s stableScan) newerThan(file votes) error {
 		inFile, inBadger := binary.BigEndian.Uint64(val), binary.BigEndian.Uint64(s.values[key])
 		undone := key == "CurrentTerm" && inFile == 0 && inBadger == 1
 		if inBadger > inFile && !undone {
-			return fmt.Errorf("the value %q is %d in it and was %d", key, inFile, inBadger)
+			return fmt.Errorf("%q is %d in the file and %d in the database", key, inFile, inBadger)
 		}
 	}
 	return nil

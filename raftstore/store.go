@@ -16,19 +16,19 @@ import (
 
 // Store stores the log, term and vote of one Raft server. All methods are safe for concurrent use, also after Close.
 type Store struct {
-	cfg    Config
-	keeper *badgerkit.Keeper
-	logDB  *database
-	stabDB *database
-	logs   *logStore
-	stable *stableStore
+	cfg        Config
+	supervisor *badgerkit.Supervisor
+	logDB      *database
+	stabDB     *database
+	logs       *logStore
+	stable     *stableStore
 }
 
 // Open opens the store in cfg.Dir, creates it if there is none, and recovers it after any crash. It blocks while it
 // replays both databases (well below a second) and reads the keys of the log (about four million a second).
 //
 // An error that matches ErrHole or ErrCorrupt means that acknowledged entries or votes are lost, or may be lost because
-// files are damaged. The node must then come back as a new server. I/O errors never match them. ErrDiskFull means that
+// files are corrupt. The node must then come back as a new server. I/O errors never match them. ErrDiskFull means that
 // disk space must be freed first.
 func Open(cfg Config) (*Store, error) {
 	s, err := open(cfg)
@@ -46,42 +46,42 @@ func open(cfg Config) (*Store, error) {
 	if err := makeDir(cfg.Dir); err != nil {
 		return nil, err
 	}
-	keeper, err := badgerkit.NewKeeper(cfg.keeper())
+	supervisor, err := badgerkit.NewSupervisor(cfg.supervisor())
 	if err != nil {
 		return nil, err
 	}
 	s := &Store{
-		cfg:    cfg,
-		keeper: keeper,
-		logDB:  newDatabase(keeper, "log", cfg.logOptions(), cfg),
-		stabDB: newDatabase(keeper, "stable", cfg.stableOptions(), cfg),
+		cfg:        cfg,
+		supervisor: supervisor,
+		logDB:      newDatabase(supervisor, "log", cfg.logOptions(), cfg),
+		stabDB:     newDatabase(supervisor, "stable", cfg.stableOptions(), cfg),
 	}
 	s.logs = &logStore{
-		keeper:    keeper,
-		db:        s.logDB,
-		cache:     &cache{limit: cfg.CacheBytes},
-		phase:     cfg.Phase,
-		txnBytes:  cfg.MemTableBytes * 15 / 100 * 6 / 10, // Badger takes up to 15 % of a memtable
-		threshold: s.logDB.opt.ValueThreshold,
+		supervisor: supervisor,
+		db:         s.logDB,
+		cache:      &cache{limit: cfg.CacheBytes},
+		phase:      cfg.Phase,
+		txnBytes:   cfg.MemTableBytes * 15 / 100 * 6 / 10, // Badger takes up to 15 % of a memtable
+		threshold:  s.logDB.opt.ValueThreshold,
 	}
 	s.logs.bounds.Store(&bounds{})
 	s.stable = &stableStore{db: s.stabDB, file: votesFile{dir: cfg.Dir}, log: cfg.Logger, fileWritten: cfg.seams.fileWritten}
 	s.stable.current.Store(&votes{})
 	if err := s.openDatabases(); err != nil {
-		return nil, errors.Join(err, keeper.Close())
+		return nil, errors.Join(err, supervisor.Close())
 	}
-	keeper.Start()
+	supervisor.Start()
 	return s, nil
 }
 
 func (s *Store) openDatabases() error {
-	// Before anything else: a wrong key must never look like damage, after which a database is rebuilt or given up.
+	// Before anything else: a wrong key must never look like corruption, after which a database is rebuilt or discarded.
 	for _, d := range []*database{s.logDB, s.stabDB} {
 		if err := badgerkit.Rekey(d.opt.Dir, s.cfg.EncryptionKeys); err != nil {
 			return err
 		}
 	}
-	doubted := badgerkit.Doubted(s.logDB.opt.Dir)
+	verifyAll := badgerkit.VerifyScheduled(s.logDB.opt.Dir)
 	var found scan
 	if err := s.logDB.recover(func(db *badger.DB) (err error) {
 		found, err = scanLog(db)
@@ -95,9 +95,9 @@ func (s *Store) openDatabases() error {
 	if err := s.logDB.open(); err != nil {
 		return err
 	}
-	err := s.logs.load(found, doubted)
+	err := s.logs.load(found, verifyAll)
 	if errors.Is(err, ErrCorrupt) {
-		badgerkit.Doubt(s.logDB.opt.Dir)
+		badgerkit.ScheduleVerify(s.logDB.opt.Dir)
 	}
 	return err
 }
@@ -138,13 +138,13 @@ func (s *Store) Reset() error {
 // Full reports whether less than Config.MinFreeBytes of disk space was free when last measured, at most a second ago. The
 // caller should then reject growth before it is proposed. raft's own appends still work until a third of MinFreeBytes is
 // left.
-func (s *Store) Full() bool { return s.keeper.Full() }
+func (s *Store) Full() bool { return s.supervisor.Full() }
 
 // FreeBytes returns the free disk space when last measured, at most a second ago.
-func (s *Store) FreeBytes() uint64 { return s.keeper.FreeBytes() }
+func (s *Store) FreeBytes() uint64 { return s.supervisor.FreeBytes() }
 
 // Err returns the error that made the store fail, or nil.
-func (s *Store) Err() error { return s.keeper.Err() }
+func (s *Store) Err() error { return s.supervisor.Err() }
 
 // Stats has the counters of the log's database since it was opened, and the sizes of its files.
 type Stats struct {
@@ -157,11 +157,11 @@ func (s *Store) Stats() Stats {
 	return Stats{DatabaseStats: s.logDB.Stats(), Reads: s.logDB.reads.Load()}
 }
 
-// DiskBytes returns the size of all files of the store. It walks the folders.
+// DiskBytes returns the size of all files of the store. It walks the directories.
 func (s *Store) DiskBytes() uint64 {
 	n, err := files.DirBytes(s.cfg.Dir)
 	if err != nil {
-		s.cfg.Logger.Warn("measure raft store", slog.Any("error", err))
+		s.cfg.Logger.Warn("could not measure the size of the raft store", slog.Any("error", err))
 	}
 	return n
 }
@@ -170,7 +170,7 @@ func (s *Store) DiskBytes() uint64 {
 // down. Close is idempotent, and later calls return ErrClosed. After a failure it leaves the databases as they are, so
 // that the next start recovers them, and returns the failure.
 func (s *Store) Close() error {
-	err := s.keeper.Close()
+	err := s.supervisor.Close()
 	s.logs.cache.clear()
 	return err
 }

@@ -19,7 +19,7 @@ import (
 func TestConfigIsChecked(t *testing.T) {
 	ok := func() Config { return Config{Dir: t.TempDir(), MinFreeBytes: 1, OnFatal: func(error) {}} }
 	for name, change := range map[string]func(*Config){
-		"no folder":           func(c *Config) { c.Dir = "" },
+		"no directory":        func(c *Config) { c.Dir = "" },
 		"no OnFatal":          func(c *Config) { c.OnFatal = nil },
 		"memtable too small":  func(c *Config) { c.MemTableBytes = 8<<20 - 1 },
 		"value log too small": func(c *Config) { c.ValueLogFileBytes = 1000 },
@@ -38,7 +38,7 @@ func TestConfigIsChecked(t *testing.T) {
 	mustClose(t, mustOpen(t, c))
 }
 
-// One transaction has room for a full batch with every memtable size, and both databases sync their writes.
+// One transaction has space for a full batch with every memtable size, and both databases sync their writes.
 func TestLimitsOfOptions(t *testing.T) {
 	for _, mem := range []int64{8 << 20, 16 << 20, 64 << 20} {
 		c, err := Config{Dir: "x", MemTableBytes: mem, OnFatal: func(error) {}}.withDefaults()
@@ -121,7 +121,7 @@ func TestCacheIsBounded(t *testing.T) {
 	checkRange(t, s.Logs(), 1001, 1001, 2, 200<<10)
 }
 
-func TestEntryTooBigIsRefused(t *testing.T) {
+func TestEntryTooBigIsRejected(t *testing.T) {
 	s := mustOpen(t, testConfig(t, t.TempDir()))
 	mustStore(t, s.Logs(), entries(1, 3, 1, 10))
 	big := &raft.Log{Index: 5, Term: 1, Data: make([]byte, MaxEntryBytes+1)}
@@ -158,9 +158,9 @@ func TestHoleIsFoundAtOpen(t *testing.T) {
 }
 
 // Open returns ErrCorrupt for missing tables, flipped bits in tables, and tables that a compaction left behind. It keeps
-// the damaged files.
-func TestDamageIsFoundAtOpen(t *testing.T) {
-	for name, damage := range map[string]func(tables []string) error{
+// the corrupt files.
+func TestCorruptionIsFoundAtOpen(t *testing.T) {
+	for name, corruptFiles := range map[string]func(tables []string) error{
 		"missing table": func(tables []string) error { return os.Remove(tables[0]) },
 		"no manifest": func(tables []string) error {
 			return os.Remove(filepath.Join(filepath.Dir(tables[0]), badger.ManifestFilename))
@@ -186,7 +186,7 @@ func TestDamageIsFoundAtOpen(t *testing.T) {
 			if err != nil || len(tables) == 0 {
 				t.Fatalf("tables: %v, %v", tables, err)
 			}
-			if err := damage(tables); err != nil {
+			if err := corruptFiles(tables); err != nil {
 				t.Fatal(err)
 			}
 			s, err = Open(testConfig(t, dir))

@@ -69,17 +69,17 @@ func decodeVotes(b []byte) (votes, error) {
 	bad := func(what string) (votes, error) { return votes{}, fmt.Errorf("%w: %s", ErrCorrupt, what) }
 	le := binary.LittleEndian
 	if len(b) < votesPreludeBytes+4 || string(b[:8]) != votesMagic {
-		return bad("not a file of votes")
+		return bad("not a votes file")
 	}
 	body, sum := b[:len(b)-4], le.Uint32(b[len(b)-4:])
 	if crc32.Checksum(body, castagnoli) != sum {
-		return bad("the checksum is wrong")
+		return bad("checksum mismatch")
 	}
 	if v := le.Uint32(b[8:]); v != votesVersion {
 		return votes{}, fmt.Errorf("the format is %d; this version of sett reads format %d", v, votesVersion)
 	}
 	if uint64(le.Uint32(b[12:])) != uint64(len(body)-votesPreludeBytes) || len(body) < votesPreludeBytes+12 {
-		return bad("the length is wrong")
+		return bad("length mismatch")
 	}
 	v := votes{seq: le.Uint64(b[votesPreludeBytes:]), values: make(map[string][]byte)}
 	n := le.Uint32(b[votesPreludeBytes+8:])
@@ -103,12 +103,12 @@ func decodeVotes(b []byte) (votes, error) {
 		v.values[key] = slices.Clone(field())
 	}
 	if !ok || len(body) > 0 {
-		return bad("the values are incomplete or too many")
+		return bad("the values are truncated, duplicated or followed by extra bytes")
 	}
 	return v, nil
 }
 
-// votesFile is the file votes in the folder dir.
+// votesFile is the file votes in the directory dir.
 type votesFile struct{ dir string }
 
 func (f votesFile) path() string { return filepath.Join(f.dir, votesName) }

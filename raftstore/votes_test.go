@@ -82,7 +82,7 @@ func newVoter(t *testing.T) voter {
 	return v
 }
 
-// replaceWith replaces the file or folder name in dir by the one in from.
+// replaceWith replaces the file or directory name in dir by the one in from.
 func replaceWith(t *testing.T, dir, from, name string) {
 	t.Helper()
 	if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
@@ -105,7 +105,7 @@ func replaceWith(t *testing.T, dir, from, name string) {
 	}
 }
 
-// A server never comes back with an older term or vote, even if the database of the stable values is lost or damaged.
+// A server never comes back with an older term or vote, even if the database of the stable values is lost or corrupt.
 func TestLostVoteIsNoticed(t *testing.T) {
 	v := newVoter(t)
 	vlog := func(dir string) string { return filepath.Join(dir, "stable", "000000.vlog") }
@@ -133,16 +133,16 @@ func TestLostVoteIsNoticed(t *testing.T) {
 	for percent := 5; percent < 100; percent += 19 {
 		cases[fmt.Sprintf("flipped at %d %%", percent)] = func(dir string) { flip(t, vlog(dir), size(dir)*percent/100, 0xff) }
 	}
-	for name, damage := range cases {
+	for name, corruptFiles := range cases {
 		t.Run(name, func(t *testing.T) {
 			dir := mustCopy(t, v.dir)
-			damage(dir)
+			corruptFiles(dir)
 			var out bytes.Buffer
 			cfg := testConfig(t, dir)
 			cfg.Logger = slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelWarn}))
 			s := mustOpen(t, cfg)
 			newBallot.check(t, s)
-			if !strings.Contains(out.String(), "taken from the file of votes") || !strings.Contains(out.String(), "CurrentTerm") {
+			if !strings.Contains(out.String(), "restoring it from the votes file") || !strings.Contains(out.String(), "CurrentTerm") {
 				t.Errorf("the repair was not logged: %s", out.String())
 			}
 			mustClose(t, s)
@@ -157,8 +157,8 @@ func TestLostVoteIsNoticed(t *testing.T) {
 	}
 }
 
-// TestDamageOfVotes tests combinations of damage to the two copies.
-func TestDamageOfVotes(t *testing.T) {
+// TestCorruptionOfVotes tests combinations of corruption of the two copies.
+func TestCorruptionOfVotes(t *testing.T) {
 	v := newVoter(t)
 	file := map[string]func(t *testing.T, dir string){
 		"sound": func(*testing.T, string) {},
@@ -278,7 +278,7 @@ func TestCrashBetweenTheCopies(t *testing.T) {
 	}
 }
 
-// Undoing a bootstrap sets the term back from 1 to 0. A crash between the two copies must not look like damage.
+// Undoing a bootstrap sets the term back from 1 to 0. A crash between the two copies must not look like corruption.
 func TestCrashWhileBootstrapIsUndone(t *testing.T) {
 	for _, c := range []struct {
 		from    uint64
@@ -338,7 +338,7 @@ func TestEitherCopyFailingLatches(t *testing.T) {
 			cfg := testConfig(t, t.TempDir())
 			f := new(fatals)
 			cfg.OnFatal = f.add
-			if name != "file" { // the folder that blocks the file is created below, after Open has removed it
+			if name != "file" { // the directory that blocks the file is created below, after Open has removed it
 				c.arrange(&cfg)
 			}
 			s := mustOpen(t, cfg)
@@ -409,7 +409,7 @@ func TestVotesDecode(t *testing.T) {
 	if _, err := decodeVotes(append(slices.Clone(whole), 0)); !errors.Is(err, ErrCorrupt) {
 		t.Fatal(err)
 	}
-	// A newer format is not damage: a node must not discard its votes after a downgrade.
+	// A newer format is not corruption: a node must not discard its votes after a downgrade.
 	newer := slices.Clone(whole[:len(whole)-4])
 	newer[8] = 2
 	if _, err := decodeVotes(sealed(newer)); err == nil || errors.Is(err, ErrCorrupt) {
@@ -426,7 +426,7 @@ func TestVotesDecode(t *testing.T) {
 }
 
 // Too many votes are rejected. The store doesn't fail and loses nothing.
-func TestTooManyVotesAreRefused(t *testing.T) {
+func TestTooManyVotesAreRejected(t *testing.T) {
 	s := mustOpen(t, testConfig(t, t.TempDir()))
 	big := make([]byte, maxStableValueBytes-10)
 	var err error

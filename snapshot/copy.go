@@ -11,7 +11,7 @@ import (
 const copyName = "COPY"
 
 // Copy returns the name of the current generation if it was installed from another server and ConfirmCopy was not
-// called for it since, also before a restart. Otherwise it returns "". A copy repeats any error in its sender's data.
+// called for it since, also before a restart. Otherwise it returns "". A copy inherits any error in its sender's data.
 func (s *Store) Copy() (generation string) {
 	s.mu.Lock()
 	g := s.current

@@ -1,7 +1,7 @@
-// Package snapshot keeps the state machine's database in generation folders, labels the database with the Raft snapshot
+// Package snapshot keeps the state machine's database in generation directories, labels the database with the Raft snapshot
 // that it includes, and copies whole databases between servers as verified streams.
 //
-// Layout of the folder that OpenStore opens:
+// Layout of the directory that OpenStore opens:
 //
 //	CURRENT          names the current generation; replaced by rename only
 //	gen-<hex>/db     the database of a generation, owned by package engine
@@ -23,5 +23,5 @@
 //
 // The package does not interpret keys, does not decide when a snapshot is taken, and does not apply entries. Package fsm is
 // its Source and calls Commit and Switch. Package consensus passes Store.Raft to raft. Offline tools use Peek and
-// PeekLabel. Only raft.go imports hashicorp/raft.
+// PeekLabel. Only raft.go imports hashicorp/raft. The package is not meant as an API.
 package snapshot

@@ -82,7 +82,7 @@ func testConfig(t testing.TB, dir string) StoreConfig {
 	}
 }
 
-// startMachine opens a machine in a new folder.
+// startMachine opens a machine in a new directory.
 func startMachine(t testing.TB, change func(*StoreConfig)) *machine {
 	t.Helper()
 	cfg := testConfig(t, filepath.Join(t.TempDir(), "state"))
@@ -330,7 +330,7 @@ func mustInstall(t testing.TB, s *Store, meta *raft.SnapshotMeta, stream []byte)
 	return l
 }
 
-// generationsIn returns the generation folders of a store's folder.
+// generationsIn returns the generation directories of a store's directory.
 func generationsIn(t testing.TB, dir string) []string {
 	t.Helper()
 	names, err := generations(dir)

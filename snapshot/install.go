@@ -99,7 +99,7 @@ func (in *install) run(pr *io.PipeReader, stale *generation) {
 	s := in.store
 	defer close(in.done)
 	if stale != nil {
-		// Delete the unused generation first, because the disk may lack the room for another copy.
+		// Delete the unused generation first, because the disk may lack the space for another copy.
 		if err := discardGeneration(stale); err != nil {
 			s.log.Warn("could not discard an unused install", "error", err)
 		}
@@ -126,7 +126,7 @@ func (in *install) run(pr *io.PipeReader, stale *generation) {
 func (in *install) dir() string { return filepath.Join(in.store.cfg.Dir, in.name) }
 
 // receive reads the stream into a new generation and returns it open, verified and durable. On an error it may leave
-// the folder.
+// the directory.
 func (in *install) receive(r io.Reader) (*generation, error) {
 	s := in.store
 	d, err := newDecoder(r)
@@ -137,11 +137,11 @@ func (in *install) receive(r io.Reader) (*generation, error) {
 		return nil, err
 	}
 	in.size.Store(d.header.Size)
-	// Invariant (switch by rename): install into a new folder, never over live data.
+	// Invariant (switch by rename): install into a new directory, never over live data.
 	if _, err := createGeneration(s.cfg.Dir, in.name); err != nil {
 		return nil, err
 	}
-	s.cfg.step("install: folder created")
+	s.cfg.step("install: directory created")
 	sum, err := in.fill(d)
 	if err != nil {
 		return nil, err
@@ -164,7 +164,7 @@ func (in *install) receive(r io.Reader) (*generation, error) {
 		return nil, err
 	}
 	if err = s.verifyInstalled(g.eng, sum); err == nil {
-		err = s.hasRoom(0) // the tables of small records are bigger than their stream
+		err = s.checkSpace(0) // the tables of small records are bigger than their stream
 	}
 	if err != nil {
 		return nil, errors.Join(err, g.eng.Close())
@@ -178,7 +178,7 @@ func (in *install) admit(h Header) error {
 	if err := in.check(h); err != nil {
 		return err
 	}
-	// A delayed stream must not take back state that this server has made durable and acknowledged.
+	// A delayed stream must not roll back state that this server has made durable and acknowledged.
 	if l, ok := s.Label(); ok && h.Label.Index < l.Index {
 		return kv.Errorf(kv.CodeConflict, "stream at index %d is older than the current snapshot at %d", h.Label.Index, l.Index)
 	}
@@ -190,11 +190,11 @@ func (in *install) admit(h Header) error {
 			return err
 		}
 	}
-	return s.hasRoom(h.Size)
+	return s.checkSpace(h.Size)
 }
 
-// hasRoom returns an error if the disk has no room for size more bytes of an install.
-func (s *Store) hasRoom(size uint64) error {
+// checkSpace returns an error if the disk has no space for size more bytes of an install.
+func (s *Store) checkSpace(size uint64) error {
 	free, err := s.cfg.freeBytes(s.cfg.Dir)
 	if err != nil {
 		return fmt.Errorf("determine free disk space: %w", err)
@@ -202,7 +202,7 @@ func (s *Store) hasRoom(size uint64) error {
 	// Switch closes the old database while both are on the disk, and an error there ends the process.
 	floor := max(s.cfg.Engine.MinFreeBytes, s.cfg.Engine.CloseBytes())
 	if free < floor || free-floor < size {
-		return kv.Errorf(kv.CodeDiskFull, "installing a snapshot takes %d more bytes beyond the floor of %d, %d are free; add disk space", size, floor, free)
+		return kv.Errorf(kv.CodeDiskFull, "installing a snapshot needs %d bytes plus a reserve of %d, but only %d are free; add disk space", size, floor, free)
 	}
 	return nil
 }
@@ -290,7 +290,7 @@ func PendingID(r io.Reader) (string, error) {
 	}
 	name := string(b[16 : len(b)-4])
 	if !bytes.Equal(b, encodePending(name)) || !isGenerationName(name) {
-		return "", corrupt("the name of the installed snapshot is damaged")
+		return "", corrupt("the name of the installed snapshot is corrupt")
 	}
 	return name, nil
 }

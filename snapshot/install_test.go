@@ -25,7 +25,7 @@ import (
 )
 
 // holds checks that the store's database and label equal those of m at its newest revision, that the database was
-// reopened from disk, and that the folder contains nothing else.
+// reopened from disk, and that the directory contains nothing else.
 func holds(t *testing.T, s *Store, m *machine) {
 	t.Helper()
 	want := m.label(m.revision)
@@ -171,7 +171,7 @@ func TestInstallAgain(t *testing.T) {
 }
 
 // A rejected install leaves the old state in use and no files behind.
-func TestInstallRefused(t *testing.T) {
+func TestInstallRejected(t *testing.T) {
 	leader := startMachine(t, nil)
 	leader.fill(100)
 	leader.put("x", "k")
@@ -449,7 +449,7 @@ func TestLocalSnapshotAcrossSwitch(t *testing.T) {
 
 // installSteps lists all points of an install, in order.
 var installSteps = []string{
-	"install: folder created", "install: mid-stream", "install: after verification",
+	"install: directory created", "install: mid-stream", "install: after verification",
 	"install: database closed", "install: label written", "install: pending",
 	"switch: before quiesce", "switch: before close", "switch: before rename", "switch: after rename",
 	"switch: before deletion", "switch: done",
@@ -504,7 +504,7 @@ func TestInstallCrashAtEachStep(t *testing.T) {
 			}
 		})
 	}
-	// A stream that is damaged at its end is never used, only deleted.
+	// A stream that is corrupt at its end is never used, only deleted.
 	t.Run("bad at the end", func(t *testing.T) {
 		bad := bytes.Clone(stream)
 		bad[len(bad)-20] ^= 1
@@ -537,7 +537,7 @@ func TestSwitchFailureIsFatal(t *testing.T) {
 	cfg.OnFatal = func(err error) { fatal = err }
 	cfg.step = func(name string) {
 		if name == "switch: before rename" {
-			// A folder with the name of the temporary file makes the write fail.
+			// A directory with the name of the temporary file makes the write fail.
 			if err := os.Mkdir(filepath.Join(dir, currentName+files.TempSuffix), 0o700); err != nil {
 				t.Error(err)
 			}

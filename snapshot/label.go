@@ -58,13 +58,13 @@ func corrupt(format string, args ...any) *kv.Error {
 	return kv.Errorf(kv.CodeCorruption, format, args...)
 }
 
-// unreadable returns the error for a file that cannot be decoded. The file is damaged, unless a newer version wrote it.
+// unreadable returns the error for a file that cannot be decoded. The file is corrupt, unless a newer version wrote it.
 // The error gives no advice, because only package node knows whether another server has the data too.
 func unreadable(path string, cause error) error {
 	if errors.Is(cause, kv.ErrUnknownVersion) {
 		return fmt.Errorf("%s: %w", path, cause)
 	}
-	e := corrupt("%s is damaged", path)
+	e := corrupt("%s is corrupt", path)
 	e.Err = cause
 	return e
 }
@@ -180,7 +180,7 @@ func writeLabel(dir string, l Label) error {
 }
 
 // ReadLabel reads the label of the generation in dir. With encryption, its State is sealed (see openState). found is
-// false if none was ever written. A damaged label is a corruption error.
+// false if none was ever written. The error for a corrupt label matches kv.ErrCorruption.
 func ReadLabel(dir string) (l Label, found bool, err error) {
 	path := filepath.Join(dir, labelName)
 	b, err := readBounded(path, labelPreludeBytes+maxLabelBytes+4)

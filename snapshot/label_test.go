@@ -104,7 +104,7 @@ func drawLabel(t *rapid.T) Label {
 func TestLabelRoundTrip(t *testing.T) {
 	dir := t.TempDir()
 	if _, found, err := ReadLabel(dir); found || err != nil {
-		t.Fatalf("label in an empty folder: %v, %v", found, err)
+		t.Fatalf("label in an empty directory: %v, %v", found, err)
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		want := drawLabel(t)
@@ -118,7 +118,7 @@ func TestLabelRoundTrip(t *testing.T) {
 	})
 }
 
-func TestDamagedLabelIsCorruption(t *testing.T) {
+func TestCorruptLabelIsCorruption(t *testing.T) {
 	dir := t.TempDir()
 	if err := writeLabel(dir, sampleLabel()); err != nil {
 		t.Fatal(err)
@@ -128,7 +128,7 @@ func TestDamagedLabelIsCorruption(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	refuse := func(what string, b []byte) {
+	reject := func(what string, b []byte) {
 		t.Helper()
 		if err := os.WriteFile(path, b, 0o600); err != nil {
 			t.Fatal(err)
@@ -140,10 +140,10 @@ func TestDamagedLabelIsCorruption(t *testing.T) {
 	for i := range whole {
 		b := bytes.Clone(whole)
 		b[i] ^= 0x10
-		refuse("a flipped bit", b)
-		refuse("a short label", whole[:i])
+		reject("a flipped bit", b)
+		reject("a short label", whole[:i])
 	}
-	refuse("a longer label", append(bytes.Clone(whole), 0))
+	reject("a longer label", append(bytes.Clone(whole), 0))
 }
 
 func TestLabelLimits(t *testing.T) {

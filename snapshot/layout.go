@@ -70,7 +70,7 @@ func decodePointer(b []byte) (name string, err error) {
 	return fields[2], nil
 }
 
-// readCurrent returns the name of the current generation. found is false if the folder has none yet.
+// readCurrent returns the name of the current generation. found is false if the directory has none yet.
 func readCurrent(dir string) (name string, found bool, err error) {
 	path := filepath.Join(dir, currentName)
 	b, err := readBounded(path, 256)
@@ -93,7 +93,7 @@ func writeCurrent(dir, name string) error {
 	return nil
 }
 
-// syncTree makes every file and folder below dir durable, and dir itself.
+// syncTree makes every file and directory below dir durable, and dir itself.
 func syncTree(dir string) error {
 	return filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
 		if err != nil {
@@ -120,7 +120,7 @@ func readBounded(path string, limit int64) ([]byte, error) {
 	return b, nil
 }
 
-// createGeneration durably creates the folder of a generation, without a database.
+// createGeneration durably creates the directory of a generation, without a database.
 func createGeneration(dir, name string) (path string, err error) {
 	path = filepath.Join(dir, name)
 	if err := os.Mkdir(path, dirMode); err != nil {
@@ -132,7 +132,7 @@ func createGeneration(dir, name string) (path string, err error) {
 	return path, nil
 }
 
-// generations returns the names of all generation folders in dir.
+// generations returns the names of all generation directories in dir.
 func generations(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

@@ -68,7 +68,7 @@ func (s *Store) openLive(name string) (*liveStream, error) {
 
 	if err := st.capture(source, newest); err != nil {
 		st.stop(err)
-		s.noticed(err)
+		s.failIfCorrupt(err)
 		s.mu.Lock()
 		delete(s.streams, st)
 		s.mu.Unlock()
@@ -132,7 +132,7 @@ func (st *liveStream) run() {
 	}
 	if err != nil {
 		st.store.log.Debug("snapshot stream ended early", "error", err)
-		st.store.noticed(err)
+		st.store.failIfCorrupt(err)
 	}
 	st.release()
 	_ = st.pw.CloseWithError(err)

@@ -65,7 +65,7 @@ func TestLabelEqualsContent(t *testing.T) {
 }
 
 // Each stream contains exactly one revision, even if others are committed at full speed. Every revision writes all keys
-// with a value of its own, so that a mixture is noticed.
+// with a value of its own, so that a mixture is failIfCorrupt.
 func TestSnapshotIsNotTorn(t *testing.T) {
 	m := startMachine(t, nil)
 	var keys []string

@@ -8,7 +8,7 @@ import (
 	"github.com/settkv/sett/engine"
 )
 
-// PeekLabel reads the label of the current generation in a store's folder without opening the database. found is false
+// PeekLabel reads the label of the current generation in a store's directory without opening the database. found is false
 // if there is none.
 func PeekLabel(dir string) (l Label, found bool, err error) {
 	name, found, err := readCurrent(dir)
@@ -22,7 +22,7 @@ func PeekLabel(dir string) (l Label, found bool, err error) {
 }
 
 // Peek calls fn with the label of the current generation and a reader of its database. The label is zero if there is
-// none. The store must have been closed cleanly. Peek changes nothing in the folder. keys are the encryption keys of
+// none. The store must have been closed cleanly. Peek changes nothing in the directory. keys are the encryption keys of
 // engine.Config.
 func Peek(dir string, keys [][]byte, fn func(generation string, l Label, r *engine.Reader) error) error {
 	name, found, err := readCurrent(dir)

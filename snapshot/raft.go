@@ -26,7 +26,7 @@ func (s *Store) Raft() raft.SnapshotStore { return raftStore{s} }
 func decodeConfiguration(b []byte) (c raft.Configuration, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = corrupt("raft configuration in a label is damaged: %v", p)
+			err = corrupt("raft configuration in a label is corrupt: %v", p)
 		}
 	}()
 	return raft.DecodeConfiguration(b), nil
@@ -198,7 +198,7 @@ func (k *Sink) installing() (*install, error) {
 // check compares the stream's own label with the numbers that the sender has announced to raft.
 //
 // Invariant (label fits content): raft uses the announced numbers after the install, so a difference would skip or
-// repeat entries.
+// reapply entries.
 func (k *Sink) check(h Header) error {
 	l := h.Label
 	c, err := decodeConfiguration(l.Configuration)

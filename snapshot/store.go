@@ -17,7 +17,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// DefaultStallTimeout is how long a live stream waits for its consumer to read.
+// DefaultStallTimeout is the default of StoreConfig.StallTimeout.
 const DefaultStallTimeout = time.Minute
 
 // Errors that callers of the store distinguish.
@@ -36,7 +36,7 @@ type Source interface {
 	// and configuration. The caller closes the reader. Capture is called from any goroutine. It must not wait for a
 	// running Switch while it holds a reader.
 	Capture() (Label, *engine.Reader, error)
-	// Admit returns an error if the installation of the snapshot with that label would take back entries that this
+	// Admit returns an error if the installation of the snapshot with that label would roll back entries that this
 	// server has applied or acknowledged. It is called while raft waits for the install.
 	Admit(Label) error
 }
@@ -52,7 +52,7 @@ type StoreConfig struct {
 	// OnFatal is called at most once, when the store's state can no longer be trusted. The process must then end. It
 	// may be nil.
 	OnFatal func(error)
-	// StallTimeout is explained at its default, which 0 selects.
+	// StallTimeout is how long a live stream waits for its consumer to read; 0 means DefaultStallTimeout.
 	StallTimeout time.Duration
 
 	// step, if set, is called at each point of an install at which tests simulate a crash.
@@ -61,7 +61,7 @@ type StoreConfig struct {
 	freeBytes func(dir string) (uint64, error)
 }
 
-// generation is a folder with an open database.
+// generation is a directory with an open database.
 type generation struct {
 	name    string
 	dir     string
@@ -96,9 +96,9 @@ type Store struct {
 	failed    error
 }
 
-// OpenStore opens the current generation and its database, or creates the first one in an empty folder. It deletes the
-// leftovers of an interrupted install. Only one process may have the store open. A damaged pointer, label, folder or
-// database is a corruption error, and OpenStore then deletes no generation.
+// OpenStore opens the current generation and its database, or creates the first one in an empty directory. It deletes the
+// leftovers of an interrupted install. Only one process may have the store open. If a pointer, label, directory or
+// database is corrupt, the error matches kv.ErrCorruption, and OpenStore deletes no generation.
 func OpenStore(cfg StoreConfig) (*Store, error) {
 	cfg.StallTimeout = cmp.Or(cfg.StallTimeout, DefaultStallTimeout)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
@@ -119,7 +119,7 @@ func OpenStore(cfg StoreConfig) (*Store, error) {
 	} else if !errors.Is(err, os.ErrExist) {
 		return nil, fmt.Errorf("open snapshot store: %w", err)
 	}
-	name, leftovers, err := s.settle()
+	name, leftovers, err := s.findCurrent()
 	if err != nil {
 		return nil, fmt.Errorf("open snapshot store: %w", err)
 	}
@@ -151,7 +151,7 @@ func OpenStore(cfg StoreConfig) (*Store, error) {
 	}
 	s.current = g
 	// Delete a replaced generation only after the label, tables and newest commit of the new one were read. If those
-	// are damaged, the replaced one is the only copy.
+	// are corrupt, the replaced one is the only copy.
 	for _, path := range leftovers {
 		if err := os.RemoveAll(path); err != nil {
 			return nil, errors.Join(fmt.Errorf("open snapshot store: remove leftover: %w", err), g.eng.Close())
@@ -160,9 +160,9 @@ func OpenStore(cfg StoreConfig) (*Store, error) {
 	return s, nil
 }
 
-// settle returns the current generation, or creates the first one. leftovers are the paths of files and folders that
+// findCurrent returns the current generation, or creates the first one. leftovers are the paths of files and directories that
 // interrupted installs have left.
-func (s *Store) settle() (name string, leftovers []string, err error) {
+func (s *Store) findCurrent() (name string, leftovers []string, err error) {
 	dir := s.cfg.Dir
 	name, found, err := readCurrent(dir)
 	if err != nil {

@@ -230,7 +230,7 @@ func TestOpenStoreLeftovers(t *testing.T) {
 
 // After a crash between the switch and the deletion of the replaced generation, the replaced one is deleted only after
 // the new one has been opened.
-func TestDamagedInstallKeepsTheOldGeneration(t *testing.T) {
+func TestCorruptInstallKeepsTheOldGeneration(t *testing.T) {
 	leader := startMachine(t, nil)
 	leader.fill(120)
 	meta, stream := leader.stream()
@@ -263,15 +263,15 @@ func TestDamagedInstallKeepsTheOldGeneration(t *testing.T) {
 		t.Fatalf("opened with %v", err)
 	}
 	if after := generationsIn(t, image); !slices.Equal(before, after) {
-		t.Errorf("the new generation is damaged, and of %v only %v is left", before, after)
+		t.Errorf("the new generation is corrupt, and of %v only %v is left", before, after)
 	}
 }
 
 // A store can be opened after a crash at any point of its first start.
 func TestFirstStartAfterCrash(t *testing.T) {
 	cases := map[string]func(dir string) error{
-		"no folder":       func(dir string) error { return os.Remove(dir) },
-		"empty folder":    func(string) error { return nil },
+		"no directory":    func(dir string) error { return os.Remove(dir) },
+		"empty directory": func(string) error { return nil },
 		"generation only": func(dir string) error { _, err := createGeneration(dir, newGenerationName()); return err },
 		"no database yet": func(dir string) error {
 			name := newGenerationName()
@@ -298,8 +298,8 @@ func TestFirstStartAfterCrash(t *testing.T) {
 	}
 }
 
-// OpenStore rejects a folder that has lost files, and deletes nothing in it.
-func TestOpenStoreRefusesDamage(t *testing.T) {
+// OpenStore rejects a directory that has lost files, and deletes nothing in it.
+func TestOpenStoreRejectsCorruption(t *testing.T) {
 	m := startMachine(t, nil)
 	m.put("v", "k")
 	if err := m.takeSnapshot(); err != nil {
@@ -315,22 +315,22 @@ func TestOpenStoreRefusesDamage(t *testing.T) {
 	}
 	cases := map[string]func(dir string) error{
 		"pointer lost":        func(dir string) error { return os.Remove(filepath.Join(dir, currentName)) },
-		"pointer damaged":     garbage(currentName),
+		"pointer corrupt":     garbage(currentName),
 		"pointer empty":       func(dir string) error { return os.WriteFile(filepath.Join(dir, currentName), nil, 0o600) },
 		"generation lost":     func(dir string) error { return os.RemoveAll(filepath.Join(dir, name)) },
-		"label damaged":       garbage(filepath.Join(name, labelName)),
-		"database damaged":    garbage(filepath.Join(name, dbName, "MANIFEST")),
+		"label corrupt":       garbage(filepath.Join(name, labelName)),
+		"database corrupt":    garbage(filepath.Join(name, dbName, "MANIFEST")),
 		"database lost":       func(dir string) error { return os.RemoveAll(filepath.Join(dir, name, dbName)) },
 		"pointer elsewhere":   func(dir string) error { return writeCurrent(dir, newGenerationName()) },
 		"pointer out of here": func(dir string) error { return writeCurrent(dir, "../"+name) },
 	}
-	for what, damage := range cases {
+	for what, corruptFiles := range cases {
 		t.Run(what, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "state")
 			if err := crash.Copy(whole, dir); err != nil {
 				t.Fatal(err)
 			}
-			if err := damage(dir); err != nil {
+			if err := corruptFiles(dir); err != nil {
 				t.Fatal(err)
 			}
 			before := generationsIn(t, dir)
@@ -350,8 +350,8 @@ func TestOpenStoreRefusesDamage(t *testing.T) {
 	}
 }
 
-// A pointer in the format of a newer version is not damage. A node gives up its data only for damage.
-func TestOpenStoreRefusesNewerPointer(t *testing.T) {
+// A pointer in the format of a newer version is not corruption. A node gives up its data only for corruption.
+func TestOpenStoreRejectsNewerPointer(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "state")
 	reopen(t, dir)
 	line := pointerMagic + " 2 of a later time"

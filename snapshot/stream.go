@@ -109,7 +109,7 @@ func newDecoder(r io.Reader) (*decoder, error) {
 	}
 	d.stream, d.header.Size = stream, binary.LittleEndian.Uint64(b)
 	if d.header.Label, err = decodeLabel(b[headerFixedBytes:]); err != nil {
-		e := corrupt("snapshot stream header is damaged")
+		e := corrupt("snapshot stream header is corrupt")
 		e.Err = err
 		return nil, e
 	}

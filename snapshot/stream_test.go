@@ -152,7 +152,7 @@ func frameStream(t testing.TB, h Header, records ...framing.Record) []byte {
 }
 
 // Both the writer and the reader of a stream reject records that are invalid or out of order.
-func TestStreamRefusesWrongContent(t *testing.T) {
+func TestStreamRejectsWrongContent(t *testing.T) {
 	h := Header{Label: sampleLabel()}
 	for name, keys := range map[string][]string{
 		"keys out of order": {"b", "a"}, "key twice": {"a", "a"}, "a key that is not before": {"a\x00", "a"},

@@ -53,9 +53,9 @@ func (st *liveStream) verify() error {
 	return err
 }
 
-// noticed ends the process if err, an error of a read of the current database, reports corruption. raft would only log
+// failIfCorrupt ends the process if err, an error of a read of the current database, reports corruption. raft would only log
 // the error and try again, and no follower could catch up while this server leads.
-func (s *Store) noticed(err error) {
+func (s *Store) failIfCorrupt(err error) {
 	if errors.Is(err, engine.ErrCorrupt) || errors.Is(err, kv.ErrCorruption) {
 		s.fatal(fmt.Errorf("read a snapshot for another server: %w", err))
 	}

@@ -8,6 +8,6 @@ import (
 	"github.com/dgraph-io/badger/v2/pb"
 )
 
-func readParts(*os.File)                   {}
-func readSoon(*os.File, []*pb.BlockOffset) {}
-func forget(*os.File)                      {}
+func adviseRandom(*os.File)                      {}
+func adviseWillNeed(*os.File, []*pb.BlockOffset) {}
+func adviseDontNeed(*os.File)                    {}

@@ -171,8 +171,8 @@ func TestRecoverKeepsHistory(t *testing.T) {
 	}
 }
 
-// TestRecoverInAnyFolder: the path of a folder may contain the special characters of patterns.
-func TestRecoverInAnyFolder(t *testing.T) {
+// TestRecoverInAnyDirectory: the path of a directory may contain the special characters of patterns.
+func TestRecoverInAnyDirectory(t *testing.T) {
 	killed := filepath.Join(t.TempDir(), "node[1]")
 	dir := t.TempDir()
 	fill(t, dir, 100)
@@ -187,7 +187,7 @@ func TestRecoverInAnyFolder(t *testing.T) {
 	}
 }
 
-func TestRecoverOfAnEmptyFolder(t *testing.T) {
+func TestRecoverOfAnEmptyDirectory(t *testing.T) {
 	dir := t.TempDir()
 	missing := filepath.Join(dir, "missing")
 	for _, d := range []string{dir, missing} {
@@ -205,7 +205,7 @@ func TestRecoverOfAnEmptyFolder(t *testing.T) {
 		}
 	}
 	if _, err := os.Stat(missing); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the folder was made: %v", err)
+		t.Errorf("the directory was made: %v", err)
 	}
 }
 
@@ -259,10 +259,10 @@ func TestRecoveryMemtable(t *testing.T) {
 
 func TestCheckTables(t *testing.T) {
 	for _, c := range []struct {
-		name    string
-		damage  func(dir, table string) error
-		clean   bool
-		corrupt bool
+		name         string
+		corruptFiles func(dir, table string) error
+		clean        bool
+		corrupt      bool
 	}{
 		{"sound", func(string, string) error { return nil }, true, false},
 		{"missing table", func(_, table string) error { return os.Remove(table) }, false, true},
@@ -270,7 +270,7 @@ func TestCheckTables(t *testing.T) {
 		{"unnamed table after a crash", addTable, false, false},
 		{"unnamed table after a clean close", addTable, true, true},
 		{"no manifest", func(dir, _ string) error { return os.Remove(filepath.Join(dir, badger.ManifestFilename)) }, false, true},
-		{"damaged manifest", func(dir, _ string) error {
+		{"corrupt manifest", func(dir, _ string) error {
 			path := filepath.Join(dir, badger.ManifestFilename)
 			data, err := os.ReadFile(path)
 			if err != nil {
@@ -290,7 +290,7 @@ func TestCheckTables(t *testing.T) {
 			if err != nil || len(tables) == 0 {
 				t.Fatal(tables, err)
 			}
-			if err := c.damage(dir, tables[0]); err != nil {
+			if err := c.corruptFiles(dir, tables[0]); err != nil {
 				t.Fatal(err)
 			}
 			err = CheckTables(dir, c.clean)
@@ -333,7 +333,7 @@ func TestFreeBytes(t *testing.T) {
 		t.Fatal(free, err)
 	}
 	if _, err := FreeBytes(filepath.Join(dir, "missing")); err == nil {
-		t.Error("a missing folder has free space")
+		t.Error("a missing directory has free space")
 	}
 }
 

@@ -86,8 +86,8 @@ func newBuffer() *buffer {
 
 func (b *buffer) release() { buffers.Put(b) }
 
-// room returns size bytes of the buffer.
-func (b *buffer) room(size int) []byte {
+// take returns size bytes of the buffer.
+func (b *buffer) take(size int) []byte {
 	if cap(b.stored) < size {
 		b.stored = make([]byte, (size+blockBytes-1)/blockBytes*blockBytes)
 	}

@@ -65,7 +65,7 @@ func (d *Database) levelZeroFull() bool {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.ended != nil && n < b.most && d.keeper.affordsBurst() {
+	if b.ended != nil && n < b.most && d.supervisor.affordsBurst() {
 		b.peak = n
 		return false
 	}
@@ -77,7 +77,7 @@ func (d *Database) levelZeroFull() bool {
 }
 
 // affordsBurst reports whether level 0 can grow further, and then be compacted, without the disk counting as nearly full.
-func (k *Keeper) affordsBurst() bool {
-	k.Full() // measures the free space and the reserve, which grows with level 0
-	return k.FreeBytes() >= k.cfg.MinFreeBytes+4*k.reserve.Load()+burstSpareBytes
+func (s *Supervisor) affordsBurst() bool {
+	s.Full() // measures the free space and the reserve, which grows with level 0
+	return s.FreeBytes() >= s.cfg.MinFreeBytes+4*s.reserve.Load()+burstSpareBytes
 }

@@ -9,7 +9,7 @@ import (
 func TestWritesContinueWhileTheTablesOfABurstAreCompacted(t *testing.T) {
 	var burst Burst
 	var tables []badger.TableInfo
-	k := keep(t, func(_ *KeeperConfig, db *DatabaseConfig) {
+	k := keep(t, func(_ *SupervisorConfig, db *DatabaseConfig) {
 		db.Burst, db.Tables = &burst, func(bool) []badger.TableInfo { return tables }
 	})
 	burst.Begin(100)

@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	// pileFiles is the number of new value-log files that starts a round at once.
-	pileFiles = 2
+	// backlogFiles is the number of new value-log files that starts a round at once.
+	backlogFiles = 2
 
-	// calmFiles is the number of value-log files up to which collection uses a quarter of a core. Up to twice as many
+	// throttledFiles is the number of value-log files up to which collection uses a quarter of a core. Up to twice as many
 	// files it uses half a core, and with more it works without pauses.
-	calmFiles = 2
+	throttledFiles = 2
 
 	// missesInARow is the number of consecutive attempts without a result that ends a round. Badger examines two
 	// files per attempt: one that its statistics suggest, and a random one.
@@ -24,8 +24,8 @@ const (
 
 // collection is the state of a Database's value-log collection.
 type collection struct {
-	turn chan struct{} // holds one token; only the goroutine that has taken it may run a round
-	ask  chan struct{} // asks a calm round to end and return the token
+	token chan struct{} // holds one token; only the goroutine that has taken it may run a round
+	yield chan struct{} // asks a throttled round to end and return the token
 
 	// State of the last round. Only the holder of the token may use it.
 	ended  time.Time
@@ -35,16 +35,16 @@ type collection struct {
 }
 
 func newCollection() collection {
-	c := collection{turn: make(chan struct{}, 1), ask: make(chan struct{}), ended: time.Now(), idle: true}
-	c.turn <- struct{}{}
+	c := collection{token: make(chan struct{}, 1), yield: make(chan struct{}), ended: time.Now(), idle: true}
+	c.token <- struct{}{}
 	return c
 }
 
 // collect is the background task that removes value-log files. A round runs every CollectEvery if there were writes,
 // and at once if there are many new files. The round after the last write may come before Badger has flushed its
 // memtable, so another round follows it.
-func (k *Keeper) collect(ctx context.Context) error {
-	tick := time.NewTicker(min(k.cfg.CollectEvery, k.cfg.LookEvery))
+func (s *Supervisor) collect(ctx context.Context) error {
+	tick := time.NewTicker(min(s.cfg.CollectEvery, s.cfg.PollInterval))
 	defer tick.Stop()
 	for {
 		select {
@@ -52,9 +52,9 @@ func (k *Keeper) collect(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		for _, d := range k.databases {
+		for _, d := range s.databases {
 			select {
-			case <-d.collection.turn:
+			case <-d.collection.token:
 			default:
 				continue // another goroutine is collecting
 			}
@@ -63,7 +63,7 @@ func (k *Keeper) collect(ctx context.Context) error {
 				err = d.round(ctx, true)
 			}
 			d.extend()
-			d.collection.turn <- struct{}{}
+			d.collection.token <- struct{}{}
 			if err != nil {
 				return err
 			}
@@ -74,16 +74,16 @@ func (k *Keeper) collect(ctx context.Context) error {
 func (d *Database) collectionDue() bool {
 	c := &d.collection
 	idle := c.idle && c.writes == d.writes.Load()
-	return !idle && time.Since(c.ended) >= d.keeper.cfg.CollectEvery || d.valueLogs() >= c.left+pileFiles
+	return !idle && time.Since(c.ended) >= d.supervisor.cfg.CollectEvery || d.valueLogs() >= c.left+backlogFiles
 }
 
-// Hold calls fn while no round of collection runs. It makes a calm round end early; the next one follows soon.
+// Hold calls fn while no round of collection runs. It makes a throttled round end early; the next one follows soon.
 func (d *Database) Hold(ctx context.Context, fn func() error) error {
 	for {
 		select {
-		case d.collection.ask <- struct{}{}:
-		case <-d.collection.turn:
-			defer func() { d.collection.turn <- struct{}{} }()
+		case d.collection.yield <- struct{}{}:
+		case <-d.collection.token:
+			defer func() { d.collection.token <- struct{}{} }()
 			if err := ctx.Err(); err != nil {
 				return err
 			}
@@ -106,9 +106,9 @@ func (d *Database) Collect(ctx context.Context, prepare func() error) error {
 	})
 }
 
-// round collects files until missesInARow attempts in a row have found nothing. With calm it pauses between files,
+// round collects files until missesInARow attempts in a row have found nothing. If throttled, it pauses between files,
 // and ends early if another goroutine calls Hold. The caller must hold the token.
-func (d *Database) round(ctx context.Context, calm bool) error {
+func (d *Database) round(ctx context.Context, throttled bool) error {
 	if d.cfg.Round != nil {
 		d.cfg.Round(true)
 		defer d.cfg.Round(false)
@@ -126,7 +126,7 @@ func (d *Database) round(ctx context.Context, calm bool) error {
 		case err == nil:
 			d.collected.Add(1)
 			c.idle, misses = false, 0
-			if calm && !d.rest(ctx, time.Since(began)) {
+			if throttled && !d.rest(ctx, time.Since(began)) {
 				return nil
 			}
 		case errors.Is(err, badger.ErrNoRewrite), errors.Is(err, badger.ErrRejected):
@@ -134,7 +134,7 @@ func (d *Database) round(ctx context.Context, calm bool) error {
 		case errors.Is(err, ErrClosed), errors.Is(err, ErrFailed):
 			return err
 		default:
-			return d.keeper.Fail(fmt.Errorf("%s: collect value log: %w", d.cfg.Name, err))
+			return d.supervisor.Fail(fmt.Errorf("%s: collect value log: %w", d.cfg.Name, err))
 		}
 	}
 	c.ended, c.left = time.Now(), d.valueLogs()
@@ -147,7 +147,7 @@ func (d *Database) collectFile() (err error) {
 		return err
 	}
 	defer d.Leave()
-	defer Panicked(&err)
+	defer CatchPanic(&err)
 	return d.cfg.Collect(d.cfg.DiscardRatio)
 }
 
@@ -156,13 +156,13 @@ func (d *Database) collectFile() (err error) {
 // goroutine asks for the token.
 func (d *Database) rest(ctx context.Context, took time.Duration) bool {
 	pause := took * time.Duration(restFactor(d.valueLogs()))
-	if d.keeper.FreeBytes() < 2*d.keeper.cfg.MinFreeBytes {
+	if d.supervisor.FreeBytes() < 2*d.supervisor.cfg.MinFreeBytes {
 		pause = 0
 	}
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
 	select {
-	case <-d.collection.ask:
+	case <-d.collection.yield:
 		return false
 	case <-timer.C:
 	case <-ctx.Done():
@@ -174,9 +174,9 @@ func (d *Database) rest(ctx context.Context, took time.Duration) bool {
 // files.
 func restFactor(files int) int {
 	switch {
-	case files <= calmFiles:
+	case files <= throttledFiles:
 		return 3
-	case files <= 2*calmFiles:
+	case files <= 2*throttledFiles:
 		return 1
 	}
 	return 0
@@ -184,6 +184,6 @@ func restFactor(files int) int {
 
 // valueLogs counts the value-log files.
 func (d *Database) valueLogs() int {
-	_, n, _ := tableFiles(d.cfg.Dir) // 0 if the folder can't be read
+	_, n, _ := tableFiles(d.cfg.Dir) // 0 if the directory can't be read
 	return n
 }

@@ -268,9 +268,9 @@ func (r *run) readAhead() {
 		return
 	}
 	if blocks, n := r.table.blocks, r.blockNo; r.cursor.reverse {
-		readSoon(r.table.file, blocks[max(0, n+1-2*aheadBlocks):n+1])
+		adviseWillNeed(r.table.file, blocks[max(0, n+1-2*aheadBlocks):n+1])
 	} else {
-		readSoon(r.table.file, blocks[n:min(len(blocks), n+2*aheadBlocks)])
+		adviseWillNeed(r.table.file, blocks[n:min(len(blocks), n+2*aheadBlocks)])
 	}
 }
 

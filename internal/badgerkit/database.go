@@ -12,12 +12,12 @@ import (
 	"github.com/settkv/sett/internal/files"
 )
 
-// DatabaseConfig describes a database to its Keeper.
+// DatabaseConfig describes a database to its Supervisor.
 type DatabaseConfig struct {
 	// Name of the database within its store, for errors.
 	Name string
 
-	// Dir is the folder with the value log.
+	// Dir is the directory with the value log.
 	Dir string
 
 	// Collect is DB.RunValueLogGC or Tree.Collect, and DiscardRatio its argument.
@@ -37,14 +37,14 @@ type DatabaseConfig struct {
 	// Round, if not nil, is called with true when a round of collection begins, and with false when it ends.
 	Round func(begins bool)
 
-	// Close closes the database. The Keeper calls it when no other call is in progress.
+	// Close closes the database. The Supervisor calls it when no other call is in progress.
 	Close func() error
 }
 
 // Database tracks the calls of a database and detects writes that hang.
 type Database struct {
-	keeper *Keeper
-	cfg    DatabaseConfig
+	supervisor *Supervisor
+	cfg        DatabaseConfig
 
 	// life is held for reading by each call, and for writing while the database is closed or replaced.
 	life sync.RWMutex
@@ -56,31 +56,31 @@ type Database struct {
 	writes    atomic.Uint64
 	collected atomic.Uint64 // value-log files removed
 
-	look atomic.Int64 // when to check level 0 again, in UnixNano
+	nextCheck atomic.Int64 // when to check level 0 again, in UnixNano
 
 	collection collection
 	newLogs    newLogs
 }
 
-// Add registers a database with k. It must be called before Start.
-func (k *Keeper) Add(cfg DatabaseConfig) *Database {
-	d := &Database{keeper: k, cfg: cfg, collection: newCollection()}
-	k.databases = append(k.databases, d)
+// Add registers a database with s. It must be called before Start.
+func (s *Supervisor) Add(cfg DatabaseConfig) *Database {
+	d := &Database{supervisor: s, cfg: cfg, collection: newCollection()}
+	s.databases = append(s.databases, d)
 	return d
 }
 
 // Usable returns the error that Enter would return, without blocking.
 func (d *Database) Usable() error {
-	if err := d.keeper.Err(); err != nil {
+	if err := d.supervisor.Err(); err != nil {
 		return err
 	}
-	if d.keeper.closing.Load() {
+	if d.supervisor.closing.Load() {
 		return ErrClosed
 	}
 	return nil
 }
 
-// Enter begins a call of the database. The database stays open until Leave. Enter returns an error if the Keeper has
+// Enter begins a call of the database. The database stays open until Leave. Enter returns an error if the Supervisor has
 // failed or is closed.
 func (d *Database) Enter() error {
 	if err := d.Usable(); err != nil {
@@ -98,11 +98,11 @@ func (d *Database) Enter() error {
 func (d *Database) Leave() { d.life.RUnlock() }
 
 // Write runs f, which writes to the database. The caller must be between Enter and Leave. An error of f makes the
-// Keeper fail. If the Keeper fails during f, Write returns that failure even if f succeeds, because the next start
+// Supervisor fail. If the Supervisor fails during f, Write returns that failure even if f succeeds, because the next start
 // may not find what f has written.
 func (d *Database) Write(what string, f func() error) error {
 	if err := d.watched(func() error {
-		if err := d.awaitRoom(); err != nil {
+		if err := d.awaitLevelZero(); err != nil {
 			return err
 		}
 		if err := f(); err != nil {
@@ -110,33 +110,33 @@ func (d *Database) Write(what string, f func() error) error {
 		}
 		return d.newLogs.sync(d.cfg.Dir)
 	}); err != nil {
-		return d.keeper.Fail(fmt.Errorf("%s %s: %w", d.cfg.Name, what, err))
+		return d.supervisor.Fail(fmt.Errorf("%s %s: %w", d.cfg.Name, what, err))
 	}
-	return d.keeper.Err()
+	return d.supervisor.Err()
 }
 
 const (
-	// lookPeriod is the shortest interval between two checks of level 0. No disk fills a table in that time.
-	lookPeriod = 10 * time.Millisecond
-	// lookRest is the shortest interval between two checks as a multiple of the last check's duration. Badger lists
+	// checkPeriod is the shortest interval between two checks of level 0. No disk fills a table in that time.
+	checkPeriod = 10 * time.Millisecond
+	// checkRest is the shortest interval between two checks as a multiple of the last check's duration. Badger lists
 	// all tables for a check, and there can be ten thousand.
-	lookRest = 50
+	checkRest = 50
 )
 
-// awaitRoom waits until level 0 is not full.
-func (d *Database) awaitRoom() error {
+// awaitLevelZero waits until level 0 is not full.
+func (d *Database) awaitLevelZero() error {
 	began := time.Now()
-	if began.UnixNano() < d.look.Load() {
+	if began.UnixNano() < d.nextCheck.Load() {
 		return nil
 	}
 	for ; d.levelZeroFull(); began = time.Now() {
 		select {
-		case <-time.After(lookPeriod):
-		case <-d.keeper.failed:
-			return d.keeper.Err()
+		case <-time.After(checkPeriod):
+		case <-d.supervisor.failed:
+			return d.supervisor.Err()
 		}
 	}
-	d.look.Store(time.Now().Add(max(lookPeriod, lookRest*time.Since(began))).UnixNano())
+	d.nextCheck.Store(time.Now().Add(max(checkPeriod, checkRest*time.Since(began))).UnixNano())
 	return nil
 }
 
@@ -150,7 +150,7 @@ func (d *Database) LevelZero() (n int) {
 	return n
 }
 
-// watched runs f, counts it as a write, and lets the Keeper detect if it hangs.
+// watched runs f, counts it as a write, and lets the Supervisor detect if it hangs.
 func (d *Database) watched(f func() error) error {
 	d.progress(1)
 	defer d.progress(-1)
@@ -198,7 +198,7 @@ func (d *Database) extend() {
 		return
 	}
 	defer d.life.Unlock()
-	d.progress(1) // All calls wait now. If the disk hangs, the keeper must notice it as for a write.
+	d.progress(1) // All calls wait now. If the disk hangs, the supervisor must notice it as for a write.
 	defer d.progress(-1)
 	logs, err := valueLogs(d.cfg.Dir)
 	if err != nil || len(logs) == 0 || d.Usable() != nil {
@@ -207,33 +207,33 @@ func (d *Database) extend() {
 	newest := logs[len(logs)-1]
 	// Badger writes statistics without a call. With a nearly full file, this could begin the next file now, and the
 	// truncation would cut off the end of the full one. That next file must have an entry first: its header is then on
-	// the disk. After a crash, zeros in place of the header count as damage.
+	// the disk. After a crash, zeros in place of the header count as corruption.
 	if info, err := os.Stat(newest); err == nil && info.Size() > logHeaderBytes && info.Size() < d.cfg.LogFileBytes*3/4 {
 		_ = os.Truncate(newest, d.cfg.LogFileBytes) // after an error the file only stays slower
 	}
 }
 
-// close closes the database when no call is in progress. After a failure of the Keeper it does not wait and does
+// close closes the database when no call is in progress. After a failure of the Supervisor it does not wait and does
 // nothing.
 func (d *Database) close() error {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for !d.life.TryLock() {
 		select {
-		case <-d.keeper.failed:
+		case <-d.supervisor.failed:
 			return nil
 		case <-tick.C:
 		}
 	}
 	defer d.life.Unlock()
-	if d.keeper.Err() != nil {
+	if d.supervisor.Err() != nil {
 		return nil
 	}
-	// Badger writes during its Close. With damaged tables or a hanging disk, it never returns.
+	// Badger writes during its Close. With corrupt tables or a hanging disk, it never returns.
 	closed := make(chan error, 1)
 	go func() { closed <- d.watched(d.cfg.Close) }()
 	select {
-	case <-d.keeper.failed:
+	case <-d.supervisor.failed:
 		return nil
 	case err := <-closed:
 		if err != nil {

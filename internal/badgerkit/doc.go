@@ -3,12 +3,12 @@
 //
 // A database is opened in these steps:
 //
-//	NewKeeper (free space) → CheckTables → Recover or RecoverInspect → the caller's open, in Guard → Keeper.Start
+//	NewSupervisor (free space) → CheckTables → Recover or RecoverInspect → the caller's open, in Guard → Supervisor.Start
 //
-// After that the Keeper makes the first error final, detects hanging writes and a nearly full disk, collects the
+// After that the Supervisor makes the first error final, detects hanging writes and a nearly full disk, collects the
 // value logs, and closes the databases in order.
 //
-// Damage: only damaged files match ErrCorrupt. The normal traces of a crash, and errors of the environment, don't. A
+// Errors: only corrupt files match ErrCorrupt. The normal traces of a crash, and errors of the environment, don't. A
 // start reads only the index and a few blocks of each table. Badger does not find the keys of a corrupt block and
 // returns no error, so all reads go through a Tree, which compares each block with its checksum each time it reads it.
 // A compaction's tables are verified before it reads them and before it deletes them. The unexported fields of Badger
@@ -24,5 +24,5 @@
 // the memtable. If a replay fills a memtable, the flush can record a head that lies beyond entries which exist only
 // in memory. The next crash then loses a part of an acknowledged, synced transaction in the middle of history.
 // Recover replays into a memtable that the replay cannot fill, and closes the database. The close flushes everything
-// and only then moves the head. If Recover is killed, it can be repeated.
+// and only then moves the head. If Recover is killed, it can be retried.
 package badgerkit

@@ -46,7 +46,7 @@ func MasterKey(dir string, keys [][]byte) ([]byte, error) {
 	iv, sanity := head[:registryIVBytes], head[registryIVBytes:]
 	if string(sanity) == registrySanity {
 		return nil, fmt.Errorf("%w: the data in %s is not encrypted, but badger.encryption_key_file is set: start the node without "+
-			"it; or, if a quorum of other voters is healthy, with an empty data folder, and it gets its data from them", badger.ErrEncryptionKeyMismatch, dir)
+			"it; or, if a quorum of other voters is healthy, with an empty data directory, to copy the data from them", badger.ErrEncryptionKeyMismatch, dir)
 	}
 	for _, key := range keys {
 		text, err := y.XORBlock(sanity, key, iv)
@@ -59,11 +59,11 @@ func MasterKey(dir string, keys [][]byte) ([]byte, error) {
 	}
 	for _, key := range keys {
 		if nearlyOpens(head, key) {
-			return nil, fmt.Errorf("%w: key registry %s: its beginning is wrong", ErrCorrupt, path)
+			return nil, fmt.Errorf("%w: key registry %s: invalid header", ErrCorrupt, path)
 		}
 	}
 	return nil, fmt.Errorf("%w: no key in badger.encryption_key_file opens the data in %s: add the key with which the node ran last, "+
-		"on a line of its own; if it is there, %s is damaged: restore the data folder from a copy", badger.ErrEncryptionKeyMismatch, dir, path)
+		"on a line of its own; if it is there, %s is corrupt: restore the data directory from a copy", badger.ErrEncryptionKeyMismatch, dir, path)
 }
 
 // nearlyOpens reports whether key is the master key of a registry whose head is corrupt: its text is right in all but a few
@@ -98,7 +98,7 @@ func nearlyOpens(head, key []byte) bool {
 }
 
 // Rekey makes the first of keys the master key of the database in dir. The others are former master keys. It must run
-// before any open of dir. Its errors are those of MasterKey, and ErrCorrupt for a damaged registry. A crash leaves the
+// before any open of dir. Its errors are those of MasterKey, and ErrCorrupt for a corrupt registry. A crash leaves the
 // old or the new registry.
 func Rekey(dir string, keys [][]byte) error {
 	key, err := MasterKey(dir, keys)
@@ -113,7 +113,7 @@ func Rekey(dir string, keys [][]byte) error {
 	if bytes.Equal(key, keys[0]) {
 		return nil
 	}
-	if _, err := dataKeys(opt, badger.Manifest{}); err != nil { // Badger reads a damaged registry without checks
+	if _, err := dataKeys(opt, badger.Manifest{}); err != nil { // Badger reads a corrupt registry without checks
 		return err
 	}
 	registry := badger.KeyRegistryOptions{Dir: dir, ReadOnly: true, EncryptionKey: key}

@@ -65,11 +65,11 @@ func TestFlippedBitInTheHeaderOfAnEncryptedLogIsCorruption(t *testing.T) {
 		t.Fatal(err)
 	}
 	check := logCheck{newest: true, synced: true, keys: keys}
-	if _, what := check.damage(good); what != "" {
+	if _, what := check.findCorruption(good); what != "" {
 		t.Fatalf("the intact file: %s", what)
 	}
 	for bit := 8 * 8; bit < 8*logHeaderBytes; bit++ { // after the id of the key
-		if _, what := check.damage(flipped(good, bit)); what == "" {
+		if _, what := check.findCorruption(flipped(good, bit)); what == "" {
 			t.Errorf("bit %d goes unnoticed", bit)
 		}
 	}

@@ -19,12 +19,12 @@ import (
 //
 // fail is called for each error of a read of t, and for each error of a flush or a compaction, because Badger only logs
 // these. The database must not be used any more then: the compaction may never end, and a write, Merge or DB.Close
-// may hang. If writing a table takes longer than patience, this counts as an error.
-func (t *Tree) Options(opt badger.Options, patience time.Duration, fail func(error)) badger.Options {
+// may hang. If writing a table takes longer than timeout, this counts as an error.
+func (t *Tree) Options(opt badger.Options, timeout time.Duration, fail func(error)) badger.Options {
 	t.fail = fail
 	opt.ChecksumVerificationMode = options.NoVerification
 	opt.Logger = &compactionGate{
-		Logger: opt.Logger, tree: t, patience: patience, written: written{dir: opt.Dir, patience: patience},
+		Logger: opt.Logger, tree: t, timeout: timeout, written: written{dir: opt.Dir, timeout: timeout},
 		// Bigger blocks would take too long to unpack.
 		fitsBlocks: opt.BlockSize == blockBytes && opt.Compression == options.None && len(opt.EncryptionKey) == 0,
 	}
@@ -38,7 +38,7 @@ func (t *Tree) Options(opt badger.Options, patience time.Duration, fail func(err
 type compactionGate struct {
 	badger.Logger
 	tree       *Tree
-	patience   time.Duration
+	timeout    time.Duration
 	fitsBlocks bool // the size of blocks follows the size of the indexes
 	failed     atomic.Bool
 	written    written
@@ -47,21 +47,21 @@ type compactionGate struct {
 const compactionMessage = "[Compactor: %d] Running compaction: %+v for level: %d"
 
 // finalMessages lists prefixes of messages about errors after which Badger tries again. Badger then leaves an
-// incomplete table or an incomplete change of the manifest behind, which the next start would report as damage. The last
+// incomplete table or an incomplete change of the manifest behind, which the next start would report as corruption. The last
 // message comes from the goroutine of the compaction, also in a merge, before anything else is written.
 var finalMessages = []string{"Failure while flushing memtable", "ERROR while syncing level directory", "[Compactor: %d] LOG Compact FAILED"}
 
 func (g *compactionGate) Errorf(format string, args ...any) {
 	g.Logger.Errorf(format, args...)
-	g.judge(format, args)
+	g.haltIfFinal(format, args)
 }
 
 func (g *compactionGate) Warningf(format string, args ...any) {
 	g.Logger.Warningf(format, args...)
-	g.judge(format, args)
+	g.haltIfFinal(format, args)
 }
 
-func (g *compactionGate) judge(format string, args []any) {
+func (g *compactionGate) haltIfFinal(format string, args []any) {
 	if slices.ContainsFunc(finalMessages, func(m string) bool { return strings.HasPrefix(format, m) }) {
 		g.halt(errors.New(strings.TrimSpace(fmt.Sprintf(format, args...))))
 	}
@@ -123,9 +123,9 @@ const attachPoll = 5 * time.Millisecond
 
 // verify verifies the tables that running compactions read in n levels, beginning with first.
 func (g *compactionGate) verify(first, n int) error {
-	// Count only the pauses, because the process may have been suspended for longer than patience.
+	// Count only the pauses, because the process may have been suspended for longer than timeout.
 	for waited := time.Duration(0); g.tree.open.Load() == nil; waited += attachPoll {
-		if waited > g.patience {
+		if waited > g.timeout {
 			return errors.New("a compaction was stopped: the database did not finish opening")
 		}
 		<-time.After(attachPoll)

@@ -54,7 +54,7 @@ type internals struct {
 
 	compactions *sync.RWMutex // guards the ranges of all levels
 
-	// advised holds the ids of tables for which readParts has been called, each at its id modulo the length. The call
+	// advised holds the ids of tables for which adviseRandom has been called, each at its id modulo the length. The call
 	// costs as much as the read of a block.
 	advised [1 << 12]atomic.Uint64
 }

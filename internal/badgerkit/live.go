@@ -57,7 +57,7 @@ func (in *internals) openLive(of *table.Table) (liveTable, error) {
 		}
 		index.blocks = stored.Offsets
 		if index.filter, err = z.JSONUnmarshal(stored.BloomFilter); err != nil {
-			return t, t.damaged("its bloom filter cannot be read")
+			return t, t.corrupt("its bloom filter cannot be read")
 		}
 		opt.IndexCache.Set(t.cacheKey(indexPart), index, int64(stored.Size()+indexEntryBytes*len(index.blocks)))
 	}
@@ -97,7 +97,7 @@ func (t *liveTable) block(i int, buf *buffer) (block, error) {
 		}
 	}
 	if id := t.table.ID(); t.advised.Load() != id {
-		readParts(t.file)
+		adviseRandom(t.file)
 		t.advised.Store(id)
 	}
 	b, err := t.readBlock(t.file, t.blocks[i], buf)

@@ -13,7 +13,7 @@ import (
 )
 
 // Badger makes the name of a new value-log file durable, but without SyncWrites not its header. After a power cut the file
-// can have its length and old blocks of the disk as its content, and Badger refuses to open it. newLogs syncs the header
+// can have its length and old blocks of the disk as its content, and Badger fails to open it. newLogs syncs the header
 // before the first entry is written, and clearEmptyLog covers a power cut before that.
 
 // newLogs syncs the value-log files that Badger begins. The zero value is ready for use.

@@ -56,7 +56,7 @@ func TestWriteSyncsANewValueLog(t *testing.T) {
 	if null.Sync() == nil {
 		t.Skip("SKIPPED: this system syncs " + os.DevNull)
 	}
-	k, err := NewKeeper(KeeperConfig{Dir: dir, FreeBytes: FreeBytes, OnFatal: func(error) {}, Logger: slog.New(slog.DiscardHandler)})
+	k, err := NewSupervisor(SupervisorConfig{Dir: dir, FreeBytes: FreeBytes, OnFatal: func(error) {}, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

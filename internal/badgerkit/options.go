@@ -37,7 +37,7 @@ func tableBytes(memTableBytes int64) int64 { return memTableBytes - memTableByte
 // values come from measurements; callers change those that differ for their database. logger must come from Logger.
 //
 // Truncate must stay on: without it, an open after a torn write fails. Badger's own verification of tables is off,
-// because it would read all tables at each open and leave out a damaged one without an error. Recover and Tree verify
+// because it would read all tables at each open and leave out a corrupt one without an error. Recover and Tree verify
 // them instead.
 func BaseOptions(dir string, memTableBytes int64, logger badger.Logger) badger.Options {
 	return badger.DefaultOptions(dir).

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// TestPausedProcessHasNoHangingWrite blocks the Keeper's loop and a write for longer than StallTimeout, as a pause of the
+// TestPausedProcessHasNoHangingWrite blocks the Supervisor's loop and a write for longer than StallTimeout, as a pause of the
 // process does. The loop runs first afterwards.
 func TestPausedProcessHasNoHangingWrite(t *testing.T) {
 	const timeout = 100 * time.Millisecond
 	looks := make(chan struct{})
-	k := keep(t, func(c *KeeperConfig, _ *DatabaseConfig) { c.StallTimeout = timeout })
+	k := keep(t, func(c *SupervisorConfig, _ *DatabaseConfig) { c.StallTimeout = timeout })
 	k.cfg.FreeBytes = func(string) (uint64, error) {
 		select {
 		case looks <- struct{}{}:
@@ -41,14 +41,14 @@ func TestPausedProcessStillWaitsForFreeSpace(t *testing.T) {
 	calls := 0
 	k.cfg.FreeBytes = func(string) (uint64, error) {
 		if calls++; calls == 2 {
-			<-time.After(2 * settleLooks * k.cfg.LookEvery)
+			<-time.After(2 * lowSpacePolls * k.cfg.PollInterval)
 		}
 		if calls <= 2 {
 			return k.cfg.StopBytes - 1, nil
 		}
 		return k.free.Load(), nil
 	}
-	if err := k.Room(0); err != nil {
+	if err := k.AwaitSpace(0); err != nil {
 		t.Error(err)
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 // ReadOnly returns opt changed to open the database read-only, with the one of keys that it is encrypted with. The
 // database must have been closed cleanly. ReadOnly returns an error if there is none, because Badger would create its
-// folder. Its errors for a wrong key are those of MasterKey. It verifies what Badger reads of the tables when it opens
+// directory. Its errors for a wrong key are those of MasterKey. It verifies what Badger reads of the tables when it opens
 // them.
 func ReadOnly(opt badger.Options, keys [][]byte) (badger.Options, error) {
 	present, err := exists(opt)

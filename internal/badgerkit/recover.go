@@ -28,7 +28,7 @@ const (
 
 // Recover does the recovery open of a database. It opens opt.Dir with a memtable that the replay cannot fill, runs no
 // compaction, syncs the value log and closes the database. The following open then has nothing to replay. If the
-// folder is missing or empty, Recover does nothing.
+// directory is missing or empty, Recover does nothing.
 //
 // Recover blocks for one replay and one flush, about a third of a second after a crash under full load. Its big
 // memtable uses real memory only for replayed entries, but reserves address space: call Recover before a memory limit
@@ -37,7 +37,7 @@ const (
 // Before the replay, Recover checks the value log and the index of each table. The blocks of the tables are verified
 // when they are read: the caller must open the database with the Options of a Tree, and read it through that Tree.
 //
-// After an error the database must not be opened. The error matches ErrCorrupt if the files are damaged, also if
+// After an error the database must not be opened. The error matches ErrCorrupt if the files are corrupt, also if
 // Badger panicked over them. Errors of the environment (see Guard) do not match it.
 //
 // Recover is for databases that may have been written without SyncWrites. It accepts the loss of the newest unsynced
@@ -45,10 +45,10 @@ const (
 func Recover(opt badger.Options) error { return recovery{opt: opt}.run() }
 
 // RecoverInspect is like Recover, but for a small database that is always written with SyncWrites. It verifies all
-// tables at once. No acknowledged write may be missing, so an error matches ErrCorrupt if the value log is damaged
+// tables at once. No acknowledged write may be missing, so an error matches ErrCorrupt if the value log is corrupt
 // anywhere but in its last write. After the replay, and before it closes the database, RecoverInspect calls inspect
 // with it. inspect may only read (db.View). Its error is returned after the close. inspect may be nil, and is not
-// called for a missing or empty folder.
+// called for a missing or empty directory.
 func RecoverInspect(opt badger.Options, inspect func(*badger.DB) error) error {
 	return recovery{opt: opt, strict: true, inspect: inspect}.run()
 }
@@ -135,7 +135,7 @@ func recoveryOptions(opt badger.Options) (badger.Options, error) {
 	}
 	opt.MaxTableSize = size
 
-	// Invariant (room for compaction): a compaction that runs out of disk space deletes data. The recovery open
+	// Invariant (space for compaction): a compaction that runs out of disk space deletes data. The recovery open
 	// therefore runs none. Level 0 has no limit, so that the flush in Close does not wait for a compaction.
 	opt.NumCompactors = 0
 	opt.CompactL0OnClose = false
@@ -148,7 +148,7 @@ func recoveryOptions(opt badger.Options) (badger.Options, error) {
 	return opt, nil
 }
 
-// exists reports whether there is a database in the folder of opt.
+// exists reports whether there is a database in the directory of opt.
 func exists(opt badger.Options) (bool, error) {
 	_, err := os.Stat(filepath.Join(opt.Dir, badger.ManifestFilename))
 	if errors.Is(err, os.ErrNotExist) {

@@ -63,10 +63,10 @@ const (
 )
 
 func (r rewrite) run(discardRatio float64, rewritten func()) (err error) {
-	defer Panicked(&err)
+	defer CatchPanic(&err)
 	verify := func(check func() error) {
 		if err := check(); err != nil {
-			panic(refusal{r.tree.failed(err)})
+			panic(abortError{r.tree.failed(err)})
 		}
 	}
 	gate := tracer{traced: func(format string) {

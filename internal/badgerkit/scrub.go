@@ -23,7 +23,7 @@ type TableScrub struct {
 func NewTableScrub(opt badger.Options) *TableScrub { return &TableScrub{opt: opt} }
 
 // Next verifies about size bytes of blocks and returns the number of bytes read, or 0 when all blocks are verified.
-// Damage is an error that matches ErrCorrupt; the next Recover then verifies all tables.
+// Corruption is an error that matches ErrCorrupt; the next Recover then verifies all tables.
 func (s *TableScrub) Next(size int) (read int, err error) {
 	if !s.begun {
 		tables, err := namedTables(s.opt)
@@ -39,14 +39,14 @@ func (s *TableScrub) Next(size int) (read int, err error) {
 	s.read.Store(0)
 	for len(s.left) > 0 && s.read.Load() < int64(size) {
 		if err := s.step(); err != nil {
-			// A table that the manifest no longer names has been removed by Badger, so the error is no damage.
+			// A table that the manifest no longer names has been removed by Badger, so the error is not corruption.
 			named, nerr := namedTables(s.opt)
 			if nerr != nil {
 				return 0, nerr
 			}
 			if named[s.left[0].id] != nil {
 				if errors.Is(err, ErrCorrupt) {
-					Doubt(s.opt.Dir)
+					ScheduleVerify(s.opt.Dir)
 				}
 				return 0, err
 			}

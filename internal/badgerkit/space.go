@@ -12,7 +12,7 @@ import (
 
 // ErrNoSpace is matched by errors that report too little free disk space to open a database or to write to it.
 //
-// Invariant (room for compaction): a compaction on a full disk deletes data.
+// Invariant (space for compaction): a compaction on a full disk deletes data.
 var ErrNoSpace = errors.New("too little free disk space")
 
 // FreeBytes returns how many bytes an unprivileged user can still write to the file system of dir. dir must exist.
@@ -35,7 +35,7 @@ func DropCached(dir string) {
 	_ = filepath.WalkDir(dir+string(filepath.Separator), func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
 			if f, err := os.Open(path); err == nil {
-				forget(f)
+				adviseDontNeed(f)
 				_ = f.Close()
 			}
 		}

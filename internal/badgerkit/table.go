@@ -17,7 +17,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// tableFile reads and verifies the parts of a Badger table that have a checksum. Damage is an error that matches
+// tableFile reads and verifies the parts of a Badger table that have a checksum. Corruption is an error that matches
 // ErrCorrupt. Badger itself would panic, end the process, or find no keys.
 //
 // A table consists of blocks, the index, the index's length, its checksum, and the checksum's length. A block
@@ -56,14 +56,14 @@ func namedTables(opt badger.Options) (map[uint64]*tableFile, error) {
 // maxChecksumBytes is the maximum size of an encoded checksum, which holds two small numbers.
 const maxChecksumBytes = 64
 
-func (t *tableFile) damaged(what string) error {
+func (t *tableFile) corrupt(what string) error {
 	return fmt.Errorf("%w: table %s: %s", ErrCorrupt, t.path, what)
 }
 
 func (t *tableFile) open() (*os.File, error) {
 	f, err := os.Open(t.path)
 	if err == nil {
-		readParts(f)
+		adviseRandom(f)
 	}
 	return f, err
 }
@@ -74,7 +74,7 @@ func (t *tableFile) readAt(f *os.File, b []byte, offset int64) ([]byte, error) {
 		t.read.Add(int64(len(b)))
 	}
 	if _, err := f.ReadAt(b, offset); errors.Is(err, io.EOF) {
-		return nil, t.damaged("it is cut off")
+		return nil, t.corrupt("it is truncated")
 	} else if err != nil {
 		return nil, fmt.Errorf("read table: %w", err)
 	}
@@ -102,7 +102,7 @@ func (t *tableFile) indexOf(f *os.File) (*pb.TableIndex, error) {
 	}
 	index := new(pb.TableIndex)
 	if err := index.Unmarshal(data); err != nil || len(index.Offsets) == 0 {
-		return nil, t.damaged("its index cannot be read")
+		return nil, t.corrupt("its index cannot be read")
 	}
 	return index, nil
 }
@@ -117,7 +117,7 @@ func (t *tableFile) indexData(f *os.File) ([]byte, error) {
 	end := info.Size()
 	before := func(n int64) ([]byte, error) {
 		if n > end {
-			return nil, t.damaged("a length at its end is wrong")
+			return nil, t.corrupt("its footer has an invalid length")
 		}
 		end -= n
 		return t.readAt(f, make([]byte, n), end)
@@ -129,7 +129,7 @@ func (t *tableFile) indexData(f *os.File) ([]byte, error) {
 		}
 		n := int64(y.BytesToU32(b))
 		if n > most {
-			return 0, t.damaged("a length at its end is wrong")
+			return 0, t.corrupt("its footer has an invalid length")
 		}
 		return n, nil
 	}
@@ -149,7 +149,7 @@ func (t *tableFile) indexData(f *os.File) ([]byte, error) {
 		return nil, err
 	}
 	if len(data) == 0 || !matches(data, sum) { // zeros would look like an empty index with a valid checksum
-		return nil, t.damaged("the checksum of its index is wrong")
+		return nil, t.corrupt("its index does not match its checksum")
 	}
 	return data, nil
 }
@@ -170,7 +170,7 @@ func (t *tableFile) verify(f *os.File, blocks []*pb.BlockOffset) error {
 	defer buf.release()
 	for i, place := range blocks {
 		if i%aheadBlocks == 0 && len(blocks) >= aheadBlocks {
-			readSoon(f, blocks[i:min(len(blocks), i+2*aheadBlocks)])
+			adviseWillNeed(f, blocks[i:min(len(blocks), i+2*aheadBlocks)])
 		}
 		if _, err := t.readBlock(f, place, buf); err != nil {
 			return err
@@ -190,7 +190,7 @@ func (t *tableFile) packed() bool { return t.key != nil || t.compression != opti
 
 // readBlock reads and verifies a block. Unless the table is packed, the result refers to buf.
 func (t *tableFile) readBlock(f *os.File, place *pb.BlockOffset, buf *buffer) (block, error) {
-	data, err := t.readAt(f, buf.room(int(place.Len)), int64(place.Offset))
+	data, err := t.readAt(f, buf.take(int(place.Len)), int64(place.Offset))
 	if err == nil {
 		data, err = t.decrypt(data)
 	}
@@ -199,7 +199,7 @@ func (t *tableFile) readBlock(f *os.File, place *pb.BlockOffset, buf *buffer) (b
 	}
 	b, ok := parseBlock(t.decompress(data))
 	if !ok {
-		return block{}, t.damaged(fmt.Sprintf("the block at offset %d is damaged", place.Offset))
+		return block{}, t.corrupt(fmt.Sprintf("the block at offset %d does not match its checksum", place.Offset))
 	}
 	return b, nil
 }
@@ -232,7 +232,7 @@ func (t *tableFile) decrypt(b []byte) ([]byte, error) {
 	}
 	n := len(b) - aes.BlockSize
 	if n < 0 {
-		return nil, t.damaged("an encrypted part is too short")
+		return nil, t.corrupt("an encrypted part is too short")
 	}
 	return y.XORBlock(b[:n], t.key.Data, b[n:])
 }

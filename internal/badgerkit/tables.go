@@ -10,17 +10,17 @@ import (
 	"strings"
 )
 
-// ErrCorrupt is matched by every error that reports damaged files, or files that don't match the manifest. The
+// ErrCorrupt is matched by every error that reports corrupt files, or files that don't match the manifest. The
 // database must not be opened then: it lacks data, and Badger would delete files that show the cause. The node has to
 // be rebuilt from its peers or from a backup.
-var ErrCorrupt = errors.New("database files are damaged")
+var ErrCorrupt = errors.New("database files are corrupt")
 
-// lockName is the name of the file with the process id. Badger creates it when it opens a folder and removes it as
+// lockName is the name of the file with the process id. Badger creates it when it opens a directory and removes it as
 // the last step of a close.
 const lockName = "LOCK"
 
 // WasCleanClose reports whether the database in dir was closed cleanly or never opened: then Badger's file with the
-// process id is absent. The answer is valid only before the next open, and a recovery open counts as one.
+// process id is absent. The result is valid only before the next open, and a recovery open counts as one.
 func WasCleanClose(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, lockName))
 	return errors.Is(err, os.ErrNotExist)
@@ -29,7 +29,7 @@ func WasCleanClose(dir string) bool {
 // markOpen makes WasCleanClose return false. It is needed after an open that failed, because Badger removes its file
 // then too.
 func markOpen(dir string) {
-	// If this fails, the next start may find damage later.
+	// If this fails, the next start may find corruption later.
 	if f, err := os.OpenFile(filepath.Join(dir, lockName), os.O_CREATE|os.O_WRONLY, 0o600); err == nil {
 		_ = f.Close()
 	}
@@ -47,7 +47,7 @@ func markOpen(dir string) {
 // table.
 //
 // CheckTables must run before any open of dir, because an open deletes unnamed tables. cleanClose is the result of
-// WasCleanClose. Other errors are I/O errors. For a missing or empty folder the result is nil.
+// WasCleanClose. Other errors are I/O errors. For a missing or empty directory the result is nil.
 func CheckTables(dir string, cleanClose bool) error {
 	onDisk, vlogs, err := tableFiles(dir)
 	if err != nil {

@@ -97,9 +97,9 @@ func tear(rnd *rand.Rand, b []byte, from int) []byte {
 	return b
 }
 
-// TestTornWriteIsNoDamage: the last write was not acknowledged, so the log is valid whichever parts of that write are
+// TestTornWriteIsNotCorruption: the last write was not acknowledged, so the log is valid whichever parts of that write are
 // missing.
-func TestTornWriteIsNoDamage(t *testing.T) {
+func TestTornWriteIsNotCorruption(t *testing.T) {
 	rnd := seeded(t)
 	for range 8 {
 		b, synced, ends := syncedLog(t, rnd, 1+rnd.IntN(10), false)
@@ -107,16 +107,16 @@ func TestTornWriteIsNoDamage(t *testing.T) {
 			last := 1 + rnd.IntN(len(ends)-1)
 			from := ends[last-1]
 			torn := tear(rnd, b[:ends[last]], from)
-			if at, what := synced.damage(torn); what != "" || at < from {
+			if at, what := synced.findCorruption(torn); what != "" || at < from {
 				t.Fatalf("transaction %d, from %d to %d, torn at %d of %d: %s", last, from, ends[last], at, len(torn), what)
 			}
 		}
 	}
 }
 
-// TestLostSectorIsDamage: a sector of zeros among acknowledged transactions is damage and not a torn write, even if
+// TestLostSectorIsCorruption: a sector of zeros among acknowledged transactions is corruption and not a torn write, even if
 // only one transaction follows.
-func TestLostSectorIsDamage(t *testing.T) {
+func TestLostSectorIsCorruption(t *testing.T) {
 	rnd := seeded(t)
 	tried := 0
 	for range 8 {
@@ -131,8 +131,8 @@ func TestLostSectorIsDamage(t *testing.T) {
 				continue
 			}
 			tried++
-			if _, what := synced.damage(lost); what == "" {
-				t.Fatalf("the sector at %d is lost, transactions end at %d: no damage", at, ends[:last+1])
+			if _, what := synced.findCorruption(lost); what == "" {
+				t.Fatalf("the sector at %d is lost, transactions end at %d: no corruption", at, ends[:last+1])
 			}
 		}
 	}
@@ -141,9 +141,9 @@ func TestLostSectorIsDamage(t *testing.T) {
 	}
 }
 
-// TestFlippedByteIsDamage: every changed byte is found. The only exception is the last transaction: if its value
-// contains a sector of zeros, the damage looks like a torn write.
-func TestFlippedByteIsDamage(t *testing.T) {
+// TestFlippedByteIsCorruption: every changed byte is found. The only exception is the last transaction: if its value
+// contains a sector of zeros, the corruption looks like a torn write.
+func TestFlippedByteIsCorruption(t *testing.T) {
 	rnd := seeded(t)
 	for range 8 {
 		b, synced, ends := syncedLog(t, rnd, 1+rnd.IntN(10), true)
@@ -155,14 +155,14 @@ func TestFlippedByteIsDamage(t *testing.T) {
 			if at >= ends[last-1] && missingSector(flipped, ends[last-1], ends[last]) >= 0 {
 				continue
 			}
-			if _, what := synced.damage(flipped); what == "" {
-				t.Fatalf("byte %d is %#x instead of %#x, transactions end at %d: no damage", at, flipped[at], b[at], ends[:last+1])
+			if _, what := synced.findCorruption(flipped); what == "" {
+				t.Fatalf("byte %d is %#x instead of %#x, transactions end at %d: no corruption", at, flipped[at], b[at], ends[:last+1])
 			}
 		}
 	}
 }
 
-// TestRecoverTornWrite: after a torn write that judge accepts, Badger opens the database with all acknowledged data.
+// TestRecoverTornWrite: after a torn write that classify accepts, Badger opens the database with all acknowledged data.
 func TestRecoverTornWrite(t *testing.T) {
 	rnd := seeded(t)
 	const acked = 200

@@ -40,7 +40,7 @@ func (t *Tree) Attach(db *badger.DB) { t.open.Store(internalsOf(db)) }
 // failed makes the error of a read final, and returns it. The disk may have lost more than this read has found.
 func (t *Tree) failed(err error) error {
 	if opt := t.open.Load().options; errors.Is(err, ErrCorrupt) && !opt.ReadOnly {
-		Doubt(opt.Dir)
+		ScheduleVerify(opt.Dir)
 	}
 	if t.fail != nil {
 		t.fail(err)
@@ -81,9 +81,9 @@ func (in *internals) fromMemtables(at []byte) (v y.ValueStruct, found bool) {
 func (in *internals) fromTables(at []byte) (v y.ValueStruct, found bool, err error) {
 	hash, buf := farm.Fingerprint64(y.ParseKey(at)), newBuffer()
 	defer buf.release()
-	room := make([]*table.Table, 0, 16)
+	scratch := make([]*table.Table, 0, 16)
 	for i := 0; i < len(in.levels) && !found && err == nil; i++ {
-		pinned := in.levels[i].pin(room, func(tables []*table.Table) []*table.Table {
+		pinned := in.levels[i].pin(scratch, func(tables []*table.Table) []*table.Table {
 			if i == 0 {
 				return tables
 			}
@@ -130,7 +130,7 @@ func (t *Tree) Verified(first, last []byte, use func() error) (err error) {
 		return t.failed(err)
 	}
 	err = func() (err error) {
-		defer Panicked(&err)
+		defer CatchPanic(&err)
 		return use()
 	}()
 	after := in.pinAll()

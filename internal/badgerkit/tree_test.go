@@ -66,8 +66,8 @@ func value(i int) []byte {
 
 func plain(o badger.Options) badger.Options { return o }
 
-// openVerified opens the database. damaged receives the errors of compactions.
-func openVerified(t *testing.T, opt badger.Options) (db *badger.DB, u *Tree, damaged <-chan error) {
+// openVerified opens the database. corrupted receives the errors of compactions.
+func openVerified(t *testing.T, opt badger.Options) (db *badger.DB, u *Tree, corrupted <-chan error) {
 	t.Helper()
 	errs := make(chan error, 8)
 	u, err := new(Tree), Recover(opt)
@@ -294,8 +294,8 @@ func TestCorruptBlockIsAnError(t *testing.T) {
 		t.Fatal(err)
 	}
 	flipBit(t, path, info.Size()/2*8) // back
-	if err := Recover(deepOptions(dir)); err != nil || Doubted(dir) {
-		t.Errorf("a start with intact tables: %v, doubted %v", err, Doubted(dir))
+	if err := Recover(deepOptions(dir)); err != nil || VerifyScheduled(dir) {
+		t.Errorf("a start with intact tables: %v, verifyAll %v", err, VerifyScheduled(dir))
 	}
 }
 
@@ -358,8 +358,8 @@ func TestCompactionNeverDropsACorruptBlock(t *testing.T) {
 				flip()
 			}
 			go func() { failed <- compact(db, 1) }() // a compaction that is stopped does not return
-			if err := <-failed; !errors.Is(err, ErrCorrupt) || !Doubted(dir) {
-				t.Fatalf("compaction: %v, doubted %v", err, Doubted(dir))
+			if err := <-failed; !errors.Is(err, ErrCorrupt) || !VerifyScheduled(dir) {
+				t.Fatalf("compaction: %v, verifyAll %v", err, VerifyScheduled(dir))
 			}
 			if files, _, err := tableFiles(dir); err != nil || len(files) != tablesAfterwards {
 				t.Errorf("tables %v, %v", files, err)

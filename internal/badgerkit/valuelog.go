@@ -29,7 +29,7 @@ const (
 	// replayedBytes is more than a replay reads if all values are in the memtables, whatever the size of the files.
 	replayedBytes = 512 << 20
 
-	// maxLogKeyBytes and maxLogValueBytes are limits that no written entry exceeds. Without them, a damaged length
+	// maxLogKeyBytes and maxLogValueBytes are limits that no written entry exceeds. Without them, a corrupt length
 	// could make Badger allocate up to 12 GiB.
 	maxLogKeyBytes   = 1 << 16
 	maxLogValueBytes = 64 << 20
@@ -57,10 +57,10 @@ const (
 // unreadable entry for the torn end of the log, and truncates the log there.
 //
 // With synced, each write was durable before the next one began. A crash can then tear only the last write, which was
-// not acknowledged. Everything else is damage, because Badger would remove acknowledged entries (see judge).
+// not acknowledged. Everything else is corruption, because Badger would remove acknowledged entries (see classify).
 //
 // Without synced, a power cut may have lost any part of the unsynced end, and zeros may replace entries that need not
-// be replayed. Only impossible lengths are damage then, because they make Badger fail or allocate gigabytes.
+// be replayed. Only impossible lengths are corruption then, because they make Badger fail or allocate gigabytes.
 // replayGate checks the replayed entries again, and all of the newest file.
 func checkValueLogs(opt badger.Options, synced bool) error {
 	logs, err := valueLogs(opt.Dir)
@@ -78,7 +78,7 @@ func checkValueLogs(opt badger.Options, synced bool) error {
 		}
 	}
 	looked, oldest := uint64(0), max(0, len(logs)-replayedLogs)
-	if synced && Doubted(opt.Dir) { // a collection would stop at the same corrupt entry after each start
+	if synced && VerifyScheduled(opt.Dir) { // a collection would stop at the same corrupt entry after each start
 		oldest = 0
 	}
 	for i := len(logs) - 1; i >= oldest; i-- {
@@ -105,15 +105,15 @@ type logCheck struct {
 
 	// keys are needed with synced only, to read the timestamps of encrypted entries.
 	keys   map[uint64]*pb.DataKey
-	cipher *logCipher // set by damage
+	cipher *logCipher // set by findCorruption
 
 	// visit, if not nil, is called with the key of each intact entry. The file then stays cached for the next reader.
 	visit func(key []byte)
 }
 
 // replayGate is a logger that checks each value log right before Badger replays it. The check begins where the replay
-// begins; Badger logs that position, and there is no other way to learn it. After damage replayGate panics with a
-// refusal, and Guard returns the error in it.
+// begins; Badger logs that position, and there is no other way to learn it. After corruption replayGate panics with an
+// abortError, and Guard returns the error in it.
 type replayGate struct {
 	badger.Logger
 	opt badger.Options
@@ -124,15 +124,15 @@ type replayGate struct {
 
 const replayMessage = "Replaying file id: %d at offset: %d\n"
 
-// refusal is a panic value with which a logger ends an open.
-type refusal struct{ error }
+// abortError is a panic value with which a hook aborts an open or a collection.
+type abortError struct{ error }
 
 func (g replayGate) Infof(format string, args ...any) {
 	if format == replayMessage {
 		id, _ := args[0].(uint32)
 		offset, _ := args[1].(uint32)
 		if err := g.check(id, offset); err != nil {
-			panic(refusal{err})
+			panic(abortError{err})
 		}
 	}
 	g.Logger.Infof(format, args...)
@@ -205,7 +205,7 @@ func checkLogFile(path string, c logCheck) (size int64, err error) {
 	defer func() {
 		_ = unix.Munmap(b) // a failure only wastes address space
 		if c.visit == nil {
-			forget(f)
+			adviseDontNeed(f)
 		}
 	}()
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
@@ -214,7 +214,7 @@ func checkLogFile(path string, c logCheck) (size int64, err error) {
 			err = fmt.Errorf("read value log %s: %v: %w", path, p, unix.EIO)
 		}
 	}()
-	at, what := c.damage(b)
+	at, what := c.findCorruption(b)
 	if what != "" {
 		return size, &logError{path: path, what: what, at: at, size: size}
 	}
@@ -238,12 +238,12 @@ func contentEnd(f *os.File) (end int64) {
 	}
 }
 
-// damage checks the content of a file. It returns the offset of the damage and a description, which is empty if there
+// findCorruption checks the content of a file. It returns the offset of the corruption and a description, which is empty if there
 // is none.
-func (c logCheck) damage(b []byte) (at int, what string) {
+func (c logCheck) findCorruption(b []byte) (at int, what string) {
 	at = logHeaderBytes
 	if c.synced && allZero(b[:at]) { // half of the header is random, and it is synced before the first entry
-		return 0, "its beginning is lost"
+		return 0, "its header is zeroed"
 	}
 	if c.synced {
 		var err error
@@ -256,7 +256,7 @@ func (c logCheck) damage(b []byte) (at int, what string) {
 	for at < len(b) {
 		e := c.cipher.readEntry(b, at)
 		if e.state != entryWhole {
-			return at, c.judge(b, at, before)
+			return at, c.classify(b, at, before)
 		}
 		// The checksums are those of the encrypted bytes. With a wrong header, Badger would end the replay here.
 		if c.cipher != nil && e.flags&flagTxnEnd != 0 && !c.cipher.endsTransaction(b[:at+e.size]) {
@@ -286,17 +286,17 @@ func (p *position) pass(e entry) {
 	}
 }
 
-// judge decides whether an unreadable entry at offset at is damage, and returns a description of it. The result is
+// classify decides whether an unreadable entry at offset at is corruption, and returns a description of it. The result is
 // empty if the entry belongs to a write that a crash has torn.
 //
 // In a torn write, any disk sectors can be missing, which then read as zeros, and so can the end. An entry with a
-// wrong checksum but without a sector of zeros is therefore damage. A torn write is also the last one. If an entry of
+// wrong checksum but without a sector of zeros is therefore corruption. A torn write is also the last one. If an entry of
 // a later transaction follows, the write was acknowledged and has lost data since.
-func (c logCheck) judge(b []byte, at int, before position) string {
+func (c logCheck) classify(b []byte, at int, before position) string {
 	e := c.cipher.readEntry(b, at)
 	switch {
-	case e.state == entryAbsurd:
-		return "the lengths of an entry are impossible"
+	case e.state == entryInvalid:
+		return "an entry has invalid lengths"
 	case !c.newest: // Badger syncs a file before it creates the next one
 		return "an entry cannot be read although newer files follow"
 	case !c.synced:
@@ -314,12 +314,12 @@ func (c logCheck) judge(b []byte, at int, before position) string {
 	stamp, known := before.open, before.open != 0
 	hole := missingSector(b, at, at+e.size)
 	switch {
-	case e.state == entryCut && c.cipher.endsTransaction(b):
-		return "an entry cannot be read although its write came to its end"
-	case e.state == entryCut:
+	case e.state == entryTruncated && c.cipher.endsTransaction(b):
+		return "an entry cannot be read although its write was completed"
+	case e.state == entryTruncated:
 		stamp, known = 0, true // no entry can follow, because the file ends within this one
 	case hole < 0:
-		return "the checksum of an entry is wrong"
+		return "an entry does not match its checksum"
 	case known:
 	case at+e.keyEnd <= hole:
 		stamp, known = e.stamp, true
@@ -328,7 +328,7 @@ func (c logCheck) judge(b []byte, at int, before position) string {
 	case before.last != 0:
 		// No remaining data identifies the transaction that began here, so its timestamp is taken to be the next one.
 		// Badger skips a timestamp only when it opens a database. A torn write right after an open is therefore
-		// reported as damage, which is the safe choice.
+		// reported as corruption, which is the safe choice.
 		stamp, known = before.last+1, true
 	}
 	for i, work := at+1, 0; i < len(b) && work < searchBytes; i++ {
@@ -370,10 +370,10 @@ func allZero(b []byte) bool { return len(bytes.TrimLeft(b, "\x00")) == 0 }
 type entryState int
 
 const (
-	entryWhole  entryState = iota
-	entryCut               // it continues after the available bytes
-	entryBad               // it is complete, but its checksum is wrong
-	entryAbsurd            // its header has impossible values
+	entryWhole       entryState = iota
+	entryTruncated              // it continues after the available bytes
+	entryBadChecksum            // it is complete, but its checksum is wrong
+	entryInvalid                // its header has impossible values
 )
 
 // The flags of entries that belong to a transaction.
@@ -401,34 +401,34 @@ func (c *logCipher) readEntry(b []byte, start int) (e entry) {
 	at := 2
 	for i := range fields {
 		if at >= len(b) {
-			return entry{state: entryCut}
+			return entry{state: entryTruncated}
 		}
 		v, n := binary.Uvarint(b[at:])
 		if n < 0 {
-			return entry{state: entryAbsurd}
+			return entry{state: entryInvalid}
 		}
 		if n == 0 {
-			return entry{state: entryCut}
+			return entry{state: entryTruncated}
 		}
 		fields[i] = v
 		at += n
 	}
 	if fields[0] > maxLogKeyBytes || fields[1] > maxLogValueBytes {
-		return entry{state: entryAbsurd}
+		return entry{state: entryInvalid}
 	}
 	key := at
 	e.flags, e.keyStart, e.keyEnd = b[0], key, key+int(fields[0])
 	end := e.keyEnd + int(fields[1])
 	e.size = end + crc32.Size
 	if e.size > len(b) {
-		e.state = entryCut
+		e.state = entryTruncated
 		return e
 	}
 	if e.flags&(flagTxn|flagTxnEnd) != 0 && fields[0] >= stampBytes {
 		e.stamp = math.MaxUint64 - binary.BigEndian.Uint64(c.decrypt(b[key:e.keyEnd], start)[e.keyEnd-stampBytes-key:])
 	}
 	if crc32.Checksum(b[:end], y.CastagnoliCrcTable) != binary.BigEndian.Uint32(b[end:]) {
-		e.state = entryBad
+		e.state = entryBadChecksum
 	}
 	return e
 }
@@ -443,7 +443,7 @@ func likelyEntry(b []byte) bool {
 }
 
 // endsTransaction reports whether b ends with the end of a transaction: key, timestamp, the same timestamp in
-// decimal, checksum. It does not depend on the content of the entry's header, which may be damaged.
+// decimal, checksum. It does not depend on the content of the entry's header, which may be corrupt.
 func (c *logCipher) endsTransaction(b []byte) bool {
 	const headerBytes = 5 // all three numbers are small
 	for digits := 1; digits <= 20; digits++ {

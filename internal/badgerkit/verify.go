@@ -51,7 +51,7 @@ func readManifest(dir string) (badger.Manifest, error) {
 	return manifest, nil
 }
 
-// wholeChange reports whether rest begins with a complete change whose length is damaged. rest is the end of a
+// wholeChange reports whether rest begins with a complete change whose length is corrupt. rest is the end of a
 // manifest that Badger takes for an interrupted change. Badger would silently drop this change and all that follow,
 // and delete the tables that they name.
 func wholeChange(rest []byte) bool {
@@ -71,7 +71,7 @@ func wholeChange(rest []byte) bool {
 }
 
 // dataKeys reads the key registry of opt and checks its format. Without encryption its content is not needed, but
-// Badger refuses to open with a damaged registry.
+// Badger fails to open with a corrupt registry.
 func dataKeys(opt badger.Options, manifest badger.Manifest) (map[uint64]*pb.DataKey, error) {
 	path := filepath.Join(opt.Dir, badger.KeyRegistryFileName)
 	b, err := os.ReadFile(path)
@@ -98,23 +98,23 @@ func dataKeys(opt badger.Options, manifest badger.Manifest) (map[uint64]*pb.Data
 			return nil, err
 		}
 		if len(opt.EncryptionKey) == 0 && !encrypted {
-			return nil, bad("its beginning is wrong")
+			return nil, bad("invalid header")
 		}
-		// A wrong key and a damaged registry look alike. A wrong key is more likely.
+		// A wrong key and a corrupt registry look alike. A wrong key is more likely.
 		return nil, fmt.Errorf("%w: the data in %s is encrypted: set badger.encryption_key_file (offline: --encryption-key-file) to "+
 			"the file with its key", badger.ErrEncryptionKeyMismatch, opt.Dir)
 	}
 	keys := make(map[uint64]*pb.DataKey)
 	for len(b) > 0 {
 		if len(b) < 8 {
-			return nil, bad("cut off")
+			return nil, bad("truncated")
 		}
 		n, sum := uint64(binary.BigEndian.Uint32(b)), binary.BigEndian.Uint32(b[4:])
 		if b = b[8:]; n > maxRegistryKeyBytes || n > uint64(len(b)) {
-			return nil, bad("a length is wrong")
+			return nil, bad("a key has an invalid length")
 		}
 		if crc32.Checksum(b[:n], y.CastagnoliCrcTable) != sum {
-			return nil, bad("a checksum is wrong")
+			return nil, bad("a key does not match its checksum")
 		}
 		key := new(pb.DataKey)
 		if err := key.Unmarshal(b[:n]); err != nil {

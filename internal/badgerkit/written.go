@@ -34,15 +34,15 @@ const writtenPoll = 5 * time.Millisecond
 // Badger does not report the numbers of a compaction's tables. But it numbers all tables without gaps, so it is
 // enough to count the tables that it has begun.
 type written struct {
-	dir      string
-	patience time.Duration
+	dir     string
+	timeout time.Duration
 
 	mu    sync.Mutex
 	last  uint64 // number of the last table that Badger has begun
 	whole uint64 // all tables up to this number have been seen complete
 }
 
-// reset sets the numbers from the tables in the folder.
+// reset sets the numbers from the tables in the directory.
 func (w *written) reset() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -62,7 +62,7 @@ func (w *written) begin() {
 func (w *written) wait() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	// Count only the pauses, because the process may have been suspended for longer than patience.
+	// Count only the pauses, because the process may have been suspended for longer than timeout.
 	for waited := time.Duration(0); w.whole < w.last; waited += writtenPoll {
 		mapped := mappedTables(w.dir)
 		for w.whole < w.last && w.isWhole(w.whole+1, mapped) {
@@ -71,7 +71,7 @@ func (w *written) wait() error {
 		if w.whole == w.last {
 			break
 		}
-		if waited > w.patience {
+		if waited > w.timeout {
 			return fmt.Errorf("a compaction was stopped: table %s was not written", table.NewFilename(w.whole+1, w.dir))
 		}
 		<-time.After(writtenPoll)

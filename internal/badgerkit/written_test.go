@@ -28,7 +28,7 @@ func TestTableThatIsNotOnDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	w := written{dir: dir, patience: 50 * time.Millisecond}
+	w := written{dir: dir, timeout: 50 * time.Millisecond}
 	w.reset()
 	if err := w.wait(); err != nil || w.last == 0 {
 		t.Fatalf("%d tables: %v", w.last, err)

@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// Copy copies the folder of a running database to to. The copy is what a crash at that moment would leave. Copy
+// Copy copies the directory of a running database to to. The copy is what a crash at that moment would leave. Copy
 // starts again if files are created or deleted meanwhile.
 func Copy(from, to string) error {
 	for {

@@ -18,12 +18,12 @@ import (
 	"github.com/settkv/sett/internal/testing/long"
 )
 
-// sealed appends the checksum of a file of votes.
+// sealed appends the checksum of a votes file.
 func sealed(b []byte) []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// If any byte of any file is damaged, Open either succeeds with all acknowledged data or returns ErrCorrupt. Damage of a
+// If any byte of any file is corrupt, Open either succeeds with all acknowledged data or returns ErrCorrupt. Corruption of a
 // big entry, which stays in the value log, may be found only when the entry is read.
 func TestFlippedBytes(t *testing.T) {
 	long.Test(t)
@@ -77,7 +77,7 @@ func TestFlippedBytes(t *testing.T) {
 							t.Fatal(err)
 						}
 						flip(t, filepath.Join(dir, rel), at, mask)
-						if openDamaged(t, dir, want, fmt.Sprintf("%s, byte %d of %d ^ %#x", rel, at, size, mask)) {
+						if openCorrupt(t, dir, want, fmt.Sprintf("%s, byte %d of %d ^ %#x", rel, at, size, mask)) {
 							corrupt++
 						}
 						os.RemoveAll(dir) //nolint:errcheck // only frees disk space
@@ -89,9 +89,9 @@ func TestFlippedBytes(t *testing.T) {
 	}
 }
 
-// openDamaged opens a damaged store and reports whether it returned ErrCorrupt. It fails the test if data is missing
+// openCorrupt opens a corrupt store and reports whether it returned ErrCorrupt. It fails the test if data is missing
 // without an error, or with another error.
-func openDamaged(t *testing.T, dir string, want []*raft.Log, what string) (reported bool) {
+func openCorrupt(t *testing.T, dir string, want []*raft.Log, what string) (reported bool) {
 	t.Helper()
 	cfg := testConfig(t, dir)
 	cfg.OnFatal = func(err error) {
@@ -128,7 +128,7 @@ func openDamaged(t *testing.T, dir string, want []*raft.Log, what string) (repor
 }
 
 // If a crash tears the last append at any byte, the store opens with everything before that append.
-func TestTornAppendIsNoDamage(t *testing.T) {
+func TestTornAppendIsNotCorruption(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	cfg.seams.exactLogs = true
 	s := mustOpen(t, cfg)
@@ -167,7 +167,7 @@ func TestTornAppendIsNoDamage(t *testing.T) {
 
 // A power cut during an append may lose any of its pages. The log opens with all acknowledged entries, and with the whole
 // append or none of it.
-func TestTornPagesAreNoDamage(t *testing.T) {
+func TestTornPagesAreNotCorruption(t *testing.T) {
 	const acked, batch, page = 50, 12, 4096
 	cfg := testConfig(t, t.TempDir())
 	cfg.seams.exactLogs = true
@@ -235,8 +235,8 @@ func TestTornPagesAreNoDamage(t *testing.T) {
 	}
 }
 
-// Damage of an entry that is only in the value log is found while the store runs.
-func TestDamagedEntryLatchesAsCorrupt(t *testing.T) {
+// Corruption of an entry that is only in the value log is found while the store runs.
+func TestCorruptEntryLatchesAsCorrupt(t *testing.T) {
 	cfg := testConfig(t, t.TempDir())
 	cfg.CacheBytes = -1
 	f := new(fatals)
@@ -245,7 +245,7 @@ func TestDamagedEntryLatchesAsCorrupt(t *testing.T) {
 	defer abandon(s)
 	mustStore(t, s.Logs(), entries(1, 3, 1, 50<<10))
 	flip(t, filepath.Join(cfg.Dir, "log", "000000.vlog"), 60<<10, 0x20)
-	// Badger writes the entries of a transaction in any order, so the damaged one can be any of the three.
+	// Badger writes the entries of a transaction in any order, so the corrupt one can be any of the three.
 	var err error
 	for i := uint64(1); i <= 3 && err == nil; i++ {
 		var log raft.Log

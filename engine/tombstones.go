@@ -8,59 +8,59 @@ import (
 )
 
 const (
-	// runEntries is the number of consecutive entries of deleted keys from which a scan remembers a run.
-	runEntries = 64
-	// maxRuns, maxRunBytes (the size of the runs' bounds) and maxClaims limit the use of memory.
-	maxRuns     = 256
-	maxRunBytes = 1 << 20
-	maxClaims   = 16
+	// minRangeEntries is the number of consecutive entries of deleted keys from which a scan remembers a range.
+	minRangeEntries = 64
+	// maxRanges, maxRangeBytes (the size of the ranges' bounds) and maxClaims limit the use of memory.
+	maxRanges     = 256
+	maxRangeBytes = 1 << 20
+	maxClaims     = 16
 )
 
-// runs caches ranges that contain many deleted keys and no existing one, so that scans can skip them. Badger keeps
-// deleted keys until a compaction drops them; without the cache, reading the first key of a busy queue would pass
-// millions of them. The cache is local to the process. It never changes the result of a scan.
-type runs struct {
+// tombstoneRanges caches ranges that contain many deleted keys and no existing one, so that scans can skip them.
+// Badger keeps deleted keys until a compaction drops them; without the cache, reading the first key of a busy queue would
+// pass millions of them. The cache is local to the process. It never changes the result of a scan.
+type tombstoneRanges struct {
 	mu   sync.Mutex
-	list []run // ascending, disjoint
-	// claims belong to scans that are passing deleted keys, or have passed them without proving a run.
+	list []tombstoneRange // ascending, disjoint
+	// claims belong to scans that are passing deleted keys, or have passed them without proving a range.
 	claims []*claim
 	// seq is the sequence number of the newest commit that was given to cut.
 	seq uint64
 }
 
-// run records that no key in [lo, hi) exists at sequence number since. This holds for later sequence numbers too,
+// tombstoneRange records that no key in [lo, hi) exists at sequence number since. This holds for later sequence numbers too,
 // because cut removes each key that a later commit sets.
-type run struct {
+type tombstoneRange struct {
 	lo, hi  string
 	since   uint64
 	entries int // entries that a scan had to pass here
 }
 
 // claim records that no commit after sequence number since has set a key in [lo, hi). A reader at since or later that
-// finds no key there proves a run, even if there were commits during its scan. Without claims, a scan that takes
-// longer than the time between two commits could never add a run.
+// finds no key there proves a range, even if there were commits during its scan. Without claims, a scan that takes
+// longer than the time between two commits could never add a range.
 type claim struct {
 	lo, hi  string
 	since   uint64
 	reverse bool // the scan is descending
 }
 
-// stretch describes the deleted keys that a scan passes between two existing keys.
-type stretch struct {
+// tombstoneSpan describes the deleted keys that a scan passes between two existing keys.
+type tombstoneSpan struct {
 	entries int
-	// Set once entries reaches runEntries: the position where the stretch began, and the claim of the scan.
+	// Set once entries reaches minRangeEntries: the position where the span began, and the claim of the scan.
 	start string
 	claim *claim
 }
 
-// passLocked counts the entries of a deleted key. If a known run begins at the current position, it skips the run.
-func (s *stretch) passLocked(it *Iterator, entries int) {
-	it.r.e.upkeep.passed.Add(uint64(entries))
-	steps := s.entries / runEntries
-	if s.entries += entries; s.entries/runEntries == steps {
+// passLocked counts the entries of a deleted key. If a known range begins at the current position, it skips the range.
+func (s *tombstoneSpan) passLocked(it *Iterator, entries int) {
+	it.r.e.counters.passed.Add(uint64(entries))
+	steps := s.entries / minRangeEntries
+	if s.entries += entries; s.entries/minRangeEntries == steps {
 		return
 	}
-	rs := &it.r.e.runs
+	rs := &it.r.e.tombstones
 	if s.claim == nil {
 		s.start = string(it.from)
 		s.claim = rs.claim(it.from, it.opt)
@@ -70,22 +70,22 @@ func (s *stretch) passLocked(it *Iterator, entries int) {
 	}
 }
 
-// endLocked adds the stretch to the runs if it was long enough. The stretch ends at it.key, which is the existing key
+// endLocked adds the span to the ranges if it was long enough. The span ends at it.key, which is the existing key
 // that the scan found, or else the last deleted one.
-func (s *stretch) endLocked(it *Iterator) {
+func (s *tombstoneSpan) endLocked(it *Iterator) {
 	if s.claim == nil {
 		return
 	}
-	found := run{lo: s.start, hi: string(it.key), since: it.r.at.seq, entries: s.entries}
+	found := tombstoneRange{lo: s.start, hi: string(it.key), since: it.r.at.seq, entries: s.entries}
 	if it.opt.Reverse {
 		found.lo, found.hi = string(it.key)+"\x00", s.start
 	}
-	it.r.e.runs.learn(s.claim, found, it.r.e.floor())
+	it.r.e.tombstones.learn(s.claim, found, it.r.e.floor())
 }
 
-// jump returns the position after the known runs at from, for a scan at sequence number seq. ok is false if there is
-// no run at from.
-func (rs *runs) jump(from []byte, seq uint64, reverse bool) (to string, ok bool) {
+// jump returns the position after the known ranges at from, for a scan at sequence number seq. ok is false if there is
+// no range at from.
+func (rs *tombstoneRanges) jump(from []byte, seq uint64, reverse bool) (to string, ok bool) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	step, at := 1, sort.Search(len(rs.list), func(i int) bool { return rs.list[i].hi > string(from) })
@@ -109,7 +109,7 @@ func (rs *runs) jump(from []byte, seq uint64, reverse bool) (to string, ok bool)
 
 // claim returns a claim for a scan that passes deleted keys, beginning at from. Scans in the same direction share
 // claims.
-func (rs *runs) claim(from []byte, opt ScanOptions) *claim {
+func (rs *tombstoneRanges) claim(from []byte, opt ScanOptions) *claim {
 	c := &claim{lo: string(from), hi: string(opt.End), reverse: opt.Reverse}
 	if opt.Reverse {
 		c.lo, c.hi = string(opt.Start), string(from)
@@ -129,14 +129,14 @@ func (rs *runs) claim(from []byte, opt ScanOptions) *claim {
 	return c
 }
 
-// learn adds the run found, in which a scan has found no key, as far as the claim c proves it. floor is the lowest
+// learn adds the range found, in which a scan has found no key, as far as the claim c proves it. floor is the lowest
 // sequence number that an open reader has.
-func (rs *runs) learn(c *claim, found run, floor uint64) {
+func (rs *tombstoneRanges) learn(c *claim, found tombstoneRange, floor uint64) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	mine := slices.Index(rs.claims, c)
 	if mine < 0 {
-		// Another scan has used the claim, or it was dropped to make room. Commits since then have not cut it, and
+		// Another scan has used the claim, or it was dropped to make space. Commits since then have not cut it, and
 		// may have set keys in its range.
 		return
 	}
@@ -146,7 +146,7 @@ func (rs *runs) learn(c *claim, found run, floor uint64) {
 		return // too old a reader; a later scan can use the claim
 	}
 	rs.claims = slices.Delete(rs.claims, mine, mine+1)
-	// Known runs are not replaced, because older readers can use them.
+	// Known ranges are not replaced, because older readers can use them.
 	at := sort.Search(len(rs.list), func(i int) bool { return rs.list[i].hi > found.lo })
 	for ; at < len(rs.list) && rs.list[at].lo <= found.lo; at++ {
 		found.lo = rs.list[at].hi
@@ -162,8 +162,8 @@ func (rs *runs) learn(c *claim, found run, floor uint64) {
 	rs.bound()
 }
 
-// bound removes the runs with the fewest entries until the others fit the limits.
-func (rs *runs) bound() {
+// bound removes the ranges with the fewest entries until the others fit the limits.
+func (rs *tombstoneRanges) bound() {
 	for {
 		cheapest, bytes := 0, 0
 		for i := range rs.list {
@@ -172,15 +172,15 @@ func (rs *runs) bound() {
 				cheapest = i
 			}
 		}
-		if len(rs.list) <= maxRuns && bytes <= maxRunBytes {
+		if len(rs.list) <= maxRanges && bytes <= maxRangeBytes {
 			return
 		}
 		rs.list = slices.Delete(rs.list, cheapest, cheapest+1)
 	}
 }
 
-// join merges adjacent runs that all open readers can use. since of the merged run is the highest of its parts.
-func (rs *runs) join(floor uint64) {
+// join merges adjacent ranges that all open readers can use. since of the merged range is the highest of its parts.
+func (rs *tombstoneRanges) join(floor uint64) {
 	joined := rs.list[:1]
 	for _, r := range rs.list[1:] {
 		last := &joined[len(joined)-1]
@@ -194,9 +194,9 @@ func (rs *runs) join(floor uint64) {
 	rs.list = joined
 }
 
-// cut removes the keys that a commit sets from all runs and claims. seq is the commit's sequence number. cut must be
+// cut removes the keys that a commit sets from all ranges and claims. seq is the commit's sequence number. cut must be
 // called before the commit is visible.
-func (rs *runs) cut(keys []writtenKey, seq uint64) {
+func (rs *tombstoneRanges) cut(keys []writtenKey, seq uint64) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.seq = seq
@@ -218,14 +218,14 @@ func (rs *runs) cut(keys []writtenKey, seq uint64) {
 		before.hi, behind.lo = string(k.key), string(k.key)+"\x00"
 		before.entries = rs.list[at].before(string(k.key))
 		behind.entries -= before.entries
-		parts := slices.DeleteFunc([]run{before, behind}, func(r run) bool { return r.lo >= r.hi || r.entries < runEntries })
+		parts := slices.DeleteFunc([]tombstoneRange{before, behind}, func(r tombstoneRange) bool { return r.lo >= r.hi || r.entries < minRangeEntries })
 		rs.list = slices.Replace(rs.list, at, at+1, parts...)
 		rs.bound()
 	}
 }
 
-// before estimates how many of the run's entries lie before key. It assumes that the keys are evenly distributed.
-func (r *run) before(key string) int {
+// before estimates how many of the range's entries lie before key. It assumes that the keys are evenly distributed.
+func (r *tombstoneRange) before(key string) int {
 	same := 0
 	for same < len(r.lo) && r.lo[same] == r.hi[same] {
 		same++

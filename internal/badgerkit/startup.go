@@ -10,33 +10,33 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 )
 
-// doubtName is the file whose presence makes the next start verify all tables.
-const doubtName = "VERIFY"
+// verifyName is the file whose presence makes the next start verify all tables.
+const verifyName = "VERIFY"
 
-// Doubt makes the next Recover of the database in dir verify all of its tables. It is called when a running node
-// finds damage. The node has to stop then, and its next start must find out at once, not minutes later, whether the
-// disk is damaged. A Tree calls Doubt by itself.
-func Doubt(dir string) {
-	// If this fails, the damage is found when it is read again.
-	_ = os.WriteFile(filepath.Join(dir, doubtName), nil, 0o600)
+// ScheduleVerify makes the next Recover of the database in dir verify all of its tables. It is called when a running
+// node finds corruption. The node has to stop then, and its next start must find out at once, not minutes later, whether
+// the disk is corrupt. A Tree calls ScheduleVerify by itself.
+func ScheduleVerify(dir string) {
+	// If this fails, the corruption is found when it is read again.
+	_ = os.WriteFile(filepath.Join(dir, verifyName), nil, 0o600)
 }
 
-// Doubted reports whether Doubt was called for dir, and no Recover has verified all tables since.
-func Doubted(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, doubtName))
+// VerifyScheduled reports whether ScheduleVerify was called for dir, and no Recover has verified all tables since.
+func VerifyScheduled(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, verifyName))
 	return err == nil
 }
 
-// verifyAtStart verifies what Badger reads of the tables when it opens the database. With whole, or after Doubt, it
+// verifyAtStart verifies what Badger reads of the tables when it opens the database. With whole, or after ScheduleVerify, it
 // verifies all blocks.
 func verifyAtStart(opt badger.Options, whole bool) error {
-	doubted := Doubted(opt.Dir)
-	err := verifyTables(opt, whole || doubted)
+	verifyAll := VerifyScheduled(opt.Dir)
+	err := verifyTables(opt, whole || verifyAll)
 	switch {
 	case errors.Is(err, ErrCorrupt):
-		Doubt(opt.Dir)
-	case err == nil && doubted:
-		return os.Remove(filepath.Join(opt.Dir, doubtName))
+		ScheduleVerify(opt.Dir)
+	case err == nil && verifyAll:
+		return os.Remove(filepath.Join(opt.Dir, verifyName))
 	}
 	return err
 }

@@ -62,12 +62,12 @@ func TestFlippedBytes(t *testing.T) {
 						}
 						mask := byte(1 + rnd.IntN(255))
 						what := fmt.Sprintf("%s, %s, byte %d of %d ^ %#x", from.name, filepath.Base(file), at, size, mask)
-						damaged := copyDir(t, from.dir)
+						corrupted := copyDir(t, from.dir)
 						b[at] ^= mask
-						must(t, os.WriteFile(filepath.Join(damaged, filepath.Base(file)), b, 0o600))
+						must(t, os.WriteFile(filepath.Join(corrupted, filepath.Base(file)), b, 0o600))
 						b[at] ^= mask
-						openDamaged(t, testConfig(t, damaged, c.change), what)
-						must(t, os.RemoveAll(damaged))
+						openCorrupt(t, testConfig(t, corrupted, c.change), what)
+						must(t, os.RemoveAll(corrupted))
 					}
 				}
 			}
@@ -75,7 +75,7 @@ func TestFlippedBytes(t *testing.T) {
 	}
 }
 
-func openDamaged(t *testing.T, cfg Config, what string) {
+func openCorrupt(t *testing.T, cfg Config, what string) {
 	t.Helper()
 	cfg.OnFatal = func(err error) {
 		if !errors.Is(err, ErrCorrupt) {
@@ -84,7 +84,7 @@ func openDamaged(t *testing.T, cfg Config, what string) {
 	}
 	e, err := Open(cfg)
 	if err != nil {
-		// A registry that is damaged at its beginning looks like one with another key.
+		// A registry that is corrupt at its beginning looks like one with another key.
 		sameAsWrongKey := len(cfg.EncryptionKeys) > 0 && errors.Is(err, badger.ErrEncryptionKeyMismatch)
 		if !errors.Is(err, ErrCorrupt) && !sameAsWrongKey {
 			t.Errorf("%s: %v", what, err)
@@ -96,9 +96,9 @@ func openDamaged(t *testing.T, cfg Config, what string) {
 	}
 }
 
-// TestDamageIsFoundByTheFirstRead: Open does not verify every block. A read that needs a damaged block must return an
+// TestCorruptionIsFoundByTheFirstRead: Open does not verify every block. A read that needs a corrupt block must return an
 // error instead of missing keys, and the next Open must fail.
-func TestDamageIsFoundByTheFirstRead(t *testing.T) {
+func TestCorruptionIsFoundByTheFirstRead(t *testing.T) {
 	dir := freshDir(t)
 	e := open(t, dir)
 	want := model{}
@@ -122,45 +122,45 @@ func TestDamageIsFoundByTheFirstRead(t *testing.T) {
 	must(t, os.WriteFile(tables[0], b, 0o600))
 
 	for name, find := range map[string]func(*testing.T, *Reader) error{
-		"get": func(t *testing.T, r *Reader) (damage error) {
+		"get": func(t *testing.T, r *Reader) (corruption error) {
 			for key, value := range want {
 				got, found, err := r.Get([]byte(key))
 				if err == nil && string(got) != value {
 					t.Fatalf("get %s: found %v, %q", key, found, got)
 				}
 				if err != nil {
-					damage = err
+					corruption = err
 				}
 			}
-			return damage
+			return corruption
 		},
-		"scan":      func(t *testing.T, r *Reader) error { return scanDamaged(t, r, want, ScanOptions{}) },
-		"scan keys": func(t *testing.T, r *Reader) error { return scanDamaged(t, r, want, ScanOptions{KeysOnly: true}) },
-		"scan down": func(t *testing.T, r *Reader) error { return scanDamaged(t, r, want, ScanOptions{Reverse: true}) },
+		"scan":      func(t *testing.T, r *Reader) error { return scanCorrupt(t, r, want, ScanOptions{}) },
+		"scan keys": func(t *testing.T, r *Reader) error { return scanCorrupt(t, r, want, ScanOptions{KeysOnly: true}) },
+		"scan down": func(t *testing.T, r *Reader) error { return scanCorrupt(t, r, want, ScanOptions{Reverse: true}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			fatal := make(chan error, 1)
-			damaged := copyDir(t, dir)
-			e := open(t, damaged, func(c *Config) { c.OnFatal = func(err error) { fatal <- err } })
+			corrupted := copyDir(t, dir)
+			e := open(t, corrupted, func(c *Config) { c.OnFatal = func(err error) { fatal <- err } })
 			r, err := e.Read()
 			if err == nil {
 				err = find(t, r)
 			}
 			if !errors.Is(err, ErrCorrupt) {
-				t.Errorf("no damage: %v", err)
+				t.Errorf("no corruption: %v", err)
 			}
 			if err := <-fatal; !errors.Is(err, ErrCorrupt) {
 				t.Errorf("the engine reports %v", err)
 			}
-			if _, err := Open(testConfig(t, copyDir(t, damaged))); !errors.Is(err, ErrCorrupt) {
+			if _, err := Open(testConfig(t, copyDir(t, corrupted))); !errors.Is(err, ErrCorrupt) {
 				t.Errorf("the next start: %v", err)
 			}
 		})
 	}
 }
 
-// scanDamaged fails the test if a scan skips a key before it returns an error.
-func scanDamaged(t *testing.T, r *Reader, want model, opt ScanOptions) error {
+// scanCorrupt fails the test if a scan skips a key before it returns an error.
+func scanCorrupt(t *testing.T, r *Reader, want model, opt ScanOptions) error {
 	t.Helper()
 	it := r.Scan(opt)
 	defer it.Close()
@@ -176,8 +176,8 @@ func scanDamaged(t *testing.T, r *Reader, want model, opt ScanOptions) error {
 	return it.Err()
 }
 
-// TestScrubTables damages a key in the files of a running engine. Without any read of the key, the
-// scrub must report the damage. It must not report tables that a merge removes meanwhile.
+// TestScrubTables corrupts a key in the files of a running engine. Without any read of the key, the
+// scrub must report the corruption. It must not report tables that a merge removes meanwhile.
 func TestScrubTables(t *testing.T) {
 	dir := freshDir(t)
 	e := open(t, dir)
@@ -215,10 +215,10 @@ func TestScrubTables(t *testing.T) {
 	}
 }
 
-// TestDamageInAnOlderLog: a start replays several log files. Each of them, except the newest, was synced before the
-// next one was created, so a damaged byte there is damage and not a torn write. It must not remove a commit from the
+// TestCorruptionInAnOlderLog: a start replays several log files. Each of them, except the newest, was synced before the
+// next one was created, so a corrupt byte there is corruption and not a torn write. It must not remove a commit from the
 // middle of history.
-func TestDamageInAnOlderLog(t *testing.T) {
+func TestCorruptionInAnOlderLog(t *testing.T) {
 	dir := freshDir(t)
 	small := func(c *Config) { c.ValueLogFileBytes = 1 << 20 }
 	e := open(t, dir, small)
@@ -248,8 +248,8 @@ func TestDamageInAnOlderLog(t *testing.T) {
 	}
 }
 
-// TestWrongKeyIsNoDamage: a wrong encryption key must not match ErrCorrupt, or the node would discard its data.
-func TestWrongKeyIsNoDamage(t *testing.T) {
+// TestWrongKeyIsNotCorruption: a wrong encryption key must not match ErrCorrupt, or the node would discard its data.
+func TestWrongKeyIsNotCorruption(t *testing.T) {
 	encrypted := func(c *Config) { c.EncryptionKeys = [][]byte{[]byte("0123456789abcdef")} }
 	dir := freshDir(t)
 	e, err := Open(testConfig(t, dir, encrypted))
@@ -269,9 +269,9 @@ func TestWrongKeyIsNoDamage(t *testing.T) {
 	must(t, again.Close())
 }
 
-// TestCloseGivesUpOverDamage: a node crashes with level 0 full, and one block is damaged. After the next start no
-// compaction can make room, and Badger's Close would wait for one forever.
-func TestCloseGivesUpOverDamage(t *testing.T) {
+// TestCloseGivesUpOverCorruption: a node crashes with level 0 full, and one block is corrupt. After the next start no
+// compaction can make space, and Badger's Close would wait for one forever.
+func TestCloseGivesUpOverCorruption(t *testing.T) {
 	long.Test(t)
 	dir := freshDir(t)
 	e := open(t, dir, func(c *Config) {
@@ -292,6 +292,6 @@ func TestCloseGivesUpOverDamage(t *testing.T) {
 	e = open(t, dir, func(c *Config) { c.OnFatal = nil })
 	_ = tryCommit(e, 1, []entry{put("x", "")}) // Close must have a memtable to write to disk
 	if err := e.Close(); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("closed over damage: %v", err)
+		t.Errorf("closed over corruption: %v", err)
 	}
 }

@@ -15,21 +15,21 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 )
 
-// kept is a Keeper with a fake database and a fake disk.
+// kept is a Supervisor with a fake database and a fake disk.
 type kept struct {
-	*Keeper
+	*Supervisor
 	db     *Database
 	free   atomic.Uint64
 	fatal  chan error
 	closed atomic.Int32
 }
 
-func keep(t *testing.T, change func(*KeeperConfig, *DatabaseConfig)) *kept {
+func keep(t *testing.T, change func(*SupervisorConfig, *DatabaseConfig)) *kept {
 	t.Helper()
 	k := &kept{fatal: make(chan error, 10)}
 	k.free.Store(1 << 40)
-	cfg := KeeperConfig{
-		Name: "store", OnFatal: func(err error) { k.fatal <- err }, StallTimeout: time.Minute, LookEvery: 5 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
+	cfg := SupervisorConfig{
+		Name: "store", OnFatal: func(err error) { k.fatal <- err }, StallTimeout: time.Minute, PollInterval: 5 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
 		Dir: t.TempDir(), FreeBytes: func(string) (uint64, error) { return k.free.Load(), nil },
 		StopBytes: 100, MinFreeBytes: 1000, SpareBytes: 500,
 	}
@@ -42,7 +42,7 @@ func keep(t *testing.T, change func(*KeeperConfig, *DatabaseConfig)) *kept {
 		change(&cfg, &dbCfg)
 	}
 	var err error
-	if k.Keeper, err = NewKeeper(cfg); err != nil {
+	if k.Supervisor, err = NewSupervisor(cfg); err != nil {
 		t.Fatal(err)
 	}
 	k.db = k.Add(dbCfg)
@@ -83,7 +83,7 @@ func TestFirstErrorIsFinal(t *testing.T) {
 	}
 	close(end)
 	for name, err := range map[string]error{
-		"late": <-late, "enter": k.db.Enter(), "room": k.Room(1 << 50), "err": k.Err(), "collect": k.db.Collect(t.Context(), nothing),
+		"late": <-late, "enter": k.db.Enter(), "space": k.AwaitSpace(1 << 50), "err": k.Err(), "collect": k.db.Collect(t.Context(), nothing),
 		"replace": k.db.Replace("x", nothing), "fail": k.Fail(errors.New("another")),
 	} {
 		if !errors.Is(err, broken) || !errors.Is(err, ErrFailed) {
@@ -101,7 +101,7 @@ func TestFirstErrorIsFinal(t *testing.T) {
 // TestStallIsNoProgress: overlapping writes may keep the database busy for longer than the timeout, as long as some
 // of them end.
 func TestStallIsNoProgress(t *testing.T) {
-	k := keep(t, func(c *KeeperConfig, _ *DatabaseConfig) { c.StallTimeout = 200 * time.Millisecond })
+	k := keep(t, func(c *SupervisorConfig, _ *DatabaseConfig) { c.StallTimeout = 200 * time.Millisecond })
 	k.Start()
 	end := make(chan struct{})
 	var hung sync.WaitGroup
@@ -110,7 +110,7 @@ func TestStallIsNoProgress(t *testing.T) {
 			t.Errorf("the hung write: %v", err)
 		}
 	})
-	eventually(t, "the write is under way", func() bool { n, _ := k.db.Pending(); return n == 1 })
+	eventually(t, "the write is in progress", func() bool { n, _ := k.db.Pending(); return n == 1 })
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for range 20 { // twice the timeout
@@ -126,21 +126,21 @@ func TestStallIsNoProgress(t *testing.T) {
 	hung.Wait()
 }
 
-func TestKeeperFailsWithoutSpace(t *testing.T) {
+func TestSupervisorFailsWithoutSpace(t *testing.T) {
 	k := keep(t, nil)
 	for _, step := range []struct {
 		free uint64
 		full bool
 	}{{1000, false}, {999, true}, {1499, true}, {1500, false}, {1200, false}, {150, true}} {
 		k.free.Store(step.free)
-		if err := k.Room(0); err != nil || k.Full() != step.full {
+		if err := k.AwaitSpace(0); err != nil || k.Full() != step.full {
 			t.Errorf("%d free: full is %v, %v", step.free, k.Full(), err)
 		}
 	}
-	if err := k.Room(51); !errors.Is(err, ErrNoSpace) || !errors.Is(k.Err(), ErrNoSpace) {
+	if err := k.AwaitSpace(51); !errors.Is(err, ErrNoSpace) || !errors.Is(k.Err(), ErrNoSpace) {
 		t.Errorf("51 bytes more with 150 free: %v", err)
 	}
-	if _, err := NewKeeper(KeeperConfig{
+	if _, err := NewSupervisor(SupervisorConfig{
 		FreeBytes: func(string) (uint64, error) { return 99, nil }, StopBytes: 100,
 		Logger: slog.New(slog.DiscardHandler),
 	}); !errors.Is(err, ErrNoSpace) {
@@ -148,49 +148,49 @@ func TestKeeperFailsWithoutSpace(t *testing.T) {
 	}
 }
 
-// TestCompactionsTakeSpaceForAMoment: compactions may briefly use the reserve. The Keeper fails only if they use more
+// TestCompactionsTakeSpaceForAMoment: compactions may briefly use the reserve. The Supervisor fails only if they use more
 // than half of it.
 func TestCompactionsTakeSpaceForAMoment(t *testing.T) {
-	k := keep(t, func(c *KeeperConfig, _ *DatabaseConfig) { c.LookEvery = time.Hour })
+	k := keep(t, func(c *SupervisorConfig, _ *DatabaseConfig) { c.PollInterval = time.Hour })
 	k.free.Store(60)
-	room := make(chan error)
-	go func() { room <- k.Room(0) }()
+	space := make(chan error)
+	go func() { space <- k.AwaitSpace(0) }()
 	select {
-	case err := <-room:
+	case err := <-space:
 		t.Fatalf("it did not wait: %v", err)
-	case <-time.After(3 * settlePoll):
+	case <-time.After(3 * lowSpaceInterval):
 	}
 	k.free.Store(100)
-	if err := <-room; err != nil {
+	if err := <-space; err != nil {
 		t.Error(err)
 	}
 	k.free.Store(49)
-	if err := k.Room(0); !errors.Is(err, ErrNoSpace) {
+	if err := k.AwaitSpace(0); !errors.Is(err, ErrNoSpace) {
 		t.Error(err)
 	}
 }
 
-// TestRoomIsLeftForCompactions: Left subtracts the space that compactions need, and Full returns true before that
+// TestSpaceIsLeftForCompactions: Left subtracts the space that compactions need, and Full returns true before that
 // space is used.
-func TestRoomIsLeftForCompactions(t *testing.T) {
+func TestSpaceIsLeftForCompactions(t *testing.T) {
 	var reserve atomic.Uint64
-	k := keep(t, func(c *KeeperConfig, _ *DatabaseConfig) { c.ReserveBytes = reserve.Load })
+	k := keep(t, func(c *SupervisorConfig, _ *DatabaseConfig) { c.ReserveBytes = reserve.Load })
 	k.free.Store(1500)
-	if left := k.Left(); left != 1400 || k.Full() {
+	if left := k.Available(); left != 1400 || k.Full() {
 		t.Errorf("%d left, full is %v", left, k.Full())
 	}
 	reserve.Store(600)
-	if err := k.Room(0); err != nil {
+	if err := k.AwaitSpace(0); err != nil {
 		t.Fatal(err)
 	}
-	if left := k.Left(); left != 800 || !k.Full() {
+	if left := k.Available(); left != 800 || !k.Full() {
 		t.Errorf("with a reserve of 600 %d left, full is %v", left, k.Full())
 	}
 	k.free.Store(650)
-	if left := k.Left(); left != -50 {
+	if left := k.Available(); left != -50 {
 		t.Errorf("%d left", left)
 	}
-	if err := k.Room(0); err != nil || !k.Spares(0, 600) || k.Spares(0, 601) || !k.Spares(550, 0) || k.Spares(551, 0) {
+	if err := k.AwaitSpace(0); err != nil || !k.FitsCleanup(0, 600) || k.FitsCleanup(0, 601) || !k.FitsCleanup(550, 0) || k.FitsCleanup(551, 0) {
 		t.Errorf("work that frees space may use half of the reserve: %v", err)
 	}
 }
@@ -229,7 +229,7 @@ func TestCloseWaits(t *testing.T) {
 	}
 }
 
-// TestTaskErrorIsFinal: an error of a task makes the Keeper fail and ends the other tasks.
+// TestTaskErrorIsFinal: an error of a task makes the Supervisor fail and ends the other tasks.
 func TestTaskErrorIsFinal(t *testing.T) {
 	k := keep(t, nil)
 	ended := make(chan struct{})
@@ -247,7 +247,7 @@ func TestTaskErrorIsFinal(t *testing.T) {
 // TestCollectionRests: collection pauses while there are few files, unless another goroutine waits for it or disk
 // space is low.
 func TestCollectionRests(t *testing.T) {
-	for files, want := range map[int]int{0: 3, calmFiles: 3, calmFiles + 1: 1, 2 * calmFiles: 1, 2*calmFiles + 1: 0, 100: 0} {
+	for files, want := range map[int]int{0: 3, throttledFiles: 3, throttledFiles + 1: 1, 2 * throttledFiles: 1, 2*throttledFiles + 1: 0, 100: 0} {
 		if got := restFactor(files); got != want {
 			t.Errorf("%d files: %d, want %d", files, got, want)
 		}
@@ -259,7 +259,7 @@ func TestCollectionRests(t *testing.T) {
 		t.Error("nobody wants the turn")
 	}
 	// A round holds the token and pauses for a long time.
-	<-k.db.collection.turn
+	<-k.db.collection.token
 	rested := make(chan bool)
 	go func() { rested <- k.db.rest(t.Context(), time.Hour) }()
 	done := make(chan error)
@@ -270,12 +270,12 @@ func TestCollectionRests(t *testing.T) {
 	if err := k.db.Collect(ended, nothing); !errors.Is(err, context.Canceled) {
 		t.Errorf("Collect with an ended context: %v", err)
 	}
-	k.db.collection.turn <- struct{}{}
+	k.db.collection.token <- struct{}{}
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
 	k.free.Store(1100)
-	if err := k.Room(0); err != nil || !k.db.rest(t.Context(), time.Hour) {
+	if err := k.AwaitSpace(0); err != nil || !k.db.rest(t.Context(), time.Hour) {
 		t.Errorf("short of space, and it rested: %v", err)
 	}
 }
@@ -284,7 +284,7 @@ func TestCollectionRests(t *testing.T) {
 // many new files.
 func TestCollectionRounds(t *testing.T) {
 	var rounds, files atomic.Int32
-	k := keep(t, func(c *KeeperConfig, d *DatabaseConfig) {
+	k := keep(t, func(c *SupervisorConfig, d *DatabaseConfig) {
 		c.CollectEvery = time.Millisecond
 		d.Round = func(begins bool) {
 			if begins {
@@ -299,14 +299,14 @@ func TestCollectionRounds(t *testing.T) {
 		}
 	})
 	due := func() bool {
-		<-k.db.collection.turn
-		defer func() { k.db.collection.turn <- struct{}{} }()
+		<-k.db.collection.token
+		defer func() { k.db.collection.token <- struct{}{} }()
 		return k.db.collectionDue()
 	}
 	if due() {
 		t.Error("due with no files and no writes")
 	}
-	for i := range pileFiles {
+	for i := range backlogFiles {
 		if err := os.WriteFile(filepath.Join(k.cfg.Dir, fmt.Sprint(i, ".vlog")), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -317,8 +317,8 @@ func TestCollectionRounds(t *testing.T) {
 	files.Store(3)
 	k.Start()
 	eventually(t, "a round ends that found nothing", func() bool {
-		<-k.db.collection.turn
-		defer func() { k.db.collection.turn <- struct{}{} }()
+		<-k.db.collection.token
+		defer func() { k.db.collection.token <- struct{}{} }()
 		return rounds.Load() > 1 && k.db.collection.idle
 	})
 	if n := k.db.Stats().CollectedFiles; n != 3 {
@@ -334,9 +334,9 @@ func TestCollectionRounds(t *testing.T) {
 	eventually(t, "a round follows a write", func() bool { return rounds.Load() > before })
 }
 
-// TestCollectionPanicIsDamage: a panic of Badger over damaged files during a collection is reported as damage.
-func TestCollectionPanicIsDamage(t *testing.T) {
-	k := keep(t, func(_ *KeeperConfig, d *DatabaseConfig) {
+// TestCollectionPanicIsCorruption: a panic of Badger over corrupt files during a collection is reported as corruption.
+func TestCollectionPanicIsCorruption(t *testing.T) {
+	k := keep(t, func(_ *SupervisorConfig, d *DatabaseConfig) {
 		d.Collect = func(float64) error { panic("slice bounds out of range") }
 	})
 	if err := k.db.Collect(t.Context(), nothing); !errors.Is(err, ErrCorrupt) || !errors.Is(k.Err(), ErrCorrupt) {
@@ -349,7 +349,7 @@ func TestCollectionPanicIsDamage(t *testing.T) {
 func TestWritesWaitForLevelZero(t *testing.T) {
 	var full atomic.Int64
 	full.Store(8)
-	k := keep(t, func(_ *KeeperConfig, db *DatabaseConfig) {
+	k := keep(t, func(_ *SupervisorConfig, db *DatabaseConfig) {
 		db.Tables = func(bool) []badger.TableInfo { return make([]badger.TableInfo, full.Load()) }
 	})
 	written := make(chan error, 1)
@@ -358,7 +358,7 @@ func TestWritesWaitForLevelZero(t *testing.T) {
 	select {
 	case err := <-written:
 		t.Fatalf("a write did not wait: %v", err)
-	case <-time.After(5 * lookPeriod):
+	case <-time.After(5 * checkPeriod):
 	}
 	full.Store(7)
 	if err := <-written; err != nil {
@@ -372,7 +372,7 @@ func TestWritesWaitForLevelZero(t *testing.T) {
 // TestExtend: the newest value log gets its whole length, but only while no call is in progress, and not before it has an
 // entry or if it is nearly full.
 func TestExtend(t *testing.T) {
-	k := keep(t, func(_ *KeeperConfig, c *DatabaseConfig) { c.LogFileBytes = 1000 })
+	k := keep(t, func(_ *SupervisorConfig, c *DatabaseConfig) { c.LogFileBytes = 1000 })
 	sizes := func() (sizes [2]int64) {
 		for i := range sizes {
 			info, err := os.Stat(filepath.Join(k.cfg.Dir, fmt.Sprint(i, ".vlog")))

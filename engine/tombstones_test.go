@@ -16,14 +16,14 @@ import (
 // first returns the first key of the range and the number of entries of deleted keys that the scan passed.
 func first(t testing.TB, r *Reader, opt ScanOptions) (key string, passed uint64) {
 	t.Helper()
-	before := r.e.upkeep.passed.Load()
+	before := r.e.counters.passed.Load()
 	it := r.Scan(opt)
 	defer it.Close()
 	if it.Next() {
 		key = string(it.Key())
 	}
 	must(t, it.Err())
-	return key, r.e.upkeep.passed.Load() - before
+	return key, r.e.counters.passed.Load() - before
 }
 
 // TestQueueStaysFast removes keys from one end of a queue, one per commit, while others are added at the other end.
@@ -68,26 +68,26 @@ func TestQueueStaysFast(t *testing.T) {
 				most = max(most, passed)
 			}
 			if i == pops/2 {
-				old.Close() // as long as it is open, its runs cannot be joined with newer ones
+				old.Close() // as long as it is open, its ranges cannot be joined with newer ones
 			}
 			w := begin(t, e)
 			w.Delete([]byte(key))
 			w.Set(name(dead+pops+i), nil)
 			must(t, w.Commit(nil))
 		}
-		t.Logf("reverse %v: %v for each pop and its commit, %d runs", reverse, time.Since(began)/pops, len(e.runs.list))
-		if most > 3*runEntries {
+		t.Logf("reverse %v: %v for each pop and its commit, %d ranges", reverse, time.Since(began)/pops, len(e.tombstones.list))
+		if most > 3*minRangeEntries {
 			t.Errorf("a pop passed %d entries", most)
 		}
-		if len(e.runs.list) > 2 || len(e.runs.claims) > 1 {
-			t.Errorf("%d runs and %d claims for one queue", len(e.runs.list), len(e.runs.claims))
+		if len(e.tombstones.list) > 2 || len(e.tombstones.claims) > 1 {
+			t.Errorf("%d ranges and %d claims for one queue", len(e.tombstones.list), len(e.tombstones.claims))
 		}
 	}
 }
 
-// TestLongDeletedKeysArePassedOnce: scans remember runs of deleted keys even if the keys are long.
+// TestLongDeletedKeysArePassedOnce: scans remember ranges of deleted keys even if the keys are long.
 func TestLongDeletedKeysArePassedOnce(t *testing.T) {
-	const keys = 10 * runEntries
+	const keys = 10 * minRangeEntries
 	for _, length := range long.Size([]int{10, 2000}, []int{10, 2000, MaxKeyBytes - 1}) {
 		e := open(t, freshDir(t))
 		var entries []entry
@@ -97,16 +97,16 @@ func TestLongDeletedKeysArePassedOnce(t *testing.T) {
 		commitAll(t, e, "", entries...)
 		r, all := read(t, e), ScanOptions{Start: []byte("q"), End: []byte("r")}
 		first(t, r, all)
-		if _, passed := first(t, r, all); passed > 2*runEntries {
+		if _, passed := first(t, r, all); passed > 2*minRangeEntries {
 			t.Errorf("with keys of %d bytes the second scan passed %d deleted ones", length, passed)
 		}
 		r.Close()
 	}
 }
 
-// TestRunsNeverHideAKey compares scans of old and new readers with a model, while ranges of keys are written and
+// TestTombstoneRangesNeverHideAKey compares scans of old and new readers with a model, while ranges of keys are written and
 // deleted.
-func TestRunsNeverHideAKey(t *testing.T) {
+func TestTombstoneRangesNeverHideAKey(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))
@@ -153,16 +153,16 @@ func TestRunsNeverHideAKey(t *testing.T) {
 				t.Fatalf("scan %+v: %q, want %q", opt, got, want)
 			}
 		}
-		known = max(known, len(e.runs.list))
+		known = max(known, len(e.tombstones.list))
 	}
 	if known < 3 {
-		t.Errorf("at most %d runs: too small a test", known)
+		t.Errorf("at most %d ranges: too small a test", known)
 	}
 }
 
-// TestRunsFollowCommits moves a single key around, with one commit for each move, while scans run. Each scan must
+// TestTombstoneRangesFollowCommits moves a single key around, with one commit for each move, while scans run. Each scan must
 // find the key exactly once.
-func TestRunsFollowCommits(t *testing.T) {
+func TestTombstoneRangesFollowCommits(t *testing.T) {
 	e := open(t, freshDir(t))
 	name := func() string { return fmt.Sprintf("k%04d", rand.IntN(3000)) }
 	at := name()
@@ -202,24 +202,24 @@ func TestRunsFollowCommits(t *testing.T) {
 		}
 		commitAll(t, e, next, del(at), put(next, ""))
 		at = next
-		e.runs.mu.Lock()
-		known = max(known, len(e.runs.list))
-		e.runs.mu.Unlock()
+		e.tombstones.mu.Lock()
+		known = max(known, len(e.tombstones.list))
+		e.tombstones.mu.Unlock()
 	}
 	close(done)
 	wg.Wait()
 	if known == 0 {
-		t.Error("no run was ever known")
+		t.Error("no range was ever known")
 	}
 }
 
 // TestLateScanTeachesNothing: two scans pass the same deleted keys. A commit then sets one of these keys before the
-// second scan ends. The second scan has not seen that key, so it must not add a run.
+// second scan ends. The second scan has not seen that key, so it must not add a range.
 func TestLateScanTeachesNothing(t *testing.T) {
-	var rs runs
+	var rs tombstoneRanges
 	opt := ScanOptions{End: []byte("z")}
 	rs.cut(nil, 10)
-	found := run{lo: "a", hi: "y", since: 10, entries: 1000}
+	found := tombstoneRange{lo: "a", hi: "y", since: 10, entries: 1000}
 	first, second := rs.claim([]byte("a"), opt), rs.claim([]byte("a"), opt)
 	rs.learn(first, found, 10)
 	rs.cut([]writtenKey{{key: []byte("m")}}, 12)
@@ -229,31 +229,31 @@ func TestLateScanTeachesNothing(t *testing.T) {
 	}
 }
 
-// TestRunsAreBounded: beyond the limit, the runs with the fewest entries are removed first.
-func TestRunsAreBounded(t *testing.T) {
-	var rs runs
-	for i := range 2 * maxRuns {
+// TestTombstoneRangesAreBounded: beyond the limit, the ranges with the fewest entries are removed first.
+func TestTombstoneRangesAreBounded(t *testing.T) {
+	var rs tombstoneRanges
+	for i := range 2 * maxRanges {
 		from := fmt.Appendf(nil, "k%04d", i)
 		c := rs.claim(from, ScanOptions{End: lastKey})
-		rs.learn(c, run{lo: string(from), hi: string(from) + "x", entries: 100 + i}, 0)
+		rs.learn(c, tombstoneRange{lo: string(from), hi: string(from) + "x", entries: 100 + i}, 0)
 	}
-	if len(rs.list) != maxRuns || len(rs.claims) != 0 {
-		t.Fatalf("%d runs, %d claims", len(rs.list), len(rs.claims))
+	if len(rs.list) != maxRanges || len(rs.claims) != 0 {
+		t.Fatalf("%d ranges, %d claims", len(rs.list), len(rs.claims))
 	}
-	if cheapest := rs.list[0]; cheapest.entries != 100+maxRuns {
+	if cheapest := rs.list[0]; cheapest.entries != 100+maxRanges {
 		t.Errorf("the cheapest has %d entries", cheapest.entries)
 	}
 	long := strings.Repeat("k", MaxKeyBytes-10)
-	for i := range 2 * maxRunBytes / len(long) {
+	for i := range 2 * maxRangeBytes / len(long) {
 		from := fmt.Sprintf("z%04d", i)
-		rs.learn(rs.claim([]byte(from), ScanOptions{End: lastKey}), run{lo: from, hi: from + long, entries: 1000 + i}, 0)
+		rs.learn(rs.claim([]byte(from), ScanOptions{End: lastKey}), tombstoneRange{lo: from, hi: from + long, entries: 1000 + i}, 0)
 	}
 	bytes := 0
 	for _, r := range rs.list {
 		bytes += len(r.lo) + len(r.hi)
 	}
-	if bytes > maxRunBytes || bytes < maxRunBytes/2 {
-		t.Errorf("the bounds of %d runs take %d bytes", len(rs.list), bytes)
+	if bytes > maxRangeBytes || bytes < maxRangeBytes/2 {
+		t.Errorf("the bounds of %d ranges take %d bytes", len(rs.list), bytes)
 	}
 	for range 2 * maxClaims {
 		rs.claim([]byte{byte(rand.IntN(200))}, ScanOptions{End: []byte{byte(rand.IntN(200))}})
@@ -263,8 +263,8 @@ func TestRunsAreBounded(t *testing.T) {
 	}
 }
 
-// TestPutsAmongDeletedKeys: new keys split a run of deleted keys. The cache must keep few of the resulting runs,
-// because each scan that adds a run walks all of them, but those few must still cover most of the range.
+// TestPutsAmongDeletedKeys: new keys split a range of deleted keys. The cache must keep few of the resulting ranges,
+// because each scan that adds a range walks all of them, but those few must still cover most of the range.
 func TestPutsAmongDeletedKeys(t *testing.T) {
 	const keys, puts = 1_000_000, 10_000
 	for name, c := range map[string]struct {
@@ -275,11 +275,11 @@ func TestPutsAmongDeletedKeys(t *testing.T) {
 		"downwards": {func(i int) int { return keys - 1 - i }, "q/", "q/990000"},
 		"anywhere":  {func(i int) int { return i * 7919 % keys }, "q/", "q/000000"},
 	} {
-		rs := runs{list: []run{{lo: "q/", hi: "q0", since: 1, entries: keys}}}
+		rs := tombstoneRanges{list: []tombstoneRange{{lo: "q/", hi: "q0", since: 1, entries: keys}}}
 		for i := range puts {
 			rs.cut([]writtenKey{{key: fmt.Appendf(nil, "q/%06d", c.key(i))}}, uint64(2+i))
-			if len(rs.list) > maxRuns {
-				t.Fatalf("%s: %d runs after %d puts", name, len(rs.list), i+1)
+			if len(rs.list) > maxRanges {
+				t.Fatalf("%s: %d ranges after %d puts", name, len(rs.list), i+1)
 			}
 		}
 		if to, _ := rs.jump([]byte(c.from), 1, false); to != c.to {

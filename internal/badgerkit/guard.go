@@ -14,7 +14,7 @@ import (
 // panic of Badger that is caused by the files' content matches ErrCorrupt. Errors of the environment (I/O, a held
 // lock, no space, no permission, another encryption key) are returned unchanged.
 //
-// After a panic, goroutines of Badger may still be running. This process must then not open the folder again under
+// After a panic, goroutines of Badger may still be running. This process must then not open the directory again under
 // the same options, unless nothing writes to it (see Recover).
 func Guard(opt badger.Options, open func() error) (err error) {
 	present, err := exists(opt)
@@ -29,7 +29,7 @@ func Guard(opt badger.Options, open func() error) (err error) {
 			markOpen(opt.Dir)
 		}
 	}()
-	defer Panicked(&err)
+	defer CatchPanic(&err)
 	if err := open(); err != nil {
 		if environmental(err) || errors.Is(err, ErrCorrupt) {
 			return err
@@ -48,21 +48,21 @@ func OpenManaged(opt badger.Options) (db *badger.DB, err error) {
 	return db, err
 }
 
-// Panicked converts a panic of Badger over damaged data into an error that matches ErrCorrupt. Deferred in a function
+// CatchPanic converts a panic of Badger over corrupt data into an error that matches ErrCorrupt. Deferred in a function
 // that reads:
 //
-//	defer badgerkit.Panicked(&err)
-func Panicked(err *error) {
+//	defer badgerkit.CatchPanic(&err)
+func CatchPanic(err *error) {
 	if p := recover(); p != nil {
-		if r, ok := p.(refusal); ok {
+		if r, ok := p.(abortError); ok {
 			*err = r.error
 			return
 		}
-		*err = fmt.Errorf("%w: Badger panicked while it read damaged data: %v", ErrCorrupt, p)
+		*err = fmt.Errorf("%w: Badger panicked while it read corrupt data: %v", ErrCorrupt, p)
 	}
 }
 
-// environment lists the system errors that do not indicate damaged content.
+// environment lists the system errors that do not indicate corrupt content.
 var environment = []syscall.Errno{
 	syscall.EIO, syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.ENOMEM, syscall.EMFILE, syscall.ENFILE,
 	syscall.EACCES, syscall.EPERM, syscall.EAGAIN, syscall.EINTR, syscall.EBUSY, syscall.ENODEV, syscall.ENXIO,
@@ -70,7 +70,7 @@ var environment = []syscall.Errno{
 }
 
 // environmental reports whether err has a cause other than the files' content. If an error of a failing disk counted
-// as damage, the node would discard data that it could read after a restart.
+// as corruption, the node would discard data that it could read after a restart.
 func environmental(err error) bool {
 	var errno syscall.Errno
 	if errors.As(err, &errno) || errors.Is(err, ErrNoSpace) ||

@@ -24,7 +24,7 @@ func TestGuard(t *testing.T) {
 		{"success", there, func() error { return nil }, false},
 		{"decoding", there, func() error { return errors.New("binary: varint overflows a 64-bit integer") }, true},
 		{"panic", there, func() error { return fmt.Errorf("%d", make([]byte, 1)[len(there)]) }, true},
-		{"damage, told already", there, func() error { return fmt.Errorf("x: %w", ErrCorrupt) }, true},
+		{"corruption, told already", there, func() error { return fmt.Errorf("x: %w", ErrCorrupt) }, true},
 		{"nothing there yet", t.TempDir(), func() error { return errors.New("a bad option") }, false},
 		{"I/O", there, func() error { return &os.PathError{Op: "read", Path: "f", Err: syscall.EIO} }, false},
 		{"I/O in Badger's words", there, func() error { return fmt.Errorf("Unable to replay. Error=%v", syscall.EIO) }, false},
@@ -39,7 +39,7 @@ func TestGuard(t *testing.T) {
 			}
 		})
 	}
-	// Errors of a real lock are no damage either.
+	// Errors of a real lock are not corruption either.
 	db, err := badger.Open(testOptions(there))
 	if err != nil {
 		t.Fatal(err)
@@ -50,7 +50,7 @@ func TestGuard(t *testing.T) {
 	}
 }
 
-// TestManifestLengths: after a damaged length, Badger silently ignores the rest of the manifest. The damage must be
+// TestManifestLengths: after a corrupt length, Badger silently ignores the rest of the manifest. The corruption must be
 // reported.
 func TestManifestLengths(t *testing.T) {
 	from := t.TempDir()
@@ -115,9 +115,9 @@ func TestContentEnd(t *testing.T) {
 	}
 }
 
-// TestValueLogDamage: in a log that was synced after each write, every changed byte is reported as damage, but an end
+// TestValueLogCorruption: in a log that was synced after each write, every changed byte is reported as corruption, but an end
 // that a crash has torn is not.
-func TestValueLogDamage(t *testing.T) {
+func TestValueLogCorruption(t *testing.T) {
 	dir := t.TempDir()
 	db := fill(t, dir, 30)
 	if err := db.Sync(); err != nil {
@@ -128,49 +128,49 @@ func TestValueLogDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	synced, unsynced := logCheck{newest: true, synced: true}, logCheck{newest: true}
-	if at, what := synced.damage(b); what != "" || at != len(b) {
+	if at, what := synced.findCorruption(b); what != "" || at != len(b) {
 		t.Fatalf("sound, but at %d of %d: %s", at, len(b), what)
 	}
 	for i := logHeaderBytes; i < len(b); i++ {
 		for _, mask := range []byte{0xff, 0x80, 0x40, 0x01} {
 			d := bytes.Clone(b)
 			d[i] ^= mask
-			if _, what := synced.damage(d); what == "" {
+			if _, what := synced.findCorruption(d); what == "" {
 				t.Errorf("byte %d of %d ^ %#x goes unnoticed", i, len(b), mask)
 			}
 			if d[len(d)-1] == 0 {
 				continue // then the end of the last write can't be told from the zeros after it
 			}
-			if _, what := synced.damage(append(d, make([]byte, 200)...)); what == "" {
+			if _, what := synced.findCorruption(append(d, make([]byte, 200)...)); what == "" {
 				t.Errorf("byte %d of %d ^ %#x, then zeros, goes unnoticed", i, len(b), mask)
 			}
 		}
 	}
 	for size := logHeaderBytes; size < len(b); size++ {
 		for _, c := range []logCheck{synced, unsynced} {
-			if at, what := c.damage(b[:size]); what != "" {
+			if at, what := c.findCorruption(b[:size]); what != "" {
 				t.Fatalf("cut at %d: %d, %s", size, at, what)
 			}
 		}
 		grown := append(bytes.Clone(b[:size]), make([]byte, 200)...)
-		if at, what := synced.damage(grown); what != "" {
+		if at, what := synced.findCorruption(grown); what != "" {
 			t.Fatalf("cut at %d, then zeros: %d, %s", size, at, what)
 		}
 	}
-	// Without syncs any data may be missing, but impossible lengths are damage.
+	// Without syncs any data may be missing, but impossible lengths are corruption.
 	hole := bytes.Clone(b)
 	clear(hole[len(b)/3 : len(b)/2])
-	if at, what := unsynced.damage(hole); what != "" {
+	if at, what := unsynced.findCorruption(hole); what != "" {
 		t.Errorf("unsynced with a hole: %d, %s", at, what)
 	}
-	if _, what := synced.damage(hole); what == "" {
+	if _, what := synced.findCorruption(hole); what == "" {
 		t.Error("a hole in a synced log goes unnoticed")
 	}
 	copy(hole[logHeaderBytes+3:], []byte{0xff, 0xff, 0xff, 0xff, 0x0f})
-	if _, what := unsynced.damage(hole); what == "" {
+	if _, what := unsynced.findCorruption(hole); what == "" {
 		t.Error("a value of 4 GiB is believed")
 	}
-	if _, what := (logCheck{synced: true}).damage(b[:len(b)-1]); what == "" {
+	if _, what := (logCheck{synced: true}).findCorruption(b[:len(b)-1]); what == "" {
 		t.Error("a file that is followed by others may end anywhere")
 	}
 }

@@ -22,7 +22,6 @@ type Conn struct {
 	net.Conn // socket, or TLS on it
 	socket   net.Conn
 	l        *Listener
-	pool     *Pool
 	share    share
 	release  func() // idempotent
 
@@ -39,7 +38,7 @@ type Conn struct {
 }
 
 func (l *Listener) newConn(nc net.Conn, release func()) *Conn {
-	c := &Conn{Conn: nc, socket: nc, l: l, pool: l.Pool, share: share{memory: &l.Pool.Headers}, release: sync.OnceFunc(release), known: make(chan struct{})}
+	c := &Conn{Conn: nc, socket: nc, l: l, share: share{memory: &l.Pool.Headers}, release: sync.OnceFunc(release), known: make(chan struct{})}
 	if l.TLS != nil {
 		c.Conn = newTLSConn(nc, l.TLS, l.Pool.cfg.ProgressTimeout)
 	}
@@ -52,26 +51,25 @@ func (l *Listener) newConn(nc net.Conn, release func()) *Conn {
 	return c
 }
 
-// handshake does the TLS handshake, if the connection has TLS.
 func (c *Conn) handshake() error {
 	t, ok := c.Conn.(*tlsConn)
 	if !ok {
 		return nil
 	}
-	_ = t.SetDeadline(time.Now().Add(c.pool.cfg.HeaderTimeout)) // if it fails, so does the handshake
+	_ = t.SetDeadline(time.Now().Add(c.l.Pool.cfg.HeaderTimeout)) // if it fails, so does the handshake
 	err := t.Handshake()
 	var plain tls.RecordHeaderError
 	switch {
 	case err == nil:
 		t.below.read = 0
-		return errors.Join(t.SetWriteDeadline(time.Time{}), t.SetReadDeadline(time.Now().Add(c.pool.cfg.HeaderTimeout)))
+		return errors.Join(t.SetWriteDeadline(time.Time{}), t.SetReadDeadline(time.Now().Add(c.l.Pool.cfg.HeaderTimeout)))
 	case errors.As(err, &plain) && plain.Conn != nil:
 		c.l.reject(c.socket, errPlainText)
 	default:
 		awaitClose(c.socket) // the client must get the alert that says why
 	}
-	if t.below.read > 0 && c.pool.handshakes.Allow("") { // load balancers connect and send nothing
-		c.pool.cfg.Logger.Warn("a client's TLS handshake failed", "remote", c.RemoteAddr().String(), "error", err)
+	if t.below.read > 0 && c.l.Pool.handshakes.Allow("") { // load balancers connect and send nothing
+		c.l.Pool.cfg.Logger.Warn("a client's TLS handshake failed", "remote", c.RemoteAddr().String(), "error", err)
 	}
 	return err
 }
@@ -95,12 +93,12 @@ func (c *Conn) count(p []byte) error {
 		if len(c.opening) == 0 {
 			// The HTTP server counts the time for the headers from the start of the connection. If it ends between two
 			// reads of the request line, the server takes the first part for all of it and responds with 400.
-			_ = c.SetReadDeadline(time.Now().Add(c.pool.cfg.HeaderTimeout)) // if it fails, so does the next read
+			_ = c.SetReadDeadline(time.Now().Add(c.l.Pool.cfg.HeaderTimeout)) // if it fails, so does the next read
 		}
 		if c.opening = append(c.opening, p[:n]...); string(c.opening) == preface {
 			_ = c.SetReadDeadline(time.Time{}) // some releases of Go 1.26 would keep it
 			c.frames, p = newFrameMeter(), p[n:]
-			c.frames.ledger = newLedger(&c.pool.Ledgers)
+			c.frames.ledger = newLedger(&c.l.Pool.Ledgers)
 			c.ledger.Store(c.frames.ledger)
 		}
 	}
@@ -123,7 +121,7 @@ func (c *Conn) countFrames(p []byte) error {
 	if !c.share.grow(n) {
 		select {
 		case <-c.known:
-		case <-time.After(c.pool.cfg.HeaderTimeout):
+		case <-time.After(c.l.Pool.cfg.HeaderTimeout):
 			return errNoMemory
 		}
 	}
@@ -137,19 +135,14 @@ func (c *Conn) countFrames(p []byte) error {
 // memory as they are admitted or end, and so do those of other connections.
 func (c *Conn) awaitMemory() error {
 	l := c.frames.ledger
-	if l.fits() {
-		return nil
-	}
 	const recheck = 50 * time.Millisecond
-	tick := time.NewTicker(recheck)
-	defer tick.Stop()
-	for end := time.Now().Add(c.pool.cfg.ProgressTimeout); !l.fits(); {
+	for end := time.Now().Add(c.l.Pool.cfg.ProgressTimeout); !l.fits(); {
 		if time.Now().After(end) {
 			return errNoMemory
 		}
 		select {
 		case <-l.freed:
-		case <-tick.C:
+		case <-time.After(recheck):
 		}
 	}
 	return nil
@@ -189,7 +182,7 @@ func (c *Conn) Finish(admitted bool) {
 // ShouldClose reports whether an unauthenticated client is short of memory and should continue on a new connection.
 func (c *Conn) ShouldClose() bool { return c != nil && c.share.tight() }
 
-// Write implements net.Conn.
+// Write tells the ledger which streams the server ends.
 func (c *Conn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	c.ledger.Load().send(p[:n])

@@ -87,7 +87,7 @@ type Listener struct {
 	rejections sync.WaitGroup
 }
 
-// Accept implements net.Listener.
+// Accept returns the next connection within the limits.
 func (l *Listener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()

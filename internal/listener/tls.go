@@ -52,7 +52,6 @@ type boundedConn struct {
 	writeTimeout time.Duration
 }
 
-// Read implements net.Conn.
 func (b *boundedConn) Read(p []byte) (int, error) {
 	if b.read == maxHandshakeBytes {
 		return 0, errLongHandshake

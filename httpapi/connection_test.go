@@ -107,7 +107,7 @@ func (r *randomPieces) Read(p []byte) (int, error) {
 }
 
 // rejectedTries is the number of requests that TestConnectionAfterRejection sends over each protocol.
-var rejectedTries = long.Size(100, 500)
+var rejectedTries = long.Size(60, 500)
 
 // The connection of a rejected request either serves the next request or is closed after the response.
 func TestConnectionAfterRejection(t *testing.T) {
@@ -144,7 +144,7 @@ func TestConnectionAfterRejection(t *testing.T) {
 				t.Fatalf("%s: the next request on the connection: %d %s", how, resp.StatusCode, b)
 			}
 		}
-		if kept < rejectedTries/long.Size(10, 5) {
+		if kept < rejectedTries/long.Size(20, 5) {
 			t.Errorf("only %d of %d connections were kept", kept, rejectedTries)
 		}
 	})

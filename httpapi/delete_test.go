@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/httpapi"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -61,6 +62,9 @@ func TestDeletePages(t *testing.T) {
 	runSteps(t, f, []step{{req: "DELETE /v1/kv?all=true", status: 200, want: body(`{"deleted":20005,"revision":5}` + "\n"), has: map[string]string{"Sett-Revision": "5", "Sett-Replayed": ""}}})
 	if n := f.store.txnCount(); n != 3 {
 		t.Errorf("%d transactions", n)
+	}
+	if !long.Enabled() {
+		return // the rest fills the range three more times
 	}
 	// A retry with the same key returns the same total and deletes nothing.
 	fill()

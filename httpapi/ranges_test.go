@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -287,6 +288,7 @@ func TestPagesAgainstAModel(t *testing.T) {
 
 // A page also ends at its maximum size, and its bytes are admitted.
 func TestBigPages(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	f := fixtureWithLimits(t, 2<<20, 4<<20)
 	v := bytes.Repeat([]byte("x"), 1<<20)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -103,9 +104,9 @@ func TestBadTxns(t *testing.T) {
 		s.status, s.code = 400, kv.CodeInvalidArgument
 		runSteps(t, f, []step{s})
 	}
-	long := strings.Repeat("k", 65)
+	longKey := strings.Repeat("k", 65)
 	for _, b := range []string{
-		`{"then":[{"get":{"key":"` + long + `"}}]}`, `{"if":[{"key":"` + long + `","exists":true}]}`, `{"then":[{"put":{"key":"a","value":"` + strings.Repeat("v", 1<<20+1) + `"}}]}`,
+		`{"then":[{"get":{"key":"` + longKey + `"}}]}`, `{"if":[{"key":"` + longKey + `","exists":true}]}`, `{"then":[{"put":{"key":"a","value":"` + strings.Repeat("v", 1<<20+1) + `"}}]}`,
 		`{"if":[{"key":"a","value":{"eq":"` + strings.Repeat("v", 1<<20+1) + `"}}]}`, `{"then":[` + strings.Repeat(" ", 2<<20) + `]}`,
 		`{"then":[{"range":{"start":"` + strings.Repeat("k", kv.MaxKeyBytesBound+2) + `"}}]}`,
 	} {
@@ -122,6 +123,7 @@ func TestBadTxns(t *testing.T) {
 }
 
 func TestBigTxns(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	f := fixtureWithLimits(t, 1<<20, 32<<20)
 	ops := func(n int) string {

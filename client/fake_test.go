@@ -21,7 +21,7 @@ type call struct {
 	body         string
 }
 
-// node is a fake node. It responds each call with the next handler of its script, and retries the
+// node is a fake node. It handles each call with the next handler of its script, and reuses the
 // last handler.
 type node struct {
 	*httptest.Server

@@ -52,7 +52,7 @@ func (c *Client) silent(ctx context.Context, i int, limit time.Duration) bool {
 	return e != nil && errors.Is(e, context.DeadlineExceeded)
 }
 
-// probe sends one GET of path to endpoint i and waits for at most limit. The response is nil if there was no response.
+// probe sends one GET of path to endpoint i and waits for at most limit. The response is nil if none arrived.
 func (c *Client) probe(ctx context.Context, i int, path string, limit time.Duration) (*response, *kv.Error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

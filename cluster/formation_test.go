@@ -376,7 +376,7 @@ func TestOnlyTheProposerReleases(t *testing.T) {
 			}
 		}
 	})
-	t.Run("what is responded", func(t *testing.T) {
+	t.Run("responses", func(t *testing.T) {
 		for _, tt := range []struct {
 			id   string
 			d    *durable

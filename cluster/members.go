@@ -184,8 +184,8 @@ const (
 	clockSkewGrace = time.Second
 )
 
-// Clocks returns the wall clocks of the voters that response, including this node's clock.
-// It corrects them to the same instant, with half the round-trip time as the delay of an
+// Clocks returns the wall clocks of the voters that respond, including this node's clock.
+// It corrects them to the same instant, with half the round-trip time as the delay of a
 // response. It does not wait for all voters, because writes wait for it, and a leader that
 // has just failed never responds. It takes at most Timing.Call.
 func (c *Cluster) Clocks(ctx context.Context) []time.Time {

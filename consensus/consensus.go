@@ -20,13 +20,13 @@ import (
 // Envelope encodes client commands as the payload of Raft entries. The state machine implements it, because it
 // decodes them. Both methods must be safe for concurrent use and must not keep their arguments.
 type Envelope interface {
-	// Batch encodes an entry that carries cmds, in order. The state machine responds to it with a []any of one
+	// Batch encodes an entry that carries cmds, in order. For that entry, the state machine returns a []any of one
 	// result per command. The encoding may add at most batchOverheadBytes, and perCommandBytes for each
 	// command.
 	Batch(cmds [][]byte) []byte
 	// Chunk encodes an entry that carries one part of a command too big for one entry. The parts of a command
 	// share a random id and are numbered 0, 1, … by seq. last marks the part that commits the command. The
-	// state machine responds to that part with a []any of one result, and the others with an empty []any.
+	// state machine returns a []any of one result for that part, and an empty []any for the others.
 	Chunk(id uint64, seq int, last bool, part []byte) []byte
 }
 
@@ -363,8 +363,8 @@ func (c *Consensus) SnapshotIndex() uint64 {
 	return list[0].Index
 }
 
-// LastContact returns when the newest message that raft on server id responded with
-// success in this leader's term was sent. ok is false on a server that does not lead,
+// LastContact returns when this leader sent the newest message that raft on server id has
+// acknowledged in this term. ok is false on a server that does not lead,
 // and for a server that never responded in this term.
 func (c *Consensus) LastContact(id string) (sent time.Time, ok bool) {
 	if !c.IsLeader() {

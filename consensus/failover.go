@@ -190,7 +190,7 @@ func (c *Consensus) respondToPoll(q *raft.AppendEntriesRequest) *raft.AppendEntr
 	}
 }
 
-// stand makes raft stand for election if, after all earlier messages, the leader of is still gone. It holds other
+// stand makes raft stand for election if, after all earlier messages, the leader of the given tenure is still gone. It holds other
 // messages back meanwhile. Otherwise raft could vote for another server first, and then depose that server.
 func (t *transport) stand(of tenure) {
 	release := t.holdMessages()

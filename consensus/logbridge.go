@@ -15,7 +15,7 @@ import (
 )
 
 // logBridge passes raft's log messages to slog. It logs raft's errors as warnings, because most of them mean
-// that another server does not respond, which is temporary. raft retries a message at each attempt, so the same
+// that another server does not respond, which is temporary. raft logs the error at each attempt, so the same
 // warning is logged at most once in warnEvery.
 type logBridge struct {
 	log     *slog.Logger

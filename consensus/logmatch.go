@@ -9,19 +9,19 @@ import (
 
 // This file makes a follower match the leader's entries where raft v1.8.0 is wrong about the end of its own log.
 
-// GetLog implements raft.LogStore. On a follower it also responds for two kinds of entries that are not in the log.
+// GetLog implements raft.LogStore. On a follower it also returns placeholders for two kinds of entries that are not in the log.
 //
 // For the last entry of the newest snapshot it returns the index and the term. raft v1.8.0 asks for this entry if
 // the leader's entries follow directly on the snapshot and the follower's log has conflicting entries there.
-// Without a response the follower would reject every message, and the leader would send snapshots forever.
+// Without the placeholder the follower would reject every message, and the leader would send snapshots forever.
 //
 // An entry after the end of the log reads as one of term 0, which no real entry has. raft v1.8.0 can assume that
 // the log is longer than it is: after it has installed a snapshot over a longer log that conflicts with it, and
 // after a full disk has rejected the entries that replace conflicting ones. It then compares the leader's entries
 // with the deleted ones, and must find that they differ.
 //
-// A leader gets neither response. It asks for entries to send them, and a follower would store the response in place
-// of the entry.
+// A leader gets no placeholders. It reads entries to send them, and a follower would store the placeholder as
+// the entry.
 func (l raftLogs) GetLog(index uint64, out *raft.Log) error {
 	err := l.meteredLogs.GetLog(index, out)
 	if !errors.Is(err, raft.ErrLogNotFound) || index <= 1 || l.trans.isLeader() { // no entry precedes entry 1

@@ -139,7 +139,7 @@ func entryBytes(l *raft.Log) int64 { return int64(len(l.Data)) + logEntryOverhea
 // logEntryOverheadBytes is the approximate size of an entry without its data.
 const logEntryOverheadBytes = 64
 
-// IsMonotonic implements raft.MonotonicLogStore. It returns the response of the store below. Without this method
+// IsMonotonic implements raft.MonotonicLogStore. It asks the store below. Without this method
 // raft would treat the store as not monotonic, and stale entries would remain after the installation of a
 // snapshot.
 func (m *meteredLogs) IsMonotonic() bool {

@@ -29,7 +29,7 @@ type round struct {
 	err     error
 }
 
-// NewRounds returns Rounds that response no reader until Run is called.
+// NewRounds returns Rounds that serve no reader until Run is called.
 func NewRounds() *Rounds {
 	return &Rounds{wake: make(chan struct{}, 1), ended: make(chan struct{})}
 }

@@ -43,7 +43,7 @@ func (s ClusterSettings) CheckCond(c *Cond) error {
 func (s ClusterSettings) CheckOp(op *Op) error {
 	switch {
 	case op.Kind == OpRange && (op.Limit < 1 || op.Limit > MaxRangeLimit):
-		return Errorf(CodeInvalidArgument, "limit is 1 to %d, not %d", MaxRangeLimit, op.Limit)
+		return Errorf(CodeInvalidArgument, "limit must be 1 to %d, not %d", MaxRangeLimit, op.Limit)
 	case op.Kind == OpRange || op.Kind == OpDeleteRange:
 		return op.Range.Check()
 	case op.TTL != 0 || op.Kind == OpTouch:
@@ -78,7 +78,7 @@ func (s ClusterSettings) CheckTxn(t Txn) (err error) {
 // CheckParts rejects a transaction with n conditions and operations if that is too many.
 func CheckParts(n int) error {
 	if n > MaxTouchedKeys {
-		return NotApplied(CodeTooLarge, "a transaction may have %d conditions and operations; split it", MaxTouchedKeys)
+		return NotApplied(CodeTooLarge, "a transaction may have at most %d conditions and operations; split it", MaxTouchedKeys)
 	}
 	return nil
 }
@@ -111,11 +111,11 @@ func CheckTTL(d time.Duration) error {
 // Check rejects a change that puts a setting out of its bounds.
 func (c SettingsChange) Check() error {
 	if d := c.HistoryRetention; d != nil && (*d < 0 || *d > HistoryRetentionBound) {
-		return Errorf(CodeInvalidArgument, "history_retention is 0s to %s, not %s", FormatDuration(HistoryRetentionBound), FormatDuration(*d))
+		return Errorf(CodeInvalidArgument, "history_retention must be 0s to %s, not %s", FormatDuration(HistoryRetentionBound), FormatDuration(*d))
 	}
 	check := func(name string, n *uint64, low, high uint64) error {
 		if n != nil && (*n < low || *n > high) {
-			return Errorf(CodeInvalidArgument, "%s is %d to %d, not %d", name, low, high, *n)
+			return Errorf(CodeInvalidArgument, "%s must be %d to %d, not %d", name, low, high, *n)
 		}
 		return nil
 	}

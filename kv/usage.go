@@ -69,7 +69,7 @@ func Directories(key string) iter.Seq[string] {
 // CheckDirectory returns an error if name is not a directory.
 func CheckDirectory(name string) error {
 	if name != "" && !strings.HasSuffix(name, "/") || strings.Count(name, "/") > MaxDirectoryLevels || len(name) > MaxDirectoryBytes {
-		return NotApplied(CodeInvalidArgument, "%.100q is not a directory; a directory is a prefix that ends in a slash and has %d slashes and %d bytes at most", name, MaxDirectoryLevels, MaxDirectoryBytes)
+		return NotApplied(CodeInvalidArgument, "%.100q is not a directory; a directory is a prefix that ends in a slash and has at most %d slashes and %d bytes", name, MaxDirectoryLevels, MaxDirectoryBytes)
 	}
 	return nil
 }

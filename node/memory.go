@@ -103,7 +103,7 @@ func (n *Node) leaveMemory() {
 	ctx, cancel := context.WithTimeout(context.Background(), memoryTimeout)
 	defer cancel()
 	if _, missing := n.confirmQuorum(ctx); missing != nil {
-		n.log.Warn("this node's data stays in memory until the next start, because the others may need it", "directory", n.dir.path(stateName), "because", missing)
+		n.log.Warn("this node's data stays in memory until the next start, because the others may need it", "folder", n.dir.path(stateName), "because", missing)
 		return
 	}
 	n.logErr("free the memory of the data", n.dir.freeMemory())

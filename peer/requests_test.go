@@ -349,7 +349,7 @@ func TestClosedClientSendsNothing(t *testing.T) {
 	wantError(t, err, kv.CodeNoLeader, kv.OutcomeNotApplied)
 }
 
-// TestBigRequestsHaveTheirOwnStream checks that big requests and responds arrive complete, and don't share a
+// TestBigRequestsHaveTheirOwnStream checks that big requests and responses arrive complete, and don't share a
 // connection with small ones.
 func TestBigRequestsHaveTheirOwnStream(t *testing.T) {
 	t.Parallel()
@@ -452,7 +452,7 @@ func TestSlowConnectionHoldsFewResponses(t *testing.T) {
 			}
 		}
 	}
-	t.Errorf("%d responds of 8 MiB wait for the connection", executed.Load())
+	t.Errorf("%d responses of 8 MiB wait for the connection", executed.Load())
 }
 
 // TestClosedPortEndsRequests: closing a port cancels the requests in progress, so they don't delay the

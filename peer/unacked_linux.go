@@ -10,7 +10,7 @@ import (
 // unackedTimeout is how long data on a stream of kind Requests may stay unacknowledged, or the receiver may read nothing.
 const unackedTimeout = 5 * time.Second
 
-// limitUnacked makes the kernel close a connection after unackedTimeout. Without the limit, it retries lost data at growing
+// limitUnacked makes the kernel close a connection after unackedTimeout. Without the limit, it retransmits lost data at growing
 // intervals. Requests on the connection would then hang for up to as long again as a network failure has lasted.
 func limitUnacked(c net.Conn) {
 	tcp, ok := c.(*net.TCPConn)

@@ -6,7 +6,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// guard ends a long read when its caller loses the permission to it. Only one goroutine may use it.
+// guard ends a long read when its caller loses the permission for it. Only one goroutine may use it.
 type guard struct {
 	session *Session // that allowed has accepted
 	allowed func(*Session) error

@@ -22,7 +22,7 @@ const (
 // reached when Watch was called, unless w names one. ctx bounds only the start. The caller must close the
 // watcher.
 //
-// The watch ends within a second after the caller has lost the permission to it.
+// The watch ends within a second after the caller has lost the permission for it.
 func (s *Session) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
 	r := s.r
 	allowed := func(s *Session) error {

@@ -229,7 +229,7 @@ func TestDev(t *testing.T) {
 			}
 		}
 		out, err := program(t, "dev", "--nodes", "2", "--data-dir", dir).CombinedOutput()
-		if err == nil || !strings.Contains(string(out), "holds a cluster of 1 nodes") {
+		if err == nil || !strings.Contains(string(out), "holds a cluster of 1 node:") {
 			t.Errorf("another number of nodes: %v %s", err, out)
 		}
 	})

@@ -66,8 +66,9 @@ func (a *app) importCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import [FILE]",
 		Short: "Import keys from JSON lines",
-		Long: `Load lines of JSON: the JSON form of a key puts it, {"delete":KEY} deletes one. A
-truncated export is rejected; if it is a file, before anything is loaded.
+		Long: `Load JSON lines. A line in the format of sett export stores a key, and {"delete":KEY}
+deletes one. A truncated export is rejected. A FILE is checked for that before anything
+is loaded.
 Loading the same lines again does no harm.
 
 If a line is invalid, the lines before it stay loaded, and the error names the line.`,

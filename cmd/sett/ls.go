@@ -22,8 +22,8 @@ func (a *app) lsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ls [PREFIX]",
 		Short: "List keys, one per line",
-		Long: `List the keys that begin with PREFIX, or all, one a line and byte for byte, from one
-revision. --output json prints the JSON form of each key with its value, a line each;
+		Long: `List all keys, or those that begin with PREFIX, one per line and unescaped. All come
+from one revision. --output json prints each key with its value as a line of JSON.
 --output table shows revision, version and size.`,
 		Args: cobra.MaximumNArgs(1),
 	}

@@ -83,7 +83,7 @@ func (a *app) printPolicies(conn *connection, policies []kv.Policy) error {
 	if conn.output == outputJSON {
 		return printJSON(a.out, wire.NewPolicies(policies))
 	}
-	rows := [][]string{{"NAME", "ON", "RIGHTS"}}
+	rows := [][]string{{"NAME", "ON", "PERMISSIONS"}}
 	for _, p := range policies {
 		rows = append(rows, []string{p.Name, "the cluster", joinPermissions(p.Cluster)})
 		for _, r := range p.Rules {

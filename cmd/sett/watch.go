@@ -26,11 +26,11 @@ func (a *app) watchCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "watch [KEY] [--prefix P]",
 		Short: "Print changes as they happen, each once and in order",
-		Long: `Follow the changes of a key, of the keys that begin with a prefix, or of all. Each is a
-line: revision, type (put, delete or expire), key and value, shortened; --output json
-prints the lines of GET /v1/watch, --output raw revision, type and key.
+		Long: `Print the changes of one key, of the keys with a prefix, or of all keys. Each line has
+the revision, the type (put, delete or expire), the key and the shortened value.
+--output json prints the lines of GET /v1/watch. --output raw prints revision, type and key.
 
---exec CMD runs CMD by the shell for each change instead, one at a time and in order,
+--exec CMD runs CMD in a shell for each change instead, one at a time and in order,
 with the value on its standard input and these variables:
 
   SETT_EVENT_TYPE       put, delete or expire
@@ -41,7 +41,8 @@ with the value on its standard input and these variables:
 If CMD fails the watch ends, and prints the revision to resume from. sett serve ignores these
 variables.
 
-The watch ends at a signal, exit code 0, or when the history it needs is gone.`,
+A signal ends the watch with exit code 0. The watch fails if the history that it needs
+has been compacted.`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	conn := a.connectionFlags(cmd)

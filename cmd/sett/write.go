@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -164,7 +165,9 @@ func (a *app) delCommand() *cobra.Command {
 			}
 			return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
 				r, err := cl.DeleteRange(ctx, kv.PrefixRange(prefix), client.DeleteRangeOptions{Paged: paged, IdempotencyKey: o.IdempotencyKey})
-				if err != nil {
+				if !paged && errors.Is(err, kv.ErrTooLarge) {
+					return fmt.Errorf("%w; with sett del, use --paged", err)
+				} else if err != nil {
 					return err
 				}
 				return conn.printResult(wire.Deleted{Deleted: r.Deleted, Revision: r.Revision}, r.Revision, fmt.Sprintf("deleted %d keys at revision %d", r.Deleted, r.Revision))

@@ -82,7 +82,7 @@ func makePlan(dir string, o Options) (clusterPlan, error) {
 			plan.Nodes = append(plan.Nodes, node{ID: "node" + strconv.Itoa(i+1)})
 		}
 	} else if o.NodesGiven && len(plan.Nodes) != o.Nodes {
-		return plan, kv.NotApplied(kv.CodeInvalidArgument, "%s holds a cluster of %d nodes: leave --nodes out, or choose another --data-dir", dir, len(plan.Nodes))
+		return plan, kv.NotApplied(kv.CodeInvalidArgument, "%s holds a cluster of %s: leave --nodes out, or choose another --data-dir", dir, countNodes(len(plan.Nodes)))
 	}
 	var held portSet
 	defer held.release()

@@ -59,7 +59,7 @@ func (j *Jobs) compareDigests() {
 }
 
 func (j *Jobs) reportDifference(c comparison) {
-	text := "the data of nodes differs; the nodes that differ from the majority of the voters stop and are rebuilt"
+	text := "the nodes have different data; those that differ from the majority of the voters stop and are rebuilt"
 	if !c.majority {
 		text = "the data of nodes differs, and no majority of independent voters decides, so all nodes keep their data; " +
 			"start the missing voters, or compare the data and replace the nodes that are wrong"

@@ -93,7 +93,7 @@ func (j *Jobs) watchVoters(ctx context.Context) {
 		servers := j.store.Survey(func() []cluster.ServerStatus { return j.cfg.Cluster.Statuses(ctx) })
 		j.logFailure("raise the feature level", j.raiseLevel(ctx, servers))
 		if next := successorWithSpace(j.cfg.ServerID, servers); next != nil {
-			j.handOver(next, fullPause, "this leader's disk is nearly full; transferring leadership to a node with free space: free space here")
+			j.handOver(next, fullPause, "this leader's disk is nearly full; transferring leadership to a node with free space; free up space on this disk")
 		} else if next := disks.successor(servers); next != nil {
 			j.handOver(next, slowPause, "this leader's disk is slow; transferring leadership to a node with a faster one: check the disk",
 				slog.Duration("write", disks.mean[disks.self]), slog.Duration("its_write", disks.mean[next.ServerID]))

@@ -149,10 +149,10 @@ func TestFaultFullDisk(t *testing.T) {
 	newFullNode(t).heals()
 }
 
-// One transaction that deletes 100 000 values writes more than 100 MB before it frees any space.
+// One transaction that deletes 100 000 values writes more than 100 MB before it frees any space. The test runs alone,
+// because the deletes need the CPU to finish within their timeout.
 func TestFaultAtomicDeletesOnAFullDisk(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
 	f := newFullNode(t)
 	const most = 100_000
 	ranges := f.keys / most // a shorter range would be told to wait, not to use pages

@@ -16,10 +16,9 @@ import (
 
 // An empty node joins while clients write as fast as the cluster can, and becomes a voter. The leader keeps little log, and
 // at install-rate the log would grow by far more than that while the snapshot is sent. Without the log after it, the node
-// would need one snapshot after another.
+// would need one snapshot after another. The test runs alone, because it takes all CPU.
 func TestFaultJoinUnderFullLoad(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
 	const mib = "1048576"
 	small := []string{"--snapshot-threshold-bytes", mib, "--trailing-logs-bytes", mib, "--install-rate", mib}
 	c := newCluster(t, small...)

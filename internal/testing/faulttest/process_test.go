@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/base64"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -97,11 +96,7 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	// The tests mostly wait, so more of them run at once than there are CPUs. The flag -parallel overrides that.
-	if err := flag.Set("test.parallel", long.Size("8", "4")); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
+	long.Parallel(long.Size(8, 4)) // the long tests need more CPU
 	return m.Run()
 }
 

@@ -1,17 +1,39 @@
 package faulttest
 
 import (
+	"bytes"
 	"fmt"
+	"io"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/long"
 )
+
+// bulkLoad writes n keys with random values of about 100 bytes. It takes a fraction of the CPU that single puts take.
+func (c *cluster) bulkLoad(prefix string, n int, rng *rand.Rand) {
+	c.t.Helper()
+	var lines bytes.Buffer
+	for i := range n {
+		fmt.Fprintf(&lines, `{"key":"%s/%07d","value":"%s"}`+"\n", prefix, i, strings.Repeat(fmt.Sprintf("%020d", rng.Uint64()), 5))
+	}
+	req, err := http.NewRequestWithContext(c.within(2*time.Minute), http.MethodPost, c.urls[0]+"/v1/kv?timeout=60s", &lines)
+	c.must(err)
+	req.Header.Set("Content-Type", "application/x-ndjson")
+	resp, err := blackbox.Do(req)
+	c.must(err)
+	defer resp.Body.Close()
+	if body, err := io.ReadAll(resp.Body); err != nil || resp.StatusCode != http.StatusOK {
+		c.t.Fatalf("bulk load: %s %s, %v", resp.Status, body, err)
+	}
+}
 
 // A base and two increments are restored while nodes are killed with SIGKILL, in the running cluster and into the empty
 // directory of a stopped node. The content is then the old or the restored one, and nothing in between.
@@ -32,7 +54,7 @@ func TestFaultRestore(t *testing.T) {
 	var files []string
 	save := []string{"snapshot", "save"}
 	for i, prefix := range []string{"a", "b", "a"} { // the last one changes the keys of the first
-		c.must(blackbox.Fill(c.within(time.Minute), c.urls, prefix, keys/(1+2*i), 100+i))
+		c.bulkLoad(prefix, keys/(1+2*i), rng)
 		file := filepath.Join(dir, fmt.Sprint(i))
 		c.must(c.sett(append(save, file)...))
 		s, err := blackbox.AwaitEqual(c.within(30*time.Second), c.urls)

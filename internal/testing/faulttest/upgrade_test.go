@@ -22,35 +22,26 @@ import (
 // buildOfLevel builds a sett that supports feature levels up to level. In this build, pins need level 2.
 func buildOfLevel(t *testing.T, level int) string {
 	t.Helper()
-	source, err := filepath.Abs("../../../fsm/level.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := os.ReadFile(source)
-	if err != nil {
-		t.Fatal(err)
-	}
-	changed := string(text)
-	for from, to := range map[string]string{
-		"const Level = firstLevel\n":          fmt.Sprintf("const Level = %d\n", level),
-		"commandLevels = map[byte]uint64{}\n": "commandLevels = map[byte]uint64{cmdPin: 2}\n",
+	must := (&cluster{t: t}).must
+	dir, copies := t.TempDir(), map[string]string{}
+	for _, change := range []struct{ file, from, to string }{
+		{"level.go", "const Level = firstLevel\n", fmt.Sprintf("const Level = %d\n", level)},
+		{"command.go", `name: "pin", level: 1,`, `name: "pin", level: 2,`},
 	} {
-		if strings.Count(changed, from) != 1 {
-			t.Fatalf("%s does not hold %q once", source, from)
+		source, err := filepath.Abs("../../../fsm/" + change.file)
+		must(err)
+		text, err := os.ReadFile(source)
+		must(err)
+		if strings.Count(string(text), change.from) != 1 {
+			t.Fatalf("%s does not hold %q once", source, change.from)
 		}
-		changed = strings.Replace(changed, from, to, 1)
+		copies[source] = filepath.Join(dir, change.file)
+		must(os.WriteFile(copies[source], []byte(strings.Replace(string(text), change.from, change.to, 1)), 0o600))
 	}
-	dir := t.TempDir()
-	copied, overlay, bin := filepath.Join(dir, "level.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "sett")
-	replace, err := json.Marshal(map[string]map[string]string{"Replace": {source: copied}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for path, content := range map[string]string{copied: changed, overlay: string(replace)} {
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	overlay, bin := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "sett")
+	replace, err := json.Marshal(map[string]map[string]string{"Replace": copies})
+	must(err)
+	must(os.WriteFile(overlay, replace, 0o600))
 	if err := build(bin, "-overlay", overlay, "-ldflags", fmt.Sprintf("-X main.version=v%d", level)); err != nil {
 		t.Fatal(err)
 	}

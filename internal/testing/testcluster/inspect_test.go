@@ -91,7 +91,7 @@ func TestInspect(t *testing.T) {
 		"LogConfiguration [{Suffrage:Voter ID:", `txn put "a" "first"`, "snapshot in gen-", "unfinished commands: 0", "state: {position:{index:",
 		"settings: {", "member/", "pin/", "digest: {Revision:",
 		`key "a" of set 0: revision 3, created 2, version 2, `, `history of "a" of set 0: revision 2, created 2, version 1, `, `, ended 3, "first"`,
-		"piece 1 of value 1 of revision 4 of set 0: 34464 bytes", `put "a",`, `delete "big",`, "outcome of ", "outcome at ", `of "brief"`,
+		"piece 1 of value 1 of revision 4 of set 0: 34464 bytes", `put "a",`, `delete "big",`, "stored result of ", "stored result at ", `of "brief"`,
 	} {
 		if !strings.Contains(out.String(), part) {
 			t.Errorf("%q is missing", part)

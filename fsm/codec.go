@@ -106,7 +106,7 @@ func (d *decoder) join(n uint64) bool {
 
 func (d *decoder) fail() { d.failWith(errMalformed) }
 
-// failWith drops the unread input and keeps the first error.
+// failWith drops the unread input and keeps the first error. Checks of a whole body may pass nil.
 func (d *decoder) failWith(err error) { d.b, d.more, d.err = nil, nil, cmp.Or(d.err, err) }
 
 func (d *decoder) byte() byte {
@@ -192,7 +192,7 @@ func (d *decoder) count(minBytes int) int {
 	return int(n)
 }
 
-// version reads the version byte of a format. Another one than want fails with kv.ErrUnknownVersion.
+// version reads the version byte of a format. Any version other than want fails with kv.ErrUnknownVersion.
 func (d *decoder) version(want byte) {
 	if v := d.byte(); d.err == nil && v != want {
 		d.failWith(fmt.Errorf("format version %d: %w", v, kv.ErrUnknownVersion))
@@ -218,7 +218,7 @@ func (d *decoder) rest() (s string) {
 
 // fromJSON decodes all unread bytes.
 func fromJSON[T any](d *decoder) (v T) {
-	d.failWith(decodeJSON(d.b, &v))
+	d.err, d.b = cmp.Or(d.err, decodeJSON(d.b, &v)), nil
 	return v
 }
 

@@ -121,7 +121,7 @@ func parseCommand(cmd []byte) (c command, err error) {
 
 // applyCommand applies one command. Unless wanted is set, the result lacks the items that the command read.
 //
-// Invariant (same rules everywhere): no command of a token takes effect behind the token's revocation in the log.
+// Invariant (same rules everywhere): no command of a token takes effect after the token's revocation in the log.
 func (b *batch) applyCommand(cmd []byte, wanted bool) (Result, error) {
 	c, err := parseCommand(cmd)
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/snapshot"
 )
 
 // Elapsed returns the cluster time.
@@ -16,11 +15,6 @@ func (f *FSM) Elapsed() (now time.Time, ok bool) { return f.ClusterTime() }
 //
 // Deprecated: Use ObserveLeaderTime.
 func (f *FSM) Hear(stamp uint64, asked time.Time) { f.ObserveLeaderTime(stamp, asked) }
-
-// Admit implements snapshot.Source.
-//
-// Deprecated: Use CheckSnapshot.
-func (f *FSM) Admit(l snapshot.Label) error { return f.CheckSnapshot(l) }
 
 // DeletedBytes estimates the size in bytes of the commit that applies tx.
 //

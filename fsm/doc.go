@@ -12,7 +12,7 @@
 //   - one commit: after a crash the store is at the end of some command.
 //   - applied once: Raft delivers entries again after a start. Those that the store contains are skipped.
 //   - bounded apply: work and memory are bounded for each command and each delivery. Deleted keys do not count.
-//   - doubt destroys nothing: an error in Apply stops the process and leaves the disk as it is.
+//   - errors destroy nothing: an error in Apply stops the process and leaves the disk as it is.
 //
 // A new command needs a row in commandTypes and a file with its encoder and its apply function.
 //

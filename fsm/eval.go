@@ -254,8 +254,7 @@ func (t *txn) item(key string, r *record) (*kv.Item, error) {
 	if err := t.countReturned(key, r, r.size); err != nil || !t.wanted {
 		return nil, err
 	}
-	it, err := t.v.image.item(key, r)
-	return &it, err
+	return t.v.image.item(key, r)
 }
 
 // creates reports whether a change of s creates the key. A key that existed before the transaction is never created,
@@ -314,7 +313,7 @@ func (t *txn) appendValue(op *kv.Op, s *slot) error {
 			r.value = nil
 			return t.extend(s, r, op.Value)
 		}
-		r.value = append(cloneValue(s.next.value), op.Value...)
+		r.value = append(slices.Clone(s.next.value), op.Value...)
 	}
 	return t.set(s, r)
 }
@@ -394,16 +393,11 @@ func (t *txn) put(s *slot, r *record) error {
 // settled returns the slots that the transaction changes in effect. A key that it has created and deleted is not one of
 // them.
 func (t *txn) settled() []*slot {
-	out := t.slots[:0]
-	for _, s := range t.slots {
-		if s.cur == nil && s.next == nil {
-			s.touched = false
-			continue
-		}
-		out = append(out, s)
-	}
-	t.slots = out
-	return out
+	t.slots = slices.DeleteFunc(t.slots, func(s *slot) bool {
+		s.touched = s.cur != nil || s.next != nil
+		return !s.touched
+	})
+	return t.slots
 }
 
 // capRevisions corrects the results of a transaction that changes nothing in effect. It gets no revision, so the revision in

@@ -207,7 +207,7 @@ func (f *FSM) publish() {
 	f.hub.Publish(f.state.rev, f.state.base)
 }
 
-// fatal records the first failure and ends all reads and watches. Invariant (doubt destroys nothing): an error in Apply
+// fatal records the first failure and ends all reads and watches. Invariant (errors destroy nothing): an error in Apply
 // ends the process and leaves the disk as it is.
 func (f *FSM) fatal(err error) {
 	if f.failed.CompareAndSwap(nil, &err) {

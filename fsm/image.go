@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -134,14 +135,19 @@ func (im *image) record(key string) (*record, error) {
 	return im.ended(key)
 }
 
+// versions iterates over the key's history from the newest record that was written at revision rev or before.
+func (im *image) versions(key string, rev kv.Revision, keysOnly bool) *engine.Iterator {
+	return im.r.Scan(engine.ScanOptions{Start: im.state.set.historyKey(key, rev), End: im.state.set.historyEnd(key), KeysOnly: keysOnly})
+}
+
 // lastEnded returns the newest record in the key's history that was written at revision rev or before, nil if there is none.
 func (im *image) lastEnded(key string, rev kv.Revision) (*record, error) {
-	it := im.r.Scan(engine.ScanOptions{Start: im.state.set.historyKey(key, rev), End: im.state.set.historyEnd(key)})
+	it := im.versions(key, rev, false)
 	defer it.Close()
 	if !it.Next() {
 		return nil, it.Err()
 	}
-	return im.decode(cloneValue(it.Value()))
+	return im.decode(slices.Clone(it.Value()))
 }
 
 // ended returns the record in the key's history that was current at the image's revision, nil if there was none.
@@ -162,13 +168,6 @@ func (im *image) version(key string, mod kv.Revision) (*record, error) {
 		return rec, err
 	}
 	return im.get(im.state.set.historyKey(key, mod))
-}
-
-func cloneValue(v []byte) []byte {
-	if v == nil {
-		return nil
-	}
-	return append(make([]byte, 0, len(v)), v...)
 }
 
 // recordScan iterates over the records of a range at the image's revision. For a past revision it merges the current

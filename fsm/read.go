@@ -21,7 +21,7 @@ func (f *FSM) Get(key string, rev kv.Revision, admit kv.Admit) (kv.Item, kv.Revi
 		return kv.Item{}, im.rev, err
 	}
 	it, err := im.item(key, rec)
-	return it, im.rev, f.failIfCorrupt(err)
+	return *it, im.rev, f.failIfCorrupt(err)
 }
 
 // View evaluates a read-only transaction at revision rev; 0 means the newest. admit is called before each item is read.

@@ -60,19 +60,19 @@ const (
 // storedMessages pairs messages with their text in encoded results. That text is part of the format: its size counts towards
 // the limit of stored results, so nodes with different texts could reject different writes. To reword an error of a command,
 // add a row.
-var storedMessages = [...][2]string{
-	{msgTooManyKeys, msgTooManyKeys + " (a delete of its own can also go in pages, atomic=0)"},
+var storedMessages = [...]struct{ shown, stored string }{
+	{msgTooManyKeys, "a transaction may visit 100000 keys at most; split it, or name smaller ranges (a delete of its own can also go in pages, atomic=0)"},
 	{msgLastAdministrator, "no token without an end would have the right auth any more; give it to another one first"},
 }
 
-// reworded translates msg between two columns of storedMessages.
-func reworded(msg string, from, to int) string {
-	for _, texts := range storedMessages {
-		if texts[from] == msg {
-			return texts[to]
+// wordings returns the text of a message for clients and in encoded results. msg may be either.
+func wordings(msg string) (shown, stored string) {
+	for _, m := range storedMessages {
+		if msg == m.shown || msg == m.stored {
+			return m.shown, m.stored
 		}
 	}
-	return msg
+	return msg, msg
 }
 
 // EncodeResult encodes the result of a client's command, or its error. The encoding is stored for a retried
@@ -84,8 +84,9 @@ func EncodeResult(r *Result) []byte {
 	flags := e.flags(!ok, ok && t.Succeeded, t.Replayed, ok && r.Pin.ID != "", ok && r.Compaction.To != 0, ok && r.Settings != kv.ClusterSettings{}, ok && r.Restored != kv.Restored{})
 	e.uvarint(uint64(t.Revision))
 	if !ok {
+		_, msg := wordings(r.Err.Msg)
 		e.string(string(r.Err.Code))
-		e.string(reworded(r.Err.Msg, 0, 1))
+		e.string(msg)
 		e.uvarint(uint64(r.Err.CurrentRevision), uint64(r.Err.OldestRevision), uint64(r.Err.RetryAfter/time.Millisecond))
 		return e.b
 	}
@@ -150,7 +151,8 @@ func DecodeResult(b []byte) (Result, error) {
 	r.Txn.Replayed = flags&resultReplayed != 0
 	r.Txn.Revision = d.revision()
 	if flags&resultFailed != 0 {
-		e := &kv.Error{Code: kv.Code(d.string()), Outcome: kv.OutcomeNotApplied, Msg: reworded(d.string(), 1, 0)}
+		e := &kv.Error{Code: kv.Code(d.string()), Outcome: kv.OutcomeNotApplied}
+		e.Msg, _ = wordings(d.string())
 		if e.Code == kv.CodeOutcomeUnknown { // the state machine could not tell, for example because its store has failed
 			e.Outcome = kv.OutcomeUnknown
 		}

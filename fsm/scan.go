@@ -119,13 +119,14 @@ func (s *Scanner) next() (bool, error) {
 			return true, nil
 		}
 	}
-	s.entry = kv.ScanEntry{Item: *rec.item(key)}
 	s.entry.Item.Value = nil
-	if s.q.KeysOnly {
-		return true, nil
+	if !s.q.KeysOnly {
+		if err = s.admit(rec); err == nil {
+			rec.value, err = s.im.value(rec)
+		}
 	}
-	if err = s.admit(rec); err == nil {
-		s.entry.Item, err = s.im.item(key, rec)
+	if s.entry = (kv.ScanEntry{Item: *rec.item(key)}); s.q.KeysOnly {
+		s.entry.Item.Value = nil
 	}
 	return true, err
 }

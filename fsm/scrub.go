@@ -1,9 +1,9 @@
 package fsm
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/settkv/sett/engine"
@@ -142,7 +142,7 @@ func (f *FSM) scrubPage(from string) (page []scrubbed, end string, bytes int, er
 			return nil, "", bytes, err
 		}
 		if !rec.inPieces() {
-			rec.value = cloneValue(rec.value)
+			rec.value = slices.Clone(rec.value)
 		}
 		page = append(page, scrubbed{key, rec})
 		bytes += len(key) + int(rec.size) + 64
@@ -169,7 +169,10 @@ func (f *FSM) Scrub(ctx context.Context) error {
 	}
 	defer im.close()
 	// Both checks together find all corruption that can end a backup or a snapshot.
-	if err := cmp.Or(im.verifyHistory(ctx), im.verifyChanges(ctx, im.state.compact)); err != nil {
+	if err := im.verifyHistory(ctx); err != nil {
+		return err
+	}
+	if err := im.verifyChanges(ctx, im.state.compact); err != nil {
 		return err
 	}
 	// Read the rest too, to have its checksums verified: stored results, and big values of the history.

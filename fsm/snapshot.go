@@ -88,6 +88,9 @@ func (f *FSM) Capture() (snapshot.Label, *engine.Reader, error) {
 	return l, r, nil
 }
 
+// Admit implements snapshot.Source with CheckSnapshot.
+func (f *FSM) Admit(l snapshot.Label) error { return f.CheckSnapshot(l) }
+
 // CheckSnapshot rejects a late snapshot that would take back entries that this server has applied or acknowledged.
 //
 // A snapshot can arrive after its leader has given up on the message, sent the snapshot again, and had new entries

@@ -131,8 +131,8 @@ func (im *image) value(r *record) ([]byte, error) {
 }
 
 // item returns a record with its whole value, which must not be modified.
-func (im *image) item(key string, r *record) (kv.Item, error) {
-	it := *r.item(key)
+func (im *image) item(key string, r *record) (*kv.Item, error) {
+	it := r.item(key)
 	v, err := im.value(r)
 	if v != nil {
 		it.Value = v

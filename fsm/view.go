@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"github.com/google/btree"
 
 	"github.com/settkv/sett/kv"
@@ -136,7 +138,7 @@ func (s *viewScan) next() (key string, own *slot, rec *record, err error) {
 		}
 		if s.own == nil || s.rec != nil && s.key != s.own.key && (s.key < s.own.key) != s.reverse {
 			key, rec = s.key, s.rec
-			rec.value = cloneValue(rec.value)
+			rec.value = slices.Clone(rec.value)
 			return key, nil, rec, s.nextStored()
 		}
 		own = s.own

@@ -170,11 +170,13 @@ func (im *image) result(c *change) (rec *record, last bool, err error) {
 	}
 	switch put := c.kind == kv.EventPut; {
 	case rec == nil:
+		it := im.versions(c.key, im.rev, true)
+		defer it.Close()
 		var ended kv.Revision
-		if rec, err = im.lastEnded(c.key, im.rev); err != nil {
+		if it.Next() {
+			ended = revisionOfHistory(it.Key())
+		} else if err := it.Err(); err != nil {
 			return nil, false, err
-		} else if rec != nil {
-			ended = rec.mod
 		}
 		if ended >= c.rev || !put && ended == c.replaced {
 			return nil, ended < c.rev, nil

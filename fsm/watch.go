@@ -3,6 +3,7 @@ package fsm
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/settkv/sett/engine"
@@ -39,11 +40,11 @@ func (t *txn) events() *watch.Revision {
 		e := &kv.Event{Type: s.eventType(), Revision: t.rev, Item: kv.Item{Key: key}}
 		if value != nil {
 			e.Item = *s.next.item(key)
-			e.Item.Value = cloneValue(value)
+			e.Item.Value = slices.Clone(value)
 		}
 		if previous != nil {
 			e.Previous = s.cur.item(key)
-			e.Previous.Value = cloneValue(previous)
+			e.Previous.Value = slices.Clone(previous)
 		}
 		re.NoValue = re.NoValue || s.next != nil && value == nil
 		re.NoPrevious = re.NoPrevious || s.cur != nil && previous == nil
@@ -139,11 +140,11 @@ func (im *image) addEvent(r *watch.Reading, c *change) (err error) {
 	}
 	e := &kv.Event{Type: c.kind, Revision: c.rev, Item: kv.Item{Key: c.key}}
 	if after != nil {
-		e.Item, err = im.item(c.key, after)
+		after.value, err = im.value(after)
+		e.Item = *after.item(c.key)
 	}
 	if before != nil && err == nil {
-		e.Previous = new(kv.Item)
-		*e.Previous, err = im.item(c.key, before)
+		e.Previous, err = im.item(c.key, before)
 	}
 	r.Add(e) // the watcher discards the batch after an error
 	return err

@@ -22,7 +22,7 @@ type Reading struct {
 	events []*kv.Event
 	bytes  int
 	done   bool
-	// from is the first revision of the batch, and rev the current one. seen changes of rev were offered.
+	// from is the first revision of the batch, and rev the current one. seen counts the offered changes of rev.
 	from, rev kv.Revision
 	seen      int
 	// need is the memory of the last event. prepaid reports that the watcher has waited for that of the first one.

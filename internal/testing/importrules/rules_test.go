@@ -86,7 +86,7 @@ var ours = map[string][]string{
 // oursInTests lists the packages that only the test files of a package may import.
 var oursInTests = map[string][]string{
 	everywhere:                     {"internal/testing/long"},
-	"internal/gate":                {"httpapi", "internal/testing/testnode"},
+	"internal/gate":                {"config", "httpapi", "node", "internal/sleep", "internal/testing/testnode"},
 	"httpapi":                      {"config", "node", "replica", "internal/testing/testnode"},
 	"peer":                         {"internal/testing/faultnet"},
 	"cluster":                      {"internal/testing/faultnet"},

@@ -28,7 +28,7 @@ type Store interface {
 	// Leader returns the leader that this node knows. AwaitLeader waits until it knows a leader with an HTTP address.
 	Leader() (l kv.LeaderInfo, ok bool)
 	AwaitLeader(ctx context.Context) (kv.LeaderInfo, error)
-	// StorageStats describes this node's databases. It reads their folders, but no data.
+	// StorageStats describes this node's databases. It reads their directories, but no data.
 	StorageStats() kv.StorageStats
 	// Live returns the reason why the process should be restarted, or nil if it is healthy.
 	Live() error
@@ -58,22 +58,22 @@ type Config struct {
 	// TLS, if not nil, is used for all connections.
 	TLS    *tls.Config
 	Limits Limits
-	// AllowedHosts are the names for which the server answers requests. None means all names.
+	// AllowedHosts are the names for which the server serves requests. None means all names.
 	AllowedHosts []string
 	// CORSOrigins are the origins, such as https://app.example, whose pages may use the API from a browser.
 	CORSOrigins []string
-	// Audit, if not nil, gets a record of each write, each refusal and each change of the cluster.
+	// Audit, if not nil, gets a record of each write, each rejection and each change of the cluster.
 	Audit *slog.Logger
 	// HashAuditKeys makes the records of Audit have the SHA-256 of keys, prefixes and cursors instead of themselves.
 	HashAuditKeys bool
-	// MaxInflightBytes bounds the bytes of the bodies and proposals in flight. Requests beyond it are answered with 429.
+	// MaxInflightBytes bounds the bytes of the bodies and proposals in flight. Requests beyond it get 429.
 	// Default 64 MiB.
 	MaxInflightBytes int64
 	// Budget admits the memory of requests and responses. Nil means a new one for MaxInflightBytes.
 	Budget *budget.Budget
-	// MaxConns bounds the open client connections. Connections beyond it are answered with 429 and closed. Default 16384.
+	// MaxConns bounds the open client connections. Connections beyond it get 429 and are closed. Default 16384.
 	MaxConns int
-	// MaxWatches bounds the open watches. Watches beyond it are answered with 429. Default 16384.
+	// MaxWatches bounds the open watches. Watches beyond it get 429. Default 16384.
 	MaxWatches int
 	// WatchProgress is the interval at which a watch reports its progress. Default 5 s.
 	WatchProgress time.Duration

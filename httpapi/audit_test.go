@@ -25,7 +25,7 @@ func TestAuditNamesTheKeysInBodies(t *testing.T) {
 	}
 }
 
-func TestAuditLinesOfRefusalsAreShort(t *testing.T) {
+func TestAuditLinesOfRejectionsAreShort(t *testing.T) {
 	var out strings.Builder
 	f := sharedFixture(t, locked, func(c *Config) { c.Audit = slog.New(slog.NewJSONHandler(&out, nil)) })
 	f.store.fail = kv.NotApplied(kv.CodeForbidden, "no")
@@ -43,7 +43,7 @@ func TestAuditLinesOfRefusalsAreShort(t *testing.T) {
 	}
 }
 
-// hookedRecorder calls before ahead of each write of the answer.
+// hookedRecorder calls before ahead of each write of the response.
 type hookedRecorder struct {
 	*httptest.ResponseRecorder
 	before func()
@@ -54,7 +54,7 @@ func (w hookedRecorder) Write(p []byte) (int, error) {
 	return w.ResponseRecorder.Write(p)
 }
 
-func TestAuditHasEveryChangeBeforeTheAnswer(t *testing.T) {
+func TestAuditHasEveryChangeBeforeTheResponse(t *testing.T) {
 	var out strings.Builder
 	f := newFixture(t, func(c *Config) { c.Audit = slog.New(slog.NewJSONHandler(&out, nil)) })
 	body := `{"then":[` + strings.Repeat(`{"delete":{"key":"`+strings.Repeat(" ", 50)+`"}},`, 3000) + `{"delete":{"key":"victim"}}]}`

@@ -55,7 +55,7 @@ func (s *Server) getBackup(ctx context.Context, x *exchange) error {
 	return nil
 }
 
-// untilStop writes an answer until the server begins to stop.
+// untilStop writes a response until the server begins to stop.
 type untilStop struct{ x *exchange }
 
 func (w untilStop) Write(p []byte) (int, error) {
@@ -70,7 +70,7 @@ func (s *Server) putBackup(_ context.Context, x *exchange) error {
 	if x.onceKey != "" {
 		return kv.Errorf(kv.CodeInvalidArgument, "a restore takes no Idempotency-Key: retry it if its response was lost; if nothing was written since, that changes nothing")
 	}
-	if err := x.refuseHeaders("If-Match", "If-None-Match", "Content-Range"); err != nil {
+	if err := x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"); err != nil {
 		return err
 	}
 	// A deadline ends a Read that waits for the client. It does no harm to later requests, because the connection closes.

@@ -48,7 +48,7 @@ func (b *bodyState) unread() bool { return b.aside != nil || !b.eof.Load() }
 //
 // end closes stop but does not interrupt a Read that waits for the client. Only a read deadline could interrupt it. If
 // the body ended at the same moment, the deadline would hit the server's own read on the connection and so cancel all
-// later requests on it. Instead, the request is answered first, the connection closes with the answer, and finish waits
+// later requests on it. Instead, the response is sent first, the connection closes with the response, and finish waits
 // for read.
 func (b *bodyState) readAside(stop chan struct{}, read func()) (end func()) {
 	done := make(chan struct{})
@@ -67,7 +67,7 @@ func (b *bodyState) readAside(stop chan struct{}, read func()) (end func()) {
 	}
 }
 
-// awaitReader waits for the goroutine that still reads a rejected body. It sends the answer first, because the client may
+// awaitReader waits for the goroutine that still reads a rejected body. It sends the response first, because the client may
 // be waiting for it.
 func (x *exchange) awaitReader() {
 	_ = x.flush() // if the client is gone, the read ends too
@@ -128,15 +128,15 @@ func (b *bodyState) Close() error { return nil }
 
 const (
 	// lingerBytes and lingerTime bound how much of a rejected body is still read and discarded, and for how long. The
-	// bytes are those of the biggest request that a cluster can allow, so a client just beyond a limit gets its answer.
+	// bytes are those of the biggest request that a cluster can allow, so a client just beyond a limit gets its response.
 	lingerBytes = kv.MaxRequestBytesBound
 	lingerTime  = 2 * time.Second
 	lingerPause = 100 * time.Millisecond // over HTTP/2, see untilPause
 )
 
-// refuseBody prepares an answer that is sent before the whole body was read. Over HTTP/1 the connection closes after the
-// answer, and a read deadline bounds the server's attempt to read the rest. Over HTTP/2 only the stream ends.
-func (x *exchange) refuseBody() {
+// rejectBody prepares a response that is sent before the whole body was read. Over HTTP/1 the connection closes after the
+// response, and a read deadline bounds the server's attempt to read the rest. Over HTTP/2 only the stream ends.
+func (x *exchange) rejectBody() {
 	if x.r.ProtoMajor == 1 {
 		x.Header().Set("Connection", "close")
 		_ = x.ctl.SetReadDeadline(time.Now().Add(lingerTime)) // a recorder in a test has none
@@ -144,10 +144,10 @@ func (x *exchange) refuseBody() {
 	x.rejected = true
 }
 
-// linger reads and discards more of a rejected body after the answer was sent. A client that sends its whole body before
-// it reads would otherwise see a connection reset instead of the answer.
+// linger reads and discards more of a rejected body after the response was sent. A client that sends its whole body before
+// it reads would otherwise see a connection reset instead of the response.
 func (x *exchange) linger() {
-	if x.r.Header.Get("Expect") != "" && !x.body.begun { // the client waits for the answer and sends nothing
+	if x.r.Header.Get("Expect") != "" && !x.body.begun { // the client waits for the response and sends nothing
 		return
 	}
 	if err := x.flush(); err != nil {
@@ -169,12 +169,12 @@ func (x *exchange) linger() {
 	if x.r.ProtoMajor > 1 {
 		rest = &untilPause{x.ctl, rest, end}
 	}
-	_, _ = io.Copy(io.Discard, rest) // whatever ends it: the answer is out
+	_, _ = io.Copy(io.Discard, rest) // an error does not matter: the response is out
 }
 
-// untilPause reads until the client pauses, or end. Over HTTP/2 an answer ends only when the
+// untilPause reads until the client pauses, or end. Over HTTP/2 a response ends only when the
 // handler returns, and some clients stop sending when they see an error and wait for that end.
-// Others, such as curl, send on, and drop the answer if the stream is reset meanwhile.
+// Others, such as curl, send on, and drop the response if the stream is reset meanwhile.
 type untilPause struct {
 	ctl *http.ResponseController
 	r   io.Reader
@@ -193,7 +193,7 @@ func (u *untilPause) Read(p []byte) (int, error) {
 }
 
 // checkBody rejects a body whose Content-Length exceeds limit or doesn't fit the admission limit. It reads nothing, so a
-// client that sent Expect: 100-continue gets the answer before it sends the body.
+// client that sent Expect: 100-continue gets the response before it sends the body.
 func (x *exchange) checkBody(what string, limit uint64) error {
 	n := x.r.ContentLength
 	if n > 0 && uint64(n) > limit {
@@ -226,8 +226,8 @@ func (x *exchange) readBody(what string, limit uint64) ([]byte, error) {
 	buf := make([]byte, 0, size)
 	var probe [1]byte // finds the end of a body that fills its buffer exactly
 	for {
-		room := buf[len(buf):cap(buf)]
-		if len(room) == 0 {
+		free := buf[len(buf):cap(buf)]
+		if len(free) == 0 {
 			if int64(cap(buf)) < total {
 				size = min(total, 2*int64(cap(buf)))
 				if err := x.call.Grow(size - int64(cap(buf))); err != nil {
@@ -236,9 +236,9 @@ func (x *exchange) readBody(what string, limit uint64) ([]byte, error) {
 				buf = append(make([]byte, 0, size), buf...)
 				continue
 			}
-			room = probe[:]
+			free = probe[:]
 		}
-		n, err := src.Read(room)
+		n, err := src.Read(free)
 		if n > 0 && len(buf) == cap(buf) {
 			return nil, kv.NotApplied(kv.CodeInvalidArgument, "the body is longer than its Content-Length")
 		}

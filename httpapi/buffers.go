@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	// pieceBytes is about the size of the pieces in which a long answer is sent.
+	// pieceBytes is about the size of the pieces in which a long response is sent.
 	pieceBytes = 64 << 10
 	// maxPooledBytes is the size of the biggest buffer that returns to the pool.
 	maxPooledBytes = 1 << 20
 )
 
-// bufferPool reuses the buffers in which answers are built.
+// bufferPool reuses the buffers in which responses are built.
 type bufferPool struct {
 	size int // capacity of a new buffer, in bytes
 	pool sync.Pool
@@ -38,8 +38,8 @@ func (p *bufferPool) put(b *[]byte) {
 	}
 }
 
-// pieces builds the body of an answer step by step. It sends a short body whole, with its Content-Length, and a longer
-// one in pieces, so that memory doesn't grow with the answer. The caller appends to buf and calls next between the steps.
+// pieces builds the body of a response step by step. It sends a short body whole, with its Content-Length, and a longer
+// one in pieces, so that memory doesn't grow with the response. The caller appends to buf and calls next between the steps.
 type pieces struct {
 	x      *exchange
 	status int
@@ -56,8 +56,7 @@ func (p *pieces) next() {
 	}
 }
 
-// spill does the same as next for a function that appends to buf: it takes the buffer and returns the one to continue
-// with.
+// spill sends buf once it holds pieceBytes, and returns the buffer to append to.
 func (p *pieces) spill(buf []byte) []byte {
 	p.buf = buf
 	p.next()
@@ -77,7 +76,7 @@ func (p *pieces) send() {
 	p.buf = p.buf[:0]
 }
 
-// writeParts answers with the JSON that build appends to a buffer. build calls next after each part, so that a long answer
+// writeParts responds with the JSON that build appends to a buffer. build calls next after each part, so that a long response
 // is never in memory as a whole: the JSON form of a value can be six times as long as the value, and only the value counts
 // for the admission.
 func (x *exchange) writeParts(build func(buf []byte, next func([]byte) []byte) []byte) error {
@@ -103,7 +102,7 @@ func (x *exchange) writeParts(build func(buf []byte, next func([]byte) []byte) [
 	return x.writeBytes(out.status, out.kind, out.buf)
 }
 
-// keepBuffer counts the buffer of a response that can no longer be refused. If responses have no memory left, it takes that
+// keepBuffer counts the buffer of a response that can no longer be rejected. If responses have no memory left, it takes that
 // of requests, so that fewer of them are admitted.
 func (x *exchange) keepBuffer(buf []byte) {
 	if n := int64(cap(buf)); x.call.Hold.Keep(n) != nil {

@@ -35,7 +35,7 @@ func (s *Server) postBulk(_ context.Context, x *exchange) error {
 	if x.onceKey != "" {
 		return kv.Errorf(kv.CodeInvalidArgument, "a bulk load takes no Idempotency-Key: it retries its batches itself, and its error says how many lines were applied")
 	}
-	if err := cmp.Or(x.refuseHeaders("If-Match", "If-None-Match", "Content-Range"), x.refuseEncoding()); err != nil {
+	if err := cmp.Or(x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"), x.rejectEncoding()); err != nil {
 		return err
 	}
 	// Two batches are in memory at once: one is read while the other is applied. Each counts twice, because parsing
@@ -106,7 +106,7 @@ func (x *exchange) loadBatch(b batch, at loaded, apply gate.Apply) (loaded, erro
 	}
 	badLine := p.parse(b.data)
 	if len(p.ops) > 0 || badLine == nil {
-		// A batch that changes no key is proposed too, because the answer names the revision at which it was decided.
+		// A batch that changes no key is proposed too, because the response names the revision at which it was decided.
 		if err := apply(ctx, p.ops); err != nil {
 			return fail(err, 0)
 		}
@@ -148,7 +148,7 @@ func (r *batchReader) run() {
 	defer close(r.out)
 	r.buf = make([]byte, 0, firstReadBytes)
 	for {
-		if len(r.buf) == cap(r.buf) && !r.room() {
+		if len(r.buf) == cap(r.buf) && !r.makeSpace() {
 			return
 		}
 		n, err := r.x.body.Read(r.buf[len(r.buf):cap(r.buf)])
@@ -178,8 +178,8 @@ func (r *batchReader) run() {
 	}
 }
 
-// room makes room in buf: it passes the whole lines on, or grows buf for a long line. It reports whether reading goes on.
-func (r *batchReader) room() bool {
+// makeSpace makes space in buf: it passes the whole lines on, or grows buf for a long line. It reports whether reading goes on.
+func (r *batchReader) makeSpace() bool {
 	if r.end > 0 && cap(r.buf) >= batchBytes {
 		return r.handOver(true)
 	}

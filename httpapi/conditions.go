@@ -95,7 +95,7 @@ func parseETag(v string) (kv.Revision, bool) {
 }
 
 // noneMatch evaluates the If-None-Match header of a read: a list of tags, compared weakly, or *. It reports whether the
-// answer is 304. A tag that is not a revision matches nothing.
+// response is 304. A tag that is not a revision matches nothing.
 func noneMatch(h http.Header, r kv.Revision) (notModified bool, err error) {
 	bad := kv.Errorf(kv.CodeInvalidArgument, `If-None-Match takes * or a list of tags in quotes, as ETag shows them, for example If-None-Match: "42"`)
 	for _, line := range h.Values("If-None-Match") {
@@ -132,7 +132,7 @@ func noneMatch(h http.Header, r kv.Revision) (notModified bool, err error) {
 // byteRange is the part of a value that a Range header asks for.
 type byteRange struct{ from, to int } // to is exclusive
 
-// parseRange parses the Range header for a value of size bytes. ok is false if the answer is the whole value, because the
+// parseRange parses the Range header for a value of size bytes. ok is false if the response is the whole value, because the
 // header is missing, malformed, has another unit than bytes or names several ranges. RFC 9110 allows a server to ignore
 // such a header.
 func parseRange(h http.Header, size int) (r byteRange, ok bool, err error) {

@@ -10,8 +10,8 @@ func (x *exchange) trustedOrigin() bool {
 	return slices.Contains(x.s.cfg.CORSOrigins, x.r.Header.Get("Origin"))
 }
 
-// shareAnswer adds the headers that let a page of a trusted origin read the answer.
-func (x *exchange) shareAnswer(h http.Header) {
+// addCORSHeaders adds the headers that let a page of a trusted origin read the response.
+func (x *exchange) addCORSHeaders(h http.Header) {
 	if len(x.s.cfg.CORSOrigins) == 0 {
 		return
 	}

@@ -29,7 +29,7 @@ const (
 	headerExpiresAt      = "Sett-Expires-At"
 )
 
-// protection has the headers of all answers that don't set them otherwise. A value can be a page for a browser: the headers
+// protection has the headers of all responses that don't set them otherwise. A value can be a page for a browser: the headers
 // keep its scripts from running, and other sites from showing it or reading it.
 var protection = http.Header{
 	"Cache-Control":                {"no-store"},
@@ -40,8 +40,8 @@ var protection = http.Header{
 
 const maxRequestIDBytes = 128
 
-// exchange is one request and its answer. Handlers use it as their http.ResponseWriter. WriteHeader adds the headers that
-// all answers share. Only the goroutine that serves the request may use it.
+// exchange is one request and its response. Handlers use it as their http.ResponseWriter. WriteHeader adds the headers that
+// all responses share. Only the goroutine that serves the request may use it.
 type exchange struct {
 	http.ResponseWriter
 	s   *Server
@@ -117,7 +117,7 @@ func (x *exchange) finish() {
 	}
 }
 
-// onPanic answers a panic with 500. The answer names the request id under which the stack was logged. If the answer has
+// onPanic responds to a panic with 500. The response names the request id under which the stack was logged. If the response has
 // begun already, onPanic aborts the connection.
 func (x *exchange) onPanic() {
 	p := recover()
@@ -163,11 +163,11 @@ func (x *exchange) WriteHeader(status int) {
 			h[name] = value
 		}
 	}
-	x.shareAnswer(h)
+	x.addCORSHeaders(h)
 	if x.s.cfg.Version != "" {
 		h.Set("Server", "sett/"+x.s.cfg.Version)
 	}
-	if x.mayTell(status) {
+	if x.mayDescribe(status) {
 		x.describe(h)
 	} else if http2Conn(x.r).ShouldClose() {
 		h.Set("Connection", "close") // the server sends GOAWAY, and the client goes on with a new connection
@@ -223,7 +223,7 @@ func (x *exchange) Write(p []byte) (int, error) {
 	}
 }
 
-// rest removes the write deadline after a write if the answer may pause. Over HTTP/2, an expired deadline ends a stream
+// rest removes the write deadline after a write if the response may pause. Over HTTP/2, an expired deadline ends a stream
 // even if nothing is being written.
 func (x *exchange) rest() {
 	if x.call.Streaming() {
@@ -247,7 +247,7 @@ func (x *exchange) extendWrite() {
 	x.armed = true
 }
 
-// writeBytes answers with a complete body.
+// writeBytes responds with a complete body.
 func (x *exchange) writeBytes(status int, contentType string, body []byte) error {
 	h := x.Header()
 	if contentType != "" {

@@ -8,7 +8,7 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-// writeJSON answers with v in JSON and a line feed.
+// writeJSON responds with v in JSON and a line feed.
 func (x *exchange) writeJSON(status int, v any) error {
 	body, err := wire.Marshal(v)
 	if err != nil {
@@ -22,7 +22,7 @@ func (x *exchange) writeJSON(status int, v any) error {
 	return x.writeBytes(status, "application/json", append(body, '\n'))
 }
 
-// writeResult answers with v in JSON, or returns err if it is not nil.
+// writeResult responds with v in JSON, or returns err if it is not nil.
 func (x *exchange) writeResult(v any, err error) error {
 	if err != nil {
 		return err

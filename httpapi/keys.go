@@ -20,7 +20,7 @@ const keyPrefix = "/v1/kv/"
 // pathKey returns the key in an escaped path: the part after the prefix, percent-decoded once.
 func pathKey(escapedPath string) (string, error) {
 	key, err := url.PathUnescape(strings.TrimPrefix(escapedPath, keyPrefix))
-	if err != nil { // the server has already refused such a request line
+	if err != nil { // the server has already rejected such a request line
 		return "", kv.Errorf(kv.CodeInvalidArgument, "the path has a malformed percent-escape")
 	}
 	return key, nil
@@ -155,7 +155,7 @@ func (s *Server) deleteKey(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	if err := x.refuseHeaders("If-None-Match"); err != nil {
+	if err := x.rejectHeaders("If-None-Match"); err != nil {
 		return err
 	}
 	op := kv.Op{Kind: kv.OpDelete, Key: key, Previous: x.params.flag("previous")}
@@ -208,7 +208,7 @@ func (s *Server) postKey(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	if err := x.refuseHeaders("If-None-Match"); err != nil {
+	if err := x.rejectHeaders("If-None-Match"); err != nil {
 		return err
 	}
 	return x.writeKey(ctx, kv.Txn{If: ifMatch.conds(key), Then: []kv.Op{op}}, func(r kv.OpResult) error {
@@ -222,14 +222,14 @@ func (s *Server) postKey(ctx context.Context, x *exchange) error {
 	})
 }
 
-// writeKey executes a transaction with one operation. It reads the operation's value from the body, and answers errors and
-// failed preconditions. answer writes the answer to a successful operation.
-func (x *exchange) writeKey(ctx context.Context, t kv.Txn, answer func(kv.OpResult) error) error {
+// writeKey executes a transaction with one operation. It reads the operation's value from the body, and returns errors and
+// failed preconditions. respond writes the response to a successful operation.
+func (x *exchange) writeKey(ctx context.Context, t kv.Txn, respond func(kv.OpResult) error) error {
 	op := &t.Then[0]
-	if err := x.refuseHeaders("Content-Range"); err != nil {
+	if err := x.rejectHeaders("Content-Range"); err != nil {
 		return err
 	}
-	if err := x.refuseEncoding(); err != nil {
+	if err := x.rejectEncoding(); err != nil {
 		return err
 	}
 	takesValue := op.Kind == kv.OpPut || op.Kind == kv.OpAppend
@@ -272,16 +272,16 @@ func (x *exchange) writeKey(ctx context.Context, t kv.Txn, answer func(kv.OpResu
 	if op.Kind != kv.OpDelete {
 		x.Header().Set("ETag", etag(r.ModRevision))
 	}
-	return answer(r)
+	return respond(r)
 }
 
-// writeItem answers with the JSON form of an item, or null if it is nil.
+// writeItem responds with the JSON form of an item, or null if it is nil.
 func (x *exchange) writeItem(it *kv.Item) error {
 	return x.writeParts(func(buf []byte, next func([]byte) []byte) []byte { return wire.AppendItem(buf, it, next) })
 }
 
-// refuseHeaders rejects a request with headers that it would have to ignore.
-func (x *exchange) refuseHeaders(names ...string) error {
+// rejectHeaders rejects a request with headers that it would have to ignore.
+func (x *exchange) rejectHeaders(names ...string) error {
 	for _, name := range names {
 		if len(x.r.Header.Values(name)) > 0 {
 			return kv.Errorf(kv.CodeInvalidArgument, "this request does not take the header %s", name)
@@ -290,8 +290,8 @@ func (x *exchange) refuseHeaders(names ...string) error {
 	return nil
 }
 
-// refuseEncoding rejects a body with a Content-Encoding.
-func (x *exchange) refuseEncoding() error {
+// rejectEncoding rejects a body with a Content-Encoding.
+func (x *exchange) rejectEncoding() error {
 	if v := x.r.Header.Get("Content-Encoding"); v != "" && !strings.EqualFold(v, "identity") {
 		return kv.Errorf(kv.CodeInvalidArgument, "Content-Encoding is not supported; send the body decoded, or store an encoded value and name its encoding in Content-Type")
 	}

@@ -121,7 +121,7 @@ func TestLogsHaveNoTokens(t *testing.T) {
 			for _, query := range []string{"", "?token=sett_secret"} {
 				w := f.do(t, method, "/v1/kv/k"+query, "", "Authorization: Bearer sett_secret")
 				if strings.Contains(w.Body.String()+fmt.Sprint(w.Header()), "sett_secret") {
-					t.Errorf("%s: the answer has the token: %s", method, w.Body)
+					t.Errorf("%s: the response has the token: %s", method, w.Body)
 				}
 			}
 		}
@@ -131,8 +131,8 @@ func TestLogsHaveNoTokens(t *testing.T) {
 	}
 }
 
-// A refusal of somebody without a token is recorded, but can't fill the disk.
-func TestAuditOfStrangers(t *testing.T) {
+// A rejection of somebody without a token is recorded, but can't fill the disk.
+func TestAuditOfUnauthenticatedClients(t *testing.T) {
 	n := sharedFixture(t).store.node
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
@@ -157,13 +157,13 @@ func TestAuditOfStrangers(t *testing.T) {
 		f.do(t, http.MethodGet, "/v1/kv/k", "")
 		lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 		if last := lines[len(lines)-1]; len(lines) != ration+1 || !strings.Contains(last, `"omitted":4`) {
-			t.Errorf("a flood of refusals:\n%s", out.String())
+			t.Errorf("a flood of rejections:\n%s", out.String())
 		}
 	})
 }
 
-// While there is no leader, requests with unknown tokens wait. They leave room for those with valid ones.
-func TestStrangersLeaveRoomWithoutLeader(t *testing.T) {
+// While there is no leader, requests with unknown tokens wait. They leave slots for those with valid ones.
+func TestUnknownTokensLeaveSlotsWithoutLeader(t *testing.T) {
 	const places = 40
 	waits, leader := make(chan struct{}, places), make(chan struct{})
 	var f *fixture
@@ -213,9 +213,9 @@ func TestOneTokenCannotKeepOthersOut(t *testing.T) {
 			if allowance := a.Capacity() / 8; small.Fits(allowance) {
 				small.Add(allowance)
 			}
-			for caller, refused := range map[string]bool{"hog": true, "": true, "other": false} {
+			for caller, rejected := range map[string]bool{"hog": true, "": true, "other": false} {
 				f.store.caller = caller
-				if w := f.do(t, http.MethodPut, "/v1/kv/k", "v"); (w.Code == http.StatusTooManyRequests) != refused {
+				if w := f.do(t, http.MethodPut, "/v1/kv/k", "v"); (w.Code == http.StatusTooManyRequests) != rejected {
 					t.Errorf("token %q beside %d of %d: %d", caller, n, a.Capacity(), w.Code)
 				}
 			}
@@ -274,7 +274,7 @@ func TestStreamsKeepToTheLimitOfBytes(t *testing.T) {
 	}
 }
 
-func TestLongAnswerEndsWithItsToken(t *testing.T) {
+func TestLongResponseEndsWithItsToken(t *testing.T) {
 	f := newFixture(t)
 	f.do(t, http.MethodPut, "/v1/kv/k", strings.Repeat("v", 8*httpapi.ProgressBytes))
 	f = fixtureOf(t, f.store.node, revoked)
@@ -282,7 +282,7 @@ func TestLongAnswerEndsWithItsToken(t *testing.T) {
 		t.Run(target, func(t *testing.T) {
 			defer func() {
 				if recover() == nil {
-					t.Error("the answer was not aborted")
+					t.Error("the response was not aborted")
 				}
 			}()
 			r := httptest.NewRequest(http.MethodGet, target, nil)

@@ -9,19 +9,19 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// checkHost rejects requests for a host that this node does not answer for. A page of a browser could otherwise reach the node
+// checkHost rejects requests for a host that this node does not serve. A page of a browser could otherwise reach the node
 // by letting its own name point to it.
 func (x *exchange) checkHost() error {
 	hosts := x.s.cfg.AllowedHosts
 	if len(hosts) == 0 || slices.ContainsFunc(hosts, func(h string) bool { return strings.EqualFold(h, gate.Host(x.r.Host)) }) {
 		return nil
 	}
-	return kv.NotApplied(kv.CodeForbidden, "this node answers for %s only (allowed-hosts)", strings.Join(hosts, ", "))
+	return kv.NotApplied(kv.CodeForbidden, "this node serves %s only (allowed-hosts)", strings.Join(hosts, ", "))
 }
 
-// mayTell reports whether an answer with a status may tell the cluster's revision and leader. Nobody without a valid token
+// mayDescribe reports whether a response with a status may show the cluster's revision and leader. Nobody without a valid token
 // learns them.
-func (x *exchange) mayTell(status int) bool {
+func (x *exchange) mayDescribe(status int) bool {
 	return x.call.Authenticated() && status != http.StatusUnauthorized
 }
 

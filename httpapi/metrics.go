@@ -21,7 +21,7 @@ func newMetrics(s *Server) *metrics {
 	m := &metrics{
 		latency: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "sett_http_request_seconds",
-			Help:    "Time from a request's headers to the end of its answer, in seconds, by route, method and status class.",
+			Help:    "Time from a request's headers to the end of its response, in seconds, by route, method and status class.",
 			Buckets: []float64{.0002, .0005, .001, .002, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30},
 		}, []string{"route", "method", "status"}),
 		panics: prometheus.NewCounter(prometheus.CounterOpts{Name: "sett_http_panics_total", Help: "Handlers that panicked; each is a bug."}),

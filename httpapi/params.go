@@ -15,7 +15,7 @@ import (
 // params are the decoded query parameters of a request. Each parameter occurs at most once.
 type params map[string]string
 
-// parseParams parses a query strictly: it rejects unknown parameters, repeated parameters and malformed escapes. A + is a
+// parseParams parses a query strictly: it rejects unknown parameters, duplicate parameters and malformed escapes. A + is a
 // space, and ; is an ordinary byte.
 func parseParams(raw string, allowed []string) (params, error) {
 	if raw == "" {

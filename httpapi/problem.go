@@ -40,7 +40,7 @@ type loadError struct {
 func (e *loadError) Error() string { return e.err.Error() }
 func (e *loadError) Unwrap() error { return e.err }
 
-// maxInstanceBytes bounds the part of the path that an error repeats.
+// maxInstanceBytes bounds the part of the path that an error quotes.
 const maxInstanceBytes = 512
 
 // advice returns what a client can do about e in terms of HTTP, and the name by which a message shows that it says so
@@ -79,7 +79,7 @@ func (x *exchange) problemOf(err error) (*wire.Problem, *kv.Error) {
 	if isLoad {
 		p.Line, p.Applied = load.line, &load.applied
 	}
-	if !x.mayTell(p.Status) {
+	if !x.mayDescribe(p.Status) {
 		p.Leader = ""
 	} else if p.Leader == "" {
 		leader, _ := x.s.cfg.Store.Leader()
@@ -92,7 +92,7 @@ func (x *exchange) problemOf(err error) (*wire.Problem, *kv.Error) {
 	return p, e
 }
 
-// writeProblem answers with err. Only writeProblem and problemOf convert an error to a status and a body.
+// writeProblem responds with err. Only writeProblem and problemOf convert an error to a status and a body.
 func (x *exchange) writeProblem(err error) {
 	p, e := x.problemOf(err)
 	h := x.Header()
@@ -114,7 +114,7 @@ func (x *exchange) writeProblem(err error) {
 		h.Set("Retry-After", strconv.Itoa(int(max(1, math.Ceil(e.RetryAfter.Seconds())))))
 	}
 	if x.body.unread() {
-		x.refuseBody()
+		x.rejectBody()
 	}
 	x.failure = e
 	x.logProblem(e, p.Status)

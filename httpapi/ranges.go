@@ -71,7 +71,7 @@ func (s *Server) getRange(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	if err := x.refuseHeaders("If-Match", "If-None-Match"); err != nil {
+	if err := x.rejectHeaders("If-Match", "If-None-Match"); err != nil {
 		return err
 	}
 	x.Header().Set("Vary", "Accept")
@@ -151,7 +151,7 @@ func (s *Server) deleteRange(ctx context.Context, x *exchange) error {
 		// An empty prefix is more likely an unset variable than the wish to delete every key.
 		return kv.Errorf(kv.CodeInvalidArgument, "name what to delete: key=K, prefix=P, start=A and end=B, or all=true for every key there is")
 	}
-	if err := x.refuseHeaders("If-Match", "If-None-Match", "Content-Range"); err != nil {
+	if err := x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"); err != nil {
 		return err
 	}
 	if err := x.noBody(); err != nil {
@@ -184,7 +184,7 @@ func lists(h http.Header, header, name string) bool {
 	for _, line := range h.Values(header) {
 		for part := range strings.SplitSeq(line, ",") {
 			t, args, _ := strings.Cut(part, ";")
-			if strings.EqualFold(strings.TrimSpace(t), name) && !refusedByQ(args) {
+			if strings.EqualFold(strings.TrimSpace(t), name) && !excludedByQ(args) {
 				return true
 			}
 		}
@@ -192,13 +192,13 @@ func lists(h http.Header, header, name string) bool {
 	return false
 }
 
-func refusedByQ(args string) (refused bool) {
+func excludedByQ(args string) (excluded bool) {
 	for arg := range strings.SplitSeq(args, ";") {
 		name, value, _ := strings.Cut(arg, "=")
 		if strings.EqualFold(strings.TrimSpace(name), "q") {
 			q, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
-			refused = err == nil && q == 0
+			excluded = err == nil && q == 0
 		}
 	}
-	return refused
+	return excluded
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// redirect answers 307 if the request asks for it and another node leads.
+// redirect responds with 307 if the request asks for it and another node leads.
 func (x *exchange) redirect(ctx context.Context) (done bool, err error) {
 	if !x.params.flag("redirect") {
 		return false, nil
@@ -23,7 +23,7 @@ func (x *exchange) redirect(ctx context.Context) (done bool, err error) {
 		return false, err
 	}
 	if x.body.unread() {
-		x.refuseBody()
+		x.rejectBody()
 	}
 	x.failure = kv.NotApplied(kv.CodeNoLeader, "redirected to the leader")
 	x.Header().Set("Location", u.String())

@@ -20,7 +20,7 @@ const (
 	routeRange    = "range"
 )
 
-// handler serves one method of one route. It returns nil if it has sent an answer. Otherwise the error that it returns is
+// handler serves one method of one route. It returns nil if it has sent a response. Otherwise the error that it returns is
 // sent as a problem.
 type handler func(ctx context.Context, x *exchange) error
 
@@ -117,7 +117,7 @@ func (s *Server) routeTable() []route {
 }
 
 // routes returns the handler of all routes. mux matches the path as it was sent (UseEncodedPath) and neither cleans nor
-// redirects it (SkipClean), because a//b and a/../b are keys. serveRoute checks the method, because mux's answer 405 has
+// redirects it (SkipClean), because a//b and a/../b are keys. serveRoute checks the method, because mux's 405 has
 // no Allow header.
 func (s *Server) routes() http.Handler {
 	r := mux.NewRouter().SkipClean(true).UseEncodedPath()
@@ -185,7 +185,7 @@ func (x *exchange) run(rt *route) (err error) {
 			return err
 		}
 		// Sett stores no modification times and can't check this header. Ignoring it could overwrite a newer value.
-		if err := x.refuseHeaders("If-Unmodified-Since"); err != nil {
+		if err := x.rejectHeaders("If-Unmodified-Since"); err != nil {
 			return err
 		}
 	}

@@ -60,7 +60,7 @@ func New(cfg Config) *Server {
 		MaxHeaderBytes:    listener.MaxHeaderBytes,
 		ConnState:         noteState,
 		ConnContext:       withConn,
-		// The router answers OPTIONS *, too.
+		// The router serves OPTIONS *, too.
 		DisableGeneralOptionsHandler: true,
 		ErrorLog:                     slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 		HTTP2: &http.HTTP2Config{
@@ -107,7 +107,7 @@ func (s *Server) Serve(l net.Listener) error {
 	return err
 }
 
-// Drain makes clients move to other nodes: every answer closes its connection, and streams, watches, bulk loads and
+// Drain makes clients move to other nodes: every response closes its connection, and streams, watches, bulk loads and
 // deletes in pages end. The server still accepts connections, so that probes can read the node's readiness.
 func (s *Server) Drain() {
 	s.gate.Drain()

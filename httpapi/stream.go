@@ -9,8 +9,8 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-// streamRange answers with a whole range, one line of JSON for each result. The request's timeout bounds only the start.
-// After the start, the client must receive the answer at the minimum rate.
+// streamRange responds with a whole range, one line of JSON for each result. The request's timeout bounds only the start.
+// After the start, the client must receive the response at the minimum rate.
 func (s *Server) streamRange(ctx context.Context, x *exchange, l *listing) error {
 	sc, err := x.session.Stream(ctx, l.scan, l.opts)
 	if err != nil {
@@ -76,8 +76,8 @@ func (p *pieces) mark(m wire.Mark) {
 	}
 }
 
-// breakOff ends an incomplete answer with a line that names the error. It also aborts the connection, so that no client
-// takes the answer for complete.
+// breakOff ends an incomplete response with a line that names the error. It also aborts the connection, so that no client
+// takes the response for complete.
 func (p *pieces) breakOff(err error) {
 	problem, _ := p.x.problemOf(err)
 	p.mark(wire.Mark{Error: problem})

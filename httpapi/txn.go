@@ -11,7 +11,7 @@ import (
 
 // postTxn serves POST /v1/txn.
 func (s *Server) postTxn(ctx context.Context, x *exchange) error {
-	if err := cmp.Or(x.refuseHeaders("If-Match", "If-None-Match", "Content-Range"), x.refuseEncoding()); err != nil {
+	if err := cmp.Or(x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"), x.rejectEncoding()); err != nil {
 		return err
 	}
 	limits := s.cfg.Store.Settings()
@@ -55,7 +55,7 @@ func (s *Server) postTxn(ctx context.Context, x *exchange) error {
 	return x.writeResults(&t, &result)
 }
 
-// readTxn answers a transaction that cannot change a key. It is a read, and its idempotency key has no effect.
+// readTxn serves a transaction that cannot change a key. It is a read, and its idempotency key has no effect.
 func (x *exchange) readTxn(ctx context.Context, t kv.Txn) error {
 	x.call.Write = false
 	opts, err := x.params.readOptions()
@@ -69,7 +69,7 @@ func (x *exchange) readTxn(ctx context.Context, t kv.Txn) error {
 	return x.writeResults(&t, &result)
 }
 
-// writeResults answers with the results of the operations that were executed.
+// writeResults responds with the results of the operations that were executed.
 func (x *exchange) writeResults(t *kv.Txn, result *kv.TxnResult) error {
 	return x.writeParts(func(buf []byte, next func([]byte) []byte) []byte { return wire.AppendTxnResult(buf, t, result, next) })
 }

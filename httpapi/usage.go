@@ -11,10 +11,10 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-// defaultUsageLimit is the number of directories in one answer, unless the request names another.
+// defaultUsageLimit is the number of directories in one response, unless the request names another.
 const defaultUsageLimit = 1000
 
-// getUsage serves GET /v1/usage. It tells what directories hold.
+// getUsage serves GET /v1/usage. It returns what directories hold.
 func (s *Server) getUsage(ctx context.Context, x *exchange) error {
 	q := kv.UsageQuery{Directory: x.params["prefix"], Depth: 1, Limit: defaultUsageLimit}
 	var err error

@@ -6,8 +6,8 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// NewProbeOnly creates the server of a node that has no data to serve. It answers /livez with 200, /readyz with the checks
-// of ready, which must include a failed one, and everything else with 503 not-ready. It ignores cfg.Store, cfg.Login and cfg.Gate.
+// NewProbeOnly creates the server of a node that has no data to serve. It responds to /livez with 200, to /readyz with the checks
+// of ready, which must include a failed one, and to everything else with 503 not-ready. It ignores cfg.Store, cfg.Login and cfg.Gate.
 func NewProbeOnly(ready func() []kv.Check, cfg Config) *Server {
 	cfg.Store, cfg.Gate = absent{ready: ready}, nil
 	cfg.Login = func(context.Context, string) (Session, error) { return nil, errWaiting }

@@ -100,7 +100,7 @@ func (g *Grant) Grow(n int64) error {
 	return nil
 }
 
-// Add takes n more even if it doesn't fit. It is for memory that can no longer be refused.
+// Add takes n more even if it doesn't fit. It is for memory that can no longer be rejected.
 func (g *Grant) Add(n int64) {
 	g.Account.mu.Lock()
 	defer g.Account.mu.Unlock()
@@ -128,13 +128,13 @@ func (g *Grant) addLocked(n int64) {
 
 // Overloaded returns the error of a request that doesn't fit.
 func Overloaded() *kv.Error {
-	return refusal("the requests in flight on this node have reached max-inflight-bytes; retry later, or use another node")
+	return errOverloaded("the requests in flight on this node have reached max-inflight-bytes; retry later, or use another node")
 }
 
 func errNoMemory() *kv.Error {
-	return refusal("the responses that this node is sending have reached their share of max-inflight-bytes; retry later, or use another node")
+	return errOverloaded("the responses that this node is sending have reached their share of max-inflight-bytes; retry later, or use another node")
 }
 
-func refusal(msg string) *kv.Error {
+func errOverloaded(msg string) *kv.Error {
 	return &kv.Error{Code: kv.CodeOverloaded, Outcome: kv.OutcomeNotApplied, Msg: msg, RetryAfter: time.Second}
 }

@@ -11,11 +11,11 @@ func TestBigRequestAndSmallOnesCoexist(t *testing.T) {
 		}
 		for big.held < size {
 			if err := big.Grow(mib); err != nil {
-				t.Fatalf("a request of %d bytes was refused at %d beside a small one", size, big.held)
+				t.Fatalf("a request of %d bytes was rejected at %d beside a small one", size, big.held)
 			}
 		}
 		if err := late.Grow(7 * mib); err != nil {
-			t.Errorf("a small request was refused beside one of %d bytes", size)
+			t.Errorf("a small request was rejected beside one of %d bytes", size)
 		}
 		if late.Fits(1) || early.Fits(2*size) {
 			t.Errorf("the others may exceed their allowance beside a request of %d bytes", size)

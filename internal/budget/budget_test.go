@@ -86,7 +86,7 @@ func TestSharedValueCountsOnce(t *testing.T) {
 	holds := make([]Hold, 100)
 	for i := range holds {
 		if holds[i] = b.Hold(""); !holds[i].Try(v) {
-			t.Fatalf("reader %d was refused", i)
+			t.Fatalf("reader %d was rejected", i)
 		}
 	}
 	if page := b.Hold(""); !errors.Is(page.Next(v), kv.ErrOverloaded) {

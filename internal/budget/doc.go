@@ -4,11 +4,11 @@
 // The budget has a separate account for each use, so that one use can't starve another:
 //
 //	account    capacity  holds                                            without memory
-//	Requests   1         bodies and commands                              refused
-//	Streams    1/2       the buffers of streams and backups               refused
+//	Requests   1         bodies and commands                              rejected
+//	Streams    1/2       the buffers of streams and backups               rejected
 //	small      1/4       short responses                                  the account of values is tried
 //	streamed   1/8       small values of streams                          the account of values is tried
-//	values     3/4       other responses, and other values of streams     refused; a stream waits
+//	values     3/4       other responses, and other values of streams     rejected; a stream waits
 //
 // The capacities are multiples of max-inflight-bytes. A response of at most FreeBytes needs no account. Raft and the state
 // machine never ask the budget.

@@ -34,7 +34,7 @@ func From(ctx context.Context) *Hold {
 	return h
 }
 
-// Stream declares that the response lasts as long as its client wants, and is too far along to be refused. Next and Resize
+// Stream declares that the response lasts as long as its client wants, and is too far along to be rejected. Next and Resize
 // then wait for memory, until ctx ends at the latest. The hold must be empty.
 //
 // The small values of streams have an account of their own. So they starve no short response, and don't wait for slow
@@ -56,7 +56,7 @@ func (h *Hold) Keep(n int64) error {
 
 // Next replaces the current values by v. The caller must no longer refer to the old ones.
 //
-// Only streams share values. A response that can still be refused counts in full, so that hundreds of them don't encode
+// Only streams share values. A response that can still be rejected counts in full, so that hundreds of them don't encode
 // the same big value at once, and all run out of time.
 func (h *Hold) Next(v Value) error {
 	if h != nil && h.stream == nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -27,37 +28,21 @@ func (s *Server) getTokens(ctx context.Context, x *exchange) error {
 }
 
 func (s *Server) getPolicy(ctx context.Context, x *exchange) error {
-	name, err := x.pathID(policyPrefix)
-	if err != nil {
-		return err
-	}
+	name, badName := x.pathID(policyPrefix)
 	policies, _, err := x.session.Access(ctx)
-	if err != nil {
-		return err
+	if i := slices.IndexFunc(policies, func(p kv.Policy) bool { return p.Name == name }); i >= 0 {
+		return x.writeJSON(http.StatusOK, wire.NewPolicy(policies[i]))
 	}
-	for _, p := range policies {
-		if p.Name == name {
-			return x.writeJSON(http.StatusOK, wire.NewPolicy(p))
-		}
-	}
-	return kv.Errorf(kv.CodeNotFound, "there is no policy %s", quote(name))
+	return cmp.Or(badName, err, error(kv.Errorf(kv.CodeNotFound, "there is no policy %s", quote(name))))
 }
 
 func (s *Server) getToken(ctx context.Context, x *exchange) error {
-	name, err := x.pathID(tokenPrefix)
-	if err != nil {
-		return err
-	}
+	name, badName := x.pathID(tokenPrefix)
 	_, tokens, err := x.session.Access(ctx)
-	if err != nil {
-		return err
+	if i := slices.IndexFunc(tokens, func(t kv.Token) bool { return t.Name == name }); i >= 0 {
+		return x.writeJSON(http.StatusOK, wire.NewToken(tokens[i]))
 	}
-	for _, t := range tokens {
-		if t.Name == name {
-			return x.writeJSON(http.StatusOK, wire.NewToken(t))
-		}
-	}
-	return kv.Errorf(kv.CodeNotFound, "there is no token %s", quote(name))
+	return cmp.Or(badName, err, error(kv.Errorf(kv.CodeNotFound, "there is no token %s", quote(name))))
 }
 
 func (s *Server) putPolicy(ctx context.Context, x *exchange) error {
@@ -121,11 +106,9 @@ func (s *Server) postEnable(ctx context.Context, x *exchange) error {
 
 // accessForm returns the name in the path and parses the body.
 func (x *exchange) accessForm(prefix string, form any) (name string, body []byte, err error) {
-	if name, err = x.pathID(prefix); err != nil {
-		return "", nil, err
-	}
+	name, badName := x.pathID(prefix)
 	body, err = x.readForm(false, form)
-	return name, body, err
+	return name, body, cmp.Or(badName, err)
 }
 
 func (x *exchange) changeAccess(ctx context.Context, body []byte, c kv.AccessChange) error {

@@ -16,18 +16,15 @@ const backupType = "application/octet-stream"
 // getBackup serves GET /v1/snapshot: a backup file. The request's timeout bounds only the start. After the start, the
 // client must receive the file at the minimum rate.
 func (s *Server) getBackup(ctx context.Context, x *exchange) error {
-	var q kv.BackupQuery
-	var err error
-	if q.ReadOptions, err = x.params.readOptions(); err != nil {
+	opts, err := x.params.readOptions()
+	since, badSince := x.params.revision("since")
+	if err := cmp.Or(err, badSince); err != nil {
 		return err
 	}
-	if q.Since, err = x.params.revision("since"); err != nil {
-		return err
-	}
-	if x.params.has("since") && q.Since == 0 {
+	if x.params.has("since") && since == 0 {
 		return badParam("since", "revisions begin at 1; leave it out for a full backup")
 	}
-	b, err := x.session.Backup(ctx, q)
+	b, err := x.session.Backup(ctx, kv.BackupQuery{ReadOptions: opts, Since: since})
 	if err != nil {
 		return err
 	}

@@ -182,43 +182,28 @@ type untilPause struct {
 }
 
 func (u *untilPause) Read(p []byte) (int, error) {
-	d := time.Now().Add(lingerPause)
-	if d.After(u.end) {
-		d = u.end
-	}
-	if err := u.ctl.SetReadDeadline(d); err != nil {
+	if err := u.ctl.SetReadDeadline(time.Now().Add(min(lingerPause, time.Until(u.end)))); err != nil {
 		return 0, err
 	}
 	return u.r.Read(p)
 }
 
-// checkBody rejects a body whose Content-Length exceeds limit or doesn't fit the admission limit. It reads nothing, so a
-// client that sent Expect: 100-continue gets the response before it sends the body.
-func (x *exchange) checkBody(what string, limit uint64) error {
-	n := x.r.ContentLength
-	if n > 0 && uint64(n) > limit {
-		return kv.TooLarge(what, limit)
-	}
-	if n > 0 && !x.call.Fits(n) {
-		return budget.Overloaded()
-	}
-	return nil
-}
-
-// readBody reads the whole body, which may have at most limit bytes. The bytes stay admitted until the request ends.
-func (x *exchange) readBody(what string, limit uint64) ([]byte, error) {
-	if err := x.checkBody(what, limit); err != nil {
-		return nil, err
-	}
-	if !x.body.unread() {
-		return nil, nil
-	}
+// readBody admits extra bytes and reads the whole body, which may have at most limit bytes. The bytes stay admitted until the
+// request ends. It rejects a Content-Length that is too big or doesn't fit before it reads, so a client that sent
+// Expect: 100-continue gets the response before it sends the body.
+func (x *exchange) readBody(what string, limit uint64, extra int64) ([]byte, error) {
 	total := x.r.ContentLength // upper bound of the body's size
-	if total < 0 || uint64(total) > limit {
+	if total > 0 && uint64(total) > limit {
+		return nil, kv.TooLarge(what, limit)
+	}
+	if total > 0 && !x.call.Fits(extra+total) {
+		return nil, budget.Overloaded()
+	}
+	if total < 0 {
 		total = int64(limit)
 	}
 	size := min(total, firstReadBytes)
-	if err := x.call.Grow(size); err != nil {
+	if err := x.call.Grow(extra + size); err != nil || !x.body.unread() {
 		return nil, err
 	}
 	// MaxBytesReader tells the server's own ResponseWriter to close the connection, so it must not get our wrapper.

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"net/http"
 	"strconv"
 	"strings"
@@ -55,16 +56,20 @@ func parseIfMatch(h http.Header) (match, error) {
 	return match{present: true, revision: r}, nil
 }
 
-// parseIfAbsent parses the If-None-Match header of a write, which may only be *.
-func parseIfAbsent(h http.Header) (bool, error) {
-	v, ok, err := singleHeader(h, "If-None-Match")
+// preconditions returns the conditions of a write of key. Only a PUT takes If-None-Match, and only *.
+func (x *exchange) preconditions(key string) ([]kv.Cond, error) {
+	ifMatch, err := parseIfMatch(x.r.Header)
+	if err != nil || x.r.Method != http.MethodPut {
+		return ifMatch.conds(key), cmp.Or(err, x.rejectHeaders("If-None-Match"))
+	}
+	v, ok, err := singleHeader(x.r.Header, "If-None-Match")
 	if err != nil || !ok {
-		return false, err
+		return ifMatch.conds(key), err
 	}
 	if v != "*" {
-		return false, kv.Errorf(kv.CodeInvalidArgument, "If-None-Match of a PUT takes * only (create, never replace); to replace a known revision use If-Match")
+		return nil, kv.Errorf(kv.CodeInvalidArgument, "If-None-Match of a PUT takes * only (create, never replace); to replace a known revision use If-Match")
 	}
-	return true, nil
+	return append(ifMatch.conds(key), kv.Cond{Key: key, Target: kv.CondExists, Op: kv.CmpEqual, Number: 0}), nil
 }
 
 func singleHeader(h http.Header, name string) (string, bool, error) {
@@ -80,18 +85,8 @@ func singleHeader(h http.Header, name string) (string, bool, error) {
 
 // parseETag parses a quoted revision in exactly the form that etag writes.
 func parseETag(v string) (kv.Revision, bool) {
-	digits, ok := strings.CutPrefix(v, `"`)
-	if ok {
-		digits, ok = strings.CutSuffix(digits, `"`)
-	}
-	if !ok {
-		return 0, false
-	}
-	n, err := strconv.ParseUint(digits, 10, 64)
-	if err != nil || strconv.FormatUint(n, 10) != digits {
-		return 0, false
-	}
-	return kv.Revision(n), true
+	n, err := strconv.ParseUint(strings.Trim(v, `"`), 10, 64)
+	return kv.Revision(n), err == nil && etag(kv.Revision(n)) == v
 }
 
 // noneMatch evaluates the If-None-Match header of a read: a list of tags, compared weakly, or *. It reports whether the

@@ -24,11 +24,7 @@ const (
 
 // encodeCursor returns the cursor for rest, the part of l.scan that is still to be read.
 func encodeCursor(l *listing, rev kv.Revision, rest kv.Scan) string {
-	bound := boundOf(rest)
-	b := make([]byte, 0, cursorHead+len(bound)+cursorTagBytes)
-	b = append(b, cursorVersion)
-	b = binary.BigEndian.AppendUint64(b, uint64(rev))
-	b = append(b, bound...)
+	b := append(binary.BigEndian.AppendUint64([]byte{cursorVersion}, uint64(rev)), boundOf(rest)...)
 	tag := cursorTag(l, b)
 	return base64.RawURLEncoding.EncodeToString(append(b, tag[:]...))
 }

@@ -31,20 +31,16 @@ func (s *Server) probe(checks func() []kv.Check) handler {
 		status := http.StatusOK
 		var lines, failed []string
 		for _, c := range checks() {
-			line := "[+]" + c.Name + " ok"
-			if !c.OK {
-				status = http.StatusServiceUnavailable
-				line = "[-]" + c.Name + " failed"
-				cause := c.Name
-				if c.Detail != "" {
-					line += ": " + c.Detail
-					cause += ": " + c.Detail
-				}
-				failed = append(failed, cause)
-			} else if c.Detail != "" {
-				line += ": " + c.Detail
+			detail := ""
+			if c.Detail != "" {
+				detail = ": " + c.Detail
 			}
-			lines = append(lines, line)
+			if c.OK {
+				lines = append(lines, "[+]"+c.Name+" ok"+detail)
+				continue
+			}
+			status = http.StatusServiceUnavailable
+			lines, failed = append(lines, "[-]"+c.Name+" failed"+detail), append(failed, c.Name+detail)
 		}
 		switch {
 		case x.params.flag("verbose"):

@@ -41,7 +41,10 @@ func (x *exchange) readForm(optional bool, form any) (body []byte, err error) {
 }
 
 func (x *exchange) readSmallBody() ([]byte, error) {
-	body, err := x.readBody("body", MaxAdminBodyBytes)
+	if !x.body.unread() { // an administrator gets through while bodies have no memory
+		return nil, nil
+	}
+	body, err := x.readBody("body", MaxAdminBodyBytes, 0)
 	var e *kv.Error
 	if errors.As(err, &e) && e.Code == kv.CodeTooLarge {
 		e.Msg = "the body of this request may have at most 64 KiB"

@@ -19,48 +19,34 @@ const keyPrefix = "/v1/kv/"
 
 // pathKey returns the key in an escaped path: the part after the prefix, percent-decoded once.
 func pathKey(escapedPath string) (string, error) {
-	key, err := url.PathUnescape(strings.TrimPrefix(escapedPath, keyPrefix))
+	return unescape(strings.TrimPrefix(escapedPath, keyPrefix))
+}
+
+func unescape(path string) (string, error) {
+	s, err := url.PathUnescape(path)
 	if err != nil { // the server has already rejected such a request line
 		return "", kv.Errorf(kv.CodeInvalidArgument, "the path has a malformed percent-escape")
 	}
-	return key, nil
+	return s, nil
 }
 
 // key returns the key that the request names. It rejects an empty key and one that is longer than the cluster allows.
-func (x *exchange) key() (string, error) {
-	var key string
-	if x.call.Route != routeKey {
-		if !x.params.has("key") {
-			return "", kv.Errorf(kv.CodeInvalidArgument, "name a key: /v1/kv/{key} or /v1/kv?key=K")
-		}
-		key = x.params["key"]
-	} else {
-		var err error
-		if key, err = pathKey(x.r.URL.EscapedPath()); err != nil {
-			return "", err
-		}
+func (x *exchange) key() (key string, err error) {
+	if key = x.params["key"]; x.call.Route == routeKey {
+		key, err = pathKey(x.call.Path)
 	}
-	return key, x.s.cfg.Store.Settings().CheckKey(key)
+	return key, cmp.Or(err, x.s.cfg.Store.Settings().CheckKey(key))
 }
 
 // getKey serves GET and HEAD of a key.
 func (s *Server) getKey(ctx context.Context, x *exchange) error {
-	key, err := x.key()
-	if err != nil {
+	key, badKey := x.key()
+	opts, badOptions := x.params.readOptions()
+	ifMatch, badMatch := parseIfMatch(x.r.Header)
+	_, err := noneMatch(x.r.Header, 0)
+	if err := cmp.Or(badKey, badOptions, badMatch, err); err != nil {
 		return err
 	}
-	opts, err := x.params.readOptions()
-	if err != nil {
-		return err
-	}
-	ifMatch, err := parseIfMatch(x.r.Header)
-	if err != nil {
-		return err
-	}
-	if _, err := noneMatch(x.r.Header, 0); err != nil {
-		return err
-	}
-
 	item, err := x.session.Get(ctx, key, opts)
 	if errors.Is(err, kv.ErrNotFound) && ifMatch.present {
 		return &kv.Error{Code: kv.CodePreconditionFailed, Msg: "there is no such key"}
@@ -80,11 +66,7 @@ func (s *Server) getKey(ctx context.Context, x *exchange) error {
 	if !item.ExpiresAt.IsZero() {
 		h.Set(headerExpiresAt, item.ExpiresAt.UTC().Format(time.RFC3339Nano))
 	}
-	notModified, err := noneMatch(x.r.Header, item.ModRevision)
-	if err != nil {
-		return err
-	}
-	if notModified {
+	if notModified, _ := noneMatch(x.r.Header, item.ModRevision); notModified { // the header was checked above
 		x.WriteHeader(http.StatusNotModified)
 		return nil
 	}
@@ -108,33 +90,12 @@ func (s *Server) getKey(ctx context.Context, x *exchange) error {
 
 // putKey serves PUT of a key.
 func (s *Server) putKey(ctx context.Context, x *exchange) error {
-	key, err := x.key()
-	if err != nil {
+	ttl, badTTL := x.params.ttl()
+	contentType, _, err := singleHeader(x.r.Header, "Content-Type")
+	if err := cmp.Or(badTTL, err, kv.CheckContentType(contentType)); err != nil {
 		return err
 	}
-	op := kv.Op{Kind: kv.OpPut, Key: key, Previous: x.params.flag("previous")}
-	if op.TTL, err = x.params.ttl(); err != nil {
-		return err
-	}
-	if op.ContentType, err = storedContentType(x.r.Header); err != nil {
-		return err
-	}
-	ifMatch, err := parseIfMatch(x.r.Header)
-	if err != nil {
-		return err
-	}
-	conds := ifMatch.conds(key)
-	ifAbsent, err := parseIfAbsent(x.r.Header)
-	if err != nil {
-		return err
-	}
-	if ifAbsent {
-		conds = append(conds, kv.Cond{Key: key, Target: kv.CondExists, Op: kv.CmpEqual, Number: 0})
-	}
-	return x.writeKey(ctx, kv.Txn{If: conds, Then: []kv.Op{op}}, func(r kv.OpResult) error {
-		if op.Previous {
-			return x.writeItem(r.Previous)
-		}
+	return x.writeKey(ctx, kv.Op{Kind: kv.OpPut, TTL: ttl, ContentType: contentType}, func(r kv.OpResult) error {
 		status := http.StatusNoContent
 		if r.Created {
 			status = http.StatusCreated
@@ -147,37 +108,17 @@ func (s *Server) putKey(ctx context.Context, x *exchange) error {
 
 // deleteKey serves DELETE of a key.
 func (s *Server) deleteKey(ctx context.Context, x *exchange) error {
-	key, err := x.key()
-	if err != nil {
-		return err
-	}
-	ifMatch, err := parseIfMatch(x.r.Header)
-	if err != nil {
-		return err
-	}
-	if err := x.rejectHeaders("If-None-Match"); err != nil {
-		return err
-	}
-	op := kv.Op{Kind: kv.OpDelete, Key: key, Previous: x.params.flag("previous")}
-	return x.writeKey(ctx, kv.Txn{If: ifMatch.conds(key), Then: []kv.Op{op}}, func(r kv.OpResult) error {
-		switch {
-		case op.Previous:
-			return x.writeItem(r.Previous)
-		case r.Deleted == 0:
+	return x.writeKey(ctx, kv.Op{Kind: kv.OpDelete}, func(r kv.OpResult) error {
+		if r.Deleted == 0 {
 			return kv.NotApplied(kv.CodeNotFound, "there is no such key")
 		}
-		x.WriteHeader(http.StatusNoContent)
-		return nil
+		return x.writeDone(nil)
 	})
 }
 
 // postKey serves POST of a key: op=incr, append or touch.
-func (s *Server) postKey(ctx context.Context, x *exchange) error {
-	key, err := x.key()
-	if err != nil {
-		return err
-	}
-	op := kv.Op{Key: key, Previous: x.params.flag("previous")}
+func (s *Server) postKey(ctx context.Context, x *exchange) (err error) {
+	var op kv.Op
 	switch v := x.params["op"]; v {
 	case "incr":
 		op.Kind, op.By = kv.OpIncr, 1
@@ -204,59 +145,37 @@ func (s *Server) postKey(ctx context.Context, x *exchange) error {
 			return badParam(name, "op=%s does not take it", op.Kind)
 		}
 	}
-	ifMatch, err := parseIfMatch(x.r.Header)
-	if err != nil {
-		return err
-	}
-	if err := x.rejectHeaders("If-None-Match"); err != nil {
-		return err
-	}
-	return x.writeKey(ctx, kv.Txn{If: ifMatch.conds(key), Then: []kv.Op{op}}, func(r kv.OpResult) error {
-		switch {
-		case op.Previous:
-			return x.writeItem(r.Previous)
-		case op.Kind == kv.OpIncr:
+	return x.writeKey(ctx, op, func(r kv.OpResult) error {
+		if op.Kind == kv.OpIncr {
 			return x.writeBytes(http.StatusOK, "text/plain; charset=utf-8", strconv.AppendInt(nil, r.Number, 10))
 		}
 		return x.writeBytes(http.StatusOK, "", nil)
 	})
 }
 
-// writeKey executes a transaction with one operation. It reads the operation's value from the body, and returns errors and
-// failed preconditions. respond writes the response to a successful operation.
-func (x *exchange) writeKey(ctx context.Context, t kv.Txn, respond func(kv.OpResult) error) error {
-	op := &t.Then[0]
-	if err := x.rejectHeaders("Content-Range"); err != nil {
+// writeKey executes op on the request's key, with its preconditions and the value in its body. respond writes the response to
+// a successful operation, unless the request asks for the previous item.
+func (x *exchange) writeKey(ctx context.Context, op kv.Op, respond func(kv.OpResult) error) error {
+	key, err := x.key()
+	conds, badCond := x.preconditions(key)
+	if err := cmp.Or(err, badCond, x.rejectHeaders("Content-Range"), x.rejectEncoding()); err != nil {
 		return err
 	}
-	if err := x.rejectEncoding(); err != nil {
-		return err
-	}
-	takesValue := op.Kind == kv.OpPut || op.Kind == kv.OpAppend
+	op.Key, op.Previous = key, x.params.flag("previous")
 	limits := x.s.cfg.Store.Settings()
 	what, limit := "value", limits.MaxValueBytes
 	if limits.MaxRequestBytes < limit {
 		what, limit = "request", limits.MaxRequestBytes
 	}
-	if takesValue {
-		if err := x.checkBody(what, limit); err != nil {
-			return err
-		}
-	} else if err := x.noBody(); err != nil {
+	if op.Kind == kv.OpPut || op.Kind == kv.OpAppend {
+		op.Value, err = x.readBody(what, limit, gate.RequestBytes+int64(len(key)))
+	} else if err = x.noBody(); err == nil {
+		err = x.call.Grow(gate.RequestBytes + int64(len(key)))
+	}
+	if err != nil {
 		return err
 	}
-	if err := x.call.Grow(gate.RequestBytes + int64(len(op.Key))); err != nil {
-		return err
-	}
-	if takesValue {
-		var err error
-		if op.Value, err = x.readBody(what, limit); err != nil {
-			return err
-		}
-	}
-
-	t.Once = x.once(op.Value)
-	result, err := x.session.Txn(ctx, t)
+	result, err := x.session.Txn(ctx, kv.Txn{If: conds, Then: []kv.Op{op}, Once: x.once(op.Value)})
 	switch {
 	case err != nil:
 		return err
@@ -271,6 +190,9 @@ func (x *exchange) writeKey(ctx context.Context, t kv.Txn, respond func(kv.OpRes
 	r := result.Ops[0]
 	if op.Kind != kv.OpDelete {
 		x.Header().Set("ETag", etag(r.ModRevision))
+	}
+	if op.Previous {
+		return x.writeItem(r.Previous)
 	}
 	return respond(r)
 }
@@ -296,13 +218,4 @@ func (x *exchange) rejectEncoding() error {
 		return kv.Errorf(kv.CodeInvalidArgument, "Content-Encoding is not supported; send the body decoded, or store an encoded value and name its encoding in Content-Type")
 	}
 	return nil
-}
-
-// storedContentType returns the Content-Type that a PUT stores with the value.
-func storedContentType(h http.Header) (string, error) {
-	v, _, err := singleHeader(h, "Content-Type")
-	if err != nil {
-		return "", err
-	}
-	return v, kv.CheckContentType(v)
 }

@@ -105,6 +105,18 @@ func (p params) duration(name string, low, high time.Duration) (time.Duration, e
 	return d, nil
 }
 
+// number parses a number between low and high, inclusive. It returns otherwise if the parameter is missing.
+func (p params) number(name string, low, high, otherwise int) (int, error) {
+	if !p.has(name) {
+		return otherwise, nil
+	}
+	n, err := strconv.ParseUint(p[name], 10, 31)
+	if err != nil || int(n) < low || int(n) > high {
+		return 0, badParam(name, "%s is not a number from %d to %d", quote(p[name]), low, high)
+	}
+	return int(n), nil
+}
+
 // ttl parses the ttl parameter. It returns 0 if there is none.
 func (p params) ttl() (time.Duration, error) {
 	if !p.has("ttl") {
@@ -151,11 +163,6 @@ func (p params) readOptions() (o kv.ReadOptions, err error) {
 
 // pathID returns the element of the path after prefix, percent-decoded.
 func (x *exchange) pathID(prefix string) (string, error) {
-	rest := strings.TrimPrefix(x.r.URL.EscapedPath(), prefix)
-	rest, _, _ = strings.Cut(rest, "/")
-	id, err := url.PathUnescape(rest)
-	if err != nil {
-		return "", kv.Errorf(kv.CodeInvalidArgument, "the path has a malformed percent-escape")
-	}
-	return id, nil
+	id, _, _ := strings.Cut(strings.TrimPrefix(x.call.Path, prefix), "/")
+	return unescape(id)
 }

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -68,10 +69,7 @@ func (s *Server) byKey(one, many endpoint) endpoint {
 func (s *Server) getRange(ctx context.Context, x *exchange) error {
 	stream := accepts(x.r.Header, ndjson)
 	l, err := x.parseListing(stream)
-	if err != nil {
-		return err
-	}
-	if err := x.rejectHeaders("If-Match", "If-None-Match"); err != nil {
+	if err := cmp.Or(err, x.rejectHeaders("If-Match", "If-None-Match")); err != nil {
 		return err
 	}
 	x.Header().Set("Vary", "Accept")
@@ -84,29 +82,18 @@ func (s *Server) getRange(ctx context.Context, x *exchange) error {
 // parseListing reads the query of a listing.
 func (x *exchange) parseListing(stream bool) (*listing, error) {
 	p := x.params
-	l := &listing{limit: wire.DefaultLimit}
-	var err error
-	if err := p.checkFlags("reverse", "keys_only", "count_only"); err != nil {
+	r, badRange := p.rangeOf()
+	opts, badOptions := p.readOptions()
+	limit, badLimit := p.number("limit", 1, kv.MaxRangeLimit, wire.DefaultLimit)
+	if err := cmp.Or(p.checkFlags("reverse", "keys_only", "count_only"), badRange, badOptions, badLimit); err != nil {
 		return nil, err
 	}
-	if l.scan.Range, err = p.rangeOf(); err != nil {
-		return nil, err
-	}
-	if l.opts, err = p.readOptions(); err != nil {
-		return nil, err
-	}
+	l := &listing{scan: kv.Scan{Range: r}, opts: opts, limit: limit}
 	l.scan.Prefix, l.scan.Delimiter = p["prefix"], p["delimiter"]
 	l.scan.Reverse, l.scan.KeysOnly = p.flag("reverse"), p.flag("keys_only")
 	l.countOnly = p.flag("count_only")
 	if p.has("delimiter") && p["delimiter"] == "" {
 		return nil, badParam("delimiter", "it has at least one byte, for example delimiter=/")
-	}
-	if p.has("limit") {
-		n, err := strconv.ParseUint(p["limit"], 10, 32)
-		if err != nil || n < 1 || n > kv.MaxRangeLimit {
-			return nil, badParam("limit", "%s is not a number from 1 to %d", quote(p["limit"]), kv.MaxRangeLimit)
-		}
-		l.limit = int(n)
 	}
 	if stream {
 		for _, name := range []string{"limit", "after", "count_only"} {
@@ -135,11 +122,8 @@ func (x *exchange) parseListing(stream bool) (*listing, error) {
 // deleteRange serves DELETE of a range.
 func (s *Server) deleteRange(ctx context.Context, x *exchange) error {
 	p := x.params
-	if err := p.checkFlags("all", "atomic"); err != nil {
-		return err
-	}
 	r, err := p.rangeOf()
-	if err != nil {
+	if err := cmp.Or(p.checkFlags("all", "atomic"), err); err != nil {
 		return err
 	}
 	all := p.flag("all")
@@ -151,10 +135,7 @@ func (s *Server) deleteRange(ctx context.Context, x *exchange) error {
 		// An empty prefix is more likely an unset variable than the wish to delete every key.
 		return kv.Errorf(kv.CodeInvalidArgument, "name what to delete: key=K, prefix=P, start=A and end=B, or all=true for every key there is")
 	}
-	if err := x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"); err != nil {
-		return err
-	}
-	if err := x.noBody(); err != nil {
+	if err := cmp.Or(x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"), x.noBody()); err != nil {
 		return err
 	}
 	if err := x.call.Grow(gate.RequestBytes + int64(len(r.Start)+len(r.End))); err != nil {

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/http"
@@ -181,19 +182,13 @@ func (x *exchange) run(rt *route) (err error) {
 		if err := x.s.crossOrigin.Check(x.r); err != nil && !x.trustedOrigin() {
 			return kv.Errorf(kv.CodeForbidden, "a browser sent this on behalf of another site, which is not in cors-origins")
 		}
-		if err := x.parseOnce(); err != nil {
-			return err
-		}
-		// Sett stores no modification times and can't check this header. Ignoring it could overwrite a newer value.
-		if err := x.rejectHeaders("If-Unmodified-Since"); err != nil {
+		// Sett stores no modification times and can't check If-Unmodified-Since. Ignoring it could overwrite a newer value.
+		if err := cmp.Or(x.parseOnce(), x.rejectHeaders("If-Unmodified-Since")); err != nil {
 			return err
 		}
 	}
 	p, err := parseParams(x.r.URL.RawQuery, x.allowed)
-	if err != nil {
-		return err
-	}
-	if err := p.checkFlags("timing", "redirect", "previous"); err != nil {
+	if err := cmp.Or(err, p.checkFlags("timing", "redirect", "previous")); err != nil {
 		return err
 	}
 	x.params = p

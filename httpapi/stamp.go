@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/settkv/sett/internal/gate"
@@ -30,10 +31,7 @@ func (s *Server) clusterID() string {
 // stamped returns rest, a scan at rev whose first result is next, with a stamp in its bound. It returns rest unchanged if no
 // stamped bound fits between the two results.
 func stamped(cluster string, rev kv.Revision, rest kv.Scan, next kv.ScanEntry) kv.Scan {
-	first := next.CommonPrefix
-	if first == "" {
-		first = next.Item.Key
-	}
+	first := cmp.Or(next.CommonPrefix, next.Item.Key)
 	stamp := func(bound string) (string, bool) {
 		bound += "\x00" + clusterHash(cluster)
 		bound += stampCheck(rev, bound)

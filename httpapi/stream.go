@@ -68,7 +68,7 @@ func (p *pieces) lines(sc kv.Scanner, bare bool) (count uint64, err error) {
 }
 
 // mark adds a line that is not an item, and sends buf.
-func (p *pieces) mark(m wire.Mark) {
+func (p *pieces) mark(m wire.StreamMarker) {
 	text, err := wire.Marshal(m)
 	if err == nil { // strings and numbers always marshal
 		p.buf = append(append(p.buf, text...), '\n')
@@ -80,7 +80,7 @@ func (p *pieces) mark(m wire.Mark) {
 // takes the response for complete.
 func (p *pieces) breakOff(err error) {
 	problem, _ := p.x.problemOf(err)
-	p.mark(wire.Mark{Error: problem})
+	p.mark(wire.StreamMarker{Error: problem})
 	_ = p.x.flush() // an error means that the client is gone
 	panic(http.ErrAbortHandler)
 }

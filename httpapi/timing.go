@@ -1,7 +1,7 @@
 package httpapi
 
 import (
-	"strconv"
+	"fmt"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -9,16 +9,7 @@ import (
 
 // serverTiming formats the stages as the value of a Server-Timing header, in milliseconds.
 func serverTiming(t kv.Trace) string {
-	b := make([]byte, 0, 128)
-	for i, stage := range []struct {
-		name string
-		took time.Duration
-	}{{"forward", t.Forward}, {"queue", t.Queue}, {"replicate", t.Replicate}, {"apply", t.Apply}, {"read", t.Read}} {
-		if i > 0 {
-			b = append(b, ", "...)
-		}
-		b = append(append(b, stage.name...), ";dur="...)
-		b = strconv.AppendFloat(b, stage.took.Seconds()*1000, 'f', 3, 64)
-	}
-	return string(b)
+	ms := func(d time.Duration) float64 { return d.Seconds() * 1000 }
+	return fmt.Sprintf("forward;dur=%.3f, queue;dur=%.3f, replicate;dur=%.3f, apply;dur=%.3f, read;dur=%.3f",
+		ms(t.Forward), ms(t.Queue), ms(t.Replicate), ms(t.Apply), ms(t.Read))
 }

@@ -15,13 +15,7 @@ func (s *Server) postTxn(ctx context.Context, x *exchange) error {
 		return err
 	}
 	limits := s.cfg.Store.Settings()
-	if err := x.checkBody("request", limits.MaxRequestBytes); err != nil {
-		return err
-	}
-	if err := x.call.Grow(gate.RequestBytes); err != nil {
-		return err
-	}
-	body, err := x.readBody("request", limits.MaxRequestBytes)
+	body, err := x.readBody("request", limits.MaxRequestBytes, gate.RequestBytes)
 	if err != nil {
 		return err
 	}

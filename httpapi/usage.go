@@ -1,10 +1,10 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"net/http"
-	"strconv"
 	"strings"
 
 	"github.com/settkv/sett/kv"
@@ -16,27 +16,15 @@ const defaultUsageLimit = 1000
 
 // getUsage serves GET /v1/usage. It returns what directories hold.
 func (s *Server) getUsage(ctx context.Context, x *exchange) error {
-	q := kv.UsageQuery{Directory: x.params["prefix"], Depth: 1, Limit: defaultUsageLimit}
-	var err error
-	if q.ReadOptions, err = x.params.readOptions(); err != nil {
+	opts, err := x.params.readOptions()
+	depth, badDepth := x.params.number("depth", 0, kv.MaxDirectoryLevels, 1)
+	limit, badLimit := x.params.number("limit", 1, kv.MaxUsageLimit, defaultUsageLimit)
+	if err := cmp.Or(err, badDepth, badLimit); err != nil {
 		return err
 	}
+	q := kv.UsageQuery{Directory: x.params["prefix"], Depth: depth, Limit: limit, ReadOptions: opts}
 	if err := kv.CheckDirectory(q.Directory); err != nil {
 		return badParam("prefix", "%s", kv.AsError(err).Msg)
-	}
-	for _, p := range []struct {
-		name      string
-		low, high uint64
-		into      *int
-	}{{"depth", 0, kv.MaxDirectoryLevels, &q.Depth}, {"limit", 1, kv.MaxUsageLimit, &q.Limit}} {
-		if !x.params.has(p.name) {
-			continue
-		}
-		n, err := strconv.ParseUint(x.params[p.name], 10, 32)
-		if err != nil || n < p.low || n > p.high {
-			return badParam(p.name, "%s is not a number from %d to %d", quote(x.params[p.name]), p.low, p.high)
-		}
-		*p.into = int(n)
 	}
 	if x.params.has("after") {
 		b, err := base64.RawURLEncoding.DecodeString(x.params["after"])

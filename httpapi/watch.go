@@ -132,17 +132,7 @@ func (f *feed) event(e *kv.Event, last bool) {
 	if f.previous {
 		slot = 1
 	}
-	end := wire.EventEnd(last) + "\n"
-	if f.sse {
-		f.buf = append(f.buf, "event: "...)
-		f.buf = append(f.buf, e.Type.String()...)
-		if last {
-			f.buf = append(f.buf, "\nid: "...)
-			f.buf = strconv.AppendUint(f.buf, uint64(e.Revision), 10)
-		}
-		f.buf = append(f.buf, "\ndata: "...)
-		end += "\n"
-	}
+	f.buf = f.head(e.Type.String(), e.Revision, last)
 	if len(e.Item.Value) > watchPieceBytes || e.Previous != nil && len(e.Previous.Value) > watchPieceBytes {
 		f.buf = wire.AppendEvent(f.buf, e, f.previous, f.spill)
 	} else {
@@ -151,7 +141,26 @@ func (f *feed) event(e *kv.Event, last bool) {
 			return wire.AppendEvent(make([]byte, 0, size), e, f.previous, nil)
 		})...)
 	}
-	f.buf = f.spill(append(f.buf, end...))
+	f.buf = f.spill(append(append(f.buf, wire.EventEnd(last)...), f.tail()...))
+}
+
+// head appends what precedes a line's JSON to buf, and tail returns what follows it. rev becomes the event's id if withID is set.
+func (f *feed) head(kind string, rev kv.Revision, withID bool) []byte {
+	if !f.sse {
+		return f.buf
+	}
+	buf := append(append(f.buf, "event: "...), kind...)
+	if withID {
+		buf = strconv.AppendUint(append(buf, "\nid: "...), uint64(rev), 10)
+	}
+	return append(buf, "\ndata: "...)
+}
+
+func (f *feed) tail() string {
+	if f.sse {
+		return "\n\n"
+	}
+	return "\n"
 }
 
 // spill takes the buffer, sends it if it is long enough, and returns the buffer to continue with.
@@ -164,15 +173,7 @@ func (f *feed) spill(buf []byte) []byte {
 
 // mark sends a line about revision rev that is no event of a key.
 func (f *feed) mark(kind string, rev kv.Revision, line func([]byte, kv.Revision) []byte) {
-	if f.sse {
-		f.buf = append(append(append(f.buf, "event: "...), kind...), "\nid: "...)
-		f.buf = strconv.AppendUint(f.buf, uint64(rev), 10)
-		f.buf = append(f.buf, "\ndata: "...)
-	}
-	f.buf = append(line(f.buf, rev), '\n')
-	if f.sse {
-		f.buf = append(f.buf, '\n')
-	}
+	f.buf = append(line(f.head(kind, rev, true), rev), f.tail()...)
 }
 
 // fail sends the error that ends the watch.
@@ -180,17 +181,10 @@ func (f *feed) fail(err error) {
 	p, e := f.x.problemOf(cmp.Or(f.x.s.gate.Stopping(), err))
 	f.x.logProblem(e, http.StatusOK)
 	text, jsonErr := wire.Marshal(wire.WatchFailure{Type: "error", Code: p.Code, Detail: p.Detail, OldestRevision: p.OldestRevision})
-	if jsonErr != nil { // strings and numbers always marshal
-		return
+	if jsonErr == nil { // strings and numbers always marshal
+		f.buf = append(append(f.head("error", 0, false), text...), f.tail()...)
+		f.flush()
 	}
-	if f.sse {
-		f.buf = append(f.buf, "event: error\ndata: "...)
-	}
-	f.buf = append(append(f.buf, text...), '\n')
-	if f.sse {
-		f.buf = append(f.buf, '\n')
-	}
-	f.flush()
 }
 
 // write sends buf unless an earlier write failed.

@@ -123,32 +123,22 @@ type (
 	}
 )
 
-// pass counts the next item of a scan or a backup. It ends a stream when the gate drains.
-func (c *Call) pass(it *kv.Item) error {
-	if err := c.Sending(sizeOf(it)); err != nil || !c.out.paced {
-		return err
+// pass counts the next item of a scan or a backup, and reports whether it may be sent. It ends a stream when the gate drains.
+func (c *Call) pass(it *kv.Item, err *error) bool {
+	if *err = c.Sending(sizeOf(it)); *err == nil && c.out.paced {
+		*err = c.g.Stopping()
 	}
-	return c.g.Stopping()
+	return *err == nil
 }
-
-func (m *meteredScanner) Err() error { return cmp.Or(m.err, m.Scanner.Err()) }
-func (m *meteredBackup) Err() error  { return cmp.Or(m.err, m.Backup.Err()) }
 
 func (m *meteredScanner) Next() bool {
-	if m.err != nil || !m.Scanner.Next() {
-		return false
-	}
-	m.err = m.c.pass(&m.Entry().Item)
-	return m.err == nil
+	return m.err == nil && m.Scanner.Next() && m.c.pass(&m.Entry().Item, &m.err)
 }
-
+func (m *meteredScanner) Err() error { return cmp.Or(m.err, m.Scanner.Err()) }
 func (m *meteredBackup) Next() bool {
-	if m.err != nil || !m.Backup.Next() {
-		return false
-	}
-	m.err = m.c.pass(&m.Entry().Item)
-	return m.err == nil
+	return m.err == nil && m.Backup.Next() && m.c.pass(&m.Entry().Item, &m.err)
 }
+func (m *meteredBackup) Err() error { return cmp.Or(m.err, m.Backup.Err()) }
 
 func (m meteredWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 	b, err := m.Watcher.Next(ctx)

@@ -17,7 +17,6 @@ import (
 	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/wire"
 )
 
 // step is a request and the expected response.
@@ -307,7 +306,7 @@ func TestTTL(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]time.Duration{
 		"100ms": 100 * time.Millisecond, "0.1": 100 * time.Millisecond, "30s": 30 * time.Second, "30": 30 * time.Second, "1h30m": 90 * time.Minute,
-		"876600h": wire.MaxTTL, "3155760000": wire.MaxTTL, "100000001ns": 101 * time.Millisecond, "%2B5s": 5 * time.Second,
+		"876600h": kv.MaxTTL, "3155760000": kv.MaxTTL, "100000001ns": 101 * time.Millisecond, "%2B5s": 5 * time.Second,
 	} {
 		f := sharedFixture(t)
 		if w := f.do(t, "PUT", "/v1/kv/a?ttl="+text, "v"); w.Code/100 != 2 || f.store.txns[0].Then[0].TTL != want {

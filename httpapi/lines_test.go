@@ -31,7 +31,7 @@ func FuzzBulkLines(f *testing.F) {
 			}
 		}
 		for _, op := range p.ops {
-			if op.Key == "" || len(op.Key) > 64 || len(op.Value) > 1000 || op.TTL < 0 || op.TTL > wire.MaxTTL || (op.Kind != kv.OpPut && op.Kind != kv.OpDelete) {
+			if op.Key == "" || len(op.Key) > 64 || len(op.Value) > 1000 || op.TTL < 0 || op.TTL > kv.MaxTTL || (op.Kind != kv.OpPut && op.Kind != kv.OpDelete) {
 				t.Fatalf("operation %+v", op)
 			}
 		}

@@ -10,7 +10,6 @@ import (
 	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/wire"
 )
 
 func TestTxn(t *testing.T) {
@@ -59,7 +58,7 @@ func TestTxn(t *testing.T) {
 		}
 		return f.store.txns[0].Then[0].TTL
 	}
-	for text, want := range map[string]time.Duration{`"30s"`: 30 * time.Second, `"30"`: 30 * time.Second, `30`: 30 * time.Second, `0.5`: 500 * time.Millisecond, `"1h30m"`: 90 * time.Minute, `"100.0001ms"`: 101 * time.Millisecond, `"876600h"`: wire.MaxTTL} {
+	for text, want := range map[string]time.Duration{`"30s"`: 30 * time.Second, `"30"`: 30 * time.Second, `30`: 30 * time.Second, `0.5`: 500 * time.Millisecond, `"1h30m"`: 90 * time.Minute, `"100.0001ms"`: 101 * time.Millisecond, `"876600h"`: kv.MaxTTL} {
 		if got := ttl(text); got != want {
 			t.Errorf("ttl %s: %v", text, got)
 		}

@@ -34,7 +34,7 @@ func (d disk) Status() kv.DiskStatus {
 	for _, dir := range d.n.dir.places() {
 		size, err := files.DirBytes(dir)
 		if err != nil {
-			d.n.log.Warn("measure the data directory", "error", err)
+			d.n.log.Warn("measure the data folder", "error", err)
 		}
 		all += size
 	}

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"strconv"
 
 	"github.com/settkv/sett/kv"
 )
@@ -18,7 +17,7 @@ func (c *Client) Backup(ctx context.Context, q kv.BackupQuery) (io.ReadCloser, e
 	r := request{method: http.MethodGet, path: "/v1/snapshot", query: url.Values{}, header: http.Header{"Accept-Encoding": {"zstd"}}, stream: true}
 	setReadOptions(r.query, q.ReadOptions)
 	if q.Since != 0 {
-		r.query.Set("since", strconv.FormatUint(uint64(q.Since), 10))
+		r.query.Set("since", formatRevision(q.Since))
 	}
 	a, err := c.do(ctx, r)
 	if err != nil {

@@ -144,10 +144,7 @@ func parseEndpoint(text string) (*url.URL, error) {
 		text = "http://" + text
 	}
 	u, err := url.Parse(text)
-	if err != nil {
-		return nil, errors.New("want a URL such as http://10.0.0.1:8080")
-	}
-	if u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.RawQuery != "" || u.Fragment != "" {
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.RawQuery != "" || u.Fragment != "" {
 		return nil, errors.New("want a URL such as http://10.0.0.1:8080")
 	}
 	u.Path, u.RawPath = strings.TrimSuffix(u.Path, "/"), ""
@@ -167,10 +164,8 @@ func (c *Client) order(forLeader bool) []int {
 	if !forLeader {
 		first = c.turn
 		c.turn = (c.turn + 1) % len(c.endpoints)
-	} else if c.leader != "" {
-		if i := slices.Index(c.nodes, c.leader); i >= 0 {
-			first = i
-		}
+	} else if i := slices.Index(c.nodes, c.leader); c.leader != "" && i >= 0 {
+		first = i
 	}
 	list := make([]int, 0, len(c.endpoints))
 	var bad []int

@@ -126,13 +126,9 @@ func change(method, path string, body any) request {
 
 func memberRequest(method, id, action string, o MemberOptions) request {
 	const prefix = "/v1/cluster/members/"
-	r := request{
-		method: method, path: prefix + id + action, rawPath: prefix + escapeKey(id) + action,
-		query: url.Values{}, write: true, forwarded: true, idempotent: true,
-	}
-	if o.Force {
-		r.query.Set("force", "1")
-	}
+	r := change(method, prefix+id+action, nil)
+	r.rawPath, r.query = prefix+escapeKey(id)+action, url.Values{}
+	setFlag(r.query, "force", o.Force)
 	return r
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"time"
@@ -309,8 +310,7 @@ func success(status int) bool { return status >= 200 && status < 300 }
 // transportError returns the error of a request without a complete response.
 func transportError(endpoint string, r *request, sent bool, err error) *kv.Error {
 	// Drop the method and the URL, which don't help the caller.
-	var ue *url.Error
-	if errors.As(err, &ue) {
+	if ue, ok := errors.AsType[*url.Error](err); ok {
 		err = ue.Err
 	}
 	var e *kv.Error
@@ -359,9 +359,7 @@ func (c *Client) newRequest(ctx context.Context, i int, r *request) (*http.Reque
 		u.RawPath = base.EscapedPath() + r.rawPath
 	}
 	query := url.Values{}
-	for k, v := range r.query {
-		query[k] = v
-	}
+	maps.Copy(query, r.query)
 	if !r.untimed {
 		query.Set("timeout", serverTimeout(ctx).String())
 	}
@@ -377,9 +375,7 @@ func (c *Client) newRequest(ctx context.Context, i int, r *request) (*http.Reque
 	if r.singleUse() {
 		req.GetBody = nil // without it, net/http cannot send the request again
 	}
-	for k, v := range r.header {
-		req.Header[k] = v
-	}
+	maps.Copy(req.Header, r.header)
 	if c.token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}

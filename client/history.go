@@ -40,7 +40,8 @@ func (c *Client) Pins(ctx context.Context) ([]kv.Pin, error) {
 // Unpin removes a pin. It returns kv.ErrNotFound if there is no pin with that id.
 func (c *Client) Unpin(ctx context.Context, id string, o OnceOptions) error {
 	const prefix = "/v1/pins/"
-	r := request{method: http.MethodDelete, path: prefix + id, rawPath: prefix + escapeKey(id), write: true, forwarded: true}
+	r := change(http.MethodDelete, prefix+id, nil)
+	r.rawPath = prefix + escapeKey(id)
 	r.setOnce(o.IdempotencyKey)
 	return c.call(ctx, r, nil)
 }

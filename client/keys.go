@@ -209,19 +209,14 @@ func (c *Client) writeWithResponse(ctx context.Context, r request, o WriteOption
 	if o.IfAbsent {
 		r.header.Set("If-None-Match", "*")
 	}
-	if o.Previous {
-		r.query.Set("previous", "1")
-	}
+	setFlag(r.query, "previous", o.Previous)
 	r.setOnce(o.IdempotencyKey)
 	a, err := c.do(ctx, r)
+	res := WriteResult{Revision: revisionOf(a), Replayed: replayed(a)}
 	if err != nil {
-		return WriteResult{Revision: revisionOf(a), Replayed: replayed(a)}, a, err
+		return res, a, err
 	}
-	res := WriteResult{
-		Revision: revisionOf(a),
-		Created:  a.status == http.StatusCreated,
-		Replayed: replayed(a),
-	}
+	res.Created = a.status == http.StatusCreated
 	if o.Previous {
 		if err = wire.Unmarshal(a.body, &res.Previous); err != nil {
 			return res, a, r.unreadable(a, err)

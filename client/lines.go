@@ -59,8 +59,7 @@ func (s *lineStream) close() {
 
 // broken returns the error of a stream that ended early.
 func (s *lineStream) broken(err error) *kv.Error {
-	var e *kv.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*kv.Error](err); ok {
 		return e
 	}
 	if errors.Is(err, io.EOF) {

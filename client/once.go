@@ -2,7 +2,6 @@ package client
 
 import (
 	"crypto/rand"
-	"net/http"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -28,9 +27,6 @@ type OnceOptions struct {
 func (r *request) setOnce(key string) {
 	if key == "" {
 		key = rand.Text()
-	}
-	if r.header == nil {
-		r.header = http.Header{}
 	}
 	r.header.Set(headerIdempotencyKey, key)
 	r.once, r.idempotent = key, true

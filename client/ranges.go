@@ -104,7 +104,6 @@ type DeleteRangeResult struct {
 // DeleteRange deletes all keys in r. The zero Range contains all keys of the store.
 func (c *Client) DeleteRange(ctx context.Context, r kv.Range, o DeleteRangeOptions) (DeleteRangeResult, error) {
 	req := rangeRequest(http.MethodDelete, r)
-	req.write, req.forwarded = true, true
 	if r == (kv.Range{}) {
 		req.query.Set("all", "true")
 	}
@@ -113,7 +112,7 @@ func (c *Client) DeleteRange(ctx context.Context, r kv.Range, o DeleteRangeOptio
 	} else if r == (kv.Range{}) {
 		req.query.Set("atomic", "1") // without it the server deletes all keys in pages
 	}
-	req.setOnce(o.IdempotencyKey)
+	req.writes(o.IdempotencyKey)
 	a, err := c.do(ctx, req)
 	if err != nil {
 		return DeleteRangeResult{Revision: revisionOf(a), Replayed: replayed(a)}, err

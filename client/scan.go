@@ -174,9 +174,7 @@ func (s *Scanner) start(ctx context.Context) error {
 		return err
 	}
 	s.stream, s.cluster = a.stream, cmp.Or(s.cluster, a.header.Get(headerCluster))
-	if rev := revisionOf(a); s.revision == 0 {
-		s.revision = rev
-	}
+	s.revision = cmp.Or(s.revision, revisionOf(a))
 	return nil
 }
 

@@ -244,12 +244,11 @@ func (w *Watcher) start(ctx context.Context) error {
 	}
 	w.stream, w.cluster = a.stream, cmp.Or(w.cluster, a.header.Get(headerCluster))
 	if w.next == 0 {
-		rev := revisionOf(a)
 		if a.header.Get("Sett-Revision") == "" {
 			w.drop()
 			return kv.Errorf(kv.CodeInternal, "%s did not report the revision at which the watch began: is it a Sett node?", a.endpoint)
 		}
-		w.next = rev + 1
+		w.next = revisionOf(a) + 1
 	}
 	return nil
 }

@@ -82,10 +82,8 @@ func NewToken(t kv.Token) Token { return Token{Name: t.Name, Policy: t.Policy, E
 
 // Token returns the token with a name that f describes.
 func (f *Token) Token(name string) (kv.Token, error) {
-	t := kv.Token{Name: name, Policy: f.Policy, ExpiresAt: f.ExpiresAt}
-	var err error
-	t.Hash, err = ParseSHA256(f.SHA256)
-	return t, err
+	hash, err := ParseSHA256(f.SHA256)
+	return kv.Token{Name: name, Policy: f.Policy, Hash: hash, ExpiresAt: f.ExpiresAt}, err
 }
 
 // ParseSHA256 parses the hash of a token.
@@ -94,6 +92,5 @@ func ParseSHA256(s string) (sum [sha256.Size]byte, err error) {
 	if err != nil || len(b) != len(sum) {
 		return sum, badBody("needs the token's SHA-256 in hex as sha256; never send the token itself")
 	}
-	copy(sum[:], b)
-	return sum, nil
+	return [sha256.Size]byte(b), nil
 }

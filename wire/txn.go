@@ -162,8 +162,7 @@ func newOpForm(op *kv.Op) (*opForm, error) {
 	case kv.OpPut:
 		return &opForm{Put: &putForm{newPairForm(op.Key, op.Value), op.ContentType, TTL(op.TTL)}}, nil
 	case kv.OpAppend:
-		pair := newPairForm(op.Key, op.Value)
-		return &opForm{Append: &pair}, nil
+		return &opForm{Append: new(newPairForm(op.Key, op.Value))}, nil
 	case kv.OpTouch:
 		return &opForm{Touch: &touchForm{key, TTL(op.TTL)}}, nil
 	case kv.OpIncr:

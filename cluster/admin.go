@@ -25,8 +25,7 @@ func (c *Cluster) noLeader() *kv.Error {
 
 // unreachable explains a network error. It returns an error that the node itself reported unchanged.
 func unreachable(addr string, err error) error {
-	var e *kv.Error
-	if errors.As(err, &e) {
+	if _, reported := errors.AsType[*kv.Error](err); reported {
 		return err
 	}
 	return &kv.Error{Code: kv.CodeConflict, Outcome: kv.OutcomeNotApplied, Err: err,
@@ -305,7 +304,7 @@ func (c *Cluster) Transfer(ctx context.Context, to string) (leader string, err e
 			return "", kv.NotApplied(kv.CodeConflict, "%s does not respond, so it can't take over", to)
 		}
 		serverID = s.ID
-	} else if total, live := w.voters(w.self); total == 0 || live == 0 {
+	} else if _, live := w.voters(w.self); live == 0 {
 		return "", kv.NotApplied(kv.CodeConflict, "there is no live voter that could take over")
 	}
 	if err := c.cfg.Consensus.Transfer(ctx, serverID); err != nil {

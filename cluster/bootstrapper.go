@@ -164,9 +164,7 @@ func (f *bootstrapper) deliver(ctx context.Context, m message, key string) {
 		f.machine.unreachable(m, "no response: "+rootCause(err))
 	} else {
 		more, err = f.machine.onResponse(time.Now(), m, a)
-		if err != nil {
-			defer f.report(err)
-		}
+		defer f.report(err)
 	}
 	f.mu.Unlock()
 	f.changed(before)

@@ -315,20 +315,15 @@ func (c *Cluster) describe(serverID string) kv.MemberRecord {
 	r, recorded := c.cfg.Directory.Record(serverID)
 	r.ServerID = serverID
 	if serverID == c.cfg.ServerID {
-		r.ID, r.HTTPAddr = c.cfg.Name, c.cfg.HTTPAddr
-		if c.gossip != nil {
-			r.GossipAddr = c.gossip.addr
-		}
+		r.ID, r.HTTPAddr, r.GossipAddr = c.cfg.Name, c.cfg.HTTPAddr, c.gossip.addr
 		return r
 	}
-	if c.gossip != nil {
-		if p, ok := c.gossip.peer(serverID); ok {
-			r.ID, r.HTTPAddr, r.GossipAddr = p.Name, p.HTTPAddr, p.GossipAddr
-			if !recorded {
-				r.Nonvoter = p.Nonvoter
-			}
-			return r
+	if p, ok := c.gossip.peer(serverID); ok {
+		r.ID, r.HTTPAddr, r.GossipAddr = p.Name, p.HTTPAddr, p.GossipAddr
+		if !recorded {
+			r.Nonvoter = p.Nonvoter
 		}
+		return r
 	}
 	if !recorded {
 		f := findFounder(c.state.load().founders(), serverID)

@@ -170,10 +170,8 @@ func (f *formation) propose(now time.Time, v view) error {
 	if !f.eligible || now.Before(f.nextTry) {
 		return nil
 	}
-	var founders []founder
-	if f.expect == 1 {
-		founders = []founder{f.self}
-	} else {
+	founders := []founder{f.self}
+	if f.expect != 1 {
 		if _, formed := v.formed(); formed {
 			return nil
 		}
@@ -190,8 +188,7 @@ func (f *formation) propose(now time.Time, v view) error {
 		}
 		founders = slices.Clone(cand[:f.expect])
 	}
-	p := &promise{Proposer: f.self.ID, ClusterID: f.newID(), Founders: founders}
-	return f.hold(p)
+	return f.hold(&promise{Proposer: f.self.ID, ClusterID: f.newID(), Founders: founders})
 }
 
 // hold durably replaces this node's promise by p, or ends it if p is nil.

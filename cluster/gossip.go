@@ -213,8 +213,7 @@ func (g *gossip) addSeeds(addrs []string) {
 
 // missing returns the known gossip addresses at which gossip sees no node.
 func (g *gossip) missing() []string {
-	all := slices.Clone(g.c.cfg.Join)
-	all = append(all, g.c.state.load().Seeds...)
+	all := slices.Concat(g.c.cfg.Join, g.c.state.load().Seeds)
 	if g.c.ClusterID() != "" {
 		for _, r := range g.c.cfg.Directory.Records() {
 			if !r.Removed && r.ServerID != g.c.cfg.ServerID && r.GossipAddr != "" {
@@ -347,11 +346,9 @@ func (g *gossip) NotifyAlive(n *memberlist.Node) error {
 func (g *gossip) NotifyMerge(nodes []*memberlist.Node) error {
 	var why string
 	for _, n := range nodes {
-		_, w := g.vet(n)
-		if w == "" {
+		if _, why = g.vet(n); why == "" {
 			return nil
 		}
-		why = w
 	}
 	if why == "" {
 		return nil

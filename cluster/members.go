@@ -127,13 +127,10 @@ func (c *Cluster) describeMember(ctx context.Context, s kv.Server) kv.Member {
 	if known && c.IsLeader() {
 		m.LastContactMS = max(time.Since(contact).Milliseconds(), 0)
 	}
-	m.State = memberState(seen, recent, c.IsLeader())
+	m.State, m.Version = memberState(seen, recent, c.IsLeader()), p.Version
 	m.Lag = commit // without any report the server may lack the whole log
 	if match, ok := cons.Match(s.ID); ok {
 		m.Lag = behind(commit, match)
-	}
-	if seen {
-		m.Version = p.Version
 	}
 	var st Status
 	if seen || recent {

@@ -260,8 +260,7 @@ func (c *Cluster) call(ctx context.Context, to peer.Target, r request, out any) 
 
 // rootCause returns the innermost text of an error, for messages that people read.
 func rootCause(err error) string {
-	var e *kv.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*kv.Error](err); ok {
 		return e.Msg
 	}
 	s := strings.TrimSpace(err.Error())

@@ -291,8 +291,7 @@ func (w *world) usesAddr(addr, except string) (kv.Server, bool) {
 // So the second one must respond when the first gets its vote. An administrator can still promote a single one.
 func (w *world) memberUpdates() []step {
 	var out []step
-	servers := slices.Clone(w.servers)
-	slices.SortFunc(servers, func(a, b kv.Server) int { return strings.Compare(a.ID, b.ID) })
+	servers := slices.SortedFunc(slices.Values(w.servers), func(a, b kv.Server) int { return strings.Compare(a.ID, b.ID) })
 	for _, s := range servers {
 		p, seen := w.peers[s.ID]
 		if !seen || p.RaftAddr == "" || p.RaftAddr == s.Addr {

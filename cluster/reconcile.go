@@ -107,19 +107,13 @@ func (r *reconciler) world() (*world, error) {
 		failed: map[string]bool{}, leaving: map[string]bool{}, replaceAfter: c.cfg.ReplaceAfter, removeDeadAfter: c.cfg.RemoveDeadAfter,
 		liveWithin: c.cfg.Timing.LiveWithin, stabilize: c.cfg.Timing.Stabilize,
 	}
-	for key, t := range r.failed {
-		if now.Sub(t) < retrySteps*c.cfg.Timing.Reconcile {
-			w.failed[key] = true
-		} else {
-			delete(r.failed, key)
-		}
+	dropOld(r.failed, now, retrySteps*c.cfg.Timing.Reconcile)
+	for key := range r.failed {
+		w.failed[key] = true
 	}
-	for id, t := range r.removing {
-		if now.Sub(t) < 2*changeTimeout {
-			w.leaving[id] = true
-		} else {
-			delete(r.removing, id)
-		}
+	dropOld(r.removing, now, 2*changeTimeout)
+	for id := range r.removing {
+		w.leaving[id] = true
 	}
 	for _, p := range c.gossip.alive() {
 		w.peers[p.ServerID] = p
@@ -141,6 +135,11 @@ func (r *reconciler) world() (*world, error) {
 	}
 	r.caughtUp = w.caughtUp
 	return w, nil
+}
+
+// dropOld deletes the times that are at least age before now.
+func dropOld(times map[string]time.Time, now time.Time, age time.Duration) {
+	maps.DeleteFunc(times, func(_ string, t time.Time) bool { return now.Sub(t) >= age })
 }
 
 // exec executes one step. The caller holds c.change.
@@ -209,12 +208,11 @@ func (c *Cluster) makeVoter(ctx context.Context, s kv.Server, why string, with .
 func (r *reconciler) tell(ctx context.Context, p sighting, path string, body any) {
 	key := p.ServerID + path
 	now := time.Now()
-	if t, ok := r.told[key]; ok && now.Sub(t) < tellEvery {
-		return
+	dropOld(r.told, now, tellEvery)
+	if _, told := r.told[key]; !told {
+		r.told[key] = now
+		r.notify(ctx, p, path, body)
 	}
-	maps.DeleteFunc(r.told, func(_ string, t time.Time) bool { return now.Sub(t) >= tellEvery })
-	r.told[key] = now
-	r.notify(ctx, p, path, body)
 }
 
 // notify sends a notice to a node in the background.
@@ -290,7 +288,7 @@ type admission struct {
 func (c *Cluster) addServer(ctx context.Context, id identity, how admission) error {
 	err := c.call(ctx, peer.Target{Server: id.ServerID, Addr: id.RaftAddr}, post(pathAdopt,
 		adoptRequest{ClusterID: c.ClusterID(), ClusterName: c.cfg.ClusterName, Seeds: c.seeds(), Rejoin: how.rejoin}), &empty{})
-	if refused := (*kv.Error)(nil); errors.As(err, &refused) {
+	if _, refused := errors.AsType[*kv.Error](err); refused {
 		return err
 	}
 	if err == nil {

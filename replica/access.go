@@ -148,14 +148,12 @@ func (r *Replica) checkPermit(ctx context.Context, p fsm.Permit) error {
 
 // has returns a condition for allow: a permission on the cluster.
 func has(permission kv.Permission) func(*Session) error {
-	return func(s *Session) error { return s.has(permission) }
-}
-
-func (s *Session) has(permission kv.Permission) error {
-	if s.policy.Has(permission) {
-		return nil
+	return func(s *Session) error {
+		if s.policy.Has(permission) {
+			return nil
+		}
+		return kv.NotApplied(kv.CodeForbidden, "the token %s lacks the permission %s; its policy is %s", s.name, permission, s.policy.Name)
 	}
-	return kv.NotApplied(kv.CodeForbidden, "the token %s lacks the permission %s; its policy is %s", s.name, permission, s.policy.Name)
 }
 
 // May returns an error if the caller lacks a permission on the cluster.

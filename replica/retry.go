@@ -66,11 +66,9 @@ func (r *Replica) onLeader(ctx context.Context, how retryPolicy, do func(context
 // awaitLeader waits until the leader changes or pause has passed. It returns false if the request must not be
 // repeated, because ctx has ended or this node is stopping.
 func (r *Replica) awaitLeader(ctx context.Context, changed <-chan struct{}, pause time.Duration) bool {
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
 	select {
 	case <-changed:
-	case <-timer.C:
+	case <-time.After(pause):
 	case <-ctx.Done():
 	case <-r.patience.Done():
 	}
@@ -108,9 +106,7 @@ func settle(err error, how retryPolicy, unknown bool) error {
 
 func (r *Replica) errNoLeader() *kv.Error {
 	if r.leadership.ClusterID() == "" {
-		e := notReady("this node belongs to no cluster yet; its readiness checks say what it waits for")
-		e.Outcome = kv.OutcomeNotApplied
-		return e
+		return retryLater(kv.CodeNotReady, "this node belongs to no cluster yet; its readiness checks say what it waits for")
 	}
 	return retryLater(kv.CodeNoLeader, "no leader is known or reachable; if this lasts, check the readiness of the nodes: a majority of the voters must be up and connected")
 }

@@ -99,16 +99,21 @@ func TestAdministrationCanBeRetried(t *testing.T) {
 		t.Errorf("members %+v: %v", info, err)
 	}
 
-	events := map[string]int{}
-	for _, n := range c.Nodes {
-		for _, m := range regexp.MustCompile(` event=([a-z-]+)`).FindAllSubmatch(n.log.tail(1<<20), -1) {
-			events[string(m[1])]++
+	// The third promotion is that of the added node, once it has caught up.
+	want := map[string]int{"cluster-formed": 5, "member-demoted": 2, "member-promoted": 3, "settings-changed": 1, "member-removed": 2, "member-added": 1}
+	event := regexp.MustCompile(` event=([a-z-]+)`)
+	c.Await(30*time.Second, "each change to be logged once", func() error {
+		events := map[string]int{}
+		for _, n := range c.Nodes {
+			for _, m := range event.FindAllSubmatch(n.log.tail(1<<20), -1) {
+				events[string(m[1])]++
+			}
 		}
-	}
-	want := map[string]int{"cluster-formed": 5, "member-demoted": 2, "member-promoted": 2, "settings-changed": 1, "member-removed": 2, "member-added": 1}
-	if !maps.Equal(events, want) {
-		t.Errorf("logged %v, want %v", events, want)
-	}
+		if !maps.Equal(events, want) {
+			return fmt.Errorf("logged %v, want %v", events, want)
+		}
+		return nil
+	})
 }
 
 // GET /badger/stats counts writes and reads, and agrees with /metrics.

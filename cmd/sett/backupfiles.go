@@ -127,7 +127,7 @@ func readBackup(r io.Reader, each func(*kv.BackupEntry)) (backupReport, error) {
 }
 
 // checkBackups reads and verifies a chain of files.
-func (a *app) checkBackups(paths []string, secrets *secretFlags, each func(*kv.BackupEntry)) (backupReport, error) {
+func checkBackups(paths []string, secrets *secretFlags, each func(*kv.BackupEntry)) (backupReport, error) {
 	secret, err := secrets.secret()
 	if err != nil {
 		return backupReport{}, err

@@ -32,15 +32,14 @@ func usagef(format string, args ...any) error {
 
 // exitCode returns the exit code for an error.
 func exitCode(err error) int {
-	var usage *usageError
-	if errors.As(err, &usage) {
+	if _, ok := errors.AsType[*usageError](err); ok {
 		return exitUsage
 	}
-	var e *kv.Error
-	if !errors.As(err, &e) {
+	e, ok := errors.AsType[*kv.Error](err)
+	if !ok {
 		return exitOther
 	}
-	if e.Outcome == kv.OutcomeUnknown {
+	if e.Outcome == kv.OutcomeUnknown || e.Code == kv.CodeOutcomeUnknown {
 		return exitOutcomeUnknown
 	}
 	switch e.Code {
@@ -55,8 +54,6 @@ func exitCode(err error) int {
 		return exitPrecondition
 	case kv.CodeNoLeader, kv.CodeNotReady, kv.CodeTimeout, kv.CodeOverloaded:
 		return exitUnavailable
-	case kv.CodeOutcomeUnknown:
-		return exitOutcomeUnknown
 	}
 	return exitOther
 }
@@ -64,8 +61,7 @@ func exitCode(err error) int {
 // errorLine returns an error as one line for people, without the internal cause of a kv.Error.
 func errorLine(err error) string {
 	text := err.Error()
-	var e *kv.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*kv.Error](err); ok {
 		text = cmp.Or(e.Msg, strings.ReplaceAll(string(e.Code), "-", " "))
 		if e.Code == kv.CodePreconditionFailed && !strings.Contains(text, "revision") {
 			text += fmt.Sprintf(" (the key's revision is %d)", e.CurrentRevision)

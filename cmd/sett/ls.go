@@ -54,7 +54,7 @@ from one revision. --output json prints each key with its value as a line of JSO
 				return conn.printCount(ctx, cl, r, o.ReadOptions)
 			}
 			o.KeysOnly = conn.output != outputJSON && conn.output != outputTable
-			return conn.list(ctx, cl, r, listing{ListOptions: o, left: limit})
+			return conn.list(ctx, cl, r, o, limit)
 		})
 	}
 	return cmd
@@ -74,32 +74,25 @@ type countOutput struct {
 	Revision uint64 `json:"revision"`
 }
 
-// listing holds the options of a listing. left is the number of entries still to print; an initial
-// 0 means all.
-type listing struct {
-	client.ListOptions
-	left uint
-}
-
-// list prints all pages of a listing.
-func (c *connection) list(ctx context.Context, cl *client.Client, r kv.Range, l listing) error {
-	for bounded := l.left > 0; ; {
+// list prints the pages of a listing. left is the number of entries to print; 0 means all.
+func (c *connection) list(ctx context.Context, cl *client.Client, r kv.Range, o client.ListOptions, left uint) error {
+	for bounded := left > 0; ; {
 		if bounded {
-			l.Limit = int(min(l.left, kv.MaxRangeLimit))
+			o.Limit = int(min(left, kv.MaxRangeLimit))
 		}
-		page, err := cl.List(ctx, r, l.ListOptions)
+		page, err := cl.List(ctx, r, o)
 		if err != nil {
 			return err
 		}
-		entries := entriesOf(page, l.Reverse)
+		entries := entriesOf(page, o.Reverse)
 		if err := c.printEntries(entries); err != nil {
 			return err
 		}
-		l.left -= min(l.left, uint(len(entries)))
-		if !page.More || bounded && l.left == 0 {
+		left -= min(left, uint(len(entries)))
+		if !page.More || bounded && left == 0 {
 			return nil
 		}
-		l.After = page.Next
+		o.After = page.Next
 	}
 }
 

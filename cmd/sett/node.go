@@ -16,8 +16,7 @@ func (a *app) nodeCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "node", Short: "Inspect, recover, restore or upgrade a stopped node's data directory"}
 	var keyFile string
 	cmd.PersistentFlags().Var((*nonEmpty)(&keyFile), "encryption-key-file", "the file of the node's badger.encryption_key_file, if its data is encrypted")
-	keys := func() ([][]byte, error) { return config.ReadKeyFile(keyFile) }
-	cmd.AddCommand(a.nodeInspectCommand(keys), a.nodeRecoverCommand(keys), a.nodeRestoreCommand(&keyFile), a.nodeUpgradeCommand(&keyFile))
+	cmd.AddCommand(a.nodeInspectCommand(&keyFile), a.nodeRecoverCommand(&keyFile), a.nodeRestoreCommand(&keyFile), a.nodeUpgradeCommand(&keyFile))
 	return cmd
 }
 
@@ -36,7 +35,7 @@ func (a *app) offlineConfig(cmd *cobra.Command, keyFile string) (config.Config, 
 	return cfg, node.Options{Logger: log, Version: buildVersion(), Exit: a.fatal}, nil
 }
 
-func (a *app) nodeInspectCommand(keys func() ([][]byte, error)) *cobra.Command {
+func (a *app) nodeInspectCommand(keyFile *string) *cobra.Command {
 	dir := "./sett-data"
 	var what node.Inspection
 	cmd := &cobra.Command{
@@ -50,7 +49,7 @@ After a crash the directory has to be recovered first, which changes it: copy it
 use --recover on the copy.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) (err error) {
-			if what.EncryptionKeys, err = keys(); err != nil {
+			if what.EncryptionKeys, err = config.ReadKeyFile(*keyFile); err != nil {
 				return err
 			}
 			return node.Inspect(a.out, dir, what)
@@ -63,7 +62,7 @@ use --recover on the copy.`,
 	return cmd
 }
 
-func (a *app) nodeRecoverCommand(keys func() ([][]byte, error)) *cobra.Command {
+func (a *app) nodeRecoverCommand(keyFile *string) *cobra.Command {
 	dir := "./sett-data"
 	var yes bool
 	cmd := &cobra.Command{
@@ -79,7 +78,7 @@ the newest entry. Writes that only the lost nodes had are lost.
 The recovered cluster has a new id, so it rejects nodes with data of the old one.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			keys, err := keys()
+			keys, err := config.ReadKeyFile(*keyFile)
 			if err != nil {
 				return err
 			}

@@ -62,7 +62,6 @@ func (c *connection) printDone(v any, format string, args ...any) error {
 	return c.printResult(v, sentence, sentence)
 }
 
-// printWrite prints the result of a write.
 func (c *connection) printWrite(verb string, r client.WriteResult) error {
 	v := struct {
 		Revision uint64 `json:"revision"`

@@ -16,13 +16,8 @@ import (
 
 func (a *app) secretCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "secret", Short: "Create the secret that protects traffic between nodes"}
-	cmd.AddCommand(a.secretNewCommand())
-	return cmd
-}
-
-func (a *app) secretNewCommand() *cobra.Command {
 	var path string
-	cmd := &cobra.Command{
+	create := &cobra.Command{
 		Use:   "new",
 		Short: "Create a cluster secret",
 		Long: `Create a cluster secret: 32 random bytes in base64. All nodes of a cluster get the
@@ -46,6 +41,7 @@ same one, as cluster-secret or in the file of cluster-secret-file.`,
 			return files.Replace(path, []byte(line))
 		},
 	}
-	cmd.Flags().Var((*nonEmpty)(&path), "file", "write the secret to this file; an existing file is never replaced")
+	create.Flags().Var((*nonEmpty)(&path), "file", "write the secret to this file; an existing file is never replaced")
+	cmd.AddCommand(create)
 	return cmd
 }

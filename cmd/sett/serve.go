@@ -132,8 +132,7 @@ func serve(ctx context.Context, loaded *config.Loaded, log *slog.Logger, exit fu
 	}
 	stopCtx, done := context.WithTimeout(context.Background(), stopTimeout)
 	defer done()
-	err = n.Shutdown(stopCtx)
-	if err != nil {
+	if err := n.Shutdown(stopCtx); err != nil {
 		return fmt.Errorf("stop the node: %w", err)
 	}
 	log.Info("stopped")

@@ -12,10 +12,6 @@ func (a *app) snapshotCommand() *cobra.Command {
 	return cmd
 }
 
-func (c *connection) printBackup(r backupReport, line string) error {
-	return c.printResult(r, r.Revision, line)
-}
-
 // offlineFlags adds --output to a command that asks no node.
 func (a *app) offlineFlags(cmd *cobra.Command) *connection {
 	c := &connection{app: a}
@@ -35,11 +31,11 @@ a chain: each has to continue the one before it.`,
 	conn := a.offlineFlags(cmd)
 	secrets.add(cmd)
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		r, err := a.checkBackups(args, &secrets, nil)
+		r, err := checkBackups(args, &secrets, nil)
 		if err != nil {
 			return err
 		}
-		return conn.printBackup(r, fmt.Sprintf("complete: %d entries up to revision %d, SHA-256 %s", r.Keys, r.Revision, r.SHA256))
+		return conn.printResult(r, r.Revision, fmt.Sprintf("complete: %d entries up to revision %d, SHA-256 %s", r.Keys, r.Revision, r.SHA256))
 	}
 	return cmd
 }

@@ -27,7 +27,7 @@ func (a *app) snapshotInspectCommand() *cobra.Command {
 	secrets.add(cmd)
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		sizes := map[string]*prefixSize{}
-		r, err := a.checkBackups(args, &secrets, func(e *kv.BackupEntry) {
+		r, err := checkBackups(args, &secrets, func(e *kv.BackupEntry) {
 			s := group(sizes, e.Item.Key)
 			if e.Deleted {
 				s.deleted++

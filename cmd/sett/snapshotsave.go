@@ -93,7 +93,7 @@ standard output or a pipe.`,
 			if err != nil {
 				return err
 			}
-			return conn.printBackup(r, fmt.Sprintf("saved revision %d: %d entries", r.Revision, r.Keys))
+			return conn.printResult(r, r.Revision, fmt.Sprintf("saved revision %d: %d entries", r.Revision, r.Keys))
 		})
 	}
 	return cmd

@@ -14,7 +14,6 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-// makeToken creates a token and prints it.
 func (a *app) makeToken(ctx context.Context, cl *client.Client, name, policy string, expires time.Time) error {
 	token := client.NewToken()
 	return a.printToken(token, cl.PutToken(ctx, name, policy, token, expires))

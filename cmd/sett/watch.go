@@ -66,44 +66,35 @@ has been compacted.`,
 		}
 		o.From = kv.Revision(from)
 		return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
-			return conn.watch(ctx, cl, watch{Range: r, WatchOptions: o, command: command})
+			return conn.watch(ctx, cl, r, o, command)
 		})
 	}
 	return cmd
 }
 
-// watch holds the arguments of a watch command.
-type watch struct {
-	kv.Range
-	client.WatchOptions
-	command string
-}
-
-func (c *connection) watch(ctx context.Context, cl *client.Client, w watch) error {
-	watcher, err := cl.Watch(ctx, w.Range, w.WatchOptions)
+func (c *connection) watch(ctx context.Context, cl *client.Client, r kv.Range, o client.WatchOptions, command string) error {
+	watcher, err := cl.Watch(ctx, r, o)
 	if err != nil {
 		return err
 	}
 	defer watcher.Close()
-	for {
-		batch, err := watcher.Next(ctx)
+	for err == nil {
+		var batch kv.WatchBatch
+		batch, err = watcher.Next(ctx)
 		switch {
 		case err != nil:
-		case batch.Restored && w.command != "":
+		case command == "":
+			err = c.printBatch(batch, o)
+		case batch.Restored:
 			err = fmt.Errorf("a restore replaced all data at revision %d: read it again, then continue with --from %d", batch.Revision, batch.Revision+1)
-		case w.command == "":
-			err = c.printBatch(batch, w.WatchOptions)
 		default:
-			err = c.app.execAll(ctx, w.command, batch.Events)
+			err = c.app.execAll(ctx, command, batch.Events)
 		}
-		if err == nil {
-			continue
-		}
-		if errors.Is(err, context.Canceled) {
-			return nil // a signal ended the watch
-		}
-		return err
 	}
+	if errors.Is(err, context.Canceled) {
+		return nil // a signal ended the watch
+	}
+	return err
 }
 
 func (c *connection) printBatch(b kv.WatchBatch, o client.WatchOptions) error {
@@ -116,15 +107,14 @@ func (c *connection) printBatch(b kv.WatchBatch, o client.WatchOptions) error {
 		return err
 	}
 	for _, e := range b.Events {
-		line := fmt.Sprintf("%d\t%s\t%s\n", e.Revision, e.Type, e.Item.Key)
+		line := fmt.Sprintf("%d\t%s\t%s", e.Revision, e.Type, e.Item.Key)
 		if c.output != outputRaw {
 			line = fmt.Sprintf("%d\t%s\t%q", e.Revision, e.Type, e.Item.Key)
 			if e.Type == kv.EventPut {
 				line += "\t" + shortened(e.Item.Value)
 			}
-			line += "\n"
 		}
-		if _, err := c.app.out.Write([]byte(line)); err != nil {
+		if _, err := fmt.Fprintln(c.app.out, line); err != nil {
 			return err
 		}
 	}

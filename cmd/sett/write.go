@@ -140,8 +140,7 @@ func negativeLast(root *cobra.Command, args []string) []string {
 	if i < 0 {
 		return args
 	}
-	out := slices.Concat(args[:i], args[i+1:])
-	return append(out, "--", args[i])
+	return slices.Concat(args[:i], args[i+1:], []string{"--", args[i]})
 }
 
 func (a *app) delCommand() *cobra.Command {

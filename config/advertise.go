@@ -73,10 +73,9 @@ func reachableHost(interfaces func() ([]netip.Addr, error)) (string, error) {
 	}
 	for _, want4 := range []bool{true, false} {
 		for _, a := range addrs {
-			if a.IsLoopback() || a.IsLinkLocalUnicast() || a.Is4() != want4 {
-				continue
+			if !a.IsLoopback() && !a.IsLinkLocalUnicast() && a.Is4() == want4 {
+				return a.String(), nil
 			}
-			return a.String(), nil
 		}
 	}
 	host, err := os.Hostname()

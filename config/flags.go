@@ -16,8 +16,8 @@ const (
 // UnknownShortFlag returns the argument, such as -5, that err rejects as an unknown flag with
 // one dash. err comes from parsing a command line. ok is false if err has another cause.
 func UnknownShortFlag(err error) (arg string, ok bool) {
-	var e *pflag.NotExistError
-	if !errors.As(err, &e) || e.GetSpecifiedShortnames() == "" {
+	e, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok || e.GetSpecifiedShortnames() == "" {
 		return "", false
 	}
 	return "-" + e.GetSpecifiedShortnames(), true
@@ -29,11 +29,9 @@ func AddFlags(fs *pflag.FlagSet) {
 	fs.String(fileFlag, "", "YAML `file` of settings (environment: "+fileEnv+")")
 	for _, s := range table() {
 		v := &flagValue{kind: s.binding.kind, list: s.binding.list, text: s.def}
-		if s.defDoc != "" {
-			v.text = ""
-		}
 		usage := s.help
 		if s.defDoc != "" {
+			v.text = ""
 			usage += " (default " + s.defDoc + ")"
 		}
 		f := fs.VarPF(v, s.flag(), "", usage)
@@ -69,13 +67,10 @@ func fromFlags(fs *pflag.FlagSet, s *setting) given {
 	if fs == nil {
 		return given{}
 	}
-	f := fs.Lookup(s.flag())
-	if f == nil || !f.Changed {
-		return given{}
+	if f := fs.Lookup(s.flag()); f != nil && f.Changed {
+		if v, ok := f.Value.(*flagValue); ok {
+			return given{texts: v.raw, source: "flag --" + s.flag()}
+		}
 	}
-	v, ok := f.Value.(*flagValue)
-	if !ok {
-		return given{}
-	}
-	return given{texts: v.raw, source: "flag --" + s.flag()}
+	return given{}
 }

@@ -117,11 +117,9 @@ func configFile(fs *pflag.FlagSet, environ []string) (string, error) {
 // fromEnviron returns the values in the environment, by name of setting. An unknown SETT_
 // variable is an error, because it is probably a typing error.
 func fromEnviron(environ []string, settings []setting) (map[string]given, error) {
-	byEnv := make(map[string]*setting, len(settings))
-	names := make([]string, 0, len(settings))
+	names := make([]string, len(settings))
 	for i := range settings {
-		byEnv[settings[i].env()] = &settings[i]
-		names = append(names, settings[i].env())
+		names[i] = settings[i].env()
 	}
 	found := map[string]given{}
 	var unknown []string
@@ -130,13 +128,10 @@ func fromEnviron(environ []string, settings []setting) (map[string]given, error)
 		if !strings.HasPrefix(key, envPrefix) || ignoredVariable(key) {
 			continue
 		}
-		s, ok := byEnv[key]
-		if !ok {
+		if i := slices.Index(names, key); i < 0 {
 			unknown = append(unknown, key)
-			continue
-		}
-		if text != "" {
-			found[s.name] = given{texts: []string{text}, source: "env " + key}
+		} else if text != "" {
+			found[settings[i].name] = given{texts: []string{text}, source: "env " + key}
 		}
 	}
 	if len(unknown) > 0 {
@@ -211,7 +206,7 @@ func (l *Loaded) check() error {
 }
 
 func (l *Loaded) warn(name, format string, args ...any) {
-	l.Warnings = append(l.Warnings, fmt.Sprintf("%s (%s) %s", name, l.sources[name], fmt.Sprintf(format, args...)))
+	l.Warnings = append(l.Warnings, l.conflict(name, format, args...).Error())
 }
 
 // minCacheBytes is the smallest size of a Badger cache. Badger panics if a cache is too small

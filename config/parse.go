@@ -281,10 +281,9 @@ func ParseSize(s string) (uint64, error) {
 }
 
 func shortSize(n uint64) string {
-	suffixes := []string{"KiB", "MiB", "GiB", "TiB"}
-	for i := len(suffixes) - 1; i >= 0; i-- {
-		if unit := uint64(1) << (10 * (i + 1)); n >= unit && n%unit == 0 {
-			return strconv.FormatUint(n/unit, 10) + suffixes[i]
+	for _, u := range slices.Backward(units) {
+		if strings.HasSuffix(u.suffix, "iB") && n >= u.bytes && n%u.bytes == 0 {
+			return strconv.FormatUint(n/u.bytes, 10) + u.suffix
 		}
 	}
 	return strconv.FormatUint(n, 10)
@@ -302,10 +301,8 @@ func formatSize(n uint64) string {
 // address is the type of a host:port to listen on. The host may be empty and the port 0.
 func address() valueType[string] {
 	return valueType[string]{"host:port", func(s string) (string, error) {
-		if _, _, err := splitAddress(s, 0); err != nil {
-			return "", err
-		}
-		return s, nil
+		_, err := addressHost(s, 0)
+		return s, err
 	}, same}
 }
 
@@ -315,7 +312,7 @@ func loopback() valueType[string] {
 		if s == "" {
 			return "", nil
 		}
-		if _, _, err := splitAddress(s, 0); err != nil {
+		if _, err := addressHost(s, 0); err != nil {
 			return "", err
 		}
 		if !IsLoopback(s) {
@@ -332,7 +329,7 @@ func peer(emptyOK bool) valueType[string] {
 		if s == "" && emptyOK {
 			return "", nil
 		}
-		host, _, err := splitAddress(s, 1)
+		host, err := addressHost(s, 1)
 		if err != nil {
 			return "", err
 		}
@@ -343,15 +340,14 @@ func peer(emptyOK bool) valueType[string] {
 	}, same}
 }
 
-func splitAddress(s string, lowPort int) (host string, port int, err error) {
-	host, text, err := net.SplitHostPort(s)
-	if err == nil {
-		port, err = strconv.Atoi(text)
+// addressHost checks a host:port and returns its host.
+func addressHost(s string, lowPort int) (string, error) {
+	host, text, splitErr := net.SplitHostPort(s)
+	port, err := strconv.Atoi(text)
+	if splitErr != nil || err != nil || port < lowPort || port > math.MaxUint16 || strings.ContainsAny(host, " /?#@") {
+		return "", errors.New("want host:port, for example 10.0.0.1:8080")
 	}
-	if err != nil || port < lowPort || port > math.MaxUint16 || strings.ContainsAny(host, " /?#@") {
-		return "", 0, errors.New("want host:port, for example 10.0.0.1:8080")
-	}
-	return host, port, nil
+	return host, nil
 }
 
 // tlsVersion is the type of a version of TLS.

@@ -19,7 +19,7 @@ func fromYAML(file string, data []byte, settings []setting) (map[string]given, e
 	case errors.Is(err, io.EOF): // empty
 		return nil, nil
 	case err != nil:
-		return nil, fmt.Errorf("%s: %w", file, oneLine(err))
+		return nil, fmt.Errorf("%s: %s", file, strings.Join(strings.Fields(err.Error()), " ")) // on one line
 	}
 	var more yaml.Node
 	if err := dec.Decode(&more); !errors.Is(err, io.EOF) {
@@ -31,10 +31,6 @@ func fromYAML(file string, data []byte, settings []setting) (map[string]given, e
 		r.names = append(r.names, settings[i].name)
 	}
 	return r.found, r.mapping(doc.Content[0], "")
-}
-
-func oneLine(err error) error {
-	return errors.New(strings.Join(strings.Fields(err.Error()), " "))
 }
 
 type yamlReader struct {

@@ -121,7 +121,6 @@ func countNodes(n int) string {
 	return strconv.Itoa(n) + " nodes"
 }
 
-// start starts the process of n.
 func (c *cluster) start(n node, plan clusterPlan, dir string, o Options) error {
 	p := &process{node: n, log: filepath.Join(dir, n.ID+".log")}
 	var err error
@@ -233,14 +232,11 @@ func (c *cluster) leader(ctx context.Context) string {
 }
 
 func (c *cluster) welcome() {
-	urls := make([]string, 0, len(c.procs))
-	for _, p := range c.procs {
-		urls = append(urls, p.url())
-	}
-	first, last := urls[0], urls[len(urls)-1]
 	fmt.Fprintf(c.out, "Leader is %s. The cluster takes reads and writes on every node:\n\n", c.leader(context.Background()))
+	var urls []string
 	for _, p := range c.procs {
 		fmt.Fprintf(c.out, "  %s  %s\n", p.ID, p.url())
+		urls = append(urls, p.url())
 	}
 	fmt.Fprintf(c.out, `
 Try it:
@@ -250,7 +246,7 @@ Try it:
   sett status --endpoints %s
 
 Ctrl-C stops all of it.
-`, first, last, strings.Join(urls, ","))
+`, urls[0], urls[len(urls)-1], strings.Join(urls, ","))
 }
 
 // watch prints changes of the leader and nodes that stop. It returns at a signal, or with an
@@ -294,8 +290,7 @@ func (c *cluster) stop() error {
 	}
 	fmt.Fprintf(c.out, "\nStopping %s\n", countNodes(c.running))
 	c.signal(syscall.SIGTERM)
-	timer := time.NewTimer(stopTimeout)
-	defer timer.Stop()
+	timeout := time.After(stopTimeout)
 	var failed error
 	for c.running > 0 {
 		select {
@@ -307,7 +302,7 @@ func (c *cluster) stop() error {
 			}
 		case <-c.signals:
 			c.signal(syscall.SIGKILL)
-		case <-timer.C:
+		case <-timeout:
 			fmt.Fprintln(c.out, "Killing the nodes that did not stop in time")
 			c.signal(syscall.SIGKILL)
 		}
@@ -334,8 +329,7 @@ func (p *process) terminated() bool {
 // end describes how the process ended. If no signal killed it, the text includes the last line of
 // its log.
 func (p *process) end() string {
-	var exit *exec.ExitError
-	if errors.As(p.err, &exit) && exit.ExitCode() < 0 {
+	if exit, ok := errors.AsType[*exec.ExitError](p.err); ok && exit.ExitCode() < 0 {
 		return exit.Error() + ", log in " + p.log
 	}
 	how := "exit status 0"

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"math/rand/v2"
 	"net"
@@ -35,7 +36,6 @@ const planName = "dev.json"
 // while the cluster runs.
 const lockName = "dev.lock"
 
-// planFormat is the format version of the plan.
 const planFormat = 1
 
 // node is one node. Its addresses are host:port on loopback.
@@ -147,10 +147,7 @@ const (
 )
 
 // portSet keeps the ports of a plan open until the plan is complete, so that no port is used twice.
-type portSet struct {
-	tcp []net.Listener
-	udp []net.PacketConn
-}
+type portSet []io.Closer
 
 // take listens on addr and returns it.
 func (p *portSet) take(addr string, withUDP bool) (string, error) {
@@ -158,13 +155,13 @@ func (p *portSet) take(addr string, withUDP bool) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	p.tcp = append(p.tcp, l)
+	*p = append(*p, l)
 	if withUDP {
 		c, err := net.ListenPacket("udp", l.Addr().String())
 		if err != nil {
 			return "", err
 		}
-		p.udp = append(p.udp, c)
+		*p = append(*p, c)
 	}
 	return l.Addr().String(), nil
 }
@@ -188,10 +185,7 @@ func (p *portSet) takeOrFree(addr string, withUDP bool) (string, error) {
 }
 
 func (p *portSet) release() {
-	for _, l := range p.tcp {
-		l.Close()
-	}
-	for _, c := range p.udp {
+	for _, c := range *p {
 		c.Close()
 	}
 }

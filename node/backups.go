@@ -43,11 +43,9 @@ func (n *Node) closeBackups() {
 		defer close(ended)
 		n.backups.Close()
 	}()
-	timer := time.NewTimer(httpTimeout)
-	defer timer.Stop()
 	select {
 	case <-ended:
-	case <-timer.C:
+	case <-time.After(httpTimeout):
 		n.log.Warn("a scheduled backup is still running; the node stops without waiting for it")
 	}
 }

@@ -60,9 +60,8 @@ func (d disk) Stats() kv.StorageStats {
 func (n *Node) peerStatus() cluster.Status {
 	s := cluster.Status{
 		AppliedIndex: n.fsm.Info().Applied, Role: n.consensus.Role(), Level: fsm.Level,
-		DiskFull: disk{n}.Full(), Room: disk{n}.Room(), Digests: n.fsm.Digests(),
+		DiskFull: disk{n}.Full(), Room: disk{n}.Room(), Digests: n.fsm.Digests(), Copy: n.fsm.IsCopy(),
 	}
-	s.Copy = n.fsm.IsCopy()
 	s.LogWrites, s.LogWriteTime = n.consensus.LogWrites()
 	if received, size := n.store.Installing(); size > 0 {
 		s.Install = &kv.Install{ReceivedBytes: received, TotalBytes: size}

@@ -55,11 +55,8 @@ func (f *dataDir) identify(name string) (identity, error) {
 		return identity{}, fmt.Errorf("data directory %s belongs to node %q, not %q: start it with id %q, or choose another data-dir", f.root, id.ID, name, id.ID)
 	case id.Reseeding:
 		return f.moveAside(id)
-	}
-	for _, n := range []string{raftName, stateName, clusterName} {
-		if f.has(n) {
-			return id, nil
-		}
+	case f.has(raftName) || f.has(stateName) || f.has(clusterName):
+		return id, nil
 	}
 	return f.writeIdentity(newIdentity(name, id.Rejoin))
 }

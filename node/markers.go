@@ -61,7 +61,6 @@ func (f *dataDir) lastRun() (crashed, machineCrashed bool, err error) {
 	return true, r.BootID != bootID(), nil
 }
 
-// markRunning writes the marker.
 func (f *dataDir) markRunning() error {
 	b, err := json.Marshal(running{BootID: bootID()})
 	if err == nil {

@@ -141,7 +141,6 @@ func (m *metrics) phase(name string, begin bool) {
 	m.phases.WithLabelValues(name).Set(float64(min(1, m.active[name])))
 }
 
-// phase records the phases of storage work.
 func (n *Node) phase(name string, begin bool) {
 	n.metrics.phase(name, begin)
 	if n.opts.Phase != nil {

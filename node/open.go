@@ -237,23 +237,18 @@ func (n *Node) resolve(serverID string) (string, bool) {
 	return n.cluster.Resolve(serverID)
 }
 
-var errStarting = errors.New("this node is still starting")
-
 func (n *Node) leaderCommand(ctx context.Context, _ uint64) ([]byte, error) {
 	if r := n.replica.Load(); r != nil {
 		return r.LeaderCommand(ctx)
 	}
-	return nil, errStarting
+	return nil, errors.New("this node is still starting")
 }
 
 // withPort replaces port 0 in an advertised address by the port that was bound.
 func withPort(advertise string, bound net.Addr) string {
 	host, ok := strings.CutSuffix(advertise, ":0")
-	if !ok {
-		return advertise
-	}
 	_, port, err := net.SplitHostPort(bound.String())
-	if err != nil {
+	if !ok || err != nil {
 		return advertise
 	}
 	return host + ":" + port

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"syscall"
 
 	"github.com/settkv/sett/cluster"
@@ -37,12 +38,8 @@ func isCorruption(err error) bool {
 	if errors.Is(err, kv.ErrUnknownVersion) || errors.As(err, &errno) && errno != syscall.ENOENT {
 		return false
 	}
-	for _, target := range []error{errLost, raftstore.ErrHole, raftstore.ErrCorrupt, fsm.ErrLostData, engine.ErrCorrupt, kv.ErrCorruption} {
-		if errors.Is(err, target) {
-			return true
-		}
-	}
-	return false
+	causes := []error{errLost, raftstore.ErrHole, raftstore.ErrCorrupt, fsm.ErrLostData, engine.ErrCorrupt, kv.ErrCorruption}
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 }
 
 func (n *Node) closeStores() {
@@ -62,8 +59,7 @@ func (n *Node) closeStores() {
 
 // openStores opens everything durable and checks that the parts fit each other. If they don't, the error is corruption (see
 // isCorruption). After an error the caller closes the stores that are open.
-func (n *Node) openStores(ctx context.Context) error {
-	var err error
+func (n *Node) openStores(ctx context.Context) (err error) {
 	if n.state, err = cluster.OpenState(n.dir.root); err != nil {
 		return err
 	}

@@ -38,9 +38,7 @@ func (s *Server) postTxn(ctx context.Context, x *exchange) error {
 	if redirected, err := x.redirect(ctx); redirected || err != nil {
 		return err
 	}
-	for op := range t.Ops {
-		x.deletesRange = x.deletesRange || op.Kind == kv.OpDeleteRange
-	}
+	x.deletesRange = len(t.Then) == 1 && t.Then[0].Kind == kv.OpDeleteRange
 	t.Once = x.once(body)
 	result, err := x.session.Txn(ctx, t)
 	if err != nil {

@@ -31,20 +31,21 @@ func (s Session) Status() kv.Status {
 
 // Snapshot makes this node take a Raft snapshot.
 func (s Session) Snapshot(ctx context.Context) (index uint64, err error) {
-	return run(s.write, "", nil, func() (uint64, error) { return s.c.backend.Snapshot(ctx) })
+	return run(s.write, "", nil, func() (uint64, error) { return s.c.backend.Snapshot(s.c.bound(ctx)) })
 }
 
 // Compact removes the history below rev that no pin holds.
 func (s Session) Compact(ctx context.Context, rev kv.Revision) (kv.Compaction, error) {
 	invalid := require(rev > 0, "a compaction needs a revision: the oldest one to keep")
-	return run(s.write, fmt.Sprint(rev), invalid, func() (kv.Compaction, error) { return s.c.backend.Compact(ctx, rev, &s.c.Trace) })
+	return run(s.write, fmt.Sprint(rev), invalid, func() (kv.Compaction, error) { return s.c.backend.Compact(s.c.bound(ctx), rev, &s.c.Trace) })
 }
 
 // Pin holds the history from rev on for ttl.
 func (s Session) Pin(ctx context.Context, rev kv.Revision, ttl time.Duration, once kv.Idempotency) (kv.Pin, error) {
-	invalid := require(rev > 0 && ttl >= kv.MinTTL && ttl <= kv.MaxPinTTL, "a pin needs a revision, and a ttl of at most "+kv.FormatDuration(kv.MaxPinTTL))
+	invalid := cmp.Or(require(rev > 0, "a pin needs a revision: the oldest one to keep"), require(ttl >= kv.MinTTL && ttl <= kv.MaxPinTTL,
+		fmt.Sprintf("a pin needs a ttl of %s to %s, not %s", kv.MinTTL, kv.FormatDuration(kv.MaxPinTTL), kv.FormatDuration(ttl))))
 	return run(s.write, fmt.Sprint(rev), cmp.Or(invalid, CheckIdempotencyKey(once.Key)), func() (p kv.Pin, err error) {
-		p, s.c.Replayed, err = s.c.backend.Pin(ctx, rev, ttl, once, &s.c.Trace)
+		p, s.c.Replayed, err = s.c.backend.Pin(s.c.bound(ctx), rev, ttl, once, &s.c.Trace)
 		return p, err
 	})
 }
@@ -52,26 +53,27 @@ func (s Session) Pin(ctx context.Context, rev kv.Revision, ttl time.Duration, on
 // Unpin ends a pin.
 func (s Session) Unpin(ctx context.Context, id string, once kv.Idempotency) error {
 	return s.write(id, CheckIdempotencyKey(once.Key), func() (err error) {
-		s.c.Replayed, err = s.c.backend.Unpin(ctx, id, once, &s.c.Trace)
+		s.c.Replayed, err = s.c.backend.Unpin(s.c.bound(ctx), id, once, &s.c.Trace)
 		return err
 	})
 }
 
 // Pins returns the pins.
 func (s Session) Pins(ctx context.Context, o kv.ReadOptions) ([]kv.Pin, error) {
-	return run(s.read, "", nil, func() ([]kv.Pin, error) { return s.c.backend.Pins(ctx, o, &s.c.Trace) })
+	return run(s.read, "", nil, func() ([]kv.Pin, error) { return s.c.backend.Pins(s.c.bound(ctx), o, &s.c.Trace) })
 }
 
 // SetSettings changes cluster settings.
 func (s Session) SetSettings(ctx context.Context, c kv.SettingsChange) (kv.ClusterSettings, error) {
-	return run(s.write, "", c.Check(), func() (kv.ClusterSettings, error) { return s.c.backend.SetSettings(ctx, c, &s.c.Trace) })
+	return run(s.write, "", c.Check(), func() (kv.ClusterSettings, error) { return s.c.backend.SetSettings(s.c.bound(ctx), c, &s.c.Trace) })
 }
 
 // Usage returns what directories hold, and the name with which the list goes on.
 func (s Session) Usage(ctx context.Context, q kv.UsageQuery) (list []kv.Usage, next string, err error) {
-	bounded := q.Depth >= 0 && q.Depth <= kv.MaxDirectoryLevels && q.Limit >= 1 && q.Limit <= kv.MaxUsageLimit
-	err = s.read(q.Directory, cmp.Or(kv.CheckDirectory(q.Directory), require(bounded, "the depth or the limit is out of bounds")), func() error {
-		list, next, s.c.Revision, err = s.c.backend.Usage(ctx, q, &s.c.Trace)
+	invalid := require(q.Depth >= 0 && q.Depth <= kv.MaxDirectoryLevels && q.Limit >= 1 && q.Limit <= kv.MaxUsageLimit,
+		fmt.Sprintf("the depth is 0 to %d, and the limit 1 to %d", kv.MaxDirectoryLevels, kv.MaxUsageLimit))
+	err = s.read(q.Directory, cmp.Or(kv.CheckDirectory(q.Directory), invalid), func() error {
+		list, next, s.c.Revision, err = s.c.backend.Usage(s.c.bound(ctx), q, &s.c.Trace)
 		return err
 	})
 	return list, next, err
@@ -79,14 +81,14 @@ func (s Session) Usage(ctx context.Context, q kv.UsageQuery) (list []kv.Usage, n
 
 // Quotas returns all quotas.
 func (s Session) Quotas(ctx context.Context) ([]kv.DirectoryQuota, error) {
-	return run(s.read, "", nil, func() ([]kv.DirectoryQuota, error) { return s.c.backend.Quotas(ctx, &s.c.Trace) })
+	return run(s.read, "", nil, func() ([]kv.DirectoryQuota, error) { return s.c.backend.Quotas(s.c.bound(ctx), &s.c.Trace) })
 }
 
 // SetQuota replaces the quota of a directory.
 func (s Session) SetQuota(ctx context.Context, q kv.DirectoryQuota) error {
 	return s.write("", kv.CheckDirectory(q.Directory), func() error {
 		s.c.record.subject = slog.String("directory", s.c.g.auditKey(q.Directory))
-		return s.c.backend.SetQuota(ctx, q, &s.c.Trace)
+		return s.c.backend.SetQuota(s.c.bound(ctx), q, &s.c.Trace)
 	})
 }
 
@@ -94,7 +96,7 @@ func (s Session) SetQuota(ctx context.Context, q kv.DirectoryQuota) error {
 func (s Session) Access(ctx context.Context) (policies []kv.Policy, tokens []kv.Token, err error) {
 	err = s.read("", nil, func() error {
 		s.c.Audited = true
-		policies, tokens, err = s.c.backend.Access(ctx, &s.c.Trace)
+		policies, tokens, err = s.c.backend.Access(s.c.bound(ctx), &s.c.Trace)
 		return err
 	})
 	return policies, tokens, err
@@ -107,7 +109,7 @@ func (s Session) ChangeAccess(ctx context.Context, c kv.AccessChange, once kv.Id
 		if c.SetToken != nil && !c.Enable {
 			s.c.record.subject = slog.String("policy", token.Policy)
 		}
-		s.c.Replayed, err = s.c.backend.ChangeAccess(ctx, c, once, &s.c.Trace)
+		s.c.Replayed, err = s.c.backend.ChangeAccess(s.c.bound(ctx), c, once, &s.c.Trace)
 		return err
 	})
 }
@@ -115,7 +117,7 @@ func (s Session) ChangeAccess(ctx context.Context, c kv.AccessChange, once kv.Id
 // AddMember adds a server.
 func (s Session) AddMember(ctx context.Context, spec kv.MemberSpec) (m kv.Member, added bool, err error) {
 	err = s.write(spec.ID, spec.Check(), func() error {
-		m, added, err = s.c.backend.AddMember(ctx, spec, &s.c.Trace)
+		m, added, err = s.c.backend.AddMember(s.c.bound(ctx), spec, &s.c.Trace)
 		return err
 	})
 	return m, added, err
@@ -123,17 +125,17 @@ func (s Session) AddMember(ctx context.Context, spec kv.MemberSpec) (m kv.Member
 
 // RemoveMember removes a server.
 func (s Session) RemoveMember(ctx context.Context, id string, force bool) error {
-	return s.write(id, kv.CheckMemberID(id), func() error { return s.c.backend.RemoveMember(ctx, id, force, &s.c.Trace) })
+	return s.write(id, kv.CheckMemberID(id), func() error { return s.c.backend.RemoveMember(s.c.bound(ctx), id, force, &s.c.Trace) })
 }
 
 // Promote makes a nonvoter a voter.
 func (s Session) Promote(ctx context.Context, id string) (kv.Member, error) {
-	return run(s.write, id, kv.CheckMemberID(id), func() (kv.Member, error) { return s.c.backend.Promote(ctx, id, &s.c.Trace) })
+	return run(s.write, id, kv.CheckMemberID(id), func() (kv.Member, error) { return s.c.backend.Promote(s.c.bound(ctx), id, &s.c.Trace) })
 }
 
 // Demote makes a voter a nonvoter.
 func (s Session) Demote(ctx context.Context, id string, force bool) (kv.Member, error) {
-	return run(s.write, id, kv.CheckMemberID(id), func() (kv.Member, error) { return s.c.backend.Demote(ctx, id, force, &s.c.Trace) })
+	return run(s.write, id, kv.CheckMemberID(id), func() (kv.Member, error) { return s.c.backend.Demote(s.c.bound(ctx), id, force, &s.c.Trace) })
 }
 
 // Transfer transfers leadership to the member with the id *to, or to any voter if to is nil.
@@ -142,5 +144,5 @@ func (s Session) Transfer(ctx context.Context, to *string) (leader string, err e
 	if to != nil {
 		id, err = *to, kv.CheckMemberID(*to)
 	}
-	return run(s.write, id, err, func() (string, error) { return s.c.backend.Transfer(ctx, id, &s.c.Trace) })
+	return run(s.write, id, err, func() (string, error) { return s.c.backend.Transfer(s.c.bound(ctx), id, &s.c.Trace) })
 }

@@ -19,11 +19,11 @@ type Operation struct {
 	Route, Method string
 	// Open operations need no token and get no Session. A Probe is an open one that is never limited or rejected.
 	Open, Probe bool
-	// Reserved operations are admitted when those of clients are not any more. An administrator must reach a node whose
+	// Reserved operations are admitted beyond the limit of calls in flight. An administrator must reach a node whose
 	// clients all wait for a leader.
 	Reserved bool
-	// Write, Audited and Permission are for what happens outside a Session, which knows them for its own methods. A write is
-	// audited, and its errors have an outcome. Permission is one on the cluster that Admit requires.
+	// A Write is audited, and its errors have an outcome. Permission is one on the cluster that Admit requires. The methods of
+	// Session need none of these three: they matter for a call that fails earlier, or that the front end serves itself.
 	Write, Audited bool
 	Permission     kv.Permission
 }
@@ -52,7 +52,7 @@ type Request struct {
 type Call struct {
 	Request
 	Start time.Time
-	// Timeout bounds each part of a bulk load or a paged delete.
+	// Timeout bounds each operation whose context has no deadline, and each part of a bulk load or a paged delete.
 	Timeout time.Duration
 	// Hold is the memory of the response. It is valid once the caller is authenticated.
 	Hold budget.Hold

@@ -113,7 +113,7 @@ func (r rig) park(a *budget.Account, token, line string) (end func()) {
 func TestSecondFrontEndGetsTheRules(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, startNode(t), gate.Config{})
-	r.want(ok, "app", "put app/k v 1h text/plain")
+	r.want(ok, "app", "put app/k v 1h1us text/plain")
 	if got := r.want(ok, "app", "get app/k"); got != "v" {
 		t.Errorf("the value is %q", got)
 	}
@@ -142,6 +142,37 @@ func TestSecondFrontEndGetsThePermissions(t *testing.T) {
 	r.want(kv.CodeUnauthenticated, "", "status")
 	if app, admin := r.want(ok, "app", "status"), r.want(ok, "admin", "status"); app != "" || admin == "" {
 		t.Errorf("app sees the digest %q, and admin %q", app, admin)
+	}
+}
+
+func TestSessionBoundsTimeAndPages(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, startNode(t), gate.Config{MaxInflightBytes: 256 << 10})
+	for _, key := range []string{"a", "b", "c"} {
+		r.want(ok, "app", "put app/"+key+" "+strings.Repeat("v", 100<<10))
+	}
+	call := r.Begin(t.Context(), gate.Request{Token: "app"})
+	defer call.End()
+	s, err := call.Admit()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.View(t.Context(), kv.Txn{Then: []kv.Op{{Kind: kv.OpDelete, Key: "app/a"}}}, kv.ReadOptions{}); codeOf(err) != kv.CodeInvalidArgument {
+		t.Errorf("a view with a delete: %v", err)
+	}
+	sc, err := s.Scan(t.Context(), kv.Scan{Range: kv.PrefixRange("app/")}, kv.ReadOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sc.Close()
+	for sc.Next() {
+	}
+	if held := r.Budget.ResponseBytes(); sc.Err() != nil || held < 300<<10 {
+		t.Errorf("a page of 300 KiB holds %d bytes: %v", held, sc.Err())
+	}
+	call.Timeout = time.Millisecond
+	if _, err := s.Get(t.Context(), "app/a", kv.ReadOptions{MinRevision: 999}); codeOf(err) != kv.CodeTimeout {
+		t.Errorf("a read of a future revision without a deadline: %v", err)
 	}
 }
 

@@ -40,12 +40,22 @@ func (s Session) read(key string, invalid error, f func() error) error {
 	return err
 }
 
+// bound gives ctx the call's Timeout unless it has a deadline. Otherwise a client could hold its slot for ever.
+func (c *Call) bound(ctx context.Context) context.Context {
+	if _, ok := ctx.Deadline(); ok {
+		return ctx
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	c.cleanup = append(c.cleanup, cancel)
+	return ctx
+}
+
 // Get reads one key.
 func (s Session) Get(ctx context.Context, key string, o kv.ReadOptions) (it kv.Item, err error) {
 	c := s.c
 	err = s.read(key, c.g.cfg.Store.Settings().CheckKey(key), func() error {
 		var rev kv.Revision
-		if it, rev, err = c.backend.Get(ctx, key, o, c.admitRead, &c.Trace); err == nil || errors.Is(err, kv.ErrNotFound) {
+		if it, rev, err = c.backend.Get(c.bound(ctx), key, o, c.admitRead, &c.Trace); err == nil || errors.Is(err, kv.ErrNotFound) {
 			c.Revision = rev
 		}
 		s.charge(sizeOf(&it))
@@ -57,11 +67,11 @@ func (s Session) Get(ctx context.Context, key string, o kv.ReadOptions) (it kv.I
 // View evaluates a read-only transaction.
 func (s Session) View(ctx context.Context, t kv.Txn, o kv.ReadOptions) (res kv.TxnResult, err error) {
 	c := s.c
-	err = s.read("", nil, func() error {
+	err = s.read("", require(t.ReadOnly(), "a read-only transaction has only get and range"), func() error {
 		if err = s.admitTxn(ctx, t); err != nil {
 			return err
 		}
-		if res, err = c.backend.View(ctx, t, o, c.admitRead, &c.Trace); err == nil {
+		if res, err = c.backend.View(c.bound(ctx), t, o, c.admitRead, &c.Trace); err == nil {
 			c.Revision = res.Revision
 			s.chargeResult(&res)
 		}
@@ -70,7 +80,7 @@ func (s Session) View(ctx context.Context, t kv.Txn, o kv.ReadOptions) (res kv.T
 	return res, err
 }
 
-// Txn executes a transaction.
+// Txn executes a transaction as a write; read-only ones belong to View. It rounds the TTLs in t up to whole milliseconds.
 func (s Session) Txn(ctx context.Context, t kv.Txn) (res kv.TxnResult, err error) {
 	c := s.c
 	t.Patient = false // only parts may wait, and exceed max_request_bytes
@@ -78,7 +88,7 @@ func (s Session) Txn(ctx context.Context, t kv.Txn) (res kv.TxnResult, err error
 		if err = s.admitTxn(ctx, t); err != nil {
 			return err
 		}
-		res, err = c.backend.Txn(budget.With(ctx, &c.Hold), t, &c.Trace)
+		res, err = c.backend.Txn(budget.With(c.bound(ctx), &c.Hold), t, &c.Trace)
 		c.Revision, c.Replayed = res.Revision, res.Replayed
 		if err == nil && c.record.listed {
 			c.ListOps(kv.Txn{Then: t.Branch(res.Succeeded)})
@@ -106,12 +116,13 @@ func (s Session) admitTxn(ctx context.Context, t kv.Txn) error {
 			continue
 		}
 		size += len(op.Key) + len(op.Value) + len(op.Range.Start) + len(op.Range.End)
+		op.TTL = (op.TTL + time.Millisecond - 1).Truncate(time.Millisecond) // the resolution of the cluster's clock
 		if !op.ExpiresAt.IsZero() && (last == nil || op.ExpiresAt.After(last.ExpiresAt)) {
 			last = op
 		}
 	}
 	if last != nil {
-		now, err := c.g.cfg.Store.Now(ctx)
+		now, err := c.g.cfg.Store.Now(c.bound(ctx))
 		if err := cmp.Or(err, CheckExpiry(last, now)); err != nil {
 			return err
 		}
@@ -153,7 +164,8 @@ func sizeOf(it *kv.Item) int {
 
 // CheckIdempotencyKey rejects a key that is too long, or reserved for parts.
 func CheckIdempotencyKey(key string) error {
-	return require(len(key) <= kv.MaxOnceKeyBytes && !strings.HasPrefix(key, "\x00"), "an idempotency key has 1 to 128 bytes, and the first is not NUL")
+	return cmp.Or(require(len(key) <= kv.MaxOnceKeyBytes, "an idempotency key has 1 to 128 bytes"),
+		require(!strings.HasPrefix(key, "\x00"), "an idempotency key must not begin with a NUL byte"))
 }
 
 // CheckExpiry rejects an operation whose key would expire more than kv.MaxTTL after the cluster time now.

@@ -18,7 +18,7 @@ const (
 func (s Session) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions) (sc kv.Scanner, err error) {
 	c := s.c
 	err = s.read(q.Range.Start, q.Range.Check(), func() error {
-		if sc, err = c.backend.Scan(budget.With(ctx, &c.Hold), q, o, &c.Trace); err == nil {
+		if sc, err = c.backend.Scan(budget.With(c.bound(ctx), &c.Hold), q, o, &c.Trace); err == nil {
 			c.Revision = sc.Revision()
 		}
 		return err
@@ -45,7 +45,7 @@ func (s Session) Stream(ctx context.Context, q kv.Scan, o kv.ReadOptions) (kv.Sc
 // Peek returns the name of the first result of q at the revision of the last Scan, or nil. That scanner keeps its value.
 func (s Session) Peek(ctx context.Context, q kv.Scan, o kv.ReadOptions) (*kv.ScanEntry, error) {
 	q.KeysOnly, o.Revision = true, s.c.Revision
-	sc, err := s.c.backend.Scan(ctx, q, o, &kv.Trace{})
+	sc, err := s.c.backend.Scan(s.c.bound(ctx), q, o, &kv.Trace{})
 	if err != nil {
 		return nil, s.c.settle(err)
 	}
@@ -61,7 +61,7 @@ func (s Session) Backup(ctx context.Context, q kv.BackupQuery) (b kv.Backup, err
 	c := s.c
 	err = s.read("", nil, func() error {
 		c.Audited = true
-		if b, err = c.backend.Backup(budget.With(ctx, &c.Hold), q, &c.Trace); err != nil {
+		if b, err = c.backend.Backup(budget.With(c.bound(ctx), &c.Hold), q, &c.Trace); err != nil {
 			return err
 		}
 		if _, err = c.stream(&c.out, backupBytes); err != nil {
@@ -93,7 +93,7 @@ func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life cont
 			return full
 		}
 		c.cleanup = append(c.cleanup, release)
-		if w, err = c.backend.Watch(budget.With(ctx, &c.Hold), q); err == nil {
+		if w, err = c.backend.Watch(budget.With(c.bound(ctx), &c.Hold), q); err == nil {
 			c.Revision = w.Revision()
 			life, err = c.stream(&c.out, 0)
 		}
@@ -123,10 +123,13 @@ type (
 	}
 )
 
-// pass counts the next item of a scan or a backup, and reports whether it may be sent. It ends a stream when the gate drains.
+// pass counts the next item of a scan or a backup, and reports whether it may be sent. It ends a stream when the gate drains. The
+// items of other responses stay in memory.
 func (c *Call) pass(it *kv.Item, err *error) bool {
-	if *err = c.Sending(sizeOf(it)); *err == nil && c.out.paced {
-		*err = c.g.Stopping()
+	if c.out.paced {
+		*err = cmp.Or(c.Sending(sizeOf(it)), c.g.Stopping())
+	} else {
+		*err = cmp.Or(c.Sending(sizeOf(it)), c.admitRead(sizeOf(it)))
 	}
 	return *err == nil
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,7 +31,7 @@ func TestStoredMessagesAreGolden(t *testing.T) {
 	results = append(results, m.apply(
 		mustTxnCommand(t, kv.Op{Kind: kv.OpIncr, Key: "line"}), mustTxnCommand(t, kv.Op{Kind: kv.OpIncr, Key: "max", By: 1}),
 		mustTxnCommand(t, kv.Op{Kind: kv.OpTouch, Key: "absent", TTL: time.Hour}), mustTxnCommand(t, kv.Op{Kind: kv.OpAppend, Key: "full", Value: []byte("v")}),
-		mustTxnCommand(t, append(gets, del("a"))...), mustTxnCommand(t, put("q/1", ""), put("q/2", "")),
+		mustTxnCommand(t, slices.Concat(gets, []kv.Op{del("a")})...), mustTxnCommand(t, put("q/1", ""), put("q/2", "")),
 		EncodePin(1, time.Hour), EncodeCompact(9), EncodeUnpin("pin"),
 		EncodeAccess(kv.AccessChange{Enable: true}), EncodeAccess(kv.AccessChange{DropToken: "admin"}), EncodeAccess(kv.AccessChange{DropPolicy: "admin"}),
 		EncodeAccess(kv.AccessChange{SetToken: &kv.Token{Name: "t", Policy: "p"}}), EncodeAccess(kv.AccessChange{SetToken: &kv.Token{Name: "t", Policy: "admin", Hash: admin.SetToken.Hash}}),

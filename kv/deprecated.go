@@ -1,18 +1,32 @@
 package kv
 
-type (
-	// Deprecated: Use Idempotency.
-	Once = Idempotency
-	// Deprecated: Use Trace.
-	Work = Trace
-	// Deprecated: Use Permission.
-	Right = Permission
-)
+// Once is another name of Idempotency.
+//
+// Deprecated: Use Idempotency.
+type Once = Idempotency
 
-// Deprecated: Use the constants of the same names that begin with Permission.
+// Work is another name of Trace.
+//
+// Deprecated: Use Trace.
+type Work = Trace
+
+// Right is another name of Permission.
+//
+// Deprecated: Use Permission.
+type Right = Permission
+
+// Other names of the permissions.
+//
+// Deprecated: Use the constants that begin with Permission.
 const (
-	RightRead, RightWrite, RightDelete, RightWatch      = PermissionRead, PermissionWrite, PermissionDelete, PermissionWatch
-	RightMembers, RightSnapshots, RightAuth, RightDebug = PermissionMembers, PermissionSnapshots, PermissionAuth, PermissionDebug
+	RightRead      = PermissionRead
+	RightWrite     = PermissionWrite
+	RightDelete    = PermissionDelete
+	RightWatch     = PermissionWatch
+	RightMembers   = PermissionMembers
+	RightSnapshots = PermissionSnapshots
+	RightAuth      = PermissionAuth
+	RightDebug     = PermissionDebug
 )
 
 // Decided is FromStateMachine.

@@ -99,7 +99,7 @@ type seams struct {
 // withDefaults checks c and sets defaults for zero fields.
 func (c Config) withDefaults() (Config, error) {
 	if c.Dir == "" {
-		return c, errors.New("Dir is missing")
+		return c, errors.New("the directory is missing")
 	}
 	if c.OnFatal == nil {
 		return c, errors.New("OnFatal is missing")

@@ -26,14 +26,19 @@ type flow struct {
 	late  int  // pieces since the token has ended
 }
 
-// Grow admits n more bytes of the request until End. Fits reports whether it would, and Force admits bytes that can no longer
-// be rejected.
+// Grow admits n more bytes of the request until End.
 func (c *Call) Grow(n int64) error { return c.memory.Grow(n) }
-func (c *Call) Fits(n int64) bool  { return c.memory.Fits(n) }
-func (c *Call) Force(n int64)      { c.memory.Add(n) }
 
-// Uploading reports whether the request lasts as long as its client wants, and Streaming whether the response does.
+// Fits reports whether Grow would admit n more bytes.
+func (c *Call) Fits(n int64) bool { return c.memory.Fits(n) }
+
+// Force admits n bytes that can no longer be rejected.
+func (c *Call) Force(n int64) { c.memory.Add(n) }
+
+// Uploading reports whether the request lasts as long as its client wants.
 func (c *Call) Uploading() bool { return c.in.paced }
+
+// Streaming reports whether the response lasts as long as its client wants.
 func (c *Call) Streaming() bool { return c.out.paced }
 
 // count counts n bytes of f for the byte limit, and reports whether they end a piece. Of a paced flow only the first piece

@@ -202,8 +202,10 @@ func (h *Hub) run() {
 			return
 		}
 		woken := 0
-		for n, more := 0, true; more; woken += n {
+		for more := true; more; {
+			var n int
 			n, more = h.dispatch()
+			woken += n
 		}
 		if woken <= wakeFree {
 			continue

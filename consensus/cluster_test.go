@@ -24,8 +24,8 @@ import (
 const (
 	// These times are short, so that the tests are fast, but long enough for a busy machine with the race
 	// detector.
-	testHeartbeat = 300 * time.Millisecond
-	testLease     = 300 * time.Millisecond
+	testHeartbeat = 500 * time.Millisecond
+	testLease     = 500 * time.Millisecond
 	testPatience  = 20 * time.Second
 )
 

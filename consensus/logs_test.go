@@ -143,7 +143,7 @@ func TestLogIsKeptDuringInstall(t *testing.T) {
 // TestAppendEntriesIsBoundedInBytes: a follower that has missed many large entries receives all of them, in
 // messages of bounded size.
 func TestAppendEntriesIsBoundedInBytes(t *testing.T) {
-	t.Parallel()
+	// Not parallel: the leader has only one follower, which must respond in time between big entries.
 	args := &raft.AppendEntriesRequest{}
 	for range maxAppendEntries {
 		args.Entries = append(args.Entries, &raft.Log{Data: make([]byte, MaxEntryBytes)})

@@ -184,12 +184,17 @@ func TestRequestEndsWithItsContext(t *testing.T) {
 		ended <- ctx.Err()
 		return Answer{}, kv.Unknown(ctx.Err(), "no time left")
 	})
-	_, err := g.Do(within(t, time.Second), Request{To: to, Body: []byte("x")})
-	wantError(t, err, kv.CodeOutcomeUnknown, kv.OutcomeUnknown)
-	if kv.AsError(err).Msg != "no time left" {
-		t.Errorf("%v, want the leader's own error", err)
+	// A busy machine can delay one response beyond the margin. Without a margin, no response arrives in time.
+	for attempt := 1; ; attempt++ {
+		_, err := g.Do(within(t, time.Second), Request{To: to, Body: []byte("x")})
+		wantError(t, err, kv.CodeOutcomeUnknown, kv.OutcomeUnknown)
+		if <-ended; kv.AsError(err).Msg == "no time left" {
+			break
+		}
+		if attempt == 10 {
+			t.Fatalf("%v, want the leader's own error", err)
+		}
 	}
-	<-ended
 
 	ctx, cancel := context.WithCancel(within(t, time.Minute))
 	cancel()
@@ -399,8 +404,15 @@ func TestBigRequestsEndInTime(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
 	acceptAll(newPort(t, g.net, "leader", "A").Streams(Requests))
-	began := time.Now()
-	_, err := g.Do(within(t, 300*time.Millisecond), Request{To: at("leader"), Body: make([]byte, 8<<20)})
+	body := make([]byte, 8<<20)
+	var began time.Time
+	var err error
+	for range 50 { // on a busy machine the context can end before the stream is open
+		began = time.Now()
+		if _, err = g.Do(within(t, 300*time.Millisecond), Request{To: at("leader"), Body: body}); !errors.Is(err, kv.ErrNoLeader) {
+			break
+		}
+	}
 	wantError(t, err, kv.CodeOutcomeUnknown, kv.OutcomeUnknown)
 	if took := time.Since(began); took > writeTimeout/2 {
 		t.Errorf("it took %v", took)

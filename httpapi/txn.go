@@ -38,7 +38,7 @@ func (s *Server) postTxn(ctx context.Context, x *exchange) error {
 	if redirected, err := x.redirect(ctx); redirected || err != nil {
 		return err
 	}
-	x.deletesRange = len(t.Then) == 1 && t.Then[0].Kind == kv.OpDeleteRange
+	x.deletesRange = len(t.If)+len(t.Else) == 0 && len(t.Then) == 1 && t.Then[0].Kind == kv.OpDeleteRange
 	t.Once = x.once(body)
 	result, err := x.session.Txn(ctx, t)
 	if err != nil {

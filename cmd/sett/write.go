@@ -165,7 +165,9 @@ func (a *app) delCommand() *cobra.Command {
 			return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
 				r, err := cl.DeleteRange(ctx, kv.PrefixRange(prefix), client.DeleteRangeOptions{Paged: paged, IdempotencyKey: o.IdempotencyKey})
 				if !paged && errors.Is(err, kv.ErrTooLarge) {
-					return fmt.Errorf("%w; with sett del, use --paged", err)
+					e := *kv.AsError(err)
+					e.Msg += "; with sett del, use --paged"
+					return &e
 				} else if err != nil {
 					return err
 				}

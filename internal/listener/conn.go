@@ -160,7 +160,7 @@ func (c *Conn) SetActive(active bool) {
 
 // Authenticate notes that an HTTP/2 connection has carried a valid token. Like Admit, Finish and ShouldClose, it accepts a nil c.
 func (c *Conn) Authenticate() {
-	if c != nil {
+	if c != nil && c.ledger.Load() != nil { // a request over HTTP/1 can claim to be HTTP/2
 		c.endCount()
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/listener"
 	"github.com/settkv/sett/kv"
 )
 
@@ -46,7 +47,7 @@ type Config struct {
 	// Login returns the session of the bearer of a token, which may be empty.
 	Login func(ctx context.Context, token string) (Session, error)
 	// Gate, if not nil, is the gate that the node's front ends share; Drain drains it. Otherwise New makes one from Login, Limits,
-	// Audit, HashAuditKeys, MaxInflightBytes, Budget, MaxWatches and SlowRequest, which have no other use.
+	// Audit, HashAuditKeys, MaxInflightBytes, Budget, MaxConns, MaxWatches and SlowRequest, which have no other use.
 	Gate *gate.Gate
 	// Metrics is served at /metrics. New registers this package's metrics with it. Nil means a new registry.
 	Metrics *prometheus.Registry
@@ -105,11 +106,11 @@ func (c Config) withDefaults() Config {
 		c.Gate = gate.New(gate.Config{
 			Store: c.Store, Login: c.Login, Limits: c.Limits, MaxInflightBytes: c.MaxInflightBytes, Budget: c.Budget, MaxWatches: c.MaxWatches,
 			Audit: c.Audit, HashAuditKeys: c.HashAuditKeys, Logger: c.Logger, SlowRequest: c.SlowRequest,
+			Conns: listener.Config{MaxConns: c.MaxConns, HeaderTimeout: c.HeaderTimeout, ProgressTimeout: c.ProgressTimeout},
 		})
 	}
-	c.MaxConns = cmp.Or(c.MaxConns, 16384)
 	c.WatchProgress = cmp.Or(c.WatchProgress, 5*time.Second)
-	c.HeaderTimeout = cmp.Or(c.HeaderTimeout, 5*time.Second)
-	c.ProgressTimeout = cmp.Or(c.ProgressTimeout, 10*time.Second)
+	c.HeaderTimeout = cmp.Or(c.HeaderTimeout, listener.DefaultHeaderTimeout)
+	c.ProgressTimeout = cmp.Or(c.ProgressTimeout, listener.DefaultProgressTimeout)
 	return c
 }

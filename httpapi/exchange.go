@@ -74,7 +74,7 @@ func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
 // serve serves a request for a route. It begins and ends the call, and handles errors, panics, metrics and the access log.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *route) {
 	if r.ProtoMajor > 1 {
-		release, ok := s.conns.HoldHeaders(headerBytes(r))
+		release, ok := s.gate.Conns.HoldHeaders(headerBytes(r))
 		defer release()
 		if !ok {
 			panic(http.ErrAbortHandler) // a client that doesn't read could keep a response, and so the headers, waiting

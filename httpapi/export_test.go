@@ -25,7 +25,7 @@ const (
 
 var LeaderURL, PathKey, HeaderBytes = leaderURL, pathKey, headerBytes
 
-func (s *Server) Conns() *listener.Pool     { return s.conns }
+func (s *Server) Conns() *listener.Pool     { return s.gate.Conns }
 func (s *Server) Requests() *budget.Account { return s.gate.Calls }
 func (s *Server) Watches() *budget.Account  { return s.gate.Watches }
 

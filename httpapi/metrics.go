@@ -28,9 +28,9 @@ func newMetrics(s *Server) *metrics {
 	}
 	b := s.gate.Budget
 	s.cfg.Metrics.MustRegister(m.latency, m.panics,
-		used("sett_http_connections", "Open client connections.", s.conns.Open),
+		used("sett_http_connections", "Open client connections.", s.gate.Conns.Open),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "sett_http_connections_refused_total", Help: "Connections rejected because too many were open."},
-			func() float64 { return float64(s.conns.Rejected()) }),
+			func() float64 { return float64(s.gate.Conns.Rejected()) }),
 		used("sett_http_inflight_bytes", "Bytes of bodies and proposals in flight, bounded by max-inflight-bytes.", b.Requests.Used),
 		used("sett_http_requests_serving", "Requests being served, without watches. Their number is bounded by max-inflight-bytes.", s.gate.Calls.Used),
 		used("sett_http_watches", "Open watches.", s.gate.Watches.Used),

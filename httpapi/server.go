@@ -27,7 +27,6 @@ type Server struct {
 	crossOrigin  *http.CrossOriginProtection
 	buffers      bufferPool
 	eventBuffers bufferPool
-	conns        *listener.Pool
 
 	serving sync.WaitGroup
 	// mu guards closed. No Serve starts once closed is set.
@@ -40,9 +39,6 @@ type Server struct {
 func New(cfg Config) *Server {
 	cfg = cfg.withDefaults()
 	s := &Server{cfg: cfg, log: cfg.Logger, gate: cfg.Gate}
-	s.conns = listener.NewPool(listener.Config{
-		MaxConns: cfg.MaxConns, Connect: s.gate.Connect, HeaderTimeout: cfg.HeaderTimeout, ProgressTimeout: cfg.ProgressTimeout, Logger: cfg.Logger,
-	})
 	s.metrics = newMetrics(s)
 	s.crossOrigin = http.NewCrossOriginProtection()
 	s.buffers.size = pieceBytes + pieceBytes/4
@@ -98,7 +94,7 @@ func (s *Server) Serve(l net.Listener) error {
 	s.serving.Add(1)
 	s.mu.Unlock()
 	defer s.serving.Done()
-	limited := &listener.Listener{Listener: l, Pool: s.conns, TLS: s.cfg.TLS, RejectTLS: onlyHTTP1(s.cfg.TLS), Reject: writeRejection, Stopping: func() bool { return s.gate.Stopping() != nil }}
+	limited := &listener.Listener{Listener: l, Pool: s.gate.Conns, TLS: s.cfg.TLS, RejectTLS: onlyHTTP1(s.cfg.TLS), Reject: writeRejection, Stopping: func() bool { return s.gate.Stopping() != nil }}
 	defer limited.Wait()
 	err := s.http.Serve(limited)
 	if errors.Is(err, http.ErrServerClosed) {

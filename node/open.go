@@ -18,6 +18,7 @@ import (
 	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/listener"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 	"github.com/settkv/sett/replica"
@@ -181,11 +182,11 @@ func (n *Node) serveClients(l net.Listener, conns int, memory *budget.Budget, re
 		Store: store, Login: func(ctx context.Context, token string) (gate.Backend, error) { return store.Session(ctx, token) },
 		Limits:           gate.Limits{Requests: int64(n.cfg.LimitRequests), Bytes: n.cfg.LimitBytes, Watches: n.cfg.LimitWatches, Connections: n.cfg.LimitConnections},
 		MaxInflightBytes: n.cfg.MaxInflightBytes, Budget: memory, Logger: httpLog, SlowRequest: n.cfg.SlowRequest,
-		Audit: n.auditLog, HashAuditKeys: n.cfg.AuditKeys == config.AuditHash,
+		Audit: n.auditLog, HashAuditKeys: n.cfg.AuditKeys == config.AuditHash, Conns: listener.Config{MaxConns: conns},
 	})
 	n.http = httpapi.New(httpapi.Config{
 		ID: n.cfg.ID, Store: store, Gate: shared, TLS: n.clientTLS.server(), Metrics: registry, Logger: httpLog, Version: n.opts.Version,
-		MaxConns: conns, AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins,
+		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins,
 	})
 	n.wg.Go(func() {
 		if err := n.http.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/listener"
 	"github.com/settkv/sett/internal/seldom"
 	"github.com/settkv/sett/kv"
 )
@@ -33,6 +34,8 @@ type Config struct {
 	Budget           *budget.Budget
 	// MaxWatches bounds the open watches. Default 16384.
 	MaxWatches int
+	// Conns configures the pool of connections. The gate sets Connect and Logger.
+	Conns listener.Config
 	// Audit, if not nil, gets the audit records. With HashAuditKeys they have the SHA-256 of each key instead of the key.
 	Audit         *slog.Logger
 	HashAuditKeys bool
@@ -47,6 +50,8 @@ type Gate struct {
 	// Budget is the node's memory. Calls counts the calls in flight other than watches, and Watches counts those.
 	Budget         *budget.Budget
 	Calls, Watches *budget.Account
+	// Conns limits the connections of all listeners.
+	Conns *listener.Pool
 	// Draining ends when Drain is called.
 	Draining context.Context
 	// Drain ends all streams, watches, bulk loads, restores and paged deletes, because the node is shutting down.
@@ -68,6 +73,8 @@ func New(cfg Config) *Gate {
 		Calls: budget.NewAccount(max(1, inflight/waitingBytes)), Watches: budget.NewAccount(int64(cmp.Or(cfg.MaxWatches, 16384))),
 		clients: clients{limits: cfg.Limits, all: map[string]*client{}}, slow: seldom.Limiter{Every: time.Second}, ration: newBucket(rationedRecords),
 	}
+	cfg.Conns.Connect, cfg.Conns.Logger = g.connect, cfg.Logger
+	g.Conns = listener.NewPool(cfg.Conns)
 	g.logins = make(chan struct{}, max(1, g.Calls.Capacity()/4))
 	g.Draining, g.Drain = context.WithCancel(context.Background())
 	return g

@@ -1,6 +1,7 @@
 package gate_test
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"log/slog"
@@ -16,6 +17,7 @@ import (
 	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/listener"
 	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/internal/testing/testnode"
 	"github.com/settkv/sett/kv"
@@ -23,8 +25,8 @@ import (
 )
 
 const (
-	ok   kv.Code = ""
-	here         = "192.0.2.1:1234" // the address of httptest's requests
+	ok   = kv.Code("")
+	here = "192.0.2.1:1234" // the address of httptest's requests
 )
 
 // startNode starts a node with the tokens "admin", which may do everything, and "app", which may use the keys under app/.
@@ -56,6 +58,26 @@ func newRig(t *testing.T, n *node.Node, cfg gate.Config) rig {
 	cfg.Login = func(ctx context.Context, token string) (gate.Backend, error) { return n.Replica().Session(ctx, token) }
 	g := gate.New(cfg)
 	return rig{g, t, httpapi.New(httpapi.Config{ID: "n1", Store: n.Replica(), Gate: g})}
+}
+
+func listen(t *testing.T) net.Listener {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	return l
+}
+
+func dial(t *testing.T, l net.Listener) net.Conn {
+	t.Helper()
+	c, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return c
 }
 
 func codeOf(err error) kv.Code {
@@ -244,13 +266,21 @@ func TestFrontEndsShareTheLimits(t *testing.T) {
 		}
 	})
 	t.Run("connections", func(t *testing.T) {
-		r, addr := newRig(t, n, gate.Config{Limits: gate.Limits{Connections: 1}}), &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)}
-		for range 2 {
-			release, err := r.Connect(addr)
-			if _, second := r.Connect(addr); err != nil || second == nil {
-				t.Fatalf("the first connection: %v; the second: %v", err, second)
+		for _, cfg := range []gate.Config{{Conns: listener.Config{MaxConns: 1}}, {Limits: gate.Limits{Connections: 1}}} {
+			r, lines, web := newRig(t, n, cfg), listen(t), listen(t)
+			go r.http.Serve(web)
+			defer r.http.Close()
+			dial(t, lines)
+			held, err := (&listener.Listener{Listener: lines, Pool: r.Conns, Stopping: func() bool { return true }}).Accept()
+			if err != nil {
+				t.Fatal(err)
 			}
-			release()
+			defer held.Close()
+			c := dial(t, web)
+			fmt.Fprint(c, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
+			if status, err := bufio.NewReader(c).ReadString('\n'); !strings.Contains(status, " 429 ") {
+				t.Errorf("HTTP beside a connection of the other front end: %q, %v; want 429", status, err)
+			}
 		}
 	})
 	t.Run("calls in flight", func(t *testing.T) {

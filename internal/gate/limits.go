@@ -161,8 +161,8 @@ func (c *clients) open(names []string, what string, limit int, count func(*clien
 	return func() { c.each(names, func(u *client, _ time.Time) { *count(u)-- }) }, nil
 }
 
-// Connect counts a connection from addr until release is called, or returns why there are too many.
-func (g *Gate) Connect(addr net.Addr) (release func(), err *kv.Error) {
+// connect counts a connection from addr until release is called, or returns why there are too many.
+func (g *Gate) connect(addr net.Addr) (release func(), err *kv.Error) {
 	return g.clients.open([]string{addressOf(addr.String())}, "connections", g.cfg.Limits.Connections, func(u *client) *int { return &u.conns })
 }
 

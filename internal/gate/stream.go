@@ -14,7 +14,8 @@ const (
 	backupBytes = 4 << 20
 )
 
-// Scan reads a range for a response that the front end builds before it sends it. The caller must close the scanner.
+// Scan reads a range for a response that the front end builds before it sends it. Each item stays admitted until End, so
+// use Stream to count or skip keys. The caller must close the scanner.
 func (s Session) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions) (sc kv.Scanner, err error) {
 	c := s.c
 	err = s.read(q.Range.Start, q.Range.Check(), func() error {

@@ -1,6 +1,7 @@
 package listener
 
 import (
+	"cmp"
 	"crypto/tls"
 	"io"
 	"log/slog"
@@ -22,7 +23,14 @@ const (
 
 var errConnections = kv.NotApplied(kv.CodeOverloaded, "this node has reached max-connections; close some or use another node")
 
-// Config configures a Pool. All fields are required.
+// The defaults of Config.
+const (
+	DefaultHeaderTimeout   = 5 * time.Second
+	DefaultProgressTimeout = 10 * time.Second
+	defaultMaxConns        = 16384
+)
+
+// Config configures a Pool. Connect and Logger are required.
 type Config struct {
 	MaxConns int
 	// Connect counts a connection from an address until release is called, or returns why there are too many.
@@ -47,14 +55,19 @@ type Pool struct {
 
 // NewPool creates a pool without listeners.
 func NewPool(cfg Config) *Pool {
+	cfg.MaxConns = cmp.Or(cfg.MaxConns, defaultMaxConns)
+	cfg.HeaderTimeout = cmp.Or(cfg.HeaderTimeout, DefaultHeaderTimeout)
+	cfg.ProgressTimeout = cmp.Or(cfg.ProgressTimeout, DefaultProgressTimeout)
 	return &Pool{
 		Headers: Memory{Max: 32 << 20}, Ledgers: Memory{Max: 32 << 20},
 		cfg: cfg, handshakes: seldom.Limiter{Every: 10 * time.Second}, rejecting: make(chan struct{}, maxRejecting),
 	}
 }
 
-// Open returns the number of open connections, and Rejected the number of those that a limit has rejected.
-func (p *Pool) Open() int64     { return p.open.Load() }
+// Open returns the number of open connections.
+func (p *Pool) Open() int64 { return p.open.Load() }
+
+// Rejected returns the number of connections that a limit has rejected.
 func (p *Pool) Rejected() int64 { return p.rejected.Load() }
 
 // admit counts a connection until release is called.

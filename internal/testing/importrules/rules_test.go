@@ -10,7 +10,7 @@ var ours = map[string][]string{
 	// Runs the processes of sett dev.
 	"internal/devcluster": {"client", "kv", "internal/files"},
 	// Assembles a node from all other packages.
-	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "backup/schedule", "backup/target", "internal/files", "internal/format1", "internal/seldom", "internal/sleep", "internal/budget", "internal/gate"},
+	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "backup/schedule", "backup/target", "internal/files", "internal/format1", "internal/seldom", "internal/sleep", "internal/budget", "internal/gate", "internal/listener"},
 
 	// Offers the whole store on every node.
 	"internal/maintenance": {"kv", "fsm", "cluster", "internal/sleep"},
@@ -23,7 +23,7 @@ var ours = map[string][]string{
 	// Accepts the connections of all front ends.
 	"internal/listener": {"kv", "internal/seldom"},
 	// The limits, the rules and the audit log of all front ends.
-	"internal/gate": {"kv", "backup", "internal/budget", "internal/seldom"},
+	"internal/gate": {"kv", "backup", "internal/budget", "internal/listener", "internal/seldom"},
 	// The types that httpapi and client exchange.
 	"wire": {"kv"},
 

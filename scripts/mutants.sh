@@ -54,7 +54,7 @@ try() {
   [ -n "$regexp" ] || { detail="the patch has no line 'Test: ./package regexp'"; return; }
   [ -d "$pkg" ] || { detail="there is no package $pkg"; return; }
   overlay "scripts/mutants/$name.patch" "$work/$name" >"$log" 2>&1 || { detail="the patch does not apply"; return; }
-  go test -c -overlay "$work/$name.json" -o "$bin" "$pkg" >"$log" 2>&1 || { detail="does not build"; return; }
+  go test -c -vet=off -ldflags '-s -w' -overlay "$work/$name.json" -o "$bin" "$pkg" >"$log" 2>&1 || { detail="does not build"; return; }
   [ -x "$bin" ] || { detail="$pkg has no tests"; return; }
   (cd "$pkg" && "$bin" -test.list "$regexp") | grep -q '^Test' || { detail="no test matches $regexp"; return; }
 

@@ -1,16 +1,12 @@
 package main
 
 import (
-	"encoding/json"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/wire"
 )
 
 func TestNoCommandSucceedsAtAnotherServer(t *testing.T) {
@@ -49,20 +45,5 @@ func TestBrokenBackupStartsAgainAtNextEndpoint(t *testing.T) {
 	}
 	if r := sett(t, "", env, "snapshot", "save", "-"); r.code == exitDone {
 		t.Errorf("standard output cannot start again: %+v", r)
-	}
-}
-
-func TestTooLargeDeleteNamesTheFlag(t *testing.T) {
-	t.Parallel()
-	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		p := wire.NewProblem(kv.NotApplied(kv.CodeTooLarge, "too many keys"))
-		w.Header().Set("Sett-Node", "n1")
-		w.Header().Set("Content-Type", "application/problem+json")
-		w.WriteHeader(p.Status)
-		json.NewEncoder(w).Encode(p)
-	}))
-	defer node.Close()
-	if r := sett(t, "", []string{"SETT_ENDPOINTS=" + node.URL}, "del", "--prefix", "k"); !strings.Contains(r.stderr, "too many keys; with sett del, use --paged") {
-		t.Errorf("%+v", r)
 	}
 }

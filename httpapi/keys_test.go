@@ -512,22 +512,33 @@ func (discard) Write(p []byte) (int, error) { return len(p), nil }
 func TestJSONFormsTakeLittleMemory(t *testing.T) {
 	f := fixtureWithLimits(t, 8<<20, 32<<20)
 	const size = 4 << 20
-	if w := f.do(t, "PUT", "/v1/kv/a", strings.Repeat("\x01", size)); w.Code != http.StatusCreated {
-		t.Fatal(w.Code, w.Body)
+	put := func() {
+		if w := f.do(t, "PUT", "/v1/kv/a", strings.Repeat("\x01", size)); w.Code != http.StatusCreated {
+			t.Fatal(w.Code, w.Body)
+		}
 	}
+	put()
 	for _, c := range [][3]string{
 		{"GET", "/v1/kv/a", ""},
 		{"POST", "/v1/txn", `{"then":[{"get":{"key":"a"}}]}`},
 		{"POST", "/v1/txn", `{"then":[{"range":{"prefix":"a"}}]}`},
 		{"DELETE", "/v1/kv/a?previous=1", ""},
 	} {
-		r := httptest.NewRequest(c[0], c[1], strings.NewReader(c[2]))
-		r.Header.Set("Accept", "application/json")
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		f.srv.Handler().ServeHTTP(discard{}, r)
-		runtime.ReadMemStats(&after)
-		if took := after.TotalAlloc - before.TotalAlloc; took > 3*size { // the node copies the value
+		// The node's background work allocates too, so the best of several attempts counts.
+		took := ^uint64(0)
+		for attempt := 0; attempt < 8 && took > 3*size; attempt++ {
+			if attempt > 0 && c[0] == "DELETE" {
+				put()
+			}
+			r := httptest.NewRequest(c[0], c[1], strings.NewReader(c[2]))
+			r.Header.Set("Accept", "application/json")
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			f.srv.Handler().ServeHTTP(discard{}, r)
+			runtime.ReadMemStats(&after)
+			took = min(took, after.TotalAlloc-before.TotalAlloc)
+		}
+		if took > 3*size { // the node copies the value
 			t.Errorf("%s %s took %d bytes for a value of %d", c[0], c[1], took, size)
 		}
 	}

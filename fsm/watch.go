@@ -13,18 +13,21 @@ import (
 )
 
 // Watcher follows the changes of a range. It implements kv.Watcher.
-type Watcher = watch.Watcher
+type Watcher struct{ *watch.Watcher }
 
 // Watch starts to follow changes. It returns invalid-argument if q.From is later than the revision after the newest
 // one, and compacted if it is older than the oldest revision that is kept. The caller must close the watcher.
 func (f *FSM) Watch(q kv.Watch) (*Watcher, error) {
 	w, err := f.hub.Watch(q)
+	if err != nil {
+		return nil, err
+	}
 	// The hub learns of a restore after readers do, so this order misses none.
-	if p := f.pub.Load(); err == nil && q.From != 0 && q.From < p.compact {
+	if p := f.pub.Load(); q.From != 0 && q.From < p.compact {
 		w.Close()
 		return nil, p.compacted(q.From)
 	}
-	return w, err
+	return &Watcher{w}, nil
 }
 
 // events returns the events of a transaction that is about to be settled, nil if they are too big for memory. It

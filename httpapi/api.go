@@ -17,9 +17,9 @@ import (
 
 type (
 	// Session executes the operations of one caller, and rejects what the caller may not do. Package replica implements it.
-	Session = gate.Backend
+	Session interface{ gate.Backend }
 	// Limits bound the requests and bytes a second, and the open watches and connections, of each token and each address.
-	Limits = gate.Limits
+	Limits gate.Limits
 )
 
 // Store describes the cluster and this node.
@@ -103,8 +103,9 @@ func (c Config) withDefaults() Config {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.Metrics = cmp.Or(c.Metrics, prometheus.NewRegistry())
 	if c.Gate == nil {
+		login := func(ctx context.Context, token string) (gate.Backend, error) { return c.Login(ctx, token) }
 		c.Gate = gate.New(gate.Config{
-			Store: c.Store, Login: c.Login, Limits: c.Limits, MaxInflightBytes: c.MaxInflightBytes, Budget: c.Budget, MaxWatches: c.MaxWatches,
+			Store: c.Store, Login: login, Limits: gate.Limits(c.Limits), MaxInflightBytes: c.MaxInflightBytes, Budget: c.Budget, MaxWatches: c.MaxWatches,
 			Audit: c.Audit, HashAuditKeys: c.HashAuditKeys, Logger: c.Logger, SlowRequest: c.SlowRequest,
 			Conns: listener.Config{MaxConns: c.MaxConns, HeaderTimeout: c.HeaderTimeout, ProgressTimeout: c.ProgressTimeout},
 		})

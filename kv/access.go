@@ -10,7 +10,12 @@ import (
 )
 
 // Permission is what a policy can allow.
-type Permission string
+type Permission = Right
+
+// Right defines Permission.
+//
+// Deprecated: Use Permission.
+type Right string
 
 // The permissions on keys, which a policy gives by prefix.
 const (

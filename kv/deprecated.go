@@ -1,20 +1,5 @@
 package kv
 
-// Once is another name of Idempotency.
-//
-// Deprecated: Use Idempotency.
-type Once = Idempotency
-
-// Work is another name of Trace.
-//
-// Deprecated: Use Trace.
-type Work = Trace
-
-// Right is another name of Permission.
-//
-// Deprecated: Use Permission.
-type Right = Permission
-
 // Other names of the permissions.
 //
 // Deprecated: Use the constants that begin with Permission.

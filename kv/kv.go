@@ -179,7 +179,12 @@ const MaxOnceKeyBytes = 128
 
 // Idempotency identifies a write. A retry with the same Idempotency gets the result of the first
 // attempt and changes nothing. The state machine keeps the result for at least OnceWindow.
-type Idempotency struct {
+type Idempotency = Once
+
+// Once defines Idempotency.
+//
+// Deprecated: Use Idempotency.
+type Once struct {
 	// Key is the idempotency key, of 1 to MaxOnceKeyBytes bytes. Each token has its own key space; callers without a
 	// token share one. Keys that begin with a NUL byte are reserved for the nodes.
 	Key string
@@ -277,7 +282,12 @@ func (a Admit) Ask(bytes int) error {
 }
 
 // Trace records which node served a request and how long each stage took.
-type Trace struct {
+type Trace = Work
+
+// Work defines Trace.
+//
+// Deprecated: Use Trace.
+type Work struct {
 	// By is the id of the node that served the request, or "" if the node that received it did.
 	By        string
 	Forward   time.Duration

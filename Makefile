@@ -46,8 +46,8 @@ test: ## the quick tests of every package, as a newcomer runs them
 
 # Many tests wait more than they work, so three packages run at a time. Those of real processes need the machine to themselves.
 test-long: ## all tests at their full size; some need root
-	TEST_LONG=1 $(GO) test -p 3 -timeout 20m $$($(GO) list ./... | grep -v /faulttest)
-	TEST_LONG=1 $(GO) test -timeout 20m ./internal/testing/faulttest
+	TEST_LONG=1 $(GO) test -p 3 -timeout 20m $$($(GO) list ./... | grep -v /faulttest); others=$$?; \
+	TEST_LONG=1 $(GO) test -timeout 20m ./internal/testing/faulttest && exit $$others
 
 race: ## the quick tests under the race detector
 	CGO_ENABLED=1 $(GO) test -race ./...

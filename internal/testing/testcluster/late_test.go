@@ -61,7 +61,13 @@ func tryLateSnapshot(t *testing.T) bool {
 	if err := victim.Start(); err != nil {
 		t.Fatal(err)
 	}
-	c.AwaitReady(late - time.Second)
+	// Not for readiness: the delay may also hold up a connection that the follower opens meanwhile.
+	c.Await(late-time.Second, "the second snapshot to be installed", func() error {
+		if at := victim.Running().Consensus().SnapshotIndex(); held.Load() == 0 || at < held.Load() {
+			return fmt.Errorf("the follower's snapshot is at index %d, the late one at %d", at, held.Load())
+		}
+		return nil
+	})
 	if second := victim.Running().Consensus().SnapshotIndex(); second != held.Load() {
 		t.Logf("an entry came between the two attempts: the late snapshot at %d is older than the one at %d, and rejected", held.Load(), second)
 		return false

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/testing/faultnet"
 	"github.com/settkv/sett/kv"
 )
 
@@ -105,9 +106,7 @@ func hang(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
 // dead returns an endpoint on which nothing listens.
 func dead(t testing.TB) string {
 	t.Helper()
-	s := httptest.NewServer(http.NotFoundHandler())
-	s.Close()
-	return s.URL
+	return "http://" + faultnet.DeadAddr(t)
 }
 
 func dial(t testing.TB, timeout time.Duration, endpoints ...string) *client.Client {

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/settkv/sett/internal/testing/faultnet"
 	"github.com/settkv/sett/kv"
 )
 
@@ -147,8 +148,7 @@ func (f *fake) serve(w http.ResponseWriter, r *http.Request) {
 func TestExitCodes(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
-	gone := httptest.NewServer(http.NotFoundHandler())
-	gone.Close()
+	gone := "http://" + faultnet.DeadAddr(t)
 	tests := []struct {
 		line string
 		code int
@@ -214,10 +214,10 @@ func TestExitCodes(t *testing.T) {
 		{"get headless", 5},
 		{"get slow", 5},
 		{"put headless v", 5},
-		{"get k --endpoints " + gone.URL, 5},
-		{"put k v --endpoints " + gone.URL, 5},
+		{"get k --endpoints " + gone, 5},
+		{"put k v --endpoints " + gone, 5},
 		{"put lost v", 6},
-		{"health --endpoints " + gone.URL, 1},
+		{"health --endpoints " + gone, 1},
 	}
 	for _, tt := range tests {
 		t.Run(tt.line, func(t *testing.T) {

@@ -85,6 +85,8 @@ var ours = map[string][]string{
 
 // oursInTests lists the packages that only the test files of a package may import.
 var oursInTests = map[string][]string{
+	"client":                       {"internal/testing/faultnet"},
+	"cmd/sett":                     {"internal/testing/faultnet"},
 	everywhere:                     {"internal/testing/long"},
 	"internal/gate":                {"config", "httpapi", "node", "internal/sleep", "internal/testing/testnode"},
 	"httpapi":                      {"config", "node", "replica", "internal/testing/testnode"},

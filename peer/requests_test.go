@@ -232,8 +232,15 @@ func TestRequestsToDeposedLeaderEnd(t *testing.T) {
 	}
 	g.LeaderIs("new")
 	wantError(t, <-lost, kv.CodeOutcomeUnknown, kv.OutcomeUnknown)
-	ask() // a request that still uses the old leader's address
-	wantError(t, <-lost, kv.CodeOutcomeUnknown, kv.OutcomeUnknown)
+
+	// A request that still uses the old leader's address ends too, on a busy machine even before it arrives.
+	_, err := g.Do(ctx, Request{To: old, Body: []byte("x")})
+	if ctx.Err() != nil {
+		t.Fatalf("the request ended only with its context: %v", err)
+	}
+	if len(arrived) > 0 || !errors.Is(err, kv.ErrNoLeader) {
+		wantError(t, err, kv.CodeOutcomeUnknown, kv.OutcomeUnknown)
+	}
 }
 
 // TestFrozenLeaderIsGivenUp: requests that wait for a connection to a frozen leader fail soon after another

@@ -23,21 +23,13 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// The output formats. With the default, "", a command prints a table, a sentence, or for a value
-// its bytes.
-const (
-	outputDefault = ""
-	outputTable   = "table"
-	outputJSON    = "json"
-	outputRaw     = "raw"
-)
-
 // connection holds the flags of every client command.
 type connection struct {
 	app       *app
 	endpoints []string
 	timeout   string
 	output    string
+	wide      bool // --output wide was given; output is outputTable then
 	token     string
 	// paths of PEM files
 	cacert, cert, key string
@@ -55,24 +47,13 @@ func (a *app) connectionFlags(cmd *cobra.Command) *connection {
 	fs := cmd.Flags()
 	fs.StringSliceVar(&c.endpoints, "endpoints", endpoints, "URLs of nodes, comma separated (environment: SETT_ENDPOINTS)")
 	fs.StringVar(&c.timeout, "timeout", timeout, "how long to try, retries included (environment: SETT_TIMEOUT)")
-	a.outputFlag(cmd, &c.output)
+	a.addOutputFlag(cmd, outputValue{&c.output, &c.wide})
 	c.token = a.getenv("SETT_TOKEN")
 	fs.Var((*secretFlag)(&c.token), "token", "bearer token (environment: SETT_TOKEN, which other users of this machine can't see)")
 	fs.StringVar(&c.cacert, "cacert", a.getenv("SETT_CACERT"), "CA certificates that verify the nodes (environment: SETT_CACERT; default those of the system)")
 	fs.StringVar(&c.cert, "cert", a.getenv("SETT_CERT"), "client certificate, for nodes that require one (environment: SETT_CERT)")
 	fs.StringVar(&c.key, "key", a.getenv("SETT_KEY"), "private key of --cert (environment: SETT_KEY)")
 	return c
-}
-
-func (a *app) outputFlag(cmd *cobra.Command, output *string) {
-	cmd.Flags().StringVar(output, "output", a.getenv("SETT_OUTPUT"), "output format: table, json or raw (environment: SETT_OUTPUT)")
-}
-
-func checkOutput(output string) error {
-	if !slices.Contains([]string{outputDefault, outputTable, outputJSON, outputRaw}, output) {
-		return usagef("bad value %q for --output (or SETT_OUTPUT): want table, json or raw", output)
-	}
-	return nil
 }
 
 // secretFlag is a text that help and error messages don't show.

@@ -3,12 +3,60 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
+
+	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/wire"
 )
+
+// The output formats. With the default, "", a command prints a table, a sentence, or for a value
+// its bytes.
+const (
+	outputDefault = ""
+	outputTable   = "table"
+	outputJSON    = "json"
+	outputRaw     = "raw"
+)
+
+// outputValue is the value of --output. It stores "wide" as outputTable and sets wide, so that only the commands with a
+// narrow table need to know that format.
+type outputValue struct {
+	format *string
+	wide   *bool
+}
+
+func (v outputValue) String() string { return *v.format }
+func (v outputValue) Type() string   { return "string" }
+
+// Set accepts any text. checkOutput rejects unknown formats, including those from the environment.
+func (v outputValue) Set(text string) error {
+	*v.format = strings.ToLower(strings.TrimSpace(text))
+	if *v.wide = *v.format == "wide"; *v.wide {
+		*v.format = outputTable
+	}
+	return nil
+}
+
+// outputFlag adds --output to a command that has one form of table.
+func (a *app) outputFlag(cmd *cobra.Command, output *string) {
+	a.addOutputFlag(cmd, outputValue{output, new(bool)})
+}
+
+func (a *app) addOutputFlag(cmd *cobra.Command, v outputValue) {
+	_ = v.Set(a.getenv("SETT_OUTPUT")) // never fails
+	cmd.Flags().VarP(v, "output", "o", "output format: table, wide (a table with all columns), json or raw (environment: SETT_OUTPUT)")
+}
+
+func checkOutput(output string) error {
+	if !slices.Contains([]string{outputDefault, outputTable, outputJSON, outputRaw}, output) {
+		return usagef("bad value %q for --output (or SETT_OUTPUT): want table, wide, json or raw", output)
+	}
+	return nil
+}
 
 // printJSON writes v as one line.
 func printJSON(w io.Writer, v any) error {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"log/slog"
+	"net/netip"
 	"time"
 )
 
@@ -23,6 +24,8 @@ const (
 type Config struct {
 	// ID is the name of the node for people and for the API.
 	ID string
+	// IDIsDefault is true if no source sets id, so that ID is the host name.
+	IDIsDefault bool
 	// DataDir is the directory of all durable data of the node.
 	DataDir string
 
@@ -33,6 +36,8 @@ type Config struct {
 	HTTPAddr, HTTPAdvertise     string
 	RaftAddr, RaftAdvertise     string
 	GossipAddr, GossipAdvertise string
+	// ProbeAddr is a further address to listen on, as host:port, for probes and metrics only. It may be empty.
+	ProbeAddr string
 
 	// BootstrapExpect is the number of servers that form a new cluster once they see each
 	// other. With 1 the node forms a cluster alone, with 0 it forms none. A node that holds Raft
@@ -79,6 +84,8 @@ type Config struct {
 	// AllowedHosts are the host names that the HTTP API serves; none means all names.
 	AllowedHosts []string
 	CORSOrigins  []string
+	// TrustedProxies are the networks of the proxies that may name the address of a client.
+	TrustedProxies []netip.Prefix
 	// The limits hold for each token and for each address, LimitConnections for addresses only; 0 means no limit.
 	LimitRequests    int   // a second
 	LimitBytes       int64 // a second

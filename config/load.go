@@ -83,6 +83,7 @@ func Load(src Sources) (*Loaded, error) {
 			l.sources[s.name] = g.source
 		}
 	}
+	l.Config.IDIsDefault = l.Config.ID == ""
 	if err := l.derive(machineAddrs); err != nil {
 		return nil, err
 	}

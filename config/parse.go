@@ -306,6 +306,35 @@ func address() valueType[string] {
 	}, same}
 }
 
+// optional returns t for a value that may also be empty.
+func optional(t valueType[string]) valueType[string] {
+	parse := t.parse
+	t.parse = func(s string) (string, error) {
+		if s == "" {
+			return "", nil
+		}
+		return parse(s)
+	}
+	return t
+}
+
+// network is the type of an IP network or a single address. It parses IPv4-mapped addresses to IPv4.
+func network() valueType[netip.Prefix] {
+	return valueType[netip.Prefix]{"network", func(s string) (netip.Prefix, error) {
+		p, err := netip.ParsePrefix(s)
+		if ip, ipErr := netip.ParseAddr(strings.Trim(s, "[]")); ipErr == nil {
+			p, err = ip.Prefix(ip.BitLen())
+		}
+		if err != nil {
+			return p, errors.New("want an IP address or a network without a port, such as 10.0.0.5 or 10.0.0.0/8")
+		}
+		if p = p.Masked(); p.Addr().Is4In6() {
+			p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-96)
+		}
+		return p, nil
+	}, netip.Prefix.String}
+}
+
 // loopback is the type of a host:port that only this machine can reach. It may be empty.
 func loopback() valueType[string] {
 	return valueType[string]{"host:port", func(s string) (string, error) {

@@ -3,6 +3,7 @@ package config
 import (
 	"log/slog"
 	"math"
+	"net/netip"
 	"os"
 	"strings"
 	"time"
@@ -82,6 +83,8 @@ func nodeSettings() []setting {
 			help: "where to listen for clients"},
 		{name: "http-advertise", defDoc: "from http-addr", binding: bind(peer(true), func(c *Config) *string { return &c.HTTPAdvertise }),
 			help: "http-addr as others reach it"},
+		{name: "probe-addr", defDoc: "none", binding: bind(optional(address()), func(c *Config) *string { return &c.ProbeAddr }),
+			help: "where to serve only the probes and the metrics, in plain HTTP and without a token"},
 		{name: "raft-addr", def: "127.0.0.1:7000", binding: bind(address(), func(c *Config) *string { return &c.RaftAddr }),
 			help: "where to listen for the other nodes: all traffic between nodes, except gossip"},
 		{name: "raft-advertise", defDoc: "from raft-addr", binding: bind(peer(true), func(c *Config) *string { return &c.RaftAdvertise }),
@@ -145,6 +148,8 @@ func nodeSettings() []setting {
 			help: "names and addresses, without port, for which this node serves clients; requests for other names are rejected, except probes"},
 		{name: "cors-origins", defDoc: "none", binding: bindList(origin(), func(c *Config) *[]string { return &c.CORSOrigins }),
 			help: "origins, such as https://app.example, whose pages may use the API from a browser"},
+		{name: "trusted-proxies", defDoc: "none", binding: bindList(network(), func(c *Config) *[]netip.Prefix { return &c.TrustedProxies }),
+			help: "addresses and networks, such as 10.0.0.0/8, of the proxies whose X-Forwarded-For names the client for limits and the audit log"},
 		{name: "limit-requests", def: "0", defDoc: "none", binding: bind(integer(0, math.MaxInt32), func(c *Config) *int { return &c.LimitRequests }),
 			help: "requests a second that this node accepts from each token and each address; beyond it the response is 429. In all limits, an IPv6 /64 is one address"},
 		{name: "limit-bytes", def: "0", defDoc: "none", binding: bind(size[int64](0, 1<<40), func(c *Config) *int64 { return &c.LimitBytes }),

@@ -1,0 +1,64 @@
+package input
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"sync"
+)
+
+// Stdin is the path that means standard input.
+const Stdin = "-"
+
+// maxFileBytes is far more than a file of settings, keys or certificates needs.
+const maxFileBytes = 16 << 20
+
+// stdin keeps the content of standard input, because a node reads some of its files more than once.
+var stdin = sync.OnceValues(func() ([]byte, error) { return readAll("standard input", os.Stdin) })
+
+// ReadFile returns the bytes of a file of at most 16 MiB. It expands the path as Path does. The path "-" is the
+// standard input of the process; every call returns the same content, which the caller must not modify.
+func ReadFile(path string) ([]byte, error) {
+	if path == Stdin {
+		return stdin()
+	}
+	expanded, err := Path(path)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	f, err := os.Open(expanded)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return readAll(path, f)
+}
+
+func readAll(name string, r io.Reader) ([]byte, error) {
+	b, err := io.ReadAll(io.LimitReader(r, maxFileBytes+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(b) > maxFileBytes {
+		return nil, fmt.Errorf("%s has more than %d MiB; is it the right file?", name, maxFileBytes>>20)
+	}
+	return b, nil
+}
+
+// ReadText reads a file as ReadFile does, and returns its text as Decode does.
+func ReadText(path string) ([]byte, error) {
+	b, err := ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	if b, err = Decode(b); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return b, nil
+}
+
+// ReadSecret reads a file as ReadText does, and returns its text as Secret does.
+func ReadSecret(path string) (string, error) {
+	b, err := ReadText(path)
+	return Secret(string(b)), err
+}

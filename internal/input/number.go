@@ -1,0 +1,128 @@
+package input
+
+import (
+	"errors"
+	"math/big"
+	"regexp"
+	"strings"
+)
+
+// ErrRange matches the error for a well-formed number, size or duration that is too big, or negative where it must
+// not be. A caller with narrower bounds uses it to name those bounds.
+var ErrRange = errors.New("out of range")
+
+type rangeError string
+
+func (e rangeError) Error() string      { return string(e) }
+func (rangeError) Is(target error) bool { return target == ErrRange }
+
+// maxValueBytes bounds the text of a number, size or duration, and with it the cost of exact arithmetic.
+const maxValueBytes = 128
+
+// decimalPattern matches 10, 1_000, 1.5 and 1e+06. Template engines such as Helm write big numbers in the last form.
+var decimalPattern = regexp.MustCompile(`^(\d+(_\d{3})*(\.\d*)?|\.\d+)([eE][-+]?\d{1,2})?`)
+
+// cutDecimal returns the unsigned decimal number at the start of s, and the text after it. n is nil if there is none.
+func cutDecimal(s string) (n *big.Rat, rest string) {
+	if len(s) > maxValueBytes {
+		return nil, s
+	}
+	text := decimalPattern.FindString(s)
+	n, _ = new(big.Rat).SetString(strings.ReplaceAll(text, "_", "")) // nil for an empty text
+	return n, strings.TrimSpace(s[len(text):])
+}
+
+// cutSign removes the blanks around s and its sign.
+func cutSign(s string) (rest string, negative bool) {
+	s = strings.TrimSpace(s)
+	if rest, negative = strings.CutPrefix(s, "-"); negative {
+		return rest, true
+	}
+	return strings.TrimPrefix(s, "+"), false
+}
+
+// floor returns the whole part of n, which must not be negative.
+func floor(n *big.Rat) *big.Int { return new(big.Int).Quo(n.Num(), n.Denom()) }
+
+// malformed returns the error for s, which is not a value of the kind that want describes. It names a common cause.
+func malformed(s, want string) error {
+	switch s = strings.ToLower(s); {
+	case strings.Contains(s, ","):
+		want += " (without a comma: it could separate thousands or decimals)"
+	case strings.HasPrefix(s, "0x"), strings.HasPrefix(s, "0o"):
+		want += " (numbers are decimal)"
+	case strings.ContainsAny(s, `"'`):
+		want += " (without quotes)"
+	}
+	return errors.New("want " + want)
+}
+
+// whole parses a whole number of any size. It rejects 1.000, which is one in English and a thousand in German.
+func whole(s string) (*big.Int, error) {
+	s, negative := cutSign(s)
+	n, rest := cutDecimal(s)
+	if n == nil || rest != "" || !n.IsInt() || strings.Contains(s, ".") && !strings.ContainsAny(s, "eE") {
+		return nil, malformed(s, "a whole number")
+	}
+	if negative {
+		n.Neg(n)
+	}
+	return n.Num(), nil
+}
+
+// Int parses a whole number. It is decimal: 010 is ten.
+func Int(s string) (int64, error) {
+	n, err := whole(s)
+	if err != nil {
+		return 0, err
+	}
+	if !n.IsInt64() {
+		return 0, rangeError("want a whole number that fits into 64 bits")
+	}
+	return n.Int64(), nil
+}
+
+// Uint is like Int, for a number that is not negative.
+func Uint(s string) (uint64, error) {
+	n, err := whole(s)
+	if err != nil {
+		return 0, err
+	}
+	if !n.IsUint64() {
+		return 0, rangeError("want a whole number that is not negative and fits into 64 bits")
+	}
+	return n.Uint64(), nil
+}
+
+// Float parses a decimal number that may have a fraction. 50% is 0.5.
+func Float(s string) (float64, error) {
+	s, negative := cutSign(s)
+	n, rest := cutDecimal(s)
+	if n == nil || rest != "" && rest != "%" {
+		return 0, malformed(s, "a number such as 0.5")
+	}
+	if rest == "%" {
+		n.Quo(n, big.NewRat(100, 1))
+	}
+	if negative {
+		n.Neg(n)
+	}
+	f, _ := n.Float64()
+	return f, nil
+}
+
+// Revision parses a revision, as a number or as an ETag: 7, "7" or W/"7". It accepts only digits, because
+// a revision is copied and an exponent means that a tool has rounded it.
+func Revision(s string) (uint64, error) {
+	s = strings.TrimSpace(s)
+	if strings.HasPrefix(s, "W/") || strings.HasPrefix(s, "w/") {
+		s = s[2:]
+	}
+	if len(s) > 2 && s[0] == '"' && s[len(s)-1] == '"' {
+		s = s[1 : len(s)-1]
+	}
+	if s == "" || strings.Trim(s, "0123456789") != "" {
+		return 0, errors.New(`want a revision such as 7, or an ETag such as "7"`)
+	}
+	return Uint(s)
+}

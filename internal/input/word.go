@@ -1,0 +1,38 @@
+package input
+
+import (
+	"errors"
+	"slices"
+	"strings"
+)
+
+// Word returns s in lower case and without the blanks around it, for comparison with a fixed set of words.
+func Word(s string) string { return strings.ToLower(strings.TrimSpace(s)) }
+
+// Bool parses true, yes, on and 1, or false, no, off and 0, and the first letters t, y, f and n.
+func Bool(s string) (bool, error) {
+	switch Word(s) {
+	case "true", "t", "yes", "y", "on", "1":
+		return true, nil
+	case "false", "f", "no", "n", "off", "0":
+		return false, nil
+	}
+	return false, errors.New("want true or false (or yes or no, on or off, 1 or 0)")
+}
+
+// Off reports whether s is a word that turns off a limit or a timer, such as none, never or unlimited. Use it only
+// for a value whose 0 has that meaning.
+func Off(s string) bool {
+	return slices.Contains([]string{"none", "never", "off", "unlimited", "disabled"}, Word(s))
+}
+
+// List splits s at commas and line ends. It removes the blanks around each item, and empty items.
+func List(s string) []string {
+	var items []string
+	for item := range strings.FieldsFuncSeq(s, func(r rune) bool { return r == ',' || r == '\n' }) {
+		if item = strings.TrimSpace(item); item != "" {
+			items = append(items, item)
+		}
+	}
+	return items
+}

@@ -66,16 +66,18 @@ func checkForeign(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, restoreName)); err == nil {
 		return fmt.Errorf("a restore into data directory %s was interrupted: empty the directory and run sett node restore again", dir)
 	}
-	entries, err := os.ReadDir(dir)
+	entries, err := files.ReadDir(dir)
 	if err != nil {
 		return fmt.Errorf("read data directory: %w", err)
 	}
 	foreign := ""
 	for _, e := range entries {
 		switch n := e.Name(); {
-		// An empty ext4 volume holds "lost+found"
-		case n == lockName, n == identityName+files.TempSuffix, n == "lost+found", strings.HasPrefix(n, lostPrefix):
+		case n == lockName, n == identityName+files.TempSuffix, strings.HasPrefix(n, lostPrefix):
 		case n == raftName, n == stateName:
+			if inside, err := files.ReadDir(filepath.Join(dir, n)); e.IsDir() && err == nil && len(inside) == 0 {
+				continue // a new volume is mounted there
+			}
 			return fmt.Errorf("directory %s holds %q but no %s: if it is a Sett data directory, %s; else choose an empty directory as data-dir", dir, n, identityName, identityRemedy)
 		default:
 			foreign = n

@@ -61,6 +61,13 @@ func (f *dataDir) identify(name string) (identity, error) {
 	return f.writeIdentity(newIdentity(name, id.Rejoin))
 }
 
+// StoredID returns the id of the node whose data directory is dir. It returns "" if dir is new or its identity can't be read;
+// Open reports the cause.
+func StoredID(dir string) string {
+	id, _ := (&dataDir{root: dir}).readIdentity()
+	return id.ID
+}
+
 // readIdentity reads node.json. A corrupt file is a kv corruption error, and a file of a newer version matches
 // kv.ErrUnknownVersion.
 func (f *dataDir) readIdentity() (id identity, err error) {

@@ -135,15 +135,16 @@ func (f *dataDir) discardData(path, within string) error {
 	return err
 }
 
-// storeEntries returns the names in the directory of a store, except those of data that was moved aside. The directory may be missing.
+// storeEntries returns the names in the directory of a store, except incidental ones and those of data that was moved aside.
+// The directory may be missing.
 func storeEntries(dir string) ([]string, error) {
-	entries, err := os.ReadDir(dir)
+	entries, err := files.ReadDir(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
 	var names []string
 	for _, e := range entries {
-		if e.Name() != "lost+found" && !strings.HasPrefix(e.Name(), lostPrefix) {
+		if !strings.HasPrefix(e.Name(), lostPrefix) {
 			names = append(names, e.Name())
 		}
 	}

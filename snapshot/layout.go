@@ -95,7 +95,7 @@ func writeCurrent(dir, name string) error {
 
 // syncTree makes every file and directory below dir durable, and dir itself.
 func syncTree(dir string) error {
-	return filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
+	return files.Walk(dir, func(path string, _ os.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -149,7 +149,7 @@ func generations(dir string) ([]string, error) {
 
 // hasDatabase reports whether the generation in dir contains database files.
 func hasDatabase(dir string) (bool, error) {
-	entries, err := os.ReadDir(filepath.Join(dir, dbName))
+	entries, err := files.ReadDir(filepath.Join(dir, dbName))
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil
 	}

@@ -17,7 +17,7 @@ func (a *app) devCommand() *cobra.Command {
 		Use:   "dev",
 		Short: "Run a local cluster for development",
 		Long: `Run a whole cluster on this machine, to try things out: real server processes on
-loopback, with consecutive HTTP ports. Ctrl-C stops all of them.
+loopback, with consecutive HTTP ports. Ctrl-C or closing the terminal stops all of them.
 
 The data is in a temporary directory that is removed at the end. With --data-dir it
 stays, and the same command brings the cluster back with it.`,
@@ -27,6 +27,7 @@ stays, and the same command brings the cluster back with it.`,
 	cmd.Flags().Var((*nonEmpty)(&o.Dir), "data-dir", "directory for data and logs, kept at exit (default a temporary one)")
 	cmd.Flags().IntVar(&o.HTTPBase, "http-base", 8080, "HTTP port of the first node; 0 picks free ports")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		catchHangups()
 		if o.Nodes < 1 || o.Nodes > devcluster.MaxNodes {
 			return usagef("bad value %d for --nodes: want 1 to %d", o.Nodes, devcluster.MaxNodes)
 		}
@@ -40,13 +41,12 @@ stays, and the same command brings the cluster back with it.`,
 		}
 		o.Program, o.Environ, o.Out = program, a.environ, a.out
 		signals := make(chan os.Signal, 2)
-		signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
+		signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
 		defer signal.Stop(signals)
-		// Ctrl-C ends a reader of the output as well, such as tee. The nodes must still
-		// stop cleanly, and the directory must be removed.
-		signal.Ignore(syscall.SIGPIPE)
 		o.Signals = signals
-		return devcluster.Run(cmd.Context(), o)
+		ctx, cancel := whileTerminal(cmd.Context())
+		defer cancel()
+		return devcluster.Run(ctx, o)
 	}
 	return cmd
 }

@@ -27,7 +27,8 @@ func (a *app) serveCommand() *cobra.Command {
 		Use:   "serve",
 		Short: "Run one node of a cluster",
 		Long: `Run one node of a cluster until SIGTERM or SIGINT, which stop it gracefully: it
-finishes requests and transfers leadership. A second signal ends it at once.
+finishes requests and transfers leadership. A second signal ends it at once. SIGHUP
+reopens the audit log and reads the TLS files again.
 
 Every setting is also an environment variable (--raft-addr is SETT_RAFT_ADDR) and a
 key of the YAML file of --config; the order of precedence is flag, environment, file.`,
@@ -36,10 +37,12 @@ key of the YAML file of --config; the order of precedence is flag, environment, 
 	config.AddFlags(cmd.Flags())
 	cmd.Flags().BoolVar(&show, "print-config", false, "print each setting with its value and source, and exit")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		catchHangups()
 		loaded, err := config.Load(config.Sources{Flags: cmd.Flags(), Environ: a.environ})
 		if err != nil {
 			return usagef("%w", err)
 		}
+		loaded.KeepID(node.StoredID(loaded.Config.DataDir))
 		if show {
 			return loaded.Print(a.out)
 		}
@@ -117,14 +120,10 @@ func serve(ctx context.Context, loaded *config.Loaded, log *slog.Logger, exit fu
 	case err != nil:
 		return err
 	}
-	reload := make(chan os.Signal, 1)
-	signal.Ignore(syscall.SIGPIPE) // a node must outlive the reader of its logs
-	signal.Notify(reload, syscall.SIGHUP)
-	defer signal.Stop(reload)
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
-		case <-reload:
+		case <-hangups:
 			n.Reload()
 		case <-n.Done():
 			return fmt.Errorf("the node stopped itself: %w", n.Err())

@@ -51,7 +51,7 @@ func (n node) url() string { return "http://" + n.HTTP }
 // lockDir locks a directory, so that only one sett dev uses it at a time. It returns an error
 // if the directory holds other files.
 func lockDir(dir string) (*flock.Flock, error) {
-	entries, err := os.ReadDir(dir)
+	entries, err := files.ReadDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("read the data directory: %w", err)
 	}

@@ -1,0 +1,50 @@
+package main
+
+import (
+	"context"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/settkv/sett/internal/sleep"
+)
+
+// hangups receives SIGHUP after catchHangups. It keeps a signal that arrives before a command is ready for it.
+var hangups = make(chan os.Signal, 1)
+
+// catchHangups makes the process outlive SIGHUP and the reader of its output. It is never undone, because a signal may also
+// arrive while the process ends.
+func catchHangups() {
+	signal.Notify(hangups, syscall.SIGHUP)
+	signal.Ignore(syscall.SIGPIPE)
+}
+
+// hangupSettles is how long the kernel may take to detach a terminal after it has sent SIGHUP.
+const hangupSettles = 100 * time.Millisecond
+
+// whileTerminal returns a context that ends when the terminal of the process is closed. Any other SIGHUP changes nothing.
+func whileTerminal(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	if !hasTerminal() {
+		return ctx, cancel
+	}
+	go func() {
+		defer cancel()
+		for hasTerminal() {
+			select {
+			case <-hangups:
+				sleep.For(ctx, hangupSettles)
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return ctx, cancel
+}
+
+// hasTerminal reports whether the process has a controlling terminal.
+func hasTerminal() bool {
+	tty, err := os.Open("/dev/tty")
+	return err == nil && tty.Close() == nil
+}

@@ -42,7 +42,7 @@ func CreateRestore(cfg Config) (*RestoreWriter, error) {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
-	entries, err := os.ReadDir(cfg.Dir)
+	entries, err := files.ReadDir(cfg.Dir)
 	switch {
 	case err == nil && len(entries) > 0:
 		return nil, fmt.Errorf("create restore: %s is not empty", cfg.Dir)

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
-	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
+
+	"github.com/settkv/sett/internal/files"
 )
 
 const (
@@ -37,12 +39,11 @@ func (n *Node) maxConns() (int, error) {
 }
 
 // countFiles returns the number of tables and value logs below dir. It leaves out data that stays closed: what was given up,
-// and what an upgrade has left. It ignores directories that it can't read: they hold no data of this node, as a volume's
-// lost+found, or the stores return the error.
+// and what an upgrade has left. It ignores directories that it can't read: they hold no data of this node, or the stores
+// return the error.
 func countFiles(dir string) (n int) {
-	// dir may be a symbolic link, which DirFS follows.
-	_ = fs.WalkDir(os.DirFS(dir), ".", func(_ string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && (strings.HasPrefix(d.Name(), lostPrefix) || d.Name() == formerName || d.Name() == upgradeName) {
+	_ = files.Walk(dir, func(path string, d fs.DirEntry, err error) error {
+		if err == nil && d.IsDir() && filepath.Clean(path) != filepath.Clean(dir) && (strings.HasPrefix(d.Name(), lostPrefix) || d.Name() == formerName || d.Name() == upgradeName) {
 			return fs.SkipDir
 		}
 		if err == nil && (strings.HasSuffix(d.Name(), ".sst") || strings.HasSuffix(d.Name(), ".vlog")) {

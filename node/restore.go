@@ -26,14 +26,12 @@ func RestoreOffline(ctx context.Context, cfg config.Config, opts Options, b kv.B
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return res, fmt.Errorf("create data directory: %w", err)
 	}
-	entries, err := os.ReadDir(dir)
+	entries, err := files.ReadDir(dir)
 	if err != nil {
 		return res, fmt.Errorf("read data directory: %w", err)
 	}
-	for _, e := range entries {
-		if e.Name() != "lost+found" {
-			return res, fmt.Errorf("data directory %s holds %q: name an empty directory, or empty this one", dir, e.Name())
-		}
+	if len(entries) > 0 {
+		return res, fmt.Errorf("data directory %s holds %q: name an empty directory, or empty this one", dir, entries[0].Name())
 	}
 	build := filepath.Join(dir, restoreName)
 	if rel, inside := files.Within(dir, cfg.Badger.Path); inside { // it moves into place with the rest
@@ -71,7 +69,7 @@ func Seed(ctx context.Context, cfg config.Config, opts Options, b kv.BackupFiles
 // moveRestored moves the data from the directory build into the data directory dir. The identity comes last, because a node does
 // not start without it.
 func moveRestored(build, dir string) error {
-	entries, err := os.ReadDir(build)
+	entries, err := files.ReadDir(build)
 	if err != nil {
 		return fmt.Errorf("move the restored data: %w", err)
 	}

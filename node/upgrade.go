@@ -159,7 +159,7 @@ func (f *dataDir) checkConvertible(id identity) error {
 	case state.Removed():
 		return fmt.Errorf("the node of data directory %s was removed from its cluster, so its data may be old: upgrade another node", f.root)
 	}
-	if former, _ := os.ReadDir(f.path(formerName)); len(former) > 0 { // if it can't be read, the first step of the switch fails
+	if former, _ := files.ReadDir(f.path(formerName)); len(former) > 0 { // if it can't be read, the first step of the switch fails
 		return fmt.Errorf("the upgrade keeps the old data in %s, which is not empty: move that directory away", f.path(formerName))
 	}
 	var dir, store syscall.Stat_t

@@ -41,6 +41,11 @@ func Guard(opt badger.Options, open func() error) (err error) {
 
 // OpenManaged is badger.OpenManaged within Guard.
 func OpenManaged(opt badger.Options) (db *badger.DB, err error) {
+	if !opt.ReadOnly {
+		if err := hideFalseLogs(opt.Dir); err != nil {
+			return nil, err
+		}
+	}
 	err = Guard(opt, func() (err error) {
 		db, err = badger.OpenManaged(opt)
 		return err

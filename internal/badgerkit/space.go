@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/settkv/sett/internal/files"
 )
 
 // ErrNoSpace is matched by errors that report too little free disk space to open a database or to write to it.
@@ -31,8 +32,7 @@ func FreeBytes(dir string) (uint64, error) {
 // DropCached asks the kernel to drop the files below dir from the page cache, so that the next read goes to the disk.
 // It ignores errors, and does nothing on systems other than Linux.
 func DropCached(dir string) {
-	// With the separator, WalkDir follows dir if it is a symbolic link.
-	_ = filepath.WalkDir(dir+string(filepath.Separator), func(path string, d fs.DirEntry, err error) error {
+	_ = files.Walk(dir, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
 			if f, err := os.Open(path); err == nil {
 				adviseDontNeed(f)

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/settkv/sett/internal/files"
 )
 
 // ErrCorrupt is matched by every error that reports corrupt files, or files that don't match the manifest. The
@@ -91,7 +93,7 @@ func CheckTables(dir string, cleanClose bool) error {
 
 // tableFiles lists the ids of the table files in dir and counts its value logs.
 func tableFiles(dir string) (ids map[uint64]bool, vlogs int, err error) {
-	entries, err := os.ReadDir(dir)
+	entries, err := files.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, 0, nil
 	}

@@ -13,6 +13,8 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/dgraph-io/badger/v2/pb"
 	"github.com/dgraph-io/badger/v2/y"
+
+	"github.com/settkv/sett/internal/files"
 )
 
 const (
@@ -165,12 +167,12 @@ func encrypted(opt badger.Options, manifest badger.Manifest) (bool, error) {
 
 // valueLogs returns the paths of the value-log files in dir, oldest first.
 func valueLogs(dir string) ([]string, error) {
-	files, err := os.ReadDir(dir) // filepath.Glob would find nothing if dir contains "["
+	entries, err := files.ReadDir(dir) // filepath.Glob would find nothing if dir contains "["
 	if err != nil {
 		return nil, err
 	}
 	var logs []string
-	for _, f := range files { // sorted by name; all names have six digits, so this is the numeric order
+	for _, f := range entries { // sorted by name; all names have six digits, so this is the numeric order
 		if filepath.Ext(f.Name()) == ".vlog" {
 			logs = append(logs, filepath.Join(dir, f.Name()))
 		}

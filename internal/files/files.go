@@ -92,11 +92,11 @@ func Within(dir, path string) (rel string, inside bool) {
 }
 
 // DirBytes returns the disk space that the regular files below dir take. With exts, it counts only files with one of these
-// extensions, which include the dot. A missing directory has size 0. Files that are deleted meanwhile are not counted.
+// extensions, which include the dot. A missing directory has size 0. Incidental entries and files that are deleted
+// meanwhile are not counted.
 func DirBytes(dir string, exts ...string) (uint64, error) {
 	var sum uint64
-	// With the separator, WalkDir follows dir if it is a symbolic link.
-	err := filepath.WalkDir(dir+string(filepath.Separator), func(path string, d fs.DirEntry, err error) error {
+	err := Walk(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			if errors.Is(err, os.ErrNotExist) {
 				return nil

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/settkv/sett/internal/input"
 )
 
 // DefaultEndpoint is the endpoint of a local node with default settings.
@@ -31,7 +33,7 @@ type Config struct {
 	// method or the query. An HTTPClient that retries writes must report each attempt through
 	// net/http/httptrace, as http.Transport does.
 	HTTPClient *http.Client
-	// Token is sent with every request, if it is not empty.
+	// Token is sent with every request, if it is not empty. Blanks and line ends around it are ignored.
 	Token string
 	// TLS has the authorities that the Client trusts, and its certificate if the nodes want one. Nil means those of the
 	// system, and no certificate. It has no effect if HTTPClient is set.
@@ -75,7 +77,7 @@ func New(cfg Config) (*Client, error) {
 	if cfg.Timeout <= 0 {
 		cfg.Timeout = DefaultTimeout
 	}
-	c := &Client{timeout: cfg.Timeout, token: cfg.Token, http: cfg.HTTPClient, singleBucket: cfg.SingleBucket, nodes: make([]string, len(cfg.Endpoints)), failed: make([]time.Time, len(cfg.Endpoints))}
+	c := &Client{timeout: cfg.Timeout, token: input.Secret(cfg.Token), http: cfg.HTTPClient, singleBucket: cfg.SingleBucket, nodes: make([]string, len(cfg.Endpoints)), failed: make([]time.Time, len(cfg.Endpoints))}
 	for _, text := range cfg.Endpoints {
 		u, err := parseEndpoint(text)
 		if err != nil {

@@ -276,17 +276,15 @@ func revisionOf(a *response) kv.Revision {
 
 // itemOf decodes an item from a response whose body is the value and whose headers are the rest.
 func itemOf(key string, a *response) (kv.Item, error) {
-	var number [3]uint64
-	for i, text := range []string{strings.Trim(a.header.Get("ETag"), `"`), a.header.Get("Sett-Create-Revision"), a.header.Get("Sett-Version")} {
-		n, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			return kv.Item{}, errors.New("no ETag, Sett-Create-Revision or Sett-Version")
-		}
-		number[i] = n
+	modified, ok := wire.ParseETag(a.header.Get("ETag"))
+	created, badCreated := strconv.ParseUint(a.header.Get("Sett-Create-Revision"), 10, 64)
+	version, badVersion := strconv.ParseUint(a.header.Get("Sett-Version"), 10, 64)
+	if !ok || badCreated != nil || badVersion != nil {
+		return kv.Item{}, errors.New("no ETag, Sett-Create-Revision or Sett-Version")
 	}
 	item := kv.Item{
 		Key: key, Value: a.body, ContentType: a.header.Get("Content-Type"),
-		ModRevision: kv.Revision(number[0]), CreateRevision: kv.Revision(number[1]), Version: number[2],
+		ModRevision: modified, CreateRevision: kv.Revision(created), Version: version,
 	}
 	if text := a.header.Get("Sett-Expires-At"); text != "" {
 		at, err := time.Parse(time.RFC3339Nano, text)

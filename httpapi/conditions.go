@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
 )
 
 func etag(r kv.Revision) string { return `"` + strconv.FormatUint(uint64(r), 10) + `"` }
@@ -40,7 +41,7 @@ func (m match) conds(key string) []kv.Cond {
 }
 
 // parseIfMatch parses the If-Match header. It rejects a list, because a conditional write must name the one revision that
-// it replaces. It also rejects a weak tag, which never matches according to RFC 9110.
+// it replaces. Against RFC 9110, a weak tag matches: it names the same revision, and a client behind nginx's gzip has no other.
 func parseIfMatch(h http.Header) (match, error) {
 	v, ok, err := singleHeader(h, "If-Match")
 	if err != nil || !ok {
@@ -49,9 +50,9 @@ func parseIfMatch(h http.Header) (match, error) {
 	if v == "*" {
 		return match{present: true, any: true}, nil
 	}
-	r, ok := parseETag(v)
+	r, ok := wire.ParseETag(v)
 	if !ok {
-		return match{}, kv.Errorf(kv.CodeInvalidArgument, `If-Match takes * or one revision in quotes, as ETag shows it, for example If-Match: "42"; lists and weak tags are not taken`)
+		return match{}, kv.Errorf(kv.CodeInvalidArgument, `If-Match takes * or one revision in quotes, as ETag shows it, for example If-Match: "42"; a list is not taken`)
 	}
 	return match{present: true, revision: r}, nil
 }
@@ -83,12 +84,6 @@ func singleHeader(h http.Header, name string) (string, bool, error) {
 	return "", false, kv.Errorf(kv.CodeInvalidArgument, "header %s is given twice", name)
 }
 
-// parseETag parses a quoted revision in exactly the form that etag writes.
-func parseETag(v string) (kv.Revision, bool) {
-	n, err := strconv.ParseUint(strings.Trim(v, `"`), 10, 64)
-	return kv.Revision(n), err == nil && etag(kv.Revision(n)) == v
-}
-
 // noneMatch evaluates the If-None-Match header of a read: a list of tags, compared weakly, or *. It reports whether the
 // response is 304. A tag that is not a revision matches nothing.
 func noneMatch(h http.Header, r kv.Revision) (notModified bool, err error) {
@@ -108,7 +103,7 @@ func noneMatch(h http.Header, r kv.Revision) (notModified bool, err error) {
 				return false, bad
 			}
 			tag := rest[:end+2]
-			if rev, ok := parseETag(tag); ok && rev == r {
+			if rev, ok := wire.ParseETag(tag); ok && rev == r {
 				notModified = true
 			}
 			rest = strings.TrimLeft(rest[end+2:], " \t")
@@ -185,12 +180,9 @@ func rangeNumber(s string) (int, bool) {
 	return n, true
 }
 
-// wantsRange reports whether the Range header applies: there is no If-Range header, or it names revision r.
+// wantsRange reports whether the Range header applies: there is no If-Range header, or it has the tag of revision r. A tag that
+// a proxy has changed doesn't count, because the client's other parts may be compressed.
 func wantsRange(h http.Header, r kv.Revision) bool {
 	v := h.Get("If-Range")
-	if v == "" {
-		return true
-	}
-	rev, ok := parseETag(v)
-	return ok && rev == r
+	return v == "" || v == etag(r)
 }

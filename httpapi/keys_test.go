@@ -120,7 +120,7 @@ func TestConditions(t *testing.T) {
 		{req: "DELETE /v1/kv/a", headers: []string{`If-Match: "4"`}, status: 412, code: kv.CodePreconditionFailed, current: 6},
 		{req: "DELETE /v1/kv/a", headers: []string{`If-Match: "5"`}, status: 204},
 	})
-	bad := []string{`If-Match: 1`, `If-Match: "x"`, `If-Match: ""`, `If-Match: "01"`, `If-Match: "+1"`, `If-Match: "-1"`, `If-Match: W/"1"`, `If-Match: "1", "2"`, `If-Match: "18446744073709551616"`, `If-Match: `}
+	bad := []string{`If-Match: 1`, `If-Match: "x"`, `If-Match: ""`, `If-Match: "01"`, `If-Match: "+1"`, `If-Match: "-1"`, `If-Match: W/1`, `If-Match: "1-"`, `If-Match: "1-other"`, `If-Match: "`, `If-Match: "1", "2"`, `If-Match: "18446744073709551616"`, `If-Match: `}
 	for _, h := range bad {
 		for _, req := range []string{"PUT /v1/kv/a", "DELETE /v1/kv/a", "POST /v1/kv/a?op=incr", "POST /v1/kv/a?op=touch&ttl=1s"} {
 			runSteps(t, sharedFixture(t), []step{{req: req, headers: []string{h}, status: 400, code: kv.CodeInvalidArgument}})

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 )
 
@@ -30,9 +31,10 @@ func bearer(authorization []string) string {
 	if len(authorization) != 1 {
 		return ""
 	}
-	scheme, token, _ := strings.Cut(authorization[0], " ")
-	if !strings.EqualFold(scheme, "Bearer") {
+	v := strings.TrimSpace(authorization[0])
+	end := strings.IndexAny(v, " \t")
+	if end < 0 || !strings.EqualFold(v[:end], "Bearer") {
 		return ""
 	}
-	return strings.TrimSpace(token)
+	return input.Secret(v[end:])
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"log/slog"
+	"net/netip"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -46,7 +47,7 @@ type Config struct {
 	Store Store
 	// Login returns the session of the bearer of a token, which may be empty.
 	Login func(ctx context.Context, token string) (Session, error)
-	// Gate, if not nil, is the gate that the node's front ends share; Drain drains it. Otherwise New makes one from Login, Limits,
+	// Gate, if not nil, is the gate that the node's front ends share; Drain drains it. Otherwise New makes one from Login, Limits, TrustedProxies,
 	// Audit, HashAuditKeys, MaxInflightBytes, Budget, MaxConns, MaxWatches and SlowRequest, which have no other use.
 	Gate *gate.Gate
 	// Metrics is served at /metrics. New registers this package's metrics with it. Nil means a new registry.
@@ -59,6 +60,8 @@ type Config struct {
 	// TLS, if not nil, is used for all connections.
 	TLS    *tls.Config
 	Limits Limits
+	// TrustedProxies are the networks whose X-Forwarded-For and Forwarded headers name the client, for limits and logs.
+	TrustedProxies []netip.Prefix
 	// AllowedHosts are the names for which the server serves requests. None means all names.
 	AllowedHosts []string
 	// CORSOrigins are the origins, such as https://app.example, whose pages may use the API from a browser.
@@ -106,7 +109,7 @@ func (c Config) withDefaults() Config {
 		login := func(ctx context.Context, token string) (gate.Backend, error) { return c.Login(ctx, token) }
 		c.Gate = gate.New(gate.Config{
 			Store: c.Store, Login: login, Limits: gate.Limits(c.Limits), MaxInflightBytes: c.MaxInflightBytes, Budget: c.Budget, MaxWatches: c.MaxWatches,
-			Audit: c.Audit, HashAuditKeys: c.HashAuditKeys, Logger: c.Logger, SlowRequest: c.SlowRequest,
+			Audit: c.Audit, HashAuditKeys: c.HashAuditKeys, Logger: c.Logger, SlowRequest: c.SlowRequest, TrustedProxies: c.TrustedProxies,
 			Conns: listener.Config{MaxConns: c.MaxConns, HeaderTimeout: c.HeaderTimeout, ProgressTimeout: c.ProgressTimeout},
 		})
 	}

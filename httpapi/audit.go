@@ -1,8 +1,10 @@
 package httpapi
 
 import (
+	"maps"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/settkv/sett/internal/gate"
 )
@@ -13,23 +15,34 @@ func (x *exchange) auditTarget() (target, query string) {
 	if x.call.Route == gate.NoRoute { // the path could be anything, too
 		return "", ""
 	}
-	target = x.call.Path
 	p := x.params
 	if raw := x.r.URL.RawQuery; p == nil && len(raw) <= maxInstanceBytes { // the request was rejected before its query was parsed
 		p, _ = parseParams(raw, x.allowed)
 	}
-	if x.call.Route == routeKey {
-		key, _ := pathKey(target) // the HTTP library rejects malformed paths
-		if hash := x.s.gate.Conceal(key); hash != key {
-			target = keyPrefix + hash
-		}
-	}
-	values := url.Values{}
-	for name, v := range p {
+	var pairs []string
+	for _, name := range slices.Sorted(maps.Keys(p)) {
+		v := p[name]
 		if slices.Contains([]string{"key", "prefix", "start", "end", "after"}, name) {
 			v = x.s.gate.Conceal(v)
 		}
-		values.Set(name, v)
+		pairs = append(pairs, name+"="+querySeparators.Replace(gate.EscapeKey(v)))
 	}
-	return target, values.Encode()
+	return x.auditPath(), strings.Join(pairs, "&")
+}
+
+// querySeparators escapes the characters that have a meaning in a query, but none in a path.
+var querySeparators = strings.NewReplacer("&", "%26", "+", "%2B")
+
+// auditPath returns the path in one spelling, however the client has escaped it. The HTTP library rejects malformed escapes.
+func (x *exchange) auditPath() string {
+	if x.call.Route == routeKey {
+		key, _ := pathKey(x.call.Path)
+		return keyPrefix + gate.EscapeKey(x.s.gate.Conceal(key))
+	}
+	segments := strings.Split(x.call.Path, "/")
+	for i, s := range segments {
+		s, _ = unescape(s)
+		segments[i] = url.PathEscape(s)
+	}
+	return strings.Join(segments, "/")
 }

@@ -65,3 +65,20 @@ func TestAuditHasEveryChangeBeforeTheResponse(t *testing.T) {
 	}}
 	f.srv.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/txn", strings.NewReader(body)))
 }
+
+func TestAuditSpellsAKeyInOneWay(t *testing.T) {
+	var out strings.Builder
+	f := sharedFixture(t, func(c *Config) { c.Audit = slog.New(slog.NewJSONHandler(&out, nil)) })
+	for target, want := range map[string]string{
+		"/v1/kv/shop/a%20b":         `"target":"/v1/kv/shop/a%20b"`,
+		"/v1/kv/%73hop%2fa%20b":     `"target":"/v1/kv/shop/a%20b"`,
+		"/v1/kv?key=shop%2Fa+b":     `"query":"key=shop/a%20b"`,
+		"/v1/kv?key=a%26b%2Bc%0A":   `"query":"key=a%26b%2Bc%0A"`,
+		"/v1/auth/tokens/%61%2f%62": `"target":"/v1/auth/tokens/a%2Fb"`,
+	} {
+		out.Reset()
+		if f.do(t, http.MethodDelete, target, ""); !strings.Contains(out.String(), want) {
+			t.Errorf("%s: want %s in %s", target, want, &out)
+		}
+	}
+}

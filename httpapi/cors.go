@@ -6,18 +6,20 @@ import (
 )
 
 // trustedOrigin reports whether a browser sent the request for a page of one of Config.CORSOrigins.
-func (x *exchange) trustedOrigin() bool {
-	return slices.Contains(x.s.cfg.CORSOrigins, x.r.Header.Get("Origin"))
+func (x *exchange) trustedOrigin() bool { return x.s.allowsOrigin(x.r) }
+
+func (s *Server) allowsOrigin(r *http.Request) bool {
+	return slices.Contains(s.cfg.CORSOrigins, r.Header.Get("Origin"))
 }
 
-// addCORSHeaders adds the headers that let a page of a trusted origin read the response.
-func (x *exchange) addCORSHeaders(h http.Header) {
-	if len(x.s.cfg.CORSOrigins) == 0 {
+// addCORSHeaders adds the headers that let a page of a trusted origin read the response to r.
+func (s *Server) addCORSHeaders(h http.Header, r *http.Request) {
+	if len(s.cfg.CORSOrigins) == 0 {
 		return
 	}
 	h.Add("Vary", "Origin")
-	if x.trustedOrigin() {
-		h.Set("Access-Control-Allow-Origin", x.r.Header.Get("Origin"))
+	if s.allowsOrigin(r) {
+		h.Set("Access-Control-Allow-Origin", r.Header.Get("Origin"))
 		h.Set("Access-Control-Expose-Headers", "*")
 	}
 }

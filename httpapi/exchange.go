@@ -62,6 +62,9 @@ type exchange struct {
 	// deletesRange is set if the request deletes a range in one transaction, and could do so in pages.
 	deletesRange bool
 
+	// asEvent is set if the client gets 200 and an error event. Logs and metrics have the status of the error.
+	asEvent bool
+
 	armed  bool // the write deadline was moved and nothing was written since
 	cut    bool // the response must end incomplete
 	status int
@@ -82,18 +85,19 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *route) {
 	}
 	x := &exchange{ResponseWriter: w, s: s, r: r, ctl: http.NewResponseController(w), allowed: rt.allowed[r.Method]}
 	x.body.init(x)
+	client, proxy := s.origin(r)
 	x.call = s.gate.Begin(r.Context(), gate.Request{
 		Operation: gate.Operation{
 			Route: rt.name, Method: r.Method, Write: !safeMethod(r.Method), Permission: rt.permission,
 			Open: rt.open || x.isPreflight(), Probe: rt.probe, Reserved: rt.reserved, Audited: rt.audited,
 		},
-		ID: requestID(r), Remote: r.RemoteAddr, Token: bearer(r.Header.Values("Authorization")), Rejection: x.checkHost(),
+		ID: requestID(r), Remote: client, Proxy: proxy, Token: bearer(r.Header.Values("Authorization")), Rejection: x.checkHost(),
 		Metered: true, Path: r.URL.EscapedPath(), Target: x.auditTarget, Success: http.StatusOK,
 	})
 	defer x.finish()
 	defer x.onPanic()
 	if err := x.run(rt); err != nil {
-		x.writeProblem(err)
+		x.writeFailure(err)
 	}
 	if x.cut {
 		panic(http.ErrAbortHandler)
@@ -113,7 +117,7 @@ func (x *exchange) finish() {
 	x.s.metrics.observe(x.call.Route, x.r.Method, status, took)
 	if x.s.log.Enabled(context.Background(), slog.LevelDebug) {
 		x.s.log.Debug("request", "request_id", x.call.ID, "method", x.r.Method, "path", x.r.URL.EscapedPath(), "route", x.call.Route,
-			"status", status, "bytes", x.sent, "took", took, "remote", x.r.RemoteAddr)
+			"status", status, "bytes", x.sent, "took", took, "remote", x.call.Remote)
 	}
 }
 
@@ -163,7 +167,7 @@ func (x *exchange) WriteHeader(status int) {
 			h[name] = value
 		}
 	}
-	x.addCORSHeaders(h)
+	x.s.addCORSHeaders(h, x.r)
 	if x.s.cfg.Version != "" {
 		h.Set("Server", "sett/"+x.s.cfg.Version)
 	}
@@ -171,6 +175,9 @@ func (x *exchange) WriteHeader(status int) {
 		x.describe(h)
 	} else if http2Conn(x.r).ShouldClose() {
 		h.Set("Connection", "close") // the server sends GOAWAY, and the client goes on with a new connection
+	}
+	if x.asEvent {
+		status = http.StatusOK
 	}
 	x.extendWrite()
 	x.ResponseWriter.WriteHeader(status)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -58,8 +59,9 @@ func (s *Server) getKey(ctx context.Context, x *exchange) error {
 		return &kv.Error{Code: kv.CodePreconditionFailed, Msg: "the key is at another revision", CurrentRevision: item.ModRevision}
 	}
 	h := x.Header()
+	// Both forms have the revision as their ETag, which programs parse. So the response must stay no-store: a browser would
+	// revalidate the form that it has stored, and return it for a request of the other one.
 	h.Set("ETag", etag(item.ModRevision))
-	h.Set("Cache-Control", "private, no-cache") // a client may keep it, and must ask each time whether it has changed
 	h.Set("Vary", "Accept")
 	h.Set(headerCreateRevision, strconv.FormatUint(uint64(item.CreateRevision), 10))
 	h.Set(headerVersion, strconv.FormatUint(item.Version, 10))
@@ -70,10 +72,10 @@ func (s *Server) getKey(ctx context.Context, x *exchange) error {
 		x.WriteHeader(http.StatusNotModified)
 		return nil
 	}
-	if accepts(x.r.Header, "application/json") {
+	contentType := cmp.Or(item.ContentType, "application/octet-stream")
+	if prefersType(x.r.Header, "application/json", contentType) {
 		return x.writeItem(&item)
 	}
-	contentType := cmp.Or(item.ContentType, "application/octet-stream")
 	h.Set("Accept-Ranges", "bytes")
 	if wantsRange(x.r.Header, item.ModRevision) {
 		part, ok, err := parseRange(x.r.Header, len(item.Value))
@@ -123,7 +125,7 @@ func (s *Server) postKey(ctx context.Context, x *exchange) (err error) {
 	case "incr":
 		op.Kind, op.By = kv.OpIncr, 1
 		if by, ok := x.params["by"]; ok {
-			if op.By, err = strconv.ParseInt(by, 10, 64); err != nil {
+			if op.By, err = input.Int(by); err != nil {
 				return badParam("by", "%s is not a 64-bit integer", quote(by))
 			}
 		}

@@ -104,7 +104,7 @@ func TestAuditHashesKeys(t *testing.T) {
 		text := out.String()
 		// printf my/key | sha256sum
 		hashes := strings.Count(text, "sha256-7c7c2ec989acc9c7320197f8c025145f5476e5f2e73671e419e9eba397712dba")
-		if plain := strings.Count(text, "my%2Fkey"); hash && (plain != 0 || hashes != 5) || !hash && (plain != 6 || hashes != 0) || !strings.Contains(text, "timeout=5s") {
+		if plain := strings.Count(text, "my/key"); hash && (plain != 0 || hashes != 5) || !hash && (plain != 6 || hashes != 0) || !strings.Contains(text, "timeout=5s") {
 			t.Errorf("with hashes %v: %d hashes and %d keys in\n%s", hash, hashes, plain, text)
 		}
 	}

@@ -7,8 +7,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/kv"
@@ -67,7 +65,7 @@ func (s *Server) byKey(one, many endpoint) endpoint {
 
 // getRange serves GET and HEAD of a range.
 func (s *Server) getRange(ctx context.Context, x *exchange) error {
-	stream := accepts(x.r.Header, ndjson)
+	stream := prefersType(x.r.Header, ndjson, "application/json")
 	l, err := x.parseListing(stream)
 	if err := cmp.Or(err, x.rejectHeaders("If-Match", "If-None-Match")); err != nil {
 		return err
@@ -154,32 +152,4 @@ func (s *Server) deleteRange(ctx context.Context, x *exchange) error {
 		return err
 	}
 	return x.writeJSON(http.StatusOK, wire.Deleted{Deleted: result.Ops[0].Deleted, Revision: result.Revision})
-}
-
-// accepts reports whether the Accept header lists mediaType by name and without q=0. Wildcards don't count: they select
-// the default media type.
-func accepts(h http.Header, mediaType string) bool { return lists(h, "Accept", mediaType) }
-
-// lists reports whether a header that lists alternatives has one by name and without q=0.
-func lists(h http.Header, header, name string) bool {
-	for _, line := range h.Values(header) {
-		for part := range strings.SplitSeq(line, ",") {
-			t, args, _ := strings.Cut(part, ";")
-			if strings.EqualFold(strings.TrimSpace(t), name) && !excludedByQ(args) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-func excludedByQ(args string) (excluded bool) {
-	for arg := range strings.SplitSeq(args, ";") {
-		name, value, _ := strings.Cut(arg, "=")
-		if strings.EqualFold(strings.TrimSpace(name), "q") {
-			q, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
-			excluded = err == nil && q == 0
-		}
-	}
-	return excluded
 }

@@ -7,16 +7,14 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
 
-const (
-	eventStream = "text/event-stream"
-	// watchPieceBytes is about the size of the pieces in which events are sent. Each of ten thousand slow watchers may
-	// hold one piece in memory.
-	watchPieceBytes = 16 << 10
-)
+// watchPieceBytes is about the size of the pieces in which events are sent. Each of ten thousand slow watchers may
+// hold one piece in memory.
+const watchPieceBytes = 16 << 10
 
 // getWatch serves GET /v1/watch.
 func (s *Server) getWatch(ctx context.Context, x *exchange) error {
@@ -30,7 +28,7 @@ func (s *Server) getWatch(ctx context.Context, x *exchange) error {
 	}
 	defer w.Close()
 
-	f := feed{x: x, w: w, from: q.From, sse: accepts(x.r.Header, eventStream), previous: q.Previous}
+	f := feed{x: x, w: w, from: q.From, sse: wantsEvents(x.r.Header), previous: q.Previous}
 	h := x.Header()
 	h.Set("Content-Type", ndjson)
 	if f.sse {
@@ -39,9 +37,15 @@ func (s *Server) getWatch(ctx context.Context, x *exchange) error {
 	h.Set("Vary", "Accept")
 	h.Set("X-Accel-Buffering", "no") // tells proxies to pass events on at once
 	x.WriteHeader(http.StatusOK)
-	if x.r.Method != http.MethodHead && x.flush() == nil { // otherwise the client is gone
-		f.run(life)
+	if x.r.Method == http.MethodHead {
+		return nil
 	}
+	if f.sse && q.From == 0 {
+		// An EventSource can't read Sett-Revision. Without an id it would reconnect at a later revision, and miss changes.
+		f.mark("progress", w.Revision(), wire.AppendProgress)
+	}
+	f.flush()
+	f.run(life)
 	return nil
 }
 
@@ -73,7 +77,7 @@ func (x *exchange) parseWatch() (q kv.Watch, err error) {
 	if err != nil || !ok || last == "" {
 		return q, err
 	}
-	n, err := strconv.ParseUint(last, 10, 64)
+	n, err := input.Revision(last)
 	if err != nil || n == ^uint64(0) {
 		return q, kv.Errorf(kv.CodeInvalidArgument, "Last-Event-ID %s is not a revision; send the id of the last event", quote(last))
 	}
@@ -180,11 +184,8 @@ func (f *feed) mark(kind string, rev kv.Revision, line func([]byte, kv.Revision)
 func (f *feed) fail(err error) {
 	p, e := f.x.problemOf(cmp.Or(f.x.s.gate.Stopping(), err))
 	f.x.logProblem(e, http.StatusOK)
-	text, jsonErr := wire.Marshal(wire.WatchFailure{Type: "error", Code: p.Code, Detail: p.Detail, OldestRevision: p.OldestRevision})
-	if jsonErr == nil { // strings and numbers always marshal
-		f.buf = append(append(f.head("error", 0, false), text...), f.tail()...)
-		f.flush()
-	}
+	f.buf = append(append(f.head("error", 0, false), watchFailure(p)...), f.tail()...)
+	f.flush()
 }
 
 // write sends buf unless an earlier write failed.

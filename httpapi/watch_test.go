@@ -117,6 +117,9 @@ func TestWatch(t *testing.T) {
 	}
 }
 
+// firstID is the event with which server-sent events begin at revision 1, unless the client names a revision.
+var firstID = []string{"event: progress", "id: 1", `data: {"type":"progress","revision":1}`, ""}
+
 func TestWatchSSE(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, quiet)
@@ -125,6 +128,7 @@ func TestWatchSSE(t *testing.T) {
 	if h := w.resp.Header; h.Get("Content-Type") != eventStream {
 		t.Errorf("headers %v", h)
 	}
+	w.want(t, firstID...)
 	f.store.write(kv.Op{Kind: kv.OpPut, Key: "a1", Value: []byte("two\nlines"), TTL: 100 * time.Millisecond}, kv.Op{Kind: kv.OpPut, Key: "a2"})
 
 	events := []string{
@@ -276,6 +280,7 @@ func TestWatchEnds(t *testing.T) {
 				if accept == ndjson {
 					w.want(t, c.want, "")
 				} else {
+					w.want(t, firstID...)
 					w.want(t, "event: error", "data: "+c.want, "", "")
 				}
 				<-sw.closed
@@ -306,6 +311,9 @@ func TestWatchTellsOfRestore(t *testing.T) {
 			if accept == ndjson {
 				w.want(t, `{"type":"restored","revision":7}`)
 			} else {
+				if from == "" {
+					w.want(t, firstID...)
+				}
 				w.want(t, "event: restored", "id: 7", `data: {"type":"restored","revision":7}`, "")
 			}
 			if ends {
@@ -392,7 +400,7 @@ func TestEventsAreRenderedOnce(t *testing.T) {
 		if i%2 == 1 {
 			h = "Accept: " + eventStream
 		}
-		ws = append(ws, watch(t, addr, fmt.Sprintf("previous=%d", i/2), h))
+		ws = append(ws, watch(t, addr, fmt.Sprintf("from=2&previous=%d", i/2), h))
 		sws = append(sws, sw)
 	}
 	const plain = `{"type":"put","revision":2,"key":"a","value":"v","create_revision":0,"mod_revision":0,"version":0`
@@ -527,7 +535,7 @@ func TestWatchInParts(t *testing.T) {
 			sw.batches <- kv.WatchBatch{Events: event("c"), Revision: 2}
 			sw.fail <- kv.NotApplied(kv.CodeNotReady, "over")
 		}()
-		got := f.do(t, "GET", "/v1/watch", "", "Accept: "+accept).Body.String()
+		got := f.do(t, "GET", "/v1/watch?from=2", "", "Accept: "+accept).Body.String()
 		if strings.Count(got, `"last":true`) != 1 || strings.Index(got, `"last":true`) < strings.Index(got, `"key":"c"`) ||
 			strings.Index(got, "progress") < strings.Index(got, `"key":"c"`) || strings.Count(got, `"key":`) != 3 {
 			t.Errorf("%s: %s", accept, got)

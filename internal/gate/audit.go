@@ -106,6 +106,9 @@ func (c *Call) writeRecord(outcome string, rev kv.Revision, extra slog.Attr) {
 	if r.status == 0 && r.failure != nil { // the front end has reported no status
 		attrs = append(attrs, slog.String("code", string(r.failure.Code)))
 	}
+	if c.Proxy != "" && c.Proxy != c.Remote {
+		attrs = append(attrs, slog.String("proxy", Host(c.Proxy)))
+	}
 	if c.backend != nil {
 		attrs = append(attrs, slog.String("token", c.backend.Caller()))
 	}
@@ -147,9 +150,10 @@ func (g *Gate) auditOps(ops []*kv.Op, most int) (list []string) {
 }
 
 // auditKey returns the hash of a key, or the key with percent-escapes.
-func (g *Gate) auditKey(key string) string {
-	return strings.ReplaceAll(url.PathEscape(g.Conceal(key)), "%2F", "/")
-}
+func (g *Gate) auditKey(key string) string { return EscapeKey(g.Conceal(key)) }
+
+// EscapeKey returns a key as the audit log spells it: with the percent-escapes of a path, and with its slashes.
+func EscapeKey(key string) string { return strings.ReplaceAll(url.PathEscape(key), "%2F", "/") }
 
 // Conceal returns the hash of a key, or of a part of one, if the audit log must not show keys. Otherwise it returns key.
 func (g *Gate) Conceal(key string) string {

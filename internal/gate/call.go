@@ -32,8 +32,10 @@ type Operation struct {
 type Request struct {
 	Operation
 	ID     string // for logs
-	Remote string // host:port
+	Remote string // the client's address, with or without a port
 	Token  string
+	// Proxy is the address of the connection if the gate Trusts it. Remote is then the client that the proxy has named.
+	Proxy string
 	// Rejection is the front end's own reason not to admit the call.
 	Rejection error
 	// Metered is set if the front end calls Grow, Received and Sending as bytes cross the wire, which is earlier and more exact.
@@ -105,6 +107,9 @@ func (c *Call) admit() error {
 	}
 	// Unauthenticated clients, who may be guessing tokens, count for their address too.
 	c.names = []string{addressOf(c.Remote)}
+	if err := c.countProxied(); err != nil {
+		return err
+	}
 	if err := g.clients.begin(c.names); err != nil || c.Open {
 		return err
 	}
@@ -224,7 +229,7 @@ func (c *Call) End() {
 	}
 	if ok, others := c.g.slow.Count(""); ok {
 		t := &c.Trace
-		c.g.cfg.Logger.Warn("slow request", "request_id", c.ID, "method", c.Method, "path", cmp.Or(c.Path, c.Route), "status", c.record.status, "took", took,
+		c.g.cfg.Logger.Warn("slow request", "request_id", c.ID, "remote", c.Remote, "method", c.Method, "path", cmp.Or(c.Path, c.Route), "status", c.record.status, "took", took,
 			"forward", t.Forward, "queue", t.Queue, "replicate", t.Replicate, "apply", t.Apply, "read", t.Read, "others", others)
 	}
 }

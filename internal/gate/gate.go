@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -29,6 +30,8 @@ type Config struct {
 	// Login returns the backend for the bearer of a token, which may be empty.
 	Login  func(ctx context.Context, token string) (Backend, error)
 	Limits Limits
+	// TrustedProxies are the networks whose word about a client's address counts.
+	TrustedProxies []netip.Prefix
 	// MaxInflightBytes bounds the number of calls in flight, and the default Budget. Default 64 MiB.
 	MaxInflightBytes int64
 	Budget           *budget.Budget

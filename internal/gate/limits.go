@@ -2,9 +2,6 @@ package gate
 
 import (
 	"maps"
-	"net"
-	"net/netip"
-	"strings"
 	"sync"
 	"time"
 
@@ -159,33 +156,6 @@ func (c *clients) open(names []string, what string, limit int, count func(*clien
 		*count(u)++
 	}
 	return func() { c.each(names, func(u *client, _ time.Time) { *count(u)-- }) }, nil
-}
-
-// connect counts a connection from addr until release is called, or returns why there are too many.
-func (g *Gate) connect(addr net.Addr) (release func(), err *kv.Error) {
-	return g.clients.open([]string{addressOf(addr.String())}, "connections", g.cfg.Limits.Connections, func(u *client) *int { return &u.conns })
-}
-
-// addressOf returns the address for which a client at host:port is counted. That is its /64 for IPv6, because a client can
-// use all addresses of it.
-func addressOf(hostport string) string {
-	addr, err := netip.ParseAddrPort(hostport)
-	if err != nil {
-		return Host(hostport)
-	}
-	ip := addr.Addr().Unmap()
-	if ip.Is4() {
-		return ip.String()
-	}
-	return netip.PrefixFrom(ip.WithZone(""), 64).Masked().String()
-}
-
-// Host returns an address without its port, which it need not have.
-func Host(addr string) string {
-	if host, _, err := net.SplitHostPort(addr); err == nil {
-		return host
-	}
-	return strings.Trim(addr, "[]")
 }
 
 func errLimit(name, what string, wait time.Duration) *kv.Error {

@@ -1,0 +1,70 @@
+package httpapi
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+const (
+	eventStream = "text/event-stream"
+	watchPath   = "/v1/watch"
+	// These bound the delay after which an EventSource retries. It keeps that delay for all later reconnections.
+	minEventRetry = time.Second
+	maxEventRetry = 5 * time.Second
+)
+
+// wantsEvents reports whether a watch is to be sent as server-sent events.
+func wantsEvents(h http.Header) bool { return prefersType(h, eventStream, ndjson) }
+
+// failsAsEvent reports whether a request that fails with status gets 200 and an error event instead. A browser's EventSource
+// never reconnects after another status than 200, so it gets one only if a retry would fail too.
+func failsAsEvent(r *http.Request, status int) bool {
+	temporary := status == http.StatusTooManyRequests || status >= http.StatusInternalServerError
+	return temporary && r.Method == http.MethodGet && r.URL.EscapedPath() == watchPath && wantsEvents(r.Header)
+}
+
+// watchFailure returns the JSON of the line that ends a watch with p.
+func watchFailure(p *wire.Problem) []byte {
+	text, _ := wire.Marshal(wire.WatchFailure{Type: "error", Code: p.Code, Detail: p.Detail, OldestRevision: p.OldestRevision}) // strings and numbers always marshal
+	return text
+}
+
+// retryEvent returns a whole stream of events that reports p and makes the client reconnect after a delay.
+func retryEvent(p *wire.Problem, delay time.Duration) []byte {
+	delay = min(max(delay, minEventRetry), maxEventRetry)
+	return fmt.Appendf(nil, "retry: %d\nevent: error\ndata: %s\n\n", delay.Milliseconds(), watchFailure(p))
+}
+
+// writeFailure responds with err: as an event if failsAsEvent says so, otherwise as a problem.
+func (x *exchange) writeFailure(err error) {
+	p, e := x.problemOf(err)
+	if x.status != 0 || x.body.unread() || !failsAsEvent(x.r, p.Status) {
+		x.writeProblem(err)
+		return
+	}
+	x.failure, x.asEvent = e, true
+	x.logProblem(e, p.Status)
+	_ = x.writeBytes(p.Status, eventStream, retryEvent(p, e.RetryAfter)) // it returns nil
+}
+
+// eventRejection returns the response to r on a connection that the listener rejects, if it must be an event. Otherwise, and if
+// r is nil, it returns nil.
+func (s *Server) eventRejection(r *http.Request, why *kv.Error) *http.Response {
+	p := wire.NewProblem(why)
+	if r == nil || !failsAsEvent(r, p.Status) {
+		return nil
+	}
+	body, h := retryEvent(p, why.RetryAfter), protection.Clone()
+	h.Set("Content-Type", eventStream)
+	s.addCORSHeaders(h, r)
+	return &http.Response{
+		StatusCode: http.StatusOK, ProtoMajor: 1, ProtoMinor: 1, Close: true, Header: h,
+		ContentLength: int64(len(body)), Body: io.NopCloser(bytes.NewReader(body)),
+	}
+}

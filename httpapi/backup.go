@@ -32,7 +32,7 @@ func (s *Server) getBackup(ctx context.Context, x *exchange) error {
 	h := x.Header()
 	h.Set("Content-Type", backupType)
 	h.Set("Vary", "Accept-Encoding")
-	compress := lists(x.r.Header, "Accept-Encoding", "zstd")
+	compress := prefersEncoding(x.r.Header, "zstd")
 	if compress {
 		h.Set("Content-Encoding", "zstd")
 	}

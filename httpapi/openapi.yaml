@@ -46,7 +46,7 @@ paths:
         - {$ref: "#/components/parameters/if-none-match"}
         - {name: Range, in: header, description: One range of bytes, schema: {type: string}, example: bytes=0-99}
         - {name: If-Range, in: header, schema: {type: string}}
-        - {name: Accept, in: header, description: application/json by name gives the JSON form, schema: {type: string}}
+        - {name: Accept, in: header, description: application/json gives the JSON form unless the value's type has a higher weight, schema: {type: string}}
       responses:
         "200": {$ref: "#/components/responses/Value"}
         "206": {$ref: "#/components/responses/PartialValue"}
@@ -414,7 +414,8 @@ paths:
       summary: Watch changes
       description: |
         Every change exactly once, in the order of revisions. timeout bounds the start only. With
-        Accept: text/event-stream the lines come as server-sent events; else as application/x-ndjson.
+        Accept: text/event-stream the lines come as server-sent events; else as application/x-ndjson. Server-sent
+        events report a temporary failure (429, 5xx) as 200 with an error event, so that an EventSource reconnects.
       parameters:
         - {$ref: "#/components/parameters/key"}
         - {$ref: "#/components/parameters/prefix"}
@@ -1181,7 +1182,7 @@ components:
     min_revision: {name: min_revision, in: query, description: waits until the node has reached it, schema: {type: integer, format: int64, minimum: 0}}
     revision: {name: revision, in: query, description: reads the past, schema: {type: integer, format: int64, minimum: 1}}
     request-id: {name: Sett-Request-Id, in: header, description: is echoed in the response and in the node's log, schema: {type: string, maxLength: 128}}
-    if-match: {name: If-Match, in: header, description: "a revision in quotes, or *", schema: {type: string}, example: '"42"'}
+    if-match: {name: If-Match, in: header, description: "a revision in quotes, also as a weak tag or with a proxy's suffix such as -gzip, or *", schema: {type: string}, example: '"42"'}
     if-none-match: {name: If-None-Match, in: header, description: "revisions in quotes, or *", schema: {type: string}}
     idempotency-key:
       name: Idempotency-Key

@@ -46,7 +46,7 @@ func (n *Node) recoverCorruptData(ctx context.Context, found error, l net.Listen
 	}
 	report(found, errors.New("the voters have not been asked yet"))
 	server := httpapi.NewProbeOnly(func() []kv.Check { return []kv.Check{{Name: "storage", Detail: *detail.Load()}} },
-		httpapi.Config{ID: n.cfg.ID, TLS: n.clientTLS.server(), Logger: n.log.With("component", "http"), Version: n.opts.Version})
+		httpapi.Config{ID: n.cfg.ID, TLS: n.clientTLS.server(), CORSOrigins: n.cfg.CORSOrigins, Logger: n.log.With("component", "http"), Version: n.opts.Version})
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
 	defer func() {

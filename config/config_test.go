@@ -260,16 +260,15 @@ func TestBadSettingsAreRejected(t *testing.T) {
 		{"unknown nested key", input{yaml: "badger:\n  value_treshold: 1\n"}, `sett.yaml:2: unknown setting "badger.value_treshold"; did you mean badger.value_threshold?`},
 		{"flag's name in YAML", input{yaml: "badger-value-threshold: 1MiB"}, `sett.yaml:1: unknown setting "badger-value-threshold": write it as "badger: {value_threshold: …}"`},
 		{"underscores in YAML", input{yaml: "raft_addr: a:1"}, `sett.yaml:1: unknown setting "raft_addr": write it as "raft-addr"`},
-		{"dotted key", input{yaml: "badger.value_threshold: 1MiB"}, `sett.yaml:1: unknown setting "badger.value_threshold"…`},
-		{"tls", input{yaml: "ssl-cert: x"}, `sett.yaml:1: unknown setting "ssl-cert"`},
+		{"tls", input{yaml: "ssl-cert: x"}, `sett.yaml:1: unknown setting "ssl-cert"; did you mean tls-cert?`},
 		{"key twice", input{yaml: "id: a\nid: b\n"}, `sett.yaml:2: setting "id" is there twice`},
 		{"badger twice", input{yaml: "badger: {sync_writes: true}\nbadger: {sync_writes: false}\n"}, `sett.yaml:2: setting "badger.sync_writes" is there twice`},
 		{"badger no mapping", input{yaml: "badger: 1"}, `sett.yaml:1: want a mapping of settings…`},
 		{"list document", input{yaml: "- a\n- b\n"}, `sett.yaml:1: want a mapping of settings…`},
 		{"two documents", input{yaml: "id: a\n---\nid: b\n"}, `sett.yaml: want one YAML document, found a second one`},
-		{"broken YAML", input{yaml: "id: [a\n"}, `sett.yaml: yaml: line 1: did not find…`},
-		{"list for a scalar", input{yaml: "id: [a, b]"}, `sett.yaml:1: setting "id" wants name`},
-		{"mapping for a list", input{yaml: "join: {a: 1}"}, `sett.yaml:1: setting "join" wants list of host:port`},
+		{"broken YAML", input{yaml: "id: [a\n"}, `sett.yaml:1: a bracket is not closed`},
+		{"list for a scalar", input{yaml: "id: [a, b]"}, `sett.yaml:1: setting "id" wants name, not a list…`},
+		{"mapping for a list", input{yaml: "join: {a: 1}"}, `sett.yaml:1: setting "join" wants list of host:port, not a mapping…`},
 		{"no value", input{yaml: "id: a\nraft-addr:\n"}, `sett.yaml:2: setting "raft-addr" has no value`},
 		{"bad value in YAML", input{yaml: "nonvoter: maybe"}, `bad value "maybe" for nonvoter (yaml sett.yaml:1): want true or false`},
 		{"bad value overridden", input{yaml: "nonvoter: maybe", args: []string{"--nonvoter"}}, `bad value "maybe" for nonvoter (yaml sett.yaml:1): want true or false`},
@@ -286,13 +285,13 @@ func TestBadSettingsAreRejected(t *testing.T) {
 		{"id", input{args: []string{"--id", "a/b"}}, `bad value "a/b" for id (flag --id): want 1 to 128 letters, digits, dots, dashes or underscores`},
 		{"long id", input{args: []string{"--id", strings.Repeat("a", 129)}}, `bad value…`},
 		{"data-dir", input{args: []string{"--data-dir", ""}}, `bad value "" for data-dir (flag --data-dir): want a path, got nothing`},
-		{"size", input{args: []string{"--max-key-bytes", "4 bytes"}}, `bad value "4 bytes" for max-key-bytes (flag --max-key-bytes): want a size such as 1048576, 8MiB or 64MB`},
+		{"size", input{args: []string{"--max-key-bytes", "4 pages"}}, `bad value "4 pages" for max-key-bytes (flag --max-key-bytes): want a size such as 1048576, 8MiB or 64MB`},
 		{"size range", input{args: []string{"--max-value-bytes", "1GiB"}}, `bad value "1GiB" for max-value-bytes (flag --max-value-bytes): want a size from 64 to 32MiB`},
 		{"request floor", input{yaml: "max-request-bytes: 1\n"}, `bad value "1" for max-request-bytes (yaml sett.yaml:1): want a size from 1MiB to 64MiB`},
 		{"key floor", input{args: []string{"--max-key-bytes", "63"}}, `bad value "63" for max-key-bytes (flag --max-key-bytes): want a size from 64 to 28KiB`},
 		{"size overflow", input{args: []string{"--max-value-bytes", "99999999999TiB"}}, `bad value "99999999999TiB" for max-value-bytes…`},
 		{"small memtable", input{yaml: "badger: {mem_table_size: 4MiB}"}, `bad value "4MiB" for badger.mem_table_size (yaml sett.yaml:1): want a size from 8MiB to 128MiB`},
-		{"duration", input{args: []string{"--replace-after", "soon"}}, `bad value "soon" for replace-after (flag --replace-after): want a duration such as 30s or 1h30m, or a number of seconds`},
+		{"duration", input{args: []string{"--replace-after", "soon"}}, `bad value "soon" for replace-after (flag --replace-after): want a duration such as 30s, 1h30m or 7d, or a number of seconds`},
 		{"negative duration", input{args: []string{"--history-retention", "-1h"}}, `bad value "-1h" for history-retention (flag --history-retention): want a duration that is not negative`},
 		{"duration range", input{args: []string{"--replace-after", "0"}}, `bad value "0" for replace-after (flag --replace-after): want a duration from 1s to 24h`},
 		{"fraction", input{args: []string{"--badger-value-log-gc-discard-ratio", "1.5"}}, `bad value "1.5" for badger.value_log_gc_discard_ratio…`},
@@ -404,7 +403,7 @@ func TestEmptyFile(t *testing.T) {
 // Renaming a setting is a breaking change for users.
 func TestNames(t *testing.T) {
 	want := strings.Fields(`config
-		id data-dir http-addr http-advertise raft-addr raft-advertise gossip-addr gossip-advertise bootstrap-expect join nonvoter
+		id data-dir http-addr http-advertise probe-addr trusted-proxies raft-addr raft-advertise gossip-addr gossip-advertise bootstrap-expect join nonvoter
 		cluster-name cluster-secret cluster-secret-file insecure tls-cert tls-key tls-client-ca tls-min-version backup-target backup-interval backup-keep backup-keep-for slow-request debug-addr snapshot-interval snapshot-threshold snapshot-threshold-bytes trailing-logs trailing-logs-bytes install-rate max-key-bytes
 		max-value-bytes max-request-bytes history-retention history-retention-bytes max-inflight-bytes max-connections allowed-hosts cors-origins limit-requests limit-bytes limit-watches limit-connections audit-log audit-keys replace-after remove-dead-after scrub-interval log-level log-format
 		gossip-key badger-enabled badger-single-bucket-mode badger-path badger-sync-writes badger-memory-mode badger-mem-table-size badger-num-mem-tables badger-value-log-file-size

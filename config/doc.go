@@ -6,6 +6,7 @@
 // SETT_RAFT_ADDR in the environment and raft-addr in the file. badger.value_threshold is
 // --badger-value-threshold, SETT_BADGER_VALUE_THRESHOLD and badger: {value_threshold: …}. A
 // flag overrides the environment, which overrides the file, which overrides the default.
+// SETT_DEFAULT_RAFT_ADDR replaces the default.
 // Load checks overridden values too: an unknown name or an invalid value anywhere is an error
 // that names the setting and its source.
 //

@@ -26,7 +26,7 @@ func UnknownShortFlag(err error) (arg string, ok bool) {
 // AddFlags registers --config and a flag for every setting with fs. The flags only store their
 // texts. Load parses them, so that the error for an invalid value is the same for every source.
 func AddFlags(fs *pflag.FlagSet) {
-	fs.String(fileFlag, "", "YAML `file` of settings (environment: "+fileEnv+")")
+	fs.String(fileFlag, "", "YAML `file` of settings; - is standard input (environment: "+fileEnv+")")
 	for _, s := range table() {
 		v := &flagValue{kind: s.binding.kind, list: s.binding.list, text: s.def}
 		usage := s.help

@@ -1,18 +1,18 @@
 package config
 
 import (
+	"bytes"
 	"encoding/base64"
 	"fmt"
-	"io"
-	"os"
 	"strings"
+	"unicode/utf8"
+
+	"github.com/settkv/sett/internal/input"
 )
 
-// maxKeyFileBytes is far more than a file of keys needs.
-const maxKeyFileBytes = 64 << 10
-
 // ReadKeyFile reads the file of badger.encryption_key_file: one key in base64 per line, the current one first, then
-// former ones. A file of exactly 16, 24 or 32 bytes that is not base64 is one raw key. Keys have 16, 24 or 32 bytes. An
+// former ones. A file of exactly 16, 24 or 32 bytes that is not base64 is one raw key. Keys have 16, 24 or 32 bytes. The
+// file may have a byte order mark, UTF-16, CRLF and blanks around a key. The path "-" is standard input, and an
 // empty path returns no keys. Errors never show the content of the file.
 func ReadKeyFile(path string) ([][]byte, error) {
 	return readKeys("badger.encryption_key_file", path, isKey, "base64 of 16, 24 or 32 bytes; make one with: head -c 32 /dev/urandom | base64")
@@ -31,35 +31,47 @@ func readKeys(setting, path string, valid func([]byte) bool, want string) ([][]b
 	if path == "" {
 		return nil, nil
 	}
-	f, err := os.Open(path)
+	b, err := input.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", setting, err)
 	}
-	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, maxKeyFileBytes))
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", setting, err)
+	// The bytes as they are come first. Every version reads them in this way, so a file keeps the key with which
+	// data was encrypted, and which older nodes of the cluster have.
+	forms := [][]byte{b}
+	if text, err := input.Decode(b); err == nil && utf8.Valid(text) {
+		text = bytes.ReplaceAll(text, []byte("\uFEFF"), nil) // files that were joined have several marks
+		forms = append(forms, text, []byte(input.Secret(string(text))))
 	}
-	var keys [][]byte
-	bad := 0 // the first line that holds no key
-	for i, line := range strings.Split(string(b), "\n") {
+	if line, ok := bytes.CutSuffix(b, []byte("\n")); ok { // a raw key with a line end
+		forms = append(forms, bytes.TrimSuffix(line, []byte("\r")))
+	}
+	worst := 1
+	for i, form := range forms {
+		keys, bad := base64Keys(string(form), valid)
+		switch {
+		case bad == 0 && len(keys) > 0:
+			return keys, nil
+		case isKey(form) && valid(form) && (i == 0 || len(keys) == 0):
+			return [][]byte{form}, nil
+		}
+		worst = max(worst, bad)
+	}
+	return nil, fmt.Errorf("line %d of %s %s is no key: want %s", worst, setting, path, want)
+}
+
+// base64Keys returns the keys in the lines of text, up to bad, the first line that holds no key. bad is 0 if there is no such line.
+func base64Keys(text string, valid func([]byte) bool) (keys [][]byte, bad int) {
+	for i, line := range strings.Split(text, "\n") {
 		if line = strings.TrimSpace(line); line == "" {
 			continue
 		}
 		key, err := base64.StdEncoding.DecodeString(line)
 		if err != nil || !valid(key) {
-			bad = i + 1
-			break
+			return keys, i + 1
 		}
 		keys = append(keys, key)
 	}
-	switch {
-	case bad == 0 && len(keys) > 0:
-		return keys, nil
-	case isKey(b) && valid(b):
-		return [][]byte{b}, nil
-	}
-	return nil, fmt.Errorf("line %d of %s %s is no key: want %s", max(bad, 1), setting, path, want)
+	return keys, 0
 }
 
 // isKey reports whether AES accepts b as a key.

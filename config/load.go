@@ -1,15 +1,17 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
-	"slices"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 )
 
@@ -41,43 +43,34 @@ type given struct {
 }
 
 // Load reads and checks all sources. Flags override the environment, which overrides the YAML
-// file of --config (or SETT_CONFIG), which overrides the defaults. Load reads no other file.
-// Its error is one line that names the setting and its source.
+// file of --config (or SETT_CONFIG), which overrides the SETT_DEFAULT_ variables and the defaults.
+// Load reads no other file. Its error is one line that names the setting and its source.
 func Load(src Sources) (*Loaded, error) {
-	settings := table()
-	env, err := fromEnviron(src.Environ, settings)
+	settings, env := table(), environment(src.Environ)
+	if err := env.check(settings); err != nil {
+		return nil, err
+	}
+	file, err := configFile(src.Flags, env)
 	if err != nil {
 		return nil, err
 	}
-	file, err := configFile(src.Flags, src.Environ)
+	yaml, err := fromFile(file, settings)
 	if err != nil {
 		return nil, err
-	}
-	yaml := map[string]given{}
-	if file != "" {
-		data, err := os.ReadFile(file)
-		if err != nil {
-			return nil, fmt.Errorf("read the configuration file: %w", err)
-		}
-		if yaml, err = fromYAML(file, data, settings); err != nil {
-			return nil, err
-		}
 	}
 
 	l := &Loaded{sources: make(map[string]string, len(settings))}
 	for i := range settings {
 		s := &settings[i]
 		l.sources[s.name] = defaultSource
-		if s.def != "" {
-			if err := s.binding.set(&l.Config, []string{s.def}); err != nil {
-				return nil, fmt.Errorf("default of %s: %w", s.name, err)
-			}
+		if err := s.reset(&l.Config); err != nil {
+			return nil, fmt.Errorf("default of %s: %w", s.name, err)
 		}
-		for _, g := range []given{yaml[s.name], env[s.name], fromFlags(src.Flags, s)} {
+		for _, g := range []given{env.given(s.defaultEnv()), yaml[s.name], env.given(s.env()), fromFlags(src.Flags, s)} {
 			if g.source == "" {
 				continue
 			}
-			if err := s.binding.set(&l.Config, g.texts); err != nil {
+			if err := l.apply(s, g, env); err != nil {
 				return nil, badValue(s, g, err)
 			}
 			l.sources[s.name] = g.source
@@ -87,7 +80,7 @@ func Load(src Sources) (*Loaded, error) {
 	if err := l.derive(machineAddrs); err != nil {
 		return nil, err
 	}
-	return l, l.check()
+	return l, cmp.Or(l.check(), l.checkStdin(file), l.checkStranded(env.get(defaultPrefix+"DATA_DIR")))
 }
 
 func badValue(s *setting, g given, err error) error {
@@ -98,56 +91,53 @@ func badValue(s *setting, g given, err error) error {
 }
 
 // configFile returns the path of the YAML file, "" if there is none.
-func configFile(fs *pflag.FlagSet, environ []string) (string, error) {
-	if fs != nil {
-		if f := fs.Lookup(fileFlag); f != nil && f.Changed {
-			if f.Value.String() == "" {
-				return "", errors.New("bad value \"\" for --config: want the path of a YAML file")
-			}
-			return f.Value.String(), nil
+func configFile(fs *pflag.FlagSet, env environment) (string, error) {
+	text, source := env.get(fileEnv), fileEnv
+	if fs != nil && fs.Changed(fileFlag) {
+		if text, source = fs.Lookup(fileFlag).Value.String(), "--"+fileFlag; text == "" {
+			return "", errors.New("bad value \"\" for --config: want the path of a YAML file")
 		}
 	}
-	for _, kv := range environ {
-		if v, ok := strings.CutPrefix(kv, fileEnv+"="); ok {
-			return v, nil
-		}
+	if _, err := os.Lstat(text); err == nil {
+		return text, nil
 	}
-	return "", nil
+	file, err := env.path(text)
+	if err != nil {
+		return "", fmt.Errorf("bad value %q for %s: %w", text, source, err)
+	}
+	return file, nil
 }
 
-// fromEnviron returns the values in the environment, by name of setting. An unknown SETT_
-// variable is an error, because it is probably a typing error.
-func fromEnviron(environ []string, settings []setting) (map[string]given, error) {
-	names := make([]string, len(settings))
-	for i := range settings {
-		names[i] = settings[i].env()
-	}
-	found := map[string]given{}
-	var unknown []string
-	for _, kv := range environ {
-		key, text, _ := strings.Cut(kv, "=")
-		if !strings.HasPrefix(key, envPrefix) || ignoredVariable(key) {
+// checkStdin rejects two files that are both standard input. A certificate and its key may share a file.
+func (l *Loaded) checkStdin(file string) error {
+	c, first := &l.Config, ""
+	for _, f := range []struct{ name, path string }{
+		{"--config", file}, {"cluster-secret-file", c.ClusterSecretFile}, {"badger.encryption_key_file", c.Badger.EncryptionKeyFile},
+		{"tls-client-ca", c.TLS.ClientCA}, {"tls-cert", c.TLS.Cert}, {"tls-key", c.TLS.Key},
+	} {
+		if f.path != input.Stdin {
 			continue
 		}
-		if i := slices.Index(names, key); i < 0 {
-			unknown = append(unknown, key)
-		} else if text != "" {
-			found[settings[i].name] = given{texts: []string{text}, source: "env " + key}
+		if first != "" && first != "tls-cert" {
+			return l.conflict(f.name, "and %s cannot both be standard input: give one of them a file", first)
 		}
+		first = f.name
 	}
-	if len(unknown) > 0 {
-		slices.Sort(unknown)
-		return nil, fmt.Errorf("unknown setting %s in the environment%s; unset it (on Kubernetes, enableServiceLinks: false keeps the variables of other services out)",
-			unknown[0], suggestion(unknown[0], names))
-	}
-	return found, nil
+	return nil
 }
 
-func ignoredVariable(key string) bool {
-	if key == fileEnv || slices.Contains(ClientVariables, key) {
-		return true
+// checkStranded rejects an empty data-dir of the configuration file while dir, the image's default, holds data. Older images
+// override the file, so their nodes have the data in dir. Such a node must not start empty.
+func (l *Loaded) checkStranded(dir string) error {
+	holdsNode := func(dir string) bool {
+		_, err := os.Stat(filepath.Join(dir, "raft"))
+		return err == nil
 	}
-	return strings.HasPrefix(key, eventPrefix) || slices.ContainsFunc(kubernetesPrefixes, func(p string) bool { return strings.HasPrefix(key, p) })
+	if dir == "" || !strings.HasPrefix(l.sources["data-dir"], "yaml ") || !holdsNode(dir) || holdsNode(l.Config.DataDir) {
+		return nil
+	}
+	return l.conflict("data-dir", "is %s, which holds no node, but the default %s holds one: remove data-dir from the file to keep that node, "+
+		"or move its data; to start without that data, set %sDATA_DIR", l.Config.DataDir, dir, envPrefix)
 }
 
 // check checks the settings that depend on each other. Each message names the setting to

@@ -11,11 +11,13 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 )
 
@@ -32,8 +34,9 @@ type binding struct {
 	list bool
 	// set parses texts into the field. A list accepts any number of texts, any other setting
 	// exactly one.
-	set  func(*Config, []string) error
-	show func(*Config) string
+	set   func(*Config, []string) error
+	clear func(*Config)
+	show  func(*Config) string
 }
 
 func bind[T any](t valueType[T], field func(*Config) *T) binding {
@@ -50,7 +53,8 @@ func bind[T any](t valueType[T], field func(*Config) *T) binding {
 			*field(c) = v
 			return nil
 		},
-		show: func(c *Config) string { return t.format(*field(c)) },
+		clear: func(c *Config) { *field(c) = *new(T) },
+		show:  func(c *Config) string { return t.format(*field(c)) },
 	}
 }
 
@@ -59,22 +63,11 @@ func bindList[T any](t valueType[T], field func(*Config) *[]T) binding {
 		kind: "list of " + t.kind,
 		list: true,
 		set: func(c *Config, raw []string) error {
-			var list []T
-			for _, text := range raw {
-				for _, item := range strings.Split(text, ",") {
-					if item = strings.TrimSpace(item); item == "" {
-						continue
-					}
-					v, err := t.parse(item)
-					if err != nil {
-						return err
-					}
-					list = append(list, v)
-				}
-			}
+			list, err := parseList(t, strings.Join(raw, ","))
 			*field(c) = list
-			return nil
+			return err
 		},
+		clear: func(c *Config) { *field(c) = nil },
 		show: func(c *Config) string {
 			items := make([]string, 0, len(*field(c)))
 			for _, v := range *field(c) {
@@ -85,16 +78,70 @@ func bindList[T any](t valueType[T], field func(*Config) *[]T) binding {
 	}
 }
 
+// parseList parses items that are separated by commas. Blanks and line ends separate them too, except within a valid
+// item: base64 may be wrapped over several lines.
+func parseList[T any](t valueType[T], text string) (list []T, err error) {
+	for item := range strings.SplitSeq(text, ",") {
+		item = unquote(item)
+		if v, err := t.parse(item); err == nil && item != "" {
+			list = append(list, v)
+			continue
+		}
+		for _, word := range strings.Fields(item) {
+			v, err := t.parse(word)
+			if err != nil {
+				return nil, err
+			}
+			list = append(list, v)
+		}
+	}
+	return list, nil
+}
+
 func same(s string) string { return s }
 
-// path is the type of a directory's path, which must not be empty.
+const pathKind = "path"
+
+// path is the type of a path, which must not be empty. Loaded.apply has expanded it.
 func path() valueType[string] {
-	return valueType[string]{"path", func(s string) (string, error) {
-		if s == "" {
+	return valueType[string]{pathKind, func(s string) (string, error) {
+		switch word := input.Word(s); {
+		case s == "":
 			return "", errors.New("want a path, got nothing")
+		case word == "true", word == "yes", word == "on", input.Off(word):
+			if _, err := os.Lstat(s); err != nil {
+				return "", fmt.Errorf("want a path; write ./%s if that is its name", s)
+			}
 		}
 		return s, nil
 	}, same}
+}
+
+// logPath is the type of a log's path. - and stdout are standard output.
+func logPath() valueType[string] {
+	t := path()
+	t.parse = func(s string) (string, error) {
+		switch input.Word(s) {
+		case "stdout":
+			return "-", nil
+		case "stderr":
+			return "", errors.New("want a path, or - for standard output; write ./stderr if that is its name")
+		}
+		return path().parse(s)
+	}
+	return t
+}
+
+// orOff returns t for a value whose 0 may also be a word such as never or off.
+func orOff[T int | time.Duration](t valueType[T]) valueType[T] {
+	parse := t.parse
+	t.parse = func(s string) (T, error) {
+		if input.Off(s) {
+			return 0, nil
+		}
+		return parse(s)
+	}
+	return t
 }
 
 // nameBytes is the greatest length of a node's or a cluster's name. It is short, because gossip
@@ -120,14 +167,20 @@ func host() valueType[string] {
 		if _, err := netip.ParseAddr(s); err == nil {
 			return s, nil
 		}
-		return name().parse(s)
+		if input.Off(s) {
+			return "", errors.New("want names or addresses, or all: no client could use the node")
+		}
+		if _, err := name().parse(s); err != nil {
+			return "", errors.New("want a host name or an IP address, without a scheme, a port or a wildcard")
+		}
+		return s, nil
 	}, same}
 }
 
 // origin is the type of a web origin. It parses to the form that browsers send.
 func origin() valueType[string] {
 	return valueType[string]{"origin", func(s string) (string, error) {
-		s = strings.ToLower(s)
+		s = strings.TrimSuffix(strings.ToLower(s), "/") // as a browser's address bar shows it
 		u, err := url.Parse(s)
 		if err != nil || u.Hostname() == "" || s != u.Scheme+"://"+u.Host || strings.Contains(s, "*") {
 			return "", errors.New("want a scheme and a host without a path or a wildcard, such as https://app.example")
@@ -139,7 +192,7 @@ func origin() valueType[string] {
 // oneOf is the type of a setting that accepts only the given words.
 func oneOf(words ...string) valueType[string] {
 	return valueType[string]{strings.Join(words, "|"), func(s string) (string, error) {
-		if slices.Contains(words, s) {
+		if s = input.Word(s); slices.Contains(words, s) {
 			return s, nil
 		}
 		return "", fmt.Errorf("want one of %s", strings.Join(words, ", "))
@@ -151,7 +204,7 @@ func level() valueType[slog.Level] {
 	levels := []slog.Level{slog.LevelDebug, slog.LevelInfo, slog.LevelWarn, slog.LevelError}
 	return valueType[slog.Level]{strings.Join(words, "|"), func(s string) (slog.Level, error) {
 		for i, w := range words {
-			if strings.EqualFold(s, w) {
+			if strings.EqualFold(s, w) || w == "warn" && strings.EqualFold(s, "warning") {
 				return levels[i], nil
 			}
 		}
@@ -160,13 +213,7 @@ func level() valueType[slog.Level] {
 }
 
 func boolean() valueType[bool] {
-	return valueType[bool]{"bool", func(s string) (bool, error) {
-		v, err := strconv.ParseBool(s)
-		if err != nil {
-			return false, errors.New("want true or false")
-		}
-		return v, nil
-	}, strconv.FormatBool}
+	return valueType[bool]{"bool", input.Bool, strconv.FormatBool}
 }
 
 // onlyTrue is the type of a boolean that must be true, for the given reason.
@@ -185,8 +232,8 @@ func onlyTrue(reason string) valueType[bool] {
 // integer is the type of a whole number from low to high, both included.
 func integer[T int | uint32 | uint64](low, high T) valueType[T] {
 	return valueType[T]{"number", func(s string) (T, error) {
-		n, err := strconv.ParseInt(s, 10, 64)
-		if err != nil || n < 0 || uint64(n) < uint64(low) || uint64(n) > uint64(high) {
+		n, err := input.Uint(s)
+		if err != nil || n < uint64(low) || n > uint64(high) {
 			return 0, fmt.Errorf("want a whole number from %d to %d", low, high)
 		}
 		return T(n), nil
@@ -196,15 +243,15 @@ func integer[T int | uint32 | uint64](low, high T) valueType[T] {
 // fraction is the type of a number strictly between 0 and 1.
 func fraction() valueType[float64] {
 	return valueType[float64]{"fraction", func(s string) (float64, error) {
-		f, err := strconv.ParseFloat(s, 64)
-		if err != nil || math.IsNaN(f) || f <= 0 || f >= 1 {
+		f, err := input.Float(s)
+		if err != nil || f <= 0 || f >= 1 {
 			return 0, errors.New("want a number between 0 and 1, for example 0.5")
 		}
 		return f, nil
 	}, func(f float64) string { return strconv.FormatFloat(f, 'g', -1, 64) }}
 }
 
-// duration is the type of a Go duration or a number of seconds, from low to high.
+// duration is the type of a duration from low to high.
 func duration(low, high time.Duration) valueType[time.Duration] {
 	return valueType[time.Duration]{"duration", func(s string) (time.Duration, error) {
 		d, err := ParseDuration(s)
@@ -218,21 +265,9 @@ func duration(low, high time.Duration) valueType[time.Duration] {
 	}, kv.FormatDuration}
 }
 
-// ParseDuration parses a duration in Go's format ("1h30m") or a plain number of seconds
+// ParseDuration parses a duration with units ("1h30m", "7d") or a plain number of seconds
 // ("90", "0.5"). A negative duration is an error.
-func ParseDuration(s string) (time.Duration, error) {
-	if f, err := strconv.ParseFloat(s, 64); err == nil { // kv rejects numbers such as 1e3 and +5
-		s = strconv.FormatFloat(f, 'f', -1, 64) + "s"
-	}
-	d, err := kv.ParseDuration(s)
-	if err != nil {
-		return 0, errors.New("want a duration such as 30s or 1h30m, or a number of seconds")
-	}
-	if d < 0 {
-		return 0, errors.New("want a duration that is not negative")
-	}
-	return d, nil
-}
+func ParseDuration(s string) (time.Duration, error) { return input.Duration(s) }
 
 // seconds returns t with a format that shows the number of seconds.
 func seconds(t valueType[time.Duration]) valueType[time.Duration] {
@@ -248,45 +283,32 @@ func size[T int64 | uint64](low, high T) valueType[T] {
 			return 0, err
 		}
 		if n < uint64(low) || n > uint64(high) {
-			return 0, fmt.Errorf("want a size from %s to %s", shortSize(uint64(low)), shortSize(uint64(high)))
+			hint := ""
+			if n < uint64(low) && n+n/10 >= uint64(low) && n%1000 == 0 { // 8M where 8MiB is the least
+				hint = fmt.Sprintf(", not %d bytes: K, M and G are powers of 1000", n)
+			}
+			return 0, fmt.Errorf("want a size from %s to %s%s", shortSize(uint64(low)), shortSize(uint64(high)), hint)
 		}
 		return T(n), nil
 	}, func(n T) string { return formatSize(uint64(n)) }}
 }
 
-var units = []struct {
-	suffix string
-	bytes  uint64
-}{
-	{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40},
-	{"Ki", 1 << 10}, {"Mi", 1 << 20}, {"Gi", 1 << 30}, {"Ti", 1 << 40},
-	{"KB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"TB", 1e12}, {"B", 1},
-}
-
 // ParseSize parses a number of bytes: plain ("1048576"), or with a unit that is a power of 1024
-// ("8MiB", "8Mi") or of 1000 ("64MB"). It ignores the case of the unit.
+// ("1.5GiB", "8Mi") or of 1000 ("64MB", "512M"). It ignores the case of the unit.
 func ParseSize(s string) (uint64, error) {
-	text, factor := s, uint64(1)
-	for _, u := range units {
-		if rest := len(s) - len(u.suffix); rest > 0 && strings.EqualFold(s[rest:], u.suffix) {
-			text, factor = strings.TrimSpace(s[:rest]), u.bytes
-			break
-		}
-	}
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil || n > math.MaxInt64/factor {
-		return 0, errors.New("want a size such as 1048576, 8MiB or 64MB")
-	}
-	return n * factor, nil
+	n, err := input.Size(s)
+	return uint64(n), err
 }
 
 func shortSize(n uint64) string {
-	for _, u := range slices.Backward(units) {
-		if strings.HasSuffix(u.suffix, "iB") && n >= u.bytes && n%u.bytes == 0 {
-			return strconv.FormatUint(n/u.bytes, 10) + u.suffix
+	unit := ""
+	for _, next := range []string{"KiB", "MiB", "GiB", "TiB"} {
+		if n == 0 || n%1024 != 0 {
+			break
 		}
+		n, unit = n/1024, next
 	}
-	return strconv.FormatUint(n, 10)
+	return strconv.FormatUint(n, 10) + unit
 }
 
 // formatSize returns the exact number of bytes, followed by a short form if there is one.
@@ -373,7 +395,7 @@ func peer(emptyOK bool) valueType[string] {
 func addressHost(s string, lowPort int) (string, error) {
 	host, text, splitErr := net.SplitHostPort(s)
 	port, err := strconv.Atoi(text)
-	if splitErr != nil || err != nil || port < lowPort || port > math.MaxUint16 || strings.ContainsAny(host, " /?#@") {
+	if splitErr != nil || err != nil || port < lowPort || port > math.MaxUint16 || strings.ContainsAny(host, " \t\r\n/?#@") {
 		return "", errors.New("want host:port, for example 10.0.0.1:8080")
 	}
 	return host, nil
@@ -383,7 +405,7 @@ func addressHost(s string, lowPort int) (string, error) {
 func tlsVersion() valueType[uint16] {
 	versions := map[string]uint16{"1.2": tls.VersionTLS12, "1.3": tls.VersionTLS13}
 	return valueType[uint16]{"version", func(s string) (uint16, error) {
-		if v, ok := versions[s]; ok {
+		if v, ok := versions[strings.TrimLeft(input.Word(s), "tlsv ")]; ok {
 			return v, nil
 		}
 		return 0, errors.New("want 1.2 or 1.3")

@@ -1,15 +1,46 @@
 package config
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
+
+// spelling reduces the names that a setting has as a flag, a variable and a key to one.
+func spelling(name string) string {
+	name = strings.NewReplacer("_", "-", ".", "-", " ", "-").Replace(strings.ToLower(strings.TrimSpace(name)))
+	return strings.TrimPrefix(strings.TrimLeft(name, "-"), "sett-")
+}
+
+// synonyms has the names that other stores use for Sett's settings.
+var synonyms = map[string]string{
+	"name": "id", "node": "id", "node-name": "id", "node-id": "id",
+	"peers": "join", "retry-join": "join", "initial-cluster": "join",
+	"port": "http-addr", "http-port": "http-addr", "listen": "http-addr", "listen-client-urls": "http-addr",
+	"raft-port": "raft-addr", "listen-peer-urls": "raft-addr", "gossip-port": "gossip-addr",
+	"cert-file": "tls-cert", "key-file": "tls-key", "encrypt": "cluster-secret",
+}
 
 // suggestion returns the end of an error message that proposes the known name most similar to
 // the unknown one. It returns "" if no known name is similar.
 func suggestion(unknown string, known []string) string {
-	best, distance := "", len(unknown)/4+1
+	typed := spelling(unknown)
+	best, distance := "", len(typed)/4+1
+	var related []string // names that have the typed one as a part, or the reverse
 	for _, name := range known {
-		if d := editDistance(unknown, name); d < distance {
+		s := spelling(name)
+		d := editDistance(typed, s)
+		if synonyms[typed] == s {
+			d = 0
+		}
+		if d < distance {
 			best, distance = name, d
 		}
+		if strings.Contains("-"+s+"-", "-"+typed+"-") || strings.HasPrefix(typed, s) && len(s) > 4 {
+			related = append(related, name)
+		}
+	}
+	if best == "" && len(related) <= 4 {
+		best = strings.Join(related, " or ")
 	}
 	if best == "" {
 		return ""
@@ -17,22 +48,24 @@ func suggestion(unknown string, known []string) string {
 	return fmt.Sprintf("; did you mean %s?", best)
 }
 
-// editDistance returns the Levenshtein distance of a and b.
+// editDistance returns the number of insertions, deletions, replacements and swaps of neighbours that turn a into b.
 func editDistance(a, b string) int {
-	row := make([]int, len(b)+1)
+	before, last, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
 	}
 	for i := 1; i <= len(a); i++ {
-		diagonal := row[0]
+		before, last, row = last, row, before
 		row[0] = i
 		for j := 1; j <= len(b); j++ {
-			cost := diagonal
+			cost := last[j-1]
 			if a[i-1] != b[j-1] {
 				cost++
 			}
-			diagonal = row[j]
-			row[j] = min(cost, row[j]+1, row[j-1]+1)
+			row[j] = min(cost, last[j]+1, row[j-1]+1)
+			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
+				row[j] = min(row[j], before[j-2]+1)
+			}
 		}
 	}
 	return row[len(b)]

@@ -17,7 +17,8 @@ type setting struct {
 	name string
 	// def is the text of the default value.
 	def string
-	// defDoc replaces def in help and manual if the default is determined at start.
+	// defDoc replaces def in help and manual if the default is determined at start, or is a word such as none.
+	// As a value, it means the default.
 	defDoc string
 	help   string
 	// cluster marks a setting whose value is replicated once the cluster is formed.
@@ -39,25 +40,11 @@ func (s *setting) env() string {
 	return envPrefix + strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(s.name))
 }
 
-const (
-	envPrefix = "SETT_"
-	// badgerPrefix is the prefix of the settings in the nested YAML mapping "badger".
-	badgerPrefix = "badger."
-)
+// defaultEnv returns the name of the variable that replaces the default.
+func (s *setting) defaultEnv() string { return defaultPrefix + strings.TrimPrefix(s.env(), envPrefix) }
 
-// ClientVariables are the environment variables of the client commands; a node
-// ignores them.
-var ClientVariables = []string{
-	"SETT_ENDPOINTS", "SETT_OUTPUT", "SETT_TIMEOUT", "SETT_TOKEN", "SETT_CACERT", "SETT_CERT", "SETT_KEY",
-}
-
-// kubernetesPrefixes begin the variables that Kubernetes sets in every container for
-// a service named "sett".
-var kubernetesPrefixes = []string{"SETT_PORT", "SETT_SERVICE_"}
-
-// eventPrefix begins the variables that `sett watch --exec` sets for its commands. Such a
-// command may start a node.
-const eventPrefix = "SETT_EVENT_"
+// badgerPrefix is the prefix of the settings in the nested YAML mapping "badger".
+const badgerPrefix = "badger."
 
 const (
 	// minMemTableBytes is the smallest memtable. A Badger transaction holds at most 15 % of a
@@ -76,7 +63,7 @@ func table() []setting {
 func nodeSettings() []setting {
 	return []setting{
 		{name: "id", defDoc: "host name", binding: bind(name(), func(c *Config) *string { return &c.ID }),
-			help: "name of the node, for people and for the API; stored in the data directory, and a later start with another id fails"},
+			help: "name of the node, for people and for the API; stored in the data directory. Without it the stored id holds, and a start with another id fails"},
 		{name: "data-dir", def: "./sett-data", binding: bind(path(), func(c *Config) *string { return &c.DataDir }),
 			help: "directory for all durable data, except a data store in badger.path; locked, one process at a time"},
 		{name: "http-addr", def: "127.0.0.1:8080", binding: bind(address(), func(c *Config) *string { return &c.HTTPAddr }),
@@ -93,7 +80,7 @@ func nodeSettings() []setting {
 			help: "where to listen for gossip, TCP and UDP, between nodes"},
 		{name: "gossip-advertise", defDoc: "from gossip-addr", binding: bind(peer(true), func(c *Config) *string { return &c.GossipAdvertise }),
 			help: "gossip-addr as others reach it"},
-		{name: "bootstrap-expect", def: "0", binding: bind(integer(0, 99), func(c *Config) *int { return &c.BootstrapExpect }),
+		{name: "bootstrap-expect", def: "0", binding: bind(orOff(integer(0, 99)), func(c *Config) *int { return &c.BootstrapExpect }),
 			help: "form a new cluster once this many servers see each other; 1 is alone, 0 never; ignored forever once the node holds Raft state"},
 		{name: "join", defDoc: "none", binding: bindList(peer(false), func(c *Config) *[]string { return &c.Join }),
 			help: "gossip addresses to contact, retried forever"},
@@ -158,7 +145,7 @@ func nodeSettings() []setting {
 			help: "open watches of each token and each address on this node"},
 		{name: "limit-connections", def: "0", defDoc: "none", binding: bind(integer(0, math.MaxInt32), func(c *Config) *int { return &c.LimitConnections }),
 			help: "open connections of each address to this node; beyond it a connection gets 429 and is closed"},
-		{name: "audit-log", defDoc: "none", binding: bind(path(), func(c *Config) *string { return &c.AuditLog }),
+		{name: "audit-log", defDoc: "none", binding: bind(logPath(), func(c *Config) *string { return &c.AuditLog }),
 			help: "file that gets a line of JSON for each write, each rejected request, each backup and each change of the cluster; - is standard output"},
 		{name: "audit-keys", def: AuditPlain, binding: bind(oneOf(AuditPlain, AuditHash), func(c *Config) *string { return &c.AuditKeys }),
 			help: "keys in the audit log: plain shows them, hash the SHA-256 of each key, prefix and cursor", idle: withoutAudit},
@@ -176,7 +163,7 @@ func nodeSettings() []setting {
 			help: "how many of the newest backups are always kept", idle: withoutTarget},
 		{name: "backup-keep-for", def: "0s", binding: bind(duration(0, 100*365*24*time.Hour), func(c *Config) *time.Duration { return &c.BackupKeepFor }),
 			help: "how long older backups are kept as well", idle: withoutTarget},
-		{name: "slow-request", def: "1s", binding: bind(duration(0, 24*time.Hour), func(c *Config) *time.Duration { return &c.SlowRequest }),
+		{name: "slow-request", def: "1s", binding: bind(orOff(duration(0, 24*time.Hour)), func(c *Config) *time.Duration { return &c.SlowRequest }),
 			help: "log requests that take longer than this, with the time of each step, one a second at most; 0 logs none"},
 		{name: "debug-addr", defDoc: "none", binding: bind(loopback(), func(c *Config) *string { return &c.DebugAddr }),
 			help: "where to serve Go's profiles (/debug/pprof/) and variables (/debug/vars), for this machine only"},

@@ -8,30 +8,56 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/settkv/sett/internal/input"
 )
 
-// fromYAML returns the values in the file, by name of setting. An unknown or repeated key is
-// an error.
-func fromYAML(file string, data []byte, settings []setting) (map[string]given, error) {
-	dec := yaml.NewDecoder(bytes.NewReader(data))
-	var doc yaml.Node
-	switch err := dec.Decode(&doc); {
-	case errors.Is(err, io.EOF): // empty
+// fromFile returns the values in a YAML file, by name of setting. An unknown or repeated key is
+// an error. An empty path has no values.
+func fromFile(file string, settings []setting) (map[string]given, error) {
+	if file == "" {
 		return nil, nil
-	case err != nil:
-		return nil, fmt.Errorf("%s: %s", file, strings.Join(strings.Fields(err.Error()), " ")) // on one line
 	}
-	var more yaml.Node
-	if err := dec.Decode(&more); !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%s: want one YAML document, found a second one", file)
+	text, err := input.ReadText(file)
+	if err != nil {
+		return nil, fmt.Errorf("read the configuration file: %w", err)
+	}
+	if file == input.Stdin {
+		file = "stdin"
+	}
+	root, err := document(file, text)
+	if root == nil {
+		return nil, err
 	}
 	r := yamlReader{file: file, byName: make(map[string]*setting, len(settings)), found: map[string]given{}}
 	for i := range settings {
 		r.byName[settings[i].name] = &settings[i]
 		r.names = append(r.names, settings[i].name)
 	}
-	return r.found, r.mapping(doc.Content[0], "")
+	return r.found, r.mapping(root, "")
 }
+
+// document returns the only YAML document in text that is not empty, or nil.
+func document(file string, text []byte) (root *yaml.Node, err error) {
+	for dec := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var doc yaml.Node
+		switch err := dec.Decode(&doc); {
+		case errors.Is(err, io.EOF):
+			return root, nil
+		case err != nil:
+			return nil, syntaxError(file, text, err)
+		case isNull(doc.Content[0]):
+		case root != nil:
+			return nil, fmt.Errorf("%s: want one YAML document, found a second one", file)
+		case doc.Content[0].Kind == yaml.ScalarNode:
+			return nil, syntaxError(file, text, errors.New(wantMapping))
+		default:
+			root = doc.Content[0]
+		}
+	}
+}
+
+const wantMapping = `want a mapping of settings, such as "raft-addr: 10.0.0.1:7000"`
 
 type yamlReader struct {
 	file   string
@@ -50,7 +76,7 @@ func (r *yamlReader) mapping(n *yaml.Node, prefix string) error {
 		return nil
 	}
 	if n.Kind != yaml.MappingNode {
-		return r.errorf(n, "want a mapping of settings, such as \"raft-addr: 10.0.0.1:7000\"")
+		return r.errorf(n, wantMapping)
 	}
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := n.Content[i], resolve(n.Content[i+1])
@@ -62,7 +88,7 @@ func (r *yamlReader) mapping(n *yaml.Node, prefix string) error {
 		}
 		name := prefix + key.Value
 		s, ok := r.byName[name]
-		if !ok || prefix == "" && strings.HasPrefix(name, badgerPrefix) {
+		if !ok {
 			return r.unknown(key, prefix)
 		}
 		if _, ok := r.found[name]; ok {
@@ -77,16 +103,26 @@ func (r *yamlReader) mapping(n *yaml.Node, prefix string) error {
 	return nil
 }
 
+// unknown returns the error for a key that names no setting.
 func (r *yamlReader) unknown(key *yaml.Node, prefix string) error {
-	for name, s := range r.byName {
-		if name != key.Value && (s.flag() == key.Value || s.env() == key.Value || name == strings.ReplaceAll(key.Value, "_", "-")) {
-			if rest, ok := strings.CutPrefix(name, badgerPrefix); ok {
-				return r.errorf(key, "unknown setting %q: write it as \"badger: {%s: …}\"", prefix+key.Value, rest)
-			}
-			return r.errorf(key, "unknown setting %q: write it as %q", prefix+key.Value, name)
+	typed := prefix + key.Value
+	if strings.Contains(typed, "\u00a0") {
+		return r.errorf(key, "unknown setting %q: it has a no-break space, as text from a web page often has; replace it with a space", typed)
+	}
+	for _, name := range r.names {
+		rest, nested := strings.CutPrefix(name, badgerPrefix)
+		switch s := spelling(key.Value); {
+		case nested && prefix == "" && s == spelling(rest):
+			return r.errorf(key, "unknown setting %q: indent it below \"badger:\", or write it as %q", typed, name)
+		case !nested && prefix != "" && s == spelling(name):
+			return r.errorf(key, "unknown setting %q: %s is not part of \"badger:\"; remove its indentation", typed, name)
+		case nested && (s == spelling(name) || s == spelling(rest)):
+			return r.errorf(key, "unknown setting %q: write it as \"badger: {%s: …}\"", typed, rest)
+		case s == spelling(name):
+			return r.errorf(key, "unknown setting %q: write it as %q", typed, name)
 		}
 	}
-	return r.errorf(key, "unknown setting %q%s", prefix+key.Value, suggestion(prefix+key.Value, r.names))
+	return r.errorf(key, "unknown setting %q%s", typed, suggestion(typed, r.names))
 }
 
 // texts returns the texts of a scalar, or of a sequence of scalars.
@@ -96,7 +132,12 @@ func (r *yamlReader) texts(n *yaml.Node, s *setting) ([]string, error) {
 		if s.binding.list {
 			return nil, nil
 		}
+		if n.Value != "" {
+			return nil, r.errorf(n, "setting %q has no value: %s is null in YAML; remove the line, or put the value in quotes", s.name, n.Value)
+		}
 		return nil, r.errorf(n, "setting %q has no value", s.name)
+	case !strings.HasPrefix(n.Tag, "!!") || n.Tag == "!!binary":
+		return nil, r.errorf(n, "setting %q has the YAML tag %s, which Sett does not evaluate; write the value itself", s.name, n.Tag)
 	case n.Kind == yaml.ScalarNode:
 		return []string{n.Value}, nil
 	case n.Kind == yaml.SequenceNode && s.binding.list:
@@ -109,7 +150,11 @@ func (r *yamlReader) texts(n *yaml.Node, s *setting) ([]string, error) {
 		}
 		return texts, nil
 	}
-	return nil, r.errorf(n, "setting %q wants %s", s.name, s.binding.kind)
+	found := "a list; a value that begins with [ needs quotes"
+	if n.Kind == yaml.MappingNode {
+		found = "a mapping; check the indentation, and put a value that begins with { in quotes"
+	}
+	return nil, r.errorf(n, "setting %q wants %s, not %s", s.name, s.binding.kind, found)
 }
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.Tag == "!!null" }

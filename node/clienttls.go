@@ -3,8 +3,6 @@ package node
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -13,6 +11,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/input"
 )
 
 // reloadInterval is the interval at which the files of the certificates are compared with those in use.
@@ -53,8 +52,9 @@ func (c *clientTLS) server() *tls.Config {
 // reload reads the files if they have changed. After an error the former certificates stay in use.
 func (c *clientTLS) reload() (changed bool, err error) {
 	seen := c.seen
+	changed = c.now.Load() == nil
 	for i, path := range []string{c.cfg.Cert, c.cfg.Key, c.cfg.ClientCA} {
-		if path == "" {
+		if path == "" || path == input.Stdin {
 			continue
 		}
 		info, err := os.Stat(path)
@@ -68,20 +68,16 @@ func (c *clientTLS) reload() (changed bool, err error) {
 	if !changed {
 		return false, nil
 	}
-	cert, err := tls.LoadX509KeyPair(c.cfg.Cert, c.cfg.Key)
+	cert, err := input.KeyPair(c.cfg.Cert, c.cfg.Key)
 	if err != nil {
 		return false, fmt.Errorf("tls-cert %s with tls-key %s: %w", c.cfg.Cert, c.cfg.Key, err)
 	}
 	next := &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: c.cfg.MinVersion, NextProtos: []string{"h2", "http/1.1"}}
 	if c.cfg.ClientCA != "" {
-		pem, err := os.ReadFile(c.cfg.ClientCA)
-		if err != nil {
+		if next.ClientCAs, err = input.CertPool(c.cfg.ClientCA); err != nil {
 			return false, fmt.Errorf("tls-client-ca: %w", err)
 		}
-		next.ClientCAs, next.ClientAuth = x509.NewCertPool(), tls.RequireAndVerifyClientCert
-		if !next.ClientCAs.AppendCertsFromPEM(pem) {
-			return false, errors.New("tls-client-ca: " + c.cfg.ClientCA + " has no certificate in PEM")
-		}
+		next.ClientAuth = tls.RequireAndVerifyClientCert
 	}
 	if until := time.Until(cert.Leaf.NotAfter); until < 0 {
 		c.log.Warn("the certificate for clients has expired; clients will reject it", "file", c.cfg.Cert, "expired", cert.Leaf.NotAfter)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"strconv"
 	"strings"
 )
 
@@ -24,11 +25,14 @@ func Path(s string) (string, error) {
 	}
 	name, rest := s[1:end], s[end:]
 	if name == "" {
-		home, err := os.UserHomeDir()
-		if err != nil {
-			return "", fmt.Errorf("want a path without ~, because %w", err)
+		if home, err := os.UserHomeDir(); err == nil {
+			return home + rest, nil
 		}
-		return home + rest, nil
+		u, err := user.LookupId(strconv.Itoa(os.Getuid())) // a service often has no $HOME
+		if err != nil {
+			return "", fmt.Errorf("want a path without ~, because $HOME is not set: %w", err)
+		}
+		return u.HomeDir + rest, nil
 	}
 	if u, err := user.Lookup(name); err == nil {
 		return u.HomeDir + rest, nil

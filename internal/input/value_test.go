@@ -81,6 +81,4 @@ func TestPath(t *testing.T) {
 	}
 	check(t, Path, map[string]string{"~/a/../b/": "/home/ann/a/../b/", "a/~": "a/~", "-": "-", "~/old": "~/old", "~no-such-user": "~no-such-user"},
 		map[string]string{"~no-such-user/a": "no user"})
-	t.Setenv("HOME", "")
-	check(t, Path, nil, map[string]string{"~/a": "$HOME"})
 }

@@ -17,7 +17,7 @@ func Bool(s string) (bool, error) {
 	case "false", "f", "no", "n", "off", "0":
 		return false, nil
 	}
-	return false, errors.New("want true or false (or yes or no, on or off, 1 or 0)")
+	return false, errors.New("want true or false")
 }
 
 // Off reports whether s is a word that turns off a limit or a timer, such as none, never or unlimited. Use it only

@@ -1,13 +1,14 @@
 package httpapi
 
 import (
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -40,6 +41,9 @@ func parseParams(raw string, allowed []string) (params, error) {
 		if _, twice := p[name]; twice {
 			return nil, kv.Errorf(kv.CodeInvalidArgument, "query parameter %s is given twice", quote(name))
 		}
+		if name == "op" || name == "consistency" { // their values are words
+			value = input.Word(value)
+		}
 		p[name] = value
 	}
 	return p, nil
@@ -64,16 +68,17 @@ func (p params) has(name string) bool {
 // flag reports whether a boolean parameter is on. checkFlags must have verified its value.
 func (p params) flag(name string) bool {
 	v, ok := p[name]
-	return ok && v != "0" && v != "false"
+	on, _ := input.Bool(v)
+	return on || ok && v == ""
 }
 
 // checkFlags verifies the values of boolean parameters.
 func (p params) checkFlags(names ...string) error {
 	for _, name := range names {
-		switch v := p[name]; v {
-		case "", "0", "1", "true", "false":
-		default:
-			return badParam(name, "%s is neither 1 nor 0", quote(v))
+		if v := p[name]; v != "" {
+			if _, err := input.Bool(v); err != nil {
+				return badParam(name, "%s is neither true nor false", quote(v))
+			}
 		}
 	}
 	return nil
@@ -84,22 +89,21 @@ func (p params) revision(name string) (kv.Revision, error) {
 	if !ok {
 		return 0, nil
 	}
-	n, err := strconv.ParseUint(v, 10, 64)
+	n, err := input.Revision(v)
 	if err != nil {
 		return 0, badParam(name, "%s is not a revision (a decimal number)", quote(v))
 	}
 	return kv.Revision(n), nil
 }
 
-// duration parses "1m30s", "500ms" or a number of seconds. The result must be between low and high, inclusive.
+// duration parses "1m30s", "7d" or a number of seconds. The result must be between low and high, inclusive.
 func (p params) duration(name string, low, high time.Duration) (time.Duration, error) {
 	v := p[name]
-	d, err := kv.ParseDuration(v)
-	tooBig := err != nil && v != "" && strings.Trim(v, "0123456789") == ""
-	if err != nil && !tooBig {
-		return 0, badParam(name, "%s is neither a duration such as 30s or 1h30m nor a number of seconds", quote(v))
+	d, err := input.Duration(v)
+	if err != nil && !errors.Is(err, input.ErrRange) {
+		return 0, badParam(name, "%s: %v", quote(v), err)
 	}
-	if tooBig || d < low || d > high {
+	if err != nil || d < low || d > high {
 		return 0, badParam(name, "%s is not between %s and %s", quote(v), kv.FormatDuration(low), kv.FormatDuration(high))
 	}
 	return d, nil
@@ -110,16 +114,16 @@ func (p params) number(name string, low, high, otherwise int) (int, error) {
 	if !p.has(name) {
 		return otherwise, nil
 	}
-	n, err := strconv.ParseUint(p[name], 10, 31)
-	if err != nil || int(n) < low || int(n) > high {
+	n, err := input.Int(p[name])
+	if err != nil || n < int64(low) || n > int64(high) {
 		return 0, badParam(name, "%s is not a number from %d to %d", quote(p[name]), low, high)
 	}
 	return int(n), nil
 }
 
-// ttl parses the ttl parameter. It returns 0 if there is none.
+// ttl parses the ttl parameter. It returns 0 if there is none, or if a put says "never". A touch can't remove a TTL.
 func (p params) ttl() (time.Duration, error) {
-	if !p.has("ttl") {
+	if !p.has("ttl") || input.Off(p["ttl"]) && !p.has("op") {
 		return 0, nil
 	}
 	d, err := wire.ParseTTL(p["ttl"])

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/settkv/sett/internal/input"
 )
 
 // Revision is the store's logical clock. An empty store has revision 1, and every transaction
@@ -249,9 +251,9 @@ const (
 
 var levelNames = []string{Linearizable: "linearizable", Leader: "leader", Stale: "stale"}
 
-// ParseConsistency reads a level as the HTTP API spells it; "" is Linearizable.
+// ParseConsistency reads a level as the HTTP API spells it, in upper or lower case; "" is Linearizable.
 func ParseConsistency(s string) (Consistency, bool) {
-	i := slices.Index(levelNames, cmp.Or(s, levelNames[Linearizable]))
+	i := slices.Index(levelNames, cmp.Or(input.Word(s), levelNames[Linearizable]))
 	return Consistency(max(i, 0)), i >= 0
 }
 

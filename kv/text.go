@@ -6,6 +6,8 @@ import (
 	"errors"
 	"strings"
 	"time"
+
+	"github.com/settkv/sett/internal/input"
 )
 
 // UnmarshalStrict decodes JSON that a node has stored. Unlike json.Unmarshal, it rejects unknown fields.
@@ -19,12 +21,12 @@ func UnmarshalStrict(b []byte, v any) error {
 	return err
 }
 
-// ParseDuration parses a duration such as "1h30m", or a number of seconds.
+// ParseDuration parses a duration such as "1h30m" or "7d", or a number of seconds. It may be negative.
 func ParseDuration(v string) (time.Duration, error) {
-	if v != "" && strings.Trim(v, "0123456789.") == "" {
-		v += "s"
+	if d, err := time.ParseDuration(v); err == nil && d < 0 {
+		return d, nil
 	}
-	return time.ParseDuration(v)
+	return input.Duration(v)
 }
 
 // FormatDuration is like time.Duration.String, but returns "1h" instead of "1h0m0s". Settings and messages use it.

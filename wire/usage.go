@@ -1,6 +1,11 @@
 package wire
 
-import "github.com/settkv/sett/kv"
+import (
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/settkv/sett/kv"
+)
 
 // Usage is the JSON form of what directories hold. Next continues the list, if the limit has ended it.
 type Usage struct {
@@ -55,6 +60,16 @@ type Quota struct {
 	Prefix       text `json:"prefix,omitzero"`
 	PrefixBase64 blob `json:"prefix_base64,omitzero"`
 	kv.Quota
+}
+
+// UnmarshalJSONFrom implements json.UnmarshalerFrom. It accepts a size with a unit for the bytes.
+func (f *Quota) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
+	type plain Quota // without this method
+	typed := struct {
+		*plain
+		Bytes *limit `json:"bytes"`
+	}{(*plain)(f), (*limit)(&f.Bytes)}
+	return json.UnmarshalDecode(dec, &typed)
 }
 
 // NewQuota returns the JSON form of q.

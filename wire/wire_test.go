@@ -152,7 +152,7 @@ func TestErrorsSayWhere(t *testing.T) {
 		`{"then":[{"put":{"key":"a","value":"","by":7}}]}`:              `the JSON body has an unknown field "/then/0/put/by"; here it takes key, key_base64, value, value_base64, content_type, ttl`,
 		`{"then":[{"put":{"key":"a","key_base64":"YQ==","value":""}}]}`: `the JSON body has a bad value at "/then/0": it is given as text and as base64; give one of them`,
 		`{"then":[{"put":{"key":"a","value_base64":"YR=="}}]}`:          `the JSON body has a bad value at "/then/0/put/value_base64": it takes base64 of the standard alphabet, padded`,
-		`{"then":[{"put":{"key":"a","value":"","ttl":"soon"}}]}`:        `the JSON body has a bad value at "/then/0/put/ttl": "soon" is neither a duration such as 30s or 1h30m nor a number of seconds`,
+		`{"then":[{"put":{"key":"a","value":"","ttl":"soon"}}]}`:        `the JSON body has a bad value at "/then/0/put/ttl": "soon": want a duration such as 30s, 1h30m or 7d, or a number of seconds`,
 		`{"then":[{"incr":{"key":"a","by":1.5}}]}`:                      `the JSON body has a bad value at "/then/0/incr/by": it takes a whole number of 64 bits, without fraction or exponent`,
 		`{"then":[{"range":{"reverse":1}}]}`:                            `the JSON body has a bad value at "/then/0/range/reverse": it takes true or false`,
 		`{"if":[{"key":"a","version":{"eq":-1}}]}`:                      `the JSON body has a bad value at "/if/0/version/eq": it takes a whole number from 0 to 2^64-1, without fraction or exponent`,
@@ -245,7 +245,7 @@ func TestSettings(t *testing.T) {
 	if got, err := ParseSettings([]byte(`{"max_key_bytes":64,"history_retention":"30m"}`)); err != nil || got.Apply(now) != want {
 		t.Errorf("%+v, %v", got, err)
 	}
-	for _, bad := range []string{``, `{"max_key_bytes":63}`, `{"max_value_bytes":1}`, `{"max_request_bytes":1000}`, `{"history_retention":30}`, `{"history_retention":"-1s"}`, `{"history_retention":"30"}`, `{"x":1}`, `{"max_key_bytes":null}`} {
+	for _, bad := range []string{``, `{"max_key_bytes":63}`, `{"max_value_bytes":1}`, `{"max_request_bytes":1000}`, `{"history_retention":true}`, `{"history_retention":"-1s"}`, `{"history_retention":"never"}`, `{"x":1}`, `{"max_key_bytes":null}`} {
 		if got, err := ParseSettings([]byte(bad)); kv.AsError(err).Code != kv.CodeInvalidArgument || got != (kv.SettingsChange{}) {
 			t.Errorf("%s: %+v, %v", bad, got, err)
 		}

@@ -1,0 +1,82 @@
+package wire
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/settkv/sett/internal/input"
+)
+
+// readScalar reads a JSON string or number, and parses its text. takes describes the value for an error.
+func readScalar[T any](dec *jsontext.Decoder, takes string, parse func(string) (T, error)) (v T, err error) {
+	token, err := dec.ReadToken()
+	if err != nil {
+		return v, err
+	}
+	if k := token.Kind(); k != jsontext.KindString && k != jsontext.KindNumber {
+		return v, errors.New("it takes " + takes)
+	}
+	return parse(token.String())
+}
+
+// quoting returns parse with errors that name the text.
+func quoting[T any](parse func(string) (T, error)) func(string) (T, error) {
+	return func(s string) (T, error) {
+		v, err := parse(s)
+		if err != nil {
+			err = fmt.Errorf("%s: %w", Quote(s), err)
+		}
+		return v, err
+	}
+}
+
+const takesDuration = `a duration such as "30s", or a number of seconds`
+
+// duration is a duration in a request: a string such as "7d", or a number of seconds.
+type duration time.Duration
+
+// UnmarshalJSONFrom implements json.UnmarshalerFrom.
+func (d *duration) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
+	v, err := readScalar(dec, takesDuration, quoting(input.Duration))
+	*d = duration(v)
+	return err
+}
+
+// size is a number of bytes in a request: a number, or a string such as "8MiB".
+type size uint64
+
+// UnmarshalJSONFrom implements json.UnmarshalerFrom.
+func (s *size) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
+	v, err := readScalar(dec, takesSize, quoting(parseSize))
+	*s = size(v)
+	return err
+}
+
+// limit is a size whose 0 means no limit, so it may also be a word such as "none".
+type limit uint64
+
+// UnmarshalJSONFrom implements json.UnmarshalerFrom.
+func (l *limit) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
+	v, err := readScalar(dec, takesSize, quoting(func(s string) (uint64, error) {
+		if input.Off(s) {
+			return 0, nil
+		}
+		return parseSize(s)
+	}))
+	*l = limit(v)
+	return err
+}
+
+const takesSize = `a number of bytes, or a size such as "8MiB"`
+
+// parseSize is input.Size for a field whose plain numbers may use all 64 bits.
+func parseSize(s string) (uint64, error) {
+	if n, err := input.Uint(s); err == nil {
+		return n, nil
+	}
+	n, err := input.Size(s)
+	return uint64(n), err
+}

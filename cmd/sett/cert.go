@@ -15,11 +15,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/input"
 )
 
 const (
@@ -43,11 +45,15 @@ An existing CA is reused. The certificates last a year.
 In production, use your organisation's CA.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			hosts := args[1:]
+			dir, err := input.Path(args[0])
+			if err != nil {
+				return usagef("bad value %q for DIR: %w", args[0], err)
+			}
+			hosts := input.List(strings.Join(args[1:], ","))
 			if len(hosts) == 0 {
 				hosts = []string{"localhost", "127.0.0.1", "::1"}
 			}
-			return makeCertificates(args[0], hosts)
+			return makeCertificates(dir, hosts)
 		},
 	}
 }
@@ -95,7 +101,7 @@ func loadAuthority(dir string) (*tls.Certificate, error) {
 			return nil, err
 		}
 	}
-	ca, err := tls.LoadX509KeyPair(filepath.Join(dir, "ca.pem"), filepath.Join(dir, "ca-key.pem"))
+	ca, err := input.KeyPair(filepath.Join(dir, "ca.pem"), filepath.Join(dir, "ca-key.pem"))
 	return &ca, err
 }
 

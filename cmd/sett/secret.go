@@ -27,7 +27,7 @@ same one, as cluster-secret or in the file of cluster-secret-file.`,
 			secret := make([]byte, 32)
 			rand.Read(secret) // never fails
 			line := base64.StdEncoding.EncodeToString(secret) + "\n"
-			if path == "" {
+			if path == "" || path == "-" {
 				_, err := fmt.Fprint(a.out, line)
 				return err
 			}
@@ -41,7 +41,7 @@ same one, as cluster-secret or in the file of cluster-secret-file.`,
 			return files.Replace(path, []byte(line))
 		},
 	}
-	create.Flags().Var((*nonEmpty)(&path), "file", "write the secret to this file; an existing file is never replaced")
+	create.Flags().Var((*nonEmpty)(&path), "file", "write the secret to this file, or to standard output for -; an existing file is never replaced")
 	cmd.AddCommand(create)
 	return cmd
 }

@@ -1,0 +1,38 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/config"
+)
+
+// typeFlags makes the flags of cmd and of all commands below it read values as the settings do.
+func typeFlags(cmd *cobra.Command) {
+	config.TypeFlags(cmd.Flags())
+	config.TypeFlags(cmd.PersistentFlags())
+	for _, sub := range cmd.Commands() {
+		typeFlags(sub)
+	}
+	if cmd.HasSubCommands() {
+		return
+	}
+	cmd.SetFlagErrorFunc(withFlagHint)
+	// cobra checks the arguments between parsing the flags and any use of them.
+	check := cmd.Args
+	if check == nil {
+		check = cobra.ArbitraryArgs
+	}
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		config.FinishFlags(cmd.Flags())
+		return withFlagHint(cmd, check(cmd, args))
+	}
+}
+
+func withFlagHint(cmd *cobra.Command, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w%s", err, config.FlagHint(cmd.Flags(), err))
+}

@@ -38,24 +38,18 @@ func (s *Settings) Settings() (kv.ClusterSettings, error) {
 // bounds.
 func ParseSettings(body []byte) (c kv.SettingsChange, err error) {
 	var f struct {
-		HistoryRetention      *string `json:"history_retention"`
-		HistoryRetentionBytes *uint64 `json:"history_retention_bytes"`
-		MaxKeyBytes           *uint64 `json:"max_key_bytes"`
-		MaxValueBytes         *uint64 `json:"max_value_bytes"`
-		MaxRequestBytes       *uint64 `json:"max_request_bytes"`
+		HistoryRetention      *duration `json:"history_retention"`
+		HistoryRetentionBytes *limit    `json:"history_retention_bytes"`
+		MaxKeyBytes           *size     `json:"max_key_bytes"`
+		MaxValueBytes         *size     `json:"max_value_bytes"`
+		MaxRequestBytes       *size     `json:"max_request_bytes"`
 	}
 	if err := Parse(body, &f); err != nil {
 		return c, err
 	}
 	c = kv.SettingsChange{
-		HistoryRetentionBytes: f.HistoryRetentionBytes, MaxKeyBytes: f.MaxKeyBytes, MaxValueBytes: f.MaxValueBytes, MaxRequestBytes: f.MaxRequestBytes,
-	}
-	if f.HistoryRetention != nil {
-		d, err := time.ParseDuration(*f.HistoryRetention)
-		if err != nil {
-			return kv.SettingsChange{}, badBody(`has a bad value: history_retention %s is not a duration such as "1h" or "30m"`, Quote(*f.HistoryRetention))
-		}
-		c.HistoryRetention = &d
+		HistoryRetention: (*time.Duration)(f.HistoryRetention), HistoryRetentionBytes: (*uint64)(f.HistoryRetentionBytes),
+		MaxKeyBytes: (*uint64)(f.MaxKeyBytes), MaxValueBytes: (*uint64)(f.MaxValueBytes), MaxRequestBytes: (*uint64)(f.MaxRequestBytes),
 	}
 	if err := c.Check(); err != nil {
 		return kv.SettingsChange{}, badBody("has a bad value: %s", kv.AsError(err).Msg)

@@ -118,5 +118,6 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 			}
 		}
 	}
+	typeFlags(root)
 	return root
 }

@@ -74,7 +74,7 @@ func check(files []source) []string {
 }
 
 func checkOurs(f source, imp string) string {
-	allowed := ours[f.pkg]
+	allowed := slices.Concat(ours[f.pkg], ours[everywhere])
 	if f.isTest() {
 		// An external test may import the package that it tests.
 		if imp == f.pkg {
@@ -115,7 +115,7 @@ func checkStandard(f source, imp string) string {
 func staleRows(files []source) []string {
 	var bad []string
 	for pkg := range ours {
-		if !slices.ContainsFunc(files, func(f source) bool { return f.pkg == pkg }) {
+		if pkg != everywhere && !slices.ContainsFunc(files, func(f source) bool { return f.pkg == pkg }) {
 			bad = append(bad, "the table ours has a row for "+pkg+", but there is no such package")
 		}
 	}

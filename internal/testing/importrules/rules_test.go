@@ -5,6 +5,10 @@ const module = "github.com/settkv/sett"
 // ours lists which packages of Sett each package may import. Packages are named by their directory. All other imports of
 // this module are forbidden.
 var ours = map[string][]string{
+	// The parsers for the values and files that people give.
+	everywhere:       {"internal/input"},
+	"internal/input": {},
+
 	// The command line. It needs kv for the codes that determine exit codes.
 	"cmd/sett": {"backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/files", "internal/sleep", "internal/devcluster"},
 	// Runs the processes of sett dev.
@@ -113,7 +117,7 @@ const (
 	inTests
 )
 
-// everywhere is a key in doors and oursInTests that stands for every package.
+// everywhere is a key in ours, doors and oursInTests that stands for every package.
 const everywhere = "*"
 
 // doors lists which packages may import each third-party library. The longest import path that matches applies. A

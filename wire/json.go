@@ -38,7 +38,7 @@ func parse(body []byte, v any, rules *json.Unmarshalers) error {
 	case len(bytes.TrimSpace(body)) == 0:
 		return badBody("is empty")
 	}
-	return explain(err)
+	return explain(err, body)
 }
 
 // nullRule returns the unmarshalers that reject null, or nil if body does not contain null. They are called for
@@ -71,8 +71,8 @@ func needsPlace(err error) error {
 	return err
 }
 
-// explain converts an error of the JSON library to an error for the client.
-func explain(err error) error {
+// explain converts an error of the JSON library to an error for the client. body is the JSON that was parsed.
+func explain(err error, body []byte) error {
 	var known *kv.Error
 	var syntax *jsontext.SyntacticError
 	var bad *json.SemanticError
@@ -84,7 +84,11 @@ func explain(err error) error {
 	case errors.As(err, &syntax) && errors.Is(err, jsontext.ErrDuplicateName):
 		return badBody("has a field twice: %s", Quote(string(syntax.JSONPointer)))
 	case errors.As(err, &syntax):
-		return badBody("is malformed at byte %d: %s", syntax.ByteOffset, syntax.Err)
+		at, line := min(int(syntax.ByteOffset), len(body)), ""
+		if n := bytes.Count(body[:at], []byte{'\n'}); n > 0 {
+			line = ", in line " + strconv.Itoa(n+1)
+		}
+		return badBody("is malformed at byte %d%s: %s", at, line, SyntaxCause(syntax.Err, body[at:]))
 	case !errors.As(err, &bad):
 		return badBody("is malformed")
 	case errors.Is(bad.Err, json.ErrUnknownName):
@@ -105,13 +109,17 @@ func complaint(e *json.SemanticError) string {
 	if e.Err != nil && !errors.Is(e.Err, strconv.ErrSyntax) && !errors.Is(e.Err, strconv.ErrRange) {
 		return e.Err.Error()
 	}
+	quotes := ""
+	if e.JSONKind == jsontext.KindString {
+		quotes = ", and no quotes around it"
+	}
 	switch e.GoType.Kind() {
 	case reflect.Bool:
-		return "it takes true or false"
+		return "it takes true or false" + quotes
 	case reflect.Int, reflect.Int64:
-		return "it takes a whole number of 64 bits, without fraction or exponent"
+		return "it takes a whole number of 64 bits, without fraction or exponent" + quotes
 	case reflect.Uint64:
-		return "it takes a whole number from 0 to 2^64-1, without fraction or exponent"
+		return "it takes a whole number from 0 to 2^64-1, without fraction or exponent" + quotes
 	case reflect.String:
 		return "it takes text"
 	case reflect.Slice:
@@ -147,8 +155,10 @@ func (t *text) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
 	switch {
 	case err != nil:
 		return err
+	case raw.Kind() == jsontext.KindBeginObject || raw.Kind() == jsontext.KindBeginArray:
+		return errors.New("it takes text; to store JSON, encode it as a string, for example with jq's tojson")
 	case raw.Kind() != jsontext.KindString:
-		return errors.New("it takes text")
+		return errors.New("it takes text; put it in double quotes")
 	case bytes.IndexByte(raw, '\\') < 0:
 		*t = append(make(text, 0, len(raw)-2), raw[1:len(raw)-1]...)
 		return nil

@@ -71,7 +71,9 @@ func (p *LineParser) Parse(line []byte) (op kv.Op, m StreamMarker, err error) {
 	f := &p.form
 	*f = lineForm{}
 	if err := Parse(line, f); err != nil {
-		return op, m, err
+		e := *kv.AsError(err)
+		e.Msg += layoutAdvice(line)
+		return op, m, &e
 	}
 	if f.Begin || f.End || f.Error != nil {
 		return op, f.StreamMarker, nil
@@ -80,7 +82,7 @@ func (p *LineParser) Parse(line []byte) (op kv.Op, m StreamMarker, err error) {
 		err = needsPlace(p.Limits.CheckOp(&op))
 	}
 	if err != nil {
-		err = explain(&json.SemanticError{Err: err})
+		err = explain(&json.SemanticError{Err: err}, line)
 	}
 	return op, m, err
 }
@@ -100,7 +102,8 @@ func (f *lineForm) op() (op kv.Op, err error) {
 		dec := jsontext.NewDecoder(bytes.NewReader(f.Unknown))
 		_, _ = dec.ReadToken() // can't fail: the object was parsed before
 		name, _ := dec.ReadToken()
-		return op, badBody("has an unknown field %s; here it takes key, value, content_type, ttl or expires_at to put, delete to delete", Quote(name.String()))
+		return op, badBody("has an unknown field %s; here it takes key, value, content_type, ttl or expires_at to put, delete to delete%s",
+			Quote(name.String()), foreignField(name.String()))
 	case f.Count != nil || f.Revision != 0 || f.Prefix != nil || f.PrefixBase64 != nil:
 		return op, errors.New(`count, revision and prefix are for the lines with "begin" and "end"`)
 	case f.Delete != nil || f.DeleteBase64 != nil:

@@ -1,0 +1,159 @@
+package dump
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+// converter converts entries to lines, and counts what the lines can't express.
+type converter struct {
+	format Format
+	// detected is true if the user did not name the format.
+	detected bool
+	parser   wire.LineParser
+	// open is true between the "begin" and the "end" line of an export.
+	open bool
+	// hasValues is true if an entry of Consul or etcd had a value that is not empty.
+	hasValues bool
+	// scope is the partition and the namespace of Consul's entries, or nil before the first entry.
+	scope *[2]string
+
+	leases, sessions, flags int
+}
+
+func newConverter(f Format, detected bool) *converter {
+	limits := kv.ClusterSettings{MaxKeyBytes: kv.MaxKeyBytesBound, MaxValueBytes: kv.MaxValueBytesBound, MaxRequestBytes: kv.MaxRequestBytesBound}
+	return &converter{format: f, detected: detected, parser: wire.LineParser{Limits: limits}}
+}
+
+// appendLine appends the line for e.
+func (c *converter) appendLine(dst []byte, e *entry) ([]byte, error) {
+	switch {
+	case e.format != Auto && e.format != c.format:
+		return nil, fmt.Errorf("it is in a response of %s, but the input is read as %s; import that response alone, without --format", e.format, c.format)
+	case !slices.ContainsFunc(e.fields, identifies):
+		return nil, errNoKey
+	case c.format == Sett:
+		return c.appendOwn(dst, e)
+	}
+	key, err := c.foreignKey(e)
+	if err != nil {
+		return nil, err
+	}
+	text, err := e.text("value", "Value")
+	if err != nil {
+		return nil, err
+	}
+	value, ok := decode(text)
+	if !ok {
+		return nil, fmt.Errorf("the value of the key %s is not base64, as %s writes it. If all values are text, keep only the fields key and value", wire.Quote(string(key)), c.format)
+	}
+	if c.detected && !e.marked(c.format) && len(text) > 0 && !looksEncoded(text) {
+		return nil, fmt.Errorf("it lacks the fields that %s writes, so its value may be text; if it is base64, use --format %[1]s", c.format)
+	}
+	c.hasValues = c.hasValues || len(value) > 0
+	if err := c.parser.Limits.CheckOp(&kv.Op{Kind: kv.OpPut, Key: string(key), Value: value}); err != nil {
+		return nil, errors.New(kv.AsError(err).Msg)
+	}
+	return wire.AppendPut(dst, &kv.Item{Key: string(key), Value: value}), nil
+}
+
+// identifies reports whether f shows that its object is meant as an entry, even if another field is misspelled.
+func identifies(f field) bool {
+	return slices.Contains([]string{"key", "value", "delete", "begin", "end", "error"}, strings.TrimSuffix(strings.ToLower(f.name), "_base64"))
+}
+
+// appendOwn appends an entry of Sett. It leaves out mod_revision, which has no effect, so that a node doesn't take
+// the line for one of etcd.
+func (c *converter) appendOwn(dst []byte, e *entry) ([]byte, error) {
+	start := len(dst)
+	dst = append(dst, '{')
+	for _, f := range e.fields {
+		if f.name == "mod_revision" {
+			continue
+		}
+		if k := f.value.Kind(); k == jsontext.KindBeginObject || k == jsontext.KindBeginArray {
+			if err := f.value.Compact(); err != nil {
+				return nil, err
+			}
+		}
+		dst = append(append(append(wire.AppendString(dst, f.name), ':'), f.value...), ',')
+	}
+	dst[len(dst)-1] = '}' // replaces the last comma; an entry has a field
+	_, marker, err := c.parser.Parse(dst[start:])
+	if err != nil {
+		return nil, errors.New(strings.Replace(kv.AsError(err).Msg, "the JSON body ", "the JSON ", 1))
+	}
+	if marker.Error != nil { // the export failed here, so its "end" line is missing
+		c.open = true
+		return dst[:start], nil
+	}
+	c.open = marker.Begin || c.open && !marker.End
+	return append(dst, '\n'), nil
+}
+
+// foreignKey checks the fields of an entry of Consul or etcd, and returns its key.
+func (c *converter) foreignKey(e *entry) ([]byte, error) {
+	if e.has("key") && e.has("Key") || e.has("value") && e.has("Value") {
+		return nil, errors.New("it has a field twice, in upper and lower case")
+	}
+	text, err := e.text("key", "Key")
+	if err != nil {
+		return nil, err
+	}
+	if c.format == Consul {
+		return text, c.checkConsul(e)
+	}
+	key, ok := decode(text)
+	if !ok {
+		return nil, fmt.Errorf("the key %s is not base64, as etcd writes it", wire.Quote(string(text)))
+	}
+	c.leases += count(e, "lease")
+	return key, e.only("an entry of etcd", "key", "value", "create_revision", "mod_revision", "version", "lease")
+}
+
+// checkConsul accepts the fields of consul kv export, and those of Consul's HTTP API, which begin with a capital.
+func (c *converter) checkConsul(e *entry) error {
+	c.flags += count(e, "flags", "Flags")
+	c.sessions += count(e, "Session")
+	scope := [2]string{e.raw("partition", "Partition"), e.raw("namespace", "Namespace")}
+	if c.scope != nil && scope != *c.scope {
+		return errors.New("it is in another namespace or partition than the entries before it, so keys could overwrite each other; export each one alone")
+	}
+	c.scope = &scope
+	return e.only("an entry of Consul", "key", "value", "flags", "namespace", "partition",
+		"Key", "Value", "Flags", "Namespace", "Partition", "Session", "LockIndex", "CreateIndex", "ModifyIndex")
+}
+
+// count returns 1 if e has a field with one of the names that is neither zero nor empty. etcd's HTTP API quotes numbers.
+func count(e *entry, names ...string) int {
+	if v := strings.Trim(e.raw(names...), `"`); v == "" || v == "0" {
+		return 0
+	}
+	return 1
+}
+
+// dropped describes what the entries had and the lines don't have.
+func (c *converter) dropped() (warnings []string) {
+	add := func(n int, format string) {
+		if n == 1 {
+			warnings = append(warnings, fmt.Sprintf(format, "1 key"))
+		} else if n > 1 {
+			warnings = append(warnings, fmt.Sprintf(format, fmt.Sprint(n, " keys")))
+		}
+	}
+	add(c.leases, "dropped the etcd lease of %s: such a key never expires, unless you run sett touch KEY --ttl DURATION")
+	add(c.sessions, "dropped the Consul session of %s: such a key is not locked and never expires")
+	add(c.flags, "dropped the Consul flags of %s: Sett has no flags")
+	if c.scope != nil && slices.ContainsFunc(c.scope[:], func(s string) bool { return s != "" && s != `""` && s != `"default"` }) {
+		warnings = append(warnings, "dropped the Consul namespace and partition: they are not part of the keys")
+	}
+	return warnings
+}

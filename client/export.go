@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -63,10 +64,17 @@ func errNoEnd() *kv.Error {
 }
 
 // CheckExport returns an error with the code kv.CodeCorruption if f is a truncated export. size
-// is the size of f in bytes. It reads only the start and the end of f.
+// is the size of f in bytes. It reads only the start and the end of f, unless f is UTF-16.
 func CheckExport(f io.ReaderAt, size int64) error {
 	head, err := readAt(f, 0, min(size, edgeBytes))
 	if err != nil {
+		return err
+	}
+	if bytes.IndexByte(head[:min(len(head), 4)], 0) >= 0 { // JSON begins with ASCII, which has a zero byte in UTF-16
+		e := &edges{r: input.Text(io.NewSectionReader(f, 0, size))}
+		if _, err = io.Copy(io.Discard, e); err == nil && !e.whole() {
+			return errNoEnd()
+		}
 		return err
 	}
 	if !begins(head) {
@@ -92,7 +100,7 @@ func readAt(f io.ReaderAt, at, n int64) ([]byte, error) {
 
 // begins reports whether the first line is the "begin" line of an export.
 func begins(head []byte) bool {
-	line, _, _ := bytes.Cut(head, []byte{'\n'})
+	line, _, _ := bytes.Cut(bytes.TrimLeft(head, "\uFEFF \t\r\n"), []byte{'\n'})
 	var m wire.StreamMarker
 	return wire.Unmarshal(line, &m) == nil && m.Begin
 }
@@ -102,7 +110,11 @@ func ends(tail []byte) bool {
 	tail = bytes.TrimSpace(tail)
 	line := tail[bytes.LastIndexByte(tail, '\n')+1:]
 	var m wire.StreamMarker
-	return wire.Unmarshal(line, &m) == nil && m.End
+	if wire.Unmarshal(line, &m) != nil {
+		// An "end" line with a mistake is no sign of truncation. The node names the mistake.
+		return bytes.HasPrefix(line, []byte(`{"end":`)) && bytes.ContainsRune(line, '}')
+	}
+	return m.End
 }
 
 // edges reads from r and keeps the start and the end of the data.
@@ -171,8 +183,10 @@ type ImportOptions struct {
 // Import loads lines as Load does. An input that starts with the "begin" line of an export must
 // end with its "end" line. Import finds a missing "end" line only after it has loaded the other
 // lines. It then returns an error with the code kv.CodeCorruption and the number of loaded lines.
-// Call CheckExport first to check a file before anything is loaded.
+// Call CheckExport first to check a file before anything is loaded. The input may have a byte
+// order mark, and may be UTF-16.
 func (c *Client) Import(ctx context.Context, r io.Reader, o ImportOptions) (LoadResult, error) {
+	r = input.Text(r)
 	if o.Partial {
 		return c.Load(ctx, &whatIsWhole{lines: newLineReader(r)})
 	}

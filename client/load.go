@@ -65,6 +65,11 @@ func (c *Client) load(ctx context.Context, u *upload) (LoadResult, error) {
 	r := request{method: http.MethodPost, path: rangePath, header: http.Header{"Content-Type": {wire.NDJSON}}}
 	a, err := c.send(ctx, u, &r)
 	if err != nil {
+		if cause := u.failed.Load(); cause != nil && kv.AsError(err).Line == 0 {
+			e := *kv.AsError(err)
+			e.Msg = fmt.Sprintf("the input can't be read: %v", *cause)
+			err = &e
+		}
 		return LoadResult{Applied: kv.AsError(err).Applied}, loadError(err)
 	}
 	var res wire.Loaded

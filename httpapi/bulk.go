@@ -9,6 +9,7 @@ import (
 	"mime"
 
 	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -23,6 +24,7 @@ const (
 // loaded is the progress of a bulk load.
 type loaded struct {
 	applied uint64 // lines that put or delete a key
+	begun   bool   // the line that begins a load was read
 	ended   bool   // the line that ends a load was read
 }
 
@@ -102,7 +104,7 @@ func (x *exchange) loadBatch(b batch, at loaded, apply gate.Apply) (loaded, erro
 		return fail(err, 0)
 	}
 	p := lineParser{
-		json: wire.LineParser{Limits: x.s.cfg.Store.Settings()}, now: now, lines: b.lines, applied: at.applied,
+		json: wire.LineParser{Limits: x.s.cfg.Store.Settings()}, now: now, lines: b.lines, applied: at.applied, begun: at.begun,
 	}
 	badLine := p.parse(b.data)
 	if len(p.ops) > 0 || badLine == nil {
@@ -111,7 +113,7 @@ func (x *exchange) loadBatch(b batch, at loaded, apply gate.Apply) (loaded, erro
 			return fail(err, 0)
 		}
 	}
-	at.applied, at.ended = p.applied, p.ended
+	at = loaded{p.applied, p.begun, p.ended}
 	if badLine != nil {
 		return fail(errLine(p.lines, badLine), p.lines)
 	}
@@ -147,11 +149,13 @@ type batchReader struct {
 func (r *batchReader) run() {
 	defer close(r.out)
 	r.buf = make([]byte, 0, firstReadBytes)
+	body := &lastError{r: &r.x.body}
+	text := input.Text(body)
 	for {
 		if len(r.buf) == cap(r.buf) && !r.makeSpace() {
 			return
 		}
-		n, err := r.x.body.Read(r.buf[len(r.buf):cap(r.buf)])
+		n, err := text.Read(r.buf[len(r.buf):cap(r.buf)])
 		r.buf = r.buf[:len(r.buf)+n]
 		if !r.scan() {
 			return
@@ -167,7 +171,10 @@ func (r *batchReader) run() {
 		case errors.Is(err, errBodyStopped):
 			return
 		case err != nil:
-			if r.handOver(true) {
+			if !r.handOver(true) {
+				return
+			}
+			if r.err = errEncoding(err); errors.Is(err, body.err) {
 				r.err = r.x.bodyError(err, "line", r.limit)
 			}
 			return
@@ -176,6 +183,17 @@ func (r *batchReader) run() {
 			return
 		}
 	}
+}
+
+// lastError keeps the last error of r, which tells a failure of the connection from invalid text.
+type lastError struct {
+	r   io.Reader
+	err error
+}
+
+func (l *lastError) Read(p []byte) (n int, err error) {
+	n, l.err = l.r.Read(p)
+	return n, l.err
 }
 
 // makeSpace makes space in buf: it passes the whole lines on, or grows buf for a long line. It reports whether reading goes on.

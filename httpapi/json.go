@@ -1,9 +1,11 @@
 package httpapi
 
 import (
+	"bytes"
 	"errors"
 	"net/http"
 
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -49,5 +51,31 @@ func (x *exchange) readSmallBody() ([]byte, error) {
 	if errors.As(err, &e) && e.Code == kv.CodeTooLarge {
 		e.Msg = "the body of this request may have at most 64 KiB"
 	}
-	return body, err
+	if err != nil {
+		return nil, err
+	}
+	return x.jsonText(body)
+}
+
+// jsonText returns a JSON body as UTF-8 without a byte order mark.
+func (x *exchange) jsonText(body []byte) ([]byte, error) {
+	body = bytes.TrimPrefix(body, []byte(byteOrderMark))
+	if !bytes.Contains(body[:min(len(body), 4)], []byte{0}) { // JSON begins with ASCII, which has a zero byte in UTF-16
+		return body, nil
+	}
+	size := len(body) / 2 * 3 // two bytes of UTF-16 become at most three
+	if err := x.call.Grow(int64(size)); err != nil {
+		return nil, err
+	}
+	text := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
+	if _, err := text.ReadFrom(input.Text(bytes.NewReader(body))); err != nil {
+		return nil, errEncoding(err)
+	}
+	return text.Bytes(), nil
+}
+
+const byteOrderMark = "\uFEFF"
+
+func errEncoding(err error) error {
+	return kv.Errorf(kv.CodeInvalidArgument, "the body can't be read: %v", err)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/dump"
 	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -22,7 +23,8 @@ type lineParser struct {
 	// from the beginning of the load.
 	lines   uint64
 	applied uint64
-	ended   bool
+	// begun and ended are true after the lines with "begin" and "end".
+	begun, ended bool
 }
 
 func errLine(n uint64, err error) error {
@@ -45,7 +47,8 @@ func (p *lineParser) parse(data []byte) error {
 		var line []byte
 		line, data, _ = bytes.Cut(data, []byte{'\n'})
 		p.lines++
-		if line = bytes.TrimSpace(line); len(line) == 0 {
+		// Each of several concatenated files may have a byte order mark.
+		if line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte(byteOrderMark))); len(line) == 0 {
 			continue
 		}
 		if p.ended {
@@ -60,18 +63,22 @@ func (p *lineParser) parse(data []byte) error {
 
 func (p *lineParser) line(line []byte) error {
 	op, m, err := p.json.Parse(line)
+	first := p.applied == 0 && !p.begun
 	switch {
 	case err != nil:
 		return err
 	case m.Error != nil:
 		return kv.Errorf(kv.CodeInvalidArgument, "the export ended with an error and is incomplete; export the data again")
-	case m.Begin && p.lines != 1:
+	case m.Begin && !first:
 		return kv.Errorf(kv.CodeInvalidArgument, `a line with "begin" is the first line or none`)
 	case m.End && m.Count != nil && *m.Count != p.applied:
 		return kv.Errorf(kv.CodeInvalidArgument, "the line with \"end\" counts %d lines, but %d lines came before it: the file is incomplete", *m.Count, p.applied)
 	case m.Begin || m.End:
-		p.ended = m.End
+		p.begun, p.ended = true, m.End
 		return nil
+	case first && dump.EtcdEntry(line, []byte(op.Key), op.Value):
+		return kv.Errorf(kv.CodeInvalidArgument, `it looks like an entry of etcd, whose key and value are base64: rename the fields to key_base64 `+
+			`and value_base64, or use sett import. To store them as they are, send the line {"begin":true} first`)
 	}
 	if err := gate.CheckExpiry(&op, p.now); err != nil {
 		return err

@@ -19,6 +19,9 @@ func (s *Server) postTxn(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
+	if body, err = x.jsonText(body); err != nil {
+		return err
+	}
 	if err := x.call.Grow(int64(len(body))); err != nil { // parsing copies the body
 		return err
 	}

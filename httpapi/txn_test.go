@@ -84,7 +84,7 @@ func TestBadTxns(t *testing.T) {
 		`{"if":[{"key":"a"}]}`, `{"if":[{"exists":true}]}`, `{"if":[{"key":"a","exists":1}]}`, `{"if":[{"key":"a","exists":true,"version":{"eq":1}}]}`, `{"if":[{"key":"a","version":{}}]}`, `{"if":[{"key":"a","version":{"eq":1,"ne":2}}]}`, `{"if":[{"key":"a","version":1}]}`, `{"if":[{"key":"a","version":{"is":1}}]}`,
 		`{"if":[{"key":"a","version":{"eq":-1}}]}`, `{"if":[{"key":"a","version":{"eq":18446744073709551616}}]}`, `{"if":[{"key":"a","version":{"eq":1.5}}]}`, `{"if":[{"key":"a","value":{"ne":"x"}}]}`, `{"if":[{"key":"a","value":{}}]}`, `{"if":[{"key":"a","value":"x"}]}`, `{"if":[{"key":"","exists":true}]}`, `{"if":[{"key":"a","version":{"eq":1},"version":{"eq":1}}]}`,
 		`{"if":[{"key":"a","ttl":{"eq":1}}]}`, `{"if":{"key":"a","exists":true}}`,
-		"{\"then\":[{\"put\":{\"key\":\"\xff\",\"value\":\"\"}}]}", `{"then":[{"put":{"key":"\ud800","value":""}}]}`, `{"then":[{"put":{"key":"\x","value":""}}]}`, "{\"then\":[{\"put\":{\"key\":\"a\nb\",\"value\":\"\"}}]}", "\ufeff{}", `{"then":'x'}`, `{"then":[]/**/}`, `{"then":[NaN]}`,
+		"{\"then\":[{\"put\":{\"key\":\"\xff\",\"value\":\"\"}}]}", `{"then":[{"put":{"key":"\ud800","value":""}}]}`, `{"then":[{"put":{"key":"\x","value":""}}]}`, "{\"then\":[{\"put\":{\"key\":\"a\nb\",\"value\":\"\"}}]}", `{"then":'x'}`, `{"then":[]/**/}`, `{"then":[NaN]}`,
 		`{"then":` + deep, deep, `{"then":[{"put":` + strings.Repeat(`{"a":`, 20000),
 	} {
 		w := f.do(t, "POST", "/v1/txn", b)

@@ -161,7 +161,7 @@ func TestDataCommands(t *testing.T) {
 		{"del --prefix a", "", 0, "deleted 2 keys at revision 10\n", "DELETE /v1/kv prefix=a"},
 		{"del --prefix a --paged --output json", "", 0, `{"deleted":2,"revision":10}` + "\n", "DELETE /v1/kv atomic=0&prefix=a"},
 		{"del --prefix a --output raw", "", 0, "10\n", "-"},
-		{"del --prefix huge", "", 1, "use atomic=0; with sett del, use --paged", "-"},
+		{"del --prefix huge", "", 1, "use --paged to delete the keys in several transactions", "-"},
 		{"del --prefix=", "", 2, `invalid argument "" for "--prefix" flag: it is empty; give it a value, or leave the flag out; see "sett del --help"`, ""},
 		{"del k --prefix a", "", 2, "--prefix can't be combined with a KEY or --if-match", ""},
 		{"del --prefix a --if-match 3", "", 2, "--prefix can't be combined with a KEY or --if-match", ""},

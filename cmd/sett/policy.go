@@ -8,44 +8,18 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
 
 func (a *app) policyCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "policy", Short: "Manage access policies"}
-	var allow, cluster []string
-	put := &cobra.Command{
-		Use:   "put NAME [--allow PREFIX=PERMISSIONS]... [--cluster PERMISSIONS]",
-		Short: "Create or replace a policy",
-		Long: `Create or replace a policy. Each --allow grants permissions on the keys with a prefix:
-read, write, delete and watch, comma separated. The longest matching prefix decides; an
-empty list forbids everything. --cluster grants permissions on the cluster: members,
-snapshots, auth and debug.
-
-  sett policy put shop --allow shop/=read,write,delete --allow shop/secrets/=`,
-		Args: cobra.ExactArgs(1),
-	}
-	put.Flags().StringArrayVar(&allow, "allow", nil, "PREFIX=PERMISSIONS")
-	put.Flags().StringSliceVar(&cluster, "cluster", nil, "permissions on the cluster")
-	del := &cobra.Command{Use: "delete NAME", Short: "Delete a policy that no token uses", Args: cobra.ExactArgs(1)}
+	del := &cobra.Command{Use: "delete NAME", Aliases: []string{"del", "rm"}, Short: "Delete a policy that no token uses", Args: cobra.ExactArgs(1)}
 	get := &cobra.Command{Use: "get NAME", Short: "Print a policy", Args: cobra.ExactArgs(1)}
-	list := &cobra.Command{Use: "list", Short: "List all policies", Args: cobra.NoArgs}
+	list := &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List all policies", Args: cobra.NoArgs}
 	cmd.AddCommand(
-		a.clientCommand(put, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
-			p := kv.Policy{Name: args[0], Cluster: permissions(cluster)}
-			for _, text := range allow {
-				i := strings.LastIndexByte(text, '=')
-				if i < 0 {
-					return usagef("bad value %q for --allow: want PREFIX=PERMISSIONS, such as app/=read,write", text)
-				}
-				p.Rules = append(p.Rules, kv.Rule{Prefix: text[:i], Rights: permissions(splitList(text[i+1:]))})
-			}
-			if err := p.Check(); err != nil {
-				return usagef("%w", err)
-			}
-			return cl.PutPolicy(ctx, p)
-		}),
+		a.policyPutCommand(),
 		a.clientCommand(del, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
 			if _, err := cl.Policy(ctx, args[0]); err != nil {
 				return err
@@ -70,10 +44,96 @@ snapshots, auth and debug.
 	return cmd
 }
 
-func permissions(names []string) []kv.Permission {
-	list := make([]kv.Permission, len(names))
-	for i, n := range names {
-		list[i] = kv.Permission(n)
+func (a *app) policyPutCommand() *cobra.Command {
+	var allow, cluster []string
+	var file string
+	cmd := &cobra.Command{
+		Use:     "put NAME [--allow PREFIX=PERMISSIONS]... [--cluster PERMISSIONS]",
+		Aliases: []string{"set"},
+		Short:   "Create or replace a policy",
+		Long: `Create or replace a policy. Each --allow grants permissions on the keys with a prefix:
+read, write, delete and watch, comma separated. The longest matching prefix decides; an
+empty list, or none, forbids everything. A prefix has no wildcards. --cluster grants
+permissions on the cluster: members, snapshots, auth and debug.
+
+  sett policy put shop --allow shop/=read,write,delete --allow shop/secrets/=
+
+--file reads the policy as JSON: the output of sett policy get --output json, or the
+body of PUT /v1/auth/policies/NAME.`,
+		Args: cobra.ExactArgs(1),
+	}
+	conn := a.connectionFlags(cmd)
+	cmd.Flags().StringArrayVar(&allow, "allow", nil, "PREFIX=PERMISSIONS")
+	cmd.Flags().StringSliceVar(&cluster, "cluster", nil, "permissions on the cluster")
+	cmd.Flags().VarP((*nonEmpty)(&file), "file", "f", "read the policy from this JSON file; - is standard input")
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		var p kv.Policy
+		switch {
+		case file == "":
+			p, err = policyOfFlags(args[0], allow, cluster)
+		case len(allow)+len(cluster) > 0:
+			err = usagef("--file can't be combined with --allow or --cluster")
+		default:
+			p, err = a.policyOfFile(args[0], file)
+		}
+		if err != nil {
+			return err
+		}
+		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
+			if err := cl.PutPolicy(ctx, p); err != nil {
+				return err
+			}
+			a.warnOf(policyMistakes(p)...)
+			return nil
+		})
+	}
+	return cmd
+}
+
+func policyOfFlags(name string, allow, cluster []string) (kv.Policy, error) {
+	p := kv.Policy{Name: name, Cluster: permissions(strings.Join(cluster, ","))}
+	for _, text := range allow {
+		i := strings.LastIndexByte(text, '=')
+		if i < 0 {
+			return p, usagef("bad value %q for --allow: want PREFIX=PERMISSIONS, such as app/=read,write", text)
+		}
+		p.Rules = append(p.Rules, kv.Rule{Prefix: text[:i], Rights: permissions(text[i+1:])})
+	}
+	if err := p.Check(); err != nil {
+		return p, usagef("%w", err)
+	}
+	return p, nil
+}
+
+func (a *app) policyOfFile(name, file string) (kv.Policy, error) {
+	body, err := a.readJSON(file)
+	if err != nil {
+		return kv.Policy{}, err
+	}
+	var list wire.Policies
+	if wire.Unmarshal(body, &list) != nil || list.Policies == nil {
+		list.Policies = make([]wire.Policy, 1)
+		err = wire.Parse(body, &list.Policies[0])
+	} else {
+		err = wire.Parse(body, &list)
+	}
+	if err != nil {
+		return kv.Policy{}, err
+	}
+	if len(list.Policies) != 1 {
+		return kv.Policy{}, usagef("--file has %d policies; want one", len(list.Policies))
+	}
+	return list.Policies[0].Policy(name)
+}
+
+// permissions parses a list of permissions. It reads "none" as joinPermissions writes it.
+func permissions(text string) (list []kv.Permission) {
+	names := input.List(strings.ToLower(text))
+	if len(names) == 1 && names[0] == "none" {
+		return nil
+	}
+	for _, n := range names {
+		list = append(list, kv.Permission(n))
 	}
 	return list
 }

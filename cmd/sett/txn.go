@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -12,28 +11,34 @@ import (
 func (a *app) txnCommand() *cobra.Command {
 	var file, key string
 	cmd := &cobra.Command{
-		Use:   "txn [-f FILE]",
+		Use:   "txn [FILE]",
 		Short: "Run a transaction given as JSON, and print its result",
 		Long: `Run a transaction atomically and print its result. Both are JSON, as for POST /v1/txn.
-The transaction is read from FILE or from standard input.
+The transaction is read from FILE, or from standard input if FILE is - or absent.
 
 A transaction with only gets and ranges is a read, and takes the flags of reads.
 
 The exit code is 0 even if the conditions failed and the "else" operations ran.
 The field "succeeded" of the result says which branch ran.`,
 		Example: `  echo '{"if":[{"key":"lock","exists":false}],"then":[{"put":{"key":"lock","value":"me"}}]}' | sett txn`,
-		Args:    cobra.NoArgs,
+		Args:    cobra.MaximumNArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
-	cmd.Flags().StringVarP(&file, "file", "f", "", "read the transaction from here (default or -: standard input)")
+	cmd.Flags().StringVarP(&file, "file", "f", "", "the same as FILE")
 	onceFlag(cmd, &key)
 	rd := readFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			if cmd.Flags().Changed("file") {
+				return usagef("FILE can't be combined with --file")
+			}
+			file = args[0]
+		}
 		opts, err := rd.options()
 		if err != nil {
 			return err
 		}
-		body, err := a.input(file)
+		body, err := a.readJSON(file)
 		if err != nil {
 			return err
 		}
@@ -47,17 +52,4 @@ The field "succeeded" of the result says which branch ran.`,
 		})
 	}
 	return cmd
-}
-
-// input reads the named file, or standard input if the name is "" or "-".
-func (a *app) input(file string) ([]byte, error) {
-	if file == "" || file == "-" {
-		return readInput(a.in, "standard input")
-	}
-	f, err := os.Open(file)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return readInput(f, file)
 }

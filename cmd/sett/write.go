@@ -1,16 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -18,9 +20,13 @@ import (
 func (a *app) putCommand() *cobra.Command {
 	var ttl, match string
 	var o client.WriteOptions
-	cmd := &cobra.Command{Use: "put KEY [VALUE]", Short: "Store a value (default: from standard input)", Args: cobra.RangeArgs(1, 2)}
+	cmd := &cobra.Command{
+		Use: "put KEY [VALUE]", Aliases: []string{"set"}, Short: "Store a value (default: from standard input)", Args: cobra.RangeArgs(1, 2),
+		Long: "Store a value.\n\n" + valueHelp,
+	}
 	conn := a.connectionFlags(cmd)
-	cmd.Flags().StringVar(&ttl, "ttl", "", "expire the key after this time, such as 30s (default never)")
+	readValue := a.valueFlag(cmd)
+	cmd.Flags().StringVar(&ttl, "ttl", "", "expire the key after this time, such as 30s or 7d (default never)")
 	cmd.Flags().StringVar(&o.ContentType, "content-type", "", "media type to store with the value")
 	cmd.Flags().StringVar(&match, "if-match", "", "only if the key has this revision; * matches any")
 	cmd.Flags().BoolVar(&o.IfAbsent, "if-absent", false, "only if the key does not exist")
@@ -29,12 +35,12 @@ func (a *app) putCommand() *cobra.Command {
 		if err := parseMatch(cmd, match, &o); err != nil {
 			return err
 		}
-		if cmd.Flags().Changed("ttl") {
+		if cmd.Flags().Changed("ttl") && !input.Off(ttl) {
 			if o.TTL, err = positiveDuration("--ttl", ttl); err != nil {
 				return err
 			}
 		}
-		value, err := a.value(args)
+		value, err := readValue(args)
 		if err != nil {
 			return err
 		}
@@ -53,17 +59,84 @@ func (a *app) putCommand() *cobra.Command {
 	return cmd
 }
 
+const valueHelp = `The value is VALUE, the content of --file, or else standard input. Its bytes are stored
+unchanged. A VALUE of - or @FILE is stored as that text, with a warning; -- before the
+arguments turns warnings off.`
+
+// valueFlag adds the flag --file to a put or an append. It returns a function that reads the value and warns about
+// likely mistakes.
+func (a *app) valueFlag(cmd *cobra.Command) func(args []string) ([]byte, error) {
+	var file string
+	cmd.Flags().VarP((*nonEmpty)(&file), "file", "f", "read the value from this file; - is standard input")
+	return func(args []string) (value []byte, err error) {
+		var mistake string
+		switch {
+		case len(args) > 1 && file != "":
+			return nil, usagef("VALUE can't be combined with --file")
+		case len(args) > 1:
+			value, mistake = []byte(args[1]), argumentMistake(args[1])
+		default:
+			if value, err = a.readFile(file); err != nil {
+				return nil, err
+			}
+			mistake = contentMistake(args[0], value, file)
+		}
+		if cmd.ArgsLenAtDash() < 0 {
+			a.warnOf(keyMistake(args[0]), mistake)
+		}
+		return value, nil
+	}
+}
+
+func (a *app) touchCommand() *cobra.Command {
+	var ttl, match string
+	var o client.WriteOptions
+	cmd := &cobra.Command{
+		Use:     "touch KEY [TTL]",
+		Short:   "Set or renew the expiry of a key, and keep its value (exit code 3 if it is absent)",
+		Example: "  sett touch session/7 --ttl 30s",
+		Args:    cobra.RangeArgs(1, 2),
+	}
+	conn := a.connectionFlags(cmd)
+	cmd.Flags().StringVar(&ttl, "ttl", "", "expire the key after this time from now, such as 30s or 7d; the same as TTL")
+	cmd.Flags().StringVar(&match, "if-match", "", "only if the key has this revision; * matches any")
+	onceFlag(cmd, &o.IdempotencyKey)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		name := "--ttl"
+		if cmd.Flags().Changed("ttl") == (len(args) > 1) {
+			return usagef("touch takes one time to live, for example: sett touch KEY --ttl 30s")
+		} else if len(args) > 1 {
+			name, ttl = "TTL", args[1]
+		}
+		if input.Off(ttl) {
+			return usagef("touch can't remove an expiry; put the value again without --ttl")
+		}
+		d, err := positiveDuration(name, ttl)
+		if err := cmp.Or(err, parseMatch(cmd, match, &o)); err != nil {
+			return err
+		}
+		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
+			r, err := cl.Touch(ctx, args[0], d, o)
+			if err != nil {
+				return err
+			}
+			return conn.printWrite("touched", r)
+		})
+	}
+	return cmd
+}
+
 // parseMatch parses text, the value of --if-match, into o. If the flag is given, text must not be empty, for example
 // because of an unset shell variable: the write would have no condition.
 func parseMatch(cmd *cobra.Command, text string, o *client.WriteOptions) error {
 	switch {
 	case !cmd.Flags().Changed("if-match"):
 		return nil
-	case text == "*":
+	case strings.TrimSpace(text) == "*":
 		o.IfExists = true
 		return nil
 	}
-	n, err := strconv.ParseUint(text, 10, 64)
+	n, err := input.Revision(text)
 	if err != nil || n == 0 {
 		return usagef("bad value %q for --if-match: want a revision, such as 12, or *", text)
 	}
@@ -72,12 +145,16 @@ func parseMatch(cmd *cobra.Command, text string, o *client.WriteOptions) error {
 }
 
 func (a *app) appendCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "append KEY [VALUE]", Short: "Append to a value (default: from standard input)", Args: cobra.RangeArgs(1, 2)}
+	cmd := &cobra.Command{
+		Use: "append KEY [VALUE]", Short: "Append to a value (default: from standard input)", Args: cobra.RangeArgs(1, 2),
+		Long: "Append to a value. An absent key counts as empty.\n\n" + valueHelp,
+	}
 	conn := a.connectionFlags(cmd)
+	readValue := a.valueFlag(cmd)
 	var key string
 	onceFlag(cmd, &key)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		value, err := a.value(args)
+		value, err := readValue(args)
 		if err != nil {
 			return err
 		}
@@ -107,8 +184,8 @@ func (a *app) incrCommand() *cobra.Command {
 		by := int64(1)
 		if len(args) > 1 {
 			var err error
-			if by, err = strconv.ParseInt(args[1], 10, 64); err != nil {
-				return usagef("bad value %q for N: want a 64-bit integer", args[1])
+			if by, err = input.Int(args[1]); err != nil {
+				return usagef("bad value %q for N: %w", args[1], err)
 			}
 		}
 		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
@@ -148,9 +225,10 @@ func (a *app) delCommand() *cobra.Command {
 	var paged bool
 	var o client.WriteOptions
 	cmd := &cobra.Command{
-		Use:   "del KEY | del --prefix P",
-		Short: "Delete a key (exit code 3 if it is absent), or all keys with a prefix",
-		Args:  cobra.MaximumNArgs(1),
+		Use:     "del KEY | del --prefix P",
+		Aliases: []string{"rm", "delete"},
+		Short:   "Delete a key (exit code 3 if it is absent), or all keys with a prefix",
+		Args:    cobra.MaximumNArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
 	cmd.Flags().StringVar(&match, "if-match", "", "only if the key has this revision; * matches any")
@@ -164,12 +242,11 @@ func (a *app) delCommand() *cobra.Command {
 			}
 			return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
 				r, err := cl.DeleteRange(ctx, kv.PrefixRange(prefix), client.DeleteRangeOptions{Paged: paged, IdempotencyKey: o.IdempotencyKey})
-				if !paged && errors.Is(err, kv.ErrTooLarge) {
-					e := *kv.AsError(err)
-					e.Msg += "; with sett del, use --paged"
-					return &e
-				} else if err != nil {
-					return err
+				if err != nil {
+					return advisePaged(err, paged)
+				}
+				if r.Deleted == 0 {
+					a.warnPrefix(prefix)
 				}
 				return conn.printResult(wire.Deleted{Deleted: r.Deleted, Revision: r.Revision}, r.Revision, fmt.Sprintf("deleted %d keys at revision %d", r.Deleted, r.Revision))
 			})
@@ -182,6 +259,11 @@ func (a *app) delCommand() *cobra.Command {
 		}
 		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
 			r, err := cl.Delete(ctx, args[0], o)
+			if errors.Is(err, kv.ErrNotFound) && (strings.Contains(args[0], "*") || strings.HasSuffix(args[0], "/")) {
+				e := *kv.AsError(err)
+				e.Msg += "; KEY names one key and has no wildcards: --prefix deletes all keys with a prefix"
+				return &e
+			}
 			if err != nil {
 				return err
 			}
@@ -189,4 +271,19 @@ func (a *app) delCommand() *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+// advisePaged replaces the node's advice to delete a range in pages, which names an HTTP parameter, with the flag.
+func advisePaged(err error, paged bool) error {
+	if !errors.Is(err, kv.ErrTooLarge) && !errors.Is(err, kv.ErrDiskFull) {
+		return err
+	}
+	e := *kv.AsError(err)
+	clauses := strings.Split(e.Msg, "; ")
+	clauses = slices.DeleteFunc(clauses, func(c string) bool { return strings.Contains(c, "atomic=0") })
+	if !paged {
+		clauses = append(clauses, "use --paged to delete the keys in several transactions")
+	}
+	e.Msg = strings.Join(clauses, "; ")
+	return &e
 }

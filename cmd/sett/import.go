@@ -1,0 +1,125 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/dump"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+func (a *app) importCommand() *cobra.Command {
+	var o dump.Options
+	var format string
+	cmd := &cobra.Command{
+		Use:   "import [FILE]",
+		Short: "Import keys from JSON of Sett, Consul or etcd",
+		Long: `Load keys from FILE, or from standard input if FILE is - or absent. The input is one of:
+
+  - the output of sett export
+  - objects such as {"key":KEY,"value":VALUE} and {"delete":KEY}: one on each line,
+    indented, or in an array
+  - the output of consul kv export, or of Consul's GET /v1/kv/?recurse
+  - the output of etcdctl get -w json
+
+The base64 of Consul and etcd is decoded. Their leases, sessions and flags are dropped,
+with a warning. If the format is ambiguous, the error asks for --format.
+
+A truncated input is rejected. A FILE is checked for that before anything is loaded.
+If an entry is invalid, the error names it and says how many were loaded before it.
+Loading the same input again does no harm.`,
+		Example: `  consul kv export | sett import
+  etcdctl get "" --prefix -w json | sett import`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	conn := a.connectionFlags(cmd)
+	cmd.Flags().BoolVar(&o.Partial, "partial", false, "load a truncated input up to its end")
+	cmd.Flags().StringVar(&format, "format", "auto", "auto, sett (keys and values are text), consul (values are base64) or etcd (both are base64)")
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if o.Format, err = dump.ParseFormat(format); err != nil {
+			return usagef("bad value %q for --format: %w", format, err)
+		}
+		name := "-"
+		if len(args) > 0 {
+			if name = args[0]; name == "" {
+				return usagef("FILE is empty; name a file, or - for standard input")
+			}
+		}
+		in, closeFile, err := a.openFile(name)
+		if err != nil {
+			return err
+		}
+		defer closeFile()
+		size := int64(-1)
+		if f, ok := in.(*os.File); ok && name != "-" {
+			if size, err = checkFile(f, o); err != nil {
+				return err
+			}
+		}
+		bar, done := a.progress("import", size)
+		defer done()
+		// Open may wait for input. It runs before stream catches signals, so that they still end the command.
+		lines, err := dump.Open(io.TeeReader(in, bar), o)
+		if err != nil {
+			return err
+		}
+		return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
+			res, err := importLines(ctx, cl, lines, o)
+			if err != nil {
+				return err
+			}
+			done()
+			a.warnOf(lines.Warnings()...)
+			return conn.printResult(wire.Loaded(res), res.Applied, fmt.Sprintf("loaded %d lines, the last at revision %d", res.Applied, res.Revision))
+		})
+	}
+	return cmd
+}
+
+// importLines loads lines. If they were converted, its errors name the entries of the input.
+func importLines(ctx context.Context, cl *client.Client, lines *dump.Reader, o dump.Options) (client.LoadResult, error) {
+	if !lines.Converts() {
+		return cl.Import(ctx, lines, client.ImportOptions{Partial: o.Partial})
+	}
+	res, err := cl.Load(ctx, lines)
+	if err != nil { // the upload may still read lines, so Err must not be called
+		if e := *kv.AsError(err); e.Line != 0 {
+			e.Msg = fmt.Sprintf("%s; entries loaded before it: %d", strings.Replace(e.Msg, "line ", "entry ", 1), e.Applied)
+			return res, &e
+		}
+		return res, err
+	}
+	if err := lines.Err(); err != nil {
+		return res, fmt.Errorf("%w; entries loaded: %d", err, res.Applied)
+	}
+	return res, nil
+}
+
+// checkFile returns the size of f, or -1 if f is not a regular file. It returns an error if a regular file is truncated,
+// unless o.Partial is set, or if the file needs a conversion that fails. It doesn't move the offset of f.
+func checkFile(f *os.File, o dump.Options) (int64, error) {
+	info, err := f.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return -1, err
+	}
+	lines, err := dump.Open(io.NewSectionReader(f, 0, info.Size()), o)
+	switch {
+	case err != nil:
+		return 0, err
+	case lines.Converts():
+		_, _ = io.Copy(io.Discard, lines) // Err has the error
+		if err := lines.Err(); err != nil {
+			return 0, fmt.Errorf("%w; nothing was loaded", err)
+		}
+	case !o.Partial:
+		err = client.CheckExport(f, info.Size())
+	}
+	return info.Size(), err
+}

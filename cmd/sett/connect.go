@@ -221,15 +221,6 @@ func (k *onceKey) Set(v string) error {
 // maxInputBytes bounds a value or a transaction in memory. The cluster's own limit is not higher.
 const maxInputBytes = 64 << 20
 
-// value returns the value of a put or append: the second argument, or standard input if there is
-// none.
-func (a *app) value(args []string) ([]byte, error) {
-	if len(args) > 1 {
-		return []byte(args[1]), nil
-	}
-	return readInput(a.in, "standard input")
-}
-
 // readInput reads all of r. It returns an error if r has more than maxInputBytes. name is for
 // error messages.
 func readInput(r io.Reader, name string) ([]byte, error) {

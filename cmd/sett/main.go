@@ -97,7 +97,7 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 		}
 	}
 	group("Run", a.serveCommand(), a.devCommand())
-	group("Keys", a.putCommand(), a.getCommand(), a.delCommand(), a.incrCommand(), a.appendCommand(), a.lsCommand(), a.txnCommand(), a.watchCommand())
+	group("Keys", a.putCommand(), a.getCommand(), a.delCommand(), a.incrCommand(), a.appendCommand(), a.touchCommand(), a.lsCommand(), a.txnCommand(), a.watchCommand())
 	group("History and space", a.compactCommand(), a.pinCommand(), a.pinsCommand(), a.unpinCommand(), a.usageCommand(), a.quotaCommand())
 	group("Backup and recovery", a.exportCommand(), a.importCommand(), a.snapshotCommand(), a.nodeCommand())
 	group("Cluster", a.membersCommand(), a.statusCommand(), a.healthCommand(),

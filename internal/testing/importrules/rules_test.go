@@ -10,7 +10,7 @@ var ours = map[string][]string{
 	"internal/input": {},
 
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/files", "internal/sleep", "internal/devcluster"},
+	"cmd/sett": {"backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/files", "internal/sleep", "internal/devcluster", "internal/dump"},
 	// Runs the processes of sett dev.
 	"internal/devcluster": {"client", "kv", "internal/files"},
 	// Assembles a node from all other packages.
@@ -21,7 +21,7 @@ var ours = map[string][]string{
 	"replica":              {"kv", "fsm", "consensus", "cluster", "peer", "internal/maintenance", "internal/sleep", "internal/budget"},
 
 	// The API, its client and the configuration. None of them imports another.
-	"httpapi": {"kv", "wire", "backup", "internal/budget", "internal/gate", "internal/listener"},
+	"httpapi": {"kv", "wire", "backup", "internal/budget", "internal/gate", "internal/listener", "internal/dump"},
 	"client":  {"kv", "wire", "internal/sleep"},
 	"config":  {"kv", "internal/files"},
 	// Accepts the connections of all front ends.
@@ -30,6 +30,8 @@ var ours = map[string][]string{
 	"internal/gate": {"kv", "backup", "internal/budget", "internal/listener", "internal/seldom"},
 	// The types that httpapi and client exchange.
 	"wire": {"kv"},
+	// Converts the files of sett import to the lines of a bulk load.
+	"internal/dump": {"kv", "wire"},
 
 	// Connections between nodes, and the packages that use them.
 	"peer":      {"kv", "internal/seldom"},
@@ -137,7 +139,7 @@ var doors = map[string]map[string]reach{
 	"github.com/gorilla/mux":             {"httpapi": anywhere},
 	"golang.org/x/net/trace":             {"internal/badgerkit": oneFile},
 	"golang.org/x/net/http2/hpack":       {"internal/listener": oneFile, "httpapi": inTests},
-	"github.com/go-json-experiment/json": {"wire": anywhere},
+	"github.com/go-json-experiment/json": {"wire": anywhere, "internal/dump": anywhere},
 	"go.yaml.in/yaml":                    {"config": anywhere, "internal/testing/compat": inTests},
 	"github.com/spf13/pflag":             {"config": anywhere},
 	"github.com/spf13/cobra":             {"cmd/sett": anywhere},

@@ -298,6 +298,7 @@ func newEmptyCluster(t testing.TB, tune func(id string, cfg *Config)) *testClust
 		t: t, net: faultnet.New(seed), rng: rand.New(rand.NewPCG(seed, 1)),
 		clusterID: "cluster-a", tune: tune, logger: slog.New(slog.DiscardHandler),
 	}
+	tc.net.Latency = 200 * time.Microsecond
 	if os.Getenv("SETT_TEST_LOG") != "" {
 		tc.logger = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	}

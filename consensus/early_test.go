@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -249,33 +250,35 @@ func TestCrashAtEachStepOfAnAppend(t *testing.T) {
 		for reached := range 3 {
 			t.Run(fmt.Sprintf("step %d, %d followers", at, reached), func(t *testing.T) {
 				t.Parallel()
-				dc := newDiskCluster(t)
-				crashLeader := func(cmd string) *testNode {
-					w := dc.holdWrite(cmd, at, reached)
-					dc.crash(w.l, 0)
-					if err := <-w.err; kv.AsError(err).Outcome != kv.OutcomeUnknown {
-						t.Errorf("the write that the leader did not finish: %v", err)
+				simulate(t, func(t *testing.T) {
+					dc := newDiskCluster(t)
+					crashLeader := func(cmd string) *testNode {
+						w := dc.holdWrite(cmd, at, reached)
+						dc.crash(w.l, 0)
+						if err := <-w.err; kv.AsError(err).Outcome != kv.OutcomeUnknown {
+							t.Errorf("the write that the leader did not finish: %v", err)
+						}
+						return w.l
 					}
-					return w.l
-				}
-				dc.put("a")
-				l := crashLeader("b?")
-				h := dc.disk(l).holdAt(at)
-				dc.net.Heal()
-				<-h.reached // an entry of the next leader, which may be this server
-				dc.crash(l, 0)
-				dc.net.Heal()
-				dc.put("c")
-				crashLeader("d?")
-				dc.net.Heal()
-				dc.put("e")
-				dc.sameEverywhere()
-				applied := dc.nodes[0].fsm.applied()
-				for _, cmd := range []string{"a", "c", "e"} {
-					if !slices.Contains(applied, cmd) {
-						t.Errorf("acknowledged write %s is lost: %q", cmd, applied)
+					dc.put("a")
+					l := crashLeader("b?")
+					h := dc.disk(l).holdAt(at)
+					dc.net.Heal()
+					<-h.reached // an entry of the next leader, which may be this server
+					dc.crash(l, 0)
+					dc.net.Heal()
+					dc.put("c")
+					crashLeader("d?")
+					dc.net.Heal()
+					dc.put("e")
+					dc.sameEverywhere()
+					applied := dc.nodes[0].fsm.applied()
+					for _, cmd := range []string{"a", "c", "e"} {
+						if !slices.Contains(applied, cmd) {
+							t.Errorf("acknowledged write %s is lost: %q", cmd, applied)
+						}
 					}
-				}
+				})
 			})
 		}
 	}
@@ -286,102 +289,107 @@ func TestCrashAtEachStepOfAnAppend(t *testing.T) {
 // leader_counts_early must fail this test.
 func TestLeaderCountsItselfAfterItsWrite(t *testing.T) {
 	t.Parallel()
-	dc := newDiskCluster(t)
-	w := dc.holdWrite("a", stepWritten, 1)
-	select {
-	case err := <-w.err:
-		t.Fatalf("the write returned %v while only one server of three has the entry", err)
-	case <-time.After(2 * testHeartbeat): // no response may come, however long the test waits
-	}
-	if c := w.l.c.CommitIndex(); c >= w.index {
-		t.Errorf("entry %d is not durable at a quorum; the commit index is %d", w.index, c)
-	}
-	dc.crash(w.l, 0)
-	dc.net.Heal()
-	dc.sameEverywhere()
+	simulate(t, func(t *testing.T) {
+		dc := newDiskCluster(t)
+		w := dc.holdWrite("a", stepWritten, 1)
+		select {
+		case err := <-w.err:
+			t.Fatalf("the write returned %v while only one server of three has the entry", err)
+		case <-time.After(2 * testHeartbeat): // no response may come, however long the test waits
+		}
+		if c := w.l.c.CommitIndex(); c >= w.index {
+			t.Errorf("entry %d is not durable at a quorum; the commit index is %d", w.index, c)
+		}
+		dc.crash(w.l, 0)
+		dc.net.Heal()
+		dc.sameEverywhere()
+	})
 }
 
 // TestEarlyResponsesCount: followers respond while the leader writes an entry. Once the leader has written it, the
 // entry is committed without another message.
 func TestEarlyResponsesCount(t *testing.T) {
 	t.Parallel()
-	dc := newDiskCluster(t)
-	w := dc.holdWrite("a", stepWritten, 2)
-	dc.net.Isolate(w.l.id, dc.ids()...)
-	close(w.hold.release)
-	if err := <-w.err; err != nil {
-		t.Error(err)
-	}
-	dc.net.Heal()
-	dc.sameEverywhere()
+	simulate(t, func(t *testing.T) {
+		dc := newDiskCluster(t)
+		w := dc.holdWrite("a", stepWritten, 2)
+		dc.net.Isolate(w.l.id, dc.ids()...)
+		close(w.hold.release)
+		if err := <-w.err; err != nil {
+			t.Error(err)
+		}
+		dc.net.Heal()
+		dc.sameEverywhere()
+	})
 }
 
 // TestRandomCrashesWhileWriting crashes servers at random steps of their appends while clients write. The
 // leader crashes often, and sometimes two servers at once.
 func TestRandomCrashesWhileWriting(t *testing.T) {
 	t.Parallel()
-	dc := newDiskCluster(t)
-	rounds := long.Size(3, 20)
-	ctx, stop := context.WithCancel(context.Background())
-	defer stop()
-	var mu sync.Mutex
-	acked, refused := map[string]bool{}, map[string]bool{}
-	var clients sync.WaitGroup
-	var restarts sync.RWMutex // a client must not use a Consensus that is being replaced
-	for client := range 6 {
-		clients.Go(func() {
-			for i := 0; ctx.Err() == nil; i++ {
-				cmd := fmt.Sprintf("%d/%d", client, i)
-				restarts.RLock()
-				c := dc.nodes[(client+i)%3].c
-				restarts.RUnlock()
-				op, cancel := context.WithTimeout(context.Background(), time.Second)
-				_, _, err := c.Propose(op, []byte(cmd))
-				cancel()
-				mu.Lock()
-				switch {
-				case err == nil:
-					acked[cmd] = true
-				case kv.AsError(err).Outcome == kv.OutcomeNotApplied:
-					refused[cmd] = true
+	simulate(t, func(t *testing.T) {
+		dc := newDiskCluster(t)
+		rounds := long.Size(3, 20)
+		ctx, stop := context.WithCancel(context.Background())
+		defer stop()
+		var mu sync.Mutex
+		acked, refused := map[string]bool{}, map[string]bool{}
+		var clients sync.WaitGroup
+		var running atomic.Pointer[[]*Consensus] // a restart replaces a node's Consensus
+		publish := func() { running.Store(&[]*Consensus{dc.nodes[0].c, dc.nodes[1].c, dc.nodes[2].c}) }
+		publish()
+		for client := range 6 {
+			clients.Go(func() {
+				for i := 0; ctx.Err() == nil; i++ {
+					cmd := fmt.Sprintf("%d/%d", client, i)
+					c := (*running.Load())[(client+i)%3]
+					op, cancel := context.WithTimeout(context.Background(), time.Second)
+					_, _, err := c.Propose(op, []byte(cmd))
+					cancel()
+					mu.Lock()
+					switch {
+					case err == nil:
+						acked[cmd] = true
+					case kv.AsError(err).Outcome == kv.OutcomeNotApplied:
+						refused[cmd] = true
+					}
+					mu.Unlock()
+					if err != nil {
+						sleep.For(ctx, time.Millisecond)
+					}
 				}
-				mu.Unlock()
-				if err != nil {
-					sleep.For(ctx, time.Millisecond)
+			})
+		}
+		written := func() int {
+			mu.Lock()
+			defer mu.Unlock()
+			return len(acked)
+		}
+		for range rounds {
+			before := written()
+			dc.until("some writes", func() bool { return written() >= before+20 })
+			victims := []*testNode{dc.leader()}
+			if dc.rng.IntN(3) == 0 {
+				victims[0] = dc.nodes[dc.rng.IntN(3)]
+			}
+			if dc.rng.IntN(3) == 0 {
+				victims = append(victims, dc.followers(victims[0])[dc.rng.IntN(2)])
+			}
+			for _, n := range victims {
+				select {
+				case <-dc.disk(n).holdAt(step(dc.rng.IntN(3))).reached:
+				case <-time.After(testHeartbeat): // the other crashed server blocks the cluster
 				}
 			}
-		})
-	}
-	written := func() int {
-		mu.Lock()
-		defer mu.Unlock()
-		return len(acked)
-	}
-	for range rounds {
-		before := written()
-		dc.until("some writes", func() bool { return written() >= before+20 })
-		victims := []*testNode{dc.leader()}
-		if dc.rng.IntN(3) == 0 {
-			victims[0] = dc.nodes[dc.rng.IntN(3)]
-		}
-		if dc.rng.IntN(3) == 0 {
-			victims = append(victims, dc.followers(victims[0])[dc.rng.IntN(2)])
-		}
-		for _, n := range victims {
-			select {
-			case <-dc.disk(n).holdAt(step(dc.rng.IntN(3))).reached:
-			case <-time.After(testHeartbeat): // the other crashed server blocks the cluster
+			for _, n := range victims {
+				dc.crash(n, rand.Uint64N(3))
 			}
+			publish()
+			dc.net.Heal()
 		}
-		restarts.Lock()
-		for _, n := range victims {
-			dc.crash(n, rand.Uint64N(3))
-		}
-		restarts.Unlock()
-		dc.net.Heal()
-	}
-	stop()
-	clients.Wait()
-	t.Logf("%d writes acknowledged, %d refused", len(acked), len(refused))
-	dc.checkOutcomes(acked, refused)
+		stop()
+		clients.Wait()
+		t.Logf("%d writes acknowledged, %d refused", len(acked), len(refused))
+		dc.checkOutcomes(acked, refused)
+	})
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/settkv/sett/internal/sleep"
 )
 
 // replaceIfGoneOnAll runs replaceIfGone on all servers at once and waits until it returns on all of them.
@@ -23,34 +25,38 @@ func replaceIfGoneOnAll(of tenure, nodes []*testNode) {
 
 func TestDeadLeaderIsReplaced(t *testing.T) {
 	t.Parallel()
-	tc, of, leader, _ := led(t)
-	for range 3 {
-		began := time.Now()
-		_ = leader.port.Close() // the other servers see the same as when the process ends
-		next := tc.leader(leader)
-		t.Logf("%s replaced %s after %v", next.id, leader.id, time.Since(began))
-		if got := next.c.Term(); got != of.term+1 {
-			t.Errorf("term %d after %d: there was more than one election", got, of.term)
+	simulate(t, func(t *testing.T) {
+		tc, of, leader, _ := led(t)
+		for range 3 {
+			began := time.Now()
+			_ = leader.port.Close() // the other servers see the same as when the process ends
+			next := tc.leader(leader)
+			t.Logf("%s replaced %s after %v", next.id, leader.id, time.Since(began))
+			if got := next.c.Term(); got != of.term+1 {
+				t.Errorf("term %d after %d: there was more than one election", got, of.term)
+			}
+			tc.stop(leader)
+			leader.fsm = newTestFSM()
+			tc.open(leader)
+			tc.neverTimeOut()
+			tc.sameEverywhere()
+			leader, of = next, tenure{next.id, next.c.Term()}
 		}
-		tc.stop(leader)
-		leader.fsm = newTestFSM()
-		tc.open(leader)
-		tc.neverTimeOut()
-		tc.sameEverywhere()
-		leader, of = next, tenure{next.id, next.c.Term()}
-	}
+	})
 }
 
 func TestDeadLeaderOfFiveIsReplaced(t *testing.T) {
 	t.Parallel()
-	tc := newCluster(t, 5, production)
-	for dead := []*testNode{}; len(dead) < 2; {
-		leader := tc.leader(dead...)
-		began := time.Now()
-		_ = leader.port.Close()
-		dead = append(dead, leader)
-		t.Logf("%s replaced %s after %v", tc.leader(dead...).id, leader.id, time.Since(began))
-	}
+	simulate(t, func(t *testing.T) {
+		tc := newCluster(t, 5, production)
+		for dead := []*testNode{}; len(dead) < 2; {
+			leader := tc.leader(dead...)
+			began := time.Now()
+			_ = leader.port.Close()
+			dead = append(dead, leader)
+			t.Logf("%s replaced %s after %v", tc.leader(dead...).id, leader.id, time.Since(began))
+		}
+	})
 }
 
 // deafen makes the servers believe that nothing has come from the leader for long.
@@ -63,15 +69,17 @@ func deafen(nodes ...*testNode) {
 
 func TestSilentLeaderIsReplaced(t *testing.T) {
 	t.Parallel()
-	tc, of, leader, followers := led(t)
-	tc.net.Isolate(leader.id, followers[0].id, followers[1].id)
-	// The leader's last messages must be handled before deafen.
-	tc.until("the leader steps down", func() bool { return !leader.c.IsLeader() })
-	deafen(followers...)
-	replaceIfGoneOnAll(of, followers)
-	if next := tc.leader(leader); next.c.Term() != of.term+1 {
-		t.Errorf("%s leads in term %d, want %d", next.id, next.c.Term(), of.term+1)
-	}
+	simulate(t, func(t *testing.T) {
+		tc, of, leader, followers := led(t)
+		tc.net.Isolate(leader.id, followers[0].id, followers[1].id)
+		// The leader's last messages must be handled before deafen.
+		tc.until("the leader steps down", func() bool { return !leader.c.IsLeader() })
+		deafen(followers...)
+		replaceIfGoneOnAll(of, followers)
+		if next := tc.leader(leader); next.c.Term() != of.term+1 {
+			t.Errorf("%s leads in term %d, want %d", next.id, next.c.Term(), of.term+1)
+		}
+	})
 }
 
 // TestSilentLeaderIsReplacedBesideACandidate: raft on one follower has noticed the silence first. It is a candidate, but
@@ -81,20 +89,22 @@ func TestSilentLeaderIsReplacedBesideACandidate(t *testing.T) {
 	for i := range 2 {
 		t.Run(fmt.Sprint("follower ", i), func(t *testing.T) {
 			t.Parallel()
-			tc, of, leader, followers := led(t)
-			candidate, other := followers[i], followers[1-i]
-			tc.net.Isolate(leader.id, followers[0].id, followers[1].id)
-			rc := candidate.c.raft.ReloadableConfig()
-			rc.HeartbeatTimeout = 500 * time.Millisecond
-			if err := candidate.c.raft.ReloadConfig(rc); err != nil {
-				t.Fatal(err)
-			}
-			tc.until("a candidate", func() bool { return candidate.c.raft.State() == raft.Candidate })
-			deafen(other)
-			other.c.replaceIfGone(of)
-			if next := tc.leader(leader); next != other || next.c.Term() != of.term+1 {
-				t.Errorf("%s leads in term %d, want %s in %d", next.id, next.c.Term(), other.id, of.term+1)
-			}
+			simulate(t, func(t *testing.T) {
+				tc, of, leader, followers := led(t)
+				candidate, other := followers[i], followers[1-i]
+				tc.net.Isolate(leader.id, followers[0].id, followers[1].id)
+				rc := candidate.c.raft.ReloadableConfig()
+				rc.HeartbeatTimeout = 500 * time.Millisecond
+				if err := candidate.c.raft.ReloadConfig(rc); err != nil {
+					t.Fatal(err)
+				}
+				tc.until("a candidate", func() bool { return candidate.c.raft.State() == raft.Candidate })
+				deafen(other)
+				other.c.replaceIfGone(of)
+				if next := tc.leader(leader); next != other || next.c.Term() != of.term+1 {
+					t.Errorf("%s leads in term %d, want %s in %d", next.id, next.c.Term(), other.id, of.term+1)
+				}
+			})
 		})
 	}
 }
@@ -102,16 +112,18 @@ func TestSilentLeaderIsReplacedBesideACandidate(t *testing.T) {
 // TestNewestLogLeads kills the leader after the follower with the lowest id has missed a write.
 func TestNewestLogLeads(t *testing.T) {
 	t.Parallel()
-	tc, of, leader, followers := led(t)
-	old, current := followers[0], followers[1]
-	tc.net.Isolate(old.id, leader.id)
-	tc.net.Drop(old.id, leader.id)
-	tc.put("missed")
-	_ = leader.port.Close()
-	tc.net.Heal()
-	if next := tc.leader(leader); next != current || next.c.Term() != of.term+1 {
-		t.Errorf("%s leads in term %d, want %s in %d", next.id, next.c.Term(), current.id, of.term+1)
-	}
+	simulate(t, func(t *testing.T) {
+		tc, of, leader, followers := led(t)
+		old, current := followers[0], followers[1]
+		tc.net.Isolate(old.id, leader.id)
+		tc.net.Drop(old.id, leader.id)
+		tc.put("missed")
+		_ = leader.port.Close()
+		tc.net.Heal()
+		if next := tc.leader(leader); next != current || next.c.Term() != of.term+1 {
+			t.Errorf("%s leads in term %d, want %s in %d", next.id, next.c.Term(), current.id, of.term+1)
+		}
+	})
 }
 
 // TestLivingLeaderStays: followers don't replace a leader that a quorum can reach. They replace a silent leader
@@ -137,76 +149,82 @@ func TestLivingLeaderStays(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			tc, of, leader, followers := led(t)
-			tt.fault(tc, leader, followers)
-			for _, f := range followers[:tt.lost] {
-				tc.until(f.id+" has lost the leader", func() bool { return !f.c.stream.Connected(of.leader) || f.c.Term() != of.term })
-			}
-			replaceIfGoneOnAll(of, followers)
-			for _, f := range followers {
-				_ = f.c.raft.VerifyLeader().Error() // waits until raft has processed what came before
-				if term, state := f.c.Term(), f.c.Role(); term != of.term || state != "follower" {
-					t.Errorf("%s is a %s in term %d, want a follower in %d", f.id, state, term, of.term)
+			simulate(t, func(t *testing.T) {
+				tc, of, leader, followers := led(t)
+				tt.fault(tc, leader, followers)
+				for _, f := range followers[:tt.lost] {
+					tc.until(f.id+" has lost the leader", func() bool { return !f.c.stream.Connected(of.leader) || f.c.Term() != of.term })
 				}
-			}
+				replaceIfGoneOnAll(of, followers)
+				for _, f := range followers {
+					_ = f.c.raft.VerifyLeader().Error() // waits until raft has processed what came before
+					if term, state := f.c.Term(), f.c.Role(); term != of.term || state != "follower" {
+						t.Errorf("%s is a %s in term %d, want a follower in %d", f.id, state, term, of.term)
+					}
+				}
+			})
 		})
 	}
 }
 
 func TestNonvoterNeverStands(t *testing.T) {
 	t.Parallel()
-	tc := newCluster(t, 1, production)
-	leader := tc.put("first")
-	nonvoter := tc.start("n1")
-	if err := leader.c.AddNonvoter(tc.ctx(testPatience), "n1", "n1:7000"); err != nil {
-		t.Fatal(err)
-	}
-	tc.sameEverywhere()
-	of := tenure{leader.id, leader.c.Term()}
-	_ = leader.port.Close()
-	tc.until("the nonvoter sees it", func() bool { return !nonvoter.c.stream.Connected(of.leader) })
-	nonvoter.c.replaceIfGone(of)
-	if got := nonvoter.c.Term(); got != of.term {
-		t.Errorf("the nonvoter raised the term from %d to %d", of.term, got)
-	}
+	simulate(t, func(t *testing.T) {
+		tc := newCluster(t, 1, production)
+		leader := tc.put("first")
+		nonvoter := tc.start("n1")
+		if err := leader.c.AddNonvoter(tc.ctx(testPatience), "n1", "n1:7000"); err != nil {
+			t.Fatal(err)
+		}
+		tc.sameEverywhere()
+		of := tenure{leader.id, leader.c.Term()}
+		_ = leader.port.Close()
+		tc.until("the nonvoter sees it", func() bool { return !nonvoter.c.stream.Connected(of.leader) })
+		nonvoter.c.replaceIfGone(of)
+		if got := nonvoter.c.Term(); got != of.term {
+			t.Errorf("the nonvoter raised the term from %d to %d", of.term, got)
+		}
+	})
 }
 
 // TestLateCandidateDeposesNobody: a server is about to stand for election, but must first respond to another
 // server's vote request. After it has voted it must not stand.
 func TestLateCandidateDeposesNobody(t *testing.T) {
 	t.Parallel()
-	tc, of, leader, followers := led(t)
-	late, next := followers[0], followers[1]
-	tc.net.Isolate(late.id, leader.id)
-	tc.net.Drop(late.id, leader.id)
-	tc.put("makes the other one's log newer")
-	release := park(late)
-	_ = leader.port.Close()
-	tc.net.Heal()
-	tc.until("the other one asks for the vote", func() bool {
-		waiting := !late.c.trans.inbox.gate.TryLock()
-		if !waiting {
-			late.c.trans.inbox.gate.Unlock()
+	simulate(t, func(t *testing.T) {
+		tc, of, leader, followers := led(t)
+		late, next := followers[0], followers[1]
+		tc.net.Isolate(late.id, leader.id)
+		tc.net.Drop(late.id, leader.id)
+		tc.put("makes the other one's log newer")
+		release := park(late)
+		_ = leader.port.Close()
+		tc.net.Heal()
+		tc.until("the other one asks for the vote", func() bool {
+			waiting := !late.c.trans.inbox.gate.TryAcquire(wholeGate)
+			if !waiting {
+				late.c.trans.inbox.gate.Release(wholeGate)
+			}
+			return waiting
+		})
+		stood := make(chan struct{})
+		go func() {
+			late.c.trans.stand(of)
+			close(stood)
+		}()
+		select {
+		case <-stood:
+			t.Error("a server stood for election while raft was busy")
+		case <-time.After(50 * time.Millisecond):
 		}
-		return waiting
+		release()
+		<-stood
+		tc.until("the other one leads", func() bool { _, ready := next.c.Ready(); return ready })
+		tc.until("the late one follows", func() bool { return late.c.Leader() == next.id })
+		if got := next.c.Term(); got != of.term+1 {
+			t.Errorf("term %d after %d: the new leader was deposed", got, of.term)
+		}
 	})
-	stood := make(chan struct{})
-	go func() {
-		late.c.trans.stand(of)
-		close(stood)
-	}()
-	select {
-	case <-stood:
-		t.Error("a server stood for election while raft was busy")
-	case <-time.After(50 * time.Millisecond):
-	}
-	release()
-	<-stood
-	tc.until("the other one leads", func() bool { _, ready := next.c.Ready(); return ready })
-	tc.until("the late one follows", func() bool { return late.c.Leader() == next.id })
-	if got := next.c.Term(); got != of.term+1 {
-		t.Errorf("term %d after %d: the new leader was deposed", got, of.term)
-	}
 }
 
 // TestRejectedLeaderServesNoStaleReads: both followers reject the connections of a live leader and replace it
@@ -214,54 +232,56 @@ func TestLateCandidateDeposesNobody(t *testing.T) {
 // consistency=leader are at most a second old.
 func TestRejectedLeaderServesNoStaleReads(t *testing.T) {
 	t.Parallel()
-	tc := newCluster(t, 3, production)
-	old := tc.put("first")
-	var acked commits
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	var readers sync.WaitGroup
-	var linearizable, recent, behind atomic.Int64
-	readers.Go(func() {
-		for ctx.Err() == nil {
-			least := acked.before(time.Now())
-			if index, err := old.c.ReadIndex(ctx); err == nil {
-				linearizable.Add(1)
-				if index < least {
-					t.Errorf("a linearizable read at index %d misses %d", index, least)
+	simulate(t, func(t *testing.T) {
+		tc := newCluster(t, 3, production)
+		old := tc.put("first")
+		var acked commits
+		ctx, cancel := context.WithCancel(context.Background())
+		defer cancel()
+		var readers sync.WaitGroup
+		var linearizable, recent, behind atomic.Int64
+		readers.Go(func() {
+			for sleep.For(ctx, time.Millisecond) {
+				least := acked.before(time.Now())
+				if index, err := old.c.ReadIndex(ctx); err == nil {
+					linearizable.Add(1)
+					if index < least {
+						t.Errorf("a linearizable read at index %d misses %d", index, least)
+					}
 				}
 			}
-		}
-	})
-	readers.Go(func() {
-		for ctx.Err() == nil {
-			began := time.Now()
-			if index, err := old.c.RecentIndex(ctx); err == nil {
-				recent.Add(1)
-				if index < acked.before(began) {
-					behind.Add(1)
-				}
-				if least := acked.before(began.Add(-maxLeaderReadAge)); index < least {
-					t.Errorf("a leader read at index %d misses %d, which is older than a second", index, least)
+		})
+		readers.Go(func() {
+			for sleep.For(ctx, time.Millisecond) {
+				began := time.Now()
+				if index, err := old.c.RecentIndex(ctx); err == nil {
+					recent.Add(1)
+					if index < acked.before(began) {
+						behind.Add(1)
+					}
+					if least := acked.before(began.Add(-maxLeaderReadAge)); index < least {
+						t.Errorf("a leader read at index %d misses %d, which is older than a second", index, least)
+					}
 				}
 			}
+		})
+		tc.until("reads", func() bool { return linearizable.Load() > 10 && recent.Load() > 10 })
+		for _, f := range tc.followers(old) {
+			tc.net.Reject(old.id, f.id)
 		}
+		next := tc.leader(old)
+		both := time.Now()
+		for old.c.IsLeader() {
+			if _, _, err := next.c.Propose(tc.ctx(testPatience), []byte("w")); err != nil {
+				t.Fatal(err)
+			}
+			acked.add(next.c.CommitIndex())
+		}
+		t.Logf("both led for %v", time.Since(both))
+		cancel()
+		readers.Wait()
+		t.Logf("%d linearizable reads, %d leader reads, %d of them behind", linearizable.Load(), recent.Load(), behind.Load())
 	})
-	tc.until("reads", func() bool { return linearizable.Load() > 10 && recent.Load() > 10 })
-	for _, f := range tc.followers(old) {
-		tc.net.Reject(old.id, f.id)
-	}
-	next := tc.leader(old)
-	both := time.Now()
-	for old.c.IsLeader() {
-		if _, _, err := next.c.Propose(tc.ctx(testPatience), []byte("w")); err != nil {
-			t.Fatal(err)
-		}
-		acked.add(next.c.CommitIndex())
-	}
-	t.Logf("both led for %v", time.Since(both))
-	cancel()
-	readers.Wait()
-	t.Logf("%d linearizable reads, %d leader reads, %d of them behind", linearizable.Load(), recent.Load(), behind.Load())
 }
 
 // commits records the log index and the time of each acknowledged write.

@@ -1,11 +1,13 @@
 package consensus
 
 import (
+	"context"
 	"errors"
-	"sync"
+	"math"
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sync/semaphore"
 )
 
 // maxHang is how long a follower confirms its leader while raft's main loop is blocked. After that, the
@@ -20,9 +22,12 @@ const maxHang = 3 * time.Second
 // increments its current term before it votes.
 type inbox struct {
 	toRaft chan raft.RPC
-	// gate is read-locked while a message waits for raft, and locked by holdMessages.
-	gate sync.RWMutex
+	// A message holds one unit of gate while it waits for raft; holdMessages holds all. Unlike a mutex, a semaphore
+	// lets the simulated clock of the tests advance while a goroutine waits for it.
+	gate *semaphore.Weighted
 }
+
+const wholeGate = math.MaxInt32
 
 // Consumer implements raft.Transport.
 func (t *transport) Consumer() <-chan raft.RPC { return t.inbox.toRaft }
@@ -62,8 +67,10 @@ func (t *transport) deliver(rpc raft.RPC) {
 	if rpc.Reader == nil && (!ok || len(a.Entries) == 0) { // neither a snapshot nor entries
 		late = time.After(t.c.cfg.RPCTimeout)
 	}
-	t.inbox.gate.RLock()
-	defer t.inbox.gate.RUnlock()
+	if t.inbox.gate.Acquire(t.c.ctx, 1) != nil {
+		return
+	}
+	defer t.inbox.gate.Release(1)
 	for {
 		select {
 		case t.inbox.toRaft <- rpc:
@@ -102,8 +109,8 @@ func (c *Consensus) follows(t tenure) bool {
 
 // holdMessages keeps new messages from raft until release is called, and waits until raft has processed all earlier ones.
 func (t *transport) holdMessages() (release func()) {
-	t.inbox.gate.Lock()
+	_ = t.inbox.gate.Acquire(context.Background(), wholeGate) // the holders return when the server stops
 	// raft responds to VerifyLeader after it has processed the last message that it received.
 	_ = t.c.waitFuture(t.c.ctx, t.c.raft.VerifyLeader())
-	return t.inbox.gate.Unlock
+	return func() { t.inbox.gate.Release(wholeGate) }
 }

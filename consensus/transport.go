@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/settkv/sett/internal/sleep"
 )
@@ -47,7 +48,7 @@ func newTransport(c *Consensus, log hclog.Logger) *transport {
 		c:     c,
 		ready: make(chan struct{}),
 		early: earlyAppends{byServer: make(map[raft.ServerID]*earlyAppend)},
-		inbox: inbox{toRaft: make(chan raft.RPC)},
+		inbox: inbox{toRaft: make(chan raft.RPC), gate: semaphore.NewWeighted(wholeGate)},
 	}
 }
 

@@ -42,34 +42,36 @@ func TestCrashWithinAVote(t *testing.T) {
 	const writesPerVote = 2
 	for written := range writesPerVote + 1 {
 		t.Run(fmt.Sprintf("after %d writes", written), func(t *testing.T) {
-			tc := newEmptyCluster(t, func(_ string, cfg *Config) {
-				cfg.Stable = &tornVotes{cfg.Stable, writesPerVote + written}
+			simulate(t, func(t *testing.T) {
+				tc := newEmptyCluster(t, func(_ string, cfg *Config) {
+					cfg.Stable = &tornVotes{cfg.Stable, writesPerVote + written}
+				})
+				n := tc.start("voter")
+				grants := func(candidate string, term, last, lastTerm uint64) bool {
+					return tell(n, &raft.RequestVoteRequest{
+						RPCHeader: headerOf(candidate), Term: term, LastLogIndex: last, LastLogTerm: lastTerm,
+					}, nil).Response.(*raft.RequestVoteResponse).Granted
+				}
+				if !grants("x", 2, 0, 0) {
+					t.Fatal("the first vote was refused")
+				}
+				tell(n, &raft.AppendEntriesRequest{RPCHeader: headerOf("y"), Term: 3, Entries: []*raft.Log{{Index: 1, Term: 3, Type: raft.LogNoop}}}, nil)
+				voted := grants("y", 4, 1, 3)
+				if voted != (written == writesPerVote) {
+					t.Errorf("y got the vote: %v", voted)
+				}
+				tc.stop(n)
+				tc.open(n)
+				if grants("x", 4, 0, 0) {
+					t.Error("a candidate with an older log got the vote")
+				}
+				if grants("y", 2, 1, 3) {
+					t.Error("the server voted twice in term 2")
+				}
+				if again := grants("z", 4, 1, 3); again == voted {
+					t.Errorf("exactly one of y and z must get the vote of term 4: %v and %v", voted, again)
+				}
 			})
-			n := tc.start("voter")
-			grants := func(candidate string, term, last, lastTerm uint64) bool {
-				return tell(n, &raft.RequestVoteRequest{
-					RPCHeader: headerOf(candidate), Term: term, LastLogIndex: last, LastLogTerm: lastTerm,
-				}, nil).Response.(*raft.RequestVoteResponse).Granted
-			}
-			if !grants("x", 2, 0, 0) {
-				t.Fatal("the first vote was refused")
-			}
-			tell(n, &raft.AppendEntriesRequest{RPCHeader: headerOf("y"), Term: 3, Entries: []*raft.Log{{Index: 1, Term: 3, Type: raft.LogNoop}}}, nil)
-			voted := grants("y", 4, 1, 3)
-			if voted != (written == writesPerVote) {
-				t.Errorf("y got the vote: %v", voted)
-			}
-			tc.stop(n)
-			tc.open(n)
-			if grants("x", 4, 0, 0) {
-				t.Error("a candidate with an older log got the vote")
-			}
-			if grants("y", 2, 1, 3) {
-				t.Error("the server voted twice in term 2")
-			}
-			if again := grants("z", 4, 1, 3); again == voted {
-				t.Errorf("exactly one of y and z must get the vote of term 4: %v and %v", voted, again)
-			}
 		})
 	}
 }
@@ -90,21 +92,23 @@ func TestCandidateWithNewVotersGivesUp(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			tc := newEmptyCluster(t, func(_ string, cfg *Config) { cfg.ElectionTimeout, cfg.RPCTimeout = time.Hour, testPatience })
-			grant := park(tc.start("b"))
-			n := tc.resume("c", raft.NewInmemSnapshotStore(), 2, []*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: voters("a", "b", "c")}})
-			tc.until("the server is a candidate", func() bool { return n.c.raft.State() == raft.Candidate })
-			learn(t, n)
-			grant()
-			tc.until("the election begins", func() bool { return n.c.Term() == 3 })
-			<-time.After(testHeartbeat) // it must not win, however long the test waits
-			if term, _ := n.inmem.GetUint64([]byte(keyVoteTerm)); term == 3 || n.c.IsLeader() {
-				t.Fatalf("the server is %s, and has voted in term %d", n.c.raft.State(), term)
-			}
+			simulate(t, func(t *testing.T) {
+				tc := newEmptyCluster(t, func(_ string, cfg *Config) { cfg.ElectionTimeout, cfg.RPCTimeout = time.Hour, testPatience })
+				grant := park(tc.start("b"))
+				n := tc.resume("c", raft.NewInmemSnapshotStore(), 2, []*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: voters("a", "b", "c")}})
+				tc.until("the server is a candidate", func() bool { return n.c.raft.State() == raft.Candidate })
+				learn(t, n)
+				grant()
+				tc.until("the election begins", func() bool { return n.c.Term() == 3 })
+				<-time.After(testHeartbeat) // it must not win, however long the test waits
+				if term, _ := n.inmem.GetUint64([]byte(keyVoteTerm)); term == 3 || n.c.IsLeader() {
+					t.Fatalf("the server is %s, and has voted in term %d", n.c.raft.State(), term)
+				}
 
-			tc.start("d")
-			tell(n, &raft.AppendEntriesRequest{RPCHeader: headerOf("a"), Term: 4}, nil) // ends the election
-			tc.until("the server wins a later election", n.c.IsLeader)
+				tc.start("d")
+				tell(n, &raft.AppendEntriesRequest{RPCHeader: headerOf("a"), Term: 4}, nil) // ends the election
+				tc.until("the server wins a later election", n.c.IsLeader)
+			})
 		})
 	}
 }
@@ -118,11 +122,13 @@ func TestServerVotesForACandidateThatJoinedWhileItWasDown(t *testing.T) {
 	for name, known := range map[string][]byte{"unknown": voters("a", "b", "old"), "nonvoter": raft.EncodeConfiguration(withNonvoter)} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			tc := newEmptyCluster(t, nil)
-			first := &raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: known}
-			tc.resume("old", raft.NewInmemSnapshotStore(), 1, []*raft.Log{first})
-			tc.resume("new", raft.NewInmemSnapshotStore(), 1, []*raft.Log{first, {Index: 2, Term: 1, Type: raft.LogConfiguration, Data: voters("a", "old", "new")}})
-			tc.sameEverywhere()
+			simulate(t, func(t *testing.T) {
+				tc := newEmptyCluster(t, nil)
+				first := &raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: known}
+				tc.resume("old", raft.NewInmemSnapshotStore(), 1, []*raft.Log{first})
+				tc.resume("new", raft.NewInmemSnapshotStore(), 1, []*raft.Log{first, {Index: 2, Term: 1, Type: raft.LogConfiguration, Data: voters("a", "old", "new")}})
+				tc.sameEverywhere()
+			})
 		})
 	}
 }

@@ -222,7 +222,7 @@ func (n *Network) fate(from, to string) (at time.Time, reset bool, tamper func([
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	l := n.linkLocked(from, to)
-	d := l.delay
+	d := max(l.delay, n.Latency)
 	if l.jitter > 0 {
 		d += time.Duration(n.rng.Int64N(int64(l.jitter)))
 	}

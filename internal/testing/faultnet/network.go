@@ -14,6 +14,10 @@ import (
 
 // Network connects the Streams of one test. Make it with New.
 type Network struct {
+	// Latency is the least delay of every link; Heal keeps it. Set it before the first Listen. A simulated clock needs it: it
+	// would not advance while a client sends request after request.
+	Latency time.Duration
+
 	mu        sync.Mutex
 	rng       *rand.Rand
 	links     map[pair]*link

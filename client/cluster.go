@@ -10,12 +10,17 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-// Cluster returns the leader's view of the cluster.
+// Cluster returns the cluster as the first node that responds sees it. Survey returns the views of all endpoints.
 func (c *Client) Cluster(ctx context.Context) (kv.ClusterInfo, error) {
 	var f wire.Cluster
 	if err := c.call(ctx, read("/v1/cluster"), &f); err != nil {
 		return kv.ClusterInfo{}, err
 	}
+	return clusterInfo(&f)
+}
+
+// clusterInfo converts the JSON form of a cluster.
+func clusterInfo(f *wire.Cluster) (kv.ClusterInfo, error) {
 	s, err := f.Settings.Settings()
 	if err != nil {
 		return kv.ClusterInfo{}, kv.Errorf(kv.CodeInternal, "the node's settings cannot be read: %v", err)
@@ -138,6 +143,11 @@ func (c *Client) call(ctx context.Context, r request, out any) error {
 	if err != nil {
 		return err
 	}
+	return r.decode(a, out)
+}
+
+// decode decodes the JSON body of a, the response to r, into out. out may be nil.
+func (r *request) decode(a *response, out any) error {
 	if out == nil || len(a.body) == 0 {
 		return nil
 	}

@@ -86,6 +86,7 @@ func (c *Client) doUnbounded(ctx context.Context, r request) (*response, error) 
 	pause := backoff.NewExponentialBackOff()
 	pause.InitialInterval, pause.MaxInterval = firstPause, longestPause
 	var last *kv.Error
+	failed := make(failures, len(c.endpoints))
 	unknown := false
 	// A write that was only rejected until now is not sent again if less time than needed is left. Its
 	// response could come too late, and its outcome would become unknown. The first round needs less,
@@ -97,24 +98,32 @@ func (c *Client) doUnbounded(ctx context.Context, r request) (*response, error) 
 	for dead, first := 0, true; ; needed, first = reserve, false {
 		reached := false
 		var foreign *kv.Error
-		for _, i := range c.order(r.forwarded) {
+		var corrupt *response // its headers have the revision
+		for n, i := range c.order(r.forwarded) {
 			late := limited && r.write && !unknown && time.Until(deadline) < needed
 			if last != nil && (late || ctx.Err() != nil) {
-				return nil, c.gaveUp(ctx, &r, last, unknown)
+				return nil, c.gaveUp(ctx, &r, failed.explain(), unknown)
 			}
 			if e := c.preflight(ctx, i, &r, first); e != nil {
 				last = e
+				failed.note(i, e)
 				c.forget(i)
 				continue
 			}
 			began := time.Now()
-			a, try := c.try(ctx, i, &r, shortest)
+			untried := 0
+			if first {
+				untried = len(c.endpoints) - n - 1
+			}
+			a, try := c.try(ctx, i, &r, attemptTime(ctx, shortest, untried))
 			if try.err == nil {
 				return a, nil
 			}
 			last = try.err
 			if try.foreign {
-				foreign = last
+				if foreign, corrupt = last, nil; last.Code == kv.CodeCorruption {
+					corrupt = a
+				}
 			} else if try.sent {
 				reached = true
 			}
@@ -124,19 +133,23 @@ func (c *Client) doUnbounded(ctx context.Context, r request) (*response, error) 
 				ctx, done = context.WithDeadline(ctx, began.Add(onceBudget))
 				defer done()
 			}
+			failed.note(i, last)
 			if !try.again {
+				if a == nil && !r.write && errors.Is(last, context.DeadlineExceeded) { // an earlier attempt may have named the cause
+					last = failed.explain()
+				}
 				return a, finalError(last, &r, unknown)
 			}
 			c.forget(i)
 		}
 		if foreign != nil && !reached {
-			return nil, finalError(foreign, &r, unknown)
+			return corrupt, finalError(foreign, &r, unknown)
 		}
 		if dead++; reached || unknown {
 			dead = 0
 		}
 		if dead == deadRounds {
-			return nil, last
+			return nil, failed.explain()
 		}
 		wait := pause.NextBackOff()
 		if last.Code == kv.CodeOverloaded {
@@ -157,7 +170,7 @@ func (c *Client) bounded(ctx context.Context) (context.Context, context.CancelFu
 	return context.WithTimeout(ctx, c.timeout)
 }
 
-// gaveUp returns the error of a call whose context ended. last is the error of the last attempt.
+// gaveUp returns the error of a call whose context ended. last describes the failed attempts.
 func (c *Client) gaveUp(ctx context.Context, r *request, last *kv.Error, unknown bool) error {
 	if unknown {
 		return finalError(last, r, true)
@@ -198,7 +211,8 @@ type verdict struct {
 	sent bool
 	// resent is true if the HTTP client sent the request more than once. err then holds only for the last copy.
 	resent bool
-	// foreign is true if the endpoint leads to something else than the cluster, which a retry does not change.
+	// foreign is true if the endpoint can't serve the request, and only another endpoint may: it leads to something else than
+	// the cluster, or to a node that lacks the route or has corrupt data.
 	foreign bool
 	// again is true if the request may be sent again.
 	again bool
@@ -209,17 +223,29 @@ func shortestTry(total time.Duration) time.Duration {
 	return min(max(total/8, 500*time.Millisecond), 2*time.Second)
 }
 
-// try makes one attempt of a call that ends with ctx. If the request is safe to retry, the
-// attempt gets half of the time left, so that a node that hangs does not use all of it.
-func (c *Client) try(ctx context.Context, i int, r *request, shortest time.Duration) (*response, verdict) {
-	tryCtx, short := ctx, false
-	if deadline, ok := ctx.Deadline(); ok && len(c.endpoints) > 1 && !r.singleUse() {
-		if left := time.Until(deadline); left > 2*shortest {
-			var cancel context.CancelFunc
-			tryCtx, cancel = context.WithTimeout(ctx, left/2)
-			defer cancel()
-			short = true
-		}
+// attemptTime returns the time for one attempt of a call that ends with ctx, or 0 for all the time left. An attempt gets half
+// of that time, so that a node that hangs does not use all of it. If the half is less than shortest, the attempt shares the time
+// equally with the untried endpoints.
+func attemptTime(ctx context.Context, shortest time.Duration, untried int) time.Duration {
+	deadline, ok := ctx.Deadline()
+	switch left := time.Until(deadline); {
+	case !ok:
+	case left > 2*shortest:
+		return left / 2
+	case untried > 0:
+		return left / time.Duration(untried+1)
+	}
+	return 0
+}
+
+// try makes one attempt of a call that ends with ctx. If the request is safe to retry and limit is positive, the attempt ends
+// after limit.
+func (c *Client) try(ctx context.Context, i int, r *request, limit time.Duration) (*response, verdict) {
+	tryCtx, short := ctx, limit > 0 && len(c.endpoints) > 1 && !r.singleUse()
+	if short {
+		var cancel context.CancelFunc
+		tryCtx, cancel = context.WithTimeout(ctx, limit)
+		defer cancel()
 	}
 	a, v := c.attempt(tryCtx, i, r)
 	if v.err == nil {
@@ -316,13 +342,7 @@ func transportError(endpoint string, r *request, sent bool, err error) *kv.Error
 	var e *kv.Error
 	switch {
 	case !sent:
-		advice := "check that the node runs and the endpoint is correct"
-		if closedAtOnce(err) {
-			advice = "the node may have refused the client certificate; its log says why"
-		} else if refusedCertificate(err) {
-			advice = "use a valid client certificate of the node's tls-client-ca"
-		}
-		e = kv.Errorf(kv.CodeNotReady, "cannot connect to %s: %v: %s", endpoint, reason(err), advice)
+		e = kv.Errorf(kv.CodeNotReady, "cannot connect to %s: %v: %s", endpoint, reason(err), connectAdvice(err))
 		if r.write {
 			e.Outcome = kv.OutcomeNotApplied
 		}
@@ -332,7 +352,7 @@ func transportError(endpoint string, r *request, sent bool, err error) *kv.Error
 		e = kv.Errorf(kv.CodeTimeout, "no response from %s in time: try again, or allow more time", endpoint)
 	default:
 		// The response of a read was lost. With CodeNotReady the client tries another endpoint.
-		e = kv.Errorf(kv.CodeNotReady, "no response from %s: %v", endpoint, reason(err))
+		e = kv.Errorf(kv.CodeNotReady, "no response from %s: %v: the node has stopped, or this is not its http-addr", endpoint, reason(err))
 	}
 	e.Err = err
 	return e

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"fmt"
 	"mime"
 	"net/http"
@@ -42,7 +43,7 @@ func (r *request) checkResponse(a *response) (e *kv.Error, foreign bool) {
 	}
 	e = p.Err()
 	e.RetryAfter = retryAfter(a.header)
-	return e, false
+	return e, !r.write && (e.Code == kv.CodeCorruption || e.Code == kv.CodeNotFound && e.Msg == wire.NoSuchResource)
 }
 
 // nodeProblem decodes the body of a. ok is false unless it is a problem that a node wrote. A node that refuses a connection
@@ -91,6 +92,8 @@ func (r *request) foreignError(a *response) *kv.Error {
 		e.RetryAfter = retryAfter(a.header)
 	case success(a.status):
 		e.Msg = fmt.Sprintf("%s (%s) without the header %s: is this endpoint a Sett node?", said, a.mediaType(), headerNode)
+	case a.status == http.StatusBadRequest && bytes.HasPrefix(a.body, []byte("Client sent an HTTP request to an HTTPS server")):
+		e.Code, e.Msg = kv.CodeInvalidArgument, a.endpoint+" expects TLS: begin the endpoint with https://"
 	case a.status == http.StatusBadRequest || a.status == http.StatusRequestHeaderFieldsTooLarge:
 		e.Code = kv.CodeInvalidArgument
 	}

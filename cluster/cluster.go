@@ -163,6 +163,10 @@ type Cluster struct {
 	rejection  atomic.Pointer[rejection] // the last reason for which a leader refused this node
 	tokens     atomic.Bool               // see AnnounceTokens
 	tokensSeen atomic.Bool               // see TokensAnnounced
+
+	report    atomic.Pointer[func() Report] // see ReportWith
+	diagnosis atomic.Pointer[diagnosis]     // nil while a leader is known
+	joins     sync.Map                      // by gossip address: why the last attempt to reach it failed
 }
 
 type rejection struct {
@@ -191,7 +195,7 @@ func Open(ctx context.Context, cfg Config) (*Cluster, error) {
 
 	var run context.Context
 	run, c.cancel = context.WithCancel(context.Background())
-	for _, loop := range []func(context.Context){g.runJoin, g.runUpdates, c.form.run, c.recon.run, c.runRemovalCheck} {
+	for _, loop := range []func(context.Context){g.runJoin, g.runUpdates, c.form.run, c.recon.run, c.runRemovalCheck, c.runDiagnosis} {
 		c.wg.Go(func() { loop(run) })
 	}
 	c.wg.Go(func() { cfg.Port.ServeCalls(c.handler()) })

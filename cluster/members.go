@@ -31,11 +31,15 @@ func (c *Cluster) Members(ctx context.Context) []kv.Member {
 func forEachServer[T any](ctx context.Context, c *Cluster, fn func(context.Context, kv.Server) T) []T {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	servers := c.cfg.Consensus.Configuration()
+	return inParallel(c.cfg.Consensus.Configuration(), func(s kv.Server) T { return fn(ctx, s) })
+}
+
+// inParallel calls fn for all servers at the same time, and returns the results in their order.
+func inParallel[T any](servers []kv.Server, fn func(kv.Server) T) []T {
 	out := make([]T, len(servers))
 	var wg sync.WaitGroup
 	for i, s := range servers {
-		wg.Go(func() { out[i] = fn(ctx, s) })
+		wg.Go(func() { out[i] = fn(s) })
 	}
 	wg.Wait()
 	return out
@@ -60,7 +64,7 @@ func (c *Cluster) Statuses(ctx context.Context) []ServerStatus {
 		st, err := c.askStatus(ctx, s.ID)
 		contact, known := c.cfg.Consensus.LastContact(s.ID)
 		return ServerStatus{
-			ServerID: s.ID, Name: cmp.Or(c.describe(s.ID).ID, s.ID), Voter: s.Voter, Answered: err == nil, Status: st,
+			ServerID: s.ID, Name: c.nameOf(s.ID), Voter: s.Voter, Answered: err == nil, Status: st,
 			Live: err == nil || known && time.Since(contact) <= c.cfg.Timing.LiveWithin,
 		}
 	})
@@ -356,19 +360,23 @@ func (c *Cluster) readiness() (ok bool, detail string) {
 		return false, "the cluster does not accept this node: " + r.reason
 	}
 	if d.ClusterID != "" {
-		return false, "this node belongs to cluster " + d.ClusterID + " and waits for its leader"
+		return false, "this node belongs to cluster " + d.ClusterID + " and waits for its leader" + ifLeaderless
 	}
 	if p, formed := c.form.view().formed(); formed && d.Promise == nil {
-		return false, "this node sees cluster " + p.ClusterID + " (" + p.Name + ") and waits for its leader to add it"
+		return false, "this node sees cluster " + p.ClusterID + " (" + p.Name + ") and waits for its leader to add it" + ifLeaderless
 	}
 	if s := c.form.detail(); s != "" {
-		return false, s
+		return false, s + c.joinFailures()
 	}
 	if len(c.cfg.Join) > 0 {
-		return false, "no member of a cluster responds at " + strings.Join(c.cfg.Join, ", ") + " yet; retrying: check join, cluster-name and cluster-secret"
+		return false, "no member of a cluster responds at " + strings.Join(c.cfg.Join, ", ") + " yet; retrying: check join, cluster-name and cluster-secret" + c.joinFailures()
 	}
-	return false, "this node belongs to no cluster: start it with bootstrap-expect or join, or send to a member of a running cluster: " + c.joinCommand()
+	return false, "this node belongs to no cluster: start it with bootstrap-expect or join, or send to a member of a running cluster: " + c.joinCommand() +
+		". If this node had data before, its volume is missing: mount it, because bootstrap-expect would form a new, empty cluster"
 }
+
+// ifLeaderless is the advice for a node that waits for the leader of a cluster that may have none.
+const ifLeaderless = "; if this lasts, ask a member with sett status whether the cluster has a leader"
 
 // joinCommand returns the command with which an administrator adds this node.
 func (c *Cluster) joinCommand() string {

@@ -25,6 +25,7 @@ const (
 	pathMembership = "/membership"
 	pathClock      = "/clock"
 	pathStatus     = "/status"
+	pathReport     = "/report"
 
 	maxPeerBody = 1 << 20
 	maxReason   = 1024
@@ -96,6 +97,7 @@ func (c *Cluster) handler() http.Handler {
 		return clockResponse{UnixNano: c.cfg.WallClock().UnixNano()}, nil
 	})
 	handle(mux, "GET "+pathStatus, members, func(context.Context, empty) (Status, error) { return c.ownStatus(), nil })
+	handle(mux, "GET "+pathReport, members, c.onReport)
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		writePeerError(w, kv.Errorf(kv.CodeNotFound, "no such peer call"))
 	})

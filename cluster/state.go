@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -12,6 +13,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -254,4 +256,26 @@ func decodeState(raw []byte) (*durable, error) {
 		return nil, errors.New("an incomplete promise")
 	}
 	return d, nil
+}
+
+// Describe returns the state as lines for people.
+func (s *State) Describe() string {
+	d := s.load()
+	text := fmt.Sprintf("cluster: %s, feature level up to %d", cmp.Or(d.ClusterID, "none"), d.FeatureLevel)
+	if !d.Started {
+		text += "; this node has no data of it yet"
+	}
+	if d.Removed {
+		text += "; this node was removed from it"
+	}
+	if p := d.Promise; p != nil {
+		text += fmt.Sprintf("\npromised: to form cluster %s, which %s proposes", p.ClusterID, p.proposer().Name)
+	}
+	for _, f := range d.founders() {
+		text += fmt.Sprintf("\nfounder: %s, server %s, raft %s, http %s", f.Name, f.ID, f.RaftAddr, f.HTTPAddr)
+	}
+	if len(d.Seeds) > 0 {
+		text += "\ngossip seeds: " + strings.Join(d.Seeds, ", ")
+	}
+	return text
 }

@@ -56,9 +56,9 @@ type commandType struct {
 var commandTypes = [...]commandType{
 	cmdTxn:      {name: "txn", level: 1, apply: (*batch).applyTxn, check: checkTxn, describe: describeTxn, contentLevel: txnLevel, inParts: true},
 	cmdLead:     {name: "lead", level: 1, apply: applying((*decoder).uvarint, (*batch).lead), describe: describeNumbers},
-	cmdInit:     {name: "init", level: 1, apply: applying(fromJSON[initCommand], (*batch).initCluster), describe: (*decoder).rest},
-	cmdSettings: {name: "settings", level: 1, apply: applying(fromJSON[kv.SettingsChange], (*batch).changeSettings), check: checking(fromJSON[kv.SettingsChange]), describe: (*decoder).rest},
-	cmdMember:   {name: "member", level: 1, apply: applying(fromJSON[kv.MemberRecord], (*batch).setMember), describe: (*decoder).rest},
+	cmdInit:     {name: "init", level: 1, apply: applying(fromJSON[initCommand], (*batch).initCluster), describe: describeJSON},
+	cmdSettings: {name: "settings", level: 1, apply: applying(fromJSON[kv.SettingsChange], (*batch).changeSettings), check: checking(fromJSON[kv.SettingsChange]), describe: describeJSON},
+	cmdMember:   {name: "member", level: 1, apply: applying(fromJSON[kv.MemberRecord], (*batch).setMember), describe: describeJSON},
 	cmdCompact:  {name: "compact", level: 1, apply: applying((*decoder).revision, (*batch).compact), check: checking((*decoder).revision), describe: describeNumbers},
 	cmdExpire:   {name: "expire", level: 1, apply: (*batch).expire, describe: describeNumbers},
 	cmdPin:      {name: "pin", level: 1, apply: applying((*decoder).pin, (*batch).pin), check: checking((*decoder).pin), describe: describeNumbers},
@@ -66,7 +66,7 @@ var commandTypes = [...]commandType{
 	cmdLevel:    {name: "level", level: 1, apply: (*batch).raiseLevel, describe: describeNumbers},
 	cmdRecover:  {name: "recover", level: 1, apply: applying((*decoder).rest, (*batch).recoverCluster), describe: (*decoder).rest},
 	cmdRestore:  {name: "restore", level: 1, apply: (*batch).applyRestore, check: checking(checkRestore), describe: describeRestore, keyless: true},
-	cmdAccess:   {name: "access", level: 1, apply: applying(fromJSON[kv.AccessChange], (*batch).changeAccess), check: checking(checkAccess), describe: (*decoder).rest, reserved: true},
+	cmdAccess:   {name: "access", level: 1, apply: applying(fromJSON[kv.AccessChange], (*batch).changeAccess), check: checking(checkAccess), describe: describeJSON, reserved: true},
 	cmdQuota:    {name: "quota", level: 1, apply: applying((*decoder).quota, (*batch).setQuota), check: checking(checkQuota), describe: describeQuota},
 }
 

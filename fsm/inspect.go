@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/kv"
@@ -24,7 +25,15 @@ func PrintState(w io.Writer, l snapshot.Label, r *engine.Reader) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "state: %+v\n", s)
+	fmt.Fprintf(w, "state: applied entry %d of term %d, feature level %d, cluster time %s\n",
+		s.whole(), s.term, s.level, time.UnixMilli(int64(s.clock)).UTC().Format(time.RFC3339))
+	if s.sub != 0 {
+		fmt.Fprintf(w, "applied in part: %d commands of entry %d\n", s.sub, s.index)
+	}
+	fmt.Fprintf(w, "data: revision %d, %d keys, %d bytes, in set %d, which began at revision %d; newest set %d; %d bytes written in all\n",
+		s.rev, s.keys, s.live, s.set, s.base, s.sets, s.written)
+	fmt.Fprintf(w, "history: from revision %d, %d bytes, removed up to revision %d\n", s.compact, s.history, s.trimmed)
+	fmt.Fprintf(w, "stored results: %d, %d bytes\n", s.results, s.resultBytes)
 	return printRange(w, r, engine.ScanOptions{Start: metadataKey(""), End: []byte{spaceMetadata + 1}})
 }
 
@@ -99,9 +108,10 @@ func describe(k, v []byte) (string, error) {
 		return fmt.Sprintf("stored result at %d of %x", ms, hash), err
 	case k[0] == spaceMetadata && name == metaDigest:
 		c, err := decodeCheckpoint(v)
-		return fmt.Sprintf("digest: %+v", c.digest.report(c.rev)), err
+		d := c.digest.report(c.rev)
+		return fmt.Sprintf("digest: revision %d, hash %s, content hash %s", d.Revision, d.Hash, d.ContentHash), err
 	case k[0] == spaceMetadata:
-		return name + ": " + string(v), nil
+		return name + ": " + plainJSON(v), nil
 	}
 	return "", kv.ErrUnknownVersion
 }

@@ -44,21 +44,21 @@ func (e *loadError) Unwrap() error { return e.err }
 const maxInstanceBytes = 512
 
 // advice returns what a client can do about e in terms of HTTP, and the name by which a message shows that it says so
-// already, as those of older nodes do.
+// already, as those of older nodes do. The texts are in package wire, because the command line replaces them by its own.
 func (x *exchange) advice(e *kv.Error) (text, name string) {
 	switch c := e.Code; {
 	case c == kv.CodeUnauthenticated:
-		return "send the token as Authorization: Bearer TOKEN", "Bearer"
+		return wire.AdviceToken, "Bearer"
 	case c == kv.CodeOverloaded:
-		return "Retry-After has the seconds to wait", "Retry-After"
+		return wire.AdviceRetryAfter, "Retry-After"
 	case (c == kv.CodeNoLeader || c == kv.CodeNotReady) && !x.call.Probe:
-		return "see /readyz?verbose", "/readyz"
+		return wire.AdviceReadiness, "/readyz"
 	case c == kv.CodeOutcomeUnknown && x.onceKey != "":
-		return "a retry with the same Idempotency-Key is safe", "Idempotency-Key"
+		return wire.AdviceSameKey, "Idempotency-Key"
 	case c == kv.CodeTimeout:
-		return "the query parameter timeout sets the time limit", "parameter"
+		return wire.AdviceTimeout, "parameter"
 	case (c == kv.CodeTooLarge || c == kv.CodeDiskFull) && x.deletesRange:
-		return "DELETE /v1/kv with atomic=0 deletes a range in pages", "atomic=0"
+		return wire.AdvicePages, "atomic=0"
 	}
 	return "", ""
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/engine"
@@ -82,12 +83,18 @@ func (f *dataDir) print(w io.Writer, what Inspection) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "node: %+v\n", id)
+	fmt.Fprintf(w, "node: %s, server %s, created %s\n", id.ID, id.ServerID, id.Created.UTC().Format(time.RFC3339))
+	if id.Rejoin != "" {
+		fmt.Fprintf(w, "rejoins: cluster %s, as a new server in the place of one that lost its data\n", id.Rejoin)
+	}
+	if id.Reseeding {
+		fmt.Fprintln(w, "unfinished: the data of the former server is being moved aside")
+	}
 	st, err := cluster.OpenState(f.root)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "cluster: %v\n", st)
+	fmt.Fprintln(w, st.Describe())
 	var describe func([]byte) string
 	if what.Log {
 		describe = fsm.DescribeEntry

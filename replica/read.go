@@ -281,7 +281,7 @@ func (r *Replica) noteCaughtUp(asked time.Time) {
 func (r *Replica) checkAge(ctx context.Context, most time.Duration) error {
 	at := r.caughtUp.Load()
 	if at == nil {
-		return notReady("this node has not caught up with the cluster since it started; retry on another node, or wait")
+		return notReady(notCaughtUp + "; retry on another node, or wait")
 	}
 	if most <= 0 || time.Since(*at) <= most {
 		return nil

@@ -111,6 +111,7 @@ func Open(cfg Config) *Replica {
 		ServerID: cfg.ServerID, ClusterName: cfg.ClusterName, ScrubInterval: cfg.ScrubInterval,
 		FSM: cfg.FSM, Cluster: cfg.Cluster, OnFatal: cfg.OnFatal, WallClock: cfg.WallClock, Logger: cfg.Logger,
 	})
+	cfg.Cluster.ReportWith(func() cluster.Report { return cluster.Report{Status: r.Status(), Checks: r.Ready()} })
 	for _, run := range []func(){r.followLeader, r.keepFresh, r.guardWatches} {
 		r.wg.Go(run)
 	}

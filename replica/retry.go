@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -49,9 +50,14 @@ func (r *Replica) onLeader(ctx context.Context, how retryPolicy, do func(context
 	pause, unknown := firstPause, false
 	for {
 		changed := r.leadership.LeaderChanged()
-		err := error(r.errNoLeader())
+		var err error
 		if leader, ok := r.leadership.Leader(); ok {
 			err = do(ctx, leader)
+		} else {
+			e := r.errNoLeader()
+			if err = e; e.Final {
+				return settle(err, how, unknown)
+			}
 		}
 		lost := errors.Is(err, kv.ErrOutcomeUnknown) && how != atMostOnce && how != harmless
 		unknown = unknown || lost
@@ -104,11 +110,18 @@ func settle(err error, how retryPolicy, unknown bool) error {
 		"the write may have been applied, but the leader's response was lost; retry it with the same idempotency key to get its result")
 }
 
+// errNoLeader returns the error of a request that found no leader, with the cause as far as this node knows it.
 func (r *Replica) errNoLeader() *kv.Error {
-	if r.leadership.ClusterID() == "" {
-		return retryLater(kv.CodeNotReady, "this node belongs to no cluster yet; its readiness checks say what it waits for")
+	reason, replaced := "no leader is known or reachable", false
+	if r.cluster != nil {
+		reason, replaced = r.cluster.WhyNoLeader()
 	}
-	return retryLater(kv.CodeNoLeader, "no leader is known or reachable; if this lasts, check the readiness of the nodes: a majority of the voters must be up and connected")
+	if r.leadership.ClusterID() == "" {
+		return retryLater(kv.CodeNotReady, "this node belongs to no cluster yet: %s", strings.TrimPrefix(reason, "this node belongs to no cluster: "))
+	}
+	e := retryLater(kv.CodeNoLeader, "%s", reason)
+	e.Final = replaced // the client had better try its next endpoint at once
+	return e
 }
 
 // AwaitLeader returns the current leader. It waits until a leader with a known HTTP address exists, or until

@@ -2,8 +2,11 @@ package replica
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
+	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/kv"
 )
 
@@ -38,22 +41,36 @@ func (r *Replica) Live() error {
 // Ready returns the checks that decide whether this node can serve all requests. The detail of a failed check
 // says what to do.
 func (r *Replica) Ready() []kv.Check {
-	check := func(name string, ok bool, detail string) kv.Check {
-		if ok {
-			detail = ""
-		}
-		return kv.Check{Name: name, OK: ok, Detail: detail}
-	}
 	stopped := ""
 	if r.serve.Err() != nil {
 		stopped = kv.AsError(context.Cause(r.serve)).Msg
 	}
-	_, known := r.Leader()
-	return append(append([]kv.Check{check("running", stopped == "", stopped)}, r.cluster.Ready()...),
-		check("leader", known, "no leader is known: start, or reconnect, enough voters for a quorum"),
-		check("caught-up", r.caughtUp.Load() != nil, "this node has not caught up with the cluster since it started: wait, or check that it reaches the leader"),
-		check("disk", !r.cfg.Disk.Full(), "the disk is nearly full and only deletes are accepted: free space or delete keys"),
-	)
+	membership := r.cluster.Ready()
+	leader, caughtUp := kv.Check{Name: "leader"}, kv.Check{Name: "caught-up", OK: r.caughtUp.Load() != nil}
+	// A check that fails because an earlier one does gives no advice, which would be wrong for the real cause.
+	if _, leader.OK = r.Leader(); !leader.OK {
+		if leader.Detail = "no leader is known"; membership[0].OK && stopped == "" {
+			leader.Detail, _ = r.cluster.WhyNoLeader()
+		}
+	}
+	if !caughtUp.OK {
+		if caughtUp.Detail = notCaughtUp; leader.OK {
+			caughtUp.Detail += r.catchUpProgress()
+		}
+	}
+	return slices.Concat([]kv.Check{{Name: "running", OK: stopped == "", Detail: stopped}}, membership,
+		[]kv.Check{leader, caughtUp, cluster.DiskCheck(r.cfg.Disk.Full())})
+}
+
+const notCaughtUp = "this node has not caught up with the cluster since it started"
+
+// catchUpProgress returns the end of a sentence that says how far this node has come, and what to do.
+func (r *Replica) catchUpProgress() string {
+	if i := r.cluster.Installing(); i != nil {
+		return fmt.Sprintf(": it has received %d%% of a snapshot of %d MiB; wait, because a restart begins the transfer again",
+			100*i.ReceivedBytes/max(i.TotalBytes, 1), i.TotalBytes>>20+1)
+	}
+	return ": wait, or check that it reaches the leader"
 }
 
 // Revision returns the newest revision that this node has applied.

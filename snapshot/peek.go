@@ -3,6 +3,7 @@ package snapshot
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/settkv/sett/engine"
@@ -54,6 +55,12 @@ func (l Label) String() string {
 	if err != nil {
 		return err.Error()
 	}
-	return fmt.Sprintf("index %d, term %d, revision %d, servers %+v as of entry %d, of cluster %s, by server %s, at %s",
-		l.Index, l.Term, l.Revision, servers, l.ConfigurationIndex, l.ClusterID, l.ServerID, l.Time.Format(time.RFC3339))
+	names := make([]string, len(servers))
+	for i, s := range servers {
+		if names[i] = s.ID + " at " + s.Addr; !s.Voter {
+			names[i] += " without a vote"
+		}
+	}
+	return fmt.Sprintf("index %d, term %d, revision %d, servers %s as of entry %d, of cluster %s, by server %s, at %s",
+		l.Index, l.Term, l.Revision, strings.Join(names, " and "), l.ConfigurationIndex, l.ClusterID, l.ServerID, l.Time.Format(time.RFC3339))
 }

@@ -63,6 +63,12 @@ type Cluster struct {
 	Settings Settings `json:"settings"`
 }
 
+// ClusterWithHealth is the response to GET /v1/cluster with the parameter health.
+type ClusterWithHealth struct {
+	Cluster
+	Health *kv.ClusterHealth `json:"health,omitempty"`
+}
+
 // These types are the small requests and responses. kv.MemberSpec, kv.Member and kv.Status are sent as they are.
 type (
 	// Transfer requests another leader. If To is nil, any voter may become leader.

@@ -73,6 +73,9 @@ out.
 	return cmd
 }
 
+// plainSlashes gives a key one spelling in records of older versions, which logged it as the client had encoded it.
+var plainSlashes = strings.NewReplacer("%2F", "/", "%2f", "/")
+
 func parseSince(text string) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
@@ -105,9 +108,9 @@ func printAudit(out io.Writer, output string, in io.Reader, want func(*auditReco
 		if !want(&r) {
 			continue
 		}
-		target, revision := r.Target, "-"
+		target, revision := plainSlashes.Replace(r.Target), "-"
 		if r.Query != "" {
-			target += "?" + r.Query
+			target += "?" + plainSlashes.Replace(r.Query)
 		}
 		if len(r.Ops) > 0 {
 			target += " " + r.Ops[0]

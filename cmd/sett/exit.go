@@ -58,11 +58,13 @@ func exitCode(err error) int {
 	return exitOther
 }
 
-// errorLine returns an error as one line for people, without the internal cause of a kv.Error.
+// errorLine returns an error as one line for people. It leaves out the code and the internal cause of a kv.Error, and words its
+// advice in terms of the command line.
 func errorLine(err error) string {
 	text := err.Error()
 	if e, ok := errors.AsType[*kv.Error](err); ok {
-		text = cmp.Or(e.Msg, strings.ReplaceAll(string(e.Code), "-", " "))
+		before, after, wrapped := strings.Cut(text, e.Error())
+		text = inOwnTerms(cmp.Or(e.Msg, strings.ReplaceAll(string(e.Code), "-", " ")))
 		if e.Code == kv.CodePreconditionFailed && !strings.Contains(text, "revision") {
 			text += fmt.Sprintf(" (the key's revision is %d)", e.CurrentRevision)
 		}
@@ -72,6 +74,14 @@ func errorLine(err error) string {
 		if e.Code == kv.CodeCompacted && !strings.Contains(text, "revision") {
 			text += fmt.Sprintf(" (the oldest revision is %d)", e.OldestRevision)
 		}
+		if wrapped {
+			text = before + text + after
+		}
 	}
+	return oneLine(text)
+}
+
+// oneLine joins the lines of text.
+func oneLine(text string) string {
 	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
 }

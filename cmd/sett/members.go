@@ -13,10 +13,15 @@ import (
 func (a *app) membersCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "members", Short: "List the servers of the cluster, as the leader sees them", Args: cobra.NoArgs}
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
-		info, err := clusterInfo(ctx, cl)
+		s, err := conn.cluster(ctx, cl)
 		if err != nil {
 			return err
 		}
+		info, warnings := s.best.Cluster, s.conflicts()
+		if reason := s.noQuorum(); reason != "" {
+			warnings = append(warnings, "this list is the view of "+s.best.Node+", and may be out of date: "+reason)
+		}
+		defer conn.warn(warnings)
 		if conn.output == outputJSON {
 			return printJSON(a.out, struct {
 				ID           string      `json:"id"`

@@ -62,6 +62,9 @@ use --recover on the copy.`,
 	return cmd
 }
 
+// neverOldData warns of a split brain after a node has become a new cluster.
+const neverOldData = "Never start another node with its old data: a majority of them would accept writes as a second cluster."
+
 func (a *app) nodeRecoverCommand(keyFile *string) *cobra.Command {
 	dir := "./sett-data"
 	var yes bool
@@ -75,7 +78,8 @@ Without --yes it only prints the term and the index of the node's last log entry
 changes nothing. Run it on every remaining node, and then with --yes on the one with
 the newest entry. Writes that only the lost nodes had are lost.
 
-The recovered cluster has a new id, so it rejects nodes with data of the old one.`,
+The recovered cluster has a new id, so it rejects nodes with data of the old one.
+` + neverOldData,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			keys, err := config.ReadKeyFile(*keyFile)
@@ -86,14 +90,15 @@ The recovered cluster has a new id, so it rejects nodes with data of the old one
 				err := node.Recover(cmd.Context(), dir, keys)
 				if err == nil {
 					fmt.Fprintln(a.out, "This node is a cluster of one: start it. Then start the others with empty data directories "+
-						"and without bootstrap-expect, and they join it.")
+						"and without bootstrap-expect, and they join it.\n"+neverOldData)
 				}
 				return err
 			}
 			term, index, err := node.LastEntry(dir, keys)
 			if err == nil {
 				fmt.Fprintf(a.out, "The last log entry has term %d and index %d.\nCompare all nodes that are left: the newest entry has "+
-					"the highest term, and of equal terms the highest index. Run this again with --yes on that node only.\n", term, index)
+					"the highest term, and of equal terms the highest index. Run this again with --yes on that node only.\n"+
+					"Writes that only the lost nodes had are lost then. If a majority of the voters can still be started, do that instead.\n", term, index)
 			}
 			return err
 		},

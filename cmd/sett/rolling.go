@@ -33,7 +33,12 @@ followers first, the leader last. All are of the same revision. Each is verified
 command fails if the content of two nodes differs.
 
 The files are called NODE-REVISION.backup. With --keep the oldest ones beyond N for each
-node are deleted.`,
+node are deleted.
+
+This command connects to every node. If it can't reach their advertised addresses, as on the
+host of containers, name all nodes in --endpoints. The token needs the permission snapshots.
+With the permission members too, the command pins the revision; otherwise it must finish
+within the history's retention.`,
 		Args: cobra.ExactArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
@@ -76,30 +81,35 @@ type rolled struct {
 }
 
 func (r *rolling) run(ctx context.Context, cl *client.Client) (err error) {
-	nodes, err := r.conn.memberStatus(ctx, cl)
+	nodes, err := r.members(ctx, cl)
 	if err != nil {
 		return err
 	}
 	var rev kv.Revision
+	var endpoints []string
 	for _, n := range nodes {
-		if strings.HasPrefix(n.Health, unreachable) {
-			return fmt.Errorf("node %s does not respond at %s: start it, or remove it with sett remove", n.ID, n.Endpoint)
-		}
-		rev = max(rev, n.Revision)
+		rev, endpoints = max(rev, n.Revision), append(endpoints, n.Endpoint)
 	}
-	slices.SortFunc(nodes, func(a, b nodeHealth) int { return strings.Compare(a.ID, b.ID) })
-	nodes = slices.CompactFunc(nodes, func(a, b nodeHealth) bool { return a.ID == b.ID }) // two endpoints may lead to one node
-	slices.SortStableFunc(nodes, func(a, b nodeHealth) int { return cmp.Compare(leads(a), leads(b)) })
-	// The pin keeps the revision until the last node has been read.
-	pin, err := cl.Pin(ctx, rev, kv.MaxPinTTL, client.OnceOptions{})
+	members, err := r.conn.dial(endpoints...) // --endpoints may name nodes of another cluster too
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, cl.Unpin(context.WithoutCancel(ctx), pin.ID, client.OnceOptions{})) }()
+	defer members.Close()
+	// The pin keeps the revision until the last node has been read. Without one, the history's retention must suffice.
+	pin, err := members.Pin(ctx, rev, kv.MaxPinTTL, client.OnceOptions{})
+	if err == nil {
+		defer func() {
+			err = errors.Join(err, members.Unpin(context.WithoutCancel(ctx), pin.ID, client.OnceOptions{}))
+		}()
+	} else if !errors.Is(err, kv.ErrForbidden) {
+		return err
+	}
 	var done []rolled
 	for _, n := range nodes {
 		one, err := r.save(ctx, n, rev)
-		if err != nil {
+		if errors.Is(err, kv.ErrCompacted) && pin.ID == "" {
+			return fmt.Errorf("back up node %s: %w; give the token the permission members too, so that this command can pin the revision", n.ID, err)
+		} else if err != nil {
 			return fmt.Errorf("back up node %s: %w", n.ID, err)
 		}
 		done = append(done, one)
@@ -115,6 +125,21 @@ func (r *rolling) run(ctx context.Context, cl *client.Client) (err error) {
 		}
 	}
 	return r.print(done)
+}
+
+// members returns each member once, the leader last. It returns an error unless all respond to this client.
+func (r *rolling) members(ctx context.Context, cl *client.Client) ([]nodeHealth, error) {
+	nodes, err := r.conn.members(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range nodes {
+		if err := n.reachable(); err != nil {
+			return nil, fmt.Errorf("%w; sett snapshot save needs only one node", err)
+		}
+	}
+	slices.SortStableFunc(nodes, func(a, b nodeHealth) int { return cmp.Compare(leads(a), leads(b)) })
+	return nodes, nil
 }
 
 func leads(n nodeHealth) int {

@@ -7,68 +7,147 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/kv"
 )
 
 func (a *app) statusCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "status", Short: "Show each node's role, term, lag, disk use and health", Args: cobra.NoArgs}
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show each node's role, term, lag, disk use and health",
+		Long: `Show the status of every endpoint and of every other member. One endpoint is enough: its
+node collects the status of the others. Below the table is the reason why a node is not
+ready, and what to do.
+
+On a terminal the table has the columns that fit into 100 characters. In a pipe, and with
+--output wide, it has all.`,
+		Args: cobra.NoArgs,
+	}
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
-		nodes, err := conn.nodeStatus(ctx, cl)
+		s, err := conn.survey(ctx, cl)
 		if err != nil {
 			return err
 		}
+		nodes := conn.nodes(ctx, s, false)
+		defer conn.warn(append(s.conflicts(), divergences(nodes)...))
 		if conn.output == outputJSON {
 			return printJSON(a.out, nodes)
 		}
-		rows := [][]string{{"ID", "HEALTH", "ROLE", "TERM", "LEADER", "REVISION", "KEYS", "APPLIED", "COMMIT", "LAG", "LIVE", "HISTORY", "DATA", "LOG", "OTHER", "FREE", "UPTIME", "VERSION", "LEVEL", "ENDPOINT"}}
-		for _, n := range nodes {
-			rows = append(rows, n.row())
-		}
-		if err := printTable(a.out, conn.output, rows); err != nil || conn.output == outputRaw {
+		if err := printTable(a.out, conn.output, statusTable(nodes, conn.narrow())); err != nil || conn.output == outputRaw {
 			return err
 		}
-		return printReasons(a.out, nodes)
+		return conn.printReasons(nodes)
 	})
+}
+
+// terminalWidth is the number of characters in a line for a terminal.
+const terminalWidth = 100
+
+// narrow reports whether the output is for a terminal, and must fit into terminalWidth.
+func (c *connection) narrow() bool { return isTerminal(c.app.out) && !c.wide && c.output != outputRaw }
+
+// statusTable returns the header and the rows of the nodes. If narrow is set, the table fits into terminalWidth.
+func statusTable(nodes []nodeHealth, narrow bool) [][]string {
+	header := []string{"ID", "HEALTH", "ROLE", "TERM", "LEADER", "REVISION", "KEYS", "APPLIED", "COMMIT", "LAG", "LIVE", "HISTORY", "DATA", "LOG", "OTHER", "FREE", "UPTIME", "VERSION", "LEVEL", "ENDPOINT"}
+	rows := [][]string{header}
+	for _, n := range nodes {
+		row := n.row()
+		if narrow {
+			row[0] = shorten(cmp.Or(n.ID, n.Endpoint), 40)
+			row[1], _, _ = strings.Cut(n.Health, " (")
+			row[slices.Index(header, "VERSION")] = shorten(n.Version, 14)
+		}
+		rows = append(rows, row)
+	}
+	if !narrow {
+		return rows
+	}
+	// The columns that matter most come first.
+	keep, used := map[int]bool{}, -2 // two blanks separate the columns
+	for _, name := range []string{"ID", "HEALTH", "ROLE", "REVISION", "LAG", "FREE", "TERM", "DATA", "KEYS", "VERSION", "UPTIME"} {
+		i, width := slices.Index(header, name), 0
+		for _, row := range rows {
+			width = max(width, utf8.RuneCountInString(row[i]))
+		}
+		if keep[i] = used+2+width <= terminalWidth; keep[i] {
+			used += 2 + width
+		}
+	}
+	for r, row := range rows {
+		rows[r] = nil
+		for i, cell := range row {
+			if keep[i] {
+				rows[r] = append(rows[r], cell)
+			}
+		}
+	}
+	return rows
+}
+
+// shorten replaces the middle of a text of more than most characters by an ellipsis. Names of nodes often differ only at their end.
+func shorten(text string, most int) string {
+	r := []rune(text)
+	if len(r) <= most {
+		return text
+	}
+	head := (most - 3) / 2
+	return string(r[:head]) + "..." + string(r[len(r)-(most-3-head):])
 }
 
 // printReasons prints below the table why nodes are not ready. The reasons are too long for a
 // column.
-func printReasons(w io.Writer, nodes []nodeHealth) error {
+func (c *connection) printReasons(nodes []nodeHealth) error {
 	text := ""
 	for _, n := range nodes {
+		name := cmp.Or(n.ID, n.Endpoint)
 		if n.Reason != "" {
-			text += fmt.Sprintf("\n%s is %s: %s\n", cmp.Or(n.ID, n.Endpoint), n.Health, n.Reason)
+			text += "\n" + c.fit(name+" is "+n.Health+": "+oneLine(n.Reason)) + "\n"
+		}
+		if n.Note != "" {
+			text += "\n" + c.fit(name+" "+oneLine(n.Note)) + "\n"
 		}
 	}
-	_, err := io.WriteString(w, text)
+	_, err := io.WriteString(c.app.out, text)
 	return err
 }
 
-// unreachable is the health of a node that does not respond.
-const unreachable = "unreachable"
+// fit wraps a line if the output is for a terminal.
+func (c *connection) fit(line string) string {
+	if !c.narrow() {
+		return line
+	}
+	return wrap(line, terminalWidth)
+}
 
-// nodeHealth is one row of the status table.
-type nodeHealth struct {
-	Endpoint string `json:"endpoint"`
-	// Health is "ready", "not ready" or "unreachable". After "unreachable" it has the member's state
-	// as the leader sees it, if known.
-	Health string `json:"health"`
-	// Reason is the reason why the node is not ready or unreachable.
-	Reason string `json:"reason,omitempty"`
-	Lag    uint64 `json:"lag"`
-	kv.Status
+// wrap breaks text at blanks into lines of at most width characters, and indents all but the first. It does not break words.
+func wrap(text string, width int) string {
+	var b strings.Builder
+	column := 0
+	for _, word := range strings.Fields(text) {
+		size := utf8.RuneCountInString(word)
+		switch {
+		case column == 0:
+		case column+1+size > width:
+			b.WriteString("\n  ")
+			column = 2
+		default:
+			b.WriteByte(' ')
+			column++
+		}
+		b.WriteString(word)
+		column += size
+	}
+	return b.String()
 }
 
 func (n nodeHealth) row() []string {
 	s := n.Status
-	if s.Version == "" { // it did not respond
-		return []string{s.ID, n.Health, s.Role, "", "", "", "", fmt.Sprint(s.AppliedIndex), "", fmt.Sprint(n.Lag), "", "", "", "", "", "", "", "", "", n.Endpoint}
+	if !n.hasStatus() {
+		return []string{s.ID, n.Health, s.Role, "", "", "", "", fmt.Sprint(s.AppliedIndex), "", fmt.Sprint(n.Lag), "", "", "", "", "", "", "", s.Version, "", n.Endpoint}
 	}
 	return []string{
 		s.ID, n.Health, s.Role, fmt.Sprint(s.Term), s.Leader, fmt.Sprint(s.Revision), fmt.Sprint(s.Keys), fmt.Sprint(s.AppliedIndex),
@@ -76,101 +155,6 @@ func (n nodeHealth) row() []string {
 		byteCount(s.Disk.DataBytes), byteCount(s.Disk.LogBytes), byteCount(s.Disk.OtherBytes), byteCount(s.Disk.FreeBytes),
 		(time.Duration(s.UptimeS) * time.Second).String(), s.Version, fmt.Sprint(s.FeatureLevel), n.Endpoint,
 	}
-}
-
-// nodeStatus asks all given endpoints and all other members of the cluster for their status. It
-// returns an error only if no node responds.
-func (c *connection) nodeStatus(ctx context.Context, cl *client.Client) ([]nodeHealth, error) {
-	nodes := c.askAll(ctx, cl.Endpoints())
-	// This fails without a leader. The status of the nodes that responded is still useful.
-	info, err := cl.Cluster(ctx)
-	if err != nil && !slices.ContainsFunc(nodes, func(n nodeHealth) bool { return n.ID != "" }) {
-		return nil, err
-	}
-	return c.addMembers(ctx, nodes, info.Members), nil
-}
-
-// clusterInfo describes the cluster. It returns an error if the node that responds belongs to none.
-func clusterInfo(ctx context.Context, cl *client.Client) (kv.ClusterInfo, error) {
-	info, err := cl.Cluster(ctx)
-	if err == nil && len(info.Members) == 0 {
-		err = kv.Errorf(kv.CodeNotReady, "the node that responded belongs to no cluster yet; see sett status, and name only members in --endpoints")
-	}
-	return info, err
-}
-
-// memberStatus asks every member of the cluster for its status, and nobody else.
-func (c *connection) memberStatus(ctx context.Context, cl *client.Client) ([]nodeHealth, error) {
-	info, err := clusterInfo(ctx, cl)
-	if err != nil {
-		return nil, err
-	}
-	nodes := c.addMembers(ctx, c.askAll(ctx, cl.Endpoints()), info.Members)
-	return slices.DeleteFunc(nodes, func(n nodeHealth) bool {
-		return !slices.ContainsFunc(info.Members, func(m kv.Member) bool { return m.ID == n.ID })
-	}), nil
-}
-
-// addMembers asks the members that are not among the nodes, and adds them. It completes the nodes with what the leader knows.
-func (c *connection) addMembers(ctx context.Context, nodes []nodeHealth, members []kv.Member) []nodeHealth {
-	scheme, _, _ := strings.Cut(nodes[0].Endpoint, "://")
-	var more []string
-	for _, m := range members {
-		endpoint := scheme + "://" + m.HTTPAddr
-		if !slices.ContainsFunc(nodes, func(n nodeHealth) bool { return n.ID == m.ID || n.ID == "" && n.Endpoint == endpoint }) {
-			more = append(more, endpoint)
-		}
-	}
-	nodes = append(nodes, c.askAll(ctx, more)...)
-	for i := range nodes {
-		n := &nodes[i]
-		for _, m := range members {
-			if n.ID == "" && n.Endpoint == scheme+"://"+m.HTTPAddr { // it did not respond
-				n.ID, n.Role, n.AppliedIndex, n.ServerID = m.ID, m.Role, m.AppliedIndex, m.ServerID
-				n.Health += " (" + m.State + " to the leader)"
-			}
-			if n.ID == m.ID {
-				n.Lag = m.Lag
-			}
-		}
-	}
-	return nodes
-}
-
-// askAll asks all endpoints concurrently and returns the responses in the order of the endpoints.
-func (c *connection) askAll(ctx context.Context, endpoints []string) []nodeHealth {
-	nodes := make([]nodeHealth, len(endpoints))
-	var wg sync.WaitGroup
-	for i, endpoint := range endpoints {
-		wg.Go(func() { nodes[i] = c.ask(ctx, endpoint) })
-	}
-	wg.Wait()
-	return nodes
-}
-
-func (c *connection) ask(ctx context.Context, endpoint string) nodeHealth {
-	n := nodeHealth{Endpoint: endpoint, Health: unreachable}
-	cl, err := c.dial(endpoint)
-	if err != nil {
-		return n
-	}
-	defer cl.Close()
-	// A node that hangs must not use the whole timeout.
-	limit, err := c.limit()
-	if err != nil {
-		return n
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit/3)
-	defer cancel()
-	if n.Status, err = cl.Status(ctx); err != nil {
-		n.Reason = errorLine(err)
-		return n
-	}
-	n.Health = "ready"
-	if err := cl.Ready(ctx); err != nil {
-		n.Health, n.Reason = "not ready", errorLine(err)
-	}
-	return n
 }
 
 // byteCount formats a size for people, with units that are powers of 1024.
@@ -183,23 +167,4 @@ func byteCount(n uint64) string {
 		f, units = f/(1<<10), units[1:]
 	}
 	return fmt.Sprintf("%.1f%ciB", f, units[0])
-}
-
-func (a *app) healthCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "health",
-		Short: "Check whether the first endpoint is ready (exit code 0 or 1)",
-		Long: `Ask the node at the first endpoint whether it is ready (GET /readyz). The exit code
-is 0 if it is and 1 if not, or if it does not respond; the reason is on standard
-error. The container image uses this command as its health check.`,
-		Args: cobra.NoArgs,
-	}
-	return a.clientCommand(cmd, func(ctx context.Context, _ *connection, cl *client.Client, _ []string) error {
-		if err := cl.Ready(ctx); err != nil {
-			// A plain error gives exit code 1. Health probes expect only 0 and 1.
-			return fmt.Errorf("not ready: %s", errorLine(err))
-		}
-		_, err := fmt.Fprintln(a.out, "ready")
-		return err
-	})
 }

@@ -87,14 +87,19 @@ func TestInspect(t *testing.T) {
 		t.Error("the data directory has changed")
 	}
 	for _, part := range []string{
-		"node: ", `cluster: {"cluster_id":`, "votes, written ", "votes in the database: CurrentTerm=2 ", "raft log: entries 1 to ",
-		"LogConfiguration [{Suffrage:Voter ID:", `txn put "a" "first"`, "snapshot in gen-", "unfinished commands: 0", "state: {position:{index:",
-		"settings: {", "member/", "pin/", "digest: {Revision:",
+		"node: n1, server ", "\ncluster: ", "\nfounder: n1, ", "votes, written ", "votes in the database: CurrentTerm=2 ", "raft log: entries 1 to ",
+		"LogConfiguration ", `txn put "a" "first"`, "snapshot in gen-", "unfinished commands: 0", "state: applied entry ",
+		"settings: history retention ", "member/", "pin/", "digest: revision ",
 		`key "a" of set 0: revision 3, created 2, version 2, `, `history of "a" of set 0: revision 2, created 2, version 1, `, `, ended 3, "first"`,
 		"piece 1 of value 1 of revision 4 of set 0: 34464 bytes", `put "a",`, `delete "big",`, "stored result of ", "stored result at ", `of "brief"`,
 	} {
 		if !strings.Contains(out.String(), part) {
 			t.Errorf("%q is missing", part)
+		}
+	}
+	for line := range strings.Lines(out.String()) {
+		if strings.ContainsAny(line, "{}") && !strings.Contains(line, "LogConfiguration") {
+			t.Errorf("a line has a struct: %s", line)
 		}
 	}
 	if strings.Contains(out.String(), "cannot be read") || strings.Contains(out.String(), "unknown kind") {

@@ -1,0 +1,84 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/settkv/sett/kv"
+)
+
+// failures has the latest error of each endpoint during one call, or nil for an endpoint that was not tried.
+type failures []*kv.Error
+
+// note records an error of endpoint i. A timeout does not replace a node's response, because the last attempt of a call
+// often gets too little time.
+func (f failures) note(i int, e *kv.Error) {
+	if f[i] == nil || f[i].Err != nil || !errors.Is(e, context.DeadlineExceeded) {
+		f[i] = e
+	}
+}
+
+// explain returns the error that says most about the cluster, whatever the order of the endpoints. If no endpoint responded, the
+// message has the causes of all. At least one error must have been noted.
+func (f failures) explain() *kv.Error {
+	list := slices.DeleteFunc(slices.Clone(f), func(e *kv.Error) bool { return e == nil })
+	best := *slices.MaxFunc(list, func(a, b *kv.Error) int { return rank(a) - rank(b) })
+	if best.Err == nil {
+		return &best
+	}
+	var causes, advice []string
+	for _, e := range slices.DeleteFunc(list, func(e *kv.Error) bool { return e.Err == nil }) {
+		cause, ok := strings.CutSuffix(e.Msg, ": "+connectAdvice(e.Err))
+		if causes = append(causes, cause); ok && !slices.Contains(advice, connectAdvice(e.Err)) {
+			advice = append(advice, connectAdvice(e.Err))
+		}
+	}
+	if best.Msg = strings.Join(causes, "; "); advice != nil {
+		best.Msg += ": " + strings.Join(advice, "; ")
+	}
+	return &best
+}
+
+// rank orders the errors of retried attempts by how much they say about the cluster. Only an error of the transport has a cause.
+func rank(e *kv.Error) int {
+	switch {
+	case e.Err != nil:
+		return 1
+	case e.Code == kv.CodeNoLeader:
+		return 5
+	case e.Code == kv.CodeOverloaded || e.Code == kv.CodeTimeout:
+		return 4
+	case e.Code == kv.CodeNotReady:
+		return 3
+	case e.Code == kv.CodeNotFound: // the node lacks the route, which says nothing about a key
+		return 0
+	}
+	return 2
+}
+
+// connectAdvice returns the remedy for the error of a connection that could not be opened.
+func connectAdvice(err error) string {
+	switch {
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return "trust the authority that signed the node's certificate"
+	case errors.As(err, new(x509.HostnameError)):
+		return "use a name of the node's certificate in the endpoint"
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return "check the node's certificate and this machine's clock"
+	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, new(tls.RecordHeaderError)):
+		return "the node does not use TLS there; begin the endpoint with http://"
+	case errors.As(err, new(*net.DNSError)):
+		return "check the host name in the endpoint"
+	case closedAtOnce(err):
+		return "the node may have refused the client certificate; its log says why"
+	case refusedCertificate(err):
+		return "use a valid client certificate of the node's tls-client-ca"
+	}
+	return "check that the node runs and the endpoint is correct"
+}

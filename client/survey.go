@@ -1,0 +1,92 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"sync"
+	"time"
+
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+// EndpointReport is the response of one endpoint to Survey.
+type EndpointReport struct {
+	Endpoint string
+	// Node is the id of the node at the endpoint. It is empty if no node responded.
+	Node string
+	// NotReady is the reason why the node is not ready, or nil if it is ready.
+	NotReady error
+	// Status describes the node, and Cluster its view of its cluster. Both are nil if Err is not.
+	Status  *kv.Status
+	Cluster *kv.ClusterInfo
+	// Health has the reports that the node has collected from all members. It is nil for a node with an older version of Sett.
+	Health *kv.ClusterHealth
+	Err    error
+}
+
+// surveyGrace is how long Survey waits for the other endpoints after one has reported a quorum.
+const surveyGrace = 2 * time.Second
+
+// Survey asks all endpoints at the same time about their nodes and their clusters, and returns the reports in the order of the
+// endpoints. It does not retry. Once a node has confirmed a quorum, the others have two more seconds to respond.
+func (c *Client) Survey(ctx context.Context) []EndpointReport {
+	ctx, cancel := c.bounded(ctx)
+	defer cancel()
+	ctx, hurry := context.WithCancel(ctx)
+	defer hurry()
+	grace := time.AfterFunc(longestTimeout, hurry)
+	defer grace.Stop()
+	confirmed := sync.OnceFunc(func() { grace.Reset(surveyGrace) })
+	reports := make([]EndpointReport, len(c.endpoints))
+	var wg sync.WaitGroup
+	for i := range reports {
+		wg.Go(func() {
+			if reports[i] = c.survey(ctx, i); reports[i].Health != nil && reports[i].Health.Quorum {
+				confirmed()
+			}
+		})
+	}
+	wg.Wait()
+	return reports
+}
+
+func (c *Client) survey(ctx context.Context, i int) EndpointReport {
+	rep := EndpointReport{Endpoint: c.endpoints[i].String()}
+	a, e := c.probe(ctx, i, "/readyz", longestTimeout)
+	if e != nil {
+		if rep.NotReady = e; a == nil {
+			rep.Err = e
+			return rep
+		}
+	}
+	rep.Node = a.header.Get(headerNode)
+	var status kv.Status
+	if rep.Err = c.callAt(ctx, i, read("/v1/status"), &status); rep.Err != nil {
+		return rep
+	}
+	var view wire.ClusterWithHealth
+	r := read("/v1/cluster")
+	r.query = url.Values{"health": {"1"}}
+	if rep.Err = c.callAt(ctx, i, r, &view); errors.Is(rep.Err, kv.ErrInvalidArgument) { // an older version
+		rep.Err = c.callAt(ctx, i, read("/v1/cluster"), &view)
+	}
+	if rep.Err != nil {
+		return rep
+	}
+	info, err := clusterInfo(&view.Cluster)
+	if rep.Err = err; err == nil {
+		rep.Node, rep.Status, rep.Cluster, rep.Health = status.ID, &status, &info, view.Health
+	}
+	return rep
+}
+
+// callAt is like call, but makes one attempt at endpoint i.
+func (c *Client) callAt(ctx context.Context, i int, r request, out any) error {
+	a, v := c.attempt(ctx, i, &r)
+	if v.err != nil {
+		return v.err
+	}
+	return r.decode(a, out)
+}

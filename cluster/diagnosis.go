@@ -1,0 +1,212 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/peer"
+)
+
+// finding describes the node that responds at the Raft address of a server.
+type finding struct {
+	name  string
+	voter bool
+	// up is true if the server itself responded, as a member of this cluster.
+	up bool
+	// cause and remedy are for people. cause is a clause that begins with the name.
+	cause, remedy string
+	// cluster is the id of the node's cluster, if that is another one.
+	cluster string
+	// recovered is true if the server itself has moved to that cluster, which only sett node recover does.
+	recovered bool
+}
+
+const (
+	// diagnoseEvery is the pause between two examinations of the voters, in steps of the reconciler.
+	diagnoseEvery = 2
+
+	// leftBehind is the remedy for a node whose cluster has been replaced. Old voters that are started again would continue
+	// the old cluster beside the new one.
+	leftBehind = "stop this node, move its data directory away and start it without bootstrap-expect, so that it joins the new cluster; " +
+		"don't start other nodes with their old data, or two clusters will accept writes"
+	startIt    = "start it, or check its log and the network"
+	lastResort = "Only if they are lost for good, see sett node recover --help"
+)
+
+// examine asks the node at the address of s who it is. The question names no cluster, so nodes of other clusters respond too.
+func (c *Cluster) examine(ctx context.Context, s kv.Server) finding {
+	f := finding{name: c.nameOf(s.ID), voter: s.Voter, up: s.ID == c.cfg.ServerID}
+	if f.up {
+		return f
+	}
+	asker := &Cluster{cfg: c.cfg}
+	asker.cfg.Port = c.cfg.Port.Anonymous()
+	defer asker.cfg.Port.Close()
+	var id identity
+	err := asker.call(ctx, peer.Target{Addr: c.Target(s.ID).Addr}, get(pathIdentity), &id)
+	say := func(remedy, format string, args ...any) finding {
+		f.cause, f.remedy = f.name+" "+fmt.Sprintf(format, args...), remedy
+		return f
+	}
+	switch {
+	case errors.Is(err, peer.ErrOtherSecret), errors.Is(err, peer.ErrEncrypted), errors.Is(err, peer.ErrPlain):
+		return say("give all nodes the same cluster-secret", "and %s don't have the same cluster-secret", c.cfg.Name)
+	case err != nil:
+		return say(startIt, "does not respond to %s (%s)", c.cfg.Name, dialCause(err))
+	case id.ClusterID != "" && id.ClusterID != c.ClusterID():
+		if f.cluster, f.recovered = id.ClusterID, id.ServerID == s.ID; f.recovered {
+			return say("two clusters may accept writes, so stop the nodes of the one that you don't want, and let them join the other with empty data directories",
+				"was made a new cluster (%s) by sett node recover", id.ClusterID)
+		}
+		return say("check the addresses of both clusters; if one replaces the other, stop the nodes of the old one",
+			"is not at its address, where node %s of another cluster (%s) responds", id.ID, id.ClusterID)
+	case id.ServerID == s.ID:
+		f.up = true
+		return say("ask again", "responds only at times")
+	case id.ID == f.name:
+		return say("mount the volume of "+f.name+" if that is missing, or wait until a leader replaces the old server", "runs without its data, so it can't vote")
+	}
+	return say(startIt, "is not at its address, where node %s responds", id.ID)
+}
+
+// dialCause returns the cause of a failed call in a few words.
+func dialCause(err error) string {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return "timed out"
+	}
+	return rootCause(err)
+}
+
+// diagnosis says why a member knows no leader.
+type diagnosis struct {
+	text string
+	// replaced is true if a voter has been made a new cluster, so that waiting for a leader is pointless.
+	replaced bool
+}
+
+// diagnose explains the findings about all servers of the configuration of a node without a leader.
+func diagnose(findings []finding) diagnosis {
+	var voters, up int
+	var causes, remedies []string
+	foreign, recovered := false, ""
+	for _, f := range findings {
+		if f.recovered {
+			recovered = f.cause
+		}
+		if foreign = foreign || f.cluster != ""; f.voter {
+			voters++
+		}
+		switch {
+		case f.voter && f.up:
+			up++
+		case f.cluster != "":
+			causes = append(causes, f.cause)
+		case f.voter:
+			causes = append(causes, f.cause)
+			if f.remedy != startIt && !slices.Contains(remedies, "; "+f.remedy) {
+				remedies = append(remedies, "; "+f.remedy)
+			}
+		}
+	}
+	if up >= quorum(voters) {
+		return diagnosis{text: fmt.Sprintf("no leader is known, although %d of %d voters respond: wait for the election; "+
+			"if this lasts, check that all voters reach each other, and read their logs", up, voters)}
+	}
+	if recovered != "" {
+		return diagnosis{"no leader, because " + recovered + ", and this node still has the data of the old one: " + leftBehind, true}
+	}
+	text := fmt.Sprintf("no leader and no quorum: %d of %d voters respond, and %d are needed. %s. ", up, voters, quorum(voters), strings.Join(causes, "; "))
+	if foreign {
+		return diagnosis{text: text + "If that cluster was restored or recovered to replace this one, " + leftBehind + ". Otherwise correct the addresses"}
+	}
+	text += "Unless the cluster has been recovered or restored elsewhere, start or reconnect the missing voters"
+	return diagnosis{text: text + strings.Join(remedies, "") + ". " + lastResort}
+}
+
+// runDiagnosis examines the other servers while this node is a member that knows no leader.
+func (c *Cluster) runDiagnosis(ctx context.Context) {
+	t := time.NewTicker(diagnoseEvery * c.cfg.Timing.Reconcile)
+	defer t.Stop()
+	for {
+		changed := c.LeaderChanged()
+		if c.cfg.Consensus.Leader() != "" {
+			c.diagnosis.Store(nil)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		case <-t.C:
+			c.Diagnose(ctx)
+		}
+	}
+}
+
+// Diagnose examines the other servers if this node is a member that knows no leader, and updates the result of WhyNoLeader.
+// It takes at most ReportTimeout.
+func (c *Cluster) Diagnose(ctx context.Context) {
+	if c.cfg.Consensus.Leader() != "" || c.Removed() || !c.inConfiguration(c.cfg.ServerID) {
+		c.diagnosis.Store(nil)
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, ReportTimeout)
+	defer cancel()
+	findings := inParallel(c.cfg.Consensus.Configuration(), func(s kv.Server) finding { return c.examine(ctx, s) })
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return
+	}
+	slices.SortFunc(findings, func(a, b finding) int { return strings.Compare(a.name, b.name) })
+	d := diagnose(findings)
+	if c.diagnosis.Store(&d); d.replaced && c.warn.Allow("replaced") {
+		c.log.Warn("this node's cluster has been replaced", "why", d.text)
+	}
+}
+
+// WhyNoLeader returns the reason why this node knows no leader, with the remedy. replaced is true if another node has been
+// recovered as a new cluster, so that no leader is to be expected.
+func (c *Cluster) WhyNoLeader() (reason string, replaced bool) {
+	if member, detail := c.readiness(); !member {
+		return detail, false
+	}
+	if d := c.diagnosis.Load(); d != nil {
+		return d.text, d.replaced
+	}
+	return "no leader is known or reachable; an election takes a few seconds, and needs a majority of the voters", false
+}
+
+// noteJoin records the result of an attempt to reach the gossip address addr, for the readiness check.
+func (c *Cluster) noteJoin(addr string, err error) {
+	if err == nil {
+		c.joins.Delete(addr)
+		return
+	}
+	cause := rootCause(err)
+	if cause == "EOF" || strings.Contains(cause, "reset by peer") { // gossip closes the connection of a node with another label
+		cause = "it closes the connection, as a node with another cluster-name does"
+	}
+	for text := range secretErrors {
+		if strings.Contains(err.Error(), text) {
+			cause = "it does not have the same cluster-secret as this node"
+		}
+	}
+	c.joins.Store(addr, cause)
+}
+
+// joinFailures returns a sentence about the addresses in Config.Join that could not be reached, or "" if there are none.
+func (c *Cluster) joinFailures() string {
+	var list []string
+	for _, addr := range c.gossip.missing() {
+		if cause, ok := c.joins.Load(addr); ok {
+			list = append(list, fmt.Sprintf("%s (%s)", addr, cause))
+		}
+	}
+	if list == nil {
+		return ""
+	}
+	return ". No gossip with " + strings.Join(list, ", ")
+}

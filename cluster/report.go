@@ -1,0 +1,90 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/settkv/sett/kv"
+)
+
+// Report is a node's status and readiness, as it sends them to other nodes.
+type Report struct {
+	Status kv.Status  `json:"status"`
+	Checks []kv.Check `json:"checks"`
+}
+
+// ReportWith sets the function that returns this node's report. Until then the node reports only its Status.
+func (c *Cluster) ReportWith(report func() Report) { c.report.Store(&report) }
+
+func (c *Cluster) onReport(context.Context, empty) (Report, error) {
+	report := c.report.Load()
+	if report == nil {
+		return Report{}, kv.Errorf(kv.CodeNotFound, "this node has no report yet")
+	}
+	return (*report)(), nil
+}
+
+// Reports asks every server of the Raft configuration for its report, and returns them ordered by name. It waits until ctx
+// ends for servers that don't respond.
+func (c *Cluster) Reports(ctx context.Context) []kv.NodeReport {
+	out := inParallel(c.cfg.Consensus.Configuration(), func(s kv.Server) kv.NodeReport { return c.askReport(ctx, s) })
+	if c.cfg.Consensus.Leader() == "" {
+		// A voter that is started could give a quorum to a cluster that has been replaced.
+		remedy := "start it, unless the cluster has been recovered or restored elsewhere"
+		if slices.ContainsFunc(out, func(n kv.NodeReport) bool { return n.OtherCluster != "" }) {
+			remedy = "don't start it with its old data if the other cluster replaces this one"
+		}
+		for i := range out {
+			out[i].Problem = strings.Replace(out[i].Problem, startIt, remedy, 1)
+		}
+	}
+	slices.SortFunc(out, func(a, b kv.NodeReport) int {
+		return cmp.Or(strings.Compare(a.ID, b.ID), strings.Compare(a.ServerID, b.ServerID))
+	})
+	return out
+}
+
+func (c *Cluster) askReport(ctx context.Context, s kv.Server) kv.NodeReport {
+	n := kv.NodeReport{ID: c.nameOf(s.ID), ServerID: s.ID, Responded: true}
+	var r Report
+	var err error
+	if s.ID == c.cfg.ServerID {
+		r, err = c.onReport(ctx, empty{})
+	} else {
+		err = c.call(ctx, c.Target(s.ID), get(pathReport), &r)
+	}
+	if err == nil {
+		n.Status, n.Checks = &r.Status, r.Checks
+		return n
+	}
+	if errors.Is(err, kv.ErrNotFound) { // an older version
+		if st, err := c.askStatus(ctx, s.ID); err == nil {
+			n.Checks = []kv.Check{DiskCheck(st.DiskFull)}
+			return n
+		}
+	}
+	f := c.examine(ctx, s)
+	n.Responded, n.Problem, n.OtherCluster = false, f.cause+": "+f.remedy, f.cluster
+	return n
+}
+
+// DiskCheck returns the readiness check of a node's disk.
+func DiskCheck(full bool) kv.Check {
+	if full {
+		return kv.Check{Name: "disk", Detail: "the disk is nearly full and only deletes are accepted: free space or delete keys; don't delete files in the data directory"}
+	}
+	return kv.Check{Name: "disk", OK: true}
+}
+
+// Installing returns the progress of the snapshot that this node receives, or nil if it receives none.
+func (c *Cluster) Installing() *kv.Install { return c.cfg.Status().Install }
+
+// nameOf returns the name of a server's node, or the server id if the name is unknown.
+func (c *Cluster) nameOf(serverID string) string { return cmp.Or(c.describe(serverID).ID, serverID) }
+
+// ReportTimeout is a time within which a healthy member sends its report.
+const ReportTimeout = 1500 * time.Millisecond

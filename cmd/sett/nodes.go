@@ -1,0 +1,250 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/kv"
+)
+
+// The values of nodeHealth.Health.
+const (
+	healthReady    = "ready"
+	healthNotReady = "not ready"
+	unreachable    = "unreachable"
+)
+
+// nodeHealth is one row of the status table.
+type nodeHealth struct {
+	Endpoint string `json:"endpoint"`
+	// Health is "ready", "not ready" or "unreachable". After "unreachable" it has the member's state
+	// in the cluster, if known.
+	Health string `json:"health"`
+	// Reason is the reason why the node is not ready or unreachable.
+	Reason string `json:"reason,omitempty"`
+	// Note has other facts that an operator should know, as a clause that continues the node's name.
+	Note string `json:"note,omitempty"`
+	Lag  uint64 `json:"lag"`
+	kv.Status
+
+	// member is the node in the list of members, or nil if it is not there.
+	member *kv.Member
+	// direct is true if the node has sent its status from Endpoint.
+	direct bool
+	// problem is the reason why the node does not respond to the other nodes, with the remedy.
+	problem string
+}
+
+// hasStatus reports whether n.Status comes from the node itself.
+func (n nodeHealth) hasStatus() bool { return n.direct || n.Revision != 0 }
+
+// nodes returns a row for each endpoint of the survey, and then for each other member. The status of those comes from the nodes that
+// have collected it. nodes asks a member at its advertised address if no node has its status, or if dialAll is set.
+func (c *connection) nodes(ctx context.Context, s survey, dialAll bool) []nodeHealth {
+	members := s.best.Cluster.Members
+	scheme, _, _ := strings.Cut(s.best.Endpoint, "://")
+	advertised := func(m kv.Member) string {
+		if m.HTTPAddr == "" || strings.Contains(m.HTTPAddr, "://") {
+			return m.HTTPAddr
+		}
+		return scheme + "://" + m.HTTPAddr
+	}
+	var nodes []nodeHealth
+	for _, r := range s.reports {
+		n := endpointRow(r)
+		if i := slices.IndexFunc(members, func(m kv.Member) bool { return s.isMember(r, m) || r.Node == "" && r.Endpoint == advertised(m) }); i >= 0 {
+			n.member = &members[i]
+		}
+		nodes = append(nodes, n)
+	}
+	var ask []string
+	for i, m := range members {
+		if slices.ContainsFunc(nodes, func(n nodeHealth) bool { return n.member == &members[i] }) {
+			continue
+		}
+		nodes = append(nodes, nodeHealth{Endpoint: advertised(m), Health: unreachable, member: &members[i]})
+		if report, _ := s.collected(m.ServerID); m.HTTPAddr != "" && (dialAll || report.Status == nil) {
+			ask = append(ask, advertised(m))
+		}
+	}
+	more, named := c.askAll(ctx, ask), len(s.reports)
+	s.reports = slices.AppendSeq(slices.Clip(s.reports), maps.Values(more)) // they may have collected what an older node could not
+	for i := range nodes {
+		n := &nodes[i]
+		m := n.member
+		if m == nil {
+			continue
+		}
+		// From this machine, the advertised address may lead to another node.
+		if r, asked := more[n.Endpoint]; asked && i >= named && (r.Node == "" || s.isMember(r, *m)) {
+			*n = endpointRow(r)
+			n.member = m
+		}
+		s.complete(n, i < named)
+	}
+	return nodes
+}
+
+// members returns a row for each member, ordered by id, for commands that connect to particular nodes.
+func (c *connection) members(ctx context.Context, cl *client.Client) ([]nodeHealth, error) {
+	s, err := c.cluster(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	c.warn(s.conflicts())
+	nodes := slices.DeleteFunc(c.nodes(ctx, s, true), func(n nodeHealth) bool { return n.member == nil })
+	// Two endpoints may lead to one node. One that responds comes first, and stays.
+	slices.SortFunc(nodes, func(a, b nodeHealth) int {
+		return cmp.Or(strings.Compare(a.ID, b.ID), strings.Compare(yesNo(b.direct), yesNo(a.direct)))
+	})
+	return slices.CompactFunc(nodes, func(a, b nodeHealth) bool { return a.ID == b.ID }), nil
+}
+
+// memberEndpoint returns an endpoint at which the member id responds.
+func (c *connection) memberEndpoint(ctx context.Context, cl *client.Client, id string) (string, error) {
+	nodes, err := c.members(ctx, cl)
+	if err != nil {
+		return "", err
+	}
+	i := slices.IndexFunc(nodes, func(n nodeHealth) bool { return n.ID == id })
+	if i < 0 {
+		return "", kv.Errorf(kv.CodeNotFound, "the cluster has no member %q; see sett members", id)
+	}
+	if err := nodes[i].reachable(); err != nil {
+		return "", kv.Errorf(kv.CodeNotReady, "%v", err)
+	}
+	return nodes[i].Endpoint, nil
+}
+
+// reachable returns an error with the cause and the remedy unless the node has responded to this client.
+func (n nodeHealth) reachable() error {
+	switch {
+	case n.direct:
+		return nil
+	case n.Health == healthNotReady:
+		return fmt.Errorf("node %s is not ready: %s", n.ID, n.Reason)
+	case n.Health == healthReady:
+		return fmt.Errorf("node %s is healthy, but this client does not reach it at %s: add an address of it to --endpoints", n.ID, n.Endpoint)
+	case n.problem != "":
+		return fmt.Errorf("node %s does not respond at %s: %s", n.ID, n.Endpoint, n.problem)
+	}
+	return fmt.Errorf("node %s does not respond at %s: start it, or add an address of it to --endpoints", n.ID, n.Endpoint)
+}
+
+// isMember reports whether r comes from the member m.
+func (s survey) isMember(r client.EndpointReport, m kv.Member) bool {
+	return r.Node == m.ID && !s.foreign(&r) && (r.Status == nil || r.Status.ServerID == m.ServerID)
+}
+
+// askAll surveys more endpoints and returns their reports by endpoint.
+func (c *connection) askAll(ctx context.Context, endpoints []string) map[string]client.EndpointReport {
+	if len(endpoints) == 0 {
+		return nil
+	}
+	cl, err := c.dial(endpoints...)
+	if err != nil { // a member advertises no valid address
+		return nil
+	}
+	defer cl.Close()
+	reports := map[string]client.EndpointReport{}
+	for i, r := range c.surveyOnce(ctx, cl).reports {
+		reports[endpoints[i]] = r
+	}
+	return reports
+}
+
+// endpointRow returns the row of a node that was asked at its endpoint.
+func endpointRow(r client.EndpointReport) nodeHealth {
+	n := nodeHealth{Endpoint: r.Endpoint, Health: healthReady, Status: kv.Status{ID: r.Node}, direct: r.Status != nil}
+	if n.direct {
+		n.Status = *r.Status
+	}
+	switch {
+	case r.Node == "":
+		n.Health, n.Reason = unreachable, errorLine(r.Err)
+	case r.NotReady != nil && r.Status == nil && kv.AsError(r.NotReady).Code != kv.CodeNotReady:
+		n.Health, n.Reason = unreachable, errorLine(r.NotReady)
+	case r.NotReady != nil:
+		n.Health, n.Reason = healthNotReady, errorLine(r.NotReady)
+	case r.Err != nil:
+		n.Note = "did not send its status: " + errorLine(r.Err)
+	}
+	return n
+}
+
+// complete adds to the row of a member what the other nodes know about it. named is true if the row is that of an endpoint in
+// --endpoints.
+func (s survey) complete(n *nodeHealth, named bool) {
+	m := n.member
+	if n.Lag = m.Lag; m.Install != nil && m.State != kv.StateGone {
+		n.Note = "receives a snapshot: " + installed(m.Install)
+	}
+	report, collected := s.collected(m.ServerID)
+	if n.direct {
+		if collected && !report.Responded && n.Health == healthReady {
+			n.Note = "responds to clients, but: " + report.Problem
+		}
+		return
+	}
+	n.ID, n.Role, n.AppliedIndex, n.ServerID = m.ID, m.Role, m.AppliedIndex, m.ServerID
+	if report.Status != nil {
+		n.Status = *report.Status
+	}
+	switch {
+	case n.Health != unreachable: // it serves only the probes, and has said why
+	case report.Responded:
+		if named {
+			n.Note = "responds to the other nodes, but not to this client: " + n.Reason
+		}
+		if n.Health, n.Reason = healthReady, failedChecks(report.Checks); report.Status == nil {
+			n.Version, n.Reason = m.Version, cmp.Or(n.Reason, s.noQuorum())
+			n.Note = "runs an older version, which tells other nodes only a part of its status; add its address to --endpoints for the rest"
+		}
+		if n.Reason != "" {
+			n.Health = healthNotReady
+		}
+	default:
+		if s.best.Cluster.Leader != "" {
+			n.Health += " (" + m.State + " to the leader)"
+		}
+		if collected {
+			n.Reason, n.problem = report.Problem, report.Problem
+		} else if m.State == kv.StateAlive {
+			n.Note = "seems to run, but the nodes at --endpoints are too old to collect its status; add an address of it to --endpoints"
+		}
+	}
+}
+
+// failedChecks returns the failed checks as /readyz lists them.
+func failedChecks(checks []kv.Check) string {
+	var failed []string
+	for _, c := range checks {
+		if !c.OK {
+			failed = append(failed, c.Name+": "+c.Detail)
+		}
+	}
+	return oneLine(strings.Join(failed, "; "))
+}
+
+// divergences returns a sentence for each member whose data differs from that of an earlier one at the same revision. Only a token
+// with the permission debug gets the hashes.
+func divergences(nodes []nodeHealth) (list []string) {
+	first := map[kv.Revision]nodeHealth{}
+	for _, n := range nodes {
+		if n.member == nil || n.Digest.Hash == "" {
+			continue
+		}
+		if other, ok := first[n.Digest.Revision]; !ok {
+			first[n.Digest.Revision] = n
+		} else if other.Digest.Hash != n.Digest.Hash {
+			list = append(list, fmt.Sprintf("%s and %s hold different data at revision %d: start all voters, so that a majority decides, "+
+				"and delete no data directory; see docs/recovery.md", other.ID, n.ID, n.Digest.Revision))
+		}
+	}
+	return list
+}

@@ -837,6 +837,8 @@ paths:
       tags: [cluster]
       operationId: getCluster
       summary: The members, as this node sees them, and the settings
+      parameters:
+        - {name: health, in: query, description: "also confirm the quorum and collect the status of every member, within 1.5 s", schema: {$ref: "#/components/schemas/Switch"}}
       responses:
         "200": {description: The cluster, content: {application/json: {schema: {$ref: "#/components/schemas/Cluster"}}}}
         "400": {$ref: "#/components/responses/Invalid"}
@@ -1655,6 +1657,31 @@ components:
         feature_level: {type: integer, minimum: 0, description: "which commands and formats all members know; it rises by itself once every member's version has a higher one"}
         members: {type: array, items: {$ref: "#/components/schemas/Member"}}
         settings: {$ref: "#/components/schemas/Settings"}
+        health: {$ref: "#/components/schemas/ClusterHealth"}
+    ClusterHealth:
+      type: object
+      required: [quorum, nodes]
+      additionalProperties: false
+      properties:
+        quorum: {type: boolean, description: a majority of the voters has confirmed the leader since the request arrived}
+        reason: {type: string, description: "without a quorum: the cause and the remedy"}
+        nodes:
+          type: array
+          items:
+            type: object
+            required: [id, server_id, responded]
+            additionalProperties: false
+            properties:
+              id: {type: string}
+              server_id: {type: string}
+              responded: {type: boolean}
+              problem: {type: string, description: "if it did not respond: the cause and the remedy"}
+              other_cluster: {type: string, description: "the cluster of the node at the member's address, if that is another one"}
+              status: {$ref: "#/components/schemas/Status"}
+              checks:
+                type: array
+                description: its readiness checks; a member with an older version reports only that of its disk, and no status
+                items: {type: object, required: [name, ok], additionalProperties: false, properties: {name: {type: string}, ok: {type: boolean}, detail: {type: string}}}
     Settings:
       type: object
       required: [history_retention, history_retention_bytes, max_key_bytes, max_value_bytes, max_request_bytes]

@@ -13,6 +13,7 @@ import (
 
 	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
 )
 
 const (
@@ -86,7 +87,7 @@ func (s *Server) routeTable() []route {
 		{name: "pin", path: pinPrefix + "{id:[^/]+}", methods: onLeader(http.MethodDelete, s.deletePin)},
 		{name: "usage", path: "/v1/usage", methods: only(http.MethodGet, s.getUsage, "prefix", "depth", "limit", "after", "consistency", "max_staleness", "min_revision")},
 		{name: "quotas", path: "/v1/quotas", methods: map[string]endpoint{http.MethodGet: {handle: s.getQuotas}, http.MethodPut: {handle: s.putQuota, leader: true}}},
-		{name: "cluster", path: "/v1/cluster", reserved: true, methods: only(http.MethodGet, s.getCluster)},
+		{name: "cluster", path: "/v1/cluster", reserved: true, methods: only(http.MethodGet, s.getCluster, "health")},
 		{name: "members", path: "/v1/cluster/members", reserved: true, methods: onLeader(http.MethodPost, s.postMember)},
 		{name: "member", path: member, reserved: true, methods: onLeader(http.MethodDelete, s.deleteMember, "force")},
 		{name: "member_promote", path: member + "/promote", reserved: true, methods: onLeader(http.MethodPost, s.promoteMember)},
@@ -171,7 +172,7 @@ func (x *exchange) run(rt *route) (err error) {
 		http2Conn(x.r).Admit()
 	}
 	if len(rt.methods) == 0 {
-		return kv.Errorf(kv.CodeNotFound, "there is no such resource; the API is described in docs/api.md")
+		return kv.Errorf(kv.CodeNotFound, wire.NoSuchResource)
 	}
 	e, ok := rt.methods[x.r.Method]
 	if !ok {

@@ -130,15 +130,11 @@ func saveFile(ctx context.Context, address string, force bool, write func(io.Wri
 
 // dialNode returns a client for one member of the cluster.
 func (c *connection) dialNode(ctx context.Context, cl *client.Client, id string) (*client.Client, error) {
-	nodes, err := c.nodeStatus(ctx, cl)
+	endpoint, err := c.memberEndpoint(ctx, cl, id)
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(nodes, func(n nodeHealth) bool { return n.ID == id })
-	if i < 0 {
-		return nil, kv.Errorf(kv.CodeNotFound, "the cluster has no member %q; see sett members", id)
-	}
-	return c.dial(nodes[i].Endpoint)
+	return c.dial(endpoint)
 }
 
 // saveBackup copies a compressed backup to w, encrypts it if secret is not nil, and verifies it on the way. It calls each

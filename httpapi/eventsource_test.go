@@ -54,6 +54,18 @@ func TestTemporaryFailureOfEventsIsAnEvent(t *testing.T) {
 	}
 }
 
+func TestPreflightPassesALimit(t *testing.T) {
+	t.Parallel()
+	const origin = "https://app.example"
+	f := sharedFixture(t, func(c *Config) { c.Limits.Bytes, c.CORSOrigins = 1, []string{origin} })
+	readable := map[string]string{"Access-Control-Allow-Origin": origin}
+	runSteps(t, f, []step{
+		{req: "GET /openapi.yaml", status: 200}, // uses up the limit
+		{req: "OPTIONS /v1/watch", headers: []string{"Origin: " + origin, "Access-Control-Request-Method: GET"}, status: 204, has: readable},
+		{req: "GET /v1/watch", headers: []string{"Origin: " + origin}, status: 429, has: readable},
+	})
+}
+
 func TestRejectedEventsAreAuditedWithTheirError(t *testing.T) {
 	t.Parallel()
 	var audit strings.Builder

@@ -89,7 +89,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *route) {
 	x.call = s.gate.Begin(r.Context(), gate.Request{
 		Operation: gate.Operation{
 			Route: rt.name, Method: r.Method, Write: !safeMethod(r.Method), Permission: rt.permission,
-			Open: rt.open || x.isPreflight(), Probe: rt.probe, Reserved: rt.reserved, Audited: rt.audited,
+			Open: rt.open, Probe: rt.probe || x.isPreflight(), Reserved: rt.reserved, Audited: rt.audited,
 		},
 		ID: requestID(r), Remote: client, Proxy: proxy, Token: bearer(r.Header.Values("Authorization")), Rejection: x.checkHost(),
 		Metered: true, Path: r.URL.EscapedPath(), Target: x.auditTarget, Success: http.StatusOK,

@@ -1,0 +1,299 @@
+package faulttest
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/long"
+)
+
+// program returns the path of the first of names that is installed. Otherwise it skips the test.
+func program(t *testing.T, names ...string) string {
+	t.Helper()
+	for _, name := range names {
+		if path, err := exec.LookPath(name); err == nil {
+			return path
+		}
+	}
+	t.Skipf("SKIPPED: this test needs %s, which is not installed", names[0])
+	return ""
+}
+
+// manualBlocks returns the code blocks of docs/proxies.md that are in a language.
+func manualBlocks(t *testing.T, language string) (blocks []string) {
+	t.Helper()
+	page, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "proxies.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
+		blocks = append(blocks, m[1])
+	}
+	return blocks
+}
+
+// newPlainCluster starts three nodes without TLS and tokens. Each writes its audit log to its data directory's path plus .audit.
+func newPlainCluster(t *testing.T, args ...string) *cluster {
+	t.Helper()
+	c, dir := &cluster{t: t}, t.TempDir()
+	var join []string
+	for i, id := range []string{"n1", "n2", "n3"} {
+		n := c.add(mustBinary(t), id, dir)
+		tls := slices.Index(n.args, "--tls-cert")
+		n.args = slices.Replace(n.args, tls, tls+4, "--audit-log", n.dir+".audit")
+		n.url = strings.Replace(n.url, "https", "http", 1)
+		c.urls[i], join = n.url, append(join, argument(n, "--gossip-addr"))
+	}
+	c.start(append([]string{"--bootstrap-expect", "3", "--join", strings.Join(join, ",")}, args...)...)
+	return c
+}
+
+// runBeside runs another program until the test ends. If the test fails, it prints the program's output.
+func runBeside(t *testing.T, bin string, args ...string) {
+	t.Helper()
+	p := &node{bin: bin, args: args, log: filepath.Join(t.TempDir(), "log")}
+	p.start(t)
+	t.Cleanup(func() {
+		if p.stop(); t.Failed() {
+			t.Logf("--- last lines of %s\n%s", bin, p.tail(30))
+		}
+	})
+}
+
+// nginxClient is a client of a running nginx.
+type nginxClient struct {
+	t      *testing.T
+	url    string
+	client *http.Client
+}
+
+// clientAddress is the address from which an nginxClient sends. nginx itself sends from 127.0.0.1.
+const clientAddress = "127.0.0.2"
+
+// startNginx runs a configuration of the manual, with a free port and with three URLs as the nodes.
+func startNginx(t *testing.T, bin, site string, nodes ...string) *nginxClient {
+	t.Helper()
+	ports, err := blackbox.FreePorts(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { blackbox.ReleasePorts(ports) })
+	addr, dir := fmt.Sprint("127.0.0.1:", ports[0]), t.TempDir()
+	changes := []string{"listen 8000", "listen " + addr}
+	for i, u := range nodes {
+		_, host, _ := strings.Cut(u, "://")
+		changes = append(changes, fmt.Sprint("127.0.0.1:", 8080+i), host)
+	}
+	for old := range slices.Chunk(changes, 2) {
+		if !strings.Contains(site, old[0]) {
+			t.Fatalf("the configuration lacks %q", old[0])
+		}
+	}
+	conf := "daemon off; master_process off; pid pid; events {} http { access_log off;\n"
+	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
+		conf += kind + "_temp_path " + kind + ";\n"
+	}
+	if err := os.WriteFile(filepath.Join(dir, "conf"), []byte(conf+strings.NewReplacer(changes...).Replace(site)+"}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	runBeside(t, bin, "-p", dir, "-c", "conf", "-g", "error_log stderr;")
+	transport := &http.Transport{DialContext: (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(clientAddress)}}).DialContext}
+	t.Cleanup(transport.CloseIdleConnections)
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	if err := blackbox.AwaitReady(ctx, "http://"+addr); err != nil {
+		t.Fatal(err)
+	}
+	return &nginxClient{t, "http://" + addr, &http.Client{Transport: transport, Timeout: time.Minute}}
+}
+
+// open sends a request with headers in pairs, and fails the test unless the response has the status.
+func (p *nginxClient) open(status int, method, path, body string, headers ...string) *http.Response {
+	p.t.Helper()
+	req, err := http.NewRequestWithContext(p.t.Context(), method, p.url+path, strings.NewReader(body))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	for h := range slices.Chunk(headers, 2) {
+		req.Header.Set(h[0], h[1])
+	}
+	resp, err := p.client.Do(req)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	p.t.Cleanup(func() { _ = resp.Body.Close() })
+	if resp.StatusCode != status {
+		text, _ := io.ReadAll(io.LimitReader(resp.Body, 500))
+		p.t.Fatalf("%s %.100s: %d %s, want %d", method, path, resp.StatusCode, text, status)
+	}
+	return resp
+}
+
+// do is open for a response that ends. It returns the headers and the body.
+func (p *nginxClient) do(status int, method, path, body string, headers ...string) (http.Header, string) {
+	p.t.Helper()
+	resp := p.open(status, method, path, body, headers...)
+	text, err := io.ReadAll(resp.Body)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	return resp.Header, string(text)
+}
+
+func TestNginxOfTheManual(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	bin, site := program(t, "nginx", "/usr/sbin/nginx"), manualBlocks(t, "nginx")[0]
+	c := newPlainCluster(t, "--trusted-proxies", "127.0.0.1", "--max-key-bytes", "28672", "--max-value-bytes", "4MiB")
+	nginx := startNginx(t, bin, site, c.urls...)
+	for _, step := range []struct {
+		name string
+		run  func(*nginxClient, *cluster)
+	}{
+		{"watches are not buffered", checkWatchesPass},
+		{"large bodies", checkLargeBodies},
+		{"odd keys", checkOddKeys},
+		{"If-Match behind gzip", checkWeakTag},
+		{"the client's address", checkClientAddress},
+		{"a write that is sent again", func(p *nginxClient, c *cluster) { checkResentWrite(p.t, bin, site, c) }},
+		{"nodes are down", checkNodesDown},
+	} {
+		t.Run(step.name, func(t *testing.T) { step.run(&nginxClient{t, nginx.url, nginx.client}, c) })
+	}
+}
+
+func checkWatchesPass(p *nginxClient, _ *cluster) {
+	for _, accept := range []string{"application/x-ndjson", "text/event-stream"} {
+		lines := bufio.NewScanner(p.open(200, "GET", "/v1/watch?key="+accept, "", "Accept", accept).Body)
+		p.do(201, "PUT", "/v1/kv/"+accept, "v")
+		for !strings.Contains(lines.Text(), `"type":"put"`) {
+			if !lines.Scan() {
+				p.t.Fatalf("%s: the watch ended without the event: %v", accept, lines.Err())
+			}
+		}
+	}
+}
+
+func checkLargeBodies(p *nginxClient, _ *cluster) {
+	value := strings.Repeat("0123456789abcdef", 4<<20/16)
+	p.do(201, "PUT", "/v1/kv/large", value)
+	_, backup := p.do(200, "GET", "/v1/snapshot", "")
+	p.do(200, "PUT", "/v1/snapshot", backup)
+	p.do(200, "POST", "/v1/kv", `{"key":"loaded","value":"v"}`+"\n", "Content-Type", "application/x-ndjson")
+	if _, got := p.do(200, "GET", "/v1/kv/large", ""); got != value {
+		p.t.Errorf("the value came back changed, with %d of %d bytes", len(got), len(value))
+	}
+}
+
+func checkOddKeys(p *nginxClient, c *cluster) {
+	stored := func(key, path string) {
+		p.do(201, "PUT", path, "v")
+		if _, err := blackbox.Fetch(p.t.Context(), "GET", c.urls[0]+"/v1/kv?key="+url.QueryEscape(key)); err != nil {
+			p.t.Errorf("%.40q was not stored as it is: %.200v", key, err)
+		}
+	}
+	for _, key := range []string{"a//b", "a/../c", "/lead", "trail/", "%2F", "a b+c?d#e", strings.Repeat("\xff", 28672)} {
+		stored(key, "/v1/kv/"+strings.ReplaceAll(url.PathEscape(key), "%2F", "/"))
+	}
+	for _, key := range []string{"\x00", "../../../up"} {
+		stored(key, "/v1/kv?key="+url.QueryEscape(key))
+	}
+}
+
+func checkWeakTag(p *nginxClient, _ *cluster) {
+	p.do(201, "PUT", "/v1/kv/text", strings.Repeat("text ", 100), "Content-Type", "text/plain")
+	h, _ := p.do(200, "GET", "/v1/kv/text", "")
+	tag := h.Get("ETag")
+	if !strings.HasPrefix(tag, "W/") {
+		p.t.Fatalf("nginx did not compress the value: its tag is %s", tag)
+	}
+	p.do(304, "GET", "/v1/kv/text", "", "If-None-Match", tag)
+	p.do(204, "PUT", "/v1/kv/text", "new", "If-Match", tag)
+	p.do(412, "PUT", "/v1/kv/text", "newer", "If-Match", tag)
+}
+
+// checkClientAddress writes through each node, so two of the writes are forwarded to the leader.
+func checkClientAddress(p *nginxClient, c *cluster) {
+	asked := map[string]bool{}
+	for i := 0; len(asked) < len(c.nodes); i++ {
+		if i == 100 {
+			p.t.Fatalf("nginx asks only %v", asked)
+		}
+		h, _ := p.do(201, "PUT", fmt.Sprint("/v1/kv/audited/", i), "v", "X-Forwarded-For", "192.0.2.1", "Forwarded", "for=192.0.2.1")
+		asked[h.Get("Sett-Node")] = true
+		log, err := os.ReadFile(c.byID(h.Get("Sett-Node")).dir + ".audit")
+		if want := fmt.Sprintf(`"request_id":%q,"address":%q`, h.Get("Sett-Request-Id"), clientAddress); !strings.Contains(string(log), want) {
+			p.t.Fatalf("the audit log of %s lacks %s: %v", h.Get("Sett-Node"), want, err)
+		}
+	}
+}
+
+// checkResentWrite loses the response to a write between the node and nginx.
+func checkResentWrite(t *testing.T, bin, site string, c *cluster) {
+	target, err := url.Parse(c.urls[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	var lost atomic.Bool
+	forward := httputil.NewSingleHostReverseProxy(target)
+	lossy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodDelete && !lost.Swap(true) {
+			forward.ServeHTTP(httptest.NewRecorder(), r)
+			panic(http.ErrAbortHandler)
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	t.Cleanup(lossy.Close)
+	p := startNginx(t, bin, site, lossy.URL, lossy.URL, lossy.URL)
+	p.do(201, "PUT", "/v1/kv/once", "v")
+	if h, _ := p.do(204, "DELETE", "/v1/kv/once", ""); h.Get("Sett-Replayed") != "true" {
+		t.Errorf("the response is not that of the first attempt: %v", h)
+	}
+	for range 2 { // the client's own key passes
+		p.do(201, "PUT", "/v1/kv/once", "v", "Idempotency-Key", "mine")
+	}
+}
+
+func checkNodesDown(p *nginxClient, c *cluster) {
+	c.nodes[0].kill()
+	for i := range 2 * len(c.nodes) {
+		path := fmt.Sprint("/v1/kv/down/", i)
+		p.do(201, "PUT", path+"?timeout=50s", "v")
+		p.do(200, "GET", path, "")
+	}
+	c.nodes[1].kill()
+	c.nodes[2].kill()
+	p.do(502, "GET", "/v1/watch", "")
+	if h, body := p.do(200, "GET", "/v1/watch", "", "Accept", "text/event-stream"); h.Get("Content-Type") != "text/event-stream" || body != "retry: 1000\n\n" {
+		p.t.Errorf("an EventSource gets %v %q", h, body)
+	}
+}
+
+func TestNginxOfTheManualWithTLS(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	bin, blocks := program(t, "nginx", "/usr/sbin/nginx"), manualBlocks(t, "nginx")
+	c := &cluster{t: t}
+	n := c.add(mustBinary(t), "n1", t.TempDir())
+	c.start("--bootstrap-expect", "1")
+	tls := strings.ReplaceAll(blocks[1], "/etc/sett/ca.pem", os.Getenv("SETT_CACERT"))
+	site := strings.NewReplacer("http://sett", "https://sett", "server {\n", "server {\n"+tls).Replace(blocks[0])
+	startNginx(t, bin, site, n.url, n.url, n.url).do(201, "PUT", "/v1/kv/k", "v")
+}

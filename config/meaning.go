@@ -78,7 +78,7 @@ func unquote(text string) string {
 // warning: a node must find the data and the keys that it has always had under that name.
 func (l *Loaded) meantPath(s *setting, source, raw string, env environment) (string, error) {
 	path, err := env.path(raw)
-	if path == raw && !s.meansDefault(path) {
+	if path == raw && !s.meansDefault(path) && !strings.HasPrefix(path, "~") {
 		return path, nil
 	}
 	if _, missing := os.Lstat(raw); missing != nil {

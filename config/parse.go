@@ -82,12 +82,14 @@ func bindList[T any](t valueType[T], field func(*Config) *[]T) binding {
 // item: base64 may be wrapped over several lines.
 func parseList[T any](t valueType[T], text string) (list []T, err error) {
 	for item := range strings.SplitSeq(text, ",") {
-		item = unquote(item)
+		if item = unquote(item); strings.HasPrefix(item, "-") || strings.Contains(item, " -") {
+			return nil, errors.New("want no item that begins with a dash; in a YAML list, indent all dashes alike and put a space after each")
+		}
 		if v, err := t.parse(item); err == nil && item != "" {
 			list = append(list, v)
 			continue
 		}
-		for _, word := range strings.Fields(item) {
+		for word := range strings.FieldsSeq(item) {
 			v, err := t.parse(word)
 			if err != nil {
 				return nil, err
@@ -395,7 +397,7 @@ func peer(emptyOK bool) valueType[string] {
 func addressHost(s string, lowPort int) (string, error) {
 	host, text, splitErr := net.SplitHostPort(s)
 	port, err := strconv.Atoi(text)
-	if splitErr != nil || err != nil || port < lowPort || port > math.MaxUint16 || strings.ContainsAny(host, " \t\r\n/?#@") {
+	if splitErr != nil || err != nil || port < lowPort || port > math.MaxUint16 || strings.ContainsAny(host, " \t\r\n/?#@$\"'") {
 		return "", errors.New("want host:port, for example 10.0.0.1:8080")
 	}
 	return host, nil

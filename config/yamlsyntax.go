@@ -21,7 +21,7 @@ var lineSlips = []struct {
 	{regexp.MustCompile(`^\s*(//|;)`), "a comment begins with #"},
 	{regexp.MustCompile(`^\s*[\w.-]+:\S`), "want a space after the colon"},
 	{regexp.MustCompile(`^\s*-[^\s-]`), "want a space after the dash"},
-	{regexp.MustCompile(`^\s*[\w.-]+\s+[^:]*(:\S.*)?$`), `want "name: value", with a colon after the name`},
+	{regexp.MustCompile(`^\s*\w[\w.-]*\s+[^:]*(:\S.*)?$`), `want "name: value", with a colon after the name`},
 	{regexp.MustCompile(`\[[\w:.%]*\]:\d`), `an IPv6 address with a port needs quotes, as in "[::1]:8080"`},
 	{regexp.MustCompile(`"[^"]*\\`), "a backslash in double quotes begins an escape; use single quotes"},
 	{regexp.MustCompile(`\{\{`), "the line has a template that was not filled in"},

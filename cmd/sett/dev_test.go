@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/testing/nocloud"
 )
 
 // beSett in the environment makes this test binary run as sett, and so do its child processes. The
@@ -32,6 +33,7 @@ func TestMain(m *testing.M) {
 		main()
 	}
 	long.Parallel(8)
+	nocloud.Isolate()
 	os.Exit(m.Run())
 }
 

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/nocloud"
 )
 
 type options struct {
@@ -43,6 +44,7 @@ type options struct {
 }
 
 func main() {
+	nocloud.Isolate()
 	var o options
 	var clients string
 	flag.StringVar(&o.sett, "sett", "bin/sett", "path of the sett binary")

@@ -20,6 +20,7 @@ import (
 
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/testing/nocloud"
 )
 
 // work is a directory for the binary and the certificates. TestMain makes and removes it.
@@ -81,6 +82,7 @@ func build(path string, flags ...string) error {
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
+	nocloud.Isolate()
 	var err error
 	if work, err = os.MkdirTemp("", "sett-fault"); err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -1,28 +1,37 @@
 package target
 
 import (
-	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
+	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
-)
 
-// partBytes is the part size of a multipart upload, and its memory use. S3 allows 10,000 parts, so a file can have 156 GiB.
-const partBytes = 16 << 20
+	"github.com/settkv/sett/internal/awsconfig"
+)
 
 // bucket is a Target under a key prefix in an S3 bucket.
 type bucket struct {
-	client       *minio.Client
 	name, prefix string
 	partBytes    uint64
+	endpoint     *url.URL
+	transport    *http.Transport
+	provider     *awsconfig.Provider
+	creds        *credentials.Credentials
+	client       atomic.Pointer[regionClient]
+}
+
+// regionClient is a client that signs for one region. If region is "", it asks the server for the bucket's region.
+type regionClient struct {
+	*minio.Core
+	region string
 }
 
 func openBucket(name, prefix string, getenv func(string) string) (Target, error) {
@@ -30,90 +39,100 @@ func openBucket(name, prefix string, getenv func(string) string) (Target, error)
 		// The error omits the name, because it may contain credentials.
 		return nil, fmt.Errorf("the address does not name a bucket (%w); write s3://BUCKET/PREFIX", err)
 	}
-	key, secret := getenv("AWS_ACCESS_KEY_ID"), getenv("AWS_SECRET_ACCESS_KEY")
-	if key == "" || secret == "" {
-		return nil, fmt.Errorf("bucket %q needs credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment", name)
+	t := &bucket{name: name, prefix: prefix, partBytes: partBytes}
+	if err := t.configure(awsconfig.Load(getenv)); err != nil {
+		return nil, fmt.Errorf("bucket %q: %w", name, err)
 	}
-	server := cmp.Or(getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com")
-	u, err := url.Parse(server)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.Trim(u.Path, "/") != "" || u.User != nil {
-		return nil, errors.New("AWS_ENDPOINT_URL is not the address of a server; write it like https://s3.example.com:9000")
+	return t, nil
+}
+
+func (t *bucket) configure(cfg *awsconfig.Config) (err error) {
+	if t.endpoint, err = cfg.S3Endpoint(); err != nil {
+		return err
 	}
-	transport, err := minio.DefaultTransport(u.Scheme == "https")
-	if err != nil {
-		return nil, fmt.Errorf("use bucket %q: %w", name, err)
+	if t.transport, err = minio.DefaultTransport(true); err != nil { // STS may need TLS even if the bucket does not
+		return err
 	}
-	transport.DialContext = withIdleTimeout(transport.DialContext)
-	if u.Scheme == "https" {
-		system, _ := x509.SystemCertPool() // after an error it is nil
-		if transport.TLSClientConfig.RootCAs, err = roots(system); err != nil {
-			return nil, err
+	t.transport.DialContext = withIdleTimeout(t.transport.DialContext)
+	system, _ := x509.SystemCertPool() // after an error it is nil
+	if t.transport.TLSClientConfig.RootCAs, err = roots(system); err != nil {
+		return err
+	}
+	if err := cfg.AddAuthorities(t.transport.TLSClientConfig.RootCAs); err != nil {
+		return err
+	}
+	if t.provider, err = cfg.Provider(t.transport); err != nil {
+		return err
+	}
+	t.creds = credentials.New(t.provider)
+	return t.useRegion(cfg.Region())
+}
+
+func (t *bucket) useRegion(region string) error {
+	core, err := minio.NewCore(t.endpoint.Host, &minio.Options{Transport: t.transport, Creds: t.creds, Secure: t.endpoint.Scheme == "https", Region: region})
+	if err == nil {
+		t.client.Store(&regionClient{core, region})
+	}
+	return err
+}
+
+// do calls request. It calls it once more if the server names another region, or rejects credentials that may have been
+// replaced. The configured region is often the user's default rather than the bucket's.
+func (t *bucket) do(request func(*minio.Core) error) error {
+	c := t.client.Load()
+	err := request(c.Core)
+	switch e := minio.ToErrorResponse(err); {
+	case e.Region != "" && c.region != "" && e.Region != c.region && t.useRegion(e.Region) == nil:
+	case rejectsKey(e.Code):
+		t.creds.Expire()
+	default:
+		return err
+	}
+	return request(t.client.Load().Core)
+}
+
+func rejectsKey(code string) bool {
+	return code == "InvalidAccessKeyId" || code == "SignatureDoesNotMatch" || code == "ExpiredToken" || code == "InvalidToken"
+}
+
+func (t *bucket) List(ctx context.Context, prefix string) (names []string, err error) {
+	err = t.do(func(c *minio.Core) error {
+		names = nil
+		for o := range c.ListObjectsIter(ctx, t.name, minio.ListObjectsOptions{Prefix: t.prefix + prefix}) {
+			if o.Err != nil {
+				return o.Err
+			}
+			names = append(names, strings.TrimPrefix(o.Key, t.prefix))
 		}
-	}
-	client, err := minio.New(u.Host, &minio.Options{
-		Transport: transport,
-		Creds:     credentials.NewStaticV4(key, secret, getenv("AWS_SESSION_TOKEN")), Secure: u.Scheme == "https", Region: getenv("AWS_REGION"),
+		return ctx.Err()
 	})
-	if err != nil {
-		return nil, fmt.Errorf("use bucket %q: %w", name, err)
-	}
-	return &bucket{client: client, name: name, prefix: prefix, partBytes: partBytes}, nil
-}
-
-func (t *bucket) Put(ctx context.Context, name string, write func(io.Writer) error) error {
-	r, w := io.Pipe()
-	defer context.AfterFunc(ctx, func() { _ = r.CloseWithError(context.Cause(ctx)) })()
-	sent := make(chan error, 1)
-	go func() {
-		// After an error the client aborts the multipart upload. It retries that for up to a minute, even after ctx
-		// is done; Put does not wait for it then.
-		_, err := t.client.PutObject(ctx, t.name, t.prefix+name, r, -1, minio.PutObjectOptions{
-			PartSize: t.partBytes, SendContentMd5: true,
-			DisableContentSha256: true, // over plain HTTP it needs signed chunks, which not all servers support
-		})
-		_ = r.CloseWithError(cmp.Or(err, io.ErrClosedPipe))
-		sent <- err
-	}()
-	err := write(w)
-	if err != nil {
-		// The client treats some errors of package io as the end of the file, unless they are wrapped.
-		err = fmt.Errorf("write the file: %w", err)
-	}
-	_ = w.CloseWithError(err)
-	select {
-	case err = <-sent:
-	case <-ctx.Done():
-		err = ctx.Err()
-	}
-	return t.explain(ctx, err)
-}
-
-func (t *bucket) List(ctx context.Context, prefix string) ([]string, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var names []string
-	for o := range t.client.ListObjects(ctx, t.name, minio.ListObjectsOptions{Prefix: t.prefix + prefix}) {
-		if o.Err != nil {
-			return nil, t.explain(ctx, o.Err)
-		}
-		names = append(names, strings.TrimPrefix(o.Key, t.prefix))
-	}
-	return names, t.explain(ctx, ctx.Err())
-}
-
-func (t *bucket) Open(ctx context.Context, name string) (io.ReadCloser, error) {
-	o, err := t.client.GetObject(ctx, t.name, t.prefix+name, minio.GetObjectOptions{})
 	if err != nil {
 		return nil, t.explain(ctx, err)
 	}
-	if _, err := o.Stat(); err != nil { // GetObject sends no request
-		return nil, errors.Join(fmt.Errorf("%s%s/%s%s: %w", scheme, t.name, t.prefix, name, t.explain(ctx, err)), o.Close())
-	}
-	return o, nil
+	return names, nil
+}
+
+func (t *bucket) size(ctx context.Context, name string) (int64, error) {
+	var info minio.ObjectInfo
+	err := t.do(func(c *minio.Core) (err error) {
+		info, err = c.StatObject(ctx, t.name, t.prefix+name, minio.StatObjectOptions{})
+		return err
+	})
+	return info.Size, t.explainFile(ctx, name, err)
 }
 
 func (t *bucket) Delete(ctx context.Context, name string) error {
-	return t.explain(ctx, t.client.RemoveObject(ctx, t.name, t.prefix+name, minio.RemoveObjectOptions{}))
+	return t.explain(ctx, t.do(func(c *minio.Core) error {
+		return c.RemoveObject(ctx, t.name, t.prefix+name, minio.RemoveObjectOptions{})
+	}))
+}
+
+// explainFile adds the address of a file and advice to an error.
+func (t *bucket) explainFile(ctx context.Context, name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s%s/%s%s: %w", scheme, t.name, t.prefix, name, t.explain(ctx, err))
 }
 
 // explain adds advice to an error.
@@ -124,11 +143,11 @@ func (t *bucket) explain(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
 		return fmt.Errorf("bucket %q: %w", t.name, cause)
 	}
-	switch minio.ToErrorResponse(err).Code {
-	case minio.AccessDenied, "InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken":
-		return fmt.Errorf("bucket %q rejected the credentials: %w: check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and that the key may list, read, write and delete", t.name, err)
-	case minio.NoSuchBucket:
-		return fmt.Errorf("bucket %q does not exist: create it, or check AWS_REGION and AWS_ENDPOINT_URL: %w", t.name, err)
+	switch e, _ := errors.AsType[minio.ErrorResponse](err); {
+	case e.Code == minio.AccessDenied || rejectsKey(e.Code):
+		return fmt.Errorf("bucket %q rejected the credentials: %w: check %s, and that the key may list, read, write and delete", t.name, err, t.provider.Source())
+	case e.Code == minio.NoSuchBucket:
+		return fmt.Errorf("bucket %q does not exist at %s: create it, or check AWS_REGION, AWS_ENDPOINT_URL_S3 and AWS_ENDPOINT_URL: %w", t.name, t.endpoint.Host, err)
 	}
 	return err
 }

@@ -80,6 +80,17 @@ func (t directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	return os.Open(t.path(name))
 }
 
+func (t directory) size(name string) (int64, error) {
+	info, err := os.Stat(t.path(name))
+	if err != nil {
+		return 0, err
+	}
+	if !info.Mode().IsRegular() {
+		return 0, fmt.Errorf("%s: %w", t.path(name), ErrNotRegular)
+	}
+	return info.Size(), nil
+}
+
 func (t directory) Delete(_ context.Context, name string) error { return os.Remove(t.path(name)) }
 
 // contextWriter fails once ctx is done.

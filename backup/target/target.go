@@ -2,6 +2,7 @@ package target
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -21,18 +22,18 @@ type Target interface {
 const scheme = "s3://"
 
 // Open returns the target at address: a directory, which must exist when it is used, or s3://BUCKET/PREFIX. Open does not
-// connect to it. getenv looks up environment variables. A bucket uses AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
-// AWS_SESSION_TOKEN, AWS_REGION, and, for servers other than Amazon's, AWS_ENDPOINT_URL.
+// connect to it. getenv looks up environment variables. A bucket finds its endpoint, region and credentials as the AWS
+// tools do, and refreshes the credentials; docs/backup.md lists the variables and files.
 func Open(address string, getenv func(string) string) (Target, error) {
-	if rest, ok := strings.CutPrefix(address, scheme); ok {
-		bucket, prefix, _ := strings.Cut(rest, "/")
+	if Remote(address) {
+		bucket, prefix, _ := strings.Cut(address[len(scheme):], "/")
 		if prefix = strings.Trim(prefix, "/"); prefix != "" {
 			prefix += "/"
 		}
 		return openBucket(bucket, prefix, getenv)
 	}
 	if kind, _, ok := strings.Cut(address, "://"); ok {
-		return nil, fmt.Errorf("backups cannot be stored at %s:// addresses; use a directory or s3://BUCKET/PREFIX", kind)
+		return nil, fmt.Errorf("backups cannot be stored at %s:// addresses; use a directory or s3://BUCKET/PREFIX, with AWS_ENDPOINT_URL_S3 for servers other than Amazon's", kind)
 	}
 	return directory(address), nil
 }
@@ -51,4 +52,21 @@ func Locate(address string, getenv func(string) string) (t Target, name string, 
 }
 
 // Remote reports whether address is in a bucket rather than a local path.
-func Remote(address string) bool { return strings.HasPrefix(address, scheme) }
+func Remote(address string) bool {
+	return len(address) >= len(scheme) && strings.EqualFold(address[:len(scheme)], scheme)
+}
+
+// Size returns the length of a file in bytes, without opening it. t must come from Open or Locate. If the file is a
+// directory, a pipe or a device, the error matches [ErrNotRegular].
+func Size(ctx context.Context, t Target, name string) (int64, error) {
+	switch t := t.(type) {
+	case *bucket:
+		return t.size(ctx, name)
+	case directory:
+		return t.size(name)
+	}
+	return 0, errors.ErrUnsupported
+}
+
+// ErrNotRegular means that a name does not refer to a regular file.
+var ErrNotRegular = errors.New("not a regular file")

@@ -1,0 +1,116 @@
+package target
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+const (
+	// partBytes is the part size of a multipart upload, and its memory use. With maxParts, a file can have 156 GiB.
+	partBytes = 16 << 20
+	maxParts  = 10000
+	// abortTimeout bounds the attempts to discard the parts of a failed upload.
+	abortTimeout = time.Minute
+)
+
+// Put sends the parts itself. For Google Cloud Storage, minio-go's PutObject sends one request, which it can neither
+// checksum nor retry if the size is unknown.
+func (t *bucket) Put(ctx context.Context, name string, write func(io.Writer) error) error {
+	u := &upload{ctx: ctx, t: t, key: t.prefix + name}
+	if err := t.do(func(c *minio.Core) (err error) {
+		u.id, err = c.NewMultipartUpload(ctx, t.name, u.key, minio.PutObjectOptions{})
+		return err
+	}); err != nil {
+		return t.explain(ctx, err)
+	}
+	u.part = make([]byte, 0, t.partBytes)
+	err := write(u)
+	switch {
+	case u.err != nil:
+		err = u.err
+	case err != nil:
+		err = fmt.Errorf("write the file: %w", err)
+	default:
+		err = u.complete()
+	}
+	if err != nil {
+		u.abort()
+	}
+	return t.explain(ctx, err)
+}
+
+// upload is a multipart upload in progress.
+type upload struct {
+	ctx     context.Context //nolint:containedctx // io.Writer has no parameter for it
+	t       *bucket
+	key, id string
+	part    []byte // not sent yet
+	sent    []minio.CompletePart
+	err     error // the first one
+}
+
+func (u *upload) Write(p []byte) (n int, err error) {
+	for n < len(p) && u.err == nil {
+		if u.err = u.ctx.Err(); u.err == nil && len(u.part) == cap(u.part) {
+			u.err = u.send()
+			continue
+		}
+		m := min(len(p)-n, cap(u.part)-len(u.part))
+		u.part = append(u.part, p[n:n+m]...)
+		n += m
+	}
+	return n, u.err
+}
+
+// send uploads the buffered part.
+func (u *upload) send() error {
+	if len(u.sent) == maxParts {
+		return fmt.Errorf("the file exceeds %d GiB, the limit in a bucket; save it in a directory", maxParts*u.t.partBytes>>30)
+	}
+	sum := md5.Sum(u.part)
+	opts := minio.PutObjectPartOptions{
+		Md5Base64:            base64.StdEncoding.EncodeToString(sum[:]),
+		DisableContentSha256: true, // over plain HTTP it needs signed chunks, which not all servers support
+	}
+	return u.t.do(func(c *minio.Core) error {
+		number := len(u.sent) + 1
+		p, err := c.PutObjectPart(u.ctx, u.t.name, u.key, u.id, number, bytes.NewReader(u.part), int64(len(u.part)), opts)
+		if err == nil {
+			u.sent, u.part = append(u.sent, minio.CompletePart{PartNumber: number, ETag: p.ETag}), u.part[:0]
+		}
+		return err
+	})
+}
+
+// complete sends the last part and makes the file visible.
+func (u *upload) complete() error {
+	if err := u.send(); err != nil {
+		return err
+	}
+	return u.t.do(func(c *minio.Core) error {
+		_, err := c.CompleteMultipartUpload(u.ctx, u.t.name, u.key, u.id, u.sent, minio.PutObjectOptions{})
+		return err
+	})
+}
+
+// abort discards the parts. It stops waiting for the server when the upload's context is done.
+func (u *upload) abort() {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(u.ctx), abortTimeout)
+		defer cancel()
+		_ = u.t.client.Load().AbortMultipartUpload(ctx, u.t.name, u.key, u.id) // the bucket's lifecycle rule is the fallback
+	}()
+	select {
+	case <-done:
+	case <-u.ctx.Done():
+	}
+}

@@ -1,0 +1,305 @@
+package awsconfig
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+	"unicode/utf16"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/settkv/sett/internal/testing/long"
+)
+
+type env map[string]string
+
+func (e env) get(name string) string { return e[name] }
+
+func (e env) with(more env) env {
+	e = maps.Clone(e)
+	maps.Copy(e, more)
+	return e
+}
+
+// cloud is a mock of STS, a container agent and the instance metadata service. A key's name tells its origin and counts
+// the keys that were issued.
+type cloud struct {
+	*httptest.Server
+	t        *testing.T
+	start    time.Time
+	elapsed  atomic.Int64 // on the provider's clock
+	issued   atomic.Int64
+	requests atomic.Int64
+	down     atomic.Bool
+}
+
+func newCloud(t *testing.T) *cloud {
+	c := &cloud{t: t, start: time.Now()}
+	c.Server = httptest.NewServer(c)
+	t.Cleanup(c.Close)
+	return c
+}
+
+func (c *cloud) now() time.Time { return c.start.Add(time.Duration(c.elapsed.Load())) }
+
+func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	c.requests.Add(1)
+	expiry := c.now().Add(time.Hour).UTC().Format(time.RFC3339)
+	inJSON := func(origin string) {
+		fmt.Fprintf(w, `{"Code":"Success","AccessKeyId":"%s%d","SecretAccessKey":"hidden","Token":"session","Expiration":%q}`, origin, c.issued.Add(1), expiry)
+	}
+	inXML := func(origin string) {
+		fmt.Fprintf(w, `<%[1]sResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><%[1]sResult><Credentials><AccessKeyId>%s%d</AccessKeyId>
+			<SecretAccessKey>hidden</SecretAccessKey><SessionToken>session</SessionToken><Expiration>%s</Expiration></Credentials></%[1]sResult></%[1]sResponse>`,
+			r.FormValue("Action"), origin, c.issued.Add(1), expiry)
+	}
+	const roles = "/latest/meta-data/iam/security-credentials/"
+	hasToken := r.Header.Get("X-Aws-Ec2-Metadata-Token") == "v2"
+	switch role := r.FormValue("RoleArn") + " " + r.FormValue("RoleSessionName"); {
+	case c.down.Load():
+		w.WriteHeader(http.StatusServiceUnavailable)
+	case r.Method == http.MethodPut && r.URL.Path == "/latest/api/token":
+		fmt.Fprint(w, "v2")
+	case hasToken && r.URL.Path == roles:
+		fmt.Fprint(w, "role")
+	case hasToken && r.URL.Path == roles+"role":
+		inJSON("instance")
+	case r.URL.Path == "/container" && r.Header.Get("Authorization") == "proof":
+		inJSON("container")
+	case r.FormValue("WebIdentityToken") == "proof" && role == "arn:web nightly":
+		inXML("web")
+	case r.FormValue("Action") == "AssumeRole" && role == "arn:assumed sett" && r.FormValue("ExternalId") == "x":
+		_, signer, _ := strings.Cut(r.Header.Get("Authorization"), "Credential=")
+		signer, _, _ = strings.Cut(signer, "/")
+		inXML(signer + "-assumed")
+	default:
+		w.WriteHeader(http.StatusForbidden)
+		fmt.Fprint(w, "<ErrorResponse><Error><Message>not trusted</Message></Error></ErrorResponse>")
+	}
+}
+
+// env points all services at the mock.
+func (c *cloud) env() env {
+	return env{"AWS_ENDPOINT_URL_STS": c.URL, "AWS_EC2_METADATA_SERVICE_ENDPOINT": c.URL + "/", "AWS_EC2_METADATA_DISABLED": "false"}
+}
+
+func (c *cloud) credentials(e env) (*credentials.Credentials, error) {
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr != c.Listener.Addr().String() {
+			c.t.Errorf("a connection to %s was refused", addr)
+			return nil, os.ErrPermission
+		}
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}}
+	p, err := Load(c.env().with(e).get).Provider(transport)
+	if err != nil {
+		return nil, err
+	}
+	p.now = c.now
+	return credentials.New(p), nil
+}
+
+func (c *cloud) key(e env) (string, error) {
+	creds, err := c.credentials(e)
+	if err != nil {
+		return "", err
+	}
+	v, err := creds.GetWithContext(nil)
+	return v.AccessKeyID, err
+}
+
+func file(t *testing.T, content string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// windows encodes text as Windows PowerShell does.
+func windows(text string) string {
+	var b []byte
+	for _, u := range utf16.Encode([]rune("\ufeff" + strings.ReplaceAll(text, "\n", "\r\n"))) {
+		b = binary.LittleEndian.AppendUint16(b, u)
+	}
+	return string(b)
+}
+
+func keyLines(id string) string {
+	return "aws_access_key_id = " + id + "\naws_secret_access_key = hidden\n"
+}
+
+func TestFirstConfiguredSourceWins(t *testing.T) {
+	c := newCloud(t)
+	e := env{}
+	for _, step := range []struct {
+		add  env
+		want string
+	}{
+		{nil, "instance1"},
+		{env{"AWS_CONTAINER_CREDENTIALS_FULL_URI": c.URL + "/container", "AWS_CONTAINER_AUTHORIZATION_TOKEN": "proof\n"}, "container2"},
+		{env{"AWS_CONTAINER_AUTHORIZATION_TOKEN": "old", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": file(t, windows("proof\n"))}, "container3"},
+		{env{"AWS_WEB_IDENTITY_TOKEN_FILE": file(t, "proof\n"), "AWS_ROLE_ARN": "arn:web", "AWS_ROLE_SESSION_NAME": "nightly"}, "web4"},
+		{env{"AWS_CONFIG_FILE": file(t, "[default]\nregion = eu-west-3\n")}, "web5"},
+		{env{"AWS_CONFIG_FILE": file(t, "[default]\n"+keyLines("config")+"[profile a.b]\n"+keyLines("named # comment"))}, "config"},
+		{env{"AWS_SHARED_CREDENTIALS_FILE": file(t, windows("[default]\n"+keyLines("shared")))}, "shared"},
+		{env{"AWS_PROFILE": "a.b"}, "named"},
+		{env{"AWS_PROFILE": "missing", "AWS_ACCESS_KEY_ID": " variable\r\n", "AWS_SECRET_ACCESS_KEY": "hidden"}, "variable"},
+	} {
+		e = e.with(step.add)
+		if got, err := c.key(e); got != step.want || err != nil {
+			t.Errorf("after adding %q: key %q, %v; want %q", step.add, got, err, step.want)
+		}
+	}
+}
+
+func TestProfilesAssumeRoles(t *testing.T) {
+	const role = "[default]\nrole_arn = arn:assumed\nexternal_id = x\n"
+	for config, want := range map[string]string{
+		role + "source_profile = base\n[profile base]\n" + keyLines("base"):                                           "base-assumed1",
+		role + "source_profile = default\n" + keyLines("own"):                                                         "own-assumed1",
+		role + "credential_source = Ec2InstanceMetadata\n":                                                            "instance1-assumed2",
+		"[default]\nrole_arn = arn:web\nrole_session_name = nightly\nweb_identity_token_file = " + file(t, "proof\n"): "web1",
+	} {
+		if got, err := newCloud(t).key(env{"AWS_CONFIG_FILE": file(t, config)}); got != want || err != nil {
+			t.Errorf("%s: key %q, %v; want %q", config, got, err, want)
+		}
+	}
+}
+
+func TestCredentialProcess(t *testing.T) {
+	long.Test(t) // it needs a shell
+	key := file(t, `{"Version":1,"AccessKeyId":"process","SecretAccessKey":"hidden"}`)
+	if got, err := newCloud(t).key(env{"AWS_CONFIG_FILE": file(t, fmt.Sprintf("[default]\ncredential_process = \"cat\" %q\n", key))}); got != "process" || err != nil {
+		t.Errorf("key %q, %v", got, err)
+	}
+}
+
+func TestTemporaryCredentialsAreRefreshed(t *testing.T) {
+	for _, origin := range []string{"instance", "container", "web", "base-assumed"} {
+		c := newCloud(t)
+		creds, err := c.credentials(map[string]env{
+			"container":    {"AWS_CONTAINER_CREDENTIALS_FULL_URI": c.URL + "/container", "AWS_CONTAINER_AUTHORIZATION_TOKEN": "proof"},
+			"web":          {"AWS_WEB_IDENTITY_TOKEN_FILE": file(t, "proof"), "AWS_ROLE_ARN": "arn:web", "AWS_ROLE_SESSION_NAME": "nightly"},
+			"base-assumed": {"AWS_CONFIG_FILE": file(t, "[default]\nrole_arn = arn:assumed\nexternal_id = x\nsource_profile = default\n"+keyLines("base"))},
+		}[origin])
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, step := range []struct {
+			minutes time.Duration
+			down    bool
+			want    string
+		}{{0, false, "1"}, {40, false, "1"}, {50, false, "2"}, {105, true, "2"}, {111, true, ""}, {111, false, "3"}} {
+			c.elapsed.Store(int64(step.minutes * time.Minute))
+			c.down.Store(step.down)
+			v, err := creds.GetWithContext(nil)
+			if step.want == "" && err == nil || step.want != "" && (v.AccessKeyID != origin+step.want || v.SessionToken != "session") {
+				t.Errorf("%s, %+v: key %q with token %q, %v", origin, step, v.AccessKeyID, v.SessionToken, err)
+			}
+		}
+	}
+}
+
+func TestRotatedProfileIsReadAgain(t *testing.T) {
+	c, home := newCloud(t), t.TempDir()
+	if err := os.Mkdir(filepath.Join(home, ".aws"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	creds, err := c.credentials(env{"HOME": home})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, id := range []string{"first", "second"} {
+		if err := os.WriteFile(filepath.Join(home, ".aws", "credentials"), []byte("[default]\n"+keyLines(id)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c.elapsed.Add(int64(rereadAfter))
+		if v, err := creds.GetWithContext(nil); v.AccessKeyID != id || err != nil {
+			t.Errorf("key %q, %v; want %q", v.AccessKeyID, err, id)
+		}
+	}
+}
+
+func TestMetadataServiceCanBeSwitchedOff(t *testing.T) {
+	c := newCloud(t)
+	for _, value := range []string{"true", "TRUE", "ture", ""} { // with "", the variable of the process counts
+		_, err := c.key(env{"AWS_EC2_METADATA_DISABLED": value, "HOME": t.TempDir()})
+		for _, want := range []string{"AWS_ACCESS_KEY_ID", filepath.Join(".aws", "credentials"), "web identity", "container role", "AWS_EC2_METADATA_DISABLED"} {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%q: %v does not mention %s", value, err, want)
+			}
+		}
+	}
+	if n := c.requests.Load(); n != 0 {
+		t.Errorf("the metadata service got %d requests", n)
+	}
+	c.down.Store(true)
+	if _, err := c.key(nil); err == nil || !strings.HasPrefix(err.Error(), "no credentials found") {
+		t.Errorf("without an instance role: %v", err)
+	}
+}
+
+// The mock offers an instance role, which must not replace a source that fails.
+func TestFailingSourceIsAnError(t *testing.T) {
+	c := newCloud(t)
+	config := func(text string) env { return env{"AWS_CONFIG_FILE": file(t, text)} }
+	for want, e := range map[string]env{
+		"half of the key":           {"AWS_SECRET_ACCESS_KEY": "hidden"},
+		`there is no profile "pod"`: {"AWS_PROFILE": "pod"},
+		"is malformed":              config("[default hidden\n"),
+		"cycle":                     config("[default]\nrole_arn = a\nsource_profile = b\n[profile b]\nrole_arn = b\nsource_profile = default\n"),
+		"needs a source_profile":    config("[default]\nrole_arn = a\n"),
+		"single sign-on":            config("[default]\nsso_session = incomplete\n"),
+		"not trusted":               {"AWS_WEB_IDENTITY_TOKEN_FILE": file(t, "hidden")},
+		"the container role at":     {"AWS_CONTAINER_CREDENTIALS_FULL_URI": c.URL + "/container", "AWS_CONTAINER_AUTHORIZATION_TOKEN": "hidden"},
+	} {
+		if key, err := c.key(e); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hidden") {
+			t.Errorf("key %q, %v; want an error with %q", key, err, want)
+		}
+	}
+}
+
+// This test only computes addresses. It connects to none of them.
+func TestRegionsAndEndpoints(t *testing.T) {
+	profile := env{"AWS_CONFIG_FILE": file(t, "[default]\nregion = profile\nendpoint_url = http://profile.test\nservices = own\n"+
+		"[services own]\ns3 =\n  endpoint_url = http://services.test\n")}
+	for _, tt := range []struct {
+		env             env
+		region, s3, sts string
+	}{
+		{env{}, "", "https://s3.amazonaws.com", "https://sts.amazonaws.com"},
+		{env{"AWS_DEFAULT_REGION": "eu-west-3"}, "eu-west-3", "https://s3.amazonaws.com", "https://sts.eu-west-3.amazonaws.com"},
+		{profile, "profile", "http://services.test", "http://profile.test"},
+		{profile.with(env{"AWS_DEFAULT_REGION": "b", "AWS_ENDPOINT_URL": "http://all.test"}), "b", "http://all.test", "http://all.test"},
+		{env{"AWS_REGION": "a", "AWS_DEFAULT_REGION": "b", "AWS_ENDPOINT_URL": "http://all.test", "AWS_ENDPOINT_URL_S3": "http://s3.test\n"}, "a", "http://s3.test", "http://all.test"},
+	} {
+		c := Load(tt.env.get)
+		s3, err := c.S3Endpoint()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if sts, err := c.stsEndpoint(); c.Region() != tt.region || s3.String() != tt.s3 || sts != tt.sts || err != nil {
+			t.Errorf("%+v: got %q, %s, %s, %v", tt, c.Region(), s3, sts, err)
+		}
+	}
+	if u, err := Load(env{"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": "/v2/id"}.get).containerEndpoint(); err != nil || u.String() != credentials.DefaultECSRoleEndpoint+"/v2/id" {
+		t.Errorf("the endpoint of ECS: %v, %v", u, err)
+	}
+	for address, allowed := range map[string]bool{"http://169.254.170.23/v1": true, "http://[fd00:ec2::23]/v1": true, "https://agent.test": true, "http://agent.test": false} {
+		if _, err := Load(env{"AWS_CONTAINER_CREDENTIALS_FULL_URI": address}.get).containerEndpoint(); (err == nil) != allowed {
+			t.Errorf("%s: %v", address, err)
+		}
+	}
+}

@@ -2,7 +2,8 @@
 // body is a Badger backup stream, so plain Badger can load it. docs/backup.md describes the format.
 //
 // A full backup holds all keys at one revision. An incremental backup holds the changes after the revision of an earlier
-// backup. A chain is a full backup followed by its incremental backups, concatenated in order.
+// backup. A chain is a full backup followed by its incremental backups, concatenated in order. Each file
+// of a chain may be plain or compressed.
 //
 // [Write] and [WriteCompressed] write a file from a [kv.Backup]; [Secret.Encrypt] encrypts it. To read a chain, pass it
 // through [Unwrap] to [NewReader]. Writing and reading use constant memory.

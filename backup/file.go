@@ -1,15 +1,16 @@
 package backup
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
 	"io"
+	"unicode/utf8"
 
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 )
 
@@ -64,8 +65,46 @@ func PassPhrase(text string) (*Secret, error) {
 	return &Secret{recipients: []age.Recipient{r}, identities: []age.Identity{id}}, nil
 }
 
-// ParseKeys parses the content of an age key file: either private keys, as age-keygen writes them, or public keys.
+// ParsePassPhrase returns the Secret for the content of a pass phrase file. The pass phrase is the file's text without
+// the blanks around it, in whatever encoding an editor has saved it. If the file is not text, it is the file's bytes.
+//
+// The Secret also decrypts with the file's bytes, because earlier versions encrypted with those.
+func ParsePassPhrase(file []byte) (*Secret, error) {
+	raw := string(bytes.TrimRight(file, "\r\n"))
+	if raw == "" {
+		return nil, errors.New("the file has no pass phrase in it")
+	}
+	legacy, err := PassPhrase(raw)
+	if err != nil {
+		return nil, err
+	}
+	text, err := input.Decode(file)
+	phrase := input.Secret(string(text))
+	switch {
+	case err != nil || !utf8.Valid(text) || phrase == raw:
+		return legacy, nil
+	case phrase == "": // Encrypt rejects it
+		return &Secret{identities: legacy.identities}, nil
+	}
+	s, err := PassPhrase(phrase)
+	if err != nil {
+		return nil, err
+	}
+	s.identities = append(s.identities, legacy.identities...)
+	return s, nil
+}
+
+// ParseKeys parses the content of an age key file: either private keys, as age-keygen writes them, or public keys. The
+// file may have a byte order mark, UTF-16, CRLF, and blanks around its lines.
 func ParseKeys(file []byte) (*Secret, error) {
+	text, err := input.Decode(file)
+	if err != nil {
+		return nil, fmt.Errorf("read the key file: %w", err)
+	}
+	file = nil
+	for line := range bytes.Lines(text) {
+		file = append(append(file, input.Secret(string(line))...), '\n')
+	}
 	ids, err := age.ParseIdentities(bytes.NewReader(file))
 	if err != nil {
 		recipients, rerr := age.ParseRecipients(bytes.NewReader(file))
@@ -87,43 +126,32 @@ func ParseKeys(file []byte) (*Secret, error) {
 }
 
 // Encrypt returns a writer that encrypts into w. Closing it completes the stream but does not close w.
-func (s *Secret) Encrypt(w io.Writer) (io.WriteCloser, error) { return age.Encrypt(w, s.recipients...) }
-
-// source wraps the io.ErrUnexpectedEOF of a broken connection. Between two files, the decompressor treats the unwrapped
-// error as the end of the data, so a chain would look complete without its last files.
-type source struct{ r io.Reader }
-
-func (s source) Read(p []byte) (int, error) {
-	n, err := s.r.Read(p)
-	if errors.Is(err, io.ErrUnexpectedEOF) {
-		err = fmt.Errorf("the stream was interrupted: %w", err)
+func (s *Secret) Encrypt(w io.Writer) (io.WriteCloser, error) {
+	if len(s.recipients) == 0 {
+		return nil, errors.New("the pass phrase file has only blanks in it")
 	}
-	return n, err
+	return age.Encrypt(w, s.recipients...)
 }
 
-// Unwrap returns the content of r, decrypted and decompressed as needed. secret may be nil if r is not encrypted. The
-// caller must close the result; that does not close r.
-func Unwrap(r io.Reader, secret *Secret) (io.ReadCloser, error) {
-	br := bufio.NewReaderSize(source{r}, 64<<10)
-	if head, _ := br.Peek(len(ageMagic)); string(head) == ageMagic { // a read reports the error again
-		if secret == nil || len(secret.identities) == 0 {
-			return nil, kv.Errorf(kv.CodeInvalidArgument, "the backup is encrypted; give its pass phrase or private key")
-		}
-		plain, err := age.Decrypt(br, secret.identities...)
-		if noMatch := (*age.NoIdentityMatchError)(nil); errors.As(err, &noMatch) {
-			return nil, &kv.Error{Code: kv.CodeInvalidArgument, Msg: "the backup cannot be decrypted; check the pass phrase or key", Err: err}
-		}
-		if err != nil {
-			return nil, fmt.Errorf("the header of the encrypted backup is corrupt or truncated: %w", err)
-		}
-		br = bufio.NewReaderSize(plain, 64<<10)
+// ErrEncrypted matches the error for an encrypted file that the given secret does not open.
+var ErrEncrypted = errors.New("the backup is encrypted")
+
+// decrypt returns the content of the age file in r. s may be nil.
+func (s *Secret) decrypt(r io.Reader) (io.Reader, error) {
+	if s == nil || len(s.identities) == 0 {
+		return nil, &kv.Error{Code: kv.CodeInvalidArgument, Msg: "the backup is encrypted; give its pass phrase or private key", Err: ErrEncrypted}
 	}
-	if head, _ := br.Peek(len(zstdMagic)); string(head) != zstdMagic {
-		return io.NopCloser(br), nil
+	plain, err := age.Decrypt(r, s.identities...)
+	if noMatch := (*age.NoIdentityMatchError)(nil); errors.As(err, &noMatch) {
+		return nil, &kv.Error{Code: kv.CodeInvalidArgument, Msg: "the backup cannot be decrypted; check the pass phrase or key", Err: errors.Join(ErrEncrypted, err)}
 	}
-	d, err := zstd.NewReader(br, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindowBytes))
 	if err != nil {
-		return nil, fmt.Errorf("decompress backup: %w", err)
+		return nil, fmt.Errorf("the header of the encrypted backup is corrupt or truncated: %w", err)
 	}
-	return d.IOReadCloser(), nil
+	return plain, nil
+}
+
+// newDecompressor returns a decoder that starts no goroutine, and so needs no Close.
+func newDecompressor() (*zstd.Decoder, error) {
+	return zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindowBytes))
 }

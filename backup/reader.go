@@ -78,6 +78,10 @@ func (b *Reader) Summary() Summary {
 	return sum
 }
 
+// FileOffset returns the position in the stream at which the current file begins. After an error, that is the file with
+// the error.
+func (b *Reader) FileOffset() uint64 { return b.sum.Bytes }
+
 // SHA256 returns the SHA-256 of the [Summary]. It implements [kv.BackupFiles].
 func (b *Reader) SHA256() [sha256.Size]byte { return b.sum.SHA256 }
 

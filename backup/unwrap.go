@@ -1,0 +1,177 @@
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/settkv/sett/internal/framing"
+)
+
+const bufferBytes = 64 << 10
+
+// Unwrap returns the content of r, decrypted and decompressed as needed. r may hold several files, each plain or
+// compressed. They may also be encrypted, but only an encrypted file can follow an encrypted one, because age does not
+// mark the end of a file. secret may be nil if r is not encrypted. The caller must close the result; that does not
+// close r.
+func Unwrap(r io.Reader, secret *Secret) (io.ReadCloser, error) {
+	u := &unwrapper{in: bufio.NewReaderSize(&source{r: r}, bufferBytes), secret: secret}
+	if u.err = u.next(); u.err != nil && u.err != io.EOF { //nolint:errorlint // next returns it bare
+		return nil, u.err
+	}
+	return io.NopCloser(u), nil
+}
+
+// source repeats the first error of r, because Peek discards errors. It also wraps the io.ErrUnexpectedEOF of a broken
+// connection. Between two frames, the decompressor treats the unwrapped error as the end of the data.
+type source struct {
+	r   io.Reader
+	err error
+}
+
+func (s *source) Read(p []byte) (n int, _ error) {
+	if s.err == nil {
+		if n, s.err = s.r.Read(p); errors.Is(s.err, io.ErrUnexpectedEOF) {
+			s.err = fmt.Errorf("the stream was interrupted: %w", s.err)
+		}
+	}
+	return n, s.err
+}
+
+// unwrapper reads the content of one file after another.
+type unwrapper struct {
+	in        *bufio.Reader
+	secret    *Secret
+	decrypted bool // in is the content of an encrypted file
+	decoder   *zstd.Decoder
+	file      io.Reader
+	err       error
+}
+
+func (u *unwrapper) Read(p []byte) (n int, _ error) {
+	for n == 0 && u.err == nil && len(p) > 0 {
+		if n, u.err = u.file.Read(p); u.err == io.EOF { //nolint:errorlint // io.Reader returns it bare
+			u.err = nil
+			if n == 0 {
+				u.err = u.next()
+			}
+		}
+	}
+	return n, u.err
+}
+
+// next opens the next file, or returns io.EOF.
+func (u *unwrapper) next() error {
+	head, err := u.in.Peek(len(ageMagic))
+	// The decompressor ignores up to three bytes after its data, so backups with a line end there have always opened.
+	if len(head) == 0 || u.decoder != nil && len(head) < len(zstdMagic) && len(bytes.TrimSpace(head)) == 0 {
+		return err
+	}
+	switch {
+	case string(head) == ageMagic && !u.decrypted:
+		plain, err := u.secret.decrypt(&section{r: u.in, next: ageParts()})
+		if err != nil {
+			return err
+		}
+		inner := &unwrapper{in: bufio.NewReaderSize(&source{r: plain}, bufferBytes), decrypted: true}
+		inner.err = inner.next()
+		u.file = inner
+	case isZstd(head):
+		if u.decoder == nil {
+			if u.decoder, err = newDecompressor(); err != nil {
+				return fmt.Errorf("decompress backup: %w", err)
+			}
+		}
+		u.file = u.decoder
+		return u.decoder.Reset(&section{r: u.in, next: zstdParts()})
+	default:
+		var e framing.Extent
+		u.file = &section{r: u.in, next: func(r *bufio.Reader) int64 { return e.Next(r, &format) }}
+	}
+	return nil
+}
+
+// measure returns the length of the part of a file that begins at the position of r, or 0 at the end of the file.
+type measure func(r *bufio.Reader) int64
+
+// section reads one file from r, and no byte beyond it.
+type section struct {
+	r    *bufio.Reader
+	next measure
+	left int64 // of the current part
+}
+
+func (s *section) Read(p []byte) (int, error) {
+	if s.left == 0 {
+		if s.left = s.next(s.r); s.left == 0 {
+			return 0, io.EOF
+		}
+	}
+	n, err := s.r.Read(p[:min(int64(len(p)), s.left)])
+	s.left -= int64(n)
+	return n, err
+}
+
+// isZstd reports whether head begins with a frame or a skippable frame of RFC 8878.
+func isZstd(head []byte) bool {
+	return len(head) >= len(zstdMagic) && (string(head[:4]) == zstdMagic || head[0]&0xf0 == 0x50 && string(head[1:4]) == "\x2a\x4d\x18")
+}
+
+// zstdParts measures consecutive zstd frames by their headers and those of their blocks. If a header is malformed or
+// truncated, the part is all the rest, and the decoder reports the error.
+func zstdParts() measure {
+	const blockHeaderBytes, checksumBytes, repeatedByte = 3, 4, 1
+	var frame zstd.Header
+	inFrame := false
+	return func(r *bufio.Reader) int64 {
+		if !inFrame {
+			head, _ := r.Peek(zstd.HeaderMaxSize) // a read reports the error again
+			if !isZstd(head) {
+				return 0
+			}
+			if frame.Decode(head) != nil {
+				return math.MaxInt64
+			}
+			inFrame = !frame.Skippable
+			return int64(frame.HeaderSize) + int64(frame.SkippableSize)
+		}
+		b, err := r.Peek(blockHeaderBytes)
+		if err != nil {
+			return math.MaxInt64
+		}
+		header := int64(b[0]) | int64(b[1])<<8 | int64(b[2])<<16
+		last, kind, size := header&1 == 1, header>>1&3, header>>3
+		if kind == repeatedByte {
+			size = 1
+		}
+		if inFrame = !last; last && frame.HasCheckSum {
+			size += checksumBytes
+		}
+		return blockHeaderBytes + size
+	}
+}
+
+// ageParts measures an encrypted file, which ends where the next one begins. The chance that ciphertext contains the
+// magic bytes is negligible.
+func ageParts() measure {
+	started := false
+	return func(r *bufio.Reader) int64 {
+		if !started {
+			started = true
+			return int64(len(ageMagic))
+		}
+		if _, err := r.Peek(len(ageMagic)); err != nil {
+			return math.MaxInt64
+		}
+		b, _ := r.Peek(r.Buffered())
+		if i := bytes.Index(b, []byte(ageMagic)); i >= 0 {
+			return int64(i)
+		}
+		return int64(len(b) - len(ageMagic) + 1)
+	}
+}

@@ -1,92 +1,76 @@
 package main
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/backup"
-	"github.com/settkv/sett/backup/target"
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 )
 
+// maxSecretBytes bounds a pass phrase or key file on standard input.
+const maxSecretBytes = 16 << 20
+
 // secretFlags are the flags that name the secret of an encrypted backup.
-type secretFlags struct{ passFile, keyFile string }
+type secretFlags struct {
+	passFile, keyFile string
+	cmd               *cobra.Command
+}
 
 func (s *secretFlags) add(cmd *cobra.Command) {
+	s.cmd = cmd
 	cmd.Flags().Var((*nonEmpty)(&s.passFile), "pass-file", "file with the pass phrase of an encrypted backup")
 	cmd.Flags().Var((*nonEmpty)(&s.keyFile), "key-file", "file with the keys of an encrypted backup, as age-keygen writes it")
 }
 
 // secret returns nil if no flag is given.
 func (s *secretFlags) secret() (*backup.Secret, error) {
+	flag, parse := "--pass-file", backup.ParsePassPhrase
 	switch {
 	case s.passFile != "" && s.keyFile != "":
 		return nil, usagef("give --pass-file or --key-file, not both")
 	case s.keyFile != "":
-		b, err := os.ReadFile(s.keyFile)
-		if err != nil {
-			return nil, err
-		}
-		return backup.ParseKeys(b)
-	case s.passFile != "":
-		b, err := os.ReadFile(s.passFile)
-		if err != nil {
-			return nil, err
-		}
-		if b = bytes.TrimRight(b, "\r\n"); len(b) == 0 {
-			return nil, fmt.Errorf("%s has no pass phrase in it", s.passFile)
-		}
-		return backup.PassPhrase(string(b))
+		flag, parse = "--key-file", backup.ParseKeys
+	case s.passFile == "":
+		return nil, nil
 	}
-	return nil, nil
-}
-
-// openBackups opens backup files as one stream, in their order. The paths may be s3:// addresses. restore and verify read a
-// chain with it.
-func openBackups(paths []string, secret *backup.Secret) (io.ReadCloser, error) {
-	var c joined
-	for _, path := range paths {
-		t, name, err := target.Locate(path, os.Getenv)
-		if err != nil {
-			return nil, errors.Join(err, c.Close())
-		}
-		f, err := t.Open(context.Background(), name) // a signal ends the process
-		if err != nil {
-			return nil, errors.Join(err, c.Close())
-		}
-		c.closers = append(c.closers, f)
-		plain, err := backup.Unwrap(f, secret)
-		if err != nil {
-			return nil, errors.Join(fmt.Errorf("%s: %w", path, err), c.Close())
-		}
-		c.closers = append(c.closers, plain)
-		c.readers = append(c.readers, plain)
-	}
-	c.Reader = io.MultiReader(c.readers...)
-	return &c, nil
-}
-
-type joined struct {
-	io.Reader
-	readers []io.Reader
-	closers []io.Closer
-}
-
-func (c *joined) Close() error {
+	var file []byte
 	var err error
-	for _, o := range slices.Backward(c.closers) {
-		err = errors.Join(err, o.Close())
+	path := cmp.Or(s.passFile, s.keyFile)
+	if path == input.Stdin {
+		file, err = io.ReadAll(io.LimitReader(s.cmd.InOrStdin(), maxSecretBytes))
+	} else {
+		file, err = input.ReadFile(path)
 	}
-	return err
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", flag, err)
+	}
+	secret, err := parse(file)
+	if err != nil {
+		return nil, fmt.Errorf("%s %s: %w", flag, printable(path), err)
+	}
+	return secret, nil
+}
+
+// chain reads the secret, and returns the chain of the files at the addresses.
+func (s *secretFlags) chain(addresses []string) (*backupChain, error) {
+	if cmp.Or(s.passFile, s.keyFile) == input.Stdin && slices.Contains(addresses, input.Stdin) {
+		return nil, usagef("standard input cannot hold both the backup and its secret; name a file for one of them")
+	}
+	secret, err := s.secret()
+	if err != nil {
+		return nil, err
+	}
+	return findBackups(s.cmd.Context(), s.cmd.InOrStdin(), addresses, secret)
 }
 
 // backupReport is the result of inspect and verify.
@@ -103,12 +87,8 @@ type backupReport struct {
 	Complete      bool        `json:"complete"`
 }
 
-// readBackup reads and verifies a chain. each may be nil.
-func readBackup(r io.Reader, each func(*kv.BackupEntry)) (backupReport, error) {
-	b, err := backup.NewPartReader(r)
-	if err != nil {
-		return backupReport{}, badBackup(err)
-	}
+// readBackup reads b to its end, which verifies it. each may be nil.
+func readBackup(b *backup.Reader, each func(*kv.BackupEntry)) (backupReport, error) {
 	base := b.Header().Base
 	for b.Next() {
 		if each != nil {
@@ -126,18 +106,22 @@ func readBackup(r io.Reader, each func(*kv.BackupEntry)) (backupReport, error) {
 	return out, badBackup(b.Err())
 }
 
-// checkBackups reads and verifies a chain of files.
-func checkBackups(paths []string, secrets *secretFlags, each func(*kv.BackupEntry)) (backupReport, error) {
-	secret, err := secrets.secret()
+// check reads and verifies the chain. each may be nil.
+func (c *backupChain) check(ctx context.Context, each func(*kv.BackupEntry)) (r backupReport, err error) {
+	err = c.read(ctx, false, io.Discard, func(b *backup.Reader) (err error) {
+		r, err = readBackup(b, each)
+		return err
+	})
+	return r, err
+}
+
+// checkBackups reads and verifies the chain of the files at the addresses.
+func checkBackups(addresses []string, secrets *secretFlags, each func(*kv.BackupEntry)) (backupReport, error) {
+	c, err := secrets.chain(addresses)
 	if err != nil {
 		return backupReport{}, err
 	}
-	files, err := openBackups(paths, secret)
-	if err != nil {
-		return backupReport{}, err
-	}
-	defer files.Close()
-	return readBackup(files, each)
+	return c.check(secrets.cmd.Context(), each)
 }
 
 // badBackup returns an error in the content of a backup as a plain one. The exit code is then 1, not that of a wrong command

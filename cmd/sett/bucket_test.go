@@ -64,6 +64,7 @@ func TestSnapshotsInBuckets(t *testing.T) {
 		{"save --force " + file, 0, "saved revision 7"},
 		{"verify " + file, 0, "complete: 0 entries up to revision 7"},
 		{"inspect " + file, 0, "revisions  1 to 7"},
+		{"list s3://backups/some/directory", 0, "all.backup  full"},
 		{"verify s3://backups/none", 1, "does not exist"},
 	} {
 		r := sett(t, "", []string{"SETT_ENDPOINTS=" + node.URL}, append([]string{"snapshot"}, strings.Fields(tt.command)...)...)

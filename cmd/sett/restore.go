@@ -1,8 +1,10 @@
 package main
 
 import (
+	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -28,7 +30,7 @@ func (a *app) snapshotRestoreCommand() *cobra.Command {
 		Short: "Replace the data of a running cluster by a backup",
 		Long: `Replace all data of a running cluster by a full backup and those that continue it. All
 nodes switch at the same moment. Until then the old data is served, and it stays if the
-restore fails.
+restore fails. A FILE may be an address s3://BUCKET/KEY, or - for standard input.
 
 With --prefix only keys with that prefix change: keys that differ from the backup are
 put or deleted in ordinary transactions, and the history of all keys is kept.
@@ -42,11 +44,18 @@ would be added, changed and deleted.`,
 	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "restore only the keys with this prefix")
 	secrets.add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		secret, err := secrets.secret()
+		chain, err := secrets.chain(args)
 		if err != nil {
 			return err
 		}
-		r := restore{conn: conn, paths: args, secret: secret, keys: kv.PrefixRange(prefix)}
+		if prefix != "" && !dryRun {
+			remove, err := chain.spool(cmd.Context())
+			defer remove()
+			if err != nil {
+				return err
+			}
+		}
+		r := restore{conn: conn, chain: chain, keys: kv.PrefixRange(prefix)}
 		return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
 			if dryRun || prefix != "" {
 				return r.differences(ctx, cl, dryRun)
@@ -59,22 +68,47 @@ would be added, changed and deleted.`,
 
 // restore is a restore of the keys in a range from a chain of files.
 type restore struct {
-	conn   *connection
-	paths  []string
-	secret *backup.Secret
-	keys   kv.Range
+	conn  *connection
+	chain *backupChain
+	keys  kv.Range
 }
 
-// all replaces all data of the cluster.
+// verdictWait bounds the wait for the local check of the bytes that a node has rejected. The check may be blocked on a pipe.
+const verdictWait = 5 * time.Second
+
+// all replaces all data of the cluster. It verifies the files while it sends them, because a node does not know their names.
 func (r *restore) all(ctx context.Context, cl *client.Client) error {
-	files, err := openBackups(r.paths, r.secret)
-	if err != nil {
-		return err
-	}
-	defer files.Close()
 	bar, done := r.conn.app.progress("restore", -1)
 	defer done()
-	res, err := cl.Restore(ctx, io.TeeReader(files, bar))
+	reading, cancel := context.WithCancel(ctx)
+	defer cancel()
+	body, send := io.Pipe()
+	checked := make(chan error, 1)
+	go func() {
+		err := r.chain.read(reading, true, io.MultiWriter(send, bar), func(b *backup.Reader) error {
+			_, err := readBackup(b, nil)
+			return err
+		})
+		checked <- err
+		_ = send.CloseWithError(err)
+	}()
+	// The request starts with the first byte. A wrong secret then does not occupy the cluster's only restore.
+	buffered := bufio.NewReaderSize(body, 64<<10)
+	defer context.AfterFunc(reading, func() { _ = send.CloseWithError(reading.Err()) })()
+	if _, err := buffered.Peek(1); err != nil {
+		return err
+	}
+	res, err := cl.Restore(ctx, buffered)
+	_ = body.Close()
+	if errors.Is(err, kv.ErrInvalidArgument) {
+		select {
+		case local := <-checked:
+			if errors.As(local, new(*fileError)) {
+				err = fmt.Errorf("nothing was restored, because the backup cannot be read: %w", local)
+			}
+		case <-time.After(verdictWait):
+		}
+	}
 	if err != nil {
 		return badBackup(err)
 	}
@@ -86,18 +120,9 @@ func (r *restore) all(ctx context.Context, cl *client.Client) error {
 	return r.conn.printResult(wire.NewRestored(res), res.Revision, line)
 }
 
-// read calls use with the content of the files.
-func (r *restore) read(use func(kv.BackupFiles) error) error {
-	files, err := openBackups(r.paths, r.secret)
-	if err != nil {
-		return err
-	}
-	defer files.Close()
-	b, err := backup.NewReader(files)
-	if err == nil {
-		err = use(b)
-	}
-	return badBackup(err)
+// restoreWith calls use with the content of the chain, which must begin with a full backup.
+func (c *backupChain) restoreWith(ctx context.Context, use func(kv.BackupFiles) error) error {
+	return badBackup(c.read(ctx, true, io.Discard, func(b *backup.Reader) error { return use(b) }))
 }
 
 // changeCounts counts the keys that a restore changes.
@@ -121,7 +146,7 @@ func (c *changeCounts) count(k diff.Kind) {
 // differences compares the backup with the live data, prints the differences, and undoes them unless dryRun is set.
 func (r *restore) differences(ctx context.Context, cl *client.Client, dryRun bool) error {
 	var index *diff.Index
-	if err := r.read(func(b kv.BackupFiles) (err error) {
+	if err := r.chain.restoreWith(ctx, func(b kv.BackupFiles) (err error) {
 		index, err = diff.Open(b, r.keys, time.Now())
 		return err
 	}); err != nil {
@@ -149,7 +174,10 @@ func (r *restore) differences(ctx context.Context, cl *client.Client, dryRun boo
 		return err
 	}
 	if !dryRun {
-		if err := r.read(func(b kv.BackupFiles) error { return load(ctx, cl, index, b) }); err != nil {
+		if err := r.chain.restoreWith(ctx, func(b kv.BackupFiles) error { return load(ctx, cl, index, b) }); err != nil {
+			if errors.As(err, new(*fileError)) {
+				return fmt.Errorf("%w; some keys may be restored already, so run the command again", err)
+			}
 			return err
 		}
 	}

@@ -1,13 +1,16 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
@@ -16,6 +19,7 @@ import (
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 )
 
@@ -24,16 +28,15 @@ import (
 const minRate = 256 << 10
 
 func (a *app) snapshotSaveCommand() *cobra.Command {
-	var since, perSecond uint64
-	var from string
+	var since, speed, from string
 	var force bool
 	var secrets secretFlags
 	cmd := &cobra.Command{
-		Use:   "save FILE [--since REV] [--from NODE]",
+		Use:   "save FILE [--since REV|FILE] [--from NODE]",
 		Short: "Save a full or incremental backup",
 		Long: `Write a backup of all keys at one revision to FILE, while writes continue. With
 --since it has only the changes after that revision, deletions included, and continues
-the backup of that revision.
+the backup of that revision. --since also takes that backup's file, and verifies it first.
 
 FILE appears once it is complete, checked and on disk. It may be an address
 s3://BUCKET/KEY, or - for standard output. With --pass-file or --key-file it is encrypted.
@@ -42,21 +45,22 @@ standard output or a pipe.`,
 		Args: cobra.ExactArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
-	cmd.Flags().Uint64Var(&since, "since", 0, "only changes after this revision")
+	cmd.Flags().Var((*nonEmpty)(&since), "since", "only changes after this revision, or after the backup in this file")
 	cmd.Flags().Var((*nonEmpty)(&from), "from", "id of the node that reads the data from its disk (default any)")
-	cmd.Flags().Uint64Var(&perSecond, "rate", 0, "limit in bytes per second (default none)")
+	cmd.Flags().Var((*nonEmpty)(&speed), "rate", "limit in bytes per second, such as 10MiB (default none)")
 	cmd.Flags().BoolVar(&force, "force", false, "replace FILE if it exists")
 	secrets.add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if perSecond > 0 && perSecond < minRate {
-			return usagef("--rate is in bytes per second, %d or more: nodes close slower connections", minRate)
+		perSecond, err := parseRate(speed)
+		if err != nil {
+			return err
 		}
-		secret, err := secrets.secret()
+		base, secret, err := findBase(since, args[0], &secrets)
 		if err != nil {
 			return err
 		}
 		return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
-			q := kv.BackupQuery{Since: kv.Revision(since)}
+			q := kv.BackupQuery{Since: base.Revision}
 			if from != "" {
 				node, err := conn.dialNode(ctx, cl, from)
 				if err != nil {
@@ -81,6 +85,9 @@ standard output or a pipe.`,
 				}
 				r, err = a.saveBackup(in, w, secret, nil)
 				broken = in.broken.Load()
+				if err == nil && base.ClusterID != "" && base.ClusterID != r.ClusterID {
+					return fmt.Errorf("%s is a backup of cluster %q, but this is cluster %q; save a full backup, or check --endpoints", printable(since), base.ClusterID, r.ClusterID)
+				}
 				return err
 			}
 			if isOutput(args[0]) {
@@ -99,31 +106,94 @@ standard output or a pipe.`,
 	return cmd
 }
 
+// parseRate parses --rate. 0 means no limit.
+func parseRate(text string) (int64, error) {
+	if text == "" || input.Off(text) {
+		return 0, nil
+	}
+	n, err := input.Size(strings.TrimSuffix(strings.TrimSpace(text), "/s"))
+	if err != nil {
+		return 0, usagef("bad value %q for --rate: %w", text, err)
+	}
+	if n > 0 && n < minRate {
+		return 0, usagef("--rate is in bytes per second, %d or more: nodes close slower connections", minRate)
+	}
+	return n, nil
+}
+
+// findBase interprets --since, and reads the secret. If since is a revision or empty, the report has no cluster. Otherwise
+// findBase verifies that file, because an increment is worthless without its base.
+func findBase(since, destination string, secrets *secretFlags) (backupReport, *backup.Secret, error) {
+	if rev, err := input.Revision(cmp.Or(since, "0")); err == nil {
+		secret, err := secrets.secret()
+		return backupReport{Revision: kv.Revision(rev)}, secret, err
+	}
+	if since != input.Stdin && sameFile(since, destination) {
+		return backupReport{}, nil, usagef("the increment would replace %s, which it continues; save it under another name", printable(since))
+	}
+	if since != input.Stdin && !target.Remote(since) && stat(since) == nil {
+		return backupReport{}, nil, usagef("bad value %q for --since: want a revision, or the file of the previous backup; no readable file has that name", since)
+	}
+	chain, err := secrets.chain([]string{since})
+	if err != nil {
+		return backupReport{}, nil, err
+	}
+	base, err := chain.check(secrets.cmd.Context(), nil)
+	if err != nil {
+		return base, nil, fmt.Errorf("--since %w; give another backup or its revision, or save a full backup", err)
+	}
+	return base, chain.secret, nil
+}
+
+// stat returns the file at a path that a user has typed, or nil.
+func stat(address string) fs.FileInfo {
+	path, err := input.Path(address)
+	if err != nil {
+		return nil
+	}
+	info, _ := os.Stat(path) // the use of the file reports the error
+	return info
+}
+
+func sameFile(a, b string) bool { return a == b || os.SameFile(stat(a), stat(b)) }
+
 // isDevice reports whether name is a pipe or a device, whose reader cannot discard the start of a failed backup.
 func isDevice(name string) bool {
-	info, err := os.Stat(name)
-	return err == nil && !info.Mode().IsRegular()
+	info := stat(name)
+	return info != nil && info.Mode()&(fs.ModeNamedPipe|fs.ModeDevice) != 0
 }
 
 // saveFile writes a file at a path or an s3:// address. It replaces an existing file only with force.
 func saveFile(ctx context.Context, address string, force bool, write func(io.Writer) error) error {
-	exists := fmt.Errorf("%s exists; choose another name, or replace it with --force", address)
+	taken := fmt.Errorf("%s exists; choose another name, or replace it with --force", address)
 	if !target.Remote(address) {
-		if _, err := os.Lstat(address); !force && !errors.Is(err, fs.ErrNotExist) {
-			return exists
+		path, err := input.Path(address)
+		if err != nil {
+			return err
 		}
-		return writeWhole(address, write)
+		switch info := stat(address); {
+		case strings.Contains(address, "://") && !exists(filepath.Dir(path)):
+			_, err := target.Open(address, os.Getenv) // it names the addresses that work
+			return err
+		case info != nil && info.IsDir():
+			return fmt.Errorf("%s is a directory; name a file in it", address)
+		case !force && exists(path) && (info == nil || !isDevice(path) || info.Mode().Type() == fs.ModeDevice): // a disk has content to lose
+			return taken
+		}
+		return writeWhole(path, write)
 	}
 	t, name, err := target.Locate(address, os.Getenv)
 	if err != nil {
 		return err
 	}
-	names, err := t.List(ctx, name)
-	if err != nil {
-		return err
-	}
-	if !force && slices.Contains(names, name) {
-		return exists
+	if !force {
+		names, err := t.List(ctx, name)
+		if err != nil {
+			return err
+		}
+		if slices.Contains(names, name) {
+			return taken
+		}
 	}
 	return t.Put(ctx, name, write)
 }
@@ -156,7 +226,11 @@ func (a *app) saveBackup(body io.Reader, w io.Writer, secret *backup.Secret, eac
 		return r, err
 	}
 	defer plain.Close()
-	if r, err = readBackup(plain, each); err != nil {
+	b, err := backup.NewPartReader(plain)
+	if err != nil {
+		return r, badBackup(err)
+	}
+	if r, err = readBackup(b, each); err != nil {
 		return r, err
 	}
 	if _, err := io.Copy(io.Discard, copied); err != nil { // bytes that the decompressor did not need

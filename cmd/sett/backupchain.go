@@ -1,0 +1,217 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/backup/target"
+	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/kv"
+)
+
+// backupFile is a backup that the command line names: a path, an s3:// address, or standard input.
+type backupFile struct {
+	name string // for messages
+	open func(context.Context) (io.ReadCloser, error)
+	once bool // it is a pipe, which cannot be read again
+}
+
+// backupChain is a sequence of backup files.
+type backupChain struct {
+	files  []backupFile
+	secret *backup.Secret
+}
+
+// findBackups returns the chain of the files at the addresses. It checks that they exist, so that a misspelled name does
+// not end a long restore, but opens none.
+func findBackups(ctx context.Context, stdin io.Reader, addresses []string, secret *backup.Secret) (*backupChain, error) {
+	c := &backupChain{secret: secret}
+	for i, address := range addresses {
+		if address == input.Stdin && slices.Contains(addresses[:i], address) {
+			return nil, usagef("give - only once; standard input may hold several files, one after another")
+		}
+		f, err := findBackup(ctx, stdin, address)
+		if err != nil {
+			return nil, err
+		}
+		c.files = append(c.files, f)
+	}
+	return c, nil
+}
+
+func findBackup(ctx context.Context, stdin io.Reader, address string) (backupFile, error) {
+	if address == input.Stdin {
+		if f, ok := stdin.(*os.File); ok && isTerminal(f) {
+			return backupFile{}, usagef("standard input is a terminal; pipe the backup into this command, or name its file")
+		}
+		return backupFile{name: "standard input", once: true, open: func(context.Context) (io.ReadCloser, error) { return io.NopCloser(stdin), nil }}, nil
+	}
+	f := backupFile{name: printable(address)}
+	if strings.Contains(address, "://") && !target.Remote(address) && !exists(address) {
+		_, err := target.Open(address, os.Getenv) // it names the addresses that work
+		return f, err
+	}
+	if target.Remote(address) {
+		t, name, err := target.Locate(address, os.Getenv)
+		if err == nil {
+			_, err = target.Size(ctx, t, name)
+		}
+		f.open = func(ctx context.Context) (io.ReadCloser, error) { return t.Open(ctx, name) }
+		return f, err
+	}
+	path, err := input.Path(address)
+	if err != nil {
+		return f, err
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return f, err
+	}
+	if info.IsDir() {
+		return f, fmt.Errorf("%s is a directory; name the backup files, which sett snapshot list %[1]s shows", f.name)
+	}
+	f.once, f.open = !info.Mode().IsRegular(), func(context.Context) (io.ReadCloser, error) { return os.Open(path) }
+	return f, nil
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// spool copies the files that can be read only once to temporary files, which the returned function deletes. Encrypted
+// files stay encrypted.
+func (c *backupChain) spool(ctx context.Context) (remove func(), err error) {
+	var copies []*os.File
+	remove = func() {
+		for _, f := range copies {
+			_, _ = f.Close(), os.Remove(f.Name()) // it may be deleted already
+		}
+	}
+	for i := range c.files {
+		f := &c.files[i]
+		if !f.once {
+			continue
+		}
+		temp, err := os.CreateTemp("", "sett-restore-")
+		if err != nil {
+			return remove, fmt.Errorf("copy %s, because --prefix reads it twice; set TMPDIR: %w", f.name, err)
+		}
+		copies = append(copies, temp)
+		_ = os.Remove(temp.Name()) // a killed process then leaves nothing; Windows refuses this
+		r, err := f.open(ctx)
+		if err != nil {
+			return remove, err
+		}
+		size, err := io.Copy(temp, r)
+		if err := errors.Join(err, r.Close()); err != nil {
+			return remove, fmt.Errorf("copy %s, because --prefix reads it twice: %w", f.name, err)
+		}
+		f.once, f.open = false, func(context.Context) (io.ReadCloser, error) {
+			return io.NopCloser(io.NewSectionReader(temp, 0, size)), nil
+		}
+	}
+	return remove, nil
+}
+
+// read calls use with a reader of the chain. If full is set, the chain must begin with a full backup. The decompressed
+// bytes are also written to tee. If a file is unreadable or corrupt, read returns a *fileError instead of use's error.
+func (c *backupChain) read(ctx context.Context, full bool, tee io.Writer, use func(*backup.Reader) error) error {
+	r := &chainReader{ctx: ctx, chain: c}
+	defer r.close()
+	open := backup.NewPartReader
+	if full {
+		open = backup.NewReader
+	}
+	b, err := open(io.TeeReader(r, tee))
+	if err != nil {
+		return r.blame(0, err)
+	}
+	if err = use(b); b.Err() != nil {
+		return r.blame(b.FileOffset(), b.Err())
+	}
+	return err
+}
+
+// fileError is an error in a backup file. It does not wrap its cause: the exit code is 1, not that of a wrong command line.
+type fileError struct{ name, cause string }
+
+func (e *fileError) Error() string { return e.name + ": " + e.cause }
+
+// chainReader reads the content of the files as one stream. It opens a file when it needs its first byte, because servers
+// close downloads that nobody reads.
+type chainReader struct {
+	ctx    context.Context //nolint:containedctx // io.Reader has no parameter for it
+	chain  *backupChain
+	file   io.Closer // nil between files
+	plain  io.Reader
+	starts []uint64 // the offset of each file that was opened
+	offset uint64
+	err    error // of the last file that was opened
+}
+
+func (r *chainReader) Read(p []byte) (n int, _ error) {
+	for n == 0 && r.err == nil && len(p) > 0 {
+		if r.file == nil {
+			if len(r.starts) == len(r.chain.files) {
+				return 0, io.EOF
+			}
+			r.err = r.openNext()
+			continue
+		}
+		n, r.err = r.plain.Read(p)
+		r.offset += uint64(n)
+		if r.err == io.EOF { //nolint:errorlint // io.Reader returns it bare
+			r.close()
+			if r.err = nil; r.offset == r.starts[len(r.starts)-1] {
+				r.err = errors.New("the file is empty; it was truncated, or the command that wrote it failed")
+			}
+		}
+	}
+	return n, r.err
+}
+
+func (r *chainReader) openNext() error {
+	f := r.chain.files[len(r.starts)]
+	r.starts = append(r.starts, r.offset)
+	file, err := f.open(r.ctx)
+	if err != nil {
+		return err
+	}
+	r.file = file
+	r.plain, err = backup.Unwrap(file, r.chain.secret)
+	return err
+}
+
+func (r *chainReader) close() {
+	if r.file != nil {
+		_ = r.file.Close() // it was only read
+		r.file = nil
+	}
+}
+
+// blame names the file that caused err, an error of the backup that begins at offset.
+func (r *chainReader) blame(offset uint64, err error) error {
+	i, _ := slices.BinarySearch(r.starts, offset+1) // the number of files that begin at offset or before it
+	name := r.chain.files[i-1].name
+	if r.err == nil || !errors.Is(err, r.err) && !errors.Is(r.err, io.ErrUnexpectedEOF) {
+		if !errors.Is(err, kv.ErrInvalidArgument) {
+			return err // of the tee
+		}
+		return &fileError{name, errorLine(err)}
+	}
+	e := &fileError{name: r.chain.files[len(r.starts)-1].name}
+	switch e.cause = strings.TrimPrefix(errorLine(r.err), e.name+": "); {
+	case errors.Is(r.err, backup.ErrEncrypted):
+		e.cause += " (--pass-file or --key-file)"
+	case errors.Is(r.err, io.ErrUnexpectedEOF):
+		e.cause = "the file is truncated"
+	}
+	return e
+}

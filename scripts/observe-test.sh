@@ -7,6 +7,7 @@
 # Debian's package. BINARY=FILE uses that sett instead of compiling one. The exit status is 77 if
 # a tool is missing.
 set -euo pipefail
+export AWS_EC2_METADATA_DISABLED=true
 cd "$(dirname "$0")/.."
 
 work=$(mktemp -d)

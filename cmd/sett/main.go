@@ -99,7 +99,7 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 	group("Run", a.serveCommand(), a.devCommand())
 	group("Keys", a.putCommand(), a.getCommand(), a.delCommand(), a.incrCommand(), a.appendCommand(), a.touchCommand(), a.lsCommand(), a.txnCommand(), a.watchCommand())
 	group("History and space", a.compactCommand(), a.pinCommand(), a.pinsCommand(), a.unpinCommand(), a.usageCommand(), a.quotaCommand())
-	group("Backup and recovery", a.exportCommand(), a.importCommand(), a.snapshotCommand(), a.nodeCommand())
+	group("Backup and recovery", a.exportCommand(), a.importCommand(), a.snapshotCommand(), a.backupCommand(), a.restoreCommand(), a.nodeCommand())
 	group("Cluster", a.membersCommand(), a.statusCommand(), a.healthCommand(),
 		a.joinCommand(), a.leaveCommand(), a.removeCommand(), a.promoteCommand(), a.demoteCommand(), a.transferLeaderCommand())
 	group("Security", a.secretCommand(), a.certCommand(), a.authCommand(), a.tokenCommand(), a.policyCommand(), a.auditCommand())

@@ -128,12 +128,11 @@ Give the node's --id too: it is kept in the directory.`,
 		if err != nil {
 			return err
 		}
-		secret, err := secrets.secret()
+		chain, err := secrets.chain(args)
 		if err != nil {
 			return err
 		}
-		r := restore{paths: args, secret: secret}
-		return r.read(func(b kv.BackupFiles) error {
+		return chain.restoreWith(cmd.Context(), func(b kv.BackupFiles) error {
 			res, err := node.RestoreOffline(cmd.Context(), cfg, opts, b)
 			if err == nil {
 				fmt.Fprintf(a.out, "restored %d keys at revision %d; start node %s with this directory\n", res.Keys, res.Revision, cfg.ID)

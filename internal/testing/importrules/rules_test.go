@@ -51,9 +51,11 @@ var ours = map[string][]string{
 	// The format of backup files, the places where they are kept, and scheduled backups.
 	"backup":           {"kv", "internal/framing"},
 	"backup/diff":      {"kv", "engine"},
-	"backup/target":    {"internal/files"},
+	"backup/target":    {"internal/files", "internal/awsconfig"},
 	"backup/schedule":  {"kv", "backup", "backup/target", "internal/sleep"},
 	"internal/framing": {"kv"},
+	// Finds the endpoints and credentials of buckets.
+	"internal/awsconfig": {},
 
 	// The lowest level. Both packages that open Badger databases use badgerkit.
 	"engine":             {"internal/badgerkit", "internal/files", "internal/sleep"},
@@ -74,6 +76,8 @@ var ours = map[string][]string{
 	"internal/testing/long": {},
 	// A real single node for the tests of front ends.
 	"internal/testing/testnode": {"node", "config", "cluster", "kv", "internal/sleep"},
+	// Keeps tests away from cloud accounts and metadata services.
+	"internal/testing/nocloud": {},
 	// Simulates crashes.
 	"internal/testing/crash": {},
 
@@ -85,7 +89,7 @@ var ours = map[string][]string{
 	"internal/testing/soak":        {"internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/sleep"},
 	"scripts/soak":                 {"internal/testing/soak"},
 	"internal/testing/importrules": {},
-	"scripts/bench":                {"internal/testing/blackbox", "internal/sleep"},
+	"scripts/bench":                {"internal/testing/nocloud", "internal/testing/blackbox", "internal/sleep"},
 	"scripts/smoke":                {"internal/testing/blackbox", "client", "kv"},
 }
 
@@ -93,7 +97,7 @@ var ours = map[string][]string{
 var oursInTests = map[string][]string{
 	"client":                       {"internal/testing/faultnet"},
 	"cmd/sett":                     {"internal/testing/faultnet"},
-	everywhere:                     {"internal/testing/long"},
+	everywhere:                     {"internal/testing/long", "internal/testing/nocloud"},
 	"internal/gate":                {"config", "httpapi", "node", "internal/sleep", "internal/testing/testnode"},
 	"httpapi":                      {"config", "node", "replica", "internal/testing/testnode"},
 	"peer":                         {"internal/testing/faultnet"},
@@ -149,20 +153,21 @@ var doors = map[string]map[string]reach{
 	},
 	// raft logs to hclog; consensus converts this to log/slog.
 	"github.com/hashicorp/go-hclog": {"consensus": anywhere, "raftstore": inTests},
-	"github.com/cenkalti/backoff":   {"client": anywhere},
+	"github.com/cenkalti/backoff":   {"backup/target": oneFile, "client": anywhere},
 	"github.com/google/uuid":        {"cluster": anywhere, "node": anywhere},
 	"github.com/gofrs/flock":        {"node": anywhere, "internal/devcluster": oneFile},
 	// Keeps the keys that a transaction changes in order, for reads of ranges.
 	"github.com/google/btree":               {"fsm": anywhere},
 	"golang.org/x/sync/semaphore":           {"consensus": anywhere, "replica": anywhere},
 	"golang.org/x/sys":                      {"peer": oneFile, "internal/badgerkit": anywhere, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
-	"github.com/klauspost/compress":         {"backup": oneFile, "internal/badgerkit": oneFile},
+	"github.com/klauspost/compress":         {"backup": anywhere, "internal/badgerkit": oneFile},
 	"filippo.io/age":                        {"backup": oneFile, "internal/testing/compat": inTests},
 	"golang.org/x/time/rate":                {"cmd/sett": oneFile, "internal/gate": oneFile},
 	"golang.org/x/term":                     {"cmd/sett": oneFile},
 	"github.com/schollz/progressbar":        {"cmd/sett": oneFile},
 	"github.com/KimMachineGun/automemlimit": {"cmd/sett": oneFile},
-	"github.com/minio/minio-go":             {"backup/target": oneFile},
+	"github.com/minio/minio-go":             {"backup/target": anywhere, "internal/awsconfig": anywhere},
+	"gopkg.in/ini.v1":                       {"internal/awsconfig": oneFile},
 	"golang.org/x/crypto/x509roots":         {"backup/target": oneFile},
 
 	"github.com/hashicorp/go-metrics":       {"consensus": inTests},

@@ -6,58 +6,111 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"maps"
 	"net"
+	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 
 	"github.com/settkv/sett/internal/seldom"
-	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/peer"
 )
 
 // gossip owns the memberlist. It copies the peers from memberlist's events into its own
 // table, because memberlist changes its nodes under a lock that callers can't take.
 type gossip struct {
-	c    *Cluster
-	ml   *memberlist.Memberlist
-	addr string // advertised
-	// dirty asks runUpdates to announce changed metadata.
-	dirty chan struct{}
+	c   *Cluster
+	own ownName // used by runOwnName only, once gossip is open
+
+	dirty    chan struct{} // asks runUpdates to announce changed metadata
+	lost     chan struct{} // wakes runJoin
+	found    chan struct{} // wakes runHasten
+	reported chan move     // for runMoves
 	// secrets limits the warnings about nodes with another secret, which try again for ever.
 	secrets seldom.Limiter
 
+	life   sync.Mutex // serializes the start and the end of a memberlist, and guards these:
+	conf   *memberlist.Config
+	events *events
+
 	mu    sync.RWMutex
-	peers map[string]sighting // the other nodes that are alive, by server id
-	seeds []string            // gossip addresses received from a leader since the start
+	ml    *memberlist.Memberlist // advertise replaces it
+	addr  string                 // advertised
+	peers map[string]sighting    // the other nodes that are alive, by server id
+	last  map[string]string      // the newest gossip address of every node that was seen, by server id
+	moves map[move]moveState
+	seeds []string // gossip addresses received from a leader since the start
 }
 
 func openGossip(ctx context.Context, c *Cluster) (*gossip, error) {
-	g := &gossip{c: c, dirty: make(chan struct{}, 1), peers: map[string]sighting{}, secrets: seldom.Limiter{Every: time.Hour}}
+	g := &gossip{
+		c: c, dirty: make(chan struct{}, 1), lost: make(chan struct{}, 1), found: make(chan struct{}, 1), reported: make(chan move, maxMoves),
+		peers: map[string]sighting{}, moves: map[move]moveState{}, secrets: seldom.Limiter{Every: time.Hour},
+	}
 	// Check the size with the longest values that formation can set later.
 	m := g.localMeta()
 	m.ClusterID, m.Promised, m.Expect = strings.Repeat("-", 36), true, maxFounders
 	if _, err := m.encode(); err != nil {
 		return nil, err
 	}
-	conf, err := g.config(ctx)
-	if err != nil {
+	var err error
+	if g.conf, err = g.config(ctx); err != nil {
 		return nil, err
 	}
-	t, err := listenGossip(conf)
+	return g, g.start()
+}
+
+// start opens the ports and creates a memberlist.
+func (g *gossip) start() error {
+	conf, ev := *g.conf, &events{gossip: g}
+	conf.Events, conf.Conflict = ev, ev
+	t, err := listenGossip(&conf)
 	if err != nil {
-		return nil, fmt.Errorf("listen on gossip-addr %s: %w: free the port, or choose another gossip-addr", c.cfg.GossipAddr, err)
+		return fmt.Errorf("listen on gossip-addr %s: %w: free the port, or choose another gossip-addr", g.c.cfg.GossipAddr, err)
 	}
-	if g.ml, err = memberlist.Create(conf); err != nil {
+	ml, err := memberlist.Create(&conf)
+	if err != nil {
 		_ = t.Shutdown() // err is the cause
-		return nil, fmt.Errorf("start gossip: %w", err)
+		return fmt.Errorf("start gossip: %w", err)
 	}
-	g.addr = g.ml.LocalNode().Address()
-	return g, nil
+	g.events, g.conf.BindPort, g.conf.AdvertisePort = ev, conf.BindPort, conf.AdvertisePort
+	addr := ml.LocalNode().Address()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.ml, g.addr = ml, addr
+	return nil
+}
+
+// list returns the current memberlist.
+func (g *gossip) list() *memberlist.Memberlist {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	return g.ml
+}
+
+// address returns the advertised address.
+func (g *gossip) address() string {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	return g.addr
+}
+
+// events passes the events of one memberlist to gossip until it is retired. Its timers still fire after its shutdown.
+type events struct {
+	*gossip
+	retired atomic.Bool
+}
+
+// NotifyLeave implements memberlist.EventDelegate.
+func (e *events) NotifyLeave(n *memberlist.Node) {
+	if !e.retired.Load() {
+		e.gossip.NotifyLeave(n)
+	}
 }
 
 func (g *gossip) config(ctx context.Context) (*memberlist.Config, error) {
@@ -65,7 +118,7 @@ func (g *gossip) config(ctx context.Context) (*memberlist.Config, error) {
 	conf := memberlist.DefaultLANConfig()
 	conf.Name = cfg.ServerID
 	conf.Label = cfg.ClusterName
-	conf.ProbeInterval, conf.ProbeTimeout = t.Probe, t.Probe/2
+	conf.ProbeInterval, conf.ProbeTimeout = t.Probe, min(t.Probe, time.Second)/2
 	conf.GossipInterval, conf.PushPullInterval = t.Gossip, t.PushPull
 	conf.TCPTimeout = t.Call
 	conf.GossipToTheDeadTime = 30 * time.Second
@@ -74,16 +127,26 @@ func (g *gossip) config(ctx context.Context) (*memberlist.Config, error) {
 	conf.Delegate, conf.Events, conf.Alive, conf.Merge = g, g, g, g
 	conf.Logger = log.New(&logBridge{g}, "", 0)
 
-	ip, port, err := resolveAddr(ctx, cfg.GossipAddr)
+	host, port, err := splitAddr(cfg.GossipAddr)
+	var ips []netip.Addr
+	if err == nil {
+		ips, err = g.lookup(ctx, host)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("gossip-addr: %w", err)
 	}
-	conf.BindAddr, conf.BindPort, conf.AdvertisePort = ip, port, port
+	conf.BindAddr, conf.BindPort, conf.AdvertisePort = ips[0].String(), int(port), int(port)
 	if cfg.GossipAdvertise != "" {
-		if conf.AdvertiseAddr, port, err = resolveAddr(ctx, cfg.GossipAdvertise); err != nil {
+		if host, port, err = splitAddr(cfg.GossipAdvertise); err != nil {
 			return nil, fmt.Errorf("gossip-advertise: %w", err)
 		}
-		conf.AdvertisePort = cmp.Or(port, conf.AdvertisePort)
+		// The node starts even if the name does not resolve yet, so that it responds to probes. runOwnName logs the error.
+		g.own = ownName{host: host, bind: ips[0]}
+		ctx, cancel := context.WithTimeout(ctx, t.Call)
+		defer cancel()
+		ips, _ = g.lookup(ctx, host)
+		g.own.choose(ips)
+		conf.AdvertiseAddr, conf.AdvertisePort = g.own.ip.String(), cmp.Or(int(port), conf.AdvertisePort)
 	}
 	if len(cfg.GossipKeys) > 0 {
 		if conf.Keyring, err = memberlist.NewKeyring(cfg.GossipKeys, cfg.GossipKeys[0]); err != nil {
@@ -93,49 +156,17 @@ func (g *gossip) config(ctx context.Context) (*memberlist.Config, error) {
 	return conf, nil
 }
 
-func resolveAddr(ctx context.Context, addr string) (ip string, port int, err error) {
-	host, p, err := net.SplitHostPort(addr)
-	if err != nil {
-		return "", 0, err
-	}
-	n, err := strconv.ParseUint(p, 10, 16)
-	if err != nil {
-		return "", 0, fmt.Errorf("%q is not a port", p)
-	}
-	ip, err = resolveIP(ctx, host)
-	return ip, int(n), err
-}
-
-// resolveIP resolves a host name to one IP address, because memberlist accepts no names.
-// It prefers IPv4.
-func resolveIP(ctx context.Context, host string) (string, error) {
-	if host == "" {
-		return "0.0.0.0", nil
-	}
-	if net.ParseIP(host) != nil {
-		return host, nil
-	}
-	addrs, err := net.DefaultResolver.LookupIPAddr(ctx, host)
-	if err != nil {
-		return "", err
-	}
-	if len(addrs) == 0 {
-		return "", fmt.Errorf("%s has no address", host)
-	}
-	for _, a := range addrs {
-		if a.IP.To4() != nil {
-			return a.IP.String(), nil
-		}
-	}
-	return addrs[0].IP.String(), nil
-}
-
 // close announces that this node leaves gossip, waits at most d for that, and shuts gossip down.
 func (g *gossip) close(d time.Duration) error {
-	if err := g.ml.Leave(d); err != nil {
+	g.life.Lock()
+	defer g.life.Unlock()
+	if g.events.retired.Load() {
+		return nil // advertise could not start a new memberlist
+	}
+	if err := g.list().Leave(d); err != nil {
 		g.c.log.Debug("gossip leave not confirmed", "error", err)
 	}
-	return g.ml.Shutdown()
+	return g.list().Shutdown()
 }
 
 // localMeta returns this node's own metadata.
@@ -168,7 +199,7 @@ func (g *gossip) runUpdates(ctx context.Context) {
 			return
 		case <-g.dirty:
 			// UpdateNode queues the message at once. Its timeout only limits how often the loop runs.
-			if err := g.ml.UpdateNode(5 * g.c.cfg.Timing.Gossip); err != nil {
+			if err := g.list().UpdateNode(5 * g.c.cfg.Timing.Gossip); err != nil {
 				g.c.log.Debug("gossip update not confirmed", "error", err)
 			}
 		}
@@ -200,75 +231,6 @@ func (g *gossip) alive() []sighting {
 	return out
 }
 
-// addSeeds adds gossip addresses that runJoin tries.
-func (g *gossip) addSeeds(addrs []string) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, a := range addrs {
-		if a != "" && len(g.seeds) < maxSeeds && !slices.Contains(g.seeds, a) {
-			g.seeds = append(g.seeds, a)
-		}
-	}
-}
-
-// missing returns the known gossip addresses at which gossip sees no node.
-func (g *gossip) missing() []string {
-	all := slices.Concat(g.c.cfg.Join, g.c.state.load().Seeds)
-	if g.c.ClusterID() != "" {
-		for _, r := range g.c.cfg.Directory.Records() {
-			if !r.Removed && r.ServerID != g.c.cfg.ServerID && r.GossipAddr != "" {
-				all = append(all, r.GossipAddr)
-			}
-		}
-	}
-	g.mu.RLock()
-	defer g.mu.RUnlock()
-	all = append(all, g.seeds...)
-	seen := map[string]bool{"": true, g.addr: true, g.c.cfg.GossipAddr: true, g.c.cfg.GossipAdvertise: true}
-	for _, p := range g.peers {
-		seen[p.GossipAddr] = true
-	}
-	var out []string
-	for _, a := range all {
-		if !seen[a] {
-			seen[a] = true
-			out = append(out, a)
-		}
-	}
-	return out
-}
-
-// runJoin keeps trying the addresses at which gossip sees no node. So a node that starts
-// before the others finds them later, and gossip recovers after a network partition.
-func (g *gossip) runJoin(ctx context.Context) {
-	t := &g.c.cfg.Timing
-	next := t.JoinMin // the next pause
-	aloneMax := max(t.JoinMax/4, t.JoinMin)
-	for {
-		reached := false
-		for _, addr := range g.missing() {
-			if ctx.Err() != nil {
-				return
-			}
-			if _, err := g.ml.Join([]string{addr}); err == nil {
-				reached = true
-			} else if !g.warnOfSecret(err.Error(), addr) && next >= aloneMax && g.c.warn.Allow("join "+addr) {
-				// The first failures are normal when servers start at the same time, so they are not logged.
-				g.c.log.Warn("can't reach gossip address; retrying", "addr", addr, "error", rootCause(err))
-			}
-		}
-		if next = min(next*2, t.JoinMax); reached {
-			next = t.JoinMax
-		}
-		if g.alone() {
-			next = min(next, aloneMax)
-		}
-		if !sleep.For(ctx, jitter(next)) {
-			return
-		}
-	}
-}
-
 // secretErrors has memberlist's errors between nodes with different secrets. They have no types.
 var secretErrors = map[string]error{
 	"remote state is encrypted and encryption is not configured": peer.ErrEncrypted,
@@ -293,12 +255,6 @@ func (g *gossip) warnOfSecret(msg, addr string) bool {
 		return true
 	}
 	return false
-}
-
-func (g *gossip) alone() bool {
-	g.mu.RLock()
-	defer g.mu.RUnlock()
-	return len(g.peers) == 0
 }
 
 // vet decodes a node's metadata. It returns the reason to refuse the node, or "" if
@@ -378,10 +334,16 @@ func (g *gossip) notice(n *memberlist.Node, msg string) {
 	}
 	p := sighting{meta: m, ServerID: n.Name, GossipAddr: n.Address()}
 	g.mu.Lock()
-	g.peers[p.ServerID] = p
+	if g.last == nil {
+		g.last = map[string]string{}
+	}
+	was := g.last[p.ServerID]
+	g.peers[p.ServerID], g.last[p.ServerID] = p, p.GossipAddr
 	g.mu.Unlock()
 	g.c.cfg.Port.Moved(p.ServerID, p.RaftAddr)
+	signal(g.found)
 	if msg != "" {
+		g.redirect(p, was)
 		g.c.log.Info(msg, "node", p.Name, "server", p.ServerID, "addr", p.GossipAddr)
 	}
 	g.c.wakeReconciler()
@@ -394,8 +356,10 @@ func (g *gossip) NotifyLeave(n *memberlist.Node) {
 	g.mu.Lock()
 	p, ok := g.peers[n.Name]
 	delete(g.peers, n.Name)
+	maps.DeleteFunc(g.moves, func(m move, _ moveState) bool { return m.server == n.Name })
 	g.mu.Unlock()
 	if ok {
+		signal(g.lost)
 		g.c.log.Info("gossip lost a node", "node", p.Name, "server", p.ServerID, "addr", p.GossipAddr)
 	}
 }
@@ -434,8 +398,9 @@ func (b *logBridge) Write(p []byte) (int, error) {
 		rest = line
 	}
 	rest = strings.TrimPrefix(rest, "memberlist: ")
-	switch level {
-	case "[ERR", "[WARN":
+	switch {
+	// NotifyConflict examines a conflict. A node refutes what the others know of its last run at every start.
+	case (level == "[ERR" || level == "[WARN") && !strings.HasPrefix(rest, "Conflicting address") && !strings.HasPrefix(rest, "Refuting an alive"):
 		_, from, _ := strings.Cut(rest, " from=")
 		// A connection that one side has just closed is not worth a warning.
 		if !strings.Contains(rest, "use of closed network connection") && !b.g.warnOfSecret(rest, from) && b.g.c.warn.Allow(kindOf(rest)) {

@@ -284,22 +284,35 @@ func (w *world) usesAddr(addr, except string) (kv.Server, bool) {
 	return w.find(func(s kv.Server) bool { return s.Addr == addr && s.ID != except })
 }
 
+// respell returns the same address with a zero before its port. Raft allows each spelling only once, so one of two servers
+// that have swapped their addresses gets this one until the other has given up the usual one.
+func respell(addr string) string {
+	port := strings.LastIndexByte(addr, ':') + 1
+	return addr[:port] + "0" + addr[port:]
+}
+
 // memberUpdates returns the changes for servers that are in the configuration: new
 // addresses, then promotions.
 //
 // With a single voter it promotes either two nonvoters or none, because a cluster of two voters stops when either fails.
 // So the second one must respond when the first gets its vote. An administrator can still promote a single one.
 func (w *world) memberUpdates() []step {
-	var out []step
+	var out, swaps []step
 	servers := slices.SortedFunc(slices.Values(w.servers), func(a, b kv.Server) int { return strings.Compare(a.ID, b.ID) })
 	for _, s := range servers {
 		p, seen := w.peers[s.ID]
 		if !seen || p.RaftAddr == "" || p.RaftAddr == s.Addr {
 			continue
 		}
-		if _, used := w.usesAddr(p.RaftAddr, s.ID); !used {
+		holder, used := w.usesAddr(p.RaftAddr, s.ID)
+		if !used {
 			out = append(out, step{kind: stepAddress, server: kv.Server{ID: s.ID, Addr: p.RaftAddr, Voter: s.Voter}, peer: p})
+		} else if h, seen := w.peers[holder.ID]; seen && h.RaftAddr != holder.Addr && s.Addr != respell(p.RaftAddr) {
+			swaps = append(swaps, step{kind: stepAddress, server: kv.Server{ID: s.ID, Addr: respell(p.RaftAddr), Voter: s.Voter}, peer: p})
 		}
+	}
+	if len(out) == 0 {
+		out = swaps
 	}
 	var ready []step
 	for _, s := range servers {

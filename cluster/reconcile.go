@@ -118,7 +118,7 @@ func (r *reconciler) world() (*world, error) {
 	for _, p := range c.gossip.alive() {
 		w.peers[p.ServerID] = p
 	}
-	w.peers[w.self] = sighting{meta: c.gossip.localMeta(), ServerID: w.self, GossipAddr: c.gossip.addr}
+	w.peers[w.self] = sighting{meta: c.gossip.localMeta(), ServerID: w.self, GossipAddr: c.GossipAddr()}
 	for _, rec := range c.cfg.Directory.Records() {
 		w.records[rec.ServerID] = rec
 	}
@@ -165,7 +165,7 @@ func (r *reconciler) exec(ctx context.Context, w *world, s step) error {
 		if err != nil {
 			return err
 		}
-		if id.RaftAddr != s.server.Addr {
+		if id.RaftAddr != s.peer.RaftAddr {
 			return fmt.Errorf("it says its raft address is %s", id.RaftAddr)
 		}
 		return c.setAddress(ctx, s.server)
@@ -348,7 +348,7 @@ func (c *Cluster) removeServer(ctx context.Context, w *world, s kv.Server, why s
 
 // seeds returns gossip addresses for a new server.
 func (c *Cluster) seeds() []string {
-	out := []string{c.gossip.addr}
+	out := []string{c.GossipAddr()}
 	for _, p := range c.gossip.alive() {
 		if p.ClusterID == c.ClusterID() && len(out) < maxSeeds {
 			out = append(out, p.GossipAddr)

@@ -161,7 +161,7 @@ func (n *Node) openCluster(ctx context.Context) (err error) {
 	cc := n.clusterConfig()
 	cc.ServerID, cc.RaftAddr, cc.HTTPAddr, cc.Port = n.identity.ServerID, n.raftAddr, n.httpAddr, n.port
 	cc.State, cc.Consensus, cc.Directory = n.state, n.consensus, directory{n.fsm, n.consensus}
-	cc.Status = n.peerStatus
+	cc.Status, cc.Hasten = n.peerStatus, n.consensus.Hasten
 	n.cluster, err = cluster.Open(ctx, cc)
 	return err
 }

@@ -54,7 +54,8 @@ type Port struct {
 
 	mu       sync.Mutex
 	conns    map[*conn]struct{} // every open connection
-	greeting []*conn            // accepted connections without a complete hello, the oldest first
+	attempts map[*attempt]struct{}
+	greeting []*conn // accepted connections without a complete hello, the oldest first
 }
 
 // Open makes a port and starts to accept connections. The handshakes of a kind wait until Accept of its Streams
@@ -62,7 +63,7 @@ type Port struct {
 func Open(cfg Config) *Port {
 	p := &Port{
 		cfg: cfg, refusals: seldom.Limiter{Every: refusalEvery}, conns: make(map[*conn]struct{}),
-		closing: make(chan struct{}),
+		attempts: make(map[*attempt]struct{}), closing: make(chan struct{}),
 	}
 	for k, limit := range map[Kind]int{Raft: 256, Requests: 256, Calls: 1024} {
 		p.streams[k] = &Streams{
@@ -96,12 +97,6 @@ func (p *Port) Close() error {
 	})
 	p.wg.Wait()
 	return err
-}
-
-// Moved closes the connections that this node has opened to server at addresses other than addr, because the
-// server no longer runs there.
-func (p *Port) Moved(server, addr string) {
-	p.closeWhere(func(c *conn) bool { return c.to.Server == server && c.to.Addr != addr })
 }
 
 func (p *Port) closeWhere(match func(*conn) bool) {

@@ -133,7 +133,7 @@ func (s *Streams) Dial(ctx context.Context, to Target) (net.Conn, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	nc, err := p.cfg.Dial(ctx, "tcp", to.Addr)
+	nc, err := p.connect(ctx, to)
 	if err != nil {
 		return nil, err
 	}

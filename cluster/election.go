@@ -1,0 +1,40 @@
+package cluster
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/kv"
+)
+
+// runHasten calls Config.Hasten when a node that gossip has just found completes a quorum without a leader. Raft alone
+// would take up to two more seconds to begin an election.
+func (c *Cluster) runHasten(ctx context.Context) {
+	for c.cfg.Hasten != nil {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.gossip.found:
+		}
+		// The voters find each other at the same instant, and would split their votes.
+		if sleep.For(ctx, c.cfg.Timing.Gossip/4+rand.N(c.cfg.Timing.Gossip)) && c.cfg.Consensus.Leader() == "" && c.leaderlessQuorum(ctx) {
+			c.cfg.Hasten()
+		}
+	}
+}
+
+// leaderlessQuorum reports whether a quorum of the voters responds, and none of those leads.
+func (c *Cluster) leaderlessQuorum(ctx context.Context) bool {
+	voters := slices.DeleteFunc(slices.Clone(c.cfg.Consensus.Configuration()), func(s kv.Server) bool { return !s.Voter })
+	roles := forEachServer(ctx, c, func(ctx context.Context, s kv.Server) string {
+		if _, seen := c.gossip.peer(s.ID); !s.Voter || !seen && s.ID != c.cfg.ServerID {
+			return ""
+		}
+		st, _ := c.askStatus(ctx, s.ID) // without a response there is no role
+		return st.Role
+	})
+	roles = slices.DeleteFunc(roles, func(role string) bool { return role == "" })
+	return len(roles) >= quorum(len(voters)) && !slices.Contains(roles, kv.RoleLeader)
+}

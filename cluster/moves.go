@@ -1,0 +1,167 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"sync"
+	"syscall"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/peer"
+)
+
+// memberlist refuses a new address of a node until it has declared the old one dead, which takes 5 to 30 s after a crash.
+// This file checks both addresses, and accepts the new one at once if the server runs there and no longer at the old one.
+//
+// Invariant (one identity, one log): if a server responds at both addresses, a copy of its data directory runs. The other
+// nodes then stay with the process that they know, because the copy lacks the entries and votes of that process.
+
+// place is where a process listens.
+type place struct{ gossip, raft string }
+
+// move is a report that a server is at another place than gossip knows. The report may be outdated.
+type move struct {
+	server, name string
+	from, to     place
+}
+
+// moveState is the progress of the check of a move.
+type moveState int
+
+const (
+	moveChecking moveState = iota + 1
+	moveConfirmed
+	moveOfCopy // two processes run; only gossip's failure detection ends the first one
+)
+
+const (
+	// maxMoves bounds the moves that are checked at the same time or remembered.
+	maxMoves = 256
+	// movePings is how often a new address is pinged, because UDP may lose packets.
+	movePings = 3
+)
+
+// NotifyConflict implements memberlist.ConflictDelegate. It runs under memberlist's lock, and known is memberlist's own
+// record of the node. memberlist has no call that changes an address, so NotifyConflict writes a confirmed one there.
+func (g *gossip) NotifyConflict(known, other *memberlist.Node) {
+	was, _ := decodeMeta(known.Meta) // NotifyAlive has vetted both
+	is, _ := decodeMeta(other.Meta)
+	m := move{server: known.Name, name: was.Name, from: place{known.Address(), was.RaftAddr}, to: place{other.Address(), is.RaftAddr}}
+	g.mu.Lock()
+	state := g.moves[m]
+	if state == 0 && len(g.moves) < maxMoves {
+		select {
+		case g.reported <- m:
+			g.moves[m] = moveChecking
+		default: // an observer checks no moves
+		}
+	}
+	g.mu.Unlock()
+	if state == moveConfirmed {
+		known.Addr, known.Port, known.Meta = other.Addr, other.Port, other.Meta
+		g.notice(known, "gossip sees a node at a new address")
+	}
+}
+
+// runMoves checks the moves that NotifyConflict reports.
+func (g *gossip) runMoves(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case m := <-g.reported:
+			wg.Go(func() { g.checkMove(ctx, m) })
+		}
+	}
+}
+
+func (g *gossip) checkMove(ctx context.Context, m move) {
+	defer func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if g.moves[m] != moveOfCopy {
+			delete(g.moves, m)
+		}
+	}()
+	responds := false
+	for i := 0; i < movePings && !responds && ctx.Err() == nil; i++ {
+		responds = g.ping(m.server, m.to.gossip)
+	}
+	switch {
+	case !responds:
+	case m.server != g.c.cfg.ServerID && g.hasLeft(ctx, m):
+		g.setMove(m, moveConfirmed)
+		// The first exchange calls NotifyConflict. The second tells the server the incarnation number of its last run, which
+		// it must exceed before its messages count.
+		for range 2 {
+			if _, err := g.list().Join([]string{m.to.gossip}); err != nil {
+				return // the next message about the server repeats the check
+			}
+		}
+	case g.runsAt(ctx, m.server, m.from) && g.runsAt(ctx, m.server, m.to):
+		g.setMove(m, moveOfCopy)
+		g.c.log.Error("two processes run as the same server, so one has a copy of the other's data directory: stop the one that started last, and give it an empty data directory and another id",
+			"node", m.name, "server", m.server, "addr", m.from.gossip, "other_addr", m.to.gossip)
+	}
+}
+
+func (g *gossip) setMove(m move, state moveState) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.moves[m] = state
+}
+
+// hasLeft reports whether the server no longer runs at its old place. It takes half of Timing.Probe if nothing responds there,
+// by TCP or by UDP.
+func (g *gossip) hasLeft(ctx context.Context, m move) bool {
+	pinged := make(chan bool, 1)
+	g.c.wg.Go(func() { pinged <- g.ping(m.server, m.from.gossip) })
+	call, cancel := context.WithTimeout(ctx, g.c.cfg.Timing.Probe/2)
+	defer cancel()
+	id, err := g.identityAt(call, m.from)
+	switch {
+	case err == nil:
+		return id.ServerID != m.server || id.GossipAddr == m.to.gossip
+	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, kv.ErrConflict):
+		return true
+	}
+	return !<-pinged && ctx.Err() == nil
+}
+
+// runsAt reports whether a process confirms that it is the server and that p is its place.
+func (g *gossip) runsAt(ctx context.Context, server string, p place) bool {
+	id, err := g.identityAt(ctx, p)
+	return err == nil && id.ServerID == server && id.GossipAddr == p.gossip
+}
+
+func (g *gossip) identityAt(ctx context.Context, p place) (id identity, err error) {
+	// A call that names the server could use an open connection to its other place.
+	err = g.c.call(ctx, peer.Target{Addr: p.raft}, get(pathIdentity), &id)
+	return id, err
+}
+
+// ping reports whether the server responds at a gossip address in time.
+func (g *gossip) ping(server, addr string) bool {
+	to, err := netip.ParseAddrPort(addr)
+	if err == nil {
+		_, err = g.list().Ping(server, net.UDPAddrFromAddrPort(to))
+	}
+	return err == nil
+}
+
+// redirect ends this node's connections to the former place of a server that gossip has just found at p. was is its former
+// gossip address, or "" if it had none.
+func (g *gossip) redirect(p sighting, was string) {
+	var abandoned netip.Addr
+	from, _ := netip.ParseAddrPort(was) // the zero value matches no connection
+	if to, _ := netip.ParseAddrPort(p.GossipAddr); from.Addr() != to.Addr() {
+		abandoned = from.Addr()
+	}
+	g.c.cfg.Port.ResolveAgain(p.ServerID, abandoned)
+}

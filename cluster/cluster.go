@@ -111,8 +111,8 @@ type Config struct {
 	// Other nodes reach this one at RaftAddr, clients at HTTPAddr.
 	RaftAddr, HTTPAddr string
 	// GossipAddr is the address on which gossip listens, TCP and UDP; port 0 picks a free
-	// port. GossipAdvertise, if set, is the address that other nodes use instead. Open
-	// resolves a host name in it once.
+	// port. GossipAdvertise, if set, is the address that other nodes use instead. Gossip
+	// follows the address of a host name in it.
 	GossipAddr, GossipAdvertise string
 	// GossipKeys encrypt gossip; each has 16, 24 or 32 bytes. The first key encrypts, and
 	// every key decrypts. Without keys gossip is plain text.
@@ -142,6 +142,10 @@ type Config struct {
 	// WallClock returns the wall clock time that this node reports to a leader; default time.Now.
 	WallClock func() time.Time
 	Logger    *slog.Logger
+	// Hasten, if not nil, is called when a quorum of voters has come together without a leader. Close waits for it.
+	Hasten func()
+
+	lookup lookupFunc // replaces DNS in tests
 }
 
 // Cluster is one node's part in membership. Its methods are safe for concurrent use.
@@ -195,7 +199,9 @@ func Open(ctx context.Context, cfg Config) (*Cluster, error) {
 
 	var run context.Context
 	run, c.cancel = context.WithCancel(context.Background())
-	for _, loop := range []func(context.Context){g.runJoin, g.runUpdates, c.form.run, c.recon.run, c.runRemovalCheck, c.runDiagnosis} {
+	for _, loop := range []func(context.Context){
+		g.runJoin, g.runUpdates, g.runMoves, g.runOwnName, c.runHasten, c.form.run, c.recon.run, c.runRemovalCheck, c.runDiagnosis,
+	} {
 		c.wg.Go(func() { loop(run) })
 	}
 	c.wg.Go(func() { cfg.Port.ServeCalls(c.handler()) })
@@ -264,7 +270,7 @@ func (c *Cluster) ClusterID() string { return c.state.ClusterID() }
 func (c *Cluster) Removed() bool { return c.state.Removed() }
 
 // GossipAddr returns the gossip address that other nodes use for this one.
-func (c *Cluster) GossipAddr() string { return c.gossip.addr }
+func (c *Cluster) GossipAddr() string { return c.gossip.address() }
 
 // IsLeader reports whether this node is the leader.
 func (c *Cluster) IsLeader() bool { return c.cfg.Consensus.IsLeader() }
@@ -319,7 +325,7 @@ func (c *Cluster) describe(serverID string) kv.MemberRecord {
 	r, recorded := c.cfg.Directory.Record(serverID)
 	r.ServerID = serverID
 	if serverID == c.cfg.ServerID {
-		r.ID, r.HTTPAddr, r.GossipAddr = c.cfg.Name, c.cfg.HTTPAddr, c.gossip.addr
+		r.ID, r.HTTPAddr, r.GossipAddr = c.cfg.Name, c.cfg.HTTPAddr, c.GossipAddr()
 		return r
 	}
 	if p, ok := c.gossip.peer(serverID); ok {

@@ -172,7 +172,7 @@ func (c *Cluster) identity() identity {
 	cfg, d := &c.cfg, c.state.load()
 	return identity{
 		ServerID: cfg.ServerID, ID: cfg.Name, ClusterID: d.ClusterID, Promise: d.Promise, ClusterName: cfg.ClusterName, RaftAddr: cfg.RaftAddr,
-		HTTPAddr: cfg.HTTPAddr, GossipAddr: c.gossip.addr, Nonvoter: cfg.Nonvoter, Version: cfg.Version,
+		HTTPAddr: cfg.HTTPAddr, GossipAddr: c.GossipAddr(), Nonvoter: cfg.Nonvoter, Version: cfg.Version,
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"math"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"github.com/settkv/sett/internal/files"
 )
@@ -21,19 +20,19 @@ const (
 // maxConns returns how many connections clients may open. The other file descriptors are left for the data, because the
 // stores fail if they can't create a file. Go's runtime has already raised the soft limit to the hard limit.
 func (n *Node) maxConns() (int, error) {
-	var limit syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+	limit, err := files.OpenLimit()
+	if err != nil {
 		return 0, fmt.Errorf("read the limit on open files: %w", err)
 	}
-	files := 0
+	dataFiles := 0
 	for _, dir := range n.dir.places() {
-		files += countFiles(dir)
+		dataFiles += countFiles(dir)
 	}
 	want := n.cfg.MaxConnections
-	conns, err := connsWithin(limit.Cur, want, files)
+	conns, err := connsWithin(limit, want, dataFiles)
 	if err == nil && conns < want {
 		n.log.Warn("the limit on open files allows only few client connections; raise it (LimitNOFILE in systemd, --ulimit nofile in Docker)",
-			"limit", limit.Cur, "data_files", files, "client_connections", conns)
+			"limit", limit, "data_files", dataFiles, "client_connections", conns)
 	}
 	return conns, err
 }
@@ -59,11 +58,11 @@ func countFiles(dir string) (n int) {
 //
 // A node that has worked under this limit must not stay down after a crash. So connsWithin fails only for a limit that is
 // too low for an empty node, or that is below the number of data files, all of which a running node holds open.
-func connsWithin(limit uint64, want, files int) (int, error) {
-	if limit < uint64(max(files, spareDescriptors+minConns)) {
+func connsWithin(limit uint64, want, dataFiles int) (int, error) {
+	if limit < uint64(max(dataFiles, spareDescriptors+minConns)) {
 		return 0, fmt.Errorf("this process may open %d files, but needs %d for the %d files of its data and some connections: raise the limit (ulimit -Hn in a shell, LimitNOFILE in systemd, --ulimit nofile in Docker)",
-			limit, files+spareDescriptors+minConns, files)
+			limit, dataFiles+spareDescriptors+minConns, dataFiles)
 	}
-	left := int(min(limit, math.MaxInt)) - 2*files - spareDescriptors
+	left := int(min(limit, math.MaxInt)) - 2*dataFiles - spareDescriptors
 	return min(max(left, minConns), want), nil
 }

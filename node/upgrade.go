@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
@@ -162,12 +161,13 @@ func (f *dataDir) checkConvertible(id identity) error {
 	if former, _ := files.ReadDir(f.path(formerName)); len(former) > 0 { // if it can't be read, the first step of the switch fails
 		return fmt.Errorf("the upgrade keeps the old data in %s, which is not empty: move that directory away", f.path(formerName))
 	}
-	var dir, store syscall.Stat_t
 	for _, name := range []string{raftName, stateName} {
-		if err := errors.Join(syscall.Stat(f.root, &dir), syscall.Lstat(f.path(name), &store)); err != nil {
+		dir, dirErr := os.Stat(f.root)
+		store, storeErr := os.Lstat(f.path(name))
+		if err := errors.Join(dirErr, storeErr); err != nil {
 			return fmt.Errorf("read %s: %w", f.path(name), err)
 		}
-		if store.Mode&syscall.S_IFMT != syscall.S_IFDIR || store.Dev != dir.Dev {
+		if !store.IsDir() || !files.SameVolume(store, dir) {
 			return fmt.Errorf("%s is a link or a volume of its own, which the upgrade can't move: copy the data directory with cp -aL, and upgrade the copy", f.path(name))
 		}
 	}

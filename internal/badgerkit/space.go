@@ -2,11 +2,8 @@ package badgerkit
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/settkv/sett/internal/files"
 )
@@ -15,19 +12,6 @@ import (
 //
 // Invariant (space for compaction): a compaction on a full disk deletes data.
 var ErrNoSpace = errors.New("too little free disk space")
-
-// FreeBytes returns how many bytes an unprivileged user can still write to the file system of dir. dir must exist.
-func FreeBytes(dir string) (uint64, error) {
-	var st unix.Statfs_t
-	err := unix.Statfs(dir, &st)
-	for errors.Is(err, unix.EINTR) {
-		err = unix.Statfs(dir, &st)
-	}
-	if err != nil {
-		return 0, fmt.Errorf("free space of %s: %w", dir, err)
-	}
-	return st.Bavail * uint64(st.Bsize), nil
-}
 
 // DropCached asks the kernel to drop the files below dir from the page cache, so that the next read goes to the disk.
 // It ignores errors, and does nothing on systems other than Linux.

@@ -11,11 +11,11 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"strconv"
+	"syscall"
 
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/dgraph-io/badger/v2/pb"
 	"github.com/dgraph-io/badger/v2/y"
-	"golang.org/x/sys/unix"
 )
 
 const (
@@ -198,12 +198,12 @@ func checkLogFile(path string, c logCheck) (size int64, err error) {
 		return size, fmt.Errorf("%w: value log %s has %d bytes", ErrCorrupt, path, size)
 	}
 	size = min(size, contentEnd(f)+missingTailBytes) // the rest reads as zeros
-	b, err := unix.Mmap(int(f.Fd()), 0, int(size), unix.PROT_READ, unix.MAP_PRIVATE)
+	b, err := y.Mmap(f, false, size)
 	if err != nil {
 		return size, fmt.Errorf("map %s: %w", path, err)
 	}
 	defer func() {
-		_ = unix.Munmap(b) // a failure only wastes address space
+		_ = y.Munmap(b) // a failure only wastes address space
 		if c.visit == nil {
 			adviseDontNeed(f)
 		}
@@ -211,7 +211,7 @@ func checkLogFile(path string, c logCheck) (size int64, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("read value log %s: %v: %w", path, p, unix.EIO)
+			err = fmt.Errorf("read value log %s: %v: %w", path, p, syscall.EIO)
 		}
 	}()
 	at, what := c.findCorruption(b)
@@ -219,23 +219,6 @@ func checkLogFile(path string, c logCheck) (size int64, err error) {
 		return size, &logError{path: path, what: what, at: at, size: size}
 	}
 	return size, nil
-}
-
-// contentEnd returns the end of the last block of f that was ever written. The file may be longer (see
-// Database.extend). If the file system can't tell, contentEnd returns the end of the file.
-func contentEnd(f *os.File) (end int64) {
-	for {
-		data, err := f.Seek(end, unix.SEEK_DATA)
-		if errors.Is(err, unix.ENXIO) { // nothing but a hole follows
-			return end
-		}
-		if err == nil {
-			end, err = f.Seek(data, unix.SEEK_HOLE)
-		}
-		if err != nil {
-			return math.MaxInt64 - missingTailBytes
-		}
-	}
 }
 
 // findCorruption checks the content of a file. It returns the offset of the corruption and a description, which is empty if there

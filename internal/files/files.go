@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 )
 
 // TempSuffix ends the name of the temporary file that a crash during Replace can leave. The next Replace overwrites it.
@@ -73,15 +72,6 @@ func Write(path string, write func(io.Writer) error) (err error) {
 	return Sync(dir)
 }
 
-// Sync makes a file durable, or the names in a directory.
-func Sync(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
-}
-
 // Within returns path relative to dir, and reports whether path is dir or lies in it. It compares the names and follows no
 // links. It reports false if either name is empty.
 func Within(dir, path string) (rel string, inside bool) {
@@ -113,11 +103,7 @@ func DirBytes(dir string, exts ...string) (uint64, error) {
 		if err != nil {
 			return err
 		}
-		size := info.Size()
-		if st, ok := info.Sys().(*syscall.Stat_t); ok {
-			size = min(size, st.Blocks*512) // a value log may be longer than its content
-		}
-		sum += uint64(size)
+		sum += uint64(usedBytes(info))
 		return nil
 	})
 	if err != nil {

@@ -1,0 +1,27 @@
+package files
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+)
+
+// Sync makes a file durable. It does nothing for a directory, because Windows can't sync one.
+func Sync(path string) error {
+	if info, err := os.Stat(path); err != nil || info.IsDir() {
+		return err
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY, 0) // Windows syncs only files that are open for writing
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
+
+// SameVolume reports false, because a FileInfo of Windows does not name its volume.
+func SameVolume(_, _ fs.FileInfo) bool { return false }
+
+// OpenLimit returns errors.ErrUnsupported.
+func OpenLimit() (uint64, error) { return 0, errors.ErrUnsupported }
+
+func usedBytes(info fs.FileInfo) int64 { return info.Size() }

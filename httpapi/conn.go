@@ -1,36 +1,13 @@
 package httpapi
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
-	"io"
 	"net"
 	"net/http"
 
 	"github.com/settkv/sett/internal/listener"
-	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/wire"
 )
-
-// writeRejection writes a problem as the HTTP/1 response of a connection that the listener rejects.
-func writeRejection(w io.Writer, why *kv.Error) error {
-	p := wire.NewProblem(why)
-	body, err := wire.Marshal(p)
-	if err != nil {
-		return err
-	}
-	body = append(body, '\n')
-	h := protection.Clone()
-	h.Set("Content-Type", wire.ProblemType)
-	if p.Status == http.StatusTooManyRequests {
-		h.Set("Retry-After", "1")
-	}
-	return (&http.Response{
-		StatusCode: p.Status, ProtoMajor: 1, ProtoMinor: 1, Close: true, Header: h,
-		ContentLength: int64(len(body)), Body: io.NopCloser(bytes.NewReader(body)),
-	}).Write(w)
-}
 
 // onlyHTTP1 returns a copy of cfg that doesn't offer HTTP/2. cfg may be nil.
 func onlyHTTP1(cfg *tls.Config) *tls.Config {

@@ -9,8 +9,11 @@ import (
 )
 
 // liveness returns the check of /livez. A node that fails it should be restarted.
-func (s *Server) liveness() []kv.Check {
-	if err := s.cfg.Store.Live(); err != nil {
+func (s *Server) liveness() []kv.Check { return liveChecks(s.cfg.Store.Live()) }
+
+// liveChecks returns the check for a result of Store.Live.
+func liveChecks(err error) []kv.Check {
+	if err != nil {
 		e := kv.AsError(err)
 		detail := e.Msg
 		if e.Code == kv.CodeInternal {
@@ -21,36 +24,61 @@ func (s *Server) liveness() []kv.Check {
 	return []kv.Check{{Name: "live", OK: true}}
 }
 
-// probe serves /livez, /readyz and /healthz: 200 and "ok", or 503 and the failed checks. With verbose it lists every
-// check on a line of its own.
+// probe serves /livez, /readyz and /healthz.
 func (s *Server) probe(checks func() []kv.Check) handler {
 	return func(_ context.Context, x *exchange) error {
-		if err := x.params.checkFlags("verbose"); err != nil {
+		status, text, err := describeChecks(checks(), x.params)
+		if err != nil {
 			return err
 		}
-		status := http.StatusOK
-		var lines, failed []string
-		for _, c := range checks() {
-			detail := ""
-			if c.Detail != "" {
-				detail = ": " + c.Detail
-			}
-			if c.OK {
-				lines = append(lines, "[+]"+c.Name+" ok"+detail)
-				continue
-			}
-			status = http.StatusServiceUnavailable
-			lines, failed = append(lines, "[-]"+c.Name+" failed"+detail), append(failed, c.Name+detail)
+		if status != http.StatusOK {
+			x.Header().Set("Retry-After", "1")
 		}
-		switch {
-		case x.params.flag("verbose"):
-			if status != http.StatusOK {
-				x.Header().Set("Retry-After", "1")
-			}
-			return x.writeBytes(status, "text/plain; charset=utf-8", []byte(strings.Join(lines, "\n")+"\n"))
-		case status != http.StatusOK:
-			return kv.Errorf(kv.CodeNotReady, "%s", strings.Join(failed, "; "))
-		}
-		return x.writeBytes(http.StatusOK, "text/plain; charset=utf-8", []byte("ok\n"))
+		return x.writeBytes(status, plainText, []byte(text))
 	}
+}
+
+const plainText = "text/plain; charset=utf-8"
+
+// describeChecks returns 200 and "ok", or an error with the failed checks. With the parameter verbose it returns 200 or 503, and
+// every check on a line of its own.
+func describeChecks(checks []kv.Check, p params) (status int, text string, err error) {
+	if err := p.checkFlags("verbose"); err != nil {
+		return 0, "", err
+	}
+	status = http.StatusOK
+	var lines, failed []string
+	for _, c := range checks {
+		detail := ""
+		if c.Detail != "" {
+			detail = ": " + c.Detail
+		}
+		if c.OK {
+			lines = append(lines, "[+]"+c.Name+" ok"+detail)
+			continue
+		}
+		status = http.StatusServiceUnavailable
+		lines, failed = append(lines, "[-]"+c.Name+" failed"+detail), append(failed, c.Name+detail)
+	}
+	switch {
+	case p.flag("verbose"):
+		return status, strings.Join(lines, "\n") + "\n", nil
+	case status != http.StatusOK:
+		return 0, "", kv.Errorf(kv.CodeNotReady, "%s", strings.Join(failed, "; "))
+	}
+	return status, "ok\n", nil
+}
+
+// probeResponse returns the response of the node id to the probe r, which has not passed the gate.
+func probeResponse(r *http.Request, id string, checks []kv.Check) (resp *http.Response) {
+	defer func() { resp.Header.Set(headerNode, id) }()
+	p, err := parseParams(r.URL.RawQuery, []string{"verbose"})
+	if err != nil {
+		return problemResponse(kv.AsError(err))
+	}
+	status, text, err := describeChecks(checks, p)
+	if err != nil {
+		return problemResponse(kv.AsError(err))
+	}
+	return lastResponse(status, plainText, []byte(text))
 }

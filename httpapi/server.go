@@ -94,7 +94,10 @@ func (s *Server) Serve(l net.Listener) error {
 	s.serving.Add(1)
 	s.mu.Unlock()
 	defer s.serving.Done()
-	limited := &listener.Listener{Listener: l, Pool: s.gate.Conns, TLS: s.cfg.TLS, RejectTLS: onlyHTTP1(s.cfg.TLS), Reject: writeRejection, Stopping: func() bool { return s.gate.Stopping() != nil }}
+	limited := &listener.Listener{
+		Listener: l, Pool: s.gate.Conns, TLS: s.cfg.TLS, RejectTLS: onlyHTTP1(s.cfg.TLS),
+		Reject: writeRejection, Overflow: overflow(s.respondWhenFull), Stopping: func() bool { return s.gate.Stopping() != nil },
+	}
 	defer limited.Wait()
 	err := s.http.Serve(limited)
 	if errors.Is(err, http.ErrServerClosed) {

@@ -155,7 +155,7 @@ func TestConnectionLimit(t *testing.T) {
 	}
 	eventually(t, "another connection is accepted", func() bool {
 		c := dial(t, addr)
-		send(t, c, "GET /livez HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n")
+		send(t, c, "GET /openapi.yaml HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n")
 		resp, err := http.ReadResponse(bufio.NewReader(c), nil)
 		return err == nil && resp.StatusCode == http.StatusOK
 	})

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/settkv/sett/backup/schedule"
+	"github.com/settkv/sett/kv"
 )
 
 // metrics are this package's metrics: gauges of the node's state, and the phases of its storage work. The crash tests use
@@ -19,6 +21,16 @@ type metrics struct {
 	mu     sync.Mutex
 	active map[string]int
 	began  map[string]time.Time // when active became 1
+}
+
+var readyMetric = prometheus.GaugeOpts{Name: "sett_ready", Help: "1 while /readyz succeeds."}
+
+// newIdleRegistry returns the metrics of a node that starts or stops. It leaves out those of the stores, because a 0 would
+// look like a measurement.
+func newIdleRegistry() *prometheus.Registry {
+	reg := prometheus.NewRegistry()
+	reg.MustRegister(prometheus.NewGauge(readyMetric), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return reg
 }
 
 func newMetrics(n *Node, reg *prometheus.Registry) *metrics {
@@ -51,6 +63,12 @@ func newMetrics(n *Node, reg *prometheus.Registry) *metrics {
 	counter := func(name, help string, value func() float64) {
 		reg.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, started(value)))
 	}
+	gauge(readyMetric.Name, readyMetric.Help, func() float64 {
+		if slices.ContainsFunc(n.replica.Load().Ready(), func(c kv.Check) bool { return !c.OK }) {
+			return 0
+		}
+		return 1
+	})
 	gauge("sett_revision", "Newest revision of the data on this node.", func() float64 { return float64(n.fsm.Info().Revision) })
 	gauge("sett_oldest_revision", "Oldest revision that is kept.", func() float64 { return float64(n.fsm.Info().Oldest) })
 	gauge("sett_keys", "Live keys.", func() float64 { return float64(n.fsm.Info().Keys) })

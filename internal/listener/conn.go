@@ -64,7 +64,7 @@ func (c *Conn) handshake() error {
 		t.below.read = 0
 		return errors.Join(t.SetWriteDeadline(time.Time{}), t.SetReadDeadline(time.Now().Add(c.l.Pool.cfg.HeaderTimeout)))
 	case errors.As(err, &plain) && plain.Conn != nil:
-		c.l.reject(c.socket, errPlainText)
+		reject(c.socket, c.l.Reject, errPlainText)
 	default:
 		awaitClose(c.socket) // the client must get the alert that says why
 	}

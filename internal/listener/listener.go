@@ -19,6 +19,8 @@ const (
 	maxRejecting = 32
 	// rejectTime is how long a client has to receive a rejection.
 	rejectTime = time.Second
+	// maxOverflowBytes bounds the part of a request that Overflow can read.
+	maxOverflowBytes = 16 << 10
 )
 
 var errConnections = kv.NotApplied(kv.CodeOverloaded, "this node has reached max-connections; close some or use another node")
@@ -85,6 +87,9 @@ func (p *Pool) admit(addr net.Addr) (release func(), err *kv.Error) {
 	return func() { disconnect(); p.open.Add(-1) }, nil
 }
 
+// Responder writes the only response of a connection that is rejected because of why.
+type Responder func(w io.Writer, why *kv.Error) error
+
 // Listener accepts connections of type *Conn within the limits of its pool. It rejects and closes a connection beyond a
 // limit at once. Otherwise that connection would wait in the backlog until another one is closed.
 type Listener struct {
@@ -92,8 +97,11 @@ type Listener struct {
 	Pool *Pool
 	// TLS is nil for plain text. RejectTLS replaces it beyond a limit, and offers only the protocol that Reject speaks.
 	TLS, RejectTLS *tls.Config
-	// Reject writes why a connection is rejected. The request is not read, so it is certainly not applied.
-	Reject func(w io.Writer, why *kv.Error) error
+	// Reject writes why a connection is rejected. The request is not executed, so it is certainly not applied.
+	Reject Responder
+	// Overflow, if not nil, reads the start of the request on a connection beyond a limit, and returns what replaces Reject.
+	// A liveness probe must succeed on a full node.
+	Overflow func(request io.Reader) Responder
 	// Stopping reports whether the server has begun to stop.
 	Stopping func() bool
 
@@ -132,13 +140,18 @@ func (l *Listener) rejectAndClose(c net.Conn, why *kv.Error) {
 	}
 	// A client may drop a response that comes before its request. After an error, the rejection fails too or does no harm.
 	_ = client.SetDeadline(time.Now().Add(rejectTime))
-	_, _ = client.Read(make([]byte, 1))
-	l.reject(client, why)
+	respond := l.Reject
+	if l.Overflow != nil {
+		respond = l.Overflow(io.LimitReader(client, maxOverflowBytes))
+	} else {
+		_, _ = client.Read(make([]byte, 1))
+	}
+	reject(client, respond, why)
 }
 
 // reject sends a rejection. The caller must close c.
-func (l *Listener) reject(c net.Conn, why *kv.Error) {
-	if c.SetWriteDeadline(time.Now().Add(rejectTime)) == nil && l.Reject(c, why) == nil {
+func reject(c net.Conn, respond Responder, why *kv.Error) {
+	if c.SetWriteDeadline(time.Now().Add(rejectTime)) == nil && respond(c, why) == nil {
 		awaitClose(c)
 	}
 }

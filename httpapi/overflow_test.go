@@ -1,0 +1,73 @@
+package httpapi_test
+
+import (
+	"bufio"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/settkv/sett/httpapi"
+	"github.com/settkv/sett/kv"
+)
+
+// wantOnNewConn sends the head of a request on a new connection, and checks the status and a part of the body.
+func wantOnNewConn(t *testing.T, addr, head string, status int, text string) {
+	t.Helper()
+	c := dial(t, addr)
+	defer c.Close()
+	send(t, c, head+"\r\nHost: h\r\n\r\n")
+	if resp, body := readResponse(t, bufio.NewReader(c)); resp.StatusCode != status || !strings.Contains(body, text) {
+		t.Errorf("%s: %d %q, want %d %q", head, resp.StatusCode, body, status, text)
+	} else if strings.Contains(head, "/livez") && status == http.StatusOK && resp.Header.Get("Sett-Node") == "" {
+		t.Errorf("%s: no Sett-Node, which the client requires", head)
+	}
+}
+
+func TestFullNodeServesLivezAndKeepsEventSourcesAlive(t *testing.T) {
+	t.Parallel()
+	addr := sharedFixture(t, func(c *httpapi.Config) { c.MaxConns = 1 }).listen(t)
+	held := dial(t, addr)
+	send(t, held, "GET /livez HTTP/1.1\r\nHost: h\r\n\r\n")
+	readResponse(t, bufio.NewReader(held))
+
+	wantOnNewConn(t, addr, "GET /livez HTTP/1.1", http.StatusOK, "ok\n")
+	wantOnNewConn(t, addr, "GET /livez?verbose HTTP/1.0", http.StatusOK, "[+]live ok\n")
+	wantOnNewConn(t, addr, "GET /v1/watch HTTP/1.1\r\nAccept: text/event-stream", http.StatusOK, "retry: ")
+	for _, head := range []string{"GET /readyz HTTP/1.1", "POST /livez HTTP/1.1", "GET /livez/../v1/kv/a HTTP/1.1", "nonsense"} {
+		wantOnNewConn(t, addr, head, http.StatusTooManyRequests, "max-connections")
+	}
+}
+
+type failedHealth struct{}
+
+func (failedHealth) Live() error       { return kv.Errorf(kv.CodeNotReady, "the disk has failed") }
+func (failedHealth) Ready() []kv.Check { return []kv.Check{{Name: "leader", OK: true}} }
+
+func TestFullProbePortServesProbes(t *testing.T) {
+	t.Parallel()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	node := &httpapi.Probed{ID: "n1", Health: failedHealth{}}
+	s := httpapi.NewProbeServer(l, func() *httpapi.Probed { return node }, slog.New(slog.DiscardHandler))
+	s.KeepSilentConns()
+	served := make(chan error, 1)
+	go func() { served <- s.Serve() }()
+	addr := l.Addr().String()
+	for range httpapi.MaxProbeConns {
+		defer dial(t, addr).Close()
+	}
+	wantOnNewConn(t, addr, "GET /metrics HTTP/1.1", http.StatusTooManyRequests, "probe-addr")
+	wantOnNewConn(t, addr, "GET /readyz HTTP/1.1", http.StatusOK, "ok\n")
+	wantOnNewConn(t, addr, "GET /livez HTTP/1.1", http.StatusServiceUnavailable, "the disk has failed")
+	wantOnNewConn(t, addr, "GET /healthz?verbose HTTP/1.1", http.StatusServiceUnavailable, "[+]leader ok")
+	if err := s.Close(); err != nil {
+		t.Error(err)
+	}
+	if err := <-served; err != nil {
+		t.Error(err)
+	}
+}

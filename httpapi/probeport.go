@@ -1,0 +1,128 @@
+package httpapi
+
+import (
+	"errors"
+	"io"
+	"log/slog"
+	"maps"
+	"net"
+	"net/http"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/settkv/sett/internal/listener"
+	"github.com/settkv/sett/kv"
+)
+
+// The limits of a ProbeServer. Its connections don't count for max-connections.
+const (
+	maxProbeConns       = 64
+	maxProbeHeaderBytes = 16 << 10
+	maxProbeScrapes     = 4
+)
+
+// Health tells a ProbeServer how a node is. The methods have the meaning of those of Store.
+type Health interface {
+	Live() error
+	Ready() []kv.Check
+}
+
+// Probed is a node as a ProbeServer shows it at one moment.
+type Probed struct {
+	ID      string
+	Health  Health
+	Metrics prometheus.Gatherer
+}
+
+// ProbeServer serves /livez, /readyz, /healthz and /metrics, and nothing else, in plain HTTP and without a token. It needs
+// neither a gate nor a store, so it can run while a node starts and stops.
+type ProbeServer struct {
+	node     func() *Probed
+	scrapes  chan struct{} // has an element for each request of /metrics in progress
+	listener *listener.Listener
+	http     *http.Server
+}
+
+// NewProbeServer creates a server for the connections of l. It calls node for each request. The caller must call Serve.
+func NewProbeServer(l net.Listener, node func() *Probed, log *slog.Logger) *ProbeServer {
+	s := &ProbeServer{node: node, scrapes: make(chan struct{}, maxProbeScrapes)}
+	unlimited := func(net.Addr) (func(), *kv.Error) { return func() {}, nil }
+	s.listener = &listener.Listener{
+		Listener: l, Pool: listener.NewPool(listener.Config{MaxConns: maxProbeConns, Connect: unlimited, Logger: log}),
+		Reject: writeRejection, Overflow: overflow(s.respondWhenFull), Stopping: func() bool { return false },
+	}
+	s.http = &http.Server{
+		Handler: http.HandlerFunc(s.serve), MaxHeaderBytes: maxProbeHeaderBytes, ConnState: noteState,
+		ReadHeaderTimeout: listener.DefaultHeaderTimeout, ReadTimeout: listener.DefaultProgressTimeout, WriteTimeout: listener.DefaultProgressTimeout,
+		DisableGeneralOptionsHandler: true, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+	}
+	s.http.SetKeepAlivesEnabled(false) // idle connections must not fill the few slots
+	return s
+}
+
+// Serve accepts connections until Close is called, and then returns nil. It closes the listener.
+func (s *ProbeServer) Serve() error {
+	defer s.listener.Wait()
+	if err := s.http.Serve(s.listener); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}
+
+// Close closes all connections, and makes Serve return.
+func (s *ProbeServer) Close() error { return s.http.Close() }
+
+func (s *ProbeServer) serve(w http.ResponseWriter, r *http.Request) {
+	maps.Copy(w.Header(), protection)
+	node := s.node()
+	checks := node.checks(r)
+	switch {
+	case checks == nil && r.URL.EscapedPath() != "/metrics":
+		// This is not a problem document, because a client would take not-found for a missing key.
+		http.Error(w, "this port (probe-addr) serves only /livez, /readyz, /healthz and /metrics; the API is on http-addr", http.StatusNotFound)
+	case !isRead(r):
+		w.Header().Set("Allow", "GET, HEAD")
+		http.Error(w, "use GET or HEAD", http.StatusMethodNotAllowed)
+	case checks == nil:
+		s.scrape(w, r, node.Metrics)
+	default:
+		resp := probeResponse(r, node.ID, checks())
+		defer resp.Body.Close()
+		maps.Copy(w.Header(), resp.Header)
+		w.WriteHeader(resp.StatusCode)
+		_, _ = io.Copy(w, resp.Body) // an error means that the client is gone
+	}
+}
+
+func (s *ProbeServer) scrape(w http.ResponseWriter, r *http.Request, metrics prometheus.Gatherer) {
+	select {
+	case s.scrapes <- struct{}{}:
+		defer func() { <-s.scrapes }()
+		promhttp.HandlerFor(metrics, promhttp.HandlerOpts{EnableOpenMetrics: true}).ServeHTTP(w, r)
+	case <-r.Context().Done():
+	}
+}
+
+// respondWhenFull serves the probes beyond maxProbeConns.
+func (s *ProbeServer) respondWhenFull(r *http.Request, _ *kv.Error) *http.Response {
+	node := s.node()
+	if checks := node.checks(r); checks != nil && isRead(r) {
+		return probeResponse(r, node.ID, checks())
+	}
+	return problemResponse(kv.Errorf(kv.CodeOverloaded, "probe-addr has %d open connections, which is its limit; retry", maxProbeConns))
+}
+
+// checks returns the checks of the probe that r asks for, or nil if r is not a probe.
+func (p *Probed) checks(r *http.Request) func() []kv.Check {
+	live := func() []kv.Check { return liveChecks(p.Health.Live()) }
+	switch r.URL.EscapedPath() {
+	case "/livez":
+		return live
+	case "/readyz":
+		return p.Health.Ready
+	case "/healthz":
+		return func() []kv.Check { return append(live(), p.Health.Ready()...) }
+	}
+	return nil
+}

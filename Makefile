@@ -13,7 +13,7 @@ BENCH_ETCD ?= -clients 1,64 -value-size 256 -duration 5s -rounds 5
 SOAK ?= -duration 3m
 
 .DEFAULT_GOAL := help
-.PHONY: help build release run check lint test test-long race fault soak mutants smoke bench bench-etcd image clean
+.PHONY: help build release cross run check lint test test-long race fault soak mutants smoke bench bench-etcd image clean
 
 help: ## list the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -24,6 +24,11 @@ build: ## compile bin/sett, static
 release: ## static binaries for Linux, and their checksums, in dist/
 	for arch in amd64 arm64; do $(MAKE) -s build GOOS=linux GOARCH=$$arch && mkdir -p dist && mv bin/sett dist/sett-linux-$$arch || exit 1; done
 	cd dist && sha256sum sett-linux-* >SHA256SUMS
+
+cross: ## compile sett and the client for macOS and Windows; nothing is run
+	for target in darwin/arm64 darwin/amd64 windows/amd64; do \
+		CGO_ENABLED=0 GOOS=$${target%/*} GOARCH=$${target#*/} $(GO) build -trimpath -buildvcs=false -ldflags "-s -w" -o bin/cross/$$target/ ./cmd/sett || exit 1; \
+	done
 
 run: ## a cluster of three nodes on this machine; Ctrl-C ends it
 	$(GO) run ./cmd/sett dev

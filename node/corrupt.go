@@ -43,6 +43,7 @@ func (n *Node) recoverCorruptData(ctx context.Context, found error, l net.Listen
 			"when a quorum of healthy voters can rebuild it, which is not possible yet: %v. If there are no other voters, or they are lost "+
 			"permanently, restore the data directory from a copy, or move it away to start without its data", n.dir.root, found, missing)
 		detail.Store(&s)
+		n.probes.waitFor("storage", s)
 	}
 	report(found, errors.New("the voters have not been asked yet"))
 	server := httpapi.NewProbeOnly(func() []kv.Check { return []kv.Check{{Name: "storage", Detail: *detail.Load()}} },

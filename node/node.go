@@ -79,6 +79,7 @@ type Node struct {
 	replica   atomic.Pointer[replica.Replica] // nil until the node is assembled; consensus runs earlier
 	backups   *schedule.Schedule              // nil without backup-target
 	http      *httpapi.Server
+	probes    *probes    // nil without probe-addr
 	clientTLS *clientTLS // nil if clients use plain text
 	audit     *auditFile // nil without an audit log
 	auditLog  *slog.Logger
@@ -185,6 +186,8 @@ const (
 
 func (n *Node) shutdown(ctx context.Context) error {
 	n.log.Info("node stops")
+	n.probes.waitFor("stop", "this node is shutting down; use another node")
+	defer n.probes.close()
 	store := n.replica.Load()
 	store.Drain(ctx)
 	hctx, cancel := context.WithTimeout(ctx, httpTimeout)
@@ -220,6 +223,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 
 // abort stops the parts that a failed Open has started.
 func (n *Node) abort() {
+	defer n.probes.close()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	store := n.replica.Load()

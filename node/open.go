@@ -26,6 +26,9 @@ import (
 
 // open starts the parts of the node, each after those that it needs.
 func (n *Node) open(ctx context.Context) (err error) {
+	if err := n.openProbes(); err != nil {
+		return err
+	}
 	if err := checkFormat(n.cfg.DataDir); err != nil {
 		return err
 	}
@@ -71,6 +74,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 		n.scheduleBackups(backups, registry)
 	}
 	n.serveClients(ports.http, conns, memory, registry)
+	n.probes.follow(n.cfg.ID, n.replica.Load(), registry)
 	n.log.Info("node started", "version", n.opts.Version, "server_id", n.identity.ServerID, "http", n.httpAddr,
 		"raft", n.raftAddr, "gossip", n.GossipAddr(), "data_dir", n.cfg.DataDir, "revision", n.fsm.Info().Revision)
 	return nil

@@ -29,20 +29,16 @@ has not, or if the endpoints belong to two clusters that both accept writes.`,
 		Args: cobra.NoArgs,
 	}
 	cmd.Flags().BoolVar(&whole, "cluster", false, "check that the cluster has a quorum, at any of the endpoints")
+	probe := a.probeFlags(cmd)
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
 		// Plain errors give exit code 1. Health probes expect only 0 and 1.
+		if whole && probe.live {
+			return usagef("--live checks one node, and --cluster the cluster: leave out one of them")
+		}
 		if whole {
 			return conn.clusterHealth(ctx, cl)
 		}
-		if err := cl.Ready(ctx); err != nil {
-			hint := ""
-			if len(cl.Endpoints()) > 1 {
-				hint = " (this is the first endpoint only; --cluster checks the cluster)"
-			}
-			return fmt.Errorf("not ready: %s%s", errorLine(err), hint)
-		}
-		_, err := fmt.Fprintln(a.out, healthReady)
-		return err
+		return probe.run(ctx, cl)
 	})
 }
 

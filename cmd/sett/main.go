@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -104,6 +105,7 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 		a.joinCommand(), a.leaveCommand(), a.removeCommand(), a.promoteCommand(), a.demoteCommand(), a.transferLeaderCommand())
 	group("Security", a.secretCommand(), a.certCommand(), a.authCommand(), a.tokenCommand(), a.policyCommand(), a.auditCommand())
 	root.AddCommand(a.versionCommand())
+	refuseNodeCommands(root, runtime.GOOS)
 	root.Version = buildVersion()
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {

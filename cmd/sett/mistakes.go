@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
 )
 
 // This file recognises input that is valid, but probably not what the user meant. Each function whose name ends in
@@ -95,6 +97,26 @@ func prefixMistake(prefix string) string {
 		return fmt.Sprintf("the prefix %q begins or ends with a blank or an invisible character", prefix)
 	case strings.HasPrefix(prefix, "'") || strings.HasPrefix(prefix, `"`):
 		return fmt.Sprintf("the prefix %q begins with a quote, which the shell did not remove", prefix)
+	}
+	return ""
+}
+
+// txnMistake checks the prefixes of a transaction for wildcards.
+func txnMistake(body []byte) string {
+	type operation map[string]struct {
+		Prefix string `json:"prefix"`
+	}
+	var t struct {
+		Then []operation `json:"then"`
+		Else []operation `json:"else"`
+	}
+	_ = wire.Unmarshal(body, &t) // the node has accepted the body
+	for _, op := range slices.Concat(t.Then, t.Else) {
+		for _, fields := range op {
+			if wildcard.MatchString(fields.Prefix) {
+				return prefixMistake(fields.Prefix)
+			}
+		}
 	}
 	return ""
 }

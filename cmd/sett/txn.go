@@ -47,6 +47,7 @@ The field "succeeded" of the result says which branch ran.`,
 			if err != nil {
 				return err
 			}
+			a.warnOf(txnMistake(body))
 			_, err = a.out.Write(res)
 			return err
 		})

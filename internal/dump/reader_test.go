@@ -164,7 +164,7 @@ func TestConversionStreams(t *testing.T) {
 }
 
 func TestEntryIsBounded(t *testing.T) {
-	s := newScanner(io.MultiReader(strings.NewReader(`[{"key":"`), &endless{text: strings.Repeat("k", 1<<20)}))
+	s := newScanner(io.MultiReader(strings.NewReader(`[{"key":"`), io.LimitReader(&endless{text: strings.Repeat("k", 1<<20)}, maxEntryBytes+1<<20)))
 	if _, err := s.next(); err == nil || !strings.Contains(s.explain(err).Error(), "longer than 64 MiB") {
 		t.Errorf("got %v", err)
 	}

@@ -73,7 +73,7 @@ func (f *ranges) serve(w http.ResponseWriter, r *http.Request) {
 		}
 	case "DELETE /v1/kv":
 		if q.Get("prefix") == "huge" {
-			problemOf(w, 413, `{"code":"too-large","outcome":"not-applied","detail":"use atomic=0"}`)
+			problemOf(w, 413, `{"code":"too-large","outcome":"not-applied","detail":"too many; DELETE /v1/kv with atomic=0 deletes a range in pages"}`)
 			return
 		}
 		_, _ = io.WriteString(w, `{"deleted":2,"revision":10}`)
@@ -161,7 +161,7 @@ func TestDataCommands(t *testing.T) {
 		{"del --prefix a", "", 0, "deleted 2 keys at revision 10\n", "DELETE /v1/kv prefix=a"},
 		{"del --prefix a --paged --output json", "", 0, `{"deleted":2,"revision":10}` + "\n", "DELETE /v1/kv atomic=0&prefix=a"},
 		{"del --prefix a --output raw", "", 0, "10\n", "-"},
-		{"del --prefix huge", "", 1, "use --paged to delete the keys in several transactions", "-"},
+		{"del --prefix huge", "", 1, "too many; sett del --prefix with --paged deletes a range in pages", "-"},
 		{"del --prefix=", "", 2, `invalid argument "" for "--prefix" flag: it is empty; give it a value, or leave the flag out; see "sett del --help"`, ""},
 		{"del k --prefix a", "", 2, "--prefix can't be combined with a KEY or --if-match", ""},
 		{"del --prefix a --if-match 3", "", 2, "--prefix can't be combined with a KEY or --if-match", ""},

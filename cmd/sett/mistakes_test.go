@@ -1,11 +1,6 @@
 package main
 
-import (
-	"strings"
-	"testing"
-
-	"github.com/settkv/sett/kv"
-)
+import "testing"
 
 func TestWritesWarnAboutLikelyMistakes(t *testing.T) {
 	t.Parallel()
@@ -54,13 +49,4 @@ func TestTouchRenewsTheExpiry(t *testing.T) {
 		{line: "touch k 1h --ttl 2h", code: 2, stderr: "--ttl"},
 		{line: "touch k never", code: 2, stderr: "can't remove"},
 	})
-}
-
-func TestDeleteAdviceNamesTheFlag(t *testing.T) {
-	for _, code := range []kv.Code{kv.CodeTooLarge, kv.CodeDiskFull} {
-		got := errorLine(advisePaged(kv.Errorf(code, "the cause; DELETE /v1/kv with atomic=0 deletes a range in pages"), false))
-		if !strings.HasPrefix(got, "the cause; use --paged") || strings.Contains(got, "atomic") {
-			t.Errorf("%s: %s", code, got)
-		}
-	}
 }

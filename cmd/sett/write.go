@@ -243,7 +243,7 @@ func (a *app) delCommand() *cobra.Command {
 			return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
 				r, err := cl.DeleteRange(ctx, kv.PrefixRange(prefix), client.DeleteRangeOptions{Paged: paged, IdempotencyKey: o.IdempotencyKey})
 				if err != nil {
-					return advisePaged(err, paged)
+					return err
 				}
 				if r.Deleted == 0 {
 					a.warnPrefix(prefix)
@@ -271,19 +271,4 @@ func (a *app) delCommand() *cobra.Command {
 		})
 	}
 	return cmd
-}
-
-// advisePaged replaces the node's advice to delete a range in pages, which names an HTTP parameter, with the flag.
-func advisePaged(err error, paged bool) error {
-	if !errors.Is(err, kv.ErrTooLarge) && !errors.Is(err, kv.ErrDiskFull) {
-		return err
-	}
-	e := *kv.AsError(err)
-	clauses := strings.Split(e.Msg, "; ")
-	clauses = slices.DeleteFunc(clauses, func(c string) bool { return strings.Contains(c, "atomic=0") })
-	if !paged {
-		clauses = append(clauses, "use --paged to delete the keys in several transactions")
-	}
-	e.Msg = strings.Join(clauses, "; ")
-	return &e
 }

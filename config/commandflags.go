@@ -117,7 +117,10 @@ func FlagHint(fs *pflag.FlagSet, err error) (hint string) {
 		}
 		var names []string
 		fs.VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
-		return suggestion(e.GetSpecifiedName(), names)
+		if question, ok := strings.CutPrefix(suggestion(e.GetSpecifiedName(), names), "; "); ok {
+			return " (" + question + ")" // more text may follow the question mark
+		}
+		return ""
 	}
 	i := slices.IndexFunc(fs.Args(), func(arg string) bool {
 		_, err := input.Bool(arg)

@@ -61,7 +61,7 @@ func TestTypeFlagsKeepsTheHelp(t *testing.T) {
 
 func TestFlagHint(t *testing.T) {
 	for line, want := range map[string]string{
-		"--endpoint a": "; did you mean --endpoints?", "--key_file a": "; did you mean --key-file?", "--colour": "", "-5": "",
+		"--endpoint a": " (did you mean --endpoints?)", "--key_file a": " (did you mean --key-file?)", "--colour": "", "-5": "",
 		"--force no": "; a switch takes its value after =, as in --force=no", "--depth 1 no": "",
 	} {
 		fs := commandFlags()

@@ -56,6 +56,9 @@ func readKeys(setting, path string, valid func([]byte) bool, want string) ([][]b
 		}
 		worst = max(worst, bad)
 	}
+	if len(bytes.TrimSpace(b)) == 0 {
+		return nil, fmt.Errorf("%s %s is empty: want %s", setting, path, want)
+	}
 	return nil, fmt.Errorf("line %d of %s %s is no key: want %s", worst, setting, path, want)
 }
 

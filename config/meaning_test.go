@@ -143,6 +143,7 @@ func TestYAMLErrorsNameTheLineAndTheCause(t *testing.T) {
 		"badger:\n   path: a\n  enabled: true":   "4: the line is indented wrongly",
 		"join:\n  -a:1\n  -b:2":                  "put a space after each",
 		"allowed-hosts:\n- a\n  - b":             "indent all dashes alike",
+		"```":                                    "2: the line is the fence",
 		"audit-log: -":                           "2: a value that is - or begins with *",
 		"allowed-hosts: *":                       "2: a value that is - or begins with *",
 		`data-dir: "C:\data"`:                    "2: a backslash in double quotes",

@@ -18,6 +18,7 @@ var lineSlips = []struct {
 	{regexp.MustCompile(`\x{A0}`), "the line has a no-break space, as text from a web page often has; replace it with a space"},
 	{regexp.MustCompile(`[\x00-\x08\x0b-\x1f]`), "the line has a control character; remove it"},
 	{regexp.MustCompile(`^\s*(export )?[\w.-]+\s*=`), `want "name: value", with a colon instead of =`},
+	{regexp.MustCompile("^\\s*```"), "the line is the fence of a Markdown code block; remove it"},
 	{regexp.MustCompile(`^\s*(//|;)`), "a comment begins with #"},
 	{regexp.MustCompile(`^\s*[\w.-]+:\S`), "want a space after the colon"},
 	{regexp.MustCompile(`^\s*-[^\s-]`), "want a space after the dash"},

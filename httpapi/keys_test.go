@@ -155,7 +155,7 @@ func TestPost(t *testing.T) {
 	})
 	for _, q := range []string{
 		"", "?op=", "?op=cas", "?op=incr&by=", "?op=incr&by=x", "?op=incr&by=1.5", "?op=incr&by=9223372036854775808", "?op=incr&ttl=1s",
-		"?op=append&by=1", "?op=append&ttl=1s", "?op=touch", "?op=touch&ttl=", "?op=touch&ttl=1s&by=2", "?op=INCR", "?op=incr&op=incr",
+		"?op=append&by=1", "?op=append&ttl=1s", "?op=touch", "?op=touch&ttl=", "?op=touch&ttl=1s&by=2", "?op=increase", "?op=incr&op=incr",
 	} {
 		runSteps(t, sharedFixture(t), []step{{req: "POST /v1/kv/n" + q, status: 400, code: kv.CodeInvalidArgument}})
 	}
@@ -173,7 +173,7 @@ func TestPrevious(t *testing.T) {
 		{req: "DELETE /v1/kv/a?previous", status: 200, want: body(`{"key":"a","value":"2","create_revision":2,"mod_revision":5,"version":4}` + "\n")},
 		{req: "DELETE /v1/kv/a?previous=1", status: 200, want: body("null\n")},
 		{req: "DELETE /v1/kv/a?previous=1", headers: []string{"If-Match: *"}, status: 412, code: kv.CodePreconditionFailed, current: 1},
-		{req: "PUT /v1/kv/a?previous=yes", status: 400, code: kv.CodeInvalidArgument},
+		{req: "PUT /v1/kv/a?previous=maybe", status: 400, code: kv.CodeInvalidArgument},
 	})
 }
 
@@ -288,10 +288,10 @@ func TestBadQueries(t *testing.T) {
 		"DELETE /v1/kv/a?consistency=stale", "GET /v1/kv/a?revision=2&revision=2", "GET /v1/kv?key=a&key=a", "GET /v1/kv?key=a&%6bey=b", "GET /v1/kv/a?Revision=1",
 		"GET /v1/kv/a?revision=%zz", "GET /v1/kv/a?%zz=1", "GET /v1/kv?key=%", "GET /v1/kv?key=%4",
 		"GET /v1/kv/a?revision=0", "GET /v1/kv/a?revision=", "GET /v1/kv/a?revision=-1", "GET /v1/kv/a?revision=2.0", "GET /v1/kv/a?revision=0x1", "GET /v1/kv/a?revision=18446744073709551616",
-		"GET /v1/kv/a?min_revision=x", "GET /v1/kv/a?consistency=", "GET /v1/kv/a?consistency=Stale", "GET /v1/kv/a?consistency=strong",
+		"GET /v1/kv/a?min_revision=x", "GET /v1/kv/a?consistency=", "GET /v1/kv/a?consistency=stal", "GET /v1/kv/a?consistency=strong",
 		"GET /v1/kv/a?max_staleness=1s", "GET /v1/kv/a?consistency=stale&max_staleness=0", "GET /v1/kv/a?consistency=stale&max_staleness=-1s", "GET /v1/kv/a?consistency=stale&max_staleness=x",
 		"GET /v1/kv/a?timeout=0", "GET /v1/kv/a?timeout=-1s", "GET /v1/kv/a?timeout=11m", "GET /v1/kv/a?timeout=soon", "GET /v1/kv/a?timing=maybe", "GET /v1/kv/a?redirect=2",
-		"PUT /v1/kv/a?ttl=", "PUT /v1/kv/a?ttl=0", "PUT /v1/kv/a?ttl=99ms", "PUT /v1/kv/a?ttl=0.09", "PUT /v1/kv/a?ttl=-5", "PUT /v1/kv/a?ttl=876601h", "PUT /v1/kv/a?ttl=3155760001", "PUT /v1/kv/a?ttl=1e3", "PUT /v1/kv/a?ttl=9999999999999999999999", "PUT /v1/kv/a?ttl=NaN", "PUT /v1/kv/a?ttl=1.2.3",
+		"PUT /v1/kv/a?ttl=", "PUT /v1/kv/a?ttl=0", "PUT /v1/kv/a?ttl=99ms", "PUT /v1/kv/a?ttl=0.09", "PUT /v1/kv/a?ttl=-5", "PUT /v1/kv/a?ttl=876601h", "PUT /v1/kv/a?ttl=3155760001", "PUT /v1/kv/a?ttl=6M", "PUT /v1/kv/a?ttl=9999999999999999999999", "PUT /v1/kv/a?ttl=NaN", "PUT /v1/kv/a?ttl=1.2.3",
 		"GET /v1/kv?key=", "GET /v1/kv/", "PUT /v1/kv/", "PUT /v1/kv", "PUT /v1/kv?prefix=a", "DELETE /v1/kv", "DELETE /v1/kv?prefix=", "POST /v1/kv",
 		"GET /v1/status?verbose=1", "GET /v1/cluster?key=a", "GET /livez?x=1", "GET /readyz?verbose=2", "GET /metrics?x=1", "GET /readyz?timeout=1s",
 	} {

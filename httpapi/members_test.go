@@ -99,7 +99,7 @@ func TestBadAdminJSON(t *testing.T) {
 		},
 		"POST /v1/cluster/transfer": {`{"to":""}`, `{"to":null}`, `{"to":1}`, `{"from":"x"}`, `x`, `{"to":"a","to":"b"}`},
 		"PUT /v1/cluster/settings": {
-			``, `[]`, `{"history_retention":3600}`, `{"history_retention":"soon"}`, `{"history_retention":"-1h"}`, `{"max_key_bytes":0}`, `{"max_key_bytes":-1}`, `{"max_key_bytes":"4"}`,
+			``, `[]`, `{"history_retention":true}`, `{"history_retention":"soon"}`, `{"history_retention":"-1h"}`, `{"max_key_bytes":0}`, `{"max_key_bytes":-1}`, `{"max_key_bytes":"4"}`,
 			`{"max_key_bytes":1.5}`, `{"max_key_bytes":1e400}`, `{"max_key_bytes":18446744073709551616}`, `{"max_keys":1}`, `{"max_key_bytes":1,"max_key_bytes":2}`, `{"Max_key_bytes":1}`,
 			`{"max_key_bytes":32769}`, `{"max_value_bytes":33554433}`, `{"max_request_bytes":67108865}`, `{"history_retention":"876001h"}`, `{"history_retention_bytes":1125899906842625}`,
 		},

@@ -1686,7 +1686,7 @@ components:
       type: object
       required: [history_retention, history_retention_bytes, max_key_bytes, max_value_bytes, max_request_bytes]
       additionalProperties: false
-      properties: &settings
+      properties:
         history_retention: {type: string, example: 1h}
         history_retention_bytes: {type: integer, minimum: 0}
         max_key_bytes: {type: integer, minimum: 64, maximum: 28672}
@@ -1695,7 +1695,12 @@ components:
     SettingsChange:
       type: object
       additionalProperties: false
-      properties: *settings
+      properties:
+        history_retention: {type: [string, number], description: a duration or seconds, example: 7d}
+        history_retention_bytes: {type: [integer, string], minimum: 0, description: 'bytes, a size with a unit, or none'}
+        max_key_bytes: {type: [integer, string], pattern: '^[0-9.]+[KM]i?B?$', minimum: 64, maximum: 28672}
+        max_value_bytes: {type: [integer, string], pattern: '^[0-9.]+[KM]i?B?$', minimum: 64, maximum: 33554432, example: 8MiB}
+        max_request_bytes: {type: [integer, string], pattern: '^[0-9.]+[KM]i?B?$', minimum: 1048576, maximum: 67108864}
     Status:
       type: object
       required: [id, server_id, role, term, leader, commit_index, applied_index, last_log_index, snapshot_index, revision, oldest_revision, keys, digest, disk, version, feature_level, uptime_s]

@@ -18,10 +18,13 @@ FROM scratch AS base
 COPY --from=empty --chown=65532:65532 /empty /data
 COPY --from=empty --chown=65532:65532 /empty /tmp
 COPY --from=empty --chown=65532:65532 /empty /secret
-ENV SETT_DATA_DIR=/data/sett \
-    SETT_HTTP_ADDR=0.0.0.0:8080 \
-    SETT_RAFT_ADDR=0.0.0.0:7000 \
-    SETT_GOSSIP_ADDR=0.0.0.0:7946
+# The program is /sett. The other directories are for images that build on this one.
+ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/
+# These defaults rank below flags, variables and a configuration file.
+ENV SETT_DEFAULT_DATA_DIR=/data/sett \
+    SETT_DEFAULT_HTTP_ADDR=0.0.0.0:8080 \
+    SETT_DEFAULT_RAFT_ADDR=0.0.0.0:7000 \
+    SETT_DEFAULT_GOSSIP_ADDR=0.0.0.0:7946
 USER 65532:65532
 EXPOSE 8080 7000 7946 7946/udp
 HEALTHCHECK --interval=2s --timeout=3s --start-period=20s --retries=3 CMD ["/sett", "health"]

@@ -24,13 +24,10 @@ func IsLoopback(addr string) bool {
 	return host == "localhost" || err == nil && ip.Unmap().IsLoopback()
 }
 
-// hostNameSource is the source of an id that no source sets.
-const hostNameSource = "default, the host name"
-
 // KeepID replaces the default id, the host name, by the id that is stored in the data directory, because a container gets
 // a new host name whenever it is created. KeepID does nothing if a source sets the id, or if stored is empty.
 func (l *Loaded) KeepID(stored string) {
-	if stored != "" && l.sources["id"] == hostNameSource {
+	if stored != "" && l.Config.IDIsDefault {
 		l.Config.ID, l.sources["id"] = stored, "default, stored in data-dir"
 	}
 }
@@ -44,7 +41,7 @@ func (l *Loaded) derive(interfaces func() ([]netip.Addr, error)) error {
 		if err != nil {
 			return fmt.Errorf("the host name cannot be this node's id (%w): set --id", err)
 		}
-		c.ID, l.sources["id"] = id, hostNameSource
+		c.ID, l.sources["id"] = id, "default, the host name"
 	}
 	for _, a := range []struct {
 		bind      string

@@ -84,6 +84,7 @@ type Node struct {
 	audit     *auditFile // nil without an audit log
 	auditLog  *slog.Logger
 	metrics   *metrics
+	stopNames context.CancelFunc // ends watchRaftName
 	wg        sync.WaitGroup
 
 	fatalOnce sync.Once
@@ -99,7 +100,7 @@ type Node struct {
 // Open starts a node and returns once it listens. The node may not be ready yet. ctx bounds only the start. If Open
 // fails, it stops all parts again.
 func Open(ctx context.Context, cfg config.Config, opts Options) (*Node, error) {
-	n := &Node{cfg: cfg, opts: opts, log: opts.Logger.With("id", cfg.ID), network: opts.Network, done: make(chan struct{})}
+	n := &Node{cfg: cfg, opts: opts, log: opts.Logger.With("id", cfg.ID), network: opts.Network, done: make(chan struct{}), stopNames: func() {}}
 	if n.network == nil {
 		n.network = &tcpNetwork{net.Dialer{Timeout: 2 * time.Second, KeepAlive: 15 * time.Second}}
 	}
@@ -186,6 +187,7 @@ const (
 
 func (n *Node) shutdown(ctx context.Context) error {
 	n.log.Info("node stops")
+	n.stopNames()
 	n.probes.waitFor("stop", "this node is shutting down; use another node")
 	defer n.probes.close()
 	store := n.replica.Load()

@@ -26,6 +26,9 @@ import (
 
 // open starts the parts of the node, each after those that it needs.
 func (n *Node) open(ctx context.Context) (err error) {
+	if err := n.awaitListenName(ctx, "probe-addr", n.cfg.ProbeAddr); err != nil {
+		return err
+	}
 	if err := n.openProbes(); err != nil {
 		return err
 	}
@@ -55,6 +58,9 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err := n.identify(); err != nil {
 		return err
 	}
+	if err := n.awaitListenNames(ctx); err != nil {
+		return err
+	}
 	registry := prometheus.NewRegistry()
 	n.metrics = newMetrics(n, registry)
 	ports, err := n.listenAndOpenStores(ctx)
@@ -75,6 +81,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	}
 	n.serveClients(ports.http, conns, memory, registry)
 	n.probes.follow(n.cfg.ID, n.replica.Load(), registry)
+	n.watchRaftName()
 	n.log.Info("node started", "version", n.opts.Version, "server_id", n.identity.ServerID, "http", n.httpAddr,
 		"raft", n.raftAddr, "gossip", n.GossipAddr(), "data_dir", n.cfg.DataDir, "revision", n.fsm.Info().Revision)
 	return nil

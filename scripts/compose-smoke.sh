@@ -84,6 +84,11 @@ user=$(docker image inspect -f '{{.Config.User}}' "$SETT_IMAGE")
 case "$user" in ""|0|0:*|root*) echo "the image runs as root ('$user')" >&2; exit 1 ;; esac
 pass "image built from scratch, runs as $user"
 
+shown=$(printf 'data-dir: /tmp/from-file\ninsecure: true\n' |
+  docker run --rm -i --network none --entrypoint sett "$SETT_IMAGE" serve --config /dev/stdin --print-config)
+grep -q '^data-dir .*/tmp/from-file' <<<"$shown" && grep -q '^raft-addr .*0\.0\.0\.0:7000' <<<"$shown" || { echo "$shown" >&2; exit 1; }
+pass "sett is on the image's PATH, and a configuration file overrides the image's defaults"
+
 mapfile -t ports < <(smoke -n 4 ports)
 export NODE1_PORT=${ports[0]} NODE2_PORT=${ports[1]} NODE3_PORT=${ports[2]} NODE4_PORT=${ports[3]}
 urls=()

@@ -114,7 +114,7 @@ func (c *Cluster) describeMember(ctx context.Context, s kv.Server) kv.Member {
 	cons := c.cfg.Consensus
 	r := c.describe(s.ID)
 	m := kv.Member{
-		ID: cmp.Or(r.ID, s.ID), ServerID: s.ID, RaftAddr: s.Addr, HTTPAddr: r.HTTPAddr, GossipAddr: r.GossipAddr, Voter: s.Voter,
+		ID: cmp.Or(r.ID, s.ID), ServerID: s.ID, RaftAddr: cmp.Or(c.Target(s.ID).Addr, s.Addr), HTTPAddr: r.HTTPAddr, GossipAddr: r.GossipAddr, Voter: s.Voter,
 		LastContactMS: -1,
 	}
 	commit := cons.CommitIndex()

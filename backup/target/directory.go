@@ -63,7 +63,7 @@ func (t directory) explain(err error) error {
 }
 
 func (t directory) List(_ context.Context, prefix string) ([]string, error) {
-	entries, err := os.ReadDir(string(t))
+	entries, err := files.ReadDir(string(t))
 	if err != nil {
 		return nil, t.explain(err)
 	}

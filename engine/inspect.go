@@ -4,28 +4,32 @@ import (
 	"errors"
 	"fmt"
 
+	badger "github.com/dgraph-io/badger/v2"
+
 	"github.com/settkv/sett/internal/badgerkit"
 )
 
-// Inspect opens a database read-only and calls fn with a reader of the newest commit. The database must have been
-// closed cleanly. Inspect changes nothing in the directory.
-func Inspect(cfg Config, fn func(*Reader) error) error {
+// Inspect opens a database read-only and calls fn with a reader of the newest complete commit. Inspect changes nothing in the
+// directory. After a crash it needs temporary space for a copy of the write-ahead log.
+func Inspect(cfg Config, fn func(*Reader) error) (err error) {
 	cfg = cfg.withDefaults()
-	o, err := badgerkit.ReadOnly(cfg.options(), cfg.EncryptionKeys)
-	if err != nil {
-		return fmt.Errorf("inspect data store: %w", err)
-	}
 	e := &Engine{cfg: cfg, tree: new(badgerkit.Tree)}
 	supervision := e.supervision()
 	supervision.StopBytes, supervision.ReserveBytes = 0, nil // nothing is written
 	if e.supervisor, err = badgerkit.NewSupervisor(supervision); err != nil {
 		return fmt.Errorf("inspect data store: %w", err)
 	}
-	if e.db, err = badgerkit.OpenManaged(o); err != nil {
+	if err := badgerkit.OpenReadOnly(cfg.options(), cfg.EncryptionKeys, func(o badger.Options) (err error) {
+		e.db, err = badgerkit.OpenManaged(o)
+		return err
+	}); err != nil {
 		return fmt.Errorf("inspect data store: %w", err)
 	}
 	e.tree.Attach(e.db)
-	e.data = e.supervisor.Add(badgerkit.DatabaseConfig{Name: "data", Dir: cfg.Dir, Close: e.db.Close})
+	e.data = e.supervisor.Add(badgerkit.DatabaseConfig{Name: "data", Dir: cfg.Dir, Close: func() error {
+		_ = e.db.Close() // see OpenReadOnly
+		return nil
+	}})
 	e.readers.init()
 	return errors.Join(e.inspect(fn), e.supervisor.Close())
 }

@@ -2,11 +2,11 @@ package raftstore
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
+	"strings"
 
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
@@ -14,7 +14,7 @@ import (
 	"github.com/settkv/sett/internal/badgerkit"
 )
 
-// Inspect prints the content of a store that was closed in order: both copies of the stable values and the bounds of the
+// Inspect prints the content of a store that is not open, also after a crash: both copies of the stable values and the bounds of the
 // log. If describe is not nil, Inspect prints every entry too, with describe's text for the data of a command. It changes
 // nothing in the directory. keys are the encryption keys of Config.
 func Inspect(w io.Writer, dir string, keys [][]byte, describe func(data []byte) string) error {
@@ -22,7 +22,7 @@ func Inspect(w io.Writer, dir string, keys [][]byte, describe func(data []byte) 
 	if err != nil {
 		return err
 	}
-	file, _, err := votesFile{dir: dir}.read()
+	file, _, err := votesFile{dir: dir}.peek()
 	if err != nil {
 		return fmt.Errorf("votes: %w", err)
 	}
@@ -50,7 +50,7 @@ func Inspect(w io.Writer, dir string, keys [][]byte, describe func(data []byte) 
 			case raft.LogCommand:
 				text = describe(l.Data)
 			case raft.LogConfiguration:
-				text = fmt.Sprintf("%+v", raft.DecodeConfiguration(l.Data).Servers)
+				text = describeServers(raft.DecodeConfiguration(l.Data).Servers)
 			}
 			if _, err := fmt.Fprintf(w, "entry %d term %d %v %s\n", l.Index, l.Term, l.Type, text); err != nil {
 				return err
@@ -61,18 +61,28 @@ func Inspect(w io.Writer, dir string, keys [][]byte, describe func(data []byte) 
 }
 
 func inspect(opt badger.Options, keys [][]byte, fn func(inner, *badger.DB) error) error {
-	opt, err := badgerkit.ReadOnly(opt, keys)
-	if err != nil {
+	var in inner
+	var db *badger.DB
+	if err := badgerkit.OpenReadOnly(opt, keys, func(opt badger.Options) (err error) {
+		in, db, err = openInner(opt)
+		return err
+	}); err != nil {
 		return err
 	}
-	in, db, err := openInner(opt)
-	if err != nil {
-		return err
-	}
+	defer in.Close()
 	var tree badgerkit.Tree
 	tree.Attach(db)
-	err = tree.Verified([]byte{logPrefix}, []byte{0xff}, func() error { return fn(in, db) })
-	return errors.Join(err, in.Close())
+	return tree.Verified([]byte{logPrefix}, []byte{0xff}, func() error { return fn(in, db) })
+}
+
+func describeServers(servers []raft.Server) string {
+	names := make([]string, len(servers))
+	for i, s := range servers {
+		if names[i] = fmt.Sprintf("%s at %s", s.ID, s.Address); s.Suffrage != raft.Voter {
+			names[i] += " without a vote"
+		}
+	}
+	return "servers " + strings.Join(names, ", ")
 }
 
 func printStable(w io.Writer, name string, values map[string][]byte) {

@@ -118,6 +118,11 @@ func (f votesFile) read() (v votes, found bool, err error) {
 	if err := os.Remove(f.path() + files.TempSuffix); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return votes{}, false, err
 	}
+	return f.peek()
+}
+
+// peek is like read, but changes nothing.
+func (f votesFile) peek() (v votes, found bool, err error) {
 	info, err := os.Stat(f.path())
 	if errors.Is(err, os.ErrNotExist) {
 		return votes{}, false, nil

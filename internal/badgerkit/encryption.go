@@ -15,6 +15,8 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/dgraph-io/badger/v2/pb"
 	"github.com/dgraph-io/badger/v2/y"
+
+	"github.com/settkv/sett/internal/files"
 )
 
 // Badger encrypts each file with a data key, and the data keys, which are in the key registry, with a master key. So
@@ -122,10 +124,29 @@ func Rekey(dir string, keys [][]byte) error {
 		return fmt.Errorf("read key registry: %w", err)
 	}
 	registry.EncryptionKey = keys[0]
-	if err := badger.WriteKeyRegistry(r, registry); err != nil {
+	if err := replaceRegistry(r, registry); err != nil {
 		return fmt.Errorf("write key registry: %w", err)
 	}
 	return nil
+}
+
+// replaceRegistry is badger.WriteKeyRegistry with a sync before the rename. Badger relies on O_DSYNC, with which macOS can lose the
+// content of the new registry and keep its name.
+func replaceRegistry(r *badger.KeyRegistry, opt badger.KeyRegistryOptions) error {
+	path := filepath.Join(opt.Dir, badger.KeyRegistryFileName)
+	opt.Dir = path + ".new"
+	if err := os.MkdirAll(opt.Dir, 0o700); err != nil {
+		return err
+	}
+	defer os.RemoveAll(opt.Dir)
+	if err := badger.WriteKeyRegistry(r, opt); err != nil {
+		return err
+	}
+	content, err := os.ReadFile(filepath.Join(opt.Dir, badger.KeyRegistryFileName))
+	if err != nil {
+		return err
+	}
+	return files.Replace(path, content)
 }
 
 // logCipher decrypts the entries of an encrypted value log. nil is the cipher of a plain one.

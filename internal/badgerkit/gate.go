@@ -22,9 +22,13 @@ import (
 // may hang. If writing a table takes longer than timeout, this counts as an error.
 func (t *Tree) Options(opt badger.Options, timeout time.Duration, fail func(error)) badger.Options {
 	t.fail = fail
+	if t.fullSync == nil {
+		t.fullSync = systemFullSync()
+	}
 	opt.ChecksumVerificationMode = options.NoVerification
 	opt.Logger = &compactionGate{
-		Logger: opt.Logger, tree: t, timeout: timeout, written: written{dir: opt.Dir, timeout: timeout},
+		Logger: opt.Logger, tree: t, timeout: timeout, syncWrites: opt.SyncWrites,
+		written: written{dir: opt.Dir, timeout: timeout, sync: t.fullSync},
 		// Bigger blocks would take too long to unpack.
 		fitsBlocks: opt.BlockSize == blockBytes && opt.Compression == options.None && len(opt.EncryptionKey) == 0,
 	}
@@ -39,6 +43,7 @@ type compactionGate struct {
 	badger.Logger
 	tree       *Tree
 	timeout    time.Duration
+	syncWrites bool
 	fitsBlocks bool // the size of blocks follows the size of the indexes
 	failed     atomic.Bool
 	written    written
@@ -69,6 +74,8 @@ func (g *compactionGate) haltIfFinal(format string, args []any) {
 
 func (g *compactionGate) Debugf(format string, args ...any) {
 	switch format {
+	case logWrittenMessage:
+		g.syncLog()
 	case attemptMessage:
 		g.tree.Burst.Wait()
 	case outputMessage:
@@ -91,6 +98,7 @@ func (g *compactionGate) Infof(format string, args ...any) {
 		g.halt(nil)
 		g.fitBlocks()
 		g.written.begin()
+		g.holdManifest()
 	case strings.HasPrefix(format, compactionMessage):
 		level, _ := args[2].(int)
 		if err := g.verify(level, 2); err != nil {

@@ -53,6 +53,9 @@ type internals struct {
 	options  *badger.Options
 
 	compactions *sync.RWMutex // guards the ranges of all levels
+	manifest    *sync.Mutex   // held while the manifest changes
+	logs        *sync.RWMutex // guards lastLog
+	lastLog     *uint32       // the id of the value-log file that is being written
 
 	// advised holds the ids of tables for which adviseRandom has been called, each at its id modulo the length. The call
 	// costs as much as the read of a block.
@@ -74,6 +77,9 @@ func internalsOf(db *badger.DB) *internals {
 		db: db, memtable: field[*skl.Skiplist](v, "mt"), full: field[[]*skl.Skiplist](v, "imm"),
 		options: field[badger.Options](v, "opt"), compactions: field[sync.RWMutex](status, "RWMutex"),
 	}
+	vlog := v.FieldByName("vlog")
+	in.manifest = field[sync.Mutex](v.FieldByName("manifest").Elem(), "appendLock")
+	in.logs, in.lastLog = field[sync.RWMutex](vlog, "filesLock"), field[uint32](vlog, "maxFid")
 	for i := range handlers.Len() {
 		h := handlers.Index(i).Elem()
 		in.levels = append(in.levels, level{
@@ -82,6 +88,12 @@ func internalsOf(db *badger.DB) *internals {
 		})
 	}
 	return in
+}
+
+func (in *internals) newestLog() uint32 {
+	in.logs.RLock()
+	defer in.logs.RUnlock()
+	return *in.lastLog
 }
 
 // memtables appends the memtables to dst, newest first. The caller must call DecrRef of each.

@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"time"
 
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/dgraph-io/badger/v2/options"
@@ -24,6 +25,9 @@ const (
 	// replayExpansion is the most bytes of memtable that one byte of value log can need. The smallest entries (a key
 	// of a few bytes, no value) take a skip-list node of about a hundred bytes.
 	replayExpansion = 8
+
+	// recoveryFlushTimeout bounds the writing of the replayed memtable.
+	recoveryFlushTimeout = 10 * time.Minute
 )
 
 // Recover does the recovery open of a database. It opens opt.Dir with a memtable that the replay cannot fill, runs no
@@ -55,9 +59,10 @@ func RecoverInspect(opt badger.Options, inspect func(*badger.DB) error) error {
 
 // recovery is one recovery open.
 type recovery struct {
-	opt     badger.Options
-	strict  bool // verify all tables, and accept only one torn write in the value log
-	inspect func(*badger.DB) error
+	opt      badger.Options
+	strict   bool // verify all tables, and accept only one torn write in the value log
+	inspect  func(*badger.DB) error
+	fullSync func(path string) error // replaces systemFullSync in tests
 }
 
 func (r recovery) run() error {
@@ -93,6 +98,15 @@ func (r recovery) open() error {
 		}
 	}
 	ropt.Logger = replayGate{Logger: ropt.Logger, opt: ropt, torn: crashed && !r.strict}
+	tree, failed := &Tree{fullSync: r.fullSync}, make(chan error, 1)
+	if r.fullSync != nil || systemFullSync() != nil { // the table that Close writes must be durable before the manifest names it
+		ropt = tree.Options(ropt, recoveryFlushTimeout, func(err error) {
+			select {
+			case failed <- err:
+			default:
+			}
+		})
+	}
 
 	// Use managed mode for ordinary databases too: there the discard timestamp is zero after an open, so the recovery
 	// open drops no old version.
@@ -100,6 +114,7 @@ func (r recovery) open() error {
 	if err != nil {
 		return fmt.Errorf("open: %w", err)
 	}
+	tree.Attach(db)
 	if r.inspect != nil {
 		err = r.inspect(db)
 	}
@@ -108,7 +123,14 @@ func (r recovery) open() error {
 	if serr := db.Sync(); serr != nil && err == nil {
 		err = fmt.Errorf("sync: %w", serr)
 	}
-	if cerr := db.Close(); cerr != nil && err == nil {
+	closed := make(chan error, 1)
+	go func() { closed <- db.Close() }()
+	var cerr error
+	select {
+	case cerr = <-closed:
+	case cerr = <-failed: // Close never returns then
+	}
+	if cerr != nil && err == nil {
 		err = fmt.Errorf("close: %w", cerr)
 	}
 	return err

@@ -73,6 +73,7 @@ func (r rewrite) run(discardRatio float64, rewritten func()) (err error) {
 		switch format {
 		case removalMessage:
 			rewritten()
+			verify(r.tree.syncErr)
 			verify(r.verifyFile)
 		case moveKeysMessage:
 			verify(func() error { return r.verifyBlocks(nil, nil) })

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	badger "github.com/dgraph-io/badger/v2"
+	"github.com/dgraph-io/badger/v2/pb"
 )
 
 // verifyName is the file whose presence makes the next start verify all tables.
@@ -76,8 +77,13 @@ func verifyFile(t *tableFile, whole bool) error {
 	}
 	blocks := index.Offsets
 	if !whole {
-		own := blocksOf(blocks, []byte(ownPrefix), []byte(ownPrefix+"\xff"))
-		blocks = slices.Compact(slices.Concat(blocks[:1], own, blocks[len(blocks)-1:]))
+		blocks = blocksOfOpen(blocks)
 	}
 	return t.check(blocks...)
+}
+
+// blocksOfOpen returns the blocks of a table that Badger reads when it opens the database, in order.
+func blocksOfOpen(blocks []*pb.BlockOffset) []*pb.BlockOffset {
+	own := blocksOf(blocks, []byte(ownPrefix), []byte(ownPrefix+"\xff"))
+	return slices.Compact(slices.Concat(blocks[:1], own, blocks[len(blocks)-1:]))
 }

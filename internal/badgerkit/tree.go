@@ -31,6 +31,9 @@ type Tree struct {
 	open atomic.Pointer[internals]
 	fail func(error) // set by Options
 
+	fullSync func(path string) error // see systemFullSync; tests set it before Options
+	unsynced atomic.Pointer[error]   // see syncErr
+
 	held atomic.Int64 // bytes of blocks that cursors hold
 }
 

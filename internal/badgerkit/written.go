@@ -36,6 +36,7 @@ const writtenPoll = 5 * time.Millisecond
 type written struct {
 	dir     string
 	timeout time.Duration
+	sync    func(path string) error // if not nil, it is called once for each complete table
 
 	mu    sync.Mutex
 	last  uint64 // number of the last table that Badger has begun
@@ -57,7 +58,7 @@ func (w *written) begin() {
 	w.last++
 }
 
-// wait returns when all tables that Badger has begun are complete. Badger begins no other table meanwhile. Every
+// wait returns when all tables that Badger has begun are complete and durable. Badger begins no other table meanwhile. Every
 // compaction calls wait before it deletes tables, so no missing table is overlooked.
 func (w *written) wait() error {
 	w.mu.Lock()
@@ -66,6 +67,11 @@ func (w *written) wait() error {
 	for waited := time.Duration(0); w.whole < w.last; waited += writtenPoll {
 		mapped := mappedTables(w.dir)
 		for w.whole < w.last && w.isWhole(w.whole+1, mapped) {
+			if w.sync != nil {
+				if err := w.sync(table.NewFilename(w.whole+1, w.dir)); err != nil {
+					return fmt.Errorf("sync a new table: %w", err)
+				}
+			}
 			w.whole++
 		}
 		if w.whole == w.last {

@@ -71,8 +71,8 @@ func TestFaultWipedNode(t *testing.T) {
 		victim = c.nodes[1]
 	}
 	victim.kill()
-	// The directory is removed anyway, so the test inspects it first. After a crash, inspect needs --recover.
-	if out, err := victim.inspect(); err == nil || !strings.Contains(out, "copy the directory and inspect the copy with --recover") {
+	// The directory is removed anyway, so the test inspects it first.
+	if out, err := victim.inspect("--keys"); err != nil || !strings.Contains(out, "\nkey \"wiped/") {
 		t.Errorf("inspect of a crashed node's directory: %v, %s", err, out)
 	}
 	if out, err := victim.inspect("--recover", "--log", "--keys"); err != nil || !strings.Contains(out, "\nraft log: entries 1 to ") || !strings.Contains(out, "\nkey \"wiped/") {

@@ -311,7 +311,7 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 			if cfg != nil {
 				c = tls.Client(c, client)
 			}
-			_, _ = io.WriteString(c, "GET /livez HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n")
+			_, _ = io.WriteString(c, "GET /openapi.yaml HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n")
 			b, _ := io.ReadAll(c)
 			if s, ok := c.(*tls.Conn); ok && status == "429" && s.ConnectionState().NegotiatedProtocol == "h2" {
 				t.Error("a rejection in HTTP/1 follows a promise of HTTP/2")

@@ -35,15 +35,14 @@ func Inspect(out io.Writer, dir string, what Inspection) error {
 	if err != nil {
 		return err
 	}
-	if what.Recover {
-		err = f.recover(what.EncryptionKeys)
-	} else if crashed {
-		err = fmt.Errorf("the node of data directory %s did not stop cleanly: copy the directory and inspect the copy with --recover", dir)
-	}
-	if err != nil {
-		return err
-	}
 	w := bufio.NewWriter(out)
+	if what.Recover {
+		if err := f.recover(what.EncryptionKeys); err != nil {
+			return err
+		}
+	} else if crashed {
+		fmt.Fprintln(w, "last run: did not stop cleanly; this is the content after crash recovery, which its next start does")
+	}
 	return errors.Join(f.print(w, what), w.Flush())
 }
 

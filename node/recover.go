@@ -13,6 +13,7 @@ import (
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/consensus"
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/raftstore"
 	"github.com/settkv/sett/snapshot"
 )
@@ -26,10 +27,10 @@ func LastEntry(dir string, keys [][]byte) (term, index uint64, err error) {
 	}
 	defer f.close()
 	// After a crash the log must be recovered before it can be read. That changes its files, so it is done on a copy.
-	tmp, err := os.MkdirTemp("", "sett-recover-")
+	tmp, err := files.MkdirTemp("sett-recover-")
 	if err == nil {
 		defer os.RemoveAll(tmp)
-		err = os.CopyFS(tmp, os.DirFS(f.path(raftName)))
+		err = files.CopyTree(f.path(raftName), tmp)
 	}
 	if err != nil {
 		return 0, 0, fmt.Errorf("copy the Raft log: %w; set TMPDIR to a directory with enough free space", err)

@@ -43,10 +43,10 @@ func (a *app) nodeInspectCommand(keyFile *string) *cobra.Command {
 		Short: "Print the content of a stopped node's data directory",
 		Long: `Print the content of a stopped node's data directory: identity, cluster, votes, the
 bounds of the Raft log, the newest snapshot, counters and settings. Nothing in the
-directory is changed.
+directory is changed, so it may be mounted read-only.
 
-After a crash the directory has to be recovered first, which changes it: copy it, and
-use --recover on the copy.`,
+After a crash the write-ahead logs are replayed in a temporary directory (TMPDIR), which
+needs space for a copy of them and of the Raft log.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) (err error) {
 			if what.EncryptionKeys, err = config.ReadKeyFile(*keyFile); err != nil {
@@ -58,7 +58,7 @@ use --recover on the copy.`,
 	cmd.Flags().Var((*nonEmpty)(&dir), "data-dir", "the data directory")
 	cmd.Flags().BoolVar(&what.Keys, "keys", false, "print every key of the data store too: records, history, changes, outcomes")
 	cmd.Flags().BoolVar(&what.Log, "log", false, "print every entry of the Raft log too")
-	cmd.Flags().BoolVar(&what.Recover, "recover", false, "run crash recovery first; use it only on a copy of the directory")
+	cmd.Flags().BoolVar(&what.Recover, "recover", false, "run crash recovery in the directory itself, which changes it; this needs no temporary space")
 	return cmd
 }
 

@@ -61,8 +61,10 @@ func TestCompressedFileEndsAfterBlocksOfAllKinds(t *testing.T) {
 	t.Parallel()
 	noise := make([]byte, 200<<10)
 	rand.Read(noise)
-	first, second := slices.Concat(noise, make([]byte, 400<<10), bytes.Repeat([]byte("text"), 50<<10)), chain(t)[1]
-	if got, err := unwrap(slices.Concat(wrap(t, first, nil), second), nil); err != nil || !bytes.Equal(got, slices.Concat(first, second)) {
+	first, second := slices.Concat(noise, bytes.Repeat([]byte("text"), 50<<10)), chain(t)[1]
+	const repeated = zstdMagic + "\x20\xc8\x43\x06\x00x" // a frame of 200 times x, which Compress does not write
+	got, err := unwrap(slices.Concat(wrap(t, first, nil), []byte(repeated), second), nil)
+	if err != nil || !bytes.Equal(got, slices.Concat(first, bytes.Repeat([]byte("x"), 200), second)) {
 		t.Errorf("%d bytes, %v", len(got), err)
 	}
 }

@@ -98,3 +98,18 @@ func TestReadFileRejectsABigFile(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestStandardInputCanBeReadTwice(t *testing.T) {
+	f, err := os.Open(writeFile(t, []byte(byteOrderMark+"a\r\n")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	defer func(old *os.File) { os.Stdin = old }(os.Stdin)
+	os.Stdin = f
+	for range 2 {
+		if got, err := ReadText(Stdin); err != nil || string(got) != "a\n" {
+			t.Errorf("got %q, %v", got, err)
+		}
+	}
+}

@@ -1,0 +1,36 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+)
+
+// Every flag of a number or a switch must use package input, also those of commands that are added later.
+func TestFlagsOfAllCommandsAreTyped(t *testing.T) {
+	values := map[string][2]string{"int": {"010", "10"}, "uint": {"010", "10"}, "uint64": {"010", "10"}, "bool": {"yes", "true"}}
+	checked := 0
+	var check func(*cobra.Command)
+	check = func(cmd *cobra.Command) {
+		for _, word := range strings.Fields(cmd.Flags().FlagUsages()) {
+			name, isFlag := strings.CutPrefix(word, "--")
+			f := cmd.Flags().Lookup(name)
+			if !isFlag || f == nil || cmd.Flags().Lookup("config") != nil { // package config tests the settings
+				continue
+			}
+			if v, ok := values[f.Value.Type()]; ok {
+				checked++
+				if err := f.Value.Set(v[0]); err != nil || f.Value.String() != v[1] {
+					t.Errorf("%s --%s=%s: got %s, %v", cmd.CommandPath(), name, v[0], f.Value, err)
+				}
+			}
+		}
+		for _, sub := range cmd.Commands() {
+			check(sub)
+		}
+	}
+	if check((&app{}).root()); checked < 20 {
+		t.Errorf("found only %d flags", checked)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -75,8 +76,8 @@ func checkForeign(dir string) error {
 		switch n := e.Name(); {
 		case n == lockName, n == identityName+files.TempSuffix, strings.HasPrefix(n, lostPrefix):
 		case n == raftName, n == stateName:
-			if inside, err := files.ReadDir(filepath.Join(dir, n)); e.IsDir() && err == nil && len(inside) == 0 {
-				continue // a new volume is mounted there
+			if e.IsDir() && isNewVolume(filepath.Join(dir, n)) {
+				continue
 			}
 			return fmt.Errorf("directory %s holds %q but no %s: if it is a Sett data directory, %s; else choose an empty directory as data-dir", dir, n, identityName, identityRemedy)
 		default:
@@ -87,6 +88,12 @@ func checkForeign(dir string) error {
 		return fmt.Errorf("directory %s holds %q but no %s, so it is not a Sett data directory: choose an empty directory as data-dir", dir, foreign, identityName)
 	}
 	return nil
+}
+
+// isNewVolume reports whether dir has incidental entries, as the root of a file system does, and no others.
+func isNewVolume(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	return err == nil && len(entries) > 0 && !slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !files.Incidental(e.Name()) })
 }
 
 func (f *dataDir) path(name ...string) string {

@@ -8,7 +8,7 @@ x-node: &node
   environment:
     SETT_TLS_CERT: /secret/certs/server.pem
     SETT_TLS_KEY: /secret/certs/server-key.pem
-    # For the health check.
+    # For the health check, and for client commands in the container. Prometheus needs no change: it scrapes probe-addr.
     SETT_ENDPOINTS: https://127.0.0.1:8080
     SETT_CACERT: /secret/certs/ca.pem
   depends_on:

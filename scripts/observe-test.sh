@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# The test of deploy/observe. It starts a cluster and a Prometheus on loopback, and checks that
-# each alert fires when it should, and that each panel of the dashboard has data. Grafana is not
-# tested.
+# The test of deploy/observe. It starts a cluster with TLS and tokens on loopback, and a Prometheus
+# for each configuration. It checks that both scrape all nodes, that each alert fires when it should,
+# and that each panel of the dashboard has data. Grafana is not tested.
 #
 # Needs go. On Debian it installs curl and jq if they are missing, and takes Prometheus from
 # Debian's package. BINARY=FILE uses that sett instead of compiling one. The exit status is 77 if
@@ -49,9 +49,8 @@ sett=${BINARY:-$work/sett}
 [ -n "${BINARY:-}" ] || CGO_ENABLED=0 go build -o "$sett" ./cmd/sett
 pass "prepared, $(prometheus --version 2>&1 | sed -n '1s/ (.*//p')"
 
-promtool check config deploy/observe/prometheus.yml
 promtool test rules deploy/observe/alerts_test.yml
-pass "the configuration is valid, and each alert fires when it should"
+pass "each alert fires when it should"
 
 # await WHAT COMMAND…: repeats the command until it succeeds. All waits together take 50 s at most.
 deadline=$((SECONDS + 50))
@@ -70,33 +69,69 @@ await() {
   done
 }
 
-"$sett" dev --http-base 0 --data-dir "$work/data" >"$work/sett.log" 2>&1 &
-pids+=($!)
-await "the cluster takes writes" grep -q Ctrl-C "$work/sett.log"
-mapfile -t nodes < <(sed -n 's/^ *sett status --endpoints //p' "$work/sett.log" | tr , '\n')
+# start ID FLAG…: starts a node, and notes its addresses.
+nodes=() probes=()
+start() {
+  local log=$work/$1.log
+  "$sett" serve --id "$1" --data-dir "$work/$1" --log-format json --http-addr 127.0.0.1:0 --probe-addr 127.0.0.1:0 \
+    --raft-addr 127.0.0.1:0 --gossip-addr 127.0.0.1:0 --cluster-secret-file "$work/secret" \
+    --tls-cert "$work/certs/server.pem" --tls-key "$work/certs/server-key.pem" "${@:2}" >"$log" 2>&1 &
+  pids+=($!)
+  await "$1 starts" grep -qs '"node started"' "$log"
+  nodes+=("$(logged "$1" "node started" http)")
+  probes+=("$(logged "$1" "serving probes and metrics" addr)")
+}
+# logged ID MESSAGE KEY: prints a value of a line in a node's log.
+logged() { grep -m 1 "\"$2\"" "$work/$1.log" | jq -r ".$3"; }
+is_ready() { SETT_PROBE_ADDR=$1 "$sett" health >"$work/response" 2>&1; }
 
+"$sett" secret new --file "$work/secret" >"$work/setup.log" 2>&1
+"$sett" cert "$work/certs" 127.0.0.1 >>"$work/setup.log" 2>&1
+start node1 --bootstrap-expect 1
+seed=$(logged node1 "node started" gossip)
+start node2 --join "$seed"
+start node3 --join "$seed"
+for probe in "${probes[@]}"; do await "$probe is ready" is_ready "$probe"; done
+
+token=
+admin() { SETT_TOKEN=$token "$sett" "$@" --endpoints "https://${nodes[0]}" --cacert "$work/certs/ca.pem" 2>>"$work/setup.log"; }
+token=$(admin auth enable)
 mkdir "$work/observe"
-cp deploy/observe/*.yml "$work/observe"
-sed -i -e 's/_interval: .*/_interval: 1s/' -e "s|node1:8080|${nodes[0]#http://}|" \
-  -e "s|node2:8080|${nodes[1]#http://}|" -e "s|node3:8080|${nodes[2]#http://}|" "$work/observe/prometheus.yml"
-prometheus --config.file="$work/observe/prometheus.yml" --storage.tsdb.path="$work/tsdb" \
-  --web.listen-address=127.0.0.1:0 >"$work/prometheus.log" 2>&1 &
-pids+=($!)
-address() { grep -om 1 'address=127.0.0.1:[1-9][0-9]*' "$work/prometheus.log"; }
-await "Prometheus listens" address >"$work/address"
-prometheus=http://$(sed 's/address=//' "$work/address")
+cp deploy/observe/*.yml "$work/certs/ca.pem" "$work/observe"
+admin policy put metrics --cluster debug >/dev/null
+admin token create prometheus --policy metrics >"$work/observe/token"
+request() { curl -s --max-time 5 --cacert "$work/certs/ca.pem" "$@"; }
+[ "$(request -o /dev/null -w '%{http_code}' "https://${nodes[0]}/metrics")" = 401 ]
+pass "the cluster requires TLS and a token"
 
-# ask PATH FILTER [CURL-OPTION…]: asks Prometheus, and reports whether the response fits the filter.
+# scrape NAME PORT ADDRESS…: starts a Prometheus with NAME.yml, whose targets on PORT become the addresses.
+scrape() {
+  local config=$work/observe/$1.yml
+  grep -q "\"node1:$2\", \"node2:$2\", \"node3:$2\"" "$config" || { echo "$1.yml does not scrape port $2 of docker-compose.yml"; exit 1; }
+  promtool check config "$config"
+  sed -i -e 's/_interval: .*/_interval: 1s/' -e "s|node1:$2|$3|" -e "s|node2:$2|$4|" -e "s|node3:$2|$5|" "$config"
+  prometheus --config.file="$config" --storage.tsdb.path="$work/$1" --web.listen-address=127.0.0.1:0 >"$work/$1.log" 2>&1 &
+  pids+=($!)
+}
+scrape prometheus-tls 8080 "${nodes[@]}"
+scrape prometheus "$(sed -n 's/^ *SETT_PROBE_ADDR: .*://p' docker-compose.yml)" "${probes[@]}"
+
+# ask PATH FILTER [CURL-OPTION…]: asks the Prometheus at $prometheus, and reports whether the response fits the filter.
 ask() {
   curl -s --max-time 5 --get "${@:3}" "$prometheus/api/v1/$1" >"$work/response" && jq -e "$2" "$work/response" >/dev/null
 }
-await "all nodes are scraped" ask targets '.data.activeTargets | length == 3 and all(.health == "up")'
-pass "Prometheus scrapes three nodes"
+address() { grep -som 1 'address=127.0.0.1:[1-9][0-9]*' "$work/$1.log"; }
+for name in prometheus-tls prometheus; do
+  await "Prometheus listens" address $name >"$work/address"
+  prometheus=http://$(sed 's/address=//' "$work/address")
+  await "$name.yml scrapes all nodes" ask targets '.data.activeTargets | length == 3 and all(.health == "up")'
+  pass "$name.yml scrapes three nodes"
+done
 
 # The requests that the dashboard shows: a write, a read and an error.
 send_requests() {
-  curl -s --max-time 5 -X PUT --data-binary value "${nodes[0]}/v1/kv/key"
-  curl -s --max-time 5 "${nodes[1]}/v1/kv/key" "${nodes[2]}/v1/kv/missing" >/dev/null
+  request -H "Authorization: Bearer $token" -X PUT --data-binary value "https://${nodes[0]}/v1/kv/key"
+  request -H "Authorization: Bearer $token" "https://${nodes[1]}/v1/kv/key" "https://${nodes[2]}/v1/kv/missing" >/dev/null
 }
 has_data() {
   send_requests

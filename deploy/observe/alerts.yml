@@ -9,6 +9,14 @@ groups:
           summary: "{{ $labels.instance }} does not respond"
           description: Look at its /readyz and its log.
 
+      # probe-addr responds while a node starts, so SettNodeDown misses one that is stuck there.
+      - alert: SettNodeNotReady
+        expr: sett_ready == 0
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} runs but is not ready"
+          description: Its /readyz names the cause.
+
       - alert: SettNoLeader
         expr: (sum(sett_is_leader) or vector(0)) == 0
         for: 15s

@@ -27,6 +27,21 @@ tests:
               summary: The cluster has no leader and takes no writes
               description: Start the voters that are down, or repair the network between them.
 
+  - name: node1 needs a minute to start, and node2 never finishes its start
+    interval: 5s
+    input_series:
+      - {series: 'sett_ready{job="sett", instance="node1"}', values: "0x12 1x72"}
+      - {series: 'sett_ready{job="sett", instance="node2"}', values: "0x84"}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: SettNodeNotReady}
+      - eval_time: 6m
+        alertname: SettNodeNotReady
+        exp_alerts:
+          - exp_labels: {job: sett, instance: node2}
+            exp_annotations:
+              summary: node2 runs but is not ready
+              description: Its /readyz names the cause.
+
   - name: node2 stops applying entries, and its disk fills up
     interval: 5s
     input_series:

@@ -229,7 +229,7 @@ func (c *Call) End() {
 	}
 	if ok, others := c.g.slow.Count(""); ok {
 		t := &c.Trace
-		c.g.cfg.Logger.Warn("slow request", "request_id", c.ID, "remote", c.Remote, "method", c.Method, "path", cmp.Or(c.Path, c.Route), "status", c.record.status, "took", took,
-			"forward", t.Forward, "queue", t.Queue, "replicate", t.Replicate, "apply", t.Apply, "read", t.Read, "others", others)
+		c.g.cfg.Logger.Warn("slow request", "request_id", c.ID, "method", c.Method, "path", cmp.Or(c.Path, c.Route), "status", c.record.status, "took", took,
+			"forward", t.Forward, "queue", t.Queue, "replicate", t.Replicate, "apply", t.Apply, "read", t.Read, "remote", c.Remote, "others", others)
 	}
 }

@@ -277,7 +277,7 @@ func TestFrontEndsShareTheLimits(t *testing.T) {
 			}
 			defer held.Close()
 			c := dial(t, web)
-			fmt.Fprint(c, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
+			fmt.Fprint(c, "GET /v1/status HTTP/1.1\r\nHost: localhost\r\n\r\n")
 			if status, err := bufio.NewReader(c).ReadString('\n'); !strings.Contains(status, " 429 ") {
 				t.Errorf("HTTP beside a connection of the other front end: %q, %v; want 429", status, err)
 			}

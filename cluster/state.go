@@ -261,7 +261,10 @@ func decodeState(raw []byte) (*durable, error) {
 // Describe returns the state as lines for people.
 func (s *State) Describe() string {
 	d := s.load()
-	text := fmt.Sprintf("cluster: %s, feature level up to %d", cmp.Or(d.ClusterID, "none"), d.FeatureLevel)
+	text := "cluster: " + cmp.Or(d.ClusterID, "none")
+	if d.FeatureLevel != 0 {
+		text += fmt.Sprintf(", feature level up to %d", d.FeatureLevel)
+	}
 	if !d.Started {
 		text += "; this node has no data of it yet"
 	}

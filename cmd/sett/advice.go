@@ -15,7 +15,6 @@ var ownAdvice = strings.NewReplacer(
 	wire.AdviceReadiness, "sett status shows the state of each node",
 	wire.AdviceSameKey, "a retry is safe if both runs have the same --idempotency-key",
 	wire.AdviceTimeout, "--timeout (or SETT_TIMEOUT) sets the time limit",
-	wire.AdvicePages+"; with sett del, use --paged", "with sett del, use --paged",
 	wire.AdvicePages, "sett del --prefix with --paged deletes a range in pages",
 	wire.NoSuchResource, "the nodes at --endpoints run an older version of sett, which lacks this command; upgrade them",
 	"in pages, atomic=0)", "in pages, with --paged)",

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/input"
 )
 
 // auditRecord has the fields of a line of the audit log that the table shows.
@@ -59,14 +59,18 @@ out.
 		}
 		in := a.in
 		if len(args) > 0 && args[0] != "-" {
-			f, err := os.Open(args[0])
+			path, err := input.Path(args[0])
+			if err != nil {
+				return usagef("bad FILE %q: %w", args[0], err)
+			}
+			f, err := os.Open(path)
 			if err != nil {
 				return err
 			}
 			defer f.Close()
 			in = f
 		}
-		return printAudit(a.out, output, in, func(r *auditRecord) bool {
+		return printAudit(a.out, output, input.Text(in), func(r *auditRecord) bool {
 			return (token == "" || r.Token == token) && (!refused || r.Outcome == "refused") && !r.Time.Before(from)
 		})
 	}
@@ -80,10 +84,10 @@ func parseSince(text string) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
-	if t, err := time.Parse(time.RFC3339, text); err == nil {
+	if t, err := time.Parse(time.RFC3339, strings.ToUpper(strings.TrimSpace(text))); err == nil {
 		return t, nil
 	}
-	d, err := config.ParseDuration(text)
+	d, err := input.Duration(text)
 	if err != nil {
 		return time.Time{}, usagef("bad value %q for --since: want a duration such as 2h, or a time such as 2026-01-02T15:04:05Z", text)
 	}

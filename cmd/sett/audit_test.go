@@ -50,3 +50,11 @@ func TestAuditCommand(t *testing.T) {
 		t.Errorf("a file that is no audit log: %+v", r)
 	}
 }
+
+func TestAuditShowsOneSpellingOfAKey(t *testing.T) {
+	t.Parallel()
+	log := "\ufeff" + `{"msg":"audit","target":"/v1/kv/shop%2Fa"}` + "\r\n" + `{"msg":"audit","target":"/v1/kv","query":"key=shop%2Fa"}` + "\r\n"
+	if r := sett(t, log, nil, "audit"); strings.Count(r.out, "shop/a") != 2 {
+		t.Errorf("%+v", r)
+	}
+}

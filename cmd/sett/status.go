@@ -33,7 +33,13 @@ On a terminal the table has the columns that fit into 100 characters. In a pipe,
 			return err
 		}
 		nodes := conn.nodes(ctx, s, false)
-		defer conn.warn(append(s.conflicts(), divergences(nodes)...))
+		warnings := append(s.conflicts(), divergences(nodes)...)
+		if conn.output != outputJSON && conn.output != outputRaw { // the reasons below the table need no repetition
+			warnings = slices.DeleteFunc(warnings, func(w string) bool {
+				return slices.ContainsFunc(nodes, func(n nodeHealth) bool { return n.Reason == w })
+			})
+		}
+		defer conn.warn(warnings)
 		if conn.output == outputJSON {
 			return printJSON(a.out, nodes)
 		}

@@ -125,7 +125,7 @@ func (s survey) noQuorum() string {
 func (s survey) conflicts() (list []string) {
 	for _, r := range s.reports {
 		if s.foreign(&r) {
-			list = append(list, fmt.Sprintf("--endpoints names two clusters: %s at %s belongs to %s, but %s to %s, which is the one shown. "+
+			list = append(list, fmt.Sprintf("--endpoints names two clusters: %s at %s belongs to %s, but %s to %s, which this command describes. "+
 				"Use the endpoints of one cluster only", r.Node, r.Endpoint, r.Cluster.ID, s.best.Node, s.best.Cluster.ID))
 		}
 	}

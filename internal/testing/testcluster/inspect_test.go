@@ -98,7 +98,7 @@ func TestInspect(t *testing.T) {
 		}
 	}
 	for line := range strings.Lines(out.String()) {
-		if strings.ContainsAny(line, "{}") && !strings.Contains(line, "LogConfiguration") {
+		if strings.ContainsAny(line, "{}") {
 			t.Errorf("a line has a struct: %s", line)
 		}
 	}

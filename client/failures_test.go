@@ -1,0 +1,110 @@
+package client_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+// byHost is a network without sockets. The host of an endpoint names the state of its node.
+type byHost struct{}
+
+func (byHost) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	fail := func(status int, code kv.Code, detail string) {
+		problem(status, map[string]any{"code": code, "detail": detail})(w, r)
+	}
+	switch strings.TrimRight(r.URL.Host, "0123456789") {
+	case "dead":
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+	case "frozen":
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	case "leaderless":
+		fail(503, kv.CodeNoLeader, "no quorum")
+	case "removed":
+		fail(503, kv.CodeNotReady, "it was removed")
+	case "corrupt":
+		fail(500, kv.CodeCorruption, "a block is corrupt")
+	case "old":
+		fail(404, kv.CodeNotFound, wire.NoSuchResource)
+	default:
+		respondWith(200, `{"id":"good"}`)(w, r)
+	}
+	return w.Result(), nil
+}
+
+// statusVia reads a status through the endpoints on a simulated clock.
+func statusVia(t *testing.T, timeout time.Duration, endpoints string) (s kv.Status, err error) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		var c *client.Client
+		if c, err = client.New(client.Config{Endpoints: strings.Fields(endpoints), Timeout: timeout, HTTPClient: &http.Client{Transport: byHost{}}}); err != nil {
+			t.Fatal(err)
+		}
+		s, err = c.Status(context.Background())
+	})
+	return s, err
+}
+
+func TestCallReachesTheLastEndpoint(t *testing.T) {
+	t.Parallel()
+	for _, endpoints := range []string{"dead good", "frozen good", "frozen1 frozen2 frozen3 frozen4 good", "removed leaderless good", "corrupt good", "old good"} {
+		for _, timeout := range []time.Duration{time.Second, client.DefaultTimeout} {
+			if s, err := statusVia(t, timeout, endpoints); err != nil || s.ID != "good" {
+				t.Errorf("%s within %v: %q, %v", endpoints, timeout, s.ID, err)
+			}
+		}
+	}
+}
+
+func TestErrorNamesTheLostQuorumInAnyOrder(t *testing.T) {
+	t.Parallel()
+	for _, endpoints := range []string{"leaderless dead1 dead2", "dead1 leaderless dead2", "dead1 dead2 leaderless", "leaderless frozen", "frozen leaderless", "leaderless removed", "leaderless old"} {
+		if _, err := statusVia(t, client.DefaultTimeout, endpoints); !errors.Is(err, kv.ErrNoLeader) || kv.AsError(err).Msg != "no quorum" {
+			t.Errorf("%s: %v", endpoints, err)
+		}
+	}
+}
+
+func TestErrorNamesEveryDeadEndpoint(t *testing.T) {
+	t.Parallel()
+	_, err := statusVia(t, client.DefaultTimeout, "dead1 dead2")
+	if msg := kv.AsError(err).Msg; !errors.Is(err, kv.ErrNotReady) || !strings.Contains(msg, "dead1") || !strings.Contains(msg, "dead2") {
+		t.Error(err)
+	}
+}
+
+func TestErrorNamesAMistakeWithTLS(t *testing.T) {
+	t.Parallel()
+	secure := httptest.NewUnstartedServer(respondWith(200, "ok"))
+	secure.Config.ErrorLog = log.New(io.Discard, "", 0)
+	secure.StartTLS()
+	defer secure.Close()
+	plain := newNode(t, respondWith(200, "ok"))
+	for endpoint, want := range map[string]string{
+		secure.URL: "trust the authority",
+		strings.Replace(plain.URL, "http:", "https:", 1): "begin the endpoint with http://",
+	} {
+		if err := dial(t, time.Minute, endpoint).Ready(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", endpoint, err, want)
+		}
+	}
+	refusing := newRawNode(t, foreign(400, "Client sent an HTTP request to an HTTPS server.\n"))
+	if err := dial(t, time.Minute, refusing).Ready(t.Context()); err == nil || !strings.Contains(err.Error(), "begin the endpoint with https://") {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,66 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/settkv/sett/kv"
+)
+
+func TestDiagnosisGivesSafeAdvice(t *testing.T) {
+	t.Parallel()
+	var (
+		up        = finding{voter: true, up: true}
+		replica   = finding{up: true}
+		down      = finding{voter: true, cause: "n3 is down", remedy: startIt}
+		secret    = finding{voter: true, cause: "n2 has another secret", remedy: "give it the secret"}
+		recovered = finding{voter: true, cause: "n2 was recovered", cluster: "c2", recovered: true}
+		stranger  = finding{voter: true, cause: "n2 is in c2", cluster: "c2"}
+	)
+	const startVoters, moveAway = "start or reconnect the missing voters", "move its data directory away"
+	for name, test := range map[string]struct {
+		findings    []finding
+		want, never string
+		replaced    bool
+	}{
+		"election":           {[]finding{up, up, down}, "2 of 3 voters respond: wait for the election", "recover", false},
+		"no quorum":          {[]finding{up, down, down}, startVoters, moveAway, false},
+		"replicas":           {[]finding{up, replica, replica, down, down}, "1 of 3 voters respond, and 2 are needed", moveAway, false},
+		"other secret":       {[]finding{up, secret, down}, "give it the secret", moveAway, false},
+		"recovered":          {[]finding{up, recovered, down}, moveAway, startVoters, true},
+		"restored":           {[]finding{up, stranger, down}, "If that cluster was restored or recovered", startVoters, false},
+		"recovered by error": {[]finding{up, recovered, up}, "wait for the election", moveAway, false},
+	} {
+		if d := diagnose(test.findings); !strings.Contains(d.text, test.want) || strings.Contains(d.text, test.never) || d.replaced != test.replaced {
+			t.Errorf("%s: %+v", name, d)
+		}
+	}
+}
+
+// The nodes of this test have set no report, and respond as older versions do.
+func TestReportsOfOlderAndStoppedNodes(t *testing.T) {
+	t.Parallel()
+	nodes := form(t, newFakeRaft(), 3)
+	nodes[0].ReportWith(func() Report { return Report{Status: kv.Status{Keys: 7}} })
+	nodes[1].full.Store(true)
+	nodes[2].stop(t)
+	var r []kv.NodeReport
+	eventually(t, "n2 responds", func() bool { r = nodes[0].Reports(t.Context()); return len(r) == 3 && r[1].Responded })
+	if r[0].Status == nil || r[0].Status.Keys != 7 {
+		t.Errorf("the asked node: %+v", r[0])
+	}
+	if r[1].Status != nil || len(r[1].Checks) != 1 || r[1].Checks[0].OK {
+		t.Errorf("the older node with a full disk: %+v", r[1])
+	}
+	if r[2].Responded || !strings.HasPrefix(r[2].Problem, "n3 does not respond to n1") {
+		t.Errorf("the stopped node: %+v", r[2])
+	}
+}
+
+func TestReadinessNamesAnotherSecret(t *testing.T) {
+	t.Parallel()
+	r := newFakeRaft()
+	member := startNode(t, r, "member", func(c *Config) { c.GossipKeys = [][]byte{make([]byte, 32)} })
+	joiner := startNode(t, r, "joiner", func(c *Config) { c.GossipKeys = [][]byte{[]byte(strings.Repeat("x", 32))}; joining(member)(c) })
+	eventually(t, "the joiner names the cause", func() bool { return detailHas(joiner, false, "does not have the same cluster-secret") })
+}

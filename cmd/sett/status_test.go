@@ -1,0 +1,183 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"math"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/internal/testing/faultnet"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+// viewer is a fake node with a view of its cluster. Its members advertise addresses at which nothing listens, as containers do for
+// their host.
+type viewer struct {
+	id, cluster, leader string
+	members             []string
+	removed             bool
+}
+
+func (v viewer) start(t *testing.T) string {
+	status := func(id string) *kv.Status {
+		return &kv.Status{ID: id, ServerID: "s-" + id, Revision: 7, Keys: 3, Version: "v1"}
+	}
+	view := wire.ClusterWithHealth{Health: &kv.ClusterHealth{Quorum: v.leader != ""}}
+	view.ID, view.Leader, view.Settings = v.cluster, v.leader, wire.NewSettings(kv.ClusterSettings{})
+	if v.leader == "" {
+		view.Health.Reason = "the voters are gone"
+	}
+	for _, id := range v.members {
+		view.Members = append(view.Members, kv.Member{ID: id, ServerID: "s-" + id, HTTPAddr: faultnet.DeadAddr(t), State: kv.StateAlive})
+		view.Health.Nodes = append(view.Health.Nodes, kv.NodeReport{ID: id, ServerID: "s-" + id, Responded: true, Status: status(id)})
+	}
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Sett-Node", v.id)
+		refuse := func(code kv.Code, msg string) {
+			p := wire.NewProblem(kv.NotApplied(code, "%s", msg))
+			w.Header().Set("Content-Type", wire.ProblemType)
+			w.WriteHeader(p.Status)
+			_ = json.NewEncoder(w).Encode(p)
+		}
+		switch path := r.URL.Path; {
+		case v.removed:
+			refuse(kv.CodeNotReady, "it was removed")
+		case path == "/readyz" && v.leader == "":
+			refuse(kv.CodeNotReady, "no leader")
+		case path == "/v1/status":
+			_ = json.NewEncoder(w).Encode(status(v.id))
+		case path == "/v1/cluster":
+			_ = json.NewEncoder(w).Encode(view)
+		case path == "/v1/pins":
+			refuse(kv.CodeForbidden, "the token lacks the permission members")
+		case path == "/v1/snapshot":
+			w.Header().Set("Content-Encoding", "zstd")
+			_, _ = backup.WriteCompressed(w, emptyBackup{})
+		}
+	}))
+	t.Cleanup(s.Close)
+	return s.URL
+}
+
+// settAt runs a command line that may print warnings.
+func settAt(t *testing.T, line string, endpoints ...string) result {
+	var out, stderr bytes.Buffer
+	a := &app{out: &out, err: &stderr, environ: []string{"SETT_TIMEOUT=1m", "SETT_ENDPOINTS=" + strings.Join(endpoints, ",")}}
+	code := a.run(t.Context(), strings.Fields(line))
+	return result{code, out.String(), stderr.String()}
+}
+
+func TestMembersBehindUnreachableAddressesAreHealthy(t *testing.T) {
+	t.Parallel()
+	n1 := viewer{id: "n1", cluster: "c", leader: "n1", members: []string{"n1", "n2", "n3"}}.start(t)
+	r := settAt(t, "status --output json", n1)
+	var nodes []nodeHealth
+	if err := json.Unmarshal([]byte(r.out), &nodes); err != nil || len(nodes) != 3 {
+		t.Fatalf("%+v: %v", r, err)
+	}
+	for i, n := range nodes {
+		if n.ID != fmt.Sprint("n", i+1) || n.Health != healthReady || n.Keys != 3 {
+			t.Errorf("%+v", n)
+		}
+	}
+	for _, line := range []string{"snapshot rolling " + t.TempDir(), "snapshot save --from n2 -"} {
+		if r := settAt(t, line, n1); r.code == exitDone || !strings.Contains(r.stderr, "n2 is healthy") || strings.Contains(r.stderr, "remove") {
+			t.Errorf("%s: %+v", line, r)
+		}
+	}
+}
+
+func TestRollingNeedsNoPin(t *testing.T) {
+	t.Parallel()
+	n1 := viewer{id: "n1", cluster: "c", leader: "n1", members: []string{"n1"}}.start(t)
+	if r := settAt(t, "snapshot rolling "+t.TempDir(), n1); r.code != exitDone || !strings.Contains(r.out, "n1-7.backup") {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestClusterCommandsUseTheBestEndpoint(t *testing.T) {
+	t.Parallel()
+	good := viewer{id: "n2", cluster: "new", leader: "n2", members: []string{"n2"}}.start(t)
+	for name, first := range map[string]string{
+		"dead":        faultnet.DeadAddr(t),
+		"removed":     viewer{id: "n1", removed: true}.start(t),
+		"waiting":     viewer{id: "n1"}.start(t),
+		"left behind": viewer{id: "n1", cluster: "old", members: []string{"n1", "n2", "n3"}}.start(t),
+	} {
+		for line, want := range map[string]string{"members": "\nn2 ", "status": "\nn2 ", "health --cluster": "1 of 1 members"} {
+			r := settAt(t, line, first, good)
+			if r.code != exitDone || !strings.Contains(r.out, want) || strings.Contains(r.out, "n3") || strings.Contains(r.stderr, "two clusters") != (name == "left behind") {
+				t.Errorf("%s after a %s endpoint: %+v", line, name, r)
+			}
+		}
+	}
+}
+
+func TestClusterHealthFails(t *testing.T) {
+	t.Parallel()
+	leaderless := viewer{id: "n1", cluster: "c", members: []string{"n1", "n2", "n3"}}.start(t)
+	for want, endpoints := range map[string][]string{
+		"the voters are gone": {faultnet.DeadAddr(t), leaderless},
+		"cannot connect":      {faultnet.DeadAddr(t)},
+		"both clusters accept writes": {
+			viewer{id: "n1", cluster: "a", leader: "n1", members: []string{"n1"}}.start(t),
+			viewer{id: "n2", cluster: "b", leader: "n2", members: []string{"n2"}}.start(t),
+		},
+	} {
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
+			if r := settAt(t, "health --cluster", endpoints...); r.code != exitOther || !strings.Contains(r.stderr, want) {
+				t.Errorf("%+v", r)
+			}
+		})
+	}
+	if r := settAt(t, "members", leaderless); r.code != exitDone || !strings.Contains(r.stderr, "the voters are gone") {
+		t.Errorf("members: %+v", r)
+	}
+}
+
+func TestStatusFitsATerminal(t *testing.T) {
+	t.Parallel()
+	for _, id := range []string{"n1", strings.Repeat("long-", 25) + "1"} {
+		n := nodeHealth{Health: healthNotReady, Lag: 1 << 30, direct: true, Status: kv.Status{
+			ID: id, Role: kv.RoleCandidate, Term: 12345, Revision: 1 << 40, Keys: 1 << 30, UptimeS: math.MaxInt32, Version: "v0.0.0-20260102030405-0123456789ab+dirty",
+		}}
+		var out strings.Builder
+		if err := printTable(&out, outputTable, statusTable([]nodeHealth{n, {Endpoint: "http://a:1", Health: unreachable + " (gone to the leader)"}}, true)); err != nil {
+			t.Fatal(err)
+		}
+		text := out.String() + wrap(strings.Repeat("a reason ", 40), terminalWidth)
+		for line := range strings.SplitSeq(text, "\n") {
+			if len(line) > terminalWidth {
+				t.Errorf("%d characters: %s", len(line), line)
+			}
+		}
+		for _, want := range []string{"1  ", "not ready", "candidate", "1099511627776", "http://a:1"} {
+			if !strings.Contains(text, want) {
+				t.Errorf("%q is missing:\n%s", want, text)
+			}
+		}
+	}
+	const all = "ID HEALTH ROLE TERM LEADER REVISION KEYS APPLIED COMMIT LAG LIVE HISTORY DATA LOG OTHER FREE UPTIME VERSION LEVEL ENDPOINT"
+	r := settAt(t, "status", viewer{id: "n1"}.start(t))
+	if header, _, _ := strings.Cut(r.out, "\n"); strings.Join(strings.Fields(header), " ") != all {
+		t.Errorf("in a pipe: %+v", r)
+	}
+}
+
+func TestStatusWarnsOfDifferentData(t *testing.T) {
+	t.Parallel()
+	node := func(id string, rev kv.Revision, hash string) nodeHealth {
+		return nodeHealth{member: &kv.Member{}, Status: kv.Status{ID: id, Digest: kv.Digest{Revision: rev, Hash: hash}}}
+	}
+	got := divergences([]nodeHealth{node("n1", 5, "a"), node("n2", 4, "b"), node("n3", 5, "a"), node("n4", 5, ""), node("n5", 5, "c")})
+	if len(got) != 1 || !strings.HasPrefix(got[0], "n1 and n5 hold different data at revision 5") {
+		t.Errorf("%q", got)
+	}
+}

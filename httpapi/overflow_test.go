@@ -2,6 +2,8 @@ package httpapi_test
 
 import (
 	"bufio"
+	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -12,17 +14,22 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// wantOnNewConn sends the head of a request on a new connection, and checks the status and a part of the body.
+// wantOnNewConn sends the head of a request on a new connection, and checks the status and a part of the body. It retries, because
+// a full server waits only a moment for the request.
 func wantOnNewConn(t *testing.T, addr, head string, status int, text string) {
 	t.Helper()
-	c := dial(t, addr)
-	defer c.Close()
-	send(t, c, head+"\r\nHost: h\r\n\r\n")
-	if resp, body := readResponse(t, bufio.NewReader(c)); resp.StatusCode != status || !strings.Contains(body, text) {
-		t.Errorf("%s: %d %q, want %d %q", head, resp.StatusCode, body, status, text)
-	} else if strings.Contains(head, "/livez") && status == http.StatusOK && resp.Header.Get("Sett-Node") == "" {
-		t.Errorf("%s: no Sett-Node, which the client requires", head)
-	}
+	eventually(t, fmt.Sprintf("%q gets %d %q", head, status, text), func() bool {
+		c := dial(t, addr)
+		defer c.Close()
+		_, _ = io.WriteString(c, head+"\r\nHost: h\r\n\r\n")
+		resp, err := http.ReadResponse(bufio.NewReader(c), nil)
+		if err != nil {
+			return false
+		}
+		body, _ := io.ReadAll(resp.Body)
+		named := resp.Header.Get("Sett-Node") != "" // the client requires that of a probe
+		return resp.StatusCode == status && strings.Contains(string(body), text) && (named || text != "ok\n")
+	})
 }
 
 func TestFullNodeServesLivezAndKeepsEventSourcesAlive(t *testing.T) {

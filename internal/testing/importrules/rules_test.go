@@ -96,7 +96,7 @@ var ours = map[string][]string{
 // oursInTests lists the packages that only the test files of a package may import.
 var oursInTests = map[string][]string{
 	"client":                       {"internal/testing/faultnet"},
-	"cmd/sett":                     {"internal/testing/faultnet"},
+	"cmd/sett":                     {"internal/testing/faultnet", "internal/testing/crash"},
 	everywhere:                     {"internal/testing/long", "internal/testing/nocloud"},
 	"internal/gate":                {"config", "httpapi", "node", "internal/sleep", "internal/testing/testnode"},
 	"httpapi":                      {"config", "node", "replica", "internal/testing/testnode"},

@@ -2,12 +2,63 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net/http"
+	"net/url"
+	"strconv"
 	"time"
 
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
+
+// HistoryOptions are the options of History. With a Revision, the history begins at that revision instead of the newest.
+type HistoryOptions struct {
+	kv.ReadOptions
+	// Limit is the largest number of changes in a page, from 1 to kv.MaxRangeLimit. 0 means the server's default,
+	// 1000. A page also ends at 1 MiB.
+	Limit int
+	// After is HistoryPage.Next of the previous page.
+	After string
+}
+
+// HistoryPage is a part of the history of a key. If More is true, Next is the HistoryOptions.After of the next page.
+type HistoryPage struct {
+	kv.History
+	Next string
+}
+
+// History reads a page of the changes of a key that the cluster still keeps, the newest first. The page is empty if there are
+// none. History returns kv.ErrCompacted if the revision at which the page would begin has been compacted.
+func (c *Client) History(ctx context.Context, key string, o HistoryOptions) (HistoryPage, error) {
+	r := read("/v1/history")
+	r.query, r.forwarded = url.Values{"key": {key}}, o.Consistency == kv.Leader
+	setReadOptions(r.query, o.ReadOptions)
+	if o.Limit != 0 {
+		r.query.Set("limit", strconv.Itoa(o.Limit))
+	}
+	if o.After != "" {
+		r.query.Set("after", o.After)
+	}
+	a, err := c.do(ctx, r)
+	if err != nil {
+		return HistoryPage{}, needsUpgrade(err, "list the history of a key")
+	}
+	h, next, err := wire.ParseHistory(a.body)
+	if err != nil {
+		return HistoryPage{}, r.unreadable(a, err)
+	}
+	return HistoryPage{h, next}, nil
+}
+
+// needsUpgrade explains the error of a route that never responds with "not found", except on an older node that lacks it.
+// A caller must not take that response for a missing key or token.
+func needsUpgrade(err error, action string) error {
+	if errors.Is(err, kv.ErrNotFound) {
+		return kv.Errorf(kv.CodeInternal, "the node runs a version of Sett that can't %s; upgrade it, or use another node", action)
+	}
+	return err
+}
 
 // Compact deletes the history before rev. rev is then the oldest readable revision, unless a
 // pin protects an older one.

@@ -3,12 +3,57 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
+	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
 
-const pinPrefix = "/v1/pins/"
+const (
+	pinPrefix = "/v1/pins/"
+	// defaultHistoryLimit is the number of changes in a page, unless the request names another.
+	defaultHistoryLimit = 1000
+)
+
+// getHistory serves GET /v1/history. It returns a page of the changes of a key, the newest first.
+func (s *Server) getHistory(ctx context.Context, x *exchange) error {
+	if !x.params.has("key") {
+		return badParam("key", "it is missing; name the key, as in /v1/history?key=app/mode")
+	}
+	opts, err := x.params.readOptions()
+	limit, badLimit := x.params.number("limit", 1, kv.MaxRangeLimit, defaultHistoryLimit)
+	if err := cmp.Or(err, badLimit); err != nil {
+		return err
+	}
+	if x.params.has("after") {
+		if opts.Revision, err = parseHistoryCursor(x.params["after"], s.clusterID()); err != nil {
+			return err
+		}
+	}
+	h, err := x.session.History(ctx, kv.HistoryQuery{Key: x.params["key"], Limit: limit, ReadOptions: opts})
+	if err != nil {
+		return err
+	}
+	cursor := ""
+	if h.More {
+		cursor = fmt.Sprintf("%d.%s", h.Changes[len(h.Changes)-1].Revision-1, s.clusterID())
+	}
+	return x.writeParts(func(buf []byte, next func([]byte) []byte) []byte { return wire.AppendHistory(buf, &h, cursor, next) })
+}
+
+// parseHistoryCursor returns the revision at which a history continues. The cursor names its cluster, because a revision
+// means nothing in another one.
+func parseHistoryCursor(cursor, cluster string) (kv.Revision, error) {
+	number, from, _ := strings.Cut(cursor, ".")
+	rev, err := strconv.ParseUint(number, 10, 64)
+	if err != nil || rev == 0 || from != cluster {
+		return 0, badParam("after", "it does not continue a history of this cluster; copy \"next\" from the last page")
+	}
+	return kv.Revision(rev), nil
+}
 
 // postCompact serves POST /v1/compact. It removes the history below a revision that no pin holds.
 func (s *Server) postCompact(ctx context.Context, x *exchange) error {

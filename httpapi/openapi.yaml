@@ -564,6 +564,47 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
 
+  /v1/history:
+    parameters: *common
+    get:
+      tags: [history]
+      operationId: getHistory
+      summary: The changes of a key, the newest first
+      description: It needs the permission to read the key. With revision, the list begins at that revision. A page also ends at 1 MiB.
+      parameters:
+        - {name: key, in: query, required: true, description: in a query + is a space, schema: {type: string, minLength: 1}, example: app/mode}
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
+        - {name: after, in: query, description: the previous page's next, schema: {type: string}}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/max_staleness"}
+        - {$ref: "#/components/parameters/min_revision"}
+        - {$ref: "#/components/parameters/revision"}
+      responses:
+        "200":
+          description: A page of changes. It is empty if the key has not existed since oldest_revision.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [revision, oldest_revision, changes, more]
+                additionalProperties: false
+                properties:
+                  revision: {$ref: "#/components/schemas/Revision"}
+                  oldest_revision: {$ref: "#/components/schemas/Revision", description: "every later change is kept; of the others, only the put that was current at this revision"}
+                  changes: {type: array, items: {$ref: "#/components/schemas/Event"}}
+                  more: {type: boolean}
+                  next: {type: string, description: "the cursor, if there is more"}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "410": {$ref: "#/components/responses/Compacted"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+
   /v1/usage:
     parameters: *common
     get:
@@ -804,6 +845,35 @@ paths:
         "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
+
+  /v1/auth/whoami:
+    parameters: *common
+    get:
+      tags: [access]
+      operationId: getWhoami
+      summary: The caller's token and its policy
+      description: It needs no permission.
+      responses:
+        "200":
+          description: The caller. While requests need no token, it has only auth_enabled.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [auth_enabled]
+                additionalProperties: false
+                properties:
+                  auth_enabled: {type: boolean}
+                  name: {type: string, description: the name of the token}
+                  policy: {$ref: "#/components/schemas/Policy"}
+                  expires_at: {type: string, format: date-time}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
 
   /v1/auth/enable:
     parameters: *common
@@ -1415,26 +1485,28 @@ components:
         - {type: object, required: [delete_base64], additionalProperties: false, properties: {delete_base64: {$ref: "#/components/schemas/Base64"}}}
         - {type: object, required: [begin], properties: {begin: {const: true}}}
         - {$ref: "#/components/schemas/End"}
+    Event:
+      type: object
+      required: [type, revision, mod_revision]
+      oneOf: [{required: [key]}, {required: [key_base64]}]
+      additionalProperties: false
+      properties:
+        type: {enum: [put, delete, expire]}
+        revision: {$ref: "#/components/schemas/Revision"}
+        key: {type: string, minLength: 1}
+        key_base64: {$ref: "#/components/schemas/Base64"}
+        value: {type: string}
+        value_base64: {$ref: "#/components/schemas/Base64"}
+        create_revision: {$ref: "#/components/schemas/Revision"}
+        mod_revision: {$ref: "#/components/schemas/Revision"}
+        version: {type: integer, minimum: 1}
+        content_type: {type: string}
+        expires_at: {type: string, format: date-time}
+        previous: {$ref: "#/components/schemas/ItemOrNull"}
+        last: {const: true, description: this event is the last of its revision}
     WatchLine:
       oneOf:
-        - type: object
-          required: [type, revision, mod_revision]
-          oneOf: [{required: [key]}, {required: [key_base64]}]
-          additionalProperties: false
-          properties:
-            type: {enum: [put, delete, expire]}
-            revision: {$ref: "#/components/schemas/Revision"}
-            key: {type: string, minLength: 1}
-            key_base64: {$ref: "#/components/schemas/Base64"}
-            value: {type: string}
-            value_base64: {$ref: "#/components/schemas/Base64"}
-            create_revision: {$ref: "#/components/schemas/Revision"}
-            mod_revision: {$ref: "#/components/schemas/Revision"}
-            version: {type: integer, minimum: 1}
-            content_type: {type: string}
-            expires_at: {type: string, format: date-time}
-            previous: {$ref: "#/components/schemas/ItemOrNull"}
-            last: {const: true, description: this event is the last of its revision}
+        - {$ref: "#/components/schemas/Event"}
         - {type: object, required: [type, revision], additionalProperties: false, properties: {type: {const: progress}, revision: {$ref: "#/components/schemas/Revision"}}}
         - {type: object, required: [type, revision], additionalProperties: false, properties: {type: {const: restored}, revision: {$ref: "#/components/schemas/Revision"}}}
         - type: object

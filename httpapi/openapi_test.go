@@ -241,6 +241,7 @@ func (d *description) seeSuccess(t *testing.T) {
 		{req: "POST /v1/kv", headers: nd, status: 200, body: `{"begin":true,"by":"a test"}` + "\n" + `{"key":"b","value":"x","ttl":5,"content_type":"a/b"}` + "\n" + `{"key_base64":"/w==","value_base64":"AP8=","create_revision":2,"mod_revision":3,"version":3,"expires_at":"2031-01-02T03:04:05Z"}` + "\n" + `{"delete":"b"}` + "\n" + `{"delete_base64":"/w=="}` + "\n" + `{"end":true,"count":4,"revision":8}`},
 		{req: "DELETE /v1/kv?prefix=t/", status: 200}, {req: "DELETE /v1/kv?all=true&atomic=0", headers: []string{"Idempotency-Key: d"}, status: 200},
 		{req: "GET /v1/watch?prefix=b&from=3&previous=1", status: 200}, {req: "GET /v1/watch?key=b&from=2", headers: []string{"Accept: text/event-stream", "Last-Event-ID: 2"}, status: 200},
+		{req: "GET /v1/history?key=b", status: 200}, {req: "GET /v1/history?key=%ff&limit=1&consistency=stale", status: 200}, {req: "GET /v1/auth/whoami", status: 200},
 		{req: "POST /v1/pins", headers: []string{"Content-Type: application/json"}, body: `{"revision":3,"ttl":"1h"}`, status: 200},
 		{req: "POST /v1/compact", headers: []string{"Content-Type: application/json"}, body: `{"revision":4}`, status: 200},
 		{req: "GET /v1/pins?consistency=stale&max_staleness=5s&min_revision=1", status: 200}, {req: "DELETE /v1/pins/{pin}", status: 204}, {req: "GET /v1/pins", status: 200},
@@ -281,6 +282,7 @@ func (d *description) seeSuccess(t *testing.T) {
 	}
 	steps = append(steps,
 		step{req: "POST /v1/txn", body: `{"then":[{"touch":{"key":"none","ttl":60}}]}`, status: 404}, step{req: "POST /v1/txn", body: `{"then":[{"delete":{"key":"a"}}]}`, headers: []string{"Idempotency-Key: t"}, status: 409},
+		step{req: "GET /v1/history?key=b&revision=2", status: 410},
 		step{req: "GET /v1/kv?revision=2", status: 410}, step{req: "GET /v1/watch?from=2", status: 410}, step{req: "GET /v1/snapshot?since=2", status: 410}, step{req: "POST /v1/pins", body: `{"revision":2,"ttl":"1h"}`, status: 410}, step{req: "DELETE /v1/pins/none", status: 404},
 		step{req: "POST /v1/pins", body: `{"revision":2,"ttl":"1h"}`, headers: []string{"Idempotency-Key: t"}, status: 409}, step{req: "DELETE /v1/pins/none", headers: []string{"Idempotency-Key: t"}, status: 409},
 		step{req: "POST /v1/txn?revision=2", body: `{"then":[{"get":{"key":"a"}}]}`, status: 410},
@@ -327,6 +329,7 @@ func theRequests(backupFile string) []step {
 		{req: "POST /v1/cluster/members/n4/promote?"}, {req: "POST /v1/cluster/members/n4/demote?"}, {req: "POST /v1/cluster/transfer?", body: `{}`, headers: js},
 		{req: "PUT /v1/cluster/settings?", body: `{}`, headers: js}, {req: "GET /v1/status?"}, {req: "GET /badger/stats?"}, {req: "POST /v1/snapshot?"}, {req: "GET /v1/snapshot?"},
 		{req: "PUT /v1/snapshot?", body: backupFile, headers: []string{"Content-Type: application/octet-stream"}},
+		{req: "GET /v1/history?key=k&"}, {req: "GET /v1/auth/whoami?"},
 		{req: "GET /v1/usage?"}, {req: "GET /v1/quotas?"}, {req: "PUT /v1/quotas?", body: `{"prefix":"a/","keys":5}`, headers: js},
 		{req: "GET /v1/auth/policies?"}, {req: "GET /v1/auth/policies/p?"}, {req: "GET /v1/auth/tokens/t?"}, {req: "PUT /v1/auth/policies/p?", body: `{}`, headers: js}, {req: "DELETE /v1/auth/policies/p?"},
 		{req: "GET /v1/auth/tokens?"}, {req: "PUT /v1/auth/tokens/t?", body: aToken, headers: js}, {req: "DELETE /v1/auth/tokens/t?"}, {req: "POST /v1/auth/enable?", body: anAdmin, headers: js},
@@ -400,12 +403,12 @@ func (d *description) seeBadRequests(t *testing.T) {
 		}
 		redirect := s
 		redirect.req, redirect.status = s.req+"redirect=1", 307
-		if strings.HasPrefix(s.req, "GET /v1/kv") || strings.HasPrefix(s.req, "GET /v1/pins") || s.req == "GET /v1/usage?" || strings.HasPrefix(s.req, "GET /v1/snapshot") {
+		if strings.HasPrefix(s.req, "GET /v1/kv") || strings.HasPrefix(s.req, "GET /v1/pins") || s.req == "GET /v1/usage?" || s.req == "GET /v1/history?key=k&" || strings.HasPrefix(s.req, "GET /v1/snapshot") {
 			redirect.req += "&consistency=leader"
 		}
 		f.store.lead("n2", "127.0.0.1:1")
 		switch s.req {
-		case "GET /v1/watch?", "GET /v1/auth/policies?", "GET /v1/auth/tokens?", "GET /v1/auth/policies/p?", "GET /v1/auth/tokens/t?", "GET /v1/quotas?", "GET /v1/cluster?", "GET /v1/status?", "GET /badger/stats?", "POST /v1/snapshot?": // these concern only the node that is asked
+		case "GET /v1/watch?", "GET /v1/auth/whoami?", "GET /v1/auth/policies?", "GET /v1/auth/tokens?", "GET /v1/auth/policies/p?", "GET /v1/auth/tokens/t?", "GET /v1/quotas?", "GET /v1/cluster?", "GET /v1/status?", "GET /badger/stats?", "POST /v1/snapshot?": // these concern only the node that is asked
 		default:
 			d.see(t, f, redirect)
 		}
@@ -416,7 +419,7 @@ func (d *description) seeBadRequests(t *testing.T) {
 	for _, s := range []step{
 		{req: "GET /v1/kv/" + long}, {req: "PUT /v1/kv/" + long, body: "v"}, {req: "POST /v1/kv/" + long + "?op=incr"}, {req: "DELETE /v1/kv/" + long},
 		{req: "GET /v1/kv?key=" + long}, {req: "PUT /v1/kv?key=" + long, body: "v"}, {req: "POST /v1/kv", body: `{"delete":"` + long + `"}`, headers: []string{loadType}}, {req: "DELETE /v1/kv?start=" + strings.Repeat("k", kv.MaxKeyBytesBound+2)},
-		{req: "POST /v1/txn", body: `{"then":[{"get":{"key":"` + long + `"}}]}`}, {req: "GET /v1/watch?key=" + long},
+		{req: "POST /v1/txn", body: `{"then":[{"get":{"key":"` + long + `"}}]}`}, {req: "GET /v1/watch?key=" + long}, {req: "GET /v1/history?key=" + long},
 	} {
 		s.status = 413
 		d.see(t, f, s)

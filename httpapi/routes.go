@@ -79,6 +79,7 @@ func (s *Server) routeTable() []route {
 		{name: routeKeyQuery, path: "/v1/kv", methods: many},
 		{name: "txn", path: "/v1/txn", methods: only(http.MethodPost, s.postTxn, read...)},
 		{name: "watch", path: "/v1/watch", methods: only(http.MethodGet, s.getWatch, rangeParams("key", "from", "previous")...)},
+		{name: "history", path: "/v1/history", methods: only(http.MethodGet, s.getHistory, append(readParams(), "key", "limit", "after")...)},
 		{name: "compact", path: "/v1/compact", methods: onLeader(http.MethodPost, s.postCompact)},
 		{name: "pins", path: "/v1/pins", methods: map[string]endpoint{
 			http.MethodGet:  {handle: s.getPins, params: []string{"consistency", "max_staleness", "min_revision"}},
@@ -102,6 +103,7 @@ func (s *Server) routeTable() []route {
 		{name: "token", path: tokenPrefix + "{name:[^/]+}", audited: true, methods: map[string]endpoint{
 			http.MethodGet: {handle: s.getToken}, http.MethodPut: {handle: s.putToken, leader: true}, http.MethodDelete: {handle: s.deleteToken, leader: true},
 		}},
+		{name: "whoami", path: "/v1/auth/whoami", methods: only(http.MethodGet, s.getWhoami)},
 		{name: "auth_enable", path: "/v1/auth/enable", audited: true, methods: onLeader(http.MethodPost, s.postEnable)},
 		{name: "status", path: "/v1/status", reserved: true, methods: only(http.MethodGet, s.getStatus)},
 		{name: "snapshot", path: "/v1/snapshot", audited: true, methods: map[string]endpoint{

@@ -4,13 +4,10 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"os/signal"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -25,64 +22,65 @@ import (
 
 // connection holds the flags of every client command.
 type connection struct {
-	app       *app
+	app     *app
+	cmd     *cobra.Command
+	flags   profile
+	timeout string
+	output  string
+	wide    bool // --output wide was given; output is outputTable then
+
+	// resolve sets these from the flags, the environment and the context.
+	context   string // the name of the context, or ""
 	endpoints []string
-	timeout   string
-	output    string
-	wide      bool // --output wide was given; output is outputTable then
 	token     string
-	// paths of PEM files
-	cacert, cert, key string
+	trust     *tls.Config // nil before resolve
 }
 
 // connectionFlags adds the flags of a client command to cmd. Their defaults come from the
-// environment.
+// environment and from the context.
 func (a *app) connectionFlags(cmd *cobra.Command) *connection {
-	c := &connection{app: a}
-	endpoints := []string{client.DefaultEndpoint}
-	if list := splitList(a.getenv("SETT_ENDPOINTS")); len(list) > 0 {
-		endpoints = list
-	}
+	c := &connection{app: a, cmd: cmd}
+	c.flags.addFlags(cmd, func(variable string) string { return " (environment: " + variable + ")" })
 	timeout := cmp.Or(a.getenv("SETT_TIMEOUT"), client.DefaultTimeout.String())
-	fs := cmd.Flags()
-	fs.StringSliceVar(&c.endpoints, "endpoints", endpoints, "URLs of nodes, comma separated (environment: SETT_ENDPOINTS)")
-	fs.StringVar(&c.timeout, "timeout", timeout, "how long to try, retries included (environment: SETT_TIMEOUT)")
+	cmd.Flags().StringVar(&c.timeout, "timeout", timeout, "how long to try, retries included (environment: SETT_TIMEOUT)")
+	cmd.Flags().Var((*nonEmpty)(&c.context), "context", "take endpoints, certificates and token from this context (environment: SETT_CONTEXT; default the current one)")
 	a.addOutputFlag(cmd, outputValue{&c.output, &c.wide})
-	c.token = a.getenv("SETT_TOKEN")
-	fs.Var((*secretFlag)(&c.token), "token", "bearer token (environment: SETT_TOKEN, which other users of this machine can't see)")
-	fs.StringVar(&c.cacert, "cacert", a.getenv("SETT_CACERT"), "CA certificates that verify the nodes (environment: SETT_CACERT; default those of the system)")
-	fs.StringVar(&c.cert, "cert", a.getenv("SETT_CERT"), "client certificate, for nodes that require one (environment: SETT_CERT)")
-	fs.StringVar(&c.key, "key", a.getenv("SETT_KEY"), "private key of --cert (environment: SETT_KEY)")
+	// This runs before the command reads its input, which may be a terminal.
+	cmd.PreRunE = func(*cobra.Command, []string) error { return cmp.Or(checkOutput(c.output), c.resolve()) }
+	a.connections = append(a.connections, c)
 	return c
 }
 
-// secretFlag is a text that help and error messages don't show.
-type secretFlag string
-
-func (f *secretFlag) String() string     { return "" }
-func (f *secretFlag) Type() string       { return "string" }
-func (f *secretFlag) Set(v string) error { *f = secretFlag(v); return nil }
-
-// trust returns the TLS settings of the flags.
-func (c *connection) trust() (*tls.Config, error) {
-	t := &tls.Config{MinVersion: tls.VersionTLS12}
-	if c.cacert != "" {
-		pem, err := os.ReadFile(c.cacert)
-		if err != nil {
-			return nil, usagef("--cacert: %w", err)
-		}
-		if t.RootCAs = x509.NewCertPool(); !t.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, usagef("--cacert: %s has no certificate in PEM", c.cacert)
-		}
+// resolve chooses the cluster and reads the credentials, once. A flag ranks above the context of --context, that above the
+// environment, and that above any other context.
+func (c *connection) resolve() error {
+	if c.trust != nil {
+		return nil
 	}
-	if c.cert != "" || c.key != "" {
-		cert, err := tls.LoadX509KeyPair(c.cert, c.key)
-		if err != nil {
-			return nil, usagef("--cert and --key: %w", err)
-		}
-		t.Certificates = []tls.Certificate{cert}
+	name, stored, err := c.app.chooseContext(c.context, c.flags.Endpoints)
+	if err != nil {
+		return err
 	}
-	return t, nil
+	t := c.app.environProfile()
+	switch {
+	case c.context == "":
+		t = t.or(stored)
+	case len(t.Endpoints) == 0:
+		t = stored.or(t)
+	default: // the credentials in the environment belong to the endpoints there
+		t = stored
+	}
+	if t, err = t.withFlags(c.cmd, c.flags); err != nil {
+		return err
+	}
+	c.context, c.endpoints = name, t.Endpoints
+	if len(c.endpoints) == 0 {
+		c.endpoints = []string{client.DefaultEndpoint}
+	}
+	if c.token, c.trust, err = c.app.credentials(t); err != nil && name != "" {
+		return usagef("with the context %q: %w", name, err)
+	}
+	return err
 }
 
 func (a *app) getenv(name string) string {
@@ -92,16 +90,6 @@ func (a *app) getenv(name string) string {
 		}
 	}
 	return ""
-}
-
-func splitList(text string) []string {
-	var list []string
-	for _, item := range strings.Split(text, ",") {
-		if item = strings.TrimSpace(item); item != "" {
-			list = append(list, item)
-		}
-	}
-	return list
 }
 
 // limit parses --timeout.
@@ -124,20 +112,13 @@ func positiveDuration(flag, text string) (time.Duration, error) {
 // dial returns a client for the given endpoints, or for those of the flags if there are none.
 func (c *connection) dial(endpoints ...string) (*client.Client, error) {
 	limit, err := c.limit()
-	if err != nil {
+	if err := cmp.Or(err, c.resolve()); err != nil {
 		return nil, err
 	}
 	if len(endpoints) == 0 {
-		endpoints = slices.DeleteFunc(slices.Clone(c.endpoints), func(s string) bool { return s == "" })
+		endpoints = c.endpoints
 	}
-	if len(endpoints) == 0 {
-		return nil, usagef("--endpoints names no endpoint")
-	}
-	trust, err := c.trust()
-	if err != nil {
-		return nil, err
-	}
-	cl, err := client.New(client.Config{Endpoints: endpoints, Timeout: limit, Token: c.token, TLS: trust})
+	cl, err := client.New(client.Config{Endpoints: endpoints, Timeout: limit, Token: c.token, TLS: c.trust})
 	if err != nil {
 		return nil, usagef("%w", err)
 	}
@@ -169,9 +150,6 @@ func (a *app) clientCommand(cmd *cobra.Command, run func(context.Context, *conne
 // stream is like do, but the context ends only at a signal. --timeout bounds the start of each
 // request.
 func (c *connection) stream(cmd *cobra.Command, fn func(context.Context, *client.Client) error) error {
-	if err := checkOutput(c.output); err != nil {
-		return err
-	}
 	cl, err := c.dial()
 	if err != nil {
 		return err

@@ -1,10 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -13,13 +13,35 @@ import (
 )
 
 func (a *app) getCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "get KEY", Short: "Print the raw value of a key", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{
+		Use:   "get KEY | get --prefix PREFIX",
+		Short: "Print the raw value of a key, or all keys with a prefix and their values",
+		Long: `Print the value of a key as it is, without a line end. The exit code is 3 if the key is absent.
+
+With --prefix, print each key and then its value, each followed by a line end. All come from
+one revision. --output raw prints only the values, and --output json a line for each key.
+
+  sett get app/mode
+  sett get --prefix app/ -o json`,
+		Args: cobra.MaximumNArgs(1),
+	}
 	conn := a.connectionFlags(cmd)
 	reading := readFlags(cmd)
+	prefixFlag := addPrefixFlag(cmd, "print all keys with this prefix")
+	limitOf := limitFlag(cmd, "with --prefix: print at most this many keys (default all)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		o, err := reading.options()
-		if err != nil {
+		o, badOptions := reading.options()
+		limit, badLimit := limitOf()
+		prefix, badPrefix := prefixFlag.prefix(args)
+		switch err := cmp.Or(badOptions, badLimit, badPrefix); {
+		case err != nil:
 			return err
+		case prefixFlag.given:
+			return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
+				return conn.list(ctx, cl, prefix, client.ListOptions{ReadOptions: o}, limit, conn.printValues)
+			})
+		case len(args) == 0 || limit != 0:
+			return usagef("get takes a KEY or --prefix PREFIX; --limit needs --prefix")
 		}
 		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
 			if conn.output == outputDefault || conn.output == outputRaw {
@@ -38,26 +60,40 @@ func (a *app) getCommand() *cobra.Command {
 			if r.Ops[0].Item == nil {
 				return kv.Errorf(kv.CodeNotFound, "there is no such key at revision %d", r.Revision)
 			}
-			return conn.printItem(*r.Ops[0].Item)
+			return conn.printItems([]kv.ScanEntry{{Item: *r.Ops[0].Item}})
 		})
 	}
 	return cmd
 }
 
-// printItem prints an item as JSON or as a table.
-func (c *connection) printItem(item kv.Item) error {
+// printValues prints keys with their values.
+func (c *connection) printValues(entries []kv.ScanEntry) error {
+	if c.output == outputJSON || c.output == outputTable {
+		return c.printItems(entries)
+	}
+	var text []byte
+	for _, e := range entries {
+		if c.output != outputRaw {
+			text = append(append(text, e.Item.Key...), '\n')
+		}
+		text = append(append(text, e.Item.Value...), '\n')
+	}
+	_, err := c.app.out.Write(text)
+	return err
+}
+
+// printItems prints items as JSON or as a table.
+func (c *connection) printItems(entries []kv.ScanEntry) error {
 	if c.output == outputJSON {
-		return printForm(c.app.out, item)
+		return c.printEntries(entries)
 	}
-	expires := "never"
-	if !item.ExpiresAt.IsZero() {
-		expires = item.ExpiresAt.Format(time.RFC3339Nano)
-	}
-	return printTable(c.app.out, c.output, [][]string{
-		{"KEY", "BYTES", "REVISION", "CREATED AT", "VERSION", "CONTENT TYPE", "EXPIRES", "VALUE"},
-		{
+	rows := [][]string{{"KEY", "BYTES", "REVISION", "CREATED AT", "VERSION", "CONTENT TYPE", "EXPIRES", "VALUE"}}
+	for _, e := range entries {
+		item := &e.Item
+		rows = append(rows, []string{
 			fmt.Sprintf("%q", item.Key), strconv.Itoa(len(item.Value)), fmt.Sprint(item.ModRevision), fmt.Sprint(item.CreateRevision),
-			fmt.Sprint(item.Version), item.ContentType, expires, fmt.Sprintf("%q", item.Value),
-		},
-	})
+			fmt.Sprint(item.Version), item.ContentType, expiry(item.ExpiresAt), fmt.Sprintf("%q", item.Value),
+		})
+	}
+	return printTable(c.app.out, c.output, rows)
 }

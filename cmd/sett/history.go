@@ -3,125 +3,109 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
 
-func (a *app) compactCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "compact REV", Short: "Discard history before REV, except pinned revisions", Args: cobra.ExactArgs(1)}
-	conn := a.connectionFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		rev, err := parseRevision("REV", args[0])
-		if err != nil {
-			return err
-		}
-		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
-			res, err := cl.Compact(ctx, rev)
-			if err != nil {
-				return err
-			}
-			sentence := fmt.Sprintf("compacted to revision %d", res.To)
-			if len(res.HeldBy) > 0 {
-				sentence += " only, which these pins hold: " + strings.Join(res.HeldBy, ", ")
-			}
-			return conn.printResult(wire.Compaction(res), res.To, sentence)
-		})
-	}
-	return cmd
-}
-
-func (a *app) pinCommand() *cobra.Command {
-	var ttl string
+func (a *app) historyCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "pin REV --ttl 1h",
-		Short: "Keep history from REV on for a time, and print the pin's id",
-		Args:  cobra.ExactArgs(1),
+		Use:   "history KEY",
+		Short: "List the changes of a key, the newest first",
+		Long: `List the puts, deletes and expiries of a key, the newest first. The cluster keeps them
+for history-retention. The exit code is 3 if it has none. --output wide shows long values
+completely, and --output json prints each change as a line of JSON.
+
+  sett history app/mode --limit 5
+  sett get app/mode --revision 12`,
+		Args: cobra.ExactArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
-	var o client.OnceOptions
-	onceFlag(cmd, &o.IdempotencyKey)
-	cmd.Flags().StringVar(&ttl, "ttl", "", fmt.Sprintf("how long to keep the history, at most %s", kv.MaxPinTTL))
+	reading := readFlags(cmd)
+	limit := limitFlag(cmd, "list at most this many changes (default all)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		rev, err := parseRevision("REV", args[0])
+		o, err := reading.options()
 		if err != nil {
 			return err
 		}
-		if ttl == "" {
-			return usagef("pin needs --ttl, how long to hold the history, such as 1h")
-		}
-		d, err := config.ParseDuration(ttl)
+		left, err := limit()
 		if err != nil {
-			return usagef("bad value %q for --ttl: %w", ttl, err)
-		}
-		if d <= 0 || d > kv.MaxPinTTL {
-			return usagef("bad value %q for --ttl: want more than 0 and at most %s", ttl, kv.MaxPinTTL)
-		}
-		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
-			pin, err := cl.Pin(ctx, rev, d, o)
-			if err != nil {
-				return err
-			}
-			switch conn.output {
-			case outputJSON:
-				return printJSON(a.out, wire.Pin(pin))
-			case outputTable:
-				return printPins(a.out, conn.output, []kv.Pin{pin})
-			}
-			_, err = fmt.Fprintln(a.out, pin.ID)
 			return err
+		}
+		return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
+			return conn.history(ctx, cl, args[0], client.HistoryOptions{ReadOptions: o}, left)
 		})
 	}
 	return cmd
 }
 
-func printPins(w io.Writer, output string, pins []kv.Pin) error {
-	rows := [][]string{{"ID", "REVISION", "EXPIRES"}}
-	for _, p := range pins {
-		rows = append(rows, []string{p.ID, fmt.Sprint(p.Revision), p.ExpiresAt.Format(time.RFC3339Nano)})
-	}
-	return printTable(w, output, rows)
-}
-
-func parseRevision(name, text string) (kv.Revision, error) {
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil || n == 0 {
-		return 0, usagef("bad value %q for %s: want a revision, such as 12", text, name)
-	}
-	return kv.Revision(n), nil
-}
-
-func (a *app) pinsCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "pins", Short: "List pins", Args: cobra.NoArgs}
-	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
-		pins, err := cl.Pins(ctx)
+// history prints the pages of a key's history. left is the number of changes to print; 0 means all.
+func (c *connection) history(ctx context.Context, cl *client.Client, key string, o client.HistoryOptions, left uint) error {
+	for bounded := left > 0; ; {
+		o.Limit = int(min(left, kv.MaxRangeLimit))
+		page, err := cl.History(ctx, key, o)
 		if err != nil {
 			return err
 		}
-		if conn.output != outputJSON {
-			return printPins(a.out, conn.output, pins)
+		first := o.After == ""
+		if first && len(page.Changes) == 0 {
+			return kv.Errorf(kv.CodeNotFound, "the key does not exist in the kept history, revisions %d to %d", page.OldestRevision, page.Revision)
 		}
-		return printJSON(a.out, wire.NewPins(pins))
-	})
-}
-
-func (a *app) unpinCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "unpin ID", Short: "Delete a pin (exit code 3 if it is absent)", Args: cobra.ExactArgs(1)}
-	var o client.OnceOptions
-	onceFlag(cmd, &o.IdempotencyKey)
-	return a.clientCommand(cmd, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
-		if err := cl.Unpin(ctx, args[0], o); err != nil {
+		if err := c.printChanges(page.Changes, first); err != nil {
 			return err
 		}
-		_, err := fmt.Fprintf(a.out, "%s holds nothing any more\n", args[0])
-		return err
-	})
+		left -= min(left, uint(len(page.Changes)))
+		if !page.More && page.OldestRevision > 1 {
+			fmt.Fprintf(c.app.err, "sett: the kept history begins at revision %d; the key may have had earlier changes\n", page.OldestRevision)
+		}
+		if !page.More || bounded && left == 0 {
+			return nil
+		}
+		o.After = page.Next
+	}
+}
+
+// printChanges prints a page of a history. Only the first page has a header.
+func (c *connection) printChanges(changes []*kv.Event, first bool) error {
+	var rows [][]string
+	if first || c.output == outputRaw { // printTable drops the first row of raw output
+		rows = append(rows, []string{"REVISION", "CHANGE", "VERSION", "BYTES", "EXPIRES", "VALUE"})
+	}
+	for _, e := range changes {
+		if c.output != outputJSON {
+			rows = append(rows, changeRow(e, c.wide || c.output == outputRaw))
+		} else if _, err := c.app.out.Write(append(wire.AppendEvent(nil, e, false, nil), wire.EventEnd(false)+"\n"...)); err != nil {
+			return err
+		}
+	}
+	if c.output == outputJSON {
+		return nil
+	}
+	return printTable(c.app.out, c.output, rows)
+}
+
+// changeRow returns the cells of a change. It truncates a long value unless whole is set.
+func changeRow(e *kv.Event, whole bool) []string {
+	if e.Type != kv.EventPut {
+		return []string{fmt.Sprint(e.Revision), e.Type.String(), "", "", "", ""}
+	}
+	it := &e.Item
+	value := shortened(it.Value)
+	if whole {
+		value = fmt.Sprintf("%q", it.Value)
+	}
+	return []string{fmt.Sprint(e.Revision), e.Type.String(), fmt.Sprint(it.Version), strconv.Itoa(len(it.Value)), expiry(it.ExpiresAt), value}
+}
+
+// expiry formats the end of a key or a token.
+func expiry(t time.Time) string {
+	if t.IsZero() {
+		return "never"
+	}
+	return t.Format(time.RFC3339Nano)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -17,19 +18,23 @@ import (
 
 func (a *app) lsCommand() *cobra.Command {
 	var o client.ListOptions
-	var limit uint
 	var count bool
 	cmd := &cobra.Command{
-		Use:   "ls [PREFIX]",
-		Short: "List keys, one per line",
+		Use:     "ls [PREFIX]",
+		Aliases: []string{"list"},
+		Short:   "List keys, one per line",
 		Long: `List all keys, or those that begin with PREFIX, one per line and unescaped. All come
 from one revision. --output json prints each key with its value as a line of JSON.
---output table shows revision, version and size.`,
+--output table shows revision, version and size.
+
+  sett ls app/
+  sett ls --prefix app/ --delimiter /`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
 	reading := readFlags(cmd)
-	cmd.Flags().UintVar(&limit, "limit", 0, "list at most this many keys (default all)")
+	prefixFlag := addPrefixFlag(cmd, "list the keys with this prefix; the same as the argument")
+	limitOf := limitFlag(cmd, "list at most this many keys (default all)")
 	cmd.Flags().BoolVar(&o.Reverse, "reverse", false, "from the last key to the first")
 	cmd.Flags().StringVar(&o.Delimiter, "delimiter", "", "group keys by this delimiter after PREFIX, such as /")
 	cmd.Flags().BoolVar(&count, "count", false, "print only how many keys there are")
@@ -38,32 +43,32 @@ from one revision. --output json prints each key with its value as a line of JSO
 		if o.ReadOptions, err = reading.options(); err != nil {
 			return err
 		}
-		if limit == 0 && cmd.Flags().Changed("limit") {
-			return usagef("--limit 0 would list nothing: give 1 or more, or leave it out to list all")
+		limit, badLimit := limitOf()
+		prefix, badPrefix := prefixFlag.prefix(args)
+		if err := cmp.Or(badLimit, badPrefix); err != nil {
+			return err
 		}
 		if count && (limit != 0 || o.Delimiter != "") {
 			return usagef("--count counts all keys: leave out --limit and --delimiter")
 		}
-		prefix := ""
-		if len(args) > 0 {
-			prefix = args[0]
-		}
-		r := kv.PrefixRange(prefix)
 		return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
 			if count {
-				return conn.printCount(ctx, cl, r, o.ReadOptions)
+				return conn.printCount(ctx, cl, prefix, o.ReadOptions)
 			}
 			o.KeysOnly = conn.output != outputJSON && conn.output != outputTable
-			return conn.list(ctx, cl, r, o, limit)
+			return conn.list(ctx, cl, prefix, o, limit, conn.printEntries)
 		})
 	}
 	return cmd
 }
 
-func (c *connection) printCount(ctx context.Context, cl *client.Client, r kv.Range, o kv.ReadOptions) error {
-	n, rev, err := cl.Count(ctx, r, o)
+func (c *connection) printCount(ctx context.Context, cl *client.Client, prefix string, o kv.ReadOptions) error {
+	n, rev, err := cl.Count(ctx, kv.PrefixRange(prefix), o)
 	if err != nil {
 		return err
+	}
+	if n == 0 {
+		c.app.warnPrefix(prefix)
 	}
 	return c.printResult(countOutput{n, uint64(rev)}, n, fmt.Sprint(n))
 }
@@ -74,18 +79,21 @@ type countOutput struct {
 	Revision uint64 `json:"revision"`
 }
 
-// list prints the pages of a listing. left is the number of entries to print; 0 means all.
-func (c *connection) list(ctx context.Context, cl *client.Client, r kv.Range, o client.ListOptions, left uint) error {
+// list passes the pages of the keys with a prefix to show. left is the number of entries to list; 0 means all.
+func (c *connection) list(ctx context.Context, cl *client.Client, prefix string, o client.ListOptions, left uint, show func([]kv.ScanEntry) error) error {
 	for bounded := left > 0; ; {
 		if bounded {
 			o.Limit = int(min(left, kv.MaxRangeLimit))
 		}
-		page, err := cl.List(ctx, r, o)
+		page, err := cl.List(ctx, kv.PrefixRange(prefix), o)
 		if err != nil {
 			return err
 		}
 		entries := entriesOf(page, o.Reverse)
-		if err := c.printEntries(entries); err != nil {
+		if len(entries) == 0 && o.After == "" {
+			c.app.warnPrefix(prefix)
+		}
+		if err := show(entries); err != nil {
 			return err
 		}
 		left -= min(left, uint(len(entries)))

@@ -28,20 +28,37 @@ type app struct {
 	environ  []string
 	// parsed is true after the command line was parsed. Earlier errors are usage errors.
 	parsed bool
+	// connections has the client flags of each command.
+	connections []*connection
+	// credential is the content of standard input, if a flag for a token or a certificate has read it.
+	credential []byte
 }
 
 // run executes one command line and returns the exit code.
 func (a *app) run(ctx context.Context, args []string) int {
 	root := a.root()
+	if err := checkCommand(root, args); err != nil {
+		return a.fail(err, "")
+	}
+	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
+		a.addCompletions()
+	}
 	root.SetArgs(negativeLast(root, args))
 	cmd, err := root.ExecuteContextC(ctx)
-	if err == nil {
+	switch {
+	case err == nil:
 		return exitDone
+	case !a.parsed:
+		return a.fail(seeHelp(withFlagAdvice(cmd, err), cmd), "")
+	case cmd.HasAlias(cmd.CalledAs()): // the user may have expected another command, as with rm for remove
+		return a.fail(err, fmt.Sprintf(" (%s is an alias of %s)", cmd.CalledAs(), cmd.CommandPath()))
 	}
-	if !a.parsed {
-		err = usagef("%w%s; see %q", err, dashHint(cmd, err), cmd.CommandPath()+" --help")
-	}
-	fmt.Fprintln(a.err, "sett: "+errorLine(err))
+	return a.fail(err, "")
+}
+
+// fail prints an error and a note in one line, and returns the exit code.
+func (a *app) fail(err error, note string) int {
+	fmt.Fprintln(a.err, "sett: "+errorLine(err)+note)
 	return exitCode(err)
 }
 
@@ -77,7 +94,8 @@ and its administration tool.
   sett put greeting hello
   sett get greeting
 
-Client commands find the cluster by --endpoints or SETT_ENDPOINTS.
+Client commands find the cluster by --endpoints or SETT_ENDPOINTS, or by a
+context (see sett context set --help).
 
 Exit codes: 0 done, 1 other error, 2 wrong usage, 3 not found, 4 precondition
 failed, 5 cluster unavailable, 6 outcome unknown.`,
@@ -99,24 +117,20 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 	}
 	group("Run", a.serveCommand(), a.devCommand())
 	group("Keys", a.putCommand(), a.getCommand(), a.delCommand(), a.incrCommand(), a.appendCommand(), a.touchCommand(), a.lsCommand(), a.txnCommand(), a.watchCommand())
-	group("History and space", a.compactCommand(), a.pinCommand(), a.pinsCommand(), a.unpinCommand(), a.usageCommand(), a.quotaCommand())
+	group("History and space", a.historyCommand(), a.compactCommand(), a.pinCommand(), a.pinsCommand(), a.unpinCommand(), a.usageCommand(), a.quotaCommand())
 	group("Backup and recovery", a.exportCommand(), a.importCommand(), a.snapshotCommand(), a.backupCommand(), a.restoreCommand(), a.nodeCommand())
 	group("Cluster", a.membersCommand(), a.statusCommand(), a.healthCommand(),
-		a.joinCommand(), a.leaveCommand(), a.removeCommand(), a.promoteCommand(), a.demoteCommand(), a.transferLeaderCommand())
-	group("Security", a.secretCommand(), a.certCommand(), a.authCommand(), a.tokenCommand(), a.policyCommand(), a.auditCommand())
+		a.joinCommand(), a.leaveCommand(), a.removeCommand(), a.promoteCommand(), a.demoteCommand(), a.transferLeaderCommand(), a.settingsCommand(), a.contextCommand())
+	group("Security", a.secretCommand(), a.certCommand(), a.authCommand(), a.whoamiCommand(), a.tokenCommand(), a.policyCommand(), a.auditCommand())
 	root.AddCommand(a.versionCommand())
 	refuseNodeCommands(root, runtime.GOOS)
 	root.Version = buildVersion()
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {
 		if c.HasSubCommands() {
-			// By default cobra prints the help for an unknown subcommand and exits with 0.
-			c.RunE = func(c *cobra.Command, args []string) error {
-				var names []string
-				for _, sub := range c.Commands() {
-					names = append(names, sub.Name())
-				}
-				return usagef("%s takes one of these: %s; it does not know %q", c.Name(), strings.Join(names, ", "), strings.Join(args, " "))
+			// By default cobra prints the help if the subcommand is missing, and exits with 0.
+			c.RunE = func(c *cobra.Command, _ []string) error {
+				return seeHelp(fmt.Errorf("%s needs one of these commands: %s", c.Name(), subcommandNames(c)), c)
 			}
 		}
 	}

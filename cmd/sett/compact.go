@@ -1,0 +1,127 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+func (a *app) compactCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "compact REV", Short: "Discard history before REV, except pinned revisions", Args: cobra.ExactArgs(1)}
+	conn := a.connectionFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		rev, err := parseRevision("REV", args[0])
+		if err != nil {
+			return err
+		}
+		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
+			res, err := cl.Compact(ctx, rev)
+			if err != nil {
+				return err
+			}
+			sentence := fmt.Sprintf("compacted to revision %d", res.To)
+			if len(res.HeldBy) > 0 {
+				sentence += " only, which these pins hold: " + strings.Join(res.HeldBy, ", ")
+			}
+			return conn.printResult(wire.Compaction(res), res.To, sentence)
+		})
+	}
+	return cmd
+}
+
+func (a *app) pinCommand() *cobra.Command {
+	var ttl string
+	cmd := &cobra.Command{
+		Use:   "pin REV --ttl 1h",
+		Short: "Keep history from REV on for a time, and print the pin's id",
+		Args:  cobra.ExactArgs(1),
+	}
+	conn := a.connectionFlags(cmd)
+	var o client.OnceOptions
+	onceFlag(cmd, &o.IdempotencyKey)
+	cmd.Flags().StringVar(&ttl, "ttl", "", fmt.Sprintf("how long to keep the history, at most %s", kv.MaxPinTTL))
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		rev, err := parseRevision("REV", args[0])
+		if err != nil {
+			return err
+		}
+		if ttl == "" {
+			return usagef("pin needs --ttl, how long to hold the history, such as 1h")
+		}
+		d, err := config.ParseDuration(ttl)
+		if err != nil {
+			return usagef("bad value %q for --ttl: %w", ttl, err)
+		}
+		if d <= 0 || d > kv.MaxPinTTL {
+			return usagef("bad value %q for --ttl: want more than 0 and at most %s", ttl, kv.MaxPinTTL)
+		}
+		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
+			pin, err := cl.Pin(ctx, rev, d, o)
+			if err != nil {
+				return err
+			}
+			switch conn.output {
+			case outputJSON:
+				return printJSON(a.out, wire.Pin(pin))
+			case outputTable:
+				return printPins(a.out, conn.output, []kv.Pin{pin})
+			}
+			_, err = fmt.Fprintln(a.out, pin.ID)
+			return err
+		})
+	}
+	return cmd
+}
+
+func printPins(w io.Writer, output string, pins []kv.Pin) error {
+	rows := [][]string{{"ID", "REVISION", "EXPIRES"}}
+	for _, p := range pins {
+		rows = append(rows, []string{p.ID, fmt.Sprint(p.Revision), p.ExpiresAt.Format(time.RFC3339Nano)})
+	}
+	return printTable(w, output, rows)
+}
+
+func parseRevision(name, text string) (kv.Revision, error) {
+	n, err := input.Revision(text)
+	if err != nil || n == 0 {
+		return 0, usagef("bad value %q for %s: want a revision, such as 12", text, name)
+	}
+	return kv.Revision(n), nil
+}
+
+func (a *app) pinsCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "pins", Short: "List pins", Args: cobra.NoArgs}
+	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
+		pins, err := cl.Pins(ctx)
+		if err != nil {
+			return err
+		}
+		if conn.output != outputJSON {
+			return printPins(a.out, conn.output, pins)
+		}
+		return printJSON(a.out, wire.NewPins(pins))
+	})
+}
+
+func (a *app) unpinCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "unpin ID", Short: "Delete a pin (exit code 3 if it is absent)", Args: cobra.ExactArgs(1)}
+	var o client.OnceOptions
+	onceFlag(cmd, &o.IdempotencyKey)
+	return a.clientCommand(cmd, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
+		if err := cl.Unpin(ctx, args[0], o); err != nil {
+			return err
+		}
+		_, err := fmt.Fprintf(a.out, "%s holds nothing any more\n", args[0])
+		return err
+	})
+}

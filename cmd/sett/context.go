@@ -1,0 +1,285 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/kv"
+)
+
+func (a *app) contextCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "context", Short: "Store the endpoints, CA certificates and token of a cluster under a name"}
+	cmd.AddCommand(a.contextSetCommand(), a.contextListCommand(), &cobra.Command{
+		Use:   "use NAME",
+		Short: "Make a context the current one",
+		Long: `Make a context the current one. Client commands use it unless --context, SETT_CONTEXT,
+--endpoints or SETT_ENDPOINTS names another cluster.
+
+  sett context use prod`,
+		Args: cobra.ExactArgs(1), ValidArgsFunction: a.completeContextArgument,
+		RunE: func(_ *cobra.Command, args []string) error { return a.useContext(args[0]) },
+	}, &cobra.Command{
+		Use:   "unset",
+		Short: "Stop using the current context",
+		Long: `Stop using the current context, and keep it in the list.
+
+  sett context unset`,
+		Args: cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			return a.changeContexts("no context is current", func(f *contextFile) error { f.Current = ""; return nil })
+		},
+	}, &cobra.Command{
+		Use:   "current",
+		Short: "Print the name of the context in use (exit code 3 if there is none)",
+		Long: `Print the name of the context that client commands use in this environment.
+
+  sett context current`,
+		Args: cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error { return a.printCurrentContext() },
+	}, &cobra.Command{
+		Use:     "delete NAME",
+		Aliases: []string{"del", "rm", "remove"},
+		Short:   "Delete a context",
+		Long: `Delete a context from this machine. Its token stays valid in the cluster.
+
+  sett context delete staging`,
+		Args: cobra.ExactArgs(1), ValidArgsFunction: a.completeContextArgument,
+		RunE: func(_ *cobra.Command, args []string) error { return a.deleteContext(args[0]) },
+	})
+	return cmd
+}
+
+// changeContexts changes the file of contexts, and then prints a sentence.
+func (a *app) changeContexts(done string, change func(*contextFile) error) error {
+	if err := a.updateContexts(change); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(a.out, done)
+	return err
+}
+
+func (a *app) useContext(name string) error {
+	err := a.changeContexts("the current context is "+name, func(f *contextFile) error {
+		f.Current = name
+		_, err := f.find(name)
+		return err
+	})
+	for _, variable := range []string{"SETT_CONTEXT", "SETT_ENDPOINTS", "SETT_TOKEN", "SETT_TOKEN_FILE"} {
+		if err == nil && a.getenv(variable) != "" {
+			a.warnOf(variable + " is set, and overrides the current context")
+		}
+	}
+	return err
+}
+
+func (a *app) deleteContext(name string) error {
+	return a.changeContexts("deleted the context "+name, func(f *contextFile) error {
+		_, err := f.find(name)
+		if delete(f.Contexts, name); f.Current == name {
+			f.Current = ""
+		}
+		return err
+	})
+}
+
+func (a *app) printCurrentContext() error {
+	name, _, err := a.chooseContext("", nil)
+	if err != nil {
+		return err
+	}
+	if name == "" {
+		return kv.Errorf(kv.CodeNotFound, "no context is in use: none is current (see sett context use), or SETT_ENDPOINTS overrides it")
+	}
+	_, err = fmt.Fprintln(a.out, name)
+	return err
+}
+
+func (a *app) contextSetCommand() *cobra.Command {
+	var flags profile
+	cmd := &cobra.Command{
+		Use:     "set NAME [--endpoints URLS] [--cacert FILE] [--token-file FILE]",
+		Aliases: []string{"add", "create"},
+		Short:   "Create a context, or change the given parts of one",
+		Long: `Create a context, or change the given parts of one. An empty --token, --cacert, --cert or
+--key removes that part. A context stores the path of a file, and the content of standard
+input or a pipe.
+
+Contexts are in sett/contexts.json under $XDG_CONFIG_HOME or ~/.config, on Windows under
+%APPDATA%. Only you can read that file. A context's token is never sent to the endpoints of
+--endpoints or SETT_ENDPOINTS, unless the context has them too.
+
+  sett context set prod --endpoints https://n1:8080,https://n2:8080 --cacert ca.pem --token-file -
+  sett status --context prod
+  sett context use prod`,
+		Args: cobra.ExactArgs(1), ValidArgsFunction: a.completeContextArgument,
+	}
+	flags.addFlags(cmd, func(string) string { return "" })
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		name := args[0]
+		if !regexp.MustCompile(`^\pL[\pL\pN_.@-]{0,127}$|^\pN[\pL\pN_.@-]{0,127}$`).MatchString(name) {
+			return usagef("bad name %q for a context: want up to 128 letters, digits, dots, dashes or underscores, beginning with a letter or a digit", name)
+		}
+		if err := a.makeStorable(&flags); err != nil {
+			return err
+		}
+		return a.changeContexts("stored the context "+name, func(f *contextFile) (err error) {
+			if f.Contexts[name], err = f.Contexts[name].withFlags(cmd, flags); err != nil {
+				return err
+			}
+			return a.checkContext(f.Contexts[name])
+		})
+	}
+	return cmd
+}
+
+// makeStorable makes the paths of t absolute. It replaces the paths of streams, which can't be read again, by their content.
+func (a *app) makeStorable(t *profile) error {
+	t.Token = input.Secret(t.Token)
+	for flag, path := range map[string]*string{"--token-file": &t.TokenFile, "--cacert": &t.CACert, "--cert": &t.Cert, "--key": &t.Key} {
+		if *path == "" || isPEM(*path) {
+			continue
+		}
+		file, err := lastingPath(*path)
+		switch {
+		case err != nil:
+		case file != "":
+			*path = file
+		case path == &t.TokenFile:
+			t.Token, err = a.readToken(*t)
+			if t.TokenFile = ""; err != nil {
+				return err
+			}
+		default:
+			if *path, err = a.readCredentialText(*path); err == nil && !isPEM(*path) {
+				err = errors.New("the input is not in PEM")
+			}
+		}
+		if err != nil {
+			return usagef("%s: %w", flag, err)
+		}
+	}
+	return nil
+}
+
+// lastingPath returns the absolute path of a regular file, or "" if path names a stream.
+func lastingPath(path string) (string, error) {
+	if path == input.Stdin || path == "/dev/stdin" {
+		return "", nil
+	}
+	path, err := input.Path(path)
+	if err != nil {
+		return "", err
+	}
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return "", err
+	}
+	return filepath.Abs(path)
+}
+
+// checkContext returns the error that a client command would get with t.
+func (a *app) checkContext(t profile) error {
+	if len(t.Endpoints) == 0 {
+		return usagef("a context needs --endpoints")
+	}
+	if _, err := completeURLs(t.Endpoints); err != nil {
+		return usagef("%w", err)
+	}
+	_, _, err := a.credentials(t)
+	return err
+}
+
+// pemName returns the path of a source of PEM. It never returns the text, which may contain a private key.
+func pemName(source string) string {
+	if isPEM(source) {
+		return "(embedded)"
+	}
+	return source
+}
+
+// contextOutput is a context in JSON, without its secrets.
+type contextOutput struct {
+	Name      string   `json:"name"`
+	Current   bool     `json:"current"`
+	Endpoints []string `json:"endpoints"`
+	CACert    string   `json:"cacert,omitzero"`
+	Cert      string   `json:"cert,omitzero"`
+	HasToken  bool     `json:"has_token"`
+}
+
+func (a *app) contextListCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List the contexts, without their tokens",
+		Long: `List the contexts. The list shows whether a context has a token, but not the token.
+
+  sett context list`,
+		Args: cobra.NoArgs,
+	}
+	var output string
+	a.outputFlag(cmd, &output)
+	cmd.RunE = func(*cobra.Command, []string) error {
+		f, err := a.readContexts()
+		if err := cmp.Or(checkOutput(output), err); err != nil {
+			return err
+		}
+		list, rows := []contextOutput{}, [][]string{{"NAME", "CURRENT", "ENDPOINTS", "TOKEN", "CACERT", "CERT"}}
+		for _, name := range f.names() {
+			t := f.Contexts[name]
+			c := contextOutput{name, name == f.Current, t.Endpoints, pemName(t.CACert), pemName(t.Cert), t.Token+t.TokenFile != ""}
+			list = append(list, c)
+			rows = append(rows, []string{name, yesNo(c.Current), strings.Join(c.Endpoints, ","), yesNo(c.HasToken), c.CACert, c.Cert})
+		}
+		if output == outputJSON {
+			return printJSON(a.out, list)
+		}
+		return printTable(a.out, output, rows)
+	}
+	return cmd
+}
+
+// chooseContext returns the context of a command, or the name "" if it uses none. flagName and flagEndpoints are the values of
+// --context and --endpoints.
+//
+// Invariant (tokens stay with their cluster): a context is used only with its own endpoints, or some of them. Other endpoints
+// override a context from a weaker source, and conflict with one from an equally strong source.
+func (a *app) chooseContext(flagName string, flagEndpoints []string) (name string, t profile, err error) {
+	name, nameSource := flagName, "--context"
+	endpoints, endpointsSource := flagEndpoints, "--endpoints"
+	if name == "" {
+		name, nameSource = input.Secret(a.getenv("SETT_CONTEXT")), "SETT_CONTEXT"
+		if len(endpoints) == 0 {
+			endpoints, endpointsSource = a.environProfile().Endpoints, "SETT_ENDPOINTS"
+		}
+	}
+	if name == "" && len(endpoints) > 0 {
+		return "", t, nil
+	}
+	f, err := a.readContexts()
+	if err != nil {
+		return "", t, err
+	}
+	if name = cmp.Or(name, f.Current); name == "" {
+		return "", t, nil
+	}
+	t, err = f.find(name)
+	switch {
+	case err != nil:
+		return "", t, err
+	case len(t.Endpoints) == 0:
+		return "", t, usagef("the context %q has no endpoints; add them with sett context set", name)
+	case len(endpoints) == 0 || t.covers(endpoints):
+		return name, t, nil
+	case flagName == "" && len(flagEndpoints) > 0:
+		return "", profile{}, nil
+	}
+	return "", profile{}, usagef("%s has an endpoint that is not in the context %q of %s; leave one of the two out", endpointsSource, name, nameSource)
+}

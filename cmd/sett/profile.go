@@ -1,0 +1,217 @@
+package main
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/input"
+)
+
+// profile says where a cluster is and how to log in. It comes from flags, from the environment or from a context. CACert, Cert
+// and Key are paths, or the PEM text itself.
+type profile struct {
+	Endpoints []string `json:"endpoints"`
+	Token     string   `json:"token,omitempty"`
+	TokenFile string   `json:"token_file,omitempty"`
+	CACert    string   `json:"cacert,omitempty"`
+	Cert      string   `json:"cert,omitempty"`
+	Key       string   `json:"key,omitempty"`
+}
+
+// addFlags adds the flags that set t. usage returns the end of a flag's help from the name of its variable.
+func (t *profile) addFlags(cmd *cobra.Command, usage func(variable string) string) {
+	fs := cmd.Flags()
+	fs.Var((*listFlag)(&t.Endpoints), "endpoints", "URLs of nodes, comma separated"+usage("SETT_ENDPOINTS; default "+client.DefaultEndpoint))
+	fs.Var((*secretFlag)(&t.Token), "token", "bearer token"+usage("SETT_TOKEN, which other users of this machine can't see"))
+	fs.Var((*nonEmpty)(&t.TokenFile), "token-file", "file with the token, or - for standard input"+usage("SETT_TOKEN_FILE"))
+	fs.StringVar(&t.CACert, "cacert", "", "CA certificates that verify the nodes"+usage("SETT_CACERT; default those of the system"))
+	fs.StringVar(&t.Cert, "cert", "", "client certificate, for nodes that require one"+usage("SETT_CERT"))
+	fs.StringVar(&t.Key, "key", "", "private key of --cert"+usage("SETT_KEY"))
+}
+
+// listFlag is a list that grows with each use of its flag.
+type listFlag []string
+
+func (f *listFlag) String() string { return strings.Join(*f, ",") }
+func (f *listFlag) Type() string   { return "strings" }
+
+func (f *listFlag) Set(v string) error {
+	*f = append(*f, endpointList(v)...)
+	return nil
+}
+
+// endpointList splits a list of URLs. Blanks separate them too, and quotes around them are dropped: no URL has either.
+func endpointList(text string) []string {
+	return strings.FieldsFunc(input.Secret(text), func(r rune) bool { return r == ',' || r == '"' || unicode.IsSpace(r) })
+}
+
+// secretFlag is a text that help and error messages don't show.
+type secretFlag string
+
+func (f *secretFlag) String() string     { return "" }
+func (f *secretFlag) Type() string       { return "string" }
+func (f *secretFlag) Set(v string) error { *f = secretFlag(v); return nil }
+
+// environProfile returns the profile in the environment.
+func (a *app) environProfile() profile {
+	get := func(name string) string { return input.Secret(a.getenv(name)) }
+	return profile{
+		Endpoints: endpointList(get("SETT_ENDPOINTS")), Token: get("SETT_TOKEN"), TokenFile: get("SETT_TOKEN_FILE"),
+		CACert: get("SETT_CACERT"), Cert: get("SETT_CERT"), Key: get("SETT_KEY"),
+	}
+}
+
+// or returns t with its empty parts taken from other.
+func (t profile) or(other profile) profile {
+	if len(t.Endpoints) == 0 {
+		t.Endpoints = other.Endpoints
+	}
+	if t.Token == "" && t.TokenFile == "" {
+		t.Token, t.TokenFile = other.Token, other.TokenFile
+	}
+	t.CACert, t.Cert, t.Key = cmp.Or(t.CACert, other.CACert), cmp.Or(t.Cert, other.Cert), cmp.Or(t.Key, other.Key)
+	return t
+}
+
+// withFlags returns t with the parts replaced whose flags were given to cmd, even if they are empty. flags has their values.
+func (t profile) withFlags(cmd *cobra.Command, flags profile) (profile, error) {
+	given := cmd.Flags().Changed
+	if given("endpoints") {
+		if t.Endpoints = flags.Endpoints; len(t.Endpoints) == 0 {
+			return t, usagef("--endpoints names no endpoint")
+		}
+	}
+	if given("token") || given("token-file") {
+		t.Token, t.TokenFile = flags.Token, flags.TokenFile
+	}
+	if given("cacert") {
+		t.CACert = flags.CACert
+	}
+	if given("cert") {
+		t.Cert = flags.Cert
+	}
+	if given("key") {
+		t.Key = flags.Key
+	}
+	return t, nil
+}
+
+// covers reports whether all endpoints are among those of t.
+func (t profile) covers(endpoints []string) bool {
+	ours, badOurs := completeURLs(t.Endpoints)
+	theirs, badTheirs := completeURLs(endpoints)
+	return badOurs == nil && badTheirs == nil && !slices.ContainsFunc(theirs, func(e string) bool { return !slices.Contains(ours, e) })
+}
+
+// completeURLs returns endpoints in the form that a client uses.
+func completeURLs(endpoints []string) ([]string, error) {
+	cl, err := client.New(client.Config{Endpoints: endpoints})
+	if err != nil {
+		return nil, err
+	}
+	defer cl.Close()
+	return cl.Endpoints(), nil
+}
+
+// credentials reads the token and the certificates of t.
+func (a *app) credentials(t profile) (token string, trust *tls.Config, err error) {
+	if token, err = a.readToken(t); err != nil {
+		return "", nil, err
+	}
+	trust = &tls.Config{MinVersion: tls.VersionTLS12}
+	// Messages name an embedded text by a placeholder, because it may contain a private key.
+	embedded := map[string]string{}
+	name := func(flag, source string) string {
+		if !isPEM(source) {
+			return source
+		}
+		placeholder := "the text of " + flag
+		embedded[placeholder] = source
+		return placeholder
+	}
+	read := input.Source(func(path string) ([]byte, error) {
+		if text, ok := embedded[path]; ok {
+			return []byte(text), nil
+		}
+		return a.readCredential(path)
+	})
+	if t.CACert != "" {
+		if trust.RootCAs, err = read.CertPool(name("--cacert", t.CACert)); err != nil {
+			return "", nil, usagef("--cacert: %w", err)
+		}
+	}
+	if t.Cert == "" && t.Key == "" {
+		return token, trust, nil
+	}
+	if t.Cert == "" || t.Key == "" {
+		return "", nil, usagef("--cert and --key: give both, or neither")
+	}
+	pair, err := read.KeyPair(name("--cert", t.Cert), name("--key", t.Key))
+	if err != nil {
+		return "", nil, usagef("--cert and --key: %w", err)
+	}
+	trust.Certificates = []tls.Certificate{pair}
+	return token, trust, nil
+}
+
+func (a *app) readToken(t profile) (string, error) {
+	token := input.Secret(t.Token)
+	if t.TokenFile != "" {
+		if token != "" {
+			return "", usagef("give either --token (SETT_TOKEN) or --token-file (SETT_TOKEN_FILE), not both")
+		}
+		text, err := a.readCredentialText(t.TokenFile)
+		if err != nil {
+			return "", usagef("--token-file: %w", err)
+		}
+		if token = input.Secret(text); token == "" {
+			return "", usagef("--token-file: %s is empty", t.TokenFile)
+		}
+	}
+	if strings.ContainsFunc(token, unicode.IsControl) {
+		return "", usagef("the token has several lines or a control character; give --token or --token-file only the token")
+	}
+	return token, nil
+}
+
+func isPEM(source string) bool { return strings.Contains(source, "-----BEGIN ") }
+
+// readCredential returns the bytes of a file with a token, a key or certificates. After it has read standard input, the command's
+// own read of it fails. Otherwise the command would see an empty input, and put would store an empty value.
+func (a *app) readCredential(path string) ([]byte, error) {
+	if path != input.Stdin {
+		return input.ReadFile(path)
+	}
+	if a.credential == nil {
+		data, err := a.readFile(input.Stdin)
+		if err != nil {
+			return nil, err
+		}
+		a.credential = data
+		a.in = usedInput{}
+	}
+	return a.credential, nil
+}
+
+func (a *app) readCredentialText(path string) (string, error) {
+	data, err := a.readCredential(path)
+	if err != nil {
+		return "", err
+	}
+	data, err = input.Decode(data)
+	return string(data), err
+}
+
+// usedInput replaces standard input after readCredential has read it.
+type usedInput struct{}
+
+func (usedInput) Read([]byte) (int, error) {
+	return 0, errors.New("a flag has read a token or a certificate from it; give that flag a file")
+}

@@ -1,0 +1,177 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+// The names of the cluster settings.
+const (
+	historyRetention      = "history-retention"
+	historyRetentionBytes = "history-retention-bytes"
+	maxKeyBytes           = "max-key-bytes"
+	maxValueBytes         = "max-value-bytes"
+	maxRequestBytes       = "max-request-bytes"
+)
+
+func settingNames() []string {
+	return []string{historyRetention, historyRetentionBytes, maxKeyBytes, maxValueBytes, maxRequestBytes}
+}
+
+func (a *app) settingsCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "settings", Short: "Show and change the settings of the whole cluster"}
+	get := &cobra.Command{
+		Use:     "get [NAME]",
+		Aliases: []string{"list", "ls", "show"},
+		Short:   "Show all cluster settings, or the value of one",
+		Long: `Show the settings that all nodes share, or only the value of NAME. Sizes are in bytes.
+sett serve --print-config shows the settings of a single node.
+
+  sett settings get
+  sett settings get history-retention`,
+		Args: cobra.MaximumNArgs(1), ValidArgsFunction: completeSettings,
+	}
+	set := &cobra.Command{
+		Use:   "set NAME VALUE | set NAME=VALUE...",
+		Short: "Change cluster settings",
+		Long: `Change settings on all nodes at once, and show all settings. The others keep their values.
+The names are history-retention, history-retention-bytes, max-key-bytes, max-value-bytes
+and max-request-bytes.
+
+  sett settings set history-retention 7d
+  sett settings set max-value-bytes=4MiB history-retention-bytes=none`,
+		Args: cobra.MinimumNArgs(1), ValidArgsFunction: completeSettings,
+	}
+	cmd.AddCommand(a.clientCommand(get, getSettings), a.clientCommand(set, setSettings))
+	return cmd
+}
+
+func completeSettings(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+	if len(args) > 0 {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	return settingNames(), cobra.ShellCompDirectiveNoFileComp
+}
+
+func getSettings(ctx context.Context, conn *connection, cl *client.Client, args []string) (err error) {
+	name := ""
+	if len(args) > 0 {
+		if name, err = settingName(args[0]); err != nil {
+			return err
+		}
+	}
+	info, err := cl.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	if name == "" {
+		return conn.printSettings(info.Settings)
+	}
+	value := settingValues(info.Settings)[name]
+	if n, err := strconv.ParseUint(value, 10, 64); err == nil {
+		return conn.printResult(n, value, value)
+	}
+	return conn.printResult(value, value, value)
+}
+
+func setSettings(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
+	change, err := parseSettings(args)
+	if err != nil {
+		return err
+	}
+	now, err := cl.ChangeSettings(ctx, change)
+	if err != nil {
+		return err
+	}
+	return conn.printSettings(now)
+}
+
+// settingName returns the name of the setting that text means. It accepts the spelling of the HTTP API too.
+func settingName(text string) (string, error) {
+	name := strings.ReplaceAll(input.Word(text), "_", "-")
+	if slices.Contains(settingNames(), name) {
+		return name, nil
+	}
+	return "", usagef("%q is not a cluster setting%s; they are %s; change other settings in each node's configuration",
+		text, didYouMean(closest(name, settingNames())), strings.Join(settingNames(), ", "))
+}
+
+// parseSettings parses arguments of the forms NAME VALUE and NAME=VALUE.
+func parseSettings(args []string) (change kv.SettingsChange, err error) {
+	seen := map[string]bool{}
+	for i := 0; i < len(args); i++ {
+		text, value, joined := strings.Cut(args[i], "=")
+		name, err := settingName(text)
+		switch {
+		case err != nil:
+			return change, err
+		case seen[name]:
+			return change, usagef("%s is given twice", name)
+		case !joined && i+1 == len(args):
+			return change, usagef("%s needs a value: sett settings set %[1]s VALUE", name)
+		case !joined:
+			i++
+			value = args[i]
+		}
+		seen[name] = true
+		if err := setSetting(&change, name, value); err != nil {
+			return change, usagef("bad value %q for %s: %w", value, name, err)
+		}
+	}
+	if err := change.Check(); err != nil {
+		return change, usagef("%s", strings.ReplaceAll(kv.AsError(err).Msg, "_", "-"))
+	}
+	return change, nil
+}
+
+func setSetting(c *kv.SettingsChange, name, value string) error {
+	switch {
+	case name == historyRetention:
+		d, err := input.Duration(value)
+		c.HistoryRetention = &d
+		return err
+	case name == historyRetentionBytes && input.Off(value):
+		value = "0"
+	}
+	size, err := input.Size(value)
+	switch n := new(uint64(size)); name {
+	case historyRetentionBytes:
+		c.HistoryRetentionBytes = n
+	case maxKeyBytes:
+		c.MaxKeyBytes = n
+	case maxValueBytes:
+		c.MaxValueBytes = n
+	case maxRequestBytes:
+		c.MaxRequestBytes = n
+	}
+	return err
+}
+
+// settingValues returns the text of each setting by its name. setSetting accepts these texts.
+func settingValues(s kv.ClusterSettings) map[string]string {
+	return map[string]string{
+		historyRetention: kv.FormatDuration(s.HistoryRetention), historyRetentionBytes: fmt.Sprint(s.HistoryRetentionBytes),
+		maxKeyBytes: fmt.Sprint(s.MaxKeyBytes), maxValueBytes: fmt.Sprint(s.MaxValueBytes), maxRequestBytes: fmt.Sprint(s.MaxRequestBytes),
+	}
+}
+
+func (c *connection) printSettings(s kv.ClusterSettings) error {
+	if c.output == outputJSON {
+		return printJSON(c.app.out, wire.NewSettings(s))
+	}
+	rows, values := [][]string{{"SETTING", "VALUE"}}, settingValues(s)
+	for _, name := range settingNames() {
+		rows = append(rows, []string{name, values[name]})
+	}
+	return printTable(c.app.out, c.output, rows)
+}

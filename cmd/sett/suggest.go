@@ -1,0 +1,175 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/settkv/sett/internal/input"
+)
+
+// foreignCommands maps the commands of etcdctl, consul, vault and redis-cli to those of Sett that do the same.
+var foreignCommands = map[string]string{
+	"member": "members", "member add": "join", "member remove": "remove", "member promote": "promote", "nodes": "members",
+	"endpoint": "status", "endpoint health": "health", "info": "status", "cluster": "status", "alarm": "status", "ping": "health",
+	"operator": "members", "operator raft remove-peer": "remove", "operator raft transfer-leader": "transfer-leader",
+	"move-leader": "transfer-leader", "force-leave": "remove", "agent": "serve", "server": "serve", "start": "serve", "run": "serve",
+	"compaction": "compact", "defrag": "compact", "snapshot status": "snapshot inspect", "dump": "export", "load": "import",
+	"lease": "put --ttl", "lease keep-alive": "touch", "expire": "touch", "lock": "put --if-absent --ttl", "elect": "put --if-absent --ttl",
+	"user": "token", "role": "policy", "acl": "token", "acl policy": "policy", "acl bootstrap": "auth enable",
+	"auth status": "whoami", "token lookup": "whoami", "token add": "token create", "token delete": "token revoke",
+	"policy create": "policy put", "policy write": "policy put", "policy set": "policy put", "policy read": "policy get",
+	"login": "context set", "config": "context", "keygen": "secret new", "tls": "cert", "kv": "get",
+	"read": "get", "cat": "get", "write": "put", "keys": "ls", "scan": "ls", "range": "ls", "decr": "incr", "versions": "history",
+}
+
+// foreignFlags maps the flags of those tools to the flags of Sett that may do the same, the best first.
+var foreignFlags = map[string][]string{
+	"rev": {"revision", "from"}, "write-out": {"output"}, "w": {"output"}, "format": {"output"}, "json": {"output"},
+	"http-addr": {"endpoints"}, "address": {"endpoints"}, "addr": {"endpoints"}, "host": {"endpoints"}, "url": {"endpoints"},
+	"recurse": {"prefix"}, "recursive": {"prefix"}, "separator": {"delimiter"}, "count-only": {"count"}, "order": {"reverse"},
+	"ca-file": {"cacert"}, "ca": {"cacert"}, "client-cert": {"cert"}, "client-key": {"key"}, "user": {"token"}, "password": {"token"},
+	"lease": {"ttl"}, "cas": {"if-match"}, "modify-index": {"if-match"}, "prev-kv": {"previous", "output"}, "stale": {"consistency"},
+	"command-timeout": {"timeout"}, "dial-timeout": {"timeout"}, "print-value-only": {"output"}, "detailed": {"output"}, "profile": {"context"},
+	"out": {"output"}, "r": {"prefix"},
+}
+
+// closest returns the name that typed most likely means: a misspelling of it, or its beginning. It returns "" if none is similar.
+func closest(typed string, names []string) string {
+	typed = strings.ToLower(typed)
+	best, least := "", 1+(len(typed)+1)/4
+	for _, name := range names {
+		if d := input.Distance(typed, strings.ToLower(name)); d < least {
+			best, least = name, d
+		}
+	}
+	if i := slices.IndexFunc(names, func(name string) bool { return len(typed) >= 3 && strings.HasPrefix(name, typed) }); best == "" && i >= 0 {
+		return names[i]
+	}
+	return best
+}
+
+// didYouMean returns the part of a message that suggests a name, or "" if the name is "".
+func didYouMean(name string) string {
+	if name == "" {
+		return ""
+	}
+	return " (did you mean " + name + "?)"
+}
+
+// seeHelp appends a pointer to the help of cmd to a usage error.
+func seeHelp(err error, cmd *cobra.Command) error {
+	return usagef("%w; see %q", err, cmd.CommandPath()+" --help")
+}
+
+// checkCommand rejects a command line with an unknown command or subcommand. Cobra would report a flag of the intended command
+// first, or print some help and exit with 0.
+func checkCommand(root *cobra.Command, args []string) error {
+	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
+		return nil
+	}
+	if len(args) > 0 && args[0] == "help" {
+		args = args[1:]
+	}
+	cmd, rest, _ := root.Find(args) // its error is about the same unknown command
+	words := commandWords(rest)
+	if !cmd.HasSubCommands() || len(words) == 0 || cmd == root && words[0] == "help" {
+		return nil
+	}
+	suggestion := suggestCommand(cmd, words)
+	err := fmt.Errorf("unknown command %q", words[0])
+	if cmd != root {
+		err = fmt.Errorf("%s has no command %q", cmd.Name(), words[0])
+		if suggestion == "" {
+			err = fmt.Errorf("%w; it has %s", err, subcommandNames(cmd))
+		}
+	}
+	return seeHelp(fmt.Errorf("%w%s", err, didYouMean(suggestion)), cmd)
+}
+
+// commandWords returns the arguments that are neither flags nor their values. As cobra does, it assumes that an unknown flag has a value.
+func commandWords(args []string) (words []string) {
+	for i := 0; i < len(args) && args[i] != "--"; i++ {
+		switch arg := args[i]; {
+		case !strings.HasPrefix(arg, "-"):
+			words = append(words, arg)
+		case slices.Contains([]string{"-h", "--help", "-v", "--version"}, arg):
+		case !strings.Contains(arg, "=") && (len(arg) == 2 || strings.HasPrefix(arg, "--")):
+			i++
+		}
+	}
+	return words
+}
+
+func subcommandNames(cmd *cobra.Command) string {
+	var names []string
+	for _, sub := range cmd.Commands() {
+		names = append(names, sub.Name())
+	}
+	return strings.Join(names, ", ")
+}
+
+// suggestCommand returns the command line that words most likely mean, or "". They follow parent, which does not know the first.
+func suggestCommand(parent *cobra.Command, words []string) string {
+	root := parent.Root()
+	if parent == root && words[0] == "kv" && len(words) > 1 { // as in consul kv get
+		if s := suggestCommand(root, words[1:]); s != "" {
+			return s
+		}
+	}
+	above := strings.Fields(parent.CommandPath())[1:]
+	for n := len(words); n > 0; n-- {
+		if ours, ok := foreignCommands[strings.ToLower(strings.Join(slices.Concat(above, words[:n]), " "))]; ok {
+			return root.Name() + " " + ours
+		}
+	}
+	var names []string
+	paths := map[string]string{}
+	for _, sub := range parent.Commands() {
+		for _, name := range append([]string{sub.Name()}, sub.Aliases...) {
+			names, paths[name] = append(names, name), sub.CommandPath()
+		}
+	}
+	if name := closest(words[0], names); name != "" {
+		return paths[name]
+	}
+	for _, group := range parent.Commands() { // as in sett save
+		if sub, _, err := group.Find(words[:1]); err == nil && sub != group {
+			return sub.CommandPath()
+		}
+	}
+	return ""
+}
+
+// withFlagAdvice improves err if it rejects the flag of another tool, or an argument that begins with a dash. withFlagHint
+// has handled misspelled flags.
+func withFlagAdvice(cmd *cobra.Command, err error) error {
+	e, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok {
+		return err
+	}
+	if suggestion := suggestFlag(cmd, e); suggestion != "" {
+		return fmt.Errorf("%w%s", e, didYouMean(suggestion))
+	}
+	return fmt.Errorf("%w%s", err, dashHint(cmd, err))
+}
+
+// suggestFlag returns the replacement for a flag of another tool, or "".
+func suggestFlag(cmd *cobra.Command, e *pflag.NotExistError) string {
+	// Consul's flags have one dash, as in -recurse and -token=T.
+	typed, _, _ := strings.Cut(cmp.Or(e.GetSpecifiedShortnames(), e.GetSpecifiedName()), "=")
+	if cmd.Name() == "get" && (typed == "keys-only" || typed == "keys") {
+		return "sett ls"
+	}
+	for _, name := range append([]string{typed}, foreignFlags[typed]...) {
+		if cmd.Flags().Lookup(name) != nil {
+			return "--" + name
+		}
+	}
+	return ""
+}

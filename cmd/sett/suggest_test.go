@@ -1,0 +1,53 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestMistypedCommandsAndFlagsGetASuggestion(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		"gte k":                    "sett get",
+		"delte k":                  "sett del",
+		"stauts --timeout 1s":      "sett status",
+		"-o json memebrs":          "sett members",
+		"STATUS":                   "sett status",
+		"histroy --help":           "sett history",
+		"help wach":                "sett watch",
+		"snapshot svae f --help":   "sett snapshot save",
+		"save f":                   "sett snapshot save",
+		"member list -w table":     "sett members",
+		"member add n4":            "sett join",
+		"endpoint health":          "sett health",
+		"snapshot status f":        "sett snapshot inspect",
+		"kv put k v":               "sett put",
+		"kv delete -recurse a/":    "sett del",
+		"operator raft list-peers": "sett members",
+		"get k --endpoint x":       "--endpoints",
+		"get k --rev=3":            "--revision",
+		"watch k --rev=3":          "--from",
+		"get -recurse a/":          "--prefix",
+		"get a/ --keys-only":       "sett ls",
+		"members -w json":          "--output",
+		"serve --data-dri d":       "--data-dir",
+		"frobnicate":               "",
+		"snapshot frobnicate":      "",
+	} {
+		r := sett(t, "", nil, strings.Fields(line)...)
+		_, got, _ := strings.Cut(r.stderr, " (did you mean ")
+		if got, _, _ = strings.Cut(got, `?); see "sett`); r.code != exitUsage || got != want || r.out != "" {
+			t.Errorf("%s: %+v, want the suggestion %q", line, r, want)
+		}
+	}
+}
+
+func TestSuggestedCommandsExist(t *testing.T) {
+	t.Parallel()
+	root := (&app{}).root()
+	for theirs, ours := range foreignCommands {
+		if problem := checkCommandLine(root, strings.Fields(ours)); problem != "" {
+			t.Errorf("%s leads to sett %s: %s", theirs, ours, problem)
+		}
+	}
+}

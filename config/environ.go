@@ -18,7 +18,7 @@ const (
 // ClientVariables are the environment variables of the client commands; a node
 // ignores them.
 var ClientVariables = []string{
-	"SETT_ENDPOINTS", "SETT_OUTPUT", "SETT_TIMEOUT", "SETT_TOKEN", "SETT_CACERT", "SETT_CERT", "SETT_KEY",
+	"SETT_ENDPOINTS", "SETT_OUTPUT", "SETT_TIMEOUT", "SETT_TOKEN", "SETT_CACERT", "SETT_CERT", "SETT_KEY", "SETT_TOKEN_FILE", "SETT_CONTEXT",
 }
 
 // foreignVariable matches the NAME=value of variables that are no settings. `sett watch --exec` sets SETT_EVENT_… for its

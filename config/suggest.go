@@ -3,6 +3,8 @@ package config
 import (
 	"fmt"
 	"strings"
+
+	"github.com/settkv/sett/internal/input"
 )
 
 // spelling reduces the names that a setting has as a flag, a variable and a key to one.
@@ -28,7 +30,7 @@ func suggestion(unknown string, known []string) string {
 	var related []string // names that have the typed one as a part, or the reverse
 	for _, name := range known {
 		s := spelling(name)
-		d := editDistance(typed, s)
+		d := input.Distance(typed, s)
 		if synonyms[typed] == s {
 			d = 0
 		}
@@ -46,27 +48,4 @@ func suggestion(unknown string, known []string) string {
 		return ""
 	}
 	return fmt.Sprintf("; did you mean %s?", best)
-}
-
-// editDistance returns the number of insertions, deletions, replacements and swaps of neighbours that turn a into b.
-func editDistance(a, b string) int {
-	before, last, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := 1; i <= len(a); i++ {
-		before, last, row = last, row, before
-		row[0] = i
-		for j := 1; j <= len(b); j++ {
-			cost := last[j-1]
-			if a[i-1] != b[j-1] {
-				cost++
-			}
-			row[j] = min(cost, last[j]+1, row[j-1]+1)
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				row[j] = min(row[j], before[j-2]+1)
-			}
-		}
-	}
-	return row[len(b)]
 }

@@ -12,9 +12,12 @@ import (
 // lineStart matches the indentation of a line, and the byte order mark that remains where two files were joined.
 var lineStart = regexp.MustCompile(`(?m)^[ \t\x{FEFF}]+`)
 
-// readPEM reads a file as ReadText does. It removes from the lines what encoding/pem would take as a reason to skip a block.
-func readPEM(path string) ([]byte, error) {
-	text, err := ReadFile(path)
+// A Source returns the bytes of a file, as ReadFile does.
+type Source func(path string) ([]byte, error)
+
+// pem reads a file and decodes its text. It removes from the lines what encoding/pem would take as a reason to skip a block.
+func (read Source) pem(path string) ([]byte, error) {
+	text, err := read(path)
 	if err != nil {
 		return nil, err
 	}
@@ -28,8 +31,11 @@ func readPEM(path string) ([]byte, error) {
 }
 
 // CertPool reads the certificates of authorities from a file in PEM.
-func CertPool(path string) (*x509.CertPool, error) {
-	text, err := readPEM(path)
+func CertPool(path string) (*x509.CertPool, error) { return Source(ReadFile).CertPool(path) }
+
+// CertPool is the function CertPool for the files of a Source.
+func (read Source) CertPool(path string) (*x509.CertPool, error) {
+	text, err := read.pem(path)
 	if err != nil {
 		return nil, err
 	}
@@ -42,11 +48,16 @@ func CertPool(path string) (*x509.CertPool, error) {
 
 // KeyPair reads a certificate chain and its private key from files in PEM. The two paths may be the same.
 func KeyPair(certPath, keyPath string) (tls.Certificate, error) {
-	cert, err := readPEM(certPath)
+	return Source(ReadFile).KeyPair(certPath, keyPath)
+}
+
+// KeyPair is the function KeyPair for the files of a Source.
+func (read Source) KeyPair(certPath, keyPath string) (tls.Certificate, error) {
+	cert, err := read.pem(certPath)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	key, err := readPEM(keyPath)
+	key, err := read.pem(keyPath)
 	if err != nil {
 		return tls.Certificate{}, err
 	}

@@ -145,7 +145,7 @@ var doors = map[string]map[string]reach{
 	"golang.org/x/net/http2/hpack":       {"internal/listener": oneFile, "httpapi": inTests},
 	"github.com/go-json-experiment/json": {"wire": anywhere, "internal/dump": anywhere},
 	"go.yaml.in/yaml":                    {"config": anywhere, "internal/testing/compat": inTests},
-	"github.com/spf13/pflag":             {"config": anywhere},
+	"github.com/spf13/pflag":             {"config": anywhere, "cmd/sett": anywhere},
 	"github.com/spf13/cobra":             {"cmd/sett": anywhere},
 
 	"github.com/prometheus/client_golang": {
@@ -155,7 +155,7 @@ var doors = map[string]map[string]reach{
 	"github.com/hashicorp/go-hclog": {"consensus": anywhere, "raftstore": inTests},
 	"github.com/cenkalti/backoff":   {"backup/target": oneFile, "client": anywhere},
 	"github.com/google/uuid":        {"cluster": anywhere, "node": anywhere},
-	"github.com/gofrs/flock":        {"node": anywhere, "internal/devcluster": oneFile},
+	"github.com/gofrs/flock":        {"node": anywhere, "internal/devcluster": oneFile, "cmd/sett": oneFile},
 	// Keeps the keys that a transaction changes in order, for reads of ranges.
 	"github.com/google/btree":               {"fsm": anywhere},
 	"golang.org/x/sync/errgroup":            {"cmd/sett": anywhere},

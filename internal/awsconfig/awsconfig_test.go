@@ -41,6 +41,8 @@ type cloud struct {
 	issued   atomic.Int64
 	requests atomic.Int64
 	down     atomic.Bool
+	failAt   atomic.Int64 // the number of a request that fails
+	noTokens atomic.Bool  // the metadata service has only version 1
 }
 
 func newCloud(t *testing.T) *cloud {
@@ -53,7 +55,7 @@ func newCloud(t *testing.T) *cloud {
 func (c *cloud) now() time.Time { return c.start.Add(time.Duration(c.elapsed.Load())) }
 
 func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	c.requests.Add(1)
+	number := c.requests.Add(1)
 	expiry := c.now().Add(time.Hour).UTC().Format(time.RFC3339)
 	inJSON := func(origin string) {
 		fmt.Fprintf(w, `{"Code":"Success","AccessKeyId":"%s%d","SecretAccessKey":"hidden","Token":"session","Expiration":%q}`, origin, c.issued.Add(1), expiry)
@@ -64,11 +66,11 @@ func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			r.FormValue("Action"), origin, c.issued.Add(1), expiry)
 	}
 	const roles = "/latest/meta-data/iam/security-credentials/"
-	hasToken := r.Header.Get("X-Aws-Ec2-Metadata-Token") == "v2"
+	hasToken := r.Header.Get("X-Aws-Ec2-Metadata-Token") == "v2" || c.noTokens.Load()
 	switch role := r.FormValue("RoleArn") + " " + r.FormValue("RoleSessionName"); {
-	case c.down.Load():
+	case c.down.Load() || number == c.failAt.Load():
 		w.WriteHeader(http.StatusServiceUnavailable)
-	case r.Method == http.MethodPut && r.URL.Path == "/latest/api/token":
+	case r.Method == http.MethodPut && r.URL.Path == "/latest/api/token" && !c.noTokens.Load():
 		fmt.Fprint(w, "v2")
 	case hasToken && r.URL.Path == roles:
 		fmt.Fprint(w, "role")
@@ -209,6 +211,35 @@ func TestTemporaryCredentialsAreRefreshed(t *testing.T) {
 				t.Errorf("%s, %+v: key %q with token %q, %v", origin, step, v.AccessKeyID, v.SessionToken, err)
 			}
 		}
+	}
+}
+
+func TestFailedRequestIsRepeated(t *testing.T) {
+	c := newCloud(t)
+	for _, tt := range []struct {
+		want     string
+		requests int64
+		env      env
+	}{
+		{"instance", 3, nil},
+		{"container", 1, env{"AWS_CONTAINER_CREDENTIALS_FULL_URI": c.URL + "/container", "AWS_CONTAINER_AUTHORIZATION_TOKEN": "proof"}},
+		{"web", 1, env{"AWS_WEB_IDENTITY_TOKEN_FILE": file(t, "proof"), "AWS_ROLE_ARN": "arn:web", "AWS_ROLE_SESSION_NAME": "nightly"}},
+		{"base-assumed", 1, env{"AWS_CONFIG_FILE": file(t, "[default]\nrole_arn = arn:assumed\nexternal_id = x\nsource_profile = default\n"+keyLines("base"))}},
+	} {
+		for i := range tt.requests {
+			c.failAt.Store(c.requests.Load() + i + 1)
+			if got, err := c.key(tt.env); !strings.HasPrefix(got, tt.want) || err != nil {
+				t.Errorf("after request %d failed: key %q, %v; want %s", i+1, got, err, tt.want)
+			}
+		}
+	}
+}
+
+func TestMetadataServiceWithoutTokens(t *testing.T) {
+	c := newCloud(t)
+	c.noTokens.Store(true)
+	if got, err := c.key(nil); got != "instance1" || err != nil {
+		t.Errorf("key %q, %v", got, err)
 	}
 }
 

@@ -13,8 +13,10 @@ import (
 // source is a configured origin of credentials.
 type source struct {
 	name  string // for messages
-	fetch func(*credentials.CredContext) (credentials.Value, error)
+	fetch fetchFunc
 }
+
+type fetchFunc func(*credentials.CredContext) (credentials.Value, error)
 
 // source returns the first source that is configured. It sends no request.
 func (c *Config) source() (*source, error) {
@@ -107,7 +109,7 @@ func (c *Config) profileSource(name string, users []string) (*source, error) {
 		return c.assumedRole(p, base)
 	case p["sso_session"] != "" || p["sso_start_url"] != "":
 		sso := &credentials.FileAWSCredentials{Filename: c.files.configPath, Profile: name}
-		return &source{fmt.Sprintf("the single sign-on of profile %q", name), sso.RetrieveWithCredContext}, nil
+		return &source{fmt.Sprintf("the single sign-on of profile %q", name), retried(sso.RetrieveWithCredContext)}, nil
 	case p["credential_process"] != "":
 		return process(name, p["credential_process"]), nil
 	}

@@ -9,7 +9,7 @@
 //   - With AWS_EC2_METADATA_DISABLED, no request goes to the instance metadata service.
 //   - Errors contain no secrets.
 //
-// The package uses minio-go's providers for assumed roles, single sign-on and instance roles. It does not use minio-go's
+// The package uses minio-go's providers for assumed roles and single sign-on. It does not use minio-go's
 // chain, which ignores AWS_EC2_METADATA_DISABLED, the endpoint variables and the roles of profiles, and which sends
 // unsigned requests if it finds no credentials.
 package awsconfig

@@ -2,7 +2,6 @@ package awsconfig
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"encoding/xml"
 	"errors"
@@ -36,7 +35,7 @@ func (c *Config) webIdentity(file, role, session string) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &source{"the web identity in " + file, func(cc *credentials.CredContext) (v credentials.Value, err error) {
+	return &source{"the web identity in " + file, retried(func(cc *credentials.CredContext) (v credentials.Value, err error) {
 		token, err := input.ReadSecret(file) // Kubernetes replaces the token before it expires
 		if err != nil {
 			return v, err
@@ -63,7 +62,7 @@ func (c *Config) webIdentity(file, role, session string) (*source, error) {
 			err = fmt.Errorf("%w: %q; check AWS_ROLE_ARN and the role's trust policy", err, res.Message)
 		}
 		return v, err
-	}}, nil
+	})}, nil
 }
 
 // assumedRole assumes the role of profile p with the credentials of base.
@@ -88,7 +87,7 @@ func (c *Config) assumedRole(p section, base *source) (*source, error) {
 			RoleARN: p["role_arn"], RoleSessionName: cmp.Or(p["role_session_name"], defaultSession), ExternalID: p["external_id"],
 			DurationSeconds: int(seconds),
 		}}
-		return role.RetrieveWithCredContext(cc)
+		return retried(role.RetrieveWithCredContext)(cc)
 	}}, nil
 }
 
@@ -115,7 +114,7 @@ func (c *Config) container() (*source, error) {
 	if u == nil {
 		return nil, err
 	}
-	return &source{"the container role at " + u.Host, func(cc *credentials.CredContext) (v credentials.Value, err error) {
+	return &source{"the container role at " + u.Host, retried(func(cc *credentials.CredContext) (v credentials.Value, err error) {
 		token := c.env("AWS_CONTAINER_AUTHORIZATION_TOKEN")
 		if file := c.env("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"); file != "" {
 			if token, err = input.ReadSecret(file); err != nil {
@@ -138,7 +137,7 @@ func (c *Config) container() (*source, error) {
 			return v, err
 		}
 		return parseKey(body)
-	}}, nil
+	})}, nil
 }
 
 // containerAgents are the addresses of the agents of ECS and EKS.
@@ -164,48 +163,6 @@ func (c *Config) containerEndpoint() (*url.URL, error) {
 	return u, nil
 }
 
-// instance returns the source for the role of an EC2 instance.
-func (c *Config) instance() (*source, error) {
-	endpoint, err := c.instanceEndpoint()
-	if err != nil {
-		return nil, err
-	}
-	iam := &credentials.IAM{Endpoint: endpoint, Client: localClient()}
-	return &source{"the instance role at " + endpoint, func(cc *credentials.CredContext) (credentials.Value, error) {
-		ctx, cancel := context.WithTimeout(cc.Context, instanceTimeout)
-		defer cancel()
-		v, err := iam.RetrieveWithCredContext(&credentials.CredContext{Context: ctx})
-		if err != nil {
-			return v, fmt.Errorf("metadata service: %w", err)
-		}
-		return v, nil
-	}}, nil
-}
-
-// instanceTimeout bounds the lookup of an instance role. The token request of IMDSv2 may take one second of it.
-const instanceTimeout = 3 * time.Second
-
-func (c *Config) instanceEndpoint() (string, error) {
-	// The switch of the process also holds for a caller that passes its own environment.
-	const disabled, variable = "AWS_EC2_METADATA_DISABLED", "AWS_EC2_METADATA_SERVICE_ENDPOINT"
-	if text := cmp.Or(c.env(disabled), os.Getenv(disabled)); text != "" {
-		if off, err := input.Bool(text); err != nil {
-			return "", fmt.Errorf("%s: %w", disabled, err)
-		} else if off {
-			return "", errors.New("switched off by " + disabled)
-		}
-	}
-	fallback := credentials.DefaultIAMRoleEndpoint
-	if strings.EqualFold(cmp.Or(c.env(variable+"_MODE"), c.profile["ec2_metadata_service_endpoint_mode"]), "IPv6") {
-		fallback = "http://[fd00:ec2::254]"
-	}
-	u, err := parseAddress(variable, cmp.Or(c.env(variable), c.profile["ec2_metadata_service_endpoint"], fallback))
-	if err != nil {
-		return "", err
-	}
-	return u.Scheme + "://" + u.Host, nil
-}
-
 // temporaryKey is a key in the response of STS, a container agent or a process.
 type temporaryKey struct {
 	AccessKeyID                          string `json:"AccessKeyId" xml:"AccessKeyId"`
@@ -225,6 +182,16 @@ func parseKey(text []byte) (credentials.Value, error) {
 	return k.value(), nil
 }
 
+// statusError is a response with a status other than 200.
+type statusError struct {
+	host   string
+	status int
+}
+
+func (e statusError) Error() string {
+	return fmt.Sprintf("%s responded with status %d", e.host, e.status)
+}
+
 // send returns the body of the response, also with the error for a status other than 200.
 func send(client *http.Client, req *http.Request) ([]byte, error) {
 	resp, err := client.Do(req)
@@ -234,7 +201,7 @@ func send(client *http.Client, req *http.Request) ([]byte, error) {
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s responded with status %d", req.URL.Host, resp.StatusCode)
+		err = statusError{req.URL.Host, resp.StatusCode}
 	}
 	return body, err
 }

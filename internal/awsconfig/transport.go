@@ -11,10 +11,13 @@ import (
 	"github.com/settkv/sett/internal/input"
 )
 
+// localTimeout is short, because outside of a cloud the address of an agent may not respond. Tests lengthen it.
+var localTimeout = time.Second
+
 // localClient returns a client for the agents on this machine. It uses no proxy, which would see the secrets and could
-// reach only its own metadata service. Its dial timeout is short, because outside of a cloud the address may not respond.
+// reach only its own metadata service.
 func localClient() *http.Client {
-	return &http.Client{Transport: &http.Transport{DialContext: (&net.Dialer{Timeout: time.Second}).DialContext, DisableKeepAlives: true}}
+	return &http.Client{Transport: &http.Transport{DialContext: (&net.Dialer{Timeout: localTimeout}).DialContext, DisableKeepAlives: true}}
 }
 
 // AddAuthorities adds the certificates of AWS_CA_BUNDLE, or of the profile's ca_bundle, to pool.

@@ -2,6 +2,7 @@ package target
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -9,13 +10,17 @@ import (
 	"net/url"
 	"strings"
 	"sync/atomic"
+	"time"
 
+	"github.com/cenkalti/backoff/v5"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/settkv/sett/internal/awsconfig"
 )
+
+const maxRegionLookups = 6
 
 // bucket is a Target under a key prefix in an S3 bucket.
 type bucket struct {
@@ -28,7 +33,7 @@ type bucket struct {
 	client       atomic.Pointer[regionClient]
 }
 
-// regionClient is a client that signs for one region. If region is "", it asks the server for the bucket's region.
+// regionClient is a client that signs for one region. region is "" until it is known.
 type regionClient struct {
 	*minio.Core
 	region string
@@ -76,19 +81,51 @@ func (t *bucket) useRegion(region string) error {
 	return err
 }
 
-// do calls request. It calls it once more if the server names another region, or rejects credentials that may have been
-// replaced. The configured region is often the user's default rather than the bucket's.
-func (t *bucket) do(request func(*minio.Core) error) error {
+// findRegion asks the server for the bucket's region, unless it is known. The S3 client would ask too, but gives up at the
+// first broken connection.
+func (t *bucket) findRegion(ctx context.Context) error {
 	c := t.client.Load()
-	err := request(c.Core)
+	if c.region != "" {
+		return nil
+	}
+	pause := backoff.NewExponentialBackOff()
+	pause.InitialInterval = 100 * time.Millisecond
+	region, err := backoff.Retry(ctx, func() (string, error) {
+		region, err := c.GetBucketLocation(ctx, t.name)
+		_, broken := err.(*url.Error) //nolint:errorlint // a wrapped one is from a source of credentials, which has retried
+		broken = broken && !errors.As(err, new(*tls.CertificateVerificationError))
+		if status := minio.ToErrorResponse(err).StatusCode; err != nil && !broken && status < 500 && status != http.StatusTooManyRequests {
+			err = backoff.Permanent(err)
+		}
+		return region, err
+	}, backoff.WithBackOff(pause), backoff.WithMaxTries(maxRegionLookups))
+	if err != nil {
+		return err
+	}
+	return t.useRegion(region)
+}
+
+// do calls request. It calls it once more if the server names another region, or rejects credentials that may have been
+// replaced. The configured region is often the user's default rather than the bucket's, and a key may lack the permission
+// to ask for the region.
+func (t *bucket) do(ctx context.Context, request func(*minio.Core) error) error {
+	try := func() (region string, err error) {
+		if err := t.findRegion(ctx); err != nil {
+			return "", err
+		}
+		c := t.client.Load()
+		return c.region, request(c.Core)
+	}
+	region, err := try()
 	switch e := minio.ToErrorResponse(err); {
-	case e.Region != "" && c.region != "" && e.Region != c.region && t.useRegion(e.Region) == nil:
+	case e.Region != "" && e.Region != region && t.useRegion(e.Region) == nil:
 	case rejectsKey(e.Code):
 		t.creds.Expire()
 	default:
 		return err
 	}
-	return request(t.client.Load().Core)
+	_, err = try()
+	return err
 }
 
 func rejectsKey(code string) bool {
@@ -96,7 +133,7 @@ func rejectsKey(code string) bool {
 }
 
 func (t *bucket) List(ctx context.Context, prefix string) (names []string, err error) {
-	err = t.do(func(c *minio.Core) error {
+	err = t.do(ctx, func(c *minio.Core) error {
 		names = nil
 		for o := range c.ListObjectsIter(ctx, t.name, minio.ListObjectsOptions{Prefix: t.prefix + prefix}) {
 			if o.Err != nil {
@@ -114,7 +151,7 @@ func (t *bucket) List(ctx context.Context, prefix string) (names []string, err e
 
 func (t *bucket) size(ctx context.Context, name string) (int64, error) {
 	var info minio.ObjectInfo
-	err := t.do(func(c *minio.Core) (err error) {
+	err := t.do(ctx, func(c *minio.Core) (err error) {
 		info, err = c.StatObject(ctx, t.name, t.prefix+name, minio.StatObjectOptions{})
 		return err
 	})
@@ -122,7 +159,7 @@ func (t *bucket) size(ctx context.Context, name string) (int64, error) {
 }
 
 func (t *bucket) Delete(ctx context.Context, name string) error {
-	return t.explain(ctx, t.do(func(c *minio.Core) error {
+	return t.explain(ctx, t.do(ctx, func(c *minio.Core) error {
 		return c.RemoveObject(ctx, t.name, t.prefix+name, minio.RemoveObjectOptions{})
 	}))
 }
@@ -146,6 +183,8 @@ func (t *bucket) explain(ctx context.Context, err error) error {
 	switch e, _ := errors.AsType[minio.ErrorResponse](err); {
 	case e.Code == minio.AccessDenied || rejectsKey(e.Code):
 		return fmt.Errorf("bucket %q rejected the credentials: %w: check %s, and that the key may list, read, write and delete", t.name, err, t.provider.Source())
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return fmt.Errorf("%w: name the file of the server's certificate authority in AWS_CA_BUNDLE", err)
 	case e.Code == minio.NoSuchBucket:
 		return fmt.Errorf("bucket %q does not exist at %s: create it, or check AWS_REGION, AWS_ENDPOINT_URL_S3 and AWS_ENDPOINT_URL: %w", t.name, t.endpoint.Host, err)
 	}

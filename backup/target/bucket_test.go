@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"encoding/pem"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -128,6 +130,54 @@ func TestBucketInAnotherRegion(t *testing.T) {
 	mustList(t, s.open(t, "s3://backups"), "", "x")
 	if size, err := Size(t.Context(), s.open(t, "s3://backups"), "x"); size != 1 || err != nil {
 		t.Errorf("size %d, %v", size, err)
+	}
+}
+
+// The server breaks the first lookup of the region, is busy at the second, and then denies it.
+func TestBucketOfUnknownRegion(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	var lookups atomic.Int32
+	s.fail(func(w http.ResponseWriter, r *http.Request) bool {
+		switch {
+		case strings.Contains(r.Header.Get("Authorization"), "/eu-west-3/"):
+			return false
+		case !r.URL.Query().Has("location"):
+			w.Header().Set("X-Amz-Bucket-Region", "eu-west-3")
+			w.WriteHeader(http.StatusMovedPermanently)
+		case lookups.Add(1) == 1:
+			panic(http.ErrAbortHandler)
+		case lookups.Load() == 2:
+			w.WriteHeader(http.StatusServiceUnavailable)
+		default:
+			w.WriteHeader(http.StatusForbidden)
+		}
+		return true
+	})
+	target, err := Open("s3://backups", environment(map[string]string{"AWS_ENDPOINT_URL": s.URL, "AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "hidden"}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustList(t, target, "")
+}
+
+func TestOwnCertificateAuthority(t *testing.T) {
+	t.Parallel()
+	s, path := httptest.NewTLSServer(startServer(t).Config.Handler), filepath.Join(t.TempDir(), "ca.pem")
+	defer s.Close()
+	if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, bundle := range []string{"", path} {
+		target, err := Open("s3://backups", environment(map[string]string{
+			"AWS_ENDPOINT_URL": s.URL, "AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "hidden", "AWS_CA_BUNDLE": bundle,
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err = target.List(t.Context(), ""); (err == nil) != (bundle != "") || err != nil && !strings.Contains(err.Error(), "AWS_CA_BUNDLE") {
+			t.Errorf("with the bundle %q: %v", bundle, err)
+		}
 	}
 }
 

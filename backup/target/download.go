@@ -54,7 +54,7 @@ func (d *download) request() error {
 	var body io.ReadCloser
 	var info minio.ObjectInfo
 	var header http.Header
-	err := d.t.do(func(c *minio.Core) (err error) {
+	err := d.t.do(d.ctx, func(c *minio.Core) (err error) {
 		body, info, header, err = c.GetObject(d.ctx, d.t.name, d.t.prefix+d.name, opts)
 		return err
 	})

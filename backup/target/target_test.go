@@ -259,7 +259,12 @@ func TestAbandonedFilesAreDeleted(t *testing.T) {
 	if err := directory(dir).Put(t.Context(), "x", text("x")); err != nil {
 		t.Fatal(err)
 	}
-	mustList(t, directory(dir), "", filepath.Base(foreign), filepath.Base(fresh), "x")
+	for path, want := range map[string]bool{old: false, fresh: true, foreign: true} {
+		if _, err := os.Stat(path); (err == nil) != want {
+			t.Errorf("%s: %v; want it to exist: %t", path, err, want)
+		}
+	}
+	mustList(t, directory(dir), "", "x")
 }
 
 func TestAddresses(t *testing.T) {

@@ -24,7 +24,7 @@ const (
 // checksum nor retry if the size is unknown.
 func (t *bucket) Put(ctx context.Context, name string, write func(io.Writer) error) error {
 	u := &upload{ctx: ctx, t: t, key: t.prefix + name}
-	if err := t.do(func(c *minio.Core) (err error) {
+	if err := t.do(ctx, func(c *minio.Core) (err error) {
 		u.id, err = c.NewMultipartUpload(ctx, t.name, u.key, minio.PutObjectOptions{})
 		return err
 	}); err != nil {
@@ -79,7 +79,7 @@ func (u *upload) send() error {
 		Md5Base64:            base64.StdEncoding.EncodeToString(sum[:]),
 		DisableContentSha256: true, // over plain HTTP it needs signed chunks, which not all servers support
 	}
-	return u.t.do(func(c *minio.Core) error {
+	return u.t.do(u.ctx, func(c *minio.Core) error {
 		number := len(u.sent) + 1
 		p, err := c.PutObjectPart(u.ctx, u.t.name, u.key, u.id, number, bytes.NewReader(u.part), int64(len(u.part)), opts)
 		if err == nil {
@@ -94,7 +94,7 @@ func (u *upload) complete() error {
 	if err := u.send(); err != nil {
 		return err
 	}
-	return u.t.do(func(c *minio.Core) error {
+	return u.t.do(u.ctx, func(c *minio.Core) error {
 		_, err := c.CompleteMultipartUpload(u.ctx, u.t.name, u.key, u.id, u.sent, minio.PutObjectOptions{})
 		return err
 	})

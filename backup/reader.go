@@ -121,6 +121,13 @@ func (b *Reader) next() (bool, error) {
 
 // open reads the header of the next file.
 func (b *Reader) open() error {
+	head, err := b.r.Peek(2)
+	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+		return fmt.Errorf("read backup: %w", err)
+	}
+	if what := mistakenForBackups[string(head)]; what != "" {
+		return kv.Errorf(kv.CodeInvalidArgument, "backup expected, but the data is %s", what)
+	}
 	file, raw, err := framing.NewReader(b.r, &format)
 	if err != nil {
 		return err
@@ -136,6 +143,13 @@ func (b *Reader) open() error {
 	}
 	b.file, b.header, b.order = file, h, order{header: h}
 	return nil
+}
+
+// mistakenForBackups describes other files by their first two bytes.
+var mistakenForBackups = map[string]string{
+	"\x1f\x8b": "compressed with gzip; decompress it first",
+	"\xff\xfe": "UTF-16 text; the > of Windows PowerShell corrupts a backup, so give sett snapshot save the name of the file",
+	`{"`:       "JSON: an export, which sett import loads, or an error that was saved in place of the backup",
 }
 
 // continues returns an error if a file with header h must not follow one with header last.

@@ -2,6 +2,7 @@
 # Installs HEAD as users do, with `go install …@version`, outside the checkout, and runs a put and a get with that binary.
 # The module comes from a local git URL, and its libraries from Go's module cache.
 set -euo pipefail
+unset "${!SETT_@}" # the caller's settings may name a real cluster or bucket
 export AWS_EC2_METADATA_DISABLED=true
 cd "$(dirname "$0")/.."
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"slices"
 	"strings"
 
@@ -31,12 +32,12 @@ type backupChain struct {
 // findBackups returns the chain of the files at the addresses. It checks that they exist, so that a misspelled name does
 // not end a long restore, but opens none.
 func findBackups(ctx context.Context, stdin io.Reader, addresses []string, secret *backup.Secret) (*backupChain, error) {
-	c := &backupChain{secret: secret}
+	c, buckets := &backupChain{secret: secret}, map[string]target.Target{}
 	for i, address := range addresses {
 		if address == input.Stdin && slices.Contains(addresses[:i], address) {
 			return nil, usagef("give - only once; standard input may hold several files, one after another")
 		}
-		f, err := findBackup(ctx, stdin, address)
+		f, err := findBackup(ctx, stdin, address, buckets)
 		if err != nil {
 			return nil, err
 		}
@@ -45,7 +46,8 @@ func findBackups(ctx context.Context, stdin io.Reader, addresses []string, secre
 	return c, nil
 }
 
-func findBackup(ctx context.Context, stdin io.Reader, address string) (backupFile, error) {
+// findBackup returns the file at address. Files under one prefix share an entry of buckets, and so fetch credentials once.
+func findBackup(ctx context.Context, stdin io.Reader, address string, buckets map[string]target.Target) (backupFile, error) {
 	if address == input.Stdin {
 		if f, ok := stdin.(*os.File); ok && isTerminal(f) {
 			return backupFile{}, usagef("standard input is a terminal; pipe the backup into this command, or name its file")
@@ -58,30 +60,36 @@ func findBackup(ctx context.Context, stdin io.Reader, address string) (backupFil
 		return f, err
 	}
 	if target.Remote(address) {
-		t, name, err := target.Locate(address, os.Getenv)
-		if err == nil {
-			_, err = target.Size(ctx, t, name)
+		prefix, name := path.Split(address)
+		if buckets[prefix] == nil || name == "" {
+			t, _, err := target.Locate(address, os.Getenv)
+			if err != nil {
+				return f, err
+			}
+			buckets[prefix] = t
 		}
+		t := buckets[prefix]
+		_, err := target.Size(ctx, t, name)
 		f.open = func(ctx context.Context) (io.ReadCloser, error) { return t.Open(ctx, name) }
 		return f, err
 	}
-	path, err := input.Path(address)
+	expanded, err := input.Path(address)
 	if err != nil {
 		return f, err
 	}
-	info, err := os.Stat(path)
+	info, err := os.Stat(expanded)
 	if err != nil {
 		return f, err
 	}
 	if info.IsDir() {
 		return f, fmt.Errorf("%s is a directory; name the backup files, which sett snapshot list %[1]s shows", f.name)
 	}
-	f.once, f.open = !info.Mode().IsRegular(), func(context.Context) (io.ReadCloser, error) { return os.Open(path) }
+	f.once, f.open = !info.Mode().IsRegular(), func(context.Context) (io.ReadCloser, error) { return os.Open(expanded) }
 	return f, nil
 }
 
-func exists(path string) bool {
-	_, err := os.Lstat(path)
+func exists(name string) bool {
+	_, err := os.Lstat(name)
 	return err == nil
 }
 

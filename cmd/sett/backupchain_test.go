@@ -197,6 +197,23 @@ func TestSaveSinceFile(t *testing.T) {
 	}
 }
 
+func TestMistakesWithBackupFilesAreNamed(t *testing.T) {
+	t.Parallel()
+	env, dir := newChainNode(t), t.TempDir()
+	export := writeBackupFile(t, dir, "export", []byte(`{"key":"a"}`))
+	for want, args := range map[string][]string{
+		"gzip":             {"restore", writeBackupFile(t, dir, "packed", []byte("\x1f\x8b\x08"))},
+		"PowerShell":       {"restore", writeBackupFile(t, dir, "redirected", []byte("\xff\xfe(\x00"))},
+		"sett import":      {"restore", export},
+		"snapshot inspect": {"snapshot", "list", export},
+		"create or mount":  {"backup", filepath.Join(dir, "missing", "all")},
+	} {
+		if r := sett(t, "", env, args...); r.code == exitDone || !strings.Contains(r.stderr, want) {
+			t.Errorf("%q: %+v; want %q", args, r, want)
+		}
+	}
+}
+
 func TestListShowsChains(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -2,12 +2,16 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
@@ -71,6 +75,26 @@ func TestSnapshotsInBuckets(t *testing.T) {
 		if r.code != tt.code || !strings.Contains(r.out+r.stderr, tt.want) {
 			t.Errorf("%s: code %d, %s%s; want %d, %s", tt.command, r.code, r.out, r.stderr, tt.code, tt.want)
 		}
+	}
+}
+
+func TestChainFetchesCredentialsOnce(t *testing.T) {
+	var fetches atomic.Int32
+	cloud := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if base, err := strconv.Atoi(strings.TrimPrefix(r.URL.Path, "/backups/")); err == nil {
+			http.ServeContent(w, r, "", time.Now(), bytes.NewReader(backupOf(t, "c", kv.Revision(base), kv.Revision(base+1), true)))
+			return
+		}
+		fetches.Add(1)
+		fmt.Fprint(w, `{"AccessKeyId":"key","SecretAccessKey":"secret","Expiration":"2200-01-01T00:00:00Z"}`)
+	}))
+	defer cloud.Close()
+	t.Setenv("AWS_ENDPOINT_URL", cloud.URL)
+	t.Setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", cloud.URL)
+	t.Setenv("AWS_REGION", "us-east-1")
+	r := sett(t, "", nil, "snapshot", "verify", "s3://backups/0", "s3://backups/1", "s3://backups/2")
+	if r.code != exitDone || fetches.Load() != 1 {
+		t.Errorf("%+v after %d fetches", r, fetches.Load())
 	}
 }
 

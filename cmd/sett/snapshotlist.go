@@ -69,6 +69,9 @@ reads only the first header of each file; sett snapshot verify checks the conten
 		if err != nil {
 			return err
 		}
+		if info := stat(address); address == input.Stdin && info == nil || info != nil && !info.IsDir() {
+			return usagef("%s is not a directory; sett snapshot inspect describes one backup", printable(address))
+		}
 		secret, err := secrets.secret()
 		if err != nil {
 			return err

@@ -55,6 +55,9 @@ standard output or a pipe.`,
 		if err != nil {
 			return err
 		}
+		if isOutput(args[0]) && isTerminal(a.out) {
+			return usagef("standard output is a terminal, which would corrupt the backup; name a file or redirect the output, and run docker, kubectl or ssh without a terminal (no -t; docker compose exec -T)")
+		}
 		base, secret, err := findBase(since, args[0], &secrets)
 		if err != nil {
 			return err
@@ -74,7 +77,12 @@ standard output or a pipe.`,
 			write := func(w io.Writer) error {
 				broken = false
 				body, err := cl.Backup(ctx, q)
-				if err != nil {
+				switch {
+				case q.Since != 0 && errors.Is(err, kv.ErrCompacted):
+					return fmt.Errorf("%w; save a full backup, without --since", err)
+				case base.ClusterID != "" && errors.Is(err, kv.ErrInvalidArgument):
+					return fmt.Errorf("%w; %s is a backup of cluster %q: check --endpoints, or save a full backup", err, printable(since), base.ClusterID)
+				case err != nil:
 					return err
 				}
 				defer body.Close()
@@ -175,6 +183,8 @@ func saveFile(ctx context.Context, address string, force bool, write func(io.Wri
 		case strings.Contains(address, "://") && !exists(filepath.Dir(path)):
 			_, err := target.Open(address, os.Getenv) // it names the addresses that work
 			return err
+		case !exists(filepath.Dir(path)):
+			return fmt.Errorf("the directory %s does not exist; create or mount it", printable(filepath.Dir(path)))
 		case info != nil && info.IsDir():
 			return fmt.Errorf("%s is a directory; name a file in it", address)
 		case !force && exists(path) && (info == nil || !isDevice(path) || info.Mode().Type() == fs.ModeDevice): // a disk has content to lose

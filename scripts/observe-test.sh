@@ -7,6 +7,7 @@
 # Debian's package. BINARY=FILE uses that sett instead of compiling one. The exit status is 77 if
 # a tool is missing.
 set -euo pipefail
+unset SETT_BACKUP_TARGET SETT_CONFIG # they may name a real bucket
 export AWS_EC2_METADATA_DISABLED=true
 cd "$(dirname "$0")/.."
 

@@ -19,6 +19,7 @@ import (
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 )
 
@@ -55,10 +56,14 @@ within the history's retention.`,
 		if err := local(args[0]); err != nil {
 			return err
 		}
-		if err := os.MkdirAll(args[0], 0o700); err != nil {
+		dir, err := input.Path(args[0])
+		if err != nil {
 			return err
 		}
-		r := rolling{conn: conn, dir: args[0], secret: secret, keep: keep}
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return err
+		}
+		r := rolling{conn: conn, dir: dir, secret: secret, keep: keep}
 		return conn.stream(cmd, r.run)
 	}
 	return cmd

@@ -153,7 +153,7 @@ var doors = map[string]map[string]reach{
 	},
 	// raft logs to hclog; consensus converts this to log/slog.
 	"github.com/hashicorp/go-hclog": {"consensus": anywhere, "raftstore": inTests},
-	"github.com/cenkalti/backoff":   {"backup/target": oneFile, "client": anywhere},
+	"github.com/cenkalti/backoff":   {"backup/target": anywhere, "client": anywhere, "internal/awsconfig": oneFile},
 	"github.com/google/uuid":        {"cluster": anywhere, "node": anywhere},
 	"github.com/gofrs/flock":        {"node": anywhere, "internal/devcluster": oneFile, "cmd/sett": oneFile},
 	// Keeps the keys that a transaction changes in order, for reads of ranges.

@@ -3,6 +3,7 @@ package wire
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"strings"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -34,7 +35,7 @@ func NewPolicy(p kv.Policy) Policy {
 
 // Policy returns the policy with a name that f describes.
 func (f *Policy) Policy(name string) (kv.Policy, error) {
-	p := kv.Policy{Name: name, Cluster: f.Cluster}
+	p := kv.Policy{Name: name, Cluster: lowered(f.Cluster)}
 	for _, r := range f.Prefixes {
 		prefix, err := join(r.Prefix, r.PrefixBase64)
 		if err != nil {
@@ -43,9 +44,17 @@ func (f *Policy) Policy(name string) (kv.Policy, error) {
 		if prefix == nil {
 			return p, badBody(`has a rule without a prefix; "prefix":"" means all keys`)
 		}
-		p.Rules = append(p.Rules, kv.Rule{Prefix: string(prefix), Rights: r.Rights})
+		p.Rules = append(p.Rules, kv.Rule{Prefix: string(prefix), Rights: lowered(r.Rights)})
 	}
 	return p, p.Check()
+}
+
+// lowered returns the permissions in lower case.
+func lowered(permissions []kv.Permission) []kv.Permission {
+	if permissions == nil {
+		return nil
+	}
+	return mapped(permissions, func(p kv.Permission) kv.Permission { return kv.Permission(strings.ToLower(string(p))) })
 }
 
 // Policies lists all policies.

@@ -98,7 +98,7 @@ func explain(err error, body []byte) error {
 	if bad.JSONPointer != "" {
 		where = " at " + Quote(string(bad.JSONPointer))
 	}
-	return badBody("has a bad value%s: %s", where, complaint(bad))
+	return badBody("has a bad value%s: %s%s", where, complaint(bad), depthAdvice(body[min(int(bad.ByteOffset), len(body)):]))
 }
 
 // complaint describes the mistake in a value that is valid JSON.

@@ -33,6 +33,14 @@ func SyntaxCause(err error, rest []byte) string {
 	return text
 }
 
+// depthAdvice returns advice if rest begins with the text that PowerShell writes for a deeply nested value, or else "".
+func depthAdvice(rest []byte) string {
+	if bytes.HasPrefix(rest, []byte(`"System.`)) || bytes.HasPrefix(rest, []byte(`"@{`)) {
+		return " (PowerShell has replaced it with text: use ConvertTo-Json -Depth 10)"
+	}
+	return ""
+}
+
 // foreignField returns advice if name is a field that Consul or etcd writes, or else "".
 func foreignField(name string) string {
 	switch name {

@@ -18,9 +18,11 @@ func TestErrorsNameTheLikelyMistake(t *testing.T) {
 		"{\"caf\xe9\":1}":          "as UTF-8",
 		`{"if":[{"exists":"no"}]}`: "no quotes around it",
 
-		`{"then":[{"incr":{"key":"a","by":"1"}}]}`:  "no quotes around it",
-		`{"then":[{"put":{"key":"a","value":1}}]}`:  "put it in double quotes",
-		`{"then":[{"put":{"key":"a","value":{}}}]}`: "encode it as a string",
+		`{"then":[{"put":  "System.Collections.Hashtable"}]}`: "-Depth",
+		`{"if":[{"key":"a","version":"@{eq=1}"}]}`:            "-Depth",
+		`{"then":[{"incr":{"key":"a","by":"1"}}]}`:            "no quotes around it",
+		`{"then":[{"put":{"key":"a","value":1}}]}`:            "put it in double quotes",
+		`{"then":[{"put":{"key":"a","value":{}}}]}`:           "encode it as a string",
 	} {
 		if _, err := ParseTxn([]byte(body), limits, free); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", body, err, want)

@@ -32,8 +32,8 @@ func (a *app) importCommand() *cobra.Command {
 The base64 of Consul and etcd is decoded. Their leases, sessions and flags are dropped,
 with a warning. If the format is ambiguous, the error asks for --format.
 
-A truncated input is rejected. A FILE is checked for that before anything is loaded.
-If an entry is invalid, the error names it and says how many were loaded before it.
+A truncated export or array is rejected. A FILE is checked for that before anything is
+loaded. If an entry is invalid, the error names it and says how many were loaded before it.
 Loading the same input again does no harm.`,
 		Example: `  consul kv export | sett import
   etcdctl get "" --prefix -w json | sett import`,
@@ -70,6 +70,7 @@ Loading the same input again does no harm.`,
 		if err != nil {
 			return err
 		}
+		a.warnOf(lines.Doubt()) // before the load, which may fail after it has stored some lines
 		return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
 			res, err := importLines(ctx, cl, lines, o)
 			if err != nil {

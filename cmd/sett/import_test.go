@@ -62,6 +62,9 @@ func TestCommandsReadTheirFiles(t *testing.T) {
 		{line: "import -", in: `[{"key":"a","value":"dHdv"}]`, code: 1, stderr: "--format"},
 		{line: "import - --format Consul", in: `[{"key":"a","value":"dHdv"}]`, out: "loaded 1 "},
 		{line: "get a", out: "two"},
+		{line: "import --format etcd", in: "\x1f\x8b\x08\x00\x00", code: 1, stderr: "decompress"},
+		{line: "import", in: `{"key":"Yg==","value":"Yg=="}` + "\n" + `{"key":"Yw==","value":null}`, code: 1, stderr: "look like base64"},
+		{line: "incr n -1e3", out: "-1000"},
 		{line: "import --format csv", code: 2, stderr: "--format"},
 		{line: "import --format sett", in: `{"key":"YQ==","create_revision":2,"mod_revision":2,"value":"YQ=="}`, out: "loaded 1 "},
 		{line: "get YQ==", out: "YQ=="},
@@ -87,6 +90,8 @@ func TestCommandsReadTheirFiles(t *testing.T) {
 		{line: "policy get p", out: `"é/"`},
 		{line: "policy put q -f -", in: `{"policies":[{"name":"p","prefixes":[],"cluster":["debug"]}]}`},
 		{line: "policy get q", out: "debug"},
+		{line: "policy put q -f -", in: `{"prefixes":[{"prefix":"a","rights":["READ"]}],"cluster":["Debug"]}`},
+		{line: "policy get q", out: "read"},
 		{line: "policy put q -f -", in: `{"prefixs":[]}`, code: 2, stderr: "prefixs"},
 
 		{line: "put raw -f FILE", in: powerShellText("a\n"), stderr: "UTF-16"},

@@ -212,7 +212,7 @@ func negativeLast(root *cobra.Command, args []string) []string {
 	if cmd, _, err := root.Find(args); err != nil || cmd.Name() != "incr" || slices.Contains(args, "--") {
 		return args
 	}
-	negative := regexp.MustCompile(`^-[0-9]+$`)
+	negative := regexp.MustCompile(`^-[0-9]`)
 	i := slices.IndexFunc(args, negative.MatchString)
 	if i < 0 {
 		return args

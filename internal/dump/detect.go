@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -92,20 +93,21 @@ type failedReader struct{ err error }
 func (f failedReader) Read([]byte) (int, error) { return 0, f.err }
 
 // takeSample reads the first entries of r. It stops at an error, which the conversion or the node reports later.
-func takeSample(r io.Reader) *sample {
-	s := &sample{in: bufio.NewReaderSize(r, 64<<10), lines: true}
+func takeSample(r *bufio.Reader) *sample {
+	s := &sample{in: r, lines: true}
 	scan := newScanner(s)
 	var start int64
 	for n := 0; n < sampleEntries && start < sampleBytes; n++ {
 		e, err := scan.next()
 		if err != nil {
-			// An error in the first object may be in any layout. Only the conversion reads them all.
-			s.lines = s.lines && !scan.nested && (n > 0 || scan.dec.InputOffset() == 0)
+			// Without a first entry the layout is unknown. Only the conversion reads them all.
+			s.lines = s.lines && !scan.nested && n > 0
 			break
 		}
 		end := scan.dec.InputOffset()
 		gap, object, _ := bytes.Cut(s.head.Bytes()[start:end], []byte{'{'})
-		s.lines = s.lines && !scan.nested && !bytes.ContainsRune(object, '\n') && (n == 0 || bytes.ContainsRune(gap, '\n'))
+		s.lines = s.lines && !scan.nested && !bytes.ContainsRune(object, '\n') && (n == 0 || bytes.ContainsRune(gap, '\n')) &&
+			(n > 0 || slices.ContainsFunc(e.fields, identifies))
 		if s.format == Auto {
 			s.format = s.observe(&e, object)
 		}
@@ -122,11 +124,13 @@ func (s *sample) observe(e *entry, object []byte) Format {
 	switch {
 	case e.format != Auto:
 		return e.format
+	case e.has("begin"): // that line may have any other field
+		return Sett
 	case e.marked(Consul):
 		return Consul
 	case e.has("lease") && e.marked(Etcd):
 		return Etcd
-	case e.has("begin", "key_base64", "value_base64", "content_type", "expires_at", "ttl", "delete", "delete_base64"):
+	case e.has("key_base64", "value_base64", "content_type", "expires_at", "ttl", "delete", "delete_base64"):
 		return Sett
 	}
 	key, _ := e.text("key", "Key") // the conversion reports the error
@@ -134,7 +138,9 @@ func (s *sample) observe(e *entry, object []byte) Format {
 	if EtcdEntry(object, key, value) {
 		s.etcdLike, s.etcdOrder = true, e.index("key") == 0
 	}
-	if _, ok := decode(value); !ok || err != nil || e.has("value") && e.index("value") < e.index("create_revision") {
+	// A listing of Sett has its value before the revisions. But a tool may have reordered the fields of etcd.
+	listed := e.has("value") && e.index("value") < e.index("create_revision") && !looksEncoded(key)
+	if _, ok := decode(value); !ok || err != nil || listed {
 		return Sett
 	}
 	if _, ok := decode(key); !ok {
@@ -149,12 +155,7 @@ func (s *sample) observe(e *entry, object []byte) Format {
 // verdict returns the format of the input, or an error if it is ambiguous. Lines with only keys and values are Sett's own
 // format, in which a value may well be base64, so they get a warning instead.
 func (s *sample) verdict() (f Format, warning string, err error) {
-	if err := checkStart(s.head.Bytes()); err != nil {
-		return Auto, "", err
-	}
 	switch fromEtcd := s.etcdLike && !s.plainKey; {
-	case errors.Is(s.err, io.EOF) && len(bytes.TrimSpace(s.head.Bytes())) == 0:
-		return Sett, "the input is empty; did the command that wrote it fail?", nil
 	case s.format != Auto:
 		return s.format, "", nil
 	case fromEtcd && s.etcdOrder:
@@ -171,18 +172,23 @@ func (s *sample) verdict() (f Format, warning string, err error) {
 	return Auto, "", fmt.Errorf("values such as %s may be base64 or text, so name the format: %s", wire.Quote(string(s.encoded)), choice)
 }
 
-// checkStart returns an error if head, the start of the input, is not the start of an object or an array.
-func checkStart(head []byte) error {
+// checkStart returns an error if r doesn't begin with an object or an array. It waits for one byte, and consumes none.
+func checkStart(r *bufio.Reader) error {
+	if _, err := r.Peek(1); err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("the input can't be read: %w", err)
+	}
+	head, _ := r.Peek(r.Buffered()) // these bytes are there
 	head = bytes.TrimSpace(head)
 	if len(head) == 0 || head[0] == '{' || head[0] == '[' {
 		return nil
 	}
-	line, _, _ := bytes.Cut(head, []byte{'\n'})
-	if bytes.ContainsFunc(line[:min(len(line), 16)], func(r rune) bool { return r == utf8.RuneError || r < '\t' }) {
+	if slices.ContainsFunc(head, func(b byte) bool { return b < '\t' }) { // text has no such bytes in any code page
 		return errors.New("the input is binary, not JSON: decompress a compressed file first, and use sett snapshot restore for a backup of Sett. " +
 			"Snapshots of etcd and Consul can't be read; use etcdctl get -w json or consul kv export")
 	}
-	return fmt.Errorf("the input begins with %s; want JSON that begins with { or [, without comments or other text (etcdctl needs -w json)", wire.Quote(string(line)))
+	line, _, _ := bytes.Cut(head, []byte{'\n'})
+	return fmt.Errorf("the input begins with %s; want JSON that begins with { or [, not CSV, YAML, a comment or other text (etcdctl needs -w json)",
+		wire.Quote(string(bytes.TrimSpace(line))))
 }
 
 // EtcdEntry reports whether a JSON object with this key and value looks like an element of "kvs" in a response of etcd. Such an object

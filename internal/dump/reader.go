@@ -1,6 +1,7 @@
 package dump
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -24,9 +25,9 @@ type Options struct {
 // It passes Sett's own lines on unchanged. It converts any other input, so that line N is entry N of the input. At a bad
 // entry it returns io.EOF, so that the load ends in order and reports how far it came. The caller must check Err then.
 type Reader struct {
-	o       Options
-	lines   io.Reader // nil if the input is converted
-	warning string
+	o     Options
+	lines io.Reader // nil if the input is converted
+	doubt string
 
 	scan    *scanner
 	conv    *converter
@@ -40,11 +41,14 @@ type Reader struct {
 // Open reads the start of r, in any encoding that input.Text reads. It returns an error if the format is ambiguous.
 func Open(r io.Reader, o Options) (*Reader, error) {
 	d, format := &Reader{o: o}, o.Format
-	r = input.Text(r)
-	if format == Auto {
-		s := takeSample(r)
+	text := bufio.NewReaderSize(input.Text(r), 64<<10)
+	if err := checkStart(text); err != nil {
+		return nil, err
+	}
+	if r = text; format == Auto {
+		s := takeSample(text)
 		var err error
-		if format, d.warning, err = s.verdict(); err != nil {
+		if format, d.doubt, err = s.verdict(); err != nil {
 			return nil, err
 		}
 		if r = s.replay(); format == Sett && s.lines && !s.etcdLike {
@@ -62,15 +66,20 @@ func (d *Reader) Converts() bool { return d.lines == nil }
 // Err returns the reason why Read ended before the end of the input, or nil.
 func (d *Reader) Err() error { return d.err }
 
-// Warnings returns likely mistakes, and what the conversion dropped. Call it after Read returned io.EOF.
-func (d *Reader) Warnings() (warnings []string) {
-	if d.warning != "" {
-		warnings = append(warnings, d.warning)
+// Doubt returns a warning if the input may have another format than the one that Open chose, or else "".
+func (d *Reader) Doubt() string { return d.doubt }
+
+// Warnings says what the conversion dropped, or that it found nothing. Call it after Read returned io.EOF.
+func (d *Reader) Warnings() []string {
+	switch {
+	case !d.Converts():
+		return nil
+	case d.entries > 0:
+		return d.conv.dropped()
+	case d.conv.format == Etcd || d.scan.outer.format == Etcd:
+		return []string{"the input has no keys; etcdctl get needs --prefix to get more than one key"}
 	}
-	if d.Converts() {
-		warnings = append(warnings, d.conv.dropped()...)
-	}
-	return warnings
+	return []string{"the input is empty; did the command that wrote it fail?"}
 }
 
 // Read implements io.Reader.

@@ -14,6 +14,7 @@ const (
 	shop      = `{"key":"app/name","value":"shop"}` + "\n"
 	etcdShop  = `{"key":"YXBwL25hbWU=","create_revision":2,"mod_revision":2,"version":1,"value":"c2hvcA=="}`
 	etcdEmpty = `{"key":"YXBwL2VtcHR5","create_revision":3,"mod_revision":3,"version":1}`
+	reordered = `{"key":"YQ==","value":"YQ==","create_revision":2,"mod_revision":2,"version":1}`
 	// sorted is an entry of etcd or of Sett after jq -S.
 	sorted = `{"create_revision":2,"key":"YXBwL25hbWU=","mod_revision":2,"value":"c2hvcA==","version":1}`
 )
@@ -32,7 +33,7 @@ func convert(r io.Reader, o Options) (lines, warnings string, err error) {
 	if err == nil {
 		err = d.Err()
 	}
-	return string(b), strings.Join(d.Warnings(), "\n"), err
+	return string(b), d.Doubt() + strings.Join(d.Warnings(), "\n"), err
 }
 
 // savedForms returns text as editors and shells save it.
@@ -50,13 +51,15 @@ func TestInputsAreConverted(t *testing.T) {
 		in, want, warning string
 		o                 Options
 	}{
-		"lines":       {in: shop + "\n" + shop, want: shop + "\n" + shop},
-		"array":       {in: `[{"key":"app/name","value":"shop"}, {"delete":"é😀"}]`, want: shop + `{"delete":"é😀"}` + "\n"},
-		"indented":    {in: "{\n \"key\": \"app/name\",\n \"value\": \"shop\"\n}\n", want: shop},
-		"one line":    {in: `{"key":"app/name","value":"shop"}{"key":"app/name","value":"shop"}`, want: shop + shop},
-		"page":        {in: `{"revision":3,"items":[{"key":"a","value":"c2hvcA=="}],"count":1,"more":false}`, want: `{"key":"a","value":"c2hvcA=="}` + "\n"},
-		"empty array": {in: "[]\n"},
-		"empty":       {in: "", warning: "is empty"},
+		"lines":               {in: shop + "\n" + shop, want: shop + "\n" + shop},
+		"array":               {in: `[{"key":"app/name","value":"shop"}, {"delete":"é😀"}]`, want: shop + `{"delete":"é😀"}` + "\n"},
+		"indented":            {in: "{\n \"key\": \"app/name\",\n \"value\": \"shop\"\n}\n", want: shop},
+		"one line":            {in: `{"key":"app/name","value":"shop"}{"key":"app/name","value":"shop"}`, want: shop + shop},
+		"page":                {in: `{"revision":3,"items":[{"key":"a","value":"c2hvcA=="}],"count":1,"more":false}`, want: `{"key":"a","value":"c2hvcA=="}` + "\n"},
+		"empty array":         {in: "[]\n", warning: "is empty"},
+		"array of PowerShell": {in: `{"value":[{"key":"app/name","flags":0,"value":"c2hvcA=="}],"Count":1}`, want: shop},
+		"field in begin":      {in: `{"begin":true,"flags":1}`, want: `{"begin":true,"flags":1}`},
+		"empty":               {in: "", warning: "is empty"},
 		"indented export": {
 			in:   "{\n\"begin\": true, \"n\": [\n1]}\n" + shop + "{\n\"end\": true}",
 			want: `{"begin":true,"n":[1]}` + "\n" + shop + `{"end":true}` + "\n",
@@ -80,7 +83,7 @@ func TestInputsAreConverted(t *testing.T) {
 		},
 		"etcd sorted":     {in: `{"count":1,"header":{},"kvs":[` + sorted + `]}`, want: shop},
 		"etcd pages":      {in: etcdResponse(etcdShop, `,"more":true,"count":2`) + etcdResponse(etcdShop, `,"count":1`), want: shop + shop},
-		"etcd, no keys":   {in: `{"header":{"revision":5}}` + "\n"},
+		"etcd, no keys":   {in: `{"header":{"revision":5}}` + "\n", warning: "--prefix"},
 		"etcd lines":      {in: etcdEmpty + "\n" + etcdShop + "\n", want: `{"key":"app/empty","value":""}` + "\n" + shop},
 		"etcd, partial":   {in: etcdResponse(etcdShop, `,"more":true`), o: Options{Partial: true}, want: shop},
 		"array, partial":  {in: `[` + shop + `,{"key":"b`, o: Options{Partial: true}, want: shop},
@@ -90,9 +93,10 @@ func TestInputsAreConverted(t *testing.T) {
 		"base64 in lines": {in: `{"key":"a","value":"c2hvcA=="}`, want: `{"key":"a","value":"c2hvcA=="}`, warning: "--format consul"},
 		"base64 and text": {in: `[{"key":"a","value":"c2hvcA=="},{"key":"b","value":"1"}]`, want: `{"key":"a","value":"c2hvcA=="}` + "\n" + `{"key":"b","value":"1"}` + "\n"},
 		"base64 in a listing of Sett": {
-			in:   `{"key":"YQ==","value":"YQ==","create_revision":2,"mod_revision":2,"version":1}`,
-			want: `{"key":"YQ==","value":"YQ==","create_revision":2,"mod_revision":2,"version":1}`,
+			in:   `{"key":"user","value":"YQ==","create_revision":2,"mod_revision":2,"version":1}`,
+			want: `{"key":"user","value":"YQ==","create_revision":2,"mod_revision":2,"version":1}`,
 		},
+		"etcd lines in the order of Sett": {in: reordered, want: reordered, warning: "--format etcd"},
 	} {
 		for form, in := range savedForms(c.in) {
 			for _, r := range []io.Reader{strings.NewReader(in), iotest.DataErrReader(strings.NewReader(in))} {
@@ -124,6 +128,11 @@ func TestBadInputYieldsNoLineAndNamesTheCause(t *testing.T) {
 		"[" + shop + `,{"key":"b","valu":"c"}]`:        `entry 2, which ends in line 2: the JSON has an unknown field "valu"`,
 		`[{"key":"a","value":5}]`:                      "double quotes",
 		`[{"key":"a","value":"` + "\xe9" + `"}]`:       "as UTF-8",
+		"[" + reordered + "]":                          "--format etcd",
+		`{"a":"1"}`:                                    "to_entries",
+		`{"value":[` + shop + `],"key":"a"}`:           `no field "key"`,
+		"cl\xe9;valeur\r\n":                            "not CSV",
+		"ключ;значение\r\n":                            "not CSV",
 		`["a"]`:                                        "want an object",
 		"{\n" + `"a":"1"}`:                             "to_entries",
 		`{"items":[],"common_prefixes":["a/"]}`:        "common_prefixes",

@@ -112,6 +112,8 @@ type scanner struct {
 	outer entry
 	// nested is true if the input has an array of entries, or a response.
 	nested bool
+	// wrapped is true if outer is {"value":[…],"Count":N}, as Windows PowerShell writes an array that it has read.
+	wrapped bool
 	// more is true if the last response says that its range has further keys.
 	more bool
 }
@@ -145,7 +147,7 @@ func (s *scanner) next() (entry, error) {
 			_, err := s.readFields(&e, false)
 			return e, err
 		case kind == jsontext.KindBeginObject:
-			s.outer = entry{}
+			s.outer, s.wrapped = entry{}, false
 		case kind == jsontext.KindBeginArray && depth == 0:
 			s.outer, s.nested = entry{}, true
 		case kind != jsontext.KindEndArray:
@@ -165,6 +167,9 @@ func (s *scanner) readOuter() (isEntry bool, err error) {
 		if n := e.raw("count"); n != "" && n != "0" && n != `"0"` {
 			return false, errors.New("the response of etcd counts keys but contains none; run etcdctl get without --count-only")
 		}
+	}
+	if s.wrapped {
+		return false, e.only("an array in the field value", "Count")
 	}
 	if e.format == Auto {
 		return true, nil
@@ -186,6 +191,11 @@ func (s *scanner) readFields(e *entry, outer bool) (ended bool, err error) {
 			if e.format, s.nested = Sett, true; name == "kvs" {
 				e.format = Etcd
 			}
+			_, err := s.dec.ReadToken()
+			return false, err
+		}
+		if outer && name == "value" && len(e.fields) == 0 && s.dec.PeekKind() == jsontext.KindBeginArray {
+			s.wrapped, s.nested = true, true
 			_, err := s.dec.ReadToken()
 			return false, err
 		}

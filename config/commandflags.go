@@ -16,19 +16,18 @@ import (
 // parsers read 010 as eight and reject yes and 7d. Call FinishFlags after fs is parsed.
 func TypeFlags(fs *pflag.FlagSet) {
 	fs.VisitAll(func(f *pflag.Flag) {
-		switch f.Value.(type) {
-		case *flagValue, *typedValue:
+		if _, done := f.Value.(*typedValue); done {
 			return
 		}
-		convert := converter(f)
-		if convert == nil {
-			return
+		v := &typedValue{Value: f.Value, fs: fs, name: f.Name, convert: asTyped, initial: f.Value.String()}
+		_, isSetting := f.Value.(*flagValue)
+		if !isSetting { // Load parses the settings
+			v.convert = converter(f)
+			if m := defaultWord.FindStringSubmatch(f.Usage); m != nil && !isPathFlag(f) {
+				v.word = m[1]
+			}
 		}
-		v := &typedValue{Value: f.Value, convert: convert, initial: f.Value.String()}
-		if m := defaultWord.FindStringSubmatch(f.Usage); m != nil && !isPathFlag(f) {
-			v.word = m[1]
-		}
-		if f.DefValue == "[]" || f.DefValue == "0s" { // the help omits these defaults only for pflag's own types
+		if f.DefValue == "[]" || f.DefValue == "0s" && !isSetting { // the help omits these defaults only for pflag's own types
 			f.DefValue = ""
 		}
 		f.Value = v
@@ -45,21 +44,45 @@ func FinishFlags(fs *pflag.FlagSet) {
 }
 
 // defaultWord finds the word for the default in the help of a flag.
-var defaultWord = regexp.MustCompile(`\(default (?:the )?(all|any|none|never|forever|newest|next)\)`)
+var defaultWord = regexp.MustCompile(`\(default (?:the )?(all|any|none|never|forever|newest|next|random)\)`)
 
 // typedValue converts a text to the form that the flag's own value parses.
 type typedValue struct {
 	pflag.Value
+	fs        *pflag.FlagSet
+	name      string
 	convert   func(string) (string, error)
 	initial   string
 	word      string // means the default; may be empty
 	isDefault bool   // the last text was word
 }
 
+// meansDefault reports whether text is the help's word for the default, or another word for it.
+func (v *typedValue) meansDefault(text string) bool {
+	switch word := input.Word(text); {
+	case v.word == "":
+		return false
+	case word == v.word, word == "latest" && v.word == "newest":
+		return true
+	case v.name == "keep": // --keep none does not mean all
+		return word == "unlimited"
+	}
+	return input.Off(text) && slices.Contains([]string{"ttl", "rate", "limit", "keys", "bytes"}, v.name)
+}
+
+// isFlag reports whether text is another flag of the command. pflag takes it as the value after an unset shell variable, as in
+// --content-type $TYPE --if-absent. A key may have any text.
+func (v *typedValue) isFlag(text string) bool {
+	name, _, _ := strings.Cut(text, "=")
+	name, dashes := strings.CutPrefix(name, "--")
+	return dashes && v.fs.Lookup(name) != nil && v.name != "prefix" && v.name != "delimiter"
+}
+
 func (v *typedValue) Set(text string) error {
-	word := input.Word(text)
-	endless := v.word != "newest" && v.word != "next" && (word == "unlimited" || input.Off(word) && v.word != "all" && v.word != "any")
-	if v.isDefault = v.word != "" && (word == v.word || endless); v.isDefault {
+	if v.isFlag(text) {
+		return errors.New("want a value, but this is the next flag; is a shell variable empty?")
+	}
+	if v.isDefault = v.meansDefault(text); v.isDefault {
 		if v.String() == v.initial {
 			return nil
 		}
@@ -72,7 +95,7 @@ func (v *typedValue) Set(text string) error {
 	return v.Value.Set(text)
 }
 
-// converter returns the conversion for the values of f, nil if they stay as they are typed.
+// converter returns the conversion for the values of f.
 func converter(f *pflag.Flag) func(string) (string, error) {
 	switch kind := f.Value.Type(); {
 	case kind == "bool":
@@ -91,11 +114,11 @@ func converter(f *pflag.Flag) func(string) (string, error) {
 		return func(s string) (string, error) { return strings.Join(input.List(s), ","), nil }
 	case isPathFlag(f):
 		return input.Path
-	case f.Name == "ttl", f.Name == "bytes", f.Name == "rate": // the command parses them, except for the default's word
-		return func(s string) (string, error) { return s, nil }
 	}
-	return nil
+	return asTyped
 }
+
+func asTyped(s string) (string, error) { return s, nil }
 
 func isPathFlag(f *pflag.Flag) bool {
 	return f.Name == "file" || strings.HasSuffix(f.Name, "-file") || strings.HasSuffix(f.Name, "-dir")

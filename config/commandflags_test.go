@@ -14,6 +14,7 @@ func commandFlags() *pflag.FlagSet {
 	fs := pflag.NewFlagSet("command", pflag.ContinueOnError)
 	fs.Int("depth", 1, "levels")
 	fs.Uint("limit", 0, "keys (default all)")
+	fs.Int("keep", 0, "backups (default all)")
 	fs.Uint64("from", 0, "first revision (default the next)")
 	fs.Uint64("rate", 0, "bytes per second (default none)")
 	fs.Duration("wait", 0, "time")
@@ -29,7 +30,8 @@ func TestTypeFlags(t *testing.T) {
 	t.Setenv("HOME", "/home/ann")
 	for arg, want := range map[string]string{ // "" is a flag that counts as not given
 		"depth=010": "10", `from="7"`: "7", "rate=1.5KiB": "1536", "wait=1d": "24h0m0s", "force=YES": "true", "force": "true", "endpoints=a, b": "[a,b]",
-		"key-file=~/k": "/home/ann/k", "ttl=7d": "7d", "id=any": "any", "limit=All": "", "from=next": "", "rate=unlimited": "", "ttl=never": "",
+		"key-file=~/k": "/home/ann/k", "ttl=7d": "7d", "id=any": "", "id=none": "none", "id=--x": "--x", "limit=none": "", "ttl=forever": "",
+		"keep=all": "", "limit=All": "", "from=next": "", "rate=unlimited": "", "ttl=never": "",
 	} {
 		fs := commandFlags()
 		config.TypeFlags(fs)
@@ -42,7 +44,7 @@ func TestTypeFlags(t *testing.T) {
 			t.Errorf("%s: got %s (given: %v), want %q", arg, f.Value, f.Changed, want)
 		}
 	}
-	for _, arg := range []string{"depth=0x10", "limit=none", "limit=-1", "force=maybe"} {
+	for _, arg := range []string{"depth=0x10", "keep=none", "id=--force", "ttl=--depth=2", "limit=-1", "force=maybe"} {
 		fs := commandFlags()
 		config.TypeFlags(fs)
 		if err := fs.Parse([]string{"--" + arg}); err == nil {
@@ -52,10 +54,13 @@ func TestTypeFlags(t *testing.T) {
 }
 
 func TestTypeFlagsKeepsTheHelp(t *testing.T) {
-	fs := commandFlags()
-	want := fs.FlagUsages()
-	if config.TypeFlags(fs); fs.FlagUsages() != want {
-		t.Errorf("got\n%swant\n%s", fs.FlagUsages(), want)
+	settings := pflag.NewFlagSet("serve", pflag.ContinueOnError)
+	config.AddFlags(settings)
+	for _, fs := range []*pflag.FlagSet{commandFlags(), settings} {
+		want := fs.FlagUsages()
+		if config.TypeFlags(fs); fs.FlagUsages() != want {
+			t.Errorf("got\n%swant\n%s", fs.FlagUsages(), want)
+		}
 	}
 }
 

@@ -68,7 +68,11 @@ func fromFlags(fs *pflag.FlagSet, s *setting) given {
 		return given{}
 	}
 	if f := fs.Lookup(s.flag()); f != nil && f.Changed {
-		if v, ok := f.Value.(*flagValue); ok {
+		value := f.Value
+		if typed, ok := value.(*typedValue); ok {
+			value = typed.Value
+		}
+		if v, ok := value.(*flagValue); ok {
 			return given{texts: v.raw, source: "flag --" + s.flag()}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -181,6 +182,9 @@ func (l *Loaded) check() error {
 	}
 	if c.Badger.MemoryMode && (c.BootstrapExpect == 1 || c.BootstrapExpect == 2) {
 		l.warn("badger.memory_mode", "with bootstrap-expect %d: all data is lost when one machine restarts; use three nodes or more", c.BootstrapExpect)
+	}
+	if slices.ContainsFunc(c.AllowedHosts, isWildcard) {
+		l.warn("allowed-hosts", "has a wildcard address, which matches only itself; write all to serve clients under every name")
 	}
 	if c.MaxValueBytes > c.MaxRequestBytes {
 		l.warn("max-value-bytes", "is more than max-request-bytes (%d): no request can carry so big a value", c.MaxRequestBytes)

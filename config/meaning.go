@@ -81,18 +81,31 @@ func (l *Loaded) meantPath(s *setting, source, raw string, env environment) (str
 	if path == raw && !s.meansDefault(path) && !strings.HasPrefix(path, "~") {
 		return path, nil
 	}
-	if _, missing := os.Lstat(raw); missing != nil {
+	literal := raw
+	if err != nil {
+		literal = oddParent(raw)
+	}
+	if _, missing := os.Lstat(literal); missing != nil {
 		return path, err
 	}
 	l.Warnings = append(l.Warnings, fmt.Sprintf("%s (%s) is taken literally, because a file or directory named %q exists; "+
-		"if you don't mean that one, stop the node and move it", s.name, source, raw))
+		"if you don't mean that one, stop the node and move it", s.name, source, literal))
 	if s.meansDefault(raw) {
 		return "./" + raw, nil
 	}
 	return raw, nil
 }
 
-// reference matches $NAME, ${NAME}, $(NAME) and an escaped dollar sign.
+// oddParent returns path up to the end of its last element that has a dollar sign, or else all of it.
+func oddParent(path string) string {
+	i := strings.LastIndexByte(path, '$')
+	if length := strings.IndexByte(path[i+1:], '/'); i >= 0 && length >= 0 {
+		return path[:i+1+length]
+	}
+	return path
+}
+
+// reference matches $NAME, ${NAME}, ${NAME:-default}, $(NAME) and an escaped dollar sign.
 var reference = regexp.MustCompile(`\\\$|\$([A-Za-z_]\w*|\{[^}]*\}|\([^)]*\))`)
 
 // path reads a path as a shell does: it removes quotes, and expands ~ and variables. It does not expand a URL.
@@ -109,8 +122,9 @@ func (e environment) path(text string) (string, error) {
 		if ref == `\$` {
 			return "$"
 		}
-		value := e.get(strings.Trim(ref, "${}"))
-		if value == "" {
+		name, fallback, optional := strings.Cut(strings.TrimSuffix(strings.TrimLeft(ref, "${"), "}"), ":-")
+		value := cmp.Or(e.get(name), fallback)
+		if value == "" && !optional || strings.Contains(fallback, "$") {
 			err = cmp.Or(err, fmt.Errorf(`want a path whose variables are set, but %s is not; write \$ for a dollar sign`, ref))
 		}
 		return value

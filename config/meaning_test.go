@@ -30,7 +30,9 @@ func TestTypedValuesMeanThePlainOnes(t *testing.T) {
 		{"allowed-hosts", "*", "all"}, {"join", "a:1 b:2, c:3", "a:1,b:2,c:3"}, {"audit-log", "stdout", "-"}, {"audit-log", "off", "none"},
 		{"trusted-proxies", "10.1.2.3/8, ::ffff:1.2.3.4", "10.0.0.0/8,1.2.3.4/32"}, {"cluster-secret", " " + key(1, 32) + " ", key(1, 32)},
 		{"data-dir", "~/d", "/home/ann/d"}, {"data-dir", "$STATE/d", "/srv/d"}, {"data-dir", "${STATE}d", "/srvd"}, {"data-dir", `"/a b"`, "/a b"},
-		{"badger.mem_table_size", "16 mib", "16777216"},
+		{"badger.mem_table_size", "16 mib", "16777216"}, {"allowed-hosts", "[::1]", "::1"},
+		{"install-rate", "8MiB/s", "8MiB"}, {"limit-bytes", "1 MB/s", "1M"}, {"limit-requests", "100/s", "100"},
+		{"data-dir", "${STATE:-/x}/d", "/srv/d"}, {"data-dir", "${UNSET:-/x}/d", "/x/d"}, {"data-dir", "/d${UNSET:-}", "/d"},
 	} {
 		want := mustLoad(t, everySource(c[0], c[2])[0]).Config
 		for _, in := range everySource(c[0], c[1], "STATE=/srv") {
@@ -72,7 +74,9 @@ func TestAmbiguousValuesAreRejected(t *testing.T) {
 		{"backup-keep-for", "6M", "months"}, {"history-retention", "never", "want a duration"}, {"limit-bytes", "1,5G", "comma"},
 		{"allowed-hosts", "all, a", "all alone"}, {"allowed-hosts", "none", "no client"}, {"allowed-hosts", "a:80", "without a scheme, a port"},
 		{"audit-log", "true", "./true"}, {"data-dir", "none", "./none"}, {"data-dir", "/d/$UNSET", "$UNSET is not"}, {"data-dir", "/d/$(POD)", "$(POD) is not"},
-		{"badger.mem_table_size", "8M", "powers of 1000"}, {"trusted-proxies", "all", "network"},
+		{"badger.mem_table_size", "8M", "powers of 1000"}, {"trusted-proxies", "all", "network"}, {"allowed-hosts", "false", "no client"},
+		{"backup-target", "s3:/bucket", "s3://BUCKET"}, {"data-dir", "file:///d", "on this machine"}, {"data-dir", "-", "./-"},
+		{"data-dir", "${A:-$B}", "is not"}, {"http-addr", "http://a:80", "without a scheme"}, {"http-addr", "*:80", "0.0.0.0"},
 	} {
 		for _, in := range everySource(c[0], c[1]) {
 			if _, _, err := load(t, in); err == nil || !strings.Contains(err.Error(), c[2]) {
@@ -92,6 +96,40 @@ func TestDataUnderALiteralNameStaysInUse(t *testing.T) {
 		if l.Config.DataDir != dir || len(l.Warnings) != 1 {
 			t.Errorf("%q: got %q with warnings %q", dir, l.Config.DataDir, l.Warnings)
 		}
+	}
+}
+
+func TestNewFileBelowALiteralName(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, dir := range []string{"a$b", "$HOME"} {
+		if err := os.Mkdir(dir, 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// The second is what remains after a user has moved the data to the home directory.
+	for path, want := range map[string]string{"a$b/d/e": "a$b/d/e", "$HOME/d": "/home/ann/d"} {
+		if got := mustLoad(t, input{env: []string{"SETT_DATA_DIR=" + path, "HOME=/home/ann"}}).Config.DataDir; got != want {
+			t.Errorf("%s: got %s, want %s", path, got, want)
+		}
+	}
+}
+
+func TestWildcardInAllowedHostsGetsAWarning(t *testing.T) {
+	if got := mustLoad(t, input{yaml: "allowed-hosts: 0.0.0.0"}).Warnings; len(got) != 1 || !strings.Contains(got[0], "write all") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestEmptyStandardInputIsNoConfiguration(t *testing.T) {
+	empty, err := os.Open(os.DevNull)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer empty.Close()
+	defer func(f *os.File) { os.Stdin = f }(os.Stdin)
+	os.Stdin = empty
+	if _, _, err := load(t, input{args: []string{"--config=-"}}); err == nil || !strings.Contains(err.Error(), "is empty") {
+		t.Errorf("got %v", err)
 	}
 }
 

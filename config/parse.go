@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -110,13 +111,53 @@ func path() valueType[string] {
 		switch word := input.Word(s); {
 		case s == "":
 			return "", errors.New("want a path, got nothing")
-		case word == "true", word == "yes", word == "on", input.Off(word):
-			if _, err := os.Lstat(s); err != nil {
-				return "", fmt.Errorf("want a path; write ./%s if that is its name", s)
-			}
+		case word == "true", word == "yes", word == "on", input.Off(word), urlStart.MatchString(word):
+			return s, existing(s)
 		}
 		return s, nil
 	}, same}
+}
+
+// urlStart matches the scheme of a URL, also with one slash too few.
+var urlStart = regexp.MustCompile(`^(\w+://|(s3|gs|file|https?):)`)
+
+// existing returns an error unless a file has the name s, which is probably not meant as a path.
+func existing(s string) error {
+	if _, err := os.Lstat(s); err != nil {
+		return fmt.Errorf("want a path on this machine; write ./%s if that is its name", s)
+	}
+	return nil
+}
+
+// directory is the type of a directory's path. It can't be standard input.
+func directory() valueType[string] {
+	return valueType[string]{pathKind, func(s string) (string, error) {
+		if s == input.Stdin {
+			return s, existing(s)
+		}
+		return path().parse(s)
+	}, same}
+}
+
+// backupTarget is the type of a directory's path or a URL. Package target checks the URL.
+func backupTarget() valueType[string] {
+	return valueType[string]{pathKind, func(s string) (string, error) {
+		if strings.Contains(s, "://") {
+			return s, nil
+		}
+		s, err := directory().parse(s)
+		if err != nil {
+			err = fmt.Errorf("%w; a bucket is s3://BUCKET/PREFIX", err)
+		}
+		return s, err
+	}, same}
+}
+
+// perSecond returns t for a rate, which may end in /s.
+func perSecond[T any](t valueType[T]) valueType[T] {
+	parse := t.parse
+	t.parse = func(s string) (T, error) { return parse(strings.TrimSuffix(input.Word(s), "/s")) }
+	return t
 }
 
 // logPath is the type of a log's path. - and stdout are standard output.
@@ -166,10 +207,11 @@ func name() valueType[string] {
 // host is the type of a name or an IP address.
 func host() valueType[string] {
 	return valueType[string]{"host", func(s string) (string, error) {
-		if _, err := netip.ParseAddr(s); err == nil {
-			return s, nil
+		ip := strings.Trim(s, "[]")
+		if _, err := netip.ParseAddr(ip); err == nil {
+			return ip, nil
 		}
-		if input.Off(s) {
+		if input.Off(s) || slices.Contains([]string{"true", "false", "yes", "no"}, input.Word(s)) {
 			return "", errors.New("want names or addresses, or all: no client could use the node")
 		}
 		if _, err := name().parse(s); err != nil {
@@ -395,6 +437,12 @@ func peer(emptyOK bool) valueType[string] {
 
 // addressHost checks a host:port and returns its host.
 func addressHost(s string, lowPort int) (string, error) {
+	if strings.Contains(s, "://") {
+		return "", errors.New("want host:port without a scheme, for example 10.0.0.1:8080")
+	}
+	if strings.HasPrefix(s, "*:") {
+		return "", errors.New("want host:port; 0.0.0.0 stands for all addresses of this machine")
+	}
 	host, text, splitErr := net.SplitHostPort(s)
 	port, err := strconv.Atoi(text)
 	if splitErr != nil || err != nil || port < lowPort || port > math.MaxUint16 || strings.ContainsAny(host, " \t\r\n/?#@$\"'") {

@@ -23,7 +23,9 @@ func fromFile(file string, settings []setting) (map[string]given, error) {
 		return nil, fmt.Errorf("read the configuration file: %w", err)
 	}
 	if file == input.Stdin {
-		file = "stdin"
+		if file = "stdin"; len(text) == 0 { // the node would start with other data and addresses than the user meant
+			return nil, errors.New("the configuration on standard input is empty; a container needs docker run -i to read it")
+		}
 	}
 	root, err := document(file, text)
 	if root == nil {

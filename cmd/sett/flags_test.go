@@ -34,3 +34,14 @@ func TestFlagsOfAllCommandsAreTyped(t *testing.T) {
 		t.Errorf("found only %d flags", checked)
 	}
 }
+
+func TestEmptyValuesOfFlagsAreNoticed(t *testing.T) {
+	t.Parallel()
+	runWriteSteps(t, []writeStep{
+		{line: "put k v --content-type --if-absent", code: 2, stderr: "the next flag"},
+		{line: "put k v --token --if-absent", code: 2, stderr: "the next flag"},
+		{line: "policy put p --allow a/=read"},
+		{line: "token create a --policy p --ttl=", stderr: "valid forever"},
+		{line: "token create b --policy p --ttl forever"},
+	})
+}

@@ -47,6 +47,9 @@ func (a *app) tokenCommand() *cobra.Command {
 			if policy == "" {
 				return usagef("token create needs --policy")
 			}
+			if ttl == "" && create.Flags().Changed("ttl") {
+				a.warnOf("--ttl is empty, so the token is valid forever; is a shell variable unset?")
+			}
 			var expires time.Time
 			if ttl != "" {
 				d, err := positiveDuration("--ttl", ttl)

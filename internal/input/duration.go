@@ -60,6 +60,9 @@ func nanoseconds(s string) (*big.Rat, error) {
 	if n, rest := cutDecimal(s); n != nil && rest == "" {
 		return n.Mul(n, big.NewRat(int64(time.Second), 1)), nil
 	}
+	if Off(s) {
+		return nil, errors.New("want a duration such as 30s or 7d: this time can't be endless, and no word turns it off")
+	}
 	sum := new(big.Rat)
 	for rest := s; ; {
 		n, after := cutDecimal(rest)

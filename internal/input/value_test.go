@@ -32,7 +32,7 @@ func TestDuration(t *testing.T) {
 		" 1H30M\r\n": 90 * time.Minute, "1h 30min": 90 * time.Minute, "500MS": time.Second / 2, "1µs": time.Microsecond,
 		time.Duration(math.MaxInt64).String(): math.MaxInt64,
 	}, map[string]string{
-		"": "such as", "never": "such as", "d": "such as", "1h-5m": "such as", "NaN": "such as", "0x10": "decimal", "1,5h": "comma",
+		"": "such as", "never": "endless", "d": "such as", "1h-5m": "such as", "NaN": "such as", "0x10": "decimal", "1,5h": "comma",
 		"6M": "months", "1mo": "months", "1h30": "unit after each", "1 000": "such as", "-1s": "negative", "300y": "at most",
 	})
 }
@@ -42,7 +42,7 @@ func TestSize(t *testing.T) {
 		"0": 0, "010": 10, "12B": 12, "512M": 512e6, "512m": 512e6, "64 MB": 64e6, "8Mi": 8 << 20, "1.5GiB": 3 << 29, "0.1KIB": 102,
 		"1.048576e+06": 1 << 20, "9223372036854775807": math.MaxInt64,
 	}, map[string]string{
-		"": "such as", "MiB": "such as", "1Mbit": "such as", "1.5": "needs a unit", "1.000": "needs a unit", "1,5G": "comma",
+		"": "such as", "MiB": "such as", "1Mbit": "such as", "1.5": "needs a unit", "1.000": "needs a unit", "1.000 B": "needs a unit", "1,5G": "comma",
 		"-1": "from 0", "8192PiB": "from 0", "0.0001K": "one byte", "1/2G": "such as",
 	})
 }

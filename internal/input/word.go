@@ -23,7 +23,7 @@ func Bool(s string) (bool, error) {
 // Off reports whether s is a word that turns off a limit or a timer, such as none, never or unlimited. Use it only
 // for a value whose 0 has that meaning.
 func Off(s string) bool {
-	return slices.Contains([]string{"none", "never", "off", "unlimited", "disabled"}, Word(s))
+	return slices.Contains([]string{"none", "never", "forever", "off", "unlimited", "disabled"}, Word(s))
 }
 
 // List splits s at commas and line ends. It removes the blanks around each item, and empty items.

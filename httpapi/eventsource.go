@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -22,11 +23,17 @@ const (
 // wantsEvents reports whether a watch is to be sent as server-sent events.
 func wantsEvents(h http.Header) bool { return prefersType(h, eventStream, ndjson) }
 
+// isEventSource reports whether a watch is that of an EventSource. Browsers send no-cache with each of its requests, and an
+// id with those that resume, which counts in case a proxy removes the former. Other readers of events can act on a status.
+func isEventSource(h http.Header) bool {
+	return wantsEvents(h) && (h.Get("Last-Event-ID") != "" || strings.Contains(h.Get("Cache-Control"), "no-cache"))
+}
+
 // failsAsEvent reports whether a request that fails with status gets 200 and an error event instead. A browser's EventSource
 // never reconnects after another status than 200, so it gets one only if a retry would fail too.
 func failsAsEvent(r *http.Request, status int) bool {
 	temporary := status == http.StatusTooManyRequests || status >= http.StatusInternalServerError
-	return temporary && r.Method == http.MethodGet && r.URL.EscapedPath() == watchPath && wantsEvents(r.Header)
+	return temporary && r.Method == http.MethodGet && r.URL.EscapedPath() == watchPath && isEventSource(r.Header)
 }
 
 // watchFailure returns the JSON of the line that ends a watch with p.

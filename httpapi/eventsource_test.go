@@ -11,7 +11,11 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-const acceptEvents = "Accept: " + eventStream
+// An EventSource sends both headers.
+const (
+	acceptEvents = "Accept: " + eventStream
+	noCache      = "Cache-Control: no-cache"
+)
 
 func TestEventsResumeFromTheFirstID(t *testing.T) {
 	t.Parallel()
@@ -39,9 +43,10 @@ func TestTemporaryFailureOfEventsIsAnEvent(t *testing.T) {
 		{kv.CodeForbidden, 0, 403, 0}, {kv.CodeCompacted, 0, 410, 0},
 	} {
 		f.store.fail = &kv.Error{Code: c.code, Msg: "no", RetryAfter: c.after}
-		wantProblem(t, f.do(t, http.MethodGet, "/v1/watch", ""), c.status, c.code)
-		wantProblem(t, f.do(t, http.MethodGet, "/v1/kv/a", "", acceptEvents), c.status, c.code)
-		w := f.do(t, http.MethodGet, "/v1/watch", "", acceptEvents, "Origin: "+origin)
+		wantProblem(t, f.do(t, http.MethodGet, "/v1/watch", "", noCache), c.status, c.code)
+		wantProblem(t, f.do(t, http.MethodGet, "/v1/watch", "", acceptEvents), c.status, c.code) // as curl asks
+		wantProblem(t, f.do(t, http.MethodGet, "/v1/kv/a", "", acceptEvents, noCache), c.status, c.code)
+		w := f.do(t, http.MethodGet, "/v1/watch", "", acceptEvents, noCache, "Origin: "+origin)
 		if c.retry == 0 {
 			wantProblem(t, w, c.status, c.code)
 			continue
@@ -71,7 +76,7 @@ func TestRejectedEventsAreAuditedWithTheirError(t *testing.T) {
 	var audit strings.Builder
 	f := sharedFixture(t, func(c *Config) { c.Limits.Bytes, c.Audit = 1, slog.New(slog.NewJSONHandler(&audit, nil)) })
 	f.do(t, http.MethodGet, "/openapi.yaml", "") // uses up the limit
-	w := f.do(t, http.MethodGet, "/v1/watch", "", acceptEvents)
+	w := f.do(t, http.MethodGet, "/v1/watch", "", acceptEvents, "Last-Event-ID: 1")
 	if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), `"overloaded"`) || !strings.Contains(audit.String(), `"status":429,"outcome":"refused"`) {
 		t.Errorf("%d %s\naudit: %s", w.Code, w.Body, &audit)
 	}

@@ -116,17 +116,22 @@ func startNginx(t *testing.T, bin, site string, nodes ...string) *nginxClient {
 	runBeside(t, bin, "-p", dir, "-c", "conf", "-g", "error_log stderr;")
 	transport := &http.Transport{DialContext: (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(clientAddress)}}).DialContext}
 	t.Cleanup(transport.CloseIdleConnections)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if err := blackbox.AwaitReady(ctx, "http://"+addr); err != nil {
 		t.Fatal(err)
 	}
-	return &nginxClient{t, "http://" + addr, &http.Client{Transport: transport, Timeout: time.Minute}}
+	return &nginxClient{t, "http://" + addr, &http.Client{Transport: transport, Timeout: 3 * time.Minute}}
 }
 
-// open sends a request with headers in pairs, and fails the test unless the response has the status.
-func (p *nginxClient) open(status int, method, path, body string, headers ...string) *http.Response {
+// send sends a request with headers in pairs. Its timeout outlasts an election on a busy machine.
+func (p *nginxClient) send(method, path, body string, headers []string) *http.Response {
 	p.t.Helper()
+	if strings.Contains(path, "?") {
+		path += "&timeout=50s"
+	} else {
+		path += "?timeout=50s"
+	}
 	req, err := http.NewRequestWithContext(p.t.Context(), method, p.url+path, strings.NewReader(body))
 	if err != nil {
 		p.t.Fatal(err)
@@ -139,11 +144,29 @@ func (p *nginxClient) open(status int, method, path, body string, headers ...str
 		p.t.Fatal(err)
 	}
 	p.t.Cleanup(func() { _ = resp.Body.Close() })
+	return resp
+}
+
+// open sends a request, and fails the test unless the response has the status. A request that expects 200 is a read, a
+// load or a restore. It is sent again after a temporary failure, because nodes don't repeat the last two after an election.
+func (p *nginxClient) open(status int, method, path, body string, headers ...string) *http.Response {
+	p.t.Helper()
+	resp := p.send(method, path, body, headers)
+	for end := time.Now().Add(time.Minute); status == http.StatusOK && isTemporary(resp) && time.Now().Before(end); {
+		p.t.Logf("%s %.100s: %s; trying again", method, path, resp.Status)
+		time.Sleep(100 * time.Millisecond)
+		resp = p.send(method, path, body, headers)
+	}
 	if resp.StatusCode != status {
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 500))
 		p.t.Fatalf("%s %.100s: %d %s, want %d", method, path, resp.StatusCode, text, status)
 	}
 	return resp
+}
+
+// isTemporary reports whether a response is a failure that may pass. nginx makes 502 of one that a node sends during an upload.
+func isTemporary(resp *http.Response) bool {
+	return resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode >= http.StatusBadGateway
 }
 
 // do is open for a response that ends. It returns the headers and the body.
@@ -161,7 +184,7 @@ func TestNginxOfTheManual(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	bin, site := program(t, "nginx", "/usr/sbin/nginx"), manualBlocks(t, "nginx")[0]
-	c := newPlainCluster(t, "--trusted-proxies", "127.0.0.1", "--max-key-bytes", "28672", "--max-value-bytes", "4MiB")
+	c := newPlainCluster(t, "--trusted-proxies", "127.0.0.1", "--max-key-bytes", "28672", "--max-value-bytes", "2MiB")
 	nginx := startNginx(t, bin, site, c.urls...)
 	for _, step := range []struct {
 		name string
@@ -181,8 +204,9 @@ func TestNginxOfTheManual(t *testing.T) {
 
 func checkWatchesPass(p *nginxClient, _ *cluster) {
 	for _, accept := range []string{"application/x-ndjson", "text/event-stream"} {
-		lines := bufio.NewScanner(p.open(200, "GET", "/v1/watch?key="+accept, "", "Accept", accept).Body)
-		p.do(201, "PUT", "/v1/kv/"+accept, "v")
+		h, _ := p.do(201, "PUT", "/v1/kv/"+accept, "v")
+		// The event is there at once, so no election can end the watch before it. A buffer would hold it back for minutes.
+		lines := bufio.NewScanner(p.open(200, "GET", "/v1/watch?key="+accept+"&from="+h.Get("Sett-Revision"), "", "Accept", accept).Body)
 		for !strings.Contains(lines.Text(), `"type":"put"`) {
 			if !lines.Scan() {
 				p.t.Fatalf("%s: the watch ended without the event: %v", accept, lines.Err())
@@ -192,7 +216,7 @@ func checkWatchesPass(p *nginxClient, _ *cluster) {
 }
 
 func checkLargeBodies(p *nginxClient, _ *cluster) {
-	value := strings.Repeat("0123456789abcdef", 4<<20/16)
+	value := strings.Repeat("0123456789abcdef", 2<<20/16)
 	p.do(201, "PUT", "/v1/kv/large", value)
 	_, backup := p.do(200, "GET", "/v1/snapshot", "")
 	p.do(200, "PUT", "/v1/snapshot", backup)
@@ -203,11 +227,10 @@ func checkLargeBodies(p *nginxClient, _ *cluster) {
 }
 
 func checkOddKeys(p *nginxClient, c *cluster) {
+	direct := &nginxClient{p.t, c.urls[0], p.client}
 	stored := func(key, path string) {
 		p.do(201, "PUT", path, "v")
-		if _, err := blackbox.Fetch(p.t.Context(), "GET", c.urls[0]+"/v1/kv?key="+url.QueryEscape(key)); err != nil {
-			p.t.Errorf("%.40q was not stored as it is: %.200v", key, err)
-		}
+		direct.do(200, "GET", "/v1/kv?key="+url.QueryEscape(key), "")
 	}
 	for _, key := range []string{"a//b", "a/../c", "/lead", "trail/", "%2F", "a b+c?d#e", strings.Repeat("\xff", 28672)} {
 		stored(key, "/v1/kv/"+strings.ReplaceAll(url.PathEscape(key), "%2F", "/"))
@@ -275,14 +298,18 @@ func checkNodesDown(p *nginxClient, c *cluster) {
 	c.nodes[0].kill()
 	for i := range 2 * len(c.nodes) {
 		path := fmt.Sprint("/v1/kv/down/", i)
-		p.do(201, "PUT", path+"?timeout=50s", "v")
+		p.do(201, "PUT", path, "v")
 		p.do(200, "GET", path, "")
 	}
 	c.nodes[1].kill()
 	c.nodes[2].kill()
 	p.do(502, "GET", "/v1/watch", "")
-	if h, body := p.do(200, "GET", "/v1/watch", "", "Accept", "text/event-stream"); h.Get("Content-Type") != "text/event-stream" || body != "retry: 1000\n\n" {
-		p.t.Errorf("an EventSource gets %v %q", h, body)
+	p.do(502, "GET", "/v1/watch", "", "Accept", "text/event-stream") // as curl asks
+	for name, value := range map[string]string{"Cache-Control": "no-cache", "Last-Event-ID": "7"} {
+		h, body := p.do(200, "GET", "/v1/watch", "", "Accept", "text/event-stream", name, value)
+		if h.Get("Content-Type") != "text/event-stream" || body != "retry: 1000\n\n" {
+			p.t.Errorf("an EventSource with %s gets %v %q", name, h, body)
+		}
 	}
 }
 

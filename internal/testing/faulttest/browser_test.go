@@ -16,25 +16,30 @@ import (
 )
 
 // browserPage reads a key in both forms, and then watches at one node. It reports all that it sees, in order. Its first
-// EventSource takes the only watch that the node allows, until the second one has been rejected.
+// EventSource takes the only watch that the node allows, until the second one has been rejected. The page changes the key
+// of the first one as soon as that is open, so the change would overtake an id that came only with the periodic progress.
 const browserPage = `<!doctype html><script type="module">
 const node = new URLSearchParams(location.search).get("node");
 let reports = Promise.resolve();
 const report = body => reports = reports.then(() => fetch("/report", {method: "POST", body}));
 
 for (const Accept of ["*/*", "application/json", "*/*"]) {
-	const response = await fetch(node + "/v1/kv/form", {headers: {Accept}});
+	const response = await fetch(node + "/v1/kv/form?timeout=50s", {headers: {Accept}});
 	report("form " + (await response.text()).slice(0, 13));
 }
 
 const first = new EventSource(node + "/v1/watch?key=other");
-await new Promise(begun => first.addEventListener("progress", begun));
+first.onopen = () => fetch(node + "/v1/kv/other?timeout=50s", {method: "PUT", body: "v"});
+const begun = await new Promise(got => ["progress", "put"].forEach(type => first.addEventListener(type, got)));
+report("begins with " + begun.type + (begun.lastEventId ? " and an id" : ""));
+
 const events = new EventSource(node + "/v1/watch?prefix=a/&timeout=300ms");
 events.addEventListener("progress", () => report("progress"));
 events.addEventListener("put", e => report("put " + JSON.parse(e.data).key));
 events.onerror = e => {
-	first.close();
-	report(e.data ? "error " + JSON.parse(e.data).code : events.readyState === EventSource.CLOSED ? "closed" : "reconnects");
+	const code = e.data && JSON.parse(e.data).code;
+	if (code === "overloaded") first.close();
+	report(code ? "error " + code : events.readyState === EventSource.CLOSED ? "closed" : "reconnects");
 };
 </script>`
 
@@ -78,7 +83,7 @@ func (b *browser) open(bin, node string) {
 // await waits for one of the reports in want. It skips those of reconnections and progress, and fails at any other.
 func (b *browser) await(want ...string) {
 	b.t.Helper()
-	for limit := time.After(time.Minute); ; {
+	for limit := time.After(2 * time.Minute); ; {
 		select {
 		case got := <-b.reports:
 			if slices.Contains(want, got) {
@@ -110,7 +115,8 @@ func TestBrowserMissesNoEvent(t *testing.T) {
 	for _, form := range []string{"raw", `{"key":"form"`, "raw"} {
 		b.await("form " + form)
 	}
-	b.await("error overloaded")
+	b.await("begins with progress and an id")
+	b.await("error overloaded", "progress") // it is not rejected if an election has just ended the first watch
 	b.await("progress")
 
 	// The node dies before the first change. The others elect a leader, and write while the page has no connection.

@@ -414,8 +414,9 @@ paths:
       summary: Watch changes
       description: |
         Every change exactly once, in the order of revisions. timeout bounds the start only. With
-        Accept: text/event-stream the lines come as server-sent events; else as application/x-ndjson. Server-sent
-        events report a temporary failure (429, 5xx) as 200 with an error event, so that an EventSource reconnects.
+        Accept: text/event-stream the lines come as server-sent events; else as application/x-ndjson. With
+        Cache-Control: no-cache or Last-Event-ID, as an EventSource sends them, server-sent events report a temporary
+        failure (429, 5xx) as 200 with an error event, so that it reconnects.
       parameters:
         - {$ref: "#/components/parameters/key"}
         - {$ref: "#/components/parameters/prefix"}

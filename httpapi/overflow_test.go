@@ -41,7 +41,7 @@ func TestFullNodeServesLivezAndKeepsEventSourcesAlive(t *testing.T) {
 
 	wantOnNewConn(t, addr, "GET /livez HTTP/1.1", http.StatusOK, "ok\n")
 	wantOnNewConn(t, addr, "GET /livez?verbose HTTP/1.0", http.StatusOK, "[+]live ok\n")
-	wantOnNewConn(t, addr, "GET /v1/watch HTTP/1.1\r\nAccept: text/event-stream", http.StatusOK, "retry: ")
+	wantOnNewConn(t, addr, "GET /v1/watch HTTP/1.1\r\nAccept: text/event-stream\r\nCache-Control: no-cache", http.StatusOK, "retry: ")
 	for _, head := range []string{"GET /readyz HTTP/1.1", "POST /livez HTTP/1.1", "GET /livez/../v1/kv/a HTTP/1.1", "nonsense"} {
 		wantOnNewConn(t, addr, head, http.StatusTooManyRequests, "max-connections")
 	}

@@ -29,10 +29,14 @@ func TestDocsNameCommandsThatExist(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		code := false
+		code, foreign := false, false // in a code block; in one of another program
 		for i, line := range strings.Split(string(text), "\n") {
 			if strings.HasPrefix(strings.TrimSpace(line), "```") {
 				code = !code
+				foreign = code && strings.HasSuffix(line, "nginx")
+				continue
+			}
+			if foreign {
 				continue
 			}
 			pattern := span

@@ -82,7 +82,7 @@ func ParsePassPhrase(file []byte) (*Secret, error) {
 	phrase := input.Secret(string(text))
 	switch {
 	case err != nil || !utf8.Valid(text) || phrase == raw:
-		return legacy, nil
+		return legacy, nil //nolint:nilerr // a file that is no text is a pass phrase of raw bytes
 	case phrase == "": // Encrypt rejects it
 		return &Secret{identities: legacy.identities}, nil
 	}

@@ -120,7 +120,7 @@ func (d *download) read(p []byte) (int, error) {
 		d.err = io.EOF
 	}
 	if n > 0 || d.err != nil {
-		return n, nil
+		return n, nil //nolint:nilerr // the next Read resumes the download, or reports its end
 	}
 	return 0, err
 }

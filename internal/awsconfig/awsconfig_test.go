@@ -200,11 +200,11 @@ func TestTemporaryCredentialsAreRefreshed(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, step := range []struct {
-			minutes time.Duration
+			minutes int64
 			down    bool
 			want    string
 		}{{0, false, "1"}, {40, false, "1"}, {50, false, "2"}, {105, true, "2"}, {111, true, ""}, {111, false, "3"}} {
-			c.elapsed.Store(int64(step.minutes * time.Minute))
+			c.elapsed.Store(step.minutes * int64(time.Minute))
 			c.down.Store(step.down)
 			v, err := creds.GetWithContext(nil)
 			if step.want == "" && err == nil || step.want != "" && (v.AccessKeyID != origin+step.want || v.SessionToken != "session") {

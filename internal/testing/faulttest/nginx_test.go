@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/long"
 )
@@ -154,7 +155,7 @@ func (p *nginxClient) open(status int, method, path, body string, headers ...str
 	resp := p.send(method, path, body, headers)
 	for end := time.Now().Add(time.Minute); status == http.StatusOK && isTemporary(resp) && time.Now().Before(end); {
 		p.t.Logf("%s %.100s: %s; trying again", method, path, resp.Status)
-		time.Sleep(100 * time.Millisecond)
+		sleep.For(p.t.Context(), 100*time.Millisecond)
 		resp = p.send(method, path, body, headers)
 	}
 	if resp.StatusCode != status {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +16,7 @@ import (
 )
 
 const (
-	// maxRejecting bounds the goroutines that send rejections. Further connections are closed without a response.
+	// maxRejecting bounds the connections that are being rejected.
 	maxRejecting = 32
 	// rejectTime is how long a client has to receive a rejection.
 	rejectTime = time.Second
@@ -52,7 +53,7 @@ type Pool struct {
 	handshakes     seldom.Limiter // of warnings about failed ones
 	open, rejected atomic.Int64
 	accepting      sync.Mutex // held while open is checked and raised
-	rejecting      chan struct{}
+	rejecting      rejecting
 }
 
 // NewPool creates a pool without listeners.
@@ -62,7 +63,7 @@ func NewPool(cfg Config) *Pool {
 	cfg.ProgressTimeout = cmp.Or(cfg.ProgressTimeout, DefaultProgressTimeout)
 	return &Pool{
 		Headers: Memory{Max: 32 << 20}, Ledgers: Memory{Max: 32 << 20},
-		cfg: cfg, handshakes: seldom.Limiter{Every: 10 * time.Second}, rejecting: make(chan struct{}, maxRejecting),
+		cfg: cfg, handshakes: seldom.Limiter{Every: 10 * time.Second},
 	}
 }
 
@@ -85,6 +86,30 @@ func (p *Pool) admit(addr net.Addr) (release func(), err *kv.Error) {
 	}
 	p.open.Add(1)
 	return func() { disconnect(); p.open.Add(-1) }, nil
+}
+
+// rejecting holds the connections that are being rejected, oldest first.
+type rejecting struct {
+	mu    sync.Mutex
+	conns []*net.Conn
+}
+
+// add counts c until done is called, which closes it. Beyond maxRejecting it closes the oldest connection, which is most likely
+// silent or has its response. If it closed the newest, a few silent connections would keep every liveness probe out.
+func (r *rejecting) add(c net.Conn) (done func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.conns) == maxRejecting {
+		_ = (*r.conns[0]).Close() // this ends its rejection
+		r.conns = slices.Delete(r.conns, 0, 1)
+	}
+	r.conns = append(r.conns, &c)
+	return func() {
+		_ = c.Close()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.conns = slices.DeleteFunc(r.conns, func(other *net.Conn) bool { return other == &c })
+	}
 }
 
 // Responder writes the only response of a connection that is rejected because of why.
@@ -120,20 +145,19 @@ func (l *Listener) Accept() (net.Conn, error) {
 			return l.newConn(c, release), nil
 		}
 		l.Pool.rejected.Add(1)
-		select {
-		case l.Pool.rejecting <- struct{}{}:
-			l.rejections.Go(func() { l.rejectAndClose(c, why) })
-		default:
-			_ = c.Close()
-		}
+		done := l.Pool.rejecting.add(c)
+		l.rejections.Go(func() {
+			defer done()
+			l.rejectOverflow(c, why)
+		})
 	}
 }
 
 // Wait blocks until every rejection has been sent. Call it after the last Accept.
 func (l *Listener) Wait() { l.rejections.Wait() }
 
-func (l *Listener) rejectAndClose(c net.Conn, why *kv.Error) {
-	defer func() { _ = c.Close(); <-l.Pool.rejecting }()
+// rejectOverflow responds to a connection beyond a limit. The caller must close c.
+func (l *Listener) rejectOverflow(c net.Conn, why *kv.Error) {
 	client := c
 	if l.TLS != nil {
 		client = newTLSConn(c, l.RejectTLS, rejectTime)

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -76,6 +77,36 @@ func TestListenersShareTheConnectionLimit(t *testing.T) {
 	}
 	if p := first.Pool; p.Open() != 1 || p.Rejected() != 1 {
 		t.Errorf("%d connections are open, %d were rejected", p.Open(), p.Rejected())
+	}
+}
+
+func TestSilentConnectionsDoNotKeepOutTheNextRejection(t *testing.T) {
+	l := newListener(nil, 1)
+	began, end := make(chan struct{}), make(chan struct{})
+	l.Overflow = func(io.Reader) Responder {
+		began <- struct{}{}
+		<-end // no rejection ends by itself, however slow the machine is
+		return l.Reject
+	}
+	addr := serve(t, l)
+	release := sync.OnceFunc(func() { close(end) })
+	defer release()
+	dial(t, addr) // fills the pool
+	var conns []net.Conn
+	for i := range maxRejecting + 1 {
+		conns = append(conns, dial(t, addr))
+		select {
+		case <-began:
+		case <-time.After(time.Minute):
+			t.Fatalf("connection %d gets no rejection", i)
+		}
+	}
+	if got, err := io.ReadAll(conns[0]); len(got) > 0 || err != nil {
+		t.Errorf("the oldest connection is not closed: %q, %v", got, err)
+	}
+	release()
+	if got, err := io.ReadAll(conns[maxRejecting]); string(got) != errConnections.Msg {
+		t.Errorf("the newest connection: %q, %v", got, err)
 	}
 }
 

@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"net"
 	"sync"
 	"sync/atomic"
 
@@ -31,6 +32,11 @@ func (n *Node) openProbes() error {
 	if n.cfg.ProbeAddr == "" {
 		return nil
 	}
+	for _, other := range []struct{ name, addr string }{{"http-addr", n.cfg.HTTPAddr}, {"raft-addr", n.cfg.RaftAddr}, {"gossip-addr", n.cfg.GossipAddr}} {
+		if samePort(n.cfg.ProbeAddr, other.addr) { // the later Listen would blame another process
+			return fmt.Errorf("probe-addr %s and %s %s use the same port: give probe-addr a port of its own", n.cfg.ProbeAddr, other.name, other.addr)
+		}
+	}
 	l, err := n.network.Listen(n.cfg.ProbeAddr)
 	if err != nil {
 		return fmt.Errorf("listen on probe-addr: %w: free the port, or choose another probe-addr", err)
@@ -47,6 +53,14 @@ func (n *Node) openProbes() error {
 	n.probes = p
 	log.Info("serving probes and metrics", "addr", l.Addr().String())
 	return nil
+}
+
+// samePort reports whether two addresses to listen on certainly exclude each other.
+func samePort(a, b string) bool {
+	hostA, portA, _ := net.SplitHostPort(a) // Listen reports a bad address
+	hostB, portB, _ := net.SplitHostPort(b)
+	all := func(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
+	return portA == portB && portA != "0" && (hostA == hostB || all(hostA) || all(hostB))
 }
 
 // waitFor shows the node as alive but not ready. check and detail name the cause.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -39,7 +38,8 @@ with the value on its standard input and these variables:
   SETT_EVENT_REVISION   the revision of the change
 
 If CMD fails the watch ends, and prints the revision to resume from. sett serve ignores these
-variables.
+variables. The shell is /bin/sh, and on Windows cmd.exe. There, write !SETT_EVENT_KEY!,
+because %SETT_EVENT_KEY% would run the commands that a key contains.
 
 A signal ends the watch with exit code 0. The watch fails if the history that it needs
 has been compacted.`,
@@ -148,7 +148,7 @@ func (a *app) execAll(ctx context.Context, command string, events []*kv.Event) e
 const execStop = 5 * time.Second
 
 func (a *app) execOne(ctx context.Context, command string, e *kv.Event) error {
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", command)
+	cmd := shellCommand(ctx, command)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = execStop
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(e.Item.Value), a.out, a.err

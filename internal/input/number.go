@@ -111,16 +111,29 @@ func Float(s string) (float64, error) {
 	return f, nil
 }
 
-// Revision parses a revision, as a number or as an ETag: 7, "7" or W/"7". It accepts only digits, because
+// UnquoteETag returns the text between the quotes of a tag. It removes the suffix that Apache and Caddy add when they compress
+// a response. If tag is not in quotes, it returns tag and false.
+func UnquoteETag(tag string) (string, bool) {
+	text, opens := strings.CutPrefix(tag, `"`)
+	text, closes := strings.CutSuffix(text, `"`)
+	if !opens || !closes {
+		return tag, false
+	}
+	switch number, coding, _ := strings.Cut(text, "-"); coding {
+	case "gzip", "br", "zstd", "deflate":
+		text = number
+	}
+	return text, true
+}
+
+// Revision parses a revision, as a number or as an ETag: 7, "7", W/"7" or "7-gzip". It accepts only digits, because
 // a revision is copied and an exponent means that a tool has rounded it.
 func Revision(s string) (uint64, error) {
 	s = strings.TrimSpace(s)
 	if strings.HasPrefix(s, "W/") || strings.HasPrefix(s, "w/") {
 		s = s[2:]
 	}
-	if len(s) > 2 && s[0] == '"' && s[len(s)-1] == '"' {
-		s = s[1 : len(s)-1]
-	}
+	s, _ = UnquoteETag(s)
 	if s == "" || strings.Trim(s, "0123456789") != "" {
 		return 0, errors.New(`want a revision such as 7, or an ETag such as "7"`)
 	}

@@ -58,8 +58,8 @@ func TestNumbersAreDecimal(t *testing.T) {
 }
 
 func TestRevision(t *testing.T) {
-	check(t, Revision, map[string]uint64{"7": 7, "010": 10, `"7"`: 7, "W/\"7\"\r": 7},
-		map[string]string{"": "revision", `""`: "revision", `"7`: "revision", "-7": "revision", "1e+06": "revision"})
+	check(t, Revision, map[string]uint64{"7": 7, "010": 10, `"7"`: 7, `"7-gzip"`: 7, "W/\"7\"\r": 7},
+		map[string]string{"": "revision", `""`: "revision", `"7`: "revision", "-7": "revision", `"7-8"`: "revision", "1e+06": "revision"})
 }
 
 func TestWords(t *testing.T) {

@@ -26,7 +26,7 @@ var synonyms = map[string]string{
 // the unknown one. It returns "" if no known name is similar.
 func suggestion(unknown string, known []string) string {
 	typed := spelling(unknown)
-	best, distance := "", len(typed)/4+1
+	best, distance := "", max(len(typed), 4)/4+1
 	var related []string // names that have the typed one as a part, or the reverse
 	for _, name := range known {
 		s := spelling(name)

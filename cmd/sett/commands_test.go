@@ -7,8 +7,10 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/settkv/sett/internal/testing/faultnet"
+	"github.com/settkv/sett/kv"
 )
 
 // runNoted runs a command line that may print to standard error although it succeeds.
@@ -57,6 +59,12 @@ func TestEverydayCommands(t *testing.T) {
 	if r := runNoted(t, "", env, "ls", "app/*"); r.code != exitDone || !strings.Contains(r.stderr, "no wildcards") {
 		t.Errorf("a prefix with a wildcard: %+v", r)
 	}
+	if r := runNoted(t, "", env, "del", "--prefix", "--paged"); !strings.Contains(r.stderr, "looks like a flag") {
+		t.Errorf("a flag in place of the prefix: %+v", r)
+	}
+	fails("get app/", exitNotFound, "--prefix prints")
+	fails("del app/ --prefix", exitUsage, "as in sett del --prefix app/")
+	fails("put k v --if-match \"7-gzip\"", exitPrecondition, "")
 	fails("get --prefix", exitUsage, "needs a prefix")
 	fails("ls a --prefix=b", exitUsage, "two prefixes")
 
@@ -81,7 +89,15 @@ func TestEverydayCommands(t *testing.T) {
 	admin := strings.TrimSpace(runNoted(t, "", env, "auth", "enable").out)
 	mustRun(t, "", env, "policy put app --allow app/=read --token "+admin)
 	reader := strings.TrimSpace(runNoted(t, "", env, "token", "create", "reader", "--policy", "app", "--token", admin).out)
-	fails("whoami", exitOther, "token")
+	fails("whoami", exitOther, "set SETT_TOKEN")
+	fails("whoami --token wrong", exitOther, "the token of --token is mistyped")
+	home := "XDG_CONFIG_HOME=" + t.TempDir()
+	mustRun(t, "", []string{home}, "context set c --token wrong --endpoints "+addr)
+	for variable, source := range map[string]string{"SETT_TOKEN=wrong": "SETT_TOKEN", "SETT_CONTEXT=c": "the context c"} {
+		if r := sett(t, "", append([]string{home, variable}, env...), "whoami"); !strings.Contains(r.stderr, "the token of "+source+" is") {
+			t.Errorf("%s: %+v", variable, r)
+		}
+	}
 	env = append(env, "SETT_TOKEN="+reader)
 	expect("whoami -o json", `{"auth_enabled":true,"name":"reader","policy":{"name":"app","prefixes":[{"prefix":"app/","rights":["read"]}],"cluster":[]}}`+"\n")
 	if r := runNoted(t, "", env, "history", "app/b"); r.code != exitDone {
@@ -108,6 +124,7 @@ func TestCompletionOfKeysAndMembers(t *testing.T) {
 		{keys.URL, "ls --prefix a", "aa app/ az"},
 		{keys.URL, "del --prefix a", "aa app/ az"},
 		{keys.URL, "put k a", ""},
+		{keys.URL, "get k -o j", "table wide json raw"},
 		{members, "remove n", "n1 n2"},
 		{members, "snapshot save f --from n", "n1 n2"},
 		{members, "get a", ""},
@@ -120,6 +137,22 @@ func TestCompletionOfKeysAndMembers(t *testing.T) {
 		if got := completions(t, env, strings.Fields(c.line)...); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.line, got, c.want)
 		}
+	}
+}
+
+func TestPagesOfAHistoryAlign(t *testing.T) {
+	t.Parallel()
+	var out bytes.Buffer
+	c := &connection{app: &app{out: &out}}
+	for i, e := range []kv.Event{{Revision: 12345}, {Revision: 9, Item: kv.Item{ExpiresAt: time.Unix(1, 0).UTC()}}} {
+		e.Type, e.Item.Value = kv.EventPut, []byte("v")
+		if err := c.printChanges([]*kv.Event{&e}, i == 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	lines := strings.Split(out.String(), "\n")
+	if at := strings.Index(lines[0], "VALUE"); len(lines) != 4 || strings.Index(lines[1], `"v"`) != at || strings.Index(lines[2], `"v"`) != at {
+		t.Errorf("the values are not in one column:\n%s", &out)
 	}
 }
 

@@ -29,6 +29,7 @@ func (a *app) addCompletions() {
 	for _, c := range a.connections {
 		cmd := c.cmd
 		flags := map[string]cobra.CompletionFunc{"context": a.completeContexts, "prefix": c.completion(listKeys)}
+		flags["output"] = cobra.FixedCompletions([]string{outputTable, "wide", outputJSON, outputRaw}, cobra.ShellCompDirectiveNoFileComp)
 		if strings.Contains(cmd.Use, "--from NODE") {
 			flags["from"] = c.completion(listMembers)
 		}

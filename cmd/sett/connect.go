@@ -17,6 +17,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 )
 
@@ -33,6 +34,7 @@ type connection struct {
 	context   string // the name of the context, or ""
 	endpoints []string
 	token     string
+	tokenFrom string      // where a token that is not empty came from
 	trust     *tls.Config // nil before resolve
 }
 
@@ -74,6 +76,7 @@ func (c *connection) resolve() error {
 		return err
 	}
 	c.context, c.endpoints = name, t.Endpoints
+	c.tokenFrom = c.tokenSource(t)
 	if len(c.endpoints) == 0 {
 		c.endpoints = []string{client.DefaultEndpoint}
 	}
@@ -83,10 +86,11 @@ func (c *connection) resolve() error {
 	return err
 }
 
+// getenv returns a variable without the blanks and the line end around it. So a blank variable counts as unset.
 func (a *app) getenv(name string) string {
 	for _, kv := range a.environ {
 		if v, ok := strings.CutPrefix(kv, name+"="); ok {
-			return v
+			return input.Secret(v)
 		}
 	}
 	return ""

@@ -74,7 +74,7 @@ func (a *app) useContext(name string) error {
 	})
 	for _, variable := range []string{"SETT_CONTEXT", "SETT_ENDPOINTS", "SETT_TOKEN", "SETT_TOKEN_FILE"} {
 		if err == nil && a.getenv(variable) != "" {
-			a.warnOf(variable + " is set, and overrides the current context")
+			a.warnOf(variable + " is set, and ranks above the current context")
 		}
 	}
 	return err
@@ -255,15 +255,17 @@ func (a *app) chooseContext(flagName string, flagEndpoints []string) (name strin
 	name, nameSource := flagName, "--context"
 	endpoints, endpointsSource := flagEndpoints, "--endpoints"
 	if name == "" {
-		name, nameSource = input.Secret(a.getenv("SETT_CONTEXT")), "SETT_CONTEXT"
+		name, nameSource = a.getenv("SETT_CONTEXT"), "SETT_CONTEXT"
 		if len(endpoints) == 0 {
 			endpoints, endpointsSource = a.environProfile().Endpoints, "SETT_ENDPOINTS"
 		}
 	}
-	if name == "" && len(endpoints) > 0 {
-		return "", t, nil
-	}
 	f, err := a.readContexts()
+	if name == "" && len(endpoints) > 0 { // the endpoints must work without the file
+		if err != nil || len(f.Contexts[f.Current].Endpoints) == 0 || !f.Contexts[f.Current].covers(endpoints) {
+			return "", t, nil //nolint:nilerr // see above
+		}
+	}
 	if err != nil {
 		return "", t, err
 	}

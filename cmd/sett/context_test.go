@@ -46,6 +46,8 @@ func TestTokensReachOnlyTheirOwnCluster(t *testing.T) {
 		{"SETT_CONTEXT=bare", "", "", none},
 		{"", "--context prod --token flag", "flag", none},
 		{"", "--context prod --endpoints " + prod.URL + "/", "secret", none},
+		{"", "--endpoints " + prod.URL, "secret", none},
+		{"SETT_ENDPOINTS=" + prod.URL, "", "secret", none},
 		{"", "--endpoints " + other.URL, none, ""},
 		{"SETT_ENDPOINTS=" + other.URL, "", none, ""},
 		{"SETT_CONTEXT=prod", "--endpoints " + other.URL, none, ""},
@@ -103,8 +105,8 @@ func TestContextsAreStoredPrivatelyAndCompletely(t *testing.T) {
 func TestTokensAndEndpointsAsPeopleSaveThem(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
-	env, file := []string{"SETT_ENDPOINTS= " + f.URL + ", " + f.URL + "\r"}, filepath.Join(t.TempDir(), "token")
-	for _, text := range []string{"tk", "\uFEFFtk\r\n", "\xff\xfet\x00k\x00\r\x00\n\x00"} {
+	env, file := []string{"SETT_ENDPOINTS= " + f.URL + ", " + f.URL + "\r", "SETT_TIMEOUT=\r"}, filepath.Join(t.TempDir(), "token")
+	for _, text := range []string{"tk", `"tk"`, "'Bearer tk'", "bearer  tk\n", "\uFEFFtk\r\n", "\xff\xfet\x00k\x00\r\x00\n\x00"} {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -47,6 +47,7 @@ func program(t *testing.T, args ...string) *exec.Cmd {
 	cmd := exec.Command(self, args...)
 	// sett serve rejects variables that are not settings, such as SETT_SEEDS.
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "SETT_") }), beSett+"=1")
+	cmd.Env = append(cmd.Env, "XDG_CONFIG_HOME="+t.TempDir()) // hides the user's contexts
 	return cmd
 }
 

@@ -38,12 +38,12 @@ one revision. --output raw prints only the values, and --output json a line for 
 			return err
 		case prefixFlag.given:
 			return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
-				return conn.list(ctx, cl, prefix, client.ListOptions{ReadOptions: o}, limit, conn.printValues)
+				return conn.list(ctx, cl, listing{prefix, client.ListOptions{ReadOptions: o}, limit}, conn.printValues)
 			})
 		case len(args) == 0 || limit != 0:
 			return usagef("get takes a KEY or --prefix PREFIX; --limit needs --prefix")
 		}
-		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
+		err := conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
 			if conn.output == outputDefault || conn.output == outputRaw {
 				item, _, err := cl.Get(ctx, args[0], o)
 				if err != nil {
@@ -62,6 +62,7 @@ one revision. --output raw prints only the values, and --output json a line for 
 			}
 			return conn.printItems([]kv.ScanEntry{{Item: *r.Ops[0].Item}})
 		})
+		return withPrefixAdvice(err, args[0], "prints")
 	}
 	return cmd
 }

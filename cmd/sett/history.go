@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -72,21 +74,30 @@ func (c *connection) history(ctx context.Context, cl *client.Client, key string,
 
 // printChanges prints a page of a history. Only the first page has a header.
 func (c *connection) printChanges(changes []*kv.Event, first bool) error {
-	var rows [][]string
-	if first || c.output == outputRaw { // printTable drops the first row of raw output
-		rows = append(rows, []string{"REVISION", "CHANGE", "VERSION", "BYTES", "EXPIRES", "VALUE"})
+	var text []byte
+	if first && c.output != outputJSON && c.output != outputRaw {
+		text = appendChangeRow(text, []string{"REVISION", "CHANGE", "VERSION", "BYTES", "EXPIRES", "VALUE"})
 	}
 	for _, e := range changes {
-		if c.output != outputJSON {
-			rows = append(rows, changeRow(e, c.wide || c.output == outputRaw))
-		} else if _, err := c.app.out.Write(append(wire.AppendEvent(nil, e, false, nil), wire.EventEnd(false)+"\n"...)); err != nil {
-			return err
+		switch c.output {
+		case outputJSON:
+			text = append(wire.AppendEvent(text, e, false, nil), wire.EventEnd(false)+"\n"...)
+		case outputRaw:
+			text = append(text, strings.Join(changeRow(e, true), "\t")+"\n"...)
+		default:
+			text = appendChangeRow(text, changeRow(e, c.wide))
 		}
 	}
-	if c.output == outputJSON {
-		return nil
+	_, err := c.app.out.Write(text)
+	return err
+}
+
+// appendChangeRow appends a line of the table. Its columns have fixed widths, so that all pages align.
+func appendChangeRow(text []byte, cells []string) []byte {
+	for i, width := range []int{10, 6, 7, 8, 24} {
+		text = fmt.Appendf(text, "%-*s  ", width, cmp.Or(cells[i], "-"))
 	}
-	return printTable(c.app.out, c.output, rows)
+	return append(text, cmp.Or(cells[len(cells)-1], "-")+"\n"...)
 }
 
 // changeRow returns the cells of a change. It truncates a long value unless whole is set.

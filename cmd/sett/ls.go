@@ -56,7 +56,7 @@ from one revision. --output json prints each key with its value as a line of JSO
 				return conn.printCount(ctx, cl, prefix, o.ReadOptions)
 			}
 			o.KeysOnly = conn.output != outputJSON && conn.output != outputTable
-			return conn.list(ctx, cl, prefix, o, limit, conn.printEntries)
+			return conn.list(ctx, cl, listing{prefix, o, limit}, conn.printEntries)
 		})
 	}
 	return cmd
@@ -79,8 +79,16 @@ type countOutput struct {
 	Revision uint64 `json:"revision"`
 }
 
-// list passes the pages of the keys with a prefix to show. left is the number of entries to list; 0 means all.
-func (c *connection) list(ctx context.Context, cl *client.Client, prefix string, o client.ListOptions, left uint, show func([]kv.ScanEntry) error) error {
+// listing selects the keys with a prefix.
+type listing struct {
+	prefix  string
+	options client.ListOptions
+	limit   uint // of all pages together; 0 means no limit
+}
+
+// list passes the pages of l to show.
+func (c *connection) list(ctx context.Context, cl *client.Client, l listing, show func([]kv.ScanEntry) error) error {
+	prefix, o, left := l.prefix, l.options, l.limit
 	for bounded := left > 0; ; {
 		if bounded {
 			o.Limit = int(min(left, kv.MaxRangeLimit))

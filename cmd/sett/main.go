@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/wire"
 )
 
 // version is set by the linker: -ldflags "-X main.version=v1.2.3".
@@ -58,7 +59,13 @@ func (a *app) run(ctx context.Context, args []string) int {
 
 // fail prints an error and a note in one line, and returns the exit code.
 func (a *app) fail(err error, note string) int {
-	fmt.Fprintln(a.err, "sett: "+errorLine(err)+note)
+	line := errorLine(err)
+	for _, c := range a.connections {
+		if c.token != "" { // the advice to give a token would mislead
+			line = strings.Replace(line, inOwnTerms(wire.AdviceToken), "the token of "+c.tokenFrom+" is mistyped, expired, revoked or from another cluster", 1)
+		}
+	}
+	fmt.Fprintln(a.err, "sett: "+line+note)
 	return exitCode(err)
 }
 

@@ -93,6 +93,8 @@ func prefixMistake(prefix string) string {
 	switch {
 	case strings.HasPrefix(prefix, "/"):
 		return fmt.Sprintf("the prefix %q matches only keys that begin with a slash; the key of /v1/kv/a is \"a\"", prefix)
+	case strings.HasPrefix(prefix, "--"):
+		return fmt.Sprintf("the prefix is %q, which looks like a flag; is the value of --prefix missing?", prefix)
 	case input.Secret(prefix) != prefix:
 		return fmt.Sprintf("the prefix %q begins or ends with a blank or an invisible character", prefix)
 	case strings.HasPrefix(prefix, "'") || strings.HasPrefix(prefix, `"`):

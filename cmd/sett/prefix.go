@@ -1,7 +1,12 @@
 package main
 
 import (
+	"errors"
+	"strings"
+
 	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/kv"
 )
 
 // bareFlag is the value of --prefix when it is written without "=".
@@ -40,6 +45,16 @@ func (f *prefixFlag) prefix(args []string) (string, error) {
 		return "", usagef(`--prefix needs a prefix, such as app/; "" means all keys`)
 	}
 	return f.value, nil
+}
+
+// withPrefixAdvice points to --prefix if err says that a key is absent, and the key looks like a prefix. verb says what the command does.
+func withPrefixAdvice(err error, key, verb string) error {
+	if !errors.Is(err, kv.ErrNotFound) || !strings.Contains(key, "*") && !strings.HasSuffix(key, "/") {
+		return err
+	}
+	e := *kv.AsError(err)
+	e.Msg += "; KEY names one key and has no wildcards: --prefix " + verb + " all keys with a prefix"
+	return &e
 }
 
 // limitFlag adds --limit. The returned function returns its value, or 0 without the flag.

@@ -61,7 +61,7 @@ func (f *secretFlag) Set(v string) error { *f = secretFlag(v); return nil }
 
 // environProfile returns the profile in the environment.
 func (a *app) environProfile() profile {
-	get := func(name string) string { return input.Secret(a.getenv(name)) }
+	get := a.getenv
 	return profile{
 		Endpoints: endpointList(get("SETT_ENDPOINTS")), Token: get("SETT_TOKEN"), TokenFile: get("SETT_TOKEN_FILE"),
 		CACert: get("SETT_CACERT"), Cert: get("SETT_CERT"), Key: get("SETT_KEY"),
@@ -178,7 +178,31 @@ func (a *app) readToken(t profile) (string, error) {
 	if strings.ContainsFunc(token, unicode.IsControl) {
 		return "", usagef("the token has several lines or a control character; give --token or --token-file only the token")
 	}
-	return token, nil
+	return bareToken(token), nil
+}
+
+// bareToken removes the quotes that docker's --env-file keeps, and the scheme of an Authorization header. No token has either.
+func bareToken(text string) string {
+	text = strings.Trim(text, `"'`)
+	if scheme, token, ok := strings.Cut(text, " "); ok && strings.EqualFold(scheme, "Bearer") {
+		return strings.TrimSpace(token)
+	}
+	return text
+}
+
+// tokenSource names the flag, the variable or the context from which c has taken the token of t.
+func (c *connection) tokenSource(t profile) string {
+	switch env := c.app.environProfile(); {
+	case c.flags.Token != "":
+		return "--token"
+	case c.flags.TokenFile != "":
+		return "--token-file"
+	case t.Token != env.Token || t.TokenFile != env.TokenFile:
+		return "the context " + c.context
+	case t.Token != "":
+		return "SETT_TOKEN"
+	}
+	return "SETT_TOKEN_FILE"
 }
 
 func isPEM(source string) bool { return strings.Contains(source, "-----BEGIN ") }

@@ -22,6 +22,7 @@ var foreignCommands = map[string]string{
 	"compaction": "compact", "defrag": "compact", "snapshot status": "snapshot inspect", "dump": "export", "load": "import",
 	"lease": "put --ttl", "lease keep-alive": "touch", "expire": "touch", "lock": "put --if-absent --ttl", "elect": "put --if-absent --ttl",
 	"user": "token", "role": "policy", "acl": "token", "acl policy": "policy", "acl bootstrap": "auth enable",
+	"auth whoami": "whoami", "token ls": "token list", "settings put": "settings set",
 	"auth status": "whoami", "token lookup": "whoami", "token add": "token create", "token delete": "token revoke",
 	"policy create": "policy put", "policy write": "policy put", "policy set": "policy put", "policy read": "policy get",
 	"login": "context set", "config": "context", "keygen": "secret new", "tls": "cert", "kv": "get",
@@ -36,13 +37,13 @@ var foreignFlags = map[string][]string{
 	"ca-file": {"cacert"}, "ca": {"cacert"}, "client-cert": {"cert"}, "client-key": {"key"}, "user": {"token"}, "password": {"token"},
 	"lease": {"ttl"}, "cas": {"if-match"}, "modify-index": {"if-match"}, "prev-kv": {"previous", "output"}, "stale": {"consistency"},
 	"command-timeout": {"timeout"}, "dial-timeout": {"timeout"}, "print-value-only": {"output"}, "detailed": {"output"}, "profile": {"context"},
-	"out": {"output"}, "r": {"prefix"},
+	"out": {"output"}, "r": {"prefix"}, "rf": {"prefix"},
 }
 
 // closest returns the name that typed most likely means: a misspelling of it, or its beginning. It returns "" if none is similar.
 func closest(typed string, names []string) string {
 	typed = strings.ToLower(typed)
-	best, least := "", 1+(len(typed)+1)/4
+	best, least := "", 1+(max(len(typed), 3)+1)/4
 	for _, name := range names {
 		if d := input.Distance(typed, strings.ToLower(name)); d < least {
 			best, least = name, d
@@ -149,6 +150,9 @@ func suggestCommand(parent *cobra.Command, words []string) string {
 // withFlagAdvice improves err if it rejects the flag of another tool, or an argument that begins with a dash. withFlagHint
 // has handled misspelled flags.
 func withFlagAdvice(cmd *cobra.Command, err error) error {
+	if e, ok := errors.AsType[*pflag.ValueRequiredError](err); ok && e.GetSpecifiedName() == "prefix" { // as in etcdctl del app/ --prefix
+		return fmt.Errorf("%w; put the prefix after the flag, as in %s --prefix app/", err, cmd.CommandPath())
+	}
 	e, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
 		return err

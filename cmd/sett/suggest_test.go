@@ -9,6 +9,10 @@ func TestMistypedCommandsAndFlagsGetASuggestion(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
 		"gte k":                    "sett get",
+		"pt k v":                   "sett put",
+		"put k v --tll 1s":         "--ttl",
+		"rm -rf a/":                "--prefix",
+		"token ls":                 "sett token list",
 		"delte k":                  "sett del",
 		"stauts --timeout 1s":      "sett status",
 		"-o json memebrs":          "sett members",

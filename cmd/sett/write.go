@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -259,13 +258,8 @@ func (a *app) delCommand() *cobra.Command {
 		}
 		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
 			r, err := cl.Delete(ctx, args[0], o)
-			if errors.Is(err, kv.ErrNotFound) && (strings.Contains(args[0], "*") || strings.HasSuffix(args[0], "/")) {
-				e := *kv.AsError(err)
-				e.Msg += "; KEY names one key and has no wildcards: --prefix deletes all keys with a prefix"
-				return &e
-			}
 			if err != nil {
-				return err
+				return withPrefixAdvice(err, args[0], "deletes")
 			}
 			return conn.printWrite("deleted", r)
 		})

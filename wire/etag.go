@@ -4,20 +4,16 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 )
 
 // ParseETag returns the revision in the ETag of a key, such as "42". It also accepts the tags that proxies make of it when
 // they compress a response: W/"42" (nginx), and "42-gzip" or the same with br, zstd or deflate (Apache, Caddy).
 func ParseETag(tag string) (kv.Revision, bool) {
-	text, opens := strings.CutPrefix(strings.TrimPrefix(tag, "W/"), `"`)
-	text, closes := strings.CutSuffix(text, `"`)
-	switch number, coding, _ := strings.Cut(text, "-"); coding {
-	case "gzip", "br", "zstd", "deflate":
-		text = number
-	}
+	text, quoted := input.UnquoteETag(strings.TrimPrefix(tag, "W/"))
 	n, err := strconv.ParseUint(text, 10, 64)
-	if !opens || !closes || err != nil || strconv.FormatUint(n, 10) != text {
+	if !quoted || err != nil || strconv.FormatUint(n, 10) != text {
 		return 0, false
 	}
 	return kv.Revision(n), true

@@ -30,4 +30,12 @@ func TestReadingACrashedDirectoryChangesNothing(t *testing.T) {
 	if after := dirContent(t, dir); !maps.Equal(before, after) {
 		t.Errorf("the directory has changed from\n%v to\n%v", before, after)
 	}
+
+	// The volume of badger.path is not mounted.
+	state, missing := filepath.Join(dir, stateName), filepath.Join(t.TempDir(), "unmounted")
+	failOn(t, os.RemoveAll(state))
+	failOn(t, os.Symlink(missing, state))
+	if err := Inspect(&out, dir, Inspection{}); err == nil || !strings.Contains(err.Error(), missing) {
+		t.Errorf("the error does not name the missing directory: %v", err)
+	}
 }

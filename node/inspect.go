@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"github.com/settkv/sett/cluster"
@@ -43,7 +44,11 @@ func Inspect(out io.Writer, dir string, what Inspection) error {
 	} else if crashed {
 		fmt.Fprintln(w, "last run: did not stop cleanly; this is the content after crash recovery, which its next start does")
 	}
-	return errors.Join(f.print(w, what), w.Flush())
+	err = f.print(w, what)
+	if target, linkErr := os.Readlink(f.path(stateName)); err != nil && linkErr == nil && !isLinkedDir(f.path(stateName)) {
+		err = fmt.Errorf("%w; %s is a link to %s (badger.path), which is missing: mount the data store there", err, f.path(stateName), target)
+	}
+	return errors.Join(err, w.Flush())
 }
 
 // lockStopped checks the format of the data directory of a stopped node, and locks the directory.

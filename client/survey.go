@@ -75,6 +75,11 @@ func (c *Client) survey(ctx context.Context, i int) EndpointReport {
 	if rep.Err != nil {
 		return rep
 	}
+	if view.Health != nil && !view.Health.Quorum { // the node has just examined its voters, and knows the cause only now
+		if a, e := c.probe(ctx, i, "/readyz", longestTimeout); a != nil && e != nil {
+			rep.NotReady = e
+		}
+	}
 	info, err := clusterInfo(&view.Cluster)
 	if rep.Err = err; err == nil {
 		rep.Node, rep.Status, rep.Cluster, rep.Health = status.ID, &status, &info, view.Health

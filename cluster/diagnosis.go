@@ -34,8 +34,11 @@ const (
 	// the old cluster beside the new one.
 	leftBehind = "stop this node, move its data directory away and start it without bootstrap-expect, so that it joins the new cluster; " +
 		"don't start other nodes with their old data, or two clusters will accept writes"
-	startIt    = "start it, or check its log and the network"
-	lastResort = "Only if they are lost for good, see sett node recover --help"
+	startIt    = "start it if it has stopped; otherwise check whether it is paused or cut off, and read its log"
+	sameSecret = "give all nodes the same cluster-secret"
+	// compareSecrets is less certain than sameSecret, because a proxy in front of a stopped node closes connections too.
+	compareSecrets = "check that all nodes run and have the same cluster-secret, and read their logs"
+	lastResort     = "Only if they are lost for good, see sett node recover --help"
 )
 
 // examine asks the node at the address of s who it is. The question names no cluster, so nodes of other clusters respond too.
@@ -55,7 +58,9 @@ func (c *Cluster) examine(ctx context.Context, s kv.Server) finding {
 	}
 	switch {
 	case errors.Is(err, peer.ErrOtherSecret), errors.Is(err, peer.ErrEncrypted), errors.Is(err, peer.ErrPlain):
-		return say("give all nodes the same cluster-secret", "and %s don't have the same cluster-secret", c.cfg.Name)
+		return say(sameSecret, "and %s don't have the same cluster-secret", c.cfg.Name)
+	case err != nil && closedAtOnce(err): // the handshake ends so if only one of the two has a secret
+		return say(compareSecrets, "closes the connections of %s, as a node with another cluster-secret does", c.cfg.Name)
 	case err != nil:
 		return say(startIt, "does not respond to %s (%s)", c.cfg.Name, dialCause(err))
 	case id.ClusterID != "" && id.ClusterID != c.ClusterID():
@@ -82,6 +87,13 @@ func dialCause(err error) string {
 	return rootCause(err)
 }
 
+// closedAtOnce reports whether the other side accepted a connection and closed it without a response. Gossip's errors keep only the
+// text of their cause.
+func closedAtOnce(err error) bool {
+	cause := rootCause(err)
+	return strings.HasSuffix(cause, "EOF") || strings.Contains(cause, "reset by peer")
+}
+
 // diagnosis says why a member knows no leader.
 type diagnosis struct {
 	text string
@@ -91,7 +103,7 @@ type diagnosis struct {
 
 // diagnose explains the findings about all servers of the configuration of a node without a leader.
 func diagnose(findings []finding) diagnosis {
-	var voters, up int
+	var voters, up, refusing int
 	var causes, remedies []string
 	foreign, recovered := false, ""
 	for _, f := range findings {
@@ -107,7 +119,9 @@ func diagnose(findings []finding) diagnosis {
 		case f.cluster != "":
 			causes = append(causes, f.cause)
 		case f.voter:
-			causes = append(causes, f.cause)
+			if causes = append(causes, f.cause); f.remedy == sameSecret || f.remedy == compareSecrets {
+				refusing++
+			}
 			if f.remedy != startIt && !slices.Contains(remedies, "; "+f.remedy) {
 				remedies = append(remedies, "; "+f.remedy)
 			}
@@ -123,6 +137,9 @@ func diagnose(findings []finding) diagnosis {
 	text := fmt.Sprintf("no leader and no quorum: %d of %d voters respond, and %d are needed. %s. ", up, voters, quorum(voters), strings.Join(causes, "; "))
 	if foreign {
 		return diagnosis{text: text + "If that cluster was restored or recovered to replace this one, " + leftBehind + ". Otherwise correct the addresses"}
+	}
+	if up+refusing >= quorum(voters) { // a majority runs, and may have a leader: a recovery would make a second cluster
+		return diagnosis{text: text + "Don't recover the cluster" + strings.Join(remedies, "")}
 	}
 	text += "Unless the cluster has been recovered or restored elsewhere, start or reconnect the missing voters"
 	return diagnosis{text: text + strings.Join(remedies, "") + ". " + lastResort}
@@ -186,7 +203,7 @@ func (c *Cluster) noteJoin(addr string, err error) {
 		return
 	}
 	cause := rootCause(err)
-	if cause == "EOF" || strings.Contains(cause, "reset by peer") { // gossip closes the connection of a node with another label
+	if closedAtOnce(err) { // gossip closes the connection of a node with another label
 		cause = "it closes the connection, as a node with another cluster-name does"
 	}
 	for text := range secretErrors {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/settkv/sett/kv"
@@ -13,7 +14,7 @@ func TestDiagnosisGivesSafeAdvice(t *testing.T) {
 		up        = finding{voter: true, up: true}
 		replica   = finding{up: true}
 		down      = finding{voter: true, cause: "n3 is down", remedy: startIt}
-		secret    = finding{voter: true, cause: "n2 has another secret", remedy: "give it the secret"}
+		secret    = finding{voter: true, cause: "n2 has another secret", remedy: sameSecret}
 		recovered = finding{voter: true, cause: "n2 was recovered", cluster: "c2", recovered: true}
 		stranger  = finding{voter: true, cause: "n2 is in c2", cluster: "c2"}
 	)
@@ -26,7 +27,8 @@ func TestDiagnosisGivesSafeAdvice(t *testing.T) {
 		"election":           {[]finding{up, up, down}, "2 of 3 voters respond: wait for the election", "recover", false},
 		"no quorum":          {[]finding{up, down, down}, startVoters, moveAway, false},
 		"replicas":           {[]finding{up, replica, replica, down, down}, "1 of 3 voters respond, and 2 are needed", moveAway, false},
-		"other secret":       {[]finding{up, secret, down}, "give it the secret", moveAway, false},
+		"other secret":       {[]finding{up, secret, down}, sameSecret, "sett node recover", false},
+		"other secret, few":  {[]finding{up, secret, down, down, down}, startVoters, moveAway, false},
 		"recovered":          {[]finding{up, recovered, down}, moveAway, startVoters, true},
 		"restored":           {[]finding{up, stranger, down}, "If that cluster was restored or recovered", startVoters, false},
 		"recovered by error": {[]finding{up, recovered, up}, "wait for the election", moveAway, false},
@@ -55,6 +57,31 @@ func TestReportsOfOlderAndStoppedNodes(t *testing.T) {
 	if r[2].Responded || !strings.HasPrefix(r[2].Problem, "n3 does not respond to n1") {
 		t.Errorf("the stopped node: %+v", r[2])
 	}
+}
+
+// A node closes the connection without a response if only one side has a secret.
+func TestReportNamesTheSecretOfANodeThatClosesConnections(t *testing.T) {
+	t.Parallel()
+	raft := newFakeRaft()
+	nodes := form(t, raft, 3)
+	nodes[2].stop(t)
+	l, err := raft.net.Listen("n3", nodes[2].cfg.RaftAddr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer l.Close()
+	wg.Go(func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			_, _ = c.Read(make([]byte, 1024))
+			_ = c.Close()
+		}
+	})
+	eventually(t, "the report of n3 names the secret", func() bool {
+		r := nodes[0].Reports(t.Context())
+		return len(r) == 3 && strings.Contains(r[2].Problem, "another cluster-secret")
+	})
 }
 
 func TestReadinessNamesAnotherSecret(t *testing.T) {

@@ -34,7 +34,7 @@ func (c *Cluster) Reports(ctx context.Context) []kv.NodeReport {
 	out := inParallel(c.cfg.Consensus.Configuration(), func(s kv.Server) kv.NodeReport { return c.askReport(ctx, s) })
 	if c.cfg.Consensus.Leader() == "" {
 		// A voter that is started could give a quorum to a cluster that has been replaced.
-		remedy := "start it, unless the cluster has been recovered or restored elsewhere"
+		remedy := "start, resume or reconnect it, unless the cluster has been recovered or restored elsewhere"
 		if slices.ContainsFunc(out, func(n kv.NodeReport) bool { return n.OtherCluster != "" }) {
 			remedy = "don't start it with its old data if the other cluster replaces this one"
 		}
@@ -75,7 +75,8 @@ func (c *Cluster) askReport(ctx context.Context, s kv.Server) kv.NodeReport {
 // DiskCheck returns the readiness check of a node's disk.
 func DiskCheck(full bool) kv.Check {
 	if full {
-		return kv.Check{Name: "disk", Detail: "the disk is nearly full and only deletes are accepted: free space or delete keys; don't delete files in the data directory"}
+		return kv.Check{Name: "disk", Detail: "the disk is nearly full, so writes fail unless a majority of the voters has space: " +
+			"grow the volume, free space on it or delete keys; don't delete files in the data directory"}
 	}
 	return kv.Check{Name: "disk", OK: true}
 }

@@ -140,7 +140,7 @@ func (r *rolling) members(ctx context.Context, cl *client.Client) ([]nodeHealth,
 	}
 	for _, n := range nodes {
 		if err := n.reachable(); err != nil {
-			return nil, fmt.Errorf("%w; sett snapshot save needs only one node", err)
+			return nil, fmt.Errorf("%w; sett snapshot save needs only a quorum", err)
 		}
 	}
 	slices.SortStableFunc(nodes, func(a, b nodeHealth) int { return cmp.Compare(leads(a), leads(b)) })

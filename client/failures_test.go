@@ -3,8 +3,7 @@ package client_test
 import (
 	"context"
 	"errors"
-	"io"
-	"log"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -88,10 +87,42 @@ func TestErrorNamesEveryDeadEndpoint(t *testing.T) {
 	}
 }
 
+func TestErrorTellsARejectedTokenFromAMissingOne(t *testing.T) {
+	t.Parallel()
+	for token, want := range map[string]string{"": wire.AdviceToken, "sett_old": "revoked", "Bearer sett_new": `without "Bearer"`} {
+		n := newNode(t, problem(401, map[string]any{"code": kv.CodeUnauthenticated, "detail": "no; " + wire.AdviceToken}))
+		c, err := client.New(client.Config{Endpoints: []string{n.URL}, Token: token})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Status(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("token %q: %v, want %q in it", token, err, want)
+		}
+		c.Close()
+	}
+}
+
+// A node examines its voters when it is asked for the health of its cluster, so it knows the cause only after that.
+func TestSurveyHasTheLatestReasonOfALostQuorum(t *testing.T) {
+	t.Parallel()
+	notReady := func(detail string) http.HandlerFunc {
+		return problem(503, map[string]any{"code": kv.CodeNotReady, "detail": detail})
+	}
+	n := newNode(t, notReady("wait for the election"), respondWith(200, `{"id":"n1"}`), respondWith(200, `{"health":{"quorum":false}}`), notReady("no quorum"))
+	c, err := client.New(client.Config{Endpoints: []string{n.URL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if r := c.Survey(t.Context())[0]; r.NotReady == nil || !strings.Contains(r.NotReady.Error(), "no quorum") {
+		t.Errorf("%+v", r)
+	}
+}
+
 func TestErrorNamesAMistakeWithTLS(t *testing.T) {
 	t.Parallel()
 	secure := httptest.NewUnstartedServer(respondWith(200, "ok"))
-	secure.Config.ErrorLog = log.New(io.Discard, "", 0)
+	secure.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 	secure.StartTLS()
 	defer secure.Close()
 	plain := newNode(t, respondWith(200, "ok"))

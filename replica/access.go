@@ -186,7 +186,22 @@ func (s *Session) in(permission kv.Permission, r kv.Range) error {
 	if s.policy.AllowsRange(r, permission) {
 		return nil
 	}
-	return s.forbidden(permission, fmt.Sprintf("every key from %q to %q", r.Start, r.End))
+	return s.forbidden(permission, describeRange(r))
+}
+
+// describeRange names the keys of r as the caller has probably asked for them.
+func describeRange(r kv.Range) string {
+	switch prefix, isPrefix := r.Prefix(); {
+	case r == kv.Range{}:
+		return "all keys"
+	case isPrefix:
+		return fmt.Sprintf("every key with the prefix %q", prefix)
+	case r.End == r.Start+"\x00":
+		return fmt.Sprintf("the key %q", r.Start)
+	case r.End == "":
+		return fmt.Sprintf("every key from %q on", r.Start)
+	}
+	return fmt.Sprintf("every key from %q to %q", r.Start, r.End)
 }
 
 // txn checks each key that t can touch, in both branches. An incr and a condition tell about the value, so they need the

@@ -42,3 +42,18 @@ func TestTransactionsNeedEachPermission(t *testing.T) {
 		t.Error("two tokens share an idempotency key")
 	}
 }
+
+func TestRejectionNamesTheRangeAsItWasAskedFor(t *testing.T) {
+	t.Parallel()
+	for r, want := range map[kv.Range]string{
+		{}:                         "all keys",
+		kv.PrefixRange("a/"):       `every key with the prefix "a/"`,
+		{Start: "b", End: "b\x00"}: `the key "b"`,
+		{Start: "b"}:               `every key from "b" on`,
+		{Start: "b", End: "d"}:     `every key from "b" to "d"`,
+	} {
+		if got := describeRange(r); got != want {
+			t.Errorf("%q is described as %s, want %s", r, got, want)
+		}
+	}
+}

@@ -46,6 +46,9 @@ func (r *Replica) Ready() []kv.Check {
 		stopped = kv.AsError(context.Cause(r.serve)).Msg
 	}
 	membership := r.cluster.Ready()
+	if !membership[0].OK && r.cluster.Installing() != nil { // the configuration that names this node is in the snapshot
+		membership[0].Detail = "this node is being added to the cluster"
+	}
 	leader, caughtUp := kv.Check{Name: "leader"}, kv.Check{Name: "caught-up", OK: r.caughtUp.Load() != nil}
 	// A check that fails because an earlier one does gives no advice, which would be wrong for the real cause.
 	if _, leader.OK = r.Leader(); !leader.OK {

@@ -18,6 +18,7 @@ var ownAdvice = strings.NewReplacer(
 	wire.AdvicePages, "sett del --prefix with --paged deletes a range in pages",
 	wire.NoSuchResource, "the nodes at --endpoints run an older version of sett, which lacks this command; upgrade them",
 	"in pages, atomic=0)", "in pages, with --paged)",
+	"a longer timeout; "+wire.AdviceTimeout, "a longer --timeout (or SETT_TIMEOUT)",
 	"a longer timeout parameter", "a longer --timeout",
 	"a longer timeout", "a longer --timeout",
 	"try again, or allow more time", "try again, or allow more time with --timeout",
@@ -28,6 +29,8 @@ var ownAdvice = strings.NewReplacer(
 	"more than the maximum staleness", "more than --max-staleness",
 	"trust the authority that signed the node's certificate", "name the authority that signed the node's certificate with --cacert (or SETT_CACERT)",
 	"use a valid client certificate of the node's tls-client-ca", "use a valid client certificate of the node's tls-client-ca, with --cert and --key",
+	"may have refused the client certificate;", "may require a client certificate (--cert and --key), or have refused it;",
+	"max_key_bytes, max_value_bytes, max_request_bytes", "max-key-bytes, max-value-bytes, max-request-bytes",
 	"check that the node runs and the endpoint is correct", "check that the node runs, and --endpoints (or SETT_ENDPOINTS)",
 	" without the header Sett-Node:", ":",
 )

@@ -117,21 +117,38 @@ func (g *gossip) setMove(m move, state moveState) {
 	g.moves[m] = state
 }
 
-// hasLeft reports whether the server no longer runs at its old place. It takes half of Timing.Probe if nothing responds there,
-// by TCP or by UDP.
+// hasLeft reports whether the server no longer runs at its old place. It takes half of Timing.Probe if no machine is there.
+// A process that accepts connections and stays silent may be the server, paused.
 func (g *gossip) hasLeft(ctx context.Context, m move) bool {
-	pinged := make(chan bool, 1)
-	g.c.wg.Go(func() { pinged <- g.ping(m.server, m.from.gossip) })
-	call, cancel := context.WithTimeout(ctx, g.c.cfg.Timing.Probe/2)
+	call, cancel := context.WithCancel(ctx)
 	defer cancel()
+	vacant := make(chan bool, 1)
+	g.c.wg.Go(func() {
+		if !g.accepts(call, m.from.gossip) {
+			vacant <- true
+			cancel()
+		}
+		close(vacant)
+	})
 	id, err := g.identityAt(call, m.from)
 	switch {
 	case err == nil:
 		return id.ServerID != m.server || id.GossipAddr == m.to.gossip
-	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, kv.ErrConflict):
-		return true
+	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, kv.ErrConflict), <-vacant:
+		return ctx.Err() == nil
 	}
-	return !<-pinged && ctx.Err() == nil
+	return !errors.Is(err, context.DeadlineExceeded) && !g.ping(m.server, m.from.gossip) && ctx.Err() == nil
+}
+
+// accepts reports whether a gossip address accepts a connection in time.
+func (g *gossip) accepts(ctx context.Context, addr string) bool {
+	c, err := (&net.Dialer{Timeout: g.c.cfg.Timing.Probe / 2}).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	_ = memberlist.AddLabelHeaderToStream(c, g.c.cfg.ClusterName) // without it, a node there would log a warning
+	return true
 }
 
 // runsAt reports whether a process confirms that it is the server and that p is its place.

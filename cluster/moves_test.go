@@ -1,11 +1,14 @@
 package cluster
 
 import (
+	"net"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/faultnet"
 )
 
 // neverSuspect disables gossip's failure detection, so that only the check of a move can change an address.
@@ -92,6 +95,31 @@ func TestSwappedAddressesReachTheConfiguration(t *testing.T) {
 			if want := w.peers[s.ID].RaftAddr; s.Addr != want {
 				t.Errorf("ring %v: %s is at %s, want %s", ring, s.ID, s.Addr, want)
 			}
+		}
+	}
+}
+
+// A paused process responds to nothing, but its kernel accepts connections. It will run again, so a copy must not take its place.
+func TestPausedServerHasNotLeft(t *testing.T) {
+	t.Parallel()
+	r := newFakeRaft()
+	n := startNode(t, r, "n1", func(c *Config) {
+		neverSuspect(c)
+		c.Timing.Call = 100 * time.Millisecond
+	})
+	raft, err := r.net.Listen("n2", "n2.raft:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer raft.Close()
+	paused, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer paused.Close()
+	for addr, want := range map[string]bool{paused.Addr().String(): false, faultnet.DeadAddr(t): true} {
+		if left := n.gossip.hasLeft(t.Context(), move{server: "n2", from: place{addr, "n2.raft:0"}}); left != want {
+			t.Errorf("the server has left %s: %t, want %t", addr, left, want)
 		}
 	}
 }

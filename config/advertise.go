@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
+	"strings"
 )
 
 func isWildcard(host string) bool {
@@ -21,7 +22,7 @@ func isWildcard(host string) bool {
 func IsLoopback(addr string) bool {
 	host := (&url.URL{Host: addr}).Hostname()
 	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && ip.Unmap().IsLoopback()
+	return strings.EqualFold(host, "localhost") || err == nil && ip.Unmap().IsLoopback()
 }
 
 // KeepID replaces the default id, the host name, by the id that is stored in the data directory, because a container gets

@@ -59,3 +59,11 @@ func TestNoSettingIsIgnored(t *testing.T) {
 		}
 	}
 }
+
+func TestIsLoopback(t *testing.T) {
+	for addr, want := range map[string]bool{"localhost": true, "LOCALHOST:7000": true, "[::1]:1": true, "localhost.example:1": false, ":1": false} {
+		if IsLoopback(addr) != want {
+			t.Errorf("IsLoopback(%q) is not %t", addr, want)
+		}
+	}
+}

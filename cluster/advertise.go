@@ -147,7 +147,7 @@ func (g *gossip) advertise(ctx context.Context, ip netip.Addr) error {
 	g.life.Lock()
 	defer g.life.Unlock()
 	if !g.events.retired.Load() && g.conf.AdvertiseAddr == ip.String() || ctx.Err() != nil {
-		return nil //nolint:nilerr // gossip that is closed needs no address
+		return nil // gossip that is closed needs no address
 	}
 	g.events.retired.Store(true)
 	if err := g.list().Shutdown(); err != nil {

@@ -181,7 +181,7 @@ func endpointRow(r client.EndpointReport) nodeHealth {
 // --endpoints.
 func (s survey) complete(n *nodeHealth, named bool) {
 	m := n.member
-	if n.Lag = m.Lag; m.Install != nil && m.State != kv.StateGone && !strings.Contains(n.Reason, "of a snapshot") {
+	if n.Lag = m.Lag; m.Install != nil && m.State != kv.StateGone {
 		n.Note = "receives a snapshot: " + installed(m.Install)
 	}
 	report, collected := s.collected(m.ServerID)

@@ -67,7 +67,7 @@ func TestDescribeCommand(t *testing.T) {
 		"unpin pin-7-1":                                 EncodeUnpin("pin-7-1"),
 		`quota of "a/": 1 keys, 2 bytes`:                EncodeQuota(kv.DirectoryQuota{Directory: "a/", Quota: kv.Quota{Keys: 1, Bytes: 2}}),
 		"restore step 4 of 7, 0 bytes":                  EncodeRestoreAbort(7),
-		`access {"drop_token":"t"}`:                     EncodeAccess(kv.AccessChange{DropToken: "t"}),
+		`access drop token "t"`:                         EncodeAccess(kv.AccessChange{DropToken: "t"}),
 		fmt.Sprintf("once %x compact 5", hashOnce("k")): EncodeOnce(kv.Idempotency{Key: "k"}, 0, EncodeCompact(5)),
 	} {
 		if got := describeCommand(cmd); got != want {

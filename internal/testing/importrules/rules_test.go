@@ -84,7 +84,7 @@ var ours = map[string][]string{
 	// Tests that use Sett as a user does, and their tools.
 	"internal/testing/blackbox":    {"internal/sleep"},
 	"internal/testing/compat":      {"internal/testing/blackbox"},
-	"internal/testing/faulttest":   {"client", "internal/testing/blackbox", "internal/testing/histories"},
+	"internal/testing/faulttest":   {"client", "internal/sleep", "internal/testing/blackbox", "internal/testing/histories"},
 	"internal/testing/faultdisk":   {"internal/sleep"},
 	"internal/testing/soak":        {"internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/sleep"},
 	"scripts/soak":                 {"internal/testing/soak"},

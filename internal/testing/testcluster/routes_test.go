@@ -46,6 +46,8 @@ func routeCases(backup string) map[string]routeCase {
 		"DELETE /v1/kv":  {need: need(kv.PermissionDelete), query: "prefix=k"},
 		"POST /v1/txn": {need: keyPermissions[:3], body: `{"if":[{"key":"k","exists":true}],"then":[{"put":{"key":"k","value":"v"}}],
 			"else":[{"delete":{"key":"k"}}]}`},
+		"GET /v1/history":                       {need: need(kv.PermissionRead), query: "key=k"},
+		"GET /v1/auth/whoami":                   {},
 		"GET /v1/watch":                         {need: need(kv.PermissionWatch), query: "prefix=k"},
 		"POST /v1/compact":                      {need: members, body: `{"revision":1}`},
 		"GET /v1/pins":                          {need: members},

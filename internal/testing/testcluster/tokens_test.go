@@ -168,7 +168,7 @@ func TestEveryOperationNeedsAPermission(t *testing.T) {
 	s := reflect.ValueOf(session)
 	for i := range s.NumMethod() {
 		name, m := s.Type().Method(i).Name, s.Method(i)
-		if name == "Caller" || name == "Err" {
+		if name == "Caller" || name == "Err" || name == "Identity" { // they describe only the caller
 			continue
 		}
 		args := make([]reflect.Value, m.Type().NumIn())

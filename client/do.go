@@ -10,13 +10,11 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
 
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/wire"
 )
 
 // request is one call of the API, independent of the endpoint.
@@ -320,18 +318,8 @@ func (c *Client) attempt(ctx context.Context, i int, r *request) (a *response, v
 	}
 	if v.err, v.foreign = r.checkResponse(a); v.err == nil {
 		c.learn(i, a.header, r.forwarded)
-	} else if c.token != "" { // the node's advice is for a request without a token
-		v.err.Msg = strings.Replace(v.err.Msg, wire.AdviceToken, whyRejected(c.token), 1)
 	}
 	return a, v
-}
-
-// whyRejected returns the possible reasons for which a cluster does not accept token. A node does not tell them apart.
-func whyRejected(token string) string {
-	if strings.HasPrefix(strings.ToLower(token), "bearer ") {
-		return `give the token without "Bearer"`
-	}
-	return "the given one has expired, was revoked or rotated, is mistyped, or belongs to another cluster"
 }
 
 // readBody reads body into a and closes it. It skips the body of a success that the client rejects, which may never end.

@@ -87,21 +87,6 @@ func TestErrorNamesEveryDeadEndpoint(t *testing.T) {
 	}
 }
 
-func TestErrorTellsARejectedTokenFromAMissingOne(t *testing.T) {
-	t.Parallel()
-	for token, want := range map[string]string{"": wire.AdviceToken, "sett_old": "revoked", "Bearer sett_new": `without "Bearer"`} {
-		n := newNode(t, problem(401, map[string]any{"code": kv.CodeUnauthenticated, "detail": "no; " + wire.AdviceToken}))
-		c, err := client.New(client.Config{Endpoints: []string{n.URL}, Token: token})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := c.Status(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("token %q: %v, want %q in it", token, err, want)
-		}
-		c.Close()
-	}
-}
-
 // A node examines its voters when it is asked for the health of its cluster, so it knows the cause only after that.
 func TestSurveyHasTheLatestReasonOfALostQuorum(t *testing.T) {
 	t.Parallel()

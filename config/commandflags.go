@@ -44,7 +44,7 @@ func FinishFlags(fs *pflag.FlagSet) {
 }
 
 // defaultWord finds the word for the default in the help of a flag.
-var defaultWord = regexp.MustCompile(`\(default (?:the )?(all|any|none|never|forever|newest|next|random)\)`)
+var defaultWord = regexp.MustCompile(`\(default (?:the )?(all|any|none|never|forever|newest|next)\)`)
 
 // typedValue converts a text to the form that the flag's own value parses.
 type typedValue struct {
@@ -73,9 +73,15 @@ func (v *typedValue) meansDefault(text string) bool {
 // isFlag reports whether text is another flag of the command. pflag takes it as the value after an unset shell variable, as in
 // --content-type $TYPE --if-absent. A key may have any text.
 func (v *typedValue) isFlag(text string) bool {
+	if v.name == "prefix" || v.name == "delimiter" {
+		return false
+	}
+	if len(text) == 2 && text[0] == '-' {
+		return v.fs.ShorthandLookup(text[1:]) != nil
+	}
 	name, _, _ := strings.Cut(text, "=")
 	name, dashes := strings.CutPrefix(name, "--")
-	return dashes && v.fs.Lookup(name) != nil && v.name != "prefix" && v.name != "delimiter"
+	return dashes && v.fs.Lookup(name) != nil
 }
 
 func (v *typedValue) Set(text string) error {

@@ -182,7 +182,7 @@ func (s *nonEmpty) Set(v string) error {
 
 // onceFlag adds the flag --idempotency-key to a write.
 func onceFlag(cmd *cobra.Command, key *string) {
-	cmd.Flags().Var((*onceKey)(key), "idempotency-key", "idempotency key: a retry with the same key returns the first result and changes nothing (default random)")
+	cmd.Flags().Var((*onceKey)(key), "idempotency-key", "idempotency key: a retry with the same key returns the first result and changes nothing; without it, each run has a new key")
 }
 
 // onceKey is the value of --idempotency-key. It must not be empty, for example because of an unset shell variable: the

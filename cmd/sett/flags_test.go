@@ -40,8 +40,27 @@ func TestEmptyValuesOfFlagsAreNoticed(t *testing.T) {
 	runWriteSteps(t, []writeStep{
 		{line: "put k v --content-type --if-absent", code: 2, stderr: "the next flag"},
 		{line: "put k v --token --if-absent", code: 2, stderr: "the next flag"},
+		{line: "put k --content-type -f value.json", code: 2, stderr: "the next flag"},
 		{line: "policy put p --allow a/=read"},
 		{line: "token create a --policy p --ttl=", stderr: "valid forever"},
 		{line: "token create b --policy p --ttl forever"},
 	})
+}
+
+func TestAnIdempotencyKeyIsAnyText(t *testing.T) {
+	t.Parallel()
+	runWriteSteps(t, []writeStep{
+		{line: "incr n 100 --idempotency-key random", out: "100"},
+		{line: "incr n 100 --idempotency-key random", out: "100"},
+		{line: "incr n --idempotency-key -7aZ -30", out: "70"},
+		{line: "incr n -30 --idempotency-key -7aZ", out: "70"},
+	})
+}
+
+func TestATokenKeepsAQuoteAtOneEnd(t *testing.T) {
+	for _, token := range []string{`secret'`, `"secret`, `"secret'`, `'`} {
+		if got := bareToken(token); got != token {
+			t.Errorf("%s became %s", token, got)
+		}
+	}
 }

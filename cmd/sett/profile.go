@@ -181,9 +181,12 @@ func (a *app) readToken(t profile) (string, error) {
 	return bareToken(token), nil
 }
 
-// bareToken removes the quotes that docker's --env-file keeps, and the scheme of an Authorization header. No token has either.
+// bareToken removes the quotes that docker's --env-file keeps, and the scheme of an Authorization header. A quote
+// at one end stays, because users may choose their tokens.
 func bareToken(text string) string {
-	text = strings.Trim(text, `"'`)
+	if last := len(text) - 1; last > 0 && text[0] == text[last] && (text[0] == '"' || text[0] == '\'') {
+		text = text[1:last]
+	}
 	if scheme, token, ok := strings.Cut(text, " "); ok && strings.EqualFold(scheme, "Bearer") {
 		return strings.TrimSpace(token)
 	}

@@ -206,17 +206,23 @@ func (a *app) incrCommand() *cobra.Command {
 }
 
 // negativeLast allows `sett incr KEY -5`. It moves the negative number to the end of the arguments
-// after "--", so that it is not parsed as a flag.
+// after "--", so that it is not parsed as a flag. The value of a flag stays in its place.
 func negativeLast(root *cobra.Command, args []string) []string {
-	if cmd, _, err := root.Find(args); err != nil || cmd.Name() != "incr" || slices.Contains(args, "--") {
+	cmd, _, err := root.Find(args)
+	if err != nil || cmd.Name() != "incr" || slices.Contains(args, "--") {
 		return args
 	}
 	negative := regexp.MustCompile(`^-[0-9]`)
-	i := slices.IndexFunc(args, negative.MatchString)
-	if i < 0 {
-		return args
+	for i := 0; i < len(args); i++ {
+		if negative.MatchString(args[i]) {
+			return slices.Concat(args[:i], args[i+1:], []string{"--", args[i]})
+		}
+		name, isFlag := strings.CutPrefix(args[i], "--")
+		if f := cmd.Flags().Lookup(name); isFlag && f != nil && f.NoOptDefVal == "" {
+			i++
+		}
 	}
-	return slices.Concat(args[:i], args[i+1:], []string{"--", args[i]})
+	return args
 }
 
 func (a *app) delCommand() *cobra.Command {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -26,17 +27,27 @@ func (a *app) probeFlags(cmd *cobra.Command) *nodeProbe {
 	cmd.Long += `
 
 If no endpoint is given, and SETT_PROBE_ADDR or the file of SETT_CONFIG sets probe-addr,
-that port of this machine is asked. It needs neither a certificate nor a token.`
+that port of this machine is asked. It needs neither a certificate nor a token. Without
+probe-addr and a context, the http-addr of SETT_HTTP_ADDR or of that file is asked.`
 	return p
 }
 
-// run checks the node at probe-addr if that applies, and otherwise the first endpoint of cl. Its errors give exit code 1,
+// run checks the node at probe-addr or http-addr if one applies, and otherwise the first endpoint of cl. Its errors give exit code 1,
 // because health probes expect only 0 and 1.
-func (p *nodeProbe) run(ctx context.Context, cl *client.Client) (err error) {
-	if endpoint := p.localEndpoint(); endpoint != "" {
-		if cl, err = client.New(client.Config{Endpoints: []string{endpoint}}); err != nil {
-			return fmt.Errorf("probe-addr: %s", errorLine(err))
-		}
+func (p *nodeProbe) run(ctx context.Context, conn *connection, cl *client.Client) (err error) {
+	setting := ""
+	switch node := p.localNode(); {
+	case node.ProbeAddr != "":
+		setting = "probe-addr"
+		cl, err = client.New(client.Config{Endpoints: []string{localURL(node.ProbeAddr, false)}})
+	case node.HTTPAddr != "" && conn.context == "": // a context has its own endpoints, and its token stays with them
+		setting = "http-addr"
+		cl, err = conn.dial(localURL(node.HTTPAddr, node.TLS.Cert != ""))
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %s", setting, errorLine(err))
+	}
+	if setting != "" {
 		defer cl.Close()
 	}
 	state, check := healthReady, cl.Ready
@@ -44,40 +55,54 @@ func (p *nodeProbe) run(ctx context.Context, cl *client.Client) (err error) {
 		state, check = "live", cl.Live
 	}
 	if err := check(ctx); err != nil {
-		hint := ""
-		if len(cl.Endpoints()) > 1 {
-			hint = " (this is the first endpoint only; --cluster checks the cluster)"
+		line := errorLine(err)
+		if setting != "" {
+			line = strings.Replace(line, "and --endpoints (or SETT_ENDPOINTS)", "and listens on this "+setting, 1)
+		} else if len(cl.Endpoints()) > 1 {
+			line += " (this is the first endpoint only; --cluster checks the cluster)"
 		}
-		return fmt.Errorf("not %s: %s%s", state, errorLine(err), hint)
+		return fmt.Errorf("not %s: %s", state, line)
 	}
 	_, err = fmt.Fprintln(p.app.out, state)
 	return err
 }
 
-// localEndpoint returns the URL of the probe-addr that a node would have in this environment. It returns "" if there is none, or
-// if the user has named a node.
-func (p *nodeProbe) localEndpoint() string {
+// localNode returns the configuration that a node would have in this environment. It has no addresses if the environment
+// gives none, or if the user has named a node.
+func (p *nodeProbe) localNode() (none config.Config) {
 	a, isSet := p.app, func(name string) bool { return p.app.getenv(name) != "" }
 	if slices.ContainsFunc([]string{"endpoints", "context"}, p.cmd.Flags().Changed) || isSet("SETT_ENDPOINTS") || isSet("SETT_CONTEXT") {
-		return ""
+		return none
 	}
-	environ := a.environ
-	if addr := a.getenv("SETT_PROBE_ADDR"); addr != "" {
-		environ = []string{"SETT_PROBE_ADDR=" + addr} // the other variables may be valid only with the node's flags
-	} else if !isSet("SETT_CONFIG") {
-		return ""
+	// The other variables may be valid only with the node's flags.
+	only := func(name string) []string { return []string{name + "=" + a.getenv(name)} }
+	var environ []string
+	switch {
+	case isSet("SETT_PROBE_ADDR"):
+		environ = only("SETT_PROBE_ADDR")
+	case isSet("SETT_CONFIG"):
+		environ = a.environ
+	case isSet("SETT_HTTP_ADDR"):
+		environ = slices.Concat(only("SETT_HTTP_ADDR"), only("SETT_TLS_CERT"), only("SETT_TLS_KEY"))
+	default:
+		return none
 	}
 	loaded, err := config.Load(config.Sources{Environ: environ})
 	if err != nil {
-		fmt.Fprintln(a.err, "sett: warning: probe-addr is not used: "+errorLine(err))
-		return ""
+		a.warnOf("probe-addr and http-addr are not used: " + errorLine(err))
+		return none
 	}
-	host, port, err := net.SplitHostPort(loaded.Config.ProbeAddr)
-	if err != nil {
-		return ""
-	}
+	return loaded.Config
+}
+
+// localURL returns the URL of an address on which a node of this machine listens.
+func localURL(addr string, secure bool) string {
+	host, port, _ := net.SplitHostPort(addr) // config.Load has checked it
 	if host == "" || net.ParseIP(host).IsUnspecified() {
 		host = "127.0.0.1" // Go listens for IPv4 on [::] too
+	}
+	if secure {
+		return "https://" + net.JoinHostPort(host, port)
 	}
 	return "http://" + net.JoinHostPort(host, port)
 }

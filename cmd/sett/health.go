@@ -38,7 +38,7 @@ has not, or if the endpoints belong to two clusters that both accept writes.`,
 		if whole {
 			return conn.clusterHealth(ctx, cl)
 		}
-		return probe.run(ctx, cl)
+		return probe.run(ctx, conn, cl)
 	})
 }
 

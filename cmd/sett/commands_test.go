@@ -144,11 +144,9 @@ func TestPagesOfAHistoryAlign(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	c := &connection{app: &app{out: &out}}
-	events := []kv.Event{{Revision: 12345}, {Revision: 9, Item: kv.Item{ExpiresAt: time.Unix(1, 0).UTC()}}}
-	for i := range events {
-		e := &events[i]
+	for i, e := range []*kv.Event{{Revision: 12345}, {Revision: 9, Item: kv.Item{ExpiresAt: time.Unix(1, 0).UTC()}}} {
 		e.Type, e.Item.Value = kv.EventPut, []byte("v")
-		if err := c.printChanges([]*kv.Event{&e}, i == 0); err != nil {
+		if err := c.printChanges([]*kv.Event{e}, i == 0); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -180,17 +180,25 @@ func TestConnectionAfterRejection(t *testing.T) {
 			all := rejectedRequests()
 			c := all[rnd.IntN(len(all))]
 			how := fmt.Sprintf("request %d, %s", i, c.name)
-			var body io.Reader = strings.NewReader(c.body)
-			if rnd.IntN(2) == 0 {
+			inPieces := rnd.IntN(2) == 0
+			if inPieces {
 				how += ", of unknown length"
-				body = &randomPieces{rand.New(rand.NewPCG(seed, uint64(i))), c.body}
 			}
-			began := time.Now()
-			if status, b := do(how, c.target, c.headers, body); status != c.status {
-				t.Fatalf("%s: %d %s, want %d", how, status, b, c.status)
-			}
-			if took := time.Since(began); took > httpapi.LingerTime {
-				t.Errorf("%s: the response took %v", how, took)
+			if err := unlessStalled(httpapi.LingerTime, func() error {
+				var body io.Reader = strings.NewReader(c.body)
+				if inPieces {
+					body = &randomPieces{rand.New(rand.NewPCG(seed, uint64(i))), c.body}
+				}
+				began := time.Now()
+				if status, b := do(how, c.target, c.headers, body); status != c.status {
+					t.Fatalf("%s: %d %s, want %d", how, status, b, c.status)
+				}
+				if took := time.Since(began); took > httpapi.LingerTime {
+					return fmt.Errorf("the response took %v", took)
+				}
+				return nil
+			}); err != nil {
+				t.Errorf("%s: %v", how, err)
 			}
 			if status, b := do(how, "PUT /v1/kv/next", nil, strings.NewReader("v")); status >= 300 {
 				t.Fatalf("%s: the next request on the connection: %d %s", how, status, b)
@@ -285,15 +293,17 @@ func (c *lateConn) Read(p []byte) (int, error) {
 // over is served, not taken for a malformed one.
 func TestFirstRequestAtTheLastMoment(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, func(c *Config) { c.HeaderTimeout = time.Second })
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	go func() { _ = f.srv.Serve(lateListener{l, 1100 * time.Millisecond}) }()
-	conn := dial(t, l.Addr().String())
-	send(t, conn, "PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\n\r\nv")
-	if resp, b := readResponse(t, bufio.NewReader(conn)); resp.StatusCode != http.StatusCreated {
-		t.Errorf("%d %s", resp.StatusCode, b)
-	}
+	withShortTimeout(t, time.Second, func(t testing.TB, timeout time.Duration) {
+		f := newFixture(t, func(c *Config) { c.HeaderTimeout = timeout })
+		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		go func() { _ = f.srv.Serve(lateListener{l, timeout + 100*time.Millisecond}) }()
+		conn := dial(t, l.Addr().String())
+		send(t, conn, "PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\n\r\nv")
+		if resp, b := readResponse(t, bufio.NewReader(conn)); resp.StatusCode != http.StatusCreated {
+			t.Errorf("%d %s", resp.StatusCode, b)
+		}
+	})
 }

@@ -15,6 +15,7 @@ const (
 	BatchLines     = batchLines
 	FirstReadBytes = firstReadBytes
 	LingerTime     = lingerTime
+	LingerPause    = lingerPause
 	RestoreWeight  = 16 << 20
 	RequestWeight  = gate.RequestBytes
 	WaitingBytes   = 14 << 10

@@ -15,7 +15,7 @@ func TestIdempotencyKey(t *testing.T) {
 	f.store.set(kv.Item{Key: "text", Value: []byte("no number")}, kv.Item{Key: "del"}, kv.Item{Key: "r/1"}, kv.Item{Key: "r/2"})
 	for i, s := range []step{
 		{req: "PUT /v1/kv/new", body: "v"},
-		{req: "PUT /v1/kv/new?ttl=5s&previous=1", body: "w"},
+		{req: "PUT /v1/kv/new?ttl=1h&previous=1", body: "w"},
 		{req: "POST /v1/kv/n?op=incr&by=5"},
 		{req: "POST /v1/kv?key=n&op=append", body: "0"},
 		{req: "POST /v1/kv/n?op=touch&ttl=60"},

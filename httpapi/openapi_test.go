@@ -238,7 +238,7 @@ func (d *description) seeSuccess(t *testing.T) {
 		{req: "GET /v1/kv?delimiter=/&keys_only=1", headers: []string{"Accept: application/x-ndjson"}, status: 200},
 		{req: "HEAD /v1/kv?prefix=t/", status: 200},
 		{req: "HEAD /v1/kv?key=none", status: 404},
-		{req: "POST /v1/kv", headers: nd, status: 200, body: `{"begin":true,"by":"a test"}` + "\n" + `{"key":"b","value":"x","ttl":5,"content_type":"a/b"}` + "\n" + `{"key_base64":"/w==","value_base64":"AP8=","create_revision":2,"mod_revision":3,"version":3,"expires_at":"2031-01-02T03:04:05Z"}` + "\n" + `{"delete":"b"}` + "\n" + `{"delete_base64":"/w=="}` + "\n" + `{"end":true,"count":4,"revision":8}`},
+		{req: "POST /v1/kv", headers: nd, status: 200, body: `{"begin":true,"by":"a test"}` + "\n" + `{"key":"b","value":"x","ttl":3600,"content_type":"a/b"}` + "\n" + `{"key_base64":"/w==","value_base64":"AP8=","create_revision":2,"mod_revision":3,"version":3,"expires_at":"2031-01-02T03:04:05Z"}` + "\n" + `{"delete":"b"}` + "\n" + `{"delete_base64":"/w=="}` + "\n" + `{"end":true,"count":4,"revision":8}`},
 		{req: "DELETE /v1/kv?prefix=t/", status: 200}, {req: "DELETE /v1/kv?all=true&atomic=0", headers: []string{"Idempotency-Key: d"}, status: 200},
 		{req: "GET /v1/watch?prefix=b&from=3&previous=1", status: 200}, {req: "GET /v1/watch?key=b&from=2", headers: []string{"Accept: text/event-stream", "Last-Event-ID: 2"}, status: 200},
 		{req: "GET /v1/history?key=b", status: 200}, {req: "GET /v1/history?key=%ff&limit=1&consistency=stale", status: 200}, {req: "GET /v1/auth/whoami", status: 200},
@@ -312,9 +312,28 @@ func (d *description) seeSuccess(t *testing.T) {
 func (d *description) seeWatch(t *testing.T, f *fixture, s step) {
 	t.Helper()
 	other := fixtureOf(t, f.store.node, func(c *Config) { c.WatchProgress = time.Millisecond })
-	stop := time.AfterFunc(30*time.Millisecond, other.srv.Drain)
-	defer stop.Stop()
+	other.store.onWatch = func(ctx context.Context, q kv.Watch) (kv.Watcher, error) {
+		w, err := other.store.session.Watch(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		return &drainingWatcher{Watcher: w, drain: other.srv.Drain}, nil
+	}
 	d.see(t, other, s)
+}
+
+// drainingWatcher calls drain after its third batch, so a watch has shown its events and its progress by then.
+type drainingWatcher struct {
+	kv.Watcher
+	drain   func()
+	batches int
+}
+
+func (w *drainingWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
+	if w.batches++; w.batches > 3 {
+		w.drain()
+	}
+	return w.Watcher.Next(ctx)
 }
 
 // theRequests returns a valid request for each operation that can fail in the common ways.

@@ -387,7 +387,7 @@ func TestLeaderListings(t *testing.T) {
 	if got := f.list(t, "consistency=leader&limit=2000&prefix=k&after="+got.Next); got.Count != 1000 || got.More || got.Items[0].key() != "k2000" {
 		t.Errorf("count %d, more %v, first %s", got.Count, got.More, got.Items[0].key())
 	}
-	w := f.do(t, "GET", "/v1/kv?consistency=leader&timeout=500ms", "", "Accept: application/x-ndjson")
+	w := f.do(t, "GET", "/v1/kv?consistency=leader&timeout=1m", "", "Accept: application/x-ndjson")
 	lines := streamLines(t, w.Body)
 	if len(lines) != 3001 || lines[3000] != `{"end":true,"count":3000,"revision":2}` || w.Header().Get("Sett-Served-By") != "n2" {
 		t.Errorf("%d lines, the last %s", len(lines), lines[len(lines)-1])

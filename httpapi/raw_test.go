@@ -262,118 +262,124 @@ func TestSlowClients(t *testing.T) {
 	t.Parallel()
 	f := fixtureWithLimits(t, 16<<20, 32<<20)
 	f.store.set(kv.Item{Key: "big", Value: bytes.Repeat([]byte("x"), 16<<20)})
-	f = fixtureOf(t, f.store.node, func(c *Config) { c.HeaderTimeout, c.ProgressTimeout = 50*time.Millisecond, 150*time.Millisecond })
-	addr := f.listen(t)
+	withShortTimeout(t, 50*time.Millisecond, func(t testing.TB, timeout time.Duration) {
+		f := fixtureOf(t, f.store.node, func(c *Config) { c.HeaderTimeout, c.ProgressTimeout = timeout, 3*timeout })
+		addr := f.listen(t)
 
-	c := dial(t, addr)
-	send(t, c, "PUT /v1/kv/a HTTP/1.1\r\nHost")
-	if b, err := io.ReadAll(c); err != nil || len(b) > 0 && !bytes.HasPrefix(b, []byte("HTTP/1.1 4")) {
-		t.Fatalf("slow headers: %q, %v", b, err)
-	}
+		c := dial(t, addr)
+		send(t, c, "PUT /v1/kv/a HTTP/1.1\r\nHost")
+		if b, err := io.ReadAll(c); err != nil || len(b) > 0 && !bytes.HasPrefix(b, []byte("HTTP/1.1 4")) {
+			t.Fatalf("slow headers: %q, %v", b, err)
+		}
 
-	c = dial(t, addr)
-	send(t, c, "PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nContent-Length: 100000\r\n\r\n")
-	stop := make(chan struct{})
-	trickled := make(chan struct{})
-	go func() { // single bytes don't meet the minimum rate
-		defer close(trickled)
-		tick := time.NewTicker(20 * time.Millisecond)
-		defer tick.Stop()
-		for {
-			select {
-			case <-stop:
-				return
-			case <-tick.C:
-				if _, err := c.Write([]byte("x")); err != nil {
+		c = dial(t, addr)
+		send(t, c, "PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nContent-Length: 100000\r\n\r\n")
+		stop := make(chan struct{})
+		trickled := make(chan struct{})
+		go func() { // single bytes don't meet the minimum rate
+			defer close(trickled)
+			tick := time.NewTicker(20 * time.Millisecond)
+			defer tick.Stop()
+			for {
+				select {
+				case <-stop:
 					return
+				case <-tick.C:
+					if _, err := c.Write([]byte("x")); err != nil {
+						return
+					}
 				}
 			}
+		}()
+		began := time.Now()
+		resp, b := readResponse(t, bufio.NewReader(c))
+		if took := time.Since(began); took > 5*time.Second {
+			t.Errorf("the slow body was accepted for %v", took)
 		}
-	}()
-	began := time.Now()
-	resp, b := readResponse(t, bufio.NewReader(c))
-	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("the slow body was accepted for %v", took)
-	}
-	close(stop)
-	<-trickled
-	p := parseProblem(t, resp.Header, []byte(b), 504, kv.CodeTimeout)
-	if p.Outcome != kv.OutcomeNotApplied || !resp.Close {
-		t.Errorf("outcome %q, close %v", p.Outcome, resp.Close)
-	}
+		close(stop)
+		<-trickled
+		p := parseProblem(t, resp.Header, []byte(b), 504, kv.CodeTimeout)
+		if p.Outcome != kv.OutcomeNotApplied || !resp.Close {
+			t.Errorf("outcome %q, close %v", p.Outcome, resp.Close)
+		}
 
-	c = dial(t, addr)
-	if err := c.(*net.TCPConn).SetReadBuffer(4096); err != nil {
-		t.Fatal(err)
-	}
-	send(t, c, "GET /v1/kv/big HTTP/1.1\r\nHost: h\r\n\r\n")
-	held := func() int64 {
-		return f.budget.ResponseBytes()
-	}
-	eventually(t, "the value is admitted", func() bool { return held() > 0 })
-	eventually(t, "the server drops the client that does not read", func() bool { return held() == 0 })
+		c = dial(t, addr)
+		if err := c.(*net.TCPConn).SetReadBuffer(4096); err != nil {
+			t.Fatal(err)
+		}
+		send(t, c, "GET /v1/kv/big HTTP/1.1\r\nHost: h\r\n\r\n")
+		held := func() int64 {
+			return f.budget.ResponseBytes()
+		}
+		eventually(t, "the value is admitted", func() bool { return held() > 0 })
+		eventually(t, "the server drops the client that does not read", func() bool { return held() == 0 })
+	})
 }
 
 // The read deadline of a body ends with the body. It must not end a request that is still being executed.
 func TestReadDeadlineEndsWithTheBody(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, func(c *Config) { c.ProgressTimeout = 50 * time.Millisecond })
-	addr := f.listen(t)
-	f.store.onTxn = func(ctx context.Context, _ kv.Txn) (kv.TxnResult, error) {
-		timer := time.NewTimer(200 * time.Millisecond)
-		defer timer.Stop()
-		select {
-		case <-ctx.Done():
-			return kv.TxnResult{}, ctx.Err()
-		case <-timer.C:
-			return kv.TxnResult{}, errGoOn
+	withShortTimeout(t, 50*time.Millisecond, func(t testing.TB, timeout time.Duration) {
+		f := newFixture(t, func(c *Config) { c.ProgressTimeout = timeout })
+		addr := f.listen(t)
+		f.store.onTxn = func(ctx context.Context, _ kv.Txn) (kv.TxnResult, error) {
+			timer := time.NewTimer(4 * timeout)
+			defer timer.Stop()
+			select {
+			case <-ctx.Done():
+				return kv.TxnResult{}, ctx.Err()
+			case <-timer.C:
+				return kv.TxnResult{}, errGoOn
+			}
 		}
-	}
-	c := dial(t, addr)
-	r := bufio.NewReader(c)
-	for i, req := range []string{
-		"Content-Length: 3\r\n\r\nabc",
-		"Transfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n",
-	} {
-		send(t, c, fmt.Sprintf("PUT /v1/kv/k%d HTTP/1.1\r\nHost: h\r\n", i)+req)
-		if resp, b := readResponse(t, r); resp.StatusCode != http.StatusCreated {
-			t.Fatalf("%d %s", resp.StatusCode, b)
+		c := dial(t, addr)
+		r := bufio.NewReader(c)
+		for i, req := range []string{
+			"Content-Length: 3\r\n\r\nabc",
+			"Transfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n",
+		} {
+			send(t, c, fmt.Sprintf("PUT /v1/kv/k%d HTTP/1.1\r\nHost: h\r\n", i)+req)
+			if resp, b := readResponse(t, r); resp.StatusCode != http.StatusCreated {
+				t.Fatalf("%d %s", resp.StatusCode, b)
+			}
 		}
-	}
+	})
 }
 
 // The same holds over HTTP/2, where each stream has its own deadline.
 func TestReadDeadlineEndsWithTheBodyHTTP2(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, func(c *Config) { c.ProgressTimeout = 50 * time.Millisecond })
-	addr := f.listen(t)
-	f.store.onTxn = func(ctx context.Context, _ kv.Txn) (kv.TxnResult, error) {
-		timer := time.NewTimer(200 * time.Millisecond)
-		defer timer.Stop()
-		select {
-		case <-ctx.Done():
-			return kv.TxnResult{}, ctx.Err()
-		case <-timer.C:
-			return kv.TxnResult{}, errGoOn
+	withShortTimeout(t, 50*time.Millisecond, func(t testing.TB, timeout time.Duration) {
+		f := newFixture(t, func(c *Config) { c.ProgressTimeout = timeout })
+		addr := f.listen(t)
+		f.store.onTxn = func(ctx context.Context, _ kv.Txn) (kv.TxnResult, error) {
+			timer := time.NewTimer(4 * timeout)
+			defer timer.Stop()
+			select {
+			case <-ctx.Done():
+				return kv.TxnResult{}, ctx.Err()
+			case <-timer.C:
+				return kv.TxnResult{}, errGoOn
+			}
 		}
-	}
-	var p http.Protocols
-	p.SetUnencryptedHTTP2(true)
-	tr := &http.Transport{Protocols: &p}
-	defer tr.CloseIdleConnections()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+addr+"/v1/kv/a", strings.NewReader(strings.Repeat("x", 100<<10)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp, err := tr.RoundTrip(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = resp.Body.Close() }()
-	if resp.StatusCode != http.StatusCreated {
-		b, err := io.ReadAll(resp.Body)
-		t.Fatalf("%d %s %v", resp.StatusCode, b, err)
-	}
+		var p http.Protocols
+		p.SetUnencryptedHTTP2(true)
+		tr := &http.Transport{Protocols: &p}
+		defer tr.CloseIdleConnections()
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+addr+"/v1/kv/a", strings.NewReader(strings.Repeat("x", 100<<10)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp, err := tr.RoundTrip(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = resp.Body.Close() }()
+		if resp.StatusCode != http.StatusCreated {
+			b, err := io.ReadAll(resp.Body)
+			t.Fatalf("%d %s %v", resp.StatusCode, b, err)
+		}
+	})
 }
 
 // A client that sends everything before it reads gets the response, and not just a connection reset.

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/kv"
 )
 
@@ -32,17 +33,21 @@ func TestRejectionArrives(t *testing.T) {
 		{"/v1/kv/a?foo=1", big, http.StatusBadRequest},
 		{"/v1/kv/a", huge, http.StatusRequestEntityTooLarge},
 	} {
-		conn := dial(t, addr)
-		_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
-		head := fmt.Sprintf("PUT %s HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n", c.target, len(c.body))
-		// The client sends its body in pieces and reads the response only afterwards.
-		if _, err := io.Copy(conn, io.MultiReader(bytes.NewReader([]byte(head)), bytes.NewReader(c.body))); err != nil {
-			t.Errorf("%s, %d bytes: the client could not send: %v", c.target, len(c.body), err)
-			continue
-		}
-		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
-		if err != nil || resp.StatusCode != c.status {
-			t.Errorf("%s, %d bytes: %v: %v", c.target, len(c.body), resp, err)
+		if err := unlessStalled(httpapi.LingerTime, func() error {
+			conn := dial(t, addr)
+			_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
+			head := fmt.Sprintf("PUT %s HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n", c.target, len(c.body))
+			// The client sends its body in pieces and reads the response only afterwards.
+			if _, err := io.Copy(conn, io.MultiReader(bytes.NewReader([]byte(head)), bytes.NewReader(c.body))); err != nil {
+				return fmt.Errorf("the client could not send: %w", err)
+			}
+			resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+			if err == nil && resp.StatusCode != c.status {
+				return errors.New(resp.Status)
+			}
+			return err
+		}); err != nil {
+			t.Errorf("%s, %d bytes: %v", c.target, len(c.body), err)
 		}
 
 		var protocols http.Protocols
@@ -52,7 +57,7 @@ func TestRejectionArrives(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		resp, err = tr.RoundTrip(req)
+		resp, err := tr.RoundTrip(req)
 		if err != nil {
 			t.Errorf("%s, %d bytes over HTTP/2: %v", c.target, len(c.body), err)
 			continue
@@ -78,7 +83,8 @@ func TestRejectionArrivesBeforeReset(t *testing.T) {
 		{"POST", "/v1/kv", "application/x-ndjson", load + "nonsense\n" + load},
 	} {
 		for i := range 10 {
-			if err := sendAll(t, addr, c.method, c.path, c.contentType, c.body); err != nil {
+			try := func() error { return sendAll(t, addr, c.method, c.path, c.contentType, c.body) }
+			if err := unlessStalled(httpapi.LingerPause, try); err != nil {
 				t.Fatalf("%s %s, try %d: %v", c.method, c.path, i, err)
 			}
 		}

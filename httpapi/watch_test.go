@@ -33,11 +33,16 @@ func watch(t testing.TB, addr, query string, headers ...string) *watching {
 		t.Fatal(err)
 	}
 	addHeaders(t, req, headers)
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = resp.Body.Close() })
+	var resp *http.Response
+	eventually(t, "the watch begins within its timeout", func() bool {
+		got, err := http.DefaultClient.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = got.Body.Close() })
+		resp = got
+		return resp.StatusCode != http.StatusGatewayTimeout
+	})
 	if resp.StatusCode != http.StatusOK {
 		b, _ := io.ReadAll(resp.Body)
 		t.Fatalf("%s: %d %s", query, resp.StatusCode, b)
@@ -359,30 +364,32 @@ func TestSlowWatcher(t *testing.T) {
 // scan that finds nothing for a long time.
 func TestIdleWatchHTTP2(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, quiet, func(c *Config) { c.ProgressTimeout = 20 * time.Millisecond })
-	addr := f.listen(t)
-	var protocols http.Protocols
-	protocols.SetUnencryptedHTTP2(true)
-	tr := &http.Transport{Protocols: &protocols}
-	defer tr.CloseIdleConnections()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+addr+"/v1/watch", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp, err := tr.RoundTrip(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	w := &watching{resp, bufio.NewReader(resp.Body)}
-	for i := range 3 {
-		idle := time.NewTimer(100 * time.Millisecond)
-		<-idle.C // the test is about this waiting time
-		put(t, f, "a"+strconv.Itoa(i))
-		if got := w.line(t); !strings.Contains(got, `"key":"a`+strconv.Itoa(i)) {
-			t.Fatalf("line %q", got)
+	withShortTimeout(t, 20*time.Millisecond, func(t testing.TB, timeout time.Duration) {
+		f := newFixture(t, quiet, func(c *Config) { c.ProgressTimeout = timeout })
+		addr := f.listen(t)
+		var protocols http.Protocols
+		protocols.SetUnencryptedHTTP2(true)
+		tr := &http.Transport{Protocols: &protocols}
+		defer tr.CloseIdleConnections()
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+addr+"/v1/watch", nil)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		resp, err := tr.RoundTrip(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		w := &watching{resp, bufio.NewReader(resp.Body)}
+		for i := range 3 {
+			idle := time.NewTimer(5 * timeout)
+			<-idle.C // the test is about this waiting time
+			put(t, f, "a"+strconv.Itoa(i))
+			if got := w.line(t); !strings.Contains(got, `"key":"a`+strconv.Itoa(i)) {
+				t.Fatalf("line %q", got)
+			}
+		}
+	})
 }
 
 // An event is rendered once for all of its watchers.

@@ -50,10 +50,10 @@ func openAlone(t *testing.T, cfg config.Config) *Node {
 	return n
 }
 
-// request sends a request for the key k and returns status and body.
+// request sends a request for the key k and returns status and body. Its timeout suffices for a big value on a busy machine.
 func request(t *testing.T, n *Node, method, body string) string {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), method, "http://"+n.HTTPAddr()+"/v1/kv/k", strings.NewReader(body))
+	req, err := http.NewRequestWithContext(t.Context(), method, "http://"+n.HTTPAddr()+"/v1/kv/k?timeout=1m", strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}

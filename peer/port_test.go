@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/settkv/sett/internal/testing/faultnet"
@@ -175,46 +176,40 @@ func TestRejectionLogIsRateLimited(t *testing.T) {
 // TestSilentAndGarbageConnections: connections without a valid handshake are closed, and don't block other
 // nodes.
 func TestSilentAndGarbageConnections(t *testing.T) {
-	nw := faultnet.New(1)
-	a, b := newPort(t, nw, "a", "A"), newPort(t, nw, "b", "A")
-	acceptAll(b.Streams(Raft))
-	outsider, err := nw.Listen("outsider", "outsider:1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var silent []net.Conn
-	for i := range 3 * maxGreeting {
-		c, err := outsider.Dial("b:70", time.Second)
-		for deadline := time.Now().Add(patience); err != nil && time.Now().Before(deadline); {
-			runtime.Gosched() // the backlog is full
-			c, err = outsider.Dial("b:70", time.Second)
-		}
+	synctest.Test(t, func(t *testing.T) {
+		nw := faultnet.New(1)
+		a, b := newPort(t, nw, "a", "A"), newPort(t, nw, "b", "A")
+		acceptAll(b.Streams(Raft))
+		outsider, err := nw.Listen("outsider", "outsider:1")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if i%3 == 0 {
-			_, _ = c.Write(bytes.Repeat([]byte{0xff}, 1000)) // garbage
-		} else {
-			_, _ = c.Write([]byte(magic)) // and then silence
-			silent = append(silent, c)
+		var silent []net.Conn
+		for i := range 3 * maxGreeting {
+			c, err := outsider.Dial("b:70", time.Second)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if i%3 == 0 {
+				_, _ = c.Write(bytes.Repeat([]byte{0xff}, 1000)) // garbage
+			} else {
+				_, _ = c.Write([]byte(magic)) // and then silence
+				silent = append(silent, c)
+			}
+			synctest.Wait() // so that the backlog does not fill up
 		}
-	}
-	began := time.Now()
-	_, err = a.Streams(Raft).Dial(t.Context(), at("b"))
-	for err != nil && strings.Contains(err.Error(), "backlog is full") { // a kernel would let the dialer wait
-		runtime.Gosched()
-		_, err = a.Streams(Raft).Dial(t.Context(), at("b"))
-	}
-	if err != nil {
-		t.Errorf("a good node is kept out: %v", err)
-	}
-	if took := time.Since(began); took > handshakeTimeout/2 {
-		t.Errorf("a good node had to wait for %v", took)
-	}
-	_ = silent[0].SetReadDeadline(time.Now().Add(patience))
-	if _, err := silent[0].Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-		t.Errorf("the first silent connection: %v", err)
-	}
+		began := time.Now()
+		if _, err := a.Streams(Raft).Dial(t.Context(), at("b")); err != nil {
+			t.Errorf("a good node is kept out: %v", err)
+		}
+		if took := time.Since(began); took > handshakeTimeout/2 {
+			t.Errorf("a good node had to wait for %v", took)
+		}
+		_ = silent[0].SetReadDeadline(time.Now().Add(patience))
+		if _, err := silent[0].Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+			t.Errorf("the first silent connection: %v", err)
+		}
+	})
 }
 
 // TestKindsHaveLimitsOfTheirOwn opens the maximum of connections of one kind. Connections of the other kinds
@@ -244,26 +239,28 @@ func TestKindsHaveLimitsOfTheirOwn(t *testing.T) {
 
 // TestHandshakeWaitsForAccept: while Accept was not called for a kind, only dialers of that kind wait.
 func TestHandshakeWaitsForAccept(t *testing.T) {
-	nw := faultnet.New(1)
-	a, b := newPort(t, nw, "a", "A"), newPort(t, nw, "b", "A")
-	acceptAll(b.Streams(Calls))
-	dialed := make(chan error, 1)
-	go func() {
-		_, err := a.Streams(Raft).Dial(context.Background(), at("b"))
-		dialed <- err
-	}()
-	if _, err := a.Streams(Calls).Dial(t.Context(), at("b")); err != nil {
-		t.Error(err)
-	}
-	select {
-	case err := <-dialed:
-		t.Fatalf("the handshake ended before anybody accepts: %v", err)
-	case <-time.After(50 * time.Millisecond):
-	}
-	acceptAll(b.Streams(Raft))
-	if err := <-dialed; err != nil {
-		t.Error(err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		nw := faultnet.New(1)
+		a, b := newPort(t, nw, "a", "A"), newPort(t, nw, "b", "A")
+		acceptAll(b.Streams(Calls))
+		dialed := make(chan error, 1)
+		go func() {
+			_, err := a.Streams(Raft).Dial(context.Background(), at("b"))
+			dialed <- err
+		}()
+		if _, err := a.Streams(Calls).Dial(t.Context(), at("b")); err != nil {
+			t.Error(err)
+		}
+		select {
+		case err := <-dialed:
+			t.Fatalf("the handshake ended before anybody accepts: %v", err)
+		case <-time.After(50 * time.Millisecond):
+		}
+		acceptAll(b.Streams(Raft))
+		if err := <-dialed; err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // TestConnectionsToOldAddressesAreClosed moves a server. Connections to its old address are closed. Those to

@@ -9,7 +9,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"reflect"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -120,7 +119,7 @@ func TestErrorsReachTheCaller(t *testing.T) {
 	}
 	g := newRig(t)
 	to := g.serve(t, "leader", func(context.Context, []byte) (Answer, error) { return Answer{}, want })
-	_, err := g.Do(within(t, 5*time.Second), Request{To: to, Body: []byte("x")})
+	_, err := g.Do(within(t, patience), Request{To: to, Body: []byte("x")})
 	if got := kv.AsError(err); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, want %+v", got, want)
 	}
@@ -177,86 +176,84 @@ func TestLostResponse(t *testing.T) {
 // still arrives.
 func TestRequestEndsWithItsContext(t *testing.T) {
 	t.Parallel()
-	ended := make(chan error, 1)
-	g := newRig(t)
-	to := g.serve(t, "leader", func(ctx context.Context, _ []byte) (Answer, error) {
-		<-ctx.Done()
-		ended <- ctx.Err()
-		return Answer{}, kv.Unknown(ctx.Err(), "no time left")
-	})
-	// A busy machine can delay one response beyond the margin. Without a margin, no response arrives in time.
-	for attempt := 1; ; attempt++ {
+	synctest.Test(t, func(t *testing.T) {
+		ended := make(chan error, 1)
+		g := newRig(t)
+		to := g.serve(t, "leader", func(ctx context.Context, _ []byte) (Answer, error) {
+			<-ctx.Done()
+			ended <- ctx.Err()
+			return Answer{}, kv.Unknown(ctx.Err(), "no time left")
+		})
 		_, err := g.Do(within(t, time.Second), Request{To: to, Body: []byte("x")})
 		wantError(t, err, kv.CodeOutcomeUnknown, kv.OutcomeUnknown)
-		if <-ended; kv.AsError(err).Msg == "no time left" {
-			break
-		}
-		if attempt == 10 {
+		if <-ended; kv.AsError(err).Msg != "no time left" {
 			t.Fatalf("%v, want the leader's own error", err)
 		}
-	}
 
-	ctx, cancel := context.WithCancel(within(t, time.Minute))
-	cancel()
-	if _, err := g.Do(ctx, Request{To: to, Body: []byte("x")}); !errors.Is(err, kv.ErrNoLeader) && !errors.Is(err, kv.ErrOutcomeUnknown) {
-		t.Errorf("%v", err)
-	}
+		ctx, cancel := context.WithCancel(within(t, time.Minute))
+		cancel()
+		if _, err := g.Do(ctx, Request{To: to, Body: []byte("x")}); !errors.Is(err, kv.ErrNoLeader) && !errors.Is(err, kv.ErrOutcomeUnknown) {
+			t.Errorf("%v", err)
+		}
+	})
 }
 
 // TestRequestsToDeposedLeaderEnd: when another server leads, streams to the old leader end, and with them the
 // requests that wait for its responses.
 func TestRequestsToDeposedLeaderEnd(t *testing.T) {
 	t.Parallel()
-	arrived, release := make(chan struct{}, 2), make(chan struct{})
-	g := newRig(t)
-	old := g.serve(t, "old", func(context.Context, []byte) (Answer, error) {
-		arrived <- struct{}{}
-		<-release
-		return Answer{}, nil
-	})
-	defer close(release)
-	lost := make(chan error, 2)
-	ctx := within(t, time.Minute)
-	ask := func() {
-		go func() {
-			_, err := g.Do(ctx, Request{To: old, Body: []byte("x")})
-			lost <- err
-		}()
-		<-arrived
-	}
-	g.LeaderIs("old")
-	ask()
-	<-time.After(2 * deposedGrace)
-	if len(lost) != 0 {
-		t.Fatalf("the stream to the leader ended: %v", <-lost)
-	}
-	g.LeaderIs("new")
-	wantError(t, <-lost, kv.CodeOutcomeUnknown, kv.OutcomeUnknown)
+	synctest.Test(t, func(t *testing.T) {
+		arrived, release := make(chan struct{}, 2), make(chan struct{})
+		g := newRig(t)
+		old := g.serve(t, "old", func(context.Context, []byte) (Answer, error) {
+			arrived <- struct{}{}
+			<-release
+			return Answer{}, nil
+		})
+		defer close(release)
+		lost := make(chan error, 2)
+		ctx := within(t, time.Minute)
+		ask := func() {
+			go func() {
+				_, err := g.Do(ctx, Request{To: old, Body: []byte("x")})
+				lost <- err
+			}()
+			<-arrived
+		}
+		g.LeaderIs("old")
+		ask()
+		<-time.After(2 * deposedGrace)
+		if len(lost) != 0 {
+			t.Fatalf("the stream to the leader ended: %v", <-lost)
+		}
+		g.LeaderIs("new")
+		wantError(t, <-lost, kv.CodeOutcomeUnknown, kv.OutcomeUnknown)
 
-	// A request that still uses the old leader's address ends too, on a busy machine even before it arrives.
-	_, err := g.Do(ctx, Request{To: old, Body: []byte("x")})
-	if ctx.Err() != nil {
-		t.Fatalf("the request ended only with its context: %v", err)
-	}
-	if len(arrived) > 0 || !errors.Is(err, kv.ErrNoLeader) {
+		// A request that still uses the old leader's address ends too.
+		_, err := g.Do(ctx, Request{To: old, Body: []byte("x")})
+		if ctx.Err() != nil {
+			t.Fatalf("the request ended only with its context: %v", err)
+		}
 		wantError(t, err, kv.CodeOutcomeUnknown, kv.OutcomeUnknown)
-	}
+	})
 }
 
 // TestFrozenLeaderIsGivenUp: requests that wait for a connection to a frozen leader fail soon after another
 // server leads, so the caller can ask that one.
 func TestFrozenLeaderIsGivenUp(t *testing.T) {
 	t.Parallel()
-	g := newRig(t)
-	newPort(t, g.net, "old", "A") // it accepts connections and never responds
-	g.LeaderIs("old")
-	time.AfterFunc(10*time.Millisecond, func() { g.LeaderIs("new") })
-	began := time.Now()
-	_, err := g.Do(within(t, patience), Request{To: at("old"), Body: []byte("x")})
-	wantError(t, err, kv.CodeNoLeader, kv.OutcomeNotApplied)
-	if took := time.Since(began); took > handshakeTimeout/2 {
-		t.Errorf("it took %v", took)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t)
+		newPort(t, g.net, "old", "A") // it accepts connections and never responds
+		g.LeaderIs("old")
+		time.AfterFunc(10*time.Millisecond, func() { g.LeaderIs("new") })
+		began := time.Now()
+		_, err := g.Do(within(t, patience), Request{To: at("old"), Body: []byte("x")})
+		wantError(t, err, kv.CodeNoLeader, kv.OutcomeNotApplied)
+		if took := time.Since(began); took > handshakeTimeout/2 {
+			t.Errorf("it took %v", took)
+		}
+	})
 }
 
 // TestLateRequestForTheOldLeader: requests to the old leader don't disturb those in flight to the new one.
@@ -365,113 +362,114 @@ func TestClosedClientSendsNothing(t *testing.T) {
 // connection with small ones.
 func TestBigRequestsHaveTheirOwnStream(t *testing.T) {
 	t.Parallel()
-	held, release := make(chan struct{}), make(chan struct{})
-	g := newRig(t)
-	to := g.serve(t, "leader", func(_ context.Context, body []byte) (Answer, error) {
-		if len(body) > maxSmallBytes && body[0] == 'h' {
-			close(held)
-			<-release
+	synctest.Test(t, func(t *testing.T) {
+		held, release := make(chan struct{}), make(chan struct{})
+		g := newRig(t)
+		to := g.serve(t, "leader", func(_ context.Context, body []byte) (Answer, error) {
+			if len(body) > maxSmallBytes && body[0] == 'h' {
+				close(held)
+				<-release
+			}
+			return Answer{Result: body}, nil
+		})
+		ctx := within(t, patience)
+		if a, err := g.Do(ctx, Request{To: to, Body: []byte("small")}); err != nil || string(a.Result) != "small" {
+			t.Fatalf("%q: %v", a.Result, err)
 		}
-		return Answer{Result: body}, nil
+		big := make([]byte, 40<<20)
+		for i := range big {
+			big[i] = byte(i >> 10)
+		}
+		big[0] = 'h'
+		responded := make(chan error, 1)
+		go func() {
+			a, err := g.Do(ctx, Request{To: to, Body: big})
+			if err == nil && !bytes.Equal(a.Result, big) {
+				err = errors.New("the response is another")
+			}
+			responded <- err
+		}()
+		<-held
+		if n := g.net.Connections("f", "leader"); n != 2 {
+			t.Errorf("%d connections, want one for small requests and one for big ones", n)
+		}
+		_, err := g.Do(ctx, Request{To: to, Body: big[1:]})
+		wantError(t, err, kv.CodeOverloaded, kv.OutcomeNotApplied)
+		if a, err := g.Do(ctx, Request{To: to, Body: []byte("x"), BigAnswer: true}); err != nil || string(a.Result) != "x" {
+			t.Errorf("after a rejection: %q: %v", a.Result, err)
+		}
+		close(release)
+		if err := <-responded; err != nil {
+			t.Error(err)
+		}
 	})
-	ctx := within(t, patience)
-	if a, err := g.Do(ctx, Request{To: to, Body: []byte("small")}); err != nil || string(a.Result) != "small" {
-		t.Fatalf("%q: %v", a.Result, err)
-	}
-	big := make([]byte, 40<<20)
-	for i := range big {
-		big[i] = byte(i >> 10)
-	}
-	big[0] = 'h'
-	responded := make(chan error, 1)
-	go func() {
-		a, err := g.Do(ctx, Request{To: to, Body: big})
-		if err == nil && !bytes.Equal(a.Result, big) {
-			err = errors.New("the response is another")
-		}
-		responded <- err
-	}()
-	<-held
-	if n := g.net.Connections("f", "leader"); n != 2 {
-		t.Errorf("%d connections, want one for small requests and one for big ones", n)
-	}
-	_, err := g.Do(ctx, Request{To: to, Body: big[1:]})
-	wantError(t, err, kv.CodeOverloaded, kv.OutcomeNotApplied)
-	if a, err := g.Do(ctx, Request{To: to, Body: []byte("x"), BigAnswer: true}); err != nil || string(a.Result) != "x" {
-		t.Errorf("after a rejection: %q: %v", a.Result, err)
-	}
-	close(release)
-	if err := <-responded; err != nil {
-		t.Error(err)
-	}
 }
 
 // TestBigRequestsEndInTime: a big request ends with its context even if the server reads nothing.
 func TestBigRequestsEndInTime(t *testing.T) {
 	t.Parallel()
-	g := newRig(t)
-	acceptAll(newPort(t, g.net, "leader", "A").Streams(Requests))
-	body := make([]byte, 8<<20)
-	var began time.Time
-	var err error
-	for range 50 { // on a busy machine the context can end before the stream is open
-		began = time.Now()
-		if _, err = g.Do(within(t, 300*time.Millisecond), Request{To: at("leader"), Body: body}); !errors.Is(err, kv.ErrNoLeader) {
-			break
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t)
+		acceptAll(newPort(t, g.net, "leader", "A").Streams(Requests))
+		body := make([]byte, 8<<20)
+		began := time.Now()
+		_, err := g.Do(within(t, 300*time.Millisecond), Request{To: at("leader"), Body: body})
+		wantError(t, err, kv.CodeOutcomeUnknown, kv.OutcomeUnknown)
+		if took := time.Since(began); took > writeTimeout/2 {
+			t.Errorf("it took %v", took)
 		}
-	}
-	wantError(t, err, kv.CodeOutcomeUnknown, kv.OutcomeUnknown)
-	if took := time.Since(began); took > writeTimeout/2 {
-		t.Errorf("it took %v", took)
-	}
+	})
 }
 
 // TestSlowConnectionHoldsFewRequests: requests that have ended still wait for a slow connection. Clients that try again
 // and again must not fill the memory with them.
 func TestSlowConnectionHoldsFewRequests(t *testing.T) {
 	t.Parallel()
-	g := newRig(t)
-	acceptAll(newPort(t, g.net, "leader", "A").Streams(Requests))
-	body := make([]byte, 8<<20)
-	for range 60 {
-		_, err := g.Do(within(t, 100*time.Millisecond), Request{To: at("leader"), Body: body})
-		if kv.AsError(err).Code == kv.CodeNoLeader {
-			wantError(t, err, kv.CodeNoLeader, kv.OutcomeNotApplied)
-			return
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t)
+		acceptAll(newPort(t, g.net, "leader", "A").Streams(Requests))
+		body := make([]byte, 8<<20)
+		for range 60 {
+			_, err := g.Do(within(t, 100*time.Millisecond), Request{To: at("leader"), Body: body})
+			if kv.AsError(err).Code == kv.CodeNoLeader {
+				wantError(t, err, kv.CodeNoLeader, kv.OutcomeNotApplied)
+				return
+			}
+			wantError(t, err, kv.CodeOutcomeUnknown, kv.OutcomeUnknown)
 		}
-		wantError(t, err, kv.CodeOutcomeUnknown, kv.OutcomeUnknown)
-	}
-	t.Error("60 requests of 8 MiB wait for the connection")
+		t.Error("60 requests of 8 MiB wait for the connection")
+	})
 }
 
 // TestSlowConnectionHoldsFewResponses: the responses to requests that have ended still wait for a slow connection. A leader
 // executes no more requests then.
 func TestSlowConnectionHoldsFewResponses(t *testing.T) {
 	t.Parallel()
-	g := newRig(t)
-	response := Answer{Result: make([]byte, 8<<20)}
-	var executed atomic.Int64
-	to := g.serve(t, "leader", func(context.Context, []byte) (Answer, error) {
-		executed.Add(1)
-		return response, nil
-	})
-	conn, err := g.port.Streams(Requests).Dial(t.Context(), to)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	for id := range uint64(60) {
-		before := executed.Load()
-		if _, err := conn.Write(appendRequest(nil, id, time.Second, []byte("x"))); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t)
+		response := Answer{Result: make([]byte, 8<<20)}
+		var executed atomic.Int64
+		to := g.serve(t, "leader", func(context.Context, []byte) (Answer, error) {
+			executed.Add(1)
+			return response, nil
+		})
+		conn, err := g.port.Streams(Requests).Dial(t.Context(), to)
+		if err != nil {
 			t.Fatal(err)
 		}
-		for began := time.Now(); executed.Load() == before; runtime.Gosched() {
-			if time.Since(began) > time.Second {
+		defer conn.Close()
+		for id := range uint64(60) {
+			before := executed.Load()
+			if _, err := conn.Write(appendRequest(nil, id, time.Second, []byte("x"))); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			if executed.Load() == before {
 				return // the leader has refused the request
 			}
 		}
-	}
-	t.Errorf("%d responses of 8 MiB wait for the connection", executed.Load())
+		t.Errorf("%d responses of 8 MiB wait for the connection", executed.Load())
+	})
 }
 
 // TestClosedPortEndsRequests: closing a port cancels the requests in progress, so they don't delay the

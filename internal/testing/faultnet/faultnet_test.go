@@ -10,10 +10,11 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
-const patience = 10 * time.Second
+const patience = 30 * time.Second
 
 func pairOf(t *testing.T, n *Network) (near, far net.Conn) {
 	t.Helper()
@@ -218,27 +219,29 @@ func TestCloseIsReadAfterTheData(t *testing.T) {
 }
 
 func TestDeadlines(t *testing.T) {
-	n := New(1)
-	near, far := pairOf(t, n)
-	_ = near.SetWriteDeadline(time.Now().Add(20 * time.Millisecond))
-	written, err := near.Write(make([]byte, windowBytes+1)) // more than the window, and nothing is read
-	if written != windowBytes || !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("wrote %d, %v", written, err)
-	}
-	_ = far.SetReadDeadline(time.Now().Add(-time.Second))
-	if _, err := far.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("read: %v", err)
-	}
-	_ = far.SetReadDeadline(time.Time{})
-	if _, err := io.ReadFull(far, make([]byte, windowBytes)); err != nil {
-		t.Errorf("read after the deadline was lifted: %v", err)
-	}
-	waiting := make(chan error, 1)
-	go func() { _, err := far.Read(make([]byte, 1)); waiting <- err }()
-	_ = far.SetReadDeadline(time.Now().Add(10 * time.Millisecond)) // wakes the waiting read
-	if err := <-waiting; !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("read: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := New(1)
+		near, far := pairOf(t, n)
+		_ = near.SetWriteDeadline(time.Now().Add(20 * time.Millisecond))
+		written, err := near.Write(make([]byte, windowBytes+1)) // more than the window, and nothing is read
+		if written != windowBytes || !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("wrote %d, %v", written, err)
+		}
+		_ = far.SetReadDeadline(time.Now().Add(-time.Second))
+		if _, err := far.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("read: %v", err)
+		}
+		_ = far.SetReadDeadline(time.Time{})
+		if _, err := io.ReadFull(far, make([]byte, windowBytes)); err != nil {
+			t.Errorf("read after the deadline was lifted: %v", err)
+		}
+		waiting := make(chan error, 1)
+		go func() { _, err := far.Read(make([]byte, 1)); waiting <- err }()
+		_ = far.SetReadDeadline(time.Now().Add(10 * time.Millisecond)) // wakes the waiting read
+		if err := <-waiting; !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("read: %v", err)
+		}
+	})
 }
 
 // A long stream arrives unchanged in spite of random blocks and delays.

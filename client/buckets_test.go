@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/settkv/sett/client"
@@ -101,7 +102,7 @@ func (p *pairs) loseResponses(n int) {
 // A bucket and a filter of any name keep any key apart from all others.
 func TestBucketsHaveNoKeysInCommon(t *testing.T) {
 	p := newPairs()
-	c := dial(t, 5*time.Second, newRawNode(t, p.ServeHTTP))
+	c := dial(t, patience, newRawNode(t, p.ServeHTTP))
 	texts := []string{"", "/", "//", "a", "b", "a/b", "b/", "/a", "%", "%2F", "a%2Fb", "%252F", "\x00", "\xff", "..", "filter", "bucket/"}
 	for _, name := range texts {
 		for _, key := range texts {
@@ -154,7 +155,7 @@ func TestSingleBucket(t *testing.T) {
 
 func TestAddAndDelete(t *testing.T) {
 	p := newPairs()
-	c := dial(t, 5*time.Second, newRawNode(t, p.ServeHTTP))
+	c := dial(t, patience, newRawNode(t, p.ServeHTTP))
 	key, minute := []byte("k"), client.AddOptions{TTL: time.Minute}
 	b, f := c.Bucket("n"), c.Filter("n")
 	for range 2 {
@@ -187,26 +188,28 @@ func TestAddAndDelete(t *testing.T) {
 
 func TestCheckThenAddIgnoresItsOwnLostAttempts(t *testing.T) {
 	t.Parallel()
-	p := newPairs()
-	f := dial(t, 5*time.Second, newRawNode(t, p.ServeHTTP)).Filter("seen")
-	for i, want := range []bool{false, true, true} {
-		p.loseResponses(2)
-		if existed, err := f.CheckThenAdd(t.Context(), []byte("k"), client.AddOptions{}); existed != want || err != nil {
-			t.Errorf("call %d: %t, %v", i, existed, err)
+	synctest.Test(t, func(t *testing.T) {
+		p := newPairs()
+		f := inMemory(t, patience, p.ServeHTTP).Filter("seen")
+		for i, want := range []bool{false, true, true} {
+			p.loseResponses(2)
+			if existed, err := f.CheckThenAdd(t.Context(), []byte("k"), client.AddOptions{}); existed != want || err != nil {
+				t.Errorf("call %d: %t, %v", i, existed, err)
+			}
 		}
-	}
-	// The caller retries a call that ended without a response.
-	o := client.AddOptions{IdempotencyKey: "mine"}
-	p.loseResponses(1 << 30)
-	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-	defer cancel()
-	if _, err := f.CheckThenAdd(ctx, []byte("l"), o); kv.AsError(err).Outcome != kv.OutcomeUnknown {
-		t.Errorf("%v", err)
-	}
-	p.loseResponses(0)
-	if existed, err := f.CheckThenAdd(t.Context(), []byte("l"), o); existed || err != nil {
-		t.Errorf("%t, %v", existed, err)
-	}
+		// The caller retries a call that ended without a response.
+		o := client.AddOptions{IdempotencyKey: "mine"}
+		p.loseResponses(1 << 30)
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+		if _, err := f.CheckThenAdd(ctx, []byte("l"), o); kv.AsError(err).Outcome != kv.OutcomeUnknown {
+			t.Errorf("%v", err)
+		}
+		p.loseResponses(0)
+		if existed, err := f.CheckThenAdd(t.Context(), []byte("l"), o); existed || err != nil {
+			t.Errorf("%t, %v", existed, err)
+		}
+	})
 }
 
 func ExampleClient_Filter() {

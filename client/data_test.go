@@ -127,7 +127,7 @@ func TestDataRequests(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			n := newNode(t, respondWith(200, tt.response))
-			if err := tt.do(dial(t, 5*time.Second, n.URL)); err != nil {
+			if err := tt.do(dial(t, patience, n.URL)); err != nil {
 				t.Fatal(err)
 			}
 			c := n.seen()[0]
@@ -144,7 +144,7 @@ func TestDataRequests(t *testing.T) {
 func TestPage(t *testing.T) {
 	n := newNode(t, respondWith(200, `{"revision":9,"items":[{"key":"a","value":"1","create_revision":1,"mod_revision":2,"version":2},{"key_base64":"/w==","value_base64":"/g==","create_revision":3,"mod_revision":3,"version":1}],
 		"common_prefixes":["b/"],"common_prefixes_base64":["/y8="],"count":4,"more":true,"next":"C"}`))
-	p, err := dial(t, 5*time.Second, n.URL).List(t.Context(), kv.Range{}, client.ListOptions{})
+	p, err := dial(t, patience, n.URL).List(t.Context(), kv.Range{}, client.ListOptions{})
 	want := client.Page{
 		Revision: 9, CommonPrefixes: []string{"b/", "\xff/"}, More: true, Next: "C",
 		Items: []kv.Item{
@@ -191,7 +191,7 @@ func TestTxn(t *testing.T) {
 	response := `{"succeeded":true,"revision":9,"results":[{"put":{"created":true,"mod_revision":9}},{"put":{"created":false,"mod_revision":9}},{"get":{"key":"a","value":"","create_revision":9,"mod_revision":9,"version":1}},{"get":null},
 		{"range":{"items":[{"key":"p","create_revision":1,"mod_revision":1,"version":1}],"count":1,"more":true}},{"range":{"items":[],"count":0,"more":false}},{"delete":{"deleted":1}},{"delete":{"deleted":7}},{"incr":{"value":-2}},{"append":{"created":true,"mod_revision":9}},{"touch":{"mod_revision":9}}]}`
 	n := newNode(t, respondWith(200, response, "Sett-Replayed", "true", "Sett-Revision", "9"))
-	res, err := dial(t, 5*time.Second, n.URL).Txn(t.Context(), txn)
+	res, err := dial(t, patience, n.URL).Txn(t.Context(), txn)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -219,7 +219,7 @@ func TestTxn(t *testing.T) {
 
 func TestTxnWithoutJSONFormIsRejected(t *testing.T) {
 	n := newNode(t, respondWith(200, `{"succeeded":true,"revision":1,"results":[]}`))
-	c := dial(t, 5*time.Second, n.URL)
+	c := dial(t, patience, n.URL)
 	for name, txn := range map[string]kv.Txn{
 		"previous":         {Then: []kv.Op{{Kind: kv.OpPut, Key: "a", Previous: true}}},
 		"limited delete":   {Then: []kv.Op{{Kind: kv.OpDeleteRange, Limit: 3}}},
@@ -289,7 +289,7 @@ func TestScanResumes(t *testing.T) {
 		s := &store{keys: keys, cuts: rapid.SliceOfN(rapid.IntRange(0, 300), 0, 3).Draw(rt, "cuts")}
 		reverse := rapid.Bool().Draw(rt, "reverse")
 		n := newNode(t, s.serve)
-		c := dial(t, 10*time.Second, n.URL)
+		c := dial(t, patience, n.URL)
 		sc, err := c.Scan(t.Context(), kv.Range{}, client.ScanOptions{Reverse: reverse})
 		if err != nil {
 			rt.Fatal(err)
@@ -338,7 +338,7 @@ func TestScanEnds(t *testing.T) {
 				script = append(script, respondWith(200, `{"end":true,"count":0,"revision":5}`+"\n", "Sett-Revision", "5"))
 			}
 			n := newNode(t, script...)
-			s, err := dial(t, 5*time.Second, n.URL).Scan(t.Context(), kv.PrefixRange("a"), client.ScanOptions{KeysOnly: true})
+			s, err := dial(t, patience, n.URL).Scan(t.Context(), kv.PrefixRange("a"), client.ScanOptions{KeysOnly: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -358,7 +358,7 @@ func TestScanEnds(t *testing.T) {
 func TestScanOfALongLine(t *testing.T) {
 	value := strings.Repeat("x", 3<<20)
 	n := newNode(t, respondWith(200, fmt.Sprintf(`{"key":"a","value":%q,"create_revision":1,"mod_revision":1,"version":1}`+"\n"+`{"end":true,"count":1}`+"\n", value), "Sett-Revision", "5"))
-	s, err := dial(t, 5*time.Second, n.URL).Scan(t.Context(), kv.Range{}, client.ScanOptions{})
+	s, err := dial(t, patience, n.URL).Scan(t.Context(), kv.Range{}, client.ScanOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -370,7 +370,7 @@ func TestScanOfALongLine(t *testing.T) {
 
 func TestLoad(t *testing.T) {
 	n := newNode(t, respondWith(200, `{"applied":2,"revision":9}`))
-	c := dial(t, 5*time.Second, n.URL)
+	c := dial(t, patience, n.URL)
 	text := `{"key":"a","value":"1"}` + "\n" + `{"delete":"b"}` + "\n"
 	res, err := c.Load(t.Context(), iotest.OneByteReader(strings.NewReader(text)))
 	if err != nil || res != (client.LoadResult{Applied: 2, Revision: 9}) {
@@ -401,19 +401,19 @@ func TestLoad(t *testing.T) {
 
 func TestLoadErrors(t *testing.T) {
 	bad := newNode(t, problem(400, map[string]any{"code": "invalid-argument", "detail": "line 3: no", "line": 3, "applied": 2}))
-	res, err := dial(t, 5*time.Second, bad.URL).Load(t.Context(), strings.NewReader("x\n"))
+	res, err := dial(t, patience, bad.URL).Load(t.Context(), strings.NewReader("x\n"))
 	if e := kv.AsError(err); e.Code != kv.CodeInvalidArgument || e.Line != 3 || e.Applied != 2 || res.Applied != 2 || e.Outcome != kv.OutcomeNone {
 		t.Errorf("%+v, %#v", res, e)
 	}
 
 	lost := newNode(t, breakOff)
-	_, err = dial(t, 5*time.Second, lost.URL).Load(t.Context(), strings.NewReader("x\n"))
+	_, err = dial(t, patience, lost.URL).Load(t.Context(), strings.NewReader("x\n"))
 	if e := kv.AsError(err); e.Outcome != kv.OutcomeUnknown || len(lost.seen()) != 1 {
 		t.Errorf("after %d requests: %#v", len(lost.seen()), e)
 	}
 
 	stopping := newNode(t, problem(503, map[string]any{"code": "not-ready", "detail": "this node is stopping", "applied": 54}))
-	_, err = dial(t, 5*time.Second, stopping.URL).Load(t.Context(), strings.NewReader("x\n"))
+	_, err = dial(t, patience, stopping.URL).Load(t.Context(), strings.NewReader("x\n"))
 	if e := kv.AsError(err); e.Applied != 54 || !strings.Contains(e.Msg, "; 54 lines were loaded, and loading them again does no harm") {
 		t.Errorf("%#v", e)
 	}
@@ -429,7 +429,7 @@ func TestLoadErrors(t *testing.T) {
 		refusal(kv.CodeNoLeader, 503)(w, r)
 	})
 	good := newNode(t, ready, respondWith(200, `{"applied":1,"revision":2}`))
-	res, err = dial(t, 5*time.Second, follower, good.URL).Load(t.Context(), strings.NewReader("the body"))
+	res, err = dial(t, patience, follower, good.URL).Load(t.Context(), strings.NewReader("the body"))
 	if err != nil || res.Applied != 1 || refused != 1 || good.seen()[1].body != "the body" {
 		t.Errorf("%+v, %v", res, err)
 	}
@@ -445,7 +445,7 @@ func TestLoadErrors(t *testing.T) {
 		<-blocked.at
 		cancel()
 	}()
-	if _, err = dial(t, 5*time.Second, stuck).Load(ctx, blocked); kv.AsError(err).Outcome != kv.OutcomeUnknown || !errors.Is(err, context.Canceled) {
+	if _, err = dial(t, patience, stuck).Load(ctx, blocked); kv.AsError(err).Outcome != kv.OutcomeUnknown || !errors.Is(err, context.Canceled) {
 		t.Errorf("canceled: %v", err)
 	}
 }
@@ -475,7 +475,7 @@ func TestLoadEndsEarly(t *testing.T) {
 	})
 	blocked := &stalls{at: make(chan struct{}), free: make(chan struct{})}
 	defer close(blocked.free)
-	if _, err := dial(t, 5*time.Second, n).Load(t.Context(), blocked); kv.AsError(err).Line != 1 {
+	if _, err := dial(t, patience, n).Load(t.Context(), blocked); kv.AsError(err).Line != 1 {
 		t.Errorf("%v", err)
 	}
 }
@@ -514,7 +514,7 @@ func TestExportAndImport(t *testing.T) {
 		s.serve(w, r)
 	})
 	// newNode would read the body before the handler.
-	c := dial(t, 5*time.Second, newRawNode(t, func(w http.ResponseWriter, r *http.Request) {
+	c := dial(t, patience, newRawNode(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
 			loader(w, r)
 			return
@@ -581,7 +581,7 @@ func TestImportOfManyBytes(t *testing.T) {
 		fmt.Fprintf(&b, `{"key":"k%d","value":%q}`+"\n", i, strings.Repeat("v", 500))
 	}
 	end := `{"end":true,"count":` + strconv.Itoa(count) + "}\n"
-	c := dial(t, 5*time.Second, newRawNode(t, loader))
+	c := dial(t, patience, newRawNode(t, loader))
 	for _, o := range []client.ImportOptions{{}, {Partial: true}} {
 		res, err := c.Import(t.Context(), strings.NewReader(b.String()+end), o)
 		if err != nil || res.Applied != count {

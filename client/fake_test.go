@@ -14,6 +14,9 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
+// patience is the timeout of calls that must not time out.
+const patience = time.Minute
+
 // call is a request as a fake node saw it.
 type call struct {
 	method, path string

@@ -98,7 +98,7 @@ func TestRequests(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			n := newNode(t, tt.response)
-			if err := tt.do(dial(t, 5*time.Second, n.URL)); err != nil {
+			if err := tt.do(dial(t, patience, n.URL)); err != nil {
 				t.Fatal(err)
 			}
 			calls := n.seen()
@@ -134,7 +134,7 @@ func TestResults(t *testing.T) {
 		respondWith(200, "null", "Sett-Revision", "15"),
 		respondWith(204, "", "Sett-Revision", "16"),
 	)
-	c := dial(t, 5*time.Second, n.URL)
+	c := dial(t, patience, n.URL)
 	item, rev, err := c.Get(t.Context(), "k", kv.ReadOptions{})
 	want := kv.Item{
 		Key: "k", Value: []byte("value\n\x00\xff"), CreateRevision: 5, ModRevision: 7, Version: 3, ContentType: "text/x",
@@ -166,7 +166,7 @@ func TestCluster(t *testing.T) {
 		respondWith(200, `{"id":`),
 		problem(503, map[string]any{"code": "not-ready", "detail": "raft: no leader"}),
 	)
-	c := dial(t, 5*time.Second, n.URL)
+	c := dial(t, patience, n.URL)
 	info, err := c.Cluster(t.Context())
 	wantSettings := kv.ClusterSettings{HistoryRetention: time.Hour, MaxKeyBytes: 4096, MaxValueBytes: 1, MaxRequestBytes: 2}
 	if err != nil || info.Leader != "n1" || len(info.Members) != 1 || !info.Members[0].Voter || info.Settings != wantSettings {
@@ -205,11 +205,11 @@ func TestErrors(t *testing.T) {
 				"type": "x", "title": "y", "instance": "z", "code": local.Code, "outcome": local.Outcome, "detail": local.Msg, "leader": local.Leader,
 				"current_revision": 5, "oldest_revision": 6, "request_id": "r",
 			}, "Retry-After", "2", "Sett-Revision", "77"))
-			_, err := dial(t, 5*time.Second, n.URL).Delete(t.Context(), "k", client.WriteOptions{})
+			_, err := dial(t, patience, n.URL).Delete(t.Context(), "k", client.WriteOptions{})
 			if !errors.Is(err, tt.want) || !reflect.DeepEqual(err, error(local)) {
 				t.Errorf("got %#v", err)
 			}
-			_, rev, err := dial(t, 5*time.Second, n.URL).Get(t.Context(), "k", kv.ReadOptions{})
+			_, rev, err := dial(t, patience, n.URL).Get(t.Context(), "k", kv.ReadOptions{})
 			if rev != 77 || !errors.Is(err, tt.want) {
 				t.Errorf("get: at %d, %v", rev, err)
 			}
@@ -227,7 +227,7 @@ func TestKeysArriveUnchanged(t *testing.T) {
 		}
 		created(w, r)
 	})
-	c := dial(t, 5*time.Second, n.URL+"/")
+	c := dial(t, patience, n.URL+"/")
 	ctx := t.Context()
 	check := func(t rapid.TB, key string) {
 		t.Helper()
@@ -248,7 +248,7 @@ func TestKeysArriveUnchanged(t *testing.T) {
 
 func TestKeyThatNoClusterAcceptsIsNotSent(t *testing.T) {
 	n := newNode(t, respondWith(431, ""))
-	c := dial(t, 5*time.Second, n.URL)
+	c := dial(t, patience, n.URL)
 	key := strings.Repeat("k", kv.MaxKeyBytesBound+1)
 	_, err := c.Put(t.Context(), key, nil, client.WriteOptions{})
 	if e := kv.AsError(err); !errors.Is(err, kv.ErrTooLarge) || e.Outcome != kv.OutcomeNotApplied {

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -56,7 +55,7 @@ func TestWriteIsRetriedAfterLostResponse(t *testing.T) {
 				}
 				n := newNode(t, breakOff, refusal(kv.CodeNoLeader, 503), ok)
 				m := newNode(t, unknown, respondWith(502, "bad gateway"), ok)
-				if err := do(dial(t, 20*time.Second, n.URL, m.URL), t); err != nil {
+				if err := do(dial(t, patience, n.URL, m.URL), t); err != nil {
 					t.Fatal(err)
 				}
 				keys := map[string]int{}
@@ -93,7 +92,7 @@ func TestAdministrationIsRetriedAfterLostResponse(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := newNode(t, breakOff, respondWith(200, "{}"))
-			if err := do(dial(t, 5*time.Second, n.URL), t); err != nil {
+			if err := do(dial(t, patience, n.URL), t); err != nil {
 				t.Fatal(err)
 			}
 			if calls := n.seen(); len(calls) != 2 || calls[0].header.Get("Idempotency-Key") != "" {
@@ -101,25 +100,26 @@ func TestAdministrationIsRetriedAfterLostResponse(t *testing.T) {
 			}
 			// If the second attempt is rejected, the outcome of the first is still unknown.
 			n = newNode(t, breakOff, refusal(kv.CodeConflict, 409))
-			if e := kv.AsError(do(dial(t, 5*time.Second, n.URL), t)); e.Code != kv.CodeConflict || e.Outcome != kv.OutcomeUnknown {
+			if e := kv.AsError(do(dial(t, patience, n.URL), t)); e.Code != kv.CodeConflict || e.Outcome != kv.OutcomeUnknown {
 				t.Errorf("%#v", e)
 			}
-			n = newNode(t, breakOff)
-			if e := kv.AsError(do(dial(t, 300*time.Millisecond, n.URL), t)); e.Code != kv.CodeOutcomeUnknown || !strings.Contains(e.Msg, "retry it, which is safe") {
-				t.Errorf("%#v", e)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				if e := kv.AsError(do(inMemory(t, 300*time.Millisecond, drained(breakOff)), t)); e.Code != kv.CodeOutcomeUnknown || !strings.Contains(e.Msg, "retry it, which is safe") {
+					t.Errorf("%#v", e)
+				}
+			})
 		})
 	}
 	// A retried transfer to any member could transfer leadership back.
 	n := newNode(t, breakOff, respondWith(200, "{}"))
-	if _, err := dial(t, 5*time.Second, n.URL).Transfer(t.Context(), ""); !errors.Is(err, kv.ErrOutcomeUnknown) || len(n.seen()) != 1 {
+	if _, err := dial(t, patience, n.URL).Transfer(t.Context(), ""); !errors.Is(err, kv.ErrOutcomeUnknown) || len(n.seen()) != 1 {
 		t.Errorf("%v after %d requests", err, len(n.seen()))
 	}
 }
 
 func TestEachCallHasItsOwnIdempotencyKey(t *testing.T) {
 	n := newNode(t, created)
-	c := dial(t, 5*time.Second, n.URL)
+	c := dial(t, patience, n.URL)
 	for range 2 {
 		if _, err := c.Put(t.Context(), "k", nil, client.WriteOptions{}); err != nil {
 			t.Fatal(err)
@@ -133,7 +133,7 @@ func TestEachCallHasItsOwnIdempotencyKey(t *testing.T) {
 
 func TestReplayed(t *testing.T) {
 	n := newNode(t, breakOff, respondWith(204, "", "Sett-Revision", "7", "Sett-Replayed", "true"), created)
-	c := dial(t, 5*time.Second, n.URL)
+	c := dial(t, patience, n.URL)
 	if r, err := c.Put(t.Context(), "k", nil, client.WriteOptions{}); err != nil || !r.Replayed || r.Revision != 7 {
 		t.Errorf("%+v, %v", r, err)
 	}
@@ -162,44 +162,44 @@ func TestUnknownOutcomeStaysUnknown(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
-			n := newNode(t, breakOff, tt.then)
-			_, err := dial(t, 400*time.Millisecond, n.URL).Put(t.Context(), "k", nil, client.WriteOptions{IdempotencyKey: "mine"})
-			e := kv.AsError(err)
-			if e.Code != tt.code || e.Outcome != tt.out {
-				t.Errorf("%#v", err)
-			}
-			if said := strings.Contains(e.Msg, "mine"); said != (tt.out == kv.OutcomeUnknown) {
-				t.Errorf("the key is to be told: %s", e.Msg)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				n := &node{script: []http.HandlerFunc{breakOff, tt.then}}
+				_, err := inMemory(t, 400*time.Millisecond, n.serve).Put(t.Context(), "k", nil, client.WriteOptions{IdempotencyKey: "mine"})
+				e := kv.AsError(err)
+				if e.Code != tt.code || e.Outcome != tt.out {
+					t.Errorf("%#v", err)
+				}
+				if said := strings.Contains(e.Msg, "mine"); said != (tt.out == kv.OutcomeUnknown) {
+					t.Errorf("the key is to be told: %s", e.Msg)
+				}
+			})
 		})
 	}
 	t.Run("nobody listens any more", func(t *testing.T) {
-		t.Parallel()
-		var n *node
-		n = newNode(t, func(http.ResponseWriter, *http.Request) {
-			n.Listener.Close()
-			panic(http.ErrAbortHandler)
+		synctest.Test(t, func(t *testing.T) {
+			c := inMemory(t, 400*time.Millisecond, func(_ http.ResponseWriter, r *http.Request) {
+				_ = r.Context().Value(http.ServerContextKey).(*http.Server).Close()
+			})
+			_, err := c.Put(t.Context(), "k", nil, client.WriteOptions{})
+			if !errors.Is(err, kv.ErrOutcomeUnknown) || kv.AsError(err).Outcome != kv.OutcomeUnknown {
+				t.Errorf("%#v", err)
+			}
 		})
-		_, err := dial(t, 400*time.Millisecond, n.URL).Put(t.Context(), "k", nil, client.WriteOptions{})
-		if !errors.Is(err, kv.ErrOutcomeUnknown) || kv.AsError(err).Outcome != kv.OutcomeUnknown {
-			t.Errorf("%#v", err)
-		}
 	})
 }
 
 // A node that hangs does not use the whole timeout of a call, so another node can respond to it.
 func TestHangingNode(t *testing.T) {
-	t.Parallel()
-	bad, good := newNode(t, hang), newNode(t, respondWith(204, "", "Sett-Revision", "7"))
-	began := time.Now()
-	c := dial(t, long.Size(5*time.Second, 9*time.Second), bad.URL, good.URL)
-	if r, err := c.Put(t.Context(), "k", nil, client.WriteOptions{}); err != nil || r.Revision != 7 {
-		t.Errorf("%+v, %v after %s", r, err, time.Since(began))
-	}
-	if err := c.RemoveMember(t.Context(), "n1", client.MemberOptions{}); err != nil {
-		t.Errorf("the node that hung was asked first again: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		c := inMemory(t, 9*time.Second, drained(hang), drained(respondWith(204, "", "Sett-Revision", "7")))
+		if r, err := c.Put(t.Context(), "k", nil, client.WriteOptions{}); err != nil || r.Revision != 7 {
+			t.Errorf("%+v, %v after %s", r, err, time.Since(began))
+		}
+		if err := c.RemoveMember(t.Context(), "n1", client.MemberOptions{}); err != nil {
+			t.Errorf("the node that hung was asked first again: %v", err)
+		}
+	})
 }
 
 func TestReadsGoRound(t *testing.T) {
@@ -210,7 +210,7 @@ func TestReadsGoRound(t *testing.T) {
 		n := newNode(t, respondWith(200, "v", "Sett-Revision", "9", "ETag", `"7"`, "Sett-Create-Revision", "5", "Sett-Version", "2", "Sett-Node", id, "Sett-Leader", "n2"))
 		nodes, urls = append(nodes, n), append(urls, n.URL)
 	}
-	c := dial(t, 5*time.Second, urls...)
+	c := dial(t, patience, urls...)
 	var wg sync.WaitGroup
 	for range 30 {
 		wg.Go(func() {

@@ -47,7 +47,7 @@ func TestWritesWithoutAKeyAreRetriedOnlyWhenSafe(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			n := newNode(t, tt.first, created)
-			_, err := dial(t, 5*time.Second, n.URL).Transfer(t.Context(), "")
+			_, err := dial(t, patience, n.URL).Transfer(t.Context(), "")
 			if tt.again {
 				if err != nil || len(n.seen()) != 2 {
 					t.Fatalf("%v after %d requests", err, len(n.seen()))
@@ -81,7 +81,7 @@ func TestReadsAreRetriedFreely(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNode(t, first, found("v"))
-			item, rev, err := dial(t, 5*time.Second, n.URL).Get(t.Context(), "k", kv.ReadOptions{})
+			item, rev, err := dial(t, patience, n.URL).Get(t.Context(), "k", kv.ReadOptions{})
 			if err != nil || string(item.Value) != "v" || rev != 9 {
 				t.Fatalf("%+v at %d, %v", item, rev, err)
 			}
@@ -91,7 +91,7 @@ func TestReadsAreRetriedFreely(t *testing.T) {
 
 func TestNextEndpoint(t *testing.T) {
 	good := newNode(t, created)
-	c := dial(t, 5*time.Second, dead(t), good.URL)
+	c := dial(t, patience, dead(t), good.URL)
 	for range 3 {
 		if _, err := c.Put(t.Context(), "k", nil, client.WriteOptions{}); err != nil {
 			t.Fatal(err)
@@ -102,7 +102,7 @@ func TestNextEndpoint(t *testing.T) {
 	}
 	t.Run("one that is not ready", func(t *testing.T) {
 		bad := newNode(t, refusal(kv.CodeNotReady, 503))
-		c := dial(t, 5*time.Second, bad.URL, good.URL)
+		c := dial(t, patience, bad.URL, good.URL)
 		for range 3 {
 			if _, err := c.Put(t.Context(), "k", nil, client.WriteOptions{}); err != nil {
 				t.Fatal(err)
@@ -117,7 +117,7 @@ func TestNextEndpoint(t *testing.T) {
 func TestLeaderIsAskedFirst(t *testing.T) {
 	follower := newNode(t, respondWith(204, "", "Sett-Revision", "1", "Sett-Node", "n1", "Sett-Leader", "n2"))
 	leader := newNode(t, respondWith(204, "", "Sett-Revision", "2", "Sett-Node", "n2", "Sett-Leader", "n2"))
-	c := dial(t, 5*time.Second, follower.URL, leader.URL)
+	c := dial(t, patience, follower.URL, leader.URL)
 	put := func() kv.Revision {
 		t.Helper()
 		r, err := c.Put(t.Context(), "k", nil, client.WriteOptions{})
@@ -161,28 +161,31 @@ func TestCallFailsEarlyIfNobodyListens(t *testing.T) {
 }
 
 func TestTimeout(t *testing.T) {
-	t.Parallel()
-	n := newNode(t, hang)
-	c := dial(t, 150*time.Millisecond, n.URL)
-	_, err := c.Put(t.Context(), "k", nil, client.WriteOptions{})
-	if !errors.Is(err, kv.ErrOutcomeUnknown) || !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("write: %v", err)
-	}
-	if _, _, err = c.Get(t.Context(), "k", kv.ReadOptions{}); !errors.Is(err, kv.ErrTimeout) {
-		t.Errorf("read: %v", err)
-	}
-	if calls := n.seen(); len(calls) != 2 {
-		t.Errorf("%d requests", len(calls))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := &node{script: []http.HandlerFunc{hang}}
+		c := inMemory(t, 150*time.Millisecond, n.serve)
+		_, err := c.Put(t.Context(), "k", nil, client.WriteOptions{})
+		if !errors.Is(err, kv.ErrOutcomeUnknown) || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("write: %v", err)
+		}
+		if _, _, err = c.Get(t.Context(), "k", kv.ReadOptions{}); !errors.Is(err, kv.ErrTimeout) {
+			t.Errorf("read: %v", err)
+		}
+		if calls := n.seen(); len(calls) != 2 {
+			t.Errorf("%d requests", len(calls))
+		}
+	})
 	t.Run("while there is no leader", func(t *testing.T) {
-		n := newNode(t, refusal(kv.CodeNoLeader, 503))
-		_, err := dial(t, 300*time.Millisecond, n.URL).Put(t.Context(), "k", nil, client.WriteOptions{})
-		if !errors.Is(err, kv.ErrNoLeader) || kv.AsError(err).Outcome != kv.OutcomeNotApplied {
-			t.Errorf("%v", err)
-		}
-		if len(n.seen()) < 2 {
-			t.Error("tried once only")
-		}
+		synctest.Test(t, func(t *testing.T) {
+			n := &node{script: []http.HandlerFunc{refusal(kv.CodeNoLeader, 503)}}
+			_, err := inMemory(t, 300*time.Millisecond, n.serve).Put(t.Context(), "k", nil, client.WriteOptions{})
+			if !errors.Is(err, kv.ErrNoLeader) || kv.AsError(err).Outcome != kv.OutcomeNotApplied {
+				t.Errorf("%v", err)
+			}
+			if len(n.seen()) < 2 {
+				t.Error("tried once only")
+			}
+		})
 	})
 	t.Run("canceled", func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -279,14 +282,16 @@ func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { retur
 
 // The server gets less time than the caller has left, so that its response arrives in time.
 func TestServerTimeout(t *testing.T) {
-	n := newNode(t, created)
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
-	defer cancel()
-	if _, err := dial(t, time.Minute, n.URL).Put(ctx, "k", nil, client.WriteOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	d, err := time.ParseDuration(n.seen()[0].query["timeout"])
-	if err != nil || d > 3800*time.Millisecond || d < 2*time.Second {
-		t.Errorf("timeout %s, %v", d, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := &node{script: []http.HandlerFunc{created}}
+		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+		defer cancel()
+		if _, err := inMemory(t, time.Minute, n.serve).Put(ctx, "k", nil, client.WriteOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		d, err := time.ParseDuration(n.seen()[0].query["timeout"])
+		if err != nil || d > 3800*time.Millisecond || d < 2*time.Second {
+			t.Errorf("timeout %s, %v", d, err)
+		}
+	})
 }

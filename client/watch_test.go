@@ -117,7 +117,7 @@ func TestWatchResumesAtEveryByte(t *testing.T) {
 					t.Parallel()
 					nodes := h.serve(cut, broken)
 					n, m := newNode(t, nodes), newNode(t, nodes)
-					w, err := dial(t, 5*time.Second, n.URL, m.URL).Watch(t.Context(), kv.Range{}, client.WatchOptions{From: 1, Progress: true})
+					w, err := dial(t, patience, n.URL, m.URL).Watch(t.Context(), kv.Range{}, client.WatchOptions{From: 1, Progress: true})
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -159,7 +159,7 @@ func TestWatchResumesAfterRandomFailures(t *testing.T) {
 			<-r.Context().Done()
 		})
 		defer n.CloseClientConnections()
-		w, err := dial(t, 5*time.Second, n.URL).Watch(t.Context(), kv.PrefixRange(""), client.WatchOptions{From: 1})
+		w, err := dial(t, patience, n.URL).Watch(t.Context(), kv.PrefixRange(""), client.WatchOptions{From: 1})
 		if err != nil {
 			rt.Fatal(err)
 		}
@@ -195,7 +195,7 @@ func TestWatchRequests(t *testing.T) {
 	}
 	for _, tt := range tests {
 		n := newNode(t, lines(6))
-		w, err := dial(t, 5*time.Second, n.URL).Watch(t.Context(), tt.r, tt.o)
+		w, err := dial(t, patience, n.URL).Watch(t.Context(), tt.r, tt.o)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -217,7 +217,7 @@ func TestWatchEvents(t *testing.T) {
 	}
 	n := newNode(t, lines(6, text...))
 	o := client.WatchOptions{Previous: true, Progress: true}
-	w, err := dial(t, 5*time.Second, n.URL).Watch(t.Context(), kv.Range{}, o)
+	w, err := dial(t, patience, n.URL).Watch(t.Context(), kv.Range{}, o)
 	if err != nil || w.Revision() != 6 {
 		t.Fatal(err, w.Revision())
 	}
@@ -266,7 +266,7 @@ func TestWatchEndsAtFinalError(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			n := newNode(t, tt.script...)
-			w, err := dial(t, 5*time.Second, n.URL).Watch(t.Context(), kv.Range{}, client.WatchOptions{From: tt.from})
+			w, err := dial(t, patience, n.URL).Watch(t.Context(), kv.Range{}, client.WatchOptions{From: tt.from})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -293,7 +293,7 @@ func TestWatchEndsAtFinalError(t *testing.T) {
 		})
 	}
 	n := newNode(t, gone)
-	if _, err := dial(t, 5*time.Second, n.URL).Watch(t.Context(), kv.Range{}, client.WatchOptions{From: 1}); !errors.Is(err, kv.ErrCompacted) {
+	if _, err := dial(t, patience, n.URL).Watch(t.Context(), kv.Range{}, client.WatchOptions{From: 1}); !errors.Is(err, kv.ErrCompacted) {
 		t.Errorf("start: %v", err)
 	}
 }
@@ -304,7 +304,7 @@ func TestWatchGoesOnAfterItsContext(t *testing.T) {
 	stuck := make(chan struct{})
 	serve := h.serve(len(h.lines(1))-10, func(http.ResponseWriter) { <-stuck })
 	n := newNode(t, serve)
-	w, err := dial(t, 5*time.Second, n.URL).Watch(t.Context(), kv.Range{}, client.WatchOptions{From: 1})
+	w, err := dial(t, patience, n.URL).Watch(t.Context(), kv.Range{}, client.WatchOptions{From: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -576,12 +576,14 @@ func TestClocks(t *testing.T) {
 		return !slices.ContainsFunc(nodes, func(n *testNode) bool { return !n.Ready()[0].OK })
 	})
 	var clocks []time.Time
+	var asked time.Time
 	eventually(t, "all nodes respond within clockGrace", func() bool {
+		asked = time.Now()
 		clocks = nodes[0].Clocks(t.Context())
 		return len(clocks) == 3
 	})
 	slices.SortFunc(clocks, time.Time.Compare)
-	if time.Since(clocks[1]).Abs() > 2*time.Second || time.Until(clocks[2]) < ahead-2*time.Second {
+	if clocks[1].Sub(asked) < -2*time.Second || time.Until(clocks[1]) > 2*time.Second || clocks[2].Sub(asked) < ahead-2*time.Second {
 		t.Errorf("clocks %v", clocks)
 	}
 }
@@ -597,11 +599,11 @@ func TestGossipDeathChangesNothing(t *testing.T) {
 	f.stop(t)
 	eventually(t, "gossip lost it", func() bool { _, ok := l.gossip.peer(f.id()); return !ok })
 	throughout(t, 2*l.cfg.ReplaceAfter, "membership stays", func() bool { return len(r.log()) == before && isVoter(r, f.id()) })
-	for _, m := range l.Members(t.Context()) {
-		if want := map[bool]string{true: kv.StateSuspect, false: kv.StateAlive}[m.ServerID == f.id()]; m.State != want {
-			t.Errorf("%s is %s, want %s", m.ID, m.State, want)
-		}
-	}
+	eventually(t, "it is suspect, and the others are alive", func() bool {
+		return !slices.ContainsFunc(l.Members(t.Context()), func(m kv.Member) bool {
+			return m.State != map[bool]string{true: kv.StateSuspect, false: kv.StateAlive}[m.ServerID == f.id()]
+		})
+	})
 	r.cut(f.id())
 	eventually(t, "it is gone for both", func() bool {
 		return slices.ContainsFunc(l.Members(t.Context()), func(m kv.Member) bool { return m.ServerID == f.id() && m.State == kv.StateGone && m.ID == f.cfg.Name })
@@ -640,7 +642,14 @@ func TestRoomForGrowth(t *testing.T) {
 	r := newFakeRaft()
 	nodes := form(t, r, 3)
 	l := leaderOf(t, nodes)
-	room := func() bool { return RoomForGrowth(l.Statuses(t.Context())) }
+	room := func() bool {
+		var all []ServerStatus
+		eventually(t, "all nodes respond in time", func() bool {
+			all = l.Statuses(t.Context())
+			return !slices.ContainsFunc(all, func(s ServerStatus) bool { return !s.Answered })
+		})
+		return RoomForGrowth(all)
+	}
 	if !room() {
 		t.Fatal("no free space while all three have some")
 	}

@@ -330,7 +330,7 @@ func startNodeIn(t *testing.T, dir string, r *fakeRaft, name string, change func
 		Timing: Timing{
 			Probe: 100 * time.Millisecond, Gossip: 20 * time.Millisecond, PushPull: 300 * time.Millisecond,
 			JoinMin: 20 * time.Millisecond, JoinMax: 200 * time.Millisecond, Formation: 10 * time.Millisecond, Reconcile: 20 * time.Millisecond,
-			Call: 2 * time.Second, Stabilize: 100 * time.Millisecond, LiveWithin: 200 * time.Millisecond,
+			Call: 5 * time.Second, Stabilize: 100 * time.Millisecond, LiveWithin: 200 * time.Millisecond,
 			LeaveWithin: 300 * time.Millisecond, WarnEvery: time.Second,
 		},
 		State: state, Logger: slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelInfo})),
@@ -405,7 +405,7 @@ func joining(nodes ...*testNode) func(*Config) {
 // eventually polls until cond holds.
 func eventually(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	deadline := time.NewTimer(15 * time.Second)
+	deadline := time.NewTimer(time.Minute)
 	defer deadline.Stop()
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()

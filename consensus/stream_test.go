@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -118,5 +119,13 @@ func TestTCP(t *testing.T) {
 		}
 	}
 	tc.put("x")
-	tc.sameEverywhere()
+	// The clock is real here, so the leader can change at any time.
+	tc.until("a leader confirms a read", func() bool {
+		_, err := tc.leader().c.ReadIndex(tc.ctx(testPatience))
+		return err == nil
+	})
+	tc.until("all servers have applied the same commands, with x", func() bool {
+		want := tc.nodes[0].fsm.applied()
+		return slices.Contains(want, "x") && !slices.ContainsFunc(tc.nodes, func(n *testNode) bool { return !slices.Equal(n.fsm.applied(), want) })
+	})
 }

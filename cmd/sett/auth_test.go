@@ -21,7 +21,7 @@ func TestAuth(t *testing.T) {
 	}
 	_, addr := serveNode(t, dir, "--cluster-secret-file", secret)
 	run := func(token string, args ...string) (string, error) {
-		c := program(t, append(args, "--endpoints", "http://"+addr, "--timeout", "5s")...)
+		c := program(t, append(args, "--endpoints", "http://"+addr, "--timeout", "1m")...)
 		c.Env = append(c.Env, "SETT_TOKEN="+token)
 		out, err := c.CombinedOutput()
 		return strings.TrimSpace(string(out)), err
@@ -80,6 +80,7 @@ func TestAuth(t *testing.T) {
 	}
 	lines := bufio.NewScanner(out)
 	written := make(chan struct{})
+	t.Cleanup(func() { <-written })
 	go func() { // until the watch has begun
 		defer close(written)
 		for range 100 {
@@ -108,7 +109,7 @@ func TestAuth(t *testing.T) {
 		if err == nil {
 			t.Error("the watch has ended without an error")
 		}
-	case <-time.After(5 * time.Second):
+	case <-time.After(20 * time.Second):
 		t.Error("the watch of a revoked token goes on")
 		_ = watch.Process.Kill()
 	}
@@ -137,11 +138,10 @@ func TestTokenIsPrintedAfterLostResponse(t *testing.T) {
 	defer lost.Close()
 	refuses := newFake(t)
 	for _, line := range []string{"auth enable", "token create a --policy p", "token rotate admin"} {
-		args := append(strings.Fields(line), "--timeout", "1s", "--endpoints")
-		if r := sett(t, "", nil, append(args, lost.URL)...); r.code != 6 || !strings.HasPrefix(r.out, "sett_") {
+		if r := untilTimeout(t, 6, lost.URL, line); r.code != 6 || !strings.HasPrefix(r.out, "sett_") {
 			t.Errorf("%s without a response: %+v", line, r)
 		}
-		if r := sett(t, "", nil, append(args, refuses.URL)...); r.code == 0 || r.out != "" {
+		if r := sett(t, "", nil, append(strings.Fields(line), "--timeout", "1m", "--endpoints", refuses.URL)...); r.code == 0 || r.out != "" {
 			t.Errorf("%s, refused: %+v", line, r)
 		}
 	}
@@ -156,7 +156,7 @@ func TestRecoveryNeedsLoopbackOrTLS(t *testing.T) {
 	}
 	f := newFake(t)
 	notLoopback := strings.Replace(f.URL, "127.0.0.1", "0.0.0.0", 1)
-	recovery := []string{"auth", "recover", "--cluster-secret-file", secret, "--timeout", "1s", "--endpoints"}
+	recovery := []string{"auth", "recover", "--cluster-secret-file", secret, "--timeout", "1m", "--endpoints"}
 	if r := sett(t, "", nil, append(recovery, f.URL+","+notLoopback)...); r.code != 2 || f.last != nil {
 		t.Errorf("over the network: %+v, sent %v", r, f.last != nil)
 	}

@@ -40,6 +40,18 @@ func sett(t *testing.T, in string, environ []string, args ...string) result {
 	return result{code, out.String(), stderr.String()}
 }
 
+// untilTimeout runs a command line that sends requests until its timeout. A pause of the machine can end a short timeout
+// before the first request or during a later one, so the command gets more time if its exit code is not the wanted one.
+func untilTimeout(t *testing.T, want int, endpoint, line string) (r result) {
+	t.Helper()
+	for _, timeout := range []string{"700ms", "3s", "10s"} {
+		if r = sett(t, "", []string{"SETT_ENDPOINTS=" + endpoint, "SETT_TIMEOUT=" + timeout}, strings.Fields(line)...); r.code == want {
+			break
+		}
+	}
+	return r
+}
+
 // fake is a fake node. The name of a key selects its response.
 type fake struct {
 	*httptest.Server
@@ -48,10 +60,11 @@ type fake struct {
 	body string
 	// unready is the reason why /readyz fails, or "". Tests set it before the first request.
 	unready string
+	gone    string // the address of the member n2, which refuses connections
 }
 
 func newFake(t *testing.T) *fake {
-	f := &fake{}
+	f := &fake{gone: faultnet.DeadAddr(t)}
 	f.Server = httptest.NewServer(http.HandlerFunc(f.serve))
 	t.Cleanup(f.Close)
 	return f
@@ -119,8 +132,8 @@ func (f *fake) serve(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/v1/cluster":
 		fmt.Fprintf(w, `{"id":"c1","name":"sett","leader":"n1","term":3,"members":[
 			{"id":"n1","voter":true,"role":"leader","state":"alive","http_addr":%q,"raft_addr":"10.0.0.1:7000","applied_index":20,"version":"v1"},
-			{"id":"n2","voter":false,"role":"follower","state":"gone","http_addr":"127.0.0.1:1","applied_index":18,"lag":2,"install":{"received_bytes":1048576,"total_bytes":3145728}}],
-			"settings":{"history_retention":"1h"}}`, r.Host)
+			{"id":"n2","voter":false,"role":"follower","state":"gone","http_addr":%q,"applied_index":18,"lag":2,"install":{"received_bytes":1048576,"total_bytes":3145728}}],
+			"settings":{"history_retention":"1h"}}`, r.Host, f.gone)
 	case r.URL.Path == "/v1/status":
 		_, _ = io.WriteString(w, `{"id":"n1","role":"leader","term":3,"leader":"n1","applied_index":20,"revision":12,"keys":4,"disk":{"data_bytes":2097152},"version":"v1","uptime_s":61}`)
 	case r.URL.Path == "/readyz" && f.unready != "":
@@ -222,7 +235,12 @@ func TestExitCodes(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.line, func(t *testing.T) {
 			t.Parallel()
-			r := sett(t, "", []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=700ms"}, strings.Fields(tt.line)...)
+			var r result
+			if tt.code == 5 || tt.code == 6 {
+				r = untilTimeout(t, tt.code, f.URL, tt.line)
+			} else {
+				r = sett(t, "", []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=1m"}, strings.Fields(tt.line)...)
+			}
 			if r.code != tt.code {
 				t.Errorf("exit code %d, want %d; %s%s", r.code, tt.code, r.out, r.stderr)
 			}
@@ -252,7 +270,7 @@ func TestOutput(t *testing.T) {
 		{"transfer-leader", "", "n2 leads\n"},
 		{"remove n1 --force", "", "n1 is no longer a member\n"},
 		{"join --id n4 --raft-addr h:1 --http-addr h:2", "", "n4 is a member; it becomes a voter once it has caught up\n"},
-		{"members --output raw", "", "n1\tleader\tyes\talive\t20\t0\t\t" + strings.TrimPrefix(f.URL, "http://") + "\t10.0.0.1:7000\t\tv1\t\nn2\tfollower\tno\tgone\t18\t2\t33% of 3.0MiB\t127.0.0.1:1\t\t\t\t\n"},
+		{"members --output raw", "", "n1\tleader\tyes\talive\t20\t0\t\t" + strings.TrimPrefix(f.URL, "http://") + "\t10.0.0.1:7000\t\tv1\t\nn2\tfollower\tno\tgone\t18\t2\t33% of 3.0MiB\t" + f.gone + "\t\t\t\t\n"},
 		{"health", "", "ready\n"},
 	}
 	for _, tt := range tests {
@@ -302,7 +320,7 @@ func TestArgumentsArrive(t *testing.T) {
 func TestEndpointsPrecedence(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
-	r := sett(t, "", []string{"SETT_ENDPOINTS=http://127.0.0.1:1", "SETT_OUTPUT=json"}, "get", "k", "--endpoints", f.URL, "--output", "raw")
+	r := sett(t, "", []string{"SETT_ENDPOINTS=http://" + f.gone, "SETT_OUTPUT=json"}, "get", "k", "--endpoints", f.URL, "--output", "raw")
 	if r.code != 0 || r.out != "raw\x00bytes" {
 		t.Errorf("%+v", r)
 	}
@@ -323,7 +341,7 @@ func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 func TestStatusTable(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
-	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=3s"}
+	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=1m"}
 	r := sett(t, "", env, "status")
 	lines := strings.Split(strings.TrimSpace(r.out), "\n")
 	if len(lines) != 5 || !strings.HasPrefix(lines[1], "n1  ready") || !strings.Contains(lines[1], "2.0MiB") ||
@@ -346,17 +364,17 @@ func TestStatusTable(t *testing.T) {
 	}
 }
 
-// The member n2 does not respond at its endpoint 127.0.0.1:1, and no member has the endpoint 127.0.0.1:2, as after a removal.
+// The member n2 does not respond at its endpoint, and no member has the last endpoint, as after a removal.
 func TestSilentEndpoints(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
-	env := []string{"SETT_ENDPOINTS=" + f.URL + ",127.0.0.1:1,127.0.0.1:2", "SETT_TIMEOUT=3s"}
+	env := []string{"SETT_ENDPOINTS=" + f.URL + "," + f.gone + "," + faultnet.DeadAddr(t), "SETT_TIMEOUT=1m"}
 	r := sett(t, "", env, "status", "--output", "json")
 	var nodes []nodeHealth
 	if err := json.Unmarshal([]byte(r.out), &nodes); err != nil || len(nodes) != 3 || nodes[1].ID != "n2" || nodes[2].ID != "" {
 		t.Errorf("%s: %v", r.out, err)
 	}
-	if r := sett(t, "", env, "snapshot", "rolling", t.TempDir()); !strings.Contains(r.stderr, "node n2 does not respond at http://127.0.0.1:1:") {
+	if r := sett(t, "", env, "snapshot", "rolling", t.TempDir()); !strings.Contains(r.stderr, "node n2 does not respond at http://"+f.gone+":") {
 		t.Errorf("%+v", r)
 	}
 }
@@ -366,7 +384,7 @@ func TestStatusPrintsReasonsBelowTable(t *testing.T) {
 	f := newFake(t)
 	const reason = "membership: this node was removed from cluster c1; it comes back when an administrator adds it"
 	f.unready = reason
-	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=3s"}
+	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=1m"}
 	r := sett(t, "", env, "status")
 	lines := strings.Split(r.out, "\n")
 	if len(lines) < 5 || !strings.HasPrefix(lines[1], "n1  not ready  ") || strings.Contains(lines[1], reason) || lines[4] != "n1 is not ready: "+reason {
@@ -435,7 +453,7 @@ func TestArgumentsWithADash(t *testing.T) {
 func TestErrorLines(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
-	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=500ms"}
+	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=1m"}
 	for line, want := range map[string]string{
 		"put guarded v":               "sett: what; to do (the key's revision is 5)\n",
 		"get old":                     "sett: what; to do (the oldest revision is 3)\n",

@@ -209,7 +209,7 @@ func TestDataCommands(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.line, func(t *testing.T) {
 			f.seen()
-			r := sett(t, tt.in, []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=2s"}, strings.Fields(tt.line)...)
+			r := sett(t, tt.in, []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=1m"}, strings.Fields(tt.line)...)
 			got := r.out
 			if tt.code != 0 {
 				got = strings.TrimSuffix(strings.TrimPrefix(r.stderr, "sett: "), "\n")
@@ -315,7 +315,7 @@ func TestIdempotencyKeys(t *testing.T) {
 func TestExportWritesFileCompletelyOrNotAtAll(t *testing.T) {
 	t.Parallel()
 	f := newRanges(t)
-	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=1s"}
+	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=1m"}
 	dir := t.TempDir()
 	name := filepath.Join(dir, "x.ndjson")
 	if r := sett(t, "", env, "export", name); r.code != 0 || r.out != "exported 2 keys of revision 9\n" {

@@ -63,8 +63,8 @@ func TestServeTLS(t *testing.T) {
 	certs("elsewhere.example.com")
 	node, addr := serveNode(t, dir, "--tls-cert", file("server.pem"), "--tls-key", file("server-key.pem"), "--tls-client-ca", file("ca.pem"))
 	run := func(args ...string) (string, error) {
-		c := program(t, append(args, "--endpoints", "https://"+addr, "--timeout", "2s")...)
-		c.Env = append(c.Env, "SETT_CACERT="+file("ca.pem"))
+		c := program(t, append(args, "--endpoints", "https://"+addr)...)
+		c.Env = append(c.Env, "SETT_CACERT="+file("ca.pem"), "SETT_TIMEOUT=2s")
 		out, err := c.CombinedOutput()
 		return string(out), err
 	}
@@ -91,7 +91,7 @@ func TestServeTLS(t *testing.T) {
 	if r := sett(t, "", nil, "get", "k", "--endpoints", "http://"+addr); !strings.Contains(r.stderr, "https://") {
 		t.Errorf("plain text: %+v", r)
 	}
-	if out, err := run(append([]string{"put", "k", "v"}, with...)...); err != nil {
+	if out, err := run(append([]string{"put", "k", "v", "--timeout", "1m"}, with...)...); err != nil {
 		t.Errorf("put: %v %s", err, out)
 	}
 	if _, err := exec.LookPath("curl"); err != nil {

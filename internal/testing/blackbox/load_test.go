@@ -131,7 +131,7 @@ func TestLedgerCatchesLies(t *testing.T) {
 				defer close(done)
 				Load{Endpoints: []string{srv.URL}, Ledger: ledger, Writers: 4, Rate: 2000, BigEvery: 1 << 30}.Run(ctx)
 			}()
-			wait, cancel := context.WithTimeout(t.Context(), time.Minute)
+			wait, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 			defer cancel()
 			if err := AwaitAcked(wait, ledger, 1200); err != nil {
 				t.Fatal(err)

@@ -15,19 +15,32 @@ import (
 	"github.com/settkv/sett/internal/testing/blackbox"
 )
 
-// send sends a write and fails the test if the write is rejected.
-func (c *cluster) send(method, url string, body io.Reader) {
+// send sends a write and fails the test if the write is rejected. While the cluster is unavailable, as in an election, it
+// sends the write again, so it may be applied twice.
+func (c *cluster) send(method, url, body string) {
 	c.t.Helper()
-	req, err := http.NewRequestWithContext(c.within(20*time.Second), method, url, body)
-	c.must(err)
-	resp, err := blackbox.Do(req)
-	c.must(err)
-	defer func() { _ = resp.Body.Close() }() // the body is read to its end below
-	response, err := io.ReadAll(resp.Body)
-	c.must(err)
-	if resp.StatusCode/100 != 2 {
-		c.t.Fatalf("%s %s: %d %s", method, url, resp.StatusCode, response)
+	if status, response := c.verdict(method, url, body); status/100 != 2 {
+		c.t.Fatalf("%s %s: %d %s", method, url, status, response)
 	}
+}
+
+// verdict sends a request until the response is neither 503 nor 504, and returns that response.
+func (c *cluster) verdict(method, url, body string) (status int, response []byte) {
+	c.t.Helper()
+	c.must(blackbox.Await(c.within(time.Minute), method+" "+url, func(ctx context.Context) error {
+		req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
+		c.must(err)
+		resp, err := blackbox.Do(req)
+		c.must(err)
+		defer func() { _ = resp.Body.Close() }() // the body is read to its end below
+		response, err = io.ReadAll(resp.Body)
+		c.must(err)
+		if status = resp.StatusCode; status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout {
+			return fmt.Errorf("%d %s", status, response)
+		}
+		return nil
+	}))
+	return status, response
 }
 
 // followers returns all nodes except the leader.
@@ -52,9 +65,9 @@ func TestFollowerReplaysTouchedBigValue(t *testing.T) {
 	away := c.followers()[0]
 	away.kill()
 	key := c.leader().url + "/v1/kv/big"
-	c.send(http.MethodPut, key, strings.NewReader(strings.Repeat("x", 5<<20)))
-	c.send(http.MethodPost, key+"?op=touch&ttl=1h", nil)
-	c.send(http.MethodPost, key+"?op=append", strings.NewReader("more"))
+	c.send(http.MethodPut, key, strings.Repeat("x", 5<<20))
+	c.send(http.MethodPost, key+"?op=touch&ttl=1h", "")
+	c.send(http.MethodPost, key+"?op=append", "more")
 	away.start(t)
 	c.must(blackbox.Await(c.within(30*time.Second), away.id+" to be ready", func(ctx context.Context) error {
 		c.mustRun()

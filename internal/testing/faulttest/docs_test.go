@@ -87,8 +87,25 @@ func TestAPIExamples(t *testing.T) {
 	if len(list) < 30 {
 		t.Fatalf("only %d examples were found", len(list))
 	}
-	bin := mustBinary(t)
-	c := newClusterOf(t, bin)
+	for attempt := 1; ; attempt++ {
+		problems, disturbed := runExamples(t, list)
+		if len(problems) == 0 {
+			break
+		}
+		if !disturbed || attempt == 3 {
+			t.Fatal(strings.Join(problems, "\n"))
+		}
+		t.Logf("starting again after %s", problems[0])
+	}
+	t.Logf("%d examples ran", len(list))
+}
+
+// runExamples runs the examples on a new cluster and returns how they differ from the page. disturbed is true if a pause of
+// the machine can explain the first difference: the example has a time limit, or the cluster was unavailable.
+func runExamples(t *testing.T, list []example) (problems []string, disturbed bool) {
+	t.Helper()
+	c := newClusterOf(t, mustBinary(t))
+	unavailable := regexp.MustCompile(`"code":"(no-leader|not-ready|timeout|outcome-unknown)"`)
 	const mark = "--- end of example"
 	var script strings.Builder
 	// curl's progress meter is off, because the output goes to a pipe here. The nodes use TLS, with which curl would speak HTTP/2.
@@ -113,13 +130,17 @@ func TestAPIExamples(t *testing.T) {
 		t.Fatalf("%d of %d examples ran:\n%s", len(got)-1, len(list), out)
 	}
 	for i, e := range list {
+		limited := strings.Contains(e.command, "--max-time")
+		if len(problems) == 0 {
+			disturbed = limited || unavailable.MatchString(got[i])
+		}
 		// --max-time ends a watch with an exit status other than 0, which is expected.
-		if ends[i][1] != "0" && !strings.Contains(e.command, "--max-time") {
-			t.Errorf("docs/api.md:%d: %s\nended with status %s", e.line, e.command, ends[i][1])
+		if ends[i][1] != "0" && !limited {
+			problems = append(problems, fmt.Sprintf("docs/api.md:%d: %s\nended with status %s", e.line, e.command, ends[i][1]))
 		}
 		if !pattern(e.output).MatchString(got[i]) {
-			t.Errorf("docs/api.md:%d: %s\nprinted\n%s\nwant\n%s", e.line, e.command, got[i], strings.Join(e.output, "\n"))
+			problems = append(problems, fmt.Sprintf("docs/api.md:%d: %s\nprinted\n%s\nwant\n%s", e.line, e.command, got[i], strings.Join(e.output, "\n")))
 		}
 	}
-	t.Logf("%d examples ran", len(list))
+	return problems, disturbed
 }

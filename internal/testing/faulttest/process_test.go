@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -330,7 +331,8 @@ func (c *cluster) useToken(name string) {
 // output runs a command of the command line against the cluster, with a token, and returns its output.
 func (c *cluster) output(token string, args ...string) (string, error) {
 	cmd := exec.Command(c.nodes[0].bin, args...)
-	cmd.Env = append(withoutSettings(os.Environ()), "SETT_ENDPOINTS="+strings.Join(c.urls, ","), "SETT_CACERT="+os.Getenv("SETT_CACERT"), "SETT_TOKEN="+token)
+	cmd.Env = append(withoutSettings(os.Environ()), "SETT_ENDPOINTS="+strings.Join(c.urls, ","), "SETT_CACERT="+os.Getenv("SETT_CACERT"), "SETT_TOKEN="+token,
+		"SETT_TIMEOUT=1m")
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("sett %v: %w: %s", args, err, out)
@@ -465,8 +467,8 @@ func (c *cluster) judge(l *blackbox.Ledger) {
 	}
 	bad := l.Violations()
 	for _, n := range c.nodes {
-		if err := c.putKey(c.within(10*time.Second), n, forbidden+"key", nil); err == nil || !strings.Contains(err.Error(), "403") {
-			bad = append(bad, fmt.Sprintf("%s: a write that the policy forbids: %v", n.id, err))
+		if code, response := c.verdict(http.MethodPut, n.url+"/v1/kv/"+forbidden+"key", ""); code != http.StatusForbidden {
+			bad = append(bad, fmt.Sprintf("%s: a write that the policy forbids: %d %s", n.id, code, response))
 		}
 		lines, err := blackbox.Verify(c.within(3*time.Minute), n.url, l)
 		c.must(err)

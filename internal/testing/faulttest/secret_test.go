@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -181,9 +182,7 @@ func TestTrafficBetweenNodesIsEncrypted(t *testing.T) {
 			}
 			c.start("--bootstrap-expect", "3", "--join", strings.Join(join, ","))
 			for _, n := range c.nodes {
-				req, cancel := context.WithTimeout(c.context(), 10*time.Second)
-				c.must(c.putKey(req, n, "written", marker))
-				cancel()
+				c.send(http.MethodPut, n.url+"/v1/kv/written", string(marker))
 			}
 			mu.Lock()
 			defer mu.Unlock()

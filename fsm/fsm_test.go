@@ -36,6 +36,8 @@ type machine struct {
 	batch int
 	// origin identifies the process that runs the machine.
 	origin uint64
+	// closeGrace is how long the store waits for readers, if not 0. It applies from the next restart.
+	closeGrace time.Duration
 }
 
 // Get reads a key without a limit on memory.
@@ -62,7 +64,7 @@ func (m *machine) open() {
 	m.rots = rots
 	var err error
 	m.store, err = snapshot.OpenStore(snapshot.StoreConfig{
-		Dir: m.dir, Engine: engine.Config{MinFreeBytes: 1 << 20}, Logger: slog.New(slog.DiscardHandler),
+		Dir: m.dir, Engine: engine.Config{MinFreeBytes: 1 << 20, CloseGrace: m.closeGrace}, Logger: slog.New(slog.DiscardHandler),
 		OnFatal: func(err error) {
 			if !rots.Load() || !errors.Is(err, engine.ErrCorrupt) {
 				panic(fmt.Sprintf("fatal: %v", err))

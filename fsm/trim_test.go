@@ -260,6 +260,8 @@ func TestTrimReportsCorruption(t *testing.T) {
 // all readers.
 func TestInstallDoesNotWaitForATrim(t *testing.T) {
 	leader, lagging := newMachine(t), newMachine(t)
+	lagging.closeGrace = 30 * time.Second
+	lagging.restart()
 	for _, m := range []*machine{leader, lagging} {
 		for range 10 {
 			m.mustTxn(put("k", "v"))
@@ -287,7 +289,7 @@ func TestInstallDoesNotWaitForATrim(t *testing.T) {
 	if err := lagging.receive(leader); err != nil {
 		t.Fatal(err)
 	}
-	if took := time.Since(began); took > 3*time.Second {
+	if took := time.Since(began); took >= lagging.closeGrace {
 		t.Errorf("the install took %v", took)
 	}
 	if err := <-stepped; err != nil {

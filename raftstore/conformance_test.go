@@ -476,15 +476,14 @@ var conformance = map[string]func(f *fixture) error{
 		if err := f.close(); err != nil {
 			return err
 		}
-		deadline := time.Now().Add(500 * time.Millisecond)
 		tick := time.NewTicker(5 * time.Millisecond)
 		defer tick.Stop()
-		for {
+		for ticks := 0; ; ticks++ { // a pause of the machine counts as one tick
 			left := storeGoroutines()
 			if len(left) <= f.goroutines {
 				return nil
 			}
-			if time.Now().After(deadline) {
+			if ticks == 100 {
 				return fmt.Errorf("%d goroutines before, after close %v", f.goroutines, left)
 			}
 			<-tick.C

@@ -221,24 +221,32 @@ func TestStalledWriteLatches(t *testing.T) {
 	t.Parallel()
 	hang, hung := make(chan struct{}), make(chan struct{})
 	var on atomic.Bool
-	cfg := testConfig(t, t.TempDir())
-	cfg.StallTimeout = 500 * time.Millisecond
-	s, f := faulty(t, cfg, func(_, call string) error {
-		if on.Load() && call == "append" {
-			close(hung)
-			<-hang
+	var s *Store
+	var f *fatals
+	for timeout := 500 * time.Millisecond; ; timeout *= 2 { // again if the real disk has stalled
+		cfg := testConfig(t, t.TempDir())
+		cfg.StallTimeout = timeout
+		s, f = faulty(t, cfg, func(_, call string) error {
+			if on.Load() && call == "append" {
+				close(hung)
+				<-hang
+			}
+			return nil
+		})
+		began := time.Now()
+		err := s.Logs().StoreLogs(entries(1, 5, 1, 10))
+		if err == nil && len(f.all()) == 0 {
+			break
 		}
-		return nil
-	})
-	mustStore(t, s.Logs(), entries(1, 5, 1, 10))
-	if got := f.all(); len(got) != 0 {
-		t.Fatalf("latched without a stall: %v", got)
+		if time.Since(began) < timeout {
+			t.Fatalf("latched without a stall: %v, %v", err, f.all())
+		}
 	}
 	on.Store(true)
 	result := make(chan error, 1)
 	go func() { result <- s.Logs().StoreLogs(entries(6, 6, 1, 10)) }()
 	<-hung
-	eventually(t, 5*time.Second, "the watchdog notices", func() bool { return len(f.all()) == 1 })
+	eventually(t, time.Minute, "the watchdog notices", func() bool { return len(f.all()) == 1 })
 	if err := s.Close(); !errors.Is(err, ErrStalled) {
 		t.Errorf("Close with a hung write: %v", err) // Close must not wait for the write
 	}

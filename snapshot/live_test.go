@@ -212,11 +212,15 @@ func TestStreamClosedEarly(t *testing.T) {
 
 // A stream ends if its consumer stops reading, because it would hold history without end.
 func TestStalledConsumer(t *testing.T) {
-	m := startMachine(t, func(c *StoreConfig) { c.StallTimeout = 20 * time.Millisecond })
+	m := startMachine(t, func(c *StoreConfig) { c.StallTimeout = time.Hour })
 	m.fill(400)
 	_, r := m.open()
 	defer r.Close()
 	if _, err := io.CopyN(io.Discard, r, 100); err != nil {
+		t.Fatal(err)
+	}
+	m.store.cfg.StallTimeout = 20 * time.Millisecond // counts from the next read
+	if _, err := io.CopyN(io.Discard, r, 1); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the release of a stalled stream", func() bool { return m.store.Engine().Stats().Readers == 0 })

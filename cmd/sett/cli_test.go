@@ -28,6 +28,9 @@ type result struct {
 // sett runs a command line in this process.
 func sett(t *testing.T, in string, environ []string, args ...string) result {
 	t.Helper()
+	if !slices.ContainsFunc(environ, func(v string) bool { return strings.HasPrefix(v, "SETT_TIMEOUT=") }) {
+		environ = append(slices.Clip(environ), "SETT_TIMEOUT=1m") // for a busy machine
+	}
 	var out, stderr bytes.Buffer
 	a := &app{in: strings.NewReader(in), out: &out, err: &stderr, environ: environ}
 	code := a.run(context.Background(), append([]string{}, args...)) // with nil, cobra reads os.Args

@@ -81,6 +81,14 @@ func Start(t testing.TB, n int, seed uint64) *Cluster {
 // StartWith is like Start. It calls setUp for each node before the node starts.
 func StartWith(t testing.TB, n int, seed uint64, setUp func(*Node)) *Cluster {
 	t.Helper()
+	c := launch(t, n, seed, setUp)
+	c.AwaitReady(60 * time.Second)
+	return c
+}
+
+// launch is StartWith without the wait until the nodes are ready.
+func launch(t testing.TB, n int, seed uint64, setUp func(*Node)) *Cluster {
+	t.Helper()
 	c := &Cluster{Net: faultnet.New(seed), t: t}
 	out, err := c.Net.Listen(Client, Client+":1")
 	if err != nil {
@@ -133,7 +141,6 @@ func StartWith(t testing.TB, n int, seed uint64, setUp func(*Node)) *Cluster {
 			t.Fatalf("start %s: %v", n.ID, err)
 		}
 	}
-	c.AwaitReady(60 * time.Second)
 	return c
 }
 
@@ -151,6 +158,7 @@ func (n *Node) StartWithin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	probe := min(n.heartbeat, time.Second)
 	opts := node.Options{
 		Logger: slog.New(slog.NewTextHandler(n.log, nil)), Version: "test",
 		Network:   network{net: n.cluster.Net, id: n.ID, out: out},
@@ -162,9 +170,9 @@ func (n *Node) StartWithin(ctx context.Context) error {
 		},
 		HeartbeatTimeout: n.heartbeat,
 		Timing: cluster.Timing{
-			Probe: n.heartbeat, Gossip: 50 * time.Millisecond, JoinMin: 20 * time.Millisecond, JoinMax: 200 * time.Millisecond,
+			Probe: probe, Gossip: 50 * time.Millisecond, JoinMin: 20 * time.Millisecond, JoinMax: 200 * time.Millisecond,
 			Formation: 20 * time.Millisecond, Reconcile: 100 * time.Millisecond, Stabilize: 100 * time.Millisecond,
-			LiveWithin: 3 * n.heartbeat, LeaveWithin: 100 * time.Millisecond,
+			LiveWithin: 3 * probe, LeaveWithin: 100 * time.Millisecond,
 		},
 	}
 	started, err := node.Open(ctx, n.cfg, opts)

@@ -15,7 +15,7 @@ import (
 // each other, but the third node has the only correct data and must keep it.
 func TestCopiesDoNotOutvoteAnIntactNode(t *testing.T) {
 	t.Parallel()
-	c := StartWith(t, 3, seedOf(t), func(n *Node) { n.cfg.TrailingLogs = 1 })
+	c := startSteady(t, 3, seedOf(t), func(n *Node) { n.cfg.TrailingLogs = 1 })
 	intact := c.Leader()
 	var others []*Node
 	for _, n := range c.Nodes {
@@ -77,7 +77,7 @@ func TestCopiesDoNotOutvoteAnIntactNode(t *testing.T) {
 // A copy that agrees with the other nodes gets its vote, or no cluster with a rebuilt node could ever outvote a wrong one.
 func TestCopyIsConfirmedByTheOthers(t *testing.T) {
 	t.Parallel()
-	c := StartWith(t, 3, seedOf(t), func(n *Node) { n.cfg.TrailingLogs = 1 })
+	c := startSteady(t, 3, seedOf(t), func(n *Node) { n.cfg.TrailingLogs = 1 })
 	leader := c.Leader()
 	copied := c.Nodes[0]
 	if copied == leader {

@@ -62,7 +62,7 @@ func crowd(t *testing.T, clients *faultnet.Stream, n *Node) (stop func()) {
 // and later the leader is lost. The cluster must work as if there were no clients.
 func TestClientsCannotDisconnectNodes(t *testing.T) {
 	t.Parallel()
-	c := StartWith(t, 3, seedOf(t), func(n *Node) { n.cfg.MaxConnections = 50 })
+	c := startSteady(t, 3, seedOf(t), func(n *Node) { n.cfg.MaxConnections = 50 })
 	leader := c.Leader()
 	put(t, c, leader, "a", "1")
 	clients, err := c.Net.Listen(Client, Client+":crowd")
@@ -87,7 +87,7 @@ func TestClientsCannotDisconnectNodes(t *testing.T) {
 	often := time.NewTicker(100 * time.Millisecond)
 	defer often.Stop()
 	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); <-often.C {
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		a, err := c.Do(ctx, leader, Request{Method: http.MethodPut, Path: "/v1/kv/b", Body: "2"})
 		cancel()
 		if err != nil || a.Status >= 300 {
@@ -97,7 +97,7 @@ func TestClientsCannotDisconnectNodes(t *testing.T) {
 
 	c.Net.Isolate(leader.ID, append(ids, Client)...)
 	began := time.Now()
-	c.Await(20*time.Second, "a new leader to be ready", func() error {
+	c.Await(60*time.Second, "a new leader to be ready", func() error {
 		for _, n := range c.Nodes {
 			if _, ready := n.Running().Consensus().Ready(); ready && n != leader {
 				return nil

@@ -20,7 +20,7 @@ func TestNodeWithOtherDataIsRebuilt(t *testing.T) {
 	for _, leads := range []bool{false, true} {
 		t.Run(fmt.Sprintf("leads=%v", leads), func(t *testing.T) {
 			t.Parallel()
-			c := Start(t, 3, seedOf(t))
+			c := startSteady(t, 3, seedOf(t))
 			leader := c.Leader()
 			victim := c.Nodes[0]
 			if victim == leader {

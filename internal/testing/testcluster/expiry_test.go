@@ -140,8 +140,8 @@ func TestExpiryKeepsTheTime(t *testing.T) {
 	})
 	for _, key := range []string{"long/before", "long/after"} {
 		for _, n := range c.Nodes {
-			if a, err := c.Do(ctx, n, Request{Method: http.MethodGet, Path: "/v1/kv/" + key}); err != nil || a.Status != http.StatusOK {
-				t.Errorf("%s at %s: %d %s: %v", key, n.ID, a.Status, a.Body, err)
+			if a := c.insist(n, Request{Method: http.MethodGet, Path: "/v1/kv/" + key}); a.Status != http.StatusOK {
+				t.Errorf("%s at %s: %d %s", key, n.ID, a.Status, a.Body)
 			}
 		}
 	}
@@ -174,7 +174,7 @@ func TestExpiryKeepsTheTime(t *testing.T) {
 // from the time of that write: keys would live longer by the time since then.
 func TestReturningNodeKnowsTheTime(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, seedOf(t))
+	c := startSteady(t, 3, seedOf(t))
 	leader := c.Leader()
 	back := c.Nodes[0]
 	if back == leader {
@@ -214,7 +214,7 @@ func TestReturningNodeKnowsTheTime(t *testing.T) {
 // ago. Otherwise the load would replace newer keys, which would then expire.
 func TestFollowerImportsNoExpiredKeys(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, seedOf(t))
+	c := startSteady(t, 3, seedOf(t))
 	leader := c.Leader()
 	follower := c.Nodes[0]
 	if follower == leader {

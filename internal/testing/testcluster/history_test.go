@@ -11,7 +11,7 @@ import (
 // would fail with 410.
 func TestFutureHistoryIsRejected(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, seedOf(t))
+	c := startSteady(t, 3, seedOf(t))
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	do := func(n *Node, r Request, want int) {

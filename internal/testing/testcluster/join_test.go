@@ -25,7 +25,7 @@ func addNode(t *testing.T, c *Cluster) *Node {
 // TestReadReplica: a nonvoter gets all data, serves stale reads without any other node, and never votes.
 func TestReadReplica(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, seedOf(t))
+	c := startSteady(t, 3, seedOf(t))
 	replica := addNode(t, c)
 	replica.cfg.Nonvoter = true
 	if err := replica.Start(); err != nil {
@@ -35,7 +35,7 @@ func TestReadReplica(t *testing.T) {
 	put(t, c, replica, "k", "the value")
 	get := func(query string) string {
 		t.Helper()
-		a, err := c.Do(t.Context(), replica, Request{Method: http.MethodGet, Path: "/v1/kv/k?timeout=1s&" + query})
+		a, err := c.Do(t.Context(), replica, Request{Method: http.MethodGet, Path: "/v1/kv/k?" + query})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -50,7 +50,7 @@ func TestReadReplica(t *testing.T) {
 	if got := get("consistency=stale"); got != "200 the value" {
 		t.Errorf("a stale read without other nodes: %s", got)
 	}
-	if got := get("consistency=linearizable"); !strings.HasPrefix(got, "503") && !strings.HasPrefix(got, "504") {
+	if got := get("consistency=linearizable&timeout=1s"); !strings.HasPrefix(got, "503") && !strings.HasPrefix(got, "504") {
 		t.Errorf("a linearizable read without other nodes: %s", got)
 	}
 	put(t, c, c.Leader(), "k", "newer")
@@ -66,7 +66,7 @@ func TestReadReplica(t *testing.T) {
 // it. Nothing is lost on its disk: it must go on as the server it is.
 func TestNewNodeStoppedDuringItsFirstInstall(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, 1)
+	c := startSteady(t, 3, 1)
 	big := strings.Repeat("v", 200<<10)
 	for i := range 350 {
 		value := "v"

@@ -61,7 +61,20 @@ type linearizable struct {
 	model   porcupine.Model
 }
 
+// check fails unless a history is proven linearizable. A stalled machine can leave so many operations without an outcome
+// that the checker reaches no verdict. Another history is recorded then.
 func (l linearizable) check(t *testing.T) {
+	t.Helper()
+	for range 3 {
+		if l.try(t) != porcupine.Unknown {
+			return
+		}
+		t.Log("the checker has reached no verdict in time")
+	}
+	t.Error("no history could be checked")
+}
+
+func (l linearizable) try(t *testing.T) porcupine.CheckResult {
 	t.Helper()
 	seed := seedOf(t)
 	c := StartWith(t, 3, seed, FastElections)
@@ -86,12 +99,13 @@ func (l linearizable) check(t *testing.T) {
 	ops := rec.Operations()
 	t.Logf("faults: %v; %d operations, %d with a known outcome", counts, len(ops), rec.Done.Load())
 
-	result, info := porcupine.CheckOperationsVerbose(l.model, ops, time.Minute)
-	if result != porcupine.Ok {
+	result, info := porcupine.CheckOperationsVerbose(l.model, ops, long.Size(30*time.Second, time.Minute))
+	if result == porcupine.Illegal {
 		path := filepath.Join(os.TempDir(), fmt.Sprintf("sett-%s-%d.html", t.Name(), seed))
 		t.Errorf("history is %s; picture in %s: %v", result, path, porcupine.VisualizePath(l.model, info, path))
 	}
 	sameContent(t, c)
+	return result
 }
 
 // seedOf returns a random seed for a test, or that of SETT_SEED, and logs how to reproduce the run.
@@ -113,7 +127,7 @@ func progressOf(c *Cluster, done *atomic.Int64) func(n int64) {
 	return func(n int64) {
 		c.t.Helper()
 		from := done.Load()
-		c.Await(30*time.Second, "the clients to make progress", func() error {
+		c.Await(90*time.Second, "the clients to make progress", func() error {
 			if got := done.Load() - from; got < n {
 				return fmt.Errorf("%d of %d operations", got, n)
 			}

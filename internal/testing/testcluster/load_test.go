@@ -12,7 +12,7 @@ import (
 // An export that is loaded again gives the same content, with every expiry time exact to the millisecond.
 func TestLoadKeepsContent(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, seedOf(t))
+	c := startSteady(t, 3, seedOf(t))
 	ctx := context.Background()
 	do := func(node int, method, path, body string, header ...string) Response {
 		t.Helper()

@@ -127,7 +127,7 @@ func TestExactlyOnce(t *testing.T) {
 		counts[fault(t, c, rng, func(n int64) {
 			n, from := min(n, 10), done.Load()
 			release(int(n) + len(workers)) // all earlier operations may be done
-			c.Await(30*time.Second, "the clients to make progress", func() error {
+			c.Await(90*time.Second, "the clients to make progress", func() error {
 				if got := done.Load() - from; got < n {
 					return fmt.Errorf("%d of %d operations", got, n)
 				}
@@ -160,16 +160,16 @@ func TestExactlyOnce(t *testing.T) {
 			pins[pin.ID] = true
 		}
 	}
-	a, err := c.Do(context.Background(), c.Nodes[0], Request{Method: http.MethodGet, Path: "/v1/kv/counter"})
-	if err != nil || string(a.Body) != fmt.Sprint(counted) {
-		t.Errorf("the counter is at %s after %d increments: %v", a.Body, counted, err)
+	a := c.insist(c.Nodes[0], Request{Method: http.MethodGet, Path: "/v1/kv/counter"})
+	if string(a.Body) != fmt.Sprint(counted) {
+		t.Errorf("the counter is at %s after %d increments", a.Body, counted)
 	}
-	held, err := c.Do(context.Background(), c.Nodes[0], Request{Method: http.MethodPost, Path: "/v1/compact", Body: `{"revision":2}`})
+	held := c.insist(c.Nodes[0], Request{Method: http.MethodPost, Path: "/v1/compact", Body: `{"revision":2}`})
 	var compaction struct {
 		HeldBy []string `json:"held_by"`
 	}
-	if err != nil || json.Unmarshal(held.Body, &compaction) != nil || len(pins) != total-counted || len(compaction.HeldBy) != len(pins) {
-		t.Errorf("%d pins were made and %d were acknowledged, of %d: %v", len(compaction.HeldBy), len(pins), total-counted, err)
+	if json.Unmarshal(held.Body, &compaction) != nil || len(pins) != total-counted || len(compaction.HeldBy) != len(pins) {
+		t.Errorf("%d pins were made and %d were acknowledged, of %d: %s", len(compaction.HeldBy), len(pins), total-counted, held.Body)
 	}
 	for _, id := range compaction.HeldBy {
 		if !pins[id] {

@@ -21,7 +21,7 @@ import (
 // succeed, and the change is made and logged once.
 func TestAdministrationCanBeRetried(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 5, seedOf(t))
+	c := startSteady(t, 5, seedOf(t))
 	nodes := slices.Clone(c.Nodes)
 	send := func(n *Node, method, path, body string) Response {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)

@@ -14,7 +14,7 @@ import (
 // must not be recorded, or their results would fill the table of idempotency keys.
 func TestTransactionsThatReadCostNothing(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, seedOf(t))
+	c := startSteady(t, 3, seedOf(t))
 	value := strings.Repeat("v", 1<<20)
 	put(t, c, c.Nodes[0], "big", value)
 	lastLogIndex := func() uint64 {

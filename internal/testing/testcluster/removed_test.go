@@ -12,7 +12,7 @@ import (
 // Once a node reports that it was removed, it also forwards no requests to the leader.
 func TestRemovedNodeServesNoRequests(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, seedOf(t))
+	c := startSteady(t, 3, seedOf(t))
 	leader := c.Leader()
 	var gone *Node
 	for _, n := range c.Nodes {

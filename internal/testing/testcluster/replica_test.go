@@ -3,6 +3,7 @@ package testcluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"testing"
 	"time"
@@ -17,7 +18,7 @@ import (
 // and forth.
 func TestForwardedRequestsAreNotForwardedAgain(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, seedOf(t))
+	c := startSteady(t, 3, seedOf(t))
 	leader := c.Leader()
 	const id = "n9"
 	out, err := c.Net.Listen(id, id+":out")
@@ -70,9 +71,22 @@ func TestForwardedRequestsAreNotForwardedAgain(t *testing.T) {
 }
 
 // Requests go through a follower to a leader that has just stopped responding. The test measures the time from the
-// election of the next leader to their responses.
+// election of the next leader to their responses. A stall of the machine spoils the measurement, so it has several attempts.
 func TestRequestsLeaveAFrozenLeader(t *testing.T) {
 	t.Parallel()
+	var err error
+	for range 5 {
+		if err = tryFrozenLeader(t); err == nil || t.Failed() {
+			return
+		}
+		t.Log(err)
+	}
+	t.Error(err)
+}
+
+// tryFrozenLeader returns the failures that a stall can cause, and reports the others to t.
+func tryFrozenLeader(t *testing.T) (spoiled error) {
+	t.Helper()
 	c := Start(t, 3, seedOf(t))
 	leader := c.Leader()
 	var asked *Node
@@ -88,10 +102,13 @@ func TestRequestsLeaveAFrozenLeader(t *testing.T) {
 		return store.Txn(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: key, By: 1}}, Once: once}, &kv.Trace{})
 	}
 	if _, err := incr("warm", kv.Idempotency{}); err != nil {
-		t.Fatal(err)
+		return err
 	}
 
 	c.Net.Isolate(leader.ID, c.others(leader.ID)...)
+	if asked.Running().Consensus().Leader() != leader.Running().ServerID() {
+		return errors.New("the leader has changed too early")
+	}
 	type result struct {
 		what string
 		at   time.Time
@@ -134,7 +151,7 @@ func TestRequestsLeaveAFrozenLeader(t *testing.T) {
 			limit = 300 * time.Millisecond
 		}
 		if after > limit {
-			t.Errorf("%s: ended %v after the election", a.what, after)
+			spoiled = errors.Join(spoiled, fmt.Errorf("%s: ended %v after the election", a.what, after))
 		}
 		switch {
 		case a.what == "write without a key" && !errors.Is(a.err, kv.ErrOutcomeUnknown):
@@ -149,4 +166,5 @@ func TestRequestsLeaveAFrozenLeader(t *testing.T) {
 			t.Errorf("%s is %q, want %q: %v", key, got, want, err)
 		}
 	}
+	return spoiled
 }

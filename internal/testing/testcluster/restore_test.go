@@ -98,7 +98,7 @@ func TestRestore(t *testing.T) {
 	t.Parallel()
 	seed := seedOf(t)
 	rng := rand.New(rand.NewPCG(seed, 5))
-	from, to := Start(t, 3, seed), Start(t, 3, seed+1)
+	from, to := startSteady(t, 3, seed), startSteady(t, 3, seed+1)
 	files, want := from.backups(rng)
 	from.scribble(rng, 100)
 	to.scribble(rng, 100)

@@ -35,7 +35,7 @@ func stalledValue(i int) string {
 
 func startStalling(t *testing.T, nodes, keys int) *stalling {
 	t.Helper()
-	s := &stalling{Cluster: StartWith(t, nodes, seedOf(t), func(n *Node) { n.cfg.MaxInflightBytes = stalledBudget })}
+	s := &stalling{Cluster: startSteady(t, nodes, seedOf(t), func(n *Node) { n.cfg.MaxInflightBytes = stalledBudget })}
 	out, err := s.Net.Listen(Client, Client+":2")
 	if err != nil {
 		t.Fatal(err)

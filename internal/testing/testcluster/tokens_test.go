@@ -30,7 +30,7 @@ func as(token string) http.Header { return http.Header{"Authorization": {"Bearer
 // A request that lasts longer than its token, or that came to a node before it knew of tokens, gets no further than others.
 func TestTokensThatEndDuringRequests(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, seedOf(t))
+	c := startSteady(t, 3, seedOf(t))
 	put(t, c, c.Nodes[0], "k", "v")
 	admin := func(method, path, body string) {
 		t.Helper()
@@ -128,7 +128,7 @@ func TestRetryAfterTokensAreEnabled(t *testing.T) {
 // A write that is retried on another node is applied once, also if the first node did not know its new token yet.
 func TestRetryWithNewToken(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, seedOf(t))
+	c := startSteady(t, 3, seedOf(t))
 	leader := c.Leader()
 	followers := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n == leader })
 	followers[0].SlowLog(time.Second)
@@ -203,7 +203,7 @@ func (noBackup) Header() kv.BackupHeader { return kv.BackupHeader{} }
 func TestPermissionsHoldOnAllNodesAtOnce(t *testing.T) {
 	t.Parallel()
 	seed := seedOf(t)
-	c := Start(t, 3, seed)
+	c := startSteady(t, 3, seed, func(n *Node) { n.heartbeat = 3 * steadyHeartbeat }) // hundreds of requests, and none may fail
 	change := func(n *Node, change kv.AccessChange) {
 		t.Helper()
 		if _, err := n.Running().Replica().Own().ChangeAccess(t.Context(), change, kv.Idempotency{}, &kv.Trace{}); err != nil {
@@ -245,7 +245,7 @@ func TestPermissionsHoldOnAllNodesAtOnce(t *testing.T) {
 func TestRestoreEndsWithItsToken(t *testing.T) {
 	t.Parallel()
 	seed := seedOf(t)
-	c := Start(t, 3, seed)
+	c := startSteady(t, 3, seed)
 	rng := rand.New(rand.NewPCG(seed, 8))
 	files, _ := c.backups(rng)
 	c.scribble(rng, 20)

@@ -265,9 +265,9 @@ func TestWatchUnderFaults(t *testing.T) {
 	sameContent(t, c)
 	var last uint64
 	for _, key := range []string{"y", "x/a", "w/a"} {
-		a, err := c.Do(ctx, c.Nodes[0], Request{Method: http.MethodPut, Path: "/v1/kv/" + key, Body: "end"})
-		if err != nil || a.Status >= 300 {
-			t.Fatalf("%d %s: %v", a.Status, a.Body, err)
+		a := c.insist(c.Nodes[0], Request{Method: http.MethodPut, Path: "/v1/kv/" + key, Body: "end"})
+		if a.Status >= 300 {
+			t.Fatalf("%d %s", a.Status, a.Body)
 		}
 		if _, err := fmt.Sscan(a.Header.Get("Sett-Revision"), &last); err != nil {
 			t.Fatal(err)
@@ -343,14 +343,11 @@ func checkFold(t *testing.T, c *Cluster, events []*eventLine, upTo uint64) {
 			state[e.Key] = e.Value
 		}
 	}
-	a, err := c.Do(context.Background(), c.Nodes[1], Request{Method: http.MethodGet, Path: fmt.Sprintf("/v1/kv?revision=%d", upTo)})
+	a := c.insist(c.Nodes[1], Request{Method: http.MethodGet, Path: fmt.Sprintf("/v1/kv?revision=%d", upTo)})
 	var page struct {
 		Items []struct{ Key, Value string }
 	}
-	if err == nil {
-		err = json.Unmarshal(a.Body, &page)
-	}
-	if err != nil || len(page.Items) != len(state) {
+	if err := json.Unmarshal(a.Body, &page); err != nil || len(page.Items) != len(state) {
 		t.Errorf("%d keys in the events, %d in the store: %v", len(state), len(page.Items), err)
 	}
 	for _, it := range page.Items {

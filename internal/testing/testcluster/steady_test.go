@@ -1,0 +1,82 @@
+package testcluster
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/settkv/sett/peer"
+)
+
+// steadyHeartbeat is the heartbeat timeout of startSteady. A leader outlasts a stall of the process of half as long.
+const steadyHeartbeat = 6 * time.Second
+
+// startSteady is like StartWith, for tests in which the leader must not change by itself. To replace a leader that falls
+// silent takes steadyHeartbeat.
+func startSteady(t *testing.T, nodes int, seed uint64, setUps ...func(*Node)) *Cluster {
+	t.Helper()
+	c := launch(t, nodes, seed, func(n *Node) {
+		if nodes > 1 { // a single node never loses the lead
+			n.heartbeat = steadyHeartbeat
+		}
+		for _, setUp := range setUps {
+			setUp(n)
+		}
+	})
+	if nodes > 1 {
+		elect(t, c, c.Nodes[rand.New(rand.NewPCG(seed, 0)).IntN(nodes)])
+	}
+	c.AwaitReady(60 * time.Second)
+	return c
+}
+
+// elect makes a node of a new cluster stand for election without waiting for its heartbeat timeout.
+func elect(t *testing.T, c *Cluster, n *Node) {
+	t.Helper()
+	c.Await(60*time.Second, "the cluster to form", func() error {
+		for _, n := range c.Nodes {
+			if r := n.Running(); len(r.Consensus().Configuration()) == 0 || r.Replica().ClusterID() == "" {
+				return errors.New(n.ID + " is no member")
+			}
+		}
+		return nil
+	})
+	out, err := c.Net.Listen("elector", "elector:1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer out.Close()
+	r := n.Running()
+	port := peer.Open(peer.Config{ServerID: "elector", ClusterID: r.Replica().ClusterID, Dial: out.DialContext, Logger: slog.New(slog.DiscardHandler)})
+	defer port.Close()
+	client := raft.NewNetworkTransport(raftDialer{port.Streams(peer.Raft), peer.Target{Server: r.ServerID(), Addr: n.cfg.RaftAdvertise}}, 1, 20*time.Second, io.Discard)
+	defer client.Close()
+	for _, n := range c.Nodes {
+		if n.Running().Consensus().Term() > 1 {
+			return // an election has begun
+		}
+	}
+	stand := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+	if err := client.TimeoutNow("", "", stand, &raft.TimeoutNowResponse{}); err != nil {
+		t.Logf("%s waits for its timeout: %v", n.ID, err)
+	}
+}
+
+// insist sends a request that may be repeated, until the response is neither 503 nor 504, which an election causes.
+func (c *Cluster) insist(n *Node, r Request) (a Response) {
+	c.t.Helper()
+	c.Await(time.Minute, "a response to "+r.Method+" "+r.Path, func() (err error) {
+		if a, err = c.Do(c.t.Context(), n, r); err == nil && (a.Status == http.StatusServiceUnavailable || a.Status == http.StatusGatewayTimeout) {
+			err = fmt.Errorf("%d %s", a.Status, a.Body)
+		}
+		return err
+	})
+	return a
+}

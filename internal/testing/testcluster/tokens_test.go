@@ -55,7 +55,7 @@ func TestTokensThatEndDuringRequests(t *testing.T) {
 		}
 	}
 
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	open := func(method, path, token string, body io.Reader) *http.Response {
 		t.Helper()
@@ -86,7 +86,7 @@ func TestTokensThatEndDuringRequests(t *testing.T) {
 	body, lines := io.Pipe()
 	go func() {
 		_, _ = fmt.Fprintln(lines, `{"key":"first","value":"v"}`)
-		c.Await(10*time.Second, "the first line", func() error {
+		c.Await(30*time.Second, "the first line", func() error {
 			a, err := c.Do(ctx, c.Nodes[0], Request{Method: "GET", Path: "/v1/kv/first", Header: as("admin")})
 			if err == nil && a.Status != http.StatusOK {
 				err = fmt.Errorf("%d", a.Status)

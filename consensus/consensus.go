@@ -162,7 +162,7 @@ type Consensus struct {
 	dead       atomic.Pointer[tenure]    // the leader that runFailover can't reach and is replacing; nil if there is none
 	stood      atomic.Uint64             // the last term whose leader this server tried to replace
 
-	staleQuorum atomic.Bool // this server took entries or a snapshot as a candidate; see votes
+	staleQuorum atomic.Bool // this server is a candidate, and has taken entries or a snapshot; see votes
 
 	transferMu sync.Mutex // held while a leadership transfer runs
 	blocked    transferStall
@@ -245,7 +245,11 @@ func Open(cfg Config) (*Consensus, error) {
 	observed := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(observed, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
-		case raft.LeaderObservation, raft.RaftState:
+		case raft.RaftState:
+			// raft's main loop runs this function. The candidacy has ended, and the next one computes its own quorum.
+			c.staleQuorum.Store(false)
+			return true
+		case raft.LeaderObservation:
 			return true
 		}
 		return false

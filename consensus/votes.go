@@ -21,7 +21,7 @@ const (
 // A crash after that would leave a vote for the previous candidate in the new term, and raft confirms a stored vote without
 // comparing logs. In our order a crash changes only the vote of a past term, and raft rejects all requests of that term.
 //
-// Invariant (quorum of the voters asked): a server that took entries or a snapshot as a candidate gives up its next election.
+// Invariant (quorum of the voters asked): a candidate that has taken entries or a snapshot gives up its election.
 // raft v1.8.0 computes the quorum before the pre-vote and chooses the voters after it, so it could win with two votes of five.
 // If its own vote fails, raft counts no votes and starts again after the election timeout.
 type votes struct {

@@ -132,3 +132,25 @@ func TestServerVotesForACandidateThatJoinedWhileItWasDown(t *testing.T) {
 		})
 	}
 }
+
+// A server that took entries as a candidate has to give up only that election. In an idle cluster no later append ends
+// that state, and each transfer to the server would fail and leave the cluster without a leader.
+func TestFormerCandidateTakesOverTheLeadership(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		// Only one election can happen in the time of the test.
+		tc := newEmptyCluster(t, func(_ string, cfg *Config) { cfg.HeartbeatTimeout, cfg.ElectionTimeout = time.Hour, time.Hour })
+		n := tc.resume("c", raft.NewInmemSnapshotStore(), 1, []*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: voters("a", "b", "c")}})
+		tell(n, &raft.TimeoutNowRequest{RPCHeader: headerOf("a")}, nil) // a candidate of term 2, in which a wins
+		tell(n, &raft.AppendEntriesRequest{
+			RPCHeader: headerOf("a"), Term: 2, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{{Index: 2, Term: 2, Type: raft.LogNoop}},
+		}, nil)
+		if state, last := n.c.raft.State(), n.c.LastIndex(); state != raft.Candidate || last != 2 {
+			t.Fatalf("the server is %s with %d entries, so nothing is tested", state, last)
+		}
+		tell(n, &raft.AppendEntriesRequest{RPCHeader: headerOf("a"), Term: 3}, nil) // makes it a follower
+		tc.start("b")
+		tell(n, &raft.TimeoutNowRequest{RPCHeader: headerOf("a")}, nil)
+		tc.until("the server leads", n.c.IsLeader)
+	})
+}

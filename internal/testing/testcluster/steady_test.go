@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 )
 
@@ -33,6 +34,15 @@ func startSteady(t *testing.T, nodes int, seed uint64, setUps ...func(*Node)) *C
 	if nodes > 1 {
 		elect(t, c, c.Nodes[rand.New(rand.NewPCG(seed, 0)).IntN(nodes)])
 	}
+	// If another node has stood at the same time, the loser can remain a candidate until its election times out.
+	c.Await(60*time.Second, "the election to end", func() error {
+		for _, n := range c.Nodes {
+			if n.Running().Consensus().Role() == kv.RoleCandidate {
+				return errors.New(n.ID + " is a candidate")
+			}
+		}
+		return nil
+	})
 	c.AwaitReady(60 * time.Second)
 	return c
 }

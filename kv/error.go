@@ -41,6 +41,16 @@ func (c Code) FromStateMachine() bool {
 	return false
 }
 
+// Reason tells errors with the same Code apart, where programs need that. Most errors have none.
+type Reason string
+
+// The reasons.
+const (
+	ReasonNoLease        Reason = "no-lease"        // not-found: the lease is unknown or has ended
+	ReasonLeaseExists    Reason = "lease-exists"    // conflict: a lease has the requested id
+	ReasonFutureRevision Reason = "future-revision" // invalid-argument: the store has not reached the revision
+)
+
 // Outcome tells whether a failed write was applied.
 type Outcome string
 
@@ -58,6 +68,7 @@ const (
 type Error struct {
 	Code    Code    `json:"code"`
 	Outcome Outcome `json:"outcome,omitempty"`
+	Reason  Reason  `json:"reason,omitempty"`
 	Msg     string  `json:"msg"`
 	Err     error   `json:"-"`
 

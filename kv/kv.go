@@ -27,6 +27,8 @@ type Item struct {
 	// ExpiresAt is the cluster time at which the key expires, in UTC with millisecond
 	// resolution. The zero time means never.
 	ExpiresAt time.Time
+	// Lease is the lease whose end deletes the key, or 0. A key has a lease or an expiry time, never both.
+	Lease LeaseID
 }
 
 // OpKind is the kind of an Op.
@@ -43,11 +45,13 @@ const (
 	// OpRange reads, and OpDeleteRange deletes, the keys of a range.
 	OpRange       OpKind = 7
 	OpDeleteRange OpKind = 8
+	// OpTxn is a nested transaction.
+	OpTxn OpKind = 9
 )
 
 var opNames = []string{
 	OpPut: "put", OpDelete: "delete", OpIncr: "incr", OpAppend: "append", OpTouch: "touch", OpGet: "get",
-	OpRange: "range", OpDeleteRange: "delete",
+	OpRange: "range", OpDeleteRange: "delete", OpTxn: "txn",
 }
 
 // String returns the operation's name as the HTTP API spells it.
@@ -67,6 +71,9 @@ const MaxRangeLimit = 10_000
 // MaxTouchedKeys is the highest number of keys that one transaction may change or read.
 const MaxTouchedKeys = 100_000
 
+// MaxTxnDepth is the highest number of levels of a transaction and those nested in it.
+const MaxTxnDepth = 16
+
 // Op is one operation of a transaction. The comment of a field names the kinds that use it.
 type Op struct {
 	Kind        OpKind
@@ -80,8 +87,16 @@ type Op struct {
 	TTL         time.Duration // put (0: never expires), touch (required)
 	ExpiresAt   time.Time     // put, instead of TTL: cluster time in whole milliseconds; a past time expires the key at once
 	By          int64         // incr
-	// Previous requests the item as it was before the operation.
+	// Previous requests the item as it was before the operation. A delete range returns the items in OpResult.Items.
 	Previous bool
+	// Lease attaches the key of a put to a lease, instead of TTL and ExpiresAt. A put without one detaches it.
+	Lease LeaseID
+	// KeepValue and KeepLease make a put keep that part of the key, which must exist.
+	KeepValue, KeepLease bool
+	// Query, if not nil, refines a range.
+	Query *Query
+	// Txn is the nested transaction of an OpTxn. Its conditions see the state before the outermost transaction.
+	Txn *Txn
 }
 
 // CondTarget is the property of a key that a Cond compares.
@@ -93,7 +108,8 @@ const (
 	CondCreateRevision CondTarget = 2
 	CondVersion        CondTarget = 3
 	CondExists         CondTarget = 4 // Number is 1 (exists) or 0
-	CondValue          CondTarget = 5 // equality with Value
+	CondValue          CondTarget = 5 // compares bytewise with Value
+	CondLease          CondTarget = 6 // Number is a LeaseID, and compares as a signed number
 )
 
 // CondOp is the comparison of a Cond. The numbers are part of the command format.
@@ -109,14 +125,16 @@ const (
 	CmpGreaterEqual CondOp = 6
 )
 
-// Cond is a condition on one key. An absent key has revision 0 and version 0, and its value
-// equals no Value.
+// Cond is a condition on one key, or on all keys of a range. An absent key has revision 0, version 0 and lease 0, and
+// fails every comparison of its value.
 type Cond struct {
 	Key    string
 	Target CondTarget
 	Op     CondOp
 	Number uint64
 	Value  []byte
+	// Range, if not nil, replaces Key: every key in it must meet the condition. A range without keys counts as one absent key.
+	Range *Range
 }
 
 // Txn is an atomic transaction. If every condition of If holds, it executes the operations of
@@ -135,21 +153,26 @@ type Txn struct {
 }
 
 // Parts iterates over all conditions of t and the operations of both branches: for c, op := range t.Parts. Exactly one of c
-// and op is not nil. Code that must see everything that t can touch, such as the policy check, uses it or Ops, never the
+// and op is not nil. An OpTxn is followed by its own parts.
+// Code that must see everything that t can touch, such as the policy check, uses it or Ops, never the
 // fields. It allocates nothing.
-func (t Txn) Parts(yield func(*Cond, *Op) bool) {
+func (t Txn) Parts(yield func(*Cond, *Op) bool) { t.walk(yield) }
+
+// walk is Parts. It reports whether it has reached the end.
+func (t *Txn) walk(yield func(*Cond, *Op) bool) bool {
 	for i := range t.If {
 		if !yield(&t.If[i], nil) {
-			return
+			return false
 		}
 	}
 	for _, ops := range [...][]Op{t.Then, t.Else} {
 		for i := range ops {
-			if !yield(nil, &ops[i]) {
-				return
+			if op := &ops[i]; !yield(nil, op) || op.Txn != nil && !op.Txn.walk(yield) {
+				return false
 			}
 		}
 	}
+	return true
 }
 
 // Ops iterates over the operations among the Parts of t.
@@ -161,7 +184,7 @@ func (t Txn) Ops(yield func(*Op) bool) {
 // as a read: it never enters the log, and its Once is ignored.
 func (t Txn) ReadOnly() bool {
 	for op := range t.Ops {
-		if op.Kind != OpGet && op.Kind != OpRange {
+		if op.Kind != OpGet && op.Kind != OpRange && op.Kind != OpTxn {
 			return false
 		}
 	}
@@ -228,12 +251,16 @@ type OpResult struct {
 	Number int64
 	// Item is the result of a get, nil if the key is absent.
 	Item *Item
-	// Items is the result of a range.
+	// Items is the result of a range, or the previous items of a delete range.
 	Items []Item
 	// More is true if a range, or a limited delete range, has more keys than its limit.
 	More bool
 	// Previous is the item before the operation, nil if absent. It is set only if Op.Previous was.
 	Previous *Item
+	// Count is the number of keys in a range, regardless of its limit and its filters, if its Query requested it.
+	Count uint64
+	// Txn is the result of a nested transaction. Only its Succeeded and Ops are set.
+	Txn *TxnResult
 }
 
 // Consistency is the consistency level of a read.

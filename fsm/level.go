@@ -8,10 +8,14 @@ import (
 
 // The feature level says which commands and formats every member of a cluster supports. It is replicated and never
 // falls. No node writes anything that needs a higher level than the cluster's.
-const firstLevel = 1
+const (
+	firstLevel = 1
+	// secondLevel adds leases, nested transactions, queries, and conditions over ranges (ADR 0039).
+	secondLevel = 2
+)
 
 // Level is the highest feature level that this version knows.
-const Level = firstLevel
+const Level = secondLevel
 
 // The feature levels of the parts of a transaction. A kind, target or comparison without a level is invalid.
 var (

@@ -101,7 +101,7 @@ func TestHigherLevelStopsBeforeTheData(t *testing.T) {
 			if reported != Level+1 {
 				t.Errorf("level %d was recorded, want %d", reported, Level+1)
 			}
-			if !errors.Is(failed, kv.ErrUnknownVersion) || !strings.Contains(failed.Error(), "is at feature level 2 and this version of sett knows levels up to 1;") {
+			if !errors.Is(failed, kv.ErrUnknownVersion) || !strings.Contains(failed.Error(), fmt.Sprintf("is at feature level %d and this version of sett knows levels up to %d;", Level+1, Level)) {
 				t.Errorf("the machine failed with %v", failed)
 			}
 			if after := m.store.Engine().State(); string(after) != string(before) {

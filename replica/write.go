@@ -179,8 +179,11 @@ func (s *Session) command(ctx context.Context, allowed func(*Session) error, c c
 	return res, err
 }
 
-// forward sends c to the leader.
+// forward sends c to the leader. It checks the feature level first, because an older leader would call c malformed.
 func (r *Replica) forward(ctx context.Context, leader kv.LeaderInfo, c command, w *kv.Trace) (fsm.Result, error) {
+	if err := r.checkLevel(c); err != nil {
+		return fsm.Result{}, err
+	}
 	start := time.Now()
 	a, err := r.ask(ctx, leader, request{kind: askCommand, permit: *c.permit, body: c.body, big: c.big})
 	a.Work.By, a.Work.Forward = w.By, max(0, time.Since(start)-a.Work.Queue-a.Work.Replicate-a.Work.Apply)

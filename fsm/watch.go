@@ -16,8 +16,9 @@ import (
 type Watcher struct{ *watch.Watcher }
 
 // Watch starts to follow changes. It returns invalid-argument if q.From is later than the revision after the newest
-// one, and compacted if it is older than the oldest revision that is kept. The caller must close the watcher.
+// one without q.Future, and compacted if it is older than the oldest revision that is kept. The caller must close the watcher.
 func (f *FSM) Watch(q kv.Watch) (*Watcher, error) {
+	f.hub.Await(f.pub.Load().rev) // readers see a revision a moment before the hub does
 	w, err := f.hub.Watch(q)
 	if err != nil {
 		return nil, err
@@ -135,7 +136,7 @@ func (im *image) addEvent(r *watch.Reading, c *change) (err error) {
 	if c.kind == kv.EventPut {
 		after, err = im.changed(c, c.rev)
 	}
-	if err == nil && r.Previous() && c.replaced != 0 {
+	if err == nil && r.Previous(c.rev <= im.state.compact) && c.replaced != 0 {
 		before, err = im.changed(c, c.replaced)
 	}
 	if err != nil || !r.Admit(c.key, after.inEvent(), before.inEvent()) {

@@ -60,6 +60,16 @@ type Watch struct {
 	// Progress is the interval of empty batches that report the watch's revision while there are
 	// no events; 0 means none.
 	Progress time.Duration
+	// Future allows a From that the store has not reached. The watch waits for it.
+	Future bool
+	// OptionalPrevious leaves out the previous items that are older than the oldest revision, instead of ending the watch.
+	OptionalPrevious bool
+	// MinRevision, if not 0, spares the question to the leader. The watch begins as soon as the serving node has reached
+	// that revision, which may be behind the cluster's.
+	MinRevision Revision
+	// Stream, if not 0, is the same for all watches that share one sender. That sender bounds their load, so they are
+	// paced as one watch.
+	Stream uint64
 }
 
 // WatchBatch holds events in revision order. The watch has returned all events up to Revision.
@@ -85,4 +95,11 @@ type Watcher interface {
 	// for long, and not-ready if the node is stopping or was removed.
 	Next(ctx context.Context) (WatchBatch, error)
 	Close()
+}
+
+// Positioner is a Watcher that tells its position without being woken.
+type Positioner interface {
+	// Position returns the store's newest revision. While Next waits for changes, it also returns the revision up to which
+	// earlier calls of Next have returned all events; otherwise that is 0. Any goroutine may call it.
+	Position() (received, newest Revision)
 }

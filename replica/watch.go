@@ -19,7 +19,7 @@ const (
 )
 
 // Watch returns a watcher for changes. On every node, the watch begins at the revision that the cluster had
-// reached when Watch was called, unless w names one. ctx bounds only the start. The caller must close the
+// reached when Watch was called, unless w has From or MinRevision. ctx bounds only the start. The caller must close the
 // watcher.
 //
 // The watch ends within a second after the caller has lost the permission for it.
@@ -32,7 +32,11 @@ func (s *Session) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
 		}
 		return err
 	}
-	if err := r.whileServing(ctx, r.catchUp); err != nil {
+	begin := r.catchUp
+	if w.MinRevision != 0 {
+		begin = func(ctx context.Context) error { return r.fsm.WaitRevision(ctx, w.MinRevision) }
+	}
+	if err := r.whileServing(ctx, begin); err != nil {
 		return nil, err
 	}
 	s, err := s.allow(ctx, allowed)

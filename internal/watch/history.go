@@ -33,8 +33,11 @@ type Reading struct {
 // Done reports whether the batch is complete.
 func (r *Reading) Done() bool { return r.done }
 
-// Previous reports whether events need the item that a change replaced.
-func (r *Reading) Previous() bool { return r.w.watch.Previous }
+// Previous reports whether an event needs the item that its change replaced. old tells that the item ended no later than
+// the oldest revision.
+func (r *Reading) Previous(old bool) bool {
+	return r.w.watch.Previous && (!old || !r.w.watch.OptionalPrevious)
+}
 
 // Skip passes over the revisions up to rev, which have no changes.
 func (r *Reading) Skip(rev kv.Revision) { r.rev, r.seen = rev, 1 }

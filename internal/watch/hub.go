@@ -76,6 +76,7 @@ type Hub struct {
 
 	history  History
 	watching atomic.Int64 // number of watchers; Apply reads it without the lock
+	senders  atomic.Int64 // number of watchers, with those of one kv.Watch.Stream as one
 	pacer    *pacer
 	fresh    ring // not published yet
 
@@ -95,6 +96,9 @@ type Hub struct {
 	// when a new one concerns it, and added again when it has caught up.
 	idle    map[group]watchers
 	lengths map[int]int // number of idle prefixes of each length
+
+	streams   map[uint64]int // number of watchers of each kv.Watch.Stream
+	published sync.Cond      // signals a change of newest
 }
 
 type watchers map[*Watcher]struct{}
@@ -117,10 +121,12 @@ func groupOf(r kv.Range) group {
 
 // NewHub returns a hub whose watchers read older revisions from history.
 func NewHub(history History) *Hub {
-	return &Hub{
+	h := &Hub{
 		RingBytes: ringBytes, Crowd: crowd, history: history, pacer: newPacer(), stop: make(chan struct{}), wake: make(chan struct{}, 1),
-		idle: map[group]watchers{{}: {}}, lengths: map[int]int{},
+		idle: map[group]watchers{{}: {}}, lengths: map[int]int{}, streams: map[uint64]int{},
 	}
+	h.published.L = &h.mu
+	return h
 }
 
 // Stop ends all watches with the error reason. Only the first call has an effect.
@@ -168,12 +174,31 @@ func (h *Hub) Publish(rev, base kv.Revision) {
 		h.ring = ring{}
 	}
 	h.newest, h.base = rev, base
+	h.published.Broadcast()
 	if !h.Watched() {
 		h.ring = ring{}
 		h.seen = rev
 		return
 	}
 	signal(h.wake)
+}
+
+// Await blocks until rev is published. Call it only for a revision whose Publish is certain to come.
+func (h *Hub) Await(rev kv.Revision) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for h.newest < rev {
+		h.published.Wait()
+	}
+}
+
+// countLocked adds n, which is 1 or -1, to the watchers of a stream. It returns the number of all watchers.
+func (h *Hub) countLocked(stream uint64, n int) int64 {
+	if h.streams[stream] += n; h.streams[stream] == 0 {
+		delete(h.streams, stream)
+	}
+	h.senders.Store(int64(len(h.streams) + max(0, h.streams[0]-1)))
+	return h.watching.Add(int64(n))
 }
 
 // signal puts a token into wake, unless it has one.
@@ -207,7 +232,7 @@ func (h *Hub) run() {
 			n, more = h.dispatch()
 			woken += n
 		}
-		if woken <= wakeFree {
+		if woken = min(woken, int(h.senders.Load())); woken <= wakeFree {
 			continue
 		}
 		select {

@@ -145,3 +145,54 @@ func TestUnpublishedRevisionsAreBounded(t *testing.T) {
 		t.Error("a big revision is kept in memory")
 	}
 }
+
+func TestFutureWatchWaitsForItsRevision(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore(t)
+		w := s.watch(t, kv.Watch{From: 4, Future: true, Progress: time.Second})
+		s.put("a")
+		if b, err := w.Next(t.Context()); err != nil || len(b.Events) > 0 || b.Revision != 2 {
+			t.Fatalf("before its revision: %+v, %v", b, err)
+		}
+		s.put("b", "c")
+		if b, err := w.Next(t.Context()); err != nil || len(b.Events) != 1 || b.Events[0].Revision != 4 {
+			t.Fatalf("at its revision: %+v, %v", b, err)
+		}
+	})
+}
+
+func TestPositionNeverPassesAnEvent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore(t)
+		w := s.watch(t, kv.Watch{Range: kv.PrefixRange("a")})
+		for i, want := range []kv.Revision{2, 0, 0} {
+			s.put("bab"[i : i+1])
+			synctest.Wait()
+			if received, newest := w.Position(); received != want || newest != kv.Revision(i+2) {
+				t.Errorf("at revision %d: received %d of %d, want %d", i+2, received, newest, want)
+			}
+		}
+	})
+}
+
+func TestWatchersOfOneStreamArePacedAsOne(t *testing.T) {
+	for stream, paced := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStore(t)
+			var w *Watcher
+			for range 100 {
+				w = s.watch(t, kv.Watch{Stream: uint64(stream)})
+			}
+			start := time.Now()
+			for range 2 {
+				s.put("a")
+				if _, err := w.Next(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if took := time.Since(start); took > 0 != paced {
+				t.Errorf("stream %d: the events took %v", stream, took)
+			}
+		})
+	}
+}

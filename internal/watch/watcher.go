@@ -18,7 +18,7 @@ const (
 	batchRevisions = 4096
 )
 
-// Watcher follows the changes of a range. It is not safe for concurrent use, except for Close. Recent events come from
+// Watcher follows the changes of a range. It is not safe for concurrent use, except for Close and Position. Recent events come from
 // memory, others from disk. A slow watcher delays neither writes nor other watchers. It fails if history is compacted before the watcher has read
 // it.
 type Watcher struct {
@@ -48,7 +48,7 @@ type Watcher struct {
 }
 
 // Watch starts to follow changes. It returns invalid-argument if watch.From is later than the revision after the newest
-// one. The caller must check afterwards that watch.From is not compacted, and must close the watcher.
+// one, unless watch.Future is set. The caller must check afterwards that watch.From is not compacted, and must close the watcher.
 func (h *Hub) Watch(watch kv.Watch) (*Watcher, error) {
 	w := &Watcher{hub: h, watch: watch, group: groupOf(watch.Range), wake: make(chan struct{}, 1)}
 	h.mu.Lock()
@@ -62,14 +62,14 @@ func (h *Hub) Watch(watch kv.Watch) (*Watcher, error) {
 	switch {
 	case watch.From == 0:
 		w.next = h.newest + 1
-	case watch.From > h.newest+1:
+	case watch.From > h.newest+1 && !watch.Future:
 		return nil, kv.Errorf(kv.CodeInvalidArgument, "revision %d is in the future: a watch begins at %d at the latest", watch.From, h.newest+1)
 	case watch.From == h.base && h.base > 1: // revision 1 is the empty store, any other base a restore
 		w.base = 0
 	}
 	// From here on, Apply collects events for the hub. The hub lacks the events of revisions that are committed but not
 	// published yet; watchers read those from disk.
-	h.watching.Add(1)
+	h.countLocked(watch.Stream, 1)
 	if !h.started {
 		h.started = true
 		h.running.Go(h.run)
@@ -97,7 +97,7 @@ func (w *Watcher) Close() {
 	w.closed = true
 	h.leaveLocked(w)
 	signal(w.wake) // for a waiting Next
-	if h.watching.Add(-1) == 0 {
+	if h.countLocked(w.watch.Stream, -1) == 0 {
 		h.ring = ring{}
 		h.seen = h.newest
 	}
@@ -123,7 +123,7 @@ func (w *Watcher) Next(ctx context.Context) (_ kv.WatchBatch, err error) {
 		progress = timer.C
 	}
 	due := false // Watch.Progress has passed
-	if w.debt > 0 && w.hub.watching.Load() > w.hub.Crowd && !w.hub.pacer.wait(ctx, w.debt, progress, w.hub.stop) {
+	if w.debt > 0 && w.hub.senders.Load() > w.hub.Crowd && !w.hub.pacer.wait(ctx, w.debt, progress, w.hub.stop) {
 		select {
 		case <-ctx.Done():
 			return kv.WatchBatch{}, ctx.Err()
@@ -207,7 +207,7 @@ func (w *Watcher) look() (revs []*Revision, at kv.Revision, idle bool, err error
 		return nil, 0, false, kv.Errorf(kv.CodeNotReady, "the watch was closed")
 	case w.base != h.base:
 		h.leaveLocked(w)
-		w.base, w.next, w.within = h.base, h.base+1, 0
+		w.base, w.next, w.within = h.base, max(h.base+1, w.watch.From), 0
 		return nil, h.base, false, errRestored
 	case w.idle:
 		return nil, 0, true, nil
@@ -224,10 +224,28 @@ func (w *Watcher) progress() kv.Revision {
 	h := w.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if w.idle {
+	return w.progressLocked()
+}
+
+func (w *Watcher) progressLocked() kv.Revision {
+	switch h := w.hub; {
+	case w.next == w.watch.From && w.next > h.newest: // it may begin in the future
+		return h.newest
+	case w.idle:
 		return max(w.next-1, h.seen)
 	}
 	return w.next - 1
+}
+
+// Position implements kv.Positioner.
+func (w *Watcher) Position() (received, newest kv.Revision) {
+	h := w.hub
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if w.idle {
+		received = w.progressLocked()
+	}
+	return received, h.newest
 }
 
 func (w *Watcher) moveTo(next kv.Revision) {

@@ -52,8 +52,9 @@ func (l *Loaded) derive(interfaces func() ([]netip.Addr, error)) error {
 		{c.HTTPAddr, &c.HTTPAdvertise, "http"},
 		{c.RaftAddr, &c.RaftAdvertise, "raft"},
 		{c.GossipAddr, &c.GossipAdvertise, "gossip"},
+		{c.EtcdAddr, &c.EtcdAdvertise, "etcd"},
 	} {
-		if *a.advertise != "" {
+		if *a.advertise != "" || a.bind == "" {
 			continue
 		}
 		host, port, err := net.SplitHostPort(a.bind)

@@ -38,6 +38,12 @@ type Config struct {
 	GossipAddr, GossipAdvertise string
 	// ProbeAddr is a further address to listen on, as host:port, for probes and metrics only. It may be empty.
 	ProbeAddr string
+	// EtcdAddr is the address to listen on for etcd's API, and EtcdAdvertise the one that clients use. Without EtcdAddr that API is off.
+	EtcdAddr, EtcdAdvertise string
+	// EtcdProgressInterval is the interval of the progress marks of etcd's watches.
+	EtcdProgressInterval time.Duration
+	// EtcdCertLogin lets the common name of a verified client certificate stand for the token of that name, on EtcdAddr.
+	EtcdCertLogin bool
 
 	// BootstrapExpect is the number of servers that form a new cluster once they see each
 	// other. With 1 the node forms a cluster alone, with 0 it forms none. A node that holds Raft

@@ -72,6 +72,14 @@ func nodeSettings() []setting {
 			help: "http-addr as others reach it"},
 		{name: "probe-addr", defDoc: "none", binding: bind(optional(address()), func(c *Config) *string { return &c.ProbeAddr }),
 			help: "where to serve only the probes and the metrics, in plain HTTP and without a token"},
+		{name: "etcd-addr", defDoc: "none", binding: bind(optional(address()), func(c *Config) *string { return &c.EtcdAddr }),
+			help: "where to listen for clients of etcd's API, such as 127.0.0.1:2379; TLS, tokens and limits are those of http-addr"},
+		{name: "etcd-advertise", defDoc: "from etcd-addr", binding: bind(peer(true), func(c *Config) *string { return &c.EtcdAdvertise }),
+			help: "etcd-addr as clients reach it; etcd's member list shows it", idle: withoutEtcd},
+		{name: "etcd-progress-interval", def: "5s", binding: bind(duration(10*time.Millisecond, 24*time.Hour), func(c *Config) *time.Duration { return &c.EtcdProgressInterval }),
+			help: "how often an idle watch of etcd's API reports its revision, if it has requested that", idle: withoutEtcd},
+		{name: "etcd-cert-login", def: "false", binding: bind(boolean(), func(c *Config) *bool { return &c.EtcdCertLogin }),
+			help: "on etcd-addr, let a client without a token act as the token that the common name of its certificate names; needs tls-client-ca", idle: withoutEtcd},
 		{name: "raft-addr", def: "127.0.0.1:7000", binding: bind(address(), func(c *Config) *string { return &c.RaftAddr }),
 			help: "where to listen for the other nodes: all traffic between nodes, except gossip"},
 		{name: "raft-advertise", defDoc: "from raft-addr", binding: bind(peer(true), func(c *Config) *string { return &c.RaftAdvertise }),
@@ -234,6 +242,13 @@ func withoutTLS(c *Config) string {
 		return ""
 	}
 	return "tls-cert is not set"
+}
+
+func withoutEtcd(c *Config) string {
+	if c.EtcdAddr != "" {
+		return ""
+	}
+	return "etcd-addr is not set"
 }
 
 func withoutAudit(c *Config) string {

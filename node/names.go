@@ -37,7 +37,7 @@ func (n *Node) awaitListenName(ctx context.Context, setting, addr string) error 
 
 // awaitListenNames calls awaitListenName for the addresses on which the node serves clients and other nodes.
 func (n *Node) awaitListenNames(ctx context.Context) error {
-	for _, a := range [][2]string{{"http-addr", n.cfg.HTTPAddr}, {"raft-addr", n.cfg.RaftAddr}, {"gossip-addr", n.cfg.GossipAddr}} {
+	for _, a := range [][2]string{{"http-addr", n.cfg.HTTPAddr}, {"raft-addr", n.cfg.RaftAddr}, {"gossip-addr", n.cfg.GossipAddr}, {"etcd-addr", n.cfg.EtcdAddr}} {
 		if err := n.awaitListenName(ctx, a[0], a[1]); err != nil {
 			return err
 		}

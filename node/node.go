@@ -18,6 +18,7 @@ import (
 	"github.com/settkv/sett/consensus"
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/httpapi"
+	"github.com/settkv/sett/internal/etcdapi"
 	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
@@ -79,9 +80,10 @@ type Node struct {
 	replica   atomic.Pointer[replica.Replica] // nil until the node is assembled; consensus runs earlier
 	backups   *schedule.Schedule              // nil without backup-target
 	http      *httpapi.Server
-	probes    *probes    // nil without probe-addr
-	clientTLS *clientTLS // nil if clients use plain text
-	audit     *auditFile // nil without an audit log
+	etcd      *etcdapi.Server // nil without etcd-addr
+	probes    *probes         // nil without probe-addr
+	clientTLS *clientTLS      // nil if clients use plain text
+	audit     *auditFile      // nil without an audit log
 	auditLog  *slog.Logger
 	metrics   *metrics
 	stopNames context.CancelFunc // ends watchRaftName
@@ -94,7 +96,7 @@ type Node struct {
 	stopOnce sync.Once
 	stopErr  error
 
-	httpAddr, raftAddr string // the advertised addresses
+	httpAddr, raftAddr, etcdAddr string // the advertised addresses
 }
 
 // Open starts a node and returns once it listens. The node may not be ready yet. ctx bounds only the start. If Open
@@ -193,7 +195,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 	store := n.replica.Load()
 	store.Drain(ctx)
 	hctx, cancel := context.WithTimeout(ctx, httpTimeout)
-	n.logErr("finish all requests in time", n.http.Shutdown(hctx))
+	n.logErr("finish all requests in time", n.stopClients(hctx))
 	cancel()
 	errs := []error{n.http.Close()}
 	n.closeBackups()

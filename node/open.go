@@ -79,7 +79,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if backups != nil {
 		n.scheduleBackups(backups, registry)
 	}
-	n.serveClients(ports.http, conns, memory, registry)
+	n.serveClients(ports, conns, memory, registry)
 	n.probes.follow(n.cfg.ID, n.replica.Load(), registry)
 	n.watchRaftName()
 	n.log.Info("node started", "version", n.opts.Version, "server_id", n.identity.ServerID, "http", n.httpAddr,
@@ -134,7 +134,7 @@ func (n *Node) listenAndOpenStores(ctx context.Context) (ports listeners, err er
 	}
 	if isCorruption(err) {
 		n.closeStores()
-		_ = ports.raft.Close() // until recoverCorruptData returns, the other nodes must see this server as dead
+		listeners{raft: ports.raft, etcd: ports.etcd}.close() // until recoverCorruptData returns, others must see this server as dead
 		if err = n.recoverCorruptData(ctx, err, ports.http); err == nil {
 			ports, err = n.listen()
 		}
@@ -185,8 +185,8 @@ func (n *Node) openReplica(memory *budget.Budget) {
 	}))
 }
 
-// serveClients starts the HTTP API on l, with at most conns connections.
-func (n *Node) serveClients(l net.Listener, conns int, memory *budget.Budget, registry *prometheus.Registry) {
+// serveClients starts the front ends, with at most conns connections together.
+func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget, registry *prometheus.Registry) {
 	store := n.replica.Load()
 	httpLog := n.log.With("component", "http")
 	shared := gate.New(gate.Config{
@@ -200,21 +200,23 @@ func (n *Node) serveClients(l net.Listener, conns int, memory *budget.Budget, re
 		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins,
 	})
 	n.wg.Go(func() {
-		if err := n.http.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {
+		if err := n.http.Serve(ports.http); err != nil && !errors.Is(err, http.ErrServerClosed) {
 			n.fatal(fmt.Errorf("serve http: %w", err))
 		}
 	})
+	n.serveEtcd(ports.etcd, shared, registry)
 	n.clientTLS.follow()
 }
 
-// listeners accept the connections of clients and of other nodes.
-type listeners struct{ http, raft net.Listener }
+// listeners accept the connections of clients and of other nodes. etcd may be nil.
+type listeners struct{ http, raft, etcd net.Listener }
 
-// close closes both listeners. It may be called after their servers have closed them.
+// close closes all listeners. It may be called after their servers have closed them.
 func (l listeners) close() {
-	if l.raft != nil {
-		_ = l.http.Close()
-		_ = l.raft.Close()
+	for _, port := range []net.Listener{l.http, l.raft, l.etcd} {
+		if port != nil {
+			_ = port.Close()
+		}
 	}
 }
 
@@ -228,6 +230,10 @@ func (n *Node) listen() (l listeners, err error) {
 		return listeners{}, fmt.Errorf("listen on raft-addr: %w: free the port, or choose another raft-addr", err)
 	}
 	n.raftAddr = withPort(cmp.Or(n.cfg.RaftAdvertise, l.raft.Addr().String()), l.raft.Addr())
+	if l.etcd, err = n.listenEtcd(); err != nil {
+		l.close()
+		return listeners{}, err
+	}
 	return l, nil
 }
 

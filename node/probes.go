@@ -32,7 +32,7 @@ func (n *Node) openProbes() error {
 	if n.cfg.ProbeAddr == "" {
 		return nil
 	}
-	for _, other := range []struct{ name, addr string }{{"http-addr", n.cfg.HTTPAddr}, {"raft-addr", n.cfg.RaftAddr}, {"gossip-addr", n.cfg.GossipAddr}} {
+	for _, other := range []struct{ name, addr string }{{"http-addr", n.cfg.HTTPAddr}, {"raft-addr", n.cfg.RaftAddr}, {"gossip-addr", n.cfg.GossipAddr}, {"etcd-addr", n.cfg.EtcdAddr}} {
 		if samePort(n.cfg.ProbeAddr, other.addr) { // the later Listen would blame another process
 			return fmt.Errorf("probe-addr %s and %s %s use the same port: give probe-addr a port of its own", n.cfg.ProbeAddr, other.name, other.addr)
 		}

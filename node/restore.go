@@ -45,7 +45,7 @@ func RestoreOffline(ctx context.Context, cfg config.Config, opts Options, b kv.B
 	// Other nodes and clients must not find this node, so it listens on free ports of the loopback interface.
 	cfg.DataDir, cfg.BootstrapExpect, cfg.Join, cfg.Nonvoter, cfg.Badger.MemoryMode = build, 1, nil, false, false
 	cfg.HTTPAddr, cfg.RaftAddr, cfg.GossipAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
-	cfg.HTTPAdvertise, cfg.RaftAdvertise, cfg.GossipAdvertise, cfg.ProbeAddr = "", "", "", ""
+	cfg.HTTPAdvertise, cfg.RaftAdvertise, cfg.GossipAdvertise, cfg.ProbeAddr, cfg.EtcdAddr = "", "", "", "", ""
 	n, err := Open(ctx, cfg, opts)
 	if err != nil {
 		return res, err

@@ -1,0 +1,58 @@
+package etcdapi
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/settkv/sett/kv"
+)
+
+// keyRange returns the keys that etcd's key and range_end select. Without an end that is one key: single is true, and r holds
+// only r.Start. The end "\x00" means all keys from key on. An end at or before the key gives a range that is Empty.
+//
+// No other code may build a range from a request, because an empty End of a kv.Range means all keys from Start on.
+func keyRange(key, end []byte) (r kv.Range, single bool) {
+	switch r.Start = string(key); string(end) {
+	case "":
+		r.End = r.Start + "\x00"
+		return r, true
+	case "\x00":
+		if r.Start == "\x00" { // no key is smaller, and a policy for all keys has this range
+			r.Start = ""
+		}
+	default:
+		r.End = string(end)
+	}
+	return r, false
+}
+
+// keyValue converts an item, which may be nil. The result shares the item's value.
+func keyValue(it *kv.Item) *mvccpb.KeyValue {
+	if it == nil {
+		return nil
+	}
+	return &mvccpb.KeyValue{
+		Key: []byte(it.Key), Value: it.Value, Lease: int64(it.Lease),
+		CreateRevision: int64(it.CreateRevision), ModRevision: int64(it.ModRevision), Version: int64(it.Version),
+	}
+}
+
+// header returns the header of a response that is valid at rev. With 0 it has this node's newest revision.
+func (s *Server) header(rev kv.Revision) *pb.ResponseHeader {
+	if rev == 0 {
+		rev = s.cfg.Store.Revision()
+	}
+	return &pb.ResponseHeader{ClusterId: numberOf(s.cfg.ClusterID()), MemberId: s.memberID, Revision: int64(rev), RaftTerm: s.cfg.Term()}
+}
+
+// numberOf derives etcd's id from that of a cluster or a server. It is 0 only for "".
+func numberOf(id string) uint64 {
+	if id == "" {
+		return 0
+	}
+	sum := sha256.Sum256([]byte(id))
+	return max(1, binary.BigEndian.Uint64(sum[:]))
+}

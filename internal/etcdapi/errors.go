@@ -1,0 +1,74 @@
+package etcdapi
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/settkv/sett/kv"
+)
+
+// etcdError converts an error to a gRPC status. Clients recognize etcd's errors by their exact texts, so it uses those where
+// etcd has one. Other errors keep Sett's message. nil and statuses pass unchanged.
+func etcdError(err error) error {
+	e, ok := errors.AsType[*kv.Error](err)
+	if !ok {
+		if _, isStatus := status.FromError(err); isStatus {
+			return err
+		}
+		switch {
+		case errors.Is(err, context.Canceled):
+			return rpctypes.ErrGRPCCanceled
+		case errors.Is(err, context.DeadlineExceeded):
+			return rpctypes.ErrGRPCTimeout
+		}
+		e = kv.AsError(err)
+	}
+	switch e.Reason {
+	case kv.ReasonNoLease:
+		return rpctypes.ErrGRPCLeaseNotFound
+	case kv.ReasonLeaseExists:
+		return rpctypes.ErrGRPCLeaseExist
+	case kv.ReasonFutureRevision:
+		return rpctypes.ErrGRPCFutureRev
+	}
+	code := codes.Internal
+	switch e.Code {
+	case kv.CodeUnauthenticated:
+		return rpctypes.ErrGRPCInvalidAuthToken
+	case kv.CodeForbidden:
+		return rpctypes.ErrGRPCPermissionDenied
+	case kv.CodeNotFound:
+		return rpctypes.ErrGRPCKeyNotFound
+	case kv.CodeCompacted:
+		return rpctypes.ErrGRPCCompacted
+	case kv.CodeOverloaded:
+		return rpctypes.ErrGRPCRequestTooManyRequests
+	case kv.CodeDiskFull:
+		return rpctypes.ErrGRPCNoSpace
+	case kv.CodeTimeout, kv.CodeOutcomeUnknown:
+		return rpctypes.ErrGRPCTimeout
+	case kv.CodeNoLeader, kv.CodeNotReady:
+		if e.Outcome == kv.OutcomeUnknown { // clients take "no leader" to mean that nothing was applied
+			return rpctypes.ErrGRPCTimeout
+		}
+		if code = codes.Unavailable; e.Code == kv.CodeNoLeader {
+			return rpctypes.ErrGRPCNoLeader
+		}
+	case kv.CodeInvalidArgument:
+		code = codes.InvalidArgument
+	case kv.CodeConflict, kv.CodePreconditionFailed:
+		code = codes.FailedPrecondition
+	case kv.CodeTooLarge, kv.CodeQuotaExceeded:
+		code = codes.ResourceExhausted
+	case kv.CodeMethodNotAllowed:
+		code = codes.Unimplemented
+	case kv.CodeCorruption:
+		code = codes.DataLoss
+	}
+	return status.Error(code, "sett: "+strings.ToValidUTF8(e.Msg, "\uFFFD"))
+}

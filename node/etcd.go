@@ -1,0 +1,61 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/settkv/sett/internal/etcdapi"
+	"github.com/settkv/sett/internal/gate"
+)
+
+// EtcdAddr returns the advertised address of etcd's API, or "" without etcd-addr.
+func (n *Node) EtcdAddr() string { return n.etcdAddr }
+
+// listenEtcd returns nil without etcd-addr.
+func (n *Node) listenEtcd() (net.Listener, error) {
+	if n.cfg.EtcdAddr == "" {
+		return nil, nil
+	}
+	l, err := n.network.Listen(n.cfg.EtcdAddr)
+	if err != nil {
+		return nil, fmt.Errorf("listen on etcd-addr: %w: free the port, or choose another etcd-addr", err)
+	}
+	n.etcdAddr = withPort(cmp.Or(n.cfg.EtcdAdvertise, l.Addr().String()), l.Addr())
+	return l, nil
+}
+
+// serveEtcd starts etcd's API on l, unless l is nil.
+func (n *Node) serveEtcd(l net.Listener, shared *gate.Gate, registry *prometheus.Registry) {
+	if l == nil {
+		return
+	}
+	log := n.log.With("component", "etcd")
+	n.etcd = etcdapi.New(etcdapi.Config{
+		Store: n.replica.Load(), Gate: shared, ServerID: n.identity.ServerID, ClusterID: n.state.ClusterID, Term: n.consensus.Term,
+		ProgressInterval: n.cfg.EtcdProgressInterval, TLS: n.clientTLS.server(), Metrics: registry, Logger: log,
+	})
+	n.wg.Go(func() {
+		if err := n.etcd.Serve(l); err != nil && shared.Stopping() == nil {
+			n.fatal(fmt.Errorf("serve etcd-addr: %w", err))
+		}
+	})
+	log.Info("serving etcd's API", "addr", n.etcdAddr)
+}
+
+// stopClients stops both front ends. It waits for their requests until ctx ends.
+func (n *Node) stopClients(ctx context.Context) error {
+	n.http.Drain()
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		if n.etcd != nil {
+			n.etcd.Shutdown(ctx)
+		}
+	}()
+	defer func() { <-stopped }()
+	return n.http.Shutdown(ctx)
+}

@@ -89,7 +89,7 @@ func (b *batch) set(name string, v []byte) {
 
 // full reports whether the batch should be committed before the next command.
 func (b *batch) full() bool {
-	return b.switched || len(b.view.slots) > maxSlots || b.view.deleted > maxDeleted || b.w.Bytes()+b.pending+b.f.directories.pending >= b.f.batchBytes
+	return b.switched || len(b.view.slots)+len(b.view.leases.slots) > maxSlots || b.view.deleted > maxDeleted || b.w.Bytes()+b.pending+b.f.directories.pending >= b.f.batchBytes
 }
 
 // settle adds the changes of a transaction to the batch, as the next revision. It reports whether there were any.
@@ -106,6 +106,9 @@ func (b *batch) settle(t *txn) (changed bool, err error) {
 	for _, o := range slots {
 		old, cur := o.cur, o.next
 		if err := b.f.directories.count(b.view.image.r, o.key, old, cur); err != nil {
+			return false, err
+		}
+		if err := b.view.leases.count(o.key, old, cur); err != nil {
 			return false, err
 		}
 		c := change{kind: o.eventType(), rev: t.rev, key: o.key}
@@ -194,7 +197,7 @@ func (b *batch) hash(slots []*slot) {
 	}
 }
 
-// writeRecords writes the current records and the expiry index of changed keys, and adds the keys to the digests. It
+// writeRecords writes the current records and the indexes of changed keys, and adds the keys to the digests. It
 // then frees keys and records, so the view must not be used any more.
 func (b *batch) writeRecords(slots []*slot) {
 	w, set := b.w, b.f.state.set
@@ -222,6 +225,7 @@ func (b *batch) writeRecords(slots []*slot) {
 		if was != is && is != 0 {
 			w.Set(set.expiryKey(is, o.key), nil)
 		}
+		set.indexLease(w, o.key, o.stored, o.cur)
 	}
 	hashing.Wait()
 	for _, o := range slots {
@@ -233,7 +237,11 @@ func (b *batch) writeRecords(slots []*slot) {
 func (b *batch) commit() error {
 	f, w, set := b.f, b.w, b.f.state.set
 	b.view.slots, b.view.sorted = nil, nil // they would keep the keys that writeRecords frees
-	f.state.live += f.directories.write(w)
+	leased, err := b.view.leases.write(w)
+	if err != nil {
+		return err
+	}
+	f.state.live += leased + f.directories.write(w)
 	for slots := range slices.Chunk(b.dirty, stepKeys) {
 		b.writeRecords(slots)
 	}

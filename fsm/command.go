@@ -141,6 +141,10 @@ func (b *batch) applyCommand(cmd []byte, wanted bool) (Result, error) {
 // run applies c regardless of its permit and its idempotency key.
 func (b *batch) run(c *command, wanted bool) (Result, error) {
 	b.body.b, b.wanted, b.once = c.body, wanted, c.keyed
+	b.view.caller = caller{Access{b.f.metadata.access}, PermitAlways}
+	if c.permitted {
+		b.view.caller.permit = c.permit
+	}
 	r, err := c.apply(b, &b.body)
 	b.body = decoder{}
 	if err != nil {

@@ -76,7 +76,7 @@ func (h *setHash) sum() string {
 }
 
 // digest is the pair of set hashes: full covers every attribute, content only key,
-// value, content type and expiry.
+// value, content type, expiry and lease.
 type digest struct {
 	full, content setHash
 	buf           [vectorBytes]byte
@@ -141,6 +141,9 @@ func (g *digest) elements(key string, r *record) (content, full [sha256.Size]byt
 	e.b = append(e.b, hash[:]...)
 	e.string(r.contentType)
 	e.uvarint(r.expires)
+	if r.lease != 0 {
+		e.lease(r.lease)
+	}
 	content = sha256.Sum256(e.b)
 	e.b = e.b[:0]
 	e.string("sett full 1")

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -79,6 +80,16 @@ func describe(k, v []byte) (string, error) {
 			err = errMalformed
 		}
 		return fmt.Sprintf("history of %q of set %d: %v", key, set, r), err
+	case k[0] == spaceLeases && len(rest) == 0:
+		return fmt.Sprintf("leases of set %d: %s", set, describeNumbers(&decoder{b: v})), nil
+	case k[0] == spaceLeases:
+		id, _, keyErr := splitLease(k)
+		l, err := decodeLease(v)
+		return fmt.Sprintf("lease %s of set %d: ttl %d ms, owner %q, renewable %t, since command %d of entry %d, stored end %d, %d keys of %d bytes",
+			id, set, l.ttl, l.owner, !l.final, l.since.sub, l.since.index, l.ends, l.keys, l.keyBytes), cmp.Or(keyErr, err)
+	case k[0] == spaceAttached:
+		id, key, err := splitLease(k)
+		return fmt.Sprintf("lease %s of set %d has key %q", id, set, key), err
 	case k[0] == spacePieces:
 		p, ok := splitPieceKey(k)
 		if !ok {
@@ -127,6 +138,9 @@ func (r *record) String() string {
 	}
 	if r.expires != 0 {
 		text += fmt.Sprintf(", expires %d", r.expires)
+	}
+	if r.lease != 0 {
+		text += ", lease " + r.lease.String()
 	}
 	if r.inPieces() {
 		text += fmt.Sprintf(", %d bytes in pieces", r.size)

@@ -18,13 +18,15 @@ import (
 //	'd' set directory             what the directory holds
 //	'e' set revision part         change block: the changes of some revisions; revision is the last of these
 //	'h' set escaped-key ^revision an ended record, under the revision that wrote it
+//	'l' set [id]                  a lease; without an id, the number of leases
+//	'm' set id key                the keys that are attached to each lease
 //	'o' hash [piece]              the stored result of a write with an idempotency key
 //	'p' set revision number piece a piece of a value that is too big for its record
 //	's' name                      metadata: settings, members, pins, the digest
 //	't' time hash                 stored results in the order in which they were decided
 //	'x' set time key              keys that expire, in the order of their expiry
 //
-// Revisions and times take 8 bytes, numbers and pieces 4, all big-endian; ^ inverts all bits, so that the newest
+// Revisions, times and ids take 8 bytes, numbers and pieces 4, all big-endian; ^ inverts all bits, so that the newest
 // record of a key comes first. Reads of the newest revision touch 'c' and 'p' only, so they never meet history. set is
 // the number of a data set, a varint.
 const (
@@ -32,6 +34,8 @@ const (
 	spaceCounters    = 'd'
 	spaceChanges     = 'e'
 	spaceHistory     = 'h'
+	spaceLeases      = 'l'
+	spaceAttached    = 'm'
 	spaceResults     = 'o'
 	spacePieces      = 'p'
 	spaceMetadata    = 's'
@@ -197,8 +201,9 @@ type record struct {
 	create, mod kv.Revision
 	version     uint64
 	contentType string
-	expires     uint64 // cluster milliseconds, 0: never
-	size        uint64 // of the value, in bytes
+	expires     uint64     // cluster milliseconds, 0: never
+	lease       kv.LeaseID // 0: none
+	size        uint64     // of the value, in bytes
 
 	value []byte // nil if the value lies in pieces
 	// For a value in pieces, runs names the pieces in order, chain is the hash of the complete ones, and hash that of
@@ -217,6 +222,7 @@ const (
 	flagContentType
 	flagPieces
 	flagEnded
+	flagLease
 	recordFlags = 1<<iota - 1
 )
 
@@ -237,11 +243,11 @@ func (r *record) dropValue() { r.hash, r.value = r.valueHash(), nil }
 func (r *record) cost(key string) uint64 { return uint64(len(key)) + uint64(len(r.value)) + 48 }
 
 // encodeRecord encodes r: version, flags, mod, mod−create, number of changes; depending on the flags,
-// the expiry, the content type and end−mod; and then the value, or its size, runs and hashes.
+// the expiry, the content type, end−mod and the lease; and then the value, or its size, runs and hashes.
 func encodeRecord(r *record) []byte {
 	e := encoder{b: make([]byte, 0, 48+len(r.contentType)+sha256.Size+min(len(r.value), inlineBytes))}
 	e.byte(recordVersion)
-	e.flags(r.expires != 0, r.contentType != "", r.inPieces(), r.end != 0)
+	e.flags(r.expires != 0, r.contentType != "", r.inPieces(), r.end != 0, r.lease != 0)
 	e.uvarint(uint64(r.mod), uint64(r.mod-r.create), r.version)
 	if r.expires != 0 {
 		e.uvarint(r.expires)
@@ -251,6 +257,9 @@ func encodeRecord(r *record) []byte {
 	}
 	if r.end != 0 {
 		e.uvarint(uint64(r.end - r.mod))
+	}
+	if r.lease != 0 {
+		e.lease(r.lease)
 	}
 	if !r.inPieces() {
 		return append(e.b, r.value...)
@@ -280,6 +289,9 @@ func decodeRecord(b []byte) (*record, error) {
 	}
 	if flags&flagEnded != 0 {
 		r.end = r.mod + d.revision()
+	}
+	if flags&flagLease != 0 {
+		r.lease = d.lease()
 	}
 	if flags&flagPieces == 0 {
 		r.value, r.size = d.b, uint64(len(d.b))
@@ -312,7 +324,7 @@ func decodeRecord(b []byte) (*record, error) {
 func (r *record) item(key string) *kv.Item {
 	it := &kv.Item{
 		Key: key, Value: r.value, CreateRevision: r.create, ModRevision: r.mod, Version: r.version,
-		ContentType: r.contentType, ExpiresAt: timeOf(r.expires),
+		ContentType: r.contentType, ExpiresAt: timeOf(r.expires), Lease: r.lease,
 	}
 	if it.Value == nil && !r.inPieces() {
 		it.Value = []byte{}

@@ -292,7 +292,7 @@ func (t *trimmer) removeUnused(im *image) (more bool, err error) {
 	// The order of the keys is not that of the numbers, because a varint begins with its lowest bits.
 	slices.SortFunc(used, func(a, b dataset) int { return bytes.Compare(a.key(0, 0), b.key(0, 0)) })
 	var keys [][]byte
-	for _, space := range []byte{spaceCurrent, spaceCounters, spaceChanges, spaceHistory, spacePieces, spaceExpiry} {
+	for _, space := range []byte{spaceCurrent, spaceCounters, spaceChanges, spaceHistory, spaceLeases, spaceAttached, spacePieces, spaceExpiry} {
 		start := []byte{space}
 		for _, set := range used {
 			if keys, err = im.appendKeys(keys, start, set.key(space, 0)); err != nil {

@@ -1,0 +1,77 @@
+package fsm
+
+import (
+	"crypto/sha256"
+
+	"github.com/settkv/sett/kv"
+)
+
+// caller is the bearer of a permit that holds.
+type caller struct {
+	access Access
+	permit Permit
+}
+
+// owns reports whether the caller may use the leases of owner. An administrator may use all.
+func (c caller) owns(owner string) bool {
+	if c.permit == PermitAlways || !c.access.Enabled() {
+		return true
+	}
+	var hash [sha256.Size]byte
+	copy(hash[:], c.permit)
+	t, policy, ok := c.access.Token(hash)
+	return ok && (t.Name == owner || policy.Has(kv.PermissionAuth))
+}
+
+// ForeignLease returns the error for a lease that the caller may not use.
+func ForeignLease(id kv.LeaseID) *kv.Error {
+	return kv.NotApplied(kv.CodeForbidden, "the lease %s was not granted to this token; only its owner or an administrator may use it", id)
+}
+
+// ownLease returns the slot of a lease that exists and that the caller of the current command may use.
+func (v *view) ownLease(id kv.LeaseID) (*leaseSlot, error) {
+	s, err := v.leases.slot(id)
+	switch {
+	case err != nil:
+		return nil, err
+	case s.cur == nil:
+		return nil, kv.NoLease(id)
+	case !v.caller.owns(s.cur.owner):
+		return nil, ForeignLease(id)
+	}
+	return s, nil
+}
+
+// useLease rejects a put with a lease that does not exist, or that the caller may not use. It accepts the id 0.
+func (t *txn) useLease(id kv.LeaseID) (err error) {
+	if id != 0 {
+		_, err = t.v.ownLease(id)
+	}
+	return err
+}
+
+// checkLeases rejects a transaction that gives a lease more keys than its end can delete in one revision.
+func (t *txn) checkLeases() error {
+	type growth struct{ keys, bytes int64 }
+	more := map[kv.LeaseID]growth{}
+	for _, s := range t.slots {
+		if was, is := leaseOf(s.cur), leaseOf(s.next); was != is {
+			more[was] = growth{more[was].keys - 1, more[was].bytes - int64(len(s.key))}
+			more[is] = growth{more[is].keys + 1, more[is].bytes + int64(len(s.key))}
+		}
+	}
+	for _, s := range t.slots { // not the map, whose order would decide which lease the error names
+		id := leaseOf(s.next)
+		if id == 0 || id == leaseOf(s.cur) {
+			continue
+		}
+		o, err := t.v.ownLease(id)
+		if err != nil {
+			return err
+		}
+		if int64(o.cur.keys)+more[id].keys > kv.MaxLeaseKeys || int64(o.cur.keyBytes)+more[id].bytes > kv.MaxLeaseKeyBytes {
+			return kv.NotApplied(kv.CodeTooLarge, "the lease %s may have %d keys of %d bytes together at most; grant another lease", id, kv.MaxLeaseKeys, kv.MaxLeaseKeyBytes)
+		}
+	}
+	return nil
+}

@@ -18,6 +18,8 @@ type view struct {
 	sorted *btree.BTreeG[*slot]
 	// deleted counts the keys that were deleted since the image was opened.
 	deleted int
+	leases  leaseTable
+	caller  caller // of the current command
 }
 
 // slot is a key that commands have read or changed.
@@ -34,7 +36,7 @@ type slot struct {
 
 func newView(im *image) *view {
 	im.fresh = fresh{}
-	return &view{image: im, slots: map[string]*slot{}}
+	return &view{image: im, slots: map[string]*slot{}, leases: leaseTable{r: im.r, set: im.state.set}}
 }
 
 // slot returns the key's slot, made from the image if it is new.

@@ -142,14 +142,21 @@ func (im *image) item(key string, r *record) (*kv.Item, error) {
 
 // join reads all pieces of a value.
 func (im *image) join(r *record) ([]byte, error) {
-	v := make([]byte, 0, r.size)
+	var v []byte
+	if r.size > pieceBytes || im.fresh != nil { // a fresh piece is a part of its command
+		v = make([]byte, 0, r.size)
+	}
 	for _, u := range r.runs {
 		for i := range u.count {
 			b, err := im.piece(u.piece(i))
-			if err != nil {
+			switch {
+			case err != nil:
 				return nil, err
+			case v == nil: // the only piece needs no copy
+				v = slices.Clip(b)
+			default:
+				v = append(v, b...)
 			}
-			v = append(v, b...)
 		}
 	}
 	if uint64(len(v)) != r.size {

@@ -74,6 +74,7 @@ type FSM struct {
 	scrubbed atomic.Pointer[scrubProgress]
 	passed   atomic.Pointer[[]kv.Digest] // see noteMilestone
 	backedUp backupTallies
+	counts   counts
 
 	// mu is held while entries are applied, while a trim commits, and while other code needs an unchanged state.
 	mu       sync.Mutex

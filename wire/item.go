@@ -37,6 +37,7 @@ type itemForm struct {
 	ContentType    string      `json:"content_type"`
 	// ExpiresAt is nil if the item does not expire. A zero time is a valid expiry.
 	ExpiresAt *time.Time `json:"expires_at"`
+	Lease     LeaseID    `json:"lease"`
 }
 
 func (f *itemForm) item() (it kv.Item, err error) {
@@ -48,7 +49,7 @@ func (f *itemForm) item() (it kv.Item, err error) {
 		return it, errors.New("it has no key")
 	}
 	it = kv.Item{Key: string(key), CreateRevision: f.CreateRevision, ModRevision: f.ModRevision, Version: f.Version, ContentType: f.ContentType}
-	if f.ExpiresAt != nil {
+	if it.Lease = kv.LeaseID(f.Lease); f.ExpiresAt != nil {
 		it.ExpiresAt = f.ExpiresAt.UTC()
 	}
 	it.Value, err = join(f.Value, f.ValueBase64)
@@ -85,7 +86,15 @@ func appendRest(dst []byte, it *kv.Item) []byte {
 	dst = appendUint(dst, `,"create_revision":`, uint64(it.CreateRevision))
 	dst = appendUint(dst, `,"mod_revision":`, uint64(it.ModRevision))
 	dst = appendUint(dst, `,"version":`, it.Version)
-	return appendAttributes(dst, it)
+	return appendLease(appendAttributes(dst, it), it.Lease)
+}
+
+// appendLease appends the field of a lease, unless id is 0.
+func appendLease(dst []byte, id kv.LeaseID) []byte {
+	if id == 0 {
+		return dst
+	}
+	return appendNamed(append(dst, ','), "lease", id.String(), true)
 }
 
 // appendAttributes appends the fields that a put sets in addition to the value.

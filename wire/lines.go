@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"reflect"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -64,7 +65,8 @@ type LineParser struct {
 // Parse parses a line and rejects unknown fields. A line is one of these:
 //
 //   - A put: the JSON form of an item. Only the key and the value are required. A ttl may replace expires_at.
-//     Revisions and version are ignored, so that an export can be loaded.
+//     Revisions and version are ignored, so that an export can be loaded. A line with a lease and a revision comes from an
+//     export: it gets an ExpiresAt in the past, because the key must not outlive a lease of another time or cluster.
 //   - A delete: {"delete": KEY} or {"delete_base64": KEY}.
 //   - A StreamMarker, which may contain unknown fields. op.Kind is 0 then.
 func (p *LineParser) Parse(line []byte) (op kv.Op, m StreamMarker, err error) {
@@ -72,7 +74,9 @@ func (p *LineParser) Parse(line []byte) (op kv.Op, m StreamMarker, err error) {
 	*f = lineForm{}
 	if err := Parse(line, f); err != nil {
 		e := *kv.AsError(err)
-		e.Msg += layoutAdvice(line)
+		if e.Msg += layoutAdvice(line); strings.Contains(e.Msg, `"/lease"`) && bytes.Contains(line, []byte(`"mod_revision"`)) {
+			e.Msg += foreignField("lease")
+		}
 		return op, m, &e
 	}
 	if f.Begin || f.End || f.Error != nil {
@@ -102,7 +106,7 @@ func (f *lineForm) op() (op kv.Op, err error) {
 		dec := jsontext.NewDecoder(bytes.NewReader(f.Unknown))
 		_, _ = dec.ReadToken() // can't fail: the object was parsed before
 		name, _ := dec.ReadToken()
-		return op, badBody("has an unknown field %s; here it takes key, value, content_type, ttl or expires_at to put, delete to delete%s",
+		return op, badBody("has an unknown field %s; here it takes key, value, content_type, ttl, expires_at or lease to put, delete to delete%s",
 			Quote(name.String()), foreignField(name.String()))
 	case f.Count != nil || f.Revision != 0 || f.Prefix != nil || f.PrefixBase64 != nil:
 		return op, errors.New(`count, revision and prefix are for the lines with "begin" and "end"`)
@@ -116,7 +120,10 @@ func (f *lineForm) op() (op kv.Op, err error) {
 		op.Key, err = key.key()
 		return op, err
 	}
-	op = kv.Op{Kind: kv.OpPut, ContentType: f.ContentType, TTL: time.Duration(f.TTL)}
+	op = kv.Op{Kind: kv.OpPut, ContentType: f.ContentType, TTL: time.Duration(f.TTL), Lease: kv.LeaseID(f.Lease)}
+	if op.Lease != 0 && f.ModRevision != 0 {
+		op.Lease, op.ExpiresAt = 0, time.UnixMilli(1)
+	}
 	if f.ExpiresAt != nil {
 		if op.TTL != 0 {
 			return op, errors.New("a line has a ttl or an expires_at, not both")

@@ -56,6 +56,7 @@ type Problem struct {
 	Detail          string       `json:"detail,omitzero"`
 	Instance        string       `json:"instance,omitzero"`
 	Code            kv.Code      `json:"code"`
+	Reason          kv.Reason    `json:"reason,omitzero"`
 	Outcome         kv.Outcome   `json:"outcome,omitzero"`
 	RequestID       string       `json:"request_id,omitzero"`
 	Leader          string       `json:"leader,omitzero"`
@@ -71,7 +72,7 @@ type Problem struct {
 func NewProblem(e *kv.Error) *Problem {
 	p := &Problem{
 		Type: "urn:sett:problem:" + string(e.Code), Title: "Internal error", Status: http.StatusInternalServerError,
-		Detail: e.Msg, Code: e.Code, Outcome: e.Outcome, Leader: e.Leader,
+		Detail: e.Msg, Code: e.Code, Reason: e.Reason, Outcome: e.Outcome, Leader: e.Leader,
 	}
 	for _, row := range codes {
 		if row.code == e.Code {
@@ -89,7 +90,7 @@ func NewProblem(e *kv.Error) *Problem {
 
 // Err returns the error that p describes. It lacks the wrapped error, which is not sent.
 func (p *Problem) Err() *kv.Error {
-	e := &kv.Error{Code: p.Code, Outcome: p.Outcome, Msg: cmp.Or(p.Detail, p.Title), Leader: p.Leader, Line: p.Line, RestoredAt: p.RestoredAt}
+	e := &kv.Error{Code: p.Code, Reason: p.Reason, Outcome: p.Outcome, Msg: cmp.Or(p.Detail, p.Title), Leader: p.Leader, Line: p.Line, RestoredAt: p.RestoredAt}
 	if p.CurrentRevision != nil {
 		e.CurrentRevision = *p.CurrentRevision
 	}

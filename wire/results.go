@@ -15,6 +15,11 @@ import (
 func AppendTxnResult(dst []byte, t *kv.Txn, r *kv.TxnResult, next func([]byte) []byte) []byte {
 	dst = strconv.AppendBool(append(dst, `{"succeeded":`...), r.Succeeded)
 	dst = appendUint(dst, `,"revision":`, uint64(r.Revision))
+	return appendResults(dst, t, r, next)
+}
+
+// appendResults appends the last field of the result of a transaction.
+func appendResults(dst []byte, t *kv.Txn, r *kv.TxnResult, next func([]byte) []byte) []byte {
 	dst = append(dst, `,"results":[`...)
 	for i, op := range t.Branch(r.Succeeded) {
 		if i > 0 {
@@ -37,6 +42,8 @@ func appendOpResult(dst []byte, op *kv.Op, r *kv.OpResult, next func([]byte) []b
 		dst = strconv.AppendInt(append(dst, `{"value":`...), r.Number, 10)
 	case kv.OpDelete, kv.OpDeleteRange:
 		dst = appendUint(dst, `{"deleted":`, r.Deleted)
+	case kv.OpTxn:
+		return appendResults(strconv.AppendBool(append(dst, `{"succeeded":`...), r.Txn.Succeeded), op.Txn, r.Txn, next)
 	case kv.OpRange:
 		dst = append(dst, `{"items":[`...)
 		for i := range r.Items {
@@ -49,13 +56,20 @@ func appendOpResult(dst []byte, op *kv.Op, r *kv.OpResult, next func([]byte) []b
 				dst = AppendItem(dst, &r.Items[i], next)
 			}
 		}
-		dst = appendUint(dst, `],"count":`, uint64(len(r.Items)))
+		count := uint64(len(r.Items))
+		if counts(op) {
+			count = r.Count
+		}
+		dst = appendUint(dst, `],"count":`, count)
 		dst = strconv.AppendBool(append(dst, `,"more":`...), r.More)
 	default:
 		return AppendItem(dst, r.Item, next)
 	}
 	return append(dst, '}')
 }
+
+// counts reports whether the "count" of op's result is that of its whole range.
+func counts(op *kv.Op) bool { return op.Query != nil && (op.Query.Count || op.Query.CountOnly) }
 
 // ParseTxnResult parses the response to t.
 func ParseTxnResult(data []byte, t *kv.Txn) (r kv.TxnResult, err error) {
@@ -73,17 +87,21 @@ func ParseTxnResult(data []byte, t *kv.Txn) (r kv.TxnResult, err error) {
 	}
 	r = kv.TxnResult{Succeeded: f.Succeeded, Revision: f.Revision, Ops: make([]kv.OpResult, len(ops))}
 	for i, op := range ops {
-		if err := parseOpResult(f.Results[i][op.Kind.String()], op.Kind, &r.Ops[i]); err != nil {
+		if err := parseOpResult(f.Results[i][op.Kind.String()], &op, &r.Ops[i]); err != nil {
 			return r, fmt.Errorf("result %d, of %s: %w", i+1, op.Kind, err)
 		}
 	}
 	return r, nil
 }
 
-func parseOpResult(data []byte, kind kv.OpKind, r *kv.OpResult) error {
-	r.Kind = kind
-	if kind == kv.OpGet {
+func parseOpResult(data []byte, op *kv.Op, r *kv.OpResult) error {
+	switch r.Kind = op.Kind; op.Kind {
+	case kv.OpGet:
 		return Unmarshal(data, &r.Item)
+	case kv.OpTxn:
+		nested, err := ParseTxnResult(data, op.Txn)
+		r.Txn = &nested
+		return err
 	}
 	var f struct {
 		Created     bool        `json:"created"`
@@ -91,6 +109,7 @@ func parseOpResult(data []byte, kind kv.OpKind, r *kv.OpResult) error {
 		Deleted     uint64      `json:"deleted"`
 		Value       int64       `json:"value"`
 		Items       []kv.Item   `json:"items"`
+		Count       uint64      `json:"count"`
 		More        bool        `json:"more"`
 	}
 	if err := Unmarshal(data, &f); err != nil {
@@ -98,5 +117,8 @@ func parseOpResult(data []byte, kind kv.OpKind, r *kv.OpResult) error {
 	}
 	r.Created, r.ModRevision, r.Deleted, r.Number, r.More = f.Created, f.ModRevision, f.Deleted, f.Value, f.More
 	r.Items = append(r.Items, f.Items...) // nil if there are none
+	if counts(op) {
+		r.Count = f.Count
+	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,11 +10,18 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 )
 
 // These types are the JSON forms of the parts of a transaction, for parsing and writing.
 type (
+	// txnForm is a transaction. ParseTxn and MarshalTxn convert its parts.
+	txnForm struct {
+		If   []kv.Cond `json:"if"`
+		Then []kv.Op   `json:"then"`
+		Else []kv.Op   `json:"else"`
+	}
 	// opForm is an operation. Exactly one field is set.
 	opForm struct {
 		Put    *putForm    `json:"put,omitzero"`
@@ -23,11 +31,15 @@ type (
 		Incr   *incrForm   `json:"incr,omitzero"`
 		Append *pairForm   `json:"append,omitzero"`
 		Touch  *touchForm  `json:"touch,omitzero"`
+		Txn    *txnForm    `json:"txn,omitzero"`
 	}
 	putForm struct {
 		pairForm
-		ContentType string `json:"content_type,omitzero"`
-		TTL         TTL    `json:"ttl,omitzero"`
+		ContentType string  `json:"content_type,omitzero"`
+		TTL         TTL     `json:"ttl,omitzero"`
+		Lease       LeaseID `json:"lease,omitzero"`
+		KeepValue   bool    `json:"keep_value,omitzero"`
+		KeepLease   bool    `json:"keep_lease,omitzero"`
 	}
 	incrForm struct {
 		keyForm
@@ -42,6 +54,18 @@ type (
 		Limit    *int `json:"limit,omitzero"`
 		Reverse  bool `json:"reverse,omitzero"`
 		KeysOnly bool `json:"keys_only,omitzero"`
+		queryForm
+	}
+	// queryForm is a kv.Query.
+	queryForm struct {
+		Revision          kv.Revision `json:"revision,omitzero"`
+		SortBy            sortTarget  `json:"sort,omitzero"`
+		MinModRevision    kv.Revision `json:"min_mod_revision,omitzero"`
+		MaxModRevision    kv.Revision `json:"max_mod_revision,omitzero"`
+		MinCreateRevision kv.Revision `json:"min_create_revision,omitzero"`
+		MaxCreateRevision kv.Revision `json:"max_create_revision,omitzero"`
+		Count             bool        `json:"count,omitzero"`
+		CountOnly         bool        `json:"count_only,omitzero"`
 	}
 	deleteForm struct {
 		keyForm
@@ -57,20 +81,51 @@ type (
 		EndBase64    blob `json:"end_base64,omitzero"`
 	}
 
-	// condForm is a condition. It has a key and exactly one comparison, such as {"mod_revision": {"eq": 5}}.
+	// condForm is a condition. It has a key or a range, and exactly one comparison, such as {"mod_revision": {"eq": 5}}.
 	condForm struct {
 		keyForm
-		ModRevision    map[string]uint64 `json:"mod_revision,omitzero"`
-		CreateRevision map[string]uint64 `json:"create_revision,omitzero"`
-		Version        map[string]uint64 `json:"version,omitzero"`
-		Value          map[string]text   `json:"value,omitzero"`
-		ValueBase64    map[string]blob   `json:"value_base64,omitzero"`
-		Exists         *bool             `json:"exists,omitzero"`
+		rangeForm
+		ModRevision    map[string]uint64  `json:"mod_revision,omitzero"`
+		CreateRevision map[string]uint64  `json:"create_revision,omitzero"`
+		Version        map[string]uint64  `json:"version,omitzero"`
+		Value          map[string]text    `json:"value,omitzero"`
+		ValueBase64    map[string]blob    `json:"value_base64,omitzero"`
+		Exists         *bool              `json:"exists,omitzero"`
+		Lease          map[string]LeaseID `json:"lease,omitzero"`
+		// Fence is short for a create revision that is equal to it.
+		Fence *uint64 `json:"fence,omitzero"`
 	}
 )
 
 // comparisons holds the JSON name of each comparison. The index is its kv.CondOp.
 var comparisons = []string{kv.CmpEqual: "eq", kv.CmpNotEqual: "ne", kv.CmpLess: "lt", kv.CmpGreater: "gt", kv.CmpLessEqual: "le", kv.CmpGreaterEqual: "ge"}
+
+// sortTarget is a kv.SortTarget. In JSON it is one of sortTargets.
+type sortTarget kv.SortTarget
+
+var sortTargets = []string{
+	kv.SortKey: "key", kv.SortVersion: "version", kv.SortCreateRevision: "create_revision", kv.SortModRevision: "mod_revision", kv.SortValue: "value",
+}
+
+var errSort = errors.New("a range is sorted by key, version, create_revision, mod_revision or value")
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (s *sortTarget) UnmarshalText(name []byte) error {
+	i := slices.Index(sortTargets, input.Word(string(name)))
+	if i < 0 {
+		return errSort
+	}
+	*s = sortTarget(i)
+	return nil
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (s sortTarget) MarshalText() ([]byte, error) {
+	if int(s) >= len(sortTargets) {
+		return nil, errSort
+	}
+	return []byte(sortTargets[s]), nil
+}
 
 // DefaultLimit is the maximum number of results of a range without a limit.
 const DefaultLimit = 1000
@@ -83,33 +138,46 @@ const partBytes = 512
 // memory for more conditions and operations. If grow fails, ParseTxn returns that error.
 func ParseTxn(body []byte, limits kv.ClusterSettings, grow func(bytes int64) error) (kv.Txn, error) {
 	parts := 0
-	count := func() error {
+	count := func(dec *jsontext.Decoder) error {
 		const atOnce = 64
+		if dec.StackDepth() > 3*kv.MaxTxnDepth { // each level has an operation, a transaction and a list
+			return badBody("has more than %d levels of transactions", kv.MaxTxnDepth)
+		}
 		parts++
 		if err := kv.CheckParts(parts); err != nil || parts%atOnce != 1 {
 			return err
 		}
 		return grow(atOnce * partBytes)
 	}
-	var t struct {
-		If   []kv.Cond `json:"if"`
-		Then []kv.Op   `json:"then"`
-		Else []kv.Op   `json:"else"`
+	checkOp := func(op *kv.Op) error {
+		if op.Kind == kv.OpTxn { // its parts were checked
+			return nil
+		}
+		return limits.CheckOp(op)
 	}
-	nulls := nullRule(body)
-	err := parse(body, &t, json.JoinUnmarshalers(nulls,
-		eachAs(count, nulls, (*condForm).cond, limits.CheckCond), eachAs(count, nulls, (*opForm).op, limits.CheckOp)))
-	return kv.Txn{If: t.If, Then: t.Then, Else: t.Else}, err
+	var t txnForm
+	err := parse(body, &t, json.JoinUnmarshalers(nullRule(body), eachAs(count, (*condForm).cond, limits.CheckCond), eachAs(count, (*opForm).op, checkOp)))
+	return t.txn(), err
+}
+
+func (f *txnForm) txn() kv.Txn { return kv.Txn{If: f.If, Then: f.Then, Else: f.Else} }
+
+// MarshalJSONTo implements json.MarshalerTo.
+func (f *txnForm) MarshalJSONTo(enc *jsontext.Encoder) error {
+	body, err := MarshalTxn(f.txn())
+	if err != nil {
+		return err
+	}
+	return enc.WriteValue(body)
 }
 
 // eachAs parses each T by parsing its JSON form F and converting it with value. It calls before first, and check last.
-func eachAs[T, F any](before func() error, nulls *json.Unmarshalers, value func(*F) (T, error), check func(*T) error) *json.Unmarshalers {
-	rules := json.WithUnmarshalers(nulls) // only the rule for null: F contains no T
+func eachAs[T, F any](before func(*jsontext.Decoder) error, value func(*F) (T, error), check func(*T) error) *json.Unmarshalers {
 	return json.UnmarshalFromFunc(func(dec *jsontext.Decoder, to *T) error {
 		var f F
-		err := before()
+		err := before(dec)
 		if err == nil {
-			err = json.UnmarshalDecode(dec, &f, rules)
+			err = json.UnmarshalDecode(dec, &f)
 		}
 		if err == nil {
 			*to, err = value(&f)
@@ -160,7 +228,16 @@ func newOpForm(op *kv.Op) (*opForm, error) {
 	key := newKeyForm(op.Key)
 	switch op.Kind {
 	case kv.OpPut:
-		return &opForm{Put: &putForm{newPairForm(op.Key, op.Value), op.ContentType, TTL(op.TTL)}}, nil
+		f := &putForm{newPairForm(op.Key, op.Value), op.ContentType, TTL(op.TTL), LeaseID(op.Lease), op.KeepValue, op.KeepLease}
+		if op.KeepValue && len(op.Value) == 0 {
+			f.Value = nil
+		}
+		return &opForm{Put: f}, nil
+	case kv.OpTxn:
+		if op.Txn == nil {
+			return nil, errors.New("an OpTxn needs its Txn")
+		}
+		return &opForm{Txn: &txnForm{op.Txn.If, op.Txn.Then, op.Txn.Else}}, nil
 	case kv.OpAppend:
 		return &opForm{Append: new(newPairForm(op.Key, op.Value))}, nil
 	case kv.OpTouch:
@@ -176,6 +253,9 @@ func newOpForm(op *kv.Op) (*opForm, error) {
 		if op.Limit != 0 {
 			f.Limit = &op.Limit
 		}
+		if q := op.Query; q != nil {
+			f.queryForm = queryForm{q.Revision, sortTarget(q.SortBy), q.MinModRevision, q.MaxModRevision, q.MinCreateRevision, q.MaxCreateRevision, q.Count, q.CountOnly}
+		}
 		return &opForm{Range: f}, nil
 	case kv.OpDeleteRange:
 		if op.Limit != 0 {
@@ -189,18 +269,19 @@ func newOpForm(op *kv.Op) (*opForm, error) {
 // op converts f to an operation.
 func (f *opForm) op() (op kv.Op, err error) {
 	given := 0
-	for _, set := range []bool{f.Put != nil, f.Get != nil, f.Range != nil, f.Delete != nil, f.Incr != nil, f.Append != nil, f.Touch != nil} {
+	for _, set := range []bool{f.Put != nil, f.Get != nil, f.Range != nil, f.Delete != nil, f.Incr != nil, f.Append != nil, f.Touch != nil, f.Txn != nil} {
 		if set {
 			given++
 		}
 	}
 	if given != 1 {
-		return op, errors.New("an operation is one of put, get, range, delete, incr, append and touch")
+		return op, errors.New("an operation is one of put, get, range, delete, incr, append, touch and txn")
 	}
 	switch {
 	case f.Put != nil:
-		op.Kind, op.ContentType, op.TTL = kv.OpPut, f.Put.ContentType, time.Duration(f.Put.TTL)
-		op.Key, op.Value, err = f.Put.pair()
+		return f.Put.op()
+	case f.Txn != nil:
+		op.Kind, op.Txn = kv.OpTxn, new(f.Txn.txn())
 	case f.Append != nil:
 		op.Kind = kv.OpAppend
 		op.Key, op.Value, err = f.Append.pair()
@@ -218,11 +299,7 @@ func (f *opForm) op() (op kv.Op, err error) {
 		}
 		op.Key, err = f.Touch.key()
 	case f.Range != nil:
-		if op.Limit = DefaultLimit; f.Range.Limit != nil {
-			op.Limit = *f.Range.Limit
-		}
-		op.Kind, op.Reverse, op.KeysOnly = kv.OpRange, f.Range.Reverse, f.Range.KeysOnly
-		op.Range, _, err = f.Range.bounds()
+		return f.Range.op()
 	default:
 		var ranged bool
 		op.Kind = kv.OpDeleteRange
@@ -236,6 +313,34 @@ func (f *opForm) op() (op kv.Op, err error) {
 			op.Key, err = f.Delete.key()
 		}
 	}
+	return op, err
+}
+
+func (f *putForm) op() (op kv.Op, err error) {
+	op = kv.Op{Kind: kv.OpPut, ContentType: f.ContentType, TTL: time.Duration(f.TTL), Lease: kv.LeaseID(f.Lease), KeepValue: f.KeepValue, KeepLease: f.KeepLease}
+	switch {
+	case !f.KeepValue:
+		op.Key, op.Value, err = f.pair()
+	case f.Value != nil || f.ValueBase64 != nil:
+		err = errors.New("a put has a value or keep_value, not both")
+	default:
+		op.Key, err = f.key()
+	}
+	return op, err
+}
+
+func (f *scanForm) op() (op kv.Op, err error) {
+	op = kv.Op{Kind: kv.OpRange, Limit: DefaultLimit, Reverse: f.Reverse, KeysOnly: f.KeysOnly}
+	if f.Limit != nil {
+		op.Limit = *f.Limit
+	}
+	if f.queryForm != (queryForm{}) {
+		op.Query = &kv.Query{
+			Revision: f.Revision, SortBy: kv.SortTarget(f.SortBy), Count: f.Count, CountOnly: f.CountOnly,
+			MinModRevision: f.MinModRevision, MaxModRevision: f.MaxModRevision, MinCreateRevision: f.MinCreateRevision, MaxCreateRevision: f.MaxCreateRevision,
+		}
+	}
+	op.Range, _, err = f.bounds()
 	return op, err
 }
 
@@ -302,10 +407,14 @@ func (f *rangeForm) bounds() (r kv.Range, given bool, err error) {
 
 func newCondForm(c *kv.Cond) (*condForm, error) {
 	f := &condForm{keyForm: newKeyForm(c.Key)}
+	if c.Range != nil {
+		f = &condForm{rangeForm: newRangeForm(*c.Range)}
+	}
 	if c.Op == 0 || int(c.Op) >= len(comparisons) {
 		return nil, fmt.Errorf("no such comparison: %d", c.Op)
 	}
-	number := map[string]uint64{comparisons[c.Op]: c.Number}
+	name := comparisons[c.Op]
+	number := map[string]uint64{name: c.Number}
 	switch c.Target {
 	case kv.CondModRevision:
 		f.ModRevision = number
@@ -313,19 +422,18 @@ func newCondForm(c *kv.Cond) (*condForm, error) {
 		f.CreateRevision = number
 	case kv.CondVersion:
 		f.Version = number
+	case kv.CondLease:
+		f.Lease = map[string]LeaseID{name: LeaseID(c.Number)}
 	case kv.CondExists:
 		exists := c.Number == 1
 		if f.Exists = &exists; c.Op != kv.CmpEqual || c.Number > 1 {
 			return nil, errors.New("existence is compared with CmpEqual, to 1 or 0")
 		}
 	case kv.CondValue:
-		if c.Op != kv.CmpEqual {
-			return nil, errors.New("a value is compared with CmpEqual")
-		}
 		if t, b := split(c.Value); t != nil {
-			f.Value = map[string]text{"eq": t}
+			f.Value = map[string]text{name: t}
 		} else {
-			f.ValueBase64 = map[string]blob{"eq": b}
+			f.ValueBase64 = map[string]blob{name: b}
 		}
 	default:
 		return nil, fmt.Errorf("no such target: %d", c.Target)
@@ -333,41 +441,64 @@ func newCondForm(c *kv.Cond) (*condForm, error) {
 	return f, nil
 }
 
-// cond converts f to a condition.
-func (f *condForm) cond() (c kv.Cond, err error) {
-	targets := 0
-	for target, number := range [...]map[string]uint64{kv.CondModRevision: f.ModRevision, kv.CondCreateRevision: f.CreateRevision, kv.CondVersion: f.Version} {
-		if number == nil {
-			continue
-		}
-		targets++
-		c.Target = kv.CondTarget(target)
-		for name, n := range number {
-			c.Op, c.Number = kv.CondOp(max(0, slices.Index(comparisons, name))), n
-		}
-		if c.Op == 0 || len(number) != 1 {
-			return c, errors.New("it takes one comparison: eq, ne, lt, gt, le or ge")
+// compared appends the condition that m describes, unless m is nil. Its Op is 0 unless m has exactly one known comparison.
+func compared[T any](list []kv.Cond, target kv.CondTarget, m map[string]T, operand func(T) kv.Cond) []kv.Cond {
+	if m == nil {
+		return list
+	}
+	var c kv.Cond
+	for name, v := range m {
+		if c = operand(v); len(m) == 1 {
+			c.Op = kv.CondOp(max(0, slices.Index(comparisons, name)))
 		}
 	}
+	c.Target = target
+	return append(list, c)
+}
+
+// comparison converts f to a condition without its key.
+func (f *condForm) comparison() (c kv.Cond, err error) {
+	number := func(n uint64) kv.Cond { return kv.Cond{Number: n} }
+	list := compared(nil, kv.CondModRevision, f.ModRevision, number)
+	list = compared(list, kv.CondCreateRevision, f.CreateRevision, number)
+	list = compared(list, kv.CondVersion, f.Version, number)
+	list = compared(list, kv.CondLease, f.Lease, func(id LeaseID) kv.Cond { return number(uint64(id)) })
+	list = compared(list, kv.CondValue, f.Value, func(v text) kv.Cond { return kv.Cond{Value: v} })
+	list = compared(list, kv.CondValue, f.ValueBase64, func(v blob) kv.Cond { return kv.Cond{Value: v} })
 	if f.Exists != nil {
-		targets++
-		if c.Target, c.Op = kv.CondExists, kv.CmpEqual; *f.Exists {
+		if c = (kv.Cond{Target: kv.CondExists, Op: kv.CmpEqual}); *f.Exists {
 			c.Number = 1
 		}
+		list = append(list, c)
 	}
-	if f.Value != nil || f.ValueBase64 != nil {
-		targets++
-		c.Target, c.Op = kv.CondValue, kv.CmpEqual
-		if c.Value, err = join(f.Value["eq"], f.ValueBase64["eq"]); err != nil {
-			return c, err
-		}
-		if c.Value == nil || len(f.Value)+len(f.ValueBase64) != 1 {
-			return c, errors.New(`a value is compared with "eq" only`)
-		}
+	if f.Fence != nil {
+		list = append(list, kv.Claim{Fence: kv.Revision(*f.Fence)}.Held())
 	}
-	if targets != 1 {
-		return c, errors.New("a condition compares one thing: mod_revision, create_revision, version, value or exists; give several conditions for several")
+	switch {
+	case f.Value != nil && f.ValueBase64 != nil:
+		return c, errTwice
+	case len(list) != 1:
+		return c, errors.New("a condition compares one thing: mod_revision, create_revision, version, value, lease, fence or exists; give several conditions for several")
+	case list[0].Op == 0:
+		return c, errors.New("it takes one comparison: eq, ne, lt, gt, le or ge")
+	case f.Fence != nil && *f.Fence == 0: // the condition would hold for a lock that is not held
+		return c, errors.New("a fence is not 0; copy it from the response that granted the lock")
 	}
-	c.Key, err = f.key()
+	return list[0], nil
+}
+
+// cond converts f to a condition.
+func (f *condForm) cond() (kv.Cond, error) {
+	c, badComparison := f.comparison()
+	r, ranged, err := f.bounds()
+	switch err = cmp.Or(badComparison, err); {
+	case err != nil:
+	case !ranged:
+		c.Key, err = f.key()
+	case f.Key != nil || f.KeyBase64 != nil:
+		err = errors.New("a condition takes either a key or a range: a prefix, or start and end")
+	default:
+		c.Range = &r
+	}
 	return c, err
 }

@@ -1,0 +1,239 @@
+package locks
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/kv"
+)
+
+// Forever is the Wait of a request that only its context ends.
+const Forever = time.Duration(math.MaxInt64)
+
+// Request asks for a lock, or campaigns in an election.
+type Request struct {
+	Name  string
+	Lease kv.LeaseID
+	// Value is the value of a candidate.
+	Value []byte
+	// Limit is the number of holders that the request accepts, itself included. 0 means 1.
+	Limit int
+	// Wait bounds the time in the queue. With 0 the request only tries.
+	Wait time.Duration
+}
+
+// Acquire blocks until the lease holds the lock. ctx ends when the client is gone. While it waits, the call counts as a watch.
+//
+// A request whose lease is in the queue already takes over that place. A request that fails leaves the queue, unless the error
+// asks for a retry on another node, a later request has taken over, or another request may have been granted the lock.
+// The reasons of its errors are kv.ReasonLockHeld, kv.ReasonNoLease, and kv.ReasonNotHolder if the claim was deleted.
+func Acquire(ctx context.Context, s gate.Session, r Request) (kv.Claim, error) {
+	r.Limit = cmp.Or(r.Limit, 1)
+	w := &waiter{Request: r, s: s, claim: kv.Claim{Key: Key(r.Name, r.Lease), Lease: r.Lease, Value: r.Value}}
+	if r.Lease == 0 {
+		return kv.Claim{}, kv.NoLease(0)
+	}
+	if r.Wait == 0 { // a try that fails writes nothing, and does not disturb a request of its lease that waits
+		q, err := Read(ctx, s, r.Name)
+		if err != nil {
+			return kv.Claim{}, err
+		}
+		if index(q.Holders, w.claim) < 0 && (len(q.Waiters) > 0 || len(q.Holders) >= r.Limit) {
+			return kv.Claim{}, w.unlessEnded(ctx, w.errHeld())
+		}
+	}
+	// Writes outlast the client. Otherwise it would be unknown whether there is a claim to remove.
+	lasting := context.WithoutCancel(ctx)
+	if err := w.join(lasting); err != nil {
+		return kv.Claim{}, err
+	}
+	err := w.wait(ctx)
+	if ctx.Err() != nil {
+		err = cmp.Or(s.Stopping(), ctx.Err())
+	}
+	switch {
+	case err == nil:
+		return w.claim, nil
+	case errors.Is(err, kv.ErrNotReady) || errors.Is(err, kv.ErrNoLeader):
+		return kv.Claim{}, err
+	case kv.AsError(err).Reason == kv.ReasonNotHolder:
+		return kv.Claim{}, w.unlessEnded(ctx, err)
+	}
+	switch held, failed := w.leave(lasting); {
+	case failed != nil:
+		return kv.Claim{}, failed
+	case held:
+		return w.claim, nil
+	}
+	return kv.Claim{}, err
+}
+
+// waiter is a request in the queue.
+type waiter struct {
+	Request
+	s     gate.Session
+	claim kv.Claim
+	// stamp is the mod revision that the request gave its key. Each request writes the key before it can be granted the lock,
+	// so an unchanged stamp proves that no later request relies on the claim.
+	stamp kv.Revision
+}
+
+// join creates the claim, or takes it over.
+func (w *waiter) join(ctx context.Context) error {
+	put := kv.Op{Kind: kv.OpPut, Key: w.claim.Key, Value: w.Value, Lease: w.Lease}
+	if w.Limit > 1 {
+		put.ContentType = semaphoreType + strconv.Itoa(w.Limit)
+	}
+	for {
+		res, err := w.s.Txn(ctx, kv.Txn{If: []kv.Cond{w.claim.Held()}, Then: []kv.Op{put}})
+		if err != nil || res.Succeeded {
+			w.stamp, w.claim.Fence = res.Revision, cmp.Or(w.claim.Fence, res.Revision)
+			return err
+		}
+		switch it, err := get(ctx, w.s, put.Key, 0); {
+		case err != nil:
+			return err
+		case it.CreateRevision != 0 && limitOf(&it) != w.Limit: // a lower limit could turn a holder into a waiter
+			return kv.NotApplied(kv.CodeConflict, "lease %s has claimed this lock with the limit %d, not %d; release it first", w.Lease, limitOf(&it), w.Limit)
+		default:
+			w.claim.Fence = it.CreateRevision
+		}
+	}
+}
+
+// get returns a key at rev, or the zero item if it is absent.
+func get(ctx context.Context, s gate.Session, key string, rev kv.Revision) (it kv.Item, err error) {
+	err = s.Step(func(s gate.Session) error {
+		it, err = s.Get(ctx, key, kv.ReadOptions{Revision: rev})
+		return err
+	})
+	if errors.Is(err, kv.ErrNotFound) {
+		return kv.Item{}, nil
+	}
+	return it, err
+}
+
+// look reads the queue. It returns no blockers if the claim holds the lock.
+func (w *waiter) look(ctx context.Context) (blockers []kv.Claim, rev kv.Revision, err error) {
+	q, err := Read(ctx, w.s, w.Name)
+	if err != nil || index(q.Holders, w.claim) >= 0 {
+		return nil, q.Revision, err
+	}
+	i := index(q.Waiters, w.claim)
+	if i < 0 {
+		return nil, 0, errLost()
+	}
+	return q.blockers(i, w.Limit), q.Revision, nil
+}
+
+// wait blocks until the claim holds the lock. It watches only its own key and its blockers, so a release wakes the next
+// waiter, not all of them.
+func (w *waiter) wait(ctx context.Context) error {
+	blockers, rev, err := w.look(ctx)
+	if err != nil || len(blockers) == 0 {
+		return err
+	}
+	if w.Wait == 0 {
+		return w.errHeld()
+	}
+	mine := []kv.Claim{w.claim}
+	own, life, err := w.s.Watch(ctx, watchOf(mine, rev))
+	if err != nil {
+		return err
+	}
+	defer own.Close()
+	life, end := context.WithCancelCause(life)
+	defer context.AfterFunc(ctx, func() { end(nil) })()
+	defer time.AfterFunc(w.Wait, func() { end(w.errHeld()) }).Stop()
+	done := make(chan struct{})
+	defer func() { end(nil); <-done }()
+	go func() {
+		defer close(done)
+		end(cmp.Or(awaitDelete(life, own, mine), errLost()))
+	}()
+	for err == nil && len(blockers) > 0 {
+		err = w.s.Step(func(s gate.Session) error {
+			ahead, err := s.SecondWatch(life, watchOf(blockers, rev))
+			if err != nil {
+				return err
+			}
+			defer ahead.Close()
+			return awaitDelete(life, ahead, blockers)
+		})
+		if err == nil || errors.Is(err, kv.ErrCompacted) {
+			blockers, rev, err = w.look(life)
+		}
+	}
+	if err == nil {
+		return nil
+	}
+	return cmp.Or(w.s.Stopping(), context.Cause(life), err)
+}
+
+// watchOf returns the smallest watch of the changes of claims after rev.
+func watchOf(claims []kv.Claim, rev kv.Revision) kv.Watch {
+	byKey := func(a, b kv.Claim) int { return cmp.Compare(a.Key, b.Key) }
+	return kv.Watch{Range: kv.Range{Start: slices.MinFunc(claims, byKey).Key, End: slices.MaxFunc(claims, byKey).Key + "\x00"}, From: rev + 1}
+}
+
+// awaitDelete blocks until one of the claims is deleted, or replaced by a restore.
+func awaitDelete(ctx context.Context, w kv.Watcher, claims []kv.Claim) error {
+	deletes := func(e *kv.Event) bool { return e.Type != kv.EventPut && index(claims, kv.Claim{Key: e.Item.Key}) >= 0 }
+	for {
+		if b, err := w.Next(ctx); err != nil || b.Restored || slices.ContainsFunc(b.Events, deletes) {
+			return err
+		}
+	}
+}
+
+// leave deletes the claim unless another request relies on it. It reports whether the claim stays because it holds the lock.
+func (w *waiter) leave(ctx context.Context) (held bool, err error) {
+	for {
+		t := kv.Txn{
+			If:   []kv.Cond{{Key: w.claim.Key, Target: kv.CondModRevision, Op: kv.CmpEqual, Number: uint64(w.stamp)}},
+			Then: []kv.Op{{Kind: kv.OpDelete, Key: w.claim.Key}},
+		}
+		if w.stamp != w.claim.Fence { // an earlier request may be granted the lock, but not while the blockers exist
+			blockers, _, err := w.look(ctx)
+			if err != nil || len(blockers) == 0 {
+				return err == nil, err
+			}
+			for _, b := range blockers {
+				t.If = append(t.If, b.Held())
+			}
+		}
+		var res kv.TxnResult
+		err = w.s.Step(func(s gate.Session) error {
+			res, err = s.Txn(ctx, t)
+			return err
+		})
+		if err != nil || res.Succeeded {
+			return false, err
+		}
+		if it, err := get(ctx, w.s, w.claim.Key, 0); err != nil || it.ModRevision != w.stamp {
+			return false, err
+		}
+	}
+}
+
+// unlessEnded returns err, unless the lease can't be used.
+func (w *waiter) unlessEnded(ctx context.Context, err error) error {
+	return cmp.Or(w.s.Step(func(s gate.Session) error {
+		_, err := s.Lease(ctx, w.Lease, false)
+		return err
+	}), err)
+}
+
+func (w *waiter) errHeld() error {
+	return failure(kv.CodeConflict, kv.ReasonLockHeld, "%+.64q is held by another lease, and was not free within %s; retry, or wait longer", w.Name, kv.FormatDuration(w.Wait))
+}
+
+func errLost() error {
+	return failure(kv.CodeConflict, kv.ReasonNotHolder, "the lease has lost its place in the queue: its key was released or deleted during the wait")
+}

@@ -99,7 +99,7 @@ type Watcher interface {
 
 // Positioner is a Watcher that tells its position without being woken.
 type Positioner interface {
-	// Position returns the store's newest revision. While Next waits for changes, it also returns the revision up to which
-	// earlier calls of Next have returned all events; otherwise that is 0. Any goroutine may call it.
-	Position() (received, newest Revision)
+	// Position returns, while Next waits for changes, the revision up to which earlier calls of Next have returned all
+	// events. At other times it returns 0. Any goroutine may call it.
+	Position() Revision
 }

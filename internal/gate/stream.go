@@ -156,10 +156,10 @@ func (m meteredWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 	return b, m.c.Sending(n)
 }
 
-// Position implements kv.Positioner. It returns zeros if the backend's watcher has no position.
-func (m meteredWatcher) Position() (received, newest kv.Revision) {
+// Position implements kv.Positioner. It returns 0 if the backend's watcher has no position.
+func (m meteredWatcher) Position() kv.Revision {
 	if p, ok := m.Watcher.(kv.Positioner); ok {
 		return p.Position()
 	}
-	return 0, 0
+	return 0
 }

@@ -168,8 +168,8 @@ func TestPositionNeverPassesAnEvent(t *testing.T) {
 		for i, want := range []kv.Revision{2, 0, 0} {
 			s.put("bab"[i : i+1])
 			synctest.Wait()
-			if received, newest := w.Position(); received != want || newest != kv.Revision(i+2) {
-				t.Errorf("at revision %d: received %d of %d, want %d", i+2, received, newest, want)
+			if got := w.Position(); got != want {
+				t.Errorf("at revision %d: position %d, want %d", i+2, got, want)
 			}
 		}
 	})

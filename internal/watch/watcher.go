@@ -238,14 +238,14 @@ func (w *Watcher) progressLocked() kv.Revision {
 }
 
 // Position implements kv.Positioner.
-func (w *Watcher) Position() (received, newest kv.Revision) {
+func (w *Watcher) Position() kv.Revision {
 	h := w.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if w.idle {
-		received = w.progressLocked()
+		return w.progressLocked()
 	}
-	return received, h.newest
+	return 0
 }
 
 func (w *Watcher) moveTo(next kv.Revision) {

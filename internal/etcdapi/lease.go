@@ -1,0 +1,155 @@
+package etcdapi
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// minLeaseSeconds is etcd's shortest time to live. A shorter one is raised to it.
+	minLeaseSeconds = 2
+	// maxRenewals bounds the renewals in flight of one stream. Those that overlap share a round trip to the leader.
+	maxRenewals = 256
+	// leaseBytes is the memory of a lease in the response of LeaseLeases.
+	leaseBytes = 80
+)
+
+// leaseService implements the Lease service.
+type leaseService struct {
+	pb.UnimplementedLeaseServer
+	s *Server
+}
+
+func seconds(d time.Duration) int64 { return int64(d / time.Second) }
+
+func isNoLease(err error) bool { return err != nil && kv.AsError(err).Reason == kv.ReasonNoLease }
+
+// LeaseGrant creates a lease.
+func (ls leaseService) LeaseGrant(ctx context.Context, req *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
+	if req.GetTTL() > seconds(kv.MaxLeaseTTL) {
+		return nil, rpctypes.ErrGRPCLeaseTTLTooLarge
+	}
+	c := callOf(ctx)
+	l, err := c.Session.Grant(ctx, kv.LeaseID(req.GetID()), time.Duration(max(req.GetTTL(), minLeaseSeconds))*time.Second, kv.Idempotency{})
+	if err != nil {
+		return nil, err
+	}
+	return &pb.LeaseGrantResponse{Header: ls.s.header(c.Revision), ID: int64(l.ID), TTL: seconds(l.TTL)}, nil
+}
+
+// LeaseRevoke ends a lease and deletes its keys.
+func (ls leaseService) LeaseRevoke(ctx context.Context, req *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
+	c := callOf(ctx)
+	if err := c.Session.Revoke(ctx, kv.LeaseID(req.GetID()), kv.Idempotency{}); err != nil {
+		return nil, err
+	}
+	return &pb.LeaseRevokeResponse{Header: ls.s.header(c.Revision)}, nil
+}
+
+// LeaseTimeToLive describes a lease. An unknown one has the TTL -1.
+func (ls leaseService) LeaseTimeToLive(ctx context.Context, req *pb.LeaseTimeToLiveRequest) (*pb.LeaseTimeToLiveResponse, error) {
+	c := callOf(ctx)
+	l, err := c.Session.Lease(ctx, kv.LeaseID(req.GetID()), req.GetKeys())
+	resp := &pb.LeaseTimeToLiveResponse{Header: ls.s.header(c.Revision), ID: req.GetID(), TTL: -1}
+	if isNoLease(err) {
+		return resp, nil
+	} else if err != nil {
+		return nil, err
+	}
+	resp.TTL, resp.GrantedTTL = seconds(l.Remaining), seconds(l.TTL)
+	for _, key := range l.Keys {
+		resp.Keys = append(resp.Keys, []byte(key))
+	}
+	return resp, nil
+}
+
+// LeaseLeases lists the caller's leases.
+func (ls leaseService) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb.LeaseLeasesResponse, error) {
+	c, resp := callOf(ctx), &pb.LeaseLeasesResponse{}
+	for after := kv.LeaseID(0); ; {
+		page, more, err := c.Session.Leases(ctx, after, kv.MaxRangeLimit)
+		if err == nil {
+			err = c.Hold.Keep(int64(len(page)) * leaseBytes)
+		}
+		if err != nil {
+			return nil, err
+		}
+		for i := range page {
+			after = page[i].ID
+			resp.Leases = append(resp.Leases, &pb.LeaseStatus{ID: int64(after)})
+		}
+		if !more {
+			resp.Header = ls.s.header(c.Revision)
+			return resp, nil
+		}
+	}
+}
+
+// LeaseKeepAlive renews leases concurrently, and responds in the order of the requests. The TTL 0 makes a client give up its
+// lease, so it is sent only for a lease that has ended. Any other failure ends the stream.
+func (ls leaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
+	ctx, fail := context.WithCancelCause(stream.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer fail(nil)
+	type renewal struct {
+		resp *pb.LeaseKeepAliveResponse
+		err  error
+	}
+	requests := receive(ctx, stream.Recv, fail)
+	var queue []chan renewal
+	for requests != nil || len(queue) > 0 {
+		var first <-chan renewal
+		if len(queue) > 0 {
+			first = queue[0]
+		}
+		more := requests
+		if len(queue) >= maxRenewals {
+			more = nil
+		}
+		select {
+		case <-ctx.Done():
+			return ls.s.interruption(ctx, context.Cause(ctx))
+		case req, open := <-more:
+			if !open {
+				requests = nil
+				continue
+			}
+			done := make(chan renewal, 1)
+			queue = append(queue, done)
+			running.Go(func() {
+				resp, err := ls.renew(ctx, req.GetID())
+				done <- renewal{resp, err}
+			})
+		case r := <-first:
+			if queue = queue[1:]; r.err == nil {
+				r.err = stream.Send(r.resp)
+			}
+			if r.err != nil {
+				return ls.s.interruption(ctx, r.err)
+			}
+		}
+	}
+	return nil
+}
+
+func (ls leaseService) renew(ctx context.Context, id int64) (*pb.LeaseKeepAliveResponse, error) {
+	c, err := ls.s.begin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.End()
+	l, err := c.Session.Renew(ctx, kv.LeaseID(id))
+	resp := &pb.LeaseKeepAliveResponse{Header: ls.s.header(c.Revision), ID: id}
+	if isNoLease(err) {
+		return resp, nil
+	}
+	resp.TTL = seconds(l.TTL)
+	return resp, err
+}

@@ -1,0 +1,305 @@
+package etcdapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// noWatch is the watch id of a rejected creation, and of a progress mark for all watches of a stream.
+	noWatch = -1
+	// maxRevisionBytes bounds the events of one revision, which a watch collects before it sends any.
+	maxRevisionBytes = 256 << 20
+	// eventBytes is the memory of an event besides its keys and values.
+	eventBytes = 256
+)
+
+// watchService implements the Watch service.
+type watchService struct {
+	pb.UnimplementedWatchServer
+	s       *Server
+	streams atomic.Uint64
+}
+
+// watchStream is one stream of watches. The handler's goroutine serves its requests, and each watch has a goroutine that
+// reads its events. So a watch that reads old revisions from disk delays no other.
+type watchStream struct {
+	*watchSender
+	number   uint64
+	nextID   int64
+	caughtUp bool // a watch of this stream has asked the leader for the cluster's revision
+	running  sync.WaitGroup
+}
+
+// watch is one watch of a stream.
+type watch struct {
+	*pb.WatchCreateRequest
+	kv.Watcher
+	call   call
+	id     int64
+	from   kv.Revision // of its first event, at the earliest
+	cancel context.CancelFunc
+
+	// All events up to revision sent were sent. Both fields are guarded by watchSender.mu.
+	sent  kv.Revision
+	ended bool
+}
+
+// Watch serves a stream. Its watches go on after the client has closed its side.
+func (ws *watchService) Watch(stream pb.Watch_WatchServer) error {
+	ctx, fail := context.WithCancelCause(stream.Context())
+	st := &watchStream{watchSender: newWatchSender(ws.s, stream, fail), number: ws.streams.Add(1)}
+	defer st.running.Wait()
+	defer fail(nil)
+	requests, asked := receive(ctx, stream.Recv, fail), make(chan struct{}, 1)
+	st.running.Go(func() { st.serveProgress(ctx, asked) })
+	for {
+		select {
+		case <-ctx.Done():
+			return ws.s.interruption(ctx, context.Cause(ctx))
+		case req, open := <-requests:
+			switch {
+			case !open:
+				requests = nil
+			case req.GetCreateRequest() != nil:
+				st.create(ctx, req.GetCreateRequest())
+			case req.GetCancelRequest() != nil:
+				st.cancel(req.GetCancelRequest().GetWatchId())
+			case req.GetProgressRequest() != nil && len(asked) == 0: // one mark answers all requests that wait
+				asked <- struct{}{}
+			}
+		}
+	}
+}
+
+// receive passes on the requests of a stream until ctx ends. It closes the channel when the client closes its side, and
+// passes any other error to fail.
+func receive[T any](ctx context.Context, recv func() (*T, error), fail context.CancelCauseFunc) <-chan *T {
+	requests := make(chan *T)
+	go func() { // recv may block until the handler has returned
+		req, err := recv()
+		for ; err == nil; req, err = recv() {
+			select {
+			case requests <- req:
+			case <-ctx.Done():
+				return
+			}
+		}
+		if errors.Is(err, io.EOF) {
+			close(requests)
+		} else {
+			fail(err)
+		}
+	}()
+	return requests
+}
+
+// interruption returns the error that ends a stream of watches or renewals. Trouble on this node is Unavailable, after which
+// clients resume on another node. They give up after etcd's "no leader", so only those that asked for that error get it.
+func (s *Server) interruption(ctx context.Context, err error) error {
+	e, ok := errors.AsType[*kv.Error](cmp.Or(s.gate.Stopping(), err))
+	switch {
+	case !ok || e.Code == kv.CodeUnauthenticated || e.Code == kv.CodeForbidden:
+		return err
+	case e.Code == kv.CodeNoLeader && slices.Contains(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey), rpctypes.MetadataHasLeader):
+		return rpctypes.ErrGRPCNoLeader
+	}
+	return status.Error(codes.Unavailable, "sett: "+e.Msg)
+}
+
+// create responds to a creation, and starts the watch unless it is rejected.
+func (st *watchStream) create(ctx context.Context, req *pb.WatchCreateRequest) {
+	q, reason := st.parse(req)
+	if reason != "" {
+		st.reject(reason)
+		return
+	}
+	w := &watch{WatchCreateRequest: req, id: req.GetWatchId()}
+	ctx, w.cancel = context.WithCancel(ctx)
+	life, err := w.open(ctx, st.s, q)
+	if err != nil {
+		w.cancel()
+		switch kv.AsError(err).Code {
+		case kv.CodeCompacted: // etcd creates such a watch, and then cancels it
+		case kv.CodeUnauthenticated, kv.CodeForbidden, kv.CodeInvalidArgument:
+			st.reject(etcdError(err).Error())
+			return
+		case kv.CodeOverloaded:
+			st.reject("sett: " + kv.AsError(err).Msg)
+			return
+		default:
+			st.fail(err)
+			return
+		}
+	}
+	if w.id == 0 {
+		for st.find(st.nextID) != nil {
+			st.nextID++
+		}
+		w.id = st.nextID
+		st.nextID++
+	}
+	if err != nil {
+		st.respond(&pb.WatchResponse{Header: st.s.header(0), WatchId: w.id, Created: true})
+		st.respond(st.cancellation(w.id, err))
+		return
+	}
+	st.caughtUp, w.from = true, cmp.Or(q.From, w.Revision()+1)
+	st.add(w)
+	st.running.Go(func() {
+		defer w.call.End()
+		defer w.Close()
+		defer w.cancel()
+		switch err := st.follow(life, w); kv.AsError(err).Code {
+		case kv.CodeCompacted, kv.CodeForbidden, kv.CodeTooLarge:
+			st.remove(w, st.cancellation(w.id, err))
+		default:
+			if ctx.Err() == nil {
+				st.fail(err)
+			}
+		}
+	})
+}
+
+// parse converts a creation, or returns the reason to reject it.
+func (st *watchStream) parse(req *pb.WatchCreateRequest) (q kv.Watch, reason string) {
+	q = kv.Watch{From: kv.Revision(req.GetStartRevision()), Previous: req.GetPrevKv(), Future: true, OptionalPrevious: true, Stream: st.number}
+	key := req.GetKey()
+	if len(key) == 0 {
+		key = []byte{0}
+	}
+	q.Range, _ = keyRange(key, req.GetRangeEnd())
+	if req.GetProgressNotify() {
+		q.Progress = st.s.cfg.ProgressInterval
+	}
+	if st.caughtUp { // clients create one watch after the other, so their questions to the leader could share no round
+		q.MinRevision = kv.Revision(st.s.answered.Load())
+	}
+	switch id := req.GetWatchId(); {
+	case req.GetStartRevision() < 0:
+		reason = rpctypes.ErrCompacted.Error()
+	case q.Range.Empty():
+		reason = "mvcc: watcher range is empty"
+	case id == noWatch:
+		reason = "sett: the watch id -1 stands for all watches; choose another one"
+	case id != 0 && st.find(id) != nil:
+		reason = "mvcc: duplicate watch ID provided on the WatchStream"
+	}
+	return q, reason
+}
+
+// open begins the watch's call and its watcher. life is the context for Next.
+func (w *watch) open(ctx context.Context, s *Server, q kv.Watch) (life context.Context, err error) {
+	if w.call, err = s.begin(ctx); err != nil {
+		return nil, err
+	}
+	if w.Watcher, life, err = w.call.Session.Watch(ctx, q); err != nil {
+		w.call.End()
+	}
+	return life, err
+}
+
+func (st *watchStream) reject(reason string) {
+	st.respond(&pb.WatchResponse{Header: st.s.header(0), WatchId: noWatch, Created: true, Canceled: true, CancelReason: reason})
+}
+
+// cancel ends a watch at the client's request. As in etcd, an unknown id gets no response.
+func (st *watchStream) cancel(id int64) {
+	if w := st.find(id); w != nil {
+		st.remove(w, &pb.WatchResponse{Header: st.s.header(0), WatchId: id, Canceled: true})
+		w.cancel()
+	}
+}
+
+// cancellation returns the last response of a watch that has failed.
+func (st *watchStream) cancellation(id int64, err error) *pb.WatchResponse {
+	resp := &pb.WatchResponse{Header: st.s.header(0), WatchId: id, Canceled: true}
+	if e := kv.AsError(err); e.Code == kv.CodeCompacted {
+		resp.CompactRevision = int64(e.OldestRevision)
+	} else {
+		resp.CancelReason = etcdError(err).Error()
+	}
+	resp.Header.Revision = 0 // clients take a revision for progress
+	return resp
+}
+
+// follow sends the events of w until an error ends it.
+func (st *watchStream) follow(ctx context.Context, w *watch) error {
+	for last := time.Now(); ; w.call.Hold.Release() {
+		b, err := w.nextRevisions(ctx)
+		if err != nil {
+			return err
+		}
+		if b.Restored {
+			if b.Revision < w.from {
+				continue
+			}
+			// The restore's own revision has no events, so a client that resumes must begin after it.
+			return &kv.Error{Code: kv.CodeCompacted, OldestRevision: max(b.Revision, w.from+1)}
+		}
+		// A watch whose events are all filtered out reports its progress too.
+		due := len(b.Events) == 0 || w.GetProgressNotify() && time.Since(last) >= st.s.cfg.ProgressInterval
+		if b.Events = slices.DeleteFunc(b.Events, w.filters); due || len(b.Events) > 0 {
+			last = time.Now()
+		}
+		st.deliver(w, b, due)
+	}
+}
+
+// nextRevisions is Next for whole revisions. A watch that accepts fragments needs them too, because clients expect no
+// other response between two fragments. The joined parts stay admitted until the caller releases the call's Hold.
+func (w *watch) nextRevisions(ctx context.Context) (kv.WatchBatch, error) {
+	var joined []*kv.Event
+	for total := 0; ; {
+		b, err := w.Next(ctx)
+		if err != nil || !b.Partial {
+			if joined != nil {
+				b.Events = append(joined, b.Events...)
+			}
+			return b, err
+		}
+		n := 0
+		for _, e := range b.Events {
+			n += w.sizeOf(e)
+		}
+		if total += n; total > maxRevisionBytes {
+			return b, kv.Errorf(kv.CodeTooLarge, "the events of revision %d exceed %d MiB; watch fewer keys, or without prev_kv", b.Revision+1, maxRevisionBytes>>20)
+		}
+		w.call.Hold.Drop()
+		if err := w.call.Hold.Keep(int64(n)); err != nil {
+			return b, err
+		}
+		joined = append(joined, b.Events...)
+	}
+}
+
+// filters reports whether the client has asked not to get e.
+func (w *watch) filters(e *kv.Event) bool {
+	if e.Type == kv.EventPut {
+		return slices.Contains(w.GetFilters(), pb.WatchCreateRequest_NOPUT)
+	}
+	return slices.Contains(w.GetFilters(), pb.WatchCreateRequest_NODELETE)
+}
+
+// sizeOf returns the memory of an event, which is more than its size in a response.
+func (w *watch) sizeOf(e *kv.Event) int {
+	n := eventBytes + len(e.Item.Key) + len(e.Item.Value)
+	if w.GetPrevKv() && e.Previous != nil {
+		n += len(e.Previous.Key) + len(e.Previous.Value)
+	}
+	return n
+}

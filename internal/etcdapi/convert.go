@@ -45,6 +45,9 @@ func (s *Server) header(rev kv.Revision) *pb.ResponseHeader {
 	if rev == 0 {
 		rev = s.cfg.Store.Revision()
 	}
+	for old := s.answered.Load(); old < uint64(rev) && !s.answered.CompareAndSwap(old, uint64(rev)); {
+		old = s.answered.Load()
+	}
 	return &pb.ResponseHeader{ClusterId: numberOf(s.cfg.ClusterID()), MemberId: s.memberID, Revision: int64(rev), RaftTerm: s.cfg.Term()}
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"log/slog"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -49,6 +50,8 @@ type Server struct {
 	memberID uint64
 	grpc     *grpc.Server
 	paths    map[string]*method // of the JSON gateway
+	// answered is the newest revision in any response. A follower may not have applied it yet.
+	answered atomic.Uint64
 }
 
 // New creates a server and opens nothing.

@@ -3,6 +3,7 @@ package etcdapi
 import (
 	"strings"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
@@ -14,6 +15,8 @@ import (
 // register registers all services.
 func (s *Server) register(r grpc.ServiceRegistrar) {
 	healthpb.RegisterHealthServer(r, health.NewServer())
+	pb.RegisterWatchServer(r, &watchService{s: s})
+	pb.RegisterLeaseServer(r, leaseService{s: s})
 }
 
 // method is a method of a service.

@@ -286,7 +286,7 @@ func TestPlainBadgerLoadsTheBody(t *testing.T) {
 		}
 		for _, e := range list {
 			if delete(want, e.Item.Key); !e.Deleted {
-				want[e.Item.Key] = string(appendItem(nil, &e.Item))
+				want[e.Item.Key] = string(appendAttributes(nil, &e)) + string(e.Item.Value)
 			}
 		}
 		// The header's length is at byte 12, and a checksum follows the header. The end marker and the end record have 61 bytes.

@@ -44,18 +44,31 @@ func decodeHeader(b []byte) (kv.BackupHeader, error) {
 }
 
 // A record's value has these fields: entry version u8, flags u8, ModRevision minus CreateRevision, the key's version, the
-// expiry in milliseconds (if flagExpires), the length-prefixed content type (if flagContentType), and the user's value.
-// Numbers are varints.
+// expiry in milliseconds (if flagExpires), the length-prefixed content type (if flagContentType), the lease's id, time to
+// live in milliseconds and length-prefixed owner (if flagLease), and the user's value. Numbers are varints.
 const (
 	entryVersion = 1
 
 	flagExpires     = 1
 	flagContentType = 2
-	entryFlags      = flagExpires | flagContentType
+	flagLease       = 4
+	// flagNoKey marks a lease without keys. Its record has the key noKey, may stand anywhere, and lacks all other fields.
+	flagNoKey  = 8
+	entryFlags = flagExpires | flagContentType | flagLease | flagNoKey
+
+	noKey = "lease"
 )
 
-func appendItem(b []byte, it *kv.Item) []byte {
+// appendAttributes appends all fields of a record's value before the user's value.
+func appendAttributes(b []byte, e *kv.BackupEntry) []byte {
+	it := &e.Item
+	if it.Key == "" {
+		return appendLease(append(b, entryVersion, flagLease|flagNoKey), e)
+	}
 	var flags byte
+	if it.Lease != 0 {
+		flags |= flagLease
+	}
 	if !it.ExpiresAt.IsZero() {
 		flags |= flagExpires
 	}
@@ -70,18 +83,39 @@ func appendItem(b []byte, it *kv.Item) []byte {
 	if flags&flagContentType != 0 {
 		b = appendString(b, it.ContentType)
 	}
-	return append(b, it.Value...)
+	if flags&flagLease != 0 {
+		b = appendLease(b, e)
+	}
+	return b
 }
 
-// decodeItem decodes b into it, whose Key and ModRevision must be set. it.Value points into b.
-func decodeItem(it *kv.Item, b []byte) error {
-	d := framing.Decoder{Rest: b}
+func appendLease(b []byte, e *kv.BackupEntry) []byte {
+	b = binary.AppendUvarint(b, uint64(e.Item.Lease))
+	return appendString(binary.AppendUvarint(b, uint64(e.LeaseTTL.Milliseconds())), e.LeaseOwner)
+}
+
+func decodeLease(e *kv.BackupEntry, d *framing.Decoder) {
+	id, ms := d.Uvarint(), d.Uvarint()
+	e.Item.Lease, e.LeaseTTL, e.LeaseOwner = kv.LeaseID(id), time.Duration(ms)*time.Millisecond, string(d.Bytes())
+	d.Bad = d.Bad || id == 0 || ms > uint64(kv.MaxLeaseTTL.Milliseconds()) || e.LeaseTTL < kv.MinLeaseTTL
+}
+
+// decodeEntry decodes b into e, whose Key and ModRevision must be set. The item's value points into b.
+func decodeEntry(e *kv.BackupEntry, b []byte) error {
+	it, d := &e.Item, framing.Decoder{Rest: b}
 	version, flags := d.Byte(), d.Byte()
 	if !d.Bad && (version != entryVersion || flags&^entryFlags != 0) {
 		return &kv.Error{
 			Code: kv.CodeInvalidArgument, Err: kv.ErrUnknownVersion,
 			Msg: fmt.Sprintf("backup has entries of format %d with flags %#x, which this version of sett does not support; use a newer one", version, flags),
 		}
+	}
+	if flags == flagLease|flagNoKey {
+		*it = kv.Item{}
+		if decodeLease(e, &d); d.Bad || len(d.Rest) > 0 {
+			return errMalformedEntry()
+		}
+		return nil
 	}
 	age := d.Uvarint()
 	it.CreateRevision, it.Version = it.ModRevision-kv.Revision(age), d.Uvarint()
@@ -91,11 +125,19 @@ func decodeItem(it *kv.Item, b []byte) error {
 	if flags&flagContentType != 0 {
 		it.ContentType = string(d.Bytes())
 	}
+	if flags&flagLease != 0 {
+		decodeLease(e, &d)
+	}
 	it.Value = d.Rest
-	if d.Bad || age >= uint64(it.ModRevision) || it.Version == 0 || it.Version > maxCount {
-		return kv.Errorf(kv.CodeInvalidArgument, "backup has a malformed entry")
+	badFlags := flags&flagNoKey != 0 || flags&flagLease != 0 && flags&flagExpires != 0
+	if d.Bad || badFlags || age >= uint64(it.ModRevision) || it.Version == 0 || it.Version > maxCount {
+		return errMalformedEntry()
 	}
 	return kv.CheckContentType(it.ContentType)
+}
+
+func errMalformedEntry() error {
+	return kv.Errorf(kv.CodeInvalidArgument, "backup has a malformed entry")
 }
 
 func appendString(b []byte, s string) []byte {

@@ -109,14 +109,15 @@ func (b *Reader) next() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if !b.order.follows(&r) {
+	keyless := len(r.Value) > 1 && r.Value[1]&flagNoKey != 0
+	if (r.Deleted || !keyless) && !b.order.follows(&r) {
 		return false, kv.Errorf(kv.CodeInvalidArgument, "backup has an entry of revision %d that is out of order", r.Version)
 	}
 	b.entry = kv.BackupEntry{Deleted: r.Deleted, Item: kv.Item{Key: string(r.Key), ModRevision: kv.Revision(r.Version)}}
 	if r.Deleted {
 		return true, nil
 	}
-	return true, decodeItem(&b.entry.Item, r.Value)
+	return true, decodeEntry(&b.entry, r.Value)
 }
 
 // open reads the header of the next file.

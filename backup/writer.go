@@ -34,13 +34,13 @@ func Write(w io.Writer, src kv.Backup) (Summary, error) {
 		e := src.Entry()
 		key = append(key[:0], e.Item.Key...)
 		r := framing.Record{Key: key, Version: uint64(e.Item.ModRevision), Deleted: e.Deleted}
-		if !order.follows(&r) {
+		if e.Item.Key == "" && e.Item.Lease != 0 {
+			r.Key, r.Version = []byte(noKey), uint64(h.Revision)
+		} else if !order.follows(&r) {
 			return Summary{}, kv.Errorf(kv.CodeInternal, "write backup: revision %d of a key is out of order", r.Version)
 		}
 		if !e.Deleted {
-			bare := e.Item
-			bare.Value = nil
-			attributes = appendItem(attributes[:0], &bare)
+			attributes = appendAttributes(attributes[:0], e)
 			r.Prefix, r.Value = attributes, e.Item.Value
 		}
 		if err := out.Add(&r); err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -17,7 +18,22 @@ import (
 // Restore is not retried after a lost response, because writes may have followed it. If Restore returns early, one Read of
 // r may still be in progress.
 func (c *Client) Restore(ctx context.Context, r io.Reader) (kv.Restored, error) {
+	return c.RestoreWith(ctx, r, RestoreOptions{})
+}
+
+// RestoreOptions are the options of RestoreWith.
+type RestoreOptions struct {
+	// KeepRevisions keeps the revisions of each key, and lets leases be renewed. The cluster continues at exactly the
+	// backup's revision. The restore fails with kv.ErrConflict unless that is above the cluster's.
+	KeepRevisions bool
+}
+
+// RestoreWith is Restore with options.
+func (c *Client) RestoreWith(ctx context.Context, r io.Reader, o RestoreOptions) (kv.Restored, error) {
 	put := request{method: http.MethodPut, path: "/v1/snapshot", header: http.Header{"Content-Type": {"application/octet-stream"}}}
+	if o.KeepRevisions {
+		put.query = url.Values{"keep_revisions": {"true"}}
+	}
 	u := newUpload(r)
 	a, err := c.send(ctx, u, &put)
 	if cause := u.failed.Load(); err != nil && cause != nil {

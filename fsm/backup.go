@@ -125,9 +125,26 @@ func (b *fullBackup) Next() bool {
 		b.check.end(b.Scanner.Err())
 		return false
 	}
-	b.entry.Item = b.Scanner.Entry().Item
+	b.entry = kv.BackupEntry{Item: b.Scanner.Entry().Item}
 	b.check.got.addItem(&b.entry.Item)
+	if err := b.im.describeLease(&b.entry); err != nil {
+		b.check.end(err)
+		return false
+	}
 	return true
+}
+
+// describeLease adds the time to live and the owner of its key's lease to e. The lease table has no history, so a lease that
+// has ended since the backup's revision gets the shortest time, and no owner.
+func (im *image) describeLease(e *kv.BackupEntry) error {
+	if e.Item.Lease == 0 {
+		return nil
+	}
+	l, err := im.state.set.lease(im.r, e.Item.Lease)
+	if e.LeaseTTL = kv.MinLeaseTTL; l != nil {
+		e.LeaseTTL, e.LeaseOwner = time.Duration(l.ttl)*time.Millisecond, l.owner
+	}
+	return err
 }
 
 // changesBackup contains the keys that changed after its base. It reads the changes in their order, and returns a key at
@@ -219,6 +236,9 @@ func (b *changesBackup) take(e *effect) (err error) {
 			return err
 		}
 		b.entry = kv.BackupEntry{Item: *rec.item(e.key)}
+		if err := b.im.describeLease(&b.entry); err != nil {
+			return err
+		}
 	}
 	if b.check.got != nil {
 		b.check.got.replace(e.key, e.before, e.after)

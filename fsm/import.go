@@ -80,6 +80,8 @@ func checkImported(it *kv.Item, last string, rev kv.Revision) error {
 		problem = fmt.Sprintf("its revisions %d and %d don't fit data of revision %d", it.CreateRevision, it.ModRevision, rev)
 	case it.Version == 0 || it.Version > kv.MaxRestoredCount:
 		problem = fmt.Sprintf("its version is %d", it.Version)
+	case it.Lease != 0:
+		problem = "it has a lease, which only a restore can bring back"
 	case validateRestored(it, millis(it.ExpiresAt)) != nil || kv.CheckContentType(it.ContentType) != nil:
 		problem = "its value, content type or expiry is out of range"
 	default:

@@ -21,6 +21,7 @@ const (
 	restoreSwitch = 3 // body: id, sequence number, revision of the backup, SHA-256 of its files
 	restoreAbort  = 4 // body: id
 	restoreKeep   = 5 // body: id; keeps an idle restore alive
+	restoreExact  = 6 // like restoreSwitch, but the cluster continues at exactly the backup's revision
 
 	restoringVersion = 1
 	restoreIdle      = uint64(RestoreIdle / time.Millisecond)
@@ -96,7 +97,17 @@ func EncodeRestoreKeep(id uint64) []byte { return encodeRestore(restoreKeep, id,
 // EncodeRestoreSwitch encodes the last command of a restore, which replaces the data of the cluster. seq is the number
 // of RestoreLoads. rev is the revision of the backup, and sum identifies its files.
 func EncodeRestoreSwitch(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
-	e := encodeRestore(restoreSwitch, id, 64)
+	return encodeSwitch(restoreSwitch, id, seq, rev, sum)
+}
+
+// EncodeRestoreExact is like EncodeRestoreSwitch, but the cluster continues at revision rev. The command is rejected unless
+// that is above the cluster's revision. No entry may have a later one.
+func EncodeRestoreExact(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
+	return encodeSwitch(restoreExact, id, seq, rev, sum)
+}
+
+func encodeSwitch(step byte, id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
+	e := encodeRestore(step, id, 64)
 	e.uvarint(seq, uint64(rev))
 	return append(e.b, sum[:]...)
 }
@@ -119,76 +130,6 @@ func RestoredBytes(cmd []byte) (n uint64, ok bool) {
 	return 0, false
 }
 
-// RestoreLoad is a command that adds entries of a backup to a restore.
-type RestoreLoad struct {
-	e       encoder
-	empty   int
-	entries int
-}
-
-// NewRestoreLoad returns the command number seq, from 0, of a restore. It has no entries yet. bytes is the expected size.
-func NewRestoreLoad(id, seq uint64, bytes int) *RestoreLoad {
-	e := encodeRestore(restoreLoad, id, bytes)
-	e.uvarint(seq)
-	return &RestoreLoad{e: e, empty: len(e.b)}
-}
-
-// Command returns the encoded command.
-func (l *RestoreLoad) Command() []byte { return l.e.b }
-
-// Bytes returns the size of the entries.
-func (l *RestoreLoad) Bytes() int { return len(l.e.b) - l.empty }
-
-// Entries returns the number of entries.
-func (l *RestoreLoad) Entries() int { return l.entries }
-
-// Add adds an entry. It returns an error if the entry can't be stored.
-func (l *RestoreLoad) Add(en *kv.BackupEntry) error {
-	it := &en.Item
-	ms := millis(it.ExpiresAt)
-	if err := validateRestored(it, ms); err != nil {
-		return err
-	}
-	l.entries++
-	e := &l.e
-	e.flags(en.Deleted)
-	e.string(it.Key)
-	if en.Deleted {
-		return nil
-	}
-	e.uvarint(it.Version)
-	e.string(it.ContentType)
-	e.uvarint(ms)
-	e.bytes(it.Value)
-	return nil
-}
-
-func validateRestored(it *kv.Item, expires uint64) error {
-	switch {
-	case it.Key == "" || len(it.Key) > maxKeyBytes:
-		return kv.NotApplied(kv.CodeInvalidArgument, "the backup contains a key of %d bytes; keys have 1 to %d", len(it.Key), maxKeyBytes)
-	case len(it.Value) > kv.MaxValueBytesBound:
-		return kv.NotApplied(kv.CodeTooLarge, "the backup contains a value of %d bytes, more than %d", len(it.Value), kv.MaxValueBytesBound)
-	case len(it.ContentType) > maxContentTypeBytes || expires > maxExpiresAt:
-		return kv.NotApplied(kv.CodeInvalidArgument, "the backup contains a key whose content type or expiry is out of range")
-	}
-	return nil
-}
-
-// restoredEntry decodes an entry of a RestoreLoad. rec is nil for a deletion. The record holds the whole value, however
-// long it is.
-func (d *decoder) restoredEntry() (key string, rec *record) {
-	deleted := d.bool()
-	if key = d.string(); deleted {
-		return key, nil
-	}
-	rec = &record{version: min(d.uvarint(), kv.MaxRestoredCount), contentType: d.string(), expires: d.uvarint(), value: d.bytes()}
-	if d.err == nil && validateRestored(&kv.Item{Key: key, Value: rec.value, ContentType: rec.contentType}, rec.expires) != nil {
-		d.fail()
-	}
-	return key, rec
-}
-
 // checkRestore validates a command of a restore that another node has sent.
 func checkRestore(d *decoder) (step byte) {
 	step = d.byte()
@@ -201,7 +142,7 @@ func checkRestore(d *decoder) (step byte) {
 		for d.uvarint(); len(d.b) > 0; {
 			d.restoredEntry()
 		}
-	case restoreSwitch:
+	case restoreSwitch, restoreExact:
 		var sum [sha256.Size]byte
 		d.uvarint()
 		d.uvarint()
@@ -210,6 +151,25 @@ func checkRestore(d *decoder) (step byte) {
 		d.fail()
 	}
 	return step
+}
+
+// restoreLevel returns the feature level that a valid command of a restore needs.
+func restoreLevel(body []byte) uint64 {
+	d := decoder{b: body}
+	step := d.byte()
+	d.uint64()
+	switch step {
+	case restoreExact:
+		return secondLevel
+	case restoreLoad:
+		for d.uvarint(); len(d.b) > 0; {
+			if d.b[0]&^restoredDeleted != 0 {
+				return secondLevel
+			}
+			d.restoredEntry()
+		}
+	}
+	return firstLevel
 }
 
 func describeRestore(d *decoder) string {
@@ -229,7 +189,7 @@ func (b *batch) applyRestore(d *decoder) (Result, error) {
 	done := at >= 0
 	var res Result
 	switch {
-	case d.err != nil || step < restoreBegin || step > restoreKeep:
+	case d.err != nil || step < restoreBegin || step > restoreExact:
 		return res, errMalformed
 	case done && step != restoreLoad:
 		res.Restored = f.metadata.restored[at].report()
@@ -256,7 +216,8 @@ func (b *batch) applyRestore(d *decoder) (Result, error) {
 		case seq != r.next:
 			res.Err = kv.NotApplied(kv.CodeConflict, "a part of the restore is missing; start it again")
 		case step == restoreLoad:
-			if err := b.load(r, d); err != nil {
+			var err error
+			if res.Err, err = b.load(r, d); err != nil {
 				return res, err
 			}
 		default:
@@ -264,7 +225,7 @@ func (b *batch) applyRestore(d *decoder) (Result, error) {
 			next := restored{ID: id, Keys: r.keys}
 			d.hash(next.SHA256[:])
 			if d.err == nil {
-				res.Restored = b.switchTo(r, rev, next)
+				res.Restored, res.Err = b.switchTo(r, rev, next, step == restoreExact)
 			}
 		}
 	}
@@ -293,101 +254,25 @@ func (b *batch) endRestore() {
 // ends returns the cluster time after which the restore ends if no command comes for it.
 func (r *restoring) ends() uint64 { return r.touched + restoreIdle }
 
-// load writes entries into the data set of a restore. A restored record has no revision of its own, because the revision
-// of the switch is not known yet.
-func (b *batch) load(was *restoring, d *decoder) error {
-	r := *was // readers of the metadata hold the old one
-	// A key of several files can occur more than once. The last entry counts, because a commit may change a key only once.
-	entries := map[string]*record{}
-	var keys []string
-	for len(d.b) > 0 {
-		key, rec := d.restoredEntry()
-		if d.err != nil {
-			return d.err
-		}
-		if _, ok := entries[key]; !ok {
-			keys = append(keys, key)
-		}
-		entries[key] = rec
-	}
-	counters, staged := directories{set: r.set}, image{r: b.view.image.r} // its base is 0
-	for _, key := range keys {
-		old, err := staged.get(r.set.currentKey(key))
-		if err != nil {
-			return err
-		}
-		rec := entries[key]
-		if rec != nil && rec.expires != 0 && rec.expires < b.f.state.clock {
-			rec = nil // the key has expired since the backup
-		}
-		b.loadRecord(&r, key, old, rec)
-		if err := counters.count(b.view.image.r, key, old, rec); err != nil {
-			return err
-		}
-	}
-	r.live += counters.write(b.w)
-	r.next++
-	b.restoring(&r)
-	return nil
-}
-
-// loadRecord replaces the record old of a key by rec, which holds its whole value. Either may be nil.
-func (b *batch) loadRecord(r *restoring, key string, old, rec *record) {
-	w := b.w
-	if old != nil {
-		r.keys--
-		r.live -= old.cost(key)
-		for _, u := range old.runs {
-			for i := range u.count {
-				w.Delete(r.set.pieceKey(u.piece(i)))
-			}
-		}
-		if old.inPieces() {
-			r.live -= old.size
-		}
-		if old.expires != 0 && (rec == nil || rec.expires != old.expires) {
-			w.Delete(r.set.expiryKey(old.expires, key))
-		}
-		r.digest.replace(key, old, nil)
-	}
-	if rec == nil {
-		if old != nil {
-			w.Delete(r.set.currentKey(key))
-		}
-		return
-	}
-	if rec.size = uint64(len(rec.value)); rec.inPieces() {
-		pieces, data := fresh{}, rec.value
-		rec.value, rec.size = nil, 0
-		r.values++
-		pieces.store(rec, data, 0, r.values)
-		for p, piece := range pieces {
-			w.Set(r.set.pieceKey(p), piece)
-		}
-		r.live += rec.size
-	}
-	r.keys++
-	r.live += rec.cost(key)
-	r.digest.add(key, rec)
-	w.Set(r.set.currentKey(key), encodeRecord(rec))
-	if rec.expires != 0 {
-		w.Set(r.set.expiryKey(rec.expires, key), nil)
-	}
-}
-
 // switchTo replaces the data set of the clients by that of a restore. rev is the revision of the backup. If the last
-// restore had the same files and nothing was written since, switchTo keeps the data.
-func (b *batch) switchTo(r *restoring, rev kv.Revision, next restored) kv.Restored {
+// restore had the same files and nothing was written since, switchTo keeps the data. If exact is set, the new data set
+// begins at rev.
+func (b *batch) switchTo(r *restoring, rev kv.Revision, next restored, exact bool) (kv.Restored, *kv.Error) {
 	f, s := b.f, &b.f.state
 	b.endRestore()
 	if n := len(f.metadata.restored); n > 0 {
-		if last := f.metadata.restored[n-1]; last.SHA256 == next.SHA256 && last.Revision == s.rev {
+		if last := f.metadata.restored[n-1]; last.SHA256 == next.SHA256 && last.Revision == s.rev && (!exact || rev == s.rev) {
 			last.ID, last.Repeated = next.ID, true
-			return b.remember(last)
+			return b.remember(last), nil
 		}
 	}
 	next.Revision = s.rev + 1
-	if rev = min(rev, kv.MaxRestoredCount); rev > s.rev { // this cluster replaces the one that made the backup
+	if exact {
+		if err := kv.CheckKeptRevision(rev, s.rev); err != nil {
+			return kv.Restored{}, err
+		}
+		next.Revision = rev
+	} else if rev = min(rev, kv.MaxRestoredCount); rev > s.rev { // this cluster replaces the one that made the backup
 		next.Revision = rev + lostRevisions
 	}
 	s.rev, s.set, s.base, s.compact, s.trimmed = next.Revision, r.set, next.Revision, next.Revision, next.Revision
@@ -400,7 +285,7 @@ func (b *batch) switchTo(r *restoring, rev kv.Revision, next restored) kv.Restor
 	f.passed.Store(nil)
 	f.generation++
 	b.switched = true
-	return b.remember(next)
+	return b.remember(next), nil
 }
 
 // remember stores the result of a restore, and returns it.

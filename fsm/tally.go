@@ -45,7 +45,7 @@ func (t *tally) replace(key string, old, cur *record) {
 func (t *tally) addItem(it *kv.Item) {
 	rec := record{
 		create: it.CreateRevision, mod: it.ModRevision, version: it.Version, contentType: it.ContentType,
-		expires: millis(it.ExpiresAt), size: uint64(len(it.Value)), value: it.Value,
+		expires: millis(it.ExpiresAt), lease: it.Lease, size: uint64(len(it.Value)), value: it.Value,
 	}
 	if rec.inPieces() {
 		rec.hash = hashValue(it.Value)

@@ -24,9 +24,15 @@ type BackupHeader struct {
 
 // BackupEntry is a key in a backup. If Deleted is set, only the Item's Key and ModRevision are set, and the backup that
 // this one continues may contain the key.
+//
+// An entry without a key is a lease without keys. Only Item.Lease, LeaseTTL and LeaseOwner are set then. Imports from etcd have such
+// entries; a cluster's own backups don't.
 type BackupEntry struct {
 	Item    Item
 	Deleted bool
+	// LeaseTTL and LeaseOwner describe Item.Lease, if that is not 0.
+	LeaseTTL   time.Duration
+	LeaseOwner string
 }
 
 // Backup iterates over the content of a backup. Each key occurs once. Only one goroutine may use it.
@@ -53,6 +59,18 @@ type BackupQuery struct {
 	// Since, if not 0, limits the backup to the changes after that revision, deletions included.
 	Since Revision
 	ReadOptions
+}
+
+// CheckKeptRevision returns an error unless a cluster at revision current can continue at a backup's revision rev. Revisions
+// never fall or repeat, because clients may have seen them.
+func CheckKeptRevision(rev, current Revision) *Error {
+	switch {
+	case rev <= current:
+		return NotApplied(CodeConflict, "the data is of revision %d, but this cluster has reached revision %d, and revisions can only rise: use a new cluster", rev, current)
+	case rev > MaxRestoredCount:
+		return NotApplied(CodeInvalidArgument, "the data is of revision %d, and a cluster can continue at %d at most", rev, uint64(MaxRestoredCount))
+	}
+	return nil
 }
 
 // Restored is the result of a restore.

@@ -28,9 +28,25 @@ const (
 // Restore replaces all data of the cluster by the content of b. The old data is served until the restore is complete, and
 // stays if it fails. ctx bounds the restore.
 func (s *Session) Restore(ctx context.Context, b kv.BackupFiles, w *kv.Trace) (kv.Restored, error) {
+	return s.restore(ctx, b, false, w)
+}
+
+// RestoreExactly is like Restore, but the keys keep their revisions, their leases can be renewed, and the cluster continues at
+// the revision of b. That of its first file must be above the cluster's.
+func (s *Session) RestoreExactly(ctx context.Context, b kv.BackupFiles, w *kv.Trace) (kv.Restored, error) {
+	return s.restore(ctx, b, true, w)
+}
+
+func (s *Session) restore(ctx context.Context, b kv.BackupFiles, exact bool, w *kv.Trace) (kv.Restored, error) {
 	id := rand.Uint64()
-	if err := s.restoreBegin(ctx, fsm.EncodeRestoreBegin(id, b.Header().Bytes), w); err != nil {
+	current, err := s.restoreBegin(ctx, fsm.EncodeRestoreBegin(id, b.Header().Bytes), w)
+	if err != nil {
 		return kv.Restored{}, unchanged(err)
+	}
+	// This spares the upload; the last command decides. At equal revisions this may be the retry of a complete restore.
+	if rev := b.Header().Revision; exact && rev < current {
+		_, _ = s.restoreAbort(id)
+		return kv.Restored{}, kv.CheckKeptRevision(rev, current)
 	}
 	keeping, end := context.WithCancel(ctx)
 	var kept sync.WaitGroup
@@ -41,16 +57,17 @@ func (s *Session) Restore(ctx context.Context, b kv.BackupFiles, w *kv.Trace) (k
 	})
 	defer kept.Wait()
 	defer end()
-	loads, err := s.restoreEntries(ctx, id, b)
-	var rev kv.Revision
-	if err == nil {
+	loads, err := s.restoreEntries(ctx, id, b, exact)
+	rev, encodeSwitch := b.Header().Revision, fsm.EncodeRestoreExact
+	if err == nil && !exact {
+		encodeSwitch = fsm.EncodeRestoreSwitch
 		rev, err = s.restoreRevision(ctx, id, b.Header())
 	}
 	if err != nil {
 		_, _ = s.restoreAbort(id) // the state machine ends the restore after a while
 		return kv.Restored{}, unchanged(err)
 	}
-	res, err := s.restoreStep(ctx, fsm.EncodeRestoreSwitch(id, loads, rev, b.SHA256()), w)
+	res, err := s.restoreStep(ctx, encodeSwitch(id, loads, rev, b.SHA256()), w)
 	if err != nil {
 		// After the abort, the restore is either complete or will never be.
 		var aborted error
@@ -91,19 +108,19 @@ func foreignRevision(h kv.BackupHeader, current kv.Revision, now time.Time) kv.R
 }
 
 // restoreBegin executes the first command of a restore. If another restore is in progress, it waits a little, because
-// the node of that one may have died.
-func (s *Session) restoreBegin(ctx context.Context, cmd []byte, w *kv.Trace) error {
+// the node of that one may have died. It returns the cluster's revision.
+func (s *Session) restoreBegin(ctx context.Context, cmd []byte, w *kv.Trace) (kv.Revision, error) {
 	for end := time.Now().Add(fsm.RestoreIdle + time.Second); ; {
-		_, err := s.restoreStep(ctx, cmd, w)
+		res, err := s.restoreStep(ctx, cmd, w)
 		if !errors.Is(err, kv.ErrConflict) || time.Now().After(end) || !sleep.For(ctx, time.Second) {
-			return err
+			return res.Txn.Revision, err
 		}
 	}
 }
 
 // restoreEntries brings the entries of b into the state machine and returns the number of commands. It reads the next
 // entries while a command is being replicated.
-func (s *Session) restoreEntries(ctx context.Context, id uint64, b kv.Backup) (loads uint64, err error) {
+func (s *Session) restoreEntries(ctx context.Context, id uint64, b kv.Backup, exact bool) (loads uint64, err error) {
 	sent := make(chan error, 1)
 	sent <- nil
 	defer func() {
@@ -126,6 +143,7 @@ func (s *Session) restoreEntries(ctx context.Context, id uint64, b kv.Backup) (l
 		return nil
 	}
 	for b.Next() {
+		load.Exact = exact
 		if err := load.Add(b.Entry()); err != nil {
 			return loads, err
 		}

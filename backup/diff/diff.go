@@ -43,7 +43,7 @@ type Kind int
 // The kinds of difference, as seen from the live data.
 const (
 	Added   Kind = iota + 1 // only the backup has the key
-	Changed                 // value, content type or expiry differ
+	Changed                 // value, content type, expiry or lease differ
 	Deleted                 // only the live data has the key
 )
 
@@ -64,7 +64,7 @@ func Open(b kv.Backup, r kv.Range, now time.Time) (_ *Index, err error) {
 	}
 	for b.Next() {
 		e := b.Entry()
-		if !r.Contains(e.Item.Key) {
+		if e.Item.Key == "" || !r.Contains(e.Item.Key) {
 			continue
 		}
 		var value []byte
@@ -80,14 +80,14 @@ func Open(b kv.Backup, r kv.Range, now time.Time) (_ *Index, err error) {
 
 func revision(it *kv.Item) []byte { return binary.BigEndian.AppendUint64(nil, uint64(it.ModRevision)) }
 
-// hash returns the SHA-256 of an item's expiry, content type and value.
+// hash returns the SHA-256 of an item's expiry, lease, content type and value.
 func hash(it *kv.Item) []byte {
 	var ms int64
 	if !it.ExpiresAt.IsZero() {
 		ms = it.ExpiresAt.UnixMilli()
 	}
 	h := sha256.New()
-	fmt.Fprintf(h, "%d %q ", ms, it.ContentType)
+	fmt.Fprintf(h, "%d %d %q ", ms, it.Lease, it.ContentType)
 	h.Write(it.Value)
 	return h.Sum(nil)
 }
@@ -190,7 +190,8 @@ type Change struct {
 	Delete bool
 }
 
-// Changes returns the changes that undo the differences that Compare has found. b is the backup, read again.
+// Changes returns the changes that undo the differences that Compare has found. b is the backup, read again. A put can't
+// bring back a lease, so a key with a lease gets an expiry instead: the lease's time to live from now.
 func (x *Index) Changes(ctx context.Context, b kv.Backup) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		if err := x.changes(ctx, b, func(c Change) bool { return yield(c, nil) }); err != nil {
@@ -228,7 +229,11 @@ func (x *Index) changes(ctx context.Context, b kv.Backup, yield func(Change) boo
 		if err != nil {
 			return err
 		}
-		if found && bytes.Equal(rev, revision(&e.Item)) && !yield(Change{Item: e.Item}) {
+		c := Change{Item: e.Item}
+		if c.Item.Lease != 0 {
+			c.Item.Lease, c.Item.ExpiresAt = 0, time.Now().Add(min(e.LeaseTTL, kv.MaxTTL))
+		}
+		if found && bytes.Equal(rev, revision(&e.Item)) && !yield(c) {
 			return nil
 		}
 	}

@@ -24,6 +24,7 @@ import (
 func (a *app) snapshotRestoreCommand() *cobra.Command {
 	var secrets secretFlags
 	var dryRun bool
+	var options client.RestoreOptions
 	var prefix string
 	cmd := &cobra.Command{
 		Use:   "restore FILE [INCREMENT...] [--dry-run] [--prefix PREFIX]",
@@ -35,6 +36,10 @@ restore fails. A FILE may be an address s3://BUCKET/KEY, or - for standard input
 With --prefix only keys with that prefix change: keys that differ from the backup are
 put or deleted in ordinary transactions, and the history of all keys is kept.
 
+With --keep-revisions the keys keep their revisions, leases can be renewed, and the cluster
+continues at the backup's revision. That must be above the cluster's own, so use a new
+cluster. Use it only for a backup that was saved after the last write.
+
 With --dry-run nothing changes. The command reads the live data and prints how many keys
 would be added, changed and deleted.`,
 		Args: cobra.MinimumNArgs(1),
@@ -42,8 +47,12 @@ would be added, changed and deleted.`,
 	conn := a.connectionFlags(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only print what would change")
 	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "restore only the keys with this prefix")
+	cmd.Flags().BoolVar(&options.KeepRevisions, "keep-revisions", false, "keep revisions and renewable leases, to move the data to a new cluster")
 	secrets.add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if options.KeepRevisions && prefix != "" {
+			return usagef("--keep-revisions replaces all data, so it can't be combined with --prefix")
+		}
 		chain, err := secrets.chain(args)
 		if err != nil {
 			return err
@@ -60,7 +69,7 @@ would be added, changed and deleted.`,
 			if dryRun || prefix != "" {
 				return r.differences(ctx, cl, dryRun)
 			}
-			return r.all(ctx, cl)
+			return r.all(ctx, cl, options)
 		})
 	}
 	return cmd
@@ -77,7 +86,7 @@ type restore struct {
 const verdictWait = 5 * time.Second
 
 // all replaces all data of the cluster. It verifies the files while it sends them, because a node does not know their names.
-func (r *restore) all(ctx context.Context, cl *client.Client) error {
+func (r *restore) all(ctx context.Context, cl *client.Client, o client.RestoreOptions) error {
 	bar, done := r.conn.app.progress("restore", -1)
 	defer done()
 	reading, cancel := context.WithCancel(ctx)
@@ -98,7 +107,7 @@ func (r *restore) all(ctx context.Context, cl *client.Client) error {
 	if _, err := buffered.Peek(1); err != nil {
 		return err
 	}
-	res, err := cl.Restore(ctx, buffered)
+	res, err := cl.RestoreWith(ctx, buffered, o)
 	_ = body.Close()
 	if errors.Is(err, kv.ErrInvalidArgument) {
 		select {

@@ -2,6 +2,7 @@ package gate
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"io"
 
@@ -17,11 +18,17 @@ const (
 	entryCopies = 3
 )
 
-// Restore replaces all data by the content of a backup file. It lasts as long as its client wants; the backend bounds each step.
-func (s Session) Restore(file io.Reader) (res kv.Restored, err error) {
+// exactRestorer is a Backend that can restore the revisions of a backup too.
+type exactRestorer interface {
+	RestoreExactly(ctx context.Context, b kv.BackupFiles, w *kv.Trace) (kv.Restored, error)
+}
+
+// Restore replaces all data by the content of a backup file, with its revisions if exact is set. It lasts as long as its client
+// wants; the backend bounds each step.
+func (s Session) Restore(file io.Reader, exact bool) (res kv.Restored, err error) {
 	c := s.c
 	err = s.write("", nil, func() error {
-		if res, err = c.restore(file); err == nil || errors.As(err, new(*kv.Error)) {
+		if res, err = c.restore(file, exact); err == nil || errors.As(err, new(*kv.Error)) {
 			c.Revision = res.Revision
 			return err
 		}
@@ -32,7 +39,15 @@ func (s Session) Restore(file io.Reader) (res kv.Restored, err error) {
 	return res, err
 }
 
-func (c *Call) restore(file io.Reader) (res kv.Restored, err error) {
+func (c *Call) restore(file io.Reader, exact bool) (res kv.Restored, err error) {
+	restore := c.backend.Restore
+	if exact {
+		b, ok := c.backend.(exactRestorer)
+		if !ok {
+			return res, errUnsupported()
+		}
+		restore = b.RestoreExactly
+	}
 	if err := c.Grow(restoreBytes); err != nil {
 		return res, err
 	}
@@ -48,7 +63,7 @@ func (c *Call) restore(file io.Reader) (res kv.Restored, err error) {
 	if meter.BackupFiles, err = backup.NewReader(meter); err != nil {
 		return res, err
 	}
-	return c.backend.Restore(c.ctx, meter, &c.Trace)
+	return restore(c.ctx, meter, &c.Trace)
 }
 
 // upload reads a file until the gate drains.

@@ -18,9 +18,10 @@ import (
 func (a *app) importCommand() *cobra.Command {
 	var o dump.Options
 	var format string
+	var etcd etcdImport
 	cmd := &cobra.Command{
 		Use:   "import [FILE]",
-		Short: "Import keys from JSON of Sett, Consul or etcd",
+		Short: "Import keys from JSON of Sett, Consul or etcd, or move all data of etcd",
 		Long: `Load keys from FILE, or from standard input if FILE is - or absent. The input is one of:
 
   - the output of sett export
@@ -34,15 +35,29 @@ with a warning. If the format is ambiguous, the error asks for --format.
 
 A truncated export or array is rejected. A FILE is checked for that before anything is
 loaded. If an entry is invalid, the error names it and says how many were loaded before it.
-Loading the same input again does no harm.`,
+Loading the same input again does no harm.
+
+--from-etcd and --from-etcd-snapshot replace all data by that of a running etcd, or of its
+snapshot or db file. They keep revisions, versions and leases, so that Kubernetes continues
+where it stopped. Stop etcd's clients first. The cluster's revision must be below etcd's.
+If the import fails, nothing changes.`,
 		Example: `  consul kv export | sett import
-  etcdctl get "" --prefix -w json | sett import`,
+  etcdctl get "" --prefix -w json | sett import
+  sett import --from-etcd https://etcd1:2379 --etcd-cacert ca.crt --etcd-cert c.crt --etcd-key c.key
+  sett import --from-etcd-snapshot snapshot.db`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
 	cmd.Flags().BoolVar(&o.Partial, "partial", false, "load a truncated input up to its end")
 	cmd.Flags().StringVar(&format, "format", "auto", "auto, sett (keys and values are text), consul (values are base64) or etcd (both are base64)")
+	etcd.addFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if err := etcd.checkFlags(cmd, args); err != nil {
+			return err
+		}
+		if etcd.wanted() {
+			return etcd.run(cmd, conn)
+		}
 		if o.Format, err = dump.ParseFormat(format); err != nil {
 			return usagef("bad value %q for --format: %w", format, err)
 		}

@@ -184,7 +184,7 @@ func checkStart(r *bufio.Reader) error {
 	}
 	if slices.ContainsFunc(head, func(b byte) bool { return b < '\t' }) { // text has no such bytes in any code page
 		return errors.New("the input is binary, not JSON: decompress a compressed file first, and use sett snapshot restore for a backup of Sett. " +
-			"Snapshots of etcd and Consul can't be read; use etcdctl get -w json or consul kv export")
+			"For a snapshot of etcd, use --from-etcd-snapshot FILE. Snapshots of Consul can't be read; use consul kv export")
 	}
 	line, _, _ := bytes.Cut(head, []byte{'\n'})
 	return fmt.Errorf("the input begins with %s; want JSON that begins with { or [, not CSV, YAML, a comment or other text (etcdctl needs -w json)",

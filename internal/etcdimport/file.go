@@ -1,0 +1,244 @@
+package etcdimport
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"runtime/debug"
+	"time"
+
+	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/settkv/sett/kv"
+)
+
+// The bucket "key" has every change that was not compacted. Its key is the revision u64, '_' and the position within the
+// revision u64, big-endian, followed by 't' for a deletion.
+const (
+	revisionBytes = 17
+	tombstone     = 't'
+	// sectorBytes divides the size of every bbolt file. A snapshot is such a file followed by its SHA-256.
+	sectorBytes = 512
+)
+
+// file reads a bbolt file of etcd.
+type file struct {
+	path    string
+	db      *bbolt.DB
+	tx      *bbolt.Tx
+	changes *bbolt.Bucket
+	index   index
+	rev     kv.Revision
+}
+
+// Open returns the data in a snapshot of etcdctl snapshot save, or in the file member/snap/db of a stopped member. Keys and
+// values must fit limits. Open reads the whole file, and sorts the keys, without their values, in a temporary directory.
+func Open(ctx context.Context, path string, limits kv.ClusterSettings) (*Source, error) {
+	f := &file{path: path}
+	s := newSource(f, limits)
+	if err := f.guard(func() error { return f.open(ctx, s) }); err != nil {
+		f.close()
+		return nil, err
+	}
+	return s, nil
+}
+
+// guard calls read, and names the file in its error. bbolt trusts the pages that it maps, so a corrupt one causes a panic or
+// a memory fault, which guard turns into an error.
+func (f *file) guard(read func() error) (err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = corrupt("a page can't be read (%v)", cause)
+		}
+		if err != nil {
+			err = fmt.Errorf("read %s: %w", f.path, err)
+		}
+	}()
+	return read()
+}
+
+func corrupt(format string, args ...any) error {
+	return fmt.Errorf("the file is truncated or corrupt: %s; copy it again, or save a new one with etcdctl snapshot save", fmt.Sprintf(format, args...))
+}
+
+func (f *file) open(ctx context.Context, s *Source) error {
+	size, err := verify(ctx, f.path)
+	if err != nil {
+		return err
+	}
+	f.db, err = bbolt.Open(f.path, 0, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
+	if errors.Is(err, bolterrors.ErrTimeout) {
+		return errors.New("a running etcd uses the file; stop it, or use etcdctl snapshot save or --from-etcd")
+	}
+	if err != nil {
+		return corrupt("%v", err)
+	}
+	if f.tx, err = f.db.Begin(false); err != nil {
+		return err
+	}
+	if f.tx.Size() > size {
+		return corrupt("it has %d of %d bytes", size, f.tx.Size())
+	}
+	meta := f.tx.Bucket([]byte("meta"))
+	if f.changes = f.tx.Bucket([]byte("key")); f.changes == nil || meta == nil {
+		return errors.New(`it is a bbolt database, but not one of etcd 3: it lacks the bucket "key" or "meta"`)
+	}
+	// A compaction may have removed the newest changes, if they were deletions.
+	f.rev = 1
+	for _, name := range []string{"finishedCompactRev", "scheduledCompactRev"} {
+		if v := meta.Get([]byte(name)); len(v) >= revisionBytes {
+			f.rev = max(f.rev, kv.Revision(binary.BigEndian.Uint64(v)))
+		}
+	}
+	if err := f.readLeases(s.leases); err != nil {
+		return err
+	}
+	err = f.sortKeys(ctx)
+	s.header.Revision = f.rev
+	return err
+}
+
+// verify checks that path is a bbolt file, and its SHA-256 if it has one. It returns the size without that.
+func verify(ctx context.Context, path string) (size int64, err error) {
+	info, err := os.Stat(path)
+	switch {
+	case err != nil:
+		return 0, errors.Unwrap(err) // guard adds the path
+	case !info.Mode().IsRegular():
+		return 0, errors.New("it is a directory or a pipe; name a snapshot, or the file member/snap/db in etcd's data directory")
+	}
+	in, err := os.Open(path)
+	if err != nil {
+		return 0, errors.Unwrap(err)
+	}
+	defer in.Close()
+	defer context.AfterFunc(ctx, func() { _ = in.Close() })() // this ends the reading
+	const magicAt, magic = 16, "\xed\xda\x0c\xed"
+	head := make([]byte, magicAt+len(magic))
+	if _, err := in.ReadAt(head, 0); err != nil && !errors.Is(err, io.EOF) {
+		return 0, err
+	}
+	if string(head[magicAt:]) != magic {
+		return 0, errors.New("it is not a snapshot of etcd: decompress a compressed one first, " +
+			"use sett import FILE for JSON, and sett snapshot restore for a backup of Sett")
+	}
+	switch size = info.Size(); size % sectorBytes {
+	case 0:
+		return size, nil
+	case sha256.Size:
+		size -= sha256.Size
+	default:
+		return 0, corrupt("no snapshot has %d bytes", size)
+	}
+	h, want := sha256.New(), make([]byte, sha256.Size)
+	if _, err := io.CopyN(h, in, size); err != nil {
+		return 0, err
+	}
+	if _, err := io.ReadFull(in, want); err != nil {
+		return 0, err
+	}
+	if !bytes.Equal(h.Sum(nil), want) {
+		return 0, corrupt("it does not match its SHA-256")
+	}
+	return size, nil
+}
+
+// each calls do for the entries of a bucket, which may be nil. It checks their order, which a corrupt page can break.
+func each(b *bbolt.Bucket, do func(k, v []byte) error) error {
+	if b == nil {
+		return nil
+	}
+	var last []byte
+	return b.ForEach(func(k, v []byte) error {
+		if bytes.Compare(k, last) <= 0 {
+			return corrupt("its entries are out of order")
+		}
+		last = k
+		return do(k, v)
+	})
+}
+
+func (f *file) readLeases(leases map[kv.LeaseID]lease) error {
+	return each(f.tx.Bucket([]byte("lease")), func(_, v []byte) error {
+		// The message of a stored lease is part of etcd's server. This one has the same first two fields, of which the second
+		// is the granted time there.
+		var l pb.LeaseCheckpoint
+		if err := decode(v, &l); err != nil || l.ID == 0 {
+			return corrupt("a lease can't be decoded")
+		}
+		leases[kv.LeaseID(l.ID)] = lease{seconds: l.Remaining_TTL}
+		return nil
+	})
+}
+
+// decode decodes a message of the file. It rejects a length that only a corrupt page can have before it allocates memory.
+func decode(v []byte, m proto.Message) error {
+	if len(v) > 4*kv.MaxValueBytesBound {
+		return fmt.Errorf("it has %d bytes", len(v))
+	}
+	return proto.Unmarshal(v, m)
+}
+
+// sortKeys fills the index, and raises rev to the last change.
+func (f *file) sortKeys(ctx context.Context) error {
+	if err := f.index.open(); err != nil {
+		return err
+	}
+	err := each(f.changes, func(k, v []byte) error {
+		deleted := len(k) == revisionBytes+1 && k[revisionBytes] == tombstone
+		if len(k) != revisionBytes && !deleted || k[8] != '_' {
+			return corrupt("a change has no valid revision")
+		}
+		rev := binary.BigEndian.Uint64(k)
+		var item mvccpb.KeyValue
+		if err := decode(v, &item); err != nil || !deleted && uint64(item.ModRevision) != rev {
+			return corrupt("a change of revision %d can't be decoded", rev)
+		}
+		f.rev = max(f.rev, kv.Revision(rev))
+		if deleted {
+			k = nil
+		}
+		return errors.Join(f.index.set(item.Key, bytes.Clone(k)), ctx.Err())
+	})
+	if err != nil {
+		return err
+	}
+	return f.index.finish()
+}
+
+func (f *file) next() (*mvccpb.KeyValue, error) {
+	if !f.index.sorted.Next() {
+		return nil, f.index.sorted.Err()
+	}
+	item := &mvccpb.KeyValue{}
+	return item, f.guard(func() error {
+		v := f.changes.Get(f.index.sorted.Value())
+		if v == nil {
+			return corrupt("a change can't be found by its revision")
+		}
+		return decode(v, item)
+	})
+}
+
+func (f *file) ttl(kv.LeaseID) (seconds int64, ok bool, err error) { return 0, false, nil }
+func (f *file) newest() (kv.Revision, error)                       { return f.rev, nil }
+
+func (f *file) close() {
+	f.index.close()
+	if f.tx != nil {
+		_ = f.tx.Rollback() // nothing was written
+	}
+	if f.db != nil {
+		_ = f.db.Close()
+	}
+}

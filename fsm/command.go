@@ -65,7 +65,7 @@ var commandTypes = [...]commandType{
 	cmdUnpin:    {name: "unpin", level: 1, apply: applying((*decoder).rest, (*batch).unpin), check: checking((*decoder).rest), describe: (*decoder).rest},
 	cmdLevel:    {name: "level", level: 1, apply: (*batch).raiseLevel, describe: describeNumbers},
 	cmdRecover:  {name: "recover", level: 1, apply: applying((*decoder).rest, (*batch).recoverCluster), describe: (*decoder).rest},
-	cmdRestore:  {name: "restore", level: 1, apply: (*batch).applyRestore, check: checking(checkRestore), describe: describeRestore, keyless: true},
+	cmdRestore:  {name: "restore", level: 1, apply: (*batch).applyRestore, check: checking(checkRestore), describe: describeRestore, contentLevel: restoreLevel, keyless: true},
 	cmdAccess:   {name: "access", level: 1, apply: applying(fromJSON[kv.AccessChange], (*batch).changeAccess), check: checking(checkAccess), describe: describeJSON, reserved: true},
 	cmdQuota:    {name: "quota", level: 1, apply: applying((*decoder).quota, (*batch).setQuota), check: checking(checkQuota), describe: describeQuota},
 }

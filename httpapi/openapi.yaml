@@ -1114,6 +1114,13 @@ paths:
         The body is a full backup, followed by its incremental backups in order; each may be compressed with zstd. All nodes switch to the new data
         at once. Until then the old data is served, and it stays if the restore fails. An immediate retry of a restore changes nothing.
         An Idempotency-Key is rejected.
+      parameters:
+        - name: keep_revisions
+          in: query
+          description: >-
+            The keys keep their revisions, their leases can be renewed, and the cluster continues at the backup's revision.
+            The response is 409 unless the revision of the full backup is above the cluster's.
+          schema: {$ref: "#/components/schemas/Switch"}
       requestBody:
         required: true
         content: {application/octet-stream: {schema: {}}}
@@ -1127,7 +1134,7 @@ paths:
                 required: [revision, keys, sha256, repeated]
                 additionalProperties: false
                 properties:
-                  revision: {type: integer, minimum: 1, description: "the restored keys have this revision, and no older one can be read"}
+                  revision: {type: integer, minimum: 1, description: "the restored keys have this revision unless they keep theirs, and no older one can be read"}
                   keys: {type: integer, minimum: 0}
                   sha256: {type: string, description: "the file's hash; for several files, the hash of their hashes in order"}
                   repeated: {type: boolean, description: "this backup was already restored"}

@@ -109,7 +109,7 @@ func (s *Server) routeTable() []route {
 		{name: "snapshot", path: "/v1/snapshot", audited: true, methods: map[string]endpoint{
 			http.MethodGet:  {handle: s.getBackup, params: append(read, "since")},
 			http.MethodPost: {handle: s.postSnapshot},
-			http.MethodPut:  {handle: s.putBackup, leader: true},
+			http.MethodPut:  {handle: s.putBackup, leader: true, params: []string{"keep_revisions"}},
 		}},
 		{name: "livez", path: "/livez", probe: true, methods: only(http.MethodGet, s.probe(s.liveness), "verbose")},
 		{name: "readyz", path: "/readyz", probe: true, methods: only(http.MethodGet, s.probe(s.cfg.Store.Ready), "verbose")},

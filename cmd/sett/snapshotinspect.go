@@ -27,7 +27,14 @@ func (a *app) snapshotInspectCommand() *cobra.Command {
 	secrets.add(cmd)
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		sizes := map[string]*prefixSize{}
+		var leased uint64
 		r, err := checkBackups(args, &secrets, func(e *kv.BackupEntry) {
+			if e.Item.Key == "" { // a lease without keys
+				return
+			}
+			if e.Item.Lease != 0 {
+				leased++
+			}
 			s := group(sizes, e.Item.Key)
 			if e.Deleted {
 				s.deleted++
@@ -40,7 +47,7 @@ func (a *app) snapshotInspectCommand() *cobra.Command {
 			return err // there is no header
 		}
 		// An incomplete backup is shown as far as it can be read, and is an error.
-		return errors.Join(conn.printInspection(r, sizes), err)
+		return errors.Join(conn.printInspection(r, leased, sizes), err)
 	}
 	return cmd
 }
@@ -53,9 +60,12 @@ func printable(s string) string {
 	return s
 }
 
-func (c *connection) printInspection(r backupReport, sizes map[string]*prefixSize) error {
+func (c *connection) printInspection(r backupReport, leased uint64, sizes map[string]*prefixSize) error {
 	if c.output == outputJSON {
-		return printJSON(c.app.out, r)
+		return printJSON(c.app.out, struct {
+			backupReport
+			Leased uint64 `json:"leased_keys,omitzero"`
+		}{r, leased})
 	}
 	if c.output == outputRaw {
 		return printTable(c.app.out, c.output, [][]string{{}, {r.SHA256}})
@@ -64,6 +74,9 @@ func (c *connection) printInspection(r backupReport, sizes map[string]*prefixSiz
 		{"format", fmt.Sprint(r.FormatVersion)}, {"cluster", printable(r.ClusterID)}, {"node", printable(r.Node)}, {"created", r.CreatedAt.Format(time.RFC3339)},
 		{"revisions", fmt.Sprintf("%d to %d", r.BaseRevision+1, r.Revision)}, {"entries", fmt.Sprint(r.Keys)}, {"bytes", fmt.Sprint(r.Bytes)},
 		{"sha256", r.SHA256}, {"complete", fmt.Sprint(r.Complete)},
+	}
+	if leased > 0 {
+		rows = append(rows, []string{"leased", fmt.Sprint(leased)})
 	}
 	for _, row := range rows {
 		if _, err := fmt.Fprintf(c.app.out, "%-10s %s\n", row[0], row[1]); err != nil {

@@ -34,8 +34,8 @@ func (r *record) memory() budget.Value {
 	return v
 }
 
-// ReturnedBytes estimates the memory of the items that tx would return if it were applied now. The bigger branch counts.
-// It reads no value that lies in pieces, and stops at the limits of a transaction.
+// ReturnedBytes estimates the memory of the items that tx would return if it were applied now. The bigger branch counts,
+// with both branches of its nested transactions. It reads no value that lies in pieces, and stops at the limits of a transaction.
 func (f *FSM) ReturnedBytes(tx *kv.Txn) (int64, error) {
 	im, err := f.read()
 	if err != nil {
@@ -43,56 +43,71 @@ func (f *FSM) ReturnedBytes(tx *kv.Txn) (int64, error) {
 	}
 	defer im.close()
 	limit := int64(im.state.begin(nil, tx, &f.pub.Load().settings).maxReturned)
-	then, thenErr := im.returnedBytes(tx.Then, limit)
-	other, otherErr := im.returnedBytes(tx.Else, limit)
-	return max(then, other), f.failIfCorrupt(cmp.Or(thenErr, otherErr))
+	then, other := returning{im: im, limit: limit}, returning{im: im, limit: limit}
+	err = cmp.Or(then.add(tx.Then), other.add(tx.Else))
+	return max(then.memory(), other.memory()), f.failIfCorrupt(err)
 }
 
-// returnedBytes estimates the memory of the items that ops return. Their keys and values count up to limit.
-func (im *image) returnedBytes(ops []kv.Op, limit int64) (bytes int64, err error) {
-	items, visits := 0, 0
-	for i := 0; err == nil && i < len(ops) && visits < maxVisitedKeys && bytes < limit; i++ {
+// returning adds up the items that a branch returns. Their keys and values count up to limit.
+type returning struct {
+	im            *image
+	bytes, limit  int64
+	items, visits int
+}
+
+func (r *returning) memory() int64 { return min(r.bytes, r.limit) + int64(r.items)*itemOverheadBytes }
+
+func (r *returning) full() bool { return r.visits >= maxVisitedKeys || r.bytes >= r.limit }
+
+// add adds the items of ops. For a query it takes the first keys of the range, whatever its order and its filters.
+func (r *returning) add(ops []kv.Op) (err error) {
+	for i := 0; err == nil && i < len(ops) && !r.full(); i++ {
 		op := &ops[i]
-		count := func(key string, r *record, readErr error) (found bool) {
-			if err = readErr; r == nil {
+		count := func(key string, rec *record, readErr error) (found bool) {
+			if err = readErr; rec == nil {
 				return false
 			}
-			items, visits = items+1, visits+1
-			if bytes += int64(len(key) + len(r.contentType)); !op.KeysOnly {
-				bytes += int64(r.size)
+			r.items, r.visits = r.items+1, r.visits+1
+			if r.bytes += int64(len(key) + len(rec.contentType)); !op.KeysOnly {
+				r.bytes += int64(rec.size)
 			}
 			return true
 		}
-		switch {
-		case op.Kind == kv.OpRange:
-			visits += rangeCost
-			scan := im.scan(op.Range, op.Reverse)
-			for n := 0; n < op.Limit && bytes < limit && count(scan.next()); {
+		switch q, limit := queryOf(op); {
+		case op.Txn != nil:
+			err = cmp.Or(r.add(op.Txn.Then), r.add(op.Txn.Else))
+		case op.Kind == kv.OpRange && !q.CountOnly || op.Kind == kv.OpDeleteRange && op.Previous:
+			r.visits += rangeCost
+			if q.Revision != 0 {
+				r.visits += pastCost
+			}
+			scan := r.im.near(q.Revision).scan(op.Range, op.Reverse)
+			for n := 0; n < limit && !r.full() && count(scan.next()); {
 				n++
 			}
 			scan.close()
 		case op.Kind == kv.OpGet || op.Previous:
-			r, err := im.record(op.Key)
-			count(op.Key, r, err)
+			rec, err := r.im.record(op.Key)
+			count(op.Key, rec, err)
 		}
 	}
-	return min(bytes, limit) + int64(items)*itemOverheadBytes, err
+	return err
+}
+
+// near returns the image at rev for an estimate, or im if rev can't be read. Only im must be closed.
+func (im *image) near(rev kv.Revision) *image {
+	if rev == 0 || im.readable(rev, 0) != nil {
+		return im
+	}
+	past := *im
+	past.rev = rev
+	return &past
 }
 
 // ItemBytes returns the memory of the items in r, as ReturnedBytes estimates it.
 func (r *Result) ItemBytes() (n int64) {
-	count := func(it *kv.Item) {
-		if it != nil {
-			n += int64(len(it.Key)+len(it.ContentType)+len(it.Value)) + itemOverheadBytes
-		}
-	}
-	for i := range r.Txn.Ops {
-		o := &r.Txn.Ops[i]
-		count(o.Item)
-		count(o.Previous)
-		for j := range o.Items {
-			count(&o.Items[j])
-		}
+	for it := range r.Txn.Items {
+		n += int64(len(it.Key)+len(it.ContentType)+len(it.Value)) + itemOverheadBytes
 	}
 	return n
 }

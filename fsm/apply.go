@@ -146,7 +146,7 @@ func (b *batch) respond(cmd []byte, wanted bool) (Result, error) {
 		return Result{}, err
 	case fits:
 		f.responseBytes += r.heldBytes()
-	case r.returned > 0 || len(r.Txn.Ops) > fewOps:
+	case r.returned > 0 || r.heldBytes() > fewOps*resultBytes:
 		r = Result{Txn: kv.TxnResult{Revision: f.state.rev}, Err: kv.Unknown(nil,
 			"the write was decided, but its response was dropped because too many big responses were pending; read the keys, or retry the write with its idempotency key")}
 	}
@@ -156,10 +156,9 @@ func (b *batch) respond(cmd []byte, wanted bool) (Result, error) {
 
 // heldBytes estimates the memory that the result takes.
 func (r *Result) heldBytes() uint64 {
-	n := len(r.Txn.Ops)
-	for i := range r.Txn.Ops {
-		o := &r.Txn.Ops[i]
-		if n += cap(o.Items); o.Item != nil || o.Previous != nil {
+	n := 0
+	for o := range r.Txn.Results {
+		if n += 1 + cap(o.Items); o.Item != nil || o.Previous != nil || o.Txn != nil {
 			n++
 		}
 	}

@@ -24,9 +24,11 @@ const (
 	prefixBytes = 14
 	// numberBytes is the length of the longest result of an increment.
 	numberBytes = 20
+	// leaseRowBytes covers a lease in its table, with the longest owner.
+	leaseRowBytes = leaseBytes + 128
 
 	// The memory of a decoded operation with its result, of a slot, of a record, and of a directory's counter.
-	operationMemory = 256
+	operationMemory = 288
 	slotMemory      = 160
 	recordMemory    = 192
 	counterMemory   = 128
@@ -86,26 +88,27 @@ type estimator struct {
 	last     string // the last changed key
 	visited  int    // records read for ranges
 	deleted  int    // keys that the operations so far may have deleted
-	shifted  bool   // a range was read beyond its limit, to make up for deleted keys
+	shifted  bool   // records were read that Apply may not visit
 	written  int64  // size of the items that the operations so far may have written
 	returned int64  // size of the items in the result
 }
 
 // shape holds the sizes of a record that decide the cost of changing it. The zero value is an absent key.
 type shape struct {
-	bytes   int // of the encoded record
-	tail    int // of the incomplete last piece, which an append rewrites
-	expires bool
+	bytes   int  // of the encoded record
+	tail    int  // of the incomplete last piece, which an append rewrites
+	expires bool // by its time or its lease; either has an entry in an index
+	leased  bool
 }
 
 // worstShape ignores the runs of a value that was appended to hundreds of times. They are tiny beside the value.
-var worstShape = shape{bytes: recordBytes + maxContentTypeBytes + inlineBytes, tail: pieceBytes, expires: true}
+var worstShape = shape{bytes: recordBytes + maxContentTypeBytes + inlineBytes, tail: pieceBytes, expires: true, leased: true}
 
 func shapeOf(r *record) shape {
 	if r == nil {
 		return shape{}
 	}
-	s := shape{bytes: recordBytes + len(r.contentType) + len(r.value), tail: int(r.size % pieceBytes), expires: r.expires != 0}
+	s := shape{bytes: recordBytes + len(r.contentType) + len(r.value), tail: int(r.size % pieceBytes), expires: r.expires != 0 || r.lease != 0, leased: r.lease != 0}
 	if r.inPieces() {
 		s.bytes += len(r.chain) + len(r.hash) + 2*runBytes*len(r.runs)
 	}
@@ -115,7 +118,10 @@ func shapeOf(r *record) shape {
 // partBytes bounds the size in a command of the condition c or, if that is nil, the operation op.
 func partBytes(c *kv.Cond, op *kv.Op) int {
 	if c != nil {
-		return operationBytes + len(c.Key) + len(c.Value)
+		return operationBytes + c.KeyBytes() + len(c.Value)
+	}
+	if op.Query != nil {
+		return 3*operationBytes + len(op.Range.Start) + len(op.Range.End)
 	}
 	return operationBytes + len(op.Key) + len(op.Value) + len(op.ContentType) + len(op.Range.Start) + len(op.Range.End)
 }
@@ -127,17 +133,15 @@ func (e estimator) txn(tx *kv.Txn) (c Cost, err error) {
 		n := int64(partBytes(c, op))
 		size, keys = size+n, keys+operationMemory
 		if c != nil {
-			keys += int64(slotMemory + recordMemory + len(c.Key) + worstShape.bytes)
+			keys += int64(slotMemory + recordMemory + c.KeyBytes() + worstShape.bytes)
 		} else {
 			keys += n - int64(operationBytes+len(op.Value))
 		}
 	}
 	for _, ops := range [][]kv.Op{tx.Then, tx.Else} {
 		branch := e
-		for i := range ops {
-			if err := branch.op(&ops[i]); err != nil {
-				return Cost{}, err
-			}
+		if err := branch.ops(ops); err != nil {
+			return Cost{}, err
 		}
 		// The result is stored under the idempotency key. It is in memory as items and in encoded form.
 		returned := min(branch.returned, e.maxReturned)
@@ -152,8 +156,19 @@ func (e estimator) txn(tx *kv.Txn) (c Cost, err error) {
 	return c, nil
 }
 
-// op adds the cost of an operation.
+func (e *estimator) ops(ops []kv.Op) (err error) {
+	for i := 0; err == nil && i < len(ops); i++ {
+		err = e.op(&ops[i])
+	}
+	return err
+}
+
+// op adds the cost of an operation. Both branches of a nested transaction count.
 func (e *estimator) op(op *kv.Op) error {
+	if t := op.Txn; t != nil {
+		e.shifted = e.shifted || len(t.Else) > 0 || len(t.If) > 0
+		return cmp.Or(e.ops(t.Then), e.ops(t.Else))
+	}
 	if isRange(op.Kind) {
 		return e.scan(op)
 	}
@@ -197,10 +212,21 @@ func (e *estimator) scan(op *kv.Op) error {
 	if op.Limit > 0 && e.deleted > 0 { // Apply skips the keys that earlier operations have deleted
 		limit, e.shifted = limit+e.deleted, true
 	}
-	if op.Kind == kv.OpRange {
+	q, _ := queryOf(op)
+	if q.CountOnly || e.visited >= maxVisitedKeys && !e.shifted {
+		return nil
+	}
+	if q != (kv.Query{Revision: q.Revision, Count: q.Count}) { // any key of the range can be among the items
+		limit, e.shifted = maxVisitedKeys, true
+	}
+	if q.Revision != 0 {
+		e.visited += pastCost
+	}
+	returns := op.Kind == kv.OpRange || op.Previous
+	if returns {
 		e.returned += e.written
 	}
-	scan := e.im.scan(op.Range, op.Kind == kv.OpRange && op.Reverse)
+	scan := e.im.near(q.Revision).scan(op.Range, op.Kind == kv.OpRange && op.Reverse)
 	defer scan.close()
 	for ; limit > 0 && e.visited < maxVisitedKeys && e.DiskBytes < maxCostBytes; limit-- {
 		key, r, err := scan.next()
@@ -208,14 +234,18 @@ func (e *estimator) scan(op *kv.Op) error {
 			return err
 		}
 		e.visited++
-		if op.Kind == kv.OpRange {
+		if returns {
 			e.item(key, r, !op.KeysOnly)
-		} else {
+		}
+		if q.SortBy == kv.SortValue {
+			e.MemoryBytes += int64(r.size)
+		}
+		if op.Kind == kv.OpDeleteRange {
 			e.remove(key, shapeOf(r))
 		}
 	}
 	// Apply rejects a transaction that visits more keys, unless it visits fewer than the estimator.
-	if e.visited == maxVisitedKeys && e.shifted {
+	if e.visited >= maxVisitedKeys && e.shifted {
 		e.giveUp()
 	}
 	return nil
@@ -239,7 +269,17 @@ func (e *estimator) entry(keyBytes, valueBytes int) {
 	e.DiskBytes += int64(engine.StoredBytes(prefixBytes+keyBytes, valueBytes))
 }
 
-// change adds the costs that all changes of a key have: the change block, the history, the old entry of the expiry
+// index adds the entry of a record in the index of expiries or of a lease's keys, and the change of its lease.
+func (e *estimator) index(key string, s shape) {
+	if s.expires {
+		e.entry(len(key), 0)
+	}
+	if s.leased {
+		e.entry(0, leaseRowBytes)
+	}
+}
+
+// change adds the costs that all changes of a key have: the change block, the history, the old entry of an
 // index, and the counters of the directories.
 func (e *estimator) change(key string, old shape) {
 	e.DiskBytes += int64(len(key) + len(key)/100 + recordBytes/2)
@@ -248,9 +288,7 @@ func (e *estimator) change(key string, old shape) {
 		e.entry(len(key)+strings.Count(key, "\x00"), old.bytes)
 		e.MemoryBytes += int64(recordMemory + old.bytes)
 	}
-	if old.expires {
-		e.entry(len(key), 0)
-	}
+	e.index(key, old)
 	for name := range kv.Directories(key) {
 		if e.last == "" || !strings.HasPrefix(e.last, name) { // a commit writes each counter once
 			e.entry(len(name), 0)
@@ -274,9 +312,9 @@ func (e *estimator) remove(key string, old shape) {
 func (e *estimator) write(op *kv.Op, old shape) {
 	before := e.DiskBytes
 	e.change(op.Key, old)
-	next, value := shape{bytes: recordBytes + len(op.ContentType), expires: op.TTL != 0 || !op.ExpiresAt.IsZero()}, len(op.Value)
-	if op.Kind != kv.OpPut {
-		next.bytes, next.expires = next.bytes+old.bytes, next.expires || old.expires
+	next, value := shape{bytes: recordBytes + len(op.ContentType), expires: op.TTL != 0 || !op.ExpiresAt.IsZero() || op.Lease != 0, leased: op.Lease != 0}, len(op.Value)
+	if op.Kind != kv.OpPut || op.KeepValue || op.KeepLease {
+		next.bytes, next.expires, next.leased = next.bytes+old.bytes, next.expires || old.expires, next.leased || old.leased
 	}
 	switch op.Kind {
 	case kv.OpIncr:
@@ -294,9 +332,7 @@ func (e *estimator) write(op *kv.Op, old shape) {
 		e.MemoryBytes += int64(pieces * slotMemory)
 	}
 	e.entry(len(op.Key), next.bytes)
-	if next.expires {
-		e.entry(len(op.Key), 0)
-	}
+	e.index(op.Key, next)
 	e.MemoryBytes += recordMemory
 	e.written += int64(recordBytes + len(op.Key) + len(op.ContentType) + len(op.Value) + numberBytes)
 	e.GrowthBytes += 2 * (e.DiskBytes - before) // a deletion also writes the history

@@ -22,6 +22,12 @@ const (
 	// rangeCost is the number of keys that each range after the first counts for. Opening a range takes about as long
 	// as reading that many keys.
 	rangeCost = 4
+	// pastCost is the number of keys that a range of a past revision counts for in addition. It skips newer keys and history,
+	// which can't be counted, because nodes remove history at different times.
+	pastCost = 500
+	// maxComparedBytes bounds the bytes that are read to compare values, and maxSortedBytes the memory of a sort.
+	maxComparedBytes = 64 << 20
+	maxSortedBytes   = 64 << 20
 )
 
 // txn evaluates one transaction on a view. Invariant (pure apply): the result depends only on the view, the clock, the
@@ -31,6 +37,11 @@ type txn struct {
 	rev      kv.Revision // revision of this transaction if it changes anything
 	clock    uint64
 	maxValue uint64
+	level    uint64
+	// floor is the oldest revision that a query may read, even if older history is kept; see EncodeCompactOnce.
+	floor kv.Revision
+	// isRead is set outside of Apply. The first range may then be of any size, because no write waits for it.
+	isRead bool
 	// wanted reports whether a client waits for the items that are read. Without it they are counted but not loaded.
 	wanted bool
 	admit  kv.Admit // called before each item is read; nil if the transaction is not a read
@@ -38,6 +49,8 @@ type txn struct {
 	slots       []*slot // changed slots, in the order of their first change
 	visited     int
 	ranges      int
+	ops         int // in the chosen branches
+	compared    uint64
 	values      uint32 // number of values written in pieces
 	written     uint64
 	returned    uint64
@@ -47,7 +60,7 @@ type txn struct {
 
 // begin prepares the evaluation of tx on v.
 func (s *state) begin(v *view, tx *kv.Txn, settings *kv.ClusterSettings) *txn {
-	t := &txn{v: v, rev: s.rev + 1, clock: s.clock, maxValue: settings.MaxValueBytes, maxReturned: maxReturnedBytes + returnedSlack}
+	t := &txn{v: v, rev: s.rev + 1, clock: s.clock, level: s.level, maxValue: settings.MaxValueBytes, maxReturned: maxReturnedBytes + returnedSlack}
 	if t.maxValue == 0 || t.maxValue > kv.MaxValueBytesBound {
 		t.maxValue = kv.MaxValueBytesBound
 	}
@@ -115,82 +128,48 @@ func (t *txn) at(key string) (*slot, error) {
 
 // run evaluates tx. A *kv.Error with the outcome not-applied is a decision of the state machine. Any other error is a
 // failure of the data store.
-func (t *txn) run(tx *kv.Txn) (kv.TxnResult, error) {
-	res := kv.TxnResult{Succeeded: true}
-	for i := range tx.If {
-		ok, mod, err := t.holds(&tx.If[i])
-		if err != nil {
-			return res, err
-		}
-		if !ok {
-			res.Succeeded, res.FailedRevision = false, mod
-			break
+func (t *txn) run(tx *kv.Txn) (res kv.TxnResult, err error) {
+	if res.FailedRevision, err = t.choose(tx, &res); err == nil {
+		err = t.execute(tx, &res)
+	}
+	return res, err
+}
+
+// choose decides the branch of tx and of the transactions that are nested in it, and notes them in res. It changes no
+// key, so all conditions see the same state. failed is the mod revision of the key whose condition has failed.
+func (t *txn) choose(tx *kv.Txn, res *kv.TxnResult) (failed kv.Revision, err error) {
+	res.Succeeded = true
+	for i := 0; i < len(tx.If) && res.Succeeded; i++ {
+		if res.Succeeded, failed, err = t.holds(&tx.If[i]); err != nil {
+			return 0, err
 		}
 	}
 	ops := tx.Branch(res.Succeeded)
-	if len(ops) > 0 {
+	if t.ops += len(ops); len(ops) > 0 {
 		res.Ops = make([]kv.OpResult, len(ops))
 	}
-	for i := range ops {
-		var err error
-		if res.Ops[i], err = t.op(&ops[i]); err != nil {
-			return res, err
+	for i := 0; i < len(ops) && err == nil; i++ {
+		if ops[i].Txn != nil {
+			res.Ops[i] = kv.OpResult{Kind: kv.OpTxn, Txn: &kv.TxnResult{}}
+			if err = t.visit(1); err == nil {
+				_, err = t.choose(ops[i].Txn, res.Ops[i].Txn)
+			}
 		}
 	}
-	return res, nil
+	return failed, err
 }
 
-func (t *txn) holds(c *kv.Cond) (ok bool, mod kv.Revision, err error) {
-	s, err := t.at(c.Key)
-	if err != nil {
-		return false, 0, err
+// execute runs the branches that choose has noted in res.
+func (t *txn) execute(tx *kv.Txn, res *kv.TxnResult) (err error) {
+	ops := tx.Branch(res.Succeeded)
+	for i := 0; i < len(ops) && err == nil; i++ {
+		if op := &ops[i]; op.Txn != nil {
+			err = t.execute(op.Txn, res.Ops[i].Txn)
+		} else {
+			res.Ops[i], err = t.op(op)
+		}
 	}
-	var create, version uint64
-	if s.next != nil {
-		mod, create, version = s.next.mod, uint64(s.next.create), s.next.version
-	}
-	switch c.Target {
-	case kv.CondModRevision:
-		ok = compare(uint64(mod), c.Op, c.Number)
-	case kv.CondCreateRevision:
-		ok = compare(create, c.Op, c.Number)
-	case kv.CondVersion:
-		ok = compare(version, c.Op, c.Number)
-	case kv.CondExists:
-		ok = (s.next != nil) == (c.Number == 1)
-	case kv.CondValue:
-		ok = s.next != nil && s.next.hasValue(c.Value)
-	}
-	return ok, mod, nil
-}
-
-// hasValue reports whether the value equals v. A value in pieces is compared by its hash.
-func (r *record) hasValue(v []byte) bool {
-	switch {
-	case r.size != uint64(len(v)):
-		return false
-	case r.inPieces():
-		return r.hash == hashValue(v)
-	}
-	return bytes.Equal(r.value, v)
-}
-
-func compare(a uint64, op kv.CondOp, b uint64) bool {
-	switch op {
-	case kv.CmpEqual:
-		return a == b
-	case kv.CmpNotEqual:
-		return a != b
-	case kv.CmpLess:
-		return a < b
-	case kv.CmpGreater:
-		return a > b
-	case kv.CmpLessEqual:
-		return a <= b
-	case kv.CmpGreaterEqual:
-		return a >= b
-	}
-	return false
+	return err
 }
 
 func (t *txn) op(op *kv.Op) (kv.OpResult, error) {
@@ -219,7 +198,7 @@ func (t *txn) op(op *kv.Op) (kv.OpResult, error) {
 	switch op.Kind {
 	case kv.OpPut:
 		res.Created = t.creates(s)
-		err = t.set(s, record{contentType: op.ContentType, expires: t.expiry(op), value: op.Value})
+		err = t.putValue(op, s)
 	case kv.OpDelete:
 		if s.next != nil {
 			res.Deleted = 1
@@ -234,6 +213,9 @@ func (t *txn) op(op *kv.Op) (kv.OpResult, error) {
 	case kv.OpTouch:
 		if s.next == nil {
 			return res, kv.NotApplied(kv.CodeNotFound, "touch: there is no such key")
+		}
+		if s.next.lease != 0 {
+			return res, kv.NotApplied(kv.CodeConflict, "touch: the key has a lease, so it can't have a ttl; renew the lease, or put the key without it")
 		}
 		r := *s.next
 		r.expires = t.expiry(op)
@@ -273,6 +255,25 @@ func (t *txn) expiry(op *kv.Op) uint64 {
 	return t.clock + uint64(op.TTL/time.Millisecond)
 }
 
+func (t *txn) putValue(op *kv.Op, s *slot) error {
+	if s.next == nil && (op.KeepValue || op.KeepLease) {
+		return kv.NotApplied(kv.CodeNotFound, "put: there is no such key, so it has no value and no lease to keep")
+	}
+	lease := op.Lease
+	if err := t.useLease(lease); err != nil {
+		return err
+	}
+	if op.KeepLease {
+		lease = s.next.lease
+	}
+	if !op.KeepValue {
+		return t.set(s, record{contentType: op.ContentType, expires: t.expiry(op), lease: lease, value: op.Value})
+	}
+	r := *s.next
+	r.expires, r.lease = t.expiry(op), lease
+	return t.change(s, &r)
+}
+
 func (t *txn) incr(op *kv.Op, s *slot) (n int64, err error) {
 	r := record{}
 	if s.next != nil {
@@ -283,7 +284,7 @@ func (t *txn) incr(op *kv.Op, s *slot) (n int64, err error) {
 		if err != nil || s.next.size > 20 {
 			return 0, kv.NotApplied(kv.CodeConflict, "incr: the value is not a 64-bit decimal integer%s", newlineHint(s.next.value))
 		}
-		r.contentType, r.expires = s.next.contentType, s.next.expires
+		r.contentType, r.expires, r.lease = s.next.contentType, s.next.expires, s.next.lease
 	}
 	if (op.By > 0 && n > math.MaxInt64-op.By) || (op.By < 0 && n < math.MinInt64-op.By) {
 		return 0, kv.NotApplied(kv.CodeConflict, "incr: %d plus %d overflows a 64-bit integer", n, op.By)
@@ -308,7 +309,7 @@ func (t *txn) appendValue(op *kv.Op, s *slot) error {
 		if size := s.next.size + uint64(len(op.Value)); size > t.maxValue {
 			return t.tooBig(size)
 		}
-		r.contentType, r.expires = s.next.contentType, s.next.expires
+		r.contentType, r.expires, r.lease = s.next.contentType, s.next.expires, s.next.lease
 		if s.next.inPieces() {
 			r.value = nil
 			return t.extend(s, r, op.Value)
@@ -403,104 +404,10 @@ func (t *txn) settled() []*slot {
 // capRevisions corrects the results of a transaction that changes nothing in effect. It gets no revision, so the revision in
 // its results would be that of the next transaction.
 func (t *txn) capRevisions(r *kv.TxnResult, decided kv.Revision) {
-	fix := func(revs ...*kv.Revision) {
-		for _, rev := range revs {
-			*rev = min(*rev, decided)
-		}
+	for o := range r.Results {
+		o.ModRevision = min(o.ModRevision, decided)
 	}
-	for i := range r.Ops {
-		o := &r.Ops[i]
-		fix(&o.ModRevision)
-		for _, it := range []*kv.Item{o.Item, o.Previous} {
-			if it != nil {
-				fix(&it.ModRevision, &it.CreateRevision)
-			}
-		}
-		for j := range o.Items {
-			fix(&o.Items[j].ModRevision, &o.Items[j].CreateRevision)
-		}
-	}
-}
-
-func (t *txn) scan(r kv.Range, reverse bool) (*viewScan, error) {
-	if t.ranges++; t.ranges > 1 {
-		if err := t.visit(rangeCost); err != nil {
-			return nil, err
-		}
-	}
-	return t.v.scan(r, reverse)
-}
-
-func (t *txn) readRange(op *kv.Op) (kv.OpResult, error) {
-	res := kv.OpResult{Kind: op.Kind}
-	scan, err := t.scan(op.Range, op.Reverse)
-	if err != nil {
-		return res, err
-	}
-	defer scan.close()
-	for n := 0; ; {
-		key, own, rec, err := scan.next()
-		if err != nil || key == "" {
-			return res, err
-		}
-		if err := t.visit(1); err != nil {
-			return res, err
-		}
-		if own != nil {
-			rec = own.next
-		}
-		if rec == nil {
-			continue
-		}
-		if n == op.Limit {
-			res.More = true
-			return res, nil
-		}
-		n++
-		var it *kv.Item
-		if !op.KeysOnly {
-			it, err = t.item(key, rec)
-		} else if err = t.countReturned(key, rec, 0); t.wanted {
-			it = rec.item(key)
-			it.Value = nil
-		}
-		if err != nil {
-			return res, err
-		}
-		if it != nil {
-			res.Items = append(res.Items, *it)
-		}
-	}
-}
-
-func (t *txn) deleteRange(op *kv.Op) (kv.OpResult, error) {
-	res := kv.OpResult{Kind: op.Kind}
-	scan, err := t.scan(op.Range, false)
-	if err != nil {
-		return res, err
-	}
-	defer scan.close()
-	for {
-		key, own, rec, err := scan.next()
-		if err != nil || key == "" {
-			return res, err
-		}
-		if err := t.visit(1); err != nil {
-			return res, err
-		}
-		if own != nil && own.next == nil {
-			continue
-		}
-		if op.Limit > 0 && res.Deleted == uint64(op.Limit) {
-			res.More = true
-			return res, nil
-		}
-		if own == nil {
-			own = t.v.enter(key, rec)
-		}
-		if err := t.remove(own); err != nil {
-			return res, err
-		}
-		res.Deleted++
+	for it := range r.Items {
+		it.ModRevision, it.CreateRevision = min(it.ModRevision, decided), min(it.CreateRevision, decided)
 	}
 }

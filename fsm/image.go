@@ -57,18 +57,30 @@ func (f *FSM) imageAt(rev kv.Revision) (*image, error) {
 	if rev == 0 {
 		return im, nil
 	}
-	im.rev = rev
-	switch {
-	case rev > im.state.rev:
-		err = kv.Errorf(kv.CodeInvalidArgument, "revision %d is in the future, the newest is %d", rev, im.state.rev)
-	case rev < im.state.compact:
-		err = im.state.compacted(rev)
-	}
-	if err != nil {
+	if err := im.readable(rev, 0); err != nil {
 		im.close()
 		return nil, err
 	}
+	im.rev = rev
 	return im, nil
+}
+
+// readable returns an error if rev is in the future, or older than the kept history or than oldest.
+func (im *image) readable(rev, oldest kv.Revision) error {
+	s := im.state
+	switch s.compact = max(s.compact, oldest); {
+	case rev > s.rev:
+		return errFuture(rev, s.rev)
+	case rev < s.compact:
+		return s.compacted(rev)
+	}
+	return nil
+}
+
+func errFuture(rev, newest kv.Revision) *kv.Error {
+	e := kv.Errorf(kv.CodeInvalidArgument, "revision %d is in the future, the newest is %d", rev, newest)
+	e.Reason = kv.ReasonFutureRevision
+	return e
 }
 
 // reopen opens the newest commit at revision to, for a reader that holds the history after revision from.

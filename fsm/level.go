@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/settkv/sett/kv"
 )
@@ -20,10 +21,10 @@ const Level = secondLevel
 // The feature levels of the parts of a transaction. A kind, target or comparison without a level is invalid.
 var (
 	opLevels = [256]uint8{
-		kv.OpPut: 1, kv.OpDelete: 1, kv.OpIncr: 1, kv.OpAppend: 1, kv.OpTouch: 1, kv.OpGet: 1, kv.OpRange: 1, kv.OpDeleteRange: 1,
+		kv.OpPut: 1, kv.OpDelete: 1, kv.OpIncr: 1, kv.OpAppend: 1, kv.OpTouch: 1, kv.OpGet: 1, kv.OpRange: 1, kv.OpDeleteRange: 1, kv.OpTxn: 2,
 	}
-	opFlagLevels     = [256]uint8{opPrevious: 1, opReverse: 1, opKeysOnly: 1, opExpiresAt: 1}
-	condTargetLevels = [256]uint8{kv.CondModRevision: 1, kv.CondCreateRevision: 1, kv.CondVersion: 1, kv.CondExists: 1, kv.CondValue: 1}
+	opFlagLevels     = [256]uint8{opPrevious: 1, opReverse: 1, opKeysOnly: 1, opExpiresAt: 1, opLease: 2, opKeepValue: 2, opKeepLease: 2, opQuery: 2}
+	condTargetLevels = [256]uint8{kv.CondModRevision: 1, kv.CondCreateRevision: 1, kv.CondVersion: 1, kv.CondExists: 1, kv.CondValue: 1, kv.CondLease: 2}
 	condOpLevels     = [256]uint8{kv.CmpEqual: 1, kv.CmpNotEqual: 1, kv.CmpLess: 1, kv.CmpGreater: 1, kv.CmpLessEqual: 1, kv.CmpGreaterEqual: 1}
 )
 
@@ -44,6 +45,10 @@ func txnLevel(body []byte) uint64 {
 	t, _ := checkTxn(body) // EncodeTxn or Check has validated it
 	var level uint8
 	for c, op := range t.Parts {
+		// At the first level, a condition has a key, values compare for equality, and a delete range returns no items.
+		if c != nil && (c.Range != nil || c.Target == kv.CondValue && c.Op != kv.CmpEqual) || op != nil && op.Kind == kv.OpDeleteRange && op.Previous {
+			level = max(level, secondLevel)
+		}
 		if c != nil {
 			level = max(level, condTargetLevels[c.Target], condOpLevels[c.Op])
 			continue
@@ -54,6 +59,13 @@ func txnLevel(body []byte) uint64 {
 		}
 	}
 	return uint64(level)
+}
+
+func accessLevel(body []byte) uint64 {
+	if p := fromJSON[kv.AccessChange](&decoder{b: body}).SetPolicy; p != nil && slices.Contains(p.Cluster, kv.PermissionCompact) {
+		return secondLevel
+	}
+	return firstLevel
 }
 
 // EncodeLevel encodes the command that raises the cluster's feature level.

@@ -57,7 +57,7 @@ func (b *batch) pin(c pinCommand) Result {
 		e.OldestRevision = f.state.compact
 		return Result{Err: e}
 	case rev > f.state.rev:
-		return Result{Err: errFuture(rev, f.state.rev)}
+		return b.rejectFuture(rev)
 	case len(f.metadata.pins) >= maxPins:
 		e := kv.NotApplied(kv.CodeOverloaded, "there are %d pins already; delete some, or wait until they end", maxPins)
 		e.RetryAfter = time.Second
@@ -89,7 +89,7 @@ func EncodeCompact(rev kv.Revision) []byte { return encodeNumbers(cmdCompact, ui
 func (b *batch) compact(rev kv.Revision) Result {
 	s := &b.f.state
 	if rev > s.rev {
-		return Result{Err: errFuture(rev, s.rev)}
+		return b.rejectFuture(rev)
 	}
 	c := kv.Compaction{To: rev}
 	for _, p := range b.f.metadata.pins {
@@ -102,6 +102,29 @@ func (b *batch) compact(rev kv.Revision) Result {
 	return Result{Compaction: c}
 }
 
-func errFuture(rev, newest kv.Revision) *kv.Error {
-	return kv.NotApplied(kv.CodeInvalidArgument, "revision %d is in the future, the newest is %d", rev, newest)
+// EncodeCompactOnce is like EncodeCompact, but the command is rejected unless rev is higher than that of every earlier one
+// of its kind. Queries can't read older revisions afterwards, even if they are pinned.
+func EncodeCompactOnce(rev kv.Revision) []byte { return encodeNumbers(cmdCompactOnce, uint64(rev)) }
+
+func (b *batch) compactOnce(rev kv.Revision) Result {
+	m := b.f.metadata
+	if rev <= m.floor {
+		e := kv.NotApplied(kv.CodeCompacted, "the history is compacted up to revision %d already", m.floor)
+		e.OldestRevision = max(m.floor, b.f.state.compact)
+		return Result{Err: e}
+	}
+	r := b.compact(rev)
+	if r.Err == nil {
+		m.floor = rev
+		b.set(metaCompacted, encodeJSON(rev))
+	}
+	return r
+}
+
+func (b *batch) rejectFuture(rev kv.Revision) Result {
+	e := errFuture(rev, b.f.state.rev)
+	if e.Outcome = kv.OutcomeNotApplied; b.f.state.level < secondLevel {
+		e.Reason = "" // older versions can't decode a result with a reason
+	}
+	return Result{Err: e}
 }

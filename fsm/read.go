@@ -38,7 +38,7 @@ func (f *FSM) View(tx kv.Txn, rev kv.Revision, admit kv.Admit) (kv.TxnResult, er
 	}
 	defer im.close()
 	t := im.state.begin(newView(im), &tx, &kv.ClusterSettings{})
-	t.wanted, t.admit = true, admit
+	t.wanted, t.isRead, t.admit, t.floor = true, true, admit, f.pub.Load().floor
 	res, err := t.run(&tx)
 	if err != nil {
 		return kv.TxnResult{Revision: im.rev}, f.failIfCorrupt(asRead(err))

@@ -40,7 +40,8 @@ const (
 	resultCompaction
 	resultSettings
 	resultRestored
-	resultFlags = 1<<iota - 1
+	resultReason // the error has a reason; needs the second feature level
+	resultFlags  = 1<<iota - 1
 )
 
 // The flags of an operation's result.
@@ -49,7 +50,16 @@ const (
 	opMore
 	opHasItem
 	opHasPrevious
+	opHasCount // this flag and the next need the second feature level
+	opHasTxn
 	opResultFlags = 1<<iota - 1
+)
+
+// The flags of an item.
+const (
+	itemHasValue = 1 << iota
+	itemHasLease // needs the second feature level
+	itemFlags    = 1<<iota - 1
 )
 
 const (
@@ -81,13 +91,16 @@ func EncodeResult(r *Result) []byte {
 	var e encoder
 	e.byte(resultVersion)
 	t, ok := &r.Txn, r.Err == nil
-	flags := e.flags(!ok, ok && t.Succeeded, t.Replayed, ok && r.Pin.ID != "", ok && r.Compaction.To != 0, ok && r.Settings != kv.ClusterSettings{}, ok && r.Restored != kv.Restored{})
+	flags := e.flags(!ok, ok && t.Succeeded, t.Replayed, ok && r.Pin.ID != "", ok && r.Compaction.To != 0, ok && r.Settings != kv.ClusterSettings{}, ok && r.Restored != kv.Restored{}, !ok && r.Err.Reason != "")
 	e.uvarint(uint64(t.Revision))
 	if !ok {
 		_, msg := wordings(r.Err.Msg)
 		e.string(string(r.Err.Code))
 		e.string(msg)
 		e.uvarint(uint64(r.Err.CurrentRevision), uint64(r.Err.OldestRevision), uint64(r.Err.RetryAfter/time.Millisecond))
+		if flags&resultReason != 0 {
+			e.string(string(r.Err.Reason))
+		}
 		return e.b
 	}
 	if flags&resultPin != 0 {
@@ -108,16 +121,21 @@ func EncodeResult(r *Result) []byte {
 		e.b = append(e.b, r.Restored.SHA256[:]...)
 		e.bool(r.Restored.Repeated)
 	}
-	e.uvarint(uint64(t.FailedRevision), uint64(len(t.Ops)))
-	for i := range t.Ops {
-		e.opResult(&t.Ops[i])
-	}
+	e.uvarint(uint64(t.FailedRevision))
+	e.opResults(t.Ops)
 	return e.b
+}
+
+func (e *encoder) opResults(ops []kv.OpResult) {
+	e.uvarint(uint64(len(ops)))
+	for i := range ops {
+		e.opResult(&ops[i])
+	}
 }
 
 func (e *encoder) opResult(o *kv.OpResult) {
 	e.byte(byte(o.Kind))
-	e.flags(o.Created, o.More, o.Item != nil, o.Previous != nil)
+	e.flags(o.Created, o.More, o.Item != nil, o.Previous != nil, o.Count != 0, o.Txn != nil)
 	e.uvarint(uint64(o.ModRevision), o.Deleted)
 	e.varint(o.Number)
 	for _, it := range []*kv.Item{o.Item, o.Previous} {
@@ -129,17 +147,27 @@ func (e *encoder) opResult(o *kv.OpResult) {
 	for i := range o.Items {
 		e.item(&o.Items[i])
 	}
+	if o.Count != 0 {
+		e.uvarint(o.Count)
+	}
+	if o.Txn != nil {
+		e.bool(o.Txn.Succeeded)
+		e.opResults(o.Txn.Ops)
+	}
 }
 
 func (e *encoder) item(it *kv.Item) {
 	e.string(it.Key)
-	e.bool(it.Value != nil)
+	e.flags(it.Value != nil, it.Lease != 0)
 	if it.Value != nil {
 		e.bytes(it.Value)
 	}
 	e.uvarint(uint64(it.CreateRevision), uint64(it.ModRevision), it.Version)
 	e.string(it.ContentType)
 	e.uvarint(millis(it.ExpiresAt))
+	if it.Lease != 0 {
+		e.lease(it.Lease)
+	}
 }
 
 // DecodeResult decodes the output of EncodeResult.
@@ -162,6 +190,9 @@ func DecodeResult(b []byte) (Result, error) {
 			d.fail()
 		}
 		e.RetryAfter = time.Duration(after) * time.Millisecond
+		if flags&resultReason != 0 {
+			e.Reason = kv.Reason(d.string())
+		}
 		r.Err = e
 	} else {
 		r.Txn.Succeeded = flags&resultSucceeded != 0
@@ -182,11 +213,7 @@ func DecodeResult(b []byte) (Result, error) {
 			d.hash(r.Restored.SHA256[:])
 			r.Restored.Repeated = d.bool()
 		}
-		r.Txn.FailedRevision = d.revision()
-		n := d.count(6)
-		for range n {
-			r.Txn.Ops = append(r.Txn.Ops, d.opResult())
-		}
+		r.Txn.FailedRevision, r.Txn.Ops = d.revision(), d.opResults(1)
 	}
 	if err := d.end(); err != nil {
 		return Result{}, fmt.Errorf("decode result: %w", err)
@@ -194,7 +221,18 @@ func DecodeResult(b []byte) (Result, error) {
 	return r, nil
 }
 
-func (d *decoder) opResult() kv.OpResult {
+// opResults reads the results of a transaction at a depth of nesting, from 1.
+func (d *decoder) opResults(depth int) (ops []kv.OpResult) {
+	if depth > kv.MaxTxnDepth {
+		d.fail()
+	}
+	for n := d.count(6); n > 0 && d.err == nil; n-- {
+		ops = append(ops, d.opResult(depth))
+	}
+	return ops
+}
+
+func (d *decoder) opResult(depth int) kv.OpResult {
 	o := kv.OpResult{Kind: kv.OpKind(d.byte())}
 	flags := d.flags(opResultFlags)
 	o.Created, o.More = flags&opCreated != 0, flags&opMore != 0
@@ -211,15 +249,25 @@ func (d *decoder) opResult() kv.OpResult {
 	for range n {
 		o.Items = append(o.Items, d.item())
 	}
+	if flags&opHasCount != 0 {
+		o.Count = d.uvarint()
+	}
+	if flags&opHasTxn != 0 {
+		o.Txn = &kv.TxnResult{Succeeded: d.bool(), Ops: d.opResults(depth + 1)}
+	}
 	return o
 }
 
 func (d *decoder) item() kv.Item {
 	it := kv.Item{Key: d.string()}
-	if d.bool() {
+	flags := d.flags(itemFlags)
+	if flags&itemHasValue != 0 {
 		it.Value = append([]byte{}, d.bytes()...)
 	}
 	it.CreateRevision, it.ModRevision, it.Version = d.revision(), d.revision(), d.uvarint()
 	it.ContentType, it.ExpiresAt = d.string(), timeOf(d.uvarint())
+	if flags&itemHasLease != 0 {
+		it.Lease = d.lease()
+	}
 	return it
 }

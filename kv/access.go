@@ -30,6 +30,8 @@ const (
 const (
 	// PermissionMembers allows changing members, leader, settings, quotas and history, and listing pins and quotas.
 	PermissionMembers Permission = "members"
+	// PermissionCompact allows compacting the history, as Kubernetes does. PermissionMembers includes it.
+	PermissionCompact Permission = "compact"
 	// PermissionSnapshots allows backups and restores, so it includes all permissions on keys.
 	PermissionSnapshots Permission = "snapshots"
 	// PermissionAuth allows changing tokens and policies, so it includes all other permissions.
@@ -40,7 +42,7 @@ const (
 
 var (
 	keyPermissions     = []Permission{PermissionRead, PermissionWrite, PermissionDelete, PermissionWatch}
-	clusterPermissions = []Permission{PermissionMembers, PermissionSnapshots, PermissionAuth, PermissionDebug}
+	clusterPermissions = []Permission{PermissionMembers, PermissionSnapshots, PermissionAuth, PermissionDebug, PermissionCompact}
 )
 
 const (
@@ -191,7 +193,8 @@ func checkPermissions(permissions, known []Permission) error {
 
 // Has reports whether the policy gives a permission on the cluster.
 func (p *Policy) Has(permission Permission) bool {
-	return slices.Contains(p.Cluster, permission) || slices.Contains(p.Cluster, PermissionAuth)
+	return slices.Contains(p.Cluster, permission) || slices.Contains(p.Cluster, PermissionAuth) ||
+		permission == PermissionCompact && slices.Contains(p.Cluster, PermissionMembers)
 }
 
 // Allows reports whether the policy gives a permission on a key.

@@ -34,14 +34,21 @@ func (s ClusterSettings) CheckKey(key string) error {
 	return checkSize("key", len(key), s.MaxKeyBytes)
 }
 
-// CheckCond rejects a condition whose key or value is out of bounds.
+// CheckCond rejects a condition whose key, range or value is out of bounds. Its range may be empty.
 func (s ClusterSettings) CheckCond(c *Cond) error {
+	if c.Range != nil {
+		return cmp.Or(checkSize("value", len(c.Value), s.MaxValueBytes), c.Range.checkSize())
+	}
 	return cmp.Or(checkSize("value", len(c.Value), s.MaxValueBytes), s.CheckKey(c.Key))
 }
 
 // CheckOp rejects an operation whose key, range, limit, value, content type or time to live is out of bounds.
 func (s ClusterSettings) CheckOp(op *Op) error {
 	switch {
+	case op.Kind == OpTxn:
+		return nil
+	case op.Kind == OpRange && op.Query != nil && op.Limit >= 0:
+		return op.Range.checkSize()
 	case op.Kind == OpRange && (op.Limit < 1 || op.Limit > MaxRangeLimit):
 		return Errorf(CodeInvalidArgument, "limit must be 1 to %d, not %d", MaxRangeLimit, op.Limit)
 	case op.Kind == OpRange || op.Kind == OpDeleteRange:
@@ -58,10 +65,13 @@ func (s ClusterSettings) CheckOp(op *Op) error {
 // towards MaxRequestBytes, so that a single put can carry a value of that size. The total size of a Patient transaction is
 // not checked, because the node has cut it from a stream itself.
 func (s ClusterSettings) CheckTxn(t Txn) (err error) {
+	if err := t.CheckDepth(); err != nil {
+		return err
+	}
 	parts, keys, values := 0, 0, 0
 	for c, op := range t.Parts {
 		if c != nil {
-			keys, values, err = keys+len(c.Key), values+len(c.Value), s.CheckCond(c)
+			keys, values, err = keys+c.KeyBytes(), values+len(c.Value), s.CheckCond(c)
 		} else {
 			keys, values, err = keys+len(op.Key)+len(op.Range.Start), values+len(op.Value), s.CheckOp(op)
 		}
@@ -73,6 +83,26 @@ func (s ClusterSettings) CheckTxn(t Txn) (err error) {
 		return err
 	}
 	return checkSize("request", max(keys, values), s.MaxRequestBytes)
+}
+
+// CheckDepth rejects a transaction with more than MaxTxnDepth levels.
+func (t Txn) CheckDepth() error {
+	if t.deeper(MaxTxnDepth) {
+		return NotApplied(CodeInvalidArgument, "transactions may be nested %d levels deep at most", MaxTxnDepth)
+	}
+	return nil
+}
+
+// deeper reports whether t has more than n levels.
+func (t *Txn) deeper(n int) bool {
+	for _, ops := range [...][]Op{t.Then, t.Else} {
+		for i := range ops {
+			if nested := ops[i].Txn; nested != nil && (n == 1 || nested.deeper(n-1)) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // CheckParts rejects a transaction with n conditions and operations if that is too many.
@@ -88,6 +118,10 @@ func (r Range) Check() error {
 	if r.Empty() {
 		return Errorf(CodeInvalidArgument, "the range runs backwards or is empty: its start must come before its end (exclusive), bytewise; for the other direction use reverse")
 	}
+	return r.checkSize()
+}
+
+func (r Range) checkSize() error {
 	return checkSize("start or end of the range", max(len(r.Start), len(r.End)), MaxKeyBytesBound+1)
 }
 

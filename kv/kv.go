@@ -79,7 +79,7 @@ type Op struct {
 	Kind        OpKind
 	Key         string        // all kinds except range and delete range
 	Range       Range         // range, delete range
-	Limit       int           // range: 1 to MaxRangeLimit; delete range: the most keys to delete, or 0 to delete all or fail
+	Limit       int           // range: 1 to MaxRangeLimit, but see Query; delete range: the most keys to delete, or 0 to delete all or fail
 	Reverse     bool          // range
 	KeysOnly    bool          // range
 	Value       []byte        // put, append
@@ -89,10 +89,10 @@ type Op struct {
 	By          int64         // incr
 	// Previous requests the item as it was before the operation. A delete range returns the items in OpResult.Items.
 	Previous bool
+	// KeepValue and KeepLease make a put keep that part of the key, which must exist. The content type belongs to the value.
+	KeepValue, KeepLease bool
 	// Lease attaches the key of a put to a lease, instead of TTL and ExpiresAt. A put without one detaches it.
 	Lease LeaseID
-	// KeepValue and KeepLease make a put keep that part of the key, which must exist.
-	KeepValue, KeepLease bool
 	// Query, if not nil, refines a range.
 	Query *Query
 	// Txn is the nested transaction of an OpTxn. Its conditions see the state before the outermost transaction.
@@ -135,6 +135,14 @@ type Cond struct {
 	Value  []byte
 	// Range, if not nil, replaces Key: every key in it must meet the condition. A range without keys counts as one absent key.
 	Range *Range
+}
+
+// KeyBytes returns the size of the key of c, or of the bounds of its range.
+func (c *Cond) KeyBytes() int {
+	if c.Range != nil {
+		return len(c.Range.Start) + len(c.Range.End)
+	}
+	return len(c.Key)
 }
 
 // Txn is an atomic transaction. If every condition of If holds, it executes the operations of
@@ -236,6 +244,33 @@ type TxnResult struct {
 	// Replayed is true if this is the stored result of an earlier transaction with the same
 	// idempotency key. The request then changed nothing. Replayed can be true beside an error.
 	Replayed bool
+}
+
+// Results iterates over the results of all executed operations. That of an OpTxn is followed by its own.
+func (r TxnResult) Results(yield func(*OpResult) bool) { walkResults(r.Ops, yield) }
+
+// walkResults is Results. It reports whether it has reached the end.
+func walkResults(ops []OpResult, yield func(*OpResult) bool) bool {
+	for i := range ops {
+		if o := &ops[i]; !yield(o) || o.Txn != nil && !walkResults(o.Txn.Ops, yield) {
+			return false
+		}
+	}
+	return true
+}
+
+// Items iterates over all items in the Results of r.
+func (r TxnResult) Items(yield func(*Item) bool) {
+	for o := range r.Results {
+		if o.Item != nil && !yield(o.Item) || o.Previous != nil && !yield(o.Previous) {
+			return
+		}
+		for i := range o.Items {
+			if !yield(&o.Items[i]) {
+				return
+			}
+		}
+	}
 }
 
 // OpResult is the result of one Op.

@@ -13,7 +13,7 @@ const (
 )
 
 // Query refines an OpRange. The operation's Reverse makes the order descending. Its Limit applies after the filters and the
-// order, and may be 0 for no limit.
+// order. It has no upper bound, and 0 means no limit. The range may be empty.
 type Query struct {
 	// Revision is the revision to read. With 0 the query sees the earlier changes of its transaction.
 	Revision Revision

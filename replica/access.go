@@ -204,17 +204,20 @@ func describeRange(r kv.Range) string {
 	return fmt.Sprintf("every key from %q to %q", r.Start, r.End)
 }
 
-// txn checks each key that t can touch, in both branches. An incr and a condition tell about the value, so they need the
-// permission to read it.
+// txn checks each key that t can touch, in both branches and in nested transactions. An incr, a condition and a put that
+// keeps the value depend on the value, so they need the permission to read it.
 func (s *Session) txn(t *kv.Txn) (err error) {
 	if s.name == "" {
 		return nil // spare open clusters the work
 	}
 	for c, op := range t.Parts {
-		if c != nil {
-			err = s.on(kv.PermissionRead, c.Key)
-		} else {
+		switch {
+		case c == nil:
 			err = s.op(op)
+		case c.Range != nil:
+			err = s.in(kv.PermissionRead, *c.Range)
+		default:
+			err = s.on(kv.PermissionRead, c.Key)
 		}
 		if err != nil {
 			break
@@ -224,9 +227,11 @@ func (s *Session) txn(t *kv.Txn) (err error) {
 }
 
 func (s *Session) op(o *kv.Op) error {
-	reads := o.Previous
+	reads := o.Previous || o.KeepValue
 	var err error
 	switch o.Kind {
+	case kv.OpTxn:
+		return nil // its parts follow
 	case kv.OpRange:
 		return s.in(kv.PermissionRead, o.Range)
 	case kv.OpDeleteRange:

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"time"
 
@@ -35,8 +36,16 @@ func (s *Session) Txn(ctx context.Context, t kv.Txn, w *kv.Trace) (kv.TxnResult,
 
 // Compact discards the history before rev, except the part that pins hold.
 func (s *Session) Compact(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv.Compaction, error) {
-	res, err := s.command(ctx, has(kv.PermissionMembers), command{body: fsm.EncodeCompact(rev)}, idempotent, w)
+	res, err := s.command(ctx, has(kv.PermissionCompact), command{body: fsm.EncodeCompact(rev)}, idempotent, w)
 	return res.Compaction, err
+}
+
+// CompactOnce is like Compact, but returns compacted unless rev is higher than in every earlier call that succeeded. It
+// returns the store's revision too, also with a rejection.
+func (s *Session) CompactOnce(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv.Compaction, kv.Revision, error) {
+	once := kv.Idempotency{Key: "\x00compact " + rand.Text()} // a retry must not be rejected because of the first attempt
+	res, err := s.onceCommand(ctx, kv.PermissionCompact, fsm.EncodeCompactOnce(rev), once, w)
+	return res.Compaction, res.Txn.Revision, err
 }
 
 // SetSettings changes the cluster settings that c names. It returns all settings.

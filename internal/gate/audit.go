@@ -42,6 +42,20 @@ type record struct {
 // for a call whose Target doesn't name its keys.
 func (c *Call) ListOps(t kv.Txn) { c.record.txn, c.record.listed = t, true }
 
+// executed returns t without the branches that were not taken.
+func executed(t *kv.Txn, res *kv.TxnResult) kv.Txn {
+	ops, shared := t.Branch(res.Succeeded), true
+	for i := range min(len(ops), len(res.Ops)) {
+		if ops[i].Txn != nil && res.Ops[i].Txn != nil {
+			if shared {
+				ops, shared = slices.Clone(ops), false
+			}
+			ops[i].Txn = new(executed(ops[i].Txn, res.Ops[i].Txn))
+		}
+	}
+	return kv.Txn{Then: ops}
+}
+
 // audit writes the record, once, if the call is a write, is Audited, or was rejected for its token or a limit.
 func (c *Call) audit() {
 	r := &c.record
@@ -119,7 +133,7 @@ func (c *Call) writeRecord(outcome string, rev kv.Revision, extra slog.Attr) {
 		attrs = append(attrs, slog.Uint64("revision", uint64(rev)))
 	}
 	attrs = append(attrs, extra, subject)
-	for ops := slices.Collect(r.txn.Ops); ; {
+	for ops := slices.DeleteFunc(slices.Collect(r.txn.Ops), func(o *kv.Op) bool { return o.Kind == kv.OpTxn }); ; {
 		var listed, left slog.Attr
 		list := c.g.auditOps(ops, most)
 		if len(list) > 0 {
@@ -142,6 +156,9 @@ func (g *Gate) auditOps(ops []*kv.Op, most int) (list []string) {
 		text := o.Kind.String() + " " + g.auditKey(o.Key)
 		if o.Key == "" {
 			text += g.auditKey(o.Range.Start) + " " + g.auditKey(o.Range.End)
+		}
+		if o.Lease != 0 {
+			text += " lease " + o.Lease.String()
 		}
 		list = append(list, clip(text, most))
 		size += len(text)

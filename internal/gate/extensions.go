@@ -13,6 +13,9 @@ type (
 	historyBackend interface {
 		History(ctx context.Context, q kv.HistoryQuery, admit kv.Admit, w *kv.Trace) (kv.History, error)
 	}
+	compactOnceBackend interface {
+		CompactOnce(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv.Compaction, kv.Revision, error)
+	}
 	identityBackend interface {
 		Identity(ctx context.Context) (kv.Identity, error)
 	}
@@ -41,6 +44,19 @@ func (s Session) History(ctx context.Context, q kv.HistoryQuery) (h kv.History, 
 		return err
 	})
 	return h, err
+}
+
+// CompactOnce is like Compact, but returns compacted unless rev is higher than 0 and than in every earlier call that succeeded.
+func (s Session) CompactOnce(ctx context.Context, rev kv.Revision) (kv.Compaction, error) {
+	c := s.c
+	return run(s.write, fmt.Sprint(rev), nil, func() (done kv.Compaction, err error) {
+		b, ok := c.backend.(compactOnceBackend)
+		if !ok {
+			return done, errUnsupported()
+		}
+		done, c.Revision, err = b.CompactOnce(c.bound(ctx), rev, &c.Trace)
+		return done, err
+	})
 }
 
 // Identity describes the caller.

@@ -67,7 +67,7 @@ func (s Session) Get(ctx context.Context, key string, o kv.ReadOptions) (it kv.I
 // View evaluates a read-only transaction.
 func (s Session) View(ctx context.Context, t kv.Txn, o kv.ReadOptions) (res kv.TxnResult, err error) {
 	c := s.c
-	err = s.read("", require(t.ReadOnly(), "a read-only transaction has only get and range"), func() error {
+	err = s.read("", require(t.ReadOnly(), "a read-only transaction has only get, range and nested read-only transactions"), func() error {
 		if err = s.admitTxn(ctx, t); err != nil {
 			return err
 		}
@@ -91,7 +91,7 @@ func (s Session) Txn(ctx context.Context, t kv.Txn) (res kv.TxnResult, err error
 		res, err = c.backend.Txn(budget.With(c.bound(ctx), &c.Hold), t, &c.Trace)
 		c.Revision, c.Replayed = res.Revision, res.Replayed
 		if err == nil && c.record.listed {
-			c.ListOps(kv.Txn{Then: t.Branch(res.Succeeded)})
+			c.ListOps(executed(&t, &res))
 		}
 		s.chargeResult(&res)
 		return err
@@ -112,7 +112,7 @@ func (s Session) admitTxn(ctx context.Context, t kv.Txn) error {
 	var last *kv.Op // to expire
 	for cond, op := range t.Parts {
 		if cond != nil {
-			size += len(cond.Key) + len(cond.Value)
+			size += cond.KeyBytes() + len(cond.Value)
 			continue
 		}
 		size += len(op.Key) + len(op.Value) + len(op.Range.Start) + len(op.Range.End)
@@ -146,11 +146,8 @@ func (s Session) charge(n int) {
 
 func (s Session) chargeResult(res *kv.TxnResult) {
 	n := 0
-	for _, op := range res.Ops {
-		n += sizeOf(op.Item) + sizeOf(op.Previous)
-		for i := range op.Items {
-			n += sizeOf(&op.Items[i])
-		}
+	for it := range res.Items {
+		n += sizeOf(it)
 	}
 	s.charge(n)
 }

@@ -1,0 +1,210 @@
+package fsm
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/settkv/sett/kv"
+)
+
+// each calls f with the keys of a range in v, until it returns false. own is nil if the key has no slot.
+func (t *txn) each(v *view, r kv.Range, reverse bool, f func(key string, own *slot, rec *record) (bool, error)) error {
+	cost := 1
+	if t.ranges++; t.ranges > 1 {
+		if err := t.visit(rangeCost); err != nil {
+			return err
+		}
+	} else if t.isRead {
+		cost = 0
+	}
+	scan, err := v.scan(r, reverse)
+	if err != nil {
+		return err
+	}
+	defer scan.close()
+	for {
+		key, own, rec, err := scan.next()
+		if err != nil || key == "" {
+			return err
+		}
+		if err := t.visit(cost); err != nil {
+			return err
+		}
+		if own != nil {
+			rec = own.next
+		}
+		if rec == nil {
+			continue
+		}
+		if more, err := f(key, own, rec); !more || err != nil {
+			return err
+		}
+	}
+}
+
+func (t *txn) deleteRange(op *kv.Op) (kv.OpResult, error) {
+	res := kv.OpResult{Kind: op.Kind}
+	err := t.each(t.v, op.Range, false, func(key string, own *slot, rec *record) (bool, error) {
+		if res.More = op.Limit > 0 && res.Deleted == uint64(op.Limit); res.More {
+			return false, nil
+		}
+		if op.Previous && t.level >= secondLevel { // older versions ignore the flag
+			if err := t.addItem(&res, key, rec, op.KeysOnly); err != nil {
+				return false, err
+			}
+		}
+		if own == nil {
+			own = t.v.enter(key, rec)
+		}
+		res.Deleted++
+		return true, t.remove(own)
+	})
+	return res, err
+}
+
+// addItem adds a key to the items of res.
+func (t *txn) addItem(res *kv.OpResult, key string, rec *record, keysOnly bool) (err error) {
+	var it *kv.Item
+	if !keysOnly {
+		it, err = t.item(key, rec)
+	} else if err = t.countReturned(key, rec, 0); t.wanted {
+		it = rec.item(key)
+		it.Value = nil
+	}
+	if err == nil && it != nil {
+		res.Items = append(res.Items, *it)
+	}
+	return err
+}
+
+// queryOf returns the query of a range, and the most items that it returns.
+func queryOf(op *kv.Op) (q kv.Query, limit int) {
+	if op.Query != nil {
+		q = *op.Query
+	}
+	return q, min(cmp.Or(op.Limit, math.MaxInt), math.MaxInt/4)
+}
+
+func (t *txn) readRange(op *kv.Op) (kv.OpResult, error) {
+	res := kv.OpResult{Kind: op.Kind}
+	q, limit := queryOf(op)
+	v, err := t.viewAt(q.Revision)
+	if err != nil {
+		return res, err
+	}
+	counts, sorts, found := q.Count || q.CountOnly, q.SortBy != kv.SortKey, 0
+	best := ranking{t: t, by: q.SortBy, reverse: op.Reverse, limit: limit}
+	err = t.each(v, op.Range, op.Reverse, func(key string, _ *slot, rec *record) (bool, error) {
+		if counts {
+			res.Count++
+		}
+		if q.CountOnly || !q.Admits(rec.create, rec.mod) {
+			return true, nil
+		}
+		found++
+		switch res.More = found > limit; {
+		case sorts:
+			return true, best.add(key, rec)
+		case res.More:
+			return counts, nil
+		}
+		return true, t.addItem(&res, key, rec, op.KeysOnly)
+	})
+	best.prune()
+	for i := 0; err == nil && i < len(best.keys); i++ {
+		err = t.addItem(&res, best.keys[i].key, best.keys[i].rec, op.KeysOnly)
+	}
+	return res, err
+}
+
+// viewAt returns the data at a past revision, or with 0 the data that the transaction sees. The image lacks the history
+// of uncommitted commands, so cmdPastTxn commits them first.
+func (t *txn) viewAt(rev kv.Revision) (*view, error) {
+	if rev == 0 {
+		return t.v, nil
+	}
+	past := *t.v.image
+	if err := past.readable(rev, t.floor); err != nil {
+		e := kv.AsError(err)
+		e.Outcome = kv.OutcomeNotApplied
+		return nil, e
+	}
+	past.rev = rev
+	return newView(&past), t.visit(pastCost)
+}
+
+// ranking finds the first keys of a range in an order other than that of the keys. It holds twice its limit at most.
+type ranking struct {
+	t       *txn
+	by      kv.SortTarget
+	reverse bool
+	limit   int
+	keys    []ranked
+	// held is the memory of keys, and admitted the most that it has been.
+	held, admitted int
+}
+
+// ranked is a key with the number or the value by which it is sorted.
+type ranked struct {
+	key    string
+	rec    *record
+	number uint64
+	value  []byte
+	memory int
+}
+
+func (r *ranking) add(key string, rec *record) (err error) {
+	k := ranked{key: key, rec: rec, memory: recordMemory + len(key) + len(rec.contentType) + len(rec.value)}
+	if r.by == kv.SortValue && rec.inPieces() {
+		k.memory += int(rec.size)
+		err = r.t.countCompared(rec.size)
+	}
+	if err = cmp.Or(err, r.hold(k.memory)); err != nil {
+		return err
+	}
+	switch r.by {
+	case kv.SortVersion:
+		k.number = rec.version
+	case kv.SortCreateRevision:
+		k.number = uint64(rec.create)
+	case kv.SortModRevision:
+		k.number = uint64(rec.mod)
+	default:
+		k.value, err = r.t.v.image.value(rec)
+	}
+	if r.keys = append(r.keys, k); len(r.keys) >= 2*r.limit {
+		r.prune()
+	}
+	return err
+}
+
+// hold admits n more bytes.
+func (r *ranking) hold(n int) error {
+	if r.held += n; r.held > maxSortedBytes {
+		return kv.NotApplied(kv.CodeTooLarge, "a sorted range may take %d bytes of memory at most; give it a lower limit", maxSortedBytes)
+	}
+	if r.held <= r.admitted {
+		return nil
+	}
+	n, r.admitted = r.held-r.admitted, r.held
+	return r.t.admit.Ask(n)
+}
+
+// prune sorts the keys and drops those beyond the limit.
+func (r *ranking) prune() {
+	slices.SortFunc(r.keys, func(a, b ranked) int {
+		order := cmp.Or(cmp.Compare(a.number, b.number), bytes.Compare(a.value, b.value))
+		if r.reverse {
+			order = -order
+		}
+		return cmp.Or(order, strings.Compare(a.key, b.key))
+	})
+	kept := min(r.limit, len(r.keys))
+	for _, k := range r.keys[kept:] {
+		r.held -= k.memory
+	}
+	r.keys = slices.Delete(r.keys, kept, len(r.keys))
+}

@@ -25,6 +25,9 @@ const (
 	cmdAccess   = 14 // change policies and tokens
 	cmdQuota    = 15 // change the quota of a directory
 	cmdPermit   = 16 // another command with the permit of its caller
+
+	cmdPastTxn     = 17 // a transaction that reads a past revision
+	cmdCompactOnce = 18 // like cmdCompact, but only beyond the last one
 )
 
 // MaxCommandBytes bounds one command, staged or not. Invariant (bounded apply): it is a constant of the format, equal
@@ -45,6 +48,8 @@ type commandType struct {
 	describe func(*decoder) string
 	// inParts is set if apply reads a command in chunks without joining them.
 	inParts bool
+	// flushes is set if the earlier commands must be committed before this one begins.
+	flushes bool
 	// keyless is set if the command commits between its steps, so that it can't have an idempotency key.
 	keyless bool
 	// reserved is set if the command may exceed the limits of stored results. An administrator must be able to revoke the token
@@ -54,6 +59,9 @@ type commandType struct {
 
 // commandTypes has a row for each kind except cmdOnce and cmdPermit, which only wrap another command.
 var commandTypes = [...]commandType{
+	cmdPastTxn:     {name: "txn", level: 2, apply: (*batch).applyTxn, check: checkTxn, describe: describeTxn, contentLevel: txnLevel, inParts: true, flushes: true},
+	cmdCompactOnce: {name: "compact once", level: 2, apply: applying((*decoder).revision, (*batch).compactOnce), check: checking((*decoder).revision), describe: describeNumbers},
+
 	cmdTxn:      {name: "txn", level: 1, apply: (*batch).applyTxn, check: checkTxn, describe: describeTxn, contentLevel: txnLevel, inParts: true},
 	cmdLead:     {name: "lead", level: 1, apply: applying((*decoder).uvarint, (*batch).lead), describe: describeNumbers},
 	cmdInit:     {name: "init", level: 1, apply: applying(fromJSON[initCommand], (*batch).initCluster), describe: describeJSON},
@@ -66,7 +74,7 @@ var commandTypes = [...]commandType{
 	cmdLevel:    {name: "level", level: 1, apply: (*batch).raiseLevel, describe: describeNumbers},
 	cmdRecover:  {name: "recover", level: 1, apply: applying((*decoder).rest, (*batch).recoverCluster), describe: (*decoder).rest},
 	cmdRestore:  {name: "restore", level: 1, apply: (*batch).applyRestore, check: checking(checkRestore), describe: describeRestore, contentLevel: restoreLevel, keyless: true},
-	cmdAccess:   {name: "access", level: 1, apply: applying(fromJSON[kv.AccessChange], (*batch).changeAccess), check: checking(checkAccess), describe: describeJSON, reserved: true},
+	cmdAccess:   {name: "access", level: 1, apply: applying(fromJSON[kv.AccessChange], (*batch).changeAccess), check: checking(checkAccess), describe: describeJSON, contentLevel: accessLevel, reserved: true},
 	cmdQuota:    {name: "quota", level: 1, apply: applying((*decoder).quota, (*batch).setQuota), check: checking(checkQuota), describe: describeQuota},
 }
 
@@ -130,6 +138,11 @@ func (b *batch) applyCommand(cmd []byte, wanted bool) (Result, error) {
 	if c.permitted {
 		if e := (Access{b.f.metadata.access}).CheckPermit(c.permit, timeOf(b.f.state.clock)); e != nil {
 			return Result{Err: e}, nil //nolint:nilerr // a rejection is a result
+		}
+	}
+	if c.flushes {
+		if err := b.flush(); err != nil {
+			return Result{}, err
 		}
 	}
 	if c.keyed {

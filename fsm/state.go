@@ -111,6 +111,8 @@ const (
 	metaPolicies = "policy/"
 	metaTokens   = "token/"
 	metaQuotas   = "quota/"
+
+	metaCompacted = "compacted" // needs the second feature level
 )
 
 // metadata is the replicated state other than keys. It is stored in the data store and cached in memory.
@@ -124,6 +126,7 @@ type metadata struct {
 	restored    []restored                 // the last complete ones, in their order
 	access      *access
 	quotas      map[string]kv.Quota // by directory; replaced, never changed
+	floor       kv.Revision         // revision of the last cmdCompactOnce
 }
 
 type clusterJSON struct {
@@ -172,6 +175,8 @@ func loadMetadata(r *engine.Reader) (*metadata, *checkpoint, error) {
 			var t kv.Token
 			err = decodeJSON(v, &t)
 			s.access.tokens[t.Name], s.access.names[t.Hash] = t, t.Name
+		case name == metaCompacted:
+			err = decodeJSON(v, &s.floor)
 		case name == metaDigest:
 			cp, err = decodeCheckpoint(v)
 		default:

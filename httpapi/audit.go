@@ -39,6 +39,10 @@ func (x *exchange) auditPath() string {
 		key, _ := pathKey(x.call.Path)
 		return keyPrefix + gate.EscapeKey(x.s.gate.Conceal(key))
 	}
+	if around, ok := lockPaths[x.call.Route]; ok { // the name is the beginning of a key
+		name, _ := x.lockName()
+		return around.prefix + gate.EscapeKey(x.s.gate.Conceal(name)) + around.suffix
+	}
 	segments := strings.Split(x.call.Path, "/")
 	for i, s := range segments {
 		s, _ = unescape(s)

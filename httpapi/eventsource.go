@@ -33,7 +33,9 @@ func isEventSource(h http.Header) bool {
 // never reconnects after another status than 200, so it gets one only if a retry would fail too.
 func failsAsEvent(r *http.Request, status int) bool {
 	temporary := status == http.StatusTooManyRequests || status >= http.StatusInternalServerError
-	return temporary && r.Method == http.MethodGet && r.URL.EscapedPath() == watchPath && isEventSource(r.Header)
+	path := r.URL.EscapedPath()
+	stream := path == watchPath || strings.HasPrefix(path, electionPrefix) && strings.HasSuffix(path, observeSuffix)
+	return temporary && r.Method == http.MethodGet && stream && isEventSource(r.Header)
 }
 
 // watchFailure returns the JSON of the line that ends a watch with p.

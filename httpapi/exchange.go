@@ -27,6 +27,7 @@ const (
 	headerCreateRevision = "Sett-Create-Revision"
 	headerVersion        = "Sett-Version"
 	headerExpiresAt      = "Sett-Expires-At"
+	headerLease          = "Sett-Lease"
 )
 
 // protection has the headers of all responses that don't set them otherwise. A value can be a page for a browser: the headers

@@ -68,6 +68,9 @@ func (s *Server) getKey(ctx context.Context, x *exchange) error {
 	if !item.ExpiresAt.IsZero() {
 		h.Set(headerExpiresAt, item.ExpiresAt.UTC().Format(time.RFC3339Nano))
 	}
+	if item.Lease != 0 {
+		h.Set(headerLease, item.Lease.String())
+	}
 	if notModified, _ := noneMatch(x.r.Header, item.ModRevision); notModified { // the header was checked above
 		x.WriteHeader(http.StatusNotModified)
 		return nil
@@ -93,11 +96,12 @@ func (s *Server) getKey(ctx context.Context, x *exchange) error {
 // putKey serves PUT of a key.
 func (s *Server) putKey(ctx context.Context, x *exchange) error {
 	ttl, badTTL := x.params.ttl()
+	lease, badLease := x.params.lease("lease")
 	contentType, _, err := singleHeader(x.r.Header, "Content-Type")
-	if err := cmp.Or(badTTL, err, kv.CheckContentType(contentType)); err != nil {
+	if err := cmp.Or(badTTL, badLease, err, kv.CheckContentType(contentType)); err != nil {
 		return err
 	}
-	return x.writeKey(ctx, kv.Op{Kind: kv.OpPut, TTL: ttl, ContentType: contentType}, func(r kv.OpResult) error {
+	return x.writeKey(ctx, kv.Op{Kind: kv.OpPut, TTL: ttl, Lease: lease, ContentType: contentType}, func(r kv.OpResult) error {
 		status := http.StatusNoContent
 		if r.Created {
 			status = http.StatusCreated
@@ -164,13 +168,8 @@ func (x *exchange) writeKey(ctx context.Context, op kv.Op, respond func(kv.OpRes
 		return err
 	}
 	op.Key, op.Previous = key, x.params.flag("previous")
-	limits := x.s.cfg.Store.Settings()
-	what, limit := "value", limits.MaxValueBytes
-	if limits.MaxRequestBytes < limit {
-		what, limit = "request", limits.MaxRequestBytes
-	}
 	if op.Kind == kv.OpPut || op.Kind == kv.OpAppend {
-		op.Value, err = x.readBody(what, limit, gate.RequestBytes+int64(len(key)))
+		op.Value, err = x.readValue(key)
 	} else if err = x.noBody(); err == nil {
 		err = x.call.Grow(gate.RequestBytes + int64(len(key)))
 	}
@@ -197,6 +196,16 @@ func (x *exchange) writeKey(ctx context.Context, op kv.Op, respond func(kv.OpRes
 		return x.writeItem(r.Previous)
 	}
 	return respond(r)
+}
+
+// readValue reads a body that is the value of key.
+func (x *exchange) readValue(key string) ([]byte, error) {
+	limits := x.s.cfg.Store.Settings()
+	what, limit := "value", limits.MaxValueBytes
+	if limits.MaxRequestBytes < limit {
+		what, limit = "request", limits.MaxRequestBytes
+	}
+	return x.readBody(what, limit, gate.RequestBytes+int64(len(key)))
 }
 
 // writeItem responds with the JSON form of an item, or null if it is nil.

@@ -32,6 +32,8 @@ type endpoint struct {
 	params []string
 	// leader is set if the leader executes the request. Such a request can be redirected before its body is read.
 	leader bool
+	// waits is set if the parameter timeout bounds a wait in a queue, and not the request's operations.
+	waits bool
 }
 
 // route is a resource: its path in mux's syntax, and its methods. A route with GET also supports HEAD.
@@ -52,7 +54,7 @@ func (s *Server) routeTable() []route {
 		with := func(p ...string) []string { return append(p, extra...) }
 		return map[string]endpoint{
 			http.MethodGet:    {handle: s.getKey, params: with(read...)},
-			http.MethodPut:    {handle: s.putKey, params: with("ttl", "previous"), leader: true},
+			http.MethodPut:    {handle: s.putKey, params: with("ttl", "lease", "previous"), leader: true},
 			http.MethodPost:   {handle: s.postKey, params: with("op", "by", "ttl", "previous"), leader: true},
 			http.MethodDelete: {handle: s.deleteKey, params: with("previous"), leader: true},
 		}
@@ -73,6 +75,8 @@ func (s *Server) routeTable() []route {
 		return map[string]endpoint{method: {handle: h, params: params, leader: true}}
 	}
 	const member = "/v1/cluster/members/{id:[^/]+}"
+	const lease, election = leasePrefix + "{id:[^/]+}", electionPrefix + "{name:.+}"
+	release := endpoint{handle: s.release, params: []string{"lease", "fence"}, leader: true}
 	all := func() []kv.Check { return append(s.liveness(), s.cfg.Store.Ready()...) }
 	return []route{
 		{name: routeKey, path: keyPrefix, prefix: true, methods: key()},
@@ -80,6 +84,24 @@ func (s *Server) routeTable() []route {
 		{name: "txn", path: "/v1/txn", methods: only(http.MethodPost, s.postTxn, read...)},
 		{name: "watch", path: "/v1/watch", methods: only(http.MethodGet, s.getWatch, rangeParams("key", "from", "previous")...)},
 		{name: "history", path: "/v1/history", methods: only(http.MethodGet, s.getHistory, append(readParams(), "key", "limit", "after")...)},
+		{name: "leases", path: "/v1/leases", methods: map[string]endpoint{
+			http.MethodGet: {handle: s.getLeases, params: []string{"limit", "after"}}, http.MethodPost: {handle: s.postLease, leader: true},
+		}},
+		{name: "lease", path: lease, methods: map[string]endpoint{
+			http.MethodGet: {handle: s.getLease, params: []string{"keys"}}, http.MethodDelete: {handle: s.deleteLease, leader: true},
+		}},
+		{name: "lease_renew", path: lease + "/renew", methods: onLeader(http.MethodPost, s.renewLease)},
+		{name: "lock", path: lockPrefix + "{name:.+}", methods: map[string]endpoint{
+			http.MethodGet: {handle: s.getLock}, http.MethodDelete: release,
+			http.MethodPost: {handle: s.acquire, params: []string{"lease", "limit"}, leader: true, waits: true},
+		}},
+		{name: "election_resign", path: election + resignSuffix, methods: map[string]endpoint{http.MethodPost: release}},
+		{name: "election_observe", path: election + observeSuffix, methods: only(http.MethodGet, s.observe)},
+		{name: "election", path: election, methods: map[string]endpoint{
+			http.MethodGet: {handle: s.getLeader}, http.MethodDelete: release,
+			http.MethodPost: {handle: s.acquire, params: []string{"lease"}, leader: true, waits: true},
+			http.MethodPut:  {handle: s.proclaim, params: []string{"lease", "fence"}, leader: true},
+		}},
 		{name: "compact", path: "/v1/compact", methods: onLeader(http.MethodPost, s.postCompact)},
 		{name: "pins", path: "/v1/pins", methods: map[string]endpoint{
 			http.MethodGet:  {handle: s.getPins, params: []string{"consistency", "max_staleness", "min_revision"}},
@@ -195,7 +217,7 @@ func (x *exchange) run(rt *route) (err error) {
 		return err
 	}
 	x.params = p
-	if p.has("timeout") {
+	if p.has("timeout") && !e.waits {
 		if x.call.Timeout, err = p.duration("timeout", minTimeout, MaxTimeout); err != nil {
 			return err
 		}

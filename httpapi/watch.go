@@ -29,15 +29,7 @@ func (s *Server) getWatch(ctx context.Context, x *exchange) error {
 	defer w.Close()
 
 	f := feed{x: x, w: w, from: q.From, sse: wantsEvents(x.r.Header), previous: q.Previous}
-	h := x.Header()
-	h.Set("Content-Type", ndjson)
-	if f.sse {
-		h.Set("Content-Type", eventStream)
-	}
-	h.Set("Vary", "Accept")
-	h.Set("X-Accel-Buffering", "no") // tells proxies to pass events on at once
-	x.WriteHeader(http.StatusOK)
-	if x.r.Method == http.MethodHead {
+	if !f.begin() {
 		return nil
 	}
 	if f.sse && q.From == 0 {
@@ -94,6 +86,19 @@ type feed struct {
 	previous bool
 	buf      []byte // from the pool, while events are being sent
 	err      error  // of the first write that failed, because the client is gone
+}
+
+// begin sends the headers, and reports whether the response has a body.
+func (f *feed) begin() bool {
+	h := f.x.Header()
+	h.Set("Content-Type", ndjson)
+	if f.sse {
+		h.Set("Content-Type", eventStream)
+	}
+	h.Set("Vary", "Accept")
+	h.Set("X-Accel-Buffering", "no") // tells proxies to pass events on at once
+	f.x.WriteHeader(http.StatusOK)
+	return f.x.r.Method != http.MethodHead
 }
 
 // run sends events until the watch, the client or the server ends it.

@@ -121,7 +121,7 @@ func (f *lineForm) op() (op kv.Op, err error) {
 		return op, err
 	}
 	op = kv.Op{Kind: kv.OpPut, ContentType: f.ContentType, TTL: time.Duration(f.TTL), Lease: kv.LeaseID(f.Lease)}
-	if op.Lease != 0 && f.ModRevision != 0 {
+	if op.Lease != 0 && f.CreateRevision|f.ModRevision != 0 {
 		op.Lease, op.ExpiresAt = 0, time.UnixMilli(1)
 	}
 	if f.ExpiresAt != nil {

@@ -12,7 +12,7 @@ import (
 func (s Session) Step(f func(Session) error) error {
 	c := s.c
 	step := c.g.Begin(c.ctx, c.Request)
-	step.Write, step.Metered, step.Timeout = false, false, c.Timeout
+	step.Write, step.Metered, step.Target, step.Timeout = false, false, nil, c.Timeout
 	step.backend, step.names, step.memory.Token, step.Hold = c.backend, c.names, c.memory.Token, c.g.Budget.Hold(c.memory.Token)
 	defer step.End()
 	err := f(Session{step})

@@ -1,0 +1,165 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/locks"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+const (
+	lockPrefix     = "/v1/locks/"
+	electionPrefix = "/v1/elections/"
+	observeSuffix  = "/observe"
+	resignSuffix   = "/resign"
+)
+
+// lockPaths has, for each route of locks and elections, the parts of the path before and after the name.
+var lockPaths = map[string]struct{ prefix, suffix string }{
+	"lock": {lockPrefix, ""}, "election": {electionPrefix, ""},
+	"election_resign": {electionPrefix, resignSuffix}, "election_observe": {electionPrefix, observeSuffix},
+}
+
+// lockName returns the name of the lock or the election in the path. It may contain slashes.
+func (x *exchange) lockName() (string, error) {
+	around := lockPaths[x.call.Route]
+	return unescape(strings.TrimSuffix(strings.TrimPrefix(x.call.Path, around.prefix), around.suffix))
+}
+
+// claim returns the name in the path, and the claim that the parameters lease and fence describe.
+func (x *exchange) claim() (name string, c kv.Claim, err error) {
+	name, badName := x.lockName()
+	lease, badLease := x.params.lease("lease")
+	fence, badFence := x.params.revision("fence")
+	switch err = cmp.Or(badName, badLease, badFence, x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"), x.rejectEncoding()); {
+	case err != nil:
+	case lease == 0:
+		err = badParam("lease", `it is missing; POST {"ttl":"10s"} to /v1/leases, and give the id from its response`)
+	case fence == 0 && x.params.has("fence"):
+		err = badParam("fence", "a fence is not 0")
+	}
+	return name, kv.Claim{Key: locks.Key(name, lease), Lease: lease, Fence: fence}, err
+}
+
+// wait parses the timeout of a request that waits in a queue.
+func (p params) wait() (time.Duration, error) {
+	switch {
+	case !p.has("timeout"):
+		return gate.DefaultTimeout, nil
+	case input.Off(p["timeout"]):
+		return locks.Forever, nil
+	}
+	return p.duration("timeout", 0, kv.MaxTTL)
+}
+
+// acquire serves POST of a lock, and of an election, which has a value.
+func (s *Server) acquire(_ context.Context, x *exchange) error {
+	name, c, err := x.claim()
+	wait, badWait := x.params.wait()
+	limit, badLimit := x.params.number("limit", 1, kv.MaxLockLimit, 1)
+	if err := cmp.Or(err, badWait, badLimit); err != nil {
+		return err
+	}
+	if x.call.Route == "election" {
+		c.Value, err = x.readValue(c.Key)
+	} else {
+		err = x.noBody()
+	}
+	if err != nil {
+		return err
+	}
+	c, err = locks.Acquire(x.r.Context(), x.session, locks.Request{Name: name, Lease: c.Lease, Value: c.Value, Limit: limit, Wait: wait})
+	return x.writeResult(wire.NewFence(c), err)
+}
+
+// release serves DELETE of a lock or an election, and POST /v1/elections/{name}/resign.
+func (s *Server) release(ctx context.Context, x *exchange) error {
+	name, c, err := x.claim()
+	if err := cmp.Or(err, x.noBody()); err != nil {
+		return err
+	}
+	existed, err := locks.Release(ctx, x.session, c, x.once(nil))
+	if err == nil && !existed {
+		e := kv.NotApplied(kv.CodeNotFound, "lease %s neither holds %s nor waits for it", c.Lease, quote(name))
+		if e.Reason = kv.ReasonNotHolder; c.Fence != 0 {
+			e.Msg += " with that fence"
+		}
+		return e
+	}
+	return x.writeDone(err)
+}
+
+// getLock serves GET /v1/locks/{name}.
+func (s *Server) getLock(ctx context.Context, x *exchange) error {
+	name, err := x.lockName()
+	if err != nil {
+		return err
+	}
+	q, err := locks.Read(ctx, x.session, name)
+	return x.writeResult(wire.NewLock(q.Holders, q.Waiters), err)
+}
+
+// getLeader serves GET /v1/elections/{name}.
+func (s *Server) getLeader(ctx context.Context, x *exchange) error {
+	name, err := x.lockName()
+	if err != nil {
+		return err
+	}
+	it, err := locks.Leader(ctx, x.session, name)
+	return x.writeResult(wire.NewLeader(locks.ClaimOf(&it)), err)
+}
+
+// proclaim serves PUT /v1/elections/{name}.
+func (s *Server) proclaim(ctx context.Context, x *exchange) error {
+	name, c, err := x.claim()
+	if err != nil {
+		return err
+	}
+	if c.Value, err = x.readValue(c.Key); err != nil {
+		return err
+	}
+	c, err = locks.Proclaim(ctx, x.session, name, c)
+	return x.writeResult(wire.NewFence(c), err)
+}
+
+// observe serves GET /v1/elections/{name}/observe.
+func (s *Server) observe(_ context.Context, x *exchange) error {
+	name, err := x.lockName()
+	if err != nil {
+		return err
+	}
+	f := feed{x: x, sse: wantsEvents(x.r.Header)}
+	err = locks.Observe(x.r.Context(), x.session, name, s.cfg.WatchProgress, func(o locks.Observation) error {
+		if x.status == 0 && !f.begin() {
+			return io.EOF
+		}
+		switch {
+		case o.Progress:
+			f.mark("progress", o.Revision, wire.AppendProgress)
+		case o.Leader.Key == "":
+			f.mark(wire.LineVacant, o.Revision, wire.AppendVacant)
+		default:
+			f.mark(wire.LineLeader, o.Revision, func(buf []byte, rev kv.Revision) []byte {
+				return wire.AppendLeader(buf, new(locks.ClaimOf(&o.Leader)), rev, f.spill)
+			})
+		}
+		f.flush()
+		f.buf = nil // an idle observer keeps no buffer
+		return f.err
+	})
+	if x.status == 0 {
+		return err
+	}
+	if x.r.Method != http.MethodHead && x.r.Context().Err() == nil {
+		f.fail(err)
+	}
+	return nil
+}

@@ -21,13 +21,15 @@ var ours = map[string][]string{
 	"replica":              {"kv", "fsm", "consensus", "cluster", "peer", "internal/maintenance", "internal/sleep", "internal/budget"},
 
 	// The API, its client and the configuration. None of them imports another.
-	"httpapi": {"kv", "wire", "backup", "internal/budget", "internal/gate", "internal/listener", "internal/dump"},
+	"httpapi": {"kv", "wire", "backup", "internal/budget", "internal/gate", "internal/listener", "internal/locks", "internal/dump"},
 	"client":  {"kv", "wire", "internal/sleep"},
 	"config":  {"kv", "internal/files"},
 	// Accepts the connections of all front ends.
 	"internal/listener": {"kv", "internal/seldom"},
 	// The limits, the rules and the audit log of all front ends.
 	"internal/gate": {"kv", "backup", "internal/budget", "internal/listener", "internal/seldom"},
+	// Locks and elections, for all front ends.
+	"internal/locks": {"kv", "internal/gate"},
 	// The types that httpapi and client exchange.
 	"wire": {"kv"},
 	// Converts the files of sett import to the lines of a bulk load.

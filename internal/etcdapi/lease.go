@@ -28,8 +28,6 @@ type leaseService struct {
 
 func seconds(d time.Duration) int64 { return int64(d / time.Second) }
 
-func isNoLease(err error) bool { return err != nil && kv.AsError(err).Reason == kv.ReasonNoLease }
-
 // LeaseGrant creates a lease.
 func (ls leaseService) LeaseGrant(ctx context.Context, req *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
 	if req.GetTTL() > seconds(kv.MaxLeaseTTL) {
@@ -57,7 +55,7 @@ func (ls leaseService) LeaseTimeToLive(ctx context.Context, req *pb.LeaseTimeToL
 	c := callOf(ctx)
 	l, err := c.Session.Lease(ctx, kv.LeaseID(req.GetID()), req.GetKeys())
 	resp := &pb.LeaseTimeToLiveResponse{Header: ls.s.header(c.Revision), ID: req.GetID(), TTL: -1}
-	if isNoLease(err) {
+	if hasReason(err, kv.ReasonNoLease) {
 		return resp, nil
 	} else if err != nil {
 		return nil, err
@@ -147,7 +145,7 @@ func (ls leaseService) renew(ctx context.Context, id int64) (*pb.LeaseKeepAliveR
 	defer c.End()
 	l, err := c.Session.Renew(ctx, kv.LeaseID(id))
 	resp := &pb.LeaseKeepAliveResponse{Header: ls.s.header(c.Revision), ID: id}
-	if isNoLease(err) {
+	if hasReason(err, kv.ReasonNoLease) {
 		return resp, nil
 	}
 	resp.TTL = seconds(l.TTL)

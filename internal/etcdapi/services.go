@@ -17,6 +17,7 @@ func (s *Server) register(r grpc.ServiceRegistrar) {
 	healthpb.RegisterHealthServer(r, health.NewServer())
 	pb.RegisterWatchServer(r, &watchService{s: s})
 	pb.RegisterLeaseServer(r, leaseService{s: s})
+	s.registerLocks(r)
 }
 
 // method is a method of a service.

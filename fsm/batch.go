@@ -267,6 +267,7 @@ func (b *batch) commit() error {
 	if err := w.Commit(f.state.encode()); err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
+	f.timer.committed(&b.view.leases, set)
 	if len(b.dirty) > 0 {
 		f.noteMilestone()
 	}

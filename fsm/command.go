@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 
 	"github.com/settkv/sett/kv"
@@ -28,6 +29,10 @@ const (
 
 	cmdPastTxn     = 17 // a transaction that reads a past revision
 	cmdCompactOnce = 18 // like cmdCompact, but only beyond the last one
+	cmdGrant       = 19 // create a lease
+	cmdRenew       = 20 // renew a lease through the log
+	cmdRevoke      = 21 // end a lease
+	cmdEndLeases   = 22 // end leases whose time has run out
 )
 
 // MaxCommandBytes bounds one command, staged or not. Invariant (bounded apply): it is a constant of the format, equal
@@ -76,6 +81,11 @@ var commandTypes = [...]commandType{
 	cmdRestore:  {name: "restore", level: 1, apply: (*batch).applyRestore, check: checking(checkRestore), describe: describeRestore, contentLevel: restoreLevel, keyless: true},
 	cmdAccess:   {name: "access", level: 1, apply: applying(fromJSON[kv.AccessChange], (*batch).changeAccess), check: checking(checkAccess), describe: describeJSON, contentLevel: accessLevel, reserved: true},
 	cmdQuota:    {name: "quota", level: 1, apply: applying((*decoder).quota, (*batch).setQuota), check: checking(checkQuota), describe: describeQuota},
+
+	cmdGrant:     {name: "grant", level: leaseLevel, apply: deciding((*decoder).grant, (*batch).grant), check: checking((*decoder).grant), describe: describeGrant},
+	cmdRenew:     {name: "renew", level: leaseLevel, apply: deciding((*decoder).lease, (*batch).renew), check: checking((*decoder).lease), describe: describeLease},
+	cmdRevoke:    {name: "revoke", level: leaseLevel, apply: deciding((*decoder).lease, (*batch).revoke), check: checking((*decoder).lease), describe: describeLease},
+	cmdEndLeases: {name: "end leases", level: leaseLevel, apply: deciding((*decoder).leaseExpiry, (*batch).expireLeases), describe: describeLeaseExpiry},
 }
 
 // applying returns a commandType.apply that calls apply only if the whole body can be decoded.
@@ -88,6 +98,22 @@ func applying[T any](decode func(*decoder) T, apply func(*batch, T) Result) func
 		r := apply(b, v)
 		r.Txn.Succeeded = r.Err == nil
 		return r, nil
+	}
+}
+
+// deciding is like applying, for a command that reads the data store. An error with the outcome not-applied is a rejection.
+func deciding[T any](decode func(*decoder) T, apply func(*batch, T) (kv.TxnResult, error)) func(*batch, *decoder) (Result, error) {
+	return func(b *batch, d *decoder) (Result, error) {
+		v := decode(d)
+		if err := d.end(); err != nil {
+			return Result{}, err
+		}
+		res, err := apply(b, v)
+		if e, ok := errors.AsType[*kv.Error](err); ok && e.Outcome == kv.OutcomeNotApplied {
+			return Result{Err: e}, nil
+		}
+		res.Succeeded = true
+		return Result{Txn: res}, err
 	}
 }
 

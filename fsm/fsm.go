@@ -70,6 +70,7 @@ type FSM struct {
 	hub    *watch.Hub
 	clock  clock.Clock
 	holds  holds
+	timer  leaseTimer
 	// scrubbed is nil before the first step of scrubbing.
 	scrubbed atomic.Pointer[scrubProgress]
 	passed   atomic.Pointer[[]kv.Digest] // see noteMilestone
@@ -134,7 +135,7 @@ func Open(cfg Config) (*FSM, error) {
 		limits: defaultOnceLimits(), store: cfg.Store, raftLog: cfg.Log, serverID: cfg.ServerID, log: cfg.Logger,
 		onFatal: cfg.OnFatal, onLevel: cfg.OnLevel, phase: cfg.Phase, origin: cfg.Origin,
 	}
-	f.hub = watch.NewHub(history{f})
+	f.hub, f.timer.now = watch.NewHub(history{f}), f.Stamp
 	if f.phase == nil {
 		f.phase = func(string, bool) {}
 	}

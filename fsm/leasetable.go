@@ -11,7 +11,7 @@ import (
 const (
 	leaseVersion = 1
 	// leaseLevel is the feature level of leases.
-	leaseLevel = 2
+	leaseLevel = secondLevel
 	// maxLeases bounds the leases of a data set, because the leader keeps the end of each in memory.
 	maxLeases = 1_000_000
 	// leaseBytes estimates the size of a lease in the data store.
@@ -138,6 +138,7 @@ type leaseSlot struct {
 	cur      *lease   // nil if there is no such lease
 	attached []string // keys that the stored index may lack
 	dirty    bool
+	started  bool // a command has granted or renewed it
 }
 
 func (t *leaseTable) slot(id kv.LeaseID) (*leaseSlot, error) {
@@ -173,7 +174,7 @@ func (t *leaseTable) replace(s *leaseSlot, l *lease) {
 	if l != nil {
 		t.added++
 	}
-	s.cur, s.dirty = l, true
+	s.cur, s.dirty, s.started = l, true, true
 }
 
 // count moves a key from the lease of its record old to that of cur. Either may be nil. The leases must exist.

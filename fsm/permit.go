@@ -42,6 +42,10 @@ func (a Access) CheckPermit(p Permit, now time.Time) *kv.Error {
 	if ok && (sum == a.a.sums[t.Policy] || policy.Has(kv.PermissionAuth)) && (t.ExpiresAt.IsZero() || now.Before(t.ExpiresAt)) {
 		return nil
 	}
+	return errPermit()
+}
+
+func errPermit() *kv.Error {
 	e := kv.NotApplied(kv.CodeNotReady, "the token or its policy has just changed; try again")
 	e.RetryAfter = time.Second
 	return e

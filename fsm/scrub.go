@@ -20,6 +20,9 @@ type scrub struct {
 	// tables verifies the checksums of the table files. It comes first and also covers the data outside the digest.
 	tables func(size int) (read int, err error)
 
+	// leases is the last id up to which the lease table is verified. It comes second.
+	leases kv.LeaseID
+
 	digest digest
 	keys   uint64
 	next   string
@@ -59,13 +62,30 @@ func (f *FSM) ScrubStep() (bytes int, done bool, err error) {
 	}
 	s := f.scrub
 	f.mu.Unlock()
-	if bytes, err = s.tables(scrubPageBytes); bytes == 0 && err == nil {
+	if bytes, err = s.tables(scrubPageBytes); bytes == 0 && err == nil && s.leases != lastLease {
+		bytes, err = f.scrubLeases(s)
+	}
+	if bytes == 0 && err == nil {
 		bytes, done, err = f.scrubKeys(s)
 	}
 	if errors.Is(err, engine.ErrCorrupt) {
 		err = corrupt(err, "stored data does not match its checksum")
 	}
 	return bytes, done, err
+}
+
+// scrubLeases verifies the next page of the lease table.
+func (f *FSM) scrubLeases(s *scrub) (bytes int, err error) {
+	im, err := f.read()
+	if err != nil {
+		return 0, err
+	}
+	defer im.close()
+	last, bytes, err := im.verifyLeases(context.Background(), s.leases, scrubPageBytes)
+	if err == nil {
+		s.leases = last
+	}
+	return bytes, err
 }
 
 // scrubKeys adds the next page of keys to the digest. After the last page it compares the result with the FSM's digest.

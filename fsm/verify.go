@@ -25,6 +25,11 @@ func (f *FSM) VerifyContent(ctx context.Context, r *engine.Reader) error {
 	if err := im.verifyKeys(ctx); err != nil {
 		return err
 	}
+	for last := kv.LeaseID(0); last != lastLease; {
+		if last, _, err = im.verifyLeases(ctx, last, scrubPageBytes); err != nil {
+			return err
+		}
+	}
 	return im.verifyHistory(ctx)
 }
 
@@ -79,6 +84,12 @@ func (im *image) verifyChanges(ctx context.Context, from kv.Revision) error {
 func (im *image) verifyRecord(key string, rec *record) error {
 	if _, err := im.verifiedValue(rec); err != nil {
 		return err
+	}
+	if rec.lease != 0 {
+		_, found, err := im.r.Get(im.state.set.attachedKey(rec.lease, key))
+		if err != nil || !found {
+			return cmp.Or[error](err, kv.Errorf(kv.CodeCorruption, "a key is missing in the index of its lease %s", rec.lease))
+		}
 	}
 	if rec.expires == 0 {
 		return nil

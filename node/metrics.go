@@ -72,6 +72,9 @@ func newMetrics(n *Node, reg *prometheus.Registry) *metrics {
 	gauge("sett_revision", "Newest revision of the data on this node.", func() float64 { return float64(n.fsm.Info().Revision) })
 	gauge("sett_oldest_revision", "Oldest revision that is kept.", func() float64 { return float64(n.fsm.Info().Oldest) })
 	gauge("sett_keys", "Live keys.", func() float64 { return float64(n.fsm.Info().Keys) })
+	gauge("sett_leases", "Live leases.", func() float64 { return float64(n.fsm.LeaseStats().Leases) })
+	counter("sett_lease_renewals_total", "Renewals of leases that this node has served as leader.", func() float64 { return float64(n.fsm.LeaseStats().Renewals) })
+	counter("sett_lease_expiries_total", "Leases that have ended because they were not renewed in time.", func() float64 { return float64(n.fsm.LeaseStats().Expiries) })
 	gauge("sett_scrub_progress", "Part of the keys that the current scrub has verified, 0 to 1.", func() float64 {
 		part, _ := n.fsm.ScrubProgress()
 		return part

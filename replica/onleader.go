@@ -19,6 +19,7 @@ const (
 	askReadIndex   = 2 // response: the index and the leader's clock (see fsm.Stamp), as uvarints
 	askRecentIndex = 3 // like askReadIndex, for reads at the level kv.Leader
 	askMembers     = 4 // body: a change of the membership as JSON; response: its result as JSON
+	askLeases      = 5 // body and response: see fsm.FSM.AnswerLeases; only at the feature level of leases
 )
 
 // request is a request of this node to the leader.
@@ -54,6 +55,9 @@ func (r *Replica) serveRequest(ctx context.Context, b []byte) (a peer.Answer, er
 		}
 		i, err := index(ctx)
 		return peer.Answer{Result: binary.AppendUvarint(binary.AppendUvarint(nil, i), r.fsm.Stamp())}, err
+	case askLeases:
+		a.Result, err = r.answerLeases(ctx, body)
+		return a, err
 	case askMembers:
 		var c change
 		if err := json.Unmarshal(body, &c); err != nil {
@@ -76,6 +80,11 @@ func (r *Replica) serveRequest(ctx context.Context, b []byte) (a peer.Answer, er
 func (r *Replica) propose(ctx context.Context, c command, w *kv.Trace) (result fsm.Result, err error) {
 	if err := r.checkLevel(c); err != nil {
 		return fsm.Result{}, err
+	}
+	if !hasOps(c.txn) {
+		if err := r.admitLease(&c); err != nil {
+			return fsm.Result{}, err
+		}
 	}
 	// A transaction may wait long for free space or memory. Drain must not wait for it, so it does not count as in flight yet.
 	release, err := r.admit(ctx, c)

@@ -71,15 +71,16 @@ type Replica struct {
 	leaders   *peer.Client
 	leadership
 
-	rounds    *consensus.Rounds // requests for a read index, if another server leads
-	caughtUp  atomic.Pointer[time.Time]
-	watches   atomic.Pointer[context.Context] // see watchLife
-	jobs      *maintenance.Jobs
-	proposals *semaphore.Weighted // of the proposals in flight; Drain acquires all of it
-	disks     diskBudget
-	costs     costs
-	memory    *semaphore.Weighted // of the big transactions in flight, in bytes
-	turn      *semaphore.Weighted // of the biggest ones, which run one at a time
+	rounds     *consensus.Rounds // requests for a read index, if another server leads
+	leaseCalls chan leaseCall    // see sendLeaseBatches
+	caughtUp   atomic.Pointer[time.Time]
+	watches    atomic.Pointer[context.Context] // see watchLife
+	jobs       *maintenance.Jobs
+	proposals  *semaphore.Weighted // of the proposals in flight; Drain acquires all of it
+	disks      diskBudget
+	costs      costs
+	memory     *semaphore.Weighted // of the big transactions in flight, in bytes
+	turn       *semaphore.Weighted // of the biggest ones, which run one at a time
 
 	// serve ends when this node stops serving reads; its cause is the reason. patience ends when requests must
 	// no longer wait for a leader. life ends when Close begins.
@@ -105,6 +106,7 @@ func Open(cfg Config) *Replica {
 	r.patience, r.hurry = context.WithCancel(r.life)
 	r.serve, r.end = context.WithCancelCause(r.life)
 	r.watches.Store(&r.serve)
+	r.leaseCalls = make(chan leaseCall, leaseBatch)
 	r.disks.own, r.costs = cfg.Disk.Room, cfg.FSM
 	r.memory, r.turn = semaphore.NewWeighted(txnMemoryBytes), semaphore.NewWeighted(1)
 	r.jobs = maintenance.Start(r.life, jobStore{r}, maintenance.Config{
@@ -112,7 +114,7 @@ func Open(cfg Config) *Replica {
 		FSM: cfg.FSM, Cluster: cfg.Cluster, OnFatal: cfg.OnFatal, WallClock: cfg.WallClock, Logger: cfg.Logger,
 	})
 	cfg.Cluster.ReportWith(func() cluster.Report { return cluster.Report{Status: r.Status(), Checks: r.Ready()} })
-	for _, run := range []func(){r.followLeader, r.keepFresh, r.guardWatches} {
+	for _, run := range []func(){r.followLeader, r.keepFresh, r.guardWatches, r.sendLeaseBatches} {
 		r.wg.Go(run)
 	}
 	r.wg.Go(func() { r.rounds.Run(r.life, r.askRound) })

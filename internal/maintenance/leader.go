@@ -38,16 +38,19 @@ func (j *Jobs) Leadership(leads bool, term uint64) {
 	defer j.mu.Unlock()
 	j.endTerm()
 	if !leads {
+		j.cfg.FSM.TimeLeases(0)
 		j.cfg.FSM.Follow()
 		j.cfg.Logger.Info("leadership ended", "term", term)
 		return
 	}
 	j.cfg.FSM.Lead()
+	j.cfg.FSM.TimeLeases(term)
 	j.logged = j.store.Settings()
 	j.cfg.Logger.Info("this node leads", "term", term)
 	var ctx context.Context
 	ctx, j.endTerm = context.WithCancel(j.life)
 	j.wg.Go(func() { j.lead(ctx) })
+	j.wg.Go(func() { j.expireLeases(ctx) })
 }
 
 // propose proposes the command of a job. An error of the state machine is returned as err.

@@ -1,0 +1,320 @@
+package fsm
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unique"
+
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// longGrace is the time after a change of leader in which no lease with a stored end expires, in milliseconds.
+	longGrace = 10_000
+	// leasePage is the number of leases that the timer loads while it holds its lock.
+	leasePage = 1000
+	// expireLeases and expireLeaseKeys bound one expiry command, because other writes wait while it is applied. A lease
+	// with more keys gets a command of its own.
+	expireLeases    = 1000
+	expireLeaseKeys = 1000
+)
+
+// leaseTimer is the leader's memory of when leases end (ADR 0040). It is not replicated. A term begins with an empty timer,
+// which loads the lease table on demand and in the background.
+//
+// Invariant (no early end): a short lease ends no sooner than its ttl after the start of the timer. A renewal is
+// acknowledged only after a quorum has confirmed that no later leader existed when it arrived. So every later timer starts
+// after it, and keeps its promise without knowing it.
+type leaseTimer struct {
+	now                func() uint64 // the leader's cluster time, which only its monotonic clock advances
+	renewals, expiries atomic.Uint64
+
+	// mu is held while the table is read into leases, so that the changes of a later commit come after it.
+	mu     sync.Mutex
+	term   uint64 // 0 unless this node leads
+	set    dataset
+	start  uint64 // when the term began, or a restore replaced the data set
+	leases map[kv.LeaseID]*timedLease
+	loaded kv.LeaseID // leases has all ids up to this one, in the order of their spelling
+	next   uint64     // no lease ends before this time
+}
+
+// timedLease is a lease in the timer.
+type timedLease struct {
+	ttl, ends, keys uint64
+	since           position
+	owner           unique.Handle[string]
+	final           bool
+	// ending is set once an expiry command may be on its way. The lease can't be renewed in memory any more.
+	ending bool
+}
+
+// TimeLeases starts to time the leases for the leader of term, in constant time. Call it after Lead. Call it with 0 before
+// Follow.
+func (f *FSM) TimeLeases(term uint64) {
+	t := &f.timer
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.term = term
+	t.restart(f.pub.Load().set)
+}
+
+func (t *leaseTimer) restart(set dataset) {
+	t.set, t.start, t.leases, t.loaded, t.next = set, t.now(), map[kv.LeaseID]*timedLease{}, 0, never
+}
+
+// use restarts the timer if a restore has replaced its data set.
+func (t *leaseTimer) use(set dataset) {
+	if set != t.set {
+		t.restart(set)
+	}
+}
+
+// enter returns the entry for a row of the lease table, which it creates or updates.
+func (t *leaseTimer) enter(id kv.LeaseID, l *lease) *timedLease {
+	e := t.leases[id]
+	if e == nil || e.since != l.since {
+		grace := uint64(longGrace)
+		if l.short() {
+			grace = l.ttl
+		}
+		e = &timedLease{ttl: l.ttl, ends: max(l.ends, t.start+grace), since: l.since, owner: unique.Make(l.owner), final: l.final}
+		t.leases[id], t.next = e, min(t.next, e.ends)
+	}
+	e.keys = l.keys
+	return e
+}
+
+// committed follows a commit that has changed the leases of table and left set as the current data set.
+func (t *leaseTimer) committed(table *leaseTable, set dataset) {
+	if len(table.slots) == 0 && table.set == set {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.term == 0 {
+		return
+	}
+	t.use(set)
+	now := t.now()
+	for id, s := range table.slots {
+		switch {
+		case !s.dirty:
+		case s.cur == nil:
+			delete(t.leases, id)
+		default:
+			if e := t.enter(id, s.cur); s.started { // the time of a slow commit doesn't count
+				e.ends = max(e.ends, now+e.ttl)
+			}
+		}
+	}
+}
+
+// timed returns the timer's entry of a lease, nil if there is no such lease. It is called with the timer's lock held.
+func (f *FSM) timed(id kv.LeaseID) (e *timedLease, err error) {
+	t := &f.timer
+	if e = t.leases[id]; e != nil || t.loaded == lastLease {
+		return e, nil
+	}
+	_, err = f.reading(func(im *image) error {
+		t.use(im.state.set)
+		l, err := t.set.lease(im.r, id)
+		if err == nil && l != nil {
+			e = t.enter(id, l)
+		}
+		return err
+	})
+	return e, err
+}
+
+// LeasesDue loads the leases that the timer lacks, and reports whether the time of one may have run out.
+func (f *FSM) LeasesDue(ctx context.Context) (due bool, err error) {
+	for more := true; more && err == nil && ctx.Err() == nil; {
+		more, due, err = f.loadLeases()
+	}
+	return due, err
+}
+
+// loadLeases loads the next page of the lease table, if there is one.
+func (f *FSM) loadLeases() (more, due bool, err error) {
+	t := &f.timer
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.term == 0 || t.loaded == lastLease {
+		return false, t.next < t.now(), nil
+	}
+	_, err = f.reading(func(im *image) error {
+		t.use(im.state.set)
+		n := 0
+		err := im.eachLease(t.loaded, func(id kv.LeaseID, l *lease) bool {
+			t.enter(id, l)
+			t.loaded, n = id, n+1
+			return n < leasePage
+		})
+		if err == nil && n < leasePage {
+			t.loaded = lastLease
+		}
+		return err
+	})
+	return true, false, err
+}
+
+// ExpireLeases returns a command that ends some of the leases whose time has run out, nil if there are none. They can't be
+// renewed in this term any more, and later calls return them until they have ended. cost has the cost of the command.
+func (f *FSM) ExpireLeases() (cmd []byte, cost kv.Txn, err error) {
+	x, withKeys := f.timer.due()
+	if len(x.leases) == 0 {
+		return nil, cost, nil
+	}
+	cost, err = f.deleting(withKeys...)
+	return x.encode(), cost, err
+}
+
+// due marks the leases for one expiry command. A lease whose end equals the clock may have a fraction of a millisecond left.
+func (t *leaseTimer) due() (x leaseExpiry, withKeys []kv.LeaseID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	x.term = t.term
+	now, next, keys := t.now(), uint64(never), uint64(0)
+	for id, e := range t.leases {
+		if next = min(next, e.ends); e.ends >= now || keys > 0 && keys+e.keys > expireLeaseKeys {
+			continue
+		}
+		e.ending, keys = true, keys+e.keys
+		if x.leases = append(x.leases, dueLease{id, e.since}); e.keys > 0 {
+			withKeys = append(withKeys, id)
+		}
+		if len(x.leases) == expireLeases || keys >= expireLeaseKeys {
+			return x, withKeys
+		}
+	}
+	t.next = next
+	return x, withKeys
+}
+
+// LeaseQuestion asks the leader about a lease, or to renew it.
+type LeaseQuestion struct {
+	ID     kv.LeaseID
+	Permit Permit
+	Renew  bool
+}
+
+// LeaseAnswer is the leader's response to a LeaseQuestion.
+type LeaseAnswer struct {
+	// Lease has no Keys.
+	Lease    kv.Lease
+	Revision kv.Revision
+	// Logged is set if the lease was not renewed, because it needs the command of EncodeRenew.
+	Logged bool
+	Err    error
+}
+
+// The states of a lease in a response. The numbers are part of the protocol.
+const (
+	leaseLives   = 0
+	leaseLogged  = 1
+	leaseAbsent  = 2
+	leaseForeign = 3
+	leaseFinal   = 4
+	leaseEnding  = 5
+	leaseDenied  = 6 // the permit does not hold
+)
+
+// EncodeLeaseQuestions encodes a request for AnswerLeases.
+func EncodeLeaseQuestions(questions []LeaseQuestion) []byte {
+	var e encoder
+	for _, q := range questions {
+		e.lease(q.ID)
+		e.bool(q.Renew)
+		e.string(string(q.Permit))
+	}
+	return e.b
+}
+
+// AnswerLeases executes a request of EncodeLeaseQuestions, and writes nothing. This node must have applied a read index that
+// it took as leader after the request had arrived.
+func (f *FSM) AnswerLeases(request []byte) ([]byte, error) {
+	t := &f.timer
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.term == 0 {
+		return nil, kv.NotApplied(kv.CodeNoLeader, "the leader has just changed; try again")
+	}
+	p, now := f.pub.Load(), t.now()
+	d, e := decoder{b: request}, encoder{}
+	e.uvarint(uint64(p.rev))
+	for len(d.b) > 0 {
+		q := LeaseQuestion{ID: d.lease(), Renew: d.bool(), Permit: Permit(d.string())}
+		if d.err != nil {
+			return nil, kv.NotApplied(kv.CodeInvalidArgument, "another node sent a malformed request about leases")
+		}
+		l, err := f.timed(q.ID)
+		if err != nil {
+			return nil, err
+		}
+		state := t.answer(q, l, Access{p.access}, now)
+		if e.byte(state); state <= leaseLogged {
+			e.uvarint(l.ttl, min(l.ttl, l.ends-min(now, l.ends)), l.keys)
+			e.string(l.owner.Value())
+		}
+	}
+	return e.b, nil
+}
+
+// answer returns the state of the lease l for q, and renews it if q asks for that. l may be nil.
+func (t *leaseTimer) answer(q LeaseQuestion, l *timedLease, a Access, now uint64) (state byte) {
+	switch {
+	case a.CheckPermit(q.Permit, timeOf(now)) != nil:
+		return leaseDenied
+	case l == nil:
+		return leaseAbsent
+	case !(caller{a, q.Permit}).owns(l.owner.Value()):
+		return leaseForeign
+	case !q.Renew:
+		return leaseLives
+	case l.final:
+		return leaseFinal
+	case l.ttl > maxShortTTL:
+		t.renewals.Add(1)
+		return leaseLogged
+	case l.ending:
+		return leaseEnding
+	}
+	t.renewals.Add(1)
+	l.ends = max(l.ends, now+l.ttl)
+	return leaseLives
+}
+
+// DecodeLeaseAnswers decodes the response of AnswerLeases to questions. An error with the code not-ready means that the
+// question must be asked again.
+func DecodeLeaseAnswers(response []byte, questions []LeaseQuestion) ([]LeaseAnswer, error) {
+	d := decoder{b: response}
+	rev, answers := d.revision(), make([]LeaseAnswer, len(questions))
+	for i, q := range questions {
+		a := &answers[i]
+		a.Revision = rev
+		switch state := d.byte(); state {
+		case leaseLives, leaseLogged:
+			a.Logged = state == leaseLogged
+			a.Lease = kv.Lease{
+				ID: q.ID, TTL: time.Duration(d.uvarint()) * time.Millisecond, Remaining: time.Duration(d.uvarint()) * time.Millisecond,
+				KeyCount: d.uvarint(), Owner: d.string(),
+			}
+		case leaseAbsent:
+			a.Err = kv.NoLease(q.ID)
+		case leaseForeign:
+			a.Err = ForeignLease(q.ID)
+		case leaseFinal:
+			a.Err = errFinalLease(q.ID)
+		case leaseEnding:
+			a.Err = kv.NotApplied(kv.CodeNotReady, "the time of the lease %s has run out, and its end is not committed yet; try again", q.ID)
+		case leaseDenied:
+			a.Err = errPermit()
+		default:
+			d.fail()
+		}
+	}
+	return answers, d.end()
+}

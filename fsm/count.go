@@ -25,11 +25,16 @@ type Listing struct {
 	newest kv.Revision
 }
 
-// List is like Scan without a delimiter. The range may be empty.
+// List is like Scan without a delimiter. The range may be empty. It rejects a revision below that of the last
+// EncodeCompactOnce, even if a pin keeps its history.
 func (f *FSM) List(q kv.Scan, rev kv.Revision) (*Listing, error) {
 	s, err := f.Scan(q, rev)
 	if err != nil {
 		return nil, err
+	}
+	if floor := f.pub.Load().floor; rev != 0 && rev < floor {
+		defer s.Close()
+		return nil, s.im.readable(rev, floor)
 	}
 	return &Listing{Scanner: s, whole: q.Range, newest: s.im.state.rev}, nil
 }

@@ -14,6 +14,7 @@ import (
 
 // register registers all services.
 func (s *Server) register(r grpc.ServiceRegistrar) {
+	pb.RegisterKVServer(r, kvService{Server: s})
 	healthpb.RegisterHealthServer(r, health.NewServer())
 	pb.RegisterWatchServer(r, &watchService{s: s})
 	pb.RegisterLeaseServer(r, leaseService{s: s})

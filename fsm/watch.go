@@ -24,9 +24,14 @@ func (f *FSM) Watch(q kv.Watch) (*Watcher, error) {
 		return nil, err
 	}
 	// The hub learns of a restore after readers do, so this order misses none.
-	if p := f.pub.Load(); q.From != 0 && q.From < p.compact {
+	p := f.pub.Load()
+	s := p.state
+	if q.Unpinned {
+		s.compact = max(s.compact, p.floor)
+	}
+	if q.From != 0 && q.From < s.compact {
 		w.Close()
-		return nil, p.compacted(q.From)
+		return nil, s.compacted(q.From)
 	}
 	return &Watcher{w}, nil
 }

@@ -62,6 +62,8 @@ type Watch struct {
 	Progress time.Duration
 	// Future allows a From that the store has not reached. The watch waits for it.
 	Future bool
+	// Unpinned rejects a From before the revision of etcd's last compaction, even if a pin still holds that history.
+	Unpinned bool
 	// OptionalPrevious leaves out the previous items that are older than the oldest revision, instead of ending the watch.
 	OptionalPrevious bool
 	// MinRevision, if not 0, spares the question to the leader. The watch begins as soon as the serving node has reached

@@ -177,7 +177,10 @@ func (st *watchStream) create(ctx context.Context, req *pb.WatchCreateRequest) {
 
 // parse converts a creation, or returns the reason to reject it.
 func (st *watchStream) parse(req *pb.WatchCreateRequest) (q kv.Watch, reason string) {
-	q = kv.Watch{From: kv.Revision(req.GetStartRevision()), Previous: req.GetPrevKv(), Future: true, OptionalPrevious: true, Stream: st.number}
+	q = kv.Watch{
+		From: kv.Revision(req.GetStartRevision()), Previous: req.GetPrevKv(),
+		Future: true, Unpinned: true, OptionalPrevious: true, Stream: st.number,
+	}
 	key := req.GetKey()
 	if len(key) == 0 {
 		key = []byte{0}

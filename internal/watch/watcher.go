@@ -63,7 +63,9 @@ func (h *Hub) Watch(watch kv.Watch) (*Watcher, error) {
 	case watch.From == 0:
 		w.next = h.newest + 1
 	case watch.From > h.newest+1 && !watch.Future:
-		return nil, kv.Errorf(kv.CodeInvalidArgument, "revision %d is in the future: a watch begins at %d at the latest", watch.From, h.newest+1)
+		err := kv.Errorf(kv.CodeInvalidArgument, "revision %d is in the future: a watch begins at %d at the latest", watch.From, h.newest+1)
+		err.Reason = kv.ReasonFutureRevision
+		return nil, err
 	case watch.From == h.base && h.base > 1: // revision 1 is the empty store, any other base a restore
 		w.base = 0
 	}

@@ -26,6 +26,17 @@ func (c *Cluster) Members(ctx context.Context) []kv.Member {
 	return out
 }
 
+// EtcdURL returns the URL at which a server serves etcd's API. It is "" if the server has none, or if gossip has not seen the
+// server since this node started.
+func (c *Cluster) EtcdURL(serverID string) string {
+	if serverID == c.cfg.ServerID {
+		return c.cfg.EtcdURL
+	}
+	c.gossip.mu.RLock()
+	defer c.gossip.mu.RUnlock()
+	return c.gossip.etcd[serverID]
+}
+
 // forEachServer calls fn for all servers of the Raft configuration at the same time, for at most statusTimeout, and
 // returns the results.
 func forEachServer[T any](ctx context.Context, c *Cluster, fn func(context.Context, kv.Server) T) []T {

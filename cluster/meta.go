@@ -23,6 +23,7 @@ const (
 	tagVersion   = 5
 	tagFlags     = 6
 	tagExpect    = 7
+	tagEtcdURL   = 8
 	flagNonvoter = 1 << 0
 	flagPromised = 1 << 1 // holds a formation promise
 	flagRemoved  = 1 << 2
@@ -38,6 +39,7 @@ type meta struct {
 	ClusterID string // "" before formation or adoption
 	RaftAddr  string
 	HTTPAddr  string
+	EtcdURL   string
 	Version   string
 	Expect    int // bootstrap-expect
 
@@ -69,6 +71,9 @@ func (m meta) encode() ([]byte, error) {
 	}
 	if m.Expect > 0 {
 		b = append(b, tagExpect, 1, byte(m.Expect))
+	}
+	if m.EtcdURL != "" {
+		b = append(binary.AppendUvarint(append(b, tagEtcdURL), uint64(len(m.EtcdURL))), m.EtcdURL...)
 	}
 	if len(b) > maxMetaBytes {
 		return nil, fmt.Errorf("the node's id, addresses and version take %d bytes of gossip metadata; at most %d fit: shorten the id or the addresses", len(b), maxMetaBytes)
@@ -109,6 +114,8 @@ func decodeMeta(b []byte) (meta, error) {
 			m.RaftAddr = string(v)
 		case tagHTTPAddr:
 			m.HTTPAddr = string(v)
+		case tagEtcdURL:
+			m.EtcdURL = string(v)
 		case tagVersion:
 			m.Version = string(v)
 		case tagFlags, tagExpect:

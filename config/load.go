@@ -165,6 +165,8 @@ func (l *Loaded) check() error {
 		return l.conflict("cluster-secret-file", "cannot go with cluster-secret: keep one of them")
 	case (c.TLS.Cert == "") != (c.TLS.Key == ""):
 		return l.conflict("tls-cert", "and tls-key go together: set both, or neither")
+	case c.EtcdCertLogin && c.TLS.ClientCA == "":
+		return l.conflict("etcd-cert-login", "needs tls-client-ca")
 	case c.TLS.ClientCA != "" && c.TLS.Cert == "":
 		return l.conflict("tls-client-ca", "needs tls-cert and tls-key")
 	case dataInStore:

@@ -5,11 +5,13 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/settkv/sett/internal/etcdapi"
 	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/kv"
 )
 
 // EtcdAddr returns the advertised address of etcd's API, or "" without etcd-addr.
@@ -35,15 +37,40 @@ func (n *Node) serveEtcd(l net.Listener, shared *gate.Gate, registry *prometheus
 	}
 	log := n.log.With("component", "etcd")
 	n.etcd = etcdapi.New(etcdapi.Config{
-		Store: n.replica.Load(), Gate: shared, ServerID: n.identity.ServerID, ClusterID: n.state.ClusterID, Term: n.consensus.Term,
-		ProgressInterval: n.cfg.EtcdProgressInterval, TLS: n.clientTLS.server(), Metrics: registry, Logger: log,
+		Store: n.replica.Load(), Gate: shared, Native: n.http.Handler(), ServerID: n.identity.ServerID, ClusterID: n.state.ClusterID, Term: n.consensus.Term,
+		ProgressInterval: n.cfg.EtcdProgressInterval, TLS: n.clientTLS.server(), CertLogin: n.cfg.EtcdCertLogin, Metrics: registry, Logger: log,
+		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins, ClientURL: n.cluster.EtcdURL, FullServers: n.fullServers,
+		Nonvoter: func() bool {
+			return slices.ContainsFunc(n.consensus.Configuration(), func(s kv.Server) bool { return s.ID == n.identity.ServerID && !s.Voter })
+		},
 	})
 	n.wg.Go(func() {
-		if err := n.etcd.Serve(l); err != nil && shared.Stopping() == nil {
+		if err := n.etcd.Serve(l); err != nil {
 			n.fatal(fmt.Errorf("serve etcd-addr: %w", err))
 		}
 	})
 	log.Info("serving etcd's API", "addr", n.etcdAddr)
+}
+
+// etcdURL returns the URL of this node's etcd API, or "" without etcd-addr.
+func (n *Node) etcdURL() string {
+	switch {
+	case n.etcdAddr == "":
+		return ""
+	case n.clientTLS != nil:
+		return "https://" + n.etcdAddr
+	}
+	return "http://" + n.etcdAddr
+}
+
+// fullServers returns the ids of the servers that report a full disk.
+func (n *Node) fullServers(ctx context.Context) (ids []string) {
+	for _, s := range n.cluster.Statuses(ctx) {
+		if s.DiskFull {
+			ids = append(ids, s.ServerID)
+		}
+	}
+	return ids
 }
 
 // stopClients stops both front ends. It waits for their requests until ctx ends.

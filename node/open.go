@@ -106,6 +106,7 @@ func (n *Node) loadSecrets() (err error) {
 	if n.trust, err = peer.Trust(secrets); err != nil {
 		return err
 	}
+	n.trust = cmp.Or(n.opts.PeerTLS, n.trust)
 	n.gossip, err = peer.GossipKeys(secrets)
 	return err
 }
@@ -172,7 +173,7 @@ func (n *Node) openCluster(ctx context.Context) (err error) {
 	cc := n.clusterConfig()
 	cc.ServerID, cc.RaftAddr, cc.HTTPAddr, cc.Port = n.identity.ServerID, n.raftAddr, n.httpAddr, n.port
 	cc.State, cc.Consensus, cc.Directory = n.state, n.consensus, directory{n.fsm, n.consensus}
-	cc.Status, cc.Hasten = n.peerStatus, n.consensus.Hasten
+	cc.Status, cc.Hasten, cc.EtcdURL = n.peerStatus, n.consensus.Hasten, n.etcdURL()
 	n.cluster, err = cluster.Open(ctx, cc)
 	return err
 }
@@ -191,6 +192,7 @@ func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget, r
 	httpLog := n.log.With("component", "http")
 	shared := gate.New(gate.Config{
 		Store: store, Login: func(ctx context.Context, token string) (gate.Backend, error) { return store.Session(ctx, token) },
+		LoginByName:      func(ctx context.Context, name string) (gate.Backend, error) { return store.SessionOf(ctx, name) },
 		Limits:           gate.Limits{Requests: int64(n.cfg.LimitRequests), Bytes: n.cfg.LimitBytes, Watches: n.cfg.LimitWatches, Connections: n.cfg.LimitConnections},
 		MaxInflightBytes: n.cfg.MaxInflightBytes, Budget: memory, Logger: httpLog, SlowRequest: n.cfg.SlowRequest,
 		Audit: n.auditLog, HashAuditKeys: n.cfg.AuditKeys == config.AuditHash, TrustedProxies: n.cfg.TrustedProxies, Conns: listener.Config{MaxConns: conns},

@@ -2,11 +2,33 @@ package etcdapi
 
 import (
 	"context"
+	"crypto/rand"
+	"errors"
+	"net/http"
+	"net/netip"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// A stream that requires a leader ends after leaderChecks checks in a row without one. An election takes less time.
+	leaderChecks        = 4
+	leaderCheckInterval = 500 * time.Millisecond
+	// openRequestBytes bounds the request of a method that needs no token.
+	openRequestBytes = 16 << 10
 )
 
 // call is an admitted call of the gate.
@@ -15,18 +37,59 @@ type call struct {
 	Session gate.Session
 }
 
-// exchange is one RPC.
+// exchange is one RPC, over either protocol.
 type exchange struct {
-	grpc.ServerStream
-	ctx     context.Context
-	request gate.Request
-	call    call
+	grpc.ServerStream // the protocol's
+	ctx               context.Context
+	method            *method
+	conn              *conn
+	request           gate.Request
+	needsLeader       bool
+	call              call
 }
 
 type exchangeKey struct{}
 
+// newExchange describes a request. header returns the values of its metadata, or its HTTP headers, with a name.
+func (s *Server) newExchange(m *method, c *conn, header func(name string) []string) *exchange {
+	first := func(name string) string {
+		if v := header(name); len(v) > 0 {
+			return v[0]
+		}
+		return ""
+	}
+	token := first(rpctypes.TokenFieldNameGRPC)
+	if token == "" {
+		token = first(rpctypes.TokenFieldNameSwagger)
+	}
+	if scheme, rest, ok := strings.Cut(token, " "); ok && strings.EqualFold(scheme, "Bearer") {
+		token = rest
+	}
+	r := gate.Request{Operation: m.Operation, ID: rand.Text(), Remote: c.remote, Token: input.Secret(token), Certificate: c.name, Success: http.StatusOK}
+	if s.gate.Trusts(c.remote) {
+		// Each proxy appends the address of its peer, so the client is the last one that is no trusted proxy.
+		r.Proxy = c.remote
+		for _, hop := range slices.Backward(strings.Split(strings.Join(header("x-forwarded-for"), ","), ",")) {
+			addr, err := netip.ParseAddr(gate.Host(strings.TrimSpace(hop)))
+			if err != nil || !s.gate.Trusts(r.Remote) {
+				break
+			}
+			r.Remote = addr.Unmap().WithZone("").String()
+		}
+	}
+	return &exchange{method: m, conn: c, request: r, needsLeader: first(rpctypes.MetadataRequireLeaderKey) == rpctypes.MetadataHasLeader}
+}
+
 // Context implements grpc.ServerStream.
 func (x *exchange) Context() context.Context { return x.ctx }
+
+// SendMsg implements grpc.ServerStream. It writes the audit record first, because the client can delay the response.
+func (x *exchange) SendMsg(m any) error {
+	if !x.method.streams {
+		x.call.Report(http.StatusOK, nil)
+	}
+	return x.ServerStream.SendMsg(m)
+}
 
 func exchangeOf(ctx context.Context) *exchange {
 	x, _ := ctx.Value(exchangeKey{}).(*exchange)
@@ -39,32 +102,109 @@ func callOf(ctx context.Context) call { return exchangeOf(ctx).call }
 // begin admits a further call for the client of ctx, such as one watch or one renewal of a stream. ctx must descend from the
 // handler's context. Unless begin fails, the caller must call End.
 func (s *Server) begin(ctx context.Context) (call, error) {
-	c := s.gate.Begin(ctx, exchangeOf(ctx).request)
+	x := exchangeOf(ctx)
+	return s.admit(ctx, x.conn, x.request)
+}
+
+func (s *Server) admit(ctx context.Context, from *conn, r gate.Request) (call, error) {
+	c := s.gate.Begin(ctx, r)
 	session, err := c.Admit()
+	if c.Authenticated() {
+		from.authenticate()
+	}
 	if err != nil {
 		c.End()
 	}
 	return call{c, session}, err
 }
 
-func (s *Server) serveGRPC(m *method, st grpc.ServerStream) error {
-	x := &exchange{ServerStream: st, request: gate.Request{Operation: m.Operation}}
-	if v := metadata.ValueFromIncomingContext(st.Context(), "token"); len(v) > 0 {
-		x.request.Token = v[0]
+// serve admits x and runs its handler. It returns a gRPC status, or nil.
+func (s *Server) serve(ctx context.Context, x *exchange) (err error) {
+	m, start, admitted := x.method, time.Now(), false
+	defer func() {
+		x.conn.Finish(admitted)
+		if err = etcdError(err); errors.Is(err, rpctypes.ErrGRPCInvalidAuthToken) && x.request.Token == "" {
+			err = rpctypes.ErrGRPCUserEmpty // clients log in after this error
+		}
+		s.latency.WithLabelValues(m.Route, status.Code(err).String()).Observe(time.Since(start).Seconds())
+	}()
+	x.ctx = context.WithValue(ctx, exchangeKey{}, x)
+	if m.streams {
+		defer s.endEarly(x)()
 	}
-	x.ctx = context.WithValue(st.Context(), exchangeKey{}, x)
-	var err error
 	if x.call, err = s.begin(x.ctx); err != nil {
-		return etcdError(err)
+		if x.request.Rejection != nil { // etcd's text would hide the cause
+			return status.Error(codes.PermissionDenied, "sett: "+kv.AsError(x.request.Rejection).Msg)
+		}
+		return err
 	}
-	if m.duplex {
+	if m.duplex { // it lasts as long as its client wants, so it must not keep a slot among the calls in flight
 		x.call.End()
-		ctx, cancel := context.WithCancel(x.ctx)
-		defer cancel()
-		defer context.AfterFunc(s.gate.Draining, cancel)()
-		x.ctx = ctx
+		slot := budget.Grant{Account: s.streams}
+		if err := slot.Grow(1); err != nil {
+			return err
+		}
+		defer slot.Release()
 	} else {
-		defer x.call.End()
+		defer func() {
+			if err != nil {
+				x.call.Report(httpStatus(status.Code(etcdError(err))), x.call.Explain(settError(err)))
+			}
+			x.call.End()
+		}()
 	}
-	return etcdError(m.handle(x))
+	if admitted = !m.Open && !m.Probe; admitted {
+		x.conn.Admit()
+	}
+	return s.run(x)
+}
+
+// run calls the handler of an admitted exchange.
+func (s *Server) run(x *exchange) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			s.cfg.Logger.Error("handler panicked", "request_id", x.request.ID, "route", x.method.Route, "panic", p, "stack", string(debug.Stack()))
+			err = kv.Errorf(kv.CodeInternal, "internal error; the node's log has it under the request id %s", x.request.ID)
+		}
+	}()
+	if x.needsLeader && !s.hasLeader() {
+		return kv.NotApplied(kv.CodeNoLeader, "this node knows no leader")
+	}
+	if err = x.method.handle(x); x.method.streams && err != nil && x.ctx.Err() != nil {
+		return context.Cause(x.ctx)
+	}
+	return err
+}
+
+func (s *Server) hasLeader() bool {
+	_, ok := s.cfg.Store.Leader()
+	return ok
+}
+
+// endEarly makes the context of a stream end when the node stops, or loses the leader that the client requires. The causes
+// have the code Unavailable, after which clients continue on another node.
+func (s *Server) endEarly(x *exchange) (stop func()) {
+	ctx, cancel := context.WithCancelCause(x.ctx)
+	x.ctx = ctx
+	unhook := context.AfterFunc(s.gate.Draining, func() { cancel(rpctypes.ErrGRPCStopped) })
+	if x.needsLeader {
+		go func() {
+			for missed := 0; ctx.Err() == nil; sleep.For(ctx, leaderCheckInterval) {
+				if missed++; s.hasLeader() {
+					missed = 0
+				} else if missed == leaderChecks {
+					cancel(rpctypes.ErrGRPCNoLeader)
+				}
+			}
+		}()
+	}
+	return func() { unhook(); cancel(nil) }
+}
+
+// requestLimit returns the size of the biggest request message of m.
+func (s *Server) requestLimit(m *method) int {
+	if m.Open || m.Probe {
+		return openRequestBytes
+	}
+	return int(s.cfg.Store.Settings().MaxRequestBytes)
 }

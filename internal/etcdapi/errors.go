@@ -3,6 +3,7 @@ package etcdapi
 import (
 	"context"
 	"errors"
+	"net/http"
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -71,4 +72,46 @@ func etcdError(err error) error {
 		code = codes.DataLoss
 	}
 	return status.Error(code, "sett: "+strings.ToValidUTF8(e.Msg, "\uFFFD"))
+}
+
+// settError converts a status that a handler has returned to an error for the audit log. Other errors pass unchanged.
+func settError(err error) error {
+	st, ok := status.FromError(err)
+	if !ok {
+		return err
+	}
+	code := kv.CodeInvalidArgument
+	switch st.Code() {
+	case codes.PermissionDenied:
+		code = kv.CodeForbidden
+	case codes.Unavailable, codes.Canceled, codes.DeadlineExceeded, codes.Internal, codes.Unknown, codes.DataLoss:
+		code = kv.CodeTimeout // a write may have been applied
+	}
+	return kv.Errorf(code, "%s", st.Message())
+}
+
+// httpStatus returns the status with which the JSON gateway reports an error.
+func httpStatus(code codes.Code) int {
+	const clientClosedRequest = 499
+	switch code {
+	case codes.InvalidArgument, codes.FailedPrecondition, codes.OutOfRange:
+		return http.StatusBadRequest
+	case codes.Unauthenticated:
+		return http.StatusUnauthorized
+	case codes.PermissionDenied:
+		return http.StatusForbidden
+	case codes.NotFound:
+		return http.StatusNotFound
+	case codes.ResourceExhausted:
+		return http.StatusTooManyRequests
+	case codes.Canceled:
+		return clientClosedRequest
+	case codes.Unimplemented:
+		return http.StatusNotImplemented
+	case codes.Unavailable:
+		return http.StatusServiceUnavailable
+	case codes.DeadlineExceeded:
+		return http.StatusGatewayTimeout
+	}
+	return http.StatusInternalServerError
 }

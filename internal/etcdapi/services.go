@@ -1,21 +1,25 @@
 package etcdapi
 
 import (
+	"slices"
 	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/reflection"
 
 	"github.com/settkv/sett/internal/gate"
-	"github.com/settkv/sett/kv"
 )
 
 // register registers all services.
-func (s *Server) register(r grpc.ServiceRegistrar) {
+func (s *Server) register(r registrar) {
 	pb.RegisterKVServer(r, kvService{Server: s})
-	healthpb.RegisterHealthServer(r, health.NewServer())
+	pb.RegisterClusterServer(r, adminService{Server: s})
+	pb.RegisterMaintenanceServer(r, adminService{Server: s})
+	pb.RegisterAuthServer(r, adminService{Server: s})
+	reflection.Register(r)
+	healthpb.RegisterHealthServer(r, healthService{Server: s})
 	pb.RegisterWatchServer(r, &watchService{s: s})
 	pb.RegisterLeaseServer(r, leaseService{s: s})
 	s.registerLocks(r)
@@ -38,8 +42,8 @@ type method struct {
 func describe(route string) method {
 	read := func(paths ...string) method { return method{paths: paths} }
 	write := func(paths ...string) method { return method{paths: paths, Operation: gate.Operation{Write: true}} }
-	admin := func(p kv.Permission, path string) method {
-		return method{paths: []string{path}, Operation: gate.Operation{Reserved: true, Permission: p}}
+	admin := func(path string) method {
+		return method{paths: []string{path}, Operation: gate.Operation{Reserved: true}}
 	}
 	m := map[string]method{
 		"KV.Range":       read("kv/range"),
@@ -64,13 +68,13 @@ func describe(route string) method {
 		"Election.Leader":   read("election/leader"),
 		"Election.Observe":  read("election/observe"),
 
-		"Cluster.MemberList":     admin("", "cluster/member/list"),
-		"Maintenance.Status":     admin("", "maintenance/status"),
-		"Maintenance.Alarm":      admin("", "maintenance/alarm"),
-		"Maintenance.Defragment": admin("", "maintenance/defragment"),
-		"Maintenance.MoveLeader": admin("", "maintenance/transfer-leadership"),
-		"Maintenance.Hash":       admin(kv.PermissionDebug, "maintenance/hash"),
-		"Maintenance.HashKV":     admin(kv.PermissionDebug, "maintenance/hashkv"),
+		"Cluster.MemberList":     admin("cluster/member/list"),
+		"Maintenance.Status":     admin("maintenance/status"),
+		"Maintenance.Alarm":      admin("maintenance/alarm"),
+		"Maintenance.Defragment": admin("maintenance/defragment"),
+		"Maintenance.MoveLeader": admin("maintenance/transfer-leadership"),
+		"Maintenance.Hash":       read("maintenance/hash"),
+		"Maintenance.HashKV":     read("maintenance/hashkv"),
 
 		"Auth.Authenticate": {paths: []string{"auth/authenticate"}, Operation: gate.Operation{Open: true}},
 		"Auth.AuthStatus":   read("auth/status"),
@@ -91,6 +95,9 @@ func (r registrar) RegisterService(desc *grpc.ServiceDesc, impl any) {
 		m := describe(desc.ServiceName[strings.LastIndex(desc.ServiceName, ".")+1:] + "." + d.StreamName)
 		handler := d.Handler
 		m.duplex, m.streams, m.handle = d.ClientStreams, d.ServerStreams, func(st grpc.ServerStream) error { return handler(impl, st) }
+		if i := slices.IndexFunc(omissions, func(o omission) bool { return strings.HasPrefix(m.Route, o.route) }); i >= 0 && m.paths == nil {
+			m.handle = func(grpc.ServerStream) error { return omissions[i].err() }
+		}
 		for _, path := range m.paths {
 			r.paths[path] = &m
 		}

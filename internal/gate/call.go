@@ -34,6 +34,8 @@ type Request struct {
 	ID     string // for logs
 	Remote string // the client's address, with or without a port
 	Token  string
+	// Certificate is the name in the client's verified certificate. Without a Token it stands for the token of that name.
+	Certificate string
 	// Proxy is the address of the connection if the gate Trusts it. Remote is then the client that the proxy has named.
 	Proxy string
 	// Rejection is the front end's own reason not to admit the call.
@@ -139,7 +141,11 @@ func (c *Call) admit() error {
 }
 
 func (c *Call) login(ctx context.Context) error {
-	b, err := c.g.cfg.Login(ctx, c.Token)
+	login, credential := c.g.cfg.Login, c.Token
+	if c.Token == "" && c.Certificate != "" {
+		login, credential = c.g.cfg.LoginByName, c.Certificate
+	}
+	b, err := login(ctx, credential)
 	if err == nil { // with an error, b may hold a nil pointer
 		c.backend, c.memory.Token = b, b.Caller()
 		c.Hold = c.g.Budget.Hold(b.Caller())

@@ -28,8 +28,10 @@ const (
 type Config struct {
 	Store Store
 	// Login returns the backend for the bearer of a token, which may be empty.
-	Login  func(ctx context.Context, token string) (Backend, error)
-	Limits Limits
+	Login func(ctx context.Context, token string) (Backend, error)
+	// LoginByName returns the backend for the token with a name. It is required if a front end sets Request.Certificate.
+	LoginByName func(ctx context.Context, name string) (Backend, error)
+	Limits      Limits
 	// TrustedProxies are the networks whose word about a client's address counts.
 	TrustedProxies []netip.Prefix
 	// MaxInflightBytes bounds the number of calls in flight, and the default Budget. Default 64 MiB.

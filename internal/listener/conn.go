@@ -89,13 +89,13 @@ func (c *Conn) Read(p []byte) (int, error) {
 
 // count takes memory for bytes that were read.
 func (c *Conn) count(p []byte) error {
-	if n := min(len(p), len(preface)-len(c.opening)); n > 0 {
+	if n := min(len(p), len(Preface)-len(c.opening)); n > 0 {
 		if len(c.opening) == 0 {
 			// The HTTP server counts the time for the headers from the start of the connection. If it ends between two
 			// reads of the request line, the server takes the first part for all of it and responds with 400.
 			_ = c.SetReadDeadline(time.Now().Add(c.l.Pool.cfg.HeaderTimeout)) // if it fails, so does the next read
 		}
-		if c.opening = append(c.opening, p[:n]...); string(c.opening) == preface {
+		if c.opening = append(c.opening, p[:n]...); string(c.opening) == Preface {
 			_ = c.SetReadDeadline(time.Time{}) // some releases of Go 1.26 would keep it
 			c.frames, p = newFrameMeter(), p[n:]
 			c.frames.ledger = newLedger(&c.l.Pool.Ledgers)
@@ -125,18 +125,23 @@ func (c *Conn) countFrames(p []byte) error {
 			return errNoMemory
 		}
 	}
-	if c.frames.ledger.taken.Load() <= before {
+	more := c.frames.ledger.taken.Load() - before
+	switch {
+	case more <= 0:
 		return nil // frames that take nothing pass, because they let streams end
+	case c.frames.ledger.grpc:
+		// gRPC reads many frames at once. If they waited for their own memory, two connections could block each other.
+		return c.awaitMemory(more)
 	}
-	return c.awaitMemory()
+	return c.awaitMemory(0)
 }
 
 // awaitMemory holds back frames of a connection with a valid token until its ledger fits. The connection's own streams free
-// memory as they are admitted or end, and so do those of other connections.
-func (c *Conn) awaitMemory() error {
+// memory as they are admitted or end, and so do those of other connections. A ledger that has taken at most own bytes fits.
+func (c *Conn) awaitMemory(own int64) error {
 	l := c.frames.ledger
 	const recheck = 50 * time.Millisecond
-	for end := time.Now().Add(c.l.Pool.cfg.ProgressTimeout); !l.fits(); {
+	for end := time.Now().Add(c.l.Pool.cfg.ProgressTimeout); !l.fits() && l.taken.Load() > own; {
 		if time.Now().After(end) {
 			return errNoMemory
 		}
@@ -146,6 +151,22 @@ func (c *Conn) awaitMemory() error {
 		}
 	}
 	return nil
+}
+
+// UseGRPC tells a connection that has read just the Preface that a gRPC server will serve it.
+func (c *Conn) UseGRPC() {
+	l := c.frames.ledger
+	l.update(func() { l.grpc = true })
+}
+
+// CommonName returns the common name of the client's verified certificate, or "". It is valid after the first Read.
+func (c *Conn) CommonName() string {
+	if t, ok := c.Conn.(*tlsConn); ok {
+		if chains := t.ConnectionState().VerifiedChains; len(chains) > 0 {
+			return chains[0][0].Subject.CommonName
+		}
+	}
+	return ""
 }
 
 // SetActive tells an HTTP/1 connection that the headers of a request are complete, or that its response is.

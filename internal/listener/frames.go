@@ -8,9 +8,11 @@ import (
 	"golang.org/x/net/http2/hpack"
 )
 
+// Preface is the start of every connection of HTTP/2.
+const Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+
 // Parts of HTTP/2 (RFC 9113).
 const (
-	preface          = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 	frameHeaderBytes = 9
 	priorityBytes    = 5
 

@@ -37,7 +37,9 @@ type ledger struct {
 	out      frameCutter
 	counts   bool // set between begin and end
 	ended    bool
-	taken    atomic.Int64 // from memory
+	// grpc is set if the server updates the window as bodies arrive, so that the window says nothing about unread ones.
+	grpc  bool
+	taken atomic.Int64 // from memory
 }
 
 func newLedger(memory *Memory) *ledger {
@@ -55,6 +57,9 @@ func (l *ledger) update(change func()) {
 	var need int64
 	if l.counts && !l.ended {
 		unread := l.received - max(0, l.returned-(WindowBytes-firstWindowBytes))
+		if l.grpc {
+			unread = 0
+		}
 		streams := max(0, l.open+l.reset-l.admitted*streamBytes)
 		need = max(0, int64(streams+2*l.longest+l.unacked*controlBytes)+max(0, unread)-freeLedgerBytes)
 	}

@@ -113,9 +113,9 @@ func TestSilentConnectionsDoNotKeepOutTheNextRejection(t *testing.T) {
 // TestHTTP2HasNoTimeForItsHeaders: the first byte of a connection starts the time for the headers
 // over HTTP/1 only.
 func TestHTTP2HasNoTimeForItsHeaders(t *testing.T) {
-	for first, want := range map[string]bool{preface: false, "PUT /v1/kv/a": true} {
+	for first, want := range map[string]bool{Preface: false, "PUT /v1/kv/a": true} {
 		c := &deadlineConn{first: first}
-		if _, err := newListener(nil, 1).newConn(c, func() {}).Read(make([]byte, len(preface))); err != nil {
+		if _, err := newListener(nil, 1).newConn(c, func() {}).Read(make([]byte, len(Preface))); err != nil {
 			t.Fatal(err)
 		}
 		if c.timed != want {

@@ -1,0 +1,189 @@
+package etcdapi
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/encoding"
+	protocodec "google.golang.org/grpc/encoding/proto"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/listener"
+)
+
+const (
+	// streamWindowBytes bounds what a client can send on a stream before the handler reads it. gRPC allows no less.
+	streamWindowBytes = 64 << 10
+	// pieceBytes is the unit in which messages are admitted and their progress is checked. A client has pieceTimeout for
+	// each piece, which is the lowest rate of the HTTP API.
+	pieceBytes   = 8 * gate.PieceBytes
+	pieceTimeout = 8 * listener.DefaultProgressTimeout
+	// streamWorkers is the number of goroutines that keep their grown stacks between calls.
+	streamWorkers = 128
+	metadataBytes = 16 << 10
+	idleTimeout   = 2 * time.Minute
+)
+
+func (s *Server) newGRPC() *grpc.Server {
+	return grpc.NewServer(
+		grpc.ForceServerCodecV2(s.codec), grpc.WaitForHandlers(true), grpc.NumStreamWorkers(streamWorkers),
+		grpc.ConnectionTimeout(listener.DefaultHeaderTimeout), grpc.MaxHeaderListSize(metadataBytes), grpc.HeaderTableSize(listener.HeaderTableBytes),
+		grpc.MaxConcurrentStreams(uint32(s.streams.Capacity())),
+		grpc.StaticStreamWindowSize(streamWindowBytes), grpc.StaticConnWindowSize(listener.WindowBytes),
+		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: idleTimeout, Time: 30 * time.Second, Timeout: 15 * time.Second}),
+		// etcd allows a ping every 5 s. The margin is for delays.
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 4 * time.Second, PermitWithoutStream: true}),
+	)
+}
+
+// codec is gRPC's codec for protocol buffers. It passes messages that are encoded already.
+type codec struct{ encoding.CodecV2 }
+
+func newCodec() codec { return codec{encoding.GetCodecV2(protocodec.Name)} }
+
+func (c codec) Marshal(v any) (mem.BufferSlice, error) {
+	if data, ok := v.(mem.BufferSlice); ok {
+		return data, nil
+	}
+	return c.CodecV2.Marshal(v)
+}
+
+// messageReader is the part of gRPC's transport stream below RecvMsg. RecvMsg itself buffers a whole message before anything
+// can admit it. gRPC doesn't promise these methods; every test of this package fails without them.
+type messageReader interface {
+	ReadMessageHeader(header []byte) error
+	Read(n int) (mem.BufferSlice, error)
+}
+
+// grpcStream bounds the memory and the time of the messages of a gRPC stream. It closes the connection of a client that stalls
+// within a message, because gRPC has no other way to free the message.
+type grpcStream struct {
+	grpc.ServerStream
+	s  *Server
+	x  *exchange
+	in messageReader
+}
+
+func (s *Server) serveGRPC(m *method, st grpc.ServerStream) error {
+	ctx := st.Context()
+	p, _ := peer.FromContext(ctx)
+	local, known := p.LocalAddr.(connAddr)
+	in, readable := grpc.ServerTransportStreamFromContext(ctx).(messageReader)
+	if !known || !readable {
+		return status.Error(codes.Internal, "sett: this build has an unsupported version of grpc-go")
+	}
+	x := s.newExchange(m, local.conn, func(name string) []string { return metadata.ValueFromIncomingContext(ctx, name) })
+	x.ServerStream, x.request.Method = &grpcStream{ServerStream: st, s: s, x: x, in: in}, "gRPC"
+	return s.serve(ctx, x)
+}
+
+// RecvMsg implements grpc.ServerStream.
+func (g *grpcStream) RecvMsg(m any) error {
+	stalled := time.AfterFunc(pieceTimeout, g.x.conn.drop)
+	defer stalled.Stop()
+	if g.x.method.duplex { // the client may pause between messages
+		stalled.Stop()
+	}
+	var header [5]byte // whether the message is compressed, and its length
+	if err := g.in.ReadMessageHeader(header[:]); errors.Is(err, io.EOF) && g.x.method.duplex {
+		return io.EOF
+	} else if err != nil {
+		return g.readError()
+	}
+	size := int64(binary.BigEndian.Uint32(header[1:]))
+	if header[0] != 0 {
+		return status.Error(codes.Unimplemented, "sett: compressed requests are not supported")
+	} else if size > int64(g.s.requestLimit(g.x.method)) {
+		return rpctypes.ErrGRPCRequestTooLarge
+	}
+	var data mem.BufferSlice
+	memory := budget.Grant{Account: g.s.gate.Budget.Requests}
+	defer func() { data.Free(); memory.Release() }()
+	for left := size; left > 0; left -= pieceBytes {
+		n := min(left, pieceBytes)
+		if size > streamWindowBytes {
+			if err := memory.Grow(n); err != nil {
+				return err
+			}
+		}
+		if g.x.method.duplex || left < size {
+			stalled.Reset(pieceTimeout)
+		}
+		piece, err := g.in.Read(int(n))
+		if err != nil {
+			return g.readError()
+		}
+		data = append(data, piece...)
+	}
+	if err := g.s.codec.Unmarshal(data, m); err != nil {
+		return status.Errorf(codes.InvalidArgument, "sett: the request is malformed: %v", err)
+	}
+	return nil
+}
+
+func (g *grpcStream) readError() error {
+	if err := g.Context().Err(); err != nil {
+		return err
+	}
+	return status.Error(codes.InvalidArgument, "sett: the request ends before its message is complete")
+}
+
+// SendMsg implements grpc.ServerStream. gRPC only queues a message. SendMsg waits until a big one is written, so that the
+// call's memory stays admitted until then.
+func (g *grpcStream) SendMsg(m any) error {
+	data, err := g.s.codec.Marshal(m)
+	if err != nil {
+		return err
+	}
+	small := data.Len() <= streamWindowBytes
+	if small && !g.x.method.streams {
+		return g.ServerStream.SendMsg(data)
+	}
+	stalled := time.AfterFunc(pieceTimeout, g.x.conn.drop)
+	defer stalled.Stop()
+	if small {
+		return g.ServerStream.SendMsg(data)
+	}
+	written := make(signalPool, data.Len()/pieceBytes+len(data))
+	var pieces mem.BufferSlice
+	for _, buffer := range data {
+		for rest := buffer.ReadOnlyData(); len(rest) > 0; {
+			piece := rest
+			if len(rest) >= 2*pieceBytes { // the last piece is never tiny, because gRPC doesn't return tiny buffers
+				piece = rest[:pieceBytes]
+			}
+			pieces, rest = append(pieces, mem.NewBuffer(&piece, written)), rest[len(piece):]
+		}
+	}
+	if err := g.ServerStream.SendMsg(pieces); err != nil {
+		return err
+	}
+	for range pieces {
+		select {
+		case <-written:
+			stalled.Reset(pieceTimeout)
+		case <-g.Context().Done():
+			return context.Cause(g.Context()) // gRPC may still read data, so it must not return to its pool
+		}
+	}
+	data.Free()
+	return nil
+}
+
+// signalPool is a mem.BufferPool that reports each buffer that gRPC has finished with.
+type signalPool chan struct{}
+
+func (signalPool) Get(n int) *[]byte { return new(make([]byte, n)) }
+func (p signalPool) Put(*[]byte)     { p <- struct{}{} }

@@ -110,6 +110,8 @@ type Config struct {
 	ClusterName string
 	// Other nodes reach this one at RaftAddr, clients at HTTPAddr.
 	RaftAddr, HTTPAddr string
+	// EtcdURL is where this node serves etcd's API. It may be empty.
+	EtcdURL string
 	// GossipAddr is the address on which gossip listens, TCP and UDP; port 0 picks a free
 	// port. GossipAdvertise, if set, is the address that other nodes use instead. Gossip
 	// follows the address of a host name in it.

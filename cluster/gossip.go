@@ -43,6 +43,7 @@ type gossip struct {
 	addr  string                 // advertised
 	peers map[string]sighting    // the other nodes that are alive, by server id
 	last  map[string]string      // the newest gossip address of every node that was seen, by server id
+	etcd  map[string]string      // the newest etcd URL of every node that was seen, by server id
 	moves map[move]moveState
 	seeds []string // gossip addresses received from a leader since the start
 }
@@ -173,7 +174,7 @@ func (g *gossip) close(d time.Duration) error {
 func (g *gossip) localMeta() meta {
 	cfg, d := &g.c.cfg, g.c.state.load()
 	return meta{
-		Name: cfg.Name, ClusterID: d.ClusterID, RaftAddr: cfg.RaftAddr, HTTPAddr: cfg.HTTPAddr, Version: cfg.Version,
+		Name: cfg.Name, ClusterID: d.ClusterID, RaftAddr: cfg.RaftAddr, HTTPAddr: cfg.HTTPAddr, EtcdURL: cfg.EtcdURL, Version: cfg.Version,
 		Expect: cfg.BootstrapExpect, Nonvoter: cfg.Nonvoter, Promised: d.Promise != nil, Removed: d.Removed,
 		Started: d.Started, Waits: d.ClusterID == "" && len(cfg.Join) == 0 && cfg.BootstrapExpect == 0, Tokens: g.c.tokens.Load(),
 	}
@@ -335,8 +336,9 @@ func (g *gossip) notice(n *memberlist.Node, msg string) {
 	p := sighting{meta: m, ServerID: n.Name, GossipAddr: n.Address()}
 	g.mu.Lock()
 	if g.last == nil {
-		g.last = map[string]string{}
+		g.last, g.etcd = map[string]string{}, map[string]string{}
 	}
+	g.etcd[p.ServerID] = p.EtcdURL
 	was := g.last[p.ServerID]
 	g.peers[p.ServerID], g.last[p.ServerID] = p, p.GossipAddr
 	g.mu.Unlock()

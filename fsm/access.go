@@ -143,6 +143,12 @@ func (a Access) Token(hash [sha256.Size]byte) (t kv.Token, p kv.Policy, ok bool)
 	return t, a.a.policies[t.Policy], ok
 }
 
+// Named returns the token with a name. It doesn't look at the token's end.
+func (a Access) Named(name string) (t kv.Token, ok bool) {
+	t, ok = a.a.tokens[name]
+	return t, ok
+}
+
 // Tokens returns all tokens by name.
 func (a Access) Tokens() []kv.Token { return sorted(a.a.tokens) }
 

@@ -116,6 +116,9 @@ type Config struct {
 	// port. GossipAdvertise, if set, is the address that other nodes use instead. Gossip
 	// follows the address of a host name in it.
 	GossipAddr, GossipAdvertise string
+	// GossipOnPort makes gossip travel through Port, with its TLS, and open no port. GossipAdvertise must then be RaftAddr. All
+	// nodes of a cluster must agree on it.
+	GossipOnPort bool
 	// GossipKeys encrypt gossip; each has 16, 24 or 32 bytes. The first key encrypts, and
 	// every key decrypts. Without keys gossip is plain text.
 	GossipKeys [][]byte

@@ -26,6 +26,8 @@ import (
 type gossip struct {
 	c   *Cluster
 	own ownName // used by runOwnName only, once gossip is open
+	// tunnel is nil if gossip has a port of its own.
+	tunnel *tunnel
 
 	dirty    chan struct{} // asks runUpdates to announce changed metadata
 	lost     chan struct{} // wakes runJoin
@@ -63,20 +65,27 @@ func openGossip(ctx context.Context, c *Cluster) (*gossip, error) {
 	if g.conf, err = g.config(ctx); err != nil {
 		return nil, err
 	}
-	return g, g.start()
+	if g.tunnel != nil {
+		g.tunnel.wg.Go(g.tunnel.accept)
+	}
+	if err = g.start(); err != nil {
+		g.tunnel.close()
+	}
+	return g, err
 }
 
 // start opens the ports and creates a memberlist.
 func (g *gossip) start() error {
 	conf, ev := *g.conf, &events{gossip: g}
 	conf.Events, conf.Conflict = ev, ev
-	t, err := listenGossip(&conf)
-	if err != nil {
-		return fmt.Errorf("listen on gossip-addr %s: %w: free the port, or choose another gossip-addr", g.c.cfg.GossipAddr, err)
+	if g.tunnel == nil {
+		if _, err := listenGossip(&conf); err != nil {
+			return fmt.Errorf("listen on gossip-addr %s: %w: free the port, or choose another gossip-addr", g.c.cfg.GossipAddr, err)
+		}
 	}
 	ml, err := memberlist.Create(&conf)
 	if err != nil {
-		_ = t.Shutdown() // err is the cause
+		_ = conf.Transport.Shutdown() // err is the cause
 		return fmt.Errorf("start gossip: %w", err)
 	}
 	g.events, g.conf.BindPort, g.conf.AdvertisePort = ev, conf.BindPort, conf.AdvertisePort
@@ -154,6 +163,10 @@ func (g *gossip) config(ctx context.Context) (*memberlist.Config, error) {
 			return nil, fmt.Errorf("gossip key: %w", err)
 		}
 	}
+	if cfg.GossipOnPort {
+		g.tunnel = openTunnel(cfg.Port.Streams(peer.Gossip))
+		conf.Transport = g.tunnel
+	}
 	return conf, nil
 }
 
@@ -161,6 +174,7 @@ func (g *gossip) config(ctx context.Context) (*memberlist.Config, error) {
 func (g *gossip) close(d time.Duration) error {
 	g.life.Lock()
 	defer g.life.Unlock()
+	defer g.tunnel.close()
 	if g.events.retired.Load() {
 		return nil // advertise could not start a new memberlist
 	}

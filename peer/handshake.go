@@ -35,7 +35,8 @@ const (
 	Raft Kind = iota + 1
 	Requests
 	Calls
-	kinds // their number, plus one
+	Gossip // only between nodes without a port for gossip
+	kinds  // their number, plus one
 )
 
 // String returns the name of a kind for log messages.
@@ -47,6 +48,8 @@ func (k Kind) String() string {
 		return "requests"
 	case Calls:
 		return "calls"
+	case Gossip:
+		return "gossip"
 	}
 	return fmt.Sprintf("kind %d", byte(k))
 }
@@ -61,6 +64,9 @@ const (
 	// statusSilence is never sent. It means that the acceptor closes the connection without a response.
 	statusSilence byte = 255
 )
+
+// anyNode reports whether connections of the kind may come from, or go to, a node that belongs to no cluster.
+func (k Kind) anyNode() bool { return k == Calls || k == Gossip }
 
 // hello is the dialer's first message.
 type hello struct {

@@ -53,7 +53,7 @@ func TestConnectionToAbandonedAddressOfNameIsClosed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := p.track(socket, Target{Server: "b", Addr: "b.test:70"})
+	c, err := p.track(socket, Target{Server: "b", Addr: "b.test:70"}, Raft)
 	if err != nil {
 		t.Fatal(err)
 	}

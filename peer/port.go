@@ -37,7 +37,7 @@ type Config struct {
 	Addr string
 	// Dial opens a connection to an address.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// TLS encrypts and authenticates all connections (see Trust). If it is nil, they are plain text.
+	// TLS encrypts and authenticates all connections (see Trust and Certificates). If it is nil, they are plain text.
 	TLS    *tls.Config
 	Logger *slog.Logger
 }
@@ -65,7 +65,7 @@ func Open(cfg Config) *Port {
 		cfg: cfg, refusals: seldom.Limiter{Every: refusalEvery}, conns: make(map[*conn]struct{}),
 		attempts: make(map[*attempt]struct{}), closing: make(chan struct{}),
 	}
-	for k, limit := range map[Kind]int{Raft: 256, Requests: 256, Calls: 1024} {
+	for k, limit := range map[Kind]int{Raft: 256, Requests: 256, Calls: 1024, Gossip: 256} {
 		p.streams[k] = &Streams{
 			port: p, kind: k, limit: limit,
 			accepted: make(chan net.Conn), open: make(chan struct{}), closing: make(chan struct{}),
@@ -128,7 +128,7 @@ func (p *Port) accept() {
 			continue
 		}
 		pause = acceptPause
-		c, err := p.track(nc, Target{})
+		c, err := p.track(nc, Target{}, 0)
 		if err != nil {
 			return
 		}
@@ -156,7 +156,7 @@ func (p *Port) greet(c *conn) (hello, error) {
 		p.greeting = slices.DeleteFunc(p.greeting, func(g *conn) bool { return g == c })
 	}()
 	h, err := readHello(c)
-	return h, secretError(err)
+	return h, p.tlsError(err)
 }
 
 // welcome completes the handshake of an accepted connection and passes the connection to Accept of its kind.
@@ -183,15 +183,14 @@ func (p *Port) welcome(c *conn) {
 	}
 }
 
-// judge returns the status of the response to a hello; err is the error of reading it. Only connections of kind Calls
-// may come from, or go to, a node that belongs to no cluster.
+// judge returns the status of the response to a hello; err is the error of reading it.
 func (p *Port) judge(c *conn, h hello, err error) byte {
-	own, lenient := p.cfg.ClusterID(), h.Kind == Calls
+	own, lenient := p.cfg.ClusterID(), h.Kind.anyNode()
 	switch {
 	case errors.Is(err, errVersion):
 		p.warn("refused a connection of another version of sett; run the same version on all nodes", "remote", c.remote())
 		return statusVersion
-	case errors.Is(err, ErrEncrypted), errors.Is(err, ErrPlain), errors.Is(err, ErrOtherSecret):
+	case errors.Is(err, ErrEncrypted), errors.Is(err, ErrPlain), errors.Is(err, ErrOtherSecret), errors.Is(err, errCertificate):
 		p.warn("refused a connection to raft-addr: "+err.Error(), "remote", c.remote())
 		return statusSilence
 	case err != nil:
@@ -222,10 +221,10 @@ func (p *Port) judge(c *conn, h hello, err error) byte {
 	return statusOK
 }
 
-// track registers a new connection until it is closed. to is the target if this node has dialed. If the port is
+// track registers a new connection until it is closed. to and kind are set if this node has dialed. If the port is
 // closed, track closes nc. Every connection passes here before its first byte is sent or read.
-func (p *Port) track(nc net.Conn, to Target) (*conn, error) {
-	c := &conn{Conn: p.secure(nc, to.Addr != ""), socket: nc, port: p, to: to}
+func (p *Port) track(nc net.Conn, to Target, kind Kind) (*conn, error) {
+	c := &conn{Conn: p.secure(nc, to.Addr, kind), socket: nc, port: p, to: to}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	select {

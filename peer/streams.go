@@ -108,7 +108,7 @@ func (s *Streams) own(c *conn, inward bool) error {
 		s.inward++
 	}
 	c.streams, c.counted = s, inward
-	if s.kind == Requests { // those of the other kinds have timeouts that close their connections
+	if s.kind == Requests || s.kind == Gossip { // those of the other kinds have timeouts that close their connections
 		limitUnacked(c.socket)
 	}
 	return nil
@@ -124,7 +124,7 @@ var (
 func (s *Streams) Dial(ctx context.Context, to Target) (net.Conn, error) {
 	p := s.port
 	h := hello{Kind: s.kind, Cluster: p.cfg.ClusterID(), From: p.cfg.ServerID, To: to.Server}
-	if h.Cluster == "" && s.kind != Calls {
+	if h.Cluster == "" && !s.kind.anyNode() {
 		return nil, errNoCluster
 	}
 	greeting, err := h.encode()
@@ -137,7 +137,7 @@ func (s *Streams) Dial(ctx context.Context, to Target) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := p.track(nc, to)
+	c, err := p.track(nc, to, s.kind)
 	if err != nil {
 		return nil, err
 	}
@@ -158,11 +158,11 @@ func (s *Streams) Dial(ctx context.Context, to Target) (net.Conn, error) {
 // introduce sends a hello and checks the response.
 func (p *Port) introduce(c *conn, greeting []byte) error {
 	if _, err := c.Write(greeting); err != nil {
-		return fmt.Errorf("shake hands with %s: %w", c.to.Addr, secretError(err))
+		return fmt.Errorf("shake hands with %s: %w", c.to.Addr, p.tlsError(err))
 	}
 	status, from, err := readResponse(c)
 	if err != nil {
-		return fmt.Errorf("shake hands with %s: %w", c.to.Addr, secretError(err))
+		return fmt.Errorf("shake hands with %s: %w", c.to.Addr, p.tlsError(err))
 	}
 	switch {
 	case status == statusForeignCluster:

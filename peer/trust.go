@@ -121,13 +121,14 @@ func certificate(ca *x509.Certificate, authority ed25519.PrivateKey) (tls.Certif
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private}, nil
 }
 
-// secure returns the connection over which the nodes talk: nc itself, or TLS on it if there is a cluster secret.
-func (p *Port) secure(nc net.Conn, dialed bool) net.Conn {
+// secure returns the connection over which the nodes talk: nc itself, or TLS on it. dialed is the address that this node
+// has dialed, if any.
+func (p *Port) secure(nc net.Conn, dialed string, kind Kind) net.Conn {
 	switch {
 	case p.cfg.TLS == nil:
 		return nc
-	case dialed:
-		return tls.Client(nc, p.cfg.TLS)
+	case dialed != "":
+		return tls.Client(nc, p.dialTLS(dialed, kind))
 	}
 	return tls.Server(nc, p.cfg.TLS)
 }

@@ -1,0 +1,105 @@
+package peer
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+
+	"github.com/settkv/sett/internal/input"
+)
+
+// Certificates names the PEM files with which nodes authenticate each other, instead of a cluster secret.
+type Certificates struct {
+	// Cert and Key are read again for each connection. ClientCert and ClientKey, if set, replace them when this node dials.
+	Cert, Key, ClientCert, ClientKey string
+	// CA has the authorities, one of which must have signed the other node's certificate.
+	CA string
+	// CommonNames and Hosts, if not empty, restrict the other node's certificate to one with such a name.
+	CommonNames, Hosts []string
+}
+
+var errCertificate = errors.New("a peer certificate was rejected")
+
+// TLS returns the settings for Config.TLS. The certificate of a dialed node must be valid for the dialed host.
+func (c Certificates) TLS() (*tls.Config, error) {
+	pool, err := input.CertPool(c.CA)
+	if err != nil {
+		return nil, err
+	}
+	load := func(cert, key string) (*tls.Certificate, error) {
+		pair, err := input.KeyPair(cert, key)
+		if err != nil {
+			return nil, fmt.Errorf("%s with the key %s: %w", cert, key, err)
+		}
+		return &pair, nil
+	}
+	cfg := &tls.Config{
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return load(c.Cert, c.Key) },
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return load(cmp.Or(c.ClientCert, c.Cert), cmp.Or(c.ClientKey, c.Key))
+		},
+		RootCAs: pool, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert, VerifyConnection: c.checkNames,
+		MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true,
+	}
+	if _, err = cfg.GetCertificate(nil); err == nil {
+		_, err = cfg.GetClientCertificate(nil)
+	}
+	return cfg, err
+}
+
+func (c Certificates) checkNames(s tls.ConnectionState) error {
+	leaf := s.PeerCertificates[0]
+	if len(c.CommonNames) > 0 && !slices.Contains(c.CommonNames, leaf.Subject.CommonName) {
+		return fmt.Errorf("%w: its common name %q is not one of %q", errCertificate, leaf.Subject.CommonName, c.CommonNames)
+	}
+	if len(c.Hosts) > 0 && !slices.ContainsFunc(c.Hosts, func(h string) bool { return leaf.VerifyHostname(h) == nil }) {
+		return fmt.Errorf("%w: it is valid for none of %q", errCertificate, c.Hosts)
+	}
+	return nil
+}
+
+// hasCertificates reports whether the port's TLS settings come from Certificates.
+func (p *Port) hasCertificates() bool { return p.cfg.TLS != nil && p.cfg.TLS.GetCertificate != nil }
+
+// dialTLS returns the settings for a connection to addr.
+func (p *Port) dialTLS(addr string, kind Kind) *tls.Config {
+	if !p.hasCertificates() {
+		return p.cfg.TLS
+	}
+	cfg := p.cfg.TLS.Clone()
+	if kind != Gossip {
+		cfg.ServerName, _, _ = net.SplitHostPort(addr) // addr has been dialed, so it is valid
+		return cfg
+	}
+	// Gossip knows only IP addresses, and a certificate may have only names. So everything but the host is verified.
+	cfg.InsecureSkipVerify = true
+	cfg.VerifyConnection = func(s tls.ConnectionState) error {
+		opts := x509.VerifyOptions{Roots: cfg.RootCAs, Intermediates: x509.NewCertPool()}
+		for _, cert := range s.PeerCertificates[1:] {
+			opts.Intermediates.AddCert(cert)
+		}
+		if _, err := s.PeerCertificates[0].Verify(opts); err != nil {
+			return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
+		}
+		return p.cfg.TLS.VerifyConnection(s)
+	}
+	return cfg
+}
+
+// tlsError returns the reason for a failed handshake, in terms of the secret or of the certificates that this node has.
+func (p *Port) tlsError(err error) error {
+	reason := secretError(err)
+	switch {
+	case !p.hasCertificates():
+		return reason
+	case errors.Is(reason, ErrOtherSecret):
+		return fmt.Errorf("%w: %w", errCertificate, err)
+	case errors.Is(reason, ErrPlain):
+		return fmt.Errorf("%w: the other node does not use TLS", errCertificate)
+	}
+	return err
+}

@@ -42,6 +42,10 @@ type request struct {
 	untimed bool
 	// heartbeat is true if the node writes to the stream at intervals, so that the stream needs no probes.
 	heartbeat bool
+	// waits is true if the response may take any time. The client probes the node meanwhile.
+	waits bool
+	// anyName is true if rawPath has a name that may contain slashes.
+	anyName bool
 	// cluster is the id of the cluster whose revisions the request continues, or "".
 	cluster string
 }
@@ -288,6 +292,11 @@ func (c *Client) attempt(ctx context.Context, i int, r *request) (a *response, v
 			abort(errStalled)
 			u.stop()
 		})()
+	}
+	if r.waits {
+		// The wait itself counts as progress before longestStall, so only a node that ignores probes ends it.
+		began := time.Now()
+		defer c.supervise(i, func() int64 { return int64(time.Since(began) / (longestStall / 2)) }, func() { abort(errStalled) })()
 	}
 	var copies sends
 	resp, err := c.http.Do(req.WithContext(copies.trace(life))) //nolint:bodyclose // readBody or the stream closes it

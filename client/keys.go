@@ -23,6 +23,8 @@ type WriteOptions struct {
 	IfExists, IfAbsent bool
 	// TTL is the time after which the key expires; 0 means never. Put only.
 	TTL time.Duration
+	// Lease makes the key end with that lease, instead of a TTL. Put only.
+	Lease kv.LeaseID
 	// ContentType is stored with the value. Put only.
 	ContentType string
 	// Previous requests the item as it was before the write.
@@ -60,6 +62,9 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, o WriteOptio
 	}
 	if o.TTL != 0 {
 		r.query.Set("ttl", o.TTL.String())
+	}
+	if o.Lease != 0 {
+		r.query.Set("lease", o.Lease.String())
 	}
 	if o.ContentType != "" {
 		r.header.Set("Content-Type", o.ContentType)
@@ -183,7 +188,7 @@ func (r *request) check() error {
 	switch dir, name := path.Split(r.path); {
 	case len(key) > kv.MaxKeyBytesBound:
 		e = kv.Errorf(kv.CodeTooLarge, "the key has %d bytes, and no cluster allows more than %d: use a shorter key", len(key), kv.MaxKeyBytesBound)
-	case name == "" || path.Clean(dir)+"/" != dir:
+	case !r.anyName && (name == "" || path.Clean(dir)+"/" != dir):
 		e = kv.Errorf(kv.CodeInvalidArgument, "the name or id in %s is empty or has a slash: check it", wire.Quote(r.path))
 	default:
 		return nil
@@ -292,6 +297,12 @@ func itemOf(key string, a *response) (kv.Item, error) {
 			return kv.Item{}, fmt.Errorf("read Sett-Expires-At: %w", err)
 		}
 		item.ExpiresAt = at.UTC()
+	}
+	if text := a.header.Get("Sett-Lease"); text != "" {
+		var err error
+		if item.Lease, err = kv.ParseLeaseID(text); err != nil {
+			return kv.Item{}, fmt.Errorf("read Sett-Lease: %w", err)
+		}
 	}
 	return item, nil
 }

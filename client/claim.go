@@ -1,0 +1,314 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+var (
+	// ErrLocked matches the error of TryLock if the lock is not free.
+	ErrLocked = errors.New("the lock is held")
+	// ErrNotHeld matches the error of an operation that needs a lock or a leadership which was released, lost or never acquired.
+	ErrNotHeld = errors.New("the lock is not held")
+)
+
+const (
+	locksPath     = "/v1/locks/"
+	electionsPath = "/v1/elections/"
+	// leaveWait bounds how long a canceled call waits until it has left the queue. Leaving goes on in the background.
+	leaveWait = time.Second
+)
+
+// claimant holds a session's claim of a lock or an election.
+type claimant struct {
+	s            *Session
+	prefix, name string
+	limit        int
+
+	mu   sync.Mutex
+	last *hold // nil before the first claim is granted
+}
+
+// hold is a granted claim.
+type hold struct {
+	claim    kv.Claim
+	ctx      context.Context
+	end      context.CancelCauseFunc
+	watch    sync.Once
+	released bool // guarded by claimant.mu
+}
+
+// namedRequest returns a request for the lock or election name. The request is retried as a read is.
+func namedRequest(method, prefix, name, action string) request {
+	return request{
+		method: method, path: prefix + name + action, rawPath: prefix + escapeKey(name) + action, anyName: name != "",
+		query: url.Values{}, header: http.Header{},
+	}
+}
+
+func (c *claimant) request(method, action string, fence kv.Revision) request {
+	r := namedRequest(method, c.prefix, c.name, action)
+	r.query.Set("lease", c.s.lease.ID.String())
+	if fence != 0 {
+		r.query.Set("fence", formatRevision(fence))
+	}
+	return r
+}
+
+// reserve blocks until no other claimant of the session has the name, because they would share one key.
+func (s *Session) reserve(ctx context.Context, name string, wait bool) error {
+	for s.Err() == nil && ctx.Err() == nil {
+		s.mu.Lock()
+		gone := s.claimed[name]
+		if gone == nil {
+			s.claimed[name] = make(chan struct{})
+		}
+		s.mu.Unlock()
+		switch {
+		case gone == nil:
+			return nil
+		case !wait:
+			return ErrLocked
+		}
+		select {
+		case <-gone:
+		case <-ctx.Done():
+		case <-s.Done():
+		}
+	}
+	return cmp.Or[error](s.Err(), endOfContext(ctx))
+}
+
+func (s *Session) unreserve(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	close(s.claimed[name])
+	delete(s.claimed, name)
+}
+
+// acquire blocks until the claim is granted. After an error the session has no claim, or removes it in the background.
+func (c *claimant) acquire(ctx context.Context, value []byte, wait bool) error {
+	if !wait {
+		var cancel context.CancelFunc
+		ctx, cancel = c.s.c.bounded(ctx)
+		defer cancel()
+	}
+	if err := c.s.reserve(ctx, c.name, wait); err != nil {
+		return err
+	}
+	var claim kv.Claim
+	var err error
+	responded := make(chan struct{})
+	go func() {
+		defer close(responded)
+		claim, err = c.ask(value, wait)
+	}()
+	var failure error
+	select {
+	case <-responded:
+		if failure = cmp.Or(c.s.Err(), err); failure == nil {
+			h := &hold{claim: claim}
+			h.ctx, h.end = context.WithCancelCause(c.s.ctx)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.last = h
+			return nil
+		}
+		if errors.Is(failure, ErrLocked) { // the node has removed the claim
+			c.s.unreserve(c.name)
+			return failure
+		}
+	case <-ctx.Done():
+		failure = endOfContext(ctx)
+	}
+	left := make(chan struct{})
+	go func() {
+		defer close(left)
+		c.leave(responded)
+	}()
+	select {
+	case <-left:
+	case <-time.After(leaveWait):
+	}
+	return failure
+}
+
+// ask sends the claim until a node decides it or the session ends. A repeated request keeps its place in the queue.
+func (c *claimant) ask(value []byte, wait bool) (kv.Claim, error) {
+	r := c.request(http.MethodPost, "", 0)
+	r.body, r.untimed, r.waits = value, true, true
+	if r.query.Set("timeout", "0"); wait {
+		r.query.Set("timeout", "never")
+	}
+	if c.limit != 1 {
+		r.query.Set("limit", strconv.Itoa(c.limit))
+	}
+	if err := r.check(); err != nil {
+		return kv.Claim{}, err
+	}
+	for {
+		a, err := c.s.c.doUnbounded(c.s.ctx, r)
+		if err == nil {
+			claim, err := r.claim(a)
+			claim.Lease, claim.Value = c.s.lease.ID, value
+			return claim, err
+		}
+		if final(kv.AsError(err)) || !sleep.For(c.s.ctx, 4*firstPause) {
+			return kv.Claim{}, c.explain(err)
+		}
+	}
+}
+
+// claim decodes the claim in a, the response to r.
+func (r *request) claim(a *response) (kv.Claim, error) {
+	var f wire.Claim
+	if err := r.decode(a, &f); err != nil {
+		return kv.Claim{}, err
+	}
+	claim, err := f.Claim()
+	if err != nil {
+		return kv.Claim{}, r.unreadable(a, err)
+	}
+	return claim, nil
+}
+
+// explain makes the error of a node match the errors of this package.
+func (c *claimant) explain(err error) error {
+	e, ok := errors.AsType[*kv.Error](err)
+	if !ok {
+		return err
+	}
+	switch e.Reason {
+	case kv.ReasonLockHeld:
+		e.Err = ErrLocked
+	case kv.ReasonNotHolder:
+		e.Err = ErrNotHeld
+	case kv.ReasonNoLease:
+		e.Err = ErrSessionEnded
+		c.s.end(e)
+	}
+	return e
+}
+
+// remove deletes the claim with that fence, or any claim if fence is 0.
+func (c *claimant) remove(ctx context.Context, fence kv.Revision) error {
+	r := c.request(http.MethodDelete, "", fence)
+	if c.prefix == electionsPath {
+		r = c.request(http.MethodPost, "/resign", fence)
+	}
+	r.writes("")
+	return c.explain(c.s.c.call(ctx, r, nil))
+}
+
+// undecided reports whether a claim may still exist after remove has returned err.
+func undecided(err error) bool {
+	return err != nil && (kv.AsError(err).Outcome == kv.OutcomeUnknown || !final(kv.AsError(err)))
+}
+
+// leave removes a claim that nobody uses, because it would block the lock for as long as the session lasts. A removal can
+// overtake the request, so leave ends only with one that began after the response.
+func (c *claimant) leave(responded <-chan struct{}) {
+	defer c.s.unreserve(c.name)
+	for c.s.Err() == nil {
+		select {
+		case <-responded:
+			if !undecided(c.remove(c.s.ctx, 0)) {
+				return
+			}
+			sleep.For(c.s.ctx, 4*firstPause)
+		default:
+			_ = c.remove(c.s.ctx, 0) // it ends the request; a later one decides
+			select {
+			case <-responded:
+			case <-time.After(4 * firstPause):
+			}
+		}
+	}
+}
+
+func (c *claimant) release(ctx context.Context) error {
+	c.mu.Lock()
+	h := c.last
+	held := h != nil && !h.released
+	if held {
+		h.released = true
+	}
+	c.mu.Unlock()
+	if !held {
+		return ErrNotHeld
+	}
+	h.end(ErrNotHeld)
+	err := c.remove(ctx, h.claim.Fence)
+	if undecided(err) {
+		responded := make(chan struct{})
+		close(responded)
+		go c.leave(responded)
+	} else {
+		c.s.unreserve(c.name)
+	}
+	return err
+}
+
+func (c *claimant) current() *hold {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.last
+}
+
+// Claim returns the claim that was granted last, or the zero value. Its Fence is higher than that of every earlier holder. Its
+// method Held returns the condition with which a transaction demands that the claim still holds.
+func (c *claimant) Claim() kv.Claim {
+	if h := c.current(); h != nil {
+		return h.claim
+	}
+	return kv.Claim{}
+}
+
+// Context returns a context that ends when the claim that was granted last is released or deleted, or the session ends.
+// context.Cause then matches ErrNotHeld or ErrSessionEnded.
+func (c *claimant) Context() context.Context {
+	h := c.current()
+	if h == nil {
+		ctx, end := context.WithCancelCause(context.Background())
+		end(ErrNotHeld)
+		return ctx
+	}
+	h.watch.Do(func() { go c.watch(h) })
+	return h.ctx
+}
+
+// watch ends h when its key is deleted. It also reads the key at intervals, because a watch may hang or be refused.
+func (c *claimant) watch(h *hold) {
+	for h.ctx.Err() == nil {
+		ctx, cancel := context.WithTimeout(h.ctx, min(c.s.interval(), watchIdle))
+		item, rev, err := c.s.c.Get(ctx, h.claim.Key, kv.ReadOptions{})
+		if err == nil && item.CreateRevision != h.claim.Fence || errors.Is(err, kv.ErrNotFound) {
+			h.end(ErrNotHeld)
+		}
+		if err != nil || c.s.c.awaitChange(ctx, h.claim.Key, rev) != nil {
+			<-ctx.Done()
+		}
+		cancel()
+	}
+}
+
+// awaitChange blocks until key changes after rev.
+func (c *Client) awaitChange(ctx context.Context, key string, rev kv.Revision) error {
+	w, err := c.Watch(ctx, KeyRange(key), WatchOptions{From: rev + 1})
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	_, err = w.Next(ctx)
+	return err
+}

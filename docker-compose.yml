@@ -7,6 +7,7 @@
 #   docker compose down --volumes       the end of it, data included
 #
 # With COMPOSE_FILE=docker-compose.yml:deploy/tls.yml in the environment, clients use TLS.
+# With deploy/etcd.yml in that list, the nodes serve etcd's API too, on :2379 and up.
 #
 # The ports are published on loopback only; PUBLISH_ON=0.0.0.0 opens them to the
 # network. To use an image that is there already, set SETT_IMAGE and leave out --build.

@@ -17,7 +17,8 @@ func (a *app) devCommand() *cobra.Command {
 		Use:   "dev",
 		Short: "Run a local cluster for development",
 		Long: `Run a whole cluster on this machine, to try things out: real server processes on
-loopback, with consecutive HTTP ports. Ctrl-C or closing the terminal stops all of them.
+loopback, with consecutive HTTP ports. etcd's API is on 2379 and up, if those ports
+are free. Ctrl-C or closing the terminal stops all of them.
 
 The data is in a temporary directory that is removed at the end. With --data-dir it
 stays, and the same command brings the cluster back with it.`,
@@ -26,13 +27,19 @@ stays, and the same command brings the cluster back with it.`,
 	cmd.Flags().IntVar(&o.Nodes, "nodes", 3, "number of nodes")
 	cmd.Flags().Var((*nonEmpty)(&o.Dir), "data-dir", "directory for data and logs, kept at exit (default a temporary one)")
 	cmd.Flags().IntVar(&o.HTTPBase, "http-base", 8080, "HTTP port of the first node; 0 picks free ports")
+	cmd.Flags().IntVar(&o.EtcdBase, "etcd-base", 2379, "port of etcd's API on the first node; 0 picks free ports, and is the default with --http-base 0")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		catchHangups()
 		if o.Nodes < 1 || o.Nodes > devcluster.MaxNodes {
 			return usagef("bad value %d for --nodes: want 1 to %d", o.Nodes, devcluster.MaxNodes)
 		}
-		if o.HTTPBase < 0 || o.HTTPBase+o.Nodes > 1<<16 {
-			return usagef("bad value %d for --http-base: want 0, or the first of %d consecutive ports up to 65535", o.HTTPBase, o.Nodes)
+		if o.HTTPBase == 0 && !cmd.Flags().Changed("etcd-base") {
+			o.EtcdBase = 0
+		}
+		for flag, port := range map[string]int{"--http-base": o.HTTPBase, "--etcd-base": o.EtcdBase} {
+			if port < 0 || port+o.Nodes > 1<<16 {
+				return usagef("bad value %d for %s: want 0, or the first of %d consecutive ports up to 65535", port, flag, o.Nodes)
+			}
 		}
 		o.NodesGiven = cmd.Flags().Changed("nodes")
 		program, err := os.Executable()

@@ -30,8 +30,19 @@ func usagef(format string, args ...any) error {
 	return &usageError{fmt.Errorf(format, args...)}
 }
 
+// codedError is an error that names its exit code.
+type codedError struct {
+	code int
+	error
+}
+
+func (e *codedError) Unwrap() error { return e.error }
+
 // exitCode returns the exit code for an error.
 func exitCode(err error) int {
+	if e, ok := errors.AsType[*codedError](err); ok {
+		return e.code
+	}
 	if _, ok := errors.AsType[*usageError](err); ok {
 		return exitUsage
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -18,8 +19,9 @@ import (
 var version string
 
 func main() {
+	guardIfAsked()
 	a := &app{in: os.Stdin, out: os.Stdout, err: os.Stderr, environ: os.Environ()}
-	os.Exit(a.run(context.Background(), os.Args[1:]))
+	os.Exit(a.run(context.Background(), commandLine(os.Args)))
 }
 
 // app holds the standard streams and the environment of a command.
@@ -46,9 +48,12 @@ func (a *app) run(ctx context.Context, args []string) int {
 	}
 	root.SetArgs(negativeLast(root, args))
 	cmd, err := root.ExecuteContextC(ctx)
+	status, passed := errors.AsType[*commandStatus](err)
 	switch {
 	case err == nil:
 		return exitDone
+	case passed:
+		return status.code
 	case !a.parsed:
 		return a.fail(seeHelp(withFlagAdvice(cmd, err), cmd), "")
 	case cmd.HasAlias(cmd.CalledAs()): // the user may have expected another command, as with rm for remove
@@ -122,8 +127,9 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 			root.AddCommand(c)
 		}
 	}
-	group("Run", a.serveCommand(), a.devCommand())
+	group("Run", a.serveCommand(), a.devCommand(), a.etcdCommand())
 	group("Keys", a.putCommand(), a.getCommand(), a.delCommand(), a.incrCommand(), a.appendCommand(), a.touchCommand(), a.lsCommand(), a.txnCommand(), a.watchCommand())
+	group("Coordination", a.leaseCommand(), a.lockCommand(), a.electCommand())
 	group("History and space", a.historyCommand(), a.compactCommand(), a.pinCommand(), a.pinsCommand(), a.unpinCommand(), a.usageCommand(), a.quotaCommand())
 	group("Backup and recovery", a.exportCommand(), a.importCommand(), a.snapshotCommand(), a.backupCommand(), a.restoreCommand(), a.nodeCommand())
 	group("Cluster", a.membersCommand(), a.statusCommand(), a.healthCommand(),

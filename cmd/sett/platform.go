@@ -17,7 +17,7 @@ func refuseNodeCommands(root *cobra.Command, goos string) {
 	}
 	for _, cmd := range root.Commands() {
 		switch cmd.Name() {
-		case "serve", "dev":
+		case "serve", "dev", "etcd":
 			cmd.RunE = refuse
 		case "node":
 			for _, sub := range cmd.Commands() {

@@ -46,7 +46,8 @@ key of the YAML file of --config; the order of precedence is flag, environment, 
 		if show {
 			return loaded.Print(a.out)
 		}
-		if err := serve(cmd.Context(), loaded, newLogger(a.err, loaded.Config), a.fatal); err != nil {
+		o := node.Options{Logger: newLogger(a.err, loaded.Config), Exit: a.fatal}
+		if err := serve(cmd.Context(), loaded, o, func(context.Context, *node.Node) {}); err != nil {
 			return wholeCause(err)
 		}
 		return nil
@@ -74,9 +75,11 @@ func newLogger(w io.Writer, c config.Config) *slog.Logger {
 	return slog.New(slog.NewJSONHandler(w, options))
 }
 
-// serve runs a node until a signal arrives or ctx ends. The node calls exit if it can't continue,
-// and exit must end the process.
-func serve(ctx context.Context, loaded *config.Loaded, log *slog.Logger, exit func(error)) error {
+// serve runs a node until a signal arrives or ctx ends. o.Exit must end the process. serve calls
+// opened in a goroutine once the node listens.
+func serve(ctx context.Context, loaded *config.Loaded, o node.Options, opened func(context.Context, *node.Node)) error {
+	log := o.Logger
+	o.Version = buildVersion()
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
 	defer signal.Stop(signals)
@@ -112,7 +115,7 @@ func serve(ctx context.Context, loaded *config.Loaded, log *slog.Logger, exit fu
 		}
 		defer debug.Close()
 	}
-	n, err := openNode(ctx, loaded.Config, node.Options{Logger: log, Version: buildVersion(), Exit: exit})
+	n, err := openNode(ctx, loaded.Config, o)
 	switch {
 	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
 		log.Info("stopped while starting")
@@ -120,6 +123,7 @@ func serve(ctx context.Context, loaded *config.Loaded, log *slog.Logger, exit fu
 	case err != nil:
 		return err
 	}
+	go opened(ctx, n)
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():

@@ -17,7 +17,7 @@ import (
 )
 
 func (a *app) putCommand() *cobra.Command {
-	var ttl, match string
+	var ttl, match, lease string
 	var o client.WriteOptions
 	cmd := &cobra.Command{
 		Use: "put KEY [VALUE]", Aliases: []string{"set"}, Short: "Store a value (default: from standard input)", Args: cobra.RangeArgs(1, 2),
@@ -26,6 +26,7 @@ func (a *app) putCommand() *cobra.Command {
 	conn := a.connectionFlags(cmd)
 	readValue := a.valueFlag(cmd)
 	cmd.Flags().StringVar(&ttl, "ttl", "", "expire the key after this time, such as 30s or 7d (default never)")
+	cmd.Flags().Var((*nonEmpty)(&lease), "lease", "delete the key when the lease with this id ends")
 	cmd.Flags().StringVar(&o.ContentType, "content-type", "", "media type to store with the value")
 	cmd.Flags().StringVar(&match, "if-match", "", "only if the key has this revision; * matches any")
 	cmd.Flags().BoolVar(&o.IfAbsent, "if-absent", false, "only if the key does not exist")
@@ -36,6 +37,11 @@ func (a *app) putCommand() *cobra.Command {
 		}
 		if cmd.Flags().Changed("ttl") && !input.Off(ttl) {
 			if o.TTL, err = positiveDuration("--ttl", ttl); err != nil {
+				return err
+			}
+		}
+		if lease != "" {
+			if o.Lease, err = kv.ParseLeaseID(lease); err != nil {
 				return err
 			}
 		}

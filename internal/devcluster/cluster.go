@@ -26,6 +26,7 @@ type Options struct {
 	NodesGiven bool   // reject a stored cluster of another size
 	Dir        string // "" means a temporary directory
 	HTTPBase   int    // the first node's HTTP port; 0 picks free ports
+	EtcdBase   int    // the same for etcd's API; a node whose port is in use does not serve it
 	Program    string // the path of sett
 	Environ    []string
 	Out        io.Writer
@@ -141,6 +142,9 @@ func (c *cluster) start(n node, plan clusterPlan, dir string, o Options) error {
 		"--http-addr", n.HTTP, "--raft-addr", n.Raft, "--gossip-addr", n.Gossip,
 		"--bootstrap-expect", strconv.Itoa(len(plan.Nodes)), "--join", strings.Join(gossip, ","),
 		"--cluster-name", "sett-dev", "--log-format", "text")
+	if n.etcd != "" {
+		p.cmd.Args = append(p.cmd.Args, "--etcd-addr", n.etcd)
+	}
 	// SETT_ variables in the environment are settings for other nodes.
 	for _, v := range o.Environ {
 		if !strings.HasPrefix(v, "SETT_") {
@@ -233,10 +237,19 @@ func (c *cluster) leader(ctx context.Context) string {
 
 func (c *cluster) welcome() {
 	fmt.Fprintf(c.out, "Leader is %s. The cluster takes reads and writes on every node:\n\n", c.leader(context.Background()))
-	var urls []string
+	var urls, etcd []string
 	for _, p := range c.procs {
 		fmt.Fprintf(c.out, "  %s  %s\n", p.ID, p.url())
 		urls = append(urls, p.url())
+		if p.etcd != "" {
+			etcd = append(etcd, p.etcd)
+		}
+	}
+	if len(etcd) > 0 {
+		fmt.Fprintf(c.out, "\nClients of etcd connect to %s\n", strings.Join(etcd, ","))
+	}
+	if missing := len(urls) - len(etcd); missing > 0 {
+		fmt.Fprintf(c.out, "\nThe port for etcd's API of %s is in use: choose other ports with --etcd-base\n", countNodes(missing))
 	}
 	fmt.Fprintf(c.out, `
 Try it:

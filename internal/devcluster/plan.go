@@ -44,6 +44,7 @@ type node struct {
 	HTTP   string `json:"http"`
 	Raft   string `json:"raft"`
 	Gossip string `json:"gossip"`
+	etcd   string // "" if the port is in use
 }
 
 func (n node) url() string { return "http://" + n.HTTP }
@@ -101,6 +102,12 @@ func makePlan(dir string, o Options) (clusterPlan, error) {
 	}
 	for i := range plan.Nodes {
 		n := &plan.Nodes[i]
+		// A node runs without etcd's API if it gets no port.
+		if o.EtcdBase == 0 {
+			n.etcd, _ = held.takeOrFree("", false)
+		} else {
+			n.etcd, _ = held.take(loopback(o.EtcdBase+i), false)
+		}
 		if n.Raft, err = held.takeOrFree(n.Raft, false); err != nil {
 			return plan, err
 		}

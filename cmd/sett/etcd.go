@@ -1,0 +1,154 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	etcdversion "go.etcd.io/etcd/api/v3/version"
+
+	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/etcdflags"
+	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/node"
+)
+
+// commandLine returns the arguments for run. A program that is called etcd is the command sett etcd.
+func commandLine(args []string) []string {
+	if strings.TrimSuffix(filepath.Base(args[0]), ".exe") == "etcd" {
+		return append([]string{"etcd"}, args[1:]...)
+	}
+	return args[1:]
+}
+
+func (a *app) etcdCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "etcd [FLAG...]",
+		Short: "Run one node in the place of etcd, with etcd's flags",
+		Long: `Run one node with the flags, the ETCD_ variables or the --config-file of etcd 3.4
+to 3.7. This program does the same when it is called etcd, so that start scripts
+keep working.
+
+The client URLs serve etcd's API and Sett's own. The peer URL carries all traffic
+between nodes. Flags without a meaning here are logged. A flag that asks for a
+protection that Sett does not give is an error. SETT_ variables set the rest.`,
+		Example:            "  sett etcd --name one --data-dir one.sett --listen-client-urls http://127.0.0.1:2379",
+		DisableFlagParsing: true,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			catchHangups()
+			plan, err := etcdflags.Translate(args, a.environ)
+			switch {
+			case errors.Is(err, flag.ErrHelp):
+				return cmd.Help()
+			case err != nil:
+				return usagef("%w", err)
+			case plan.Version:
+				_, err := fmt.Fprintf(a.out, "etcd Version: %s\nSett Version: %s\nGo Version: %s\nGo OS/Arch: %s/%s\n",
+					etcdversion.Version, buildVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+				return err
+			}
+			loaded, err := loadPlan(plan, a.environ)
+			if err != nil {
+				return usagef("%w", err)
+			}
+			if err := a.standIn(cmd.Context(), plan, loaded); err != nil {
+				return wholeCause(err)
+			}
+			return nil
+		},
+	}
+}
+
+// loadPlan returns the settings of a plan together with those of the environment.
+func loadPlan(plan *etcdflags.Plan, environ []string) (*config.Loaded, error) {
+	fs := pflag.NewFlagSet("etcd", pflag.ContinueOnError)
+	config.AddFlags(fs)
+	var origins []string
+	for name, value := range plan.Settings {
+		if err := fs.Set(name, value); err != nil {
+			return nil, err
+		}
+		origins = append(origins, "(flag --"+name+")", "(from "+plan.Origins[name]+")")
+	}
+	// The first of two equal variables holds. The image's data-dir stays, but not its http-addr, which is open to the network.
+	environ = append([]string{"SETT_DEFAULT_HTTP_ADDR=127.0.0.1:0"}, environ...)
+	for name, value := range plan.Defaults {
+		environ = append(environ, "SETT_DEFAULT_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_"))+"="+value)
+	}
+	loaded, err := config.Load(config.Sources{Flags: fs, Environ: environ})
+	if err != nil {
+		return nil, errors.New(strings.NewReplacer(origins...).Replace(err.Error()))
+	}
+	c := &loaded.Config
+	loaded.Warnings = append(loaded.Warnings, plan.Notes...)
+	open := slices.ContainsFunc(append(plan.Also[c.RaftAddr], c.RaftAddr), func(addr string) bool { return !config.IsLoopback(addr) })
+	if open && plan.PeerTLS == nil && len(c.ClusterSecrets) == 0 && c.ClusterSecretFile == "" {
+		loaded.Warnings = append(loaded.Warnings, "--listen-peer-urls is http: everybody who reaches it can read and change all data; use https, or set SETT_CLUSTER_SECRET_FILE")
+	}
+	return loaded, nil
+}
+
+// standIn runs the node of a plan.
+func (a *app) standIn(ctx context.Context, plan *etcdflags.Plan, loaded *config.Loaded) (err error) {
+	dir := loaded.Config.DataDir
+	if _, err := os.Stat(filepath.Join(dir, "member")); err == nil {
+		return fmt.Errorf("%s holds the data of etcd, which Sett can't open: save it with `etcdctl snapshot save FILE` while etcd runs, "+
+			"move member/ away on all nodes, start them, and run `sett import --from-etcd-snapshot FILE` before any client connects", dir)
+	}
+	var outputs []io.Writer
+	for _, name := range plan.LogOutputs {
+		w := map[string]io.Writer{"stderr": a.err, "stdout": a.out}[name]
+		if w == nil {
+			f, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+			if err != nil {
+				return fmt.Errorf("--log-outputs: %w", err)
+			}
+			defer f.Close()
+			w = f
+		}
+		outputs = append(outputs, w)
+	}
+	log := newLogger(io.MultiWriter(outputs...), loaded.Config)
+	o := node.Options{Logger: log, Exit: a.fatal, Network: &severalAddrs{net.Dialer{Timeout: 2 * time.Second}, plan.Also}}
+	if plan.PeerTLS != nil {
+		if o.PeerTLS, err = plan.PeerTLS.TLS(); err != nil {
+			return fmt.Errorf("read the peer certificates: %w", err)
+		}
+	}
+	return serve(ctx, loaded, o, func(ctx context.Context, n *node.Node) { a.announceReady(ctx, n, log) })
+}
+
+// announceReady waits until the node is ready, and then tells the log and systemd.
+func (a *app) announceReady(ctx context.Context, n *node.Node, log *slog.Logger) {
+	for slices.ContainsFunc(n.Replica().Ready(), func(c kv.Check) bool { return !c.OK }) {
+		if !sleep.For(ctx, 20*time.Millisecond) {
+			return
+		}
+	}
+	log.Info("ready to serve client requests") // scripts wait for these words
+	for _, variable := range a.environ {
+		if socket, ok := strings.CutPrefix(variable, "NOTIFY_SOCKET="); ok && socket != "" {
+			c, err := net.Dial("unixgram", socket)
+			if err == nil {
+				_, err = io.WriteString(c, "READY=1")
+				err = errors.Join(err, c.Close())
+			}
+			if err != nil {
+				log.Warn("could not tell systemd that the node is ready", "error", err)
+			}
+		}
+	}
+}

@@ -1,0 +1,190 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+const holdHelp = `COMMAND runs without a shell. It gets the signals that sett gets, and these variables:
+
+  SETT_LOCK_KEY    the key of the claim
+  SETT_LOCK_FENCE  a number that is higher than that of every earlier holder
+  SETT_LOCK_LEASE  the id of the lease, for sett put --lease
+
+If the claim is lost or its lease can't be renewed, the process group of COMMAND gets
+SIGTERM, and SIGKILL after an eighth of --ttl (2s at most), before the lease can expire.
+The group is also killed if sett itself is killed or stopped.
+
+The exit code is that of COMMAND; or 4 if --wait has passed, 6 if the claim was lost,
+127 if COMMAND can't be started.`
+
+// holder has the flags and the state of sett lock and sett elect.
+type holder struct {
+	*connection
+	ttl, wait string
+	name      string
+	command   []string
+	// grace is the time between SIGTERM and SIGKILL.
+	grace time.Duration
+}
+
+// granted is a lock or a leadership.
+type granted interface {
+	Claim() kv.Claim
+	Context() context.Context
+}
+
+// acquirer claims a lock or a leadership. With try it does not wait for other holders.
+type acquirer func(ctx context.Context, s *client.Session, try bool) (granted, error)
+
+func (a *app) holderFlags(cmd *cobra.Command) *holder {
+	h := &holder{connection: a.connectionFlags(cmd)}
+	cmd.Flags().StringVar(&h.ttl, "ttl", client.DefaultSessionTTL.String(), "time to live of the lease: how long others wait if this process dies")
+	cmd.Flags().StringVar(&h.wait, "wait", "", "how long to wait in the queue; 0 only tries (default --timeout if that flag is given, else forever)")
+	return h
+}
+
+// split takes the name and the command from args, and returns the arguments between them.
+func (h *holder) split(args []string) ([]string, error) {
+	if dash := h.cmd.ArgsLenAtDash(); dash >= 0 {
+		if args, h.command = args[:dash], args[dash:]; len(h.command) == 0 {
+			return nil, usagef("there is no COMMAND after --")
+		}
+	}
+	if len(args) == 0 || args[0] == "" {
+		return nil, usagef("%s needs a NAME: sett %s", h.cmd.Name(), h.cmd.Use)
+	}
+	h.name = args[0]
+	return args[1:], nil
+}
+
+func (a *app) lockCommand() *cobra.Command {
+	var limit int
+	cmd := &cobra.Command{
+		Use:   "lock NAME [-- COMMAND [ARG...]]",
+		Short: "Run a command under a lock, or hold the lock until a signal arrives",
+		Long: `Wait in the queue of a lock, run COMMAND, and release the lock. Without COMMAND,
+print the key and the fence, and hold the lock until a signal arrives.
+
+` + holdHelp,
+		Example: "  sett lock migrations -- ./migrate.sh\n  sett lock nightly --wait 0 -- ./report.sh",
+	}
+	h := a.holderFlags(cmd)
+	cmd.Flags().IntVar(&limit, "limit", 1, "number of holders at the same time")
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		switch rest, err := h.split(args); {
+		case err != nil:
+			return err
+		case len(rest) > 0:
+			return usagef("put -- between NAME and the command: sett lock NAME -- COMMAND")
+		case limit < 1 || limit > kv.MaxLockLimit:
+			return usagef("bad value %d for --limit: want 1 to %d", limit, kv.MaxLockLimit)
+		}
+		return h.hold(func(ctx context.Context, s *client.Session, try bool) (granted, error) {
+			m := s.Semaphore(h.name, limit)
+			if try {
+				return m, m.TryLock(ctx)
+			}
+			return m, m.Lock(ctx)
+		})
+	}
+	return cmd
+}
+
+// patience returns the time to wait in the queue, which is negative for no bound.
+func (h *holder) patience() (time.Duration, error) {
+	switch word := input.Word(h.wait); {
+	case !h.cmd.Flags().Changed("wait") && h.cmd.Flags().Changed("timeout"):
+		return h.limit()
+	case !h.cmd.Flags().Changed("wait"), word == "forever":
+		return -1, nil
+	}
+	d, err := config.ParseDuration(h.wait)
+	if err != nil {
+		return 0, usagef("bad value %q for --wait: %w", h.wait, err)
+	}
+	return d, nil
+}
+
+// hold acquires a claim, and keeps it while the command runs or until a signal arrives.
+func (h *holder) hold(acquire acquirer) error {
+	ttl, err := positiveDuration("--ttl", h.ttl)
+	if err != nil {
+		return err
+	}
+	wait, err := h.patience()
+	if err != nil {
+		return err
+	}
+	if h.command != nil {
+		if _, err := exec.LookPath(h.command[0]); err != nil {
+			return h.cannotStart(err)
+		}
+	}
+	h.grace = min(ttl/8, 2*time.Second)
+	return h.stream(h.cmd, func(ctx context.Context, cl *client.Client) error {
+		s, err := cl.NewSession(ctx, client.SessionOptions{TTL: ttl, Margin: 2 * h.grace})
+		if err != nil {
+			return err
+		}
+		defer h.release(ctx, s)
+		queued := ctx
+		if wait > 0 {
+			var cancel context.CancelFunc
+			queued, cancel = context.WithTimeout(ctx, wait)
+			defer cancel()
+		}
+		g, err := acquire(queued, s, wait == 0)
+		switch {
+		case ctx.Err() != nil:
+			return fmt.Errorf("interrupted while waiting for %q", h.name)
+		case errors.Is(err, client.ErrLocked), err != nil && queued.Err() != nil:
+			return &codedError{exitPrecondition, fmt.Errorf("%q is held by others, and was not free within %s; retry, or allow more time with --wait", h.name, kv.FormatDuration(wait))}
+		case errors.Is(err, client.ErrSessionEnded):
+			return &codedError{exitUnavailable, fmt.Errorf("gave up waiting for %q: %w", h.name, err)}
+		case err != nil:
+			return err
+		case h.command != nil:
+			return h.supervise(ctx, s, g)
+		}
+		claim := g.Claim()
+		if err := h.printResult(wire.NewFence(claim), claim.Fence, fmt.Sprintf("holding %q with fence %d", claim.Key, claim.Fence)); err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-g.Context().Done():
+			return h.lost(g)
+		}
+	})
+}
+
+// release revokes the lease, and with it the claim. It waits no longer than the lease would last.
+func (h *holder) release(ctx context.Context, s *client.Session) {
+	ended := s.Err() != nil
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(max(time.Until(s.Deadline()), time.Second), client.DefaultTimeout))
+	defer cancel()
+	if err := s.Close(ctx); err != nil && !ended {
+		h.app.warnOf(fmt.Sprintf("%q stays claimed until its lease expires: %s", h.name, errorLine(err)))
+	}
+}
+
+func (h *holder) lost(g granted) error {
+	cause := context.Cause(g.Context())
+	if errors.Is(cause, client.ErrNotHeld) {
+		cause = errors.New("its key was deleted, or its lease was revoked")
+	}
+	return &codedError{exitOutcomeUnknown, fmt.Errorf("lost %q: %w", h.name, cause)}
+}

@@ -1,0 +1,93 @@
+package etcdflags
+
+import (
+	"slices"
+	"strings"
+)
+
+// treatment says what the stand-in does with a flag.
+type treatment int
+
+const (
+	translated treatment = iota
+	protecting           // translated, and must never be dropped
+	ignored              // logged
+	refused              // an error, unless the value asks for nothing
+)
+
+// row describes flags with the same treatment.
+type row struct {
+	// names are separated by blanks. A name that ends in ? is a boolean's.
+	names     string
+	treatment treatment
+	// why tells the operator what holds instead.
+	why string
+	// harmless lists the values that a refused flag may have, besides zero and false.
+	harmless []string
+}
+
+// table has the flags of etcd 3.4 to 3.7. Each may also have the prefix "experimental-", as many had in some version.
+var table = []row{
+	{names: "name data-dir config-file version? listen-client-urls listen-client-http-urls advertise-client-urls listen-peer-urls " +
+		"initial-advertise-peer-urls listen-metrics-urls initial-cluster initial-cluster-state max-request-bytes auto-compaction-mode " +
+		"auto-compaction-retention watch-progress-notify-interval warning-unary-request-duration log-level debug? log-format log-outputs log-output"},
+	{names: "cert-file key-file trusted-ca-file client-cert-auth? tls-min-version peer-cert-file peer-key-file peer-client-cert-file " +
+		"peer-client-key-file peer-trusted-ca-file peer-client-cert-auth? peer-cert-allowed-cn peer-cert-allowed-hostname", treatment: protecting},
+
+	{names: "auto-tls? peer-auto-tls?", treatment: refused, why: "Sett uses no unverified certificates; give certificates and their authority as files"},
+	{names: "client-crl-file peer-crl-file", treatment: refused, why: "Sett reads no revocation lists; revoke the certificate's token, or replace the authority"},
+	{names: "client-cert-allowed-hostname", treatment: refused, why: "Sett admits clients by tokens; give each allowed certificate a token, and run `sett auth enable`"},
+	{names: "cipher-suites", treatment: refused, why: "Sett has no choice of cipher suites; use --tls-min-version=TLS1.3, which has only strong ones"},
+	{names: "tls-max-version", treatment: refused, harmless: []string{"TLS1.3"}, why: "Sett always offers TLS 1.3"},
+	{names: "host-whitelist", treatment: refused, harmless: []string{"*"}, why: "Sett does not check the host name of etcd's clients; use TLS"},
+	{names: "auth-token auth-token-ttl", treatment: refused, harmless: []string{"simple"}, why: "a password is a Sett token, which has its own expiry; see `sett token`"},
+	{names: "force-new-cluster?", treatment: refused, why: "use `sett node recover`"},
+	{names: "discovery discovery-srv discovery-token discovery-endpoints", treatment: refused, why: "list the members in --initial-cluster"},
+	{names: "proxy", treatment: refused, harmless: []string{"off"}, why: "Sett has no proxy mode; run a read replica"},
+
+	{names: "initial-cluster-token", treatment: ignored, why: "each cluster gets a random id, and rejects the members of others"},
+	{names: "quota-backend-bytes", treatment: ignored, why: "only the disk bounds the data; see `sett quota`"},
+	{names: "max-txn-ops max-concurrent-streams max-learners", treatment: ignored, why: "Sett's own limits hold"},
+	{names: "heartbeat-interval election-timeout initial-election-tick-advance? pre-vote? strict-reconfig-check? raft-read-timeout raft-write-timeout " +
+		"grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout socket-reuse-port? socket-reuse-address? " +
+		"peer-skip-client-san-verification? enable-lease-checkpoint? enable-lease-checkpoint-persist? downgrade-check-time",
+		treatment: ignored, why: "Sett has its own rules for elections, leases and connections"},
+	{names: "wal-dir snapshot-count snapshot-catchup-entries max-snapshots max-wals backend-bbolt-freelist-type backend-batch-interval " +
+		"backend-batch-limit compaction-batch-limit compaction-sleep-interval bootstrap-defrag-threshold-megabytes memory-mlock? unsafe-no-fsync? " +
+		"txn-mode-write-with-shared-buffer? stop-grpc-service-on-defrag?", treatment: ignored, why: "Sett has its own storage, all of it in --data-dir"},
+	{names: "initial-corrupt-check? corrupt-check-time compact-hash-check-enabled? compact-hash-check-time", treatment: ignored,
+		why: "Sett always verifies its data, and compares it between nodes"},
+	{names: "logger log-package-levels enable-log-rotation? log-rotation-config-json warning-apply-duration metrics enable-pprof? " +
+		"enable-distributed-tracing? distributed-tracing-address distributed-tracing-service-name distributed-tracing-instance-id " +
+		"distributed-tracing-sampling-rate", treatment: ignored, why: "Sett has its own logs and metrics"},
+	{names: "enable-v2? enable-v2v3 v2-deprecation enable-grpc-gateway? cors feature-gates bcrypt-cost self-signed-cert-validity client-cert-file " +
+		"client-key-file discovery-fallback discovery-proxy discovery-srv-name discovery-dial-timeout discovery-request-timeout " +
+		"discovery-keepalive-time discovery-keepalive-timeout discovery-insecure-transport? discovery-insecure-skip-tls-verify? discovery-cert " +
+		"discovery-key discovery-cacert discovery-user discovery-password proxy-failure-wait proxy-refresh-interval proxy-dial-timeout " +
+		"proxy-write-timeout proxy-read-timeout wait-cluster-ready-timeout", treatment: ignored, why: "Sett has no such option"},
+}
+
+// spec is one flag of the table.
+type spec struct {
+	*row
+	name    string
+	boolean bool
+}
+
+// specs returns the flags by each of their spellings.
+func specs() map[string]spec {
+	all := map[string]spec{}
+	for i := range table {
+		for name := range strings.FieldsSeq(table[i].names) {
+			s := spec{row: &table[i]}
+			s.name, s.boolean = strings.CutSuffix(name, "?")
+			all[s.name], all["experimental-"+s.name] = s, s
+		}
+	}
+	return all
+}
+
+// asksNothing reports whether a flag with this value is as good as none.
+func (s spec) asksNothing(value string) bool {
+	return value == "" || value == "0" || value == "false" || slices.Contains(s.harmless, value)
+}

@@ -119,7 +119,7 @@ func (p *Probed) checks(r *http.Request) func() []kv.Check {
 	switch r.URL.EscapedPath() {
 	case "/livez":
 		return live
-	case "/readyz":
+	case "/readyz", "/health": // the second is etcd's
 		return p.Health.Ready
 	case "/healthz":
 		return func() []kv.Check { return append(live(), p.Health.Ready()...) }

@@ -244,7 +244,8 @@ func (n *Node) clusterConfig() cluster.Config {
 	return cluster.Config{
 		Name: n.cfg.ID, Version: n.opts.Version, ClusterName: n.cfg.ClusterName,
 		GossipAddr: n.cfg.GossipAddr, GossipAdvertise: n.cfg.GossipAdvertise, GossipKeys: n.gossip,
-		Join: n.cfg.Join, BootstrapExpect: n.cfg.BootstrapExpect, Nonvoter: n.cfg.Nonvoter, ReplaceAfter: n.cfg.ReplaceAfter,
+		GossipOnPort: n.cfg.GossipAdvertise == n.cfg.RaftAdvertise && n.cfg.RaftAdvertise != "" && !strings.HasSuffix(n.cfg.RaftAdvertise, ":0"),
+		Join:         n.cfg.Join, BootstrapExpect: n.cfg.BootstrapExpect, Nonvoter: n.cfg.Nonvoter, ReplaceAfter: n.cfg.ReplaceAfter,
 		RemoveDeadAfter: n.cfg.RemoveDeadAfter, Timing: n.opts.Timing, WallClock: n.opts.WallClock, Logger: n.log.With("component", "cluster"),
 	}
 }

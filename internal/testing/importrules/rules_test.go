@@ -10,7 +10,9 @@ var ours = map[string][]string{
 	"internal/input": {},
 
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/files", "internal/sleep", "internal/devcluster", "internal/dump"},
+	"cmd/sett": {"backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/files", "internal/sleep", "internal/devcluster", "internal/etcdflags", "internal/dump"},
+	// Translates the flags of etcd.
+	"internal/etcdflags": {"kv", "peer"},
 	// Runs the processes of sett dev.
 	"internal/devcluster": {"client", "kv", "internal/files"},
 	// Assembles a node from all other packages.
@@ -146,9 +148,10 @@ var doors = map[string]map[string]reach{
 	"golang.org/x/net/trace":             {"internal/badgerkit": oneFile},
 	"golang.org/x/net/http2/hpack":       {"internal/listener": oneFile, "httpapi": inTests},
 	"github.com/go-json-experiment/json": {"wire": anywhere, "internal/dump": anywhere},
-	"go.yaml.in/yaml":                    {"config": anywhere, "internal/testing/compat": inTests},
+	"go.yaml.in/yaml":                    {"config": anywhere, "internal/etcdflags": oneFile, "internal/testing/compat": inTests},
 	"github.com/spf13/pflag":             {"config": anywhere, "cmd/sett": anywhere},
 	"github.com/spf13/cobra":             {"cmd/sett": anywhere},
+	"go.etcd.io/etcd/api/v3/version":     {"cmd/sett": oneFile, "internal/etcdapi": anywhere},
 
 	"github.com/prometheus/client_golang": {
 		"httpapi": anywhere, "consensus": anywhere, "node": anywhere,
@@ -162,7 +165,7 @@ var doors = map[string]map[string]reach{
 	"github.com/google/btree":               {"fsm": anywhere},
 	"golang.org/x/sync/errgroup":            {"cmd/sett": anywhere},
 	"golang.org/x/sync/semaphore":           {"consensus": anywhere, "replica": anywhere},
-	"golang.org/x/sys":                      {"peer": oneFile, "internal/badgerkit": anywhere, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
+	"golang.org/x/sys":                      {"peer": oneFile, "cmd/sett": oneFile, "internal/badgerkit": anywhere, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
 	"github.com/klauspost/compress":         {"backup": anywhere, "internal/badgerkit": oneFile},
 	"filippo.io/age":                        {"backup": oneFile, "internal/testing/compat": inTests},
 	"golang.org/x/time/rate":                {"cmd/sett": oneFile, "internal/gate": oneFile},

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"maps"
 	"net/http"
 	"net/url"
 	"sync"
@@ -86,7 +87,9 @@ func (c *Client) send(ctx context.Context, u *upload, r *request) (*response, er
 	defer cancel()
 	r.write, r.forwarded, r.upload, r.untimed = true, true, u, true
 	r.header.Set("Expect", "100-continue")
-	r.query = url.Values{"timeout": {serverTimeout(start).String()}}
+	query := url.Values{"timeout": {serverTimeout(start).String()}}
+	maps.Copy(query, r.query)
+	r.query = query
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	defer u.stop()

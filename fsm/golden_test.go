@@ -31,6 +31,54 @@ func goldenTxn() kv.Txn {
 	}
 }
 
+// goldenNestedTxn has everything that the second feature level adds to a transaction.
+func goldenNestedTxn() kv.Txn {
+	query := &kv.Query{Revision: 5, SortBy: kv.SortValue, MinModRevision: 1, MaxModRevision: 2, MinCreateRevision: 3, MaxCreateRevision: 4, Count: true}
+	return kv.Txn{
+		If: []kv.Cond{{Range: &kv.Range{Start: "a", End: "b"}, Target: kv.CondValue, Op: kv.CmpLess, Value: []byte("v")}},
+		Then: []kv.Op{{Kind: kv.OpPut, Key: "a", Lease: -2, KeepValue: true}, {Kind: kv.OpTxn, Txn: &kv.Txn{
+			If:   []kv.Cond{{Key: "a", Target: kv.CondLease, Op: kv.CmpEqual, Number: 7}},
+			Then: []kv.Op{{Kind: kv.OpRange, Range: kv.PrefixRange("p/"), Query: query}},
+			Else: []kv.Op{{Kind: kv.OpPut, Key: "b", KeepLease: true}, {Kind: kv.OpDeleteRange, Range: kv.PrefixRange("p/"), Previous: true}},
+		}}},
+	}
+}
+
+func goldenNestedResult() Result {
+	nested := &kv.TxnResult{Succeeded: true, Ops: []kv.OpResult{{Kind: kv.OpRange, Count: 300, Items: []kv.Item{{Key: "a", Version: 1, Lease: -2}}}}}
+	return Result{Txn: kv.TxnResult{Revision: 9, Ops: []kv.OpResult{{Kind: kv.OpTxn, Txn: nested}, {Kind: kv.OpDelete, Deleted: 1}}}}
+}
+
+func checkGolden(t *testing.T, name string, got []byte) {
+	t.Helper()
+	path := filepath.Join("testdata", name)
+	if *update {
+		if err := os.WriteFile(path, got, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want, err := os.ReadFile(path); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("the formats have changed; they are\n%s\nand were\n%s\n%v", got, want, err)
+	}
+}
+
+func TestTransactionsOfTheSecondLevelAreGolden(t *testing.T) {
+	cmd := mustEncode(t, goldenNestedTxn())
+	out := fmt.Appendf(nil, "txn: %x\n%s\ncompact once: %x\n", cmd, describeCommand(cmd), EncodeCompactOnce(300))
+	for _, r := range []Result{goldenNestedResult(), {Err: &kv.Error{Code: kv.CodeNotFound, Outcome: kv.OutcomeNotApplied, Reason: kv.ReasonNoLease, Msg: "no"}}} {
+		out = fmt.Appendf(out, "result: %x\n", EncodeResult(&r))
+		if got, err := DecodeResult(EncodeResult(&r)); err != nil || !reflect.DeepEqual(got, r) {
+			t.Errorf("result %+v, want %+v: %v", got, r, err)
+		}
+	}
+	checkGolden(t, "transactions2.golden", out)
+	for n := range cmd {
+		if _, err := Check(cmd[:n]); err == nil {
+			t.Errorf("the first %d bytes of %d are accepted", n, len(cmd))
+		}
+	}
+}
+
 // Every later version must read the data of this one. A change of these bytes requires a new format version.
 func TestFormatsAreGolden(t *testing.T) {
 	cmd, err := EncodeTxn(goldenTxn(), 0)
@@ -115,19 +163,7 @@ func TestFormatsAreGolden(t *testing.T) {
 	} {
 		fmt.Fprintf(&out, "%s: %s\n", row.name, hex.EncodeToString(row.b))
 	}
-	path := filepath.Join("testdata", "formats.golden")
-	if *update {
-		if err := os.WriteFile(path, out.Bytes(), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(out.Bytes(), want) {
-		t.Errorf("the formats have changed; they are\n%s\nand were\n%s", out.Bytes(), want)
-	}
+	checkGolden(t, "formats.golden", out.Bytes())
 
 	// They can be decoded again.
 	replayed, replayedRejection := result, rejection
@@ -217,6 +253,8 @@ func FuzzDecodeEntry(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(encodeBatch(1, 2, [][]byte{cmd, EncodeExpire(MaxExpire)}))
+	f.Add(encodeBatch(1, 2, [][]byte{mustEncode(f, goldenNestedTxn())}))
+	f.Add(EncodeResult(new(goldenNestedResult())))
 	f.Add(encodeChunk(entry{chunkID: 2, chunk: []byte("x")}))
 	f.Add([]byte{entryVersion, entryBatch, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f})
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -225,13 +263,13 @@ func FuzzDecodeEntry(f *testing.F) {
 			return
 		}
 		for _, c := range en.commands {
-			if len(c) > 0 && c[0] == cmdTxn {
+			if len(c) > 0 && (c[0] == cmdTxn || c[0] == cmdPastTxn) {
 				if tx, err := decodeTxn(&decoder{b: c[1:]}); err == nil {
 					again, err := EncodeTxn(tx, 0)
 					if err != nil {
 						t.Fatalf("a decoded transaction does not encode: %v", err)
 					}
-					if back, err := decodeTxn(&decoder{b: again[1:]}); err != nil || fmt.Sprint(back) != fmt.Sprint(tx) {
+					if back, err := decodeTxn(&decoder{b: again[1:]}); err != nil || !reflect.DeepEqual(back, tx) {
 						t.Fatalf("%+v became %+v: %v", tx, back, err)
 					}
 				}

@@ -49,6 +49,30 @@ func TestCommandLevelSeesInsideTransactions(t *testing.T) {
 	}
 }
 
+func TestAdditionsOfTheSecondLevelNeedIt(t *testing.T) {
+	policy := func(p kv.Permission) []byte {
+		return EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "p", Cluster: []kv.Permission{p}}})
+	}
+	op := func(op kv.Op) []byte { return mustEncode(t, kv.Txn{Else: []kv.Op{op}}) }
+	cond := func(c kv.Cond) []byte { return mustEncode(t, kv.Txn{If: []kv.Cond{c}}) }
+	for want, cmds := range map[uint64][][]byte{
+		firstLevel: {mustEncode(t, goldenTxn()), policy(kv.PermissionMembers), EncodeCompact(1)},
+		secondLevel: {
+			op(kv.Op{Kind: kv.OpPut, Key: "a", Lease: 1}), op(kv.Op{Kind: kv.OpPut, Key: "a", KeepLease: true}), op(kv.Op{Kind: kv.OpPut, Key: "a", KeepValue: true}),
+			op(kv.Op{Kind: kv.OpRange, Query: &kv.Query{}}), op(kv.Op{Kind: kv.OpRange, Query: &kv.Query{Revision: 1}}),
+			op(kv.Op{Kind: kv.OpDeleteRange, Previous: true}), op(nested(kv.Txn{})),
+			cond(kv.Cond{Range: &kv.Range{}, Target: kv.CondVersion, Op: kv.CmpEqual}), cond(kv.Cond{Key: "a", Target: kv.CondLease, Op: kv.CmpEqual}),
+			cond(kv.Cond{Key: "a", Target: kv.CondValue, Op: kv.CmpNotEqual}), policy(kv.PermissionCompact), EncodeCompactOnce(1),
+		},
+	} {
+		for _, cmd := range cmds {
+			if got := CommandLevel(cmd); got != want {
+				t.Errorf("%s: level %d, want %d", describeCommand(cmd), got, want)
+			}
+		}
+	}
+}
+
 // An older node stops at anything that it can't decode, so everything that a command can contain needs a level.
 func TestEverythingInACommandHasALevel(t *testing.T) {
 	check := func(what string, exists bool, level uint64) {

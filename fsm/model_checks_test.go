@@ -47,6 +47,25 @@ func (r *modelRun) compareScan(rev kv.Revision) {
 	}
 }
 
+// compareView compares a random read-only transaction with the model.
+func (r *modelRun) compareView() {
+	r.t.Helper()
+	tx := randomBranches(r.rng, r.o, 2)
+	for op := range tx.Ops {
+		if op.Kind != kv.OpTxn {
+			*op = kv.Op{Kind: kv.OpRange, Range: randomRange(r.rng), Limit: r.rng.IntN(4), Reverse: r.rng.IntN(2) == 0, Query: randomQuery(r.rng, r.o.rev)}
+		}
+	}
+	got, err := r.m.View(tx, 0, nil)
+	want := r.o.decide(tx)
+	if e := kv.AsError(err); want.Err != nil && e.Code == want.Err.Code && e.Reason == want.Err.Reason && e.Outcome == kv.OutcomeNone {
+		return
+	}
+	if err != nil || !reflect.DeepEqual(Result{Txn: got}, want) {
+		r.t.Fatalf("%s\nwant %s: %v", showResult(Result{Txn: got}), showResult(want), err)
+	}
+}
+
 // compareUsage compares what random directories hold with the model.
 func (r *modelRun) compareUsage() {
 	r.t.Helper()
@@ -119,6 +138,7 @@ func (r *modelRun) compareHistory() {
 	m, o := r.m, r.o
 	for range 5 {
 		r.compareUsage()
+		r.compareView()
 	}
 	for rev := o.oldest; rev <= o.rev; rev++ {
 		r.compareScan(rev)
@@ -235,6 +255,11 @@ func (m *machine) checkSpace() {
 			}
 			counted[c.name] = c
 			*count += uint64(len(rest)) + counterBytes
+			continue
+		case spaceLeases:
+			if len(rest) > 0 { // not the number of leases
+				*count += leaseBytes
+			}
 			continue
 		case spacePieces:
 			p, _ := splitPieceKey(k)

@@ -30,11 +30,76 @@ func randomRange(rng *rand.Rand) kv.Range {
 	return kv.Range{Start: key(), End: key()}
 }
 
-func randomOps(rng *rand.Rand) []kv.Op {
+// randomLease returns one of few ids, so that an id is often granted again.
+func randomLease(rng *rand.Rand) kv.LeaseID { return []kv.LeaseID{-1, 1, 1, 1 << 40}[rng.IntN(4)] }
+
+// nearRevision returns a revision close to rev, which may be compacted or in the future.
+func nearRevision(rng *rand.Rand, rev kv.Revision) kv.Revision {
+	return rev + 1 - min(rev, kv.Revision(rng.IntN(8)))
+}
+
+func randomQuery(rng *rand.Rand, rev kv.Revision) *kv.Query {
+	q := &kv.Query{SortBy: kv.SortTarget(rng.IntN(5)), Count: rng.IntN(2) == 0, CountOnly: rng.IntN(8) == 0}
+	for _, r := range []*kv.Revision{&q.Revision, &q.Revision, &q.MinModRevision, &q.MaxModRevision, &q.MinCreateRevision, &q.MaxCreateRevision} {
+		if rng.IntN(6) == 0 {
+			*r = nearRevision(rng, rev)
+		}
+	}
+	return q
+}
+
+func randomCond(rng *rand.Rand, o *model) kv.Cond {
+	c := kv.Cond{Key: modelKeys[rng.IntN(len(modelKeys))], Target: kv.CondTarget(1 + rng.IntN(6)), Op: kv.CondOp(1 + rng.IntN(6))}
+	switch c.Target {
+	case kv.CondExists:
+		c.Op, c.Number = kv.CmpEqual, rng.Uint64N(2)
+	case kv.CondVersion:
+		c.Number = rng.Uint64N(3)
+	case kv.CondLease:
+		c.Number = uint64(randomLease(rng)) * rng.Uint64N(2)
+	case kv.CondValue: // the key's value, one that differs from it only at the end, or a prefix
+		v := o.keys[c.Key].Value
+		c.Value = slices.Concat(v[:len(v)-rng.IntN(2)*rng.IntN(1+len(v))], []byte("5")[:rng.IntN(2)])
+	default:
+		c.Number = uint64(nearRevision(rng, o.rev))
+	}
+	if rng.IntN(3) == 0 {
+		c.Key, c.Range = "", new(randomRange(rng))
+	}
+	return c
+}
+
+// randomBranches returns a transaction with up to depth levels of nested ones.
+func randomBranches(rng *rand.Rand, o *model, depth int) kv.Txn {
+	tx := kv.Txn{Then: randomBranch(rng, o, depth)}
+	if rng.IntN(2) == 0 {
+		tx.If, tx.Else = []kv.Cond{randomCond(rng, o), randomCond(rng, o)}[rng.IntN(2):], randomBranch(rng, o, depth)
+	}
+	return tx
+}
+
+func randomOps(rng *rand.Rand) []kv.Op { return randomBranch(rng, newModel(), 0) }
+
+func randomBranch(rng *rand.Rand, o *model, depth int) []kv.Op {
 	ops := make([]kv.Op, 1+rng.IntN(4))
 	for i := range ops {
 		op := kv.Op{Key: modelKeys[rng.IntN(len(modelKeys))], Previous: rng.IntN(6) == 0}
-		switch rng.IntN(14) {
+		switch rng.IntN(19 + 2*depth) {
+		default:
+			op = kv.Op{Kind: kv.OpTxn, Txn: new(randomBranches(rng, o, depth-1))}
+		case 14, 15:
+			op = kv.Op{Kind: kv.OpRange, Range: randomRange(rng), Limit: rng.IntN(4), Reverse: rng.IntN(2) == 0, KeysOnly: rng.IntN(2) == 0, Query: randomQuery(rng, o.rev)}
+		case 16, 17, 18:
+			_, exists := o.keys[op.Key]
+			keeps := exists || rng.IntN(10) == 0
+			op.Kind, op.KeepValue, op.KeepLease = kv.OpPut, keeps && rng.IntN(3) == 0, keeps && rng.IntN(3) == 0
+			if !op.KeepValue {
+				op.Value = []byte(strconv.Itoa(rng.IntN(1000)))
+			}
+			id := randomLease(rng)
+			if _, granted := o.leases[id]; !op.KeepLease && (granted || rng.IntN(10) == 0) {
+				op.Lease = id
+			}
 		case 0, 1, 2:
 			op.Kind, op.Value, op.ContentType = kv.OpPut, []byte(strconv.Itoa(rng.IntN(1000))), "t/"+strconv.Itoa(rng.IntN(3))
 		case 3:
@@ -68,7 +133,7 @@ func randomOps(rng *rand.Rand) []kv.Op {
 		case 11, 12:
 			op = kv.Op{Kind: kv.OpRange, Range: randomRange(rng), Limit: 1 + rng.IntN(8), Reverse: rng.IntN(2) == 0, KeysOnly: rng.IntN(2) == 0}
 		case 13:
-			op = kv.Op{Kind: kv.OpDeleteRange, Range: randomRange(rng), Limit: rng.IntN(4)}
+			op = kv.Op{Kind: kv.OpDeleteRange, Range: randomRange(rng), Limit: rng.IntN(4), Previous: rng.IntN(3) == 0}
 		}
 		ops[i] = op
 	}
@@ -76,14 +141,11 @@ func randomOps(rng *rand.Rand) []kv.Op {
 }
 
 // randomTxn returns a random transaction. It may repeat an earlier one, with its idempotency key.
-func randomTxn(rng *rand.Rand, before []kv.Txn) kv.Txn {
+func randomTxn(rng *rand.Rand, o *model, before []kv.Txn) kv.Txn {
 	if len(before) > 0 && rng.IntN(5) == 0 {
 		return before[rng.IntN(len(before))]
 	}
-	tx := kv.Txn{Then: randomOps(rng)}
-	if rng.IntN(3) == 0 {
-		tx.If, tx.Else = []kv.Cond{{Key: modelKeys[rng.IntN(len(modelKeys))], Target: kv.CondExists, Op: kv.CmpEqual, Number: rng.Uint64N(2)}}, randomOps(rng)
-	}
+	tx := randomBranches(rng, o, rng.IntN(3))
 	if rng.IntN(2) == 0 {
 		tx.Once = kv.Idempotency{Key: "key " + strconv.Itoa(rng.IntN(30)), Request: [32]byte{byte(rng.Uint32()), byte(rng.Uint32())}}
 	}
@@ -148,6 +210,7 @@ type bigTxn struct {
 func runModel(t *testing.T, seed uint64) {
 	r := &modelRun{t: t, rng: rand.New(rand.NewPCG(seed, 1)), m: newMachine(t), o: newModel(), term: 1}
 	r.m.tiny(r.rng)
+	r.log(encodeBatch(r.o.clock, testOrigin, [][]byte{EncodeLevel(Level)}), []Result{r.o.done()})
 	for range 20 + r.rng.IntN(30) {
 		for range 1 + r.rng.IntN(4) {
 			r.entry()
@@ -201,7 +264,12 @@ func (r *modelRun) entry() {
 	for range 1 + r.rng.IntN(5) {
 		var cmd []byte
 		var res Result
-		switch r.rng.IntN(32) {
+		switch r.rng.IntN(40) {
+		case 33, 34, 35, 36:
+			cmd, res = r.lease(position{index: index, sub: uint64(len(cmds)) + 1})
+		case 32:
+			rev := nearRevision(r.rng, o.rev)
+			cmd, res = EncodeCompactOnce(rev), o.compactOnce(rev)
 		case 31:
 			cmd, res = r.access()
 		case 30:
@@ -242,7 +310,7 @@ func (r *modelRun) entry() {
 			cmd, res = EncodeUnpin(o.pins[0].ID), Result{Txn: kv.TxnResult{Succeeded: true, Revision: o.rev}}
 			o.pins = slices.Clone(o.pins[1:])
 		default:
-			tx := randomTxn(r.rng, r.before)
+			tx := randomTxn(r.rng, o, r.before)
 			r.before = append(r.before, tx)
 			var err error
 			if cmd, err = EncodeTxn(tx, o.clock); err != nil {
@@ -270,7 +338,7 @@ func (r *modelRun) log(data []byte, want []Result) {
 func (r *modelRun) part() {
 	r.t.Helper()
 	if len(r.big) == 0 || r.rng.IntN(3) == 0 {
-		b := &bigTxn{txn: randomTxn(r.rng, nil), id: r.rng.Uint64()}
+		b := &bigTxn{txn: randomTxn(r.rng, r.o, nil), id: r.rng.Uint64()}
 		b.txn.Once = kv.Idempotency{} // the model does not cover the window of a key here
 		cmd, err := EncodeTxn(b.txn, r.o.clock)
 		if err != nil {
@@ -296,6 +364,46 @@ func (r *modelRun) part() {
 	} else { // a new leader does not continue it
 		r.want[len(r.want)-1] = []Result{{Err: kv.NotApplied(kv.CodeOverloaded, "")}}
 	}
+}
+
+// lease returns a command about a lease for the log position at, and the expected result.
+func (r *modelRun) lease(at position) ([]byte, Result) {
+	o, id := r.o, randomLease(r.rng)
+	since, exists := o.leases[id]
+	start := func() Result {
+		o.leases[id] = at
+		res := o.done()
+		res.Txn.Ops = []kv.OpResult{{Number: int64(id)}}
+		return res
+	}
+	switch n := r.rng.IntN(8); {
+	case n == 0:
+		cmd, once := EncodeRevoke(id), kv.Idempotency{}
+		if r.rng.IntN(2) == 0 {
+			once = kv.Idempotency{Key: "revoke " + strconv.Itoa(r.rng.IntN(30))}
+			cmd = EncodeOnce(once, o.clock, cmd)
+		}
+		return cmd, o.do(once, func() Result {
+			if !exists {
+				return o.reject(kv.NoLease(id))
+			}
+			o.endLease(id)
+			return o.done()
+		})
+	case n <= 2: // the decision may be of an earlier term, or older than a renewal
+		x := leaseExpiry{term: r.term - r.rng.Uint64N(4)/3, leases: []dueLease{{id, position{index: since.index, sub: since.sub + r.rng.Uint64N(4)/3}}}}
+		if exists && x.term == r.term && x.leases[0].since == since {
+			o.endLease(id)
+		}
+		return x.encode(), o.done()
+	case n == 3 && exists:
+		return EncodeRenew(id), start()
+	case n == 3:
+		return EncodeRenew(id), o.reject(kv.NoLease(id))
+	case exists:
+		return EncodeGrant(id, 0, time.Hour, ""), o.reject(&kv.Error{Code: kv.CodeConflict, Reason: kv.ReasonLeaseExists})
+	}
+	return EncodeGrant(id, 0, time.Duration(1+r.rng.IntN(600))*time.Second, ""), start()
 }
 
 // restore returns a step of a restore, and the expected result.
@@ -436,7 +544,7 @@ func (r *modelRun) compare(l Log, results []Result) {
 	for j, got := range results {
 		w := r.want[l.Index-2][j]
 		got.Took = 0
-		if got.Err != nil && w.Err != nil && got.Err.Code == w.Err.Code && got.Err.Outcome == kv.OutcomeNotApplied {
+		if got.Err != nil && w.Err != nil && got.Err.Code == w.Err.Code && got.Err.Reason == w.Err.Reason && got.Err.Outcome == kv.OutcomeNotApplied {
 			got.Err, w.Err = nil, nil
 			got.Txn = kv.TxnResult{Revision: got.Txn.Revision, Replayed: got.Txn.Replayed}
 		}
@@ -447,7 +555,7 @@ func (r *modelRun) compare(l Log, results []Result) {
 }
 
 func showResult(r Result) string {
-	s := fmt.Sprintf("%+v", r)
+	s := fmt.Sprintf("%+v, error %v, encoded %q", r, r.Err, EncodeResult(&r))
 	return s[:min(len(s), 2000)]
 }
 

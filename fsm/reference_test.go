@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -25,6 +26,8 @@ type model struct {
 	once   map[string]modelOutcome
 	pins   []kv.Pin
 	oldest kv.Revision
+	floor  kv.Revision             // of the last compactOnce
+	leases map[kv.LeaseID]position // of the last grant or renewal
 	quotas map[string]kv.Quota
 	// policies has the names of the policies, and tokens the policy of each token.
 	policies map[string]bool
@@ -51,6 +54,7 @@ func newModel() *model {
 	return &model{
 		rev: firstRevision, oldest: firstRevision, clock: 1_000_000, keys: map[string]kv.Item{},
 		past: map[kv.Revision]map[string]kv.Item{firstRevision: {}}, once: map[string]modelOutcome{}, quotas: map[string]kv.Quota{}, policies: map[string]bool{}, tokens: map[string]string{},
+		leases: map[kv.LeaseID]position{},
 	}
 }
 
@@ -71,76 +75,87 @@ func (o *model) do(once kv.Idempotency, decide func() Result) Result {
 	return res
 }
 
-func (o *model) txn(tx kv.Txn) Result {
-	return o.do(tx.Once, func() Result {
-		res, code := o.decide(tx)
-		if code != "" {
-			return Result{Txn: res, Err: &kv.Error{Code: code}}
+func (o *model) done() Result { return Result{Txn: kv.TxnResult{Succeeded: true, Revision: o.rev}} }
+
+func (o *model) reject(e *kv.Error) Result { return Result{Txn: kv.TxnResult{Revision: o.rev}, Err: e} }
+
+func (o *model) txn(tx kv.Txn) Result { return o.do(tx.Once, func() Result { return o.decide(tx) }) }
+
+// holds evaluates a condition on the committed keys. If it fails, it returns the mod revision of the first key at fault.
+func (o *model) holds(c kv.Cond) (bool, kv.Revision) {
+	keys := []string{c.Key} // with a range, the empty key stands for an absent one
+	if c.Range != nil && len(within(o.keys, *c.Range, false)) > 0 {
+		keys = within(o.keys, *c.Range, false)
+	}
+	for _, key := range keys {
+		it, exists := o.keys[key]
+		order := map[kv.CondTarget]int{
+			kv.CondModRevision: cmp.Compare(uint64(it.ModRevision), c.Number), kv.CondCreateRevision: cmp.Compare(uint64(it.CreateRevision), c.Number),
+			kv.CondVersion: cmp.Compare(it.Version, c.Number), kv.CondExists: cmp.Compare(min(it.Version, 1), c.Number),
+			kv.CondLease: cmp.Compare(int64(it.Lease), int64(c.Number)), kv.CondValue: bytes.Compare(it.Value, c.Value),
+		}[c.Target]
+		accepted := []string{kv.CmpEqual: "=", kv.CmpNotEqual: "<>", kv.CmpLess: "<", kv.CmpGreater: ">", kv.CmpLessEqual: "<=", kv.CmpGreaterEqual: ">="}[c.Op]
+		if !strings.ContainsRune(accepted, rune("<=>"[order+1])) || c.Target == kv.CondValue && !exists {
+			return false, it.ModRevision
 		}
-		return Result{Txn: res}
-	})
+	}
+	return true, 0
 }
 
-func (o *model) decide(tx kv.Txn) (kv.TxnResult, kv.Code) {
-	res := kv.TxnResult{Succeeded: true}
-	for _, c := range tx.If {
-		it, exists := o.keys[c.Key]
-		var ok bool
-		switch c.Target {
-		case kv.CondModRevision:
-			ok = compare(uint64(it.ModRevision), c.Op, c.Number)
-		case kv.CondExists:
-			ok = exists == (c.Number == 1)
-		case kv.CondValue:
-			ok = exists && bytes.Equal(it.Value, c.Value)
-		}
-		if !ok {
-			res.Succeeded, res.FailedRevision = false, it.ModRevision
-			break
-		}
+func (w *modelWork) txn(tx *kv.Txn) (res kv.TxnResult, err *kv.Error) {
+	res.Succeeded = true
+	for i := 0; res.Succeeded && i < len(tx.If); i++ {
+		res.Succeeded, res.FailedRevision = w.o.holds(tx.If[i])
 	}
-	ops := tx.Then
-	if !res.Succeeded {
-		ops = tx.Else
-	}
-	w := &modelWork{o: o, next: maps.Clone(o.keys), touched: map[string]bool{}}
-	for i := range ops {
-		r, code := w.op(&ops[i])
-		if code != "" {
-			return kv.TxnResult{Revision: o.rev}, code
+	for _, op := range tx.Branch(res.Succeeded) {
+		r, err := w.op(&op)
+		if err != nil {
+			return res, err
 		}
 		res.Ops = append(res.Ops, r)
+	}
+	return res, nil
+}
+
+func (o *model) work() *modelWork {
+	return &modelWork{o: o, next: maps.Clone(o.keys), touched: map[string]bool{}}
+}
+
+func (o *model) decide(tx kv.Txn) Result {
+	w := o.work()
+	res, err := w.txn(&tx)
+	if err != nil {
+		return o.reject(err)
 	}
 	for dir, q := range o.quotas {
 		before, after := usageOf(o.keys, dir), usageOf(w.next, dir)
 		if q.Keys > 0 && after.Keys > max(q.Keys, before.Keys) || q.Bytes > 0 && after.Bytes > max(q.Bytes, before.Bytes) {
-			return kv.TxnResult{Revision: o.rev}, kv.CodeQuotaExceeded
+			return o.reject(kv.ErrQuotaExceeded)
 		}
 	}
-	next := o.rev + 1
 	o.commit(w)
 	res.Revision = o.rev
-	if o.rev < next {
-		// There is no next revision, so the results name the last one.
-		past := func(revs ...*kv.Revision) {
-			for _, r := range revs {
-				*r = min(*r, o.rev)
-			}
-		}
-		for i := range res.Ops {
-			r := &res.Ops[i]
-			past(&r.ModRevision)
-			for _, it := range []*kv.Item{r.Item, r.Previous} {
-				if it != nil {
-					past(&it.ModRevision, &it.CreateRevision)
-				}
-			}
-			for j := range r.Items {
-				past(&r.Items[j].ModRevision, &r.Items[j].CreateRevision)
-			}
+	// If there is no next revision, the results name the last one.
+	for r := range res.Results {
+		r.ModRevision = min(r.ModRevision, o.rev)
+	}
+	for it := range res.Items {
+		it.ModRevision, it.CreateRevision = min(it.ModRevision, o.rev), min(it.CreateRevision, o.rev)
+	}
+	return Result{Txn: res}
+}
+
+// endLease removes a lease and its keys.
+func (o *model) endLease(id kv.LeaseID) {
+	w := o.work()
+	for key, it := range o.keys {
+		if it.Lease == id {
+			delete(w.next, key)
+			w.touched[key] = true
 		}
 	}
-	return res, ""
+	o.commit(w)
+	delete(o.leases, id)
 }
 
 func usageOf(keys map[string]kv.Item, dir string) kv.Usage {
@@ -181,7 +196,7 @@ func (o *model) expire(limit int) int {
 		return strings.Compare(a.Key, b.Key)
 	})
 	due = due[:min(limit, len(due))]
-	w := &modelWork{o: o, next: maps.Clone(o.keys), touched: map[string]bool{}}
+	w := o.work()
 	for _, it := range due {
 		delete(w.next, it.Key)
 		w.touched[it.Key] = true
@@ -211,7 +226,7 @@ func (o *model) switchTo(rev kv.Revision, sum [32]byte) kv.Restored {
 	if o.rev++; rev >= o.rev {
 		o.rev = rev + lostRevisions
 	}
-	o.keys = map[string]kv.Item{}
+	o.keys, o.leases = map[string]kv.Item{}, map[kv.LeaseID]position{}
 	for k, it := range r.keys {
 		it.CreateRevision, it.ModRevision = o.rev, o.rev
 		o.keys[k] = it
@@ -237,6 +252,19 @@ func (o *model) compact(rev kv.Revision) Result {
 	return Result{Txn: kv.TxnResult{Succeeded: true, Revision: o.rev}, Compaction: c}
 }
 
+var errModelFuture = &kv.Error{Code: kv.CodeInvalidArgument, Reason: kv.ReasonFutureRevision}
+
+func (o *model) compactOnce(rev kv.Revision) Result {
+	switch {
+	case rev <= o.floor:
+		return o.reject(kv.ErrCompacted)
+	case rev > o.rev:
+		return o.reject(errModelFuture)
+	}
+	o.floor = rev
+	return o.compact(rev)
+}
+
 // modelWork is the state of the current transaction.
 type modelWork struct {
 	o       *model
@@ -260,9 +288,9 @@ func (w *modelWork) set(key string, it kv.Item) kv.Revision {
 	return it.ModRevision
 }
 
-func (w *modelWork) within(r kv.Range, reverse bool) []string {
+func within(items map[string]kv.Item, r kv.Range, reverse bool) []string {
 	var keys []string
-	for k := range w.next {
+	for k := range items {
 		if r.Contains(k) {
 			keys = append(keys, k)
 		}
@@ -284,7 +312,43 @@ func (w *modelWork) expiry(op *kv.Op) time.Time {
 	return timeOf(w.o.clock + uint64(op.TTL/time.Millisecond))
 }
 
-func (w *modelWork) op(op *kv.Op) (kv.OpResult, kv.Code) {
+func (w *modelWork) read(op *kv.Op) (kv.OpResult, *kv.Error) {
+	r, q, data := kv.OpResult{Kind: op.Kind}, cmp.Or(op.Query, &kv.Query{}), w.next
+	switch {
+	case q.Revision > w.o.rev:
+		return r, errModelFuture
+	case q.Revision >= max(w.o.oldest, w.o.floor):
+		data = w.o.past[q.Revision]
+	case q.Revision != 0:
+		return r, kv.ErrCompacted
+	}
+	for _, k := range within(data, op.Range, false) {
+		if q.Count || q.CountOnly {
+			r.Count++
+		}
+		if it := data[k]; !q.CountOnly && q.Admits(it.CreateRevision, it.ModRevision) {
+			r.Items = append(r.Items, it)
+		}
+	}
+	slices.SortStableFunc(r.Items, func(a, b kv.Item) int {
+		if op.Reverse {
+			a, b = b, a
+		}
+		return []int{
+			kv.SortKey: cmp.Compare(a.Key, b.Key), kv.SortVersion: cmp.Compare(a.Version, b.Version), kv.SortValue: bytes.Compare(a.Value, b.Value),
+			kv.SortCreateRevision: cmp.Compare(a.CreateRevision, b.CreateRevision), kv.SortModRevision: cmp.Compare(a.ModRevision, b.ModRevision),
+		}[q.SortBy]
+	})
+	if r.More = op.Limit > 0 && len(r.Items) > op.Limit; r.More {
+		r.Items = r.Items[:op.Limit]
+	}
+	for i := 0; op.KeysOnly && i < len(r.Items); i++ {
+		r.Items[i].Value = nil
+	}
+	return r, nil
+}
+
+func (w *modelWork) op(op *kv.Op) (kv.OpResult, *kv.Error) {
 	r := kv.OpResult{Kind: op.Kind}
 	old, exists := w.next[op.Key]
 	if exists && op.Kind == kv.OpGet {
@@ -295,8 +359,25 @@ func (w *modelWork) op(op *kv.Op) (kv.OpResult, kv.Code) {
 	}
 	switch op.Kind {
 	case kv.OpPut:
+		if !exists && (op.KeepValue || op.KeepLease) {
+			return r, kv.ErrNotFound
+		}
+		if _, granted := w.o.leases[op.Lease]; op.Lease != 0 && !granted {
+			return r, kv.NoLease(op.Lease)
+		}
+		it := kv.Item{Value: append([]byte{}, op.Value...), ContentType: op.ContentType, ExpiresAt: w.expiry(op), Lease: op.Lease}
+		if op.KeepValue {
+			it.Value, it.ContentType = old.Value, old.ContentType
+		}
+		if op.KeepLease {
+			it.Lease = old.Lease
+		}
 		r.Created = w.creates(op.Key)
-		w.set(op.Key, kv.Item{Value: append([]byte{}, op.Value...), ContentType: op.ContentType, ExpiresAt: w.expiry(op)})
+		w.set(op.Key, it)
+	case kv.OpTxn:
+		res, err := w.txn(op.Txn)
+		r.Txn = &kv.TxnResult{Succeeded: res.Succeeded, Ops: res.Ops}
+		return r, err
 	case kv.OpDelete:
 		if exists {
 			r.Deleted = 1
@@ -307,41 +388,37 @@ func (w *modelWork) op(op *kv.Op) (kv.OpResult, kv.Code) {
 		r.Created = w.creates(op.Key)
 		it := kv.Item{Value: append(append([]byte{}, old.Value...), op.Value...), ContentType: op.ContentType}
 		if exists {
-			it.ContentType, it.ExpiresAt = old.ContentType, old.ExpiresAt
+			it.ContentType, it.ExpiresAt, it.Lease = old.ContentType, old.ExpiresAt, old.Lease
 		}
 		w.set(op.Key, it)
 	case kv.OpIncr:
 		if exists {
 			var err error
 			if r.Number, err = strconv.ParseInt(string(old.Value), 10, 64); err != nil || len(old.Value) > 20 {
-				return r, kv.CodeConflict
+				return r, kv.ErrConflict
 			}
 		}
 		r.Created = w.creates(op.Key)
 		r.Number += op.By
-		w.set(op.Key, kv.Item{Value: strconv.AppendInt(nil, r.Number, 10), ContentType: old.ContentType, ExpiresAt: old.ExpiresAt})
+		w.set(op.Key, kv.Item{Value: strconv.AppendInt(nil, r.Number, 10), ContentType: old.ContentType, ExpiresAt: old.ExpiresAt, Lease: old.Lease})
 	case kv.OpTouch:
 		if !exists {
-			return r, kv.CodeNotFound
+			return r, kv.ErrNotFound
+		}
+		if old.Lease != 0 {
+			return r, kv.ErrConflict
 		}
 		w.set(op.Key, kv.Item{Value: old.Value, ContentType: old.ContentType, ExpiresAt: w.expiry(op)})
 	case kv.OpRange:
-		for i, k := range w.within(op.Range, op.Reverse) {
-			if i == op.Limit {
-				r.More = true
-				break
-			}
-			it := w.next[k]
-			if op.KeysOnly {
-				it.Value = nil
-			}
-			r.Items = append(r.Items, it)
-		}
+		return w.read(op)
 	case kv.OpDeleteRange:
-		for i, k := range w.within(op.Range, false) {
+		for i, k := range within(w.next, op.Range, false) {
 			if op.Limit > 0 && i == op.Limit {
 				r.More = true
 				break
+			}
+			if op.Previous {
+				r.Items = append(r.Items, w.next[k])
 			}
 			delete(w.next, k)
 			w.touched[k] = true
@@ -351,5 +428,5 @@ func (w *modelWork) op(op *kv.Op) (kv.OpResult, kv.Code) {
 	if it, ok := w.next[op.Key]; ok && !isRange(op.Kind) && op.Kind != kv.OpGet {
 		r.ModRevision = it.ModRevision
 	}
-	return r, ""
+	return r, nil
 }

@@ -33,9 +33,18 @@ func TestTransactionsNeedEachPermission(t *testing.T) {
 		{"delete of more than is allowed", kv.Txn{Then: []kv.Op{{Kind: kv.OpDeleteRange, Range: kv.PrefixRange("d")}}}, false},
 		{"range", kv.Txn{Then: []kv.Op{{Kind: kv.OpRange, Range: kv.PrefixRange("r/")}}}, true},
 		{"range to the end of the store", kv.Txn{Then: []kv.Op{{Kind: kv.OpRange, Range: kv.Range{Start: "r/"}}}}, false},
+		{"condition on a range", kv.Txn{If: []kv.Cond{{Range: new(kv.PrefixRange("r/"))}}}, true},
+		{"condition on more than can be read", kv.Txn{If: []kv.Cond{{Range: &kv.Range{Start: "r/"}}}}, false},
+		{"count", kv.Txn{Then: []kv.Op{{Kind: kv.OpRange, Range: kv.PrefixRange("w/"), Query: &kv.Query{CountOnly: true}}}}, false},
+		{"delete of a range that shows what was there", kv.Txn{Then: []kv.Op{{Kind: kv.OpDeleteRange, Range: kv.PrefixRange("d/"), Previous: true}}}, false},
+		{"put that keeps the value", kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "w/k", KeepValue: true}}}, false},
+		{"put that keeps the lease", kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "w/k", KeepLease: true}}}, true},
 	} {
-		if err := s.txn(&c.t); (err == nil) != c.want || err != nil && !errors.Is(err, kv.ErrForbidden) {
-			t.Errorf("%s: %v", c.name, err)
+		inner := kv.Txn{Then: []kv.Op{{Kind: kv.OpTxn, Txn: &c.t}}}
+		for i, tx := range []kv.Txn{c.t, inner, {Else: []kv.Op{get, {Kind: kv.OpTxn, Txn: &inner}}}} {
+			if err := s.txn(&tx); (err == nil) != c.want || err != nil && !errors.Is(err, kv.ErrForbidden) {
+				t.Errorf("%s, nested %d times: %v", c.name, i, err)
+			}
 		}
 	}
 	if a, b := keyOf("t", "k"), keyOf("u", "k"); a == b || len(a) > kv.MaxOnceKeyBytes {

@@ -1,0 +1,159 @@
+package fsm
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/kv"
+)
+
+func nested(t kv.Txn) kv.Op { return kv.Op{Kind: kv.OpTxn, Txn: &t} }
+
+func query(limit int, q kv.Query) kv.Op { return kv.Op{Kind: kv.OpRange, Limit: limit, Query: &q} }
+
+func mustEncode(t testing.TB, tx kv.Txn) []byte {
+	t.Helper()
+	cmd, err := EncodeTxn(tx, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cmd
+}
+
+func TestNestingIsBounded(t *testing.T) {
+	t.Parallel()
+	tx := kv.Txn{Then: []kv.Op{put("a", "1")}}
+	for range kv.MaxTxnDepth - 1 {
+		tx = kv.Txn{Then: []kv.Op{nested(tx)}}
+	}
+	r := newMachine(t).apply(mustEncode(t, tx))[0]
+	if _, err := DecodeResult(EncodeResult(&r)); err != nil || r.Txn.Revision != 2 {
+		t.Fatalf("%+v: %v", r, err)
+	}
+	tx = kv.Txn{Else: []kv.Op{nested(tx)}}
+	if _, err := EncodeTxn(tx, 0); !errors.Is(err, kv.ErrInvalidArgument) {
+		t.Errorf("one level too many: %v", err)
+	}
+	var e encoder
+	e.txn(&tx)
+	if _, err := checkTxn(e.b); !errors.Is(err, errMalformed) {
+		t.Errorf("decoding one level too many: %v", err)
+	}
+	deeper := Result{Txn: kv.TxnResult{Ops: []kv.OpResult{{Txn: &r.Txn}}}}
+	if _, err := DecodeResult(EncodeResult(&deeper)); !errors.Is(err, errMalformed) {
+		t.Errorf("decoding a result of one level too many: %v", err)
+	}
+}
+
+func TestContradictoryOptionsAreRejected(t *testing.T) {
+	t.Parallel()
+	for want, ops := range map[string][]kv.Op{
+		"a lease or a ttl":      {{Kind: kv.OpPut, Key: "a", Lease: 1, TTL: time.Hour}, {Kind: kv.OpPut, Key: "a", KeepLease: true, ExpiresAt: timeOf(1)}},
+		"only a put":            {{Kind: kv.OpIncr, Key: "a", Lease: 1}, {Kind: kv.OpDelete, Key: "a", KeepValue: true}},
+		"keeps the lease":       {{Kind: kv.OpPut, Key: "a", Lease: 1, KeepLease: true}},
+		"keeps the value":       {{Kind: kv.OpPut, Key: "a", Value: []byte("v"), KeepValue: true}},
+		"a query needs a range": {query(-1, kv.Query{}), query(1, kv.Query{SortBy: 9}), {Kind: kv.OpDeleteRange, Query: &kv.Query{}}},
+		"operation of its own":  {{Kind: kv.OpTxn}, {Kind: kv.OpGet, Key: "a", Txn: &kv.Txn{}}},
+	} {
+		for _, op := range ops {
+			_, err := EncodeTxn(kv.Txn{Then: []kv.Op{nested(kv.Txn{Else: []kv.Op{op}})}}, 0)
+			if !errors.Is(err, kv.ErrInvalidArgument) || !strings.Contains(err.Error(), want) {
+				t.Errorf("%+v: %v, want %q", op, err, want)
+			}
+		}
+	}
+}
+
+// Older versions ignore the flag, and can't decode the reason. All nodes must store the same results.
+func TestResultsAtTheFirstLevelAreUnchanged(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	for level, want := range []kv.Reason{"", kv.ReasonFutureRevision} {
+		m.apply(EncodeLevel(uint64(level) + 1))
+		r := m.mustTxn(put("a", "1"), kv.Op{Kind: kv.OpDeleteRange, Previous: true})
+		if e := m.apply(EncodePin(99, time.Hour))[0].Err; e.Reason != want || len(r.Ops[1].Items) != level {
+			t.Errorf("level %d: reason %q, %+v", level+1, e.Reason, r)
+		}
+		if _, _, err := m.Get("a", 99); kv.AsError(err).Reason != kv.ReasonFutureRevision {
+			t.Errorf("level %d: a read of the future: %v", level+1, err)
+		}
+	}
+}
+
+func TestWriteReadsThePastOfItsOwnDelivery(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	r := m.apply(mustTxnCommand(t, put("a", "old")), mustTxnCommand(t, put("a", "new")), mustTxnCommand(t, del("a"), query(0, kv.Query{Revision: 2})))[2]
+	if r.Err != nil || len(r.Txn.Ops[1].Items) != 1 || string(r.Txn.Ops[1].Items[0].Value) != "old" {
+		t.Error(showResult(r))
+	}
+}
+
+func TestComparedValuesAreBounded(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.mustTxn(put("a", strings.Repeat("v", 1<<20)))
+	sorted := query(1, kv.Query{SortBy: kv.SortValue})
+	sorted.KeysOnly = true
+	cond := kv.Cond{Key: "a", Target: kv.CondValue, Op: kv.CmpGreater} // reads one piece
+	for extra, want := range []error{nil, kv.ErrTooLarge} {
+		for _, tx := range []kv.Txn{
+			{Then: slices.Repeat([]kv.Op{sorted}, maxComparedBytes>>20+extra)}, {If: slices.Repeat([]kv.Cond{cond}, maxComparedBytes/pieceBytes+extra)},
+		} {
+			if _, err := m.txn(tx); !errors.Is(err, want) {
+				t.Errorf("%d conditions and %d ranges: %v, want %v", len(tx.If), len(tx.Then), err, want)
+			}
+		}
+	}
+}
+
+func TestOnlyAReadSortsMoreKeysThanATransactionMayVisit(t *testing.T) {
+	long.Test(t)
+	m := newMachine(t)
+	for _, prefix := range []string{"a", "b"} {
+		m.putNumbered(prefix+"%06d", maxVisitedKeys/2+1)
+	}
+	tx := kv.Txn{Then: []kv.Op{query(2, kv.Query{SortBy: kv.SortModRevision, Count: true})}}
+	tx.Then[0].Reverse = true
+	admitted := 0
+	r, err := m.View(tx, 0, func(n int) error { admitted += n; return nil })
+	if err != nil || r.Ops[0].Count != maxVisitedKeys+2 || r.Ops[0].Items[1].Key != "b000001" || admitted > 2000 {
+		t.Errorf("%+v with %d bytes: %v", r, admitted, err)
+	}
+	if _, err := m.txn(tx); !errors.Is(err, kv.ErrTooLarge) {
+		t.Errorf("in a write: %v", err)
+	}
+}
+
+func TestEstimatesSeeNestedOperationsAndThePast(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	const size = 100_000
+	value := strings.Repeat("v", size)
+	m.mustTxn(put("a", value), put("b", value))
+	m.mustTxn(del("a"))
+	for _, c := range []struct {
+		op     kv.Op
+		values int64
+	}{
+		{kv.Op{Kind: kv.OpGet, Key: "b"}, 1},
+		{kv.Op{Kind: kv.OpDeleteRange, Previous: true}, 1},
+		{query(0, kv.Query{Revision: 2}), 2},
+		{query(math.MaxInt, kv.Query{SortBy: kv.SortVersion}), 1},
+		{query(0, kv.Query{CountOnly: true}), 0},
+	} {
+		tx := kv.Txn{Then: []kv.Op{nested(kv.Txn{Else: []kv.Op{c.op}})}}
+		returned, err := m.ReturnedBytes(&tx)
+		if cost := mustCost(t, m, tx, 0); err != nil || returned/size != c.values || cost.DiskBytes/size != c.values {
+			t.Errorf("%s: returns %d bytes and costs %+v: %v", describeCommand(mustEncode(t, tx)), returned, cost, err)
+		}
+	}
+	if c := MaxCost(kv.Txn{Then: []kv.Op{nested(kv.Txn{Else: []kv.Op{put("a", value)}})}}); c.GrowthBytes < size {
+		t.Errorf("a nested put costs %+v", c)
+	}
+}

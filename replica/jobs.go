@@ -41,10 +41,7 @@ func (s jobStore) Propose(ctx context.Context, cmd []byte) (fsm.Result, error) {
 	return s.propose(ctx, command{body: cmd}, &kv.Trace{})
 }
 
-func (s jobStore) Confirm(ctx context.Context) error {
-	_, err := s.consensus.ReadIndex(ctx)
-	return err
-}
+func (s jobStore) Confirm(ctx context.Context) error { return s.confirmLead(ctx) }
 
 func (s jobStore) Reserve(t kv.Txn) (release func(error), ok bool, err error) {
 	n, err := s.measure(t)

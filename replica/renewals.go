@@ -98,14 +98,20 @@ func (r *Replica) askLeases(ctx context.Context, questions []fsm.LeaseQuestion) 
 	return answers, nil
 }
 
-// answerLeases executes a request about leases, after a quorum has confirmed that this node led when it arrived.
+// answerLeases executes a request about leases, if this node leads.
 func (r *Replica) answerLeases(ctx context.Context, request []byte) ([]byte, error) {
-	index, err := r.consensus.ReadIndex(ctx)
-	if err == nil {
-		err = r.waitApplied(ctx, index)
-	}
-	if err != nil {
+	if err := r.confirmLead(ctx); err != nil {
 		return nil, err
 	}
 	return r.fsm.AnswerLeases(request)
+}
+
+// confirmLead waits until a quorum has confirmed that this node led after the call began, and it has applied all entries
+// that were committed then.
+func (r *Replica) confirmLead(ctx context.Context) error {
+	index, err := r.consensus.ReadIndex(ctx)
+	if err != nil {
+		return err
+	}
+	return r.waitApplied(ctx, index)
 }

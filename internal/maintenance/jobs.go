@@ -16,7 +16,7 @@ import (
 type Store interface {
 	// Propose replicates a command. This node must lead. An error of the state machine is in the result.
 	Propose(ctx context.Context, cmd []byte) (fsm.Result, error)
-	// Confirm returns nil once a quorum has confirmed that this node leads.
+	// Confirm waits like a renewal: until a quorum has confirmed that this node leads, and it has applied the committed log.
 	Confirm(ctx context.Context) error
 	// Reserve reserves disk space for t, if there is enough. The caller must call release with the error of the proposal.
 	Reserve(t kv.Txn) (release func(error), ok bool, err error)

@@ -50,7 +50,7 @@ func (j *Jobs) Leadership(leads bool, term uint64) {
 	var ctx context.Context
 	ctx, j.endTerm = context.WithCancel(j.life)
 	j.wg.Go(func() { j.lead(ctx) })
-	j.wg.Go(func() { j.expireLeases(ctx) })
+	j.wg.Go(func() { j.expireLeases(ctx, j.cfg.FSM) })
 }
 
 // propose proposes the command of a job. An error of the state machine is returned as err.

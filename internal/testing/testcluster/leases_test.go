@@ -1,0 +1,192 @@
+package testcluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/replica"
+)
+
+func own(n *Node) *replica.Session { return n.Running().Replica().Own() }
+
+func attachKey(ctx context.Context, s *replica.Session, key string, id kv.LeaseID) error {
+	_, err := s.Txn(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: key, Lease: id}}}, &kv.Trace{})
+	return err
+}
+
+// eachLease calls f for the ids from 1 to n, concurrently and on all nodes in turn.
+func eachLease(t *testing.T, nodes []*Node, n int, f func(*replica.Session, kv.LeaseID) error) {
+	t.Helper()
+	var last atomic.Int64
+	var g errgroup.Group
+	for i := range min(n, 512) {
+		s := own(nodes[i%len(nodes)])
+		g.Go(func() (err error) {
+			for id := last.Add(1); id <= int64(n) && err == nil; id = last.Add(1) {
+				err = f(s, kv.LeaseID(id))
+			}
+			return err
+		})
+	}
+	if err := g.Wait(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRenewalsWriteNothingAndOutliveTheLeader(t *testing.T) {
+	t.Parallel()
+	renewAcrossFailover(t, 50)
+}
+
+func TestHundredThousandLeases(t *testing.T) {
+	long.Test(t)
+	renewAcrossFailover(t, 100_000)
+}
+
+func renewAcrossFailover(t *testing.T, n int) {
+	const ttl = 5 * time.Minute
+	c, ctx := startSteady(t, 3, seedOf(t)), t.Context()
+	eachLease(t, c.Nodes, n+1, func(s *replica.Session, id kv.LeaseID) error { // the last one is never renewed
+		_, _, _, err := s.Grant(ctx, id, ttl, kv.Idempotency{}, &kv.Trace{})
+		return err
+	})
+	renew := func(s *replica.Session, id kv.LeaseID) error {
+		l, _, err := s.Renew(ctx, id, &kv.Trace{})
+		if err == nil && l.Remaining != ttl {
+			err = fmt.Errorf("renewed: %+v", l)
+		}
+		return err
+	}
+	leader := c.Leader()
+	c.Await(time.Minute, "all member records", func() error { // the last entries of the formation
+		if got := len(leader.Running().FSM().Records()); got < 3 {
+			return fmt.Errorf("there are %d", got)
+		}
+		return nil
+	})
+	raft := leader.Running().Consensus()
+	index, term, began := raft.LastIndex(), raft.Term(), time.Now()
+	eachLease(t, c.Nodes, n, renew)
+	t.Logf("%d renewals took %v", n, time.Since(began))
+	if got := leader.Running().FSM().LeaseStats().Renewals; raft.LastIndex() != index || raft.Term() != term || got < uint64(n) {
+		t.Errorf("%d renewals moved the log from entry %d of term %d to %d of term %d", got, index, term, raft.LastIndex(), raft.Term())
+	}
+
+	stopped, failover := make(chan error, 1), time.Now()
+	go func() { stopped <- leader.Stop() }()
+	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n == leader })
+	for done := false; !done; {
+		done = len(stopped) > 0
+		eachLease(t, others, n, renew)
+	}
+	if err := <-stopped; err != nil {
+		t.Error(err)
+	}
+	l, _, err := own(others[0]).Lease(ctx, kv.LeaseID(n+1), false, nil, &kv.Trace{})
+	if least := ttl - time.Since(failover) - time.Millisecond; err != nil || l.Remaining < least {
+		t.Errorf("the new leader gives a lease %v, want at least %v: %v", l.Remaining, least, err)
+	}
+}
+
+// An isolated leader must not acknowledge a renewal: a new leader may have begun to time the lease already.
+func TestIsolatedLeaderRenewsNoLease(t *testing.T) {
+	t.Parallel()
+	c := startSteady(t, 3, seedOf(t))
+	leader := c.Leader()
+	l, _, _, err := own(leader).Grant(t.Context(), 0, time.Minute, kv.Idempotency{}, &kv.Trace{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Net.Isolate(leader.ID, c.others(leader.ID)...)
+	defer c.Net.Heal()
+	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	if l, _, err := own(leader).Renew(ctx, l.ID, &kv.Trace{}); err == nil {
+		t.Errorf("renewed: %+v", l)
+	}
+}
+
+func TestLeaderExpiresLeases(t *testing.T) {
+	t.Parallel()
+	c, ctx, w := startSteady(t, 1, seedOf(t)), t.Context(), &kv.Trace{}
+	s, began := own(c.Nodes[0]), time.Now()
+	for id, ttl := range []time.Duration{time.Second, time.Hour, time.Hour} {
+		if _, _, _, err := s.Grant(ctx, kv.LeaseID(id+1), ttl, kv.Idempotency{}, w); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.Await(time.Minute, "the lease to end", func() error {
+		if l, _, err := s.Lease(ctx, 1, false, nil, w); !errors.Is(err, kv.ErrNotFound) {
+			return fmt.Errorf("%+v, %v", l, err) //nolint:errorlint // err may be nil
+		}
+		return nil
+	})
+	if took := time.Since(began); took < time.Second {
+		t.Errorf("the lease ended after %v", took)
+	}
+	raft := c.Nodes[0].Running().Consensus()
+	index := raft.LastIndex()
+	if l, _, err := s.Renew(ctx, 2, w); err != nil || l.Remaining != time.Hour || raft.LastIndex() == index {
+		t.Errorf("a long lease must be renewed through the log: %+v, %v", l, err)
+	}
+	for after, want := range map[kv.LeaseID]kv.LeaseID{0: 2, 2: 3} {
+		if list, more, _, err := s.Leases(ctx, after, 1, w); err != nil || len(list) != 1 || list[0].ID != want || more != (want == 2) {
+			t.Errorf("after %s: %+v, more %t, %v", after, list, more, err)
+		}
+	}
+}
+
+func TestOnlyOwnerOrAdministratorUsesLease(t *testing.T) {
+	t.Parallel()
+	l, ctx, w := startLocked(t, 1), t.Context(), &kv.Trace{}
+	session := func(name string, rights ...kv.Permission) *replica.Session {
+		var err error
+		if rights != nil {
+			_, err = own(l.Node).ChangeAccess(ctx, kv.AccessChange{
+				SetPolicy: &kv.Policy{Name: name, Rules: []kv.Rule{{Prefix: "app/", Rights: rights}}},
+				SetToken:  &kv.Token{Name: name, Policy: name, Hash: kv.HashToken(name)},
+			}, kv.Idempotency{}, w)
+		}
+		s, loginErr := l.Running().Replica().Session(ctx, name)
+		if err := errors.Join(err, loginErr); err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	admin, reader := session("admin"), session("reader", kv.PermissionRead)
+	owner, other := session("owner", kv.PermissionRead, kv.PermissionWrite), session("other", kv.PermissionRead, kv.PermissionWrite)
+	if _, _, _, err := reader.Grant(ctx, 0, time.Minute, kv.Idempotency{}, w); !errors.Is(err, kv.ErrForbidden) {
+		t.Errorf("grant by a token that can't write: %v", err)
+	}
+	for s, want := range map[*replica.Session]error{owner: nil, admin: nil, other: kv.ErrForbidden} {
+		lease, _, _, err := owner.Grant(ctx, 0, time.Minute, kv.Idempotency{}, w)
+		if err := errors.Join(err, attachKey(ctx, admin, "secret", lease.ID)); err != nil {
+			t.Fatal(err)
+		}
+		attachErr := attachKey(ctx, s, "app/a", lease.ID)
+		_, _, renewErr := s.Renew(ctx, lease.ID, w)
+		got, _, getErr := s.Lease(ctx, lease.ID, true, nil, w)
+		if s == owner && (got.Owner != "owner" || got.KeyCount != 2 || !slices.Equal(got.Keys, []string{"app/a"})) {
+			t.Errorf("the owner sees %+v", got)
+		}
+		list, _, _, err := s.Leases(ctx, 0, 10, w)
+		if listed := slices.ContainsFunc(list, func(l kv.Lease) bool { return l.ID == lease.ID }); err != nil || listed != (want == nil) {
+			t.Errorf("%s lists %+v, %v", s.Caller(), list, err)
+		}
+		_, _, revokeErr := s.Revoke(ctx, lease.ID, kv.Idempotency{}, w)
+		for i, err := range []error{attachErr, renewErr, getErr, revokeErr} {
+			if !errors.Is(err, want) {
+				t.Errorf("%s, operation %d: %v, want %v", s.Caller(), i, err, want)
+			}
+		}
+	}
+}

@@ -18,6 +18,7 @@ tags:
   - {name: ranges, description: Many keys at once}
   - {name: transactions, description: Atomic changes of many keys}
   - {name: history, description: Watches and history}
+  - {name: coordination, description: "Leases, locks and elections"}
   - {name: cluster, description: Members and settings}
   - {name: access, description: Tokens and policies}
   - {name: node, description: One node}
@@ -92,6 +93,7 @@ paths:
       summary: Write a key
       parameters:
         - {$ref: "#/components/parameters/ttl"}
+        - {$ref: "#/components/parameters/lease"}
         - {$ref: "#/components/parameters/previous"}
         - {$ref: "#/components/parameters/if-match"}
         - {name: If-None-Match, in: header, description: "*: only if there is no such key", schema: {type: string, const: "*"}}
@@ -107,6 +109,7 @@ paths:
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
         "409": {$ref: "#/components/responses/Conflict"}
         "412": {$ref: "#/components/responses/PreconditionFailed"}
         "413": {$ref: "#/components/responses/TooLarge"}
@@ -259,6 +262,7 @@ paths:
       parameters:
         - {name: key, in: query, required: true, schema: {type: string, minLength: 1}}
         - {$ref: "#/components/parameters/ttl"}
+        - {$ref: "#/components/parameters/lease"}
         - {$ref: "#/components/parameters/previous"}
         - {$ref: "#/components/parameters/if-match"}
         - {name: If-None-Match, in: header, schema: {type: string, const: "*"}}
@@ -272,6 +276,7 @@ paths:
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
         "409": {$ref: "#/components/responses/Conflict"}
         "412": {$ref: "#/components/responses/PreconditionFailed"}
         "413": {$ref: "#/components/responses/TooLarge"}
@@ -601,6 +606,336 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         "410": {$ref: "#/components/responses/Compacted"}
         "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+
+  /v1/leases:
+    parameters: *common
+    get:
+      tags: [coordination]
+      operationId: getLeases
+      summary: The caller's leases
+      parameters:
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
+        - {name: after, in: query, description: the previous page's next, schema: {type: string}}
+      responses:
+        "200":
+          description: A page of leases, without their keys
+          content: {application/json: {schema: {$ref: "#/components/schemas/Leases"}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+    post:
+      tags: [coordination]
+      operationId: grantLease
+      summary: Grant a lease
+      parameters:
+        - {$ref: "#/components/parameters/idempotency-key"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [ttl]
+              additionalProperties: false
+              properties:
+                ttl: {$ref: "#/components/schemas/TTL", description: at least 1 s}
+                id: {$ref: "#/components/schemas/LeaseID", description: "by default the cluster chooses one"}
+      responses:
+        "201":
+          description: The new lease
+          content: {application/json: {schema: {$ref: "#/components/schemas/Granted"}}}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/DiskFull"}
+
+  /v1/leases/{id}:
+    parameters: &lease
+      - {name: id, in: path, required: true, schema: {type: string}}
+      - {$ref: "#/components/parameters/timeout"}
+      - {$ref: "#/components/parameters/redirect"}
+      - {$ref: "#/components/parameters/timing"}
+      - {$ref: "#/components/parameters/request-id"}
+    get:
+      tags: [coordination]
+      operationId: getLease
+      summary: The time left and the keys of a lease
+      parameters:
+        - {name: keys, in: query, description: "false leaves the keys out", schema: {$ref: "#/components/schemas/Switch"}}
+      responses:
+        "200":
+          description: The lease
+          content: {application/json: {schema: {$ref: "#/components/schemas/Lease"}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+    delete:
+      tags: [coordination]
+      operationId: revokeLease
+      summary: End a lease and delete its keys
+      parameters:
+        - {$ref: "#/components/parameters/idempotency-key"}
+      responses:
+        "204": {description: The lease has ended}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+
+  /v1/leases/{id}/renew:
+    parameters: *lease
+    post:
+      tags: [coordination]
+      operationId: renewLease
+      summary: Give a lease its full time again
+      parameters:
+        - {$ref: "#/components/parameters/ignored-key"}
+      responses:
+        "200":
+          description: The lease was renewed
+          content: {application/json: {schema: {$ref: "#/components/schemas/Granted"}}}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+
+  /v1/locks/{name}:
+    parameters: &queue
+      - {name: name, in: path, required: true, description: it may contain slashes, schema: {type: string, minLength: 1}}
+      - {$ref: "#/components/parameters/redirect"}
+      - {$ref: "#/components/parameters/timing"}
+      - {$ref: "#/components/parameters/request-id"}
+    get:
+      tags: [coordination]
+      operationId: getLock
+      summary: The holders and the waiters of a lock
+      parameters:
+        - {$ref: "#/components/parameters/timeout"}
+      responses:
+        "200":
+          description: The queue, in its order
+          content: {application/json: {schema: {$ref: "#/components/schemas/Lock"}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+    post:
+      tags: [coordination]
+      operationId: lock
+      summary: Wait for a lock
+      description: A request whose lease is in the queue keeps that place. The response is 409 with the reason lock-held after the timeout, and 404 with no-lease if the lease ends.
+      parameters:
+        - {$ref: "#/components/parameters/holder"}
+        - {$ref: "#/components/parameters/wait"}
+        - {name: limit, in: query, description: the number of holders of a semaphore, schema: {type: integer, minimum: 1, maximum: 1000, default: 1}}
+        - {$ref: "#/components/parameters/ignored-key"}
+      responses:
+        "200":
+          description: The lease holds the lock
+          content: {application/json: {schema: {$ref: "#/components/schemas/Claim"}}}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/DiskFull"}
+    delete:
+      tags: [coordination]
+      operationId: unlock
+      summary: Release a lock, or leave its queue
+      parameters:
+        - {$ref: "#/components/parameters/timeout"}
+        - {$ref: "#/components/parameters/holder"}
+        - {$ref: "#/components/parameters/fence"}
+        - {$ref: "#/components/parameters/idempotency-key"}
+      responses:
+        "204": {description: The lease has left the queue}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+
+  /v1/elections/{name}:
+    parameters: *queue
+    get:
+      tags: [coordination]
+      operationId: getLeader
+      summary: The leader of an election
+      parameters:
+        - {$ref: "#/components/parameters/timeout"}
+      responses:
+        "200":
+          description: The leader and its value
+          content: {application/json: {schema: {$ref: "#/components/schemas/Claim"}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+    post:
+      tags: [coordination]
+      operationId: campaign
+      summary: Wait to become the leader
+      description: A request whose lease is in the queue keeps that place. The response is 409 with the reason lock-held after the timeout, and 404 with no-lease if the lease ends.
+      parameters:
+        - {$ref: "#/components/parameters/holder"}
+        - {$ref: "#/components/parameters/wait"}
+        - {$ref: "#/components/parameters/ignored-key"}
+      requestBody: {description: "The value, byte for byte", content: {"*/*": {schema: {}}}}
+      responses:
+        "200":
+          description: The lease leads
+          content: {application/json: {schema: {$ref: "#/components/schemas/Claim"}}}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/DiskFull"}
+    put:
+      tags: [coordination]
+      operationId: proclaim
+      summary: Change the leader's value
+      parameters:
+        - {$ref: "#/components/parameters/timeout"}
+        - {$ref: "#/components/parameters/holder"}
+        - {$ref: "#/components/parameters/fence"}
+        - {$ref: "#/components/parameters/ignored-key"}
+      requestBody: {description: "The value, byte for byte", content: {"*/*": {schema: {}}}}
+      responses:
+        "200":
+          description: The value was changed
+          content: {application/json: {schema: {$ref: "#/components/schemas/Claim"}}}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/DiskFull"}
+    delete:
+      tags: [coordination]
+      operationId: leaveElection
+      summary: The same as resign
+      parameters:
+        - {$ref: "#/components/parameters/timeout"}
+        - {$ref: "#/components/parameters/holder"}
+        - {$ref: "#/components/parameters/fence"}
+        - {$ref: "#/components/parameters/idempotency-key"}
+      responses:
+        "204": {description: The lease has left the queue}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+
+  /v1/elections/{name}/resign:
+    parameters: *queue
+    post:
+      tags: [coordination]
+      operationId: resign
+      summary: Give up the leadership or the candidacy
+      parameters:
+        - {$ref: "#/components/parameters/timeout"}
+        - {$ref: "#/components/parameters/holder"}
+        - {$ref: "#/components/parameters/fence"}
+        - {$ref: "#/components/parameters/idempotency-key"}
+      responses:
+        "204": {description: The lease has left the queue}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+
+  /v1/elections/{name}/observe:
+    parameters: *queue
+    get:
+      tags: [coordination]
+      operationId: observe
+      summary: Follow the leader of an election
+      parameters:
+        - {$ref: "#/components/parameters/timeout"}
+        - {name: Accept, in: header, schema: {type: string}}
+      responses:
+        "200":
+          description: The current state, and then each change
+          content:
+            application/x-ndjson: {schema: {$ref: "#/components/schemas/ElectionLine"}}
+            text/event-stream: {schema: {type: string, description: "each data: is an ElectionLine"}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -1257,6 +1592,10 @@ components:
     previous: {name: previous, in: query, description: asks for the previous item, schema: {$ref: "#/components/schemas/Switch"}}
     force: {name: force, in: query, description: even if the quorum would be lost, schema: {$ref: "#/components/schemas/Switch"}}
     ttl: {name: ttl, in: query, description: "a duration, or seconds; 100ms to 100 years", schema: {type: string}, example: 30s}
+    lease: {name: lease, in: query, description: the key is deleted when this lease ends; not with ttl, schema: {$ref: "#/components/schemas/LeaseID"}}
+    holder: {name: lease, in: query, required: true, description: the lease that holds the lock or waits for it, schema: {$ref: "#/components/schemas/LeaseID"}}
+    fence: {name: fence, in: query, description: only if the lease still has this fence, schema: {type: integer, format: int64, minimum: 1}}
+    wait: {name: timeout, in: query, description: "bounds the wait in the queue; default 10s; 0 only tries, and never is no bound", schema: {type: string}, example: 1m}
     consistency: {name: consistency, in: query, schema: {enum: [linearizable, leader, stale], default: linearizable}}
     max_staleness: {name: max_staleness, in: query, description: with stale, schema: {type: string}, example: 5s}
     min_revision: {name: min_revision, in: query, description: waits until the node has reached it, schema: {type: integer, format: int64, minimum: 0}}
@@ -1287,6 +1626,7 @@ components:
         ETag: {$ref: "#/components/headers/ETag"}
         Sett-Create-Revision: {schema: {type: integer}}
         Sett-Version: {schema: {type: integer}}
+        Sett-Lease: {schema: {$ref: "#/components/schemas/LeaseID"}}
         Sett-Expires-At: {schema: {type: string, format: date-time}}
       content:
         application/json: {schema: {$ref: "#/components/schemas/Item"}}
@@ -1307,8 +1647,8 @@ components:
       headers: {WWW-Authenticate: {required: true, schema: {type: string}}}
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Forbidden: {description: "forbidden: the token's policy does not allow this, or a browser sent it on behalf of another site", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-    NotFound: {description: "not-found: there is no such key, member or pin", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-    Conflict: {description: "conflict: the value is not an integer, the idempotency key belongs to another request, or the quorum would be lost", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
+    NotFound: {description: "not-found: there is no such key, lease, leader, member or pin", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
+    Conflict: {description: "conflict: the value is not an integer, the lock is not held, the idempotency key belongs to another request, or the quorum would be lost", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     Compacted: {description: "compacted: history is kept from oldest_revision on", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     PreconditionFailed: {description: "precondition-failed: the key is at current_revision, 0 if there is none", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     TooLarge: {description: "too-large: the key, the value, the request, or what one transaction would change", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
@@ -1350,6 +1690,7 @@ components:
         version: {type: integer, minimum: 1}
         content_type: {type: string}
         expires_at: {type: string, format: date-time}
+        lease: {$ref: "#/components/schemas/LeaseID"}
     ItemOrNull:
       oneOf: [{$ref: "#/components/schemas/Item"}, {type: "null"}]
     Page:
@@ -1386,6 +1727,59 @@ components:
         id: {type: string}
         revision: {$ref: "#/components/schemas/Revision", description: history is held from here on}
         expires_at: {type: string, format: date-time}
+    LeaseID: {type: string, pattern: '^([0-9a-fA-F]{1,16}|none)$', example: 2f5c1a7b90d3e846}
+    Granted:
+      type: object
+      required: [id, ttl]
+      additionalProperties: false
+      properties:
+        id: {$ref: "#/components/schemas/LeaseID"}
+        ttl: {type: string, example: 10s}
+    Lease:
+      type: object
+      required: [id, ttl, remaining, key_count]
+      additionalProperties: false
+      properties:
+        id: {$ref: "#/components/schemas/LeaseID"}
+        ttl: {type: string, example: 10s}
+        remaining: {type: string, description: the time that is left without a renewal, example: 7.5s}
+        owner: {type: string, description: the token that was granted the lease}
+        key_count: {type: integer, minimum: 0}
+        keys: {type: array, description: those that the caller may read, items: {type: string}}
+        keys_base64: {type: array, items: {$ref: "#/components/schemas/Base64"}}
+    Leases:
+      type: object
+      required: [leases, more]
+      additionalProperties: false
+      properties:
+        leases: {type: array, items: {$ref: "#/components/schemas/Lease"}}
+        more: {type: boolean}
+        next: {type: string, description: "the cursor, if there is more"}
+    Claim:
+      description: the place of a lease in a queue; the response to a lock or a campaign has only the key and the fence
+      type: object
+      required: [fence]
+      oneOf: [{required: [key]}, {required: [key_base64]}]
+      properties:
+        key: {type: string}
+        key_base64: {$ref: "#/components/schemas/Base64"}
+        fence: {type: integer, format: int64, minimum: 1, description: the create revision of the key}
+        lease: {$ref: "#/components/schemas/LeaseID"}
+        value: {type: string}
+        value_base64: {$ref: "#/components/schemas/Base64"}
+    Lock:
+      type: object
+      required: [holder, holders, waiters]
+      additionalProperties: false
+      properties:
+        holder: {description: the first of holders, oneOf: [{$ref: "#/components/schemas/Claim"}, {type: "null"}]}
+        holders: {type: array, items: {$ref: "#/components/schemas/Claim"}}
+        waiters: {type: array, items: {$ref: "#/components/schemas/Claim"}}
+    ElectionLine:
+      oneOf:
+        - allOf: [{$ref: "#/components/schemas/Claim"}, {type: object, required: [type, revision], properties: {type: {const: leader}, revision: {$ref: "#/components/schemas/Revision"}}}]
+        - {type: object, required: [type, revision], additionalProperties: false, properties: {type: {enum: [vacant, progress]}, revision: {$ref: "#/components/schemas/Revision"}}}
+        - {type: object, required: [type, code], additionalProperties: false, properties: {type: {const: error}, code: {$ref: "#/components/schemas/Code"}, detail: {type: string}, oldest_revision: {$ref: "#/components/schemas/Revision"}}}
     Quota:
       description: the maximum number of keys, and of bytes of keys and values; a missing field is no limit
       type: object
@@ -1424,7 +1818,7 @@ components:
         prefix: {type: string}
         prefix_base64: {$ref: "#/components/schemas/Base64"}
         rights: {type: array, uniqueItems: true, items: {enum: [read, write, delete, watch]}}
-    ClusterRights: {type: array, uniqueItems: true, items: {enum: [members, snapshots, auth, debug]}}
+    ClusterRights: {type: array, uniqueItems: true, items: {enum: [members, snapshots, auth, debug, compact]}}
     PolicyForm:
       type: object
       additionalProperties: false
@@ -1472,7 +1866,7 @@ components:
         - {type: object, required: [error], additionalProperties: false, properties: {error: {$ref: "#/components/schemas/Problem"}}}
     LoadLine:
       oneOf:
-        - description: a put; revisions and version have no effect
+        - description: a put; revisions and version have no effect, but a line with a revision and a lease is skipped
           type: object
           oneOf: [{required: [key]}, {required: [key_base64]}]
           anyOf: [{required: [value]}, {required: [value_base64]}]
@@ -1486,6 +1880,7 @@ components:
             ttl: {$ref: "#/components/schemas/TTL"}
             expires_at: {type: string, format: date-time}
             content_type: {type: string}
+            lease: {$ref: "#/components/schemas/LeaseID"}
             create_revision: {$ref: "#/components/schemas/Revision"}
             mod_revision: {$ref: "#/components/schemas/Revision"}
             version: {type: integer, minimum: 0}
@@ -1510,6 +1905,7 @@ components:
         version: {type: integer, minimum: 1}
         content_type: {type: string}
         expires_at: {type: string, format: date-time}
+        lease: {$ref: "#/components/schemas/LeaseID"}
         previous: {$ref: "#/components/schemas/ItemOrNull"}
         last: {const: true, description: this event is the last of its revision}
     WatchLine:
@@ -1544,21 +1940,30 @@ components:
         gt: {$ref: "#/components/schemas/Revision"}
         le: {$ref: "#/components/schemas/Revision"}
         ge: {$ref: "#/components/schemas/Revision"}
+    CompareText: {type: object, minProperties: 1, maxProperties: 1, propertyNames: {enum: [eq, ne, lt, gt, le, ge]}, additionalProperties: {type: string}}
     Condition:
-      description: on one key; an absent one compares as revision and version 0, and no value equals it
+      description: on one key, or on every key of a range; an absent one compares as revision and version 0 and lease none, and fails every comparison of its value
       type: object
       minProperties: 2
-      maxProperties: 2
-      oneOf: [{required: [key]}, {required: [key_base64]}]
+      maxProperties: 3
+      oneOf: [{required: [mod_revision]}, {required: [create_revision]}, {required: [version]}, {required: [value]}, {required: [value_base64]}, {required: [lease]}, {required: [fence]}, {required: [exists]}]
       additionalProperties: false
       properties:
         key: {type: string, minLength: 1}
         key_base64: {$ref: "#/components/schemas/Base64"}
+        prefix: {type: string}
+        prefix_base64: {$ref: "#/components/schemas/Base64"}
+        start: {type: string}
+        start_base64: {$ref: "#/components/schemas/Base64"}
+        end: {type: string}
+        end_base64: {$ref: "#/components/schemas/Base64"}
         mod_revision: {$ref: "#/components/schemas/Compare"}
         create_revision: {$ref: "#/components/schemas/Compare"}
         version: {$ref: "#/components/schemas/Compare"}
-        value: {type: object, required: [eq], additionalProperties: false, properties: {eq: {type: string}}}
-        value_base64: {type: object, required: [eq], additionalProperties: false, properties: {eq: {$ref: "#/components/schemas/Base64"}}}
+        value: {$ref: "#/components/schemas/CompareText"}
+        value_base64: {$ref: "#/components/schemas/CompareText"}
+        lease: {$ref: "#/components/schemas/CompareText"}
+        fence: {type: integer, format: int64, minimum: 1, description: the lock with this key and this fence is still held}
         exists: {type: boolean}
     KeyOnly:
       type: object
@@ -1574,10 +1979,11 @@ components:
       maxProperties: 1
       additionalProperties: false
       properties:
+        txn: {type: object, description: "a nested Txn, at most 16 levels in all", additionalProperties: false, properties: {if: {type: array}, then: {type: array}, else: {type: array}}}
         put:
           type: object
           oneOf: [{required: [key]}, {required: [key_base64]}]
-          anyOf: [{required: [value]}, {required: [value_base64]}]
+          anyOf: [{required: [value]}, {required: [value_base64]}, {required: [keep_value]}]
           not: {required: [value, value_base64]}
           additionalProperties: false
           properties:
@@ -1587,6 +1993,9 @@ components:
             value_base64: {$ref: "#/components/schemas/Base64"}
             ttl: {$ref: "#/components/schemas/TTL"}
             content_type: {type: string, maxLength: 255}
+            lease: {$ref: "#/components/schemas/LeaseID"}
+            keep_value: {type: boolean}
+            keep_lease: {type: boolean}
         append:
           type: object
           oneOf: [{required: [key]}, {required: [key_base64]}]
@@ -1629,6 +2038,14 @@ components:
             limit: {type: integer, minimum: 1, maximum: 10000, default: 1000}
             reverse: {type: boolean}
             keys_only: {type: boolean}
+            sort: {enum: [key, version, create_revision, mod_revision, value]}
+            revision: {$ref: "#/components/schemas/Revision"}
+            min_mod_revision: {$ref: "#/components/schemas/Revision"}
+            max_mod_revision: {$ref: "#/components/schemas/Revision"}
+            min_create_revision: {$ref: "#/components/schemas/Revision"}
+            max_create_revision: {$ref: "#/components/schemas/Revision"}
+            count: {type: boolean, description: the result's count is that of the whole range}
+            count_only: {type: boolean}
         delete:
           description: a key, or a range
           type: object
@@ -1658,6 +2075,7 @@ components:
       maxProperties: 1
       additionalProperties: false
       properties:
+        txn: {type: object, required: [succeeded, results], additionalProperties: false, properties: {succeeded: {type: boolean}, results: {type: array, description: each is an OperationResult}}}
         put: {$ref: "#/components/schemas/Written"}
         append: {$ref: "#/components/schemas/Written"}
         incr: {type: object, required: [value], additionalProperties: false, properties: {value: {type: integer, format: int64}}}
@@ -1692,6 +2110,7 @@ components:
         detail: {type: string, description: for people; says what to do}
         instance: {type: string}
         code: {$ref: "#/components/schemas/Code"}
+        reason: {type: string, description: "tells errors with the same code apart: no-lease, lease-exists, lock-held, not-holder, vacant, future-revision"}
         outcome: {enum: [not-applied, unknown], description: "of a write: not-applied is certain; unknown means that it may have been applied"}
         request_id: {type: string}
         leader: {type: string}

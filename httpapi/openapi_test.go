@@ -150,7 +150,7 @@ func (d *description) see1(t *testing.T, f *fixture, s step) {
 	if kind == eventStream {
 		for line := range strings.SplitSeq(w.Body.String(), "\n") {
 			if data, ok := strings.CutPrefix(line, "data: "); ok {
-				d.line(t, s.req, "WatchLine", data)
+				d.line(t, s.req, map[bool]string{false: "WatchLine", true: "ElectionLine"}[strings.Contains(path, "/observe")], data)
 			}
 		}
 	}
@@ -280,6 +280,7 @@ func (d *description) seeSuccess(t *testing.T) {
 			{req: "GET " + at + "revision=2", status: 410},
 		}...)
 	}
+	steps = append(steps, coordinationSteps()...)
 	steps = append(steps,
 		step{req: "POST /v1/txn", body: `{"then":[{"touch":{"key":"none","ttl":60}}]}`, status: 404}, step{req: "POST /v1/txn", body: `{"then":[{"delete":{"key":"a"}}]}`, headers: []string{"Idempotency-Key: t"}, status: 409},
 		step{req: "GET /v1/history?key=b&revision=2", status: 410},
@@ -291,7 +292,7 @@ func (d *description) seeSuccess(t *testing.T) {
 	)
 	for _, s := range steps {
 		s.headers = append(s.headers, "Sett-Request-Id: r-1")
-		if strings.Contains(s.req, "GET /v1/watch") && s.status == 200 {
+		if isStream(s) && s.status == 200 {
 			d.seeWatch(t, f, s)
 			continue
 		}
@@ -306,6 +307,44 @@ func (d *description) seeSuccess(t *testing.T) {
 	}
 	d.see(t, f, step{req: "GET /metrics?x=1", status: 400})
 	d.see(t, f, step{req: "GET /openapi.yaml?x=1", status: 400})
+}
+
+func isStream(s step) bool {
+	return strings.HasPrefix(s.req, "GET /v1/watch") || strings.Contains(s.req, "/observe")
+}
+
+// isCoordination reports whether s is a request for a lease, a lock or an election.
+func isCoordination(s step) bool {
+	return regexp.MustCompile(` /v1/(leases|locks|elections)`).MatchString(s.req)
+}
+
+// coordinationSteps uses leases, locks and elections. The idempotency key "t" belongs to another request.
+func coordinationSteps() []step {
+	js, used, long := []string{"Content-Type: application/json"}, []string{"Idempotency-Key: t"}, strings.Repeat("k", 129)
+	steps := []step{
+		{req: "POST /v1/leases", headers: js, body: `{"id":"a","ttl":"1h"}`, status: 201}, {req: "POST /v1/leases", headers: js, body: `{"id":"b","ttl":3600}`, status: 201},
+		{req: "POST /v1/leases", body: `{"id":"a","ttl":"1h"}`, status: 409}, {req: "PUT /v1/kv/%ff?lease=a", status: 201},
+		{req: "PUT /v1/kv/k?lease=c", status: 404}, {req: "PUT /v1/kv?key=k&lease=c", status: 404},
+		{req: "POST /v1/txn", headers: js, status: 200, body: `{"if":[{"prefix":"zz","lease":{"eq":"none"}},{"key":"zz","exists":false}],"then":[{"put":{"key":"z","value":"v","lease":"a"}},
+			{"txn":{"if":[{"key":"z","fence":3}],"else":[{"put":{"key":"z","keep_value":true,"keep_lease":true}}]}},{"range":{"sort":"value","min_mod_revision":2,"count":true}}]}`},
+		{req: "POST /v1/leases/a/renew", status: 200}, {req: "GET /v1/leases/a", status: 200}, {req: "GET /v1/leases?limit=1", status: 200},
+		{req: "GET /v1/locks/l", status: 200}, {req: "GET /v1/elections/l", status: 404}, {req: "GET /v1/elections/l/observe", status: 200},
+	}
+	for _, at := range []string{"/v1/locks/", "/v1/elections/"} {
+		steps = append(steps, []step{
+			{req: "POST " + at + "l?lease=a", status: 200}, {req: "GET " + at + "l", status: 200}, {req: "POST " + at + "l?lease=b&timeout=0", status: 409},
+			{req: "POST " + at + "l?lease=c", status: 404}, {req: "POST " + at + long + "?lease=a", status: 413}, {req: "DELETE " + at + "l?lease=b", status: 404},
+			{req: "DELETE " + at + "l?lease=a", headers: used, status: 409}, {req: "DELETE " + at + "l?lease=a", status: 204},
+		}...)
+	}
+	return append(steps, []step{
+		{req: "POST /v1/elections/l?lease=a", status: 200}, {req: "PUT /v1/elections/l?lease=a", headers: []string{"Content-Type: text/plain"}, body: "\xff", status: 200},
+		{req: "PUT /v1/elections/l?lease=b", status: 409}, {req: "PUT /v1/elections/l?lease=a", body: strings.Repeat("v", 1<<20+1), status: 413},
+		{req: "GET /v1/elections/l/observe", status: 200}, {req: "GET /v1/elections/l/observe", headers: []string{"Accept: text/event-stream"}, status: 200},
+		{req: "POST /v1/elections/l/resign?lease=a", headers: used, status: 409}, {req: "POST /v1/elections/l/resign?lease=a", status: 204}, {req: "POST /v1/elections/l/resign?lease=a", status: 404},
+		{req: "DELETE /v1/leases/a", headers: used, status: 409}, {req: "DELETE /v1/leases/a", status: 204},
+		{req: "DELETE /v1/leases/a", status: 404}, {req: "GET /v1/leases/a", status: 404}, {req: "POST /v1/leases/a/renew", status: 404},
+	}...)
 }
 
 // seeWatch reads a watch until its server stops.
@@ -349,6 +388,9 @@ func theRequests(backupFile string) []step {
 		{req: "PUT /v1/cluster/settings?", body: `{}`, headers: js}, {req: "GET /v1/status?"}, {req: "GET /badger/stats?"}, {req: "POST /v1/snapshot?"}, {req: "GET /v1/snapshot?"},
 		{req: "PUT /v1/snapshot?", body: backupFile, headers: []string{"Content-Type: application/octet-stream"}},
 		{req: "GET /v1/history?key=k&"}, {req: "GET /v1/auth/whoami?"},
+		{req: "GET /v1/leases?"}, {req: "POST /v1/leases?", body: `{"ttl":"1h"}`, headers: js}, {req: "GET /v1/leases/a?"}, {req: "DELETE /v1/leases/a?"}, {req: "POST /v1/leases/a/renew?"},
+		{req: "GET /v1/locks/l?"}, {req: "POST /v1/locks/l?lease=a&"}, {req: "DELETE /v1/locks/l?lease=a&"}, {req: "GET /v1/elections/l?"}, {req: "POST /v1/elections/l?lease=a&"},
+		{req: "PUT /v1/elections/l?lease=a&"}, {req: "DELETE /v1/elections/l?lease=a&"}, {req: "POST /v1/elections/l/resign?lease=a&"}, {req: "GET /v1/elections/l/observe?"},
 		{req: "GET /v1/usage?"}, {req: "GET /v1/quotas?"}, {req: "PUT /v1/quotas?", body: `{"prefix":"a/","keys":5}`, headers: js},
 		{req: "GET /v1/auth/policies?"}, {req: "GET /v1/auth/policies/p?"}, {req: "GET /v1/auth/tokens/t?"}, {req: "PUT /v1/auth/policies/p?", body: `{}`, headers: js}, {req: "DELETE /v1/auth/policies/p?"},
 		{req: "GET /v1/auth/tokens?"}, {req: "PUT /v1/auth/tokens/t?", body: aToken, headers: js}, {req: "DELETE /v1/auth/tokens/t?"}, {req: "POST /v1/auth/enable?", body: anAdmin, headers: js},
@@ -376,6 +418,7 @@ func (d *description) seeMalformed(t *testing.T) {
 			`{"if":[{"key":"a","version":{"eq":-1}}]}`, `{"then":[{"range":{"limit":0}}]}`, `{"then":[{"touch":{"key":"a"}}]}`,
 		},
 		"POST /v1/pins":             {`{"revision":0,"ttl":"1h"}`, `{"revision":2}`, `{"ttl":"1h"}`, `{"revision":-1,"ttl":"1h"}`, `{"revision":2,"ttl":true}`},
+		"POST /v1/leases":           {`{}`, `{"ttl":true}`, `{"ttl":"10s","id":7}`, `{"ttl":"10s","id":"xyz"}`, `{"ttl":"10s","keys":[]}`},
 		"POST /v1/compact":          {`{"revision":0}`, `{}`, `{"revision":"1"}`},
 		"POST /v1/cluster/members":  {`{"id":"n4"}`, `{"id":4,"raft_addr":"h:1","http_addr":"h:2"}`, `{"id":"n4","raft_addr":"h:1","http_addr":"h:2","vote":true}`},
 		"POST /v1/cluster/transfer": {`{"to":1}`, `{"from":"n1"}`},
@@ -429,7 +472,9 @@ func (d *description) seeBadRequests(t *testing.T) {
 		switch s.req {
 		case "GET /v1/watch?", "GET /v1/auth/whoami?", "GET /v1/auth/policies?", "GET /v1/auth/tokens?", "GET /v1/auth/policies/p?", "GET /v1/auth/tokens/t?", "GET /v1/quotas?", "GET /v1/cluster?", "GET /v1/status?", "GET /badger/stats?", "POST /v1/snapshot?": // these concern only the node that is asked
 		default:
-			d.see(t, f, redirect)
+			if !isCoordination(s) || !strings.HasPrefix(s.req, "GET ") {
+				d.see(t, f, redirect)
+			}
 		}
 	}
 	d.seeRejected(t)
@@ -479,6 +524,8 @@ func (d *description) seeFailures(t *testing.T) {
 			return all + "overloaded"
 		case strings.HasPrefix(s.req, "PUT /v1/kv"), strings.HasPrefix(s.req, "POST /v1/kv"), strings.HasPrefix(s.req, "POST /v1/txn"), strings.HasPrefix(s.req, "DELETE /v1/kv?"):
 			return all + "overloaded disk-full quota-exceeded"
+		case s.req == "POST /v1/leases?", strings.HasSuffix(s.req, "/l?lease=a&") && !strings.HasPrefix(s.req, "DELETE "):
+			return all + "disk-full"
 		case strings.HasPrefix(s.req, "PUT /v1/snapshot"):
 			return all + "conflict too-large overloaded disk-full"
 		case strings.HasPrefix(s.req, "POST /v1/cluster/members?"), strings.HasPrefix(s.req, "PUT /v1/quotas"), strings.Contains(s.req, "/v1/auth/") && !strings.HasPrefix(s.req, "GET "):

@@ -234,7 +234,7 @@ func TestBrowsersAreHeldBack(t *testing.T) {
 		if path == "/v1/kv/" {
 			path += "page"
 		}
-		if path == "/v1/watch" {
+		if path == "/v1/watch" || strings.HasSuffix(path, "/observe") {
 			continue // it doesn't end; the response to HEAD is below
 		}
 		for _, method := range []string{http.MethodGet, http.MethodOptions} {
@@ -243,6 +243,7 @@ func TestBrowsersAreHeldBack(t *testing.T) {
 		}
 	}
 	checkProtection(t, "a watch", f.do(t, http.MethodHead, "/v1/watch", "").Header())
+	checkProtection(t, "an election", f.do(t, http.MethodHead, "/v1/elections/e/observe", "").Header())
 	checkProtection(t, "a write", f.do(t, http.MethodPut, "/v1/kv/a", "v").Header())
 	if w := f.do(t, http.MethodPut, "/v1/kv/a", "v", "Origin: http://evil.example", "Sec-Fetch-Site: cross-site"); w.Code != http.StatusForbidden {
 		t.Errorf("a write for another site: %d", w.Code)

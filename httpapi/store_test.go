@@ -265,6 +265,41 @@ func (s *store) Watch(ctx context.Context, q kv.Watch) (kv.Watcher, error) {
 	return countedWatcher{w, sync.OnceFunc(func() { s.watchers.Add(-1) })}, nil
 }
 
+func (s *store) Grant(ctx context.Context, id kv.LeaseID, ttl time.Duration, once kv.Idempotency, w *kv.Trace) (kv.Lease, kv.Revision, bool, error) {
+	if s.fail != nil {
+		return kv.Lease{}, 0, false, s.fail
+	}
+	return s.session.Grant(ctx, id, ttl, once, w)
+}
+
+func (s *store) Renew(ctx context.Context, id kv.LeaseID, w *kv.Trace) (kv.Lease, kv.Revision, error) {
+	if s.fail != nil {
+		return kv.Lease{}, 0, s.fail
+	}
+	return s.session.Renew(ctx, id, w)
+}
+
+func (s *store) Revoke(ctx context.Context, id kv.LeaseID, once kv.Idempotency, w *kv.Trace) (kv.Revision, bool, error) {
+	if s.fail != nil {
+		return 0, false, s.fail
+	}
+	return s.session.Revoke(ctx, id, once, w)
+}
+
+func (s *store) Lease(ctx context.Context, id kv.LeaseID, keys bool, admit kv.Admit, w *kv.Trace) (kv.Lease, kv.Revision, error) {
+	if s.fail != nil {
+		return kv.Lease{}, 0, s.fail
+	}
+	return s.session.Lease(ctx, id, keys, admit, w)
+}
+
+func (s *store) Leases(ctx context.Context, after kv.LeaseID, limit int, w *kv.Trace) ([]kv.Lease, bool, kv.Revision, error) {
+	if s.fail != nil {
+		return nil, false, 0, s.fail
+	}
+	return s.session.Leases(ctx, after, limit, w)
+}
+
 type countedWatcher struct {
 	kv.Watcher
 	closed func()

@@ -150,9 +150,9 @@ func ParseTxn(body []byte, limits kv.ClusterSettings, grow func(bytes int64) err
 		return grow(atOnce * partBytes)
 	}
 	checkOp := func(op *kv.Op) error {
-		if op.Kind == kv.OpTxn { // its parts were checked
-			return nil
-		}
+		query := op.Query // with it, CheckOp would accept any limit and any bounds
+		op.Query = nil
+		defer func() { op.Query = query }()
 		return limits.CheckOp(op)
 	}
 	var t txnForm

@@ -30,7 +30,7 @@ var (
 	clusterPermissions = []kv.Permission{kv.PermissionMembers, kv.PermissionSnapshots, kv.PermissionAuth, kv.PermissionDebug}
 )
 
-// routeCases has each method of each route. HEAD is as GET. Where a route takes a name, the test sends "nobody", and as a key "k".
+// routeCases has each method of each route. HEAD is as GET. Where a route takes a name, the test sends "nobody", and as a key or a lock "k".
 func routeCases(backup string) map[string]routeCase {
 	need := func(r ...kv.Permission) []kv.Permission { return r }
 	members, auth, debug := need(kv.PermissionMembers), need(kv.PermissionAuth), need(kv.PermissionDebug)
@@ -49,6 +49,20 @@ func routeCases(backup string) map[string]routeCase {
 		"GET /v1/history":                       {need: need(kv.PermissionRead), query: "key=k"},
 		"GET /v1/auth/whoami":                   {},
 		"GET /v1/watch":                         {need: need(kv.PermissionWatch), query: "prefix=k"},
+		"GET /v1/leases":                        {},
+		"POST /v1/leases":                       {need: need(kv.PermissionWrite), body: `{"ttl":"1h"}`},
+		"GET /v1/leases/{id}":                   {},
+		"DELETE /v1/leases/{id}":                {},
+		"POST /v1/leases/{id}/renew":            {},
+		"GET /v1/locks/{name}":                  {need: need(kv.PermissionRead)},
+		"POST /v1/locks/{name}":                 {need: keyPermissions[:2], query: "lease=1"},
+		"DELETE /v1/locks/{name}":               {need: need(kv.PermissionDelete), query: "lease=1"},
+		"GET /v1/elections/{name}":              {need: need(kv.PermissionRead)},
+		"POST /v1/elections/{name}":             {need: keyPermissions[:2], query: "lease=1"},
+		"PUT /v1/elections/{name}":              {need: need(kv.PermissionRead), query: "lease=1"}, // and write, once it has found that the lease leads
+		"DELETE /v1/elections/{name}":           {need: need(kv.PermissionDelete), query: "lease=1"},
+		"POST /v1/elections/{name}/resign":      {need: need(kv.PermissionDelete), query: "lease=1"},
+		"GET /v1/elections/{name}/observe":      {need: need(kv.PermissionRead, kv.PermissionWatch)},
 		"POST /v1/compact":                      {need: members, body: `{"revision":1}`},
 		"GET /v1/pins":                          {need: members},
 		"POST /v1/pins":                         {need: members, body: `{"revision":5,"ttl":"1h"}`},
@@ -113,7 +127,7 @@ func TestEveryRouteNeedsItsPermission(t *testing.T) {
 		}
 		defer resp.Body.Close()
 		a := Response{Status: resp.StatusCode, Header: resp.Header}
-		if !strings.HasPrefix(path, "/v1/watch") || resp.StatusCode != http.StatusOK { // a watch doesn't end
+		if !strings.HasPrefix(path, "/v1/watch") && !strings.HasSuffix(path, "/observe") || resp.StatusCode != http.StatusOK { // a watch doesn't end
 			if a.Body, err = io.ReadAll(resp.Body); err != nil {
 				t.Fatalf("%s %s: %v", method, path, err)
 			}
@@ -191,7 +205,7 @@ func TestEveryRouteNeedsItsPermission(t *testing.T) {
 	r := c.Nodes[0].Running().Replica()
 	routes := httpapi.New(httpapi.Config{ID: "n1", Store: r}).Routes()
 	for _, route := range slices.Sorted(maps.Keys(routes)) {
-		path := regexp.MustCompile(`\{[^}]*\}`).ReplaceAllString(route, "nobody")
+		path := regexp.MustCompile(`\{[^}]*\}`).ReplaceAllString(strings.Replace(route, "{name:.+}", "k", 1), "nobody")
 		if strings.HasSuffix(path, "/") {
 			path += "k"
 		}

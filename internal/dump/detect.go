@@ -128,7 +128,7 @@ func (s *sample) observe(e *entry, object []byte) Format {
 		return Sett
 	case e.marked(Consul):
 		return Consul
-	case e.has("lease") && e.marked(Etcd):
+	case e.has("lease") && e.marked(Etcd) && !e.valueFirst():
 		return Etcd
 	case e.has("key_base64", "value_base64", "content_type", "expires_at", "ttl", "delete", "delete_base64"):
 		return Sett
@@ -189,6 +189,12 @@ func checkStart(r *bufio.Reader) error {
 	line, _, _ := bytes.Cut(head, []byte{'\n'})
 	return fmt.Errorf("the input begins with %s; want JSON that begins with { or [, not CSV, YAML, a comment or other text (etcdctl needs -w json)",
 		wire.Quote(string(bytes.TrimSpace(line))))
+}
+
+// valueFirst reports whether the value comes before the revisions, as Sett writes it and etcd does not.
+func (e *entry) valueFirst() bool {
+	i := e.index("value", "value_base64")
+	return i >= 0 && i < e.index("mod_revision")
 }
 
 // EtcdEntry reports whether a JSON object with this key and value looks like an element of "kvs" in a response of etcd. Such an object

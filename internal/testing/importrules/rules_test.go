@@ -102,6 +102,7 @@ var oursInTests = map[string][]string{
 	"client":                       {"internal/testing/faultnet"},
 	"cmd/sett":                     {"internal/testing/faultnet", "internal/testing/crash"},
 	everywhere:                     {"internal/testing/long", "internal/testing/nocloud"},
+	"internal/locks":               {"replica", "internal/sleep", "internal/testing/testnode"},
 	"internal/gate":                {"config", "httpapi", "node", "internal/sleep", "internal/testing/testnode"},
 	"httpapi":                      {"config", "node", "replica", "internal/testing/testnode"},
 	"peer":                         {"internal/testing/faultnet"},

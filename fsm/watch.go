@@ -41,7 +41,7 @@ func (f *FSM) Watch(q kv.Watch) (*Watcher, error) {
 func (t *txn) events() *watch.Revision {
 	re := &watch.Revision{Rev: t.rev, Events: make([]*kv.Event, 0, len(t.slots))}
 	for _, s := range t.slots {
-		value, previous := s.next.inline(), s.cur.inline()
+		value, previous := t.inMemory(s.next), t.inMemory(s.cur)
 		if !re.Reserve(len(s.key), len(value)+len(previous)) {
 			return nil
 		}
@@ -62,10 +62,20 @@ func (t *txn) events() *watch.Revision {
 	return re
 }
 
-// inline returns the value of r, nil if r is nil or its value is not in memory.
-func (r *record) inline() []byte {
-	if r == nil {
+// Events keep new values of up to freshBytes if their revision changes at most freshKeys keys. Otherwise each watcher reads
+// such a value from disk.
+const (
+	freshBytes = 8 << 10
+	freshKeys  = 32
+)
+
+// inMemory returns the value of r for an event, nil if r is nil or watchers must read its value from disk.
+func (t *txn) inMemory(r *record) []byte {
+	switch {
+	case r == nil:
 		return nil
+	case r.inPieces() && r.size <= freshBytes && len(t.slots) <= freshKeys:
+		return t.v.image.fresh[r.runs[0].piece(0)]
 	}
 	return r.value
 }

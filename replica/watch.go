@@ -54,7 +54,7 @@ func (s *Session) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
 		return nil, err
 	}
 	watcher.Admit(budget.From(ctx))
-	return &guardedWatcher{watcher, guard{session: s, allowed: allowed}}, nil
+	return &guardedWatcher{Watcher: watcher, guard: guard{session: s, allowed: allowed}}, nil
 }
 
 // guardedWatcher ends a watch when this node may no longer receive changes. Otherwise the client would wait for
@@ -62,6 +62,29 @@ func (s *Session) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
 type guardedWatcher struct {
 	*fsm.Watcher
 	guard
+	// wait ends with life and with the caller's context, whose channel is done. It serves many calls of Next, because
+	// making it costs more than an event does.
+	life, wait context.Context
+	done       <-chan struct{}
+	cancel     context.CancelCauseFunc
+}
+
+func (g *guardedWatcher) renew(ctx, life context.Context) {
+	if g.cancel != nil {
+		g.cancel(nil)
+	}
+	wait, cancel := context.WithCancelCause(ctx)
+	stop := context.AfterFunc(life, func() { cancel(context.Cause(life)) })
+	g.done, g.life, g.wait = ctx.Done(), life, wait
+	g.cancel = func(cause error) { stop(); cancel(cause) }
+}
+
+// Close implements kv.Watcher.
+func (g *guardedWatcher) Close() {
+	if g.cancel != nil {
+		g.cancel(nil)
+	}
+	g.Watcher.Close()
 }
 
 // Next implements kv.Watcher.
@@ -72,20 +95,19 @@ func (g *guardedWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 		if !g.holds() {
 			return kv.WatchBatch{}, g.denied
 		}
-		wctx, cancel := context.WithCancelCause(ctx)
-		stop := context.AfterFunc(life, func() { cancel(context.Cause(life)) })
+		if g.life != life || g.done != ctx.Done() || g.wait.Err() != nil {
+			g.renew(ctx, life)
+		}
 		end := func() bool { return false }
-		if until := g.session.until; !until.IsZero() {
+		if until, cancel := g.session.until, g.cancel; !until.IsZero() {
 			left := max(until.Sub(r.clock()), guardPeriod/10)
 			end = time.AfterFunc(left, func() { cancel(errAccessChanged) }).Stop
 		}
-		batch, err := g.Watcher.Next(wctx)
+		batch, err := g.Watcher.Next(g.wait)
 		end()
-		if err != nil && ctx.Err() == nil && wctx.Err() != nil {
-			err = context.Cause(wctx)
+		if err != nil && ctx.Err() == nil && g.wait.Err() != nil {
+			err = context.Cause(g.wait)
 		}
-		stop()
-		cancel(nil)
 		if !errors.Is(err, errAccessChanged) && g.holds() {
 			return batch, err
 		}

@@ -54,7 +54,7 @@ type watch struct {
 	from   kv.Revision // of its first event, at the earliest
 	cancel context.CancelFunc
 
-	// All events up to revision sent were sent. Both fields are guarded by watchSender.mu.
+	// All events up to revision sent have their place in the stream. Both fields are guarded by watchSender.mu.
 	sent  kv.Revision
 	ended bool
 }
@@ -223,8 +223,8 @@ func (st *watchStream) reject(reason string) {
 // cancel ends a watch at the client's request. As in etcd, an unknown id gets no response.
 func (st *watchStream) cancel(id int64) {
 	if w := st.find(id); w != nil {
-		st.remove(w, &pb.WatchResponse{Header: st.s.header(0), WatchId: id, Canceled: true})
 		w.cancel()
+		st.remove(w, &pb.WatchResponse{Header: st.s.header(0), WatchId: id, Canceled: true})
 	}
 }
 

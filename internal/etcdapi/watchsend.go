@@ -3,6 +3,7 @@ package etcdapi
 import (
 	"context"
 	"maps"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -33,8 +34,13 @@ type watchSender struct {
 	stream pb.Watch_WatchServer
 	fail   context.CancelCauseFunc // ends the stream
 
-	mu      sync.Mutex // held during each Send
+	mu      sync.Mutex
 	watches map[int64]*watch
+	// Responses are sent in the order of queue, by one of the goroutines that wait for them. queued and written count them.
+	queue           []*pb.WatchResponse
+	queued, written int
+	writing         bool
+	wrote           sync.Cond // signals the end of writing
 	// front is the newest revision that any response has named. While barrier is set, no event after it is sent.
 	front   kv.Revision
 	barrier bool
@@ -43,14 +49,47 @@ type watchSender struct {
 
 func newWatchSender(s *Server, stream pb.Watch_WatchServer, fail context.CancelCauseFunc) *watchSender {
 	o := &watchSender{s: s, stream: stream, fail: fail, watches: map[int64]*watch{}}
-	o.moved.L = &o.mu
+	o.moved.L, o.wrote.L = &o.mu, &o.mu
 	return o
 }
 
-func (o *watchSender) sendLocked(resp *pb.WatchResponse) {
-	if err := o.stream.Send(resp); err != nil {
-		o.fail(err)
+// queueLocked gives a response its place in the stream. The caller must then call flushLocked.
+func (o *watchSender) queueLocked(resp *pb.WatchResponse) {
+	o.queue = append(o.queue, resp)
+	o.queued++
+}
+
+// flushLocked blocks until the queued responses are sent, and releases the lock meanwhile. With gather it first lets the other
+// watches run that the same change has woken, so that their responses share network writes.
+func (o *watchSender) flushLocked(gather bool) {
+	for mine := o.queued; o.written < mine; {
+		if o.writing {
+			o.wrote.Wait()
+			continue
+		}
+		if o.writing = true; gather {
+			o.mu.Unlock()
+			runtime.Gosched()
+			o.mu.Lock()
+		}
+		queue := o.queue
+		o.queue = nil
+		o.mu.Unlock()
+		for _, resp := range queue {
+			if err := o.stream.Send(resp); err != nil {
+				o.fail(err)
+				break
+			}
+		}
+		o.mu.Lock()
+		o.written, o.writing = o.written+len(queue), false
+		o.wrote.Broadcast()
 	}
+}
+
+func (o *watchSender) sendLocked(resp *pb.WatchResponse) {
+	o.queueLocked(resp)
+	o.flushLocked(false)
 }
 
 // respond sends a response that concerns no open watch.
@@ -97,18 +136,22 @@ func (o *watchSender) deliver(w *watch, b kv.WatchBatch, mark bool) {
 		for n < len(events) && events[n].Revision <= o.front {
 			n++
 		}
-		o.sendEventsLocked(w, events[:n], o.front)
+		front := o.front
+		o.queueEventsLocked(w, events[:n], front)
 		events = events[n:]
-		o.moved.Wait()
+		if o.flushLocked(false); o.barrier && o.front == front {
+			o.moved.Wait()
+		}
 	}
-	o.sendEventsLocked(w, events, b.Revision)
+	o.queueEventsLocked(w, events, b.Revision)
 	if mark && len(b.Events) == 0 && !w.ended && w.reachedLocked(w.sent) {
-		o.sendLocked(&pb.WatchResponse{Header: o.s.header(w.sent), WatchId: w.id})
+		o.queueLocked(&pb.WatchResponse{Header: o.s.header(w.sent), WatchId: w.id})
 	}
+	o.flushLocked(len(o.watches) > 1)
 }
 
-// sendEventsLocked sends the remaining events of w up to revision upTo.
-func (o *watchSender) sendEventsLocked(w *watch, events []*kv.Event, upTo kv.Revision) {
+// queueEventsLocked queues the remaining events of w up to revision upTo.
+func (o *watchSender) queueEventsLocked(w *watch, events []*kv.Event, upTo kv.Revision) {
 	if w.ended {
 		return
 	}
@@ -124,7 +167,7 @@ func (o *watchSender) sendEventsLocked(w *watch, events []*kv.Event, upTo kv.Rev
 			resp.Events = append(resp.Events, eventOf(e, w.GetPrevKv()))
 		}
 		events = events[len(resp.Events):]
-		o.sendLocked(resp)
+		o.queueLocked(resp)
 	}
 }
 
@@ -186,6 +229,7 @@ func (o *watchSender) mark(ctx context.Context) bool {
 		defer o.mu.Unlock()
 		o.barrier = false
 		o.moved.Broadcast()
+		o.flushLocked(false)
 	}()
 	return o.poll(ctx, func() bool {
 		o.barrier = true
@@ -195,7 +239,7 @@ func (o *watchSender) mark(ctx context.Context) bool {
 			}
 		}
 		if len(o.watches) > 0 {
-			o.sendLocked(&pb.WatchResponse{Header: o.s.header(o.front), WatchId: noWatch})
+			o.queueLocked(&pb.WatchResponse{Header: o.s.header(o.front), WatchId: noWatch})
 		}
 		return true
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -108,13 +109,14 @@ func TestElectionServiceSharesElectionsWithClientv3(t *testing.T) {
 	const service = "/v3electionpb.Election/"
 	name, key := bytesField(1, "e"), bytesField(2, fmt.Sprintf("e/%x", lease))
 	leader := name + key + intField(3, 2) + intField(4, lease)
-	call := func(method, fields, want string) {
+	call := func(method, fields string, want ...string) {
 		t.Helper()
 		got, err := invoke(ctx, c, service+method, fields)
 		if err != nil {
 			got = status.Convert(err).Message()
 		}
-		if !strings.Contains(got, want) || want == "" && got != "" {
+		missing := func(part string) bool { return !strings.Contains(got, part) } // fields come in any order
+		if slices.ContainsFunc(want, missing) || len(want) == 0 && got != "" {
 			t.Fatalf("%s: %q, want %q", method, got, want)
 		}
 	}
@@ -134,13 +136,13 @@ func TestElectionServiceSharesElectionsWithClientv3(t *testing.T) {
 	}
 
 	call("Leader", name, "election: no leader")
-	call("Campaign", name+intField(2, lease)+bytesField(3, "first"), bytesField(2, leader))
+	call("Campaign", name+intField(2, lease)+bytesField(3, "first"), name, key, intField(3, 2), intField(4, lease))
 	observe("first")
-	call("Proclaim", bytesField(1, leader)+bytesField(2, "second"), "")
+	call("Proclaim", bytesField(1, leader)+bytesField(2, "second"))
 	observe("second")
 	call("Proclaim", "", "must be provided")
 	call("Proclaim", bytesField(1, name+key+intField(3, 2)), "election: not leader")
-	call("Resign", bytesField(1, name+key), "")
+	call("Resign", bytesField(1, name+key))
 	call("Leader", name, "second")
 
 	rival := concurrency.NewElection(newSession(t, c), "e")
@@ -149,7 +151,7 @@ func TestElectionServiceSharesElectionsWithClientv3(t *testing.T) {
 	}
 	won := make(chan error, 1)
 	go func() { won <- rival.Campaign(ctx, "third") }()
-	call("Resign", bytesField(1, leader), "")
+	call("Resign", bytesField(1, leader))
 	if err := <-won; err != nil {
 		t.Fatal(err)
 	}

@@ -126,6 +126,7 @@ func (d *devRun) endpoints(nodes int) []string {
 	for range nodes {
 		urls = append(urls, d.until(`^  node\d  (http://\S+)`)[1])
 	}
+	d.until(`^Clients of etcd connect to 127.0.0.1:\d+`)
 	d.until("Ctrl-C stops all of it")
 	return urls
 }

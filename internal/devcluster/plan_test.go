@@ -2,6 +2,7 @@ package devcluster
 
 import (
 	"errors"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -62,5 +63,17 @@ func TestPlanAvoidsEphemeralPorts(t *testing.T) {
 				t.Errorf("%s has the address %s", n.ID, addr)
 			}
 		}
+	}
+}
+
+func TestNodeRunsWithoutAnEtcdPortThatIsInUse(t *testing.T) {
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	plan, err := makePlan(t.TempDir(), Options{Nodes: 1, EtcdBase: int(netip.MustParseAddrPort(l.Addr().String()).Port())})
+	if err != nil || plan.Nodes[0].etcd != "" {
+		t.Errorf("%+v, %v", plan, err)
 	}
 }

@@ -55,7 +55,7 @@ func Translate(args, environ []string) (*Plan, error) {
 	}
 	name := cmp.Or(v["name"], "default")
 	p.Defaults = map[string]string{
-		"id": name, "data-dir": name + ".etcd", "tls-min-version": "1.2",
+		"id": "default", "data-dir": name + ".etcd", "tls-min-version": "1.2",
 		"max-key-bytes": strconv.Itoa(kv.MaxKeyBytesBound), "history-retention": kv.FormatDuration(kv.HistoryRetentionBound),
 	}
 	for flag, setting := range map[string]string{

@@ -1,0 +1,136 @@
+//go:build unix
+
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/long"
+)
+
+func freeURLs(t *testing.T, scheme string, n int) (urls []string) {
+	t.Helper()
+	ports, err := blackbox.FreePorts(n)
+	must(t, err)
+	t.Cleanup(func() { blackbox.ReleasePorts(ports) })
+	for _, p := range ports {
+		urls = append(urls, fmt.Sprintf("%s://localhost:%d", scheme, p))
+	}
+	return urls
+}
+
+// startStandIn starts this program under the name etcd. ready waits for its message to systemd, and stop returns its log.
+func startStandIn(t *testing.T, line string) (ready func(), stop func() string) {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "") // the path of a socket must be short
+	must(t, err)
+	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	systemd, err := net.ListenPacket("unixgram", filepath.Join(dir, "s"))
+	must(t, err)
+	t.Cleanup(func() { _ = systemd.Close() })
+	var log bytes.Buffer
+	cmd := program(t, strings.Fields(line)...)
+	cmd.Args[0], cmd.Stderr = "/usr/bin/etcd", &log
+	cmd.Env = append(cmd.Env, "NOTIFY_SOCKET="+systemd.LocalAddr().String())
+	must(t, cmd.Start())
+	stop = func() string {
+		if cmd.ProcessState == nil {
+			_ = cmd.Process.Signal(syscall.SIGTERM) // Wait reports an early end
+			if err := cmd.Wait(); err != nil || t.Failed() {
+				t.Errorf("%v\n%s", err, &log)
+			}
+		}
+		return log.String()
+	}
+	t.Cleanup(func() { stop() })
+	return func() {
+		t.Helper()
+		must(t, systemd.SetDeadline(time.Now().Add(time.Minute)))
+		msg := make([]byte, 16)
+		if n, _, err := systemd.ReadFrom(msg); string(msg[:n]) != "READY=1" {
+			t.Fatalf("systemd got %q, %v", msg[:n], err)
+		}
+	}, stop
+}
+
+func TestStandInServesEachClientURL(t *testing.T) {
+	t.Parallel()
+	urls := freeURLs(t, "http", 3)
+	ready, stop := startStandIn(t, fmt.Sprintf("-data-dir %s --listen-client-urls %s,%s --listen-peer-urls %s --snapshot-count 5", t.TempDir(), urls[0], urls[1], urls[2]))
+	ready()
+	key := strings.Repeat("k", 20000)
+	sett(t, "", nil, "put", key, "v", "--endpoints", urls[0])
+	if r := sett(t, "", nil, "get", key, "--endpoints", urls[1]); r.out != "v" {
+		t.Errorf("%+v", r)
+	}
+	log := stop()
+	for _, line := range []string{"ready to serve client requests", "--snapshot-count is ignored"} {
+		if strings.Count(log, line) != 1 {
+			t.Errorf("want %q once in\n%s", line, log)
+		}
+	}
+}
+
+func TestStandInRefusals(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	must(t, os.Mkdir(filepath.Join(dir, "member"), 0o700))
+	urls := freeURLs(t, "http", 2)
+	for flag, want := range map[string]string{"--name=a": "sett import --from-etcd-snapshot", "--name=a/b": "for id (from --name)", "--auto-tls": "not supported"} {
+		if r := sett(t, "", nil, "etcd", "--data-dir", dir, "--listen-client-urls", urls[0], "--listen-peer-urls", urls[1], flag); r.code == 0 || !strings.Contains(r.stderr, want) {
+			t.Errorf("%s: %+v", flag, r)
+		}
+	}
+	if r := sett(t, "", nil, "etcd", "--version"); !strings.HasPrefix(r.out, "etcd Version: 3.") {
+		t.Errorf("%+v", r)
+	}
+}
+
+// Two nodes with peer certificates form a cluster, a third joins it, and one restarts. Nodes whose certificates have another
+// authority, or that have none, get neither into Raft nor into gossip.
+func TestStandInClusterWithPeerCertificates(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	dir, clients, peers := t.TempDir(), freeURLs(t, "http", 5), freeURLs(t, "https", 5)
+	for _, name := range []string{"ours", "theirs"} {
+		must(t, makeCertificates(filepath.Join(dir, name), []string{"localhost"}))
+	}
+	line := func(i int, certs, state string) string {
+		s := fmt.Sprintf("--name n%d --data-dir %s/%[1]d --listen-client-urls %[3]s --listen-peer-urls %s --initial-cluster-state %s --initial-cluster n0=%s,n1=%s,n%[1]d=%[4]s",
+			i, dir, clients[i], peers[i], state, peers[0], peers[1])
+		if certs == "" {
+			return strings.ReplaceAll(s, "https:", "http:")
+		}
+		return s + fmt.Sprintf(" --peer-trusted-ca-file %s/ours/ca.pem --peer-cert-file %[1]s/%s/server.pem --peer-key-file %[1]s/%[2]s/server-key.pem"+
+			" --peer-client-cert-file %[1]s/%[2]s/client.pem --peer-client-key-file %[1]s/%[2]s/client-key.pem", dir, certs)
+	}
+	ready0, stop0 := startStandIn(t, line(0, "ours", "new"))
+	ready1, stop1 := startStandIn(t, line(1, "ours", "new"))
+	startStandIn(t, line(3, "theirs", "existing"))
+	startStandIn(t, line(4, "", "existing"))
+	ready0()
+	ready1()
+	sett(t, "", nil, "put", "k", "v", "--endpoints", clients[0])
+	ready2, _ := startStandIn(t, line(2, "ours", "existing"))
+	ready2()
+	stop1()
+	ready1, _ = startStandIn(t, line(1, "ours", "new"))
+	ready1()
+	for _, url := range clients[:3] {
+		if r := sett(t, "", nil, "get", "k", "--endpoints", url); r.out != "v" {
+			t.Errorf("%s: %+v", url, r)
+		}
+	}
+	if log := stop0(); !strings.Contains(log, `"node":"n2"`) || strings.Contains(log, `"n3"`) || strings.Contains(log, `"n4"`) {
+		t.Errorf("want n2, and neither n3 nor n4, in\n%s", log)
+	}
+}

@@ -70,7 +70,7 @@ func checkCommandLine(root *cobra.Command, args []string) string {
 	for _, arg := range rest {
 		name, isFlag := strings.CutPrefix(arg, "--")
 		name, _, _ = strings.Cut(name, "=")
-		if isFlag && name != "" && cmd.Flags().Lookup(name) == nil {
+		if isFlag && name != "" && !cmd.DisableFlagParsing && cmd.Flags().Lookup(name) == nil {
 			return "no flag --" + name
 		}
 	}

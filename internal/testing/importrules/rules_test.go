@@ -100,7 +100,7 @@ var ours = map[string][]string{
 // oursInTests lists the packages that only the test files of a package may import.
 var oursInTests = map[string][]string{
 	"client":                       {"internal/testing/faultnet"},
-	"cmd/sett":                     {"internal/testing/faultnet", "internal/testing/crash"},
+	"cmd/sett":                     {"internal/testing/blackbox", "internal/testing/faultnet", "internal/testing/crash"},
 	everywhere:                     {"internal/testing/long", "internal/testing/nocloud"},
 	"internal/locks":               {"replica", "internal/sleep", "internal/testing/testnode"},
 	"internal/gate":                {"config", "httpapi", "node", "internal/sleep", "internal/testing/testnode"},

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sort"
@@ -95,7 +96,7 @@ func (l *Listing) countUpTo(ctx context.Context, next mark) (n uint64, added mar
 			continue
 		}
 		added = append(added, mark{key: s.entry.Item.Key, keys: n}) // until the end of the scan: the keys before it
-		if size += added[len(added)-1:].bytes(); size > rangeMarkBytes {
+		if size += added[len(added)-1:].bytes(); size > cmp.Or(l.f.counts.rangeBytes, rangeMarkBytes) {
 			stride *= 2
 			added = slices.DeleteFunc(added, func(m mark) bool { return m.keys%stride != 0 })
 			size = added.bytes()
@@ -139,6 +140,8 @@ type countedRange struct {
 
 // counts caches the marks of the ranges that were counted last. It is safe for concurrent use.
 type counts struct {
+	rangeBytes int // replaces rangeMarkBytes in tests
+
 	mu     sync.Mutex
 	ranges []countedRange // the most recently used one is last
 	bytes  int

@@ -92,6 +92,14 @@ func TestCountOfAPageScansOnlyToTheNextMark(t *testing.T) {
 func TestMarksAreBounded(t *testing.T) {
 	t.Parallel()
 	m, long := newMachine(t), strings.Repeat("k", kv.MaxKeyBytesBound)
+	m.counts.rangeBytes = 3 * marks{{key: "k0000"}}.bytes()
+	rev := m.putNumbered("k%04d", 2000)
+	for _, start := range []string{"k", "k0600", "k1537"} {
+		m.count(kv.Range{Start: start}, rev)
+	}
+	if got := fmt.Sprint(m.counts.ranges[0].marks); got != "[{k0512 1488} {k1024 976} {k1536 464}]" {
+		t.Errorf("the marks are %s", got)
+	}
 	for i := range 2 * maxCountedRanges {
 		m.counts.put(countID{rev: kv.Revision(i)}, marks{{key: "k"}})
 	}

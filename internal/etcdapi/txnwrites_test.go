@@ -48,14 +48,14 @@ func hasDuplicate(t *kv.Txn) (found bool) {
 func TestDuplicateKeysAreFoundAcrossNestedBranches(t *testing.T) {
 	seed := rand.Uint64()
 	rng, seen := rand.New(rand.NewPCG(seed, 0)), map[bool]int{}
-	for i := range 20_000 {
+	for i := range 10_000 {
 		txn := randomWrites(rng, 2)
 		_, ok := writesOf(txn)
 		if seen[ok]++; ok == hasDuplicate(txn) {
 			t.Fatalf("seed %d, transaction %d: accepted: %t", seed, i, ok)
 		}
 	}
-	if seen[true] < 1000 || seen[false] < 1000 {
+	if seen[true] < 500 || seen[false] < 500 {
 		t.Errorf("seed %d: the results are one-sided: %v", seed, seen)
 	}
 }

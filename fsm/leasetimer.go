@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,6 +40,8 @@ type leaseTimer struct {
 	leases map[kv.LeaseID]*timedLease
 	loaded kv.LeaseID // leases has all ids up to this one, in the order of their spelling
 	next   uint64     // no lease ends before this time
+	// overdue has the rest of the last sweep. It is sorted, so that a command reads few blocks of the store.
+	overdue []kv.LeaseID
 }
 
 // timedLease is a lease in the timer.
@@ -63,6 +66,7 @@ func (f *FSM) TimeLeases(term uint64) {
 
 func (t *leaseTimer) restart(set dataset) {
 	t.set, t.start, t.leases, t.loaded, t.next = set, t.now(), map[kv.LeaseID]*timedLease{}, 0, never
+	t.overdue = nil
 }
 
 // use restarts the timer if a restore has replaced its data set.
@@ -177,21 +181,36 @@ func (t *leaseTimer) due() (x leaseExpiry, withKeys []kv.LeaseID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	x.term = t.term
-	now, next, keys := t.now(), uint64(never), uint64(0)
-	for id, e := range t.leases {
-		if next = min(next, e.ends); e.ends >= now || keys > 0 && keys+e.keys > expireLeaseKeys {
+	now, keys := t.now(), uint64(0)
+	if len(t.overdue) == 0 {
+		t.sweep(now)
+	}
+	for ; len(t.overdue) > 0 && len(x.leases) < expireLeases; t.overdue = t.overdue[1:] {
+		id := t.overdue[0]
+		e := t.leases[id]
+		if e == nil || e.ends >= now {
 			continue
+		}
+		if keys > 0 && keys+e.keys > expireLeaseKeys {
+			break
 		}
 		e.ending, keys = true, keys+e.keys
 		if x.leases = append(x.leases, dueLease{id, e.since}); e.keys > 0 {
 			withKeys = append(withKeys, id)
 		}
-		if len(x.leases) == expireLeases || keys >= expireLeaseKeys {
-			return x, withKeys
+	}
+	return x, withKeys
+}
+
+// sweep finds the leases that are overdue, and the earliest end.
+func (t *leaseTimer) sweep(now uint64) {
+	t.overdue, t.next = nil, never
+	for id, e := range t.leases {
+		if t.next = min(t.next, e.ends); e.ends < now {
+			t.overdue = append(t.overdue, id)
 		}
 	}
-	t.next = next
-	return x, withKeys
+	slices.Sort(t.overdue)
 }
 
 // LeaseQuestion asks the leader about a lease, or to renew it.

@@ -89,6 +89,9 @@ func (f *file) open(ctx context.Context, s *Source) error {
 	if f.tx.Size() > size {
 		return corrupt("it has %d of %d bytes", size, f.tx.Size())
 	}
+	if err := f.checkPages(); err != nil {
+		return err
+	}
 	meta := f.tx.Bucket([]byte("meta"))
 	if f.changes = f.tx.Bucket([]byte("key")); f.changes == nil || meta == nil {
 		return errors.New(`it is a bbolt database, but not one of etcd 3: it lacks the bucket "key" or "meta"`)
@@ -105,6 +108,27 @@ func (f *file) open(ctx context.Context, s *Source) error {
 	}
 	err = f.sortKeys(ctx)
 	s.header.Revision = f.rev
+	return err
+}
+
+// checkPages checks the tree of the buckets, and then those of the buckets that are read.
+func (f *file) checkPages() error {
+	in, err := os.Open(f.path)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	p := pages{in: in, bytes: int64(f.db.Info().PageSize)}
+	p.left = f.tx.Size() / p.bytes
+	err = p.checkTree(uint64(f.tx.Cursor().Bucket().Root()), 0)
+	for _, name := range []string{"key", "lease", "meta"} {
+		if err != nil {
+			return err
+		}
+		if b := f.tx.Bucket([]byte(name)); b != nil {
+			err = p.checkTree(uint64(b.Root()), 0)
+		}
+	}
 	return err
 }
 

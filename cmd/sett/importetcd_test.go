@@ -1,0 +1,71 @@
+package main
+
+import (
+	"encoding/binary"
+	"errors"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// etcdFile writes a member's db file with the lease 7 and one key of that lease, and returns its path.
+func etcdFile(t *testing.T, key string, rev int64) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "db")
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	change, err := proto.Marshal(&mvccpb.KeyValue{Key: []byte(key), Value: []byte("v"), CreateRevision: 2, ModRevision: rev, Version: 3, Lease: 7})
+	if err := errors.Join(err, db.Update(func(tx *bbolt.Tx) error {
+		for name, entry := range map[string][2][]byte{
+			"key":   {append(binary.BigEndian.AppendUint64(nil, uint64(rev)), "_\x00\x00\x00\x00\x00\x00\x00\x00"...), change},
+			"lease": {binary.BigEndian.AppendUint64(nil, 7), {8, 7, 16, 0x90, 0x1c}}, // 3600 s
+			"meta":  {[]byte("consistent_index"), make([]byte, 8)},
+		} {
+			b, err := tx.CreateBucket([]byte(name))
+			if err != nil {
+				return err
+			}
+			if err := b.Put(entry[0], entry[1]); err != nil {
+				return err
+			}
+		}
+		return nil
+	}), db.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestImportFromEtcdSnapshot(t *testing.T) {
+	t.Parallel()
+	from := func(key string, rev int64) string { return "import --from-etcd-snapshot " + etcdFile(t, key, rev) }
+	first, saved := from("/a", 40), filepath.Join(t.TempDir(), "backup")
+	runWriteSteps(t, []writeStep{
+		{line: first, out: "imported 1 keys and 1 leases at revision 40"},
+		{line: "export", out: `"create_revision":2,"mod_revision":40,"version":3`},
+		{line: "lease renew 7"},
+		{line: "snapshot save " + saved, out: "revision 40"},
+		{line: "snapshot inspect " + saved, out: "leased     1\n"},
+		{line: "put b v -o json", out: `"revision":41`},
+		{line: from("/c", 90), code: exitOther, stderr: "has 2 keys, which the import would delete"},
+		{line: first + " --replace", code: exitOther, stderr: "revision 40, but this cluster has reached revision 41"},
+		{line: "restore --keep-revisions " + saved, code: exitOther, stderr: "revision 40, but this cluster has reached revision 41"},
+		{line: from(strings.Repeat("k", 5000), 90) + " --replace", code: exitOther, stderr: "sett settings set max-key-bytes 5000; nothing was imported"},
+		{line: from("/c", 90) + " --replace", out: "at revision 90"},
+		{line: "get b", code: exitNotFound, stderr: "no such key at revision 90"},
+		{line: "restore " + saved, out: "restored 1 keys at revision 91"},
+		{line: "lease renew 7", code: exitNotFound, stderr: "restored from a backup"},
+
+		{line: first + " --from-etcd 127.0.0.1:1", code: exitUsage, stderr: "not both"},
+		{line: first + " FILE", code: exitUsage, stderr: "take no FILE"},
+		{line: first + " --etcd-user root", code: exitUsage, stderr: "need --from-etcd"},
+		{line: "import --replace FILE", code: exitUsage, stderr: "--replace needs"},
+		{line: "restore --keep-revisions --prefix a " + saved, code: exitUsage, stderr: "--prefix"},
+	})
+}

@@ -1,0 +1,181 @@
+package etcdimport
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+)
+
+const fakeRevision = 500
+
+// fakeEtcd serves fixed keys at fakeRevision.
+type fakeEtcd struct {
+	pb.UnimplementedKVServer
+	pb.UnimplementedLeaseServer
+	pb.UnimplementedAuthServer
+	items  []*mvccpb.KeyValue
+	leases map[int64]int64
+	// before may reject a request. It runs with mu held.
+	before func(ctx context.Context, request any) error
+
+	mu     sync.Mutex
+	writes int64 // after fakeRevision
+	logins int
+}
+
+func (f *fakeEtcd) serve(t *testing.T) string {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	s := grpc.NewServer(grpc.UnaryInterceptor(func(ctx context.Context, r any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if f.before != nil {
+			if err := f.before(ctx, r); err != nil {
+				return nil, err
+			}
+		}
+		return handle(ctx, r)
+	}))
+	pb.RegisterKVServer(s, f)
+	pb.RegisterLeaseServer(s, f)
+	pb.RegisterAuthServer(s, f)
+	go s.Serve(l)
+	t.Cleanup(s.Stop)
+	return l.Addr().String()
+}
+
+func (f *fakeEtcd) Range(_ context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+	res := &pb.RangeResponse{Header: &pb.ResponseHeader{Revision: fakeRevision + f.writes}}
+	if r.CountOnly {
+		return res, nil
+	}
+	if r.Revision != fakeRevision || r.Limit == 0 {
+		return nil, status.Errorf(codes.Internal, "a page of %d keys at revision %d", r.Limit, r.Revision)
+	}
+	rest := slices.DeleteFunc(slices.Clone(f.items), func(it *mvccpb.KeyValue) bool { return string(it.Key) < string(r.Key) })
+	res.Kvs, res.More = rest[:min(len(rest), int(r.Limit))], len(rest) > int(r.Limit)
+	return res, nil
+}
+
+func (f *fakeEtcd) LeaseLeases(context.Context, *pb.LeaseLeasesRequest) (*pb.LeaseLeasesResponse, error) {
+	res := &pb.LeaseLeasesResponse{}
+	for id := range f.leases {
+		res.Leases = append(res.Leases, &pb.LeaseStatus{ID: id})
+	}
+	return res, nil
+}
+
+func (f *fakeEtcd) LeaseTimeToLive(_ context.Context, r *pb.LeaseTimeToLiveRequest) (*pb.LeaseTimeToLiveResponse, error) {
+	return &pb.LeaseTimeToLiveResponse{GrantedTTL: f.leases[r.ID], TTL: f.leases[r.ID] - 1}, nil
+}
+
+func (f *fakeEtcd) Authenticate(_ context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
+	if r.Name != "root" || r.Password != "secret" {
+		return nil, rpctypes.ErrGRPCAuthFailed
+	}
+	f.logins++
+	return &pb.AuthenticateResponse{Token: fmt.Sprint("token", f.logins)}, nil
+}
+
+func dial(t *testing.T, cfg Config, endpoints ...string) (*Source, error) {
+	t.Helper()
+	cfg.Endpoints, cfg.Timeout = endpoints, time.Minute
+	return Dial(t.Context(), cfg, limits)
+}
+
+func TestPagesSurviveBigResponsesAndAFailedMember(t *testing.T) {
+	t.Parallel()
+	var items []*mvccpb.KeyValue
+	var want []string
+	for i := range 200 {
+		key := fmt.Sprintf("%03d%s", i/2, strings.Repeat("\x00", i%2)) // nothing lies between the keys of a pair
+		items, want = append(items, item(key, "v", 2, 3, 2)), append(want, fmt.Sprintf("%q=v 2 3 v2", key))
+	}
+	failing := &fakeEtcd{items: items, before: func(_ context.Context, r any) error {
+		if page, ok := r.(*pb.RangeRequest); ok && string(page.Key) > "03" {
+			return rpctypes.ErrGRPCNoLeader
+		}
+		return nil
+	}}
+	small := &fakeEtcd{items: items, writes: 3, before: func(_ context.Context, r any) error {
+		if page, ok := r.(*pb.RangeRequest); ok && page.Limit > 5 {
+			return status.Error(codes.ResourceExhausted, "message larger than max")
+		}
+		return nil
+	}}
+	s, err := dial(t, Config{}, failing.serve(t), "HTTP://"+small.serve(t)+"/")
+	wantEntries(t, s, err, append(want, "revision 500")...)
+}
+
+func TestLeasesAndLaterWrites(t *testing.T) {
+	t.Parallel()
+	// Without a later write, etcd has lost the lease 9 and keeps its key. With one, the lease may have ended.
+	for writes, unknown := range []string{`"b"= 3 3 v1`, `"b"= 3 3 v1 lease 9 1s`} {
+		f := &fakeEtcd{items: []*mvccpb.KeyValue{leased("a", 2, -7), leased("b", 3, 9)}, leases: map[int64]int64{-7: 60, 8: 3600}}
+		s, err := dial(t, Config{}, f.serve(t))
+		must(t, err)
+		f.mu.Lock()
+		f.writes = int64(writes)
+		f.mu.Unlock()
+		if rev, err := s.Newest(); err != nil || int(rev) != fakeRevision+writes {
+			t.Errorf("the newest revision after %d writes is %d: %v", writes, rev, err)
+		}
+		wantEntries(t, s, nil, `"a"= 2 2 v1 lease -7 1m0s`, unknown, `""= 0 0 v0 lease 8 1h0m0s`, "revision 500")
+	}
+}
+
+func TestLoginIsRepeatedWhenItsTokenExpires(t *testing.T) {
+	t.Parallel()
+	f := &fakeEtcd{items: []*mvccpb.KeyValue{item("a", "1", 2, 2, 1)}, before: func(ctx context.Context, r any) error {
+		_, login := r.(*pb.AuthenticateRequest)
+		page, _ := r.(*pb.RangeRequest)
+		switch token := metadata.ValueFromIncomingContext(ctx, "token"); {
+		case login:
+		case len(token) == 0:
+			return rpctypes.ErrGRPCUserEmpty
+		case token[0] == "token1" && page.GetLimit() > 0:
+			return rpctypes.ErrGRPCInvalidAuthToken
+		}
+		return nil
+	}}
+	addr := f.serve(t)
+	s, err := dial(t, Config{User: "root", Password: "secret"}, addr)
+	wantEntries(t, s, err, `"a"=1 2 2 v1`, "revision 500")
+	s, err = dial(t, Config{User: "root", Password: "wrong"}, addr)
+	wantError(t, s, err, "authentication failed")
+	s, err = dial(t, Config{}, addr)
+	wantError(t, s, err, "--etcd-user")
+}
+
+func TestLiveErrorsNameTheCause(t *testing.T) {
+	t.Parallel()
+	addr := (&fakeEtcd{before: func(_ context.Context, r any) error {
+		if page, ok := r.(*pb.RangeRequest); ok && page.Revision != 0 {
+			return rpctypes.ErrGRPCCompacted
+		}
+		return nil
+	}}).serve(t)
+	for endpoint, want := range map[string]string{
+		addr:                     "compacted etcd during the import",
+		"https://" + addr:        "check the address, http:// or https://",
+		"ftp://" + addr:          "must be HOST:PORT",
+		"http://" + addr + "/v3": "must be HOST:PORT",
+	} {
+		s, err := dial(t, Config{}, endpoint)
+		wantError(t, s, err, want)
+	}
+}

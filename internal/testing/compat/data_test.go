@@ -54,6 +54,7 @@ type item struct {
 	ValueBase64    string `json:"value_base64"`
 	ContentType    string `json:"content_type"`
 	ExpiresAt      string `json:"expires_at"`
+	Lease          string `json:"lease"`
 	CreateRevision uint64 `json:"create_revision"`
 	ModRevision    uint64 `json:"mod_revision"`
 	Version        uint64 `json:"version"`

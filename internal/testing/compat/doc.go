@@ -3,7 +3,9 @@
 //
 //   - Everything that a program could use at commit de6367c still exists: the exported Go API, commands, flags, settings,
 //     exit codes, routes, fields and metrics.
-//   - A cluster of that commit is upgraded node by node under load, and its backups can be restored.
+//   - A cluster of that commit is upgraded node by node under load, and its backups can be restored. Leases and nested
+//     transactions are rejected until the last node is upgraded.
+//   - The data directory and the backups of feature level 2 in testdata open.
 //   - sett node upgrade converts a data directory of commit 7fe84ff.
 //
 // The tests need git, tar and a clone with the whole history. SETT_COMPAT_BINARY names a binary that they use instead of

@@ -123,7 +123,7 @@ func (c *cluster) lead(m *member) {
 }
 
 // The nodes of the baseline are replaced one by one under load. Each version leads the other, and sends it a snapshot. The
-// commands are those of the baseline throughout.
+// commands are those of the baseline throughout. Feature level 2 begins with the last node.
 func TestRollingUpgrade(t *testing.T) {
 	needCompat(t)
 	old, this := pathOf(t, baselineVersion.binary), pathOf(t, thisVersion.binary)
@@ -153,7 +153,8 @@ func TestRollingUpgrade(t *testing.T) {
 	c.sett("put", "brief", "v", "--ttl", "5s")
 	c.restartBehind(n1, this, args)
 	c.check(n1, s)
-	c.lead(n1)
+	c.refusesLevel2(n1, n3, n3)
+	c.refusesLevel2(n1, n1, n3)
 	c.restartBehind(n2, old, args)
 	// The old followers must apply the new leader's commands of every kind.
 	c.sett("policy", "put", "mixed", "--allow", "=read")
@@ -169,6 +170,14 @@ func TestRollingUpgrade(t *testing.T) {
 		c.start(this, []*member{m}, args...)
 		must(t, blackbox.AwaitAcked(c.ctx, ledger, ledger.Counts().Acked+20))
 		c.check(m, s)
+		if m == n2 {
+			c.refusesLevel2(n2, n1, n3)
+		}
+	}
+	for _, m := range c.members {
+		for path, body := range level2Requests {
+			c.mustPost(m, path, body)
+		}
 	}
 	stopLoad()
 	must(t, blackbox.Await(c.ctx, "a key to expire", func(context.Context) error {

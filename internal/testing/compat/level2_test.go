@@ -1,0 +1,138 @@
+package compat
+
+import (
+	"archive/zip"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/settkv/sett/internal/testing/blackbox"
+)
+
+// level2Golden holds a data directory of feature level 2, a chain of backups with the same keys, and an export of these. Every
+// later version must open it, so it must never be written again.
+const level2Golden = "testdata/level2.zip"
+
+var createLevel2 = flag.Bool("create-level2", false, "write "+level2Golden+" if it is missing")
+
+// level2Requests are the bodies of POST requests that need feature level 2, by their paths.
+var level2Requests = map[string]string{
+	"/v1/leases": `{"ttl":"1h"}`,
+	"/v1/txn":    `{"then":[{"txn":{"then":[{"put":{"key":"nested","value":"v"}}]}}]}`,
+}
+
+func (c *cluster) post(m *member, path, body string) response {
+	c.t.Helper()
+	return c.request(http.MethodPost, m.url+path, body, "Content-Type", "application/json")
+}
+
+// mustPost sends a request that must succeed. A node waits for the feature level by itself.
+func (c *cluster) mustPost(m *member, path, body string) {
+	c.t.Helper()
+	if r := c.post(m, path+"?timeout=60s", body); r.status/100 != 2 {
+		c.t.Fatalf("POST %s %s at %s: %+v", path, body, m.id, r)
+	}
+}
+
+// refusesLevel2 checks that the node m rejects new requests while leader leads, and names the member old as the cause.
+func (c *cluster) refusesLevel2(m, leader, old *member) {
+	c.t.Helper()
+	c.lead(leader)
+	for path, body := range level2Requests {
+		must(c.t, blackbox.Await(c.ctx, m.id+" to reject "+path, func(context.Context) error {
+			r := c.post(m, path+"?timeout=300ms", body)
+			if r.status/100 == 2 {
+				c.t.Fatalf("%s has accepted POST %s although %s is old: %+v", m.id, path, old.id, r)
+			}
+			if !strings.Contains(r.body, "needs feature level 2") || !strings.Contains(r.body, old.id+" runs "+baseline) {
+				return fmt.Errorf("%+v", r) // a stall can end the timeout earlier
+			}
+			return nil
+		}))
+	}
+	// A node that had received a command that it does not know would stop before this write.
+	c.sett("put", "after refusal", "v")
+	if got := c.sett("get", "after refusal", "--endpoints", old.url); got != "v" {
+		c.t.Errorf("%s returned %q", old.id, got)
+	}
+}
+
+// writeLevel2Golden writes level2Golden with this version.
+func writeLevel2Golden(t *testing.T, this string) {
+	t.Helper()
+	c := newCluster(t, this, 1)
+	m := c.members[0]
+	c.start(this, c.members, "--bootstrap-expect", "1")
+	c.putKeys()
+	for _, grant := range []string{`"id":"1","ttl":"5m"`, `"id":"2","ttl":"800000h"`, `"id":"3","ttl":"5m"`, `"id":"4","ttl":"5m"`} {
+		c.mustPost(m, "/v1/leases", "{"+grant+"}")
+	}
+	attach := func(key, lease, value string) {
+		c.mustPost(m, "/v1/txn", fmt.Sprintf(`{"then":[{"txn":{"then":[{"put":{"key":"data/leased/%s","value":%q,"lease":%q}}]}}]}`, key, value, lease))
+	}
+	attach("short", "1", "v")
+	attach("moved", "1", "v")
+	attach("revoked", "3", "v")
+	dir := t.TempDir()
+	c.sett("snapshot", "save", filepath.Join(dir, "full.backup"))
+	attach("moved", "2", strings.Repeat("in pieces ", 100))
+	c.request(http.MethodDelete, m.url+"/v1/leases/3?timeout=60s", "")
+	c.sett("snapshot", "save", filepath.Join(dir, "changes.backup"), "--since", filepath.Join(dir, "full.backup"))
+	items, err := json.Marshal(c.export(m))
+	must(t, err)
+	c.stop(m)
+	must(t, errors.Join(os.WriteFile(filepath.Join(dir, "items.json"), items, 0o600), os.Rename(m.dir, filepath.Join(dir, "data"))))
+	must(t, os.MkdirAll(filepath.Dir(level2Golden), 0o755))
+	f, err := os.OpenFile(level2Golden, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	must(t, err)
+	w := zip.NewWriter(f)
+	must(t, errors.Join(w.AddFS(os.DirFS(dir)), w.Close(), f.Close()))
+}
+
+func TestDataOfLevel2Opens(t *testing.T) {
+	needCompat(t)
+	t.Parallel()
+	this := pathOf(t, thisVersion.binary)
+	if *createLevel2 {
+		writeLevel2Golden(t, this)
+	}
+	archive, err := zip.OpenReader(level2Golden)
+	must(t, err)
+	dir := t.TempDir()
+	must(t, errors.Join(os.CopyFS(dir, archive), archive.Close()))
+	text, err := os.ReadFile(filepath.Join(dir, "items.json"))
+	must(t, err)
+	var items []item
+	must(t, json.Unmarshal(text, &items))
+
+	for _, source := range []string{"directory", "backups"} {
+		c := newCluster(t, this, 1)
+		m := c.members[0]
+		if source == "directory" {
+			must(t, os.Rename(filepath.Join(dir, "data"), m.dir))
+		}
+		c.start(this, c.members, "--bootstrap-expect", "1")
+		if source == "backups" {
+			c.sett("snapshot", "restore", "--keep-revisions", filepath.Join(dir, "full.backup"), filepath.Join(dir, "changes.backup"))
+		} else {
+			c.mustPost(m, "/v1/leases/4/renew", "") // it has no keys
+		}
+		c.sameItems(source, c.export(m), items)
+		for id, ttl := range map[string]string{"1": `"5m0s"`, "2": `"800000h0m0s"`} {
+			if r := c.post(m, "/v1/leases/"+id+"/renew?timeout=60s", ""); r.status != http.StatusOK || !strings.Contains(r.body, ttl) {
+				t.Errorf("%s: renew the lease %s: %+v, want the ttl %s", source, id, r, ttl)
+			}
+		}
+		c.request(http.MethodDelete, m.url+"/v1/leases/1?timeout=60s", "")
+		c.sameItems(source+" without the lease 1", c.export(m), slices.DeleteFunc(slices.Clone(items), func(it item) bool { return it.Key == "data/leased/short" }))
+		c.sett("snapshot", "save", filepath.Join(dir, source+".backup")) // this compares the keys with the digest
+	}
+}

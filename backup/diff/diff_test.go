@@ -99,3 +99,38 @@ func TestChangesUndoTheDifferences(t *testing.T) {
 		}
 	}
 }
+
+// A key that comes back without its lease must still end, or it would hold a lock forever.
+func TestLeasedKeysComeBackWithAnExpiry(t *testing.T) {
+	list := []kv.BackupEntry{
+		{Item: kv.Item{Key: "detached", Lease: 7}, LeaseTTL: time.Hour},
+		{Item: kv.Item{Key: "same", Lease: 7}, LeaseTTL: time.Hour},
+		{Item: kv.Item{Lease: 8}, LeaseTTL: time.Hour},
+	}
+	live := &entries{list: []kv.BackupEntry{{Item: kv.Item{Key: "detached"}}, list[1]}}
+	start := time.Now()
+	x, err := Open(&entries{list: list}, kv.Range{}, start)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer x.Close()
+	var differ []string
+	if err := x.Compare(func() (*kv.Item, error) {
+		if !live.Next() {
+			return nil, nil
+		}
+		return &live.Entry().Item, nil
+	}, func(key string, _ Kind) { differ = append(differ, key) }); err != nil || !slices.Equal(differ, []string{"detached"}) {
+		t.Fatalf("the keys %q differ: %v", differ, err)
+	}
+	var puts []kv.Item
+	for c, err := range x.Changes(t.Context(), &entries{list: list}) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		puts = append(puts, c.Item)
+	}
+	if len(puts) != 1 || puts[0].Lease != 0 || puts[0].ExpiresAt.Before(start.Add(time.Hour)) {
+		t.Errorf("got %+v, want one put that expires in an hour", puts)
+	}
+}

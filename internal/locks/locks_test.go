@@ -230,7 +230,7 @@ func TestHoldersNeverExceedTheLimit(t *testing.T) {
 						t.Errorf("%d holders with limit %d: %v", n, limit, err)
 					}
 					granted.Add(1)
-					r.queue() // takes time
+					sleep.For(t.Context(), 5*time.Millisecond)
 					inside.Add(-1)
 					r.release(lease)
 				}

@@ -122,7 +122,7 @@ func (a *app) standIn(ctx context.Context, plan *etcdflags.Plan, loaded *config.
 		outputs = append(outputs, w)
 	}
 	log := newLogger(io.MultiWriter(outputs...), loaded.Config)
-	o := node.Options{Logger: log, Exit: a.fatal, Network: &severalAddrs{net.Dialer{Timeout: 2 * time.Second}, plan.Also}}
+	o := node.Options{Logger: log, Exit: a.fatal, Network: &severalAddrs{net.Dialer{Timeout: 2 * time.Second}, plan}}
 	if plan.PeerTLS != nil {
 		if o.PeerTLS, err = plan.PeerTLS.TLS(); err != nil {
 			return fmt.Errorf("read the peer certificates: %w", err)

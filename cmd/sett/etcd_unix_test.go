@@ -64,13 +64,20 @@ func startStandIn(t *testing.T, line string) (ready func(), stop func() string) 
 
 func TestStandInServesEachClientURL(t *testing.T) {
 	t.Parallel()
-	urls := freeURLs(t, "http", 3)
-	ready, stop := startStandIn(t, fmt.Sprintf("-data-dir %s --listen-client-urls %s,%s --listen-peer-urls %s --snapshot-count 5", t.TempDir(), urls[0], urls[1], urls[2]))
+	dir, urls, secure := t.TempDir(), freeURLs(t, "http", 3), freeURLs(t, "https", 2)
+	must(t, makeCertificates(dir, []string{"localhost"}))
+	ready, stop := startStandIn(t, fmt.Sprintf("-data-dir %s/data --cert-file %[1]s/server.pem --key-file %[1]s/server-key.pem --snapshot-count 5 "+
+		"--listen-client-urls %s,%s --listen-peer-urls %s --listen-metrics-urls %s", dir, urls[0], strings.Join(secure, ","), urls[1], urls[2]))
 	ready()
+	if status, body := httpDo(t, "GET", urls[2]+"/health?exclude=NOSPACE&serializable=true", ""); status != 200 {
+		t.Errorf("kubeadm's probe: %d %s", status, body)
+	}
 	key := strings.Repeat("k", 20000)
 	sett(t, "", nil, "put", key, "v", "--endpoints", urls[0])
-	if r := sett(t, "", nil, "get", key, "--endpoints", urls[1]); r.out != "v" {
-		t.Errorf("%+v", r)
+	for _, url := range secure {
+		if r := sett(t, "", nil, "get", key, "--endpoints", url, "--cacert", filepath.Join(dir, "ca.pem")); r.out != "v" {
+			t.Errorf("%s: %+v", url, r)
+		}
 	}
 	log := stop()
 	for _, line := range []string{"ready to serve client requests", "--snapshot-count is ignored"} {

@@ -3,18 +3,22 @@ package main
 import (
 	"errors"
 	"net"
+	"slices"
 	"sync"
+
+	"github.com/settkv/sett/internal/etcdflags"
+	"github.com/settkv/sett/internal/listener"
 )
 
 // severalAddrs is a node.Network on which an address stands for further ones too.
 type severalAddrs struct {
 	net.Dialer
-	also map[string][]string
+	plan *etcdflags.Plan
 }
 
 // Listen listens on first and on its further addresses. Addr of the result is that of first.
 func (n *severalAddrs) Listen(first string) (net.Listener, error) {
-	addrs := append([]string{first}, n.also[first]...)
+	addrs := append([]string{first}, n.plan.Also[first]...)
 	if len(addrs) == 1 {
 		return net.Listen("tcp", addrs[0])
 	}
@@ -25,7 +29,7 @@ func (n *severalAddrs) Listen(first string) (net.Listener, error) {
 			return nil, errors.Join(err, s.Close())
 		}
 		s.all = append(s.all, l)
-		go s.forward(l)
+		go s.forward(l, slices.Contains(n.plan.Plain, addr))
 	}
 	return s, nil
 }
@@ -42,9 +46,12 @@ type accepted struct {
 	err  error
 }
 
-func (s *several) forward(l net.Listener) {
+func (s *several) forward(l net.Listener, plain bool) {
 	for {
 		c, err := l.Accept()
+		if tcp, ok := c.(*net.TCPConn); ok && plain {
+			c = listener.Plain{TCPConn: tcp}
+		}
 		select {
 		case s.accepted <- accepted{c, err}:
 		case <-s.closed:

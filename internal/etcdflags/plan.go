@@ -26,6 +26,8 @@ type Plan struct {
 	Defaults map[string]string
 	// Also has, for an address in Settings, the further addresses that serve the same.
 	Also map[string][]string
+	// Plain has the addresses in Also that serve clients without TLS, although the others use it.
+	Plain []string
 	// PeerTLS is nil if the peer URLs are http.
 	PeerTLS *peer.Certificates
 	// LogOutputs lists "stderr", "stdout" and paths.
@@ -130,16 +132,42 @@ func (v values) checkTLS(prefix, flag string, tls bool) error {
 	return nil
 }
 
+// byScheme splits a list that has both https and http URLs. It returns any other list as first.
+func byScheme(text string) (first, plain string) {
+	var https, rest []string
+	for _, item := range input.List(text) {
+		if strings.HasPrefix(item, "https:") {
+			https = append(https, item)
+		} else {
+			rest = append(rest, item)
+		}
+	}
+	if len(https) == 0 {
+		return text, ""
+	}
+	return strings.Join(https, ","), strings.Join(rest, ",")
+}
+
 func (p *Plan) clients(v values) error {
 	const flag = "listen-client-urls"
-	tls, err := p.listen("etcd-addr", flag, cmp.Or(v[flag], "http://localhost:2379")+","+v["listen-client-http-urls"])
+	first, plain := byScheme(cmp.Or(v[flag], "http://localhost:2379") + "," + v["listen-client-http-urls"])
+	tls, err := p.listen("etcd-addr", flag, first)
 	if err = cmp.Or(err, v.checkTLS("", flag, tls)); err != nil {
 		return err
+	}
+	if plain != "" {
+		list, err := parseURLs(flag, plain)
+		if err != nil {
+			return err
+		}
+		addr := p.Settings["etcd-addr"]
+		p.Plain, p.Also[addr] = list.addrs, append(p.Also[addr], list.addrs...)
+		p.note("%s in --%s serves clients without TLS, and asks them for no certificate", plain, flag)
 	}
 	if v["client-cert-auth"] == "true" {
 		p.set("etcd-cert-login", "client-cert-auth", "true")
 	}
-	if text := v["advertise-client-urls"]; text != "" {
+	if text, _ := byScheme(v["advertise-client-urls"]); text != "" {
 		list, err := parseURLs("advertise-client-urls", text)
 		if err != nil {
 			return err

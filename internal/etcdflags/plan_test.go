@@ -86,7 +86,7 @@ func TestErrorsNameTheFlag(t *testing.T) {
 		"--initial-cluster-state old":       "want new or existing",
 		"--auto-compaction-retention soon":  "--auto-compaction-retention",
 
-		"--listen-client-urls https://a:1,http://b:1":                                    "mixes http and https",
+		"--listen-peer-urls https://a:1,http://b:1":                                      "mixes http and https",
 		"--listen-client-urls https://a:1 --cert-file c --key-file k --client-cert-auth": "needs --trusted-ca-file",
 		peerTLS + " --peer-trusted-ca-file=":                                             "needs --peer-trusted-ca-file",
 		peerTLS + " --initial-cluster default=http://a:1":                                "both be https",

@@ -119,7 +119,13 @@ func (p *Probed) checks(r *http.Request) func() []kv.Check {
 	switch r.URL.EscapedPath() {
 	case "/livez":
 		return live
-	case "/readyz", "/health": // the second is etcd's
+	case "/readyz":
+		return p.Health.Ready
+	case "/health": // etcd's probe. With serializable=true it is a liveness probe, which must not fail without a quorum.
+		alone := r.URL.Query().Get("serializable") == "true"
+		if r.URL.RawQuery = ""; alone {
+			return live
+		}
 		return p.Health.Ready
 	case "/healthz":
 		return func() []kv.Check { return append(live(), p.Health.Ready()...) }

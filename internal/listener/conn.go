@@ -39,7 +39,7 @@ type Conn struct {
 
 func (l *Listener) newConn(nc net.Conn, release func()) *Conn {
 	c := &Conn{Conn: nc, socket: nc, l: l, share: share{memory: &l.Pool.Headers}, release: sync.OnceFunc(release), known: make(chan struct{})}
-	if l.TLS != nil {
+	if l.usesTLS(nc) {
 		c.Conn = newTLSConn(nc, l.TLS, l.Pool.cfg.ProgressTimeout)
 	}
 	c.secure = sync.OnceValue(c.handshake)

@@ -133,6 +133,14 @@ type Listener struct {
 	rejections sync.WaitGroup
 }
 
+// Plain is a connection to an address that the operator has exempted from TLS.
+type Plain struct{ *net.TCPConn }
+
+func (l *Listener) usesTLS(c net.Conn) bool {
+	_, plain := c.(Plain)
+	return l.TLS != nil && !plain
+}
+
 // Accept returns the next connection within the limits.
 func (l *Listener) Accept() (net.Conn, error) {
 	for {
@@ -159,7 +167,7 @@ func (l *Listener) Wait() { l.rejections.Wait() }
 // rejectOverflow responds to a connection beyond a limit. The caller must close c.
 func (l *Listener) rejectOverflow(c net.Conn, why *kv.Error) {
 	client := c
-	if l.TLS != nil {
+	if l.usesTLS(c) {
 		client = newTLSConn(c, l.RejectTLS, rejectTime)
 	}
 	// A client may drop a response that comes before its request. After an error, the rejection fails too or does no harm.

@@ -10,7 +10,7 @@ var ours = map[string][]string{
 	"internal/input": {},
 
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/files", "internal/sleep", "internal/devcluster", "internal/etcdflags", "internal/dump"},
+	"cmd/sett": {"backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/files", "internal/sleep", "internal/devcluster", "internal/etcdflags", "internal/listener", "internal/dump"},
 	// Translates the flags of etcd.
 	"internal/etcdflags": {"kv", "peer"},
 	// Runs the processes of sett dev.

@@ -114,6 +114,9 @@ func TestTwoMembersUntilTheQuorumIsLost(t *testing.T) {
 	if _, err := c2.Put(clientv3.WithRequireLeader(ctx), "a", "2"); !errors.Is(err, rpctypes.ErrNoLeader) {
 		t.Errorf("a put that requires a leader: %v", err)
 	}
+	if _, err := c2.Put(ctx, "a", "2"); !errors.Is(err, rpctypes.ErrNoLeader) || ctx.Err() != nil {
+		t.Errorf("a put with a far deadline: %v, want an error before that deadline", err)
+	}
 	members()
 	w := newWeb(t, n2)
 	w.want("GET /health", "", 503, `"health":"false"`)

@@ -40,7 +40,7 @@ func (s *Server) newGRPC() *grpc.Server {
 	return grpc.NewServer(
 		grpc.ForceServerCodecV2(s.codec), grpc.WaitForHandlers(true), grpc.NumStreamWorkers(streamWorkers),
 		grpc.ConnectionTimeout(listener.DefaultHeaderTimeout), grpc.MaxHeaderListSize(metadataBytes), grpc.HeaderTableSize(listener.HeaderTableBytes),
-		grpc.MaxConcurrentStreams(uint32(s.streams.Capacity())),
+		grpc.MaxConcurrentStreams(uint32(s.streams.Capacity())), grpc.ReadBufferSize(listener.MaxFrameBytes),
 		grpc.StaticStreamWindowSize(streamWindowBytes), grpc.StaticConnWindowSize(listener.WindowBytes),
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: idleTimeout, Time: 30 * time.Second, Timeout: 15 * time.Second}),
 		// etcd allows a ping every 5 s. The margin is for delays.
@@ -86,8 +86,17 @@ func (s *Server) serveGRPC(m *method, st grpc.ServerStream) error {
 	}
 	x := s.newExchange(m, local.conn, func(name string) []string { return metadata.ValueFromIncomingContext(ctx, name) })
 	x.ServerStream, x.request.Method = &grpcStream{ServerStream: st, s: s, x: x, in: in}, "gRPC"
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) > gate.DefaultTimeout {
+		return s.serve(hiddenDeadline{ctx}, x)
+	}
 	return s.serve(ctx, x)
 }
+
+// hiddenDeadline ends with its context, but shows no deadline, so that the gate applies its own timeout to each operation.
+// A patient client then learns that a node is cut off, and tries another.
+type hiddenDeadline struct{ context.Context }
+
+func (hiddenDeadline) Deadline() (deadline time.Time, ok bool) { return deadline, false }
 
 // RecvMsg implements grpc.ServerStream.
 func (g *grpcStream) RecvMsg(m any) error {

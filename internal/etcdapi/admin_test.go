@@ -59,13 +59,17 @@ func TestMaintenanceOfOneNode(t *testing.T) {
 	}
 }
 
-func TestTwoMembersUntilTheQuorumIsLost(t *testing.T) {
+func TestMembersUntilTheQuorumIsLost(t *testing.T) {
 	long.Test(t)
 	steady := func(_ *config.Config, o *node.Options) { o.HeartbeatTimeout = time.Second }
 	n1, c1 := start(t, steady)
-	n2, c2 := start(t, steady, func(c *config.Config, _ *node.Options) {
-		c.ID, c.BootstrapExpect, c.Join = "n2", 0, []string{n1.GossipAddr()}
-	})
+	join := func(id string) (*node.Node, *clientv3.Client) {
+		return start(t, steady, func(c *config.Config, _ *node.Options) {
+			c.ID, c.BootstrapExpect, c.Join = id, 0, []string{n1.GossipAddr()}
+		})
+	}
+	n3, _ := join("n3")
+	n2, c2 := join("n2")
 	ctx := withinAMinute(t)
 	await := func(what string, done func() bool) {
 		t.Helper()
@@ -78,17 +82,17 @@ func TestTwoMembersUntilTheQuorumIsLost(t *testing.T) {
 	members := func() []*pb.Member {
 		t.Helper()
 		list, err := c2.MemberList(ctx)
-		if err != nil || len(list.Members) != 2 {
+		if err != nil || len(list.Members) != 3 {
 			t.Fatalf("members: %v, %v", list, err)
 		}
-		for i, n := range []*node.Node{n1, n2} {
+		for i, n := range []*node.Node{n1, n2, n3} {
 			if m := list.Members[i]; !slices.Equal(m.ClientURLs, []string{"http://" + n.EtcdAddr()}) {
 				t.Errorf("member %v lacks the address %s", m, n.EtcdAddr())
 			}
 		}
 		return list.Members
 	}
-	await("n2 to vote", func() bool { return !members()[1].IsLearner })
+	await("all members to vote", func() bool { return !slices.ContainsFunc(members(), (*pb.Member).GetIsLearner) })
 	await("a put", func() bool { _, err := c1.Put(ctx, "a", "1"); return err == nil })
 	h1, err1 := c1.HashKV(ctx, n1.EtcdAddr(), 2)
 	h2, err2 := c2.HashKV(ctx, n2.EtcdAddr(), 2)
@@ -105,7 +109,7 @@ func TestTwoMembersUntilTheQuorumIsLost(t *testing.T) {
 	})
 
 	renewals, err := pb.NewLeaseClient(c2.ActiveConnection()).LeaseKeepAlive(clientv3.WithRequireLeader(ctx))
-	if err := errors.Join(err, n1.Shutdown(ctx)); err != nil {
+	if err := errors.Join(err, n1.Shutdown(ctx), n3.Shutdown(ctx)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := renewals.Recv(); !errors.Is(err, rpctypes.ErrGRPCNoLeader) {

@@ -44,9 +44,12 @@ func (o omission) err() error {
 
 // MemberList lists the members that this node knows. It needs no quorum.
 func (a adminService) MemberList(ctx context.Context, _ *pb.MemberListRequest) (*pb.MemberListResponse, error) {
-	resp := &pb.MemberListResponse{Header: a.header(0)}
+	resp, scheme := &pb.MemberListResponse{Header: a.header(0)}, "http://"
+	if a.cfg.SecurePeers {
+		scheme = "https://"
+	}
 	for _, m := range a.cfg.Store.Cluster(ctx).Members {
-		member := &pb.Member{ID: numberOf(m.ServerID), Name: m.ID, PeerURLs: []string{"http://" + m.RaftAddr}, IsLearner: !m.Voter}
+		member := &pb.Member{ID: numberOf(m.ServerID), Name: m.ID, PeerURLs: []string{scheme + m.RaftAddr}, IsLearner: !m.Voter}
 		if url := a.cfg.ClientURL(m.ServerID); url != "" {
 			member.ClientURLs = []string{url}
 		}

@@ -49,6 +49,8 @@ type Config struct {
 	Nonvoter func() bool
 	// ClientURL returns the URL at which a server serves this API, or "" if none is known.
 	ClientURL func(serverID string) string
+	// SecurePeers gives the peer URLs of the member list the scheme https.
+	SecurePeers bool
 	// FullServers returns the ids of the servers whose disks are full.
 	FullServers func(ctx context.Context) []string
 	// ProgressInterval is the interval of the progress marks of a watch that requests them.

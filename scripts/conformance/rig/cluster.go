@@ -1,0 +1,106 @@
+package rig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+)
+
+// Program returns the path of the server.
+func Program(t *testing.T) string {
+	t.Helper()
+	path := os.Getenv("ETCD_PROGRAM")
+	if path == "" {
+		t.Fatal("ETCD_PROGRAM is not set; run make conformance")
+	}
+	return path
+}
+
+// Host returns an address on loopback that no other test uses, so that any port is free there.
+func Host() string {
+	return fmt.Sprintf("127.%d.%d.%d", 1+rand.N(254), rand.N(256), 1+rand.N(254))
+}
+
+// Cluster is a set of servers that began empty.
+type Cluster struct {
+	// Endpoints has the client URL of each member.
+	Endpoints []string
+	Client    *clientv3.Client
+
+	t         *testing.T
+	flags     [][]string
+	processes []*Process
+}
+
+// Start starts a cluster of n members, and waits until each serves.
+func Start(t *testing.T, n int) *Cluster {
+	t.Helper()
+	c := &Cluster{t: t, processes: make([]*Process, n)}
+	var members []string
+	for i := range n {
+		host, name := Host(), fmt.Sprint("n", i)
+		client, peer := "http://"+host+":12379", "http://"+host+":12380"
+		c.Endpoints, members = append(c.Endpoints, client), append(members, name+"="+peer)
+		c.flags = append(c.flags, []string{
+			"--name", name, "--data-dir", t.TempDir(), "--listen-client-urls", client, "--advertise-client-urls", client,
+			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--watch-progress-notify-interval", "1s",
+		})
+	}
+	for i := range n {
+		c.flags[i] = append(c.flags[i], "--initial-cluster", strings.Join(members, ","))
+		c.spawn(i)
+	}
+	for i := range n {
+		c.awaitReady(i)
+	}
+	var err error
+	c.Client, err = clientv3.New(c.Config())
+	Must(t, err)
+	t.Cleanup(func() { _ = c.Client.Close() })
+	return c
+}
+
+// Config returns the configuration of a client of all members.
+func (c *Cluster) Config() clientv3.Config {
+	return clientv3.Config{Endpoints: c.Endpoints, Logger: zap.NewNop()}
+}
+
+func (c *Cluster) spawn(i int) {
+	c.processes[i] = Spawn(c.t, exec.Command(Program(c.t), c.flags[i]...))
+}
+
+func (c *Cluster) awaitReady(i int) {
+	Await(c.t, c.Endpoints[i], func(context.Context) error {
+		if !strings.Contains(c.processes[i].Output(), "ready to serve client requests") {
+			return errors.New("it has not logged that it is ready")
+		}
+		return nil
+	})
+}
+
+// KillLeader kills the leader with SIGKILL. restart starts that member again, and waits until it serves.
+func (c *Cluster) KillLeader() (restart func()) {
+	leader := -1
+	Await(c.t, "a leader", func(ctx context.Context) error {
+		for i, endpoint := range c.Endpoints {
+			if s, err := c.Client.Status(ctx, endpoint); err == nil && s.Leader == s.Header.MemberId {
+				leader = i
+				return nil
+			}
+		}
+		return errors.New("no member leads")
+	})
+	c.processes[leader].Kill()
+	return func() {
+		c.spawn(leader)
+		c.awaitReady(leader)
+	}
+}

@@ -1,0 +1,130 @@
+package rig
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// patience bounds every wait. It only turns a hang into a failure.
+const patience = 3 * time.Minute
+
+// Process is a program that runs until Kill is called or the test ends.
+type Process struct {
+	cmd *exec.Cmd
+	log string
+}
+
+// Spawn starts cmd. If the test fails, it shows the end of the output.
+func Spawn(t *testing.T, cmd *exec.Cmd) *Process {
+	t.Helper()
+	log, err := os.CreateTemp(t.TempDir(), "log")
+	Must(t, err)
+	defer log.Close()
+	if cmd.SysProcAttr == nil {
+		cmd.SysProcAttr = &syscall.SysProcAttr{}
+	}
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr.Setpgid, cmd.SysProcAttr.Pdeathsig = log, log, true, syscall.SIGKILL
+	Must(t, cmd.Start())
+	p := &Process{cmd: cmd, log: log.Name()}
+	t.Cleanup(func() {
+		if p.Kill(); t.Failed() {
+			out := p.Output()
+			t.Logf("%s:\n%s", cmd, out[max(0, len(out)-4000):])
+		}
+	})
+	return p
+}
+
+// Kill ends the process and its group with SIGKILL.
+func (p *Process) Kill() {
+	if p.cmd.ProcessState == nil {
+		_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
+		_ = p.cmd.Wait()
+	}
+}
+
+// Output returns what the process has printed.
+func (p *Process) Output() string {
+	b, _ := os.ReadFile(p.log)
+	return string(b)
+}
+
+// Must fails the test if err is not nil.
+func Must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Await calls try until it succeeds.
+func Await(t *testing.T, what string, try func(context.Context) error) {
+	t.Helper()
+	for end, tick := time.Now().Add(patience), time.Tick(50*time.Millisecond); ; <-tick {
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		err := try(ctx)
+		cancel()
+		if err == nil {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("waiting for %s: %v", what, err)
+		}
+	}
+}
+
+// Output runs cmd and returns its standard output without the white space around it.
+func Output(t *testing.T, cmd *exec.Cmd) string {
+	t.Helper()
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s%s", cmd, err, out, &stderr)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+// Tool returns the path of a tool of this module, and builds it if necessary.
+func Tool(t *testing.T, name string) string {
+	t.Helper()
+	return Output(t, exec.Command("go", "tool", "-n", name))
+}
+
+// Suite builds the tests of a package of another module as a program with the given name, and returns its path.
+func Suite(t *testing.T, name, pkg string, flags ...string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), name)
+	Output(t, exec.Command("go", append(append([]string{"test", "-c", "-vet=off", "-ldflags=-s -w", "-o", path}, flags...), pkg)...))
+	return path
+}
+
+// Source returns the directory of a module.
+func Source(t *testing.T, module string) string {
+	t.Helper()
+	return Output(t, exec.Command("go", "list", "-m", "-f", "{{.Dir}}", module))
+}
+
+// Each runs every test of a suite that matches pattern as a subtest, by the command that start returns for its name.
+func Each(t *testing.T, suite, pattern string, start func(t *testing.T, flags ...string) *exec.Cmd) {
+	t.Helper()
+	names := strings.Fields(Output(t, start(t, suite, "-test.list", pattern)))
+	if len(names) == 0 {
+		t.Fatalf("no test of %s matches %s", suite, pattern)
+	}
+	for _, name := range names {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			out, err := start(t, suite, "-test.v", "-test.timeout=10m", "-test.run", "^"+name+"$").CombinedOutput()
+			if err != nil || !strings.Contains(string(out), "--- PASS: "+name+" ") {
+				t.Errorf("did not pass: %v\n%s", err, out[max(0, len(out)-20000):])
+			}
+		})
+	}
+}

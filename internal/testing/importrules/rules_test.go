@@ -10,13 +10,13 @@ var ours = map[string][]string{
 	"internal/input": {},
 
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/files", "internal/sleep", "internal/devcluster", "internal/etcdflags", "internal/listener", "internal/dump"},
+	"cmd/sett": {"internal/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/files", "internal/sleep", "internal/devcluster", "internal/etcdflags", "internal/listener", "internal/dump"},
 	// Translates the flags of etcd.
 	"internal/etcdflags": {"kv", "peer"},
 	// Runs the processes of sett dev.
 	"internal/devcluster": {"client", "kv", "internal/files"},
 	// Assembles a node from all other packages.
-	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "backup/schedule", "backup/target", "internal/files", "internal/format1", "internal/seldom", "internal/sleep", "internal/budget", "internal/gate", "internal/listener"},
+	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/etcdapi", "backup/schedule", "backup/target", "internal/files", "internal/format1", "internal/seldom", "internal/sleep", "internal/budget", "internal/gate", "internal/listener"},
 
 	// Offers the whole store on every node.
 	"internal/maintenance": {"kv", "fsm", "cluster", "internal/sleep"},
@@ -30,6 +30,10 @@ var ours = map[string][]string{
 	"internal/listener": {"kv", "internal/seldom"},
 	// The limits, the rules and the audit log of all front ends.
 	"internal/gate": {"kv", "backup", "internal/budget", "internal/listener", "internal/seldom"},
+	// The front end for etcd's clients.
+	"internal/etcdapi": {"kv", "internal/budget", "internal/gate", "internal/listener", "internal/locks", "internal/sleep"},
+	// Reads the data of etcd as a backup.
+	"internal/etcdimport": {"kv", "engine"},
 	// Locks and elections, for all front ends.
 	"internal/locks": {"kv", "internal/gate"},
 	// The types that httpapi and client exchange.
@@ -105,6 +109,7 @@ var oursInTests = map[string][]string{
 	"internal/locks":               {"replica", "internal/sleep", "internal/testing/testnode"},
 	"internal/gate":                {"config", "httpapi", "node", "internal/sleep", "internal/testing/testnode"},
 	"httpapi":                      {"config", "node", "replica", "internal/testing/testnode"},
+	"internal/etcdapi":             {"config", "node", "internal/testing/testnode"},
 	"peer":                         {"internal/testing/faultnet"},
 	"cluster":                      {"internal/testing/faultnet"},
 	"consensus":                    {"internal/testing/faultnet"},
@@ -155,7 +160,7 @@ var doors = map[string]map[string]reach{
 	"go.etcd.io/etcd/api/v3/version":     {"cmd/sett": oneFile, "internal/etcdapi": anywhere},
 
 	"github.com/prometheus/client_golang": {
-		"httpapi": anywhere, "consensus": anywhere, "node": anywhere,
+		"httpapi": anywhere, "internal/etcdapi": oneFile, "consensus": anywhere, "node": anywhere,
 	},
 	// raft logs to hclog; consensus converts this to log/slog.
 	"github.com/hashicorp/go-hclog": {"consensus": anywhere, "raftstore": inTests},
@@ -164,7 +169,7 @@ var doors = map[string]map[string]reach{
 	"github.com/gofrs/flock":        {"node": anywhere, "internal/devcluster": oneFile, "cmd/sett": oneFile},
 	// Keeps the keys that a transaction changes in order, for reads of ranges.
 	"github.com/google/btree":               {"fsm": anywhere},
-	"golang.org/x/sync/errgroup":            {"cmd/sett": anywhere},
+	"golang.org/x/sync/errgroup":            {"cmd/sett": anywhere, everywhere: inTests},
 	"golang.org/x/sync/semaphore":           {"consensus": anywhere, "replica": anywhere},
 	"golang.org/x/sys":                      {"peer": oneFile, "cmd/sett": oneFile, "internal/badgerkit": anywhere, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
 	"github.com/klauspost/compress":         {"backup": anywhere, "internal/badgerkit": oneFile},
@@ -176,6 +181,14 @@ var doors = map[string]map[string]reach{
 	"github.com/minio/minio-go":             {"backup/target": anywhere, "internal/awsconfig": anywhere},
 	"gopkg.in/ini.v1":                       {"internal/awsconfig": oneFile},
 	"golang.org/x/crypto/x509roots":         {"backup/target": oneFile},
+
+	// etcd's protocol and files. No package imports etcd's server.
+	"go.etcd.io/etcd/api/v3":     {"internal/etcdapi": anywhere, "internal/etcdimport": anywhere, "cmd/sett": inTests, "internal/testing/soak": anywhere},
+	"google.golang.org/grpc":     {"internal/etcdapi": anywhere, "internal/etcdimport": anywhere, "internal/testing/soak": anywhere},
+	"google.golang.org/protobuf": {"internal/etcdapi": anywhere, "internal/etcdimport": anywhere, "cmd/sett": inTests},
+	"go.etcd.io/bbolt":           {"internal/etcdimport": oneFile, "cmd/sett": inTests},
+	"go.etcd.io/etcd/client/v3":  {"internal/etcdapi": inTests, "internal/testing/soak": anywhere},
+	"go.uber.org/zap":            {"internal/etcdapi": inTests, "internal/testing/soak": anywhere},
 
 	"github.com/hashicorp/go-metrics":       {"consensus": inTests},
 	"github.com/johannesboyne/gofakes3":     {"backup/target": inTests, "cmd/sett": inTests},

@@ -48,7 +48,7 @@ func (a *app) run(ctx context.Context, args []string) int {
 	}
 	root.SetArgs(negativeLast(root, args))
 	cmd, err := root.ExecuteContextC(ctx)
-	status, passed := errors.AsType[*commandStatus](err)
+	status, passed := errors.AsType[*statusError](err)
 	switch {
 	case err == nil:
 		return exitDone

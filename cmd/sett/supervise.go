@@ -18,10 +18,10 @@ import (
 // exitCannotStart is the exit code of shells for a command that is not found.
 const exitCannotStart = 127
 
-// commandStatus passes on the exit code of a command that has reported its failure itself.
-type commandStatus struct{ code int }
+// statusError passes on the exit code of a command that has reported its failure itself.
+type statusError struct{ code int }
 
-func (s *commandStatus) Error() string { return fmt.Sprintf("exit status %d", s.code) }
+func (s *statusError) Error() string { return fmt.Sprintf("exit status %d", s.code) }
 
 func (h *holder) cannotStart(err error) error {
 	return &codedError{exitCannotStart, fmt.Errorf("start the command: %w", err)}
@@ -99,10 +99,10 @@ func (h *holder) supervise(ctx context.Context, s *client.Session, g granted) er
 // statusOf returns the end of a process as a shell reports it.
 func statusOf(p *os.ProcessState) error {
 	if status, ok := p.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		return &commandStatus{128 + int(status.Signal())}
+		return &statusError{128 + int(status.Signal())}
 	}
 	if p.Success() {
 		return nil
 	}
-	return &commandStatus{p.ExitCode()}
+	return &statusError{p.ExitCode()}
 }

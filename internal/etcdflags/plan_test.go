@@ -91,7 +91,7 @@ func TestErrorsNameTheFlag(t *testing.T) {
 		peerTLS + " --peer-trusted-ca-file=":                                             "needs --peer-trusted-ca-file",
 		peerTLS + " --initial-cluster default=http://a:1":                                "both be https",
 		"--config-file " + writeFile(t, "name: a") + " --client-cert-auth":               "--client-cert-auth would have no effect",
-		"--config-file " + writeFile(t, "nmae: a"):                                       `"nmae" is not a setting`,
+		"--config-file " + writeFile(t, "title: a"):                                      `"title" is not a setting`,
 		"--config-file " + writeFile(t, "client-transport-security: {allowed-cn: [a]}"):  "is not supported",
 	} {
 		if _, err := Translate(strings.Fields(line), nil); err == nil || !strings.Contains(err.Error(), want) {

@@ -32,17 +32,17 @@ var busySettings = strings.Fields(`--log-format text --snapshot-interval 1s --sn
 
 // addNodes makes the voters and the spare node, all of them held.
 func (r *run) addNodes() error {
-	ports, err := blackbox.FreePorts(3 * (voters + 1))
+	ports, err := blackbox.FreePorts(4 * (voters + 1))
 	if err != nil {
 		return err
 	}
 	address := func(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
 	var join []string
 	for i := range voters {
-		join = append(join, address(ports[3*i+2]))
+		join = append(join, address(ports[4*i+2]))
 	}
 	for i := range voters + 1 {
-		id, p := fmt.Sprint("n", i+1), ports[3*i:]
+		id, p := fmt.Sprint("n", i+1), ports[4*i:]
 		n := &node{id: id, url: "http://" + address(p[0]), dir: filepath.Join(r.dir, workDir, id), peerPorts: [2]int{p[1], p[2]}, holds: 1}
 		if n.log, err = os.OpenFile(filepath.Join(r.dir, id+".log"), os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o600); err != nil {
 			return err
@@ -62,6 +62,9 @@ func (r *run) addNodes() error {
 			r.binary, "serve", "--id", id, "--data-dir", n.dir, "--join", strings.Join(join, ","), "--trailing-logs", strconv.Itoa(trailing),
 			"--http-addr", address(p[0]), "--raft-addr", address(p[1]), "--gossip-addr", address(p[2]),
 		}, busySettings, r.nodeFlags)
+		if n.etcdAddr = address(p[3]); !r.keysOnly {
+			n.command = append(n.command, "--etcd-addr", n.etcdAddr)
+		}
 		if i == voters {
 			r.spare = n
 			break

@@ -29,6 +29,7 @@ type load struct {
 	registers, trios *histories.Recorder
 	watcher          watcher
 	increments       int
+	coordination     *coordination // nil with -keys-only
 	// stop ends the load and waits for its requests. It may be called again.
 	stop func()
 }
@@ -55,6 +56,20 @@ func (r *run) startLoad(ctx context.Context, prefix string) *load {
 		})
 		wg.Go(func() { l.trios.TrioWorker(ctx, on, rand.New(rand.NewPCG(r.seed-i-1, uint64(r.round)<<32)), &clients) })
 	}
+	if r.keysOnly {
+		return l
+	}
+	l.coordination = &coordination{run: r, load: l, prefix: on.Prefix, counts: map[figure]int{}}
+	l.coordination.watcher.listing = listing{r.content.revision, map[string]blackbox.Seen{}}
+	if err := l.coordination.start(ctx, &wg); err != nil {
+		l.ledger.Violate("%v", err)
+		return l
+	}
+	viaEtcd := on
+	viaEtcd.Do = l.coordination.register
+	wg.Go(func() {
+		l.registers.RegisterWorker(ctx, viaEtcd, rand.New(rand.NewPCG(r.seed+2, uint64(r.round)<<32)), &clients)
+	})
 	return l
 }
 

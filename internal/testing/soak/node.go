@@ -24,6 +24,7 @@ const restartDelay = time.Second
 // node is a sett process with a supervisor: it runs unless it is held.
 type node struct {
 	id, url, dir string
+	etcdAddr     string
 	command      []string
 	log          *os.File        // the output of all its processes
 	peerPorts    [2]int          // for Raft and for gossip

@@ -17,6 +17,7 @@ type options struct {
 	duration    time.Duration
 	serveWithin time.Duration
 	binary      string
+	keysOnly    bool
 	faults      []kind
 	nodeFlags   []string
 }
@@ -29,6 +30,7 @@ func parseOptions(args []string) (options, error) {
 	flags.DurationVar(&o.duration, "duration", 3*time.Minute, "time after which no new round begins")
 	flags.DurationVar(&o.serveWithin, "serve-within", 10*time.Second, "time in which a healthy majority must serve")
 	flags.StringVar(&o.binary, "binary", "bin/sett", "the sett binary to test")
+	flags.BoolVar(&o.keysOnly, "keys-only", false, "leave out leases, locks and etcd's API, for a binary that lacks them")
 	flags.Func("faults", "kinds of fault, separated by commas (default "+kindNames(kinds)+")", func(list string) error {
 		o.faults = nil
 		for name := range strings.SplitSeq(list, ",") {
@@ -52,6 +54,9 @@ func (o options) arguments() []string {
 	args := []string{"-seed", fmt.Sprint(o.seed), "-duration", o.duration.String(), "-serve-within", o.serveWithin.String(), "-binary", o.binary}
 	if !slices.Equal(o.faults, kinds) {
 		args = append(args, "-faults", kindNames(o.faults))
+	}
+	if o.keysOnly {
+		args = append(args, "-keys-only")
 	}
 	if len(o.nodeFlags) > 0 {
 		args = append(append(args, "--"), o.nodeFlags...)

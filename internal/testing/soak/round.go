@@ -71,6 +71,7 @@ func (r *run) playRound(ctx context.Context) error {
 		r.load.stop()
 		err = r.checkRestore(ctx)
 	} else {
+		r.tally.fullRounds++
 		err = r.checkLoad(ctx, r.load)
 	}
 	if err == nil {
@@ -185,5 +186,8 @@ func (r *run) checkLoad(ctx context.Context, l *load) error {
 		return err
 	}
 	r.content, err = r.content.after(l, got)
+	if l.coordination != nil {
+		err = errors.Join(err, l.coordination.check(ctx, got))
+	}
 	return errors.Join(err, l.watcher.agrees(got, l.prefix))
 }

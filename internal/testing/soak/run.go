@@ -39,8 +39,9 @@ type run struct {
 	spare *node   // joins for some changes of membership
 
 	content    content
-	partitions int // so far
-	limited    int // active memory limits
+	leftLeases []string // the ids of the leases that existed at the last check
+	partitions int      // so far
+	limited    int      // active memory limits
 
 	// The current round.
 	round         int
@@ -52,7 +53,8 @@ type run struct {
 
 // play runs rounds in the directory dir until the time is over, a rule is broken or ctx ends.
 func play(ctx context.Context, o options, dir string, isolated bool) (err error) {
-	r := &run{options: o, dir: dir, isolated: isolated, tally: tally{injected: map[kind]int{}, effective: map[kind]int{}, skipped: map[kind]error{}}}
+	r := &run{options: o, dir: dir, isolated: isolated}
+	r.tally = tally{injected: map[kind]int{}, effective: map[kind]int{}, skipped: map[kind]error{}, figures: map[figure]int{}}
 	if r.journal, err = os.Create(filepath.Join(dir, "soak.log")); err != nil {
 		return err
 	}
@@ -85,6 +87,8 @@ func play(ctx context.Context, o options, dir string, isolated bool) (err error)
 		err = errViolation
 	case r.tally.effectiveFaults() == 0:
 		err = errors.New("no fault had an effect")
+	case !r.keysOnly:
+		err = r.tally.unchecked()
 	}
 	r.endNodes(errors.Is(err, errViolation))
 	r.tally.print(r.out, r.enabled)

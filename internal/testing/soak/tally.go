@@ -20,6 +20,19 @@ type tally struct {
 	linearized    int // operations in linearizable histories
 	undecided     int // histories whose check took too long
 	longestOutage time.Duration
+
+	figures    map[figure]int
+	fullRounds int // without a restore, so that their responses were checked
+}
+
+// unchecked returns an error if a figure is zero, unless every round had a restore.
+func (t *tally) unchecked() error {
+	for _, f := range figures {
+		if t.figures[f] == 0 && t.fullRounds > 0 {
+			return fmt.Errorf("the run has checked no %s", f)
+		}
+	}
+	return nil
 }
 
 func (t *tally) effectiveFaults() (sum int) {
@@ -44,6 +57,9 @@ func (t *tally) print(w io.Writer, enabled []kind) {
 	}
 	fmt.Fprintf(w, row, "all", injected, t.effectiveFaults())
 	fmt.Fprintf(w, "\nchecked: %d acknowledged writes, %d reads, %d watch events, %d increments\n", t.acked, t.reads, t.events, t.increments)
+	for _, f := range figures {
+		fmt.Fprintf(w, "%9d %s\n", t.figures[f], f)
+	}
 	fmt.Fprintf(w, "linearizable: %d operations; the check of %d histories took too long\n", t.linearized, t.undecided)
 	fmt.Fprintf(w, "longest wait for a healthy majority: %v\n", t.longestOutage.Round(100*time.Millisecond))
 }

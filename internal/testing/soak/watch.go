@@ -57,6 +57,11 @@ func (w *watcher) apply(text []byte) (complaint string) {
 	if err := json.Unmarshal(text, &e); err != nil {
 		return fmt.Sprintf("the line %.100q: %v", text, err)
 	}
+	return w.take(e)
+}
+
+// take is apply for a decoded line.
+func (w *watcher) take(e line) (complaint string) {
 	if e.Type == "progress" {
 		w.revision = max(w.revision, e.Revision)
 	}

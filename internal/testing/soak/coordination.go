@@ -1,0 +1,118 @@
+//go:build linux
+
+package soak
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/testing/histories"
+)
+
+// figure is a kind of checked response. A run must have some of each kind.
+type figure string
+
+const (
+	httpTenures    figure = "tenures of a lock through HTTP"
+	mutexTenures   figure = "tenures through etcd's concurrency package"
+	serviceTenures figure = "tenures through etcd's Lock service"
+	httpRenewals   figure = "renewals of leases through HTTP"
+	etcdRenewals   figure = "renewals through etcd's API"
+	expiries       figure = "expiries whose keys were deleted in one revision"
+	etcdOperations figure = "operations of etcd's API in the histories"
+	etcdEvents     figure = "events of etcd's watches"
+	etcdMarks      figure = "progress marks of etcd's watches"
+)
+
+var figures = []figure{httpTenures, mutexTenures, serviceTenures, httpRenewals, etcdRenewals, expiries, etcdOperations, etcdEvents, etcdMarks}
+
+// coordination is the part of a load that uses leases, a lock and etcd's API.
+type coordination struct {
+	run     *run
+	load    *load
+	prefix  string // of its own keys
+	etcd    etcdClients
+	watcher watcher // of the keys in the ledger
+
+	mu        sync.Mutex
+	counts    map[figure]int
+	writes    []guardedWrite
+	abandoned []string // the ids of the leases that their holders left to expire
+}
+
+// start starts the clients in wg. They end with ctx.
+func (c *coordination) start(ctx context.Context, wg *sync.WaitGroup) (err error) {
+	if c.etcd, err = dialEtcd(ctx, c.run.nodes); err != nil {
+		return err
+	}
+	repeat := func(f func(i int)) {
+		wg.Go(func() {
+			for i := 0; sleep.For(ctx, 100*time.Millisecond); i++ {
+				f(i)
+			}
+		})
+	}
+	repeat(func(i int) { c.watchAt(ctx, i%voters) })
+	viaHTTP, viaEtcd := httpLeases{c.run}, etcdLeases{c.etcd}
+	for k, api := range []leaseAPI{viaHTTP, viaEtcd, viaHTTP, viaEtcd} {
+		// The first lease of the first keeper expires at once, so that a short round has an expiry too.
+		repeat(func(i int) { c.keep(ctx, api, time.Duration(min(1, k+i))*rand.N(5*leaseTTL)) })
+	}
+	for _, who := range []contender{{httpTenures, viaHTTP, c.lockByHTTP}, {mutexTenures, viaEtcd, c.lockByMutex}, {serviceTenures, viaEtcd, c.lockByService}} {
+		repeat(func(int) { c.contend(ctx, who) })
+	}
+	return nil
+}
+
+func (c *coordination) count(f figure) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.counts[f]++
+}
+
+func (c *coordination) violate(format string, args ...any) {
+	c.load.ledger.Violate("%s %s", time.Now().Format(timeFormat), fmt.Sprintf(format, args...))
+}
+
+// brief returns the context of one request.
+func brief(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, time.Second)
+}
+
+// reply has the fields of the HTTP API's responses about leases, locks and transactions.
+type reply struct {
+	ID, Key, Reason string
+	Fence, Revision int64
+	Succeeded       bool
+	Leases          []struct{ ID string }
+}
+
+// ask sends a request to a random voter. It also decodes the response if it returns an error for its status.
+func (r *run) ask(ctx context.Context, method, path, body string) (got reply, err error) {
+	response, err := r.send(ctx, rand.IntN(voters), histories.Request{Method: method, Path: path, Body: body})
+	if err == nil && len(response.Body) > 0 {
+		err = json.Unmarshal(response.Body, &got)
+	}
+	if err == nil && response.Status >= http.StatusMultipleChoices {
+		err = errors.New(string(response.Body))
+	}
+	return got, err
+}
+
+// check checks a stopped load, whose keys got lists.
+func (c *coordination) check(ctx context.Context, got listing) error {
+	for f, n := range c.counts {
+		c.run.tally.figures[f] += n
+	}
+	if err := c.watcher.agrees(got, c.load.prefix); err != nil {
+		return fmt.Errorf("through etcd's API, %w", err)
+	}
+	return errors.Join(fencesRise(c.writes), c.awaitExpiries(ctx))
+}

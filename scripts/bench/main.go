@@ -29,6 +29,10 @@ type options struct {
 	clients    []int
 	etcd       string
 	rounds     int
+	parts      []string
+	listKeys   int
+	leases     int
+	leaseTTL   time.Duration
 
 	restartKeys int
 	dataKeys    int
@@ -54,6 +58,10 @@ func main() {
 	flag.IntVar(&o.keys, "keys", 10_000, "keys to choose from")
 	flag.StringVar(&clients, "clients", "1,64", "numbers of concurrent clients; each is measured on its own")
 	flag.StringVar(&o.etcd, "etcd", "", "compare with etcd; path of the binary built from ./etcd")
+	parts := flag.String("parts", strings.Join(allParts, ","), "with -etcd: the parts to run")
+	flag.IntVar(&o.listKeys, "list-keys", 150_000, "with -etcd: keys of the paged list")
+	flag.IntVar(&o.leases, "leases", 100_000, "with -etcd: number of leases")
+	flag.DurationVar(&o.leaseTTL, "lease-ttl", 30*time.Second, "with -etcd: their time to live; clients renew after a third of it")
 	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds for each side of a comparison")
 	flag.IntVar(&o.restartKeys, "restart", 0, "measure only the restart after kill -9, with this many keys")
 	flag.IntVar(&o.dataKeys, "data", 0, "measure only operations on much data, with this many keys: loads, streams, pages, watches, expiry")
@@ -65,8 +73,9 @@ func main() {
 	flag.IntVar(&o.overwrites, "overwrites", 0, "with -disk: only overwrite the data this many times, with a retention of 10 s")
 	flag.IntVar(&o.idle, "idle", 0, "measure only the cost of this many idle watchers")
 	flag.StringVar(&o.tuning, "tuning", "", "measure only one node with each of these settings: lines of flags of sett serve, separated by |; the first line, usually empty, is the base")
-	flag.IntVar(&o.watchers, "watchers", 1000, "with -data: number of watchers during writes")
+	flag.IntVar(&o.watchers, "watchers", 1000, "with -data or -etcd: number of watchers during writes")
 	flag.Parse()
+	o.parts = strings.Split(*parts, ",")
 	for _, text := range strings.Split(clients, ",") {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 {
@@ -86,6 +95,9 @@ func main() {
 func run(ctx context.Context, o options) (err error) {
 	if o.restartKeys > 0 {
 		return measureRestart(ctx, o)
+	}
+	if o.etcd != "" {
+		return measureEtcd(ctx, o)
 	}
 	if o.secure {
 		return measureSecure(ctx, o)
@@ -115,19 +127,6 @@ func run(ctx context.Context, o options) (err error) {
 	}
 	if _, err := blackbox.AwaitLeader(soon, urls, ""); err != nil {
 		return err
-	}
-	if o.etcd != "" {
-		etcd, err := startEtcd(o.etcd)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = etcd.stop() }() // an error can only leave files in the temporary directory
-		if err := (comparison{o, [2]side{settSide("sett", o, urls, pids, nil), etcdSide(o, etcd)}}).run(ctx); err != nil {
-			return err
-		}
-		printMemory("sett after the load", pids)
-		printMemory("etcd after the load", etcd.pids())
-		return nil
 	}
 	switch {
 	case o.dataKeys > 0:
@@ -175,7 +174,7 @@ func startDev(path string) (*dev, []string, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	cmd := exec.Command(path, "dev", "--nodes", strconv.Itoa(nodes), "--data-dir", data, "--http-base", strconv.Itoa(base))
+	cmd := exec.Command(path, "dev", "--nodes", strconv.Itoa(nodes), "--data-dir", data, "--http-base", strconv.Itoa(base), "--etcd-base", "0")
 	cmd.Stderr = os.Stderr
 	// Ctrl-C must reach only this program, which then stops the cluster.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

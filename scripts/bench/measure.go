@@ -13,13 +13,14 @@ import (
 // operation is a kind of request.
 type operation struct {
 	name, method, query string
+	load                string // its name for `etcd load`
 }
 
 var (
-	put             = operation{"put", http.MethodPut, ""}
-	getLinearizable = operation{"get, linearizable", http.MethodGet, ""}
-	getLeader       = operation{"get, leader", http.MethodGet, "?consistency=leader"}
-	getStale        = operation{"get, stale", http.MethodGet, "?consistency=stale"}
+	put             = operation{"put", http.MethodPut, "", "put"}
+	getLinearizable = operation{"get, linearizable", http.MethodGet, "", "get"}
+	getLeader       = operation{"get, leader", http.MethodGet, "?consistency=leader", ""}
+	getStale        = operation{"get, stale", http.MethodGet, "?consistency=stale", ""}
 )
 
 type measurement struct {

@@ -24,6 +24,7 @@ type server struct {
 	args []string
 	log  string
 	url  string
+	etcd string // address of etcd's API
 	cmd  *exec.Cmd
 }
 
@@ -47,7 +48,7 @@ func (s *server) kill() {
 // newServers returns the three members of a new cluster, which are not started yet.
 func newServers(path, data string) ([]*server, error) {
 	const nodes = 3
-	ports, err := blackbox.FreePorts(3 * nodes)
+	ports, err := blackbox.FreePorts(4 * nodes)
 	if err != nil {
 		return nil, err
 	}
@@ -56,10 +57,11 @@ func newServers(path, data string) ([]*server, error) {
 	for i := range servers {
 		name := "node" + strconv.Itoa(i+1)
 		servers[i] = &server{
-			path: path, url: "http://" + address(i), log: filepath.Join(data, name+".log"),
+			path: path, url: "http://" + address(i), etcd: address(3*nodes + i), log: filepath.Join(data, name+".log"),
 			args: []string{
 				"serve", "--id", name, "--data-dir", filepath.Join(data, name), "--bootstrap-expect", strconv.Itoa(nodes),
 				"--http-addr", address(i), "--raft-addr", address(nodes + i), "--gossip-addr", address(2*nodes + i),
+				"--etcd-addr", address(3*nodes + i),
 				"--join", address(2*nodes) + "," + address(2*nodes+1) + "," + address(2*nodes+2),
 			},
 		}

@@ -1,6 +1,6 @@
 // Command etcd runs the etcd side of the comparison. `etcd node` is one member of a cluster with etcd's default settings.
-// `etcd load` sends requests over gRPC from clients that wait for each response, and prints the results as JSON. `make
-// bench-etcd` runs both; see ../main.go.
+// `etcd load` loads either store through etcd's client. It prints an empty line when it begins, and then the results as
+// JSON. `make bench-etcd` runs both; see ../etcd.go.
 package main
 
 import (

@@ -106,6 +106,19 @@ func (r *run) ask(ctx context.Context, method, path, body string) (got reply, er
 	return got, err
 }
 
+// covered returns an error while a figure of the run is zero, unless a rule is broken already. The first load goes on until
+// then, because its faults or a busy machine may have left it little time.
+func (c *coordination) covered(context.Context) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, f := range figures {
+		if c.run.tally.figures[f]+c.counts[f] == 0 && c.load.wrongResponses() == nil {
+			return fmt.Errorf("the run has checked no %s", f)
+		}
+	}
+	return nil
+}
+
 // check checks a stopped load, whose keys got lists.
 func (c *coordination) check(ctx context.Context, got listing) error {
 	for f, n := range c.counts {

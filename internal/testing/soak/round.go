@@ -71,7 +71,6 @@ func (r *run) playRound(ctx context.Context) error {
 		r.load.stop()
 		err = r.checkRestore(ctx)
 	} else {
-		r.tally.fullRounds++
 		err = r.checkLoad(ctx, r.load)
 	}
 	if err == nil {
@@ -178,7 +177,11 @@ func (r *run) violations() error {
 
 // checkLoad stops a load, and checks its responses and the content of all nodes.
 func (r *run) checkLoad(ctx context.Context, l *load) error {
-	if err := r.judge(l); err != nil {
+	var missing error
+	if l.coordination != nil {
+		missing = r.await(ctx, "responses of every kind", l.coordination.covered)
+	}
+	if err := errors.Join(r.judge(l), missing); err != nil {
 		return err
 	}
 	got, err := r.listAll(ctx)

@@ -87,8 +87,6 @@ func play(ctx context.Context, o options, dir string, isolated bool) (err error)
 		err = errViolation
 	case r.tally.effectiveFaults() == 0:
 		err = errors.New("no fault had an effect")
-	case !r.keysOnly:
-		err = r.tally.unchecked()
 	}
 	r.endNodes(errors.Is(err, errViolation))
 	r.tally.print(r.out, r.enabled)

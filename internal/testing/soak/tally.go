@@ -21,18 +21,7 @@ type tally struct {
 	undecided     int // histories whose check took too long
 	longestOutage time.Duration
 
-	figures    map[figure]int
-	fullRounds int // without a restore, so that their responses were checked
-}
-
-// unchecked returns an error if a figure is zero, unless every round had a restore.
-func (t *tally) unchecked() error {
-	for _, f := range figures {
-		if t.figures[f] == 0 && t.fullRounds > 0 {
-			return fmt.Errorf("the run has checked no %s", f)
-		}
-	}
-	return nil
+	figures map[figure]int
 }
 
 func (t *tally) effectiveFaults() (sum int) {

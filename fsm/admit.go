@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"errors"
 
 	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
@@ -81,11 +82,13 @@ func (r *returning) add(ops []kv.Op) (err error) {
 			if q.Revision != 0 {
 				r.visits += pastCost
 			}
-			scan := r.im.near(q.Revision).scan(op.Range, op.Reverse)
+			scan := r.im.near(q.Revision, &r.visits).scan(op.Range, op.Reverse)
 			for n := 0; n < limit && !r.full() && count(scan.next()); {
 				n++
 			}
-			scan.close()
+			if scan.close(); errors.Is(err, errEnough) {
+				return nil
+			}
 		case op.Kind == kv.OpGet || op.Previous:
 			rec, err := r.im.record(op.Key)
 			count(op.Key, rec, err)
@@ -94,14 +97,21 @@ func (r *returning) add(ops []kv.Op) (err error) {
 	return err
 }
 
-// near returns the image at rev for an estimate, or im if rev can't be read. Only im must be closed.
-func (im *image) near(rev kv.Revision) *image {
+// errEnough ends the scan of an estimate that has visited as many keys as a transaction may.
+var errEnough = errors.New("the estimate has visited enough keys")
+
+// near returns the image at rev for an estimate, or im if rev can't be read. Only im must be closed. Its scans add the keys that
+// they skip to visited.
+func (im *image) near(rev kv.Revision, visited *int) *image {
 	if rev == 0 || im.readable(rev, 0) != nil {
 		return im
 	}
-	past := *im
-	past.rev = rev
-	return &past
+	return im.past(rev, func(keys int) error {
+		if *visited += keys; *visited > maxVisitedKeys {
+			return errEnough
+		}
+		return nil
+	})
 }
 
 // ItemBytes returns the memory of the items in r, as ReturnedBytes estimates it.

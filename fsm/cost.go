@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"errors"
 	"strings"
 
 	"github.com/settkv/sett/engine"
@@ -226,10 +227,13 @@ func (e *estimator) scan(op *kv.Op) error {
 	if returns {
 		e.returned += e.written
 	}
-	scan := e.im.near(q.Revision).scan(op.Range, op.Kind == kv.OpRange && op.Reverse)
+	scan := e.im.near(q.Revision, &e.visited).scan(op.Range, op.Kind == kv.OpRange && op.Reverse)
 	defer scan.close()
 	for ; limit > 0 && e.visited < maxVisitedKeys && e.DiskBytes < maxCostBytes; limit-- {
 		key, r, err := scan.next()
+		if errors.Is(err, errEnough) {
+			break
+		}
 		if err != nil || r == nil {
 			return err
 		}

@@ -16,14 +16,16 @@ const (
 	maxVisitedKeys   = kv.MaxTouchedKeys
 	maxWrittenBytes  = 64 << 20
 	maxReturnedBytes = 64 << 20
+	// maxReturnedKeys bounds the memory of a read's result if its keys are short. A write can't visit as many.
+	maxReturnedKeys = 250_000
 	// returnedSlack is added to the limit of returned bytes, so that a value of the largest size can be returned with
 	// its key. The limit itself is maxReturnedBytes, or max-value-bytes if the transaction writes.
 	returnedSlack = 64 << 10
 	// rangeCost is the number of keys that each range after the first counts for. Opening a range takes about as long
 	// as reading that many keys.
 	rangeCost = 4
-	// pastCost is the number of keys that a range of a past revision counts for in addition. It skips newer keys and history,
-	// which can't be counted, because nodes remove history at different times.
+	// pastCost is the number of keys that a range of a past revision counts for in addition. It may have to skip compacted history,
+	// which can't be counted, because nodes remove it at different times.
 	pastCost = 500
 	// maxComparedBytes bounds the bytes that are read to compare values, and maxSortedBytes the memory of a sort.
 	maxComparedBytes = 64 << 20
@@ -40,8 +42,8 @@ type txn struct {
 	level    uint64
 	// floor is the oldest revision that a query may read, even if older history is kept; see EncodeCompactOnce.
 	floor kv.Revision
-	// isRead is set outside of Apply. The first range may then be of any size, because no write waits for it.
-	isRead bool
+	// abandoned returns an error once the client of a read has stopped waiting. It is nil in Apply.
+	abandoned func() error
 	// wanted reports whether a client waits for the items that are read. Without it they are counted but not loaded.
 	wanted bool
 	admit  kv.Admit // called before each item is read; nil if the transaction is not a read
@@ -112,7 +114,9 @@ func (t *txn) write(n int) error {
 // countReturned counts a returned key and value bytes of its value. It fails if the transaction returns too much.
 func (t *txn) countReturned(key string, r *record, value uint64) error {
 	n := uint64(len(key)+len(r.contentType)) + value
-	t.items++
+	if t.items++; t.items > maxReturnedKeys {
+		return kv.NotApplied(kv.CodeTooLarge, "a transaction may return %d keys at most; ask for less at once", maxReturnedKeys)
+	}
 	if t.returned += n; t.returned > t.maxReturned {
 		return kv.NotApplied(kv.CodeTooLarge, "this transaction may return %d bytes at most; ask for less at once", t.maxReturned)
 	}
@@ -256,12 +260,12 @@ func (t *txn) expiry(op *kv.Op) uint64 {
 }
 
 func (t *txn) putValue(op *kv.Op, s *slot) error {
-	if s.next == nil && (op.KeepValue || op.KeepLease) {
-		return kv.NotApplied(kv.CodeNotFound, "put: there is no such key, so it has no value and no lease to keep")
-	}
 	lease := op.Lease
 	if err := t.useLease(lease); err != nil {
 		return err
+	}
+	if s.next == nil && (op.KeepValue || op.KeepLease) {
+		return kv.NotApplied(kv.CodeNotFound, "put: there is no such key, so it has no value and no lease to keep")
 	}
 	if op.KeepLease {
 		lease = s.next.lease

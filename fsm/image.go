@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -21,6 +22,9 @@ type image struct {
 	fresh fresh // pieces that are not committed yet; nil for reads
 
 	values *sharedValues // for reads of clients, else nil
+	// skipped, if not nil, is called for each key that a scan passes because it was absent at rev. exists reports whether the
+	// key is in the commit. An error ends the scan.
+	skipped func(key string, exists bool) error
 }
 
 func (im *image) close()       { im.r.Close() }
@@ -63,6 +67,21 @@ func (f *FSM) imageAt(rev kv.Revision) (*image, error) {
 	}
 	im.rev = rev
 	return im, nil
+}
+
+// past returns the image at rev. Only im must be closed. Its scans call visit for each key that they skip. Invariant (bounded
+// apply): a key that was deleted before the compaction does not count, because nodes remove its history at different times.
+func (im *image) past(rev kv.Revision, visit func(keys int) error) *image {
+	past := *im
+	past.rev, past.skipped = rev, func(key string, exists bool) error {
+		if !exists {
+			if last, err := im.lastEnded(key, im.state.rev); last == nil || last.end <= im.state.compact {
+				return cmp.Or(err, visit(0))
+			}
+		}
+		return visit(1)
+	}
+	return &past
 }
 
 // readable returns an error if rev is in the future, or older than the kept history or than oldest.
@@ -281,6 +300,11 @@ func (s *recordScan) next() (key string, rec *record, err error) {
 		}
 		if rec != nil {
 			return key, rec, nil
+		}
+		if s.im.skipped != nil {
+			if err := s.im.skipped(key, order <= 0); err != nil {
+				return "", nil, err
+			}
 		}
 	}
 }

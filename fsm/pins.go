@@ -108,14 +108,14 @@ func EncodeCompactOnce(rev kv.Revision) []byte { return encodeNumbers(cmdCompact
 
 func (b *batch) compactOnce(rev kv.Revision) Result {
 	m := b.f.metadata
-	if rev <= m.floor {
+	if m.hasFloor && rev <= m.floor {
 		e := kv.NotApplied(kv.CodeCompacted, "the history is compacted up to revision %d already", m.floor)
 		e.OldestRevision = max(m.floor, b.f.state.compact)
 		return Result{Err: e}
 	}
 	r := b.compact(rev)
 	if r.Err == nil {
-		m.floor = rev
+		m.floor, m.hasFloor = rev, true
 		b.set(metaCompacted, encodeJSON(rev))
 	}
 	return r

@@ -12,13 +12,10 @@ import (
 
 // each calls f with the keys of a range in v, until it returns false. own is nil if the key has no slot.
 func (t *txn) each(v *view, r kv.Range, reverse bool, f func(key string, own *slot, rec *record) (bool, error)) error {
-	cost := 1
 	if t.ranges++; t.ranges > 1 {
 		if err := t.visit(rangeCost); err != nil {
 			return err
 		}
-	} else if t.isRead {
-		cost = 0
 	}
 	scan, err := v.scan(r, reverse)
 	if err != nil {
@@ -30,7 +27,7 @@ func (t *txn) each(v *view, r kv.Range, reverse bool, f func(key string, own *sl
 		if err != nil || key == "" {
 			return err
 		}
-		if err := t.visit(cost); err != nil {
+		if err := t.visitInRange(1); err != nil {
 			return err
 		}
 		if own != nil {
@@ -43,6 +40,17 @@ func (t *txn) each(v *view, r kv.Range, reverse bool, f func(key string, own *sl
 			return err
 		}
 	}
+}
+
+// visitInRange counts keys of the current range. The first range of a read is bounded by its client's timeout instead, because no
+// write waits for it.
+func (t *txn) visitInRange(keys int) error {
+	if t.abandoned != nil {
+		if err := t.abandoned(); err != nil || t.ranges == 1 {
+			return err
+		}
+	}
+	return t.visit(keys)
 }
 
 func (t *txn) deleteRange(op *kv.Op) (kv.OpResult, error) {
@@ -126,14 +134,12 @@ func (t *txn) viewAt(rev kv.Revision) (*view, error) {
 	if rev == 0 {
 		return t.v, nil
 	}
-	past := *t.v.image
-	if err := past.readable(rev, t.floor); err != nil {
+	if err := t.v.image.readable(rev, t.floor); err != nil {
 		e := kv.AsError(err)
 		e.Outcome = kv.OutcomeNotApplied
 		return nil, e
 	}
-	past.rev = rev
-	return newView(&past), t.visit(pastCost)
+	return newView(t.v.image.past(rev, t.visitInRange)), t.visit(pastCost)
 }
 
 // ranking finds the first keys of a range in an order other than that of the keys. It holds twice its limit at most.

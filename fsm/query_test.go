@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"context"
 	"errors"
 	"math"
 	"slices"
@@ -115,18 +116,66 @@ func TestComparedValuesAreBounded(t *testing.T) {
 func TestOnlyAReadSortsMoreKeysThanATransactionMayVisit(t *testing.T) {
 	long.Test(t)
 	m := newMachine(t)
-	for _, prefix := range []string{"a", "b"} {
-		m.putNumbered(prefix+"%06d", maxVisitedKeys/2+1)
+	for _, prefix := range []string{"a", "b", "c"} {
+		m.putNumbered(prefix+"%06d", maxReturnedKeys/3+1)
 	}
 	tx := kv.Txn{Then: []kv.Op{query(2, kv.Query{SortBy: kv.SortModRevision, Count: true})}}
 	tx.Then[0].Reverse = true
 	admitted := 0
 	r, err := m.View(tx, 0, func(n int) error { admitted += n; return nil })
-	if err != nil || r.Ops[0].Count != maxVisitedKeys+2 || r.Ops[0].Items[1].Key != "b000001" || admitted > 2000 {
+	if err != nil || r.Ops[0].Count != maxReturnedKeys+2 || r.Ops[0].Items[1].Key != "c000001" || admitted > 2000 {
 		t.Errorf("%+v with %d bytes: %v", r, admitted, err)
 	}
 	if _, err := m.txn(tx); !errors.Is(err, kv.ErrTooLarge) {
 		t.Errorf("in a write: %v", err)
+	}
+	if _, err := m.View(kv.Txn{Then: []kv.Op{query(0, kv.Query{})}}, 0, nil); !errors.Is(err, kv.ErrTooLarge) {
+		t.Errorf("returning all keys: %v", err)
+	}
+	tx.Then[0] = query(1, kv.Query{Revision: 1})
+	_, err = m.txn(tx)
+	if _, estimateErr := m.ReturnedBytes(&tx); !errors.Is(err, kv.ErrTooLarge) || estimateErr != nil {
+		t.Errorf("skipping all keys in a write: %v, and in its estimate: %v", err, estimateErr)
+	}
+	mustCost(t, m, tx, 0)
+}
+
+// The nodes of a cluster trim at different times, so the count must not depend on it.
+func TestPastRangeCountsTheKeysThatItSkips(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.mustTxn(put("compacted", ""), put("deleted", ""), put("kept", ""))
+	oldest := m.mustTxn(del("compacted")).Revision
+	rev := m.mustTxn(del("deleted")).Revision
+	m.mustTxn(put("newer", ""), put("passing", ""))
+	m.mustTxn(del("passing"))
+	m.apply(EncodeCompact(oldest))
+	const visited = pastCost + 4
+	past := query(0, kv.Query{Revision: rev})
+	for _, past.Reverse = range []bool{false, true} {
+		for extra, want := range []error{nil, kv.ErrTooLarge} {
+			filler := slices.Repeat([]kv.Cond{{Key: "kept", Target: kv.CondVersion, Op: kv.CmpGreater}}, maxVisitedKeys-visited+extra)
+			if _, err := m.txn(kv.Txn{If: filler, Then: []kv.Op{past}}); !errors.Is(err, want) {
+				t.Errorf("reverse %t, %d keys too many: %v", past.Reverse, extra, err)
+			}
+		}
+		if _, err := m.Trim(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestReadStopsWhenItsClientLeaves(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.mustTxn(put("a", ""))
+	left, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, revs := range [][2]kv.Revision{{0, 0}, {1, 0}, {0, 1}} { // at revision 1, the range only skips keys
+		tx := kv.Txn{Then: []kv.Op{query(0, kv.Query{Revision: revs[0], CountOnly: true})}}
+		if _, err := m.ViewContext(left, tx, revs[1], nil); !errors.Is(err, context.Canceled) {
+			t.Errorf("revisions %d: %v", revs, err)
+		}
 	}
 }
 

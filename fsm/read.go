@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/settkv/sett/kv"
+import (
+	"context"
+
+	"github.com/settkv/sett/kv"
+)
 
 // Get returns the key at revision rev, 0 meaning the newest, and the revision of the read; that is
 // returned with a not-found error too. The value must not be modified. admit is called before it is read.
@@ -24,8 +28,14 @@ func (f *FSM) Get(key string, rev kv.Revision, admit kv.Admit) (kv.Item, kv.Revi
 	return *it, im.rev, f.failIfCorrupt(err)
 }
 
-// View evaluates a read-only transaction at revision rev; 0 means the newest. admit is called before each item is read.
+// View is ViewContext without a deadline.
 func (f *FSM) View(tx kv.Txn, rev kv.Revision, admit kv.Admit) (kv.TxnResult, error) {
+	return f.ViewContext(context.Background(), tx, rev, admit)
+}
+
+// ViewContext evaluates a read-only transaction at revision rev; 0 means the newest. admit is called before each item is read.
+// A range stops when ctx ends.
+func (f *FSM) ViewContext(ctx context.Context, tx kv.Txn, rev kv.Revision, admit kv.Admit) (kv.TxnResult, error) {
 	if !tx.ReadOnly() {
 		return kv.TxnResult{}, kv.Errorf(kv.CodeInternal, "a transaction that writes was evaluated as a read")
 	}
@@ -38,7 +48,8 @@ func (f *FSM) View(tx kv.Txn, rev kv.Revision, admit kv.Admit) (kv.TxnResult, er
 	}
 	defer im.close()
 	t := im.state.begin(newView(im), &tx, &kv.ClusterSettings{})
-	t.wanted, t.isRead, t.admit, t.floor = true, true, admit, f.pub.Load().floor
+	t.wanted, t.abandoned, t.admit, t.floor = true, ctx.Err, admit, f.pub.Load().floor
+	im.skipped = func(string, bool) error { return ctx.Err() }
 	res, err := t.run(&tx)
 	if err != nil {
 		return kv.TxnResult{Revision: im.rev}, f.failIfCorrupt(asRead(err))

@@ -19,16 +19,17 @@ var modelDirectories = []string{"", "a/", "b/", "d/", "d/y/", "d/y//"}
 
 // model is a simple implementation of the state machine, with which its state and results are compared.
 type model struct {
-	rev    kv.Revision
-	clock  uint64
-	keys   map[string]kv.Item
-	past   map[kv.Revision]map[string]kv.Item
-	once   map[string]modelOutcome
-	pins   []kv.Pin
-	oldest kv.Revision
-	floor  kv.Revision             // of the last compactOnce
-	leases map[kv.LeaseID]position // of the last grant or renewal
-	quotas map[string]kv.Quota
+	rev     kv.Revision
+	clock   uint64
+	keys    map[string]kv.Item
+	past    map[kv.Revision]map[string]kv.Item
+	once    map[string]modelOutcome
+	pins    []kv.Pin
+	oldest  kv.Revision
+	floor   kv.Revision             // of the last compactOnce
+	floored bool                    // there was one
+	leases  map[kv.LeaseID]position // of the last grant or renewal
+	quotas  map[string]kv.Quota
 	// policies has the names of the policies, and tokens the policy of each token.
 	policies map[string]bool
 	tokens   map[string]string
@@ -256,12 +257,12 @@ var errModelFuture = &kv.Error{Code: kv.CodeInvalidArgument, Reason: kv.ReasonFu
 
 func (o *model) compactOnce(rev kv.Revision) Result {
 	switch {
-	case rev <= o.floor:
+	case o.floored && rev <= o.floor:
 		return o.reject(kv.ErrCompacted)
 	case rev > o.rev:
 		return o.reject(errModelFuture)
 	}
-	o.floor = rev
+	o.floor, o.floored = rev, true
 	return o.compact(rev)
 }
 
@@ -359,11 +360,11 @@ func (w *modelWork) op(op *kv.Op) (kv.OpResult, *kv.Error) {
 	}
 	switch op.Kind {
 	case kv.OpPut:
-		if !exists && (op.KeepValue || op.KeepLease) {
-			return r, kv.ErrNotFound
-		}
 		if _, granted := w.o.leases[op.Lease]; op.Lease != 0 && !granted {
 			return r, kv.NoLease(op.Lease)
+		}
+		if !exists && (op.KeepValue || op.KeepLease) {
+			return r, kv.ErrNotFound
 		}
 		it := kv.Item{Value: append([]byte{}, op.Value...), ContentType: op.ContentType, ExpiresAt: w.expiry(op), Lease: op.Lease}
 		if op.KeepValue {

@@ -127,6 +127,7 @@ type metadata struct {
 	access      *access
 	quotas      map[string]kv.Quota // by directory; replaced, never changed
 	floor       kv.Revision         // revision of the last cmdCompactOnce
+	hasFloor    bool                // there was one; its revision can be 0
 }
 
 type clusterJSON struct {
@@ -176,7 +177,7 @@ func loadMetadata(r *engine.Reader) (*metadata, *checkpoint, error) {
 			err = decodeJSON(v, &t)
 			s.access.tokens[t.Name], s.access.names[t.Hash] = t, t.Name
 		case name == metaCompacted:
-			err = decodeJSON(v, &s.floor)
+			s.hasFloor, err = true, decodeJSON(v, &s.floor)
 		case name == metaDigest:
 			cp, err = decodeCheckpoint(v)
 		default:

@@ -61,7 +61,7 @@ func (s *Session) View(ctx context.Context, t kv.Txn, o kv.ReadOptions, admit kv
 		return kv.TxnResult{}, err
 	}
 	start := time.Now()
-	res, err := s.r.fsm.View(t, o.Revision, admit)
+	res, err := s.r.fsm.ViewContext(ctx, t, o.Revision, admit)
 	w.Read = time.Since(start)
 	return res, err
 }

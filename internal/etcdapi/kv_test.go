@@ -141,10 +141,15 @@ func TestKVErrorsAreThoseOfEtcd(t *testing.T) {
 	t.Parallel()
 	_, c := start(t)
 	putPairs(t, c, "a=1", "a=2", "a=3")
-	if resp, err := c.Compact(t.Context(), 3); err != nil || resp.Header.Revision != 4 {
-		t.Fatal(resp, err)
+	for _, rev := range []int64{0, 3} {
+		if resp, err := c.Compact(t.Context(), rev); err != nil || resp.Header.Revision != 4 {
+			t.Fatal(resp, err)
+		}
+		if _, err := c.Compact(t.Context(), rev); !errors.Is(err, rpctypes.ErrCompacted) {
+			t.Errorf("compact %d again: %v", rev, err)
+		}
 	}
-	for rev, want := range map[int64]error{-1: rpctypes.ErrCompacted, 3: rpctypes.ErrCompacted, 5: rpctypes.ErrFutureRev} {
+	for rev, want := range map[int64]error{-1: rpctypes.ErrCompacted, 2: rpctypes.ErrCompacted, 5: rpctypes.ErrFutureRev} {
 		if _, err := c.Compact(t.Context(), rev); !errors.Is(err, want) {
 			t.Errorf("compact %d: %v", rev, err)
 		}
@@ -166,6 +171,7 @@ func TestKVErrorsAreThoseOfEtcd(t *testing.T) {
 		{put("a", "v", clientv3.WithIgnoreLease(), clientv3.WithLease(1)), rpctypes.ErrLeaseProvided},
 		{put("b", "", clientv3.WithIgnoreValue()), rpctypes.ErrKeyNotFound},
 		{put("b", "v", clientv3.WithIgnoreLease()), rpctypes.ErrKeyNotFound},
+		{put("b", "", clientv3.WithIgnoreValue(), clientv3.WithLease(1)), rpctypes.ErrLeaseNotFound},
 		{put("a", "v", clientv3.WithLease(1)), rpctypes.ErrLeaseNotFound},
 		{clientv3.OpTxn(nil, nil, []clientv3.Op{put("a", "1"), put("a", "2")}), rpctypes.ErrDuplicateKey},
 	} {

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/internal/testing/histories"
 )
@@ -59,8 +61,17 @@ func (c *coordination) start(ctx context.Context, wg *sync.WaitGroup) (err error
 			}
 		})
 	}
+	for _, n := range c.run.nodes {
+		repeat(func(int) {
+			probe, cancel := context.WithTimeout(ctx, leaseTTL/4)
+			defer cancel()
+			n.responsive.Store(n.ready(probe) == nil)
+			<-probe.Done()
+		})
+	}
 	repeat(func(i int) { c.watchAt(ctx, i%voters) })
-	viaHTTP, viaEtcd := httpLeases{c.run}, etcdLeases{c.etcd}
+	viaHTTP, viaEtcd := httpLeases{c.run}, etcdLeases{c}
+	repeat(func(int) { c.keepOld(ctx, viaHTTP) })
 	for k, api := range []leaseAPI{viaHTTP, viaEtcd, viaHTTP, viaEtcd} {
 		// The first lease of the first keeper expires at once, so that a short round has an expiry too.
 		repeat(func(i int) { c.keep(ctx, api, time.Duration(min(1, k+i))*rand.N(5*leaseTTL)) })
@@ -70,6 +81,18 @@ func (c *coordination) start(ctx context.Context, wg *sync.WaitGroup) (err error
 	}
 	return nil
 }
+
+// pick returns the index of a random voter. It mostly avoids those that are not ready, so that leases survive their faults.
+func (r *run) pick() int {
+	for _, i := range rand.Perm(voters) {
+		if r.nodes[i].responsive.Load() || rand.IntN(10) == 0 {
+			return i
+		}
+	}
+	return rand.IntN(voters)
+}
+
+func (c *coordination) client() *clientv3.Client { return c.etcd[c.run.pick()] }
 
 func (c *coordination) count(f figure) {
 	c.mu.Lock()
@@ -91,12 +114,12 @@ type reply struct {
 	ID, Key, Reason string
 	Fence, Revision int64
 	Succeeded       bool
-	Leases          []struct{ ID string }
+	Leases          []struct{ ID, TTL string }
 }
 
 // ask sends a request to a random voter. It also decodes the response if it returns an error for its status.
 func (r *run) ask(ctx context.Context, method, path, body string) (got reply, err error) {
-	response, err := r.send(ctx, rand.IntN(voters), histories.Request{Method: method, Path: path, Body: body})
+	response, err := r.send(ctx, r.pick(), histories.Request{Method: method, Path: path, Body: body})
 	if err == nil && len(response.Body) > 0 {
 		err = json.Unmarshal(response.Body, &got)
 	}

@@ -36,7 +36,7 @@ func TestLeaseFindsAnEarlyEnd(t *testing.T) {
 		"renewed after its end":     {time.Minute, time.Hour, false},
 	} {
 		right := true
-		l := lease{violate: func(string, ...any) { right = false }}
+		l := lease{ttl: leaseTTL, violate: func(string, ...any) { right = false }}
 		l.renewed(start)
 		if l.foundEnded(start.Add(c.ended), "ended"); c.lateRenewal != 0 {
 			l.renewed(start.Add(c.lateRenewal))

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"strings"
@@ -47,25 +46,11 @@ func dialEtcd(ctx context.Context, nodes []*node) (clients etcdClients, err erro
 	return clients, nil
 }
 
-func connected(c *clientv3.Client) bool {
-	c.ActiveConnection().Connect()
-	return c.ActiveConnection().GetState() == connectivity.Ready
-}
-
-// pick returns the client of a random voter. It prefers one with a connection, because the others would wait for theirs.
-func (e etcdClients) pick() *clientv3.Client {
-	for _, i := range rand.Perm(voters) {
-		if connected(e[i]) {
-			return e[i]
-		}
-	}
-	return e[voters]
-}
-
 // register executes a request of histories.RegisterWorker through etcd's API, and returns the response of the HTTP API.
 func (c *coordination) register(ctx context.Context, node int, h histories.Request) (histories.Response, error) {
 	client := c.etcd[node]
-	if !connected(client) {
+	conn := client.ActiveConnection()
+	if conn.Connect(); conn.GetState() != connectivity.Ready { // the request would wait, and its outcome would be unknown
 		return histories.Response{}, syscall.ECONNREFUSED
 	}
 	key, _, _ := strings.Cut(strings.TrimPrefix(h.Path, "/v1/kv/"), "?")

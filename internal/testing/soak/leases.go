@@ -20,13 +20,15 @@ import (
 
 const (
 	leaseTTL = 2 * time.Second
+	// oldLeaseTTL outlasts most outages, so that the lease still has a promise when a new leader takes over.
+	oldLeaseTTL = 15 * time.Second
 	// leaseKeys is the number of keys of a lease that holds no lock.
 	leaseKeys = 3
 )
 
 // leaseAPI sends the requests of a lease's holder. Each call is one request to a random voter.
 type leaseAPI interface {
-	grant(ctx context.Context) (clientv3.LeaseID, error)
+	grant(ctx context.Context, ttl time.Duration) (clientv3.LeaseID, error)
 	// renew returns rpctypes.ErrLeaseNotFound if the lease has ended.
 	renew(ctx context.Context, id clientv3.LeaseID) (figure, error)
 	revoke(ctx context.Context, id clientv3.LeaseID) error
@@ -38,8 +40,8 @@ func hex(id clientv3.LeaseID) string { return fmt.Sprintf("%016x", int64(id)) }
 
 type httpLeases struct{ *run }
 
-func (h httpLeases) grant(ctx context.Context) (clientv3.LeaseID, error) {
-	got, err := h.ask(ctx, http.MethodPost, "/v1/leases", fmt.Sprintf(`{"ttl":"%v"}`, leaseTTL))
+func (h httpLeases) grant(ctx context.Context, ttl time.Duration) (clientv3.LeaseID, error) {
+	got, err := h.ask(ctx, http.MethodPost, "/v1/leases", fmt.Sprintf(`{"ttl":"%v"}`, ttl))
 	id, bad := strconv.ParseInt(got.ID, 16, 64)
 	return clientv3.LeaseID(id), errors.Join(err, bad)
 }
@@ -62,10 +64,10 @@ func (h httpLeases) putIfHeld(ctx context.Context, held claim, key string) (bool
 	return got.Succeeded, got.Revision, err
 }
 
-type etcdLeases struct{ etcdClients }
+type etcdLeases struct{ *coordination }
 
-func (e etcdLeases) grant(ctx context.Context) (clientv3.LeaseID, error) {
-	got, err := e.pick().Grant(ctx, int64(leaseTTL/time.Second))
+func (e etcdLeases) grant(ctx context.Context, ttl time.Duration) (clientv3.LeaseID, error) {
+	got, err := e.client().Grant(ctx, int64(ttl/time.Second))
 	if err != nil {
 		return 0, err
 	}
@@ -73,17 +75,17 @@ func (e etcdLeases) grant(ctx context.Context) (clientv3.LeaseID, error) {
 }
 
 func (e etcdLeases) renew(ctx context.Context, id clientv3.LeaseID) (figure, error) {
-	_, err := e.pick().KeepAliveOnce(ctx, id)
+	_, err := e.client().KeepAliveOnce(ctx, id)
 	return etcdRenewals, err
 }
 
 func (e etcdLeases) revoke(ctx context.Context, id clientv3.LeaseID) error {
-	_, err := e.pick().Revoke(ctx, id)
+	_, err := e.client().Revoke(ctx, id)
 	return err
 }
 
 func (e etcdLeases) putIfHeld(ctx context.Context, held claim, key string) (bool, int64, error) {
-	got, err := e.pick().Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(held.key), "=", held.fence)).Then(clientv3.OpPut(key, held.key)).Commit()
+	got, err := e.client().Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(held.key), "=", held.fence)).Then(clientv3.OpPut(key, held.key)).Commit()
 	if err != nil {
 		return false, 0, err
 	}
@@ -92,10 +94,11 @@ func (e etcdLeases) putIfHeld(ctx context.Context, held claim, key string) (bool
 
 // lease is a holder's knowledge of its lease.
 //
-// An acknowledged grant or renewal promises leaseTTL from the moment it was sent. A response that shows the end proves that
+// An acknowledged grant or renewal promises the ttl from the moment it was sent. A response that shows the end proves that
 // the lease had ended when the response arrived. A stall can only move these two moments in the cluster's favor.
 type lease struct {
 	id      clientv3.LeaseID
+	ttl     time.Duration
 	violate func(format string, args ...any)
 	// silence ends the renewals, and waits for the one in flight.
 	silence func()
@@ -109,7 +112,7 @@ type lease struct {
 func (l *lease) renewed(sent time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.promised = sent.Add(leaseTTL)
+	l.promised = sent.Add(l.ttl)
 	l.checkLocked()
 }
 
@@ -129,33 +132,59 @@ func (l *lease) checkLocked() {
 	}
 }
 
-// grant returns a new lease, or nil after a failure. The lease is renewed until ctx ends or it is silenced.
-func (c *coordination) grant(ctx context.Context, api leaseAPI) *lease {
-	request, cancel := brief(ctx)
+// grant returns a new lease, or nil after a failure.
+func (c *coordination) grant(ctx context.Context, api leaseAPI, ttl time.Duration) *lease {
+	ctx, cancel := brief(ctx)
 	defer cancel()
 	sent := time.Now()
-	id, err := api.grant(request)
+	id, err := api.grant(ctx, ttl)
 	if err != nil {
+		return nil
+	}
+	return &lease{id: id, ttl: ttl, violate: c.violate, promised: sent.Add(ttl)}
+}
+
+// renew sends one renewal. It reports false if the lease has ended.
+func (c *coordination) renew(ctx context.Context, api leaseAPI, l *lease) bool {
+	ctx, cancel := brief(ctx)
+	defer cancel()
+	sent := time.Now()
+	if f, err := api.renew(ctx, l.id); err == nil {
+		l.renewed(sent)
+		c.count(f)
+	} else if errors.Is(err, rpctypes.ErrLeaseNotFound) {
+		l.foundEnded(time.Now(), "a renewal did not find it")
+		return false
+	}
+	return true
+}
+
+// session returns a new short lease, or nil after a failure. The lease is renewed until ctx ends or it is silenced.
+func (c *coordination) session(ctx context.Context, api leaseAPI) *lease {
+	l := c.grant(ctx, api, leaseTTL)
+	if l == nil {
 		return nil
 	}
 	ctx, stop := context.WithCancel(ctx)
 	var wg sync.WaitGroup
-	l := &lease{id: id, violate: c.violate, silence: func() { stop(); wg.Wait() }}
-	l.renewed(sent)
+	l.silence = func() { stop(); wg.Wait() }
 	wg.Go(func() {
 		for sleep.For(ctx, leaseTTL/4) {
-			request, cancel := brief(ctx)
-			sent := time.Now()
-			if f, err := api.renew(request, id); err == nil {
-				l.renewed(sent)
-				c.count(f)
-			} else if errors.Is(err, rpctypes.ErrLeaseNotFound) {
-				l.foundEnded(time.Now(), "a renewal did not find it")
-			}
-			cancel()
+			c.renew(ctx, api, l)
 		}
 	})
 	return l
+}
+
+// keepOld renews the lease that passes from load to load, and replaces it when it has ended.
+func (c *coordination) keepOld(ctx context.Context, api leaseAPI) {
+	if l := c.run.oldLease; l != nil {
+		if l.violate = c.violate; c.renew(ctx, api, l) {
+			sleep.For(ctx, leaseTTL)
+			return
+		}
+	}
+	c.run.oldLease = c.grant(ctx, api, oldLeaseTTL)
 }
 
 // abandon leaves a lease to expire.
@@ -170,12 +199,12 @@ func (c *coordination) abandon(l *lease) {
 func (c *coordination) list(ctx context.Context, prefix string) (*clientv3.GetResponse, error) {
 	ctx, cancel := brief(ctx)
 	defer cancel()
-	return c.etcd.pick().Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
+	return c.client().Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
 }
 
 // keep gives a new lease some keys, renews it for the time life, and reads the keys until they are deleted.
 func (c *coordination) keep(ctx context.Context, api leaseAPI, life time.Duration) {
-	l := c.grant(ctx, api)
+	l := c.session(ctx, api)
 	if l == nil {
 		return
 	}
@@ -187,7 +216,7 @@ func (c *coordination) keep(ctx context.Context, api leaseAPI, life time.Duratio
 	}
 	request, cancel := brief(ctx)
 	defer cancel()
-	put, err := c.etcd.pick().Txn(request).Then(puts...).Commit()
+	put, err := c.client().Txn(request).Then(puts...).Commit()
 	if err != nil {
 		return
 	}
@@ -213,7 +242,7 @@ func (c *coordination) keep(ctx context.Context, api leaseAPI, life time.Duratio
 func (c *coordination) checkDeletion(ctx context.Context, prefix string, alive int64) {
 	ctx, cancel := brief(ctx)
 	defer cancel()
-	switch events := (<-c.etcd.pick().Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(alive+1))).Events; {
+	switch events := (<-c.client().Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(alive+1))).Events; {
 	case len(events) == 0: // the watch has failed
 	case len(events) != leaseKeys || events[0].Kv.ModRevision != events[leaseKeys-1].Kv.ModRevision:
 		c.violate("the %d keys under %s were not deleted in one revision: %v", leaseKeys, prefix, events)
@@ -233,8 +262,10 @@ func (c *coordination) awaitExpiries(ctx context.Context) error {
 		got, err := r.ask(ctx, http.MethodGet, "/v1/leases?timeout=2s", "")
 		r.leftLeases = nil
 		for _, l := range got.Leases {
-			if r.leftLeases = append(r.leftLeases, l.ID); slices.Contains(due, l.ID) {
+			if slices.Contains(due, l.ID) {
 				return fmt.Errorf("lease %s still exists", l.ID)
+			} else if l.TTL == leaseTTL.String() {
+				r.leftLeases = append(r.leftLeases, l.ID)
 			}
 		}
 		return err

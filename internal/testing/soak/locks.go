@@ -73,7 +73,7 @@ func (c *coordination) lockByMutex(ctx context.Context, id clientv3.LeaseID) (cl
 func (c *coordination) lockByService(ctx context.Context, id clientv3.LeaseID) (claim, error) {
 	invoke := func(ctx context.Context, method, name string, lease int64) (string, error) {
 		var got etcdserverpb.AuthenticateResponse
-		err := c.etcd.pick().ActiveConnection().Invoke(ctx, "/v3lockpb.Lock/"+method, &mvccpb.KeyValue{Key: []byte(name), CreateRevision: lease}, &got)
+		err := c.client().ActiveConnection().Invoke(ctx, "/v3lockpb.Lock/"+method, &mvccpb.KeyValue{Key: []byte(name), CreateRevision: lease}, &got)
 		return got.Token, err
 	}
 	key, err := invoke(ctx, "Lock", c.lockName(), int64(id))
@@ -85,7 +85,7 @@ func (c *coordination) lockByService(ctx context.Context, id clientv3.LeaseID) (
 
 // contend takes the lock with a new lease, and holds it for a moment. Some holders go silent, and write until they have lost it.
 func (c *coordination) contend(ctx context.Context, who contender) {
-	l := c.grant(ctx, who.api)
+	l := c.session(ctx, who.api)
 	if l == nil {
 		return
 	}
@@ -93,7 +93,7 @@ func (c *coordination) contend(ctx context.Context, who contender) {
 	held, err := who.lock(wait, l.id)
 	cancel()
 	if err == nil && c.checkGrant(ctx, l, &held) {
-		silent := rand.IntN(12) == 0
+		silent := !c.run.hadHolder.Swap(true) || rand.IntN(12) == 0
 		if silent {
 			c.abandon(l)
 		}

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"regexp"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -30,6 +31,8 @@ type node struct {
 	peerPorts    [2]int          // for Raft and for gossip
 	group        int             // the firewall knows the node's packets by this group id; 0 without a firewall
 	disk         *faultdisk.Disk // nil if dir is a plain directory
+
+	responsive atomic.Bool // it was ready at the last probe
 
 	// Only the goroutine of the run uses these fields.
 	serverID  string

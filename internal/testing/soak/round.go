@@ -69,6 +69,7 @@ func (r *run) playRound(ctx context.Context) error {
 	}
 	if r.restoring != nil {
 		r.load.stop()
+		r.oldLease = nil // a restore ends all leases
 		err = r.checkRestore(ctx)
 	} else {
 		err = r.checkLoad(ctx, r.load)

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -39,9 +40,11 @@ type run struct {
 	spare *node   // joins for some changes of membership
 
 	content    content
-	leftLeases []string // the ids of the leases that existed at the last check
-	partitions int      // so far
-	limited    int      // active memory limits
+	leftLeases []string    // the ids of the leases that existed at the last check
+	oldLease   *lease      // only the running load uses it; nil if there is none
+	hadHolder  atomic.Bool // of a lock; the first one goes silent
+	partitions int         // so far
+	limited    int         // active memory limits
 
 	// The current round.
 	round         int

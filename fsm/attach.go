@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"crypto/sha256"
+	"slices"
 
 	"github.com/settkv/sett/kv"
 )
@@ -12,15 +13,36 @@ type caller struct {
 	permit Permit
 }
 
-// owns reports whether the caller may use the leases of owner. An administrator may use all.
-func (c caller) owns(owner string) bool {
+// token returns the name and the policy of the caller's token. all is set if the caller may use all leases.
+func (c caller) token() (name string, policy kv.Policy, all bool) {
 	if c.permit == PermitAlways || !c.access.Enabled() {
-		return true
+		return "", policy, true
 	}
 	var hash [sha256.Size]byte
 	copy(hash[:], c.permit)
-	t, policy, ok := c.access.Token(hash)
-	return ok && (t.Name == owner || policy.Has(kv.PermissionAuth))
+	t, policy, _ := c.access.Token(hash)
+	return t.Name, policy, policy.Has(kv.PermissionAuth)
+}
+
+// owns reports whether the caller may use the leases of owner. A lease has no owner if it is older than the tokens, or comes
+// from etcd. Its holder is unknown, so every token that could be granted a lease may use it.
+func (c caller) owns(owner string) bool {
+	name, policy, all := c.token()
+	if owner == "" {
+		return all || MayLease(&policy)
+	}
+	return all || name == owner
+}
+
+// mayRevoke reports whether the caller, who may use the leases of owner, may end one that has the keys of slots.
+func (c caller) mayRevoke(owner string, slots []*slot) bool {
+	_, policy, all := c.token()
+	return all || owner != "" || !slices.ContainsFunc(slots, func(s *slot) bool { return !policy.Allows(s.key, kv.PermissionWrite) })
+}
+
+// MayLease reports whether p allows writing some key. A lease is of no use to others.
+func MayLease(p *kv.Policy) bool {
+	return p.Allows("", kv.PermissionWrite) || slices.ContainsFunc(p.Rules, func(r kv.Rule) bool { return p.Allows(r.Prefix, kv.PermissionWrite) })
 }
 
 // ForeignLease returns the error for a lease that the caller may not use.

@@ -139,15 +139,20 @@ func (b *batch) endLease(id kv.LeaseID, s *leaseSlot, expired bool) error {
 	}
 	slices.Sort(keys)
 	t := b.f.state.begin(b.view, &kv.Txn{}, &b.f.metadata.settings)
-	for _, key := range keys {
+	for _, key := range slices.Compact(keys) {
 		o, err := b.view.slot(key)
 		if err != nil {
 			return err
 		}
 		if leaseOf(o.next) == id { // else this batch has detached it
-			o.next, o.touched, o.expired = nil, true, expired
 			t.slots = append(t.slots, o)
 		}
+	}
+	if !expired && !b.view.caller.mayRevoke(s.cur.owner, t.slots) {
+		return kv.NotApplied(kv.CodeForbidden, "the lease %s has no owner, so only a token that may write all its keys may revoke it", id)
+	}
+	for _, o := range t.slots {
+		o.next, o.touched, o.expired = nil, true, expired
 	}
 	if _, err := b.settle(t); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unique"
 
 	"github.com/settkv/sett/kv"
 )
@@ -87,14 +88,14 @@ func (l *leader) renew(id kv.LeaseID) LeaseAnswer { return l.ask(LeaseQuestion{I
 func (l *leader) decide() []byte {
 	l.t.Helper()
 	due, err := l.LeasesDue(l.t.Context())
-	var cmd []byte
+	var d DueLeases
 	if due && err == nil {
-		cmd, _, err = l.ExpireLeases()
+		d, err = l.ExpireLeases()
 	}
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	return cmd
+	return d.Command
 }
 
 // live expires the leases that are due, and checks which ones are left.
@@ -286,8 +287,90 @@ func TestManyLeasesEndInFewCommands(t *testing.T) {
 	l.pass(2 * time.Second)
 	before := l.index
 	l.live()
-	if info := l.Info(); l.index-before != 3 || info.Revision != 1+2*n || info.Keys != 0 || info.LiveBytes != 0 {
+	if info := l.Info(); l.index-before != n/expireLeases+1 || info.Revision != 1+2*n || info.Keys != 0 || info.LiveBytes != 0 {
 		t.Errorf("%d commands, %+v", l.index-before, info)
+	}
+}
+
+func TestShortLeaseEndsAheadOfMass(t *testing.T) {
+	t.Parallel()
+	l := newLeader(t)
+	const mass, together, later = 4 * expireLeases, 10_000, 10_001
+	var cmds [][]byte
+	for id := kv.LeaseID(1); id <= mass; id++ {
+		cmds = append(cmds, grantOf(id, time.Minute))
+	}
+	l.must(cmds...)
+	l.pass(59 * time.Second)
+	l.must(grantOf(together, time.Second), grantOf(later, 2*time.Second))
+	l.pass(time.Millisecond)
+	for _, id := range []kv.LeaseID{together, later} {
+		l.pass(time.Second)
+		if l.must(l.decide()); l.ask(LeaseQuestion{ID: id}).Err == nil {
+			t.Errorf("the lease %d waits behind the others", id)
+		}
+	}
+	l.decide() // a command that fails
+	l.live()
+}
+
+func TestStallOfLeaderEndsNoLease(t *testing.T) {
+	t.Parallel()
+	l := newLeader(t)
+	l.must(grantOf(7, 10*time.Second), grantOf(8, time.Second), grantOf(9, time.Hour))
+	l.pass(3*time.Second + time.Minute)
+	l.PostponeLeases(time.Minute)
+	l.live(7, 9)
+	if a := l.ask(LeaseQuestion{ID: 9}); a.Lease.Remaining != 58*time.Minute+57*time.Second {
+		t.Errorf("a lease that is far from its end was postponed: %+v", a)
+	}
+	l.must(EncodeRevoke(9))
+	l.endsAfter(7, 7*time.Second)
+}
+
+func TestOneTokenLeavesLeasesForOthers(t *testing.T) {
+	t.Parallel()
+	l := newLeader(t)
+	l.timer.owned[unique.Make("a")], l.timer.owned[unique.Make("")] = maxOwnedLeases-1, maxOwnedLeases
+	admits := func(owner string, want error) {
+		t.Helper()
+		if _, err := l.LeaseCommand(EncodeGrant(0, 1, time.Hour, owner)); !errors.Is(err, want) {
+			t.Errorf("grant to %q: %v, want %v", owner, err, want)
+		}
+	}
+	l.must(EncodeGrant(7, 0, time.Hour, "a"))
+	l.must(EncodeRenew(7))
+	admits("a", kv.ErrQuotaExceeded)
+	admits("b", nil)
+	admits("", nil)
+	l.must(EncodeRevoke(7))
+	admits("a", nil)
+}
+
+func TestLeaseWithoutOwnerOutlivesEnablingTokens(t *testing.T) {
+	t.Parallel()
+	l := newLeader(t)
+	l.must(grantOf(7, time.Minute), l.ops(attach("app/a", 7)))
+	login := func(p kv.Policy) Permit {
+		token := kv.Token{Name: p.Name, Policy: p.Name, Hash: kv.HashToken(p.Name)}
+		l.must(EncodeAccess(kv.AccessChange{Enable: p.Cluster != nil, SetPolicy: &p, SetToken: &token}))
+		return l.Access().Permit(token)
+	}
+	login(kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}})
+	for _, c := range []struct {
+		prefix          string
+		right           kv.Permission
+		renews, revokes bool
+	}{
+		{"app/", kv.PermissionRead, false, false},
+		{"other/", kv.PermissionWrite, true, false},
+		{"app/", kv.PermissionWrite, true, true},
+	} {
+		permit := login(kv.Policy{Name: "user", Rules: []kv.Rule{{Prefix: c.prefix, Rights: []kv.Permission{c.right}}}})
+		renewal, revocation := l.ask(LeaseQuestion{ID: 7, Permit: permit, Renew: true}).Err, l.propose(EncodePermitted(permit, EncodeRevoke(7)))[0].Err
+		if (renewal == nil) != c.renews || (revocation == nil) != c.revokes || (l.Info().Keys == 0) != c.revokes {
+			t.Errorf("%+v: renewal %v, revocation %v, %d keys", c, renewal, revocation, l.Info().Keys)
+		}
 	}
 }
 

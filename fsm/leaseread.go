@@ -129,12 +129,14 @@ type LeaseCommand struct {
 	Deletes kv.Txn
 }
 
-// LeaseCommand describes cmd. The result is zero for other kinds of command.
+// LeaseCommand describes cmd. The result is zero for other kinds of command. It fails if cmd is a grant to a token that has
+// too many leases.
 func (f *FSM) LeaseCommand(cmd []byte) (l LeaseCommand, err error) {
 	c, _ := parseCommand(cmd) // an encoder or Check has validated it
 	switch c.commandType {
 	case &commandTypes[cmdGrant]:
 		l.Grants, l.Starts = true, true
+		err = f.timer.admit((&decoder{b: c.body}).grant().owner)
 	case &commandTypes[cmdRenew]:
 		l.Starts = true
 	case &commandTypes[cmdRevoke]:

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -18,8 +19,12 @@ const (
 	leasePage = 1000
 	// expireLeases and expireLeaseKeys bound one expiry command, because other writes wait while it is applied. A lease
 	// with more keys gets a command of its own.
-	expireLeases    = 1000
+	expireLeases    = 250
 	expireLeaseKeys = 1000
+	// sweepPeriod is the time, in milliseconds, after which the timer looks for due leases although earlier ones are left.
+	sweepPeriod = 100
+	// maxOwnedLeases bounds the leases of one token, so that a client that leaks them leaves some for the others.
+	maxOwnedLeases = maxLeases / 2
 )
 
 // leaseTimer is the leader's memory of when leases end (ADR 0040). It is not replicated. A term begins with an empty timer,
@@ -40,8 +45,16 @@ type leaseTimer struct {
 	leases map[kv.LeaseID]*timedLease
 	loaded kv.LeaseID // leases has all ids up to this one, in the order of their spelling
 	next   uint64     // no lease ends before this time
-	// overdue has the rest of the last sweep. It is sorted, so that a command reads few blocks of the store.
-	overdue []kv.LeaseID
+	// owned has the number of leases of each owner.
+	owned map[unique.Handle[string]]int
+	// overdue is a stack of the leases that were due at the time swept. See sweep for its order.
+	overdue []overdueLease
+	swept   uint64
+}
+
+type overdueLease struct {
+	id  kv.LeaseID
+	ttl uint64
 }
 
 // timedLease is a lease in the timer.
@@ -66,7 +79,7 @@ func (f *FSM) TimeLeases(term uint64) {
 
 func (t *leaseTimer) restart(set dataset) {
 	t.set, t.start, t.leases, t.loaded, t.next = set, t.now(), map[kv.LeaseID]*timedLease{}, 0, never
-	t.overdue = nil
+	t.owned, t.overdue = map[unique.Handle[string]]int{}, nil
 }
 
 // use restarts the timer if a restore has replaced its data set.
@@ -85,10 +98,31 @@ func (t *leaseTimer) enter(id kv.LeaseID, l *lease) *timedLease {
 			grace = l.ttl
 		}
 		e = &timedLease{ttl: l.ttl, ends: max(l.ends, t.start+grace), since: l.since, owner: unique.Make(l.owner), final: l.final}
+		t.remove(id)
 		t.leases[id], t.next = e, min(t.next, e.ends)
+		t.owned[e.owner]++
 	}
 	e.keys = l.keys
 	return e
+}
+
+func (t *leaseTimer) remove(id kv.LeaseID) {
+	if e := t.leases[id]; e != nil {
+		delete(t.leases, id)
+		if t.owned[e.owner]--; t.owned[e.owner] == 0 {
+			delete(t.owned, e.owner)
+		}
+	}
+}
+
+// admit rejects a grant to a token that has too many leases. It misses grants in flight, and leases that are not loaded yet.
+func (t *leaseTimer) admit(owner string) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if owner != "" && t.owned[unique.Make(owner)] >= maxOwnedLeases {
+		return kv.NotApplied(kv.CodeQuotaExceeded, "the token %q has %d leases already; revoke some, or let keys share a lease", owner, maxOwnedLeases)
+	}
+	return nil
 }
 
 // committed follows a commit that has changed the leases of table and left set as the current data set.
@@ -107,7 +141,7 @@ func (t *leaseTimer) committed(table *leaseTable, set dataset) {
 		switch {
 		case !s.dirty:
 		case s.cur == nil:
-			delete(t.leases, id)
+			t.remove(id)
 		default:
 			if e := t.enter(id, s.cur); s.started { // the time of a slow commit doesn't count
 				e.ends = max(e.ends, now+e.ttl)
@@ -165,33 +199,58 @@ func (f *FSM) loadLeases() (more, due bool, err error) {
 	return true, false, err
 }
 
-// ExpireLeases returns a command that ends some of the leases whose time has run out, nil if there are none. They can't be
-// renewed in this term any more, and later calls return them until they have ended. cost has the cost of the command.
-func (f *FSM) ExpireLeases() (cmd []byte, cost kv.Txn, err error) {
-	x, withKeys := f.timer.due()
-	if len(x.leases) == 0 {
-		return nil, cost, nil
+// PostponeLeases makes up for a stall that has just ended, in which this leader could serve no renewal. A lease that ran out
+// during the stall, or would within as long after it, gets that time back.
+func (f *FSM) PostponeLeases(stall time.Duration) {
+	t := &f.timer
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now, lost := t.now(), uint64(stall.Milliseconds())
+	for _, e := range t.leases {
+		if !e.ending && now <= e.ends+lost && e.ends < now+lost {
+			e.ends = max(e.ends, min(e.ends+lost, now+e.ttl))
+		}
 	}
-	cost, err = f.deleting(withKeys...)
-	return x.encode(), cost, err
+}
+
+// DueLeases is the result of ExpireLeases.
+type DueLeases struct {
+	// Command ends the leases. It is nil if there are none.
+	Command []byte
+	// Deletes has the cost of the command.
+	Deletes kv.Txn
+	// More is set if other leases were left for the next call.
+	More bool
+}
+
+// ExpireLeases returns some of the leases whose time has run out. They can't be renewed in this term any more, and later
+// calls return them until they have ended.
+func (f *FSM) ExpireLeases() (d DueLeases, err error) {
+	x, withKeys, more := f.timer.due()
+	if len(x.leases) == 0 {
+		return d, nil
+	}
+	d.Command, d.More = x.encode(), more
+	d.Deletes, err = f.deleting(withKeys...)
+	return d, err
 }
 
 // due marks the leases for one expiry command. A lease whose end equals the clock may have a fraction of a millisecond left.
-func (t *leaseTimer) due() (x leaseExpiry, withKeys []kv.LeaseID) {
+func (t *leaseTimer) due() (x leaseExpiry, withKeys []kv.LeaseID, more bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	x.term = t.term
 	now, keys := t.now(), uint64(0)
-	if len(t.overdue) == 0 {
+	if len(t.overdue) == 0 || now >= t.swept+sweepPeriod {
 		t.sweep(now)
 	}
-	for ; len(t.overdue) > 0 && len(x.leases) < expireLeases; t.overdue = t.overdue[1:] {
-		id := t.overdue[0]
+	for ; len(t.overdue) > 0 && len(x.leases) < expireLeases; t.overdue = t.overdue[:len(t.overdue)-1] {
+		id := t.overdue[len(t.overdue)-1].id
 		e := t.leases[id]
 		if e == nil || e.ends >= now {
 			continue
 		}
-		if keys > 0 && keys+e.keys > expireLeaseKeys {
+		if len(x.leases) > 0 && keys+e.keys > expireLeaseKeys {
 			break
 		}
 		e.ending, keys = true, keys+e.keys
@@ -199,18 +258,25 @@ func (t *leaseTimer) due() (x leaseExpiry, withKeys []kv.LeaseID) {
 			withKeys = append(withKeys, id)
 		}
 	}
-	return x, withKeys
+	return x, withKeys, len(t.overdue) > 0
 }
 
-// sweep finds the leases that are overdue, and the earliest end.
+// sweep finds the earliest end, and pushes the leases that have become due. So they don't wait for a mass of earlier ones.
+// The shortest come on top. Equal ones are sorted, so that a command reads few blocks of the store. Only a sweep that finds
+// the stack empty pushes the leases whose command has failed.
 func (t *leaseTimer) sweep(now uint64) {
-	t.overdue, t.next = nil, never
+	old := len(t.overdue)
+	if old == 0 {
+		t.overdue, t.swept = nil, 0
+	}
+	t.next = never
 	for id, e := range t.leases {
-		if t.next = min(t.next, e.ends); e.ends < now {
-			t.overdue = append(t.overdue, id)
+		if t.next = min(t.next, e.ends); t.swept <= e.ends && e.ends < now {
+			t.overdue = append(t.overdue, overdueLease{id, e.ttl})
 		}
 	}
-	slices.Sort(t.overdue)
+	slices.SortFunc(t.overdue[old:], func(a, b overdueLease) int { return cmp.Or(cmp.Compare(b.ttl, a.ttl), cmp.Compare(b.id, a.id)) })
+	t.swept = now
 }
 
 // LeaseQuestion asks the leader about a lease, or to renew it.

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/settkv/sett/fsm"
@@ -14,10 +13,9 @@ import (
 
 func anyCaller(*Session) error { return nil }
 
-// writesKeys accepts a caller who may write some key. A lease is of no use to others.
+// writesKeys accepts a caller who may write some key.
 func writesKeys(s *Session) error {
-	writes := func(r kv.Rule) bool { return s.policy.Allows(r.Prefix, kv.PermissionWrite) }
-	if s.policy.Allows("", kv.PermissionWrite) || slices.ContainsFunc(s.policy.Rules, writes) {
+	if fsm.MayLease(&s.policy) {
 		return nil
 	}
 	return s.forbidden(kv.PermissionWrite, "any key, so it gets no lease")

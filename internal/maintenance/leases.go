@@ -5,62 +5,63 @@ import (
 	"context"
 	"time"
 
+	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/sleep"
-	"github.com/settkv/sett/kv"
 )
 
 const (
 	leasePeriod = 100 * time.Millisecond
-	// leaseStall is the time between two checks from which the leader counts as stalled. It then waits for leaseGrace before it
-	// ends leases, so that it serves the renewals that have queued up meanwhile.
-	leaseStall = 500 * time.Millisecond
-	leaseGrace = 300 * time.Millisecond
+	// leaseStall is the time between two checks beyond which the leader counts as stalled.
+	leaseStall = 400 * time.Millisecond
 )
 
 // leaseTimer is the part of the state machine that expireLeases needs.
 type leaseTimer interface {
 	LeasesDue(ctx context.Context) (bool, error)
-	ExpireLeases() (cmd []byte, cost kv.Txn, err error)
+	PostponeLeases(stall time.Duration)
+	ExpireLeases() (fsm.DueLeases, error)
 }
 
 // expireLeases ends the leases whose time has run out, until ctx ends. It has its own goroutine, so that no other job delays it.
 func (j *Jobs) expireLeases(ctx context.Context, timer leaseTimer) {
 	awake := time.Now()
 	for pause := leasePeriod; sleep.For(ctx, pause); {
-		ended, err := j.expireSomeLeases(ctx, timer, &awake)
+		more, err := j.expireSomeLeases(ctx, timer, &awake)
 		j.logFailure("expire leases", err)
-		if pause = leasePeriod; ended {
+		if pause = leasePeriod; more {
 			pause = expirePause
 		}
 	}
 }
 
 // expireSomeLeases proposes one expiry command, if a lease is due. awake is the time of the last check for a stall.
-func (j *Jobs) expireSomeLeases(ctx context.Context, timer leaseTimer, awake *time.Time) (ended bool, err error) {
-	if due, err := timer.LeasesDue(ctx); !due || err != nil {
-		*awake = time.Now()
-		return false, err
+func (j *Jobs) expireSomeLeases(ctx context.Context, timer leaseTimer, awake *time.Time) (more bool, err error) {
+	due, err := timer.LeasesDue(ctx)
+	if due && err == nil {
+		// A leader without a quorum can't serve renewals. Its command could still be committed if it is elected again.
+		err = j.store.Confirm(ctx)
 	}
-	// A leader without a quorum can't serve renewals. Its command could still be committed if it is elected again.
-	if err := j.store.Confirm(ctx); err != nil {
+	if err != nil {
 		return false, cmp.Or(ctx.Err(), err)
 	}
-	if time.Since(*awake) > leaseStall && !sleep.For(ctx, leaseGrace) {
+	if stall := time.Since(*awake) - leaseStall; stall > 0 {
+		timer.PostponeLeases(stall)
+	}
+	if *awake = time.Now(); !due {
 		return false, nil
 	}
-	*awake = time.Now()
-	cmd, cost, err := timer.ExpireLeases()
-	if cmd == nil || err != nil {
+	d, err := timer.ExpireLeases()
+	if d.Command == nil || err != nil {
 		return false, err
 	}
 	release := func(error) {}
-	if len(cost.Then) > 0 {
+	if len(d.Deletes.Then) > 0 {
 		var ok bool
-		if release, ok, err = j.store.Reserve(cost); !ok {
+		if release, ok, err = j.store.Reserve(d.Deletes); !ok {
 			return false, err
 		}
 	}
-	_, err = j.propose(ctx, cmd)
+	_, err = j.propose(ctx, d.Command)
 	release(err)
-	return err == nil, err
+	return d.More && err == nil, err
 }

@@ -14,7 +14,8 @@ import (
 // oneLease is a leader with one lease, which has a key.
 type oneLease struct {
 	Store
-	due time.Time
+	due       time.Time
+	postponed time.Duration
 	// confirm is how long a confirmation takes, and space when the disks get space for the delete.
 	confirm time.Duration
 	space   time.Time
@@ -23,8 +24,10 @@ type oneLease struct {
 
 func (l *oneLease) LeasesDue(context.Context) (bool, error) { return time.Now().After(l.due), nil }
 
-func (*oneLease) ExpireLeases() ([]byte, kv.Txn, error) {
-	return []byte("expire"), kv.Txn{Then: []kv.Op{{Kind: kv.OpDelete, Key: "a"}}}, nil
+func (l *oneLease) PostponeLeases(stall time.Duration) { l.postponed += stall }
+
+func (*oneLease) ExpireLeases() (fsm.DueLeases, error) {
+	return fsm.DueLeases{Command: []byte("expire"), Deletes: kv.Txn{Then: []kv.Op{{Kind: kv.OpDelete, Key: "a"}}}}, nil
 }
 
 func (l *oneLease) Confirm(context.Context) error {
@@ -42,9 +45,9 @@ func (l *oneLease) Propose(context.Context, []byte) (fsm.Result, error) {
 }
 
 func TestDelayOfLeaseExpiry(t *testing.T) {
-	for name, c := range map[string]struct{ confirm, full, late time.Duration }{
+	for name, c := range map[string]struct{ confirm, full, late, postponed time.Duration }{
 		"healthy leader": {late: leasePeriod},
-		"stalled leader": {confirm: time.Second, late: leasePeriod + time.Second + leaseGrace},
+		"stalled leader": {confirm: time.Second, late: leasePeriod + time.Second, postponed: leasePeriod + time.Second - leaseStall},
 		"no disk space":  {full: time.Second, late: time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -53,8 +56,8 @@ func TestDelayOfLeaseExpiry(t *testing.T) {
 			due := time.Now().Add(time.Minute)
 			l := &oneLease{due: due, confirm: c.confirm, space: due.Add(c.full), ended: cancel}
 			j := &Jobs{store: l, life: ctx, cfg: Config{Logger: slog.New(slog.DiscardHandler)}}
-			if j.expireLeases(ctx, l); time.Since(due) != c.late {
-				t.Errorf("%s: the lease ended %v late, want %v", name, time.Since(due), c.late)
+			if j.expireLeases(ctx, l); time.Since(due) != c.late || l.postponed != c.postponed {
+				t.Errorf("%s: the lease ended %v late, and was postponed by %v; want %v and %v", name, time.Since(due), l.postponed, c.late, c.postponed)
 			}
 		})
 	}

@@ -47,9 +47,10 @@ func TestRenewalsWriteNothingAndOutliveTheLeader(t *testing.T) {
 	renewAcrossFailover(t, 50)
 }
 
-func TestHundredThousandLeases(t *testing.T) {
+// The benchmark `leases` does the same with 100 000.
+func TestManyLeasesOutliveTheLeader(t *testing.T) {
 	long.Test(t)
-	renewAcrossFailover(t, 100_000)
+	renewAcrossFailover(t, 10_000)
 }
 
 func renewAcrossFailover(t *testing.T, n int) {

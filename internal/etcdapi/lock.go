@@ -39,7 +39,7 @@ func hasReason(err error, reason kv.Reason) bool {
 
 // acquire blocks until the request's lease holds the lock with the request's name. It sets the response's header.
 func (s *Server) acquire(ctx context.Context, c dynamicCall, value []byte) (kv.Claim, error) {
-	r := locks.Request{Name: c.req.text("name"), Lease: kv.LeaseID(c.req.number("lease")), Value: value, Wait: locks.Forever}
+	r := locks.Request{Name: c.req.text("name"), Lease: kv.LeaseID(c.req.number("lease")), Value: value, Wait: locks.Forever, Patient: true}
 	if r.Lease == 0 {
 		l, err := c.Session.Grant(ctx, 0, impliedLeaseTTL, kv.Idempotency{})
 		if err != nil {

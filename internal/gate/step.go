@@ -20,8 +20,19 @@ func (s Session) Step(f func(Session) error) error {
 	return err
 }
 
-// SecondWatch is Watch for a Step of a call that already counts as a watch. ctx bounds the start, and the waits for memory.
-func (s Session) SecondWatch(ctx context.Context, q kv.Watch) (w kv.Watcher, err error) {
+// Linger makes the call count as a watch of key until it ends. life ends when the client is gone, or the gate drains.
+func (s Session) Linger(key string) (life context.Context, err error) {
+	err = s.read(key, nil, func() error {
+		if err = s.c.countAsWatch(); err == nil {
+			life, err = s.c.stream(&s.c.out, 0)
+		}
+		return err
+	})
+	return life, err
+}
+
+// StepWatch is Watch for a Step of a call that lingers. ctx bounds the start, and the waits for memory.
+func (s Session) StepWatch(ctx context.Context, q kv.Watch) (w kv.Watcher, err error) {
 	c := s.c
 	err = s.read(q.Range.Start, q.Range.Check(), func() error {
 		c.Hold.Stream(ctx)

@@ -83,17 +83,11 @@ func (s Session) Backup(ctx context.Context, q kv.BackupQuery) (b kv.Backup, err
 // Watch follows changes. The watch counts until the call ends, and life is the context for its Next. The caller must close the
 // watcher. ctx bounds only the start.
 func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life context.Context, err error) {
-	c, g := s.c, s.c.g
+	c := s.c
 	err = s.read(q.Range.Start, q.Range.Check(), func() error {
-		c.slot.Release() // watches have a limit of their own
-		if c.slot = (budget.Grant{Account: g.Watches, Token: c.memory.Token}); c.slot.Grow(1) != nil {
-			return kv.Errorf(kv.CodeOverloaded, "this node has reached its limit of open watches; use another node")
+		if err := c.countAsWatch(); err != nil {
+			return err
 		}
-		release, full := g.clients.open(c.names, "open watches", g.cfg.Limits.Watches, func(u *client) *int { return &u.watches })
-		if full != nil {
-			return full
-		}
-		c.cleanup = append(c.cleanup, release)
 		if w, err = c.backend.Watch(budget.With(c.bound(ctx), &c.Hold), q); err == nil {
 			c.Revision = w.Revision()
 			life, err = c.stream(&c.out, 0)
@@ -104,6 +98,21 @@ func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life cont
 		return w, life, err
 	}
 	return meteredWatcher{w, c}, life, nil
+}
+
+// countAsWatch makes the call count as a watch, instead of a call in flight, until it ends.
+func (c *Call) countAsWatch() error {
+	g := c.g
+	c.slot.Release() // watches have a limit of their own
+	if c.slot = (budget.Grant{Account: g.Watches, Token: c.memory.Token}); c.slot.Grow(1) != nil {
+		return kv.Errorf(kv.CodeOverloaded, "this node has reached its limit of open watches; use another node")
+	}
+	release, full := g.clients.open(c.names, "open watches", g.cfg.Limits.Watches, func(u *client) *int { return &u.watches })
+	if full != nil {
+		return full
+	}
+	c.cleanup = append(c.cleanup, release)
+	return nil
 }
 
 // These types call Sending for a front end that is not Metered.

@@ -10,11 +10,15 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/kv"
 )
 
 // Forever is the Wait of a request that only its context ends.
 const Forever = time.Duration(math.MaxInt64)
+
+// outagePause is the time between two attempts while there is no leader.
+const outagePause = 100 * time.Millisecond
 
 // Request asks for a lock, or campaigns in an election.
 type Request struct {
@@ -26,6 +30,8 @@ type Request struct {
 	Limit int
 	// Wait bounds the time in the queue. With 0 the request only tries.
 	Wait time.Duration
+	// Patient makes the request wait on while this node has no leader. It is for clients that would not retry.
+	Patient bool
 }
 
 // Acquire blocks until the lease holds the lock. ctx ends when the client is gone. While it waits, the call counts as a watch.
@@ -65,7 +71,13 @@ func Acquire(ctx context.Context, s gate.Session, r Request) (kv.Claim, error) {
 	case kv.AsError(err).Reason == kv.ReasonNotHolder:
 		return kv.Claim{}, w.unlessEnded(ctx, err)
 	}
-	switch held, failed := w.leave(lasting); {
+	held, failed := w.leave(lasting)
+	// A client that is gone can't be asked to retry. Its claim would get the lock, and keep it for as long as the lease is renewed.
+	for isOutage(failed) && ctx.Err() != nil && w.s.Stopping() == nil {
+		sleep.For(lasting, outagePause)
+		held, failed = w.leave(lasting)
+	}
+	switch {
 	case failed != nil:
 		return kv.Claim{}, failed
 	case held:
@@ -132,54 +144,84 @@ func (w *waiter) look(ctx context.Context) (blockers []kv.Claim, rev kv.Revision
 	return q.blockers(i, w.Limit), q.Revision, nil
 }
 
-// wait blocks until the claim holds the lock. It watches only its own key and its blockers, so a release wakes the next
-// waiter, not all of them.
+// wait blocks until the claim holds the lock.
 func (w *waiter) wait(ctx context.Context) error {
 	blockers, rev, err := w.look(ctx)
-	if err != nil || len(blockers) == 0 {
+	if err == nil && len(blockers) == 0 || err != nil && !w.outlasts(err) {
 		return err
 	}
 	if w.Wait == 0 {
-		return w.errHeld()
+		return cmp.Or(err, w.errHeld())
 	}
-	mine := []kv.Claim{w.claim}
-	own, life, err := w.s.Watch(ctx, watchOf(mine, rev))
+	life, err := w.s.Linger(w.claim.Key)
 	if err != nil {
 		return err
 	}
-	defer own.Close()
 	life, end := context.WithCancelCause(life)
+	defer end(nil)
 	defer context.AfterFunc(ctx, func() { end(nil) })()
 	defer time.AfterFunc(w.Wait, func() { end(w.errHeld()) }).Stop()
-	done := make(chan struct{})
-	defer func() { end(nil); <-done }()
-	go func() {
-		defer close(done)
-		end(cmp.Or(awaitDelete(life, own, mine), errLost()))
-	}()
-	for err == nil && len(blockers) > 0 {
-		err = w.s.Step(func(s gate.Session) error {
-			ahead, err := s.SecondWatch(life, watchOf(blockers, rev))
+	for {
+		if err = w.awaitChange(life, blockers, rev); err == nil {
+			blockers, rev, err = w.look(life)
+		}
+		switch {
+		case err == nil && len(blockers) == 0:
+			return nil
+		case err != nil && (!w.outlasts(err) || !sleep.For(life, outagePause)):
+			return cmp.Or(w.s.Stopping(), context.Cause(life), err)
+		}
+	}
+}
+
+// outlasts reports whether the request waits on after err.
+func (w *waiter) outlasts(err error) bool { return w.Patient && isOutage(err) }
+
+// isOutage reports whether err, which may be nil, says that no leader has responded, and that one may.
+func isOutage(err error) bool {
+	return errors.Is(err, kv.ErrNoLeader) && !kv.AsError(err).Final || errors.Is(err, kv.ErrTimeout) || errors.Is(err, kv.ErrOutcomeUnknown)
+}
+
+// awaitChange blocks until the claim or one of its blockers may have been deleted after rev. It watches only those keys, so a
+// release wakes the next waiter, not all of them.
+func (w *waiter) awaitChange(ctx context.Context, blockers []kv.Claim, rev kv.Revision) error {
+	if len(blockers) == 0 { // the last look has failed
+		return nil
+	}
+	ctx, end := context.WithCancel(ctx)
+	defer end()
+	mine := []kv.Claim{w.claim}
+	err := w.s.Step(func(s gate.Session) error {
+		own, err := s.StepWatch(ctx, watchOf(mine, rev))
+		if err != nil {
+			return err
+		}
+		defer own.Close()
+		results := make(chan error, 2) // the first one ends the other watch
+		go func() { results <- awaitDelete(ctx, own, mine); end() }()
+		results <- s.Step(func(s gate.Session) error {
+			ahead, err := s.StepWatch(ctx, watchOf(blockers, rev))
 			if err != nil {
 				return err
 			}
 			defer ahead.Close()
-			return awaitDelete(life, ahead, blockers)
+			return awaitDelete(ctx, ahead, blockers)
 		})
-		if err == nil || errors.Is(err, kv.ErrCompacted) {
-			blockers, rev, err = w.look(life)
-		}
-	}
-	if err == nil {
+		end()
+		err, _ = <-results, <-results
+		return err
+	})
+	if errors.Is(err, kv.ErrCompacted) {
 		return nil
 	}
-	return cmp.Or(w.s.Stopping(), context.Cause(life), err)
+	return err
 }
 
 // watchOf returns the smallest watch of the changes of claims after rev.
 func watchOf(claims []kv.Claim, rev kv.Revision) kv.Watch {
 	byKey := func(a, b kv.Claim) int { return cmp.Compare(a.Key, b.Key) }
-	return kv.Watch{Range: kv.Range{Start: slices.MinFunc(claims, byKey).Key, End: slices.MaxFunc(claims, byKey).Key + "\x00"}, From: rev + 1}
+	keys := kv.Range{Start: slices.MinFunc(claims, byKey).Key, End: slices.MaxFunc(claims, byKey).Key + "\x00"}
+	return kv.Watch{Range: keys, From: rev + 1, MinRevision: rev}
 }
 
 // awaitDelete blocks until one of the claims is deleted, or replaced by a restore.

@@ -28,6 +28,10 @@ type rig struct {
 	scans, watches atomic.Int64
 	// beforeDelete runs once, before the next transaction that deletes a key.
 	beforeDelete atomic.Pointer[func()]
+	// beforeWatch runs once, before the next watch begins.
+	beforeWatch atomic.Pointer[func()]
+	// lostDeletes and leaderlessScans are the numbers of the next such operations that fail.
+	lostDeletes, leaderlessScans atomic.Int64
 }
 
 // newRig returns a rig with the leases 1 to 9.
@@ -47,11 +51,17 @@ func newRig(t *testing.T) *rig {
 
 func (r *rig) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.Trace) (kv.Scanner, error) {
 	r.scans.Add(1)
+	if r.leaderlessScans.Add(-1) >= 0 {
+		return nil, kv.NotApplied(kv.CodeNoLeader, "no leader")
+	}
 	return r.Session.Scan(ctx, q, o, w)
 }
 
 func (r *rig) Watch(ctx context.Context, q kv.Watch) (kv.Watcher, error) {
 	defer r.watches.Add(1)
+	if f := r.beforeWatch.Swap(nil); f != nil {
+		(*f)()
+	}
 	return r.Session.Watch(ctx, q)
 }
 
@@ -59,6 +69,9 @@ func (r *rig) Txn(ctx context.Context, t kv.Txn, w *kv.Trace) (kv.TxnResult, err
 	if t.Then[0].Kind == kv.OpDelete {
 		if f := r.beforeDelete.Swap(nil); f != nil {
 			(*f)()
+		}
+		if r.lostDeletes.Add(-1) >= 0 {
+			return kv.TxnResult{}, kv.Unknown(nil, "the leader has not responded")
 		}
 	}
 	return r.Session.Txn(ctx, t, w)
@@ -294,6 +307,45 @@ func TestFailedRequestsLeaveTheQueue(t *testing.T) {
 	r.wantQueue("1|")
 	if again := r.try(1, 1, ""); again.Fence != held.Fence {
 		t.Errorf("the holder's fence changed from %d to %d", held.Fence, again.Fence)
+	}
+}
+
+func TestClientThatIsGoneLeavesTheQueueAfterAnOutage(t *testing.T) {
+	r := newRig(t)
+	r.try(1, 1, "")
+	gone := r.enqueue(2, 1)
+	r.lostDeletes.Store(2)
+	gone.vanish()
+	r.ends(gone, "other")
+	r.wantQueue("1|")
+}
+
+func TestWaiterOutlastsACompaction(t *testing.T) {
+	r := newRig(t)
+	r.try(1, 1, "")
+	r.beforeWatch.Store(new(func() {
+		r.release(1)
+		r.must(func(s gate.Session) error {
+			res, err := s.Txn(t.Context(), kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "other"}}})
+			if err == nil {
+				_, err = s.Compact(t.Context(), res.Revision)
+			}
+			return err
+		})
+	}))
+	if _, err := r.acquire(t.Context(), locks.Request{Name: "l", Lease: 2, Wait: locks.Forever}); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestOnlyAPatientWaiterOutlastsAnOutage(t *testing.T) {
+	r := newRig(t)
+	for _, patient := range []bool{false, true} {
+		r.leaderlessScans.Store(2)
+		_, err := r.acquire(t.Context(), locks.Request{Name: "l", Lease: 1, Wait: locks.Forever, Patient: patient})
+		if patient && err != nil || !patient && !errors.Is(err, kv.ErrNoLeader) {
+			t.Errorf("patient %t: %v", patient, err)
+		}
 	}
 }
 

@@ -115,6 +115,11 @@ func TestMembersUntilTheQuorumIsLost(t *testing.T) {
 	if _, err := renewals.Recv(); !errors.Is(err, rpctypes.ErrGRPCNoLeader) {
 		t.Errorf("an idle stream that requires a leader: %v", err)
 	}
+	// A client that reconnects during an election gives up its watches if the new stream is rejected at once.
+	begun := time.Now()
+	if r := <-c2.Watch(clientv3.WithRequireLeader(ctx), "a"); !errors.Is(r.Err(), rpctypes.ErrNoLeader) || time.Since(begun) < time.Second {
+		t.Errorf("a new stream that requires a leader: %v after %v", r.Err(), time.Since(begun))
+	}
 	if _, err := c2.Put(clientv3.WithRequireLeader(ctx), "a", "2"); !errors.Is(err, rpctypes.ErrNoLeader) {
 		t.Errorf("a put that requires a leader: %v", err)
 	}

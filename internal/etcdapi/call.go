@@ -106,6 +106,16 @@ func (s *Server) begin(ctx context.Context) (call, error) {
 	return s.admit(ctx, x.conn, x.request)
 }
 
+// beginInTurn is begin for a call that clients don't retry. It waits while the node or the client is at a limit of requests.
+func (s *Server) beginInTurn(ctx context.Context) (call, error) {
+	for {
+		c, err := s.begin(ctx)
+		if !errors.Is(err, kv.ErrOverloaded) || !sleep.For(ctx, max(kv.AsError(err).RetryAfter, time.Millisecond)) {
+			return c, err
+		}
+	}
+}
+
 func (s *Server) admit(ctx context.Context, from *conn, r gate.Request) (call, error) {
 	c := s.gate.Begin(ctx, r)
 	session, err := c.Admit()
@@ -136,13 +146,16 @@ func (s *Server) serve(ctx context.Context, x *exchange) (err error) {
 		if x.request.Rejection != nil { // etcd's text would hide the cause
 			return status.Error(codes.PermissionDenied, "sett: "+kv.AsError(x.request.Rejection).Msg)
 		}
+		if m.duplex {
+			return s.interruption(x.ctx, err)
+		}
 		return err
 	}
 	if m.duplex { // it lasts as long as its client wants, so it must not keep a slot among the calls in flight
 		x.call.End()
 		slot := budget.Grant{Account: s.streams}
 		if err := slot.Grow(1); err != nil {
-			return err
+			return s.interruption(x.ctx, err)
 		}
 		defer slot.Release()
 	} else {
@@ -167,7 +180,7 @@ func (s *Server) run(x *exchange) (err error) {
 			err = kv.Errorf(kv.CodeInternal, "internal error; the node's log has it under the request id %s", x.request.ID)
 		}
 	}()
-	if x.needsLeader && !s.hasLeader() {
+	if x.needsLeader && !x.method.streams && !s.hasLeader() { // clients reopen streams during an election; see endEarly
 		return kv.NotApplied(kv.CodeNoLeader, "this node knows no leader")
 	}
 	if err = x.method.handle(x); x.method.streams && err != nil && x.ctx.Err() != nil {

@@ -123,6 +123,21 @@ func TestNewConnectionsMayBeginManyCallsAtOnce(t *testing.T) {
 	wg.Wait()
 }
 
+// A client creates all its watches at once when it reconnects, and does not retry one that is rejected.
+func TestWatchesWaitForTheLimitOfRequests(t *testing.T) {
+	t.Parallel()
+	_, c := start(t, func(c *config.Config, _ *node.Options) { c.LimitRequests = 20 })
+	ctx := withinAMinute(t)
+	for err := error(nil); err == nil; {
+		_, err = c.Get(ctx, "a")
+	}
+	for range 5 {
+		if r := <-c.Watch(ctx, "a", clientv3.WithCreatedNotify()); r.Err() != nil || !r.Created {
+			t.Fatalf("created %t: %v", r.Created, r.Err())
+		}
+	}
+}
+
 func TestLimitsHoldOnTheEtcdPort(t *testing.T) {
 	t.Parallel()
 	n, c := start(t, func(c *config.Config, _ *node.Options) { c.LimitRequests, c.LimitConnections = 1, 1 })

@@ -207,7 +207,7 @@ func (st *watchStream) parse(req *pb.WatchCreateRequest) (q kv.Watch, reason str
 
 // open begins the watch's call and its watcher. life is the context for Next.
 func (w *watch) open(ctx context.Context, s *Server, q kv.Watch) (life context.Context, err error) {
-	if w.call, err = s.begin(ctx); err != nil {
+	if w.call, err = s.beginInTurn(ctx); err != nil {
 		return nil, err
 	}
 	if w.Watcher, life, err = w.call.Session.Watch(ctx, q); err != nil {

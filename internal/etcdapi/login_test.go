@@ -19,6 +19,11 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/kv"
@@ -55,6 +60,32 @@ func wantPut(t *testing.T, c *clientv3.Client, key string, want error) {
 }
 
 func withPassword(c *clientv3.Config) { c.Username, c.Password = "anybody", shopToken }
+
+// A load balancer checks the health over one connection, and has no token.
+func TestHealthChecksKeepTheirConnection(t *testing.T) {
+	t.Parallel()
+	n, c := start(t)
+	requireTokens(t, n)
+	ctx, health := withinAMinute(t), healthpb.NewHealthClient(c.ActiveConnection())
+	addrs := map[string]bool{}
+	for range 200 {
+		var p peer.Peer
+		if _, err := health.Check(ctx, &healthpb.HealthCheckRequest{}, grpc.Peer(&p)); err != nil {
+			t.Fatal(err)
+		}
+		addrs[p.LocalAddr.String()] = true
+	}
+	if len(addrs) != 1 {
+		t.Errorf("the checks took %d connections", len(addrs))
+	}
+	watch, err := health.Watch(ctx, &healthpb.HealthCheckRequest{})
+	if err == nil {
+		_, err = watch.Recv()
+	}
+	if status.Code(err) != codes.Unimplemented { // after any other code, a gRPC client avoids the node
+		t.Errorf("a watch of the health: %v", err)
+	}
+}
 
 func TestPasswordIsAToken(t *testing.T) {
 	t.Parallel()

@@ -79,6 +79,7 @@ func describe(route string) method {
 		"Auth.Authenticate": {paths: []string{"auth/authenticate"}, Operation: gate.Operation{Open: true}},
 		"Auth.AuthStatus":   read("auth/status"),
 		"Health.Check":      {Operation: gate.Operation{Probe: true}},
+		"Health.Watch":      {Operation: gate.Operation{Probe: true}},
 	}[route]
 	m.Route = route
 	return m

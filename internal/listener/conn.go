@@ -113,6 +113,9 @@ func (c *Conn) count(p []byte) error {
 
 // countFrames takes memory for frames. If they don't fit, an unauthenticated client waits for an earlier request's login.
 func (c *Conn) countFrames(p []byte) error {
+	if c.frames.ledger.idle() { // gRPC can't ask a single client to reconnect, and health checks never log in
+		c.share.release()
+	}
 	before := c.frames.ledger.taken.Load()
 	n, err := c.frames.measure(p)
 	if err != nil {

@@ -78,6 +78,13 @@ func (l *ledger) update(change func()) {
 // fits reports whether the server may have the frames that were counted.
 func (l *ledger) fits() bool { return l.taken.Load() == 0 || l.memory.used.Load() <= l.memory.Max }
 
+// idle reports whether a gRPC server holds nothing for the frames so far.
+func (l *ledger) idle() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.grpc && l.open+l.reset+l.longest+l.unacked == 0
+}
+
 // begin starts to take memory, and end gives all of it back for good.
 func (l *ledger) begin() { l.update(func() { l.counts = true }) }
 func (l *ledger) end()   { l.update(func() { l.ended = true }) }

@@ -29,10 +29,10 @@ type omission struct{ route, path, instead string }
 
 // omissions holds for the methods that describe doesn't know. The first one that matches applies.
 var omissions = []omission{
-	{"Cluster.MemberAdd", "cluster/member/add", "add a member with `sett join`"},
+	{"Cluster.MemberAdd", "cluster/member/add", "start the new node, which joins by itself (--initial-cluster-state=existing, or the setting join), or add it with `sett join`"},
 	{"Cluster.MemberRemove", "cluster/member/remove", "remove a member with `sett remove`"},
 	{"Cluster.MemberPromote", "cluster/member/promote", "promote a member with `sett promote`"},
-	{"Cluster.MemberUpdate", "cluster/member/update", "restart `sett serve` with the new address, and the cluster follows it"},
+	{"Cluster.MemberUpdate", "cluster/member/update", "restart the node with the new address, and the cluster follows it"},
 	{"Maintenance.Snapshot", "maintenance/snapshot", "make a backup with `sett snapshot save`"},
 	{"Maintenance.Downgrade", "maintenance/downgrade", "to return to an older version, restore a backup with `sett snapshot restore`"},
 	{"Auth.", "auth/", "Sett has tokens and policies instead of users and roles: see `sett auth`, `sett token` and `sett policy`"},
@@ -44,11 +44,15 @@ func (o omission) err() error {
 
 // MemberList lists the members that this node knows. It needs no quorum.
 func (a adminService) MemberList(ctx context.Context, _ *pb.MemberListRequest) (*pb.MemberListResponse, error) {
+	members := a.cfg.Store.Cluster(ctx).Members
+	if len(members) == 0 { // the node has not joined yet, and clients would replace their endpoints by none
+		return nil, rpctypes.ErrGRPCNoLeader
+	}
 	resp, scheme := &pb.MemberListResponse{Header: a.header(0)}, "http://"
 	if a.cfg.SecurePeers {
 		scheme = "https://"
 	}
-	for _, m := range a.cfg.Store.Cluster(ctx).Members {
+	for _, m := range members {
 		member := &pb.Member{ID: numberOf(m.ServerID), Name: m.ID, PeerURLs: []string{scheme + m.RaftAddr}, IsLearner: !m.Voter}
 		if url := a.cfg.ClientURL(m.ServerID); url != "" {
 			member.ClientURLs = []string{url}

@@ -27,10 +27,13 @@ func (c *Cluster) Members(ctx context.Context) []kv.Member {
 }
 
 // EtcdURL returns the URL at which a server serves etcd's API. It is "" if the server has none, or if gossip has not seen the
-// server since this node started.
+// server since this node started. Nodes that advertise one URL for both APIs also find it in the server's record.
 func (c *Cluster) EtcdURL(serverID string) string {
 	if serverID == c.cfg.ServerID {
 		return c.cfg.EtcdURL
+	}
+	if addr := c.describe(serverID).HTTPAddr; c.cfg.EtcdURL == c.cfg.HTTPAddr && strings.Contains(addr, "://") {
+		return addr
 	}
 	c.gossip.mu.RLock()
 	defer c.gossip.mu.RUnlock()

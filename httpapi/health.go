@@ -2,6 +2,8 @@ package httpapi
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -69,9 +71,22 @@ func describeChecks(checks []kv.Check, p params) (status int, text string, err e
 	return status, "ok\n", nil
 }
 
+// etcdHealth returns the response to etcd's probe, whose body scripts read.
+func etcdHealth(checks []kv.Check) *http.Response {
+	status, reason := http.StatusOK, ""
+	if _, _, err := describeChecks(checks, params{}); err != nil {
+		status, reason = http.StatusServiceUnavailable, kv.AsError(err).Msg
+	}
+	text, _ := json.Marshal(reason) // a string always marshals
+	return lastResponse(status, "application/json", fmt.Appendf(nil, `{"health":"%t","reason":%s}`, reason == "", text))
+}
+
 // probeResponse returns the response of the node id to the probe r, which has not passed the gate.
 func probeResponse(r *http.Request, id string, checks []kv.Check) (resp *http.Response) {
 	defer func() { resp.Header.Set(headerNode, id) }()
+	if r.URL.EscapedPath() == "/health" {
+		return etcdHealth(checks)
+	}
 	p, err := parseParams(r.URL.RawQuery, []string{"verbose"})
 	if err != nil {
 		return problemResponse(kv.AsError(err))

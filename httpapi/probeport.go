@@ -122,8 +122,7 @@ func (p *Probed) checks(r *http.Request) func() []kv.Check {
 	case "/readyz":
 		return p.Health.Ready
 	case "/health": // etcd's probe. With serializable=true it is a liveness probe, which must not fail without a quorum.
-		alone := r.URL.Query().Get("serializable") == "true"
-		if r.URL.RawQuery = ""; alone {
+		if r.URL.Query().Get("serializable") == "true" {
 			return live
 		}
 		return p.Health.Ready

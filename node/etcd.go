@@ -57,6 +57,8 @@ func (n *Node) etcdURL() string {
 	switch {
 	case n.etcdAddr == "":
 		return ""
+	case n.opts.ClientURL != "":
+		return n.opts.ClientURL
 	case n.clientTLS != nil:
 		return "https://" + n.etcdAddr
 	}

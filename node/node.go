@@ -43,6 +43,8 @@ type Options struct {
 	WallClock        func() time.Time
 	// PeerTLS, if not nil, replaces the TLS of the cluster secret between nodes.
 	PeerTLS *tls.Config
+	// ClientURL, if not empty, leads to etcd-addr. The node advertises it for both APIs.
+	ClientURL string
 	// Phase, if not nil, is called when storage work of a phase begins and when it ends (see sett_phase_seconds). It may block, to
 	// simulate a slow disk.
 	Phase func(phase string, begin bool)

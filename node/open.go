@@ -226,7 +226,7 @@ func (n *Node) listen() (l listeners, err error) {
 	if l.http, err = n.network.Listen(n.cfg.HTTPAddr); err != nil {
 		return listeners{}, fmt.Errorf("listen on http-addr: %w: free the port, or choose another http-addr", err)
 	}
-	n.httpAddr = withPort(n.cfg.HTTPAdvertise, l.http.Addr())
+	n.httpAddr = cmp.Or(n.opts.ClientURL, withPort(n.cfg.HTTPAdvertise, l.http.Addr()))
 	if l.raft, err = n.network.Listen(n.cfg.RaftAddr); err != nil {
 		_ = l.http.Close()
 		return listeners{}, fmt.Errorf("listen on raft-addr: %w: free the port, or choose another raft-addr", err)

@@ -122,7 +122,7 @@ func (a *app) standIn(ctx context.Context, plan *etcdflags.Plan, loaded *config.
 		outputs = append(outputs, w)
 	}
 	log := newLogger(io.MultiWriter(outputs...), loaded.Config)
-	o := node.Options{Logger: log, Exit: a.fatal, Network: &severalAddrs{net.Dialer{Timeout: 2 * time.Second}, plan}}
+	o := node.Options{Logger: log, Exit: a.fatal, ClientURL: plan.ClientURL, Network: &severalAddrs{net.Dialer{Timeout: 2 * time.Second}, plan}}
 	if plan.PeerTLS != nil {
 		if o.PeerTLS, err = plan.PeerTLS.TLS(); err != nil {
 			return fmt.Errorf("read the peer certificates: %w", err)
@@ -131,9 +131,20 @@ func (a *app) standIn(ctx context.Context, plan *etcdflags.Plan, loaded *config.
 	return serve(ctx, loaded, o, func(ctx context.Context, n *node.Node) { a.announceReady(ctx, n, log) })
 }
 
+// notReadyEvery is how often a stand-in that starts logs what it waits for.
+const notReadyEvery = 10 * time.Second
+
 // announceReady waits until the node is ready, and then tells the log and systemd.
 func (a *app) announceReady(ctx context.Context, n *node.Node, log *slog.Logger) {
-	for slices.ContainsFunc(n.Replica().Ready(), func(c kv.Check) bool { return !c.OK }) {
+	for said := time.Now(); ; {
+		failed := slices.DeleteFunc(n.Replica().Ready(), func(c kv.Check) bool { return c.OK })
+		if len(failed) == 0 {
+			break
+		}
+		if time.Since(said) > notReadyEvery {
+			said = time.Now()
+			log.Warn("not ready yet", "check", failed[0].Name, "detail", failed[0].Detail)
+		}
 		if !sleep.For(ctx, 20*time.Millisecond) {
 			return
 		}

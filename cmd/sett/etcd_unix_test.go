@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/long"
 )
@@ -67,10 +68,16 @@ func TestStandInServesEachClientURL(t *testing.T) {
 	dir, urls, secure := t.TempDir(), freeURLs(t, "http", 3), freeURLs(t, "https", 2)
 	must(t, makeCertificates(dir, []string{"localhost"}))
 	ready, stop := startStandIn(t, fmt.Sprintf("-data-dir %s/data --cert-file %[1]s/server.pem --key-file %[1]s/server-key.pem --snapshot-count 5 "+
-		"--listen-client-urls %s,%s --listen-peer-urls %s --listen-metrics-urls %s", dir, urls[0], strings.Join(secure, ","), urls[1], urls[2]))
+		"--listen-client-urls %s,%s --listen-peer-urls %s --listen-metrics-urls %s --advertise-client-urls %[2]s", dir, urls[0], strings.Join(secure, ","), urls[1], urls[2]))
 	ready()
-	if status, body := httpDo(t, "GET", urls[2]+"/health?exclude=NOSPACE&serializable=true", ""); status != 200 {
+	if status, body := httpDo(t, "GET", urls[2]+"/health?exclude=NOSPACE&serializable=true", ""); status != 200 || !strings.Contains(body, `"health":"true"`) {
 		t.Errorf("kubeadm's probe: %d %s", status, body)
+	}
+	if _, body := httpDo(t, "POST", urls[0]+"/v3/cluster/member/list", ""); !strings.Contains(body, urls[0]) {
+		t.Errorf("the member list lacks %s: %s", urls[0], body)
+	}
+	if r := sett(t, "", nil, "members", "--endpoints", urls[0]); !strings.Contains(r.out, urls[0]) {
+		t.Errorf("Sett's own API is not advertised at %s: %+v", urls[0], r)
 	}
 	key := strings.Repeat("k", 20000)
 	sett(t, "", nil, "put", key, "v", "--endpoints", urls[0])
@@ -112,7 +119,8 @@ func TestStandInClusterWithPeerCertificates(t *testing.T) {
 		must(t, makeCertificates(filepath.Join(dir, name), []string{"localhost"}))
 	}
 	line := func(i int, certs, state string) string {
-		s := fmt.Sprintf("--name n%d --data-dir %s/%[1]d --listen-client-urls %[3]s --listen-peer-urls %s --initial-cluster-state %s --initial-cluster n0=%s,n1=%s,n%[1]d=%[4]s",
+		s := fmt.Sprintf("--name n%d --data-dir %s/%[1]d --listen-client-urls %[3]s --advertise-client-urls %[3]s --listen-peer-urls %s --initial-cluster-state %s "+
+			"--initial-cluster n0=%s,n1=%s,n%[1]d=%[4]s",
 			i, dir, clients[i], peers[i], state, peers[0], peers[1])
 		if certs == "" {
 			return strings.ReplaceAll(s, "https:", "http:")
@@ -129,8 +137,13 @@ func TestStandInClusterWithPeerCertificates(t *testing.T) {
 	sett(t, "", nil, "put", "k", "v", "--endpoints", clients[0])
 	ready2, _ := startStandIn(t, line(2, "ours", "existing"))
 	ready2()
+	for ctx := t.Context(); ; sleep.For(ctx, 20*time.Millisecond) { // n2 must vote before n0 may stop
+		if _, body := httpDo(t, "POST", clients[0]+"/v3/cluster/member/list", ""); !strings.Contains(body, "isLearner") {
+			break
+		}
+	}
 	stop1()
-	ready1, _ = startStandIn(t, line(1, "ours", "new"))
+	ready1, stop1 = startStandIn(t, line(1, "ours", "new"))
 	ready1()
 	for _, url := range clients[:3] {
 		if r := sett(t, "", nil, "get", "k", "--endpoints", url); r.out != "v" {
@@ -139,5 +152,12 @@ func TestStandInClusterWithPeerCertificates(t *testing.T) {
 	}
 	if log := stop0(); !strings.Contains(log, `"node":"n2"`) || strings.Contains(log, `"n3"`) || strings.Contains(log, `"n4"`) {
 		t.Errorf("want n2, and neither n3 nor n4, in\n%s", log)
+	}
+	// Tools that check the health of all members must still find one that is down.
+	stop1()
+	ready1, _ = startStandIn(t, line(1, "ours", "new"))
+	ready1()
+	if _, body := httpDo(t, "POST", clients[1]+"/v3/cluster/member/list", ""); !strings.Contains(body, clients[0]) {
+		t.Errorf("the member list lacks %s: %s", clients[0], body)
 	}
 }

@@ -28,6 +28,8 @@ type Plan struct {
 	Also map[string][]string
 	// Plain has the addresses in Also that serve clients without TLS, although the others use it.
 	Plain []string
+	// ClientURL is the advertised client URL, or "" if there is none.
+	ClientURL string
 	// PeerTLS is nil if the peer URLs are http.
 	PeerTLS *peer.Certificates
 	// LogOutputs lists "stderr", "stdout" and paths.
@@ -106,6 +108,9 @@ func parseURLs(flag, text string) (list urls, err error) {
 	return list, nil
 }
 
+// dialable replaces the wildcard hosts in a list of URLs by localhost, which is where they lead a client.
+var dialable = strings.NewReplacer("//0.0.0.0:", "//localhost:", "//[::]:", "//localhost:", "//:", "//localhost:").Replace
+
 // listen makes a setting listen on the URLs of flag.
 func (p *Plan) listen(setting, flag, text string) (tls bool, err error) {
 	list, err := parseURLs(flag, text)
@@ -167,12 +172,13 @@ func (p *Plan) clients(v values) error {
 	if v["client-cert-auth"] == "true" {
 		p.set("etcd-cert-login", "client-cert-auth", "true")
 	}
-	if text, _ := byScheme(v["advertise-client-urls"]); text != "" {
+	if text, _ := byScheme(dialable(v["advertise-client-urls"])); text != "" {
 		list, err := parseURLs("advertise-client-urls", text)
 		if err != nil {
 			return err
 		}
 		p.set("etcd-advertise", "advertise-client-urls", list.addrs[0])
+		p.ClientURL = strings.TrimSuffix(input.List(text)[0], "/")
 	}
 	if text := v["listen-metrics-urls"]; text != "" {
 		if tls, err = p.listen("probe-addr", "listen-metrics-urls", text); err == nil && tls {
@@ -190,7 +196,7 @@ func (p *Plan) peers(v values) error {
 	if err = cmp.Or(err, v.checkTLS("peer-", flag, tls)); err != nil {
 		return err
 	}
-	advertised, err := parseURLs(advertiseFlag, cmp.Or(v[advertiseFlag], strings.NewReplacer("//0.0.0.0:", "//localhost:", "//[::]:", "//localhost:").Replace(listen)))
+	advertised, err := parseURLs(advertiseFlag, dialable(cmp.Or(v[advertiseFlag], listen)))
 	if err != nil {
 		return err
 	}
@@ -220,7 +226,7 @@ func (p *Plan) members(v values, name string) error {
 	names, join := map[string]bool{}, []string{}
 	for _, item := range input.List(v[flag]) {
 		member, text, _ := strings.Cut(item, "=")
-		list, err := parseURLs(flag, text)
+		list, err := parseURLs(flag, dialable(text))
 		if err != nil {
 			return fmt.Errorf("bad value %q in --%s: want NAME=URL, such as one=http://10.0.0.1:2380", item, flag)
 		}

@@ -53,6 +53,9 @@ func TestSettings(t *testing.T) {
 		{"--name flag", "ETCD_NAME=env", "id", "flag"},
 		{"", "ETCD_VERSION=3.5.0", "etcd-addr", "localhost:2379"},
 		{"--listen-peer-urls http://0.0.0.0:7", "", "raft-advertise", "localhost:7"},
+		{"--advertise-client-urls http://0.0.0.0:7", "", "etcd-advertise", "localhost:7"},
+		{"--initial-advertise-peer-urls http://[::]:7", "", "raft-advertise", "localhost:7"},
+		{"--initial-cluster default=http://0.0.0.0:1,b=http://0.0.0.0:2", "", "join", "localhost:2"},
 		{"--initial-cluster default=http://a:1,default=http://b:1", "", "bootstrap-expect", "1"},
 		{"--initial-cluster default=http://a:1,b=http://b:1 --initial-cluster-state existing", "", "bootstrap-expect", "0"},
 		{"--auto-compaction-retention 2", "", "history-retention", "2h"},
@@ -60,7 +63,7 @@ func TestSettings(t *testing.T) {
 		{"--auto-compaction-retention 0", "", "history-retention", ""},
 		{"--auto-compaction-mode revision --auto-compaction-retention 1000", "", "history-retention", ""},
 		{"--max-request-bytes 100000000", "", "max-value-bytes", "33554432"},
-		{"--log-level panic --auto-tls=false --auth-token simple --host-whitelist *", "", "log-level", "error"},
+		{"--log-level panic --auto-tls=false --auth-token simple --auth-token-ttl 300 --host-whitelist *", "", "log-level", "error"},
 	} {
 		if got := translate(t, tt.line, tt.variable).Settings[tt.setting]; got != tt.want {
 			t.Errorf("%s %s: %s is %q, want %q", tt.variable, tt.line, tt.setting, got, tt.want)
@@ -98,8 +101,10 @@ func TestErrorsNameTheFlag(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", line, err, want)
 		}
 	}
-	if _, err := Translate(nil, []string{"ETCD_AUTO_TLS=1"}); err == nil {
-		t.Error("a variable may ask for a protection that is not given")
+	for _, variable := range []string{"ETCD_AUTO_TLS=1", "ETCD_ROOT_PASSWORD=x", "ETCD_ROOT_PASSWORD_FILE=f"} {
+		if _, err := Translate(nil, []string{variable}); err == nil {
+			t.Errorf("%s may ask for a protection that is not given", variable)
+		}
 	}
 }
 

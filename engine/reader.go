@@ -85,7 +85,12 @@ type Reader struct {
 	// idle holds cursors that earlier scans have left for reuse: one ascending, one descending. Opening a cursor costs
 	// more than most scans.
 	idle [2]*badgerkit.Cursor
+	// recent is set after manyGets calls of Get, as in a scan of values that are stored apart from their keys.
+	gets   int
+	recent *badgerkit.Recent
 }
+
+const manyGets = 16
 
 // Read opens a reader of the newest commit. It never waits for a commit.
 func (e *Engine) Read() (*Reader, error) {
@@ -144,6 +149,7 @@ func (r *Reader) endLocked(reason error) {
 
 // parkLocked closes all cursors of the reader. Its scans continue at their positions with new ones.
 func (r *Reader) parkLocked() {
+	r.recent.Release()
 	for it := range r.iters {
 		it.parkLocked()
 	}
@@ -188,15 +194,22 @@ func (r *Reader) Get(key []byte) (value []byte, found bool, err error) {
 	}
 	defer r.mu.Unlock()
 	r.e.counters.reads.Add(1)
-	value, _, found, err = r.e.getAt(key, r.at.seq)
+	if r.gets++; r.gets == manyGets {
+		r.recent = new(badgerkit.Recent)
+	}
+	value, _, found, err = r.e.getNear(r.recent, key, r.at.seq)
 	return value, found, err
 }
 
 // getAt returns a copy of key's value at sequence number seq, and the sequence number that wrote it. It verifies the
 // checksum.
 func (e *Engine) getAt(key []byte, seq uint64) (value []byte, version uint64, found bool, err error) {
+	return e.getNear(nil, key, seq)
+}
+
+func (e *Engine) getNear(recent *badgerkit.Recent, key []byte, seq uint64) (value []byte, version uint64, found bool, err error) {
 	defer badgerkit.CatchPanic(&err)
-	stored, version, found, err := e.tree.Get(key, seq)
+	stored, version, found, err := e.tree.GetNear(recent, key, seq)
 	if !found {
 		return nil, 0, false, err
 	}

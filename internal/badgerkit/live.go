@@ -107,11 +107,11 @@ func (t *liveTable) block(i int, buf *buffer) (block, error) {
 	return b, err
 }
 
-// get returns the first version of a key at or after at, which is the key with a timestamp. It may refer to buf.
-func (t *liveTable) get(at []byte, buf *buffer) (v y.ValueStruct, found bool, err error) {
+// get returns the first version of a key at or after at, which is the key with a timestamp. It may refer to buf or recent.
+func (t *liveTable) get(at []byte, buf *buffer, recent *Recent) (v y.ValueStruct, found bool, err error) {
 	next := blockAfter(t.blocks, at)
 	for i := max(0, next-1); i < next || i == next && i < len(t.blocks) && y.SameKey(t.blocks[i].Key, at); i++ {
-		b, err := t.block(i, buf)
+		b, err := recent.block(t, i, buf)
 		if err != nil {
 			return v, false, err
 		}

@@ -29,7 +29,7 @@ func (t *Tree) Collect(discardRatio float64) error { return t.collect(discardRat
 // collect calls rewritten when Badger has read a file and is about to delete it.
 func (t *Tree) collect(discardRatio float64, rewritten func()) error {
 	in := t.open.Load()
-	stored, found, err := in.fromTables(y.KeyWithTs([]byte(headKey), math.MaxUint64))
+	stored, found, err := in.fromTables(y.KeyWithTs([]byte(headKey), math.MaxUint64), nil)
 	if err != nil {
 		return t.failed(err)
 	}

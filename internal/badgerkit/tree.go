@@ -34,7 +34,7 @@ type Tree struct {
 	fullSync func(path string) error // see systemFullSync; tests set it before Options
 	unsynced atomic.Pointer[error]   // see syncErr
 
-	held atomic.Int64 // bytes of blocks that cursors hold
+	held atomic.Int64 // bytes of blocks that cursors and each Recent hold
 }
 
 // Attach makes t read db. It must be called right after each open, because compactions wait for it.
@@ -54,10 +54,18 @@ func (t *Tree) failed(err error) error {
 // Get returns a copy of the newest value of key at timestamp ts, and its version. found is false if the key is missing
 // or deleted.
 func (t *Tree) Get(key []byte, ts uint64) (value []byte, version uint64, found bool, err error) {
+	return t.GetNear(nil, key, ts)
+}
+
+// GetNear is Get for one of many keys that may share blocks. recent may be nil.
+func (t *Tree) GetNear(recent *Recent, key []byte, ts uint64) (value []byte, version uint64, found bool, err error) {
+	if recent != nil {
+		recent.tree = t
+	}
 	in, at := t.open.Load(), y.KeyWithTs(key, ts)
 	v, found := in.fromMemtables(at)
 	if !found {
-		if v, found, err = in.fromTables(at); err != nil {
+		if v, found, err = in.fromTables(at, recent); err != nil {
 			return nil, 0, false, t.failed(err)
 		}
 	}
@@ -81,7 +89,7 @@ func (in *internals) fromMemtables(at []byte) (v y.ValueStruct, found bool) {
 
 // fromTables searches the tables from the newest to the oldest. Like Badger, it relies on newer tables having the newer
 // versions.
-func (in *internals) fromTables(at []byte) (v y.ValueStruct, found bool, err error) {
+func (in *internals) fromTables(at []byte, recent *Recent) (v y.ValueStruct, found bool, err error) {
 	hash, buf := farm.Fingerprint64(y.ParseKey(at)), newBuffer()
 	defer buf.release()
 	scratch := make([]*table.Table, 0, 16)
@@ -95,7 +103,7 @@ func (in *internals) fromTables(at []byte) (v y.ValueStruct, found bool, err err
 		for n := len(pinned) - 1; n >= 0 && !found && err == nil; n-- {
 			var t liveTable
 			if t, err = in.openLive(pinned[n]); err == nil && !t.lacks(hash) {
-				v, found, err = t.get(at, buf)
+				v, found, err = t.get(at, buf, recent)
 			}
 		}
 		unpin(pinned)

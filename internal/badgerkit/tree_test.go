@@ -197,19 +197,24 @@ func TestTreeReadsWhatBadgerReads(t *testing.T) {
 			}
 			for round := range 8 {
 				txn := db.NewTransactionAt(newest-uint64(round*rnd.IntN(200)), false)
-				compareGets(t, tree, txn)
+				compareGets(t, tree, txn, nil)
 				crowd := int64(round / 4 * maxHeldBytes) // makes the cursor drop its blocks
 				tree.held.Store(crowd)
+				var recent Recent
+				if compareGets(t, tree, txn, &recent); crowd > 0 && tree.held.Load() > crowd {
+					t.Error("gets keep blocks beyond the limit")
+				}
+				recent.Release()
 				compareScans(t, tree, txn, round%2 == 1, rnd)
 				if held := tree.held.Load() - crowd; held != 0 {
-					t.Errorf("a closed cursor holds %d bytes", held)
+					t.Errorf("closed readers hold %d bytes", held)
 				}
 			}
 		})
 	}
 }
 
-func compareGets(t *testing.T, tree *Tree, txn *badger.Txn) {
+func compareGets(t *testing.T, tree *Tree, txn *badger.Txn, recent *Recent) {
 	t.Helper()
 	for i := range 301 {
 		var want []byte
@@ -219,7 +224,7 @@ func compareGets(t *testing.T, tree *Tree, txn *badger.Txn) {
 			wantVersion = item.Version()
 			want, err = item.ValueCopy(nil)
 		}
-		got, version, found, gotErr := tree.Get(key(i), txn.ReadTs())
+		got, version, found, gotErr := tree.GetNear(recent, key(i), txn.ReadTs())
 		if gotErr != nil || found != (err == nil) || version != wantVersion || !bytes.Equal(got, want) {
 			t.Fatalf("key %d at %d: version %d, %v; Badger has version %d, %v", i, txn.ReadTs(), version, gotErr, wantVersion, err)
 		}

@@ -36,10 +36,14 @@ func (s *Session) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
 	if w.MinRevision != 0 {
 		begin = func(ctx context.Context) error { return r.fsm.WaitRevision(ctx, w.MinRevision) }
 	}
-	if err := r.whileServing(ctx, begin); err != nil {
+	err := r.serving()
+	if w.MinRevision == 0 || w.MinRevision > r.Revision() {
+		err = r.whileServing(ctx, begin)
+	}
+	if err != nil {
 		return nil, err
 	}
-	s, err := s.allow(ctx, allowed)
+	s, err = s.allow(ctx, allowed)
 	if err != nil {
 		return nil, err
 	}

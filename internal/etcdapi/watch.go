@@ -159,8 +159,7 @@ func (st *watchStream) create(ctx context.Context, req *pb.WatchCreateRequest) {
 		return
 	}
 	st.caughtUp, w.from = true, cmp.Or(q.From, w.Revision()+1)
-	st.add(w)
-	st.running.Go(func() {
+	follow := func() {
 		defer w.call.End()
 		defer w.Close()
 		defer w.cancel()
@@ -172,7 +171,8 @@ func (st *watchStream) create(ctx context.Context, req *pb.WatchCreateRequest) {
 				st.fail(err)
 			}
 		}
-	})
+	}
+	st.add(w, func() { st.running.Go(follow) })
 }
 
 // parse converts a creation, or returns the reason to reject it.

@@ -105,14 +105,17 @@ func (o *watchSender) find(id int64) *watch {
 	return o.watches[id]
 }
 
-// add announces a watch.
-func (o *watchSender) add(w *watch) {
+// add announces a watch, and calls start once the response has its place. Go runs the goroutine first that was woken last,
+// so gRPC's writer then goes before a goroutine that start creates.
+func (o *watchSender) add(w *watch, start func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.watches[w.id], w.sent = w, min(w.from-1, w.Revision())
 	o.front = max(o.front, w.Revision())
 	o.moved.Broadcast()
-	o.sendLocked(&pb.WatchResponse{Header: o.s.header(w.Revision()), WatchId: w.id, Created: true})
+	o.queueLocked(&pb.WatchResponse{Header: o.s.header(w.Revision()), WatchId: w.id, Created: true})
+	start()
+	o.flushLocked(false)
 }
 
 // remove sends the last response of a watch, unless it has ended already.

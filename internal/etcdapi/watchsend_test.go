@@ -54,7 +54,7 @@ func newSenderRig(t *testing.T) *senderRig {
 
 func (r *senderRig) watch(id int64, from kv.Revision) *watch {
 	w := &watch{Watcher: watcherAt5{}, id: id, from: from}
-	r.add(w)
+	r.add(w, func() {})
 	return w
 }
 

@@ -121,8 +121,12 @@ func (c *Call) admit() error {
 	if err := c.slot.Grow(1); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithDeadline(c.ctx, c.Start.Add(DefaultTimeout))
-	defer cancel()
+	ctx := c.ctx
+	if denied != nil || c.Permission != "" { // other calls don't wait here, and need no timer
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, c.Start.Add(DefaultTimeout))
+		defer cancel()
+	}
 	if denied != nil {
 		if err := c.awaitLogin(ctx); err != nil {
 			return err

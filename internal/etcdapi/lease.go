@@ -24,6 +24,13 @@ const (
 type leaseService struct {
 	pb.UnimplementedLeaseServer
 	s *Server
+	// renewing has a token for each renewal in flight. Further ones wait in their streams. A burst would otherwise take all
+	// slots of the gate, and a rejected renewal ends its stream, whose client then sends a bigger burst.
+	renewing chan struct{}
+}
+
+func newLeaseService(s *Server) leaseService {
+	return leaseService{s: s, renewing: make(chan struct{}, max(1, s.gate.Calls.Capacity()/2))}
 }
 
 func seconds(d time.Duration) int64 { return int64(d / time.Second) }
@@ -119,10 +126,16 @@ func (ls leaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) erro
 				requests = nil
 				continue
 			}
+			select {
+			case ls.renewing <- struct{}{}:
+			case <-ctx.Done():
+				return ls.s.interruption(ctx, context.Cause(ctx))
+			}
 			done := make(chan renewal, 1)
 			queue = append(queue, done)
 			running.Go(func() {
 				resp, err := ls.renew(ctx, req.GetID())
+				<-ls.renewing
 				done <- renewal{resp, err}
 			})
 		case r := <-first:

@@ -81,9 +81,9 @@ func TestRevokeDeletesTheKeysInOrder(t *testing.T) {
 	}
 }
 
-func TestRenewalsAreAnsweredInOrder(t *testing.T) {
+func TestBurstOfRenewalsIsAnsweredInOrder(t *testing.T) {
 	t.Parallel()
-	_, c := start(t)
+	_, c := start(t, func(c *config.Config, _ *node.Options) { c.MaxInflightBytes = 256 << 10 }) // far fewer slots than renewals
 	l, err := c.Grant(withinAMinute(t), 120)
 	if err != nil {
 		t.Fatal(err)

@@ -21,7 +21,7 @@ func (s *Server) register(r registrar) {
 	reflection.Register(r)
 	healthpb.RegisterHealthServer(r, healthService{Server: s})
 	pb.RegisterWatchServer(r, &watchService{s: s})
-	pb.RegisterLeaseServer(r, leaseService{s: s})
+	pb.RegisterLeaseServer(r, newLeaseService(s))
 	s.registerLocks(r)
 }
 

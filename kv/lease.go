@@ -18,6 +18,9 @@ func (id LeaseID) String() string { return fmt.Sprintf("%016x", uint64(id)) }
 func ParseLeaseID(s string) (LeaseID, error) {
 	n, err := strconv.ParseUint(input.Word(s), 16, 64)
 	if err != nil || n == 0 {
+		if n, err := strconv.ParseInt(input.Word(s), 10, 64); err == nil && n > 0 {
+			return 0, Errorf(CodeInvalidArgument, "%d is not the id of a lease: an id has up to 16 hexadecimal digits; for this decimal id of etcd's JSON, use %s", n, LeaseID(n))
+		}
 		return 0, Errorf(CodeInvalidArgument, "%+.40q is not the id of a lease: an id has up to 16 hexadecimal digits, and is not 0", s)
 	}
 	return LeaseID(n), nil

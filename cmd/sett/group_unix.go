@@ -3,12 +3,14 @@
 package main
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"os/signal"
+	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -17,15 +19,20 @@ import (
 
 var forwardedSignals = []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2}
 
-// guardName is the name under which this program runs as the guard of a group.
-const guardName = "sett-lock-guard"
-
-// processGroup is the process group of a command under a lock. Its first member is a guard, which kills the group if this process dies
-// or stops. The group's id can't be reused before close has waited for the guard.
+// processGroup is the process group of a command under a lock. The command leads it, so that programs such as timeout, which make
+// themselves a leader, stay in it. A guard joins it, and kills it if this process dies or stops.
 type processGroup struct {
-	guard    *exec.Cmd
-	orders   io.WriteCloser
-	terminal *os.File // not nil if the group has taken over the terminal
+	id     int
+	guard  *exec.Cmd
+	orders *os.File
+	// reports has a byte for each signal that has stopped the group.
+	reports io.Reader
+	resumer sync.WaitGroup
+
+	terminal     *os.File // nil if this process has none
+	tookTerminal bool
+	// unstopped takes the signals that would stop this process, and with it the renewals.
+	unstopped chan os.Signal
 }
 
 func newGroup(environ []string) (*processGroup, error) {
@@ -33,76 +40,112 @@ func newGroup(environ []string) (*processGroup, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &processGroup{guard: &exec.Cmd{Path: self, Args: []string{guardName}, Env: environ, SysProcAttr: &syscall.SysProcAttr{Setpgid: true}}}
-	ready, outErr := g.guard.StdoutPipe()
-	g.orders, err = g.guard.StdinPipe()
-	if err := cmp.Or(err, outErr); err != nil {
+	in, orders, err := os.Pipe()
+	if err != nil {
 		return nil, err
 	}
-	if err := g.guard.Start(); err != nil {
-		return nil, err
+	defer in.Close()
+	g := &processGroup{orders: orders, unstopped: make(chan os.Signal, 1)}
+	g.guard = &exec.Cmd{Path: self, Args: []string{guardName}, Env: environ, Stdin: in, SysProcAttr: &syscall.SysProcAttr{Setpgid: true}}
+	if g.reports, err = g.guard.StdoutPipe(); err == nil {
+		err = g.guard.Start()
 	}
-	if _, err := ready.Read(make([]byte, 1)); err != nil {
+	if err != nil {
+		return nil, errors.Join(err, orders.Close())
+	}
+	if _, err := g.reports.Read(make([]byte, 1)); err != nil {
 		g.close()
 		return nil, fmt.Errorf("the guard process has failed: %w", err)
+	}
+	if tty, err := os.Open("/dev/tty"); err == nil {
+		g.terminal = tty
+		signal.Notify(g.unstopped, syscall.SIGTSTP, syscall.SIGTTIN)
 	}
 	return g, nil
 }
 
-// start starts cmd in the group. The group gets the terminal if this process has it, so that cmd can read from it.
+// start starts cmd through a starter. cmd gets the terminal at once only outside of a pipeline, whose other commands may need it.
 func (g *processGroup) start(cmd *exec.Cmd) error {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: g.guard.Process.Pid}
-	if in, ok := cmd.Stdin.(*os.File); ok {
-		if front, err := unix.IoctlGetInt(int(in.Fd()), unix.TIOCGPGRP); err == nil && front == syscall.Getpgrp() {
-			g.terminal, cmd.SysProcAttr.Foreground, cmd.SysProcAttr.Ctty = in, true, int(in.Fd())
-		}
+	orders, err := syscall.Dup(int(g.orders.Fd())) // ExtraFiles would replace a descriptor 3 that the command is to inherit
+	if err != nil {
+		return err
 	}
-	return cmd.Start()
+	defer os.NewFile(uintptr(orders), "orders").Close()
+	cmd.Path, cmd.Args = g.guard.Path, append([]string{starterName, strconv.Itoa(orders), cmd.Path}, cmd.Args...)
+	in, _ := cmd.Stdin.(*os.File)
+	out, _ := cmd.Stdout.(*os.File)
+	g.tookTerminal = inForeground(in) && inForeground(out)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Foreground: g.tookTerminal, Ctty: int(in.Fd())}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	g.id = cmd.Process.Pid
+	g.resumer.Go(g.resume)
+	return nil
+}
+
+// inForeground reports whether f, which may be nil, is the terminal of this process, and this process may read it.
+func inForeground(f *os.File) bool {
+	group, err := unix.IoctlGetInt(int(f.Fd()), unix.TIOCGPGRP)
+	return err == nil && group == syscall.Getpgrp()
+}
+
+// resume continues the group after each stop, because it would keep the lock for ever. A group that was stopped for using the
+// terminal gets it, or tries again until this process is in the foreground.
+func (g *processGroup) resume() {
+	for sig := make([]byte, 1); ; {
+		if _, err := g.reports.Read(sig); err != nil {
+			return
+		}
+		if syscall.Signal(sig[0]) != syscall.SIGTSTP && inForeground(g.terminal) {
+			g.tookTerminal = true
+			g.giveTerminal(g.id)
+		}
+		g.signal(syscall.SIGCONT)
+	}
+}
+
+func (g *processGroup) giveTerminal(group int) {
+	_ = unix.IoctlSetPointerInt(int(g.terminal.Fd()), unix.TIOCSPGRP, group) // the terminal may be gone
 }
 
 // allow lets the group live for d from now.
 func (g *processGroup) allow(d time.Duration) {
-	_, _ = fmt.Fprintln(g.orders, int64(d)) // it fails only if the guard is dead
+	_, _ = fmt.Fprintln(g.orders, orderAllow, int64(d)) // it fails only if the guard is dead
 }
 
+// signal signals the group, which must have been started.
 func (g *processGroup) signal(sig os.Signal) {
 	if s, ok := sig.(syscall.Signal); ok {
-		_ = syscall.Kill(-g.guard.Process.Pid, s) // it fails only if the group is empty
+		_ = syscall.Kill(-g.id, s)               // it fails only if the group is empty
+		_ = syscall.Kill(-g.id, syscall.SIGCONT) // a stopped process handles no signal
 	}
 }
 
 // close ends the guard alone, and takes the terminal back.
 func (g *processGroup) close() {
-	if g.terminal != nil {
-		signal.Ignore(syscall.SIGTTOU)
-		_ = unix.IoctlSetPointerInt(int(g.terminal.Fd()), unix.TIOCSPGRP, syscall.Getpgrp()) // the terminal may be gone
-	}
 	_ = g.guard.Process.Kill() // it may be dead already
-	_ = g.guard.Wait()         // it reports the kill
+	g.resumer.Wait()
+	_ = g.guard.Wait() // it reports the kill
+	if g.tookTerminal {
+		signal.Ignore(syscall.SIGTTOU)
+		g.giveTerminal(syscall.Getpgrp())
+	}
+	signal.Stop(g.unstopped)
+	_, _ = g.orders.Close(), g.terminal.Close() // nothing is buffered
 }
 
-// guardIfAsked returns at once unless this process is a guard. A guard reads durations from standard input. It kills its process
-// group when the last one has passed, or at the end of the input.
-func guardIfAsked() {
-	if os.Args[0] != guardName || syscall.Getpgrp() != os.Getpid() {
+// passInterrupt follows close if SIGINT has ended the command. At a terminal it ends this process in the same way, because only
+// then does a shell end its script or loop too. If this process got no signal, its group has missed the Ctrl-C, and gets it now.
+func (g *processGroup) passInterrupt(received bool) {
+	target := os.Getpid()
+	switch {
+	case g.terminal == nil, !received && !g.tookTerminal:
 		return
+	case !received:
+		target = 0
 	}
-	signal.Ignore(append(forwardedSignals, syscall.SIGTTIN, syscall.SIGTTOU, syscall.SIGPIPE)...)
-	suspended := make(chan os.Signal, 1)
-	signal.Notify(suspended, syscall.SIGTSTP)
-	go func() {
-		for range suspended { // after Ctrl-Z, the group would keep the terminal and the lock for ever
-			_ = syscall.Kill(0, syscall.SIGCONT)
-		}
-	}()
-	kill := func() { _ = syscall.Kill(0, syscall.SIGKILL) }
-	timer := time.AfterFunc(time.Hour, kill)
-	fmt.Println()
-	for {
-		var d time.Duration
-		if _, err := fmt.Scanln(&d); err != nil {
-			kill()
-		}
-		timer.Reset(d)
-	}
+	signal.Reset(os.Interrupt)
+	_ = syscall.Kill(target, syscall.SIGINT) // else the exit code tells
+	<-time.After(time.Second)                // another thread may handle the signal
 }

@@ -32,4 +32,5 @@ func (g *processGroup) signal(sig os.Signal) {
 
 func (*processGroup) allow(time.Duration) {}
 func (*processGroup) close()              {}
+func (*processGroup) passInterrupt(bool)  {}
 func guardIfAsked()                       {}

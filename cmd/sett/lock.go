@@ -37,6 +37,8 @@ type holder struct {
 	command   []string
 	// grace is the time between SIGTERM and SIGKILL.
 	grace time.Duration
+	// atExit runs after the release, and may end the process.
+	atExit func()
 }
 
 // granted is a lock or a leadership.
@@ -104,10 +106,10 @@ print the key and the fence, and hold the lock until a signal arrives.
 
 // patience returns the time to wait in the queue, which is negative for no bound.
 func (h *holder) patience() (time.Duration, error) {
-	switch word := input.Word(h.wait); {
+	switch {
 	case !h.cmd.Flags().Changed("wait") && h.cmd.Flags().Changed("timeout"):
 		return h.limit()
-	case !h.cmd.Flags().Changed("wait"), word == "forever":
+	case !h.cmd.Flags().Changed("wait"), input.Off(h.wait):
 		return -1, nil
 	}
 	d, err := config.ParseDuration(h.wait)
@@ -132,7 +134,8 @@ func (h *holder) hold(acquire acquirer) error {
 			return h.cannotStart(err)
 		}
 	}
-	h.grace = min(ttl/8, 2*time.Second)
+	h.grace, h.atExit = min(ttl/8, 2*time.Second), func() {}
+	defer func() { h.atExit() }()
 	return h.stream(h.cmd, func(ctx context.Context, cl *client.Client) error {
 		s, err := cl.NewSession(ctx, client.SessionOptions{TTL: ttl, Margin: 2 * h.grace})
 		if err != nil {
@@ -145,11 +148,16 @@ func (h *holder) hold(acquire acquirer) error {
 			queued, cancel = context.WithTimeout(ctx, wait)
 			defer cancel()
 		}
-		g, err := acquire(queued, s, wait == 0)
+		// The try lets a short wait get a free lock, and tells a held lock from a cluster that does not respond.
+		g, err := acquire(ctx, s, wait >= 0)
+		held := errors.Is(err, client.ErrLocked)
+		if held && wait > 0 {
+			g, err = acquire(queued, s, false)
+		}
 		switch {
 		case ctx.Err() != nil:
 			return fmt.Errorf("interrupted while waiting for %q", h.name)
-		case errors.Is(err, client.ErrLocked), err != nil && queued.Err() != nil:
+		case held && err != nil && (wait == 0 || queued.Err() != nil):
 			return &codedError{exitPrecondition, fmt.Errorf("%q is held by others, and was not free within %s; retry, or allow more time with --wait", h.name, kv.FormatDuration(wait))}
 		case errors.Is(err, client.ErrSessionEnded):
 			return &codedError{exitUnavailable, fmt.Errorf("gave up waiting for %q: %w", h.name, err)}

@@ -125,6 +125,7 @@ func (c *coordinator) testLeaseCommands(t *testing.T) {
 		{"get leased -o json", `"lease":"ID"`, 0},
 		{"lease show ID", `"leased"`, 0},
 		{"lease list", "ID", 0},
+		{"lease show 6746248246413047240", "use 5d9f7d09760d35c8", exitUsage},
 		{"lease renew ID -o json", `{"id":"ID","ttl":"1h`, 0},
 		{"lease revoke ID", "revoked", 0},
 		{"get leased", "", exitNotFound},
@@ -225,7 +226,7 @@ func (c *coordinator) testElection(t *testing.T) {
 }
 
 func (c *coordinator) testLockCommand(t *testing.T) {
-	r := c.start(t, "lock", "job", "--ttl", "4m", "--", "sh", "-c", `trap "exit 7" TERM; echo $SETT_LOCK_KEY $SETT_LOCK_FENCE; sleep 60 & wait`)
+	r := c.start(t, "lock", "job", "--ttl", "4m", "--wait", "never", "--", "sh", "-c", `trap "exit 7" TERM; echo $SETT_LOCK_KEY $SETT_LOCK_FENCE; sleep 60 & wait`)
 	item, _, err := c.Get(t.Context(), r.first[0], kv.ReadOptions{})
 	if err != nil || fmt.Sprint(item.CreateRevision) != r.first[1] {
 		t.Errorf("%q: %+v, %v", r.first, item, err)
@@ -237,7 +238,7 @@ func (c *coordinator) testLockCommand(t *testing.T) {
 	}
 	must(t, r.Process.Signal(syscall.SIGTERM))
 	r.end(t, 7)
-	r = c.start(t, "lock", "job", "--ttl", "4m", "--wait", "0", "-o", "raw")
+	r = c.start(t, "lock", "job", "--ttl", "4m", "--wait", "1ns", "-o", "raw")
 	if fence, err := strconv.ParseUint(r.first[0], 10, 64); err != nil || kv.Revision(fence) <= item.CreateRevision {
 		t.Errorf("fence %q after %d", r.first, item.CreateRevision)
 	}
@@ -255,6 +256,17 @@ func (c *coordinator) testCommandEnds(t *testing.T) {
 		t.Fatal(r)
 	}
 	revoked.end(t, exitOutcomeUnknown)
+
+	stopped := c.start(t, "lock", "stopped", "--ttl", "4m", "--", "sh", "-c", `echo $$; exec sleep 30`)
+	pid, err := strconv.Atoi(stopped.first[0])
+	must(t, err)
+	// A command that does not lead its group can leave it by making itself a leader, as timeout does.
+	if group, err := syscall.Getpgid(pid); group != pid {
+		t.Errorf("the command %d is in the group %d: %v", pid, group, err)
+	}
+	must(t, syscall.Kill(pid, syscall.SIGSTOP))
+	must(t, stopped.Process.Signal(syscall.SIGTERM))
+	stopped.end(t, 128+int(syscall.SIGTERM))
 }
 
 func (c *coordinator) testElectCommand(t *testing.T) {

@@ -91,6 +91,9 @@ func (h *holder) supervise(ctx context.Context, s *client.Session, g granted) er
 			if interrupted || !cmd.ProcessState.Exited() { // its children must not go on without the claim
 				group.signal(os.Kill)
 			}
+			if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signal() == syscall.SIGINT {
+				h.atExit = func() { group.passInterrupt(interrupted) }
+			}
 			return statusOf(cmd.ProcessState)
 		}
 	}

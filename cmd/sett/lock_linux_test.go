@@ -1,0 +1,67 @@
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// atTerminal starts a script of bash, in which $0 is sett, at a new terminal. It returns the other end of that.
+func (c *coordinator) atTerminal(t *testing.T, script string) (*exec.Cmd, *os.File) {
+	t.Helper()
+	bash, err := exec.LookPath("bash")
+	if err != nil {
+		t.Skip(err)
+	}
+	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	must(t, err)
+	user := os.NewFile(uintptr(fd), "terminal")
+	t.Cleanup(func() { _ = user.Close() })
+	must(t, unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0))
+	n, err := unix.IoctlGetUint32(fd, unix.TIOCGPTN)
+	must(t, err)
+	tty, err := os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|unix.O_NOCTTY, 0)
+	must(t, err)
+	defer tty.Close()
+	cmd := program(t)
+	cmd.Path, cmd.Args, cmd.Env = bash, []string{"bash", "-c", script, cmd.Path}, append(cmd.Env, c.env...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = tty, tty, tty, &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	must(t, cmd.Start())
+	t.Cleanup(func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) })
+	must(t, user.SetDeadline(time.Now().Add(time.Minute)))
+	return cmd, user
+}
+
+func TestLockAtTerminal(t *testing.T) {
+	t.Parallel()
+	c := startCoordinator(t)
+	const lock = `"$0" lock terminal --ttl 4m -- sh -c `
+	for _, test := range []struct{ name, script, typed, want string }{
+		{"input", lock + `'echo ready; read a; echo got $a'; read b; echo then $b`, "1\n2\n", "got 1;then 2"},
+		{"prompt", lock + `'echo ready; read a </dev/tty; echo got $a' </dev/null; read b; echo then $b`, "1\n2\n", "got 1;then 2"},
+		{"pager", lock + `'while echo; do sleep 0.1; done' | (read; echo ready; read a </dev/tty; echo got $a)`, "1\n", "got 1"},
+		{"Ctrl-C", lock + `'echo ready; exec sleep 60'; echo next step`, "\x03", ""},
+		{"Ctrl-C without input", lock + `'echo ready; exec sleep 60' </dev/null; echo next step`, "\x03", ""},
+	} {
+		cmd, user := c.atTerminal(t, "stty -echo; "+test.script)
+		var got []string
+		for lines := bufio.NewScanner(user); lines.Scan(); { // until no process has the terminal
+			if lines.Text() != "ready" {
+				got = append(got, lines.Text())
+			} else if _, err := user.WriteString(test.typed); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if strings.Join(got, ";") != test.want {
+			t.Fatalf("%s: got %q, want %q", test.name, got, test.want)
+		}
+		_ = cmd.Wait() // the output has the result
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/kv"
 )
 
 const bufferBytes = 64 << 10
@@ -65,6 +66,9 @@ func (u *unwrapper) Read(p []byte) (n int, _ error) {
 	return n, u.err
 }
 
+// boltStart is how a bbolt file begins, as far as next looks: the header of page 0, and most of a magic number.
+const boltStart = "\x00\x00\x00\x00\x00\x00\x00\x00\x04\x00\x00\x00\x00\x00\x00\x00\xed\xda\x0c"
+
 // next opens the next file, or returns io.EOF.
 func (u *unwrapper) next() error {
 	head, err := u.in.Peek(len(ageMagic))
@@ -89,6 +93,8 @@ func (u *unwrapper) next() error {
 		}
 		u.file = u.decoder
 		return u.decoder.Reset(&section{r: u.in, next: zstdParts()})
+	case string(head) == boltStart:
+		return kv.Errorf(kv.CodeInvalidArgument, "the file is a snapshot of etcd, not a backup of Sett; use sett import --from-etcd-snapshot FILE")
 	default:
 		var e framing.Extent
 		u.file = &section{r: u.in, next: func(r *bufio.Reader) int64 { return e.Next(r, &format) }}

@@ -23,6 +23,8 @@ type LoadResult struct {
 	Applied uint64
 	// Revision is a revision at which all lines are applied.
 	Revision kv.Revision
+	// SkippedLeased is the number of lines among Applied that stored nothing, because they are leased keys of an export.
+	SkippedLeased uint64
 }
 
 // Load sends lines that the cluster applies in large batches. An item in JSON puts its key, and

@@ -24,6 +24,7 @@ const (
 // loaded is the progress of a bulk load.
 type loaded struct {
 	applied uint64 // lines that put or delete a key
+	leased  uint64 // those of them that were skipped for their lease
 	begun   bool   // the line that begins a load was read
 	ended   bool   // the line that ends a load was read
 }
@@ -54,7 +55,7 @@ func (s *Server) postBulk(_ context.Context, x *exchange) error {
 		at, err = x.load(apply)
 		return err
 	})
-	return x.writeResult(wire.Loaded{Applied: at.applied, Revision: x.call.Revision}, err)
+	return x.writeResult(wire.Loaded{Applied: at.applied, Revision: x.call.Revision, SkippedLeased: at.leased}, err)
 }
 
 // load reads the body in batches. It applies one batch while it reads the next.
@@ -113,7 +114,7 @@ func (x *exchange) loadBatch(b batch, at loaded, apply gate.Apply) (loaded, erro
 			return fail(err, 0)
 		}
 	}
-	at = loaded{p.applied, p.begun, p.ended}
+	at = loaded{p.applied, at.leased + p.skippedLeased, p.begun, p.ended}
 	if badLine != nil {
 		return fail(errLine(p.lines, badLine), p.lines)
 	}

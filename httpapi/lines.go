@@ -23,6 +23,8 @@ type lineParser struct {
 	// from the beginning of the load.
 	lines   uint64
 	applied uint64
+	// skippedLeased is the number of leased keys of an export among the applied lines of this batch.
+	skippedLeased uint64
 	// begun and ended are true after the lines with "begin" and "end".
 	begun, ended bool
 }
@@ -75,6 +77,10 @@ func (p *lineParser) line(line []byte) error {
 		return kv.Errorf(kv.CodeInvalidArgument, "the line with \"end\" counts %d lines, but %d lines came before it: the file is incomplete", *m.Count, p.applied)
 	case m.Begin || m.End:
 		p.begun, p.ended = true, m.End
+		return nil
+	case op.Kind == 0:
+		p.applied++
+		p.skippedLeased++
 		return nil
 	case first && dump.EtcdEntry(line, []byte(op.Key), op.Value):
 		return kv.Errorf(kv.CodeInvalidArgument, `it looks like an entry of etcd, whose key and value are base64: rename the fields to key_base64 `+

@@ -37,7 +37,8 @@ func TestLeases(t *testing.T) {
 		{req: "GET /v1/kv/k", headers: []string{"Accept: application/json"}, status: 200, want: line(item), has: map[string]string{"Sett-Lease": "000000000000000a"}},
 		{req: "POST /v1/kv", headers: []string{loadType}, body: `{"key_base64":"/w==","value":"","lease":"a"}`, status: 200},
 		// A leased key of an export is skipped.
-		{req: "POST /v1/kv", headers: []string{loadType}, body: strings.Replace(item, `"k"`, `"exported"`, 1), status: 200},
+		{req: "POST /v1/kv", headers: []string{loadType}, body: strings.Replace(item, `"k"`, `"exported"`, 1), status: 200,
+			want: line(`{"applied":1,"revision":3,"skipped_leased":1}`)},
 		{req: "GET /v1/kv/exported", status: 404, code: kv.CodeNotFound},
 		{req: "POST /v1/leases/a/renew", status: 200, want: line(`{"id":"000000000000000a","ttl":"1h0m0s"}`)},
 		{req: "POST /v1/leases", status: 400, code: kv.CodeInvalidArgument},

@@ -1719,6 +1719,7 @@ components:
       properties:
         applied: {type: integer, minimum: 0}
         revision: {$ref: "#/components/schemas/Revision"}
+        skipped_leased: {type: integer, minimum: 1, description: 'the leased keys of an export, which count as applied but were not stored'}
     Pin:
       type: object
       required: [id, revision, expires_at]

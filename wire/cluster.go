@@ -109,8 +109,9 @@ type (
 	}
 	// Loaded is the response to a bulk load.
 	Loaded struct {
-		Applied  uint64      `json:"applied"`
-		Revision kv.Revision `json:"revision"`
+		Applied       uint64      `json:"applied"`
+		Revision      kv.Revision `json:"revision"`
+		SkippedLeased uint64      `json:"skipped_leased,omitzero"`
 	}
 	// Deleted is the response to the deletion of a range.
 	Deleted struct {

@@ -65,8 +65,9 @@ type LineParser struct {
 // Parse parses a line and rejects unknown fields. A line is one of these:
 //
 //   - A put: the JSON form of an item. Only the key and the value are required. A ttl may replace expires_at.
-//     Revisions and version are ignored, so that an export can be loaded. A line with a lease and a revision comes from an
-//     export: it gets an ExpiresAt in the past, because the key must not outlive a lease of another time or cluster.
+//     Revisions and version are ignored, so that an export can be loaded.
+//   - A leased key of an export, which has a lease and a revision. op and m are zero then: the lease is of another time or
+//     cluster, and without it the key would never end.
 //   - A delete: {"delete": KEY} or {"delete_base64": KEY}.
 //   - A StreamMarker, which may contain unknown fields. op.Kind is 0 then.
 func (p *LineParser) Parse(line []byte) (op kv.Op, m StreamMarker, err error) {
@@ -83,6 +84,9 @@ func (p *LineParser) Parse(line []byte) (op kv.Op, m StreamMarker, err error) {
 		return op, f.StreamMarker, nil
 	}
 	if op, err = f.op(); err == nil {
+		if op.Lease != 0 && f.CreateRevision|f.ModRevision != 0 {
+			return kv.Op{}, m, nil
+		}
 		err = needsPlace(p.Limits.CheckOp(&op))
 	}
 	if err != nil {
@@ -121,9 +125,6 @@ func (f *lineForm) op() (op kv.Op, err error) {
 		return op, err
 	}
 	op = kv.Op{Kind: kv.OpPut, ContentType: f.ContentType, TTL: time.Duration(f.TTL), Lease: kv.LeaseID(f.Lease)}
-	if op.Lease != 0 && f.CreateRevision|f.ModRevision != 0 {
-		op.Lease, op.ExpiresAt = 0, time.UnixMilli(1)
-	}
 	if f.ExpiresAt != nil {
 		if op.TTL != 0 {
 			return op, errors.New("a line has a ttl or an expires_at, not both")

@@ -30,7 +30,7 @@ func TestForms(t *testing.T) {
 		{Transfer{}, `{}`}, {Transfer{&to}, `{"to":"n2"}`}, {Leader{"n2"}, `{"leader":"n2"}`}, {Snapshot{7}, `{"snapshot_index":7}`},
 		{Compact{4}, `{"revision":4}`}, {Compaction{3, []string{}}, `{"compacted_to":3,"held_by":[]}`}, {Compaction{3, []string{"p"}}, `{"compacted_to":3,"held_by":["p"]}`},
 		{HoldHistory{4, TTL(time.Hour)}, `{"revision":4,"ttl":"1h0m0s"}`}, {Pins{[]Pin{{"p", 4, end}}}, `{"pins":[{"id":"p","revision":4,"expires_at":"2030-01-02T03:04:05Z"}]}`},
-		{Loaded{5, 9}, `{"applied":5,"revision":9}`}, {Deleted{5, 9}, `{"deleted":5,"revision":9}`},
+		{Loaded{Applied: 5, Revision: 9}, `{"applied":5,"revision":9}`}, {Deleted{5, 9}, `{"deleted":5,"revision":9}`},
 		{BeginExport(9, "a"), `{"begin":true,"revision":9,"prefix":"a"}`}, {BeginExport(9, "\xff"), `{"begin":true,"revision":9,"prefix_base64":"/w=="}`}, {EndExport(9, 0), `{"end":true,"count":0,"revision":9}`},
 		{StreamMarker{Error: &Problem{Type: "t", Title: "T", Status: 410, Code: kv.CodeCompacted, OldestRevision: &rev, Applied: &count}}, `{"error":{"type":"t","title":"T","status":410,"code":"compacted","oldest_revision":0,"applied":0}}`},
 		{WatchFailure{"error", kv.CodeNotReady, "stopping", nil}, `{"type":"error","code":"not-ready","detail":"stopping"}`},

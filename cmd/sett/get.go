@@ -93,7 +93,7 @@ func (c *connection) printItems(entries []kv.ScanEntry) error {
 		item := &e.Item
 		rows = append(rows, []string{
 			fmt.Sprintf("%q", item.Key), strconv.Itoa(len(item.Value)), fmt.Sprint(item.ModRevision), fmt.Sprint(item.CreateRevision),
-			fmt.Sprint(item.Version), item.ContentType, expiry(item.ExpiresAt), fmt.Sprintf("%q", item.Value),
+			fmt.Sprint(item.Version), item.ContentType, keyExpiry(item), fmt.Sprintf("%q", item.Value),
 		})
 	}
 	return printTable(c.app.out, c.output, rows)

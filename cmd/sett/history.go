@@ -110,7 +110,15 @@ func changeRow(e *kv.Event, whole bool) []string {
 	if whole {
 		value = fmt.Sprintf("%q", it.Value)
 	}
-	return []string{fmt.Sprint(e.Revision), e.Type.String(), fmt.Sprint(it.Version), strconv.Itoa(len(it.Value)), expiry(it.ExpiresAt), value}
+	return []string{fmt.Sprint(e.Revision), e.Type.String(), fmt.Sprint(it.Version), strconv.Itoa(len(it.Value)), keyExpiry(it), value}
+}
+
+// keyExpiry formats the end of a key, which may have a lease.
+func keyExpiry(it *kv.Item) string {
+	if it.Lease != 0 {
+		return "lease " + it.Lease.String()
+	}
+	return expiry(it.ExpiresAt)
 }
 
 // expiry formats the end of a key or a token.

@@ -31,7 +31,8 @@ func (a *app) importCommand() *cobra.Command {
   - the output of etcdctl get -w json
 
 The base64 of Consul and etcd is decoded. Their leases, sessions and flags are dropped,
-with a warning. If the format is ambiguous, the error asks for --format.
+with a warning. Leased keys of sett export are skipped, with a warning. If the format is
+ambiguous, the error asks for --format.
 
 A truncated export or array is rejected. A FILE is checked for that before anything is
 loaded. If an entry is invalid, the error names it and says how many were loaded before it.
@@ -93,7 +94,11 @@ If the import fails, nothing changes.`,
 			}
 			done()
 			a.warnOf(lines.Warnings()...)
-			return conn.printResult(wire.Loaded(res), res.Applied, fmt.Sprintf("loaded %d lines, the last at revision %d", res.Applied, res.Revision))
+			if res.SkippedLeased > 0 {
+				a.warnOf(fmt.Sprintf("skipped %d of %d lines, because their keys had a lease; sett snapshot save and sett restore keep such keys", res.SkippedLeased, res.Applied))
+			}
+			loaded := res.Applied - res.SkippedLeased
+			return conn.printResult(wire.Loaded(res), loaded, fmt.Sprintf("loaded %d lines, the last at revision %d", loaded, res.Revision))
 		})
 	}
 	return cmd

@@ -137,6 +137,10 @@ func (e *etcdImport) run(cmd *cobra.Command, conn *connection) error {
 			return err
 		}
 		defer src.Close()
+		if src.Header().Revision == 1 && keys == 0 { // the revision of every new cluster, which no restore can have
+			conn.app.warnOf("etcd has never had a key, so nothing was imported, not even leases; check that it is the right one")
+			return conn.printResult(wire.NewRestored(kv.Restored{Revision: current}), current, fmt.Sprintf("imported 0 keys and 0 leases at revision %d", current))
+		}
 		if err := kv.CheckKeptRevision(src.Header().Revision, current); err != nil {
 			return err
 		}

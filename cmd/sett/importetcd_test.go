@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// etcdFile writes a member's db file with the lease 7 and one key of that lease, and returns its path.
+// etcdFile writes a member's db file with the lease 7 and one key of that lease, unless that is "", and returns its path.
 func etcdFile(t *testing.T, key string, rev int64) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "db")
@@ -31,6 +31,9 @@ func etcdFile(t *testing.T, key string, rev int64) string {
 			if err != nil {
 				return err
 			}
+			if name == "key" && key == "" {
+				continue
+			}
 			if err := b.Put(entry[0], entry[1]); err != nil {
 				return err
 			}
@@ -47,9 +50,14 @@ func TestImportFromEtcdSnapshot(t *testing.T) {
 	from := func(key string, rev int64) string { return "import --from-etcd-snapshot " + etcdFile(t, key, rev) }
 	first, saved := from("/a", 40), filepath.Join(t.TempDir(), "backup")
 	runWriteSteps(t, []writeStep{
+		{line: from("", 0), out: "imported 0 keys and 0 leases at revision 1", stderr: "never had a key"},
 		{line: first, out: "imported 1 keys and 1 leases at revision 40"},
 		{line: "export", out: `"create_revision":2,"mod_revision":40,"version":3`},
 		{line: "lease renew 7"},
+		{line: "export " + saved + ".json", out: "1 keys"},
+		{line: "import " + saved + ".json", out: "loaded 0 lines", stderr: "skipped 1 of 1 lines"},
+		{line: "get /a -o table", out: "lease 0000000000000007"},
+		{line: "restore " + etcdFile(t, "/a", 40), code: exitOther, stderr: "use sett import --from-etcd-snapshot"},
 		{line: "snapshot save " + saved, out: "revision 40"},
 		{line: "snapshot inspect " + saved, out: "leased     1\n"},
 		{line: "put b v -o json", out: `"revision":41`},

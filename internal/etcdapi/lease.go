@@ -3,6 +3,7 @@ package etcdapi
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -14,8 +15,8 @@ import (
 const (
 	// minLeaseSeconds is etcd's shortest time to live. A shorter one is raised to it.
 	minLeaseSeconds = 2
-	// maxRenewals bounds the renewals in flight of one stream. Those that overlap share a round trip to the leader.
-	maxRenewals = 256
+	// maxRenewals bounds a batch of one stream's renewals.
+	maxRenewals = 4096
 	// leaseBytes is the memory of a lease in the response of LeaseLeases.
 	leaseBytes = 80
 )
@@ -96,71 +97,99 @@ func (ls leaseService) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest
 	}
 }
 
-// LeaseKeepAlive renews leases concurrently, and responds in the order of the requests. The TTL 0 makes a client give up its
+// LeaseKeepAlive renews leases in batches, and responds in the order of the requests. The TTL 0 makes a client give up its
 // lease, so it is sent only for a lease that has ended. Any other failure ends the stream.
 func (ls leaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	ctx, fail := context.WithCancelCause(stream.Context())
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer fail(nil)
-	type renewal struct {
-		resp *pb.LeaseKeepAliveResponse
-		err  error
-	}
-	requests := receive(ctx, stream.Recv, fail)
-	var queue []chan renewal
-	for requests != nil || len(queue) > 0 {
-		var first <-chan renewal
-		if len(queue) > 0 {
-			first = queue[0]
+	requests, finished := receive(ctx, stream.Recv, fail), make(chan error, 1)
+	var next []int64
+	for busy := false; requests != nil || busy || len(next) > 0; {
+		if batch := next; !busy && len(batch) > 0 {
+			busy, next = true, nil
+			running.Go(func() { finished <- ls.renewAll(ctx, batch, stream) })
 		}
 		more := requests
-		if len(queue) >= maxRenewals {
+		if len(next) >= maxRenewals {
 			more = nil
 		}
 		select {
 		case <-ctx.Done():
 			return ls.s.interruption(ctx, context.Cause(ctx))
 		case req, open := <-more:
-			if !open {
+			if open {
+				next = append(next, req.GetID())
+			} else {
 				requests = nil
-				continue
 			}
-			select {
-			case ls.renewing <- struct{}{}:
-			case <-ctx.Done():
-				return ls.s.interruption(ctx, context.Cause(ctx))
-			}
-			done := make(chan renewal, 1)
-			queue = append(queue, done)
-			running.Go(func() {
-				resp, err := ls.renew(ctx, req.GetID())
-				<-ls.renewing
-				done <- renewal{resp, err}
-			})
-		case r := <-first:
-			if queue = queue[1:]; r.err == nil {
-				r.err = stream.Send(r.resp)
-			}
-			if r.err != nil {
-				return ls.s.interruption(ctx, r.err)
+		case err := <-finished:
+			if busy = false; err != nil {
+				return ls.s.interruption(ctx, err)
 			}
 		}
 	}
 	return nil
 }
 
-func (ls leaseService) renew(ctx context.Context, id int64) (*pb.LeaseKeepAliveResponse, error) {
+// renewal is the result of one renewal.
+type renewal struct {
+	ttl      int64
+	revision kv.Revision
+	err      error
+}
+
+// renewAll renews leases concurrently, and sends the responses up to the first failure. It renews each lease once, after all
+// requests for it have arrived. etcd's client repeats a request twice a second until it has a response, so a node that renewed
+// for each would never catch up after a delay.
+func (ls leaseService) renewAll(ctx context.Context, ids []int64, stream pb.Lease_LeaseKeepAliveServer) error {
+	results := map[int64]*renewal{}
+	var running sync.WaitGroup
+	var failed atomic.Bool
+	for _, id := range ids {
+		if failed.Load() {
+			break
+		} else if results[id] != nil {
+			continue
+		}
+		r := new(renewal)
+		results[id] = r
+		select {
+		case ls.renewing <- struct{}{}:
+			running.Go(func() {
+				if *r = ls.renew(ctx, id); r.err != nil {
+					failed.Store(true)
+				}
+				<-ls.renewing
+			})
+		case <-ctx.Done():
+			r.err = context.Cause(ctx)
+			failed.Store(true)
+		}
+	}
+	running.Wait()
+	for _, id := range ids {
+		r := results[id] // only ids after a failed one have none
+		if r.err != nil {
+			return r.err
+		}
+		if err := stream.Send(&pb.LeaseKeepAliveResponse{Header: ls.s.header(r.revision), ID: id, TTL: r.ttl}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (ls leaseService) renew(ctx context.Context, id int64) renewal {
 	c, err := ls.s.begin(ctx)
 	if err != nil {
-		return nil, err
+		return renewal{err: err}
 	}
 	defer c.End()
 	l, err := c.Session.Renew(ctx, kv.LeaseID(id))
-	resp := &pb.LeaseKeepAliveResponse{Header: ls.s.header(c.Revision), ID: id}
 	if hasReason(err, kv.ReasonNoLease) {
-		return resp, nil
+		return renewal{revision: c.Revision}
 	}
-	resp.TTL = seconds(l.TTL)
-	return resp, err
+	return renewal{seconds(l.TTL), c.Revision, err}
 }

@@ -3,6 +3,7 @@ package etcdapi_test
 import (
 	"errors"
 	"io"
+	"slices"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/node"
 )
 
@@ -106,6 +108,26 @@ func TestBurstOfRenewalsIsAnsweredInOrder(t *testing.T) {
 	}
 }
 
+func TestRepeatedRequestsShareRenewals(t *testing.T) {
+	t.Parallel()
+	n, c := start(t)
+	l, err := c.Grant(withinAMinute(t), 120)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const requests = 2000
+	stream := openRenewals(t, c, slices.Repeat([]int64{int64(l.ID)}, requests)...)
+	for range requests {
+		if r, err := stream.Recv(); err != nil || r.GetTTL() != 120 {
+			t.Fatalf("%v, %v", r, err)
+		}
+	}
+	renewals, _, err := blackbox.Metric(t.Context(), "http://"+n.EtcdAddr(), "sett_lease_renewals_total")
+	if err != nil || renewals == 0 || renewals >= requests {
+		t.Errorf("%v renewals for %d requests, %v", renewals, requests, err)
+	}
+}
+
 func TestRejectedRenewalDoesNotEndTheLease(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, func(c *config.Config, _ *node.Options) { c.LimitRequests = 2 })
@@ -113,11 +135,8 @@ func TestRejectedRenewalDoesNotEndTheLease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ids := make([]int64, 1000)
-	for i := range ids {
-		ids[i] = int64(l.ID)
-	}
-	for stream := openRenewals(t, c, ids...); ; {
+	for stream := openRenewals(t, c); ; {
+		_ = stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(l.ID)}) // Recv tells why the stream has ended
 		r, err := stream.Recv()
 		if status.Code(err) == codes.Unavailable {
 			return

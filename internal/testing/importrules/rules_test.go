@@ -109,7 +109,7 @@ var oursInTests = map[string][]string{
 	"internal/locks":               {"replica", "internal/sleep", "internal/testing/testnode"},
 	"internal/gate":                {"config", "httpapi", "node", "internal/sleep", "internal/testing/testnode"},
 	"httpapi":                      {"config", "node", "replica", "internal/testing/testnode"},
-	"internal/etcdapi":             {"config", "node", "internal/testing/testnode"},
+	"internal/etcdapi":             {"config", "node", "internal/testing/testnode", "internal/testing/blackbox"},
 	"peer":                         {"internal/testing/faultnet"},
 	"cluster":                      {"internal/testing/faultnet"},
 	"consensus":                    {"internal/testing/faultnet"},

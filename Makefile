@@ -12,8 +12,8 @@ BENCH_ETCD ?= -clients 1,64 -value-size 256 -duration 5s -rounds 5
 # Arguments of `make soak`; `make soak SOAK=-h` lists them.
 SOAK ?= -duration 3m
 # The suites of `make conformance`, and the server that they test.
-CONFORMANCE  ?= ./...
-ETCD_PROGRAM ?= $(CURDIR)/bin/etcd
+CONFORMANCE        ?= ./...
+CONFORMANCE_SERVER ?= $(CURDIR)/bin/etcd
 
 .DEFAULT_GOAL := help
 .PHONY: help build release cross run check lint test test-long race fault soak conformance mutants smoke bench bench-etcd image clean
@@ -70,7 +70,7 @@ soak: build ## random faults on real processes under load; five kinds need root
 # The suites mostly wait, so many of their tests run at a time.
 conformance: build ## the tests of etcd and Kubernetes, kube-apiserver and Patroni against the etcd API
 	ln -sf sett bin/etcd
-	ETCD_PROGRAM=$(ETCD_PROGRAM) CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath" $(GO) -C scripts/conformance test -tags e2e -vet=off -ldflags "-s -w" -count=1 -p 2 -parallel 4 -timeout 60m $(CONFORMANCE)
+	CONFORMANCE_SERVER=$(CONFORMANCE_SERVER) CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath" $(GO) -C scripts/conformance test -tags e2e -vet=off -ldflags "-s -w" -count=1 -p 2 -parallel 4 -timeout 60m $(CONFORMANCE)
 
 mutants: ## break the code on purpose; the tests must notice
 	bash scripts/mutants.sh

@@ -169,7 +169,7 @@ var doors = map[string]map[string]reach{
 	"github.com/gofrs/flock":        {"node": anywhere, "internal/devcluster": oneFile, "cmd/sett": oneFile},
 	// Keeps the keys that a transaction changes in order, for reads of ranges.
 	"github.com/google/btree":               {"fsm": anywhere},
-	"golang.org/x/sync/errgroup":            {"cmd/sett": anywhere, everywhere: inTests},
+	"golang.org/x/sync/errgroup":            {"cmd/sett": anywhere, "internal/testing/testcluster": inTests},
 	"golang.org/x/sync/semaphore":           {"consensus": anywhere, "replica": anywhere},
 	"golang.org/x/sys":                      {"peer": oneFile, "cmd/sett": oneFile, "internal/badgerkit": anywhere, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
 	"github.com/klauspost/compress":         {"backup": anywhere, "internal/badgerkit": oneFile},

@@ -26,14 +26,14 @@ import (
 )
 
 // startAPIServer starts kube-apiserver on c, and returns the config maps of a new namespace.
-func startAPIServer(t *testing.T, c *rig.Cluster, flags ...string) typed.ConfigMapInterface {
+func startAPIServer(t *testing.T, c *rig.Cluster, program string, flags ...string) typed.ConfigMapInterface {
 	dir, host, token := t.TempDir(), rig.Host(), rand.Text()
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	rig.Must(t, err)
 	keyFile, tokenFile := filepath.Join(dir, "key"), filepath.Join(dir, "tokens")
 	rig.Must(t, os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}), 0o600))
 	rig.Must(t, os.WriteFile(tokenFile, []byte(token+",admin,1,system:masters\n"), 0o600))
-	rig.Spawn(t, exec.Command(rig.Tool(t, "kube-apiserver"), append(flags,
+	rig.Spawn(t, exec.Command(program, append(flags,
 		"--etcd-servers", strings.Join(c.Endpoints, ","), "--cert-dir", dir, "--bind-address", host, "--advertise-address", host,
 		"--endpoint-reconciler-type", "none", "--token-auth-file", tokenFile, "--service-account-issuer", "https://"+host,
 		"--service-account-key-file", keyFile, "--service-account-signing-key-file", keyFile)...))
@@ -70,15 +70,16 @@ func count(ctx context.Context, maps typed.ConfigMapInterface) (n int, err error
 // TestLeaderKilled creates, lists and watches objects while one leader after the other is killed. One watch stays open all the
 // time, and must bring each object once, in order. Without the watch cache, it is a watch of the store itself.
 func TestLeaderKilled(t *testing.T) {
+	program := rig.Tool(t, "k8s.io/kubernetes/cmd/kube-apiserver")
 	for _, cache := range []string{"--watch-cache=true", "--watch-cache=false"} {
-		t.Run(cache, func(t *testing.T) { killLeaders(t, cache) })
+		t.Run(cache, func(t *testing.T) { killLeaders(t, program, cache) })
 	}
 }
 
-func killLeaders(t *testing.T, flag string) {
+func killLeaders(t *testing.T, program, flag string) {
 	const kills, objectsBetween = 5, 100
 	c := rig.Start(t, 3)
-	maps := startAPIServer(t, c, flag)
+	maps := startAPIServer(t, c, program, flag)
 	empty, err := maps.List(t.Context(), meta.ListOptions{})
 	rig.Must(t, err)
 	events, err := maps.Watch(t.Context(), meta.ListOptions{ResourceVersion: empty.ResourceVersion})

@@ -17,9 +17,9 @@ import (
 // Program returns the path of the server.
 func Program(t *testing.T) string {
 	t.Helper()
-	path := os.Getenv("ETCD_PROGRAM")
+	path := os.Getenv("CONFORMANCE_SERVER")
 	if path == "" {
-		t.Fatal("ETCD_PROGRAM is not set; run make conformance")
+		t.Fatal("CONFORMANCE_SERVER is not set; run make conformance")
 	}
 	return path
 }

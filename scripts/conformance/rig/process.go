@@ -91,10 +91,12 @@ func Output(t *testing.T, cmd *exec.Cmd) string {
 	return strings.TrimSpace(string(out))
 }
 
-// Tool returns the path of a tool of this module, and builds it if necessary.
-func Tool(t *testing.T, name string) string {
+// Tool builds a tool of this module and returns its path. `go tool` would compile all libraries again, with its own flags.
+func Tool(t *testing.T, pkg string) string {
 	t.Helper()
-	return Output(t, exec.Command("go", "tool", "-n", name))
+	path := filepath.Join(t.TempDir(), filepath.Base(pkg))
+	Output(t, exec.Command("go", "build", "-ldflags=-s -w", "-o", path, pkg))
+	return path
 }
 
 // Suite builds the tests of a package of another module as a program with the given name, and returns its path.
@@ -111,7 +113,7 @@ func Source(t *testing.T, module string) string {
 	return Output(t, exec.Command("go", "list", "-m", "-f", "{{.Dir}}", module))
 }
 
-// Each runs every test of a suite that matches pattern as a subtest, by the command that start returns for its name.
+// Each runs every test of a suite that matches pattern as a subtest, by the command that start makes of its arguments.
 func Each(t *testing.T, suite, pattern string, start func(t *testing.T, flags ...string) *exec.Cmd) {
 	t.Helper()
 	names := strings.Fields(Output(t, start(t, suite, "-test.list", pattern)))

@@ -5,7 +5,7 @@ import etcd3gw
 
 
 def main(host: str, port: str) -> None:
-    c = etcd3gw.client(host, int(port), api_path="/v3/")
+    c = etcd3gw.Etcd3Client(host, int(port), api_path="/v3/")
     lease = c.lease(600)
     assert c.create("k/a", "1") and not c.create("k/a", "2")
     assert c.replace("k/a", "1", "2") and c.get("k/a") == [b"2"]

@@ -41,6 +41,9 @@ type Config struct {
 	// HTTP2 makes the Client use HTTP/2 only, with prior knowledge where there is no TLS. Many
 	// calls then share one connection to each node. It has no effect if HTTPClient is set.
 	HTTP2 bool
+	// DisableBatching makes each call a request of its own. Otherwise concurrent calls for single keys share requests, unless
+	// the Transport of HTTPClient is not an *http.Transport.
+	DisableBatching bool
 	// SingleBucket makes the Client ignore the names of buckets and filters: all names of Bucket
 	// mean one bucket, and all names of Filter mean one filter.
 	SingleBucket bool
@@ -53,6 +56,7 @@ type Client struct {
 	http      *http.Client
 	own       bool
 	token     string
+	batcher   *batcher // nil if the client does not batch
 
 	singleBucket bool
 
@@ -85,6 +89,7 @@ func New(cfg Config) (*Client, error) {
 		}
 		c.endpoints = append(c.endpoints, u)
 	}
+	c.batcher = newBatcher(&cfg)
 	if c.http != nil {
 		c.http = withSafeRedirects(c.http)
 	} else {
@@ -163,7 +168,9 @@ func (c *Client) order(forLeader bool) []int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	first := c.good
-	if !forLeader {
+	if i := c.batcher.gathering(); !forLeader && i >= 0 {
+		first = i // a batch of reads takes one turn
+	} else if !forLeader {
 		first = c.turn
 		c.turn = (c.turn + 1) % len(c.endpoints)
 	} else if i := slices.Index(c.nodes, c.leader); c.leader != "" && i >= 0 {

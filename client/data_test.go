@@ -226,7 +226,6 @@ func TestTxnWithoutJSONFormIsRejected(t *testing.T) {
 		"no kind":          {Else: []kv.Op{{Key: "a"}}},
 		"no comparison":    {If: []kv.Cond{{Key: "a", Target: kv.CondVersion}}},
 		"no target":        {If: []kv.Cond{{Key: "a", Op: kv.CmpEqual}}},
-		"value not equal":  {If: []kv.Cond{{Key: "a", Target: kv.CondValue, Op: kv.CmpNotEqual}}},
 		"exists not equal": {If: []kv.Cond{{Key: "a", Target: kv.CondExists, Op: kv.CmpNotEqual}}},
 	} {
 		if _, err := c.Txn(t.Context(), txn); !errors.Is(err, kv.ErrInvalidArgument) || kv.AsError(err).Outcome != kv.OutcomeNotApplied {

@@ -46,6 +46,8 @@ type request struct {
 	waits bool
 	// anyName is true if rawPath has a name that may contain slashes.
 	anyName bool
+	// batchable is true if the request is for one key, and its next attempt may go in a batch.
+	batchable bool
 	// cluster is the id of the cluster whose revisions the request continues, or "".
 	cluster string
 }
@@ -82,6 +84,10 @@ func (c *Client) do(ctx context.Context, r request) (*response, error) {
 	}
 	ctx, cancel := c.bounded(ctx)
 	defer cancel()
+	if r.batchable && c.batcher != nil {
+		c.batcher.calls.Add(1)
+		defer c.batcher.calls.Add(-1)
+	}
 	return c.doUnbounded(ctx, r)
 }
 
@@ -251,7 +257,11 @@ func (c *Client) try(ctx context.Context, i int, r *request, limit time.Duration
 		tryCtx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
-	a, v := c.attempt(tryCtx, i, r)
+	attempt := c.attempt
+	if r.batchable && c.batcher != nil {
+		attempt, r.batchable = c.share, false
+	}
+	a, v := attempt(tryCtx, i, r)
 	if v.err == nil {
 		return a, v
 	}
@@ -311,7 +321,7 @@ func (c *Client) attempt(ctx context.Context, i int, r *request) (a *response, v
 			if !r.heartbeat {
 				body = &supervisedBody{ReadCloser: body, c: c, index: i, abort: abort}
 			}
-			a.stream = &lineStream{index: i, endpoint: endpoint, lines: newLineReader(body), body: body, cancel: cancel}
+			a.stream = &lineStream{index: i, endpoint: endpoint, lines: r.lineReader(body), body: body, cancel: cancel}
 		} else {
 			err = r.readBody(a, resp.Body)
 		}
@@ -387,12 +397,7 @@ func (c *Client) newRequest(ctx context.Context, i int, r *request) (*http.Reque
 	if r.rawPath != "" {
 		u.RawPath = base.EscapedPath() + r.rawPath
 	}
-	query := url.Values{}
-	maps.Copy(query, r.query)
-	if !r.untimed {
-		query.Set("timeout", serverTimeout(ctx).String())
-	}
-	u.RawQuery = query.Encode()
+	u.RawQuery = r.encodeQuery(ctx)
 	var body io.Reader
 	if r.body != nil {
 		body = bytes.NewReader(r.body)
@@ -409,6 +414,16 @@ func (c *Client) newRequest(ctx context.Context, i int, r *request) (*http.Reque
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
 	return req, nil
+}
+
+// encodeQuery returns the query of an attempt that ends with ctx.
+func (r *request) encodeQuery(ctx context.Context) string {
+	query := url.Values{}
+	maps.Copy(query, r.query)
+	if !r.untimed {
+		query.Set("timeout", serverTimeout(ctx).String())
+	}
+	return query.Encode()
 }
 
 // responseTime returns the part of the time left that is reserved for a response to arrive.

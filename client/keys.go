@@ -159,7 +159,7 @@ func setReadOptions(q url.Values, o kv.ReadOptions) {
 
 // keyRequest returns a write of key. Proxies decode and clean paths, so a key that this could change goes into the query.
 func keyRequest(method, key string) request {
-	r := request{method: method, path: keyPrefix + key, query: url.Values{}, header: http.Header{}, write: true, forwarded: true}
+	r := request{method: method, path: keyPrefix + key, query: url.Values{}, header: http.Header{}, write: true, forwarded: true, batchable: true}
 	if !plainKey(key) {
 		r.path = rangePath
 		r.query.Set("key", key)

@@ -48,6 +48,8 @@ type exchange struct {
 	s   *Server
 	r   *http.Request
 	ctl *http.ResponseController
+	// part is the ResponseWriter if the request is a call of a batch, and nil otherwise.
+	part *part
 
 	call    *gate.Call
 	session gate.Session // valid once the request is admitted, unless its route is open
@@ -85,6 +87,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *route) {
 		}
 	}
 	x := &exchange{ResponseWriter: w, s: s, r: r, ctl: http.NewResponseController(w), allowed: rt.allowed[r.Method]}
+	x.part, _ = w.(*part)
 	x.body.init(x)
 	client, proxy := s.origin(r)
 	x.call = s.gate.Begin(r.Context(), gate.Request{
@@ -92,7 +95,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *route) {
 			Route: rt.name, Method: r.Method, Write: !safeMethod(r.Method), Permission: rt.permission,
 			Open: rt.open, Probe: rt.probe || x.isPreflight(), Reserved: rt.reserved, Audited: rt.audited,
 		},
-		ID: requestID(r), Remote: client, Proxy: proxy, Token: bearer(r.Header.Values("Authorization")), Rejection: x.checkHost(),
+		ID: x.requestID(), Remote: client, Proxy: proxy, Token: bearer(r.Header.Values("Authorization")), Rejection: x.checkHost(),
 		Metered: true, Path: r.URL.EscapedPath(), Target: x.auditTarget, Success: http.StatusOK,
 	})
 	defer x.finish()
@@ -108,6 +111,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *route) {
 func (x *exchange) finish() {
 	if x.body.aside != nil {
 		x.awaitReader()
+	}
+	if x.part != nil && x.status != 0 && !x.cut {
+		x.part.finish()
 	}
 	x.call.End()
 	if x.rejected {
@@ -134,7 +140,7 @@ func (x *exchange) onPanic() {
 	}
 	x.s.metrics.panics.Inc()
 	x.s.log.Error("handler panicked", "request_id", x.call.ID, "route", x.call.Route, "panic", p, "stack", string(debug.Stack()))
-	if x.status != 0 {
+	if x.cut = x.status != 0; x.cut {
 		panic(http.ErrAbortHandler)
 	}
 	x.writeProblem(kv.Errorf(kv.CodeInternal, "internal error; the node's log has it under this request id"))
@@ -145,10 +151,13 @@ func safeMethod(m string) bool {
 }
 
 // requestID returns the client's request id if it can be logged and sent back safely, and a new one otherwise.
-func requestID(r *http.Request) string {
-	if v := r.Header.Values(headerRequestID); len(v) == 1 && v[0] != "" && len(v[0]) <= maxRequestIDBytes &&
+func (x *exchange) requestID() string {
+	if v := x.r.Header.Values(headerRequestID); len(v) == 1 && v[0] != "" && len(v[0]) <= maxRequestIDBytes &&
 		!strings.ContainsFunc(v[0], func(c rune) bool { return c <= ' ' || c > '~' }) {
 		return v[0]
+	}
+	if p := x.part; p != nil {
+		return p.b.x.call.ID + "." + strconv.Itoa(p.index)
 	}
 	return rand.Text()
 }
@@ -161,6 +170,13 @@ func (x *exchange) WriteHeader(status int) {
 	x.status = status
 	x.call.Report(status, x.failure)
 	h := x.Header()
+	if x.part != nil { // the batch has the headers about the node
+		if x.mayDescribe(status) {
+			x.describeCall(h)
+		}
+		x.part.WriteHeader(status)
+		return
+	}
 	h.Set(headerNode, x.s.cfg.ID)
 	h.Set(headerRequestID, x.call.ID)
 	for name, value := range protection {
@@ -186,6 +202,18 @@ func (x *exchange) WriteHeader(status int) {
 
 // describe adds the headers about the cluster and about the work that the request took.
 func (x *exchange) describe(h http.Header) {
+	x.describeCall(h)
+	h.Set(headerServedBy, cmp.Or(x.call.Trace.By, x.s.cfg.ID))
+	if id := x.s.clusterID(); id != "" {
+		h.Set(headerCluster, id)
+	}
+	if leader, _ := x.s.cfg.Store.Leader(); leader.ID != "" {
+		h.Set(headerLeader, leader.ID)
+	}
+}
+
+// describeCall adds the headers that differ between the calls of a batch.
+func (x *exchange) describeCall(h http.Header) {
 	rev := x.call.Revision
 	if rev == 0 {
 		rev = x.s.cfg.Store.Revision()
@@ -194,13 +222,6 @@ func (x *exchange) describe(h http.Header) {
 		h.Set(headerReplayed, "true")
 	}
 	h.Set(headerRevision, strconv.FormatUint(uint64(rev), 10))
-	h.Set(headerServedBy, cmp.Or(x.call.Trace.By, x.s.cfg.ID))
-	if id := x.s.clusterID(); id != "" {
-		h.Set(headerCluster, id)
-	}
-	if leader, _ := x.s.cfg.Store.Leader(); leader.ID != "" {
-		h.Set(headerLeader, leader.ID)
-	}
 	if x.params.flag("timing") {
 		h.Set("Server-Timing", serverTiming(x.call.Trace))
 	}

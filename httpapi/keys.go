@@ -16,7 +16,10 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-const keyPrefix = "/v1/kv/"
+const (
+	rangePath = "/v1/kv"
+	keyPrefix = rangePath + "/"
+)
 
 // pathKey returns the key in an escaped path: the part after the prefix, percent-decoded once.
 func pathKey(escapedPath string) (string, error) {

@@ -407,6 +407,34 @@ paths:
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
         "507": {$ref: "#/components/responses/DiskFull"}
 
+  /v1/batch:
+    parameters:
+      - {$ref: "#/components/parameters/timeout"}
+      - {$ref: "#/components/parameters/redirect"}
+      - {$ref: "#/components/parameters/timing"}
+      - {$ref: "#/components/parameters/request-id"}
+    post:
+      tags: [keys]
+      operationId: batch
+      summary: Send many independent calls for single keys
+      description: |
+        Each line is a request for one key, and is served as if it had come alone: in any order, with its own revision, outcome,
+        idempotency key, timeout and permission check. A batch has at most 256 lines and 1 MiB. Results are sent as calls end.
+        A call without a result has an unknown outcome. If the batch is rejected, no call was executed.
+      requestBody:
+        required: true
+        content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BatchCall"}}}
+      responses:
+        "200":
+          description: The result of each call
+          content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BatchResult"}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+
   /v1/watch:
     parameters:
       - {$ref: "#/components/parameters/timeout"}
@@ -1673,6 +1701,32 @@ components:
     TTL:
       description: a duration such as "30s", or seconds
       oneOf: [{type: string}, {type: number}]
+    BatchCall:
+      type: object
+      required: [method, path]
+      not: {required: [body, body_base64]}
+      additionalProperties: false
+      properties:
+        method: {type: string, enum: [GET, PUT, POST, DELETE]}
+        path: {type: string, description: "/v1/kv/KEY or /v1/kv?key=KEY, percent-encoded, with any query parameters"}
+        headers:
+          description: any of Content-Type, If-Match, If-None-Match, Idempotency-Key and Sett-Request-Id
+          type: object
+          additionalProperties: {type: string}
+        body: {type: string}
+        body_base64: {$ref: "#/components/schemas/Base64"}
+    BatchResult:
+      description: the response to a call; a line without a status has a piece of a long body, which the call's later lines continue
+      type: object
+      required: [call]
+      not: {required: [body, body_base64]}
+      additionalProperties: false
+      properties:
+        call: {type: integer, minimum: 0, description: the position of the call in the batch}
+        status: {type: integer}
+        headers: {type: object, additionalProperties: {type: string}}
+        body: {type: string}
+        body_base64: {$ref: "#/components/schemas/Base64"}
     Item:
       description: the JSON form of a key; the value is missing where only keys were asked for
       type: object

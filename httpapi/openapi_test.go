@@ -194,7 +194,7 @@ func TestOpenAPI(t *testing.T) {
 		if routes[op] = true; d.ops[op] == nil {
 			t.Errorf("%s is not described", op)
 		}
-		if got := d.once[op]; got != (!strings.HasPrefix(op, "GET ") && op != "PUT /v1/snapshot") {
+		if got := d.once[op]; got != (!strings.HasPrefix(op, "GET ") && op != "PUT /v1/snapshot" && op != "POST /v1/batch") {
 			t.Errorf("%s: an Idempotency-Key is described: %v", op, got)
 		}
 		if got := d.query[op]; !slices.Equal(got, takes) {
@@ -211,6 +211,7 @@ func TestOpenAPI(t *testing.T) {
 	d.seeMalformed(t)
 	d.seeBadRequests(t)
 	d.seeFailures(t)
+	d.seeBatches(t)
 
 	for _, name := range slices.Sorted(maps.Keys(d.ops)) {
 		for status := range d.ops[name].Responses.Codes.KeysFromOldest() {
@@ -494,6 +495,24 @@ func (d *description) seeBadRequests(t *testing.T) {
 			d.see(t, f, s)
 		}
 	}
+}
+
+// seeBatches sends batches, whose status doesn't depend on the store.
+func (d *description) seeBatches(t *testing.T) {
+	see := func(f *fixture, status int, body string, headers ...string) {
+		d.see(t, f, step{req: "POST /v1/batch", status: status, body: body, headers: append(headers, loadType)})
+	}
+	const calls = `{"method":"PUT","path":"/v1/kv/b","headers":{"If-Match":"*"},"body_base64":"AP8="}` + "\n" + `{"method":"GET","path":"/v1/kv?key=b"}`
+	f := sharedFixture(t)
+	see(f, 200, calls)
+	see(f, 400, "{}")
+	see(f, 403, calls, "Sec-Fetch-Site: cross-site")
+	see(f, 413, strings.Repeat(calls+"\n", 200))
+	see(sharedFixture(t, locked), 401, calls)
+	(&budget.Grant{Account: f.srv.Requests()}).Add(f.srv.Requests().Capacity() + httpapi.AdminRequests)
+	see(f, 429, calls)
+	f.store.absent = kv.NotApplied(kv.CodeNotReady, "it was removed")
+	see(f, 503, calls)
 }
 
 // seeRejected sends requests without a valid token, and with one that may not send them.

@@ -44,7 +44,7 @@ type route struct {
 	open, probe, reserved, audited bool
 	permission                     kv.Permission
 	methods                        map[string]endpoint
-	allowed                        map[string][]string // the sorted query parameters of each method; set by serveRoute
+	allowed                        map[string][]string // the sorted query parameters of each method; set by listParams
 }
 
 // routeTable returns all routes of the API.
@@ -82,6 +82,8 @@ func (s *Server) routeTable() []route {
 		{name: routeKey, path: keyPrefix, prefix: true, methods: key()},
 		{name: routeKeyQuery, path: "/v1/kv", methods: many},
 		{name: "txn", path: "/v1/txn", methods: only(http.MethodPost, s.postTxn, read...)},
+		{name: "batch", path: wire.BatchPath, methods: only(http.MethodPost, s.postBatch(route{name: routeKey, path: keyPrefix, methods: key()},
+			route{name: routeKeyQuery, path: rangePath, methods: key("key")}))},
 		{name: "watch", path: "/v1/watch", methods: only(http.MethodGet, s.getWatch, rangeParams("key", "from", "previous")...)},
 		{name: "history", path: "/v1/history", methods: only(http.MethodGet, s.getHistory, append(readParams(), "key", "limit", "after")...)},
 		{name: "leases", path: "/v1/leases", methods: map[string]endpoint{
@@ -167,13 +169,18 @@ func commonParams() []string { return []string{"timeout", "timing", "redirect"} 
 
 // serveRoute returns the handler of one route.
 func (s *Server) serveRoute(rt route) http.Handler {
+	rt.listParams()
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, &rt) })
+}
+
+// listParams sets rt.allowed.
+func (rt *route) listParams() {
 	rt.allowed = map[string][]string{}
 	for method, e := range rt.methods {
 		if rt.allowed[method] = slices.Sorted(slices.Values(e.params)); strings.HasPrefix(rt.path, "/v1/") {
 			rt.allowed[method] = e.withCommonParams()
 		}
 	}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, &rt) })
 }
 
 // withCommonParams returns all parameters of an endpoint under /v1, sorted.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/settkv/sett/internal/arrival"
 	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/kv"
@@ -119,6 +120,10 @@ func (s *Session) prepare(ctx context.Context, allowed func(*Session) error, o k
 
 // prepare waits until this node may serve a read with the options o.
 func (r *Replica) prepare(ctx context.Context, o kv.ReadOptions, w *kv.Trace) error {
+	// A question to the leader that was asked after the request arrived covers all writes that were acknowledged before it.
+	if asked := r.caughtUp.Load(); asked != nil && o == (kv.ReadOptions{}) && arrival.Before(ctx, *asked) {
+		return r.serving()
+	}
 	start := time.Now()
 	defer func() { w.Queue = time.Since(start) }()
 	return r.whileServing(ctx, func(ctx context.Context) error {

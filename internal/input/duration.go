@@ -39,6 +39,12 @@ func durationUnit(unit string) time.Duration {
 // a year 365 days. A duration is never negative. Duration rejects words such as "never", because only the caller
 // knows whether that is no time or all time; see Off.
 func Duration(s string) (time.Duration, error) {
+	// Most requests have a timeout such as 9.75s, and exact arithmetic would be a tenth of a batched read.
+	if n, ok := strings.CutSuffix(s, "s"); ok && len(n) < 8 && strings.Trim(n, "0123456789.") == "" && strings.Trim(n, ".") == n {
+		if d, err := time.ParseDuration(s); err == nil {
+			return d, nil
+		}
+	}
 	s, negative := cutSign(s)
 	sum, err := nanoseconds(s)
 	if err != nil {

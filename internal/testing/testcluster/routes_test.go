@@ -46,6 +46,7 @@ func routeCases(backup string) map[string]routeCase {
 		"DELETE /v1/kv":  {need: need(kv.PermissionDelete), query: "prefix=k"},
 		"POST /v1/txn": {need: keyPermissions[:3], body: `{"if":[{"key":"k","exists":true}],"then":[{"put":{"key":"k","value":"v"}}],
 			"else":[{"delete":{"key":"k"}}]}`},
+		"POST /v1/batch":                        {need: need(kv.PermissionWrite), body: `{"method":"PUT","path":"/v1/kv/k"}`},
 		"GET /v1/history":                       {need: need(kv.PermissionRead), query: "key=k"},
 		"GET /v1/auth/whoami":                   {},
 		"GET /v1/watch":                         {need: need(kv.PermissionWatch), query: "prefix=k"},
@@ -130,6 +131,11 @@ func TestEveryRouteNeedsItsPermission(t *testing.T) {
 		if !strings.HasPrefix(path, "/v1/watch") && !strings.HasSuffix(path, "/observe") || resp.StatusCode != http.StatusOK { // a watch doesn't end
 			if a.Body, err = io.ReadAll(resp.Body); err != nil {
 				t.Fatalf("%s %s: %v", method, path, err)
+			}
+		}
+		if path == "/v1/batch" && a.Status == http.StatusOK { // its one call has the status that counts
+			if err := json.Unmarshal(a.Body, &struct{ Status *int }{&a.Status}); err != nil {
+				t.Fatal(err)
 			}
 		}
 		return a

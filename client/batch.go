@@ -1,0 +1,345 @@
+package client
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+const (
+	// loneCalls is the number of concurrent calls up to which each goes alone, at once.
+	loneCalls = 4
+	// gatherTime is the longest time for which a batch waits for the one before it.
+	gatherTime = time.Millisecond
+	// smallBytes bounds the key and the value of a call in a batch.
+	smallBytes = 16 << 10
+	// A batch is full with batchCalls calls or batchBytes bytes. A further line, with all bytes escaped, stays within the node's limit.
+	batchCalls = 128
+	batchBytes = wire.MaxBatchBytes / 4
+	// An endpoint gets no batches for shortBreak after one has failed or returned a big value, and for longBreak if it lacks the route.
+	shortBreak = time.Second
+	longBreak  = time.Minute
+)
+
+// batcher lets the first attempts of concurrent calls share requests. It sits below the retry loop: a call gets the response that
+// it would have got alone, and is retried alone.
+type batcher struct {
+	// calls counts the calls in progress that may be batched.
+	calls atomic.Int32
+	// reading is 1 plus the index of the endpoint at which reads are gathering, or 0.
+	reading atomic.Int32
+
+	mu sync.Mutex
+	// reads and writes have separate batches, because writes take longer.
+	reads, writes lane
+	// resume has the time from which each endpoint gets batches again.
+	resume []time.Time
+}
+
+type lane struct {
+	// open has the batch that is gathering calls for each endpoint, or nil.
+	open []*batch
+	// last is closed when the batch that was sent last has ended. It is nil before the first one.
+	last <-chan struct{}
+}
+
+// batch is one request that carries calls. batcher.mu guards calls and bytes while it is open.
+type batch struct {
+	endpoint int
+	calls    []*sharedCall
+	bytes    int
+	full     chan struct{}
+	ended    chan struct{}
+	// waiting counts the calls that still wait for a result. cancel ends the request.
+	waiting atomic.Int32
+	cancel  context.CancelFunc
+}
+
+// sharedCall is a call in a batch.
+type sharedCall struct {
+	line []byte
+	// taken is set once, either by the batch to send the call, or by the caller to withdraw it.
+	taken atomic.Bool
+	// released is set once batch.waiting no longer counts the call.
+	released atomic.Bool
+	done     chan sharedResult
+	// Only the batch's goroutine uses these. body has the pieces of the response so far.
+	body  []byte
+	ended bool
+}
+
+// sharedResult has a response, or the reason why it was lost. With neither, the call was certainly not executed and must go alone.
+type sharedResult struct {
+	a      *response
+	lost   error
+	resent bool
+}
+
+// newBatcher returns nil if the client must not batch. A transport of the caller may depend on the path or the context of each call.
+func newBatcher(cfg *Config) *batcher {
+	if h := cfg.HTTPClient; h != nil && h.Transport != nil {
+		if _, standard := h.Transport.(*http.Transport); !standard {
+			return nil
+		}
+	}
+	if cfg.DisableBatching {
+		return nil
+	}
+	n := len(cfg.Endpoints)
+	return &batcher{reads: lane{open: make([]*batch, n)}, writes: lane{open: make([]*batch, n)}, resume: make([]time.Time, n)}
+}
+
+// gathering returns the index of the endpoint at which reads are gathering, or -1. q may be nil.
+func (q *batcher) gathering() int {
+	if q == nil {
+		return -1
+	}
+	return int(q.reading.Load()) - 1
+}
+
+// lineReader returns the reader of the response to r. That of a batch lives briefly, so its buffer is small.
+func (r *request) lineReader(body io.Reader) lineReader {
+	if r.path == wire.BatchPath {
+		return lineReader{r: bufio.NewReader(body)}
+	}
+	return newLineReader(body)
+}
+
+// small reports whether r, a request for one key, fits a line of a batch.
+func (r *request) small() bool {
+	size := len(r.path) + len(r.query.Get("key")) + len(r.body)
+	for _, v := range r.header {
+		if size += len(v[0]); strings.ContainsFunc(v[0], func(c rune) bool { return c < ' ' || c > '~' }) {
+			return false
+		}
+	}
+	return size <= smallBytes
+}
+
+// share is attempt for a call that may go in a batch.
+func (c *Client) share(ctx context.Context, i int, r *request) (*response, verdict) {
+	if c.batcher.calls.Load() <= loneCalls || ctx.Err() != nil || httptrace.ContextClientTrace(ctx) != nil || !r.small() || !c.responsive(i) {
+		return c.attempt(ctx, i, r)
+	}
+	path := r.path + "?" + r.encodeQuery(ctx)
+	line := make([]byte, 0, 192+len(path)+len(r.body)*4/3)
+	call := &sharedCall{line: wire.AppendBatchCall(line, &wire.BatchCall{Method: r.method, Path: path, Header: r.header, Body: r.body}), done: make(chan sharedResult, 1)}
+	b := c.join(i, r.write, call)
+	if b == nil {
+		return c.attempt(ctx, i, r)
+	}
+	var res sharedResult
+	select {
+	case res = <-call.done:
+	case <-ctx.Done():
+		if b.leave(call); call.taken.CompareAndSwap(false, true) {
+			return nil, verdict{err: transportError(c.endpoints[i].String(), r, false, ctx.Err())}
+		}
+		select {
+		case res = <-call.done:
+		default:
+			res.lost = ctx.Err()
+		}
+	}
+	switch {
+	case res.lost != nil:
+		return nil, verdict{err: transportError(c.endpoints[i].String(), r, true, res.lost), sent: true, resent: res.resent}
+	case res.a == nil:
+		return c.attempt(ctx, i, r)
+	}
+	v := verdict{sent: true, resent: res.resent}
+	v.err, v.foreign = r.checkResponse(res.a)
+	return res.a, v
+}
+
+// responsive reports whether a node has responded at endpoint i, and it has not failed since.
+func (c *Client) responsive(i int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.nodes[i] != "" && c.failed[i].IsZero()
+}
+
+// join adds call to the open batch for endpoint i, and opens one if necessary. It returns nil if the endpoint gets no batches.
+func (c *Client) join(i int, write bool, call *sharedCall) *batch {
+	q := c.batcher
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	l := &q.reads
+	if write {
+		l = &q.writes
+	}
+	b := l.open[i]
+	if b == nil {
+		if time.Now().Before(q.resume[i]) {
+			return nil
+		}
+		ctx, cancel := context.WithCancel(context.Background())
+		b = &batch{endpoint: i, full: make(chan struct{}), ended: make(chan struct{}), cancel: cancel}
+		if l.open[i] = b; !write {
+			q.reading.Store(int32(i) + 1)
+		}
+		b.waiting.Store(1) // for gather, so that the batch is not canceled while calls can join
+		go c.sendBatch(ctx, l, b)
+	}
+	b.waiting.Add(1)
+	b.calls, b.bytes = append(b.calls, call), b.bytes+len(call.line)
+	if len(b.calls) == batchCalls || b.bytes >= batchBytes {
+		q.sealLocked(l, b)
+		close(b.full)
+	}
+	return b
+}
+
+// sealLocked lets no more calls join b.
+func (q *batcher) sealLocked(l *lane, b *batch) {
+	if l.open[b.endpoint] != b {
+		return
+	}
+	if l.open[b.endpoint], l.last = nil, b.ended; l == &q.reads {
+		q.reading.CompareAndSwap(int32(b.endpoint)+1, 0)
+	}
+}
+
+// release stops counting call as waiting, once. It reports whether that was the last one.
+func (b *batch) release(call *sharedCall) bool {
+	return call.released.CompareAndSwap(false, true) && b.waiting.Add(-1) == 0
+}
+
+// leave notes that a caller has given up. The request ends with the last one.
+func (b *batch) leave(call *sharedCall) {
+	if b.release(call) {
+		b.cancel()
+	}
+}
+
+// gather waits while calls join b, seals it, and returns those that were not withdrawn.
+func (q *batcher) gather(l *lane, b *batch) (calls []*sharedCall) {
+	q.mu.Lock()
+	last := l.last
+	q.mu.Unlock()
+	if last != nil {
+		timer := time.NewTimer(gatherTime)
+		defer timer.Stop()
+		select {
+		case <-last:
+		case <-b.full:
+		case <-timer.C:
+		}
+	}
+	runtime.Gosched() // callers that have just got a result are about to call again
+	q.mu.Lock()
+	q.sealLocked(l, b)
+	q.mu.Unlock()
+	for _, call := range b.calls {
+		if call.taken.CompareAndSwap(false, true) {
+			calls = append(calls, call)
+		}
+	}
+	if b.waiting.Add(-1) == 0 {
+		return nil
+	}
+	return calls
+}
+
+// sendBatch gathers and sends b, and gives each of its calls a result.
+//
+// Invariant (honest outcomes): a call goes alone in the same attempt only if the batch was certainly not executed. Otherwise a
+// call without a result has lost its response.
+func (c *Client) sendBatch(ctx context.Context, l *lane, b *batch) {
+	defer b.cancel()
+	defer close(b.ended)
+	calls := c.batcher.gather(l, b)
+	var rest sharedResult
+	defer func() {
+		for _, call := range calls {
+			if !call.ended {
+				call.done <- rest
+			}
+		}
+	}()
+	if len(calls) == 0 {
+		return
+	}
+	r := request{method: http.MethodPost, path: wire.BatchPath, header: http.Header{"Content-Type": {wire.NDJSON}},
+		body: make([]byte, 0, b.bytes), write: true, forwarded: l == &c.batcher.writes, stream: true, heartbeat: true, untimed: true}
+	for _, call := range calls {
+		r.body = append(r.body, call.line...)
+	}
+	a, v := c.attempt(ctx, b.endpoint, &r)
+	rest.resent = v.resent
+	switch {
+	case v.err == nil:
+		rest.lost = c.receive(ctx, b, a, calls, v.resent)
+	case v.resent || v.err.Outcome != kv.OutcomeNotApplied:
+		rest.lost = cmp.Or(v.err.Err, errors.New(v.err.Msg))
+	}
+	if v.foreign || a != nil && (a.status == http.StatusNotFound || a.header.Get(headerNode) == "" || a.stream != nil && a.mediaType() != wire.NDJSON) {
+		c.batcher.suspend(b.endpoint, longBreak)
+	} else if (v.err != nil || rest.lost != nil) && ctx.Err() == nil {
+		c.batcher.suspend(b.endpoint, shortBreak)
+	}
+}
+
+// receive gives each call its response as soon as it has arrived. It returns an error if a call got none.
+func (c *Client) receive(ctx context.Context, b *batch, a *response, calls []*sharedCall, resent bool) error {
+	defer a.stream.close()
+	defer context.AfterFunc(ctx, a.stream.cancel)()
+	for left := len(calls); left > 0; {
+		line, err := a.stream.lines.next()
+		if err != nil {
+			return err
+		}
+		res, err := wire.ParseBatchResult(line)
+		if err != nil || res.Call < 0 || res.Call >= len(calls) || calls[res.Call].ended || len(calls[res.Call].body) > maxBodyBytes {
+			return errors.New("the response to a batch cannot be read")
+		}
+		call := calls[res.Call]
+		if call.body == nil {
+			call.body = res.Body
+		} else {
+			call.body = append(call.body, res.Body...)
+		}
+		if res.Status == 0 {
+			c.batcher.suspend(b.endpoint, shortBreak) // big values are cheaper alone
+			continue
+		}
+		if res.Header == nil {
+			res.Header = http.Header{}
+		}
+		if call.body == nil {
+			call.body = []byte{}
+		}
+		res.Header[headerNode] = a.header[headerNode]
+		call.ended, left = true, left-1
+		call.done <- sharedResult{a: &response{endpoint: a.endpoint, status: res.Status, header: res.Header, body: call.body}, resent: resent}
+		if b.release(call) && left > 0 {
+			b.cancel() // the other callers have given up
+			return ctx.Err()
+		}
+	}
+	// The connection can be used again only after the end of the response.
+	defer time.AfterFunc(shortBreak, a.stream.cancel).Stop()
+	_, _ = io.Copy(io.Discard, a.stream.body)
+	return nil
+}
+
+// suspend makes the calls for endpoint i go alone for d.
+func (q *batcher) suspend(i int, d time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if until := time.Now().Add(d); until.After(q.resume[i]) {
+		q.resume[i] = until
+	}
+}

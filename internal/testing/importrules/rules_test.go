@@ -20,10 +20,10 @@ var ours = map[string][]string{
 
 	// Offers the whole store on every node.
 	"internal/maintenance": {"kv", "fsm", "cluster", "internal/sleep"},
-	"replica":              {"kv", "fsm", "consensus", "cluster", "peer", "internal/maintenance", "internal/sleep", "internal/budget"},
+	"replica":              {"kv", "fsm", "consensus", "cluster", "peer", "internal/maintenance", "internal/sleep", "internal/budget", "internal/arrival"},
 
 	// The API, its client and the configuration. None of them imports another.
-	"httpapi": {"kv", "wire", "backup", "internal/budget", "internal/gate", "internal/listener", "internal/locks", "internal/dump"},
+	"httpapi": {"kv", "wire", "backup", "internal/budget", "internal/gate", "internal/listener", "internal/locks", "internal/dump", "internal/arrival"},
 	"client":  {"kv", "wire", "internal/sleep"},
 	"config":  {"kv", "internal/files"},
 	// Accepts the connections of all front ends.
@@ -71,6 +71,7 @@ var ours = map[string][]string{
 	"internal/badgerkit": {"internal/files", "internal/sleep"},
 	"internal/budget":    {"kv"},
 	"internal/files":     {},
+	"internal/arrival":   {},
 	"internal/seldom":    {},
 	"internal/sleep":     {},
 	"kv":                 {},
@@ -108,7 +109,7 @@ var oursInTests = map[string][]string{
 	everywhere:                     {"internal/testing/long", "internal/testing/nocloud"},
 	"internal/locks":               {"replica", "internal/sleep", "internal/testing/testnode"},
 	"internal/gate":                {"config", "httpapi", "node", "internal/sleep", "internal/testing/testnode"},
-	"httpapi":                      {"config", "node", "replica", "internal/testing/testnode"},
+	"httpapi":                      {"client", "config", "node", "replica", "internal/testing/testnode"},
 	"internal/etcdapi":             {"config", "node", "internal/testing/testnode", "internal/testing/blackbox"},
 	"peer":                         {"internal/testing/faultnet"},
 	"cluster":                      {"internal/testing/faultnet"},

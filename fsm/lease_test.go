@@ -274,6 +274,29 @@ func TestLeaseEndDeletesItsKeysInOneRevision(t *testing.T) {
 	}
 }
 
+// With slow commits, each command finds a lease that has become due since the previous one.
+func TestBigLeaseEndsAmongSmallOnes(t *testing.T) {
+	t.Parallel()
+	l := newLeader(t)
+	const big, small, commit = 99, 3, sweepPeriod * time.Millisecond
+	cmds := [][]byte{grantOf(big, time.Second)}
+	for i := range expireLeaseKeys {
+		cmds = append(cmds, l.ops(attach(fmt.Sprint("big/", i), big)))
+	}
+	for id := kv.LeaseID(1); id <= small; id++ {
+		cmds = append(cmds, grantOf(id, time.Second+time.Duration(id-1)*commit), l.ops(attach(id.String(), id)))
+	}
+	l.must(cmds...)
+	l.pass(time.Second + time.Millisecond)
+	for range small {
+		l.must(l.decide())
+		l.pass(commit)
+	}
+	if keys := l.Info().Keys; keys != 0 {
+		t.Errorf("%d keys are left", keys)
+	}
+}
+
 func TestManyLeasesEndInFewCommands(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)

@@ -17,8 +17,8 @@ const (
 	longGrace = 10_000
 	// leasePage is the number of leases that the timer loads while it holds its lock.
 	leasePage = 1000
-	// expireLeases and expireLeaseKeys bound one expiry command, because other writes wait while it is applied. A lease
-	// with more keys gets a command of its own.
+	// expireLeases and expireLeaseKeys bound one expiry command, because other writes wait while it is applied. Its last lease
+	// may exceed the keys. A lease that had to fit could wait for ever behind those that become due later.
 	expireLeases    = 250
 	expireLeaseKeys = 1000
 	// sweepPeriod is the time, in milliseconds, after which the timer looks for due leases although earlier ones are left.
@@ -244,14 +244,11 @@ func (t *leaseTimer) due() (x leaseExpiry, withKeys []kv.LeaseID, more bool) {
 	if len(t.overdue) == 0 || now >= t.swept+sweepPeriod {
 		t.sweep(now)
 	}
-	for ; len(t.overdue) > 0 && len(x.leases) < expireLeases; t.overdue = t.overdue[:len(t.overdue)-1] {
+	for ; len(t.overdue) > 0 && len(x.leases) < expireLeases && keys < expireLeaseKeys; t.overdue = t.overdue[:len(t.overdue)-1] {
 		id := t.overdue[len(t.overdue)-1].id
 		e := t.leases[id]
 		if e == nil || e.ends >= now {
 			continue
-		}
-		if len(x.leases) > 0 && keys+e.keys > expireLeaseKeys {
-			break
 		}
 		e.ending, keys = true, keys+e.keys
 		if x.leases = append(x.leases, dueLease{id, e.since}); e.keys > 0 {

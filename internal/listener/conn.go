@@ -115,6 +115,7 @@ func (c *Conn) count(p []byte) error {
 func (c *Conn) countFrames(p []byte) error {
 	if c.frames.ledger.idle() { // gRPC can't ask a single client to reconnect, and health checks never log in
 		c.share.release()
+		c.frames.bodies = 0
 	}
 	before := c.frames.ledger.taken.Load()
 	n, err := c.frames.measure(p)

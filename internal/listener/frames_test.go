@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -74,6 +75,28 @@ func TestEachAnnouncedTrailerCounts(t *testing.T) {
 	n, err := newFrameMeter().measure([]byte(requestFrames(1, flagEndHeaders, "trailer", names)))
 	if plain := headerBytes([]byte("Trailer: " + names)); err != nil || min(n, plain) < 1000*FieldBytes {
 		t.Errorf("%d bytes over HTTP/1, %d over HTTP/2: %v", plain, n, err)
+	}
+}
+
+func TestBodiesCountAgainAfterAnIdleConnectionsShareIsReleased(t *testing.T) {
+	socket, _ := net.Pipe()
+	c := newListener(nil, 1).newConn(socket, func() {})
+	defer c.Close()
+	count := func(frames string) {
+		t.Helper()
+		if err := c.count([]byte(frames)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	count(Preface)
+	c.UseGRPC()
+	const size = 8 << 10
+	body := frame(frameData, 0, 1, strings.Repeat("b", size))
+	for range WindowBytes / size {
+		count(body)
+	}
+	if count(requestFrames(1, flagEndHeaders) + body); c.share.bytes < size {
+		t.Errorf("an open stream with a body of %d bytes counts as %d", size, c.share.bytes)
 	}
 }
 

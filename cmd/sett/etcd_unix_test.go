@@ -138,7 +138,7 @@ func TestStandInClusterWithPeerCertificates(t *testing.T) {
 	ready2, _ := startStandIn(t, line(2, "ours", "existing"))
 	ready2()
 	for ctx := t.Context(); ; sleep.For(ctx, 20*time.Millisecond) { // n2 must vote before n0 may stop
-		if _, body := httpDo(t, "POST", clients[0]+"/v3/cluster/member/list", ""); !strings.Contains(body, "isLearner") {
+		if _, body := httpDo(t, "POST", clients[0]+"/v3/cluster/member/list", ""); strings.Contains(body, `"n2"`) && !strings.Contains(body, "isLearner") {
 			break
 		}
 	}

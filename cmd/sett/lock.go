@@ -109,8 +109,10 @@ func (h *holder) patience() (time.Duration, error) {
 	switch {
 	case !h.cmd.Flags().Changed("wait") && h.cmd.Flags().Changed("timeout"):
 		return h.limit()
-	case !h.cmd.Flags().Changed("wait"), input.Off(h.wait):
+	case !h.cmd.Flags().Changed("wait"), input.Word(h.wait) == "forever", input.Word(h.wait) == "unlimited":
 		return -1, nil
+	case input.Off(h.wait): // no wait, or no bound?
+		return 0, usagef("bad value %q for --wait: use 0 to only try, or forever", h.wait)
 	}
 	d, err := config.ParseDuration(h.wait)
 	if err != nil {

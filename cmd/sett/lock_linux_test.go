@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"strings"
 	"syscall"
 	"testing"
@@ -33,6 +34,10 @@ func (c *coordinator) atTerminal(t *testing.T, script string) (*exec.Cmd, *os.Fi
 	cmd := program(t)
 	cmd.Path, cmd.Args, cmd.Env = bash, []string{"bash", "-c", script, cmd.Path}, append(cmd.Env, c.env...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = tty, tty, tty, &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	// A script starts background jobs with SIGINT ignored. bash would inherit that, unless this process handles the signal.
+	handled := make(chan os.Signal, 1)
+	signal.Notify(handled, os.Interrupt)
+	defer signal.Stop(handled)
 	must(t, cmd.Start())
 	t.Cleanup(func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) })
 	must(t, user.SetDeadline(time.Now().Add(time.Minute)))

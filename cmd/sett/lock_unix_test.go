@@ -99,7 +99,7 @@ func (r *running) end(t *testing.T, code int) {
 }
 
 // stubborn ignores SIGTERM, and has a child that does too and that speaks if it survives.
-var stubborn = []string{"--", "sh", "-c", `trap "" TERM; (sleep 30; echo survived) & echo $SETT_LOCK_LEASE; wait`}
+var stubborn = []string{"--", "sh", "-c", `trap "" TERM; (sleep 60; echo survived) & echo $SETT_LOCK_LEASE; wait`}
 
 func TestCoordination(t *testing.T) {
 	t.Parallel()
@@ -133,6 +133,7 @@ func (c *coordinator) testLeaseCommands(t *testing.T) {
 		{"put leased v --lease ID", "no lease", exitNotFound},
 		{"lease show xyz", "hexadecimal", exitUsage},
 		{"lease grant 1ms", "must be 1s", exitUsage},
+		{"lock name --wait never -- true", "0 to only try, or forever", exitUsage},
 		{"lock name true", "put --", exitUsage},
 		{"lock name -- /no/such/program", "start the command", exitCannotStart},
 		{"elect vacant", "no leader", exitNotFound},
@@ -226,7 +227,7 @@ func (c *coordinator) testElection(t *testing.T) {
 }
 
 func (c *coordinator) testLockCommand(t *testing.T) {
-	r := c.start(t, "lock", "job", "--ttl", "4m", "--wait", "never", "--", "sh", "-c", `trap "exit 7" TERM; echo $SETT_LOCK_KEY $SETT_LOCK_FENCE; sleep 60 & wait`)
+	r := c.start(t, "lock", "job", "--ttl", "4m", "--wait", "forever", "--", "sh", "-c", `trap "exit 7" TERM; echo $SETT_LOCK_KEY $SETT_LOCK_FENCE; sleep 60 & wait`)
 	item, _, err := c.Get(t.Context(), r.first[0], kv.ReadOptions{})
 	if err != nil || fmt.Sprint(item.CreateRevision) != r.first[1] {
 		t.Errorf("%q: %+v, %v", r.first, item, err)
@@ -294,9 +295,9 @@ func TestCommandEndsWithoutRenewals(t *testing.T) {
 	pipe, err := os.Open(fifo)
 	must(t, err)
 	defer pipe.Close()
-	stopped := c.start(t, "lock", "stopped", "--ttl", "8s", "--", "sh", "-c", `exec 3>"$0"; echo started; sleep 30; echo survived >&3`, fifo)
+	stopped := c.start(t, "lock", "stopped", "--ttl", "14s", "--", "sh", "-c", `exec 3>"$0"; echo started; sleep 60; echo survived >&3`, fifo)
 	must(t, both.Close())
-	cutOff := c.start(t, append([]string{"lock", "cut-off", "--ttl", "8s"}, stubborn...)...)
+	cutOff := c.start(t, append([]string{"lock", "cut-off", "--ttl", "14s"}, stubborn...)...)
 	must(t, stopped.Process.Signal(syscall.SIGSTOP))
 	must(t, c.node.Process.Signal(syscall.SIGSTOP))
 	defer func() { must(t, c.node.Process.Signal(syscall.SIGCONT)) }()

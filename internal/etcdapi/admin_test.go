@@ -94,6 +94,9 @@ func TestMembersUntilTheQuorumIsLost(t *testing.T) {
 	}
 	await("all members to vote", func() bool { return !slices.ContainsFunc(members(), (*pb.Member).GetIsLearner) })
 	await("a put", func() bool { _, err := c1.Put(ctx, "a", "1"); return err == nil })
+	for _, c := range []*clientv3.Client{c1, c2} { // a hash does not wait for the put
+		await("a get", func() bool { _, err := c.Get(ctx, "a"); return err == nil })
+	}
 	h1, err1 := c1.HashKV(ctx, n1.EtcdAddr(), 2)
 	h2, err2 := c2.HashKV(ctx, n2.EtcdAddr(), 2)
 	if err1 != nil || err2 != nil || h1.Hash != h2.Hash || h1.Header.ClusterId != h2.Header.ClusterId || h1.Header.MemberId == h2.Header.MemberId {
@@ -102,10 +105,10 @@ func TestMembersUntilTheQuorumIsLost(t *testing.T) {
 	if _, err := c1.MoveLeader(ctx, 7); !errors.Is(err, rpctypes.ErrBadLeaderTransferee) {
 		t.Errorf("a transfer to no member: %v", err)
 	}
-	await("a transfer", func() bool { _, err := c1.MoveLeader(ctx, members()[1].ID); return err == nil })
-	await("n2 to lead", func() bool {
+	await("a transfer to n2", func() bool { // after a stall, an election can undo it
+		_, moveErr := c1.MoveLeader(ctx, members()[1].ID)
 		st, err := c2.Status(ctx, n2.EtcdAddr())
-		return err == nil && st.Leader == st.Header.MemberId
+		return moveErr == nil && err == nil && st.Leader == st.Header.MemberId
 	})
 
 	renewals, err := pb.NewLeaseClient(c2.ActiveConnection()).LeaseKeepAlive(clientv3.WithRequireLeader(ctx))

@@ -75,11 +75,15 @@ func renewAcrossFailover(t *testing.T, n int) {
 		return nil
 	})
 	raft := leader.Running().Consensus()
-	index, term, began := raft.LastIndex(), raft.Term(), time.Now()
-	eachLease(t, c.Nodes, n, renew)
-	t.Logf("%d renewals took %v", n, time.Since(began))
-	if got := leader.Running().FSM().LeaseStats().Renewals; raft.LastIndex() != index || raft.Term() != term || got < uint64(n) {
-		t.Errorf("%d renewals moved the log from entry %d of term %d to %d of term %d", got, index, term, raft.LastIndex(), raft.Term())
+	wrote := true
+	for round := 0; round < 3 && wrote; round++ { // an entry of the leader's own jobs can fall into a round
+		index, began := raft.LastIndex(), time.Now()
+		eachLease(t, c.Nodes, n, renew)
+		t.Logf("%d renewals took %v, from entry %d to %d", n, time.Since(began), index, raft.LastIndex())
+		wrote = raft.LastIndex() != index
+	}
+	if got := leader.Running().FSM().LeaseStats().Renewals; wrote || got < uint64(n) {
+		t.Errorf("the leader counts %d renewals; they moved the log: %t", got, wrote)
 	}
 
 	stopped, failover := make(chan error, 1), time.Now()

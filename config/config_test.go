@@ -403,7 +403,7 @@ func TestEmptyFile(t *testing.T) {
 // Renaming a setting is a breaking change for users.
 func TestNames(t *testing.T) {
 	want := strings.Fields(`config
-		id data-dir http-addr http-advertise probe-addr trusted-proxies raft-addr raft-advertise gossip-addr gossip-advertise bootstrap-expect join nonvoter
+		id data-dir http-addr http-advertise etcd-addr etcd-advertise etcd-cert-login etcd-progress-interval probe-addr trusted-proxies raft-addr raft-advertise gossip-addr gossip-advertise bootstrap-expect join nonvoter
 		cluster-name cluster-secret cluster-secret-file insecure tls-cert tls-key tls-client-ca tls-min-version backup-target backup-interval backup-keep backup-keep-for slow-request debug-addr snapshot-interval snapshot-threshold snapshot-threshold-bytes trailing-logs trailing-logs-bytes install-rate max-key-bytes
 		max-value-bytes max-request-bytes history-retention history-retention-bytes max-inflight-bytes max-connections allowed-hosts cors-origins limit-requests limit-bytes limit-watches limit-connections audit-log audit-keys replace-after remove-dead-after scrub-interval log-level log-format
 		gossip-key badger-enabled badger-single-bucket-mode badger-path badger-sync-writes badger-memory-mode badger-mem-table-size badger-num-mem-tables badger-value-log-file-size

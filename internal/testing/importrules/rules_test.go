@@ -35,7 +35,7 @@ var ours = map[string][]string{
 	// Reads the data of etcd as a backup.
 	"internal/etcdimport": {"kv", "engine"},
 	// Locks and elections, for all front ends.
-	"internal/locks": {"kv", "internal/gate"},
+	"internal/locks": {"kv", "internal/gate", "internal/sleep"},
 	// The types that httpapi and client exchange.
 	"wire": {"kv"},
 	// Converts the files of sett import to the lines of a bulk load.

@@ -165,10 +165,21 @@ func TestEveryOperationNeedsAPermission(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	admin, err := r.Session(t.Context(), "admin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	foreign, _, _, err := admin.Grant(t.Context(), 0, time.Hour, kv.Idempotency{}, &kv.Trace{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if list, _, _, err := session.Leases(t.Context(), 0, 10, &kv.Trace{}); len(list) > 0 || err != nil {
+		t.Errorf("Leases: %v, %v", list, err)
+	}
 	s := reflect.ValueOf(session)
 	for i := range s.NumMethod() {
 		name, m := s.Type().Method(i).Name, s.Method(i)
-		if name == "Caller" || name == "Err" || name == "Identity" { // they describe only the caller
+		if name == "Caller" || name == "Err" || name == "Identity" || name == "Leases" { // they describe only the caller
 			continue
 		}
 		args := make([]reflect.Value, m.Type().NumIn())
@@ -180,6 +191,10 @@ func TestEveryOperationNeedsAPermission(t *testing.T) {
 				args[j] = reflect.ValueOf(&kv.Trace{})
 			case reflect.TypeFor[kv.Txn]():
 				args[j] = reflect.ValueOf(kv.Txn{Then: []kv.Op{{Kind: kv.OpGet, Key: "k"}}})
+			case reflect.TypeFor[kv.LeaseID]():
+				args[j] = reflect.ValueOf(foreign.ID)
+			case reflect.TypeFor[time.Duration]():
+				args[j] = reflect.ValueOf(time.Hour)
 			case reflect.TypeFor[kv.BackupFiles]():
 				args[j] = reflect.ValueOf(noBackup{})
 			default:

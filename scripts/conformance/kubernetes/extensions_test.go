@@ -19,7 +19,8 @@ func TestExtensions(t *testing.T) {
 	source, c, root := rig.Source(t, module), rig.Start(t, 1), t.TempDir()
 	// The suite keeps certificates beside its source. In a build with -trimpath it finds that by the variables of Bazel.
 	certificates := filepath.Join("pkg", "cmd", "server", "testing", "testdata")
-	rig.Must(t, os.CopyFS(filepath.Join(root, "k8s.io", filepath.Base(source), certificates), os.DirFS(filepath.Join(source, certificates))))
+	trimmed := rig.Output(t, exec.Command("go", "list", "-m", "-f", "{{.Path}}@{{.Version}}", module))
+	rig.Must(t, os.CopyFS(filepath.Join(root, trimmed, certificates), os.DirFS(filepath.Join(source, certificates))))
 	rig.Each(t, suite, "^Test", func(t *testing.T, args ...string) *exec.Cmd {
 		cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
 		cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "KUBE_INTEGRATION_ETCD_URL="+c.Endpoints[0], "TEST_SRCDIR="+root, "TEST_WORKSPACE=.")

@@ -108,6 +108,7 @@ func serve(ctx context.Context, loaded *config.Loaded, o node.Options, opened fu
 		log.Warn("setting", "warning", w)
 	}
 	limitMemory(ctx, log)
+	adviseHugePages()
 	if addr := loaded.Config.DebugAddr; addr != "" {
 		debug, err := serveDebug(addr)
 		if err != nil {

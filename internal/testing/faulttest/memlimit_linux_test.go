@@ -1,6 +1,7 @@
 package faulttest
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -32,15 +33,17 @@ func memoryCgroup(t *testing.T, limitBytes int) string {
 }
 
 // TestRuntimeLimitFollowsTheCgroup: the Go runtime gets three quarters of the cgroup's memory, unless GOMEMLIMIT is set.
+// Its heap gets huge pages unless that limit is small.
 func TestRuntimeLimitFollowsTheCgroup(t *testing.T) {
 	long.Test(t)
 	for _, tt := range []struct {
 		name, setting string
 		want          float64
+		huge          bool
 	}{
-		{"without GOMEMLIMIT", "", 384 << 20},
-		{"lower GOMEMLIMIT", "200MiB", 200 << 20},
-		{"higher GOMEMLIMIT", "450MiB", 450 << 20},
+		{"without GOMEMLIMIT", "", 384 << 20, true},
+		{"lower GOMEMLIMIT", "200MiB", 200 << 20, false},
+		{"higher GOMEMLIMIT", "450MiB", 450 << 20, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c, cgroup := &cluster{t: t}, memoryCgroup(t, 512<<20)
@@ -58,6 +61,12 @@ func TestRuntimeLimitFollowsTheCgroup(t *testing.T) {
 			c.must(err)
 			if !present || got != tt.want {
 				t.Errorf("the limit is %.0f bytes (reported: %v), want %.0f", got, present, tt.want)
+			}
+			maps, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps", n.cmd.Process.Pid))
+			c.must(err)
+			_, err = os.Stat("/sys/kernel/mm/transparent_hugepage")
+			if huge := bytes.Contains(maps, []byte(" hg")); err == nil && huge != tt.huge {
+				t.Errorf("the node asks for huge pages: %v, want %v", huge, tt.huge)
 			}
 		})
 	}

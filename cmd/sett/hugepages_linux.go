@@ -1,0 +1,33 @@
+package main
+
+import (
+	"os"
+	"runtime/debug"
+	"strings"
+	"syscall"
+)
+
+const (
+	// hugeHeapBytes is the part of the heap that gets huge pages. The runtime fills its lowest addresses first, so this is
+	// the part that it uses most. It also bounds the memory that half-empty huge pages can waste.
+	hugeHeapBytes = 128 << 20
+	// hugePieceBytes is the size of one allocation. The runtime clears all of an allocation if any of its pages was used
+	// before, so a single big one could become resident.
+	hugePieceBytes = 2 << 20
+)
+
+// adviseHugePages asks the kernel for huge pages for the start of the heap, unless memory is scarce. Many systems give them
+// only on request, and the runtime makes none. Untouched slices make it map the range; the advice outlasts them.
+func adviseHugePages() {
+	if debug.SetMemoryLimit(-1) < 3*hugeHeapBytes || strings.Contains(os.Getenv("GODEBUG"), "disablethp=1") {
+		return
+	}
+	pieces := make([][]byte, hugeHeapBytes/hugePieceBytes)
+	defer debug.FreeOSMemory()
+	for i := range pieces {
+		pieces[i] = make([]byte, hugePieceBytes)
+	}
+	for _, piece := range pieces {
+		_ = syscall.Madvise(piece, syscall.MADV_HUGEPAGE) // only slower without
+	}
+}

@@ -36,6 +36,9 @@ func (f *FSM) Watch(q kv.Watch) (*Watcher, error) {
 	return &Watcher{w}, nil
 }
 
+// RouseWatchers resumes all watchers that doze.
+func (f *FSM) RouseWatchers() { f.hub.Rouse() }
+
 // events returns the events of a transaction that is about to be settled, nil if they are too big for memory. It
 // copies keys and values, because they may be slices of whole log entries.
 func (t *txn) events() *watch.Revision {

@@ -91,6 +91,12 @@ func (g *guardedWatcher) Close() {
 	g.Watcher.Close()
 }
 
+// Doze lets a caller wait without a goroutine, unless its token has an end. See gate.Dozer.
+func (g *guardedWatcher) Doze(ctx context.Context, resume func()) bool {
+	life := g.session.r.watchLife() // before holds, as in Next
+	return g.holds() && g.session.until.IsZero() && g.DozeWhile(resume, ctx, life)
+}
+
 // Next implements kv.Watcher.
 func (g *guardedWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 	r := g.session.r
@@ -130,7 +136,8 @@ func (r *Replica) guardWatches() {
 	interrupt := func(error) {}
 	for r.serve.Err() == nil {
 		access := r.fsm.Access() // before Store, so that no watch with the new context has decided by older rules
-		ctx, end := context.WithCancelCause(context.Background())
+		ctx, cancel := context.WithCancelCause(context.Background())
+		end := func(cause error) { cancel(cause); r.fsm.RouseWatchers() }
 		r.watches.Store(&ctx)
 		interrupt(errAccessChanged) // after Store, so that the watches that go on find the new context
 		reason := r.mayWatch()

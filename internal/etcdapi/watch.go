@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/kv"
 )
 
@@ -26,6 +27,8 @@ const (
 	maxRevisionBytes = 256 << 20
 	// eventBytes is the memory of an event besides its keys and values.
 	eventBytes = 256
+	// busyWatch is the time between two batches below which a watch keeps its goroutine.
+	busyWatch = 20 * time.Millisecond
 )
 
 // watchService implements the Watch service.
@@ -35,14 +38,14 @@ type watchService struct {
 	streams atomic.Uint64
 }
 
-// watchStream is one stream of watches. The handler's goroutine serves its requests, and each watch has a goroutine that
-// reads its events. So a watch that reads old revisions from disk delays no other.
+// watchStream is one stream of watches. The handler's goroutine serves its requests, and each watch that doesn't doze has
+// a goroutine that reads its events. So a watch that reads old revisions from disk delays no other.
 type watchStream struct {
 	*watchSender
 	number   uint64
 	nextID   int64
-	caughtUp bool // a watch of this stream has asked the leader for the cluster's revision
-	running  sync.WaitGroup
+	caughtUp bool           // a watch of this stream has asked the leader for the cluster's revision
+	running  sync.WaitGroup // counts the watches that doze too
 }
 
 // watch is one watch of a stream.
@@ -53,6 +56,8 @@ type watch struct {
 	id     int64
 	from   kv.Revision // of its first event, at the earliest
 	cancel context.CancelFunc
+	resume func()    // follows it until it dozes or ends
+	last   time.Time // of its last response
 
 	// All events up to revision sent have their place in the stream. Both fields are guarded by watchSender.mu.
 	sent  kv.Revision
@@ -63,8 +68,13 @@ type watch struct {
 func (ws *watchService) Watch(stream pb.Watch_WatchServer) error {
 	ctx, fail := context.WithCancelCause(stream.Context())
 	st := &watchStream{watchSender: newWatchSender(ws.s, stream, fail), number: ws.streams.Add(1)}
-	defer st.running.Wait()
-	defer fail(nil)
+	defer func() {
+		fail(nil)
+		for _, w := range st.all() {
+			w.stop()
+		}
+		st.running.Wait()
+	}()
 	requests, asked := receive(ctx, stream.Recv, fail), make(chan struct{}, 1)
 	st.running.Go(func() { st.serveProgress(ctx, asked) })
 	for {
@@ -158,12 +168,17 @@ func (st *watchStream) create(ctx context.Context, req *pb.WatchCreateRequest) {
 		st.respond(st.cancellation(w.id, err))
 		return
 	}
-	st.caughtUp, w.from = true, cmp.Or(q.From, w.Revision()+1)
-	follow := func() {
+	st.caughtUp, w.from, w.last = true, cmp.Or(q.From, w.Revision()+1), time.Now()
+	w.resume = func() {
+		err := st.follow(life, w)
+		if err == nil {
+			return
+		}
+		defer st.running.Done()
 		defer w.call.End()
 		defer w.Close()
 		defer w.cancel()
-		switch err := st.follow(life, w); kv.AsError(err).Code {
+		switch kv.AsError(err).Code {
 		case kv.CodeCompacted, kv.CodeForbidden, kv.CodeTooLarge:
 			st.remove(w, st.cancellation(w.id, err))
 		default:
@@ -172,7 +187,25 @@ func (st *watchStream) create(ctx context.Context, req *pb.WatchCreateRequest) {
 			}
 		}
 	}
-	st.add(w, func() { st.running.Go(follow) })
+	st.add(w, func() {
+		if st.running.Add(1); !w.doze(life) {
+			go w.resume()
+		}
+	})
+}
+
+// doze reports whether w waits for changes without a goroutine. The next one may then be running already.
+func (w *watch) doze(ctx context.Context) bool {
+	d, ok := w.Watcher.(gate.Dozer)
+	return ok && d.Doze(ctx, w.resume)
+}
+
+// stop makes w end, also if it dozes.
+func (w *watch) stop() {
+	w.cancel()
+	if d, ok := w.Watcher.(gate.Dozer); ok {
+		d.Rouse()
+	}
 }
 
 // parse converts a creation, or returns the reason to reject it.
@@ -223,7 +256,7 @@ func (st *watchStream) reject(reason string) {
 // cancel ends a watch at the client's request. As in etcd, an unknown id gets no response.
 func (st *watchStream) cancel(id int64) {
 	if w := st.find(id); w != nil {
-		w.cancel()
+		w.stop()
 		st.remove(w, &pb.WatchResponse{Header: st.s.header(0), WatchId: id, Canceled: true})
 	}
 }
@@ -240,9 +273,9 @@ func (st *watchStream) cancellation(id int64, err error) *pb.WatchResponse {
 	return resp
 }
 
-// follow sends the events of w until an error ends it.
+// follow sends the events of w until an error ends it. It returns nil if w dozes.
 func (st *watchStream) follow(ctx context.Context, w *watch) error {
-	for last := time.Now(); ; w.call.Hold.Release() {
+	for busy := false; busy || !w.doze(ctx); w.call.Hold.Release() {
 		b, err := w.nextRevisions(ctx)
 		if err != nil {
 			return err
@@ -254,13 +287,16 @@ func (st *watchStream) follow(ctx context.Context, w *watch) error {
 			// The restore's own revision has no events, so a client that resumes must begin after it.
 			return &kv.Error{Code: kv.CodeCompacted, OldestRevision: max(b.Revision, w.from+1)}
 		}
+		quiet := time.Since(w.last)
+		busy = quiet < busyWatch
 		// A watch whose events are all filtered out reports its progress too.
-		due := len(b.Events) == 0 || w.GetProgressNotify() && time.Since(last) >= st.s.cfg.ProgressInterval
+		due := len(b.Events) == 0 || w.GetProgressNotify() && quiet >= st.s.cfg.ProgressInterval
 		if b.Events = slices.DeleteFunc(b.Events, w.filters); due || len(b.Events) > 0 {
-			last = time.Now()
+			w.last = time.Now()
 		}
 		st.deliver(w, b, due)
 	}
+	return nil
 }
 
 // nextRevisions is Next for whole revisions. A watch that accepts fragments needs them too, because clients expect no

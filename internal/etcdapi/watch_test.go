@@ -302,6 +302,13 @@ func TestWatchesFollowTheirTokensPolicy(t *testing.T) {
 	access(kv.AccessChange{SetPolicy: watching("a2")})
 	change(t, n, 1, "a1")
 	w.want("0@0" + denied)
+
+	access(kv.AccessChange{SetPolicy: watching("a")})
+	w.create(&pb.WatchCreateRequest{Key: []byte("a3")})
+	w.want("2@2 created")
+	access(kv.AccessChange{SetPolicy: watching("a2")})
+	w.want("2@0" + denied) // although no change wakes it
+
 	access(kv.AccessChange{DropToken: "app"})
 	change(t, n, 1, "a2")
 	if resp, err := w.Recv(); status.Code(err) != codes.Unauthenticated {

@@ -105,6 +105,12 @@ func (o *watchSender) find(id int64) *watch {
 	return o.watches[id]
 }
 
+func (o *watchSender) all() []*watch {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Collect(maps.Values(o.watches))
+}
+
 // add announces a watch, and calls start once the response has its place. Go runs the goroutine first that was woken last,
 // so gRPC's writer then goes before a goroutine that start creates.
 func (o *watchSender) add(w *watch, start func()) {
@@ -205,9 +211,7 @@ func (o *watchSender) serveProgress(ctx context.Context, asked <-chan struct{}) 
 // catchUp waits until each watch has reached its start and the node's current revision. It reports false if ctx ends first.
 func (o *watchSender) catchUp(ctx context.Context) bool {
 	rev := max(o.s.cfg.Store.Revision(), kv.Revision(o.s.answered.Load()))
-	o.mu.Lock()
-	behind := slices.Collect(maps.Values(o.watches))
-	o.mu.Unlock()
+	behind := o.all()
 	return o.poll(ctx, func() bool {
 		for ; len(behind) > 0; behind = behind[1:] {
 			if w := behind[0]; !w.ended {

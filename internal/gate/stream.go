@@ -88,7 +88,12 @@ func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life cont
 		if err := c.countAsWatch(); err != nil {
 			return err
 		}
-		if w, err = c.backend.Watch(budget.With(c.bound(ctx), &c.Hold), q); err == nil {
+		if _, ok := ctx.Deadline(); !ok { // as bound does, but the timer must not outlast the start
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, c.Timeout)
+			defer cancel()
+		}
+		if w, err = c.backend.Watch(budget.With(ctx, &c.Hold), q); err == nil {
 			c.Revision = w.Revision()
 			life, err = c.stream(&c.out, 0)
 		}
@@ -171,4 +176,26 @@ func (m meteredWatcher) Position() kv.Revision {
 		return p.Position()
 	}
 	return 0
+}
+
+// Dozer is a kv.Watcher that can wait without a goroutine, whose stack takes more memory than all the rest of a watch.
+type Dozer interface {
+	// Doze reports whether Next would only wait for a change. If so, resume is called once, in a new goroutine, when that may
+	// no longer hold. Until then the watcher counts as one whose Next waits. Whoever ends ctx must then call Rouse.
+	Doze(ctx context.Context, resume func()) bool
+	// Rouse resumes the watcher if it dozes. Any goroutine may call it.
+	Rouse()
+}
+
+// Doze implements Dozer. It reports false if the backend's watcher can't doze.
+func (m meteredWatcher) Doze(ctx context.Context, resume func()) bool {
+	d, ok := m.Watcher.(Dozer)
+	return ok && d.Doze(ctx, resume)
+}
+
+// Rouse implements Dozer.
+func (m meteredWatcher) Rouse() {
+	if d, ok := m.Watcher.(Dozer); ok {
+		d.Rouse()
+	}
 }

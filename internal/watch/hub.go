@@ -96,6 +96,7 @@ type Hub struct {
 	// when a new one concerns it, and added again when it has caught up.
 	idle    map[group]watchers
 	lengths map[int]int // number of idle prefixes of each length
+	roused  []func()    // what unlock starts
 
 	streams   map[uint64]int // number of watchers of each kv.Watch.Stream
 	published sync.Cond      // signals a change of newest
@@ -134,7 +135,36 @@ func (h *Hub) Stop(reason error) {
 	h.stopOnce.Do(func() {
 		h.reason = reason
 		close(h.stop)
+		h.Rouse()
 	})
+}
+
+// Rouse resumes all watchers that doze.
+func (h *Hub) Rouse() {
+	h.mu.Lock()
+	defer h.unlock()
+	for _, set := range h.idle {
+		for w := range set {
+			h.rouseLocked(w)
+		}
+	}
+}
+
+// rouseLocked resumes w if it dozes. The caller must release the lock with unlock.
+func (h *Hub) rouseLocked(w *Watcher) {
+	if w.resume != nil {
+		h.roused, w.resume = append(h.roused, w.resume), nil
+	}
+}
+
+// unlock releases the lock before it starts the roused watchers, so that Apply doesn't wait for new goroutines.
+func (h *Hub) unlock() {
+	roused := h.roused
+	h.roused = nil
+	h.mu.Unlock()
+	for _, resume := range roused {
+		go resume()
+	}
 }
 
 // Close ends all watches and waits for the dispatcher. It is idempotent.
@@ -247,7 +277,7 @@ func (h *Hub) run() {
 // woken watchers, and whether revisions are left to check.
 func (h *Hub) dispatch() (woken int, more bool) {
 	h.mu.Lock()
-	defer h.mu.Unlock()
+	defer h.unlock()
 	if h.seen >= h.newest {
 		return 0, false
 	}
@@ -318,6 +348,7 @@ func (h *Hub) wakeLocked(w *Watcher, rev kv.Revision) int {
 	h.leaveLocked(w)
 	w.next = rev
 	signal(w.wake)
+	h.rouseLocked(w)
 	return 1
 }
 

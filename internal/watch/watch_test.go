@@ -196,3 +196,39 @@ func TestWatchersOfOneStreamArePacedAsOne(t *testing.T) {
 		})
 	}
 }
+
+func TestDozingWatcherResumesOnce(t *testing.T) {
+	for name, rouse := range map[string]func(*store, *Watcher){
+		"change":  func(s *store, _ *Watcher) { s.put("a") },
+		"restore": func(s *store, _ *Watcher) { s.Publish(9, 9) },
+		"stop":    func(s *store, _ *Watcher) { s.Stop(errors.New("stopped")) },
+		"close":   func(_ *store, w *Watcher) { w.Close() },
+		"one":     func(_ *store, w *Watcher) { w.Rouse() },
+		"all":     func(s *store, _ *Watcher) { s.Rouse() },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStore(t)
+			w := s.watch(t, kv.Watch{Range: kv.PrefixRange("a")})
+			resumed := make(chan struct{}, 2)
+			resume := func() { resumed <- struct{}{} }
+			want := func(n int) {
+				if synctest.Wait(); len(resumed) != n {
+					t.Fatalf("%s: resumed %d times, want %d", name, len(resumed), n)
+				}
+			}
+			ended, cancel := context.WithCancel(t.Context())
+			if cancel(); w.DozeWhile(resume, t.Context(), ended) || !w.DozeWhile(resume, t.Context()) {
+				t.Fatal("an idle watcher must doze, but only while its contexts last")
+			}
+			s.put("b")
+			want(0)
+			rouse(s, w)
+			want(1)
+			w.Rouse()
+			want(1)
+			if dozes := w.DozeWhile(resume); dozes != (name == "one" || name == "all") {
+				t.Errorf("%s: dozes again: %v", name, dozes)
+			}
+		})
+	}
+}

@@ -3,6 +3,7 @@ package watch
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/settkv/sett/internal/budget"
@@ -18,7 +19,7 @@ const (
 	batchRevisions = 4096
 )
 
-// Watcher follows the changes of a range. It is not safe for concurrent use, except for Close and Position. Recent events come from
+// Watcher follows the changes of a range. It is not safe for concurrent use, except for Close, Position and Rouse. Recent events come from
 // memory, others from disk. A slow watcher delays neither writes nor other watchers. It fails if history is compacted before the watcher has read
 // it.
 type Watcher struct {
@@ -41,8 +42,9 @@ type Watcher struct {
 	reading Reading
 
 	// next is the first revision that the watcher has not received, as far as is known. idle reports that the hub knows
-	// of no event for the watcher. Both are guarded by hub.mu.
+	// of no event for the watcher. resume is set while an idle watcher dozes. All are guarded by hub.mu.
 	next   kv.Revision
+	resume func()
 	idle   bool
 	closed bool
 }
@@ -92,13 +94,14 @@ func (w *Watcher) Revision() kv.Revision { return w.begun }
 func (w *Watcher) Close() {
 	h := w.hub
 	h.mu.Lock()
-	defer h.mu.Unlock()
+	defer h.unlock()
 	if w.closed {
 		return
 	}
 	w.closed = true
 	h.leaveLocked(w)
 	signal(w.wake) // for a waiting Next
+	h.rouseLocked(w)
 	if h.countLocked(w.watch.Stream, -1) == 0 {
 		h.ring = ring{}
 		h.seen = h.newest
@@ -191,6 +194,36 @@ func (w *Watcher) Next(ctx context.Context) (_ kv.WatchBatch, err error) {
 			return kv.WatchBatch{}, err
 		}
 	}
+}
+
+// DozeWhile reports whether Next would only wait for a change. If so, resume is called once, in a new goroutine, when that
+// may no longer hold, or after Rouse. Whoever ends one of the contexts must then call Rouse, of the watcher or of the hub.
+func (w *Watcher) DozeWhile(resume func(), contexts ...context.Context) bool {
+	h := w.hub
+	if w.watch.Progress > 0 || w.debt > 0 && h.senders.Load() > h.Crowd {
+		return false
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	select {
+	case <-h.stop:
+		return false
+	default:
+	}
+	ended := slices.ContainsFunc(contexts, func(ctx context.Context) bool { return ctx.Err() != nil })
+	if ended || w.closed || w.base != h.base || !w.idle && w.next <= h.newest {
+		return false
+	}
+	h.restLocked(w)
+	w.resume, w.debt = resume, 0
+	return true
+}
+
+// Rouse resumes the watcher if it dozes.
+func (w *Watcher) Rouse() {
+	w.hub.mu.Lock()
+	defer w.hub.unlock()
+	w.hub.rouseLocked(w)
 }
 
 // errRestored reports that a restore has replaced the data that a watcher follows.

@@ -74,6 +74,25 @@ type grpcStream struct {
 	s  *Server
 	x  *exchange
 	in messageReader
+
+	reading, writing watchdog
+}
+
+// watchdog closes a connection pieceTimeout after the last call of start. All messages of a stream share its timer.
+type watchdog struct{ timer *time.Timer }
+
+func (d *watchdog) start(c *conn) {
+	if d.timer == nil {
+		d.timer = time.AfterFunc(pieceTimeout, c.drop)
+	} else {
+		d.timer.Reset(pieceTimeout)
+	}
+}
+
+func (d *watchdog) stop() {
+	if d.timer != nil {
+		d.timer.Stop()
+	}
 }
 
 func (s *Server) serveGRPC(m *method, st grpc.ServerStream) error {
@@ -100,10 +119,9 @@ func (hiddenDeadline) Deadline() (deadline time.Time, ok bool) { return deadline
 
 // RecvMsg implements grpc.ServerStream.
 func (g *grpcStream) RecvMsg(m any) error {
-	stalled := time.AfterFunc(pieceTimeout, g.x.conn.drop)
-	defer stalled.Stop()
-	if g.x.method.duplex { // the client may pause between messages
-		stalled.Stop()
+	defer g.reading.stop()
+	if !g.x.method.duplex { // otherwise the client may pause between messages
+		g.reading.start(g.x.conn)
 	}
 	var header [5]byte // whether the message is compressed, and its length
 	if err := g.in.ReadMessageHeader(header[:]); errors.Is(err, io.EOF) && g.x.method.duplex {
@@ -128,7 +146,7 @@ func (g *grpcStream) RecvMsg(m any) error {
 			}
 		}
 		if g.x.method.duplex || left < size {
-			stalled.Reset(pieceTimeout)
+			g.reading.start(g.x.conn)
 		}
 		piece, err := g.in.Read(int(n))
 		if err != nil {
@@ -160,8 +178,8 @@ func (g *grpcStream) SendMsg(m any) error {
 	if small && !g.x.method.streams {
 		return g.ServerStream.SendMsg(data)
 	}
-	stalled := time.AfterFunc(pieceTimeout, g.x.conn.drop)
-	defer stalled.Stop()
+	g.writing.start(g.x.conn)
+	defer g.writing.stop()
 	if small {
 		return g.ServerStream.SendMsg(data)
 	}
@@ -182,7 +200,7 @@ func (g *grpcStream) SendMsg(m any) error {
 	for range pieces {
 		select {
 		case <-written:
-			stalled.Reset(pieceTimeout)
+			g.writing.start(g.x.conn)
 		case <-g.Context().Done():
 			return context.Cause(g.Context()) // gRPC may still read data, so it must not return to its pool
 		}

@@ -1,0 +1,24 @@
+//go:build !go1.27
+
+package main
+
+import (
+	"bytes"
+	"os"
+	"regexp"
+	"runtime"
+	"runtime/debug"
+	"testing"
+)
+
+func TestMemoryIsFreedLazilyWithoutLinkerFlags(t *testing.T) {
+	runtime.KeepAlive(bytes.Repeat([]byte{1}, 16<<20))
+	debug.FreeOSMemory()
+	usage, err := os.ReadFile("/proc/self/smaps_rollup")
+	if err != nil {
+		t.Skip(err)
+	}
+	if !regexp.MustCompile(`LazyFree: +[1-9]`).Match(usage) {
+		t.Errorf("no memory was freed lazily:\n%s", usage)
+	}
+}

@@ -152,7 +152,11 @@ func TestCanceledCallLeavesItsBatch(t *testing.T) {
 	for shared := false; !shared && !t.Failed(); {
 		ctx, cancel := context.WithCancel(t.Context())
 		canceled, size := make(chan struct{}), make(chan int, 1)
+		var batched sync.Map // has the idempotency keys
 		c := busyClient(t, client.Config{}, func(w http.ResponseWriter, r *http.Request, calls []wire.BatchCall) {
+			for _, call := range calls {
+				batched.Store(call.Header.Get("Idempotency-Key"), true)
+			}
 			victim := slices.IndexFunc(calls, func(c wire.BatchCall) bool { return len(c.Body) == 0 })
 			if victim >= 0 {
 				cancel()
@@ -167,7 +171,12 @@ func TestCanceledCallLeavesItsBatch(t *testing.T) {
 				hang(w, r) // the client ends a request for which nobody waits
 				size <- len(calls)
 			}
-		}, refusal(kv.CodeForbidden, 403))
+		}, func(w http.ResponseWriter, r *http.Request) { // calls that begin after the cancellation may go alone
+			if _, again := batched.Load(r.Header.Get("Idempotency-Key")); again {
+				t.Error("a call has lost the result of its batch")
+			}
+			respondWith(204, "")(w, r)
+		})
 		var wg sync.WaitGroup
 		for range 20 {
 			wg.Go(func() {

@@ -9,7 +9,6 @@ import (
 	"net/http/httptest"
 	"net/http/httptrace"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -211,15 +210,11 @@ func TestReadsGoRound(t *testing.T) {
 		nodes, urls = append(nodes, n), append(urls, n.URL)
 	}
 	c := dial(t, patience, urls...)
-	var wg sync.WaitGroup
-	for range 30 {
-		wg.Go(func() {
-			if _, _, err := c.Get(t.Context(), "k", kv.ReadOptions{}); err != nil {
-				t.Error(err)
-			}
-		})
+	for range 30 { // concurrent reads would share batches, each of which takes one turn
+		if _, _, err := c.Get(t.Context(), "k", kv.ReadOptions{}); err != nil {
+			t.Error(err)
+		}
 	}
-	wg.Wait()
 	for range 6 {
 		if _, _, err := c.Get(t.Context(), "k", kv.ReadOptions{Consistency: kv.Leader}); err != nil {
 			t.Error(err)

@@ -61,7 +61,6 @@ func TestMaintenanceOfOneNode(t *testing.T) {
 
 func TestMembersUntilTheQuorumIsLost(t *testing.T) {
 	long.Test(t)
-	steady := func(_ *config.Config, o *node.Options) { o.HeartbeatTimeout = time.Second }
 	n1, c1 := start(t, steady)
 	join := func(id string) (*node.Node, *clientv3.Client) {
 		return start(t, steady, func(c *config.Config, _ *node.Options) {

@@ -44,7 +44,7 @@ func TestHealthAndReflection(t *testing.T) {
 
 func TestRequestSizeIsBounded(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, func(c *config.Config, _ *node.Options) { c.MaxValueBytes, c.MaxRequestBytes = 1<<20, 2<<20 })
+	n := startNode(t, steady, func(c *config.Config, _ *node.Options) { c.MaxValueBytes, c.MaxRequestBytes = 1<<20, 2<<20 })
 	ctx, c := withinAMinute(t), connect(t, n, func(c *clientv3.Config) { c.MaxCallSendMsgSize = 8 << 20 })
 	if _, err := c.Put(ctx, "a", strings.Repeat("v", 3<<20)); !errors.Is(err, rpctypes.ErrRequestTooLarge) {
 		t.Errorf("a request of 3 MiB: %v", err)

@@ -2,6 +2,7 @@ package etcdapi_test
 
 import (
 	"testing"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
@@ -16,6 +17,9 @@ func startNode(t testing.TB, change ...func(*config.Config, *node.Options)) *nod
 	t.Helper()
 	return testnode.Start(t, append(change, func(c *config.Config, _ *node.Options) { c.EtcdAddr, c.EtcdAdvertise = "127.0.0.1:0", "127.0.0.1:0" })...)
 }
+
+// steady gives a node the timeouts of production. Each part of a big write must reach Raft within two of them.
+func steady(_ *config.Config, o *node.Options) { o.HeartbeatTimeout = time.Second }
 
 // connect returns a client of n. Its ActiveConnection serves the generated clients.
 func connect(t testing.TB, n *node.Node, change ...func(*clientv3.Config)) *clientv3.Client {

@@ -182,7 +182,7 @@ func TestFilteredWatchReportsProgress(t *testing.T) {
 
 func TestBigRevisionComesWholeOrInFragments(t *testing.T) {
 	t.Parallel()
-	n, c := start(t)
+	n, c := start(t, steady)
 	const count = 24 // more than a watcher returns at once
 	keys := make([]string, count)
 	for i := range keys {

@@ -1995,7 +1995,12 @@ components:
         gt: {$ref: "#/components/schemas/Revision"}
         le: {$ref: "#/components/schemas/Revision"}
         ge: {$ref: "#/components/schemas/Revision"}
-    CompareText: {type: object, minProperties: 1, maxProperties: 1, propertyNames: {enum: [eq, ne, lt, gt, le, ge]}, additionalProperties: {type: string}}
+    CompareText:
+      type: object
+      minProperties: 1
+      maxProperties: 1
+      additionalProperties: false
+      properties: {eq: {type: string}, ne: {type: string}, lt: {type: string}, gt: {type: string}, le: {type: string}, ge: {type: string}}
     Condition:
       description: on one key, or on every key of a range; an absent one compares as revision and version 0 and lease none, and fails every comparison of its value
       type: object

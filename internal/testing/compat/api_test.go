@@ -2,6 +2,8 @@ package compat
 
 import (
 	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -19,7 +21,8 @@ func TestGoAPIIsKept(t *testing.T) {
 	must(t, err)
 	changes, err := output(compare)
 	must(t, err)
-	if changes != "" {
+	// fsm.Level is the highest feature level of a version, so it is meant to rise.
+	if changes = strings.TrimSpace(regexp.MustCompile(`- \./fsm\.Level: value changed from 1 to \d+`).ReplaceAllString(changes, "")); changes != "" {
 		t.Errorf("the exported API has changed since %s:\n%s", baseline, changes)
 	}
 }

@@ -40,6 +40,10 @@ func tryLateSnapshot(t *testing.T) bool {
 		put(t, c, leader, fmt.Sprintf("k%d", i%90), fmt.Sprint(i))
 	}
 	takeSnapshot(t, c, leader, 400)
+	if c.Leader() != leader {
+		t.Log("the leader has changed, and the new one may not need to send a snapshot")
+		return false
+	}
 
 	var held atomic.Uint64 // the last entry in the late snapshot
 	var sent atomic.Bool

@@ -40,7 +40,7 @@ postgresql:
   data_dir: %[3]s/data
   pgpass: %[3]s/pgpass
   bin_dir: %[4]s
-  parameters: {unix_socket_directories: %[3]s}
+  parameters: {unix_socket_directories: %[3]s, dynamic_shared_memory_type: mmap}
   pg_hba: [host all all 127.0.0.0/8 trust, host replication all 127.0.0.0/8 trust]
   authentication: {superuser: {username: postgres}, replication: {username: replicator, password: unused}}
 watchdog: {mode: "off"}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/arrival"
+	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -31,7 +32,7 @@ const (
 
 // partHeaders are the headers that a call of a batch may have. It inherits inheritedHeaders from the batch.
 var (
-	partHeaders      = []string{"Content-Type", "If-Match", "If-None-Match", headerIdempotencyKey, headerRequestID}
+	partHeaders      = []string{"Content-Type", "If-Match", "If-None-Match", headerIdempotencyKey, headerRequestID, "Traceparent", "Tracestate"}
 	inheritedHeaders = []string{"Authorization", "X-Forwarded-For", "Forwarded"}
 )
 
@@ -195,6 +196,14 @@ type part struct {
 	header http.Header
 	status int
 	body   []byte // the piece that was written last
+}
+
+// batchCall returns the call of p's batch, or nil if p is nil.
+func (p *part) batchCall() *gate.Call {
+	if p == nil {
+		return nil
+	}
+	return p.b.x.call
 }
 
 // parse makes p.r, a copy of the batch's request, the request of a line.

@@ -66,6 +66,7 @@ func (s *Server) newExchange(m *method, c *conn, header func(name string) []stri
 		token = rest
 	}
 	r := gate.Request{Operation: m.Operation, ID: rand.Text(), Remote: c.remote, Token: input.Secret(token), Certificate: c.name, Success: http.StatusOK}
+	r.Parent = s.gate.TraceContext(header)
 	if s.gate.Trusts(c.remote) {
 		// Each proxy appends the address of its peer, so the client is the last one that is no trusted proxy.
 		r.Proxy = c.remote

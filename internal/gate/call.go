@@ -49,6 +49,9 @@ type Request struct {
 	Target func() (target, query string)
 	// Success is the status of a successful call in the front end's protocol.
 	Success int
+	// Parent is the client's place in a trace, and Within the call that this one is a part of.
+	Parent *TraceContext
+	Within *Call
 }
 
 // Call is one request, from Begin to End. A front end that carries many watches on one stream begins a call for each. One
@@ -75,11 +78,14 @@ type Call struct {
 	cleanup []func()
 	in, out flow
 	record  record
+	span    Span // nil unless the call is traced
 }
 
 // Begin begins a call. ctx ends when the client is gone; it has no timeout. The caller must call End.
 func (g *Gate) Begin(ctx context.Context, r Request) *Call {
-	return &Call{Request: r, Start: time.Now(), Timeout: DefaultTimeout, g: g, ctx: ctx, memory: budget.Grant{Account: g.Budget.Requests}}
+	c := &Call{Request: r, Start: time.Now(), Timeout: DefaultTimeout, g: g, ctx: ctx, memory: budget.Grant{Account: g.Budget.Requests}}
+	c.startSpan()
+	return c
 }
 
 // expired is a context that has ended. Backends decide at once with it.
@@ -219,6 +225,9 @@ func (c *Call) settle(err error) error {
 // if it sends its response before End, because a client can delay that. A failed call gives up its slot.
 func (c *Call) Report(status int, failure *kv.Error) {
 	c.record.status, c.record.failure = status, failure
+	if c.span != nil {
+		c.span.Respond()
+	}
 	if c.audit(); failure != nil {
 		c.slot.Release()
 	}
@@ -233,6 +242,9 @@ func (c *Call) End() {
 	c.slot.Release()
 	c.memory.Release()
 	c.Hold.Release()
+	if c.span != nil {
+		c.span.End(c.record.status, c.record.failure)
+	}
 	took, limit := time.Since(c.Start), c.g.cfg.SlowRequest
 	if limit <= 0 || took <= limit || c.in.paced || c.out.paced { // streams take as long as their clients want
 		return

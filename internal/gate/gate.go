@@ -47,6 +47,8 @@ type Config struct {
 	// Logger, if not nil, gets a warning about calls that take longer than SlowRequest, unless that is 0.
 	Logger      *slog.Logger
 	SlowRequest time.Duration
+	// Tracer, if not nil, gets all calls other than probes.
+	Tracer Tracer
 }
 
 // Gate admits the calls of all front ends of a node. It is safe for concurrent use.

@@ -11,7 +11,7 @@ import (
 // that execute any number of operations, such as a waiter for a lock. Another goroutine may use the call's watcher meanwhile.
 func (s Session) Step(f func(Session) error) error {
 	c := s.c
-	step := c.g.Begin(c.ctx, c.Request)
+	step := c.g.Begin(c.ctx, c.stepRequest())
 	step.Write, step.Metered, step.Target, step.Timeout = false, false, nil, c.Timeout
 	step.backend, step.names, step.memory.Token, step.Hold = c.backend, c.names, c.memory.Token, c.g.Budget.Hold(c.memory.Token)
 	defer step.End()

@@ -1,0 +1,188 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/bench"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	maxBenchClients = 10_000
+	maxBenchRate    = 100_000_000
+	// maxBenchFlightBytes bounds the values that all clients hold at once.
+	maxBenchFlightBytes = 1 << 30
+)
+
+// benchFlags holds the flags of sett bench.
+type benchFlags struct {
+	api, mix, valueSize, duration, consistency, prefix, user string
+	clients, keys, rate                                      int
+}
+
+func (a *app) benchCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "bench",
+		Short: "Measure throughput and latency of Sett or etcd",
+		Long: `Put and get random keys, and print throughput and latencies.
+
+  sett bench --mix put=20,get=80 --clients 64
+  sett bench --api go --mix get --clients 256
+  sett bench --rate 2000 --duration 1m --output json
+  sett bench --api etcd --endpoints http://etcd1:2379,http://etcd2:2379
+
+The keys begin with --prefix and a random name, so no other key is touched. They
+are created first and deleted at the end, also after Ctrl-C. Their history takes
+space until it is compacted. A token needs read, write and delete for the prefix.
+
+--api chooses the client:
+
+  http         HTTP/1.1 with Go's standard client, a connection for each client
+  http-bare    the same with less CPU in the client, and without a proxy
+  go           Sett's Go client; calls share connections and requests
+  etcd         etcd's Go client, a connection for each client
+  etcd-shared  etcd's Go client, one connection to each endpoint
+
+The last two work with etcd, and with the etcd-addr of Sett.
+
+Without --rate, each client waits for a response and then sends its next request
+(closed loop). With --rate, requests are due at fixed times (open loop), and a
+latency counts from that time. It includes the wait for a free client, and up to
+a millisecond by which timers are late. Requests that still wait --timeout after
+the end are reported as unsent.
+
+Throughput and latencies cover the requests that succeeded. If any failed, the
+table counts them and the exit code is 1. --timeout limits each request.`,
+		Args: cobra.NoArgs,
+	}
+	conn := a.connectionFlags(cmd)
+	f := benchFlags{prefix: "sett-bench/"}
+	fs := cmd.Flags()
+	fs.StringVar(&f.api, "api", string(bench.HTTP), "the client: http, http-bare, go, etcd or etcd-shared")
+	fs.StringVar(&f.mix, "mix", "put=50,get=50", "the weights of the operations put and get")
+	fs.IntVar(&f.clients, "clients", 16, "number of concurrent clients")
+	fs.StringVar(&f.valueSize, "value-size", "256", "size of a value, such as 256 or 4KiB")
+	fs.IntVar(&f.keys, "keys", 10_000, "number of keys")
+	fs.StringVar(&f.duration, "duration", "10s", "how long to measure")
+	fs.IntVar(&f.rate, "rate", 0, "requests a second of all clients together; 0 is a closed loop")
+	fs.StringVar(&f.consistency, "consistency", "linearizable", "of gets: linearizable, leader or stale (etcd's serializable)")
+	fs.Var((*nonEmpty)(&f.prefix), "prefix", "the start of all keys")
+	fs.Var((*nonEmpty)(&f.user), "user", "log in to etcd as this user, with the token as the password")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		l, err := f.load()
+		if err != nil {
+			return err
+		}
+		t, err := f.target(conn, l)
+		if err != nil {
+			return err
+		}
+		ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
+		defer stop()
+		context.AfterFunc(ctx, stop) // a second signal ends the process without waiting for the cleanup
+		return runBench(ctx, conn, t, l)
+	}
+	return cmd
+}
+
+func (f benchFlags) load() (l bench.Load, err error) {
+	between := func(flag string, n, low, high int) error {
+		if n < low || n > high {
+			return usagef("bad value %d for %s: want %d to %d", n, flag, low, high)
+		}
+		return nil
+	}
+	if err := cmp.Or(between("--clients", f.clients, 1, maxBenchClients), between("--keys", f.keys, 1, bench.MaxKeys), between("--rate", f.rate, 0, maxBenchRate)); err != nil {
+		return l, err
+	}
+	l = bench.Load{Prefix: f.prefix + strings.ToLower(rand.Text()[:10]) + "-", Keys: f.keys, Clients: f.clients, Rate: float64(f.rate)}
+	if l.Mix, err = bench.ParseMix(f.mix); err != nil {
+		return l, usagef("bad value %q for --mix: %w", f.mix, err)
+	}
+	size, err := config.ParseSize(f.valueSize)
+	if limit := min(maxInputBytes, maxBenchFlightBytes/f.clients); err == nil && size > uint64(limit) {
+		err = fmt.Errorf("want at most %d bytes with %d clients", limit, f.clients)
+	}
+	if err != nil {
+		return l, usagef("bad value %q for --value-size: %w", f.valueSize, err)
+	}
+	l.ValueBytes = int(size)
+	var ok bool
+	if l.Consistency, ok = kv.ParseConsistency(f.consistency); !ok {
+		return l, usagef("bad value %q for --consistency: want linearizable, leader or stale", f.consistency)
+	}
+	l.Duration, err = positiveDuration("--duration", f.duration)
+	return l, err
+}
+
+func (f benchFlags) target(conn *connection, l bench.Load) (t bench.Target, err error) {
+	cl, err := conn.dial() // checks the endpoints and completes their URLs
+	if err != nil {
+		return t, err
+	}
+	defer cl.Close()
+	t = bench.Target{Endpoints: cl.Endpoints(), Token: conn.token, User: f.user, TLS: conn.trust}
+	t.API, err = bench.ParseAPI(f.api)
+	switch {
+	case err != nil:
+		return t, usagef("bad value %q for --api: %w", f.api, err)
+	case t.API.IsEtcd() && l.Consistency == kv.Leader:
+		return t, usagef("etcd's API has no --consistency leader: use linearizable or stale")
+	case t.API.IsEtcd() && t.Endpoints[0] == client.DefaultEndpoint && !conn.cmd.Flags().Changed("endpoints"):
+		return t, usagef("--api %s needs the addresses of etcd's API, as in --endpoints http://127.0.0.1:2379", t.API)
+	case f.user != "" && (!t.API.IsEtcd() || t.Token == ""):
+		return t, usagef("--user needs --api etcd or etcd-shared, and the password as the token")
+	}
+	t.Timeout, err = conn.limit()
+	return t, err
+}
+
+// runBench creates the keys, measures, prints the result and deletes the keys.
+func runBench(ctx context.Context, conn *connection, t bench.Target, l bench.Load) (err error) {
+	if err := bench.Check(ctx, t, l); err != nil {
+		return err
+	}
+	line := statusLine{conn.app.err}
+	defer func() {
+		line.show("deleting the keys")
+		cleanErr := bench.Clean(context.WithoutCancel(ctx), t, l)
+		line.show("")
+		if cleanErr != nil {
+			err = errors.Join(err, fmt.Errorf("keys with the prefix %q may be left, because their delete failed: %s", l.Prefix, errorLine(cleanErr)))
+		}
+	}()
+	line.show(fmt.Sprintf("creating %d keys", l.Keys))
+	if err := bench.Fill(ctx, t, l); err != nil {
+		return fmt.Errorf("create the keys: %w", err)
+	}
+	l.Progress = line.benchProgress(l.Duration)
+	r, err := bench.Run(ctx, t, l)
+	if err != nil {
+		return err
+	}
+	line.show("")
+	if err := printBench(conn, t, l, r); err != nil {
+		return err
+	}
+	if r.Unsent > 0 {
+		fmt.Fprintf(conn.app.err, "sett: %d requests were never sent, so the latencies are too low; lower --rate or raise --clients\n", r.Unsent)
+	}
+	switch {
+	case r.Errors > 0:
+		return fmt.Errorf("%d of %d requests failed; the first: %s", r.Errors, r.Errors+r.Count, errorLine(r.FirstError))
+	case ctx.Err() != nil:
+		return errors.New("interrupted; the figures cover the time until then")
+	}
+	return nil
+}

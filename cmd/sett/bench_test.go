@@ -1,0 +1,111 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/settkv/sett/internal/testing/blackbox"
+)
+
+func TestBenchWithEachAPILeavesOtherKeysAlone(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	ports, err := blackbox.FreePorts(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	etcd := "127.0.0.1:" + strconv.Itoa(ports[0])
+	mustRun(t, "", nil, "cert "+dir)
+	_, addr := serveNode(t, dir, "--etcd-addr", etcd, "--tls-cert", filepath.Join(dir, "server.pem"), "--tls-key", filepath.Join(dir, "server-key.pem"))
+	env := []string{"SETT_ENDPOINTS=https://" + addr, "SETT_CACERT=" + filepath.Join(dir, "ca.pem"), "SETT_TIMEOUT=1m"}
+	token := strings.TrimSpace(runNoted(t, "", env, "auth", "enable").out)
+	if r := sett(t, "", env, "bench"); r.code != exitOther || r.out != "" || strings.Contains(r.stderr, "left") {
+		t.Errorf("without a token: %+v", r)
+	}
+	env = append(env, "SETT_TOKEN="+token)
+	const prefix = "a%2F?/"
+	mustRun(t, "", env, "put "+prefix+"000000001 mine")
+
+	for _, api := range []string{"http", "http-bare", "go", "etcd --endpoints https://" + etcd, "etcd-shared --user u --endpoints https://" + etcd} {
+		line := "bench --mix put=1,get=1 --clients 3 --keys 60 --duration 50ms --rate 1000 --consistency stale -o json --prefix " + prefix + " --api " + api
+		var out struct {
+			Ops, Errors int
+			P50         float64 `json:"p50_ms"`
+			Operations  map[string]struct{ Ops int }
+		}
+		text := mustRun(t, "", env, line)
+		if err := json.Unmarshal([]byte(text), &out); err != nil || out.Ops != 50 || out.Errors != 0 || out.P50 <= 0 || out.Operations["put"].Ops+out.Operations["get"].Ops != 50 {
+			t.Errorf("%s: %s (%v)", api, text, err)
+		}
+		if got := mustRun(t, "", env, "get --prefix a"); got != prefix+"000000001\nmine\n" {
+			t.Errorf("%s: the keys afterwards are %q", api, got)
+		}
+	}
+}
+
+func TestBenchReportsFailuresAndCleansUp(t *testing.T) {
+	t.Parallel()
+	_, addr := serveNode(t, t.TempDir())
+	env := []string{"SETT_ENDPOINTS=" + addr, "SETT_TIMEOUT=1m"}
+	mustRun(t, "", env, "put mine 1")
+	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addr})
+	for _, c := range []struct {
+		name, method, duration, want, keys string
+		interrupt                          bool
+	}{
+		{name: "failed puts", method: http.MethodPut, duration: "10ms", want: `10 of 10 requests failed; the first: PUT: status 403`},
+		{name: "interrupt", method: http.MethodPut, duration: "1h", want: "interrupted", interrupt: true},
+		{name: "failed cleanup", method: http.MethodDelete, duration: "10ms", want: `keys with the prefix "sett-bench/`, keys: "sett-bench/"},
+	} {
+		ctx, cancel := context.WithCancel(t.Context())
+		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == c.method && !c.interrupt {
+				http.Error(w, "no", http.StatusForbidden)
+				return
+			}
+			if r.Method == c.method {
+				cancel()
+			}
+			node.ServeHTTP(w, r)
+		}))
+		var out, stderr bytes.Buffer
+		code := (&app{out: &out, err: &stderr, environ: env}).run(ctx, strings.Fields("bench --mix put --keys 30 --rate 1000 --duration "+c.duration+" --endpoints "+proxy.URL))
+		proxy.Close()
+		cancel()
+		if code != exitOther || !strings.Contains(stderr.String(), c.want) || !strings.Contains(out.String(), "P99.9") {
+			t.Errorf("%s: exit code %d\n%s%s", c.name, code, &out, &stderr)
+		}
+		if got := mustRun(t, "", env, "ls -o raw"); !strings.HasPrefix(got, "mine\n"+c.keys) || c.keys == "" && got != "mine\n" {
+			t.Errorf("%s: the keys afterwards are %q", c.name, got)
+		}
+	}
+}
+
+func TestBenchRejectsBadFlags(t *testing.T) {
+	t.Parallel()
+	for flags, want := range map[string]string{
+		"--mix scan=1": "unknown operation", "--clients 0": "--clients", "--keys 0": "--keys", "--rate=-1": "--rate", "--duration 0": "--duration",
+		"--value-size 1MiB --clients 2000": "--value-size", "--consistency some": "--consistency", "--api redis": "--api", "--prefix=": "empty",
+		"--api etcd --consistency leader": "no --consistency leader", "--user root": "--user needs",
+	} {
+		if r := sett(t, "", []string{"SETT_ENDPOINTS=" + newUnusedEndpoint(t)}, strings.Fields("bench "+flags)...); r.code != exitUsage || !strings.Contains(r.stderr, want) {
+			t.Errorf("%s: %+v", flags, r)
+		}
+	}
+}
+
+// newUnusedEndpoint returns the URL of a server that fails the test if it gets a request.
+func newUnusedEndpoint(t *testing.T) string {
+	s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("unexpected %s %s", r.Method, r.URL) }))
+	t.Cleanup(s.Close)
+	return s.URL
+}

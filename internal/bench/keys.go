@@ -1,0 +1,82 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// setupClients is the number of requests in flight outside a measurement.
+	setupClients = 16
+	// fillKeys and fillBytes bound a transaction of Fill. etcd keeps thousands of log entries in memory, whatever their size.
+	fillKeys, fillBytes = 25, 256 << 10
+	// cleanKeys is the number of keys of one delete. A bigger one would hold up the writes of other clients.
+	cleanKeys = 5000
+)
+
+// Check reads a key of l, and returns an error if that fails. It writes nothing.
+func Check(ctx context.Context, t Target, l Load) error {
+	s, err := t.openStore()
+	if err == nil {
+		defer s.close()
+		ctx, cancel := context.WithTimeout(ctx, t.timeout())
+		defer cancel()
+		if err = s.get(ctx, l.Key(0), kv.Linearizable); errors.Is(err, kv.ErrNotFound) {
+			return nil
+		}
+	}
+	if t.API.IsEtcd() && errors.Is(err, context.DeadlineExceeded) {
+		return &kv.Error{Code: kv.CodeTimeout, Err: err, Msg: fmt.Sprintf("no response in etcd's protocol from %s within %v; check the port and the certificates",
+			strings.Join(t.Endpoints, ","), t.timeout())}
+	}
+	return err
+}
+
+// Fill puts all keys of l. If ctx ends, it waits for the requests in flight.
+func Fill(ctx context.Context, t Target, l Load) error {
+	s, err := t.openStore()
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	g, running := errgroup.WithContext(ctx)
+	g.SetLimit(setupClients)
+	step := max(1, min(fillKeys, fillBytes/max(1, l.ValueBytes)))
+	for first := 0; first < l.Keys && running.Err() == nil; first += step {
+		g.Go(func() error {
+			rng, items := newRand(), make([]kv.Item, min(step, l.Keys-first))
+			for i := range items {
+				items[i] = kv.Item{Key: l.Key(first + i), Value: Letters(rng, l.ValueBytes)}
+			}
+			dog := watchdog{timeout: t.timeout()}
+			return dog.do(func(ctx context.Context) error { return s.putAll(ctx, items) })
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	return ctx.Err()
+}
+
+// Clean deletes all keys of l.
+func Clean(ctx context.Context, t Target, l Load) error {
+	s, err := t.openStore()
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	dog := watchdog{timeout: t.timeout()}
+	for first := 0; first < l.Keys; first += cleanKeys {
+		r := kv.Range{Start: l.Key(first), End: l.Key(min(first+cleanKeys, l.Keys)-1) + "\x00"}
+		if err := errors.Join(ctx.Err(), dog.do(func(ctx context.Context) error { return s.deleteRange(ctx, r) })); err != nil {
+			return err
+		}
+	}
+	return nil
+}

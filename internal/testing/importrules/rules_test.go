@@ -10,7 +10,9 @@ var ours = map[string][]string{
 	"internal/input": {},
 
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"internal/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/files", "internal/sleep", "internal/devcluster", "internal/etcdflags", "internal/listener", "internal/dump"},
+	"cmd/sett": {"internal/bench", "internal/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/files", "internal/sleep", "internal/devcluster", "internal/etcdflags", "internal/listener", "internal/dump"},
+	// The load generator of sett bench and scripts/bench.
+	"internal/bench": {"client", "kv", "internal/sleep"},
 	// Translates the flags of etcd.
 	"internal/etcdflags": {"kv", "peer"},
 	// Runs the processes of sett dev.
@@ -98,7 +100,7 @@ var ours = map[string][]string{
 	"internal/testing/soak":        {"internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/sleep"},
 	"scripts/soak":                 {"internal/testing/soak"},
 	"internal/testing/importrules": {},
-	"scripts/bench":                {"internal/testing/nocloud", "internal/testing/blackbox", "internal/sleep"},
+	"scripts/bench":                {"internal/bench", "client", "kv", "internal/testing/nocloud", "internal/testing/blackbox", "internal/sleep"},
 	"scripts/smoke":                {"internal/testing/blackbox", "client", "kv"},
 }
 
@@ -170,7 +172,7 @@ var doors = map[string]map[string]reach{
 	"github.com/gofrs/flock":        {"node": anywhere, "internal/devcluster": oneFile, "cmd/sett": oneFile},
 	// Keeps the keys that a transaction changes in order, for reads of ranges.
 	"github.com/google/btree":               {"fsm": anywhere},
-	"golang.org/x/sync/errgroup":            {"cmd/sett": anywhere, "internal/testing/testcluster": inTests},
+	"golang.org/x/sync/errgroup":            {"internal/bench": anywhere, "scripts/bench": anywhere, "cmd/sett": anywhere, "internal/testing/testcluster": inTests},
 	"golang.org/x/sync/semaphore":           {"consensus": anywhere, "replica": anywhere},
 	"golang.org/x/sys":                      {"peer": oneFile, "cmd/sett": oneFile, "internal/badgerkit": anywhere, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
 	"github.com/klauspost/compress":         {"backup": anywhere, "internal/badgerkit": oneFile},
@@ -186,10 +188,10 @@ var doors = map[string]map[string]reach{
 	// etcd's protocol and files. No package imports etcd's server.
 	"go.etcd.io/etcd/api/v3":     {"internal/etcdapi": anywhere, "internal/etcdimport": anywhere, "cmd/sett": inTests, "internal/testing/soak": anywhere},
 	"google.golang.org/grpc":     {"internal/etcdapi": anywhere, "internal/etcdimport": anywhere, "internal/testing/soak": anywhere},
-	"google.golang.org/protobuf": {"internal/etcdapi": anywhere, "internal/etcdimport": anywhere, "cmd/sett": inTests},
+	"google.golang.org/protobuf": {"scripts/bench": oneFile, "internal/etcdapi": anywhere, "internal/etcdimport": anywhere, "cmd/sett": inTests},
 	"go.etcd.io/bbolt":           {"internal/etcdimport": oneFile, "cmd/sett": inTests},
-	"go.etcd.io/etcd/client/v3":  {"internal/etcdapi": inTests, "internal/testing/soak": anywhere},
-	"go.uber.org/zap":            {"internal/etcdapi": inTests, "internal/testing/soak": anywhere},
+	"go.etcd.io/etcd/client/v3":  {"internal/bench": oneFile, "scripts/bench": anywhere, "internal/etcdapi": inTests, "internal/testing/soak": anywhere},
+	"go.uber.org/zap":            {"internal/bench": oneFile, "internal/etcdapi": inTests, "internal/testing/soak": anywhere},
 
 	"github.com/hashicorp/go-metrics":       {"consensus": inTests},
 	"github.com/johannesboyne/gofakes3":     {"backup/target": inTests, "cmd/sett": inTests},

@@ -135,7 +135,7 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 	group("Cluster", a.membersCommand(), a.statusCommand(), a.healthCommand(), a.benchCommand(),
 		a.joinCommand(), a.leaveCommand(), a.removeCommand(), a.promoteCommand(), a.demoteCommand(), a.transferLeaderCommand(), a.settingsCommand(), a.contextCommand())
 	group("Security", a.secretCommand(), a.certCommand(), a.authCommand(), a.whoamiCommand(), a.tokenCommand(), a.policyCommand(), a.auditCommand())
-	root.AddCommand(a.versionCommand())
+	root.AddCommand(a.versionCommand(), a.manCommand())
 	refuseNodeCommands(root, runtime.GOOS)
 	root.Version = buildVersion()
 	root.InitDefaultCompletionCmd()

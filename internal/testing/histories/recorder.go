@@ -49,14 +49,20 @@ type Cluster struct {
 	Prefix string
 	// Pause is the time that a worker waits before each request.
 	Pause time.Duration
+	// InStep ends each pause at the next multiple of Pause, so that all workers send at the same moments.
+	InStep bool
 	// Do sends one request to a node, without retries. After an error the request may or may not
 	// have arrived.
 	Do func(ctx context.Context, node int, r Request) (Response, error)
 }
 
-// next waits until a worker may send its next request. It returns false if ctx has ended.
-func (c Cluster) next(ctx context.Context) bool {
-	return ctx.Err() == nil && (c.Pause == 0 || sleep.For(ctx, c.Pause))
+// Next waits until a worker may send its next request. It returns false if ctx has ended.
+func (c Cluster) Next(ctx context.Context) bool {
+	pause := c.Pause
+	if c.InStep {
+		pause = time.Until(time.Now().Truncate(pause).Add(pause))
+	}
+	return ctx.Err() == nil && (c.Pause == 0 || sleep.For(ctx, pause))
 }
 
 // Recorder collects a history. It is safe for concurrent use.

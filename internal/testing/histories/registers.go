@@ -118,7 +118,7 @@ var Registers = porcupine.NondeterministicModel{
 func (r *Recorder) RegisterWorker(ctx context.Context, c Cluster, rng *rand.Rand, number *atomic.Int64) {
 	client := int(number.Add(1))
 	seen := map[string]uint64{} // revisions for CAS
-	for n := 0; c.next(ctx); n++ {
+	for n := 0; c.Next(ctx); n++ {
 		in := input{key: fmt.Sprintf("%sk%d", c.Prefix, rng.IntN(8)), value: fmt.Sprintf("c%d-%d", client, n)}
 		method, path, header := http.MethodPut, "/v1/kv/"+in.key+"?timeout=1s", http.Header{}
 		switch p := rng.IntN(100); {

@@ -203,7 +203,7 @@ func (r *Recorder) TrioWorker(ctx context.Context, c Cluster, rng *rand.Rand, nu
 	client := int(number.Add(1))
 	var seen trio
 	epoch := int64(-1)
-	for n := 0; c.next(ctx); n++ {
+	for n := 0; c.Next(ctx); n++ {
 		if now := r.Done.Load() / trioEpoch; now != epoch {
 			epoch, seen = now, trio{}
 		}

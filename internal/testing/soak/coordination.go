@@ -31,11 +31,19 @@ const (
 	etcdOperations figure = "operations of etcd's API in the histories"
 	etcdEvents     figure = "events of etcd's watches"
 	etcdMarks      figure = "progress marks of etcd's watches"
+
+	clientOperations figure = "operations of the Go client in the histories"
+	clientIncrements figure = "increments of the Go client, with repetitions"
+	batchedCalls     figure = "calls of the Go client that shared requests"
+	batchRequests    figure = "requests that they shared"
 )
 
-var figures = []figure{httpTenures, mutexTenures, serviceTenures, httpRenewals, etcdRenewals, expiries, etcdOperations, etcdEvents, etcdMarks}
+var figures = []figure{
+	httpTenures, mutexTenures, serviceTenures, httpRenewals, etcdRenewals, expiries, etcdOperations, etcdEvents, etcdMarks,
+	clientOperations, clientIncrements, batchedCalls, batchRequests,
+}
 
-// coordination is the part of a load that uses leases, a lock and etcd's API.
+// coordination is the part of a load that uses leases, a lock, etcd's API and batches.
 type coordination struct {
 	run     *run
 	load    *load

@@ -10,7 +10,8 @@
 //   - No response is wrong. Package blackbox checks the reads of keys with one writer. Package histories checks that
 //     contended keys and transactions are linearizable. A watch that resumes on other nodes shows each change once. A
 //     retry with an idempotency key takes effect once.
-//     Some of these clients, and a second watch that requests progress marks, use etcd's API.
+//     Some of these clients, and a second watch that requests progress marks, use etcd's API. Most share one Go client,
+//     which sends their calls in batches.
 //   - A lock has one holder at a time, whichever API it uses, and each holder has a higher fence.
 //   - No lease ends early. An abandoned lease ends, and its keys are deleted in one revision.
 //   - All nodes have the same keys and the same digest.

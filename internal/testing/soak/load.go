@@ -61,7 +61,7 @@ func (r *run) startLoad(ctx context.Context, prefix string) *load {
 	}
 	l.coordination = &coordination{run: r, load: l, prefix: on.Prefix, counts: map[figure]int{}}
 	l.coordination.watcher.listing = listing{r.content.revision, map[string]blackbox.Seen{}}
-	if err := l.coordination.start(ctx, &wg); err != nil {
+	if err := errors.Join(l.coordination.start(ctx, &wg), l.coordination.startCrowd(ctx, &wg, &clients)); err != nil {
 		l.ledger.Violate("%v", err)
 		return l
 	}

@@ -30,7 +30,7 @@ func parseOptions(args []string) (options, error) {
 	flags.DurationVar(&o.duration, "duration", 3*time.Minute, "time after which no new round begins")
 	flags.DurationVar(&o.serveWithin, "serve-within", 10*time.Second, "time in which a healthy majority must serve")
 	flags.StringVar(&o.binary, "binary", "bin/sett", "the sett binary to test")
-	flags.BoolVar(&o.keysOnly, "keys-only", false, "leave out leases, locks and etcd's API, for a binary that lacks them")
+	flags.BoolVar(&o.keysOnly, "keys-only", false, "leave out leases, locks, batches and etcd's API, for a binary that lacks them")
 	flags.Func("faults", "kinds of fault, separated by commas (default "+kindNames(kinds)+")", func(list string) error {
 		o.faults = nil
 		for name := range strings.SplitSeq(list, ",") {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"time"
@@ -20,14 +21,42 @@ func (a *app) authCommand() *cobra.Command {
 		Use:   "enable",
 		Short: "Require tokens, and print the first administrator's token",
 		Long: `Require a token for every request, and print the first administrator's token. This
-can't be undone. Keep the token: the cluster knows only its hash.`,
+can't be undone. Keep the token: the cluster knows only its hash.
+
+With --use-token, your own token (--token-file, SETT_TOKEN) becomes the first administrator's.
+The command then also succeeds if tokens are required already and yours is an administrator's,
+so a deployment can run it every time.`,
 		Args: cobra.NoArgs,
 	}
-	cmd.AddCommand(a.clientCommand(enable, func(ctx context.Context, _ *connection, cl *client.Client, _ []string) error {
+	var own bool
+	enable.Flags().BoolVar(&own, "use-token", false, "use the token of the client flags instead of a new one")
+	cmd.AddCommand(a.clientCommand(enable, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
+		if own {
+			return conn.enableAuth(ctx, cl)
+		}
 		token := client.NewToken()
 		return a.printToken(token, cl.EnableAuth(ctx, token))
 	}), a.authRecoverCommand())
 	return cmd
+}
+
+// minOwnTokenBytes keeps out passwords: the cluster stores a token as a plain hash, which is quick to try.
+const minOwnTokenBytes = 24
+
+// enableAuth requires tokens, with the token of c as the first administrator's.
+func (c *connection) enableAuth(ctx context.Context, cl *client.Client) error {
+	if len(c.token) < minOwnTokenBytes {
+		return usagef("--use-token needs a random token of at least %d characters in --token-file or SETT_TOKEN, and got %d; sett secret new prints one", minOwnTokenBytes, len(c.token))
+	}
+	// After a conflict, tokens are required already, and this one is not the first administrator's.
+	if err := cl.EnableAuth(ctx, c.token); err != nil && !errors.Is(err, kv.ErrConflict) {
+		return err
+	}
+	_, err := cl.Tokens(ctx) // only an administrator may list them
+	if err == nil {
+		_, err = fmt.Fprintln(c.app.out, "tokens are required, and this one is an administrator's")
+	}
+	return err
 }
 
 func (a *app) authRecoverCommand() *cobra.Command {

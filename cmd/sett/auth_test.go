@@ -164,3 +164,28 @@ func TestRecoveryNeedsLoopbackOrTLS(t *testing.T) {
 		t.Error("nothing was sent over loopback")
 	}
 }
+
+func TestEnableAuthWithOwnToken(t *testing.T) {
+	t.Parallel()
+	_, addr := serveNode(t, t.TempDir())
+	expect := func(token, line string, code int) result {
+		t.Helper()
+		r := runNoted(t, "", []string{"SETT_ENDPOINTS=" + addr, "SETT_TIMEOUT=1m", "SETT_TOKEN=" + token}, strings.Fields(line)...)
+		if r.code != code {
+			t.Fatalf("%s with the token %q: %+v, want exit code %d", line, token, r, code)
+		}
+		return r
+	}
+	const enable = "auth enable --use-token"
+	own := strings.Repeat("a", minOwnTokenBytes)
+	expect("", enable, exitUsage)
+	expect(own[1:], enable, exitUsage)
+	expect("", "put k v", exitDone)
+	expect(own, enable, exitDone)
+	expect(own, enable, exitDone)
+	expect("", "get k", exitOther)
+	expect(own+"b", enable, exitOther)
+	expect(own, "policy put app --allow k=read", exitDone)
+	expect(strings.TrimSpace(expect(own, "token create app --policy app", exitDone).out), enable, exitOther)
+	expect(strings.TrimSpace(expect(own, "token create second --policy admin", exitDone).out), enable, exitDone)
+}

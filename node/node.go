@@ -20,6 +20,7 @@ import (
 	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/etcdapi"
 	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/tracing"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 	"github.com/settkv/sett/raftstore"
@@ -34,6 +35,8 @@ type Options struct {
 	// Exit, if not nil, is called when the node has failed, before the process can do anything else. It should end the
 	// process. The next start reads the disk again.
 	Exit func(error)
+	// Traces makes the node export traces as the OTEL_* variables of the process say. Without an endpoint there, it has no effect.
+	Traces bool
 
 	// Settings for clusters within a test process: the Raft timeouts (0: the defaults), the timing of membership, the
 	// network (nil: TCP) and the wall clock.
@@ -87,6 +90,7 @@ type Node struct {
 	etcd      *etcdapi.Server // nil without etcd-addr
 	probes    *probes         // nil without probe-addr
 	clientTLS *clientTLS      // nil if clients use plain text
+	traces    *tracing.Tracer // nil without traces
 	audit     *auditFile      // nil without an audit log
 	auditLog  *slog.Logger
 	metrics   *metrics
@@ -196,6 +200,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 	n.stopNames()
 	n.probes.waitFor("stop", "this node is shutting down; use another node")
 	defer n.probes.close()
+	defer n.traces.Close() // last, so that a dead collector delays nothing else
 	store := n.replica.Load()
 	store.Drain(ctx)
 	hctx, cancel := context.WithTimeout(ctx, httpTimeout)

@@ -59,7 +59,7 @@ var table = []row{
 		why: "Sett always verifies its data, and compares it between nodes"},
 	{names: "logger log-package-levels enable-log-rotation? log-rotation-config-json warning-apply-duration metrics enable-pprof? " +
 		"enable-distributed-tracing? distributed-tracing-address distributed-tracing-service-name distributed-tracing-instance-id " +
-		"distributed-tracing-sampling-rate", treatment: ignored, why: "Sett has its own logs and metrics"},
+		"distributed-tracing-sampling-rate", treatment: ignored, why: "Sett has its own logs and metrics, and the OTEL_ variables configure its traces"},
 	{names: "enable-v2? enable-v2v3 v2-deprecation enable-grpc-gateway? cors feature-gates bcrypt-cost self-signed-cert-validity client-cert-file " +
 		"client-key-file discovery-fallback discovery-proxy discovery-srv-name discovery-dial-timeout discovery-request-timeout " +
 		"discovery-keepalive-time discovery-keepalive-timeout discovery-insecure-transport? discovery-insecure-skip-tls-verify? discovery-cert " +

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// Isolate removes all AWS credentials from the environment of this process and its children, and switches off the lookup
-// of instance roles. Call it at the start of TestMain or main.
+// Isolate removes all AWS credentials and trace collectors from the environment of this process and its children, and switches off
+// the lookup of instance roles. Call it at the start of TestMain or main.
 func Isolate() {
 	for _, v := range os.Environ() {
-		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "AWS_") {
+		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "AWS_") || strings.HasPrefix(name, "OTEL_") {
 			must(os.Unsetenv(name))
 		}
 	}

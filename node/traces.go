@@ -1,0 +1,42 @@
+package node
+
+import (
+	"context"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/tracing"
+)
+
+// openTraces starts the export of traces, if the environment asks for it. A wrong variable doesn't keep the node from starting,
+// because platforms set the OTEL_* variables for all their programs at once.
+func (n *Node) openTraces(ctx context.Context, registry *prometheus.Registry) {
+	if !n.opts.Traces {
+		return
+	}
+	log := n.log.With("component", "traces")
+	t, err := tracing.Open(ctx, tracing.Config{NodeID: n.cfg.ID, Version: n.opts.Version, Logger: log})
+	if err != nil {
+		log.Error("traces are off; correct the environment and restart the node", "error", err)
+	}
+	if n.traces = t; t == nil {
+		return
+	}
+	registry.MustRegister(
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "sett_trace_spans_total", Help: "Sampled spans that have ended. Only with traces.",
+		}, func() float64 { return float64(t.Recorded()) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "sett_trace_spans_exported_total", Help: "Spans that the collector has accepted. Only with traces.",
+		}, func() float64 { return float64(t.Exported()) }),
+	)
+}
+
+// tracer returns the gate's Tracer, which is nil without traces.
+func (n *Node) tracer() gate.Tracer {
+	if n.traces == nil {
+		return nil
+	}
+	return n.traces
+}

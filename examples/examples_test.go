@@ -1,0 +1,144 @@
+//go:build linux && !race
+
+// Package examples tests what the READMEs of the examples promise. The examples run as processes, so the race detector would see nothing.
+package examples
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/kv"
+)
+
+func TestExamples(t *testing.T) {
+	c := startCluster(t)
+	t.Run("lock", c.testLock)
+	t.Run("election", c.testElection)
+	t.Run("watcher", c.testWatcher) // last, because it kills the nodes
+}
+
+func (c *cluster) testLock(t *testing.T) {
+	var scripts []*process
+	for range 6 {
+		scripts = append(scripts, c.run(t, "lock/invoice.sh"))
+	}
+	var numbers []string
+	for _, p := range scripts {
+		must(t, p.wait())
+		numbers = append(numbers, p.stdout.String())
+	}
+	if slices.Sort(numbers); strings.Join(numbers, "") != "1\n2\n3\n4\n5\n6\n" {
+		t.Errorf("concurrent scripts printed %q, want 1 to 6", numbers)
+	}
+
+	// This script continues with a claim that has ended, as after a long pause.
+	late := c.run(t, "/usr/bin/env", "SETT_LOCK_KEY=examples/invoicing/1", "SETT_LOCK_FENCE=2", "lock/invoice.sh", "--locked")
+	late.stderr.await(t, "the lock was lost", 1)
+	if it, _, err := c.Get(t.Context(), "examples/invoice", kv.ReadOptions{}); late.wait() == nil || err != nil || string(it.Value) != "6" {
+		t.Errorf("a script without the lock ended with %v, and left %q (%v); want a failure and 6", late.wait(), it.Value, err)
+	}
+}
+
+func (c *cluster) testElection(t *testing.T) {
+	awaitWork := func(name string) {
+		t.Helper()
+		await(t, "the work of "+name, func(ctx context.Context) error {
+			it, _, err := c.Get(ctx, "examples/work", kv.ReadOptions{})
+			if err == nil && !strings.HasPrefix(string(it.Value), name+" ") {
+				err = fmt.Errorf("it is %q", it.Value)
+			}
+			return err
+		})
+	}
+	a := c.run(t, filepath.Join(c.bin, "election"), "-name", "a", "-ttl", "2s")
+	awaitWork("a")
+	// The lease of b outlasts the test, so a can lead again only if b resigns.
+	b := c.run(t, filepath.Join(c.bin, "election"), "-name", "b", "-ttl", "1h")
+	b.stderr.await(t, "campaigning", 1)
+	a.pause(t)
+	awaitWork("b")
+	a.signal(t, syscall.SIGCONT)
+	a.stderr.await(t, "campaigning", 2)
+	b.signal(t, syscall.SIGTERM)
+	must(t, b.wait())
+	awaitWork("a")
+
+	history, err := c.History(t.Context(), "examples/work", client.HistoryOptions{})
+	must(t, err)
+	var names []string
+	var fences []int
+	for _, change := range slices.Backward(history.Changes) {
+		var name string
+		var fence int
+		_, err := fmt.Sscan(string(change.Item.Value), &name, &fence)
+		must(t, err)
+		names, fences = append(names, name), append(fences, fence)
+	}
+	if !slices.IsSorted(fences) || !slices.Equal(slices.Compact(slices.Clone(names)), []string{"a", "b", "a"}) {
+		t.Errorf("%v worked with the fences %v, want a, b and a in turn", names, fences)
+	}
+}
+
+func (c *cluster) testWatcher(t *testing.T) {
+	python, err := exec.LookPath("python3")
+	if err != nil {
+		t.Skip("SKIPPED: the watcher needs python3, which is not installed")
+	}
+	// A launcher such as pyenv's needs more of the environment than the example gets.
+	path, err := exec.Command(python, "-c", "import sys; print(sys.executable, end='')").Output()
+	must(t, err)
+	commit := func(ops ...kv.Op) kv.Revision {
+		t.Helper()
+		res, err := c.Txn(t.Context(), kv.Txn{Then: ops})
+		must(t, err)
+		return res.Revision
+	}
+	put := func(key, value string) kv.Op { return kv.Op{Kind: kv.OpPut, Key: key, Value: []byte(value)} }
+	remove := func(key string) kv.Op { return kv.Op{Kind: kv.OpDelete, Key: key} }
+
+	commit(put("c/a", "1"), put("other", "1"))
+	w := c.run(t, "/usr/bin/env", "PATH="+filepath.Dir(string(path)), "watcher/watcher.py", "c/")
+	var want string
+	expect := func(lines ...string) {
+		t.Helper()
+		want += strings.Join(lines, "\n") + "\n"
+		if w.stdout.await(t, "\n", strings.Count(want, "\n")); w.stdout.String() != want {
+			t.Fatalf("the watcher has not printed:\n%s", want)
+		}
+	}
+	expect(`{"c/a": "1"}`)
+	commit(put("c/a", ""), put("c/b", "é\xff"))
+	expect(`{"c/a": "", "c/b": "\u00e9\udcff"}`)
+
+	// The watcher uses the first node. It must get each change that it has missed from another.
+	w.pause(t)
+	c.nodes[0].kill()
+	commit(remove("c/b"))
+	commit(put("c/a", "2"))
+	w.signal(t, syscall.SIGCONT)
+	expect(`{"c/a": ""}`, `{"c/a": "2"}`)
+
+	// The cluster restarts, so the watcher must resume again. By then, the changes that it has missed are compacted.
+	w.pause(t)
+	c.nodes[1].kill()
+	c.nodes[2].kill()
+	for _, n := range c.nodes {
+		n.restart(t)
+	}
+	commit(remove("c/a"))
+	commit(put("c/c", "3"))
+	_, err = c.Compact(t.Context(), commit(put("c/c", "4")))
+	must(t, err)
+	w.signal(t, syscall.SIGCONT)
+	expect(`{"c/c": "4"}`)
+	w.stderr.await(t, "compacted; reading all keys again", 1)
+	commit(put("c/d", "5"))
+	expect(`{"c/c": "4", "c/d": "5"}`)
+}

@@ -26,24 +26,13 @@ func need(t *testing.T, pattern, packages string) string {
 	return found[0]
 }
 
-const patroniConfig = `
-scope: test
-name: %[1]s
-restapi: {listen: "%[1]s:18008", connect_address: "%[1]s:18008"}
-etcd3: {hosts: %[2]q}
+// patroniOverrides makes the configuration of examples/patroni quick, and leaves no shared memory behind after a kill.
+const patroniOverrides = `
 bootstrap:
   dcs: {ttl: 20, loop_wait: 1, retry_timeout: 9}
-  initdb: [{auth: trust}, no-sync]
+  initdb: [data-checksums, encoding: UTF8, no-sync]
 postgresql:
-  listen: "%[1]s:15432"
-  connect_address: "%[1]s:15432"
-  data_dir: %[3]s/data
-  pgpass: %[3]s/pgpass
-  bin_dir: %[4]s
-  parameters: {unix_socket_directories: %[3]s, dynamic_shared_memory_type: mmap}
-  pg_hba: [host all all 127.0.0.0/8 trust, host replication all 127.0.0.0/8 trust]
-  authentication: {superuser: {username: postgres}, replication: {username: replicator, password: unused}}
-watchdog: {mode: "off"}
+  parameters: {dynamic_shared_memory_type: mmap}
 `
 
 // database is a PostgreSQL under Patroni.
@@ -59,9 +48,12 @@ func startDatabase(t *testing.T, c *rig.Cluster) *database {
 	d.dir, err = os.MkdirTemp("", "patroni") // another user can't enter t.TempDir
 	rig.Must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(d.dir) })
-	file, hosts := filepath.Join(d.dir, "patroni.yml"), strings.ReplaceAll(strings.Join(c.Endpoints, ","), "http://", "")
-	rig.Must(t, os.WriteFile(file, fmt.Appendf(nil, patroniConfig, d.host, hosts, d.dir, d.bin), 0o644))
-	cmd := exec.Command(program, file)
+	rig.Must(t, os.CopyFS(d.dir, os.DirFS("../../../examples/patroni")))
+	rig.Must(t, os.WriteFile(filepath.Join(d.dir, "test.yml"), []byte(patroniOverrides), 0o644))
+	cmd := exec.Command("./run.sh", d.host, ".")
+	cmd.Env = append(os.Environ(), "SETT_ENDPOINTS="+strings.Join(c.Endpoints, ","), "PATH="+d.bin+":"+filepath.Dir(program)+":/bin",
+		"PATRONI_SUPERUSER_PASSWORD=super", "PATRONI_REPLICATION_PASSWORD=replica",
+		"PATRONI_RESTAPI_LISTEN="+d.host+":18008", "PATRONI_POSTGRESQL_LISTEN="+d.host+":15432")
 	if cmd.Dir = d.dir; os.Getuid() == 0 { // PostgreSQL refuses to run as root
 		u, err := user.Lookup("postgres")
 		rig.Must(t, err)
@@ -91,7 +83,7 @@ func (d *database) kill() {
 func (d *database) await(t *testing.T, statement, want string) {
 	t.Helper()
 	rig.Await(t, statement, func(ctx context.Context) error {
-		out, err := exec.CommandContext(ctx, filepath.Join(d.bin, "psql"), "-XAtq", "-h", d.host, "-p", "15432", "-U", "postgres", "-c", statement).CombinedOutput()
+		out, err := exec.CommandContext(ctx, filepath.Join(d.bin, "psql"), "-XAtq", "-h", d.host, "-p", "15432", "-d", "user=postgres password=super", "-c", statement).CombinedOutput()
 		if err != nil || strings.TrimSpace(string(out)) != want {
 			return errors.Join(err, fmt.Errorf("got %q, want %q", out, want))
 		}
@@ -108,7 +100,7 @@ func TestPatroni(t *testing.T) {
 	replica.await(t, "select sum(n) from t", "1")
 	holder := func() (name string, since int64) {
 		rig.Await(t, "Patroni's leader key", func(ctx context.Context) error {
-			r, err := c.Client.Get(ctx, "/service/test/leader")
+			r, err := c.Client.Get(ctx, "/service/example/leader")
 			if err != nil || r.Count != 1 {
 				return errors.Join(err, errors.New("no key"))
 			}

@@ -97,7 +97,7 @@ var ours = map[string][]string{
 	"internal/testing/compat":      {"internal/testing/blackbox"},
 	"internal/testing/faulttest":   {"client", "internal/sleep", "internal/testing/blackbox", "internal/testing/histories"},
 	"internal/testing/faultdisk":   {"internal/sleep"},
-	"internal/testing/soak":        {"internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/sleep"},
+	"internal/testing/soak":        {"client", "kv", "wire", "internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/sleep"},
 	"scripts/soak":                 {"internal/testing/soak"},
 	"internal/testing/importrules": {},
 	"scripts/bench":                {"internal/bench", "client", "kv", "internal/testing/nocloud", "internal/testing/blackbox", "internal/sleep"},

@@ -42,7 +42,7 @@ func (t *transport) install(id raft.ServerID, addr raft.ServerAddress, args *raf
 	defer cancel()
 	t.c.goRun(func() { t.endLostInstall(ctx, string(id), args.Term) })
 	sent := time.Now()
-	data = &pacedSnapshot{Reader: data, c: t.c, to: id, startBytes: in.startBytes, began: sent}
+	data = t.c.pace(data, id, in.startBytes)
 	err := t.NetworkTransport.InstallSnapshot(id, t.target(id, addr), args, resp, data)
 	if err == nil && resp.Success && resp.Term == args.Term {
 		t.c.acks.record(string(id), ack{term: args.Term, sent: sent, toRaft: sent, match: args.LastLogIndex, matchTerm: args.LastLogTerm})
@@ -83,39 +83,6 @@ func (t *transport) endLostInstall(ctx context.Context, id string, term uint64) 
 			return
 		}
 	}
-}
-
-// pacedSnapshot limits the rate at which a snapshot is sent, so that clients' requests go on beside it. There is no limit
-// while the cluster can't commit without the follower.
-//
-// The snapshot is sent at least twice as fast as the log grows, if disks and network can. Then the log that the follower
-// needs afterwards is at most half as long as the snapshot, and one installation is enough.
-type pacedSnapshot struct {
-	io.Reader
-	c          *Consensus
-	to         raft.ServerID
-	startBytes uint64 // meteredLogs.bytes at the start
-	began      time.Time
-	sent       uint64
-}
-
-// installPause is the time between two checks whether more of a snapshot may be sent.
-const installPause = 10 * time.Millisecond
-
-func (p *pacedSnapshot) Read(b []byte) (int, error) {
-	for {
-		due := uint64(time.Since(p.began).Seconds() * float64(p.c.cfg.InstallRate))
-		grown := p.c.logs.bytes.Load() - p.startBytes
-		if p.sent <= max(due, 2*grown) || p.c.needs(p.to) {
-			break
-		}
-		if !sleep.For(p.c.ctx, installPause) {
-			return 0, errStopping
-		}
-	}
-	n, err := p.Reader.Read(b)
-	p.sent += uint64(n)
-	return n, err
 }
 
 // needs reports whether the cluster can't commit without server id: no server leads, or this one has no quorum without it.

@@ -108,7 +108,7 @@ func TestSnapshotForTheQuorumIsNotPaced(t *testing.T) {
 		tc.stop(followers[1])
 		sent := make(chan error, 1)
 		go func() {
-			_, err := io.Copy(io.Discard, &pacedSnapshot{Reader: bytes.NewReader(make([]byte, 1<<20)), c: leader.c, to: to, startBytes: leader.c.logs.bytes.Load(), began: time.Now()})
+			_, err := io.Copy(io.Discard, leader.c.pace(bytes.NewReader(make([]byte, 1<<20)), to, leader.c.logs.bytes.Load()))
 			sent <- err
 		}()
 		tc.until("the snapshot is sent", func() bool { return len(sent) > 0 })

@@ -441,7 +441,7 @@ func TestInstallIsPaced(t *testing.T) {
 		tc := newCluster(t, 1, func(_ string, cfg *Config) { cfg.InstallRate = 1 << 20 })
 		l := tc.leader()
 		began := time.Now()
-		p := &pacedSnapshot{Reader: bytes.NewReader(make([]byte, 64<<20)), c: l.c, startBytes: l.c.logs.bytes.Load(), began: began}
+		p := l.c.pace(bytes.NewReader(make([]byte, 64<<20)), "", l.c.logs.bytes.Load())
 		if _, err := io.CopyN(io.Discard, p, 512<<10); err != nil {
 			t.Fatal(err)
 		}

@@ -11,17 +11,17 @@ import (
 // metrics holds the package's metrics. They are always counted, and exported if there is a Registerer.
 type metrics struct {
 	proposals      *prometheus.CounterVec
-	proposeSeconds prometheus.Histogram
+	proposeSeconds *latencyMeter
 	batchCommands  prometheus.Histogram
 	batchBytes     prometheus.Histogram
 	readRounds     *prometheus.CounterVec
 	readsPerRound  prometheus.Histogram
-	readSeconds    prometheus.Histogram
+	readSeconds    *latencyMeter
 	collectors     []prometheus.Collector
 }
 
 func newMetrics(c *Consensus) *metrics {
-	m := &metrics{}
+	m := &metrics{proposeSeconds: new(latencyMeter), readSeconds: new(latencyMeter)}
 	histogram := func(name, help string, start float64, n int) prometheus.Histogram {
 		h := prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: "sett", Subsystem: "raft", Name: name, Help: help,
@@ -41,14 +41,14 @@ func newMetrics(c *Consensus) *metrics {
 	}
 	m.proposals = counter("proposals_total",
 		"Commands proposed on this node, by outcome: applied, not-applied or unknown.", "outcome")
-	m.proposeSeconds = histogram("propose_seconds",
+	m.proposeSeconds.Histogram = histogram("propose_seconds",
 		"Time from the proposal of a command to the state machine's result, in seconds; applied commands only.", 0.0001, 18)
 	m.batchCommands = histogram("entry_commands", "Commands that shared one entry.", 1, 12)
 	m.batchBytes = histogram("entry_bytes", "Size of one entry with the commands that share it, in bytes.", 64, 13)
 	m.readRounds = counter("read_rounds_total",
 		"Rounds of messages that confirm the leader for linearizable reads, by result: confirmed or failed.", "result")
 	m.readsPerRound = histogram("read_round_readers", "Readers that shared one round.", 1, 12)
-	m.readSeconds = histogram("read_index_seconds", "Time until a quorum confirmed the leader for a linearizable read, in seconds.", 0.0001, 18)
+	m.readSeconds.Histogram = histogram("read_index_seconds", "Time until a quorum confirmed the leader for a linearizable read, in seconds.", 0.0001, 18)
 	gauge("last_index", "Index of the last entry of this node's log.", func() float64 { return float64(c.LastIndex()) })
 	gauge("inflight_bytes",
 		"Size of the proposed commands that have no result yet, in bytes.", func() float64 { return float64(c.queue.inflight.Load()) })

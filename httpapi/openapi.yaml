@@ -1710,7 +1710,7 @@ components:
         method: {type: string, enum: [GET, PUT, POST, DELETE]}
         path: {type: string, description: "/v1/kv/KEY or /v1/kv?key=KEY, percent-encoded, with any query parameters"}
         headers:
-          description: any of Content-Type, If-Match, If-None-Match, Idempotency-Key and Sett-Request-Id
+          description: any of Content-Type, If-Match, If-None-Match, Idempotency-Key, Sett-Request-Id, traceparent and tracestate
           type: object
           additionalProperties: {type: string}
         body: {type: string}

@@ -79,6 +79,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if backups != nil {
 		n.scheduleBackups(backups, registry)
 	}
+	n.openTraces(ctx, registry)
 	n.serveClients(ports, conns, memory, registry)
 	n.probes.follow(n.cfg.ID, n.replica.Load(), registry)
 	n.watchRaftName()
@@ -196,6 +197,7 @@ func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget, r
 		Limits:           gate.Limits{Requests: int64(n.cfg.LimitRequests), Bytes: n.cfg.LimitBytes, Watches: n.cfg.LimitWatches, Connections: n.cfg.LimitConnections},
 		MaxInflightBytes: n.cfg.MaxInflightBytes, Budget: memory, Logger: httpLog, SlowRequest: n.cfg.SlowRequest,
 		Audit: n.auditLog, HashAuditKeys: n.cfg.AuditKeys == config.AuditHash, TrustedProxies: n.cfg.TrustedProxies, Conns: listener.Config{MaxConns: conns},
+		Tracer: n.tracer(),
 	})
 	n.http = httpapi.New(httpapi.Config{
 		ID: n.cfg.ID, Store: store, Gate: shared, TLS: n.clientTLS.server(), Metrics: registry, Logger: httpLog, Version: n.opts.Version,

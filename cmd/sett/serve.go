@@ -79,7 +79,7 @@ func newLogger(w io.Writer, c config.Config) *slog.Logger {
 // opened in a goroutine once the node listens.
 func serve(ctx context.Context, loaded *config.Loaded, o node.Options, opened func(context.Context, *node.Node)) error {
 	log := o.Logger
-	o.Version = buildVersion()
+	o.Version, o.Traces = buildVersion(), true
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
 	defer signal.Stop(signals)

@@ -18,7 +18,7 @@ var ours = map[string][]string{
 	// Runs the processes of sett dev.
 	"internal/devcluster": {"client", "kv", "internal/files"},
 	// Assembles a node from all other packages.
-	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/etcdapi", "backup/schedule", "backup/target", "internal/files", "internal/format1", "internal/seldom", "internal/sleep", "internal/budget", "internal/gate", "internal/listener"},
+	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/etcdapi", "internal/tracing", "backup/schedule", "backup/target", "internal/files", "internal/format1", "internal/seldom", "internal/sleep", "internal/budget", "internal/gate", "internal/listener"},
 
 	// Offers the whole store on every node.
 	"internal/maintenance": {"kv", "fsm", "cluster", "internal/sleep"},
@@ -32,6 +32,8 @@ var ours = map[string][]string{
 	"internal/listener": {"kv", "internal/seldom"},
 	// The limits, the rules and the audit log of all front ends.
 	"internal/gate": {"kv", "backup", "internal/budget", "internal/listener", "internal/seldom"},
+	// Exports the calls of the gate as traces.
+	"internal/tracing": {"kv", "wire", "internal/gate", "internal/seldom"},
 	// The front end for etcd's clients.
 	"internal/etcdapi": {"kv", "internal/budget", "internal/gate", "internal/listener", "internal/locks", "internal/sleep"},
 	// Reads the data of etcd as a backup.
@@ -83,6 +85,10 @@ var ours = map[string][]string{
 	"internal/testing/faultnet":    {},
 	"internal/testing/histories":   {"internal/sleep"},
 
+	// The examples use only what users can import.
+	"examples":          {},
+	"examples/election": {"client", "kv"},
+
 	// Separates the long tests from the quick ones.
 	"internal/testing/long": {},
 	// A real single node for the tests of front ends.
@@ -106,9 +112,11 @@ var ours = map[string][]string{
 
 // oursInTests lists the packages that only the test files of a package may import.
 var oursInTests = map[string][]string{
+	"examples":                     {"client", "kv", "internal/testing/blackbox"},
 	"client":                       {"internal/testing/faultnet"},
 	"cmd/sett":                     {"internal/testing/blackbox", "internal/testing/faultnet", "internal/testing/crash"},
 	everywhere:                     {"internal/testing/long", "internal/testing/nocloud"},
+	"internal/tracing":             {"config", "node", "internal/testing/testnode"},
 	"internal/locks":               {"replica", "internal/sleep", "internal/testing/testnode"},
 	"internal/gate":                {"config", "httpapi", "node", "internal/sleep", "internal/testing/testnode"},
 	"httpapi":                      {"client", "config", "node", "replica", "internal/testing/testnode"},
@@ -185,10 +193,13 @@ var doors = map[string]map[string]reach{
 	"gopkg.in/ini.v1":                       {"internal/awsconfig": oneFile},
 	"golang.org/x/crypto/x509roots":         {"backup/target": oneFile},
 
+	"go.opentelemetry.io":            {"internal/tracing": anywhere},
+	"golang.org/x/net/http/httpguts": {"internal/tracing": oneFile},
+
 	// etcd's protocol and files. No package imports etcd's server.
-	"go.etcd.io/etcd/api/v3":     {"internal/etcdapi": anywhere, "internal/etcdimport": anywhere, "cmd/sett": inTests, "internal/testing/soak": anywhere},
-	"google.golang.org/grpc":     {"internal/etcdapi": anywhere, "internal/etcdimport": anywhere, "internal/testing/soak": anywhere},
-	"google.golang.org/protobuf": {"scripts/bench": oneFile, "internal/etcdapi": anywhere, "internal/etcdimport": anywhere, "cmd/sett": inTests},
+	"go.etcd.io/etcd/api/v3":     {"internal/tracing": inTests, "internal/etcdapi": anywhere, "internal/etcdimport": anywhere, "cmd/sett": inTests, "internal/testing/soak": anywhere},
+	"google.golang.org/grpc":     {"internal/tracing": inTests, "internal/etcdapi": anywhere, "internal/etcdimport": anywhere, "internal/testing/soak": anywhere},
+	"google.golang.org/protobuf": {"internal/tracing": inTests, "scripts/bench": oneFile, "internal/etcdapi": anywhere, "internal/etcdimport": anywhere, "cmd/sett": inTests},
 	"go.etcd.io/bbolt":           {"internal/etcdimport": oneFile, "cmd/sett": inTests},
 	"go.etcd.io/etcd/client/v3":  {"internal/bench": oneFile, "scripts/bench": anywhere, "internal/etcdapi": inTests, "internal/testing/soak": anywhere},
 	"go.uber.org/zap":            {"internal/bench": oneFile, "internal/etcdapi": inTests, "internal/testing/soak": anywhere},

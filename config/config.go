@@ -90,6 +90,8 @@ type Config struct {
 	// AllowedHosts are the host names that the HTTP API serves; none means all names.
 	AllowedHosts []string
 	CORSOrigins  []string
+	// Console makes the node serve the web console.
+	Console bool
 	// TrustedProxies are the networks of the proxies that may name the address of a client.
 	TrustedProxies []netip.Prefix
 	// The limits hold for each token and for each address, LimitConnections for addresses only; 0 means no limit.

@@ -143,6 +143,8 @@ func nodeSettings() []setting {
 			help: "names and addresses, without port, for which this node serves clients; requests for other names are rejected, except probes"},
 		{name: "cors-origins", defDoc: "none", binding: bindList(origin(), func(c *Config) *[]string { return &c.CORSOrigins }),
 			help: "origins, such as https://app.example, whose pages may use the API from a browser"},
+		{name: "console", def: "true", binding: bind(boolean(), func(c *Config) *bool { return &c.Console }),
+			help: "serve the web console at /console/ of http-addr; it can do only what the API allows its user"},
 		{name: "trusted-proxies", defDoc: "none", binding: bindList(network(), func(c *Config) *[]netip.Prefix { return &c.TrustedProxies }),
 			help: "addresses and networks, such as 10.0.0.0/8, of the proxies whose X-Forwarded-For names the client for limits and the audit log"},
 		{name: "limit-requests", def: "0", defDoc: "none", binding: bind(perSecond(integer(0, math.MaxInt32)), func(c *Config) *int { return &c.LimitRequests }),

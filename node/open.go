@@ -201,7 +201,7 @@ func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget, r
 	})
 	n.http = httpapi.New(httpapi.Config{
 		ID: n.cfg.ID, Store: store, Gate: shared, TLS: n.clientTLS.server(), Metrics: registry, Logger: httpLog, Version: n.opts.Version,
-		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins,
+		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins, Console: n.cfg.Console,
 	})
 	n.wg.Go(func() {
 		if err := n.http.Serve(ports.http); err != nil && !errors.Is(err, http.ErrServerClosed) {

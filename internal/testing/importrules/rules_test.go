@@ -25,9 +25,11 @@ var ours = map[string][]string{
 	"replica":              {"kv", "fsm", "consensus", "cluster", "peer", "internal/maintenance", "internal/sleep", "internal/budget", "internal/arrival"},
 
 	// The API, its client and the configuration. None of them imports another.
-	"httpapi": {"kv", "wire", "backup", "internal/budget", "internal/gate", "internal/listener", "internal/locks", "internal/dump", "internal/arrival"},
+	"httpapi": {"kv", "wire", "backup", "internal/budget", "internal/gate", "internal/listener", "internal/locks", "internal/dump", "internal/arrival", "internal/console"},
 	"client":  {"kv", "wire", "internal/sleep"},
 	"config":  {"kv", "internal/files"},
+	// The files of the web console.
+	"internal/console": {},
 	// Accepts the connections of all front ends.
 	"internal/listener": {"kv", "internal/seldom"},
 	// The limits, the rules and the audit log of all front ends.

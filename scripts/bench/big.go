@@ -1,138 +1,216 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"strconv"
+	"slices"
+	"text/tabwriter"
 	"time"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
 )
 
-const (
-	bigValueBytes = 4096
-	// bigChanged is the number of keys that change between two backups.
-	bigChanged = 10_000
-)
+// bigOptions are the options of the measurements with much data.
+type bigOptions struct {
+	gigabytes, catchUp float64
+	valueBytes         int
+	memoryMiB          int
+	beside             int
+	sample             time.Duration
+}
 
-// measureBig fills three nodes with a gigabyte, then with o.big of them, and measures at both sizes what should not
-// depend on the size: random reads, Raft snapshots beside writes, an increment of a backup. Then it reads all data once,
-// kills a node and starts it again, and lets another one begin with an empty disk while clients write.
-func measureBig(ctx context.Context, o options) error {
-	data, err := os.MkdirTemp("", "sett-bench")
-	if err != nil {
+func (b *bigOptions) declare() {
+	flag.Float64Var(&b.gigabytes, "big", 0, "measure only one node with this many gigabytes, and with a tenth of them")
+	flag.Float64Var(&b.catchUp, "catch-up", 0, "measure only how a new node catches up with this many gigabytes; with -big, both use one load")
+	flag.IntVar(&b.valueBytes, "big-value-size", 4096, "with -big or -catch-up: bytes of a value")
+	flag.IntVar(&b.memoryMiB, "memory", 1024, "with -big or -catch-up: MiB of each node's control group, which needs root; 0 for none")
+	flag.IntVar(&b.beside, "beside", 0, "with -catch-up: clients that write meanwhile")
+	flag.DurationVar(&b.sample, "sample", 0, "with -big: end each scan and backup after this time; 0 reads all data")
+}
+
+func (b *bigOptions) chosen() bool { return b.gigabytes != 0 || b.catchUp != 0 }
+
+// bigStore is one node that is filled in steps.
+type bigStore struct {
+	options
+	dir  string
+	node *bigNode
+	data dataset
+	// loaded is the cost of the load since the last report.
+	loaded cost
+	rows   []bigRow
+}
+
+// bigRow is the cost of one kind of operation at one size.
+type bigRow struct {
+	kind      int // orders the rows
+	name      string
+	gigabytes float64
+	cost
+}
+
+// measureBig fills one node, and stops at each size at which it has something to measure.
+func measureBig(ctx context.Context, o options) (err error) {
+	if b := o.big; b.valueBytes < 1 || min(b.gigabytes, b.catchUp) < 0 || b.memoryMiB < 0 || b.beside < 0 {
+		return errors.New("-big-value-size must be positive, and -big, -catch-up, -memory and -beside must not be negative")
+	}
+	s := &bigStore{options: o, data: dataset{valueBytes: o.big.valueBytes}}
+	if s.dir, err = os.MkdirTemp("", "sett-bench"); err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(data) }() // an error can only leave files in the temporary directory
-	servers, urls, err := startServers(ctx, o.sett, data)
-	defer killAll(servers)
-	if err != nil {
+	defer func() { err = errors.Join(err, blackbox.CgroupOf(s.dir).Remove(), os.RemoveAll(s.dir)) }()
+	if o.big.memoryMiB > 0 {
+		if err := blackbox.CgroupOf(s.dir).Create(); err != nil {
+			return fmt.Errorf("make a control group: %w; run as root, or with -memory 0", err)
+		}
+	}
+	if s.node, err = s.startNode("node1", "--bootstrap-expect", "1"); err != nil {
 		return err
 	}
-	o.valueBytes, o.keys = bigValueBytes, 0
-	for _, gigabytes := range []int{1, o.big} {
-		more := lines{prefix: "bench/", first: o.keys, keys: gigabytes*1_000_000_000/bigValueBytes - o.keys, valueBytes: bigValueBytes}
-		took, err := bulk(ctx, urls[0], more)
+	defer s.node.kill()
+	if _, err := timeToReady(ctx, s.node.url, time.Now()); err != nil {
+		return err
+	}
+	type stage struct {
+		gigabytes float64
+		measure   func(context.Context, float64) error
+	}
+	stages := []stage{{o.big.gigabytes / 10, s.measureOperations}, {o.big.gigabytes, s.measureOperations}, {o.big.catchUp, s.measureCatchUp}}
+	stages = slices.DeleteFunc(stages, func(st stage) bool { return st.gigabytes == 0 })
+	slices.SortStableFunc(stages, func(a, b stage) int { return cmp.Compare(a.gigabytes, b.gigabytes) })
+	defer s.print()
+	for _, st := range stages {
+		if err := s.fill(ctx, st.gigabytes); err != nil {
+			return err
+		}
+		if err := st.measure(ctx, st.gigabytes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fill loads keys in ascending order until their values have the given size.
+func (s *bigStore) fill(ctx context.Context, gigabytes float64) error {
+	first := s.data.keys
+	if s.data.keys = max(1, int(gigabytes*1e9)/s.data.valueBytes); s.data.keys == first {
+		return nil
+	}
+	c, err := s.node.observe(func() (int, error) {
+		got, err := s.node.client.Load(ctx, s.data.lines(first))
+		return int(got.Applied), err
+	})
+	if err != nil {
+		return fmt.Errorf("load: %w", err)
+	}
+	s.loaded.add(c)
+	fmt.Printf("%g GB: %d more keys loaded in %v\n", gigabytes, c.count, c.took.Round(time.Second))
+	return nil
+}
+
+// measureOperations adds a row for each kind of operation.
+func (s *bigStore) measureOperations(ctx context.Context, gigabytes float64) error {
+	s.rows, s.loaded = append(s.rows, bigRow{0, "load, a key", gigabytes, s.loaded}), cost{}
+	for i, op := range []struct {
+		name string
+		run  func(context.Context) (count int, err error)
+	}{{"scan, a key", s.scan}, {"backup, a key", s.backup}, {"random get", s.readRandomly}, {"restart after kill -9", s.restart}} {
+		c, err := s.node.observe(func() (int, error) { return op.run(ctx) })
 		if err != nil {
-			return err
+			return fmt.Errorf("%s: %w", op.name, err)
 		}
-		o.keys += more.keys
-		fmt.Printf("\n%d GB, %d keys: the last %d loaded in %v, %.1f MB a second\n", gigabytes, o.keys, more.keys, took.Round(time.Second),
-			float64(more.keys)*bigValueBytes/1e6/took.Seconds())
-		if err := measureAtSize(ctx, o, urls, filepath.Join(data, strconv.Itoa(gigabytes)+".backup")); err != nil {
-			return err
-		}
+		s.rows = append(s.rows, bigRow{i + 1, op.name, gigabytes, c})
+		fmt.Printf("%g GB: %s: %d in %v\n", gigabytes, op.name, c.count, c.took.Round(time.Millisecond))
 	}
-	if err := streamAll(ctx, o, urls[:1]); err != nil {
-		return err
-	}
-	if err := restartAll(ctx, o, servers[:1], urls); err != nil {
-		return err
-	}
-	return replaceDisk(ctx, o, servers[2], urls[:2], filepath.Join(data, "node3"))
-}
-
-// measureAtSize measures what should take as long with much data as with little.
-func measureAtSize(ctx context.Context, o options, urls []string, backup string) error {
-	m := measurement{op: getLinearizable, urls: urls, clients: 16, options: o}
-	r := m.run(ctx)
-	fmt.Printf("random gets by %d clients: %.0f a second, p50 %v, p99 %v, %d errors\n", m.clients, r.perSecond(), r.quantile(0.5), r.quantile(0.99), r.errors)
-
-	before, err := snapshotTimes(ctx, urls)
-	if err != nil {
-		return err
-	}
-	m.op, m.options.duration = put, 45*time.Second
-	r = m.run(ctx)
-	after, err := snapshotTimes(ctx, urls)
-	if err != nil {
-		return err
-	}
-	fmt.Printf("puts by %d clients: %.0f a second, p50 %v, p99 %v, %d errors; meanwhile %.0f Raft snapshots took %.1f ms each\n", m.clients, r.perSecond(),
-		r.quantile(0.5), r.quantile(0.99), r.errors, after.count-before.count, 1000*(after.seconds-before.seconds)/(after.count-before.count))
-
-	var s diskStatus
-	if err := call(ctx, "GET", urls[0]+"/v1/status", nil, &s); err != nil {
-		return err
-	}
-	if _, err := bulk(ctx, urls[0], lines{prefix: "bench/", first: o.keys / 2, keys: bigChanged, valueBytes: bigValueBytes}); err != nil {
-		return err
-	}
-	began := time.Now()
-	save := exec.CommandContext(ctx, o.sett, "snapshot", "save", backup, "--since", strconv.FormatUint(s.Revision, 10), "--endpoints", urls[1])
-	if out, err := save.CombinedOutput(); err != nil {
-		return fmt.Errorf("snapshot save: %w: %s", err, out)
-	}
-	fmt.Printf("a backup of the %d keys that changed since revision %d took %v\n", bigChanged, s.Revision, time.Since(began).Round(time.Millisecond))
 	return nil
 }
 
-// phaseTimes are the number and the total duration of some work of all nodes.
-type phaseTimes struct{ count, seconds float64 }
-
-func snapshotTimes(ctx context.Context, urls []string) (t phaseTimes, err error) {
-	for _, url := range urls {
-		count, _, countErr := blackbox.Metric(ctx, url, `sett_phase_seconds_count{phase="snapshot"}`)
-		seconds, _, err := blackbox.Metric(ctx, url, `sett_phase_seconds_sum{phase="snapshot"}`)
-		if err := errors.Join(countErr, err); err != nil {
-			return t, err
-		}
-		t.count, t.seconds = t.count+count, t.seconds+seconds
+// readRandomly reads random keys, one after another, and compares their values.
+func (s *bigStore) readRandomly(ctx context.Context) (count int, err error) {
+	for end := time.Now().Add(s.duration); err == nil && time.Now().Before(end); count++ {
+		err = s.data.checkRandom(ctx, s.node.client)
 	}
-	return t, nil
+	return count, err
 }
 
-// replaceDisk empties the disk of s and waits, while clients write through the other nodes, until s has all data again
-// and votes.
-func replaceDisk(ctx context.Context, o options, s *server, others []string, dir string) error {
-	s.kill()
-	if err := os.RemoveAll(dir); err != nil {
-		return err
+func (s *bigStore) scan(ctx context.Context) (keys int, err error) {
+	var lines lineCounter
+	_, whole, err := s.download(ctx, "/v1/kv", &lines)
+	if !whole {
+		return int(lines), err
 	}
-	load, stop := context.WithCancel(ctx)
-	defer stop()
-	o.duration = time.Hour // until stop is called
-	written := make(chan result, 1)
-	go func() { written <- measurement{op: put, urls: others, clients: 4, options: o}.run(load) }()
-	began := time.Now()
-	if err := s.start(); err != nil {
-		return err
+	if int(lines) <= s.data.keys { // the last line has no key
+		return 0, fmt.Errorf("got %d lines for %d keys", lines, s.data.keys)
 	}
-	soon, cancel := context.WithTimeout(ctx, 30*time.Minute)
-	defer cancel()
-	if err := blackbox.AwaitReady(soon, s.url); err != nil {
-		return err
+	return s.data.keys, nil
+}
+
+func (s *bigStore) backup(ctx context.Context) (keys int, err error) {
+	size, whole, err := s.download(ctx, "/v1/snapshot", io.Discard)
+	if keys = int(size) / s.data.valueBytes; whole && keys < s.data.keys {
+		return 0, fmt.Errorf("got %d bytes for %d keys", size, s.data.keys)
 	}
-	if _, err := blackbox.AwaitVoters(soon, others, 3); err != nil {
-		return err
+	return min(keys, s.data.keys), err
+}
+
+// download copies a response to w. whole is false after an error, or if -sample has ended it.
+func (s *bigStore) download(ctx context.Context, path string, w io.Writer) (size int64, whole bool, err error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.node.url+path, http.NoBody)
+	if err != nil {
+		return 0, false, err
 	}
-	took := time.Since(began)
-	stop()
-	r := <-written
-	fmt.Printf("a node with an empty disk votes again after %v; meanwhile %.0f puts a second, p99 %v, %d errors\n", took.Round(time.Second), r.perSecond(), r.quantile(0.99), r.errors)
-	return nil
+	resp, err := blackbox.Do(req)
+	if err != nil {
+		return 0, false, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return 0, false, fmt.Errorf("GET %s: %s", path, resp.Status)
+	}
+	for began := time.Now(); err == nil && (s.big.sample == 0 || time.Since(began) < s.big.sample); {
+		var n int64
+		n, err = io.CopyN(w, resp.Body, 16<<20)
+		size += n
+	}
+	if errors.Is(err, io.EOF) {
+		return size, true, nil
+	}
+	return size, false, err
+}
+
+func (s *bigStore) restart(ctx context.Context) (int, error) {
+	s.node.kill()
+	if err := s.node.start(); err != nil {
+		return 0, err
+	}
+	if _, err := timeToReady(ctx, s.node.url, time.Now()); err != nil {
+		return 0, err
+	}
+	return 1, s.data.checkRandom(ctx, s.node.client)
+}
+
+func (s *bigStore) print() {
+	if len(s.rows) == 0 {
+		return
+	}
+	slices.SortStableFunc(s.rows, func(a, b bigRow) int { return a.kind - b.kind })
+	fmt.Printf("\nOne node, random values of %d bytes. Memory is the node's, without the file cache.\n\n", s.data.valueBytes)
+	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "operation\tdata\tcount\ttime of each\tnode's CPU for each\tmedian memory\tpeak memory")
+	for _, r := range s.rows {
+		each := func(total time.Duration) time.Duration {
+			if r.count == 1 {
+				return total.Round(time.Millisecond)
+			}
+			return (total / time.Duration(max(1, r.count))).Round(100 * time.Nanosecond)
+		}
+		fmt.Fprintf(w, "%s\t%g GB\t%d\t%v\t%v\t%d MiB\t%d MiB\n", r.name, r.gigabytes, r.count, each(r.took), each(r.cpu), r.memoryMiB(0.5), r.memoryMiB(1))
+	}
+	_ = w.Flush() // there is no other place to report it
 }

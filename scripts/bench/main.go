@@ -38,7 +38,7 @@ type options struct {
 	dataKeys    int
 	steps       string
 	flat        int
-	big         int
+	big         bigOptions
 	secure      bool
 	idle        int
 	disk        int
@@ -68,7 +68,7 @@ func main() {
 	flag.StringVar(&o.steps, "steps", "load,stream,pages,watched,expiry", "with -data: the operations to measure")
 	flag.IntVar(&o.flat, "flat", 0, "measure only memory while this many gigabytes are streamed in and out")
 	flag.BoolVar(&o.secure, "secure", false, "compare a cluster with secret, TLS and tokens with one without, in alternate rounds")
-	flag.IntVar(&o.big, "big", 0, "measure only three nodes with a gigabyte and with this many")
+	o.big.declare()
 	flag.IntVar(&o.disk, "disk", 0, "measure only disk use while this many megabytes are put, overwritten and deleted")
 	flag.IntVar(&o.overwrites, "overwrites", 0, "with -disk: only overwrite the data this many times, with a retention of 10 s")
 	flag.IntVar(&o.idle, "idle", 0, "measure only the cost of this many idle watchers")
@@ -102,7 +102,7 @@ func run(ctx context.Context, o options) (err error) {
 	if o.secure {
 		return measureSecure(ctx, o)
 	}
-	if o.big > 0 {
+	if o.big.chosen() {
 		return measureBig(ctx, o)
 	}
 	if o.tuning != "" {

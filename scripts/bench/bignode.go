@@ -1,0 +1,116 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	sett "github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/testing/blackbox"
+)
+
+// bigNode is a server whose CPU time and memory are observed.
+type bigNode struct {
+	server
+	dir, gossip string
+	client      *sett.Client
+	pid         atomic.Int64
+}
+
+// startNode starts a new node, in a control group of its own unless -memory is 0. The caller must kill it.
+func (s *bigStore) startNode(name string, flags ...string) (*bigNode, error) {
+	ports, err := blackbox.FreePorts(4)
+	if err != nil {
+		return nil, err
+	}
+	address := func(i int) string { return "127.0.0.1:" + strconv.Itoa(ports[i]) }
+	n := &bigNode{dir: filepath.Join(s.dir, name), gossip: address(2)}
+	n.server = server{path: s.sett, url: "http://" + address(0), log: n.dir + ".log", args: append([]string{
+		"serve", "--id", name, "--data-dir", n.dir, "--http-addr", address(0), "--raft-addr", address(1), "--gossip-addr", n.gossip, "--debug-addr", address(3),
+	}, flags...)}
+	if s.big.memoryMiB > 0 {
+		group := filepath.Join(string(blackbox.CgroupOf(s.dir)), name)
+		if err := os.Mkdir(group, 0o755); err != nil {
+			return nil, err
+		}
+		if err := blackbox.Cgroup(group).Limit(s.big.memoryMiB << 20); err != nil {
+			return nil, err
+		}
+		// The node reads its limit at its start, so it must begin in the group.
+		n.path, n.args = "sh", append([]string{"-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, group, n.path}, n.args...)
+	}
+	if n.client, err = sett.New(sett.Config{Endpoints: []string{n.url}, Timeout: time.Minute}); err != nil {
+		return nil, err
+	}
+	fmt.Printf("%s serves profiles at http://%s/debug/pprof/\n", name, address(3))
+	return n, n.start()
+}
+
+func (n *bigNode) start() error {
+	err := n.server.start()
+	if err == nil {
+		n.pid.Store(int64(n.cmd.Process.Pid))
+	}
+	return err
+}
+
+// cost is what a number of operations have cost a node.
+type cost struct {
+	count     int
+	took, cpu time.Duration
+	memoryKiB []int // samples, without the file cache
+}
+
+func (c *cost) add(more cost) {
+	*c = cost{c.count + more.count, c.took + more.took, c.cpu + more.cpu, append(c.memoryKiB, more.memoryKiB...)}
+}
+
+// memoryMiB returns a quantile of the samples.
+func (c *cost) memoryMiB(quantile float64) int {
+	if len(c.memoryKiB) == 0 {
+		return 0
+	}
+	return slices.Sorted(slices.Values(c.memoryKiB))[int(quantile*float64(len(c.memoryKiB)-1))] >> 10
+}
+
+// observe returns the cost of run, which returns the number of its operations. If run restarts the node, only the new process counts.
+func (n *bigNode) observe(run func() (int, error)) (c cost, err error) {
+	ctx, stop := context.WithCancel(context.Background())
+	var sampler sync.WaitGroup
+	sampler.Go(func() {
+		for sleep.For(ctx, 50*time.Millisecond) {
+			if kb := memoryOf(int(n.pid.Load()), "RssAnon:"); kb > 0 {
+				c.memoryKiB = append(c.memoryKiB, kb)
+			}
+		}
+	})
+	pid, before, began := n.pid.Load(), n.cpuTime(), time.Now()
+	c.count, err = run()
+	if c.took, c.cpu = time.Since(began), n.cpuTime(); n.pid.Load() == pid {
+		c.cpu -= before
+	}
+	stop()
+	sampler.Wait()
+	return c, err
+}
+
+// cpuTime returns the CPU time of the node's process, or 0 without /proc.
+func (n *bigNode) cpuTime() (sum time.Duration) {
+	const userField, tick = 11, 10 * time.Millisecond // the field is counted from the end of the process's name
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.pid.Load()))
+	if fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:]); len(fields) > userField+1 {
+		for _, f := range fields[userField : userField+2] {
+			ticks, _ := strconv.Atoi(string(f)) // the kernel writes numbers there
+			sum += time.Duration(ticks) * tick
+		}
+	}
+	return sum
+}

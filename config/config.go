@@ -74,7 +74,7 @@ type Config struct {
 	SnapshotThresholdBytes uint64
 	TrailingLogs           uint64
 	TrailingLogsBytes      uint64 // the most that TrailingLogs entries may have
-	InstallRate            uint64 // bytes a second of a snapshot that is sent to another node
+	InstallRate            uint64 // bytes a second of a snapshot that is sent to another node; 0 is auto
 
 	// These are the initial values of the replicated cluster settings. They count only when the
 	// cluster is formed. HistoryRetentionBytes 0 means no bound.

@@ -31,7 +31,7 @@ func TestTypedValuesMeanThePlainOnes(t *testing.T) {
 		{"trusted-proxies", "10.1.2.3/8, ::ffff:1.2.3.4", "10.0.0.0/8,1.2.3.4/32"}, {"cluster-secret", " " + key(1, 32) + " ", key(1, 32)},
 		{"data-dir", "~/d", "/home/ann/d"}, {"data-dir", "$STATE/d", "/srv/d"}, {"data-dir", "${STATE}d", "/srvd"}, {"data-dir", `"/a b"`, "/a b"},
 		{"badger.mem_table_size", "16 mib", "16777216"}, {"allowed-hosts", "[::1]", "::1"},
-		{"install-rate", "8MiB/s", "8MiB"}, {"limit-bytes", "1 MB/s", "1M"}, {"limit-requests", "100/s", "100"},
+		{"install-rate", "8MiB/s", "8MiB"}, {"install-rate", "Auto", "auto"}, {"limit-bytes", "1 MB/s", "1M"}, {"limit-requests", "100/s", "100"},
 		{"data-dir", "${STATE:-/x}/d", "/srv/d"}, {"data-dir", "${UNSET:-/x}/d", "/x/d"}, {"data-dir", "/d${UNSET:-}", "/d"},
 	} {
 		want := mustLoad(t, everySource(c[0], c[2])[0]).Config

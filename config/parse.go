@@ -187,6 +187,25 @@ func orOff[T int | time.Duration](t valueType[T]) valueType[T] {
 	return t
 }
 
+// orAuto returns t with the further value auto, which is 0.
+func orAuto(t valueType[uint64]) valueType[uint64] {
+	return valueType[uint64]{t.kind, func(s string) (uint64, error) {
+		if input.Word(s) == "auto" {
+			return 0, nil
+		}
+		n, err := t.parse(s)
+		if err != nil {
+			err = fmt.Errorf("%w; or auto", err)
+		}
+		return n, err
+	}, func(n uint64) string {
+		if n == 0 {
+			return "auto"
+		}
+		return t.format(n)
+	}}
+}
+
 // nameBytes is the greatest length of a node's or a cluster's name. It is short, because gossip
 // sends both names often.
 const nameBytes = 128

@@ -14,8 +14,9 @@ const (
 	// with the size (eleven hours for 1 GiB), and the receiver, whose main loop waits for the bytes, has none.
 	snapshotStall = 30 * time.Second
 	// installTimeout bounds the time in which the receiver verifies and installs the snapshot after its last
-	// byte.
+	// byte. It gets more time for a big snapshot, which it must verify at minVerifyRate bytes a second.
 	installTimeout = 10 * time.Minute
+	minVerifyRate  = 16 << 20
 	// maxMessageBytes bounds a received message that is not a snapshot. A message holds up to maxBodyBytes of
 	// entries, or one larger entry, and some overhead.
 	maxMessageBytes = 8 << 20
@@ -89,7 +90,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		if c.inMessage {
 			c.inMessage = false
 			if c.snapshot {
-				_ = c.Conn.SetReadDeadline(time.Now().Add(installTimeout))
+				_ = c.Conn.SetReadDeadline(time.Now().Add(installTimeout + time.Duration(c.seen/minVerifyRate)*time.Second))
 			}
 		}
 		return c.Conn.Read(b)

@@ -66,8 +66,8 @@ type Config struct {
 	SnapshotThresholdBytes uint64
 	TrailingLogs           uint64
 	TrailingLogsBytes      uint64
-	// InstallRate is how many bytes a second of a snapshot are sent to a follower (default 32 MiB). If the log grows
-	// by more than half of that, the snapshot is sent twice as fast as the log grows.
+	// InstallRate is how many bytes a second of a snapshot are sent to a follower. With 0 the rate follows the latency
+	// of requests, from 32 MiB up. If the log grows by more than half of the rate, the snapshot is sent twice as fast as the log grows.
 	InstallRate uint64
 	// DiskFull reports whether the disk is nearly full. Log that is kept for a follower with a snapshot is then
 	// deleted. If it is nil, the disk is never full.
@@ -101,7 +101,6 @@ const (
 	defaultSnapshotThresholdBytes = 256 << 20
 	defaultTrailingLogs           = 65536
 	defaultTrailingLogsBytes      = 64 << 20
-	defaultInstallRate            = 32 << 20
 	defaultMaxInflightBytes       = 64 << 20
 
 	// maxAppendEntries bounds the number of entries in one write to the log, in one AppendEntries message and
@@ -122,7 +121,6 @@ func (c *Config) setDefaults() {
 	c.SnapshotThresholdBytes = cmp.Or(c.SnapshotThresholdBytes, defaultSnapshotThresholdBytes)
 	c.TrailingLogs = cmp.Or(c.TrailingLogs, defaultTrailingLogs)
 	c.TrailingLogsBytes = cmp.Or(c.TrailingLogsBytes, defaultTrailingLogsBytes)
-	c.InstallRate = cmp.Or(c.InstallRate, defaultInstallRate)
 	if c.DiskFull == nil {
 		c.DiskFull = func() bool { return false }
 	}

@@ -15,6 +15,9 @@ import (
 type Report struct {
 	Status kv.Status  `json:"status"`
 	Checks []kv.Check `json:"checks"`
+	// Activity and Backups are optional, and older versions ignore them.
+	Activity *kv.Activity     `json:"activity,omitempty"`
+	Backups  *kv.BackupStatus `json:"backups,omitempty"`
 }
 
 // ReportWith sets the function that returns this node's report. Until then the node reports only its Status.
@@ -58,7 +61,7 @@ func (c *Cluster) askReport(ctx context.Context, s kv.Server) kv.NodeReport {
 		err = c.call(ctx, c.Target(s.ID), get(pathReport), &r)
 	}
 	if err == nil {
-		n.Status, n.Checks = &r.Status, r.Checks
+		n.Status, n.Checks, n.Activity, n.Backups = &r.Status, r.Checks, r.Activity, r.Backups
 		return n
 	}
 	if errors.Is(err, kv.ErrNotFound) { // an older version

@@ -33,6 +33,18 @@ func (n *Node) scheduleBackups(t target.Target, reg *prometheus.Registry) {
 	registerBackups(reg, n.backups, n.cfg.BackupInterval)
 }
 
+// backupStatus describes the scheduled backups. It returns nil if there are none.
+func (n *Node) backupStatus() *kv.BackupStatus {
+	if n.backups == nil {
+		return nil
+	}
+	s := &kv.BackupStatus{IntervalS: int64(n.cfg.BackupInterval / time.Second), Failures: n.backups.Failures()}
+	if at := n.backups.LastVerified(); at != 0 {
+		s.VerifiedAt = time.Unix(at, 0).UTC().Format(time.RFC3339)
+	}
+	return s
+}
+
 // closeBackups ends the scheduled backups. It does not wait for long, because a target such as a network directory can hang.
 func (n *Node) closeBackups() {
 	if n.backups == nil {

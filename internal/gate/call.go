@@ -79,6 +79,7 @@ type Call struct {
 	in, out flow
 	record  record
 	span    Span // nil unless the call is traced
+	carries bool // see Carry
 }
 
 // Begin begins a call. ctx ends when the client is gone; it has no timeout. The caller must call End.
@@ -246,6 +247,7 @@ func (c *Call) End() {
 		c.span.End(c.record.status, c.record.failure)
 	}
 	took, limit := time.Since(c.Start), c.g.cfg.SlowRequest
+	c.g.activity.count(c, took)
 	if limit <= 0 || took <= limit || c.in.paced || c.out.paced { // streams take as long as their clients want
 		return
 	}

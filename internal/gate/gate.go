@@ -69,6 +69,8 @@ type Gate struct {
 	slow    seldom.Limiter // an overloaded node has thousands of slow calls a second
 	ration  bucket         // of audit records that no other limit bounds
 	omitted atomic.Int64   // records beyond the ration since the last one within it
+
+	activity activity
 }
 
 // New returns a gate. It starts no goroutine.
@@ -80,6 +82,7 @@ func New(cfg Config) *Gate {
 		Calls: budget.NewAccount(max(1, inflight/waitingBytes)), Watches: budget.NewAccount(int64(cmp.Or(cfg.MaxWatches, 16384))),
 		clients: clients{limits: cfg.Limits, all: map[string]*client{}}, slow: seldom.Limiter{Every: time.Second}, ration: newBucket(rationedRecords),
 	}
+	g.activity.since = time.Now()
 	cfg.Conns.Connect, cfg.Conns.Logger = g.connect, cfg.Logger
 	g.Conns = listener.NewPool(cfg.Conns)
 	g.logins = make(chan struct{}, max(1, g.Calls.Capacity()/4))

@@ -12,7 +12,7 @@ type collector interface {
 }
 
 // Health collects the status of all members. It returns nil if the Store can't do that. As in Status, only callers with the
-// permission debug see the hashes of the digests.
+// permission debug see the hashes of the digests, and the activity.
 func (s Session) Health(ctx context.Context) *kv.ClusterHealth {
 	store, ok := s.c.g.cfg.Store.(collector)
 	if !ok {
@@ -20,7 +20,8 @@ func (s Session) Health(ctx context.Context) *kv.ClusterHealth {
 	}
 	h := store.Health(ctx)
 	if s.c.backend.May(expired, kv.PermissionDebug) != nil {
-		for _, n := range h.Nodes {
+		for i, n := range h.Nodes {
+			h.Nodes[i].Activity = nil
 			if n.Status != nil {
 				n.Status.Digest.Hash, n.Status.Digest.ContentHash = "", ""
 			}

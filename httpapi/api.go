@@ -66,6 +66,8 @@ type Config struct {
 	AllowedHosts []string
 	// CORSOrigins are the origins, such as https://app.example, whose pages may use the API from a browser.
 	CORSOrigins []string
+	// Console makes the server serve the web console at /console/, and lead browsers there from /.
+	Console bool
 	// Audit, if not nil, gets a record of each write, each rejection and each change of the cluster.
 	Audit *slog.Logger
 	// HashAuditKeys makes the records of Audit have the SHA-256 of keys, prefixes and cursors instead of themselves.

@@ -20,6 +20,8 @@ const (
 	electionPrefix = "/v1/elections/"
 	observeSuffix  = "/observe"
 	resignSuffix   = "/resign"
+	// These bound the leases that one request for the list of locks searches.
+	defaultListedLeases, maxListedLeases = 100, 1000
 )
 
 // lockPaths has, for each route of locks and elections, the parts of the path before and after the name.
@@ -105,6 +107,21 @@ func (s *Server) getLock(ctx context.Context, x *exchange) error {
 	}
 	q, err := locks.Read(ctx, x.session, name)
 	return x.writeResult(wire.NewLock(q.Holders, q.Waiters), err)
+}
+
+// getLocks serves GET /v1/locks.
+func (s *Server) getLocks(ctx context.Context, x *exchange) error {
+	after, badAfter := x.params.lease("after")
+	limit, err := x.params.number("limit", 1, maxListedLeases, defaultListedLeases)
+	if err := cmp.Or(badAfter, err); err != nil {
+		return err
+	}
+	list, next, err := locks.List(ctx, x.session, after, limit)
+	page := wire.Locks{Locks: make([]wire.NamedLock, len(list)), More: next != 0, Next: wire.LeaseID(next)}
+	for i, l := range list {
+		page.Locks[i] = wire.NewNamedLock(l.Name, l.Holders, l.Waiters)
+	}
+	return x.writeResult(page, err)
 }
 
 // getLeader serves GET /v1/elections/{name}.

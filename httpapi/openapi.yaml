@@ -758,6 +758,29 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/Timeout"}
 
+  /v1/locks:
+    parameters: *common
+    get:
+      tags: [coordination]
+      operationId: getLocks
+      summary: The locks and elections that the caller's leases hold or wait for
+      description: A page searches some leases, so it can be empty although more follow, and a lock can be on several pages. Leases with more than 1000 keys are not searched.
+      parameters:
+        - {name: limit, in: query, description: the number of leases to search, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
+        - {name: after, in: query, description: the previous page's next, schema: {type: string}}
+      responses:
+        "200":
+          description: A page of locks, ordered by name
+          content: {application/json: {schema: {$ref: "#/components/schemas/Locks"}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+
   /v1/locks/{name}:
     parameters: &queue
       - {name: name, in: path, required: true, description: it may contain slashes, schema: {type: string, minLength: 1}}
@@ -1830,6 +1853,25 @@ components:
         holder: {description: the first of holders, oneOf: [{$ref: "#/components/schemas/Claim"}, {type: "null"}]}
         holders: {type: array, items: {$ref: "#/components/schemas/Claim"}}
         waiters: {type: array, items: {$ref: "#/components/schemas/Claim"}}
+    Locks:
+      type: object
+      required: [locks, more]
+      additionalProperties: false
+      properties:
+        locks:
+          type: array
+          items:
+            type: object
+            required: [holder, holders, waiters]
+            additionalProperties: false
+            properties:
+              name: {type: string}
+              name_base64: {type: string, contentEncoding: base64, description: instead of a name that is not UTF-8}
+              holder: {$ref: "#/components/schemas/Claim"}
+              holders: {type: array, items: {$ref: "#/components/schemas/Claim"}}
+              waiters: {type: array, items: {$ref: "#/components/schemas/Claim"}}
+        more: {type: boolean}
+        next: {type: string, description: "the parameter after of the next page, if there are more leases"}
     ElectionLine:
       oneOf:
         - allOf: [{$ref: "#/components/schemas/Claim"}, {type: object, required: [type, revision], properties: {type: {const: leader}, revision: {$ref: "#/components/schemas/Revision"}}}]
@@ -2241,6 +2283,26 @@ components:
                 type: array
                 description: its readiness checks; a member with an older version reports only that of its disk, and no status
                 items: {type: object, required: [name, ok], additionalProperties: false, properties: {name: {type: string}, ok: {type: boolean}, detail: {type: string}}}
+              activity:
+                type: object
+                description: counts of the requests of its clients, in both APIs, without streams and requests about the cluster; needs the permission debug
+                required: [elapsed_ms, bounds_us, reads, writes, failed]
+                additionalProperties: false
+                properties:
+                  elapsed_ms: {type: integer, format: int64, description: the time since the counts began}
+                  bounds_us: {type: array, items: {type: integer, format: int64}, description: the upper bounds of the durations in microseconds}
+                  reads: {type: array, items: {type: integer, format: int64}, description: "a count for each bound, and one for slower requests"}
+                  writes: {type: array, items: {type: integer, format: int64}, description: as reads}
+                  failed: {type: integer, format: int64, description: the requests among them that the cluster could not serve}
+              backups:
+                type: object
+                description: its scheduled backups since its start, if it has a backup-target
+                required: [interval_s, failures]
+                additionalProperties: false
+                properties:
+                  interval_s: {type: integer, format: int64}
+                  verified_at: {type: string, format: date-time, description: when it last read a backup back and verified it}
+                  failures: {type: integer, format: int64}
     Settings:
       type: object
       required: [history_retention, history_retention_bytes, max_key_bytes, max_value_bytes, max_request_bytes]

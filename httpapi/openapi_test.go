@@ -329,6 +329,7 @@ func coordinationSteps() []step {
 		{req: "POST /v1/txn", headers: js, status: 200, body: `{"if":[{"prefix":"zz","lease":{"eq":"none"}},{"key":"zz","exists":false}],"then":[{"put":{"key":"z","value":"v","lease":"a"}},
 			{"txn":{"if":[{"key":"z","fence":3}],"else":[{"put":{"key":"z","keep_value":true,"keep_lease":true}}]}},{"range":{"sort":"value","min_mod_revision":2,"count":true}}]}`},
 		{req: "POST /v1/leases/a/renew", status: 200}, {req: "GET /v1/leases/a", status: 200}, {req: "GET /v1/leases?limit=1", status: 200},
+		{req: "PUT /v1/kv/%fe%2Fb?lease=b", status: 201}, {req: "GET /v1/locks", status: 200}, {req: "GET /v1/locks?limit=1", status: 200},
 		{req: "GET /v1/locks/l", status: 200}, {req: "GET /v1/elections/l", status: 404}, {req: "GET /v1/elections/l/observe", status: 200},
 	}
 	for _, at := range []string{"/v1/locks/", "/v1/elections/"} {
@@ -390,7 +391,7 @@ func theRequests(backupFile string) []step {
 		{req: "PUT /v1/snapshot?", body: backupFile, headers: []string{"Content-Type: application/octet-stream"}},
 		{req: "GET /v1/history?key=k&"}, {req: "GET /v1/auth/whoami?"},
 		{req: "GET /v1/leases?"}, {req: "POST /v1/leases?", body: `{"ttl":"1h"}`, headers: js}, {req: "GET /v1/leases/a?"}, {req: "DELETE /v1/leases/a?"}, {req: "POST /v1/leases/a/renew?"},
-		{req: "GET /v1/locks/l?"}, {req: "POST /v1/locks/l?lease=a&"}, {req: "DELETE /v1/locks/l?lease=a&"}, {req: "GET /v1/elections/l?"}, {req: "POST /v1/elections/l?lease=a&"},
+		{req: "GET /v1/locks?"}, {req: "GET /v1/locks/l?"}, {req: "POST /v1/locks/l?lease=a&"}, {req: "DELETE /v1/locks/l?lease=a&"}, {req: "GET /v1/elections/l?"}, {req: "POST /v1/elections/l?lease=a&"},
 		{req: "PUT /v1/elections/l?lease=a&"}, {req: "DELETE /v1/elections/l?lease=a&"}, {req: "POST /v1/elections/l/resign?lease=a&"}, {req: "GET /v1/elections/l/observe?"},
 		{req: "GET /v1/usage?"}, {req: "GET /v1/quotas?"}, {req: "PUT /v1/quotas?", body: `{"prefix":"a/","keys":5}`, headers: js},
 		{req: "GET /v1/auth/policies?"}, {req: "GET /v1/auth/policies/p?"}, {req: "GET /v1/auth/tokens/t?"}, {req: "PUT /v1/auth/policies/p?", body: `{}`, headers: js}, {req: "DELETE /v1/auth/policies/p?"},
@@ -545,6 +546,8 @@ func (d *description) seeFailures(t *testing.T) {
 			return all + "overloaded disk-full quota-exceeded"
 		case s.req == "POST /v1/leases?", strings.HasSuffix(s.req, "/l?lease=a&") && !strings.HasPrefix(s.req, "DELETE "):
 			return all + "disk-full"
+		case s.req == "GET /v1/locks?":
+			return all + "too-large"
 		case strings.HasPrefix(s.req, "PUT /v1/snapshot"):
 			return all + "conflict too-large overloaded disk-full"
 		case strings.HasPrefix(s.req, "POST /v1/cluster/members?"), strings.HasPrefix(s.req, "PUT /v1/quotas"), strings.Contains(s.req, "/v1/auth/") && !strings.HasPrefix(s.req, "GET "):

@@ -93,6 +93,7 @@ func (s *Server) routeTable() []route {
 			http.MethodGet: {handle: s.getLease, params: []string{"keys"}}, http.MethodDelete: {handle: s.deleteLease, leader: true},
 		}},
 		{name: "lease_renew", path: lease + "/renew", methods: onLeader(http.MethodPost, s.renewLease)},
+		{name: "locks", path: "/v1/locks", methods: only(http.MethodGet, s.getLocks, "limit", "after")},
 		{name: "lock", path: lockPrefix + "{name:.+}", methods: map[string]endpoint{
 			http.MethodGet: {handle: s.getLock}, http.MethodDelete: release,
 			http.MethodPost: {handle: s.acquire, params: []string{"lease", "limit"}, leader: true, waits: true},
@@ -159,6 +160,9 @@ func (s *Server) routes() http.Handler {
 		} else {
 			r.Path(rt.path).Handler(h)
 		}
+	}
+	if s.cfg.Console {
+		s.routeConsole(r)
 	}
 	r.NotFoundHandler = s.serveRoute(route{name: gate.NoRoute, reserved: true})
 	return r

@@ -19,7 +19,26 @@ type (
 		Holders []Claim `json:"holders"`
 		Waiters []Claim `json:"waiters"`
 	}
+	// NamedLock is a Lock in a list. A name that is not valid UTF-8 is in NameBase64.
+	NamedLock struct {
+		Name       text `json:"name,omitzero"`
+		NameBase64 blob `json:"name_base64,omitzero"`
+		Lock
+	}
+	// Locks is a page of locks. If More is set, Next is the parameter "after" of the following page.
+	Locks struct {
+		Locks []NamedLock `json:"locks"`
+		More  bool        `json:"more"`
+		Next  LeaseID     `json:"next,omitzero"`
+	}
 )
+
+// NewNamedLock returns the JSON form of a queue with its name.
+func NewNamedLock(name string, holders, waiters []kv.Claim) NamedLock {
+	l := NamedLock{Lock: NewLock(holders, waiters)}
+	l.Name, l.NameBase64 = split(name)
+	return l
+}
 
 // NewFence returns the response to a granted claim. It is also the condition that the claim is still held.
 func NewFence(c kv.Claim) Claim {

@@ -252,6 +252,8 @@ func (c *cluster) welcome() {
 		fmt.Fprintf(c.out, "\nThe port for etcd's API of %s is in use: choose other ports with --etcd-base\n", countNodes(missing))
 	}
 	fmt.Fprintf(c.out, `
+The web console is at %s/console/
+
 Try it:
 
   curl -X PUT --data-binary 'hello' %s/v1/kv/greeting
@@ -259,7 +261,7 @@ Try it:
   sett status --endpoints %s
 
 Ctrl-C stops all of it.
-`, urls[0], urls[len(urls)-1], strings.Join(urls, ","))
+`, urls[0], urls[0], urls[len(urls)-1], strings.Join(urls, ","))
 }
 
 // watch prints changes of the leader and nodes that stop. It returns at a signal, or with an

@@ -55,6 +55,7 @@ func routeCases(backup string) map[string]routeCase {
 		"GET /v1/leases/{id}":                   {},
 		"DELETE /v1/leases/{id}":                {},
 		"POST /v1/leases/{id}/renew":            {},
+		"GET /v1/locks":                         {},
 		"GET /v1/locks/{name}":                  {need: need(kv.PermissionRead)},
 		"POST /v1/locks/{name}":                 {need: keyPermissions[:2], query: "lease=1"},
 		"DELETE /v1/locks/{name}":               {need: need(kv.PermissionDelete), query: "lease=1"},

@@ -1,0 +1,129 @@
+// The view of the nodes, and the cluster's health above all other views.
+
+import {attempt, call, connection, now} from "./api.js";
+import {chart} from "./chart.js";
+import {dialog} from "./dialog.js";
+import {h, redraw} from "./dom.js";
+import {count, date, latency, number, sentence, short, size, span} from "./format.js";
+import {has} from "./permissions.js";
+import {loaded} from "./problem.js";
+import {badge, button, card, code, heading, meter, muted, needs, notice, state, status, table, toast} from "./ui.js";
+
+const reportOf = (cluster, member) => cluster.health.nodes.find(node => node.server_id === member.server_id);
+
+// healthOf returns a word, a tone and perhaps an explanation.
+function healthOf(cluster, member) {
+  const report = reportOf(cluster, member), failed = report?.checks?.find(check => !check.ok);
+  if (!report?.responded) return ["Down", "bad", report?.problem];
+  if (member.install) return ["Catching up", "warn", `it has received ${size(member.install.received_bytes)} of ${size(member.install.total_bytes)}`];
+  return failed ? ["Not ready", "warn", failed.name === "leader" ? "it knows no leader" : failed.detail] : ["Healthy", "good"];
+}
+
+function summary({data, error}) {
+  if (error) return [error.code === "unreachable" ? "Disconnected" : "Unknown", "bad"];
+  if (!data.health.quorum) return ["No quorum", "bad"];
+  return data.members.every(member => healthOf(data, member)[1] === "good") ? ["Healthy", "good"] : ["Degraded", "warn"];
+}
+
+export const clusterStatus = feed => feed.data && status(...summary(feed));
+
+function otherConsoles(cluster) {
+  return cluster.members.flatMap(member => {
+    const url = attempt(() => new URL(`${location.protocol}//${member.http_addr}/console/${location.hash}`));
+    return url && url.host !== location.host ? [" ", h("a", {href: url.href}, member.id)] : [];
+  });
+}
+
+/** Returns the warning that every view shows while the node or the quorum is lost. */
+export function banner(session) {
+  const {data, error} = session.cluster;
+  if (error?.code === "unreachable") {
+    const others = data ? otherConsoles(data) : [];
+    return notice("bad", h("strong", "This node does not respond. "), "The console keeps trying.", others.length > 0 && [" You can open it on another node:", others]);
+  }
+  if (error || !data || data.health.quorum) return null;
+  const readCopy = () => {
+    connection.stale = true;
+    session.refresh();
+    redraw();
+  };
+  return notice("bad", h("strong", "The cluster has no quorum, so it takes no writes. "), data.health.reason && sentence(data.health.reason), " ",
+    connection.stale ? h("strong", "You see this node's copy of the keys, which may be old.") : button("Read this node's copy", readCopy));
+}
+
+const tile = (label, value, detail) => h("div.card.tile", h("dt", label), h("dd.value", value), h("dd", detail));
+
+function backup(nodes) {
+  const all = nodes.flatMap(node => node.backups ?? []);
+  if (all.length === 0) return ["Not scheduled", ["Set ", code("backup-target"), " on the nodes"]];
+  const interval = Math.min(...all.map(b => b.interval_s)), failures = all.reduce((n, b) => n + b.failures, 0);
+  const last = Math.max(...all.map(b => Date.parse(b.verified_at) || 0)), age = (now() - last) / 1000;
+  const failed = failures > 0 && `${count(failures, "failed attempt")}; see the logs`;
+  if (!last) return [status("None yet", failed ? "bad" : "warn"), failed || "None since the nodes started"];
+  const overdue = age > 2 * interval + 60;
+  return [h("span", {title: date(last)}, overdue ? status(`${span(age)} ago`, "bad") : `${span(age)} ago`), failed || (overdue ? "Overdue; see the logs" : `One every ${span(interval)}`)];
+}
+
+function tiles(feed) {
+  const {members, health, leader, term} = feed.data;
+  const newest = health.nodes.flatMap(node => node.status ?? []).reduce((a, b) => b.revision > a.revision ? b : a, {revision: 0});
+  return h("dl.tiles",
+    tile("Health", status(...summary(feed)), `${members.filter(m => healthOf(feed.data, m)[1] === "good").length} of ${count(members.length, "node")} ready`),
+    tile("Leader", leader || "None", `Term ${number(term)}`),
+    newest.disk && tile("Keys", number(newest.keys), `${size(newest.disk.live_bytes)} at revision ${newest.revision}`),
+    tile("Last verified backup", ...backup(health.nodes)));
+}
+
+function transfer(feed, member) {
+  dialog({
+    title: "Transfer leadership?", submit: "Transfer",
+    body: () => h("p", h("strong", member.id), " becomes the leader. Writes wait for a moment meanwhile."),
+    async run() {
+      const {leader} = await call("POST", "cluster/transfer", {json: {to: member.id}});
+      toast(`${leader} is the leader`);
+      feed.reload();
+    },
+  });
+}
+
+function disk({data_bytes, log_bytes, other_bytes, free_bytes, full}) {
+  const used = Number(data_bytes) + Number(log_bytes) + Number(other_bytes), share = used / (used + Number(free_bytes));
+  return [size(used), muted(` · ${size(free_bytes)} free`), meter(share, full ? "bad" : share > 0.8 && "warn")];
+}
+
+function nodeRow(feed, member) {
+  const own = reportOf(feed.data, member)?.status, [health, tone, why] = healthOf(feed.data, member), leads = member.id === feed.data.leader;
+  const role = leads ? "Leader" : !member.voter ? "Read replica" : member.role === "candidate" ? "Candidate" : "Follower";
+  return [member.server_id,
+    [h("strong", member.id), h("small", member.http_addr)],
+    badge(role, leads && "accent"),
+    [status(health, tone), why && h("small.why", sentence(why))],
+    tone === "bad" ? "–" : h("span", {title: "Committed log entries that the node does not have yet"}, number(member.lag)),
+    own ? disk(own.disk) : "–",
+    [member.version || "–", own && h("small", `up ${span(own.uptime_s)}`)],
+    !leads && member.voter && tone === "good" &&
+      button("Make leader", () => transfer(feed, member), {label: `Make ${member.id} the leader`, denied: needs(has("members"), "members")})];
+}
+
+export function clusterView({session: {cluster, activity}}) {
+  const requests = chart([
+    {name: "reads", label: "Reads", style: "first filled"}, {name: "writes", label: "Writes", style: "second filled"}, {name: "failed", label: "Failed", style: "failed"},
+  ], short);
+  const latencies = chart([
+    {name: "reads50", label: "Read p50", style: "first"}, {name: "reads99", label: "Read p99", style: "first dashed"},
+    {name: "writes50", label: "Write p50", style: "second"}, {name: "writes99", label: "Write p99", style: "second dashed"},
+  ], latency);
+  const plot = draw => {
+    if (!has("debug")) return state("lock", "Your token may not see this", "Ask an administrator for the permission “debug”.");
+    return activity.samples.length ? draw(activity.samples) : state("spinner", "Measuring", "The first values come in a few seconds.");
+  };
+  const render = () => loaded({data: cluster.data, error: cluster.error?.code === "unreachable" ? null : cluster.error}, c => [
+    heading("Cluster", [c.name, " · ", c.id || "not formed yet"]),
+    tiles(cluster),
+    card("Nodes", null, c.members.length
+      ? table(["Node", "Role", "Health", "Lag>", "Disk", "Version", ""], c.members.map(member => nodeRow(cluster, member)))
+      : state("cluster", "This node is in no cluster yet", ["Start the other nodes, and check the settings ", code("join"), " and ", code("bootstrap-expect"), "."])),
+    h("div.pair", card("Requests a second", muted("all nodes"), plot(requests)), card("Latency", muted("all nodes"), plot(latencies))),
+  ]);
+  return {render};
+}

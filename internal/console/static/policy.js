@@ -1,0 +1,79 @@
+// Shows, edits and deletes policies.
+
+import {call, get} from "./api.js";
+import {field, parse, show} from "./bytes.js";
+import {ask, dialog, invalid} from "./dialog.js";
+import {h, redraw} from "./dom.js";
+import {checkUnused, nameField, pathOf} from "./names.js";
+import {badge, button, checkbox, input, muted, toast} from "./ui.js";
+
+const keyPermissions = ["read", "write", "delete", "watch"];
+const clusterPermissions = {
+  members: "members, leader, settings and quotas", compact: "compaction of the history", debug: "metrics and charts",
+  snapshots: "backups, and so every key", auth: "tokens and policies, and so everything",
+};
+const shownRules = 8;
+
+export function permissionsOf({prefixes, cluster}) {
+  if (prefixes.length + cluster.length === 0) return muted("none");
+  return h("ul.rules",
+    prefixes.slice(0, shownRules).map(rule => h("li", field(rule, "prefix") ? h("span.mono", show(field(rule, "prefix"))) : muted("All keys"),
+      rule.rights.length ? rule.rights.map(right => badge(right)) : badge("forbidden", "bad"))),
+    prefixes.length > shownRules && h("li", muted(`and ${prefixes.length - shownRules} more prefixes`)),
+    cluster.length > 0 && h("li", muted("Cluster"), cluster.map(permission => badge(permission, "accent"))));
+}
+
+/** Edits a policy, or creates one if it is null. */
+export function editPolicy(policy, changed) {
+  let added = 0;
+  const newRule = (prefix = "", rights = ["read"]) => ({id: added++, prefix, rights: new Set(rights)});
+  const rules = new Set(policy ? policy.prefixes.map(rule => newRule(show(field(rule, "prefix")), rule.rights)) : [newRule()]);
+  const cluster = new Set(policy?.cluster);
+  const member = (set, name, text) => checkbox(text, {name, checked: set.has(name), onchange: ({target}) => void set[target.checked ? "add" : "delete"](name)});
+
+  function add() {
+    rules.add(newRule());
+    redraw();
+    [...document.querySelectorAll("dialog .rule input[name=prefix]")].at(-1).focus();
+  }
+
+  function remove(rule) {
+    rules.delete(rule);
+    redraw();
+    document.querySelector("dialog fieldset > button").focus();
+  }
+
+  const ruleRow = rule => h("div.rule", {key: rule.id},
+    input("prefix", {class: "mono", value: rule.prefix, placeholder: "all keys", "aria-label": "Prefix", oninput: ({target}) => void (rule.prefix = target.value)}),
+    keyPermissions.map(name => member(rule.rights, name, name)),
+    button("", () => remove(rule), {icon: "close", kind: "quiet", label: "Remove this prefix"}));
+
+  dialog({
+    title: policy ? `Edit the policy ${policy.name}` : "New policy", submit: "Save", wide: true, guard: true,
+    body: () => [
+      policy ? h("p", "The change holds at once for all tokens with this policy.") : nameField(),
+      h("fieldset", h("legend", "Keys"), h("small", "The longest matching prefix decides. A prefix without permissions forbids its keys."),
+        [...rules].map(ruleRow), button("Add a prefix", add, {icon: "plus"})),
+      h("fieldset", h("legend", "Cluster"), Object.entries(clusterPermissions).map(([name, text]) => member(cluster, name, [name, muted(text)]))),
+    ],
+    async run(fields) {
+      const name = policy?.name ?? fields.name.value.trim(), path = pathOf("policies", name);
+      if (!policy) await checkUnused("policies", name);
+      else if (JSON.stringify(await get(path)) !== JSON.stringify(policy)) {
+        changed();
+        throw invalid("Somebody has changed this policy meanwhile, so nothing was saved. Cancel, and look at it again.");
+      }
+      await call("PUT", path, {json: {prefixes: [...rules].map(rule => ({prefix_base64: btoa(parse(rule.prefix)), rights: [...rule.rights]})), cluster: [...cluster]}});
+      toast("Saved");
+      changed();
+    },
+  });
+}
+
+export function deletePolicy(policy, changed) {
+  ask("Delete this policy?", [h("strong", policy.name), " is deleted. This can't be undone."], "Delete", async () => {
+    await call("DELETE", pathOf("policies", policy.name));
+    toast("Deleted");
+    changed();
+  });
+}

@@ -199,6 +199,9 @@ func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget, r
 		Audit: n.auditLog, HashAuditKeys: n.cfg.AuditKeys == config.AuditHash, TrustedProxies: n.cfg.TrustedProxies, Conns: listener.Config{MaxConns: conns},
 		Tracer: n.tracer(),
 	})
+	n.cluster.ReportWith(func() cluster.Report {
+		return cluster.Report{Status: store.Status(), Checks: store.Ready(), Activity: shared.Activity(), Backups: n.backupStatus()}
+	})
 	n.http = httpapi.New(httpapi.Config{
 		ID: n.cfg.ID, Store: store, Gate: shared, TLS: n.clientTLS.server(), Metrics: registry, Logger: httpLog, Version: n.opts.Version,
 		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins, Console: n.cfg.Console,

@@ -150,16 +150,5 @@ func (a *app) announceReady(ctx context.Context, n *node.Node, log *slog.Logger)
 		}
 	}
 	log.Info("ready to serve client requests") // scripts wait for these words
-	for _, variable := range a.environ {
-		if socket, ok := strings.CutPrefix(variable, "NOTIFY_SOCKET="); ok && socket != "" {
-			c, err := net.Dial("unixgram", socket)
-			if err == nil {
-				_, err = io.WriteString(c, "READY=1")
-				err = errors.Join(err, c.Close())
-			}
-			if err != nil {
-				log.Warn("could not tell systemd that the node is ready", "error", err)
-			}
-		}
-	}
+	a.systemd(log).notify("READY=1")
 }

@@ -5,7 +5,6 @@ package main
 import (
 	"bytes"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -32,16 +31,11 @@ func freeURLs(t *testing.T, scheme string, n int) (urls []string) {
 // startStandIn starts this program under the name etcd. ready waits for its message to systemd, and stop returns its log.
 func startStandIn(t *testing.T, line string) (ready func(), stop func() string) {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "") // the path of a socket must be short
-	must(t, err)
-	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
-	systemd, err := net.ListenPacket("unixgram", filepath.Join(dir, "s"))
-	must(t, err)
-	t.Cleanup(func() { _ = systemd.Close() })
+	socket, expect := listenAsSystemd(t)
 	var log bytes.Buffer
 	cmd := program(t, strings.Fields(line)...)
 	cmd.Args[0], cmd.Stderr = "/usr/bin/etcd", &log
-	cmd.Env = append(cmd.Env, "NOTIFY_SOCKET="+systemd.LocalAddr().String())
+	cmd.Env = append(cmd.Env, "NOTIFY_SOCKET="+socket)
 	must(t, cmd.Start())
 	stop = func() string {
 		if cmd.ProcessState == nil {
@@ -53,14 +47,7 @@ func startStandIn(t *testing.T, line string) (ready func(), stop func() string) 
 		return log.String()
 	}
 	t.Cleanup(func() { stop() })
-	return func() {
-		t.Helper()
-		must(t, systemd.SetDeadline(time.Now().Add(time.Minute)))
-		msg := make([]byte, 16)
-		if n, _, err := systemd.ReadFrom(msg); string(msg[:n]) != "READY=1" {
-			t.Fatalf("systemd got %q, %v", msg[:n], err)
-		}
-	}, stop
+	return func() { expect("READY=1") }, stop
 }
 
 func TestStandInServesEachClientURL(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
 	"time"
 
@@ -47,7 +48,10 @@ key of the YAML file of --config; the order of precedence is flag, environment, 
 			return loaded.Print(a.out)
 		}
 		o := node.Options{Logger: newLogger(a.err, loaded.Config), Exit: a.fatal}
-		if err := serve(cmd.Context(), loaded, o, func(context.Context, *node.Node) {}); err != nil {
+		report := func(ctx context.Context, n *node.Node) {
+			a.systemd(o.Logger).follow(ctx, n.Replica().Ready, leaderPatience)
+		}
+		if err := serve(cmd.Context(), loaded, o, report); err != nil {
 			return wholeCause(err)
 		}
 		return nil
@@ -76,7 +80,7 @@ func newLogger(w io.Writer, c config.Config) *slog.Logger {
 }
 
 // serve runs a node until a signal arrives or ctx ends. o.Exit must end the process. serve calls
-// opened in a goroutine once the node listens.
+// opened in a goroutine once the node listens, and waits for it before it stops the node.
 func serve(ctx context.Context, loaded *config.Loaded, o node.Options, opened func(context.Context, *node.Node)) error {
 	log := o.Logger
 	o.Version, o.Traces = buildVersion(), true
@@ -124,7 +128,8 @@ func serve(ctx context.Context, loaded *config.Loaded, o node.Options, opened fu
 	case err != nil:
 		return err
 	}
-	go opened(ctx, n)
+	var reporter sync.WaitGroup
+	reporter.Go(func() { opened(ctx, n) })
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
@@ -134,6 +139,7 @@ func serve(ctx context.Context, loaded *config.Loaded, o node.Options, opened fu
 			return fmt.Errorf("the node stopped itself: %w", n.Err())
 		}
 	}
+	reporter.Wait()
 	stopCtx, done := context.WithTimeout(context.Background(), stopTimeout)
 	defer done()
 	if err := n.Shutdown(stopCtx); err != nil {

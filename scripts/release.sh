@@ -1,0 +1,90 @@
+#!/usr/bin/env bash
+# Writes the files of a release to $DIST; `make release` runs it, and sets the variables. The same commit and the same Go
+# version give the same bytes.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+: "${VERSION:?}" "${TARGETS:?}" "${DIST:?}" "${NFPM:?}" "${GO:?}"
+umask 022
+export LC_ALL=C TZ=UTC
+# Without git, the earliest time that a zip file can hold.
+export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || echo 315532800)}
+
+for target in $TARGETS; do
+  [[ $target =~ ^(linux|darwin|windows)/[a-z0-9]+$ ]] || { echo "TARGETS has $target; use OS/ARCH, such as linux/amd64" >&2; exit 2; }
+done
+mkdir -p "$DIST"
+dist=$(cd "$DIST" && pwd) nfpm=$PWD/$NFPM
+work=$(mktemp -d)
+trap 'wait; rm -rf "$work"' EXIT
+mkdir "$work/out"
+
+# build OS/ARCH compiles to a path of that target, so that the next release links only what has changed.
+build() { make -s build GOOS="${1%/*}" GOARCH="${1#*/}" VERSION="$VERSION" STRIP="-s -w" BINARY="bin/release/$1/sett"; }
+
+# archive FILE PATH… packs the paths below a directory that has the name of FILE. git writes both formats on every system, with
+# fixed owners, times and order.
+archive() (
+  file=$1 date="@$SOURCE_DATE_EPOCH +0000"
+  shift
+  unset "${!GIT_@}"
+  export GIT_DIR=$PWD.git GIT_WORK_TREE=$PWD GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_NOSYSTEM=1 GIT_AUTHOR_DATE=$date GIT_COMMITTER_DATE=$date
+  export HOME=$work XDG_CONFIG_HOME=$work # hides the user's attributes and ignored names
+  git -c init.defaultBranch=main init --quiet
+  git -c core.compression=0 add "$@"
+  git -c user.name=sett -c user.email=sett commit --quiet --message "$file"
+  name=${file%.zip}
+  git -c tar.umask=022 archive --prefix "${name%.tar.gz}/" --output "$work/out/$file" HEAD
+)
+
+# package FILE ARCH writes a .deb or an .rpm.
+package() {
+  PACKAGE_VERSION=$package_version PACKAGE_ARCH=$2 "$nfpm" package --config package/nfpm.yml --target "$work/out/$1" >/dev/null
+}
+
+package_version=$(bash scripts/package-version.sh "$VERSION")
+
+# The files that all targets share. Copies by cat have the same mode in every checkout.
+host=$($GO env GOHOSTOS)/$($GO env GOHOSTARCH)
+build "$host"
+mkdir -p "$work/shared/"{completions,package}
+for file in deploy/package/*; do cat "$file" >"$work/shared/package/${file##*/}"; done
+for file in LICENSE README.md CHANGELOG.md; do cat "$file" >"$work/shared/$file"; done
+for shell in bash zsh fish powershell; do
+  "bin/release/$host/sett" completion "$shell" >"$work/shared/completions/sett.${shell/powershell/ps1}"
+done
+"bin/release/$host/sett" man "$work/shared/man/man1"
+gzip -9n "$work/shared/man/man1/"*
+
+for target in $TARGETS; do
+  os=${target%/*} arch=${target#*/}
+  name=sett-${VERSION//[^A-Za-z0-9.+-]/_}-$os-$arch
+  build "$target"
+  cp -R "$work/shared" "$work/$name"
+  install -m 755 "bin/release/$target/sett" "$work/$name/sett"
+  (
+    cd "$work/$name"
+    texts=(LICENSE README.md CHANGELOG.md) unix=(sett man completions/sett.{bash,zsh,fish})
+    case $os in
+    linux)
+      cp sett "$work/out/sett-linux-$arch"
+      package "$name.deb" "$arch" &
+      deb=$!
+      package "$name.rpm" "$arch" &
+      rpm=$!
+      cp package/sett.{service,yml} .
+      archive "$name.tar.gz" "${texts[@]}" "${unix[@]}" sett.{service,yml}
+      wait "$deb"
+      wait "$rpm"
+      ;;
+    darwin) archive "$name.tar.gz" "${texts[@]}" "${unix[@]}" ;;
+    windows)
+      mv sett sett.exe
+      archive "$name.zip" "${texts[@]}" sett.exe completions/sett.ps1
+      ;;
+    esac
+  )
+done
+
+cd "$work/out"
+sha256sum sett-* | tee SHA256SUMS
+mv -f ./* "$dist"

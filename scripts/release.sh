@@ -19,7 +19,7 @@ trap 'wait; rm -rf "$work"' EXIT
 mkdir "$work/out"
 
 # build OS/ARCH compiles to a path of that target, so that the next release links only what has changed.
-build() { make -s build GOOS="${1%/*}" GOARCH="${1#*/}" VERSION="$VERSION" STRIP="-s -w" BINARY="bin/release/$1/sett"; }
+build() { make -s build GOOS="${1%/*}" GOARCH="${1#*/}" VERSION="$VERSION" STRIP_FLAGS="-s -w" BINARY="bin/release/$1/sett"; }
 
 # archive FILE PATH… packs the paths below a directory that has the name of FILE. git writes both formats on every system, with
 # fixed owners, times and order.

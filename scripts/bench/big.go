@@ -165,6 +165,7 @@ func (s *bigStore) download(ctx context.Context, path string, w io.Writer) (size
 	if err != nil {
 		return 0, false, err
 	}
+	req.Header.Set("Accept", "application/x-ndjson, */*") // a scan is then one stream
 	resp, err := blackbox.Do(req)
 	if err != nil {
 		return 0, false, err

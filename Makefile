@@ -3,8 +3,16 @@
 GO       ?= go
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 GOLANGCI := bin/golangci-lint
+NFPM     := bin/nfpm
+# The output of `make build`, and linker flags that leave its symbols out.
+BINARY      := bin/sett
+STRIP_FLAGS :=
+# What `make release` builds, and where it puts it.
+TARGETS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
+DIST    := dist
 # GODEBUG=madvdontneed=0 by default: freed memory stays mapped until the kernel needs it. Badger allocates big buffers
-# all the time, and mapping new memory for them takes a tenth of the CPU time of a busy node.
+# all the time, and mapping new memory for them takes a tenth of the CPU time of a busy node. With Go 1.26,
+# cmd/sett/lazyfree_linux.go sets this default too; later toolchains overwrite that, and need the flag.
 FREE_LAZILY := -X runtime.godebugDefault=madvdontneed=0
 # Arguments of `make bench`; see docs/benchmarks.md.
 BENCH      ?= -clients 1,64 -value-size 256 -duration 10s
@@ -16,17 +24,22 @@ CONFORMANCE        ?= ./...
 CONFORMANCE_SERVER ?= $(CURDIR)/bin/etcd
 
 .DEFAULT_GOAL := help
-.PHONY: help build release cross run check lint test test-long race fault soak conformance mutants smoke bench bench-etcd image clean
+.PHONY: help build release package-test cross run check lint test test-long race fault soak conformance mutants smoke bench bench-etcd image clean
 
 help: ## list the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## compile bin/sett, static
-	CGO_ENABLED=0 GOOS=$(GOOS) GOARCH=$(GOARCH) $(GO) build -trimpath -buildvcs=false -ldflags "-X main.version=$(VERSION) $(FREE_LAZILY)" -o bin/sett ./cmd/sett
+	CGO_ENABLED=0 GOOS=$(GOOS) GOARCH=$(GOARCH) $(GO) build -trimpath -buildvcs=false -ldflags "$(STRIP_FLAGS) -X main.version=$(VERSION) $(FREE_LAZILY)" -o $(BINARY) ./cmd/sett
 
-release: ## static binaries for Linux, and their checksums, in dist/
-	for arch in amd64 arm64; do $(MAKE) -s build GOOS=linux GOARCH=$$arch && mkdir -p dist && mv bin/sett dist/sett-linux-$$arch || exit 1; done
-	cd dist && sha256sum sett-linux-* >SHA256SUMS
+release: $(NFPM) ## binaries, archives, .deb and .rpm, and their checksums, in dist/
+	GO="$(GO)" NFPM=$(NFPM) VERSION="$(VERSION)" TARGETS="$(TARGETS)" DIST="$(DIST)" bash scripts/release.sh
+
+$(NFPM): scripts/nfpm/go.mod
+	CGO_ENABLED=0 GOOS= GOARCH= $(GO) -C scripts/nfpm build -trimpath -buildvcs=false -ldflags "-s -w" -o ../../$(NFPM) github.com/goreleaser/nfpm/v2/cmd/nfpm
+
+package-test: ## install, run, upgrade and remove the packages in a throw-away root; needs root
+	bash scripts/package-test.sh
 
 cross: ## compile sett and the client for macOS and Windows; nothing is run
 	for target in darwin/arm64 darwin/amd64 windows/amd64; do \

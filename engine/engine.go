@@ -49,6 +49,7 @@ type Engine struct {
 	newest     atomic.Pointer[commit]
 	readers    readers
 	tombstones tombstoneRanges
+	rows       rowCache
 
 	counters counters
 	garbage  garbage

@@ -109,8 +109,8 @@ type buffers struct {
 }
 
 type writtenKey struct {
-	key     []byte
-	deleted bool
+	key, value []byte
+	deleted    bool
 }
 
 // Begin starts a commit. It blocks until the previous writer has ended.
@@ -187,7 +187,7 @@ func (w *Writer) accepts(key, value []byte) bool {
 }
 
 func (w *Writer) set(key, value []byte) error {
-	if err := w.reserve(writtenKey{key: key}, len(value)); err != nil {
+	if err := w.reserve(writtenKey{key: key, value: value}, len(value)); err != nil {
 		return err
 	}
 	if n := len(value) + checksumBytes; cap(w.buf.bytes)-len(w.buf.bytes) < n {
@@ -364,6 +364,7 @@ func (w *Writer) write(seq uint64) error {
 	e := w.e
 	defer w.txn.Discard()
 	e.tombstones.cut(w.buf.keys, w.seq)
+	e.rows.update(w.buf.keys, w.seq)
 	if err := e.Err(); err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ var ours = map[string][]string{
 	"replica":              {"kv", "fsm", "consensus", "cluster", "peer", "internal/maintenance", "internal/sleep", "internal/budget", "internal/arrival"},
 
 	// The API, its client and the configuration. None of them imports another.
-	"httpapi": {"kv", "wire", "backup", "internal/budget", "internal/gate", "internal/listener", "internal/locks", "internal/dump", "internal/arrival", "internal/console"},
+	"httpapi": {"kv", "wire", "backup", "internal/budget", "internal/gate", "internal/listener", "internal/locks", "internal/dump", "internal/arrival", "internal/console", "internal/stack"},
 	"client":  {"kv", "wire", "internal/sleep"},
 	"config":  {"kv", "internal/files"},
 	// The files of the web console.
@@ -48,7 +48,7 @@ var ours = map[string][]string{
 	"internal/dump": {"kv", "wire"},
 
 	// Connections between nodes, and the packages that use them.
-	"peer":      {"kv", "internal/seldom"},
+	"peer":      {"kv", "internal/seldom", "internal/stack"},
 	"cluster":   {"kv", "peer", "internal/files", "internal/seldom", "internal/sleep"},
 	"consensus": {"kv", "peer", "internal/seldom", "internal/sleep"},
 
@@ -78,6 +78,7 @@ var ours = map[string][]string{
 	"internal/budget":    {"kv"},
 	"internal/files":     {},
 	"internal/arrival":   {},
+	"internal/stack":     {},
 	"internal/seldom":    {},
 	"internal/sleep":     {},
 	"kv":                 {},

@@ -245,11 +245,34 @@ func (in *install) fill(d *decoder) (Summary, error) {
 // verifyInstalled exports an installed database again, compares the result with its stream, and checks the content.
 // An error in the content is the sender's, so it does not stop this server.
 func (s *Store) verifyInstalled(eng *engine.Engine, want Summary) error {
+	// Each check reads all data, and the install waits for both, so they run side by side.
+	var content sync.WaitGroup
+	var contentErr error
+	ctx, cancel := context.WithCancel(context.Background())
+	defer content.Wait()
+	defer cancel()
+	content.Go(func() {
+		contentErr = readInstalled(eng, func(r *engine.Reader) error { return s.verifyContent(ctx, r) })
+	})
+	if err := readInstalled(eng, func(r *engine.Reader) error { return compareWithStream(r, want) }); err != nil {
+		return err
+	}
+	content.Wait()
+	return contentErr
+}
+
+// readInstalled calls use with a reader of its own.
+func readInstalled(eng *engine.Engine, use func(*engine.Reader) error) error {
 	r, err := eng.Read()
 	if err != nil {
 		return fmt.Errorf("read installed database: %w", err)
 	}
 	defer r.Close()
+	return use(r)
+}
+
+// compareWithStream returns an error unless an export of r gives the stream that want describes.
+func compareWithStream(r *engine.Reader, want Summary) error {
 	got, err := WriteStream(io.Discard, want.Header, r)
 	if err != nil {
 		return fmt.Errorf("read installed database: %w", err)
@@ -257,7 +280,7 @@ func (s *Store) verifyInstalled(eng *engine.Engine, want Summary) error {
 	if got.SHA256 != want.SHA256 {
 		return corrupt("installed database differs from its stream: %d of %d keys", got.Keys, want.Keys)
 	}
-	return s.verifyContent(context.Background(), r)
+	return nil
 }
 
 // raft "opens" an installed snapshot and passes its content to the state machine. The content is on disk already, so

@@ -69,6 +69,9 @@ type Config struct {
 	// the upper levels hold much data, because their compaction needs space. The engine fails when less than a third
 	// of MinFreeBytes, or less than two memtables, is free.
 	MinFreeBytes uint64
+	// RestoreBytes is the size of the records that CreateRestore will get, if it is known. A big database gets bigger
+	// blocks, so that its indexes take less memory.
+	RestoreBytes int64
 	// MaxReaderAge is how long a reader may keep replaced values on disk, 10 minutes by default.
 	MaxReaderAge time.Duration
 	// CloseGrace is how long Close waits for open readers before it closes them, 5 s by default.
@@ -181,6 +184,7 @@ func (c Config) Validate() error {
 // options translates c into Badger's options. The defaults of c must be set.
 func (c Config) options() badger.Options {
 	o := badgerkit.BaseOptions(c.Dir, c.MemTableBytes, badgerkit.Logger(c.Logger, "data")).
+		WithBlockSize(badgerkit.SortedBlockBytes(c.RestoreBytes)).
 		WithNumMemtables(c.NumMemTables).
 		WithNumLevelZeroTables(c.NumLevelZeroTables).
 		WithLevelOneSize(4 * c.MemTableBytes).

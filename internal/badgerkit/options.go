@@ -21,11 +21,16 @@ func blockBytesFor(blocks, keys, tables int64) int {
 	switch {
 	case keys > 1<<20+tables/64: // only with keys of more than 256 bytes
 		return 8 * blockBytes
+	case keys+blocks*indexEntryBytes > 24<<20: // from about 4 GB on
+		return 4 * blockBytes
 	case keys+blocks*indexEntryBytes > 16<<20: // from about 2 GB on
 		return 2 * blockBytes
 	}
 	return blockBytes
 }
+
+// SortedBlockBytes returns the size of blocks for an empty database that is about to get sizeBytes of sorted records.
+func SortedBlockBytes(sizeBytes int64) int { return blockBytesFor(sizeBytes/blockBytes, 0, sizeBytes) }
 
 // tableBytes returns the size of tables for memtables of memTableBytes. It is a little less than memTableBytes, which
 // is usually a power of two. Badger builds a table in a buffer whose size doubles from 1 MiB on, ends a table only

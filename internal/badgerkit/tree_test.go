@@ -446,7 +446,7 @@ func TestBlocksGrowWithTheIndexes(t *testing.T) {
 	for _, c := range []struct {
 		tables, keyBytes int64
 		want             int
-	}{{1 << 30, 30, 16 << 10}, {10 << 30, 30, 32 << 10}, {10 << 30, 256, 32 << 10}, {1 << 30, 1000, 128 << 10}} {
+	}{{1 << 30, 30, 16 << 10}, {5 << 29, 30, 32 << 10}, {10 << 30, 30, 64 << 10}, {10 << 30, 256, 64 << 10}, {1 << 30, 1000, 128 << 10}} {
 		blocks := c.tables / blockBytes
 		if got := blockBytesFor(blocks, blocks*c.keyBytes, c.tables); got != c.want {
 			t.Errorf("%+v: got %d", c, got)

@@ -16,7 +16,7 @@ DIST    := dist
 FREE_LAZILY := -X runtime.godebugDefault=madvdontneed=0
 # Arguments of `make bench`; see docs/benchmarks.md.
 BENCH      ?= -clients 1,64 -value-size 256 -duration 10s
-BENCH_ETCD ?= -clients 1,64 -value-size 256 -duration 5s -rounds 5
+BENCH_ETCD ?= -duration 2.5s -rounds 5 -chart docs/images/bench-etcd.svg
 # Arguments of `make soak`; `make soak SOAK=-h` lists them.
 SOAK ?= -duration 3m
 # The suites of `make conformance`, and the server that they test.
@@ -95,9 +95,10 @@ bench: build ## throughput and latency of three real processes
 	$(GO) run ./scripts/bench $(BENCH)
 
 # etcd comes from a module of its own, so that it adds nothing to Sett's.
-bench-etcd: build ## the same in turn with etcd, and the ratios
+bench-etcd: ## a plain build of Sett in turn with etcd: the table of ratios, and the chart
+	$(GO) build -o bin/plain/sett ./cmd/sett
 	$(GO) -C scripts/bench/etcd build -o ../../../bin/bench-etcd .
-	$(GO) run ./scripts/bench $(BENCH_ETCD) -etcd bin/bench-etcd
+	$(GO) run ./scripts/bench -sett bin/plain/sett -etcd bin/bench-etcd $(BENCH_ETCD)
 
 image: build ## the container image, from bin/sett
 	docker build --target prebuilt --tag sett:$(VERSION) --tag sett:dev .

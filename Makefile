@@ -39,7 +39,7 @@ $(NFPM): scripts/nfpm/go.mod
 	CGO_ENABLED=0 GOOS= GOARCH= $(GO) -C scripts/nfpm build -trimpath -buildvcs=false -ldflags "-s -w" -o ../../$(NFPM) github.com/goreleaser/nfpm/v2/cmd/nfpm
 
 package-test: ## install, run, upgrade and remove the packages in a throw-away root; needs root
-	bash scripts/package-test.sh
+	TEST_LONG=1 bash scripts/package-test.sh
 
 cross: ## compile sett and the client for macOS and Windows; nothing is run
 	for target in darwin/arm64 darwin/amd64 windows/amd64; do \

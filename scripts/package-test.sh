@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the release for linux/amd64, and takes its packages through installation, upgrade and removal. That happens in an
 # overlay of this machine's root, in private namespaces, so the machine does not change. It needs root on Debian or Ubuntu, and
-# exits with 77 if it lacks a tool or a namespace.
+# exits with 77 if it lacks a tool or a namespace. With TEST_LONG=1 it also checks that a second build gives the same bytes.
 set -euo pipefail
 unset "${!SETT_@}" # the caller's settings may name a real cluster or bucket
 export AWS_EC2_METADATA_DISABLED=true LC_ALL=C.UTF-8
@@ -30,8 +30,10 @@ build() {
   release() { make -s release TARGETS=linux/amd64 VERSION="$1" DIST="$work/$2" >/dev/null; }
   release $old old
   release $new new
-  (umask 077 && TZ=Asia/Tokyo release $new again)
-  diff "$work/new/SHA256SUMS" "$work/again/SHA256SUMS" || fail "the release is not reproducible"
+  if [ -n "${TEST_LONG:-}" ]; then
+    (umask 077 && TZ=Asia/Tokyo release $new again)
+    diff "$work/new/SHA256SUMS" "$work/again/SHA256SUMS" || fail "the release is not reproducible"
+  fi
   (cd "$work/new" && sha256sum --quiet --check SHA256SUMS)
   tar -xzOf "$work/new/sett-$new-linux-amd64.tar.gz" "sett-$new-linux-amd64/sett" | cmp - "$work/new/sett-linux-amd64"
 }

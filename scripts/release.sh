@@ -58,7 +58,7 @@ gzip -9n "$work/shared/man/man1/"*
 for target in $TARGETS; do
   os=${target%/*} arch=${target#*/}
   name=sett-${VERSION//[^A-Za-z0-9.+-]/_}-$os-$arch
-  build "$target"
+  [ "$target" = "$host" ] || build "$target"
   cp -R "$work/shared" "$work/$name"
   install -m 755 "bin/release/$target/sett" "$work/$name/sett"
   (

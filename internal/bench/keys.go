@@ -31,11 +31,13 @@ func Check(ctx context.Context, t Target, l Load) error {
 			return nil
 		}
 	}
-	if t.API.IsEtcd() && errors.Is(err, context.DeadlineExceeded) {
-		return &kv.Error{Code: kv.CodeTimeout, Err: err, Msg: fmt.Sprintf("no response in etcd's protocol from %s within %v; check the port and the certificates",
-			strings.Join(t.Endpoints, ","), t.timeout())}
+	if !t.API.IsEtcd() {
+		return err
 	}
-	return err
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = &kv.Error{Code: kv.CodeTimeout, Err: err, Msg: fmt.Sprintf("no response within %v; check the port and the certificates", t.timeout())}
+	}
+	return fmt.Errorf("read through etcd's API at %s: %w", strings.Join(t.Endpoints, ","), err)
 }
 
 // Fill puts all keys of l. If ctx ends, it waits for the requests in flight.

@@ -1,161 +1,195 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
+
+	"github.com/settkv/sett/internal/bench"
+	"github.com/settkv/sett/internal/sleep"
 )
 
 // manyClients is the number of clients where -clients does not apply.
 const manyClients = 64
 
-// figures are the results of one measurement. `etcd load` prints them as JSON.
-type figures struct {
-	PerSecond float64       `json:"per_second"`
-	P50       time.Duration `json:"p50_ns"`
-	P99       time.Duration `json:"p99_ns"`
-	Errors    int           `json:"errors"`
-	Count     int           `json:"count"` // of operations that succeeded
-	// CPU is the CPU time of all nodes together, for each operation.
-	CPU time.Duration `json:"-"`
+// sample has the figures of one round.
+type sample struct {
+	bench.Stats
+	// nodeCPU is the CPU time of all nodes, and loadCPU that of this process, for each operation.
+	nodeCPU, loadCPU time.Duration
+	// anonBytes is the mean anonymous memory of the nodes at the end of the load. lazyBytes of it are free (MADV_FREE), and
+	// stay resident only until the kernel needs them.
+	anonBytes, lazyBytes float64
 }
 
-// side is one of two clusters that are compared.
-type side struct {
-	name string
-	run  func(context.Context, operation, int) (figures, error)
-}
-
-// comparison measures two clusters in alternate rounds. Other load on the machine then affects both, and each ratio comes
-// from neighbouring rounds.
-type comparison struct {
-	options
-	sides [2]side
-}
-
-// run compares puts and gets.
-func (c comparison) run(ctx context.Context) error {
-	// The warm-up of both also writes the keys that the reads need.
-	if err := c.prepare(ctx, put); err != nil {
-		return err
+// observe runs one round on c. The round calls begin after its preparations. Afterwards observe waits for the background
+// work that the round has caused. That work counts as its CPU time, and does not slow down the other store's round.
+func (c *cluster) observe(ctx context.Context, round func(begin func()) (bench.Stats, error)) (s sample, err error) {
+	pids, self := c.pids(), []int{os.Getpid()}
+	if s.Stats, err = round(func() { s.nodeCPU, s.loadCPU = cpuTime(pids), cpuTime(self) }); err != nil {
+		return s, fmt.Errorf("%s: %w", c.name, err)
 	}
-	c.printHeader()
-	for _, clients := range c.clients {
-		for _, op := range []operation{put, getLinearizable} {
-			if err := c.compare(ctx, op, clients); err != nil {
-				return err
-			}
+	s.loadCPU = (cpuTime(self) - s.loadCPU) / time.Duration(s.Count)
+	for _, pid := range pids {
+		s.anonBytes += float64((memoryOf(pid, "RssAnon:")+memoryOf(pid, "RssShmem:"))<<10) / float64(len(pids))
+		s.lazyBytes += float64(kilobytesIn(pid, "smaps_rollup", "LazyFree:")<<10) / float64(len(pids))
+	}
+	c.awaitQuiet(ctx, 5*time.Second)
+	s.nodeCPU = (cpuTime(pids) - s.nodeCPU) / time.Duration(s.Count)
+	return s, ctx.Err()
+}
+
+// awaitQuiet waits until the nodes use less than a third of a core, but not longer than limit.
+func (c *cluster) awaitQuiet(ctx context.Context, limit time.Duration) {
+	const window = 100 * time.Millisecond
+	for range limit / window {
+		if before := cpuTime(c.pids()); !sleep.For(ctx, window) || cpuTime(c.pids())-before < window/3 {
+			return
 		}
 	}
-	return nil
 }
 
-func (c comparison) prepare(ctx context.Context, op operation) error {
-	for _, s := range c.sides {
-		if _, err := s.run(ctx, op, manyClients); err != nil {
+// side is one of the loads that are compared.
+type side struct {
+	name string
+	run  func(context.Context) (sample, error)
+}
+
+// workload is what the sides of a comparison have in common.
+type workload struct {
+	op      operation
+	clients int
+	// atFollower makes the first client ask a follower instead of the leader.
+	atFollower bool
+}
+
+func (w workload) String() string {
+	switch {
+	case w.atFollower:
+		return fmt.Sprintf("%s, %d at a follower", w.op.name, w.clients)
+	case w.clients == 1:
+		return w.op.name + ", 1 client"
+	}
+	return fmt.Sprintf("%s, %d clients", w.op.name, w.clients)
+}
+
+// series is a workload on a cluster through an API.
+type series struct {
+	workload
+	cluster *cluster
+	api     bench.API
+}
+
+func (c *cluster) series(api bench.API, w workload) series { return series{w, c, c.target(api).API} }
+
+func (o options) side(s series) side {
+	return side{s.cluster.name + " " + string(s.api), func(ctx context.Context) (sample, error) {
+		if err := s.cluster.sortLeaderFirst(ctx); err != nil {
+			return sample{}, err
+		}
+		t, l := s.cluster.target(s.api), o.load(s.op, s.clients)
+		if s.atFollower {
+			slices.Reverse(t.Endpoints)
+		}
+		return s.cluster.observe(ctx, func(begin func()) (bench.Stats, error) {
+			l.Progress = func(p bench.Progress) {
+				if p.Elapsed == 0 {
+					begin()
+				}
+			}
+			r, err := runLoad(ctx, t, l)
+			return r.Stats, err
+		})
+	}}
+}
+
+// prepare creates the keys in both clusters, and warms them up with puts: the first use of memory is slow.
+func (o options) prepare(ctx context.Context, p pair) error {
+	o.duration *= 2
+	for _, c := range p {
+		if err := bench.Fill(ctx, c.target(bench.Go), o.load(put, 1)); err != nil {
+			return fmt.Errorf("fill %s: %w", c.name, err)
+		}
+		if _, err := o.side(c.series(bench.Go, workload{op: put, clients: manyClients})).run(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c comparison) printHeader() {
-	fmt.Printf("3 nodes each, values of %d bytes, %d rounds in turn, closed loop, clients spread over all nodes\n", c.valueBytes, c.rounds)
-	fmt.Printf("each line is the median of its rounds; the ratio (%s by %s) is the median of the rounds' ratios; cpu/op is of the nodes alone\n\n", c.sides[0].name, c.sides[1].name)
-	fmt.Printf("%-18s %7s  %-7s %9s %10s %10s %10s %7s\n", "operation", "clients", "", "ops/s", "p50", "p99", "cpu/op", "errors")
-}
-
-func (c comparison) compare(ctx context.Context, op operation, clients int) error {
-	var all [2][]figures
-	for range c.rounds {
-		for i, s := range c.sides {
-			f, err := s.run(ctx, op, clients)
-			if err != nil {
-				return err
+// alternate runs the sides in turn, and every second round in reverse order. Other load on the machine then affects all
+// alike. It prints the medians, and returns the rounds of each side.
+func alternate(ctx context.Context, title string, rounds int, sides []side) ([][]sample, error) {
+	all := make([][]sample, len(sides))
+	for round := range rounds {
+		for i := range sides {
+			if round%2 == 1 {
+				i = len(sides) - 1 - i
 			}
-			all[i] = append(all[i], f)
+			s, err := sides[i].run(ctx)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", title, err)
+			}
+			all[i] = append(all[i], s)
 		}
 	}
-	for i, s := range c.sides {
-		rounds, failed := all[i], 0
-		for _, f := range rounds {
-			failed += f.Errors
-		}
-		fmt.Printf("%-18s %7d  %-7s %9.0f %10s %10s %10s %7d\n", op.name, clients, s.name,
-			median(rounds, func(f figures) float64 { return f.PerSecond }),
-			time.Duration(median(rounds, func(f figures) float64 { return float64(f.P50) })).Round(time.Microsecond),
-			time.Duration(median(rounds, func(f figures) float64 { return float64(f.P99) })).Round(time.Microsecond),
-			time.Duration(median(rounds, func(f figures) float64 { return float64(f.CPU) })).Round(10*time.Nanosecond), failed)
+	const format = "%-32s %9s %9s %9s %9s %10s %10s %7s\n"
+	fmt.Printf(format, title, "ops/s", "p50", "p99", "p99.9", "nodes' cpu", "load's cpu", "errors")
+	figures := []figure{throughput, p50, p99, p999, nodeCPU, loadCPU}
+	line := func(name, errors string, cell func(figure) string) {
+		c := mapped(figures, cell)
+		fmt.Printf(format, "  "+name, c[0], c[1], c[2], c[3], c[4], c[5], errors)
 	}
-	for _, line := range []struct {
-		name string
-		rank int
-	}{{"ratio", c.rounds / 2}, {"lowest", 0}, {"highest", c.rounds - 1}} {
-		fmt.Printf("%26s  %-7s %9.2f %10.2f %10.2f %10.2f\n", "", line.name,
-			ratios(all[0], all[1], func(f figures) float64 { return f.PerSecond })[line.rank],
-			ratios(all[0], all[1], func(f figures) float64 { return float64(f.P50) })[line.rank],
-			ratios(all[0], all[1], func(f figures) float64 { return float64(f.P99) })[line.rank],
-			ratios(all[0], all[1], func(f figures) float64 { return float64(f.CPU) })[line.rank])
+	for i, s := range sides {
+		line(s.name, fmt.Sprint(failures(all[i])), func(f figure) string { return f.format(median(mapped(all[i], f.of))) })
+	}
+	if len(sides) == 2 {
+		for i, pick := range []func([]float64) float64{median, slices.Min[[]float64], slices.Max[[]float64]} {
+			line([]string{"ratio", "lowest", "highest"}[i], "", func(f figure) string {
+				return fmt.Sprintf("%.2f", pick(ratios(mapped(all[0], f.of), mapped(all[1], f.of))))
+			})
+		}
 	}
 	fmt.Println()
-	return nil
+	return all, nil
 }
 
-func median(rounds []figures, of func(figures) float64) float64 {
-	values := make([]float64, len(rounds))
-	for i, f := range rounds {
-		values[i] = of(f)
-	}
-	slices.Sort(values)
-	return values[len(values)/2]
+// figure is one number of a sample.
+type figure struct {
+	of     func(sample) float64
+	format func(float64) string
 }
 
-// ratios returns ours divided by theirs for each round, sorted.
-func ratios(ours, theirs []figures, of func(figures) float64) []float64 {
-	values := make([]float64, len(ours))
-	for i := range ours {
-		values[i] = of(ours[i]) / of(theirs[i])
-	}
-	slices.Sort(values)
-	return values
-}
+var (
+	throughput = figure{func(s sample) float64 { return s.PerSecond }, func(v float64) string { return fmt.Sprintf("%.0f/s", v) }}
+	p50        = figure{func(s sample) float64 { return float64(s.P50) }, formatTime}
+	p99        = figure{func(s sample) float64 { return float64(s.P99) }, formatTime}
+	p999       = figure{func(s sample) float64 { return float64(s.P999) }, formatTime}
+	nodeCPU    = figure{func(s sample) float64 { return float64(s.nodeCPU) }, formatTime}
+	loadCPU    = figure{func(s sample) float64 { return float64(s.loadCPU) }, formatTime}
+)
 
-// settSide measures a cluster of Sett whose nodes are the processes pids.
-func settSide(name string, o options, urls []string, pids []int, access *access) side {
-	return side{name, func(ctx context.Context, op operation, clients int) (figures, error) {
-		before := cpuTime(pids)
-		r := measurement{op: op, urls: urls, clients: clients, options: o, access: access}.run(ctx)
-		f := figures{PerSecond: r.perSecond(), P50: r.quantile(0.5), P99: r.quantile(0.99), Errors: r.errors}
-		f.CPU = (cpuTime(pids) - before) / time.Duration(max(1, len(r.latencies)))
-		if len(r.latencies) == 0 {
-			return f, errors.Join(ctx.Err(), fmt.Errorf("%s, %s: no request succeeded, %d failed", name, op.name, r.errors))
-		}
-		return f, ctx.Err()
-	}}
-}
+func formatTime(v float64) string { return short(time.Duration(v)).String() }
 
-// cpuTime returns the CPU time that the processes have used so far, or 0 without /proc.
-func cpuTime(pids []int) time.Duration {
-	const tick = 10 * time.Millisecond // USER_HZ is 100 on every Linux
-	var sum time.Duration
-	for _, pid := range pids {
-		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-		if err != nil {
-			continue
-		}
-		// The name is in parentheses and can contain spaces. User and system time are fields 14 and 15.
-		fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-		for _, i := range []int{11, 12} {
-			if n, err := strconv.Atoi(fields[i]); err == nil {
-				sum += time.Duration(n) * tick
-			}
-		}
+func failures(rounds []sample) (sum int64) {
+	for _, s := range rounds {
+		sum += s.Errors
 	}
 	return sum
+}
+
+func median(values []float64) float64 {
+	sorted := slices.Sorted(slices.Values(values))
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+}
+
+// ratios returns ours divided by theirs for each round.
+func ratios(ours, theirs []float64) []float64 {
+	values := make([]float64, len(ours))
+	for i := range ours {
+		values[i] = ours[i] / theirs[i]
+	}
+	return values
 }

@@ -164,7 +164,10 @@ func readPages(ctx context.Context, o options, urls []string) error {
 func writeWatched(ctx context.Context, o options, urls []string) error {
 	var ratios []float64
 	for range o.rounds {
-		free := putsPerSecond(ctx, o, urls)
+		free, err := o.putsPerSecond(ctx, urls)
+		if err != nil {
+			return err
+		}
 		wctx, stop := context.WithCancel(ctx)
 		told, wait, err := watchAll(wctx, o.watchers, urls, "")
 		if err != nil {
@@ -172,10 +175,13 @@ func writeWatched(ctx context.Context, o options, urls []string) error {
 			return err
 		}
 		before := told.Load()
-		watched := putsPerSecond(ctx, o, urls)
+		watched, err := o.putsPerSecond(ctx, urls)
 		got := told.Load() - before
 		stop()
 		wait()
+		if err != nil {
+			return err
+		}
 		ratios = append(ratios, watched/free)
 		fmt.Printf("puts by %d clients: %.0f/s alone, %.0f/s beside %d watchers (which got %d MB): %.2f\n",
 			o.clients[len(o.clients)-1], free, watched, o.watchers, got/1e6, watched/free)
@@ -183,11 +189,6 @@ func writeWatched(ctx context.Context, o options, urls []string) error {
 	slices.Sort(ratios)
 	fmt.Printf("writes beside watchers: %.2f of those without (median of %d)\n", ratios[len(ratios)/2], len(ratios))
 	return nil
-}
-
-func putsPerSecond(ctx context.Context, o options, urls []string) float64 {
-	m := measurement{op: put, urls: urls, clients: o.clients[len(o.clients)-1], options: o}
-	return m.run(ctx).perSecond()
 }
 
 // watchAll opens n watches with query and reads them. wait returns when all have ended.
@@ -224,7 +225,7 @@ func watchAll(ctx context.Context, n int, urls []string, query string) (told *at
 
 // writeExpiring measures puts while o.dataKeys other keys expire at once.
 func writeExpiring(ctx context.Context, o options, urls []string) error {
-	m := measurement{op: put, urls: urls, clients: o.clients[len(o.clients)-1], options: o}
+	t, l := bareHTTP(urls), o.load(put, o.clients[len(o.clients)-1])
 	ttl := o.duration + time.Minute + time.Duration(o.dataKeys/10_000)*time.Second
 	at := time.Now().Add(ttl)
 	due := lines{prefix: "due/", more: fmt.Sprintf(`,"expires_at":%q`, at.UTC().Format(time.RFC3339Nano)), keys: o.dataKeys, valueBytes: o.valueBytes}
@@ -235,13 +236,19 @@ func writeExpiring(ctx context.Context, o options, urls []string) error {
 	if !sleep.For(ctx, time.Until(at)-o.duration-5*time.Second) {
 		return ctx.Err()
 	}
-	free := m.run(ctx)
+	free, err := runLoad(ctx, t, l)
+	if err != nil {
+		return err
+	}
 	if !sleep.For(ctx, time.Until(at.Add(500*time.Millisecond))) {
 		return ctx.Err()
 	}
-	busy := m.run(ctx)
+	busy, err := runLoad(ctx, t, l)
+	if err != nil {
+		return err
+	}
 	fmt.Printf("puts by %d clients: %.0f/s, p50 %v, p99 %v; while %d keys expire: %.0f/s, p50 %v, p99 %v (ratio of p99 %.2f)\n",
-		m.clients, free.perSecond(), free.quantile(0.5), free.quantile(0.99), o.dataKeys,
-		busy.perSecond(), busy.quantile(0.5), busy.quantile(0.99), float64(busy.quantile(0.99))/float64(free.quantile(0.99)))
+		l.Clients, free.PerSecond, short(free.P50), short(free.P99), o.dataKeys,
+		busy.PerSecond, short(busy.P50), short(busy.P99), float64(busy.P99)/float64(free.P99))
 	return nil
 }

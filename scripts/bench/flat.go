@@ -5,11 +5,8 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 )
 
@@ -88,26 +85,12 @@ func flatRun(what string, cmd *exec.Cmd, pids []int) error {
 	return nil
 }
 
-// memoryOf returns a value of a process's status in KiB, or 0 if it can't be read.
-func memoryOf(pid int, name string) int {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0
-	}
-	for line := range strings.Lines(string(status)) {
-		if kb, ok := strings.CutPrefix(line, name); ok {
-			n, err := strconv.Atoi(strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(kb), "kB")))
-			if err == nil {
-				return n
-			}
-		}
-	}
-	return 0
-}
-
 // measureIdle opens o.idle watches of keys that nobody writes, and measures their cost.
 func measureIdle(ctx context.Context, o options, urls []string, pids []int) error {
-	free := putsPerSecond(ctx, o, urls)
+	free, err := o.putsPerSecond(ctx, urls)
+	if err != nil {
+		return err
+	}
 	printMemory("before", pids)
 	wctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -118,7 +101,10 @@ func measureIdle(ctx context.Context, o options, urls []string, pids []int) erro
 	}
 	fmt.Printf("%d watches opened in %v\n", o.idle, time.Since(began).Round(time.Millisecond))
 	printMemory("with them", pids)
-	watched := putsPerSecond(ctx, o, urls)
+	watched, err := o.putsPerSecond(ctx, urls)
+	if err != nil {
+		return err
+	}
 	printMemory("after writes beside them", pids)
 	fmt.Printf("puts by %d clients: %.0f/s alone, %.0f/s beside %d idle watchers: %.2f\n", o.clients[len(o.clients)-1], free, watched, o.idle, watched/free)
 	stop()

@@ -1,22 +1,19 @@
-// Command bench measures a cluster of real processes on this machine. It starts `sett dev`, sends requests over HTTP from
-// clients that wait for each response, and prints throughput, latencies and memory. `make bench` runs it. With --etcd it
-// also measures etcd, in alternate rounds, and prints the ratios. `make bench-etcd` runs that.
+// Command bench measures clusters of real processes on this machine, with the load generator of `sett bench`. By default it
+// prints throughput, latencies and memory of three nodes; `make bench` runs that. With -etcd it measures Sett and etcd in
+// alternate rounds and prints the ratios; `make bench-etcd` runs that. With -against it compares two builds of Sett in the same way.
 package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/signal"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
-	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/nocloud"
 )
 
@@ -33,6 +30,13 @@ type options struct {
 	listKeys   int
 	leases     int
 	leaseTTL   time.Duration
+
+	// ownClients is true if -clients was given. It then replaces the numbers of the rows and of the chart.
+	ownClients                       bool
+	against, settFlags, againstFlags string
+	chart                            string
+	memoryKeys, podMegabytes         int
+	rest                             time.Duration
 
 	restartKeys int
 	dataKeys    int
@@ -55,10 +59,17 @@ func main() {
 	flag.StringVar(&o.endpoints, "endpoints", "", "measure a cluster that runs already (comma separated URLs) instead of starting one")
 	flag.DurationVar(&o.duration, "duration", 10*time.Second, "length of each measurement")
 	flag.IntVar(&o.valueBytes, "value-size", 256, "bytes of a value")
-	flag.IntVar(&o.keys, "keys", 10_000, "keys to choose from")
+	flag.IntVar(&o.keys, "keys", 20_000, "keys to choose from")
 	flag.StringVar(&clients, "clients", "1,64", "numbers of concurrent clients; each is measured on its own")
 	flag.StringVar(&o.etcd, "etcd", "", "compare with etcd; path of the binary built from ./etcd")
-	parts := flag.String("parts", strings.Join(allParts, ","), "with -etcd: the parts to run")
+	flag.StringVar(&o.against, "against", "", "compare with another sett binary instead of etcd")
+	flag.StringVar(&o.settFlags, "sett-flags", "", "more flags for sett serve, separated by spaces")
+	flag.StringVar(&o.againstFlags, "against-flags", "", "the same for the binary of -against")
+	parts := flag.String("parts", defaultParts, "with -etcd or -against: the parts to run, out of "+strings.Join(allParts(), ", ")+"; http stands for all that begin with http-, and so on")
+	flag.StringVar(&o.chart, "chart", "bin/bench-etcd.svg", "the file that the part chart writes")
+	flag.IntVar(&o.memoryKeys, "memory-keys", 1_000_000, "keys of the part memory")
+	flag.IntVar(&o.podMegabytes, "pods", 2000, "megabytes of pods of the part disk")
+	flag.DurationVar(&o.rest, "rest", 35*time.Second, "how long the part disk waits before it measures; etcd deletes old log files every 30 s")
 	flag.IntVar(&o.listKeys, "list-keys", 150_000, "with -etcd: keys of the paged list")
 	flag.IntVar(&o.leases, "leases", 100_000, "with -etcd: number of leases")
 	flag.DurationVar(&o.leaseTTL, "lease-ttl", 30*time.Second, "with -etcd: their time to live; clients renew after a third of it")
@@ -75,6 +86,11 @@ func main() {
 	flag.StringVar(&o.tuning, "tuning", "", "measure only one node with each of these settings: lines of flags of sett serve, separated by |; the first line, usually empty, is the base")
 	flag.IntVar(&o.watchers, "watchers", 1000, "with -data or -etcd: number of watchers during writes")
 	flag.Parse()
+	if flag.NArg() > 0 || min(o.rounds, o.keys, o.memoryKeys, o.podMegabytes, o.listKeys, o.watchers) < 1 || o.duration <= 0 || o.valueBytes < 0 {
+		fmt.Fprintln(os.Stderr, "bench: want only flags, and positive numbers; -h lists the flags")
+		os.Exit(2)
+	}
+	flag.Visit(func(f *flag.Flag) { o.ownClients = o.ownClients || f.Name == "clients" })
 	o.parts = strings.Split(*parts, ",")
 	for _, text := range strings.Split(clients, ",") {
 		n, err := strconv.Atoi(text)
@@ -92,12 +108,12 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, o options) (err error) {
+func run(ctx context.Context, o options) error {
 	if o.restartKeys > 0 {
 		return measureRestart(ctx, o)
 	}
-	if o.etcd != "" {
-		return measureEtcd(ctx, o)
+	if o.etcd != "" || o.against != "" {
+		return measureParts(ctx, o)
 	}
 	if o.secure {
 		return measureSecure(ctx, o)
@@ -108,25 +124,16 @@ func run(ctx context.Context, o options) (err error) {
 	if o.tuning != "" {
 		return measureTuning(ctx, o, strings.Split(o.tuning, "|"))
 	}
-	soon, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
 	urls := strings.Split(o.endpoints, ",")
 	var pids []int
 	if o.endpoints == "" {
-		dev, devURLs, startErr := startDev(o.sett)
-		if startErr != nil {
-			return startErr
-		}
-		defer func() { err = errors.Join(err, dev.stop()) }()
-		urls = devURLs
-		if err := blackbox.AwaitReady(soon, urls...); err != nil {
+		c, err := o.store().start(ctx, 3)
+		if err != nil {
 			return err
 		}
-		pids = childrenOf(dev.cmd.Process.Pid)
+		defer c.stop()
+		urls, pids = c.urls(), c.pids()
 		printMemory("empty store", pids)
-	}
-	if _, err := blackbox.AwaitLeader(soon, urls, ""); err != nil {
-		return err
 	}
 	switch {
 	case o.dataKeys > 0:
@@ -140,109 +147,10 @@ func run(ctx context.Context, o options) (err error) {
 	case o.idle > 0:
 		return measureIdle(ctx, o, urls, pids)
 	}
-	fmt.Printf("%d nodes, values of %d bytes, %v each, closed loop, clients spread over all nodes\n\n", len(urls), o.valueBytes, o.duration)
-	fmt.Printf("%-22s %8s %10s %9s %9s %9s %9s %8s\n", "operation", "clients", "ops/s", "p50", "p99", "p99.9", "max", "errors")
-	for _, clients := range o.clients {
-		for _, op := range []operation{put, getLinearizable, getLeader, getStale} {
-			m := measurement{op: op, urls: urls, clients: clients, options: o}
-			r := m.run(ctx)
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
-			fmt.Printf("%-22s %8d %10.0f %9s %9s %9s %9s %8d\n", op.name, clients, r.perSecond(),
-				r.quantile(0.5), r.quantile(0.99), r.quantile(0.999), r.quantile(1), r.errors)
-		}
-	}
-	fmt.Println()
-	printMemory("after the load", pids)
-	return nil
+	return measureAlone(ctx, o, urls, pids)
 }
 
-// dev is a running `sett dev`.
-type dev struct {
-	cmd  *exec.Cmd
-	data string
-}
-
-func startDev(path string) (*dev, []string, error) {
-	data, err := os.MkdirTemp("", "sett-bench")
-	if err != nil {
-		return nil, nil, err
-	}
-	const nodes = 3
-	base, err := consecutivePorts(nodes)
-	if err != nil {
-		return nil, nil, err
-	}
-	cmd := exec.Command(path, "dev", "--nodes", strconv.Itoa(nodes), "--data-dir", data, "--http-base", strconv.Itoa(base), "--etcd-base", "0")
-	cmd.Stderr = os.Stderr
-	// Ctrl-C must reach only this program, which then stops the cluster.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := cmd.Start(); err != nil {
-		return nil, nil, fmt.Errorf("start %s (make build creates it): %w", path, err)
-	}
-	var urls []string
-	for i := range nodes {
-		urls = append(urls, "http://127.0.0.1:"+strconv.Itoa(base+i))
-	}
-	return &dev{cmd: cmd, data: data}, urls, nil
-}
-
-func (d *dev) stop() error {
-	err := d.cmd.Process.Signal(os.Interrupt)
-	if waitErr := d.cmd.Wait(); waitErr != nil {
-		err = errors.Join(err, fmt.Errorf("sett dev ended: %w", waitErr))
-	}
-	return errors.Join(err, os.RemoveAll(d.data))
-}
-
-// consecutivePorts returns the first of n consecutive free ports.
-func consecutivePorts(n int) (int, error) {
-	for range 200 {
-		ports, err := blackbox.FreePorts(1)
-		if err != nil {
-			return 0, err
-		}
-		free := 1
-		for free < n && blackbox.PortFree(ports[0]+free) {
-			free++
-		}
-		if free == n {
-			return ports[0], nil
-		}
-	}
-	return 0, fmt.Errorf("found no %d consecutive free ports", n)
-}
-
-// childrenOf returns the processes that pid started, or none without /proc.
-func childrenOf(pid int) []int {
-	tasks, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
-	if err != nil {
-		return nil
-	}
-	var pids []int
-	for _, t := range tasks {
-		children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%s/children", pid, t.Name()))
-		if err != nil {
-			continue
-		}
-		for _, f := range strings.Fields(string(children)) {
-			if n, err := strconv.Atoi(f); err == nil {
-				pids = append(pids, n)
-			}
-		}
-	}
-	return pids
-}
-
-func printMemory(when string, pids []int) {
-	var parts []string
-	for _, pid := range pids {
-		if kb := memoryOf(pid, "VmRSS:"); kb > 0 {
-			parts = append(parts, fmt.Sprintf("%d MiB", kb>>10))
-		}
-	}
-	if len(parts) > 0 {
-		fmt.Printf("resident memory, %s: %s\n", when, strings.Join(parts, ", "))
-	}
+// store returns the Sett that is measured.
+func (o options) store() store {
+	return store{name: "sett", path: o.sett, flags: strings.Fields(o.settFlags)}
 }

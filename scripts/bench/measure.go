@@ -3,93 +3,78 @@ package main
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"net/http"
-	"slices"
-	"sync"
 	"time"
+
+	"github.com/settkv/sett/internal/bench"
+	"github.com/settkv/sett/kv"
 )
 
-// operation is a kind of request.
+// operation is a kind of load.
 type operation struct {
-	name, method, query string
-	load                string // its name for `etcd load`
+	name  string
+	mix   bench.Mix
+	level kv.Consistency
 }
 
 var (
-	put             = operation{"put", http.MethodPut, "", "put"}
-	getLinearizable = operation{"get, linearizable", http.MethodGet, "", "get"}
-	getLeader       = operation{"get, leader", http.MethodGet, "?consistency=leader", ""}
-	getStale        = operation{"get, stale", http.MethodGet, "?consistency=stale", ""}
+	put             = operation{"puts", bench.Mix{bench.Put: 1}, kv.Linearizable}
+	getLinearizable = operation{"linearizable gets", bench.Mix{bench.Get: 1}, kv.Linearizable}
+	getLeader       = operation{"leader's gets", bench.Mix{bench.Get: 1}, kv.Leader}
+	getStale        = operation{"stale gets", bench.Mix{bench.Get: 1}, kv.Stale}
+	mixed           = operation{"puts and gets", bench.Mix{bench.Put: 1, bench.Get: 1}, kv.Linearizable}
 )
 
-type measurement struct {
-	op      operation
-	urls    []string
-	clients int
-	options options
-	access  *access // nil if the cluster is open
+func (o options) load(op operation, clients int) bench.Load {
+	return bench.Load{Prefix: "bench/", Keys: o.keys, ValueBytes: o.valueBytes, Mix: op.mix, Consistency: op.level, Clients: clients, Duration: o.duration}
 }
 
-type result struct {
-	took      time.Duration
-	latencies []time.Duration // sorted
-	errors    int
-}
+func bareHTTP(urls []string) bench.Target { return bench.Target{API: bench.BareHTTP, Endpoints: urls} }
 
-func (r result) perSecond() float64 { return float64(len(r.latencies)) / r.took.Seconds() }
-
-// quantile returns the latency that a fraction q of the requests did not exceed.
-func (r result) quantile(q float64) time.Duration {
-	if len(r.latencies) == 0 {
-		return 0
+// runLoad is like bench.Run, but also returns an error if ctx ends or no request succeeds.
+func runLoad(ctx context.Context, t bench.Target, l bench.Load) (bench.Result, error) {
+	r, err := bench.Run(ctx, t, l)
+	switch {
+	case ctx.Err() != nil:
+		return r, ctx.Err()
+	case err == nil && r.Count == 0:
+		return r, fmt.Errorf("no request succeeded, %d failed: %w", r.Errors, r.FirstError)
+	case r.Errors > 0:
+		fmt.Printf("%d requests to %s failed; the first: %v\n", r.Errors, t.Endpoints[0], r.FirstError)
 	}
-	i := min(int(q*float64(len(r.latencies))), len(r.latencies)-1)
-	return r.latencies[i].Round(time.Microsecond)
+	return r, err
 }
 
-// run lets all clients send requests for the duration. A read of a key that was never written counts as a success.
-func (m measurement) run(ctx context.Context) result {
-	ctx, cancel := context.WithTimeout(ctx, m.options.duration)
-	defer cancel()
-	parts := make([]result, m.clients)
-	var wg sync.WaitGroup
-	began := time.Now()
-	for i := range parts {
-		wg.Go(func() { parts[i] = m.client(ctx, i) })
-	}
-	wg.Wait()
-	all := result{took: time.Since(began)}
-	for _, p := range parts {
-		all.latencies = append(all.latencies, p.latencies...)
-		all.errors += p.errors
-	}
-	slices.Sort(all.latencies)
-	return all
+func (o options) putsPerSecond(ctx context.Context, urls []string) (float64, error) {
+	r, err := runLoad(ctx, bareHTTP(urls), o.load(put, o.clients[len(o.clients)-1]))
+	return r.PerSecond, err
 }
 
-func (m measurement) client(ctx context.Context, number int) result {
-	c := newClient(m.urls[number%len(m.urls)], m.access)
-	defer c.close()
-	rng := rand.New(rand.NewPCG(uint64(number), 1))
-	value := make([]byte, m.options.valueBytes)
-	var r result
-	for ctx.Err() == nil {
-		for i := range value {
-			value[i] = byte('a' + rng.IntN(26))
-		}
-		target := fmt.Sprintf("/v1/kv/bench/%09d%s", rng.IntN(m.options.keys), m.op.query)
-		began := time.Now()
-		err := c.do(m.op.method, target, value)
-		took := time.Since(began)
-		switch {
-		case ctx.Err() != nil:
-			// The request was interrupted at the end, or ended later.
-		case err != nil:
-			r.errors++
-		default:
-			r.latencies = append(r.latencies, took)
+// measureAlone prints throughput and latencies of each operation.
+func measureAlone(ctx context.Context, o options, urls []string, pids []int) error {
+	if err := bench.Fill(ctx, bareHTTP(urls), o.load(put, 1)); err != nil {
+		return err
+	}
+	fmt.Printf("%d nodes, values of %d bytes, %v each, closed loop, clients spread over all nodes\n\n", len(urls), o.valueBytes, o.duration)
+	fmt.Printf("%-22s %8s %10s %9s %9s %9s %9s %8s\n", "operation", "clients", "ops/s", "p50", "p99", "p99.9", "max", "errors")
+	for _, clients := range o.clients {
+		for _, op := range []operation{put, getLinearizable, getLeader, getStale} {
+			r, err := runLoad(ctx, bareHTTP(urls), o.load(op, clients))
+			if err != nil {
+				return err
+			}
+			fmt.Printf("%-22s %8d %10.0f %9s %9s %9s %9s %8d\n", op.name, clients, r.PerSecond, short(r.P50), short(r.P99), short(r.P999), short(r.Max), r.Errors)
 		}
 	}
-	return r
+	fmt.Println()
+	printMemory("after the load", pids)
+	return nil
+}
+
+// short rounds d to three digits.
+func short(d time.Duration) time.Duration {
+	unit := time.Nanosecond
+	for d >= 1000*unit {
+		unit *= 10
+	}
+	return d.Round(unit)
 }

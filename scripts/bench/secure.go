@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/settkv/sett/internal/bench"
 	"github.com/settkv/sett/internal/testing/blackbox"
 )
 
@@ -33,49 +34,28 @@ func measureSecure(ctx context.Context, o options) error {
 			return err
 		}
 	}
-	var sides [2]side
-	for i, name := range []string{"secure", "open"} {
-		dir := filepath.Join(data, name)
-		if err := os.Mkdir(dir, 0o700); err != nil {
-			return err
-		}
-		servers, err := newServers(o.sett, dir)
-		if err != nil {
-			return err
-		}
-		var urls []string
-		var pids []int
-		for _, s := range servers {
-			if name == "secure" {
-				s.url = strings.Replace(s.url, "http:", "https:", 1)
-				s.args = append(s.args, "--cluster-secret-file", secret, "--tls-cert", filepath.Join(certs, "server.pem"), "--tls-key", filepath.Join(certs, "server-key.pem"))
-			}
-			if err := s.start(); err != nil {
-				return err
-			}
-			defer s.kill()
-			urls, pids = append(urls, s.url), append(pids, s.cmd.Process.Pid)
-		}
-		connect := []string{"--endpoints", strings.Join(urls, ","), "--timeout", "1m"}
-		var a *access
-		if name == "secure" {
-			ca := filepath.Join(certs, "ca.pem")
-			connect = append(connect, "--cacert", ca)
-			a = &access{}
-			if a.tls, err = blackbox.Trust(ca); err != nil {
-				return err
-			}
-			a.tls.ServerName = "localhost"
-			if a.token, err = run(append([]string{"auth", "enable"}, connect...)...); err != nil {
-				return err
-			}
-			connect = append(connect, "--token", a.token)
-		}
-		// A lone client asks the first node. It would be faster there in the cluster whose leader that node happens to be.
-		if _, err := run(append([]string{"transfer-leader", "node1"}, connect...)...); err != nil {
-			return err
-		}
-		sides[i] = settSide(name, o, urls, pids, a)
+	ca := filepath.Join(certs, "ca.pem")
+	secure := store{name: "secure", path: o.sett, flags: []string{
+		"--cluster-secret-file", secret, "--tls-cert", filepath.Join(certs, "server.pem"), "--tls-key", filepath.Join(certs, "server-key.pem"),
+	}}
+	if secure.access.TLS, err = blackbox.Trust(ca); err != nil {
+		return err
 	}
-	return (comparison{o, sides}).run(ctx)
+	return withPair(ctx, [2]store{secure, {name: "open", path: o.sett}}, 3, func(p pair) error {
+		if p[0].access.Token, err = run("auth", "enable", "--endpoints", strings.Join(p[0].urls(), ","), "--timeout", "1m", "--cacert", ca); err != nil {
+			return err
+		}
+		if err := o.prepare(ctx, p); err != nil {
+			return err
+		}
+		for _, clients := range o.clients {
+			for _, op := range []operation{put, getLinearizable} {
+				work := workload{op: op, clients: clients}
+				if _, err := alternate(ctx, work.String(), o.rounds, mapped(p[:], func(c *cluster) side { return o.side(c.series(bench.BareHTTP, work)) })); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
 }

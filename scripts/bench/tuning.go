@@ -5,15 +5,10 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"io/fs"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/settkv/sett/internal/testing/blackbox"
 )
 
 // tuned has the figures of one node with certain settings: the time of a bulk load, the CPU time of the node for
@@ -56,38 +51,12 @@ func measureTuning(ctx context.Context, o options, settings []string) error {
 }
 
 func measureSettings(ctx context.Context, o options, flags []string) (t tuned, err error) {
-	data, err := os.MkdirTemp("", "sett-bench")
+	c, err := store{name: "sett", path: o.sett, flags: flags}.start(ctx, 1)
 	if err != nil {
 		return t, err
 	}
-	dir := filepath.Join(data, "node")
-	defer func() {
-		for _, name := range []string{"raft", "state"} { // in memory mode, links to directories in memory
-			if target, err := os.Readlink(filepath.Join(dir, name)); err == nil {
-				_ = os.RemoveAll(target)
-			}
-		}
-		_ = os.RemoveAll(data) // an error can only leave files in the temporary directory
-	}()
-	ports, err := blackbox.FreePorts(3)
-	if err != nil {
-		return t, err
-	}
-	address := func(i int) string { return fmt.Sprintf("127.0.0.1:%d", ports[i]) }
-	s := &server{path: o.sett, url: "http://" + address(0), log: filepath.Join(data, "log"), args: append([]string{
-		"serve", "--id", "n", "--data-dir", dir, "--bootstrap-expect", "1", "--http-addr", address(0), "--raft-addr", address(1), "--gossip-addr", address(2),
-	}, flags...)}
-	if err := s.start(); err != nil {
-		return t, err
-	}
-	defer s.kill()
-	soon, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	if err := blackbox.AwaitReady(soon, s.url); err != nil {
-		log, _ := os.ReadFile(s.log)
-		return t, fmt.Errorf("%w\n%s", err, log)
-	}
-	pids := []int{s.cmd.Process.Pid}
+	defer c.stop()
+	s, pids := c.servers[0], c.pids()
 	began, cpu := time.Now(), cpuTime(pids)
 	used := func() float64 { // CPU seconds since the last call
 		before := cpu
@@ -101,8 +70,11 @@ func measureSettings(ctx context.Context, o options, flags []string) (t tuned, e
 	}
 	t[0], t[1] = time.Since(began).Seconds(), used()
 	for i, op := range []operation{put, getStale} {
-		r := measurement{op: op, urls: []string{s.url}, clients: 16, options: o}.run(ctx)
-		t[2+i] = 1e6 * used() / float64(len(r.latencies))
+		r, err := runLoad(ctx, bareHTTP(c.urls()), o.load(op, 16))
+		if err != nil {
+			return t, err
+		}
+		t[2+i] = 1e6 * used() / float64(r.Count)
 	}
 	t[4] = float64(memoryOf(pids[0], "VmHWM:")) / 1024
 	if err := s.cmd.Process.Signal(syscall.SIGTERM); err != nil {
@@ -111,17 +83,8 @@ func measureSettings(ctx context.Context, o options, flags []string) (t tuned, e
 	if err := s.cmd.Wait(); err != nil {
 		return t, err
 	}
-	err = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		var st syscall.Stat_t
-		if err := syscall.Lstat(path, &st); err != nil {
-			return err
-		}
-		t[5] += float64(st.Blocks) / 2048
-		return nil
-	})
+	size, err := diskBytes(s.dir)
+	t[5] = float64(size) / (1 << 20)
 	return t, err
 }
 

@@ -14,7 +14,7 @@ postgresql:
     superuser: {username: postgres}
     replication: {username: replicator}
   parameters:
-    unix_socket_directories: .
+    unix_socket_directories: "" # TCP only, so that several servers can share a machine
   pg_hba:
     - host all all samenet scram-sha-256
     - host replication replicator samenet scram-sha-256

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -88,9 +89,7 @@ func (c *cluster) testElection(t *testing.T) {
 
 func (c *cluster) testWatcher(t *testing.T) {
 	python, err := exec.LookPath("python3")
-	if err != nil {
-		t.Skip("SKIPPED: the watcher needs python3, which is not installed")
-	}
+	long.Need(t, "python3", err, exec.ErrNotFound)
 	// A launcher such as pyenv's needs more of the environment than the example gets.
 	path, err := exec.Command(python, "-c", "import sys; print(sys.executable, end='')").Output()
 	must(t, err)

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // A low limit on open files reduces the number of connections. Only a limit that is too low for the data stops the start.
@@ -62,17 +64,18 @@ func TestDataFilesAreCounted(t *testing.T) {
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		t.Fatal(err)
 	}
-	if memory, err := os.MkdirTemp(memoryRoot, filepath.Base(memoryPrefix)); err != nil {
-		t.Skip(err)
-	} else {
-		t.Cleanup(func() { os.RemoveAll(memory) })
-		if err := errors.Join(os.Symlink(memory, filepath.Join(volume, stateName)), os.WriteFile(filepath.Join(memory, "3.sst"), nil, 0o600)); err != nil {
-			t.Fatal(err)
-		}
+	memory, err := os.MkdirTemp(memoryRoot, filepath.Base(memoryPrefix))
+	long.Need(t, memoryRoot, err, os.ErrNotExist, os.ErrPermission, syscall.EROFS)
+	t.Cleanup(func() { os.RemoveAll(memory) })
+	if err := errors.Join(os.Symlink(memory, filepath.Join(volume, stateName)), os.WriteFile(filepath.Join(memory, "3.sst"), nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if limit.Cur < spareDescriptors+minConns {
+		t.Skipf("SKIPPED: this process may open only %d files", limit.Cur)
 	}
 	want, err := connsWithin(limit.Cur, math.MaxInt, 4)
 	if err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	n := &Node{dir: &dataDir{root: link}, log: slog.New(slog.DiscardHandler)}
 	n.cfg.MaxConnections = math.MaxInt

@@ -18,9 +18,7 @@ func TestReseedWithLogOnItsOwnVolume(t *testing.T) {
 	if err := errors.Join(err, os.Mkdir(f.path(raftName), 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	if err := syscall.Mount(t.TempDir(), f.path(raftName), "", syscall.MS_BIND, ""); err != nil {
-		t.Skipf("mounting is not permitted: %v", err)
-	}
+	long.Need(t, "a bind mount", syscall.Mount(t.TempDir(), f.path(raftName), "", syscall.MS_BIND, ""), os.ErrPermission)
 	t.Cleanup(func() {
 		if err := syscall.Unmount(f.path(raftName), 0); err != nil {
 			t.Error(err)

@@ -12,15 +12,15 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // atTerminal starts a script of bash, in which $0 is sett, at a new terminal. It returns the other end of that.
 func (c *coordinator) atTerminal(t *testing.T, script string) (*exec.Cmd, *os.File) {
 	t.Helper()
 	bash, err := exec.LookPath("bash")
-	if err != nil {
-		t.Skip(err)
-	}
+	long.Need(t, "bash", err, exec.ErrNotFound)
 	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	must(t, err)
 	user := os.NewFile(uintptr(fd), "terminal")

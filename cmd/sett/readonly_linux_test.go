@@ -18,12 +18,8 @@ import (
 func mountReadOnly(t *testing.T, dirs ...string) {
 	t.Helper()
 	runtime.LockOSThread()
-	if err := syscall.Unshare(syscall.CLONE_NEWNS); err != nil {
-		t.Skipf("a mount namespace needs root: %v", err)
-	}
-	if err := syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, ""); err != nil {
-		t.Skipf("mounts are not allowed: %v", err)
-	}
+	long.Need(t, "a mount namespace", syscall.Unshare(syscall.CLONE_NEWNS), os.ErrPermission)
+	long.Need(t, "private mounts", syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, ""), os.ErrPermission)
 	for _, dir := range dirs {
 		if err := syscall.Mount(dir, dir, "", syscall.MS_BIND, ""); err != nil {
 			t.Fatal(err)

@@ -21,6 +21,10 @@ func attributes(group int) *syscall.SysProcAttr {
 // cutOff drops every packet that the node sends, until back is called. Its responses are lost too.
 func (c *cluster) cutOff(n *node) (back func()) {
 	c.t.Helper()
+	// A listing fails without iptables, without the permission to use it, or on a kernel that lacks the table.
+	if out, err := exec.Command("iptables", "--wait", "--table", "mangle", "--numeric", "--list", "OUTPUT").CombinedOutput(); err != nil {
+		c.t.Skipf("SKIPPED: cutting off a node needs root and iptables: %v %s", err, out)
+	}
 	group := strconv.Itoa(n.group)
 	// The packets are dropped where they arrive. The kernel would tell the sender about a packet that is dropped before.
 	rules := func(action string) error {
@@ -31,7 +35,7 @@ func (c *cluster) cutOff(n *node) (back func()) {
 	back = sync.OnceFunc(func() { c.must(rules("--delete")) })
 	if err := rules("--insert"); err != nil {
 		_ = rules("--delete") // one of them may be in place
-		c.t.Skipf("SKIPPED: cutting off a node needs root and iptables: %v", err)
+		c.t.Fatalf("add the rules of iptables: %v", err)
 	}
 	c.t.Cleanup(back)
 	return back

@@ -33,9 +33,7 @@ func newSmallNode(t *testing.T) *fullNode {
 	if err := os.Mkdir(disk, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=700m"); err != nil {
-		t.Skipf("SKIPPED: a disk of its own needs root: %v", err)
-	}
+	long.Need(t, "a disk of its own", unix.Mount("tmpfs", disk, "tmpfs", 0, "size=700m"), os.ErrPermission)
 	t.Cleanup(func() {
 		if err := unix.Unmount(disk, unix.MNT_DETACH); err != nil {
 			t.Error(err)

@@ -3,6 +3,7 @@ package faulttest
 import (
 	"context"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -24,9 +25,7 @@ func TestFaultLeaderWithAFullDiskHandsOver(t *testing.T) {
 	var join []string
 	for _, id := range []string{"n1", "n2", "n3"} {
 		disk := t.TempDir()
-		if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=2g"); err != nil {
-			t.Skipf("SKIPPED: a disk of its own needs root: %v", err)
-		}
+		long.Need(t, "a disk of its own", unix.Mount("tmpfs", disk, "tmpfs", 0, "size=2g"), os.ErrPermission)
 		t.Cleanup(func() {
 			if err := unix.Unmount(disk, unix.MNT_DETACH); err != nil {
 				t.Error(err)

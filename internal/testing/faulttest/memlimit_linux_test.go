@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -22,9 +23,7 @@ func memoryCgroup(t *testing.T, limitBytes int) string {
 			t.Error(err)
 		}
 	})
-	if err := parent.Create(); err != nil {
-		t.Skipf("SKIPPED: a memory cgroup of its own needs root: %v", err)
-	}
+	long.Need(t, "a memory cgroup of its own", parent.Create(), os.ErrPermission, os.ErrNotExist, syscall.EROFS)
 	dir := filepath.Join(string(parent), "node")
 	if err := errors.Join(os.Mkdir(dir, 0o755), blackbox.Cgroup(dir).Limit(limitBytes)); err != nil {
 		t.Fatal(err)

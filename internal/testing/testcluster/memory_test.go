@@ -5,15 +5,16 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // TestMemoryMode: a node in memory mode that stops frees its memory and comes back as a new server with all data. If the
 // others are no quorum, it keeps the data, and continues as the same server.
 func TestMemoryMode(t *testing.T) {
 	t.Parallel()
-	if _, err := os.Stat("/dev/shm"); err != nil {
-		t.Skip(err)
-	}
+	_, err := os.Stat("/dev/shm")
+	long.Need(t, "/dev/shm", err, os.ErrNotExist)
 	var places []string // the last stop leaves the data there
 	t.Cleanup(func() {
 		for _, dir := range places {

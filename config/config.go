@@ -160,17 +160,16 @@ type Badger struct {
 	ValueLogMaxEntries      uint32
 	// ValueThreshold is at least MinValueThreshold.
 	ValueThreshold int64
-	// Compression is "none", "snappy" or "zstd".
+	// Compression is "auto", "none", "snappy" or "zstd".
 	Compression string
-	// BlockCacheBytes 0 means 16 MiB with compression or encryption, and no cache without.
+	// BlockCacheBytes 0 means 16 MiB.
 	BlockCacheBytes int64
 	// IndexCacheBytes 0 keeps all table indices in memory.
 	IndexCacheBytes int64
 	// EncryptionKeyFile is the path of the file with the keys that encrypt all databases (see ReadKeyFile), or empty.
 	EncryptionKeyFile string
 	GCEnabled         bool
-	// GCDiscardRatio is the share of a value-log file that must be garbage before it
-	// is rewritten, between 0 and 1.
+	// GCDiscardRatio is between 0 and 1, and has no effect.
 	GCDiscardRatio float64
 	GCInterval     time.Duration
 }

@@ -184,6 +184,8 @@ func nodeSettings() []setting {
 	}
 }
 
+const wholeFiles = "a file of the write-ahead log is removed as soon as tables have all its commits"
+
 func badgerSettings() []setting {
 	return []setting{
 		{name: "badger.enabled", def: "true", binding: bind(onlyTrue("Badger is the only storage engine; for a node without a disk, set badger.memory_mode"), func(c *Config) *bool { return &c.Badger.enabled }),
@@ -211,10 +213,10 @@ func badgerSettings() []setting {
 			help: "level 0 tables at which compaction starts"},
 		{name: "badger.num_level0_tables_stall", def: "8", binding: bind(integer(2, 200), func(c *Config) *int { return &c.Badger.NumLevelZeroTablesStall }),
 			help: "level 0 tables at which writes wait, except during a big transaction; more than num_level0_tables"},
-		{name: "badger.compression", def: "none", binding: bind(oneOf("none", "snappy", "zstd"), func(c *Config) *string { return &c.Badger.Compression }),
-			help: "compression of table blocks"},
+		{name: "badger.compression", def: "auto", binding: bind(oneOf("auto", "none", "snappy", "zstd"), func(c *Config) *string { return &c.Badger.Compression }),
+			help: "compression of table blocks; auto is snappy for all but the newest 50 MiB or so"},
 		{name: "badger.block_cache_size", def: "0", binding: bind(size[int64](0, 1<<40), func(c *Config) *int64 { return &c.Badger.BlockCacheBytes }),
-			help: "cache of decompressed and decrypted blocks; 0 is 16MiB with compression or encryption, else none"},
+			help: "cache of blocks that are read often; 0 is 16MiB"},
 		{name: "badger.index_cache_size", def: "0", binding: bind(size[int64](0, 1<<40), func(c *Config) *int64 { return &c.Badger.IndexCacheBytes }),
 			help: "cache of table indices; 0 keeps all of them in memory (8 bytes a key) and is recommended: a cache that is too small makes scans take minutes"},
 		{name: "badger.encryption_key_file", defDoc: "none",
@@ -223,7 +225,7 @@ func badgerSettings() []setting {
 		{name: "badger.value_log_gc_enabled", def: "true", binding: bind(boolean(), func(c *Config) *bool { return &c.Badger.GCEnabled }),
 			help: "reclaim the space of the data store's write-ahead log; without it the log grows forever"},
 		{name: "badger.value_log_gc_discard_ratio", def: "0.5", binding: bind(fraction(), func(c *Config) *float64 { return &c.Badger.GCDiscardRatio }),
-			help: "share of a file that must be garbage before it is collected", idle: withoutGC},
+			help: "has no effect: " + wholeFiles, idle: func(*Config) string { return wholeFiles }},
 		{name: "badger.value_log_gc_interval_in_seconds", def: "60",
 			binding: bind(seconds(duration(time.Second, 24*time.Hour)), func(c *Config) *time.Duration { return &c.Badger.GCInterval }),
 			help:    "how often to run garbage collection", idle: withoutGC},

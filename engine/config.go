@@ -49,10 +49,10 @@ type Config struct {
 	// SyncWrites makes each commit durable before it returns. It is off by default, because the Raft log is durable
 	// and Sync is called before that log is truncated.
 	SyncWrites bool
-	// Compression is "none" (default), "snappy" or "zstd".
+	// Compression is "auto" (default), "none", "snappy" or "zstd". "auto" is snappy for all but the newest tables.
 	Compression string
-	// BlockCacheBytes is the size of the cache of decompressed and decrypted blocks. The default is no cache, or 16
-	// MiB with compression or encryption. IndexCacheBytes is the size of the cache of table indexes, at least 16 MiB.
+	// BlockCacheBytes is the size of the cache of blocks that are read often, 16 MiB by
+	// default. IndexCacheBytes is the size of the cache of table indexes, at least 16 MiB.
 	// Its default, 0, keeps all indexes in memory, which is the right choice for nearly every node.
 	BlockCacheBytes int64
 	IndexCacheBytes int64
@@ -60,8 +60,8 @@ type Config struct {
 	// the others are former keys. Without keys, the files are plain. A database can't change between plain and encrypted.
 	EncryptionKeys [][]byte
 	// GCEnabled makes the engine free disk space by itself: every GCInterval (one minute by default), and earlier
-	// after many writes. A file of the write-ahead log is removed if at least the fraction GCDiscardRatio of it is
-	// garbage (0.5 by default).
+	// after many writes. GCDiscardRatio has no effect: a file of the write-ahead log is removed as soon as
+	// tables have all its commits.
 	GCEnabled      bool
 	GCDiscardRatio float64
 	GCInterval     time.Duration
@@ -94,6 +94,8 @@ type Config struct {
 	commitFault func(seq uint64) error
 	// synced, if not nil, is called after each sync. Tests set it.
 	synced func()
+	// uncached turns the cache of blocks off. Tests set it.
+	uncached bool
 	// tune, if not nil, changes Badger's options. Tests set it.
 	tune func(badger.Options) badger.Options
 	// freeBytes returns the free disk space.
@@ -108,10 +110,8 @@ func (c Config) withDefaults() Config {
 	c.ValueLogFileBytes = cmp.Or(c.ValueLogFileBytes, 64<<20)
 	c.ValueLogMaxEntries = cmp.Or(c.ValueLogMaxEntries, 1_000_000)
 	c.ValueThreshold = cmp.Or(c.ValueThreshold, 1<<20)
-	c.Compression = cmp.Or(c.Compression, "none")
-	if c.Compression != "none" || len(c.EncryptionKeys) > 0 {
-		c.BlockCacheBytes = cmp.Or(c.BlockCacheBytes, 16<<20)
-	}
+	c.Compression = cmp.Or(c.Compression, "auto")
+	c.BlockCacheBytes = cmp.Or(c.BlockCacheBytes, 16<<20)
 	c.GCDiscardRatio = cmp.Or(c.GCDiscardRatio, 0.5)
 	c.GCInterval = cmp.Or(c.GCInterval, time.Minute)
 	c.MinFreeBytes = cmp.Or(c.MinFreeBytes, 64<<20)
@@ -169,9 +169,9 @@ func (c Config) Validate() error {
 		return fmt.Errorf("engine: GCInterval, MaxReaderAge, CloseGrace and StallTimeout must not be negative")
 	}
 	switch c.Compression {
-	case "none", "snappy", "zstd":
+	case "auto", "none", "snappy", "zstd":
 	default:
-		return fmt.Errorf("badger.compression is %q, but must be none, snappy or zstd", c.Compression)
+		return fmt.Errorf("badger.compression is %q, but must be auto, none, snappy or zstd", c.Compression)
 	}
 	for _, key := range c.EncryptionKeys {
 		if n := len(key); n != 16 && n != 24 && n != 32 {
@@ -192,10 +192,9 @@ func (c Config) options() badger.Options {
 		WithValueLogMaxEntries(c.ValueLogMaxEntries).
 		WithValueThreshold(int(c.ValueThreshold)).
 		WithSyncWrites(c.SyncWrites).
-		WithBlockCacheSize(c.BlockCacheBytes).
 		WithIndexCacheSize(c.IndexCacheBytes)
 	switch c.Compression {
-	case "snappy":
+	case "auto", "snappy":
 		o = o.WithCompression(options.Snappy)
 	case "zstd":
 		o = o.WithCompression(options.ZSTD)
@@ -246,9 +245,12 @@ func openDB(c Config, fail func(error)) (db *badger.DB, tree *badgerkit.Tree, er
 	if err := badgerkit.Recover(o); err != nil {
 		return nil, nil, err
 	}
-	tree = new(badgerkit.Tree)
+	tree = &badgerkit.Tree{CacheBytes: c.BlockCacheBytes, PlainUpperLevels: c.Compression == "auto"}
+	if c.uncached {
+		tree.CacheBytes = 0
+	}
 	if fail != nil {
-		o = tree.Options(o, c.StallTimeout, fail)
+		o = tree.Options(o, fail)
 	}
 	if db, err = badgerkit.OpenManaged(o); err != nil {
 		return nil, nil, err

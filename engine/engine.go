@@ -107,8 +107,8 @@ func (e *Engine) open() (err error) {
 		return err
 	}
 	e.data = e.supervisor.Add(badgerkit.DatabaseConfig{
-		Name: "data", Dir: e.cfg.Dir, Collect: e.collect, DiscardRatio: e.cfg.GCDiscardRatio, Round: e.collecting, Close: e.closeDB,
-		Tables: e.db.Tables, MaxLevelZero: e.cfg.NumLevelZeroTablesStall, Burst: &e.tree.Burst,
+		Name: "data", Dir: e.cfg.Dir, DropLog: e.tree.DropLog, Round: e.collecting, Close: e.closeDB,
+		Tables: e.db.Tables, MaxLevelZero: e.cfg.NumLevelZeroTablesStall, Burst: &e.tree.Burst, NewestLog: e.tree.NewestLog,
 	})
 	tasks := []func(context.Context) error{e.expireReaders}
 	if e.cfg.GCEnabled {

@@ -214,21 +214,20 @@ func limit(t testing.TB, resource int, n uint64) (undo func()) {
 // tables. Badger itself would continue without the new table and delete the old ones.
 func TestCompactionLosesNoTable(t *testing.T) {
 	long.Test(t)
-	outputs, restore := 0, func() {}
+	var compacting atomic.Bool
+	var outputs atomic.Int32
+	restore := func() {}
 	dir := freshDir(t)
 	e := open(t, dir, func(c *Config) {
 		c.StallTimeout = 5 * time.Second
 		c.OnFatal = nil
 		c.tune = func(o badger.Options) badger.Options {
 			return hook(o.WithNumCompactors(0), func(format string) {
-				if !strings.HasPrefix(format, "LOG Compact. Added") {
-					return
+				if format == badgerkit.CompactionMessage {
+					compacting.Store(true)
 				}
-				switch outputs++; outputs {
-				case 1:
+				if format == badgerkit.TableMessage && compacting.Load() && outputs.Add(1) == 2 {
 					restore = limit(t, syscall.RLIMIT_NOFILE, 3)
-				case 2:
-					restore()
 				}
 			})
 		}
@@ -239,8 +238,9 @@ func TestCompactionLosesNoTable(t *testing.T) {
 		commitAll(t, e, "", en)
 		want.apply(en)
 	}
-	if err := e.Compact(t.Context()); !errors.Is(err, ErrFatal) || outputs < 2 {
-		t.Errorf("compaction with %d tables: %v", outputs, err)
+	err := e.Compact(t.Context())
+	if restore(); !errors.Is(err, ErrFatal) || !errors.Is(err, syscall.EMFILE) {
+		t.Errorf("compaction with %d tables: %v", outputs.Load(), err)
 	}
 	again := open(t, copyDir(t, dir))
 	if got := scan(t, read(t, again), ScanOptions{}); !slices.Equal(got, want.scan(ScanOptions{})) {
@@ -274,25 +274,29 @@ func TestFailedFlushIsFinal(t *testing.T) {
 	defer signal.Reset(syscall.SIGXFSZ)
 	restore := func() {}
 	var flushing atomic.Bool
+	var committing sync.Mutex
 	dir := freshDir(t)
 	fatal := make(chan error, 1)
 	e := open(t, dir, func(c *Config) {
-		c.OnFatal = func(err error) { fatal <- err }
+		c.OnFatal = func(err error) { restore(); fatal <- err }
 		c.tune = func(o badger.Options) badger.Options {
 			return hook(o, func(format string) {
-				switch {
-				case strings.HasPrefix(format, "Flushing memtable, mt.size"): // logged within a commit
+				if format == badgerkit.FlushMessage {
+					committing.Lock() // the limit would hit the write-ahead log too
+					defer committing.Unlock()
 					flushing.Store(true)
-				case strings.HasPrefix(format, "Storing value log head"):
 					restore = limit(t, syscall.RLIMIT_FSIZE, 1<<20)
-				case strings.HasPrefix(format, "ERROR while writing to level 0"):
-					restore()
 				}
 			})
 		}
 	})
 	acked := 0
-	for !flushing.Load() && tryCommit(e, acked+1, []entry{put(fmt.Sprintf("d%04d", acked+1), string(noise(100<<10)))}) == nil {
+	commit := func() bool {
+		committing.Lock()
+		defer committing.Unlock()
+		return !flushing.Load() && tryCommit(e, acked+1, []entry{put(fmt.Sprintf("d%04d", acked+1), string(noise(100<<10)))}) == nil
+	}
+	for commit() {
 		acked++
 	}
 	if err := <-fatal; !strings.Contains(err.Error(), "memtable") || !errors.Is(e.Close(), ErrFatal) {
@@ -316,6 +320,7 @@ func TestNothingFollowsAnIncompleteChange(t *testing.T) {
 	restore := func() {}
 	dir := freshDir(t)
 	var e *Engine
+	var compacting atomic.Bool
 	commits := 0
 	commit := func() {
 		commits++
@@ -325,13 +330,13 @@ func TestNothingFollowsAnIncompleteChange(t *testing.T) {
 		c.OnFatal, c.NumLevelZeroTablesStall = nil, 100
 		c.tune = func(o badger.Options) badger.Options {
 			return hook(o.WithNumCompactors(0), func(format string) {
-				switch {
-				case strings.HasPrefix(format, "Discard stats"):
+				if format == badgerkit.CompactionMessage {
+					compacting.Store(true)
+				}
+				if format == badgerkit.CommitMessage && compacting.Load() {
 					info, err := os.Stat(filepath.Join(dir, badger.ManifestFilename))
 					must(t, err)
 					restore = limit(t, syscall.RLIMIT_FSIZE, uint64(info.Size())+10)
-				case strings.HasPrefix(format, "[Compactor: %d] LOG Compact FAILED"):
-					restore()
 				}
 			})
 		}
@@ -339,7 +344,8 @@ func TestNothingFollowsAnIncompleteChange(t *testing.T) {
 	for range 400 {
 		commit()
 	}
-	if err := e.Compact(t.Context()); !errors.Is(err, ErrFatal) {
+	err := e.Compact(t.Context())
+	if restore(); !errors.Is(err, ErrFatal) {
 		t.Fatalf("compact: %v", err)
 	}
 	if err := tryCommit(e, commits+1, []entry{put("late", "")}); !errors.Is(err, ErrFatal) {

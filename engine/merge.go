@@ -178,7 +178,7 @@ func (e *Engine) merge(ctx context.Context, may func(s badgerkit.MergeStep, flus
 	merged := make(chan error, 1)
 	go func() { // may hang forever after a failure
 		var err error
-		complete, err = badgerkit.Merge(e.db, func(s badgerkit.MergeStep) bool { return e.yieldToLevelZero(ctx, s) && may(s, 0) })
+		complete, err = e.tree.Merge(func(s badgerkit.MergeStep) bool { return e.yieldToLevelZero(ctx, s) && may(s, 0) })
 		merged <- err
 	}()
 	select {
@@ -223,7 +223,7 @@ func (e *Engine) flushMemtable(ctx context.Context) error {
 	if err := e.commitMarkers(); err != nil {
 		return err
 	}
-	badgerkit.FlushAtNextWrite(e.db)
+	e.tree.FlushAtNextWrite()
 	if err := e.commitMarkers(); err != nil {
 		return err
 	}

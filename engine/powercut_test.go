@@ -6,13 +6,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	badger "github.com/dgraph-io/badger/v2"
 
+	"github.com/settkv/sett/internal/badgerkit"
 	"github.com/settkv/sett/internal/testing/long"
 )
 
@@ -49,10 +49,10 @@ func powerCutAfterParts(t *testing.T, commit bool) {
 		c.synced = noteSync
 		c.tune = func(o badger.Options) badger.Options {
 			return hook(smallTables(o).WithNumLevelZeroTables(1), func(format string) {
-				switch {
-				case strings.HasPrefix(format, "[Compactor: %d] Running compaction"):
+				switch format {
+				case badgerkit.CompactionMessage:
 					<-release
-				case strings.HasPrefix(format, "Flushing memtable, mt.size"): // Badger has synced its log before this message
+				case "Flushing memtable, mt.size=%d size of flushChan: %d\n", badgerkit.RotationMessage: // the flush syncs the log up to here
 					noteSync()
 				}
 			})

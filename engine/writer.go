@@ -154,12 +154,6 @@ func (e *Engine) Backlogged() bool {
 	return e.data.LevelZero() >= e.cfg.NumLevelZeroTablesStall
 }
 
-// collect removes a file of the write-ahead log. It lets a burst finish first.
-func (e *Engine) collect(discardRatio float64) error {
-	e.tree.Burst.Wait()
-	return e.db.RunValueLogGC(discardRatio)
-}
-
 // Bytes returns the size of the commit so far, in the unit of BatchBytes.
 func (w *Writer) Bytes() int { return w.total }
 
@@ -369,6 +363,7 @@ func (w *Writer) write(seq uint64) error {
 		return err
 	}
 	return e.data.Write("commit", func() error {
+		e.tree.RotateMemtable()
 		done := make(chan error, 1)
 		if err := w.txn.CommitAt(seq, func(err error) { done <- err }); err != nil {
 			return err

@@ -148,10 +148,10 @@ func (c Config) encrypted(o badger.Options) badger.Options {
 
 func (c Config) logOptions() badger.Options {
 	o := badgerkit.BaseOptions(filepath.Join(c.Dir, "log"), c.MemTableBytes, badgerkit.Logger(c.Logger, "raft-log"))
-	// Big entries stay in the value log. That is safe here because the value log is synced. The threshold keeps a full
-	// batch of 64 entries well within the size of one transaction.
+	// Big entries stay in the value log. That is safe here because the value log is synced. Entries are deleted soon,
+	// so copies in memtables and tables would be wasted work.
 	return c.encrypted(o).WithSyncWrites(true).
-		WithValueThreshold(int(c.MemTableBytes / 512)).
+		WithValueThreshold(1 << 10).
 		WithValueLogFileSize(c.ValueLogFileBytes).
 		// Only a full file may end. Badger would truncate any other one, and btrfs can lose that in a power cut. The zeros
 		// at its end would then look like lost entries.
@@ -161,7 +161,7 @@ func (c Config) logOptions() badger.Options {
 func (c Config) stableOptions() badger.Options {
 	o := badgerkit.BaseOptions(filepath.Join(c.Dir, "stable"), stableMemTableBytes, badgerkit.Logger(c.Logger, "raft-stable"))
 	return c.encrypted(o).WithSyncWrites(true).
-		WithValueThreshold(1 << 10).
+		WithValueThreshold(maxStableValueBytes + 1). // a value in the value log would keep all later files
 		WithLevelOneSize(4 * stableMemTableBytes).
 		WithValueLogFileSize(stableVlogBytes)
 }

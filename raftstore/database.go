@@ -34,11 +34,11 @@ type database struct {
 
 func newDatabase(supervisor *badgerkit.Supervisor, name string, opt badger.Options, store Config) *database {
 	d := &database{name: name, seams: store.seams}
-	d.opt = d.tree.Options(opt, store.StallTimeout, func(err error) { _ = supervisor.Fail(err) })
+	d.tree.ValuesInLog = true
+	d.opt = d.tree.Options(opt, func(err error) { _ = supervisor.Fail(err) })
 	cfg := badgerkit.DatabaseConfig{
-		Name: name, Dir: opt.Dir, DiscardRatio: 0.7, Close: d.close,
-		Collect: d.tree.Collect,
-		Tables:  func(count bool) []badger.TableInfo { return d.db.Tables(count) }, MaxLevelZero: 8,
+		Name: name, Dir: opt.Dir, DropLog: d.tree.DropLog, Close: d.close,
+		Tables: func(count bool) []badger.TableInfo { return d.db.Tables(count) }, MaxLevelZero: 8,
 	}
 	if !d.seams.exactLogs {
 		cfg.LogFileBytes = opt.ValueLogFileSize

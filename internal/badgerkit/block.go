@@ -72,8 +72,8 @@ func (b block) search(buf *[]byte, key []byte) int {
 	})
 }
 
-// buffer is memory for one block and one key.
-type buffer struct{ stored, key []byte }
+// buffer is memory for one key and one block, as it is stored and after decompression.
+type buffer struct{ stored, plain, key []byte }
 
 var buffers sync.Pool
 
@@ -86,10 +86,16 @@ func newBuffer() *buffer {
 
 func (b *buffer) release() { buffers.Put(b) }
 
-// take returns size bytes of the buffer.
-func (b *buffer) take(size int) []byte {
-	if cap(b.stored) < size {
-		b.stored = make([]byte, (size+blockBytes-1)/blockBytes*blockBytes)
+// held returns the memory that a reader keeps with b and a block that it has read with b. A cached block may outlive its
+// place in the cache.
+func (b *buffer) held(of block) int64 {
+	return max(int64(cap(b.stored)+cap(b.plain)), int64(cap(of.entries)))
+}
+
+// take returns size bytes of *space, which it replaces if it is too small.
+func take(space *[]byte, size int) []byte {
+	if cap(*space) < size {
+		*space = make([]byte, (size+blockBytes-1)/blockBytes*blockBytes)
 	}
-	return b.stored[:size]
+	return (*space)[:size]
 }

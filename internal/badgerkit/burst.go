@@ -2,9 +2,6 @@ package badgerkit
 
 import "sync"
 
-// attemptMessage is logged by a compaction before it chooses its tables.
-const attemptMessage = "[Compactor: %d] Attempting to run compaction: %+v"
-
 // burstSpareBytes is the free space that a burst leaves beyond its needs, for the writes between two measurements.
 const burstSpareBytes = 256 << 20
 

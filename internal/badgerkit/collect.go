@@ -5,27 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"time"
-
-	badger "github.com/dgraph-io/badger/v2"
 )
 
-const (
-	// backlogFiles is the number of new value-log files that starts a round at once.
-	backlogFiles = 2
-
-	// throttledFiles is the number of value-log files up to which collection uses a quarter of a core. Up to twice as many
-	// files it uses half a core, and with more it works without pauses.
-	throttledFiles = 2
-
-	// missesInARow is the number of consecutive attempts without a result that ends a round. Badger examines two
-	// files per attempt: one that its statistics suggest, and a random one.
-	missesInARow = 4
-)
+// backlogFiles is the number of new value-log files that starts a round at once.
+const backlogFiles = 1
 
 // collection is the state of a Database's value-log collection.
 type collection struct {
 	token chan struct{} // holds one token; only the goroutine that has taken it may run a round
-	yield chan struct{} // asks a throttled round to end and return the token
 
 	// State of the last round. Only the holder of the token may use it.
 	ended  time.Time
@@ -35,13 +22,13 @@ type collection struct {
 }
 
 func newCollection() collection {
-	c := collection{token: make(chan struct{}, 1), yield: make(chan struct{}), ended: time.Now(), idle: true}
+	c := collection{token: make(chan struct{}, 1), ended: time.Now(), idle: true}
 	c.token <- struct{}{}
 	return c
 }
 
 // collect is the background task that removes value-log files. A round runs every CollectEvery if there were writes,
-// and at once if there are many new files. The round after the last write may come before Badger has flushed its
+// and at once if there is a new file. The round after the last write may come before Badger has flushed its
 // memtable, so another round follows it.
 func (s *Supervisor) collect(ctx context.Context) error {
 	tick := time.NewTicker(min(s.cfg.CollectEvery, s.cfg.PollInterval))
@@ -60,7 +47,7 @@ func (s *Supervisor) collect(ctx context.Context) error {
 			}
 			var err error
 			if d.collectionDue() {
-				err = d.round(ctx, true)
+				err = d.round(ctx)
 			}
 			d.extend()
 			d.collection.token <- struct{}{}
@@ -77,38 +64,34 @@ func (d *Database) collectionDue() bool {
 	return !idle && time.Since(c.ended) >= d.supervisor.cfg.CollectEvery || d.valueLogs() >= c.left+backlogFiles
 }
 
-// Hold calls fn while no round of collection runs. It makes a throttled round end early; the next one follows soon.
+// Hold calls fn while no round of collection runs. The next one follows soon.
 func (d *Database) Hold(ctx context.Context, fn func() error) error {
-	for {
-		select {
-		case d.collection.yield <- struct{}{}:
-		case <-d.collection.token:
-			defer func() { d.collection.token <- struct{}{} }()
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			d.collection.ended, d.collection.idle = time.Time{}, false
-			return fn()
-		case <-ctx.Done():
-			return ctx.Err()
+	select {
+	case <-d.collection.token:
+		defer func() { d.collection.token <- struct{}{} }()
+		if err := ctx.Err(); err != nil {
+			return err
 		}
+		d.collection.ended, d.collection.idle = time.Time{}, false
+		return fn()
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 
-// Collect calls prepare, and then removes all value-log files that consist mostly of garbage, without pauses. Reads
-// and writes continue meanwhile; other rounds of collection wait.
+// Collect calls prepare, and then removes all value-log files that are no longer needed. Reads and writes continue meanwhile;
+// other rounds of collection wait.
 func (d *Database) Collect(ctx context.Context, prepare func() error) error {
 	return d.Hold(ctx, func() error {
 		if err := prepare(); err != nil {
 			return err
 		}
-		return d.round(ctx, false)
+		return d.round(ctx)
 	})
 }
 
-// round collects files until missesInARow attempts in a row have found nothing. If throttled, it pauses between files,
-// and ends early if another goroutine calls Hold. The caller must hold the token.
-func (d *Database) round(ctx context.Context, throttled bool) error {
+// round removes files until the oldest one is still needed. The caller must hold the token.
+func (d *Database) round(ctx context.Context) error {
 	if d.cfg.Round != nil {
 		d.cfg.Round(true)
 		defer d.cfg.Round(false)
@@ -116,70 +99,29 @@ func (d *Database) round(ctx context.Context, throttled bool) error {
 	c := &d.collection
 	writes := d.writes.Load()
 	c.writes, c.idle = writes, c.writes == writes
-	for misses := 0; misses < missesInARow; {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		began := time.Now()
-		err := d.collectFile()
-		switch {
-		case err == nil:
-			d.collected.Add(1)
-			c.idle, misses = false, 0
-			if throttled && !d.rest(ctx, time.Since(began)) {
-				return nil
-			}
-		case errors.Is(err, badger.ErrNoRewrite), errors.Is(err, badger.ErrRejected):
-			misses++
+	for ctx.Err() == nil {
+		switch dropped, err := d.dropLog(); {
 		case errors.Is(err, ErrClosed), errors.Is(err, ErrFailed):
 			return err
-		default:
+		case err != nil:
 			return d.supervisor.Fail(fmt.Errorf("%s: collect value log: %w", d.cfg.Name, err))
+		case !dropped:
+			c.ended, c.left = time.Now(), d.valueLogs()
+			return nil
 		}
+		d.collected.Add(1)
+		c.idle = false
 	}
-	c.ended, c.left = time.Now(), d.valueLogs()
-	return nil
+	return ctx.Err()
 }
 
-// collectFile removes one value-log file. It returns badger.ErrNoRewrite if no file has enough garbage.
-func (d *Database) collectFile() (err error) {
+func (d *Database) dropLog() (dropped bool, err error) {
 	if err := d.Enter(); err != nil {
-		return err
+		return false, err
 	}
 	defer d.Leave()
 	defer CatchPanic(&err)
-	return d.cfg.Collect(d.cfg.DiscardRatio)
-}
-
-// rest pauses after the collection of a file, which took the given time. Badger looks up every entry of the file in
-// the tree; without pauses this would slow reads and writes down on a small machine. rest returns false if another
-// goroutine asks for the token.
-func (d *Database) rest(ctx context.Context, took time.Duration) bool {
-	pause := took * time.Duration(restFactor(d.valueLogs()))
-	if d.supervisor.FreeBytes() < 2*d.supervisor.cfg.MinFreeBytes {
-		pause = 0
-	}
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
-	select {
-	case <-d.collection.yield:
-		return false
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return true
-}
-
-// restFactor returns the length of a pause as a multiple of the preceding work, for the given number of value-log
-// files.
-func restFactor(files int) int {
-	switch {
-	case files <= throttledFiles:
-		return 3
-	case files <= 2*throttledFiles:
-		return 1
-	}
-	return 0
+	return d.cfg.DropLog()
 }
 
 // valueLogs counts the value-log files.

@@ -160,11 +160,7 @@ func (r *run) load() bool {
 	}
 	var err error
 	r.block, err = r.table.block(r.blockNo, r.buf)
-	held := cap(r.buf.stored)
-	if r.table.packed() || held < cap(r.block.entries) {
-		held += cap(r.block.entries)
-	}
-	r.hold(int64(held))
+	r.hold(r.buf.held(r.block))
 	return r.check(err)
 }
 

@@ -20,9 +20,8 @@ type DatabaseConfig struct {
 	// Dir is the directory with the value log.
 	Dir string
 
-	// Collect is DB.RunValueLogGC or Tree.Collect, and DiscardRatio its argument.
-	Collect      func(discardRatio float64) error
-	DiscardRatio float64
+	// DropLog is Tree.DropLog.
+	DropLog func() (dropped bool, err error)
 
 	// Tables is DB.Tables. Writes wait while level 0 has MaxLevelZero tables or more, because each read searches all
 	// of them.
@@ -30,6 +29,9 @@ type DatabaseConfig struct {
 	MaxLevelZero int
 	// Burst, if not nil, raises MaxLevelZero for big commits. It must be that of the database's Tree.
 	Burst *Burst
+
+	// NewestLog is Tree.NewestLog for a database without SyncWrites, and otherwise nil.
+	NewestLog func() uint32
 
 	// LogFileBytes, if not 0, is the length to which the newest value-log file is extended (see extend).
 	LogFileBytes int64
@@ -59,7 +61,7 @@ type Database struct {
 	nextCheck atomic.Int64 // when to check level 0 again, in UnixNano
 
 	collection collection
-	newLogs    newLogs
+	syncedLogs atomic.Uint64 // the value-log files with lower ids have a durable header
 }
 
 // Add registers a database with s. It must be called before Start.
@@ -108,7 +110,7 @@ func (d *Database) Write(what string, f func() error) error {
 		if err := f(); err != nil {
 			return err
 		}
-		return d.newLogs.sync(d.cfg.Dir)
+		return d.syncNewLog()
 	}); err != nil {
 		return d.supervisor.Fail(fmt.Errorf("%s %s: %w", d.cfg.Name, what, err))
 	}

@@ -4,17 +4,15 @@ import (
 	"fmt"
 	"runtime"
 
+	badger "github.com/dgraph-io/badger/v2"
+
 	"github.com/settkv/sett/internal/files"
 )
 
-// Invariant (synced before acknowledged): Badger writes tables, and value logs with SyncWrites, through O_DSYNC. On macOS that
-// only hands the data to the drive, which may keep it in its cache and write it in any order. F_FULLFSYNC empties the cache, and
-// os.File.Sync uses it. There the compactionGate therefore syncs
-//
-//   - the value log after each synced write, before Badger acknowledges it or begins the next one;
-//   - each new table, before the manifest names it.
-//
-// Badger syncs the manifest, directories, and value logs without SyncWrites with os.File.Sync itself.
+// Invariant (synced before acknowledged): Badger writes value logs with SyncWrites through O_DSYNC. On macOS that only hands
+// the data to the drive, which may keep it in its cache and write it in any order. F_FULLFSYNC empties the cache, and
+// os.File.Sync uses it. There a logSyncer therefore syncs the value log after each synced write, before Badger acknowledges it
+// or begins the next one. All other files are synced with os.File.Sync.
 
 // systemFullSync returns the function that makes a file durable after a write with O_DSYNC, or nil if the system needs none.
 func systemFullSync() func(path string) error {
@@ -27,19 +25,30 @@ func systemFullSync() func(path string) error {
 // logWrittenMessage is logged by Badger's one writing goroutine after each write to the value log.
 const logWrittenMessage = "Done"
 
+// logSyncer is a logger that calls syncLog, for which Badger has no hook.
+type logSyncer struct {
+	badger.Logger
+	tree *Tree
+	dir  string
+}
+
+func (g logSyncer) Debugf(format string, args ...any) {
+	if format == logWrittenMessage {
+		g.syncLog()
+	}
+	g.Logger.Debugf(format, args...)
+}
+
 // syncLog makes the last write to the value log durable. Badger has synced the older files when it left them. After an error the
 // write returns, but Database.Write reports the failure instead of its success.
-func (g *compactionGate) syncLog() {
-	if g.tree.fullSync == nil || !g.syncWrites {
-		return
-	}
+func (g logSyncer) syncLog() {
 	var path string
 	var err error
 	if in := g.tree.open.Load(); in != nil {
-		path = logPath(g.written.dir, uint64(in.newestLog()))
+		path = logPath(g.dir, uint64(in.newestLog()))
 	} else { // the open has not returned yet
 		var logs []string
-		if logs, err = valueLogs(g.written.dir); len(logs) > 0 {
+		if logs, err = valueLogs(g.dir); len(logs) > 0 {
 			path = logs[len(logs)-1]
 		}
 	}
@@ -47,31 +56,6 @@ func (g *compactionGate) syncLog() {
 		err = g.tree.fullSync(path)
 	}
 	if err != nil {
-		err = fmt.Errorf("sync the value log: %w", err)
-		g.failed.Store(true)
-		g.tree.unsynced.Store(&err)
-		g.tree.fail(err)
+		g.tree.fail(fmt.Errorf("sync the value log: %w", err))
 	}
-}
-
-// syncErr returns the error of a failed syncLog. Values that a collection has moved may not be durable then.
-func (t *Tree) syncErr() error {
-	if err := t.unsynced.Load(); err != nil {
-		return *err
-	}
-	return nil
-}
-
-// holdManifest keeps the manifest from changing until the table that a flush is about to write is durable. Badger logs nothing
-// between these two steps, so the gate can't simply wait there. After an error the manifest stays locked, as with halt.
-func (g *compactionGate) holdManifest() {
-	in := g.tree.open.Load()
-	if g.tree.fullSync == nil || in == nil { // no memtable fills during an open
-		return
-	}
-	in.manifest.Lock()
-	go func() {
-		g.halt(g.written.wait())
-		in.manifest.Unlock()
-	}()
 }

@@ -14,10 +14,11 @@ import (
 	"github.com/dgraph-io/badger/v2/skl"
 	"github.com/dgraph-io/badger/v2/table"
 	"github.com/dgraph-io/badger/v2/y"
+	"github.com/dgraph-io/ristretto"
 )
 
-// Through this file and rewrite.go a Tree reaches unexported fields of Badger. Each field is found by its name
-// and checked for its type, so with another version of Badger the first open or collection panics.
+// Through this file and linked.go a Tree reaches unexported fields of Badger. Each field is found by its name
+// and checked for its type, so with another version of Badger the first open panics.
 
 // deletedBit marks a deletion in the Meta of a value.
 const deletedBit = 1
@@ -44,50 +45,95 @@ func field[T any](v reflect.Value, name string) *T {
 	return (*T)(f.Addr().UnsafePointer())
 }
 
-// internals points to the parts of an open database.
-type internals struct {
-	db       *badger.DB // its lock guards memtable and full
-	memtable **skl.Skiplist
-	full     *[]*skl.Skiplist // memtables that wait for their flush, oldest first
-	levels   []level
-	options  *badger.Options
+// sameLayout returns a pointer to a field of the struct v whose type is not exported, as a type T with the same layout.
+func sameLayout[T any](v reflect.Value, name string) *T {
+	f, want := v.FieldByName(name), reflect.TypeFor[T]()
+	have := f.Type()
+	if have.Kind() == want.Kind() && want.Kind() != reflect.Struct { // a channel or a map
+		have, want = have.Elem(), want.Elem()
+	}
+	if have.Size() != want.Size() {
+		panic(fmt.Sprintf("field %s of %v is not like %v: build with Badger v2.2007.4", name, v.Type(), want))
+	}
+	return (*T)(f.Addr().UnsafePointer())
+}
 
-	compactions *sync.RWMutex // guards the ranges of all levels
-	manifest    *sync.Mutex   // held while the manifest changes
-	logs        *sync.RWMutex // guards lastLog
-	lastLog     *uint32       // the id of the value-log file that is being written
+// internals points to the parts of an open database, and holds the state that ends with it.
+type internals struct {
+	db        *badger.DB // its lock guards memtable, full and head
+	memtable  **skl.Skiplist
+	full      *[]*skl.Skiplist // memtables that wait for their flush, oldest first
+	head      *valuePointer    // the last entry of the value log that is in a memtable
+	flushes   *chan flushTask
+	rotations *int32 // value-log files begun since the last flush
+	levels    []*levelHandle
+	options   *badger.Options
+
+	logs     *sync.RWMutex // guards logFiles and lastLog
+	logFiles *map[uint32]unsafe.Pointer
+	lastLog  *uint32 // the id of the value-log file that is being written
+
+	registry   *badger.KeyRegistry
+	indexCache *ristretto.Cache
+	compactors **y.Closer
+	// The receivers of the functions in linked.go.
+	oracle, controller, manifest, vlog unsafe.Pointer
+
+	nextMemtable chan *skl.Skiplist // nil until RotateMemtable allocates one
+	cache        *blockCache
+	blockBytes   atomic.Int64     // of new blocks
+	wake         [2]chan struct{} // of each compactor
+
+	changing    sync.Mutex // held while the manifest changes; guards manifestErr
+	manifestErr error
 
 	// advised holds the ids of tables for which adviseRandom has been called, each at its id modulo the length. The call
 	// costs as much as the read of a block.
 	advised [1 << 12]atomic.Uint64
 }
 
-// level is a level of the tree. Tables of level 0 are ordered by age, oldest first, and all others by key.
-type level struct {
-	mu     *sync.RWMutex // guards tables
-	tables *[]*table.Table
-	ranges reflect.Value // the key ranges that compactions are working on
+// levelHandle is a level of the tree. Tables of level 0 are ordered by age, oldest first, and all others by key.
+type levelHandle struct {
+	handler         unsafe.Pointer
+	mu              *sync.RWMutex // guards tables and bytes
+	tables          *[]*table.Table
+	bytes, maxBytes *int64
+	compacting      sync.Mutex // held by a compaction from or to this level
 }
 
 func internalsOf(db *badger.DB) *internals {
 	v := reflect.ValueOf(db).Elem()
-	controller := v.FieldByName("lc").Elem()
-	handlers, status := controller.FieldByName("levels"), controller.FieldByName("cstatus")
+	controller, vlog := v.FieldByName("lc"), v.FieldByName("vlog")
 	in := &internals{
 		db: db, memtable: field[*skl.Skiplist](v, "mt"), full: field[[]*skl.Skiplist](v, "imm"),
-		options: field[badger.Options](v, "opt"), compactions: field[sync.RWMutex](status, "RWMutex"),
+		head: sameLayout[valuePointer](v, "vhead"), flushes: sameLayout[chan flushTask](v, "flushChan"),
+		rotations: field[int32](v, "logRotates"), options: field[badger.Options](v, "opt"),
+		logs: field[sync.RWMutex](vlog, "filesLock"), lastLog: field[uint32](vlog, "maxFid"),
+		logFiles: sameLayout[map[uint32]unsafe.Pointer](vlog, "filesMap"),
+		registry: *field[*badger.KeyRegistry](v, "registry"), indexCache: *field[*ristretto.Cache](v, "indexCache"),
+		compactors: field[*y.Closer](v.FieldByName("closers"), "compactors"),
+		oracle:     v.FieldByName("orc").UnsafePointer(), controller: controller.UnsafePointer(),
+		manifest: v.FieldByName("manifest").UnsafePointer(), vlog: vlog.Addr().UnsafePointer(),
+		wake: [2]chan struct{}{make(chan struct{}, 1), make(chan struct{}, 1)},
 	}
-	vlog := v.FieldByName("vlog")
-	in.manifest = field[sync.Mutex](v.FieldByName("manifest").Elem(), "appendLock")
-	in.logs, in.lastLog = field[sync.RWMutex](vlog, "filesLock"), field[uint32](vlog, "maxFid")
+	in.blockBytes.Store(int64(in.options.BlockSize))
+	handlers := controller.Elem().FieldByName("levels")
 	for i := range handlers.Len() {
 		h := handlers.Index(i).Elem()
-		in.levels = append(in.levels, level{
-			mu: field[sync.RWMutex](h, "RWMutex"), tables: field[[]*table.Table](h, "tables"),
-			ranges: status.FieldByName("levels").Index(i).Elem().FieldByName("ranges"),
+		in.levels = append(in.levels, &levelHandle{
+			handler: h.Addr().UnsafePointer(), mu: field[sync.RWMutex](h, "RWMutex"), tables: field[[]*table.Table](h, "tables"),
+			bytes: field[int64](h, "totalSize"), maxBytes: field[int64](h, "maxTotalSize"),
 		})
 	}
 	return in
+}
+
+// tableOptions returns the options of a new table.
+func (in *internals) tableOptions() (opt table.Options, err error) {
+	opt = buildTableOptions(*in.options)
+	opt.BlockSize, opt.IndexCache = int(in.blockBytes.Load()), in.indexCache
+	opt.DataKey, err = latestDataKey(in.registry)
+	return opt, err
 }
 
 func (in *internals) newestLog() uint32 {
@@ -114,7 +160,7 @@ func (in *internals) memtables(dst []*skl.Skiplist) []*skl.Skiplist {
 //
 // A compaction adds its tables to the lower level before it removes those of the upper one. A read must therefore pin
 // the levels from the top down, or it can miss a key.
-func (l level) pin(dst []*table.Table, choose func([]*table.Table) []*table.Table) []*table.Table {
+func (l *levelHandle) pin(dst []*table.Table, choose func([]*table.Table) []*table.Table) []*table.Table {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	for _, t := range choose(*l.tables) {
@@ -132,33 +178,15 @@ func unpin(tables []*table.Table) {
 	}
 }
 
-// pinCompacted appends the tables of a level that running compactions read to dst, and pins them.
-func (in *internals) pinCompacted(dst []*table.Table, l level) []*table.Table {
-	type keyRange struct {
-		left, right []byte
-		all         bool
-	}
-	var ranges []keyRange
-	in.compactions.RLock()
-	for i := range l.ranges.Len() {
-		r := l.ranges.Index(i)
-		ranges = append(ranges, keyRange{*field[[]byte](r, "left"), *field[[]byte](r, "right"), *field[bool](r, "inf")})
-	}
-	in.compactions.RUnlock()
-	return l.pin(dst, func(tables []*table.Table) (chosen []*table.Table) {
-		for _, t := range tables {
-			if slices.ContainsFunc(ranges, func(r keyRange) bool {
-				return r.all || y.CompareKeys(r.left, t.Biggest()) <= 0 && y.CompareKeys(t.Smallest(), r.right) <= 0
-			}) {
-				chosen = append(chosen, t)
-			}
-		}
-		return chosen
-	})
+// list returns the tables without pinning them. Their keys and sizes stay readable after their removal.
+func (l *levelHandle) list() []*table.Table {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return slices.Clone(*l.tables)
 }
 
-// setBlockBytes sets the size of the blocks of the tables that Badger begins from now on. Badger reads its options
-// without a lock. The size is one word, so it gets either the old or the new one, and both are valid.
-//
-//go:norace
-func (in *internals) setBlockBytes(size int) { in.options.BlockSize = size }
+func (l *levelHandle) count() int {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return len(*l.tables)
+}

@@ -22,6 +22,7 @@ type liveTable struct {
 	filter *z.Bloom // nil if Badger keeps the filter in memory
 
 	advised *atomic.Uint64 // its place in internals.advised
+	cache   *blockCache
 }
 
 // cachedIndex is a verified index in Badger's index cache.
@@ -33,7 +34,7 @@ type cachedIndex struct {
 // indexPart takes the place of a block's number in the cache key of an index.
 const indexPart = math.MaxUint32
 
-// cacheKey returns the key of a verified part of the table in Badger's caches. Badger's own entries have other keys.
+// cacheKey returns the key of a verified part of the table in a cache. Badger's own entries in the index cache have other keys.
 // They are of no use here, because Badger does not verify them.
 func (t *liveTable) cacheKey(part uint32) uint64 { return t.table.ID()<<32 | uint64(part) }
 
@@ -43,7 +44,7 @@ func (in *internals) openLive(of *table.Table) (liveTable, error) {
 	opt, file := tableOptions(of), tableFD(of)
 	t := liveTable{
 		tableFile: tableFile{path: file.Name(), compression: opt.Compression, key: opt.DataKey},
-		table:     of, file: file, blocks: tableBlocks(of), advised: &in.advised[of.ID()%uint64(len(in.advised))],
+		table:     of, file: file, blocks: tableBlocks(of), advised: &in.advised[of.ID()%uint64(len(in.advised))], cache: in.cache,
 	}
 	if opt.IndexCache == nil {
 		return t, nil
@@ -86,23 +87,17 @@ func (t *liveTable) lacks(hash uint64) bool {
 
 // block returns block i. It may refer to buf.
 func (t *liveTable) block(i int, buf *buffer) (block, error) {
-	cache := tableOptions(t.table).BlockCache
-	if cache != nil {
-		cached, _ := cache.Get(t.cacheKey(uint32(i)))
-		if b, ok := cached.(block); ok {
-			return b, nil
-		}
-		if !t.packed() {
-			buf = &buffer{stored: make([]byte, t.blocks[i].Len)} // the cache keeps it
-		}
+	name := t.cacheKey(uint32(i))
+	if b, found := t.cache.get(name); found {
+		return b, nil
 	}
 	if id := t.table.ID(); t.advised.Load() != id {
 		adviseRandom(t.file)
 		t.advised.Store(id)
 	}
 	b, err := t.readBlock(t.file, t.blocks[i], buf)
-	if err == nil && cache != nil {
-		cache.Set(t.cacheKey(uint32(i)), b, int64(cap(b.entries)))
+	if err == nil {
+		t.cache.offer(name, b)
 	}
 	return b, err
 }

@@ -48,6 +48,25 @@ func TestWriteSyncsANewValueLog(t *testing.T) {
 	if err := os.WriteFile(logPath(dir, 7), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	skipIfNullSyncs(t)
+	k, err := NewSupervisor(SupervisorConfig{Dir: dir, FreeBytes: FreeBytes, OnFatal: func(error) {}, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	newest := uint32(7)
+	d := k.Add(DatabaseConfig{
+		Dir: dir, MaxLevelZero: 1, Tables: func(bool) []badger.TableInfo { return nil }, NewestLog: func() uint32 { return newest },
+	})
+	if err := d.Write("commit", func() error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	if err := d.Write("commit", func() error { newest++; return os.Symlink(os.DevNull, logPath(dir, 8)) }); !errors.Is(err, ErrFailed) {
+		t.Errorf("the write that began a file ended with %v, so it did not sync the file", err)
+	}
+}
+
+func skipIfNullSyncs(t *testing.T) {
+	t.Helper()
 	null, err := os.Open(os.DevNull)
 	if err != nil {
 		t.Fatal(err)
@@ -55,16 +74,5 @@ func TestWriteSyncsANewValueLog(t *testing.T) {
 	defer null.Close()
 	if null.Sync() == nil {
 		t.Skip("SKIPPED: this system syncs " + os.DevNull)
-	}
-	k, err := NewSupervisor(SupervisorConfig{Dir: dir, FreeBytes: FreeBytes, OnFatal: func(error) {}, Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	d := k.Add(DatabaseConfig{Dir: dir, MaxLevelZero: 1, Tables: func(bool) []badger.TableInfo { return nil }})
-	if err := d.Write("commit", func() error { return nil }); err != nil {
-		t.Fatal(err)
-	}
-	if err := d.Write("commit", func() error { return os.Symlink(os.DevNull, logPath(dir, 8)) }); !errors.Is(err, ErrFailed) {
-		t.Errorf("the write that began a file ended with %v, so it did not sync the file", err)
 	}
 }

@@ -21,7 +21,7 @@ type recentBlock struct {
 
 // block returns block i of t. It is valid until the next call, and may refer to buf. r may be nil.
 func (r *Recent) block(t *liveTable, i int, buf *buffer) (block, error) {
-	if r == nil || t.packed() || tableOptions(t.table).BlockCache != nil {
+	if r == nil {
 		return t.block(i, buf)
 	}
 	name, s := t.cacheKey(uint32(i)), &r.slots[(t.table.ID()+uint64(i))%recentBlocks]
@@ -42,7 +42,7 @@ func (r *Recent) block(t *liveTable, i int, buf *buffer) (block, error) {
 	if s.block, err = t.block(i, s.buf); err != nil {
 		name = 0
 	}
-	held := int64(cap(s.buf.stored))
+	held := s.buf.held(s.block)
 	r.tree.held.Add(held - s.held)
 	s.name, s.held = name, held
 	return s.block, err

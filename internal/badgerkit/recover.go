@@ -6,7 +6,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"time"
 
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/dgraph-io/badger/v2/options"
@@ -25,9 +24,6 @@ const (
 	// replayExpansion is the most bytes of memtable that one byte of value log can need. The smallest entries (a key
 	// of a few bytes, no value) take a skip-list node of about a hundred bytes.
 	replayExpansion = 8
-
-	// recoveryFlushTimeout bounds the writing of the replayed memtable.
-	recoveryFlushTimeout = 10 * time.Minute
 )
 
 // Recover does the recovery open of a database. It opens opt.Dir with a memtable that the replay cannot fill, runs no
@@ -59,10 +55,9 @@ func RecoverInspect(opt badger.Options, inspect func(*badger.DB) error) error {
 
 // recovery is one recovery open.
 type recovery struct {
-	opt      badger.Options
-	strict   bool // verify all tables, and accept only one torn write in the value log
-	inspect  func(*badger.DB) error
-	fullSync func(path string) error // replaces systemFullSync in tests
+	opt     badger.Options
+	strict  bool // verify all tables, and accept only one torn write in the value log
+	inspect func(*badger.DB) error
 }
 
 func (r recovery) run() error {
@@ -98,15 +93,13 @@ func (r recovery) open() error {
 		}
 	}
 	ropt.Logger = replayGate{Logger: ropt.Logger, opt: ropt, torn: crashed && !r.strict}
-	tree, failed := &Tree{fullSync: r.fullSync}, make(chan error, 1)
-	if r.fullSync != nil || systemFullSync() != nil { // the table that Close writes must be durable before the manifest names it
-		ropt = tree.Options(ropt, recoveryFlushTimeout, func(err error) {
-			select {
-			case failed <- err:
-			default:
-			}
-		})
-	}
+	tree, failed := &Tree{PlainUpperLevels: true}, make(chan error, 1)
+	ropt = tree.Options(ropt, func(err error) {
+		select {
+		case failed <- err:
+		default:
+		}
+	})
 
 	// Use managed mode for ordinary databases too: there the discard timestamp is zero after an open, so the recovery
 	// open drops no old version.

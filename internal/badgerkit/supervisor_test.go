@@ -34,7 +34,7 @@ func keep(t *testing.T, change func(*SupervisorConfig, *DatabaseConfig)) *kept {
 		StopBytes: 100, MinFreeBytes: 1000, SpareBytes: 500,
 	}
 	dbCfg := DatabaseConfig{
-		Name: "db", Dir: cfg.Dir, Collect: func(float64) error { return badger.ErrNoRewrite },
+		Name: "db", Dir: cfg.Dir, DropLog: func() (bool, error) { return false, nil },
 		Close:  func() error { k.closed.Add(1); return nil },
 		Tables: func(bool) []badger.TableInfo { return nil }, MaxLevelZero: 8,
 	}
@@ -244,42 +244,6 @@ func TestTaskErrorIsFinal(t *testing.T) {
 	<-ended
 }
 
-// TestCollectionRests: collection pauses while there are few files, unless another goroutine waits for it or disk
-// space is low.
-func TestCollectionRests(t *testing.T) {
-	for files, want := range map[int]int{0: 3, throttledFiles: 3, throttledFiles + 1: 1, 2 * throttledFiles: 1, 2*throttledFiles + 1: 0, 100: 0} {
-		if got := restFactor(files); got != want {
-			t.Errorf("%d files: %d, want %d", files, got, want)
-		}
-	}
-	k := keep(t, nil)
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	if !k.db.rest(ended, time.Hour) {
-		t.Error("nobody wants the turn")
-	}
-	// A round holds the token and pauses for a long time.
-	<-k.db.collection.token
-	rested := make(chan bool)
-	go func() { rested <- k.db.rest(t.Context(), time.Hour) }()
-	done := make(chan error)
-	go func() { done <- k.db.Collect(t.Context(), nothing) }()
-	if <-rested {
-		t.Error("it went on resting with somebody waiting")
-	}
-	if err := k.db.Collect(ended, nothing); !errors.Is(err, context.Canceled) {
-		t.Errorf("Collect with an ended context: %v", err)
-	}
-	k.db.collection.token <- struct{}{}
-	if err := <-done; err != nil {
-		t.Error(err)
-	}
-	k.free.Store(1100)
-	if err := k.AwaitSpace(0); err != nil || !k.db.rest(t.Context(), time.Hour) {
-		t.Errorf("short of space, and it rested: %v", err)
-	}
-}
-
 // TestCollectionRounds: rounds run after writes, are repeated while they free files, and start early if there are
 // many new files.
 func TestCollectionRounds(t *testing.T) {
@@ -291,12 +255,7 @@ func TestCollectionRounds(t *testing.T) {
 				rounds.Add(1)
 			}
 		}
-		d.Collect = func(float64) error {
-			if files.Add(-1) >= 0 {
-				return nil
-			}
-			return badger.ErrNoRewrite
-		}
+		d.DropLog = func() (bool, error) { return files.Add(-1) >= 0, nil }
 	})
 	due := func() bool {
 		<-k.db.collection.token
@@ -337,7 +296,7 @@ func TestCollectionRounds(t *testing.T) {
 // TestCollectionPanicIsCorruption: a panic of Badger over corrupt files during a collection is reported as corruption.
 func TestCollectionPanicIsCorruption(t *testing.T) {
 	k := keep(t, func(_ *SupervisorConfig, d *DatabaseConfig) {
-		d.Collect = func(float64) error { panic("slice bounds out of range") }
+		d.DropLog = func() (bool, error) { panic("slice bounds out of range") }
 	})
 	if err := k.db.Collect(t.Context(), nothing); !errors.Is(err, ErrCorrupt) || !errors.Is(k.Err(), ErrCorrupt) {
 		t.Error(err)

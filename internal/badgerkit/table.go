@@ -2,6 +2,7 @@ package badgerkit
 
 import (
 	"crypto/aes"
+	"crypto/cipher"
 	"errors"
 	"fmt"
 	"io"
@@ -185,38 +186,35 @@ const aheadBlocks = 8
 // maxBlockBytes is more than any block has. It keeps a corrupt length in a compressed block from using up the memory.
 const maxBlockBytes = 16 << 20
 
-// packed reports whether the blocks are compressed or encrypted.
-func (t *tableFile) packed() bool { return t.key != nil || t.compression != options.None }
-
-// readBlock reads and verifies a block. Unless the table is packed, the result refers to buf.
+// readBlock reads and verifies a block. The result refers to buf.
 func (t *tableFile) readBlock(f *os.File, place *pb.BlockOffset, buf *buffer) (block, error) {
-	data, err := t.readAt(f, buf.take(int(place.Len)), int64(place.Offset))
+	data, err := t.readAt(f, take(&buf.stored, int(place.Len)), int64(place.Offset))
 	if err == nil {
 		data, err = t.decrypt(data)
 	}
 	if err != nil {
 		return block{}, err
 	}
-	b, ok := parseBlock(t.decompress(data))
+	b, ok := parseBlock(t.decompress(data, buf))
 	if !ok {
 		return block{}, t.corrupt(fmt.Sprintf("the block at offset %d does not match its checksum", place.Offset))
 	}
 	return b, nil
 }
 
-// decompress returns the content of a block, or nil if it cannot be decompressed.
-func (t *tableFile) decompress(b []byte) (content []byte) {
+// decompress returns the content of a block, or nil if it cannot be decompressed. The result refers to b or buf.
+func (t *tableFile) decompress(b []byte, buf *buffer) (content []byte) {
 	var err error
 	switch t.compression {
 	case options.None:
 		return b
 	case options.Snappy:
 		if size, bad := snappy.DecodedLen(b); bad == nil && size <= maxBlockBytes {
-			content, err = snappy.Decode(nil, b)
+			content, err = snappy.Decode(take(&buf.plain, size), b)
 		}
 	case options.ZSTD:
 		if h := new(zstd.Header); h.Decode(b) == nil && h.FrameContentSize <= maxBlockBytes {
-			content, err = y.ZSTDDecompress(nil, b)
+			content, err = y.ZSTDDecompress(take(&buf.plain, int(h.FrameContentSize)), b)
 		}
 	}
 	if err != nil {
@@ -225,7 +223,7 @@ func (t *tableFile) decompress(b []byte) (content []byte) {
 	return content
 }
 
-// decrypt returns the decrypted content of b. The initialisation vector is at the end of b.
+// decrypt decrypts b in place, and returns its content. The initialisation vector is at the end of b.
 func (t *tableFile) decrypt(b []byte) ([]byte, error) {
 	if t.key == nil {
 		return b, nil
@@ -234,7 +232,12 @@ func (t *tableFile) decrypt(b []byte) ([]byte, error) {
 	if n < 0 {
 		return nil, t.corrupt("an encrypted part is too short")
 	}
-	return y.XORBlock(b[:n], t.key.Data, b[n:])
+	key, err := aes.NewCipher(t.key.Data)
+	if err != nil {
+		return nil, fmt.Errorf("decrypt table %s: %w", t.path, err)
+	}
+	cipher.NewCTR(key, b[n:]).XORKeyStream(b[:n], b[:n])
+	return b[:n], nil
 }
 
 // matches reports whether sum is the encoded checksum of data.

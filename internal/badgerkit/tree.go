@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	badger "github.com/dgraph-io/badger/v2"
+	"github.com/dgraph-io/badger/v2/options"
 	"github.com/dgraph-io/badger/v2/skl"
 	"github.com/dgraph-io/badger/v2/table"
 	"github.com/dgraph-io/badger/v2/y"
@@ -27,18 +28,52 @@ import (
 type Tree struct {
 	// Burst pauses the compactions of the database.
 	Burst Burst
+	// ValuesInLog says that the database may have values that are only in its value log.
+	ValuesInLog bool
+	// CacheBytes is the size of the cache of blocks that are read often. It must be set before Attach.
+	CacheBytes int64
+	// PlainUpperLevels keeps compression from the tables of levels 0 and 1. They are few, but are written and read most.
+	PlainUpperLevels bool
 
-	open atomic.Pointer[internals]
-	fail func(error) // set by Options
+	open     atomic.Pointer[internals]
+	fail     func(error) // set by Options, like compacts
+	compacts bool
 
 	fullSync func(path string) error // see systemFullSync; tests set it before Options
-	unsynced atomic.Pointer[error]   // see syncErr
 
 	held atomic.Int64 // bytes of blocks that cursors and each Recent hold
 }
 
-// Attach makes t read db. It must be called right after each open, because compactions wait for it.
-func (t *Tree) Attach(db *badger.DB) { t.open.Store(internalsOf(db)) }
+// Options returns opt changed for the open that follows Recover. From Attach on, t then writes the memtables to disk and, unless
+// opt has no compactors, compacts the levels. Badger's own flushes and compactions can't be used: they make a valid block
+// with wrong or missing keys from a corrupt one, and delete tables whose successors they could not write.
+//
+// fail is called for each error of a read, a flush or a compaction. The database must not be used any more then: a write
+// or DB.Close may hang.
+func (t *Tree) Options(opt badger.Options, fail func(error)) badger.Options {
+	t.fail, t.compacts = fail, opt.NumCompactors > 0
+	opt.NumCompactors, opt.ChecksumVerificationMode = 0, options.NoVerification
+	if t.fullSync == nil {
+		t.fullSync = systemFullSync()
+	}
+	if t.fullSync != nil && opt.SyncWrites {
+		opt.Logger = logSyncer{Logger: opt.Logger, tree: t, dir: opt.Dir}
+	}
+	return opt
+}
+
+// Attach makes t read db. It must be called right after each open, before any write.
+func (t *Tree) Attach(db *badger.DB) {
+	in := internalsOf(db)
+	in.cache = newBlockCache(t.CacheBytes)
+	t.open.Store(in)
+	if t.fail != nil {
+		t.takeOverFlushes(in)
+	}
+	if t.compacts {
+		t.startCompactors(in)
+	}
+}
 
 // failed makes the error of a read final, and returns it. The disk may have lost more than this read has found.
 func (t *Tree) failed(err error) error {

@@ -5,12 +5,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -74,7 +74,7 @@ func openVerified(t *testing.T, opt badger.Options) (db *badger.DB, u *Tree, cor
 	if err != nil {
 		t.Fatal(err)
 	}
-	db, err = badger.Open(u.Options(opt, time.Minute, func(err error) {
+	db, err = badger.Open(u.Options(opt, func(err error) {
 		select {
 		case errs <- err:
 		default:
@@ -157,7 +157,9 @@ func layered(t *testing.T, opt badger.Options, rnd *rand.Rand) (db *badger.DB, t
 			t.Fatal(err)
 		}
 		if round == 1 {
-			err = compact(db, 0)
+			var tree Tree
+			tree.Attach(db)
+			err = compactOnce(&tree, 0)
 		}
 		for range commits {
 			ts++
@@ -331,43 +333,38 @@ func TestVerifiedChecksAfterTheCall(t *testing.T) {
 	}
 }
 
-// afterMessage calls on after Badger's message with the given prefix has been handled.
-type afterMessage struct {
+// atMessage calls on at each debug message with the given format.
+type atMessage struct {
 	badger.Logger
-	prefix string
+	format string
 	on     func()
 }
 
-func (l afterMessage) Infof(format string, args ...any) {
-	if l.Logger.Infof(format, args...); strings.HasPrefix(format, l.prefix) {
+func (l atMessage) Debugf(format string, _ ...any) {
+	if format == l.format {
 		l.on()
 	}
 }
 
-// TestCompactionNeverDropsACorruptBlock: Badger would copy the corrupt block into a valid one and delete its table. The
-// test also guards Badger's messages and its list of running compactions.
+// compactOnce runs a compaction of a level.
+func compactOnce(tree *Tree, level int) error {
+	return tree.compact(job{level: level, newest: math.MaxUint64}, new(builder))
+}
+
+// TestCompactionNeverDropsACorruptBlock: the keys of the block would be missing in a valid table.
 func TestCompactionNeverDropsACorruptBlock(t *testing.T) {
-	for moment, tablesAfterwards := range map[string]int{"before": 1, "during": 2} {
+	for moment, message := range map[string]string{"before": CompactionMessage, "during": TableMessage} {
 		t.Run(moment, func(t *testing.T) {
 			dir := oneTable(t)
-			flip := sync.OnceFunc(func() { flipBlock(t, dir) })
-			failed, tree := make(chan error, 8), new(Tree)
-			opt := tree.Options(deepOptions(dir).WithNumCompactors(0), time.Minute, func(err error) { failed <- err })
-			db, err := badger.Open(opt.WithLogger(afterMessage{opt.Logger, compactionMessage, flip}))
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer db.Close()
-			tree.Attach(db)
-			if moment == "before" {
-				flip()
-			}
-			go func() { failed <- compact(db, 1) }() // a compaction that is stopped does not return
-			if err := <-failed; !errors.Is(err, ErrCorrupt) || !VerifyScheduled(dir) {
+			var path string
+			opt := deepOptions(dir).WithNumCompactors(0)
+			_, tree, failed := openVerified(t, opt.WithLogger(atMessage{opt.Logger, message, sync.OnceFunc(func() { path = flipBlock(t, dir) })}))
+			if err := compactOnce(tree, 1); !errors.Is(err, ErrCorrupt) || !errors.Is(<-failed, ErrCorrupt) || !VerifyScheduled(dir) {
 				t.Fatalf("compaction: %v, verifyAll %v", err, VerifyScheduled(dir))
 			}
-			if files, _, err := tableFiles(dir); err != nil || len(files) != tablesAfterwards {
-				t.Errorf("tables %v, %v", files, err)
+			named, err := namedTables(opt)
+			if id, _ := table.ParseFileID(path); err != nil || len(named) != 1 || named[id] == nil {
+				t.Errorf("the manifest names %v (%v), want only %s", named, err, path)
 			}
 		})
 	}
@@ -381,7 +378,7 @@ func TestReadsDuringCompaction(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, tree, _ := openVerified(t, deepOptions(dir).WithNumLevelZeroTables(1).WithLevelOneSize(1<<10))
+	_, tree, _ := openVerified(t, deepOptions(dir).WithNumCompactors(0).WithLevelOneSize(1<<10))
 	var reader sync.WaitGroup
 	var done atomic.Bool
 	reader.Go(func() {
@@ -394,6 +391,18 @@ func TestReadsDuringCompaction(t *testing.T) {
 	})
 	defer reader.Wait()
 	defer done.Store(true)
+	levels := tree.open.Load().levels
+	for level := 2; level < len(levels)-1; level++ { // the last step rewrites the tables, the others move them
+		for levels[level].count() > 0 {
+			if err := tree.compact(job{level: level, newest: math.MaxUint64, mayMove: level < len(levels)-2}, new(builder)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		named, err := namedTables(deepOptions(dir))
+		if moved := level < len(levels)-2; err != nil || moved && !slices.ContainsFunc(slices.Collect(maps.Values(named)), func(f *tableFile) bool { return f.path == before[0] }) {
+			t.Fatalf("after the move from level %d the manifest lacks %s (%v)", level, before[0], err)
+		}
+	}
 	for _, path := range before {
 		eventually(t, "a compaction removes "+path, func() bool {
 			_, err := os.Stat(path)
@@ -405,9 +414,9 @@ func TestReadsDuringCompaction(t *testing.T) {
 // TestCursorKeepsItsTables: a table that a compaction has replaced stays until its last reader is closed.
 func TestCursorKeepsItsTables(t *testing.T) {
 	dir := oneTable(t)
-	db, tree, _ := openVerified(t, deepOptions(dir).WithNumCompactors(0))
+	_, tree, _ := openVerified(t, deepOptions(dir).WithNumCompactors(0))
 	c := tree.NewCursor(math.MaxUint64, false)
-	if err := compact(db, 1); err != nil {
+	if err := compactOnce(tree, 1); err != nil {
 		t.Error(err)
 	}
 	n := 0

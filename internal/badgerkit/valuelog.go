@@ -106,9 +106,6 @@ type logCheck struct {
 	// keys are needed with synced only, to read the timestamps of encrypted entries.
 	keys   map[uint64]*pb.DataKey
 	cipher *logCipher // set by findCorruption
-
-	// visit, if not nil, is called with the key of each intact entry. The file then stays cached for the next reader.
-	visit func(key []byte)
 }
 
 // replayGate is a logger that checks each value log right before Badger replays it. The check begins where the replay
@@ -124,7 +121,7 @@ type replayGate struct {
 
 const replayMessage = "Replaying file id: %d at offset: %d\n"
 
-// abortError is a panic value with which a hook aborts an open or a collection.
+// abortError is a panic value with which a hook aborts an open.
 type abortError struct{ error }
 
 func (g replayGate) Infof(format string, args ...any) {
@@ -204,9 +201,7 @@ func checkLogFile(path string, c logCheck) (size int64, err error) {
 	}
 	defer func() {
 		_ = y.Munmap(b) // a failure only wastes address space
-		if c.visit == nil {
-			adviseDontNeed(f)
-		}
+		adviseDontNeed(f)
 	}()
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -244,9 +239,6 @@ func (c logCheck) findCorruption(b []byte) (at int, what string) {
 		// The checksums are those of the encrypted bytes. With a wrong header, Badger would end the replay here.
 		if c.cipher != nil && e.flags&flagTxnEnd != 0 && !c.cipher.endsTransaction(b[:at+e.size]) {
 			return 0, "its header does not decrypt its entries"
-		}
-		if c.visit != nil {
-			c.visit(c.cipher.decrypt(b[at+e.keyStart:at+e.keyEnd], at))
 		}
 		before.pass(e)
 		at += e.size

@@ -1,0 +1,189 @@
+package badgerkit
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"sort"
+
+	"github.com/dgraph-io/badger/v2/table"
+	"github.com/dgraph-io/badger/v2/y"
+)
+
+// deepLevel is the first level of the second compactor. The first one has the levels above it, for which writes may wait.
+const deepLevel = 2
+
+// startCompactors starts the goroutines that compact full levels. DB.Close ends them.
+func (t *Tree) startCompactors(in *internals) {
+	closer := *in.compactors
+	closer.AddRunning(len(in.wake))
+	for n, levels := range [...][2]int{{0, deepLevel}, {deepLevel, len(in.levels) - 1}} {
+		go func() {
+			var b builder
+			for {
+				select {
+				case <-closer.HasBeenClosed():
+					closer.Done()
+					return
+				case <-in.wake[n]:
+				}
+				t.Burst.Wait()
+				level, full := in.fullest(levels[0], levels[1])
+				if full && t.compact(job{level: level, newest: math.MaxUint64, mayMove: level >= deepLevel}, &b) != nil {
+					return // as after a failed flush, DB.Close never returns
+				}
+			}
+		}()
+	}
+	in.wakeCompactors()
+}
+
+func (in *internals) wakeCompactors() {
+	for _, wake := range in.wake {
+		select {
+		case wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// fullest returns the level from first to before end that is furthest beyond its size, or false if none has reached it.
+func (in *internals) fullest(first, end int) (level int, full bool) {
+	most := 1.0
+	for i := first; i < end; i++ {
+		l := in.levels[i]
+		l.mu.RLock()
+		share := float64(len(*l.tables)) / float64(in.options.NumLevelZeroTables)
+		if i > 0 {
+			share = float64(*l.bytes) / float64(*l.maxBytes)
+		}
+		l.mu.RUnlock()
+		if share >= most {
+			most, level, full = share, i, true
+		}
+	}
+	return level, full
+}
+
+// job asks for a compaction.
+type job struct {
+	level  int
+	newest uint64 // below level 0, tables with a higher id are left alone
+	// mayMove lets a table that overlaps none of the next level go there as it is, with any garbage.
+	mayMove bool
+}
+
+// compaction merges the upper tables with the lower ones, which are those of the next level with the same keys.
+type compaction struct{ upper, lower []*table.Table }
+
+// choose returns the compaction for j: all of level 0, or the table that overlaps the fewest of the next level. It has no upper
+// tables if there is nothing to do. It stays valid while the caller holds the levels.
+func (in *internals) choose(j job) (c compaction) {
+	upper, lower := in.levels[j.level].list(), in.levels[j.level+1].list()
+	if j.level == 0 {
+		return compaction{upper, overlapping(lower, upper)}
+	}
+	for i, t := range upper {
+		below := overlapping(lower, upper[i:i+1])
+		if t.ID() <= j.newest && (c.upper == nil || len(below) < len(c.lower) || len(below) == len(c.lower) && t.ID() < c.upper[0].ID()) {
+			c = compaction{upper[i : i+1], below}
+		}
+	}
+	return c
+}
+
+// overlapping returns those tables of a level below level 0 that reach into the range which the others span.
+func overlapping(level, others []*table.Table) []*table.Table {
+	from, to := len(level), 0
+	for _, t := range others {
+		first := y.ParseKey(t.Smallest())
+		from = min(from, sort.Search(len(level), func(i int) bool { return bytes.Compare(y.ParseKey(level[i].Biggest()), first) >= 0 }))
+		to = max(to, tableAfter(level, y.ParseKey(t.Biggest())))
+	}
+	return level[min(from, to):to]
+}
+
+// hold keeps other compactions from changing a level and the next one.
+func (in *internals) hold(level int) (release func()) {
+	in.levels[level].compacting.Lock()
+	in.levels[level+1].compacting.Lock()
+	return func() {
+		in.levels[level+1].compacting.Unlock()
+		in.levels[level].compacting.Unlock()
+	}
+}
+
+// compact runs the compaction that choose returns. Every error is final, and leaves the replaced tables in place.
+func (t *Tree) compact(j job, b *builder) (err error) {
+	in := t.open.Load()
+	defer in.hold(j.level)()
+	c, out := in.choose(j), output{tree: t, in: in, level: j.level + 1}
+	if len(c.upper) == 0 {
+		return nil
+	}
+	in.options.Logger.Debugf(CompactionMessage, len(c.upper), j.level, len(c.lower))
+	if j.mayMove && len(c.lower) == 0 && c.upper[0].CompressionType() == out.compression() {
+		out.tables = c.upper
+		c.upper[0].IncrRef()
+	} else {
+		err = out.merge(c, b)
+	}
+	if err == nil {
+		err = out.replace(c)
+	}
+	if err != nil {
+		return t.failed(fmt.Errorf("a compaction was stopped: %w", err))
+	}
+	in.wakeCompactors()
+	return nil
+}
+
+// merge writes the entries of c.
+func (o *output) merge(c compaction, b *builder) (err error) {
+	defer CatchPanic(&err)
+	// Keys only move down, and the levels of c are held. So the deeper ones can't gain any of these keys, and a look from
+	// the top down misses none that is on its way.
+	o.lowest = !slices.ContainsFunc(o.in.levels[o.level+1:], func(l *levelHandle) bool {
+		return len(overlapping(l.list(), slices.Concat(c.upper, c.lower))) > 0
+	})
+	from := o.tree.cursorOf(c)
+	defer from.Close()
+	from.merged.Seek(y.KeyWithTs([]byte{0}, math.MaxUint64))
+	err = o.write(from.merged, b)
+	return cmp.Or(from.err, err)
+}
+
+// replace puts the tables in place of those of c.
+func (o *output) replace(c compaction) error {
+	if err := o.commit(slices.Concat(c.upper, c.lower)); err != nil {
+		return err
+	}
+	// Reads go from the top down, so the lower level must have the keys before the upper one loses them.
+	if err := replaceTables(o.in.levels[o.level].handler, c.lower, o.tables); err != nil {
+		return err
+	}
+	unpin(o.tables)
+	return deleteTables(o.in.levels[o.level-1].handler, c.upper)
+}
+
+// cursorOf returns a cursor that merges the tables of c, and verifies each block as it reads it.
+func (t *Tree) cursorOf(c compaction) *Cursor {
+	cursor := &Cursor{tree: t}
+	for n := range slices.Backward(c.upper) {
+		cursor.runs = append(cursor.runs, &run{cursor: cursor, tables: c.upper[n : n+1]})
+	}
+	if len(c.lower) > 0 {
+		cursor.runs = append(cursor.runs, &run{cursor: cursor, tables: c.lower})
+	}
+	var sources []y.Iterator // newest first
+	for _, r := range cursor.runs {
+		for _, pinned := range r.tables {
+			pinned.IncrRef()
+		}
+		sources = append(sources, r)
+	}
+	cursor.merged = table.NewMergeIterator(sources, false)
+	return cursor
+}

@@ -1,0 +1,152 @@
+package badgerkit
+
+import (
+	"bytes"
+	"errors"
+	"math"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"testing"
+
+	badger "github.com/dgraph-io/badger/v2"
+)
+
+// openManaged opens a new database in which tests set the timestamps. It has no compactors, and is never closed after a failure.
+func openManaged(t *testing.T, opt badger.Options) (db *badger.DB, tree *Tree, failed chan error) {
+	t.Helper()
+	tree, failed = new(Tree), make(chan error, 1)
+	db, err := badger.OpenManaged(tree.Options(opt.WithNumCompactors(0).WithSyncWrites(false), func(err error) { failed <- err }))
+	if err != nil {
+		t.Fatal(err)
+	}
+	tree.Attach(db)
+	return db, tree, failed
+}
+
+// commitAt sets key k, or deletes it if v is nil.
+func commitAt(t *testing.T, tree *Tree, ts uint64, k, v []byte) {
+	t.Helper()
+	tree.RotateMemtable()
+	txn := tree.open.Load().db.NewTransactionAt(ts, true)
+	err := txn.Delete(k)
+	if v != nil {
+		err = txn.Set(k, v)
+	}
+	if err := errors.Join(err, txn.CommitAt(ts, nil)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func awaitFlushes(t *testing.T, tree *Tree) {
+	t.Helper()
+	in := tree.open.Load()
+	eventually(t, "the memtables are written", func() bool {
+		in.db.RLock()
+		defer in.db.RUnlock()
+		return len(*in.full) == 0
+	})
+}
+
+// TestCompactionsKeepWhatReadersSee writes random versions, compacts and moves random levels, and reads at each timestamp that a
+// reader may have. In the end only the newest values take space.
+func TestCompactionsKeepWhatReadersSee(t *testing.T) {
+	t.Parallel()
+	seed := rand.Uint64()
+	t.Log("seed", seed)
+	const keys = 200
+	rnd := rand.New(rand.NewPCG(seed, 0))
+	db, tree, _ := openManaged(t, testOptions(t.TempDir()).WithMaxTableSize(16<<10).WithValueThreshold(1<<10).WithBlockSize(1<<10).WithNumMemtables(20))
+	defer db.Close()
+	states := [][keys][]byte{{}} // at each timestamp
+	for oldest := 0; len(states) < 2000; {
+		first, width := rnd.IntN(keys), 1+rnd.IntN(keys)
+		for range 50 {
+			state, k := states[len(states)-1], (first+rnd.IntN(width))%keys
+			if state[k] = value(len(states)); rnd.IntN(3) == 0 {
+				state[k] = nil
+			}
+			commitAt(t, tree, uint64(len(states)), key(k), state[k])
+			states = append(states, state)
+		}
+		oldest += rnd.IntN(len(states) - oldest)
+		db.SetDiscardTs(uint64(oldest))
+		for range 6 {
+			level := rnd.IntN(4)
+			if err := tree.compact(job{level: level, newest: math.MaxUint64, mayMove: level == 2}, new(builder)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, ts := range []int{oldest, oldest + rnd.IntN(len(states)-oldest), len(states) - 1} {
+			for k, want := range states[ts] {
+				if got, _, _, err := tree.Get(key(k), uint64(ts)); err != nil || !bytes.Equal(got, want) {
+					t.Fatalf("key %d at %d, with readers from %d on: %d bytes, want %d (%v)", k, ts, oldest, len(got), len(want), err)
+				}
+			}
+		}
+	}
+
+	db.SetDiscardTs(math.MaxUint64)
+	tree.FlushAtNextWrite()
+	commitAt(t, tree, uint64(len(states)), key(keys), nil) // stays in the next memtable
+	awaitFlushes(t, tree)
+	for level := range 5 {
+		for tree.open.Load().levels[level].count() > 0 {
+			if err := compactOnce(tree, level); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	c, entries := tree.NewCursor(uint64(len(states)-1), false), 0
+	defer c.Close()
+	for c.Seek(key(0)); c.Valid(); c.Next() {
+		entries++
+	}
+	if live := slices.DeleteFunc(states[len(states)-1][:], func(v []byte) bool { return v == nil }); entries != len(live) {
+		t.Errorf("%d entries are left for %d keys", entries, len(live))
+	}
+}
+
+// TestDropLogKeepsWhatAReplayNeeds holds the flush back while Badger begins new files.
+func TestDropLogKeepsWhatAReplayNeeds(t *testing.T) {
+	t.Parallel()
+	opt, release := testOptions(t.TempDir()).WithValueLogMaxEntries(10).WithValueThreshold(1<<10).WithNumMemtables(20), make(chan struct{})
+	db, tree, _ := openManaged(t, opt.WithLogger(atMessage{opt.Logger, FlushMessage, func() { <-release }}))
+	defer db.Close()
+	for i := range 30 {
+		commitAt(t, tree, uint64(i+1), key(i), value(i))
+	}
+	if dropped, err := tree.DropLog(); dropped || err != nil {
+		t.Errorf("before the first flush: dropped %v, %v", dropped, err)
+	}
+	close(release)
+	awaitFlushes(t, tree)
+	dropped := 0
+	for more, err := tree.DropLog(); more && err == nil; more, err = tree.DropLog() {
+		dropped++
+	}
+	_, again, _ := openVerified(t, testOptions(crashed(t, opt.Dir)))
+	for i := range 30 {
+		if err := readKey(again, i); err != nil || dropped == 0 {
+			t.Fatalf("after %d files were dropped: %v", dropped, err)
+		}
+	}
+}
+
+// TestFlushSyncsTheLogFirst: a link to a device that can't be synced takes the place of the log.
+func TestFlushSyncsTheLogFirst(t *testing.T) {
+	t.Parallel()
+	skipIfNullSyncs(t)
+	opt := testOptions(t.TempDir())
+	db, tree, failed := openManaged(t, opt)
+	commitAt(t, tree, 1, key(0), value(0))
+	if err := errors.Join(os.Remove(logPath(opt.Dir, 0)), os.Symlink(os.DevNull, logPath(opt.Dir, 0))); err != nil {
+		t.Fatal(err)
+	}
+	tree.FlushAtNextWrite()
+	commitAt(t, tree, 2, key(1), value(1))
+	eventually(t, "the flush ends", func() bool { return len(failed)+len(db.Tables(false)) > 0 })
+	if len(db.Tables(false)) > 0 {
+		t.Error("a table was written although the log is not durable")
+	}
+}

@@ -234,8 +234,8 @@ func (x *exchange) run(rt *route) (err error) {
 		}
 	}
 	x.deadline = x.call.Start.Add(x.call.Timeout)
-	ctx, cancel := context.WithDeadline(x.r.Context(), x.deadline)
-	defer cancel()
+	ctx := &lazyDeadline{parent: x.r.Context(), at: x.deadline}
+	defer ctx.end()
 	if e.leader || p["consistency"] == kv.Leader.String() {
 		if redirected, err := x.redirect(ctx); redirected || err != nil {
 			return err

@@ -36,11 +36,22 @@ const recoveryName = "(recovery)"
 
 // Session returns a session for the holder of a token. While requests need no token, it ignores the token.
 func (r *Replica) Session(ctx context.Context, token string) (*Session, error) {
-	s := &Session{r: r, hash: kv.HashToken(token)}
-	if token == "" && (r.fsm.Access().Enabled() || r.lacksTokens()) {
+	anybody := func(*Session) error { return nil }
+	if token != "" {
+		return (&Session{r: r, hash: kv.HashToken(token)}).allow(ctx, anybody)
+	}
+	if r.fsm.Access().Enabled() || r.lacksTokens() {
 		return nil, errNoToken()
 	}
-	return s.allow(ctx, func(*Session) error { return nil })
+	last := r.anonymous.Load()
+	if last == nil {
+		last = &Session{r: r, hash: kv.HashToken("")}
+	}
+	s, err := last.allow(ctx, anybody)
+	if err == nil && s != last {
+		r.anonymous.Store(s)
+	}
+	return s, err
 }
 
 // Own returns a session for the work of this node itself.

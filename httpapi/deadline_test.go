@@ -1,0 +1,39 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestLazyDeadlineEndsLikeAnyOther(t *testing.T) {
+	gone := errors.New("the client is gone")
+	for _, early := range []bool{false, true} { // whether a child waits before the end
+		for want, end := range map[error]func(*lazyDeadline, context.CancelCauseFunc){
+			context.DeadlineExceeded: func(*lazyDeadline, context.CancelCauseFunc) { <-time.After(2 * time.Second) },
+			context.Canceled:         func(d *lazyDeadline, _ context.CancelCauseFunc) { d.end() },
+			gone:                     func(_ *lazyDeadline, cancel context.CancelCauseFunc) { cancel(gone) },
+		} {
+			synctest.Test(t, func(t *testing.T) {
+				parent, cancel := context.WithCancelCause(context.WithValue(t.Context(), connKey{}, "value"))
+				defer cancel(nil)
+				d := &lazyDeadline{parent: parent, at: time.Now().Add(time.Second)}
+				if at, ok := d.Deadline(); !ok || !at.Equal(d.at) || d.Value(connKey{}) != "value" || d.started.Load() {
+					t.Errorf("deadline %v, value %v, started %v", at, d.Value(connKey{}), d.started.Load())
+				}
+				var ctx context.Context = d
+				if early {
+					child, stop := context.WithCancel(d)
+					defer stop()
+					ctx = child
+				}
+				end(d, cancel)
+				if got := context.Cause(ctx); !errors.Is(got, want) {
+					t.Errorf("with a child %v: the cause is %v, want %v", early, got, want)
+				}
+			})
+		}
+	}
+}

@@ -16,9 +16,9 @@ import (
 	"github.com/settkv/sett/internal/sleep"
 )
 
-// Badger compacts a level only when it is full, and then moves deletions last, so that deleted data would stay on disk. The
-// engine therefore merges all tables when they hold much more than the caller needs. A merge consists of steps, beside Badger's
-// own compactions, and stops before a step that needs more disk space than there is. See badgerkit.Merge.
+// A level is compacted only when it is full, and deletions then move last, so that deleted data would stay on disk. The
+// engine therefore merges all tables when they hold much more than the caller needs. A merge consists of steps, beside the
+// other compactions, and stops before a step that needs more disk space than there is. See badgerkit.Tree.Merge.
 const (
 	// mergeMinBytes is the least amount of garbage that starts a merge. The garbage must also be at least a quarter
 	// of the tables, unless the disk is nearly full.
@@ -34,7 +34,7 @@ const (
 	mergeBelowBytes = 4 << 20
 	// flushPoll is the interval at which flushMemtable checks whether the memtable is on disk.
 	flushPoll = 5 * time.Millisecond
-	// maxYield bounds the time for which a step of a merge waits for Badger to compact level 0.
+	// maxYield bounds the time for which a step of a merge waits for the compaction of level 0.
 	maxYield = 2 * time.Second
 	// allLevels is greater than the number of Badger's levels.
 	allLevels = 100
@@ -64,7 +64,7 @@ type garbage struct {
 
 // SetNeeded tells the engine how many bytes of keys and values the caller still needs. The engine counts all other
 // bytes in the tables as garbage, and merges the tables when there is enough of it. Before the first call of
-// SetNeeded, only Badger's own compactions free tables.
+// SetNeeded, only the compactions of full levels free tables.
 func (e *Engine) SetNeeded(bytes uint64) { e.garbage.needed.Store(int64(bytes)) }
 
 // Merges returns the number of merges that were completed since Open.
@@ -79,7 +79,7 @@ func (e *Engine) freeTables(ctx context.Context) error {
 		if err := e.freeGarbage(ctx); err != nil {
 			return err
 		}
-		// The merge has written the memtable to disk, so Badger can delete log files. Hold makes a collection begin.
+		// The merge has written the memtable to disk, so log files can be deleted. Hold makes a collection begin.
 		if err := e.data.Hold(ctx, func() error { return nil }); err != nil {
 			return err
 		}
@@ -144,7 +144,7 @@ func (e *Engine) hasSpace(s badgerkit.MergeStep, flush uint64) bool {
 	kept := uint64(g.keptLocked()+g.overhead)*3/2 + mergeMinBytes // an estimate, with a margin
 	meanwhile := uint64(e.cfg.MemTableBytes)                      // concurrent commits
 	if s.Level > 0 {
-		meanwhile += e.upperBytes() // and Badger's compaction of them
+		meanwhile += e.upperBytes() // and their compaction
 	}
 	return e.supervisor.FitsCleanup(flush, min(s.Bytes, kept)+meanwhile)
 }
@@ -196,7 +196,7 @@ func (e *Engine) merge(ctx context.Context, may func(s badgerkit.MergeStep, flus
 	return complete, ctx.Err()
 }
 
-// yieldToLevelZero waits while Badger needs level 1 to compact a full level 0, before a step that would use level 1. Otherwise one
+// yieldToLevelZero waits while level 1 is needed to compact a full level 0, before a step that would use level 1. Otherwise one
 // step would follow the other, and writes would wait for level 0. It returns false if ctx has ended.
 func (e *Engine) yieldToLevelZero(ctx context.Context, s badgerkit.MergeStep) bool {
 	full := func() bool { return e.data.LevelZero() >= e.cfg.NumLevelZeroTables }
@@ -284,7 +284,7 @@ func (e *Engine) firstStepBytes() uint64 { return uint64(e.cfg.MemTableBytes) + 
 func (e *Engine) fullMemtableBytes() uint64 { return 2 * uint64(e.cfg.MemTableBytes) }
 
 // reserve is the free space, beyond the Supervisor's StopBytes, that growth and deletes leave for a merge, which frees space.
-// Without it a full disk could stay full. A compaction by Badger itself needs less.
+// Without it a full disk could stay full. The compaction of a full level needs less.
 func (e *Engine) reserve() uint64 {
 	meanwhile := uint64(e.cfg.MemTableBytes) // concurrent commits
 	return e.fullMemtableBytes() + e.flushBytes() + e.firstStepBytes() + meanwhile

@@ -202,12 +202,7 @@ func (w *Writer) delete(key []byte) error {
 // reserve makes space in the transaction for an entry. If necessary, it first writes a part.
 func (w *Writer) reserve(k writtenKey, valueBytes int) error {
 	n := entryBytes(len(k.key), valueBytes)
-	limit := w.e.batchBytes
-	if w.burst {
-		// The last transaction overfills a memtable. If it is big, Badger doubles the buffer for the table once more.
-		limit /= 2
-	}
-	if len(w.buf.keys) > 0 && w.size+n > limit {
+	if len(w.buf.keys) > 0 && w.size+n > w.e.batchBytes {
 		if err := w.writePart(); err != nil {
 			return err
 		}

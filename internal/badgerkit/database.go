@@ -207,9 +207,8 @@ func (d *Database) extend() {
 		return
 	}
 	newest := logs[len(logs)-1]
-	// Badger writes statistics without a call. With a nearly full file, this could begin the next file now, and the
-	// truncation would cut off the end of the full one. That next file must have an entry first: its header is then on
-	// the disk. After a crash, zeros in place of the header count as corruption.
+	// A nearly full file is not worth it. A new one must have an entry first: its header is then on the disk.
+	// After a crash, zeros in place of the header count as corruption.
 	if info, err := os.Stat(newest); err == nil && info.Size() > logHeaderBytes && info.Size() < d.cfg.LogFileBytes*3/4 {
 		_ = os.Truncate(newest, d.cfg.LogFileBytes) // after an error the file only stays slower
 	}

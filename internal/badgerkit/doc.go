@@ -11,14 +11,11 @@
 // Errors: only corrupt files match ErrCorrupt. The normal traces of a crash, and errors of the environment, don't. A
 // start reads only the index and a few blocks of each table. Badger does not find the keys of a corrupt block and
 // returns no error, so all reads go through a Tree, which compares each block with its checksum each time it reads it.
-// A compaction's tables are verified before it reads them and before it deletes them. The unexported fields of Badger
-// that this takes are in internals.go. Tree.Collect does the same for a value-log file and the blocks of its keys.
-// If a value log is synced after every write, its last write may be torn, because
-// it was not acknowledged.
+// If a value log is synced after every write, its last write may be torn, because it was not acknowledged.
 //
-// Compactions: Badger only logs the errors of its flushes and compactions. It deletes the tables that a compaction
-// has read even if it could not write all new ones. The logger that Tree.Options installs makes these errors
-// final and stops such a compaction in time.
+// Tables: a Tree writes the memtables to disk (flush.go), compacts the levels (compact.go) and deletes value-log files
+// (droplog.go) in place of Badger. Each error of these is final. The unexported parts of Badger that this takes are in
+// internals.go and linked.go. See docs/adr/0042-own-flushes-and-compactions.md.
 //
 // Invariant (two-crash recovery): Badger v2 moves its replay head forward before the entries of a transaction are in
 // the memtable. If a replay fills a memtable, the flush can record a head that lies beyond entries which exist only

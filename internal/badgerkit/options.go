@@ -33,9 +33,7 @@ func blockBytesFor(blocks, keys, tables int64) int {
 func SortedBlockBytes(sizeBytes int64) int { return blockBytesFor(sizeBytes/blockBytes, 0, sizeBytes) }
 
 // tableBytes returns the size of tables for memtables of memTableBytes. It is a little less than memTableBytes, which
-// is usually a power of two. Badger builds a table in a buffer whose size doubles from 1 MiB on, ends a table only
-// after the entry that fills it, and then adds an index. With a size of exactly a power of two, the buffer would
-// double once more.
+// is usually a power of two. Badger's own builder, which writes restores, would otherwise double its buffer once more.
 func tableBytes(memTableBytes int64) int64 { return memTableBytes - memTableBytes/16 }
 
 // BaseOptions returns the common options for a database in dir whose memtables and tables have memTableBytes. The

@@ -24,7 +24,7 @@ CONFORMANCE        ?= ./...
 CONFORMANCE_SERVER ?= $(CURDIR)/bin/etcd
 
 .DEFAULT_GOAL := help
-.PHONY: help build release package-test cross run check lint test test-long race fault soak conformance mutants smoke bench bench-etcd image clean
+.PHONY: help build release package-test cross run check lint test test-long race fault soak conformance mutants smoke chart-test bench bench-etcd image clean
 
 help: ## list the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -90,6 +90,9 @@ mutants: ## break the code on purpose; the tests must notice
 
 smoke: ## the cluster in containers, through a bad day
 	bash scripts/compose-smoke.sh
+
+chart-test: build ## the Helm chart with helm, kube-apiserver and containers (needs Docker and root)
+	bash scripts/chart-test.sh
 
 bench: build ## throughput and latency of three real processes
 	$(GO) run ./scripts/bench $(BENCH)

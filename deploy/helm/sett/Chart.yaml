@@ -1,0 +1,9 @@
+apiVersion: v2
+name: sett
+description: A replicated key-value store with an HTTP API and etcd's API
+type: application
+version: 0.1.0
+appVersion: dev
+# The pods have no shell, so their preStop hook is Kubernetes' own sleep.
+kubeVersion: ">=1.30.0-0"
+keywords: [key-value, raft, etcd]

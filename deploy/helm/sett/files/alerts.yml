@@ -1,0 +1,54 @@
+# Alerts for Sett. They expect one cluster in a Prometheus.
+groups:
+  - name: sett
+    rules:
+      - alert: SettNodeDown
+        expr: up{job="sett"} == 0
+        for: 1m
+        annotations:
+          summary: "{{ $labels.instance }} does not respond"
+          description: Look at its /readyz and its log.
+
+      # probe-addr responds while a node starts, so SettNodeDown misses one that is stuck there.
+      - alert: SettNodeNotReady
+        expr: sett_ready == 0
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} runs but is not ready"
+          description: Its /readyz names the cause.
+
+      - alert: SettNoLeader
+        expr: (sum(sett_is_leader) or vector(0)) == 0
+        for: 15s
+        annotations:
+          summary: The cluster has no leader and takes no writes
+          description: Start the voters that are down, or repair the network between them.
+
+      # The comparison with the past tolerates scrapes at different times.
+      - alert: SettNodeBehind
+        expr: sett_applied_index < scalar(max(sett_commit_index offset 1m))
+        for: 1m
+        annotations:
+          summary: "{{ $labels.instance }} has not applied entries that were committed a minute ago"
+          description: Its disk or its network is too slow, or it is receiving a snapshot.
+
+      - alert: SettDiskAlmostFull
+        expr: sett_disk_free_bytes < 1024^3
+        for: 1m
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space"
+          description: It rejects writes that need space when 256 MiB are left. Free space, or delete keys.
+
+      - alert: SettDataDiffers
+        expr: sett_digest_differences > 0
+        annotations:
+          summary: "{{ $labels.instance }} has other data than {{ $value }} other nodes at the same revision"
+          description: A node that differs from the majority stops and is rebuilt. docs/recovery.md says what to do if that does not end it.
+
+      # A node that restarts forgets when it last verified a backup.
+      - alert: SettBackupOverdue
+        expr: time() - max(max_over_time(sett_backup_last_verified_seconds[7d])) > 2 * max(sett_backup_interval_seconds)
+        for: 1h
+        annotations:
+          summary: No scheduled backup was verified for {{ $value | humanizeDuration }}
+          description: Look for "could not make a backup" in the logs of all nodes.

@@ -1,0 +1,161 @@
+{{- define "sett.name" -}}
+{{ .Values.nameOverride | default .Chart.Name }}
+{{- end }}
+
+{{/* 40 characters leave space for the suffixes of jobs and of controller revisions. */}}
+{{- define "sett.fullname" -}}
+{{- $name := include "sett.name" . }}
+{{- $full := ternary .Release.Name (printf "%s-%s" .Release.Name $name) (contains $name .Release.Name) }}
+{{- $full = .Values.fullnameOverride | default $full }}
+{{- if not (regexMatch "^[a-z][-a-z0-9]*$" $full) }}
+{{- fail (printf "%q can't name a Service, which begins with a letter and has no dots: set fullnameOverride" $full) }}
+{{- end }}
+{{- if gt (len $full) 40 }}
+{{- printf "%s-%s" ($full | trunc 33 | trimSuffix "-") ($full | sha256sum | trunc 6) }}
+{{- else }}
+{{- $full }}
+{{- end }}
+{{- end }}
+
+{{/* The DNS domain of the pods. */}}
+{{- define "sett.domain" -}}
+{{ include "sett.fullname" . }}-headless.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "sett.scheme" -}}
+{{ ternary "https" "http" .Values.tls.enabled }}
+{{- end }}
+
+{{- define "sett.releaseLabels" -}}
+app.kubernetes.io/name: {{ include "sett.name" . | quote }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "sett.nodeSelector" -}}
+{{ include "sett.releaseLabels" . }}
+app.kubernetes.io/component: node
+{{- end }}
+
+{{- define "sett.jobSelector" -}}
+{{ include "sett.releaseLabels" . }}
+app.kubernetes.io/component: job
+{{- end }}
+
+{{- define "sett.labels" -}}
+{{ include "sett.releaseLabels" . }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | trunc 63 }}
+{{- with .Values.commonLabels }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{/* The name, the namespace and the labels of an object. The argument is (list $ suffix). */}}
+{{- define "sett.metadata" -}}
+{{- $ := index . 0 -}}
+name: {{ include "sett.fullname" $ }}{{ index . 1 }}
+namespace: {{ $.Release.Namespace | quote }}
+labels:
+  {{- include "sett.labels" $ | nindent 2 }}
+{{- end }}
+
+{{- define "sett.clusterSecret" -}}
+{{ .Values.clusterSecret.existingSecret | default (printf "%s-cluster" (include "sett.fullname" .)) }}
+{{- end }}
+
+{{- define "sett.tokenSecret" -}}
+{{ .Values.auth.existingSecret | default (printf "%s-admin" (include "sett.fullname" .)) }}
+{{- end }}
+
+{{- define "sett.tlsSecret" -}}
+{{ .Values.tls.existingSecret | default (printf "%s-tls" (include "sett.fullname" .)) }}
+{{- end }}
+
+{{/* The DNS names of the nodes' certificate, as a JSON list. */}}
+{{- define "sett.tlsNames" -}}
+{{- $names := list }}
+{{- range list (include "sett.fullname" .) (printf "*.%s-headless" (include "sett.fullname" .)) }}
+{{- $spaced := printf "%s.%s" . $.Release.Namespace }}
+{{- $names = concat $names (list . $spaced (printf "%s.svc" $spaced) (printf "%s.svc.%s" $spaced $.Values.clusterDomain)) }}
+{{- end }}
+{{- concat $names (list "localhost") .Values.tls.extraNames | toJson }}
+{{- end }}
+
+{{/* The parts of a pod that nodes and jobs share. */}}
+{{- define "sett.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext:
+  {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
+{{- with get $.Values $field }}
+{{ toYaml (dict $field .) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "sett.container" -}}
+{{- $image := .Values.image -}}
+name: sett
+image: {{ ternary (printf "%s:%s" $image.repository ($image.tag | default .Chart.AppVersion)) (printf "%s@%s" $image.repository $image.digest) (empty $image.digest) | quote }}
+imagePullPolicy: {{ $image.pullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  {{- toYaml .Values.securityContext | nindent 2 }}
+{{- end }}
+
+{{/* The settings that all nodes share, except those that the pod gets as variables. */}}
+{{- define "sett.settings" -}}
+{{- $s := deepCopy .Values.settings }}
+{{- with .Values.backup }}
+{{- if or .bucket .existingClaim }}
+{{- $s = merge $s (dict "backup-interval" .interval "backup-keep" .keep "backup-keep-for" .keepFor) }}
+{{- end }}
+{{- end }}
+{{- toYaml $s }}
+{{- end }}
+
+{{/*
+The pod of a job that runs one client command. The argument is (list $ arguments).
+
+The secrets are optional, and the token is there even without auth.enabled. A hook runs before the secrets of its revision exist,
+and after a rollback it meets a cluster that still requires tokens. It uses no service account, which may not exist yet either.
+*/}}
+{{- define "sett.jobTemplate" -}}
+{{- $ := index . 0 }}
+{{- $endpoints := list }}
+{{- range until (int $.Values.replicaCount) }}
+{{- $endpoints = append $endpoints (printf "%s://%s-%d.%s:8080" (include "sett.scheme" $) (include "sett.fullname" $) . (include "sett.domain" $)) }}
+{{- end }}
+{{- $secrets := dict "SETT_TOKEN" (list (include "sett.tokenSecret" $) $.Values.auth.key) }}
+{{- if $.Values.tls.enabled }}
+{{- $tls := include "sett.tlsSecret" $ }}
+{{- $_ := set $secrets "SETT_CACERT" (list $tls "ca.crt") }}
+{{- if $.Values.tls.clientAuth }}
+{{- $_ := merge $secrets (dict "SETT_CERT" (list $tls "tls.crt") "SETT_KEY" (list $tls "tls.key")) }}
+{{- end }}
+{{- end -}}
+metadata:
+  labels:
+    {{- merge (include "sett.jobSelector" $ | fromYaml) $.Values.jobs.podLabels $.Values.commonLabels | toYaml | nindent 4 }}
+  {{- with $.Values.jobs.podAnnotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  restartPolicy: Never
+  {{- include "sett.pod" $ | nindent 2 }}
+  containers:
+    - {{ include "sett.container" $ | indent 6 | trim }}
+      args: {{ toJson (index . 1) }}
+      env:
+        - name: SETT_ENDPOINTS
+          value: {{ join "," $endpoints | quote }}
+        {{- range $name, $from := $secrets }}
+        - name: {{ $name }}
+          valueFrom:
+            secretKeyRef: {name: {{ index $from 0 | quote }}, key: {{ index $from 1 | quote }}, optional: true}
+        {{- end }}
+      resources:
+        {{- toYaml $.Values.jobs.resources | nindent 8 }}
+{{- end }}

@@ -3,15 +3,7 @@ package kubernetes
 
 import (
 	"context"
-	"crypto/rand"
-	"crypto/rsa"
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -27,18 +19,8 @@ import (
 
 // startAPIServer starts kube-apiserver on c, and returns the config maps of a new namespace.
 func startAPIServer(t *testing.T, c *rig.Cluster, program string, flags ...string) typed.ConfigMapInterface {
-	dir, host, token := t.TempDir(), rig.Host(), rand.Text()
-	key, err := rsa.GenerateKey(rand.Reader, 2048)
-	rig.Must(t, err)
-	keyFile, tokenFile := filepath.Join(dir, "key"), filepath.Join(dir, "tokens")
-	rig.Must(t, os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}), 0o600))
-	rig.Must(t, os.WriteFile(tokenFile, []byte(token+",admin,1,system:masters\n"), 0o600))
-	rig.Spawn(t, exec.Command(program, append(flags,
-		"--etcd-servers", strings.Join(c.Endpoints, ","), "--cert-dir", dir, "--bind-address", host, "--advertise-address", host,
-		"--endpoint-reconciler-type", "none", "--token-auth-file", tokenFile, "--service-account-issuer", "https://"+host,
-		"--service-account-key-file", keyFile, "--service-account-signing-key-file", keyFile)...))
-
-	api, err := typed.NewForConfig(&rest.Config{Host: "https://" + host + ":6443", BearerToken: token, QPS: -1, TLSClientConfig: rest.TLSClientConfig{Insecure: true}})
+	url, token := c.StartAPIServer(program, flags...)
+	api, err := typed.NewForConfig(&rest.Config{Host: url, BearerToken: token, QPS: -1, TLSClientConfig: rest.TLSClientConfig{Insecure: true}})
 	rig.Must(t, err)
 	rig.Await(t, "kube-apiserver", func(ctx context.Context) error { return api.RESTClient().Get().AbsPath("/readyz").Do(ctx).Error() })
 	_, err = api.Namespaces().Create(t.Context(), &core.Namespace{ObjectMeta: meta.ObjectMeta{Name: "test"}}, meta.CreateOptions{})

@@ -1,0 +1,8 @@
+bootstrap: false
+clusterSecret: {existingSecret: secrets}
+auth: {enabled: true, existingSecret: secrets}
+tls: {enabled: true, existingSecret: certificate}
+backup: {existingClaim: backups}
+networkPolicy: {enabled: true}
+affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: disk, operator: Exists}]}]}}}
+podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}

@@ -1,0 +1,8 @@
+replicaCount: 1
+etcd: {enabled: false}
+service: {type: NodePort}
+persistence: {enabled: false}
+podAntiAffinity: none
+serviceAccount: {create: false}
+drainSeconds: 0
+resources: null

@@ -165,7 +165,6 @@ var doors = map[string]map[string]reach{
 	"github.com/dgryski/go-farm":         {"internal/badgerkit": oneFile},
 	"github.com/hashicorp/memberlist":    {"cluster": anywhere},
 	"github.com/gorilla/mux":             {"httpapi": anywhere},
-	"golang.org/x/net/trace":             {"internal/badgerkit": oneFile},
 	"golang.org/x/net/http2/hpack":       {"internal/listener": oneFile, "httpapi": inTests},
 	"github.com/go-json-experiment/json": {"wire": anywhere, "internal/dump": anywhere},
 	"go.yaml.in/yaml":                    {"config": anywhere, "internal/etcdflags": oneFile, "internal/testing/compat": inTests},

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"sync"
 	"time"
 )
@@ -16,6 +17,8 @@ type ack struct {
 	toRaft time.Time
 	// match is the last index up to which the server's log equals ours. matchTerm is the term of that entry.
 	match, matchTerm uint64
+	// roundTrip is how long the newest message without entries took, 0 if that is not known.
+	roundTrip time.Duration
 }
 
 // ackTable holds one ack for each server that has ever responded.
@@ -44,12 +47,23 @@ func (t *ackTable) record(id string, a ack) {
 		if old.toRaft.After(a.toRaft) {
 			a.toRaft = old.toRaft
 		}
+		a.roundTrip = cmp.Or(a.roundTrip, old.roundTrip)
 		if a.match == 0 || a.match < old.match { // a heartbeat, or a response that arrived late
 			a.match, a.matchTerm = old.match, old.matchTerm
 		}
 	}
 	t.acks[id] = a
 	signal(t.changed)
+}
+
+// overdue forgets the round trip of server id, unless it has acknowledged a message that was sent at since or later.
+func (t *ackTable) overdue(id string, since time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if a, ok := t.acks[id]; ok && a.sent.Before(since) {
+		a.roundTrip = 0
+		t.acks[id] = a
+	}
 }
 
 // get returns the ack of server id. The bool is false if the server has confirmed nothing in term.

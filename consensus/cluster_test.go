@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/internal/testing/faultnet"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
@@ -254,6 +255,14 @@ func (tc *testCluster) neverTimeOut() {
 		if err := n.c.raft.ReloadConfig(rc); err != nil {
 			tc.t.Fatal(err)
 		}
+		c := n.c
+		c.goRun(func() { // raft derives the interval of heartbeats from the timeout
+			for sleep.For(c.ctx, c.cfg.HeartbeatTimeout/10) {
+				if c.IsLeader() {
+					signal(c.kick)
+				}
+			}
+		})
 	}
 }
 

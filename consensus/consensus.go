@@ -106,9 +106,6 @@ const (
 	// maxAppendEntries bounds the number of entries in one write to the log, in one AppendEntries message and
 	// in one call of the state machine.
 	maxAppendEntries = 64
-	// commitTimeout is the longest time until a follower of an idle leader learns the newest commit index.
-	// Heartbeats tell it earlier (transport.go).
-	commitTimeout = 10 * time.Millisecond
 )
 
 func (c *Config) setDefaults() {
@@ -214,7 +211,7 @@ func Open(cfg Config) (*Consensus, error) {
 	rc := raft.DefaultConfig()
 	rc.LocalID = raft.ServerID(cfg.ServerID)
 	rc.HeartbeatTimeout, rc.ElectionTimeout, rc.LeaderLeaseTimeout = cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaseTimeout
-	rc.CommitTimeout = commitTimeout
+	rc.CommitTimeout = cfg.HeartbeatTimeout / 2 // only for retries: couriers and heartbeats carry the commit index
 	rc.MaxAppendEntries = maxAppendEntries
 	rc.BatchApplyCh = false // with a buffer, some futures would never resolve after a shutdown
 	rc.ShutdownOnRemove = false

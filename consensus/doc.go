@@ -22,8 +22,8 @@
 //   - Commit what matches: a message's commit index never exceeds its last entry (transport.go).
 //   - Candidate before term: a crash within a vote gives no server a vote (votes.go).
 //   - Quorum of the voters asked: a candidate whose voters may have changed gives up (votes.go).
-//   - Confirmed reads: a quorum of voters confirms a read index with messages sent after the
-//     read arrived, and the leader has applied an entry of its own term (readgate.go, rounds.go).
+//   - Confirmed reads: a quorum of voters confirms a read index with messages sent after the read arrived, of which a
+//     follower's question is one. The leader has applied an entry of its own term (readgate.go, rounds.go, courier.go).
 //   - Honest outcome: only three errors of raft mean "not applied". After any other error the
 //     outcome is unknown. Every wait has a deadline (errors.go).
 //   - The leader sends an entry while it writes it, and counts itself for the commit only after

@@ -48,15 +48,13 @@ func (t *transport) sendEarly(logs []*raft.Log) {
 	if t.c.cfg.writeFirst || first.Type == raft.LogConfiguration || !t.leads(first.Term) {
 		return
 	}
-	self := t.EncodePeer(raft.ServerID(t.c.cfg.ServerID), "")
 	for _, s := range t.c.raft.GetConfiguration().Configuration().Servers {
 		a, ok := t.c.acks.get(string(s.ID), first.Term) // ok is false for this server itself
 		if !ok || a.match != first.Index-1 || s.Suffrage != raft.Voter {
 			continue
 		}
 		e := &earlyAppend{done: make(chan struct{}), args: &raft.AppendEntriesRequest{
-			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self},
-			Term:      first.Term, PrevLogEntry: a.match, PrevLogTerm: a.matchTerm,
+			RPCHeader: t.header(), Term: first.Term, PrevLogEntry: a.match, PrevLogTerm: a.matchTerm,
 			Entries: logs, LeaderCommitIndex: t.c.raft.CommitIndex(),
 		}}
 		trimEntries(e.args)

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -65,39 +66,127 @@ func (c *Consensus) confirm() (uint64, error) {
 	}
 	t0 := time.Now()
 	index := c.raft.CommitIndex()
-	deadline := time.NewTimer(2 * c.cfg.HeartbeatTimeout) // ReadIndex then starts a new round
-	defer deadline.Stop()
-	for kicked := false; ; kicked = true {
-		changed := c.leadership.wait() // taken before the checks, so that no change is missed
-		if c.raft.CurrentTerm() != term || !c.IsLeader() {
-			return 0, raft.ErrLeadershipLost
-		}
-		if c.quorumSent(term, t0) >= 0 {
-			break
-		}
-		if !kicked {
-			// VerifyLeader makes raft send heartbeats at once. Its own result is not used: it counts nonvoters, and
-			// responses to messages that were sent before t0. A kick that is pending already also sends them after t0.
-			signal(c.kick)
-		}
-		select {
-		case <-c.acks.changed:
-		case <-changed:
-		case <-deadline.C:
-			return 0, errUnconfirmed
-		case <-c.ctx.Done():
-			return 0, errStopping
-		}
+	if err := c.awaitQuorum(term, t0); err != nil {
+		return 0, err
 	}
-	if c.raft.CurrentTerm() != term || !c.IsLeader() {
+	if !c.trans.leads(term) {
 		return 0, raft.ErrLeadershipLost
 	}
 	return index, nil
 }
 
+// awaitQuorum waits until a quorum of voters has responded to messages of term that were sent at t0 or later. It asks
+// the fewest voters first, and all if these take longer than usual. Whom it asks matters only for the time that it takes.
+func (c *Consensus) awaitQuorum(term uint64, t0 time.Time) error {
+	asked, patience := c.fastestVoters(term)
+	for _, id := range asked {
+		signal(c.trans.courier(id).now)
+	}
+	timer := time.NewTimer(patience)
+	defer timer.Stop()
+	for askedAll := false; ; {
+		changed := c.leadership.wait() // taken before the checks, so that no change is missed
+		if !c.trans.leads(term) {
+			return raft.ErrLeadershipLost
+		}
+		if c.quorumSent(term, t0) >= 0 {
+			return nil
+		}
+		select {
+		case <-c.acks.changed:
+		case <-changed:
+		case <-timer.C:
+			if askedAll {
+				return errUnconfirmed // ReadIndex starts a new round
+			}
+			askedAll = true
+			for _, id := range asked {
+				c.acks.overdue(string(id), t0)
+			}
+			// VerifyLeader makes raft send heartbeats at once. Its own result is not used: it counts nonvoters, and
+			// responses to messages that were sent before t0. A kick that is pending already also sends them after t0.
+			signal(c.kick)
+			timer.Reset(2 * c.cfg.HeartbeatTimeout)
+		case <-c.ctx.Done():
+			return errStopping
+		}
+	}
+}
+
+// minPatience is added to the time for which a round waits for the fastest voters, because a busy CPU delays responses.
+const minPatience = 2 * time.Millisecond
+
+// fastestVoters returns the voters with the shortest round trips that are a quorum together with this server, and how long they
+// may take. It returns none and no time if too few round trips are known.
+func (c *Consensus) fastestVoters(term uint64) (ids []raft.ServerID, patience time.Duration) {
+	type voter struct {
+		id        raft.ServerID
+		roundTrip time.Duration
+	}
+	var known []voter
+	voters, own := 0, 0
+	for _, s := range c.servers() {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		if string(s.ID) == c.cfg.ServerID {
+			own = 1
+		} else if a, ok := c.acks.get(string(s.ID), term); ok && a.roundTrip > 0 {
+			known = append(known, voter{s.ID, a.roundTrip})
+		}
+	}
+	need := voters/2 + 1 - own
+	if need > len(known) {
+		return nil, 0
+	}
+	slices.SortFunc(known, func(a, b voter) int { return cmp.Compare(a.roundTrip, b.roundTrip) })
+	for _, v := range known[:need] {
+		ids, patience = append(ids, v.id), 2*v.roundTrip
+	}
+	return ids, minPatience + patience
+}
+
+// Witness is the statement of a server that it was in Term after its readers had come.
+type Witness struct {
+	ServerID string
+	Term     uint64
+}
+
+// ReadIndexFor is ReadIndex for the readers of the server that has sent w. It needs no messages if that server and this
+// leader are a quorum. The index covers the writes that were acknowledged before that server read its term, so no other
+// reader may use it.
+//
+// Invariant (confirmed reads): a server enters a term before it votes in it. So a quorum of voters that is in this term
+// after the readers came shows that no later leader had been elected when they came.
+func (c *Consensus) ReadIndexFor(ctx context.Context, w Witness) (uint64, error) {
+	start := time.Now()
+	term, ready := c.Ready()
+	index := c.raft.CommitIndex()
+	if !ready || w.Term != term || !areQuorum(c.servers(), c.cfg.ServerID, w.ServerID) || !c.trans.leads(term) {
+		return c.ReadIndex(ctx)
+	}
+	c.metrics.readSeconds.Observe(time.Since(start).Seconds())
+	return index, nil
+}
+
+// areQuorum reports whether the servers with the given ids include a quorum of the voters.
+func areQuorum(servers []raft.Server, ids ...string) bool {
+	voters, among := 0, 0
+	for _, s := range servers {
+		if s.Suffrage == raft.Voter {
+			voters++
+			if slices.Contains(ids, string(s.ID)) {
+				among++
+			}
+		}
+	}
+	return among > voters/2
+}
+
 // quorumSent calls the function quorumSent for the current configuration.
 func (c *Consensus) quorumSent(term uint64, t0 time.Time) time.Duration {
-	return quorumSent(c.raft.GetConfiguration().Configuration().Servers, quorumQuery{c.cfg.ServerID, term, t0, c.acks})
+	return quorumSent(c.servers(), quorumQuery{c.cfg.ServerID, term, t0, c.acks})
 }
 
 // quorumQuery holds the arguments of quorumSent.

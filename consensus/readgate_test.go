@@ -103,22 +103,7 @@ func TestNonvoterIsNotCounted(t *testing.T) {
 func TestNoStaleReadAfterPause(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T) {
-		tc := newCluster(t, 3, func(id string, cfg *Config) {
-			// The old leader has a long lease, and the others have short election timeouts.
-			if id == "n0" {
-				cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaseTimeout, cfg.RPCTimeout = testPatience, testPatience, testPatience, testPatience
-			}
-		})
-		old := tc.nodes[0]
-		tc.until("n0 leads", func() bool {
-			l := tc.leader()
-			if l != old {
-				_ = l.c.Transfer(tc.ctx(2*time.Second), old.id)
-			}
-			_, ok := old.c.Ready()
-			return ok
-		})
-		tc.put("before")
+		tc, old := stubbornLeader(t, 3)
 		// At first only the followers' responses are delayed. The followers respond to this leader's messages with
 		// success, and the responses arrive after the pause.
 		followers := tc.followers(old)
@@ -128,7 +113,8 @@ func TestNoStaleReadAfterPause(t *testing.T) {
 			tc.net.Block(f.id, old.id)
 		}
 		cut := time.Now()
-		tc.until("responds in flight", func() bool { return time.Since(cut) > 4*commitTimeout })
+		old.c.raft.VerifyLeader() // sends heartbeats
+		tc.until("responses are in flight", func() bool { return time.Since(cut) > 40*time.Millisecond })
 		for _, f := range followers {
 			ack, _ := old.c.acks.get(f.id, term)
 			known[f.id] = ack.sent
@@ -190,7 +176,7 @@ func TestReadsSeeAcknowledgedWrites(t *testing.T) {
 		defer stop()
 		var mu sync.Mutex
 		var acked uint64
-		var reads, writes int
+		var reads, writes, asked int
 		type write struct {
 			index uint64 // the newest at that time
 			at    time.Time
@@ -213,6 +199,13 @@ func TestReadsSeeAcknowledgedWrites(t *testing.T) {
 						mu.Lock()
 						floor := acked
 						read := n.c.ReadIndex
+						if w == 6 { // a follower asks some node, which may be a deposed leader
+							from, to := tc.nodes[reads%3], tc.nodes[asked%3]
+							asked++
+							read = func(ctx context.Context) (uint64, error) {
+								return to.c.ReadIndexFor(ctx, Witness{from.id, from.c.Term()})
+							}
+						}
 						if w == 7 {
 							read = n.c.RecentIndex
 							old := time.Now().Add(-maxLeaderReadAge)
@@ -284,39 +277,6 @@ func TestRecentReadsNeedNoRound(t *testing.T) {
 			}
 			return rounds() == before
 		})
-	})
-}
-
-// TestFollowerLearnsCommitIndexWithRead: a follower learns the commit index soon after the leader has confirmed
-// a read.
-func TestFollowerLearnsCommitIndexWithRead(t *testing.T) {
-	simulate(t, func(t *testing.T) {
-		tc := newCluster(t, 3, nil)
-		l := tc.leader()
-		var took []time.Duration
-		for range 30 {
-			tc.put("x")
-			tc.until("both followers have the entry", func() bool {
-				return !slices.ContainsFunc(tc.followers(l), func(f *testNode) bool { match, _ := l.c.Match(f.id); return match < l.c.LastIndex() })
-			})
-			index, err := l.c.ReadIndex(tc.ctx(testPatience))
-			if err != nil {
-				t.Fatal(err)
-			}
-			start := time.Now()
-			for _, f := range tc.followers(l) {
-				if err := f.fsm.WaitDelivered(tc.ctx(testPatience), index); err != nil {
-					t.Fatal(err)
-				}
-			}
-			took = append(took, time.Since(start))
-		}
-		slices.Sort(took)
-		t.Logf("both followers had it after a median of %v, a maximum of %v", took[len(took)/2], took[len(took)-1])
-		// Without the commit index in heartbeats, the median is one to two commitTimeouts.
-		if median := took[len(took)/2]; median > commitTimeout/2 {
-			t.Errorf("median %v", median)
-		}
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/kv"
 )
 
@@ -170,16 +171,9 @@ func (l raftLogs) DeleteRange(lo, hi uint64) error {
 // was kept for a follower can go.
 func (c *Consensus) runLogKeeper() {
 	c.logs.measure(c.ctx, c.raft.LastIndex(), c.cfg.TrailingLogs)
-	tick := time.NewTicker(keeperInterval)
-	defer tick.Stop()
 	var taken uint64 // meteredLogs.bytes at the last snapshot
 	held := false    // log was kept for a follower since then
-	for {
-		select {
-		case <-tick.C:
-		case <-c.ctx.Done():
-			return
-		}
+	for sleep.For(c.ctx, sleep.UntilTick(keeperInterval)) {
 		_, holds := c.held()
 		held = held || holds
 		bytes := c.logs.bytes.Load()

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"slices"
 	"syscall"
 	"time"
 
@@ -32,6 +31,9 @@ type transport struct {
 	ready chan struct{} // closed once c.raft is set
 	early earlyAppends
 	inbox inbox
+	log   hclog.Logger
+
+	couriers couriers
 }
 
 func newTransport(c *Consensus, log hclog.Logger) *transport {
@@ -49,6 +51,9 @@ func newTransport(c *Consensus, log hclog.Logger) *transport {
 		ready: make(chan struct{}),
 		early: earlyAppends{byServer: make(map[raft.ServerID]*earlyAppend)},
 		inbox: inbox{toRaft: make(chan raft.RPC), gate: semaphore.NewWeighted(wholeGate)},
+		log:   log,
+
+		couriers: couriers{byServer: make(map[raft.ServerID]*courier)},
 	}
 }
 
@@ -63,6 +68,12 @@ func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
 // EncodePeer identifies a server by its id alone. raft records votes under this name. With addresses instead,
 // two servers that exchange their addresses could both get this server's vote in one term.
 func (t *transport) EncodePeer(id raft.ServerID, _ raft.ServerAddress) []byte { return []byte(id) }
+
+// header returns the header of a message that this server sends without raft.
+func (t *transport) header() raft.RPCHeader {
+	self := t.EncodePeer(raft.ServerID(t.c.cfg.ServerID), "")
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self}
+}
 
 // target returns the address that raft must dial to reach server id at its current location.
 func (t *transport) target(id raft.ServerID, configured raft.ServerAddress) raft.ServerAddress {
@@ -102,11 +113,17 @@ func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 		return t.heartbeat(id, addr, args, resp)
 	}
 	err := t.replicate(id, addr, args, resp)
-	if err != nil {
-		args.Entries = nil // up to 16 MiB, which raft reads again for the next message
-		t.awaitResponse(id, args.Term)
+	if err == nil {
+		return nil
 	}
-	return err
+	args.Entries = nil // up to 16 MiB, which raft reads again for the next message
+	t.awaitResponse(id, args.Term)
+	if !t.leads(args.Term) || !t.c.knows(id) || t.c.ctx.Err() != nil {
+		return err
+	}
+	// After an error raft would wait for its CommitTimeout. After a message without entries it sends them at once.
+	t.log.Error("failed to appendEntries to", "peer", id, "error", err)
+	return t.append(id, addr, args, resp)
 }
 
 func (t *transport) replicate(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
@@ -150,7 +167,21 @@ func (t *transport) awaitResponse(id raft.ServerID, term uint64) {
 
 // knows reports whether server id is in the configuration.
 func (c *Consensus) knows(id raft.ServerID) bool {
-	return slices.ContainsFunc(c.raft.GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return s.ID == id })
+	_, ok := c.server(id)
+	return ok
+}
+
+// servers returns the newest configuration. The caller must not modify it.
+func (c *Consensus) servers() []raft.Server { return c.raft.GetConfiguration().Configuration().Servers }
+
+// server returns the row of server id in the newest configuration.
+func (c *Consensus) server(id raft.ServerID) (raft.Server, bool) {
+	for _, s := range c.servers() {
+		if s.ID == id {
+			return s, true
+		}
+	}
+	return raft.Server{}, false
 }
 
 // append sends a message, and records what the response confirms.
@@ -165,12 +196,15 @@ func (t *transport) append(id raft.ServerID, addr raft.ServerAddress, args *raft
 	}
 	args.LeaderCommitIndex = min(args.LeaderCommitIndex, last)
 	var sent time.Time
+	courier := t.courier(id)
+	raise(&courier.told, args.LeaderCommitIndex)
 	err := call(func() error {
 		sent = time.Now()
 		return t.NetworkTransport.AppendEntries(id, t.target(id, addr), args, resp)
 	})
 	if err == nil && resp.Term > args.Term {
 		t.c.acks.record(string(id), ack{term: resp.Term}) // it confirms nothing more in this leader's term
+		signal(t.c.kick)                                  // raft steps down if a heartbeat that it has sent for VerifyLeader is rejected
 	}
 	if err != nil || !resp.Success || resp.Term != args.Term {
 		return err
@@ -179,7 +213,13 @@ func (t *transport) append(id raft.ServerID, addr raft.ServerAddress, args *raft
 	if !fromInbox(resp) {
 		a.toRaft, a.match, a.matchTerm = sent, last, lastTerm
 	}
+	if len(args.Entries) == 0 {
+		a.roundTrip = time.Since(sent)
+	}
 	t.c.acks.record(string(id), a)
+	if len(args.Entries) > 0 {
+		courier.delivered()
+	}
 	return nil
 }
 
@@ -200,8 +240,7 @@ func isHeartbeat(a *raft.AppendEntriesRequest) bool {
 	return a.PrevLogEntry == 0 && a.PrevLogTerm == 0 && len(a.Entries) == 0 && a.LeaderCommitIndex == 0
 }
 
-// withCommitIndex returns a copy of a heartbeat that also carries the commit index. A follower that serves a
-// read then knows the commit index as soon as the leader is confirmed, not commitTimeout later.
+// withCommitIndex returns a copy of a heartbeat that also carries the commit index.
 //
 // The copy names the last entry that the follower is known to share with this leader, and append limits the commit
 // index to it. The role is checked after the index was read, because the index could otherwise come from another leader.

@@ -3,7 +3,6 @@ package replica
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"strings"
 
@@ -16,7 +15,7 @@ const (
 	// The types of requests between nodes. Each request begins with a byte that holds its type, and the permit of its
 	// caller. The numbers are part of the protocol.
 	askCommand     = 1 // body: a command; response: its result
-	askReadIndex   = 2 // response: the index and the leader's clock (see fsm.Stamp), as uvarints
+	askReadIndex   = 2 // body and response: see serveIndex
 	askRecentIndex = 3 // like askReadIndex, for reads at the level kv.Leader
 	askMembers     = 4 // body: a change of the membership as JSON; response: its result as JSON
 	askLeases      = 5 // body and response: see fsm.FSM.AnswerLeases; only at the feature level of leases
@@ -49,12 +48,8 @@ func (r *Replica) serveRequest(ctx context.Context, b []byte) (a peer.Answer, er
 		}
 		return r.serveCommand(ctx, command{txn: t, body: body, permit: &permit})
 	case askReadIndex, askRecentIndex:
-		index := r.consensus.ReadIndex
-		if kind == askRecentIndex {
-			index = r.consensus.RecentIndex
-		}
-		i, err := index(ctx)
-		return peer.Answer{Result: binary.AppendUvarint(binary.AppendUvarint(nil, i), r.fsm.Stamp())}, err
+		a.Result, err = r.serveIndex(ctx, kind, body)
+		return a, err
 	case askLeases:
 		a.Result, err = r.answerLeases(ctx, body)
 		return a, err

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/settkv/sett/consensus"
 	"github.com/settkv/sett/internal/arrival"
 	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/sleep"
@@ -120,8 +121,10 @@ func (s *Session) prepare(ctx context.Context, allowed func(*Session) error, o k
 
 // prepare waits until this node may serve a read with the options o.
 func (r *Replica) prepare(ctx context.Context, o kv.ReadOptions, w *kv.Trace) error {
-	// A question to the leader that was asked after the request arrived covers all writes that were acknowledged before it.
-	if asked := r.caughtUp.Load(); asked != nil && o == (kv.ReadOptions{}) && arrival.Before(ctx, *asked) {
+	// A plain stale read never waits. Nor does a linearizable one if a question to the leader was asked after it arrived: that
+	// covers all writes that were acknowledged before.
+	asked := r.caughtUp.Load()
+	if asked != nil && (o == kv.ReadOptions{Consistency: kv.Stale} || o == kv.ReadOptions{} && arrival.Before(ctx, *asked)) {
 		return r.serving()
 	}
 	start := time.Now()
@@ -222,7 +225,9 @@ func unconfirmed(err error) error {
 func (r *Replica) askIndex(ctx context.Context, leader kv.LeaderInfo, kind byte) (index uint64, err error) {
 	err = r.whileLeads(ctx, leader, func(ctx context.Context) error {
 		asked := time.Now()
-		a, err := r.ask(ctx, leader, request{kind: kind})
+		// Invariant (confirmed reads): the term is read after the readers came.
+		witness := append(binary.AppendUvarint(nil, r.consensus.Term()), r.cfg.ServerID...)
+		a, err := r.ask(ctx, leader, request{kind: kind, body: witness})
 		if err != nil {
 			return err
 		}
@@ -237,6 +242,26 @@ func (r *Replica) askIndex(ctx context.Context, leader kv.LeaderInfo, kind byte)
 		return nil
 	})
 	return index, err
+}
+
+// serveIndex responds to askIndex. body is the term of the asking server as a uvarint, and its id. Older versions send no body,
+// and ignore it. The response is the index and the leader's clock (see fsm.Stamp), as uvarints.
+func (r *Replica) serveIndex(ctx context.Context, kind byte, body []byte) (response []byte, err error) {
+	var w consensus.Witness
+	if term, n := binary.Uvarint(body); n > 0 {
+		w = consensus.Witness{ServerID: string(body[n:]), Term: term}
+	}
+	var index uint64
+	if kind == askRecentIndex {
+		index, err = r.consensus.RecentIndex(ctx)
+	} else {
+		index, err = r.consensus.ReadIndexFor(ctx, w)
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.consensus.Announce(w.ServerID, index)
+	return binary.AppendUvarint(binary.AppendUvarint(nil, index), r.fsm.Stamp()), nil
 }
 
 // whileLeads calls do with a context that ends when the leader changes. A reader can't use the response of a
@@ -320,7 +345,7 @@ func (r *Replica) keepFresh() {
 			}
 			cancel()
 		}
-		if !sleep.For(r.life, next) {
+		if !sleep.For(r.life, sleep.UntilTick(next)) {
 			return
 		}
 	}

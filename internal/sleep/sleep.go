@@ -17,3 +17,11 @@ func For(ctx context.Context, d time.Duration) bool {
 		return false
 	}
 }
+
+// UntilTick returns the time until the clock's next multiple of period: more than a tenth of period, and at most eleven tenths.
+// Periodic jobs that wait for it run at the same instants. An idle process then wakes once for all of them, and waking costs
+// more than their work.
+func UntilTick(period time.Duration) time.Duration {
+	now := time.Now()
+	return now.Add(period / 10).Truncate(period).Add(period).Sub(now)
+}

@@ -1,0 +1,104 @@
+package consensus
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// commitDelay is how long a commit index waits for the next entries, which would carry it without a message of its own.
+const commitDelay = 5 * time.Millisecond
+
+// courier sends heartbeats to one server between those of raft: to confirm a read, and to tell a commit index. raft could
+// only send them to all servers, or at a fixed interval that an idle cluster would pay for too.
+//
+// A courier sends each heartbeat once. If it is lost, raft's next one has the same effect.
+type courier struct {
+	now   chan struct{} // holds a token while a heartbeat is due
+	later *time.Timer   // fires commitDelay after the server has acknowledged its newest entries
+
+	told    atomic.Uint64 // the highest commit index in a message to the server
+	awaited atomic.Uint64 // the highest index for which a reader on the server has waited
+}
+
+// couriers holds a courier for each server that this one has ever led.
+type couriers struct {
+	mu       sync.Mutex
+	byServer map[raft.ServerID]*courier
+}
+
+// courier returns the courier of server id. It runs until Shutdown.
+func (t *transport) courier(id raft.ServerID) *courier {
+	t.couriers.mu.Lock()
+	defer t.couriers.mu.Unlock()
+	k := t.couriers.byServer[id]
+	if k == nil {
+		k = &courier{now: make(chan struct{}, 1), later: time.NewTimer(commitDelay)}
+		t.couriers.byServer[id] = k
+		t.c.goRun(func() { t.runCourier(id, k) })
+	}
+	return k
+}
+
+func (t *transport) runCourier(id raft.ServerID, k *courier) {
+	for {
+		select {
+		case <-k.now:
+		case <-k.later.C:
+			if !t.commitIsDue(id, k) {
+				continue
+			}
+		case <-t.c.ctx.Done():
+			return
+		}
+		if s, ok := t.c.server(id); ok {
+			args := &raft.AppendEntriesRequest{RPCHeader: t.header(), Term: t.c.raft.CurrentTerm()}
+			_ = t.AppendEntries(id, s.Address, args, new(raft.AppendEntriesResponse)) // raft's own heartbeats report errors
+		}
+	}
+}
+
+// commitIsDue reports whether server id has committed entries that it doesn't know as such. It starts the timer again while
+// the server has entries that are not committed yet.
+func (t *transport) commitIsDue(id raft.ServerID, k *courier) bool {
+	a, ok := t.c.acks.get(string(id), t.c.raft.CurrentTerm())
+	if !ok || !t.c.IsLeader() {
+		return false
+	}
+	commit := t.c.raft.CommitIndex()
+	if a.match > commit {
+		k.later.Reset(commitDelay)
+	}
+	return min(a.match, commit) > k.told.Load()
+}
+
+// delivered notes that the server has acknowledged entries.
+func (k *courier) delivered() {
+	if k.awaited.Load() > k.told.Load() {
+		signal(k.now)
+	}
+	k.later.Reset(commitDelay)
+}
+
+// Announce tells server id at once that the log is committed up to index, because a reader there waits for it. If id is "", it
+// tells all servers. It sends nothing to a server that has been told, and does not block.
+func (c *Consensus) Announce(id string, index uint64) {
+	for _, s := range c.servers() {
+		if string(s.ID) == c.cfg.ServerID || id != "" && string(s.ID) != id {
+			continue
+		}
+		if k := c.trans.courier(s.ID); index > k.told.Load() {
+			raise(&k.awaited, index) // for entries that are still on their way
+			signal(k.now)
+		}
+	}
+}
+
+// raise sets v to n, unless it is higher.
+func raise(v *atomic.Uint64, n uint64) {
+	for old := v.Load(); old < n && !v.CompareAndSwap(old, n); {
+		old = v.Load()
+	}
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 )
@@ -47,7 +48,7 @@ func (f *bootstrapper) run(ctx context.Context) {
 		f.step(ctx)
 		if f.done() {
 			// Raft has started. The machine only responds to the other founders, so it can run slower.
-			t.Reset(10 * f.c.cfg.Timing.Formation)
+			t.Reset(sleep.UntilTick(10 * f.c.cfg.Timing.Formation))
 		}
 		select {
 		case <-ctx.Done():

@@ -49,6 +49,7 @@ func (r *reconciler) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-t.C:
+			t.Reset(sleep.UntilTick(r.c.cfg.Timing.Reconcile))
 		case <-r.c.poke:
 		}
 	}

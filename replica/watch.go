@@ -142,7 +142,7 @@ func (r *Replica) guardWatches() {
 		interrupt(errAccessChanged) // after Store, so that the watches that go on find the new context
 		reason := r.mayWatch()
 		for reason == nil && r.fsm.Access() == access {
-			sleep.For(r.serve, guardPeriod)
+			sleep.For(r.serve, sleep.UntilTick(guardPeriod))
 			reason = r.mayWatch()
 		}
 		if interrupt = end; reason == nil {

@@ -45,7 +45,7 @@ func (j *Jobs) compareDigests() {
 				j.reportDifference(c)
 			}
 		}
-		pause = comparePeriod
+		pause = sleep.UntilTick(comparePeriod)
 		if !c.outvoted {
 			outvoted = 0
 			continue

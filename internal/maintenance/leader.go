@@ -78,6 +78,7 @@ func (j *Jobs) lead(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-expiry.C:
+			expiry.Reset(sleep.UntilTick(expiryPeriod))
 			j.logFailure("initialise the cluster", j.initCluster(ctx))
 			j.logFailure("expire keys", j.expire(ctx, &behind))
 		case <-compact.C:
@@ -101,7 +102,7 @@ func (j *Jobs) watchVoters(ctx context.Context) {
 			j.handOver(next, slowPause, "this leader's disk is slow; transferring leadership to a node with a faster one: check the disk",
 				slog.Duration("write", disks.mean[disks.self]), slog.Duration("its_write", disks.mean[next.ServerID]))
 		}
-		if !sleep.For(ctx, surveyPeriod) {
+		if !sleep.For(ctx, sleep.UntilTick(surveyPeriod)) {
 			return
 		}
 	}

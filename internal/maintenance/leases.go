@@ -28,7 +28,7 @@ func (j *Jobs) expireLeases(ctx context.Context, timer leaseTimer) {
 	for pause := leasePeriod; sleep.For(ctx, pause); {
 		more, err := j.expireSomeLeases(ctx, timer, &awake)
 		j.logFailure("expire leases", err)
-		if pause = leasePeriod; more {
+		if pause = sleep.UntilTick(leasePeriod); more {
 			pause = expirePause
 		}
 	}

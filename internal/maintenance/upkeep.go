@@ -20,7 +20,7 @@ const (
 // trim deletes compacted history from this node's disk. Each node does this at its own pace.
 func (j *Jobs) trim() {
 	full := 0
-	for sleep.For(j.life, trimPeriod) {
+	for sleep.For(j.life, sleep.UntilTick(trimPeriod)) {
 		if full++; !j.store.DiskFull() {
 			full = 0
 		}

@@ -87,7 +87,9 @@ func singleHeader(h http.Header, name string) (string, bool, error) {
 // noneMatch evaluates the If-None-Match header of a read: a list of tags, compared weakly, or *. It reports whether the
 // response is 304. A tag that is not a revision matches nothing.
 func noneMatch(h http.Header, r kv.Revision) (notModified bool, err error) {
-	bad := kv.Errorf(kv.CodeInvalidArgument, `If-None-Match takes * or a list of tags in quotes, as ETag shows them, for example If-None-Match: "42"`)
+	bad := func() error {
+		return kv.Errorf(kv.CodeInvalidArgument, `If-None-Match takes * or a list of tags in quotes, as ETag shows them, for example If-None-Match: "42"`)
+	}
 	for _, line := range h.Values("If-None-Match") {
 		rest := strings.Trim(line, " \t")
 		if rest == "*" {
@@ -96,11 +98,11 @@ func noneMatch(h http.Header, r kv.Revision) (notModified bool, err error) {
 		for rest != "" {
 			rest = strings.TrimPrefix(rest, "W/")
 			if !strings.HasPrefix(rest, `"`) {
-				return false, bad
+				return false, bad()
 			}
 			end := strings.IndexByte(rest[1:], '"')
 			if end < 0 {
-				return false, bad
+				return false, bad()
 			}
 			tag := rest[:end+2]
 			if rev, ok := wire.ParseETag(tag); ok && rev == r {
@@ -111,7 +113,7 @@ func noneMatch(h http.Header, r kv.Revision) (notModified bool, err error) {
 				break
 			}
 			if !strings.HasPrefix(rest, ",") {
-				return false, bad
+				return false, bad()
 			}
 			rest = strings.TrimLeft(rest, ", \t")
 		}

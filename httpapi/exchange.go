@@ -30,6 +30,9 @@ const (
 	headerLease          = "Sett-Lease"
 )
 
+// headerETag is ETag in the canonical form of net/http.
+const headerETag = "Etag"
+
 // protection has the headers of all responses that don't set them otherwise. A value can be a page for a browser: the headers
 // keep its scripts from running, and other sites from showing it or reading it.
 var protection = http.Header{
@@ -37,6 +40,24 @@ var protection = http.Header{
 	"Content-Security-Policy":      {"default-src 'none'; frame-ancestors 'none'; sandbox"},
 	"Cross-Origin-Resource-Policy": {"same-origin"},
 	"X-Content-Type-Options":       {"nosniff"},
+}
+
+// headerField is a header with its canonical name. Responses share value, so it must not be modified.
+type headerField struct {
+	name  string
+	value []string
+}
+
+// commonHeaders returns the headers that are the same in all responses of a server.
+func commonHeaders(cfg *Config) []headerField {
+	fields := []headerField{{headerNode, []string{cfg.ID}}}
+	if cfg.Version != "" {
+		fields = append(fields, headerField{"Server", []string{"sett/" + cfg.Version}})
+	}
+	for name, value := range protection {
+		fields = append(fields, headerField{name, value})
+	}
+	return fields
 }
 
 const maxRequestIDBytes = 128
@@ -72,6 +93,17 @@ type exchange struct {
 	cut    bool // the response must end incomplete
 	status int
 	sent   int64
+
+	values []string // see setHeader
+}
+
+// setHeader is Header().Set for a name in canonical form. The values of a response share one allocation.
+func (x *exchange) setHeader(name, value string) {
+	if len(x.values) == 0 {
+		x.values = make([]string, 12) // enough for a get
+	}
+	x.values[0] = value
+	x.Header()[name], x.values = x.values[:1:1], x.values[1:]
 }
 
 // Unwrap lets http.ResponseController find the connection.
@@ -173,24 +205,20 @@ func (x *exchange) WriteHeader(status int) {
 	h := x.Header()
 	if x.part != nil { // the batch has the headers about the node
 		if x.mayDescribe(status) {
-			x.describeCall(h)
+			x.describeCall()
 		}
 		x.part.WriteHeader(status)
 		return
 	}
-	h.Set(headerNode, x.s.cfg.ID)
-	h.Set(headerRequestID, x.call.ID)
-	for name, value := range protection {
-		if _, ok := h[name]; !ok {
-			h[name] = value
+	x.setHeader(headerRequestID, x.call.ID)
+	for _, f := range x.s.commonHeaders {
+		if _, ok := h[f.name]; !ok {
+			h[f.name] = f.value
 		}
 	}
 	x.s.addCORSHeaders(h, x.r)
-	if x.s.cfg.Version != "" {
-		h.Set("Server", "sett/"+x.s.cfg.Version)
-	}
 	if x.mayDescribe(status) {
-		x.describe(h)
+		x.describe()
 	} else if http2Conn(x.r).ShouldClose() {
 		h.Set("Connection", "close") // the server sends GOAWAY, and the client goes on with a new connection
 	}
@@ -202,29 +230,29 @@ func (x *exchange) WriteHeader(status int) {
 }
 
 // describe adds the headers about the cluster and about the work that the request took.
-func (x *exchange) describe(h http.Header) {
-	x.describeCall(h)
-	h.Set(headerServedBy, cmp.Or(x.call.Trace.By, x.s.cfg.ID))
+func (x *exchange) describe() {
+	x.describeCall()
+	x.setHeader(headerServedBy, cmp.Or(x.call.Trace.By, x.s.cfg.ID))
 	if id := x.s.clusterID(); id != "" {
-		h.Set(headerCluster, id)
+		x.setHeader(headerCluster, id)
 	}
 	if leader, _ := x.s.cfg.Store.Leader(); leader.ID != "" {
-		h.Set(headerLeader, leader.ID)
+		x.setHeader(headerLeader, leader.ID)
 	}
 }
 
 // describeCall adds the headers that differ between the calls of a batch.
-func (x *exchange) describeCall(h http.Header) {
+func (x *exchange) describeCall() {
 	rev := x.call.Revision
 	if rev == 0 {
 		rev = x.s.cfg.Store.Revision()
 	}
 	if x.call.Replayed {
-		h.Set(headerReplayed, "true")
+		x.setHeader(headerReplayed, "true")
 	}
-	h.Set(headerRevision, strconv.FormatUint(uint64(rev), 10))
+	x.setHeader(headerRevision, strconv.FormatUint(uint64(rev), 10))
 	if x.params.flag("timing") {
-		h.Set("Server-Timing", serverTiming(x.call.Trace))
+		x.setHeader("Server-Timing", serverTiming(x.call.Trace))
 	}
 }
 
@@ -279,11 +307,10 @@ func (x *exchange) extendWrite() {
 
 // writeBytes responds with a complete body.
 func (x *exchange) writeBytes(status int, contentType string, body []byte) error {
-	h := x.Header()
 	if contentType != "" {
-		h.Set("Content-Type", contentType)
+		x.setHeader("Content-Type", contentType)
 	}
-	h.Set("Content-Length", strconv.Itoa(len(body)))
+	x.setHeader("Content-Length", strconv.Itoa(len(body)))
 	x.WriteHeader(status)
 	if x.r.Method != http.MethodHead {
 		_, _ = x.Write(body) // an error means that the client is gone

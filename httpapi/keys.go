@@ -61,18 +61,17 @@ func (s *Server) getKey(ctx context.Context, x *exchange) error {
 	if !ifMatch.holds(item.ModRevision) {
 		return &kv.Error{Code: kv.CodePreconditionFailed, Msg: "the key is at another revision", CurrentRevision: item.ModRevision}
 	}
-	h := x.Header()
 	// Both forms have the revision as their ETag, which programs parse. So the response must stay no-store: a browser would
 	// revalidate the form that it has stored, and return it for a request of the other one.
-	h.Set("ETag", etag(item.ModRevision))
-	h.Set("Vary", "Accept")
-	h.Set(headerCreateRevision, strconv.FormatUint(uint64(item.CreateRevision), 10))
-	h.Set(headerVersion, strconv.FormatUint(item.Version, 10))
+	x.setHeader(headerETag, etag(item.ModRevision))
+	x.setHeader("Vary", "Accept")
+	x.setHeader(headerCreateRevision, strconv.FormatUint(uint64(item.CreateRevision), 10))
+	x.setHeader(headerVersion, strconv.FormatUint(item.Version, 10))
 	if !item.ExpiresAt.IsZero() {
-		h.Set(headerExpiresAt, item.ExpiresAt.UTC().Format(time.RFC3339Nano))
+		x.setHeader(headerExpiresAt, item.ExpiresAt.UTC().Format(time.RFC3339Nano))
 	}
 	if item.Lease != 0 {
-		h.Set(headerLease, item.Lease.String())
+		x.setHeader(headerLease, item.Lease.String())
 	}
 	if notModified, _ := noneMatch(x.r.Header, item.ModRevision); notModified { // the header was checked above
 		x.WriteHeader(http.StatusNotModified)
@@ -82,14 +81,14 @@ func (s *Server) getKey(ctx context.Context, x *exchange) error {
 	if prefersType(x.r.Header, "application/json", contentType) {
 		return x.writeItem(&item)
 	}
-	h.Set("Accept-Ranges", "bytes")
+	x.setHeader("Accept-Ranges", "bytes")
 	if wantsRange(x.r.Header, item.ModRevision) {
 		part, ok, err := parseRange(x.r.Header, len(item.Value))
 		if err != nil {
 			return err
 		}
 		if ok {
-			h.Set("Content-Range", "bytes "+strconv.Itoa(part.from)+"-"+strconv.Itoa(part.to-1)+"/"+strconv.Itoa(len(item.Value)))
+			x.setHeader("Content-Range", "bytes "+strconv.Itoa(part.from)+"-"+strconv.Itoa(part.to-1)+"/"+strconv.Itoa(len(item.Value)))
 			return x.writeBytes(http.StatusPartialContent, contentType, item.Value[part.from:part.to])
 		}
 	}
@@ -108,7 +107,7 @@ func (s *Server) putKey(ctx context.Context, x *exchange) error {
 		status := http.StatusNoContent
 		if r.Created {
 			status = http.StatusCreated
-			x.Header().Set("Content-Length", "0")
+			x.setHeader("Content-Length", "0")
 		}
 		x.WriteHeader(status)
 		return nil
@@ -193,7 +192,7 @@ func (x *exchange) writeKey(ctx context.Context, op kv.Op, respond func(kv.OpRes
 	}
 	r := result.Ops[0]
 	if op.Kind != kv.OpDelete {
-		x.Header().Set("ETag", etag(r.ModRevision))
+		x.setHeader(headerETag, etag(r.ModRevision))
 	}
 	if op.Previous {
 		return x.writeItem(r.Previous)

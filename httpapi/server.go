@@ -24,9 +24,10 @@ type Server struct {
 	http    *http.Server
 	metrics *metrics
 	// crossOrigin detects requests that a browser sends for another site.
-	crossOrigin  *http.CrossOriginProtection
-	buffers      bufferPool
-	eventBuffers bufferPool
+	crossOrigin   *http.CrossOriginProtection
+	buffers       bufferPool
+	eventBuffers  bufferPool
+	commonHeaders []headerField
 
 	serving sync.WaitGroup
 	// mu guards closed. No Serve starts once closed is set.
@@ -38,7 +39,7 @@ type Server struct {
 // serve only one server.
 func New(cfg Config) *Server {
 	cfg = cfg.withDefaults()
-	s := &Server{cfg: cfg, log: cfg.Logger, gate: cfg.Gate}
+	s := &Server{cfg: cfg, log: cfg.Logger, gate: cfg.Gate, commonHeaders: commonHeaders(&cfg)}
 	s.metrics = newMetrics(s)
 	s.crossOrigin = http.NewCrossOriginProtection()
 	s.buffers.size = pieceBytes + pieceBytes/4

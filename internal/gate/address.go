@@ -47,9 +47,13 @@ func (g *Gate) openConn(addr string) (release func(), err *kv.Error) {
 // addressOf returns the address for which a client is counted. That is its /64 for IPv6, because a client can use all
 // addresses of it.
 func addressOf(addr string) string {
+	host := Host(addr)
+	if !strings.Contains(host, ":") {
+		return host
+	}
 	switch ip, ok := parseIP(addr); {
 	case !ok:
-		return Host(addr)
+		return host
 	case ip.Is4():
 		return ip.String()
 	default:

@@ -27,7 +27,7 @@ func EncodeGrant(id kv.LeaseID, seed uint64, ttl time.Duration, owner string) []
 		id = largeID(seed)
 	}
 	e.lease(id)
-	e.uvarint(uint64((ttl + time.Millisecond - 1) / time.Millisecond))
+	e.uvarint(uint64(kv.RoundTTL(ttl).Milliseconds()))
 	e.string(owner)
 	return e.b
 }

@@ -142,6 +142,11 @@ func CheckTTL(d time.Duration) error {
 	return nil
 }
 
+// RoundTTL rounds a time to live up to whole milliseconds, the resolution of the cluster's clock, so that nothing expires early.
+func RoundTTL(d time.Duration) time.Duration {
+	return (d + time.Millisecond - 1).Truncate(time.Millisecond)
+}
+
 // Check rejects a change that puts a setting out of its bounds.
 func (c SettingsChange) Check() error {
 	if d := c.HistoryRetention; d != nil && (*d < 0 || *d > HistoryRetentionBound) {

@@ -43,7 +43,7 @@ func (s *Session) Grant(ctx context.Context, id kv.LeaseID, ttl time.Duration, o
 	if len(res.Txn.Ops) != 1 {
 		return l, 0, false, kv.Unknown(nil, "the state machine returned no lease")
 	}
-	ttl = (ttl + time.Millisecond - 1).Truncate(time.Millisecond)
+	ttl = kv.RoundTTL(ttl)
 	l = kv.Lease{ID: kv.LeaseID(res.Txn.Ops[0].Number), TTL: ttl, Remaining: ttl, Owner: owner}
 	if res.Txn.Replayed { // the client may count the ttl from this attempt
 		renewed, _, _ := s.Renew(ctx, l.ID, w)

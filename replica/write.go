@@ -96,13 +96,9 @@ func (s *Session) Unpin(ctx context.Context, id string, once kv.Idempotency, w *
 }
 
 func (s *Session) onceCommand(ctx context.Context, permission kv.Permission, cmd []byte, once kv.Idempotency, w *kv.Trace) (fsm.Result, error) {
-	if once.Key != "" {
-		received := s.r.receivedAt()
-		named, err := s.once(ctx, once)
-		if err != nil {
-			return fsm.Result{}, err
-		}
-		cmd = fsm.EncodeOnce(named, received, cmd)
+	cmd, err := s.withKey(ctx, cmd, once)
+	if err != nil {
+		return fsm.Result{}, err
 	}
 	return s.command(ctx, has(permission), command{body: cmd}, retryPolicyOf(once), w)
 }

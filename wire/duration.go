@@ -11,8 +11,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// ParseTTL parses the time to live of a key. It rounds up to a millisecond, the resolution of the cluster's
-// clock, so that a key never expires early.
+// ParseTTL parses the time to live of a key, and rounds it as kv.RoundTTL does.
 func ParseTTL(v string) (time.Duration, error) {
 	d, err := input.Duration(v)
 	if err != nil && !errors.Is(err, input.ErrRange) {
@@ -21,7 +20,7 @@ func ParseTTL(v string) (time.Duration, error) {
 	if err != nil || kv.CheckTTL(d) != nil {
 		return 0, fmt.Errorf("%s is not between %s and %s", Quote(v), kv.FormatDuration(kv.MinTTL), kv.FormatDuration(kv.MaxTTL))
 	}
-	return (d + time.Millisecond - 1).Truncate(time.Millisecond), nil
+	return kv.RoundTTL(d), nil
 }
 
 // TTL is a time to live. In JSON it is a duration as a string, or a number of seconds. "never" is 0.

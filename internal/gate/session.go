@@ -116,7 +116,7 @@ func (s Session) admitTxn(ctx context.Context, t kv.Txn) error {
 			continue
 		}
 		size += len(op.Key) + len(op.Value) + len(op.Range.Start) + len(op.Range.End)
-		op.TTL = (op.TTL + time.Millisecond - 1).Truncate(time.Millisecond) // the resolution of the cluster's clock
+		op.TTL = kv.RoundTTL(op.TTL)
 		if !op.ExpiresAt.IsZero() && (last == nil || op.ExpiresAt.After(last.ExpiresAt)) {
 			last = op
 		}

@@ -134,7 +134,7 @@ func (g *digest) report(rev kv.Revision) kv.Digest {
 // elements returns the elements of a record in the content hash and in the full hash.
 func (g *digest) elements(key string, r *record) (content, full [sha256.Size]byte) {
 	hash := r.valueHash()
-	e := encoder{b: make([]byte, 0, 128+len(key)+len(r.contentType))}
+	e := encoder{b: g.buf[:0]}
 	e.string("sett content 1")
 	e.string(key)
 	e.uvarint(r.size)

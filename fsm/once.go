@@ -309,8 +309,8 @@ func (b *batch) applyOnce(c *command, wanted bool) (Result, error) {
 	if err := b.forget(forgetAtOnce); err != nil {
 		return Result{}, err
 	}
-	if was, err = b.storedResult(head.hash); err != nil { // forget may have removed it
-		return Result{}, err
+	if o, changed := b.results[head.hash]; changed { // forget may have removed it
+		was = o
 	}
 	limits := b.f.limits
 	if c.reserved {

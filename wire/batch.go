@@ -96,7 +96,14 @@ func appendMessage(dst []byte, h http.Header, body []byte) []byte {
 }
 
 // ParseBatchCall parses a line of a batch as Parse does. The call's Header is never nil.
-func ParseBatchCall(line []byte) (c BatchCall, err error) {
+func ParseBatchCall(line []byte) (BatchCall, error) {
+	if c, ok := cutBatchCall(line); ok {
+		return c, nil
+	}
+	return unmarshalBatchCall(line)
+}
+
+func unmarshalBatchCall(line []byte) (c BatchCall, err error) {
 	var f struct {
 		Method string `json:"method"`
 		Path   string `json:"path"`
@@ -119,6 +126,13 @@ func ParseBatchCall(line []byte) (c BatchCall, err error) {
 
 // ParseBatchResult parses a line of the response to a batch. It ignores unknown fields.
 func ParseBatchResult(line []byte) (BatchResult, error) {
+	if r, ok := cutBatchResult(line); ok {
+		return r, nil
+	}
+	return unmarshalBatchResult(line)
+}
+
+func unmarshalBatchResult(line []byte) (BatchResult, error) {
 	f := struct {
 		Call   int `json:"call"`
 		Status int `json:"status"`

@@ -1,0 +1,56 @@
+package wire
+
+import (
+	"net/http"
+	"reflect"
+	"slices"
+	"testing"
+)
+
+func batchLines() (lines [][]byte) {
+	for _, h := range []http.Header{nil, {"Etag": {"1"}, "Content-Type": {"é"}}, {"Etag": {`"17"`}}, {"Etag": {"a"}, "Etah": {""}}} {
+		for _, body := range []string{"", "text", `{"a":"\n"},"body":"`, "\xff\x00"} {
+			lines = append(lines, AppendBatchCall(nil, &BatchCall{Method: "PUT", Path: "/v1/kv/k?ttl=1s", Header: h, Body: []byte(body)}))
+			lines = append(lines, AppendBatchResult(nil, &BatchResult{Call: 10, Status: 200, Header: h, Body: []byte(body)}))
+		}
+	}
+	return lines
+}
+
+// checkCut fails if the cutter accepts line and the JSON library does not read the same. It reports whether the cutter accepted it.
+func checkCut(t *testing.T, line []byte) bool {
+	t.Helper()
+	call, isCall := cutBatchCall(line)
+	if want, err := unmarshalBatchCall(line); isCall && (err != nil || !reflect.DeepEqual(call, want)) {
+		t.Fatalf("%q: cut as %+v, but the library reads %+v, %v", line, call, want, err)
+	}
+	result, isResult := cutBatchResult(line)
+	if want, err := unmarshalBatchResult(line); isResult && (err != nil || !reflect.DeepEqual(result, want)) {
+		t.Fatalf("%q: cut as %+v, but the library reads %+v, %v", line, result, want, err)
+	}
+	return isCall || isResult
+}
+
+func TestCutterAgreesWithTheJSONLibrary(t *testing.T) {
+	t.Parallel()
+	for _, line := range batchLines() {
+		if !checkCut(t, line) {
+			t.Errorf("%q was left to the library", line)
+		}
+		for i := range line {
+			checkCut(t, line[:i])
+			checkCut(t, slices.Concat(line[:i], line[i+1:]))
+			for _, c := range []byte("\"\\,:}0g\r\xff") {
+				checkCut(t, slices.Concat(line[:i], []byte{c}, line[i:]))
+				checkCut(t, slices.Concat(line[:i], []byte{c}, line[i+1:]))
+			}
+		}
+	}
+}
+
+func FuzzCutter(f *testing.F) {
+	for _, line := range batchLines() {
+		f.Add(line)
+	}
+	f.Fuzz(func(t *testing.T, line []byte) { checkCut(t, line) })
+}

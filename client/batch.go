@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -23,6 +24,8 @@ const (
 	loneCalls = 4
 	// gatherTime is the longest time for which a batch waits for the one before it.
 	gatherTime = time.Millisecond
+	// slowBatch is the age of a batch from which its calls watch their own deadlines.
+	slowBatch = 50 * time.Millisecond
 	// smallBytes bounds the key and the value of a call in a batch.
 	smallBytes = 16 << 10
 	// A batch is full with batchCalls calls or batchBytes bytes. A further line, with all bytes escaped, stays within the node's limit.
@@ -40,6 +43,8 @@ type batcher struct {
 	calls atomic.Int32
 	// reading is 1 plus the index of the endpoint at which reads are gathering, or 0.
 	reading atomic.Int32
+	// readers has the idle *bufio.Reader values for responses.
+	readers sync.Pool
 
 	mu sync.Mutex
 	// reads and writes have separate batches, because writes take longer.
@@ -62,6 +67,9 @@ type batch struct {
 	bytes    int
 	full     chan struct{}
 	ended    chan struct{}
+	// slow is closed at slowAt, unless the batch has ended.
+	slow   chan struct{}
+	slowAt time.Time
 	// waiting counts the calls that still wait for a result. cancel ends the request.
 	waiting atomic.Int32
 	cancel  context.CancelFunc
@@ -74,15 +82,15 @@ type sharedCall struct {
 	taken atomic.Bool
 	// released is set once batch.waiting no longer counts the call.
 	released atomic.Bool
-	done     chan sharedResult
-	// Only the batch's goroutine uses these. body has the pieces of the response so far.
-	body  []byte
-	ended bool
+	done     chan *sharedResult
+	// result is the batch's until it is sent to done. Its body has the pieces of the response so far.
+	result sharedResult
+	ended  bool // only the batch's goroutine uses it
 }
 
 // sharedResult has a response, or the reason why it was lost. With neither, the call was certainly not executed and must go alone.
 type sharedResult struct {
-	a      *response
+	response
 	lost   error
 	resent bool
 }
@@ -109,10 +117,10 @@ func (q *batcher) gathering() int {
 	return int(q.reading.Load()) - 1
 }
 
-// lineReader returns the reader of the response to r. That of a batch lives briefly, so its buffer is small.
+// lineReader returns the reader of the response to r. That of a batch lives briefly, so receive lends it a buffer.
 func (r *request) lineReader(body io.Reader) lineReader {
 	if r.path == wire.BatchPath {
-		return lineReader{r: bufio.NewReader(body)}
+		return lineReader{}
 	}
 	return newLineReader(body)
 }
@@ -128,40 +136,60 @@ func (r *request) small() bool {
 	return size <= smallBytes
 }
 
-// share is attempt for a call that may go in a batch.
-func (c *Client) share(ctx context.Context, i int, r *request) (*response, verdict) {
-	if c.batcher.calls.Load() <= loneCalls || ctx.Err() != nil || httptrace.ContextClientTrace(ctx) != nil || !r.small() || !c.responsive(i) {
-		return c.attempt(ctx, i, r)
+// share makes the first attempt of r in a batch. The attempt ends with ctx, or at end. shared is false if r was certainly not
+// executed and must go alone.
+func (c *Client) share(ctx context.Context, i int, r *request, end time.Time) (a *response, v verdict, shared bool) {
+	first := r.batchable && c.batcher != nil
+	if r.batchable = false; !first || c.batcher.calls.Load() <= loneCalls || ctx.Err() != nil || httptrace.ContextClientTrace(ctx) != nil || !r.small() || !c.responsive(i) {
+		return nil, v, false
 	}
-	path := r.path + "?" + r.encodeQuery(ctx)
-	line := make([]byte, 0, 192+len(path)+len(r.body)*4/3)
-	call := &sharedCall{line: wire.AppendBatchCall(line, &wire.BatchCall{Method: r.method, Path: path, Header: r.header, Body: r.body}), done: make(chan sharedResult, 1)}
+	path := r.path + "?" + r.encodeQuery(end)
+	line := make([]byte, 0, 48+64*len(r.header)+len(path)+len(r.body)*4/3)
+	call := &sharedCall{line: wire.AppendBatchCall(line, &wire.BatchCall{Method: r.method, Path: path, Header: r.header, Body: r.body}), done: make(chan *sharedResult, 1)}
 	b := c.join(i, r.write, call)
 	if b == nil {
-		return c.attempt(ctx, i, r)
+		return nil, v, false
 	}
-	var res sharedResult
-	select {
-	case res = <-call.done:
-	case <-ctx.Done():
+	res, err := b.await(ctx, call, end)
+	if err != nil {
 		if b.leave(call); call.taken.CompareAndSwap(false, true) {
-			return nil, verdict{err: transportError(c.endpoints[i].String(), r, false, ctx.Err())}
+			return nil, verdict{err: transportError(c.endpoints[i].String(), r, false, err)}, true
 		}
 		select {
 		case res = <-call.done:
 		default:
-			res.lost = ctx.Err()
+			res = &sharedResult{lost: err}
 		}
 	}
 	switch {
 	case res.lost != nil:
-		return nil, verdict{err: transportError(c.endpoints[i].String(), r, true, res.lost), sent: true, resent: res.resent}
-	case res.a == nil:
-		return c.attempt(ctx, i, r)
+		return nil, verdict{err: transportError(c.endpoints[i].String(), r, true, res.lost), sent: true, resent: res.resent}, true
+	case res.status == 0:
+		return nil, v, false
 	}
-	v := verdict{sent: true, resent: res.resent}
-	v.err, v.foreign = r.checkResponse(res.a)
-	return res.a, v
+	v = verdict{sent: true, resent: res.resent}
+	v.err, v.foreign = r.checkResponse(&res.response)
+	return &res.response, v, true
+}
+
+// await waits for the result of call until ctx ends, or until end. Most batches end before they are slow, so most calls need no timer.
+func (b *batch) await(ctx context.Context, call *sharedCall, end time.Time) (*sharedResult, error) {
+	if end.After(b.slowAt) {
+		select {
+		case res := <-call.done:
+			return res, nil
+		case <-ctx.Done():
+		case <-b.slow:
+		}
+	}
+	ctx, cancel := context.WithDeadline(ctx, end)
+	defer cancel()
+	select {
+	case res := <-call.done:
+		return res, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 // responsive reports whether a node has responded at endpoint i, and it has not failed since.
@@ -186,12 +214,16 @@ func (c *Client) join(i int, write bool, call *sharedCall) *batch {
 			return nil
 		}
 		ctx, cancel := context.WithCancel(context.Background())
-		b = &batch{endpoint: i, full: make(chan struct{}), ended: make(chan struct{}), cancel: cancel}
+		b = &batch{endpoint: i, full: make(chan struct{}), ended: make(chan struct{}), slow: make(chan struct{}), slowAt: time.Now().Add(slowBatch), cancel: cancel}
 		if l.open[i] = b; !write {
 			q.reading.Store(int32(i) + 1)
 		}
 		b.waiting.Store(1) // for gather, so that the batch is not canceled while calls can join
-		go c.sendBatch(ctx, l, b)
+		go func() {
+			if c.sendBatch(ctx, l, b); write {
+				c.findLeader()
+			}
+		}()
 	}
 	b.waiting.Add(1)
 	b.calls, b.bytes = append(b.calls, call), b.bytes+len(call.line)
@@ -242,6 +274,7 @@ func (q *batcher) gather(l *lane, b *batch) (calls []*sharedCall) {
 	q.mu.Lock()
 	q.sealLocked(l, b)
 	q.mu.Unlock()
+	calls = make([]*sharedCall, 0, len(b.calls))
 	for _, call := range b.calls {
 		if call.taken.CompareAndSwap(false, true) {
 			calls = append(calls, call)
@@ -260,12 +293,13 @@ func (q *batcher) gather(l *lane, b *batch) (calls []*sharedCall) {
 func (c *Client) sendBatch(ctx context.Context, l *lane, b *batch) {
 	defer b.cancel()
 	defer close(b.ended)
+	defer time.AfterFunc(time.Until(b.slowAt), func() { close(b.slow) }).Stop()
 	calls := c.batcher.gather(l, b)
 	var rest sharedResult
 	defer func() {
 		for _, call := range calls {
 			if !call.ended {
-				call.done <- rest
+				call.done <- &rest
 			}
 		}
 	}()
@@ -296,20 +330,28 @@ func (c *Client) sendBatch(ctx context.Context, l *lane, b *batch) {
 func (c *Client) receive(ctx context.Context, b *batch, a *response, calls []*sharedCall, resent bool) error {
 	defer a.stream.close()
 	defer context.AfterFunc(ctx, a.stream.cancel)()
+	buffered, _ := c.batcher.readers.Get().(*bufio.Reader)
+	if buffered == nil {
+		buffered = bufio.NewReaderSize(nil, lineBufferBytes)
+	}
+	defer c.batcher.readers.Put(buffered)
+	buffered.Reset(a.stream.body)
+	lines := lineReader{r: buffered}
 	for left := len(calls); left > 0; {
-		line, err := a.stream.lines.next()
+		line, err := lines.next()
 		if err != nil {
 			return err
 		}
 		res, err := wire.ParseBatchResult(line)
-		if err != nil || res.Call < 0 || res.Call >= len(calls) || calls[res.Call].ended || len(calls[res.Call].body) > maxBodyBytes {
+		if err != nil || res.Call < 0 || res.Call >= len(calls) || calls[res.Call].ended || len(calls[res.Call].result.body) > maxBodyBytes {
 			return errors.New("the response to a batch cannot be read")
 		}
 		call := calls[res.Call]
-		if call.body == nil {
-			call.body = res.Body
+		own := &call.result
+		if own.body == nil {
+			own.body = res.Body
 		} else {
-			call.body = append(call.body, res.Body...)
+			own.body = append(own.body, res.Body...)
 		}
 		if res.Status == 0 {
 			c.batcher.suspend(b.endpoint, shortBreak) // big values are cheaper alone
@@ -318,12 +360,13 @@ func (c *Client) receive(ctx context.Context, b *batch, a *response, calls []*sh
 		if res.Header == nil {
 			res.Header = http.Header{}
 		}
-		if call.body == nil {
-			call.body = []byte{}
+		if own.body == nil {
+			own.body = []byte{}
 		}
 		res.Header[headerNode] = a.header[headerNode]
 		call.ended, left = true, left-1
-		call.done <- sharedResult{a: &response{endpoint: a.endpoint, status: res.Status, header: res.Header, body: call.body}, resent: resent}
+		own.endpoint, own.status, own.header, own.resent = a.endpoint, res.Status, res.Header, resent
+		call.done <- own
 		if b.release(call) && left > 0 {
 			b.cancel() // the other callers have given up
 			return ctx.Err()
@@ -333,6 +376,25 @@ func (c *Client) receive(ctx context.Context, b *batch, a *response, calls []*sh
 	defer time.AfterFunc(shortBreak, a.stream.cancel).Stop()
 	_, _ = io.Copy(io.Discard, a.stream.body)
 	return nil
+}
+
+// findLeader asks the endpoints that have never responded for their nodes, if the leader is at none of the others. A busy client
+// that only writes would stay with a follower, which has to forward each write.
+func (c *Client) findLeader() {
+	var unknown []int
+	c.mu.Lock()
+	if c.leader != "" && !slices.Contains(c.nodes, c.leader) && time.Since(c.searched) > longBreak {
+		c.searched = time.Now()
+		for i, node := range c.nodes {
+			if node == "" {
+				unknown = append(unknown, i)
+			}
+		}
+	}
+	c.mu.Unlock()
+	for _, i := range unknown {
+		_, _ = c.probe(context.Background(), i, "/livez", shortBreak) // a success records the node
+	}
 }
 
 // suspend makes the calls for endpoint i go alone for d.

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/kv"
@@ -22,11 +23,11 @@ import (
 type batchHandler func(w http.ResponseWriter, r *http.Request, calls []wire.BatchCall)
 
 // busyClient returns a client with so many calls in progress that it batches all further ones. Its node passes batches to
-// batched, and single requests to alone.
+// batched, and single requests to alone. It comes before the endpoints of cfg.
 func busyClient(t *testing.T, cfg client.Config, batched batchHandler, alone http.HandlerFunc) *client.Client {
 	t.Helper()
 	held := make(chan struct{})
-	cfg.Timeout, cfg.Endpoints = patience, []string{newRawNode(t, func(w http.ResponseWriter, r *http.Request) {
+	cfg.Timeout, cfg.Endpoints = patience, slices.Insert(cfg.Endpoints, 0, newRawNode(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		switch r.URL.Path {
 		case "/v1/kv/first":
@@ -46,7 +47,7 @@ func busyClient(t *testing.T, cfg client.Config, batched batchHandler, alone htt
 		default:
 			alone(w, r)
 		}
-	})}
+	}))
 	c, err := client.New(cfg)
 	if err == nil {
 		_, err = c.Delete(t.Context(), "first", client.WriteOptions{})
@@ -55,8 +56,8 @@ func busyClient(t *testing.T, cfg client.Config, batched batchHandler, alone htt
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	for range 4 { // each of these goes alone
-		go func() { _, _, _ = c.Get(t.Context(), "held", kv.ReadOptions{}) }()
+	for range 4 { // each of these goes alone, to the first endpoint
+		go func() { _, _, _ = c.Get(t.Context(), "held", kv.ReadOptions{Consistency: kv.Leader}) }()
 		<-held
 	}
 	return c
@@ -193,6 +194,37 @@ func TestCanceledCallLeavesItsBatch(t *testing.T) {
 		})
 		wg.Wait()
 		shared = t.Failed() || <-size > 1
+	}
+}
+
+func TestCallLeavesAHangingBatchForAnotherEndpoint(t *testing.T) {
+	t.Parallel()
+	cfg := client.Config{Endpoints: []string{newRawNode(t, respondWith(204, ""))}}
+	c := busyClient(t, cfg, func(w http.ResponseWriter, r *http.Request, _ []wire.BatchCall) { hang(w, r) }, hang)
+	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second) // the first attempt gets half of it
+	defer cancel()
+	if _, err := c.Put(ctx, "k", nil, client.WriteOptions{}); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestBusyWriterFindsTheLeader(t *testing.T) {
+	t.Parallel()
+	var found atomic.Bool
+	leader := newRawNode(t, func(w http.ResponseWriter, r *http.Request) {
+		found.CompareAndSwap(false, r.Method != http.MethodGet)
+		respondWith(204, "", "Sett-Node", "n2")(w, r)
+	})
+	c := busyClient(t, client.Config{Endpoints: []string{leader}}, func(w http.ResponseWriter, _ *http.Request, calls []wire.BatchCall) {
+		w.Header().Set("Sett-Leader", "n2")
+		sendResult(w, calls, 0)
+	}, respondWith(204, ""))
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	for !found.Load() {
+		if _, err := c.Put(ctx, "k", []byte("1"), client.WriteOptions{}); err != nil {
+			t.Fatalf("no write has reached the leader: %v", err)
+		}
 	}
 }
 

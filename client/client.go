@@ -71,6 +71,8 @@ type Client struct {
 	nodes []string
 	// leader is the id of the leader that the last response named.
 	leader string
+	// searched is the time at which findLeader last asked the endpoints.
+	searched time.Time
 }
 
 // New returns a Client. It opens no connection.

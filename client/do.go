@@ -251,17 +251,21 @@ func attemptTime(ctx context.Context, shortest time.Duration, untried int) time.
 // try makes one attempt of a call that ends with ctx. If the request is safe to retry and limit is positive, the attempt ends
 // after limit.
 func (c *Client) try(ctx context.Context, i int, r *request, limit time.Duration) (*response, verdict) {
-	tryCtx, short := ctx, limit > 0 && len(c.endpoints) > 1 && !r.singleUse()
+	short := limit > 0 && len(c.endpoints) > 1 && !r.singleUse()
+	end, _ := ctx.Deadline()
 	if short {
-		var cancel context.CancelFunc
-		tryCtx, cancel = context.WithTimeout(ctx, limit)
-		defer cancel()
+		end = time.Now().Add(limit)
 	}
-	attempt := c.attempt
-	if r.batchable && c.batcher != nil {
-		attempt, r.batchable = c.share, false
+	a, v, shared := c.share(ctx, i, r, end)
+	if !shared {
+		tryCtx := ctx
+		if short {
+			var cancel context.CancelFunc
+			tryCtx, cancel = context.WithDeadline(ctx, end)
+			defer cancel()
+		}
+		a, v = c.attempt(tryCtx, i, r)
 	}
-	a, v := attempt(tryCtx, i, r)
 	if v.err == nil {
 		return a, v
 	}
@@ -397,7 +401,8 @@ func (c *Client) newRequest(ctx context.Context, i int, r *request) (*http.Reque
 	if r.rawPath != "" {
 		u.RawPath = base.EscapedPath() + r.rawPath
 	}
-	u.RawQuery = r.encodeQuery(ctx)
+	deadline, _ := ctx.Deadline()
+	u.RawQuery = r.encodeQuery(deadline)
 	var body io.Reader
 	if r.body != nil {
 		body = bytes.NewReader(r.body)
@@ -416,24 +421,27 @@ func (c *Client) newRequest(ctx context.Context, i int, r *request) (*http.Reque
 	return req, nil
 }
 
-// encodeQuery returns the query of an attempt that ends with ctx.
-func (r *request) encodeQuery(ctx context.Context) string {
-	query := url.Values{}
-	maps.Copy(query, r.query)
-	if !r.untimed {
-		query.Set("timeout", serverTimeout(ctx).String())
+// encodeQuery returns the query of an attempt with the given deadline, which may be zero.
+func (r *request) encodeQuery(deadline time.Time) string {
+	if r.untimed {
+		return r.query.Encode()
 	}
+	timeout := serverTimeout(deadline).String()
+	if len(r.query) == 0 {
+		return "timeout=" + timeout // whole milliseconds need no escape
+	}
+	query := maps.Clone(r.query)
+	query.Set("timeout", timeout)
 	return query.Encode()
 }
 
 // responseTime returns the part of the time left that is reserved for a response to arrive.
 func responseTime(left time.Duration) time.Duration { return min(left/4, 250*time.Millisecond) }
 
-// serverTimeout returns a timeout for the server that is a little shorter than the time left in
-// ctx. So the server's own response arrives in time and tells whether a write was applied.
-func serverTimeout(ctx context.Context) time.Duration {
-	deadline, ok := ctx.Deadline()
-	if !ok {
+// serverTimeout returns a timeout for the server that is a little shorter than the time left until
+// deadline. So the server's own response arrives in time and tells whether a write was applied.
+func serverTimeout(deadline time.Time) time.Duration {
+	if deadline.IsZero() {
 		return DefaultTimeout
 	}
 	left := time.Until(deadline)

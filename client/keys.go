@@ -170,7 +170,7 @@ func keyRequest(method, key string) request {
 // plainKey reports whether key needs no escapes in a path, and has no segment that is empty or ends in a dot.
 func plainKey(key string) bool {
 	for segment := range strings.SplitSeq(key, "/") {
-		if segment == "" || strings.HasSuffix(segment, ".") || escapeKey(segment) != segment {
+		if segment == "" || strings.HasSuffix(segment, ".") || strings.ContainsFunc(segment, reserved) {
 			return false
 		}
 	}
@@ -252,17 +252,18 @@ func escapeKey(key string) string {
 	dots := strings.Trim(key, ".") == ""
 	var b strings.Builder
 	for i := range len(key) {
-		ch := key[i]
-		switch {
-		case 'a' <= ch && ch <= 'z', 'A' <= ch && ch <= 'Z', '0' <= ch && ch <= '9', ch == '-', ch == '_', ch == '~', ch == '.' && !dots:
+		if ch := key[i]; reserved(rune(ch)) || dots {
+			b.Write([]byte{'%', hex[ch>>4], hex[ch&15]})
+		} else {
 			b.WriteByte(ch)
-		default:
-			b.WriteByte('%')
-			b.WriteByte(hex[ch>>4])
-			b.WriteByte(hex[ch&15])
 		}
 	}
 	return b.String()
+}
+
+// reserved reports whether c is not one of the unreserved characters of a URL.
+func reserved(c rune) bool {
+	return (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '-' && c != '_' && c != '~' && c != '.'
 }
 
 func formatRevision(r kv.Revision) string { return strconv.FormatUint(uint64(r), 10) }
@@ -281,7 +282,7 @@ func revisionOf(a *response) kv.Revision {
 
 // itemOf decodes an item from a response whose body is the value and whose headers are the rest.
 func itemOf(key string, a *response) (kv.Item, error) {
-	modified, ok := wire.ParseETag(a.header.Get("ETag"))
+	modified, ok := wire.ParseETag(a.header.Get("Etag"))
 	created, badCreated := strconv.ParseUint(a.header.Get("Sett-Create-Revision"), 10, 64)
 	version, badVersion := strconv.ParseUint(a.header.Get("Sett-Version"), 10, 64)
 	if !ok || badCreated != nil || badVersion != nil {

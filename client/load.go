@@ -89,7 +89,8 @@ func (c *Client) send(ctx context.Context, u *upload, r *request) (*response, er
 	defer cancel()
 	r.write, r.forwarded, r.upload, r.untimed = true, true, u, true
 	r.header.Set("Expect", "100-continue")
-	query := url.Values{"timeout": {serverTimeout(start).String()}}
+	deadline, _ := start.Deadline()
+	query := url.Values{"timeout": {serverTimeout(deadline).String()}}
 	maps.Copy(query, r.query)
 	r.query = query
 	ctx, stop := context.WithCancelCause(ctx)

@@ -31,6 +31,9 @@ const (
 	// A batch is full with batchCalls calls or batchBytes bytes. A further line, with all bytes escaped, stays within the node's limit.
 	batchCalls = 128
 	batchBytes = wire.MaxBatchBytes / 4
+	// From fewCalls calls on, a batch is also full with half of the calls in progress. The node then serves one half while the
+	// callers of the other half run.
+	fewCalls = 16
 	// An endpoint gets no batches for shortBreak after one has failed or returned a big value, and for longBreak if it lacks the route.
 	shortBreak = time.Second
 	longBreak  = time.Minute
@@ -227,7 +230,7 @@ func (c *Client) join(i int, write bool, call *sharedCall) *batch {
 	}
 	b.waiting.Add(1)
 	b.calls, b.bytes = append(b.calls, call), b.bytes+len(call.line)
-	if len(b.calls) == batchCalls || b.bytes >= batchBytes {
+	if len(b.calls) >= min(max(fewCalls, int(q.calls.Load())/2), batchCalls) || b.bytes >= batchBytes {
 		q.sealLocked(l, b)
 		close(b.full)
 	}

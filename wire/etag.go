@@ -13,7 +13,7 @@ import (
 func ParseETag(tag string) (kv.Revision, bool) {
 	text, quoted := input.UnquoteETag(strings.TrimPrefix(tag, "W/"))
 	n, err := strconv.ParseUint(text, 10, 64)
-	if !quoted || err != nil || strconv.FormatUint(n, 10) != text {
+	if !quoted || err != nil || len(text) > 1 && text[0] == '0' {
 		return 0, false
 	}
 	return kv.Revision(n), true

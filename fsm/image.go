@@ -21,6 +21,9 @@ type image struct {
 	rev   kv.Revision
 	fresh fresh // pieces that are not committed yet; nil for reads
 
+	// cached is set if current records may come from the engine's cache. Code that verifies the data reads the disk.
+	cached bool
+
 	values *sharedValues // for reads of clients, else nil
 	// skipped, if not nil, is called for each key that a scan passes because it was absent at rev. exists reports whether the
 	// key is in the commit. An error ends the scan.
@@ -147,7 +150,11 @@ func (im *image) decode(v []byte) (*record, error) {
 
 // get returns the record under a key of the store, nil if there is none.
 func (im *image) get(k []byte) (*record, error) {
-	v, found, err := im.r.Get(k)
+	get := (*engine.Reader).Get
+	if im.cached && k[0] == spaceCurrent {
+		get = (*engine.Reader).GetCached
+	}
+	v, found, err := get(im.r, k)
 	if err != nil || !found {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ func (f *FSM) Get(key string, rev kv.Revision, admit kv.Admit) (kv.Item, kv.Revi
 		return kv.Item{}, 0, err
 	}
 	defer im.close()
+	im.cached = true
 	rec, err := im.record(key)
 	if err != nil {
 		return kv.Item{}, im.rev, f.failIfCorrupt(err)

@@ -35,7 +35,7 @@ type slot struct {
 }
 
 func newView(im *image) *view {
-	im.fresh = fresh{}
+	im.fresh, im.cached = fresh{}, true
 	return &view{image: im, slots: map[string]*slot{}, leases: leaseTable{r: im.r, set: im.state.set}}
 }
 

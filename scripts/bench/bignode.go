@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -102,15 +101,4 @@ func (n *bigNode) observe(run func() (int, error)) (c cost, err error) {
 	return c, err
 }
 
-// cpuTime returns the CPU time of the node's process, or 0 without /proc.
-func (n *bigNode) cpuTime() (sum time.Duration) {
-	const userField, tick = 11, 10 * time.Millisecond // the field is counted from the end of the process's name
-	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.pid.Load()))
-	if fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:]); len(fields) > userField+1 {
-		for _, f := range fields[userField : userField+2] {
-			ticks, _ := strconv.Atoi(string(f)) // the kernel writes numbers there
-			sum += time.Duration(ticks) * tick
-		}
-	}
-	return sum
-}
+func (n *bigNode) cpuTime() time.Duration { return cpuTime([]int{int(n.pid.Load())}) }

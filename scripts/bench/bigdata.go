@@ -9,7 +9,7 @@ import (
 	"io"
 	"math/rand/v2"
 
-	sett "github.com/settkv/sett/client"
+	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/kv"
 )
 
@@ -28,7 +28,7 @@ func (d dataset) value(buf []byte, i int) []byte {
 }
 
 // checkRandom reads a random key and compares its value.
-func (d dataset) checkRandom(ctx context.Context, c *sett.Client) error {
+func (d dataset) checkRandom(ctx context.Context, c *client.Client) error {
 	i := rand.IntN(d.keys)
 	item, _, err := c.Get(ctx, d.key(i), kv.ReadOptions{})
 	if err == nil && !bytes.Equal(item.Value, d.value(nil, i)) {

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	sett "github.com/settkv/sett/client"
+	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/internal/testing/blackbox"
 )
@@ -20,7 +20,7 @@ import (
 type bigNode struct {
 	server
 	dir, gossip string
-	client      *sett.Client
+	client      *client.Client
 	pid         atomic.Int64
 }
 
@@ -46,7 +46,7 @@ func (s *bigStore) startNode(name string, flags ...string) (*bigNode, error) {
 		// The node reads its limit at its start, so it must begin in the group.
 		n.path, n.args = "sh", append([]string{"-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, group, n.path}, n.args...)
 	}
-	if n.client, err = sett.New(sett.Config{Endpoints: []string{n.url}, Timeout: time.Minute}); err != nil {
+	if n.client, err = client.New(client.Config{Endpoints: []string{n.url}, Timeout: time.Minute}); err != nil {
 		return nil, err
 	}
 	fmt.Printf("%s serves profiles at http://%s/debug/pprof/\n", name, address(3))

@@ -73,7 +73,7 @@ export async function begin(method, path, {params, headers, body, json, signal} 
   const timer = body ? 0 : setTimeout(() => patience.abort(new Error("timeout")), 15_000);
   let response;
   try {
-    response = await fetch(url, {method, headers: all, body: json ? stringify(json) : body, signal: AbortSignal.any([patience.signal, signal ?? patience.signal])});
+    response = await fetch(url, {method, cache: "no-store", headers: all, body: json ? stringify(json) : body, signal: AbortSignal.any([patience.signal, signal ?? patience.signal])});
   } catch (error) {
     throw unreachable(method, error.message);
   } finally {

@@ -4,7 +4,7 @@ import {h} from "./dom.js";
 import {count, size} from "./format.js";
 import {indent, preview, textOf} from "./value.js";
 
-const maxBytes = 256 << 10, maxCells = 4_000_000, maxRows = 2000, context = 3;
+const maxBytes = 256 << 10, maxCells = 4_000_000, maxRows = 2000, context = 3, shortLines = 20;
 
 // edits returns the lines of both lists as [sign, line], with a longest common subsequence unchanged. If the lists are too long
 // for that, it replaces everything between their common beginning and end.
@@ -39,7 +39,7 @@ function lines(before, after) {
   };
   for (const [i, [sign, line]] of all.entries()) {
     if (rows.length >= maxRows) return [...rows, h("div.gap", "The rest is not shown")];
-    if (all.slice(Math.max(0, i - context), i + context + 1).every(([s]) => s === " ")) skipped++;
+    if (all.length > shortLines && all.slice(Math.max(0, i - context), i + context + 1).every(([s]) => s === " ")) skipped++;
     else endGap(), rows.push(h({" ": "div", "+": "ins", "−": "del"}[sign], h("span", sign), line));
   }
   endGap();

@@ -108,7 +108,7 @@ function editor(key, item, saved) {
     const target = item ? key : parse(fields.key.value), seen = conflict ? conflict.theirs : item, {bytes} = draft;
     const mine = {bytes, size: bytes.length, content_type: type.trim()};
     try {
-      await put(target, seen, mine, keep ? keptExpiry(seen ?? item) : {ttl: fromText(fields.ttl.value.trim()) || null});
+      await put(target, seen, mine, keep ? keptExpiry(item) : {ttl: fromText(fields.ttl.value.trim()) || null});
     } catch (error) {
       if (error.code !== "precondition-failed") throw error;
       const theirs = await read(target);

@@ -1,7 +1,7 @@
 // The pane of one key: its attributes, its value and its history.
 
 import {now} from "./api.js";
-import {directoryOf, fromText, show} from "./bytes.js";
+import {directoryOf, show} from "./bytes.js";
 import {ask, dialog} from "./dialog.js";
 import {h, redraw} from "./dom.js";
 import {createKey, editKey, ifUnchanged} from "./editor.js";
@@ -37,7 +37,7 @@ function askForExpiry(item, changed) {
       labelled("Expires after", input("ttl", {required: true, placeholder: "1h"}), "Such as 30s, 15m, 12h or 7d. With “never” the key stays."),
     ],
     async run({ttl}) {
-      await ifUnchanged(expire(item, fromText(ttl.value.trim()))).finally(changed);
+      await ifUnchanged(expire(item, ttl.value.trim())).finally(changed);
       toast("The expiry is set");
     },
   });

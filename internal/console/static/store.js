@@ -3,7 +3,7 @@
 // An item is the API's JSON form of a key, with `key` as a byte string, `bytes` as an array with the value or its beginning,
 // and the value's `size`.
 
-import {get, now, reading, send} from "./api.js";
+import {Problem, call, get, now, reading, send} from "./api.js";
 import {toArray} from "./bytes.js";
 import {imageType} from "./value.js";
 
@@ -51,7 +51,10 @@ const unchanged = item => item ? {"If-Match": `"${item.mod_revision}"`} : {"If-N
 
 /** Returns the parameters with which a put keeps the lease or the expiry of an item. */
 export function keptExpiry(item) {
-  return item?.expires_at ? {ttl: `${Math.max(100, Math.round(Date.parse(item.expires_at) - now()))}ms`} : {lease: item?.lease};
+  if (!item?.expires_at) return {lease: item?.lease};
+  const ms = Math.round(Date.parse(item.expires_at) - now());
+  if (ms < 100) throw new Problem({detail: "the key's expiry has passed, so it can't be kept"});
+  return {ttl: ms + "ms"};
 }
 
 /** Stores a value if the key still is as `seen`, which is null for a new key. expiry has the parameter ttl or lease. */
@@ -61,4 +64,9 @@ export function put(key, seen, {bytes, content_type}, expiry) {
 
 export const remove = item => send("DELETE", "kv", {params: {key: item.key}, headers: unchanged(item)});
 
-export const expire = (item, ttl) => send("POST", "kv", {params: {key: item.key, op: "touch", ttl}, headers: unchanged(item)});
+/** Sets when a key ends. Unlike a touch, this also takes "never", and a key with a lease. */
+export async function expire(item, ttl) {
+  const key_base64 = btoa(item.key), put = {key_base64, keep_value: true, ...ttl.toLowerCase() !== "never" && {ttl}};
+  const {succeeded} = await call("POST", "txn", {json: {if: [{key_base64, mod_revision: {eq: item.mod_revision}}], then: [{put}]}});
+  if (!succeeded) throw new Problem({code: "precondition-failed", detail: "the key has changed"});
+}

@@ -23,6 +23,13 @@ export function dialog({title, body, submit, run, danger, guard, wide, closed}) 
     else ask("Discard your changes?", "They have not been saved.", "Discard", () => element.close());
   }
 
+  function oninput() {
+    typed = true;
+    if (!error) return;
+    error = null;
+    redraw();
+  }
+
   async function onsubmit(event) {
     event.preventDefault();
     if (busy) return;
@@ -45,7 +52,7 @@ export function dialog({title, body, submit, run, danger, guard, wide, closed}) 
     event.preventDefault();
   };
   document.body.append(element);
-  const unmount = mount(element, () => h("form", {onsubmit, oninput: () => void (typed = true), "aria-busy": busy},
+  const unmount = mount(element, () => h("form", {onsubmit, oninput, "aria-busy": busy},
     h("h2", title),
     h("div.content", body()),
     error && failure(error),

@@ -54,7 +54,7 @@ export function editPolicy(policy, changed) {
       policy ? h("p", "The change holds at once for all tokens with this policy.") : nameField(),
       h("fieldset", h("legend", "Keys"), h("small", "The longest matching prefix decides. A prefix without permissions forbids its keys."),
         [...rules].map(ruleRow), button("Add a prefix", add, {icon: "plus"})),
-      h("fieldset", h("legend", "Cluster"), Object.entries(clusterPermissions).map(([name, text]) => member(cluster, name, [name, muted(text)]))),
+      h("fieldset", h("legend", "Cluster"), Object.entries(clusterPermissions).map(([name, text]) => member(cluster, name, [h("span.permission", name), muted(text)]))),
     ],
     async run(fields) {
       const name = policy?.name ?? fields.name.value.trim(), path = pathOf("policies", name);

@@ -3,6 +3,7 @@ package etcdapi
 import (
 	"context"
 	"crypto/tls"
+	"io"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -22,6 +23,7 @@ type conn struct {
 	name    string // of the client's certificate, if it may stand for a token
 	opening []byte // read by split, and not yet by the server
 	unknown atomic.Bool
+	out     io.Writer // Conn, or an ackJoiner on it
 }
 
 // connAddr carries a connection through gRPC, which shows handlers only its addresses.
@@ -44,6 +46,8 @@ func (c *conn) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
+func (c *conn) Write(p []byte) (int, error) { return c.out.Write(p) }
+
 // authenticate notes that the connection has carried a valid token.
 func (c *conn) authenticate() {
 	if c.unknown.Load() {
@@ -56,7 +60,7 @@ func (c *conn) drop() { _ = c.Close() }
 
 // split reads the first bytes of a connection, and hands it to gRPC if they are the preface of HTTP/2. Otherwise the gateway gets it.
 func (s *Server) split(accepted *listener.Conn) {
-	c := &conn{Conn: accepted, remote: accepted.RemoteAddr().String()}
+	c := &conn{Conn: accepted, remote: accepted.RemoteAddr().String(), out: accepted}
 	keep := context.AfterFunc(s.closing, c.drop)
 	err := c.SetReadDeadline(time.Now().Add(listener.DefaultHeaderTimeout))
 	opening := make([]byte, 0, len(listener.Preface))
@@ -74,7 +78,7 @@ func (s *Server) split(accepted *listener.Conn) {
 	}
 	to := s.httpConns
 	if string(opening) == listener.Preface {
-		to = s.grpcConns
+		to, c.out = s.grpcConns, &ackJoiner{w: accepted}
 		c.unknown.Store(true)
 		c.UseGRPC()
 	}

@@ -72,7 +72,7 @@ func (e *Engine) Merges() uint64 { return e.garbage.merges.Load() }
 
 // freeTables is the background task that merges tables when that frees enough space.
 func (e *Engine) freeTables(ctx context.Context) error {
-	for sleep.For(ctx, e.cfg.pollInterval) {
+	for sleep.For(ctx, sleep.UntilTick(e.cfg.pollInterval)) {
 		if !e.shouldMerge() {
 			continue
 		}

@@ -16,7 +16,7 @@ type counters struct {
 
 // expireReaders is the background task that revokes old readers and lets Badger drop versions that no reader can see.
 func (e *Engine) expireReaders(ctx context.Context) error {
-	for sleep.For(ctx, e.cfg.pollInterval) {
+	for sleep.For(ctx, sleep.UntilTick(e.cfg.pollInterval)) {
 		e.revokeOld()
 		e.purge()
 	}

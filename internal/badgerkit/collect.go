@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/settkv/sett/internal/sleep"
 )
 
 // backlogFiles is the number of new value-log files that starts a round at once.
@@ -31,11 +33,13 @@ func newCollection() collection {
 // and at once if there is a new file. The round after the last write may come before Badger has flushed its
 // memtable, so another round follows it.
 func (s *Supervisor) collect(ctx context.Context) error {
-	tick := time.NewTicker(min(s.cfg.CollectEvery, s.cfg.PollInterval))
+	period := min(s.cfg.CollectEvery, s.cfg.PollInterval)
+	tick := time.NewTicker(period)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
+			tick.Reset(sleep.UntilTick(period))
 		case <-ctx.Done():
 			return nil
 		}

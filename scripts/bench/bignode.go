@@ -85,8 +85,10 @@ func (n *bigNode) observe(run func() (int, error)) (c cost, err error) {
 	ctx, stop := context.WithCancel(context.Background())
 	var sampler sync.WaitGroup
 	sampler.Go(func() {
-		for sleep.For(ctx, 50*time.Millisecond) {
-			if kb := memoryOf(int(n.pid.Load()), "RssAnon:"); kb > 0 {
+		for sleep.For(ctx, 200*time.Millisecond) {
+			// Pages that the runtime has freed stay resident until the kernel needs them, long after the operation that used them.
+			pid := int(n.pid.Load())
+			if kb := memoryOf(pid, "RssAnon:") - kilobytesIn(pid, "smaps_rollup", "LazyFree:"); kb > 0 {
 				c.memoryKiB = append(c.memoryKiB, kb)
 			}
 		}

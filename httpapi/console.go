@@ -12,12 +12,17 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-const consolePrefix = "/console/"
+const (
+	consolePrefix = "/console/"
+	// Responses of this route don't ask an unauthenticated client to close its connection, because Chromium then fails the
+	// requests for modules that it is about to send. The connection's bound on memory still holds.
+	routeConsoleFile = "console"
+)
 
 // routeConsole adds the console's pages to r. They are no part of the API, and need no token because they hold no data.
 func (s *Server) routeConsole(r *mux.Router) {
 	page := func(h handler) http.Handler {
-		return s.serveRoute(route{name: "console", open: true, methods: map[string]endpoint{http.MethodGet: {handle: h}, http.MethodHead: {handle: h}}})
+		return s.serveRoute(route{name: routeConsoleFile, open: true, methods: map[string]endpoint{http.MethodGet: {handle: h}, http.MethodHead: {handle: h}}})
 	}
 	r.PathPrefix(consolePrefix).Handler(page(getConsoleFile))
 	r.Path("/console").Handler(page(redirectToConsole))

@@ -1,0 +1,9 @@
+// Loads the console. A browser never requests a module again that has failed to load, so this reloads the page a few times.
+
+const attempts = history.state?.attempts ?? 0;
+
+import("./main.js").then(() => history.replaceState(null, ""), error => {
+  if (attempts >= 3 || !(error instanceof TypeError)) throw error;
+  history.replaceState({attempts: attempts + 1}, "");
+  setTimeout(() => location.reload(), 1000 * attempts);
+});

@@ -73,11 +73,7 @@ func (b *browser) open(bin, node string) {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	runBeside(b.t, "env", "HOME="+home, bin, "--user-data-dir="+home,
-		"--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run", "--disable-extensions",
-		"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--no-proxy-server", "--disable-background-networking",
-		"--disable-component-update", "--disable-sync", "--disable-breakpad", "--disable-features=MediaRouter",
-		b.server.URL+"/?node="+node)
+	runBeside(b.t, "env", slices.Concat([]string{"HOME=" + home, bin}, chromiumArgs(home), []string{b.server.URL + "/?node=" + node})...)
 }
 
 // await waits for one of the reports in want. It skips those of reconnections and progress, and fails at any other.

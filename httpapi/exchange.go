@@ -219,7 +219,7 @@ func (x *exchange) WriteHeader(status int) {
 	x.s.addCORSHeaders(h, x.r)
 	if x.mayDescribe(status) {
 		x.describe()
-	} else if http2Conn(x.r).ShouldClose() {
+	} else if x.call.Route != routeConsoleFile && http2Conn(x.r).ShouldClose() {
 		h.Set("Connection", "close") // the server sends GOAWAY, and the client goes on with a new connection
 	}
 	if x.asEvent {

@@ -11,11 +11,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/internal/arrival"
 	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/stack"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -23,7 +23,7 @@ import (
 const (
 	// batchPatience is how long a result waits for others to share its packet.
 	batchPatience = 3 * time.Millisecond
-	// readsInTurn is how long one goroutine serves the reads of a batch one after the other, which is cheapest. Reads that
+	// readsInTurn is how long the batch's own goroutine serves the reads of a batch one after the other, which is cheapest. Reads that
 	// have not begun by then get a goroutine each, so that a slow one doesn't hold them.
 	readsInTurn = 10 * time.Millisecond
 	// partBytes is the memory of a call that the gate has not admitted: its request and its goroutine.
@@ -39,17 +39,14 @@ var (
 // envelope is a batch: a request that carries requests for single keys. Each of those passes through Server.serve as if it had come alone,
 // so it has its own gate call, and the same hash for its idempotency key.
 type envelope struct {
-	x *exchange
-	// reads has the GETs that have not begun.
-	reads chan *part
-	// left counts the calls that have not ended. The last one closes done.
-	left atomic.Int32
-	done chan struct{}
+	x     *exchange
+	calls sync.WaitGroup
 
 	// mu guards the fields below, and x while calls run.
 	mu    sync.Mutex
 	out   []byte      // lines that have not been sent
 	flush *time.Timer // runs while out has lines
+	ended bool        // the response is complete
 }
 
 // postBatch returns the handler of POST /v1/batch. byPath and byQuery are the routes of its calls.
@@ -60,7 +57,7 @@ func (s *Server) postBatch(byPath, byQuery route) handler {
 		if err := cmp.Or(x.rejectHeaders(headerIdempotencyKey, "If-Match", "If-None-Match"), x.rejectEncoding()); err != nil {
 			return err
 		}
-		b := &envelope{x: x, done: make(chan struct{})}
+		b := &envelope{x: x}
 		parts, err := b.read()
 		if err != nil {
 			return err
@@ -114,44 +111,46 @@ func (b *envelope) run(parts []part) {
 	x := b.x
 	buf := x.s.buffers.get()
 	defer x.s.buffers.put(buf)
-	b.out, b.flush, b.reads = *buf, time.NewTimer(time.Hour), make(chan *part, len(parts))
+	reads := make(chan *part, len(parts)) // the GETs that have not begun
+	b.out, b.flush = *buf, time.AfterFunc(time.Hour, b.sendEarly)
 	defer b.flush.Stop()
-	b.left.Store(int32(len(parts)))
+	b.calls.Add(len(parts))
 	x.call.Write = false // the audit log gets the calls, and not the batch
 	x.Header().Set("Content-Type", ndjson)
 	x.Header().Set("X-Accel-Buffering", "no")
 	for i := range parts {
 		if p := &parts[i]; p.r.Method == http.MethodGet {
-			b.reads <- p
+			reads <- p
 		} else {
-			go p.serve()
+			go p.serveAside()
 		}
 	}
-	close(b.reads)
-	go func() {
-		for p := range b.reads {
-			p.serve()
+	close(reads)
+	slow := time.AfterFunc(readsInTurn, func() {
+		for p := range reads {
+			go p.serveAside()
 		}
-	}()
-	slow := time.NewTimer(readsInTurn)
-	defer slow.Stop()
-	for {
-		select {
-		case <-slow.C:
-			for p := range b.reads {
-				go p.serve()
-			}
-		case <-b.flush.C:
-			b.mu.Lock()
-			b.send()
-			x.cut = x.cut || x.flush() != nil
-			b.pause()
-			b.mu.Unlock()
-		case <-b.done:
-			x.Header().Set("Content-Length", strconv.Itoa(len(b.out))) // has no effect if lines were sent already
-			b.send()
-			return
-		}
+	})
+	for p := range reads {
+		p.serve()
+	}
+	slow.Stop()
+	b.calls.Wait()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.ended = true
+	x.Header().Set("Content-Length", strconv.Itoa(len(b.out))) // has no effect if lines were sent already
+	b.send()
+}
+
+// sendEarly sends the results so far, because other calls take long.
+func (b *envelope) sendEarly() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.ended {
+		b.send()
+		b.x.cut = b.x.cut || b.x.flush() != nil
+		b.pause()
 	}
 }
 
@@ -236,13 +235,17 @@ func (p *part) parse(line []byte) error {
 	return nil
 }
 
+// serveAside is serve for a new goroutine.
+func (p *part) serveAside() {
+	stack.Grow()
+	p.serve()
+}
+
 // serve executes the call. If its response is aborted, the call gets no result.
 func (p *part) serve() {
 	defer func() {
 		_ = recover() // Server.serve has logged any panic other than http.ErrAbortHandler
-		if p.b.left.Add(-1) == 0 {
-			close(p.b.done)
-		}
+		p.b.calls.Done()
 	}()
 	p.header = http.Header{}
 	p.b.x.s.serve(p, &p.r, p.route)

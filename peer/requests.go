@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/settkv/sett/internal/stack"
 	"github.com/settkv/sett/kv"
 )
 
@@ -98,6 +99,7 @@ func (s *server) serve(conn net.Conn) {
 		}
 		slots <- struct{}{}
 		work.Go(func() {
+			stack.Grow()
 			defer func() { <-slots }()
 			defer s.release(n)
 			ctx, cancel := context.WithTimeout(s.life, budget)

@@ -210,8 +210,9 @@ func TestCallLeavesAHangingBatchForAnotherEndpoint(t *testing.T) {
 
 func TestBusyWriterFindsTheLeader(t *testing.T) {
 	t.Parallel()
-	var found atomic.Bool
+	var asked, found atomic.Bool
 	leader := newRawNode(t, func(w http.ResponseWriter, r *http.Request) {
+		asked.CompareAndSwap(false, r.URL.Path == "/livez")
 		found.CompareAndSwap(false, r.Method != http.MethodGet)
 		respondWith(204, "", "Sett-Node", "n2")(w, r)
 	})
@@ -225,6 +226,9 @@ func TestBusyWriterFindsTheLeader(t *testing.T) {
 		if _, err := c.Put(ctx, "k", []byte("1"), client.WriteOptions{}); err != nil {
 			t.Fatalf("no write has reached the leader: %v", err)
 		}
+	}
+	if !asked.Load() {
+		t.Error("the client has reached the leader only after a failure of the follower")
 	}
 }
 

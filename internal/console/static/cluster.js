@@ -59,6 +59,7 @@ function backup(nodes) {
   const interval = Math.min(...all.map(b => b.interval_s)), failures = all.reduce((n, b) => n + b.failures, 0);
   const last = Math.max(...all.map(b => Date.parse(b.verified_at) || 0)), age = (now() - last) / 1000;
   const failed = failures > 0 && `${count(failures, "failed attempt")}; see the logs`;
+  if (!last && nodes.some(node => !node.responded)) return ["Unknown", "A node that is down may have verified one"];
   if (!last) return [status("None yet", failed ? "bad" : "warn"), failed || "None since the nodes started"];
   const overdue = age > 2 * interval + 60;
   return [h("span", {title: date(last)}, overdue ? status(`${span(age)} ago`, "bad") : `${span(age)} ago`), failed || (overdue ? "Overdue; see the logs" : `One every ${span(interval)}`)];
@@ -93,7 +94,7 @@ function disk({data_bytes, log_bytes, other_bytes, free_bytes, full}) {
 
 function nodeRow(feed, member) {
   const own = reportOf(feed.data, member)?.status, [health, tone, why] = healthOf(feed.data, member), leads = member.id === feed.data.leader;
-  const role = leads ? "Leader" : !member.voter ? "Read replica" : member.role === "candidate" ? "Candidate" : "Follower";
+  const role = leads ? "Leader" : !member.voter ? "Read replica" : tone === "bad" ? "Voter" : member.role === "candidate" ? "Candidate" : "Follower";
   return [member.server_id,
     [h("strong", member.id), h("small", member.http_addr)],
     badge(role, leads && "accent"),

@@ -11,7 +11,7 @@ function explain(error) {
     case "forbidden":
       return ["lock", "Your token may not see this", detail, "Ask an administrator for the permission, or sign in with another token."];
     case "no-leader": case "not-ready": case "timeout":
-      return ["alert", "The cluster can't serve this now", detail, ["The console keeps trying. ", h("a", {href: link("cluster")}, "See which nodes are missing"), "."]];
+      return ["alert", "The cluster can't serve this now", error.code !== "no-leader" && detail, ["The console keeps trying. ", h("a", {href: link("cluster")}, "See which nodes are missing"), "."]];
     case "unreachable":
       return ["alert", "This node does not respond", "The console keeps trying. Check your network, or open the console of another node."];
     default:
@@ -24,7 +24,7 @@ export const loading = () => state("spinner", "Loading", "If this takes long, ch
 /** Shows the data of a Feed with render, or the reason why there is none. Old data stays while the feed fails. */
 export function loaded(feed, render) {
   if (feed.data === undefined) return feed.error ? state(...explain(feed.error)) : loading();
-  return [feed.error && notice("warn", "This may be out of date. ", sentence(feed.error.message)), render(feed.data)];
+  return [feed.error && notice("warn", "This may be out of date. ", feed.error.code === "no-leader" ? "The cluster has no leader." : sentence(feed.error.message)), render(feed.data)];
 }
 
 /** Shows why an action has failed. */

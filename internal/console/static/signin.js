@@ -18,5 +18,5 @@ export function signInPage(signIn, rejected) {
       created: element => queueMicrotask(() => element.focus()),
     }), "It is kept in this tab until you sign out or close the tab."),
     h("button.button.primary", {type: "submit"}, "Sign in"),
-    h("p.muted", "An administrator makes one with ", code("sett token create"), ".")));
+    h("p.muted", "Tokens are made with ", code("sett token create"), ".")));
 }

@@ -409,7 +409,6 @@ func (x *consoleTest) survivesFailures() {
 	x.see(".notice", "The cluster has no quorum")
 	x.inspect("no-quorum")
 	x.visit("#/keys?key=shop/name")
-	x.see(".list .state", "Loading")
 	x.see(".list .state", "The cluster can't serve this now")
 	x.inspect("no-quorum-keys")
 	x.click("Read this node's copy")

@@ -88,7 +88,10 @@ table counts them and the exit code is 1. --timeout limits each request.`,
 		if err != nil {
 			return err
 		}
-		ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
+		catchHangups() // the keys must be deleted also if the terminal or the reader of the output has gone
+		ctx, cancel := whileTerminal(cmd.Context())
+		defer cancel()
+		ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 		defer stop()
 		context.AfterFunc(ctx, stop) // a second signal ends the process without waiting for the cleanup
 		return runBench(ctx, conn, t, l)
@@ -153,17 +156,25 @@ func runBench(ctx context.Context, conn *connection, t bench.Target, l bench.Loa
 	if err := bench.Check(ctx, t, l); err != nil {
 		return err
 	}
+	// No key exists yet. This finds a missing permission before it can leave keys behind.
+	if err := bench.Clean(context.WithoutCancel(ctx), t, l, 1); err != nil {
+		return fmt.Errorf("check that the keys can be deleted afterwards: %w", err)
+	}
 	line := statusLine{conn.app.err}
+	line.show(fmt.Sprintf("creating %d keys", l.Keys))
+	sent, err := bench.Fill(ctx, t, l)
 	defer func() {
 		line.show("deleting the keys")
-		cleanErr := bench.Clean(context.WithoutCancel(ctx), t, l)
+		cleanErr := bench.Clean(context.WithoutCancel(ctx), t, l, sent)
 		line.show("")
 		if cleanErr != nil {
 			err = errors.Join(err, fmt.Errorf("keys with the prefix %q may be left, because their delete failed: %s", l.Prefix, errorLine(cleanErr)))
 		}
 	}()
-	line.show(fmt.Sprintf("creating %d keys", l.Keys))
-	if err := bench.Fill(ctx, t, l); err != nil {
+	if ctx.Err() != nil {
+		return errors.New("interrupted before the measurement began")
+	}
+	if err != nil {
 		return fmt.Errorf("create the keys: %w", err)
 	}
 	l.Progress = line.benchProgress(l.Duration)

@@ -8,9 +8,11 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
@@ -67,12 +69,16 @@ func TestBenchReportsFailuresAndCleansUp(t *testing.T) {
 		{name: "failed cleanup", method: http.MethodDelete, duration: "10ms", want: `keys with the prefix "sett-bench/`, keys: "sett-bench/"},
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
+		var measuring atomic.Bool
 		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.Method == c.method && !c.interrupt {
+			if r.Method == http.MethodPut {
+				measuring.Store(true)
+			}
+			if r.Method == c.method && !c.interrupt && measuring.Load() {
 				http.Error(w, "no", http.StatusForbidden)
 				return
 			}
-			if r.Method == c.method {
+			if r.Method == c.method && c.interrupt {
 				cancel()
 			}
 			node.ServeHTTP(w, r)
@@ -88,6 +94,71 @@ func TestBenchReportsFailuresAndCleansUp(t *testing.T) {
 			t.Errorf("%s: the keys afterwards are %q", c.name, got)
 		}
 	}
+}
+
+func TestBenchDeletesOnlyTheKeysThatItSent(t *testing.T) {
+	t.Parallel()
+	_, addr := serveNode(t, t.TempDir())
+	env := []string{"SETT_ENDPOINTS=" + addr, "SETT_TIMEOUT=1m"}
+	mustRun(t, "", env, "put mine 1")
+	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addr})
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	var deletes atomic.Int64
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/txn" {
+			interrupt()
+		}
+		if r.Method == http.MethodDelete && deletes.Add(1) > 10 {
+			http.Error(w, "too many deletes", http.StatusForbidden)
+			return
+		}
+		node.ServeHTTP(w, r)
+	}))
+	defer proxy.Close()
+	var out bytes.Buffer
+	code := (&app{out: &out, err: &out, environ: env}).run(ctx, strings.Fields("bench --keys 1000000000 --endpoints "+proxy.URL))
+	if code != exitOther || out.String() != "sett: interrupted before the measurement began\n" {
+		t.Errorf("exit code %d: %s", code, &out)
+	}
+	if got := mustRun(t, "", env, "ls -o raw"); got != "mine\n" {
+		t.Errorf("the keys afterwards are %q", got)
+	}
+}
+
+func TestBenchLeavesNoKeys(t *testing.T) {
+	t.Parallel()
+	_, addr := serveNode(t, t.TempDir())
+	env := []string{"SETT_ENDPOINTS=" + addr, "SETT_TIMEOUT=1m"}
+	mustRun(t, "", env, "put mine 1")
+	line := strings.Fields("bench --keys 30 --duration 10ms --timeout 1m --endpoints " + addr)
+	wantNoKeys := func(when string) {
+		if got := mustRun(t, "", env, "ls -o raw"); got != "mine\n" {
+			t.Fatalf("the keys %s are %q", when, got)
+		}
+	}
+
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer writer.Close()
+	reader.Close()
+	cmd := program(t, line...)
+	cmd.Stdout = writer
+	if err := cmd.Run(); cmd.ProcessState == nil {
+		t.Fatal(err)
+	}
+	wantNoKeys("after a closed pipe")
+
+	admin := strings.TrimSpace(runNoted(t, "", env, "auth", "enable").out)
+	env = append(env, "SETT_TOKEN="+admin)
+	mustRun(t, "", env, "policy put writer --allow sett-bench/=read,write")
+	token := strings.TrimSpace(runNoted(t, "", env, "token", "create", "writer", "--policy", "writer").out)
+	if r := sett(t, "", []string{"SETT_TOKEN=" + token}, line...); r.code != exitOther || !strings.Contains(r.stderr, "no permission to delete") {
+		t.Errorf("without the permission to delete: %+v", r)
+	}
+	wantNoKeys("without the permission to delete")
 }
 
 func TestBenchRejectsBadFlags(t *testing.T) {

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,19 +41,22 @@ func Check(ctx context.Context, t Target, l Load) error {
 	return fmt.Errorf("read through etcd's API at %s: %w", strings.Join(t.Endpoints, ","), err)
 }
 
-// Fill puts all keys of l. If ctx ends, it waits for the requests in flight.
-func Fill(ctx context.Context, t Target, l Load) error {
+// Fill puts all keys of l in order, and returns how many it has sent, also after an error. If ctx ends, it waits for the
+// requests in flight.
+func Fill(ctx context.Context, t Target, l Load) (sent int, err error) {
 	s, err := t.openStore()
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer s.close()
 	g, running := errgroup.WithContext(ctx)
 	g.SetLimit(setupClients)
 	step := max(1, min(fillKeys, fillBytes/max(1, l.ValueBytes)))
-	for first := 0; first < l.Keys && running.Err() == nil; first += step {
+	for sent < l.Keys && running.Err() == nil {
+		first, n := sent, min(step, l.Keys-sent)
+		sent += n
 		g.Go(func() error {
-			rng, items := newRand(), make([]kv.Item, min(step, l.Keys-first))
+			rng, items := newRand(), make([]kv.Item, n)
 			for i := range items {
 				items[i] = kv.Item{Key: l.Key(first + i), Value: Letters(rng, l.ValueBytes)}
 			}
@@ -60,22 +64,19 @@ func Fill(ctx context.Context, t Target, l Load) error {
 			return dog.do(func(ctx context.Context) error { return s.putAll(ctx, items) })
 		})
 	}
-	if err := g.Wait(); err != nil {
-		return err
-	}
-	return ctx.Err()
+	return sent, cmp.Or(g.Wait(), ctx.Err())
 }
 
-// Clean deletes all keys of l.
-func Clean(ctx context.Context, t Target, l Load) error {
+// Clean deletes the first n keys of l.
+func Clean(ctx context.Context, t Target, l Load, n int) error {
 	s, err := t.openStore()
 	if err != nil {
 		return err
 	}
 	defer s.close()
 	dog := watchdog{timeout: t.timeout()}
-	for first := 0; first < l.Keys; first += cleanKeys {
-		r := kv.Range{Start: l.Key(first), End: l.Key(min(first+cleanKeys, l.Keys)-1) + "\x00"}
+	for first := 0; first < n; first += cleanKeys {
+		r := kv.Range{Start: l.Key(first), End: l.Key(min(first+cleanKeys, n)-1) + "\x00"}
 		if err := errors.Join(ctx.Err(), dog.do(func(ctx context.Context) error { return s.deleteRange(ctx, r) })); err != nil {
 			return err
 		}

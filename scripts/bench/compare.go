@@ -109,7 +109,7 @@ func (o options) side(s series) side {
 func (o options) prepare(ctx context.Context, p pair) error {
 	o.duration *= 2
 	for _, c := range p {
-		if err := bench.Fill(ctx, c.target(bench.Go), o.load(put, 1)); err != nil {
+		if _, err := bench.Fill(ctx, c.target(bench.Go), o.load(put, 1)); err != nil {
 			return fmt.Errorf("fill %s: %w", c.name, err)
 		}
 		if _, err := o.side(c.series(bench.Go, workload{op: put, clients: manyClients})).run(ctx); err != nil {

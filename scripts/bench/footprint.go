@@ -18,7 +18,7 @@ import (
 func (c *comparison) measureIdleCPU(ctx context.Context) error {
 	return withPair(ctx, c.stores, 3, func(p pair) error {
 		for _, cl := range p {
-			if err := bench.Fill(ctx, cl.target(bench.Go), c.load(put, 1)); err != nil {
+			if _, err := bench.Fill(ctx, cl.target(bench.Go), c.load(put, 1)); err != nil {
 				return err
 			}
 		}

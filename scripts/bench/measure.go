@@ -51,7 +51,7 @@ func (o options) putsPerSecond(ctx context.Context, urls []string) (float64, err
 
 // measureAlone prints throughput and latencies of each operation.
 func measureAlone(ctx context.Context, o options, urls []string, pids []int) error {
-	if err := bench.Fill(ctx, bareHTTP(urls), o.load(put, 1)); err != nil {
+	if _, err := bench.Fill(ctx, bareHTTP(urls), o.load(put, 1)); err != nil {
 		return err
 	}
 	fmt.Printf("%d nodes, values of %d bytes, %v each, closed loop, clients spread over all nodes\n\n", len(urls), o.valueBytes, o.duration)

@@ -2,10 +2,13 @@ package consensus
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
 	"log/slog"
+	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -45,6 +48,9 @@ func slogLevel(l hclog.Level) slog.Level {
 // Log implements hclog.Logger, as do the methods below.
 func (b *logBridge) Log(level hclog.Level, msg string, args ...any) {
 	to := slogLevel(level)
+	if slices.ContainsFunc(args, closedHere) {
+		to = slog.LevelDebug
+	}
 	if !b.log.Enabled(context.Background(), to) {
 		return
 	}
@@ -56,6 +62,13 @@ func (b *logBridge) Log(level hclog.Level, msg string, args ...any) {
 		attrs = append(attrs, slog.Any(strings.ReplaceAll(fmt.Sprint(args[i]), "-", "_"), logValue(args[i+1])))
 	}
 	b.log.Log(context.Background(), to, msg, attrs...)
+}
+
+// closedHere reports whether v is the error of a connection or a listener that this server has closed itself, as it does when it
+// stops.
+func closedHere(v any) bool {
+	err, ok := v.(error)
+	return ok && errors.Is(err, net.ErrClosed)
 }
 
 // logValue formats the values that hclog formats lazily.

@@ -60,6 +60,19 @@ func openDataDir(dir string) (*dataDir, error) {
 	return &dataDir{root: dir, lock: l}, nil
 }
 
+// adviseOwner adds the remedy to err if this process may not use a file in the data directory dir. A command that ran as root
+// leaves such files.
+func adviseOwner(err error, dir string) error {
+	denied, ok := errors.AsType[*os.PathError](err)
+	if !ok || !errors.Is(denied, os.ErrPermission) {
+		return err
+	}
+	if rel, inside := files.Within(dir, denied.Path); !inside || rel == "." {
+		return err
+	}
+	return fmt.Errorf("%w; all files in data-dir must belong to the node's user: sudo chown -R %d:%d %q", err, os.Geteuid(), os.Getegid(), dir)
+}
+
 func checkForeign(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, identityName)); err == nil {
 		return nil

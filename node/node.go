@@ -116,7 +116,7 @@ func Open(ctx context.Context, cfg config.Config, opts Options) (*Node, error) {
 	}
 	if err := n.open(ctx); err != nil {
 		n.abort()
-		return nil, err
+		return nil, adviseOwner(err, cfg.DataDir)
 	}
 	return n, nil
 }

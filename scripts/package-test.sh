@@ -123,6 +123,17 @@ manual_and_unit() {
   has "the example with all its lines" "$(sett serve --config /run/three.yml --print-config)" 10.0.0.3:7946
 }
 
+# restore_as_root follows the manual, but first forgets the chown. The node must then print a command that fixes it.
+restore_as_root() {
+  local refusal
+  rm -r /var/lib/sett
+  sett node restore --data-dir /var/lib/sett /run/backup >/dev/null 2>&1
+  chown sett /var/lib/sett
+  refusal=$(as_unit ExecStart 2>&1) && fail "the node opened files of root"
+  has "the error for files of root" "$refusal" "sudo chown -R"
+  eval "${refusal##*sudo }"
+}
+
 # life_cycle KIND takes a package through its life. It calls KIND_install, KIND_upgrade and KIND_remove.
 life_cycle() {
   local before
@@ -146,6 +157,13 @@ life_cycle() {
   stop
   start
   is "the value after the upgrade" "$(sett get --timeout 1m greeting)" "hello $1"
+  rm -f /run/backup
+  sett backup --timeout 1m /run/backup >/dev/null 2>&1
+  stop
+
+  restore_as_root
+  start
+  is "the value after the restore" "$(sett get --timeout 1m greeting)" "hello $1"
   stop
 
   before=$(data)

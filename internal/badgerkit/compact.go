@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"sort"
+	"time"
 
 	"github.com/dgraph-io/badger/v2/table"
 	"github.com/dgraph-io/badger/v2/y"
@@ -31,7 +32,7 @@ func (t *Tree) startCompactors(in *internals) {
 				}
 				t.Burst.Wait()
 				level, full := in.fullest(levels[0], levels[1])
-				if full && t.compact(job{level: level, newest: math.MaxUint64, mayMove: level >= deepLevel}, &b) != nil {
+				if full && t.compact(job{level: level, newest: math.MaxUint64, mayMove: level >= deepLevel, mayYield: level < deepLevel}, &b) != nil {
 					return // as after a failed flush, DB.Close never returns
 				}
 			}
@@ -73,6 +74,9 @@ type job struct {
 	newest uint64 // below level 0, tables with a higher id are left alone
 	// mayMove lets a table that overlaps none of the next level go there as it is, with any garbage.
 	mayMove bool
+	// mayYield lets a full level 0 take the place of the job if the next level stays busy. A step of a merge can hold a deep
+	// level for minutes, and writes must not wait for it.
+	mayYield bool
 }
 
 // compaction merges the upper tables with the lower ones, which are those of the next level with the same keys.
@@ -105,20 +109,41 @@ func overlapping(level, others []*table.Table) []*table.Table {
 	return level[min(from, to):to]
 }
 
-// hold keeps other compactions from changing a level and the next one.
-func (in *internals) hold(level int) (release func()) {
-	in.levels[level].compacting.Lock()
-	in.levels[level+1].compacting.Lock()
-	return func() {
-		in.levels[level+1].compacting.Unlock()
-		in.levels[level].compacting.Unlock()
+// yieldAfter is longer than most compactions take.
+const yieldAfter = time.Second
+
+// hold keeps other compactions from changing the level of j and the next one, until release. It returns the level that it
+// holds, which is 0 if j has yielded. Compactions get a level in the order in which they asked for it.
+//
+// It takes the lower level first, so a compaction that waits for a deep one keeps no upper level from being compacted.
+func (in *internals) hold(j job) (level int) {
+	var check <-chan time.Time
+	if j.mayYield {
+		check = time.Tick(yieldAfter)
 	}
+	for level = j.level; ; {
+		select {
+		case in.levels[level+1].compacting <- struct{}{}:
+			in.levels[level].compacting <- struct{}{}
+			return level
+		case <-check:
+			if _, full := in.fullest(0, 1); full {
+				level = 0
+			}
+		}
+	}
+}
+
+func (in *internals) release(level int) {
+	<-in.levels[level].compacting
+	<-in.levels[level+1].compacting
 }
 
 // compact runs the compaction that choose returns. Every error is final, and leaves the replaced tables in place.
 func (t *Tree) compact(j job, b *builder) (err error) {
 	in := t.open.Load()
-	defer in.hold(j.level)()
+	j.level = in.hold(j)
+	defer in.release(j.level)
 	c, out := in.choose(j), output{tree: t, in: in, level: j.level + 1}
 	if len(c.upper) == 0 {
 		return nil

@@ -98,7 +98,7 @@ type levelHandle struct {
 	mu              *sync.RWMutex // guards tables and bytes
 	tables          *[]*table.Table
 	bytes, maxBytes *int64
-	compacting      sync.Mutex // held by a compaction from or to this level
+	compacting      chan struct{} // has an element during a compaction from or to this level
 }
 
 func internalsOf(db *badger.DB) *internals {
@@ -122,7 +122,7 @@ func internalsOf(db *badger.DB) *internals {
 		h := handlers.Index(i).Elem()
 		in.levels = append(in.levels, &levelHandle{
 			handler: h.Addr().UnsafePointer(), mu: field[sync.RWMutex](h, "RWMutex"), tables: field[[]*table.Table](h, "tables"),
-			bytes: field[int64](h, "totalSize"), maxBytes: field[int64](h, "maxTotalSize"),
+			bytes: field[int64](h, "totalSize"), maxBytes: field[int64](h, "maxTotalSize"), compacting: make(chan struct{}, 1),
 		})
 	}
 	return in

@@ -65,3 +65,20 @@ func TestMerge(t *testing.T) {
 		}
 	}
 }
+
+// TestLevelZeroIsCompactedDuringALongStep holds the levels 2 and 3, as a step of a merge does, while level 1 is full.
+func TestLevelZeroIsCompactedDuringALongStep(t *testing.T) {
+	t.Parallel()
+	db, tree, _ := openManaged(t, testOptions(t.TempDir()).WithNumLevelZeroTables(1).WithLevelOneSize(1))
+	defer db.Close()
+	in := tree.open.Load()
+	tree.startCompactors(in)
+	defer in.release(in.hold(job{level: deepLevel}))
+	commitAt(t, tree, 1, key(1), value(1))
+	for i := 2; i <= 3; i++ {
+		tree.FlushAtNextWrite()
+		commitAt(t, tree, uint64(i), key(i), value(i))
+		awaitFlushes(t, tree)
+		eventually(t, "level 0 is compacted", func() bool { return in.levels[0].count() == 0 })
+	}
+}

@@ -84,7 +84,7 @@ func (in *internals) fitBlocks() {
 	var blocks, keys, tables int64
 	for _, t := range pinned {
 		index := tableBlocks(t)
-		tables += t.Size()
+		tables += int64(t.EstimatedSize())
 		blocks += int64(len(index))
 		const samples = 8
 		for i := range min(len(index), samples) {

@@ -3,6 +3,7 @@ package badgerkit
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -10,6 +11,9 @@ import (
 	"testing"
 
 	badger "github.com/dgraph-io/badger/v2"
+	"github.com/dgraph-io/badger/v2/options"
+	"github.com/dgraph-io/badger/v2/table"
+	"github.com/dgraph-io/badger/v2/y"
 )
 
 // openManaged opens a new database in which tests set the timestamps. It has no compactors, and is never closed after a failure.
@@ -148,5 +152,31 @@ func TestFlushSyncsTheLogFirst(t *testing.T) {
 	eventually(t, "the flush ends", func() bool { return len(failed)+len(db.Tables(false)) > 0 })
 	if len(db.Tables(false)) > 0 {
 		t.Error("a table was written although the log is not durable")
+	}
+}
+
+// TestCompressionKeepsBlocksSmall: keys of 250 bytes are a small part of the data, although not of the compressed files.
+func TestCompressionKeepsBlocksSmall(t *testing.T) {
+	t.Parallel()
+	db, tree, _ := openManaged(t, testOptions(t.TempDir()))
+	defer db.Close()
+	in := tree.open.Load()
+	opt, err := in.tableOptions()
+	opt.Compression = options.Snappy
+	b := builder{opt: opt, wrote: func(*os.File) error { return nil }}
+	err = errors.Join(err, b.begin(table.NewFilename(reserveFileID(in.controller), in.options.Dir)))
+	for i, zeros := 0, make([]byte, blockBytes); i < 6000 && err == nil; i++ {
+		err = b.add(y.KeyWithTs(fmt.Appendf(nil, "%0242d", i), 1), y.ValueStruct{Value: zeros}, 0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	built, err := b.end()
+	if err != nil {
+		t.Fatal(err)
+	}
+	tryAddLevel0Table(in.levels[0].handler, built)
+	if in.fitBlocks(); in.blockBytes.Load() != blockBytes {
+		t.Errorf("new blocks have %d bytes, want %d", in.blockBytes.Load(), blockBytes)
 	}
 }

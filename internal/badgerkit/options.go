@@ -16,7 +16,7 @@ const blockBytes = 16 << 10
 const indexEntryBytes = 96
 
 // blockBytesFor returns the size of new blocks in a database with the given number of blocks, bytes of keys in its
-// indexes, and bytes of tables. Blocks get bigger where the indexes would take too much memory.
+// indexes, and bytes of tables before compression. Blocks get bigger where the indexes would take too much memory.
 func blockBytesFor(blocks, keys, tables int64) int {
 	switch {
 	case keys > 1<<20+tables/64: // only with keys of more than 256 bytes

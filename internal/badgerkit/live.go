@@ -66,17 +66,6 @@ func (in *internals) openLive(of *table.Table) (liveTable, error) {
 	return t, nil
 }
 
-// verifyWithIndex verifies blocks that Badger is about to read. With an index cache it also verifies the index, because
-// Badger may read that again.
-func (t *liveTable) verifyWithIndex(blocks []*pb.BlockOffset) error {
-	if tableBlocks(t.table) == nil {
-		if _, err := t.indexOf(t.file); err != nil {
-			return err
-		}
-	}
-	return t.verify(t.file, blocks)
-}
-
 // lacks reports whether the bloom filter rules out the key with the given hash.
 func (t *liveTable) lacks(hash uint64) bool {
 	if t.filter != nil {

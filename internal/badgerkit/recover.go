@@ -150,7 +150,7 @@ func recoveryOptions(opt badger.Options) (badger.Options, error) {
 	}
 	opt.MaxTableSize = size
 
-	// Invariant (space for compaction): a compaction that runs out of disk space deletes data. The recovery open
+	// Invariant (space for compaction): a compaction that runs out of disk space stops the node. The recovery open
 	// therefore runs none. Level 0 has no limit, so that the flush in Close does not wait for a compaction.
 	opt.NumCompactors = 0
 	opt.CompactL0OnClose = false

@@ -10,7 +10,7 @@ import (
 
 // ErrNoSpace is matched by errors that report too little free disk space to open a database or to write to it.
 //
-// Invariant (space for compaction): a compaction on a full disk deletes data.
+// Invariant (space for compaction): a compaction on a full disk stops the node, and only compactions free space.
 var ErrNoSpace = errors.New("too little free disk space")
 
 // DropCached asks the kernel to drop the files below dir from the page cache, so that the next read goes to the disk.

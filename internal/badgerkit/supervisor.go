@@ -45,7 +45,7 @@ type SupervisorConfig struct {
 
 	// StopBytes is the free space below which the Supervisor fails.
 	//
-	// Invariant (space for compaction): a compaction that runs out of disk space deletes data without an error.
+	// Invariant (space for compaction): a compaction that runs out of disk space stops the node.
 	// Compactions may use half of StopBytes for a short time.
 	StopBytes uint64
 

@@ -42,8 +42,8 @@ func markOpen(dir string) {
 //
 //   - The manifest names a table that does not exist.
 //   - There are tables or value logs, but no manifest.
-//   - After a clean close, there is a table that the manifest does not name. A compaction has then lost one of its
-//     new tables and deleted the old ones.
+//   - After a clean close, there is a table that the manifest does not name. The manifest has then lost a
+//     change, or a compaction by Badger has lost one of its new tables.
 //
 // After a crash, an unnamed table is normal: a flush or compaction was interrupted, and the next open deletes the
 // table.

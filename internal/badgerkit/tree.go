@@ -161,7 +161,8 @@ func tableAfter(tables []*table.Table, key []byte) int {
 	return sort.Search(len(tables), func(i int) bool { return bytes.Compare(y.ParseKey(tables[i].Smallest()), key) > 0 })
 }
 
-// movePrefix precedes the key under which Badger finds a value that it has moved to another value-log file.
+// movePrefix precedes the key under which Badger finds a value that its own collection has moved to another value-log file.
+// Only Raft logs of older versions have such keys.
 const movePrefix = "!badger!move"
 
 // Verified calls use, which reads the keys from first to last, both inclusive, through Badger. It compares the blocks

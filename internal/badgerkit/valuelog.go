@@ -78,7 +78,7 @@ func checkValueLogs(opt badger.Options, synced bool) error {
 		}
 	}
 	looked, oldest := uint64(0), max(0, len(logs)-replayedLogs)
-	if synced && VerifyScheduled(opt.Dir) { // a collection would stop at the same corrupt entry after each start
+	if synced && VerifyScheduled(opt.Dir) { // a read may have found a corrupt entry in any file
 		oldest = 0
 	}
 	for i := len(logs) - 1; i >= oldest; i-- {

@@ -195,7 +195,7 @@ func (o *output) replace(c compaction) error {
 
 // cursorOf returns a cursor that merges the tables of c, and verifies each block as it reads it.
 func (t *Tree) cursorOf(c compaction) *Cursor {
-	cursor := &Cursor{tree: t}
+	cursor := &Cursor{tree: t, quiet: true}
 	for n := range slices.Backward(c.upper) {
 		cursor.runs = append(cursor.runs, &run{cursor: cursor, tables: c.upper[n : n+1]})
 	}

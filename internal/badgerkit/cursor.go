@@ -26,6 +26,8 @@ type Cursor struct {
 	merged  y.Iterator
 	runs    []*run
 	err     error
+	// quiet leaves it to the caller to make err final. A compaction does that when it no longer writes files.
+	quiet bool
 }
 
 // NewCursor returns a Cursor that reads at timestamp ts. Seek must be called first.
@@ -124,7 +126,9 @@ type run struct {
 // check ends the cursor at an error, and reports whether there is none.
 func (r *run) check(err error) bool {
 	if c := r.cursor; err != nil && c.err == nil {
-		c.err = c.tree.failed(err)
+		if c.err = err; !c.quiet {
+			_ = c.tree.failed(err)
+		}
 	}
 	r.valid = r.cursor.err == nil
 	return r.valid

@@ -57,7 +57,7 @@ func (t *Tree) flush(in *internals, task flushTask, b *builder) error {
 	if err := pushHead(in.db, task); err != nil {
 		return err
 	}
-	in.fitBlocks()
+	t.fitBlocks(in)
 	from, out := task.memtable.NewUniIterator(false), output{tree: t, in: in}
 	defer from.Close()
 	from.Rewind()
@@ -75,23 +75,22 @@ func (t *Tree) flush(in *internals, task flushTask, b *builder) error {
 }
 
 // fitBlocks chooses the size of new blocks, unless the options name another one than BaseOptions.
-func (in *internals) fitBlocks() {
+func (t *Tree) fitBlocks(in *internals) {
 	if in.options.BlockSize != blockBytes {
 		return
 	}
 	pinned := in.pinAll()
 	defer unpin(pinned)
-	var blocks, keys, tables int64
-	for _, t := range pinned {
-		index := tableBlocks(t)
-		tables += int64(t.EstimatedSize())
+	var blocks, keys int64
+	for _, tb := range pinned {
+		index := tableBlocks(tb)
 		blocks += int64(len(index))
 		const samples = 8
 		for i := range min(len(index), samples) {
 			keys += int64(len(index[i*len(index)/min(len(index), samples)].Key) * len(index) / min(len(index), samples))
 		}
 	}
-	in.blockBytes.Store(int64(blockBytesFor(blocks, keys, tables)))
+	in.blockBytes.Store(int64(blockBytesFor(blocks, keys, t.DataBytes())))
 }
 
 // RotateMemtable hands a full memtable to the flush, and begins a new one. The database must have a single writer, which

@@ -176,7 +176,7 @@ func TestCompressionKeepsBlocksSmall(t *testing.T) {
 		t.Fatal(err)
 	}
 	tryAddLevel0Table(in.levels[0].handler, built)
-	if in.fitBlocks(); in.blockBytes.Load() != blockBytes {
+	if tree.fitBlocks(in); in.blockBytes.Load() != blockBytes {
 		t.Errorf("new blocks have %d bytes, want %d", in.blockBytes.Load(), blockBytes)
 	}
 }

@@ -87,6 +87,9 @@ type internals struct {
 	changing    sync.Mutex // held while the manifest changes; guards manifestErr
 	manifestErr error
 
+	sizing    sync.Mutex        // guards dataBytes
+	dataBytes map[uint64]uint64 // of each table at the last call of DataBytes, by its id
+
 	// advised holds the ids of tables for which adviseRandom has been called, each at its id modulo the length. The call
 	// costs as much as the read of a block.
 	advised [1 << 12]atomic.Uint64

@@ -38,12 +38,17 @@ const indexPart = math.MaxUint32
 // They are of no use here, because Badger does not verify them.
 func (t *liveTable) cacheKey(part uint32) uint64 { return t.table.ID()<<32 | uint64(part) }
 
+// fileOf describes the file of an open table.
+func fileOf(t *table.Table) tableFile {
+	return tableFile{path: t.Filename(), compression: t.CompressionType(), key: tableOptions(t).DataKey}
+}
+
 // openLive returns the reader of a pinned table. Without an index cache it uses the index and the bloom filter that
 // Badger has verified when it opened the table.
 func (in *internals) openLive(of *table.Table) (liveTable, error) {
 	opt, file := tableOptions(of), tableFD(of)
 	t := liveTable{
-		tableFile: tableFile{path: file.Name(), compression: opt.Compression, key: opt.DataKey},
+		tableFile: fileOf(of),
 		table:     of, file: file, blocks: tableBlocks(of), advised: &in.advised[of.ID()%uint64(len(in.advised))], cache: in.cache,
 	}
 	if opt.IndexCache == nil {

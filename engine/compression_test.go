@@ -32,3 +32,21 @@ func TestDefaultCompressesOlderData(t *testing.T) {
 		t.Errorf("%d of %d keys are there, or other values", len(got), count)
 	}
 }
+
+// TestMergeFreesCompressedGarbage: the files are smaller than the data that is still needed, but two thirds of them are garbage.
+func TestMergeFreesCompressedGarbage(t *testing.T) {
+	t.Parallel()
+	const count, size = 300, MaxValueBytes
+	e := open(t, freshDir(t), func(c *Config) { c.Compression = "snappy" })
+	for i := range count {
+		commitAll(t, e, "", put(fmt.Sprintf("d%04d", i), string(make([]byte, size))))
+	}
+	must(t, e.Compact(t.Context()))
+	for needed, want := range map[uint64]bool{count * size: false, count * size / 3: true} {
+		e.SetNeeded(needed)
+		e.shouldMerge() // the estimate settles at the second call
+		if got := e.shouldMerge(); got != want {
+			t.Errorf("with %d of %d bytes needed, a merge is due: %v", needed, count*size, got)
+		}
+	}
+}

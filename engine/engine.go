@@ -208,7 +208,7 @@ func (e *Engine) closeDB() error {
 		return err
 	}
 	if need := e.cfg.CloseBytes(); free < need {
-		// Badger would try forever to write its memtables to the full disk.
+		// DB.Close would never return if the memtables could not be written.
 		return fmt.Errorf("%d MiB free, %d MiB needed for a clean close; all data is synced, and the next start recovers it", free>>20, need>>20)
 	}
 	return e.db.Close()

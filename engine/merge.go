@@ -34,8 +34,6 @@ const (
 	mergeBelowBytes = 4 << 20
 	// flushPoll is the interval at which flushMemtable checks whether the memtable is on disk.
 	flushPoll = 5 * time.Millisecond
-	// maxYield bounds the time for which a step of a merge waits for the compaction of level 0.
-	maxYield = 2 * time.Second
 	// allLevels is greater than the number of Badger's levels.
 	allLevels = 100
 )
@@ -47,7 +45,7 @@ var (
 	farKey  = bytes.Repeat([]byte{0xff}, 16)
 )
 
-// garbage estimates how much data in the tables is no longer needed, and schedules merges.
+// garbage estimates how much data in the tables is no longer needed, and schedules merges. Its sizes are those before compression.
 type garbage struct {
 	needed atomic.Int64  // set by SetNeeded; -1 before its first call
 	merges atomic.Uint64 // number of complete merges
@@ -95,7 +93,7 @@ func (e *Engine) shouldMerge() bool {
 	if e.floor() >= g.seq {
 		g.settled, g.later, g.seq = g.later, g.needed.Load(), e.newest.Load().seq
 	}
-	tables := e.tableBytes(allLevels)
+	tables := e.tree.DataBytes()
 	least, backoff := max(mergeMinBytes, tables/4), g.backoff
 	if e.Full() {
 		least, backoff = mergeMinBytes, min(backoff, maxBackoffWhenFull)
@@ -103,7 +101,7 @@ func (e *Engine) shouldMerge() bool {
 	if g.needed.Load() < 0 || time.Since(g.ended) < max(g.rest, backoff) {
 		return false
 	}
-	if upper := e.tableBytes(2); e.Room() < mergeBelowBytes && upper > 0 && upper < tables {
+	if upper := e.tableBytes(2); e.Room() < mergeBelowBytes && upper > 0 && upper < e.tableBytes(allLevels) {
 		return true // Room grows when levels 0 and 1 are empty
 	}
 	return tables-g.keptLocked()-g.overhead >= least
@@ -114,9 +112,9 @@ func (g *garbage) keptLocked() int64 { return max(g.settled, g.needed.Load(), 0)
 
 // freeGarbage merges the tables and updates the estimates. It stops before a step that would fill the disk.
 func (e *Engine) freeGarbage(ctx context.Context) error {
-	began, written, before := time.Now(), e.counters.bytes.Load(), e.tableBytes(allLevels)
+	began, written, before := time.Now(), e.counters.bytes.Load(), e.tree.DataBytes()
 	done, err := e.merge(ctx, e.hasSpace)
-	after, meanwhile := e.tableBytes(allLevels), int64(e.counters.bytes.Load()-written)
+	after, meanwhile := e.tree.DataBytes(), int64(e.counters.bytes.Load()-written)
 	g := &e.garbage
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -178,7 +176,7 @@ func (e *Engine) merge(ctx context.Context, may func(s badgerkit.MergeStep, flus
 	merged := make(chan error, 1)
 	go func() { // may hang forever after a failure
 		var err error
-		complete, err = e.tree.Merge(func(s badgerkit.MergeStep) bool { return e.yieldToLevelZero(ctx, s) && may(s, 0) })
+		complete, err = e.tree.Merge(func(s badgerkit.MergeStep) bool { return ctx.Err() == nil && may(s, 0) })
 		merged <- err
 	}()
 	select {
@@ -194,18 +192,6 @@ func (e *Engine) merge(ctx context.Context, may func(s badgerkit.MergeStep, flus
 		e.garbage.merges.Add(1)
 	}
 	return complete, ctx.Err()
-}
-
-// yieldToLevelZero waits while level 1 is needed to compact a full level 0, before a step that would use level 1. Otherwise one
-// step would follow the other, and writes would wait for level 0. It returns false if ctx has ended.
-func (e *Engine) yieldToLevelZero(ctx context.Context, s badgerkit.MergeStep) bool {
-	full := func() bool { return e.data.LevelZero() >= e.cfg.NumLevelZeroTables }
-	for end := time.Now().Add(maxYield); s.Level == 1 && time.Now().Before(end) && full() && e.data.Usable() == nil; {
-		if !sleep.For(ctx, flushPoll) {
-			return false
-		}
-	}
-	return ctx.Err() == nil
 }
 
 // flushMemtable makes Badger write its memtable to disk. Deletions free no space while they are in the memtable, and
@@ -254,7 +240,7 @@ func (e *Engine) commitMarkers() error {
 	return w.complete(e.State())
 }
 
-// tableBytes returns the uncompressed size of all keys and values in the tables of the given number of upper levels.
+// tableBytes returns the approximate size on disk of the tables of the given number of upper levels.
 func (e *Engine) tableBytes(levels int) (n int64) {
 	for _, t := range e.db.Tables(false) {
 		if t.Level < levels {

@@ -44,7 +44,7 @@ func (e *Engine) MayFree(bytes int) bool {
 }
 
 // The supervisor calls collecting when a collection of the write-ahead log begins and ends. All values are in the tree
-// too, so Badger can delete every log file that recovery does not need.
+// too, so every log file that recovery does not need is deleted.
 func (e *Engine) collecting(begins bool) {
 	if !begins {
 		e.parkAll()

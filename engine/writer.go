@@ -305,8 +305,8 @@ func (w *Writer) complete(state []byte) error {
 	}
 	if w.lists > 0 {
 		// Once the commit is published, a compaction may drop the values that its parts replaced. A power cut that
-		// lost only this transaction would then leave parts that cannot be rolled back. Badger syncs its log with
-		// each memtable, so little is left to sync: a commit of 100 000 deletions takes a few per cent longer.
+		// lost only this transaction would then leave parts that cannot be rolled back. Each flush syncs
+		// the log, so little is left to sync: a commit of 100 000 deletions takes a few per cent longer.
 		if err := w.e.sync(); err != nil {
 			return err
 		}

@@ -18,7 +18,7 @@ func TestCacheKeepsBlocksThatAreReadAgain(t *testing.T) {
 		}
 		return cached
 	}
-	if read(1) || read(1) || !read(1) {
+	if first, second := read(1), read(1); first || second || !read(1) {
 		t.Error("a block must enter at its second miss")
 	}
 	for name := uint64(2); name < 100; name++ {

@@ -52,7 +52,7 @@ type Config struct {
 	// Compression is "auto" (default), "none", "snappy" or "zstd". "auto" is snappy for all but the newest tables.
 	Compression string
 	// BlockCacheBytes is the size of the cache of blocks that are read often, 16 MiB by
-	// default. IndexCacheBytes is the size of the cache of table indexes, at least 16 MiB.
+	// default; negative turns it off. IndexCacheBytes is the size of the cache of table indexes, at least 16 MiB.
 	// Its default, 0, keeps all indexes in memory, which is the right choice for nearly every node.
 	BlockCacheBytes int64
 	IndexCacheBytes int64
@@ -94,8 +94,6 @@ type Config struct {
 	commitFault func(seq uint64) error
 	// synced, if not nil, is called after each sync. Tests set it.
 	synced func()
-	// uncached turns the cache of blocks off. Tests set it.
-	uncached bool
 	// tune, if not nil, changes Badger's options. Tests set it.
 	tune func(badger.Options) badger.Options
 	// freeBytes returns the free disk space.
@@ -159,7 +157,7 @@ func (c Config) Validate() error {
 	case c.ValueThreshold <= MaxValueBytes+checksumBytes || c.ValueThreshold > 1<<20:
 		// Invariant (values in the tree): Badger can lose values that it has moved out of its tree.
 		return fmt.Errorf("badger.value_threshold is %d, but must be more than %d (256 KiB) and at most 1 MiB: every stored piece has to stay inside the tree", c.ValueThreshold, MaxValueBytes)
-	case c.BlockCacheBytes != 0 && c.BlockCacheBytes < 1<<20:
+	case c.BlockCacheBytes > 0 && c.BlockCacheBytes < 1<<20:
 		return fmt.Errorf("badger.block_cache_size is %d, but must be 0 or at least 1 MiB", c.BlockCacheBytes)
 	case c.IndexCacheBytes != 0 && c.IndexCacheBytes < 16<<20:
 		return fmt.Errorf("badger.index_cache_size is %d, but must be 0 (all indexes in memory) or at least 16 MiB: a small one makes scans take minutes", c.IndexCacheBytes)
@@ -245,10 +243,7 @@ func openDB(c Config, fail func(error)) (db *badger.DB, tree *badgerkit.Tree, er
 	if err := badgerkit.Recover(o); err != nil {
 		return nil, nil, err
 	}
-	tree = &badgerkit.Tree{CacheBytes: c.BlockCacheBytes, PlainUpperLevels: c.Compression == "auto"}
-	if c.uncached {
-		tree.CacheBytes = 0
-	}
+	tree = &badgerkit.Tree{CacheBytes: max(0, c.BlockCacheBytes), PlainUpperLevels: c.Compression == "auto"}
 	if fail != nil {
 		o = tree.Options(o, fail)
 	}

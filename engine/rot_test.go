@@ -38,7 +38,7 @@ func rottable(t *testing.T, change func(*Config)) (*Engine, model) {
 		c.tune = func(o badger.Options) badger.Options {
 			return o.WithNumCompactors(0).WithBlockSize(512)
 		}
-		c.uncached = true
+		c.BlockCacheBytes = -1
 	}
 	for step := 1; step <= 3; step++ {
 		var entries []entry
@@ -119,7 +119,7 @@ func readEverything(t *testing.T, r *Reader, want model) (corrupt bool) {
 
 // TestMergeStopsAtAFlippedBit: a merge must not write the corrupt key into a table with valid checksums.
 func TestMergeStopsAtAFlippedBit(t *testing.T) {
-	e := open(t, freshDir(t), func(c *Config) { c.OnFatal, c.uncached = nil, true })
+	e := open(t, freshDir(t), func(c *Config) { c.OnFatal, c.BlockCacheBytes = nil, -1 })
 	commitAll(t, e, "", put("lock", "alice"))
 	must(t, e.Compact(t.Context()))
 	tables, err := filepath.Glob(filepath.Join(e.cfg.Dir, "*.sst"))

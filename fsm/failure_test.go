@@ -57,7 +57,8 @@ func TestRotIsNotServed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t)
 			m.mustTxn(kv.Op{Kind: kv.OpPut, Key: "k", Value: bytes.Repeat([]byte("rot in here "), 20)})
-			m.restart() // flushes everything to tables
+			m.cacheBytes = -1 // a cache would rightly serve its intact copy
+			m.restart()       // flushes everything to tables
 			m.rots.Store(true)
 			flipInTables(t, m.dir, []byte("rot in here"))
 			var fatal error

@@ -38,6 +38,7 @@ type machine struct {
 	origin uint64
 	// closeGrace is how long the store waits for readers, if not 0. It applies from the next restart.
 	closeGrace time.Duration
+	cacheBytes int64
 }
 
 // Get reads a key without a limit on memory.
@@ -64,7 +65,7 @@ func (m *machine) open() {
 	m.rots = rots
 	var err error
 	m.store, err = snapshot.OpenStore(snapshot.StoreConfig{
-		Dir: m.dir, Engine: engine.Config{MinFreeBytes: 1 << 20, CloseGrace: m.closeGrace}, Logger: slog.New(slog.DiscardHandler),
+		Dir: m.dir, Engine: engine.Config{MinFreeBytes: 1 << 20, CloseGrace: m.closeGrace, BlockCacheBytes: m.cacheBytes}, Logger: slog.New(slog.DiscardHandler),
 		OnFatal: func(err error) {
 			if !rots.Load() || !errors.Is(err, engine.ErrCorrupt) {
 				panic(fmt.Sprintf("fatal: %v", err))

@@ -36,7 +36,7 @@ func TestDocsNameCommandsThatExist(t *testing.T) {
 				foreign = code && strings.HasSuffix(line, "nginx")
 				continue
 			}
-			if foreign {
+			if foreign || code && (strings.HasPrefix(line, "helm ") || strings.HasPrefix(line, "kubectl ")) { // there, sett names a release
 				continue
 			}
 			pattern := span

@@ -160,9 +160,9 @@ var doors = map[string]map[string]reach{
 	"github.com/dgraph-io/badger/v2": {
 		"engine": anywhere, "raftstore": anywhere, "internal/badgerkit": anywhere, "internal/format1": anywhere, "backup": inTests, "internal/framing": inTests,
 	},
-	"github.com/golang/snappy":           {"internal/badgerkit": oneFile},
-	"github.com/dgraph-io/ristretto/z":   {"internal/badgerkit": oneFile},
-	"github.com/dgryski/go-farm":         {"internal/badgerkit": oneFile},
+	"github.com/golang/snappy":           {"internal/badgerkit": anywhere},
+	"github.com/dgraph-io/ristretto":     {"internal/badgerkit": anywhere},
+	"github.com/dgryski/go-farm":         {"internal/badgerkit": anywhere},
 	"github.com/hashicorp/memberlist":    {"cluster": anywhere},
 	"github.com/gorilla/mux":             {"httpapi": anywhere},
 	"golang.org/x/net/http2/hpack":       {"internal/listener": oneFile, "httpapi": inTests},

@@ -113,6 +113,9 @@ func (x *exchange) writeProblem(err error) {
 	if p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable {
 		h.Set("Retry-After", strconv.Itoa(int(max(1, math.Ceil(e.RetryAfter.Seconds())))))
 	}
+	if p.Status == http.StatusServiceUnavailable && x.s.cfg.Store.Absent() != nil {
+		h.Set("Connection", "close") // behind a load balancer, only a new connection can reach another node
+	}
 	if x.body.unread() {
 		x.rejectBody()
 	}

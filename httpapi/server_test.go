@@ -57,7 +57,7 @@ func TestAbsentNode(t *testing.T) {
 			{req: "GET /readyz?verbose", status: 503, want: body("[-]storage failed: its disk was replaced\n")},
 		})
 		for _, req := range []string{"GET /v1/kv/a", "PUT /v1/kv/a", "GET /v1/status", "GET /v1/cluster", "GET /v1/watch", "GET /metrics", "GET /badger/stats", "GET /nowhere", "PUT /v1/kv/a?redirect=1"} {
-			runSteps(t, f, []step{{req: req, status: 503, code: kv.CodeNotReady, has: map[string]string{"Sett-Node": "n1"}}})
+			runSteps(t, f, []step{{req: req, status: 503, code: kv.CodeNotReady, has: map[string]string{"Sett-Node": "n1", "Connection": "close"}}})
 		}
 	}
 	if err := waiting.srv.Close(); err != nil {

@@ -2,6 +2,7 @@ apiVersion: v2
 name: sett
 description: A replicated key-value store with an HTTP API and etcd's API
 type: application
+# A release sets both versions with helm package; docs/kubernetes.md has the command.
 version: 0.1.0
 appVersion: dev
 # The pods have no shell, so their preStop hook is Kubernetes' own sleep.

@@ -7,7 +7,7 @@ replicaCount: 3
 bootstrap: true
 
 image:
-  repository: sett
+  repository: sett # with the registry, without the tag
   tag: "" # default: the chart's appVersion
   digest: "" # sha256:…, in place of the tag
   pullPolicy: IfNotPresent
@@ -19,21 +19,21 @@ clusterDomain: cluster.local
 commonLabels: {}
 
 # Settings of `sett serve`, such as {history-retention: 24h, badger: {compression: zstd}}. A change restarts the pods in turn.
-# The schema rejects those that the chart sets itself: addresses, formation, secrets, certificates and backups.
+# The schema rejects unknown names, and those that the chart sets itself: addresses, formation, secrets, certificates and backups.
 settings: {}
 
 clusterSecret:
   # A Secret with the output of `sett secret new`. Without it the chart generates one.
   # Required with `helm template` and Argo CD, which can't read the generated one back.
   existingSecret: ""
-  key: cluster-secret
+  key: cluster-secret # in existingSecret
 
 auth:
   # Require tokens. This can't be undone.
   enabled: false
   # A Secret with the administrator's token, 24 random characters or more. Without it the chart generates one.
   existingSecret: ""
-  key: token
+  key: token # in existingSecret
 
 tls:
   # TLS for the clients of both APIs. Traffic between the nodes is always encrypted.
@@ -72,7 +72,7 @@ backup:
   existingClaim: ""
   # A Secret whose keys become variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_ENDPOINT_URL_S3 and so on.
   existingSecret: ""
-  interval: 24h
+  interval: 24h # 1m or more
   keep: 7
   keepFor: 0s
 

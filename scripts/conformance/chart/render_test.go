@@ -59,6 +59,11 @@ func TestBadValuesAreRejected(t *testing.T) {
 		"podLabels: {a: 1}":               "podLabels",
 		"fullnameOverride: 1st":           "fullnameOverride",
 		"backup: {bucket: backups}":       "bucket",
+		"backup: {interval: 30s}":         "interval",
+		"settings: {histroy: 1h}":         "histroy",
+		"settings: {badger: {sync: 1}}":   "sync",
+		"image: {repository: 'a/b:1'}":    "repository",
+		"clusterDomain: null":             "clusterDomain",
 
 		"backup: {bucket: 's3://b', existingClaim: c}":                  "existingClaim",
 		"tls: {existingSecret: s, certManager: {issuerRef: {name: i}}}": "issuerRef",
@@ -89,7 +94,8 @@ func TestNodeAcceptsRenderedSettings(t *testing.T) {
 	cmd := exec.Command(filepath.Join(filepath.Dir(rig.Program(t)), "sett"), "serve", "--config=-", "--print-config")
 	cmd.Stdin = strings.NewReader(m.Data["sett-4.yaml"])
 	settings := rig.Output(t, cmd)
-	for _, want := range []string{`bootstrap-expect\W+5\b`, `max-value-bytes\W+(16MiB|16777216)`, `compression\W+zstd`, `backup-keep\W+28`} {
+	for _, want := range []string{`bootstrap-expect\W+5\b`, `max-value-bytes\W+(16MiB|16777216)`, `compression\W+zstd`, `backup-keep\W+28`,
+		`allowed-hosts\W+sett.example\W+127.0.0.1\W+sett-0.sett-headless.default.svc.k8s.example`} {
 		if !regexp.MustCompile(want).MatchString(settings) {
 			t.Errorf("%s is not in\n%s", want, settings)
 		}
@@ -99,9 +105,6 @@ func TestNodeAcceptsRenderedSettings(t *testing.T) {
 func TestAlertsAreThoseOfObserveForOneRelease(t *testing.T) {
 	source, err := os.ReadFile(root + "/deploy/observe/alerts.yml")
 	rig.Must(t, err)
-	if copied, _ := os.ReadFile(chartDir() + "/files/alerts.yml"); string(copied) != string(source) {
-		t.Error("copy deploy/observe/alerts.yml to deploy/helm/sett/files")
-	}
 	out, err := render(t, name, "--namespace=shop", "--set=metrics.prometheusRule.enabled=true", "--show-only=templates/monitoring.yaml")
 	rig.Must(t, err)
 	const ours = `{namespace="shop",service="sett-headless"}`
@@ -133,6 +136,8 @@ func (r *release) apply(manifest string) map[string]error {
 	failed := map[string]error{}
 	for _, document := range strings.Split(manifest, "---\n")[1:] {
 		var o meta.PartialObjectMetadata
+		_, err := yaml.YAMLToJSONStrict([]byte(document)) // rejects duplicate keys
+		rig.Must(r.t, err)
 		rig.Must(r.t, yaml.Unmarshal([]byte(document), &o))
 		resource, _ := apimeta.UnsafeGuessKindToResource(o.GroupVersionKind())
 		path := map[bool]string{true: "/api", false: "/apis"}[resource.Group == ""]
@@ -178,6 +183,34 @@ func TestAPIServer(t *testing.T) {
 				t.Fatalf("the secrets have changed by helm %s", args)
 			}
 		}
+	})
+	t.Run("pods find the keys of generated secrets", func(t *testing.T) {
+		r := p.newRelease(t, "keys")
+		r.helm("install", name, chartDir(), generated, "--no-hooks")
+		r.helm("upgrade", name, chartDir(), generated, "--no-hooks", "--set=auth.key=a,clusterSecret.key=b")
+		set, err := r.api.AppsV1().StatefulSets(r.namespace).Get(t.Context(), name, meta.GetOptions{})
+		rig.Must(t, err)
+		for _, v := range set.Spec.Template.Spec.Volumes {
+			if s := v.Secret; s != nil && s.Items != nil && r.secrets()[s.SecretName+"/"+s.Items[0].Key] == "" {
+				t.Errorf("%s has no key %s", s.SecretName, s.Items[0].Key)
+			}
+		}
+	})
+	t.Run("existing secrets are checked", func(t *testing.T) {
+		r := p.newRelease(t, "existing")
+		data := map[string]string{"token": "password\n", "long": strings.Repeat("x", 24) + "\n", "tls.crt": "x", "tls.key": "x"}
+		_, err := r.api.CoreV1().Secrets(r.namespace).Create(t.Context(), &core.Secret{ObjectMeta: meta.ObjectMeta{Name: "own"}, StringData: data}, meta.CreateOptions{})
+		rig.Must(t, err)
+		for values, cause := range map[string]string{
+			"auth: {enabled: true, existingSecret: own}": "has 8 characters",
+			"tls: {enabled: true, existingSecret: own}":  "no key ca.crt",
+			"clusterSecret: {existingSecret: own}":       "no key cluster-secret",
+		} {
+			if _, err := r.tryHelm("install", name, chartDir(), "--dry-run=server", valuesFile(t, values)); err == nil || !strings.Contains(err.Error(), cause) {
+				t.Errorf("%s: got %v, want %q", values, err, cause)
+			}
+		}
+		r.helm("install", name, chartDir(), "--no-hooks", "--set=auth.enabled=true,auth.existingSecret=own,auth.key=long")
 	})
 	t.Run("helm template can't replace secrets", func(t *testing.T) {
 		r := p.newRelease(t, "template")

@@ -221,7 +221,7 @@ func lostVolumes(s *site) {
 // securedLater turns TLS and tokens on in a running cluster. Its hook then meets nodes with other settings than its own.
 func securedLater(s *site) {
 	s.install(3, "{}")
-	s.change("{tls: {enabled: true}, auth: {enabled: true}}")
+	s.change("{tls: {enabled: true}, auth: {enabled: true}, settings: {allowed-hosts: " + s.host() + "}}")
 	s.connect()
 	s.expectMembers(3)
 	s.expectTokenRequired()

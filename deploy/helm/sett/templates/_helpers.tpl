@@ -41,22 +41,30 @@ app.kubernetes.io/component: node
 app.kubernetes.io/component: job
 {{- end }}
 
+{{/*
+Labels: the chart's own, then those of the user, then commonLabels. The first to have a name wins, because selectors need the
+chart's. The argument is (list $ own user), with own as YAML.
+*/}}
 {{- define "sett.labels" -}}
-{{ include "sett.releaseLabels" . }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | trunc 63 }}
-{{- with .Values.commonLabels }}
-{{ toYaml . }}
-{{- end }}
+{{- $ := index . 0 }}
+{{- merge (index . 1 | fromYaml) (index . 2 | default dict) ($.Values.commonLabels | default dict) | toYaml }}
 {{- end }}
 
-{{/* The name, the namespace and the labels of an object. The argument is (list $ suffix). */}}
+{{/* The name, the namespace and the labels of an object. The argument is (list $ suffix), and may have more labels at its end. */}}
 {{- define "sett.metadata" -}}
 {{- $ := index . 0 -}}
-name: {{ include "sett.fullname" $ }}{{ index . 1 }}
+name: {{ print (include "sett.fullname" $) (index . 1) | quote }}
+{{ include "sett.namespaceAndLabels" (list $ (index (append . dict) 2)) }}
+{{- end }}
+
+{{/* The argument is (list $ labels). */}}
+{{- define "sett.namespaceAndLabels" -}}
+{{- $ := index . 0 }}
+{{- $chart := printf "%s-%s" $.Chart.Name $.Chart.Version | replace "+" "_" | trunc 63 | trimAll "-_." }}
+{{- $own := printf "%s\napp.kubernetes.io/managed-by: %s\nhelm.sh/chart: %q" (include "sett.releaseLabels" $) $.Release.Service $chart -}}
 namespace: {{ $.Release.Namespace | quote }}
 labels:
-  {{- include "sett.labels" $ | nindent 2 }}
+  {{- include "sett.labels" (list $ $own (index . 1)) | nindent 2 }}
 {{- end }}
 
 {{- define "sett.clusterSecret" -}}
@@ -65,6 +73,12 @@ labels:
 
 {{- define "sett.tokenSecret" -}}
 {{ .Values.auth.existingSecret | default (printf "%s-admin" (include "sett.fullname" .)) }}
+{{- end }}
+
+{{/* The key in a Secret. The argument is (list values default). A generated Secret is immutable, so its key is always the default. */}}
+{{- define "sett.key" -}}
+{{- $values := index . 0 }}
+{{- and $values.existingSecret $values.key | default (index . 1) }}
 {{- end }}
 
 {{- define "sett.tlsSecret" -}}
@@ -78,7 +92,7 @@ labels:
 {{- $spaced := printf "%s.%s" . $.Release.Namespace }}
 {{- $names = concat $names (list . $spaced (printf "%s.svc" $spaced) (printf "%s.svc.%s" $spaced $.Values.clusterDomain)) }}
 {{- end }}
-{{- concat $names (list "localhost") .Values.tls.extraNames | toJson }}
+{{- concat $names (list "localhost") (.Values.tls.extraNames | default list) | toJson }}
 {{- end }}
 
 {{/* The parts of a pod that nodes and jobs share. */}}
@@ -106,7 +120,16 @@ securityContext:
 
 {{/* The settings that all nodes share, except those that the pod gets as variables. */}}
 {{- define "sett.settings" -}}
-{{- $s := deepCopy .Values.settings }}
+{{- $s := .Values.settings | default dict | deepCopy }}
+{{- $hosts := get $s "allowed-hosts" | default list | toStrings | join "," }}
+{{- if not (regexMatch "(?i)^\\s*(all)?\\s*$" $hosts) }}
+{{- /* The jobs and kubectl exec use these names. All possible pods are listed, so that scaling restarts none. */}}
+{{- $hosts = print $hosts ",127.0.0.1" }}
+{{- range until 9 }}
+{{- $hosts = printf "%s,%s-%d.%s" $hosts (include "sett.fullname" $) . (include "sett.domain" $) }}
+{{- end }}
+{{- $_ := set $s "allowed-hosts" $hosts }}
+{{- end }}
 {{- with .Values.backup }}
 {{- if or .bucket .existingClaim }}
 {{- $s = merge $s (dict "backup-interval" .interval "backup-keep" .keep "backup-keep-for" .keepFor) }}
@@ -127,7 +150,7 @@ and after a rollback it meets a cluster that still requires tokens. It uses no s
 {{- range until (int $.Values.replicaCount) }}
 {{- $endpoints = append $endpoints (printf "%s://%s-%d.%s:8080" (include "sett.scheme" $) (include "sett.fullname" $) . (include "sett.domain" $)) }}
 {{- end }}
-{{- $secrets := dict "SETT_TOKEN" (list (include "sett.tokenSecret" $) $.Values.auth.key) }}
+{{- $secrets := dict "SETT_TOKEN" (list (include "sett.tokenSecret" $) (include "sett.key" (list $.Values.auth "token"))) }}
 {{- if $.Values.tls.enabled }}
 {{- $tls := include "sett.tlsSecret" $ }}
 {{- $_ := set $secrets "SETT_CACERT" (list $tls "ca.crt") }}
@@ -137,7 +160,7 @@ and after a rollback it meets a cluster that still requires tokens. It uses no s
 {{- end -}}
 metadata:
   labels:
-    {{- merge (include "sett.jobSelector" $ | fromYaml) $.Values.jobs.podLabels $.Values.commonLabels | toYaml | nindent 4 }}
+    {{- include "sett.labels" (list $ (include "sett.jobSelector" $) $.Values.jobs.podLabels) | nindent 4 }}
   {{- with $.Values.jobs.podAnnotations }}
   annotations:
     {{- toYaml . | nindent 4 }}

@@ -5,10 +5,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  {{- include "sett.metadata" (list $ "") | nindent 2 }}
-    {{- with .labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "sett.metadata" (list $ "" .labels) | nindent 2 }}
 spec:
   # The headless Service, which also has the pods that are not ready.
   selector:
@@ -38,10 +35,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  {{- include "sett.metadata" (list $ "") | nindent 2 }}
-    {{- with .labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "sett.metadata" (list $ "" .labels) | nindent 2 }}
 spec:
   {{- toYaml $alerts | nindent 2 }}
 {{- end }}

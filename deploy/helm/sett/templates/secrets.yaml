@@ -22,13 +22,13 @@ data:
 
 {{- with .Values.clusterSecret }}
 {{- if not .existingSecret }}
-{{- include "sett.secret" (list $ "-cluster" "Opaque" (dict .key (randBytes 32 | b64enc))) }}
+{{- include "sett.secret" (list $ "-cluster" "Opaque" (dict "cluster-secret" (randBytes 32 | b64enc))) }}
 {{- end }}
 {{- end }}
 
 {{- with .Values.auth }}
 {{- if and .enabled (not .existingSecret) }}
-{{- include "sett.secret" (list $ "-admin" "Opaque" (dict .key (print "sett_" (randAlphaNum 43) | b64enc))) }}
+{{- include "sett.secret" (list $ "-admin" "Opaque" (dict "token" (print "sett_" (randAlphaNum 43) | b64enc))) }}
 {{- end }}
 {{- end }}
 

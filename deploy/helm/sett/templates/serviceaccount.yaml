@@ -3,9 +3,7 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ .Values.serviceAccount.name | default (include "sett.fullname" .) | quote }}
-  namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- include "sett.labels" . | nindent 4 }}
+  {{- include "sett.namespaceAndLabels" (list . dict) | nindent 2 }}
   {{- with .Values.serviceAccount.annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}

@@ -21,7 +21,7 @@ spec:
       targetPort: {{ . }}
       {{- /* A service mesh would take a port named http for plain HTTP. */}}
       appProtocol: {{ ternary "http" "tcp" (and (eq . "http") (not $.Values.tls.enabled)) }}
-      {{- with get $.Values.service.nodePorts . }}
+      {{- with get ($.Values.service.nodePorts | default dict) . }}
       nodePort: {{ . }}
       {{- end }}
     {{- end }}
@@ -29,8 +29,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "sett.metadata" (list . "-headless") | nindent 2 }}
-    app.kubernetes.io/component: node
+  {{- include "sett.metadata" (list . "-headless" (dict "app.kubernetes.io/component" "node")) | nindent 2 }}
 spec:
   clusterIP: None
   # Nodes must find each other before they can be ready.

@@ -17,9 +17,9 @@ spec:
   template:
     metadata:
       labels:
-        {{- merge (include "sett.nodeSelector" . | fromYaml) .Values.podLabels .Values.commonLabels | toYaml | nindent 8 }}
+        {{- include "sett.labels" (list . (include "sett.nodeSelector" .) .Values.podLabels) | nindent 8 }}
       annotations:
-        {{- merge (dict "checksum/settings" (include "sett.settings" . | sha256sum)) .Values.podAnnotations | toYaml | nindent 8 }}
+        {{- merge (dict "checksum/settings" (include "sett.settings" . | sha256sum)) (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
       {{- include "sett.pod" . | nindent 6 }}
       serviceAccountName: {{ .Values.serviceAccount.name | default (ternary $name "default" .Values.serviceAccount.create) | quote }}
@@ -137,11 +137,11 @@ spec:
         {{- end }}
         - {name: tmp, emptyDir: {}}
         - name: config
-          configMap: {name: {{ $name }}}
+          configMap: {name: {{ quote $name }}}
         - name: cluster
           secret:
             secretName: {{ include "sett.clusterSecret" . | quote }}
-            items: [{key: {{ .Values.clusterSecret.key | quote }}, path: secret}]
+            items: [{key: {{ include "sett.key" (list .Values.clusterSecret "cluster-secret") | quote }}, path: secret}]
         {{- if .Values.tls.enabled }}
         - name: tls
           secret:
@@ -151,7 +151,7 @@ spec:
         - name: admin
           secret:
             secretName: {{ include "sett.tokenSecret" . | quote }}
-            items: [{key: {{ .Values.auth.key | quote }}, path: token}]
+            items: [{key: {{ include "sett.key" (list .Values.auth "token") | quote }}, path: token}]
         {{- end }}
         {{- with $backup.existingClaim }}
         - name: backups

@@ -1,7 +1,12 @@
 package httpapi_test
 
 import (
+	"context"
+	"net"
+	"net/http"
+	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/settkv/sett/kv"
@@ -55,4 +60,25 @@ func TestConsoleObeysAllowedHosts(t *testing.T) {
 	t.Parallel()
 	f := sharedFixture(t, withConsole, func(c *Config) { c.AllowedHosts = []string{"sett.test"} })
 	wantProblem(t, f.do(t, "GET", "/console/", ""), 403, kv.CodeForbidden)
+}
+
+// Chromium fails the modules that it is about to request when the node closes the connection. Each request of an unauthenticated
+// client adds to the connection's share of memory, so this also fails if the console gets too many files.
+func TestConsoleLoadsOnOneHTTP2Connection(t *testing.T) {
+	t.Parallel()
+	files, err := os.ReadDir("../internal/console/static")
+	if err != nil {
+		t.Fatal(err)
+	}
+	addr, c := sharedFixture(t, withConsole, locked).listen(t), http2Client(t)
+	var dials atomic.Int64
+	c.Transport.(*http.Transport).DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		dials.Add(1)
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}
+	for i, file := range files {
+		if got := fetch(t, c, "GET http://"+addr+"/console/"+file.Name(), "", browserAccept); got != http.StatusOK || dials.Load() != 1 {
+			t.Fatalf("file %d of %d, %s: status %d on connection %d", i+1, len(files), file.Name(), got, dials.Load())
+		}
+	}
 }

@@ -68,9 +68,9 @@ export async function begin(method, path, {params, headers, body, json, signal} 
     ...json && {"Content-Type": "application/json"},
     ...headers,
   };
-  // A node that hangs must not hold a connection for ever. An upload takes as long as it needs.
+  // A node that hangs must not hold a connection for ever. An upload gets one more second for each 16 kB.
   const patience = new AbortController();
-  const timer = body ? 0 : setTimeout(() => patience.abort(new Error("timeout")), 15_000);
+  const timer = setTimeout(() => patience.abort(new Error("timeout")), 15_000 + (body?.length ?? 0) / 16);
   let response;
   try {
     response = await fetch(url, {method, cache: "no-store", headers: all, body: json ? stringify(json) : body, signal: AbortSignal.any([patience.signal, signal ?? patience.signal])});

@@ -1,4 +1,5 @@
 // Loads the console. A browser never requests a module again that has failed to load, so this reloads the page a few times.
+// Modules fail if two tabs load at once: they share an HTTP/2 connection, which the node ends after about 60 requests without a token.
 
 const attempts = history.state?.attempts ?? 0;
 

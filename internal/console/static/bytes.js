@@ -20,17 +20,19 @@ export function decode(array, partial = false) {
   }
 }
 
-/** Returns a key as text. Bytes that are invisible or not UTF-8 become \xNN, so that different keys look different. */
+/**
+ * Returns a key as text. Bytes that are invisible or not UTF-8 become \xNN, so that different keys look different. A space is
+ * visible only alone between two other characters of a name.
+ */
 export function show(bytes) {
-  if (isPlain(bytes)) return bytes;
-  return bytes.replace(/\\(?=x[0-9a-f]{2})|[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[^ -~]/g, part => {
+  return bytes.replace(/(?<![^ /]) | (?![^ /])|\\(?=x[0-9a-fA-F]{2})|[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[^ -~]/g, part => {
     const text = decode(toArray(part));
     return text === null || /[\\\p{C}\p{Z}]/u.test(text) ? part.replace(/[^]/g, c => "\\x" + hex(c)) : text;
   });
 }
 
 /** The inverse of show, for text that a user has typed. */
-export const parse = text => fromText(text).replace(/\\x([0-9a-f]{2})/g, (_, digits) => String.fromCharCode(parseInt(digits, 16)));
+export const parse = text => fromText(text).replace(/\\x([0-9a-fA-F]{2})/g, (_, digits) => String.fromCharCode(parseInt(digits, 16)));
 
 export const percentEncode = bytes => bytes.replace(/[^\w.~/-]/g, c => "%" + hex(c));
 export const percentDecode = text => fromText(text).replace(/%([0-9a-f]{2})/gi, (_, digits) => String.fromCharCode(parseInt(digits, 16)));

@@ -13,7 +13,7 @@ const maxTextBytes = 1 << 20, maxHexBytes = 64 << 10, maxFileBytes = 32 << 20;
 
 /** Awaits a conditional change, and words the failure of its condition. */
 export const ifUnchanged = change => change.catch(error => {
-  throw error.code === "precondition-failed" ? invalid("Somebody has changed this key meanwhile, so nothing was done. Cancel, and look at it again.") : error;
+  throw error.code === "precondition-failed" ? invalid("Somebody has changed this key meanwhile, so nothing was done. Look at it again.") : error;
 });
 
 // A Draft is a value that the user edits as text, as hexadecimal digits, or by choosing a file.
@@ -61,33 +61,39 @@ function conflictPanel({theirs, shown}) {
 }
 
 function editor(key, item, saved) {
+  if (document.querySelector("dialog[open]")) return; // the user has asked again while the value was loading
   const draft = new Draft(item?.bytes ?? new Uint8Array());
-  let type = item?.content_type ?? "", keep = Boolean(item?.lease || item?.expires_at), hint = null, conflict = null;
+  let type = item?.content_type ?? "", keep = true, hint = null, conflict = null;
+  const replaced = () => conflict ? conflict.theirs : item; // the version that a save replaces, or null
+  const ends = () => Boolean(replaced()?.lease || replaced()?.expires_at), keeps = () => keep && ends();
   const update = change => async event => {
     hint = null;
     try {
-      await change(event);
+      return await change(event);
     } catch (error) {
       hint = error.message;
+    } finally {
+      redraw();
     }
-    redraw();
   };
   const switchForm = update(form => {
     if (!draft.use(form, draft.bytes)) throw invalid(form === "Text" ? "This value is too big for text, is binary, or has mixed line endings." : "This value is too big for Hex.");
   });
-  const takeFile = update(async ({target: {files: [file]}}) => {
-    if (!file) return;
+  const takeFile = update(async file => {
     if (file.size > maxFileBytes) throw invalid(`The file has ${size(file.size)}. No cluster takes more than ${size(maxFileBytes)}.`);
     draft.use("File", new Uint8Array(await file.arrayBuffer()));
-    type = file.type;
+    type = file.type || type;
+    return true;
   });
+  let taken; // a promise that is true once the draft has the bytes of the chosen file
+  const chooseFile = ({target: {files: [file]}}) => void (taken = file && takeFile(file));
 
   const body = () => [
     item ? h("p", code(show(key))) : labelled("Key", input("key", {class: "mono", required: true, value: show(key), oninput: update(() => conflict = null)}),
       "Slashes make directories. Write any byte as \\x00 to \\xff."),
     h("div.field", {key: "value"},
       h("div.between", h("label", {for: "value"}, "Value"), choice("Form of the value", ["Text", "Hex", "File"].map(form => [form, form]), draft.form, switchForm)),
-      draft.form === "File" ? h("div.file", h("input", {id: "value", type: "file", onchange: takeFile}), `The value has ${size(draft.bytes.length)}.`)
+      draft.form === "File" ? h("div.file", h("input", {id: "value", type: "file", onchange: chooseFile}), `The value has ${size(draft.bytes.length)}.`)
         : h("textarea.mono", {
           id: "value", key: draft.form, name: "value", rows: conflict ? 5 : 12, spellcheck: "false", autofocus: Boolean(item),
           created: element => void (element.value = draft.text), oninput: update(event => draft.text = event.target.value),
@@ -97,18 +103,21 @@ function editor(key, item, saved) {
       labelled("Content type", input("type", {
         value: type, placeholder: "none", list: "types", pattern: "[ -~]*", title: "A content type has only ASCII characters.", oninput: update(event => type = event.target.value),
       })),
-      labelled("Expires after", input("ttl", {placeholder: keep ? "as before" : "never, or such as 30s, 12h, 7d", disabled: keep}))),
+      labelled("Expires after", input("ttl", {
+        placeholder: keeps() ? "as before" : "never, or such as 30s, 12h, 7d", disabled: keeps(), oninput: ({target}) => void (keep = target.value === "" && !ends()),
+      }))),
     h("datalist", {id: "types"}, ["application/json", "application/yaml", "text/plain"].map(value => h("option", {value}))),
-    (item?.lease || item?.expires_at) && checkbox(item.lease ? `Keep the lease ${item.lease}` : `Keep the expiry on ${date(item.expires_at)}`,
+    ends() && checkbox(replaced().lease ? `Keep the lease ${replaced().lease}` : `Keep the expiry on ${date(replaced().expires_at)}`,
       {name: "keep", checked: keep, onchange: update(event => keep = event.target.checked)}),
     conflict && conflictPanel(conflict),
   ];
 
   async function run(fields) {
-    const target = item ? key : parse(fields.key.value), seen = conflict ? conflict.theirs : item, {bytes} = draft;
+    if (fields.value.files?.length && !await taken) throw invalid("The file could not be loaded. Choose another one.");
+    const target = item ? key : parse(fields.key.value), {bytes} = draft;
     const mine = {bytes, size: bytes.length, content_type: type.trim()};
     try {
-      await put(target, seen, mine, keep ? keptExpiry(item) : {ttl: fromText(fields.ttl.value.trim()) || null});
+      await put(target, replaced(), mine, keeps() ? keptExpiry(replaced()) : {ttl: fromText(fields.ttl.value.trim()) || null});
     } catch (error) {
       if (error.code !== "precondition-failed") throw error;
       const theirs = await read(target);

@@ -1,5 +1,6 @@
 // The changes of a key, with their differences.
 
+import {show} from "./bytes.js";
 import {dialog} from "./dialog.js";
 import {difference} from "./diff.js";
 import {h, redraw} from "./dom.js";
@@ -19,7 +20,7 @@ function askToRestore(version, current, changed) {
   const shown = difference(current, version);
   dialog({
     title: `Restore revision ${version.revision}?`, submit: "Restore", wide: true, danger: true,
-    body: () => [h("p", current ? "The key gets this value as a new revision, and keeps its present expiry." : "The key is created again with this value, and does not expire."), shown],
+    body: () => [h("p", code(show(version.key)), current ? " gets this value as a new revision, and keeps its present expiry." : " is created again with this value, and does not expire."), shown],
     async run() {
       await ifUnchanged(put(version.key, current, version, keptExpiry(current))).finally(changed);
       toast(`Restored revision ${version.revision}`);

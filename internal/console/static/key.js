@@ -49,7 +49,7 @@ export function keyPane(key, signal, onChange, intervalMS) {
   const feed = new Feed(signal, (_, known) => read(key, signal, known), intervalMS);
   const history = historyTab(key, signal, changed);
   const write = () => needs(may("write", key), "write");
-  const withWhole = (item, use) => whole(item, signal).then(use, error => toast(sentence(error.message), "alert"));
+  const withWhole = (item, use) => ifUnchanged(whole(item, signal)).then(use, error => toast(sentence(error.message), "alert"));
   let form;
 
   const actions = item => [

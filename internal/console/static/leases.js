@@ -16,7 +16,7 @@ const pageLeases = 100, shownClaims = 20, shownKeys = 200;
 function showLease(id) {
   const life = new AbortController();
   const feed = new Feed(life.signal, signal => get("leases/" + id, {}, signal).catch(error => error.code === "not-found" ? null : Promise.reject(error)));
-  const keyLink = key => h("li", h("a.mono", {href: link("keys", {key}), onclick: event => event.target.closest("dialog").close()}, show(key)));
+  const keyLink = key => h("li", h("a.mono", {href: link("keys", {key})}, show(key)));
   dialog({
     title: `Lease ${id}`, submit: "Close", closed: () => life.abort(),
     body: () => loaded(feed, lease => {

@@ -4,6 +4,7 @@ import {accessView} from "./access.js";
 import {Activity} from "./activity.js";
 import {attempt, connection, get, setToken} from "./api.js";
 import {banner, clusterStatus, clusterView} from "./cluster.js";
+import {closeDialogs} from "./dialog.js";
 import {h, mount, redraw} from "./dom.js";
 import {Feed} from "./feed.js";
 import {icon} from "./icons.js";
@@ -55,6 +56,7 @@ function signIn(token) {
 
 function signOut() {
   session?.life.abort();
+  closeDialogs();
   closeView();
   setIdentity(null);
   setToken("");
@@ -114,6 +116,7 @@ connection.onUnauthenticated = () => {
 addEventListener("hashchange", () => {
   if (!shown) return;
   const before = shown.name;
+  closeDialogs();
   openView();
   if (shown.name !== before) session.identity.reload(); // the policy may have changed
   redraw();

@@ -7,12 +7,14 @@ import {Problem, call, get, now, reading, send} from "./api.js";
 import {toArray} from "./bytes.js";
 import {imageType} from "./value.js";
 
-const previewBytes = 256 << 10;
+const previewBytes = 256 << 10, minTTLMS = 100;
 
-async function readValue(key, revision, signal, limit) {
+const unchanged = item => item ? {"If-Match": `"${item.mod_revision}"`} : {"If-None-Match": "*"};
+
+async function readValue(params, headers, signal) {
   try {
-    const {headers, body} = await send("GET", "kv", {params: reading({key, revision}), headers: limit && {Range: `bytes=0-${limit - 1}`}, signal});
-    return {bytes: body, size: Number(headers.get("Content-Range")?.split("/")[1] ?? body.length)};
+    const response = await send("GET", "kv", {params: reading(params), headers, signal});
+    return {bytes: response.body, size: Number(response.headers.get("Content-Range")?.split("/")[1] ?? response.body.length)};
   } catch (error) {
     if (error.status === 416) return {bytes: new Uint8Array(), size: 0}; // an empty value has no range
     throw error;
@@ -24,13 +26,13 @@ export async function read(key, signal, known) {
   // Unlike the headers of a value, a listing tells whether a content type was stored.
   const {items: [attributes], revision} = await get("kv", reading({start: key, end: key + "\0", keys_only: 1}), signal);
   if (!attributes) return null;
-  if (attributes.mod_revision === known?.mod_revision) return Object.assign(known, {readAt: revision});
-  const item = {...attributes, key, readAt: revision, ...await readValue(key, revision, signal, previewBytes)};
-  return imageType(item.bytes) ? whole(item, signal) : item;
+  if (attributes.mod_revision === known?.mod_revision) return known;
+  const start = await readValue({key, revision}, {Range: `bytes=0-${previewBytes - 1}`}, signal);
+  return {...attributes, key, ...start.bytes.length < start.size && imageType(start.bytes) ? await readValue({key, revision}, {}, signal) : start};
 }
 
-/** Returns an item with all of its value. */
-export const whole = async (item, signal) => item.bytes.length === item.size ? item : {...item, ...await readValue(item.key, item.readAt, signal)};
+/** Returns an item with all of its value, if the key has not changed. It names no revision, because that may be compacted by now. */
+export const whole = async (item, signal) => item.bytes.length === item.size ? item : {...item, ...await readValue({key: item.key}, unchanged(item), signal)};
 
 /** Returns at least `limit` changes of a key if it has so many, the newest first. A put is an item. */
 export async function history(key, limit, signal) {
@@ -47,15 +49,8 @@ export async function history(key, limit, signal) {
   }
 }
 
-const unchanged = item => item ? {"If-Match": `"${item.mod_revision}"`} : {"If-None-Match": "*"};
-
-/** Returns the parameters with which a put keeps the lease or the expiry of an item. */
-export function keptExpiry(item) {
-  if (!item?.expires_at) return {lease: item?.lease};
-  const ms = Math.round(Date.parse(item.expires_at) - now());
-  if (ms < 100) throw new Problem({detail: "the key's expiry has passed, so it can't be kept"});
-  return {ttl: ms + "ms"};
-}
+/** Returns the parameters with which a put keeps the lease or the expiry of an item. If that has passed, the put's condition fails. */
+export const keptExpiry = item => item?.expires_at ? {ttl: Math.max(minTTLMS, Math.round(Date.parse(item.expires_at) - now())) + "ms"} : {lease: item?.lease};
 
 /** Stores a value if the key still is as `seen`, which is null for a new key. expiry has the parameter ttl or lease. */
 export function put(key, seen, {bytes, content_type}, expiry) {

@@ -12,7 +12,7 @@ async function putToken({name, policy, expires_at}) {
   const secret = "sett_" + btoa(fromArray(randomBytes(32))).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
   const sha256 = toHex(new Uint8Array(await crypto.subtle.digest("SHA-256", toArray(secret)))).join("");
   const reveal = doubt => setTimeout(() => dialog({ // after the asking dialog has closed
-    title: `The token ${name}`, submit: "Done",
+    title: `The token ${name}`, submit: "Done", once: true,
     body: () => [
       doubt && h("p", h("strong", "The response was lost, so this token may not be in force. Try it before you rely on it.")),
       h("p", "Copy it now. The cluster stores only its hash, and can't show it again."),

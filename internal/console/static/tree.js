@@ -134,7 +134,7 @@ export class Tree {
     return h("div.row", {
       key: row.id, id: "row" + i, role: "treeitem", class: [i === active && "active", row.note && "note"].filter(Boolean).join(" "), title: row.path && show(row.path),
       "aria-level": row.level, "aria-expanded": row.directory ? row.open : null, "aria-selected": row.id === "k" + selected && selected !== undefined,
-      style: {top: `${i * rowPixels}px`, paddingLeft: `${Math.min(row.level, 12) * 16 - (row.directory ? 12 : -8)}px`}, onclick: () => this.#activate(row),
+      style: {top: `${i * rowPixels}px`, paddingLeft: `${Math.min(row.level, 12) * 16 - (row.directory ? 12 : -8)}px`}, onclick: event => void (event.detail > 1 || this.#activate(row)),
     },
     row.directory && icon("chevron"), !row.note && icon(row.directory ? "folder" : "file"), h("span.name", name),
     row.expires && h("span.extra", {title: "This key expires"}, icon("clock")),

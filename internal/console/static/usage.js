@@ -49,7 +49,11 @@ function editQuota({path, quota = {}}, feed) {
     async run(fields) {
       const keys = fields.keys.value.trim(), bytes = fields.bytes.value.trim();
       if (!/^([1-9]\d*)?$/.test(keys)) throw invalid(`“${keys}” is no number of keys. Write a whole number above 0, or nothing for no limit.`);
-      await call("PUT", "quotas", {json: {prefix_base64: btoa(parse(fields.prefix.value)), ...keys && {keys: BigInt(keys)}, ...bytes && {bytes}}});
+      const prefix = parse(fields.prefix.value);
+      if (prefix !== path && (await get("quotas")).quotas.some(other => field(other, "prefix") === prefix)) {
+        throw invalid("This directory has a quota already. Change it in the directory's row, where you see its limits.");
+      }
+      await call("PUT", "quotas", {json: {prefix_base64: btoa(prefix), ...keys && {keys: BigInt(keys)}, ...bytes && {bytes}}});
       toast(keys || bytes ? "The quota is set" : "The quota is removed");
       feed.reload();
     },

@@ -46,7 +46,9 @@ func TestConsole(t *testing.T) {
 		run  func()
 	}{
 		{"sign in", x.signsIn}, {"empty", x.showsEmptyStates}, {"values", x.showsValues}, {"edit", x.editsKeys}, {"history", x.restoresHistory},
-		{"odd keys", x.handlesOddKeys}, {"odd values", x.keepsOddValues}, {"keyboard", x.worksByKeyboard}, {"big directory", x.pagesBigDirectories},
+		{"odd keys", x.handlesOddKeys}, {"conflicts", x.keepsTheExpiryOfAConflict}, {"ended lease", x.createsAKeyWhoseLeaseHasEnded},
+		{"file", x.savesTheChosenFile}, {"compaction", x.editsAfterCompaction}, {"double click", x.takesADoubleClickAsOne}, {"back", x.leavesDialogs},
+		{"odd values", x.keepsOddValues}, {"keyboard", x.worksByKeyboard}, {"big directory", x.pagesBigDirectories},
 		{"locks", x.managesLocks}, {"usage", x.setsQuotas}, {"access", x.managesAccess}, {"few permissions", x.servesFewPermissions},
 		{"proxy", x.worksBehindProxy}, {"cluster", x.showsCluster}, {"failures", x.survivesFailures},
 	} {
@@ -220,6 +222,11 @@ func (x *consoleTest) setsQuotas() {
 	x.submit("Save")
 	x.miss(".quota", "keys")
 	x.responds("quotas", `{"prefix":"sessions/","bytes":524288}`)
+	x.click("Set a quota")
+	x.fill("Directory", "sessions/")
+	x.click("Save")
+	x.see("dialog .notice", "has a quota already")
+	x.submit("Cancel")
 	x.await("(([a, b]) => a.offsetWidth * a.offsetHeight > 1.9 * b.offsetWidth * b.offsetHeight)(['sessions/', 'jobs/'].map(n => all('.treemap a').find(e => e.title.startsWith(n))))")
 	x.inspect("usage")
 
@@ -327,8 +334,11 @@ func (x *consoleTest) servesFewPermissions() {
 	x.see(".pane", "Your token may not see this")
 	x.inspect("forbidden-key")
 
+	x.visit("#/leases?lease=1")
+	x.see("dialog", "There is no such lease")
 	x.api("DELETE", "auth/tokens/reader", "")
 	x.see(".notice", "may have expired or been revoked")
+	x.await("!document.querySelector('dialog')")
 }
 
 // The proxy serves the node under a path, and speaks HTTP/1.1, for which Chromium opens at most six connections.

@@ -86,8 +86,7 @@ func (x *consoleTest) editsKeys() {
 	x.inspect("conflict")
 	x.click("Save") // it does nothing until the user agrees
 	x.stored("shop/banner", "Winter sale\nUntil Sunday")
-	x.await("(document.querySelector('[name=overwrite]').click(), true)")
-	x.submit("Save")
+	x.overwrite()
 	x.stored("shop/banner", "Summer sale\nUntil Sunday")
 	x.see(".value", "Summer sale")
 
@@ -162,7 +161,8 @@ func (x *consoleTest) handlesOddKeys() {
 	for _, k := range []struct{ key, typed string }{
 		{key: "odd/../x"}, {key: "odd//a/"}, {key: "odd/100%25 %zz?a=b&c+d#e"}, {key: "odd/größe/鍵"}, {key: "odd/" + markup + "/" + markup},
 		{"odd/\xff\xfe/\x00\n", `odd/\xff\xfe/\x00\x0a`}, {"odd/\u202egnp", `odd/\xe2\x80\xaegnp`}, {`odd/\x41\n`, `odd/\x5cx41\n`},
-		{key: "odd/" + strings.Repeat("k", 4092)},
+		{"odd/a b /  c ", `odd/a b\x20/\x20\x20c\x20`}, {`odd/\xFF`, `odd/\x5cxFF`},
+		{"odd/" + strings.Repeat("\xff", 4092), "odd/" + strings.Repeat(`\xff`, 4092)},
 	} {
 		if k.typed == "" {
 			k.typed = k.key
@@ -229,13 +229,13 @@ func (x *consoleTest) keepsOddValues() {
 	x.submit("Save")
 	x.stored("odd/value4", string(x.picture()), "image/png")
 	x.click("New key", "Hex")
-	x.fill("Key", "odd/hex")
+	x.fill("Key", `odd/hex\xFE`)
 	x.fill("Value", "00 f")
 	x.click("Save")
 	x.see("dialog .notice", "two hexadecimal digits")
 	x.fill("Value", "00 fF")
 	x.submit("Save")
-	x.stored("odd/hex", "\x00\xff")
+	x.stored("odd/hex\xfe", "\x00\xff")
 	x.api("DELETE", "kv?prefix=odd/", "")
 }
 

@@ -194,6 +194,15 @@ func (p *page) click(names ...string) {
 	}
 }
 
+// doubleClick clicks a control twice with the mouse.
+func (p *page) doubleClick(name string) {
+	p.t.Helper()
+	x, y := p.await("control(%s).getBoundingClientRect().x + 8", name).Value, p.await("control(%s).getBoundingClientRect().y + 8", name).Value
+	for i, event := range []string{"mousePressed", "mouseReleased", "mousePressed", "mouseReleased"} {
+		p.do("Input.dispatchMouseEvent", object{"type": event, "x": x, "y": y, "button": "left", "clickCount": 1 + i/2})
+	}
+}
+
 // submit clicks a button of a dialog, and waits until no dialog is left.
 func (p *page) submit(name string) {
 	p.t.Helper()

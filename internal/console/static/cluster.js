@@ -11,6 +11,9 @@ import {badge, button, card, code, heading, meter, muted, needs, notice, state, 
 
 const reportOf = (cluster, member) => cluster.health.nodes.find(node => node.server_id === member.server_id);
 
+// A node names a leader that has died until its election timeout passes.
+const leaderOf = cluster => cluster.health.quorum ? cluster.leader : "";
+
 // healthOf returns a word, a tone and perhaps an explanation.
 function healthOf(cluster, member) {
   const report = reportOf(cluster, member), failed = report?.checks?.find(check => !check.ok);
@@ -66,11 +69,11 @@ function backup(nodes) {
 }
 
 function tiles(feed) {
-  const {members, health, leader, term} = feed.data;
+  const {members, health, term} = feed.data;
   const newest = health.nodes.flatMap(node => node.status ?? []).reduce((a, b) => b.revision > a.revision ? b : a, {revision: 0});
   return h("dl.tiles",
     tile("Health", status(...summary(feed)), `${members.filter(m => healthOf(feed.data, m)[1] === "good").length} of ${count(members.length, "node")} ready`),
-    tile("Leader", leader || "None", `Term ${number(term)}`),
+    tile("Leader", leaderOf(feed.data) || "None", `Term ${number(term)}`),
     newest.disk && tile("Keys", number(newest.keys), `${size(newest.disk.live_bytes)} at revision ${newest.revision}`),
     tile("Last verified backup", ...backup(health.nodes)));
 }
@@ -93,7 +96,7 @@ function disk({data_bytes, log_bytes, other_bytes, free_bytes, full}) {
 }
 
 function nodeRow(feed, member) {
-  const own = reportOf(feed.data, member)?.status, [health, tone, why] = healthOf(feed.data, member), leads = member.id === feed.data.leader;
+  const own = reportOf(feed.data, member)?.status, [health, tone, why] = healthOf(feed.data, member), leads = member.id === leaderOf(feed.data);
   const role = leads ? "Leader" : !member.voter ? "Read replica" : tone === "bad" ? "Voter" : member.role === "candidate" ? "Candidate" : "Follower";
   return [member.server_id,
     [h("strong", member.id), h("small", member.http_addr)],
@@ -102,7 +105,7 @@ function nodeRow(feed, member) {
     tone === "bad" ? "–" : h("span", {title: "Committed log entries that the node does not have yet"}, number(member.lag)),
     own ? disk(own.disk) : "–",
     [member.version || "–", own && h("small", `up ${span(own.uptime_s)}`)],
-    !leads && member.voter && tone === "good" &&
+    leaderOf(feed.data) && !leads && member.voter && tone === "good" &&
       button("Make leader", () => transfer(feed, member), {label: `Make ${member.id} the leader`, denied: needs(has("members"), "members")})];
 }
 

@@ -24,7 +24,8 @@ export const loading = () => state("spinner", "Loading", "If this takes long, ch
 /** Shows the data of a Feed with render, or the reason why there is none. Old data stays while the feed fails. */
 export function loaded(feed, render) {
   if (feed.data === undefined) return feed.error ? state(...explain(feed.error)) : loading();
-  return [feed.error && notice("warn", "This may be out of date. ", feed.error.code === "no-leader" ? "The cluster has no leader." : sentence(feed.error.message)), render(feed.data)];
+  const reasons = {"no-leader": "The cluster has no leader.", unreachable: "The node does not respond."};
+  return [feed.error && notice("warn", "This may be out of date. ", reasons[feed.error.code] ?? sentence(feed.error.message)), render(feed.data)];
 }
 
 /** Shows why an action has failed. */

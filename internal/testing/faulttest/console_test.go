@@ -417,6 +417,9 @@ func (x *consoleTest) survivesFailures() {
 
 	third.kill()
 	x.see(".notice", "The cluster has no quorum")
+	if text := x.read("main"); !strings.Contains(text, "Leader\nNone") || strings.Contains(text, "Make leader") {
+		x.t.Fatalf("without a quorum the page says: %s", text)
+	}
 	x.inspect("no-quorum")
 	x.visit("#/keys?key=shop/name")
 	x.see(".list .state", "The cluster can't serve this now")

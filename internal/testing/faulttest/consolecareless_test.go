@@ -63,7 +63,7 @@ func (x *consoleTest) savesTheChosenFile() {
 
 // The page has only the beginning of the value, and the revision at which it has read that is gone.
 func (x *consoleTest) editsAfterCompaction() {
-	value := strings.Repeat("a line\n", 40_000)
+	value := strings.Repeat(strings.Repeat("x", 59)+"\n", 4400)
 	x.put("odd/long", value, "")
 	x.visit("#/keys?prefix=odd/l&key=odd/long")
 	x.see(".list footer", "Live")

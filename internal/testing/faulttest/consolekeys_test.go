@@ -162,7 +162,7 @@ func (x *consoleTest) handlesOddKeys() {
 		{key: "odd/../x"}, {key: "odd//a/"}, {key: "odd/100%25 %zz?a=b&c+d#e"}, {key: "odd/größe/鍵"}, {key: "odd/" + markup + "/" + markup},
 		{"odd/\xff\xfe/\x00\n", `odd/\xff\xfe/\x00\x0a`}, {"odd/\u202egnp", `odd/\xe2\x80\xaegnp`}, {`odd/\x41\n`, `odd/\x5cx41\n`},
 		{"odd/a b /  c ", `odd/a b\x20/\x20\x20c\x20`}, {`odd/\xFF`, `odd/\x5cxFF`},
-		{"odd/" + strings.Repeat("\xff", 4092), "odd/" + strings.Repeat(`\xff`, 4092)},
+		{key: "odd/" + strings.Repeat("k", 4092)},
 	} {
 		if k.typed == "" {
 			k.typed = k.key

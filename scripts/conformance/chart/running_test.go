@@ -3,10 +3,12 @@
 package chart
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -32,6 +34,7 @@ func TestRunning(t *testing.T) {
 		"refusals": refusals,
 		"volumes":  lostVolumes,
 		"later":    securedLater,
+		"restore":  restore,
 	} {
 		t.Run(namespace, func(t *testing.T) {
 			t.Parallel()
@@ -231,4 +234,35 @@ func securedLater(s *site) {
 	s.expectMembers(3)
 	s.expectTokenRequired()
 	s.scale(1)
+}
+
+// restore lets Helm undo a failed upgrade, and then follows the manual to restore a backup into a new cluster.
+func restore(s *site) {
+	s.install(3, "auth: {enabled: true}")
+	s.pending.Store(podName(4), true)
+	if err := s.deploy("replicaCount: 5", "--rollback-on-failure", "--timeout=45s"); err == nil {
+		s.t.Error("an upgrade with a pending pod has succeeded")
+	}
+	s.expectMembers(3)
+
+	_, err := s.request(s.t.Context(), http.MethodPut, "/v1/kv/kept")
+	rig.Must(s.t, err)
+	backup, err := exec.Command("docker", "exec", containerName(s.nodes()[podName(0)]), "sett", "snapshot", "save", "-", "--timeout", "1m").Output()
+	rig.Must(s.t, err)
+	s.helm("uninstall", name, "--wait")
+	s.await("the pods are gone", func() bool { return len(s.nodes()) == 0 })
+	rig.Must(s.t, s.api.CoreV1().PersistentVolumeClaims(s.namespace).DeleteCollection(s.t.Context(), meta.DeleteOptions{}, meta.ListOptions{}))
+	s.clusterID = ""
+	s.install(3, "auth: {enabled: true}")
+	if _, err := s.request(s.t.Context(), http.MethodGet, "/v1/kv/kept"); err == nil {
+		s.t.Fatal("the new cluster is not empty")
+	}
+	cmd := exec.Command("docker", "exec", "-i", containerName(s.nodes()[podName(0)]), "sett", "snapshot", "restore", "-")
+	cmd.Stdin = bytes.NewReader(backup)
+	rig.Output(s.t, cmd)
+	rig.Await(s.t, "the restored key", func(ctx context.Context) error {
+		_, err := s.request(ctx, http.MethodGet, "/v1/kv/kept")
+		return err
+	})
+	s.expectTokenRequired()
 }

@@ -114,7 +114,9 @@ func (w crowd) execute(ctx context.Context, _ int, h histories.Request) (histori
 	case errors.As(err, &failure) && failure.Outcome == kv.OutcomeNotApplied:
 		got = histories.Response{Status: http.StatusServiceUnavailable, Body: []byte(`{"outcome":"not-applied"}`)}
 	default:
-		return histories.Response{}, err
+		// The client has said that the outcome is unknown. Its error may wrap the refused connection of a later attempt, which
+		// the history would take as proof that nothing was sent.
+		return histories.Response{}, errors.New(err.Error())
 	}
 	return got, nil
 }

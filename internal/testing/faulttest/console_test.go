@@ -384,7 +384,7 @@ func (x *consoleTest) showsCluster() {
 	})
 	x.see(".tiles", "3 of 3 nodes ready", "One every 1 min", " ago")
 	x.see("table", "n1", "n2", "n3", "Leader", "Follower", " free")
-	x.await("all('.legend dd').slice(0, 2).every(e => parseFloat(e.textContent) > 1) && all('.legend dd').slice(3).every(e => /\\d m?s/.test(e.textContent))")
+	x.await("all('.legend dd').length === 7 && all('.legend dd').slice(0, 2).every(e => parseFloat(e.textContent) > 1) && all('.legend dd').slice(3).every(e => /\\d m?s/.test(e.textContent))")
 	if os.Getenv("SETT_CONSOLE_SCREENSHOTS") != "" {
 		x.await("document.querySelector('path.line').getAttribute('d').split('L').length > 15")
 	}

@@ -337,6 +337,7 @@ func (x *consoleTest) servesFewPermissions() {
 	x.visit("#/leases?lease=1")
 	x.see("dialog", "There is no such lease")
 	x.api("DELETE", "auth/tokens/reader", "")
+	x.visit("#/leases?lease=2") // saves the wait for the next poll
 	x.see(".notice", "may have expired or been revoked")
 	x.await("!document.querySelector('dialog')")
 }

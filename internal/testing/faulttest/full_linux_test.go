@@ -3,6 +3,8 @@ package faulttest
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net/http"
@@ -54,11 +56,12 @@ func newFullNode(t *testing.T) *fullNode {
 	t.Helper()
 	f := newSmallNode(t)
 	const batch = 20_000
-	value := strings.Repeat("v", 400)
+	value := make([]byte, 300) // random, because compression would make room for many more keys
 	for {
 		var lines bytes.Buffer
 		for range batch {
-			fmt.Fprintf(&lines, `{"key":"%012d","value":"%s"}`+"\n", f.keys, value)
+			rand.Read(value)
+			fmt.Fprintf(&lines, `{"key":"%012d","value":"%s"}`+"\n", f.keys, base64.StdEncoding.EncodeToString(value))
 			f.keys++
 		}
 		switch status, response := f.ask(http.MethodPost, "/v1/kv", lines.Bytes()); status {

@@ -47,7 +47,7 @@ func (c *Clock) Now() (ms uint64, ok bool) {
 //
 // A stamp that is earlier than expected was delayed, or this node's monotonic clock runs faster than the leader's. So Observe
 // sets the clock back by a millisecond for each second at most, unless the leader's clock must be further behind. It can be
-// behind that of an earlier leader. If this node then led by the old clock, it would expire keys early.
+// behind that of an earlier leader, and then the stamp counts as it is. If this node led by any later time, it would expire keys early.
 func (c *Clock) Observe(stamp uint64, asked time.Time) {
 	if stamp == 0 {
 		return
@@ -59,7 +59,9 @@ func (c *Clock) Observe(stamp uint64, asked time.Time) {
 		if seconds == 0 && now <= latest {
 			return
 		}
-		stamp = max(stamp, min(now-seconds, latest))
+		if now <= latest {
+			stamp = max(stamp, now-seconds)
+		}
 	}
 	c.known.CompareAndSwap(a, &anchor{stamp, time.Now()})
 }

@@ -20,7 +20,8 @@ func TestObserve(t *testing.T) {
 		{"a delayed response after 100 s", 100 * time.Second, time.Second, 104_500, 104_900},
 		{"this clock runs faster", 100 * time.Second, time.Second, 104_950, 104_950},
 		// If a follower kept the old time and led next, the keys written since would expire early.
-		{"the leader is behind its predecessor", 0, 0, 4500, 4501},
+		{"the leader is behind its predecessor", 0, 0, 4500, 4500},
+		{"the same with a slow response", 0, 100 * time.Millisecond, 4500, 4500},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var clock Clock

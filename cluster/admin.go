@@ -111,6 +111,13 @@ func (c *Cluster) AddMember(ctx context.Context, spec kv.MemberSpec) (m kv.Membe
 	return m, true, err
 }
 
+// probe makes the leader contact all servers now. Otherwise an idle leader does that only with its next heartbeats.
+func (c *Cluster) probe() {
+	if p, ok := c.cfg.Consensus.(interface{ Probe() }); ok {
+		p.Probe()
+	}
+}
+
 // lockRemoval is lockChange for a removal or a demotion. It also finds the server with the
 // name or server id id; ok is false if there is none.
 //
@@ -121,6 +128,7 @@ func (c *Cluster) AddMember(ctx context.Context, spec kv.MemberSpec) (m kv.Membe
 // waits longer, because it may have to connect to the voters first.
 func (c *Cluster) lockRemoval(ctx context.Context, id string, force bool) (w *world, s kv.Server, ok bool, unlock func(), err error) {
 	asked := time.Now()
+	c.probe()
 	for {
 		if w, unlock, err = c.lockChange(ctx); err != nil {
 			return nil, kv.Server{}, false, nil, err

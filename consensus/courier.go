@@ -96,6 +96,15 @@ func (c *Consensus) Announce(id string, index uint64) {
 	}
 }
 
+// Probe sends a heartbeat to every other server at once, so that LastContact soon shows which ones respond. It does not block.
+func (c *Consensus) Probe() {
+	for _, s := range c.servers() {
+		if string(s.ID) != c.cfg.ServerID && c.IsLeader() {
+			signal(c.trans.courier(s.ID).now)
+		}
+	}
+}
+
 // raise sets v to n, unless it is higher.
 func raise(v *atomic.Uint64, n uint64) {
 	for old := v.Load(); old < n && !v.CompareAndSwap(old, n); {

@@ -152,3 +152,21 @@ func TestReturningFollowerGetsEntriesAtOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestProbeContactsEveryServerAtOnce(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		_, _, l, followers := led(t)
+		for range 5 {
+			sleep.For(t.Context(), 20*time.Millisecond)
+			began := time.Now()
+			l.c.Probe()
+			sleep.For(t.Context(), time.Millisecond)
+			for _, f := range followers {
+				if sent, _ := l.c.LastContact(f.id); sent.Before(began) {
+					t.Errorf("the last contact with %s was %v before the probe", f.id, began.Sub(sent))
+				}
+			}
+		}
+	})
+}

@@ -22,6 +22,7 @@ type database struct {
 	name  string
 	opt   badger.Options
 	seams seams
+	fail  func(error)
 
 	reads   atomic.Uint64
 	writeMu sync.Mutex // held for one write or one range deletion
@@ -33,9 +34,8 @@ type database struct {
 }
 
 func newDatabase(supervisor *badgerkit.Supervisor, name string, opt badger.Options, store Config) *database {
-	d := &database{name: name, seams: store.seams}
+	d := &database{name: name, opt: opt, seams: store.seams, fail: func(err error) { _ = supervisor.Fail(err) }}
 	d.tree.ValuesInLog = true
-	d.opt = d.tree.Options(opt, func(err error) { _ = supervisor.Fail(err) })
 	cfg := badgerkit.DatabaseConfig{
 		Name: name, Dir: opt.Dir, DropLog: d.tree.DropLog, Close: d.close,
 		Tables: func(count bool) []badger.TableInfo { return d.db.Tables(count) }, MaxLevelZero: 8,
@@ -68,7 +68,7 @@ func (d *database) open() error {
 	if d.seams.tune != nil {
 		opt = d.seams.tune(d.name, opt)
 	}
-	in, db, err := openInner(opt)
+	in, db, err := openInner(d.tree.Options(opt, d.fail))
 	if err != nil {
 		return fmt.Errorf("open %s: %w", d.name, err)
 	}

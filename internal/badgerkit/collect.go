@@ -9,9 +9,6 @@ import (
 	"github.com/settkv/sett/internal/sleep"
 )
 
-// backlogFiles is the number of new value-log files that starts a round at once.
-const backlogFiles = 1
-
 // collection is the state of a Database's value-log collection.
 type collection struct {
 	token chan struct{} // holds one token; only the goroutine that has taken it may run a round
@@ -30,8 +27,8 @@ func newCollection() collection {
 }
 
 // collect is the background task that removes value-log files. A round runs every CollectEvery if there were writes,
-// and at once if there is a new file. The round after the last write may come before Badger has flushed its
-// memtable, so another round follows it.
+// and at once if there is a new file, or if a write may have freed an older one. The round after the last write may come
+// before the flush of its memtable, so another round follows it.
 func (s *Supervisor) collect(ctx context.Context) error {
 	period := min(s.cfg.CollectEvery, s.cfg.PollInterval)
 	tick := time.NewTicker(period)
@@ -64,8 +61,8 @@ func (s *Supervisor) collect(ctx context.Context) error {
 
 func (d *Database) collectionDue() bool {
 	c := &d.collection
-	idle := c.idle && c.writes == d.writes.Load()
-	return !idle && time.Since(c.ended) >= d.supervisor.cfg.CollectEvery || d.valueLogs() >= c.left+backlogFiles
+	written := c.writes != d.writes.Load()
+	return (written || !c.idle) && time.Since(c.ended) >= d.supervisor.cfg.CollectEvery || d.valueLogs() > c.left || written && c.left > 1
 }
 
 // Hold calls fn while no round of collection runs. The next one follows soon.

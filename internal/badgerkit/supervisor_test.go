@@ -246,6 +246,20 @@ func TestTaskErrorIsFinal(t *testing.T) {
 
 // TestCollectionRounds: rounds run after writes, are repeated while they free files, and start early if there are
 // many new files.
+// A deletion from the Raft log frees its older files. A full disk must not wait for the next interval.
+func TestWriteMakesARoundDueWhileOlderFilesExist(t *testing.T) {
+	k := keep(t, func(c *SupervisorConfig, _ *DatabaseConfig) { c.CollectEvery = time.Hour })
+	for files := 1; files <= 2; files++ {
+		err := os.WriteFile(logPath(k.cfg.Dir, uint64(files)), nil, 0o600)
+		if err := errors.Join(err, k.db.round(t.Context())); err != nil || k.db.collectionDue() {
+			t.Fatalf("due right after a round, or %v", err)
+		}
+		if err := k.write(nothing); err != nil || k.db.collectionDue() != (files > 1) {
+			t.Errorf("%d files: due %v after a write (%v)", files, k.db.collectionDue(), err)
+		}
+	}
+}
+
 func TestCollectionRounds(t *testing.T) {
 	var rounds, files atomic.Int32
 	k := keep(t, func(c *SupervisorConfig, d *DatabaseConfig) {
@@ -265,10 +279,8 @@ func TestCollectionRounds(t *testing.T) {
 	if due() {
 		t.Error("due with no files and no writes")
 	}
-	for i := range backlogFiles {
-		if err := os.WriteFile(filepath.Join(k.cfg.Dir, fmt.Sprint(i, ".vlog")), nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
+	if err := os.WriteFile(filepath.Join(k.cfg.Dir, "0.vlog"), nil, 0o600); err != nil {
+		t.Fatal(err)
 	}
 	if !due() {
 		t.Error("not due although files pile up")

@@ -174,6 +174,7 @@ func TestFaultAtomicDeletesOnAFullDisk(t *testing.T) {
 		case strings.HasPrefix(s, "200"):
 		case strings.HasPrefix(s, "507") && strings.Contains(s, "atomic=0"):
 		case strings.HasPrefix(s, "504") && strings.Contains(s, `"outcome":"unknown"`): // it found free space just before its timeout
+		case strings.HasPrefix(s, "429") && strings.Contains(s, "earlier big writes"): // it waited behind such a one
 		default:
 			t.Errorf("an atomic delete got the response %s", s)
 		}

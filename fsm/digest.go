@@ -1,27 +1,19 @@
 package fsm
 
 import (
-	"crypto/aes"
-	"crypto/cipher"
 	"crypto/sha256"
-	"encoding/binary"
 	"encoding/hex"
 	"fmt"
-	"math/bits"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/lthash"
 	"github.com/settkv/sett/kv"
 )
 
-// The digest is a set hash of all keys, updated with each change: LtHash (Lewi, Kim, Maykov, Weis: "Securing Update
-// Propagation with Homomorphic Hashing", 2019) with 1024 lanes of 16 bits. Each element is hashed with SHA-256 over
-// length-prefixed fields. The result is the key of AES-256 in counter mode, whose key stream is the element's vector.
-// The hash of a set is the lane-wise sum of its elements' vectors. So the cost of adding or removing an element does
-// not depend on the size of the set, and the order of the elements does not matter.
+// The digest is a set hash of all keys (see package lthash), updated with each change. Each element is a SHA-256 of
+// length-prefixed fields.
 const (
-	laneWords   = 1024 * 2 / 8 // 64-bit words of four lanes
-	vectorBytes = laneWords * 8
-	digestBytes = 2 * vectorBytes
+	digestBytes = 2 * lthash.Size
 
 	// checkpointChanges is the number of changed keys after which the digest is stored again. It bounds the keys that a
 	// start has to read.
@@ -29,57 +21,17 @@ const (
 	checkpointVersion = 1
 )
 
-// setHash is one LtHash state: four 16-bit lanes in each word.
-type setHash [laneWords]uint64
-
-const (
-	laneMask = 0x7fff7fff7fff7fff
-	laneHigh = 0x8000800080008000
-)
-
-var zeroVector [vectorBytes]byte
-
-// vector computes the vector of an element into buf.
-func vector(element *[sha256.Size]byte, buf *[vectorBytes]byte) {
-	block, err := aes.NewCipher(element[:])
-	if err != nil {
-		panic(err) // the key length is fixed
-	}
-	var iv [aes.BlockSize]byte
-	cipher.NewCTR(block, iv[:]).XORKeyStream(buf[:], zeroVector[:])
-}
-
-func (h *setHash) add(element *[sha256.Size]byte, buf *[vectorBytes]byte) {
-	vector(element, buf)
-	for i := range h {
-		x, y := h[i], binary.LittleEndian.Uint64(buf[i*8:])
-		// Lane-wise addition modulo 2^16: the carry out of each lane is dropped.
-		h[i] = ((x & laneMask) + (y & laneMask)) ^ ((x ^ y) & laneHigh)
-	}
-}
-
-func (h *setHash) remove(element *[sha256.Size]byte, buf *[vectorBytes]byte) {
-	vector(element, buf)
-	for i := range h {
-		x, y := h[i], binary.LittleEndian.Uint64(buf[i*8:])
-		h[i] = ((x | laneHigh) - (y & laneMask)) ^ ((x ^ ^y) & laneHigh)
-	}
-}
-
-func (h *setHash) sum() string {
-	b := make([]byte, 0, vectorBytes)
-	for _, w := range h {
-		b = binary.LittleEndian.AppendUint64(b, w)
-	}
-	s := sha256.Sum256(b)
-	return hex.EncodeToString(s[:])
+// hashText returns the short form of h that users see.
+func hashText(h *lthash.Hash) string {
+	sum := sha256.Sum256(h[:])
+	return hex.EncodeToString(sum[:])
 }
 
 // digest is the pair of set hashes: full covers every attribute, content only key,
 // value, content type, expiry and lease.
 type digest struct {
-	full, content setHash
-	buf           [vectorBytes]byte
+	full, content lthash.Hash
+	buf           [1 << 10]byte // for elements
 	// base is the first revision of the data set. Restored records have that revision, but count with revision 0,
 	// because they are hashed before it is known.
 	base kv.Revision
@@ -88,8 +40,8 @@ type digest struct {
 // add adds a key's record to the digest.
 func (g *digest) add(key string, r *record) {
 	content, full := g.elements(key, r)
-	g.content.add(&content, &g.buf)
-	g.full.add(&full, &g.buf)
+	g.content.Add(&content)
+	g.full.Add(&full)
 }
 
 // replace replaces the key's record old by cur; nil means that the key is absent.
@@ -99,36 +51,26 @@ func (g *digest) replace(key string, old, cur *record) {
 	}
 	if old != nil {
 		content, full := g.elements(key, old)
-		g.content.remove(&content, &g.buf)
-		g.full.remove(&full, &g.buf)
+		g.content.Remove(&content)
+		g.full.Remove(&full)
 	}
 	if cur != nil {
 		g.add(key, cur)
 	}
 }
 
-func (g *digest) append(b []byte) []byte {
-	for _, h := range []*setHash{&g.full, &g.content} {
-		for _, w := range h {
-			b = binary.LittleEndian.AppendUint64(b, w)
-		}
-	}
-	return b
-}
+func (g *digest) append(b []byte) []byte { return append(append(b, g.full[:]...), g.content[:]...) }
 
 func (d *decoder) digest(g *digest) {
-	for _, h := range []*setHash{&g.full, &g.content} {
-		for i := range h {
-			h[i] = bits.ReverseBytes64(d.uint64()) // little-endian
-		}
-	}
+	d.hash(g.full[:])
+	d.hash(g.content[:])
 }
 
 // equal reports whether both hashes are equal.
 func (g *digest) equal(o *digest) bool { return g.full == o.full && g.content == o.content }
 
 func (g *digest) report(rev kv.Revision) kv.Digest {
-	return kv.Digest{Revision: rev, Hash: g.full.sum(), ContentHash: g.content.sum()}
+	return kv.Digest{Revision: rev, Hash: hashText(&g.full), ContentHash: hashText(&g.content)}
 }
 
 // elements returns the elements of a record in the content hash and in the full hash.

@@ -31,12 +31,12 @@ func (t *tally) replace(key string, old, cur *record) {
 	g := &t.digest
 	if old != nil {
 		_, element := g.elements(key, old)
-		g.full.remove(&element, &g.buf)
+		g.full.Remove(&element)
 		t.keys--
 	}
 	if cur != nil {
 		_, element := g.elements(key, cur)
-		g.full.add(&element, &g.buf)
+		g.full.Add(&element)
 		t.keys++
 	}
 }

@@ -52,12 +52,15 @@ var ours = map[string][]string{
 	"cluster":   {"kv", "peer", "internal/files", "internal/seldom", "internal/sleep"},
 	"consensus": {"kv", "peer", "internal/seldom", "internal/sleep"},
 
-	"fsm":      {"kv", "engine", "snapshot", "internal/budget", "internal/clock", "internal/watch"},
+	"fsm":      {"kv", "engine", "snapshot", "internal/budget", "internal/clock", "internal/lthash", "internal/watch"},
 	"snapshot": {"kv", "engine", "internal/files", "internal/framing"},
 
 	// Watch fan-out and the cluster clock, which are not replicated state.
 	"internal/watch": {"kv", "internal/budget"},
 	"internal/clock": {},
+
+	// The set hash of the digest.
+	"internal/lthash": {},
 
 	// Reads data directories of format 1, for sett node upgrade.
 	"internal/format1": {"kv", "snapshot", "internal/badgerkit", "internal/framing"},
@@ -184,7 +187,7 @@ var doors = map[string]map[string]reach{
 	"github.com/google/btree":               {"fsm": anywhere},
 	"golang.org/x/sync/errgroup":            {"internal/bench": anywhere, "scripts/bench": anywhere, "cmd/sett": anywhere, "internal/testing/testcluster": inTests},
 	"golang.org/x/sync/semaphore":           {"consensus": anywhere, "replica": anywhere},
-	"golang.org/x/sys":                      {"peer": oneFile, "cmd/sett": oneFile, "internal/badgerkit": anywhere, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
+	"golang.org/x/sys":                      {"peer": oneFile, "cmd/sett": oneFile, "internal/badgerkit": anywhere, "internal/lthash": oneFile, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
 	"github.com/klauspost/compress":         {"backup": anywhere, "internal/badgerkit": oneFile},
 	"filippo.io/age":                        {"backup": oneFile, "internal/testing/compat": inTests},
 	"golang.org/x/time/rate":                {"cmd/sett": oneFile, "internal/gate": oneFile},

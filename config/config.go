@@ -164,7 +164,7 @@ type Badger struct {
 	Compression string
 	// BlockCacheBytes 0 means 16 MiB.
 	BlockCacheBytes int64
-	// IndexCacheBytes 0 keeps all table indices in memory.
+	// IndexCacheBytes bounds the memory of the tables' bloom filters; 0 is no limit.
 	IndexCacheBytes int64
 	// EncryptionKeyFile is the path of the file with the keys that encrypt all databases (see ReadKeyFile), or empty.
 	EncryptionKeyFile string

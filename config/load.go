@@ -180,7 +180,7 @@ func (l *Loaded) check() error {
 	case c.Badger.BlockCacheBytes != 0 && c.Badger.BlockCacheBytes < minCacheBytes:
 		return l.conflict("badger.block_cache_size", "must be 0 or at least %s", shortSize(minCacheBytes))
 	case c.Badger.IndexCacheBytes != 0 && c.Badger.IndexCacheBytes < minIndexCacheBytes:
-		return l.conflict("badger.index_cache_size", "must be 0 or at least %s: scans take minutes with a smaller one", shortSize(minIndexCacheBytes))
+		return l.conflict("badger.index_cache_size", "must be 0 or at least %s", shortSize(minIndexCacheBytes))
 	}
 	if c.Badger.MemoryMode && (c.BootstrapExpect == 1 || c.BootstrapExpect == 2) {
 		l.warn("badger.memory_mode", "with bootstrap-expect %d: all data is lost when one machine restarts; use three nodes or more", c.BootstrapExpect)

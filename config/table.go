@@ -218,7 +218,7 @@ func badgerSettings() []setting {
 		{name: "badger.block_cache_size", def: "0", binding: bind(size[int64](0, 1<<40), func(c *Config) *int64 { return &c.Badger.BlockCacheBytes }),
 			help: "cache of blocks that are read often; 0 is 16MiB"},
 		{name: "badger.index_cache_size", def: "0", binding: bind(size[int64](0, 1<<40), func(c *Config) *int64 { return &c.Badger.IndexCacheBytes }),
-			help: "cache of table indices; 0 keeps all of them in memory (8 bytes a key) and is recommended: a cache that is too small makes scans take minutes"},
+			help: "limit of the memory for the tables' bloom filters, about 2 bytes a key; 0 is no limit; without its filter, a table is read for keys that it lacks"},
 		{name: "badger.encryption_key_file", defDoc: "none",
 			binding: bind(path(), func(c *Config) *string { return &c.Badger.EncryptionKeyFile }),
 			help:    "file with the key that encrypts the data on disk: base64 of 16, 24 or 32 bytes; previous keys on further lines"},

@@ -52,8 +52,8 @@ type Config struct {
 	// Compression is "auto" (default), "none", "snappy" or "zstd". "auto" is snappy for all but the newest tables.
 	Compression string
 	// BlockCacheBytes is the size of the cache of blocks that are read often, 16 MiB by
-	// default; negative turns it off. IndexCacheBytes is the size of the cache of table indexes, at least 16 MiB.
-	// Its default, 0, keeps all indexes in memory, which is the right choice for nearly every node.
+	// default; negative turns it off. IndexCacheBytes bounds the memory of the tables' bloom filters, and is at least 16 MiB.
+	// Its default, 0, keeps all that gets have needed, which is the right choice for nearly every node.
 	BlockCacheBytes int64
 	IndexCacheBytes int64
 	// EncryptionKeys encrypt the files. Each has 16, 24 or 32 bytes. Open makes the first one the key of the database;
@@ -69,9 +69,6 @@ type Config struct {
 	// the upper levels hold much data, because their compaction needs space. The engine fails when less than a third
 	// of MinFreeBytes, or less than two memtables, is free.
 	MinFreeBytes uint64
-	// RestoreBytes is the size of the records that CreateRestore will get, if it is known. A big database gets bigger
-	// blocks, so that its indexes take less memory.
-	RestoreBytes int64
 	// MaxReaderAge is how long a reader may keep replaced values on disk, 10 minutes by default.
 	MaxReaderAge time.Duration
 	// CloseGrace is how long Close waits for open readers before it closes them, 5 s by default.
@@ -160,7 +157,7 @@ func (c Config) Validate() error {
 	case c.BlockCacheBytes > 0 && c.BlockCacheBytes < 1<<20:
 		return fmt.Errorf("badger.block_cache_size is %d, but must be 0 or at least 1 MiB", c.BlockCacheBytes)
 	case c.IndexCacheBytes != 0 && c.IndexCacheBytes < 16<<20:
-		return fmt.Errorf("badger.index_cache_size is %d, but must be 0 (all indexes in memory) or at least 16 MiB: a small one makes scans take minutes", c.IndexCacheBytes)
+		return fmt.Errorf("badger.index_cache_size is %d, but must be 0 (no limit) or at least 16 MiB", c.IndexCacheBytes)
 	case c.GCDiscardRatio <= 0 || c.GCDiscardRatio >= 1:
 		return fmt.Errorf("badger.value_log_gc_discard_ratio is %v, but must be between 0 and 1", c.GCDiscardRatio)
 	case c.GCInterval < 0 || c.MaxReaderAge < 0 || c.CloseGrace < 0 || c.StallTimeout < 0:
@@ -181,16 +178,14 @@ func (c Config) Validate() error {
 
 // options translates c into Badger's options. The defaults of c must be set.
 func (c Config) options() badger.Options {
-	o := badgerkit.BaseOptions(c.Dir, c.MemTableBytes, badgerkit.Logger(c.Logger, "data")).
-		WithBlockSize(badgerkit.SortedBlockBytes(c.RestoreBytes)).
+	o := badgerkit.OnlyThroughTree(badgerkit.BaseOptions(c.Dir, c.MemTableBytes, badgerkit.Logger(c.Logger, "data"))).
 		WithNumMemtables(c.NumMemTables).
 		WithNumLevelZeroTables(c.NumLevelZeroTables).
 		WithLevelOneSize(4 * c.MemTableBytes).
 		WithValueLogFileSize(c.ValueLogFileBytes).
 		WithValueLogMaxEntries(c.ValueLogMaxEntries).
 		WithValueThreshold(int(c.ValueThreshold)).
-		WithSyncWrites(c.SyncWrites).
-		WithIndexCacheSize(c.IndexCacheBytes)
+		WithSyncWrites(c.SyncWrites)
 	switch c.Compression {
 	case "auto", "snappy":
 		o = o.WithCompression(options.Snappy)
@@ -243,7 +238,7 @@ func openDB(c Config, fail func(error)) (db *badger.DB, tree *badgerkit.Tree, er
 	if err := badgerkit.Recover(o); err != nil {
 		return nil, nil, err
 	}
-	tree = &badgerkit.Tree{CacheBytes: max(0, c.BlockCacheBytes), PlainUpperLevels: c.Compression == "auto"}
+	tree = &badgerkit.Tree{CacheBytes: max(0, c.BlockCacheBytes), FilterBytes: c.IndexCacheBytes, PlainUpperLevels: c.Compression == "auto"}
 	if fail != nil {
 		o = tree.Options(o, fail)
 	}

@@ -237,24 +237,3 @@ func TestRestoreDiskFull(t *testing.T) {
 		t.Errorf("left behind: %v", err)
 	}
 }
-
-// TestBigRestoreHasSmallerIndexes restores the same records with and without a big RestoreBytes. Only the number of blocks differs.
-func TestBigRestoreHasSmallerIndexes(t *testing.T) {
-	tableBytes := func(announced int64) uint64 {
-		dir := freshDir(t)
-		cfg := testConfig(t, dir)
-		cfg.RestoreBytes = announced
-		w, err := CreateRestore(cfg)
-		must(t, err)
-		defer w.Abort()
-		for i := range 200 {
-			must(t, w.Write(Record{Key: []byte{'k', byte(i)}, Value: make([]byte, 4096)}))
-		}
-		must(t, w.Close())
-		size, _ := open(t, dir).Sizes()
-		return size
-	}
-	if small, big := tableBytes(1<<30), tableBytes(25<<30); big >= small {
-		t.Errorf("the tables of a big restore have %d bytes, those of a small one %d", big, small)
-	}
-}

@@ -230,7 +230,6 @@ func (e *Engine) commitMarkers() error {
 	e.writing.Lock()
 	defer e.writing.Unlock()
 	w := e.writer()
-	defer w.txn.Discard()
 	if err := w.delete(farKey); err != nil {
 		return err
 	}

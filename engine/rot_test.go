@@ -61,11 +61,10 @@ func TestFlippedBitsInARunningEngine(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	for name, change := range map[string]func(*Config){
-		"plain":       func(*Config) {},
-		"index cache": func(c *Config) { c.IndexCacheBytes = 16 << 20 },
-		"snappy":      func(c *Config) { c.Compression = "snappy" },
-		"zstd":        func(c *Config) { c.Compression = "zstd" },
-		"encrypted":   func(c *Config) { c.EncryptionKeys = [][]byte{[]byte("0123456789abcdef")} },
+		"plain":     func(*Config) {},
+		"snappy":    func(c *Config) { c.Compression = "snappy" },
+		"zstd":      func(c *Config) { c.Compression = "zstd" },
+		"encrypted": func(c *Config) { c.EncryptionKeys = [][]byte{[]byte("0123456789abcdef")} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			rnd := rand.New(rand.NewPCG(seed, 2))

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	badger "github.com/dgraph-io/badger/v2"
-
 	"github.com/settkv/sett/internal/badgerkit"
 )
 
@@ -90,7 +88,6 @@ func (e *Engine) unseal(key, stored []byte) ([]byte, error) {
 type Writer struct {
 	e   *Engine
 	seq uint64 // sequence number of the transaction that completes the commit
-	txn *badger.Txn
 	buf buffers
 	// size is the size of the open transaction, total that of the whole commit, as entryBytes counts.
 	size, total int
@@ -103,9 +100,10 @@ type Writer struct {
 
 // buffers are reused by the next writer.
 type buffers struct {
-	keys  []writtenKey // of the open transaction
-	list  []byte       // for listKeys
-	bytes []byte       // stored values; the transaction refers to them, so a full buffer is replaced and not grown
+	txn   *badgerkit.Batch // the open transaction
+	keys  []writtenKey     // of the open transaction
+	list  []byte           // for listKeys
+	bytes []byte           // stored values; the transaction refers to them, so a full buffer is replaced and not grown
 }
 
 type writtenKey struct {
@@ -130,13 +128,15 @@ func (e *Engine) Begin() (*Writer, error) {
 
 func (e *Engine) writer() *Writer {
 	w := &Writer{e: e, seq: e.newest.Load().seq + 2, buf: e.spare}
-	e.spare = buffers{}
-	w.open()
+	if e.spare = (buffers{}); w.buf.txn == nil {
+		w.buf.txn = new(badgerkit.Batch)
+	}
 	return w
 }
 
-func (w *Writer) open() {
-	w.txn = w.e.db.NewTransactionAt(w.seq, true)
+// reset empties the open transaction.
+func (w *Writer) reset() {
+	w.buf.txn.Reset()
 	clear(w.buf.keys)
 	w.buf.keys, w.buf.bytes, w.size = w.buf.keys[:0], w.buf.bytes[:0], 0
 }
@@ -189,14 +189,16 @@ func (w *Writer) set(key, value []byte) error {
 	}
 	at := len(w.buf.bytes)
 	w.buf.bytes = appendSealed(w.buf.bytes, key, value)
-	return w.check(w.txn.Set(key, w.buf.bytes[at:len(w.buf.bytes):len(w.buf.bytes)]))
+	w.buf.txn.Set(key, w.buf.bytes[at:len(w.buf.bytes):len(w.buf.bytes)])
+	return nil
 }
 
 func (w *Writer) delete(key []byte) error {
 	if err := w.reserve(writtenKey{key: key, deleted: true}, 0); err != nil {
 		return err
 	}
-	return w.check(w.txn.Delete(key))
+	w.buf.txn.Delete(key)
+	return nil
 }
 
 // reserve makes space in the transaction for an entry. If necessary, it first writes a part.
@@ -213,22 +215,12 @@ func (w *Writer) reserve(k writtenKey, valueBytes int) error {
 	return nil
 }
 
-// check makes an error of Badger final. The entry has been checked, so Badger has no reason to reject it.
-func (w *Writer) check(err error) error {
-	if err != nil {
-		return w.e.supervisor.Fail(fmt.Errorf("prepare commit: %w", err))
-	}
-	return nil
-}
-
 // writePart writes the open transaction as a part of the commit and opens the next one.
 func (w *Writer) writePart() error {
 	seq := w.seq
 	if !w.undo {
 		seq--
-		if err := w.listKeys(); err != nil {
-			return err
-		}
+		w.listKeys()
 		if table := w.e.cfg.MemTableBytes; !w.burst && int64(w.total) > burstMemTables*table {
 			w.burst = true
 			w.e.tree.Burst.Begin(int(maxBurstBytes / table))
@@ -237,7 +229,7 @@ func (w *Writer) writePart() error {
 	if err := w.write(seq); err != nil {
 		return err
 	}
-	w.open()
+	w.reset()
 	return nil
 }
 
@@ -245,22 +237,19 @@ func partKey(n uint32) []byte { return binary.BigEndian.AppendUint32(bytes.Clone
 
 // listKeys adds the lists of the transaction's keys to the transaction. In a list, the length of each key precedes
 // it.
-func (w *Writer) listKeys() error {
+func (w *Writer) listKeys() {
 	list := w.buf.list[:0]
-	defer func() { w.buf.list = list }()
 	for i, k := range w.buf.keys {
 		list = append(binary.AppendUvarint(list, uint64(len(k.key))), k.key...)
 		if len(list) < keyListBytes && i < len(w.buf.keys)-1 {
 			continue
 		}
 		name := partKey(w.lists)
-		if err := w.check(w.txn.Set(name, appendSealed(make([]byte, 0, len(list)+checksumBytes), name, list))); err != nil {
-			return err
-		}
+		w.buf.txn.Set(name, appendSealed(make([]byte, 0, len(list)+checksumBytes), name, list))
 		w.lists++
 		list = list[:0]
 	}
-	return nil
+	w.buf.list = list
 }
 
 // Commit completes the commit and stores state with it; Engine.State then returns that state. All changes become
@@ -293,13 +282,9 @@ func (w *Writer) complete(state []byte) error {
 		}
 	}
 	for i := range w.lists {
-		if err := w.check(w.txn.Delete(partKey(i))); err != nil {
-			return err
-		}
+		w.buf.txn.Delete(partKey(i))
 	}
-	if err := w.check(w.txn.Set(stateKey, appendSealed(nil, stateKey, state))); err != nil {
-		return err
-	}
+	w.buf.txn.Set(stateKey, appendSealed(nil, stateKey, state))
 	if err := w.write(w.seq); err != nil {
 		return err
 	}
@@ -323,7 +308,6 @@ func (w *Writer) Discard() {
 	if w.ended {
 		return
 	}
-	w.txn.Discard()
 	if w.lists > 0 && w.e.Err() == nil {
 		if err := w.e.rollBack(); err != nil {
 			_ = w.e.supervisor.Fail(err)
@@ -337,8 +321,8 @@ func (w *Writer) end() {
 	if w.burst {
 		w.e.tree.Burst.End(w.e.data.LevelZero())
 	}
-	clear(w.buf.keys)
-	if cap(w.buf.bytes) <= spareBytes {
+	if cap(w.buf.bytes) <= spareBytes && w.e.Err() == nil { // a write that hangs still has the buffers
+		w.reset()
 		w.e.spare = w.buf
 	}
 	w.buf = buffers{}
@@ -351,18 +335,14 @@ func (w *Writer) end() {
 // Invariant (first error is final): Badger acknowledges writes after an error and loses them at the next start.
 func (w *Writer) write(seq uint64) error {
 	e := w.e
-	defer w.txn.Discard()
 	e.tombstones.cut(w.buf.keys, w.seq)
 	e.rows.update(w.buf.keys, w.seq)
 	if err := e.Err(); err != nil {
 		return err
 	}
 	return e.data.Write("commit", func() error {
-		e.tree.RotateMemtable()
-		done := make(chan error, 1)
-		if err := w.txn.CommitAt(seq, func(err error) { done <- err }); err != nil {
-			return err
-		}
+		txn, done := w.buf.txn, make(chan error, 1)
+		go func() { done <- e.tree.Write(txn, seq) }()
 		select {
 		case err := <-done:
 			if err == nil && e.cfg.commitFault != nil {
@@ -381,7 +361,6 @@ func (w *Writer) write(seq uint64) error {
 func (e *Engine) rollBack() error {
 	last := e.newest.Load()
 	w := e.writer()
-	defer w.txn.Discard()
 	w.undo = true
 	for ; ; w.lists++ {
 		list, _, found, err := e.getAt(partKey(w.lists), last.seq+1)

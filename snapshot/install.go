@@ -214,7 +214,6 @@ func (in *install) fill(d *decoder) (Summary, error) {
 	cfg := s.engineConfig(in.dir())
 	// Errors are returned. They do not affect the current database.
 	cfg.OnFatal = nil
-	cfg.RestoreBytes = int64(d.header.Size)
 	w, err := engine.CreateRestore(cfg)
 	if err != nil {
 		return Summary{}, err

@@ -2,12 +2,8 @@
 
 package badgerkit
 
-import (
-	"os"
+import "os"
 
-	"github.com/dgraph-io/badger/v2/pb"
-)
-
-func adviseRandom(*os.File)                      {}
-func adviseWillNeed(*os.File, []*pb.BlockOffset) {}
-func adviseDontNeed(*os.File)                    {}
+func adviseRandom(*os.File)                 {}
+func adviseWillNeed(*os.File, int64, int64) {}
+func adviseDontNeed(*os.File)               {}

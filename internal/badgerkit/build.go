@@ -24,6 +24,12 @@ const chunkBytes = 1 << 20
 
 const maxGroupBytes = 64 << 10
 
+// The index repeats the first key of each block. So a block may grow to keyShare times that key, up to maxLongKeysBytes.
+const (
+	keyShare         = 64
+	maxLongKeysBytes = 128 << 10
+)
+
 // builder writes tables in the format of Badger's table.Builder (see tableFile), one after the other. Badger's collects a
 // whole table in a buffer that it doubles as it goes; this one needs the memory of one chunk.
 type builder struct {
@@ -58,6 +64,9 @@ const blockOverheadBytes = 26
 // add adds an entry. Keys must come in order. logged is the size of the entry in the value log, if v points there.
 func (b *builder) add(key []byte, v y.ValueStruct, logged uint32) error {
 	size, limit := int(v.EncodedSize()), b.opt.BlockSize
+	if len(b.firstKey) > blockBytes/keyShare {
+		limit = max(limit, min(keyShare*len(b.firstKey), maxLongKeysBytes))
+	}
 	if len(b.offsets)/4 < b.minEntries {
 		limit = max(limit, maxGroupBytes)
 	}

@@ -164,7 +164,7 @@ func (r *run) load() bool {
 	}
 	var err error
 	r.block, err = r.table.block(r.blockNo, r.buf)
-	r.hold(r.buf.held(r.block))
+	r.hold(r.buf.held(r.block) + r.table.page.bytes())
 	return r.check(err)
 }
 
@@ -177,6 +177,7 @@ func (r *run) hold(size int64) {
 
 // drop releases the block. The position stays.
 func (r *run) drop() {
+	r.table.page = block{}
 	if r.buf != nil {
 		r.buf.release()
 		r.buf, r.block = nil, block{}
@@ -190,11 +191,13 @@ func (r *run) Seek(at []byte) {
 	if !r.enterTable(max(0, tableAfter(r.tables, y.ParseKey(at))-1)) {
 		return
 	}
-	next := blockAfter(r.table.blocks, at)
+	next, err := r.table.blockAfter(at)
+	if !r.check(err) {
+		return
+	}
 	if next == 0 { // the table begins after at
 		r.enterBlock(0)
-		r.atFirstEntry()
-		if r.cursor.reverse {
+		if r.atFirstEntry() && r.cursor.reverse {
 			r.Next()
 		}
 		return
@@ -232,18 +235,23 @@ func (r *run) moveTo(n int) {
 		return
 	}
 	next := r.blockNo + 1
-	if next == len(r.table.blocks) {
+	if next == r.table.blocks {
 		if next = 0; !r.enterTable(r.tableNo + 1) {
 			return
 		}
 	}
 	r.enterBlock(next)
-	r.atFirstEntry()
-	r.readAhead()
+	if r.atFirstEntry() {
+		r.readAhead()
+	}
 }
 
-func (r *run) atFirstEntry() {
-	r.entryNo, r.key = 0, append(r.key[:0], r.table.blocks[r.blockNo].Key...)
+func (r *run) atFirstEntry() bool {
+	place, err := r.table.place(r.blockNo)
+	if err == nil {
+		r.entryNo, r.key = 0, append(r.key[:0], place.Key...)
+	}
+	return r.check(err)
 }
 
 // previousBlock moves to the last entry of the previous block.
@@ -253,7 +261,7 @@ func (r *run) previousBlock() {
 		if !r.enterTable(r.tableNo - 1) {
 			return
 		}
-		previous = len(r.table.blocks) - 1
+		previous = r.table.blocks - 1
 	}
 	r.enterBlock(previous)
 	if r.readAhead(); r.load() {
@@ -264,13 +272,8 @@ func (r *run) previousBlock() {
 // readAhead counts a block that was entered in order. Once the scan has turned out to be long, it lets the kernel read
 // the next blocks.
 func (r *run) readAhead() {
-	if r.streak++; r.streak%aheadBlocks != aheadBlocks/2 {
-		return
-	}
-	if blocks, n := r.table.blocks, r.blockNo; r.cursor.reverse {
-		adviseWillNeed(r.table.file, blocks[max(0, n+1-2*aheadBlocks):n+1])
-	} else {
-		adviseWillNeed(r.table.file, blocks[n:min(len(blocks), n+2*aheadBlocks)])
+	if r.streak++; r.streak%aheadBlocks == aheadBlocks/2 {
+		r.table.readAhead(r.blockNo, r.cursor.reverse)
 	}
 }
 

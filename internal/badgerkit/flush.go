@@ -57,7 +57,6 @@ func (t *Tree) flush(in *internals, task flushTask, b *builder) error {
 	if err := pushHead(in.db, task); err != nil {
 		return err
 	}
-	t.fitBlocks(in)
 	from, out := task.memtable.NewUniIterator(false), output{tree: t, in: in}
 	defer from.Close()
 	from.Rewind()
@@ -74,31 +73,11 @@ func (t *Tree) flush(in *internals, task flushTask, b *builder) error {
 	return nil
 }
 
-// fitBlocks chooses the size of new blocks, unless the options name another one than BaseOptions.
-func (t *Tree) fitBlocks(in *internals) {
-	if in.options.BlockSize != blockBytes {
-		return
-	}
-	pinned := in.pinAll()
-	defer unpin(pinned)
-	var blocks, keys int64
-	for _, tb := range pinned {
-		index := tableBlocks(tb)
-		blocks += int64(len(index))
-		const samples = 8
-		for i := range min(len(index), samples) {
-			keys += int64(len(index[i*len(index)/min(len(index), samples)].Key) * len(index) / min(len(index), samples))
-		}
-	}
-	in.blockBytes.Store(int64(blockBytesFor(blocks, keys, t.DataBytes())))
-}
-
-// RotateMemtable hands a full memtable to the flush, and begins a new one. The database must have a single writer, which
-// calls it between writes.
+// rotateMemtable hands a full memtable to the flush, and begins a new one. No write may be in progress.
 //
 // Badger would do the same at the next write, but it syncs the write-ahead log and allocates the memtable while reads and
 // writes wait. Here the memtable is allocated in advance, and the flush syncs the log.
-func (t *Tree) RotateMemtable() {
+func (t *Tree) rotateMemtable() {
 	in := t.open.Load()
 	size := (*in.memtable).MemSize()
 	if in.nextMemtable == nil && size > in.options.MaxTableSize/8*7 {

@@ -3,7 +3,6 @@ package badgerkit
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -11,9 +10,6 @@ import (
 	"testing"
 
 	badger "github.com/dgraph-io/badger/v2"
-	"github.com/dgraph-io/badger/v2/options"
-	"github.com/dgraph-io/badger/v2/table"
-	"github.com/dgraph-io/badger/v2/y"
 )
 
 // openManaged opens a new database in which tests set the timestamps. It has no compactors, and is never closed after a failure.
@@ -31,13 +27,13 @@ func openManaged(t *testing.T, opt badger.Options) (db *badger.DB, tree *Tree, f
 // commitAt sets key k, or deletes it if v is nil.
 func commitAt(t *testing.T, tree *Tree, ts uint64, k, v []byte) {
 	t.Helper()
-	tree.RotateMemtable()
-	txn := tree.open.Load().db.NewTransactionAt(ts, true)
-	err := txn.Delete(k)
-	if v != nil {
-		err = txn.Set(k, v)
+	var b Batch
+	if v == nil {
+		b.Delete(k)
+	} else {
+		b.Set(k, v)
 	}
-	if err := errors.Join(err, txn.CommitAt(ts, nil)); err != nil {
+	if err := tree.Write(&b, ts); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -152,31 +148,5 @@ func TestFlushSyncsTheLogFirst(t *testing.T) {
 	eventually(t, "the flush ends", func() bool { return len(failed)+len(db.Tables(false)) > 0 })
 	if len(db.Tables(false)) > 0 {
 		t.Error("a table was written although the log is not durable")
-	}
-}
-
-// TestCompressionKeepsBlocksSmall: keys of 250 bytes are a small part of the data, although not of the compressed files.
-func TestCompressionKeepsBlocksSmall(t *testing.T) {
-	t.Parallel()
-	db, tree, _ := openManaged(t, testOptions(t.TempDir()))
-	defer db.Close()
-	in := tree.open.Load()
-	opt, err := in.tableOptions()
-	opt.Compression = options.Snappy
-	b := builder{opt: opt, wrote: func(*os.File) error { return nil }}
-	err = errors.Join(err, b.begin(table.NewFilename(reserveFileID(in.controller), in.options.Dir)))
-	for i, zeros := 0, make([]byte, blockBytes); i < 6000 && err == nil; i++ {
-		err = b.add(y.KeyWithTs(fmt.Appendf(nil, "%0242d", i), 1), y.ValueStruct{Value: zeros}, 0)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	built, err := b.end()
-	if err != nil {
-		t.Fatal(err)
-	}
-	tryAddLevel0Table(in.levels[0].handler, built)
-	if tree.fitBlocks(in); in.blockBytes.Load() != blockBytes {
-		t.Errorf("new blocks have %d bytes, want %d", in.blockBytes.Load(), blockBytes)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"reflect"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"unsafe"
 
 	badger "github.com/dgraph-io/badger/v2"
@@ -79,20 +78,14 @@ type internals struct {
 	// The receivers of the functions in linked.go.
 	oracle, controller, manifest, vlog unsafe.Pointer
 
-	nextMemtable chan *skl.Skiplist // nil until RotateMemtable allocates one
-	cache        *blockCache
-	blockBytes   atomic.Int64     // of new blocks
-	wake         [2]chan struct{} // of each compactor
+	nextMemtable   chan *skl.Skiplist // nil until rotateMemtable allocates one
+	cache          *blockCache
+	outlines       *outlines // apart from internals, which refers to the tables
+	maxFilterBytes int64
+	wake           [2]chan struct{} // of each compactor
 
 	changing    sync.Mutex // held while the manifest changes; guards manifestErr
 	manifestErr error
-
-	sizing    sync.Mutex        // guards dataBytes
-	dataBytes map[uint64]uint64 // of each table at the last call of DataBytes, by its id
-
-	// advised holds the ids of tables for which adviseRandom has been called, each at its id modulo the length. The call
-	// costs as much as the read of a block.
-	advised [1 << 12]atomic.Uint64
 }
 
 // levelHandle is a level of the tree. Tables of level 0 are ordered by age, oldest first, and all others by key.
@@ -117,9 +110,12 @@ func internalsOf(db *badger.DB) *internals {
 		compactors: field[*y.Closer](v.FieldByName("closers"), "compactors"),
 		oracle:     v.FieldByName("orc").UnsafePointer(), controller: controller.UnsafePointer(),
 		manifest: v.FieldByName("manifest").UnsafePointer(), vlog: vlog.Addr().UnsafePointer(),
-		wake: [2]chan struct{}{make(chan struct{}, 1), make(chan struct{}, 1)},
+		outlines: &outlines{byID: map[uint64]*outline{}},
+		wake:     [2]chan struct{}{make(chan struct{}, 1), make(chan struct{}, 1)},
 	}
-	in.blockBytes.Store(int64(in.options.BlockSize))
+	if v.FieldByName("writeCh").Type().Elem().Elem().Size() != unsafe.Sizeof(request{}) {
+		panic("Badger's requests have another layout: build with Badger v2.2007.4")
+	}
 	handlers := controller.Elem().FieldByName("levels")
 	for i := range handlers.Len() {
 		h := handlers.Index(i).Elem()
@@ -134,7 +130,7 @@ func internalsOf(db *badger.DB) *internals {
 // tableOptions returns the options of a new table.
 func (in *internals) tableOptions() (opt table.Options, err error) {
 	opt = buildTableOptions(*in.options)
-	opt.BlockSize, opt.IndexCache = int(in.blockBytes.Load()), in.indexCache
+	opt.IndexCache = in.indexCache
 	opt.DataKey, err = latestDataKey(in.registry)
 	return opt, err
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/dgraph-io/badger/v2/table"
 )
 
-// These unexported functions of Badger are the steps of its flushes and compactions that a Tree leaves to it. A pointer in
+// These unexported functions of Badger are the steps of its writes, flushes and compactions that a Tree leaves to it. A pointer in
 // first place is the receiver, from internals.
 
 //go:linkname arenaSize github.com/dgraph-io/badger/v2.arenaSize
@@ -43,3 +43,6 @@ func deleteTables(handler unsafe.Pointer, remove []*table.Table) error
 
 //go:linkname deleteLogFile github.com/dgraph-io/badger/v2.(*valueLog).deleteLogFile
 func deleteLogFile(vlog, file unsafe.Pointer) error
+
+//go:linkname writeRequests github.com/dgraph-io/badger/v2.(*DB).writeRequests
+func writeRequests(db *badger.DB, requests []*request) error

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"math"
 	"os"
+	"runtime"
 	"sort"
+	"sync"
 	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v2/pb"
@@ -13,29 +15,30 @@ import (
 	"github.com/dgraph-io/ristretto/z"
 )
 
-// liveTable reads a pinned table of an open database, through Badger's file descriptor.
+// liveTable reads a pinned table of an open database, through Badger's file descriptor. It must not be used concurrently.
 type liveTable struct {
 	tableFile
-	table  *table.Table
-	file   *os.File
-	blocks []*pb.BlockOffset
-	filter *z.Bloom // nil if Badger keeps the filter in memory
+	*outline
+	table *table.Table
+	file  *os.File
+	in    *internals
 
-	advised *atomic.Uint64 // its place in internals.advised
-	cache   *blockCache
+	page   block // number pageNo, unless it is empty
+	pageNo int
 }
 
-// cachedIndex is a verified index in Badger's index cache.
-type cachedIndex struct {
-	blocks []*pb.BlockOffset
-	filter *z.Bloom
+// outlines has the outlines of the tables that have been read. Each stays until Badger's table is garbage.
+type outlines struct {
+	mu   sync.RWMutex
+	byID map[uint64]*outline
+	// filterBytes is the memory of their bloom filters.
+	filterBytes atomic.Int64
 }
 
-// indexPart takes the place of a block's number in the cache key of an index.
-const indexPart = math.MaxUint32
+// pagePart is added to the number of a page in its cacheKey.
+const pagePart = 1 << 31
 
-// cacheKey returns the key of a verified part of the table in a cache. Badger's own entries in the index cache have other keys.
-// They are of no use here, because Badger does not verify them.
+// cacheKey returns the key of a block or a page of the table in the cache.
 func (t *liveTable) cacheKey(part uint32) uint64 { return t.table.ID()<<32 | uint64(part) }
 
 // fileOf describes the file of an open table.
@@ -43,63 +46,150 @@ func fileOf(t *table.Table) tableFile {
 	return tableFile{path: t.Filename(), compression: t.CompressionType(), key: tableOptions(t).DataKey}
 }
 
-// openLive returns the reader of a pinned table. Without an index cache it uses the index and the bloom filter that
-// Badger has verified when it opened the table.
-func (in *internals) openLive(of *table.Table) (liveTable, error) {
-	opt, file := tableOptions(of), tableFD(of)
-	t := liveTable{
-		tableFile: fileOf(of),
-		table:     of, file: file, blocks: tableBlocks(of), advised: &in.advised[of.ID()%uint64(len(in.advised))], cache: in.cache,
-	}
-	if opt.IndexCache == nil {
+// openLive returns the reader of a pinned table. The first call for a table reads its index.
+func (in *internals) openLive(of *table.Table) (t liveTable, err error) {
+	t = liveTable{tableFile: fileOf(of), table: of, file: tableFD(of), in: in}
+	all := in.outlines
+	all.mu.RLock()
+	t.outline = all.byID[of.ID()]
+	all.mu.RUnlock()
+	if t.outline != nil {
 		return t, nil
 	}
-	cached, _ := opt.IndexCache.Get(t.cacheKey(indexPart))
-	index, ok := cached.(cachedIndex)
-	if !ok {
-		stored, err := t.indexOf(file)
-		if err != nil {
-			return t, err
-		}
-		index.blocks = stored.Offsets
-		if index.filter, err = z.JSONUnmarshal(stored.BloomFilter); err != nil {
-			return t, t.corrupt("its bloom filter cannot be read")
-		}
-		opt.IndexCache.Set(t.cacheKey(indexPart), index, int64(stored.Size()+indexEntryBytes*len(index.blocks)))
+	adviseRandom(t.file)
+	read, _, err := t.readOutline(t.file)
+	if err != nil {
+		return t, err
 	}
-	t.blocks, t.filter = index.blocks, index.filter
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.byID[of.ID()] == nil {
+		all.byID[of.ID()] = read
+		runtime.AddCleanup(of, all.forget, of.ID())
+	}
+	t.outline = all.byID[of.ID()]
 	return t, nil
 }
 
+func (all *outlines) forget(id uint64) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if o := all.byID[id]; o.filter.Load() != nil {
+		all.filterBytes.Add(-o.filterBytes)
+	}
+	delete(all.byID, id)
+}
+
+// filterMisses is the number of gets that search a table in vain before its bloom filter is loaded, which costs about as much.
+// The filters of the last level hold nearly all keys, and gets of existing keys never need them.
+const filterMisses = 8
+
 // lacks reports whether the bloom filter rules out the key with the given hash.
 func (t *liveTable) lacks(hash uint64) bool {
-	if t.filter != nil {
-		return !t.filter.Has(hash)
+	filter := t.filter.Load()
+	return filter != nil && !filter.Has(hash)
+}
+
+// missed notes that a get has not found its key, and loads the bloom filter when that pays.
+func (t *liveTable) missed() error {
+	if t.misses.Add(1) != filterMisses {
+		return nil
 	}
-	return t.table.DoesNotHave(hash)
+	if total, limit := &t.in.outlines.filterBytes, t.in.maxFilterBytes; total.Add(t.filterBytes) > limit && limit > 0 {
+		total.Add(-t.filterBytes)
+		t.misses.Store(0)
+		return nil
+	}
+	_, encoded, err := t.readOutline(t.file)
+	if err != nil {
+		return err
+	}
+	filter, err := z.JSONUnmarshal(encoded)
+	if err != nil {
+		return t.corrupt("its bloom filter cannot be read")
+	}
+	t.filter.Store(filter)
+	return nil
+}
+
+// turnTo makes page n the current one.
+func (t *liveTable) turnTo(n int) (err error) {
+	if t.pageNo == n && t.page.count() > 0 {
+		return nil
+	}
+	name, found := t.cacheKey(pagePart+uint32(n)), false
+	t.pageNo = n
+	if t.page, found = t.in.cache.get(name); found {
+		return nil
+	}
+	if t.page, err = t.readPage(t.file, t.outline, n); err == nil {
+		t.in.cache.offer(name, t.page)
+	}
+	return err
+}
+
+// place returns the entry of block i in the index. The caller must not modify its key.
+func (t *liveTable) place(i int) (pb.BlockOffset, error) {
+	if err := t.turnTo(t.pageOf(i)); err != nil {
+		return pb.BlockOffset{}, err
+	}
+	return t.page.place(i - t.pages[t.pageNo].block), nil
+}
+
+// blockAfter returns the number of the first block that begins after at, which is a key with a timestamp.
+func (t *liveTable) blockAfter(at []byte) (int, error) {
+	n := t.pageAfter(at) - 1
+	if n < 0 {
+		return 0, nil
+	}
+	if err := t.turnTo(n); err != nil {
+		return 0, err
+	}
+	return t.pages[n].block + sort.Search(t.page.count(), func(i int) bool { return y.CompareKeys(t.page.place(i).Key, at) > 0 }), nil
 }
 
 // block returns block i. It may refer to buf.
 func (t *liveTable) block(i int, buf *buffer) (block, error) {
 	name := t.cacheKey(uint32(i))
-	if b, found := t.cache.get(name); found {
+	if b, found := t.in.cache.get(name); found {
 		return b, nil
 	}
-	if id := t.table.ID(); t.advised.Load() != id {
-		adviseRandom(t.file)
-		t.advised.Store(id)
+	place, err := t.place(i)
+	if err != nil {
+		return block{}, err
 	}
-	b, err := t.readBlock(t.file, t.blocks[i], buf)
+	b, err := t.readBlock(t.file, &place, buf)
 	if err == nil {
-		t.cache.offer(name, b)
+		t.in.cache.offer(name, b)
 	}
 	return b, err
 }
 
+// readAhead lets the kernel read about 2*aheadBlocks blocks from block i on, or in reverse up to it.
+func (t *liveTable) readAhead(i int, reverse bool) {
+	place, err := t.place(i)
+	if err != nil {
+		return // the read of the block reports it
+	}
+	from, size := int64(place.Offset), 2*aheadBlocks*t.at/int64(t.blocks)
+	if reverse {
+		from = max(0, from+int64(place.Len)-size)
+	}
+	adviseWillNeed(t.file, from, size)
+}
+
 // get returns the first version of a key at or after at, which is the key with a timestamp. It may refer to buf or recent.
 func (t *liveTable) get(at []byte, buf *buffer, recent *Recent) (v y.ValueStruct, found bool, err error) {
-	next := blockAfter(t.blocks, at)
-	for i := max(0, next-1); i < next || i == next && i < len(t.blocks) && y.SameKey(t.blocks[i].Key, at); i++ {
+	next, err := t.blockAfter(at)
+	if err != nil {
+		return v, false, err
+	}
+	for i := max(0, next-1); i <= min(next, t.blocks-1); i++ {
+		if i == next { // it can only begin with an older version
+			if place, err := t.place(i); err != nil || !y.SameKey(place.Key, at) {
+				return v, false, err
+			}
+		}
 		b, err := recent.block(t, i, buf)
 		if err != nil {
 			return v, false, err
@@ -114,15 +204,13 @@ func (t *liveTable) get(at []byte, buf *buffer, recent *Recent) (v y.ValueStruct
 	return v, false, nil
 }
 
-// blockAfter returns the number of the first block that begins after at, which is a key with a timestamp.
-func blockAfter(blocks []*pb.BlockOffset, at []byte) int {
-	return sort.Search(len(blocks), func(i int) bool { return y.CompareKeys(blocks[i].Key, at) > 0 })
-}
-
 // blocksOf returns the blocks that Badger reads for the keys from first to last, both inclusive. For more than one key
 // they include the following block, because an iterator reads until it sees a later key.
 func blocksOf(blocks []*pb.BlockOffset, first, last []byte) []*pb.BlockOffset {
-	from, to := blockAfter(blocks, y.KeyWithTs(first, math.MaxUint64)), blockAfter(blocks, y.KeyWithTs(last, 0))
+	after := func(at []byte) int {
+		return sort.Search(len(blocks), func(i int) bool { return y.CompareKeys(blocks[i].Key, at) > 0 })
+	}
+	from, to := after(y.KeyWithTs(first, math.MaxUint64)), after(y.KeyWithTs(last, 0))
 	if !bytes.Equal(first, last) {
 		to = min(to+1, len(blocks))
 	}

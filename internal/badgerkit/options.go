@@ -8,29 +8,14 @@ import (
 )
 
 // blockBytes is the size of a table's block. A read takes a whole block, verifies it, and unpacks it if it is compressed
-// or encrypted. Badger's default of 4 KiB would be hardly faster, and its indexes would take four times the memory.
+// or encrypted. Badger's default of 4 KiB would be hardly faster, and its indexes would be four times as big.
 const blockBytes = 16 << 10
 
-// indexEntryBytes is the memory that Badger's index needs for a block, apart from the block's first key. Every garbage
-// collection scans it.
-const indexEntryBytes = 96
-
-// blockBytesFor returns the size of new blocks in a database with the given number of blocks, bytes of keys in its
-// indexes, and bytes of tables before compression. Blocks get bigger where the indexes would take too much memory.
-func blockBytesFor(blocks, keys, tables int64) int {
-	switch {
-	case keys > 1<<20+tables/64: // only with keys of more than 256 bytes
-		return 8 * blockBytes
-	case keys+blocks*indexEntryBytes > 24<<20: // from about 4 GB on
-		return 4 * blockBytes
-	case keys+blocks*indexEntryBytes > 16<<20: // from about 2 GB on
-		return 2 * blockBytes
-	}
-	return blockBytes
+// OnlyThroughTree returns opt for a database that nothing but a Tree reads. Badger then neither maps the tables nor keeps
+// their indexes.
+func OnlyThroughTree(opt badger.Options) badger.Options {
+	return opt.WithTableLoadingMode(options.FileIO).WithIndexCacheSize(64 << 10) // without a cache it would keep them all
 }
-
-// SortedBlockBytes returns the size of blocks for an empty database that is about to get sizeBytes of sorted records.
-func SortedBlockBytes(sizeBytes int64) int { return blockBytesFor(sizeBytes/blockBytes, 0, sizeBytes) }
 
 // tableBytes returns the size of tables for memtables of memTableBytes. It is a little less than memTableBytes, which
 // is usually a power of two. Badger's own builder, which writes restores, would otherwise double its buffer once more.

@@ -30,7 +30,7 @@ func (r *Recent) block(t *liveTable, i int, buf *buffer) (block, error) {
 	}
 	// A scan gets big values one by one, usually from consecutive blocks. Otherwise each block would wait for the disk.
 	if i%aheadBlocks == 1 && r.slots[(t.table.ID()+uint64(i-1))%recentBlocks].name == name-1 {
-		adviseWillNeed(t.file, t.blocks[i:min(len(t.blocks), i+2*aheadBlocks)])
+		t.readAhead(i, false)
 	}
 	if s.buf == nil {
 		if r.tree.held.Load() > maxHeldBytes/2 { // the rest is for cursors

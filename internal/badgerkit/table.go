@@ -94,7 +94,7 @@ func (t *tableFile) index() (*pb.TableIndex, error) {
 
 // indexOf is like index, for the open file f.
 func (t *tableFile) indexOf(f *os.File) (*pb.TableIndex, error) {
-	data, err := t.indexData(f)
+	data, _, err := t.indexData(f)
 	if err != nil {
 		return nil, err
 	}
@@ -108,12 +108,12 @@ func (t *tableFile) indexOf(f *os.File) (*pb.TableIndex, error) {
 	return index, nil
 }
 
-// indexData returns the stored form of the index. It fails if the table was not written completely, because then the
+// indexData returns the stored form of the index, and its offset. It fails if the table was not written completely, because then the
 // checksum does not match.
-func (t *tableFile) indexData(f *os.File) ([]byte, error) {
+func (t *tableFile) indexData(f *os.File) (data []byte, at int64, err error) {
 	info, err := f.Stat()
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	end := info.Size()
 	before := func(n int64) ([]byte, error) {
@@ -136,23 +136,22 @@ func (t *tableFile) indexData(f *os.File) ([]byte, error) {
 	}
 	n, err := length(maxChecksumBytes)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	sum, err := before(n)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	if n, err = length(end); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	data, err := before(n)
-	if err != nil {
-		return nil, err
+	if data, err = before(n); err != nil {
+		return nil, 0, err
 	}
 	if len(data) == 0 || !matches(data, sum) { // zeros would look like an empty index with a valid checksum
-		return nil, t.corrupt("its index does not match its checksum")
+		return nil, 0, t.corrupt("its index does not match its checksum")
 	}
-	return data, nil
+	return data, end, nil
 }
 
 // check compares blocks with their checksums. They must be in the order of the file.
@@ -171,7 +170,8 @@ func (t *tableFile) verify(f *os.File, blocks []*pb.BlockOffset) error {
 	defer buf.release()
 	for i, place := range blocks {
 		if i%aheadBlocks == 0 && len(blocks) >= aheadBlocks {
-			adviseWillNeed(f, blocks[i:min(len(blocks), i+2*aheadBlocks)])
+			last := blocks[min(len(blocks), i+2*aheadBlocks)-1]
+			adviseWillNeed(f, int64(place.Offset), int64(last.Offset)+int64(last.Len)-int64(place.Offset))
 		}
 		if _, err := t.readBlock(f, place, buf); err != nil {
 			return err

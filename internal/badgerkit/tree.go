@@ -9,6 +9,7 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/dgraph-io/badger/v2/options"
+	"github.com/dgraph-io/badger/v2/pb"
 	"github.com/dgraph-io/badger/v2/skl"
 	"github.com/dgraph-io/badger/v2/table"
 	"github.com/dgraph-io/badger/v2/y"
@@ -32,6 +33,8 @@ type Tree struct {
 	ValuesInLog bool
 	// CacheBytes is the size of the cache of blocks that are read often. It must be set before Attach.
 	CacheBytes int64
+	// FilterBytes bounds the memory of the bloom filters, unless it is 0. It must be set before Attach.
+	FilterBytes int64
 	// PlainUpperLevels keeps compression from the tables of levels 0 and 1. They are few, but are written and read most.
 	PlainUpperLevels bool
 
@@ -65,7 +68,7 @@ func (t *Tree) Options(opt badger.Options, fail func(error)) badger.Options {
 // Attach makes t read db. It must be called right after each open, before any write.
 func (t *Tree) Attach(db *badger.DB) {
 	in := internalsOf(db)
-	in.cache = newBlockCache(t.CacheBytes)
+	in.cache, in.maxFilterBytes = newBlockCache(t.CacheBytes), t.FilterBytes
 	t.open.Store(in)
 	if t.fail != nil {
 		t.takeOverFlushes(in)
@@ -138,7 +141,9 @@ func (in *internals) fromTables(at []byte, recent *Recent) (v y.ValueStruct, fou
 		for n := len(pinned) - 1; n >= 0 && !found && err == nil; n-- {
 			var t liveTable
 			if t, err = in.openLive(pinned[n]); err == nil && !t.lacks(hash) {
-				v, found, err = t.get(at, buf, recent)
+				if v, found, err = t.get(at, buf, recent); !found && err == nil {
+					err = t.missed()
+				}
 			}
 		}
 		unpin(pinned)
@@ -168,12 +173,12 @@ const movePrefix = "!badger!move"
 // Verified calls use, which reads the keys from first to last, both inclusive, through Badger. It compares the blocks
 // of these keys with their checksums before the call, so that Badger does not parse a corrupt one, and again after it,
 // because Badger reads the mapped file and not the verified copy. If Verified returns an error, the caller must
-// discard what use has read.
+// discard what use has read. The database must have no index cache, because Badger does not verify what it puts there.
 func (t *Tree) Verified(first, last []byte, use func() error) (err error) {
 	in := t.open.Load()
 	before := in.pinAll()
 	defer unpin(before)
-	if err := in.verifyKeys(before, first, last); err != nil {
+	if err := verifyKeys(before, first, last); err != nil {
 		return t.failed(err)
 	}
 	err = func() (err error) {
@@ -185,7 +190,7 @@ func (t *Tree) Verified(first, last []byte, use func() error) (err error) {
 	if !slices.Equal(before, after) {
 		after = slices.Concat(before, after)
 	}
-	if err := in.verifyKeys(after, first, last); err != nil {
+	if err := verifyKeys(after, first, last); err != nil {
 		return t.failed(err)
 	}
 	return err
@@ -199,31 +204,24 @@ func (in *internals) pinAll() (pinned []*table.Table) {
 }
 
 // verifyKeys verifies the blocks that Badger reads for the keys from first to last.
-func (in *internals) verifyKeys(tables []*table.Table, first, last []byte) error {
-	if !bytes.Equal(first, last) {
-		return in.eachLive(tables, func(t *liveTable) error { return t.verify(t.file, blocksOf(t.blocks, first, last)) })
-	}
-	for _, key := range [][]byte{first, append([]byte(movePrefix), first...)} {
-		hash := farm.Fingerprint64(key)
-		if err := in.eachLive(tables, func(t *liveTable) error {
-			if t.lacks(hash) {
-				return nil
+func verifyKeys(tables []*table.Table, first, last []byte) error {
+	for _, t := range tables {
+		blocks := tableBlocks(t)
+		var read []*pb.BlockOffset
+		if !bytes.Equal(first, last) {
+			read = blocksOf(blocks, first, last)
+		} else {
+			for _, key := range [][]byte{first, append([]byte(movePrefix), first...)} {
+				if !t.DoesNotHave(farm.Fingerprint64(key)) {
+					read = append(read, blocksOf(blocks, key, key)...)
+				}
 			}
-			return t.verify(t.file, blocksOf(t.blocks, key, key))
-		}); err != nil {
-			return err
+		}
+		if file := fileOf(t); len(read) > 0 {
+			if err := file.verify(tableFD(t), read); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
-}
-
-// eachLive calls fn for each of the pinned tables, until it returns an error.
-func (in *internals) eachLive(tables []*table.Table, fn func(*liveTable) error) (err error) {
-	var t liveTable
-	for i := 0; i < len(tables) && err == nil; i++ {
-		if t, err = in.openLive(tables[i]); err == nil {
-			err = fn(&t)
-		}
-	}
-	return err
 }

@@ -434,32 +434,20 @@ func TestCursorKeepsItsTables(t *testing.T) {
 	}
 }
 
-// TestLongKeysGetBigBlocks: with small blocks, the indexes would keep every one of these keys in memory.
+// TestLongKeysGetBigBlocks: with small blocks, the index would repeat every one of these keys.
 func TestLongKeysGetBigBlocks(t *testing.T) {
 	db, tree, _ := openVerified(t, testOptions(t.TempDir()).WithMaxTableSize(1<<20).WithNumCompactors(0).WithSyncWrites(false))
 	prefix := bytes.Repeat([]byte{'k'}, 20<<10)
-	for i := range 300 {
+	for i := range 60 {
 		if err := db.Update(func(txn *badger.Txn) error { return txn.Set(slices.Concat(prefix, key(i)), nil) }); err != nil {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "five tables are written", func() bool { return len(db.Tables(false)) >= 5 })
+	eventually(t, "a table is written", func() bool { return len(db.Tables(false)) > 0 })
 	tables := tree.open.Load().pinAll()
 	defer unpin(tables)
-	if first, last := len(tableBlocks(tables[0])), len(tableBlocks(tables[4])); first < 20 || last > 3 {
-		t.Errorf("the first table has %d blocks, the fifth %d", first, last)
-	}
-}
-
-func TestBlocksGrowWithTheIndexes(t *testing.T) {
-	for _, c := range []struct {
-		tables, keyBytes int64
-		want             int
-	}{{1 << 30, 30, 16 << 10}, {5 << 29, 30, 32 << 10}, {10 << 30, 30, 64 << 10}, {10 << 30, 256, 64 << 10}, {1 << 30, 1000, 128 << 10}} {
-		blocks := c.tables / blockBytes
-		if got := blockBytesFor(blocks, blocks*c.keyBytes, c.tables); got != c.want {
-			t.Errorf("%+v: got %d", c, got)
-		}
+	if blocks := len(tableBlocks(tables[0])); blocks > 3 {
+		t.Errorf("the first table has %d blocks", blocks)
 	}
 }
 

@@ -157,7 +157,7 @@ func (e *Engine) Backlogged() bool {
 // Bytes returns the size of the commit so far, in the unit of BatchBytes.
 func (w *Writer) Bytes() int { return w.total }
 
-// Set sets key to value. A commit may change each key only once. The caller must not modify the slices until Commit
+// Set sets key to a copy of value. A commit may change each key only once. The caller must not modify key until Commit
 // or Discard returns. Commit reports the error of an invalid entry.
 func (w *Writer) Set(key, value []byte) {
 	if w.accepts(key, value) {
@@ -181,7 +181,7 @@ func (w *Writer) accepts(key, value []byte) bool {
 }
 
 func (w *Writer) set(key, value []byte) error {
-	if err := w.reserve(writtenKey{key: key, value: value}, len(value)); err != nil {
+	if err := w.reserve(key, len(value)); err != nil {
 		return err
 	}
 	if n := len(value) + checksumBytes; cap(w.buf.bytes)-len(w.buf.bytes) < n {
@@ -189,21 +189,23 @@ func (w *Writer) set(key, value []byte) error {
 	}
 	at := len(w.buf.bytes)
 	w.buf.bytes = appendSealed(w.buf.bytes, key, value)
-	w.buf.txn.Set(key, w.buf.bytes[at:len(w.buf.bytes):len(w.buf.bytes)])
+	w.buf.txn.Set(key, w.buf.bytes[at:])
+	w.buf.keys = append(w.buf.keys, writtenKey{key: key, value: w.buf.bytes[at : at+len(value)]})
 	return nil
 }
 
 func (w *Writer) delete(key []byte) error {
-	if err := w.reserve(writtenKey{key: key, deleted: true}, 0); err != nil {
+	if err := w.reserve(key, 0); err != nil {
 		return err
 	}
 	w.buf.txn.Delete(key)
+	w.buf.keys = append(w.buf.keys, writtenKey{key: key, deleted: true})
 	return nil
 }
 
 // reserve makes space in the transaction for an entry. If necessary, it first writes a part.
-func (w *Writer) reserve(k writtenKey, valueBytes int) error {
-	n := entryBytes(len(k.key), valueBytes)
+func (w *Writer) reserve(key []byte, valueBytes int) error {
+	n := entryBytes(len(key), valueBytes)
 	if len(w.buf.keys) > 0 && w.size+n > w.e.batchBytes {
 		if err := w.writePart(); err != nil {
 			return err
@@ -211,7 +213,6 @@ func (w *Writer) reserve(k writtenKey, valueBytes int) error {
 	}
 	w.size += n
 	w.total += n
-	w.buf.keys = append(w.buf.keys, k)
 	return nil
 }
 

@@ -22,6 +22,7 @@ type batch struct {
 	w      *engine.Writer
 	at     position // the current command: entry, term, and number within the entry, from 1
 	body   decoder  // of the current command; a field, because a variable would escape to the heap
+	buf    []byte   // for setRecord
 	wanted bool     // a client waits for the items that the current command reads
 
 	since    uint64  // cluster time; the store contains all stored results that were decided before
@@ -126,7 +127,7 @@ func (b *batch) settle(t *txn) (changed bool, err error) {
 			s.live -= c.replacedBytes
 			ended := *old
 			ended.end = t.rev
-			w.Set(s.set.historyKey(o.key, old.mod), encodeRecord(&ended))
+			b.setRecord(s.set.historyKey(o.key, old.mod), &ended)
 			if old == o.stored {
 				old.dropValue()
 			}
@@ -151,6 +152,11 @@ func (b *batch) settle(t *txn) (changed bool, err error) {
 		}
 	}
 	return true, nil
+}
+
+func (b *batch) setRecord(key []byte, r *record) {
+	b.buf = appendRecord(b.buf[:0], r)
+	b.w.Set(key, b.buf)
 }
 
 // writePieces writes the pieces of r that revision rev created, and returns their size.
@@ -215,7 +221,7 @@ func (b *batch) writeRecords(slots []*slot) {
 		switch {
 		case o.cur != nil:
 			is = o.cur.expires
-			w.Set(set.currentKey(o.key), encodeRecord(o.cur))
+			b.setRecord(set.currentKey(o.key), o.cur)
 		case o.stored != nil:
 			w.Delete(set.currentKey(o.key))
 		}

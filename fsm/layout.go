@@ -245,7 +245,11 @@ func (r *record) cost(key string) uint64 { return uint64(len(key)) + uint64(len(
 // encodeRecord encodes r: version, flags, mod, mod−create, number of changes; depending on the flags,
 // the expiry, the content type, end−mod and the lease; and then the value, or its size, runs and hashes.
 func encodeRecord(r *record) []byte {
-	e := encoder{b: make([]byte, 0, 48+len(r.contentType)+sha256.Size+min(len(r.value), inlineBytes))}
+	return appendRecord(make([]byte, 0, 48+len(r.contentType)+sha256.Size+min(len(r.value), inlineBytes)), r)
+}
+
+func appendRecord(dst []byte, r *record) []byte {
+	e := encoder{b: dst}
 	e.byte(recordVersion)
 	e.flags(r.expires != 0, r.contentType != "", r.inPieces(), r.end != 0, r.lease != 0)
 	e.uvarint(uint64(r.mod), uint64(r.mod-r.create), r.version)

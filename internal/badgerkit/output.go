@@ -33,7 +33,7 @@ func (o *output) write(from y.Iterator, b *builder) (err error) {
 		b.minEntries = 4
 	}
 	b.wrote = o.pace
-	defer func() { b.wrote = nil }() // it would keep the tables in memory until b is used again
+	defer func() { b.wrote = nil }()        // it would keep the tables in memory until b is used again
 	unseen := discardAtOrBelow(o.in.oracle) // readers see only the newest version up to this one
 	var last []byte
 	for hidden := false; from.Valid(); from.Next() {

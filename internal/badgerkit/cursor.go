@@ -164,11 +164,16 @@ func (r *run) load() bool {
 	}
 	var err error
 	r.block, err = r.table.block(r.blockNo, r.buf)
-	r.hold(r.buf.held(r.block) + r.table.page.bytes())
+	r.hold()
 	return r.check(err)
 }
 
-func (r *run) hold(size int64) {
+// hold updates the run's share of Tree.held.
+func (r *run) hold() {
+	size := r.table.page.bytes()
+	if r.buf != nil {
+		size += r.buf.held(r.block)
+	}
 	if size != r.held {
 		r.cursor.tree.held.Add(size - r.held)
 		r.held = size
@@ -181,8 +186,8 @@ func (r *run) drop() {
 	if r.buf != nil {
 		r.buf.release()
 		r.buf, r.block = nil, block{}
-		r.hold(0)
 	}
+	r.hold()
 }
 
 // Seek moves to the first entry at or after at; in reverse, to the last one at or before it.
@@ -251,6 +256,7 @@ func (r *run) atFirstEntry() bool {
 	if err == nil {
 		r.entryNo, r.key = 0, append(r.key[:0], place.Key...)
 	}
+	r.hold()
 	return r.check(err)
 }
 

@@ -15,7 +15,7 @@
 //
 // Tables: a Tree writes the memtables to disk (flush.go), compacts the levels (compact.go) and deletes value-log files
 // (droplog.go) in place of Badger. Each error of these is final. The unexported parts of Badger that this takes are in
-// internals.go and linked.go. See docs/adr/0042-own-flushes-and-compactions.md.
+// internals.go, linked.go and batch.go. See docs/adr/0042-own-flushes-and-compactions.md.
 //
 // Invariant (two-crash recovery): Badger v2 moves its replay head forward before the entries of a transaction are in
 // the memtable. If a replay fills a memtable, the flush can record a head that lies beyond entries which exist only

@@ -3,11 +3,13 @@ package badgerkit
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
 
 	badger "github.com/dgraph-io/badger/v2"
+	"github.com/dgraph-io/badger/v2/table"
 )
 
 // Guard calls open, which opens the database of opt, and classifies its errors. If the database exists, an error or a
@@ -46,11 +48,42 @@ func OpenManaged(opt badger.Options) (db *badger.DB, err error) {
 			return nil, err
 		}
 	}
+	if err := tryTables(opt); err != nil {
+		return nil, err
+	}
 	err = Guard(opt, func() (err error) {
 		db, err = badger.OpenManaged(opt)
 		return err
 	})
 	return db, err
+}
+
+// spareFiles is more than the number of files besides its tables that Badger has open while it opens those.
+const spareFiles = 16
+
+// tryTables checks that all tables can be open at the same time. If Badger fails to open one, it closes its index cache while
+// other goroutines still fill it, and they panic.
+func tryTables(opt badger.Options) error {
+	ids, _, err := tableFiles(opt.Dir)
+	if err != nil || len(ids) == 0 {
+		return err
+	}
+	mode := os.O_RDWR
+	if opt.ReadOnly {
+		mode = os.O_RDONLY
+	}
+	paths := slices.Repeat([]string{os.DevNull}, spareFiles)
+	for id := range ids {
+		paths = append(paths, table.NewFilename(id, opt.Dir))
+	}
+	for _, path := range paths {
+		f, err := os.OpenFile(path, mode, 0)
+		if err != nil {
+			return fmt.Errorf("open %d tables: %w", len(ids), err)
+		}
+		defer f.Close()
+	}
+	return nil
 }
 
 // CatchPanic converts a panic of Badger over corrupt data into an error that matches ErrCorrupt. Deferred in a function

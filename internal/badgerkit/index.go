@@ -17,10 +17,11 @@ import (
 	"github.com/dgraph-io/ristretto/z"
 )
 
-// A page ends as soon as it has both pageBytes and pageBlocks.
+// A page ends at pageBytes. With long keys it goes on until it has pageBlocks, or longPageBytes.
 const (
-	pageBytes  = 2 << 10
-	pageBlocks = 8
+	pageBytes     = 2 << 10
+	pageBlocks    = 8
+	longPageBytes = 32 << 10
 )
 
 // outline is the part of a table's index that stays in memory. The whole index has the first key of each block, and would take
@@ -109,7 +110,7 @@ func (t *tableFile) readOutline(f *os.File) (o *outline, filter []byte, err erro
 func (o *outline) add(entry []byte, start, end uint32) bool {
 	o.blocks++
 	if n := len(o.pages); n > 0 {
-		if p := &o.pages[n-1]; p.end == start && (p.end-p.start < pageBytes || o.blocks-p.block <= pageBlocks) {
+		if p := &o.pages[n-1]; p.end == start && (p.end-p.start < pageBytes || p.end-p.start < longPageBytes && o.blocks-p.block <= pageBlocks) {
 			p.end = end
 			return true
 		}

@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"math"
+	"os"
+	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 
 	badger "github.com/dgraph-io/badger/v2"
@@ -84,8 +87,15 @@ func TestCorruptPageIsAnError(t *testing.T) {
 
 func TestFilterIsLoadedForAbsentKeys(t *testing.T) {
 	t.Parallel()
-	tree, live := paged(t, plain)
+	tree, _ := paged(t, plain)
 	in := tree.open.Load()
+	if err := errors.Join(compactOnce(tree, 0), compactOnce(tree, 1)); err != nil {
+		t.Fatal(err)
+	}
+	live, err := in.openLive(in.levels[deepLevel].list()[0])
+	if err != nil {
+		t.Fatal(err)
+	}
 	loadedAfter := func(first int) bool {
 		for i := first; i < 2*pagedKeys; i += 2 {
 			if _, _, found, err := tree.Get(key(i), math.MaxUint64); err != nil || found != (i%2 == 0) {
@@ -105,7 +115,7 @@ func TestFilterIsLoadedForAbsentKeys(t *testing.T) {
 	}
 	id := live.table.ID()
 	live = liveTable{}
-	if err := compactOnce(tree, 0); err != nil {
+	if err := compactOnce(tree, deepLevel); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the outline and the filter of the replaced table are freed", func() bool {
@@ -114,4 +124,22 @@ func TestFilterIsLoadedForAbsentKeys(t *testing.T) {
 		defer in.outlines.mu.RUnlock()
 		return in.outlines.byID[id] == nil && in.outlines.filterBytes.Load() == 0
 	})
+}
+
+func TestTableThatCannotBeOpenedIsAnError(t *testing.T) {
+	t.Parallel()
+	dir := deep(t, plain)
+	tables, err := filepath.Glob(filepath.Join(dir, "*.sst"))
+	if err != nil || len(tables) < 4 {
+		t.Fatal(tables, err)
+	}
+	// Root may open any file, but no directory.
+	if err := errors.Join(os.Remove(tables[0]), os.Mkdir(tables[0], 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	for range 50 { // Badger opens the tables in random order
+		if _, err := OpenManaged(OnlyThroughTree(deepOptions(dir))); err == nil || !strings.Contains(err.Error(), tables[0]) {
+			t.Fatalf("got %v, want an error that names %s", err, tables[0])
+		}
+	}
 }

@@ -90,12 +90,13 @@ func (t *liveTable) lacks(hash uint64) bool {
 	return filter != nil && !filter.Has(hash)
 }
 
-// missed notes that a get has not found its key, and loads the bloom filter when that pays.
-func (t *liveTable) missed() error {
+// missed notes that a get has not found its key, and loads the bloom filter when that pays. The limit on
+// filters does not apply to the upper levels: they are small, and every get searches them.
+func (t *liveTable) missed(level int) error {
 	if t.misses.Add(1) != filterMisses {
 		return nil
 	}
-	if total, limit := &t.in.outlines.filterBytes, t.in.maxFilterBytes; total.Add(t.filterBytes) > limit && limit > 0 {
+	if total, limit := &t.in.outlines.filterBytes, t.in.maxFilterBytes; total.Add(t.filterBytes) > limit && limit > 0 && level >= deepLevel {
 		total.Add(-t.filterBytes)
 		t.misses.Store(0)
 		return nil

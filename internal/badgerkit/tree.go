@@ -142,7 +142,7 @@ func (in *internals) fromTables(at []byte, recent *Recent) (v y.ValueStruct, fou
 			var t liveTable
 			if t, err = in.openLive(pinned[n]); err == nil && !t.lacks(hash) {
 				if v, found, err = t.get(at, buf, recent); !found && err == nil {
-					err = t.missed()
+					err = t.missed(i)
 				}
 			}
 		}

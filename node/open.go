@@ -279,3 +279,6 @@ func withPort(advertise string, bound net.Addr) string {
 	}
 	return host + ":" + port
 }
+
+// Package cluster finds Probe by a type assertion, because its interface Consensus can't grow.
+var _ interface{ Probe() } = (*consensus.Consensus)(nil)

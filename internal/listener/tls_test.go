@@ -48,7 +48,7 @@ func lateHandshakes(t *testing.T, raw net.Conn, client *tls.Config) func(p []byt
 		t.Fatal(err)
 	}
 	if c.ConnectionState().CipherSuite != tls.TLS_AES_128_GCM_SHA256 {
-		t.Skip("this test can encrypt only with AES")
+		t.Skip("SKIPPED: this test can encrypt only with AES")
 	}
 	// crypto/tls sends no such message, so the test encrypts the records itself (RFC 8446, 5.2 and 7.3).
 	_, line, _ := strings.Cut(keys.String(), "CLIENT_TRAFFIC_SECRET_0 ")

@@ -9,7 +9,8 @@ import (
 
 const (
 	// hugeHeapBytes is the part of the heap that gets huge pages. The runtime fills its lowest addresses first, so this is
-	// the part that it uses most. It also bounds the memory that half-empty huge pages can waste.
+	// the part that it uses most. It also bounds the memory that half-empty huge pages can waste. It is doubled where
+	// memory is plenty: the heap of a busy node is a little bigger.
 	hugeHeapBytes = 128 << 20
 	// hugePieceBytes is the size of one allocation. The runtime clears all of an allocation if any of its pages was used
 	// before, so a single big one could become resident.
@@ -19,10 +20,14 @@ const (
 // adviseHugePages asks the kernel for huge pages for the start of the heap, unless memory is scarce. Many systems give them
 // only on request, and the runtime makes none. Untouched slices make it map the range; the advice outlasts them.
 func adviseHugePages() {
-	if debug.SetMemoryLimit(-1) < 3*hugeHeapBytes || strings.Contains(os.Getenv("GODEBUG"), "disablethp=1") {
+	size, limit := hugeHeapBytes, debug.SetMemoryLimit(-1)
+	if limit < 3*hugeHeapBytes || strings.Contains(os.Getenv("GODEBUG"), "disablethp=1") {
 		return
 	}
-	pieces := make([][]byte, hugeHeapBytes/hugePieceBytes)
+	if limit >= 8*hugeHeapBytes {
+		size *= 2
+	}
+	pieces := make([][]byte, size/hugePieceBytes)
 	defer debug.FreeOSMemory()
 	for i := range pieces {
 		pieces[i] = make([]byte, hugePieceBytes)

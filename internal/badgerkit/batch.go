@@ -20,11 +20,11 @@ const (
 
 // request has the fields of Badger's type of that name.
 type request struct {
-	entries  []*badger.Entry
-	pointers []valuePointer
-	done     sync.WaitGroup
-	_        error
-	_        int32
+	entries []*badger.Entry
+	_       []valuePointer
+	done    sync.WaitGroup
+	_       error
+	_       int32
 }
 
 var entryMetaOffset = func() uintptr {

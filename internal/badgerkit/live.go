@@ -118,7 +118,8 @@ func (t *liveTable) turnTo(n int) (err error) {
 	if t.pageNo == n && t.page.count() > 0 {
 		return nil
 	}
-	name, found := t.cacheKey(pagePart+uint32(n)), false
+	var found bool
+	name := t.cacheKey(pagePart + uint32(n))
 	t.pageNo = n
 	if t.page, found = t.in.cache.get(name); found {
 		return nil

@@ -43,7 +43,7 @@ func newPacer() *pacer {
 }
 
 // wait blocks for the time that cost takes at the current pace. It returns false if ctx, progress or stop ended it
-// first. The caller must then wait for the whole cost again.
+// first. Nothing of the cost is paid then.
 func (p *pacer) wait(ctx context.Context, cost int, progress <-chan time.Time, stop <-chan struct{}) bool {
 	select {
 	case p.first <- struct{}{}:

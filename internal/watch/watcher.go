@@ -136,6 +136,7 @@ func (w *Watcher) Next(ctx context.Context) (_ kv.WatchBatch, err error) {
 			return kv.WatchBatch{}, w.hub.reason
 		default:
 			if w.within == 0 { // no progress is reported in the middle of a revision
+				w.debt /= 2 // a debt that takes longer than Watch.Progress would otherwise never be paid
 				return kv.WatchBatch{Revision: w.progress()}, nil
 			}
 		}

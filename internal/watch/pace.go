@@ -1,7 +1,6 @@
 package watch
 
 import (
-	"context"
 	"runtime/metrics"
 	"sync"
 	"time"
@@ -27,51 +26,61 @@ const (
 
 // pacer limits the rate at which more than crowd watchers receive events, so that writes keep enough CPU time. A
 // thousand watchers of a busy prefix receive a thousand times the bytes that are written. The watchers queue. The first
-// in the queue waits for as long as the cost of its last batch takes at the current pace.
+// in the queue waits for as long as the cost of its last batch takes at the current pace. A watcher keeps its place when it
+// reports progress, or when a call of Next is interrupted.
 type pacer struct {
-	first chan struct{} // holds a token while a watcher is first in the queue
-
 	mu       sync.Mutex
+	queue    []turn  // a timer runs for the first
 	pace     float64 // bytes per second
 	adjusted time.Time
 	sample   []metrics.Sample
 	counts   []uint64
 }
 
+// turn is a place in the queue. It costs nothing if its watcher is closed before it comes first.
+type turn struct {
+	w    *Watcher
+	cost int
+}
+
 func newPacer() *pacer {
-	return &pacer{first: make(chan struct{}, 1), pace: maxPace, sample: []metrics.Sample{{Name: "/sched/latencies:seconds"}}}
+	return &pacer{pace: maxPace, sample: []metrics.Sample{{Name: "/sched/latencies:seconds"}}}
 }
 
-// wait blocks for the time that cost takes at the current pace. It returns false if ctx, progress or stop ended it
-// first. Nothing of the cost is paid then.
-func (p *pacer) wait(ctx context.Context, cost int, progress <-chan time.Time, stop <-chan struct{}) bool {
-	select {
-	case p.first <- struct{}{}:
-		defer func() { <-p.first }()
-	case <-progress:
-		return false
-	case <-ctx.Done():
-		return false
-	case <-stop:
-		return false
-	}
-	timer := time.NewTimer(time.Duration(float64(cost) / p.adjust() * float64(time.Second)))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-progress:
-	case <-ctx.Done():
-	case <-stop:
-	}
-	return false
-}
-
-// adjust returns the pace. Once per pacePeriod it divides the pace by four if goroutines have to wait for a CPU,
-// and else raises it by about a sixteenth.
-func (p *pacer) adjust() float64 {
+// join queues w, and wakes it when it has waited for cost.
+func (p *pacer) join(w *Watcher, cost int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	w.queued.Store(true)
+	if p.queue = append(p.queue, turn{w, cost}); len(p.queue) == 1 {
+		p.startLocked()
+	}
+}
+
+// startLocked starts the timer of the first turn.
+func (p *pacer) startLocked() {
+	time.AfterFunc(time.Duration(float64(p.queue[0].cost)/p.adjustLocked()*float64(time.Second)), p.release)
+}
+
+// release ends the first turn, and those of closed watchers behind it.
+func (p *pacer) release() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	first := p.queue[0].w
+	first.queued.Store(false)
+	signal(first.wake)
+	for len(p.queue) > 0 && !p.queue[0].w.queued.Load() {
+		p.queue[0] = turn{}
+		p.queue = p.queue[1:]
+	}
+	if len(p.queue) > 0 {
+		p.startLocked()
+	}
+}
+
+// adjustLocked returns the pace. Once per pacePeriod it divides the pace by four if goroutines have to wait for a CPU,
+// and else raises it by about a sixteenth.
+func (p *pacer) adjustLocked() float64 {
 	if time.Since(p.adjusted) < pacePeriod {
 		return p.pace
 	}

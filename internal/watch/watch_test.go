@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -195,6 +196,65 @@ func TestWatchersOfOneStreamArePacedAsOne(t *testing.T) {
 			}
 		})
 	}
+}
+
+// paced returns a watcher that must queue for a batch, and for which another event is ready.
+func (s *store) paced(t *testing.T, q kv.Watch, keyBytes int) *Watcher {
+	t.Helper()
+	s.Crowd, s.pacer.pace, s.pacer.adjusted = 0, minPace, time.Now().Add(time.Hour) // the pace stays
+	w := s.watch(t, q)
+	s.put(q.Range.Start + strings.Repeat("k", keyBytes))
+	if b, err := w.Next(t.Context()); err != nil || len(b.Events) != 1 {
+		t.Fatalf("%d events: %v", len(b.Events), err)
+	}
+	s.put(q.Range.Start)
+	return w
+}
+
+// The times are those of the simulated clock.
+func TestPacedWatcherKeepsItsPlace(t *testing.T) {
+	const keyBytes, wait = minPace / 10, 100 * time.Millisecond
+	for name, c := range map[string]struct{ progress, interrupt time.Duration }{
+		"undisturbed": {0, time.Hour}, "progress": {time.Millisecond, time.Hour}, "interrupted": {0, time.Millisecond},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newStore(t).paced(t, kv.Watch{Progress: c.progress}, keyBytes)
+			began := time.Now()
+			var b kv.WatchBatch
+			for len(b.Events) == 0 && time.Since(began) < 2*wait {
+				if b.Revision > 2 {
+					t.Fatalf("%s: progress has passed the event", name)
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), c.interrupt)
+				b, _ = w.Next(ctx)
+				cancel()
+			}
+			if took := time.Since(began); took < wait || took > wait*11/10 {
+				t.Errorf("%s: %d events after %v, want one after about %v", name, len(b.Events), took, wait)
+			}
+		})
+	}
+}
+
+func TestClosedWatcherGivesUpItsPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore(t)
+		first := s.paced(t, kv.Watch{Range: kv.PrefixRange("a")}, 1)
+		closed := s.paced(t, kv.Watch{Range: kv.PrefixRange("b")}, minPace/10)
+		last := s.paced(t, kv.Watch{Range: kv.PrefixRange("c")}, 1)
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		for _, w := range []*Watcher{first, closed} {
+			if _, err := w.Next(ended); !errors.Is(err, context.Canceled) {
+				t.Fatalf("the watcher has not queued: %v", err)
+			}
+		}
+		closed.Close()
+		began := time.Now()
+		if b, err := last.Next(t.Context()); err != nil || len(b.Events) != 1 || time.Since(began) > 10*time.Millisecond {
+			t.Errorf("%d events after %v: %v", len(b.Events), time.Since(began), err)
+		}
+	})
 }
 
 func TestDozingWatcherResumesOnce(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/internal/budget"
@@ -29,8 +30,9 @@ type Watcher struct {
 	group group
 	begun kv.Revision
 	wake  chan struct{} // one token
-	// debt is the cost of the last batch, for which the watcher has not waited yet. See pacer.
-	debt int
+	// debt is the cost of the last batch, for which the watcher has not queued yet. queued is set until its turn is over. See pacer.
+	debt   int
+	queued atomic.Bool
 	// since is when Next began to wait. A call that ctx ended leaves it to the next one.
 	since time.Time
 	// within is the number of changes of revision next that were returned or skipped. It is not 0 only if the revision
@@ -99,6 +101,7 @@ func (w *Watcher) Close() {
 		return
 	}
 	w.closed = true
+	w.queued.Store(false)
 	h.leaveLocked(w)
 	signal(w.wake) // for a waiting Next
 	h.rouseLocked(w)
@@ -128,18 +131,8 @@ func (w *Watcher) Next(ctx context.Context) (_ kv.WatchBatch, err error) {
 		progress = timer.C
 	}
 	due := false // Watch.Progress has passed
-	if w.debt > 0 && w.hub.senders.Load() > w.hub.Crowd && !w.hub.pacer.wait(ctx, w.debt, progress, w.hub.stop) {
-		select {
-		case <-ctx.Done():
-			return kv.WatchBatch{}, ctx.Err()
-		case <-w.hub.stop:
-			return kv.WatchBatch{}, w.hub.reason
-		default:
-			if w.within == 0 { // no progress is reported in the middle of a revision
-				w.debt /= 2 // a debt that takes longer than Watch.Progress would otherwise never be paid
-				return kv.WatchBatch{Revision: w.progress()}, nil
-			}
-		}
+	if w.owes() {
+		w.hub.pacer.join(w, w.debt)
 	}
 	w.debt, w.reading.prepaid = 0, false
 	for {
@@ -151,7 +144,7 @@ func (w *Watcher) Next(ctx context.Context) (_ kv.WatchBatch, err error) {
 			return kv.WatchBatch{}, err
 		}
 		if idle {
-			if due {
+			if due && w.within == 0 { // no progress is reported in the middle of a revision
 				return kv.WatchBatch{Revision: w.progress()}, nil
 			}
 			select {
@@ -197,11 +190,14 @@ func (w *Watcher) Next(ctx context.Context) (_ kv.WatchBatch, err error) {
 	}
 }
 
+// owes reports whether the watcher must queue for its last batch.
+func (w *Watcher) owes() bool { return w.debt > 0 && w.hub.senders.Load() > w.hub.Crowd }
+
 // DozeWhile reports whether Next would only wait for a change. If so, resume is called once, in a new goroutine, when that
 // may no longer hold, or after Rouse. Whoever ends one of the contexts must then call Rouse, of the watcher or of the hub.
 func (w *Watcher) DozeWhile(resume func(), contexts ...context.Context) bool {
 	h := w.hub
-	if w.watch.Progress > 0 || w.debt > 0 && h.senders.Load() > h.Crowd {
+	if w.watch.Progress > 0 || w.owes() || w.queued.Load() {
 		return false
 	}
 	h.mu.Lock()
@@ -231,7 +227,7 @@ func (w *Watcher) Rouse() {
 var errRestored = errors.New("the data was replaced by a restore")
 
 // look returns the revision at which the watcher continues, and the revisions from there on that are in memory. idle
-// reports that there is nothing to read. If a restore has replaced the data, look returns
+// reports that there is nothing to read, or that the watcher is queued. If a restore has replaced the data, look returns
 // errRestored and its revision, and the watcher continues after it.
 func (w *Watcher) look() (revs []*Revision, at kv.Revision, idle bool, err error) {
 	h := w.hub
@@ -245,7 +241,7 @@ func (w *Watcher) look() (revs []*Revision, at kv.Revision, idle bool, err error
 		h.leaveLocked(w)
 		w.base, w.next, w.within = h.base, max(h.base+1, w.watch.From), 0
 		return nil, h.base, false, errRestored
-	case w.idle:
+	case w.idle || w.queued.Load():
 		return nil, 0, true, nil
 	case w.next > h.newest:
 		h.restLocked(w)

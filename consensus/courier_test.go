@@ -67,20 +67,19 @@ func TestSilentVoterDelaysOneRound(t *testing.T) {
 		tc := newCluster(t, 3, production)
 		l := tc.put("x")
 		sleep.For(t.Context(), time.Second) // heartbeats measure the round trips
-		asked, _ := l.c.fastestVoters(l.c.Term())
+		asked, patience := l.c.fastestVoters(l.c.Term())
 		tc.net.Isolate(string(asked[0]), tc.ids()...)
-		// One of raft's heartbeats may confirm the first read before the voter is overdue, which
-		// delays a second one.
-		var delayed []time.Duration
-		for range 6 {
-			if took := timeRead(tc, l); took > 3*minPatience {
-				t.Errorf("a read took %v", took)
-			} else if took >= minPatience {
-				delayed = append(delayed, took)
-			}
+		took := timeRead(tc, l)
+		for i := 0; i < 2 && took <= patience; i++ { // one of raft's own messages has confirmed it before the voter was overdue
+			took = timeRead(tc, l)
 		}
-		if len(delayed) > 2 {
-			t.Errorf("the voter has delayed reads by %v", delayed)
+		if took > 3*minPatience {
+			t.Errorf("the first read took %v", took)
+		}
+		for range 5 {
+			if took := timeRead(tc, l); took >= minPatience {
+				t.Errorf("a later read took %v", took)
+			}
 		}
 	})
 }

@@ -48,7 +48,8 @@ func TestForwardedRequestsAreNotForwardedAgain(t *testing.T) {
 		name string
 		body []byte
 	}{
-		{"a write", append([]byte{1, 0}, put...)}, {"a read index", []byte{2, 0}}, {"a recent index", []byte{3, 0}}, {"a transfer", append([]byte{4, 0}, `{"transfer":""}`...)},
+		{"a write", append([]byte{1, 0}, put...)}, {"a read index", []byte{2, 0}}, {"a recent index", []byte{3, 0}},
+		{"a transfer", fmt.Appendf([]byte{4, 0}, `{"transfer":%q}`, leader.ID)}, // to the leader, so that it needs no election
 	}
 	before := leader.Running().Replica().Revision()
 	for _, n := range c.Nodes {
@@ -64,8 +65,7 @@ func TestForwardedRequestsAreNotForwardedAgain(t *testing.T) {
 		t.Errorf("a request was executed: the revision was %d and is %d, or the leader has changed", before, after)
 	}
 	for _, r := range requests {
-		// A transfer that a slow disk keeps from ending in time was executed too.
-		if err := ask(leader, r.body); err != nil && (r.name != "a transfer" || !errors.Is(err, kv.ErrOutcomeUnknown)) {
+		if err := ask(leader, r.body); err != nil {
 			t.Errorf("%s at the leader: %v", r.name, err)
 		}
 	}

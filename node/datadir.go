@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -70,7 +71,20 @@ func adviseOwner(err error, dir string) error {
 	if rel, inside := files.Within(dir, denied.Path); !inside || rel == "." {
 		return err
 	}
-	return fmt.Errorf("%w; all files in data-dir must belong to the node's user: sudo chown -R %d:%d %q", err, os.Geteuid(), os.Getegid(), dir)
+	return fmt.Errorf("%w; all files in data-dir must belong to the node's user: sudo chown -R %d:%d %s", err, os.Geteuid(), os.Getegid(), shellWord(dir))
+}
+
+var plainPath = regexp.MustCompile(`^[\w./][\w./-]*$`)
+
+// shellWord returns path as one argument of a command that the user may paste into a shell.
+func shellWord(path string) string {
+	if strings.HasPrefix(path, "-") {
+		path = "./" + path
+	}
+	if plainPath.MatchString(path) {
+		return path
+	}
+	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 }
 
 func checkForeign(dir string) error {

@@ -25,7 +25,7 @@ var (
 )
 
 func needsUpgrade(dir string, cause error) error {
-	return fmt.Errorf("data directory %s %w: run sett node upgrade --data-dir %s (see its --help first)", dir, cause, dir)
+	return fmt.Errorf("data directory %s %w: run sett node upgrade --data-dir %s (see its --help first)", dir, cause, shellWord(dir))
 }
 
 // checkFormat returns an error if the data directory dir has an earlier or a later format than this version writes. It only

@@ -48,7 +48,7 @@ func argumentMistake(value string) string {
 	case value == input.Stdin:
 		return `the value is the text "-"; to read standard input, leave VALUE out or use --file -`
 	case isFileReference(value):
-		return fmt.Sprintf("the value is the text %q, not the content of that file; to read the file, use --file %q", value, value[1:])
+		return fmt.Sprintf("the value is the text %q, not the content of that file; to read the file, give its name to --file", value)
 	case strings.HasSuffix(value, "\r"):
 		return "the value ends in a carriage return; does the script have Windows line ends?"
 	}

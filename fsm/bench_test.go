@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -20,9 +21,7 @@ func usage(b *testing.B) (cpu time.Duration, written int64) {
 		b.Fatal(err)
 	}
 	io, err := os.ReadFile("/proc/self/io")
-	if err != nil {
-		b.Skip("the system does not tell how much is written: ", err)
-	}
+	long.Need(b, "/proc/self/io", err, os.ErrNotExist)
 	for line := range strings.Lines(string(io)) {
 		if n, ok := strings.CutPrefix(line, "wchar: "); ok {
 			if _, err := fmt.Sscan(n, &written); err != nil {

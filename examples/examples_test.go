@@ -4,8 +4,15 @@
 package examples
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -14,6 +21,7 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
@@ -58,13 +66,15 @@ func (c *cluster) testElection(t *testing.T) {
 			return err
 		})
 	}
-	a := c.run(t, filepath.Join(c.bin, "election"), "-name", "a", "-ttl", "2s")
+	proxy, repeat := c.recordTxn(t)
+	a := c.run(t, "/usr/bin/env", "SETT_ENDPOINTS="+proxy, filepath.Join(c.bin, "election"), "-name", "a", "-ttl", "2s")
 	awaitWork("a")
 	// The lease of b outlasts the test, so a can lead again only if b resigns.
 	b := c.run(t, filepath.Join(c.bin, "election"), "-name", "b", "-ttl", "1h")
 	b.stderr.await(t, "campaigning", 1)
 	a.pause(t)
 	awaitWork("b")
+	repeat() // a write of a that was long on its way
 	a.signal(t, syscall.SIGCONT)
 	a.stderr.await(t, "campaigning", 2)
 	b.signal(t, syscall.SIGTERM)
@@ -84,6 +94,42 @@ func (c *cluster) testElection(t *testing.T) {
 	}
 	if !slices.IsSorted(fences) || !slices.Equal(slices.Compact(slices.Clone(names)), []string{"a", "b", "a"}) {
 		t.Errorf("%v worked with the fences %v, want a, b and a in turn", names, fences)
+	}
+}
+
+// recordTxn starts a proxy to the first node. repeat sends the proxy's first transaction to that node again, as a new request.
+func (c *cluster) recordTxn(t *testing.T) (proxyURL string, repeat func()) {
+	target, err := url.Parse(c.urls[0])
+	must(t, err)
+	first := make(chan []byte, 1)
+	proxy := httptest.NewServer(&httputil.ReverseProxy{FlushInterval: -1, Rewrite: func(r *httputil.ProxyRequest) {
+		if r.SetURL(target); r.In.URL.Path != "/v1/txn" {
+			return
+		}
+		body, _ := io.ReadAll(r.In.Body) // the node rejects a part of it
+		r.Out.Body = io.NopCloser(bytes.NewReader(body))
+		select {
+		case first <- body:
+		default:
+		}
+	}})
+	t.Cleanup(proxy.Close)
+	return proxy.URL, func() {
+		body := <-first
+		await(t, "the repeated transaction", func(ctx context.Context) error {
+			req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.urls[0]+"/v1/txn", bytes.NewReader(body))
+			must(t, err)
+			req.Header.Set("Content-Type", "application/json")
+			resp, err := blackbox.Do(req)
+			if err != nil {
+				return err
+			}
+			defer resp.Body.Close()
+			if resp.StatusCode != http.StatusOK {
+				return errors.New(resp.Status)
+			}
+			return nil
+		})
 	}
 }
 

@@ -18,9 +18,9 @@ export function permissionsOf({prefixes, cluster}) {
   if (prefixes.length + cluster.length === 0) return muted("none");
   return h("ul.rules",
     prefixes.slice(0, shownRules).map(rule => h("li", field(rule, "prefix") ? h("span.mono", show(field(rule, "prefix"))) : muted("All keys"),
-      rule.rights.length ? rule.rights.map(right => badge(right)) : badge("forbidden", "bad"))),
+      h("span.rights", rule.rights.length ? rule.rights.map(right => badge(right)) : badge("forbidden", "bad")))),
     prefixes.length > shownRules && h("li", muted(`and ${prefixes.length - shownRules} more prefixes`)),
-    cluster.length > 0 && h("li", muted("Cluster"), cluster.map(permission => badge(permission, "accent"))));
+    cluster.length > 0 && h("li", muted("Cluster"), h("span.rights", cluster.map(permission => badge(permission, "accent")))));
 }
 
 /** Edits a policy, or creates one if it is null. */

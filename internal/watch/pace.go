@@ -37,7 +37,7 @@ type pacer struct {
 	counts   []uint64
 }
 
-// turn is a place in the queue. It costs nothing if its watcher is closed before it comes first.
+// turn is a place in the queue, with the cost that no timer has covered yet.
 type turn struct {
 	w    *Watcher
 	cost int
@@ -57,18 +57,23 @@ func (p *pacer) join(w *Watcher, cost int) {
 	}
 }
 
-// startLocked starts the timer of the first turn.
+// startLocked starts a timer for the first turn. It runs for pacePeriod at most, so that a long turn follows the pace, and ends
+// soon after its watcher is closed.
 func (p *pacer) startLocked() {
-	time.AfterFunc(time.Duration(float64(p.queue[0].cost)/p.adjustLocked()*float64(time.Second)), p.release)
+	pace, first := p.adjustLocked(), &p.queue[0]
+	cost := min(first.cost, int(pace*pacePeriod.Seconds()))
+	first.cost -= cost
+	time.AfterFunc(time.Duration(float64(cost)/pace*float64(time.Second)), p.advance)
 }
 
-// release ends the first turn, and those of closed watchers behind it.
-func (p *pacer) release() {
+// advance ends the first turn if it is paid, and the turns of closed watchers that come next.
+func (p *pacer) advance() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	first := p.queue[0].w
-	first.queued.Store(false)
-	signal(first.wake)
+	if first := p.queue[0]; first.cost == 0 {
+		first.w.queued.Store(false)
+		signal(first.w.wake)
+	}
 	for len(p.queue) > 0 && !p.queue[0].w.queued.Load() {
 		p.queue[0] = turn{}
 		p.queue = p.queue[1:]

@@ -213,7 +213,7 @@ func (s *store) paced(t *testing.T, q kv.Watch, keyBytes int) *Watcher {
 
 // The times are those of the simulated clock.
 func TestPacedWatcherKeepsItsPlace(t *testing.T) {
-	const keyBytes, wait = minPace / 10, 100 * time.Millisecond
+	const keyBytes, wait = minPace / 4, 250 * time.Millisecond
 	for name, c := range map[string]struct{ progress, interrupt time.Duration }{
 		"undisturbed": {0, time.Hour}, "progress": {time.Millisecond, time.Hour}, "interrupted": {0, time.Millisecond},
 	} {
@@ -239,20 +239,55 @@ func TestPacedWatcherKeepsItsPlace(t *testing.T) {
 func TestClosedWatcherGivesUpItsPlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStore(t)
-		first := s.paced(t, kv.Watch{Range: kv.PrefixRange("a")}, 1)
-		closed := s.paced(t, kv.Watch{Range: kv.PrefixRange("b")}, minPace/10)
+		first := s.paced(t, kv.Watch{Range: kv.PrefixRange("a")}, minPace/2)
+		second := s.paced(t, kv.Watch{Range: kv.PrefixRange("b")}, minPace/2)
 		last := s.paced(t, kv.Watch{Range: kv.PrefixRange("c")}, 1)
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
-		for _, w := range []*Watcher{first, closed} {
+		for _, w := range []*Watcher{first, second} {
 			if _, err := w.Next(ended); !errors.Is(err, context.Canceled) {
 				t.Fatalf("the watcher has not queued: %v", err)
 			}
+			w.Close()
 		}
-		closed.Close()
 		began := time.Now()
-		if b, err := last.Next(t.Context()); err != nil || len(b.Events) != 1 || time.Since(began) > 10*time.Millisecond {
+		if b, err := last.Next(t.Context()); err != nil || len(b.Events) != 1 || time.Since(began) > pacePeriod*11/10 {
 			t.Errorf("%d events after %v: %v", len(b.Events), time.Since(began), err)
+		}
+	})
+}
+
+// bigRevision is a history whose revision 2 has this many changes of 1 MiB.
+type bigRevision int
+
+func (n bigRevision) Read(_ context.Context, _ kv.Revision, r *Reading) error {
+	for key := strings.Repeat("k", 1<<20); n > 0 && !r.Done(); n-- {
+		if r.Offer(2, key) && r.Admit(key, budget.Value{}, budget.Value{}) {
+			r.Add(event(2, key))
+		}
+	}
+	return nil
+}
+
+// A client takes a silent watch for dead, and would get the first part of the revision again and again.
+func TestPacedWatcherIsNotSilentWithinARevision(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const changes, progress = 20, 10 * time.Millisecond
+		s := &store{Hub: NewHub(bigRevision(changes))}
+		defer s.Close()
+		s.Publish(2, 1)
+		s.Crowd, s.pacer.pace, s.pacer.adjusted = 0, minPace, time.Now().Add(time.Hour)
+		w := s.watch(t, kv.Watch{From: 2, Progress: progress})
+		for got, parts := 0, 0; got < changes; parts++ {
+			began := time.Now()
+			b, err := w.Next(t.Context())
+			got += len(b.Events)
+			if took := time.Since(began); err != nil || len(b.Events) == 0 || b.Partial != (got < changes) || took != min(time.Duration(parts), 1)*progress {
+				t.Fatalf("part %d: %d events after %v, partial %v: %v", parts, len(b.Events), took, b.Partial, err)
+			}
+		}
+		if n := len(s.pacer.queue); n != 1 {
+			t.Errorf("the watcher has %d places in the queue", n)
 		}
 	})
 }

@@ -131,12 +131,13 @@ func (w *Watcher) Next(ctx context.Context) (_ kv.WatchBatch, err error) {
 		progress = timer.C
 	}
 	due := false // Watch.Progress has passed
-	if w.owes() {
+	if w.owes() && !w.queued.Load() {
 		w.hub.pacer.join(w, w.debt)
 	}
 	w.debt, w.reading.prepaid = 0, false
 	for {
-		revs, at, idle, err := w.look()
+		// No progress is reported in the middle of a revision. The next part takes its place, so that the client sees the watch alive.
+		revs, at, idle, err := w.look(w.queued.Load() && (!due || w.within == 0))
 		if errors.Is(err, errRestored) {
 			return kv.WatchBatch{Revision: at, Restored: true}, nil
 		}
@@ -144,7 +145,7 @@ func (w *Watcher) Next(ctx context.Context) (_ kv.WatchBatch, err error) {
 			return kv.WatchBatch{}, err
 		}
 		if idle {
-			if due && w.within == 0 { // no progress is reported in the middle of a revision
+			if due {
 				return kv.WatchBatch{Revision: w.progress()}, nil
 			}
 			select {
@@ -227,9 +228,9 @@ func (w *Watcher) Rouse() {
 var errRestored = errors.New("the data was replaced by a restore")
 
 // look returns the revision at which the watcher continues, and the revisions from there on that are in memory. idle
-// reports that there is nothing to read, or that the watcher is queued. If a restore has replaced the data, look returns
+// reports that there is nothing to read, or that the watcher is paced. If a restore has replaced the data, look returns
 // errRestored and its revision, and the watcher continues after it.
-func (w *Watcher) look() (revs []*Revision, at kv.Revision, idle bool, err error) {
+func (w *Watcher) look(paced bool) (revs []*Revision, at kv.Revision, idle bool, err error) {
 	h := w.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -241,7 +242,7 @@ func (w *Watcher) look() (revs []*Revision, at kv.Revision, idle bool, err error
 		h.leaveLocked(w)
 		w.base, w.next, w.within = h.base, max(h.base+1, w.watch.From), 0
 		return nil, h.base, false, errRestored
-	case w.idle || w.queued.Load():
+	case w.idle || paced:
 		return nil, 0, true, nil
 	case w.next > h.newest:
 		h.restLocked(w)

@@ -57,8 +57,7 @@ func (p *pacer) join(w *Watcher, cost int) {
 	}
 }
 
-// startLocked starts a timer for the first turn. It runs for pacePeriod at most, so that a long turn follows the pace, and ends
-// soon after its watcher is closed.
+// startLocked starts a timer for the first turn. It runs for pacePeriod at most, so that a long turn follows the pace.
 func (p *pacer) startLocked() {
 	pace, first := p.adjustLocked(), &p.queue[0]
 	cost := min(first.cost, int(pace*pacePeriod.Seconds()))
@@ -66,15 +65,18 @@ func (p *pacer) startLocked() {
 	time.AfterFunc(time.Duration(float64(cost)/pace*float64(time.Second)), p.advance)
 }
 
-// advance ends the first turn if it is paid, and the turns of closed watchers that come next.
+// advance ends the first turn if it is paid, and else moves it to the end, so that cheap turns don't wait for all of an expensive
+// one. It drops the turns of closed watchers that come next.
 func (p *pacer) advance() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if first := p.queue[0]; first.cost == 0 {
+	if first := p.queue[0]; first.cost > 0 {
+		p.queue = append(p.queue, first)
+	} else {
 		first.w.queued.Store(false)
 		signal(first.w.wake)
 	}
-	for len(p.queue) > 0 && !p.queue[0].w.queued.Load() {
+	for more := true; more; more = len(p.queue) > 0 && !p.queue[0].w.queued.Load() {
 		p.queue[0] = turn{}
 		p.queue = p.queue[1:]
 	}

@@ -236,34 +236,42 @@ func TestPacedWatcherKeepsItsPlace(t *testing.T) {
 	}
 }
 
-func TestClosedWatcherGivesUpItsPlace(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newStore(t)
-		first := s.paced(t, kv.Watch{Range: kv.PrefixRange("a")}, minPace/2)
-		second := s.paced(t, kv.Watch{Range: kv.PrefixRange("b")}, minPace/2)
-		last := s.paced(t, kv.Watch{Range: kv.PrefixRange("c")}, 1)
-		ended, cancel := context.WithCancel(t.Context())
-		cancel()
-		for _, w := range []*Watcher{first, second} {
-			if _, err := w.Next(ended); !errors.Is(err, context.Canceled) {
-				t.Fatalf("the watcher has not queued: %v", err)
+// Two watchers owe half a second each. The third waits for a period of each, or only for the one that has begun if they are closed.
+func TestExpensiveTurnsDelayOthersLittle(t *testing.T) {
+	for closed, want := range map[bool]time.Duration{false: 2 * pacePeriod, true: pacePeriod} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStore(t)
+			first := s.paced(t, kv.Watch{Range: kv.PrefixRange("a")}, minPace/2)
+			second := s.paced(t, kv.Watch{Range: kv.PrefixRange("b")}, minPace/2)
+			last := s.paced(t, kv.Watch{Range: kv.PrefixRange("c")}, 1)
+			ended, cancel := context.WithCancel(t.Context())
+			cancel()
+			for _, w := range []*Watcher{first, second} {
+				if _, err := w.Next(ended); !errors.Is(err, context.Canceled) {
+					t.Fatalf("the watcher has not queued: %v", err)
+				}
+				if closed {
+					w.Close()
+				}
 			}
-			w.Close()
-		}
-		began := time.Now()
-		if b, err := last.Next(t.Context()); err != nil || len(b.Events) != 1 || time.Since(began) > pacePeriod*11/10 {
-			t.Errorf("%d events after %v: %v", len(b.Events), time.Since(began), err)
-		}
-	})
+			began := time.Now()
+			if b, err := last.Next(t.Context()); err != nil || len(b.Events) != 1 || time.Since(began) > want*11/10 {
+				t.Errorf("closed %v: %d events after %v, want one after %v: %v", closed, len(b.Events), time.Since(began), want, err)
+			}
+		})
+	}
 }
 
-// bigRevision is a history whose revision 2 has this many changes of 1 MiB.
-type bigRevision int
+// bigRevision is a history in which only this revision has changes: bigChanges of 1 MiB each.
+type bigRevision kv.Revision
 
-func (n bigRevision) Read(_ context.Context, _ kv.Revision, r *Reading) error {
-	for key := strings.Repeat("k", 1<<20); n > 0 && !r.Done(); n-- {
-		if r.Offer(2, key) && r.Admit(key, budget.Value{}, budget.Value{}) {
-			r.Add(event(2, key))
+const bigChanges = 20
+
+func (b bigRevision) Read(_ context.Context, _ kv.Revision, r *Reading) error {
+	rev, key := kv.Revision(b), strings.Repeat("k", 1<<20)
+	for i := 0; i < bigChanges && !r.Done(); i++ {
+		if r.Offer(rev, key) && r.Admit(key, budget.Value{}, budget.Value{}) {
+			r.Add(event(rev, key))
 		}
 	}
 	return nil
@@ -272,22 +280,40 @@ func (n bigRevision) Read(_ context.Context, _ kv.Revision, r *Reading) error {
 // A client takes a silent watch for dead, and would get the first part of the revision again and again.
 func TestPacedWatcherIsNotSilentWithinARevision(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const changes, progress = 20, 10 * time.Millisecond
-		s := &store{Hub: NewHub(bigRevision(changes))}
+		const progress = 10 * time.Millisecond
+		s := &store{Hub: NewHub(bigRevision(2))}
 		defer s.Close()
 		s.Publish(2, 1)
 		s.Crowd, s.pacer.pace, s.pacer.adjusted = 0, minPace, time.Now().Add(time.Hour)
 		w := s.watch(t, kv.Watch{From: 2, Progress: progress})
-		for got, parts := 0, 0; got < changes; parts++ {
+		for got, parts := 0, 0; got < bigChanges; parts++ {
 			began := time.Now()
 			b, err := w.Next(t.Context())
 			got += len(b.Events)
-			if took := time.Since(began); err != nil || len(b.Events) == 0 || b.Partial != (got < changes) || took != min(time.Duration(parts), 1)*progress {
+			if took := time.Since(began); err != nil || len(b.Events) == 0 || b.Partial != (got < bigChanges) || took != min(time.Duration(parts), 1)*progress {
 				t.Fatalf("part %d: %d events after %v, partial %v: %v", parts, len(b.Events), took, b.Partial, err)
 			}
 		}
 		if n := len(s.pacer.queue); n != 1 {
 			t.Errorf("the watcher has %d places in the queue", n)
+		}
+	})
+}
+
+// The history can have a revision before it is published.
+func TestNoProgressWithinAnUnpublishedRevision(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &store{Hub: NewHub(bigRevision(3))}
+		defer s.Close()
+		s.Publish(2, 1)
+		w := s.watch(t, kv.Watch{From: 2, Progress: time.Millisecond})
+		if b, err := w.Next(t.Context()); err != nil || !b.Partial {
+			t.Fatalf("partial %v: %v", b.Partial, err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if b, err := w.Next(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("%d events up to revision %d: %v", len(b.Events), b.Revision, err)
 		}
 	})
 }

@@ -145,7 +145,7 @@ func (w *Watcher) Next(ctx context.Context) (_ kv.WatchBatch, err error) {
 			return kv.WatchBatch{}, err
 		}
 		if idle {
-			if due {
+			if due && w.within == 0 {
 				return kv.WatchBatch{Revision: w.progress()}, nil
 			}
 			select {
@@ -237,6 +237,7 @@ func (w *Watcher) look(paced bool) (revs []*Revision, at kv.Revision, idle bool,
 	switch {
 	case w.closed:
 		// A closed watcher must not become idle, because nothing would remove it from the hub.
+		w.queued.Store(false) // it may have joined after Close
 		return nil, 0, false, kv.Errorf(kv.CodeNotReady, "the watch was closed")
 	case w.base != h.base:
 		h.leaveLocked(w)

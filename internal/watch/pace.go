@@ -14,7 +14,7 @@ const (
 	// pacePeriod is the interval at which the pace is adjusted. shortOfCPU is the time that goroutines wait for a
 	// CPU from which on the pace is lowered.
 	pacePeriod = 100 * time.Millisecond
-	shortOfCPU = 200 * time.Microsecond
+	shortOfCPU = 150 * time.Microsecond
 	// The bounds of the pace, in bytes of events per second.
 	minPace = 4 << 20
 	maxPace = 256 << 20

@@ -65,11 +65,6 @@ func measureBig(ctx context.Context, o options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, blackbox.CgroupOf(s.dir).Remove(), os.RemoveAll(s.dir)) }()
-	if o.big.memoryMiB > 0 {
-		if err := blackbox.CgroupOf(s.dir).Create(); err != nil {
-			return fmt.Errorf("make a control group: %w; run as root, or with -memory 0", err)
-		}
-	}
 	if s.node, err = s.startNode("node1", "--bootstrap-expect", "1"); err != nil {
 		return err
 	}

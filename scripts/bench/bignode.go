@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -19,9 +18,9 @@ import (
 // bigNode is a server whose CPU time and memory are observed.
 type bigNode struct {
 	server
-	dir, gossip string
-	client      *client.Client
-	pid         atomic.Int64
+	gossip string
+	client *client.Client
+	pid    atomic.Int64
 }
 
 // startNode starts a new node, in a control group of its own unless -memory is 0. The caller must kill it.
@@ -31,20 +30,14 @@ func (s *bigStore) startNode(name string, flags ...string) (*bigNode, error) {
 		return nil, err
 	}
 	address := func(i int) string { return "127.0.0.1:" + strconv.Itoa(ports[i]) }
-	n := &bigNode{dir: filepath.Join(s.dir, name), gossip: address(2)}
-	n.server = server{path: s.sett, url: "http://" + address(0), log: n.dir + ".log", args: append([]string{
-		"serve", "--id", name, "--data-dir", n.dir, "--http-addr", address(0), "--raft-addr", address(1), "--gossip-addr", n.gossip, "--debug-addr", address(3),
+	n, dir := &bigNode{gossip: address(2)}, filepath.Join(s.dir, name)
+	n.server = server{path: s.sett, url: "http://" + address(0), dir: dir, log: dir + ".log", args: append([]string{
+		"serve", "--id", name, "--data-dir", dir, "--http-addr", address(0), "--raft-addr", address(1), "--gossip-addr", n.gossip, "--debug-addr", address(3),
 	}, flags...)}
 	if s.big.memoryMiB > 0 {
-		group := filepath.Join(string(blackbox.CgroupOf(s.dir)), name)
-		if err := os.Mkdir(group, 0o755); err != nil {
+		if err := n.confine(s.big.memoryMiB); err != nil {
 			return nil, err
 		}
-		if err := blackbox.Cgroup(group).Limit(s.big.memoryMiB << 20); err != nil {
-			return nil, err
-		}
-		// The node reads its limit at its start, so it must begin in the group.
-		n.path, n.args = "sh", append([]string{"-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, group, n.path}, n.args...)
 	}
 	if n.client, err = client.New(client.Config{Endpoints: []string{n.url}, Timeout: time.Minute}); err != nil {
 		return nil, err

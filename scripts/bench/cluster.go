@@ -42,6 +42,22 @@ func (s *server) start() error {
 	return s.cmd.Start()
 }
 
+// confine makes the next starts of s happen in a control group with so much memory. The group is below that of the run, which
+// is named after the parent of s.dir.
+func (s *server) confine(mebibytes int) error {
+	run := blackbox.CgroupOf(filepath.Dir(s.dir))
+	if err := run.Create(); err != nil && !errors.Is(err, os.ErrExist) {
+		return fmt.Errorf("make a control group, which needs root: %w", err)
+	}
+	group := filepath.Join(string(run), filepath.Base(s.dir))
+	if err := os.Mkdir(group, 0o755); err != nil {
+		return err
+	}
+	// A node reads its limit at its start, so it must begin in the group.
+	s.path, s.args = "sh", append([]string{"-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, group, s.path}, s.args...)
+	return blackbox.Cgroup(group).Limit(mebibytes << 20)
+}
+
 func (s *server) kill() {
 	_ = s.cmd.Process.Kill() // an error means that it has ended already
 	_ = s.cmd.Wait()         // the error reports the kill
@@ -52,6 +68,7 @@ type store struct {
 	name, path string
 	isEtcd     bool
 	flags      []string
+	memoryMiB  int // of each node's control group; 0 for none
 	// access has the TLS settings and the token that clients need.
 	access bench.Target
 }
@@ -79,22 +96,31 @@ func (s store) start(ctx context.Context, nodes int) (_ *cluster, err error) {
 		return nil, err
 	}
 	for _, server := range servers {
+		if s.memoryMiB > 0 {
+			if err := server.confine(s.memoryMiB); err != nil {
+				return nil, err
+			}
+		}
 		if err := server.start(); err != nil {
 			return nil, fmt.Errorf("start %s (make bench or make bench-etcd builds it): %w", s.path, err)
 		}
 		c.servers = append(c.servers, server)
 	}
+	return c, c.awaitReady(ctx)
+}
+
+func (c *cluster) awaitReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	for _, server := range servers {
+	for _, server := range c.servers {
 		t := c.target(bench.HTTP)
 		t.Endpoints, t.Timeout = []string{c.endpoint(server, t.API)}, time.Second
-		if err := blackbox.Await(ctx, s.name+" is ready", func(ctx context.Context) error { return bench.Check(ctx, t, bench.Load{}) }); err != nil {
+		if err := blackbox.Await(ctx, c.name+" is ready", func(ctx context.Context) error { return bench.Check(ctx, t, bench.Load{}) }); err != nil {
 			log, _ := os.ReadFile(server.log) // the error is reported without it otherwise
-			return nil, fmt.Errorf("%w\n%s", err, log)
+			return fmt.Errorf("%w\n%s", err, log)
 		}
 	}
-	return c, nil
+	return nil
 }
 
 func (c *cluster) newServers(nodes int) ([]*server, error) {
@@ -140,6 +166,7 @@ func (c *cluster) stop() {
 			}
 		}
 	}
+	_ = blackbox.CgroupOf(c.data).Remove()
 	_ = os.RemoveAll(c.data)
 }
 

@@ -5,8 +5,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"encoding/base64"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
@@ -44,8 +46,12 @@ type lines struct {
 
 func (l lines) write(w io.Writer) error {
 	b := bufio.NewWriterSize(w, 1<<20)
-	value := strings.Repeat("0123456789abcdef", l.valueBytes/16+1)[:l.valueBytes]
+	// Values that repeat would be compressed, and take less disk than the measurement says.
+	random, noise := rand.NewChaCha8([32]byte{}), make([]byte, l.valueBytes)
+	var value []byte
 	for i := range l.keys {
+		_, _ = random.Read(noise) // it never fails
+		value = base64.RawURLEncoding.AppendEncode(value[:0], noise)[:l.valueBytes]
 		if _, err := fmt.Fprintf(b, `{"key":"%s%09d","value":"%s"%s}`+"\n", l.prefix, l.first+i, value, l.more); err != nil {
 			return err
 		}

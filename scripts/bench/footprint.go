@@ -61,6 +61,46 @@ func (c *comparison) measureMemory(ctx context.Context) error {
 	})
 }
 
+// measureColdGets measures gets from one node of each store whose data is three times its memory.
+func (c *comparison) measureColdGets(ctx context.Context) error {
+	const memoryMiB, clients = 256, 16
+	o, stores := c.options, c.stores
+	o.keys, o.valueBytes, stores[0].memoryMiB = 200_000, 4096, 0
+	return withPair(ctx, stores, 1, func(p pair) error {
+		// etcd needs more memory for the fill. The warm-up pushes its big entries out of the log that a start reads.
+		if err := o.prepare(ctx, p); err != nil {
+			return err
+		}
+		for _, cl := range p {
+			cl.awaitQuiet(ctx, time.Minute)
+			s := cl.servers[0]
+			s.kill()
+			s.path, s.args = "env", append([]string{fmt.Sprintf("GOMEMLIMIT=%dMiB", memoryMiB/2), s.path}, s.args...)
+			if err := s.confine(memoryMiB); err != nil {
+				return err
+			}
+		}
+		if err := dropPageCache(); err != nil { // pages that are cached already would not count for the groups
+			return err
+		}
+		for _, cl := range p {
+			if err := cl.servers[0].start(); err != nil {
+				return err
+			}
+			if err := cl.awaitReady(ctx); err != nil {
+				return err
+			}
+			cl.awaitQuiet(ctx, time.Minute)
+		}
+		work := workload{op: getLinearizable, clients: clients}
+		all, err := alternate(ctx, work.String(), o.rounds, mapped(p[:], func(cl *cluster) side { return o.side(cl.series(bench.HTTP, work)) }))
+		if err == nil {
+			c.table = append(c.table, newVerdict(fmt.Sprintf("gets from 820 MB in %d MiB", memoryMiB), throughput, goal{}, all[0], all[1]))
+		}
+		return err
+	})
+}
+
 // measurePods puts the same pods into one node of each store, and measures their whole data directories.
 func (c *comparison) measurePods(ctx context.Context) error {
 	return withPair(ctx, c.stores, 1, func(p pair) error {

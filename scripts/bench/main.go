@@ -38,17 +38,18 @@ type options struct {
 	memoryKeys, podMegabytes         int
 	rest                             time.Duration
 
-	restartKeys int
-	dataKeys    int
-	steps       string
-	flat        int
-	big         bigOptions
-	secure      bool
-	idle        int
-	disk        int
-	overwrites  int
-	watchers    int
-	tuning      string
+	nodeMemoryMiB int
+	restartKeys   int
+	dataKeys      int
+	steps         string
+	flat          int
+	big           bigOptions
+	secure        bool
+	idle          int
+	disk          int
+	overwrites    int
+	watchers      int
+	tuning        string
 }
 
 func main() {
@@ -74,6 +75,7 @@ func main() {
 	flag.IntVar(&o.leases, "leases", 100_000, "with -etcd: number of leases")
 	flag.DurationVar(&o.leaseTTL, "lease-ttl", 30*time.Second, "with -etcd: their time to live; clients renew after a third of it")
 	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds for each side of a comparison")
+	flag.IntVar(&o.nodeMemoryMiB, "node-memory", 0, "MiB of a control group for each node of -sett, which needs root; -big has -memory instead")
 	flag.IntVar(&o.restartKeys, "restart", 0, "measure only the restart after kill -9, with this many keys")
 	flag.IntVar(&o.dataKeys, "data", 0, "measure only operations on much data, with this many keys: loads, streams, pages, watches, expiry")
 	flag.StringVar(&o.steps, "steps", "load,stream,pages,watched,expiry", "with -data: the operations to measure")
@@ -152,5 +154,5 @@ func run(ctx context.Context, o options) error {
 
 // store returns the Sett that is measured.
 func (o options) store() store {
-	return store{name: "sett", path: o.sett, flags: strings.Fields(o.settFlags)}
+	return store{name: "sett", path: o.sett, flags: strings.Fields(o.settFlags), memoryMiB: o.nodeMemoryMiB}
 }

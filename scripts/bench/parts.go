@@ -20,7 +20,7 @@ type part struct {
 func ownParts() []part {
 	return []part{
 		{"idle", (*comparison).measureIdleCPU}, {"memory", (*comparison).measureMemory}, {"disk", (*comparison).measurePods},
-		{"watch", (*comparison).measureWatches}, {"list", (*comparison).measureList},
+		{"watch", (*comparison).measureWatches}, {"list", (*comparison).measureList}, {"cold", (*comparison).measureColdGets},
 		{"leases", func(c *comparison, ctx context.Context) error { return measureLeases(ctx, c.options) }},
 	}
 }

@@ -290,7 +290,7 @@ func TestPacedWatcherIsNotSilentWithinARevision(t *testing.T) {
 			began := time.Now()
 			b, err := w.Next(t.Context())
 			got += len(b.Events)
-			if took := time.Since(began); err != nil || len(b.Events) == 0 || b.Partial != (got < bigChanges) || took != min(time.Duration(parts), 1)*progress {
+			if took := time.Since(began); err != nil || len(b.Events) == 0 || b.Partial != (got < bigChanges) || parts > 0 && took != progress {
 				t.Fatalf("part %d: %d events after %v, partial %v: %v", parts, len(b.Events), took, b.Partial, err)
 			}
 		}

@@ -77,6 +77,9 @@ type Status struct {
 	LogWriteTime time.Duration `json:"log_write_ns"`
 	// Digests are the digests of the node's data at its newest revision and at some earlier ones.
 	Digests map[kv.Revision]string `json:"digests,omitempty"`
+	// Revision is the revision of the node's data at the log index RevisionIndex. Both are 0 if they are unknown.
+	Revision      kv.Revision `json:"revision,omitempty"`
+	RevisionIndex uint64      `json:"revision_index,omitempty"`
 	// Copy is true if the node's data came with another node's snapshot, and no comparison of digests has confirmed it yet.
 	Copy bool `json:"copy,omitempty"`
 	// Install is the progress of the snapshot that the node receives, nil if there is none.

@@ -28,6 +28,16 @@ func (f *FSM) noteMilestone() {
 	f.passed.Store(&next)
 }
 
+// IndexAndRevision returns the applied log index and the revision at that index, which is the same on all nodes. Both are
+// 0 while an entry is applied in part.
+func (f *FSM) IndexAndRevision() (index uint64, revision kv.Revision) {
+	p := f.pub.Load()
+	if p.whole() != p.index {
+		return 0, 0
+	}
+	return p.index, p.rev
+}
+
 // Digests returns the digests of the newest revision and of the last milestones. Nodes with the same data have the same
 // digest at the same revision.
 func (f *FSM) Digests() map[kv.Revision]string {

@@ -62,6 +62,7 @@ func (n *Node) peerStatus() cluster.Status {
 		AppliedIndex: n.fsm.Info().Applied, Role: n.consensus.Role(), Level: fsm.Level,
 		DiskFull: disk{n}.Full(), Room: disk{n}.Room(), Digests: n.fsm.Digests(), Copy: n.fsm.IsCopy(),
 	}
+	s.RevisionIndex, s.Revision = n.fsm.IndexAndRevision()
 	s.LogWrites, s.LogWriteTime = n.consensus.LogWrites()
 	if received, size := n.store.Installing(); size > 0 {
 		s.Install = &kv.Install{ReceivedBytes: received, TotalBytes: size}

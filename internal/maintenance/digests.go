@@ -77,19 +77,47 @@ type comparison struct {
 	outvoted bool     // there is such a majority, and this node has another digest
 }
 
-// compare compares the digests of server self with those of the others, at the newest revision at which some differ. A
-// revision at which a majority of the voters agrees comes first. The result is zero if no digests differ.
+// checkpoint is a moment at which all nodes must have the same data.
+type checkpoint struct {
+	revision kv.Revision // of this node
+	index    uint64      // if it is not 0, the nodes are compared at this log index, and must have the same revision there
+}
+
+// checkpoints returns the checkpoints that s has reported. The one at a log index finds a node that has skipped or repeated a
+// write. In an idle cluster, such a node never reaches the revision of the others.
+func checkpoints(s cluster.ServerStatus) (all []checkpoint) {
+	for revision := range s.Digests {
+		all = append(all, checkpoint{revision: revision})
+	}
+	if s.RevisionIndex != 0 {
+		all = append(all, checkpoint{s.Revision, s.RevisionIndex})
+	}
+	return all
+}
+
+// state returns a summary of the data of s at the checkpoint. ok is false if s has not reported that checkpoint.
+func (at checkpoint) state(s cluster.ServerStatus) (summary string, ok bool) {
+	if at.index != 0 {
+		return fmt.Sprint(s.Revision), s.RevisionIndex == at.index
+	}
+	summary, ok = s.Digests[at.revision]
+	return summary, ok
+}
+
+// compare compares the data of server self with that of the others, at the newest checkpoint at which some differ. A
+// checkpoint at which a majority of the voters agrees comes first. The result is zero if no data differs.
 func compare(self string, servers []cluster.ServerStatus) (c comparison) {
 	own := slices.IndexFunc(servers, func(s cluster.ServerStatus) bool { return s.ServerID == self })
 	if own < 0 {
 		return c
 	}
 	voters := countVoters(servers)
-	for rev, digest := range servers[own].Digests {
-		now := comparison{revision: rev}
+	for _, at := range checkpoints(servers[own]) {
+		digest, _ := at.state(servers[own])
+		now := comparison{revision: at.revision}
 		votes := map[string]int{}
 		for _, s := range servers {
-			other, ok := s.Digests[rev]
+			other, ok := at.state(s)
 			if !ok {
 				continue
 			}
@@ -105,7 +133,7 @@ func compare(self string, servers []cluster.ServerStatus) (c comparison) {
 				now.majority, now.outvoted = true, other != digest
 			}
 		}
-		if len(now.others) > 0 && (now.majority && !c.majority || now.majority == c.majority && rev > c.revision) {
+		if len(now.others) > 0 && (now.majority && !c.majority || now.majority == c.majority && at.revision > c.revision) {
 			c = now
 		}
 	}

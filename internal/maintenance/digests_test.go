@@ -38,6 +38,34 @@ func TestDigestsAreDecidedByTheMajority(t *testing.T) {
 	}
 }
 
+// A node that has skipped or repeated a write shares no revision with the others while the cluster is idle.
+func TestNodesAtOneIndexMustHaveOneRevision(t *testing.T) {
+	type position struct {
+		index    uint64
+		revision kv.Revision
+	}
+	for name, c := range map[string]struct {
+		positions []position // of a, b and c
+		others    string
+		outvoted  bool
+	}{
+		"equal":                {positions: []position{{9, 5}, {9, 5}, {9, 5}}},
+		"this node is behind":  {positions: []position{{8, 4}, {9, 5}, {9, 5}}},
+		"older versions":       {positions: []position{{9, 5}, {}, {}}},
+		"this node differs":    {positions: []position{{9, 4}, {9, 5}, {9, 5}}, others: "b c", outvoted: true},
+		"another node differs": {positions: []position{{9, 5}, {9, 5}, {9, 6}}, others: "c"},
+		"no majority":          {positions: []position{{9, 4}, {9, 5}, {8, 5}}, others: "b"},
+	} {
+		servers := serversWith("- - -")
+		for i, p := range c.positions {
+			servers[i].RevisionIndex, servers[i].Revision = p.index, p.revision
+		}
+		if got := compare("a", servers); !slices.Equal(got.others, strings.Fields(c.others)) || got.outvoted != c.outvoted {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
 // serversWith returns the servers a, b, c … with the digests of TestDigestsAreDecidedByTheMajority.
 func serversWith(digests string) (servers []cluster.ServerStatus) {
 	for i, digest := range strings.Fields(digests) {

@@ -75,6 +75,9 @@ type Config struct {
 	// NoSnapshotRestoreOnStart says that the state machine's database already includes the newest snapshot. The
 	// caller must check this at each start.
 	NoSnapshotRestoreOnStart bool
+	// AppliedIndex is the last entry that the state machine had applied before this start. raft does not remember that it
+	// was committed.
+	AppliedIndex uint64
 
 	// MaxInflightBytes bounds the size of the commands that were passed to Propose and have no result yet. The
 	// default is 64 MiB.
@@ -159,6 +162,10 @@ type Consensus struct {
 
 	staleQuorum atomic.Bool // this server is a candidate, and has taken entries or a snapshot; see votes
 
+	survey     survey
+	termStart  atomic.Pointer[entryID] // the first entry of the last term that this server has led
+	lostWrites atomic.Bool             // see checkLeader
+
 	transferMu sync.Mutex // held while a leadership transfer runs
 	blocked    transferStall
 
@@ -195,6 +202,7 @@ func Open(cfg Config) (*Consensus, error) {
 	c.metrics = newMetrics(c)
 	c.leadership.changed = make(chan struct{})
 	c.leadership.leaderChanged = make(chan struct{})
+	c.survey.asked = make(chan struct{})
 	c.queue.init(cfg.MaxInflightBytes)
 	now := time.Now()
 	c.heard.Store(&now)
@@ -256,6 +264,7 @@ func Open(cfg Config) (*Consensus, error) {
 	c.goRun(c.runRounds)
 	c.goRun(c.runKicker)
 	c.goRun(c.runFailover)
+	c.goRun(c.runSurvey)
 	c.goRun(c.runLogKeeper)
 	for range proposeWindow {
 		c.goRun(c.runProposer)
@@ -316,7 +325,7 @@ func signal(ch chan<- struct{}) {
 // fatal reports the first error after which the process must be restarted.
 func (c *Consensus) fatal(err error) {
 	c.fatalOnce.Do(func() {
-		c.log.Error("raft can't continue; restart this node", "error", err)
+		c.log.Error("raft can't continue", "error", err)
 		if c.cfg.OnFatal != nil {
 			c.cfg.OnFatal(err)
 		}

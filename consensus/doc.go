@@ -22,6 +22,8 @@
 //   - Commit what matches: a message's commit index never exceeds its last entry (transport.go).
 //   - Candidate before term: a crash within a vote gives no server a vote (votes.go).
 //   - Quorum of the voters asked: a candidate whose voters may have changed gives up (votes.go).
+//   - Ask before voting: a starting server elects nobody who lacks what another voter knows to be committed (survey.go).
+//   - Committed entries stay: a server stops if its leader lacks an entry that it knows to be committed (committed.go).
 //   - Confirmed reads: a quorum of voters confirms a read index with messages sent after the read arrived, of which a
 //     follower's question is one. The leader has applied an entry of its own term (readgate.go, rounds.go, courier.go).
 //   - Honest outcome: only three errors of raft mean "not applied". After any other error the

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -47,12 +48,20 @@ func (t *transport) receive() {
 // deliver passes a message to raft. It drops a small one when its sender no longer waits for the response. Otherwise
 // a late request to take over could depose a leader that has gone on after the transfer failed.
 func (t *transport) deliver(rpc raft.RPC) {
+	if err := cmp.Or(t.c.checkLeader(rpc.Command), t.c.checkCandidate(rpc.Command)); err != nil {
+		rpc.Respond(nil, err)
+		return
+	}
 	t.c.admitCandidate(rpc.Command)
 	var busy, late <-chan time.Time
 	a, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	if ok {
 		if a.ProtocolVersion == leaderGonePoll {
 			rpc.Respond(t.c.respondToPoll(a), nil)
+			return
+		}
+		if a.ProtocolVersion == committedPoll {
+			rpc.Respond(t.c.respondToSurvey(), nil)
 			return
 		}
 		if a.Term >= t.c.raft.CurrentTerm() {

@@ -217,7 +217,7 @@ func (c *Consensus) waitFuture(ctx context.Context, f raft.Future) error {
 // remain leader and reject every proposal, so the process must be restarted.
 func (c *Consensus) noteTransferState(err error) {
 	if lasted := c.blocked.note(err, c.cfg.ElectionTimeout); lasted > 3*c.cfg.ElectionTimeout {
-		c.fatal(fmt.Errorf("a leadership transfer has not ended for %v (hashicorp/raft #696)", lasted))
+		c.fatal(fmt.Errorf("a leadership transfer has not ended for %v (hashicorp/raft #696); restart this node", lasted))
 	}
 }
 

@@ -473,7 +473,7 @@ func TestFirstVoteAfterRestart(t *testing.T) {
 		a, b := tc.followers(l)[0], tc.followers(l)[1]
 		ask := func() error {
 			var resp raft.RequestPreVoteResponse
-			req := &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte(a.id), Addr: []byte(a.id)}, Term: 1}
+			req := &raft.RequestPreVoteRequest{RPCHeader: headerOf(a.id), Term: 1, LastLogTerm: l.c.Term(), LastLogIndex: l.c.LastIndex()}
 			return a.c.trans.RequestPreVote(raft.ServerID(b.id), raft.ServerAddress(b.id+":7000"), req, &resp)
 		}
 		var wg sync.WaitGroup

@@ -278,6 +278,9 @@ func call(fn func() error) error {
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	if err := t.c.checkCandidate(args); err != nil {
+		return err
+	}
 	return call(func() error { return t.NetworkTransport.RequestPreVote(id, t.target(id, addr), args, resp) })
 }
 

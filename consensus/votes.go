@@ -87,5 +87,8 @@ func (t *transport) RequestVote(id raft.ServerID, addr raft.ServerAddress, args 
 	if !slices.ContainsFunc(t.c.Configuration(), func(s kv.Server) bool { return s.ID == t.c.cfg.ServerID && s.Voter }) {
 		return errNoVote
 	}
+	if err := t.c.checkCandidate(args); err != nil {
+		return err
+	}
 	return call(func() error { return t.NetworkTransport.RequestVote(id, t.target(id, addr), args, resp) })
 }

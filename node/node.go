@@ -130,6 +130,9 @@ func RecoveryToken(secret []byte) (string, error) { return peer.RecoveryToken(se
 // verifies all data.
 func (n *Node) fatal(err error) {
 	n.fatalOnce.Do(func() {
+		if errors.Is(err, consensus.ErrLostWrites) {
+			err = n.keepLostWrites(err)
+		}
 		n.fatalErr.Store(&err)
 		n.log.Error("this node has failed and is stopping", "error", err)
 		if errors.Is(err, replica.ErrDiverged) {

@@ -38,6 +38,9 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if n.dir, err = openDataDir(n.cfg.DataDir); err != nil {
 		return err
 	}
+	if err := n.dir.checkLostWrites(); err != nil {
+		return err
+	}
 	if err := n.loadSecrets(); err != nil {
 		return err
 	}
@@ -164,6 +167,7 @@ func (n *Node) openConsensus(l net.Listener, registry *prometheus.Registry) (err
 		InstallRate:  n.cfg.InstallRate, DiskFull: disk{n}.Full,
 		// A snapshot's label and its data are in one directory. fsm.Open has checked that the data covers the newest snapshot.
 		NoSnapshotRestoreOnStart: true,
+		AppliedIndex:             n.fsm.Info().Applied,
 		MaxInflightBytes:         n.cfg.MaxInflightBytes, Logger: n.log,
 		OnLeadership: func(leads bool, term uint64) { n.replica.Load().Leadership(leads, term) }, OnFatal: n.fatal, Registerer: registry,
 	})

@@ -87,6 +87,7 @@ func (n *Node) recoverySteps() ([]func() error, error) {
 			return err
 		},
 		func() error { return s.Logs.StoreLogs(entries) },
+		n.dir.releaseLostWrites,
 	}, nil
 }
 

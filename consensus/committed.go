@@ -1,0 +1,112 @@
+package consensus
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/hashicorp/raft"
+)
+
+// ErrLostWrites means that the leader lacks entries that this server knows to be committed. Raft rules that out as long as
+// no disk goes back in time, as that of a reverted virtual machine does.
+var ErrLostWrites = errors.New("acknowledged writes were lost")
+
+// entryID names an entry of the log.
+type entryID struct{ term, index uint64 }
+
+// before reports whether a log that ends with e is older than one that ends with other.
+func (e entryID) before(other entryID) bool {
+	return cmp.Or(cmp.Compare(e.term, other.term), cmp.Compare(e.index, other.index)) < 0
+}
+
+// excludes reports whether no log can hold both e and other. Terms never fall along a log.
+func (e entryID) excludes(other entryID) bool {
+	return e.index <= other.index && e.term > other.term || e.index >= other.index && e.term < other.term
+}
+
+// committed returns the newest entry that this server knows to be committed, or zero.
+func (c *Consensus) committed() entryID {
+	index := max(c.raft.CommitIndex(), c.cfg.AppliedIndex)
+	var snapshot entryID
+	if list, err := c.cfg.Snapshots.List(); err == nil && len(list) > 0 {
+		snapshot = entryID{list[0].Term, list[0].Index}
+	}
+	var l raft.Log
+	if index <= snapshot.index || c.logs.GetLog(index, &l) != nil {
+		return snapshot
+	}
+	return entryID{l.Term, index}
+}
+
+// checkLeader stops this server if a message shows that the leader's log lacks an entry that is committed here. It then
+// returns an error for this message and for all later ones.
+//
+// Invariant (committed entries stay): a server never drops or contradicts an entry that it knows to be committed. raft would
+// truncate its log, skip the leader's entries up to its applied index, and go on with other data than the leader's.
+func (c *Consensus) checkLeader(message any) error {
+	if c.lostWrites.Load() {
+		return ErrLostWrites
+	}
+	var term uint64
+	var from entryID // the first entry of the leader's log that the message names
+	var entries []*raft.Log
+	switch m := message.(type) {
+	case *raft.AppendEntriesRequest:
+		if len(m.Entries) == 0 && m.LeaderCommitIndex > 0 {
+			return nil // a heartbeat, which replaces nothing and must not wait for the disk
+		}
+		term, from, entries = m.Term, entryID{m.PrevLogTerm, m.PrevLogEntry}, m.Entries
+	case *raft.InstallSnapshotRequest:
+		term, from = m.Term, entryID{m.LastLogTerm, m.LastLogIndex}
+	}
+	if from.index == 0 || c.extendsLog(from) {
+		return nil
+	}
+	// The entry is read before the term. A leader of the term in which it was committed, or of a later one, must have it.
+	own := c.committed()
+	if term < c.raft.CurrentTerm() || own.index == 0 || !c.contradicts(own, from, entries) {
+		return nil
+	}
+	c.lostWrites.Store(true)
+	c.fatal(fmt.Errorf("%w: the leader of term %d lacks entries that were committed up to index %d in term %d, "+
+		"so the disk of another node has gone back in time", ErrLostWrites, term, own.index, own.term))
+	return ErrLostWrites
+}
+
+// extendsLog reports whether from is the last entry of this server's log. That is the usual case, and replaces nothing.
+func (c *Consensus) extendsLog(from entryID) bool {
+	var l raft.Log
+	return from.index == c.raft.LastIndex() && c.logs.GetLog(from.index, &l) == nil && l.Term == from.term
+}
+
+// contradicts reports whether a log with the entry from, followed by entries, lacks the committed entry own.
+func (c *Consensus) contradicts(own, from entryID, entries []*raft.Log) bool {
+	if own.excludes(from) {
+		return true
+	}
+	for _, theirs := range entries {
+		if own.excludes(entryID{theirs.Term, theirs.Index}) {
+			return true
+		}
+		// Servers that have forgotten their votes can elect a second leader of a term. Only the content then differs.
+		var l raft.Log
+		if theirs.Index <= own.index && c.logs.GetLog(theirs.Index, &l) == nil && l.Term == theirs.Term && !bytes.Equal(l.Data, theirs.Data) {
+			return true
+		}
+	}
+	return false
+}
+
+// announceTerm tells a follower where this leader's term begins, before the follower gets a snapshot. The snapshot alone
+// does not show checkLeader which entries it replaces.
+func (t *transport) announceTerm(id raft.ServerID, addr raft.ServerAddress, snapshot *raft.InstallSnapshotRequest) error {
+	first := t.c.termStart.Load()
+	if first == nil || first.term != snapshot.Term {
+		return nil
+	}
+	return t.append(id, addr, &raft.AppendEntriesRequest{
+		RPCHeader: snapshot.RPCHeader, Term: snapshot.Term, PrevLogEntry: first.index, PrevLogTerm: first.term,
+	}, &raft.AppendEntriesResponse{})
+}

@@ -1,0 +1,81 @@
+package testcluster
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/consensus"
+	"github.com/settkv/sett/node"
+)
+
+// The disk of one node goes back in time while the only other node with the last writes is down. The remaining two can't
+// know that, and go on. The third must not serve beside them, and must keep the writes so that they can be exported.
+func TestNodeKeepsWritesThatItsClusterHasLost(t *testing.T) {
+	t.Parallel()
+	c := Start(t, 3, seedOf(t))
+	witness, reverted, lagging := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	must := func(errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	saved := t.TempDir() + "/saved"
+	must(reverted.Stop(), os.CopyFS(saved, os.DirFS(reverted.cfg.DataDir)), reverted.Start())
+	c.AwaitReady(60 * time.Second)
+	must(lagging.Stop())
+	const writes = 20
+	for i := range writes {
+		put(t, c, witness, fmt.Sprint("acknowledged/", i), "v")
+	}
+	c.Await(30*time.Second, "the witness to apply the writes", func() error {
+		if keys := witness.Running().FSM().Info().Keys; keys != writes {
+			return fmt.Errorf("it has %d keys", keys)
+		}
+		return nil
+	})
+	must(reverted.Kill(), witness.Kill(), os.RemoveAll(reverted.cfg.DataDir), os.Rename(saved, reverted.cfg.DataDir))
+	must(reverted.Start(), lagging.Start())
+	// Each election raises the term. The witness then has no newer term than the others, and does not depose their leader.
+	for term := termOf(t, witness); ; {
+		put(t, c, lagging, "later", "v")
+		leader := c.Leader().Running().Consensus()
+		if leader.Term() > term+1 {
+			break
+		}
+		_ = leader.Transfer(t.Context(), "") // the loop repeats a transfer that has failed
+	}
+
+	must(witness.Start())
+	select {
+	case <-witness.Running().Done():
+	case <-time.After(60 * time.Second):
+		t.Fatal("the witness goes on beside a leader that lacks its writes")
+	}
+	for _, err := range []error{witness.Stop(), witness.Start()} {
+		if !errors.Is(err, consensus.ErrLostWrites) || !strings.Contains(err.Error(), "sett node recover --data-dir "+witness.cfg.DataDir) {
+			t.Fatalf("the witness stays down because of: %v", err)
+		}
+	}
+	put(t, c, lagging, "later", "v")
+
+	must(node.Recover(t.Context(), witness.cfg.DataDir, nil), witness.Start())
+	put(t, c, witness, "recovered", "v")
+	if keys := witness.Running().FSM().Info().Keys; keys != writes+1 {
+		t.Errorf("the recovered witness has %d keys, want %d", keys, writes+1)
+	}
+}
+
+// termOf returns the term of the last log entry of a stopped node.
+func termOf(t *testing.T, n *Node) uint64 {
+	t.Helper()
+	term, _, err := node.LastEntry(n.cfg.DataDir, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return term
+}

@@ -1,0 +1,49 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/settkv/sett/consensus"
+	"github.com/settkv/sett/internal/files"
+)
+
+// lostWritesName is the file in the data directory that says why the node must not rejoin its cluster with this data.
+const lostWritesName = "LOST-WRITES"
+
+// keepLostWrites records that this node has acknowledged writes that its cluster lacks, and returns cause with the remedy.
+// The record keeps the node from starting. Otherwise it would serve its data again until a leader reaches it, and after a
+// power cut it might no longer know that its entries were committed.
+func (n *Node) keepLostWrites(cause error) error {
+	n.logErr("record that the cluster has lost writes", files.Replace(n.dir.path(lostWritesName), []byte(cause.Error()+"\n")))
+	return n.dir.adviseExport(cause)
+}
+
+// checkLostWrites returns an error if an earlier run has called keepLostWrites.
+func (f *dataDir) checkLostWrites() error {
+	found, err := os.ReadFile(f.path(lostWritesName))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read the marker of lost writes: %w", err)
+	}
+	detail := strings.TrimPrefix(strings.TrimSpace(string(found)), consensus.ErrLostWrites.Error())
+	return f.adviseExport(fmt.Errorf("%w%s", consensus.ErrLostWrites, detail))
+}
+
+// releaseLostWrites lets the node start again. It must no longer belong to the cluster that has lost the writes.
+func (f *dataDir) releaseLostWrites() error {
+	if err := os.Remove(f.path(lostWritesName)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return files.Sync(f.root)
+}
+
+func (f *dataDir) adviseExport(cause error) error {
+	return fmt.Errorf("%w. This node has kept them. To export them, run `sett node recover --data-dir %s --yes`, start the node with "+
+		"an http-addr and an etcd-addr that no client uses, and run `sett export` there. To rejoin the cluster, move the data directory away",
+		cause, shellWord(f.root))
+}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 var errCrash = errors.New("the process died")
@@ -247,7 +249,7 @@ func (s *sim) heal() bool {
 // Invariant (one formation): with any lost, late or retried messages, partitions and crashes, at
 // most one configuration is ever started. After the faults end, exactly one is.
 func TestFormationCannotSplit(t *testing.T) {
-	base := rand.Uint64()
+	base := long.Seed(t)
 	const runs = 1500
 	early := 0
 	for i := range uint64(runs) {

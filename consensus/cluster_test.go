@@ -18,6 +18,7 @@ import (
 
 	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/internal/testing/faultnet"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 )
@@ -301,7 +302,7 @@ func tell(n *testNode, message any, snapshot io.Reader) raft.RPCResponse {
 
 func newEmptyCluster(t testing.TB, tune func(id string, cfg *Config)) *testCluster {
 	t.Helper()
-	seed := rand.Uint64()
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	tc := &testCluster{
 		t: t, net: faultnet.New(seed), rng: rand.New(rand.NewPCG(seed, 1)),

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	badger "github.com/dgraph-io/badger/v2"
 
@@ -21,7 +20,7 @@ import (
 // unsynced writes are still there; that is the state machine's task.
 func TestFlippedBytes(t *testing.T) {
 	long.Test(t)
-	seed := uint64(time.Now().UnixNano())
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	for _, c := range []struct {

@@ -336,7 +336,7 @@ func TestCrashAtEachStepOfABigCommit(t *testing.T) {
 // Between some of the kills it cuts off the end of the log, as a power cut can.
 func TestCrashesAmongBigCommits(t *testing.T) {
 	long.Test(t)
-	seed := uint64(time.Now().UnixNano())
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	moment := func(most time.Duration) time.Duration { return time.Duration(rnd.Int64N(int64(most))) }

@@ -98,7 +98,7 @@ func powerCutAfterParts(t *testing.T, commit bool) {
 // can therefore contain commits that the log has lost. The remaining data must be the state after some commit, also
 // after new commits.
 func TestPowerCutLeavesWholeCommits(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 2))
 	const keys = 300

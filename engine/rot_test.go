@@ -58,7 +58,7 @@ func rottable(t *testing.T, change func(*Config)) (*Engine, model) {
 // TestFlippedBitsInARunningEngine flips bits anywhere in the tables, one at a time. Every read must return the right
 // result or ErrCorrupt.
 func TestFlippedBitsInARunningEngine(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	for name, change := range map[string]func(*Config){
 		"plain":     func(*Config) {},

@@ -107,7 +107,7 @@ func TestLongDeletedKeysArePassedOnce(t *testing.T) {
 // TestTombstoneRangesNeverHideAKey compares scans of old and new readers with a model, while ranges of keys are written and
 // deleted.
 func TestTombstoneRangesNeverHideAKey(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	e := open(t, freshDir(t))

@@ -70,7 +70,7 @@ func (d costDice) put(key string) kv.Op {
 // TestCostBoundsWhatTransactionsWrite compares the cost with the command and the growth of the write-ahead log.
 func TestCostBoundsWhatTransactionsWrite(t *testing.T) {
 	long.Test(t)
-	seed := rand.Uint64()
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	d, m := newCostDice(seed), newMachine(t)
 	var estimated, written int64

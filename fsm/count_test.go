@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -40,7 +41,7 @@ func (m *machine) putNumbered(format string, n int) kv.Revision {
 
 func TestCountEqualsScanUnderRandomWrites(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	rng, m := rand.New(rand.NewPCG(seed, 0)), newMachine(t)
 	key := func() string { return fmt.Sprintf("%c/%03d", 'a'+rng.IntN(2), rng.IntN(600)) }

@@ -32,7 +32,7 @@ func (m *machine) crash() {
 // A node that crashed between two commands of an entry must equal the others after it has received the log again.
 func TestCrashAtAnyCommand(t *testing.T) {
 	t.Parallel()
-	first := rand.Uint64()
+	first := long.Seed(t)
 	for seed := first; seed < first+long.Size[uint64](3, 30); seed++ {
 		rng := rand.New(rand.NewPCG(seed, 77))
 		a, b := newMachine(t), newMachine(t)

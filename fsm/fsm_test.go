@@ -303,7 +303,7 @@ func (m *machine) install(t *testing.T) {
 // Invariant (pure apply): nodes receive the same entries in different bundles, and must reach the same state.
 func TestDeliveryDoesNotMatter(t *testing.T) {
 	long.Test(t)
-	seed := rand.Uint64()
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 3))
 	var cmds [][]byte

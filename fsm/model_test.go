@@ -173,7 +173,7 @@ func TestModel(t *testing.T) {
 		runModel(t, seed)
 		return
 	}
-	first := rand.Uint64()
+	first := long.Seed(t)
 	t.Logf("%d seeds from %d", seeds, first)
 	for i := range seeds {
 		seed := first + uint64(i)

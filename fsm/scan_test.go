@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -91,7 +92,7 @@ func fill(m *machine, keys []string) {
 
 func TestScan(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 11))
 	alphabet := []string{"a", "/", "b", "\x00", "\xff", "//", "é"}

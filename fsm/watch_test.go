@@ -144,7 +144,7 @@ func TestWatch(t *testing.T) {
 	t.Parallel()
 	for _, ring := range []int{16 << 20, 4000, 0} {
 		t.Run(fmt.Sprintf("ring of %d", ring), func(t *testing.T) {
-			seed := rand.Uint64()
+			seed := long.Seed(t)
 			t.Logf("seed %d", seed)
 			rng := rand.New(rand.NewPCG(seed, 21))
 			m, o := newMachine(t), newModel()
@@ -276,7 +276,7 @@ func TestWatchIsCompacted(t *testing.T) {
 // An installed snapshot does not interrupt watches. Watchers read the new changes from the history in the snapshot.
 func TestWatchThroughInstall(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 22))
 	leader, lagging, o := newMachine(t), newMachine(t), newModel()

@@ -112,7 +112,7 @@ var rejectedTries = long.Size(60, 500)
 // The connection of a rejected request either serves the next request or is closed after the response.
 func TestConnectionAfterRejection(t *testing.T) {
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	t.Run("HTTP1", func(t *testing.T) {
 		addr, rnd := newRejecting(t), rand.New(rand.NewPCG(seed, 1))

@@ -193,7 +193,7 @@ func listSorted(keys []string, q kv.Scan) []kv.ScanEntry {
 // The pages of random listings equal those of a sorted map.
 func TestPagesAgainstAModel(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
 	word := func() string {

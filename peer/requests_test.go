@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/faultnet"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -62,7 +63,7 @@ func wantError(t *testing.T, err error, code kv.Code, outcome kv.Outcome) {
 
 // TestEachCallerGetsItsOwnResponse: many callers share one connection, and the responses come in any order.
 func TestEachCallerGetsItsOwnResponse(t *testing.T) {
-	seed := rand.Uint64()
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	var most atomic.Int64
 	var now atomic.Int64

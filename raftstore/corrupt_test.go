@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -45,7 +44,7 @@ func TestFlippedBytes(t *testing.T) {
 	crashed := mustCopy(t, s.cfg.Dir)
 	mustClose(t, s)
 
-	seed := uint64(time.Now().UnixNano())
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	for _, c := range []struct{ name, dir string }{{"killed", crashed}, {"closed", s.cfg.Dir}} {
@@ -190,7 +189,7 @@ func TestTornPagesAreNotCorruption(t *testing.T) {
 	from, size := int(before.Size()), len(whole)
 	middle := (from + size) / 2 / page * page
 
-	seed := uint64(time.Now().UnixNano())
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	random := func(b []byte) []byte {

@@ -198,7 +198,7 @@ func TestTwoCrashesInARow(t *testing.T) {
 	}
 
 	// The next three crashes hit the open, and the last one comes after it.
-	seed := uint64(time.Now().UnixNano())
+	seed := long.Seed(t)
 	t.Logf("seed %d, %d entries acknowledged before the first crash", seed, acked)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for range 3 {

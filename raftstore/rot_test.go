@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // rottingLog returns a running store without a cache, whose entries 1 to 200 are in a table. With size above the
@@ -63,7 +65,7 @@ func inEntry(size int) func([]byte) int {
 
 // TestFlippedBitsInARunningLog: a leader must never send an entry that differs from the one that it has stored.
 func TestFlippedBitsInARunningLog(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	for range 10 {

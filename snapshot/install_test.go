@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -258,7 +257,7 @@ func TestTornInstall(t *testing.T) {
 	meta, good := leader.stream()
 	follower := startMachine(t, nil)
 	follower.fill(5)
-	seed := uint64(time.Now().UnixNano())
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	for range 25 {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -130,7 +131,7 @@ func TestFailingWriter(t *testing.T) {
 	m.fill(400)
 	_, whole := m.stream()
 	broken := errors.New("writer broke")
-	seed := uint64(time.Now().UnixNano())
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	offsets := []int{0, 1, 8, len(whole) / 2, len(whole) - 1}

@@ -28,7 +28,7 @@ func (b *entries) Close()                  {}
 // The changes that Changes returns make the live keys of the range equal to the backup, and touch no others.
 func TestChangesUndoTheDifferences(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
-	seed := rand.Uint64()
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for range long.Size(5, 20) {

@@ -110,7 +110,7 @@ func TestTargets(t *testing.T) {
 			ctx := t.Context()
 			mustList(t, target, "")
 			big := make([]byte, testPartBytes*2+5)
-			seed := rand.Uint64()
+			seed := long.Seed(t)
 			t.Log("seed", seed)
 			rng := rand.New(rand.NewPCG(seed, 0))
 			for i := 0; i < len(big); i += 1000 {

@@ -11,12 +11,14 @@ import (
 	"github.com/dgraph-io/badger/v2/pb"
 	"github.com/dgraph-io/badger/v2/table"
 	"github.com/dgraph-io/badger/v2/y"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // TestBuilderWritesBadgersFormat compares the files of both builders. Encrypted ones differ by chance, so Badger reads them.
 func TestBuilderWritesBadgersFormat(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := long.Seed(t)
 	t.Log("seed", seed)
 	rnd, dir, chunks := rand.New(rand.NewPCG(seed, 0)), t.TempDir(), 0
 	b := builder{wrote: func(*os.File) error { chunks++; return nil }}

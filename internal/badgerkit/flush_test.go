@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	badger "github.com/dgraph-io/badger/v2"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // openManaged opens a new database in which tests set the timestamps. It has no compactors, and is never closed after a failure.
@@ -52,7 +54,7 @@ func awaitFlushes(t *testing.T, tree *Tree) {
 // reader may have. In the end only the newest values take space.
 func TestCompactionsKeepWhatReadersSee(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := long.Seed(t)
 	t.Log("seed", seed)
 	const keys = 200
 	rnd := rand.New(rand.NewPCG(seed, 0))

@@ -8,13 +8,14 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	badger "github.com/dgraph-io/badger/v2"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 func seeded(t *testing.T) *rand.Rand {
-	seed := uint64(time.Now().UnixNano())
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	return rand.New(rand.NewPCG(seed, 0))
 }

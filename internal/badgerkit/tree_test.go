@@ -19,6 +19,8 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/dgraph-io/badger/v2/options"
 	"github.com/dgraph-io/badger/v2/table"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // deepOptions returns options with which a small database has many blocks and, after DB.Flatten, its tables on level
@@ -186,7 +188,7 @@ func layered(t *testing.T, opt badger.Options, rnd *rand.Rand) (db *badger.DB, t
 // filters, the mark of a deletion, and the order of memtables and tables.
 func TestTreeReadsWhatBadgerReads(t *testing.T) {
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	for name, format := range formats {
 		t.Run(name, func(t *testing.T) {

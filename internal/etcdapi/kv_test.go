@@ -280,7 +280,7 @@ func TestEachPageCountsTheRestOfTheListWhileKeysChange(t *testing.T) {
 	t.Parallel()
 	_, c := start(t)
 	putNumbered(t, c, "/r/%04d", 1000, 4)
-	seed := rand.Uint64()
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	var writer sync.WaitGroup
 	defer writer.Wait()

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -46,7 +47,7 @@ func hasDuplicate(t *kv.Txn) (found bool) {
 }
 
 func TestDuplicateKeysAreFoundAcrossNestedBranches(t *testing.T) {
-	seed := rand.Uint64()
+	seed := long.Seed(t)
 	rng, seen := rand.New(rand.NewPCG(seed, 0)), map[bool]int{}
 	for i := range 10_000 {
 		txn := randomWrites(rng, 2)

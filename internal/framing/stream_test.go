@@ -14,7 +14,6 @@ import (
 	"runtime"
 	"testing"
 	"testing/iotest"
-	"time"
 
 	"pgregory.net/rapid"
 
@@ -156,7 +155,7 @@ func TestTornStreamIsNeverAccepted(t *testing.T) {
 	mustReject("the stream twice", append(bytes.Clone(whole), whole...))
 
 	// Bytes are missing, duplicated or zeroed in the middle.
-	seed := uint64(time.Now().UnixNano())
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	for range long.Size(200, 2000) {

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // addByDefinition encrypts each counter alone, and adds lane by lane.
@@ -27,7 +29,7 @@ func addByDefinition(t *testing.T, h *Hash, e *Element, factor uint16) {
 // Nodes with different processors compare their hashes.
 func TestAllProcessorsGetTheDefinedHash(t *testing.T) {
 	var seed [32]byte
-	binary.LittleEndian.PutUint64(seed[:], rand.Uint64())
+	binary.LittleEndian.PutUint64(seed[:], long.Seed(t))
 	t.Logf("seed %x", seed[:8])
 	random := rand.NewChaCha8(seed)
 	var want, native, portable Hash

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 const patience = 30 * time.Second
@@ -246,7 +248,7 @@ func TestDeadlines(t *testing.T) {
 
 // A long stream arrives unchanged in spite of random blocks and delays.
 func TestStreamSurvivesFaults(t *testing.T) {
-	seed := rand.Uint64()
+	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	n := New(seed)
 	rng := rand.New(rand.NewPCG(seed, 1))

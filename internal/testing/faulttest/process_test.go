@@ -510,7 +510,7 @@ func setting(t *testing.T, name string, otherwise int) int {
 // seedOf returns a random seed, or that of SETT_FAULT_SEED, and logs it.
 func seedOf(t *testing.T) uint64 {
 	t.Helper()
-	seed := setting(t, "SETT_FAULT_SEED", int(time.Now().UnixNano()>>10))
+	seed := setting(t, "SETT_FAULT_SEED", int(long.Seed(t)>>11))
 	t.Logf("SETT_FAULT_SEED=%d reproduces the plan", seed)
 	return uint64(seed)
 }

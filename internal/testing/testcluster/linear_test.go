@@ -111,7 +111,7 @@ func (l linearizable) try(t *testing.T) porcupine.CheckResult {
 // seedOf returns a random seed for a test, or that of SETT_SEED, and logs how to reproduce the run.
 func seedOf(t *testing.T) uint64 {
 	t.Helper()
-	seed := rand.Uint64()
+	seed := long.Seed(t)
 	if s := os.Getenv("SETT_SEED"); s != "" {
 		var err error
 		if seed, err = strconv.ParseUint(s, 10, 64); err != nil {

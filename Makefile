@@ -19,6 +19,8 @@ BENCH      ?= -clients 1,64 -value-size 256 -duration 10s
 BENCH_ETCD ?= -duration 2.5s -rounds 5 -chart docs/images/bench-etcd.svg
 # Arguments of `make soak`; `make soak SOAK=-h` lists them.
 SOAK ?= -duration 3m
+# `make check` tries the mutants whose files differ from this commit.
+BASE ?= $(shell git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD)
 # The suites of `make conformance`, and the server that they test.
 CONFORMANCE        ?= ./...
 CONFORMANCE_SERVER ?= $(CURDIR)/bin/etcd
@@ -49,14 +51,19 @@ cross: ## compile sett and the client for macOS and Windows; nothing is run
 run: ## a cluster of three nodes on this machine; Ctrl-C ends it
 	$(GO) run ./cmd/sett dev
 
+check: export TEST_SEED ?= 1
+check: export RAPID_SEED ?= 1
 check: lint ## everything that must hold before a commit
 	@test -z "$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go'))" || { gofmt -d $$(git ls-files -co --exclude-standard '*.go'); exit 1; }
 	$(GO) mod tidy -diff
 	$(GO) vet ./...
-	CGO_ENABLED=1 $(GO) test -race ./...
+	$(MAKE) race
+	bash scripts/mutants.sh --since $(BASE)
 
+# The suites are linted with the flags of `make conformance`, so that Kubernetes is compiled only once.
 lint: $(GOLANGCI) ## golangci-lint, staticcheck included
 	$(GOLANGCI) run ./...
+	cd scripts/conformance && CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath" ../../$(GOLANGCI) run --build-tags e2e ./...
 
 # The tools have a module of their own, so that they add nothing to Sett's.
 $(GOLANGCI): scripts/tools/go.mod
@@ -70,8 +77,10 @@ test-long: ## all tests at their full size; some need root
 	TEST_LONG=1 $(GO) test -p 3 -timeout 20m $$($(GO) list ./... | grep -v /faulttest); others=$$?; \
 	TEST_LONG=1 $(GO) test -timeout 20m ./internal/testing/faulttest && exit $$others
 
+# The real processes of faulttest are built without the detector. The package that takes longest starts first, so that the
+# others run beside it.
 race: ## the quick tests under the race detector
-	CGO_ENABLED=1 $(GO) test -race ./...
+	CGO_ENABLED=1 $(GO) test -race -timeout 20m ./internal/testing/testcluster $$($(GO) list -race ./... | grep -v /faulttest)
 
 fault: ## kill -9 on real processes, fifty times
 	TEST_LONG=1 SETT_FAULT_KILLS=50 $(GO) test -count=1 -v -timeout 15m ./internal/testing/faulttest

@@ -9,8 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
@@ -36,7 +34,8 @@ func newBootstrapper(c *Cluster) *bootstrapper {
 		machine: &formation{
 			self:   founder{ID: cfg.ServerID, Name: cfg.Name, RaftAddr: cfg.RaftAddr, HTTPAddr: cfg.HTTPAddr},
 			expect: cfg.BootstrapExpect, eligible: cfg.BootstrapExpect > 0 && !cfg.Nonvoter,
-			ledger: c.state, newID: uuid.NewString, rng: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
+			ledger: c.state, newID: func() string { return newClusterID(cfg.founderToken()) },
+			rng: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 		},
 	}
 }
@@ -195,6 +194,8 @@ func (f *bootstrapper) adopt(in adoptRequest) error {
 		switch {
 		case d.ClusterID != "" && d.ClusterID != in.ClusterID:
 			return kv.Errorf(kv.CodeConflict, "this node belongs to cluster %s", d.ClusterID)
+		case d.ClusterID == "" && differ(f.c.cfg.founderToken(), tokenOf(in.ClusterID)):
+			return kv.Errorf(kv.CodeConflict, "this node has another --initial-cluster-token than cluster %s", in.ClusterID)
 		case d.Promise != nil && d.Promise.ClusterID != in.ClusterID:
 			// Invariant (one formation): only the proposer releases a promise.
 			return kv.Errorf(kv.CodeConflict, "this node %s", promiseAdvice(d.Promise))

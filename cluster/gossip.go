@@ -57,7 +57,7 @@ func openGossip(ctx context.Context, c *Cluster) (*gossip, error) {
 	}
 	// Check the size with the longest values that formation can set later.
 	m := g.localMeta()
-	m.ClusterID, m.Promised, m.Expect = strings.Repeat("-", 36), true, maxFounders
+	m.ClusterID, m.Promised, m.Expect, m.Token = strings.Repeat("-", 36), true, maxFounders, ""
 	if _, err := m.encode(); err != nil {
 		return nil, err
 	}
@@ -187,11 +187,15 @@ func (g *gossip) close(d time.Duration) error {
 // localMeta returns this node's own metadata.
 func (g *gossip) localMeta() meta {
 	cfg, d := &g.c.cfg, g.c.state.load()
-	return meta{
+	m := meta{
 		Name: cfg.Name, ClusterID: d.ClusterID, RaftAddr: cfg.RaftAddr, HTTPAddr: cfg.HTTPAddr, EtcdURL: cfg.EtcdURL, Version: cfg.Version,
 		Expect: cfg.BootstrapExpect, Nonvoter: cfg.Nonvoter, Promised: d.Promise != nil, Removed: d.Removed,
 		Started: d.Started, Waits: d.ClusterID == "" && len(cfg.Join) == 0 && cfg.BootstrapExpect == 0, Tokens: g.c.tokens.Load(),
 	}
+	if d.ClusterID == "" {
+		m.Token = cfg.founderToken()
+	}
+	return m
 }
 
 // AnnounceTokens tells other nodes that requests need a token. A new node sees the members before it has their state.
@@ -282,17 +286,20 @@ func (g *gossip) vet(n *memberlist.Node) (meta, string) {
 	if err != nil {
 		return m, err.Error()
 	}
+	if own := g.c.ClusterID(); differ(own, m.ClusterID) {
+		return m, "it belongs to cluster " + m.ClusterID + ", this node to " + own
+	}
 	if g.foreign(m) {
-		return m, "it belongs to cluster " + m.ClusterID + ", this node to " + g.c.ClusterID()
+		return m, otherToken
 	}
 	return m, ""
 }
 
-// foreign reports whether a node belongs to another cluster than this one. The result can
+// foreign reports whether a node has another cluster or another token than this one. The result can
 // change from false to true when either node joins a cluster.
 func (g *gossip) foreign(m meta) bool {
 	own := g.c.ClusterID()
-	return own != "" && m.ClusterID != "" && m.ClusterID != own
+	return differ(own, m.ClusterID) || differ(boundToken(own, g.c.cfg.founderToken()), boundToken(m.ClusterID, m.Token))
 }
 
 // NotifyAlive implements memberlist.AliveDelegate. It runs under memberlist's lock.

@@ -24,6 +24,7 @@ const (
 	tagFlags     = 6
 	tagExpect    = 7
 	tagEtcdURL   = 8
+	tagToken     = 9
 	flagNonvoter = 1 << 0
 	flagPromised = 1 << 1 // holds a formation promise
 	flagRemoved  = 1 << 2
@@ -41,7 +42,8 @@ type meta struct {
 	HTTPAddr  string
 	EtcdURL   string
 	Version   string
-	Expect    int // bootstrap-expect
+	Expect    int    // bootstrap-expect
+	Token     string // hash of the token of a founder that has no cluster yet
 
 	Nonvoter, Promised, Removed, Started, Waits, Tokens bool
 }
@@ -74,6 +76,9 @@ func (m meta) encode() ([]byte, error) {
 	}
 	if m.EtcdURL != "" {
 		b = append(binary.AppendUvarint(append(b, tagEtcdURL), uint64(len(m.EtcdURL))), m.EtcdURL...)
+	}
+	if m.Token != "" {
+		b = append(binary.AppendUvarint(append(b, tagToken), uint64(len(m.Token))), m.Token...)
 	}
 	if len(b) > maxMetaBytes {
 		return nil, fmt.Errorf("the node's id, addresses and version take %d bytes of gossip metadata; at most %d fit: shorten the id or the addresses", len(b), maxMetaBytes)
@@ -116,6 +121,8 @@ func decodeMeta(b []byte) (meta, error) {
 			m.HTTPAddr = string(v)
 		case tagEtcdURL:
 			m.EtcdURL = string(v)
+		case tagToken:
+			m.Token = string(v)
 		case tagVersion:
 			m.Version = string(v)
 		case tagFlags, tagExpect:

@@ -46,6 +46,8 @@ type identity struct {
 	Version     string `json:"version"`
 	// Promise is the first configuration to which the node has promised itself, nil if there is none.
 	Promise *promise `json:"promise,omitempty"`
+	// Application is nil unless the node has a token and no cluster.
+	Application *application `json:"application,omitempty"`
 }
 
 type adoptRequest struct {
@@ -173,6 +175,7 @@ func (c *Cluster) identity() identity {
 	return identity{
 		ServerID: cfg.ServerID, ID: cfg.Name, ClusterID: d.ClusterID, Promise: d.Promise, ClusterName: cfg.ClusterName, RaftAddr: cfg.RaftAddr,
 		HTTPAddr: cfg.HTTPAddr, GossipAddr: c.GossipAddr(), Nonvoter: cfg.Nonvoter, Version: cfg.Version,
+		Application: c.application(),
 	}
 }
 

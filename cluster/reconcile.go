@@ -148,6 +148,11 @@ func (r *reconciler) exec(ctx context.Context, w *world, s step) error {
 	c := r.c
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
+	if s.kind == stepInvite || s.kind == stepReplace {
+		if err := r.checkApplication(ctx, w, s.peer); err != nil {
+			return err
+		}
+	}
 	switch s.kind {
 	case stepRecord:
 		return c.cfg.Directory.PutRecord(ctx, s.record)

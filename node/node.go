@@ -48,6 +48,8 @@ type Options struct {
 	PeerTLS *tls.Config
 	// ClientURL, if not empty, leads to etcd-addr. The node advertises it for both APIs.
 	ClientURL string
+	// ClusterToken, if not empty, is etcd's --initial-cluster-token. See cluster.Config.Token.
+	ClusterToken string
 	// Phase, if not nil, is called when storage work of a phase begins and when it ends (see sett_phase_seconds). It may block, to
 	// simulate a slow disk.
 	Phase func(phase string, begin bool)

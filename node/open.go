@@ -251,7 +251,7 @@ func (n *Node) listen() (l listeners, err error) {
 // clusterConfig returns the part of the configuration that needs no stores.
 func (n *Node) clusterConfig() cluster.Config {
 	return cluster.Config{
-		Name: n.cfg.ID, Version: n.opts.Version, ClusterName: n.cfg.ClusterName,
+		Name: n.cfg.ID, Version: n.opts.Version, ClusterName: n.cfg.ClusterName, Token: n.opts.ClusterToken,
 		GossipAddr: n.cfg.GossipAddr, GossipAdvertise: n.cfg.GossipAdvertise, GossipKeys: n.gossip,
 		GossipOnPort: n.cfg.GossipAdvertise == n.cfg.RaftAdvertise && n.cfg.RaftAdvertise != "" && !strings.HasSuffix(n.cfg.RaftAdvertise, ":0"),
 		Join:         n.cfg.Join, BootstrapExpect: n.cfg.BootstrapExpect, Nonvoter: n.cfg.Nonvoter, ReplaceAfter: n.cfg.ReplaceAfter,

@@ -123,6 +123,7 @@ func (a *app) standIn(ctx context.Context, plan *etcdflags.Plan, loaded *config.
 	}
 	log := newLogger(io.MultiWriter(outputs...), loaded.Config)
 	o := node.Options{Logger: log, Exit: a.fatal, ClientURL: plan.ClientURL, Network: &severalAddrs{net.Dialer{Timeout: 2 * time.Second}, plan}}
+	o.ClusterToken = plan.ClusterToken
 	if plan.PeerTLS != nil {
 		if o.PeerTLS, err = plan.PeerTLS.TLS(); err != nil {
 			return fmt.Errorf("read the peer certificates: %w", err)

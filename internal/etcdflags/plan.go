@@ -30,6 +30,8 @@ type Plan struct {
 	Plain []string
 	// ClientURL is the advertised client URL, or "" if there is none.
 	ClientURL string
+	// ClusterToken is empty only for a node that joins an existing cluster and names no token.
+	ClusterToken string
 	// PeerTLS is nil if the peer URLs are http.
 	PeerTLS *peer.Certificates
 	// LogOutputs lists "stderr", "stdout" and paths.
@@ -220,6 +222,9 @@ func (p *Plan) peers(v values) error {
 	return nil
 }
 
+// defaultToken is etcd's default of --initial-cluster-token.
+const defaultToken = "etcd-cluster"
+
 // members sets how the node finds or forms its cluster. A node that has one already ignores bootstrap-expect.
 func (p *Plan) members(v values, name string) error {
 	const flag = "initial-cluster"
@@ -241,8 +246,10 @@ func (p *Plan) members(v values, name string) error {
 		return fmt.Errorf("--%s has no member %q: add it, or correct --name", flag, name)
 	}
 	p.set("join", flag, strings.Join(join, ","))
+	p.ClusterToken = cmp.Or(v["initial-cluster-token"], defaultToken)
 	switch state := v["initial-cluster-state"]; {
 	case state == "existing":
+		p.ClusterToken = v["initial-cluster-token"]
 		p.set("bootstrap-expect", "initial-cluster-state", "0")
 	case state != "" && state != "new":
 		return fmt.Errorf("bad value %q for --initial-cluster-state: want new or existing", state)

@@ -129,3 +129,16 @@ peer-transport-security:
 		t.Errorf("%+v", p)
 	}
 }
+
+func TestClusterToken(t *testing.T) {
+	for line, want := range map[string]string{
+		"":                                 "etcd-cluster",
+		"--initial-cluster-token t":        "t",
+		"--initial-cluster-state existing": "",
+		"--initial-cluster-state existing --initial-cluster-token t": "t",
+	} {
+		if p := translate(t, line); p.ClusterToken != want || len(p.Notes) > 0 {
+			t.Errorf("%s: got %q and the notes %q, want %q", line, p.ClusterToken, p.Notes, want)
+		}
+	}
+}

@@ -29,7 +29,8 @@ type row struct {
 // table has the flags of etcd 3.4 to 3.7. Each may also have the prefix "experimental-", as many had in some version.
 var table = []row{
 	{names: "name data-dir config-file version? listen-client-urls listen-client-http-urls advertise-client-urls listen-peer-urls " +
-		"initial-advertise-peer-urls listen-metrics-urls initial-cluster initial-cluster-state max-request-bytes auto-compaction-mode " +
+		"initial-advertise-peer-urls listen-metrics-urls initial-cluster initial-cluster-state initial-cluster-token " +
+		"max-request-bytes auto-compaction-mode " +
 		"auto-compaction-retention watch-progress-notify-interval warning-unary-request-duration log-level debug? log-format log-outputs log-output"},
 	{names: "cert-file key-file trusted-ca-file client-cert-auth? tls-min-version peer-cert-file peer-key-file peer-client-cert-file " +
 		"peer-client-key-file peer-trusted-ca-file peer-client-cert-auth? peer-cert-allowed-cn peer-cert-allowed-hostname", treatment: protecting},
@@ -45,7 +46,6 @@ var table = []row{
 	{names: "discovery discovery-srv discovery-token discovery-endpoints", treatment: refused, why: "list the members in --initial-cluster"},
 	{names: "proxy", treatment: refused, harmless: []string{"off"}, why: "Sett has no proxy mode; run a read replica"},
 
-	{names: "initial-cluster-token", treatment: ignored, why: "each cluster gets a random id, and rejects the members of others"},
 	{names: "quota-backend-bytes", treatment: ignored, why: "only the disk bounds the data; see `sett quota`"},
 	{names: "max-txn-ops max-concurrent-streams max-learners", treatment: ignored, why: "Sett's own limits hold"},
 	{names: "heartbeat-interval election-timeout initial-election-tick-advance? pre-vote? strict-reconfig-check? raft-read-timeout raft-write-timeout " +

@@ -1,0 +1,121 @@
+package cluster
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"github.com/settkv/sett/kv"
+)
+
+// A cluster that is formed with a token has a hash of it in its id. So every member knows the token from its data, whatever
+// its flags say later. Such an id is a UUID of version 8 that ends in the hash. Any other id says nothing about a token.
+//
+// Invariant (one formation): a founder forms and joins no cluster of another token.
+const (
+	tokenHashBytes   = 4
+	tokenUUIDVersion = 8
+
+	otherToken = "it has another --initial-cluster-token than this node"
+)
+
+// hashToken returns the hash of a token in hexadecimal, or "" for no token.
+func hashToken(token string) string {
+	if token == "" {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(token))
+	return hex.EncodeToString(sum[:tokenHashBytes])
+}
+
+// newClusterID returns a random cluster id that ends in the hash of a token, unless that is "".
+func newClusterID(hash string) string {
+	id := uuid.New()
+	if hash == "" {
+		return id.String()
+	}
+	id[6] = id[6]&0x0f | tokenUUIDVersion<<4
+	text := id.String()
+	return text[:len(text)-len(hash)] + hash
+}
+
+// tokenOf returns the hash of the token in a cluster id, or "" if the id has none.
+func tokenOf(clusterID string) string {
+	id, err := uuid.Parse(clusterID)
+	if err != nil || id.Version() != tokenUUIDVersion {
+		return ""
+	}
+	return hex.EncodeToString(id[len(id)-tokenHashBytes:])
+}
+
+// differ reports whether both values are known and not equal.
+func differ(a, b string) bool { return a != "" && b != "" && a != b }
+
+// founderToken returns the hash of the token with which this node would form a cluster, or "" if it forms none.
+func (cfg *Config) founderToken() string {
+	if cfg.BootstrapExpect == 0 {
+		return ""
+	}
+	return hashToken(cfg.Token)
+}
+
+// boundToken returns the hash of the token that binds a node: that of its cluster, or else the one with which it would form one.
+func boundToken(clusterID, founderToken string) string {
+	if clusterID != "" {
+		return tokenOf(clusterID)
+	}
+	return founderToken
+}
+
+// application is what a node without a cluster says about the cluster that it looks for.
+type application struct {
+	Token string   `json:"token"` // its hash
+	Join  []string `json:"join"`
+}
+
+// application returns nil if this node has a cluster, or no token.
+func (c *Cluster) application() *application {
+	if c.cfg.Token == "" || c.ClusterID() != "" {
+		return nil
+	}
+	return &application{Token: hashToken(c.cfg.Token), Join: c.cfg.Join}
+}
+
+// checkApplication returns an error if the new node p looks for another cluster, and tells p so.
+//
+// Gossip has refused founders whose token differs from the one in the cluster id. Two cases remain in which another token
+// proves nothing: the id has no token, or the node only joins, for which etcd ignores the token. The addresses decide then.
+func (r *reconciler) checkApplication(ctx context.Context, w *world, p sighting) error {
+	id, err := r.c.askIdentity(ctx, p.target())
+	if err != nil {
+		return err
+	}
+	a := id.Application
+	if a == nil || a.Token == tokenOf(w.clusterID) || a.Token == hashToken(r.c.cfg.Token) || w.isListedBy(id.RaftAddr, a.Join) {
+		return nil
+	}
+	const reason = "has another --initial-cluster-token than the cluster, and its --initial-cluster does not list the cluster's members: " +
+		"correct the addresses in the list, or the token"
+	r.tell(ctx, p, pathRefused, refusedRequest{Reason: "this node " + reason})
+	return kv.NotApplied(kv.CodeConflict, "%s %s", id.ID, reason)
+}
+
+// isListedBy reports whether a new node at addr means this cluster: it has the address of a member, or join has those of all
+// voters. A single voter must be the only address, because one stale address is an ordinary mistake.
+func (w *world) isListedBy(addr string, join []string) bool {
+	if _, used := w.usesAddr(addr, ""); used {
+		return true
+	}
+	listed := 0
+	for _, s := range w.servers {
+		if slices.Contains(join, s.Addr) || slices.Contains(join, w.records[s.ID].GossipAddr) {
+			listed++
+		} else if s.Voter {
+			return false
+		}
+	}
+	return listed > 1 || listed == len(join)
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/internal/listener"
 	"github.com/settkv/sett/kv"
 )
@@ -125,7 +126,7 @@ func (p *Probed) checks(r *http.Request) func() []kv.Check {
 		if r.URL.Query().Get("serializable") == "true" {
 			return live
 		}
-		return p.Health.Ready
+		return func() []kv.Check { return gate.WithAlarms(p.Health.Ready(), r.URL.Query()["exclude"]) }
 	case "/healthz":
 		return func() []kv.Check { return append(live(), p.Health.Ready()...) }
 	}

@@ -38,8 +38,9 @@ func (r *Replica) Live() error {
 	return kv.AsError(context.Cause(r.serve)).Err // nil after an orderly stop
 }
 
-// Ready returns the checks that decide whether this node can serve all requests. The detail of a failed check
-// says what to do.
+// Ready returns the checks that decide whether this node should get requests. The detail of a failed check says what to
+// do. The check of the disk always passes, because only reads and deletes let clients free a full disk. It has a detail
+// only while the disk is nearly full.
 func (r *Replica) Ready() []kv.Check {
 	stopped := ""
 	if r.serve.Err() != nil {
@@ -61,8 +62,10 @@ func (r *Replica) Ready() []kv.Check {
 			caughtUp.Detail += r.catchUpProgress()
 		}
 	}
+	disk := cluster.DiskCheck(r.cfg.Disk.Full())
+	disk.OK = true
 	return slices.Concat([]kv.Check{{Name: "running", OK: stopped == "", Detail: stopped}}, membership,
-		[]kv.Check{leader, caughtUp, cluster.DiskCheck(r.cfg.Disk.Full())})
+		[]kv.Check{leader, caughtUp, disk})
 }
 
 const notCaughtUp = "this node has not caught up with the cluster since it started"

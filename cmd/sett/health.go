@@ -95,6 +95,9 @@ func (c *connection) printHealth(s survey) error {
 			warnings = append(warnings, n.ID+" is not ready: "+failed)
 		default:
 			ready++
+			if n.Status != nil && n.Status.Disk.Full {
+				warnings = append(warnings, n.ID+" "+fullDiskNote)
+			}
 		}
 	}
 	c.warn(warnings)

@@ -158,6 +158,10 @@ func (c *connection) askAll(ctx context.Context, endpoints []string) map[string]
 	return reports
 }
 
+// fullDiskNote follows the name of a node that is ready, but short of space.
+const fullDiskNote = "has a nearly full disk, so writes fail unless a majority of the voters has space: " +
+	"grow the volume, free space on it or delete keys; don't delete files in the data directory"
+
 // endpointRow returns the row of a node that was asked at its endpoint.
 func endpointRow(r client.EndpointReport) nodeHealth {
 	n := nodeHealth{Endpoint: r.Endpoint, Health: healthReady, Status: kv.Status{ID: r.Node}, direct: r.Status != nil}
@@ -173,6 +177,8 @@ func endpointRow(r client.EndpointReport) nodeHealth {
 		n.Health, n.Reason = healthNotReady, errorLine(r.NotReady)
 	case r.Err != nil:
 		n.Note = "did not send its status: " + errorLine(r.Err)
+	case n.Disk.Full:
+		n.Note = fullDiskNote
 	}
 	return n
 }
@@ -207,6 +213,8 @@ func (s survey) complete(n *nodeHealth, named bool) {
 		}
 		if n.Reason != "" {
 			n.Health = healthNotReady
+		} else if n.Disk.Full {
+			n.Note = fullDiskNote
 		}
 	default:
 		if s.best.Cluster.Leader != "" {

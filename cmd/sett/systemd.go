@@ -57,7 +57,8 @@ func (s systemd) follow(ctx context.Context, checks func() []kv.Check, patience 
 	defer s.notify("STOPPING=1\nSTATUS=stopping")
 	poll, sent, hadLeader := startingPoll, "", time.Now()
 	for {
-		failed := slices.DeleteFunc(checks(), func(c kv.Check) bool { return c.OK })
+		all := checks()
+		failed := slices.DeleteFunc(slices.Clone(all), func(c kv.Check) bool { return c.OK })
 		fails := func(name string) bool {
 			return slices.ContainsFunc(failed, func(c kv.Check) bool { return c.Name == name })
 		}
@@ -67,6 +68,8 @@ func (s systemd) follow(ctx context.Context, checks func() []kv.Check, patience 
 		message := "STATUS=ready"
 		if len(failed) > 0 {
 			message = "STATUS=not ready: " + oneLine(failed[0].Detail)
+		} else if i := slices.IndexFunc(all, func(c kv.Check) bool { return c.Name == "disk" && c.Detail != "" }); i >= 0 {
+			message += ", but " + oneLine(all[i].Detail)
 		}
 		if poll == startingPoll && (!fails("caught-up") || fails("leader") && time.Since(hadLeader) >= patience) {
 			poll = startedPoll

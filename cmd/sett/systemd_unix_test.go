@@ -39,7 +39,7 @@ func TestWhenSystemdLearnsThatANodeHasStarted(t *testing.T) {
 	var (
 		noLeader = kv.Check{Name: "leader", Detail: "no leader"}
 		behind   = kv.Check{Name: "caught-up", Detail: "behind"}
-		full     = kv.Check{Name: "disk", Detail: "full\nREADY=0"}
+		full     = kv.Check{Name: "disk", OK: true, Detail: "full\nREADY=0"}
 	)
 	type step struct {
 		failed []kv.Check
@@ -54,7 +54,7 @@ func TestWhenSystemdLearnsThatANodeHasStarted(t *testing.T) {
 		}},
 		"not while it catches up": {0, []step{{[]kv.Check{behind}, "STATUS=not ready: behind"}}},
 		"without a quorum":        {0, []step{{[]kv.Check{noLeader, behind}, "READY=1\nSTATUS=not ready: no leader"}, {nil, "STATUS=ready"}}},
-		"with a full disk":        {time.Hour, []step{{[]kv.Check{full}, "READY=1\nSTATUS=not ready: full; READY=0"}}},
+		"with a full disk":        {time.Hour, []step{{[]kv.Check{full}, "READY=1\nSTATUS=ready, but full; READY=0"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -11,6 +11,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/kv"
 )
 
 // The versions of etcd that Sett reports. Clients choose features by them.
@@ -38,10 +39,7 @@ func (s *Server) newPages() map[string]*method {
 		if query.Get("serializable") == "true" {
 			excluded = append(excluded, "leader", "caught-up")
 		}
-		if slices.Contains(query["exclude"], "NOSPACE") {
-			excluded = append(excluded, "disk")
-		}
-		reason := s.notReady(excluded...)
+		reason := firstFailure(gate.WithAlarms(s.cfg.Store.Ready(), query["exclude"]), excluded...)
 		if reason != "" {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
@@ -51,9 +49,12 @@ func (s *Server) newPages() map[string]*method {
 	return pages
 }
 
-// notReady returns the first readiness check that fails and is not excluded, or "".
-func (s *Server) notReady(excluded ...string) string {
-	for _, c := range s.cfg.Store.Ready() {
+// ready reports whether the node passes all its readiness checks.
+func (s *Server) ready() bool { return firstFailure(s.cfg.Store.Ready()) == "" }
+
+// firstFailure describes the first check that fails and is not excluded. It returns "" if there is none.
+func firstFailure(checks []kv.Check, excluded ...string) string {
+	for _, c := range checks {
 		if !c.OK && !slices.Contains(excluded, c.Name) {
 			return c.Name + ": " + c.Detail
 		}
@@ -68,7 +69,7 @@ type healthService struct {
 }
 
 func (h healthService) Check(context.Context, *healthpb.HealthCheckRequest) (*healthpb.HealthCheckResponse, error) {
-	if h.notReady() != "" {
+	if !h.ready() {
 		return &healthpb.HealthCheckResponse{Status: healthpb.HealthCheckResponse_NOT_SERVING}, nil
 	}
 	return &healthpb.HealthCheckResponse{Status: healthpb.HealthCheckResponse_SERVING}, nil

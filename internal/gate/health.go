@@ -2,6 +2,7 @@ package gate
 
 import (
 	"context"
+	"slices"
 
 	"github.com/settkv/sett/kv"
 )
@@ -28,4 +29,16 @@ func (s Session) Health(ctx context.Context) *kv.ClusterHealth {
 		}
 	}
 	return &h
+}
+
+// WithAlarms returns a copy of a node's readiness checks for etcd's /health. Unlike readiness, that probe fails while the
+// disk is nearly full, unless the alarm NOSPACE is among the excluded ones.
+func WithAlarms(ready []kv.Check, excluded []string) []kv.Check {
+	checks := slices.Clone(ready)
+	for i, c := range checks {
+		if c.Name == "disk" {
+			checks[i].OK = c.Detail == "" || slices.Contains(excluded, "NOSPACE")
+		}
+	}
+	return checks
 }

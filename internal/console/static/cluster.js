@@ -19,6 +19,7 @@ function healthOf(cluster, member) {
   const report = reportOf(cluster, member), failed = report?.checks?.find(check => !check.ok);
   if (!report?.responded) return ["Down", "bad", report?.problem];
   if (member.install) return ["Catching up", "warn", `it has received ${size(member.install.received_bytes)} of ${size(member.install.total_bytes)}`];
+  if (!failed && report.status?.disk.full) return ["Nearly full", "warn", report.checks.find(check => check.name === "disk")?.detail];
   return failed ? ["Not ready", "warn", failed.name === "leader" ? "it knows no leader" : failed.detail] : ["Healthy", "good"];
 }
 

@@ -28,8 +28,8 @@ type fullNode struct {
 	keys int // number of loaded keys
 }
 
-// newSmallNode starts an empty node on a small disk.
-func newSmallNode(t *testing.T) *fullNode {
+// newSmallNode starts an empty node on a small disk, with further flags.
+func newSmallNode(t *testing.T, flags ...string) *fullNode {
 	t.Helper()
 	disk := filepath.Join(t.TempDir(), "disk")
 	if err := os.Mkdir(disk, 0o700); err != nil {
@@ -45,7 +45,7 @@ func newSmallNode(t *testing.T) *fullNode {
 	c := &cluster{t: t}
 	f := &fullNode{cluster: c, node: c.add(bin, "n1", disk), disk: disk}
 	f.log = filepath.Join(t.TempDir(), "log")
-	c.start("--bootstrap-expect", "1")
+	c.start(append(flags, "--bootstrap-expect", "1")...)
 	c.needTokens()
 	c.token = c.admin // these tests delete all keys
 	return f
@@ -242,5 +242,33 @@ func TestFaultWaitingDeleteEndsWithItsToken(t *testing.T) {
 	}
 	if status, body := f.ask(http.MethodGet, "/v1/kv/kept", nil); status != http.StatusOK {
 		t.Errorf("get the key: %d %s", status, body)
+	}
+}
+
+// Load balancers and orchestrators must keep a nearly full node, or no client can free its space.
+func TestFaultNearlyFullNodeStaysReady(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	ports, err := blackbox.FreePorts(2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { blackbox.ReleasePorts(ports) })
+	probes, etcd := fmt.Sprint("127.0.0.1:", ports[0]), fmt.Sprint("127.0.0.1:", ports[1])
+	f := newSmallNode(t, "--probe-addr", probes, "--etcd-addr", etcd)
+	f.crowd(filepath.Join(f.disk, "filler"), 220<<20)
+	f.await("growth is rejected", http.StatusInsufficientStorage, http.MethodPut, "/v1/kv/a", []byte("b"))
+	want := func(url string, status int, text string) {
+		t.Helper()
+		asker := fullNode{cluster: f.cluster, node: &node{url: url}}
+		if got, body := asker.ask(http.MethodGet, "", nil); got != status || !strings.Contains(body, text) {
+			t.Errorf("%s: %d %s; want %d %q", url, got, body, status, text)
+		}
+	}
+	want(f.url+"/readyz", http.StatusOK, "ok")
+	for _, url := range []string{"http://" + probes, "https://" + etcd} {
+		want(url+"/readyz?verbose", http.StatusOK, "[+]disk ok: the disk is nearly full")
+		want(url+"/health", http.StatusServiceUnavailable, "nearly full")
+		want(url+"/health?exclude=NOSPACE", http.StatusOK, `"health":"true"`)
 	}
 }

@@ -23,7 +23,8 @@ type conn struct {
 	name    string // of the client's certificate, if it may stand for a token
 	opening []byte // read by split, and not yet by the server
 	unknown atomic.Bool
-	out     io.Writer // Conn, or an ackJoiner on it
+	out     io.Writer   // Conn, or an ackJoiner on it
+	forget  func() bool // cancels the close at the end of the uptime; nil unless gRPC serves the connection
 }
 
 // connAddr carries a connection through gRPC, which shows handlers only its addresses.
@@ -56,6 +57,13 @@ func (c *conn) authenticate() {
 	}
 }
 
+func (c *conn) Close() error {
+	if c.forget != nil {
+		c.forget()
+	}
+	return c.Conn.Close()
+}
+
 func (c *conn) drop() { _ = c.Close() }
 
 // split reads the first bytes of a connection, and hands it to gRPC if they are the preface of HTTP/2. Otherwise the gateway gets it.
@@ -78,6 +86,10 @@ func (s *Server) split(accepted *listener.Conn) {
 	}
 	to := s.httpConns
 	if string(opening) == listener.Preface {
+		if !s.awaitUptime(c) {
+			c.drop()
+			return
+		}
 		to, c.out = s.grpcConns, &ackJoiner{w: accepted}
 		c.unknown.Store(true)
 		c.UseGRPC()

@@ -70,6 +70,7 @@ type Server struct {
 	gate     *gate.Gate
 	memberID uint64
 	answered atomic.Uint64 // the newest revision in any response; a follower may not have applied it yet
+	uptime   atomic.Pointer[uptime]
 	codec    codec
 	streams  *budget.Account // counts the open duplex streams
 	latency  *prometheus.HistogramVec
@@ -97,6 +98,7 @@ func New(cfg Config) *Server {
 	s.closing, s.close = context.WithCancel(context.Background())
 	s.grpcConns, s.httpConns = newQueue(s.closing), newQueue(s.closing)
 	s.grpc, s.http, s.pages = s.newGRPC(), s.newGateway(), s.newPages()
+	s.uptime.Store(newUptime())
 	s.register(registrar{s})
 	return s
 }
@@ -114,6 +116,7 @@ func (s *Server) Serve(l net.Listener) error {
 	wg.Go(func() { <-s.closing.Done(); _ = l.Close() })
 	wg.Go(func() { _ = s.grpc.Serve(s.grpcConns) }) // a queue fails only when it is closed
 	wg.Go(func() { _ = s.http.Serve(s.httpConns) })
+	wg.Go(s.followMembership)
 	for {
 		c, err := limited.Accept()
 		switch accepted, ok := c.(*listener.Conn); {

@@ -27,6 +27,9 @@ const ownerPrefix = "server-"
 // Invariant (one identity, one log): a server never opens the data store of another one. It would apply its log to that
 // data, or drop its log because of that store's snapshot.
 func (f *dataDir) placeData(path, serverID string) error {
+	if err := f.checkMounted(cmp.Or(path, f.path(stateName))); err != nil {
+		return err
+	}
 	owned, err := ownsStore(cmp.Or(path, f.path(stateName)), serverID)
 	if err != nil || path == "" {
 		return err
@@ -48,6 +51,24 @@ func (f *dataDir) placeData(path, serverID string) error {
 		return fmt.Errorf("claim badger.path: %w", err)
 	}
 	return files.Sync(path)
+}
+
+// checkMounted fails if this node has had its data store outside the data directory, and neither that place nor path holds
+// anything. A volume that is not mounted looks like this. The error is not corruption, because a rebuild would give up the
+// node's identity and fill the disk below the mount point.
+func (f *dataDir) checkMounted(path string) error {
+	link := f.path(stateName)
+	target, _ := os.Readlink(link) // empty unless it is a link
+	if log, err := storeEntries(f.path(raftName)); err != nil || target == "" || len(log) == 0 {
+		return err
+	}
+	for _, dir := range []string{link, path} {
+		if names, err := storeEntries(dir); err != nil || len(names) > 0 {
+			return err
+		}
+	}
+	return fmt.Errorf("this node's data store was in %s (badger.path), which is empty or missing: mount its volume; "+
+		"if the data is lost for good, delete the link %s, and the other nodes rebuild this one", target, link)
 }
 
 // ownsStore reports whether the server has claimed the data store in dir. It fails if another server has.

@@ -234,3 +234,36 @@ func TestRebuildWithBadgerPathAtTheDefaultPlace(t *testing.T) {
 		t.Errorf("badger.path is not locked: %v", err)
 	}
 }
+
+func TestUnmountedBadgerPathIsNoLostDisk(t *testing.T) {
+	t.Parallel()
+	cfg := aloneConfig(t)
+	freeAddrs(&cfg)
+	path := filepath.Join(t.TempDir(), "store")
+	cfg.Badger.Path = path
+	n := openAlone(t, cfg)
+	request(t, n, http.MethodPut, "kept")
+	stopNode(t, n)
+
+	const want = "mount its volume"
+	failOn(t, os.Rename(path, path+".volume"))
+	wantStartError(t, cfg, want)
+	failOn(t, os.Mkdir(path, 0o700)) // the mount point
+	wantStartError(t, cfg, want)
+	unset := cfg
+	unset.Badger.Path = ""
+	wantStartError(t, unset, want)
+
+	failOn(t, os.Remove(path)) // fails if a start has written there
+	failOn(t, os.Rename(path+".volume", path))
+	n = openAlone(t, cfg)
+	if got := request(t, n, http.MethodGet, ""); got != "200 kept" {
+		t.Errorf("with its volume: %s", got)
+	}
+	stopNode(t, n)
+
+	failOn(t, errors.Join(os.RemoveAll(path), os.Remove(filepath.Join(cfg.DataDir, stateName))))
+	if err := openTestDir(t, cfg.DataDir).placeData(path, n.ServerID()); err != nil {
+		t.Errorf("after the link was deleted, as the error advises: %v", err)
+	}
+}

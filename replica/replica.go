@@ -74,6 +74,7 @@ type Replica struct {
 	rounds     *consensus.Rounds // requests for a read index, if another server leads
 	leaseCalls chan leaseCall    // see sendLeaseBatches
 	caughtUp   atomic.Pointer[time.Time]
+	ownWrites  ownWrites
 	anonymous  atomic.Pointer[Session]         // the newest session without a token, which all such callers share
 	watches    atomic.Pointer[context.Context] // see watchLife
 	jobs       *maintenance.Jobs

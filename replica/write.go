@@ -201,5 +201,6 @@ func (r *Replica) forward(ctx context.Context, leader kv.LeaderInfo, c command, 
 		return fsm.Result{}, kv.Unknown(err,
 			"the write was proposed, but the leader's response can't be read; run the same version of sett on all nodes")
 	}
+	r.ownWrites.note(max(res.Txn.Revision, res.Restored.Revision))
 	return res, nil
 }

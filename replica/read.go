@@ -121,8 +121,11 @@ func (s *Session) prepare(ctx context.Context, allowed func(*Session) error, o k
 
 // prepare waits until this node may serve a read with the options o.
 func (r *Replica) prepare(ctx context.Context, o kv.ReadOptions, w *kv.Trace) error {
-	// A plain stale read never waits. Nor does a linearizable one if a question to the leader was asked after it arrived: that
-	// covers all writes that were acknowledged before.
+	if o.Consistency == kv.Stale {
+		r.awaitOwnWrites(ctx, w)
+	}
+	// A plain stale read waits for nothing else. Nor does a linearizable one wait if a question to the leader was asked after it
+	// arrived: that covers all writes that were acknowledged before.
 	asked := r.caughtUp.Load()
 	if asked != nil && (o == kv.ReadOptions{Consistency: kv.Stale} || o == kv.ReadOptions{} && arrival.Before(ctx, *asked)) {
 		return r.serving()

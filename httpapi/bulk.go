@@ -19,6 +19,9 @@ const (
 	// of other clients.
 	batchBytes = 1 << 20
 	batchLines = 5000
+	// opBytes is the memory of a parsed line without its key and its value, and minLineBytes the size of the shortest one.
+	opBytes      = 256
+	minLineBytes = int64(len(`{"delete":"k"}`))
 )
 
 // loaded is the progress of a bulk load.
@@ -42,10 +45,10 @@ func (s *Server) postBulk(_ context.Context, x *exchange) error {
 		return err
 	}
 	// Two batches are in memory at once: one is read while the other is applied. Each counts twice, because parsing
-	// copies it.
+	// copies it. Short lines take more as operations than as text.
 	weight := int64(4 * batchBytes)
 	if n := x.r.ContentLength; n >= 0 {
-		weight = min(weight, 4*n)
+		weight = min(weight, 4*min(n, batchBytes)+min(n/minLineBytes, batchLines)*opBytes)
 	}
 	if err := x.call.Grow(gate.RequestBytes + weight); err != nil {
 		return err

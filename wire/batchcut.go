@@ -22,6 +22,9 @@ type cutter struct {
 // bodyField begins the names of both fields for a body. If it is found at the end of a string instead, the cutter fails.
 const bodyField = `,"body`
 
+// maxCutHeaders bounds the headers of a line that a cutter reads.
+const maxCutHeaders = 64
+
 func newCutter(line []byte) cutter {
 	line, closed := bytes.CutSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("}"))
 	n := bytes.Index(line, []byte(bodyField))
@@ -82,12 +85,12 @@ func (c *cutter) message() (h http.Header, body []byte) {
 	if c.skip(`,"headers":{`) {
 		h = http.Header{}
 		values := make([]string, 0, min(8, strings.Count(c.head, `":"`))) // one allocation for the usual headers
-		for more := true; more && !c.failed; more = c.skip(",") {
+		for more := true; more && !c.failed && len(values) < maxCutHeaders; more = c.skip(",") {
 			name := http.CanonicalHeaderKey(c.text(`"`))
 			values = append(values, c.text(`:"`))
 			h[name] = values[len(values)-1 : len(values) : len(values)]
 		}
-		c.failed = c.failed || !c.skip("}") || len(h) < len(values)
+		c.failed = c.failed || !c.skip("}") || len(h) < len(values) || len(values) == maxCutHeaders
 	}
 	if c.failed = c.failed || c.head != ""; c.failed || len(c.body) == 0 {
 		return h, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 )
 
@@ -31,6 +32,9 @@ var responses = json.WithUnmarshalers(json.UnmarshalFromFunc(readItem))
 func Parse(body []byte, v any) error { return parse(body, v, nullRule(body)) }
 
 func parse(body []byte, v any, rules *json.Unmarshalers) error {
+	if err := checkFields(body); err != nil {
+		return err
+	}
 	err := json.Unmarshal(body, v, json.RejectUnknownMembers(true), json.WithUnmarshalers(rules))
 	switch {
 	case err == nil:
@@ -39,6 +43,32 @@ func parse(body []byte, v any, rules *json.Unmarshalers) error {
 		return badBody("is empty")
 	}
 	return explain(err, body)
+}
+
+// maxOpenFields bounds the fields of an object together with those of the objects around it. No valid request comes near it.
+const maxOpenFields = 8192
+
+// checkFields rejects a body with huge objects before it is parsed. The parser keeps the names of all open objects in maps to
+// find duplicates, which takes many times their size.
+func checkFields(body []byte) error {
+	if len(body) <= maxOpenFields {
+		return nil
+	}
+	open, outer := 0, []int(nil) // outer has the value of open at the start of each open object
+	for c := range input.Structure(body) {
+		switch {
+		case c == '{':
+			outer = append(outer, open)
+		case c == '}' && len(outer) > 0:
+			open, outer = outer[len(outer)-1], outer[:len(outer)-1]
+		case c == ':':
+			open++
+		}
+		if max(open, len(outer)) > maxOpenFields {
+			return badBody("has an object with more than %d fields or levels; to store JSON, encode it as a string", maxOpenFields)
+		}
+	}
+	return nil
 }
 
 // nullRule returns the unmarshalers that reject null, or nil if body does not contain null. They are called for

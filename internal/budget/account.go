@@ -1,14 +1,16 @@
 package budget
 
 import (
+	"context"
+	"errors"
 	"sync"
 	"time"
 
 	"github.com/settkv/sett/kv"
 )
 
-// Account bounds the bytes, or the number, of things in flight. It never queues: it rejects what doesn't fit, so that
-// overload costs the node nothing. It is safe for concurrent use.
+// Account bounds the bytes, or the number, of things in flight. Grow rejects an amount that doesn't fit, and
+// Await waits for it. It is safe for concurrent use.
 //
 // One token may use the whole capacity. A quarter more is then left for the other tokens, so that it can't keep them out.
 type Account struct {
@@ -20,6 +22,10 @@ type Account struct {
 	used    int64
 	byToken map[string]int64 // no entry is 0
 	major   int64            // what the grant holds that leaves less than the allowance; 0 if there is none
+
+	waiting queue
+	parked  int64  // what the waiting grants hold
+	lead    *Grant // may grow beyond the capacity until it is released; see Await
 }
 
 // NewAccount returns an empty account.
@@ -42,6 +48,13 @@ func (a *Account) Used() int64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.used
+}
+
+// Waiting returns the number of calls that wait for the account.
+func (a *Account) Waiting() int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.waiting.Len()
 }
 
 // inReserveLocked reports whether a token that holds little may take n beyond the capacity.
@@ -86,7 +99,7 @@ func (g *Grant) Fits(n int64) bool {
 func (g *Grant) fitsLocked(n int64) bool {
 	a := g.Account
 	others := a.used + n - max(a.major, g.held+n)
-	return a.used+n <= a.capacity+g.Spare || others <= a.allowance || a.inReserveLocked(g.Token, n)
+	return a.used+n <= a.capacity+g.Spare || a.lead == g || others <= a.allowance || a.inReserveLocked(g.Token, n)
 }
 
 // Grow takes n more, or fails with code overloaded.
@@ -100,11 +113,49 @@ func (g *Grant) Grow(n int64) error {
 	return nil
 }
 
-// Add takes n more even if it doesn't fit. It is for memory that can no longer be rejected.
+// Await is like Grow, but waits for memory. It returns the error of ctx, or code overloaded if the wait takes too long.
+//
+// Invariant (no deadlock): if grants that wait hold nearly all that is used, one of them becomes the account's lead.
+func (g *Grant) Await(ctx context.Context, n int64) error {
+	a := g.Account
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if g.fitsLocked(n) {
+		g.addLocked(n)
+		return nil
+	}
+	held := g.held
+	a.parked += held
+	err := a.waiting.await(ctx, &a.mu, patienceWithin(ctx), func() bool {
+		if !g.fitsLocked(n) {
+			if held == 0 || a.lead != nil || a.used-a.parked > a.allowance {
+				return false
+			}
+			a.lead = g
+		}
+		a.parked -= held
+		g.addLocked(n)
+		return true
+	})
+	if err != nil {
+		a.parked -= held
+	}
+	if errors.Is(err, errWaited) {
+		return Overloaded()
+	}
+	return err
+}
+
+// Held returns what the grant holds.
+func (g *Grant) Held() int64 { return g.held }
+
+// Add takes n more even if it doesn't fit. It is for memory that can no longer be rejected. A negative n returns memory.
 func (g *Grant) Add(n int64) {
 	g.Account.mu.Lock()
 	defer g.Account.mu.Unlock()
-	g.addLocked(n)
+	if g.addLocked(n); n < 0 {
+		g.Account.waiting.wake()
+	}
 }
 
 // Release returns all that the grant holds. It may be called more than once.
@@ -118,6 +169,9 @@ func (g *Grant) addLocked(n int64) {
 	a := g.Account
 	g.held += n
 	a.addLocked(g.Token, n)
+	if g.held == 0 && a.lead == g {
+		a.lead = nil
+	}
 	if g.major {
 		g.major, a.major = false, 0
 	}

@@ -1,6 +1,52 @@
 package budget
 
-import "testing"
+import (
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/settkv/sett/kv"
+)
+
+// Requests that arrive in pieces all finish, although each holds a part when the account is full.
+func TestGrowingRequestsTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const pieces = 30
+		a := New(64 * mib).Requests
+		var all sync.WaitGroup
+		for range 20 {
+			all.Go(func() {
+				g := Grant{Account: a}
+				defer g.Release()
+				for range pieces {
+					if err := g.Await(t.Context(), mib); err != nil || a.Used() > a.capacity+pieces*mib {
+						t.Errorf("%d bytes are held: %v", a.Used(), err)
+						return
+					}
+					<-time.After(time.Millisecond)
+				}
+			})
+		}
+		all.Wait()
+		if a.Used() != 0 || a.parked != 0 || a.lead != nil {
+			t.Errorf("%d bytes are left, %d of them of waiters; the lead is %v", a.Used(), a.parked, a.lead)
+		}
+	})
+}
+
+func TestRequestIsRejectedAfterItHasWaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, began := New(64*mib).Requests, time.Now()
+		stalled, g := Grant{Account: a}, Grant{Account: a}
+		stalled.Add(50 * mib)
+		g.Add(mib)
+		if err := g.Await(t.Context(), 20*mib); !errors.Is(err, kv.ErrOverloaded) || time.Since(began) != patience || a.parked != 0 {
+			t.Errorf("after %v: %v; waiters hold %d bytes", time.Since(began), err, a.parked)
+		}
+	})
+}
 
 func TestBigRequestAndSmallOnesCoexist(t *testing.T) {
 	for _, size := range []int64{60 * mib, 64 * mib, 110 * mib} {

@@ -1,9 +1,7 @@
 package budget
 
 import (
-	"container/list"
 	"crypto/sha256"
-	"time"
 )
 
 const (
@@ -11,8 +9,6 @@ const (
 	FreeBytes = 8 << 10
 	// smallBytes is the most that a response holds in the accounts small and streamed.
 	smallBytes = 256 << 10
-	// patience is how long a stream waits for memory.
-	patience = 20 * time.Second
 )
 
 // Budget is the memory of one node for requests and responses. It is safe for concurrent use.
@@ -22,8 +18,7 @@ type Budget struct {
 
 	small, streamed, values *Account
 	// Guarded by values.mu.
-	shared  map[[sha256.Size]byte]*sharedValue
-	waiting list.List // of *waiter, the oldest first
+	shared map[[sha256.Size]byte]*sharedValue
 }
 
 // New returns the budget for the setting max-inflight-bytes.
@@ -40,12 +35,8 @@ func (b *Budget) ResponseBytes() int64 {
 	return b.Streams.Used() + b.small.Used() + b.streamed.Used() + b.values.Used()
 }
 
-// Waiting returns the number of streams that wait for memory.
-func (b *Budget) Waiting() int {
-	b.values.mu.Lock()
-	defer b.values.mu.Unlock()
-	return b.waiting.Len()
-}
+// Waiting returns the number of responses that wait for memory.
+func (b *Budget) Waiting() int { return b.values.Waiting() }
 
 // Value is memory that is about to be spent.
 type Value struct {
@@ -61,24 +52,4 @@ type sharedValue struct {
 	Value
 	token string
 	holds int
-}
-
-// waiter is a stream that waits for memory.
-type waiter struct {
-	hold     *Hold
-	values   []Value
-	admitted chan struct{}
-}
-
-// wakeLocked admits the waiting streams that fit, the oldest first. It runs before the lock is released, so that no new
-// request overtakes them.
-func (b *Budget) wakeLocked() {
-	for e := b.waiting.Front(); e != nil; {
-		next := e.Next()
-		if w, ok := e.Value.(*waiter); ok && w.hold.takeLocked(w.values) {
-			b.waiting.Remove(e)
-			close(w.admitted)
-		}
-		e = next
-	}
 }

@@ -4,7 +4,7 @@
 // The budget has a separate account for each use, so that one use can't starve another:
 //
 //	account    capacity  holds                                            without memory
-//	Requests   1         bodies and commands                              rejected
+//	Requests   1         bodies and commands                              waits; rejected in the HTTP API
 //	Streams    1/2       the buffers of streams and backups               rejected
 //	small      1/4       short responses                                  the account of values is tried
 //	streamed   1/8       small values of streams                          the account of values is tried
@@ -21,6 +21,7 @@
 //     eighth of it at most. They may use that eighth until it ends, so neither starves the other.
 //   - Invariant (bounded values): a hold may grow while all others together are within the capacity. So the account of
 //     values exceeds its capacity, and its reserve for tokens, by one response at most, and no response is too big for it.
-//   - Invariant (no deadlock): only streams wait, and only for the account of values. They hold nothing of it meanwhile,
-//     except for the one restore in progress. Every wait has a time limit.
+//   - Invariant (no deadlock): streams hold nothing of the account of values while they wait for it, except for the one
+//     restore in progress. If requests that each hold a part wait for each other, one of them, the account's lead, may exceed
+//     the capacity until it ends. Every wait has a time limit.
 package budget

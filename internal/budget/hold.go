@@ -2,8 +2,8 @@ package budget
 
 import (
 	"context"
+	"errors"
 	"slices"
-	"time"
 )
 
 // Hold is the memory of one response. It has two parts: bytes that are kept until Release, and the current values, which a
@@ -175,34 +175,13 @@ func (h *Hold) Await(ctx context.Context, values ...Value) error {
 	}
 	b := h.b
 	b.values.mu.Lock()
-	if h.takeLocked(values) {
-		b.values.mu.Unlock()
-		return nil
-	}
-	w := &waiter{hold: h, values: slices.Clone(values), admitted: make(chan struct{})}
-	place := b.waiting.PushBack(w)
-	b.values.mu.Unlock()
-
-	timer := time.NewTimer(patience)
-	defer timer.Stop()
-	var err error
-	select {
-	case <-w.admitted:
-		return nil
-	case <-ctx.Done():
-		err = ctx.Err()
-	case <-timer.C:
-		err = errNoMemory()
-	}
-	b.values.mu.Lock()
 	defer b.values.mu.Unlock()
-	select {
-	case <-w.admitted:
-		return nil
-	default:
-		b.waiting.Remove(place)
-		return err
+	wanted := slices.Clone(values) // so that the caller's values stay on its stack
+	err := b.values.waiting.await(ctx, &b.values.mu, patience, func() bool { return h.takeLocked(wanted) })
+	if errors.Is(err, errWaited) {
+		return errNoMemory()
 	}
+	return err
 }
 
 // Drop gives the current values back.
@@ -242,5 +221,5 @@ func (h *Hold) giveBack() {
 		}
 	}
 	h.shared = h.shared[:0]
-	b.wakeLocked()
+	b.values.waiting.wake()
 }

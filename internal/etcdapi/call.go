@@ -46,6 +46,9 @@ type exchange struct {
 	request           gate.Request
 	needsLeader       bool
 	call              call
+	// memory admits the message that is received. keepMemory, if not nil, cancels its release at the end of the stream.
+	memory     *budget.Grant
+	keepMemory func() bool
 }
 
 type exchangeKey struct{}

@@ -23,13 +23,12 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/internal/listener"
 	"github.com/settkv/sett/kv"
 )
 
-// jsonCopies is how many times its size a JSON request takes in memory while it is decoded.
+// jsonCopies is how many times its size a JSON request takes in memory before it is decoded.
 const jsonCopies = 3
 
 type connKey struct{}
@@ -94,7 +93,7 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	x := s.newExchange(m, c, func(name string) []string {
 		return slices.Concat(r.Header.Values(name), r.Header.Values("Grpc-Metadata-"+name))
 	})
-	x.ServerStream, x.request.Method = j, r.Method
+	x.ServerStream, x.request.Method, j.x = j, r.Method, x
 	if hosts := s.cfg.AllowedHosts; len(hosts) > 0 && !slices.ContainsFunc(hosts, func(h string) bool { return strings.EqualFold(h, gate.Host(r.Host)) }) {
 		x.request.Rejection = kv.NotApplied(kv.CodeForbidden, "this node serves %s only (allowed-hosts)", strings.Join(hosts, ", "))
 	} else if !trusted && new(http.CrossOriginProtection).Check(r) != nil {
@@ -130,6 +129,7 @@ func writeRejection(w io.Writer, why *kv.Error) error {
 type jsonStream struct {
 	http.ResponseWriter
 	s       *Server
+	x       *exchange
 	r       *http.Request
 	ctl     *http.ResponseController
 	method  *method
@@ -138,7 +138,6 @@ type jsonStream struct {
 	// Only RecvMsg uses these.
 	decoder *json.Decoder
 	size    int // bytes read for the current message
-	memory  budget.Grant
 
 	// A handler may return while another goroutine is in RecvMsg.
 	reading         sync.WaitGroup
@@ -154,9 +153,9 @@ func (j *jsonStream) SetTrailer(metadata.MD)       {}
 // RecvMsg decodes the next JSON value of the body. The only request of a method may be missing, and is then empty.
 func (j *jsonStream) RecvMsg(m any) error {
 	if j.decoder == nil {
-		j.decoder, j.memory.Account = json.NewDecoder(j), j.s.gate.Budget.Requests
+		j.decoder = json.NewDecoder(j)
 	}
-	defer func() { j.size = 0; j.memory.Release() }()
+	defer func() { j.size = 0 }()
 	var raw json.RawMessage
 	err := j.decoder.Decode(&raw)
 	switch {
@@ -169,13 +168,17 @@ func (j *jsonStream) RecvMsg(m any) error {
 	case j.size > gate.PieceBytes: // a decoder keeps its buffer
 		j.decoder = json.NewDecoder(io.MultiReader(bytes.NewReader(readAll(j.decoder.Buffered())), j))
 	}
-	if message, ok := m.(proto.Message); ok && err == nil {
-		err = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(raw, message)
-	}
-	if _, isStatus := status.FromError(err); isStatus {
+	if _, isStatus := status.FromError(err); !isStatus && !errors.Is(err, kv.ErrOverloaded) {
+		return errMalformed(err)
+	} else if err != nil {
 		return err
 	}
-	return status.Errorf(codes.InvalidArgument, "sett: the request is malformed: %.200s", err)
+	var s shape
+	if err := s.addJSON(raw); err != nil {
+		return err
+	}
+	message, _ := m.(proto.Message)
+	return j.x.decodeWithin(&s, len(raw), func() error { return protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(raw, message) })
 }
 
 // readAll copies a buffer.
@@ -214,9 +217,9 @@ func (j *jsonStream) Read(p []byte) (int, error) {
 	if j.size += n; j.size > j.s.requestLimit(j.method)/3*4 { // base64 has four characters for three bytes
 		return 0, rpctypes.ErrGRPCRequestTooLarge
 	}
-	if j.size > openRequestBytes {
-		if err := j.memory.Grow(jsonCopies * int64(n)); err != nil {
-			return 0, etcdError(err)
+	if n > 0 && j.size%gate.PieceBytes == 0 { // the next piece has a new deadline, so the wait doesn't count for the client
+		if err := j.x.memory.Await(j.x.ctx, jsonCopies*gate.PieceBytes); err != nil {
+			return 0, err
 		}
 	}
 	return n, err

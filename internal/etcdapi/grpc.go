@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
-	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/internal/listener"
 )
@@ -136,12 +136,11 @@ func (g *grpcStream) RecvMsg(m any) error {
 		return rpctypes.ErrGRPCRequestTooLarge
 	}
 	var data mem.BufferSlice
-	memory := budget.Grant{Account: g.s.gate.Budget.Requests}
-	defer func() { data.Free(); memory.Release() }()
+	defer func() { data.Free() }()
 	for left := size; left > 0; left -= pieceBytes {
 		n := min(left, pieceBytes)
-		if size > streamWindowBytes {
-			if err := memory.Grow(n); err != nil {
+		if size > freeRequestBytes {
+			if err := g.x.memory.Await(g.x.ctx, n); err != nil {
 				return err
 			}
 		}
@@ -154,10 +153,19 @@ func (g *grpcStream) RecvMsg(m any) error {
 		}
 		data = append(data, piece...)
 	}
-	if err := g.s.codec.Unmarshal(data, m); err != nil {
-		return status.Errorf(codes.InvalidArgument, "sett: the request is malformed: %v", err)
+	g.reading.stop()
+	whole := data.MaterializeToBuffer(mem.DefaultBufferPool())
+	defer whole.Free()
+	data.Free()
+	data = nil
+	message, _ := m.(proto.Message)
+	var s shape
+	if err := s.addProto(whole.ReadOnlyData(), message.ProtoReflect().Descriptor(), 1); err != nil {
+		return err
 	}
-	return nil
+	return g.x.decodeWithin(&s, whole.Len(), func() error {
+		return proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(whole.ReadOnlyData(), message)
+	})
 }
 
 func (g *grpcStream) readError() error {

@@ -34,7 +34,7 @@ func (tr *translator) txn(r *pb.TxnRequest, depth int) (*kv.Txn, error) {
 		return nil, rpctypes.ErrGRPCTooManyOps
 	}
 	if depth > kv.MaxTxnDepth {
-		return nil, kv.Errorf(kv.CodeInvalidArgument, "transactions may be nested %d levels deep at most", kv.MaxTxnDepth)
+		return nil, errTooDeep()
 	}
 	t := &kv.Txn{}
 	for _, c := range r.GetCompare() {

@@ -26,8 +26,17 @@ type flow struct {
 	late  int  // pieces since the token has ended
 }
 
-// Grow admits n more bytes of the request until End.
-func (c *Call) Grow(n int64) error { return c.memory.Grow(n) }
+// Grow admits n more bytes of the request until End. It waits for memory unless the call is Metered: such a call may be in the
+// middle of its body, and an unread body of HTTP/2 holds up the other requests of its connection.
+func (c *Call) Grow(n int64) error {
+	if c.Metered {
+		return c.memory.Grow(n)
+	}
+	return c.memory.Await(c.ctx, n)
+}
+
+// Memory returns the grant that Grow uses, for a front end that decodes a request. End releases it.
+func (c *Call) Memory() *budget.Grant { return &c.memory }
 
 // Fits reports whether Grow would admit n more bytes.
 func (c *Call) Fits(n int64) bool { return c.memory.Fits(n) }

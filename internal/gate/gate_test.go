@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -300,16 +301,18 @@ func TestFrontEndsShareTheLimits(t *testing.T) {
 		if err := response.Keep(1 << 20); err != nil {
 			t.Fatal(err)
 		}
-		lines := []string{"put app/big " + big, "get app/big", "list app/k"}
-		for _, line := range lines {
-			r.want(kv.CodeOverloaded, "app", line)
+		r.want(kv.CodeOverloaded, "app", "get app/big")
+		r.want(kv.CodeOverloaded, "app", "list app/k")
+		var waiting sync.WaitGroup
+		waiting.Go(func() { r.want(ok, "app", "put app/big "+big) })
+		for r.Budget.Requests.Waiting() == 0 && !t.Failed() {
+			runtime.Gosched()
 		}
 		requests.Release()
 		streams.Release()
 		response.Release()
-		for _, line := range lines {
-			r.want(ok, "app", line)
-		}
+		waiting.Wait()
+		r.want(ok, "app", "list app/k")
 		if held := r.Budget.Requests.Used() + r.Budget.ResponseBytes() + r.Calls.Used(); held != 0 {
 			t.Errorf("calls that have ended hold %d", held)
 		}

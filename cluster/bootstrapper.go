@@ -19,10 +19,14 @@ import (
 type bootstrapper struct {
 	c    *Cluster
 	wake chan struct{}
+	// opened is the time of the start, and startedEmpty is true if the node had no cluster then.
+	opened       time.Time
+	startedEmpty bool
 
 	mu       sync.Mutex
 	machine  *formation
 	inflight map[string]bool // calls in flight, by kind and target
+	reserved *reservation    // not nil if the node forms no cluster because of it
 
 	wg sync.WaitGroup // calls
 }
@@ -30,7 +34,7 @@ type bootstrapper struct {
 func newBootstrapper(c *Cluster) *bootstrapper {
 	cfg := &c.cfg
 	return &bootstrapper{
-		c: c, wake: make(chan struct{}, 1), inflight: map[string]bool{},
+		c: c, wake: make(chan struct{}, 1), inflight: map[string]bool{}, opened: time.Now(), startedEmpty: c.ClusterID() == "",
 		machine: &formation{
 			self:   founder{ID: cfg.ServerID, Name: cfg.Name, RaftAddr: cfg.RaftAddr, HTTPAddr: cfg.HTTPAddr},
 			expect: cfg.BootstrapExpect, eligible: cfg.BootstrapExpect > 0 && !cfg.Nonvoter,
@@ -41,6 +45,9 @@ func newBootstrapper(c *Cluster) *bootstrapper {
 }
 
 func (f *bootstrapper) run(ctx context.Context) {
+	if cfg := &f.c.cfg; cfg.FixedAddr && cfg.BootstrapExpect == 1 && f.startedEmpty && !sleep.For(ctx, reserveWait) {
+		return
+	}
 	t := time.NewTicker(f.c.cfg.Timing.Formation)
 	defer t.Stop()
 	for {
@@ -244,6 +251,10 @@ func (f *bootstrapper) detail() string {
 			}
 		}
 		return "this node proposes the first configuration and waits for the promises of: " + strings.Join(waits, "; ")
+	}
+	if f.reserved != nil {
+		return f.reserved.String() + ", so it forms no cluster and waits to join that one; for a new cluster, stop the nodes of the old one " +
+			"and start this node again"
 	}
 	if m.expect == 0 {
 		return ""

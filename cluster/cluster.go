@@ -116,6 +116,9 @@ type Config struct {
 	Token string
 	// Other nodes reach this one at RaftAddr, clients at HTTPAddr.
 	RaftAddr, HTTPAddr string
+	// FixedAddr is true if an earlier node may have had RaftAddr. A node that forms a cluster alone then first waits briefly for
+	// the members of a cluster to say so.
+	FixedAddr bool
 	// EtcdURL is where this node serves etcd's API. It may be empty.
 	EtcdURL string
 	// GossipAddr is the address on which gossip listens, TCP and UDP; port 0 picks a free
@@ -175,9 +178,10 @@ type Cluster struct {
 	wg     sync.WaitGroup
 	closed sync.Once
 
-	rejection  atomic.Pointer[rejection] // the last reason for which a leader refused this node
-	tokens     atomic.Bool               // see AnnounceTokens
-	tokensSeen atomic.Bool               // see TokensAnnounced
+	rejection  atomic.Pointer[rejection]   // the last reason for which a leader refused this node
+	displaced  atomic.Pointer[reservation] // see Displaced
+	tokens     atomic.Bool                 // see AnnounceTokens
+	tokensSeen atomic.Bool                 // see TokensAnnounced
 
 	report    atomic.Pointer[func() Report] // see ReportWith
 	diagnosis atomic.Pointer[diagnosis]     // nil while a leader is known
@@ -212,6 +216,7 @@ func Open(ctx context.Context, cfg Config) (*Cluster, error) {
 	run, c.cancel = context.WithCancel(context.Background())
 	for _, loop := range []func(context.Context){
 		g.runJoin, g.runUpdates, g.runMoves, g.runOwnName, c.runHasten, c.form.run, c.recon.run, c.runRemovalCheck, c.runDiagnosis,
+		c.runReservations,
 	} {
 		c.wg.Go(func() { loop(run) })
 	}

@@ -9,6 +9,8 @@
 //   - Formation runs once in a cluster's life. formation.go is a pure state machine;
 //     bootstrapper.go sends its messages. Invariant (one formation): two halves of a cluster
 //     never form two clusters.
+//   - Members reserve the address of a server that would form a cluster alone (reserve.go),
+//     and a token keeps a new node out of other clusters (token.go).
 //   - The reconciler runs on the leader only. It adds new servers as nonvoters, promotes
 //     them once they have caught up and stayed caught up, updates changed addresses, and
 //     replaces a server that lost its data. A pure function (plan.go) plans the steps,

@@ -367,6 +367,9 @@ func (c *Cluster) readiness() (ok bool, detail string) {
 	if d.Removed {
 		return false, "this node was removed from cluster " + d.ClusterID + "; it comes back when an administrator adds it: " + c.joinCommand()
 	}
+	if why := c.Displaced(); why != "" {
+		return false, why
+	}
 	if d.ClusterID != "" && c.inConfiguration(c.cfg.ServerID) {
 		return true, ""
 	}

@@ -21,6 +21,7 @@ const (
 	pathFormation  = "/formation/"
 	pathAdopt      = "/adopt"
 	pathRefused    = "/refused"
+	pathReserve    = "/reserve"
 	pathRemoved    = "/removed"
 	pathMembership = "/membership"
 	pathClock      = "/clock"
@@ -87,6 +88,7 @@ func (c *Cluster) handler() http.Handler {
 	handle(mux, "GET "+pathIdentity, anyone, func(context.Context, empty) (identity, error) { return c.identity(), nil })
 	handle(mux, "POST "+pathAdopt, anyone, c.onAdopt)
 	handle(mux, "POST "+pathRefused, anyone, c.onRefused)
+	handle(mux, "POST "+pathReserve, anyone, c.onReserve)
 	for _, kind := range []string{msgPromise, msgAbort, msgCommit, msgStatus} {
 		handle(mux, "POST "+pathFormation+kind, anyone, func(_ context.Context, m message) (response, error) {
 			m.Kind = kind

@@ -135,12 +135,17 @@ func (r *Replica) Cluster(ctx context.Context) kv.ClusterInfo {
 	}
 }
 
-// Absent checks the membership. It returns an error if this node was removed from its cluster, else nil.
+// Absent checks the membership. It returns an error if this node was removed from its cluster, or has formed one at
+// the address of another cluster's member, else nil.
 func (r *Replica) Absent() error {
-	if !r.cluster.Removed() {
+	why := r.cluster.Displaced()
+	if r.cluster.Removed() {
+		why = "this node was removed from its cluster; retry on another node, or add it again with sett join"
+	}
+	if why == "" {
 		return nil
 	}
-	e := notReady("this node was removed from its cluster; retry on another node, or add it again with sett join")
+	e := notReady(why)
 	e.Final, e.Outcome = true, kv.OutcomeNotApplied
 	return e
 }

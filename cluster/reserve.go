@@ -1,0 +1,152 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/peer"
+)
+
+// A node with bootstrap-expect 1 that has lost its disk can't tell that from its first start, and knows no other node. So the
+// members reserve its address: they dial it until a node responds, and tell that node whose address it has.
+//
+// Invariant (one formation): a node at a reserved address forms no cluster. If the reservation comes late, the node serves no
+// clients while the address is reserved.
+const (
+	// reserveRetry is the pause between two attempts to reach a server's address.
+	reserveRetry = 75 * time.Millisecond
+	// reserveWait is how long a node waits for a reservation before it forms a cluster alone.
+	reserveWait = 2 * reserveRetry
+	// reserveEvery is the interval of the reservations while another node has the address, and reserveIdle while the server has.
+	reserveEvery = time.Second
+	reserveIdle  = 8 * time.Second
+	// reservedFor is how long a late reservation holds.
+	reservedFor = 10 * time.Second
+	// youngFor is how long a new cluster of one yields to a cluster without a leader. Later, one forgotten node of a replaced
+	// cluster must not stop it.
+	youngFor = time.Minute
+)
+
+// reservation says that an address belongs to a member of the caller's cluster.
+type reservation struct {
+	ClusterID   string   `json:"cluster_id"`
+	ClusterName string   `json:"cluster_name"`
+	ServerID    string   `json:"server_id"` // of the member
+	Name        string   `json:"name"`      // of the member
+	From        string   `json:"from"`      // the caller's name
+	HasLeader   bool     `json:"has_leader"`
+	Seeds       []string `json:"seeds"`
+
+	arrived time.Time
+}
+
+func (r *reservation) String() string {
+	return fmt.Sprintf("%s says that this node has the address of %s, a member of cluster %s", r.From, r.Name, r.ClusterID)
+}
+
+// runReservations runs reserve for each server that needs it.
+func (c *Cluster) runReservations(ctx context.Context) {
+	caller := &Cluster{cfg: c.cfg}
+	caller.cfg.Port = c.cfg.Port.Anonymous() // the other node may have formed a cluster
+	defer caller.cfg.Port.Close()
+	var running sync.Map
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for sleep.For(ctx, sleep.UntilTick(c.cfg.Timing.Reconcile)) {
+		for _, s := range c.cfg.Consensus.Configuration() {
+			if !c.needsReservation(s.ID) {
+				continue
+			}
+			if _, runs := running.LoadOrStore(s.ID, true); runs {
+				continue
+			}
+			wg.Go(func() {
+				defer running.Delete(s.ID)
+				for c.needsReservation(s.ID) && sleep.For(ctx, reserveRetry) {
+					c.reserve(ctx, caller, s.ID)
+				}
+			})
+		}
+	}
+}
+
+// needsReservation reports whether another member would, or might, form a cluster alone if it started without its data.
+func (c *Cluster) needsReservation(serverID string) bool {
+	p, seen := c.gossip.peer(serverID)
+	return serverID != c.cfg.ServerID && (!seen || p.Expect == 1) && !c.Removed() && c.inConfiguration(serverID)
+}
+
+// reserve sends a reservation to the address of a server. It returns when the next one is due, or when the node there stops.
+func (c *Cluster) reserve(ctx context.Context, caller *Cluster, serverID string) {
+	to := peer.Target{Addr: c.Target(serverID).Addr}
+	conn, err := caller.cfg.Port.Streams(peer.Calls).Dial(ctx, to)
+	if err != nil {
+		if errors.Is(err, peer.ErrOtherSecret) || errors.Is(err, peer.ErrEncrypted) || errors.Is(err, peer.ErrPlain) {
+			sleep.For(ctx, reserveEvery)
+		}
+		return
+	}
+	defer conn.Close()
+	var id identity
+	err = caller.call(ctx, to, post(pathReserve, reservation{
+		ClusterID: c.ClusterID(), ClusterName: c.cfg.ClusterName, ServerID: serverID, Name: c.nameOf(serverID), From: c.cfg.Name,
+		HasLeader: c.cfg.Consensus.Leader() != "", Seeds: c.seeds(),
+	}), &id)
+	pause := reserveEvery
+	if id.ServerID == serverID || errors.Is(err, kv.ErrNotFound) { // an earlier version does not know the call
+		pause = reserveIdle
+	}
+	ctx, cancel := context.WithTimeout(ctx, pause)
+	defer cancel()
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	_, _ = conn.Read(make([]byte, 1)) // the other side sends nothing, so this ends with the connection
+}
+
+func (c *Cluster) onReserve(_ context.Context, in reservation) (identity, error) {
+	ours := in.ServerID == c.cfg.ServerID || in.ClusterID == c.ClusterID()
+	if c.cfg.FixedAddr && c.cfg.BootstrapExpect == 1 && !ours && in.ClusterName == c.cfg.ClusterName {
+		in.arrived = time.Now()
+		c.form.yield(&in)
+	}
+	return c.identity(), nil
+}
+
+// yield makes the node join the cluster of a reservation instead of forming one. If it has formed one already and is its only
+// server, it serves no clients.
+func (f *bootstrapper) yield(r *reservation) {
+	c := f.c
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	founders := c.state.load().founders()
+	alone := len(founders) == 1 && len(c.cfg.Consensus.Configuration()) <= 1
+	young := f.startedEmpty && time.Since(f.opened) < youngFor
+	switch {
+	case !c.state.Named():
+		if f.reserved == nil {
+			c.log.Warn("this node forms no cluster, and joins the one that it belonged to", "why", r.String())
+		}
+		f.machine.eligible, f.reserved = false, r
+		c.gossip.addSeeds(r.Seeds)
+	case alone && (r.HasLeader || young || c.Displaced() != ""):
+		c.displaced.Store(r)
+		if c.warn.Allow("displaced") {
+			c.log.Error("this node serves no clients", "why", c.Displaced())
+		}
+	}
+}
+
+// Displaced returns why this node must serve no clients although it has a cluster, with the remedy. It returns "" if it may serve.
+func (c *Cluster) Displaced() string {
+	r := c.displaced.Load()
+	if r == nil || time.Since(r.arrived) > reservedFor {
+		return ""
+	}
+	return r.String() + ", but this node has formed a cluster of its own. To join the other cluster, stop this node, move its data " +
+		"directory away (it holds any writes that this node has accepted) and start it again. To keep both clusters, remove " + r.Name +
+		" from the other one, or stop its nodes"
+}

@@ -1,0 +1,86 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func foundsAlone(c *Config) { c.BootstrapExpect, c.FixedAddr = 1, true }
+
+// loseFounder makes a cluster whose first node formed it alone, and stops that node. The other one leads.
+func loseFounder(t *testing.T) (lost, member *testNode) {
+	t.Helper()
+	r := newFakeRaft()
+	lost = form(t, r, 1, foundsAlone)[0]
+	member = startNode(t, r, "n2", joining(lost))
+	awaitMember(t, member)
+	if err := lost.fake.AddVoter(t.Context(), member.id(), member.cfg.RaftAddr); err != nil {
+		t.Fatal(err)
+	}
+	lost.crash(t)
+	r.with(func() { r.leader, r.term = member.id(), r.term+1 })
+	return lost, member
+}
+
+func reservationBy(n *testNode, hasLeader bool) reservation {
+	return reservation{ClusterID: "old", ClusterName: n.cfg.ClusterName, ServerID: "lost", Name: "n1", From: "n2", HasLeader: hasLeader}
+}
+
+func TestFounderWithoutDataServesNoSecondCluster(t *testing.T) {
+	t.Parallel()
+	lost, member := loseFounder(t)
+	again := startNode(t, lost.fake.r.another(), "n1", func(c *Config) {
+		foundsAlone(c)
+		c.RaftAddr = lost.cfg.RaftAddr
+	})
+	// On a busy machine the reservation may come late.
+	eventually(t, "the node finds its cluster, or serves nobody", func() bool { return sees(again, member) || again.Displaced() != "" })
+	if again.Ready()[0].OK {
+		t.Error("the node is ready")
+	}
+}
+
+func TestReservedAddressPreventsFormation(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, newFakeRaft(), "n1", nil)
+	n.form.mu.Lock()
+	n.form.machine.expect = 1
+	n.form.machine.eligible, n.form.machine.nextTry = true, time.Now().Add(time.Hour)
+	n.form.mu.Unlock()
+	r := reservationBy(n, false)
+	n.form.yield(&r)
+	n.form.mu.Lock()
+	_, err := n.form.machine.tick(time.Now().Add(2*time.Hour), view{})
+	n.form.mu.Unlock()
+	if err != nil || n.ClusterID() != "" || !detailHas(n, false, "the address of n1") {
+		t.Errorf("cluster %q, %+v, %v", n.ClusterID(), n.Ready(), err)
+	}
+}
+
+func TestLateReservationStopsOnlyAClusterOfOne(t *testing.T) {
+	t.Parallel()
+	displaces := func(n *testNode, r reservation) bool {
+		t.Helper()
+		if _, err := n.onReserve(t.Context(), r); err != nil {
+			t.Fatal(err)
+		}
+		return strings.Contains(n.Displaced(), "move its data directory away") && !n.Ready()[0].OK
+	}
+	young := form(t, newFakeRaft(), 1, foundsAlone)[0]
+	otherName := reservationBy(young, true)
+	otherName.ClusterName = "other"
+	if displaces(young, otherName) || !displaces(young, reservationBy(young, true)) {
+		t.Error("a node must yield to a cluster of its name, and to no other")
+	}
+	young.stop(t)
+	old := restart(t, young, young.dir, foundsAlone)
+	if displaces(old, reservationBy(old, false)) || !displaces(old, reservationBy(old, true)) {
+		t.Error("an older cluster must yield to one with a leader, and to no other")
+	}
+	old.displaced.Store(&reservation{arrived: time.Now().Add(-2 * reservedFor)})
+	awaitMember(t, startNode(t, old.fake.r, "n2", joining(old)))
+	if displaces(old, reservationBy(old, true)) || !old.Ready()[0].OK {
+		t.Errorf("a cluster of two does not serve: %+v", old.Ready())
+	}
+}

@@ -287,12 +287,13 @@ func (c *claimant) Context() context.Context {
 	return h.ctx
 }
 
-// watch ends h when its key is deleted. It also reads the key at intervals, because a watch may hang or be refused.
+// watch ends h when its key is deleted or loses its lease. It also reads the key at intervals, because a watch may hang
+// or be refused.
 func (c *claimant) watch(h *hold) {
 	for h.ctx.Err() == nil {
 		ctx, cancel := context.WithTimeout(h.ctx, min(c.s.interval(), watchIdle))
 		item, rev, err := c.s.c.Get(ctx, h.claim.Key, kv.ReadOptions{})
-		if err == nil && item.CreateRevision != h.claim.Fence || errors.Is(err, kv.ErrNotFound) {
+		if err == nil && (item.CreateRevision != h.claim.Fence || item.Lease != h.claim.Lease) || errors.Is(err, kv.ErrNotFound) {
 			h.end(ErrNotHeld)
 		}
 		if err != nil || c.s.c.awaitChange(ctx, h.claim.Key, rev) != nil {

@@ -1,5 +1,10 @@
 package kv
 
+import (
+	"strconv"
+	"strings"
+)
+
 // Claim is the place of one lease in the queue of a lock or an election.
 type Claim struct {
 	// Key is the name of the lock, a slash, and the lease's id in hexadecimal without leading zeros.
@@ -14,6 +19,22 @@ type Claim struct {
 // Held returns the condition that the claim still exists. A claim that was granted holds its lock as long as it exists.
 func (c Claim) Held() Cond {
 	return Cond{Key: c.Key, Target: CondCreateRevision, Op: CmpEqual, Number: uint64(c.Fence)}
+}
+
+// ClaimKey returns the key by which a lease claims the lock name.
+func ClaimKey(name string, lease LeaseID) string {
+	return name + "/" + strconv.FormatInt(int64(lease), 16)
+}
+
+// ParseClaimKey is the inverse of ClaimKey. The lease is 0 if key has another form. Such a key is a claim only while it is
+// attached to that lease.
+func ParseClaimKey(key string) (name string, lease LeaseID) {
+	slash := strings.LastIndexByte(key, '/')
+	id, err := strconv.ParseInt(key[slash+1:], 16, 64)
+	if slash < 0 || err != nil || ClaimKey(key[:slash], LeaseID(id)) != key {
+		return "", 0
+	}
+	return key[:slash], LeaseID(id)
 }
 
 // MaxLockLimit is the highest number of holders of a semaphore.

@@ -116,7 +116,7 @@ func (s *Server) resign(ctx context.Context, c dynamicCall) error {
 	if err != nil {
 		return err
 	}
-	return s.release(ctx, c, claim)
+	return s.release(ctx, c, kv.Claim{Key: claim.Key, Fence: claim.Fence}) // etcd ignores the lease here
 }
 
 func (s *Server) electionLeader(ctx context.Context, c dynamicCall) error {

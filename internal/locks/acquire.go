@@ -111,6 +111,9 @@ func (w *waiter) join(ctx context.Context) error {
 		switch it, err := get(ctx, w.s, put.Key, 0); {
 		case err != nil:
 			return err
+		case it.CreateRevision != 0 && !isClaim(w.Name, &it): // it would be overwritten, and be ahead of the holder
+			return kv.NotApplied(kv.CodeConflict, "the key %+.64q exists and is no claim of lease %s; use another lease, "+
+				"or another name for the lock", it.Key, w.Lease)
 		case it.CreateRevision != 0 && limitOf(&it) != w.Limit: // a lower limit could turn a holder into a waiter
 			return kv.NotApplied(kv.CodeConflict, "lease %s has claimed this lock with the limit %d, not %d; release it first", w.Lease, limitOf(&it), w.Limit)
 		default:
@@ -224,9 +227,12 @@ func watchOf(claims []kv.Claim, rev kv.Revision) kv.Watch {
 	return kv.Watch{Range: keys, From: rev + 1, MinRevision: rev}
 }
 
-// awaitDelete blocks until one of the claims is deleted, or replaced by a restore.
+// awaitDelete blocks until one of the claims is deleted, loses its lease, or is replaced by a restore.
 func awaitDelete(ctx context.Context, w kv.Watcher, claims []kv.Claim) error {
-	deletes := func(e *kv.Event) bool { return e.Type != kv.EventPut && index(claims, kv.Claim{Key: e.Item.Key}) >= 0 }
+	deletes := func(e *kv.Event) bool {
+		i := index(claims, kv.Claim{Key: e.Item.Key})
+		return i >= 0 && (e.Type != kv.EventPut || e.Item.Lease != claims[i].Lease)
+	}
 	for {
 		if b, err := w.Next(ctx); err != nil || b.Restored || slices.ContainsFunc(b.Events, deletes) {
 			return err

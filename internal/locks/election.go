@@ -117,9 +117,9 @@ func (o *observer) follow(ctx context.Context, b kv.WatchBatch) (err error) {
 		return o.reread(ctx, b.Revision)
 	}
 	for _, e := range b.Events {
-		switch _, ok := leaseOf(o.name, e.Item.Key); {
-		case !ok || e.Revision <= o.seen || o.leader != "" && e.Item.Key != o.leader:
-		case e.Type == kv.EventPut && o.leader != "":
+		switch claims := e.Type == kv.EventPut && isClaim(o.name, &e.Item); {
+		case e.Revision <= o.seen, o.leader == "" && !claims, o.leader != "" && e.Item.Key != o.leader:
+		case claims && o.leader != "":
 			err = o.report(e.Item, e.Revision)
 		default:
 			err = o.reread(ctx, e.Revision)

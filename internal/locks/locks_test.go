@@ -394,16 +394,46 @@ func TestOtherKeysBelowTheNameAreNoClaims(t *testing.T) {
 	if _, err := r.acquire(t.Context(), locks.Request{Name: "l/b", Lease: 1}); err != nil {
 		t.Fatal(err)
 	}
-	put := func(key string) {
-		r.must(func(s gate.Session) error {
-			_, err := s.Txn(t.Context(), kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: key}}})
-			return err
-		})
-	}
-	put("l/config")
+	r.put("l/config", 0)
+	r.put("l/1001", 0)
+	r.put("l/3", 4)
 	r.try(2, 1, "")
-	put("l/-1f") // as etcd's client spells a negative id
+	r.must(func(s gate.Session) error {
+		_, err := s.Grant(t.Context(), -0x1f, time.Hour, kv.Idempotency{})
+		return err
+	})
+	r.put("l/-1f", -0x1f) // as etcd's client spells a negative id
 	r.wantQueue("2|-1f")
+}
+
+func (r *rig) put(key string, lease kv.LeaseID) {
+	r.t.Helper()
+	r.must(func(s gate.Session) error {
+		_, err := s.Txn(r.t.Context(), kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: key, Lease: lease}}})
+		return err
+	})
+}
+
+func TestLocksNeitherOverwriteNorDeleteData(t *testing.T) {
+	r := newRig(t)
+	r.put("l/1", 0)
+	r.try(1, 1, "other")
+	r.must(func(s gate.Session) error {
+		existed, err := locks.Release(t.Context(), s, kv.Claim{Key: "l/1", Lease: 1}, kv.Idempotency{})
+		if it, failed := s.Get(t.Context(), "l/1", kv.ReadOptions{}); existed || it.Version != 1 {
+			t.Errorf("released: %t; the data is %+v: %v", existed, it, failed)
+		}
+		return err
+	})
+}
+
+func TestClaimEndsWhenItsKeyLosesItsLease(t *testing.T) {
+	r := newRig(t)
+	r.try(1, 1, "")
+	next := r.enqueue(2, 1)
+	r.put("l/1", 0)
+	r.ends(next, "")
+	r.wantQueue("2|")
 }
 
 func TestObserverSeesEveryLeaderAndValue(t *testing.T) {
@@ -427,6 +457,7 @@ func TestObserverSeesEveryLeaderAndValue(t *testing.T) {
 			t.Errorf("lease %d proclaims %s: %v", lease, value, err)
 		}
 	}
+	r.put("l/1001", 0)
 	r.try(1, 1, "")
 	second := r.enqueue(2, 1)
 	proclaim(2, "early", kv.ReasonNotHolder)

@@ -1,9 +1,9 @@
 // Package locks implements locks, semaphores and elections for all front ends, on top of a gate.Session.
 //
 // It uses the keys of etcd's concurrency package, so holders of both APIs exclude each other. A lease claims the lock NAME
-// by creating the key NAME/ID. The claims form a queue in the order of their create revisions. A claim holds the lock if the
-// claims ahead of it are fewer than its own limit and than each of theirs. No claim can join ahead of another, so a holder
-// stays one until its key is deleted.
+// by creating the key NAME/ID, attached to itself. The claims form a queue in the order of their create revisions. A claim
+// holds the lock if the claims ahead of it are fewer than its own limit and than each of theirs. No claim can join ahead of
+// another, so a holder stays one until its key is deleted or loses its lease.
 //
 // Each function takes the session of a call that has executed nothing yet, and leaves the call's Revision at that of its result.
 package locks
@@ -11,7 +11,6 @@ package locks
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,13 +23,15 @@ import (
 const semaphoreType = "application/vnd.sett.semaphore; limit="
 
 // Key returns the key by which a lease claims a lock.
-func Key(name string, lease kv.LeaseID) string { return fmt.Sprintf("%s/%x", name, int64(lease)) }
+func Key(name string, lease kv.LeaseID) string { return kv.ClaimKey(name, lease) }
 
-// leaseOf returns the lease that a key is named after. ok is false unless the key is a claim of the lock: the claims of the
-// lock a/b, and other keys below a/, are no claims of a.
-func leaseOf(name, key string) (lease kv.LeaseID, ok bool) {
-	id, err := strconv.ParseInt(strings.TrimPrefix(key, name+"/"), 16, 64)
-	return kv.LeaseID(id), err == nil && Key(name, kv.LeaseID(id)) == key
+// isClaim reports whether it is a claim of the lock name. The claims of the lock a/b are no claims of a. Neither is data such
+// as a/1001, whose name only looks like the id of a lease.
+func isClaim(name string, it *kv.Item) bool { return it.Lease != 0 && it.Key == Key(name, it.Lease) }
+
+// attached returns the condition that the key of c has the lease of c.
+func attached(c kv.Claim) kv.Cond {
+	return kv.Cond{Key: c.Key, Target: kv.CondLease, Op: kv.CmpEqual, Number: uint64(c.Lease)}
 }
 
 func limitOf(it *kv.Item) int {
@@ -66,9 +67,8 @@ func read(ctx context.Context, s gate.Session, name string, rev kv.Revision) (q 
 			if n > kv.MaxTouchedKeys {
 				return kv.Errorf(kv.CodeTooLarge, "more than %d keys begin with the name of the lock and a slash; choose another name", kv.MaxTouchedKeys)
 			}
-			it := &sc.Entry().Item
-			if lease, ok := leaseOf(name, it.Key); ok {
-				claims, limits[it.Key] = append(claims, kv.Claim{Key: it.Key, Lease: lease, Fence: it.CreateRevision}), limitOf(it)
+			if it := &sc.Entry().Item; isClaim(name, it) {
+				claims, limits[it.Key] = append(claims, kv.Claim{Key: it.Key, Lease: it.Lease, Fence: it.CreateRevision}), limitOf(it)
 			}
 		}
 		q.Revision = sc.Revision()
@@ -94,17 +94,6 @@ func index(list []kv.Claim, c kv.Claim) int {
 func (q Queue) blockers(i, limit int) []kv.Claim {
 	ahead := slices.Concat(q.Holders, q.Waiters[:i])
 	return slices.Clone(ahead[max(0, len(ahead)-limit):])
-}
-
-// Release deletes a claim, whether it holds its lock or waits, and reports whether it existed. It uses only c.Key, and c.Fence
-// unless that is 0.
-func Release(ctx context.Context, s gate.Session, c kv.Claim, once kv.Idempotency) (existed bool, err error) {
-	t := kv.Txn{Then: []kv.Op{{Kind: kv.OpDelete, Key: c.Key}}, Once: once}
-	if c.Fence != 0 {
-		t.If = []kv.Cond{c.Held()}
-	}
-	res, err := s.Txn(ctx, t)
-	return err == nil && res.Succeeded && res.Ops[0].Deleted > 0, err
 }
 
 func failure(code kv.Code, reason kv.Reason, format string, args ...any) error {

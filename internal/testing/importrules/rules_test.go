@@ -194,6 +194,7 @@ var doors = map[string]map[string]reach{
 	"golang.org/x/term":                     {"cmd/sett": oneFile},
 	"github.com/schollz/progressbar":        {"cmd/sett": oneFile},
 	"github.com/KimMachineGun/automemlimit": {"cmd/sett": oneFile},
+	"github.com/pbnjay/memory":              {"node": oneFile},
 	"github.com/minio/minio-go":             {"backup/target": anywhere, "internal/awsconfig": anywhere},
 	"gopkg.in/ini.v1":                       {"internal/awsconfig": oneFile},
 	"golang.org/x/crypto/x509roots":         {"backup/target": oneFile},

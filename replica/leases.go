@@ -57,7 +57,10 @@ func (s *Session) withKey(ctx context.Context, cmd []byte, once kv.Idempotency) 
 	if once.Key == "" {
 		return cmd, nil
 	}
-	received := s.r.receivedAt()
+	received, err := s.r.receivedAt(once)
+	if err != nil {
+		return nil, err
+	}
 	named, err := s.once(ctx, once)
 	return fsm.EncodeOnce(named, received, cmd), err
 }

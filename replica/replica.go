@@ -75,6 +75,7 @@ type Replica struct {
 	leaseCalls chan leaseCall    // see sendLeaseBatches
 	caughtUp   atomic.Pointer[time.Time]
 	ownWrites  ownWrites
+	freezes    freezes
 	anonymous  atomic.Pointer[Session]         // the newest session without a token, which all such callers share
 	watches    atomic.Pointer[context.Context] // see watchLife
 	jobs       *maintenance.Jobs
@@ -119,6 +120,7 @@ func Open(cfg Config) *Replica {
 	for _, run := range []func(){r.followLeader, r.keepFresh, r.guardWatches, r.sendLeaseBatches} {
 		r.wg.Go(run)
 	}
+	r.wg.Go(func() { r.freezes.watch(r.life) })
 	r.wg.Go(func() { r.rounds.Run(r.life, r.askRound) })
 	r.wg.Go(func() { cfg.Port.ServeRequests(r.serveRequest) })
 	return r

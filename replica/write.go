@@ -14,8 +14,10 @@ import (
 // Txn executes the transaction t and returns the state machine's result. If the result contains a Revision
 // beside an error, the decision was made at that revision.
 func (s *Session) Txn(ctx context.Context, t kv.Txn, w *kv.Trace) (kv.TxnResult, error) {
-	received := s.r.receivedAt()
-	var err error
+	received, err := s.r.receivedAt(t.Once)
+	if err != nil {
+		return kv.TxnResult{}, err
+	}
 	if t.Once, err = s.once(ctx, t.Once); err != nil {
 		return kv.TxnResult{}, err
 	}
@@ -117,15 +119,6 @@ func retryPolicyOf(o kv.Idempotency) retryPolicy {
 		return atMostOnce
 	}
 	return keyed
-}
-
-// receivedAt returns the current cluster time in milliseconds, or 0 if this node does not know it. The state machine
-// uses it to reject a command that arrives so late that the result of an earlier attempt may be forgotten.
-func (r *Replica) receivedAt() uint64 {
-	if now, ok := r.fsm.ClusterTime(); ok {
-		return uint64(now.UnixMilli())
-	}
-	return 0
 }
 
 // readsValues reports whether the response to t may be big.

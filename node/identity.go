@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/kv"
 )
@@ -66,6 +67,24 @@ func (f *dataDir) identify(name string) (identity, error) {
 func StoredID(dir string) string {
 	id, _ := (&dataDir{root: dir}).readIdentity()
 	return id.ID
+}
+
+// HasCluster reports whether the data directory dir belongs to a cluster. It also returns true if the file that tells can't be
+// read; Open reports the cause.
+func HasCluster(dir string) bool {
+	state, err := cluster.OpenState(dir)
+	return err != nil || state.ClusterID() != ""
+}
+
+// keepStoredAddr makes the node advertise its address in the Raft configuration, if Options.KeepsAddr asks for that.
+func (n *Node) keepStoredAddr(cc *cluster.Config) {
+	for _, s := range n.consensus.Configuration() {
+		if s.ID == cc.ServerID && s.Addr != cc.RaftAddr && n.opts.KeepsAddr != nil && cc.GossipOnPort && n.opts.KeepsAddr(s.Addr) {
+			n.log.Warn("this member keeps the peer address of its data; to move it, change both the listening and the advertised address",
+				"addr", s.Addr, "ignored", cc.RaftAddr)
+			n.raftAddr, cc.RaftAddr, cc.GossipAdvertise = s.Addr, s.Addr, s.Addr
+		}
+	}
 }
 
 // readIdentity reads node.json. A corrupt file is a kv corruption error, and a file of a newer version matches

@@ -50,6 +50,9 @@ type Options struct {
 	ClientURL string
 	// ClusterToken, if not empty, is etcd's --initial-cluster-token. See cluster.Config.Token.
 	ClusterToken string
+	// KeepsAddr, if not nil, reports whether a member advertises the address that its data has for it, instead of
+	// raft-advertise. It counts only if gossip travels through raft-addr.
+	KeepsAddr func(stored string) bool
 	// Phase, if not nil, is called when storage work of a phase begins and when it ends (see sett_phase_seconds). It may block, to
 	// simulate a slow disk.
 	Phase func(phase string, begin bool)

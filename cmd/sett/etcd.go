@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -61,6 +62,9 @@ protection that Sett does not give is an error. SETT_ variables set the rest.`,
 				return err
 			}
 			loaded, err := loadPlan(plan, a.environ)
+			if err == nil {
+				err = preferData(plan, loaded)
+			}
 			if err != nil {
 				return usagef("%w", err)
 			}
@@ -101,6 +105,22 @@ func loadPlan(plan *etcdflags.Plan, environ []string) (*config.Loaded, error) {
 	return loaded, nil
 }
 
+// preferData lets the data of a member override --name and excuse wrong --initial- flags, as etcd starts with both.
+func preferData(plan *etcdflags.Plan, loaded *config.Loaded) error {
+	c := &loaded.Config
+	if !node.HasCluster(c.DataDir) {
+		return cmp.Or(plan.Stale...)
+	}
+	for _, err := range plan.Stale {
+		loaded.Warnings = append(loaded.Warnings, "ignored, because this member has its data: "+err.Error())
+	}
+	if stored := node.StoredID(c.DataDir); stored != "" && stored != c.ID {
+		loaded.Warnings = append(loaded.Warnings, fmt.Sprintf("the name %q is ignored: this member keeps the name %q of its data", c.ID, stored))
+		c.ID = stored
+	}
+	return nil
+}
+
 // standIn runs the node of a plan.
 func (a *app) standIn(ctx context.Context, plan *etcdflags.Plan, loaded *config.Loaded) (err error) {
 	dir := loaded.Config.DataDir
@@ -123,7 +143,7 @@ func (a *app) standIn(ctx context.Context, plan *etcdflags.Plan, loaded *config.
 	}
 	log := newLogger(io.MultiWriter(outputs...), loaded.Config)
 	o := node.Options{Logger: log, Exit: a.fatal, ClientURL: plan.ClientURL, Network: &severalAddrs{net.Dialer{Timeout: 2 * time.Second}, plan}}
-	o.ClusterToken = plan.ClusterToken
+	o.ClusterToken, o.KeepsAddr = plan.ClusterToken, plan.KeepsAddr
 	if plan.PeerTLS != nil {
 		if o.PeerTLS, err = plan.PeerTLS.TLS(); err != nil {
 			return fmt.Errorf("read the peer certificates: %w", err)

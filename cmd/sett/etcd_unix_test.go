@@ -148,3 +148,29 @@ func TestStandInClusterWithPeerCertificates(t *testing.T) {
 		t.Errorf("the member list lacks %s: %s", clients[0], body)
 	}
 }
+
+func TestStandInWithDataIgnoresStaleFlags(t *testing.T) {
+	t.Parallel()
+	urls := freeURLs(t, "http", 3)
+	peer := strings.Replace(urls[1], "localhost", "127.0.0.1", 1)
+	common := fmt.Sprintf("--data-dir %s --listen-client-urls %s --listen-peer-urls %s,%s ", t.TempDir(), urls[0], urls[2], peer)
+	stale := common + "--name other --initial-cluster-token new --initial-cluster a=" + strings.Replace(peer, "http", "https", 1)
+	if r := sett(t, "", nil, strings.Fields("etcd "+stale)...); r.code == 0 || !strings.Contains(r.stderr, "must both be http") {
+		t.Fatalf("the first start with a wrong list: %+v", r)
+	}
+	ready, stop := startStandIn(t, common+"--name one --initial-advertise-peer-urls "+peer)
+	ready()
+	sett(t, "", nil, "put", "k", "v", "--endpoints", urls[0])
+	stop()
+	ready, stop = startStandIn(t, stale)
+	ready()
+	if r := sett(t, "", nil, "get", "k", "--endpoints", urls[0]); r.out != "v" {
+		t.Errorf("%+v", r)
+	}
+	if _, body := httpDo(t, "POST", urls[0]+"/v3/cluster/member/list", ""); !strings.Contains(body, `"one"`) || !strings.Contains(body, peer) {
+		t.Errorf("the member list lacks the stored name or %s: %s", peer, body)
+	}
+	if log := stop(); !strings.Contains(log, "keeps the name") || !strings.Contains(log, "has no member") {
+		t.Errorf("the log does not name the ignored flags:\n%s", log)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"net/url"
 	"slices"
 	"strconv"
@@ -38,6 +39,12 @@ type Plan struct {
 	LogOutputs []string
 	// Notes are lines for the log.
 	Notes []string
+	// Stale has the errors in the --initial- flags. They count only for a node without data, because etcd reads these flags
+	// only at the first start. The other fields are as without the wrong values.
+	Stale []error
+
+	// derived is true if no flag gives the advertised peer address.
+	derived bool
 }
 
 // Translate reads etcd's arguments, without the program's name, and the environment. It returns flag.ErrHelp for --help.
@@ -202,8 +209,8 @@ func (p *Plan) peers(v values) error {
 	if err != nil {
 		return err
 	}
-	if advertised.tls != tls {
-		return fmt.Errorf("--%s and --%s must both be http or both be https", flag, advertiseFlag)
+	if p.derived = v[advertiseFlag] == ""; advertised.tls != tls {
+		p.Stale = append(p.Stale, fmt.Errorf("--%s and --%s must both be http or both be https", flag, advertiseFlag))
 	}
 	p.set("gossip-addr", flag, p.Settings["raft-addr"])
 	p.set("raft-advertise", advertiseFlag, advertised.addrs[0])
@@ -222,6 +229,26 @@ func (p *Plan) peers(v values) error {
 	return nil
 }
 
+// KeepsAddr reports whether a member advertises its stored peer address instead of the one in Settings. A member moves only
+// on purpose: it keeps an address on which it listens unless it also listens on the new one. If no flag names an address, it
+// keeps any that can lead to a peer URL.
+func (p *Plan) KeepsAddr(stored string) bool {
+	host, port, err := net.SplitHostPort(stored)
+	if err != nil {
+		return false
+	}
+	first := p.Settings["raft-addr"]
+	listens := append([]string{first}, p.Also[first]...)
+	if !p.derived {
+		return slices.Contains(listens, stored) && !slices.Contains(listens, p.Settings["raft-advertise"])
+	}
+	isName := net.ParseIP(host) == nil && host != "localhost"
+	return slices.ContainsFunc(listens, func(addr string) bool {
+		h, listenPort, _ := net.SplitHostPort(addr) // parseURLs has checked it
+		return listenPort == port && (h == host || h == "" || net.ParseIP(h).IsUnspecified() || isName && net.ParseIP(h) != nil)
+	})
+}
+
 // defaultToken is etcd's default of --initial-cluster-token.
 const defaultToken = "etcd-cluster"
 
@@ -233,17 +260,18 @@ func (p *Plan) members(v values, name string) error {
 		member, text, _ := strings.Cut(item, "=")
 		list, err := parseURLs(flag, dialable(text))
 		if err != nil {
-			return fmt.Errorf("bad value %q in --%s: want NAME=URL, such as one=http://10.0.0.1:2380", item, flag)
+			p.Stale = append(p.Stale, fmt.Errorf("bad value %q in --%s: want NAME=URL, such as one=http://10.0.0.1:2380", item, flag))
+			continue
 		}
 		if list.tls != (p.PeerTLS != nil) {
-			return fmt.Errorf("%s in --%s and --listen-peer-urls must both be http or both be https", item, flag)
+			p.Stale = append(p.Stale, fmt.Errorf("%s in --%s and --listen-peer-urls must both be http or both be https", item, flag))
 		}
 		if names[member] = true; member != name {
 			join = append(join, list.addrs...)
 		}
 	}
 	if len(names) > 0 && !names[name] {
-		return fmt.Errorf("--%s has no member %q: add it, or correct --name", flag, name)
+		p.Stale = append(p.Stale, fmt.Errorf("--%s has no member %q: add it, or correct --name", flag, name))
 	}
 	p.set("join", flag, strings.Join(join, ","))
 	p.ClusterToken = cmp.Or(v["initial-cluster-token"], defaultToken)

@@ -1,6 +1,7 @@
 package etcdflags
 
 import (
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -97,7 +98,11 @@ func TestErrorsNameTheFlag(t *testing.T) {
 		"--config-file " + writeFile(t, "title: a"):                                      `"title" is not a setting`,
 		"--config-file " + writeFile(t, "client-transport-security: {allowed-cn: [a]}"):  "is not supported",
 	} {
-		if _, err := Translate(strings.Fields(line), nil); err == nil || !strings.Contains(err.Error(), want) {
+		p, err := Translate(strings.Fields(line), nil)
+		if err == nil {
+			err = errors.Join(p.Stale...)
+		}
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", line, err, want)
 		}
 	}
@@ -139,6 +144,28 @@ func TestClusterToken(t *testing.T) {
 	} {
 		if p := translate(t, line); p.ClusterToken != want || len(p.Notes) > 0 {
 			t.Errorf("%s: got %q and the notes %q, want %q", line, p.ClusterToken, p.Notes, want)
+		}
+	}
+}
+
+func TestStoredAddressHoldsUnlessTheMemberMoves(t *testing.T) {
+	for _, tt := range []struct {
+		flags, stored string
+		want          bool
+	}{
+		{"http://0.0.0.0:1", "10.0.0.1:1", true},
+		{"http://10.0.0.1:1", "one.example:1", true},
+		{"http://127.0.0.1:1,http://10.0.0.1:1", "10.0.0.1:1", true},
+		{"http://10.0.0.1:1 --initial-advertise-peer-urls http://10.0.0.2:1", "10.0.0.1:1", true},
+		{"http://10.0.0.1:1,http://10.0.0.2:1 --initial-advertise-peer-urls http://10.0.0.2:1", "10.0.0.1:1", false},
+		{"http://0.0.0.0:2", "10.0.0.1:1", false},
+		{"http://10.0.0.2:1", "10.0.0.1:1", false},
+		{"http://10.0.0.2:1", "localhost:1", false},
+		{"http://two.example:1", "one.example:1", false},
+		{"http://0.0.0.0:1 --initial-advertise-peer-urls http://10.0.0.2:1", "10.0.0.1:1", false},
+	} {
+		if got := translate(t, "--listen-peer-urls "+tt.flags).KeepsAddr(tt.stored); got != tt.want {
+			t.Errorf("%+v: got %v", tt, got)
 		}
 	}
 }

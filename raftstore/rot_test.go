@@ -136,3 +136,51 @@ func TestDeletionVerifiesWhatItReads(t *testing.T) {
 		}
 	}
 }
+
+// crashedLog returns the directory of a crashed store whose entries 1 to 100 are deleted. The tables cover the entries up to
+// 200, and a replay reads those up to 220.
+func crashedLog(t *testing.T, size int) Config {
+	t.Helper()
+	s, cfg := rottingLog(t, size)
+	if err := s.Logs().DeleteRange(1, 100); err != nil {
+		t.Fatal(err)
+	}
+	mustStore(t, s.Logs(), entries(201, 210, 1, size))
+	mustStore(t, s.Logs(), entries(211, 220, 1, size))
+	cfg.Dir = mustCopy(t, cfg.Dir)
+	mustClose(t, s)
+	return cfg
+}
+
+func TestCorruptDeletedEntryDoesNotPreventAStart(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{100, 20 << 10} { // in the file where the replay begins, and in an older one
+		cfg := crashedLog(t, size)
+		rot(t, cfg, ".vlog", inEntry(size))
+		checkRange(t, mustOpen(t, cfg).Logs(), 101, 220, 1, size)
+	}
+}
+
+func TestCorruptDeletedEntryHidesNoLaterCorruption(t *testing.T) {
+	t.Parallel()
+	const size = 100
+	for name, spoil := range map[string]func(b []byte, at int){
+		"a flipped bit":                   func(b []byte, at int) { b[at] ^= 1 },
+		"zeros across the replay's start": func(b []byte, at int) { clear(b[1000:at]) },
+	} {
+		cfg := crashedLog(t, size)
+		rot(t, cfg, ".vlog", inEntry(size))
+		path := filepath.Join(cfg.Dir, "log", "000000.vlog")
+		b, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		spoil(b, bytes.Index(b, entry(205, 1, size).Data))
+		if err := os.WriteFile(path, b, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Open(cfg); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

@@ -57,7 +57,8 @@ const (
 // unreadable entry for the torn end of the log, and truncates the log there.
 //
 // With synced, each write was durable before the next one began. A crash can then tear only the last write, which was
-// not acknowledged. Everything else is corruption, because Badger would remove acknowledged entries (see classify).
+// not acknowledged. Everything else is corruption, because Badger would remove acknowledged entries (see classify). The
+// exception is an entry that is not replayed (see checkReplayedPart).
 //
 // Without synced, a power cut may have lost any part of the unsynced end, and zeros may replace entries that need not
 // be replayed. Only impossible lengths are corruption then, because they make Badger fail or allocate gigabytes.
@@ -88,7 +89,11 @@ func checkValueLogs(opt badger.Options, synced bool) error {
 		if !synced && i == len(logs)-1 {
 			continue
 		}
-		size, err := checkLogFile(logs[i], logCheck{newest: i == len(logs)-1 || !synced, synced: synced, keys: keys})
+		c := logCheck{newest: i == len(logs)-1 || !synced, synced: synced, keys: keys}
+		size, err := checkLogFile(logs[i], c)
+		if err != nil && synced {
+			err = checkReplayedPart(opt, c, err)
+		}
 		if err != nil {
 			return err
 		}
@@ -230,6 +235,9 @@ func (c logCheck) findCorruption(b []byte) (at int, what string) {
 		}
 	}
 	at = max(at, c.from)
+	if c.synced && c.from > 0 && !c.beginsCleanly(b) {
+		return at, "the place where the replay begins cannot be read"
+	}
 	var before position
 	for at < len(b) {
 		e := c.cipher.readEntry(b, at)
@@ -244,6 +252,15 @@ func (c logCheck) findCorruption(b []byte) (at int, what string) {
 		at += e.size
 	}
 	return at, ""
+}
+
+// beginsCleanly reports whether a transaction ends at c.from, and a whole entry or nothing follows. Otherwise corruption
+// before c.from may reach beyond it, where classify would take it for a torn write.
+func (c logCheck) beginsCleanly(b []byte) bool {
+	if c.from > len(b) || !c.cipher.endsTransaction(b[:c.from]) {
+		return false
+	}
+	return allZero(b[c.from:]) || c.cipher.readEntry(b, c.from).state == entryWhole
 }
 
 // position holds the timestamps of the transactions before an offset of a value log; 0 means none.

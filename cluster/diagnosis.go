@@ -24,6 +24,8 @@ type finding struct {
 	cluster string
 	// recovered is true if the server itself has moved to that cluster, which only sett node recover does.
 	recovered bool
+	// twin is another process that runs as the examining server, or nil.
+	twin *identity
 }
 
 const (
@@ -45,6 +47,9 @@ const (
 func (c *Cluster) examine(ctx context.Context, s kv.Server) finding {
 	f := finding{name: c.nameOf(s.ID), voter: s.Voter, up: s.ID == c.cfg.ServerID}
 	if f.up {
+		if twin, found := c.gossip.twin(ctx); found {
+			f.twin = &twin
+		}
 		return f
 	}
 	asker := &Cluster{cfg: c.cfg}
@@ -107,6 +112,11 @@ func diagnose(findings []finding) diagnosis {
 	var causes, remedies []string
 	foreign, recovered := false, ""
 	for _, f := range findings {
+		if t := f.twin; t != nil {
+			return diagnosis{text: fmt.Sprintf("another node runs as the same server %s: %s (raft %s, gossip %s). One of the two is a "+
+				"clone, with a copy of the other's data directory. If the other one is ready, stop this one, and start it with an empty "+
+				"data directory and another id. Don't recover the cluster", t.ServerID, t.ID, t.RaftAddr, t.GossipAddr)}
+		}
 		if f.recovered {
 			recovered = f.cause
 		}

@@ -172,6 +172,32 @@ func (g *gossip) ping(server, addr string) bool {
 	return err == nil
 }
 
+// twin returns another process that runs as this server, if there is one. It asks at the server's address in the Raft
+// configuration, and where gossip has found a copy.
+func (g *gossip) twin(ctx context.Context) (identity, bool) {
+	cfg := &g.c.cfg
+	var places []place
+	for _, s := range cfg.Consensus.Configuration() {
+		if s.ID == cfg.ServerID && s.Addr != cfg.RaftAddr {
+			places = append(places, place{raft: s.Addr})
+		}
+	}
+	g.mu.RLock()
+	for m, state := range g.moves {
+		if m.server == cfg.ServerID && state == moveOfCopy {
+			places = append(places, m.to)
+		}
+	}
+	g.mu.RUnlock()
+	for _, p := range places {
+		// An old address may still lead to this process.
+		if id, err := g.identityAt(ctx, p); err == nil && id.ServerID == cfg.ServerID && id.RaftAddr != cfg.RaftAddr {
+			return id, true
+		}
+	}
+	return identity{}, false
+}
+
 // redirect ends this node's connections to the former place of a server that gossip has just found at p. was is its former
 // gossip address, or "" if it had none.
 func (g *gossip) redirect(p sighting, was string) {

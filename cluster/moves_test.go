@@ -72,6 +72,25 @@ func TestCopyOfRunningServerIsRefused(t *testing.T) {
 	}
 }
 
+func TestCloneNamesTheOriginal(t *testing.T) {
+	t.Parallel()
+	r := newFakeRaft()
+	original := form(t, r, 2, neverSuspect)[1]
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS(original.dir)); err != nil {
+		t.Fatal(err)
+	}
+	r.with(func() { r.leader = "" }) // no leader talks to a clone
+	clone := restart(t, original, dir)
+	says := func(text string) bool {
+		why, _ := clone.WhyNoLeader()
+		return strings.Contains(why, text)
+	}
+	eventually(t, "the clone names the original", func() bool { return says("clone") && says(original.cfg.RaftAddr) })
+	original.stop(t)
+	eventually(t, "the only process is no clone", func() bool { return !says("clone") })
+}
+
 func TestSwappedAddressesReachTheConfiguration(t *testing.T) {
 	for _, ring := range [][]string{{"b", "c"}, {"a", "b", "c"}} {
 		w := testWorld("a", "b", "c")

@@ -18,7 +18,7 @@ func TestRequestsAfterAFreezeCountAsOld(t *testing.T) {
 			t.Helper()
 			sleep.For(t.Context(), d)
 			if got := r.freezes.waited(); got != want {
-				t.Errorf("after a freeze of %v, a request may have waited %v, want %v", d, got, want)
+				t.Fatalf("after a freeze of %v, a request may have waited %v, want %v", d, got, want)
 			}
 		}
 		freeze(time.Hour, 0) // before the start

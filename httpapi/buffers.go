@@ -105,7 +105,7 @@ func (x *exchange) writeParts(build func(buf []byte, next func([]byte) []byte) [
 // keepBuffer counts the buffer of a response that can no longer be rejected. If responses have no memory left, it takes that
 // of requests, so that fewer of them are admitted.
 func (x *exchange) keepBuffer(buf []byte) {
-	if n := int64(cap(buf)); x.call.Hold.Keep(n) != nil {
+	if n := int64(cap(buf)); !x.call.Hold.TryKeep(n) {
 		x.call.Force(n)
 	}
 }

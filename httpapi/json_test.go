@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"context"
+	"sync"
 	"testing"
 
 	"github.com/settkv/sett/kv"
@@ -24,7 +25,11 @@ func TestLongListsAreAdmitted(t *testing.T) {
 	if err := hog.Keep(1 << 20); err != nil {
 		t.Fatal(err)
 	}
-	runSteps(t, f, []step{{req: "GET /v1/pins", status: 429, code: kv.CodeOverloaded}, {req: "GET /v1/status", status: 200}})
+	runSteps(t, f, []step{{req: "GET /v1/pins?timeout=100ms", status: 429, code: kv.CodeOverloaded}})
+	var list sync.WaitGroup
+	list.Go(func() { runSteps(t, f, []step{{req: "GET /v1/pins?timeout=1m", status: 200}}) })
+	eventually(t, "the list waits", func() bool { return f.budget.Waiting() == 1 })
+	runSteps(t, f, []step{{req: "GET /v1/status", status: 200}})
 	hog.Release()
-	runSteps(t, f, []step{{req: "GET /v1/pins", status: 200}})
+	list.Wait()
 }

@@ -35,7 +35,7 @@ func newMetrics(s *Server) *metrics {
 		used("sett_http_requests_serving", "Requests being served, without watches. Their number is bounded by max-inflight-bytes.", s.gate.Calls.Used),
 		used("sett_http_watches", "Open watches.", s.gate.Watches.Used),
 		used("sett_response_bytes", "Bytes that responses to clients and to other nodes hold, bounded by shares of max-inflight-bytes.", b.ResponseBytes),
-		used("sett_responses_waiting", "Streams, watches, backups and restores that wait for memory.", func() int64 { return int64(b.Waiting()) }),
+		used("sett_responses_waiting", "Responses, streams, watches, backups and restores that wait for memory.", func() int64 { return int64(b.Waiting()) }),
 	)
 	return m
 }

@@ -314,8 +314,13 @@ func TestBigPages(t *testing.T) {
 	if err := other.Keep(4 << 20); err != nil {
 		t.Fatal(err)
 	}
-	wantProblem(t, small.do(t, "GET", "/v1/kv", ""), 429, kv.CodeOverloaded)
+	status := make(chan int)
+	go func() { status <- small.do(t, "GET", "/v1/kv?timeout=1m", "").Code }()
+	eventually(t, "the page waits", func() bool { return small.budget.Waiting() == 1 })
 	other.Release()
+	if got := <-status; got != 200 {
+		t.Errorf("a page that has waited: status %d", got)
+	}
 	if used := small.budget.ResponseBytes(); used != 0 {
 		t.Errorf("%d bytes are still admitted", used)
 	}

@@ -41,6 +41,7 @@ func (r *Replica) serveCommand(ctx context.Context, c command) (a peer.Answer, e
 	var h *budget.Hold
 	if r.cfg.Budget != nil && readsValues(&c.txn) {
 		h = new(r.cfg.Budget.Hold(""))
+		h.Within(ctx)
 		a.Sent = h.Release
 	}
 	res, err := r.admitResult(h, &c.txn, resultCopies, func() (fsm.Result, error) { return r.propose(ctx, c, &a.Work) })

@@ -25,7 +25,7 @@ type Account struct {
 
 	waiting queue
 	parked  int64  // what the waiting grants hold
-	lead    *Grant // may grow beyond the capacity until it is released; see Await
+	lead    *Grant // may grow beyond the capacity until it is released, so that grants never wait for each other
 }
 
 // NewAccount returns an empty account.

@@ -160,6 +160,64 @@ func TestStreamsNeverDeadlock(t *testing.T) {
 	})
 }
 
+// Responses that each hold a part when the account is full all finish, also those that have used a token's reserve.
+func TestGrowingResponsesTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const items = 40
+		b := New(64 * mib)
+		var all sync.WaitGroup
+		for i := range 30 {
+			all.Go(func() {
+				h := b.Hold(string(rune('a' + i)))
+				defer h.Release()
+				h.Within(t.Context())
+				for range items {
+					if err := h.Keep(mib); err != nil || b.values.Used() > b.values.capacity*5/4+items*mib {
+						t.Errorf("%d bytes are held: %v", b.ResponseBytes(), err)
+						return
+					}
+					<-time.After(time.Millisecond)
+				}
+			})
+		}
+		all.Wait()
+		wantEmpty(t, b)
+	})
+}
+
+func TestWaitingResponsesAreRejectedInTimeAndHoldUpNoSmallOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, began := New(64*mib), time.Now()
+		stalled := fill(t, b, "")
+		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+		defer cancel()
+		var lists sync.WaitGroup
+		for range 300 {
+			lists.Go(func() {
+				h := b.Hold("")
+				defer h.Release()
+				h.Within(ctx)
+				var err error
+				for err == nil {
+					err = h.Keep(FreeBytes)
+				}
+				if !errors.Is(err, kv.ErrOverloaded) || time.Since(began) != 3*time.Second {
+					t.Errorf("after %v: %v", time.Since(began), err)
+				}
+			})
+			synctest.Wait()
+		}
+		get := b.Hold("")
+		if !get.TryKeep(smallBytes) {
+			t.Errorf("%d waiting lists keep out a small response", b.Waiting())
+		}
+		lists.Wait()
+		get.Release()
+		stalled.Release()
+		wantEmpty(t, b)
+	})
+}
+
 func TestSmallResponsesAllocateNothing(t *testing.T) {
 	b := New(64 * mib)
 	if n := testing.AllocsPerRun(100, func() {

@@ -8,7 +8,7 @@
 //	Streams    1/2       the buffers of streams and backups               rejected
 //	small      1/4       short responses                                  the account of values is tried
 //	streamed   1/8       small values of streams                          the account of values is tried
-//	values     3/4       other responses, and other values of streams     rejected; a stream waits
+//	values     3/4       other responses, and other values of streams     waits
 //
 // The capacities are multiples of max-inflight-bytes. A response of at most FreeBytes needs no account. Raft and the state
 // machine never ask the budget.
@@ -19,9 +19,9 @@
 // Invariants:
 //   - Invariant (one oversized request): a request may exceed the capacity of Requests while all others together hold an
 //     eighth of it at most. They may use that eighth until it ends, so neither starves the other.
-//   - Invariant (bounded values): a hold may grow while all others together are within the capacity. So the account of
-//     values exceeds its capacity, and its reserve for tokens, by one response at most, and no response is too big for it.
-//   - Invariant (no deadlock): streams hold nothing of the account of values while they wait for it, except for the one
-//     restore in progress. If requests that each hold a part wait for each other, one of them, the account's lead, may exceed
-//     the capacity until it ends. Every wait has a time limit.
+//   - Invariant (bounded values): a hold may grow while all others together are within the capacity, or if it is the lead. So
+//     the account of values exceeds its capacity, and its reserve for tokens, by one response at most, and no response is too
+//     big for it.
+//   - Invariant (no deadlock): if requests or responses that each hold a part wait for each other, one of them, the account's
+//     lead, may exceed the capacity until it ends. Every wait has a time limit, after which the call is rejected.
 package budget

@@ -4,13 +4,15 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 )
 
 // Hold is the memory of one response. It has two parts: bytes that are kept until Release, and the current values, which a
 // long response replaces as it goes on. Only one goroutine at a time may use it. A nil Hold admits everything.
 type Hold struct {
 	b      *Budget
-	stream context.Context // not nil if the response waits for memory
+	stream context.Context // not nil if the response can no longer be rejected
+	within context.Context // bounds the waits of any other response; it doesn't wait if this is nil
 
 	kept, current int64 // without shared values
 	shared        []*sharedValue
@@ -34,6 +36,9 @@ func From(ctx context.Context) *Hold {
 	return h
 }
 
+// Within makes Keep, Next and Resize wait for memory before they fail. They give up shortly before the deadline of ctx.
+func (h *Hold) Within(ctx context.Context) { h.within = ctx }
+
 // Stream declares that the response lasts as long as its client wants, and is too far along to be rejected. Next and Resize
 // then wait for memory, until ctx ends at the latest. The hold must be empty.
 //
@@ -41,17 +46,28 @@ func From(ctx context.Context) *Hold {
 // readers of big values.
 func (h *Hold) Stream(ctx context.Context) { h.stream, h.small.Account = ctx, h.b.streamed }
 
-// Keep admits n bytes until Release. It never waits.
+// Keep admits n bytes until Release. For a stream it never waits.
 func (h *Hold) Keep(n int64) error {
-	if h == nil {
+	switch {
+	case h.TryKeep(n):
 		return nil
-	}
-	if !h.Try(Value{Bytes: n}) {
+	case h.stream != nil:
 		return errNoMemory()
 	}
-	h.current -= n
-	h.kept += n
+	if err := h.take(Value{Bytes: n}); err != nil {
+		return err
+	}
+	h.current, h.kept = h.current-n, h.kept+n
 	return nil
+}
+
+// TryKeep is like Keep, but never waits. It reports whether the bytes were admitted.
+func (h *Hold) TryKeep(n int64) bool {
+	ok := h.Try(Value{Bytes: n})
+	if ok && h != nil {
+		h.current, h.kept = h.current-n, h.kept+n
+	}
+	return ok
 }
 
 // Next replaces the current values by v. The caller must no longer refer to the old ones.
@@ -85,8 +101,14 @@ func (h *Hold) take(v Value) error {
 		return nil
 	case h.stream != nil:
 		return h.Await(h.stream, v)
+	case h.within == nil:
+		return errNoMemory()
 	}
-	return errNoMemory()
+	if h.await(h.within, patienceWithin(h.within), v) != nil {
+		return errNoMemory() // also if the context has ended, because this error says that nothing was applied
+	}
+	h.small.Release()
+	return nil
 }
 
 // Try adds all of the values to the current ones, or none. It never waits.
@@ -112,8 +134,12 @@ func (h *Hold) Try(values ...Value) bool {
 	return ok
 }
 
-// growSmall reports whether the account for small amounts has taken over all own bytes.
+// growSmall reports whether the account for small amounts has taken over all own bytes. A response that keeps growing may
+// turn out big and wait with its part, so such responses leave half of the account to those that ask once.
 func (h *Hold) growSmall(own int64) bool {
+	if a := h.small.Account; h.stream == nil && h.small.held > 0 && a.Used() > a.capacity/2 {
+		return false
+	}
 	return own <= smallBytes && h.big.held == 0 && h.small.Grow(own-h.small.held) == nil
 }
 
@@ -133,11 +159,23 @@ func (h *Hold) takeLocked(values []Value) bool {
 	for _, s := range h.shared {
 		others -= s.Bytes
 	}
-	if more+fresh > 0 && others > a.capacity && !a.inReserveLocked(h.big.Token, more+fresh) {
+	// Invariant (no deadlock): the lead may always grow. If there is none, a hold that has a part takes its place.
+	switch n := more + fresh; {
+	case n == 0 || a.lead == &h.big:
+	case others <= a.capacity:
+		if a.used+n > a.capacity {
+			a.lead = &h.big
+		}
+	case a.inReserveLocked(h.big.Token, n):
+	case a.lead == nil && h.big.held > 0:
+		a.lead = &h.big
+	default:
 		return false
 	}
 	h.current = current
-	h.big.addLocked(more)
+	if more > 0 {
+		h.big.addLocked(more)
+	}
 	for i := range values {
 		if values[i].isShared() {
 			h.shareLocked(values[i])
@@ -173,11 +211,15 @@ func (h *Hold) Await(ctx context.Context, values ...Value) error {
 	if h == nil {
 		return nil
 	}
+	return h.await(ctx, patience, values...)
+}
+
+func (h *Hold) await(ctx context.Context, limit time.Duration, values ...Value) error {
 	b := h.b
 	b.values.mu.Lock()
 	defer b.values.mu.Unlock()
 	wanted := slices.Clone(values) // so that the caller's values stay on its stack
-	err := b.values.waiting.await(ctx, &b.values.mu, patience, func() bool { return h.takeLocked(wanted) })
+	err := b.values.waiting.await(ctx, &b.values.mu, limit, func() bool { return h.takeLocked(wanted) })
 	if errors.Is(err, errWaited) {
 		return errNoMemory()
 	}

@@ -45,6 +45,7 @@ type exchange struct {
 	conn              *conn
 	request           gate.Request
 	needsLeader       bool
+	readOnly          bool // the request is a transaction that can't write
 	call              call
 	// memory admits the message that is received. keepMemory, if not nil, cancels its release at the end of the stream.
 	memory     *budget.Grant
@@ -137,7 +138,7 @@ func (s *Server) serve(ctx context.Context, x *exchange) (err error) {
 	m, start, admitted := x.method, time.Now(), false
 	defer func() {
 		x.conn.Finish(admitted)
-		if err = etcdError(err); errors.Is(err, rpctypes.ErrGRPCInvalidAuthToken) && x.request.Token == "" {
+		if err = x.etcdError(err); errors.Is(err, rpctypes.ErrGRPCInvalidAuthToken) && x.request.Token == "" {
 			err = rpctypes.ErrGRPCUserEmpty // clients log in after this error
 		}
 		s.latency.WithLabelValues(m.Route, status.Code(err).String()).Observe(time.Since(start).Seconds())
@@ -165,7 +166,7 @@ func (s *Server) serve(ctx context.Context, x *exchange) (err error) {
 	} else {
 		defer func() {
 			if err != nil {
-				x.call.Report(httpStatus(status.Code(etcdError(err))), x.call.Explain(settError(err)))
+				x.call.Report(httpStatus(status.Code(x.etcdError(err))), x.call.Explain(settError(err)))
 			}
 			x.call.End()
 		}()

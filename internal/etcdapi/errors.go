@@ -74,6 +74,15 @@ func etcdError(err error) error {
 	return status.Error(code, "sett: "+strings.ToValidUTF8(e.Msg, "\uFFFD"))
 }
 
+// etcdError is like the function, but reports a read that a limit has rejected as Unavailable, which is the only code after
+// which etcd's clients retry. A write keeps "too many requests", which says that it was not applied.
+func (x *exchange) etcdError(err error) error {
+	if e, ok := errors.AsType[*kv.Error](err); ok && e.Code == kv.CodeOverloaded && (!x.method.Write || x.readOnly) {
+		return status.Error(codes.Unavailable, "sett: "+e.Msg)
+	}
+	return etcdError(err)
+}
+
 // settError converts a status that a handler has returned to an error for the audit log. Other errors pass unchanged.
 func settError(err error) error {
 	st, ok := status.FromError(err)

@@ -134,7 +134,7 @@ func TestWatchesWaitForTheLimitOfRequests(t *testing.T) {
 	_, c := start(t, func(c *config.Config, _ *node.Options) { c.LimitRequests = 20 })
 	ctx := withinAMinute(t)
 	for err := error(nil); err == nil; {
-		_, err = c.Get(ctx, "a")
+		_, err = c.Put(ctx, "b", "")
 	}
 	for range 5 {
 		if r := <-c.Watch(ctx, "a", clientv3.WithCreatedNotify()); r.Err() != nil || !r.Created {

@@ -78,6 +78,7 @@ func execute(ctx context.Context, t kv.Txn, serializable bool) (kv.TxnResult, er
 	if !t.ReadOnly() {
 		return session.Txn(ctx, t)
 	}
+	exchangeOf(ctx).readOnly = true
 	return readAs(serializable, func(o kv.ReadOptions) (kv.TxnResult, error) { return session.View(ctx, t, o) })
 }
 

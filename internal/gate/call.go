@@ -160,6 +160,7 @@ func (c *Call) login(ctx context.Context) error {
 	if err == nil { // with an error, b may hold a nil pointer
 		c.backend, c.memory.Token = b, b.Caller()
 		c.Hold = c.g.Budget.Hold(b.Caller())
+		c.Hold.Within(c.ctx)
 	}
 	return err
 }

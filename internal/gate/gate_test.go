@@ -301,11 +301,11 @@ func TestFrontEndsShareTheLimits(t *testing.T) {
 		if err := response.Keep(1 << 20); err != nil {
 			t.Fatal(err)
 		}
-		r.want(kv.CodeOverloaded, "app", "get app/big")
 		r.want(kv.CodeOverloaded, "app", "list app/k")
 		var waiting sync.WaitGroup
 		waiting.Go(func() { r.want(ok, "app", "put app/big "+big) })
-		for r.Budget.Requests.Waiting() == 0 && !t.Failed() {
+		waiting.Go(func() { r.want(ok, "app", "get app/big") })
+		for r.Budget.Requests.Waiting()+r.Budget.Waiting() < 2 && !t.Failed() {
 			runtime.Gosched()
 		}
 		requests.Release()

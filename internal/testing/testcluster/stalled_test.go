@@ -69,19 +69,27 @@ func (s *stalling) must(t *testing.T, n *Node, r Request) Response {
 // open returns when the headers of the response have arrived. The response stays open until ctx ends.
 func (s *stalling) open(ctx context.Context, t *testing.T, n *Node, r Request) (int, *bufio.Reader) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(ctx, r.Method, "http://"+n.ID+":80"+r.Path, strings.NewReader(r.Body))
+	status, body, err := s.tryOpen(ctx, n, r)
 	if err != nil {
 		t.Fatal(err)
+	}
+	return status, body
+}
+
+func (s *stalling) tryOpen(ctx context.Context, n *Node, r Request) (int, *bufio.Reader, error) {
+	req, err := http.NewRequestWithContext(ctx, r.Method, "http://"+n.ID+":80"+r.Path, strings.NewReader(r.Body))
+	if err != nil {
+		return 0, nil, err
 	}
 	if r.Header != nil {
 		req.Header = r.Header
 	}
 	resp, err := s.client.Do(req)
 	if err != nil {
-		t.Fatal(err)
+		return 0, nil, err
 	}
 	context.AfterFunc(ctx, func() { _ = resp.Body.Close() })
-	return resp.StatusCode, bufio.NewReader(resp.Body)
+	return resp.StatusCode, bufio.NewReader(resp.Body), nil
 }
 
 // gauge returns the value of a metric, or 0 if the node has none.
@@ -106,12 +114,11 @@ func (s *stalling) awaitGauge(t *testing.T, n *Node, name string, want func() in
 func (s *stalling) hog(t *testing.T, n *Node) (free func()) {
 	t.Helper()
 	ctx, free := context.WithCancel(t.Context())
-	for range stalledKeys {
+	for s.gauge(t, n, "sett_response_bytes") <= stalledBudget*3/4 {
 		if status, _ := s.open(ctx, t, n, Request{Method: http.MethodGet, Path: "/v1/kv/big/00"}); status != http.StatusOK {
-			return free
+			t.Fatalf("status %d", status)
 		}
 	}
-	t.Fatal("no get was rejected")
 	return free
 }
 
@@ -162,24 +169,28 @@ func TestStalledReadersTakeBoundedMemory(t *testing.T) {
 			defer readers.Wait()
 			defer hangUp()
 			var empty atomic.Int64 // responses that have no byte yet
-			before, served := liveHeap(), 0
+			var served atomic.Int64
+			before := liveHeap()
 			for i := range stalledKeys {
-				status, body := s.open(ctx, t, n, request(fmt.Sprintf("big/%02d", i), s.revisions[i]))
-				if status == http.StatusOK {
-					served++
-					empty.Add(1)
-					readers.Go(func() {
-						_, _ = body.ReadByte() // it fails at the end of the test if the response waits
-						empty.Add(-1)
-					})
-				} else if status != http.StatusTooManyRequests {
-					t.Fatalf("status %d", status)
-				}
+				empty.Add(1)
+				readers.Go(func() {
+					defer empty.Add(-1)
+					status, body, err := s.tryOpen(ctx, n, request(fmt.Sprintf("big/%02d", i), s.revisions[i]))
+					switch {
+					case ctx.Err() != nil: // the response has waited until the end of the test
+					case status == http.StatusOK:
+						if _, err := body.ReadByte(); err == nil {
+							served.Add(1)
+						}
+					case status != http.StatusTooManyRequests:
+						t.Errorf("status %d: %v", status, err)
+					}
+				})
 			}
 			s.awaitGauge(t, n, "sett_responses_waiting", func() int { return int(empty.Load()) })
 			took := heapGrowth(before, 3*stalledBudget)
-			t.Logf("%d responses, %d of which wait, take %d KiB", served, empty.Load(), took>>10)
-			if served == 0 || took > 3*stalledBudget {
+			t.Logf("%d responses, and %d that wait, take %d KiB", served.Load(), empty.Load(), took>>10)
+			if served.Load() == 0 || took > 3*stalledBudget {
 				t.Error("want some responses, and less memory")
 			}
 			s.must(t, n, Request{Method: http.MethodPut, Path: "/v1/kv/other", Body: strings.Repeat("v", 100<<10)})
@@ -253,8 +264,8 @@ func TestLongResponsesWaitForMemory(t *testing.T) {
 	})
 }
 
-// TestResultsBetweenNodesAreAdmitted: a write that would return a big value is rejected, and not applied, if either the
-// follower or the leader has no memory for its result.
+// TestResultsBetweenNodesAreAdmitted: a write that would return a big value waits, and is not applied meanwhile, if either
+// the follower or the leader has no memory for its result.
 func TestResultsBetweenNodesAreAdmitted(t *testing.T) {
 	t.Parallel()
 	s := startStalling(t, 2, 1)
@@ -262,18 +273,24 @@ func TestResultsBetweenNodesAreAdmitted(t *testing.T) {
 	if follower == leader {
 		follower = s.Nodes[1]
 	}
-	write := Request{Method: http.MethodPost, Path: "/v1/txn", Body: `{"then":[{"incr":{"key":"n"}},{"get":{"key":"big/00"}}]}`}
-	for _, full := range []*Node{leader, follower} {
+	write := Request{Method: http.MethodPost, Path: "/v1/txn?timeout=1m", Body: `{"then":[{"incr":{"key":"n"}},{"get":{"key":"big/00"}}]}`}
+	put(t, s.Cluster, follower, "n", "0")
+	for i, full := range []*Node{leader, follower} {
 		free := s.hog(t, full)
-		if a, err := s.Do(t.Context(), follower, write); err != nil || a.Status != http.StatusTooManyRequests {
-			t.Errorf("%s has no memory: %d %.200s %v", full.ID, a.Status, a.Body, err)
-		}
+		var writer sync.WaitGroup
+		writer.Go(func() {
+			if a, err := s.Do(t.Context(), follower, write); err != nil || !strings.Contains(string(a.Body), fmt.Sprintf(`{"incr":{"value":%d}}`, i+1)) {
+				t.Errorf("%s had no memory: %d %.200s %v", full.ID, a.Status, a.Body, err)
+			}
+		})
+		s.awaitGauge(t, full, "sett_responses_waiting", func() int { return 1 })
 		put(t, s.Cluster, follower, "small", "v")
+		if a := s.must(t, follower, Request{Method: http.MethodGet, Path: "/v1/kv/n"}); string(a.Body) != strconv.Itoa(i) {
+			t.Errorf("while %s has no memory, the counter is %s", full.ID, a.Body)
+		}
 		free()
+		writer.Wait()
 		s.awaitGauge(t, full, "sett_response_bytes", func() int { return 0 })
-	}
-	if a := s.must(t, follower, write); !strings.Contains(string(a.Body), `{"incr":{"value":1}}`) {
-		t.Errorf("%.200s", a.Body)
 	}
 	for _, n := range s.Nodes {
 		s.awaitGauge(t, n, "sett_response_bytes", func() int { return 0 })

@@ -236,6 +236,7 @@ func (x *exchange) run(rt *route) (err error) {
 	x.deadline = x.call.Start.Add(x.call.Timeout)
 	ctx := &lazyDeadline{parent: x.r.Context(), at: x.deadline}
 	defer ctx.end()
+	x.call.Hold.Within(ctx)
 	if e.leader || p["consistency"] == kv.Leader.String() {
 		if redirected, err := x.redirect(ctx); redirected || err != nil {
 			return err

@@ -240,16 +240,12 @@ func (j *jsonStream) finish() {
 // SendMsg sends a response as one line.
 func (j *jsonStream) SendMsg(m any) error {
 	message, _ := m.(proto.Message)
-	loose, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(message)
-	if err != nil {
-		return err
-	}
-	var line bytes.Buffer
+	line := jsonWriter{to: j}
 	if j.method.streams {
 		line.WriteString(`{"result":`)
 	}
-	if err := json.Compact(&line, loose); err != nil { // protojson varies its white space on purpose
-		return err
+	if line.message(message.ProtoReflect()); line.err != nil {
+		return line.err
 	}
 	if j.method.streams {
 		line.WriteByte('}')

@@ -112,6 +112,7 @@ func serve(ctx context.Context, loaded *config.Loaded, o node.Options, opened fu
 		log.Warn("setting", "warning", w)
 	}
 	limitMemory(ctx, log)
+	node.FitMemory(loaded)
 	adviseHugePages()
 	if addr := loaded.Config.DebugAddr; addr != "" {
 		debug, err := serveDebug(addr)

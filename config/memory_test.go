@@ -1,0 +1,20 @@
+package config_test
+
+import "testing"
+
+func TestDefaultOfInflightBytesGrowsWithTheMemory(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		yaml         string
+		memory, want int64
+	}{
+		"a container of 512 MiB": {"", 384 << 20, 64 << 20},
+		"a machine of 16 GiB":    {"", 16 << 30, 512 << 20},
+		"set to the default":     {"max-inflight-bytes: 64MiB", 16 << 30, 64 << 20},
+	} {
+		l := mustLoad(t, input{yaml: tt.yaml})
+		if l.FitMemory(tt.memory); l.Config.MaxInflightBytes != tt.want {
+			t.Errorf("%s: %d bytes, want %d", name, l.Config.MaxInflightBytes, tt.want)
+		}
+	}
+}

@@ -134,7 +134,8 @@ func (c *claimant) acquire(ctx context.Context, value []byte, wait bool) error {
 	left := make(chan struct{})
 	go func() {
 		defer close(left)
-		c.leave(responded)
+		c.interrupt(responded)
+		c.leave(claim.Fence)
 	}()
 	select {
 	case <-left:
@@ -200,8 +201,17 @@ func (c *claimant) explain(err error) error {
 	return e
 }
 
-// remove deletes the claim with that fence, or any claim if fence is 0.
+// remove deletes the claim with that fence. If fence is 0, it reads the fence first.
+//
+// Invariant (one holder): every removal names a fence, because it may arrive after the session has claimed the lock again.
 func (c *claimant) remove(ctx context.Context, fence kv.Revision) error {
+	if fence == 0 {
+		item, _, err := c.s.c.Get(ctx, kv.ClaimKey(c.name, c.s.lease.ID), kv.ReadOptions{})
+		if err != nil || item.Lease != c.s.lease.ID {
+			return err
+		}
+		fence = item.CreateRevision
+	}
 	r := c.request(http.MethodDelete, "", fence)
 	if c.prefix == electionsPath {
 		r = c.request(http.MethodPost, "/resign", fence)
@@ -215,24 +225,29 @@ func undecided(err error) bool {
 	return err != nil && (kv.AsError(err).Outcome == kv.OutcomeUnknown || !final(kv.AsError(err)))
 }
 
-// leave removes a claim that nobody uses, because it would block the lock for as long as the session lasts. A removal can
-// overtake the request, so leave ends only with one that began after the response.
-func (c *claimant) leave(responded <-chan struct{}) {
-	defer c.s.unreserve(c.name)
-	for c.s.Err() == nil {
+// interrupt ends a waiting request by removing its claim. A removal can overtake the request, so interrupt repeats it
+// until the request has ended.
+func (c *claimant) interrupt(responded <-chan struct{}) {
+	for {
 		select {
 		case <-responded:
-			if !undecided(c.remove(c.s.ctx, 0)) {
-				return
-			}
-			sleep.For(c.s.ctx, 4*firstPause)
+			return
 		default:
-			_ = c.remove(c.s.ctx, 0) // it ends the request; a later one decides
-			select {
-			case <-responded:
-			case <-time.After(4 * firstPause):
-			}
 		}
+		_ = c.remove(c.s.ctx, 0) // leave decides
+		select {
+		case <-responded:
+		case <-time.After(4 * firstPause):
+		}
+	}
+}
+
+// leave removes a claim that nobody uses, because it would block the lock for as long as the session lasts. The name
+// stays reserved until the claim is gone. Otherwise the next request would take over the claim, and with it the fence.
+func (c *claimant) leave(fence kv.Revision) {
+	defer c.s.unreserve(c.name)
+	for c.s.Err() == nil && undecided(c.remove(c.s.ctx, fence)) {
+		sleep.For(c.s.ctx, 4*firstPause)
 	}
 }
 
@@ -250,9 +265,7 @@ func (c *claimant) release(ctx context.Context) error {
 	h.end(ErrNotHeld)
 	err := c.remove(ctx, h.claim.Fence)
 	if undecided(err) {
-		responded := make(chan struct{})
-		close(responded)
-		go c.leave(responded)
+		go c.leave(h.claim.Fence)
 	} else {
 		c.s.unreserve(c.name)
 	}

@@ -1645,7 +1645,7 @@ components:
     ttl: {name: ttl, in: query, description: "a duration, or seconds; 100ms to 100 years", schema: {type: string}, example: 30s}
     lease: {name: lease, in: query, description: the key is deleted when this lease ends; not with ttl, schema: {$ref: "#/components/schemas/LeaseID"}}
     holder: {name: lease, in: query, required: true, description: the lease that holds the lock or waits for it, schema: {$ref: "#/components/schemas/LeaseID"}}
-    fence: {name: fence, in: query, description: only if the lease still has this fence, schema: {type: integer, format: int64, minimum: 1}}
+    fence: {name: fence, in: query, description: only if the lease still has this fence; without it a late request affects a later claim of the lease, schema: {type: integer, format: int64, minimum: 1}}
     wait: {name: timeout, in: query, description: "bounds the wait in the queue; default 10s; 0 only tries, and never is no bound", schema: {type: string}, example: 1m}
     consistency: {name: consistency, in: query, schema: {enum: [linearizable, leader, stale], default: linearizable}}
     max_staleness: {name: max_staleness, in: query, description: with stale, schema: {type: string}, example: 5s}

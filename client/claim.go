@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"net/http"
 	"net/url"
@@ -111,7 +112,7 @@ func (c *claimant) acquire(ctx context.Context, value []byte, wait bool) error {
 	responded := make(chan struct{})
 	go func() {
 		defer close(responded)
-		claim, err = c.ask(value, wait)
+		claim, err = c.ask(ctx, value, wait)
 	}()
 	var failure error
 	select {
@@ -145,7 +146,8 @@ func (c *claimant) acquire(ctx context.Context, value []byte, wait bool) error {
 }
 
 // ask sends the claim until a node decides it or the session ends. A repeated request keeps its place in the queue.
-func (c *claimant) ask(value []byte, wait bool) (kv.Claim, error) {
+// Its idempotency key keeps a copy that arrives after the decision from having an effect.
+func (c *claimant) ask(caller context.Context, value []byte, wait bool) (kv.Claim, error) {
 	r := c.request(http.MethodPost, "", 0)
 	r.body, r.untimed, r.waits = value, true, true
 	if r.query.Set("timeout", "0"); wait {
@@ -157,6 +159,7 @@ func (c *claimant) ask(value []byte, wait bool) (kv.Claim, error) {
 	if err := r.check(); err != nil {
 		return kv.Claim{}, err
 	}
+	r.header.Set(headerIdempotencyKey, rand.Text()) // without setOnce, which would bound the wait
 	for {
 		a, err := c.s.c.doUnbounded(c.s.ctx, r)
 		if err == nil {
@@ -164,7 +167,13 @@ func (c *claimant) ask(value []byte, wait bool) (kv.Claim, error) {
 			claim.Lease, claim.Value = c.s.lease.ID, value
 			return claim, err
 		}
-		if final(kv.AsError(err)) || !sleep.For(c.s.ctx, 4*firstPause) {
+		e := kv.AsError(err)
+		if e.Code == kv.CodeNotFound && e.Reason == kv.ReasonNotHolder && caller.Err() == nil {
+			r.header = r.header.Clone() // an earlier attempt has left the queue, as when its connection broke
+			r.header.Set(headerIdempotencyKey, rand.Text())
+			continue
+		}
+		if final(e) || !sleep.For(c.s.ctx, 4*firstPause) {
 			return kv.Claim{}, c.explain(err)
 		}
 	}

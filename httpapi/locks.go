@@ -78,7 +78,9 @@ func (s *Server) acquire(_ context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	c, err = locks.Acquire(x.r.Context(), x.session, locks.Request{Name: name, Lease: c.Lease, Value: c.Value, Limit: limit, Wait: wait})
+	c, err = locks.Acquire(x.r.Context(), x.session, locks.Request{
+		Name: name, Lease: c.Lease, Value: c.Value, Limit: limit, Wait: wait, Once: x.once(c.Value),
+	})
 	return x.writeResult(wire.NewFence(c), err)
 }
 

@@ -53,11 +53,11 @@ func (n *echoingNetwork) take() (copies []*http.Request) {
 func (n *echoingNetwork) deliver(t *testing.T, copies []*http.Request) {
 	t.Helper()
 	for _, r := range copies {
+		r = r.Clone(t.Context())
 		if strings.HasSuffix(r.URL.Path, "/resign") { // the client gives each new try another key
 			r.Header.Del("Idempotency-Key")
-		} else if r.Method == http.MethodPost {
-			continue
 		}
+		r.Body, _ = r.GetBody() // it is in memory
 		resp, err := n.Transport.RoundTrip(r)
 		if err != nil {
 			t.Fatal(err)
@@ -114,8 +114,14 @@ func TestLateRequestsOfTheClientSpareALaterTenure(t *testing.T) {
 
 	must(e.Campaign(ctx, []byte("second")))
 	must(e.Proclaim(ctx, []byte("latest")))
-	network.deliver(t, network.take())
+	late := network.take()
+	network.deliver(t, late)
 	if l, err := e.Leader(ctx); err != nil || l.Fence != e.Claim().Fence || string(l.Value) != "latest" {
 		t.Errorf("the leader is %+v, want %+v with the latest value: %v", l, e.Claim(), err)
+	}
+	must(e.Resign(ctx))
+	network.deliver(t, late)
+	if l, err := e.Leader(ctx); !errors.Is(err, kv.ErrNotFound) {
+		t.Errorf("a late campaign has made a leader: %+v, %v", l, err)
 	}
 }

@@ -813,7 +813,7 @@ paths:
         - {$ref: "#/components/parameters/holder"}
         - {$ref: "#/components/parameters/wait"}
         - {name: limit, in: query, description: the number of holders of a semaphore, schema: {type: integer, minimum: 1, maximum: 1000, default: 1}}
-        - {$ref: "#/components/parameters/ignored-key"}
+        - {$ref: "#/components/parameters/claim-key"}
       responses:
         "200":
           description: The lease holds the lock
@@ -880,7 +880,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/holder"}
         - {$ref: "#/components/parameters/wait"}
-        - {$ref: "#/components/parameters/ignored-key"}
+        - {$ref: "#/components/parameters/claim-key"}
       requestBody: {description: "The value, byte for byte", content: {"*/*": {schema: {}}}}
       responses:
         "200":
@@ -1658,6 +1658,12 @@ components:
       name: Idempotency-Key
       in: header
       description: identifies the request; a retry within ten minutes changes nothing and gets the first response, with the header Sett-Replayed
+      schema: {type: string, minLength: 1, maxLength: 128}
+
+    claim-key:
+      name: Idempotency-Key
+      in: header
+      description: for ten minutes a retry only continues with the claim of the first request; it is 404 with the reason not-holder if that claim is gone
       schema: {type: string, minLength: 1, maxLength: 128}
 
     ignored-key:

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/settkv/sett/internal/gate"
@@ -32,13 +31,16 @@ type Request struct {
 	Wait time.Duration
 	// Patient makes the request wait on while this node has no leader. It is for clients that would not retry.
 	Patient bool
+	// Once binds all copies of the request to the claim of the first one, so that a late copy can't affect a later claim.
+	Once kv.Idempotency
 }
 
 // Acquire blocks until the lease holds the lock. ctx ends when the client is gone. While it waits, the call counts as a watch.
 //
 // A request whose lease is in the queue already takes over that place. A request that fails leaves the queue, unless the error
 // asks for a retry on another node, a later request has taken over, or another request may have been granted the lock.
-// The reasons of its errors are kv.ReasonLockHeld, kv.ReasonNoLease, and kv.ReasonNotHolder if the claim was deleted.
+// The reasons of its errors are kv.ReasonLockHeld, kv.ReasonNoLease, and kv.ReasonNotHolder if the claim was deleted. The last has
+// the code kv.CodeNotFound if that happened before this copy of the request arrived.
 func Acquire(ctx context.Context, s gate.Session, r Request) (kv.Claim, error) {
 	r.Limit = cmp.Or(r.Limit, 1)
 	w := &waiter{Request: r, s: s, claim: kv.Claim{Key: Key(r.Name, r.Lease), Lease: r.Lease, Value: r.Value}}
@@ -51,17 +53,20 @@ func Acquire(ctx context.Context, s gate.Session, r Request) (kv.Claim, error) {
 			return kv.Claim{}, err
 		}
 		if index(q.Holders, w.claim) < 0 && (len(q.Waiters) > 0 || len(q.Holders) >= r.Limit) {
-			return kv.Claim{}, w.unlessEnded(ctx, w.errHeld())
+			return w.reject(ctx)
 		}
 	}
-	// Writes outlast the client. Otherwise it would be unknown whether there is a claim to remove.
-	lasting := context.WithoutCancel(ctx)
-	if err := w.join(lasting); err != nil {
+	if err := w.join(ctx); err != nil {
 		return kv.Claim{}, err
 	}
+	return w.stay(ctx)
+}
+
+// stay blocks until the claim holds the lock, or has left the queue.
+func (w *waiter) stay(ctx context.Context) (kv.Claim, error) {
 	err := w.wait(ctx)
 	if ctx.Err() != nil {
-		err = cmp.Or(s.Stopping(), ctx.Err())
+		err = cmp.Or(w.s.Stopping(), ctx.Err())
 	}
 	switch {
 	case err == nil:
@@ -71,6 +76,7 @@ func Acquire(ctx context.Context, s gate.Session, r Request) (kv.Claim, error) {
 	case kv.AsError(err).Reason == kv.ReasonNotHolder:
 		return kv.Claim{}, w.unlessEnded(ctx, err)
 	}
+	lasting := context.WithoutCancel(ctx)
 	held, failed := w.leave(lasting)
 	// A client that is gone can't be asked to retry. Its claim would get the lock, and keep it for as long as the lease is renewed.
 	for isOutage(failed) && ctx.Err() != nil && w.s.Stopping() == nil {
@@ -94,32 +100,6 @@ type waiter struct {
 	// stamp is the mod revision that the request gave its key. Each request writes the key before it can be granted the lock,
 	// so an unchanged stamp proves that no later request relies on the claim.
 	stamp kv.Revision
-}
-
-// join creates the claim, or takes it over.
-func (w *waiter) join(ctx context.Context) error {
-	put := kv.Op{Kind: kv.OpPut, Key: w.claim.Key, Value: w.Value, Lease: w.Lease}
-	if w.Limit > 1 {
-		put.ContentType = semaphoreType + strconv.Itoa(w.Limit)
-	}
-	for {
-		res, err := w.s.Txn(ctx, kv.Txn{If: []kv.Cond{w.claim.Held()}, Then: []kv.Op{put}})
-		if err != nil || res.Succeeded {
-			w.stamp, w.claim.Fence = res.Revision, cmp.Or(w.claim.Fence, res.Revision)
-			return err
-		}
-		switch it, err := get(ctx, w.s, put.Key, 0); {
-		case err != nil:
-			return err
-		case it.CreateRevision != 0 && !isClaim(w.Name, &it): // it would be overwritten, and be ahead of the holder
-			return kv.NotApplied(kv.CodeConflict, "the key %+.64q exists and is no claim of lease %s; use another lease, "+
-				"or another name for the lock", it.Key, w.Lease)
-		case it.CreateRevision != 0 && limitOf(&it) != w.Limit: // a lower limit could turn a holder into a waiter
-			return kv.NotApplied(kv.CodeConflict, "lease %s has claimed this lock with the limit %d, not %d; release it first", w.Lease, limitOf(&it), w.Limit)
-		default:
-			w.claim.Fence = it.CreateRevision
-		}
-	}
 }
 
 // get returns a key at rev, or the zero item if it is absent.

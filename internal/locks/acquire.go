@@ -236,12 +236,14 @@ func (w *waiter) leave(ctx context.Context) (held bool, err error) {
 				t.If = append(t.If, b.Held())
 			}
 		}
-		var res kv.TxnResult
+		var deleted bool
 		err = w.s.Step(func(s gate.Session) error {
-			res, err = s.Txn(ctx, t)
+			if deleted, err = deleteKey(ctx, s, t); errors.Is(err, kv.ErrForbidden) {
+				deleted, err = revokeKey(ctx, s, t, err)
+			}
 			return err
 		})
-		if err != nil || res.Succeeded {
+		if err != nil || deleted {
 			return false, err
 		}
 		if it, err := get(ctx, w.s, w.claim.Key, 0); err != nil || it.ModRevision != w.stamp {

@@ -22,8 +22,9 @@ import (
 // rig is a gate in front of a real node. It is the backend of that gate, so that tests can count and interleave operations.
 type rig struct {
 	*replica.Session
-	t    *testing.T
-	gate *gate.Gate
+	t       *testing.T
+	gate    *gate.Gate
+	replica *replica.Replica
 
 	scans, watches atomic.Int64
 	// beforeDelete runs once, before the next transaction that deletes a key.
@@ -38,7 +39,7 @@ type rig struct {
 func newRig(t *testing.T) *rig {
 	t.Parallel()
 	n := testnode.Start(t)
-	r := &rig{Session: n.Replica().Own(), t: t}
+	r := &rig{Session: n.Replica().Own(), t: t, replica: n.Replica()}
 	r.gate = gate.New(gate.Config{Store: n.Replica(), Login: func(context.Context, string) (gate.Backend, error) { return r, nil }})
 	for id := kv.LeaseID(1); id <= 9; id++ {
 		r.must(func(s gate.Session) error {

@@ -144,7 +144,11 @@ func (s *Session) restoreEntries(ctx context.Context, id uint64, b kv.Backup, ex
 	}
 	for b.Next() {
 		load.Exact = exact
-		if err := load.Add(b.Entry()); err != nil {
+		entry := b.Entry()
+		if !exact {
+			entry = withoutClaim(entry)
+		}
+		if err := load.Add(entry); err != nil {
 			return loads, err
 		}
 		if load.Bytes() < restoreLoadBytes && load.Entries() < restoreLoadEntries {
@@ -158,6 +162,17 @@ func (s *Session) restoreEntries(ctx context.Context, id uint64, b kv.Backup, ex
 		return loads, err
 	}
 	return loads, send()
+}
+
+// withoutClaim returns e, or the deletion of its key if that is the claim of a lock. An earlier file may have the key.
+//
+// Invariant (one holder): a restore that gives all keys one revision restores no claims. They would have equal fences,
+// and etcd's clients would all take themselves for the holder.
+func withoutClaim(e *kv.BackupEntry) *kv.BackupEntry {
+	if _, lease := kv.ParseClaimKey(e.Item.Key); lease == 0 || lease != e.Item.Lease {
+		return e
+	}
+	return &kv.BackupEntry{Item: kv.Item{Key: e.Item.Key, ModRevision: e.Item.ModRevision}, Deleted: true}
 }
 
 // restoreStep executes one command of a restore. The state machine recognises a retry by its id and number.

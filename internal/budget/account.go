@@ -153,7 +153,8 @@ func (g *Grant) Held() int64 { return g.held }
 func (g *Grant) Add(n int64) {
 	g.Account.mu.Lock()
 	defer g.Account.mu.Unlock()
-	if g.addLocked(n); n < 0 {
+	g.addLocked(n)
+	if n < 0 {
 		g.Account.waiting.wake()
 	}
 }

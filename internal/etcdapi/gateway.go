@@ -244,7 +244,8 @@ func (j *jsonStream) SendMsg(m any) error {
 	if j.method.streams {
 		line.WriteString(`{"result":`)
 	}
-	if line.message(message.ProtoReflect()); line.err != nil {
+	line.message(message.ProtoReflect())
+	if line.err != nil {
 		return line.err
 	}
 	if j.method.streams {

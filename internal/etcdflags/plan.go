@@ -209,7 +209,8 @@ func (p *Plan) peers(v values) error {
 	if err != nil {
 		return err
 	}
-	if p.derived = v[advertiseFlag] == ""; advertised.tls != tls {
+	p.derived = v[advertiseFlag] == ""
+	if advertised.tls != tls {
 		p.Stale = append(p.Stale, fmt.Errorf("--%s and --%s must both be http or both be https", flag, advertiseFlag))
 	}
 	p.set("gossip-addr", flag, p.Settings["raft-addr"])

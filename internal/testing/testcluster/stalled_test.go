@@ -188,9 +188,13 @@ func TestStalledReadersTakeBoundedMemory(t *testing.T) {
 				})
 			}
 			s.awaitGauge(t, n, "sett_responses_waiting", func() int { return int(empty.Load()) })
-			took := heapGrowth(before, 3*stalledBudget)
+			limit := 3 * stalledBudget
+			if name == "page" { // the lead exceeds the budget by the JSON of a whole value, and each waiting page has a buffer
+				limit += 6 * stalledValueBytes
+			}
+			took := heapGrowth(before, limit)
 			t.Logf("%d responses, and %d that wait, take %d KiB", served.Load(), empty.Load(), took>>10)
-			if served.Load() == 0 || took > 3*stalledBudget {
+			if served.Load() == 0 || took > limit {
 				t.Error("want some responses, and less memory")
 			}
 			s.must(t, n, Request{Method: http.MethodPut, Path: "/v1/kv/other", Body: strings.Repeat("v", 100<<10)})

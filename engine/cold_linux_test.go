@@ -1,12 +1,16 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"runtime"
 	"syscall"
 	"testing"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // threadDiskBytes returns how many bytes the calling thread has read from disks.
@@ -17,29 +21,57 @@ func threadDiskBytes(t *testing.T) int64 {
 	return 512 * int64(usage.Inblock) //nolint:unconvert // it is smaller on 32-bit systems
 }
 
-// diskDir returns a temporary directory on a disk. TMPDIR is often in memory, where nothing counts as a disk read.
-func diskDir(t *testing.T) string {
+var errNoDisk = errors.New("no writable directory is on a disk that counts reads")
+
+// diskDir returns a temporary directory on a disk that counts reads. TMPDIR is often in memory.
+func diskDir(t *testing.T) (string, error) {
 	t.Helper()
-	const tmpfsMagic = 0x01021994
 	for _, parent := range []string{os.TempDir(), "/var/tmp", "."} {
-		var fs syscall.Statfs_t
-		if syscall.Statfs(parent, &fs) != nil || fs.Type == tmpfsMagic {
+		dir, err := os.MkdirTemp(parent, "sett-cold-")
+		if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) || errors.Is(err, syscall.EROFS) {
 			continue
 		}
-		if dir, err := os.MkdirTemp(parent, "sett-cold-"); err == nil {
-			t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
-			return dir
+		must(t, err)
+		t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+		if countsReads(t, dir) {
+			return dir, nil
 		}
 	}
-	t.Skip("SKIPPED: found no writable directory on a disk")
-	return ""
+	return "", errNoDisk
+}
+
+// countsReads reports whether a read past the page cache in dir counts as a disk read. It uses none of the code under
+// test, so that a broken DropCached can't cause a skip.
+func countsReads(t *testing.T, dir string) bool {
+	t.Helper()
+	const size = 64 << 10
+	path := filepath.Join(dir, "probe")
+	must(t, os.WriteFile(path, noise(size), 0o600))
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_DIRECT, 0)
+	if errors.Is(err, syscall.EINVAL) {
+		return false // the file system has no direct reads
+	}
+	must(t, err)
+	defer f.Close()
+	aligned, err := syscall.Mmap(-1, 0, size, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
+	must(t, err)
+	defer func() { must(t, syscall.Munmap(aligned)) }()
+
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	before := threadDiskBytes(t)
+	_, err = io.ReadFull(f, aligned)
+	must(t, err)
+	return threadDiskBytes(t)-before >= size
 }
 
 // TestColdGetReadsOneBlock: the kernel's read-ahead around a mapped page would make these gets read many times
 // as much.
 func TestColdGetReadsOneBlock(t *testing.T) {
 	const keys, gets = 1500, 10
-	dir := filepath.Join(diskDir(t), "db")
+	disk, err := diskDir(t)
+	long.Need(t, "a disk", err, errNoDisk)
+	dir := filepath.Join(disk, "db")
 	e := open(t, dir)
 	value := string(noise(4 << 10))
 	for i := range keys {
@@ -61,7 +93,7 @@ func TestColdGetReadsOneBlock(t *testing.T) {
 	each := (threadDiskBytes(t) - before) / gets
 	t.Logf("a get reads %d bytes", each)
 	if each == 0 {
-		t.Skipf("SKIPPED: %s is not on a disk that counts reads", dir)
+		t.Error("the gets read nothing from the disk, so DropCached has left the tables in the page cache")
 	}
 	if each > 48<<10 {
 		t.Errorf("a get of 4 KiB reads %d KiB from the disk", each>>10)

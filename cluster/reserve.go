@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"sync"
 	"time"
 
@@ -86,7 +87,7 @@ func (c *Cluster) reserve(ctx context.Context, caller *Cluster, serverID string)
 	to := peer.Target{Addr: c.Target(serverID).Addr}
 	conn, err := caller.cfg.Port.Streams(peer.Calls).Dial(ctx, to)
 	if err != nil {
-		if errors.Is(err, peer.ErrOtherSecret) || errors.Is(err, peer.ErrEncrypted) || errors.Is(err, peer.ErrPlain) {
+		if !isVacant(err) {
 			sleep.For(ctx, reserveEvery)
 		}
 		return
@@ -105,6 +106,14 @@ func (c *Cluster) reserve(ctx context.Context, caller *Cluster, serverID string)
 	defer cancel()
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
 	_, _ = conn.Read(make([]byte, 1)) // the other side sends nothing, so this ends with the connection
+}
+
+// isVacant reports whether a dial failed because no node runs at the address. Other failures cost a DNS query or a TLS
+// handshake, and must not be repeated as often.
+func isVacant(err error) bool {
+	_, dns := errors.AsType[*net.DNSError](err)
+	op, ok := errors.AsType[*net.OpError](err)
+	return !dns && (ok && op.Op == "dial" || errors.Is(err, context.DeadlineExceeded) || closedAtOnce(err))
 }
 
 func (c *Cluster) onReserve(_ context.Context, in reservation) (identity, error) {

@@ -1,9 +1,13 @@
 package cluster
 
 import (
+	"net"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/peer"
 )
 
 func foundsAlone(c *Config) { c.BootstrapExpect, c.FixedAddr = 1, true }
@@ -38,6 +42,18 @@ func TestFounderWithoutDataServesNoSecondCluster(t *testing.T) {
 	eventually(t, "the node finds its cluster, or serves nobody", func() bool { return sees(again, member) || again.Displaced() != "" })
 	if again.Ready()[0].OK {
 		t.Error("the node is ready")
+	}
+}
+
+func TestOnlyVacantAddressesAreDialedOften(t *testing.T) {
+	for err, want := range map[error]bool{
+		&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}: true,
+		&net.OpError{Op: "dial", Err: &net.DNSError{}}:      false,
+		peer.ErrOtherSecret: false,
+	} {
+		if got := isVacant(err); got != want {
+			t.Errorf("%v: got %v", err, got)
+		}
 	}
 }
 

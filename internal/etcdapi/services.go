@@ -38,6 +38,20 @@ type method struct {
 	handle  func(grpc.ServerStream) error
 }
 
+// lasts reports whether an admitted call of m may last as long as its client wants.
+func (m *method) lasts() bool {
+	return m.streams && !m.Probe || m.Route == "Lock.Lock" || m.Route == "Election.Campaign"
+}
+
+// parked returns a handler whose stream doesn't count among the short calls of its connection. Otherwise the waiters for a
+// lock could keep out the call that releases it.
+func parked(handle func(grpc.ServerStream) error) func(grpc.ServerStream) error {
+	return func(st grpc.ServerStream) error {
+		defer exchangeOf(st.Context()).conn.Park()()
+		return handle(st)
+	}
+}
+
 // describe returns what the descriptor of a method doesn't say about it.
 func describe(route string) method {
 	read := func(paths ...string) method { return method{paths: paths} }
@@ -98,6 +112,9 @@ func (r registrar) RegisterService(desc *grpc.ServiceDesc, impl any) {
 		m.duplex, m.streams, m.handle = d.ClientStreams, d.ServerStreams, func(st grpc.ServerStream) error { return handler(impl, st) }
 		if i := slices.IndexFunc(omissions, func(o omission) bool { return strings.HasPrefix(m.Route, o.route) }); i >= 0 && m.paths == nil {
 			m.handle = func(grpc.ServerStream) error { return omissions[i].err() }
+		}
+		if m.lasts() {
+			m.handle = parked(m.handle)
 		}
 		for _, path := range m.paths {
 			r.paths[path] = &m

@@ -96,8 +96,8 @@ var expired = func() context.Context {
 	return ctx
 }()
 
-// Admit authenticates the caller and applies the limits, the cheapest checks first. It may wait, because a new token may not
-// have reached this node yet. The Session is valid only without an error, and not for an open operation.
+// Admit authenticates the caller and applies the limits, the cheapest checks first. It may wait for a slot, or because a new
+// token has not reached this node yet. The Session is valid only without an error, and not for an open operation.
 func (c *Call) Admit() (Session, error) {
 	if err := c.admit(); err != nil || c.Open || c.Probe {
 		return Session{}, c.settle(err)
@@ -122,10 +122,7 @@ func (c *Call) admit() error {
 	if err := g.clients.begin(c.names); err != nil || c.Open {
 		return err
 	}
-	if c.slot = (budget.Grant{Account: g.Calls, Token: c.memory.Token}); c.Reserved {
-		c.slot.Spare = reservedCalls
-	}
-	if err := c.slot.Grow(1); err != nil {
+	if err := c.takeSlot(); err != nil {
 		return err
 	}
 	ctx := c.ctx

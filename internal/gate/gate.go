@@ -37,9 +37,11 @@ type Config struct {
 	// MaxInflightBytes bounds the number of calls in flight, and the default Budget. Default 64 MiB.
 	MaxInflightBytes int64
 	Budget           *budget.Budget
+	// MemoryBytes is the memory of the node, or 0 if it is unknown. The limits of streams and watches grow with it.
+	MemoryBytes int64
 	// MaxWatches bounds the open watches. Default 16384.
 	MaxWatches int
-	// Conns configures the pool of connections. The gate sets Connect and Logger.
+	// Conns configures the pool of connections. The gate sets Connect, Logger and MemoryBytes.
 	Conns listener.Config
 	// Audit, if not nil, gets the audit records. With HashAuditKeys they have the SHA-256 of each key instead of the key.
 	Audit         *slog.Logger
@@ -64,6 +66,7 @@ type Gate struct {
 	// Drain ends all streams, watches, bulk loads, restores and paged deletes, because the node is shutting down.
 	Drain context.CancelFunc
 
+	slots   *slotQueue
 	logins  chan struct{} // has an element for each awaitLogin
 	clients clients
 	slow    seldom.Limiter // an overloaded node has thousands of slow calls a second
@@ -82,8 +85,9 @@ func New(cfg Config) *Gate {
 		Calls: budget.NewAccount(max(1, inflight/waitingBytes)), Watches: budget.NewAccount(int64(cmp.Or(cfg.MaxWatches, 16384))),
 		clients: clients{limits: cfg.Limits, all: map[string]*client{}}, slow: seldom.Limiter{Every: time.Second}, ration: newBucket(rationedRecords),
 	}
+	g.slots = newSlotQueue()
 	g.activity.since = time.Now()
-	cfg.Conns.Connect, cfg.Conns.Logger = g.connect, cfg.Logger
+	cfg.Conns.Connect, cfg.Conns.Logger, cfg.Conns.MemoryBytes = g.connect, cfg.Logger, cfg.MemoryBytes
 	g.Conns = listener.NewPool(cfg.Conns)
 	g.logins = make(chan struct{}, max(1, g.Calls.Capacity()/4))
 	g.Draining, g.Drain = context.WithCancel(context.Background())

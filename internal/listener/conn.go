@@ -31,6 +31,11 @@ type Conn struct {
 	known    chan struct{}
 	endCount func()
 
+	// writing is held during a write to a gRPC client, because announce writes too. It guards greeted.
+	writing sync.Mutex
+	grpc    atomic.Bool
+	greeted bool
+
 	// Only Read uses these.
 	secure  func() error // does the handshake once
 	opening []byte       // the first bytes, as many as the preface has
@@ -142,6 +147,7 @@ func (c *Conn) countFrames(p []byte) error {
 
 // awaitMemory holds back frames of a connection with a valid token until its ledger fits. The connection's own streams free
 // memory as they are admitted or end, and so do those of other connections. A ledger that has taken at most own bytes fits.
+// A gRPC client that keeps to its allowance never gets here.
 func (c *Conn) awaitMemory(own int64) error {
 	l := c.frames.ledger
 	const recheck = 50 * time.Millisecond
@@ -160,7 +166,8 @@ func (c *Conn) awaitMemory(own int64) error {
 // UseGRPC tells a connection that has read just the Preface that a gRPC server will serve it.
 func (c *Conn) UseGRPC() {
 	l := c.frames.ledger
-	l.update(func() { l.grpc = true })
+	l.update(func() { l.grpc, l.allowance.pool = true, &c.l.Pool.streams })
+	c.grpc.Store(true)
 }
 
 // CommonName returns the common name of the client's verified certificate, or "". It is valid after the first Read.
@@ -194,6 +201,7 @@ func (c *Conn) Authenticate() {
 func (c *Conn) Admit() {
 	if c != nil {
 		c.ledger.Load().admit()
+		c.adjust((*allowance).grow)
 	}
 }
 
@@ -207,8 +215,16 @@ func (c *Conn) Finish(admitted bool) {
 // ShouldClose reports whether an unauthenticated client is short of memory and should continue on a new connection.
 func (c *Conn) ShouldClose() bool { return c != nil && c.share.tight() }
 
-// Write tells the ledger which streams the server ends.
+// Write tells the ledger which streams the server ends, and a gRPC client how many it may open.
 func (c *Conn) Write(p []byte) (int, error) {
+	if c.grpc.Load() {
+		defer c.announce()
+		c.writing.Lock()
+		defer c.writing.Unlock()
+		if !c.greeted {
+			c.greeted, p = true, c.ledger.Load().limitStreams(p)
+		}
+	}
 	n, err := c.Conn.Write(p)
 	c.ledger.Load().send(p[:n])
 	return n, err

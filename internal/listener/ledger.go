@@ -2,8 +2,10 @@ package listener
 
 import (
 	"encoding/binary"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 const (
@@ -40,6 +42,11 @@ type ledger struct {
 	// grpc is set if the server updates the window as bodies arrive, so that the window says nothing about unread ones.
 	grpc  bool
 	taken atomic.Int64 // from memory
+
+	// The streams within the allowance of a gRPC connection take nothing from memory, so their frames are never held back.
+	allowance allowance
+	review    *time.Timer // nil unless a review of the allowance is due
+	continued bool        // the server's last frame left headers unfinished
 }
 
 func newLedger(memory *Memory) *ledger {
@@ -54,13 +61,14 @@ func (l *ledger) update(change func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	change()
+	l.allowance.settle(len(l.streams), l.ended)
 	var need int64
 	if l.counts && !l.ended {
 		unread := l.received - max(0, l.returned-(WindowBytes-firstWindowBytes))
 		if l.grpc {
 			unread = 0
 		}
-		streams := max(0, l.open+l.reset-l.admitted*streamBytes)
+		streams := max(0, l.open+l.reset-max(l.admitted, l.allowance.paid)*streamBytes)
 		need = max(0, int64(streams+2*l.longest+l.unacked*controlBytes)+max(0, unread)-freeLedgerBytes)
 	}
 	more := need - l.taken.Swap(need)
@@ -85,9 +93,47 @@ func (l *ledger) idle() bool {
 	return l.grpc && l.open+l.reset+l.longest+l.unacked == 0
 }
 
-// begin starts to take memory, and end gives all of it back for good.
+// begin starts to take memory.
 func (l *ledger) begin() { l.update(func() { l.counts = true }) }
-func (l *ledger) end()   { l.update(func() { l.ended = true }) }
+
+// end gives all memory back for good.
+func (l *ledger) end() {
+	l.update(func() {
+		if l.ended = true; l.review != nil {
+			l.review.Stop()
+		}
+	})
+}
+
+// betweenFramesLocked reports whether a frame may be inserted into the server's output.
+func (l *ledger) betweenFramesLocked() bool { return l.out.filled == 0 && !l.continued }
+
+// owesAnnouncement reports whether takeAnnouncement would return a frame.
+func (l *ledger) owesAnnouncement() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.allowance.told != l.allowance.limit && l.betweenFramesLocked()
+}
+
+// takeAnnouncement returns the frame for a changed allowance if it may be written at once, or nil.
+func (l *ledger) takeAnnouncement() (frame []byte) {
+	l.update(func() {
+		if l.betweenFramesLocked() {
+			frame = l.allowance.announcement()
+		}
+	})
+	return frame
+}
+
+// limitStreams returns a copy of a gRPC server's first write, which begins with its settings, with the first allowance.
+func (l *ledger) limitStreams(first []byte) []byte {
+	first = slices.Clone(first)
+	rest := first
+	if p, ok := new(frameCutter).cut(&rest); ok && p.kind == frameSettings {
+		l.update(func() { l.allowance.replaceFirst(p.data) })
+	}
+	return first
+}
 
 func (l *ledger) admit() { l.update(func() { l.admitted++ }) }
 
@@ -127,6 +173,8 @@ func (l *ledger) receive(p *framePiece, headers int) {
 		case frameSettings, framePing:
 			if p.last() && p.flags&flagAck == 0 {
 				l.unacked++
+			} else if p.last() && p.kind == frameSettings {
+				l.allowance.unacked = max(0, l.allowance.unacked-1)
 			}
 		}
 	})
@@ -136,6 +184,7 @@ func (l *ledger) receive(p *framePiece, headers int) {
 func (l *ledger) send(b []byte) {
 	l.update(func() {
 		for p, ok := l.out.cut(&b); ok; p, ok = l.out.cut(&b) {
+			l.continued = (p.kind == frameHeaders || p.kind == frameContinuation) && p.flags&flagEndHeaders == 0
 			switch p.kind {
 			case frameData, frameHeaders:
 				if p.last() && p.flags&flagEndStream != 0 {

@@ -36,6 +36,8 @@ const (
 // Config configures a Pool. Connect and Logger are required.
 type Config struct {
 	MaxConns int
+	// MemoryBytes is the memory of the node, or 0 if it is unknown. The memory for streams grows with it.
+	MemoryBytes int64
 	// Connect counts a connection from an address until release is called, or returns why there are too many.
 	Connect func(net.Addr) (release func(), err *kv.Error)
 	// HeaderTimeout bounds a TLS handshake and the first headers. ProgressTimeout bounds a TLS write and a wait for memory.
@@ -50,6 +52,7 @@ type Pool struct {
 	Headers, Ledgers Memory
 
 	cfg            Config
+	streams        streamPool
 	handshakes     seldom.Limiter // of warnings about failed ones
 	open, rejected atomic.Int64
 	accepting      sync.Mutex // held while open is checked and raised
@@ -61,8 +64,9 @@ func NewPool(cfg Config) *Pool {
 	cfg.MaxConns = cmp.Or(cfg.MaxConns, defaultMaxConns)
 	cfg.HeaderTimeout = cmp.Or(cfg.HeaderTimeout, DefaultHeaderTimeout)
 	cfg.ProgressTimeout = cmp.Or(cfg.ProgressTimeout, DefaultProgressTimeout)
+	streams := max(32<<20, cfg.MemoryBytes/16)
 	return &Pool{
-		Headers: Memory{Max: 32 << 20}, Ledgers: Memory{Max: 32 << 20},
+		Headers: Memory{Max: 32 << 20}, Ledgers: Memory{Max: streams}, streams: streamPool{capacity: streams / streamBytes},
 		cfg: cfg, handshakes: seldom.Limiter{Every: 10 * time.Second},
 	}
 }

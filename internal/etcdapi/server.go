@@ -87,7 +87,7 @@ type Server struct {
 func New(cfg Config) *Server {
 	s := &Server{
 		cfg: cfg, gate: cfg.Gate, memberID: numberOf(cfg.ServerID), codec: newCodec(), paths: map[string]*method{},
-		streams: budget.NewAccount(cfg.Gate.Watches.Capacity()),
+		streams: cfg.Gate.Feeds,
 	}
 	s.latency = prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "sett_etcd_request_seconds",

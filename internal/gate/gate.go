@@ -22,6 +22,12 @@ const (
 	waitingBytes = 14 << 10
 	// reservedCalls is how many calls of Reserved operations are admitted beyond the limit.
 	reservedCalls = 64
+	// watchBytes is the memory of a watch that shares a stream while it sends events. An idle one takes much less. feedBytes
+	// is the memory of a stream, with its goroutines and buffers.
+	watchBytes = 16 << 10
+	feedBytes  = 64 << 10
+	// minWatches is how many watches and feeds fit on any node.
+	minWatches = 16384
 )
 
 // Config configures a Gate. Store and Login are required.
@@ -39,7 +45,7 @@ type Config struct {
 	Budget           *budget.Budget
 	// MemoryBytes is the memory of the node, or 0 if it is unknown. The limits of streams and watches grow with it.
 	MemoryBytes int64
-	// MaxWatches bounds the open watches. Default 16384.
+	// MaxWatches bounds the open watches. By default MemoryBytes decides, but 16384 always fit.
 	MaxWatches int
 	// Conns configures the pool of connections. The gate sets Connect, Logger and MemoryBytes.
 	Conns listener.Config
@@ -59,6 +65,8 @@ type Gate struct {
 	// Budget is the node's memory. Calls counts the calls in flight other than watches, and Watches counts those.
 	Budget         *budget.Budget
 	Calls, Watches *budget.Account
+	// Feeds counts the watches that have a stream of their own, and the streams that carry many watches or renewals.
+	Feeds *budget.Account
 	// Conns limits the connections of all listeners.
 	Conns *listener.Pool
 	// Draining ends when Drain is called.
@@ -80,9 +88,11 @@ type Gate struct {
 func New(cfg Config) *Gate {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	inflight := cmp.Or(cfg.MaxInflightBytes, 64<<20)
+	watches := cmp.Or(int64(cfg.MaxWatches), max(minWatches, cfg.MemoryBytes/watchBytes))
 	g := &Gate{
 		cfg: cfg, Budget: cmp.Or(cfg.Budget, budget.New(inflight)),
-		Calls: budget.NewAccount(max(1, inflight/waitingBytes)), Watches: budget.NewAccount(int64(cmp.Or(cfg.MaxWatches, 16384))),
+		Calls: budget.NewAccount(max(1, inflight/waitingBytes)), Watches: budget.NewAccount(watches),
+		Feeds:   budget.NewAccount(max(minWatches, int64(cfg.MaxWatches), cfg.MemoryBytes/feedBytes)),
 		clients: clients{limits: cfg.Limits, all: map[string]*client{}}, slow: seldom.Limiter{Every: time.Second}, ration: newBucket(rationedRecords),
 	}
 	g.slots = newSlotQueue()
@@ -93,6 +103,9 @@ func New(cfg Config) *Gate {
 	g.Draining, g.Drain = context.WithCancel(context.Background())
 	return g
 }
+
+// MemoryBytes returns the memory of the node, or 0 if it is unknown.
+func (g *Gate) MemoryBytes() int64 { return g.cfg.MemoryBytes }
 
 // Stopping returns the error that ends long calls once Drain was called, and nil until then.
 func (g *Gate) Stopping() error {

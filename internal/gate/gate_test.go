@@ -266,6 +266,18 @@ func TestFrontEndsShareTheLimits(t *testing.T) {
 			r.wantHTTP(http.StatusOK, "/v1/watch?prefix=app/")
 		}
 	})
+	t.Run("watches by memory", func(t *testing.T) {
+		for memory, want := range map[int64]int64{384 << 20: 24576, 4 << 30: 262144} {
+			r := newRig(t, n, gate.Config{MemoryBytes: memory})
+			(&budget.Grant{Account: r.Watches}).Add(want - 1)
+			r.wantHTTP(http.StatusOK, "/v1/watch?prefix=app/")
+			(&budget.Grant{Account: r.Watches}).Add(want) // the reserve for tokens too
+			r.wantHTTP(http.StatusTooManyRequests, "/v1/watch?prefix=app/")
+		}
+		r := newRig(t, n, gate.Config{MemoryBytes: 4 << 30})
+		(&budget.Grant{Account: r.Feeds}).Add(2 * 65536)
+		r.wantHTTP(http.StatusTooManyRequests, "/v1/watch?prefix=app/")
+	})
 	t.Run("connections", func(t *testing.T) {
 		for _, cfg := range []gate.Config{{Conns: listener.Config{MaxConns: 1}}, {Limits: gate.Limits{Connections: 1}}} {
 			r, lines, web := newRig(t, n, cfg), listen(t), listen(t)

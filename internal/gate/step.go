@@ -23,7 +23,7 @@ func (s Session) Step(f func(Session) error) error {
 // Linger makes the call count as a watch of key until it ends. life ends when the client is gone, or the gate drains.
 func (s Session) Linger(key string) (life context.Context, err error) {
 	err = s.read(key, nil, func() error {
-		if err = s.c.countAsWatch(); err == nil {
+		if err = s.c.countAsWatch(false); err == nil {
 			life, err = s.c.stream(&s.c.out, 0)
 		}
 		return err

@@ -85,7 +85,7 @@ func (s Session) Backup(ctx context.Context, q kv.BackupQuery) (b kv.Backup, err
 func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life context.Context, err error) {
 	c := s.c
 	err = s.read(q.Range.Start, q.Range.Check(), func() error {
-		if err := c.countAsWatch(); err != nil {
+		if err := c.countAsWatch(q.Stream != 0); err != nil {
 			return err
 		}
 		if _, ok := ctx.Deadline(); !ok { // as bound does, but the timer must not outlast the start
@@ -105,12 +105,19 @@ func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life cont
 	return meteredWatcher{w, c}, life, nil
 }
 
-// countAsWatch makes the call count as a watch, instead of a call in flight, until it ends.
-func (c *Call) countAsWatch() error {
+// countAsWatch makes the call count as a watch, instead of a call in flight, until it ends. shared is set if
+// the watch has no stream of its own.
+func (c *Call) countAsWatch(shared bool) error {
 	g := c.g
 	c.slot.Release() // watches have a limit of their own
-	if c.slot = (budget.Grant{Account: g.Watches, Token: c.memory.Token}); c.slot.Grow(1) != nil {
-		return kv.Errorf(kv.CodeOverloaded, "this node has reached its limit of open watches; use another node")
+	c.slot = budget.Grant{Account: g.Watches, Token: c.memory.Token}
+	err := c.slot.Grow(1)
+	if err == nil && !shared {
+		feed := &budget.Grant{Account: g.Feeds, Token: c.memory.Token}
+		err, c.cleanup = feed.Grow(1), append(c.cleanup, feed.Release)
+	}
+	if err != nil {
+		return kv.Errorf(kv.CodeOverloaded, "this node has reached its limit of open watches; use another node, or give it more memory")
 	}
 	release, full := g.clients.open(c.names, "open watches", g.cfg.Limits.Watches, func(u *client) *int { return &u.watches })
 	if full != nil {

@@ -23,8 +23,13 @@ import (
 const (
 	// noWatch is the watch id of a rejected creation, and of a progress mark for all watches of a stream.
 	noWatch = -1
-	// maxRevisionBytes bounds the events of one revision, which a watch collects before it sends any.
-	maxRevisionBytes = 256 << 20
+	// maxRevisionBytes bounds the memory of the events of one revision, which a watch collects before it sends any. A
+	// gRPC message has less than 2 GiB.
+	maxRevisionBytes = 2 << 30
+	// protoCopies and gatewayCopies are how many times their size events take while a response is encoded. The gateway
+	// has them in base64, in a buffer that grows and in a compacted line.
+	protoCopies   = 2
+	gatewayCopies = 8
 	// eventBytes is the memory of an event besides its keys and values.
 	eventBytes = 256
 	// busyWatch is the time between two batches below which a watch keeps its goroutine.
@@ -276,7 +281,7 @@ func (st *watchStream) cancellation(id int64, err error) *pb.WatchResponse {
 // follow sends the events of w until an error ends it. It returns nil if w dozes.
 func (st *watchStream) follow(ctx context.Context, w *watch) error {
 	for busy := false; busy || !w.doze(ctx); w.call.Hold.Release() {
-		b, err := w.nextRevisions(ctx)
+		b, err := w.nextRevisions(ctx, st.s.revisionLimit())
 		if err != nil {
 			return err
 		}
@@ -299,30 +304,48 @@ func (st *watchStream) follow(ctx context.Context, w *watch) error {
 	return nil
 }
 
+// revisionLimit returns how much memory the events of one revision may take in a watch. The budget admits one response
+// of any size, so a watch needs a limit of its own.
+func (s *Server) revisionLimit() int64 {
+	return min(maxRevisionBytes, cmp.Or(s.gate.MemoryBytes()/3, maxRevisionBytes))
+}
+
+// memoryOf returns the memory of events until they are sent, with previous values and encoded copies.
+func (w *watch) memoryOf(events []*kv.Event) (n int64) {
+	for _, e := range events {
+		size := int64(w.sizeOf(e))
+		switch {
+		case w.GetFragment(): // only one fragment at a time is encoded
+			n += size + eventBytes
+		case w.call.Method == "gRPC":
+			n += size * protoCopies
+		default:
+			n += size * gatewayCopies
+		}
+	}
+	return n
+}
+
 // nextRevisions is Next for whole revisions. A watch that accepts fragments needs them too, because clients expect no
 // other response between two fragments. The joined parts stay admitted until the caller releases the call's Hold.
-func (w *watch) nextRevisions(ctx context.Context) (kv.WatchBatch, error) {
+func (w *watch) nextRevisions(ctx context.Context, limit int64) (kv.WatchBatch, error) {
 	var joined []*kv.Event
-	for total := 0; ; {
+	for total := int64(0); ; {
 		b, err := w.Next(ctx)
-		if err != nil || !b.Partial {
-			if joined != nil {
-				b.Events = append(joined, b.Events...)
-			}
+		if err != nil || b.Restored || !b.Partial && joined == nil {
 			return b, err
 		}
-		n := 0
-		for _, e := range b.Events {
-			n += w.sizeOf(e)
-		}
-		if total += n; total > maxRevisionBytes {
-			return b, kv.Errorf(kv.CodeTooLarge, "the events of revision %d exceed %d MiB; watch fewer keys, or without prev_kv", b.Revision+1, maxRevisionBytes>>20)
+		n := w.memoryOf(b.Events)
+		joined = append(joined, b.Events...)
+		if total += n; total > limit {
+			return b, kv.Errorf(kv.CodeTooLarge, "the events of one revision would take more than %d MiB of this node's memory; "+
+				"watch fewer keys, without prev_kv or with fragments, or give the node more memory", limit>>20)
 		}
 		w.call.Hold.Drop()
-		if err := w.call.Hold.Keep(int64(n)); err != nil {
+		if err := w.call.Hold.Keep(n); err != nil || !b.Partial {
+			b.Events = joined
 			return b, err
 		}
-		joined = append(joined, b.Events...)
 	}
 }
 

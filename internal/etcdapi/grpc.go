@@ -75,7 +75,8 @@ type grpcStream struct {
 	x  *exchange
 	in messageReader
 
-	reading, writing watchdog
+	reading watchdog
+	writing writeGuard
 }
 
 // watchdog closes a connection pieceTimeout after the last call of start. All messages of a stream share its timer.
@@ -104,7 +105,7 @@ func (s *Server) serveGRPC(m *method, st grpc.ServerStream) error {
 		return status.Error(codes.Internal, "sett: this build has an unsupported version of grpc-go")
 	}
 	x := s.newExchange(m, local.conn, func(name string) []string { return metadata.ValueFromIncomingContext(ctx, name) })
-	x.ServerStream, x.request.Method = &grpcStream{ServerStream: st, s: s, x: x, in: in}, "gRPC"
+	x.ServerStream, x.request.Method = &grpcStream{ServerStream: st, s: s, x: x, in: in, writing: s.writeGuard(m)}, "gRPC"
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) > gate.DefaultTimeout {
 		return s.serve(hiddenDeadline{ctx}, x)
 	}

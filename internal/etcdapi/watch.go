@@ -26,10 +26,8 @@ const (
 	// maxRevisionBytes bounds the memory of the events of one revision, which a watch collects before it sends any. A
 	// gRPC message has less than 2 GiB.
 	maxRevisionBytes = 2 << 30
-	// protoCopies and gatewayCopies are how many times their size events take while a response is encoded. The gateway
-	// has them in base64, in a buffer that grows and in a compacted line.
-	protoCopies   = 2
-	gatewayCopies = 8
+	// encodedCopies is how many times their size events take while a response is encoded.
+	encodedCopies = 2
 	// eventBytes is the memory of an event besides its keys and values.
 	eventBytes = 256
 	// busyWatch is the time between two batches below which a watch keeps its goroutine.
@@ -314,13 +312,10 @@ func (s *Server) revisionLimit() int64 {
 func (w *watch) memoryOf(events []*kv.Event) (n int64) {
 	for _, e := range events {
 		size := int64(w.sizeOf(e))
-		switch {
-		case w.GetFragment(): // only one fragment at a time is encoded
+		if w.GetFragment() { // only one fragment at a time is encoded
 			n += size + eventBytes
-		case w.call.Method == "gRPC":
-			n += size * protoCopies
-		default:
-			n += size * gatewayCopies
+		} else {
+			n += size * encodedCopies
 		}
 	}
 	return n

@@ -27,20 +27,18 @@ func TestRevisionIsAdmittedWithPreviousValuesAndEncodedCopies(t *testing.T) {
 	const small, big = 384 << 20, 6 << 30
 	for _, tt := range []struct {
 		memory         int64
-		method         string
 		values         int
 		fragment, fits bool
 	}{
-		{small, "gRPC", 60, false, true}, {small, "gRPC", 70, false, false},
-		{small, "gRPC", 120, true, true}, {small, "gRPC", 240, true, false},
-		{small, "POST", 15, false, true}, {small, "POST", 20, false, false},
-		{big, "gRPC", 900, false, true},
+		{small, 60, false, true}, {small, 70, false, false},
+		{small, 120, true, true}, {small, 240, true, false},
+		{big, 900, false, true},
 	} {
 		s := &Server{gate: gate.New(gate.Config{MemoryBytes: tt.memory})}
 		w := &watch{
 			WatchCreateRequest: &pb.WatchCreateRequest{PrevKv: true, Fragment: tt.fragment},
 			Watcher:            &bigDelete{left: tt.values, value: make([]byte, 1<<20)},
-			call:               call{Call: &gate.Call{Request: gate.Request{Operation: gate.Operation{Method: tt.method}}, Hold: s.gate.Budget.Hold("")}},
+			call:               call{Call: &gate.Call{Hold: s.gate.Budget.Hold("")}},
 		}
 		b, err := w.nextRevisions(t.Context(), s.revisionLimit())
 		held := s.gate.Budget.ResponseBytes()

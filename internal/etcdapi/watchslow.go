@@ -57,7 +57,8 @@ func (r *slowReader) start(c *conn) {
 }
 
 func (r *slowReader) wait() {
-	if r.restart(time.Now()); r.timer == nil {
+	r.restart(time.Now())
+	if r.timer == nil {
 		r.timer = time.AfterFunc(slowTime, r.join)
 	} else {
 		r.timer.Reset(slowTime)
@@ -65,7 +66,8 @@ func (r *slowReader) wait() {
 }
 
 func (r *slowReader) stop() {
-	if r.restart(time.Time{}); r.timer != nil {
+	r.restart(time.Time{})
+	if r.timer != nil {
 		r.timer.Stop()
 	}
 }
@@ -74,7 +76,8 @@ func (r *slowReader) stop() {
 func (r *slowReader) restart(since time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.since = since; r.place != nil {
+	r.since = since
+	if r.place != nil {
 		r.all.mu.Lock()
 		defer r.all.mu.Unlock()
 		r.all.readers.Remove(r.place) // does nothing if check has removed it
@@ -92,7 +95,8 @@ func (r *slowReader) join() {
 	s := r.all
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r.place = s.readers.PushBack(r); !s.checking {
+	r.place = s.readers.PushBack(r)
+	if !s.checking {
 		s.checking, s.next = true, 1
 		time.AfterFunc(evictPeriod, s.check)
 	}

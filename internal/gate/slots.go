@@ -65,7 +65,8 @@ func (q *slotQueue) take(ctx context.Context, slot *budget.Grant) error {
 
 // takeSlot counts the call among those in flight. Unauthenticated calls don't wait for a slot, and Reserved ones have spare ones.
 func (c *Call) takeSlot() error {
-	if c.slot = (budget.Grant{Account: c.g.Calls, Token: c.memory.Token}); c.Reserved {
+	c.slot = budget.Grant{Account: c.g.Calls, Token: c.memory.Token}
+	if c.Reserved {
 		c.slot.Spare = reservedCalls
 	}
 	if c.Reserved || !c.Authenticated() {

@@ -82,7 +82,8 @@ func (a *allowance) review(open int) {
 
 // settle borrows or returns streams.
 func (a *allowance) settle(open int, ended bool) {
-	if a.paid = max(a.paid, a.limit); a.told == a.limit && a.unacked == 0 {
+	a.paid = max(a.paid, a.limit)
+	if a.told == a.limit && a.unacked == 0 {
 		a.paid = min(a.paid, max(a.limit, open))
 	}
 	var need int64

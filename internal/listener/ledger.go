@@ -99,7 +99,8 @@ func (l *ledger) begin() { l.update(func() { l.counts = true }) }
 // end gives all memory back for good.
 func (l *ledger) end() {
 	l.update(func() {
-		if l.ended = true; l.review != nil {
+		l.ended = true
+		if l.review != nil {
 			l.review.Stop()
 		}
 	})

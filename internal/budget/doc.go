@@ -5,7 +5,7 @@
 //
 //	account    capacity  holds                                            without memory
 //	Requests   1         bodies and commands                              waits; rejected in the HTTP API
-//	Streams    1/2       the buffers of streams and backups               rejected
+//	Streams    1/2       the buffers of streams and backups               waits
 //	small      1/4       short responses                                  the account of values is tried
 //	streamed   1/8       small values of streams                          the account of values is tried
 //	values     3/4       other responses, and other values of streams     waits

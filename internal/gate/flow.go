@@ -119,12 +119,14 @@ func (c *Call) pace(stop <-chan struct{}) {
 // admitRead admits an item of n bytes that is about to be read. It stays in memory until the client has received it.
 func (c *Call) admitRead(n int) error { return c.Hold.Keep(int64(n) + itemBytes) }
 
-// stream makes f a paced flow whose values wait for memory, and admits its buffers. The context ends with the call, when the
-// client is gone, or when the gate drains.
+// stream makes f a paced flow whose values wait for memory, and waits for that of its buffers. The context ends with the call,
+// when the client is gone, or when the gate drains.
 func (c *Call) stream(f *flow, bufferBytes int64) (context.Context, error) {
 	buffers := &budget.Grant{Account: c.g.Budget.Streams, Token: c.memory.Token}
 	if bufferBytes > 0 {
-		if err := buffers.Grow(bufferBytes); err != nil {
+		wait, cancel := context.WithDeadline(c.ctx, c.Start.Add(c.Timeout))
+		defer cancel()
+		if err := buffers.Await(wait, bufferBytes); err != nil {
 			return nil, err
 		}
 	}

@@ -313,18 +313,17 @@ func TestFrontEndsShareTheLimits(t *testing.T) {
 		if err := response.Keep(1 << 20); err != nil {
 			t.Fatal(err)
 		}
-		r.want(kv.CodeOverloaded, "app", "list app/k")
 		var waiting sync.WaitGroup
 		waiting.Go(func() { r.want(ok, "app", "put app/big "+big) })
 		waiting.Go(func() { r.want(ok, "app", "get app/big") })
-		for r.Budget.Requests.Waiting()+r.Budget.Waiting() < 2 && !t.Failed() {
+		waiting.Go(func() { r.want(ok, "app", "list app/k") })
+		for r.Budget.Requests.Waiting()+r.Budget.Waiting()+r.Budget.Streams.Waiting() < 3 && !t.Failed() {
 			runtime.Gosched()
 		}
 		requests.Release()
 		streams.Release()
 		response.Release()
 		waiting.Wait()
-		r.want(ok, "app", "list app/k")
 		if held := r.Budget.Requests.Used() + r.Budget.ResponseBytes() + r.Calls.Used(); held != 0 {
 			t.Errorf("calls that have ended hold %d", held)
 		}

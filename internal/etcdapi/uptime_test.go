@@ -20,12 +20,11 @@ import (
 	"github.com/settkv/sett/internal/etcdapi"
 	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/replica"
 )
 
 // switchedStore is a node whose readiness and membership the test sets.
 type switchedStore struct {
-	*replica.Replica
+	etcdapi.Store
 	ready, removed atomic.Bool
 	checked        chan struct{} // gets an element for each check of readiness, if the test waits for one
 }
@@ -48,9 +47,10 @@ func (s *switchedStore) Absent() error {
 // serveSwitched serves etcd's API for a store that is not ready yet. secure may be nil.
 func serveSwitched(t *testing.T, secure *tls.Config) (store *switchedStore, addr string) {
 	t.Helper()
-	store = &switchedStore{Replica: startNode(t).Replica(), checked: make(chan struct{})}
+	r := startNode(t).Replica()
+	store = &switchedStore{Store: r, checked: make(chan struct{})}
 	log := slog.New(slog.DiscardHandler)
-	login := func(ctx context.Context, token string) (gate.Backend, error) { return store.Session(ctx, token) }
+	login := func(ctx context.Context, token string) (gate.Backend, error) { return r.Session(ctx, token) }
 	s := etcdapi.New(etcdapi.Config{
 		Store: store, Gate: gate.New(gate.Config{Store: store, Login: login, Logger: log}),
 		TLS: secure, Metrics: prometheus.NewRegistry(), Logger: log,

@@ -164,6 +164,7 @@ func (j *jsonStream) RecvMsg(m any) error {
 	case errors.Is(err, io.EOF):
 		return nil
 	case err == nil && !j.method.duplex:
+		j.decoder = nil                 // frees its buffer
 		_, err = io.Copy(io.Discard, j) // the server notices a lost client only after the end of the body
 	case j.size > gate.PieceBytes: // a decoder keeps its buffer
 		j.decoder = json.NewDecoder(io.MultiReader(bytes.NewReader(readAll(j.decoder.Buffered())), j))

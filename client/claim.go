@@ -212,7 +212,8 @@ func (c *claimant) explain(err error) error {
 
 // remove deletes the claim with that fence. If fence is 0, it reads the fence first.
 //
-// Invariant (one holder): every removal names a fence, because it may arrive after the session has claimed the lock again.
+// Invariant (one holder): every removal names a fence, because it may arrive after the session has claimed the lock
+// again.
 func (c *claimant) remove(ctx context.Context, fence kv.Revision) error {
 	if fence == 0 {
 		item, _, err := c.s.c.Get(ctx, kv.ClaimKey(c.name, c.s.lease.ID), kv.ReadOptions{})
@@ -315,7 +316,8 @@ func (c *claimant) watch(h *hold) {
 	for h.ctx.Err() == nil {
 		ctx, cancel := context.WithTimeout(h.ctx, min(c.s.interval(), watchIdle))
 		item, rev, err := c.s.c.Get(ctx, h.claim.Key, kv.ReadOptions{})
-		if err == nil && (item.CreateRevision != h.claim.Fence || item.Lease != h.claim.Lease) || errors.Is(err, kv.ErrNotFound) {
+		same := item.CreateRevision == h.claim.Fence && item.Lease == h.claim.Lease
+		if err == nil && !same || errors.Is(err, kv.ErrNotFound) {
 			h.end(ErrNotHeld)
 		}
 		if err != nil || c.s.c.awaitChange(ctx, h.claim.Key, rev) != nil {

@@ -26,8 +26,8 @@ func ClaimKey(name string, lease LeaseID) string {
 	return name + "/" + strconv.FormatInt(int64(lease), 16)
 }
 
-// ParseClaimKey is the inverse of ClaimKey. The lease is 0 if key has another form. Such a key is a claim only while it is
-// attached to that lease.
+// ParseClaimKey is the inverse of ClaimKey. The lease is 0 if key has another form. Such a key is a claim only while it
+// is attached to that lease.
 func ParseClaimKey(key string) (name string, lease LeaseID) {
 	slash := strings.LastIndexByte(key, '/')
 	id, err := strconv.ParseInt(key[slash+1:], 16, 64)

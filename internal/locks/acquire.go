@@ -39,8 +39,8 @@ type Request struct {
 //
 // A request whose lease is in the queue already takes over that place. A request that fails leaves the queue, unless the error
 // asks for a retry on another node, a later request has taken over, or another request may have been granted the lock.
-// The reasons of its errors are kv.ReasonLockHeld, kv.ReasonNoLease, and kv.ReasonNotHolder if the claim was deleted. The last has
-// the code kv.CodeNotFound if that happened before this copy of the request arrived.
+// The reasons of its errors are kv.ReasonLockHeld, kv.ReasonNoLease, and kv.ReasonNotHolder if the claim was deleted.
+// The last has the code kv.CodeNotFound if that happened before this copy of the request arrived.
 func Acquire(ctx context.Context, s gate.Session, r Request) (kv.Claim, error) {
 	r.Limit = cmp.Or(r.Limit, 1)
 	w := &waiter{Request: r, s: s, claim: kv.Claim{Key: Key(r.Name, r.Lease), Lease: r.Lease, Value: r.Value}}

@@ -76,7 +76,8 @@ func (w *waiter) find(ctx context.Context) error {
 	case it.CreateRevision == 0:
 	case !isClaim(w.Name, &it): // it would be overwritten, and be ahead of the holder
 		return kv.NotApplied(kv.CodeConflict,
-			"the key %+.64q exists and is no claim of lease %s; use another lease, or another name for the lock", it.Key, w.Lease)
+			"the key %+.64q exists and is no claim of lease %s; use another lease, or another name for the lock",
+			it.Key, w.Lease)
 	case limitOf(&it) != w.Limit: // a lower limit could turn a holder into a waiter
 		return kv.NotApplied(kv.CodeConflict,
 			"lease %s has claimed this lock with the limit %d, not %d; release it first", w.Lease, limitOf(&it), w.Limit)

@@ -1,9 +1,9 @@
 // Package locks implements locks, semaphores and elections for all front ends, on top of a gate.Session.
 //
 // It uses the keys of etcd's concurrency package, so holders of both APIs exclude each other. A lease claims the lock NAME
-// by creating the key NAME/ID, attached to itself. The claims form a queue in the order of their create revisions. A claim
-// holds the lock if the claims ahead of it are fewer than its own limit and than each of theirs. No claim can join ahead of
-// another, so a holder stays one until its key is deleted or loses its lease.
+// by creating the key NAME/ID, attached to itself. The claims form a queue in the order of their create revisions. A
+// claim holds the lock if the claims ahead of it are fewer than its own limit and than each of theirs. No claim can
+// join ahead of another, so a holder stays one until its key is deleted or loses its lease.
 //
 // Each function takes the session of a call that has executed nothing yet, and leaves the call's Revision at that of its result.
 package locks
@@ -25,8 +25,8 @@ const semaphoreType = "application/vnd.sett.semaphore; limit="
 // Key returns the key by which a lease claims a lock.
 func Key(name string, lease kv.LeaseID) string { return kv.ClaimKey(name, lease) }
 
-// isClaim reports whether it is a claim of the lock name. The claims of the lock a/b are no claims of a. Neither is data such
-// as a/1001, whose name only looks like the id of a lease.
+// isClaim reports whether it is a claim of the lock name. The claims of the lock a/b are no claims of a. Neither is
+// data such as a/1001, whose name only looks like the id of a lease.
 func isClaim(name string, it *kv.Item) bool { return it.Lease != 0 && it.Key == Key(name, it.Lease) }
 
 // attached returns the condition that the key of c has the lease of c.
@@ -68,7 +68,8 @@ func read(ctx context.Context, s gate.Session, name string, rev kv.Revision) (q 
 				return kv.Errorf(kv.CodeTooLarge, "more than %d keys begin with the name of the lock and a slash; choose another name", kv.MaxTouchedKeys)
 			}
 			if it := &sc.Entry().Item; isClaim(name, it) {
-				claims, limits[it.Key] = append(claims, kv.Claim{Key: it.Key, Lease: it.Lease, Fence: it.CreateRevision}), limitOf(it)
+				claims = append(claims, kv.Claim{Key: it.Key, Lease: it.Lease, Fence: it.CreateRevision})
+				limits[it.Key] = limitOf(it)
 			}
 		}
 		q.Revision = sc.Revision()

@@ -12,8 +12,8 @@ import (
 // carrierTTL is the time to live of the lease of revokeKey. It runs out only if its revocation fails.
 const carrierTTL = 10 * time.Second
 
-// Release deletes the key of a claim, whether it holds its lock or waits, and reports whether it existed. The key must have
-// c.Fence and c.Lease, each unless it is 0.
+// Release deletes the key of a claim, whether it holds its lock or waits, and reports whether it existed. The key must
+// have c.Fence and c.Lease, each unless it is 0.
 func Release(ctx context.Context, s gate.Session, c kv.Claim, once kv.Idempotency) (existed bool, err error) {
 	t := kv.Txn{Then: []kv.Op{{Kind: kv.OpDelete, Key: c.Key}}, Once: once}
 	if c.Fence != 0 {
@@ -23,7 +23,7 @@ func Release(ctx context.Context, s gate.Session, c kv.Claim, once kv.Idempotenc
 		t.If = append(t.If, attached(c))
 	}
 	existed, err = deleteKey(ctx, s, t)
-	if errors.Is(err, kv.ErrForbidden) && c.Fence == 0 && c.Lease != 0 { // a token that may only delete can have no condition
+	if errors.Is(err, kv.ErrForbidden) && c.Fence == 0 && c.Lease != 0 { // a condition needs the permission to read
 		existed, err = deleteKey(ctx, s, kv.Txn{Then: t.Then, Once: once})
 	}
 	if errors.Is(err, kv.ErrForbidden) {
@@ -38,8 +38,8 @@ func deleteKey(ctx context.Context, s gate.Session, t kv.Txn) (deleted bool, err
 	return err == nil && res.Succeeded && res.Ops[0].Deleted > 0, err
 }
 
-// revokeKey is deleteKey for a token that may write a claim but not delete it. It moves the key to a new lease and revokes
-// that, which such a token is permitted to do. It returns denied unless the claim's lease is the caller's own.
+// revokeKey is deleteKey for a token that may write a claim but not delete it. It moves the key to a new lease and
+// revokes that, which such a token is permitted to do. It returns denied unless the claim's lease is the caller's own.
 func revokeKey(ctx context.Context, s gate.Session, t kv.Txn, denied error) (deleted bool, err error) {
 	claim := kv.Claim{Key: t.Then[0].Key}
 	if _, claim.Lease = kv.ParseClaimKey(claim.Key); claim.Lease == 0 {

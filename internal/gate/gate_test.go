@@ -269,13 +269,13 @@ func TestFrontEndsShareTheLimits(t *testing.T) {
 	t.Run("watches by memory", func(t *testing.T) {
 		for memory, want := range map[int64]int64{384 << 20: 24576, 4 << 30: 262144} {
 			r := newRig(t, n, gate.Config{MemoryBytes: memory})
-			(&budget.Grant{Account: r.Watches}).Add(want - 1)
+			(&budget.Grant{Account: r.Watches, Token: "app"}).Add(want - 1)
 			r.wantHTTP(http.StatusOK, "/v1/watch?prefix=app/")
-			(&budget.Grant{Account: r.Watches}).Add(want) // the reserve for tokens too
+			(&budget.Grant{Account: r.Watches, Token: "app"}).Add(1)
 			r.wantHTTP(http.StatusTooManyRequests, "/v1/watch?prefix=app/")
 		}
 		r := newRig(t, n, gate.Config{MemoryBytes: 4 << 30})
-		(&budget.Grant{Account: r.Feeds}).Add(2 * 65536)
+		(&budget.Grant{Account: r.Feeds, Token: "app"}).Add(65536)
 		r.wantHTTP(http.StatusTooManyRequests, "/v1/watch?prefix=app/")
 	})
 	t.Run("connections", func(t *testing.T) {

@@ -125,7 +125,7 @@ var oursInTests = map[string][]string{
 	"internal/tracing":             {"config", "node", "internal/testing/testnode"},
 	"internal/locks":               {"replica", "internal/sleep", "internal/testing/testnode"},
 	"internal/gate":                {"config", "httpapi", "node", "internal/sleep", "internal/testing/testnode"},
-	"httpapi":                      {"client", "config", "node", "replica", "internal/testing/testnode"},
+	"httpapi":                      {"client", "config", "node", "replica", "internal/testing/faultnet", "internal/testing/testnode"},
 	"internal/etcdapi":             {"config", "node", "internal/testing/testnode", "internal/testing/blackbox"},
 	"peer":                         {"internal/testing/faultnet"},
 	"cluster":                      {"internal/testing/faultnet"},

@@ -15,13 +15,29 @@ import (
 	"github.com/settkv/sett/internal/testing/long"
 )
 
-// The commits of the earlier versions.
-const (
-	// baseline is the version with which this one must stay compatible.
-	baseline = "de6367c"
-	// format1 is the last version with data directories of format 1.
-	format1 = "7fe84ff"
-)
+// format1 is the commit of the last version with data directories of format 1.
+const format1 = "7fe84ff"
+
+// release is a version with which this one must stay compatible.
+type release struct {
+	version
+	level int // its highest feature level
+}
+
+var releases = []release{{fromHistory("de6367c"), 1}, {fromHistory("f5198f8"), 2}}
+
+// forEachRelease runs test for each release, in parallel subtests with the names of their commits.
+func forEachRelease(t *testing.T, test func(*testing.T, release)) {
+	t.Helper()
+	needCompat(t)
+	t.Parallel()
+	for _, r := range releases {
+		t.Run(r.name, func(t *testing.T) {
+			t.Parallel()
+			test(t, r)
+		})
+	}
+}
 
 // root is the directory of this version's source.
 const root = "../../.."
@@ -72,12 +88,14 @@ func output(cmd *exec.Cmd) (string, error) {
 }
 
 // version is a version of Sett. Its functions do their work once, and return paths.
-type version struct{ source, binary func() (string, error) }
+type version struct {
+	name           string
+	source, binary func() (string, error)
+}
 
 var (
-	baselineVersion = fromHistory(baseline)
-	format1Version  = fromHistory(format1)
-	thisVersion     = newVersion("this", func() (string, error) { return root, nil })
+	format1Version = fromHistory(format1)
+	thisVersion    = newVersion("this", func() (string, error) { return root, nil })
 )
 
 func fromHistory(commit string) version {
@@ -93,7 +111,7 @@ func fromHistory(commit string) version {
 
 func newVersion(name string, source func() (string, error)) version {
 	source = sync.OnceValues(source)
-	return version{source: source, binary: sync.OnceValues(func() (string, error) {
+	return version{name: name, source: source, binary: sync.OnceValues(func() (string, error) {
 		if bin := os.Getenv("SETT_COMPAT_BINARY"); bin != "" && name == "this" {
 			return bin, nil
 		}

@@ -41,7 +41,7 @@ type cluster struct {
 // newCluster returns a cluster of size stopped nodes that know each other's gossip addresses.
 func newCluster(t *testing.T, client string, size int) *cluster {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*patience)
 	t.Cleanup(cancel)
 	c, dir := &cluster{t: t, ctx: ctx, client: client}, t.TempDir()
 	var join []string

@@ -24,26 +24,40 @@ func (n names) lackedBy(other names) (missing []string) {
 	return missing
 }
 
-// kept fails if this version lacks a name of the baseline. It also fails if the baseline lacks the name known, because then
-// the names were not found.
+// kept fails if this version lacks a name of a release. It also fails if the release lacks the name known, because
+// then the names were not found.
 func kept(t *testing.T, old, this names, known string) {
 	t.Helper()
 	if !old[known] {
-		t.Fatalf("%q is not among the %d names of %s", known, len(old), baseline)
+		t.Fatalf("%q is not among the %d names of the release", known, len(old))
 	}
 	if missing := old.lackedBy(this); len(missing) > 0 {
-		t.Errorf("this version lacks what %s has:\n%s", baseline, strings.Join(missing, "\n"))
+		t.Errorf("this version lacks what the release has:\n%s", strings.Join(missing, "\n"))
 	}
 	t.Logf("compared %d names", len(old))
 }
 
 var (
-	commandList = regexp.MustCompile(`(?s)\nAvailable Commands:\n(.*?)\n\n`)
-	firstWord   = regexp.MustCompile(`(?m)^ *(\S+)`)
-	flagLine    = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)`)
+	// section matches a heading of the help, and the indented lines below it.
+	section   = regexp.MustCompile(`(?m)^([A-Z][\w ]*):\n((?:  .*\n)+)`)
+	firstWord = regexp.MustCompile(`(?m)^ *(\S+)`)
+	flagLine  = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)`)
 	// usage matches the usage lines and the aliases of a command.
 	usage = regexp.MustCompile(`(?s)\nUsage:\n.*?\n\n(?:Aliases:\n.*?\n)?`)
 )
+
+// commandsIn returns the subcommands that a help lists, in groups or in one list.
+func commandsIn(help string) (commands []string) {
+	for _, s := range section.FindAllStringSubmatch(help[strings.LastIndex(help, "\nUsage:\n"):], -1) {
+		if slices.Contains([]string{"Usage", "Aliases", "Examples", "Flags", "Global Flags"}, s[1]) {
+			continue
+		}
+		for _, m := range firstWord.FindAllStringSubmatch(s[2], -1) {
+			commands = append(commands, m[1])
+		}
+	}
+	return commands
+}
 
 func flagsIn(help string) (flags []string) {
 	for _, m := range flagLine.FindAllStringSubmatch(help[strings.LastIndex(help, "\nUsage:\n"):], -1) {
@@ -52,10 +66,10 @@ func flagsIn(help string) (flags []string) {
 	return flags
 }
 
-func TestCommandsAndFlagsAreKept(t *testing.T) {
-	needCompat(t)
-	t.Parallel()
-	oldBin, thisBin := pathOf(t, baselineVersion.binary), pathOf(t, thisVersion.binary)
+func TestCommandsAndFlagsAreKept(t *testing.T) { forEachRelease(t, compareCommands) }
+
+func compareCommands(t *testing.T, r release) {
+	oldBin, thisBin := pathOf(t, r.binary), pathOf(t, thisVersion.binary)
 	old, this := names{}, names{}
 	var visit func(path ...string)
 	visit = func(path ...string) {
@@ -81,10 +95,8 @@ func TestCommandsAndFlagsAreKept(t *testing.T) {
 			}
 			this.add("%s %s", name, flag)
 		}
-		if list := commandList.FindStringSubmatch(oldHelp); list != nil {
-			for _, m := range firstWord.FindAllStringSubmatch(list[1], -1) {
-				visit(append(slices.Clone(path), m[1])...)
-			}
+		for _, sub := range commandsIn(oldHelp) {
+			visit(append(slices.Clone(path), sub)...)
 		}
 	}
 	visit("sett")
@@ -92,9 +104,9 @@ func TestCommandsAndFlagsAreKept(t *testing.T) {
 }
 
 // The name of a setting is its key in YAML, and determines its environment variable.
-func TestSettingsAreKept(t *testing.T) {
-	needCompat(t)
-	t.Parallel()
+func TestSettingsAreKept(t *testing.T) { forEachRelease(t, compareSettings) }
+
+func compareSettings(t *testing.T, r release) {
 	settings := func(v version) names {
 		table, err := output(command(pathOf(t, v.binary), "serve", "--print-config"))
 		must(t, err)
@@ -104,5 +116,5 @@ func TestSettingsAreKept(t *testing.T) {
 		}
 		return n
 	}
-	kept(t, settings(baselineVersion), settings(thisVersion), "badger.mem_table_size")
+	kept(t, settings(r.version), settings(thisVersion), "badger.mem_table_size")
 }

@@ -161,7 +161,7 @@ func TestUpgradeOfFormat1Node(t *testing.T) {
 	}
 }
 
-// The baseline does not check the format. It appends to the log of format 1 and stops, and then neither version can start.
+// The first release does not check the format. It appends to the log of format 1 and stops, and then neither version can start.
 func TestUpgradeAfterBaselineRanOnFormat1(t *testing.T) {
 	needCompat(t)
 	t.Parallel()
@@ -172,7 +172,7 @@ func TestUpgradeAfterBaselineRanOnFormat1(t *testing.T) {
 	c.putKeys()
 	items := c.export(m)
 	c.stop(m)
-	for _, run := range [][2]string{{pathOf(t, baselineVersion.binary), "newer version"}, {this, "run sett node upgrade"}} {
+	for _, run := range [][2]string{{pathOf(t, releases[0].binary), "newer version"}, {this, "run sett node upgrade"}} {
 		if _, err := output(command(run[0], m.args...)); err == nil || !strings.Contains(err.Error(), run[1]) {
 			t.Fatalf("got %v, want %q", err, run[1])
 		}

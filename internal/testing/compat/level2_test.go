@@ -42,17 +42,47 @@ func (c *cluster) mustPost(m *member, path, body string) {
 	}
 }
 
-// refusesLevel2 checks that the node m rejects new requests while leader leads, and names the member old as the cause.
-func (c *cluster) refusesLevel2(m, leader, old *member) {
+// useLevel2 sends level2Requests to a node. They must succeed.
+func (c *cluster) useLevel2(m *member) {
 	c.t.Helper()
-	c.lead(leader)
+	for path, body := range level2Requests {
+		c.mustPost(m, path, body)
+	}
+}
+
+// sharesLeases checks that a lease which one node has granted is renewed, given a key and revoked through another node.
+func (c *cluster) sharesLeases(granter, user *member) {
+	c.t.Helper()
+	var lease struct{ ID string }
+	granted := c.post(granter, "/v1/leases?timeout=60s", `{"ttl":"1h"}`)
+	if err := json.Unmarshal([]byte(granted.body), &lease); err != nil || granted.status/100 != 2 {
+		c.t.Fatalf("grant a lease at %s: %+v, %v", granter.id, granted, err)
+	}
+	c.mustPost(user, "/v1/leases/"+lease.ID+"/renew", "")
+	c.mustPost(user, "/v1/txn", fmt.Sprintf(`{"then":[{"txn":{"then":[{"put":{"key":"leased","value":"v","lease":%q}}]}}]}`, lease.ID))
+	wantKey := func(status int) {
+		c.t.Helper()
+		for _, m := range c.members {
+			if r := c.request(http.MethodGet, m.url+"/v1/kv/leased?timeout=60s", ""); r.status != status {
+				c.t.Errorf("the key of the lease at %s: %+v, want %d", m.id, r, status)
+			}
+		}
+	}
+	wantKey(http.StatusOK)
+	c.request(http.MethodDelete, user.url+"/v1/leases/"+lease.ID+"?timeout=60s", "")
+	wantKey(http.StatusNotFound)
+}
+
+// refusesLevel2 checks that the node m rejects level2Requests, and names the member old and its release as the cause.
+func (c *cluster) refusesLevel2(m, old *member, from release) {
+	c.t.Helper()
 	for path, body := range level2Requests {
 		must(c.t, blackbox.Await(c.ctx, m.id+" to reject "+path, func(context.Context) error {
 			r := c.post(m, path+"?timeout=300ms", body)
 			if r.status/100 == 2 {
 				c.t.Fatalf("%s has accepted POST %s although %s is old: %+v", m.id, path, old.id, r)
 			}
-			if !strings.Contains(r.body, "needs feature level 2") || !strings.Contains(r.body, old.id+" runs "+baseline) {
+			if !strings.Contains(r.body, "needs feature level 2") || !strings.Contains(r.body, old.id+" runs "+from.name) {
 				return fmt.Errorf("%+v", r) // a stall can end the timeout earlier
 			}
 			return nil

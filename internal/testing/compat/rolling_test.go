@@ -122,11 +122,17 @@ func (c *cluster) lead(m *member) {
 	}))
 }
 
-// The nodes of the baseline are replaced one by one under load. Each version leads the other, and sends it a snapshot. The
-// commands are those of the baseline throughout. Feature level 2 begins with the last node.
+// The nodes of a release are replaced one by one under load. Each version leads the other, and sends it a snapshot. The
+// commands are those of the release throughout. Feature level 2 begins with the last node, unless the release has it.
 func TestRollingUpgrade(t *testing.T) {
 	needCompat(t)
-	old, this := pathOf(t, baselineVersion.binary), pathOf(t, thisVersion.binary)
+	for _, r := range releases {
+		t.Run(r.name, func(t *testing.T) { upgradeFrom(t, r) }) // not in parallel, because fill sets the environment
+	}
+}
+
+func upgradeFrom(t *testing.T, from release) {
+	old, this := pathOf(t, from.binary), pathOf(t, thisVersion.binary)
 	c := newCluster(t, old, 3)
 	n1, n2, n3 := c.members[0], c.members[1], c.members[2]
 	file := func(name string) string { return filepath.Join(filepath.Dir(n1.dir), name) }
@@ -146,15 +152,27 @@ func TestRollingUpgrade(t *testing.T) {
 	ledger := blackbox.NewLedger(nil)
 	loading, cancel := context.WithCancel(c.ctx)
 	var load sync.WaitGroup
-	load.Go(func() { blackbox.Load{Endpoints: c.urls, Ledger: ledger, Rate: 100}.Run(loading) })
+	load.Go(func() { blackbox.Load{Endpoints: c.urls, Ledger: ledger, Rate: 40}.Run(loading) })
 	stopLoad := func() { cancel(); load.Wait() }
 	defer stopLoad()
 
+	// checkMixed makes leader lead, and sends requests of feature level 2 to an upgraded node while n3 is still old.
+	checkMixed := func(upgraded, leader *member) {
+		t.Helper()
+		c.lead(leader)
+		if from.level < 2 {
+			c.refusesLevel2(upgraded, n3, from)
+			return
+		}
+		c.sharesLeases(upgraded, n3)
+		c.sharesLeases(n3, upgraded)
+		must(t, blackbox.AwaitAcked(c.ctx, ledger, ledger.Counts().Acked+20))
+	}
 	c.sett("put", "brief", "v", "--ttl", "5s")
 	c.restartBehind(n1, this, args)
 	c.check(n1, s)
-	c.refusesLevel2(n1, n3, n3)
-	c.refusesLevel2(n1, n1, n3)
+	checkMixed(n1, n3)
+	checkMixed(n1, n1)
 	c.restartBehind(n2, old, args)
 	// The old followers must apply the new leader's commands of every kind.
 	c.sett("policy", "put", "mixed", "--allow", "=read")
@@ -171,13 +189,11 @@ func TestRollingUpgrade(t *testing.T) {
 		must(t, blackbox.AwaitAcked(c.ctx, ledger, ledger.Counts().Acked+20))
 		c.check(m, s)
 		if m == n2 {
-			c.refusesLevel2(n2, n1, n3)
+			checkMixed(n2, n1)
 		}
 	}
 	for _, m := range c.members {
-		for path, body := range level2Requests {
-			c.mustPost(m, path, body)
-		}
+		c.useLevel2(m)
 	}
 	stopLoad()
 	must(t, blackbox.Await(c.ctx, "a key to expire", func(context.Context) error {

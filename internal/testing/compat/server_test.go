@@ -11,18 +11,21 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// A node of each version gets the same requests. This version must have all routes, fields, exit codes and metrics of the
-// baseline.
-func TestServerInterfaceIsKept(t *testing.T) {
-	needCompat(t)
-	t.Parallel()
+// A node of each version gets the same requests. This version must have all routes, fields, exit codes and metrics of each
+// release.
+func TestServerInterfaceIsKept(t *testing.T) { forEachRelease(t, compareServers) }
+
+func compareServers(t *testing.T, r release) {
 	start := func(v version) *cluster {
 		c := newCluster(t, pathOf(t, v.binary), 1)
 		c.start(c.client, c.members, "--bootstrap-expect", "1", "--backup-target", t.TempDir(), "--audit-log", filepath.Join(t.TempDir(), "audit"))
 		c.putKeys()
+		if r.level >= 2 {
+			c.useLevel2(c.members[0])
+		}
 		return c
 	}
-	old, this := start(baselineVersion), start(thisVersion)
+	old, this := start(r.version), start(thisVersion)
 	oldAPI := old.openAPI()
 	t.Run("documented API", func(t *testing.T) {
 		kept(t, oldAPI.names(), this.openAPI().names(), "get /v1/status responses 200 application/json digest hash")

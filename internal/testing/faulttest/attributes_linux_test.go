@@ -2,11 +2,15 @@ package faulttest
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // attributes makes the kernel kill a node when this test process ends, and puts it into the group if this process may.
@@ -18,13 +22,32 @@ func attributes(group int) *syscall.SysProcAttr {
 	return a
 }
 
+// probeIptables lists a chain of the table that cutOff needs. The error matches os.ErrPermission if this process may not
+// use iptables, and errors.ErrUnsupported if the kernel lacks the table.
+func probeIptables() error {
+	if os.Geteuid() != 0 {
+		return os.ErrPermission // the nodes have no groups of their own either
+	}
+	cmd := exec.Command("iptables", "--wait", "--table", "mangle", "--numeric", "--list", "OUTPUT")
+	cmd.Env = append(os.Environ(), "LC_ALL=C")
+	out, err := cmd.CombinedOutput()
+	if err == nil {
+		return nil
+	}
+	// The exit codes of iptables don't tell these causes from others.
+	switch text := string(out); {
+	case strings.Contains(text, "Permission denied"), strings.Contains(text, "Operation not permitted"):
+		err = os.ErrPermission
+	case strings.Contains(text, "Table does not exist"), strings.Contains(text, "Protocol not supported"):
+		err = errors.ErrUnsupported
+	}
+	return fmt.Errorf("%w: %s", err, out)
+}
+
 // cutOff drops every packet that the node sends, until back is called. Its responses are lost too.
 func (c *cluster) cutOff(n *node) (back func()) {
 	c.t.Helper()
-	// A listing fails without iptables, without the permission to use it, or on a kernel that lacks the table.
-	if out, err := exec.Command("iptables", "--wait", "--table", "mangle", "--numeric", "--list", "OUTPUT").CombinedOutput(); err != nil {
-		c.t.Skipf("SKIPPED: cutting off a node needs root and iptables: %v %s", err, out)
-	}
+	long.Need(c.t, "root and iptables", probeIptables(), exec.ErrNotFound, os.ErrPermission, errors.ErrUnsupported)
 	group := strconv.Itoa(n.group)
 	// The packets are dropped where they arrive. The kernel would tell the sender about a packet that is dropped before.
 	rules := func(action string) error {

@@ -340,31 +340,31 @@ func (f *funcReader) Read(p []byte) (int, error) { return f.read(p) }
 // If the client disconnects or is too slow, the complete lines before that are applied.
 func TestBulkClientGoesAway(t *testing.T) {
 	t.Parallel()
-	withShortTimeout(t, 50*time.Millisecond, func(t testing.TB, timeout time.Duration) {
-		f := newFixture(t, func(c *Config) { c.ProgressTimeout = timeout })
-		addr := f.listen(t)
-		c := dial(t, addr)
+	const timeout = 50 * time.Millisecond
+	simulate(t, newFixture(t).store.node, func(t *testing.T, s *simulation) {
+		s.start(t)
+		c := s.dial(t)
 		send(t, c, "POST /v1/kv HTTP/1.1\r\nHost: h\r\nContent-Type: application/x-ndjson\r\nTransfer-Encoding: chunked\r\n\r\n")
 		send(t, c, "1b\r\n"+`{"key":"a","value":"12345"}`+"\r\n1\r\n\n\r\n8\r\n"+`{"key":"`+"\r\n")
-		eventually(t, "the complete line is applied", func() bool { return f.store.value("a") == "12345" })
+		eventually(t, "the complete line is applied", func() bool { return s.value("a") == "12345" })
 		_ = c.Close()
 		// A slow client gets a response.
-		c = dial(t, addr)
+		c = s.dial(t)
 		send(t, c, "POST /v1/kv HTTP/1.1\r\nHost: h\r\nContent-Type: application/x-ndjson\r\nContent-Length: 1000\r\n\r\n"+`{"key":"b","value":"1"}`+"\n{")
-		b, err := readRejection(c)
-		if err != nil || !strings.Contains(string(b), `"code":"timeout"`) || !strings.Contains(string(b), `"applied":1`) || f.store.value("b") != "1" {
+		b, err := io.ReadAll(c)
+		if err != nil || !strings.Contains(string(b), `"code":"timeout"`) || !strings.Contains(string(b), `"applied":1`) || s.value("b") != "1" {
 			t.Errorf("%s %v", b, err)
 		}
 		eventually(t, "nothing is admitted any more", func() bool {
-			return f.budget.Requests.Used() == 0
+			return s.budget.Requests.Used() == 0
 		})
 		// A server that stops ends a load at the next batch.
-		f.srv.Drain()
-		w := f.load(t, `{"key":"c","value":"1"}`)
+		s.srv.Drain()
+		w := s.load(t, `{"key":"c","value":"1"}`)
 		if p := wantProblem(t, w, 503, kv.CodeNotReady); p.Applied == nil || *p.Applied != 0 {
 			t.Errorf("%+v", p)
 		}
-	})
+	}, func(c *Config) { c.ProgressTimeout = timeout })
 }
 
 func TestBulkAdmission(t *testing.T) {

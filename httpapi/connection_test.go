@@ -70,9 +70,9 @@ func rejectedRequests() []rejectedRequest {
 	}
 }
 
-// newRejecting starts a server that rejects the requests of rejectedRequests. Its store reports a request whose context was
+// newRejecting returns a fixture that rejects the requests of rejectedRequests. Its store reports a request whose context was
 // canceled before the store was called.
-func newRejecting(t *testing.T) (addr string) {
+func newRejecting(t *testing.T) *fixture {
 	f := fixtureWithLimits(t, 64<<10, 200<<10)
 	f.store.onTxn = func(ctx context.Context, txn kv.Txn) (kv.TxnResult, error) {
 		if err := ctx.Err(); err != nil {
@@ -88,7 +88,7 @@ func newRejecting(t *testing.T) (addr string) {
 		}
 		return kv.TxnResult{}, errGoOn
 	}
-	return f.listen(t)
+	return f
 }
 
 // randomPieces is a body that arrives in pieces of random length.
@@ -101,6 +101,7 @@ func (r *randomPieces) Read(p []byte) (int, error) {
 	if r.rest == "" {
 		return 0, io.EOF
 	}
+	<-time.After(time.Millisecond) // so a rejection can arrive before the end of the body
 	n := copy(p, r.rest[:1+r.rnd.IntN(len(r.rest))])
 	r.rest = r.rest[n:]
 	return n, nil
@@ -115,7 +116,7 @@ func TestConnectionAfterRejection(t *testing.T) {
 	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
 	t.Run("HTTP1", func(t *testing.T) {
-		addr, rnd := newRejecting(t), rand.New(rand.NewPCG(seed, 1))
+		addr, rnd := newRejecting(t).listen(t), rand.New(rand.NewPCG(seed, 1))
 		var conn net.Conn
 		var r *bufio.Reader
 		kept := 0
@@ -149,64 +150,58 @@ func TestConnectionAfterRejection(t *testing.T) {
 		}
 	})
 	t.Run("HTTP2", func(t *testing.T) {
-		addr, rnd := newRejecting(t), rand.New(rand.NewPCG(seed, 2))
-		dials := 0
-		var protocols http.Protocols
-		protocols.SetUnencryptedHTTP2(true)
-		tr := &http.Transport{Protocols: &protocols, DialContext: func(context.Context, string, string) (net.Conn, error) {
-			dials++
-			return new(net.Dialer).DialContext(t.Context(), "tcp", addr)
-		}}
-		defer tr.CloseIdleConnections()
-		do := func(how, target string, headers []string, body io.Reader) (int, string) {
-			method, path, _ := strings.Cut(target, " ")
-			req, err := http.NewRequestWithContext(t.Context(), method, "http://"+addr+path, body)
-			if err != nil {
-				t.Fatal(err)
+		f, rnd := newRejecting(t), rand.New(rand.NewPCG(seed, 2))
+		simulate(t, f.store.node, func(t *testing.T, s *simulation) {
+			s.store.onTxn = f.store.onTxn
+			s.start(t)
+			tr, dials := s.http2(), 0
+			tr.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				dials++
+				return s.client.DialContext(ctx, network, addr)
 			}
-			addHeaders(t, req, headers)
-			resp, err := tr.RoundTrip(req)
-			if err != nil {
-				t.Fatalf("%s: %v", how, err)
+			defer tr.CloseIdleConnections()
+			do := func(how, target string, headers []string, body io.Reader) (int, string) {
+				method, path, _ := strings.Cut(target, " ")
+				req, err := http.NewRequestWithContext(t.Context(), method, "http://"+simulatedServer+path, body)
+				if err != nil {
+					t.Fatal(err)
+				}
+				addHeaders(t, req, headers)
+				resp, err := tr.RoundTrip(req)
+				if err != nil {
+					t.Fatalf("%s: %v", how, err)
+				}
+				b, err := io.ReadAll(resp.Body)
+				_ = resp.Body.Close()
+				if err != nil {
+					t.Fatalf("%s: %v", how, err)
+				}
+				return resp.StatusCode, string(b)
 			}
-			b, err := io.ReadAll(resp.Body)
-			_ = resp.Body.Close()
-			if err != nil {
-				t.Fatalf("%s: %v", how, err)
-			}
-			return resp.StatusCode, string(b)
-		}
-		for i := range rejectedTries {
-			all := rejectedRequests()
-			c := all[rnd.IntN(len(all))]
-			how := fmt.Sprintf("request %d, %s", i, c.name)
-			inPieces := rnd.IntN(2) == 0
-			if inPieces {
-				how += ", of unknown length"
-			}
-			if err := unlessStalled(httpapi.LingerTime, func() error {
+			for i := range rejectedTries {
+				all := rejectedRequests()
+				c := all[rnd.IntN(len(all))]
+				how := fmt.Sprintf("request %d, %s", i, c.name)
 				var body io.Reader = strings.NewReader(c.body)
-				if inPieces {
+				if rnd.IntN(2) == 0 {
+					how += ", of unknown length"
 					body = &randomPieces{rand.New(rand.NewPCG(seed, uint64(i))), c.body}
 				}
 				began := time.Now()
 				if status, b := do(how, c.target, c.headers, body); status != c.status {
 					t.Fatalf("%s: %d %s, want %d", how, status, b, c.status)
 				}
-				if took := time.Since(began); took > httpapi.LingerTime {
-					return fmt.Errorf("the response took %v", took)
+				if took := time.Since(began); took >= httpapi.LingerTime {
+					t.Errorf("%s: the response took %v", how, took)
 				}
-				return nil
-			}); err != nil {
-				t.Errorf("%s: %v", how, err)
+				if status, b := do(how, "PUT /v1/kv/next", nil, strings.NewReader("v")); status >= 300 {
+					t.Fatalf("%s: the next request on the connection: %d %s", how, status, b)
+				}
 			}
-			if status, b := do(how, "PUT /v1/kv/next", nil, strings.NewReader("v")); status >= 300 {
-				t.Fatalf("%s: the next request on the connection: %d %s", how, status, b)
+			if dials != 1 {
+				t.Errorf("%d connections were needed", dials)
 			}
-		}
-		if dials != 1 {
-			t.Errorf("%d connections were needed", dials)
-		}
+		})
 	})
 }
 
@@ -293,17 +288,13 @@ func (c *lateConn) Read(p []byte) (int, error) {
 // over is served, not taken for a malformed one.
 func TestFirstRequestAtTheLastMoment(t *testing.T) {
 	t.Parallel()
-	withShortTimeout(t, time.Second, func(t testing.TB, timeout time.Duration) {
-		f := newFixture(t, func(c *Config) { c.HeaderTimeout = timeout })
-		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		go func() { _ = f.srv.Serve(lateListener{l, timeout + 100*time.Millisecond}) }()
-		conn := dial(t, l.Addr().String())
+	const timeout = time.Second
+	simulate(t, newFixture(t).store.node, func(t *testing.T, s *simulation) {
+		s.serve(t, lateListener{s.open(t, simulatedServer), timeout + 100*time.Millisecond})
+		conn := s.dial(t)
 		send(t, conn, "PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\n\r\nv")
 		if resp, b := readResponse(t, bufio.NewReader(conn)); resp.StatusCode != http.StatusCreated {
 			t.Errorf("%d %s", resp.StatusCode, b)
 		}
-	})
+	}, func(c *Config) { c.HeaderTimeout = timeout })
 }

@@ -262,17 +262,17 @@ func TestSlowClients(t *testing.T) {
 	t.Parallel()
 	f := fixtureWithLimits(t, 16<<20, 32<<20)
 	f.store.set(kv.Item{Key: "big", Value: bytes.Repeat([]byte("x"), 16<<20)})
-	withShortTimeout(t, 50*time.Millisecond, func(t testing.TB, timeout time.Duration) {
-		f := fixtureOf(t, f.store.node, func(c *Config) { c.HeaderTimeout, c.ProgressTimeout = timeout, 3*timeout })
-		addr := f.listen(t)
+	const timeout = 50 * time.Millisecond
+	simulate(t, f.store.node, func(t *testing.T, s *simulation) {
+		s.start(t)
 
-		c := dial(t, addr)
+		c := s.dial(t)
 		send(t, c, "PUT /v1/kv/a HTTP/1.1\r\nHost")
 		if b, err := io.ReadAll(c); err != nil || len(b) > 0 && !bytes.HasPrefix(b, []byte("HTTP/1.1 4")) {
 			t.Fatalf("slow headers: %q, %v", b, err)
 		}
 
-		c = dial(t, addr)
+		c = s.dial(t)
 		send(t, c, "PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nContent-Length: 100000\r\n\r\n")
 		stop := make(chan struct{})
 		trickled := make(chan struct{})
@@ -293,7 +293,7 @@ func TestSlowClients(t *testing.T) {
 		}()
 		began := time.Now()
 		resp, b := readResponse(t, bufio.NewReader(c))
-		if took := time.Since(began); took > 5*time.Second {
+		if took := time.Since(began); took > 4*timeout {
 			t.Errorf("the slow body was accepted for %v", took)
 		}
 		close(stop)
@@ -303,26 +303,23 @@ func TestSlowClients(t *testing.T) {
 			t.Errorf("outcome %q, close %v", p.Outcome, resp.Close)
 		}
 
-		c = dial(t, addr)
-		if err := c.(*net.TCPConn).SetReadBuffer(4096); err != nil {
-			t.Fatal(err)
-		}
+		c = s.dial(t)
 		send(t, c, "GET /v1/kv/big HTTP/1.1\r\nHost: h\r\n\r\n")
 		held := func() int64 {
-			return f.budget.ResponseBytes()
+			return s.budget.ResponseBytes()
 		}
 		eventually(t, "the value is admitted", func() bool { return held() > 0 })
 		eventually(t, "the server drops the client that does not read", func() bool { return held() == 0 })
-	})
+	}, func(c *Config) { c.HeaderTimeout, c.ProgressTimeout = timeout, 3*timeout })
 }
 
 // The read deadline of a body ends with the body. It must not end a request that is still being executed.
 func TestReadDeadlineEndsWithTheBody(t *testing.T) {
 	t.Parallel()
-	withShortTimeout(t, 50*time.Millisecond, func(t testing.TB, timeout time.Duration) {
-		f := newFixture(t, func(c *Config) { c.ProgressTimeout = timeout })
-		addr := f.listen(t)
-		f.store.onTxn = func(ctx context.Context, _ kv.Txn) (kv.TxnResult, error) {
+	const timeout = 50 * time.Millisecond
+	simulate(t, newFixture(t).store.node, func(t *testing.T, s *simulation) {
+		s.start(t)
+		s.store.onTxn = func(ctx context.Context, _ kv.Txn) (kv.TxnResult, error) {
 			timer := time.NewTimer(4 * timeout)
 			defer timer.Stop()
 			select {
@@ -332,7 +329,7 @@ func TestReadDeadlineEndsWithTheBody(t *testing.T) {
 				return kv.TxnResult{}, errGoOn
 			}
 		}
-		c := dial(t, addr)
+		c := s.dial(t)
 		r := bufio.NewReader(c)
 		for i, req := range []string{
 			"Content-Length: 3\r\n\r\nabc",
@@ -343,16 +340,16 @@ func TestReadDeadlineEndsWithTheBody(t *testing.T) {
 				t.Fatalf("%d %s", resp.StatusCode, b)
 			}
 		}
-	})
+	}, func(c *Config) { c.ProgressTimeout = timeout })
 }
 
 // The same holds over HTTP/2, where each stream has its own deadline.
 func TestReadDeadlineEndsWithTheBodyHTTP2(t *testing.T) {
 	t.Parallel()
-	withShortTimeout(t, 50*time.Millisecond, func(t testing.TB, timeout time.Duration) {
-		f := newFixture(t, func(c *Config) { c.ProgressTimeout = timeout })
-		addr := f.listen(t)
-		f.store.onTxn = func(ctx context.Context, _ kv.Txn) (kv.TxnResult, error) {
+	const timeout = 50 * time.Millisecond
+	simulate(t, newFixture(t).store.node, func(t *testing.T, s *simulation) {
+		s.start(t)
+		s.store.onTxn = func(ctx context.Context, _ kv.Txn) (kv.TxnResult, error) {
 			timer := time.NewTimer(4 * timeout)
 			defer timer.Stop()
 			select {
@@ -362,11 +359,9 @@ func TestReadDeadlineEndsWithTheBodyHTTP2(t *testing.T) {
 				return kv.TxnResult{}, errGoOn
 			}
 		}
-		var p http.Protocols
-		p.SetUnencryptedHTTP2(true)
-		tr := &http.Transport{Protocols: &p}
+		tr := s.http2()
 		defer tr.CloseIdleConnections()
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+addr+"/v1/kv/a", strings.NewReader(strings.Repeat("x", 100<<10)))
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+simulatedServer+"/v1/kv/a", strings.NewReader(strings.Repeat("x", 100<<10)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -379,7 +374,7 @@ func TestReadDeadlineEndsWithTheBodyHTTP2(t *testing.T) {
 			b, err := io.ReadAll(resp.Body)
 			t.Fatalf("%d %s %v", resp.StatusCode, b, err)
 		}
-	})
+	}, func(c *Config) { c.ProgressTimeout = timeout })
 }
 
 // A client that sends everything before it reads gets the response, and not just a connection reset.

@@ -7,10 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/kv"
@@ -20,7 +20,6 @@ import (
 func TestRejectionArrives(t *testing.T) {
 	t.Parallel()
 	f := fixtureWithLimits(t, 8<<20, 32<<20)
-	addr := f.listen(t)
 	huge := bytes.Repeat([]byte("v"), 32<<20+1)
 	big := huge[:8<<20+1]
 	for _, c := range []struct {
@@ -33,41 +32,34 @@ func TestRejectionArrives(t *testing.T) {
 		{"/v1/kv/a?foo=1", big, http.StatusBadRequest},
 		{"/v1/kv/a", huge, http.StatusRequestEntityTooLarge},
 	} {
-		if err := unlessStalled(httpapi.LingerTime, func() error {
-			conn := dial(t, addr)
-			_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
+		simulate(t, f.store.node, func(t *testing.T, s *simulation) {
+			s.start(t)
+			conn := s.dial(t)
 			head := fmt.Sprintf("PUT %s HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n", c.target, len(c.body))
 			// The client sends its body in pieces and reads the response only afterwards.
-			if _, err := io.Copy(conn, io.MultiReader(bytes.NewReader([]byte(head)), bytes.NewReader(c.body))); err != nil {
-				return fmt.Errorf("the client could not send: %w", err)
+			if _, err := io.Copy(conn, io.MultiReader(strings.NewReader(head), bytes.NewReader(c.body))); err != nil {
+				t.Fatalf("%s, %d bytes: the client could not send: %v", c.target, len(c.body), err)
 			}
-			resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
-			if err == nil && resp.StatusCode != c.status {
-				return errors.New(resp.Status)
+			if resp, b := readResponse(t, bufio.NewReader(conn)); resp.StatusCode != c.status {
+				t.Errorf("%s, %d bytes: %d %s", c.target, len(c.body), resp.StatusCode, b)
 			}
-			return err
-		}); err != nil {
-			t.Errorf("%s, %d bytes: %v", c.target, len(c.body), err)
-		}
 
-		var protocols http.Protocols
-		protocols.SetUnencryptedHTTP2(true)
-		tr := &http.Transport{Protocols: &protocols}
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+addr+c.target, bytes.NewReader(c.body))
-		if err != nil {
-			t.Fatal(err)
-		}
-		resp, err := tr.RoundTrip(req)
-		if err != nil {
-			t.Errorf("%s, %d bytes over HTTP/2: %v", c.target, len(c.body), err)
-			continue
-		}
-		b, err := io.ReadAll(resp.Body)
-		_ = resp.Body.Close()
-		if err != nil || resp.StatusCode != c.status || !bytes.Contains(b, []byte(`"outcome":"not-applied"`)) {
-			t.Errorf("%s, %d bytes over HTTP/2: %d %s: %v", c.target, len(c.body), resp.StatusCode, b, err)
-		}
-		tr.CloseIdleConnections()
+			tr := s.http2()
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+simulatedServer+c.target, bytes.NewReader(c.body))
+			if err != nil {
+				t.Fatal(err)
+			}
+			resp, err := tr.RoundTrip(req)
+			if err != nil {
+				t.Fatalf("%s, %d bytes over HTTP/2: %v", c.target, len(c.body), err)
+			}
+			b, err := io.ReadAll(resp.Body)
+			_ = resp.Body.Close()
+			if err != nil || resp.StatusCode != c.status || !bytes.Contains(b, []byte(`"outcome":"not-applied"`)) {
+				t.Errorf("%s, %d bytes over HTTP/2: %d %s: %v", c.target, len(c.body), resp.StatusCode, b, err)
+			}
+			tr.CloseIdleConnections()
+		})
 	}
 }
 
@@ -76,29 +68,27 @@ func TestRejectionArrives(t *testing.T) {
 func TestRejectionArrivesBeforeReset(t *testing.T) {
 	t.Parallel()
 	f := sharedFixture(t)
-	addr := f.listen(t)
 	load := strings.Repeat(`{"key":"a","value":"some text"}`+"\n", 10000)
 	for _, c := range []struct{ method, path, contentType, body string }{
-		{"PUT", "/v1/kv/a?foo=1", "text/plain", strings.Repeat("v", 1<<20)},
-		{"POST", "/v1/kv", "application/x-ndjson", load + "nonsense\n" + load},
+		{"PUT", "/v1/kv/a?foo=1", "text/plain", strings.Repeat("v", 8<<20)}, // more than the window
+		{"POST", "/v1/kv", "application/x-ndjson", load + "nonsense\n" + strings.Repeat(load, 25)},
 	} {
-		for i := range 10 {
-			try := func() error { return sendAll(t, addr, c.method, c.path, c.contentType, c.body) }
-			if err := unlessStalled(httpapi.LingerPause, try); err != nil {
-				t.Fatalf("%s %s, try %d: %v", c.method, c.path, i, err)
+		simulate(t, f.store.node, func(t *testing.T, s *simulation) {
+			s.network.Latency = httpapi.LingerPause / 100 // the server has to wait for the rest of the body
+			s.start(t)
+			if err := sendAll(s.dial(t), c.method+" "+c.path, c.contentType, c.body); err != nil {
+				t.Errorf("%s %s: %v", c.method, c.path, err)
 			}
-		}
+		})
 	}
 }
 
 // sendAll sends a request over HTTP/2, all of its body regardless of what the server sends, frame by
-// frame (RFC 9113). It returns an error if the stream is reset.
-func sendAll(t *testing.T, addr, method, path, contentType, body string) error {
-	t.Helper()
+// frame (RFC 9113). It returns an error if the stream is reset. target is the method and the path.
+func sendAll(conn net.Conn, target, contentType, body string) error {
 	const data, headers, reset, settings, windowUpdate = 0, 1, 3, 4, 8
 	const endStream, ack, endHeaders, initialWindow = 1, 1, 4, 4
-	conn := dial(t, addr)
-	_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
+	method, path, _ := strings.Cut(target, " ")
 	send := func(kind, flags byte, stream uint32, payload string) error {
 		b := binary.BigEndian.AppendUint32(nil, uint32(len(payload))<<8|uint32(kind))
 		b = binary.BigEndian.AppendUint32(append(b, flags), stream)
@@ -133,6 +123,8 @@ func sendAll(t *testing.T, addr, method, path, contentType, body string) error {
 		switch {
 		case kind == reset:
 			return fmt.Errorf("the stream was reset with %d bytes to send", len(body))
+		case kind == data && flags&endStream != 0 && body != "":
+			return fmt.Errorf("the response ended with %d bytes to send, so a reset follows", len(body))
 		case kind == data && flags&endStream != 0:
 			return nil
 		case kind == windowUpdate:

@@ -364,14 +364,14 @@ func TestSlowWatcher(t *testing.T) {
 // scan that finds nothing for a long time.
 func TestIdleWatchHTTP2(t *testing.T) {
 	t.Parallel()
-	withShortTimeout(t, 20*time.Millisecond, func(t testing.TB, timeout time.Duration) {
-		f := newFixture(t, quiet, func(c *Config) { c.ProgressTimeout = timeout })
-		addr := f.listen(t)
-		var protocols http.Protocols
-		protocols.SetUnencryptedHTTP2(true)
-		tr := &http.Transport{Protocols: &protocols}
+	const timeout = 20 * time.Millisecond
+	simulate(t, sharedFixture(t).store.node, func(t *testing.T, s *simulation) {
+		sw := newScriptedWatcher()
+		s.store.onWatch = func(context.Context, kv.Watch) (kv.Watcher, error) { return sw, nil }
+		s.start(t)
+		tr := s.http2()
 		defer tr.CloseIdleConnections()
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+addr+"/v1/watch", nil)
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+simulatedServer+"/v1/watch", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -384,12 +384,17 @@ func TestIdleWatchHTTP2(t *testing.T) {
 		for i := range 3 {
 			idle := time.NewTimer(5 * timeout)
 			<-idle.C // the test is about this waiting time
-			put(t, f, "a"+strconv.Itoa(i))
+			e := &kv.Event{Type: kv.EventPut, Revision: kv.Revision(2 + i), Item: kv.Item{Key: "a" + strconv.Itoa(i)}}
+			select {
+			case sw.batches <- kv.WatchBatch{Events: []*kv.Event{e}, Revision: e.Revision}:
+			case <-sw.closed:
+				t.Fatal("the server has ended the idle watch")
+			}
 			if got := w.line(t); !strings.Contains(got, `"key":"a`+strconv.Itoa(i)) {
 				t.Fatalf("line %q", got)
 			}
 		}
-	})
+	}, quiet, func(c *Config) { c.ProgressTimeout = timeout })
 }
 
 // An event is rendered once for all of its watchers.

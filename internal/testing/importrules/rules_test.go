@@ -33,7 +33,7 @@ var ours = map[string][]string{
 	// Accepts the connections of all front ends.
 	"internal/listener": {"kv", "internal/seldom"},
 	// The limits, the rules and the audit log of all front ends.
-	"internal/gate": {"kv", "backup", "internal/budget", "internal/listener", "internal/seldom"},
+	"internal/gate": {"kv", "backup", "internal/budget", "internal/listener", "internal/seldom", "internal/sleep"},
 	// Exports the calls of the gate as traces.
 	"internal/tracing": {"kv", "wire", "internal/gate", "internal/seldom"},
 	// The front end for etcd's clients.
@@ -124,7 +124,7 @@ var oursInTests = map[string][]string{
 	everywhere:                     {"internal/testing/long", "internal/testing/nocloud"},
 	"internal/tracing":             {"config", "node", "internal/testing/testnode"},
 	"internal/locks":               {"replica", "internal/sleep", "internal/testing/testnode"},
-	"internal/gate":                {"config", "httpapi", "node", "internal/sleep", "internal/testing/testnode"},
+	"internal/gate":                {"config", "httpapi", "node", "internal/testing/testnode"},
 	"httpapi":                      {"client", "config", "node", "replica", "internal/testing/faultnet", "internal/testing/testnode"},
 	"internal/etcdapi":             {"config", "node", "internal/testing/testnode", "internal/testing/blackbox"},
 	"peer":                         {"internal/testing/faultnet"},

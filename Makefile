@@ -79,8 +79,9 @@ test-long: ## all tests at their full size; some need root
 
 # The real processes of faulttest are built without the detector. The package that takes longest starts first, so that the
 # others run beside it.
+race: export CGO_ENABLED = 1
 race: ## the quick tests under the race detector
-	CGO_ENABLED=1 $(GO) test -race -timeout 20m ./internal/testing/testcluster $$($(GO) list -race ./... | grep -v /faulttest)
+	packages=$$($(GO) list -race ./...) && $(GO) test -race -timeout 20m ./internal/testing/testcluster $$(echo "$$packages" | grep -v /faulttest)
 
 fault: ## kill -9 on real processes, fifty times
 	TEST_LONG=1 SETT_FAULT_KILLS=50 $(GO) test -count=1 -v -timeout 15m ./internal/testing/faulttest

@@ -66,6 +66,8 @@ type Status struct {
 	Version      string `json:"version"`
 	// Level is the highest feature level that the node's version supports.
 	Level uint64 `json:"level"`
+	// MaxRevisionKeys is the value that the node's configuration gives that cluster setting.
+	MaxRevisionKeys uint64 `json:"max_revision_keys,omitempty"`
 	// DiskFull is true if the node refuses writes that add data.
 	DiskFull bool `json:"disk_full,omitempty"`
 	// Room is the free space on the node's disk, in bytes of commits. It is negative if not even a delete fits:

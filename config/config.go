@@ -83,6 +83,8 @@ type Config struct {
 	MaxRequestBytes       uint64
 	HistoryRetention      time.Duration
 	HistoryRetentionBytes uint64
+	// MaxRevisionKeys counts when the cluster reaches feature level 3, which takes the lowest value of its nodes.
+	MaxRevisionKeys uint64
 
 	// MaxInflightBytes bounds the request bodies and proposals that this node holds at the same time.
 	MaxInflightBytes int64

@@ -14,17 +14,20 @@ type initCommand struct {
 	Settings    kv.ClusterSettings `json:"settings"`
 }
 
-// EncodeInit encodes the command that gives a new cluster its identity and settings. Only the first one that is applied
-// has an effect.
+// EncodeInit encodes the command that gives a new cluster its identity and settings. A later one only gives a value
+// to MaxRevisionKeys if that has none, because a cluster forms at the first feature level.
 func EncodeInit(clusterID, clusterName string, s kv.ClusterSettings) []byte {
 	return encodeJSONCommand(cmdInit, initCommand{clusterID, clusterName, s})
 }
 
 func (b *batch) initCluster(c initCommand) Result {
-	if m := b.f.metadata; m.clusterID == "" {
+	switch m := b.f.metadata; {
+	case m.clusterID == "":
 		m.clusterID, m.clusterName, m.settings = c.ClusterID, c.ClusterName, c.Settings
 		b.set(metaCluster, encodeJSON(clusterJSON{c.ClusterID, c.ClusterName}))
 		b.set(metaSettings, encodeJSON(c.Settings))
+	case m.settings.MaxRevisionKeys == 0 && c.Settings.MaxRevisionKeys != 0:
+		b.changeSettings(kv.SettingsChange{MaxRevisionKeys: &c.Settings.MaxRevisionKeys})
 	}
 	return Result{}
 }

@@ -69,8 +69,8 @@ var commandTypes = [...]commandType{
 
 	cmdTxn:      {name: "txn", level: 1, apply: (*batch).applyTxn, check: checkTxn, describe: describeTxn, contentLevel: txnLevel, inParts: true},
 	cmdLead:     {name: "lead", level: 1, apply: applying((*decoder).uvarint, (*batch).lead), describe: describeNumbers},
-	cmdInit:     {name: "init", level: 1, apply: applying(fromJSON[initCommand], (*batch).initCluster), describe: describeJSON},
-	cmdSettings: {name: "settings", level: 1, apply: applying(fromJSON[kv.SettingsChange], (*batch).changeSettings), check: checking(fromJSON[kv.SettingsChange]), describe: describeJSON},
+	cmdInit:     {name: "init", level: 1, apply: applying(fromJSON[initCommand], (*batch).initCluster), describe: describeJSON, contentLevel: initLevel},
+	cmdSettings: {name: "settings", level: 1, apply: applying(fromJSON[kv.SettingsChange], (*batch).changeSettings), check: checking(fromJSON[kv.SettingsChange]), describe: describeJSON, contentLevel: settingsLevel},
 	cmdMember:   {name: "member", level: 1, apply: applying(fromJSON[kv.MemberRecord], (*batch).setMember), describe: describeJSON},
 	cmdCompact:  {name: "compact", level: 1, apply: applying((*decoder).revision, (*batch).compact), check: checking((*decoder).revision), describe: describeNumbers},
 	cmdExpire:   {name: "expire", level: 1, apply: (*batch).expire, describe: describeNumbers},

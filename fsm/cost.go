@@ -11,7 +11,7 @@ import (
 
 // The sizes from which a cost is computed, in bytes.
 const (
-	// maxCostBytes is more than the largest transaction writes or holds in memory.
+	// maxCostBytes is more than the largest transaction writes or holds in memory for each maxVisitedKeys keys.
 	maxCostBytes = 1 << 30
 	// commandBytes covers the state of a commit, the head of a change block, and a stored result without its operations.
 	commandBytes = 600
@@ -52,20 +52,21 @@ type Cost struct {
 // MaxCost returns the cost of tx on the worst possible data. It reads nothing. A transaction that returns items or
 // deletes a range can cost as much as the largest one.
 func MaxCost(tx kv.Txn) Cost {
-	c, _ := estimator{}.txn(&tx) // only reads fail
+	c, _ := estimator{largest: maxCostBytes}.txn(&tx) // only reads fail
 	return c
 }
 
 // Cost returns the cost of tx on the newest revision. It always reads the ranges of tx and the records that tx returns.
 // It reads the records that tx replaces only if DiskBytes would otherwise exceed enough. It needs little memory, and
-// reads at most kv.MaxTouchedKeys records for the ranges of a branch.
+// reads no more records for the ranges of a branch than Apply may visit.
 func (f *FSM) Cost(tx kv.Txn, enough int64) (Cost, error) {
 	im, err := f.read()
 	if err != nil {
 		return Cost{}, err
 	}
 	defer im.close()
-	e := estimator{im: im, maxReturned: int64(im.state.begin(nil, &tx, &f.pub.Load().settings).maxReturned)}
+	t := im.state.begin(nil, &tx, &f.pub.Load().settings)
+	e := estimator{im: im, maxReturned: int64(t.maxReturned), spare: t.spare, largest: maxCostBytes}
 	c, err := e.txn(&tx)
 	if err == nil && c.DiskBytes > enough {
 		e.exact = true
@@ -84,6 +85,8 @@ type estimator struct {
 	im          *image // nil: assume the worst data
 	exact       bool   // read the records that operations on single keys replace
 	maxReturned int64
+	spare       int   // see txn.spare
+	largest     int64 // the cost of the largest transaction that uses as many spare keys
 
 	Cost
 	last     string // the last changed key
@@ -139,6 +142,7 @@ func (e estimator) txn(tx *kv.Txn) (c Cost, err error) {
 			keys += n - int64(operationBytes+len(op.Value))
 		}
 	}
+	largest := e.largest
 	for _, ops := range [][]kv.Op{tx.Then, tx.Else} {
 		branch := e
 		if err := branch.ops(ops); err != nil {
@@ -149,11 +153,11 @@ func (e estimator) txn(tx *kv.Txn) (c Cost, err error) {
 		c.DiskBytes = max(c.DiskBytes, branch.DiskBytes+returned+returned/100)
 		c.MemoryBytes = max(c.MemoryBytes, branch.MemoryBytes+3*returned)
 		c.GrowthBytes = max(c.GrowthBytes, branch.GrowthBytes)
-		c.Measured = c.Measured || branch.Measured
+		c.Measured, largest = c.Measured || branch.Measured, max(largest, branch.largest)
 	}
-	c.DiskBytes = min(c.DiskBytes+size, maxCostBytes)
-	c.GrowthBytes = min(c.GrowthBytes, maxCostBytes)
-	c.MemoryBytes = min(c.MemoryBytes+size+keys, maxCostBytes)
+	c.DiskBytes = min(c.DiskBytes+size, largest)
+	c.GrowthBytes = min(c.GrowthBytes, largest)
+	c.MemoryBytes = min(c.MemoryBytes+size+keys, largest)
 	return c, nil
 }
 
@@ -200,7 +204,7 @@ func (e *estimator) op(op *kv.Op) error {
 }
 
 // giveUp assumes that the transaction is the largest one.
-func (e *estimator) giveUp() { e.DiskBytes, e.MemoryBytes = maxCostBytes, maxCostBytes }
+func (e *estimator) giveUp() { e.DiskBytes, e.MemoryBytes = e.largest, e.largest }
 
 // scan adds the cost of an operation on a range.
 func (e *estimator) scan(op *kv.Op) error {
@@ -209,7 +213,7 @@ func (e *estimator) scan(op *kv.Op) error {
 		return nil
 	}
 	e.Measured = true
-	limit := cmp.Or(op.Limit, maxVisitedKeys)
+	limit := cmp.Or(op.Limit, maxVisitedKeys+e.spare)
 	if op.Limit > 0 && e.deleted > 0 { // Apply skips the keys that earlier operations have deleted
 		limit, e.shifted = limit+e.deleted, true
 	}
@@ -229,7 +233,7 @@ func (e *estimator) scan(op *kv.Op) error {
 	}
 	scan := e.im.near(q.Revision, &e.visited).scan(op.Range, op.Kind == kv.OpRange && op.Reverse)
 	defer scan.close()
-	for ; limit > 0 && e.visited < maxVisitedKeys && e.DiskBytes < maxCostBytes; limit-- {
+	for ; limit > 0 && e.visited < maxVisitedKeys && e.DiskBytes < e.largest; limit-- {
 		key, r, err := scan.next()
 		if errors.Is(err, errEnough) {
 			break
@@ -246,6 +250,9 @@ func (e *estimator) scan(op *kv.Op) error {
 		}
 		if op.Kind == kv.OpDeleteRange {
 			e.remove(key, shapeOf(r))
+			if e.spare > 0 {
+				e.spare, e.visited, e.largest = e.spare-1, e.visited-1, e.largest+maxCostBytes/maxVisitedKeys
+			}
 		}
 	}
 	// Apply rejects a transaction that visits more keys, unless it visits fewer than the estimator.

@@ -16,7 +16,9 @@ const (
 	maxVisitedKeys   = kv.MaxTouchedKeys
 	maxWrittenBytes  = 64 << 20
 	maxReturnedBytes = 64 << 20
-	// maxReturnedKeys bounds the memory of a read's result if its keys are short. A write can't visit as many.
+	// spareKeyBytes is how much of a key does not count as written if the key is one of txn.spare.
+	spareKeyBytes = maxWrittenBytes / maxVisitedKeys
+	// maxReturnedKeys bounds the memory of a result if its keys are short.
 	maxReturnedKeys = 250_000
 	// returnedSlack is added to the limit of returned bytes, so that a value of the largest size can be returned with
 	// its key. The limit itself is maxReturnedBytes, or max-value-bytes if the transaction writes.
@@ -40,6 +42,8 @@ type txn struct {
 	clock    uint64
 	maxValue uint64
 	level    uint64
+	// spare is the number of keys that deletes of ranges may still remove without counting as visited.
+	spare int
 	// floor is the oldest revision that a query may read, even if older history is kept; see EncodeCompactOnce.
 	floor kv.Revision
 	// abandoned returns an error once the client of a read has stopped waiting. It is nil in Apply.
@@ -54,7 +58,7 @@ type txn struct {
 	ops         int // in the chosen branches
 	compared    uint64
 	values      uint32 // number of values written in pieces
-	written     uint64
+	written     int
 	returned    uint64
 	items       int // returned ones
 	maxReturned uint64
@@ -63,6 +67,7 @@ type txn struct {
 // begin prepares the evaluation of tx on v.
 func (s *state) begin(v *view, tx *kv.Txn, settings *kv.ClusterSettings) *txn {
 	t := &txn{v: v, rev: s.rev + 1, clock: s.clock, level: s.level, maxValue: settings.MaxValueBytes, maxReturned: maxReturnedBytes + returnedSlack}
+	t.spare = settings.RevisionKeys() - maxVisitedKeys
 	if t.maxValue == 0 || t.maxValue > kv.MaxValueBytesBound {
 		t.maxValue = kv.MaxValueBytesBound
 	}
@@ -105,7 +110,7 @@ func (t *txn) visit(n int) error {
 }
 
 func (t *txn) write(n int) error {
-	if t.written += uint64(n); t.written > maxWrittenBytes {
+	if t.written += n; t.written > maxWrittenBytes {
 		return kv.NotApplied(kv.CodeTooLarge, "a transaction may write %d bytes at most; split it", maxWrittenBytes)
 	}
 	return nil

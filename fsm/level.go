@@ -13,10 +13,13 @@ const (
 	firstLevel = 1
 	// secondLevel adds leases, nested transactions, queries, and conditions over ranges (ADR 0039).
 	secondLevel = 2
+	// thirdLevel adds the setting of the keys in a revision, aliases of idempotency keys, and the list of terms
+	// (ADR 0044).
+	thirdLevel = 3
 )
 
 // Level is the highest feature level that this version knows.
-const Level = secondLevel
+const Level = thirdLevel
 
 // The feature levels of the parts of a transaction. A kind, target or comparison without a level is invalid.
 var (
@@ -64,6 +67,20 @@ func txnLevel(body []byte) uint64 {
 func accessLevel(body []byte) uint64 {
 	if p := fromJSON[kv.AccessChange](&decoder{b: body}).SetPolicy; p != nil && slices.Contains(p.Cluster, kv.PermissionCompact) {
 		return secondLevel
+	}
+	return firstLevel
+}
+
+func initLevel(body []byte) uint64 {
+	if fromJSON[initCommand](&decoder{b: body}).Settings.MaxRevisionKeys != 0 {
+		return thirdLevel
+	}
+	return firstLevel
+}
+
+func settingsLevel(body []byte) uint64 {
+	if fromJSON[kv.SettingsChange](&decoder{b: body}).MaxRevisionKeys != nil {
+		return thirdLevel
 	}
 	return firstLevel
 }

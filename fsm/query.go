@@ -68,8 +68,16 @@ func (t *txn) deleteRange(op *kv.Op) (kv.OpResult, error) {
 			own = t.v.enter(key, rec)
 		}
 		res.Deleted++
+		if t.spare > 0 {
+			t.spare, t.visited = t.spare-1, t.visited-1
+			t.written -= min(len(key), spareKeyBytes)
+		}
 		return true, t.remove(own)
 	})
+	if t.level >= thirdLevel && res.Deleted > 0 && (t.visited > maxVisitedKeys || t.written > maxWrittenBytes) {
+		err = kv.NotApplied(kv.CodeTooLarge, "this range has more keys, or longer ones, than one revision may delete; "+
+			"name smaller ranges, or raise the cluster setting max_revision_keys if every node has the memory")
+	}
 	return res, err
 }
 

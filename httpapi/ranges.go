@@ -146,7 +146,8 @@ func (s *Server) deleteRange(ctx context.Context, x *exchange) error {
 	x.deletesRange = true
 	result, err := x.session.Txn(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpDeleteRange, Range: r}}, Once: x.once(nil)})
 	if errors.Is(err, kv.ErrTooLarge) {
-		return kv.Errorf(kv.CodeTooLarge, "the range has more keys, or keys with more bytes, than one transaction may change (%d keys); narrow it", kv.MaxTouchedKeys)
+		return kv.Errorf(kv.CodeTooLarge, "the range has more keys, or keys with more bytes, than one transaction may change "+
+			"(%d keys, the setting max_revision_keys); narrow it", s.cfg.Store.Settings().RevisionKeys())
 	}
 	if err != nil {
 		return err

@@ -162,7 +162,8 @@ func (c SettingsChange) Check() error {
 		check("history_retention_bytes", c.HistoryRetentionBytes, 0, HistoryBytesBound),
 		check("max_key_bytes", c.MaxKeyBytes, MaxKeyBytesFloor, MaxKeyBytesBound),
 		check("max_value_bytes", c.MaxValueBytes, MaxValueBytesFloor, MaxValueBytesBound),
-		check("max_request_bytes", c.MaxRequestBytes, MaxRequestBytesFloor, MaxRequestBytesBound))
+		check("max_request_bytes", c.MaxRequestBytes, MaxRequestBytesFloor, MaxRequestBytesBound),
+		check("max_revision_keys", c.MaxRevisionKeys, MaxRevisionKeysFloor, MaxRevisionKeysBound))
 }
 
 // CheckMemberID rejects an id that no member can have.

@@ -62,6 +62,14 @@ type ClusterSettings struct {
 	MaxKeyBytes           uint64        `json:"MaxKeyBytes"`
 	MaxValueBytes         uint64        `json:"MaxValueBytes"`
 	MaxRequestBytes       uint64        `json:"MaxRequestBytes"`
+	// MaxRevisionKeys is the number of keys that deletes of ranges may remove in one transaction. It is 0 until the
+	// cluster has feature level 3; see RevisionKeys.
+	MaxRevisionKeys uint64 `json:"MaxRevisionKeys,omitempty"`
+}
+
+// RevisionKeys returns the limit that MaxRevisionKeys sets.
+func (s ClusterSettings) RevisionKeys() int {
+	return int(min(max(s.MaxRevisionKeys, MaxRevisionKeysFloor), MaxRevisionKeysBound))
 }
 
 // SettingsChange changes the cluster settings whose fields are not nil.
@@ -71,6 +79,7 @@ type SettingsChange struct {
 	MaxKeyBytes           *uint64        `json:"max_key_bytes,omitempty"`
 	MaxValueBytes         *uint64        `json:"max_value_bytes,omitempty"`
 	MaxRequestBytes       *uint64        `json:"max_request_bytes,omitempty"`
+	MaxRevisionKeys       *uint64        `json:"max_revision_keys,omitempty"`
 }
 
 // Apply returns s with the change applied.
@@ -81,6 +90,7 @@ func (c SettingsChange) Apply(s ClusterSettings) ClusterSettings {
 	for _, f := range []struct{ to, from *uint64 }{
 		{&s.HistoryRetentionBytes, c.HistoryRetentionBytes}, {&s.MaxKeyBytes, c.MaxKeyBytes},
 		{&s.MaxValueBytes, c.MaxValueBytes}, {&s.MaxRequestBytes, c.MaxRequestBytes},
+		{&s.MaxRevisionKeys, c.MaxRevisionKeys},
 	} {
 		if f.from != nil {
 			*f.to = *f.from
@@ -97,6 +107,7 @@ const (
 	MaxKeyBytesBound      = 28 << 10
 	MaxValueBytesBound    = 32 << 20
 	MaxRequestBytesBound  = 64 << 20
+	MaxRevisionKeysBound  = 10_000_000
 	HistoryRetentionBound = 100 * 365 * 24 * time.Hour
 	HistoryBytesBound     = 1 << 50
 )
@@ -107,6 +118,7 @@ const (
 	MaxKeyBytesFloor     = 64
 	MaxValueBytesFloor   = 64
 	MaxRequestBytesFloor = 1 << 20
+	MaxRevisionKeysFloor = MaxTouchedKeys
 )
 
 // LeaderInfo describes the current leader, as one node knows it. HTTPAddr is host:port, or a URL without a path. ID and

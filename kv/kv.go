@@ -68,7 +68,8 @@ func nameOf(names []string, i int) string {
 // MaxRangeLimit is the highest limit of an OpRange.
 const MaxRangeLimit = 10_000
 
-// MaxTouchedKeys is the highest number of keys that one transaction may change or read.
+// MaxTouchedKeys is the highest number of keys that one transaction may change or read. Deletes of ranges may
+// exceed it, up to the cluster setting MaxRevisionKeys.
 const MaxTouchedKeys = 100_000
 
 // MaxTxnDepth is the highest number of levels of a transaction and those nested in it.

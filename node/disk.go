@@ -1,6 +1,8 @@
 package node
 
 import (
+	"cmp"
+
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/fsm"
@@ -60,6 +62,7 @@ func (d disk) Stats() kv.StorageStats {
 func (n *Node) peerStatus() cluster.Status {
 	s := cluster.Status{
 		AppliedIndex: n.fsm.Info().Applied, Role: n.consensus.Role(), Level: fsm.Level,
+		MaxRevisionKeys: cmp.Or(n.cfg.MaxRevisionKeys, kv.MaxRevisionKeysFloor),
 		DiskFull: disk{n}.Full(), Room: disk{n}.Room(), Digests: n.fsm.Digests(), Copy: n.fsm.IsCopy(),
 	}
 	s.RevisionIndex, s.Revision = n.fsm.IndexAndRevision()

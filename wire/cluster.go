@@ -15,11 +15,15 @@ type Settings struct {
 	MaxKeyBytes           uint64 `json:"max_key_bytes"`
 	MaxValueBytes         uint64 `json:"max_value_bytes"`
 	MaxRequestBytes       uint64 `json:"max_request_bytes"`
+	MaxRevisionKeys       uint64 `json:"max_revision_keys,omitempty"` // absent below feature level 3
 }
 
 // NewSettings converts cluster settings to their JSON form.
 func NewSettings(s kv.ClusterSettings) Settings {
-	return Settings{kv.FormatDuration(s.HistoryRetention), s.HistoryRetentionBytes, s.MaxKeyBytes, s.MaxValueBytes, s.MaxRequestBytes}
+	return Settings{
+		kv.FormatDuration(s.HistoryRetention), s.HistoryRetentionBytes,
+		s.MaxKeyBytes, s.MaxValueBytes, s.MaxRequestBytes, s.MaxRevisionKeys,
+	}
 }
 
 // Settings converts s to cluster settings.
@@ -31,6 +35,7 @@ func (s *Settings) Settings() (kv.ClusterSettings, error) {
 	return kv.ClusterSettings{
 		HistoryRetention: d, HistoryRetentionBytes: s.HistoryRetentionBytes,
 		MaxKeyBytes: s.MaxKeyBytes, MaxValueBytes: s.MaxValueBytes, MaxRequestBytes: s.MaxRequestBytes,
+		MaxRevisionKeys: s.MaxRevisionKeys,
 	}, err
 }
 
@@ -43,6 +48,7 @@ func ParseSettings(body []byte) (c kv.SettingsChange, err error) {
 		MaxKeyBytes           *size     `json:"max_key_bytes"`
 		MaxValueBytes         *size     `json:"max_value_bytes"`
 		MaxRequestBytes       *size     `json:"max_request_bytes"`
+		MaxRevisionKeys       *uint64   `json:"max_revision_keys"`
 	}
 	if err := Parse(body, &f); err != nil {
 		return c, err
@@ -50,6 +56,7 @@ func ParseSettings(body []byte) (c kv.SettingsChange, err error) {
 	c = kv.SettingsChange{
 		HistoryRetention: (*time.Duration)(f.HistoryRetention), HistoryRetentionBytes: (*uint64)(f.HistoryRetentionBytes),
 		MaxKeyBytes: (*uint64)(f.MaxKeyBytes), MaxValueBytes: (*uint64)(f.MaxValueBytes), MaxRequestBytes: (*uint64)(f.MaxRequestBytes),
+		MaxRevisionKeys: f.MaxRevisionKeys,
 	}
 	if err := c.Check(); err != nil {
 		return kv.SettingsChange{}, badBody("has a bad value: %s", kv.AsError(err).Msg)

@@ -22,10 +22,11 @@ const (
 	maxKeyBytes           = "max-key-bytes"
 	maxValueBytes         = "max-value-bytes"
 	maxRequestBytes       = "max-request-bytes"
+	maxRevisionKeys       = "max-revision-keys"
 )
 
 func settingNames() []string {
-	return []string{historyRetention, historyRetentionBytes, maxKeyBytes, maxValueBytes, maxRequestBytes}
+	return []string{historyRetention, historyRetentionBytes, maxKeyBytes, maxValueBytes, maxRequestBytes, maxRevisionKeys}
 }
 
 func (a *app) settingsCommand() *cobra.Command {
@@ -45,8 +46,8 @@ sett serve --print-config shows the settings of a single node.
 		Use:   "set NAME VALUE | set NAME=VALUE...",
 		Short: "Change cluster settings",
 		Long: `Change settings on all nodes at once, and show all settings. The others keep their values.
-The names are history-retention, history-retention-bytes, max-key-bytes, max-value-bytes
-and max-request-bytes.
+The names are history-retention, history-retention-bytes, max-key-bytes, max-value-bytes,
+max-request-bytes and max-revision-keys.
 
   sett settings set history-retention 7d
   sett settings set max-value-bytes=4MiB history-retention-bytes=none`,
@@ -140,6 +141,10 @@ func setSetting(c *kv.SettingsChange, name, value string) error {
 		d, err := input.Duration(value)
 		c.HistoryRetention = &d
 		return err
+	case name == maxRevisionKeys:
+		n, err := input.Uint(value)
+		c.MaxRevisionKeys = &n
+		return err
 	case name == historyRetentionBytes && input.Off(value):
 		value = "0"
 	}
@@ -162,6 +167,7 @@ func settingValues(s kv.ClusterSettings) map[string]string {
 	return map[string]string{
 		historyRetention: kv.FormatDuration(s.HistoryRetention), historyRetentionBytes: fmt.Sprint(s.HistoryRetentionBytes),
 		maxKeyBytes: fmt.Sprint(s.MaxKeyBytes), maxValueBytes: fmt.Sprint(s.MaxValueBytes), maxRequestBytes: fmt.Sprint(s.MaxRequestBytes),
+		maxRevisionKeys: fmt.Sprint(s.RevisionKeys()),
 	}
 }
 

@@ -134,14 +134,32 @@ func (j *Jobs) raiseLevel(ctx context.Context, servers []cluster.ServerStatus) e
 	for _, s := range servers {
 		level = min(level, s.Level)
 	}
-	if level <= j.cfg.FSM.Info().Level {
+	if level > j.cfg.FSM.Info().Level {
+		if _, err := j.propose(ctx, fsm.EncodeLevel(level)); err != nil {
+			return err
+		}
+		j.cfg.Logger.Info("the cluster's feature level has risen, because all members support the new one", "level", level)
+	}
+	return j.initRevisionKeys(ctx, servers)
+}
+
+// initRevisionKeys gives the setting MaxRevisionKeys its first value, once the feature level allows it. Every server
+// applies every delete, so the lowest value that they report counts.
+func (j *Jobs) initRevisionKeys(ctx context.Context, servers []cluster.ServerStatus) error {
+	info := j.cfg.FSM.Info()
+	if info.ClusterID == "" || info.Settings.MaxRevisionKeys != 0 || len(servers) == 0 {
 		return nil
 	}
-	if _, err := j.propose(ctx, fsm.EncodeLevel(level)); err != nil {
-		return err
+	first := kv.ClusterSettings{MaxRevisionKeys: kv.MaxRevisionKeysBound}
+	for _, s := range servers {
+		first.MaxRevisionKeys = min(first.MaxRevisionKeys, s.MaxRevisionKeys)
 	}
-	j.cfg.Logger.Info("the cluster's feature level has risen, because all members support the new one", "level", level)
-	return nil
+	cmd := fsm.EncodeInit(info.ClusterID, info.ClusterName, first)
+	if first.MaxRevisionKeys == 0 || fsm.CommandLevel(cmd) > info.Level {
+		return nil
+	}
+	_, err := j.propose(ctx, cmd)
+	return err
 }
 
 // backlog is the number of expired keys that were deleted since the expiry last had nothing left to delete.

@@ -26,6 +26,7 @@ func (j *Jobs) LogSettings() {
 		{"max_key_bytes", old.MaxKeyBytes, now.MaxKeyBytes},
 		{"max_value_bytes", old.MaxValueBytes, now.MaxValueBytes},
 		{"max_request_bytes", old.MaxRequestBytes, now.MaxRequestBytes},
+		{"max_revision_keys", old.RevisionKeys(), now.RevisionKeys()},
 	} {
 		if s.from != s.to {
 			attrs = append(attrs, slog.Group(s.name, "from", s.from, "to", s.to))

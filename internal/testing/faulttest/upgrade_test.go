@@ -25,7 +25,7 @@ func buildOfLevel(t *testing.T, level int) string {
 	must := (&cluster{t: t}).must
 	dir, copies := t.TempDir(), map[string]string{}
 	for _, change := range []struct{ file, from, to string }{
-		{"level.go", "const Level = secondLevel\n", fmt.Sprintf("const Level = %d\n", level)},
+		{"level.go", "const Level = thirdLevel\n", fmt.Sprintf("const Level = %d\n", level)},
 		{"command.go", `name: "pin", level: 1,`, `name: "pin", level: 2,`},
 	} {
 		source, err := filepath.Abs("../../../fsm/" + change.file)

@@ -3,15 +3,16 @@ package consensus
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/settkv/sett/kv"
 )
 
 // ErrLostWrites means that the leader lacks entries that this server knows to be committed. Raft rules that out as long as
 // no disk goes back in time, as that of a reverted virtual machine does.
-var ErrLostWrites = errors.New("acknowledged writes were lost")
+var ErrLostWrites = kv.ErrLostWrites
 
 // entryID names an entry of the log.
 type entryID struct{ term, index uint64 }
@@ -45,6 +46,7 @@ func (c *Consensus) committed() entryID {
 //
 // Invariant (committed entries stay): a server never drops or contradicts an entry that it knows to be committed. raft would
 // truncate its log, skip the leader's entries up to its applied index, and go on with other data than the leader's.
+// The state machine checks the content of a snapshot.
 func (c *Consensus) checkLeader(message any) error {
 	if c.lostWrites.Load() {
 		return ErrLostWrites
@@ -97,16 +99,4 @@ func (c *Consensus) contradicts(own, from entryID, entries []*raft.Log) bool {
 		}
 	}
 	return false
-}
-
-// announceTerm tells a follower where this leader's term begins, before the follower gets a snapshot. The snapshot alone
-// does not show checkLeader which entries it replaces.
-func (t *transport) announceTerm(id raft.ServerID, addr raft.ServerAddress, snapshot *raft.InstallSnapshotRequest) error {
-	first := t.c.termStart.Load()
-	if first == nil || first.term != snapshot.Term {
-		return nil
-	}
-	return t.append(id, addr, &raft.AppendEntriesRequest{
-		RPCHeader: snapshot.RPCHeader, Term: snapshot.Term, PrevLogEntry: first.index, PrevLogTerm: first.term,
-	}, &raft.AppendEntriesResponse{})
 }

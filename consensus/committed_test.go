@@ -101,12 +101,11 @@ func TestRevertedServerElectsNobodyWhoLacksCommittedEntries(t *testing.T) {
 func TestServerStopsIfItsLeaderLacksCommittedEntries(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		newTerm, snapshot bool
-		writes            int
+		newTerm bool
+		writes  int
 	}{
 		"shorter log":               {},
 		"longer log":                {writes: 30},
-		"snapshot":                  {writes: 30, snapshot: true},
 		"second leader of the term": {writes: 30, newTerm: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -121,11 +120,6 @@ func TestServerStopsIfItsLeaderLacksCommittedEntries(t *testing.T) {
 				a.until("the witness does not lead", func() bool { return !a.witness.c.IsLeader() })
 				for i := range c.writes + 1 {
 					a.put(fmt.Sprint("later ", i))
-				}
-				if c.snapshot {
-					if _, err := a.leader().c.Snapshot(a.ctx(testPatience)); err != nil {
-						t.Fatal(err)
-					}
 				}
 				sleep.For(t.Context(), 10*time.Second) // the held messages time out
 				a.net.Drop(a.witness.id, a.reverted.id)

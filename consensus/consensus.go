@@ -163,8 +163,7 @@ type Consensus struct {
 	staleQuorum atomic.Bool // this server is a candidate, and has taken entries or a snapshot; see votes
 
 	survey     survey
-	termStart  atomic.Pointer[entryID] // the first entry of the last term that this server has led
-	lostWrites atomic.Bool             // see checkLeader
+	lostWrites atomic.Bool // see checkLeader
 
 	transferMu sync.Mutex // held while a leadership transfer runs
 	blocked    transferStall

@@ -22,9 +22,6 @@ import (
 func (l raftLogs) StoreLogs(logs []*raft.Log) error {
 	<-l.trans.ready
 	l.trans.c.staleQuorum.Store(l.trans.c.raft.State() == raft.Candidate)
-	if first := logs[0]; first.Type == raft.LogNoop && l.trans.isLeader() { // raft begins each term with such an entry
-		l.trans.c.termStart.Store(&entryID{first.Term, first.Index})
-	}
 	l.trans.sendEarly(logs)
 	return l.meteredLogs.StoreLogs(logs)
 }

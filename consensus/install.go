@@ -37,9 +37,6 @@ func (t *transport) install(id raft.ServerID, addr raft.ServerAddress, args *raf
 		resp.Term, resp.Success = has.Term, has.Success
 		return err
 	}
-	if err := t.announceTerm(id, addr, args); err != nil {
-		return err
-	}
 	t.c.log.Info("sending a snapshot", "server", string(id), "index", args.LastLogIndex, "bytes", args.Size)
 	ctx, cancel := context.WithCancel(t.c.ctx)
 	defer cancel()

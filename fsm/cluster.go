@@ -67,6 +67,7 @@ func EncodeLead(clock time.Time) []byte { return encodeNumbers(cmdLead, millis(c
 // the new time before it continues with the next command. That command must see the same pins on all nodes.
 func (b *batch) lead(ms uint64) Result {
 	b.advance(ms)
+	b.noteTerm(ms)
 	return Result{}
 }
 

@@ -275,7 +275,7 @@ func (m *machine) receive(from *machine) error {
 		return errors.Join(err, sink.Cancel(), rc.Close())
 	}
 	if err := errors.Join(rc.Close(), sink.Close()); err != nil {
-		m.t.Fatal(err)
+		return err
 	}
 	return restoreSink(m, sink.ID())
 }

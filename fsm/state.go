@@ -113,6 +113,7 @@ const (
 	metaQuotas   = "quota/"
 
 	metaCompacted = "compacted" // needs the second feature level
+	metaTerms     = "terms"     // needs the third feature level
 )
 
 // metadata is the replicated state other than keys. It is stored in the data store and cached in memory.
@@ -128,6 +129,7 @@ type metadata struct {
 	quotas      map[string]kv.Quota // by directory; replaced, never changed
 	floor       kv.Revision         // revision of the last cmdCompactOnce
 	hasFloor    bool                // there was one; its revision can be 0
+	terms       []termStart         // the last ones, in their order; replaced, never changed
 }
 
 type clusterJSON struct {
@@ -178,6 +180,8 @@ func loadMetadata(r *engine.Reader) (*metadata, *checkpoint, error) {
 			s.access.tokens[t.Name], s.access.names[t.Hash] = t, t.Name
 		case name == metaCompacted:
 			s.hasFloor, err = true, decodeJSON(v, &s.floor)
+		case name == metaTerms:
+			err = decodeJSON(v, &s.terms)
 		case name == metaDigest:
 			cp, err = decodeCheckpoint(v)
 		default:

@@ -13,6 +13,7 @@ import (
 // VerifyContent implements snapshot.Verifier. It compares the keys that r reads with the key count and the digest of the
 // same commit, big values with their hashes, and the history with the change blocks. r may belong to any database. The
 // error matches kv.ErrCorruption if they differ, and kv.ErrUnknownVersion if a newer version wrote the data.
+// If the data lacks entries that this node has applied, the error matches kv.ErrLostWrites and the node stops.
 func (f *FSM) VerifyContent(ctx context.Context, r *engine.Reader) error {
 	s, err := decodeState(r.State())
 	if err == nil {
@@ -21,8 +22,17 @@ func (f *FSM) VerifyContent(ctx context.Context, r *engine.Reader) error {
 	if err != nil {
 		return err
 	}
+	meta, cp, err := loadMetadata(r)
+	if err != nil {
+		return err
+	}
+	own := f.pub.Load()
+	if err := (lineage{own.position, own.terms}).checkContinued(lineage{s.position, meta.terms}); err != nil {
+		f.fatal(err)
+		return err
+	}
 	im := &image{r: r, state: s, rev: s.rev}
-	if err := im.verifyKeys(ctx); err != nil {
+	if err := im.verifyKeys(ctx, cp); err != nil {
 		return err
 	}
 	for last := kv.LeaseID(0); last != lastLease; {
@@ -34,11 +44,7 @@ func (f *FSM) VerifyContent(ctx context.Context, r *engine.Reader) error {
 }
 
 // verifyKeys compares the current records with the key count and the stored digest.
-func (im *image) verifyKeys(ctx context.Context) error {
-	_, cp, err := loadMetadata(im.r)
-	if err != nil {
-		return err
-	}
+func (im *image) verifyKeys(ctx context.Context, cp *checkpoint) error {
 	got := im.emptyTally()
 	scan := im.scan(kv.Range{}, false)
 	defer scan.close()

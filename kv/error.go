@@ -135,6 +135,9 @@ var (
 // does not know. A newer version wrote the data, and it is not corrupt.
 var ErrUnknownVersion = errors.New("written by a newer version of sett: start it with that version or a later one")
 
+// ErrLostWrites is wrapped by the error of a node whose cluster lacks writes that the node has applied.
+var ErrLostWrites = errors.New("acknowledged writes were lost")
+
 // Errorf returns an Error with a formatted message and no outcome.
 func Errorf(code Code, format string, args ...any) *Error {
 	return &Error{Code: code, Msg: fmt.Sprintf(format, args...)}

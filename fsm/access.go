@@ -27,6 +27,8 @@ const (
 // accessJSON is stored as metaAccess.
 type accessJSON struct {
 	Enabled bool `json:"enabled"`
+	// EnabledAt is the cluster time in milliseconds at which Enabled was set. It is 0 below the third feature level.
+	EnabledAt uint64 `json:"enabled_at,omitempty"`
 }
 
 func newAccess() *access {
@@ -45,7 +47,13 @@ func checkAccess(d *decoder) kv.AccessChange {
 // changeAccess applies c. A retried change has no effect.
 func (b *batch) changeAccess(c kv.AccessChange) Result {
 	old := b.f.metadata.access
-	next := &access{accessJSON{old.Enabled || c.Enable}, maps.Clone(old.policies), maps.Clone(old.tokens), maps.Clone(old.names), maps.Clone(old.sums)}
+	next := &access{old.accessJSON, maps.Clone(old.policies), maps.Clone(old.tokens), maps.Clone(old.names), maps.Clone(old.sums)}
+	if c.Enable && !old.Enabled {
+		next.Enabled = true
+		if b.f.state.level >= thirdLevel {
+			next.EnabledAt = b.f.state.clock
+		}
+	}
 	writes := map[string][]byte{metaAccess: encodeJSON(next.accessJSON)}
 	if c.Enable && old.Enabled && (c.SetToken == nil || old.names[c.SetToken.Hash] != c.SetToken.Name) {
 		return rejected(kv.CodeConflict, "tokens are in use already; the first administrator's token was printed when they were enabled")

@@ -33,6 +33,8 @@ const (
 	cmdRenew       = 20 // renew a lease through the log
 	cmdRevoke      = 21 // end a lease
 	cmdEndLeases   = 22 // end leases whose time has run out
+
+	cmdAlias = 23 // a cmdOnce with a second idempotency key
 )
 
 // MaxCommandBytes bounds one command, staged or not. Invariant (bounded apply): it is a constant of the format, equal
@@ -62,7 +64,7 @@ type commandType struct {
 	reserved bool
 }
 
-// commandTypes has a row for each kind except cmdOnce and cmdPermit, which only wrap another command.
+// commandTypes has a row for each kind except cmdOnce, cmdPermit and cmdAlias, which only wrap another command.
 var commandTypes = [...]commandType{
 	cmdPastTxn:     {name: "txn", level: 2, apply: (*batch).applyTxn, check: checkTxn, describe: describeTxn, contentLevel: txnLevel, inParts: true, flushes: true},
 	cmdCompactOnce: {name: "compact once", level: 2, apply: applying((*decoder).revision, (*batch).compactOnce), check: checking((*decoder).revision), describe: describeNumbers},
@@ -126,13 +128,14 @@ func checking[T any](decode func(*decoder) T) func([]byte) (kv.Txn, error) {
 	}
 }
 
-// command is a parsed command: an optional permit, an optional idempotency key, the kind and the body.
+// command is a parsed command: an optional permit, an optional idempotency key with an optional alias, the kind and the body.
 type command struct {
 	*commandType
-	permitted, keyed bool
-	permit           Permit
-	once             onceHead
-	body             []byte
+	permitted, keyed, aliased bool
+	permit                    Permit
+	once                      onceHead
+	alias                     onceHash
+	body                      []byte
 }
 
 func parseCommand(cmd []byte) (c command, err error) {
@@ -142,8 +145,14 @@ func parseCommand(cmd []byte) (c command, err error) {
 		c.permit, d.b, c.permitted = CutPermit(d.b)
 		kind = d.byte()
 	}
+	if kind == cmdAlias {
+		c.aliased, c.alias, kind = true, d.onceHash(), d.byte()
+	}
 	if kind == cmdOnce {
 		c.keyed, c.once, kind = true, d.once(), d.byte()
+	}
+	if c.aliased && (!c.keyed || c.alias == c.once.hash) {
+		d.fail()
 	}
 	if d.err != nil || int(kind) >= len(commandTypes) || commandTypes[kind].apply == nil {
 		// A node that skipped an unknown command would diverge from the others.
@@ -216,6 +225,9 @@ func describeCommand(cmd []byte) (text string) {
 	}
 	if c.permitted {
 		text = fmt.Sprintf("permit(%.4x) ", c.permit)
+	}
+	if c.aliased {
+		text += fmt.Sprintf("alias %x ", c.alias)
 	}
 	if c.keyed {
 		text += fmt.Sprintf("once %x ", c.once.hash)

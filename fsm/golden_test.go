@@ -79,6 +79,21 @@ func TestTransactionsOfTheSecondLevelAreGolden(t *testing.T) {
 	}
 }
 
+func TestAdditionsOfTheThirdLevelAreGolden(t *testing.T) {
+	var out []byte
+	for _, cmd := range [][]byte{
+		EncodeInit("c-1", "sett", kv.ClusterSettings{MaxRevisionKeys: 200_000}),
+		EncodeSettings(kv.SettingsChange{MaxRevisionKeys: new(uint64(200_000))}),
+		EncodeAlias("alias", EncodeOnce(kv.Idempotency{Key: "key"}, 5, EncodeCompact(3))),
+	} {
+		if level := CommandLevel(cmd); level != thirdLevel {
+			t.Errorf("%s needs level %d", describeCommand(cmd), level)
+		}
+		out = fmt.Appendf(out, "%x\n%s\n", cmd, describeCommand(cmd))
+	}
+	checkGolden(t, "level3.golden", out)
+}
+
 // Every later version must read the data of this one. A change of these bytes requires a new format version.
 func TestFormatsAreGolden(t *testing.T) {
 	cmd, err := EncodeTxn(goldenTxn(), 0)

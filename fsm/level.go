@@ -38,6 +38,8 @@ func CommandLevel(cmd []byte) uint64 {
 	switch {
 	case err != nil:
 		return firstLevel
+	case c.aliased:
+		return thirdLevel
 	case c.contentLevel != nil:
 		return max(c.level, c.contentLevel(c.body))
 	}

@@ -73,6 +73,19 @@ func TestAdditionsOfTheSecondLevelNeedIt(t *testing.T) {
 	}
 }
 
+// A node of the second level stops at metadata that it does not know.
+func TestSecondLevelStoresNoLaterMetadata(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.apply(EncodeLevel(secondLevel), EncodeLead(timeOf(5)), EncodeAccess(kv.AccessChange{
+		Enable: true, SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}},
+		SetToken: &kv.Token{Name: "admin", Policy: "admin"},
+	}))
+	if got := string(encodeJSON(m.metadata.access.accessJSON)); got != `{"enabled":true}` || m.metadata.terms != nil {
+		t.Errorf("the metadata has %s and the terms %v", got, m.metadata.terms)
+	}
+}
+
 // An older node stops at anything that it can't decode, so everything that a command can contain needs a level.
 func TestEverythingInACommandHasALevel(t *testing.T) {
 	check := func(what string, exists bool, level uint64) {

@@ -15,6 +15,7 @@ import (
 // loggedAsJSON returns a value of each type that is stored as JSON in the log or the data store, with all fields set.
 func loggedAsJSON() []any {
 	settings := kv.ClusterSettings{HistoryRetention: time.Hour, HistoryRetentionBytes: 1, MaxKeyBytes: 2, MaxValueBytes: 3, MaxRequestBytes: 4}
+	settings.MaxRevisionKeys = 5
 	policy := kv.Policy{Name: "shop", Rules: []kv.Rule{{Prefix: "a/\xff", Rights: []kv.Permission{kv.PermissionRead, kv.PermissionWrite, kv.PermissionDelete, kv.PermissionWatch}}},
 		Cluster: []kv.Permission{kv.PermissionMembers, kv.PermissionSnapshots, kv.PermissionAuth, kv.PermissionDebug}}
 	token := kv.Token{Name: "till", Policy: "shop", Hash: [32]byte{1, 2, 3}, ExpiresAt: timeOf(1_700_000_000_123)}
@@ -24,14 +25,16 @@ func loggedAsJSON() []any {
 		kv.SettingsChange{
 			HistoryRetention: &settings.HistoryRetention, HistoryRetentionBytes: &settings.HistoryRetentionBytes,
 			MaxKeyBytes: &settings.MaxKeyBytes, MaxValueBytes: &settings.MaxValueBytes, MaxRequestBytes: &settings.MaxRequestBytes,
+			MaxRevisionKeys: &settings.MaxRevisionKeys,
 		},
 		kv.AccessChange{SetPolicy: &policy, DropPolicy: "p", SetToken: &token, DropToken: "t", Enable: true},
 		kv.MemberRecord{ServerID: "s-1", ID: "n1", HTTPAddr: "h:1", GossipAddr: "h:2", Nonvoter: true, Removed: true},
 		kv.Quota{Keys: 1, Bytes: 2},
-		accessJSON{Enabled: true},
+		accessJSON{Enabled: true, EnabledAt: 1},
 		clusterJSON{ID: "c-1", Name: "sett"},
 		pin{ID: "pin-7-1", Revision: 3, Expires: 4, Made: [2]uint64{7, 1}},
 		restored{ID: 1, Revision: 2, Keys: 3, SHA256: [32]byte{4}, Repeated: true},
+		termStart{Term: 1, Index: 2, Clock: 3},
 	}
 }
 

@@ -3,6 +3,7 @@ package fsm
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/settkv/sett/engine"
@@ -265,6 +266,19 @@ func EncodeOnce(o kv.Idempotency, receivedAt uint64, cmd []byte) []byte {
 	return append(e.b, cmd...)
 }
 
+// EncodeAlias gives a command with an idempotency key a second one. A result that is stored for either key counts. The
+// result is stored for the second one only while requests need no token.
+func EncodeAlias(key string, cmd []byte) []byte {
+	h := hashOnce(key)
+	return slices.Concat([]byte{cmdAlias}, h[:], cmd)
+}
+
+// WantsAlias reports whether a command of a token needs an alias at the cluster time now, and may have one.
+func (f *FSM) WantsAlias(now time.Time) bool {
+	p := f.pub.Load()
+	return p.level >= thirdLevel && (!p.access.Enabled || millis(now) < p.access.EnabledAt+onceKeep)
+}
+
 func (e *encoder) once(o kv.Idempotency, receivedAt uint64) {
 	h := hashOnce(o.Key)
 	e.b = append(e.b, h[:]...)
@@ -289,7 +303,14 @@ func (b *batch) applyOnce(c *command, wanted bool) (Result, error) {
 	}
 	s, head := &b.f.state, c.once
 	reject := func(e *kv.Error) (Result, error) { return Result{Err: e, Txn: kv.TxnResult{Revision: s.rev}}, nil }
-	was, err := b.storedResult(head.hash)
+	found := head.hash
+	was, err := b.storedResult(found)
+	if err == nil && c.aliased {
+		var other *storedResult
+		if other, err = b.storedResult(c.alias); other != nil && other.live(s.clock) {
+			found, was = c.alias, other
+		}
+	}
 	if err != nil {
 		return Result{}, err
 	}
@@ -300,7 +321,7 @@ func (b *batch) applyOnce(c *command, wanted bool) (Result, error) {
 		if !wanted {
 			return Result{returned: was.size}, nil
 		}
-		return b.replay(head.hash, was)
+		return b.replay(found, was)
 	}
 	if head.receivedAt > 0 && s.clock > head.receivedAt+onceWindow {
 		return reject(kv.NotApplied(kv.CodeTimeout,
@@ -319,6 +340,7 @@ func (b *batch) applyOnce(c *command, wanted bool) (Result, error) {
 	if was == nil && (s.results >= limits.results || s.resultBodyBytes() >= limits.bytes) {
 		return reject(errOnceFull())
 	}
+	open := !b.f.metadata.access.Enabled // the command may change that
 	res, err := b.run(c, true)
 	if err != nil || res.Err != nil && res.Err.Code == kv.CodeOverloaded {
 		return res, err // not stored, because the client retries with the same key
@@ -326,7 +348,12 @@ func (b *batch) applyOnce(c *command, wanted bool) (Result, error) {
 	o := &storedResult{request: head.request, decided: s.clock, body: EncodeResult(&res)}
 	o.size = uint64(len(o.body))
 	b.setResult(head.hash, was, o)
-	return res, nil
+	if c.aliased && open {
+		if was, err = b.storedResult(c.alias); err == nil {
+			b.setResult(c.alias, was, o)
+		}
+	}
+	return res, err
 }
 
 func (b *batch) replay(h onceHash, o *storedResult) (Result, error) {

@@ -286,6 +286,15 @@ func (s *Session) once(ctx context.Context, o kv.Idempotency) (kv.Idempotency, e
 	return o, nil
 }
 
+// alias adds to cmd, which has the client's idempotency key, a second key that depends on the token's hash. While requests
+// need no token, a retry is accepted although its token was created, rotated or revoked meanwhile, and so has another name.
+func (s *Session) alias(key string, cmd []byte) []byte {
+	if key == "" || s.own || s.hash == kv.HashToken("") || !s.r.fsm.WantsAlias(s.r.clock()) {
+		return cmd
+	}
+	return fsm.EncodeAlias(keyOf("\x00"+string(s.hash[:]), key), cmd)
+}
+
 // keyOf returns the idempotency key that stands for key of the token of a name.
 func keyOf(name, key string) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%s", name, key))

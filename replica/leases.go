@@ -62,7 +62,7 @@ func (s *Session) withKey(ctx context.Context, cmd []byte, once kv.Idempotency) 
 		return nil, err
 	}
 	named, err := s.once(ctx, once)
-	return fsm.EncodeOnce(named, received, cmd), err
+	return s.alias(once.Key, fsm.EncodeOnce(named, received, cmd)), err
 }
 
 // Revoke ends a lease and deletes its keys in one revision. replayed has the same meaning as for Pin.

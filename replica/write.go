@@ -18,15 +18,19 @@ func (s *Session) Txn(ctx context.Context, t kv.Txn, w *kv.Trace) (kv.TxnResult,
 	if err != nil {
 		return kv.TxnResult{}, err
 	}
+	key := t.Once.Key
 	if t.Once, err = s.once(ctx, t.Once); err != nil {
 		return kv.TxnResult{}, err
 	}
-	cmd, err := fsm.EncodeTxn(t, received)
+	encode := func() ([]byte, error) {
+		cmd, err := fsm.EncodeTxn(t, received)
+		return s.alias(key, cmd), err
+	}
+	cmd, err := encode()
 	if err != nil {
 		return kv.TxnResult{}, err
 	}
 	allowed := func(s *Session) error { return s.txn(&t) }
-	encode := func() ([]byte, error) { return fsm.EncodeTxn(t, received) }
 	res, err := s.r.admitResult(budget.From(ctx), &t, 1, func() (fsm.Result, error) {
 		return s.command(ctx, allowed, command{txn: t, body: cmd, encode: encode, big: readsValues(&t)}, txnRetryPolicy(&t), w)
 	})

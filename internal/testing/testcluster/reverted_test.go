@@ -15,7 +15,18 @@ import (
 // know that, and go on. The third must not serve beside them, and must keep the writes so that they can be exported.
 func TestNodeKeepsWritesThatItsClusterHasLost(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, seedOf(t))
+	t.Run("log", func(t *testing.T) { loseWrites(t, false) })
+	t.Run("snapshot", func(t *testing.T) { loseWrites(t, true) })
+}
+
+// loseWrites lets the last node with some writes return. With snapshot, the others have dropped their logs by then.
+func loseWrites(t *testing.T, snapshot bool) {
+	t.Parallel()
+	c := StartWith(t, 3, seedOf(t), func(n *Node) {
+		if snapshot {
+			n.cfg.TrailingLogs = 0
+		}
+	})
 	witness, reverted, lagging := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	must := func(errs ...error) {
 		t.Helper()
@@ -23,6 +34,7 @@ func TestNodeKeepsWritesThatItsClusterHasLost(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	c.Await(time.Minute, "the newest feature level", func() error { return levelOf(reverted) })
 	saved := t.TempDir() + "/saved"
 	must(reverted.Stop(), os.CopyFS(saved, os.DirFS(reverted.cfg.DataDir)), reverted.Start())
 	c.AwaitReady(60 * time.Second)
@@ -39,6 +51,9 @@ func TestNodeKeepsWritesThatItsClusterHasLost(t *testing.T) {
 	})
 	must(reverted.Kill(), witness.Kill(), os.RemoveAll(reverted.cfg.DataDir), os.Rename(saved, reverted.cfg.DataDir))
 	must(reverted.Start(), lagging.Start())
+	for i := 0; snapshot && i < 2*writes; i++ { // the terms that follow begin behind the witness's log
+		put(t, c, lagging, "later", "v")
+	}
 	// Each election raises the term. The witness then has no newer term than the others, and does not depose their leader.
 	for term := termOf(t, witness); ; {
 		put(t, c, lagging, "later", "v")
@@ -47,6 +62,13 @@ func TestNodeKeepsWritesThatItsClusterHasLost(t *testing.T) {
 			break
 		}
 		_ = leader.Transfer(t.Context(), "") // the loop repeats a transfer that has failed
+	}
+	for _, n := range []*Node{reverted, lagging} {
+		if snapshot {
+			put(t, c, n, "later", "v")
+			_, err := n.Running().Consensus().Snapshot(t.Context())
+			must(err)
+		}
 	}
 
 	must(witness.Start())

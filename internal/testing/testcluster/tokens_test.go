@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/kv"
 )
 
@@ -123,6 +124,61 @@ func TestRetryAfterTokensAreEnabled(t *testing.T) {
 	if again := send("POST", "/v1/kv/n?op=incr", "writer", ""); string(again.Body) != string(first.Body) {
 		t.Errorf("the first response was %s, the second %s", first.Body, again.Body)
 	}
+}
+
+// While requests need no token, a retry is accepted whatever has become of its token.
+func TestRetryAfterItsTokenHasChanged(t *testing.T) {
+	t.Parallel()
+	c := Start(t, 1, seedOf(t))
+	r := c.Nodes[0].Running().Replica()
+	c.Await(time.Minute, "the newest feature level", func() error { return levelOf(c.Nodes[0]) })
+	change := func(c kv.AccessChange) {
+		t.Helper()
+		if _, err := r.Own().ChangeAccess(t.Context(), c, kv.Idempotency{}, &kv.Trace{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	set := func(name, secret string) {
+		t.Helper()
+		change(kv.AccessChange{SetToken: &kv.Token{Name: name, Policy: "admin", Hash: kv.HashToken(secret)}})
+	}
+	incr := func(key, secret, want string) {
+		t.Helper()
+		header := http.Header{"Authorization": {"Bearer " + secret}, "Idempotency-Key": {key}}
+		a, err := c.Do(t.Context(), c.Nodes[0], Request{Method: "POST", Path: "/v1/kv/" + key + "?op=incr", Header: header})
+		if err != nil || string(a.Body) != want {
+			t.Errorf("%s with the token %s: %v %d %s, want %s", key, secret, err, a.Status, a.Body, want)
+		}
+	}
+	change(kv.AccessChange{SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}}})
+
+	incr("created", "first", "1")
+	set("writer", "first")
+	incr("created", "first", "1")
+
+	incr("rotated", "first", "1")
+	set("writer", "second")
+	incr("rotated", "first", "1")
+	incr("rotated", "second", "1")
+
+	incr("revoked", "second", "1")
+	change(kv.AccessChange{DropToken: "writer"})
+	incr("revoked", "second", "1")
+
+	incr("enabled", "third", "1")
+	set("writer", "third")
+	set("other", "other")
+	change(kv.AccessChange{Enable: true})
+	incr("enabled", "third", "1")
+	incr("enabled", "other", "2") // each token has keys of its own
+}
+
+// levelOf returns an error unless the node has applied the newest feature level.
+func levelOf(n *Node) error {
+	if level := n.Running().FSM().Info().Level; level != fsm.Level {
+		return fmt.Errorf("%s is at level %d", n.ID, level)
+	}
+	return nil
 }
 
 // A write that is retried on another node is applied once, also if the first node did not know its new token yet.

@@ -99,59 +99,69 @@ func (b *batch) settle(t *txn) (changed bool, err error) {
 	if len(slots) == 0 {
 		return false, nil
 	}
-	s, w := &b.f.state, b.w
-	s.rev = t.rev
+	b.f.state.rev = t.rev
 	if b.f.hub.Watched() {
 		b.f.hub.Add(t.events())
 	}
 	for _, o := range slots {
-		old, cur := o.cur, o.next
-		if err := b.f.directories.count(b.view.image.r, o.key, old, cur); err != nil {
+		if err := b.settleKey(o, t.rev); err != nil {
 			return false, err
 		}
-		if err := b.view.leases.count(o.key, old, cur); err != nil {
-			return false, err
-		}
-		c := change{kind: o.eventType(), rev: t.rev, key: o.key}
-		s.written += uint64(len(o.key))
-		if cur != nil {
-			bytes := b.writePieces(cur, t.rev)
-			s.written += bytes + uint64(len(cur.value))
-			s.live += bytes + cur.cost(o.key)
-		}
-		if old != nil {
-			// Pieces that the new record shares remain part of live.
-			c.replaced = old.mod
-			c.ended, c.replacedBytes = old.ended(cur)
-			c.replacedBytes += old.cost(o.key)
-			s.live -= c.replacedBytes
-			ended := *old
-			ended.end = t.rev
-			b.setRecord(s.set.historyKey(o.key, old.mod), &ended)
-			if old == o.stored {
-				old.dropValue()
-			}
-		}
-		switch {
-		case old == nil:
-			s.keys++
-		case cur == nil:
-			s.keys--
-			b.view.deleted++
-		}
-		s.history += c.cost()
-		b.blocks.add(w, &c, s)
-		o.cur, o.touched, o.expired = cur, false, false
 		if !o.dirty {
 			o.dirty = true
 			b.dirty = append(b.dirty, o)
 			b.pending += dirtyBytes + 3*len(o.key) // in the record, the change and perhaps the expiry index
 		}
-		if cur != nil && !cur.inPieces() {
-			b.pending += int(cur.size)
+		if o.cur != nil && !o.cur.inPieces() {
+			b.pending += int(o.cur.size)
 		}
 	}
-	return true, nil
+	if t.tail.count > 0 {
+		err = b.settleTail(t)
+	}
+	return true, err
+}
+
+// settleKey counts the change of a key, and writes its history and its pieces. writeRecords writes the rest.
+func (b *batch) settleKey(o *slot, rev kv.Revision) error {
+	s, old, cur := &b.f.state, o.cur, o.next
+	if err := b.f.directories.count(b.view.image.r, o.key, old, cur); err != nil {
+		return err
+	}
+	if err := b.view.leases.count(o.key, old, cur); err != nil {
+		return err
+	}
+	c := change{kind: o.eventType(), rev: rev, key: o.key}
+	s.written += uint64(len(o.key))
+	if cur != nil {
+		bytes := b.writePieces(cur, rev)
+		s.written += bytes + uint64(len(cur.value))
+		s.live += bytes + cur.cost(o.key)
+	}
+	if old != nil {
+		// Pieces that the new record shares remain part of live.
+		c.replaced = old.mod
+		c.ended, c.replacedBytes = old.ended(cur)
+		c.replacedBytes += old.cost(o.key)
+		s.live -= c.replacedBytes
+		ended := *old
+		ended.end = rev
+		b.setRecord(s.set.historyKey(o.key, old.mod), &ended)
+		if old == o.stored {
+			old.dropValue()
+		}
+	}
+	switch {
+	case old == nil:
+		s.keys++
+	case cur == nil:
+		s.keys--
+		b.view.deleted++
+	}
+	s.history += c.cost()
+	b.blocks.add(b.w, &c, s)
+	o.cur, o.touched, o.expired = cur, false, false
+	return nil
 }
 
 func (b *batch) setRecord(key []byte, r *record) {

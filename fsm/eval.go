@@ -53,6 +53,8 @@ type txn struct {
 	admit  kv.Admit // called before each item is read; nil if the transaction is not a read
 
 	slots       []*slot // changed slots, in the order of their first change
+	only        *kv.Op  // the operation of the chosen branch, if it has one only
+	tail        tail
 	visited     int
 	ranges      int
 	ops         int // in the chosen branches
@@ -83,7 +85,7 @@ func (t *txn) undo() {
 		t.drop(s.next, s.cur)
 		s.next, s.touched, s.expired = s.cur, false, false
 	}
-	t.slots = nil
+	t.slots, t.tail = nil, tail{}
 }
 
 // drop frees the pieces that this transaction created for old and that next does not share. next may be nil. Nothing
@@ -139,6 +141,9 @@ func (t *txn) at(key string) (*slot, error) {
 // failure of the data store.
 func (t *txn) run(tx *kv.Txn) (res kv.TxnResult, err error) {
 	if res.FailedRevision, err = t.choose(tx, &res); err == nil {
+		if ops := tx.Branch(res.Succeeded); len(ops) == 1 {
+			t.only = &ops[0]
+		}
 		err = t.execute(tx, &res)
 	}
 	return res, err

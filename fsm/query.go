@@ -64,13 +64,16 @@ func (t *txn) deleteRange(op *kv.Op) (kv.OpResult, error) {
 				return false, err
 			}
 		}
-		if own == nil {
-			own = t.v.enter(key, rec)
-		}
 		res.Deleted++
 		if t.spare > 0 {
 			t.spare, t.visited = t.spare-1, t.visited-1
 			t.written -= min(len(key), spareKeyBytes)
+		}
+		if t.inTail(op, key) {
+			return true, t.write(len(key))
+		}
+		if own == nil {
+			own = t.v.enter(key, rec)
 		}
 		return true, t.remove(own)
 	})

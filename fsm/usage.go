@@ -3,6 +3,7 @@ package fsm
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/settkv/sett/engine"
@@ -129,23 +130,42 @@ func difference(key string, old, cur *record) (keys, bytes uint64) {
 // The result may wrap around.
 func (ds *directories) write(w *engine.Writer) (more uint64) {
 	for _, c := range ds.changed {
-		c.changed = false
-		switch {
-		case c.keys > 0:
-			w.Set(ds.set.counterKey(c.name), c.encode())
-			if !c.stored {
-				more += c.cost()
-			}
-		case c.stored:
-			w.Delete(ds.set.counterKey(c.name))
-			more -= c.cost()
-		}
-		c.stored = c.keys > 0
+		more += ds.writeCounter(w, c)
 	}
 	ds.changed, ds.pending = nil, 0
 	if ds.size > maxCounters {
 		*ds = directories{set: ds.set}
 	}
+	return more
+}
+
+// writeBefore is like write for the directories whose keys all precede key, and forgets them. Nothing may read or
+// change them before the commit.
+func (ds *directories) writeBefore(w *engine.Writer, key string) (more uint64) {
+	ds.changed = slices.DeleteFunc(ds.changed, func(c *counter) bool {
+		if c.name > key || strings.HasPrefix(key, c.name) {
+			return false
+		}
+		more += ds.writeCounter(w, c)
+		delete(ds.known, c.name)
+		ds.size -= int(c.cost())
+		return true
+	})
+	return more
+}
+
+func (ds *directories) writeCounter(w *engine.Writer, c *counter) (more uint64) {
+	switch {
+	case c.keys > 0:
+		w.Set(ds.set.counterKey(c.name), c.encode())
+		if !c.stored {
+			more += c.cost()
+		}
+	case c.stored:
+		w.Delete(ds.set.counterKey(c.name))
+		more -= c.cost()
+	}
+	c.stored, c.changed = c.keys > 0, false
 	return more
 }
 

@@ -42,6 +42,9 @@ func (f *FSM) RouseWatchers() { f.hub.Rouse() }
 // events returns the events of a transaction that is about to be settled, nil if they are too big for memory. It
 // copies keys and values, because they may be slices of whole log entries.
 func (t *txn) events() *watch.Revision {
+	if t.tail.count > 0 {
+		return nil
+	}
 	re := &watch.Revision{Rev: t.rev, Events: make([]*kv.Event, 0, len(t.slots))}
 	for _, s := range t.slots {
 		value, previous := t.inMemory(s.next), t.inMemory(s.cur)

@@ -87,7 +87,7 @@ func (c *Client) Count(ctx context.Context, r kv.Range, o kv.ReadOptions) (uint6
 type DeleteRangeOptions struct {
 	// Paged deletes a range of any size in several transactions, so readers may see it partly
 	// deleted. Without Paged it is one transaction, which fails with kv.ErrTooLarge if the range
-	// has more than kv.MaxTouchedKeys keys.
+	// has more keys than the cluster setting MaxRevisionKeys.
 	Paged bool
 	// IdempotencyKey is as in WriteOptions.
 	IdempotencyKey string

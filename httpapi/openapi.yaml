@@ -2319,6 +2319,7 @@ components:
         max_key_bytes: {type: integer, minimum: 64, maximum: 28672}
         max_value_bytes: {type: integer, minimum: 64, maximum: 33554432}
         max_request_bytes: {type: integer, minimum: 1048576, maximum: 67108864}
+        max_revision_keys: {type: integer, minimum: 100000, maximum: 10000000, description: absent below feature level 3}
     SettingsChange:
       type: object
       additionalProperties: false
@@ -2328,6 +2329,7 @@ components:
         max_key_bytes: {type: [integer, string], pattern: '^[0-9.]+[KM]i?B?$', minimum: 64, maximum: 28672}
         max_value_bytes: {type: [integer, string], pattern: '^[0-9.]+[KM]i?B?$', minimum: 64, maximum: 33554432, example: 8MiB}
         max_request_bytes: {type: [integer, string], pattern: '^[0-9.]+[KM]i?B?$', minimum: 1048576, maximum: 67108864}
+        max_revision_keys: {type: integer, minimum: 100000, maximum: 10000000}
     Status:
       type: object
       required: [id, server_id, role, term, leader, commit_index, applied_index, last_log_index, snapshot_index, revision, oldest_revision, keys, digest, disk, version, feature_level, uptime_s]

@@ -45,7 +45,9 @@ func upgradeAndCompare(t *testing.T, cfg config.Config) kv.ClusterSettings {
 	if got, want := exportedKeys(t, resp.Body), exportedKeys(t, export); len(want) == 0 || !maps.Equal(got, want) {
 		t.Errorf("the node has %d keys that differ from the %d of the old version", len(got), len(want))
 	}
-	return n.FSM().Info().Settings
+	settings := n.FSM().Info().Settings
+	settings.MaxRevisionKeys = 0 // format 1 lacks it, so the leader chooses it at some moment
+	return settings
 }
 
 // exportedKeys returns the keys of an export with all their attributes, as text.

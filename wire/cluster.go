@@ -15,7 +15,7 @@ type Settings struct {
 	MaxKeyBytes           uint64 `json:"max_key_bytes"`
 	MaxValueBytes         uint64 `json:"max_value_bytes"`
 	MaxRequestBytes       uint64 `json:"max_request_bytes"`
-	MaxRevisionKeys       uint64 `json:"max_revision_keys,omitempty"` // absent below feature level 3
+	MaxRevisionKeys       uint64 `json:"max_revision_keys,omitzero"` // absent below feature level 3
 }
 
 // NewSettings converts cluster settings to their JSON form.

@@ -244,7 +244,7 @@ func (a *app) delCommand() *cobra.Command {
 	conn := a.connectionFlags(cmd)
 	cmd.Flags().StringVar(&match, "if-match", "", "only if the key has this revision; * matches any")
 	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "delete all keys with this prefix, in one transaction")
-	cmd.Flags().BoolVar(&paged, "paged", false, fmt.Sprintf("with --prefix: delete in several transactions; needed for more than %d keys", kv.MaxTouchedKeys))
+	cmd.Flags().BoolVar(&paged, "paged", false, "with --prefix: delete in several transactions; needed for more keys than the cluster's max-revision-keys")
 	onceFlag(cmd, &o.IdempotencyKey)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("prefix") {

@@ -120,11 +120,26 @@ func writeLevel2Golden(t *testing.T, this string) {
 	must(t, err)
 	c.stop(m)
 	must(t, errors.Join(os.WriteFile(filepath.Join(dir, "items.json"), items, 0o600), os.Rename(m.dir, filepath.Join(dir, "data"))))
-	must(t, os.MkdirAll(filepath.Dir(level2Golden), 0o755))
-	f, err := os.OpenFile(level2Golden, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	writeGolden(t, level2Golden, dir)
+}
+
+// writeGolden packs dir into a new archive.
+func writeGolden(t *testing.T, path, dir string) {
+	t.Helper()
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	must(t, err)
 	w := zip.NewWriter(f)
 	must(t, errors.Join(w.AddFS(os.DirFS(dir)), w.Close(), f.Close()))
+}
+
+// unpackGolden returns a temporary directory with the content of an archive.
+func unpackGolden(t *testing.T, path string) string {
+	t.Helper()
+	archive, err := zip.OpenReader(path)
+	must(t, err)
+	dir := t.TempDir()
+	must(t, errors.Join(os.CopyFS(dir, archive), archive.Close()))
+	return dir
 }
 
 func TestDataOfLevel2Opens(t *testing.T) {
@@ -134,10 +149,7 @@ func TestDataOfLevel2Opens(t *testing.T) {
 	if *createLevel2 {
 		writeLevel2Golden(t, this)
 	}
-	archive, err := zip.OpenReader(level2Golden)
-	must(t, err)
-	dir := t.TempDir()
-	must(t, errors.Join(os.CopyFS(dir, archive), archive.Close()))
+	dir := unpackGolden(t, level2Golden)
 	text, err := os.ReadFile(filepath.Join(dir, "items.json"))
 	must(t, err)
 	var items []item

@@ -123,7 +123,7 @@ func (c *cluster) lead(m *member) {
 }
 
 // The nodes of a release are replaced one by one under load. Each version leads the other, and sends it a snapshot. The
-// commands are those of the release throughout. Feature level 2 begins with the last node, unless the release has it.
+// commands are those of the release throughout. The newer feature levels begin with the last node.
 func TestRollingUpgrade(t *testing.T) {
 	needCompat(t)
 	for _, r := range releases {
@@ -156,10 +156,11 @@ func upgradeFrom(t *testing.T, from release) {
 	stopLoad := func() { cancel(); load.Wait() }
 	defer stopLoad()
 
-	// checkMixed makes leader lead, and sends requests of feature level 2 to an upgraded node while n3 is still old.
+	// checkMixed makes leader lead, and sends requests of newer feature levels to an upgraded node while n3 is still old.
 	checkMixed := func(upgraded, leader *member) {
 		t.Helper()
 		c.lead(leader)
+		c.refusesLevel3(upgraded, n3, from)
 		if from.level < 2 {
 			c.refusesLevel2(upgraded, n3, from)
 			return
@@ -194,7 +195,11 @@ func upgradeFrom(t *testing.T, from release) {
 	}
 	for _, m := range c.members {
 		c.useLevel2(m)
+		c.useLevel3(m)
 	}
+	c.lead(n2)
+	c.restartBehind(n1, this, args) // the snapshot has a list of terms
+	c.check(n1, s)
 	stopLoad()
 	must(t, blackbox.Await(c.ctx, "a key to expire", func(context.Context) error {
 		if r := c.request(http.MethodGet, n1.url+"/v1/kv/brief", ""); r.status != http.StatusNotFound {

@@ -39,14 +39,17 @@ type crowd struct {
 // startCrowd starts the goroutines in wg. They end with ctx. clients numbers the clients in the history of the registers.
 func (c *coordination) startCrowd(ctx context.Context, wg *sync.WaitGroup, clients *atomic.Int64) error {
 	// The client batches only with a plain http.Transport, whose Proxy function is the one hook that sees every request.
-	transport := &http.Transport{MaxIdleConnsPerHost: crowdGroups*groupSize + crowdCounters, Proxy: c.noteRequest}
+	transport := &http.Transport{
+		MaxIdleConnsPerHost: crowdGroups*groupSize + crowdCounters, Proxy: c.noteRequest,
+		TLSClientConfig: c.run.trust.Clone(),
+	}
 	context.AfterFunc(ctx, transport.CloseIdleConnections)
 	sett, err := client.New(client.Config{Endpoints: urls(c.run.nodes), HTTPClient: &http.Client{Transport: transport}})
 	if err != nil {
 		return err
 	}
 	w := crowd{c, sett}
-	on := histories.Cluster{Nodes: voters, Pause: crowdPause, InStep: true, Do: w.execute}
+	on := histories.Cluster{Nodes: c.run.voters, Pause: crowdPause, InStep: true, Do: w.execute}
 	for i := range uint64(crowdGroups * groupSize) {
 		group := on
 		group.Prefix = fmt.Sprintf("%scrowd%d/", c.prefix, i/groupSize)

@@ -65,13 +65,13 @@ func (c *clock) readAt(now time.Time, overload float64) reading {
 	return c.reading
 }
 
-// overload returns the number of runnable threads, divided by the number that the voters have if each uses every CPU. So busy
+// overload returns the number of runnable threads, divided by the number that three voters have if each uses every CPU. So busy
 // nodes can't slow the clock themselves.
 func overload() float64 {
 	text, _ := os.ReadFile("/proc/loadavg") // without it, the machine counts as idle
 	var average, runnable float64
 	_, _ = fmt.Sscanf(string(text), "%f %f %f %f/", &average, &average, &average, &runnable) // as above
-	return runnable / float64(voters*runtime.NumCPU())
+	return runnable / float64(minVoters*runtime.NumCPU())
 }
 
 // within returns a context that ends when the machine has run for d.

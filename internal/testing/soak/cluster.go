@@ -30,11 +30,12 @@ const trailingLogs = 8
 var busySettings = strings.Fields(`--log-format text --snapshot-interval 1s --snapshot-threshold 24 --history-retention 5s
 	--replace-after 1s --badger-value-log-file-size 4MiB --badger-num-level0-tables 2 --badger-value-log-gc-interval-in-seconds 2`)
 
-// addNodes makes the voters and the spare node, all of them held.
-func (r *run) addNodes() error {
-	ports, err := blackbox.FreePorts(4 * (voters + 1))
-	if err != nil {
-		return err
+// addNodes makes the voters and the spare node of a new cluster, all of them held. Their logs start empty.
+func (r *run) addNodes() (err error) {
+	r.nodes = nil
+	ports, voters, scheme := r.ports, r.voters, "http://"
+	if r.tls {
+		scheme = "https://"
 	}
 	address := func(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
 	var join []string
@@ -43,14 +44,15 @@ func (r *run) addNodes() error {
 	}
 	for i := range voters + 1 {
 		id, p := fmt.Sprint("n", i+1), ports[4*i:]
-		n := &node{id: id, url: "http://" + address(p[0]), dir: filepath.Join(r.dir, workDir, id), peerPorts: [2]int{p[1], p[2]}, holds: 1}
-		if n.log, err = os.OpenFile(filepath.Join(r.dir, id+".log"), os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o600); err != nil {
+		n := &node{id: id, url: scheme + address(p[0]), dir: filepath.Join(r.dir, workDir, id), peerPorts: [2]int{p[1], p[2]}, holds: 1}
+		const fresh = os.O_CREATE | os.O_TRUNC | os.O_APPEND | os.O_RDWR
+		if n.log, err = os.OpenFile(filepath.Join(r.dir, id+".log"), fresh, 0o600); err != nil {
 			return err
 		}
 		if r.isolated {
 			n.group = 60001 + i
 		}
-		if i < len(r.disks) {
+		if i < min(voters, len(r.disks)) {
 			n.disk, n.dir = r.disks[i], filepath.Join(r.disks[i].Dir, id)
 		}
 		// Followers of the last voter mostly catch up from its log. The other voters have to send snapshots.
@@ -61,7 +63,7 @@ func (r *run) addNodes() error {
 		n.command = slices.Concat([]string{
 			r.binary, "serve", "--id", id, "--data-dir", n.dir, "--join", strings.Join(join, ","), "--trailing-logs", strconv.Itoa(trailing),
 			"--http-addr", address(p[0]), "--raft-addr", address(p[1]), "--gossip-addr", address(p[2]),
-		}, busySettings, r.nodeFlags)
+		}, busySettings, r.modeFlags(), r.nodeFlags)
 		if n.etcdAddr = address(p[3]); !r.keysOnly {
 			n.command = append(n.command, "--etcd-addr", n.etcdAddr)
 		}
@@ -76,7 +78,12 @@ func (r *run) addNodes() error {
 }
 
 // everyNode returns the voters and the spare node.
-func (r *run) everyNode() []*node { return append(slices.Clone(r.nodes), r.spare) }
+func (r *run) everyNode() []*node {
+	if r.spare == nil { // before the first cluster
+		return r.nodes
+	}
+	return append(slices.Clone(r.nodes), r.spare)
+}
 
 // healthy returns the voters without an active fault.
 func (r *run) healthy() []*node {
@@ -148,7 +155,7 @@ func (r *run) insist(ctx context.Context, method, path string, body []byte) (res
 	try := 0
 	err = r.await(ctx, method+" "+path, func(ctx context.Context) (err error) {
 		try++
-		response, err = call(ctx, method, r.nodes[try%voters].url+path, body)
+		response, err = call(ctx, method, r.nodes[try%r.voters].url+path, body)
 		return err
 	})
 	return response, err
@@ -158,7 +165,7 @@ func (r *run) insist(ctx context.Context, method, path string, body []byte) (res
 // if too few nodes are healthy.
 func (r *run) majorityServes(ctx context.Context) error {
 	healthy := r.healthy()
-	if len(healthy) < quorum {
+	if len(healthy) < r.quorum() {
 		return nil
 	}
 	start := r.clock.read().ran
@@ -175,7 +182,7 @@ func (r *run) majorityServes(ctx context.Context) error {
 	for range healthy {
 		if err := <-results; err != nil {
 			errs = append(errs, err)
-		} else if served++; served == quorum {
+		} else if served++; served == r.quorum() {
 			took := r.clock.read().ran - start
 			if took > r.serveWithin/2 {
 				r.say("    the majority served only after %v", took.Round(100*time.Millisecond))
@@ -248,7 +255,7 @@ func (r *run) checkWhole(ctx context.Context, view blackbox.Cluster) error {
 		if n == r.demoted && !memberOf(view, n).Voter {
 			return errors.Join(fmt.Errorf("%s is demoted", n.id), r.changeMember(ctx, http.MethodPost, n.id+"/promote"))
 		}
-		if m := memberOf(view, n); len(view.Members) != voters || !m.Voter || m.ServerID != status.ServerID {
+		if m := memberOf(view, n); len(view.Members) != r.voters || !m.Voter || m.ServerID != status.ServerID {
 			return fmt.Errorf("%s is the server %s, and the members are %+v", n.id, status.ServerID, view.Members)
 		}
 	}

@@ -77,7 +77,7 @@ func (n *node) list(ctx context.Context) (listing, error) {
 
 // listAll returns the keys of the cluster, and checks that all nodes have the same keys and digest. No load may run.
 func (r *run) listAll(ctx context.Context) (listing, error) {
-	var all [voters]listing
+	all := make([]listing, r.voters)
 	err := r.await(ctx, "all nodes to list the same revision", func(ctx context.Context) (err error) {
 		for i, n := range r.nodes {
 			if all[i], err = n.list(ctx); err != nil {
@@ -92,7 +92,7 @@ func (r *run) listAll(ctx context.Context) (listing, error) {
 	if err != nil {
 		return listing{}, err
 	}
-	for i := 1; i < voters; i++ {
+	for i := 1; i < r.voters; i++ {
 		if err := compare(all[0], all[i], differs); err != nil {
 			return listing{}, fmt.Errorf("%s differs from %s at revision %d:\n%w", r.nodes[i].id, r.nodes[0].id, all[0].revision, err)
 		}

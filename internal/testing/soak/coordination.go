@@ -59,7 +59,7 @@ type coordination struct {
 
 // start starts the clients in wg. They end with ctx.
 func (c *coordination) start(ctx context.Context, wg *sync.WaitGroup) (err error) {
-	if c.etcd, err = dialEtcd(ctx, c.run.nodes); err != nil {
+	if c.etcd, err = c.run.dialEtcd(ctx); err != nil {
 		return err
 	}
 	repeat := func(f func(i int)) {
@@ -77,7 +77,7 @@ func (c *coordination) start(ctx context.Context, wg *sync.WaitGroup) (err error
 			<-probe.Done()
 		})
 	}
-	repeat(func(i int) { c.watchAt(ctx, i%voters) })
+	repeat(func(i int) { c.watchAt(ctx, i%c.run.voters) })
 	viaHTTP, viaEtcd := httpLeases{c.run}, etcdLeases{c}
 	repeat(func(int) { c.keepOld(ctx, viaHTTP) })
 	for k, api := range []leaseAPI{viaHTTP, viaEtcd, viaHTTP, viaEtcd} {
@@ -92,12 +92,12 @@ func (c *coordination) start(ctx context.Context, wg *sync.WaitGroup) (err error
 
 // pick returns the index of a random voter. It mostly avoids those that are not ready, so that leases survive their faults.
 func (r *run) pick() int {
-	for _, i := range rand.Perm(voters) {
+	for _, i := range rand.Perm(r.voters) {
 		if r.nodes[i].responsive.Load() || rand.IntN(10) == 0 {
 			return i
 		}
 	}
-	return rand.IntN(voters)
+	return rand.IntN(r.voters)
 }
 
 func (c *coordination) client() *clientv3.Client { return c.etcd[c.run.pick()] }

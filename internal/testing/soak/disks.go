@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -23,8 +24,9 @@ import (
 // diskBytes is the size of a node's disk.
 const diskBytes = 1 << 30
 
-// openDisks gives each voter a disk that can fail. After an error there are none.
+// openDisks opens a disk that can fail for each voter of the biggest cluster. After an error there are none.
 func (r *run) openDisks() error {
+	voters := slices.MaxFunc(r.modes, func(a, b mode) int { return a.voters - b.voters }).voters
 	var err error
 	for i := 0; i < voters && err == nil; i++ {
 		var d *faultdisk.Disk

@@ -26,17 +26,21 @@ import (
 type etcdClients []*clientv3.Client
 
 // dialEtcd returns clients that are closed when ctx ends. They connect in the background.
-func dialEtcd(ctx context.Context, nodes []*node) (clients etcdClients, err error) {
+func (r *run) dialEtcd(ctx context.Context) (clients etcdClients, err error) {
 	var all []string
 	var endpoints [][]string
-	for _, n := range nodes {
+	for _, n := range r.nodes {
 		all, endpoints = append(all, n.etcdAddr), append(endpoints, []string{n.etcdAddr})
 	}
 	soon := grpc.WithConnectParams(grpc.ConnectParams{
 		Backoff: backoff.Config{BaseDelay: 200 * time.Millisecond, Multiplier: 1, MaxDelay: time.Second}, MinConnectTimeout: 5 * time.Second,
 	})
 	for _, e := range append(endpoints, all) {
-		c, err := clientv3.New(clientv3.Config{Context: ctx, Endpoints: e, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{soon}})
+		config := clientv3.Config{Context: ctx, Endpoints: e, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{soon}}
+		if r.tls {
+			config.TLS = r.trust.Clone()
+		}
+		c, err := clientv3.New(config)
 		if err != nil {
 			return nil, fmt.Errorf("make a client of etcd's API: %w", err)
 		}

@@ -48,7 +48,7 @@ func (r *run) startLoad(ctx context.Context, prefix string) *load {
 	l.watcher.listing = listing{r.content.revision, map[string]blackbox.Seen{}}
 	wg.Go(func() { l.watcher.follow(ctx, l, r.nodes) })
 	wg.Go(func() { r.increment(ctx, l) })
-	on := histories.Cluster{Nodes: voters, Prefix: loosePrefix + l.prefix, Pause: 120 * time.Millisecond, Do: r.send}
+	on := histories.Cluster{Nodes: r.voters, Prefix: loosePrefix + l.prefix, Pause: 120 * time.Millisecond, Do: r.send}
 	var clients atomic.Int64
 	for i := range uint64(2) {
 		wg.Go(func() {
@@ -78,7 +78,7 @@ func (r *run) increment(ctx context.Context, l *load) {
 	for try := 0; sleep.For(ctx, 200*time.Millisecond); try++ {
 		want := strconv.Itoa(l.increments + 1)
 		request, cancel := context.WithTimeout(ctx, 1500*time.Millisecond)
-		got, err := r.send(request, try%voters, histories.Request{
+		got, err := r.send(request, try%r.voters, histories.Request{
 			Method: http.MethodPost, Path: "/v1/kv/" + loosePrefix + l.prefix + "counter?op=incr&timeout=1s",
 			Header: http.Header{"Idempotency-Key": {l.prefix + want}},
 		})
@@ -87,7 +87,7 @@ func (r *run) increment(ctx context.Context, l *load) {
 			continue
 		}
 		if strings.TrimSpace(string(got.Body)) != want {
-			l.ledger.Violate("increment %s of a counter through %s gave %q", want, r.nodes[try%voters].id, got.Body)
+			l.ledger.Violate("increment %s of a counter through %s gave %q", want, r.nodes[try%r.voters].id, got.Body)
 			return
 		}
 		l.increments++

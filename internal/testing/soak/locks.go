@@ -58,7 +58,7 @@ func (c *coordination) lockByHTTP(ctx context.Context, id clientv3.LeaseID) (cla
 }
 
 func (c *coordination) lockByMutex(ctx context.Context, id clientv3.LeaseID) (claim, error) {
-	session, err := concurrency.NewSession(c.etcd[voters], concurrency.WithLease(id), concurrency.WithContext(ctx))
+	session, err := concurrency.NewSession(c.etcd[c.run.voters], concurrency.WithLease(id), concurrency.WithContext(ctx))
 	if err != nil {
 		return claim{}, err
 	}

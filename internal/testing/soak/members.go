@@ -25,7 +25,7 @@ func (r *run) changeMember(ctx context.Context, method, path string) error {
 	return errors.Join(errs...)
 }
 
-// changeMembership adds a fourth voter, or demotes or removes a node. The change runs beside the following faults.
+// changeMembership adds a voter, or demotes or removes a node. The change runs beside the following faults.
 func (r *run) changeMembership(ctx context.Context, t target) (ending, error) {
 	n := t.nodes[0]
 	switch t.rng.IntN(3) {
@@ -79,6 +79,6 @@ func (r *run) grow() ending {
 		}
 		r.spare.hold()
 		r.spare.end(syscall.SIGKILL)
-		return "a fourth node became a voter, and is removed", r.spare.wipe()
+		return "one more node became a voter, and is removed", r.spare.wipe()
 	}
 }

@@ -19,29 +19,21 @@ type options struct {
 	binary      string
 	keysOnly    bool
 	faults      []kind
+	modes       []mode
 	nodeFlags   []string
 }
 
 // parseOptions parses a command line. It prints errors and the help itself.
 func parseOptions(args []string) (options, error) {
-	o := options{faults: kinds}
+	o := options{faults: kinds, modes: modes}
 	flags := flag.NewFlagSet("soak [flags] [-- more flags of sett serve]", flag.ContinueOnError)
 	flags.Uint64Var(&o.seed, "seed", 0, "decides the faults and their order (default: a random one)")
 	flags.DurationVar(&o.duration, "duration", 3*time.Minute, "time after which no new round begins")
 	flags.DurationVar(&o.serveWithin, "serve-within", 10*time.Second, "time in which a healthy majority must serve")
 	flags.StringVar(&o.binary, "binary", "bin/sett", "the sett binary to test")
 	flags.BoolVar(&o.keysOnly, "keys-only", false, "leave out leases, locks, batches and etcd's API, for a binary that lacks them")
-	flags.Func("faults", "kinds of fault, separated by commas (default "+kindNames(kinds)+")", func(list string) error {
-		o.faults = nil
-		for name := range strings.SplitSeq(list, ",") {
-			i := slices.IndexFunc(kinds, func(k kind) bool { return k.name == name })
-			if i < 0 {
-				return fmt.Errorf("there is no fault %q", name)
-			}
-			o.faults = append(o.faults, kinds[i])
-		}
-		return nil
-	})
+	listFlag(flags, "faults", "kinds of fault", &o.faults)
+	listFlag(flags, "modes", "kinds of cluster", &o.modes)
 	err := flags.Parse(args)
 	if o.nodeFlags = flags.Args(); o.seed == 0 {
 		o.seed = 1 + rand.Uint64N(1e9)
@@ -53,7 +45,10 @@ func parseOptions(args []string) (options, error) {
 func (o options) arguments() []string {
 	args := []string{"-seed", fmt.Sprint(o.seed), "-duration", o.duration.String(), "-serve-within", o.serveWithin.String(), "-binary", o.binary}
 	if !slices.Equal(o.faults, kinds) {
-		args = append(args, "-faults", kindNames(o.faults))
+		args = append(args, "-faults", commas(o.faults))
+	}
+	if !slices.Equal(o.modes, modes) {
+		args = append(args, "-modes", commas(o.modes))
 	}
 	if o.keysOnly {
 		args = append(args, "-keys-only")
@@ -64,10 +59,26 @@ func (o options) arguments() []string {
 	return args
 }
 
-func kindNames(of []kind) string {
+// listFlag defines a flag that chooses some of the values in list by their names.
+func listFlag[T fmt.Stringer](flags *flag.FlagSet, name, what string, list *[]T) {
+	all := *list
+	flags.Func(name, what+", separated by commas (default "+commas(all)+")", func(text string) error {
+		*list = nil
+		for chosen := range strings.SplitSeq(text, ",") {
+			i := slices.IndexFunc(all, func(v T) bool { return v.String() == chosen })
+			if i < 0 {
+				return fmt.Errorf("%q is none of the %s", chosen, what)
+			}
+			*list = append(*list, all[i])
+		}
+		return nil
+	})
+}
+
+func commas[T fmt.Stringer](list []T) string {
 	var all []string
-	for _, k := range of {
-		all = append(all, k.name)
+	for _, v := range list {
+		all = append(all, v.String())
 	}
 	return strings.Join(all, ",")
 }

@@ -8,13 +8,8 @@ import (
 	"time"
 )
 
-const (
-	// voters is the size of the cluster.
-	voters = 3
-	quorum = voters/2 + 1
-	// maxActive is the number of faults that may be active at the same time.
-	maxActive = 2
-)
+// maxActive is the number of faults that may be active at the same time.
+const maxActive = 2
 
 // kind is a kind of fault.
 type kind struct {
@@ -28,6 +23,8 @@ type kind struct {
 	// replaces is set for a fault that replaces the data of the whole cluster. Its victim is only the node that is asked.
 	replaces bool
 }
+
+func (k kind) String() string { return k.name }
 
 // lasts reports whether a fault stays active until all other faults have ended and the majority has served.
 func (k kind) lasts() bool { return k.destructive || k.replaces }
@@ -69,7 +66,7 @@ type step struct {
 }
 
 // planRound returns the steps of one round. Faults that last have no step that ends them.
-func planRound(seed uint64, round int, enabled []kind) []step {
+func planRound(seed uint64, round, voters int, enabled []kind) []step {
 	rng := rand.New(rand.NewPCG(seed, uint64(round)))
 	var steps []step
 	var active []*fault
@@ -99,7 +96,7 @@ func planRound(seed uint64, round int, enabled []kind) []step {
 		if len(active) == maxActive || rng.IntN(4) == 0 {
 			endOne()
 		}
-		if f := drawFault(rng, enabled, active); f != nil {
+		if f := drawFault(rng, voters, enabled, active); f != nil {
 			active = append(active, f)
 			add(f, true)
 		}
@@ -111,7 +108,7 @@ func planRound(seed uint64, round int, enabled []kind) []step {
 }
 
 // drawFault returns a fault that may begin beside the active ones, or nil if there is none.
-func drawFault(rng *rand.Rand, enabled []kind, active []*fault) *fault {
+func drawFault(rng *rand.Rand, voters int, enabled []kind, active []*fault) *fault {
 	var urn []kind
 	for _, k := range enabled {
 		excludes := func(f *fault) bool { return k.destructive && f.kind.destructive || k.replaces && f.kind.replaces }
@@ -124,7 +121,7 @@ func drawFault(rng *rand.Rand, enabled []kind, active []*fault) *fault {
 	}
 	f := &fault{kind: urn[rng.IntN(len(urn))], victims: rng.Perm(voters), seed: rng.Uint64()}
 	if f.kind.wide && rng.IntN(3) == 0 {
-		f.victims = f.victims[:quorum+rng.IntN(voters-quorum+1)]
+		f.victims = f.victims[:2+rng.IntN(voters-1)]
 		return f
 	}
 	// Two faults of single nodes hit different nodes, because one would hide the other.

@@ -13,7 +13,8 @@ func TestPlansNeverDestroyAMajority(t *testing.T) {
 	for round := range 5000 {
 		var active []*fault
 		destroyed := 0
-		steps := planRound(1, round, kinds)
+		m := modes[round%len(modes)]
+		steps := planRound(1, round, m.voters, kinds)
 		for _, s := range steps {
 			if !s.begin {
 				active = slices.DeleteFunc(active, func(f *fault) bool { return f == s.fault })
@@ -25,7 +26,7 @@ func TestPlansNeverDestroyAMajority(t *testing.T) {
 			if s.fault.kind.destructive {
 				destroyed += len(s.fault.victims)
 			}
-			if active = append(active, s.fault); len(active) > maxActive || destroyed > voters-quorum {
+			if active = append(active, s.fault); len(active) > maxActive || destroyed > 1 {
 				t.Fatalf("seed 1, round %d: %d faults are active, and %d nodes may have lost data", round, len(active), destroyed)
 			}
 		}
@@ -49,7 +50,7 @@ func TestEveryKindCanBePlannedAloneAndInjected(t *testing.T) {
 			t.Errorf("%s has no injector", k.name)
 		}
 		for round := range 100 {
-			if steps := planRound(1, round, []kind{k}); steps[0].fault.kind != k {
+			if steps := planRound(1, round, minVoters, []kind{k}); steps[0].fault.kind != k {
 				t.Errorf("a plan of %s begins with %s", k.name, steps[0].fault.kind.name)
 			}
 		}
@@ -57,7 +58,7 @@ func TestEveryKindCanBePlannedAloneAndInjected(t *testing.T) {
 }
 
 func TestPrintedArgumentsRepeatThePlan(t *testing.T) {
-	first, err := parseOptions([]string{"-faults", "away,kill,pause", "-serve-within", "20s", "--", "--log-level", "debug"})
+	first, err := parseOptions([]string{"-faults", "away,kill,pause", "-modes", "five", "-serve-within", "20s", "--", "--log-level", "debug"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +66,7 @@ func TestPrintedArgumentsRepeatThePlan(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(first, second) {
 		t.Fatalf("%v gives %+v, %v; want %+v", first.arguments(), second, err, first)
 	}
-	if !reflect.DeepEqual(planRound(first.seed, 3, first.faults), planRound(second.seed, 3, second.faults)) {
+	if !reflect.DeepEqual(planRound(first.seed, 3, 5, first.faults), planRound(second.seed, 3, 5, second.faults)) {
 		t.Errorf("seed %d gives two plans", first.seed)
 	}
 }

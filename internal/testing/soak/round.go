@@ -39,7 +39,7 @@ type activeFault struct {
 
 // playRound injects the faults of one round under load, and checks the cluster afterwards.
 func (r *run) playRound(ctx context.Context) error {
-	steps := planRound(r.seed, r.round, r.enabled)
+	steps := planRound(r.seed, r.round, r.voters, r.enabled)
 	if err := r.deleteOldKeys(ctx); err != nil {
 		return err
 	}

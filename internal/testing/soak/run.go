@@ -4,11 +4,13 @@ package soak
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -34,17 +36,22 @@ type run struct {
 	clock    clock
 	tally    tally
 	enabled  []kind
+	playable []mode
 
-	disks []*faultdisk.Disk
-	nodes []*node // the voters
-	spare *node   // joins for some changes of membership
-
-	content    content
-	leftLeases []string    // the ids of the leases that existed at the last check
-	oldLease   *lease      // only the running load uses it; nil if there is none
+	disks      []*faultdisk.Disk
+	ports      []int       // four for each node
+	trust      *tls.Config // nil if no mode has TLS
 	hadHolder  atomic.Bool // of a lock; the first one goes silent
 	partitions int         // so far
 	limited    int         // active memory limits
+
+	// The current cluster.
+	mode
+	nodes      []*node // the voters
+	spare      *node   // joins for some changes of membership
+	content    content
+	leftLeases []string // the ids of the leases that existed at the last check
+	oldLease   *lease   // only the running load uses it; nil if there is none
 
 	// The current round.
 	round         int
@@ -58,6 +65,7 @@ type run struct {
 func play(ctx context.Context, o options, dir string, isolated bool) (err error) {
 	r := &run{options: o, dir: dir, isolated: isolated}
 	r.tally = tally{injected: map[kind]int{}, effective: map[kind]int{}, skipped: map[kind]error{}, figures: map[figure]int{}}
+	r.tally.rounds = map[mode]int{}
 	if r.journal, err = os.Create(filepath.Join(dir, "soak.log")); err != nil {
 		return err
 	}
@@ -77,11 +85,14 @@ func play(ctx context.Context, o options, dir string, isolated bool) (err error)
 	if r.enable(); len(r.enabled) == 0 {
 		return errors.New("this machine can inject none of the chosen faults")
 	}
-	if err := r.addNodes(); err != nil {
+	if r.enableModes(); len(r.playable) == 0 {
+		return errors.New("none of the chosen modes can run")
+	}
+	if r.ports, err = blackbox.FreePorts(4 * (maxVoters + 1)); err != nil {
 		return err
 	}
 	r.say("seed %d, %v of %s, logs in %s", r.seed, r.duration, r.binary, dir)
-	err = r.playRounds(ctx)
+	err = r.playClusters(ctx)
 	switch {
 	case ctx.Err() != nil:
 		err = ctx.Err()
@@ -121,8 +132,56 @@ func (r *run) enable() {
 	}
 }
 
-func (r *run) playRounds(ctx context.Context) error {
+// enableModes prepares the chosen modes, and skips those that can't run.
+func (r *run) enableModes() {
+	var certificates error
+	if slices.ContainsFunc(r.modes, func(m mode) bool { return m.tls }) {
+		certificates = r.makeCertificates()
+	}
+	for _, m := range r.modes {
+		switch {
+		case m.tls && certificates != nil:
+			r.say("SKIPPED: %s: %v", m, certificates)
+		default:
+			r.playable = append(r.playable, m)
+		}
+	}
+}
+
+// playClusters plays the rounds of one cluster after the other, until the time is over.
+func (r *run) playClusters(ctx context.Context) error {
 	end := time.Now().Add(r.duration)
+	for m, rounds := range planClusters(r.playable) {
+		if err := r.formCluster(ctx, m); err != nil {
+			return err
+		}
+		for range rounds {
+			r.round++
+			r.stalledBefore = r.clock.read().stalled
+			if err := r.playRound(ctx); err != nil {
+				return err
+			}
+			if r.tally.rounds[m]++; time.Now().After(end) {
+				return nil
+			}
+		}
+	}
+	return nil
+}
+
+// formCluster replaces the cluster by a new one, and deletes the data and the logs of the old one.
+func (r *run) formCluster(ctx context.Context, m mode) error {
+	r.endNodes(false)
+	for _, n := range r.everyNode() {
+		if err := removeDurably(n.dir); err != nil {
+			return err
+		}
+	}
+	r.mode, r.content, r.leftLeases, r.oldLease, r.demoted = m, content{}, nil, nil, nil
+	r.say("a new cluster: %s", m)
+	if err := r.addNodes(); err != nil {
+		return err
+	}
 	for _, n := range r.nodes {
 		n.release()
 	}
@@ -140,17 +199,8 @@ func (r *run) playRounds(ctx context.Context) error {
 		return err
 	}
 	// An orderly stop writes the keys to tables, where the first flipped bit can hit them.
-	if _, err := takeDown(r.nodes, syscall.SIGTERM)(ctx); err != nil {
-		return err
-	}
-	for r.round == 0 || time.Now().Before(end) {
-		r.round++
-		r.stalledBefore = r.clock.read().stalled
-		if err := r.playRound(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err = takeDown(r.nodes, syscall.SIGTERM)(ctx)
+	return err
 }
 
 // endNodes ends all nodes. For a diagnosis it makes them log their stacks, and keeps a copy of their data.

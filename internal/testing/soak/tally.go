@@ -13,6 +13,7 @@ import (
 type tally struct {
 	injected, effective map[kind]int
 	skipped             map[kind]error
+	rounds              map[mode]int
 
 	acked, reads  int // of keys with one writer
 	events        int // of watches
@@ -45,6 +46,10 @@ func (t *tally) print(w io.Writer, enabled []kind) {
 		}
 	}
 	fmt.Fprintf(w, row, "all", injected, t.effectiveFaults())
+	fmt.Fprintf(w, "\n%-14s %9s\n", "mode", "rounds")
+	for _, m := range modes {
+		fmt.Fprintf(w, "%-14s %9d\n", m, t.rounds[m])
+	}
 	fmt.Fprintf(w, "\nchecked: %d acknowledged writes, %d reads, %d watch events, %d increments\n", t.acked, t.reads, t.events, t.increments)
 	for _, f := range figures {
 		fmt.Fprintf(w, "%9d %s\n", t.figures[f], f)

@@ -1,0 +1,81 @@
+//go:build linux
+
+package soak
+
+import (
+	"fmt"
+	"iter"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/settkv/sett/internal/testing/blackbox"
+)
+
+const (
+	// minVoters and maxVoters are the sizes of clusters.
+	minVoters, maxVoters = 3, 5
+	// A mode has minRounds rounds at its first turn, and twice as many at each later one, up to maxRounds.
+	minRounds, maxRounds = 2, 32
+)
+
+// mode is a kind of cluster.
+type mode struct {
+	name   string
+	voters int
+	// tls encrypts the connections of clients, and those between nodes.
+	tls bool
+}
+
+var modes = []mode{
+	{name: "three", voters: 3},
+	{name: "five-tls", voters: 5, tls: true},
+	{name: "three-tls", voters: 3, tls: true},
+	{name: "five", voters: 5},
+}
+
+func (m mode) String() string { return m.name }
+
+func (m mode) quorum() int { return m.voters/2 + 1 }
+
+// planClusters yields the mode and the number of rounds of each cluster, without an end. The first clusters are
+// short-lived, so that a short run has all modes. Later ones live long enough for their data to age.
+func planClusters(enabled []mode) iter.Seq2[mode, int] {
+	return func(yield func(mode, int) bool) {
+		for rounds := minRounds; ; rounds = min(2*rounds, maxRounds) {
+			for _, m := range enabled {
+				if !yield(m, rounds) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// clusterSecret protects nothing: the nodes listen only on loopback.
+const clusterSecret = "c29hayBzb2FrIHNvYWsgc29hayBzb2FrIHNvYWsgc28="
+
+func (r *run) certFile(name string) string { return filepath.Join(r.dir, workDir, "certs", name) }
+
+// makeCertificates makes a certificate for the nodes, and lets the clients trust it. Call it before the first request,
+// because package blackbox reads the authority only once.
+func (r *run) makeCertificates() (err error) {
+	if out, err := exec.Command(r.binary, "cert", r.certFile("")).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s cert: %w: %.200s", r.binary, err, out)
+	}
+	if r.trust, err = blackbox.Trust(r.certFile("ca.pem")); err != nil {
+		return err
+	}
+	return os.Setenv("SETT_CACERT", r.certFile("ca.pem"))
+}
+
+// modeFlags returns the flags of `sett serve` that the current mode needs.
+func (r *run) modeFlags() []string {
+	if !r.tls {
+		return nil
+	}
+	return []string{
+		"--tls-cert", r.certFile("server.pem"), "--tls-key", r.certFile("server-key.pem"),
+		"--cluster-secret", clusterSecret,
+	}
+}

@@ -86,7 +86,9 @@ race: ## the quick tests under the race detector
 fault: ## kill -9 on real processes, fifty times
 	TEST_LONG=1 SETT_FAULT_KILLS=50 $(GO) test -count=1 -v -timeout 15m ./internal/testing/faulttest
 
-soak: build ## random faults on real processes under load; five kinds need root
+# The overlay lets the soak test shift the wall clock of its own build of sett.
+soak: ## random faults on real processes under load; most kinds need root
+	$(MAKE) build BINARY=bin/sett-soak GOFLAGS="$(GOFLAGS) -overlay=scripts/soak/testdata/overlay.json"
 	$(GO) build -o bin/soak ./scripts/soak
 	bin/soak $(SOAK)
 

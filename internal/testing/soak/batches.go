@@ -41,7 +41,7 @@ func (c *coordination) startCrowd(ctx context.Context, wg *sync.WaitGroup, clien
 	// The client batches only with a plain http.Transport, whose Proxy function is the one hook that sees every request.
 	transport := &http.Transport{
 		MaxIdleConnsPerHost: crowdGroups*groupSize + crowdCounters, Proxy: c.noteRequest,
-		TLSClientConfig: c.run.trust.Clone(),
+		TLSClientConfig: c.run.trust.Clone(), DialContext: c.run.holdback.dial,
 	}
 	context.AfterFunc(ctx, transport.CloseIdleConnections)
 	sett, err := client.New(client.Config{Endpoints: urls(c.run.nodes), HTTPClient: &http.Client{Transport: transport}})

@@ -49,6 +49,10 @@ func (r *run) addNodes() (err error) {
 		if n.log, err = os.OpenFile(filepath.Join(r.dir, id+".log"), fresh, 0o600); err != nil {
 			return err
 		}
+		n.clockFile = filepath.Join(r.dir, workDir, id+".clock")
+		if err := n.shiftClock(0); err != nil {
+			return err
+		}
 		if r.isolated {
 			n.group = 60001 + i
 		}
@@ -165,7 +169,7 @@ func (r *run) insist(ctx context.Context, method, path string, body []byte) (res
 // if too few nodes are healthy.
 func (r *run) majorityServes(ctx context.Context) error {
 	healthy := r.healthy()
-	if len(healthy) < r.quorum() {
+	if len(healthy)-r.doubtful < r.quorum() {
 		return nil
 	}
 	start := r.clock.read().ran

@@ -202,6 +202,10 @@ func (r *run) writeStillKeys(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	want.keys[mortalKey] = blackbox.Seen{Exists: true, Value: []byte("x")}
+	if _, err := r.insist(ctx, http.MethodPut, fmt.Sprint("/v1/kv/", mortalKey, "?ttl=", mortalTTL), []byte("x")); err != nil {
+		return err
+	}
 	if r.content.listing, err = r.listAll(ctx); err != nil {
 		return err
 	}

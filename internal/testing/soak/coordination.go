@@ -32,6 +32,7 @@ const (
 	etcdEvents     figure = "events of etcd's watches"
 	etcdMarks      figure = "progress marks of etcd's watches"
 
+	clientTenures    figure = "tenures of the Go client's mutexes"
 	clientOperations figure = "operations of the Go client in the histories"
 	clientIncrements figure = "increments of the Go client, with repetitions"
 	batchedCalls     figure = "calls of the Go client that shared requests"
@@ -40,7 +41,7 @@ const (
 
 var figures = []figure{
 	httpTenures, mutexTenures, serviceTenures, httpRenewals, etcdRenewals, expiries, etcdOperations, etcdEvents, etcdMarks,
-	clientOperations, clientIncrements, batchedCalls, batchRequests,
+	clientTenures, clientOperations, clientIncrements, batchedCalls, batchRequests,
 }
 
 // coordination is the part of a load that uses leases, a lock, etcd's API and batches.
@@ -87,7 +88,7 @@ func (c *coordination) start(ctx context.Context, wg *sync.WaitGroup) (err error
 	for _, who := range []contender{{httpTenures, viaHTTP, c.lockByHTTP}, {mutexTenures, viaEtcd, c.lockByMutex}, {serviceTenures, viaEtcd, c.lockByService}} {
 		repeat(func(int) { c.contend(ctx, who) })
 	}
-	return nil
+	return c.startMutexes(ctx, wg)
 }
 
 // pick returns the index of a random voter. It mostly avoids those that are not ready, so that leases survive their faults.

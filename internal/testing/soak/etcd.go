@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -32,22 +33,36 @@ func (r *run) dialEtcd(ctx context.Context) (clients etcdClients, err error) {
 	for _, n := range r.nodes {
 		all, endpoints = append(all, n.etcdAddr), append(endpoints, []string{n.etcdAddr})
 	}
-	soon := grpc.WithConnectParams(grpc.ConnectParams{
-		Backoff: backoff.Config{BaseDelay: 200 * time.Millisecond, Multiplier: 1, MaxDelay: time.Second}, MinConnectTimeout: 5 * time.Second,
-	})
 	for _, e := range append(endpoints, all) {
-		config := clientv3.Config{Context: ctx, Endpoints: e, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{soon}}
-		if r.tls {
-			config.TLS = r.trust.Clone()
-		}
-		c, err := clientv3.New(config)
+		c, err := r.etcdClient(ctx, e...)
 		if err != nil {
-			return nil, fmt.Errorf("make a client of etcd's API: %w", err)
+			return nil, err
 		}
-		context.AfterFunc(ctx, func() { _ = c.Close() }) // it returns the error of ctx
 		clients = append(clients, c)
 	}
 	return clients, nil
+}
+
+// etcdClient returns one of the clients of dialEtcd.
+func (r *run) etcdClient(ctx context.Context, endpoints ...string) (*clientv3.Client, error) {
+	config := clientv3.Config{Context: ctx, Endpoints: endpoints, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           backoff.Config{BaseDelay: 200 * time.Millisecond, Multiplier: 1, MaxDelay: time.Second},
+			MinConnectTimeout: 5 * time.Second,
+		}),
+		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+			return r.holdback.dial(ctx, "tcp", address)
+		}),
+	}}
+	if r.tls {
+		config.TLS = r.trust.Clone()
+	}
+	c, err := clientv3.New(config)
+	if err != nil {
+		return nil, fmt.Errorf("make a client of etcd's API: %w", err)
+	}
+	context.AfterFunc(ctx, func() { _ = c.Close() }) // it returns the error of ctx
+	return c, nil
 }
 
 // register executes a request of histories.RegisterWorker through etcd's API, and returns the response of the HTTP API.

@@ -26,6 +26,7 @@ const restartDelay = time.Second
 type node struct {
 	id, url, dir string
 	etcdAddr     string
+	clockFile    string // has the shift of its wall clock
 	command      []string
 	log          *os.File        // the output of all its processes
 	peerPorts    [2]int          // for Raft and for gossip
@@ -65,7 +66,7 @@ func (n *node) start() {
 	}
 	fmt.Fprintf(n.log, "==== started at %s\n", time.Now().Format(timeFormat))
 	cmd := exec.Command(n.command[0], n.command[1:]...)
-	cmd.Stdout, cmd.Stderr, cmd.Env = n.log, n.log, []string{"GOMEMLIMIT=200MiB"}
+	cmd.Stdout, cmd.Stderr, cmd.Env = n.log, n.log, []string{"GOMEMLIMIT=200MiB", clockVariable + "=" + n.clockFile}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if n.group != 0 {
 		cmd.SysProcAttr.Credential = &syscall.Credential{Gid: uint32(n.group)}

@@ -30,7 +30,7 @@ func parseOptions(args []string) (options, error) {
 	flags.Uint64Var(&o.seed, "seed", 0, "decides the faults and their order (default: a random one)")
 	flags.DurationVar(&o.duration, "duration", 3*time.Minute, "time after which no new round begins")
 	flags.DurationVar(&o.serveWithin, "serve-within", 10*time.Second, "time in which a healthy majority must serve")
-	flags.StringVar(&o.binary, "binary", "bin/sett", "the sett binary to test")
+	flags.StringVar(&o.binary, "binary", "bin/sett-soak", "the sett binary to test")
 	flags.BoolVar(&o.keysOnly, "keys-only", false, "leave out leases, locks, batches and etcd's API, for a binary that lacks them")
 	listFlag(flags, "faults", "kinds of fault", &o.faults)
 	listFlag(flags, "modes", "kinds of cluster", &o.modes)

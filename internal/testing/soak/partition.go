@@ -5,27 +5,85 @@ package soak
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
 
+// way is the connections that one node makes to another, and its gossip to that node.
+type way struct{ from, to *node }
+
+// waysFrom returns the ways from each of some nodes to each of others.
+func waysFrom(some, others []*node) (ways []way) {
+	for _, from := range some {
+		for _, to := range others {
+			if from != to {
+				ways = append(ways, way{from, to})
+			}
+		}
+	}
+	return ways
+}
+
+// bothWays returns the ways between two groups of nodes.
+func bothWays(some, others []*node) []way {
+	return append(waysFrom(some, others), waysFrom(others, some)...)
+}
+
+// othersThan returns the voters other than n, in random order.
+func (r *run) othersThan(n *node, rng *rand.Rand) []*node {
+	others := slices.DeleteFunc(slices.Clone(r.nodes), func(other *node) bool { return other == n })
+	rng.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	return others
+}
+
 // partition drops the packets between a node and the other nodes. Clients still reach all nodes, so that a deposed leader
 // gets the chance to serve old data.
 func (r *run) partition(_ context.Context, t target) (ending, error) {
-	n := t.nodes[0]
+	return r.cut(bothWays(t.nodes, r.everyNode()), "")
+}
+
+// cutLink drops the packets between two nodes, or only those on one way. Both still reach the other nodes. If one of
+// them leads, the other can't serve.
+func (r *run) cutLink(_ context.Context, t target) (ending, error) {
+	ways := bothWays(t.nodes, r.othersThan(t.nodes[0], t.rng)[:1])
+	ways = oneOf(t.rng, ways, ways, ways[:1], ways[1:])
+	for _, w := range ways {
+		r.say("    from %s to %s", w.from.id, w.to.id)
+	}
+	end, err := r.cut(ways, "")
+	return r.doubt(1, end), err
+}
+
+// holdPackets holds the packets of half of the connections between a node and the others, chosen by their ports. Later
+// messages overtake them on other connections, and TCP delivers them after the fault. No node has to serve meanwhile,
+// because a leader may get its heartbeats through and nothing else.
+func (r *run) holdPackets(_ context.Context, t target) (ending, error) {
+	bit := oneOf(t.rng, 2, 4, 8) // Linux prefers even ports for connections
+	end, err := r.cut(bothWays(t.nodes, r.everyNode()), fmt.Sprintf("tcp sport & %d == 0", bit))
+	return r.doubt(r.voters, end), err
+}
+
+// doubt lets a number of healthy nodes fail to serve until a fault ends.
+func (r *run) doubt(nodes int, end ending) ending {
+	r.doubtful += nodes
+	return func(ctx context.Context) (string, error) {
+		r.doubtful -= nodes
+		return end(ctx)
+	}
+}
+
+// cut drops the packets on some ways. If only is not empty, it drops only those that match this expression of nft.
+func (r *run) cut(ways []way, only string) (ending, error) {
 	r.partitions++
 	id := r.partitions
 	var marks strings.Builder
-	for _, other := range r.everyNode() {
-		if other == n {
-			continue
-		}
-		for _, way := range [][2]*node{{n, other}, {other, n}} {
-			from, to := way[0], way[1]
-			fmt.Fprintf(&marks, "meta skgid %d th dport { %d, %d } meta mark set %d\n", from.group, to.peerPorts[0], to.peerPorts[1], id)
-		}
+	for _, w := range ways {
+		fmt.Fprintf(&marks, "meta skgid %d %s th dport { %d, %d } meta mark set %d\n",
+			w.from.group, only, w.to.peerPorts[0], w.to.peerPorts[1], id)
 	}
 	if err := dropMarked(id, marks.String()); err != nil {
 		return nil, err

@@ -22,12 +22,21 @@ type kind struct {
 	destructive bool
 	// replaces is set for a fault that replaces the data of the whole cluster. Its victim is only the node that is asked.
 	replaces bool
+	// spares is set if the victim still counts as healthy.
+	spares bool
+	// opens is set for a fault that needs a whole cluster. It is the first of its round, and ends before the next begins.
+	opens bool
 }
 
 func (k kind) String() string { return k.name }
 
 // lasts reports whether a fault stays active until all other faults have ended and the majority has served.
-func (k kind) lasts() bool { return k.destructive || k.replaces }
+func (k kind) lasts() bool { return k.destructive || k.replaces || k == clockJump }
+
+// excludes reports whether no fault of the other kind may begin while one of this kind is active.
+func (k kind) excludes(other kind) bool {
+	return k.destructive && other.destructive || k == other && (k.lasts() || k == lateRequests)
+}
 
 var (
 	kill       = kind{name: "kill", weight: 4, wide: true}
@@ -41,9 +50,19 @@ var (
 	ioError    = kind{name: "io-error", weight: 2, destructive: true}
 	membership = kind{name: "membership", weight: 3, destructive: true}
 	away       = kind{name: "away", weight: 4, destructive: true}
-	restore    = kind{name: "restore", weight: 1, replaces: true}
+	restore    = kind{name: "restore", weight: 1, replaces: true, spares: true}
 
-	kinds = []kind{kill, stop, pause, partition, powerCut, fullDisk, memory, bitFlip, ioError, membership, away, restore}
+	linkCut      = kind{name: "link-cut", weight: 4, spares: true}
+	latePackets  = kind{name: "late-packets", weight: 3}
+	lateRequests = kind{name: "late-requests", weight: 4, spares: true}
+	clockJump    = kind{name: "clock-jump", weight: 3, spares: true}
+	revert       = kind{name: "revert", weight: 7, opens: true}
+	burst        = kind{name: "burst", weight: 5, spares: true, opens: true}
+
+	kinds = []kind{
+		kill, stop, pause, partition, powerCut, fullDisk, memory, bitFlip, ioError, membership, away, restore,
+		linkCut, latePackets, lateRequests, clockJump, revert, burst,
+	}
 )
 
 // fault is one planned fault.
@@ -77,7 +96,7 @@ func planRound(seed uint64, round, voters int, enabled []kind) []step {
 			s.hold = between(rng, 100*time.Millisecond, 600*time.Millisecond)
 		case begin && f.kind == pause && rng.IntN(12) == 0:
 			s.hold = 11 * time.Second // longer than a node waits for its disk
-		case begin:
+		case begin && !f.kind.opens:
 			s.hold = between(rng, time.Second, 2500*time.Millisecond)
 		}
 		steps = append(steps, s)
@@ -98,8 +117,11 @@ func planRound(seed uint64, round, voters int, enabled []kind) []step {
 		}
 		if f := drawFault(rng, voters, enabled, active); f != nil {
 			active = append(active, f)
-			add(f, true)
+			if add(f, true); f.kind.opens {
+				endOne()
+			}
 		}
+		enabled = slices.DeleteFunc(slices.Clone(enabled), func(k kind) bool { return k.opens })
 	}
 	for endOne() {
 	}
@@ -111,8 +133,7 @@ func planRound(seed uint64, round, voters int, enabled []kind) []step {
 func drawFault(rng *rand.Rand, voters int, enabled []kind, active []*fault) *fault {
 	var urn []kind
 	for _, k := range enabled {
-		excludes := func(f *fault) bool { return k.destructive && f.kind.destructive || k.replaces && f.kind.replaces }
-		if !slices.ContainsFunc(active, excludes) {
+		if !slices.ContainsFunc(active, func(f *fault) bool { return f.kind.excludes(k) }) {
 			urn = append(urn, slices.Repeat([]kind{k}, k.weight)...)
 		}
 	}
@@ -120,13 +141,17 @@ func drawFault(rng *rand.Rand, voters int, enabled []kind, active []*fault) *fau
 		return nil
 	}
 	f := &fault{kind: urn[rng.IntN(len(urn))], victims: rng.Perm(voters), seed: rng.Uint64()}
+	if f.kind == lateRequests { // it hits clients
+		f.victims = nil
+		return f
+	}
 	if f.kind.wide && rng.IntN(3) == 0 {
 		f.victims = f.victims[:2+rng.IntN(voters-1)]
 		return f
 	}
 	// Two faults of single nodes hit different nodes, because one would hide the other.
 	f.victims = slices.DeleteFunc(f.victims, func(v int) bool {
-		return slices.ContainsFunc(active, func(a *fault) bool { return !a.kind.replaces && slices.Equal(a.victims, []int{v}) })
+		return slices.ContainsFunc(active, func(a *fault) bool { return !a.kind.spares && slices.Equal(a.victims, []int{v}) })
 	})[:1]
 	return f
 }

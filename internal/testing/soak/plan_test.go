@@ -20,6 +20,9 @@ func TestPlansNeverDestroyAMajority(t *testing.T) {
 				active = slices.DeleteFunc(active, func(f *fault) bool { return f == s.fault })
 				continue
 			}
+			if s.fault.kind.opens && s != steps[0] {
+				t.Fatalf("seed 1, round %d: %s follows another fault", round, s.fault.kind)
+			}
 			for _, f := range active {
 				pairs[[2]kind{f.kind, s.fault.kind}] = true
 			}
@@ -36,7 +39,8 @@ func TestPlansNeverDestroyAMajority(t *testing.T) {
 	}
 	for _, first := range kinds {
 		for _, second := range kinds {
-			want := !(first.destructive && second.destructive) && !(first.replaces && second.replaces)
+			twice := first == second && slices.Contains([]kind{restore, clockJump, lateRequests}, first)
+			want := !(first.destructive && second.destructive) && !twice && !first.opens && !second.opens
 			if got := pairs[[2]kind{first, second}]; got != want {
 				t.Errorf("%s began during %s: %v, want %v", second.name, first.name, got, want)
 			}

@@ -28,6 +28,8 @@ var injectors = map[kind]func(*run, context.Context, target) (ending, error){
 	partition: (*run).partition, memory: (*run).limitMemory,
 	powerCut: (*run).cutPower, fullDisk: (*run).fillDisk, ioError: (*run).failDisk, bitFlip: (*run).flipBit,
 	membership: (*run).changeMembership, restore: (*run).beginRestore,
+	linkCut: (*run).cutLink, latePackets: (*run).holdPackets, lateRequests: (*run).holdRequests,
+	revert: (*run).revertDisk, clockJump: (*run).jumpClock, burst: (*run).burst,
 }
 
 // activeFault is a fault that has begun.
@@ -35,6 +37,13 @@ type activeFault struct {
 	*fault
 	nodes []*node
 	end   ending
+}
+
+func (a activeFault) String() string {
+	if len(a.nodes) == 0 {
+		return a.kind.name
+	}
+	return a.kind.name + " of " + names(a.nodes)
 }
 
 // playRound injects the faults of one round under load, and checks the cluster afterwards.
@@ -128,13 +137,13 @@ func (r *run) begin(ctx context.Context, f *fault, order []*node) (a activeFault
 		n := order[v]
 		a.nodes = append(a.nodes, n)
 		n.destroyed = n.destroyed || f.kind.destructive
-		if !f.kind.replaces {
+		if !f.kind.spares {
 			n.faults++
 		}
 	}
-	r.say("  %s of %s begins", f.kind.name, names(a.nodes))
+	r.say("  %s begins", a)
 	if a.end, err = injectors[f.kind](r, ctx, target{a.nodes, rand.New(rand.NewPCG(f.seed, 0))}); err != nil {
-		err = fmt.Errorf("%s of %s: %w", f.kind.name, names(a.nodes), err)
+		err = fmt.Errorf("%s: %w", a, err)
 	}
 	return a, err
 }
@@ -142,10 +151,10 @@ func (r *run) begin(ctx context.Context, f *fault, order []*node) (a activeFault
 func (r *run) end(ctx context.Context, a activeFault) error {
 	evidence, err := a.end(ctx)
 	if err != nil {
-		return fmt.Errorf("after the %s of %s: %w", a.kind.name, names(a.nodes), err)
+		return fmt.Errorf("after the %s: %w", a, err)
 	}
 	for _, n := range a.nodes {
-		if !a.kind.replaces {
+		if !a.kind.spares {
 			n.faults--
 		}
 	}
@@ -155,7 +164,7 @@ func (r *run) end(ctx context.Context, a activeFault) error {
 	} else {
 		r.tally.effective[a.kind]++
 	}
-	r.say("  %s of %s ends: %s", a.kind.name, names(a.nodes), evidence)
+	r.say("  %s ends: %s", a, evidence)
 	return nil
 }
 

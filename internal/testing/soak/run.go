@@ -44,6 +44,8 @@ type run struct {
 	hadHolder  atomic.Bool // of a lock; the first one goes silent
 	partitions int         // so far
 	limited    int         // active memory limits
+	doubtful   int         // healthy nodes that the active faults may keep from serving
+	holdback   holdback
 
 	// The current cluster.
 	mode
@@ -121,7 +123,13 @@ func (r *run) enable() {
 		disks = errors.New("it needs root, and the permission to make namespaces")
 		firewall, cgroups = disks, disks
 	}
-	obstacles := map[kind]error{powerCut: disks, fullDisk: disks, ioError: disks, partition: firewall, memory: cgroups}
+	obstacles := map[kind]error{
+		powerCut: disks, fullDisk: disks, ioError: disks, memory: cgroups, clockJump: tryClockJumps(r.binary),
+		partition: firewall, linkCut: firewall, latePackets: firewall, revert: firewall,
+	}
+	if r.keysOnly {
+		obstacles[lateRequests] = errors.New("-keys-only leaves out its clients")
+	}
 	for _, k := range r.faults {
 		if why := obstacles[k]; why != nil {
 			r.tally.skipped[k] = why

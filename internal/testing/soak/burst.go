@@ -1,0 +1,137 @@
+//go:build linux
+
+package soak
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/settkv/sett/internal/sleep"
+)
+
+// errNoLeader marks the failures that a call of a burst may retry: a burst can take the CPU time that a leader needs.
+var errNoLeader = errors.New("the cluster is unavailable")
+
+// burstCall puts a key, or gets it if value is "". It returns the value of the key.
+type burstCall func(ctx context.Context, key, value string) (string, error)
+
+// burst makes thousands of calls at once on one connection to a node, through gRPC or HTTP/2. All must succeed.
+func (r *run) burst(ctx context.Context, t target) (ending, error) {
+	ctx, cancel := r.clock.within(ctx, patience)
+	defer cancel()
+	calls, protocol, connect := oneOf(t.rng, 3000, 6000, 12000), "gRPC", r.burstByGRPC
+	if t.rng.IntN(2) == 0 || r.keysOnly {
+		protocol, connect = "HTTP/2", r.burstByHTTP
+	}
+	do, err := connect(ctx, t.nodes[0])
+	if err != nil {
+		return nil, err
+	}
+	var wg sync.WaitGroup
+	var retries, failures atomic.Int64
+	errs := make([]error, calls)
+	for i := range calls {
+		wg.Go(func() {
+			for errs[i] = do.check(ctx, i); errors.Is(errs[i], errNoLeader) && sleep.For(ctx, time.Second); {
+				retries.Add(1)
+				errs[i] = do.check(ctx, i)
+			}
+			if errs[i] != nil {
+				failures.Add(1)
+			}
+		})
+	}
+	wg.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		return nil, fmt.Errorf("%d of %d calls through %s failed, the first with: %w", failures.Load(), calls, protocol, err)
+	}
+	return func(context.Context) (string, error) {
+		return fmt.Sprintf("%d calls through %s succeeded, with %d retries", calls, protocol, retries.Load()), nil
+	}, nil
+}
+
+// check makes call number i of a burst. Every tenth call is a write.
+func (do burstCall) check(ctx context.Context, i int) error {
+	if i%10 == 0 {
+		_, err := do(ctx, fmt.Sprint(loosePrefix, "burst/", i), "x")
+		return err
+	}
+	key, want := stillKey(i%stillKeys), strconv.Itoa(i%stillKeys)
+	got, err := do(ctx, key, "")
+	if err == nil && got != want {
+		err = fmt.Errorf("%s has the value %q, want %q", key, got, want)
+	}
+	return err
+}
+
+// burstByGRPC returns a call without the retries of etcd's client. Its connection ends with ctx.
+func (r *run) burstByGRPC(ctx context.Context, n *node) (burstCall, error) {
+	c, err := r.etcdClient(ctx, n.etcdAddr)
+	if err != nil {
+		return nil, err
+	}
+	store, wait := etcdserverpb.NewKVClient(c.ActiveConnection()), grpc.WaitForReady(true)
+	return func(ctx context.Context, key, value string) (_ string, err error) {
+		var got *etcdserverpb.RangeResponse
+		if value == "" {
+			got, err = store.Range(ctx, &etcdserverpb.RangeRequest{Key: []byte(key)}, wait)
+		} else {
+			_, err = store.Put(ctx, &etcdserverpb.PutRequest{Key: []byte(key), Value: []byte(value)}, wait)
+		}
+		if status.Code(err) == codes.Unavailable {
+			return "", fmt.Errorf("%w: %w", errNoLeader, err)
+		}
+		for _, item := range got.GetKvs() {
+			value = string(item.Value)
+		}
+		return value, err
+	}, nil
+}
+
+// burstByHTTP is burstByGRPC for the HTTP API.
+func (r *run) burstByHTTP(ctx context.Context, n *node) (burstCall, error) {
+	transport := &http.Transport{
+		TLSClientConfig: r.trust.Clone(), Protocols: &http.Protocols{},
+		MaxConnsPerHost: 1, HTTP2: &http.HTTP2Config{StrictMaxConcurrentRequests: true},
+	}
+	transport.Protocols.SetHTTP2(true)
+	transport.Protocols.SetUnencryptedHTTP2(true)
+	context.AfterFunc(ctx, transport.CloseIdleConnections)
+	return func(ctx context.Context, key, value string) (string, error) {
+		method := http.MethodPut
+		if value == "" {
+			method = http.MethodGet
+		}
+		req, err := http.NewRequestWithContext(ctx, method, n.url+"/v1/kv/"+key, strings.NewReader(value))
+		if err != nil {
+			return "", err
+		}
+		resp, err := transport.RoundTrip(req)
+		if err != nil {
+			return "", err
+		}
+		defer resp.Body.Close()
+		body, err := io.ReadAll(resp.Body)
+		switch code := resp.StatusCode; {
+		case code == http.StatusServiceUnavailable || code == http.StatusGatewayTimeout:
+			return "", fmt.Errorf("%w: %s", errNoLeader, body)
+		case code/100 != 2:
+			return "", fmt.Errorf("%s: %s", resp.Status, body)
+		}
+		return string(body), err
+	}, nil
+}

@@ -1,0 +1,88 @@
+//go:build linux
+
+package soak
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// mutexes is the number of locks for which two sessions of the Go client contend.
+	mutexes = 4
+	// impatience is the timeout of these clients. It is so short that they give up whole calls during a fault.
+	impatience = 300 * time.Millisecond
+)
+
+// tenure is a session that has locked a mutex, and has not begun to unlock it.
+type tenure struct {
+	session *client.Session
+	fence   kv.Revision
+}
+
+// startMutexes starts the contenders in wg. They end with ctx. Unlike those of contend, they take their lock again and
+// again with one lease, so a request that arrives late can hit a later tenure.
+func (c *coordination) startMutexes(ctx context.Context, wg *sync.WaitGroup) error {
+	transport := &http.Transport{
+		MaxIdleConnsPerHost: 8 * mutexes, TLSClientConfig: c.run.trust.Clone(), DialContext: c.run.holdback.dial,
+	}
+	sett, err := client.New(client.Config{
+		Endpoints: urls(c.run.nodes), Timeout: impatience, HTTPClient: &http.Client{Transport: transport},
+		DisableBatching: true,
+	})
+	if err != nil {
+		return err
+	}
+	var contenders sync.WaitGroup
+	for i := range mutexes {
+		var holder atomic.Pointer[tenure]
+		for range 2 {
+			contenders.Go(func() {
+				for sleep.For(ctx, 100*time.Millisecond) {
+					c.relock(ctx, sett, fmt.Sprint(c.prefix, "mutex", i), &holder)
+				}
+			})
+		}
+	}
+	wg.Go(func() {
+		contenders.Wait()
+		transport.CloseIdleConnections()
+	})
+	return nil
+}
+
+// relock opens a session, and locks and unlocks a mutex until the session or ctx ends.
+func (c *coordination) relock(ctx context.Context, sett *client.Client, name string, holder *atomic.Pointer[tenure]) {
+	session, err := sett.NewSession(ctx, client.SessionOptions{TTL: oldLeaseTTL})
+	if err != nil {
+		return
+	}
+	defer func() { _ = session.Close(context.WithoutCancel(ctx)) }() // after a failure the lease expires
+	for m := session.Mutex(name); m.Lock(ctx) == nil; {
+		own := &tenure{session, m.Claim().Fence}
+		// A session ends before its lease does, so two sessions that last both have their leases.
+		if other := holder.Swap(own); other != nil && other.session.Err() == nil && session.Err() == nil {
+			c.violate("the lock %s has two holders: lease %s got it with the fence %d, and lease %s with the fence %d "+
+				"has not unlocked it", name, session.Lease(), own.fence, other.session.Lease(), other.fence)
+		}
+		c.count(clientTenures)
+		sleep.For(ctx, 200*time.Millisecond+rand.N(400*time.Millisecond))
+		holder.CompareAndSwap(own, nil)
+		if m.Unlock(context.WithoutCancel(ctx)) != nil || !sleep.For(ctx, rand.N(300*time.Millisecond)) {
+			continue
+		}
+		if claim, _, err := sett.Get(ctx, m.Claim().Key, kv.ReadOptions{}); err == nil {
+			c.violate("a late request has claimed the lock %s for nobody: lease %s has unlocked the fence %d, "+
+				"and has a claim with the fence %d", name, session.Lease(), own.fence, claim.CreateRevision)
+		}
+	}
+}

@@ -90,6 +90,7 @@ fault: ## kill -9 on real processes, fifty times
 soak: ## random faults on real processes under load; most kinds need root
 	$(MAKE) build BINARY=bin/sett-soak GOFLAGS="$(GOFLAGS) -overlay=scripts/soak/testdata/overlay.json"
 	$(GO) build -o bin/soak ./scripts/soak
+	CGO_ENABLED=0 $(GO) -C scripts/conformance build -trimpath -ldflags "-s -w" -o ../../bin/robustness ./robustness
 	bin/soak $(SOAK)
 
 # The suites mostly wait, so many of their tests run at a time.

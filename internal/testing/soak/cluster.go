@@ -49,7 +49,7 @@ func (r *run) addNodes() (err error) {
 		if n.log, err = os.OpenFile(filepath.Join(r.dir, id+".log"), fresh, 0o600); err != nil {
 			return err
 		}
-		n.clockFile = filepath.Join(r.dir, workDir, id+".clock")
+		n.modeled, n.clockFile = r.model, filepath.Join(r.dir, workDir, id+".clock")
 		if err := n.shiftClock(0); err != nil {
 			return err
 		}
@@ -201,7 +201,11 @@ func (r *run) majorityServes(ctx context.Context) error {
 // serves writes a key through the node and reads it.
 func (n *node) serves(ctx context.Context) error {
 	url := n.url + "/v1/kv/" + loosePrefix + n.id + "?timeout=1s"
-	_, err := call(ctx, http.MethodPut, url, []byte("probe"))
+	method, body := http.MethodPut, []byte("probe")
+	if n.modeled { // a write that goes through the log, but makes no revision
+		method, url, body = http.MethodDelete, n.url+"/v1/kv?timeout=1s&prefix="+loosePrefix, nil
+	}
+	_, err := call(ctx, method, url, body)
 	if err == nil {
 		// A listing succeeds even if a restore has just removed the key.
 		_, err = call(ctx, http.MethodGet, n.url+"/v1/kv?timeout=1s&prefix="+loosePrefix+n.id, nil)

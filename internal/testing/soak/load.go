@@ -30,6 +30,8 @@ type load struct {
 	watcher          watcher
 	increments       int
 	coordination     *coordination // nil with -keys-only
+	// verdict ends the traffic of the checker, and waits for its verdict. It is nil for the mixed load.
+	verdict func() (verdict, error)
 	// stop ends the load and waits for its requests. It may be called again.
 	stop func()
 }

@@ -25,13 +25,18 @@ type mode struct {
 	voters int
 	// tls encrypts the connections of clients, and those between nodes.
 	tls bool
+	// model replaces the mixed load by the traffic of etcd's robustness tests, which their model checks. The model needs an
+	// empty store and must know every write, so such a cluster has one round.
+	model bool
 }
 
 var modes = []mode{
 	{name: "three", voters: 3},
 	{name: "five-tls", voters: 5, tls: true},
+	{name: "three-model", voters: 3, model: true},
 	{name: "three-tls", voters: 3, tls: true},
 	{name: "five", voters: 5},
+	{name: "five-model", voters: 5, model: true},
 }
 
 func (m mode) String() string { return m.name }
@@ -44,8 +49,14 @@ func planClusters(enabled []mode) iter.Seq2[mode, int] {
 	return func(yield func(mode, int) bool) {
 		for rounds := minRounds; ; rounds = min(2*rounds, maxRounds) {
 			for _, m := range enabled {
-				if !yield(m, rounds) {
-					return
+				clusters, each := 1, rounds
+				if m.model {
+					clusters, each = rounds/2, 1
+				}
+				for range clusters {
+					if !yield(m, each) {
+						return
+					}
 				}
 			}
 		}
@@ -71,11 +82,14 @@ func (r *run) makeCertificates() (err error) {
 
 // modeFlags returns the flags of `sett serve` that the current mode needs.
 func (r *run) modeFlags() []string {
-	if !r.tls {
-		return nil
+	switch {
+	case r.tls:
+		return []string{
+			"--tls-cert", r.certFile("server.pem"), "--tls-key", r.certFile("server-key.pem"),
+			"--cluster-secret", clusterSecret,
+		}
+	case r.model:
+		return []string{"--history-retention", "1h"} // only the checker may compact
 	}
-	return []string{
-		"--tls-cert", r.certFile("server.pem"), "--tls-key", r.certFile("server-key.pem"),
-		"--cluster-secret", clusterSecret,
-	}
+	return nil
 }

@@ -27,6 +27,7 @@ type node struct {
 	id, url, dir string
 	etcdAddr     string
 	clockFile    string // has the shift of its wall clock
+	modeled      bool   // only the checker may change its keys
 	command      []string
 	log          *os.File        // the output of all its processes
 	peerPorts    [2]int          // for Raft and for gossip

@@ -11,12 +11,15 @@ import (
 	"time"
 )
 
+const defaultChecker = "bin/robustness"
+
 // options are the arguments of a run.
 type options struct {
 	seed        uint64
 	duration    time.Duration
 	serveWithin time.Duration
 	binary      string
+	checker     string
 	keysOnly    bool
 	faults      []kind
 	modes       []mode
@@ -31,6 +34,7 @@ func parseOptions(args []string) (options, error) {
 	flags.DurationVar(&o.duration, "duration", 3*time.Minute, "time after which no new round begins")
 	flags.DurationVar(&o.serveWithin, "serve-within", 10*time.Second, "time in which a healthy majority must serve")
 	flags.StringVar(&o.binary, "binary", "bin/sett-soak", "the sett binary to test")
+	flags.StringVar(&o.checker, "checker", defaultChecker, "the program that checks etcd's model")
 	flags.BoolVar(&o.keysOnly, "keys-only", false, "leave out leases, locks, batches and etcd's API, for a binary that lacks them")
 	listFlag(flags, "faults", "kinds of fault", &o.faults)
 	listFlag(flags, "modes", "kinds of cluster", &o.modes)
@@ -49,6 +53,9 @@ func (o options) arguments() []string {
 	}
 	if !slices.Equal(o.modes, modes) {
 		args = append(args, "-modes", commas(o.modes))
+	}
+	if o.checker != defaultChecker {
+		args = append(args, "-checker", o.checker)
 	}
 	if o.keysOnly {
 		args = append(args, "-keys-only")

@@ -74,3 +74,23 @@ func TestPrintedArgumentsRepeatThePlan(t *testing.T) {
 		t.Errorf("seed %d gives two plans", first.seed)
 	}
 }
+
+func TestEveryModeHasRoundsEarlyAndKeepsItsShare(t *testing.T) {
+	for _, length := range []int{10, 500} {
+		played, sum := map[mode]int{}, 0
+		for m, rounds := range planClusters(modes) {
+			if rounds > maxRounds || m.model && rounds != 1 {
+				t.Fatalf("a cluster of the mode %s has %d rounds", m, rounds)
+			}
+			played[m] += rounds
+			if sum += rounds; sum >= length {
+				break
+			}
+		}
+		for _, m := range modes {
+			if played[m]*15 < length {
+				t.Errorf("%s has %d of the first %d rounds", m, played[m], length)
+			}
+		}
+	}
+}

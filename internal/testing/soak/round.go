@@ -48,7 +48,7 @@ func (a activeFault) String() string {
 
 // playRound injects the faults of one round under load, and checks the cluster afterwards.
 func (r *run) playRound(ctx context.Context) error {
-	steps := planRound(r.seed, r.round, r.voters, r.enabled)
+	steps := planRound(r.seed, r.round, r.voters, r.faultsOf(r.mode))
 	if err := r.deleteOldKeys(ctx); err != nil {
 		return err
 	}
@@ -67,7 +67,11 @@ func (r *run) playRound(ctx context.Context) error {
 	}
 	r.demoted = nil
 	r.say("round %d: %s leads", r.round, order[0].id)
-	r.load = r.startLoad(ctx, prefix)
+	if !r.model {
+		r.load = r.startLoad(ctx, prefix)
+	} else if r.load, err = r.startChecker(ctx); err != nil {
+		return err
+	}
 	defer r.load.stop()
 	sleep.For(ctx, 500*time.Millisecond)
 	if err := r.playSteps(ctx, steps, order); err != nil {
@@ -76,11 +80,14 @@ func (r *run) playRound(ctx context.Context) error {
 	if _, err := r.awaitWhole(ctx); err != nil {
 		return errors.Join(r.violations(), err)
 	}
-	if r.restoring != nil {
+	switch {
+	case r.model:
+		err = r.checkModel(ctx)
+	case r.restoring != nil:
 		r.load.stop()
 		r.oldLease = nil // a restore ends all leases
 		err = r.checkRestore(ctx)
-	} else {
+	default:
 		err = r.checkLoad(ctx, r.load)
 	}
 	if err == nil {

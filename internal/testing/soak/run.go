@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -142,6 +143,7 @@ func (r *run) enable() {
 
 // enableModes prepares the chosen modes, and skips those that can't run.
 func (r *run) enableModes() {
+	_, checker := exec.LookPath(r.checker)
 	var certificates error
 	if slices.ContainsFunc(r.modes, func(m mode) bool { return m.tls }) {
 		certificates = r.makeCertificates()
@@ -150,6 +152,10 @@ func (r *run) enableModes() {
 		switch {
 		case m.tls && certificates != nil:
 			r.say("SKIPPED: %s: %v", m, certificates)
+		case m.model && checker != nil:
+			r.say("SKIPPED: %s: %v", m, checker)
+		case m.model && (r.keysOnly || len(r.faultsOf(m)) == 0):
+			r.say("SKIPPED: %s: it needs etcd's API, and a fault other than %s", m, commas(unmodeled))
 		default:
 			r.playable = append(r.playable, m)
 		}
@@ -200,7 +206,7 @@ func (r *run) formCluster(ctx context.Context, m mode) error {
 		}
 		return nil
 	})
-	if err := errors.Join(exits, err); err != nil {
+	if err := errors.Join(exits, err); err != nil || m.model {
 		return err
 	}
 	if err := r.writeStillKeys(ctx); err != nil {

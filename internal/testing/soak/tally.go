@@ -23,6 +23,7 @@ type tally struct {
 	longestOutage time.Duration
 
 	figures map[figure]int
+	modeled verdict // the sum of all rounds
 }
 
 func (t *tally) effectiveFaults() (sum int) {
@@ -54,6 +55,8 @@ func (t *tally) print(w io.Writer, enabled []kind) {
 	for _, f := range figures {
 		fmt.Fprintf(w, "%9d %s\n", t.figures[f], f)
 	}
+	fmt.Fprintf(w, "etcd's model: %d operations, %d watch events, %d writes that took effect without a response\n",
+		t.modeled.Operations, t.modeled.Events, t.modeled.Unanswered)
 	fmt.Fprintf(w, "linearizable: %d operations; the check of %d histories took too long\n", t.linearized, t.undecided)
 	fmt.Fprintf(w, "longest wait for a healthy majority: %v\n", t.longestOutage.Round(100*time.Millisecond))
 }

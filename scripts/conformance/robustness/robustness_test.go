@@ -1,94 +1,109 @@
-// Package robustness checks histories against the model of etcd's robustness tests: linearizability, watches, and reads of the past.
-package robustness
+package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"sync"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/anishathalye/porcupine"
-	"go.etcd.io/etcd/tests/v3/robustness/client"
-	"go.etcd.io/etcd/tests/v3/robustness/identity"
 	"go.etcd.io/etcd/tests/v3/robustness/model"
-	"go.etcd.io/etcd/tests/v3/robustness/report"
-	"go.etcd.io/etcd/tests/v3/robustness/traffic"
-	"go.etcd.io/etcd/tests/v3/robustness/validate"
-	"go.uber.org/zap"
-	"go.uber.org/zap/zaptest"
-	"golang.org/x/time/rate"
 
 	"github.com/settkv/sett/scripts/conformance/rig"
 )
 
 // revisions is the length of a history.
-const revisions = 600
+const revisions = 400
 
 func TestModel(t *testing.T) {
-	// The order of the writes is taken from the history, so none may time out.
-	traffic.RequestTimeout = time.Minute
-	for name, mix := range map[string]traffic.Traffic{"etcd": traffic.EtcdPutDeleteLease, "kubernetes": traffic.Kubernetes} {
+	for name, mix := range mixes {
 		t.Run(name, func(t *testing.T) {
-			reports := record(t, rig.Start(t, 3), mix)
-			log, cfg := zaptest.NewLogger(t, zaptest.Level(zap.ErrorLevel)), validate.Config{ExpectRevisionUnique: mix.ExpectUniqueRevision()}
-			result := validate.ValidateAndReturnVisualize(log, cfg, reports, nil, 3*time.Minute)
-			rig.Must(t, result.Error())
+			c := rig.Start(t, 3)
+			h, err := record(t.Context(), c.Endpoints, mix, func() error {
+				rig.Await(t, "enough writes", func(ctx context.Context) error {
+					r, err := c.Client.Get(ctx, "any")
+					if err == nil && r.Header.Revision < revisions {
+						err = fmt.Errorf("the revision is %d", r.Header.Revision)
+					}
+					return err
+				})
+				return nil
+			})
+			rig.Must(t, err)
+			mustPass(t, h)
 
-			order := slices.MaxFunc(result.Linearization.Info.PartialLinearizationsOperations()[0], func(a, b []porcupine.Operation) int { return cmp.Compare(len(a), len(b)) })
-			var writes []model.EtcdRequest
-			for _, op := range order {
-				if request := op.Input.(model.EtcdRequest); !request.IsRead() {
-					writes = append(writes, request)
+			t.Run("a watch that skips a revision is rejected", func(t *testing.T) { mustFail(t, withoutEvent(h), "watch:") })
+			t.Run("a response with a wrong revision is rejected", func(t *testing.T) {
+				mustFail(t, withResponses(h, func(_ model.EtcdRequest, r *model.MaybeEtcdResponse) {
+					if r.Revision == revisions/10 {
+						r.Revision = 1
+					}
+				}), "linearization:")
+			})
+			t.Run("lost responses of writes are accepted", func(t *testing.T) {
+				if v := mustPass(t, withResponses(h, func(q model.EtcdRequest, r *model.MaybeEtcdResponse) {
+					if !q.IsRead() && r.Revision > 0 && r.Revision%20 == 0 {
+						*r = model.MaybeEtcdResponse{Error: "timeout"}
+					}
+				})); v.Unanswered == 0 {
+					t.Error("no write was found to have taken effect")
 				}
-			}
-			result = validate.ValidateAndReturnVisualize(log, cfg, reports, writes, 3*time.Minute)
-			if rig.Must(t, result.Error()); result.Watch.Status != validate.Success || result.Serializable.Status != validate.Success {
-				t.Errorf("not everything was checked: watches %q, reads of the past %q", result.Watch, result.Serializable)
-			}
+			})
 		})
 	}
 }
 
-// record runs reads, writes, watches and compactions on every member.
-func record(t *testing.T, c *rig.Cluster, mix traffic.Traffic) []report.ClientReport {
-	ctx, quiet, clients := t.Context(), zap.NewNop(), client.NewSet(identity.NewIDProvider(), time.Now())
-	defer clients.Close()
-	rig.Must(t, traffic.CheckEmptyDatabaseAtStart(ctx, quiet, c.Endpoints, clients))
+func mustPass(t *testing.T, h *history) verdict {
+	t.Helper()
+	v, err := h.check(3 * time.Minute)
+	if err != nil || v.Operations == 0 || v.Events == 0 {
+		t.Fatalf("got %+v, %v", v, err)
+	}
+	return v
+}
 
-	last, followed := make(chan int64, 1), make(chan error, 1)
-	go func() {
-		followed <- client.CollectClusterWatchEvents(ctx, client.CollectClusterWatchEventsParam{Lg: quiet, Endpoints: c.Endpoints, MaxRevisionChan: last, ClientSet: clients})
-	}()
-	var wg sync.WaitGroup
-	load, finish := traffic.KeyValueHigh, make(chan struct{})
-	pace, keys, objects := rate.NewLimiter(rate.Limit(load.MaximalQPS), load.BurstableQPS), traffic.NewKeyStore(10, "key"), traffic.NewKubernetesStorage()
-	rig.Must(t, traffic.SimulateKeyValueTraffic(ctx, &wg, &load, c.Endpoints, clients, mix, traffic.RunTrafficLoopParam{
-		QPSLimiter: pace, IDs: clients.IdentityProvider(), LeaseIDStorage: identity.NewLeaseIDStorage(), KeyStore: keys, Storage: objects, Finish: finish,
-		NonUniqueRequestConcurrencyLimiter: traffic.NewConcurrencyLimiter(load.MaxNonUniqueRequestConcurrency),
-	}))
-	rig.Must(t, traffic.SimulateWatchTraffic(ctx, &wg, &traffic.WatchDefault, c.Endpoints, clients, mix, traffic.RunWatchLoopParam{
-		Config: traffic.WatchDefault, QPSLimiter: pace, KeyStore: keys, Storage: objects, Finish: finish, Logger: quiet,
-	}))
-	rig.Must(t, traffic.SimulateCompactionTraffic(ctx, &wg, &traffic.CompactionDefault, c.Endpoints, clients, mix,
-		traffic.RunCompactLoopParam{Period: traffic.CompactionDefault.Period, Finish: finish}))
-	rig.Await(t, "enough writes", func(ctx context.Context) error {
-		r, err := c.Client.Get(ctx, "end")
-		if err == nil && r.Header.Revision < revisions {
-			err = fmt.Errorf("the revision is %d", r.Header.Revision)
+func mustFail(t *testing.T, h *history, want string) {
+	t.Helper()
+	if v, err := h.check(3 * time.Minute); err == nil || !strings.HasPrefix(err.Error(), want) {
+		t.Fatalf("got %+v, %v; want an error that starts with %q", v, err, want)
+	}
+}
+
+// withResponses returns a copy of h with changed responses. Each operation gets a client of its own, because the model
+// allows a client no request after a failed write.
+func withResponses(h *history, change func(model.EtcdRequest, *model.MaybeEtcdResponse)) *history {
+	changed, id := *h, 0
+	changed.Reports = slices.Clone(h.Reports)
+	for i, r := range h.Reports {
+		changed.Reports[i].KeyValue = nil
+		for _, op := range r.KeyValue {
+			request, response := parts(op)
+			change(request, &response)
+			id++
+			op = porcupine.Operation{ClientId: id, Input: request, Call: op.Call, Output: response, Return: op.Return}
+			changed.Reports[i].KeyValue = append(changed.Reports[i].KeyValue, op)
 		}
-		return err
-	})
-	close(finish)
-	wg.Wait()
+	}
+	return &changed
+}
 
-	closer, err := clients.NewClient(c.Endpoints)
-	rig.Must(t, err)
-	end, err := closer.Put(ctx, "end", "")
-	rig.Must(t, err)
-	last <- end.Header.Revision
-	rig.Must(t, <-followed)
-	return clients.Reports()
+// withoutEvent returns a copy of h in which the watches lack the events of one revision.
+func withoutEvent(h *history) *history {
+	changed := *h
+	changed.Reports = slices.Clone(h.Reports)
+	for i, r := range h.Reports {
+		changed.Reports[i].Watch = slices.Clone(r.Watch)
+		for j, w := range r.Watch {
+			responses := slices.Clone(w.Responses)
+			for k := range responses {
+				responses[k].Events = slices.DeleteFunc(slices.Clone(responses[k].Events), func(e model.WatchEvent) bool {
+					return e.Revision == revisions/2
+				})
+			}
+			changed.Reports[i].Watch[j].Responses = responses
+		}
+	}
+	return &changed
 }

@@ -104,14 +104,15 @@ func (r *run) burstByGRPC(ctx context.Context, n *node) (burstCall, error) {
 
 // burstByHTTP is burstByGRPC for the HTTP API.
 func (r *run) burstByHTTP(ctx context.Context, n *node) (burstCall, error) {
-	transport := &http.Transport{
-		TLSClientConfig: r.trust.Clone(), Protocols: &http.Protocols{},
-		MaxConnsPerHost: 1, HTTP2: &http.HTTP2Config{StrictMaxConcurrentRequests: true},
-	}
+	transport := &http.Transport{TLSClientConfig: r.trust.Clone(), Protocols: &http.Protocols{}, MaxConnsPerHost: 1}
 	transport.Protocols.SetHTTP2(true)
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	context.AfterFunc(ctx, transport.CloseIdleConnections)
-	return func(ctx context.Context, key, value string) (string, error) {
+	// A connection has 250 streams. Further calls wait here, because Go's StrictMaxConcurrentRequests deadlocks.
+	streams := make(chan struct{}, 240)
+	var do burstCall = func(ctx context.Context, key, value string) (string, error) {
+		streams <- struct{}{}
+		defer func() { <-streams }()
 		method := http.MethodPut
 		if value == "" {
 			method = http.MethodGet
@@ -133,5 +134,7 @@ func (r *run) burstByHTTP(ctx context.Context, n *node) (burstCall, error) {
 			return "", fmt.Errorf("%s: %s", resp.Status, body)
 		}
 		return string(body), err
-	}, nil
+	}
+	// The first call opens the connection, and learns its limit.
+	return do, retry(ctx, "a connection", func(ctx context.Context) error { return do.check(ctx, 1) })
 }

@@ -53,10 +53,10 @@ var (
 	restore    = kind{name: "restore", weight: 1, replaces: true, spares: true}
 
 	linkCut      = kind{name: "link-cut", weight: 4, spares: true}
-	latePackets  = kind{name: "late-packets", weight: 3}
-	lateRequests = kind{name: "late-requests", weight: 4, spares: true}
+	latePackets  = kind{name: "late-packets", weight: 5}
+	lateRequests = kind{name: "late-requests", weight: 3, spares: true}
 	clockJump    = kind{name: "clock-jump", weight: 3, spares: true}
-	revert       = kind{name: "revert", weight: 7, opens: true}
+	revert       = kind{name: "revert", weight: 6, opens: true}
 	burst        = kind{name: "burst", weight: 5, spares: true, opens: true}
 
 	kinds = []kind{

@@ -57,7 +57,7 @@ func (r *run) burst(ctx context.Context, t target) (ending, error) {
 	}
 	wg.Wait()
 	if err := cmp.Or(errs...); err != nil {
-		return nil, fmt.Errorf("%d of %d calls through %s failed, the first with: %w", failures.Load(), calls, protocol, err)
+		return nil, fmt.Errorf("%d of %d calls through %s failed: %w", failures.Load(), calls, protocol, err)
 	}
 	return func(context.Context) (string, error) {
 		return fmt.Sprintf("%d calls through %s succeeded, with %d retries", calls, protocol, retries.Load()), nil

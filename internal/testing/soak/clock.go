@@ -65,8 +65,8 @@ func (c *clock) readAt(now time.Time, overload float64) reading {
 	return c.reading
 }
 
-// overload returns the number of runnable threads, divided by the number that three voters have if each uses every CPU. So busy
-// nodes can't slow the clock themselves.
+// overload returns the number of runnable threads, divided by the number that three voters have if each uses every
+// CPU. So busy nodes can't slow the clock themselves.
 func overload() float64 {
 	text, _ := os.ReadFile("/proc/loadavg") // without it, the machine counts as idle
 	var average, runnable float64

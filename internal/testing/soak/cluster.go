@@ -44,12 +44,14 @@ func (r *run) addNodes() (err error) {
 	}
 	for i := range voters + 1 {
 		id, p := fmt.Sprint("n", i+1), ports[4*i:]
-		n := &node{id: id, url: scheme + address(p[0]), dir: filepath.Join(r.dir, workDir, id), peerPorts: [2]int{p[1], p[2]}, holds: 1}
+		n := &node{
+			id: id, url: scheme + address(p[0]), peerPorts: [2]int{p[1], p[2]}, holds: 1, modeled: r.model,
+			dir: filepath.Join(r.dir, workDir, id), clockFile: filepath.Join(r.dir, workDir, id+".clock"),
+		}
 		const fresh = os.O_CREATE | os.O_TRUNC | os.O_APPEND | os.O_RDWR
 		if n.log, err = os.OpenFile(filepath.Join(r.dir, id+".log"), fresh, 0o600); err != nil {
 			return err
 		}
-		n.modeled, n.clockFile = r.model, filepath.Join(r.dir, workDir, id+".clock")
 		if err := n.shiftClock(0); err != nil {
 			return err
 		}

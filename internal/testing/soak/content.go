@@ -203,7 +203,8 @@ func (r *run) writeStillKeys(ctx context.Context) error {
 		return err
 	}
 	want.keys[mortalKey] = blackbox.Seen{Exists: true, Value: []byte("x")}
-	if _, err := r.insist(ctx, http.MethodPut, fmt.Sprint("/v1/kv/", mortalKey, "?ttl=", mortalTTL), []byte("x")); err != nil {
+	mortal := fmt.Sprint("/v1/kv/", mortalKey, "?ttl=", mortalTTL)
+	if _, err := r.insist(ctx, http.MethodPut, mortal, []byte("x")); err != nil {
 		return err
 	}
 	if r.content.listing, err = r.listAll(ctx); err != nil {

@@ -1,7 +1,8 @@
-// Package soak runs three real `sett` processes under random faults and a mixed load, and checks Sett's promises. It is the
+// Package soak runs real `sett` processes under random faults and a mixed load, and checks Sett's promises. It is the
 // program behind `make soak`, and runs on Linux only.
 //
-// A run consists of rounds. A round starts a load, injects up to four faults, at most two at a time, ends them, waits until
+// A run has one cluster after the other, of three or five nodes, with or without TLS. A cluster lives for some rounds.
+// A round starts a load, injects up to four faults, at most two at a time, ends them, waits until
 // the cluster is whole, and checks its content. The seed decides the faults, their victims and their order. The exact moments
 // depend on the machine, so a repeated run may need several tries to fail again.
 //
@@ -13,10 +14,14 @@
 //     Some of these clients, and a second watch that requests progress marks, use etcd's API. Most share one Go client,
 //     which sends their calls in batches.
 //   - A lock has one holder at a time, whichever API it uses, and each holder has a higher fence.
-//   - No lease ends early. An abandoned lease ends, and its keys are deleted in one revision.
+//     That holds for requests that arrive late too.
+//   - etcd's robustness model accepts the history of its own traffic, which replaces the mixed load on some clusters.
+//   - All calls of a burst succeed.
+//   - No lease or key ends early, also if a node's wall clock jumps.
+//   - An abandoned lease ends, and its keys are deleted in one revision.
 //   - All nodes have the same keys and the same digest.
-//   - Whenever two nodes are free of faults, two nodes serve a write and a linearizable read in time. Time in which the whole
-//     machine stalled doesn't count, and time counts less while other programs overload it.
+//   - Whenever a majority is free of faults, a majority serves a write and a linearizable read in time. Time in
+//     which the whole machine stalled doesn't count, and time counts less while other programs overload it.
 //   - A node ends by itself only if its own disk or memory has a fault. It is then started again, as a supervisor would.
 //   - A node gives up its data only if a fault has destroyed that data.
 //   - After the faults all nodes become ready voters again.

@@ -27,7 +27,8 @@ var unmodeled = []kind{restore, fullDisk, bitFlip, burst, lateRequests}
 
 // faultsOf returns the enabled faults that suit a mode.
 func (r *run) faultsOf(m mode) []kind {
-	return slices.DeleteFunc(slices.Clone(r.enabled), func(k kind) bool { return m.model && slices.Contains(unmodeled, k) })
+	unsuited := func(k kind) bool { return m.model && slices.Contains(unmodeled, k) }
+	return slices.DeleteFunc(slices.Clone(r.enabled), unsuited)
 }
 
 // startChecker starts the checker as the only load of an empty cluster. The check of that load is the checker's
@@ -57,7 +58,8 @@ func (r *run) startChecker(ctx context.Context) (*load, error) {
 			fmt.Fprintf(r.journal, "%s", line)
 		}
 		if err != nil {
-			err = fmt.Errorf("the check of %s traffic against etcd's model has failed (%w); see above, and %s", mix, cmd.Wait(), file)
+			err = fmt.Errorf("the check of %s traffic against etcd's model has failed (%w); see above, and %s",
+				mix, cmd.Wait(), file)
 		}
 		return line, err
 	}

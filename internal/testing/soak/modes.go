@@ -25,8 +25,8 @@ type mode struct {
 	voters int
 	// tls encrypts the connections of clients, and those between nodes.
 	tls bool
-	// model replaces the mixed load by the traffic of etcd's robustness tests, which their model checks. The model needs an
-	// empty store and must know every write, so such a cluster has one round.
+	// model replaces the mixed load by the traffic of etcd's robustness tests, which their model checks. The model
+	// needs an empty store and must know every write, so such a cluster has one round.
 	model bool
 }
 

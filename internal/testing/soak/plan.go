@@ -24,7 +24,7 @@ type kind struct {
 	replaces bool
 	// spares is set if the victim still counts as healthy.
 	spares bool
-	// opens is set for a fault that needs a whole cluster. It is the first of its round, and ends before the next begins.
+	// opens is set for a fault that needs a whole cluster. It is the first of its round, and runs alone.
 	opens bool
 }
 
@@ -151,7 +151,8 @@ func drawFault(rng *rand.Rand, voters int, enabled []kind, active []*fault) *fau
 	}
 	// Two faults of single nodes hit different nodes, because one would hide the other.
 	f.victims = slices.DeleteFunc(f.victims, func(v int) bool {
-		return slices.ContainsFunc(active, func(a *fault) bool { return !a.kind.spares && slices.Equal(a.victims, []int{v}) })
+		hits := func(a *fault) bool { return !a.kind.spares && slices.Equal(a.victims, []int{v}) }
+		return slices.ContainsFunc(active, hits)
 	})[:1]
 	return f
 }

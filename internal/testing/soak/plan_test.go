@@ -62,7 +62,9 @@ func TestEveryKindCanBePlannedAloneAndInjected(t *testing.T) {
 }
 
 func TestPrintedArgumentsRepeatThePlan(t *testing.T) {
-	first, err := parseOptions([]string{"-faults", "away,kill,pause", "-modes", "five", "-serve-within", "20s", "--", "--log-level", "debug"})
+	first, err := parseOptions([]string{
+		"-faults", "away,kill,pause", "-modes", "five", "-serve-within", "20s", "--", "--log-level", "debug",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

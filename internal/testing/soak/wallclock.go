@@ -33,7 +33,7 @@ func tryClockJumps(program string) error {
 
 // shiftClock sets the difference between the node's wall clock and the machine's, in whole seconds.
 func (n *node) shiftClock(by time.Duration) error {
-	file, err := os.OpenFile(n.clockFile, os.O_CREATE|os.O_WRONLY, 0o600) // not truncated, because the node has mapped it
+	file, err := os.OpenFile(n.clockFile, os.O_CREATE|os.O_WRONLY, 0o600) // the node has mapped it, so no O_TRUNC
 	if err != nil {
 		return err
 	}

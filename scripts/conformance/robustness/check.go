@@ -165,7 +165,8 @@ func (h *history) settled() []report.ClientReport {
 	for i, r := range reports {
 		reports[i].KeyValue = nil
 		for _, op := range r.KeyValue {
-			if request, response := parts(op); response.Error != "" && !request.IsRead() && request.Type != model.Compact {
+			request, response := parts(op)
+			if response.Error != "" && !request.IsRead() && request.Type != model.Compact {
 				var revision int64
 				for _, id := range putsOf(request) {
 					revision = max(revision, revisions[id])
@@ -173,7 +174,8 @@ func (h *history) settled() []report.ClientReport {
 				if revision == 0 && !mayCause(request, deletes) {
 					continue
 				}
-				op.Output, op.Return = model.MaybeEtcdResponse{Persisted: true, PersistedRevision: revision}, math.MaxInt64
+				op.Output = model.MaybeEtcdResponse{Persisted: true, PersistedRevision: revision}
+				op.Return = math.MaxInt64
 			}
 			reports[i].KeyValue = append(reports[i].KeyValue, op)
 		}

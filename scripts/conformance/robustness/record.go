@@ -58,7 +58,8 @@ func record(ctx context.Context, endpoints []string, mix traffic.Traffic, during
 			NonUniqueRequestConcurrencyLimiter: traffic.NewConcurrencyLimiter(load.MaxNonUniqueRequestConcurrency),
 		}),
 		traffic.SimulateWatchTraffic(ctx, &wg, &traffic.WatchDefault, endpoints, clients, mix, traffic.RunWatchLoopParam{
-			Config: traffic.WatchDefault, QPSLimiter: pace, KeyStore: keys, Storage: objects, Finish: finish, Logger: quiet,
+			Config: traffic.WatchDefault, QPSLimiter: pace, KeyStore: keys, Storage: objects, Finish: finish,
+			Logger: quiet,
 		}),
 		during())
 	close(finish)

@@ -34,7 +34,9 @@ func TestModel(t *testing.T) {
 			rig.Must(t, err)
 			mustPass(t, h)
 
-			t.Run("a watch that skips a revision is rejected", func(t *testing.T) { mustFail(t, withoutEvent(h), "watch:") })
+			t.Run("a watch that skips a revision is rejected", func(t *testing.T) {
+				mustFail(t, withoutEvent(h), "watch:")
+			})
 			t.Run("a response with a wrong revision is rejected", func(t *testing.T) {
 				mustFail(t, withResponses(h, func(_ model.EtcdRequest, r *model.MaybeEtcdResponse) {
 					if r.Revision == revisions/10 {
@@ -98,9 +100,8 @@ func withoutEvent(h *history) *history {
 		for j, w := range r.Watch {
 			responses := slices.Clone(w.Responses)
 			for k := range responses {
-				responses[k].Events = slices.DeleteFunc(slices.Clone(responses[k].Events), func(e model.WatchEvent) bool {
-					return e.Revision == revisions/2
-				})
+				skipped := func(e model.WatchEvent) bool { return e.Revision == revisions/2 }
+				responses[k].Events = slices.DeleteFunc(slices.Clone(responses[k].Events), skipped)
 			}
 			changed.Reports[i].Watch[j].Responses = responses
 		}

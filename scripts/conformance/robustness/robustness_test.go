@@ -46,7 +46,8 @@ func TestModel(t *testing.T) {
 			})
 			t.Run("lost responses of writes are accepted", func(t *testing.T) {
 				if v := mustPass(t, withResponses(h, func(q model.EtcdRequest, r *model.MaybeEtcdResponse) {
-					if !q.IsRead() && r.Revision > 0 && r.Revision%20 == 0 {
+					// A client that has lost the response to a grant does not use the lease.
+					if !q.IsRead() && q.Type != model.LeaseGrant && r.Revision > 0 && r.Revision%20 == 0 {
 						*r = model.MaybeEtcdResponse{Error: "timeout"}
 					}
 				})); v.Unanswered == 0 {

@@ -60,7 +60,7 @@ func (r *run) revertDisk(ctx context.Context, t target) (ending, error) {
 	_, err = reconnect(ctx)
 	return func(ctx context.Context) (string, error) {
 		// The next fault may take the witnesses away, so all nodes must have the writes again.
-		return "it had forgotten acknowledged writes, and got them back", r.awaitServing(ctx, r.nodes)
+		return "it started with older data, and all nodes serve again", r.awaitServing(ctx, r.nodes)
 	}, err
 }
 

@@ -101,6 +101,14 @@ func firstPut(events []*clientv3.Event) (id putID, ok bool) {
 	return putID{string(events[i].Kv.Key), model.ToValueOrHash(string(events[i].Kv.Value))}, true
 }
 
+// eventsOf returns the events of a revision, or nil if it is unknown.
+func (h *history) eventsOf(revision int64) []*clientv3.Event {
+	if i := int(revision - firstChange); i >= 0 && i < len(h.Changes) {
+		return h.Changes[i]
+	}
+	return nil
+}
+
 // writes returns the requests from which the model computes the events and the state of each revision.
 func (h *history) writes() ([]model.EtcdRequest, error) {
 	var grants, compactions, changes []model.EtcdRequest
@@ -110,6 +118,12 @@ func (h *history) writes() ([]model.EtcdRequest, error) {
 			request, response := parts(op)
 			for _, id := range putsOf(request) {
 				byPut[id] = request
+			}
+			// The model finds this too, but its search for a linearization may time out first.
+			if puts := putsOf(request); len(puts) > 0 && response.Txn != nil && !response.Txn.Failure {
+				if id, _ := firstPut(h.eventsOf(response.Revision)); !slices.Contains(puts, id) {
+					return nil, fmt.Errorf("lost write: revision %d lacks the puts %+v", response.Revision, puts)
+				}
 			}
 			switch {
 			case request.Type == model.LeaseGrant:

@@ -37,9 +37,14 @@ func TestModel(t *testing.T) {
 			t.Run("a watch that skips a revision is rejected", func(t *testing.T) {
 				mustFail(t, withoutEvent(h), "watch:")
 			})
-			t.Run("a response with a wrong revision is rejected", func(t *testing.T) {
-				mustFail(t, withResponses(h, func(_ model.EtcdRequest, r *model.MaybeEtcdResponse) {
-					if r.Revision == revisions/10 {
+			t.Run("a lost write is rejected", func(t *testing.T) {
+				shorter := *h
+				shorter.Changes = h.Changes[:revisions/2]
+				mustFail(t, &shorter, "lost write:")
+			})
+			t.Run("a stale read is rejected", func(t *testing.T) {
+				mustFail(t, withResponses(h, func(q model.EtcdRequest, r *model.MaybeEtcdResponse) {
+					if q.IsRead() && r.Revision >= revisions/10 {
 						r.Revision = 1
 					}
 				}), "linearization:")

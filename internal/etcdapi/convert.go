@@ -40,10 +40,16 @@ func keyValue(it *kv.Item) *mvccpb.KeyValue {
 	}
 }
 
-// header returns the header of a response that is valid at rev. With 0 it has this node's newest revision.
+// newest returns the newest revision that this node has applied or acknowledged. A follower acknowledges a write before
+// it has applied it.
+func (s *Server) newest() kv.Revision {
+	return max(s.cfg.Store.Revision(), kv.Revision(s.answered.Load()))
+}
+
+// header returns the header of a response that is valid at rev. With 0 it has the newest revision.
 func (s *Server) header(rev kv.Revision) *pb.ResponseHeader {
 	if rev == 0 {
-		rev = s.cfg.Store.Revision()
+		rev = s.newest()
 	}
 	for old := s.answered.Load(); old < uint64(rev) && !s.answered.CompareAndSwap(old, uint64(rev)); {
 		old = s.answered.Load()

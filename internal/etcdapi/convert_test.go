@@ -30,3 +30,11 @@ func TestKeyRangeSelectsTheKeysThatEtcdSelects(t *testing.T) {
 		}
 	}
 }
+
+func TestHeaderOfAFollowerCoversItsAcknowledgedWrites(t *testing.T) {
+	s := newSenderRig(t).s // it has applied revision 5
+	s.header(6)
+	if got := s.header(0).GetRevision(); got != 6 {
+		t.Errorf("after a response of revision 6, a header has revision %d", got)
+	}
+}

@@ -210,7 +210,7 @@ func (o *watchSender) serveProgress(ctx context.Context, asked <-chan struct{}) 
 
 // catchUp waits until each watch has reached its start and the node's current revision. It reports false if ctx ends first.
 func (o *watchSender) catchUp(ctx context.Context) bool {
-	rev := max(o.s.cfg.Store.Revision(), kv.Revision(o.s.answered.Load()))
+	rev := o.s.newest()
 	behind := o.all()
 	return o.poll(ctx, func() bool {
 		for ; len(behind) > 0; behind = behind[1:] {

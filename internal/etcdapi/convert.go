@@ -29,6 +29,12 @@ func keyRange(key, end []byte) (r kv.Range, single bool) {
 	return r, false
 }
 
+// shorten cuts bounds that are longer than any key. The result selects the same keys as r, but it may be Empty.
+func shorten(r kv.Range) kv.Range {
+	cut := func(bound string) string { return bound[:min(len(bound), kv.MaxKeyBytesBound+1)] }
+	return kv.Range{Start: cut(r.Start), End: cut(r.End)}
+}
+
 // keyValue converts an item, which may be nil. The result shares the item's value.
 func keyValue(it *kv.Item) *mvccpb.KeyValue {
 	if it == nil {

@@ -25,8 +25,7 @@ func (s kvService) translator() *translator {
 // for a put becomes a range, so that it is no error to read, compare or delete it.
 func (tr *translator) keys(key, end []byte) (r kv.Range, single bool) {
 	r, single = keyRange(key, end)
-	cut := func(bound string) string { return bound[:min(len(bound), kv.MaxKeyBytesBound+1)] }
-	return kv.Range{Start: cut(r.Start), End: cut(r.End)}, single && len(key) <= tr.maxKeyBytes
+	return shorten(r), single && len(key) <= tr.maxKeyBytes
 }
 
 func (tr *translator) txn(r *pb.TxnRequest, depth int) (*kv.Txn, error) {

@@ -221,7 +221,10 @@ func (st *watchStream) parse(req *pb.WatchCreateRequest) (q kv.Watch, reason str
 	if len(key) == 0 {
 		key = []byte{0}
 	}
-	q.Range, _ = keyRange(key, req.GetRangeEnd())
+	keys, _ := keyRange(key, req.GetRangeEnd())
+	if q.Range = shorten(keys); q.Range.Empty() { // unless keys is empty too, the watch is valid and gets no events
+		q.Range.End = kv.PrefixEnd(q.Range.Start)
+	}
 	if req.GetProgressNotify() {
 		q.Progress = st.s.cfg.ProgressInterval
 	}
@@ -231,7 +234,7 @@ func (st *watchStream) parse(req *pb.WatchCreateRequest) (q kv.Watch, reason str
 	switch id := req.GetWatchId(); {
 	case req.GetStartRevision() < 0:
 		reason = rpctypes.ErrCompacted.Error()
-	case q.Range.Empty():
+	case keys.Empty():
 		reason = "mvcc: watcher range is empty"
 	case id == noWatch:
 		reason = "sett: the watch id -1 stands for all watches; choose another one"

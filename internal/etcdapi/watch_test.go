@@ -114,6 +114,21 @@ func change(t *testing.T, n *node.Node, size int, keys ...string) {
 	}
 }
 
+func TestWatchAcceptsBoundsThatAreLongerThanAnyKey(t *testing.T) {
+	t.Parallel()
+	n, c := start(t)
+	long := strings.Repeat("\x00", kv.MaxKeyBytesBound+1)
+	w := openWatches(t, c)
+	w.create(&pb.WatchCreateRequest{Key: []byte("a" + long)})
+	w.want("0@1 created")
+	w.create(&pb.WatchCreateRequest{Key: []byte("a" + long), RangeEnd: []byte("b" + long)})
+	w.want("1@1 created")
+	change(t, n, 1, "a", "a\x00", "a\x01", "b", "b\x01")
+	w.want("1@2 PUT:a\x01:2 PUT:b:2")
+	w.askProgress()
+	w.want("-1@2")
+}
+
 func TestWatchOptions(t *testing.T) {
 	t.Parallel()
 	n, c := start(t)

@@ -94,7 +94,8 @@ soak: ## random faults on real processes under load; most kinds need root
 	bin/soak $(SOAK)
 
 # The suites mostly wait, so many of their tests run at a time.
-conformance: build ## the tests of etcd and Kubernetes, kube-apiserver and Patroni against the etcd API
+conformance: export TEST_LONG ?= 1
+conformance: build ## the etcd API against etcd itself, the tests of etcd and Kubernetes, kube-apiserver and Patroni
 	ln -sf sett bin/etcd
 	CONFORMANCE_SERVER=$(CONFORMANCE_SERVER) CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath" $(GO) -C scripts/conformance test -tags e2e -vet=off -ldflags "-s -w" -count=1 -p 2 -parallel 4 -timeout 60m $(CONFORMANCE)
 

@@ -1,250 +1,189 @@
-// Package differential sends the same random requests to etcd and to a follower of Sett, and compares the responses.
-// It avoids or levels only the differences that docs/etcd.md lists.
+// Package differential sends the same random calls to etcd and to Sett, and compares each response and each event. It
+// kills members of Sett in between, during writes.
+//
+// It tolerates only the differences in known_test.go, which quotes them from docs/etcd.md.
 package differential
 
 import (
 	"cmp"
-	"context"
-	"flag"
-	"math"
+	"crypto/sha256"
+	"fmt"
 	"math/rand/v2"
-	"net/url"
-	"slices"
-	"strings"
+	"os"
 	"testing"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/server/v3/embed"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/settkv/sett/scripts/conformance/rig"
 )
 
-var (
-	seed  = flag.Uint64("seed", rand.Uint64(), "seed of the requests")
-	steps = flag.Int("steps", 2000, "number of requests")
+const (
+	// patience bounds every call. It only turns a hang into a failure.
+	patience = 2 * time.Minute
+	// killEvery is the number of steps between two kills.
+	killEvery = 400
+	// renewEvery is the time between two renewals of all leases. No lease that has keys may expire.
+	renewEvery = time.Minute
 )
 
 func TestSameResponsesAsEtcd(t *testing.T) {
-	t.Log("-seed", *seed)
-	p := pair{t, dial(t, startEtcd(t)), dial(t, follower(t))}
-	g := &generator{Rand: rand.New(rand.NewPCG(*seed, 0)), rev: 1}
-	for _, rev := range []int64{-1, 0, 0} {
-		p.call("KV/Compact", &pb.CompactionRequest{Revision: rev}, &pb.CompactionResponse{})
+	seed, rounds, steps := cmp.Or(os.Getenv("TEST_SEED"), fmt.Sprint(rand.Uint32())), 1, 1500
+	if os.Getenv("TEST_LONG") == "1" {
+		rounds, steps = len(engines), 3000
 	}
-	for range *steps {
-		switch n := g.IntN(100); {
-		case n < 25:
-			p.call("KV/Range", g.read(g.revision()), &pb.RangeResponse{})
-		case n < 45:
-			p.call("KV/Put", g.put(), &pb.PutResponse{})
-		case n < 49:
-			p.call("KV/DeleteRange", g.remove(true), &pb.DeleteRangeResponse{})
-		case n < 91:
-			p.call("KV/Txn", g.txn(1), &pb.TxnResponse{})
-		case n < 92:
-			if rev := g.revision(); p.call("KV/Compact", &pb.CompactionRequest{Revision: rev}, &pb.CompactionResponse{}) != 0 {
-				p.watch(g, rev)
-			}
-		case n < 96:
-			p.call("Lease/LeaseGrant", &pb.LeaseGrantRequest{ID: g.lease(), TTL: 3600}, &pb.LeaseGrantResponse{})
-		case n < 97:
-			p.call("Lease/LeaseRevoke", &pb.LeaseRevokeRequest{ID: g.lease()}, &pb.LeaseRevokeResponse{})
-		default:
-			p.watch(g, max(1, g.revision()))
+	for round := range rounds {
+		for _, members := range []int{1, 3} {
+			t.Run(fmt.Sprintf("members=%d,round=%d", members, round), func(t *testing.T) {
+				t.Parallel()
+				t.Log("TEST_SEED=" + seed)
+				r := newRun(t, newGenerator(sha256.Sum256([]byte(seed+" "+t.Name()))), members, round)
+				defer func() { t.Logf("after %d steps: %v", r.steps, r.counts) }()
+				r.play(steps)
+			})
 		}
-		g.rev = p.call("KV/Range", &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}, &pb.RangeResponse{})
 	}
 }
 
-func startEtcd(t *testing.T) (endpoint string) {
-	cfg, host := embed.NewConfig(), rig.Host()
-	client, peer := []url.URL{{Scheme: "http", Host: host + ":12379"}}, []url.URL{{Scheme: "http", Host: host + ":12380"}}
-	cfg.ListenClientUrls, cfg.AdvertiseClientUrls, cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = client, client, peer, peer
-	cfg.Dir, cfg.LogLevel, cfg.UnsafeNoFsync, cfg.InitialCluster = t.TempDir(), "fatal", true, cfg.InitialClusterFromName(cfg.Name)
-	e, err := embed.StartEtcd(cfg)
-	rig.Must(t, err)
-	t.Cleanup(e.Close)
-	<-e.Server.ReadyNotify()
-	return client[0].String()
-}
-
-func follower(t *testing.T) (endpoint string) {
-	c := rig.Start(t, 3)
-	s, err := c.Client.Status(t.Context(), c.Endpoints[0])
-	if rig.Must(t, err); s.Leader == s.Header.MemberId {
-		return c.Endpoints[1]
-	}
-	return c.Endpoints[0]
-}
-
-func dial(t *testing.T, endpoint string) *grpc.ClientConn {
-	conn, err := grpc.NewClient(strings.TrimPrefix(endpoint, "http://"), grpc.WithTransportCredentials(insecure.NewCredentials()))
-	rig.Must(t, err)
-	t.Cleanup(func() { _ = conn.Close() })
-	return conn
-}
-
-type pair struct {
-	t          *testing.T
+// run is one sequence of calls, on servers of its own. It ends at the first difference.
+type run struct {
+	t       *testing.T
+	g       *generator
+	cluster *rig.Cluster
+	// sett is the connection to the member that gets the calls, and member is its index.
 	etcd, sett *grpc.ClientConn
+	member     int
+	streams    [3]streamPair
+	renewed    time.Time
+
+	steps  int
+	counts map[string]int
 }
 
-type response interface {
-	proto.Message
-	GetHeader() *pb.ResponseHeader
+func newRun(t *testing.T, g *generator, members, engine int) *run {
+	r := &run{t: t, g: g, renewed: time.Now(), counts: map[string]int{}}
+	r.etcd, r.cluster = dial(t, startEtcd(t)), startSett(t, members, engines[engine])
+	r.connect()
+	return r
 }
 
-// call sends r to both servers, and returns the revision of the response. want must be empty.
-func (p pair) call(method string, r proto.Message, want response) int64 {
-	got := proto.CloneOf(want)
-	wantErr := p.etcd.Invoke(p.t.Context(), "/etcdserverpb."+method, r, want)
-	gotErr := p.sett.Invoke(p.t.Context(), "/etcdserverpb."+method, r, got)
-	for _, h := range []*pb.ResponseHeader{want.GetHeader(), got.GetHeader()} {
-		if h != nil {
-			h.ClusterId, h.MemberId, h.RaftTerm = 0, 0, 0
+// connect sends the next calls to a follower, if the cluster has one.
+func (r *run) connect() {
+	r.member = (r.cluster.Leader() + 1) % len(r.cluster.Endpoints)
+	r.sett = dial(r.t, r.cluster.Endpoints[r.member])
+}
+
+func (r *run) play(steps int) {
+	for _, rev := range []int64{-1, 0, 0} { // etcd treats them specially before the first compaction
+		r.call(&pb.CompactionRequest{Revision: rev})
+	}
+	for r.steps < steps {
+		if time.Since(r.renewed) > renewEvery {
+			r.renewLeases()
+		}
+		if r.steps++; r.steps%killEvery == 0 {
+			r.killDuringWrite()
+		}
+		r.step()
+	}
+	r.compareWatches()
+	r.audit()
+	r.compareDigests()
+	for _, name := range []string{"responses", "errors", "events", "kills"} {
+		if r.counts[name] == 0 {
+			r.t.Errorf("the run had no %s", name)
 		}
 	}
-	if !proto.Equal(want, got) || !proto.Equal(status.Convert(wantErr).Proto(), status.Convert(gotErr).Proto()) {
-		p.t.Fatalf("%s %v\netcd: %v %v\nSett: %v %v", method, r, want, wantErr, got, gotErr)
-	}
-	return want.GetHeader().GetRevision()
 }
 
-// watch compares the events of a range from a revision on. It puts the first key of the range to mark their end.
-func (p pair) watch(g *generator, from int64) {
-	r := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: from, PrevKv: g.one(2)}
-	if key := g.key(); key != nil && g.one(2) {
-		r.Key, r.RangeEnd = key, pick(g, nil, []byte{0})
-		r.Filters = pick(g, nil, []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NODELETE})
+// step makes one random call, or a few that belong together.
+func (r *run) step() {
+	g := r.g
+	streams := &r.streams[g.IntN(len(r.streams))]
+	switch p := g.IntN(1000); {
+	case p < 1:
+		r.call(&pb.PutRequest{Key: make([]byte, maxKeyBytes+1)})
+	case p < 225:
+		r.call(g.put())
+	case p < 230:
+		r.call(g.bulkWrite(pick(g, 300, 1000, 3000)))
+	case p < 470:
+		r.call(g.read())
+	case p < 490:
+		req := g.read()
+		got, err := rangeStream(r.t.Context(), r.sett, req)
+		r.tolerate(streamSorts)
+		r.compare(req, got, err)
+	case p < 530:
+		r.call(g.remove())
+	case p < 830:
+		r.call(g.txn(pick(g, 0, 1, 1, 2, 4), g.oneIn(5)))
+	case p < 920:
+		r.call(g.leaseCall())
+	case p < 926:
+		r.compact(streams)
+	case p < 966:
+		r.watch(streams, g.watch())
+	case p < 980:
+		r.cancelWatch(streams, g.IntN(1000))
+	case p < 986:
+		r.compareWatches()
+	case p < 990:
+		r.compareWatches()
+		streams.close()
+	default:
+		r.pages(g.firstPage())
 	}
-	last := p.call("KV/Put", &pb.PutRequest{Key: r.Key}, &pb.PutResponse{})
-	history := func(conn *grpc.ClientConn) *pb.WatchResponse {
-		ctx, cancel := context.WithTimeout(p.t.Context(), time.Minute)
-		defer cancel()
-		stream, err := pb.NewWatchClient(conn).Watch(ctx)
-		rig.Must(p.t, err)
-		rig.Must(p.t, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: r}}))
-		all := &pb.WatchResponse{}
-		for !all.Canceled && (len(all.Events) == 0 || all.Events[len(all.Events)-1].Kv.ModRevision < last) {
-			resp, err := stream.Recv()
-			rig.Must(p.t, err)
-			proto.Merge(all, resp)
+}
+
+// compact compacts the history, and watches the oldest revision that is left.
+func (r *run) compact(streams *streamPair) {
+	r.compareWatches() // whether a compaction cancels a watch that lags depends on timing
+	if req := r.g.compaction(); r.call(req) != nil {
+		r.g.compacted = req.Revision
+		r.counts["compactions"]++
+		all := []byte{0}
+		r.watch(streams, &pb.WatchCreateRequest{Key: all, RangeEnd: all, StartRevision: req.Revision, PrevKv: true})
+		r.cancelWatch(streams, len(streams.watches)-1)
+	}
+}
+
+func (r *run) renewLeases() {
+	began := time.Now()
+	for _, id := range leaseIDs {
+		r.call(&pb.LeaseKeepAliveRequest{ID: id})
+	}
+	r.renewed = began
+}
+
+// pages compares the pages of a range, from req on.
+func (r *run) pages(req *pb.RangeRequest) {
+	for {
+		page, _ := r.call(req).(*pb.RangeResponse)
+		if !page.GetMore() {
+			return
 		}
-		all.Header = nil
-		return all
-	}
-	if want, got := history(p.etcd), history(p.sett); !proto.Equal(want, got) {
-		p.t.Fatalf("watch %v\netcd: %v\nSett: %v", r, want, got)
+		req.Key = successor(page.Kvs[len(page.Kvs)-1].Key)
 	}
 }
 
-// generator makes requests about a dozen keys, so that they collide. etcd's sort keeps the order of so few equal keys.
-type generator struct {
-	*rand.Rand
-	rev int64 // the newest
+// audit compares all keys, at the newest and at the oldest revision, and all leases.
+func (r *run) audit() {
+	for _, rev := range []int64{0, r.g.compacted} {
+		r.pages(&pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Limit: 1000, Revision: rev})
+	}
+	for _, id := range leaseIDs {
+		r.call(&pb.LeaseTimeToLiveRequest{ID: id, Keys: true})
+	}
 }
 
-func pick[T any](g *generator, from ...T) T { return from[g.IntN(len(from))] }
-
-func (g *generator) one(in int) bool { return g.IntN(in) == 0 }
-func (g *generator) lease() int64    { return pick[int64](g, 1, 2, -3, math.MaxInt64) }
-func (g *generator) revision() int64 { return g.rev + 1 - g.Int64N(30) }
-
-func (g *generator) key() []byte {
-	if g.one(500) {
-		return nil
+// compareDigests checks that the members that got no calls have the same data as the one that got them.
+func (r *run) compareDigests() {
+	want := digestOf(r.t, r.cluster.Endpoints[r.member])
+	for _, endpoint := range r.cluster.Endpoints {
+		if got := digestOf(r.t, endpoint); got != want || got.Revision != r.g.newest || got.Hash == "" {
+			r.t.Fatalf("%s has the digest %+v, want %+v at revision %d", endpoint, got, want, r.g.newest)
+		}
 	}
-	return []byte(pick(g, "\x00", "a", "a\x00", "a/", "a/b", "a/b/c", "a/c", "a0", "b/", "b/\xff", "b0", "\xff"))
-}
-
-func (g *generator) end() []byte { return pick(g, nil, nil, []byte{0}, []byte("a0"), g.key(), g.key()) }
-
-func (g *generator) value() []byte {
-	if g.one(40) { // in pieces
-		return slices.Concat(make([]byte, 70_000), []byte(pick(g, "", "x", "y")))
-	}
-	return []byte(pick(g, "", "x", "xy", "y", "z"))
-}
-
-// sometimes returns n or 0.
-func (g *generator) sometimes(in int, n int64) int64 {
-	if g.one(in) {
-		return n
-	}
-	return 0
-}
-
-func (g *generator) read(rev int64) *pb.RangeRequest {
-	bound := func() int64 { return g.sometimes(8, pick(g, g.revision(), g.revision(), -1)) }
-	r := &pb.RangeRequest{
-		Key: g.key(), RangeEnd: g.end(), Revision: g.sometimes(3, rev), Limit: g.sometimes(2, pick[int64](g, -1, 1, 2, 5, math.MaxInt64)),
-		SortOrder: pb.RangeRequest_SortOrder(g.IntN(3) + int(g.sometimes(200, 3))), SortTarget: pb.RangeRequest_SortTarget(g.sometimes(2, g.Int64N(5))),
-		KeysOnly: g.one(4), CountOnly: g.one(8),
-		MinModRevision: bound(), MaxModRevision: bound(), MinCreateRevision: bound(), MaxCreateRevision: bound(),
-	}
-	if r.SortTarget != pb.RangeRequest_KEY && r.Limit > 0 { // without an order, etcd sorts after the limit
-		r.SortOrder = cmp.Or(r.SortOrder, pb.RangeRequest_ASCEND)
-	}
-	return r
-}
-
-func (g *generator) put() *pb.PutRequest {
-	r := &pb.PutRequest{Key: g.key(), PrevKv: g.one(2), IgnoreValue: g.one(12), IgnoreLease: g.one(12)}
-	if !r.IgnoreValue || g.one(20) {
-		r.Value = g.value()
-	}
-	if !r.IgnoreLease || g.one(20) {
-		r.Lease = g.sometimes(4, g.lease())
-	}
-	return r
-}
-
-// remove makes a delete. etcd overlooks duplicate keys in one without an end, so that needs open.
-func (g *generator) remove(open bool) *pb.DeleteRangeRequest {
-	r := &pb.DeleteRangeRequest{Key: g.key(), RangeEnd: pick(g, nil, g.end()), PrevKv: g.one(2)}
-	if !open && string(r.RangeEnd) == "\x00" {
-		r.RangeEnd = []byte("\xff\xff")
-	}
-	return r
-}
-
-func (g *generator) compare() *pb.Compare {
-	c := pick(g,
-		&pb.Compare{Target: pb.Compare_VERSION, TargetUnion: &pb.Compare_Version{Version: g.Int64N(5) - 1}},
-		&pb.Compare{Target: pb.Compare_CREATE, TargetUnion: &pb.Compare_CreateRevision{CreateRevision: pick(g, 0, -1, g.revision())}},
-		&pb.Compare{Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: pick(g, 0, g.revision())}},
-		&pb.Compare{Target: pb.Compare_LEASE, TargetUnion: &pb.Compare_Lease{Lease: g.sometimes(2, g.lease())}},
-		&pb.Compare{Target: pb.Compare_VALUE, TargetUnion: &pb.Compare_Value{Value: g.value()}},
-		&pb.Compare{Target: pb.Compare_CompareTarget(g.IntN(5))})
-	c.Key, c.RangeEnd, c.Result = g.key(), g.end(), pb.Compare_CompareResult(g.IntN(4))
-	return c
-}
-
-func (g *generator) txn(depth int) *pb.TxnRequest {
-	r := &pb.TxnRequest{Success: g.ops(depth), Failure: g.ops(depth)}
-	for range g.IntN(3) {
-		r.Compare = append(r.Compare, g.compare())
-	}
-	return r
-}
-
-// ops makes a branch. It has one nested transaction at most, because etcd overlooks duplicate keys between two.
-func (g *generator) ops(depth int) (ops []*pb.RequestOp) {
-	for range g.IntN(4) {
-		ops = append(ops, pick(g,
-			&pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: g.read(max(0, g.revision()))}},
-			&pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: g.read(0)}},
-			&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: g.put()}},
-			&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: g.put()}},
-			&pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: g.remove(false)}}))
-	}
-	if depth < 4 && g.one(3) {
-		ops = slices.Insert(ops, g.IntN(len(ops)+1), &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: g.txn(depth + 1)}})
-	}
-	return ops
 }

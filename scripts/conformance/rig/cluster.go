@@ -36,14 +36,15 @@ type Cluster struct {
 	Client    *clientv3.Client
 
 	t         *testing.T
+	env       []string
 	flags     [][]string
 	processes []*Process
 }
 
-// Start starts a cluster of n members, and waits until each serves.
-func Start(t *testing.T, n int) *Cluster {
+// Start starts a cluster of n members, and waits until each serves. The members get the variables env, each as NAME=VALUE.
+func Start(t *testing.T, n int, env ...string) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, processes: make([]*Process, n)}
+	c := &Cluster{t: t, env: env, processes: make([]*Process, n)}
 	var members []string
 	for i := range n {
 		host, name := Host(), fmt.Sprint("n", i)
@@ -56,10 +57,10 @@ func Start(t *testing.T, n int) *Cluster {
 	}
 	for i := range n {
 		c.flags[i] = append(c.flags[i], "--initial-cluster", strings.Join(members, ","))
-		c.spawn(i)
+		c.Spawn(i)
 	}
 	for i := range n {
-		c.awaitReady(i)
+		c.AwaitReady(i)
 	}
 	var err error
 	c.Client, err = clientv3.New(c.Config())
@@ -73,11 +74,15 @@ func (c *Cluster) Config() clientv3.Config {
 	return clientv3.Config{Endpoints: c.Endpoints, Logger: zap.NewNop()}
 }
 
-func (c *Cluster) spawn(i int) {
-	c.processes[i] = Spawn(c.t, exec.Command(Program(c.t), c.flags[i]...))
+// Spawn starts member i, which must not be running. It does not wait until the member serves.
+func (c *Cluster) Spawn(i int) {
+	cmd := exec.Command(Program(c.t), c.flags[i]...)
+	cmd.Env = append(os.Environ(), c.env...)
+	c.processes[i] = Spawn(c.t, cmd)
 }
 
-func (c *Cluster) awaitReady(i int) {
+// AwaitReady waits until member i has logged that it serves.
+func (c *Cluster) AwaitReady(i int) {
 	Await(c.t, c.Endpoints[i], func(context.Context) error {
 		if !strings.Contains(c.processes[i].Output(), "ready to serve client requests") {
 			return errors.New("it has not logged that it is ready")
@@ -86,9 +91,11 @@ func (c *Cluster) awaitReady(i int) {
 	})
 }
 
-// KillLeader kills the leader with SIGKILL. restart starts that member again, and waits until it serves.
-func (c *Cluster) KillLeader() (restart func()) {
-	leader := -1
+// Kill ends member i with SIGKILL.
+func (c *Cluster) Kill(i int) { c.processes[i].Kill() }
+
+// Leader waits until a member leads, and returns its index.
+func (c *Cluster) Leader() (leader int) {
 	Await(c.t, "a leader", func(ctx context.Context) error {
 		for i, endpoint := range c.Endpoints {
 			if s, err := c.Client.Status(ctx, endpoint); err == nil && s.Leader == s.Header.MemberId {
@@ -98,9 +105,15 @@ func (c *Cluster) KillLeader() (restart func()) {
 		}
 		return errors.New("no member leads")
 	})
-	c.processes[leader].Kill()
+	return leader
+}
+
+// KillLeader kills the leader with SIGKILL. restart starts that member again, and waits until it serves.
+func (c *Cluster) KillLeader() (restart func()) {
+	leader := c.Leader()
+	c.Kill(leader)
 	return func() {
-		c.spawn(leader)
-		c.awaitReady(leader)
+		c.Spawn(leader)
+		c.AwaitReady(leader)
 	}
 }

@@ -1,49 +1,111 @@
 package httpapi_test
 
 import (
+	"context"
 	"net/http"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/testing/long"
 )
 
-func TestBurstOverHTTP2Succeeds(t *testing.T) {
-	for name, tt := range map[string]struct{ conns, calls int }{
-		"one connection":        {1, long.Size(2500, 50_000)},
-		"more calls than slots": {3, 1500},
-	} {
-		t.Run(name, func(t *testing.T) {
-			f := newFixture(t, func(c *Config) { c.MaxInflightBytes = 300 * httpapi.WaitingBytes })
-			url, value := "http://"+f.listen(t)+"/v1/kv/k", strings.Repeat("v", 1<<10)
-			var all sync.WaitGroup
-			var failed atomic.Int64
-			for range tt.conns {
-				var p http.Protocols
-				p.SetUnencryptedHTTP2(true)
-				// With so small a window, the responses depend on the client's WINDOW_UPDATE frames.
-				limits := &http.HTTP2Config{MaxReceiveBufferPerConnection: 64 << 10}
-				c := &http.Client{Transport: &http.Transport{Protocols: &p, MaxConnsPerHost: 1, HTTP2: limits}}
-				defer c.CloseIdleConnections()
-				fetch(t, c, "PUT "+url, value)
-				// The test queues the calls, because Go's StrictMaxConcurrentRequests deadlocks within the client.
-				streams := make(chan struct{}, 240)
-				for i := range tt.calls / tt.conns {
-					all.Go(func() {
-						streams <- struct{}{}
-						defer func() { <-streams }()
-						if fetch(t, c, [...]string{"GET ", "PUT "}[i%2]+url, value[:i%2*len(value)])/100 != 2 {
-							failed.Add(1)
-						}
-					})
-				}
-			}
-			if all.Wait(); failed.Load() > 0 {
-				t.Errorf("%d of %d calls failed", failed.Load(), tt.calls)
+// oneConn is a client with one connection of HTTP/2. Its requests wait for a stream, as the server's settings demand. Go's
+// StrictMaxConcurrentRequests would deadlock within the client.
+type oneConn struct {
+	*http.ClientConn
+	turn    sync.Mutex
+	changed chan struct{}
+}
+
+func (c *oneConn) RoundTrip(r *http.Request) (*http.Response, error) {
+	c.turn.Lock()
+	for c.Reserve() != nil && c.Err() == nil && r.Context().Err() == nil {
+		select {
+		case <-c.changed:
+		case <-time.After(10 * time.Millisecond): // new settings don't call the hook
+		}
+	}
+	c.turn.Unlock()
+	return c.ClientConn.RoundTrip(r)
+}
+
+// dialHTTP2 returns a client with one connection, whose responses depend on its WINDOW_UPDATE frames.
+func dialHTTP2(t *testing.T, addr string) *http.Client {
+	t.Helper()
+	var p http.Protocols
+	p.SetUnencryptedHTTP2(true)
+	tr := &http.Transport{Protocols: &p, HTTP2: &http.HTTP2Config{
+		MaxReceiveBufferPerConnection: 64 << 10, StrictMaxConcurrentRequests: true,
+	}}
+	conn, err := tr.NewClientConn(t.Context(), "http", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	c := &oneConn{ClientConn: conn, changed: make(chan struct{}, 1)}
+	conn.SetStateHook(func(*http.ClientConn) {
+		select {
+		case c.changed <- struct{}{}:
+		default:
+		}
+	})
+	client := &http.Client{Transport: c}
+	fetch(t, client, "GET http://"+addr+"/livez", "") // the settings have arrived after it
+	return client
+}
+
+// burst makes n calls at once, each of which must succeed.
+func burst(t *testing.T, n int, call func(i int) (status int)) {
+	t.Helper()
+	var all sync.WaitGroup
+	var first sync.Once
+	for i := range n {
+		all.Go(func() {
+			if status := call(i); status/100 != 2 {
+				first.Do(func() { t.Errorf("call %d of %d: status %d", i, n, status) })
 			}
 		})
 	}
+	all.Wait()
+}
+
+func TestBurstOverHTTP2Succeeds(t *testing.T) {
+	for name, tt := range map[string]struct{ conns, calls int }{
+		"one connection":        {1, long.Size(2500, 50_000)},
+		"more calls than slots": {20, long.Size(1500, 20_000)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, func(c *Config) { c.MaxInflightBytes = 300 * httpapi.WaitingBytes })
+			f.srv.Conns().Ledgers.Max = 0 // a client that keeps to its allowance needs none
+			addr, value := f.listen(t), strings.Repeat("v", 1<<10)
+			url, clients := "http://"+addr+"/v1/kv/k", make([]*http.Client, tt.conns)
+			for i := range clients {
+				clients[i] = dialHTTP2(t, addr)
+			}
+			fetch(t, clients[0], "PUT "+url, value)
+			burst(t, tt.calls, func(i int) int {
+				return fetch(t, clients[i/2%tt.conns], [...]string{"GET ", "PUT "}[i%2]+url, value[:i%2*len(value)])
+			})
+		})
+	}
+}
+
+func TestWatchesLeaveTheStreamsOfCallsFree(t *testing.T) {
+	t.Parallel()
+	addr := sharedFixture(t).listen(t)
+	c := dialHTTP2(t, addr)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for i := range long.Size(1100, 10_000) { // more than the short calls of a connection
+		req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/v1/watch?key=quiet", nil)
+		resp, err := c.Do(req)
+		if err != nil || resp.StatusCode != http.StatusOK {
+			t.Fatalf("watch %d: %v, %v", i, resp, err)
+		}
+		defer resp.Body.Close()
+	}
+	burst(t, 100, func(int) int { return fetch(t, c, "PUT http://"+addr+"/v1/kv/k", "v") })
 }

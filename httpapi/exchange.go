@@ -129,7 +129,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *route) {
 		},
 		ID: x.requestID(), Remote: client, Proxy: proxy, Token: bearer(r.Header.Values("Authorization")), Rejection: x.checkHost(),
 		Metered: true, Path: r.URL.EscapedPath(), Target: x.auditTarget, Success: http.StatusOK,
-		Parent: s.gate.TraceContext(r.Header.Values), Within: x.part.batchCall(),
+		Parent: s.gate.TraceContext(r.Header.Values), Within: x.part.batchCall(), Impatient: http2Conn(r).Crowded(),
 	})
 	defer x.finish()
 	defer x.onPanic()

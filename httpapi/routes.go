@@ -34,6 +34,8 @@ type endpoint struct {
 	leader bool
 	// waits is set if the parameter timeout bounds a wait in a queue, and not the request's operations.
 	waits bool
+	// follows is set if the response reports changes for as long as its client wants.
+	follows bool
 }
 
 // route is a resource: its path in mux's syntax, and its methods. A route with GET also supports HEAD.
@@ -74,6 +76,9 @@ func (s *Server) routeTable() []route {
 	onLeader := func(method string, h handler, params ...string) map[string]endpoint {
 		return map[string]endpoint{method: {handle: h, params: params, leader: true}}
 	}
+	follow := func(h handler, params ...string) map[string]endpoint {
+		return map[string]endpoint{http.MethodGet: {handle: h, params: params, follows: true}}
+	}
 	const member = "/v1/cluster/members/{id:[^/]+}"
 	const lease, election = leasePrefix + "{id:[^/]+}", electionPrefix + "{name:.+}"
 	release := endpoint{handle: s.release, params: []string{"lease", "fence"}, leader: true}
@@ -84,7 +89,7 @@ func (s *Server) routeTable() []route {
 		{name: "txn", path: "/v1/txn", methods: only(http.MethodPost, s.postTxn, read...)},
 		{name: "batch", path: wire.BatchPath, methods: only(http.MethodPost, s.postBatch(route{name: routeKey, path: keyPrefix, methods: key()},
 			route{name: routeKeyQuery, path: rangePath, methods: key("key")}))},
-		{name: "watch", path: "/v1/watch", methods: only(http.MethodGet, s.getWatch, rangeParams("key", "from", "previous")...)},
+		{name: "watch", path: "/v1/watch", methods: follow(s.getWatch, rangeParams("key", "from", "previous")...)},
 		{name: "history", path: "/v1/history", methods: only(http.MethodGet, s.getHistory, append(readParams(), "key", "limit", "after")...)},
 		{name: "leases", path: "/v1/leases", methods: map[string]endpoint{
 			http.MethodGet: {handle: s.getLeases, params: []string{"limit", "after"}}, http.MethodPost: {handle: s.postLease, leader: true},
@@ -99,7 +104,7 @@ func (s *Server) routeTable() []route {
 			http.MethodPost: {handle: s.acquire, params: []string{"lease", "limit"}, leader: true, waits: true},
 		}},
 		{name: "election_resign", path: election + resignSuffix, methods: map[string]endpoint{http.MethodPost: release}},
-		{name: "election_observe", path: election + observeSuffix, methods: only(http.MethodGet, s.observe)},
+		{name: "election_observe", path: election + observeSuffix, methods: follow(s.observe)},
 		{name: "election", path: election, methods: map[string]endpoint{
 			http.MethodGet: {handle: s.getLeader}, http.MethodDelete: release,
 			http.MethodPost: {handle: s.acquire, params: []string{"lease"}, leader: true, waits: true},
@@ -246,6 +251,9 @@ func (x *exchange) run(rt *route) (err error) {
 		if err := x.noBody(); err != nil {
 			return err
 		}
+	}
+	if e.waits || e.follows { // otherwise such requests could keep out the one that they wait for
+		defer http2Conn(x.r).Park()()
 	}
 	return e.handle(ctx, x)
 }

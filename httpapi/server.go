@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/internal/listener"
@@ -60,14 +59,13 @@ func New(cfg Config) *Server {
 		// The router serves OPTIONS *, too.
 		DisableGeneralOptionsHandler: true,
 		ErrorLog:                     slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
+		// The server sends no pings, which a watcher that has stopped reading would miss. TCP finds dead clients.
 		HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams:          250,
+			MaxConcurrentStreams:          s.gate.MaxStreams(),
 			MaxReadFrameSize:              listener.MaxFrameBytes,
 			MaxDecoderHeaderTableSize:     listener.HeaderTableBytes,
 			MaxReceiveBufferPerConnection: listener.WindowBytes,
-			SendPingTimeout:               30 * time.Second,
-			PingTimeout:                   15 * time.Second,
-			WriteByteTimeout:              cfg.ProgressTimeout,
+			MaxReceiveBufferPerStream:     listener.StreamWindowBytes,
 		},
 	}
 	return s

@@ -108,7 +108,9 @@ func callOf(ctx context.Context) call { return exchangeOf(ctx).call }
 // handler's context. Unless begin fails, the caller must call End.
 func (s *Server) begin(ctx context.Context) (call, error) {
 	x := exchangeOf(ctx)
-	return s.admit(ctx, x.conn, x.request)
+	r := x.request
+	r.Impatient = x.conn.Crowded()
+	return s.admit(ctx, x.conn, r)
 }
 
 // beginInTurn is begin for a call that clients don't retry. It waits while the node or the client is at a limit of requests.

@@ -25,7 +25,7 @@ import (
 
 const (
 	// streamWindowBytes bounds what a client can send on a stream before the handler reads it. gRPC allows no less.
-	streamWindowBytes = 64 << 10
+	streamWindowBytes = listener.StreamWindowBytes
 	// pieceBytes is the unit in which messages are admitted and their progress is checked. A client has pieceTimeout for
 	// each piece, which is the lowest rate of the HTTP API.
 	pieceBytes   = 8 * gate.PieceBytes
@@ -40,7 +40,7 @@ func (s *Server) newGRPC() *grpc.Server {
 	return grpc.NewServer(
 		grpc.ForceServerCodecV2(s.codec), grpc.WaitForHandlers(true), grpc.NumStreamWorkers(streamWorkers),
 		grpc.ConnectionTimeout(listener.DefaultHeaderTimeout), grpc.MaxHeaderListSize(metadataBytes), grpc.HeaderTableSize(listener.HeaderTableBytes),
-		grpc.MaxConcurrentStreams(uint32(s.streams.Capacity())), grpc.ReadBufferSize(listener.MaxFrameBytes),
+		grpc.MaxConcurrentStreams(uint32(s.gate.MaxStreams())), grpc.ReadBufferSize(listener.MaxFrameBytes),
 		grpc.StaticStreamWindowSize(streamWindowBytes), grpc.StaticConnWindowSize(listener.WindowBytes),
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: idleTimeout, Time: 30 * time.Second, Timeout: 15 * time.Second}),
 		// etcd allows a ping every 5 s. The margin is for delays.

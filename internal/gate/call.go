@@ -40,6 +40,8 @@ type Request struct {
 	Proxy string
 	// Rejection is the front end's own reason not to admit the call.
 	Rejection error
+	// Impatient is set if the node has no memory in which the call could wait for a slot.
+	Impatient bool
 	// Metered is set if the front end calls Grow, Received and Sending as bytes cross the wire, which is earlier and more exact.
 	// Otherwise the Session calls them for keys and values.
 	Metered bool

@@ -69,7 +69,7 @@ func (c *Call) takeSlot() error {
 	if c.Reserved {
 		c.slot.Spare = reservedCalls
 	}
-	if c.Reserved || !c.Authenticated() {
+	if c.Reserved || c.Impatient || !c.Authenticated() {
 		return c.slot.Grow(1)
 	}
 	return c.g.slots.take(c.ctx, &c.slot)

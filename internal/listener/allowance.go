@@ -2,35 +2,42 @@ package listener
 
 import (
 	"encoding/binary"
+	"io"
 	"slices"
 	"sync/atomic"
 	"time"
 )
 
 const (
-	// freeStreams is how many short calls a gRPC connection may have in flight without memory from the pool, and maxStreams
+	// freeStreams is how many short calls a connection may have in flight without memory from the pool, and maxStreams
 	// how many with it. More would not raise the throughput.
 	freeStreams = 16
 	maxStreams  = 1024
+	// httpStreams is what a connection of the HTTP API keeps while it is idle, if half of the pool was free when it
+	// began. Many HTTP clients open further connections instead of waiting for a stream.
+	httpStreams = 250
 	// reviewPeriod is how long a connection keeps an allowance that it doesn't use.
 	reviewPeriod = time.Second
 
 	settingBytes      = 6
 	settingMaxStreams = 3
+	settingsAck       = "\x00\x00\x00\x04\x01\x00\x00\x00\x00"
 )
 
-// streamPool holds the streams that gRPC connections borrow beyond freeStreams.
+// streamPool holds the streams that connections borrow beyond freeStreams.
 type streamPool struct {
 	capacity        int64
 	lent, borrowers atomic.Int64
 }
 
-// allowance is the number of streams that a gRPC client may open. The client learns it as SETTINGS_MAX_CONCURRENT_STREAMS
+// allowance is the number of streams that a client may open. The client learns it as SETTINGS_MAX_CONCURRENT_STREAMS
 // and queues its other calls, so a burst waits in the client's memory. The allowance grows with demand while the pool has
 // memory. Parked streams come on top, so that they can't starve other calls. The ledger's lock guards it.
 type allowance struct {
 	pool *streamPool
-	most int // the gRPC server's own limit; 0 until it has sent its settings
+	most int // the server's own limit; 0 until it has sent its settings
+	// least is the number of short calls below which the allowance never falls.
+	least int
 	// limit is the allowance, and told the last one that was sent. paid is more than limit until the client has complied
 	// with a reduction.
 	limit, told, paid int
@@ -46,7 +53,7 @@ func (a *allowance) replaceFirst(payload []byte) {
 	for setting := range slices.Chunk(payload, settingBytes) {
 		if len(setting) == settingBytes && binary.BigEndian.Uint16(setting) == settingMaxStreams {
 			a.most = int(min(binary.BigEndian.Uint32(setting[2:]), 1<<30))
-			a.limit = min(a.most, freeStreams)
+			a.limit = min(a.most, a.least)
 			a.told, a.unacked = a.limit, 1
 			binary.BigEndian.PutUint32(setting[2:], uint32(a.limit))
 		}
@@ -58,7 +65,7 @@ func (a *allowance) replaceFirst(payload []byte) {
 func (a *allowance) target(calls int) int {
 	p := a.pool
 	extra := min(4*int64(calls), maxStreams-freeStreams, p.capacity/(p.borrowers.Load()+1), p.capacity-p.lent.Load()+a.borrowed)
-	return min(a.most, a.parked+freeStreams+int(max(0, extra)))
+	return min(a.most, a.parked+max(a.least, freeStreams+int(extra)))
 }
 
 // grow raises the allowance before a connection with so many open streams has used it up.
@@ -108,9 +115,12 @@ func (a *allowance) announcement() []byte {
 	return binary.BigEndian.AppendUint32(frame, uint32(a.limit))
 }
 
-// Park adds a stream that may last as long as its client wants to the allowance of a gRPC connection, until unpark is
-// called. The caller must bound the number of such streams.
+// Park adds a stream that may last as long as its client wants to the allowance of an HTTP/2 connection, until unpark is
+// called. The caller must bound the number of such streams. c may be nil.
 func (c *Conn) Park() (unpark func()) {
+	if c == nil {
+		return func() {}
+	}
 	l := c.ledger.Load()
 	l.update(func() { l.allowance.parked++ })
 	c.adjust((*allowance).grow)
@@ -120,7 +130,7 @@ func (c *Conn) Park() (unpark func()) {
 	}
 }
 
-// adjust applies change to the allowance of a gRPC connection, and tells the client.
+// adjust applies change to the allowance of an HTTP/2 connection, and tells the client.
 func (c *Conn) adjust(change func(a *allowance, open int)) {
 	l, changed := c.ledger.Load(), false
 	l.update(func() {
@@ -130,7 +140,7 @@ func (c *Conn) adjust(change func(a *allowance, open int)) {
 		}
 		change(a, len(l.streams))
 		changed = a.told != a.limit
-		if a.limit > a.parked+freeStreams && l.review == nil {
+		if a.limit > a.parked+a.least && l.review == nil {
 			l.review = time.AfterFunc(reviewPeriod, c.review)
 		}
 	})
@@ -151,8 +161,29 @@ func (c *Conn) announce() {
 	l := c.ledger.Load()
 	for l.owesAnnouncement() && c.writing.TryLock() {
 		if frame := l.takeAnnouncement(); frame != nil {
-			_, _ = c.Conn.Write(frame) // the server's next write fails too
+			_, _ = c.writeFrames(frame) // the server's next write fails too
 		}
 		c.writing.Unlock()
 	}
+}
+
+// readFrame reads for Go's HTTP/2 server, which asks for the header of each frame by itself. That server closes a
+// connection that acknowledges more settings than it has sent, so later acknowledgements get a type that it ignores.
+func (c *Conn) readFrame(p []byte) (int, error) {
+	isHeader := c.frames.in.filled == 0 && len(p) == frameHeaderBytes
+	least := min(1, len(p))
+	if isHeader {
+		least = frameHeaderBytes
+	}
+	n, err := io.ReadAtLeast(c.Conn, p, least)
+	if err := c.count(p[:n]); err != nil {
+		return 0, c.fail(err)
+	}
+	if isHeader && string(p[:n]) == settingsAck {
+		if c.acknowledged {
+			p[3] = frameUnknown
+		}
+		c.acknowledged = true
+	}
+	return n, err
 }

@@ -72,7 +72,7 @@ func (p *grpcPeer) fill() {
 
 func TestClientsWithinTheirAllowanceAreAlwaysReadAndShareThePool(t *testing.T) {
 	l := newListener(nil, 1)
-	l.Pool.Ledgers.Max, l.Pool.cfg.ProgressTimeout = 0, 0 // a connection fails if its frames are held back
+	l.Pool.Ledgers.Max = 0 // a connection fails if it takes any
 	const conns = 20
 	sum := 0
 	for i := range conns {
@@ -89,12 +89,18 @@ func TestClientsWithinTheirAllowanceAreAlwaysReadAndShareThePool(t *testing.T) {
 
 func TestStreamsBeyondTheAllowanceNeedMemory(t *testing.T) {
 	l := newListener(nil, 1)
-	l.Pool.Ledgers.Max, l.Pool.cfg.ProgressTimeout = 1<<20, 0
-	p := newGRPCPeer(t, l)
+	l.Pool.Ledgers.Max = 1 << 20
+	p, crowded := newGRPCPeer(t, l), false
 	for i := 0; p.count([]byte(frame(frameHeaders, flagEndHeaders, 2*i+1, "\x82"))) == nil; i++ {
 		if i > 100 {
 			t.Fatal("a client that ignores its allowance opens any number of streams")
 		}
+		if crowded = p.Crowded(); crowded && i < freeStreams {
+			t.Fatalf("call %d is within the allowance, but may not wait", i)
+		}
+	}
+	if !crowded {
+		t.Error("the connection was closed while its calls could still wait")
 	}
 }
 
@@ -132,5 +138,22 @@ func TestAllowanceIsAnnouncedBetweenFramesOnly(t *testing.T) {
 	p.send(rest)
 	if limit, _ := p.told(); !bytes.HasPrefix(p.socket.out.Bytes(), []byte(headers+rest)) || limit <= freeStreams {
 		t.Errorf("the output is %q", p.socket.out.Bytes())
+	}
+}
+
+func TestIdleHTTPConnectionsKeepAtMostHalfOfThePool(t *testing.T) {
+	l := newListener(nil, 1)
+	for i := range 20 {
+		p := &grpcPeer{t: t, socket: &recorder{}}
+		p.Conn = l.newConn(p.socket, func() {})
+		defer p.Close()
+		p.receive(Preface)
+		p.send(frame(frameSettings, 0, 0, "\x00\x03\x00\x10\x00\x00"))
+		if limit, _ := p.told(); i == 0 && limit != httpStreams || limit < freeStreams {
+			t.Errorf("connection %d may open %d streams", i, limit)
+		}
+	}
+	if lent := l.Pool.streams.lent.Load(); lent > l.Pool.streams.capacity/2 {
+		t.Errorf("%d of %d streams are lent", lent, l.Pool.streams.capacity)
 	}
 }

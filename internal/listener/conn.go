@@ -31,15 +31,17 @@ type Conn struct {
 	known    chan struct{}
 	endCount func()
 
-	// writing is held during a write to a gRPC client, because announce writes too. It guards greeted.
+	// writing is held during a write over HTTP/2, because announce writes too. It guards greeted.
 	writing sync.Mutex
-	grpc    atomic.Bool
 	greeted bool
+	grpc    atomic.Bool
+	stall   stall
 
 	// Only Read uses these.
-	secure  func() error // does the handshake once
-	opening []byte       // the first bytes, as many as the preface has
-	frames  *frameMeter
+	secure       func() error // does the handshake once
+	opening      []byte       // the first bytes, as many as the preface has
+	frames       *frameMeter
+	acknowledged bool // the server's own settings
 }
 
 func (l *Listener) newConn(nc net.Conn, release func()) *Conn {
@@ -84,12 +86,20 @@ func (c *Conn) Read(p []byte) (int, error) {
 	if err := c.secure(); err != nil {
 		return 0, &net.OpError{Op: "read", Err: err}
 	}
+	if c.frames != nil && !c.grpc.Load() {
+		return c.readFrame(p)
+	}
 	n, err := c.Conn.Read(p)
 	if err := c.count(p[:n]); err != nil {
-		_ = c.socket.Close() // bytes are lost, so no later read may succeed
-		return 0, &net.OpError{Op: "read", Err: err}
+		return 0, c.fail(err)
 	}
 	return n, err
+}
+
+// fail closes the socket, because bytes are lost and no later read may succeed. It returns the error for Read.
+func (c *Conn) fail(err error) error {
+	_ = c.socket.Close()
+	return &net.OpError{Op: "read", Err: err}
 }
 
 // count takes memory for bytes that were read.
@@ -103,7 +113,7 @@ func (c *Conn) count(p []byte) error {
 		if c.opening = append(c.opening, p[:n]...); string(c.opening) == Preface {
 			_ = c.SetReadDeadline(time.Time{}) // some releases of Go 1.26 would keep it
 			c.frames, p = newFrameMeter(), p[n:]
-			c.frames.ledger = newLedger(&c.l.Pool.Ledgers)
+			c.frames.ledger = newLedger(&c.l.Pool.Ledgers, &c.l.Pool.streams)
 			c.ledger.Store(c.frames.ledger)
 		}
 	}
@@ -117,6 +127,8 @@ func (c *Conn) count(p []byte) error {
 }
 
 // countFrames takes memory for frames. If they don't fit, an unauthenticated client waits for an earlier request's login.
+// A client with a valid token is always read, because its responses and bodies may depend on its next frames. It loses its
+// connection if it exceeds its allowance while Pool.Ledgers is full.
 func (c *Conn) countFrames(p []byte) error {
 	if c.frames.ledger.idle() { // gRPC can't ask a single client to reconnect, and health checks never log in
 		c.share.release()
@@ -134,31 +146,8 @@ func (c *Conn) countFrames(p []byte) error {
 			return errNoMemory
 		}
 	}
-	more := c.frames.ledger.taken.Load() - before
-	switch {
-	case more <= 0:
-		return nil // frames that take nothing pass, because they let streams end
-	case c.frames.ledger.grpc:
-		// gRPC reads many frames at once. If they waited for their own memory, two connections could block each other.
-		return c.awaitMemory(more)
-	}
-	return c.awaitMemory(0)
-}
-
-// awaitMemory holds back frames of a connection with a valid token until its ledger fits. The connection's own streams free
-// memory as they are admitted or end, and so do those of other connections. A ledger that has taken at most own bytes fits.
-// A gRPC client that keeps to its allowance never gets here.
-func (c *Conn) awaitMemory(own int64) error {
-	l := c.frames.ledger
-	const recheck = 50 * time.Millisecond
-	for end := time.Now().Add(c.l.Pool.cfg.ProgressTimeout); !l.fits() && l.taken.Load() > own; {
-		if time.Now().After(end) {
-			return errNoMemory
-		}
-		select {
-		case <-l.freed:
-		case <-time.After(recheck):
-		}
+	if !c.frames.ledger.fits(before) {
+		return errNoMemory
 	}
 	return nil
 }
@@ -166,7 +155,7 @@ func (c *Conn) awaitMemory(own int64) error {
 // UseGRPC tells a connection that has read just the Preface that a gRPC server will serve it.
 func (c *Conn) UseGRPC() {
 	l := c.frames.ledger
-	l.update(func() { l.grpc, l.allowance.pool = true, &c.l.Pool.streams })
+	l.update(func() { l.grpc = true })
 	c.grpc.Store(true)
 }
 
@@ -215,18 +204,24 @@ func (c *Conn) Finish(admitted bool) {
 // ShouldClose reports whether an unauthenticated client is short of memory and should continue on a new connection.
 func (c *Conn) ShouldClose() bool { return c != nil && c.share.tight() }
 
-// Write tells the ledger which streams the server ends, and a gRPC client how many it may open.
+// Crowded reports whether an HTTP/2 connection exceeds its allowance while memory for that is short. Its new calls must not
+// wait then. Clients do that in good faith before they have received the server's settings.
+func (c *Conn) Crowded() bool { return c != nil && c.ledger.Load().crowded() }
+
+// Write tells the ledger which streams the server ends, and the client how many it may open.
 func (c *Conn) Write(p []byte) (int, error) {
-	if c.grpc.Load() {
-		defer c.announce()
-		c.writing.Lock()
-		defer c.writing.Unlock()
-		if !c.greeted {
-			c.greeted, p = true, c.ledger.Load().limitStreams(p)
-		}
+	l := c.ledger.Load()
+	if l == nil {
+		return c.Conn.Write(p)
 	}
-	n, err := c.Conn.Write(p)
-	c.ledger.Load().send(p[:n])
+	defer c.announce()
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	if !c.greeted {
+		c.greeted, p = true, l.limitStreams(p)
+	}
+	n, err := c.writeFrames(p)
+	l.send(p[:n])
 	return n, err
 }
 

@@ -21,8 +21,8 @@ const (
 	frameReset        = 3
 	frameSettings     = 4
 	framePing         = 6
-	frameWindow       = 8
 	frameContinuation = 9
+	frameUnknown      = 0xfa
 
 	flagEndStream  = 0x01
 	flagAck        = 0x01
@@ -36,8 +36,11 @@ const (
 	HeaderTableBytes = 4096
 	// MaxFrameBytes bounds a frame. The server allocates the announced size at once, so this is the least that HTTP/2 allows.
 	MaxFrameBytes = 16 << 10
-	// WindowBytes bounds the unread bodies of a connection.
-	WindowBytes = 1 << 20
+	// StreamWindowBytes bounds the unread body of a stream. Clients may send that much before they have the settings.
+	StreamWindowBytes = 64 << 10
+	// WindowBytes is the window of a connection. The unread bodies of requests that wait for memory must never fill it,
+	// because the requests that hold the memory need it for theirs.
+	WindowBytes = 1 << 30
 	// streamBytes estimates the memory of a request without its headers, and controlBytes that of the response to a frame.
 	streamBytes  = 32 << 10
 	controlBytes = 128
@@ -152,7 +155,7 @@ func (m *frameMeter) payload(piece *framePiece) error {
 		}
 	case frameContinuation:
 	case frameData:
-		n := min(len(p), WindowBytes-m.bodies)
+		n := min(len(p), m.streams*StreamWindowBytes-m.bodies)
 		m.bodies += n
 		m.cost += n
 		return nil

@@ -92,9 +92,11 @@ func TestBodiesCountAgainAfterAnIdleConnectionsShareIsReleased(t *testing.T) {
 	c.UseGRPC()
 	const size = 8 << 10
 	body := frame(frameData, 0, 1, strings.Repeat("b", size))
-	for range WindowBytes / size {
+	count(requestFrames(1, flagEndHeaders))
+	for range 2 * StreamWindowBytes / size {
 		count(body)
 	}
+	c.ledger.Load().send([]byte(frame(frameReset, 0, 1, "\x00\x00\x00\x08")))
 	if count(requestFrames(1, flagEndHeaders) + body); c.share.bytes < size {
 		t.Errorf("an open stream with a body of %d bytes counts as %d", size, c.share.bytes)
 	}
@@ -103,7 +105,7 @@ func TestBodiesCountAgainAfterAnIdleConnectionsShareIsReleased(t *testing.T) {
 func TestLedgerKeepsResetStreamsUntilAHandlerReturns(t *testing.T) {
 	memory := &Memory{}
 	m := newFrameMeter()
-	m.ledger = newLedger(memory)
+	m.ledger = newLedger(memory, &streamPool{})
 	m.ledger.begin()
 	frames := requestFrames(10, flagEndHeaders)
 	for i := range 10 {

@@ -1,7 +1,6 @@
 package listener
 
 import (
-	"encoding/binary"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -9,48 +8,41 @@ import (
 )
 
 const (
-	// freeLedgerBytes is how much each connection has beside Pool.Ledgers, so that others can slow it down but not stop it.
+	// freeLedgerBytes is how much each connection has beside its allowance and Pool.Ledgers.
 	freeLedgerBytes = streamBytes + 2*MaxFrameBytes
 	// ordinaryHeaderBytes are the headers that streamBytes includes.
 	ordinaryHeaderBytes = 4 << 10
-	// firstWindowBytes is the window with which a connection begins. The server then raises it to WindowBytes.
-	firstWindowBytes = 1<<16 - 1
 )
 
 // ledger estimates the memory that one connection holds in the HTTP/2 server. Unlike the share of an unauthenticated client, it gives memory
 // back: it follows the frames in both directions. It counts streams that the server serves itself, that were rejected, or
-// whose last bytes the client doesn't take, and headers, unread bodies and unsent acknowledgements.
+// whose last bytes the client doesn't take, and headers and unsent acknowledgements.
 type ledger struct {
 	memory *Memory
-	// freed has a token after the connection has given memory back.
-	freed chan struct{}
 
 	mu      sync.Mutex
 	streams map[uint32]int // the bytes of the headers of each open stream
 	open    int            // memory of those streams
 	// reset is the memory of the streams that the client has reset. The server may keep them queued until a handler returns.
 	reset    int
-	admitted int   // requests that count for another limit
-	block    int   // encoded bytes of the current headers, if they span frames
-	longest  int   // of such blocks; both decoders keep a buffer of that size
-	received int64 // bytes of bodies
-	returned int64 // sum of the server's window updates
-	unacked  int   // frames
+	admitted int // requests that count for another limit
+	block    int // encoded bytes of the current headers, if they span frames
+	longest  int // of such blocks; both decoders keep a buffer of that size
+	unacked  int // frames
 	out      frameCutter
 	counts   bool // set between begin and end
 	ended    bool
-	// grpc is set if the server updates the window as bodies arrive, so that the window says nothing about unread ones.
-	grpc  bool
-	taken atomic.Int64 // from memory
+	grpc     bool
+	taken    atomic.Int64 // from memory
 
-	// The streams within the allowance of a gRPC connection take nothing from memory, so their frames are never held back.
+	// The streams within the allowance take nothing from memory.
 	allowance allowance
 	review    *time.Timer // nil unless a review of the allowance is due
 	continued bool        // the server's last frame left headers unfinished
 }
 
-func newLedger(memory *Memory) *ledger {
-	return &ledger{memory: memory, freed: make(chan struct{}, 1), streams: map[uint32]int{}}
+func newLedger(memory *Memory, pool *streamPool) *ledger {
+	return &ledger{memory: memory, streams: map[uint32]int{}, allowance: allowance{pool: pool}}
 }
 
 // update calls change with the lock held, and then takes or returns memory. l may be nil.
@@ -64,27 +56,30 @@ func (l *ledger) update(change func()) {
 	l.allowance.settle(len(l.streams), l.ended)
 	var need int64
 	if l.counts && !l.ended {
-		unread := l.received - max(0, l.returned-(WindowBytes-firstWindowBytes))
-		if l.grpc {
-			unread = 0
-		}
-		streams := max(0, l.open+l.reset-max(l.admitted, l.allowance.paid)*streamBytes)
-		need = max(0, int64(streams+2*l.longest+l.unacked*controlBytes)+max(0, unread)-freeLedgerBytes)
+		streams := max(0, l.open+l.reset-(l.admitted+l.allowance.paid)*streamBytes)
+		need = max(0, int64(streams+2*l.longest+l.unacked*controlBytes)-freeLedgerBytes)
 	}
-	more := need - l.taken.Swap(need)
-	if more != 0 {
+	if more := need - l.taken.Swap(need); more != 0 {
 		l.memory.used.Add(more)
-	}
-	if more < 0 {
-		select {
-		case l.freed <- struct{}{}:
-		default:
-		}
 	}
 }
 
-// fits reports whether the server may have the frames that were counted.
-func (l *ledger) fits() bool { return l.taken.Load() == 0 || l.memory.used.Load() <= l.memory.Max }
+// fits reports whether the server may have the frames that were counted since the ledger had taken before.
+func (l *ledger) fits(before int64) bool {
+	return l.taken.Load() <= before || l.memory.used.Load() <= l.memory.Max
+}
+
+// crowded reports whether the ledger takes memory while half of it is in use. l may be nil.
+func (l *ledger) crowded() bool {
+	return l != nil && l.taken.Load() > 0 && l.memory.used.Load() > l.memory.Max/2
+}
+
+// onlyParked reports whether the connection has admitted requests, and all of them are parked.
+func (l *ledger) onlyParked() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.allowance.parked > 0 && l.admitted <= l.allowance.parked
+}
 
 // idle reports whether a gRPC server holds nothing for the frames so far.
 func (l *ledger) idle() bool {
@@ -126,12 +121,18 @@ func (l *ledger) takeAnnouncement() (frame []byte) {
 	return frame
 }
 
-// limitStreams returns a copy of a gRPC server's first write, which begins with its settings, with the first allowance.
+// limitStreams returns a copy of the server's first write, which begins with its settings, with the first allowance.
 func (l *ledger) limitStreams(first []byte) []byte {
 	first = slices.Clone(first)
 	rest := first
 	if p, ok := new(frameCutter).cut(&rest); ok && p.kind == frameSettings {
-		l.update(func() { l.allowance.replaceFirst(p.data) })
+		l.update(func() {
+			a := &l.allowance
+			if a.least = freeStreams; !l.grpc && a.pool.lent.Load()+httpStreams <= a.pool.capacity/2 {
+				a.least = httpStreams
+			}
+			a.replaceFirst(p.data)
+		})
 	}
 	return first
 }
@@ -167,8 +168,6 @@ func (l *ledger) receive(p *framePiece, headers int) {
 				l.block += len(p.data)
 				l.longest = max(l.longest, l.block)
 			}
-		case frameData:
-			l.received += int64(len(p.data))
 		case frameReset:
 			l.reset += l.closeLocked(p.stream)
 		case frameSettings, framePing:
@@ -196,12 +195,6 @@ func (l *ledger) send(b []byte) {
 			case frameSettings, framePing:
 				if p.last() && p.flags&flagAck != 0 {
 					l.unacked = max(0, l.unacked-1)
-				}
-			case frameWindow:
-				if p.stream == 0 {
-					var increment [4]byte // the frame may be written in pieces
-					copy(increment[min(p.at, len(increment)):], p.data)
-					l.returned += int64(binary.BigEndian.Uint32(increment[:]))
 				}
 			}
 		}

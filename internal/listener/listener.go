@@ -40,7 +40,8 @@ type Config struct {
 	MemoryBytes int64
 	// Connect counts a connection from an address until release is called, or returns why there are too many.
 	Connect func(net.Addr) (release func(), err *kv.Error)
-	// HeaderTimeout bounds a TLS handshake and the first headers. ProgressTimeout bounds a TLS write and a wait for memory.
+	// HeaderTimeout bounds a TLS handshake and the first headers. ProgressTimeout bounds a write over HTTP/2, and one
+	// that TLS makes by itself.
 	HeaderTimeout, ProgressTimeout time.Duration
 	Logger                         *slog.Logger
 }
@@ -48,7 +49,7 @@ type Config struct {
 // Pool holds the limits that all listeners of a node share. It is safe for concurrent use.
 type Pool struct {
 	// Headers counts the headers of requests without a response, and the frames of unauthenticated clients. Ledgers
-	// counts the frames of authenticated clients, except those of admitted requests.
+	// counts the frames of authenticated clients, except those of admitted requests and those within an allowance.
 	Headers, Ledgers Memory
 
 	cfg            Config

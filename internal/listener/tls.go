@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"sync/atomic"
 	"time"
 )
 
@@ -45,11 +46,19 @@ func (t *tlsConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// Write implements net.Conn. Its caller bounds its time.
+func (t *tlsConn) Write(p []byte) (int, error) {
+	t.below.timed.Add(1)
+	defer t.below.timed.Add(-1)
+	return t.Conn.Write(p)
+}
+
 // boundedConn is the connection below TLS.
 type boundedConn struct {
 	net.Conn
 	read         int // bytes since the last plain text
 	writeTimeout time.Duration
+	timed        atomic.Int32 // calls of tlsConn.Write in progress
 }
 
 func (b *boundedConn) Read(p []byte) (int, error) {
@@ -61,9 +70,12 @@ func (b *boundedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write implements net.Conn. It closes the connection if a write takes longer than writeTimeout. crypto/tls responds to key
-// updates within Read, when the HTTP server has set no deadline for writes.
+// Write implements net.Conn. It closes the connection if a write of crypto/tls itself takes longer than writeTimeout.
+// That package responds to key updates within Read, when the HTTP server has set no deadline for writes.
 func (b *boundedConn) Write(p []byte) (int, error) {
+	if b.timed.Load() > 0 {
+		return b.Conn.Write(p)
+	}
 	stalled := time.AfterFunc(b.writeTimeout, func() { _ = b.Close() })
 	defer stalled.Stop()
 	return b.Conn.Write(p)

@@ -109,10 +109,7 @@ func (b *bodyState) Read(p []byte) (int, error) {
 	}
 	n, err := b.src.Read(p[:b.x.call.Allowance(len(p))])
 	b.left -= n
-	b.x.call.Received(n, func() {
-		_ = b.x.ctl.SetReadDeadline(time.Time{}) // over HTTP/2 it would end the stream during the wait
-		b.left = 0
-	}, b.stop)
+	b.x.call.Received(n, b.pause, b.stop)
 	if upload {
 		b.last = time.Now()
 	}
@@ -121,6 +118,18 @@ func (b *bodyState) Read(p []byte) (int, error) {
 		b.slow = errors.Is(err, os.ErrDeadlineExceeded)
 	}
 	return n, err
+}
+
+// grow admits n more bytes between two reads. A wait for memory doesn't count for the client's rate.
+func (b *bodyState) grow(n int64) error {
+	b.pause()
+	return b.x.call.Grow(n)
+}
+
+// pause removes the read deadline until the next Read. Over HTTP/2 it would end the stream while the handler waits.
+func (b *bodyState) pause() {
+	_ = b.x.ctl.SetReadDeadline(time.Time{}) // a recorder in a test has none
+	b.left = 0
 }
 
 // Close implements io.Closer. It does nothing, because the HTTP server closes the body.
@@ -189,15 +198,18 @@ func (u *untilPause) Read(p []byte) (int, error) {
 }
 
 // readBody admits extra bytes and reads the whole body, which may have at most limit bytes. The bytes stay admitted until the
-// request ends. It rejects a Content-Length that is too big or doesn't fit before it reads, so a client that sent
-// Expect: 100-continue gets the response before it sends the body.
+// request ends. It checks the Content-Length, and waits until that fits, before it reads. So a client that sent
+// Expect: 100-continue gets a rejection before it sends the body.
 func (x *exchange) readBody(what string, limit uint64, extra int64) ([]byte, error) {
 	total := x.r.ContentLength // upper bound of the body's size
 	if total > 0 && uint64(total) > limit {
 		return nil, kv.TooLarge(what, limit)
 	}
-	if total > 0 && !x.call.Fits(extra+total) {
-		return nil, budget.Overloaded()
+	if total > 0 && !x.call.Fits(extra+total) { // a part would only take memory from the bodies that have begun
+		if err := x.call.Grow(extra + total); err != nil {
+			return nil, err
+		}
+		x.call.Force(-extra - total)
 	}
 	if total < 0 {
 		total = int64(limit)
@@ -215,7 +227,7 @@ func (x *exchange) readBody(what string, limit uint64, extra int64) ([]byte, err
 		if len(free) == 0 {
 			if int64(cap(buf)) < total {
 				size = min(total, 2*int64(cap(buf)))
-				if err := x.call.Grow(size - int64(cap(buf))); err != nil {
+				if err := x.body.grow(size - int64(cap(buf))); err != nil {
 					return nil, err
 				}
 				buf = append(make([]byte, 0, size), buf...)

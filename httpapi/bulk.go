@@ -207,7 +207,7 @@ func (r *batchReader) makeSpace() bool {
 	}
 	size := 2 * cap(r.buf)
 	if size > batchBytes {
-		if err := r.x.call.Grow(2 * int64(size-cap(r.buf))); err != nil {
+		if err := r.x.body.grow(2 * int64(size-cap(r.buf))); err != nil {
 			r.err = err
 			return false
 		}

@@ -374,7 +374,8 @@ func TestBulkAdmission(t *testing.T) {
 	if err := other.Grow(200 << 10); err != nil {
 		t.Fatal(err)
 	}
-	wantProblem(t, f.load(t, strings.Repeat(`{"delete":"a"}`+"\n", 100000)), 429, kv.CodeOverloaded)
+	big := strings.Repeat(`{"delete":"a"}`+"\n", 100000)
+	wantProblem(t, f.do(t, "POST", "/v1/kv?timeout=50ms", big, loadType), 429, kv.CodeOverloaded)
 	if w := f.load(t, strings.Repeat(`{"delete":"a"}`+"\n", 1000)); w.Code != 200 {
 		t.Errorf("a small one: %d %s", w.Code, w.Body)
 	}

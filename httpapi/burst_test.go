@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"strings"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/httpapi"
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/testing/long"
 )
 
@@ -108,4 +110,43 @@ func TestWatchesLeaveTheStreamsOfCallsFree(t *testing.T) {
 		defer resp.Body.Close()
 	}
 	burst(t, 100, func(int) int { return fetch(t, c, "PUT http://"+addr+"/v1/kv/k", "v") })
+}
+
+// The bodies that wait must not fill the window of a connection that other bodies need.
+func TestSimultaneousBodiesTakeTurns(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, func(c *Config) { c.MaxInflightBytes = 1 << 20 })
+	addr, value := f.listen(t), strings.Repeat("v", 300<<10)
+	for name, c := range map[string]*http.Client{"HTTP1": {Transport: &http.Transport{}}, "HTTP2": dialHTTP2(t, addr)} {
+		t.Run(name, func(t *testing.T) {
+			defer c.CloseIdleConnections()
+			full := budget.Grant{Account: f.budget.Requests}
+			full.Add(1 << 20)
+			const calls = 30
+			var all sync.WaitGroup
+			defer all.Wait()
+			defer full.Release()
+			all.Go(func() {
+				burst(t, calls, func(i int) int {
+					if i%3 == 0 {
+						body := `{"then":[{"put":{"key":"t","value":"` + value + `"}}]}`
+						return fetch(t, c, "POST http://"+addr+"/v1/txn?timeout=1m", body)
+					}
+					return fetch(t, c, fmt.Sprintf("PUT http://%s/v1/kv/%d?timeout=1m", addr, i), value)
+				})
+			})
+			eventually(t, "all bodies wait", func() bool { return f.budget.Requests.Waiting() == calls })
+		})
+	}
+}
+
+// A batch keeps its memory until its calls have ended, so they must not wait for more.
+func TestCallsOfABatchDoNotWaitForTheirBatch(t *testing.T) {
+	t.Parallel()
+	f := sharedFixture(t, func(c *Config) { c.MaxInflightBytes = 1 << 20 })
+	f.budget.Requests = budget.NewAccount(1)
+	w := f.do(t, http.MethodPost, "/v1/batch", `{"method":"PUT","path":"/v1/kv/batched?timeout=5s"}`)
+	if !strings.Contains(w.Body.String(), `"status":20`) {
+		t.Errorf("%d %s", w.Code, w.Body)
+	}
 }

@@ -363,7 +363,7 @@ func TestWaitingRequestsAreBounded(t *testing.T) {
 		go func() { done <- f.do(t, "GET", "/v1/kv/a", "").Code }()
 		<-entered
 	}
-	wantProblem(t, f.do(t, "GET", "/v1/kv/a", ""), 429, kv.CodeOverloaded)
+	wantProblem(t, f.do(t, "GET", "/v1/kv/a?timeout=50ms", ""), 429, kv.CodeOverloaded)
 	runSteps(t, f, []step{{req: "GET /livez", status: 200}, {req: "GET /v1/status", status: 200}, {req: "GET /v1/cluster", status: 200}, {req: "GET /badger/stats", status: 200}})
 	admins := budget.Grant{Account: f.srv.Requests(), Spare: httpapi.AdminRequests}
 	if err := admins.Grow(httpapi.AdminRequests); err != nil {
@@ -397,7 +397,7 @@ func TestAdmission(t *testing.T) {
 	go func() { done <- f.do(t, "PUT", "/v1/kv/slow", strings.Repeat("x", 90<<10)).Code }()
 	<-entered
 	read := &countingReader{r: strings.NewReader(strings.Repeat("x", 20<<10))}
-	r := httptest.NewRequest(http.MethodPut, "/v1/kv/a", read)
+	r := httptest.NewRequest(http.MethodPut, "/v1/kv/a?timeout=50ms", read)
 	r.ContentLength = 20 << 10
 	w := httptest.NewRecorder()
 	f.srv.Handler().ServeHTTP(w, r)

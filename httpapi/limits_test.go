@@ -215,7 +215,7 @@ func TestOneTokenCannotKeepOthersOut(t *testing.T) {
 			}
 			for caller, rejected := range map[string]bool{"hog": true, "": true, "other": false} {
 				f.store.caller = caller
-				if w := f.do(t, http.MethodPut, "/v1/kv/k", "v"); (w.Code == http.StatusTooManyRequests) != rejected {
+				if w := f.do(t, http.MethodPut, "/v1/kv/k?timeout=50ms", "v"); (w.Code == http.StatusTooManyRequests) != rejected {
 					t.Errorf("token %q beside %d of %d: %d", caller, n, a.Capacity(), w.Code)
 				}
 			}

@@ -112,6 +112,11 @@ func (d *description) see1(t *testing.T, f *fixture, s step) {
 		}
 		r := httptest.NewRequest(method, target, body)
 		addHeaders(t, r, s.headers)
+		if slots := f.srv.Requests(); slots.Used() >= slots.Capacity() { // it would wait for a slot
+			ctx, cancel := context.WithCancel(t.Context())
+			cancel()
+			return r.WithContext(ctx)
+		}
 		return r
 	}
 	w := httptest.NewRecorder()

@@ -199,6 +199,8 @@ func (e endpoint) withCommonParams() []string {
 
 // run performs the steps that all routes share, the cheapest checks first, and then calls the handler.
 func (x *exchange) run(rt *route) (err error) {
+	e, ok := rt.methods[x.r.Method]
+	p, badParams := x.parseQuery(e) // first, because the timeout bounds the wait for a slot too
 	if x.session, err = x.call.Admit(); x.call.Authenticated() {
 		http2Conn(x.r).Authenticate()
 	}
@@ -214,7 +216,6 @@ func (x *exchange) run(rt *route) (err error) {
 	if len(rt.methods) == 0 {
 		return kv.Errorf(kv.CodeNotFound, wire.NoSuchResource)
 	}
-	e, ok := rt.methods[x.r.Method]
 	if !ok {
 		return &methodError{strings.Join(slices.Sorted(maps.Keys(rt.methods)), ", ")}
 	}
@@ -228,15 +229,8 @@ func (x *exchange) run(rt *route) (err error) {
 			return err
 		}
 	}
-	p, err := parseParams(x.r.URL.RawQuery, x.allowed)
-	if err := cmp.Or(err, p.checkFlags("timing", "redirect", "previous")); err != nil {
-		return err
-	}
-	x.params = p
-	if p.has("timeout") && !e.waits {
-		if x.call.Timeout, err = p.duration("timeout", minTimeout, MaxTimeout); err != nil {
-			return err
-		}
+	if x.params = p; badParams != nil {
+		return badParams
 	}
 	x.deadline = x.call.Start.Add(x.call.Timeout)
 	ctx := &lazyDeadline{parent: x.r.Context(), at: x.deadline}
@@ -256,6 +250,22 @@ func (x *exchange) run(rt *route) (err error) {
 		defer http2Conn(x.r).Park()()
 	}
 	return e.handle(ctx, x)
+}
+
+// parseQuery returns the parameters of a request for e, and sets the call's timeout.
+func (x *exchange) parseQuery(e endpoint) (params, error) {
+	p, err := parseParams(x.r.URL.RawQuery, x.allowed)
+	if err := cmp.Or(err, p.checkFlags("timing", "redirect", "previous")); err != nil {
+		return nil, err
+	}
+	if p.has("timeout") && !e.waits {
+		timeout, err := p.duration("timeout", minTimeout, MaxTimeout)
+		if err != nil {
+			return p, err
+		}
+		x.call.Timeout = timeout
+	}
+	return p, nil
 }
 
 // metricsHandler serves the registry.

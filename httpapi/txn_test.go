@@ -239,7 +239,7 @@ func TestTxnAdmission(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := `{"then":[` + strings.Repeat(`{"get":{"key":"a"}},`, 5000) + `{"get":{"key":"a"}}]}` // 100 KB
-	wantProblem(t, f.do(t, "POST", "/v1/txn", b), 429, kv.CodeOverloaded)
+	wantProblem(t, f.do(t, "POST", "/v1/txn?timeout=200ms", b), 429, kv.CodeOverloaded)
 	other.Release()
 	if used := f.budget.Requests.Used(); used != 0 || f.store.txnCount() != 0 {
 		t.Errorf("%d bytes are still admitted, %d transactions", used, f.store.txnCount())

@@ -4,7 +4,7 @@
 // The budget has a separate account for each use, so that one use can't starve another:
 //
 //	account    capacity  holds                                            without memory
-//	Requests   1         bodies and commands                              waits; rejected in the HTTP API
+//	Requests   1         bodies and commands                              waits
 //	Streams    1/2       the buffers of streams and backups               waits
 //	small      1/4       short responses                                  the account of values is tried
 //	streamed   1/8       small values of streams                          the account of values is tried

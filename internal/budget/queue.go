@@ -12,7 +12,10 @@ import (
 const patience = 20 * time.Second
 
 // queue holds the calls that wait for an account, the oldest first. The account's mutex guards it.
-type queue struct{ list.List }
+type queue struct {
+	list.List
+	strict bool // no waiter overtakes an older one
+}
 
 type waiter struct {
 	take     func() bool // takes the memory if it fits
@@ -66,6 +69,8 @@ func (q *queue) wake() {
 		if w, ok := e.Value.(*waiter); ok && w.take() {
 			q.Remove(e)
 			close(w.admitted)
+		} else if q.strict {
+			return
 		}
 		e = next
 	}

@@ -43,7 +43,7 @@ type Request struct {
 	// Impatient is set if the node has no memory in which the call could wait for a slot.
 	Impatient bool
 	// Metered is set if the front end calls Grow, Received and Sending as bytes cross the wire, which is earlier and more exact.
-	// Otherwise the Session calls them for keys and values.
+	// Otherwise the Session calls them for keys and values. The Timeout of a Metered call counts from its Start.
 	Metered bool
 	// Path is the request's target for the slow log, and Target returns it for the audit log. Without them the logs have the
 	// Session's arguments.
@@ -148,6 +148,19 @@ func (c *Call) admit() error {
 		return nil
 	}
 	return c.backend.May(ctx, c.Permission)
+}
+
+// takeSlot counts the call among those in flight. Unauthenticated calls don't wait for a slot, and Reserved ones have spare
+// ones. The limits of connections and of their streams bound the calls that wait.
+func (c *Call) takeSlot() error {
+	c.slot = budget.Grant{Account: c.g.Calls, Token: c.memory.Token}
+	if c.Reserved {
+		c.slot.Spare = reservedCalls
+	}
+	if c.Reserved || c.Impatient || !c.Authenticated() {
+		return c.slot.Grow(1)
+	}
+	return c.await(&c.slot, 1)
 }
 
 func (c *Call) login(ctx context.Context) error {

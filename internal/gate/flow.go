@@ -26,22 +26,43 @@ type flow struct {
 	late  int  // pieces since the token has ended
 }
 
-// Grow admits n more bytes of the request until End. It waits for memory unless the call is Metered: such a call may be in the
-// middle of its body, and an unread body of HTTP/2 holds up the other requests of its connection.
+// Grow admits n more bytes of the request until End. It waits for memory, and fails with code overloaded.
 func (c *Call) Grow(n int64) error {
-	if c.Metered {
-		return c.memory.Grow(n)
+	if c.Within != nil { // its envelope has admitted as much, and keeps it until this call ends
+		c.memory.Add(n)
+		return nil
 	}
-	return c.memory.Await(c.ctx, n)
+	return c.await(&c.memory, n)
+}
+
+// await makes g grow by n. It waits for as long as the call can still be rejected in time.
+func (c *Call) await(g *budget.Grant, n int64) error {
+	if g.Grow(n) == nil {
+		return nil
+	}
+	ctx := c.ctx
+	if c.Metered {
+		from := c.Start
+		if c.in.paced {
+			from = time.Now()
+		}
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, from.Add(c.Timeout))
+		defer cancel()
+	}
+	if g.Await(ctx, n) != nil {
+		return budget.Overloaded() // also if the context has ended, because this error says that nothing was applied
+	}
+	return nil
 }
 
 // Memory returns the grant that Grow uses, for a front end that decodes a request. End releases it.
 func (c *Call) Memory() *budget.Grant { return &c.memory }
 
-// Fits reports whether Grow would admit n more bytes.
+// Fits reports whether Grow would admit n more bytes without waiting.
 func (c *Call) Fits(n int64) bool { return c.memory.Fits(n) }
 
-// Force admits n bytes that can no longer be rejected.
+// Force admits n bytes that can no longer be rejected. A negative n returns memory.
 func (c *Call) Force(n int64) { c.memory.Add(n) }
 
 // Uploading reports whether the request lasts as long as its client wants.

@@ -74,7 +74,6 @@ type Gate struct {
 	// Drain ends all streams, watches, bulk loads, restores and paged deletes, because the node is shutting down.
 	Drain context.CancelFunc
 
-	slots   *slotQueue
 	logins  chan struct{} // has an element for each awaitLogin
 	clients clients
 	slow    seldom.Limiter // an overloaded node has thousands of slow calls a second
@@ -91,11 +90,10 @@ func New(cfg Config) *Gate {
 	watches := cmp.Or(int64(cfg.MaxWatches), max(minWatches, cfg.MemoryBytes/watchBytes))
 	g := &Gate{
 		cfg: cfg, Budget: cmp.Or(cfg.Budget, budget.New(inflight)),
-		Calls: budget.NewAccount(max(1, inflight/waitingBytes)), Watches: budget.NewAccount(watches),
+		Calls: budget.NewSlots(max(1, inflight/waitingBytes)), Watches: budget.NewAccount(watches),
 		Feeds:   budget.NewAccount(max(minWatches, int64(cfg.MaxWatches), cfg.MemoryBytes/feedBytes)),
 		clients: clients{limits: cfg.Limits, all: map[string]*client{}}, slow: seldom.Limiter{Every: time.Second}, ration: newBucket(rationedRecords),
 	}
-	g.slots = newSlotQueue()
 	g.activity.since = time.Now()
 	cfg.Conns.Connect, cfg.Conns.Logger, cfg.Conns.MemoryBytes = g.connect, cfg.Logger, cfg.MemoryBytes
 	g.Conns = listener.NewPool(cfg.Conns)

@@ -299,11 +299,16 @@ func TestFrontEndsShareTheLimits(t *testing.T) {
 	t.Run("calls in flight", func(t *testing.T) {
 		r := newRig(t, n, gate.Config{MaxInflightBytes: 14 << 10})
 		end := r.park(r.Calls, "app", "get app/k 999999")
-		r.want(kv.CodeOverloaded, "app", "get app/k")
-		r.wantHTTP(http.StatusTooManyRequests, "/v1/kv/app/k")
+		r.wantHTTP(http.StatusTooManyRequests, "/v1/kv/app/k?timeout=50ms")
 		r.want(ok, "app", "status") // the reserve for administrators
+		var waiting sync.WaitGroup
+		waiting.Go(func() { r.want(ok, "app", "get app/k") })
+		waiting.Go(func() { r.wantHTTP(http.StatusOK, "/v1/kv/app/k?timeout=1m") })
+		for r.Calls.Waiting() < 2 && !t.Failed() {
+			runtime.Gosched()
+		}
 		end()
-		r.want(ok, "app", "get app/k")
+		waiting.Wait()
 	})
 	t.Run("memory", func(t *testing.T) {
 		r := newRig(t, n, gate.Config{MaxInflightBytes: 256 << 10})

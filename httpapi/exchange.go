@@ -89,6 +89,10 @@ type exchange struct {
 	// asEvent is set if the client gets 200 and an error event. Logs and metrics have the status of the error.
 	asEvent bool
 
+	// follows is set while the response reports changes. Its client may stop reading for as long as nobody needs the memory.
+	follows bool
+	client  *gate.Reader // nil unless the response is long
+
 	armed  bool // the write deadline was moved and nothing was written since
 	cut    bool // the response must end incomplete
 	status int
@@ -257,7 +261,7 @@ func (x *exchange) describeCall() {
 }
 
 // Write implements http.ResponseWriter. The client has Config.ProgressTimeout to receive each ProgressBytes. A client
-// that stops reading loses its connection, so that it can't hold a value in memory for ever.
+// that stops reading loses its response, so that it can't hold a value in memory for ever. A watcher has no such limit.
 func (x *exchange) Write(p []byte) (int, error) {
 	if x.status == 0 {
 		x.WriteHeader(http.StatusOK)
@@ -268,10 +272,7 @@ func (x *exchange) Write(p []byte) (int, error) {
 		if x.cut = x.cut || x.call.Sending(len(piece)) != nil; x.cut {
 			return done, http.ErrAbortHandler
 		}
-		if !x.armed {
-			x.extendWrite()
-		}
-		x.armed = false
+		x.awaitClient(len(piece))
 		n, err := x.ResponseWriter.Write(piece)
 		done += n
 		x.sent += int64(n)
@@ -281,18 +282,43 @@ func (x *exchange) Write(p []byte) (int, error) {
 	}
 }
 
-// rest removes the write deadline after a write if the response may pause. Over HTTP/2, an expired deadline ends a stream
+// awaitClient prepares a write of n bytes that may block. The caller must call rest after it.
+func (x *exchange) awaitClient(n int) {
+	switch {
+	case x.follows && x.armed:
+		_ = x.ctl.SetWriteDeadline(time.Time{}) // an error has no effect, as in extendWrite
+	case !x.follows && !x.armed:
+		x.extendWrite()
+	}
+	x.armed = false
+	if x.client == nil && x.part == nil && (x.follows || x.sent+int64(n) >= ProgressBytes) {
+		x.client = x.s.gate.NewReader(x.evict)
+	}
+	if x.client != nil {
+		x.client.Wait()
+	}
+}
+
+// evict makes the current write fail. Over HTTP/2 it ends only the stream, unless the client reads nothing of the connection.
+func (x *exchange) evict() {
+	http2Conn(x.r).CloseIfStalled(time.Second)
+	_ = x.ctl.SetWriteDeadline(time.Unix(1, 0)) // an error has no effect, as in extendWrite
+}
+
+// rest ends a write. It removes the write deadline if the response may pause. Over HTTP/2, an expired deadline ends a stream
 // even if nothing is being written.
 func (x *exchange) rest() {
-	if x.call.Streaming() {
-		x.armed = false
+	if x.client != nil {
+		x.client.Done()
+	}
+	if x.call.Streaming() && !x.follows {
 		_ = x.ctl.SetWriteDeadline(time.Time{}) // an error has no effect, as in extendWrite
 	}
 }
 
-// flush sends the buffered bytes to the client, within Config.ProgressTimeout.
+// flush sends the buffered bytes to the client, within the time that Write allows.
 func (x *exchange) flush() error {
-	x.extendWrite()
+	x.awaitClient(0)
 	err := x.ctl.Flush()
 	x.rest()
 	return err

@@ -249,6 +249,12 @@ func (x *exchange) run(rt *route) (err error) {
 	if e.waits || e.follows { // otherwise such requests could keep out the one that they wait for
 		defer http2Conn(x.r).Park()()
 	}
+	if x.follows = e.follows; x.follows {
+		defer func() {
+			x.follows = false
+			x.extendWrite() // for the end of the response
+		}()
+	}
 	return e.handle(ctx, x)
 }
 

@@ -334,29 +334,48 @@ func TestWatchTellsOfRestore(t *testing.T) {
 	}
 }
 
-// A client that stops reading loses its watch. Until then the server holds one piece for it.
-func TestSlowWatcher(t *testing.T) {
+func TestSlowWatcherStaysUntilItsMemoryIsNeeded(t *testing.T) {
 	t.Parallel()
-	f := sharedFixture(t, quiet, func(c *Config) { c.ProgressTimeout = 100 * time.Millisecond })
-	sw := newScriptedWatcher()
-	f.store.onWatch = func(context.Context, kv.Watch) (kv.Watcher, error) { return sw, nil }
-	addr := f.listen(t)
-	c := dial(t, addr)
-	if err := c.(*net.TCPConn).SetReadBuffer(4096); err != nil {
-		t.Fatal(err)
+	n := sharedFixture(t).store.node
+	e := &kv.Event{Type: kv.EventPut, Revision: 2, Item: kv.Item{Key: "a", Value: make([]byte, 100_000)}}
+	overHTTP2 := func(window string) string {
+		const get, scheme, host, path = "\x82", "\x86", "\x01\x01h", "\x04\x09/v1/watch"
+		return preface + frame(frameSettings, 0, 0, "\x00\x04"+window) + frame(8, 0, 0, "\x7f\x00\x00\x00") +
+			frame(frameHeaders, flagEndHeaders|flagEndStream, 1, get+scheme+host+path)
 	}
-	send(t, c, "GET /v1/watch HTTP/1.1\r\nHost: h\r\n\r\n")
-	e := &kv.Event{Type: kv.EventPut, Revision: 2, Item: kv.Item{Key: "a", Value: make([]byte, 100000)}}
-	b := kv.WatchBatch{Revision: 2}
-	for range 100 {
-		b.Events = append(b.Events, e)
-	}
-	for stuck := false; !stuck; {
-		select {
-		case sw.batches <- b:
-		case <-sw.closed:
-			stuck = true
-		}
+	for name, request := range map[string]string{
+		"HTTP1":                "GET /v1/watch HTTP/1.1\r\nHost: h\r\n\r\n",
+		"HTTP2, a full window": overHTTP2("\x00\x00\x01\x00"),
+		"HTTP2, a full socket": overHTTP2("\x7f\x00\x00\x00"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, n, func(t *testing.T, s *simulation) {
+				sw := newScriptedWatcher()
+				s.store.onWatch = func(context.Context, kv.Watch) (kv.Watcher, error) { return sw, nil }
+				s.start(t)
+				send(t, s.dial(t), request)
+				for stuck := false; !stuck; {
+					select {
+					case sw.batches <- kv.WatchBatch{Revision: 2, Events: []*kv.Event{e}}:
+					case <-sw.closed:
+						t.Fatal("the watch has ended although nobody needs its memory")
+					case <-time.After(time.Hour):
+						stuck = true
+					}
+				}
+				full, next := s.budget.Hold(""), s.budget.Hold("")
+				if err := full.Keep(1 << 30); err != nil {
+					t.Fatal(err)
+				}
+				go func() {
+					<-sw.closed
+					full.Release()
+				}()
+				if next.Within(t.Context()); next.Keep(1<<20) != nil {
+					t.Error("the watch stays although a response waits for memory")
+				}
+			}, quiet)
+		})
 	}
 }
 

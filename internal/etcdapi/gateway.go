@@ -75,6 +75,7 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	j := &jsonStream{ResponseWriter: w, s: s, r: r, method: m, ctl: http.NewResponseController(w), atEnd: r.ContentLength == 0}
+	j.client = s.gate.NewReader(func() { _ = j.ctl.SetWriteDeadline(time.Unix(1, 0)) })
 	_ = j.ctl.EnableFullDuplex() // every connection of HTTP/1 supports it, and deadlines
 	defer j.finish()
 	h.Set("Content-Type", "application/json")
@@ -134,6 +135,7 @@ type jsonStream struct {
 	ctl     *http.ResponseController
 	method  *method
 	started bool // the status is sent
+	client  *gate.Reader
 
 	// Only RecvMsg uses these.
 	decoder *json.Decoder
@@ -259,7 +261,19 @@ func (j *jsonStream) send(line []byte) error {
 	if _, err := j.Write(append(line, '\n')); err != nil || !j.method.streams {
 		return err
 	}
+	j.awaitClient()
+	defer j.client.Done()
 	return j.ctl.Flush()
+}
+
+// awaitClient begins the wait for the client to take a piece of the response.
+func (j *jsonStream) awaitClient() {
+	var deadline time.Time
+	if !j.method.follows() {
+		deadline = time.Now().Add(listener.DefaultProgressTimeout)
+	}
+	_ = j.ctl.SetWriteDeadline(deadline)
+	j.client.Wait()
 }
 
 // WriteHeader implements http.ResponseWriter. Only its first call counts.
@@ -275,11 +289,12 @@ func (j *jsonStream) WriteHeader(code int) {
 	j.ResponseWriter.WriteHeader(code)
 }
 
-// Write implements http.ResponseWriter. A client that stops reading loses its connection.
+// Write implements http.ResponseWriter.
 func (j *jsonStream) Write(p []byte) (n int, err error) {
 	j.WriteHeader(http.StatusOK)
+	defer j.client.Done()
 	for n < len(p) && err == nil {
-		_ = j.ctl.SetWriteDeadline(time.Now().Add(listener.DefaultProgressTimeout))
+		j.awaitClient()
 		var written int
 		written, err = j.ResponseWriter.Write(p[n:min(len(p), n+gate.PieceBytes)])
 		n += written

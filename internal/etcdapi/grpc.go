@@ -75,8 +75,23 @@ type grpcStream struct {
 	x  *exchange
 	in messageReader
 
-	reading watchdog
-	writing writeGuard
+	reading, writing watchdog
+	client           *gate.Reader // nil until a message may have to wait for the client
+}
+
+// awaitClient begins the wait for the client to take a piece of a response, and clientDone ends it.
+func (g *grpcStream) awaitClient() {
+	if g.client == nil {
+		g.client = g.s.gate.NewReader(func() { go g.x.conn.drop() }) // TLS may wait for the client to take its last alert
+	}
+	if g.client.Wait(); !g.x.method.follows() {
+		g.writing.start(g.x.conn)
+	}
+}
+
+func (g *grpcStream) clientDone() {
+	g.client.Done()
+	g.writing.stop()
 }
 
 // watchdog closes a connection pieceTimeout after the last call of start. All messages of a stream share its timer.
@@ -105,7 +120,7 @@ func (s *Server) serveGRPC(m *method, st grpc.ServerStream) error {
 		return status.Error(codes.Internal, "sett: this build has an unsupported version of grpc-go")
 	}
 	x := s.newExchange(m, local.conn, func(name string) []string { return metadata.ValueFromIncomingContext(ctx, name) })
-	x.ServerStream, x.request.Method = &grpcStream{ServerStream: st, s: s, x: x, in: in, writing: s.writeGuard(m)}, "gRPC"
+	x.ServerStream, x.request.Method = &grpcStream{ServerStream: st, s: s, x: x, in: in}, "gRPC"
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) > gate.DefaultTimeout {
 		return s.serve(hiddenDeadline{ctx}, x)
 	}
@@ -187,8 +202,8 @@ func (g *grpcStream) SendMsg(m any) error {
 	if small && !g.x.method.streams {
 		return g.ServerStream.SendMsg(data)
 	}
-	g.writing.start(g.x.conn)
-	defer g.writing.stop()
+	g.awaitClient()
+	defer g.clientDone()
 	if small {
 		return g.ServerStream.SendMsg(data)
 	}
@@ -209,7 +224,7 @@ func (g *grpcStream) SendMsg(m any) error {
 	for range pieces {
 		select {
 		case <-written:
-			g.writing.start(g.x.conn)
+			g.awaitClient()
 		case <-g.Context().Done():
 			return context.Cause(g.Context()) // gRPC may still read data, so it must not return to its pool
 		}

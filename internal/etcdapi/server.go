@@ -73,7 +73,6 @@ type Server struct {
 	uptime   atomic.Pointer[uptime]
 	codec    codec
 	streams  *budget.Account // counts the open duplex streams
-	slow     slowReaders
 	latency  *prometheus.HistogramVec
 
 	grpc                 *grpc.Server
@@ -96,7 +95,6 @@ func New(cfg Config) *Server {
 		Buckets: []float64{.0002, .0005, .001, .002, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30},
 	}, []string{"method", "code"})
 	cfg.Metrics.MustRegister(s.latency)
-	s.slow.short = func() bool { return cfg.Gate.Budget.Waiting() > 0 }
 	s.closing, s.close = context.WithCancel(context.Background())
 	s.grpcConns, s.httpConns = newQueue(s.closing), newQueue(s.closing)
 	s.grpc, s.http, s.pages = s.newGRPC(), s.newGateway(), s.newPages()

@@ -1,4 +1,4 @@
-package etcdapi
+package gate
 
 import (
 	"sync/atomic"
@@ -9,22 +9,26 @@ import (
 	"github.com/settkv/sett/internal/sleep"
 )
 
-func TestSlowWatchersStayUntilMemoryIsShortAndTheSlowestGoesFirst(t *testing.T) {
+func TestSlowReadersStayUntilMemoryIsShortAndTheSlowestGoesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var short atomic.Bool
 		all, dropped := &slowReaders{short: short.Load}, make(chan string, 4)
-		readers := map[string]*slowReader{}
+		readers := map[string]*Reader{}
 		for _, name := range []string{"finished", "resumed", "slowest", "slow"} {
-			readers[name] = &slowReader{all: all, drop: func() { short.Store(false); dropped <- name }}
-			readers[name].wait()
-			defer readers[name].stop()
+			readers[name] = &Reader{all: all, evict: func() {
+				short.Store(false)
+				dropped <- name
+				go readers[name].Done()
+			}}
+			readers[name].Wait()
+			defer readers[name].Done()
 			sleep.For(t.Context(), time.Second)
 		}
 		if sleep.For(t.Context(), time.Hour); len(dropped) > 0 {
 			t.Fatalf("%q lost its connection although nobody needs memory", <-dropped)
 		}
-		readers["finished"].stop()
-		readers["resumed"].wait()
+		readers["finished"].Done()
+		readers["resumed"].Wait()
 		for _, want := range []string{"slowest", "slow", "resumed"} {
 			short.Store(true)
 			sleep.For(t.Context(), time.Minute)

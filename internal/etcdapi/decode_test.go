@@ -94,7 +94,7 @@ func TestDecodedRequestStaysAdmitted(t *testing.T) {
 	n := startNode(t, steady)
 	ctx, w := withinAMinute(t), newWeb(t, n)
 	get := &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte("k")}}}
-	c := connect(t, n, smallWindow)
+	c := connect(t, n, smallWindows)
 	if _, err := c.Put(ctx, "k", strings.Repeat("v", 100)); err != nil {
 		t.Fatal(err)
 	}

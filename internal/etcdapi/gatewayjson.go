@@ -2,8 +2,10 @@ package etcdapi
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"io"
+	"slices"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -18,12 +20,16 @@ type jsonWriter struct {
 	err error // the first one; nothing is written after it
 }
 
-// message appends m, and sends the buffer whenever it holds chunkBytes.
-func (w *jsonWriter) message(m protoreflect.Message) {
+// spill sends the buffer if it holds chunkBytes.
+func (w *jsonWriter) spill() {
 	if w.err == nil && w.Len() >= chunkBytes {
 		_, w.err = w.WriteTo(w.to)
 	}
-	if w.err != nil {
+}
+
+// message appends m, and spills between its parts.
+func (w *jsonWriter) message(m protoreflect.Message) {
+	if w.spill(); w.err != nil {
 		return
 	}
 	if proto.Size(m.Interface()) <= chunkBytes {
@@ -44,6 +50,15 @@ func (w *jsonWriter) message(m protoreflect.Message) {
 // field appends the name and the value of a field that is set.
 func (w *jsonWriter) field(m protoreflect.Message, f protoreflect.FieldDescriptor) {
 	switch v := m.Get(f); {
+	case isBigValue(f, v):
+		w.WriteString(`"` + f.TextName() + `":"`)
+		for part := range slices.Chunk(v.Bytes(), chunkBytes/4*3) { // a multiple of three bytes has no padding
+			if w.spill(); w.err != nil {
+				return
+			}
+			w.Write(base64.StdEncoding.AppendEncode(w.AvailableBuffer(), part))
+		}
+		w.WriteByte('"')
 	case f.Message() == nil || f.IsMap():
 		alone, start := m.New(), w.Len()
 		alone.Set(f, v)

@@ -2,11 +2,7 @@ package etcdapi
 
 import (
 	"bytes"
-	"slices"
 	"testing"
-
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
 // pieceRecorder notes the size of the biggest write.
@@ -22,12 +18,7 @@ func (r *pieceRecorder) Write(p []byte) (int, error) {
 
 func TestBigResponseIsEncodedInPartsWithTheSameJSON(t *testing.T) {
 	t.Parallel()
-	small := &mvccpb.KeyValue{Key: []byte("k"), Value: make([]byte, 1000), Version: 2}
-	big := &mvccpb.KeyValue{Key: []byte("b"), Value: make([]byte, chunkBytes+1), Lease: -1}
-	list := &pb.RangeResponse{Header: &pb.ResponseHeader{}, Kvs: append(slices.Repeat([]*mvccpb.KeyValue{small}, 1000), big), More: true, Count: 7}
-	m := &pb.TxnResponse{Header: &pb.ResponseHeader{Revision: 3}, Succeeded: true, Responses: []*pb.ResponseOp{
-		{Response: &pb.ResponseOp_ResponseRange{ResponseRange: list}}, {Response: &pb.ResponseOp_ResponsePut{ResponsePut: &pb.PutResponse{}}},
-	}}
+	m, _ := bigResponse(bytes.Repeat([]byte("0123456"), 1<<20))
 	var sent pieceRecorder
 	parts, whole := jsonWriter{to: &sent}, jsonWriter{}
 	parts.message(m.ProtoReflect())

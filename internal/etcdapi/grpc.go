@@ -38,7 +38,7 @@ const (
 
 func (s *Server) newGRPC() *grpc.Server {
 	return grpc.NewServer(
-		grpc.ForceServerCodecV2(s.codec), grpc.WaitForHandlers(true), grpc.NumStreamWorkers(streamWorkers),
+		grpc.ForceServerCodecV2(newCodec()), grpc.WaitForHandlers(true), grpc.NumStreamWorkers(streamWorkers),
 		grpc.ConnectionTimeout(listener.DefaultHeaderTimeout), grpc.MaxHeaderListSize(metadataBytes), grpc.HeaderTableSize(listener.HeaderTableBytes),
 		grpc.MaxConcurrentStreams(uint32(s.gate.MaxStreams())), grpc.ReadBufferSize(listener.MaxFrameBytes),
 		grpc.StaticStreamWindowSize(streamWindowBytes), grpc.StaticConnWindowSize(listener.WindowBytes),
@@ -192,44 +192,39 @@ func (g *grpcStream) readError() error {
 }
 
 // SendMsg implements grpc.ServerStream. gRPC only queues a message. SendMsg waits until a big one is written, so that the
-// call's memory stays admitted until then.
+// call's memory stays admitted until then. The caller must not use a big message again.
 func (g *grpcStream) SendMsg(m any) error {
-	data, err := g.s.codec.Marshal(m)
-	if err != nil {
-		return err
-	}
-	small := data.Len() <= streamWindowBytes
+	message, _ := m.(proto.Message)
+	small := proto.Size(message) <= streamWindowBytes
 	if small && !g.x.method.streams {
-		return g.ServerStream.SendMsg(data)
+		return g.ServerStream.SendMsg(m)
 	}
 	g.awaitClient()
 	defer g.clientDone()
 	if small {
-		return g.ServerStream.SendMsg(data)
+		return g.ServerStream.SendMsg(m)
 	}
-	written := make(signalPool, data.Len()/pieceBytes+len(data))
-	var pieces mem.BufferSlice
-	for _, buffer := range data {
-		for rest := buffer.ReadOnlyData(); len(rest) > 0; {
-			piece := rest
-			if len(rest) >= 2*pieceBytes { // the last piece is never tiny, because gRPC doesn't return tiny buffers
-				piece = rest[:pieceBytes]
-			}
-			pieces, rest = append(pieces, mem.NewBuffer(&piece, written)), rest[len(piece):]
-		}
-	}
-	if err := g.ServerStream.SendMsg(pieces); err != nil {
+	pieces, err := encodeInPieces(message)
+	if err != nil {
 		return err
 	}
-	for range pieces {
+	written, data, pending := make(signalPool, len(pieces)), make(mem.BufferSlice, len(pieces)), 0
+	for i, piece := range pieces {
+		if data[i] = mem.NewBuffer(&piece, written); !mem.IsBelowBufferPoolingThreshold(cap(piece)) {
+			pending++ // gRPC doesn't return tiny buffers
+		}
+	}
+	if err := g.ServerStream.SendMsg(data); err != nil {
+		return err
+	}
+	for range pending {
 		select {
 		case <-written:
 			g.awaitClient()
 		case <-g.Context().Done():
-			return context.Cause(g.Context()) // gRPC may still read data, so it must not return to its pool
+			return context.Cause(g.Context())
 		}
 	}
-	data.Free()
 	return nil
 }
 

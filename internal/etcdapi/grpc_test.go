@@ -78,16 +78,11 @@ func awaitGauge(w web, name string, ok func(float64) bool) {
 	}
 }
 
-// smallWindow makes a client take only the start of a response until it is read.
-func smallWindow(c *clientv3.Config) {
-	c.DialOptions = []grpc.DialOption{grpc.WithStaticStreamWindowSize(64 << 10)}
-}
-
 func TestUnreadResponseStaysAdmitted(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
 	ctx, w := withinAMinute(t), newWeb(t, n)
-	c := connect(t, n, smallWindow)
+	c := connect(t, n, smallWindows)
 	if _, err := c.Put(ctx, "a", strings.Repeat("v", 1<<20)); err != nil {
 		t.Fatal(err)
 	}

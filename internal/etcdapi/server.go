@@ -71,7 +71,6 @@ type Server struct {
 	memberID uint64
 	answered atomic.Uint64 // the newest revision in any response; a follower may not have applied it yet
 	uptime   atomic.Pointer[uptime]
-	codec    codec
 	streams  *budget.Account // counts the open duplex streams
 	latency  *prometheus.HistogramVec
 
@@ -86,7 +85,7 @@ type Server struct {
 // New creates a server and opens nothing. It registers its metrics with cfg.Metrics. The caller must call Shutdown.
 func New(cfg Config) *Server {
 	s := &Server{
-		cfg: cfg, gate: cfg.Gate, memberID: numberOf(cfg.ServerID), codec: newCodec(), paths: map[string]*method{},
+		cfg: cfg, gate: cfg.Gate, memberID: numberOf(cfg.ServerID), paths: map[string]*method{},
 		streams: cfg.Gate.Feeds,
 	}
 	s.latency = prometheus.NewHistogramVec(prometheus.HistogramOpts{

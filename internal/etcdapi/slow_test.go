@@ -55,6 +55,7 @@ func TestSlowWatchersOfBothProtocolsStayUntilTheirMemoryIsNeeded(t *testing.T) {
 			if sleep.For(t.Context(), 12*time.Second); !next() {
 				t.Fatal("the watch has ended although nobody needs its memory")
 			}
+			awaitGauge(w, "sett_response_bytes", func(n float64) bool { return n < valueBytes })
 			stall("2")
 			if w.want("GET /v1/kv/b?timeout=1m", "", 200, "bbb"); next() {
 				t.Error("the watch has kept the memory that another response needed")

@@ -67,8 +67,7 @@ func (l *admittedListing) Next() bool {
 	return l.err == nil
 }
 
-// keep admits an item. The budget admits one response of any size, so the listing needs a limit of its own. A response
-// takes twice its size while it is encoded.
+// keep admits an item. The budget admits one response of any size, so the listing needs a limit of its own.
 func (l *admittedListing) keep(n int) error {
 	inflight := l.c.g.Budget.Requests.Capacity()
 	if l.kept += int64(n) + itemBytes; l.limit == 0 && l.kept > inflight/4 {

@@ -232,7 +232,11 @@ func (l *logStore) deleteSome(lo, hi uint64) (more bool, err error) {
 			hi, more = lo+deleteChunk-1, true
 		}
 		l.publish(bounds{hi + 1, b.last})
-		return more, l.deleteChunkLocked(lo, hi)
+		if err := l.deleteChunkLocked(lo, hi); err != nil || more {
+			return more, err
+		}
+		// A replay stops at a corrupt entry, also at a deleted one.
+		return false, l.db.write("flush", func(inner) error { l.db.tree.Flush(); return nil })
 	case hi == b.last:
 		return false, l.deleteSuffixLocked(lo)
 	}

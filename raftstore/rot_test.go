@@ -6,7 +6,9 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -158,6 +160,24 @@ func TestCorruptDeletedEntryDoesNotPreventAStart(t *testing.T) {
 		rot(t, cfg, ".vlog", inEntry(size))
 		checkRange(t, mustOpen(t, cfg).Logs(), 101, 220, 1, size)
 	}
+}
+
+func TestDeletedEntriesAreNotReplayed(t *testing.T) {
+	t.Parallel()
+	const size = 100
+	cfg := testConfig(t, t.TempDir())
+	s := mustOpen(t, cfg)
+	mustStore(t, s.Logs(), entries(1, 200, 1, size))
+	if err := s.Logs().DeleteRange(1, 100); err != nil {
+		t.Fatal(err)
+	}
+	for end := time.Now().Add(10 * time.Second); s.logDB.LevelZero() == 0 && time.Now().Before(end); {
+		runtime.Gosched()
+	}
+	mustStore(t, s.Logs(), entries(201, 220, 1, size))
+	cfg.Dir = mustCopy(t, cfg.Dir) // as after a crash
+	rot(t, cfg, ".vlog", inEntry(size))
+	checkRange(t, mustOpen(t, cfg).Logs(), 101, 220, 1, size)
 }
 
 func TestCorruptDeletedEntryHidesNoLaterCorruption(t *testing.T) {

@@ -81,13 +81,31 @@ func (t *Tree) rotateMemtable() {
 	in := t.open.Load()
 	size := (*in.memtable).MemSize()
 	if in.nextMemtable == nil && size > in.options.MaxTableSize/8*7 {
-		next := make(chan *skl.Skiplist, 1)
-		in.nextMemtable = next
-		go func() { next <- skl.NewSkiplist(arenaSize(*in.options)) }()
+		in.allocateMemtable()
 	}
-	if size < in.options.MaxTableSize {
-		return
+	if size >= in.options.MaxTableSize {
+		in.rotate()
 	}
+}
+
+// Flush hands the memtable to the flush although it is not full, so that a replay begins after its entries. It does not
+// wait for the flush. No write may be in progress.
+func (t *Tree) Flush() {
+	in := t.open.Load()
+	if in.nextMemtable == nil {
+		in.allocateMemtable()
+	}
+	in.rotate()
+}
+
+func (in *internals) allocateMemtable() {
+	next := make(chan *skl.Skiplist, 1)
+	in.nextMemtable = next
+	go func() { next <- skl.NewSkiplist(arenaSize(*in.options)) }()
+}
+
+// rotate replaces the memtable by nextMemtable, unless too many wait for the flush.
+func (in *internals) rotate() {
 	next := <-in.nextMemtable
 	in.db.Lock()
 	defer in.db.Unlock()

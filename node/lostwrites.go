@@ -1,9 +1,7 @@
 package node
 
 import (
-	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/settkv/sett/consensus"
@@ -23,23 +21,17 @@ func (n *Node) keepLostWrites(cause error) error {
 
 // checkLostWrites returns an error if an earlier run has called keepLostWrites.
 func (f *dataDir) checkLostWrites() error {
-	found, err := os.ReadFile(f.path(lostWritesName))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
+	text, found, err := f.marker(lostWritesName)
+	if !found {
+		return err
 	}
-	if err != nil {
-		return fmt.Errorf("read the marker of lost writes: %w", err)
-	}
-	detail := strings.TrimPrefix(strings.TrimSpace(string(found)), consensus.ErrLostWrites.Error())
+	detail := strings.TrimPrefix(text, consensus.ErrLostWrites.Error())
 	return f.adviseExport(fmt.Errorf("%w%s", consensus.ErrLostWrites, detail))
 }
 
 // releaseLostWrites lets the node start again. It must no longer belong to the cluster that has lost the writes.
 func (f *dataDir) releaseLostWrites() error {
-	if err := os.Remove(f.path(lostWritesName)); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return files.Sync(f.root)
+	return f.removeMarker(lostWritesName)
 }
 
 func (f *dataDir) adviseExport(cause error) error {

@@ -13,30 +13,44 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
+// marker returns the text of a marker file, and whether the file exists.
+func (f *dataDir) marker(name string) (text string, found bool, err error) {
+	b, err := os.ReadFile(f.path(name))
+	if errors.Is(err, os.ErrNotExist) {
+		return "", false, nil
+	}
+	if err != nil {
+		return "", false, fmt.Errorf("read the marker %s: %w", name, err)
+	}
+	return strings.TrimSpace(string(b)), true, nil
+}
+
+// removeMarker removes a marker file durably, if it exists.
+func (f *dataDir) removeMarker(name string) error {
+	if err := os.Remove(f.path(name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("remove the marker %s: %w", name, err)
+	}
+	return files.Sync(f.root)
+}
+
 // recordedCorruption returns the corruption that an earlier run recorded and that no start has verified yet. It returns nil if there
 // is none.
 func (f *dataDir) recordedCorruption() error {
-	found, err := os.ReadFile(f.path(verifyName))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
+	text, found, err := f.marker(verifyName)
+	if !found {
+		return err
 	}
-	if err != nil {
-		return fmt.Errorf("read the corruption marker: %w", err)
-	}
-	return kv.Errorf(kv.CodeCorruption, "the last run found corruption: %s", strings.TrimSpace(string(found)))
+	return kv.Errorf(kv.CodeCorruption, "the last run found corruption: %s", text)
 }
 
 // diverged returns an error if an earlier run has found that this node's data differs from that of the other nodes. Reading
 // the disk again can't fix that.
 func (f *dataDir) diverged() error {
-	found, err := os.ReadFile(f.path(divergedName))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
+	text, found, err := f.marker(divergedName)
+	if !found {
+		return err
 	}
-	if err != nil {
-		return fmt.Errorf("read the divergence marker: %w", err)
-	}
-	return lost("%s (to keep the data nevertheless, delete the file %s)", strings.TrimSpace(string(found)), f.path(divergedName))
+	return lost("%s (to keep the data nevertheless, delete the file %s)", text, f.path(divergedName))
 }
 
 // running is the content of the marker file that exists while a node runs.
@@ -47,15 +61,12 @@ type running struct {
 // lastRun reports whether the last run ended without removing its marker, and whether the machine has restarted since
 // then.
 func (f *dataDir) lastRun() (crashed, machineCrashed bool, err error) {
-	old, err := os.ReadFile(f.path(runningName))
-	if errors.Is(err, os.ErrNotExist) {
-		return false, false, nil
-	}
-	if err != nil {
-		return false, false, fmt.Errorf("read running marker: %w", err)
+	old, found, err := f.marker(runningName)
+	if !found {
+		return false, false, err
 	}
 	var r running
-	if json.Unmarshal(old, &r) != nil {
+	if json.Unmarshal([]byte(old), &r) != nil {
 		r.BootID = "" // an unreadable marker counts as one of another boot
 	}
 	return true, r.BootID != bootID(), nil
@@ -82,9 +93,4 @@ func bootID() string {
 	return strings.TrimSpace(string(boot))
 }
 
-func (f *dataDir) unmarkRunning() error {
-	if err := os.Remove(f.path(runningName)); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("remove running marker: %w", err)
-	}
-	return files.Sync(f.root)
-}
+func (f *dataDir) unmarkRunning() error { return f.removeMarker(runningName) }

@@ -44,7 +44,8 @@ func (n *node) shiftClock(by time.Duration) error {
 // lease or key may end early. A round has one jump at most, because Sett trusts a majority of the wall clocks.
 func (r *run) jumpClock(ctx context.Context, t target) (ending, error) {
 	const day = 24 * time.Hour
-	n, by := t.nodes[0], oneOf(t.rng, 20*time.Second, day, 800*day)*oneOf[time.Duration](t.rng, 1, 1, -1)
+	n, by := t.nodes[0], oneOf(t.rng, 20*time.Second, day, 800*day)
+	by = oneOf(t.rng, by, by, -by)
 	r.say("    by %v", by)
 	if err := n.shiftClock(by); err != nil {
 		return nil, err

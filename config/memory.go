@@ -1,25 +1,45 @@
 package config
 
-import "github.com/settkv/sett/kv"
+import (
+	"math"
+	"strings"
 
-// inflightShare is the inverse of the share of the node's memory that max-inflight-bytes has by default. All shares and the calls
-// in flight together then take about an eighth of the memory, and the biggest list a quarter.
-const inflightShare = 32
+	"github.com/settkv/sett/kv"
+)
 
-// revisionKeyBytes is the node's memory for each key of max-revision-keys. The delete of a key with a long name and a
-// value in its record holds about 2 KiB.
-const revisionKeyBytes = 5 << 10
+const (
+	// inflightShare is the inverse of the share of the node's memory that max-inflight-bytes has by default. All shares and
+	// the calls in flight together then take about an eighth of the memory, and the biggest list a quarter.
+	inflightShare = 32
+	// connectionBytes is the node's memory for each connection of the default of max-connections. An idle connection takes
+	// at least 20 KiB, as in etcd, and the memory of a node is three quarters of its control group's. So the default
+	// rejects no connection that would fit.
+	connectionBytes = 15 << 10
+	// revisionKeyBytes is the node's memory for each key of max-revision-keys. In a transaction of several operations, the
+	// delete of a key with a long name and a value in its record holds about 2 KiB.
+	revisionKeyBytes = 5 << 10
+)
 
-// FitMemory raises the defaults that depend on the node's memory. It leaves a setting that a source sets.
+// FitMemory sizes the defaults that depend on the node's memory. It keeps a value that a source sets.
 func (l *Loaded) FitMemory(nodeBytes int64) {
-	raiseDefault(l, "max-inflight-bytes", &l.Config.MaxInflightBytes, nodeBytes/inflightShare)
+	c := &l.Config
 	keys := min(nodeBytes/revisionKeyBytes/kv.MaxRevisionKeysFloor*kv.MaxRevisionKeysFloor, kv.MaxRevisionKeysBound)
-	raiseDefault(l, "max-revision-keys", &l.Config.MaxRevisionKeys, uint64(keys))
+	fit(l, "max-inflight-bytes", &c.MaxInflightBytes, max(c.MaxInflightBytes, nodeBytes/inflightShare))
+	fit(l, "max-revision-keys", &c.MaxRevisionKeys, max(c.MaxRevisionKeys, uint64(keys)))
+	fit(l, "max-connections", &c.MaxConnections, int(min(max(1, nodeBytes/connectionBytes), math.MaxInt32)))
 }
 
-// raiseDefault gives a setting the value fitting if that is higher, unless a source sets it.
-func raiseDefault[T int | int64 | uint64](l *Loaded, name string, value *T, fitting T) {
-	if l.sources[name] == defaultSource && fitting > *value {
-		*value, l.sources[name] = fitting, "default, from the node's memory"
+// fit gives a setting the value fitting, unless a source sets it.
+func fit[T comparable](l *Loaded, name string, value *T, fitting T) {
+	if l.sources[name] == defaultSource && fitting != *value {
+		*value, l.sources[name] = fitting, defaultSource+", from the node's memory"
+	}
+}
+
+// FitOpenFiles lowers the default of max-connections to the connections that the limit on open files allows.
+func (l *Loaded) FitOpenFiles(conns int) {
+	const name = "max-connections"
+	if strings.HasPrefix(l.sources[name], defaultSource) && conns < l.Config.MaxConnections {
+		l.Config.MaxConnections, l.sources[name] = conns, defaultSource+", from the limit on open files"
 	}
 }

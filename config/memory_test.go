@@ -28,3 +28,23 @@ func TestDefaultOfRevisionKeysGrowsWithTheMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestDefaultOfConnectionsFollowsTheMemoryAndTheOpenFiles(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		yaml        string
+		memory      int64
+		files, want int
+	}{
+		"a container of 128 MiB": {"", 96 << 20, 1 << 20, 128 << 10 / 20},
+		"a container of 16 GiB":  {"", 12 << 30, 1 << 20, 16 << 20 / 20},
+		"few files":              {"", 12 << 30, 500, 500},
+		"set to the default":     {"max-connections: 16384", 12 << 30, 500, 16384},
+	} {
+		l := mustLoad(t, input{yaml: tt.yaml})
+		l.FitMemory(tt.memory)
+		if l.FitOpenFiles(tt.files); l.Config.MaxConnections != tt.want {
+			t.Errorf("%s: %d connections, want %d", name, l.Config.MaxConnections, tt.want)
+		}
+	}
+}

@@ -15,26 +15,40 @@ const (
 	spareDescriptors = 512
 	// minConns is the smallest number of client connections with which a node starts.
 	minConns = 64
+	// fewConns is the number of connections below which a default that the limit has lowered gets a warning.
+	fewConns = 16384
 )
 
 // maxConns returns how many connections clients may open. The other file descriptors are left for the data, because the
 // stores fail if they can't create a file. Go's runtime has already raised the soft limit to the hard limit.
 func (n *Node) maxConns() (int, error) {
-	limit, err := files.OpenLimit()
+	f, err := measureFiles(n.dir)
 	if err != nil {
-		return 0, fmt.Errorf("read the limit on open files: %w", err)
-	}
-	dataFiles := 0
-	for _, dir := range n.dir.places() {
-		dataFiles += countFiles(dir)
+		return 0, err
 	}
 	want := n.cfg.MaxConnections
-	conns, err := connsWithin(limit, want, dataFiles)
-	if err == nil && conns < want {
+	possible, err := connsWithin(f.limit, math.MaxInt, f.data)
+	if err == nil && (possible < want || possible == want && want < fewConns) {
 		n.log.Warn("the limit on open files allows only few client connections; raise it (LimitNOFILE in systemd, --ulimit nofile in Docker)",
-			"limit", limit, "data_files", dataFiles, "client_connections", conns)
+			"limit", f.limit, "data_files", f.data, "client_connections", possible)
 	}
-	return conns, err
+	return min(possible, want), err
+}
+
+// openFiles is the process's limit on open files, and the number of files that the data takes.
+type openFiles struct {
+	limit uint64
+	data  int
+}
+
+func measureFiles(dir *dataDir) (f openFiles, err error) {
+	if f.limit, err = files.OpenLimit(); err != nil {
+		return f, fmt.Errorf("read the limit on open files: %w", err)
+	}
+	for _, place := range dir.places() {
+		f.data += countFiles(place)
+	}
+	return f, nil
 }
 
 // countFiles returns the number of tables and value logs below dir. It leaves out data that stays closed: what was given up,

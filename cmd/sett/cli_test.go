@@ -474,6 +474,16 @@ func TestErrorLines(t *testing.T) {
 	}
 }
 
+func TestPrintConfigShowsTheDefaultsForTheMemory(t *testing.T) {
+	t.Parallel()
+	cmd := program(t, "serve", "--print-config")
+	cmd.Env = append(cmd.Env, "GOMEMLIMIT=30000KiB")
+	out, err := cmd.Output()
+	if err != nil || !strings.Contains(strings.Join(strings.Fields(string(out)), " "), "max-connections 2000 default, from") {
+		t.Errorf("%v:\n%s", err, out)
+	}
+}
+
 func TestPrintConfig(t *testing.T) {
 	t.Parallel()
 	r := sett(t, "", []string{"SETT_RAFT_ADDR=127.0.0.2:7000", "SETT_ENDPOINTS=x"}, "serve", "--id", "n7", "--print-config")

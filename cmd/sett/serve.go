@@ -45,6 +45,8 @@ key of the YAML file of --config; the order of precedence is flag, environment, 
 		}
 		loaded.KeepID(node.StoredID(loaded.Config.DataDir))
 		if show {
+			limitMemory(cmd.Context(), slog.New(slog.DiscardHandler))
+			node.FitDefaults(loaded)
 			return loaded.Print(a.out)
 		}
 		o := node.Options{Logger: newLogger(a.err, loaded.Config), Exit: a.fatal}
@@ -112,7 +114,7 @@ func serve(ctx context.Context, loaded *config.Loaded, o node.Options, opened fu
 		log.Warn("setting", "warning", w)
 	}
 	limitMemory(ctx, log)
-	node.FitMemory(loaded)
+	node.FitDefaults(loaded)
 	adviseHugePages()
 	if addr := loaded.Config.DebugAddr; addr != "" {
 		debug, err := serveDebug(addr)

@@ -32,15 +32,17 @@ const (
 	pieceTimeout = 8 * listener.DefaultProgressTimeout
 	// streamWorkers is the number of goroutines that keep their grown stacks between calls.
 	streamWorkers = 128
-	metadataBytes = 16 << 10
-	idleTimeout   = 2 * time.Minute
+	// readBufferBytes is small, because an idle connection keeps its buffer. Longer frames bypass it.
+	readBufferBytes = 4 << 10
+	metadataBytes   = 16 << 10
+	idleTimeout     = 2 * time.Minute
 )
 
 func (s *Server) newGRPC() *grpc.Server {
 	return grpc.NewServer(
 		grpc.ForceServerCodecV2(newCodec()), grpc.WaitForHandlers(true), grpc.NumStreamWorkers(streamWorkers),
 		grpc.ConnectionTimeout(listener.DefaultHeaderTimeout), grpc.MaxHeaderListSize(metadataBytes), grpc.HeaderTableSize(listener.HeaderTableBytes),
-		grpc.MaxConcurrentStreams(uint32(s.gate.MaxStreams())), grpc.ReadBufferSize(listener.MaxFrameBytes),
+		grpc.MaxConcurrentStreams(uint32(s.gate.MaxStreams())), grpc.ReadBufferSize(readBufferBytes),
 		grpc.StaticStreamWindowSize(streamWindowBytes), grpc.StaticConnWindowSize(listener.WindowBytes),
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: idleTimeout, Time: 30 * time.Second, Timeout: 15 * time.Second}),
 		// etcd allows a ping every 5 s. The margin is for delays.

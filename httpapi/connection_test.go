@@ -298,3 +298,20 @@ func TestFirstRequestAtTheLastMoment(t *testing.T) {
 		}
 	}, func(c *Config) { c.HeaderTimeout = timeout })
 }
+
+// The server can't end a stream while the socket is full.
+func TestHTTP2ClientThatReadsNothingLosesItsConnection(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.store.write(kv.Op{Kind: kv.OpPut, Key: "k", Value: make([]byte, 1<<20)})
+	simulate(t, f.store.node, func(t *testing.T, s *simulation) {
+		s.start(t)
+		send(t, s.dial(t), getOverHTTP2("/v1/kv/k", 1<<30))
+		if <-time.After(time.Second); s.budget.ResponseBytes() == 0 {
+			t.Fatal("the response doesn't wait for its client")
+		}
+		if <-time.After(time.Minute); s.budget.ResponseBytes() != 0 || s.srv.Conns().Open() != 0 {
+			t.Errorf("%d connections hold %d bytes", s.srv.Conns().Open(), s.budget.ResponseBytes())
+		}
+	})
+}

@@ -193,6 +193,15 @@ const (
 	flagEndStream, flagEndHeaders          = 1, 4
 )
 
+// getOverHTTP2 returns the first bytes of a connection that gets a short path, with that window for the response.
+func getOverHTTP2(path string, window uint32) string {
+	const frameWindow, getWithoutTLS, host = 8, "\x82\x86", "\x01\x01h"
+	size := string(binary.BigEndian.AppendUint32(nil, window))
+	block := getWithoutTLS + host + string([]byte{4, byte(len(path))}) + path
+	return preface + frame(frameSettings, 0, 0, "\x00\x04"+size) + frame(frameWindow, 0, 0, size) +
+		frame(frameHeaders, flagEndHeaders|flagEndStream, 1, block)
+}
+
 func TestValidTokensTakeLittleMemoryOverHTTP2(t *testing.T) {
 	const whole = flagEndHeaders | flagEndStream
 	// A window of 0 bytes keeps all responses waiting. The first request shows the token.
@@ -233,7 +242,7 @@ func TestValidTokensTakeLittleMemoryOverHTTP2(t *testing.T) {
 					_, _ = io.CopyN(io.Discard, c, int64(binary.BigEndian.Uint32(header)>>8)) // the next read fails, too
 				}
 				all.Go(func() {
-					// No frame tells that the server has stopped to read. A slow machine can only make this test pass.
+					// No frame tells that the server has read everything. A slow machine can only make this test pass.
 					_ = c.SetDeadline(time.Now().Add(long.Size(200*time.Millisecond, 500*time.Millisecond)))
 					_, _ = io.WriteString(c, tt.frames)
 					_, _ = io.Copy(io.Discard, c)

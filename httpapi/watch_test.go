@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -338,22 +339,28 @@ func TestSlowWatcherStaysUntilItsMemoryIsNeeded(t *testing.T) {
 	t.Parallel()
 	n := sharedFixture(t).store.node
 	e := &kv.Event{Type: kv.EventPut, Revision: 2, Item: kv.Item{Key: "a", Value: make([]byte, 100_000)}}
-	overHTTP2 := func(window string) string {
-		const get, scheme, host, path = "\x82", "\x86", "\x01\x01h", "\x04\x09/v1/watch"
-		return preface + frame(frameSettings, 0, 0, "\x00\x04"+window) + frame(8, 0, 0, "\x7f\x00\x00\x00") +
-			frame(frameHeaders, flagEndHeaders|flagEndStream, 1, get+scheme+host+path)
-	}
+	serverTLS, clientTLS := testTLS()
 	for name, request := range map[string]string{
+		"HTTP1 over TLS":       "GET /v1/watch HTTP/1.1\r\nHost: h\r\n\r\n",
 		"HTTP1":                "GET /v1/watch HTTP/1.1\r\nHost: h\r\n\r\n",
-		"HTTP2, a full window": overHTTP2("\x00\x00\x01\x00"),
-		"HTTP2, a full socket": overHTTP2("\x7f\x00\x00\x00"),
+		"HTTP2, a full window": getOverHTTP2("/v1/watch", 256),
+		"HTTP2, a full socket": getOverHTTP2("/v1/watch", 1<<30),
 	} {
 		t.Run(name, func(t *testing.T) {
+			secure := func(c *Config) {
+				if strings.HasSuffix(name, "TLS") {
+					c.TLS = serverTLS
+				}
+			}
 			simulate(t, n, func(t *testing.T, s *simulation) {
 				sw := newScriptedWatcher()
 				s.store.onWatch = func(context.Context, kv.Watch) (kv.Watcher, error) { return sw, nil }
 				s.start(t)
-				send(t, s.dial(t), request)
+				c := s.dial(t)
+				if strings.HasSuffix(name, "TLS") {
+					c = tls.Client(c, clientTLS)
+				}
+				send(t, c, request)
 				for stuck := false; !stuck; {
 					select {
 					case sw.batches <- kv.WatchBatch{Revision: 2, Events: []*kv.Event{e}}:
@@ -374,7 +381,7 @@ func TestSlowWatcherStaysUntilItsMemoryIsNeeded(t *testing.T) {
 				if next.Within(t.Context()); next.Keep(1<<20) != nil {
 					t.Error("the watch stays although a response waits for memory")
 				}
-			}, quiet)
+			}, quiet, secure)
 		})
 	}
 }

@@ -72,6 +72,18 @@ func TestSmallValuesOfStreamsStarveNoShortResponse(t *testing.T) {
 	}
 }
 
+func TestUnreadShortResponsesAreBounded(t *testing.T) {
+	b := New(64 * mib)
+	for h := b.Hold(""); h.TryKeep(smallBytes); h = b.Hold("") {
+		if b.ResponseBytes() > 64*mib+smallBytes {
+			t.Fatalf("short responses hold %d bytes", b.ResponseBytes())
+		}
+	}
+	if b.small.Used() != b.small.capacity || b.values.Used() < b.values.capacity {
+		t.Errorf("a response was rejected with %d bytes in its share and %d in the next", b.small.Used(), b.values.Used())
+	}
+}
+
 func TestGrownResponseLeavesTheSmallAccount(t *testing.T) {
 	b := New(64 * mib)
 	h := b.Hold("")

@@ -81,3 +81,32 @@ func TestLongStreamsDoNotStarveOtherCalls(t *testing.T) {
 	}
 	wantPut(t, c, "a", nil)
 }
+
+func TestManyWatchesOnOneStreamGetTheirEvents(t *testing.T) {
+	t.Parallel()
+	watches := long.Size(2000, 200_000) // the full size needs a machine with 4 GiB
+	_, c := start(t, steady)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	stream, err := pb.NewWatchClient(c.ActiveConnection()).Watch(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		for i := range watches {
+			create := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: fmt.Append(nil, i%100)}}
+			_ = stream.Send(&pb.WatchRequest{RequestUnion: create}) // Recv returns the error
+		}
+	}()
+	for i := range watches {
+		if resp, err := stream.Recv(); err != nil || resp.Canceled {
+			t.Fatalf("watch %d: %v, %v", i, resp, err)
+		}
+	}
+	wantPut(t, c, "7", nil)
+	for i := range watches / 100 {
+		if resp, err := stream.Recv(); len(resp.GetEvents()) != 1 || resp.WatchId%100 != 7 {
+			t.Fatalf("event %d: %v, %v", i, resp, err)
+		}
+	}
+}

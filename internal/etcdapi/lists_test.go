@@ -38,6 +38,19 @@ func TestSimultaneousBigListsTakeTurns(t *testing.T) {
 	awaitGauge(w, "sett_response_bytes", func(n float64) bool { return n == 0 })
 }
 
+func TestRangeJustWithinTheMemoryLimitIsServed(t *testing.T) {
+	t.Parallel()
+	const inflight, keys = 256 << 10, 200
+	_, c := start(t, steady, func(c *config.Config, _ *node.Options) { c.MaxInflightBytes = inflight })
+	for i := range keys / 10 {
+		putNumbered(t, c, fmt.Sprintf("%02d/%%d", i), 10, 8*inflight/keys-300)
+	}
+	resp, err := pb.NewKVClient(c.ActiveConnection()).Range(withinAMinute(t), &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}})
+	if len(resp.GetKvs()) != keys {
+		t.Errorf("%d keys: %v", len(resp.GetKvs()), err)
+	}
+}
+
 func TestOnlyReadsAreRejectedAsUnavailable(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, func(c *config.Config, _ *node.Options) { c.LimitRequests = 1 })

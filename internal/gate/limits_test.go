@@ -32,6 +32,22 @@ func openWatch(g *Gate, limit int, names ...string) (func(), *kv.Error) {
 	return g.clients.open(names, "watches", limit, func(u *client) *int { return &u.watches })
 }
 
+func TestClientThatKeepsToItsRatesIsNeverRejected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const requests, size = 100, 1000
+		c, name := clients{limits: Limits{Requests: requests, Bytes: requests * size}, all: map[string]*client{}}, []string{"a"}
+		for second := range 60 {
+			for i := range requests { // all at once
+				if err := c.begin(name); err != nil {
+					t.Fatalf("request %d of second %d: %v", i, second, err)
+				}
+				c.charge(name, size)
+			}
+			<-time.After(time.Second)
+		}
+	})
+}
+
 func TestWatchCountsForAllNamesOrNone(t *testing.T) {
 	g := New(Config{})
 	end, err := openWatch(g, 2, "x")

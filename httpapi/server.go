@@ -65,7 +65,7 @@ func New(cfg Config) *Server {
 			MaxReadFrameSize:              listener.MaxFrameBytes,
 			MaxDecoderHeaderTableSize:     listener.HeaderTableBytes,
 			MaxReceiveBufferPerConnection: listener.WindowBytes,
-			MaxReceiveBufferPerStream:     listener.StreamWindowBytes,
+			MaxReceiveBufferPerStream:     listener.UploadWindowBytes,
 		},
 	}
 	return s

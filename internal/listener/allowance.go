@@ -57,6 +57,9 @@ func (a *allowance) replaceFirst(payload []byte) {
 			a.told, a.unacked = a.limit, 1
 			binary.BigEndian.PutUint32(setting[2:], uint32(a.limit))
 		}
+		if len(setting) == settingBytes && binary.BigEndian.Uint16(setting) == settingWindow {
+			binary.BigEndian.PutUint32(setting[2:], StreamWindowBytes) // see UploadWindowBytes
+		}
 	}
 }
 

@@ -21,6 +21,7 @@ const (
 	frameReset        = 3
 	frameSettings     = 4
 	framePing         = 6
+	frameWindow       = 8
 	frameContinuation = 9
 	frameUnknown      = 0xfa
 
@@ -108,7 +109,8 @@ func newFrameMeter() *frameMeter {
 	return m
 }
 
-// measure returns the memory that the next bytes of the connection add. It fails if they hold headers that can't be decoded.
+// measure returns the memory that the next bytes of the connection add. It fails if they hold headers that can't be decoded,
+// or exceed a window.
 func (m *frameMeter) measure(b []byte) (int, error) {
 	m.cost = 0
 	for p, ok := m.in.cut(&b); ok; p, ok = m.in.cut(&b) {
@@ -116,7 +118,9 @@ func (m *frameMeter) measure(b []byte) (int, error) {
 		if err := m.payload(&p); err != nil {
 			return 0, err
 		}
-		m.ledger.receive(&p, m.fields)
+		if err := m.ledger.receive(&p, m.fields); err != nil {
+			return 0, err
+		}
 		if m.cost += m.fields; p.last() {
 			m.cost += controlBytes
 			m.padding = 0

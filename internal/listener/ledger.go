@@ -38,6 +38,7 @@ type ledger struct {
 	// The streams within the allowance take nothing from memory.
 	allowance allowance
 	review    *time.Timer // nil unless a review of the allowance is due
+	windows   windows     // unused with gRPC
 	continued bool        // the server's last frame left headers unfinished
 }
 
@@ -57,7 +58,7 @@ func (l *ledger) update(change func()) {
 	var need int64
 	if l.counts && !l.ended {
 		streams := max(0, l.open+l.reset-(l.admitted+l.allowance.paid)*streamBytes)
-		need = max(0, int64(streams+2*l.longest+l.unacked*controlBytes)-freeLedgerBytes)
+		need = max(0, int64(streams+2*l.longest+l.unacked*controlBytes+l.windows.wide*wideningBytes)-freeLedgerBytes)
 	}
 	if more := need - l.taken.Swap(need); more != 0 {
 		l.memory.used.Add(more)
@@ -108,14 +109,14 @@ func (l *ledger) betweenFramesLocked() bool { return l.out.filled == 0 && !l.con
 func (l *ledger) owesAnnouncement() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.allowance.told != l.allowance.limit && l.betweenFramesLocked()
+	return (l.allowance.told != l.allowance.limit || l.windows.due != nil) && l.betweenFramesLocked()
 }
 
-// takeAnnouncement returns the frame for a changed allowance if it may be written at once, or nil.
+// takeAnnouncement returns the frames for a changed allowance and for widened windows if they may be written at once, or nil.
 func (l *ledger) takeAnnouncement() (frame []byte) {
 	l.update(func() {
 		if l.betweenFramesLocked() {
-			frame = l.allowance.announcement()
+			frame, l.windows.due = append(l.allowance.announcement(), l.windows.due...), nil
 		}
 	})
 	return frame
@@ -151,7 +152,7 @@ func (l *ledger) finish(admitted bool) {
 func streamMemory(headers int) int { return streamBytes + max(0, headers-ordinaryHeaderBytes) }
 
 // receive counts a piece of a frame from the client. headers is the size of the fields that it completes.
-func (l *ledger) receive(p *framePiece, headers int) {
+func (l *ledger) receive(p *framePiece, headers int) (err error) {
 	l.update(func() {
 		switch p.kind {
 		case frameHeaders, frameContinuation:
@@ -168,6 +169,10 @@ func (l *ledger) receive(p *framePiece, headers int) {
 				l.block += len(p.data)
 				l.longest = max(l.longest, l.block)
 			}
+		case frameData:
+			if _, open := l.streams[p.stream]; open && !l.grpc {
+				l.windows.receive(p)
+			}
 		case frameReset:
 			l.reset += l.closeLocked(p.stream)
 		case frameSettings, framePing:
@@ -177,7 +182,11 @@ func (l *ledger) receive(p *framePiece, headers int) {
 				l.allowance.unacked = max(0, l.allowance.unacked-1)
 			}
 		}
+		if l.windows.exceeded {
+			err = errBeyondWindow
+		}
 	})
+	return err
 }
 
 // send follows bytes that the server writes.
@@ -192,6 +201,8 @@ func (l *ledger) send(b []byte) {
 				}
 			case frameReset:
 				l.closeLocked(p.stream)
+			case frameWindow:
+				l.windows.update(&p, l.counts && l.memory.used.Load()+wideningBytes <= l.memory.Max/wideningShare)
 			case frameSettings, framePing:
 				if p.last() && p.flags&flagAck != 0 {
 					l.unacked = max(0, l.unacked-1)
@@ -208,6 +219,7 @@ func (l *ledger) closeLocked(stream uint32) int {
 		return 0
 	}
 	delete(l.streams, stream)
+	l.windows.close(stream)
 	l.open -= streamMemory(headers)
 	return streamMemory(headers)
 }

@@ -1,0 +1,75 @@
+package listener
+
+import (
+	"encoding/binary"
+	"errors"
+)
+
+// UploadWindowBytes is the window of a stream in the HTTP/2 server of the HTTP API. Clients are told StreamWindowBytes,
+// so that requests which wait hold little. A stream whose handler reads a long body gets the rest, because a distant
+// client can send only one window for each round trip.
+const UploadWindowBytes = 1 << 20
+
+const (
+	wideningBytes = UploadWindowBytes - StreamWindowBytes
+	// wideningShare is the inverse of the share of Pool.Ledgers up to which windows are widened.
+	wideningShare = 4
+
+	settingWindow = 4
+)
+
+var errBeyondWindow = errors.New("a stream has exceeded its flow-control window")
+
+// windows follows the windows of the streams that have long bodies. The ledger's lock guards it.
+type windows struct {
+	of       map[uint32]window
+	wide     int    // streams
+	due      []byte // frames that widen windows, and are still to be sent
+	exceeded bool
+}
+
+type window struct {
+	received, returned int64 // bytes of the body, and the sum of the server's updates
+	wide               bool
+}
+
+// receive counts a piece of a body.
+func (ws *windows) receive(p *framePiece) {
+	w, known := ws.of[p.stream]
+	if !known && p.flags&flagEndStream != 0 {
+		return // the whole body is in one frame
+	}
+	if ws.of == nil {
+		ws.of = map[uint32]window{}
+	}
+	w.received += int64(len(p.data))
+	ws.of[p.stream] = w
+	// The server guards a wide window itself. A client may use an update before it is counted here, hence the margin.
+	ws.exceeded = ws.exceeded || !w.wide && w.received > w.returned+2*StreamWindowBytes
+}
+
+// update counts a piece of the server's WINDOW_UPDATE. With mayWiden it widens the window of a long body.
+func (ws *windows) update(p *framePiece, mayWiden bool) {
+	w, known := ws.of[p.stream]
+	if !known {
+		return
+	}
+	var increment [4]byte // the frame may be written in pieces
+	copy(increment[min(p.at, len(increment)):], p.data)
+	w.returned += int64(binary.BigEndian.Uint32(increment[:]))
+	if mayWiden && !w.wide && w.received >= StreamWindowBytes/2 {
+		w.wide = true
+		ws.wide++
+		ws.due = binary.BigEndian.AppendUint32(append(ws.due, 0, 0, 4, frameWindow, 0), p.stream)
+		ws.due = binary.BigEndian.AppendUint32(ws.due, wideningBytes)
+	}
+	ws.of[p.stream] = w
+}
+
+// close forgets a stream.
+func (ws *windows) close(stream uint32) {
+	if ws.of[stream].wide {
+		ws.wide--
+	}
+	delete(ws.of, stream)
+}

@@ -66,7 +66,8 @@ func (f *FSM) Cost(tx kv.Txn, enough int64) (Cost, error) {
 	}
 	defer im.close()
 	t := im.state.begin(nil, &tx, &f.pub.Load().settings)
-	e := estimator{im: im, maxReturned: int64(t.maxReturned), spare: t.spare, largest: maxCostBytes}
+	e := estimator{im: im, maxReturned: int64(t.maxReturned), spare: t.spare}
+	e.largest = maxCostBytes * int64(max(len(tx.Then), maxVisitedKeys)) / maxVisitedKeys // the end of a lease has more
 	c, err := e.txn(&tx)
 	if err == nil && c.DiskBytes > enough {
 		e.exact = true

@@ -173,7 +173,7 @@ func (b *batch) load(was *restoring, d *decoder) (rejection *kv.Error, err error
 			return nil, err
 		}
 	}
-	if rejection, err = checkLoadedLeases(&leases); err != nil || rejection != nil {
+	if rejection, err = checkLoadedLeases(&leases, &b.f.metadata.settings); err != nil || rejection != nil {
 		b.endRestore()
 		return rejection, err
 	}
@@ -199,11 +199,12 @@ func (b *batch) loadLease(t *leaseTable, id kv.LeaseID, l *lease) error {
 }
 
 // checkLoadedLeases rejects leases that exceed the limits of a grant or a put. etcd has no such limits.
-func checkLoadedLeases(t *leaseTable) (*kv.Error, error) {
+func checkLoadedLeases(t *leaseTable, settings *kv.ClusterSettings) (*kv.Error, error) {
+	keys, bytes := leaseLimits(settings)
 	for _, id := range slices.Sorted(maps.Keys(t.slots)) { // every node must name the same lease
-		if l := t.slots[id].cur; l.keys > kv.MaxLeaseKeys || l.keyBytes > kv.MaxLeaseKeyBytes {
+		if l := t.slots[id].cur; int64(l.keys) > keys || int64(l.keyBytes) > bytes {
 			return kv.NotApplied(kv.CodeTooLarge, "the lease %s has more than %d keys, or more than %d bytes of keys; spread them over several leases",
-				id, kv.MaxLeaseKeys, kv.MaxLeaseKeyBytes), nil
+				id, keys, bytes), nil
 		}
 	}
 	n, err := t.size()

@@ -318,7 +318,7 @@ func (b *batch) applyTxn(d *decoder) (Result, error) {
 		err = b.checkQuotas(t)
 	}
 	if err == nil {
-		err = t.checkLeases()
+		err = t.checkLeases(&f.metadata.settings)
 	}
 	if err == nil && b.once {
 		err = b.checkResultFits(t.ops, t.returned+uint64(t.items)*resultItemBytes)

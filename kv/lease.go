@@ -33,6 +33,7 @@ const (
 )
 
 // MaxLeaseKeys and MaxLeaseKeyBytes bound the keys of one lease, because its end deletes them in one revision.
+// Both grow in proportion to the cluster setting MaxRevisionKeys.
 const (
 	MaxLeaseKeys     = MaxTouchedKeys
 	MaxLeaseKeyBytes = 64 << 20

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -26,6 +25,12 @@ import (
 // errNoLeader marks the failures that a call of a burst may retry: a burst can take the CPU time that a leader needs.
 var errNoLeader = errors.New("the cluster is unavailable")
 
+// burstKey is the key that a burst reads.
+const burstKey = loosePrefix + "burst"
+
+// burstValue is so big that the responses to a burst depend on the client's flow control.
+var burstValue = strings.Repeat("burst", 200)
+
 // burstCall puts a key, or gets it if value is "". It returns the value of the key.
 type burstCall func(ctx context.Context, key, value string) (string, error)
 
@@ -36,6 +41,9 @@ func (r *run) burst(ctx context.Context, t target) (ending, error) {
 	calls, protocol, connect := oneOf(t.rng, 3000, 6000, 12000), "gRPC", r.burstByGRPC
 	if t.rng.IntN(2) == 0 || r.keysOnly {
 		protocol, connect = "HTTP/2", r.burstByHTTP
+	}
+	if _, err := r.insist(ctx, http.MethodPut, "/v1/kv/"+burstKey, []byte(burstValue)); err != nil {
+		return nil, err
 	}
 	do, err := connect(ctx, t.nodes[0])
 	if err != nil {
@@ -67,13 +75,12 @@ func (r *run) burst(ctx context.Context, t target) (ending, error) {
 // check makes call number i of a burst. Every tenth call is a write.
 func (do burstCall) check(ctx context.Context, i int) error {
 	if i%10 == 0 {
-		_, err := do(ctx, fmt.Sprint(loosePrefix, "burst/", i), "x")
+		_, err := do(ctx, fmt.Sprint(burstKey, "/", i), "x")
 		return err
 	}
-	key, want := stillKey(i%stillKeys), strconv.Itoa(i%stillKeys)
-	got, err := do(ctx, key, "")
-	if err == nil && got != want {
-		err = fmt.Errorf("%s has the value %q, want %q", key, got, want)
+	got, err := do(ctx, burstKey, "")
+	if err == nil && got != burstValue {
+		err = fmt.Errorf("%s has the wrong value %.40q", burstKey, got)
 	}
 	return err
 }

@@ -138,8 +138,8 @@ func (r *run) ask(ctx context.Context, method, path, body string) (got reply, er
 	return got, err
 }
 
-// covered returns an error while a figure of the run is zero, unless a rule is broken already. The first load goes on until
-// then, because its faults or a busy machine may have left it little time.
+// covered returns an error while a figure of the run is zero, unless a rule is broken already. The first fault waits until
+// then, because a watch that falls behind the compaction during a fault shows nothing for the rest of its round.
 func (c *coordination) covered(context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -74,6 +74,11 @@ func (r *run) playRound(ctx context.Context) error {
 	}
 	defer r.load.stop()
 	sleep.For(ctx, 500*time.Millisecond)
+	if c := r.load.coordination; c != nil {
+		if err := r.await(ctx, "responses of every kind", c.covered); err != nil {
+			return err
+		}
+	}
 	if err := r.playSteps(ctx, steps, order); err != nil {
 		return errors.Join(r.violations(), err)
 	}
@@ -194,11 +199,7 @@ func (r *run) violations() error {
 
 // checkLoad stops a load, and checks its responses and the content of all nodes.
 func (r *run) checkLoad(ctx context.Context, l *load) error {
-	var missing error
-	if l.coordination != nil {
-		missing = r.await(ctx, "responses of every kind", l.coordination.covered)
-	}
-	if err := errors.Join(r.judge(l), missing); err != nil {
+	if err := r.judge(l); err != nil {
 		return err
 	}
 	got, err := r.listAll(ctx)

@@ -141,7 +141,8 @@ func nodeSettings() []setting {
 		{name: "max-inflight-bytes", def: "64MiB", binding: bind(size[int64](1<<10, 1<<40), func(c *Config) *int64 { return &c.MaxInflightBytes }),
 			help: "memory for request bodies and proposals in flight on this node; responses get further shares of this size; if it is not set, a starting node raises it to 1/32 of its memory"},
 		{name: "max-connections", def: "16384", binding: bind(integer(1, math.MaxInt32), func(c *Config) *int { return &c.MaxConnections }),
-			help: "open connections of all clients to this node; beyond it a connection gets 429 and is closed; if it is not set, a starting node allows one for each 15 KiB of its memory, within its limit on open files"},
+			help: "open connections of all clients to this node; beyond it a connection gets 429 and is closed; " +
+				"if it is not set, a starting node allows one for each 15 KiB of its memory, within its limit on open files"},
 		{name: "allowed-hosts", defDoc: "all", binding: bindList(host(), func(c *Config) *[]string { return &c.AllowedHosts }),
 			help: "names and addresses, without port, for which this node serves clients; requests for other names are rejected, except probes"},
 		{name: "cors-origins", defDoc: "none", binding: bindList(origin(), func(c *Config) *[]string { return &c.CORSOrigins }),

@@ -2,7 +2,9 @@ package httpapi_test
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"sync"
@@ -14,8 +16,8 @@ import (
 	"github.com/settkv/sett/internal/testing/long"
 )
 
-// oneConn is a client with one connection of HTTP/2. Its requests wait for a stream, as the server's settings demand. Go's
-// StrictMaxConcurrentRequests would deadlock within the client.
+// oneConn is a client with one connection of HTTP/2. Its requests wait for a stream, as the server's settings demand.
+// Go's StrictMaxConcurrentRequests would deadlock within the client.
 type oneConn struct {
 	*http.ClientConn
 	turn    sync.Mutex
@@ -93,6 +95,29 @@ func TestBurstOverHTTP2Succeeds(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A client sends its first requests before it has the settings, and so beyond its allowance.
+func TestFirstRequestsOfNewConnectionsSucceedWithoutSpareMemory(t *testing.T) {
+	f := sharedFixture(t)
+	f.srv.Conns().Ledgers.Max = 0
+	addr := f.listen(t)
+	const calls = 100
+	first := preface + frame(frameSettings, 0, 0, "") + requestFrames(calls, flagEndHeaders|flagEndStream)
+	burst(t, 10, func(int) int {
+		c := dial(t, addr)
+		send(t, c, first)
+		for header, ended := make([]byte, frameHeaderBytes), 0; ended < calls; {
+			if _, err := io.ReadFull(c, header); err != nil {
+				return 0
+			}
+			_, _ = io.CopyN(io.Discard, c, int64(binary.BigEndian.Uint32(header)>>8)) // the next read fails, too
+			if header[3] <= frameHeaders && header[4]&flagEndStream != 0 {
+				ended++
+			}
+		}
+		return http.StatusOK
+	})
 }
 
 func TestWatchesLeaveTheStreamsOfCallsFree(t *testing.T) {

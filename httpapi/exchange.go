@@ -89,7 +89,8 @@ type exchange struct {
 	// asEvent is set if the client gets 200 and an error event. Logs and metrics have the status of the error.
 	asEvent bool
 
-	// follows is set while the response reports changes. Its client may stop reading for as long as nobody needs the memory.
+	// follows is set while the response reports changes. Its client may stop reading for as long as nobody needs the
+	// memory.
 	follows bool
 	client  *gate.Reader // nil unless the response is long
 
@@ -299,14 +300,15 @@ func (x *exchange) awaitClient(n int) {
 	}
 }
 
-// evict makes the current write fail. Over HTTP/2 it ends only the stream, unless the client reads nothing of the connection.
+// evict makes the current write fail. Over HTTP/2 it ends only the stream, unless the client reads nothing of the
+// connection.
 func (x *exchange) evict() {
 	http2Conn(x.r).CloseIfStalled(time.Second)
 	_ = x.ctl.SetWriteDeadline(time.Unix(1, 0)) // an error has no effect, as in extendWrite
 }
 
-// rest ends a write. It removes the write deadline if the response may pause. Over HTTP/2, an expired deadline ends a stream
-// even if nothing is being written.
+// rest ends a write. It removes the write deadline if the response may pause. Over HTTP/2, an expired deadline ends a
+// stream even if nothing is being written.
 func (x *exchange) rest() {
 	if x.client != nil {
 		x.client.Done()

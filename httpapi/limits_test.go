@@ -215,7 +215,8 @@ func TestOneTokenCannotKeepOthersOut(t *testing.T) {
 			}
 			for caller, rejected := range map[string]bool{"hog": true, "": true, "other": false} {
 				f.store.caller = caller
-				if w := f.do(t, http.MethodPut, "/v1/kv/k?timeout=50ms", "v"); (w.Code == http.StatusTooManyRequests) != rejected {
+				w := f.do(t, http.MethodPut, "/v1/kv/k?timeout=50ms", "v")
+				if (w.Code == http.StatusTooManyRequests) != rejected {
 					t.Errorf("token %q beside %d of %d: %d", caller, n, a.Capacity(), w.Code)
 				}
 			}

@@ -251,7 +251,7 @@ func TestValidTokensTakeLittleMemoryOverHTTP2(t *testing.T) {
 			all.Wait()
 			took := liveBytes() - before
 			t.Logf("%d connections take %d KiB", tt.conns, took>>10)
-			if took > 12<<20 {
+			if took > 28<<20 { // the allowances of two connections have 16 MiB
 				t.Error("that is too much")
 			}
 			if got := fetch(t, http2Client(t), "PUT http://"+addr+"/v1/kv/k", strings.Repeat("v", 500<<10), "Authorization: Bearer valid"); got != http.StatusCreated {

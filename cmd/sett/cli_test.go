@@ -479,7 +479,8 @@ func TestPrintConfigShowsTheDefaultsForTheMemory(t *testing.T) {
 	cmd := program(t, "serve", "--print-config")
 	cmd.Env = append(cmd.Env, "GOMEMLIMIT=30000KiB")
 	out, err := cmd.Output()
-	if err != nil || !strings.Contains(strings.Join(strings.Fields(string(out)), " "), "max-connections 2000 default, from") {
+	words := strings.Join(strings.Fields(string(out)), " ")
+	if err != nil || !strings.Contains(words, "max-connections 2000 default, from") {
 		t.Errorf("%v:\n%s", err, out)
 	}
 }

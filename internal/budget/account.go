@@ -33,8 +33,8 @@ func NewAccount(capacity int64) *Account {
 	return &Account{capacity: capacity, byToken: map[string]int64{}}
 }
 
-// NewSlots returns an empty account for grants that take 1 each. It admits those that wait strictly in order, so a release
-// costs the same however many wait.
+// NewSlots returns an empty account for grants that take 1 each. It admits those that wait strictly in order, so a
+// release costs the same however many wait.
 func NewSlots(capacity int64) *Account {
 	a := NewAccount(capacity)
 	a.waiting.strict = true

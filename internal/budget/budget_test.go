@@ -80,7 +80,7 @@ func TestUnreadShortResponsesAreBounded(t *testing.T) {
 		}
 	}
 	if b.small.Used() != b.small.capacity || b.values.Used() < b.values.capacity {
-		t.Errorf("a response was rejected with %d bytes in its share and %d in the next", b.small.Used(), b.values.Used())
+		t.Errorf("rejected with %d bytes in its share and %d in the next", b.small.Used(), b.values.Used())
 	}
 }
 

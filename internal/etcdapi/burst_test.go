@@ -18,7 +18,8 @@ import (
 	"github.com/settkv/sett/node"
 )
 
-// smallWindows makes a client take only the start of a response until it is read, and send WINDOW_UPDATE frames all the time.
+// smallWindows makes a client take only the start of a response until it is read, and send WINDOW_UPDATE frames all the
+// time.
 func smallWindows(c *clientv3.Config) {
 	c.DialOptions = []grpc.DialOption{grpc.WithStaticConnWindowSize(64 << 10), grpc.WithStaticStreamWindowSize(64 << 10)}
 }

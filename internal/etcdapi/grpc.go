@@ -85,7 +85,8 @@ type grpcStream struct {
 // awaitClient begins the wait for the client to take a piece of a response, and clientDone ends it.
 func (g *grpcStream) awaitClient() {
 	if g.client == nil {
-		g.client = g.s.gate.NewReader(func() { go g.x.conn.drop() }) // TLS may wait for the client to take its last alert
+		// TLS may wait for the client to take its last alert.
+		g.client = g.s.gate.NewReader(func() { go g.x.conn.drop() })
 	}
 	if g.client.Wait(); !g.x.method.follows() {
 		g.writing.start(g.x.conn)

@@ -45,7 +45,8 @@ func TestRangeJustWithinTheMemoryLimitIsServed(t *testing.T) {
 	for i := range keys / 10 {
 		putNumbered(t, c, fmt.Sprintf("%02d/%%d", i), 10, 8*inflight/keys-300)
 	}
-	resp, err := pb.NewKVClient(c.ActiveConnection()).Range(withinAMinute(t), &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}})
+	all := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}
+	resp, err := pb.NewKVClient(c.ActiveConnection()).Range(withinAMinute(t), all)
 	if len(resp.GetKvs()) != keys {
 		t.Errorf("%d keys: %v", len(resp.GetKvs()), err)
 	}

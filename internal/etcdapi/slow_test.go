@@ -27,7 +27,8 @@ func TestSlowWatchersOfBothProtocolsStayUntilTheirMemoryIsNeeded(t *testing.T) {
 		},
 		"gRPC": func(t *testing.T, n *node.Node) func() bool {
 			limit := grpc.MaxCallRecvMsgSize(2 * valueBytes)
-			stream, err := pb.NewWatchClient(connect(t, n, smallWindows).ActiveConnection()).Watch(withinAMinute(t), limit)
+			c := pb.NewWatchClient(connect(t, n, smallWindows).ActiveConnection())
+			stream, err := c.Watch(withinAMinute(t), limit)
 			if err == nil {
 				create := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("a")}}
 				err = stream.Send(&pb.WatchRequest{RequestUnion: create})
@@ -47,9 +48,11 @@ func TestSlowWatchersOfBothProtocolsStayUntilTheirMemoryIsNeeded(t *testing.T) {
 				awaitGauge(w, "sett_response_bytes", func(n float64) bool { return n >= valueBytes })
 			}
 			w.want("PUT /v1/kv/b?timeout=1m", strings.Repeat("b", valueBytes), 201, "")
-			w.want("PUT /v1/kv/a", "", 201, "")
-			if !next() || !next() {
-				t.Fatal("the watch does not begin")
+			if !next() {
+				t.Fatal("the watch is not created")
+			}
+			if w.want("PUT /v1/kv/a", "", 201, ""); !next() {
+				t.Fatal("the watch gets no event")
 			}
 			stall("1")
 			if sleep.For(t.Context(), 12*time.Second); !next() {

@@ -150,8 +150,8 @@ func (c *Call) admit() error {
 	return c.backend.May(ctx, c.Permission)
 }
 
-// takeSlot counts the call among those in flight. Unauthenticated calls don't wait for a slot, and Reserved ones have spare
-// ones. The limits of connections and of their streams bound the calls that wait.
+// takeSlot counts the call among those in flight. Unauthenticated calls don't wait for a slot, and Reserved ones have
+// spare ones. The limits of connections and of their streams bound the calls that wait.
 func (c *Call) takeSlot() error {
 	c.slot = budget.Grant{Account: c.g.Calls, Token: c.memory.Token}
 	if c.Reserved {

@@ -107,8 +107,8 @@ func New(cfg Config) *Gate {
 // MemoryBytes returns the memory of the node, or 0 if it is unknown.
 func (g *Gate) MemoryBytes() int64 { return g.cfg.MemoryBytes }
 
-// MaxStreams returns the limit of streams for an HTTP/2 server. It is more than all calls and feeds of the node, so that
-// only the allowance of a connection binds.
+// MaxStreams returns the limit of streams for an HTTP/2 server. It is more than all calls and feeds of the node, so
+// that only the allowance of a connection binds.
 func (g *Gate) MaxStreams() int {
 	return int(min(2*(g.Calls.Capacity()+g.Feeds.Capacity()), 1<<28))
 }

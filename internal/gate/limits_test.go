@@ -35,7 +35,8 @@ func openWatch(g *Gate, limit int, names ...string) (func(), *kv.Error) {
 func TestClientThatKeepsToItsRatesIsNeverRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const requests, size = 100, 1000
-		c, name := clients{limits: Limits{Requests: requests, Bytes: requests * size}, all: map[string]*client{}}, []string{"a"}
+		c := clients{limits: Limits{Requests: requests, Bytes: requests * size}, all: map[string]*client{}}
+		name := []string{"a"}
 		for second := range 60 {
 			for i := range requests { // all at once
 				if err := c.begin(name); err != nil {

@@ -13,8 +13,8 @@ const (
 	evictPeriod = 250 * time.Millisecond
 )
 
-// slowReaders holds the responses whose clients have stopped reading. They stay while nobody waits for memory. Otherwise
-// those that have stalled longest are evicted.
+// slowReaders holds the responses whose clients have stopped reading. They stay while nobody waits for memory.
+// Otherwise those that have stalled longest are evicted.
 type slowReaders struct {
 	short func() bool // reports whether their memory is needed
 
@@ -36,8 +36,9 @@ type Reader struct {
 	place *list.Element
 }
 
-// NewReader returns a reader that may be evicted if it is slow while responses wait for memory, or while the gate drains.
-// evict must make the write fail, and must not block. It runs between Wait and Done, again and again if the write goes on.
+// NewReader returns a reader that may be evicted if it is slow while responses wait for memory, or while the gate
+// drains. evict must make the write fail, and must not block. It runs between Wait and Done, again and again if the
+// write goes on.
 func (g *Gate) NewReader(evict func()) *Reader { return &Reader{all: &g.readers, evict: evict} }
 
 // Wait begins the wait for the client to take a piece.

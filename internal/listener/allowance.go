@@ -118,8 +118,8 @@ func (a *allowance) announcement() []byte {
 	return binary.BigEndian.AppendUint32(frame, uint32(a.limit))
 }
 
-// Park adds a stream that may last as long as its client wants to the allowance of an HTTP/2 connection, until unpark is
-// called. The caller must bound the number of such streams. c may be nil.
+// Park adds a stream that may last as long as its client wants to the allowance of an HTTP/2 connection, until unpark
+// is called. The caller must bound the number of such streams. c may be nil.
 func (c *Conn) Park() (unpark func()) {
 	if c == nil {
 		return func() {}

@@ -72,7 +72,7 @@ func (p *grpcPeer) fill() {
 
 func TestClientsWithinTheirAllowanceAreAlwaysReadAndShareThePool(t *testing.T) {
 	l := newListener(nil, 1)
-	l.Pool.Ledgers.Max = 0 // a connection fails if it takes any
+	l.Pool.Ledgers.Max, l.Pool.cfg.ProgressTimeout = 0, 0 // a connection fails if its frames are held back
 	const conns = 20
 	sum := 0
 	for i := range conns {
@@ -89,7 +89,7 @@ func TestClientsWithinTheirAllowanceAreAlwaysReadAndShareThePool(t *testing.T) {
 
 func TestStreamsBeyondTheAllowanceNeedMemory(t *testing.T) {
 	l := newListener(nil, 1)
-	l.Pool.Ledgers.Max = 1 << 20
+	l.Pool.Ledgers.Max, l.Pool.cfg.ProgressTimeout = 1<<20, 0
 	p, crowded := newGRPCPeer(t, l), false
 	for i := 0; p.count([]byte(frame(frameHeaders, flagEndHeaders, 2*i+1, "\x82"))) == nil; i++ {
 		if i > 100 {
@@ -100,7 +100,7 @@ func TestStreamsBeyondTheAllowanceNeedMemory(t *testing.T) {
 		}
 	}
 	if !crowded {
-		t.Error("the connection was closed while its calls could still wait")
+		t.Error("frames were held back while its calls could still wait")
 	}
 }
 

@@ -127,8 +127,6 @@ func (c *Conn) count(p []byte) error {
 }
 
 // countFrames takes memory for frames. If they don't fit, an unauthenticated client waits for an earlier request's login.
-// A client with a valid token is always read, because its responses and bodies may depend on its next frames. It loses its
-// connection if it exceeds its allowance while Pool.Ledgers is full.
 func (c *Conn) countFrames(p []byte) error {
 	if c.frames.ledger.idle() { // gRPC can't ask a single client to reconnect, and health checks never log in
 		c.share.release()
@@ -146,8 +144,24 @@ func (c *Conn) countFrames(p []byte) error {
 			return errNoMemory
 		}
 	}
-	if !c.frames.ledger.fits(before) {
-		return errNoMemory
+	if more := c.frames.ledger.taken.Load() - before; more > 0 {
+		return c.awaitExcess(more)
+	}
+	return nil
+}
+
+// awaitExcess holds back frames that exceed the allowance by own bytes while Pool.Ledgers is full, until the
+// connection's earlier excess is gone. A client that keeps to its allowance never gets here.
+//
+// Invariant (no deadlock): calls that wait for something have about half of that memory at most; see Crowded. The
+// others are admitted or rejected as soon as their handlers run, so this wait needs no further frames.
+func (c *Conn) awaitExcess(own int64) error {
+	const recheck = 10 * time.Millisecond
+	l := c.frames.ledger
+	for end := time.Now().Add(c.l.Pool.cfg.ProgressTimeout); !l.fits(own); <-time.After(recheck) {
+		if !time.Now().Before(end) {
+			return errNoMemory
+		}
 	}
 	return nil
 }
@@ -204,8 +218,8 @@ func (c *Conn) Finish(admitted bool) {
 // ShouldClose reports whether an unauthenticated client is short of memory and should continue on a new connection.
 func (c *Conn) ShouldClose() bool { return c != nil && c.share.tight() }
 
-// Crowded reports whether an HTTP/2 connection exceeds its allowance while memory for that is short. Its new calls must not
-// wait then. Clients do that in good faith before they have received the server's settings.
+// Crowded reports whether an HTTP/2 connection exceeds its allowance while memory for that is short. Its new calls must
+// not wait then. Clients do that in good faith before they have received the server's settings.
 func (c *Conn) Crowded() bool { return c != nil && c.ledger.Load().crowded() }
 
 // Write tells the ledger which streams the server ends, and the client how many it may open.

@@ -65,9 +65,9 @@ func (l *ledger) update(change func()) {
 	}
 }
 
-// fits reports whether the server may have the frames that were counted since the ledger had taken before.
-func (l *ledger) fits(before int64) bool {
-	return l.taken.Load() <= before || l.memory.used.Load() <= l.memory.Max
+// fits reports whether the server may have the last frames that were counted, which take own bytes.
+func (l *ledger) fits(own int64) bool {
+	return l.taken.Load() <= own || l.memory.used.Load() <= l.memory.Max
 }
 
 // crowded reports whether the ledger takes memory while half of it is in use. l may be nil.

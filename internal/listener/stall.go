@@ -13,8 +13,8 @@ type stall struct {
 }
 
 // writeFrames writes to an HTTP/2 client. The server can't end a stream while such a write blocks, so a client of the
-// HTTP API that takes nothing for ProgressTimeout loses its connection, unless all its requests are parked. A gRPC server
-// times its messages itself.
+// HTTP API that takes nothing for ProgressTimeout loses its connection, unless all its requests are parked. A gRPC
+// server times its messages itself.
 func (c *Conn) writeFrames(p []byte) (int, error) {
 	if c.grpc.Load() {
 		return c.Conn.Write(p)

@@ -46,9 +46,11 @@ func (c *Call) await(g *budget.Grant, n int64) error {
 		if c.in.paced {
 			from = time.Now()
 		}
+		// All waits together leave a quarter of the timeout. A deadline would leave only a quarter of the rest.
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, from.Add(c.Timeout))
+		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()
+		defer time.AfterFunc(time.Until(from.Add(c.Timeout/4*3)), cancel).Stop()
 	}
 	if g.Await(ctx, n) != nil {
 		return budget.Overloaded() // also if the context has ended, because this error says that nothing was applied

@@ -33,7 +33,7 @@ var ours = map[string][]string{
 	// Accepts the connections of all front ends.
 	"internal/listener": {"kv", "internal/seldom"},
 	// The limits, the rules and the audit log of all front ends.
-	"internal/gate": {"kv", "backup", "internal/budget", "internal/listener", "internal/seldom"},
+	"internal/gate": {"kv", "backup", "internal/budget", "internal/listener", "internal/seldom", "internal/sleep"},
 	// Exports the calls of the gate as traces.
 	"internal/tracing": {"kv", "wire", "internal/gate", "internal/seldom"},
 	// The front end for etcd's clients.

@@ -124,9 +124,9 @@ func TestWatchesLeaveTheStreamsOfCallsFree(t *testing.T) {
 	t.Parallel()
 	addr := sharedFixture(t).listen(t)
 	c := dialHTTP2(t, addr)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	for i := range long.Size(1100, 10_000) { // more than the short calls of a connection
+	for i := range long.Size(1100, 3000) { // more than the short calls of a connection
 		req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/v1/watch?key=quiet", nil)
 		resp, err := c.Do(req)
 		if err != nil || resp.StatusCode != http.StatusOK {

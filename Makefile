@@ -21,6 +21,9 @@ BENCH_ETCD ?= -duration 2.5s -rounds 5 -chart docs/images/bench-etcd.svg
 SOAK ?= -duration 3m
 # `make check` tries the mutants whose files differ from this commit.
 BASE ?= $(shell git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD)
+# The tests of `make check` write and sync much. Their files are in memory if /dev/shm has 8 GiB free and may hold programs.
+CHECK_TMPDIR ?= $(shell [ "$$(df --output=avail -k /dev/shm 2>/dev/null | tail -n 1)" -gt 8388608 ] 2>/dev/null && \
+	! grep -q ' /dev/shm .*noexec' /proc/mounts && echo /dev/shm || echo "$${TMPDIR:-/tmp}")
 # The suites of `make conformance`, and the server that they test.
 CONFORMANCE        ?= ./...
 CONFORMANCE_SERVER ?= $(CURDIR)/bin/etcd
@@ -57,8 +60,8 @@ check: lint ## everything that must hold before a commit
 	@test -z "$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go'))" || { gofmt -d $$(git ls-files -co --exclude-standard '*.go'); exit 1; }
 	$(GO) mod tidy -diff
 	$(GO) vet ./...
-	$(MAKE) race
-	bash scripts/mutants.sh --since $(BASE)
+	TMPDIR="$(CHECK_TMPDIR)" $(MAKE) race
+	TMPDIR="$(CHECK_TMPDIR)" bash scripts/mutants.sh --since $(BASE)
 
 # The suites are linted with the flags of `make conformance`, so that Kubernetes is compiled only once.
 lint: $(GOLANGCI) ## golangci-lint, staticcheck included
@@ -78,10 +81,12 @@ test-long: ## all tests at their full size; some need root
 	TEST_LONG=1 $(GO) test -timeout 20m ./internal/testing/faulttest && exit $$others
 
 # The real processes of faulttest are built without the detector. The package that takes longest starts first, so that the
-# others run beside it.
+# others run beside it. By default the detector sleeps for a second when a process exits, and some tests start dozens.
+# Its checks of unsafe pointers find no races, and add a quarter to the CPU time of Badger's tests.
 race: export CGO_ENABLED = 1
+race: export GORACE ?= atexit_sleep_ms=0
 race: ## the quick tests under the race detector
-	packages=$$($(GO) list -race ./...) && $(GO) test -race -timeout 20m ./internal/testing/testcluster $$(echo "$$packages" | grep -v /faulttest)
+	packages=$$($(GO) list -race ./...) && $(GO) test -race -gcflags=all=-d=checkptr=0 -vet=off -timeout 20m ./internal/testing/testcluster $$(echo "$$packages" | grep -v /faulttest)
 
 fault: ## kill -9 on real processes, fifty times
 	TEST_LONG=1 SETT_FAULT_KILLS=50 $(GO) test -count=1 -v -timeout 15m ./internal/testing/faulttest

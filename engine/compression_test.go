@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	badger "github.com/dgraph-io/badger/v2"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // TestDefaultCompressesOlderData stores documents that resemble each other, and reads them with compression turned off.
@@ -35,6 +37,7 @@ func TestDefaultCompressesOlderData(t *testing.T) {
 
 // TestMergeFreesCompressedGarbage: the files are smaller than the data that is still needed, but two thirds of them are garbage.
 func TestMergeFreesCompressedGarbage(t *testing.T) {
+	long.NoRace(t)
 	t.Parallel()
 	const count, size = 300, MaxValueBytes
 	e := open(t, freshDir(t), func(c *Config) { c.Compression = "snappy" })

@@ -178,7 +178,7 @@ func TestHungWritesAreFatal(t *testing.T) {
 	fatal := make(chan error, 1)
 	e := open(t, freshDir(t), func(c *Config) {
 		c.tune = func(o badger.Options) badger.Options {
-			return o.WithNumCompactors(0).WithNumLevelZeroTables(1).WithNumLevelZeroTablesStall(2)
+			return smallTables(o).WithNumCompactors(0).WithNumLevelZeroTables(1).WithNumLevelZeroTablesStall(2)
 		}
 		c.StallTimeout = 300 * time.Millisecond
 		c.pollInterval = 10 * time.Millisecond

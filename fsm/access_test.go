@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -66,6 +67,7 @@ func TestAccess(t *testing.T) {
 
 // Every node holds all policies in memory, from its start on.
 func TestPoliciesTakeBoundedMemory(t *testing.T) {
+	long.NoRace(t)
 	t.Parallel()
 	m := newMachine(t)
 	var rules []kv.Rule

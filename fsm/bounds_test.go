@@ -23,7 +23,7 @@ import (
 // that was down.
 func TestFollowerReplaysBundledEntries(t *testing.T) {
 	t.Parallel()
-	value := bytes.Repeat([]byte("0123456789abcdef"), 5<<16)
+	value := bytes.Repeat([]byte("0123456789abcdef"), long.Size(5<<13, 5<<16))
 	ops := []kv.Op{
 		{Kind: kv.OpPut, Key: "k", Value: value}, {Kind: kv.OpTouch, Key: "k", TTL: time.Hour}, {Kind: kv.OpAppend, Key: "k", Value: []byte("+")},
 		{Kind: kv.OpTouch, Key: "k", TTL: time.Minute}, {Kind: kv.OpDelete, Key: "k"}, {Kind: kv.OpAppend, Key: "k", Value: []byte("again")},

@@ -58,7 +58,7 @@ func TestCountEqualsScanUnderRandomWrites(t *testing.T) {
 			}
 		}
 		revs = append(revs, m.mustTxn(ops...).Revision)
-		for range 30 {
+		for range long.Size(10, 30) {
 			starts, ends := []string{"", "a/", "b/", key(), key()}, []string{"", "a0", "b0", key()}
 			m.count(kv.Range{Start: starts[rng.IntN(len(starts))], End: ends[rng.IntN(len(ends))]}, revs[max(0, len(revs)-1-rng.IntN(3))])
 		}

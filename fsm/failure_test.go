@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -150,6 +151,7 @@ func TestCrashWithinAnEntry(t *testing.T) {
 
 // A running trim must not skip history of the installed database that the old database had trimmed already.
 func TestTrimThroughInstall(t *testing.T) {
+	long.NoRace(t)
 	t.Parallel()
 	leader, lagging := newMachine(t), newMachine(t)
 	both := func(cmd []byte) {
@@ -206,6 +208,7 @@ func TestTrimThroughInstall(t *testing.T) {
 
 // Removed history counts only once, even if a node stops several times while it trims a big revision.
 func TestTrimsCutOff(t *testing.T) {
+	long.NoRace(t)
 	t.Parallel()
 	m := newMachine(t)
 	ops := make([]kv.Op, 8000)

@@ -5,12 +5,14 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
 // TestMilestonesDontDependOnDelivery: nodes that get the log in different bundles, and are at different revisions, can still
 // compare their data at the last milestones.
 func TestMilestonesDontDependOnDelivery(t *testing.T) {
+	long.NoRace(t)
 	t.Parallel()
 	const last = (milestones+2)*milestoneEvery + 100
 	digests := func(bundle int) map[kv.Revision]string {

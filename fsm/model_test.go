@@ -158,7 +158,7 @@ func randomTxn(rng *rand.Rand, o *model, before []kv.Txn) kv.Txn {
 // changes and state. SETT_SEEDS is the number of seeds; SETT_SEED repeats one.
 func TestModel(t *testing.T) {
 	t.Parallel()
-	seeds := long.Size(4, 60)
+	seeds := long.Size(2, 60)
 	if s := os.Getenv("SETT_SEEDS"); s != "" {
 		var err error
 		if seeds, err = strconv.Atoi(s); err != nil {

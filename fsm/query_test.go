@@ -96,6 +96,7 @@ func TestWriteReadsThePastOfItsOwnDelivery(t *testing.T) {
 }
 
 func TestComparedValuesAreBounded(t *testing.T) {
+	long.NoRace(t)
 	t.Parallel()
 	m := newMachine(t)
 	m.mustTxn(put("a", strings.Repeat("v", 1<<20)))

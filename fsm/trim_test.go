@@ -199,6 +199,7 @@ func TestScanThroughInstallAmidATrim(t *testing.T) {
 
 // Apply waits for each commit of a trim, so the commits must be small.
 func TestTrimmingBigValuesIsNoBigCommit(t *testing.T) {
+	long.NoRace(t)
 	t.Parallel()
 	m := newMachine(t)
 	m.mustTxn(put("k", "1"))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -282,10 +283,11 @@ func TestBulkBackPressure(t *testing.T) {
 	addr := f.listen(t)
 	line := []byte(`{"key":"a","value":"` + strings.Repeat("x", 1000) + `"}` + "\n")
 	var sent atomic.Int64
+	var opened atomic.Bool
 	body := &funcReader{func(p []byte) (int, error) {
 		const total = 32 << 20
 		n := sent.Load()
-		if n >= total {
+		if n >= total || opened.Load() && !long.Enabled() { // applying the rest would take most of the time
 			return 0, io.EOF
 		}
 		c := 0
@@ -322,6 +324,7 @@ func TestBulkBackPressure(t *testing.T) {
 	if last > 24<<20 {
 		t.Errorf("%d bytes were read before the first batch was applied", last)
 	}
+	opened.Store(true)
 	open()
 	r := <-done
 	if r.err != nil {

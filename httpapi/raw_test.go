@@ -261,7 +261,7 @@ func TestRequestSmugglingIsRejected(t *testing.T) {
 func TestSlowClients(t *testing.T) {
 	t.Parallel()
 	f := fixtureWithLimits(t, 16<<20, 32<<20)
-	f.store.set(kv.Item{Key: "big", Value: bytes.Repeat([]byte("x"), 16<<20)})
+	f.store.set(kv.Item{Key: "big", Value: bytes.Repeat([]byte("x"), long.Size(2<<20, 16<<20))})
 	const timeout = 50 * time.Millisecond
 	simulate(t, f.store.node, func(t *testing.T, s *simulation) {
 		s.start(t)

@@ -13,20 +13,23 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // TestSnapshotByBytes: a few large entries cause a snapshot before SnapshotThreshold entries were appended, and
 // the log is then cut to its limit in bytes.
 func TestSnapshotByBytes(t *testing.T) {
 	t.Parallel()
+	unit := long.Size[uint64](16<<10, 128<<10) // the size of an entry
 	simulate(t, func(t *testing.T) {
 		tc := newCluster(t, 1, func(_ string, cfg *Config) {
-			cfg.SnapshotThresholdBytes, cfg.TrailingLogsBytes = 16<<20, 8<<20
+			cfg.SnapshotThresholdBytes, cfg.TrailingLogsBytes = 128*unit, 64*unit
 			cfg.SnapshotInterval = time.Hour
 		})
 		l := tc.leader()
 		for i := range 300 {
-			if _, _, err := l.c.Propose(tc.ctx(testPatience), slices.Repeat([]byte{byte(i)}, 128<<10)); err != nil {
+			if _, _, err := l.c.Propose(tc.ctx(testPatience), slices.Repeat([]byte{byte(i)}, int(unit))); err != nil {
 				t.Fatal(err)
 			}
 		}

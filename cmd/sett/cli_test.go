@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/internal/testing/faultnet"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -330,6 +331,7 @@ func TestEndpointsPrecedence(t *testing.T) {
 }
 
 func TestValueTooLong(t *testing.T) {
+	long.NoRace(t)
 	t.Parallel()
 	a := &app{in: io.LimitReader(zeros{}, maxInputBytes+5), out: io.Discard, err: io.Discard}
 	if code := a.run(context.Background(), []string{"put", "k", "--endpoints", newFake(t).URL}); code != exitOther {

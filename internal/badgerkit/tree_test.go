@@ -199,10 +199,11 @@ func TestTreeReadsWhatBadgerReads(t *testing.T) {
 			if levels := tree.open.Load().levels; len(*levels[0].tables) < 2 || len(*levels[1].tables) < 2 {
 				t.Fatalf("tables: %v", db.Tables(false))
 			}
-			for round := range 8 {
+			rounds := long.Size(4, 8)
+			for round := range rounds {
 				txn := db.NewTransactionAt(newest-uint64(round*rnd.IntN(200)), false)
 				compareGets(t, tree, txn, nil)
-				crowd := int64(round / 4 * maxHeldBytes) // makes the cursor drop its blocks
+				crowd := int64(round / (rounds / 2) * maxHeldBytes) // makes the cursor drop its blocks
 				tree.held.Store(crowd)
 				var recent Recent
 				if compareGets(t, tree, txn, &recent); crowd > 0 && tree.held.Load() > crowd {

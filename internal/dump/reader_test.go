@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/iotest"
 	"unicode/utf16"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 const (
@@ -173,6 +175,7 @@ func TestConversionStreams(t *testing.T) {
 }
 
 func TestEntryIsBounded(t *testing.T) {
+	long.NoRace(t)
 	s := newScanner(io.MultiReader(strings.NewReader(`[{"key":"`), io.LimitReader(&endless{text: strings.Repeat("k", 1<<20)}, maxEntryBytes+1<<20)))
 	if _, err := s.next(); err == nil || !strings.Contains(s.explain(err).Error(), "longer than 64 MiB") {
 		t.Errorf("got %v", err)

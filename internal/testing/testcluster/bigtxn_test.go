@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // heapBy returns the size of the sampled live objects that each function of this module has allocated, itself or through
@@ -35,6 +37,7 @@ func heapBy() map[string]int64 {
 
 // With too many copies, the heap reaches the memory limit, and the garbage collector takes all of the CPU.
 func TestLeaderFreesABigCommandWhileItIsApplied(t *testing.T) {
+	long.NoRace(t)
 	const keys, keyBytes = 20_000, 400
 	const copyBytes = keys * keyBytes
 	c := Start(t, 1, seedOf(t))

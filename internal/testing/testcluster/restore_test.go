@@ -21,7 +21,7 @@ func (c *Cluster) backups(rng *rand.Rand) (files []byte, content string) {
 	c.t.Helper()
 	since := ""
 	for range 3 {
-		c.scribble(rng, 300)
+		c.scribble(rng, long.Size(100, 300))
 		a := c.must(rng.IntN(3), Request{Method: http.MethodGet, Path: "/v1/snapshot" + since})
 		since = "?since=" + a.Header.Get("Sett-Revision")
 		files = append(files, a.Body...)

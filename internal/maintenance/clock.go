@@ -24,6 +24,7 @@ const (
 // little time at each change of leader, and a jump would expire keys early by the time lost. Clients wait for this
 // command, so the node then asks no other one.
 func (j *Jobs) LeaderCommand(ctx context.Context) ([]byte, error) {
+	j.restart.Store(nil)
 	if now, ok := j.cfg.FSM.ClusterTime(); ok {
 		return fsm.EncodeLead(now), nil
 	}
@@ -31,7 +32,20 @@ func (j *Jobs) LeaderCommand(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	j.restart.Store(&clockReading{now, time.Now()})
 	return fsm.EncodeLead(now), nil
+}
+
+// clockReading is a cluster time with the instant at which it was valid.
+type clockReading struct{ cluster, at time.Time }
+
+// startClock starts the leader's clock. After a restart of all nodes it adds the time that the first command took, which
+// includes the replay of the log. The next such restart would make up for a lag, and so end leases early.
+func (j *Jobs) startClock() {
+	if r := j.restart.Swap(nil); r != nil {
+		j.cfg.FSM.ObserveLeaderTime(uint64(max(0, r.cluster.Add(time.Since(r.at)).UnixMilli())), time.Now())
+	}
+	j.cfg.FSM.Lead()
 }
 
 // wallTime returns the time from which the cluster clock continues after a restart of all nodes. Only the wall clocks

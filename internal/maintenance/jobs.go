@@ -46,6 +46,8 @@ type Jobs struct {
 	life       context.Context
 	differ     atomic.Int64 // see DifferentDigests
 	handedOver atomic.Int64 // when this node last tried to transfer leadership, in UnixNano
+	// restart is the time in the last LeaderCommand, if that came from the wall clocks.
+	restart atomic.Pointer[clockReading]
 
 	mu      sync.Mutex
 	endTerm context.CancelFunc // ends the leader's jobs

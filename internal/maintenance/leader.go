@@ -43,7 +43,7 @@ func (j *Jobs) Leadership(leads bool, term uint64) {
 		j.cfg.Logger.Info("leadership ended", "term", term)
 		return
 	}
-	j.cfg.FSM.Lead()
+	j.startClock()
 	j.cfg.FSM.TimeLeases(term)
 	j.logged = j.store.Settings()
 	j.cfg.Logger.Info("this node leads", "term", term)

@@ -29,7 +29,8 @@ type Request struct {
 	Limit int
 	// Wait bounds the time in the queue. With 0 the request only tries.
 	Wait time.Duration
-	// Patient makes the request wait on while this node has no leader. It is for clients that would not retry.
+	// Patient is for clients that would not retry. The request waits on while this node has no leader, and leaves the
+	// queue if this node stops.
 	Patient bool
 	// Once binds all copies of the request to the claim of the first one, so that a late copy can't affect a later claim.
 	Once kv.Idempotency
@@ -71,7 +72,7 @@ func (w *waiter) stay(ctx context.Context) (kv.Claim, error) {
 	switch {
 	case err == nil:
 		return w.claim, nil
-	case errors.Is(err, kv.ErrNotReady) || errors.Is(err, kv.ErrNoLeader):
+	case !w.Patient && (errors.Is(err, kv.ErrNotReady) || errors.Is(err, kv.ErrNoLeader)):
 		return kv.Claim{}, err
 	case kv.AsError(err).Reason == kv.ReasonNotHolder:
 		return kv.Claim{}, w.unlessEnded(ctx, err)

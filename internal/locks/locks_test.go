@@ -350,6 +350,17 @@ func TestOnlyAPatientWaiterOutlastsAnOutage(t *testing.T) {
 	}
 }
 
+func TestPatientWaiterLeavesTheQueueWhenItsNodeStops(t *testing.T) {
+	r := newRig(t)
+	r.try(1, 1, "")
+	r.beforeWatch.Store(new(func() { r.gate.Drain() }))
+	_, err := r.acquire(t.Context(), locks.Request{Name: "l", Lease: 2, Wait: locks.Forever, Patient: true})
+	if !errors.Is(err, kv.ErrNotReady) {
+		t.Errorf("the waiter got %v", err)
+	}
+	r.wantQueue("1|")
+}
+
 func TestRetryKeepsItsPlace(t *testing.T) {
 	r := newRig(t)
 	r.try(1, 1, "")

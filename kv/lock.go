@@ -37,6 +37,12 @@ func ParseClaimKey(key string) (name string, lease LeaseID) {
 	return key[:slash], LeaseID(id)
 }
 
+// IsClaim reports whether the item is the claim of a lock: its key ends with the id of its own lease.
+func (it *Item) IsClaim() bool {
+	_, lease := ParseClaimKey(it.Key)
+	return lease != 0 && lease == it.Lease
+}
+
 // MaxLockLimit is the highest number of holders of a semaphore.
 const MaxLockLimit = 1000
 

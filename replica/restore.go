@@ -169,7 +169,7 @@ func (s *Session) restoreEntries(ctx context.Context, id uint64, b kv.Backup, ex
 // Invariant (one holder): a restore that gives all keys one revision restores no claims. They would have equal fences,
 // and etcd's clients would all take themselves for the holder.
 func withoutClaim(e *kv.BackupEntry) *kv.BackupEntry {
-	if _, lease := kv.ParseClaimKey(e.Item.Key); lease == 0 || lease != e.Item.Lease {
+	if !e.Item.IsClaim() {
 		return e
 	}
 	return &kv.BackupEntry{Item: kv.Item{Key: e.Item.Key, ModRevision: e.Item.ModRevision}, Deleted: true}

@@ -49,6 +49,9 @@ const (
 
 // Open reads b to its end and indexes the keys of r in a temporary directory. It ignores keys that expire before now.
 // The caller must close the Index.
+//
+// Invariant (one holder): the claims of locks are no differences. Restored ones would have equal fences, and the holder
+// of a deleted one would go on.
 func Open(b kv.Backup, r kv.Range, now time.Time) (_ *Index, err error) {
 	x := &Index{rng: r}
 	if x.dir, err = os.MkdirTemp("", "sett-diff-"); err != nil {
@@ -68,7 +71,8 @@ func Open(b kv.Backup, r kv.Range, now time.Time) (_ *Index, err error) {
 			continue
 		}
 		var value []byte
-		if expired := !e.Item.ExpiresAt.IsZero() && e.Item.ExpiresAt.Before(now); !e.Deleted && !expired {
+		expired := !e.Item.ExpiresAt.IsZero() && e.Item.ExpiresAt.Before(now)
+		if !e.Deleted && !expired && !e.Item.IsClaim() {
 			value = append(revision(&e.Item), hash(&e.Item)...)
 		}
 		if err := x.write(spaceBackup, e.Item.Key, value); err != nil {
@@ -158,6 +162,7 @@ func (x *Index) Compare(live func() (*kv.Item, error), found func(key string, ki
 		var key string
 		var kind Kind
 		switch {
+		case order >= 0 && cur.IsClaim():
 		case order > 0:
 			key, kind, err = cur.Key, Deleted, x.write(spaceDelete, cur.Key, []byte{})
 		case order < 0:

@@ -134,3 +134,20 @@ func TestLeasedKeysComeBackWithAnExpiry(t *testing.T) {
 		t.Errorf("got %+v, want one put that expires in an hour", puts)
 	}
 }
+
+func TestClaimsOfLocksAreNoDifferences(t *testing.T) {
+	claim := func(lease kv.LeaseID) kv.Item { return kv.Item{Key: kv.ClaimKey("lock", lease), Lease: lease} }
+	x, err := Open(&entries{list: []kv.BackupEntry{{Item: claim(1)}, {Item: claim(2)}}}, kv.Range{}, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer x.Close()
+	live := []*kv.Item{new(claim(3)), nil}
+	next := func() (it *kv.Item, _ error) {
+		it, live = live[0], live[1:]
+		return it, nil
+	}
+	if err := x.Compare(next, func(key string, _ Kind) { t.Errorf("%s differs", key) }); err != nil {
+		t.Fatal(err)
+	}
+}

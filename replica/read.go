@@ -162,6 +162,7 @@ func (r *Replica) catchUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.confirmed.Store(int64(time.Since(r.started)))
 	if err := r.waitApplied(ctx, index); err != nil {
 		return err
 	}

@@ -74,6 +74,7 @@ type Replica struct {
 	rounds     *consensus.Rounds // requests for a read index, if another server leads
 	leaseCalls chan leaseCall    // see sendLeaseBatches
 	caughtUp   atomic.Pointer[time.Time]
+	confirmed  atomic.Int64 // when this node last got a read index, as the time since started
 	ownWrites  ownWrites
 	freezes    freezes
 	anonymous  atomic.Pointer[Session]         // the newest session without a token, which all such callers share

@@ -14,6 +14,9 @@ import (
 const (
 	// leaderlessWatch is how long watches continue without a confirmed leader.
 	leaderlessWatch = 10 * time.Second
+	// laggingWatch is how long they continue on a node that has a leader and does not catch up with it. The largest
+	// transaction takes less.
+	laggingWatch = 2 * time.Minute
 	// guardPeriod is how often this node checks whether watches may continue.
 	guardPeriod = 500 * time.Millisecond
 )
@@ -130,8 +133,8 @@ var errAccessChanged = errors.New("tokens or policies have changed")
 // watchLife returns the context of all watches. Its cause is the reason why they must end.
 func (r *Replica) watchLife() context.Context { return *r.watches.Load() }
 
-// guardWatches ends all watches when this node stops serving, is removed from the cluster, or has had no
-// confirmed leader for leaderlessWatch. Later watches get a new context.
+// guardWatches ends all watches when this node stops serving, is removed from the cluster, has had no
+// confirmed leader for leaderlessWatch, or lags for laggingWatch. Later watches get a new context.
 func (r *Replica) guardWatches() {
 	interrupt := func(error) {}
 	for r.serve.Err() == nil {
@@ -161,8 +164,13 @@ func (r *Replica) mayWatch() error {
 	if err := r.serving(); err != nil {
 		return err
 	}
-	if at := r.caughtUp.Load(); at != nil && time.Since(*at) > leaderlessWatch {
-		return kv.Errorf(kv.CodeNoLeader, "this node has had no leader for %v; watch on another node, from the next revision", leaderlessWatch)
+	const advice = "watch on another node, from the next revision"
+	switch caughtUp := r.caughtUp.Load(); {
+	case caughtUp == nil:
+	case time.Since(r.started)-time.Duration(r.confirmed.Load()) > leaderlessWatch:
+		return kv.Errorf(kv.CodeNoLeader, "this node has had no leader for %v; %s", leaderlessWatch, advice)
+	case time.Since(*caughtUp) > laggingWatch:
+		return kv.Errorf(kv.CodeNoLeader, "this node has not caught up with its leader for %v; %s", laggingWatch, advice)
 	}
 	return nil
 }

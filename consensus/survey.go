@@ -25,7 +25,8 @@ type survey struct {
 	mu       sync.Mutex
 	newest   entryID
 	by       raft.ServerID // the voter that has reported newest
-	reported bool          // a candidate without newest was logged
+	refused  time.Time     // when a candidate without newest was first refused
+	reported bool          // that was logged
 }
 
 // runSurvey asks each of the other voters what is committed.
@@ -111,7 +112,11 @@ func (c *Consensus) checkCandidate(message any) error {
 	if !last.before(s.newest) {
 		return nil
 	}
-	if !s.reported && c.raft.LastIndex() < s.newest.index {
+	if s.refused.IsZero() {
+		s.refused = time.Now()
+	}
+	// After an ordinary crash a node may lack a few entries too, but then a leader is elected soon.
+	if !s.reported && time.Since(s.refused) > 5*c.cfg.HeartbeatTimeout && c.raft.LastIndex() < s.newest.index {
 		s.reported = true
 		c.log.Warn("this node lacks committed entries, and votes only for a node that has them; "+
 			"if all of those are lost for good, restart this node to continue without the entries",

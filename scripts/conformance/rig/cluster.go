@@ -41,7 +41,7 @@ type Cluster struct {
 	processes []*Process
 }
 
-// Start starts a cluster of n members, and waits until each serves. The members get the variables env, each as NAME=VALUE.
+// Start starts a cluster of n members, and waits until each serves. env has their variables, each as NAME=VALUE.
 func Start(t *testing.T, n int, env ...string) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t, env: env, processes: make([]*Process, n)}

@@ -29,7 +29,14 @@ func (e entryID) excludes(other entryID) bool {
 
 // committed returns the newest entry that this server knows to be committed, or zero.
 func (c *Consensus) committed() entryID {
-	index := max(c.raft.CommitIndex(), c.cfg.AppliedIndex)
+	return c.entryAt(max(c.raft.CommitIndex(), c.cfg.AppliedIndex))
+}
+
+// lastEntry returns the last entry of this server's log, or zero.
+func (c *Consensus) lastEntry() entryID { return c.entryAt(c.raft.LastIndex()) }
+
+// entryAt returns the entry at index, or the last one of the snapshot if that is later or the log lacks the entry.
+func (c *Consensus) entryAt(index uint64) entryID {
 	var snapshot entryID
 	if list, err := c.cfg.Snapshots.List(); err == nil && len(list) > 0 {
 		snapshot = entryID{list[0].Term, list[0].Index}

@@ -63,39 +63,69 @@ func newAccident(t *testing.T, newTerm bool) *accident {
 	return a
 }
 
+// openWithMuteWitness starts all servers. The witness responds to the others, but can't win while mute is set, because
+// its own requests are lost. Unless it knows, it has forgotten that its entries are committed.
+func (a *accident) openWithMuteWitness(knows bool) (mute *atomic.Bool) {
+	a.stop(a.witness)
+	applied := a.witness.fsm.delivered
+	a.witness.fsm, mute = newTestFSM(), new(atomic.Bool)
+	mute.Store(true)
+	tune := a.tune
+	a.tune = func(id string, cfg *Config) {
+		if tune(id, cfg); id != a.witness.id {
+			return
+		}
+		cfg.Resolve = func(string) (string, bool) { return "nowhere:7000", mute.Load() }
+		if knows {
+			cfg.AppliedIndex = applied
+		}
+	}
+	for _, n := range a.nodes {
+		a.open(n)
+	}
+	return mute
+}
+
 func TestRevertedServerElectsNobodyWhoLacksCommittedEntries(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(t *testing.T) {
-		a := newAccident(t, false)
-		// The witness can't win while its own requests are lost. It still responds to those of the others.
-		a.stop(a.witness)
-		applied := a.witness.fsm.delivered
-		a.witness.fsm = newTestFSM()
-		var mute atomic.Bool
-		mute.Store(true)
-		tune := a.tune
-		a.tune = func(id string, cfg *Config) {
-			tune(id, cfg)
-			if id == a.witness.id {
-				cfg.AppliedIndex = applied
-				cfg.Resolve = func(string) (string, bool) { return "nowhere:7000", mute.Load() }
-			}
-		}
-		for _, n := range a.nodes {
-			a.open(n)
-		}
-		sleep.For(t.Context(), 15*time.Second)
-		for _, n := range a.nodes {
-			if n.c.IsLeader() {
-				t.Fatalf("%s leads without the acknowledged writes", n.id)
-			}
-		}
-		mute.Store(false)
-		a.checkOutcomes(map[string]bool{lastAcknowledged: true}, nil)
-		if err := a.failure.Load(); err != nil {
-			t.Error(*err)
-		}
-	})
+	for knows, wait := range map[bool]time.Duration{true: time.Minute, false: 15 * time.Second} {
+		t.Run(fmt.Sprint("the witness knows: ", knows), func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				a := newAccident(t, false)
+				mute := a.openWithMuteWitness(knows)
+				sleep.For(t.Context(), wait)
+				for _, n := range a.nodes {
+					if n.c.IsLeader() {
+						t.Fatalf("%s leads without the acknowledged writes", n.id)
+					}
+				}
+				mute.Store(false)
+				a.checkOutcomes(map[string]bool{lastAcknowledged: true}, nil)
+				if err := a.failure.Load(); err != nil {
+					t.Error(*err)
+				}
+			})
+		})
+	}
+}
+
+// Nobody knows the last entries of the witness to be committed, and without a reverted disk they would not be.
+func TestMajorityGoesOnWithoutTheLastEntriesOfALostServer(t *testing.T) {
+	t.Parallel()
+	for stops, within := range map[bool]time.Duration{true: 8 * time.Second, false: 40 * time.Second} {
+		t.Run(fmt.Sprint("it stops: ", stops), func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				a := newAccident(t, false)
+				a.openWithMuteWitness(false)
+				if sleep.For(t.Context(), time.Second); stops {
+					a.stop(a.witness)
+				}
+				if sleep.For(t.Context(), within); !a.reverted.c.IsLeader() && !a.lagging.c.IsLeader() {
+					t.Errorf("the other two have no leader after %v of simulated time", within)
+				}
+			})
+		})
+	}
 }
 
 func TestServerStopsIfItsLeaderLacksCommittedEntries(t *testing.T) {

@@ -60,8 +60,8 @@ func (t *transport) deliver(rpc raft.RPC) {
 			rpc.Respond(t.c.respondToPoll(a), nil)
 			return
 		}
-		if a.ProtocolVersion == committedPoll {
-			rpc.Respond(t.c.respondToSurvey(), nil)
+		if a.ProtocolVersion == committedPoll || a.ProtocolVersion == lastEntryPoll {
+			rpc.Respond(t.c.respondToSurvey(a.ProtocolVersion), nil)
 			return
 		}
 		if a.Term >= t.c.raft.CurrentTerm() {

@@ -2,6 +2,8 @@ package consensus
 
 import (
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -10,23 +12,34 @@ import (
 	"github.com/settkv/sett/internal/sleep"
 )
 
-// committedPoll marks an AppendEntries message as a question to another voter: which entry do you know to be committed?
-// Like leaderGonePoll, it takes the place of raft's protocol version. An older version rejects the message.
-const committedPoll raft.ProtocolVersion = 101
+// These mark an AppendEntries message as a question to another voter. Like leaderGonePoll, they take the place of raft's
+// protocol version. An older version rejects the message.
+const (
+	committedPoll raft.ProtocolVersion = 101 // which entry do you know to be committed?
+	lastEntryPoll raft.ProtocolVersion = 102 // which is the last entry of your log?
+)
+
+// The last entry of a voter counts until the voter has been silent for lastEntrySilence, and for lastEntryLimit at
+// most, in units of HeartbeatTimeout.
+const lastEntrySilence, lastEntryLimit = 3, 30
 
 // survey holds what the other voters have told this server since its start.
 //
 // Invariant (ask before voting): a starting server helps elect nobody, itself included, who lacks an entry that another
 // voter knows to be committed. Its disk may have gone back in time, so that it has forgotten entries that it had
 // acknowledged. If no disk has, such a candidate can't win anyway, so the rule prevents no valid election.
+//
+// A voter learns late that its last entries are committed, so they count too. They may also be uncommitted, and a
+// majority must then be able to go on without that voter. So they count only while it responds, and can win itself.
 type survey struct {
 	asked chan struct{} // closed when each voter has responded, could not be reached, or was silent for HeartbeatTimeout
 
 	mu       sync.Mutex
 	newest   entryID
-	by       raft.ServerID // the voter that has reported newest
-	refused  time.Time     // when a candidate without newest was first refused
-	reported bool          // that was logged
+	by       raft.ServerID             // the voter that has reported newest
+	ends     map[raft.ServerID]entryID // the last entries of the voters that are ahead of this server
+	refused  time.Time                 // when a candidate without newest was first refused
+	reported bool                      // that was logged
 }
 
 // runSurvey asks each of the other voters what is committed.
@@ -53,35 +66,77 @@ func (c *Consensus) runSurvey() {
 // surveyVoter asks s until it responds, and sends to tried after the first attempt. It gives up after an attempt during which
 // a leader was known: the leader is asked too, and knows at least as much.
 func (c *Consensus) surveyVoter(s raft.Server, tried chan<- struct{}) {
-	err := c.askCommitted(s)
+	end, err := c.askVoter(s)
 	tried <- struct{}{}
 	for led := false; err != nil && !led && sleep.For(c.ctx, c.cfg.HeartbeatTimeout/4); {
 		led = c.Leader() != ""
-		err = c.askCommitted(s)
+		end, err = c.askVoter(s)
+	}
+	if err == nil {
+		c.followEnd(s, end)
 	}
 }
 
-func (c *Consensus) askCommitted(s raft.Server) error {
-	question := &raft.AppendEntriesRequest{RPCHeader: c.trans.header()}
-	question.ProtocolVersion = committedPoll
-	var resp raft.AppendEntriesResponse
-	if err := call(func() error {
-		return c.trans.NetworkTransport.AppendEntries(s.ID, c.trans.target(s.ID, s.Address), question, &resp)
-	}); err != nil {
-		return err
+// askVoter records which entry s knows to be committed, and its last entry, which it also returns.
+func (c *Consensus) askVoter(s raft.Server) (end entryID, err error) {
+	committed, err := c.askEntry(s, committedPoll)
+	if err != nil {
+		return end, err
 	}
+	end, err = c.askEntry(s, lastEntryPoll)
 	c.survey.mu.Lock()
 	defer c.survey.mu.Unlock()
-	if theirs := (entryID{resp.Term, resp.LastLog}); c.survey.newest.before(theirs) {
-		c.survey.newest, c.survey.by = theirs, s.ID
+	if c.survey.newest.before(committed) {
+		c.survey.newest, c.survey.by = committed, s.ID
 	}
-	return nil
+	if err == nil {
+		if c.survey.ends == nil {
+			c.survey.ends = map[raft.ServerID]entryID{}
+		}
+		c.survey.ends[s.ID] = end
+	}
+	return end, err
 }
 
-// respondToSurvey returns the newest committed entry in Term and LastLog.
-func (c *Consensus) respondToSurvey() *raft.AppendEntriesResponse {
-	own := c.committed()
-	return &raft.AppendEntriesResponse{RPCHeader: c.trans.header(), Term: own.term, LastLog: own.index}
+// followEnd forgets the last entry of s when this server has caught up with it, or when it no longer counts.
+func (c *Consensus) followEnd(s raft.Server, end entryID) {
+	forget := func() {
+		c.survey.mu.Lock()
+		defer c.survey.mu.Unlock()
+		delete(c.survey.ends, s.ID)
+	}
+	defer forget()
+	unit := c.cfg.HeartbeatTimeout
+	silence := time.AfterFunc(lastEntrySilence*unit, forget) // a question to a dead host may take longer
+	defer silence.Stop()
+	for limit := time.Now().Add(lastEntryLimit * unit); c.lastEntry().before(end) && time.Now().Before(limit); {
+		if _, err := c.askEntry(s, lastEntryPoll); err == nil {
+			silence.Reset(lastEntrySilence * unit)
+		}
+		if !sleep.For(c.ctx, unit/4) {
+			return
+		}
+	}
+}
+
+func (c *Consensus) askEntry(s raft.Server, poll raft.ProtocolVersion) (entryID, error) {
+	question := &raft.AppendEntriesRequest{RPCHeader: c.trans.header()}
+	question.ProtocolVersion = poll
+	var resp raft.AppendEntriesResponse
+	err := call(func() error {
+		return c.trans.NetworkTransport.AppendEntries(s.ID, c.trans.target(s.ID, s.Address), question, &resp)
+	})
+	return entryID{resp.Term, resp.LastLog}, err
+}
+
+// respondToSurvey returns the entry that a poll asks for, in Term and LastLog.
+func (c *Consensus) respondToSurvey(poll raft.ProtocolVersion) *raft.AppendEntriesResponse {
+	own := c.committed
+	if poll == lastEntryPoll {
+		own = c.lastEntry
+	}
+	e := own()
+	return &raft.AppendEntriesResponse{RPCHeader: c.trans.header(), Term: e.term, LastLog: e.index}
 }
 
 var errLacksCommitted = errors.New("the candidate lacks committed entries")
@@ -109,7 +164,7 @@ func (c *Consensus) checkCandidate(message any) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !last.before(s.newest) {
+	if !last.before(s.newest) && !slices.ContainsFunc(slices.Collect(maps.Values(s.ends)), last.before) {
 		return nil
 	}
 	if s.refused.IsZero() {

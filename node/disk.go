@@ -63,7 +63,7 @@ func (n *Node) peerStatus() cluster.Status {
 	s := cluster.Status{
 		AppliedIndex: n.fsm.Info().Applied, Role: n.consensus.Role(), Level: fsm.Level,
 		MaxRevisionKeys: cmp.Or(n.cfg.MaxRevisionKeys, kv.MaxRevisionKeysFloor),
-		DiskFull: disk{n}.Full(), Room: disk{n}.Room(), Digests: n.fsm.Digests(), Copy: n.fsm.IsCopy(),
+		DiskFull:        disk{n}.Full(), Room: disk{n}.Room(), Digests: n.fsm.Digests(), Copy: n.fsm.IsCopy(),
 	}
 	s.RevisionIndex, s.Revision = n.fsm.IndexAndRevision()
 	s.LogWrites, s.LogWriteTime = n.consensus.LogWrites()

@@ -15,9 +15,9 @@ const (
 	// at least 20 KiB, as in etcd, and the memory of a node is three quarters of its control group's. So the default
 	// rejects no connection that would fit.
 	connectionBytes = 15 << 10
-	// revisionKeyBytes is the node's memory for each key of max-revision-keys. In a transaction of several operations, the
-	// delete of a key with a long name and a value in its record holds about 2 KiB.
-	revisionKeyBytes = 5 << 10
+	// revisionKeyBytes is the node's memory for each key of max-revision-keys. A transaction may hold a tenth of
+	// them in memory, each with about 2 KiB if it has a long name and a value in its record.
+	revisionKeyBytes = 512
 )
 
 // FitMemory sizes the defaults that depend on the node's memory. It keeps a value that a source sets.

@@ -21,7 +21,7 @@ func TestDefaultOfInflightBytesGrowsWithTheMemory(t *testing.T) {
 
 func TestDefaultOfRevisionKeysGrowsWithTheMemory(t *testing.T) {
 	t.Parallel()
-	for memory, want := range map[int64]uint64{200 << 20: 100_000, 8 << 30: 1_600_000, 1 << 40: 10_000_000} {
+	for memory, want := range map[int64]uint64{30 << 20: 100_000, 384 << 20: 700_000, 8 << 30: 10_000_000} {
 		l := mustLoad(t, input{})
 		if l.FitMemory(memory); l.Config.MaxRevisionKeys != want {
 			t.Errorf("%d bytes: %d keys, want %d", memory, l.Config.MaxRevisionKeys, want)

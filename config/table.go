@@ -132,7 +132,7 @@ func nodeSettings() []setting {
 			help: "biggest request body"},
 		{name: "max-revision-keys", def: "100000", cluster: true,
 			binding: bind(integer[uint64](kv.MaxRevisionKeysFloor, kv.MaxRevisionKeysBound), func(c *Config) *uint64 { return &c.MaxRevisionKeys }),
-			help:    "most keys that one delete of a range removes, and that a lease has; the cluster takes the lowest value of its nodes; if it is not set, a starting node raises it to one key for each 5 KiB of its memory"},
+			help:    "most keys that one delete of a range removes; other writes and a lease may have a tenth, and at least 100000; the cluster takes the lowest value of its nodes; if it is not set, a starting node raises it to one key for each 512 bytes of its memory"},
 		{name: "history-retention", def: "1h", cluster: true, binding: bind(duration(0, kv.HistoryRetentionBound), func(c *Config) *time.Duration { return &c.HistoryRetention }),
 			help: "how long old revisions stay readable"},
 		{name: "history-retention-bytes", def: "0", defDoc: "none", cluster: true,

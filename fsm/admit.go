@@ -43,8 +43,9 @@ func (f *FSM) ReturnedBytes(tx *kv.Txn) (int64, error) {
 		return 0, err
 	}
 	defer im.close()
-	limit := int64(im.state.begin(nil, tx, &f.pub.Load().settings).maxReturned)
-	then, other := returning{im: im, limit: limit}, returning{im: im, limit: limit}
+	l := limitsOf(&f.pub.Load().settings)
+	then := returning{im: im, limit: int64(l.returned(!tx.ReadOnly())), maxVisits: max(l.held, maxReturnedKeys)}
+	other := then
 	err = cmp.Or(then.add(tx.Then), other.add(tx.Else))
 	return max(then.memory(), other.memory()), f.failIfCorrupt(err)
 }
@@ -54,11 +55,12 @@ type returning struct {
 	im            *image
 	bytes, limit  int64
 	items, visits int
+	maxVisits     int
 }
 
 func (r *returning) memory() int64 { return min(r.bytes, r.limit) + int64(r.items)*itemOverheadBytes }
 
-func (r *returning) full() bool { return r.visits >= maxVisitedKeys || r.bytes >= r.limit }
+func (r *returning) full() bool { return r.visits >= r.maxVisits || r.bytes >= r.limit }
 
 // add adds the items of ops. For a query it takes the first keys of the range, whatever its order and its filters.
 func (r *returning) add(ops []kv.Op) (err error) {
@@ -82,7 +84,7 @@ func (r *returning) add(ops []kv.Op) (err error) {
 			if q.Revision != 0 {
 				r.visits += pastCost
 			}
-			scan := r.im.near(q.Revision, &r.visits).scan(op.Range, op.Reverse)
+			scan := r.im.near(q.Revision, &r.visits, r.maxVisits).scan(op.Range, op.Reverse)
 			for n := 0; n < limit && !r.full() && count(scan.next()); {
 				n++
 			}
@@ -101,13 +103,13 @@ func (r *returning) add(ops []kv.Op) (err error) {
 var errEnough = errors.New("the estimate has visited enough keys")
 
 // near returns the image at rev for an estimate, or im if rev can't be read. Only im must be closed. Its scans add the keys that
-// they skip to visited.
-func (im *image) near(rev kv.Revision, visited *int) *image {
+// they skip to visited, up to limit.
+func (im *image) near(rev kv.Revision, visited *int, limit int) *image {
 	if rev == 0 || im.readable(rev, 0) != nil {
 		return im
 	}
 	return im.past(rev, func(keys int) error {
-		if *visited += keys; *visited > maxVisitedKeys {
+		if *visited += keys; *visited > limit {
 			return errEnough
 		}
 		return nil

@@ -72,14 +72,8 @@ func (t *txn) useLease(id kv.LeaseID) (err error) {
 	return err
 }
 
-// leaseLimits returns the most keys that a lease may have, and their size in bytes.
-func leaseLimits(s *kv.ClusterSettings) (keys, bytes int64) {
-	keys = int64(s.RevisionKeys())
-	return keys, keys * kv.MaxLeaseKeyBytes / kv.MaxLeaseKeys
-}
-
 // checkLeases rejects a transaction that gives a lease more keys than its end can delete in one revision.
-func (t *txn) checkLeases(settings *kv.ClusterSettings) error {
+func (t *txn) checkLeases() error {
 	type growth struct{ keys, bytes int64 }
 	more := map[kv.LeaseID]growth{}
 	for _, s := range t.slots {
@@ -97,7 +91,7 @@ func (t *txn) checkLeases(settings *kv.ClusterSettings) error {
 		if err != nil {
 			return err
 		}
-		keys, bytes := leaseLimits(settings)
+		keys, bytes := t.limits.ofLease()
 		if int64(o.cur.keys)+more[id].keys > keys || int64(o.cur.keyBytes)+more[id].bytes > bytes {
 			return kv.NotApplied(kv.CodeTooLarge, "the lease %s may have %d keys of %d bytes together at most; grant another lease", id, keys, bytes)
 		}

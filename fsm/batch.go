@@ -107,11 +107,7 @@ func (b *batch) settle(t *txn) (changed bool, err error) {
 		if err := b.settleKey(o, t.rev); err != nil {
 			return false, err
 		}
-		if !o.dirty {
-			o.dirty = true
-			b.dirty = append(b.dirty, o)
-			b.pending += dirtyBytes + 3*len(o.key) // in the record, the change and perhaps the expiry index
-		}
+		b.markDirty(o)
 		if o.cur != nil && !o.cur.inPieces() {
 			b.pending += int(o.cur.size)
 		}
@@ -120,6 +116,15 @@ func (b *batch) settle(t *txn) (changed bool, err error) {
 		err = b.settleTail(t)
 	}
 	return true, err
+}
+
+// markDirty makes the commit write the record of a key.
+func (b *batch) markDirty(o *slot) {
+	if !o.dirty {
+		o.dirty = true
+		b.dirty = append(b.dirty, o)
+		b.pending += dirtyBytes + 3*len(o.key) // in the record, the change and perhaps the expiry index
+	}
 }
 
 // settleKey counts the change of a key, and writes its history and its pieces. writeRecords writes the rest.

@@ -91,8 +91,12 @@ func (t *txn) compareValue(r *record, v []byte) (int, error) {
 
 // countCompared counts bytes of pieces that are read for a comparison.
 func (t *txn) countCompared(n uint64) error {
-	if t.compared += n; t.compared > maxComparedBytes {
-		return kv.NotApplied(kv.CodeTooLarge, "a transaction may compare or sort %d bytes of values at most; name smaller ranges", maxComparedBytes)
+	if t.abandoned != nil { // as in visit
+		return t.abandoned()
+	}
+	t.compared += n
+	if limit := t.limits.scaled(maxComparedBytes); t.compared > limit {
+		return kv.NotApplied(kv.CodeTooLarge, "a transaction may compare or sort %d bytes of values at most; name smaller ranges", limit)
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ type Cost struct {
 // MaxCost returns the cost of tx on the worst possible data. It reads nothing. A transaction that returns items or
 // deletes a range can cost as much as the largest one.
 func MaxCost(tx kv.Txn) Cost {
-	c, _ := estimator{largest: maxCostBytes}.txn(&tx) // only reads fail
+	c, _ := estimator{}.txn(&tx) // only reads fail
 	return c
 }
 
@@ -65,9 +65,8 @@ func (f *FSM) Cost(tx kv.Txn, enough int64) (Cost, error) {
 		return Cost{}, err
 	}
 	defer im.close()
-	t := im.state.begin(nil, &tx, &f.pub.Load().settings)
-	e := estimator{im: im, maxReturned: int64(t.maxReturned), spare: t.spare}
-	e.largest = maxCostBytes * int64(max(len(tx.Then), maxVisitedKeys)) / maxVisitedKeys // the end of a lease has more
+	l := limitsOf(&f.pub.Load().settings)
+	e := estimator{im: im, limits: l, maxReturned: int64(l.returned(!tx.ReadOnly()))}
 	c, err := e.txn(&tx)
 	if err == nil && c.DiskBytes > enough {
 		e.exact = true
@@ -86,8 +85,8 @@ type estimator struct {
 	im          *image // nil: assume the worst data
 	exact       bool   // read the records that operations on single keys replace
 	maxReturned int64
-	spare       int   // see txn.spare
-	largest     int64 // the cost of the largest transaction that uses as many spare keys
+	limits      limits
+	maxVisited  int
 
 	Cost
 	last     string // the last changed key
@@ -143,9 +142,10 @@ func (e estimator) txn(tx *kv.Txn) (c Cost, err error) {
 			keys += n - int64(operationBytes+len(op.Value))
 		}
 	}
-	largest := e.largest
+	var largest int64
 	for _, ops := range [][]kv.Op{tx.Then, tx.Else} {
 		branch := e
+		branch.maxVisited = e.limits.visits(ops)
 		if err := branch.ops(ops); err != nil {
 			return Cost{}, err
 		}
@@ -154,7 +154,7 @@ func (e estimator) txn(tx *kv.Txn) (c Cost, err error) {
 		c.DiskBytes = max(c.DiskBytes, branch.DiskBytes+returned+returned/100)
 		c.MemoryBytes = max(c.MemoryBytes, branch.MemoryBytes+3*returned)
 		c.GrowthBytes = max(c.GrowthBytes, branch.GrowthBytes)
-		c.Measured, largest = c.Measured || branch.Measured, max(largest, branch.largest)
+		c.Measured, largest = c.Measured || branch.Measured, max(largest, branch.largest())
 	}
 	c.DiskBytes = min(c.DiskBytes+size, largest)
 	c.GrowthBytes = min(c.GrowthBytes, largest)
@@ -205,7 +205,12 @@ func (e *estimator) op(op *kv.Op) error {
 }
 
 // giveUp assumes that the transaction is the largest one.
-func (e *estimator) giveUp() { e.DiskBytes, e.MemoryBytes = e.largest, e.largest }
+func (e *estimator) giveUp() { e.DiskBytes, e.MemoryBytes = e.largest(), e.largest() }
+
+// largest returns the cost of the largest transaction that has as many keys as this one so far.
+func (e *estimator) largest() int64 {
+	return maxCostBytes * int64(max(maxVisitedKeys, e.visited, e.deleted)) / maxVisitedKeys
+}
 
 // scan adds the cost of an operation on a range.
 func (e *estimator) scan(op *kv.Op) error {
@@ -214,16 +219,16 @@ func (e *estimator) scan(op *kv.Op) error {
 		return nil
 	}
 	e.Measured = true
-	limit := cmp.Or(op.Limit, maxVisitedKeys+e.spare)
+	limit := cmp.Or(op.Limit, e.maxVisited)
 	if op.Limit > 0 && e.deleted > 0 { // Apply skips the keys that earlier operations have deleted
 		limit, e.shifted = limit+e.deleted, true
 	}
 	q, _ := queryOf(op)
-	if q.CountOnly || e.visited >= maxVisitedKeys && !e.shifted {
+	if q.CountOnly || e.visited >= e.maxVisited && !e.shifted {
 		return nil
 	}
 	if q != (kv.Query{Revision: q.Revision, Count: q.Count}) { // any key of the range can be among the items
-		limit, e.shifted = maxVisitedKeys, true
+		limit, e.shifted = e.maxVisited, true
 	}
 	if q.Revision != 0 {
 		e.visited += pastCost
@@ -232,9 +237,9 @@ func (e *estimator) scan(op *kv.Op) error {
 	if returns {
 		e.returned += e.written
 	}
-	scan := e.im.near(q.Revision, &e.visited).scan(op.Range, op.Kind == kv.OpRange && op.Reverse)
+	scan := e.im.near(q.Revision, &e.visited, e.maxVisited).scan(op.Range, op.Kind == kv.OpRange && op.Reverse)
 	defer scan.close()
-	for ; limit > 0 && e.visited < maxVisitedKeys && e.DiskBytes < e.largest; limit-- {
+	for ; limit > 0 && e.visited < e.maxVisited && e.DiskBytes < e.largest(); limit-- {
 		key, r, err := scan.next()
 		if errors.Is(err, errEnough) {
 			break
@@ -251,13 +256,10 @@ func (e *estimator) scan(op *kv.Op) error {
 		}
 		if op.Kind == kv.OpDeleteRange {
 			e.remove(key, shapeOf(r))
-			if e.spare > 0 {
-				e.spare, e.visited, e.largest = e.spare-1, e.visited-1, e.largest+maxCostBytes/maxVisitedKeys
-			}
 		}
 	}
 	// Apply rejects a transaction that visits more keys, unless it visits fewer than the estimator.
-	if e.visited >= maxVisitedKeys && e.shifted {
+	if e.visited >= e.maxVisited && e.shifted {
 		e.giveUp()
 	}
 	return nil

@@ -10,40 +10,14 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// The limits of one transaction. They are constants of the format, equal on every node. Deleted keys do not count,
-// because nodes remove them at different times.
-const (
-	maxVisitedKeys   = kv.MaxTouchedKeys
-	maxWrittenBytes  = 64 << 20
-	maxReturnedBytes = 64 << 20
-	// spareKeyBytes is how much of a key does not count as written if the key is one of txn.spare.
-	spareKeyBytes = maxWrittenBytes / maxVisitedKeys
-	// maxReturnedKeys bounds the memory of a result if its keys are short.
-	maxReturnedKeys = 250_000
-	// returnedSlack is added to the limit of returned bytes, so that a value of the largest size can be returned with
-	// its key. The limit itself is maxReturnedBytes, or max-value-bytes if the transaction writes.
-	returnedSlack = 64 << 10
-	// rangeCost is the number of keys that each range after the first counts for. Opening a range takes about as long
-	// as reading that many keys.
-	rangeCost = 4
-	// pastCost is the number of keys that a range of a past revision counts for in addition. It may have to skip compacted history,
-	// which can't be counted, because nodes remove it at different times.
-	pastCost = 500
-	// maxComparedBytes bounds the bytes that are read to compare values, and maxSortedBytes the memory of a sort.
-	maxComparedBytes = 64 << 20
-	maxSortedBytes   = 64 << 20
-)
-
 // txn evaluates one transaction on a view. Invariant (pure apply): the result depends only on the view, the clock, the
 // settings and the operations.
 type txn struct {
-	v        *view
-	rev      kv.Revision // revision of this transaction if it changes anything
-	clock    uint64
-	maxValue uint64
-	level    uint64
-	// spare is the number of keys that deletes of ranges may still remove without counting as visited.
-	spare int
+	v      *view
+	rev    kv.Revision // revision of this transaction if it changes anything
+	clock  uint64
+	limits limits
+	level  uint64
 	// floor is the oldest revision that a query may read, even if older history is kept; see EncodeCompactOnce.
 	floor kv.Revision
 	// abandoned returns an error once the client of a read has stopped waiting. It is nil in Apply.
@@ -53,30 +27,27 @@ type txn struct {
 	admit  kv.Admit // called before each item is read; nil if the transaction is not a read
 
 	slots       []*slot // changed slots, in the order of their first change
-	only        *kv.Op  // the operation of the chosen branch, if it has one only
+	lone        bool    // the chosen branch only deletes a range
 	tail        tail
 	visited     int
 	ranges      int
 	ops         int // in the chosen branches
 	compared    uint64
 	values      uint32 // number of values written in pieces
-	written     int
+	written     uint64
 	returned    uint64
 	items       int // returned ones
 	maxReturned uint64
+	maxVisited  int
 }
 
 // begin prepares the evaluation of tx on v.
 func (s *state) begin(v *view, tx *kv.Txn, settings *kv.ClusterSettings) *txn {
-	t := &txn{v: v, rev: s.rev + 1, clock: s.clock, level: s.level, maxValue: settings.MaxValueBytes, maxReturned: maxReturnedBytes + returnedSlack}
-	t.spare = settings.RevisionKeys() - maxVisitedKeys
-	if t.maxValue == 0 || t.maxValue > kv.MaxValueBytesBound {
-		t.maxValue = kv.MaxValueBytesBound
+	l := limitsOf(settings)
+	return &txn{
+		v: v, rev: s.rev + 1, clock: s.clock, level: s.level,
+		limits: l, maxReturned: l.returned(!tx.ReadOnly()), maxVisited: l.held,
 	}
-	if !tx.ReadOnly() {
-		t.maxReturned = t.maxValue + returnedSlack
-	}
-	return t
 }
 
 // undo reverts all changes of the transaction.
@@ -104,16 +75,21 @@ func (t *txn) drop(old, next *record) {
 	}
 }
 
+// visit counts keys. A read is bounded by its client's timeout instead, because no write waits for it.
 func (t *txn) visit(n int) error {
-	if t.visited += n; t.visited > maxVisitedKeys {
-		return kv.NotApplied(kv.CodeTooLarge, msgTooManyKeys)
+	if t.abandoned != nil {
+		return t.abandoned()
+	}
+	if t.visited += n; t.visited > t.maxVisited {
+		return t.limits.errTooMany(t.maxVisited)
 	}
 	return nil
 }
 
 func (t *txn) write(n int) error {
-	if t.written += n; t.written > maxWrittenBytes {
-		return kv.NotApplied(kv.CodeTooLarge, "a transaction may write %d bytes at most; split it", maxWrittenBytes)
+	t.written += uint64(n)
+	if limit := t.limits.scaled(maxWrittenBytes); t.written > limit {
+		return kv.NotApplied(kv.CodeTooLarge, "a transaction may write %d bytes at most; split it", limit)
 	}
 	return nil
 }
@@ -121,8 +97,12 @@ func (t *txn) write(n int) error {
 // countReturned counts a returned key and value bytes of its value. It fails if the transaction returns too much.
 func (t *txn) countReturned(key string, r *record, value uint64) error {
 	n := uint64(len(key)+len(r.contentType)) + value
-	if t.items++; t.items > maxReturnedKeys {
-		return kv.NotApplied(kv.CodeTooLarge, "a transaction may return %d keys at most; ask for less at once", maxReturnedKeys)
+	limit := uint64(maxReturnedKeys)
+	if t.abandoned != nil { // the result of a write must fit a message between nodes
+		limit = t.limits.scaled(limit)
+	}
+	if t.items++; uint64(t.items) > limit {
+		return kv.NotApplied(kv.CodeTooLarge, "a transaction may return %d keys at most; ask for less at once", limit)
 	}
 	if t.returned += n; t.returned > t.maxReturned {
 		return kv.NotApplied(kv.CodeTooLarge, "this transaction may return %d bytes at most; ask for less at once", t.maxReturned)
@@ -141,9 +121,8 @@ func (t *txn) at(key string) (*slot, error) {
 // failure of the data store.
 func (t *txn) run(tx *kv.Txn) (res kv.TxnResult, err error) {
 	if res.FailedRevision, err = t.choose(tx, &res); err == nil {
-		if ops := tx.Branch(res.Succeeded); len(ops) == 1 {
-			t.only = &ops[0]
-		}
+		ops := tx.Branch(res.Succeeded)
+		t.lone, t.maxVisited = isLoneDelete(ops), t.limits.visits(ops)
 		err = t.execute(tx, &res)
 	}
 	return res, err
@@ -320,7 +299,7 @@ func (t *txn) appendValue(op *kv.Op, s *slot) error {
 	r := record{contentType: op.ContentType, value: op.Value}
 	if s.next != nil {
 		// Check the size before reading the old value, so that the limit bounds the work.
-		if size := s.next.size + uint64(len(op.Value)); size > t.maxValue {
+		if size := s.next.size + uint64(len(op.Value)); size > t.limits.value {
 			return t.tooBig(size)
 		}
 		r.contentType, r.expires, r.lease = s.next.contentType, s.next.expires, s.next.lease
@@ -360,13 +339,13 @@ func (t *txn) store(r *record, data []byte) {
 }
 
 func (t *txn) tooBig(size uint64) error {
-	return kv.NotApplied(kv.CodeTooLarge, "the value would take %d bytes, more than max-value-bytes (%d)", size, t.maxValue)
+	return kv.NotApplied(kv.CodeTooLarge, "the value would take %d bytes, more than max-value-bytes (%d)", size, t.limits.value)
 }
 
 // set makes r the key's record. r.value holds the whole value; set moves a long one to pieces.
 func (t *txn) set(s *slot, r record) error {
 	r.size = uint64(len(r.value))
-	if r.size > t.maxValue {
+	if r.size > t.limits.value {
 		return t.tooBig(r.size)
 	}
 	if err := t.write(len(r.value)); err != nil {

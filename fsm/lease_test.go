@@ -444,7 +444,7 @@ func TestLeaseLimits(t *testing.T) {
 		{l.ops(attach("cc", 8)), kv.CodeTooLarge},
 		{l.ops(attach("c", 8)), ""},
 		{l.ops(attach("d", 9), del("d")), kv.CodeNotFound},
-		{EncodeSettings(kv.SettingsChange{MaxRevisionKeys: new(uint64(kv.MaxLeaseKeys + 1))}), ""},
+		{EncodeSettings(kv.SettingsChange{MaxRevisionKeys: new(uint64(heldShare * (kv.MaxLeaseKeys + 1)))}), ""},
 		{l.ops(attach("e", 7), attach("ff", 8)), ""},
 		{l.ops(attach("g", 7)), kv.CodeTooLarge},
 		{grantOf(9, time.Hour), ""},

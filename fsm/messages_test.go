@@ -27,7 +27,8 @@ func TestStoredMessagesAreGolden(t *testing.T) {
 	for i := range gets {
 		gets[i] = kv.Op{Kind: kv.OpGet, Key: "full"}
 	}
-	results := []Result{{Err: kv.AsError((&txn{}).visit(maxVisitedKeys + 1))}, {Err: kv.AsError((&txn{}).write(maxWrittenBytes + 1))}}
+	empty := m.state.begin(nil, &kv.Txn{}, &kv.ClusterSettings{})
+	results := []Result{{Err: kv.AsError(empty.visit(maxVisitedKeys + 1))}, {Err: kv.AsError(empty.write(maxWrittenBytes + 1))}}
 	results = append(results, m.apply(
 		mustTxnCommand(t, kv.Op{Kind: kv.OpIncr, Key: "line"}), mustTxnCommand(t, kv.Op{Kind: kv.OpIncr, Key: "max", By: 1}),
 		mustTxnCommand(t, kv.Op{Kind: kv.OpTouch, Key: "absent", TTL: time.Hour}), mustTxnCommand(t, kv.Op{Kind: kv.OpAppend, Key: "full", Value: []byte("v")}),

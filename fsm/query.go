@@ -27,7 +27,7 @@ func (t *txn) each(v *view, r kv.Range, reverse bool, f func(key string, own *sl
 		if err != nil || key == "" {
 			return err
 		}
-		if err := t.visitInRange(1); err != nil {
+		if err := t.visit(1); err != nil {
 			return err
 		}
 		if own != nil {
@@ -42,17 +42,6 @@ func (t *txn) each(v *view, r kv.Range, reverse bool, f func(key string, own *sl
 	}
 }
 
-// visitInRange counts keys of the current range. The first range of a read is bounded by its client's timeout instead, because no
-// write waits for it.
-func (t *txn) visitInRange(keys int) error {
-	if t.abandoned != nil {
-		if err := t.abandoned(); err != nil || t.ranges == 1 {
-			return err
-		}
-	}
-	return t.visit(keys)
-}
-
 func (t *txn) deleteRange(op *kv.Op) (kv.OpResult, error) {
 	res := kv.OpResult{Kind: op.Kind}
 	err := t.each(t.v, op.Range, false, func(key string, own *slot, rec *record) (bool, error) {
@@ -65,10 +54,6 @@ func (t *txn) deleteRange(op *kv.Op) (kv.OpResult, error) {
 			}
 		}
 		res.Deleted++
-		if t.spare > 0 {
-			t.spare, t.visited = t.spare-1, t.visited-1
-			t.written -= min(len(key), spareKeyBytes)
-		}
 		if t.inTail(op, key) {
 			return true, t.write(len(key))
 		}
@@ -77,10 +62,6 @@ func (t *txn) deleteRange(op *kv.Op) (kv.OpResult, error) {
 		}
 		return true, t.remove(own)
 	})
-	if t.level >= thirdLevel && res.Deleted > 0 && (t.visited > maxVisitedKeys || t.written > maxWrittenBytes) {
-		err = kv.NotApplied(kv.CodeTooLarge, "this range has more keys, or longer ones, than one revision may delete; "+
-			"name smaller ranges, or raise the cluster setting max_revision_keys if every node has the memory")
-	}
 	return res, err
 }
 
@@ -123,7 +104,9 @@ func (t *txn) readRange(op *kv.Op) (kv.OpResult, error) {
 		if q.CountOnly || !q.Admits(rec.create, rec.mod) {
 			return true, nil
 		}
-		found++
+		if found++; found > maxVisitedKeys && op.Limit == 0 && t.abandoned == nil { // see encoder.op
+			return false, kv.NotApplied(kv.CodeTooLarge, "a range of a write may return %d keys at most; give it a limit", maxVisitedKeys)
+		}
 		switch res.More = found > limit; {
 		case sorts:
 			return true, best.add(key, rec)
@@ -150,7 +133,7 @@ func (t *txn) viewAt(rev kv.Revision) (*view, error) {
 		e.Outcome = kv.OutcomeNotApplied
 		return nil, e
 	}
-	return newView(t.v.image.past(rev, t.visitInRange)), t.visit(pastCost)
+	return newView(t.v.image.past(rev, t.visit)), t.visit(pastCost)
 }
 
 // ranking finds the first keys of a range in an order other than that of the keys. It holds twice its limit at most.
@@ -200,8 +183,9 @@ func (r *ranking) add(key string, rec *record) (err error) {
 
 // hold admits n more bytes.
 func (r *ranking) hold(n int) error {
-	if r.held += n; r.held > maxSortedBytes {
-		return kv.NotApplied(kv.CodeTooLarge, "a sorted range may take %d bytes of memory at most; give it a lower limit", maxSortedBytes)
+	r.held += n
+	if limit := r.t.limits.scaled(maxSortedBytes); uint64(r.held) > limit {
+		return kv.NotApplied(kv.CodeTooLarge, "a sorted range may take %d bytes of memory at most; give it a lower limit", limit)
 	}
 	if r.held <= r.admitted {
 		return nil

@@ -48,8 +48,9 @@ func (f *FSM) ViewContext(ctx context.Context, tx kv.Txn, rev kv.Revision, admit
 		return kv.TxnResult{}, err
 	}
 	defer im.close()
-	t := im.state.begin(newView(im), &tx, &kv.ClusterSettings{})
+	t := im.state.begin(newView(im), &tx, &f.pub.Load().settings)
 	t.wanted, t.abandoned, t.admit, t.floor = true, ctx.Err, admit, f.pub.Load().floor
+	t.maxReturned = t.limits.scaled(maxReturnedBytes) + returnedSlack
 	im.skipped = func(string, bool) error { return ctx.Err() }
 	res, err := t.run(&tx)
 	if err != nil {

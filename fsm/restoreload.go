@@ -200,7 +200,7 @@ func (b *batch) loadLease(t *leaseTable, id kv.LeaseID, l *lease) error {
 
 // checkLoadedLeases rejects leases that exceed the limits of a grant or a put. etcd has no such limits.
 func checkLoadedLeases(t *leaseTable, settings *kv.ClusterSettings) (*kv.Error, error) {
-	keys, bytes := leaseLimits(settings)
+	keys, bytes := limitsOf(settings).ofLease()
 	for _, id := range slices.Sorted(maps.Keys(t.slots)) { // every node must name the same lease
 		if l := t.slots[id].cur; int64(l.keys) > keys || int64(l.keyBytes) > bytes {
 			return kv.NotApplied(kv.CodeTooLarge, "the lease %s has more than %d keys, or more than %d bytes of keys; spread them over several leases",

@@ -46,6 +46,18 @@ func TestRangeDeleteRemovesAsManyKeysAsTheSettingAllows(t *testing.T) {
 	if _, err := m.txn(kv.Txn{Then: []kv.Op{put("x", "v"), count}}); !errors.Is(err, kv.ErrTooLarge) {
 		t.Errorf("a write that reads all keys: %v", err)
 	}
+	if r, err := m.View(kv.Txn{Then: []kv.Op{count, count}}, 0, nil); err != nil || r.Ops[1].Count != keys {
+		t.Errorf("a read of all keys, twice: %+v, %v", r, err)
+	}
+	limit(heldShare * (keys + 1))
+	if r, err := m.txn(kv.Txn{Then: []kv.Op{del("x"), count}}); err != nil || r.Ops[1].Count != keys {
+		t.Errorf("a write that reads all keys, with a higher setting: %+v, %v", r, err)
+	}
+	most := kv.Op{Kind: kv.OpRange, Range: count.Range, Limit: keys - 1, KeysOnly: true, Query: &kv.Query{}}
+	if _, err := m.txn(kv.Txn{Then: []kv.Op{del("x"), most}}); !errors.Is(err, kv.ErrTooLarge) {
+		t.Errorf("a write whose limit the log can't hold: %v", err)
+	}
+	limit(keys)
 	cost := mustCost(t, m, all, 0)
 	limit(kv.MaxRevisionKeysFloor)
 	if lower := mustCost(t, m, all, 0); cost.DiskBytes < lower.DiskBytes*keys/kv.MaxTouchedKeys*99/100 {
@@ -71,5 +83,21 @@ func BenchmarkDeleteRange(b *testing.B) {
 		}
 		b.StartTimer()
 		m.mustTxn(kv.Op{Kind: kv.OpDeleteRange, Range: kv.PrefixRange("/junk/")})
+	}
+}
+
+func TestWriteReturnsMoreThanOneValueOnceTheSettingIsSet(t *testing.T) {
+	t.Parallel()
+	const size = 100 << 10
+	m := newMachine(t)
+	m.apply(EncodeInit("c", "sett", kv.ClusterSettings{MaxValueBytes: size}), EncodeLevel(Level))
+	m.mustTxn(put("a", strings.Repeat("v", size)), put("b", strings.Repeat("v", size)))
+	all := kv.Txn{Then: []kv.Op{{Kind: kv.OpDeleteRange, Previous: true}}}
+	if _, err := m.txn(all); !errors.Is(err, kv.ErrTooLarge) {
+		t.Errorf("without the setting: %v", err)
+	}
+	m.apply(EncodeInit("c", "sett", kv.ClusterSettings{MaxRevisionKeys: kv.MaxRevisionKeysFloor}))
+	if r, err := m.txn(all); err != nil || len(r.Ops[0].Items) != 2 {
+		t.Errorf("with the setting: %v", err)
 	}
 }

@@ -15,12 +15,11 @@ type tail struct {
 
 // inTail reports whether the key that op deletes next belongs to the tail, and counts it there.
 func (t *txn) inTail(op *kv.Op, key string) bool {
-	rest := kv.Range{Start: key, End: op.Range.End}
+	if !t.lone || len(t.slots) < stepKeys {
+		return false
+	}
 	if t.tail.count == 0 {
-		if op != t.only || len(t.slots) < stepKeys || t.v.hasSlotIn(rest) {
-			return false
-		}
-		t.tail.keys = rest
+		t.tail.keys = kv.Range{Start: key, End: op.Range.End}
 	}
 	t.tail.count++
 	return true
@@ -28,22 +27,30 @@ func (t *txn) inTail(op *kv.Op, key string) bool {
 
 // settleTail adds the deletion of the keys in the tail of t to the commit.
 func (b *batch) settleTail(t *txn) error {
-	scan := b.view.image.scan(t.tail.keys, false)
+	scan, err := b.view.scan(t.tail.keys, false)
+	if err != nil {
+		return err
+	}
 	defer scan.close()
 	var step []*slot
 	for left := t.tail.count; left > 0; left-- {
-		key, rec, err := scan.next()
-		if err != nil {
+		key, o, rec, err := scan.next()
+		switch {
+		case err != nil:
 			return err
-		}
-		if rec == nil {
+		case o != nil: // an earlier command of the batch has used the key
+			o.next = nil
+			b.markDirty(o)
+		case rec != nil:
+			o = &slot{key: key, stored: rec, cur: rec}
+			step = append(step, o)
+		default:
 			return kv.Errorf(kv.CodeCorruption, "a second scan of a range lacks %d keys", left)
 		}
-		o := &slot{key: key, stored: rec, cur: rec}
 		if err := b.settleKey(o, t.rev); err != nil {
 			return err
 		}
-		if step = append(step, o); len(step) == stepKeys || left == 1 {
+		if len(step) == stepKeys || left == 1 {
 			b.f.state.live += b.f.directories.writeBefore(b.w, key)
 			b.f.uncovered += len(step)
 			b.writeRecords(step)

@@ -26,23 +26,21 @@ func TestTailOfADeleteWritesTheSameAsSlots(t *testing.T) {
 	}
 	// The limit ends the delete within a directory.
 	remove := kv.Op{Kind: kv.OpDeleteRange, Range: kv.PrefixRange("d/"), Limit: keys - 150}
-	deleteAfter := func(read string) *machine {
+	// These change counters on both sides of the range, and give keys slots, in the batch of the delete.
+	others := mustTxnCommand(t, put("a/k", "v"), put("z/k", "v"), del(key(stepKeys+50)), put(key(stepKeys+60)+"new", "v"),
+		put(key(stepKeys+100), "changed"), kv.Op{Kind: kv.OpGet, Key: key(stepKeys + 200)}, put(key(keys-1), "stays"))
+	after := func(ops ...kv.Op) *machine {
 		m := newMachine(t)
 		m.apply(EncodeLevel(Level), grantOf(7, time.Hour))
 		m.mustTxn(load...)
-		// These change counters on both sides of the range, and give a key a slot, in the batch of the delete.
-		others := mustTxnCommand(t, put("a/k", "v"), put("z/k", "v"), kv.Op{Kind: kv.OpGet, Key: read})
-		if r := m.apply(others, mustTxnCommand(t, remove))[1]; r.Err != nil || r.Txn.Ops[0].Deleted != keys-150 {
+		if r := m.apply(others, mustTxnCommand(t, ops...))[1]; r.Err != nil || r.Txn.Ops[0].Deleted != keys-150 {
 			t.Fatalf("%+v", r)
 		}
 		return m
 	}
-	want := deleteAfter(key(keys - 1)).dump()
-	for _, read := range []string{"a/k", key(stepKeys + 100)} {
-		m := deleteAfter(read)
-		if got := m.dump(); got != want {
-			t.Errorf("with a slot for %s, the store differs from that of a delete without a tail", read)
-		}
-		m.checkDigest()
+	m := after(remove)
+	m.checkDigest()
+	if m.dump() != after(remove, del("absent")).dump() {
+		t.Error("the store differs from that after a delete without a tail")
 	}
 }

@@ -105,7 +105,11 @@ func (e *encoder) op(op *kv.Op) {
 	if isRange(op.Kind) {
 		e.string(op.Range.Start)
 		e.string(op.Range.End)
-		e.uvarint(uint64(min(op.Limit, kv.MaxTouchedKeys))) // a higher limit of a query is never reached
+		limit := op.Limit
+		if limit > kv.MaxTouchedKeys { // a query without a limit fails before it has found that many keys
+			limit = 0
+		}
+		e.uvarint(uint64(limit))
 		if q := op.Query; q != nil {
 			e.byte(byte(q.SortBy))
 			e.flags(q.Count, q.CountOnly)
@@ -318,7 +322,7 @@ func (b *batch) applyTxn(d *decoder) (Result, error) {
 		err = b.checkQuotas(t)
 	}
 	if err == nil {
-		err = t.checkLeases(&f.metadata.settings)
+		err = t.checkLeases()
 	}
 	if err == nil && b.once {
 		err = b.checkResultFits(t.ops, t.returned+uint64(t.items)*resultItemBytes)

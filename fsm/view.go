@@ -75,15 +75,6 @@ func (v *view) sort() {
 	}
 }
 
-// hasSlotIn reports whether sorted has a slot in r.
-func (v *view) hasSlotIn(r kv.Range) (found bool) {
-	v.sorted.AscendGreaterOrEqual(&slot{key: r.Start}, func(s *slot) bool {
-		found = r.Contains(s.key)
-		return false
-	})
-	return found
-}
-
 // viewScan iterates over the keys of a range as the current command sees them. Slots override the records of the image.
 type viewScan struct {
 	v       *view

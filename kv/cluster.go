@@ -62,8 +62,8 @@ type ClusterSettings struct {
 	MaxKeyBytes           uint64        `json:"MaxKeyBytes"`
 	MaxValueBytes         uint64        `json:"MaxValueBytes"`
 	MaxRequestBytes       uint64        `json:"MaxRequestBytes"`
-	// MaxRevisionKeys is the number of keys that deletes of ranges may remove in one transaction, and that a lease
-	// may have. It is 0 until the cluster has feature level 3; see RevisionKeys.
+	// MaxRevisionKeys is the number of keys that the delete of a range may remove. Other writes and a lease may have a
+	// tenth of it, and at least MaxTouchedKeys. It is 0 until the cluster has feature level 3; see RevisionKeys.
 	MaxRevisionKeys uint64 `json:"MaxRevisionKeys,omitempty"`
 }
 

@@ -68,8 +68,8 @@ func nameOf(names []string, i int) string {
 // MaxRangeLimit is the highest limit of an OpRange.
 const MaxRangeLimit = 10_000
 
-// MaxTouchedKeys is the highest number of keys that one transaction may change or read. Deletes of ranges may
-// exceed it, up to the cluster setting MaxRevisionKeys.
+// MaxTouchedKeys is the highest number of keys that a transaction may name. One that writes may change or read
+// at least as many; see ClusterSettings.MaxRevisionKeys.
 const MaxTouchedKeys = 100_000
 
 // MaxTxnDepth is the highest number of levels of a transaction and those nested in it.

@@ -33,7 +33,7 @@ const (
 )
 
 // MaxLeaseKeys and MaxLeaseKeyBytes bound the keys of one lease, because its end deletes them in one revision.
-// Both grow in proportion to the cluster setting MaxRevisionKeys.
+// The cluster setting MaxRevisionKeys can raise both.
 const (
 	MaxLeaseKeys     = MaxTouchedKeys
 	MaxLeaseKeyBytes = 64 << 20

@@ -41,7 +41,7 @@ const (
 var quotes = [differences]string{
 	longKey:            "A put of a key over `max_key_bytes` (4096, at most 28 KiB) fails with `ResourceExhausted`",
 	requestLimits:      "A request may have `max_request_bytes` (32 MiB), and a transaction 100 000 compares",
-	returnedBytes:      "A transaction may return 64 MiB, or `max_value_bytes` if it writes.",
+	returnedBytes:      "what a transaction or a DeleteRange touches and returns",
 	moreDuplicates:     "a put inside a delete that ends at `\\0`, and a put and a delete in two nested transactions",
 	sortBeforeLimit:    "A `sort_target` without a `sort_order` sorts the whole range before `limit` applies.",
 	orderOfTies:        "Keys that are equal in the sort target come in ascending key order.",

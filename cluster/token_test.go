@@ -35,7 +35,7 @@ func TestFounderStaysOutOfClusterWithAnotherToken(t *testing.T) {
 	if !errors.Is(err, kv.ErrConflict) || staging.ClusterID() != "" {
 		t.Fatalf("the founder belongs to cluster %q: %v", staging.ClusterID(), err)
 	}
-	awaitMember(t, startWithToken(t, "n3", "production", 3, production[0]))
+	awaitMember(t, startWithToken(t, "n3", "production", 3, production...))
 }
 
 func TestFoundersWithDifferentTokensFormNoCluster(t *testing.T) {
@@ -96,4 +96,30 @@ func TestListOfNewNode(t *testing.T) {
 			t.Errorf("%+v: got %v", tt, got)
 		}
 	}
+}
+
+func TestFounderWithTheSameTokenMustListTheCluster(t *testing.T) {
+	t.Parallel()
+	nodes := form(t, newFakeRaft(), 2, withToken("copied"))
+	stray := startNode(t, nodes[0].fake.r, "stray", func(c *Config) {
+		c.Token, c.BootstrapExpect, c.Join = "copied", 3, []string{nodes[0].GossipAddr(), "127.0.0.1:0"}
+	})
+	eventually(t, "the stray node is refused or added", func() bool {
+		return detailHas(stray, false, "does not list the cluster's members") || stray.ClusterID() != ""
+	})
+	awaitMember(t, startWithToken(t, "listed", "copied", 3, nodes...))
+	awaitMember(t, startWithToken(t, "joins", "copied", 0, nodes[0]))
+	if id := stray.ClusterID(); id != "" {
+		t.Errorf("the stray node belongs to cluster %s", id)
+	}
+}
+
+func TestFounderWithoutDataReturnsOnNewAddressByItsName(t *testing.T) {
+	t.Parallel()
+	r := newFakeRaft()
+	nodes := form(t, r, 3, withToken("production"))
+	lost := follower(t, nodes)
+	lost.stop(t)
+	r.cut(lost.id())
+	awaitMember(t, startWithToken(t, lost.cfg.Name, "production", 3, leaderOf(t, nodes)))
 }

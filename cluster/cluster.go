@@ -121,6 +121,8 @@ type Config struct {
 	// FixedAddr is true if an earlier node may have had RaftAddr. A node that forms a cluster alone then first waits briefly for
 	// the members of a cluster to say so.
 	FixedAddr bool
+	// Created is when this server was created. It may be zero.
+	Created time.Time
 	// EtcdURL is where this node serves etcd's API. It may be empty.
 	EtcdURL string
 	// GossipAddr is the address on which gossip listens, TCP and UDP; port 0 picks a free

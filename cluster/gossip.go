@@ -46,6 +46,7 @@ type gossip struct {
 	peers map[string]sighting    // the other nodes that are alive, by server id
 	last  map[string]string      // the newest gossip address of every node that was seen, by server id
 	etcd  map[string]string      // the newest etcd URL of every node that was seen, by server id
+	gone  map[string]time.Time   // when gossip lost each node that it does not see, by server id
 	moves map[move]moveState
 	seeds []string // gossip addresses received from a leader since the start
 }
@@ -236,6 +237,16 @@ func (g *gossip) peer(serverID string) (sighting, bool) {
 	return p, true
 }
 
+// absence returns the time since gossip lost a server. It returns 0 if gossip sees the server, or has never seen it.
+func (g *gossip) absence(serverID string) time.Duration {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	if at, ok := g.gone[serverID]; ok {
+		return time.Since(at)
+	}
+	return 0
+}
+
 // alive returns the other nodes that gossip sees alive, ordered by server id.
 func (g *gossip) alive() []sighting {
 	g.mu.RLock()
@@ -357,8 +368,9 @@ func (g *gossip) notice(n *memberlist.Node, msg string) {
 	p := sighting{meta: m, ServerID: n.Name, GossipAddr: n.Address()}
 	g.mu.Lock()
 	if g.last == nil {
-		g.last, g.etcd = map[string]string{}, map[string]string{}
+		g.last, g.etcd, g.gone = map[string]string{}, map[string]string{}, map[string]time.Time{}
 	}
+	delete(g.gone, p.ServerID)
 	g.etcd[p.ServerID] = p.EtcdURL
 	was := g.last[p.ServerID]
 	g.peers[p.ServerID], g.last[p.ServerID] = p, p.GossipAddr
@@ -378,6 +390,9 @@ func (g *gossip) notice(n *memberlist.Node, msg string) {
 func (g *gossip) NotifyLeave(n *memberlist.Node) {
 	g.mu.Lock()
 	p, ok := g.peers[n.Name]
+	if ok {
+		g.gone[n.Name] = time.Now()
+	}
 	delete(g.peers, n.Name)
 	maps.DeleteFunc(g.moves, func(m move, _ moveState) bool { return m.server == n.Name })
 	g.mu.Unlock()

@@ -31,6 +31,8 @@ const (
 	// youngFor is how long a new cluster of one yields to a cluster without a leader. Later, one forgotten node of a replaced
 	// cluster must not stop it.
 	youngFor = time.Minute
+	// noticedWithin bounds the time that gossip needs to notice that a node is gone.
+	noticedWithin = time.Minute
 )
 
 // reservation says that an address belongs to a member of the caller's cluster.
@@ -42,6 +44,8 @@ type reservation struct {
 	From        string   `json:"from"`      // the caller's name
 	HasLeader   bool     `json:"has_leader"`
 	Seeds       []string `json:"seeds"`
+	// AbsentFor is the time since the caller's gossip lost the member. It is 0 if that is unknown.
+	AbsentFor time.Duration `json:"absent_ns,omitempty"`
 
 	arrived time.Time
 }
@@ -96,7 +100,7 @@ func (c *Cluster) reserve(ctx context.Context, caller *Cluster, serverID string)
 	var id identity
 	err = caller.call(ctx, to, post(pathReserve, reservation{
 		ClusterID: c.ClusterID(), ClusterName: c.cfg.ClusterName, ServerID: serverID, Name: c.nameOf(serverID), From: c.cfg.Name,
-		HasLeader: c.cfg.Consensus.Leader() != "", Seeds: c.seeds(),
+		HasLeader: c.cfg.Consensus.Leader() != "", Seeds: c.seeds(), AbsentFor: c.gossip.absence(serverID),
 	}), &id)
 	pause := reserveEvery
 	if id.ServerID == serverID || errors.Is(err, kv.ErrNotFound) { // an earlier version does not know the call
@@ -118,7 +122,9 @@ func isVacant(err error) bool {
 
 func (c *Cluster) onReserve(_ context.Context, in reservation) (identity, error) {
 	ours := in.ServerID == c.cfg.ServerID || in.ClusterID == c.ClusterID()
-	if c.cfg.FixedAddr && c.cfg.BootstrapExpect == 1 && !ours && in.ClusterName == c.cfg.ClusterName {
+	unrelated := in.ClusterName != c.cfg.ClusterName ||
+		differ(boundToken(c.ClusterID(), c.cfg.founderToken()), tokenOf(in.ClusterID))
+	if c.cfg.FixedAddr && c.cfg.BootstrapExpect == 1 && !ours && !unrelated {
 		in.arrived = time.Now()
 		c.form.yield(&in)
 	}
@@ -126,7 +132,7 @@ func (c *Cluster) onReserve(_ context.Context, in reservation) (identity, error)
 }
 
 // yield makes the node join the cluster of a reservation instead of forming one. If it has formed one already and is its only
-// server, it serves no clients.
+// server, it serves no clients, unless it is too old to be the member's successor.
 func (f *bootstrapper) yield(r *reservation) {
 	c := f.c
 	f.mu.Lock()
@@ -134,6 +140,7 @@ func (f *bootstrapper) yield(r *reservation) {
 	founders := c.state.load().founders()
 	alone := len(founders) == 1 && len(c.cfg.Consensus.Configuration()) <= 1
 	young := f.startedEmpty && time.Since(f.opened) < youngFor
+	older := r.AbsentFor > 0 && !c.cfg.Created.IsZero() && time.Since(c.cfg.Created) > r.AbsentFor+noticedWithin
 	switch {
 	case !c.state.Named():
 		if f.reserved == nil {
@@ -141,7 +148,7 @@ func (f *bootstrapper) yield(r *reservation) {
 		}
 		f.machine.eligible, f.reserved = false, r
 		c.gossip.addSeeds(r.Seeds)
-	case alone && (r.HasLeader || young || c.Displaced() != ""):
+	case alone && (r.HasLeader && !older || young || c.Displaced() != ""):
 		c.displaced.Store(r)
 		if c.warn.Allow("displaced") {
 			c.log.Error("this node serves no clients", "why", c.Displaced())

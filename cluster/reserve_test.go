@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"net"
 	"strings"
 	"syscall"
@@ -19,6 +20,7 @@ func loseFounder(t *testing.T) (lost, member *testNode) {
 	lost = form(t, r, 1, foundsAlone)[0]
 	member = startNode(t, r, "n2", joining(lost))
 	awaitMember(t, member)
+	eventually(t, "the member sees the founder", func() bool { return sees(member, lost) })
 	if err := lost.fake.AddVoter(t.Context(), member.id(), member.cfg.RaftAddr); err != nil {
 		t.Fatal(err)
 	}
@@ -99,4 +101,49 @@ func TestLateReservationStopsOnlyAClusterOfOne(t *testing.T) {
 	if displaces(old, reservationBy(old, true)) || !old.Ready()[0].OK {
 		t.Errorf("a cluster of two does not serve: %+v", old.Ready())
 	}
+}
+
+func TestReservationOfAnotherTokenIsIgnored(t *testing.T) {
+	t.Parallel()
+	n := form(t, newFakeRaft(), 1, foundsAlone, withToken("staging"))[0]
+	for _, token := range []string{"production", "staging"} {
+		r := reservationBy(n, true)
+		r.ClusterID = newClusterID(hashToken(token))
+		if _, err := n.onReserve(t.Context(), r); err != nil || (n.Displaced() != "") != (token == "staging") {
+			t.Errorf("after a reservation of %s: %q, %v", token, n.Displaced(), err)
+		}
+	}
+}
+
+func TestClusterOlderThanTheAbsenceIsNotDisplaced(t *testing.T) {
+	t.Parallel()
+	first := form(t, newFakeRaft(), 1, foundsAlone)[0]
+	first.stop(t)
+	n := restart(t, first, first.dir, foundsAlone, func(c *Config) { c.Created = time.Now().Add(-time.Hour) })
+	for absent, want := range map[time.Duration]bool{
+		time.Minute: false, time.Hour - time.Second: true, 2 * time.Hour: true, 0: true,
+	} {
+		n.displaced.Store(nil)
+		r := reservationBy(n, true)
+		r.AbsentFor = absent
+		if _, err := n.onReserve(t.Context(), r); err != nil || (n.Displaced() != "") != want {
+			t.Errorf("the member is absent for %v: %q, %v", absent, n.Displaced(), err)
+		}
+	}
+}
+
+func TestMembersTellSinceWhenAServerIsAbsent(t *testing.T) {
+	t.Parallel()
+	lost, member := loseFounder(t)
+	eventually(t, "gossip loses the founder", func() bool { return !sees(member, lost) })
+	other := startNode(t, lost.fake.r.another(), "other", func(c *Config) {
+		foundsAlone(c)
+		c.RaftAddr = lost.cfg.RaftAddr
+	})
+	eventually(t, "a reservation says how long the founder is absent", func() bool {
+		other.form.mu.Lock()
+		defer other.form.mu.Unlock()
+		r := cmp.Or(other.form.reserved, other.displaced.Load())
+		return r != nil && r.AbsentFor > 0
+	})
 }

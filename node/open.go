@@ -179,7 +179,7 @@ func (n *Node) openCluster(ctx context.Context) (err error) {
 	cc.ServerID, cc.RaftAddr, cc.HTTPAddr, cc.Port = n.identity.ServerID, n.raftAddr, n.httpAddr, n.port
 	cc.State, cc.Consensus, cc.Directory = n.state, n.consensus, directory{n.fsm, n.consensus}
 	cc.Status, cc.Hasten, cc.EtcdURL = n.peerStatus, n.consensus.Hasten, n.etcdURL()
-	cc.FixedAddr = !strings.HasSuffix(n.cfg.RaftAddr, ":0")
+	cc.FixedAddr, cc.Created = !strings.HasSuffix(n.cfg.RaftAddr, ":0"), n.identity.Created
 	n.keepStoredAddr(&cc)
 	n.cluster, err = cluster.Open(ctx, cc)
 	return err

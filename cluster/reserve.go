@@ -57,7 +57,7 @@ func (r *reservation) String() string {
 // runReservations runs reserve for each server that needs it.
 func (c *Cluster) runReservations(ctx context.Context) {
 	caller := &Cluster{cfg: c.cfg}
-	caller.cfg.Port = c.cfg.Port.Anonymous() // the other node may have formed a cluster
+	caller.cfg.Port = c.cfg.Port.Redialing(reserveRetry) // anonymous, because the other node may have formed a cluster
 	defer caller.cfg.Port.Close()
 	var running sync.Map
 	var wg sync.WaitGroup

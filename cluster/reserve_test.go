@@ -2,8 +2,10 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"net"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -145,5 +147,32 @@ func TestMembersTellSinceWhenAServerIsAbsent(t *testing.T) {
 		defer other.form.mu.Unlock()
 		r := cmp.Or(other.form.reserved, other.displaced.Load())
 		return r != nil && r.AbsentFor > 0
+	})
+}
+
+// A stopped container drops packets. Its first dial then waits longer than the founder does.
+func TestAddressThatDropsPacketsIsDialedAgain(t *testing.T) {
+	t.Parallel()
+	_, member := loseFounder(t)
+	dials := make(chan context.Context)
+	c := &Cluster{cfg: member.Cluster.cfg, state: member.state, gossip: member.gossip}
+	c.cfg.Port = peer.Open(peer.Config{ServerID: member.id(), Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		select {
+		case dials <- ctx:
+		case <-ctx.Done():
+		}
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}})
+	ctx, cancel := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer cancel()
+	wg.Go(func() { c.runReservations(ctx) })
+	last := <-dials
+	eventually(t, "a dial starts while an earlier one waits", func() bool {
+		earlier := last
+		last = <-dials
+		return earlier.Err() == nil
 	})
 }

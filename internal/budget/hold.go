@@ -39,20 +39,17 @@ func From(ctx context.Context) *Hold {
 // Within makes Keep, Next and Resize wait for memory before they fail. They give up shortly before the deadline of ctx.
 func (h *Hold) Within(ctx context.Context) { h.within = ctx }
 
-// Stream declares that the response lasts as long as its client wants, and is too far along to be rejected. Next and Resize
-// then wait for memory, until ctx ends at the latest. The hold must be empty.
+// Stream declares that the response lasts as long as its client wants, and is too far along to be rejected. Keep, Next
+// and Resize then wait for memory, until ctx ends at the latest. The hold must be empty.
 //
 // The small values of streams have an account of their own. So they starve no short response, and don't wait for slow
 // readers of big values.
 func (h *Hold) Stream(ctx context.Context) { h.stream, h.small.Account = ctx, h.b.streamed }
 
-// Keep admits n bytes until Release. For a stream it never waits.
+// Keep admits n bytes until Release.
 func (h *Hold) Keep(n int64) error {
-	switch {
-	case h.TryKeep(n):
+	if h == nil {
 		return nil
-	case h.stream != nil:
-		return errNoMemory()
 	}
 	if err := h.take(Value{Bytes: n}); err != nil {
 		return err
@@ -107,7 +104,6 @@ func (h *Hold) take(v Value) error {
 	if h.await(h.within, patienceWithin(h.within), v) != nil {
 		return errNoMemory() // also if the context has ended, because this error says that nothing was applied
 	}
-	h.small.Release()
 	return nil
 }
 
@@ -167,7 +163,7 @@ func (h *Hold) takeLocked(values []Value) bool {
 			a.lead = &h.big
 		}
 	case a.inReserveLocked(h.big.Token, n):
-	case a.lead == nil && h.big.held > 0:
+	case a.lead == nil && (h.big.held > 0 || len(h.shared) > 0):
 		a.lead = &h.big
 	default:
 		return false
@@ -222,6 +218,9 @@ func (h *Hold) await(ctx context.Context, limit time.Duration, values ...Value) 
 	err := b.values.waiting.await(ctx, &b.values.mu, limit, func() bool { return h.takeLocked(wanted) })
 	if errors.Is(err, errWaited) {
 		return errNoMemory()
+	}
+	if err == nil {
+		h.small.Release()
 	}
 	return err
 }

@@ -326,10 +326,15 @@ func (w *watch) memoryOf(events []*kv.Event) (n int64) {
 
 // nextRevisions is Next for whole revisions. A watch that accepts fragments needs them too, because clients expect no
 // other response between two fragments. The joined parts stay admitted until the caller releases the call's Hold.
+//
+// It waits for memory without a time limit, because etcd's clients retry no single watch.
 func (w *watch) nextRevisions(ctx context.Context, limit int64) (kv.WatchBatch, error) {
 	var joined []*kv.Event
 	for total := int64(0); ; {
 		b, err := w.Next(ctx)
+		if errors.Is(err, kv.ErrOverloaded) {
+			continue
+		}
 		if err != nil || b.Restored || !b.Partial && joined == nil {
 			return b, err
 		}
@@ -339,8 +344,11 @@ func (w *watch) nextRevisions(ctx context.Context, limit int64) (kv.WatchBatch, 
 			return b, kv.Errorf(kv.CodeTooLarge, "the events of one revision would take more than %d MiB of this node's memory; "+
 				"watch fewer keys, without prev_kv or with fragments, or give the node more memory", limit>>20)
 		}
-		w.call.Hold.Drop()
-		if err := w.call.Hold.Keep(n); err != nil || !b.Partial {
+		for err = w.call.Hold.Keep(n); errors.Is(err, kv.ErrOverloaded); {
+			err = w.call.Hold.Keep(n)
+		}
+		w.call.Hold.Drop() // only after Keep, so that the part stays admitted while the watch waits
+		if err != nil || !b.Partial {
 			b.Events = joined
 			return b, err
 		}

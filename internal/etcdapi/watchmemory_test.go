@@ -2,11 +2,16 @@ package etcdapi
 
 import (
 	"context"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/sleep"
 	"github.com/settkv/sett/kv"
 )
 
@@ -15,9 +20,22 @@ type bigDelete struct {
 	kv.Watcher
 	left  int
 	value []byte
+	hold  *budget.Hold
+}
+
+func watchOfBigDelete(ctx context.Context, s *Server, values int) *watch {
+	c := &gate.Call{Hold: s.gate.Budget.Hold("")}
+	c.Hold.Stream(ctx)
+	return &watch{
+		WatchCreateRequest: &pb.WatchCreateRequest{PrevKv: true}, call: call{Call: c},
+		Watcher: &bigDelete{left: values, value: make([]byte, 1<<20), hold: &c.Hold},
+	}
 }
 
 func (d *bigDelete) Next(context.Context) (kv.WatchBatch, error) {
+	if err := d.hold.Next(budget.Value{Bytes: int64(len(d.value))}); err != nil {
+		return kv.WatchBatch{}, err
+	}
 	d.left--
 	e := &kv.Event{Type: kv.EventDelete, Previous: &kv.Item{Value: d.value}}
 	return kv.WatchBatch{Events: []*kv.Event{e}, Partial: d.left > 0}, nil
@@ -35,16 +53,34 @@ func TestRevisionIsAdmittedWithPreviousValuesAndEncodedCopies(t *testing.T) {
 		{big, 900, false, true},
 	} {
 		s := &Server{gate: gate.New(gate.Config{MemoryBytes: tt.memory})}
-		w := &watch{
-			WatchCreateRequest: &pb.WatchCreateRequest{PrevKv: true, Fragment: tt.fragment},
-			Watcher:            &bigDelete{left: tt.values, value: make([]byte, 1<<20)},
-			call:               call{Call: &gate.Call{Hold: s.gate.Budget.Hold("")}},
-		}
+		w := watchOfBigDelete(t.Context(), s, tt.values)
+		w.Fragment = tt.fragment
 		b, err := w.nextRevisions(t.Context(), s.revisionLimit())
 		held := s.gate.Budget.ResponseBytes()
 		if tt.fits && (err != nil || len(b.Events) != tt.values || held < int64(tt.values)<<20) ||
-			!tt.fits && (err == nil || kv.AsError(err).Code != kv.CodeTooLarge) || held > tt.memory/3 {
+			!tt.fits && (err == nil || kv.AsError(err).Code != kv.CodeTooLarge) || held > tt.memory/3+1<<20 {
 			t.Errorf("%+v: %d events hold %d MiB: %v", tt, len(b.Events), held>>20, err)
 		}
 	}
+}
+
+// Each client takes 5 s to receive the revision, so the last watch waits longer than any other response would.
+func TestWatchesOfABigRevisionTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const values = 40
+		s := &Server{gate: gate.New(gate.Config{MemoryBytes: 384 << 20})}
+		var all sync.WaitGroup
+		for range 30 {
+			all.Go(func() {
+				w := watchOfBigDelete(t.Context(), s, values)
+				defer w.call.Hold.Release()
+				b, err := w.nextRevisions(t.Context(), s.revisionLimit())
+				if held := s.gate.Budget.ResponseBytes(); err != nil || len(b.Events) != values || held > 140<<20 {
+					t.Errorf("%d events, and all watches hold %d MiB: %v", len(b.Events), held>>20, err)
+				}
+				sleep.For(t.Context(), 5*time.Second)
+			})
+		}
+		all.Wait()
+	})
 }

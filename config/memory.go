@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// inflightShare is the inverse of the share of the node's memory that max-inflight-bytes has by default. All shares and
-	// the calls in flight together then take about an eighth of the memory, and the biggest list a quarter.
-	inflightShare = 32
+	// By default max-inflight-bytes is an eighth of the node's memory up to ampleInflightBytes, and at least 1/32. All
+	// shares and the calls in flight together take about four times as much.
+	ampleInflightBytes = 256 << 20
 	// connectionBytes is the node's memory for each connection of the default of max-connections. An idle connection takes
 	// at least 20 KiB, as in etcd, and the memory of a node is three quarters of its control group's. So the default
 	// rejects no connection that would fit.
@@ -24,7 +24,8 @@ const (
 func (l *Loaded) FitMemory(nodeBytes int64) {
 	c := &l.Config
 	keys := min(nodeBytes/revisionKeyBytes/kv.MaxRevisionKeysFloor*kv.MaxRevisionKeysFloor, kv.MaxRevisionKeysBound)
-	fit(l, "max-inflight-bytes", &c.MaxInflightBytes, max(c.MaxInflightBytes, nodeBytes/inflightShare))
+	inflight := max(min(nodeBytes/8, ampleInflightBytes), nodeBytes/32)
+	fit(l, "max-inflight-bytes", &c.MaxInflightBytes, max(c.MaxInflightBytes, inflight))
 	fit(l, "max-revision-keys", &c.MaxRevisionKeys, max(c.MaxRevisionKeys, uint64(keys)))
 	fit(l, "max-connections", &c.MaxConnections, int(min(max(1, nodeBytes/connectionBytes), math.MaxInt32)))
 }

@@ -20,7 +20,8 @@ func TestWatchWithoutMemory(t *testing.T) {
 		b := budget.New(1 << 20)
 		hog, stream, hold := b.Hold(""), b.Hold(""), b.Hold("")
 		stream.Stream(t.Context())
-		if err := errors.Join(hog.Keep(2<<20), stream.Keep(128<<10)); err != nil {
+		all := budget.Value{Bytes: 2 << 20, Shared: [32]byte{1}}
+		if err := errors.Join(hog.Await(t.Context(), all), stream.Keep(128<<10)); err != nil {
 			t.Fatal(err)
 		}
 		w, err := m.Watch(kv.Watch{Range: kv.PrefixRange("b/")})

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
@@ -22,7 +23,7 @@ func TestLongListsAreAdmitted(t *testing.T) {
 		c.Login = func(context.Context, string) (Session, error) { return manyPins{c.Store.(*store)}, nil }
 	})
 	hog := f.budget.Hold("")
-	if err := hog.Keep(1 << 20); err != nil {
+	if err := hog.Await(t.Context(), budget.Value{Bytes: 1 << 20, Shared: [32]byte{1}}); err != nil {
 		t.Fatal(err)
 	}
 	runSteps(t, f, []step{{req: "GET /v1/pins?timeout=100ms", status: 429, code: kv.CodeOverloaded}})

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
@@ -311,7 +312,7 @@ func TestBigPages(t *testing.T) {
 	}
 	small := fixtureOf(t, f.store.node, func(c *Config) { c.MaxInflightBytes = 4 << 20 })
 	other := small.budget.Hold("")
-	if err := other.Keep(4 << 20); err != nil {
+	if err := other.Await(t.Context(), budget.Value{Bytes: 4 << 20, Shared: [32]byte{1}}); err != nil {
 		t.Fatal(err)
 	}
 	status := make(chan int)

@@ -371,7 +371,7 @@ func TestSlowWatcherStaysUntilItsMemoryIsNeeded(t *testing.T) {
 					}
 				}
 				full, next := s.budget.Hold(""), s.budget.Hold("")
-				if err := full.Keep(1 << 30); err != nil {
+				if err := full.Await(t.Context(), budget.Value{Bytes: 1 << 30, Shared: [32]byte{1}}); err != nil {
 					t.Fatal(err)
 				}
 				go func() {

@@ -14,14 +14,33 @@ import (
 
 const mib = 1 << 20
 
-// fill returns a hold that has taken the whole account of values.
+// fill returns a hold that has taken the whole account of values. Its value is shared, so it counts for all others.
 func fill(t *testing.T, b *Budget, token string) *Hold {
 	t.Helper()
 	h := new(b.Hold(token))
-	if err := h.Keep(b.values.capacity + 1); err != nil {
-		t.Fatal(err)
+	if !h.Try(Value{Bytes: b.values.capacity + 1, Shared: [32]byte{0xff}}) {
+		t.Fatal("the account is in use")
 	}
 	return h
+}
+
+func TestOversizedResponseLeavesTheAccountToOthers(t *testing.T) {
+	b := New(64 * mib)
+	slow := b.Hold("")
+	if err := slow.Keep(57 * mib); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 5 { // lists that grow as far as they can, and then keep their parts
+		h := b.Hold("")
+		for h.TryKeep(8 << 10) {
+		}
+		if want := int64(24*mib) >> i; h.kept != want {
+			t.Errorf("list %d got %d bytes, want %d", i, h.kept, want)
+		}
+	}
+	if get := b.Hold(""); !get.TryKeep(500_000) || !slow.TryKeep(mib) {
+		t.Errorf("rejected while %d bytes are held", b.ResponseBytes())
+	}
 }
 
 func wantEmpty(t *testing.T, b *Budget) {

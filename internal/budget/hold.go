@@ -158,6 +158,7 @@ func (h *Hold) takeLocked(values []Value) bool {
 	// Invariant (no deadlock): the lead may always grow. If there is none, a hold that has a part takes its place.
 	switch n := more + fresh; {
 	case n == 0 || a.lead == &h.big:
+	case a.lead != nil && a.used-a.lead.held+n <= a.capacity-(h.big.held+n): // leave as much as h takes
 	case others <= a.capacity:
 		if a.used+n > a.capacity {
 			a.lead = &h.big

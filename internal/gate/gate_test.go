@@ -315,7 +315,7 @@ func TestFrontEndsShareTheLimits(t *testing.T) {
 		requests, streams, response := budget.Grant{Account: r.Budget.Requests}, budget.Grant{Account: r.Budget.Streams, Token: "app"}, r.Budget.Hold("")
 		requests.Add(256 << 10)
 		streams.Add(128 << 10)
-		if err := response.Keep(1 << 20); err != nil {
+		if err := response.Await(t.Context(), budget.Value{Bytes: 1 << 20, Shared: [32]byte{1}}); err != nil {
 			t.Fatal(err)
 		}
 		var waiting sync.WaitGroup

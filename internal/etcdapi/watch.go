@@ -26,10 +26,8 @@ const (
 	// maxRevisionBytes bounds the memory of the events of one revision, which a watch collects before it sends any. A
 	// gRPC message has less than 2 GiB.
 	maxRevisionBytes = 2 << 30
-	// encodedCopies is how many times their size events take while a response is encoded.
-	encodedCopies = 2
-	// eventBytes is the memory of an event besides its keys and values.
-	eventBytes = 256
+	// eventBytes is the memory of an event and of its message, besides its keys and values.
+	eventBytes = 512
 	// busyWatch is the time between two batches below which a watch keeps its goroutine.
 	busyWatch = 20 * time.Millisecond
 )
@@ -267,12 +265,12 @@ func (st *watchStream) cancel(id int64) {
 	}
 }
 
-// cancellation returns the last response of a watch that has failed.
+// cancellation returns the last response of a watch that has failed. A revision that is too big counts as compacted: etcd's
+// Go client reports no other cause, and its callers then read the keys again.
 func (st *watchStream) cancellation(id int64, err error) *pb.WatchResponse {
-	resp := &pb.WatchResponse{Header: st.s.header(0), WatchId: id, Canceled: true}
-	if e := kv.AsError(err); e.Code == kv.CodeCompacted {
-		resp.CompactRevision = int64(e.OldestRevision)
-	} else {
+	e := kv.AsError(err)
+	resp := &pb.WatchResponse{Header: st.s.header(0), WatchId: id, Canceled: true, CompactRevision: int64(e.OldestRevision)}
+	if e.Code != kv.CodeCompacted {
 		resp.CancelReason = etcdError(err).Error()
 	}
 	resp.Header.Revision = 0 // clients take a revision for progress
@@ -311,19 +309,6 @@ func (s *Server) revisionLimit() int64 {
 	return min(maxRevisionBytes, cmp.Or(s.gate.MemoryBytes()/3, maxRevisionBytes))
 }
 
-// memoryOf returns the memory of events until they are sent, with previous values and encoded copies.
-func (w *watch) memoryOf(events []*kv.Event) (n int64) {
-	for _, e := range events {
-		size := int64(w.sizeOf(e))
-		if w.GetFragment() { // only one fragment at a time is encoded
-			n += size + eventBytes
-		} else {
-			n += size * encodedCopies
-		}
-	}
-	return n
-}
-
 // nextRevisions is Next for whole revisions. A watch that accepts fragments needs them too, because clients expect no
 // other response between two fragments. The joined parts stay admitted until the caller releases the call's Hold.
 //
@@ -338,11 +323,16 @@ func (w *watch) nextRevisions(ctx context.Context, limit int64) (kv.WatchBatch, 
 		if err != nil || b.Restored || !b.Partial && joined == nil {
 			return b, err
 		}
-		n := w.memoryOf(b.Events)
+		var n int64
+		for _, e := range b.Events {
+			n += int64(w.sizeOf(e))
+		}
 		joined = append(joined, b.Events...)
 		if total += n; total > limit {
-			return b, kv.Errorf(kv.CodeTooLarge, "the events of one revision would take more than %d MiB of this node's memory; "+
-				"watch fewer keys, without prev_kv or with fragments, or give the node more memory", limit>>20)
+			e := kv.Errorf(kv.CodeTooLarge, "the events of one revision would take more than %d MiB of this node's "+
+				"memory; watch fewer keys or without prev_kv, or give the node more memory", limit>>20)
+			e.OldestRevision = joined[len(joined)-1].Revision + 1
+			return b, e
 		}
 		for err = w.call.Hold.Keep(n); errors.Is(err, kv.ErrOverloaded); {
 			err = w.call.Hold.Keep(n)

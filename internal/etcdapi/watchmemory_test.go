@@ -2,6 +2,7 @@ package etcdapi
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -37,30 +38,35 @@ func (d *bigDelete) Next(context.Context) (kv.WatchBatch, error) {
 		return kv.WatchBatch{}, err
 	}
 	d.left--
-	e := &kv.Event{Type: kv.EventDelete, Previous: &kv.Item{Value: d.value}}
+	e := &kv.Event{Type: kv.EventDelete, Revision: 7, Previous: &kv.Item{Value: d.value}}
 	return kv.WatchBatch{Events: []*kv.Event{e}, Partial: d.left > 0}, nil
 }
 
-func TestRevisionIsAdmittedWithPreviousValuesAndEncodedCopies(t *testing.T) {
+func TestRevisionIsAdmittedWithPreviousValues(t *testing.T) {
 	const small, big = 384 << 20, 6 << 30
 	for _, tt := range []struct {
-		memory         int64
-		values         int
-		fragment, fits bool
-	}{
-		{small, 60, false, true}, {small, 70, false, false},
-		{small, 120, true, true}, {small, 240, true, false},
-		{big, 900, false, true},
-	} {
+		memory int64
+		values int
+		fits   bool
+	}{{small, 120, true}, {small, 240, false}, {big, 1800, true}} {
 		s := &Server{gate: gate.New(gate.Config{MemoryBytes: tt.memory})}
 		w := watchOfBigDelete(t.Context(), s, tt.values)
-		w.Fragment = tt.fragment
 		b, err := w.nextRevisions(t.Context(), s.revisionLimit())
 		held := s.gate.Budget.ResponseBytes()
 		if tt.fits && (err != nil || len(b.Events) != tt.values || held < int64(tt.values)<<20) ||
-			!tt.fits && (err == nil || kv.AsError(err).Code != kv.CodeTooLarge) || held > tt.memory/3+1<<20 {
+			!tt.fits && (err == nil || kv.AsError(err).Code != kv.CodeTooLarge) || held > tt.memory*2/5 {
 			t.Errorf("%+v: %d events hold %d MiB: %v", tt, len(b.Events), held>>20, err)
 		}
+	}
+}
+
+// etcd's Go client closes the channel of a canceled watch without an error, unless the response has a compact revision.
+func TestTooBigRevisionCancelsTheWatchAsCompacted(t *testing.T) {
+	s := &Server{gate: gate.New(gate.Config{}), cfg: rigConfig(&senderRig{})}
+	_, err := watchOfBigDelete(t.Context(), s, 9).nextRevisions(t.Context(), 4<<20)
+	resp := (&watchStream{watchSender: &watchSender{s: s}}).cancellation(1, err)
+	if !resp.GetCanceled() || resp.GetCompactRevision() != 8 || !strings.Contains(resp.GetCancelReason(), "4 MiB") {
+		t.Errorf("the response is %v", resp)
 	}
 }
 

@@ -44,9 +44,13 @@ func (r *senderRig) Send(resp *pb.WatchResponse) error {
 	return nil
 }
 
+func rigConfig(r *senderRig) Config {
+	return Config{Store: r, ClusterID: func() string { return "" }, Term: func() uint64 { return 1 }}
+}
+
 func newSenderRig(t *testing.T) *senderRig {
 	r := &senderRig{t: t, asked: make(chan struct{}, 1)}
-	s := &Server{cfg: Config{Store: r, ClusterID: func() string { return "" }, Term: func() uint64 { return 1 }}}
+	s := &Server{cfg: rigConfig(r)}
 	r.watchSender = newWatchSender(s, r, func(error) {})
 	go r.serveProgress(t.Context(), r.asked)
 	return r

@@ -23,9 +23,6 @@ import (
 const (
 	// noWatch is the watch id of a rejected creation, and of a progress mark for all watches of a stream.
 	noWatch = -1
-	// maxRevisionBytes bounds the memory of the events of one revision, which a watch collects before it sends any. A
-	// gRPC message has less than 2 GiB.
-	maxRevisionBytes = 2 << 30
 	// eventBytes is the memory of an event and of its message, besides its keys and values.
 	eventBytes = 512
 	// busyWatch is the time between two batches below which a watch keeps its goroutine.
@@ -280,7 +277,7 @@ func (st *watchStream) cancellation(id int64, err error) *pb.WatchResponse {
 // follow sends the events of w until an error ends it. It returns nil if w dozes.
 func (st *watchStream) follow(ctx context.Context, w *watch) error {
 	for busy := false; busy || !w.doze(ctx); w.call.Hold.Release() {
-		b, err := w.nextRevisions(ctx, st.s.revisionLimit())
+		b, err := w.nextRevisions(ctx, st.s.gate.MaxResponseBytes())
 		if err != nil {
 			return err
 		}
@@ -301,12 +298,6 @@ func (st *watchStream) follow(ctx context.Context, w *watch) error {
 		st.deliver(w, b, due)
 	}
 	return nil
-}
-
-// revisionLimit returns how much memory the events of one revision may take in a watch. The budget admits one response
-// of any size, so a watch needs a limit of its own.
-func (s *Server) revisionLimit() int64 {
-	return min(maxRevisionBytes, cmp.Or(s.gate.MemoryBytes()/3, maxRevisionBytes))
 }
 
 // nextRevisions is Next for whole revisions. A watch that accepts fragments needs them too, because clients expect no

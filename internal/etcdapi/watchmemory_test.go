@@ -51,7 +51,7 @@ func TestRevisionIsAdmittedWithPreviousValues(t *testing.T) {
 	}{{small, 120, true}, {small, 240, false}, {big, 1800, true}} {
 		s := &Server{gate: gate.New(gate.Config{MemoryBytes: tt.memory})}
 		w := watchOfBigDelete(t.Context(), s, tt.values)
-		b, err := w.nextRevisions(t.Context(), s.revisionLimit())
+		b, err := w.nextRevisions(t.Context(), s.gate.MaxResponseBytes())
 		held := s.gate.Budget.ResponseBytes()
 		if tt.fits && (err != nil || len(b.Events) != tt.values || held < int64(tt.values)<<20) ||
 			!tt.fits && (err == nil || kv.AsError(err).Code != kv.CodeTooLarge) || held > tt.memory*2/5 {
@@ -80,7 +80,7 @@ func TestWatchesOfABigRevisionTakeTurns(t *testing.T) {
 			all.Go(func() {
 				w := watchOfBigDelete(t.Context(), s, values)
 				defer w.call.Hold.Release()
-				b, err := w.nextRevisions(t.Context(), s.revisionLimit())
+				b, err := w.nextRevisions(t.Context(), s.gate.MaxResponseBytes())
 				if held := s.gate.Budget.ResponseBytes(); err != nil || len(b.Events) != values || held > 140<<20 {
 					t.Errorf("%d events, and all watches hold %d MiB: %v", len(b.Events), held>>20, err)
 				}

@@ -3,7 +3,6 @@ package gate
 import (
 	"cmp"
 	"context"
-	"runtime/debug"
 
 	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
@@ -46,9 +45,9 @@ func (s Session) List(ctx context.Context, q kv.Scan, o kv.ReadOptions, stream b
 // admittedListing admits the items of a listing. Unless the response is a stream, they stay admitted until End.
 type admittedListing struct {
 	kv.Listing
-	c           *Call
-	kept, limit int64
-	err         error
+	c    *Call
+	kept int64
+	err  error
 }
 
 func (l *admittedListing) Next() bool {
@@ -67,15 +66,12 @@ func (l *admittedListing) Next() bool {
 	return l.err == nil
 }
 
-// keep admits an item. The budget admits one response of any size, so the listing needs a limit of its own.
+// keep admits an item.
 func (l *admittedListing) keep(n int) error {
-	inflight := l.c.g.Budget.Requests.Capacity()
-	if l.kept += int64(n) + itemBytes; l.limit == 0 && l.kept > inflight/4 {
-		l.limit = min(8*inflight, debug.SetMemoryLimit(-1)/4)
-	}
-	if l.limit > 0 && l.kept > l.limit {
-		return kv.Errorf(kv.CodeTooLarge, "the response would take more than %d bytes of memory (8 times max-inflight-bytes, and at most a quarter "+
-			"of the node's memory limit); read the range in pages or as a stream", l.limit)
+	l.kept += int64(n) + itemBytes
+	if limit := l.c.g.MaxListBytes(); l.kept > limit {
+		return kv.Errorf(kv.CodeTooLarge, "the response would take more than %d bytes of memory (8 times "+
+			"max-inflight-bytes, and at most 3/8 of the node's memory); read the range in pages or as a stream", limit)
 	}
 	return l.c.admitRead(n)
 }

@@ -104,8 +104,15 @@ func New(cfg Config) *Gate {
 	return g
 }
 
-// MemoryBytes returns the memory of the node, or 0 if it is unknown.
-func (g *Gate) MemoryBytes() int64 { return g.cfg.MemoryBytes }
+// MaxResponseBytes returns how much memory one response may take. The budget admits one of any size, so whatever builds a
+// response of many items needs this limit. A gRPC message has less than 2 GiB.
+func (g *Gate) MaxResponseBytes() int64 {
+	const most = 2 << 30
+	return min(most, cmp.Or(g.cfg.MemoryBytes/8*3, most))
+}
+
+// MaxListBytes is MaxResponseBytes for reads, which clients can divide into pages. max-inflight-bytes bounds it too.
+func (g *Gate) MaxListBytes() int64 { return min(8*g.Budget.Requests.Capacity(), g.MaxResponseBytes()) }
 
 // MaxStreams returns the limit of streams for an HTTP/2 server. It is more than all calls and feeds of the node, so
 // that only the allowance of a connection binds.

@@ -74,6 +74,7 @@ type guardedWatcher struct {
 	life, wait context.Context
 	done       <-chan struct{}
 	cancel     context.CancelCauseFunc
+	dozes      bool // Next waits for no change, so it needs no wait
 }
 
 func (g *guardedWatcher) renew(ctx, life context.Context) {
@@ -94,10 +95,19 @@ func (g *guardedWatcher) Close() {
 	g.Watcher.Close()
 }
 
-// Doze lets a caller wait without a goroutine, unless its token has an end. See gate.Dozer.
+// Doze lets a caller wait without a goroutine. See gate.Dozer.
 func (g *guardedWatcher) Doze(ctx context.Context, resume func()) bool {
 	life := g.session.r.watchLife() // before holds, as in Next
-	return g.holds() && g.session.until.IsZero() && g.DozeWhile(resume, ctx, life)
+	g.dozes = true
+	return g.holds() && g.DozeWhile(resume, g.tokenLeft(), ctx, life)
+}
+
+// tokenLeft returns the time after which the caller's token must be checked, or 0 if it has no end.
+func (g *guardedWatcher) tokenLeft() time.Duration {
+	if g.session.until.IsZero() {
+		return 0
+	}
+	return max(g.session.until.Sub(g.session.r.clock()), guardPeriod/10)
 }
 
 // Next implements kv.Watcher.
@@ -108,12 +118,20 @@ func (g *guardedWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 		if !g.holds() {
 			return kv.WatchBatch{}, g.denied
 		}
+		if g.dozes {
+			if err := context.Cause(life); err != nil && !errors.Is(err, errAccessChanged) {
+				return kv.WatchBatch{}, err
+			}
+			if batch, err := g.Watcher.Next(ctx); g.holds() {
+				return batch, err
+			}
+			continue
+		}
 		if g.life != life || g.done != ctx.Done() || g.wait.Err() != nil {
 			g.renew(ctx, life)
 		}
 		end := func() bool { return false }
-		if until, cancel := g.session.until, g.cancel; !until.IsZero() {
-			left := max(until.Sub(r.clock()), guardPeriod/10)
+		if left, cancel := g.tokenLeft(), g.cancel; left > 0 {
 			end = time.AfterFunc(left, func() { cancel(errAccessChanged) }).Stop
 		}
 		batch, err := g.Watcher.Next(g.wait)

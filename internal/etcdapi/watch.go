@@ -25,8 +25,6 @@ const (
 	noWatch = -1
 	// eventBytes is the memory of an event and of its message, besides its keys and values.
 	eventBytes = 512
-	// busyWatch is the time between two batches below which a watch keeps its goroutine.
-	busyWatch = 20 * time.Millisecond
 )
 
 // watchService implements the Watch service.
@@ -34,12 +32,14 @@ type watchService struct {
 	pb.UnimplementedWatchServer
 	s       *Server
 	streams atomic.Uint64
+	workers atomic.Int64 // of all streams
 }
 
-// watchStream is one stream of watches. The handler's goroutine serves its requests, and each watch that doesn't doze has
-// a goroutine that reads its events. So a watch that reads old revisions from disk delays no other.
+// watchStream is one stream of watches. The handler's goroutine serves its requests, and the watches that don't doze
+// take turns on workers. There are many, so a watch that reads old revisions from disk delays no other.
 type watchStream struct {
 	*watchSender
+	turns    turns
 	number   uint64
 	nextID   int64
 	caughtUp bool           // a watch of this stream has asked the leader for the cluster's revision
@@ -48,14 +48,15 @@ type watchStream struct {
 
 // watch is one watch of a stream.
 type watch struct {
-	*pb.WatchCreateRequest
 	kv.Watcher
 	call   call
 	id     int64
 	from   kv.Revision // of its first event, at the earliest
 	cancel context.CancelFunc
-	resume func()    // follows it until it dozes or ends
+	resume func()    // gives it a turn
 	last   time.Time // of its last response
+
+	previous, fragments, progress, noPuts, noDeletes bool // the client's options
 
 	// All events up to revision sent have their place in the stream. Both fields are guarded by watchSender.mu.
 	sent  kv.Revision
@@ -66,6 +67,7 @@ type watch struct {
 func (ws *watchService) Watch(stream pb.Watch_WatchServer) error {
 	ctx, fail := context.WithCancelCause(stream.Context())
 	st := &watchStream{watchSender: newWatchSender(ws.s, stream, fail), number: ws.streams.Add(1)}
+	st.turns.all, st.turns.limit = &ws.workers, max(minWorkers, ws.s.gate.MemoryBytes()/workerBytes)
 	defer func() {
 		fail(nil)
 		for _, w := range st.all() {
@@ -136,8 +138,11 @@ func (st *watchStream) create(ctx context.Context, req *pb.WatchCreateRequest) {
 		st.reject(reason)
 		return
 	}
-	w := &watch{WatchCreateRequest: req, id: req.GetWatchId()}
-	ctx, w.cancel = context.WithCancel(ctx)
+	w := &watch{
+		id: req.GetWatchId(), previous: req.GetPrevKv(), fragments: req.GetFragment(), progress: req.GetProgressNotify(),
+		noPuts:    slices.Contains(req.GetFilters(), pb.WatchCreateRequest_NOPUT),
+		noDeletes: slices.Contains(req.GetFilters(), pb.WatchCreateRequest_NODELETE),
+	}
 	life, err := w.open(ctx, st.s, q)
 	if err != nil {
 		w.cancel()
@@ -167,9 +172,10 @@ func (st *watchStream) create(ctx context.Context, req *pb.WatchCreateRequest) {
 		return
 	}
 	st.caughtUp, w.from, w.last = true, cmp.Or(q.From, w.Revision()+1), time.Now()
-	w.resume = func() {
-		err := st.follow(life, w)
+	step := func() {
+		err := st.sendBatch(life, w)
 		if err == nil {
+			w.await(life)
 			return
 		}
 		defer st.running.Done()
@@ -180,22 +186,23 @@ func (st *watchStream) create(ctx context.Context, req *pb.WatchCreateRequest) {
 		case kv.CodeCompacted, kv.CodeForbidden, kv.CodeTooLarge:
 			st.remove(w, st.cancellation(w.id, err))
 		default:
-			if ctx.Err() == nil {
+			if life.Err() == nil {
 				st.fail(err)
 			}
 		}
 	}
+	w.resume = func() { st.turns.add(step) }
 	st.add(w, func() {
-		if st.running.Add(1); !w.doze(life) {
-			go w.resume()
-		}
+		st.running.Add(1)
+		w.await(life)
 	})
 }
 
-// doze reports whether w waits for changes without a goroutine. The next one may then be running already.
-func (w *watch) doze(ctx context.Context) bool {
-	d, ok := w.Watcher.(gate.Dozer)
-	return ok && d.Doze(ctx, w.resume)
+// await gives w a turn as soon as it has something to do. That turn may be running already when await returns.
+func (w *watch) await(ctx context.Context) {
+	if d, ok := w.Watcher.(gate.Dozer); !ok || !d.Doze(ctx, w.resume) {
+		w.resume()
+	}
 }
 
 // stop makes w end, also if it dozes.
@@ -241,7 +248,8 @@ func (st *watchStream) parse(req *pb.WatchCreateRequest) (q kv.Watch, reason str
 
 // open begins the watch's call and its watcher. life is the context for Next.
 func (w *watch) open(ctx context.Context, s *Server, q kv.Watch) (life context.Context, err error) {
-	if w.call, err = s.beginInTurn(ctx); err != nil {
+	life, w.cancel = context.WithCancel(ctx)
+	if w.call, err = s.beginInTurn(life); err != nil {
 		return nil, err
 	}
 	if w.Watcher, life, err = w.call.Session.Watch(ctx, q); err != nil {
@@ -274,29 +282,23 @@ func (st *watchStream) cancellation(id int64, err error) *pb.WatchResponse {
 	return resp
 }
 
-// follow sends the events of w until an error ends it. It returns nil if w dozes.
-func (st *watchStream) follow(ctx context.Context, w *watch) error {
-	for busy := false; busy || !w.doze(ctx); w.call.Hold.Release() {
-		b, err := w.nextRevisions(ctx, st.s.gate.MaxResponseBytes())
-		if err != nil {
-			return err
-		}
-		if b.Restored {
-			if b.Revision < w.from {
-				continue
-			}
-			// The restore's own revision has no events, so a client that resumes must begin after it.
-			return &kv.Error{Code: kv.CodeCompacted, OldestRevision: max(b.Revision, w.from+1)}
-		}
-		quiet := time.Since(w.last)
-		busy = quiet < busyWatch
-		// A watch whose events are all filtered out reports its progress too.
-		due := len(b.Events) == 0 || w.GetProgressNotify() && quiet >= st.s.cfg.ProgressInterval
-		if b.Events = slices.DeleteFunc(b.Events, w.filters); due || len(b.Events) > 0 {
-			w.last = time.Now()
-		}
-		st.deliver(w, b, due)
+// sendBatch sends the next events of w, or its progress, if there is any. An error ends the watch.
+func (st *watchStream) sendBatch(ctx context.Context, w *watch) error {
+	defer w.call.Hold.Release()
+	b, err := w.nextRevisions(ctx, st.s.gate.MaxResponseBytes())
+	switch {
+	case err != nil || b.Revision == 0 || b.Restored && b.Revision < w.from:
+		return err
+	case b.Restored:
+		// The restore's own revision has no events, so a client that resumes must begin after it.
+		return &kv.Error{Code: kv.CodeCompacted, OldestRevision: max(b.Revision, w.from+1)}
 	}
+	// A watch whose events are all filtered out reports its progress too.
+	due := len(b.Events) == 0 || w.progress && time.Since(w.last) >= st.s.cfg.ProgressInterval
+	if b.Events = slices.DeleteFunc(b.Events, w.filters); due || len(b.Events) > 0 {
+		w.last = time.Now()
+	}
+	st.deliver(w, b, due)
 	return nil
 }
 
@@ -339,15 +341,15 @@ func (w *watch) nextRevisions(ctx context.Context, limit int64) (kv.WatchBatch, 
 // filters reports whether the client has asked not to get e.
 func (w *watch) filters(e *kv.Event) bool {
 	if e.Type == kv.EventPut {
-		return slices.Contains(w.GetFilters(), pb.WatchCreateRequest_NOPUT)
+		return w.noPuts
 	}
-	return slices.Contains(w.GetFilters(), pb.WatchCreateRequest_NODELETE)
+	return w.noDeletes
 }
 
 // sizeOf returns the memory of an event, which is more than its size in a response.
 func (w *watch) sizeOf(e *kv.Event) int {
 	n := eventBytes + len(e.Item.Key) + len(e.Item.Value)
-	if w.GetPrevKv() && e.Previous != nil {
+	if w.previous && e.Previous != nil {
 		n += len(e.Previous.Key) + len(e.Previous.Value)
 	}
 	return n

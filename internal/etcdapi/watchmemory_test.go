@@ -8,8 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
 	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/internal/sleep"
@@ -28,7 +26,7 @@ func watchOfBigDelete(ctx context.Context, s *Server, values int) *watch {
 	c := &gate.Call{Hold: s.gate.Budget.Hold("")}
 	c.Hold.Stream(ctx)
 	return &watch{
-		WatchCreateRequest: &pb.WatchCreateRequest{PrevKv: true}, call: call{Call: c},
+		previous: true, call: call{Call: c},
 		Watcher: &bigDelete{left: values, value: make([]byte, 1<<20), hold: &c.Hold},
 	}
 }

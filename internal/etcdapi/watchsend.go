@@ -170,10 +170,10 @@ func (o *watchSender) queueEventsLocked(w *watch, events []*kv.Event, upTo kv.Re
 		size := 0
 		for _, e := range events {
 			size += w.sizeOf(e)
-			if resp.Fragment = w.GetFragment() && size > fragmentBytes && len(resp.Events) > 0; resp.Fragment {
+			if resp.Fragment = w.fragments && size > fragmentBytes && len(resp.Events) > 0; resp.Fragment {
 				break
 			}
-			resp.Events = append(resp.Events, eventOf(e, w.GetPrevKv()))
+			resp.Events = append(resp.Events, eventOf(e, w.previous))
 		}
 		events = events[len(resp.Events):]
 		o.queueLocked(resp)

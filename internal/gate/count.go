@@ -45,9 +45,9 @@ func (s Session) List(ctx context.Context, q kv.Scan, o kv.ReadOptions, stream b
 // admittedListing admits the items of a listing. Unless the response is a stream, they stay admitted until End.
 type admittedListing struct {
 	kv.Listing
-	c    *Call
-	kept int64
-	err  error
+	c           *Call
+	kept, limit int64
+	err         error
 }
 
 func (l *admittedListing) Next() bool {
@@ -68,10 +68,12 @@ func (l *admittedListing) Next() bool {
 
 // keep admits an item.
 func (l *admittedListing) keep(n int) error {
-	l.kept += int64(n) + itemBytes
-	if limit := l.c.g.MaxListBytes(); l.kept > limit {
+	if l.kept += int64(n) + itemBytes; l.kept > l.limit {
+		l.limit = l.c.g.MaxListBytes() // it takes a lock
+	}
+	if l.kept > l.limit {
 		return kv.Errorf(kv.CodeTooLarge, "the response would take more than %d bytes of memory (8 times "+
-			"max-inflight-bytes, and at most 3/8 of the node's memory); read the range in pages or as a stream", limit)
+			"max-inflight-bytes, and at most 3/8 of the node's memory); read the range in pages or as a stream", l.limit)
 	}
 	return l.c.admitRead(n)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
@@ -17,5 +18,14 @@ func TestListMayTakeThreeEighthsOfTheMemory(t *testing.T) {
 	}
 	if held := g.Budget.ResponseBytes(); !errors.Is(err, kv.ErrTooLarge) || items < 17_000 || held > 144<<20 {
 		t.Errorf("%d items hold %d MiB: %v", items, held>>20, err)
+	}
+}
+
+func TestWatchesLowerTheLimitOfAResponse(t *testing.T) {
+	t.Parallel()
+	g := New(Config{MemoryBytes: 384 << 20})
+	(&budget.Grant{Account: g.Watches}).Add(g.Watches.Capacity())
+	if got := g.MaxResponseBytes() >> 20; got != 48 {
+		t.Errorf("beside all watches, a response may take %d MiB", got)
 	}
 }

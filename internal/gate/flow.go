@@ -156,7 +156,12 @@ func (c *Call) stream(f *flow, bufferBytes int64) (context.Context, error) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	unhook := context.AfterFunc(c.g.Draining, cancel)
 	c.cleanup = append(c.cleanup, buffers.Release, cancel, func() { unhook() })
+	c.flowUntil(ctx, f)
+	return ctx, nil
+}
+
+// flowUntil makes f a paced flow whose values wait for memory until ctx ends.
+func (c *Call) flowUntil(ctx context.Context, f *flow) {
 	c.Hold.Stream(ctx)
 	f.paced = true
-	return ctx, nil
 }

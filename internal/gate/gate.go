@@ -22,10 +22,11 @@ const (
 	waitingBytes = 14 << 10
 	// reservedCalls is how many calls of Reserved operations are admitted beyond the limit.
 	reservedCalls = 64
-	// watchBytes is the memory of a watch that shares a stream while it sends events. An idle one takes much less. feedBytes
-	// is the memory of a stream, with its goroutines and buffers.
-	watchBytes = 16 << 10
-	feedBytes  = 64 << 10
+	// WatchBytes is the memory of an idle watch that shares a stream, and whose bounds have shortBounds bytes at most. Such
+	// watches may take two thirds of the node's memory. feedBytes is the memory of a stream, with its goroutines and buffers.
+	WatchBytes  = 2560
+	shortBounds = 256
+	feedBytes   = 64 << 10
 	// minWatches is how many watches and feeds fit on any node.
 	minWatches = 16384
 )
@@ -65,7 +66,7 @@ type Gate struct {
 	// Budget is the node's memory. Calls counts the calls in flight other than watches, and Watches counts those.
 	Budget         *budget.Budget
 	Calls, Watches *budget.Account
-	// Feeds counts the watches that have a stream of their own, and the streams that carry many watches or renewals.
+	// Feeds counts the watches that have a stream of their own or long bounds, and the streams that carry many watches or renewals.
 	Feeds *budget.Account
 	// Conns limits the connections of all listeners.
 	Conns *listener.Pool
@@ -88,7 +89,7 @@ type Gate struct {
 func New(cfg Config) *Gate {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	inflight := cmp.Or(cfg.MaxInflightBytes, 64<<20)
-	watches := cmp.Or(int64(cfg.MaxWatches), max(minWatches, cfg.MemoryBytes/watchBytes))
+	watches := cmp.Or(int64(cfg.MaxWatches), max(minWatches, cfg.MemoryBytes/3*2/WatchBytes))
 	g := &Gate{
 		cfg: cfg, Budget: cmp.Or(cfg.Budget, budget.New(inflight)),
 		Calls: budget.NewSlots(max(1, inflight/waitingBytes)), Watches: budget.NewAccount(watches),
@@ -104,11 +105,15 @@ func New(cfg Config) *Gate {
 	return g
 }
 
-// MaxResponseBytes returns how much memory one response may take. The budget admits one of any size, so whatever builds a
-// response of many items needs this limit. A gRPC message has less than 2 GiB.
+// MemoryBytes returns the memory of the node, or 0 if it is unknown.
+func (g *Gate) MemoryBytes() int64 { return g.cfg.MemoryBytes }
+
+// MaxResponseBytes returns how much memory one response may take: 3/8 of what the watches leave. The budget admits one
+// of any size, so whatever builds a response of many items needs this limit. A gRPC message has less than 2 GiB.
 func (g *Gate) MaxResponseBytes() int64 {
 	const most = 2 << 30
-	return min(most, cmp.Or(g.cfg.MemoryBytes/8*3, most))
+	all := g.cfg.MemoryBytes
+	return min(most, cmp.Or(max(all/3, all-g.Watches.Used()*WatchBytes)/8*3, most))
 }
 
 // MaxListBytes is MaxResponseBytes for reads, which clients can divide into pages. max-inflight-bytes bounds it too.

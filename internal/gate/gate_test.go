@@ -267,7 +267,7 @@ func TestFrontEndsShareTheLimits(t *testing.T) {
 		}
 	})
 	t.Run("watches by memory", func(t *testing.T) {
-		for memory, want := range map[int64]int64{384 << 20: 24576, 4 << 30: 262144} {
+		for memory, want := range map[int64]int64{384 << 20: 104_857, 4 << 30: 1_118_481} {
 			r := newRig(t, n, gate.Config{MemoryBytes: memory})
 			(&budget.Grant{Account: r.Watches, Token: "app"}).Add(want - 1)
 			r.wantHTTP(http.StatusOK, "/v1/watch?prefix=app/")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -85,9 +86,29 @@ func TestSimultaneousStreamsTakeTurns(t *testing.T) {
 	all.Wait()
 }
 
+func TestWatchWithLongBoundsCountsAsAFeed(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, startNode(t), gate.Config{})
+	for _, tt := range []struct{ bytes, feeds int }{{100, 0}, {4000, 1}} {
+		call := r.Begin(t.Context(), gate.Request{Remote: here, Token: "app"})
+		defer call.End()
+		s, err := call.Admit()
+		if err != nil {
+			t.Fatal(err)
+		}
+		w, _, err := s.Watch(t.Context(), kv.Watch{Range: kv.PrefixRange("app/" + strings.Repeat("k", tt.bytes)), Stream: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if w.Close(); r.Feeds.Used() != int64(tt.feeds) {
+			t.Errorf("%+v: %d feeds", tt, r.Feeds.Used())
+		}
+	}
+}
+
 func TestLimitOfWatchesGrowsWithTheMemory(t *testing.T) {
 	t.Parallel()
-	if n := gate.New(gate.Config{MemoryBytes: 4 << 30}).Watches.Capacity(); n < 200_000 {
-		t.Errorf("a node of 4 GiB allows %d watches", n)
+	if n := gate.New(gate.Config{MemoryBytes: 384 << 20}).Watches.Capacity(); n < 100_000 {
+		t.Errorf("a node of 512 MiB allows %d watches", n)
 	}
 }

@@ -81,11 +81,11 @@ func (s Session) Backup(ctx context.Context, q kv.BackupQuery) (b kv.Backup, err
 }
 
 // Watch follows changes. The watch counts until the call ends, and life is the context for its Next. The caller must close the
-// watcher. ctx bounds only the start.
+// watcher. ctx bounds only the start. If the watch shares a stream, the call's context must end when the gate drains.
 func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life context.Context, err error) {
 	c := s.c
 	err = s.read(q.Range.Start, q.Range.Check(), func() error {
-		if err := c.countAsWatch(q.Stream != 0); err != nil {
+		if err := c.countAsWatch(q.Stream != 0 && len(q.Range.Start)+len(q.Range.End) <= shortBounds); err != nil {
 			return err
 		}
 		if _, ok := ctx.Deadline(); !ok { // as bound does, but the timer must not outlast the start
@@ -94,8 +94,12 @@ func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life cont
 			defer cancel()
 		}
 		if w, err = c.backend.Watch(budget.With(ctx, &c.Hold), q); err == nil {
-			c.Revision = w.Revision()
-			life, err = c.stream(&c.out, 0)
+			c.Revision, life = w.Revision(), c.ctx
+			if q.Stream == 0 {
+				life, err = c.stream(&c.out, 0)
+			} else {
+				c.flowUntil(life, &c.out)
+			}
 		}
 		return err
 	})
@@ -105,14 +109,14 @@ func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life cont
 	return meteredWatcher{w, c}, life, nil
 }
 
-// countAsWatch makes the call count as a watch, instead of a call in flight, until it ends. shared is set if
-// the watch has no stream of its own.
-func (c *Call) countAsWatch(shared bool) error {
+// countAsWatch makes the call count as a watch, instead of a call in flight, until it ends. Unless it is light,
+// it counts as a feed too.
+func (c *Call) countAsWatch(light bool) error {
 	g := c.g
 	c.slot.Release() // watches have a limit of their own
 	c.slot = budget.Grant{Account: g.Watches, Token: c.memory.Token}
 	err := c.slot.Grow(1)
-	if err == nil && !shared {
+	if err == nil && !light {
 		feed := &budget.Grant{Account: g.Feeds, Token: c.memory.Token}
 		err, c.cleanup = feed.Grow(1), append(c.cleanup, feed.Release)
 	}
@@ -187,8 +191,9 @@ func (m meteredWatcher) Position() kv.Revision {
 
 // Dozer is a kv.Watcher that can wait without a goroutine, whose stack takes more memory than all the rest of a watch.
 type Dozer interface {
-	// Doze reports whether Next would only wait for a change. If so, resume is called once, in a new goroutine, when that may
-	// no longer hold. Until then the watcher counts as one whose Next waits. Whoever ends ctx must then call Rouse.
+	// Doze reports whether Next would only wait. If so, resume is called once when that may no longer hold; it must not
+	// block. Until then the watcher counts as one whose Next waits. Whoever ends ctx must then call Rouse. After the first
+	// call of Doze, Next returns the zero batch instead of waiting for a change.
 	Doze(ctx context.Context, resume func()) bool
 	// Rouse resumes the watcher if it dozes. Any goroutine may call it.
 	Rouse()

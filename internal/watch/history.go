@@ -25,9 +25,8 @@ type Reading struct {
 	// from is the first revision of the batch, and rev the current one. seen counts the offered changes of rev.
 	from, rev kv.Revision
 	seen      int
-	// need is the memory of the last event. prepaid reports that the watcher has waited for that of the first one.
-	need    [3]budget.Value
-	prepaid bool
+	// need is the memory of the last event.
+	need [3]budget.Value
 }
 
 // Done reports whether the batch is complete.
@@ -61,7 +60,7 @@ func (r *Reading) Offer(rev kv.Revision, key string) bool {
 func (r *Reading) Admit(key string, value, previous budget.Value) bool {
 	r.need = [...]budget.Value{{Bytes: eventMemory(len(key))}, value, previous}
 	n := len(r.events)
-	if r.prepaid && n == 0 || r.w.hold.Try(r.need[:]...) {
+	if r.w.prepaid && n == 0 || r.w.hold.Try(r.need[:]...) {
 		return true
 	}
 	if r.done, r.seen = true, r.seen-1; n > 0 && r.events[n-1].Revision < r.rev {
@@ -96,10 +95,9 @@ func (r *Reading) Pause(ctx context.Context, changed <-chan struct{}) error {
 // fromHistory reads events from revision from on, without its first w.within changes. next is the first revision that it
 // has not read completely. If the first event is not admitted, it waits for memory outside of Read, which holds an old commit open.
 func (w *Watcher) fromHistory(ctx context.Context, from kv.Revision) (batch []*kv.Event, next kv.Revision, err error) {
-	r := &w.reading
-	*r = Reading{w: w, from: from, rev: from, prepaid: r.prepaid}
+	r := &Reading{w: w, from: from, rev: from}
 	err = w.hub.history.Read(ctx, from, r)
-	batch, r.events, r.prepaid = r.events, nil, false
+	batch, w.prepaid = r.events, false
 	switch {
 	case err != nil:
 		w.hold.Drop()
@@ -108,7 +106,7 @@ func (w *Watcher) fromHistory(ctx context.Context, from kv.Revision) (batch []*k
 		r.rev, r.seen = r.rev+1, 0
 	case len(batch) == 0 && r.need[0].Bytes > 0:
 		w.hold.Drop()
-		r.prepaid = true
+		w.prepaid = true
 		return nil, 0, cmp.Or(w.hold.Await(ctx, r.need[:]...), ErrAgain)
 	}
 	w.within = r.seen

@@ -96,7 +96,7 @@ type Hub struct {
 	// when a new one concerns it, and added again when it has caught up.
 	idle    map[group]watchers
 	lengths map[int]int // number of idle prefixes of each length
-	roused  []func()    // what unlock starts
+	roused  []func()    // what unlock calls
 
 	streams   map[uint64]int // number of watchers of each kv.Watch.Stream
 	published sync.Cond      // signals a change of newest
@@ -139,10 +139,23 @@ func (h *Hub) Stop(reason error) {
 	})
 }
 
+func (h *Hub) stopped() bool {
+	select {
+	case <-h.stop:
+		return true
+	default:
+		return false
+	}
+}
+
 // Rouse resumes all watchers that doze.
 func (h *Hub) Rouse() {
+	paced := h.pacer.turns()
 	h.mu.Lock()
 	defer h.unlock()
+	for _, t := range paced {
+		h.rouseLocked(t.w)
+	}
 	for _, set := range h.idle {
 		for w := range set {
 			h.rouseLocked(w)
@@ -155,15 +168,19 @@ func (h *Hub) rouseLocked(w *Watcher) {
 	if w.resume != nil {
 		h.roused, w.resume = append(h.roused, w.resume), nil
 	}
+	if w.alarm != nil {
+		w.alarm.Stop()
+		w.alarm = nil
+	}
 }
 
-// unlock releases the lock before it starts the roused watchers, so that Apply doesn't wait for new goroutines.
+// unlock releases the lock before it resumes the roused watchers, so that Apply doesn't wait for that.
 func (h *Hub) unlock() {
 	roused := h.roused
 	h.roused = nil
 	h.mu.Unlock()
 	for _, resume := range roused {
-		go resume()
+		resume()
 	}
 }
 

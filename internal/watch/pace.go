@@ -2,6 +2,7 @@ package watch
 
 import (
 	"runtime/metrics"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,9 +30,9 @@ const (
 // in the queue waits for as long as the cost of its last batch takes at the current pace. A watcher keeps its place when it
 // reports progress, or when a call of Next is interrupted.
 type pacer struct {
-	mu       sync.Mutex
-	queue    []turn  // a timer runs for the first
-	pace     float64 // bytes per second
+	mu       sync.Mutex // taken before Hub.mu
+	queue    []turn     // a timer runs for the first
+	pace     float64    // bytes per second
 	adjusted time.Time
 	sample   []metrics.Sample
 	counts   []uint64
@@ -57,6 +58,13 @@ func (p *pacer) join(w *Watcher, cost int) {
 	}
 }
 
+// turns returns a copy of the queue.
+func (p *pacer) turns() []turn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.queue)
+}
+
 // startLocked starts a timer for the first turn. It runs for pacePeriod at most, so that a long turn follows the pace.
 func (p *pacer) startLocked() {
 	pace, first := p.adjustLocked(), &p.queue[0]
@@ -75,6 +83,7 @@ func (p *pacer) advance() {
 	} else {
 		first.w.queued.Store(false)
 		signal(first.w.wake)
+		first.w.Rouse()
 	}
 	for more := true; more; more = len(p.queue) > 0 && !p.queue[0].w.queued.Load() {
 		p.queue[0] = turn{}

@@ -338,7 +338,7 @@ func TestDozingWatcherResumesOnce(t *testing.T) {
 				}
 			}
 			ended, cancel := context.WithCancel(t.Context())
-			if cancel(); w.DozeWhile(resume, t.Context(), ended) || !w.DozeWhile(resume, t.Context()) {
+			if cancel(); w.DozeWhile(resume, 0, t.Context(), ended) || !w.DozeWhile(resume, 0, t.Context()) {
 				t.Fatal("an idle watcher must doze, but only while its contexts last")
 			}
 			s.put("b")
@@ -347,9 +347,34 @@ func TestDozingWatcherResumesOnce(t *testing.T) {
 			want(1)
 			w.Rouse()
 			want(1)
-			if dozes := w.DozeWhile(resume); dozes != (name == "one" || name == "all") {
+			if dozes := w.DozeWhile(resume, 0); dozes != (name == "one" || name == "all") {
 				t.Errorf("%s: dozes again: %v", name, dozes)
 			}
 		})
 	}
+}
+
+func TestDozingWatcherResumesForProgressAtItsLimitAndAfterItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore(t)
+		s.Crowd = 0
+		w := s.watch(t, kv.Watch{Range: kv.PrefixRange("a"), Progress: time.Minute})
+		resumed, began := make(chan struct{}, 1), time.Now()
+		want := func(limit, at time.Duration, rev kv.Revision) {
+			t.Helper()
+			if w.DozeWhile(func() { resumed <- struct{}{} }, limit) {
+				<-resumed
+			}
+			b, err := w.Next(t.Context())
+			if took := time.Since(began).Round(time.Second); err != nil || b.Revision != rev || took != at {
+				t.Fatalf("revision %d after %v, want %d after %v: %v", b.Revision, took, rev, at, err)
+			}
+		}
+		want(time.Second, time.Second, 0)
+		want(time.Hour, time.Minute, 1)
+		s.put("a")
+		want(0, time.Minute, 2)
+		s.put("a")
+		want(0, time.Minute, 3) // it was paced
+	})
 }

@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -41,12 +42,14 @@ type Watcher struct {
 	// base is the first revision of the data set that the watcher follows. It is 0 until the watcher has reported the
 	// restore with which it begins.
 	base    kv.Revision
-	reading Reading
+	prepaid bool // it has waited for the memory of its next event from the History
+	dozes   bool // its caller waits with DozeWhile instead of Next
 
 	// next is the first revision that the watcher has not received, as far as is known. idle reports that the hub knows
-	// of no event for the watcher. resume is set while an idle watcher dozes. All are guarded by hub.mu.
+	// of no event for the watcher. resume is set while the watcher dozes, and alarm rouses it. All are guarded by hub.mu.
 	next   kv.Revision
 	resume func()
+	alarm  *time.Timer
 	idle   bool
 	closed bool
 }
@@ -57,10 +60,8 @@ func (h *Hub) Watch(watch kv.Watch) (*Watcher, error) {
 	w := &Watcher{hub: h, watch: watch, group: groupOf(watch.Range), wake: make(chan struct{}, 1)}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	select {
-	case <-h.stop:
+	if h.stopped() {
 		return nil, h.reason
-	default:
 	}
 	w.begun, w.base, w.next = h.newest, h.base, max(watch.From, h.base+1) // the first revision has no changes
 	switch {
@@ -114,13 +115,13 @@ func (w *Watcher) Close() {
 // Next blocks until there are changes and returns their events in order, whole revisions at a time. A revision that is
 // too big for memory is returned in parts. If there are no events for Watch.Progress, Next returns the revision up to
 // which the watcher has received everything. It returns compacted if history was compacted before the watcher read it.
-func (w *Watcher) Next(ctx context.Context) (_ kv.WatchBatch, err error) {
+func (w *Watcher) Next(ctx context.Context) (b kv.WatchBatch, err error) {
 	w.hold.Drop()
 	if w.since.IsZero() {
 		w.since = time.Now()
 	}
 	defer func() {
-		if err == nil {
+		if b.Revision != 0 {
 			w.since = time.Time{}
 		}
 	}()
@@ -130,11 +131,9 @@ func (w *Watcher) Next(ctx context.Context) (_ kv.WatchBatch, err error) {
 		defer timer.Stop()
 		progress = timer.C
 	}
-	due := false // Watch.Progress has passed
-	if w.owes() && !w.queued.Load() {
-		w.hub.pacer.join(w, w.debt)
-	}
-	w.debt, w.reading.prepaid = 0, false
+	due := w.watch.Progress > 0 && time.Since(w.since) >= w.watch.Progress
+	w.pay()
+	w.prepaid = false
 	for {
 		// No progress is reported in the middle of a revision. The next part takes its place, so that the client sees the watch alive.
 		revs, at, idle, err := w.look(w.queued.Load() && (!due || w.within == 0))
@@ -147,6 +146,9 @@ func (w *Watcher) Next(ctx context.Context) (_ kv.WatchBatch, err error) {
 		if idle {
 			if due && w.within == 0 {
 				return kv.WatchBatch{Revision: w.progress()}, nil
+			}
+			if w.dozes && w.within == 0 && !w.hub.stopped() {
+				return kv.WatchBatch{}, ctx.Err()
 			}
 			select {
 			case <-w.wake:
@@ -191,29 +193,46 @@ func (w *Watcher) Next(ctx context.Context) (_ kv.WatchBatch, err error) {
 	}
 }
 
-// owes reports whether the watcher must queue for its last batch.
-func (w *Watcher) owes() bool { return w.debt > 0 && w.hub.senders.Load() > w.hub.Crowd }
-
-// DozeWhile reports whether Next would only wait for a change. If so, resume is called once, in a new goroutine, when that
-// may no longer hold, or after Rouse. Whoever ends one of the contexts must then call Rouse, of the watcher or of the hub.
-func (w *Watcher) DozeWhile(resume func(), contexts ...context.Context) bool {
-	h := w.hub
-	if w.watch.Progress > 0 || w.owes() || w.queued.Load() {
-		return false
+// pay queues the watcher for its last batch, if watchers are paced.
+func (w *Watcher) pay() {
+	if w.debt > 0 && w.hub.senders.Load() > w.hub.Crowd && !w.queued.Load() {
+		w.hub.pacer.join(w, w.debt)
 	}
+	w.debt = 0
+}
+
+// DozeWhile reports whether Next would only wait. If so, resume is called once: when that may no longer hold, after limit
+// unless that is 0, or after Rouse. resume must not block. Whoever ends one of the contexts must then call Rouse, of the
+// watcher or of the hub.
+//
+// After the first call of DozeWhile, Next returns the zero batch instead of waiting between two revisions.
+func (w *Watcher) DozeWhile(resume func(), limit time.Duration, contexts ...context.Context) bool {
+	w.dozes = true
+	w.pay()
+	if w.watch.Progress > 0 {
+		w.since = cmp.Or(w.since, time.Now())
+		left := w.watch.Progress - time.Since(w.since)
+		if left <= 0 {
+			return false
+		}
+		limit = min(left, cmp.Or(limit, left))
+	}
+	h := w.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	select {
-	case <-h.stop:
+	ended := slices.ContainsFunc(contexts, func(ctx context.Context) bool { return ctx.Err() != nil })
+	switch {
+	case ended || h.stopped() || w.closed || w.base != h.base:
+		return false
+	case w.queued.Load(): // the pacer rouses it
+	case !w.idle && w.next <= h.newest:
 		return false
 	default:
+		h.restLocked(w)
 	}
-	ended := slices.ContainsFunc(contexts, func(ctx context.Context) bool { return ctx.Err() != nil })
-	if ended || w.closed || w.base != h.base || !w.idle && w.next <= h.newest {
-		return false
+	if w.resume = resume; limit > 0 {
+		w.alarm = time.AfterFunc(limit, w.Rouse)
 	}
-	h.restLocked(w)
-	w.resume, w.debt = resume, 0
 	return true
 }
 

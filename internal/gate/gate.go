@@ -27,6 +27,9 @@ const (
 	WatchBytes  = 2560
 	shortBounds = 256
 	feedBytes   = 64 << 10
+	// unsentBytes is what the responses take that gRPC queues for a stream, and unsentWatchBytes the part of one watch.
+	unsentBytes      = 128 << 10
+	unsentWatchBytes = 8 << 10
 	// minWatches is how many watches and feeds fit on any node.
 	minWatches = 16384
 )
@@ -108,12 +111,23 @@ func New(cfg Config) *Gate {
 // MemoryBytes returns the memory of the node, or 0 if it is unknown.
 func (g *Gate) MemoryBytes() int64 { return g.cfg.MemoryBytes }
 
+// watchMemory returns what the watches take when a change concerns all of them.
+func (g *Gate) watchMemory() int64 {
+	watches := g.Watches.Used()
+	return watches*WatchBytes + min(g.Feeds.Used()*unsentBytes, watches*unsentWatchBytes)
+}
+
+// watchesFit reports whether the open watches leave room for another one. Watches alone doesn't know of their streams.
+func (g *Gate) watchesFit() bool {
+	return g.cfg.MaxWatches > 0 || g.Watches.Used() < minWatches || g.watchMemory() < g.cfg.MemoryBytes/3*2
+}
+
 // MaxResponseBytes returns how much memory one response may take: 3/8 of what the watches leave. The budget admits one
 // of any size, so whatever builds a response of many items needs this limit. A gRPC message has less than 2 GiB.
 func (g *Gate) MaxResponseBytes() int64 {
 	const most = 2 << 30
 	all := g.cfg.MemoryBytes
-	return min(most, cmp.Or(max(all/3, all-g.Watches.Used()*WatchBytes)/8*3, most))
+	return min(most, cmp.Or(max(all/3, all-g.watchMemory())/8*3, most))
 }
 
 // MaxListBytes is MaxResponseBytes for reads, which clients can divide into pages. max-inflight-bytes bounds it too.

@@ -274,6 +274,12 @@ func TestFrontEndsShareTheLimits(t *testing.T) {
 			(&budget.Grant{Account: r.Watches, Token: "app"}).Add(1)
 			r.wantHTTP(http.StatusTooManyRequests, "/v1/watch?prefix=app/")
 		}
+		for watches, want := range map[int64]int{40_000: http.StatusOK, 60_000: http.StatusTooManyRequests} {
+			r := newRig(t, n, gate.Config{MemoryBytes: 384 << 20})
+			(&budget.Grant{Account: r.Feeds}).Add(1000)
+			(&budget.Grant{Account: r.Watches}).Add(watches)
+			r.wantHTTP(want, "/v1/watch?prefix=app/")
+		}
 		r := newRig(t, n, gate.Config{MemoryBytes: 4 << 30})
 		(&budget.Grant{Account: r.Feeds, Token: "app"}).Add(65536)
 		r.wantHTTP(http.StatusTooManyRequests, "/v1/watch?prefix=app/")

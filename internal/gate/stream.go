@@ -115,12 +115,13 @@ func (c *Call) countAsWatch(light bool) error {
 	g := c.g
 	c.slot.Release() // watches have a limit of their own
 	c.slot = budget.Grant{Account: g.Watches, Token: c.memory.Token}
+	fits := g.watchesFit()
 	err := c.slot.Grow(1)
 	if err == nil && !light {
 		feed := &budget.Grant{Account: g.Feeds, Token: c.memory.Token}
 		err, c.cleanup = feed.Grow(1), append(c.cleanup, feed.Release)
 	}
-	if err != nil {
+	if err != nil || !fits {
 		return kv.Errorf(kv.CodeOverloaded, "this node has reached its limit of open watches; use another node, or give it more memory")
 	}
 	release, full := g.clients.open(c.names, "open watches", g.cfg.Limits.Watches, func(u *client) *int { return &u.watches })

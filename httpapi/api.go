@@ -88,7 +88,7 @@ type Config struct {
 	// SlowRequest is the time after which a request is logged as slow; 0 means never.
 	SlowRequest time.Duration
 	// ProgressTimeout is the time that a client has to send, or to receive, each ProgressBytes of a body. Default 10 s.
-	// It doesn't apply to the events of a watch.
+	// It doesn't apply to the events of a watch. Over HTTP/2 it is multiplied by the number of open streams.
 	ProgressTimeout time.Duration
 }
 

@@ -92,7 +92,7 @@ type exchange struct {
 	// follows is set while the response reports changes. Its client may stop reading for as long as nobody needs the
 	// memory.
 	follows bool
-	client  *gate.Reader // nil unless the response is long
+	client  *gate.Transfer // nil unless the response is long, or uses HTTP/2
 
 	armed  bool // the write deadline was moved and nothing was written since
 	cut    bool // the response must end incomplete
@@ -261,7 +261,7 @@ func (x *exchange) describeCall() {
 	}
 }
 
-// Write implements http.ResponseWriter. The client has Config.ProgressTimeout to receive each ProgressBytes. A client
+// Write implements http.ResponseWriter. The client has progressTimeout to receive each ProgressBytes. A client
 // that stops reading loses its response, so that it can't hold a value in memory for ever. A watcher has no such limit.
 func (x *exchange) Write(p []byte) (int, error) {
 	if x.status == 0 {
@@ -292,8 +292,9 @@ func (x *exchange) awaitClient(n int) {
 		x.extendWrite()
 	}
 	x.armed = false
-	if x.client == nil && x.part == nil && (x.follows || x.sent+int64(n) >= ProgressBytes) {
-		x.client = x.s.gate.NewReader(x.evict)
+	if x.client == nil && x.part == nil && (x.follows || x.r.ProtoMajor > 1 || x.sent+int64(n) >= ProgressBytes) {
+		link := http2Conn(x.r).Responses()
+		x.client = x.s.gate.NewTransfer(gate.TransferConfig{Evict: x.evict, Link: link, Watch: x.follows})
 	}
 	if x.client != nil {
 		x.client.Wait()
@@ -329,8 +330,16 @@ func (x *exchange) flush() error {
 // extendWrite moves the write deadline. It ignores errors: the recorder of a test has no deadline, and a real connection
 // returns an error only if it is closed.
 func (x *exchange) extendWrite() {
-	_ = x.ctl.SetWriteDeadline(time.Now().Add(x.s.cfg.ProgressTimeout))
+	_ = x.ctl.SetWriteDeadline(time.Now().Add(x.progressTimeout()))
 	x.armed = true
+}
+
+// progressTimeout returns the time for ProgressBytes. The admitted requests of an HTTP/2 connection share its lowest rate.
+func (x *exchange) progressTimeout() time.Duration {
+	if !x.admitted {
+		return x.s.cfg.ProgressTimeout
+	}
+	return x.s.cfg.ProgressTimeout * time.Duration(http2Conn(x.r).Streams())
 }
 
 // writeBytes responds with a complete body.

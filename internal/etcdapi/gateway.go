@@ -75,7 +75,9 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	j := &jsonStream{ResponseWriter: w, s: s, r: r, method: m, ctl: http.NewResponseController(w), atEnd: r.ContentLength == 0}
-	j.client = s.gate.NewReader(func() { _ = j.ctl.SetWriteDeadline(time.Unix(1, 0)) })
+	j.client = s.gate.NewTransfer(gate.TransferConfig{
+		Evict: func() { _ = j.ctl.SetWriteDeadline(time.Unix(1, 0)) }, Watch: m.follows(),
+	})
 	_ = j.ctl.EnableFullDuplex() // every connection of HTTP/1 supports it, and deadlines
 	defer j.finish()
 	h.Set("Content-Type", "application/json")
@@ -135,7 +137,7 @@ type jsonStream struct {
 	ctl     *http.ResponseController
 	method  *method
 	started bool // the status is sent
-	client  *gate.Reader
+	client  *gate.Transfer
 
 	// Only RecvMsg uses these.
 	decoder *json.Decoder

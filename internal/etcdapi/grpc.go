@@ -26,9 +26,9 @@ import (
 const (
 	// streamWindowBytes bounds what a client can send on a stream before the handler reads it. gRPC allows no less.
 	streamWindowBytes = listener.StreamWindowBytes
-	// pieceBytes is the unit in which messages are admitted and their progress is checked. A client has pieceTimeout for
-	// each piece, which is the lowest rate of the HTTP API.
-	pieceBytes   = 8 * gate.PieceBytes
+	// pieceBytes is the unit in which messages are admitted and their progress is checked. A client may stall
+	// for pieceTimeout within each piece.
+	pieceBytes   = gate.TurnBytes
 	pieceTimeout = 8 * listener.DefaultProgressTimeout
 	// streamWorkers is the number of goroutines that keep their grown stacks between calls.
 	streamWorkers = 128
@@ -78,41 +78,18 @@ type grpcStream struct {
 	x  *exchange
 	in messageReader
 
-	reading, writing watchdog
-	client           *gate.Reader // nil until a message may have to wait for the client
+	request  *gate.Transfer
+	response *gate.Transfer // nil until a message may have to wait for the client
 }
 
-// awaitClient begins the wait for the client to take a piece of a response, and clientDone ends it.
-func (g *grpcStream) awaitClient() {
-	if g.client == nil {
-		// TLS may wait for the client to take its last alert.
-		g.client = g.s.gate.NewReader(func() { go g.x.conn.drop() })
+// newTransfer returns a transfer over the flow. A watch may stall for as long as nobody needs its memory.
+func (g *grpcStream) newTransfer(flow *listener.Flow, watch bool) *gate.Transfer {
+	// TLS may wait for the client to take its last alert.
+	cfg := gate.TransferConfig{Evict: func() { go g.x.conn.drop() }, Link: flow, Watch: watch}
+	if !watch {
+		cfg.Limit = pieceTimeout
 	}
-	if g.client.Wait(); !g.x.method.follows() {
-		g.writing.start(g.x.conn)
-	}
-}
-
-func (g *grpcStream) clientDone() {
-	g.client.Done()
-	g.writing.stop()
-}
-
-// watchdog closes a connection pieceTimeout after the last call of start. All messages of a stream share its timer.
-type watchdog struct{ timer *time.Timer }
-
-func (d *watchdog) start(c *conn) {
-	if d.timer == nil {
-		d.timer = time.AfterFunc(pieceTimeout, c.drop)
-	} else {
-		d.timer.Reset(pieceTimeout)
-	}
-}
-
-func (d *watchdog) stop() {
-	if d.timer != nil {
-		d.timer.Stop()
-	}
+	return g.s.gate.NewTransfer(cfg)
 }
 
 func (s *Server) serveGRPC(m *method, st grpc.ServerStream) error {
@@ -124,7 +101,9 @@ func (s *Server) serveGRPC(m *method, st grpc.ServerStream) error {
 		return status.Error(codes.Internal, "sett: this build has an unsupported version of grpc-go")
 	}
 	x := s.newExchange(m, local.conn, func(name string) []string { return metadata.ValueFromIncomingContext(ctx, name) })
-	x.ServerStream, x.request.Method = &grpcStream{ServerStream: st, s: s, x: x, in: in}, "gRPC"
+	g := &grpcStream{ServerStream: st, s: s, x: x, in: in}
+	g.request = g.newTransfer(x.conn.Requests(), false)
+	x.ServerStream, x.request.Method = g, "gRPC"
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) > gate.DefaultTimeout {
 		return s.serve(hiddenDeadline{ctx}, x)
 	}
@@ -139,9 +118,9 @@ func (hiddenDeadline) Deadline() (deadline time.Time, ok bool) { return deadline
 
 // RecvMsg implements grpc.ServerStream.
 func (g *grpcStream) RecvMsg(m any) error {
-	defer g.reading.stop()
+	defer g.request.Done()
 	if !g.x.method.duplex { // otherwise the client may pause between messages
-		g.reading.start(g.x.conn)
+		g.request.Wait()
 	}
 	var header [5]byte // whether the message is compressed, and its length
 	if err := g.in.ReadMessageHeader(header[:]); errors.Is(err, io.EOF) && g.x.method.duplex {
@@ -160,12 +139,13 @@ func (g *grpcStream) RecvMsg(m any) error {
 	for left := size; left > 0; left -= pieceBytes {
 		n := min(left, pieceBytes)
 		if size > freeRequestBytes {
+			g.request.Done() // a wait for memory doesn't count for the client
 			if err := g.x.memory.Await(g.x.ctx, n); err != nil {
 				return err
 			}
 		}
-		if g.x.method.duplex || left < size {
-			g.reading.start(g.x.conn)
+		if g.x.method.duplex || size > freeRequestBytes {
+			g.request.Wait()
 		}
 		piece, err := g.in.Read(int(n))
 		if err != nil {
@@ -173,7 +153,7 @@ func (g *grpcStream) RecvMsg(m any) error {
 		}
 		data = append(data, piece...)
 	}
-	g.reading.stop()
+	g.request.Done()
 	whole := data.MaterializeToBuffer(mem.DefaultBufferPool())
 	defer whole.Free()
 	data.Free()
@@ -203,8 +183,11 @@ func (g *grpcStream) SendMsg(m any) error {
 	if small && !g.x.method.streams {
 		return g.ServerStream.SendMsg(m)
 	}
-	g.awaitClient()
-	defer g.clientDone()
+	if g.response == nil {
+		g.response = g.newTransfer(g.x.conn.Responses(), g.x.method.follows())
+	}
+	g.response.Wait()
+	defer g.response.Done()
 	if small {
 		return g.ServerStream.SendMsg(m)
 	}
@@ -224,7 +207,7 @@ func (g *grpcStream) SendMsg(m any) error {
 	for range pending {
 		select {
 		case <-written:
-			g.awaitClient()
+			g.response.Wait()
 		case <-g.Context().Done():
 			return context.Cause(g.Context())
 		}

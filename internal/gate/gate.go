@@ -80,7 +80,7 @@ type Gate struct {
 
 	logins  chan struct{} // has an element for each awaitLogin
 	clients clients
-	readers slowReaders
+	stalls  stalls
 	slow    seldom.Limiter // an overloaded node has thousands of slow calls a second
 	ration  bucket         // of audit records that no other limit bounds
 	omitted atomic.Int64   // records beyond the ration since the last one within it
@@ -104,7 +104,7 @@ func New(cfg Config) *Gate {
 	g.Conns = listener.NewPool(cfg.Conns)
 	g.logins = make(chan struct{}, max(1, g.Calls.Capacity()/4))
 	g.Draining, g.Drain = context.WithCancel(context.Background())
-	g.readers.short = func() bool { return g.Budget.Waiting() > 0 || g.Draining.Err() != nil }
+	g.stalls.init(g)
 	return g
 }
 

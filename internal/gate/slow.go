@@ -7,119 +7,182 @@ import (
 )
 
 const (
-	// slowTime is how long a client must have taken nothing of a response to count as slow.
+	// slowTime is how long a transfer must have made no progress to count as stalled.
 	slowTime = 5 * time.Second
-	// evictPeriod is how long an evicted response has to give its memory back before further ones are evicted.
+	// TurnBytes bounds the piece of one wait. A stream has missed its turn if its share of the connection would have
+	// carried missedBytes meanwhile.
+	TurnBytes   = 256 << 10
+	missedBytes = 4 * TurnBytes
+	// evictPeriod is how long an evicted transfer has to give its memory back before further ones are evicted.
 	evictPeriod = 250 * time.Millisecond
 )
 
-// slowReaders holds the responses whose clients have stopped reading. They stay while nobody waits for memory.
-// Otherwise those that have stalled longest are evicted.
-type slowReaders struct {
-	short func() bool // reports whether their memory is needed
+// stalls holds the stalled transfers of watches, and those of other calls. Watches hold only memory for responses.
+type stalls struct{ watches, calls stallList }
 
-	mu       sync.Mutex
-	readers  list.List // of *Reader, the slowest first
-	checking bool      // a call of check is due
-	next     int       // how many readers check evicts; it doubles while memory stays short
+func (s *stalls) init(g *Gate) {
+	b := g.Budget
+	s.watches.short = func() bool { return b.Waiting() > 0 || g.Draining.Err() != nil }
+	s.calls.short = func() bool {
+		return s.watches.short() || b.Requests.Waiting()+b.Streams.Waiting()+g.Calls.Waiting() > 0
+	}
 }
 
-// Reader is the client of a long response. A front end calls Wait before each write that may block, and Done after it.
-// Only one goroutine at a time may call them.
-type Reader struct {
-	all   *slowReaders
-	evict func()
+// stallList holds stalled transfers. They stay while nobody waits for their memory. Otherwise those that have stalled
+// longest are evicted.
+type stallList struct {
+	short func() bool // reports whether their memory is needed
+
+	mu        sync.Mutex
+	transfers list.List // of *Transfer, the slowest first
+	checking  bool      // a call of check is due
+	next      int       // how many transfers check evicts; it doubles while memory stays short
+}
+
+// Link is one direction of a connection that streams share. listener.Flow implements it.
+type Link interface {
+	Progress() (moved time.Time, shareBytes float64)
+}
+
+// TransferConfig configures a Transfer. Evict is required.
+type TransferConfig struct {
+	// Evict must make the read or write fail, and must not block. It runs between Wait and Done, again and again if
+	// the wait goes on.
+	Evict func()
+	// Link, if not nil, carries the transfer. Its progress counts for the transfer until that has missed its turn.
+	Link Link
+	// Watch is set for a response that reports changes. It is evicted only for the memory of responses.
+	Watch bool
+	// Limit, if not 0, is how long the transfer may stall even if nobody needs its memory. It must exceed 5 s.
+	Limit time.Duration
+}
+
+// Transfer is a request or a response whose client may stall. A front end calls Wait before each read or write that may
+// block, and Done after it. Only one goroutine at a time may call them.
+type Transfer struct {
+	cfg TransferConfig
+	all *stallList
 
 	mu    sync.Mutex // taken before all.mu
 	timer *time.Timer
-	since time.Time // zero unless a write is in progress
+	since time.Time // of the last progress; zero unless a wait is in progress
+	share float64   // of the link when the wait began
 	place *list.Element
 }
 
-// NewReader returns a reader that may be evicted if it is slow while responses wait for memory, or while the gate
-// drains. evict must make the write fail, and must not block. It runs between Wait and Done, again and again if the
-// write goes on.
-func (g *Gate) NewReader(evict func()) *Reader { return &Reader{all: &g.readers, evict: evict} }
-
-// Wait begins the wait for the client to take a piece.
-func (r *Reader) Wait() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.waitLocked()
+// NewTransfer returns a transfer that may be evicted if it stalls while calls wait for memory, or while the gate drains.
+func (g *Gate) NewTransfer(cfg TransferConfig) *Transfer {
+	if cfg.Watch {
+		return &Transfer{cfg: cfg, all: &g.stalls.watches}
+	}
+	return &Transfer{cfg: cfg, all: &g.stalls.calls}
 }
 
-func (r *Reader) waitLocked() {
-	r.leaveLocked()
-	if r.since = time.Now(); r.timer == nil {
-		r.timer = time.AfterFunc(slowTime, r.join)
+// Wait begins the wait for the client to send or to take a piece.
+func (t *Transfer) Wait() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.leaveLocked()
+	if t.cfg.Link != nil {
+		_, t.share = t.cfg.Link.Progress()
+	}
+	if t.since = time.Now(); t.timer == nil {
+		t.timer = time.AfterFunc(slowTime, t.review)
 	} else {
-		r.timer.Reset(slowTime)
+		t.timer.Reset(slowTime)
 	}
 }
 
 // Done ends the wait.
-func (r *Reader) Done() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.leaveLocked()
-	if r.since = (time.Time{}); r.timer != nil {
-		r.timer.Stop()
+func (t *Transfer) Done() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.leaveLocked()
+	if t.since = (time.Time{}); t.timer != nil {
+		t.timer.Stop()
 	}
 }
 
-// leaveLocked takes r off the list.
-func (r *Reader) leaveLocked() {
-	if r.place != nil {
-		r.all.mu.Lock()
-		defer r.all.mu.Unlock()
-		r.all.readers.Remove(r.place) // does nothing if check has removed it
-		r.place = nil
+// leaveLocked takes t off the list.
+func (t *Transfer) leaveLocked() {
+	if t.place != nil {
+		t.all.mu.Lock()
+		defer t.all.mu.Unlock()
+		t.all.transfers.Remove(t.place) // does nothing if check has removed it
+		t.place = nil
 	}
 }
 
-// join puts r on the list, unless its client has gone on reading.
-func (r *Reader) join() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.place != nil || r.since.IsZero() || time.Since(r.since) < slowTime {
+// stalledLocked reports whether t is stalled. If t only waits for its turn, it leaves the list until the next review.
+func (t *Transfer) stalledLocked() bool {
+	if t.since.IsZero() {
+		return false
+	}
+	if t.cfg.Link != nil {
+		if moved, share := t.cfg.Link.Progress(); moved.After(t.since) && share-t.share < missedBytes {
+			t.since = moved
+		}
+	}
+	left := slowTime - time.Since(t.since)
+	if left > 0 {
+		t.leaveLocked()
+		t.timer.Reset(left)
+	}
+	return left <= 0
+}
+
+// review puts t on the list if it is stalled, and evicts it at its limit.
+func (t *Transfer) review() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.stalledLocked() {
 		return
 	}
-	s := r.all
+	if t.cfg.Limit > 0 {
+		if t.timer.Reset(slowTime); time.Since(t.since) >= t.cfg.Limit {
+			t.cfg.Evict()
+		}
+	}
+	if t.place != nil {
+		return
+	}
+	s := t.all
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r.place = s.readers.PushBack(r)
+	t.place = s.transfers.PushBack(t)
 	if !s.checking {
 		s.checking, s.next = true, 1
 		time.AfterFunc(evictPeriod, s.check)
 	}
 }
 
-// evictIfSlow evicts r, unless its client has gone on reading.
-func (r *Reader) evictIfSlow() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.place != nil {
-		r.evict()
-		r.waitLocked()
+// evictIfStalled evicts t, unless its client has gone on.
+func (t *Transfer) evictIfStalled() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.stalledLocked() {
+		t.cfg.Evict()
+		t.leaveLocked()
+		t.timer.Reset(slowTime)
 	}
 }
 
-// check evicts the slowest readers if memory is short. It repeats until the list is empty.
-func (s *slowReaders) check() {
+// check evicts the slowest transfers if memory is short. It repeats until the list is empty.
+func (s *stallList) check() {
 	short := s.short()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if short {
-		for range min(s.next, s.readers.Len()) {
-			if r, ok := s.readers.Remove(s.readers.Front()).(*Reader); ok {
-				go r.evictIfSlow() // because of the order of the locks
+		for range min(s.next, s.transfers.Len()) {
+			if t, ok := s.transfers.Remove(s.transfers.Front()).(*Transfer); ok {
+				go t.evictIfStalled() // because of the order of the locks
 			}
 		}
 		s.next = min(2*s.next, 1<<16)
 	} else {
 		s.next = 1
 	}
-	if s.checking = s.readers.Len() > 0; s.checking {
+	if s.checking = s.transfers.Len() > 0; s.checking {
 		time.AfterFunc(evictPeriod, s.check)
 	}
 }

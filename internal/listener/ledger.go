@@ -40,6 +40,8 @@ type ledger struct {
 	review    *time.Timer // nil unless a review of the allowance is due
 	windows   windows     // unused with gRPC
 	continued bool        // the server's last frame left headers unfinished
+
+	requests, responses Flow
 }
 
 func newLedger(memory *Memory, pool *streamPool) *ledger {
@@ -154,6 +156,7 @@ func streamMemory(headers int) int { return streamBytes + max(0, headers-ordinar
 // receive counts a piece of a frame from the client. headers is the size of the fields that it completes.
 func (l *ledger) receive(p *framePiece, headers int) (err error) {
 	l.update(func() {
+		l.requests.count(p, len(l.streams))
 		switch p.kind {
 		case frameHeaders, frameContinuation:
 			old, known := l.streams[p.stream]
@@ -193,6 +196,7 @@ func (l *ledger) receive(p *framePiece, headers int) (err error) {
 func (l *ledger) send(b []byte) {
 	l.update(func() {
 		for p, ok := l.out.cut(&b); ok; p, ok = l.out.cut(&b) {
+			l.responses.count(&p, len(l.streams))
 			l.continued = (p.kind == frameHeaders || p.kind == frameContinuation) && p.flags&flagEndHeaders == 0
 			switch p.kind {
 			case frameData, frameHeaders:

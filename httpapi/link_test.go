@@ -1,0 +1,58 @@
+package httpapi_test
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/sleep"
+)
+
+// slowLink is a connection that takes 5 µs to read a byte.
+type slowLink struct{ net.Conn }
+
+func (l slowLink) Read(p []byte) (int, error) {
+	n, err := l.Conn.Read(p)
+	sleep.For(context.Background(), time.Duration(n)*5*time.Microsecond)
+	return n, err
+}
+
+func TestResponsesThatShareASlowLinkAreComplete(t *testing.T) {
+	t.Parallel()
+	simulate(t, newFixture(t).store.node, func(t *testing.T, s *simulation) {
+		s.start(t)
+		tr := s.http2()
+		defer tr.CloseIdleConnections()
+		tr.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			c, err := s.client.DialContext(ctx, network, addr)
+			return slowLink{c}, err
+		}
+		call := func(method, body string) {
+			req, err := http.NewRequestWithContext(t.Context(), method, "http://"+simulatedServer+"/v1/kv/a", strings.NewReader(body))
+			var resp *http.Response
+			if err == nil {
+				resp, err = tr.RoundTrip(req)
+			}
+			if err == nil {
+				defer resp.Body.Close()
+				_, err = io.Copy(io.Discard, resp.Body)
+			}
+			if err != nil {
+				t.Error(err)
+			} else if resp.StatusCode > http.StatusCreated {
+				t.Error(resp.Status)
+			}
+		}
+		call(http.MethodPut, strings.Repeat("v", 64<<10))
+		var wg sync.WaitGroup
+		for range 100 { // a piece for each takes 16 s
+			wg.Go(func() { call(http.MethodGet, "") })
+		}
+		wg.Wait()
+	})
+}

@@ -1,0 +1,66 @@
+package listener
+
+import (
+	"sync"
+	"time"
+)
+
+// Flow measures the bodies that pass in one direction of an HTTP/2 connection. Its streams take turns, so on a slow
+// link each of them may wait long although the client never pauses. A nil Flow never moves.
+type Flow struct {
+	mu    sync.Mutex
+	rest  int // bytes since moved
+	moved time.Time
+	share float64
+}
+
+// Progress returns when the connection last completed MaxFrameBytes, and how many bytes a stream would have carried
+// so far if all open streams had got equal shares.
+func (f *Flow) Progress() (moved time.Time, shareBytes float64) {
+	if f == nil {
+		return time.Time{}, 0
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.moved, f.share
+}
+
+// count counts a piece of a frame on a connection with so many open streams.
+func (f *Flow) count(p *framePiece, streams int) {
+	if p.kind != frameData {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.share += float64(len(p.data)) / float64(max(1, streams))
+	if f.rest += len(p.data); f.rest >= MaxFrameBytes {
+		f.rest, f.moved = 0, time.Now()
+	}
+}
+
+// Requests returns the flow from the client. It is nil if c is nil or doesn't use HTTP/2.
+func (c *Conn) Requests() *Flow {
+	if c == nil || c.ledger.Load() == nil {
+		return nil
+	}
+	return &c.ledger.Load().requests
+}
+
+// Responses is like Requests, for the flow to the client.
+func (c *Conn) Responses() *Flow {
+	if c == nil || c.ledger.Load() == nil {
+		return nil
+	}
+	return &c.ledger.Load().responses
+}
+
+// Streams returns the number of streams that share the connection, and at least 1. c may be nil.
+func (c *Conn) Streams() int {
+	if c == nil || c.ledger.Load() == nil {
+		return 1
+	}
+	l := c.ledger.Load()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return max(1, len(l.streams))
+}

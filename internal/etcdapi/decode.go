@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/internal/input"
 	"github.com/settkv/sett/kv"
 )
@@ -129,6 +130,11 @@ func (x *exchange) RecvMsg(m any) error {
 		x.keepMemory = context.AfterFunc(x.ctx, x.memory.Release)
 	}
 	return err
+}
+
+// admitPiece admits n bytes for a message that is still arriving.
+func (x *exchange) admitPiece(n int64) error {
+	return gate.AwaitBody(x.memory, func() error { return x.memory.Await(x.ctx, n) })
 }
 
 // decodeWithin admits the memory of a decoded request of that shape, and calls decode. stringBytes bounds its strings. Afterwards

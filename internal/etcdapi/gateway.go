@@ -75,9 +75,10 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	j := &jsonStream{ResponseWriter: w, s: s, r: r, method: m, ctl: http.NewResponseController(w), atEnd: r.ContentLength == 0}
-	j.client = s.gate.NewTransfer(gate.TransferConfig{
+	j.response = s.gate.NewTransfer(gate.TransferConfig{
 		Evict: func() { _ = j.ctl.SetWriteDeadline(time.Unix(1, 0)) }, Watch: m.follows(),
 	})
+	j.request = s.gate.NewTransfer(gate.TransferConfig{Evict: func() { _ = j.ctl.SetReadDeadline(time.Unix(1, 0)) }})
 	_ = j.ctl.EnableFullDuplex() // every connection of HTTP/1 supports it, and deadlines
 	defer j.finish()
 	h.Set("Content-Type", "application/json")
@@ -137,7 +138,8 @@ type jsonStream struct {
 	ctl     *http.ResponseController
 	method  *method
 	started bool // the status is sent
-	client  *gate.Transfer
+
+	request, response *gate.Transfer
 
 	// Only RecvMsg uses these.
 	decoder *json.Decoder
@@ -209,7 +211,11 @@ func (j *jsonStream) Read(p []byte) (int, error) {
 	defer j.reading.Done()
 	j.mu.Unlock()
 
+	if j.size > 0 || !j.method.duplex {
+		j.request.Wait()
+	}
 	n, err := j.r.Body.Read(p[:min(len(p), gate.PieceBytes-j.size%gate.PieceBytes)])
+	j.request.Done()
 	if errors.Is(err, io.EOF) {
 		j.mu.Lock()
 		j.atEnd = true
@@ -223,7 +229,7 @@ func (j *jsonStream) Read(p []byte) (int, error) {
 		return 0, rpctypes.ErrGRPCRequestTooLarge
 	}
 	if n > 0 && j.size%gate.PieceBytes == 0 { // the next piece has a new deadline, so the wait doesn't count for the client
-		if err := j.x.memory.Await(j.x.ctx, jsonCopies*gate.PieceBytes); err != nil {
+		if err := j.x.admitPiece(jsonCopies * gate.PieceBytes); err != nil {
 			return 0, err
 		}
 	}
@@ -264,7 +270,7 @@ func (j *jsonStream) send(line []byte) error {
 		return err
 	}
 	j.awaitClient()
-	defer j.client.Done()
+	defer j.response.Done()
 	return j.ctl.Flush()
 }
 
@@ -275,7 +281,7 @@ func (j *jsonStream) awaitClient() {
 		deadline = time.Now().Add(listener.DefaultProgressTimeout)
 	}
 	_ = j.ctl.SetWriteDeadline(deadline)
-	j.client.Wait()
+	j.response.Wait()
 }
 
 // WriteHeader implements http.ResponseWriter. Only its first call counts.
@@ -294,7 +300,7 @@ func (j *jsonStream) WriteHeader(code int) {
 // Write implements http.ResponseWriter.
 func (j *jsonStream) Write(p []byte) (n int, err error) {
 	j.WriteHeader(http.StatusOK)
-	defer j.client.Done()
+	defer j.response.Done()
 	for n < len(p) && err == nil {
 		j.awaitClient()
 		var written int

@@ -140,7 +140,7 @@ func (g *grpcStream) RecvMsg(m any) error {
 		n := min(left, pieceBytes)
 		if size > freeRequestBytes {
 			g.request.Done() // a wait for memory doesn't count for the client
-			if err := g.x.memory.Await(g.x.ctx, n); err != nil {
+			if err := g.x.admitPiece(n); err != nil {
 				return err
 			}
 		}

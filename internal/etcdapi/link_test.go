@@ -2,7 +2,9 @@ package etcdapi_test
 
 import (
 	"context"
+	"io"
 	"net"
+	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -118,5 +120,46 @@ func TestUnreadStreamOfABusyConnectionIsEvicted(t *testing.T) {
 	}()
 	if w.want("GET /v1/kv/big?timeout=1m", "", 200, "vvv"); unread.RecvMsg(&pb.RangeResponse{}) == nil {
 		t.Error("the stream has kept the memory that another response needed")
+	}
+}
+
+func TestSuspendedWritersKeepNoOtherWriteOut(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	const capacity = 2 << 20
+	for name, tt := range map[string]struct {
+		request, start string
+		calls          int // more than fit
+	}{
+		"gRPC":     {"POST " + pb.KV_Put_FullMethodName, "\x00\x00\x10\x00\x00", 12},
+		"gateway":  {"POST /v3/kv/put", `{"value":"` + strings.Repeat("A", 40<<10), 24},
+		"HTTP API": {"PUT /v1/kv/a?timeout=1m", "v", 36},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n, ctx := startNode(t, steady, inflightBytes(capacity)), withinAMinute(t)
+			w, suspended := newWeb(t, n), &http.Transport{Protocols: new(http.Protocols)}
+			suspended.Protocols.SetHTTP1(name != "gRPC")
+			suspended.Protocols.SetUnencryptedHTTP2(name == "gRPC")
+			method, path, _ := strings.Cut(tt.request, " ")
+			for range tt.calls {
+				rest, end := io.Pipe()
+				defer end.Close()
+				req, err := http.NewRequestWithContext(ctx, method, w.base+path, io.MultiReader(strings.NewReader(tt.start), rest))
+				if err != nil {
+					t.Fatal(err)
+				}
+				req.Header.Set("Content-Type", "application/grpc")
+				go func() {
+					if resp, err := suspended.RoundTrip(req); err == nil {
+						_ = resp.Body.Close()
+					}
+				}()
+			}
+			awaitGauge(w, "sett_http_inflight_bytes", func(n float64) bool { return n > capacity*3/4 })
+			sleep.For(ctx, time.Second) // for the other calls
+			w.want("PUT /v1/kv/small?timeout=3s", strings.Repeat("v", 8<<10), 201, "")
+			w.want("PUT /v1/kv/big?timeout=1m", strings.Repeat("v", 1<<20), 201, "")
+		})
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"container/list"
 	"sync"
 	"time"
+
+	"github.com/settkv/sett/internal/budget"
 )
 
 const (
@@ -16,6 +18,14 @@ const (
 	// evictPeriod is how long an evicted transfer has to give its memory back before further ones are evicted.
 	evictPeriod = 250 * time.Millisecond
 )
+
+// AwaitBody calls await, which makes g grow for a body that is still arriving. Such bodies leave an eighth of the account
+// free, so that stalled ones don't keep small requests out until they are evicted.
+func AwaitBody(g *budget.Grant, await func() error) error {
+	g.Spare = -g.Account.Capacity() / 8
+	defer func() { g.Spare = 0 }()
+	return await()
+}
 
 // stalls holds the stalled transfers of watches, and those of other calls. Watches hold only memory for responses.
 type stalls struct{ watches, calls stallList }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/kv"
 )
 
@@ -16,7 +17,7 @@ import (
 // Content-Length. Memory grows with the bytes that arrive, not with the announced length.
 const firstReadBytes = 64 << 10
 
-// bodyState is the request's body with a minimum rate. The client has Config.ProgressTimeout to send each ProgressBytes,
+// bodyState is the request's body with a minimum rate. The client has progressTimeout to send each ProgressBytes,
 // and must send the whole body before the request's deadline. The HTTP server removes the last read deadline at the end
 // of the body.
 type bodyState struct {
@@ -26,6 +27,8 @@ type bodyState struct {
 	last time.Time   // end of the last Read of a body without a deadline
 	eof  atomic.Bool // the whole body has been read
 	slow bool        // reading ended at a deadline
+	// client is nil until the first Read, and for the calls of a batch.
+	client *gate.Transfer
 	// begun is set by the first Read, which asks a client that sent Expect: 100-continue for the body.
 	begun bool
 	// stop, if not nil, is closed to end reading.
@@ -93,7 +96,7 @@ func (b *bodyState) Read(p []byte) (int, error) {
 		if err := b.x.call.TokenErr(); err != nil {
 			return 0, err
 		}
-		d := time.Now().Add(b.x.s.cfg.ProgressTimeout)
+		d := time.Now().Add(b.x.progressTimeout())
 		if !upload && b.x.deadline.Before(d) {
 			d = b.x.deadline
 		}
@@ -107,7 +110,7 @@ func (b *bodyState) Read(p []byte) (int, error) {
 		return 0, errBodyStopped
 	default:
 	}
-	n, err := b.src.Read(p[:b.x.call.Allowance(len(p))])
+	n, err := b.receive(p[:b.x.call.Allowance(len(p))])
 	b.left -= n
 	b.x.call.Received(n, b.pause, b.stop)
 	if upload {
@@ -120,10 +123,33 @@ func (b *bodyState) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// receive reads from the client. If that stalls while other calls wait for memory, the read fails as at its deadline.
+func (b *bodyState) receive(p []byte) (int, error) {
+	x := b.x
+	if x.part != nil {
+		return b.src.Read(p)
+	}
+	if b.client == nil {
+		evict := func() { _ = x.ctl.SetReadDeadline(time.Unix(1, 0)) } // a recorder in a test has none
+		b.client = x.s.gate.NewTransfer(gate.TransferConfig{Evict: evict, Link: http2Conn(x.r).Requests()})
+	}
+	b.client.Wait()
+	defer b.client.Done()
+	return b.src.Read(p)
+}
+
 // grow admits n more bytes between two reads. A wait for memory doesn't count for the client's rate.
 func (b *bodyState) grow(n int64) error {
 	b.pause()
-	return b.x.call.Grow(n)
+	return b.x.admitBody(n)
+}
+
+// admitBody admits n bytes for a body that is still arriving. Short ones may use all of the memory for requests.
+func (x *exchange) admitBody(n int64) error {
+	if length := x.r.ContentLength; length >= 0 && length <= budget.FreeBytes {
+		return x.call.Grow(n)
+	}
+	return gate.AwaitBody(x.call.Memory(), func() error { return x.call.Grow(n) })
 }
 
 // pause removes the read deadline until the next Read. Over HTTP/2 it would end the stream while the handler waits.
@@ -215,7 +241,7 @@ func (x *exchange) readBody(what string, limit uint64, extra int64) ([]byte, err
 		total = int64(limit)
 	}
 	size := min(total, firstReadBytes)
-	if err := x.call.Grow(extra + size); err != nil || !x.body.unread() {
+	if err := x.admitBody(extra + size); err != nil || !x.body.unread() {
 		return nil, err
 	}
 	// MaxBytesReader tells the server's own ResponseWriter to close the connection, so it must not get our wrapper.

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/sleep"
 )
 
@@ -55,4 +56,19 @@ func TestResponsesThatShareASlowLinkAreComplete(t *testing.T) {
 		}
 		wg.Wait()
 	})
+}
+
+func TestStalledBodyStaysUntilItsMemoryIsNeeded(t *testing.T) {
+	t.Parallel()
+	simulate(t, sharedFixture(t).store.node, func(t *testing.T, s *simulation) {
+		s.start(t)
+		send(t, s.dial(t), "PUT /v1/kv/a?timeout=1m HTTP/1.1\r\nHost: h\r\nContent-Length: 1000000\r\n\r\n"+strings.Repeat("v", 600<<10))
+		if sleep.For(t.Context(), 10*time.Second); s.budget.Requests.Used() == 0 {
+			t.Fatal("the request has ended although nobody needs its memory")
+		}
+		other := budget.Grant{Account: s.budget.Requests}
+		if err := other.Await(t.Context(), 2<<20); err != nil {
+			t.Errorf("the request has kept the memory that another one needed: %v", err)
+		}
+	}, func(c *Config) { c.MaxInflightBytes, c.ProgressTimeout = 2<<20, time.Minute })
 }

@@ -26,7 +26,7 @@ const (
 	// maxDepth bounds the nesting. In JSON each level of a transaction has a list, an operation and a transaction.
 	maxDepth = 3*kv.MaxTxnDepth + 8
 	// freeRequestBytes is the memory up to which a message needs no grant. The limit of calls bounds the sum.
-	freeRequestBytes = streamWindowBytes
+	freeRequestBytes = budget.FreeBytes
 )
 
 // shape counts the things in an encoded request that take memory when it is decoded.

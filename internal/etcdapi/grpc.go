@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/gate"
 	"github.com/settkv/sett/internal/listener"
 )
@@ -154,7 +155,7 @@ func (g *grpcStream) RecvMsg(m any) error {
 		data = append(data, piece...)
 	}
 	g.request.Done()
-	whole := data.MaterializeToBuffer(mem.DefaultBufferPool())
+	whole := data.MaterializeToBuffer(poolFor(size))
 	defer whole.Free()
 	data.Free()
 	data = nil
@@ -168,6 +169,14 @@ func (g *grpcStream) RecvMsg(m any) error {
 	})
 }
 
+// poolFor returns the pool for a message of that size. The next size in gRPC's own pool after 32 KiB is 1 MiB.
+func poolFor(size int64) mem.BufferPool {
+	if size > 32<<10 {
+		return mem.NopBufferPool{}
+	}
+	return mem.DefaultBufferPool()
+}
+
 func (g *grpcStream) readError() error {
 	if err := g.Context().Err(); err != nil {
 		return err
@@ -179,7 +188,7 @@ func (g *grpcStream) readError() error {
 // call's memory stays admitted until then. The caller must not use a big message again.
 func (g *grpcStream) SendMsg(m any) error {
 	message, _ := m.(proto.Message)
-	small := proto.Size(message) <= streamWindowBytes
+	small := proto.Size(message) <= budget.FreeBytes
 	if small && !g.x.method.streams {
 		return g.ServerStream.SendMsg(m)
 	}

@@ -2,6 +2,7 @@ package etcdapi_test
 
 import (
 	"context"
+	"encoding/binary"
 	"io"
 	"net"
 	"net/http"
@@ -123,6 +124,24 @@ func TestUnreadStreamOfABusyConnectionIsEvicted(t *testing.T) {
 	}
 }
 
+// suspend sends a request such as "PUT http://host/path" whose body stalls after start, until the test ends.
+func suspend(t *testing.T, via http.RoundTripper, request, start string) {
+	t.Helper()
+	method, url, _ := strings.Cut(request, " ")
+	rest, end := io.Pipe()
+	t.Cleanup(func() { _ = end.Close() })
+	req, err := http.NewRequestWithContext(t.Context(), method, url, io.MultiReader(strings.NewReader(start), rest))
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.Header.Set("Content-Type", "application/grpc") // the other protocols accept any type
+	go func() {
+		if resp, err := via.RoundTrip(req); err == nil {
+			_ = resp.Body.Close()
+		}
+	}()
+}
+
 func TestSuspendedWritersKeepNoOtherWriteOut(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -143,18 +162,7 @@ func TestSuspendedWritersKeepNoOtherWriteOut(t *testing.T) {
 			suspended.Protocols.SetUnencryptedHTTP2(name == "gRPC")
 			method, path, _ := strings.Cut(tt.request, " ")
 			for range tt.calls {
-				rest, end := io.Pipe()
-				defer end.Close()
-				req, err := http.NewRequestWithContext(ctx, method, w.base+path, io.MultiReader(strings.NewReader(tt.start), rest))
-				if err != nil {
-					t.Fatal(err)
-				}
-				req.Header.Set("Content-Type", "application/grpc")
-				go func() {
-					if resp, err := suspended.RoundTrip(req); err == nil {
-						_ = resp.Body.Close()
-					}
-				}()
+				suspend(t, suspended, method+" "+w.base+path, tt.start)
 			}
 			awaitGauge(w, "sett_http_inflight_bytes", func(n float64) bool { return n > capacity*3/4 })
 			sleep.For(ctx, time.Second) // for the other calls
@@ -162,4 +170,26 @@ func TestSuspendedWritersKeepNoOtherWriteOut(t *testing.T) {
 			w.want("PUT /v1/kv/big?timeout=1m", strings.Repeat("v", 1<<20), 201, "")
 		})
 	}
+}
+
+func TestMessagesWithinTheWindowOfAStreamAreAdmitted(t *testing.T) {
+	t.Parallel()
+	const size = 60000
+	n := startNode(t)
+	w := newWeb(t, n)
+	w.want("PUT /v1/kv/a", strings.Repeat("v", size), 201, "")
+	narrow := &http.Transport{Protocols: new(http.Protocols), HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 1024}}
+	narrow.Protocols.SetUnencryptedHTTP2(true)
+	raw := web{t, &http.Client{Transport: narrow}, w.base}
+	const rangeOfA, grpcType = "\x00\x00\x00\x00\x03\x0a\x01a", "application/grpc"
+	resp := raw.open("POST "+pb.KV_Range_FullMethodName, strings.NewReader(rangeOfA), "Content-Type", grpcType)
+	awaitGauge(w, "sett_response_bytes", func(n float64) bool { return n >= size })
+	if got, err := io.Copy(io.Discard, resp.Body); got < size || err != nil {
+		t.Fatalf("the response has %d bytes: %v", got, err)
+	}
+	awaitGauge(w, "sett_response_bytes", func(n float64) bool { return n == 0 })
+
+	start := binary.BigEndian.AppendUint32([]byte{0}, size)
+	suspend(t, narrow, "POST "+w.base+pb.KV_Put_FullMethodName, string(start))
+	awaitGauge(w, "sett_http_inflight_bytes", func(n float64) bool { return n >= size })
 }

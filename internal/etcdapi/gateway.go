@@ -274,10 +274,11 @@ func (j *jsonStream) send(line []byte) error {
 	return j.ctl.Flush()
 }
 
-// awaitClient begins the wait for the client to take a piece of the response.
+// awaitClient begins the wait for the client to take a piece of the response. It may pause for as long as nobody needs
+// the memory, unless the method needs no token: no share counts such responses.
 func (j *jsonStream) awaitClient() {
 	var deadline time.Time
-	if !j.method.follows() {
+	if j.method.Open || j.method.Probe {
 		deadline = time.Now().Add(listener.DefaultProgressTimeout)
 	}
 	_ = j.ctl.SetWriteDeadline(deadline)

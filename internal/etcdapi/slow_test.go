@@ -2,6 +2,7 @@ package etcdapi_test
 
 import (
 	"bufio"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -64,5 +65,18 @@ func TestSlowWatchersOfBothProtocolsStayUntilTheirMemoryIsNeeded(t *testing.T) {
 				t.Error("the watch has kept the memory that another response needed")
 			}
 		})
+	}
+}
+
+func TestGatewayClientMayPauseWhileNobodyNeedsItsMemory(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	const valueBytes = 8 << 20 // more than the sockets take
+	w := newWeb(t, startNode(t, steady))
+	w.want("PUT /v1/kv/a?timeout=1m", strings.Repeat("v", valueBytes), 201, "")
+	resp := w.open("POST /v3/kv/range", strings.NewReader(`{"key":"YQ=="}`))
+	sleep.For(t.Context(), 13*time.Second)
+	if n, err := io.Copy(io.Discard, resp.Body); err != nil || n < valueBytes {
+		t.Errorf("the response has %d bytes: %v", n, err)
 	}
 }

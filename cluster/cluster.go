@@ -162,6 +162,9 @@ type Config struct {
 	Logger    *slog.Logger
 	// Hasten, if not nil, is called when a quorum of voters has come together without a leader. Close waits for it.
 	Hasten func()
+	// Rejoin, if not nil, is called repeatedly while this node is displaced, has applied its whole log, and could
+	// replace the member of its name in a cluster with a leader. It must not block.
+	Rejoin func(clusterID string)
 
 	lookup lookupFunc // replaces DNS in tests
 }

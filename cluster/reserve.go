@@ -128,6 +128,9 @@ func (c *Cluster) onReserve(_ context.Context, in reservation) (identity, error)
 		in.arrived = time.Now()
 		c.form.yield(&in)
 	}
+	if in.ClusterID == c.ClusterID() && !c.state.Started() {
+		c.gossip.addSeeds(in.Seeds) // after Config.Rejoin the node knows no other
+	}
 	return c.identity(), nil
 }
 
@@ -152,6 +155,10 @@ func (f *bootstrapper) yield(r *reservation) {
 		c.displaced.Store(r)
 		if c.warn.Allow("displaced") {
 			c.log.Error("this node serves no clients", "why", c.Displaced())
+		}
+		_, applied := c.cfg.Consensus.Ready()
+		if applied && r.HasLeader && r.Name == c.cfg.Name && c.cfg.Rejoin != nil {
+			c.cfg.Rejoin(r.ClusterID)
 		}
 	}
 }

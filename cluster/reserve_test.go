@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/faultnet"
 	"github.com/settkv/sett/peer"
 )
 
@@ -156,14 +158,15 @@ func TestAddressThatDropsPacketsIsDialedAgain(t *testing.T) {
 	_, member := loseFounder(t)
 	dials := make(chan context.Context)
 	c := &Cluster{cfg: member.Cluster.cfg, state: member.state, gossip: member.gossip}
-	c.cfg.Port = peer.Open(peer.Config{ServerID: member.id(), Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+	drop := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		select {
 		case dials <- ctx:
 		case <-ctx.Done():
 		}
 		<-ctx.Done()
 		return nil, ctx.Err()
-	}})
+	}
+	c.cfg.Port = peer.Open(peer.Config{ServerID: member.id(), Dial: drop})
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -175,4 +178,38 @@ func TestAddressThatDropsPacketsIsDialedAgain(t *testing.T) {
 		last = <-dials
 		return earlier.Err() == nil
 	})
+}
+
+func TestDisplacedNodeRejoinsOnlyAsTheMemberOfItsName(t *testing.T) {
+	t.Parallel()
+	var asked []string
+	n := form(t, newFakeRaft(), 1, foundsAlone, func(c *Config) {
+		c.Rejoin = func(clusterID string) { asked = append(asked, clusterID) }
+	})[0]
+	for _, r := range []reservation{
+		{ClusterID: "no leader", Name: "n1"},
+		{ClusterID: "other name", Name: "n3", HasLeader: true},
+		{ClusterID: "earlier", Name: "n1", HasLeader: true},
+	} {
+		n.form.yield(&r)
+	}
+	if !slices.Equal(asked, []string{"earlier"}) {
+		t.Errorf("the node would rejoin %q", asked)
+	}
+}
+
+func TestRejoiningNodeFindsItsClusterByAReservation(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, newFakeRaft(), "n1", nil)
+	r := reservationBy(n, true)
+	r.Seeds = []string{faultnet.DeadAddr(t)}
+	if err := n.state.SetClusterID(r.ClusterID); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.onReserve(t.Context(), r); err != nil {
+		t.Fatal(err)
+	}
+	if tried := n.gossip.missing(); !slices.Equal(tried, r.Seeds) {
+		t.Errorf("the node tries %q", tried)
+	}
 }

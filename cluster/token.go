@@ -86,9 +86,9 @@ func (c *Cluster) application() *application {
 
 // checkApplication returns an error if the new node p looks for another cluster, and tells p so.
 //
-// Gossip has refused founders whose token differs from the one in the cluster id. Another token proves nothing if the id has no
-// token, or if the node only joins, for which etcd ignores the token. The same token proves nothing for a founder with a new
-// name, because clusters share the default token or a copied one. The addresses decide in these cases.
+// Gossip has refused founders whose token differs from the one in the cluster id. Another token proves nothing if the
+// id has no token, or if the node only joins, for which etcd ignores the token. The same token proves nothing for a
+// founder with a new name, because clusters share the default token or a copied one. The addresses decide then.
 func (r *reconciler) checkApplication(ctx context.Context, w *world, p sighting) error {
 	id, err := r.c.askIdentity(ctx, p.target())
 	if err != nil {
@@ -98,8 +98,8 @@ func (r *reconciler) checkApplication(ctx context.Context, w *world, p sighting)
 	if a == nil || w.isListedBy(id.RaftAddr, a.Join) {
 		return nil
 	}
-	reason := "has another --initial-cluster-token than the cluster, and its --initial-cluster does not list the cluster's members: " +
-		"correct the addresses in the list, or the token"
+	reason := "has another --initial-cluster-token than the cluster, and its --initial-cluster does not list " +
+		"the cluster's members: correct the addresses in the list, or the token"
 	if a.Token == tokenOf(w.clusterID) || a.Token == hashToken(r.c.cfg.Token) {
 		if p.Expect == 0 || w.hasRecordOf(id.ID) {
 			return nil
@@ -111,7 +111,8 @@ func (r *reconciler) checkApplication(ctx context.Context, w *world, p sighting)
 	return kv.NotApplied(kv.CodeConflict, "%s %s", id.ID, reason)
 }
 
-// hasRecordOf reports whether a member has or had a name. The leader removes a lost server before it adds the successor.
+// hasRecordOf reports whether a member has or had a name. The leader removes a lost server before it adds the
+// successor.
 func (w *world) hasRecordOf(name string) bool {
 	for _, r := range w.records {
 		if r.ID == name {

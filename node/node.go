@@ -106,6 +106,9 @@ type Node struct {
 	fatalErr  atomic.Pointer[error]
 	done      chan struct{}
 
+	rejoin  atomic.Pointer[string] // the id of the cluster for which the node gives up its own
+	restart chan struct{}
+
 	stopOnce sync.Once
 	stopErr  error
 
@@ -116,6 +119,7 @@ type Node struct {
 // fails, it stops all parts again.
 func Open(ctx context.Context, cfg config.Config, opts Options) (*Node, error) {
 	n := &Node{cfg: cfg, opts: opts, log: opts.Logger.With("id", cfg.ID), network: opts.Network, done: make(chan struct{}), stopNames: func() {}}
+	n.restart = make(chan struct{})
 	if n.network == nil {
 		n.network = &tcpNetwork{net.Dialer{Timeout: 2 * time.Second, KeepAlive: 15 * time.Second}}
 	}
@@ -238,6 +242,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 		if n.cfg.Badger.MemoryMode {
 			n.leaveMemory()
 		}
+		err = errors.Join(err, n.giveUpUnusedCluster())
 	}
 	return errors.Join(err, n.dir.close())
 }

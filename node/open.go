@@ -180,6 +180,7 @@ func (n *Node) openCluster(ctx context.Context) (err error) {
 	cc.State, cc.Consensus, cc.Directory = n.state, n.consensus, directory{n.fsm, n.consensus}
 	cc.Status, cc.Hasten, cc.EtcdURL = n.peerStatus, n.consensus.Hasten, n.etcdURL()
 	cc.FixedAddr, cc.Created = !strings.HasSuffix(n.cfg.RaftAddr, ":0"), n.identity.Created
+	cc.Rejoin = n.askForRestart
 	n.keepStoredAddr(&cc)
 	n.cluster, err = cluster.Open(ctx, cc)
 	return err

@@ -1,0 +1,56 @@
+package testcluster
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/kv"
+)
+
+// The founder loses its data and forms a cluster of its own before the other members reach it.
+func TestFounderGivesUpItsEmptyCluster(t *testing.T) {
+	t.Parallel()
+	c := StartWith(t, 3, seedOf(t), func(n *Node) {
+		FastElections(n)
+		n.cfg.BootstrapExpect = 0
+		if n.ID == "n1" {
+			n.cfg.BootstrapExpect, n.cfg.Join = 1, nil
+		}
+	})
+	founder := c.Nodes[0]
+	c.Await(time.Minute, "three voters", func() error {
+		for _, n := range c.Nodes {
+			servers := n.Running().Consensus().Configuration()
+			if len(servers) != 3 || slices.ContainsFunc(servers, func(s kv.Server) bool { return !s.Voter }) {
+				return fmt.Errorf("%s has %v", n.ID, servers)
+			}
+		}
+		return nil
+	})
+	put(t, c, founder, "before", "v")
+	c.Net.Isolate("n1", "n2", "n3")
+	if err := errors.Join(founder.Stop(), os.RemoveAll(founder.cfg.DataDir), founder.Start()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := founder.Running().Replica().AwaitLeader(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	c.Net.Heal()
+	select {
+	case <-founder.Running().Restart():
+	case <-time.After(time.Minute):
+		t.Fatal("the founder asks for no restart")
+	}
+	if err := errors.Join(founder.Stop(), founder.Start()); err != nil {
+		t.Fatal(err)
+	}
+	if lost := movedAside(t, founder); len(lost) != 1 {
+		t.Fatalf("moved aside: %v", lost)
+	}
+	c.AwaitReady(time.Minute)
+	sameContent(t, c)
+}

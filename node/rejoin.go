@@ -1,0 +1,35 @@
+package node
+
+// isUnused reports whether no key was ever written in this node's cluster.
+func (n *Node) isUnused() bool {
+	info := n.fsm.Info()
+	return info.Revision == 1 && info.Keys == 0
+}
+
+// Restart is closed when the node has formed an empty cluster at the address of the member that it was before it
+// lost its data. The caller should call Shutdown and Open, and the node then rejoins its earlier cluster.
+func (n *Node) Restart() <-chan struct{} { return n.restart }
+
+// askForRestart implements cluster.Config.Rejoin.
+func (n *Node) askForRestart(clusterID string) {
+	if n.isUnused() && n.rejoin.CompareAndSwap(nil, &clusterID) {
+		close(n.restart)
+	}
+}
+
+// giveUpUnusedCluster moves the data of a stopped node aside if the node has asked for a restart.
+//
+// Invariant (errors destroy nothing): the node keeps a cluster in which a key was written, also if that write was in
+// flight when the node asked.
+func (n *Node) giveUpUnusedCluster() error {
+	clusterID := n.rejoin.Load()
+	if clusterID == nil || !n.isUnused() {
+		return nil
+	}
+	n.log.Warn("this node gives up its empty cluster, and rejoins its earlier one", "cluster", *clusterID)
+	if err := n.dir.freeMemory(); err != nil {
+		return err
+	}
+	_, err := n.dir.reseed(n.cfg.ID, *clusterID)
+	return err
+}

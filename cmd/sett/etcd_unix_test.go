@@ -174,3 +174,40 @@ func TestStandInWithDataIgnoresStaleFlags(t *testing.T) {
 		t.Errorf("the log does not name the ignored flags:\n%s", log)
 	}
 }
+
+// The founder loses its data while the others are down, and forms an empty cluster. Nobody restarts its process.
+func TestStandInFounderRejoinsByItself(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	dir, clients, peers := t.TempDir(), freeURLs(t, "http", 3), freeURLs(t, "http", 3)
+	start := func(i int, state string) (ready func(), stop func() string) {
+		const line = "--name n%d --data-dir %s/%[1]d --listen-client-urls %[3]s --listen-peer-urls %s " +
+			"--initial-cluster-state %s --initial-cluster n0=%s,n%[1]d=%[4]s"
+		return startStandIn(t, fmt.Sprintf(line, i, dir, clients[i], peers[i], state, peers[0]))
+	}
+	ready0, stop0 := start(0, "new")
+	ready1, stop1 := start(1, "existing")
+	ready2, stop2 := start(2, "existing")
+	ready0()
+	ready1()
+	ready2()
+	for ctx := t.Context(); ; sleep.For(ctx, 20*time.Millisecond) {
+		_, body := httpDo(t, "POST", clients[0]+"/v3/cluster/member/list", "")
+		if !strings.Contains(body, "isLearner") {
+			break
+		}
+	}
+	sett(t, "", nil, "put", "k", "v", "--endpoints", clients[0])
+	stop0()
+	stop1()
+	stop2()
+	must(t, os.RemoveAll(filepath.Join(dir, "0")))
+	ready0, _ = start(0, "new")
+	ready0()
+	start(1, "existing")
+	start(2, "existing")
+	ready0()
+	if r := sett(t, "", nil, "get", "k", "--endpoints", clients[0]); r.out != "v" {
+		t.Errorf("%+v", r)
+	}
+}

@@ -123,7 +123,19 @@ func serve(ctx context.Context, loaded *config.Loaded, o node.Options, opened fu
 		}
 		defer debug.Close()
 	}
-	n, err := openNode(ctx, loaded.Config, o)
+	for {
+		if err := runNode(ctx, loaded.Config, o, opened); err != nil || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// runNode runs a node until ctx ends or the node asks for a restart.
+func runNode(ctx context.Context, cfg config.Config, o node.Options, opened func(context.Context, *node.Node)) error {
+	log := o.Logger
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	n, err := openNode(ctx, cfg, o)
 	switch {
 	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
 		log.Info("stopped while starting")
@@ -138,6 +150,8 @@ func serve(ctx context.Context, loaded *config.Loaded, o node.Options, opened fu
 		case <-ctx.Done():
 		case <-hangups:
 			n.Reload()
+		case <-n.Restart():
+			cancel()
 		case <-n.Done():
 			return fmt.Errorf("the node stopped itself: %w", n.Err())
 		}

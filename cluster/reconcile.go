@@ -293,19 +293,30 @@ type admission struct {
 // once it has caught up. The caller holds c.change and has checked that the server's name
 // and address are free.
 func (c *Cluster) addServer(ctx context.Context, id identity, how admission) error {
-	err := c.call(ctx, peer.Target{Server: id.ServerID, Addr: id.RaftAddr}, post(pathAdopt,
-		adoptRequest{ClusterID: c.ClusterID(), ClusterName: c.cfg.ClusterName, Seeds: c.seeds(), Rejoin: how.rejoin}), &empty{})
+	if err := c.askToAdopt(ctx, id, how); err != nil {
+		return err
+	}
+	return interrupted(c.addRecordedNonvoter(ctx, id, how), id)
+}
+
+// askToAdopt makes a node store the id of this cluster.
+func (c *Cluster) askToAdopt(ctx context.Context, id identity, how admission) error {
+	in := adoptRequest{ClusterID: c.ClusterID(), ClusterName: c.cfg.ClusterName, Seeds: c.seeds(), Rejoin: how.rejoin}
+	err := c.call(ctx, peer.Target{Server: id.ServerID, Addr: id.RaftAddr}, post(pathAdopt, in), &empty{})
 	if _, refused := errors.AsType[*kv.Error](err); refused {
 		return err
 	}
+	return interrupted(err, id)
+}
+
+// interrupted gives err, unless it is nil, an unknown outcome: a node that has adopted the cluster id joins gossip, and
+// the reconciler adds it.
+func interrupted(err error, id identity) error {
 	if err == nil {
-		err = c.addRecordedNonvoter(ctx, id, how)
+		return nil
 	}
-	if err != nil {
-		// A node that has adopted the cluster id joins gossip, and the reconciler adds it.
-		return kv.Unknown(err, "adding %s was interrupted, and it may still become a member; retry the request, which is safe", id.ID)
-	}
-	return nil
+	return kv.Unknown(err,
+		"adding %s was interrupted, and it may still become a member; retry the request, which is safe", id.ID)
 }
 
 // addRecordedNonvoter makes a server that has adopted the cluster id a member.
@@ -327,7 +338,10 @@ func (c *Cluster) addRecordedNonvoter(ctx context.Context, id identity, how admi
 	return c.logChange(memberAdded, kv.Server{ID: id.ServerID, Addr: id.RaftAddr}, why, err)
 }
 
-// replace removes a lost server after its successor has responded. A later step adds the successor.
+// replace removes a lost server after its successor has adopted the cluster id. A later step adds the successor.
+//
+// Invariant (one formation): the removal ends the reservation of the address, so the successor must be unable to form a
+// cluster by then.
 func (c *Cluster) replace(ctx context.Context, w *world, old kv.Server, successor peer.Target) error {
 	id, err := c.askIdentity(ctx, successor)
 	if err != nil {
@@ -335,6 +349,11 @@ func (c *Cluster) replace(ctx context.Context, w *world, old kv.Server, successo
 	}
 	if id.ID != w.name(old.ID) {
 		return kv.NotApplied(kv.CodeConflict, "server %s is not the successor of %s any more", id.ServerID, w.name(old.ID))
+	}
+	if id.ClusterID == "" {
+		if err := c.askToAdopt(ctx, id, admission{}); err != nil {
+			return err
+		}
 	}
 	return c.removeServer(ctx, w, old, fmt.Sprintf("it was gone for %v, and server %s takes its place", w.silence(old.ID).Round(time.Millisecond), id.ServerID))
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/faultnet"
+	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 )
 
@@ -212,4 +213,22 @@ func TestRejoiningNodeFindsItsClusterByAReservation(t *testing.T) {
 	if tried := n.gossip.missing(); !slices.Equal(tried, r.Seeds) {
 		t.Errorf("the node tries %q", tried)
 	}
+}
+
+// After the removal nobody reserves the address, so a successor without a cluster could still form its own.
+func TestSuccessorAdoptsTheClusterBeforeTheLostServerIsRemoved(t *testing.T) {
+	t.Parallel()
+	r := newFakeRaft()
+	nodes := form(t, r, 3)
+	lost := follower(t, nodes)
+	lost.stop(t)
+	successor := startNode(t, r, lost.cfg.Name, joining(leaderOf(t, nodes)))
+	check := func(rec kv.MemberRecord) {
+		if rec.Removed && successor.ClusterID() == "" {
+			t.Error("the lost server is removed while its successor has no cluster")
+		}
+	}
+	r.recording.Store(&check)
+	r.cut(lost.id())
+	awaitMember(t, successor)
 }

@@ -111,8 +111,7 @@ func (r *reconciler) checkApplication(ctx context.Context, w *world, p sighting)
 	return kv.NotApplied(kv.CodeConflict, "%s %s", id.ID, reason)
 }
 
-// hasRecordOf reports whether a member has or had a name. The leader removes a lost server before it adds the
-// successor.
+// hasRecordOf reports whether a member has or had a name. An administrator may have removed the lost server.
 func (w *world) hasRecordOf(name string) bool {
 	for _, r := range w.records {
 		if r.ID == name {

@@ -334,7 +334,7 @@ func (x *exchange) extendWrite() {
 	x.armed = true
 }
 
-// progressTimeout returns the time for ProgressBytes. The admitted requests of an HTTP/2 connection share its lowest rate.
+// progressTimeout returns the time for ProgressBytes. Admitted requests share the lowest rate of their connection.
 func (x *exchange) progressTimeout() time.Duration {
 	if !x.admitted {
 		return x.s.cfg.ProgressTimeout

@@ -1,7 +1,9 @@
 package httpapi_test
 
 import (
+	"bufio"
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -34,7 +36,8 @@ func TestResponsesThatShareASlowLinkAreComplete(t *testing.T) {
 			return slowLink{c}, err
 		}
 		call := func(method, body string) {
-			req, err := http.NewRequestWithContext(t.Context(), method, "http://"+simulatedServer+"/v1/kv/a", strings.NewReader(body))
+			const url = "http://" + simulatedServer + "/v1/kv/a"
+			req, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
 			var resp *http.Response
 			if err == nil {
 				resp, err = tr.RoundTrip(req)
@@ -62,7 +65,8 @@ func TestStalledBodyStaysUntilItsMemoryIsNeeded(t *testing.T) {
 	t.Parallel()
 	simulate(t, sharedFixture(t).store.node, func(t *testing.T, s *simulation) {
 		s.start(t)
-		send(t, s.dial(t), "PUT /v1/kv/a?timeout=1m HTTP/1.1\r\nHost: h\r\nContent-Length: 1000000\r\n\r\n"+strings.Repeat("v", 600<<10))
+		const head = "PUT /v1/kv/a?timeout=1m HTTP/1.1\r\nHost: h\r\nContent-Length: 1000000\r\n\r\n"
+		send(t, s.dial(t), head+strings.Repeat("v", 600<<10))
 		if sleep.For(t.Context(), 10*time.Second); s.budget.Requests.Used() == 0 {
 			t.Fatal("the request has ended although nobody needs its memory")
 		}
@@ -71,4 +75,20 @@ func TestStalledBodyStaysUntilItsMemoryIsNeeded(t *testing.T) {
 			t.Errorf("the request has kept the memory that another one needed: %v", err)
 		}
 	}, func(c *Config) { c.MaxInflightBytes, c.ProgressTimeout = 2<<20, time.Minute })
+}
+
+func TestLongBodiesLeaveMemoryForShortOnes(t *testing.T) {
+	t.Parallel()
+	simulate(t, newFixture(t).store.node, func(t *testing.T, s *simulation) {
+		s.start(t)
+		others := budget.Grant{Account: s.budget.Requests}
+		others.Add(others.Account.Capacity() / 8 * 7)
+		for size, want := range map[int]int{8 << 10: http.StatusCreated, 9 << 10: http.StatusTooManyRequests} {
+			c, body := s.dial(t), strings.Repeat("v", size)
+			send(t, c, fmt.Sprintf("PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n%s", size, body))
+			if resp, text := readResponse(t, bufio.NewReader(c)); resp.StatusCode != want {
+				t.Errorf("a body of %d bytes: %d %s, want %d", size, resp.StatusCode, text, want)
+			}
+		}
+	})
 }

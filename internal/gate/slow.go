@@ -19,8 +19,8 @@ const (
 	evictPeriod = 250 * time.Millisecond
 )
 
-// AwaitBody calls await, which makes g grow for a body that is still arriving. Such bodies leave an eighth of the account
-// free, so that stalled ones don't keep small requests out until they are evicted.
+// AwaitBody calls await, which makes g grow for a body that is still arriving. Such bodies leave an eighth of the
+// account free, so that stalled ones don't keep small requests out until they are evicted.
 func AwaitBody(g *budget.Grant, await func() error) error {
 	g.Spare = -g.Account.Capacity() / 8
 	defer func() { g.Spare = 0 }()
@@ -80,7 +80,7 @@ type Transfer struct {
 	place *list.Element
 }
 
-// NewTransfer returns a transfer that may be evicted if it stalls while calls wait for memory, or while the gate drains.
+// NewTransfer returns a transfer that is evicted if it stalls while calls wait for memory, or while the gate drains.
 func (g *Gate) NewTransfer(cfg TransferConfig) *Transfer {
 	if cfg.Watch {
 		return &Transfer{cfg: cfg, all: &g.stalls.watches}

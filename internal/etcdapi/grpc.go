@@ -197,8 +197,12 @@ func (g *grpcStream) SendMsg(m any) error {
 	}
 	g.response.Wait()
 	defer g.response.Done()
-	if small {
-		return g.ServerStream.SendMsg(m)
+	if small { // it may stay queued for long, and a buffer of gRPC's pool can have 32 times its size
+		data, err := proto.Marshal(message)
+		if err != nil {
+			return err
+		}
+		return g.ServerStream.SendMsg(mem.BufferSlice{mem.SliceBuffer(data)})
 	}
 	pieces, err := encodeInPieces(message)
 	if err != nil {

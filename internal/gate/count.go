@@ -73,7 +73,8 @@ func (l *admittedListing) keep(n int) error {
 	}
 	if l.kept > l.limit {
 		return kv.Errorf(kv.CodeTooLarge, "the response would take more than %d bytes of memory (8 times "+
-			"max-inflight-bytes, and at most 3/8 of the node's memory); read the range in pages or as a stream", l.limit)
+			"max-inflight-bytes, and at most 3/8 of the node's memory, or less beside many watches); "+
+			"read the range in pages or as a stream", l.limit)
 	}
 	return l.c.admitRead(n)
 }

@@ -25,7 +25,7 @@ func TestWatchesLowerTheLimitOfAResponse(t *testing.T) {
 	t.Parallel()
 	g := New(Config{MemoryBytes: 384 << 20})
 	(&budget.Grant{Account: g.Watches}).Add(g.Watches.Capacity())
-	if got := g.MaxResponseBytes() >> 20; got != 48 {
+	if got := g.MaxResponseBytes() >> 20; got != 16 {
 		t.Errorf("beside all watches, a response may take %d MiB", got)
 	}
 }

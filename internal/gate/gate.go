@@ -122,12 +122,12 @@ func (g *Gate) watchesFit() bool {
 	return g.cfg.MaxWatches > 0 || g.Watches.Used() < minWatches || g.watchMemory() < g.cfg.MemoryBytes/3*2
 }
 
-// MaxResponseBytes returns how much memory one response may take: 3/8 of what the watches leave. The budget admits one
-// of any size, so whatever builds a response of many items needs this limit. A gRPC message has less than 2 GiB.
+// MaxResponseBytes returns how much memory one response may take: 3/8 of the node's, less half of what the watches
+// take. The budget admits one of any size, so whatever builds a response of many items needs this limit.
 func (g *Gate) MaxResponseBytes() int64 {
-	const most = 2 << 30
+	const most = 2 << 30 // a gRPC message has less
 	all := g.cfg.MemoryBytes
-	return min(most, cmp.Or(max(all/3, all-g.watchMemory())/8*3, most))
+	return min(most, cmp.Or(max(all/24, all/8*3-g.watchMemory()/2), most))
 }
 
 // MaxListBytes is MaxResponseBytes for reads, which clients can divide into pages. max-inflight-bytes bounds it too.

@@ -139,7 +139,9 @@ func nodeSettings() []setting {
 			binding: bind(size[uint64](0, kv.HistoryBytesBound), func(c *Config) *uint64 { return &c.HistoryRetentionBytes }),
 			help:    "how many bytes of old revisions stay readable; 0 is no limit"},
 		{name: "max-inflight-bytes", def: "64MiB", binding: bind(size[int64](1<<10, 1<<40), func(c *Config) *int64 { return &c.MaxInflightBytes }),
-			help: "memory for request bodies and proposals in flight on this node; responses get further shares of this size; if it is not set, a starting node raises it to 1/8 of its memory, up to 256 MiB, or to 1/32"},
+			help: "memory for request bodies and proposals in flight on this node; " +
+				"responses get further shares of this size; " +
+				"if it is not set, a starting node raises it to 1/8 of its memory, up to 256 MiB, or to 1/32"},
 		{name: "max-connections", def: "16384", binding: bind(integer(1, math.MaxInt32), func(c *Config) *int { return &c.MaxConnections }),
 			help: "open connections of all clients to this node; beyond it a connection gets 429 and is closed; " +
 				"if it is not set, a starting node allows one for each 15 KiB of its memory, within its limit on open files"},

@@ -19,9 +19,10 @@
 // Invariants:
 //   - Invariant (one oversized request): a request may exceed the capacity of Requests while all others together hold an
 //     eighth of it at most. They may use that eighth until it ends, so neither starves the other.
-//   - Invariant (bounded values): a hold may grow while all others together are within the capacity, or if it is the lead.
-//     Beside the lead, it may take half of what the others leave of the capacity. So the account of values exceeds its
-//     capacity, and its reserve for tokens, by one response at most. No response is too big for it, or keeps out all others.
+//   - Invariant (bounded values): a hold may grow while all others together are within the capacity, or if it is the
+//     lead. Beside the lead, it may take half of what the others leave of the capacity. So the account of values
+//     exceeds its capacity, and its reserve for tokens, by one response at most. No response is too big for it, or
+//     keeps out all others.
 //   - Invariant (no deadlock): if requests or responses that each hold a part wait for each other, one of them, the account's
 //     lead, may exceed the capacity until it ends. Every wait has a time limit, after which the call is rejected.
 package budget

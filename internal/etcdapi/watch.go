@@ -270,11 +270,12 @@ func (st *watchStream) cancel(id int64) {
 	}
 }
 
-// cancellation returns the last response of a watch that has failed. A revision that is too big counts as compacted: etcd's
-// Go client reports no other cause, and its callers then read the keys again.
+// cancellation returns the last response of a watch that has failed. A revision that is too big counts as compacted:
+// etcd's Go client reports no other cause, and its callers then read the keys again.
 func (st *watchStream) cancellation(id int64, err error) *pb.WatchResponse {
 	e := kv.AsError(err)
-	resp := &pb.WatchResponse{Header: st.s.header(0), WatchId: id, Canceled: true, CompactRevision: int64(e.OldestRevision)}
+	resp := &pb.WatchResponse{Header: st.s.header(0), WatchId: id, Canceled: true}
+	resp.CompactRevision = int64(e.OldestRevision)
 	if e.Code != kv.CodeCompacted {
 		resp.CancelReason = etcdError(err).Error()
 	}

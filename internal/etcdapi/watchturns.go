@@ -12,8 +12,8 @@ const (
 	minWorkers  = 256
 )
 
-// turns runs the steps of a stream's watches, the oldest first. So a change that all watches see takes a bounded number of
-// goroutines. It is safe for concurrent use.
+// turns runs the steps of a stream's watches, the oldest first. So a change that all watches see takes a bounded number
+// of goroutines. It is safe for concurrent use.
 //
 // A stream always gets one worker, and at most half of those that other streams leave. So a client that doesn't read
 // holds up no other.

@@ -22,8 +22,9 @@ const (
 	waitingBytes = 14 << 10
 	// reservedCalls is how many calls of Reserved operations are admitted beyond the limit.
 	reservedCalls = 64
-	// WatchBytes is the memory of an idle watch that shares a stream, and whose bounds have shortBounds bytes at most. Such
-	// watches may take two thirds of the node's memory. feedBytes is the memory of a stream, with its goroutines and buffers.
+	// WatchBytes is the memory of an idle watch that shares a stream, and whose bounds have shortBounds bytes at most.
+	// Such watches may take two thirds of the node's memory. feedBytes is the memory of a stream, with its goroutines
+	// and buffers.
 	WatchBytes  = 2560
 	shortBounds = 256
 	feedBytes   = 64 << 10
@@ -69,7 +70,8 @@ type Gate struct {
 	// Budget is the node's memory. Calls counts the calls in flight other than watches, and Watches counts those.
 	Budget         *budget.Budget
 	Calls, Watches *budget.Account
-	// Feeds counts the watches that have a stream of their own or long bounds, and the streams that carry many watches or renewals.
+	// Feeds counts the watches that have a stream of their own or long bounds, and the streams that carry many watches
+	// or renewals.
 	Feeds *budget.Account
 	// Conns limits the connections of all listeners.
 	Conns *listener.Pool

@@ -96,7 +96,8 @@ func TestWatchWithLongBoundsCountsAsAFeed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w, _, err := s.Watch(t.Context(), kv.Watch{Range: kv.PrefixRange("app/" + strings.Repeat("k", tt.bytes)), Stream: 1})
+		keys := kv.PrefixRange("app/" + strings.Repeat("k", tt.bytes))
+		w, _, err := s.Watch(t.Context(), kv.Watch{Range: keys, Stream: 1})
 		if err != nil {
 			t.Fatal(err)
 		}

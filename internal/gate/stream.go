@@ -193,8 +193,8 @@ func (m meteredWatcher) Position() kv.Revision {
 // Dozer is a kv.Watcher that can wait without a goroutine, whose stack takes more memory than all the rest of a watch.
 type Dozer interface {
 	// Doze reports whether Next would only wait. If so, resume is called once when that may no longer hold; it must not
-	// block. Until then the watcher counts as one whose Next waits. Whoever ends ctx must then call Rouse. After the first
-	// call of Doze, Next returns the zero batch instead of waiting for a change.
+	// block. Until then the watcher counts as one whose Next waits. Whoever ends ctx must then call Rouse. After the
+	// first call of Doze, Next returns the zero batch instead of waiting for a change.
 	Doze(ctx context.Context, resume func()) bool
 	// Rouse resumes the watcher if it dozes. Any goroutine may call it.
 	Rouse()

@@ -46,7 +46,8 @@ type Watcher struct {
 	dozes   bool // its caller waits with DozeWhile instead of Next
 
 	// next is the first revision that the watcher has not received, as far as is known. idle reports that the hub knows
-	// of no event for the watcher. resume is set while the watcher dozes, and alarm rouses it. All are guarded by hub.mu.
+	// of no event for the watcher. resume is set while the watcher dozes, and alarm rouses it. All are guarded by
+	// hub.mu.
 	next   kv.Revision
 	resume func()
 	alarm  *time.Timer
@@ -201,9 +202,9 @@ func (w *Watcher) pay() {
 	w.debt = 0
 }
 
-// DozeWhile reports whether Next would only wait. If so, resume is called once: when that may no longer hold, after limit
-// unless that is 0, or after Rouse. resume must not block. Whoever ends one of the contexts must then call Rouse, of the
-// watcher or of the hub.
+// DozeWhile reports whether Next would only wait. If so, resume is called once: when that may no longer hold, after
+// limit unless that is 0, or after Rouse. resume must not block. Whoever ends one of the contexts must then call Rouse,
+// of the watcher or of the hub.
 //
 // After the first call of DozeWhile, Next returns the zero batch instead of waiting between two revisions.
 func (w *Watcher) DozeWhile(resume func(), limit time.Duration, contexts ...context.Context) bool {

@@ -10,6 +10,7 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/internal/gate"
@@ -93,6 +94,7 @@ type exchange struct {
 	// memory.
 	follows bool
 	client  *gate.Transfer // nil unless the response is long, or uses HTTP/2
+	holds   atomic.Bool    // the piece that is written takes counted memory; any goroutine may read it
 
 	armed  bool // the write deadline was moved and nothing was written since
 	cut    bool // the response must end incomplete
@@ -294,9 +296,14 @@ func (x *exchange) awaitClient(n int) {
 	x.armed = false
 	if x.client == nil && x.part == nil && (x.follows || x.r.ProtoMajor > 1 || x.sent+int64(n) >= ProgressBytes) {
 		link := http2Conn(x.r).Responses()
-		x.client = x.s.gate.NewTransfer(gate.TransferConfig{Evict: x.evict, Link: link, Watch: x.follows})
+		cfg := gate.TransferConfig{Evict: x.evict, Link: link, Watch: x.follows}
+		if x.follows {
+			cfg.Holds = x.holds.Load
+		}
+		x.client = x.s.gate.NewTransfer(cfg)
 	}
 	if x.client != nil {
+		x.holds.Store(x.call.Hold.Counted())
 		x.client.Wait()
 	}
 }

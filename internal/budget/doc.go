@@ -24,5 +24,6 @@
 //     exceeds its capacity, and its reserve for tokens, by one response at most. No response is too big for it, or
 //     keeps out all others.
 //   - Invariant (no deadlock): if requests or responses that each hold a part wait for each other, one of them, the account's
-//     lead, may exceed the capacity until it ends. Every wait has a time limit, after which the call is rejected.
+//     lead, may exceed the capacity until it ends. Every wait has a time limit. After it the call is rejected,
+//     and only a watch of etcd's API asks again.
 package budget

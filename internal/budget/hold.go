@@ -226,6 +226,9 @@ func (h *Hold) await(ctx context.Context, limit time.Duration, values ...Value) 
 	return err
 }
 
+// Counted reports whether an account counts any of the memory.
+func (h *Hold) Counted() bool { return counted(h.kept+h.current) > 0 || len(h.shared) > 0 }
+
 // Drop gives the current values back.
 func (h *Hold) Drop() {
 	if h == nil || h.current == 0 && len(h.shared) == 0 {

@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -50,7 +51,12 @@ type exchange struct {
 	// memory admits the message that is received. keepMemory, if not nil, cancels its release at the end of the stream.
 	memory     *budget.Grant
 	keepMemory func() bool
+	// holding counts the watches of the stream whose events take counted memory until they are sent.
+	holding atomic.Int32
 }
+
+// holdsMemory implements gate.TransferConfig.Holds for the responses.
+func (x *exchange) holdsMemory() bool { return x.method.Route != watchRoute || x.holding.Load() > 0 }
 
 type exchangeKey struct{}
 

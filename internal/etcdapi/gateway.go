@@ -77,6 +77,7 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	j := &jsonStream{ResponseWriter: w, s: s, r: r, method: m, ctl: http.NewResponseController(w), atEnd: r.ContentLength == 0}
 	j.response = s.gate.NewTransfer(gate.TransferConfig{
 		Evict: func() { _ = j.ctl.SetWriteDeadline(time.Unix(1, 0)) }, Watch: m.follows(),
+		Holds: func() bool { return j.x.holdsMemory() },
 	})
 	j.request = s.gate.NewTransfer(gate.TransferConfig{Evict: func() { _ = j.ctl.SetReadDeadline(time.Unix(1, 0)) }})
 	_ = j.ctl.EnableFullDuplex() // every connection of HTTP/1 supports it, and deadlines

@@ -87,7 +87,9 @@ type grpcStream struct {
 func (g *grpcStream) newTransfer(flow *listener.Flow, watch bool) *gate.Transfer {
 	// TLS may wait for the client to take its last alert.
 	cfg := gate.TransferConfig{Evict: func() { go g.x.conn.drop() }, Link: flow, Watch: watch}
-	if !watch {
+	if watch {
+		cfg.Holds = g.x.holdsMemory
+	} else {
 		cfg.Limit = pieceTimeout
 	}
 	return g.s.gate.NewTransfer(cfg)

@@ -43,8 +43,10 @@ func (m *method) lasts() bool {
 	return m.streams && !m.Probe || m.Route == "Lock.Lock" || m.Route == "Election.Campaign"
 }
 
+const watchRoute = "Watch.Watch"
+
 // follows reports whether m sends changes. Its client may stop reading for as long as nobody needs the memory.
-func (m *method) follows() bool { return m.Route == "Watch.Watch" || m.Route == "Election.Observe" }
+func (m *method) follows() bool { return m.Route == watchRoute || m.Route == "Election.Observe" }
 
 // parked returns a handler whose stream doesn't count among the short calls of its connection. Otherwise the waiters for a
 // lock could keep out the call that releases it.

@@ -299,6 +299,11 @@ func (st *watchStream) sendBatch(ctx context.Context, w *watch) error {
 	if b.Events = slices.DeleteFunc(b.Events, w.filters); due || len(b.Events) > 0 {
 		w.last = time.Now()
 	}
+	if w.call.Hold.Counted() {
+		x := exchangeOf(ctx)
+		x.holding.Add(1)
+		defer x.holding.Add(-1)
+	}
 	st.deliver(w, b, due)
 	return nil
 }

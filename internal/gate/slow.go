@@ -15,6 +15,8 @@ const (
 	// carried missedBytes meanwhile.
 	TurnBytes   = 256 << 10
 	missedBytes = 4 * TurnBytes
+	// watchTurnTime is how long a watch may wait for its turn. Nothing else ends one that its client never reads.
+	watchTurnTime = 30 * time.Second
 	// evictPeriod is how long an evicted transfer has to give its memory back before further ones are evicted.
 	evictPeriod = 250 * time.Millisecond
 )
@@ -32,7 +34,9 @@ type stalls struct{ watches, calls stallList }
 
 func (s *stalls) init(g *Gate) {
 	b := g.Budget
-	s.watches.short = func() bool { return b.Waiting() > 0 || g.Draining.Err() != nil }
+	s.watches.draining = func() bool { return g.Draining.Err() != nil }
+	s.watches.short = func() bool { return b.Waiting() > 0 || s.watches.draining() }
+	s.calls.draining = s.watches.draining
 	s.calls.short = func() bool {
 		return s.watches.short() || b.Requests.Waiting()+b.Streams.Waiting()+g.Calls.Waiting() > 0
 	}
@@ -41,7 +45,8 @@ func (s *stalls) init(g *Gate) {
 // stallList holds stalled transfers. They stay while nobody waits for their memory. Otherwise those that have stalled
 // longest are evicted.
 type stallList struct {
-	short func() bool // reports whether their memory is needed
+	short    func() bool // reports whether their memory is needed
+	draining func() bool // reports whether even those without memory must go
 
 	mu        sync.Mutex
 	transfers list.List // of *Transfer, the slowest first
@@ -63,6 +68,8 @@ type TransferConfig struct {
 	Link Link
 	// Watch is set for a response that reports changes. It is evicted only for the memory of responses.
 	Watch bool
+	// Holds, if not nil, reports whether an eviction would free memory that an account counts. It must not block.
+	Holds func() bool
 	// Limit, if not 0, is how long the transfer may stall even if nobody needs its memory. It must exceed 5 s.
 	Limit time.Duration
 }
@@ -76,6 +83,7 @@ type Transfer struct {
 	mu    sync.Mutex // taken before all.mu
 	timer *time.Timer
 	since time.Time // of the last progress; zero unless a wait is in progress
+	began time.Time // of the wait
 	share float64   // of the link when the wait began
 	place *list.Element
 }
@@ -96,7 +104,8 @@ func (t *Transfer) Wait() {
 	if t.cfg.Link != nil {
 		_, t.share = t.cfg.Link.Progress()
 	}
-	if t.since = time.Now(); t.timer == nil {
+	t.began = time.Now()
+	if t.since = t.began; t.timer == nil {
 		t.timer = time.AfterFunc(slowTime, t.review)
 	} else {
 		t.timer.Reset(slowTime)
@@ -128,7 +137,7 @@ func (t *Transfer) stalledLocked() bool {
 	if t.since.IsZero() {
 		return false
 	}
-	if t.cfg.Link != nil {
+	if t.cfg.Link != nil && (!t.cfg.Watch || time.Since(t.began) < watchTurnTime) {
 		if moved, share := t.cfg.Link.Progress(); moved.After(t.since) && share-t.share < missedBytes {
 			t.since = moved
 		}
@@ -177,17 +186,22 @@ func (t *Transfer) evictIfStalled() {
 	}
 }
 
-// check evicts the slowest transfers if memory is short. It repeats until the list is empty.
+// check evicts the slowest transfers that hold memory, if that is short. It repeats until the list is empty.
 func (s *stallList) check() {
 	short := s.short()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if short {
-		for range min(s.next, s.transfers.Len()) {
-			if t, ok := s.transfers.Remove(s.transfers.Front()).(*Transfer); ok {
-				go t.evictIfStalled() // because of the order of the locks
-			}
+	evicted := 0
+	for e := s.transfers.Front(); short && e != nil && evicted < s.next; {
+		place := e
+		e = e.Next()
+		if t, ok := place.Value.(*Transfer); ok && (t.cfg.Holds == nil || t.cfg.Holds() || s.draining()) {
+			s.transfers.Remove(place)
+			go t.evictIfStalled() // because of the order of the locks
+			evicted++
 		}
+	}
+	if evicted > 0 {
 		s.next = min(2*s.next, 1<<16)
 	} else {
 		s.next = 1

@@ -82,3 +82,32 @@ func TestTransferThatWaitsForItsTurnIsNotStalled(t *testing.T) {
 		})
 	}
 }
+
+func TestStalledWatchIsEvictedOnlyIfThatFreesMemory(t *testing.T) {
+	for name, tt := range map[string]struct {
+		holds, draining bool
+		want            time.Duration // until the eviction, within slowTime
+	}{
+		"it holds memory":                {true, false, watchTurnTime},
+		"it holds none":                  {false, false, time.Hour},
+		"it holds none, the gate drains": {false, true, watchTurnTime},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			start, evicted := time.Now(), make(chan struct{}, 1)
+			all := &stallList{short: func() bool { return true }, draining: func() bool { return tt.draining }}
+			transfer := &Transfer{all: all, cfg: TransferConfig{
+				Evict: func() { evicted <- struct{}{} }, Watch: true, Holds: func() bool { return tt.holds },
+				Link: steadyLink{start, start.Add(2 * time.Hour), 1},
+			}}
+			transfer.Wait()
+			select {
+			case <-evicted:
+			case <-time.After(time.Hour):
+			}
+			if transfer.Done(); time.Since(start) < tt.want || time.Since(start) > tt.want+slowTime {
+				t.Errorf("%s: it stayed for %v, want %v", name, time.Since(start), tt.want)
+			}
+			sleep.For(t.Context(), time.Second) // for the last check
+		})
+	}
+}

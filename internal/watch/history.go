@@ -45,7 +45,9 @@ func (r *Reading) Skip(rev kv.Revision) { r.rev, r.seen = rev, 1 }
 func (r *Reading) Offer(rev kv.Revision, key string) bool {
 	if rev > r.rev {
 		r.rev, r.seen = rev, 0
-		if r.done = len(r.events) >= batchEvents || r.bytes >= r.w.hub.batchBytes() || rev-r.from >= batchRevisions; r.done {
+		full := len(r.events) >= batchEvents || r.bytes >= r.w.hub.batchBytes() || rev-r.from >= batchRevisions
+		// The last part of a revision ends its batch, so that whoever joins the parts gets only that revision.
+		if r.done = full || rev > r.from && r.w.within > 0; r.done {
 			return false
 		}
 	}

@@ -300,6 +300,34 @@ func TestPacedWatcherIsNotSilentWithinARevision(t *testing.T) {
 	})
 }
 
+// chainedRevisions is a history in which revisions 2 and 3 are too big for a batch. The last change of each is small.
+type chainedRevisions struct{}
+
+func (chainedRevisions) Read(_ context.Context, _ kv.Revision, r *Reading) error {
+	for rev := r.from; rev <= 3; rev++ {
+		for _, key := range []string{strings.Repeat("k", revisionBytes+1), "k"} {
+			if !r.Done() && r.Offer(rev, key) && r.Admit(key, budget.Value{}, budget.Value{}) {
+				r.Add(event(rev, key))
+			}
+		}
+	}
+	return nil
+}
+
+func TestLastPartOfARevisionEndsItsBatch(t *testing.T) {
+	t.Parallel()
+	s := &store{Hub: NewHub(chainedRevisions{})}
+	defer s.Close()
+	s.Publish(3, 1)
+	w := s.watch(t, kv.Watch{From: 2})
+	for i, rev := range []kv.Revision{2, 2, 3, 3} {
+		b, err := w.Next(t.Context())
+		if err != nil || len(b.Events) != 1 || b.Events[0].Revision != rev || b.Partial != (i%2 == 0) {
+			t.Fatalf("batch %d has %d events, partial %v: %v", i, len(b.Events), b.Partial, err)
+		}
+	}
+}
+
 // The history can have a revision before it is published.
 func TestNoProgressWithinAnUnpublishedRevision(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -570,3 +570,26 @@ func TestLongDirectoriesTakeLittle(t *testing.T) {
 		t.Errorf("%d bytes in %d keys are counted as %+v: %v", keys, len(ops), list, err)
 	}
 }
+
+func TestOneBigResponseTakesNoOtherResponseAway(t *testing.T) {
+	t.Parallel()
+	const size = 8 << 20
+	m := newMachine(t)
+	m.apply(EncodeInit("c", "sett", kv.ClusterSettings{MaxValueBytes: size, MaxRevisionKeys: 2_000_000}))
+	m.mustTxn(put("big", strings.Repeat("v", size)), put("small", "v"))
+	gets := slices.Repeat([]kv.Op{{Kind: kv.OpGet, Key: "big"}}, maxResponseBytes/size)
+	big := mustTxnCommand(t, append(gets, put("w", ""))...)
+	for i, r := range m.apply(big, mustTxnCommand(t, kv.Op{Kind: kv.OpDelete, Key: "small", Previous: true})) {
+		if r.Err != nil {
+			t.Errorf("command %d: %v", i, r.Err)
+		}
+	}
+}
+
+func TestBigResultIsEncodedInOneBuffer(t *testing.T) {
+	items := slices.Repeat([]kv.Item{{Key: "k", Value: make([]byte, 1<<10), ModRevision: 1 << 40}}, 1000)
+	r := Result{Txn: kv.TxnResult{Ops: []kv.OpResult{{Kind: kv.OpRange, Items: items}}}}
+	if n := testing.AllocsPerRun(10, func() { EncodeResult(&r) }); n > 5 {
+		t.Errorf("%v allocations", n)
+	}
+}

@@ -105,7 +105,8 @@ func (t *txn) readRange(op *kv.Op) (kv.OpResult, error) {
 			return true, nil
 		}
 		if found++; found > maxVisitedKeys && op.Limit == 0 && t.abandoned == nil { // see encoder.op
-			return false, kv.NotApplied(kv.CodeTooLarge, "a range of a write may return %d keys at most; give it a limit", maxVisitedKeys)
+			return false, kv.NotApplied(kv.CodeTooLarge,
+				"a range of a write may return %d keys at most; give it a limit of at most that", maxVisitedKeys)
 		}
 		switch res.More = found > limit; {
 		case sorts:

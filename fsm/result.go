@@ -89,6 +89,9 @@ func wordings(msg string) (shown, stored string) {
 // command, and sent to the node that forwarded the command.
 func EncodeResult(r *Result) []byte {
 	var e encoder
+	if r.Err == nil {
+		e.b = make([]byte, 0, encodedItemBytes(&r.Txn)+numbersBytes) // growing it would copy a big result many times
+	}
 	e.byte(resultVersion)
 	t, ok := &r.Txn, r.Err == nil
 	flags := e.flags(!ok, ok && t.Succeeded, t.Replayed, ok && r.Pin.ID != "", ok && r.Compaction.To != 0, ok && r.Settings != kv.ClusterSettings{}, ok && r.Restored != kv.Restored{}, !ok && r.Err.Reason != "")
@@ -124,6 +127,16 @@ func EncodeResult(r *Result) []byte {
 	e.uvarint(uint64(t.FailedRevision))
 	e.opResults(t.Ops)
 	return e.b
+}
+
+// numbersBytes is enough for a result without items, or for the numbers of an item.
+const numbersBytes = 48
+
+func encodedItemBytes(t *kv.TxnResult) (n int) {
+	for it := range t.Items {
+		n += len(it.Key) + len(it.ContentType) + len(it.Value) + numbersBytes
+	}
+	return n
 }
 
 func (e *encoder) opResults(ops []kv.OpResult) {

@@ -30,7 +30,7 @@ const lastEntrySilence, lastEntryLimit = 3, 30
 // acknowledged. If no disk has, such a candidate can't win anyway, so the rule prevents no valid election.
 //
 // A voter learns late that its last entries are committed, so they count too. They may also be uncommitted, and a
-// majority must then be able to go on without that voter. So they count only while it responds, and can win itself.
+// majority must then be able to go on without that voter. So they count only while it responds, and for lastEntryLimit.
 type survey struct {
 	asked chan struct{} // closed when each voter has responded, could not be reached, or was silent for HeartbeatTimeout
 
@@ -139,7 +139,11 @@ func (c *Consensus) respondToSurvey(poll raft.ProtocolVersion) *raft.AppendEntri
 	return &raft.AppendEntriesResponse{RPCHeader: c.trans.header(), Term: e.term, LastLog: e.index}
 }
 
-var errLacksCommitted = errors.New("the candidate lacks committed entries")
+var (
+	errLacksCommitted   = errors.New("the candidate lacks committed entries")
+	errLacksLastEntries = errors.New("the candidate lacks the last entries of a voter that responds; " +
+		"they stop counting when that voter is down, or after 30 heartbeat timeouts")
+)
 
 // checkCandidate returns an error if message asks for a vote for a log that lacks a committed entry. It applies to the
 // requests that this server sends and to those that it receives. It blocks until the other voters were asked.
@@ -166,6 +170,9 @@ func (c *Consensus) checkCandidate(message any) error {
 	defer s.mu.Unlock()
 	if !last.before(s.newest) && !slices.ContainsFunc(slices.Collect(maps.Values(s.ends)), last.before) {
 		return nil
+	}
+	if !last.before(s.newest) {
+		return errLacksLastEntries
 	}
 	if s.refused.IsZero() {
 		s.refused = time.Now()

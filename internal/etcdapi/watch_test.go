@@ -331,6 +331,33 @@ func TestWatchesFollowTheirTokensPolicy(t *testing.T) {
 	}
 }
 
+func TestIdleWatchEndsWhenItsTokenExpires(t *testing.T) {
+	t.Parallel()
+	n, c := start(t)
+	admin := kv.Token{Name: "admin", Policy: "admin", Hash: kv.HashToken("admin")}
+	brief := kv.Token{Name: "brief", Policy: "admin", Hash: kv.HashToken("brief")}
+	brief.ExpiresAt = time.Now().Add(2 * time.Second)
+	policy := kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}}
+	for _, change := range []kv.AccessChange{{SetPolicy: &policy, SetToken: &admin, Enable: true}, {SetToken: &brief}} {
+		if _, err := n.Replica().Own().ChangeAccess(withinAMinute(t), change, kv.Idempotency{}, &kv.Trace{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ctx := metadata.AppendToOutgoingContext(withinAMinute(t), "token", "brief")
+	stream, err := pb.NewWatchClient(c.ActiveConnection()).Watch(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := watchClient{stream, t}
+	w.create(&pb.WatchCreateRequest{Key: []byte("a")})
+	for err == nil {
+		_, err = w.Recv()
+	}
+	if status.Code(err) != codes.Unauthenticated {
+		t.Errorf("after the token's end: %v", err)
+	}
+}
+
 type unhashedBackup struct{ kv.Backup }
 
 func (unhashedBackup) SHA256() (sum [32]byte) { return sum }

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/budget"
-	"github.com/settkv/sett/internal/sleep"
 )
 
 // slowLink is a connection that takes 5 µs to read a byte.
@@ -21,7 +20,7 @@ type slowLink struct{ net.Conn }
 
 func (l slowLink) Read(p []byte) (int, error) {
 	n, err := l.Conn.Read(p)
-	sleep.For(context.Background(), time.Duration(n)*5*time.Microsecond)
+	<-time.After(time.Duration(n)*5*time.Microsecond)
 	return n, err
 }
 
@@ -67,7 +66,7 @@ func TestStalledBodyStaysUntilItsMemoryIsNeeded(t *testing.T) {
 		s.start(t)
 		const head = "PUT /v1/kv/a?timeout=1m HTTP/1.1\r\nHost: h\r\nContent-Length: 1000000\r\n\r\n"
 		send(t, s.dial(t), head+strings.Repeat("v", 600<<10))
-		if sleep.For(t.Context(), 10*time.Second); s.budget.Requests.Used() == 0 {
+		if <-time.After(10 * time.Second); s.budget.Requests.Used() == 0 {
 			t.Fatal("the request has ended although nobody needs its memory")
 		}
 		other := budget.Grant{Account: s.budget.Requests}

@@ -20,7 +20,7 @@ type slowLink struct{ net.Conn }
 
 func (l slowLink) Read(p []byte) (int, error) {
 	n, err := l.Conn.Read(p)
-	<-time.After(time.Duration(n)*5*time.Microsecond)
+	<-time.After(time.Duration(n) * 5 * time.Microsecond)
 	return n, err
 }
 

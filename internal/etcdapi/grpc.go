@@ -79,15 +79,14 @@ type grpcStream struct {
 	x  *exchange
 	in messageReader
 
-	request  *gate.Transfer
+	request  *gate.Transfer // while nothing is reserved for the message
 	response *gate.Transfer // nil until a message may have to wait for the client
 }
 
-// newTransfer returns a transfer over the flow. A watch may stall for as long as nobody needs its memory.
-func (g *grpcStream) newTransfer(flow *listener.Flow, watch bool) *gate.Transfer {
-	// TLS may wait for the client to take its last alert.
-	cfg := gate.TransferConfig{Evict: func() { go g.x.conn.drop() }, Link: flow, Watch: watch}
-	if watch {
+// newTransfer completes cfg. A watch may stall for as long as nobody needs its memory.
+func (g *grpcStream) newTransfer(cfg gate.TransferConfig) *gate.Transfer {
+	cfg.Evict = func() { go g.x.conn.drop() } // TLS may wait for the client to take its last alert
+	if cfg.Watch {
 		cfg.Holds = g.x.holdsMemory
 	} else {
 		cfg.Limit = pieceTimeout
@@ -105,7 +104,7 @@ func (s *Server) serveGRPC(m *method, st grpc.ServerStream) error {
 	}
 	x := s.newExchange(m, local.conn, func(name string) []string { return metadata.ValueFromIncomingContext(ctx, name) })
 	g := &grpcStream{ServerStream: st, s: s, x: x, in: in}
-	g.request = g.newTransfer(x.conn.Requests(), false)
+	g.request = g.newTransfer(gate.TransferConfig{Link: x.conn.Requests(), Holds: func() bool { return false }})
 	x.ServerStream, x.request.Method = g, "gRPC"
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) > gate.DefaultTimeout {
 		return s.serve(hiddenDeadline{ctx}, x)
@@ -137,30 +136,14 @@ func (g *grpcStream) RecvMsg(m any) error {
 	} else if size > int64(g.s.requestLimit(g.x.method)) {
 		return rpctypes.ErrGRPCRequestTooLarge
 	}
-	var data mem.BufferSlice
-	defer func() { data.Free() }()
-	for left := size; left > 0; left -= pieceBytes {
-		n := min(left, pieceBytes)
-		if size > freeRequestBytes {
-			g.request.Done() // a wait for memory doesn't count for the client
-			if err := g.x.admitPiece(n); err != nil {
-				return err
-			}
-		}
-		if g.x.method.duplex || size > freeRequestBytes {
-			g.request.Wait()
-		}
-		piece, err := g.in.Read(int(n))
-		if err != nil {
-			return g.readError()
-		}
-		data = append(data, piece...)
+	data, err := g.readMessage(size)
+	if err != nil {
+		data.Free()
+		return err
 	}
-	g.request.Done()
 	whole := data.MaterializeToBuffer(poolFor(size))
 	defer whole.Free()
 	data.Free()
-	data = nil
 	message, _ := m.(proto.Message)
 	var s shape
 	if err := s.addProto(whole.ReadOnlyData(), message.ProtoReflect().Descriptor(), 1); err != nil {
@@ -169,6 +152,38 @@ func (g *grpcStream) RecvMsg(m any) error {
 	return g.x.decodeWithin(&s, whole.Len(), func() error {
 		return proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(whole.ReadOnlyData(), message)
 	})
+}
+
+// readMessage reads and admits a message. gRPC buffers one that fits the window anyway, so it is admitted once it has
+// arrived. The caller must free data, also after an error.
+func (g *grpcStream) readMessage(size int64) (data mem.BufferSlice, err error) {
+	if size <= streamWindowBytes {
+		if g.x.method.duplex {
+			g.request.Wait()
+		}
+		if data, err = g.in.Read(int(size)); err != nil {
+			return nil, g.readError()
+		}
+		if g.request.Done(); size > freeRequestBytes {
+			err = g.x.admitPiece(size)
+		}
+		return data, err
+	}
+	g.request.Done()
+	reserved := g.newTransfer(gate.TransferConfig{Link: g.x.conn.Requests()})
+	for left := size; left > 0; left -= pieceBytes {
+		n := min(left, pieceBytes)
+		if err := g.x.admitPiece(n); err != nil {
+			return data, err
+		}
+		reserved.Wait()
+		piece, err := g.in.Read(int(n))
+		if reserved.Done(); err != nil {
+			return data, g.readError()
+		}
+		data = append(data, piece...)
+	}
+	return data, nil
 }
 
 // poolFor returns the pool for a message of that size. The next size in gRPC's own pool after 32 KiB is 1 MiB.
@@ -195,7 +210,7 @@ func (g *grpcStream) SendMsg(m any) error {
 		return g.ServerStream.SendMsg(m)
 	}
 	if g.response == nil {
-		g.response = g.newTransfer(g.x.conn.Responses(), g.x.method.follows())
+		g.response = g.newTransfer(gate.TransferConfig{Link: g.x.conn.Responses(), Watch: g.x.method.follows()})
 	}
 	g.response.Wait()
 	defer g.response.Done()

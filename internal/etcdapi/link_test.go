@@ -2,7 +2,6 @@ package etcdapi_test
 
 import (
 	"context"
-	"encoding/binary"
 	"io"
 	"net"
 	"net/http"
@@ -172,7 +171,7 @@ func TestSuspendedWritersKeepNoOtherWriteOut(t *testing.T) {
 	}
 }
 
-func TestMessagesWithinTheWindowOfAStreamAreAdmitted(t *testing.T) {
+func TestUnreadResponseWithinTheWindowStaysAdmitted(t *testing.T) {
 	t.Parallel()
 	const size = 60000
 	n := startNode(t)
@@ -188,8 +187,4 @@ func TestMessagesWithinTheWindowOfAStreamAreAdmitted(t *testing.T) {
 		t.Fatalf("the response has %d bytes: %v", got, err)
 	}
 	awaitGauge(w, "sett_response_bytes", func(n float64) bool { return n == 0 })
-
-	start := binary.BigEndian.AppendUint32([]byte{0}, size)
-	suspend(t, narrow, "POST "+w.base+pb.KV_Put_FullMethodName, string(start))
-	awaitGauge(w, "sett_http_inflight_bytes", func(n float64) bool { return n >= size })
 }

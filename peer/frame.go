@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"runtime"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -90,8 +91,21 @@ func appendResponse(b []byte, id uint64, a Answer, err error) []byte {
 		for _, d := range []time.Duration{a.Work.Queue, a.Work.Replicate, a.Work.Apply} {
 			b = binary.AppendUvarint(b, uint64(max(0, d)))
 		}
-		return append(b, a.Result...)
+		return appendInPieces(b, a.Result)
 	})
+}
+
+// appendInPieces appends data. The runtime can't interrupt a copy, so a garbage collection that begins during a long one
+// would stop the whole node, and its heartbeats, until it ends.
+func appendInPieces(b, data []byte) []byte {
+	const pieceBytes = 1 << 20
+	if len(data) > pieceBytes { // with room for the frames that follow
+		b = append(make([]byte, 0, len(b)+len(data)+pieceBytes), b...)
+	}
+	for ; len(data) > pieceBytes; runtime.Gosched() {
+		b, data = append(b, data[:pieceBytes]...), data[pieceBytes:]
+	}
+	return append(b, data...)
 }
 
 // parseResponse parses the frame of a response. rejection is the leader's error. err says that the frame is

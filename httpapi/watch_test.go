@@ -354,7 +354,9 @@ func TestSlowWatcherStaysUntilItsMemoryIsNeeded(t *testing.T) {
 			}
 			simulate(t, n, func(t *testing.T, s *simulation) {
 				sw := newScriptedWatcher()
-				s.store.onWatch = func(context.Context, kv.Watch) (kv.Watcher, error) { return sw, nil }
+				s.store.onWatch = func(ctx context.Context, _ kv.Watch) (kv.Watcher, error) {
+					return sw, budget.From(ctx).Keep(int64(len(e.Item.Value)))
+				}
 				s.start(t)
 				c := s.dial(t)
 				if strings.HasSuffix(name, "TLS") {

@@ -99,7 +99,7 @@ func (g *guardedWatcher) Close() {
 func (g *guardedWatcher) Doze(ctx context.Context, resume func()) bool {
 	life := g.session.r.watchLife() // before holds, as in Next
 	g.dozes = true
-	return g.holds() && g.DozeWhile(resume, g.tokenLeft(), ctx, life)
+	return g.holds() && g.DozeAtMost(resume, g.tokenLeft(), ctx, life)
 }
 
 // tokenLeft returns the time after which the caller's token must be checked, or 0 if it has no end.

@@ -43,7 +43,7 @@ type Watcher struct {
 	// restore with which it begins.
 	base    kv.Revision
 	prepaid bool // it has waited for the memory of its next event from the History
-	dozes   bool // its caller waits with DozeWhile instead of Next
+	dozes   bool // its caller waits with DozeAtMost instead of Next
 
 	// next is the first revision that the watcher has not received, as far as is known. idle reports that the hub knows
 	// of no event for the watcher. resume is set while the watcher dozes, and alarm rouses it. All are guarded by
@@ -202,12 +202,17 @@ func (w *Watcher) pay() {
 	w.debt = 0
 }
 
-// DozeWhile reports whether Next would only wait. If so, resume is called once: when that may no longer hold, after
+// DozeWhile is DozeAtMost without a limit.
+func (w *Watcher) DozeWhile(resume func(), contexts ...context.Context) bool {
+	return w.DozeAtMost(resume, 0, contexts...)
+}
+
+// DozeAtMost reports whether Next would only wait. If so, resume is called once: when that may no longer hold, after
 // limit unless that is 0, or after Rouse. resume must not block. Whoever ends one of the contexts must then call Rouse,
 // of the watcher or of the hub.
 //
-// After the first call of DozeWhile, Next returns the zero batch instead of waiting between two revisions.
-func (w *Watcher) DozeWhile(resume func(), limit time.Duration, contexts ...context.Context) bool {
+// After the first call of DozeAtMost, Next returns the zero batch instead of waiting between two revisions.
+func (w *Watcher) DozeAtMost(resume func(), limit time.Duration, contexts ...context.Context) bool {
 	w.dozes = true
 	w.pay()
 	if w.watch.Progress > 0 {

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"runtime"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -49,19 +48,19 @@ type Answer struct {
 	Sent func()
 }
 
-// appendFrame appends a frame whose content is appended by body.
-func appendFrame(b []byte, body func([]byte) []byte) []byte {
+// appendFrame appends the start of a frame, whose content is what body appends and then tailBytes more.
+func appendFrame(b []byte, tailBytes int, body func([]byte) []byte) []byte {
 	const lengthBytes = 4 // bytes of a uvarint below 256 MiB
 	start := len(b)
 	b = body(append(b, make([]byte, lengthBytes)...))
-	n := uint32(len(b) - start - lengthBytes)
+	n := uint32(len(b) - start - lengthBytes + tailBytes)
 	// The length is a uvarint of fixed size: each byte but the last has the continuation bit set.
 	b[start], b[start+1], b[start+2], b[start+3] = byte(n)|0x80, byte(n>>7)|0x80, byte(n>>14)|0x80, byte(n>>21)
 	return b
 }
 
 func appendRequest(b []byte, id uint64, budget time.Duration, body []byte) []byte {
-	return appendFrame(b, func(b []byte) []byte {
+	return appendFrame(b, 0, func(b []byte) []byte {
 		b = binary.AppendUvarint(b, id)
 		b = binary.AppendUvarint(b, uint64(max(1, budget.Milliseconds())))
 		return append(b, body...)
@@ -81,31 +80,22 @@ func parseRequest(b []byte) (id uint64, budget time.Duration, body []byte, err e
 	return id, time.Duration(ms) * time.Millisecond, b[n:], nil
 }
 
-func appendResponse(b []byte, id uint64, a Answer, err error) []byte {
-	return appendFrame(b, func(b []byte) []byte {
-		b = binary.AppendUvarint(b, id)
-		if err != nil {
-			return append(append(b, kindError), EncodeError(err)...)
-		}
-		b = append(b, kindResult)
+// appendResponse appends a response up to its result, which must follow.
+func appendResponse(b []byte, id uint64, a Answer) []byte {
+	return appendFrame(b, len(a.Result), func(b []byte) []byte {
+		b = append(binary.AppendUvarint(b, id), kindResult)
 		for _, d := range []time.Duration{a.Work.Queue, a.Work.Replicate, a.Work.Apply} {
 			b = binary.AppendUvarint(b, uint64(max(0, d)))
 		}
-		return appendInPieces(b, a.Result)
+		return b
 	})
 }
 
-// appendInPieces appends data. The runtime can't interrupt a copy, so a garbage collection that begins during a long one
-// would stop the whole node, and its heartbeats, until it ends.
-func appendInPieces(b, data []byte) []byte {
-	const pieceBytes = 1 << 20
-	if len(data) > pieceBytes { // with room for the frames that follow
-		b = append(make([]byte, 0, len(b)+len(data)+pieceBytes), b...)
-	}
-	for ; len(data) > pieceBytes; runtime.Gosched() {
-		b, data = append(b, data[:pieceBytes]...), data[pieceBytes:]
-	}
-	return append(b, data...)
+func appendRejection(b []byte, id uint64, err error) []byte {
+	return appendFrame(b, 0, func(b []byte) []byte {
+		b = append(binary.AppendUvarint(b, id), kindError)
+		return append(b, EncodeError(err)...)
+	})
 }
 
 // parseResponse parses the frame of a response. rejection is the leader's error. err says that the frame is

@@ -106,7 +106,7 @@ func (s *server) serve(conn net.Conn) {
 			defer cancel()
 			a, err := s.handle(ctx, body)
 			// The error is ignored: if the stream has broken, the client reports an unknown outcome.
-			_ = w.sendThen(func(b []byte) []byte { return appendResponse(b, id, a, err) }, a.Sent)
+			_ = w.respond(id, a, err)
 		})
 	}
 }
@@ -126,5 +126,5 @@ func (s *server) refuse(r *bufio.Reader, w *writer, n uint64) error {
 	}
 	e := kv.NotApplied(kv.CodeOverloaded, "the leader has too many big requests or responses in flight; try again")
 	e.RetryAfter = time.Second
-	return w.send(func(b []byte) []byte { return appendResponse(b, id, Answer{}, e) })
+	return w.respond(id, Answer{}, e)
 }

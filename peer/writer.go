@@ -3,6 +3,7 @@ package peer
 import (
 	"net"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 )
@@ -23,7 +24,8 @@ type writer struct {
 	conn net.Conn
 
 	mu      sync.Mutex
-	out     []byte // frames that are not being written yet
+	out     []byte   // frames that are not being written yet
+	ahead   [][]byte // what must be written before out: big results, and the frames before each
 	spare   []byte
 	sent    []func() // to call when out is gone
 	writing bool
@@ -32,10 +34,19 @@ type writer struct {
 
 // send queues the frame that the function frame appends. If it returns an error, nothing of the frame was
 // written. A nil error does not mean that the frame was sent, because the write may fail later.
-func (w *writer) send(frame func([]byte) []byte) error { return w.sendThen(frame, nil) }
+func (w *writer) send(frame func([]byte) []byte) error { return w.sendThen(frame, nil, nil) }
 
-// sendThen is like send. It calls sent, unless that is nil, when the frame has been written or dropped. sent must not block.
-func (w *writer) sendThen(frame func([]byte) []byte, sent func()) error {
+// respond sends the response to request id: err, or else a.
+func (w *writer) respond(id uint64, a Answer, err error) error {
+	if err != nil {
+		return w.sendThen(func(b []byte) []byte { return appendRejection(b, id, err) }, nil, a.Sent)
+	}
+	return w.sendThen(func(b []byte) []byte { return appendResponse(b, id, a) }, a.Result, a.Sent)
+}
+
+// sendThen is like send, for a frame that ends with tail. It calls sent, unless that is nil, when the frame has been
+// written or dropped. sent must not block, and tail must not change until then.
+func (w *writer) sendThen(frame func([]byte) []byte, tail []byte, sent func()) error {
 	w.mu.Lock()
 	if sent != nil {
 		w.sent = append(w.sent, sent)
@@ -46,6 +57,13 @@ func (w *writer) sendThen(frame func([]byte) []byte, sent func()) error {
 		return w.err
 	}
 	w.out = frame(w.out)
+	if len(tail) <= maxSmallBytes {
+		w.out = append(w.out, tail...)
+	} else {
+		// The runtime can't interrupt a copy. A garbage collection that began during a long one would stop the
+		// whole node, and its heartbeats, until the copy ends.
+		w.ahead, w.out = append(w.ahead, w.out, tail), nil
+	}
 	if w.writing {
 		w.mu.Unlock()
 		return nil
@@ -56,7 +74,7 @@ func (w *writer) sendThen(frame func([]byte) []byte, sent func()) error {
 	w.mu.Lock()
 	// A big frame may block until the other side reads it, which can take longer than the caller's context
 	// allows. So another goroutine writes it.
-	more := len(w.out) > 2*maxSmallBytes || w.writeLocked()
+	more := w.waitingLocked() > 2*maxSmallBytes || w.writeLocked()
 	w.mu.Unlock()
 	if more {
 		// Another goroutine writes the rest, because the caller must wait for its response.
@@ -69,20 +87,26 @@ func (w *writer) sendThen(frame func([]byte) []byte, sent func()) error {
 func (w *writer) waiting() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.out)
+	return w.waitingLocked()
+}
+
+func (w *writer) waitingLocked() int {
+	n := len(w.out)
+	for _, b := range w.ahead {
+		n += len(b)
+	}
+	return n
 }
 
 // writeLocked writes the queued frames. It releases the lock while it writes. more reports whether frames were
 // queued meanwhile; the caller must write them.
 func (w *writer) writeLocked() (more bool) {
-	b, sent := w.out, w.sent
-	w.out, w.spare, w.sent = w.spare[:0], nil, nil
+	ahead, b, sent := w.ahead, w.out, w.sent
+	w.ahead, w.out, w.spare, w.sent = nil, w.spare[:0], nil, nil
 	w.mu.Unlock()
-	var err error
-	for rest := b; len(rest) > 0 && err == nil; rest = rest[min(writeBytes, len(rest)):] {
-		if err = w.conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err == nil {
-			_, err = w.conn.Write(rest[:min(writeBytes, len(rest))])
-		}
+	err := w.write(ahead...)
+	if err == nil {
+		err = w.write(b)
 	}
 	for _, f := range sent {
 		f()
@@ -96,8 +120,22 @@ func (w *writer) writeLocked() (more bool) {
 		w.dropLocked()
 		_ = w.conn.Close() // the goroutine that reads from it then ends the stream
 	}
-	w.writing = err == nil && len(w.out) > 0
+	w.writing = err == nil && (len(w.out) > 0 || len(w.ahead) > 0)
 	return w.writing
+}
+
+func (w *writer) write(buffers ...[]byte) error {
+	for _, b := range buffers {
+		for piece := range slices.Chunk(b, writeBytes) {
+			if err := w.conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
+				return err
+			}
+			if _, err := w.conn.Write(piece); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // dropLocked forgets the queued frames.
@@ -105,7 +143,7 @@ func (w *writer) dropLocked() {
 	for _, f := range w.sent {
 		f()
 	}
-	w.out, w.sent = nil, nil
+	w.ahead, w.out, w.sent = nil, nil, nil
 }
 
 func (w *writer) writeAll() {

@@ -74,7 +74,7 @@ func listFlag[T fmt.Stringer](flags *flag.FlagSet, name, what string, list *[]T)
 		for chosen := range strings.SplitSeq(text, ",") {
 			i := slices.IndexFunc(all, func(v T) bool { return v.String() == chosen })
 			if i < 0 {
-				return fmt.Errorf("%q is none of the %s", chosen, what)
+				return fmt.Errorf("unknown name %q: choose from %s", chosen, commas(all))
 			}
 			*list = append(*list, all[i])
 		}

@@ -21,8 +21,8 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"pgregory.net/rapid"
 
-	"github.com/settkv/sett/internal/badgerkit"
-	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/framing"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/internal/storage/framing"
 	"github.com/settkv/sett/kv"
 )
 

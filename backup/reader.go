@@ -8,7 +8,7 @@ import (
 	"hash"
 	"io"
 
-	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/internal/storage/framing"
 	"github.com/settkv/sett/kv"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/internal/storage/framing"
 	"github.com/settkv/sett/kv"
 )
 

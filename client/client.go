@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 )
 
 // DefaultEndpoint is the endpoint of a local node with default settings.

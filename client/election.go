@@ -7,7 +7,7 @@ import (
 	"iter"
 	"net/http"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 )

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 )
 
 // lookupFunc resolves a host name.

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/internal/seldom"
+	"github.com/settkv/sett/internal/base/seldom"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/hashicorp/memberlist"
 
-	"github.com/settkv/sett/internal/seldom"
+	"github.com/settkv/sett/internal/base/seldom"
 )
 
 // ConfirmQuorum returns nil if the leader of the cluster clusterID confirms that a quorum of its voters responds to it.

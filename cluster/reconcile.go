@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 )

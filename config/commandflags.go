@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 )
 
 // TypeFlags makes the flags in fs read numbers, booleans, durations, lists and paths as the settings do. pflag's own

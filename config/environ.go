@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/settkv/sett/internal/files"
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 )
 

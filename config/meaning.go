@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 )
 
 // apply sets s to the value that one source gives.

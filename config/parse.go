@@ -18,7 +18,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 )
 

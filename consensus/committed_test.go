@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 )
 
 // saveDisk copies the log and the term of a server that has no snapshot. revert gives them back to the stopped server.

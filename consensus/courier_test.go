@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 )
 
 // All times in this file are those of the simulated clock.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 )
 
 // This file replaces a leader that is gone (ADR 0026). runFailover is the entry point.

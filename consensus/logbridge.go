@@ -14,7 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/settkv/sett/internal/seldom"
+	"github.com/settkv/sett/internal/base/seldom"
 )
 
 // logBridge passes raft's log messages to slog. It logs raft's errors as warnings, because most of them mean

@@ -15,7 +15,7 @@ import (
 
 	gometrics "github.com/hashicorp/go-metrics"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/testing/long"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/badgerkit"
+	"github.com/settkv/sett/internal/storage/badgerkit"
 )
 
 // Errors for errors.Is.

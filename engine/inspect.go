@@ -6,7 +6,7 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/badgerkit"
+	"github.com/settkv/sett/internal/storage/badgerkit"
 )
 
 // Inspect opens a database read-only and calls fn with a reader of the newest complete commit. Inspect changes nothing in the

@@ -3,7 +3,7 @@ package engine
 import (
 	"bytes"
 
-	"github.com/settkv/sett/internal/badgerkit"
+	"github.com/settkv/sett/internal/storage/badgerkit"
 )
 
 // maxSteps is the number of versions of a key that an iterator reads one by one. After that it seeks past the key.

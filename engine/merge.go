@@ -12,8 +12,8 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/dgraph-io/badger/v2/y"
 
-	"github.com/settkv/sett/internal/badgerkit"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/storage/badgerkit"
 )
 
 // A level is compacted only when it is full, and deletions then move last, so that deleted data would stay on disk. The

@@ -3,7 +3,7 @@ package engine
 import (
 	"testing"
 
-	"github.com/settkv/sett/internal/badgerkit"
+	"github.com/settkv/sett/internal/storage/badgerkit"
 	"github.com/settkv/sett/internal/testing/long"
 )
 

@@ -10,8 +10,8 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/dgraph-io/badger/v2/pb"
 
-	"github.com/settkv/sett/internal/badgerkit"
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/storage/badgerkit"
 )
 
 // RestoreWriter fills a new database with records in the order of an export. It must not be used concurrently, and

@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 
-	"github.com/settkv/sett/internal/files"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/base/sleep"
 )
 
 // counters count the engine's work since Open.

@@ -13,8 +13,8 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/badgerkit"
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/storage/badgerkit"
 	"github.com/settkv/sett/internal/testing/long"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"errors"
 
-	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/kv"
 )
 

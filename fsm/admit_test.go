@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/kv"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/lthash"
+	"github.com/settkv/sett/internal/storage/lthash"
 	"github.com/settkv/sett/kv"
 )
 

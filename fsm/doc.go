@@ -19,5 +19,5 @@
 // How a command is applied: FSM.ApplyBatch → batch.applyCommand → txn.run on a view → batch.settle → batch.commit.
 // How a key is read: FSM.Get → image.record → image.value.
 //
-// The package is not an API for other programs. Watch fan-out is in internal/watch, and the node's clock in internal/clock.
+// The package is not an API for other programs. Watch fan-out is in internal/state/watch, and the node's clock in internal/state/clock.
 package fsm

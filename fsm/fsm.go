@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/clock"
-	"github.com/settkv/sett/internal/watch"
+	"github.com/settkv/sett/internal/state/clock"
+	"github.com/settkv/sett/internal/state/watch"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
 )

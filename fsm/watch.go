@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/budget"
-	"github.com/settkv/sett/internal/watch"
+	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/state/watch"
 	"github.com/settkv/sett/kv"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/settkv/sett/internal/budget"
-	"github.com/settkv/sett/internal/gate"
-	"github.com/settkv/sett/internal/listener"
+	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/kv"
 )
 

@@ -13,9 +13,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/arrival"
-	"github.com/settkv/sett/internal/gate"
-	"github.com/settkv/sett/internal/stack"
+	"github.com/settkv/sett/internal/base/arrival"
+	"github.com/settkv/sett/internal/base/stack"
+	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

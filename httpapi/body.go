@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/internal/budget"
-	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 )
 

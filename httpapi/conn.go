@@ -6,7 +6,7 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/settkv/sett/internal/listener"
+	"github.com/settkv/sett/internal/front/listener"
 )
 
 // onlyHTTP1 returns a copy of cfg that doesn't offer HTTP/2. cfg may be nil.

@@ -4,7 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 
-	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 )
 

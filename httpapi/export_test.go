@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/internal/budget"
-	"github.com/settkv/sett/internal/gate"
-	"github.com/settkv/sett/internal/listener"
+	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/front/listener"
 )
 
 // Sizes that the black-box tests depend on.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/httpapi"
-	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/testing/testnode"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"net/netip"
 
-	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/front/gate"
 )
 
 // origin returns the address of a request's client. If the connection is that of a trusted proxy, it returns that address too.

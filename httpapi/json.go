@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/kv"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/gate"
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/dump"
-	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/front/dump"
+	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/gate"
-	"github.com/settkv/sett/internal/input"
-	"github.com/settkv/sett/internal/locks"
+	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/front/locks"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/internal/gate"
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 )
 

@@ -20,7 +20,7 @@ import (
 	"golang.org/x/net/http2/hpack"
 
 	"github.com/settkv/sett/httpapi"
-	"github.com/settkv/sett/internal/listener"
+	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/testnode"
 	"github.com/settkv/sett/kv"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 )
 

@@ -6,7 +6,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/settkv/sett/internal/listener"
+	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

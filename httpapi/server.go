@@ -10,8 +10,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/settkv/sett/internal/gate"
-	"github.com/settkv/sett/internal/listener"
+	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/front/listener"
 )
 
 // Server is a node's HTTP server, created by New. It is safe for concurrent use.

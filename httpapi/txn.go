@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 )
 
 // Revision is the store's logical clock. An empty store has revision 1, and every transaction

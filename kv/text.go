@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 )
 
 // UnmarshalStrict decodes JSON that a node has stored. Unlike json.Unmarshal, it rejects unknown fields.

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/internal/seldom"
+	"github.com/settkv/sett/internal/base/seldom"
 )
 
 // auditFile is the file of the audit log. It reports lines that it can't write, because slog ignores errors. The file stays

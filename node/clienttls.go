@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 )
 
 // reloadInterval is the interval at which the files of the certificates are compared with those in use.

@@ -15,7 +15,7 @@ import (
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/httpapi"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 	"github.com/settkv/sett/raftstore"

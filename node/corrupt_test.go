@@ -21,7 +21,7 @@ import (
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/raftstore"
 )

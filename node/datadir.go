@@ -12,7 +12,7 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
 )
 
 // The files in a data directory that this package owns. cluster owns cluster.json, raftstore owns raft/, and snapshot owns

@@ -9,8 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/settkv/sett/internal/etcdapi"
-	"github.com/settkv/sett/internal/gate"
+	"github.com/settkv/sett/internal/front/etcdapi"
+	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 )
 

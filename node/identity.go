@@ -12,7 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/kv"
 )
 

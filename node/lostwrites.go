@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/consensus"
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
 )
 
 // lostWritesName is the file in the data directory that says why the node must not rejoin its cluster with this data.

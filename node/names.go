@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/settkv/sett/internal/seldom"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/seldom"
+	"github.com/settkv/sett/internal/base/sleep"
 )
 
 // The name of a new container may be missing from DNS for a while, or still have the address of its predecessor.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 )
 
 // watchedPorts gives a node the listener probe for its probe-addr. It calls during when the node opens http-addr, and again

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
 )
 
 func TestReadingACrashedDirectoryChangesNothing(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/consensus"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/raftstore"
 	"github.com/settkv/sett/snapshot"
 )

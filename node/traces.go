@@ -5,8 +5,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/settkv/sett/internal/gate"
-	"github.com/settkv/sett/internal/tracing"
+	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/front/tracing"
 )
 
 // openTraces starts the export of traces, if the environment asks for it. A wrong variable doesn't keep the node from starting,

@@ -16,8 +16,8 @@ import (
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/consensus"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/files"
-	"github.com/settkv/sett/internal/format1"
+	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/storage/format1"
 	"github.com/settkv/sett/kv"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
 )
 
 // litter puts into each directory what file systems and tools leave there. check fails the test if any of it is gone.

@@ -9,7 +9,7 @@ import (
 	"net"
 	"slices"
 
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 )
 
 // Certificates names the PEM files with which nodes authenticate each other, instead of a cluster secret.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/seldom"
+	"github.com/settkv/sett/internal/base/seldom"
 )
 
 const (

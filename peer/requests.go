@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/internal/stack"
+	"github.com/settkv/sett/internal/base/stack"
 	"github.com/settkv/sett/kv"
 )
 

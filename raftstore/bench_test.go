@@ -8,7 +8,7 @@ import (
 	raftbadger "github.com/BBVA/raft-badger"
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/badgerkit"
+	"github.com/settkv/sett/internal/storage/badgerkit"
 )
 
 // BenchmarkAppend compares this package with the bare library, with the same options and with batches as raft makes them.

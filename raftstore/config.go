@@ -10,7 +10,7 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/badgerkit"
+	"github.com/settkv/sett/internal/storage/badgerkit"
 )
 
 const (

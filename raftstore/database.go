@@ -12,8 +12,8 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/badgerkit"
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/storage/badgerkit"
 )
 
 // database is one of the two BadgerStores. The store's supervisor watches it.

@@ -3,7 +3,7 @@ package raftstore
 import (
 	"errors"
 
-	"github.com/settkv/sett/internal/badgerkit"
+	"github.com/settkv/sett/internal/storage/badgerkit"
 )
 
 var (

@@ -8,7 +8,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/badgerkit"
+	"github.com/settkv/sett/internal/storage/badgerkit"
 )
 
 // inner has the methods of raftbadger.BadgerStore that this layer uses. Tests wrap it to inject faults.

@@ -11,7 +11,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/badgerkit"
+	"github.com/settkv/sett/internal/storage/badgerkit"
 )
 
 // Inspect prints the content of a store that is not open, also after a crash: both copies of the stable values and the bounds of the

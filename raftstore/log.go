@@ -11,7 +11,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/badgerkit"
+	"github.com/settkv/sett/internal/storage/badgerkit"
 )
 
 // bounds are the first and last index of the log. Both are 0 if it is empty.

@@ -12,7 +12,7 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
 )
 
 // stableStore implements raft.StableStore. It stores Raft's term and vote.

@@ -10,8 +10,8 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/badgerkit"
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/storage/badgerkit"
 )
 
 // Store stores the log, term and vote of one Raft server. All methods are safe for concurrent use, also after Close.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
 )
 
 var update = flag.Bool("update", false, "write the golden files anew")

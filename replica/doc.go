@@ -10,7 +10,7 @@
 //     admit.go reserves memory and disk space, which diskbudget.go tracks for all voters.
 //   - read.go waits until this node may serve a read. watch.go does the same for watches.
 //   - restore.go replaces all data by a backup. members.go changes the cluster. status.go describes this node.
-//   - jobs.go connects the background jobs of internal/maintenance.
+//   - jobs.go connects the background jobs of internal/state/maintenance.
 //
 // A request is forwarded at most once: a node executes another node's request itself or rejects it. A request whose
 // outcome is unknown is retried only if it has an idempotency key, or if applying it twice has the same effect.

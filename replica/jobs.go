@@ -5,7 +5,7 @@ import (
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/maintenance"
+	"github.com/settkv/sett/internal/state/maintenance"
 	"github.com/settkv/sett/kv"
 )
 

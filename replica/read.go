@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/settkv/sett/consensus"
-	"github.com/settkv/sett/internal/arrival"
-	"github.com/settkv/sett/internal/budget"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/arrival"
+	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/consensus"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/budget"
-	"github.com/settkv/sett/internal/maintenance"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/state/maintenance"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/budget"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 )
 

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 
 	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/kv"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/testing/crash"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/kv"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/kv"
 )
 

@@ -9,7 +9,7 @@ import (
 	"io"
 
 	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/internal/storage/framing"
 	"github.com/settkv/sett/kv"
 )
 

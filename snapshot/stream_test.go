@@ -16,7 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/internal/storage/framing"
 	"github.com/settkv/sett/kv"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 )
 

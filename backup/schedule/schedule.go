@@ -13,7 +13,7 @@ import (
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/backup/target"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 )
 

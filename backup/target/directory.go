@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
 )
 
 // abandonedAfter is how long a temporary file must be unchanged before Put deletes it. A killed process leaves such files.

@@ -21,7 +21,7 @@ import (
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/testing/long"
 )
 

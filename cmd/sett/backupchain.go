@@ -12,7 +12,7 @@ import (
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/backup/target"
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/bench"
+	"github.com/settkv/sett/internal/cli/bench"
 	"github.com/settkv/sett/kv"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/settkv/sett/internal/bench"
+	"github.com/settkv/sett/internal/cli/bench"
 )
 
 // statusLine is a line of text that replaces itself, if w is a terminal.

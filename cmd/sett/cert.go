@@ -20,8 +20,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/files"
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/base/input"
 )
 
 const (

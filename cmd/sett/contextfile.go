@@ -17,8 +17,8 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"github.com/settkv/sett/internal/files"
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/base/input"
 )
 
 // contextFile is the content of the user's file of named contexts.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/devcluster"
+	"github.com/settkv/sett/internal/cli/devcluster"
 )
 
 func (a *app) devCommand() *cobra.Command {

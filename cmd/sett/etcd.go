@@ -21,8 +21,8 @@ import (
 	etcdversion "go.etcd.io/etcd/api/v3/version"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/etcdflags"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/cli/etcdflags"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 )
 
 // hangups receives SIGHUP after catchHangups. It keeps a signal that arrives before a command is ready for it.

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/dump"
+	"github.com/settkv/sett/internal/front/dump"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

@@ -13,8 +13,8 @@ import (
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/etcdimport"
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/etcdimport"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

@@ -5,7 +5,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 )
 
 // openFile opens the named file, or standard input if the name is "" or "-". The caller must call done.

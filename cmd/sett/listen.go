@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/settkv/sett/internal/etcdflags"
-	"github.com/settkv/sett/internal/listener"
+	"github.com/settkv/sett/internal/cli/etcdflags"
+	"github.com/settkv/sett/internal/front/listener"
 )
 
 // severalAddrs is a node.Network on which an address stands for further ones too.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

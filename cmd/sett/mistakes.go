@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

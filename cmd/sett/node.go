@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
 )
 
 func (a *app) secretCommand() *cobra.Command {

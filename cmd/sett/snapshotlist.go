@@ -16,8 +16,8 @@ import (
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/backup/target"
-	"github.com/settkv/sett/internal/files"
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 )
 
 // foreignCommands maps the commands of etcdctl, consul, vault and redis-cli to those of Sett that do the same.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/settkv/sett/backup/target"
-	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/base/files"
 )
 
 // writeWhole writes a file with files.Write. If name exists and is not a regular file, for example a pipe, writeWhole

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 )
 
 // Config is the AWS configuration at one moment.

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/settkv/sett/internal/input"
+	"github.com/settkv/sett/internal/base/input"
 )
 
 // localTimeout is short, because outside of a cloud the address of an agent may not respond. Tests lengthen it.

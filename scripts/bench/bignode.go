@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/testing/blackbox"
 )
 

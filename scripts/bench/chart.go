@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/internal/bench"
+	"github.com/settkv/sett/internal/cli/bench"
 )
 
 // chart shows figures against the number of clients, in panels of two columns.

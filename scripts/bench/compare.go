@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/settkv/sett/internal/bench"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/cli/bench"
 )
 
 // manyClients is the number of clients where -clients does not apply.

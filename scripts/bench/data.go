@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 )
 
 // measureData measures operations on much data: a bulk load of o.dataKeys keys, a stream of all keys, pages of 1000 keys,

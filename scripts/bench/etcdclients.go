@@ -10,8 +10,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/settkv/sett/internal/bench"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/cli/bench"
 )
 
 // etcdClients are clients for the loads that `sett bench` lacks: watches, lists and leases.

@@ -10,8 +10,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/settkv/sett/internal/bench"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/cli/bench"
 )
 
 // measureIdleCPU measures the CPU time of clusters that have keys and no clients.

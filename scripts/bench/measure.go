@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/settkv/sett/internal/bench"
+	"github.com/settkv/sett/internal/cli/bench"
 	"github.com/settkv/sett/kv"
 )
 

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/settkv/sett/internal/bench"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/cli/bench"
 	"github.com/settkv/sett/internal/testing/blackbox"
 )
 

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/settkv/sett/internal/bench"
+	"github.com/settkv/sett/internal/cli/bench"
 )
 
 // speedRow describes rows of the table that differ only in the number of clients.

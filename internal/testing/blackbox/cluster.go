@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 )
 
 // Status has the fields of /v1/status that the tests use.

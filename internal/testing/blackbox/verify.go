@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 )
 
 // maxReported is the largest number of violations that Verify lists.

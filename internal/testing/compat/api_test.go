@@ -20,6 +20,18 @@ var apidiff = sync.OnceValues(func() (string, error) {
 // levelChange matches a change of fsm.Level. That is the highest feature level of a version, so it is meant to rise.
 var levelChange = regexp.MustCompile(`- \./fsm\.Level: value changed from \d+ to \d+`)
 
+var (
+	typeChange = regexp.MustCompile(`^- \S+: changed from (.+) to (.+)$`)
+	layer      = regexp.MustCompile(`/internal/(base|state|storage|front|cli)/`)
+)
+
+// onlyMoved reports whether a line of apidiff is about a type whose package has moved within internal. No program can
+// name such a type.
+func onlyMoved(line string) bool {
+	m := typeChange.FindStringSubmatch(strings.TrimSpace(line))
+	return m != nil && m[1] != m[2] && layer.ReplaceAllString(m[1], "/internal/") == layer.ReplaceAllString(m[2], "/internal/")
+}
+
 // A program that compiled with a release must compile with this version. apidiff leaves out internal packages.
 func TestGoAPIIsKept(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, r release) {
@@ -30,8 +42,10 @@ func TestGoAPIIsKept(t *testing.T) {
 		must(t, err)
 		changes, err := output(compare)
 		must(t, err)
-		if changes = strings.TrimSpace(levelChange.ReplaceAllString(changes, "")); changes != "" {
-			t.Errorf("the exported API has changed since %s:\n%s", r.name, changes)
+		for line := range strings.Lines(levelChange.ReplaceAllString(changes, "")) {
+			if strings.TrimSpace(line) != "" && !onlyMoved(line) {
+				t.Errorf("the exported API has changed since %s: %s", r.name, line)
+			}
 		}
 	})
 }

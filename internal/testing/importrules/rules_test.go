@@ -6,90 +6,90 @@ const module = "github.com/settkv/sett"
 // this module are forbidden.
 var ours = map[string][]string{
 	// The parsers for the values and files that people give.
-	everywhere:       {"internal/input"},
-	"internal/input": {},
+	everywhere:            {"internal/base/input"},
+	"internal/base/input": {},
 
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"internal/bench", "internal/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/files", "internal/sleep", "internal/devcluster", "internal/etcdflags", "internal/listener", "internal/dump"},
+	"cmd/sett": {"internal/cli/bench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/listener", "internal/front/dump"},
 	// The load generator of sett bench and scripts/bench.
-	"internal/bench": {"client", "kv", "internal/sleep"},
+	"internal/cli/bench": {"client", "kv", "internal/base/sleep"},
 	// Translates the flags of etcd.
-	"internal/etcdflags": {"kv", "peer"},
+	"internal/cli/etcdflags": {"kv", "peer"},
 	// Runs the processes of sett dev.
-	"internal/devcluster": {"client", "kv", "internal/files"},
+	"internal/cli/devcluster": {"client", "kv", "internal/base/files"},
 	// Assembles a node from all other packages.
-	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/etcdapi", "internal/tracing", "backup/schedule", "backup/target", "internal/files", "internal/format1", "internal/seldom", "internal/sleep", "internal/budget", "internal/gate", "internal/listener"},
+	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/front/etcdapi", "internal/front/tracing", "backup/schedule", "backup/target", "internal/base/files", "internal/storage/format1", "internal/base/seldom", "internal/base/sleep", "internal/base/budget", "internal/front/gate", "internal/front/listener"},
 
 	// Offers the whole store on every node.
-	"internal/maintenance": {"kv", "fsm", "cluster", "internal/sleep"},
-	"replica":              {"kv", "fsm", "consensus", "cluster", "peer", "internal/maintenance", "internal/sleep", "internal/budget", "internal/arrival"},
+	"internal/state/maintenance": {"kv", "fsm", "cluster", "internal/base/sleep"},
+	"replica":                    {"kv", "fsm", "consensus", "cluster", "peer", "internal/state/maintenance", "internal/base/sleep", "internal/base/budget", "internal/base/arrival"},
 
 	// The API, its client and the configuration. None of them imports another.
-	"httpapi": {"kv", "wire", "backup", "internal/budget", "internal/gate", "internal/listener", "internal/locks", "internal/dump", "internal/arrival", "internal/console", "internal/stack"},
-	"client":  {"kv", "wire", "internal/sleep"},
-	"config":  {"kv", "internal/files"},
+	"httpapi": {"kv", "wire", "backup", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/front/dump", "internal/base/arrival", "internal/front/console", "internal/base/stack"},
+	"client":  {"kv", "wire", "internal/base/sleep"},
+	"config":  {"kv", "internal/base/files"},
 	// The files of the web console.
-	"internal/console": {},
+	"internal/front/console": {},
 	// Accepts the connections of all front ends.
-	"internal/listener": {"kv", "internal/seldom"},
+	"internal/front/listener": {"kv", "internal/base/seldom"},
 	// The limits, the rules and the audit log of all front ends.
-	"internal/gate": {"kv", "backup", "internal/budget", "internal/listener", "internal/seldom", "internal/sleep"},
+	"internal/front/gate": {"kv", "backup", "internal/base/budget", "internal/front/listener", "internal/base/seldom", "internal/base/sleep"},
 	// Exports the calls of the gate as traces.
-	"internal/tracing": {"kv", "wire", "internal/gate", "internal/seldom"},
+	"internal/front/tracing": {"kv", "wire", "internal/front/gate", "internal/base/seldom"},
 	// The front end for etcd's clients.
-	"internal/etcdapi": {"kv", "internal/budget", "internal/gate", "internal/listener", "internal/locks", "internal/sleep"},
+	"internal/front/etcdapi": {"kv", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/base/sleep"},
 	// Reads the data of etcd as a backup.
-	"internal/etcdimport": {"kv", "engine"},
+	"internal/cli/etcdimport": {"kv", "engine"},
 	// Locks and elections, for all front ends.
-	"internal/locks": {"kv", "internal/gate", "internal/sleep"},
+	"internal/front/locks": {"kv", "internal/front/gate", "internal/base/sleep"},
 	// The types that httpapi and client exchange.
 	"wire": {"kv"},
 	// Converts the files of sett import to the lines of a bulk load.
-	"internal/dump": {"kv", "wire"},
+	"internal/front/dump": {"kv", "wire"},
 
 	// Connections between nodes, and the packages that use them.
-	"peer":      {"kv", "internal/seldom", "internal/stack"},
-	"cluster":   {"kv", "peer", "internal/files", "internal/seldom", "internal/sleep"},
-	"consensus": {"kv", "peer", "internal/seldom", "internal/sleep"},
+	"peer":      {"kv", "internal/base/seldom", "internal/base/stack"},
+	"cluster":   {"kv", "peer", "internal/base/files", "internal/base/seldom", "internal/base/sleep"},
+	"consensus": {"kv", "peer", "internal/base/seldom", "internal/base/sleep"},
 
-	"fsm":      {"kv", "engine", "snapshot", "internal/budget", "internal/clock", "internal/lthash", "internal/watch"},
-	"snapshot": {"kv", "engine", "internal/files", "internal/framing"},
+	"fsm":      {"kv", "engine", "snapshot", "internal/base/budget", "internal/state/clock", "internal/storage/lthash", "internal/state/watch"},
+	"snapshot": {"kv", "engine", "internal/base/files", "internal/storage/framing"},
 
 	// Watch fan-out and the cluster clock, which are not replicated state.
-	"internal/watch": {"kv", "internal/budget"},
-	"internal/clock": {},
+	"internal/state/watch": {"kv", "internal/base/budget"},
+	"internal/state/clock": {},
 
 	// The set hash of the digest.
-	"internal/lthash": {},
+	"internal/storage/lthash": {},
 
 	// Reads data directories of format 1, for sett node upgrade.
-	"internal/format1": {"kv", "snapshot", "internal/badgerkit", "internal/framing"},
+	"internal/storage/format1": {"kv", "snapshot", "internal/storage/badgerkit", "internal/storage/framing"},
 
 	// The format of backup files, the places where they are kept, and scheduled backups.
-	"backup":           {"kv", "internal/framing"},
-	"backup/diff":      {"kv", "engine"},
-	"backup/target":    {"internal/files", "internal/awsconfig"},
-	"backup/schedule":  {"kv", "backup", "backup/target", "internal/sleep"},
-	"internal/framing": {"kv"},
+	"backup":                   {"kv", "internal/storage/framing"},
+	"backup/diff":              {"kv", "engine"},
+	"backup/target":            {"internal/base/files", "internal/awsconfig"},
+	"backup/schedule":          {"kv", "backup", "backup/target", "internal/base/sleep"},
+	"internal/storage/framing": {"kv"},
 	// Finds the endpoints and credentials of buckets.
 	"internal/awsconfig": {},
 
 	// The lowest level. Both packages that open Badger databases use badgerkit.
-	"engine":             {"internal/badgerkit", "internal/files", "internal/sleep"},
-	"raftstore":          {"internal/badgerkit", "internal/files"},
-	"internal/badgerkit": {"internal/files", "internal/sleep"},
-	"internal/budget":    {"kv"},
-	"internal/files":     {},
-	"internal/arrival":   {},
-	"internal/stack":     {},
-	"internal/seldom":    {},
-	"internal/sleep":     {},
-	"kv":                 {},
+	"engine":                     {"internal/storage/badgerkit", "internal/base/files", "internal/base/sleep"},
+	"raftstore":                  {"internal/storage/badgerkit", "internal/base/files"},
+	"internal/storage/badgerkit": {"internal/base/files", "internal/base/sleep"},
+	"internal/base/budget":       {"kv"},
+	"internal/base/files":        {},
+	"internal/base/arrival":      {},
+	"internal/base/stack":        {},
+	"internal/base/seldom":       {},
+	"internal/base/sleep":        {},
+	"kv":                         {},
 
 	// A cluster in one process for tests, and its network, which injects faults.
-	"internal/testing/testcluster": {"node", "config", "cluster", "internal/testing/blackbox", "internal/testing/faultnet", "internal/testing/histories", "internal/sleep"},
+	"internal/testing/testcluster": {"node", "config", "cluster", "internal/testing/blackbox", "internal/testing/faultnet", "internal/testing/histories", "internal/base/sleep"},
 	"internal/testing/faultnet":    {},
-	"internal/testing/histories":   {"internal/sleep"},
+	"internal/testing/histories":   {"internal/base/sleep"},
 
 	// The examples use only what users can import.
 	"examples":          {},
@@ -98,21 +98,21 @@ var ours = map[string][]string{
 	// Separates the long tests from the quick ones.
 	"internal/testing/long": {},
 	// A real single node for the tests of front ends.
-	"internal/testing/testnode": {"node", "config", "cluster", "kv", "internal/sleep"},
+	"internal/testing/testnode": {"node", "config", "cluster", "kv", "internal/base/sleep"},
 	// Keeps tests away from cloud accounts and metadata services.
 	"internal/testing/nocloud": {},
 	// Simulates crashes.
 	"internal/testing/crash": {},
 
 	// Tests that use Sett as a user does, and their tools.
-	"internal/testing/blackbox":    {"internal/sleep"},
+	"internal/testing/blackbox":    {"internal/base/sleep"},
 	"internal/testing/compat":      {"internal/testing/blackbox"},
-	"internal/testing/faulttest":   {"client", "internal/sleep", "internal/testing/blackbox", "internal/testing/histories"},
-	"internal/testing/faultdisk":   {"internal/sleep"},
-	"internal/testing/soak":        {"client", "kv", "wire", "internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/sleep"},
+	"internal/testing/faulttest":   {"client", "internal/base/sleep", "internal/testing/blackbox", "internal/testing/histories"},
+	"internal/testing/faultdisk":   {"internal/base/sleep"},
+	"internal/testing/soak":        {"client", "kv", "wire", "internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/base/sleep"},
 	"scripts/soak":                 {"internal/testing/soak"},
 	"internal/testing/importrules": {},
-	"scripts/bench":                {"internal/bench", "client", "kv", "internal/testing/nocloud", "internal/testing/blackbox", "internal/sleep"},
+	"scripts/bench":                {"internal/cli/bench", "client", "kv", "internal/testing/nocloud", "internal/testing/blackbox", "internal/base/sleep"},
 	"scripts/smoke":                {"internal/testing/blackbox", "client", "kv"},
 }
 
@@ -122,21 +122,21 @@ var oursInTests = map[string][]string{
 	"client":                       {"internal/testing/faultnet"},
 	"cmd/sett":                     {"internal/testing/blackbox", "internal/testing/faultnet", "internal/testing/crash"},
 	everywhere:                     {"internal/testing/long", "internal/testing/nocloud"},
-	"internal/tracing":             {"config", "node", "internal/testing/testnode"},
-	"internal/locks":               {"replica", "internal/sleep", "internal/testing/testnode"},
-	"internal/gate":                {"config", "httpapi", "node", "internal/testing/testnode"},
+	"internal/front/tracing":       {"config", "node", "internal/testing/testnode"},
+	"internal/front/locks":         {"replica", "internal/base/sleep", "internal/testing/testnode"},
+	"internal/front/gate":          {"config", "httpapi", "node", "internal/testing/testnode"},
 	"httpapi":                      {"client", "config", "node", "replica", "internal/testing/faultnet", "internal/testing/testnode"},
-	"internal/etcdapi":             {"config", "node", "internal/testing/testnode", "internal/testing/blackbox"},
+	"internal/front/etcdapi":       {"config", "node", "internal/testing/testnode", "internal/testing/blackbox"},
 	"peer":                         {"internal/testing/faultnet"},
 	"cluster":                      {"internal/testing/faultnet"},
 	"consensus":                    {"internal/testing/faultnet"},
 	"internal/testing/testcluster": {"kv", "engine", "fsm", "snapshot", "peer", "replica", "httpapi"},
-	"internal/badgerkit":           {"internal/testing/crash"},
+	"internal/storage/badgerkit":   {"internal/testing/crash"},
 	"engine":                       {"internal/testing/crash"},
 	"raftstore":                    {"internal/testing/crash"},
 	"snapshot":                     {"internal/testing/crash"},
 	"fsm":                          {"internal/testing/crash"},
-	"backup":                       {"internal/badgerkit"},
+	"backup":                       {"internal/storage/badgerkit"},
 }
 
 // reach is the part of a package that may import a library.
@@ -157,40 +157,40 @@ const everywhere = "*"
 // library that is not listed is forbidden.
 var doors = map[string]map[string]reach{
 	"github.com/hashicorp/raft": {
-		"raftstore": anywhere, "consensus": anywhere, "fsm": oneFile, "snapshot": oneFile, "internal/format1": oneFile, "node": inTests, "internal/testing/testcluster": inTests,
+		"raftstore": anywhere, "consensus": anywhere, "fsm": oneFile, "snapshot": oneFile, "internal/storage/format1": oneFile, "node": inTests, "internal/testing/testcluster": inTests,
 	},
-	"github.com/BBVA/raft-badger": {"raftstore": anywhere, "internal/format1": oneFile},
+	"github.com/BBVA/raft-badger": {"raftstore": anywhere, "internal/storage/format1": oneFile},
 	"github.com/dgraph-io/badger/v2": {
-		"engine": anywhere, "raftstore": anywhere, "internal/badgerkit": anywhere, "internal/format1": anywhere, "backup": inTests, "internal/framing": inTests,
+		"engine": anywhere, "raftstore": anywhere, "internal/storage/badgerkit": anywhere, "internal/storage/format1": anywhere, "backup": inTests, "internal/storage/framing": inTests,
 	},
-	"github.com/golang/snappy":           {"internal/badgerkit": anywhere},
-	"github.com/dgraph-io/ristretto":     {"internal/badgerkit": anywhere},
-	"github.com/dgryski/go-farm":         {"internal/badgerkit": anywhere},
+	"github.com/golang/snappy":           {"internal/storage/badgerkit": anywhere},
+	"github.com/dgraph-io/ristretto":     {"internal/storage/badgerkit": anywhere},
+	"github.com/dgryski/go-farm":         {"internal/storage/badgerkit": anywhere},
 	"github.com/hashicorp/memberlist":    {"cluster": anywhere},
 	"github.com/gorilla/mux":             {"httpapi": anywhere},
-	"golang.org/x/net/http2/hpack":       {"internal/listener": oneFile, "httpapi": inTests},
-	"github.com/go-json-experiment/json": {"wire": anywhere, "internal/dump": anywhere},
-	"go.yaml.in/yaml":                    {"config": anywhere, "internal/etcdflags": oneFile, "internal/testing/compat": inTests},
+	"golang.org/x/net/http2/hpack":       {"internal/front/listener": oneFile, "httpapi": inTests},
+	"github.com/go-json-experiment/json": {"wire": anywhere, "internal/front/dump": anywhere},
+	"go.yaml.in/yaml":                    {"config": anywhere, "internal/cli/etcdflags": oneFile, "internal/testing/compat": inTests},
 	"github.com/spf13/pflag":             {"config": anywhere, "cmd/sett": anywhere},
 	"github.com/spf13/cobra":             {"cmd/sett": anywhere},
-	"go.etcd.io/etcd/api/v3/version":     {"cmd/sett": oneFile, "internal/etcdapi": anywhere},
+	"go.etcd.io/etcd/api/v3/version":     {"cmd/sett": oneFile, "internal/front/etcdapi": anywhere},
 
 	"github.com/prometheus/client_golang": {
-		"httpapi": anywhere, "internal/etcdapi": oneFile, "consensus": anywhere, "node": anywhere,
+		"httpapi": anywhere, "internal/front/etcdapi": oneFile, "consensus": anywhere, "node": anywhere,
 	},
 	// raft logs to hclog; consensus converts this to log/slog.
 	"github.com/hashicorp/go-hclog": {"consensus": anywhere, "raftstore": inTests},
 	"github.com/cenkalti/backoff":   {"backup/target": anywhere, "client": anywhere, "internal/awsconfig": oneFile},
 	"github.com/google/uuid":        {"cluster": anywhere, "node": anywhere},
-	"github.com/gofrs/flock":        {"node": anywhere, "internal/devcluster": oneFile, "cmd/sett": oneFile},
+	"github.com/gofrs/flock":        {"node": anywhere, "internal/cli/devcluster": oneFile, "cmd/sett": oneFile},
 	// Keeps the keys that a transaction changes in order, for reads of ranges.
 	"github.com/google/btree":               {"fsm": anywhere},
-	"golang.org/x/sync/errgroup":            {"internal/bench": anywhere, "scripts/bench": anywhere, "cmd/sett": anywhere, "internal/testing/testcluster": inTests},
+	"golang.org/x/sync/errgroup":            {"internal/cli/bench": anywhere, "scripts/bench": anywhere, "cmd/sett": anywhere, "internal/testing/testcluster": inTests},
 	"golang.org/x/sync/semaphore":           {"consensus": anywhere, "replica": anywhere},
-	"golang.org/x/sys":                      {"peer": oneFile, "cmd/sett": oneFile, "internal/badgerkit": anywhere, "internal/lthash": oneFile, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
-	"github.com/klauspost/compress":         {"backup": anywhere, "internal/badgerkit": oneFile},
+	"golang.org/x/sys":                      {"peer": oneFile, "cmd/sett": oneFile, "internal/storage/badgerkit": anywhere, "internal/storage/lthash": oneFile, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
+	"github.com/klauspost/compress":         {"backup": anywhere, "internal/storage/badgerkit": oneFile},
 	"filippo.io/age":                        {"backup": oneFile, "internal/testing/compat": inTests},
-	"golang.org/x/time/rate":                {"cmd/sett": oneFile, "internal/gate": oneFile},
+	"golang.org/x/time/rate":                {"cmd/sett": oneFile, "internal/front/gate": oneFile},
 	"golang.org/x/term":                     {"cmd/sett": oneFile},
 	"github.com/schollz/progressbar":        {"cmd/sett": oneFile},
 	"github.com/KimMachineGun/automemlimit": {"cmd/sett": oneFile},
@@ -199,16 +199,16 @@ var doors = map[string]map[string]reach{
 	"gopkg.in/ini.v1":                       {"internal/awsconfig": oneFile},
 	"golang.org/x/crypto/x509roots":         {"backup/target": oneFile},
 
-	"go.opentelemetry.io":            {"internal/tracing": anywhere},
-	"golang.org/x/net/http/httpguts": {"internal/tracing": oneFile},
+	"go.opentelemetry.io":            {"internal/front/tracing": anywhere},
+	"golang.org/x/net/http/httpguts": {"internal/front/tracing": oneFile},
 
 	// etcd's protocol and files. No package imports etcd's server.
-	"go.etcd.io/etcd/api/v3":     {"internal/tracing": inTests, "internal/etcdapi": anywhere, "internal/etcdimport": anywhere, "cmd/sett": inTests, "internal/testing/soak": anywhere},
-	"google.golang.org/grpc":     {"internal/tracing": inTests, "internal/etcdapi": anywhere, "internal/etcdimport": anywhere, "internal/testing/soak": anywhere},
-	"google.golang.org/protobuf": {"internal/tracing": inTests, "scripts/bench": oneFile, "internal/etcdapi": anywhere, "internal/etcdimport": anywhere, "cmd/sett": inTests},
-	"go.etcd.io/bbolt":           {"internal/etcdimport": oneFile, "cmd/sett": inTests},
-	"go.etcd.io/etcd/client/v3":  {"internal/bench": oneFile, "scripts/bench": anywhere, "internal/etcdapi": inTests, "internal/testing/soak": anywhere},
-	"go.uber.org/zap":            {"internal/bench": oneFile, "internal/etcdapi": inTests, "internal/testing/soak": anywhere},
+	"go.etcd.io/etcd/api/v3":     {"internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/testing/soak": anywhere},
+	"google.golang.org/grpc":     {"internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "internal/testing/soak": anywhere},
+	"google.golang.org/protobuf": {"internal/front/tracing": inTests, "scripts/bench": oneFile, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests},
+	"go.etcd.io/bbolt":           {"internal/cli/etcdimport": oneFile, "cmd/sett": inTests},
+	"go.etcd.io/etcd/client/v3":  {"internal/cli/bench": oneFile, "scripts/bench": anywhere, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},
+	"go.uber.org/zap":            {"internal/cli/bench": oneFile, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},
 
 	"github.com/hashicorp/go-metrics":       {"consensus": inTests},
 	"github.com/johannesboyne/gofakes3":     {"backup/target": inTests, "cmd/sett": inTests},

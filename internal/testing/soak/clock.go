@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 )
 
 const (

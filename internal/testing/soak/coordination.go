@@ -14,7 +14,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/testing/histories"
 )
 

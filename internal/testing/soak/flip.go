@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 )
 
 // flip is a flipped bit in a file.

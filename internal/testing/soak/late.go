@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 )
 
 // holdRequests holds all data that some clients send. They give up and retry, and their retries are held too. When the

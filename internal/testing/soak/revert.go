@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 )
 
 // revertDisk replaces a node's data by an older copy, at the worst moment at which Sett promises to lose nothing.

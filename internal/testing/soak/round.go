@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 )
 
 // target is the nodes that a fault hits, and the source of its details.

@@ -18,7 +18,7 @@ import (
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/faultnet"
 	"github.com/settkv/sett/internal/testing/histories"

@@ -20,7 +20,7 @@ import (
 
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/testing/histories"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/testing/long"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/sleep"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )

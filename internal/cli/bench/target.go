@@ -1,0 +1,144 @@
+package bench
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/kv"
+)
+
+// API names the client that sends the requests.
+type API string
+
+// The APIs. With HTTP, BareHTTP and Etcd each client has one connection, and the clients take the endpoints in turn.
+const (
+	// HTTP is HTTP/1.1 through the Transport of net/http.
+	HTTP API = "http"
+	// BareHTTP is HTTP/1.1 without a Transport and its goroutines. It leaves more CPU to nodes on the same machine.
+	BareHTTP API = "http-bare"
+	// Go is one client.Client for all clients. It shares connections and batches calls.
+	Go API = "go"
+	// Etcd is one of etcd's Go clients for each client.
+	Etcd API = "etcd"
+	// SharedEtcd is one of etcd's Go clients for all clients, with one connection to each endpoint.
+	SharedEtcd API = "etcd-shared"
+)
+
+// ParseAPI returns the API with that name.
+func ParseAPI(text string) (API, error) {
+	api := API(input.Word(text))
+	if !slices.Contains([]API{HTTP, BareHTTP, Go, Etcd, SharedEtcd}, api) {
+		return "", errors.New("want http, http-bare, go, etcd or etcd-shared")
+	}
+	return api, nil
+}
+
+// IsEtcd reports whether a speaks etcd's protocol.
+func (a API) IsEtcd() bool { return a == Etcd || a == SharedEtcd }
+
+// Target is a cluster and the way to reach it.
+type Target struct {
+	API API
+	// Endpoints are URLs with the scheme http or https. There must be at least one.
+	Endpoints []string
+	// Token is sent with each request. With User it is the password of a login to etcd instead.
+	Token, User string
+	TLS         *tls.Config
+	// Timeout limits each request. Default: client.DefaultTimeout.
+	Timeout time.Duration
+}
+
+func (t Target) timeout() time.Duration { return cmp.Or(t.Timeout, client.DefaultTimeout) }
+
+// conn sends the requests of a measurement.
+type conn interface {
+	put(ctx context.Context, key string, value []byte) error
+	// get returns an error that matches kv.ErrNotFound if the key is absent.
+	get(ctx context.Context, key string, level kv.Consistency) error
+	close()
+}
+
+// store is a conn that many goroutines can share, and that also changes many keys at once.
+type store interface {
+	conn
+	putAll(ctx context.Context, items []kv.Item) error
+	deleteRange(ctx context.Context, r kv.Range) error
+}
+
+func (t Target) openStore() (store, error) {
+	if t.API.IsEtcd() {
+		return openEtcd(t)
+	}
+	return newSett(t)
+}
+
+func (t Target) openConn() (conn, error) {
+	if t.API == HTTP || t.API == BareHTTP {
+		return newHTTP(t), nil
+	}
+	return t.openStore()
+}
+
+// connect returns the conns of l's clients: one for each, or one for all. Each has made a linearizable read. So setting up
+// connections is not measured, and the stale reads of a node see the keys of Fill.
+func (t Target) connect(ctx context.Context, l Load) ([]conn, error) {
+	shared := t.API == Go || t.API == SharedEtcd
+	conns, reads := make([]conn, l.Clients), 1
+	if shared {
+		conns, reads = conns[:1], 2*len(t.Endpoints) // these clients ask the endpoints in turn
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(setupClients)
+	for i := range conns {
+		g.Go(func() error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			t := t
+			if !shared {
+				t.Endpoints = t.Endpoints[i%len(t.Endpoints):][:1]
+			}
+			c, err := t.openConn()
+			if err == nil {
+				conns[i] = c
+			}
+			dog := watchdog{timeout: t.timeout()}
+			for n := 0; n < reads && err == nil; n++ {
+				if err = dog.do(func(ctx context.Context) error { return c.get(ctx, l.Key(0), kv.Linearizable) }); errors.Is(err, kv.ErrNotFound) {
+					err = nil
+				}
+			}
+			if err != nil {
+				return fmt.Errorf("connect to %s: %w", strings.Join(t.Endpoints, ","), err)
+			}
+			return nil
+		})
+	}
+	if err := g.Wait(); err != nil {
+		closeAll(conns)
+		return nil, err
+	}
+	return conns, nil
+}
+
+func closeAll(conns []conn) {
+	for _, c := range conns {
+		if c != nil {
+			c.close()
+		}
+	}
+}
+
+func absent(key string) error {
+	return &kv.Error{Code: kv.CodeNotFound, Msg: fmt.Sprintf("the key %q is absent", key)}
+}

@@ -1,0 +1,313 @@
+package etcdapi
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/front/listener"
+	"github.com/settkv/sett/kv"
+)
+
+// jsonCopies is how many times its size a JSON request takes in memory before it is decoded.
+const jsonCopies = 3
+
+type connKey struct{}
+
+func (s *Server) newGateway() *http.Server {
+	return &http.Server{
+		Handler: http.HandlerFunc(s.serveHTTP), ReadHeaderTimeout: listener.DefaultHeaderTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: listener.MaxHeaderBytes,
+		DisableGeneralOptionsHandler: true, ErrorLog: slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
+		ConnState: func(nc net.Conn, state http.ConnState) {
+			if c, ok := nc.(*conn); ok && (state == http.StateActive || state == http.StateIdle) {
+				c.SetActive(state == http.StateActive)
+			}
+		},
+	}
+}
+
+// route returns the method for a request, or nil if its path is not one of etcd's.
+func (s *Server) route(r *http.Request) *method {
+	version, path, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	m, allowed := s.pages[r.URL.Path], []string{http.MethodGet, http.MethodHead}
+	err := status.Error(codes.NotFound, "sett: etcd's API has no such path")
+	if version == "v3" || version == "v3beta" || version == "v3alpha" {
+		m, allowed = s.paths[path], []string{http.MethodPost}
+		if i := slices.IndexFunc(omissions, func(o omission) bool { return strings.HasPrefix(path, o.path) }); i >= 0 {
+			err = omissions[i].err()
+		}
+	} else if m == nil {
+		return nil
+	}
+	if m != nil {
+		if slices.Contains(allowed, r.Method) {
+			return m
+		}
+		err = status.Errorf(codes.Unimplemented, "sett: this path needs the method %s", allowed[0])
+	}
+	return &method{Operation: gate.Operation{Route: gate.NoRoute, Open: true}, handle: func(grpc.ServerStream) error { return err }}
+}
+
+func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
+	m, h := s.route(r), w.Header()
+	if m == nil {
+		s.cfg.Native.ServeHTTP(w, r)
+		return
+	}
+	j := &jsonStream{ResponseWriter: w, s: s, r: r, method: m, ctl: http.NewResponseController(w), atEnd: r.ContentLength == 0}
+	j.response = s.gate.NewTransfer(gate.TransferConfig{
+		Evict: func() { _ = j.ctl.SetWriteDeadline(time.Unix(1, 0)) }, Watch: m.follows(),
+		Holds: func() bool { return j.x.holdsMemory() },
+	})
+	j.request = s.gate.NewTransfer(gate.TransferConfig{Evict: func() { _ = j.ctl.SetReadDeadline(time.Unix(1, 0)) }})
+	_ = j.ctl.EnableFullDuplex() // every connection of HTTP/1 supports it, and deadlines
+	defer j.finish()
+	h.Set("Content-Type", "application/json")
+	h.Set("Cache-Control", "no-store")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	trusted := slices.Contains(s.cfg.CORSOrigins, r.Header.Get("Origin"))
+	if trusted {
+		h.Set("Access-Control-Allow-Origin", r.Header.Get("Origin"))
+		if r.Method == http.MethodOptions {
+			h.Set("Access-Control-Allow-Headers", "*, Authorization")
+			return
+		}
+	}
+	c, _ := r.Context().Value(connKey{}).(*conn)
+	x := s.newExchange(m, c, func(name string) []string {
+		return slices.Concat(r.Header.Values(name), r.Header.Values("Grpc-Metadata-"+name))
+	})
+	x.ServerStream, x.request.Method, j.x = j, r.Method, x
+	if hosts := s.cfg.AllowedHosts; len(hosts) > 0 && !slices.ContainsFunc(hosts, func(h string) bool { return strings.EqualFold(h, gate.Host(r.Host)) }) {
+		x.request.Rejection = kv.NotApplied(kv.CodeForbidden, "this node serves %s only (allowed-hosts)", strings.Join(hosts, ", "))
+	} else if !trusted && new(http.CrossOriginProtection).Check(r) != nil {
+		x.request.Rejection = kv.NotApplied(kv.CodeForbidden, "a browser sent this on behalf of another site, which is not in cors-origins")
+	}
+	if err := s.serve(r.Context(), x); err != nil {
+		st := status.Convert(err)
+		j.WriteHeader(httpStatus(st.Code()))
+		_ = j.send(errorJSON(st, m.streams)) // it fails if the client is gone
+	}
+}
+
+// errorJSON encodes an error with the fields of all versions of etcd's gateway, because clients look for different ones.
+func errorJSON(st *status.Status, inStream bool) []byte {
+	text, _ := json.Marshal(st.Message()) // a string always marshals
+	if inStream {
+		return fmt.Appendf(nil, `{"error":{"code":%d,"grpc_code":%[1]d,"http_code":%d,"message":%s}}`, st.Code(), httpStatus(st.Code()), text)
+	}
+	return fmt.Appendf(nil, `{"error":%s,"code":%d,"message":%[1]s}`, text, st.Code())
+}
+
+// writeRejection responds to a connection that the listener rejects. A gRPC client sees a failed connection.
+func writeRejection(w io.Writer, why *kv.Error) error {
+	st := status.New(status.Code(etcdError(why)), "sett: "+why.Msg)
+	body := append(errorJSON(st, false), '\n')
+	return (&http.Response{
+		StatusCode: httpStatus(st.Code()), ProtoMajor: 1, ProtoMinor: 1, Close: true, Header: http.Header{"Content-Type": {"application/json"}},
+		ContentLength: int64(len(body)), Body: io.NopCloser(bytes.NewReader(body)),
+	}).Write(w)
+}
+
+// jsonStream presents a request of the JSON gateway to a handler as a gRPC stream.
+type jsonStream struct {
+	http.ResponseWriter
+	s       *Server
+	x       *exchange
+	r       *http.Request
+	ctl     *http.ResponseController
+	method  *method
+	started bool // the status is sent
+
+	request, response *gate.Transfer
+
+	// Only RecvMsg uses these.
+	decoder *json.Decoder
+	size    int // bytes read for the current message
+
+	// A handler may return while another goroutine is in RecvMsg.
+	reading         sync.WaitGroup
+	mu              sync.Mutex
+	atEnd, finished bool
+}
+
+func (j *jsonStream) Context() context.Context     { return j.r.Context() }
+func (j *jsonStream) SetHeader(metadata.MD) error  { return nil }
+func (j *jsonStream) SendHeader(metadata.MD) error { return nil }
+func (j *jsonStream) SetTrailer(metadata.MD)       {}
+
+// RecvMsg decodes the next JSON value of the body. The only request of a method may be missing, and is then empty.
+func (j *jsonStream) RecvMsg(m any) error {
+	if j.decoder == nil {
+		j.decoder = json.NewDecoder(j)
+	}
+	defer func() { j.size = 0 }()
+	var raw json.RawMessage
+	err := j.decoder.Decode(&raw)
+	switch {
+	case errors.Is(err, io.EOF) && j.method.duplex:
+		return io.EOF
+	case errors.Is(err, io.EOF):
+		return nil
+	case err == nil && !j.method.duplex:
+		j.decoder = nil                 // frees its buffer
+		_, err = io.Copy(io.Discard, j) // the server notices a lost client only after the end of the body
+	case j.size > gate.PieceBytes: // a decoder keeps its buffer
+		j.decoder = json.NewDecoder(io.MultiReader(bytes.NewReader(readAll(j.decoder.Buffered())), j))
+	}
+	if _, isStatus := status.FromError(err); !isStatus && !errors.Is(err, kv.ErrOverloaded) {
+		return errMalformed(err)
+	} else if err != nil {
+		return err
+	}
+	var s shape
+	if err := s.addJSON(raw); err != nil {
+		return err
+	}
+	message, _ := m.(proto.Message)
+	return j.x.decodeWithin(&s, len(raw), func() error { return protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(raw, message) })
+}
+
+// readAll copies a buffer.
+func readAll(buffer io.Reader) []byte {
+	b, _ := io.ReadAll(buffer) // a buffer has no errors
+	return b
+}
+
+// Read reads the body within the limits on size, memory and time.
+func (j *jsonStream) Read(p []byte) (int, error) {
+	j.mu.Lock()
+	if j.atEnd || j.finished {
+		j.mu.Unlock()
+		return 0, io.EOF
+	}
+	switch {
+	case j.size == 0 && j.method.duplex: // the client may pause between messages
+		_ = j.ctl.SetReadDeadline(time.Time{})
+	case j.size%gate.PieceBytes == 0:
+		_ = j.ctl.SetReadDeadline(time.Now().Add(listener.DefaultProgressTimeout))
+	}
+	j.reading.Add(1)
+	defer j.reading.Done()
+	j.mu.Unlock()
+
+	if j.size > 0 || !j.method.duplex {
+		j.request.Wait()
+	}
+	n, err := j.r.Body.Read(p[:min(len(p), gate.PieceBytes-j.size%gate.PieceBytes)])
+	j.request.Done()
+	if errors.Is(err, io.EOF) {
+		j.mu.Lock()
+		j.atEnd = true
+		_ = j.ctl.SetReadDeadline(time.Time{})
+		j.mu.Unlock()
+	}
+	if j.size == 0 && len(bytes.TrimSpace(p[:n])) == 0 && j.method.duplex && err == nil {
+		return 0, nil // white space between messages
+	}
+	if j.size += n; j.size > j.s.requestLimit(j.method)/3*4 { // base64 has four characters for three bytes
+		return 0, rpctypes.ErrGRPCRequestTooLarge
+	}
+	if n > 0 && j.size%gate.PieceBytes == 0 { // the next piece has a new deadline, so the wait doesn't count for the client
+		if err := j.x.admitPiece(jsonCopies * gate.PieceBytes); err != nil {
+			return 0, err
+		}
+	}
+	return n, err
+}
+
+// finish ends a read that is in progress. It gives the rest of the body a moment to arrive, because a client that is still
+// sending may otherwise miss the response.
+func (j *jsonStream) finish() {
+	j.mu.Lock()
+	if j.finished = true; !j.atEnd {
+		_ = j.ctl.SetReadDeadline(time.Now().Add(time.Second))
+	}
+	j.mu.Unlock()
+	j.reading.Wait()
+	_ = j.ctl.SetWriteDeadline(time.Now().Add(listener.DefaultProgressTimeout)) // for the end of the response
+}
+
+// SendMsg sends a response as one line.
+func (j *jsonStream) SendMsg(m any) error {
+	message, _ := m.(proto.Message)
+	line := jsonWriter{to: j}
+	if j.method.streams {
+		line.WriteString(`{"result":`)
+	}
+	line.message(message.ProtoReflect())
+	if line.err != nil {
+		return line.err
+	}
+	if j.method.streams {
+		line.WriteByte('}')
+	}
+	return j.send(line.Bytes())
+}
+
+func (j *jsonStream) send(line []byte) error {
+	if _, err := j.Write(append(line, '\n')); err != nil || !j.method.streams {
+		return err
+	}
+	j.awaitClient()
+	defer j.response.Done()
+	return j.ctl.Flush()
+}
+
+// awaitClient begins the wait for the client to take a piece of the response. It may pause for as long as nobody needs
+// the memory, unless the method needs no token: no share counts such responses.
+func (j *jsonStream) awaitClient() {
+	var deadline time.Time
+	if j.method.Open || j.method.Probe {
+		deadline = time.Now().Add(listener.DefaultProgressTimeout)
+	}
+	_ = j.ctl.SetWriteDeadline(deadline)
+	j.response.Wait()
+}
+
+// WriteHeader implements http.ResponseWriter. Only its first call counts.
+func (j *jsonStream) WriteHeader(code int) {
+	if j.started {
+		return
+	}
+	j.mu.Lock()
+	if j.started = true; !j.atEnd {
+		j.Header().Set("Connection", "close") // the rest of the body must not be taken for a request
+	}
+	j.mu.Unlock()
+	j.ResponseWriter.WriteHeader(code)
+}
+
+// Write implements http.ResponseWriter.
+func (j *jsonStream) Write(p []byte) (n int, err error) {
+	j.WriteHeader(http.StatusOK)
+	defer j.response.Done()
+	for n < len(p) && err == nil {
+		j.awaitClient()
+		var written int
+		written, err = j.ResponseWriter.Write(p[n:min(len(p), n+gate.PieceBytes)])
+		n += written
+	}
+	return n, err
+}

@@ -1,0 +1,252 @@
+package etcdapi
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/encoding"
+	protocodec "google.golang.org/grpc/encoding/proto"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/front/listener"
+)
+
+const (
+	// streamWindowBytes bounds what a client can send on a stream before the handler reads it. gRPC allows no less.
+	streamWindowBytes = listener.StreamWindowBytes
+	// pieceBytes is the unit in which messages are admitted and their progress is checked. A client may stall
+	// for pieceTimeout within each piece.
+	pieceBytes   = gate.TurnBytes
+	pieceTimeout = 8 * listener.DefaultProgressTimeout
+	// streamWorkers is the number of goroutines that keep their grown stacks between calls.
+	streamWorkers = 128
+	// readBufferBytes is small, because an idle connection keeps its buffer. Longer frames bypass it.
+	readBufferBytes = 4 << 10
+	metadataBytes   = 16 << 10
+	idleTimeout     = 2 * time.Minute
+)
+
+func (s *Server) newGRPC() *grpc.Server {
+	return grpc.NewServer(
+		grpc.ForceServerCodecV2(newCodec()), grpc.WaitForHandlers(true), grpc.NumStreamWorkers(streamWorkers),
+		grpc.ConnectionTimeout(listener.DefaultHeaderTimeout), grpc.MaxHeaderListSize(metadataBytes), grpc.HeaderTableSize(listener.HeaderTableBytes),
+		grpc.MaxConcurrentStreams(uint32(s.gate.MaxStreams())), grpc.ReadBufferSize(readBufferBytes),
+		grpc.StaticStreamWindowSize(streamWindowBytes), grpc.StaticConnWindowSize(listener.WindowBytes),
+		// Pings come after two hours, as in etcd, because a suspended watcher would miss them. TCP finds dead clients.
+		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: idleTimeout}),
+		// etcd allows a ping every 5 s. The margin is for delays.
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 4 * time.Second, PermitWithoutStream: true}),
+	)
+}
+
+// codec is gRPC's codec for protocol buffers. It passes messages that are encoded already.
+type codec struct{ encoding.CodecV2 }
+
+func newCodec() codec { return codec{encoding.GetCodecV2(protocodec.Name)} }
+
+func (c codec) Marshal(v any) (mem.BufferSlice, error) {
+	if data, ok := v.(mem.BufferSlice); ok {
+		return data, nil
+	}
+	return c.CodecV2.Marshal(v)
+}
+
+// messageReader is the part of gRPC's transport stream below RecvMsg. RecvMsg itself buffers a whole message before anything
+// can admit it. gRPC doesn't promise these methods; every test of this package fails without them.
+type messageReader interface {
+	ReadMessageHeader(header []byte) error
+	Read(n int) (mem.BufferSlice, error)
+}
+
+// grpcStream bounds the memory and the time of the messages of a gRPC stream. It closes the connection of a client that stalls
+// within a message, because gRPC has no other way to free the message.
+type grpcStream struct {
+	grpc.ServerStream
+	s  *Server
+	x  *exchange
+	in messageReader
+
+	request  *gate.Transfer // while nothing is reserved for the message
+	response *gate.Transfer // nil until a message may have to wait for the client
+}
+
+// newTransfer completes cfg. A watch may stall for as long as nobody needs its memory.
+func (g *grpcStream) newTransfer(cfg gate.TransferConfig) *gate.Transfer {
+	cfg.Evict = func() { go g.x.conn.drop() } // TLS may wait for the client to take its last alert
+	if cfg.Watch {
+		cfg.Holds = g.x.holdsMemory
+	} else {
+		cfg.Limit = pieceTimeout
+	}
+	return g.s.gate.NewTransfer(cfg)
+}
+
+func (s *Server) serveGRPC(m *method, st grpc.ServerStream) error {
+	ctx := st.Context()
+	p, _ := peer.FromContext(ctx)
+	local, known := p.LocalAddr.(connAddr)
+	in, readable := grpc.ServerTransportStreamFromContext(ctx).(messageReader)
+	if !known || !readable {
+		return status.Error(codes.Internal, "sett: this build has an unsupported version of grpc-go")
+	}
+	x := s.newExchange(m, local.conn, func(name string) []string { return metadata.ValueFromIncomingContext(ctx, name) })
+	g := &grpcStream{ServerStream: st, s: s, x: x, in: in}
+	g.request = g.newTransfer(gate.TransferConfig{Link: x.conn.Requests(), Holds: func() bool { return false }})
+	x.ServerStream, x.request.Method = g, "gRPC"
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) > gate.DefaultTimeout {
+		return s.serve(hiddenDeadline{ctx}, x)
+	}
+	return s.serve(ctx, x)
+}
+
+// hiddenDeadline ends with its context, but shows no deadline, so that the gate applies its own timeout to each operation.
+// A patient client then learns that a node is cut off, and tries another.
+type hiddenDeadline struct{ context.Context }
+
+func (hiddenDeadline) Deadline() (deadline time.Time, ok bool) { return deadline, false }
+
+// RecvMsg implements grpc.ServerStream.
+func (g *grpcStream) RecvMsg(m any) error {
+	defer g.request.Done()
+	if !g.x.method.duplex { // otherwise the client may pause between messages
+		g.request.Wait()
+	}
+	var header [5]byte // whether the message is compressed, and its length
+	if err := g.in.ReadMessageHeader(header[:]); errors.Is(err, io.EOF) && g.x.method.duplex {
+		return io.EOF
+	} else if err != nil {
+		return g.readError()
+	}
+	size := int64(binary.BigEndian.Uint32(header[1:]))
+	if header[0] != 0 {
+		return status.Error(codes.Unimplemented, "sett: compressed requests are not supported")
+	} else if size > int64(g.s.requestLimit(g.x.method)) {
+		return rpctypes.ErrGRPCRequestTooLarge
+	}
+	data, err := g.readMessage(size)
+	if err != nil {
+		data.Free()
+		return err
+	}
+	whole := data.MaterializeToBuffer(poolFor(size))
+	defer whole.Free()
+	data.Free()
+	message, _ := m.(proto.Message)
+	var s shape
+	if err := s.addProto(whole.ReadOnlyData(), message.ProtoReflect().Descriptor(), 1); err != nil {
+		return err
+	}
+	return g.x.decodeWithin(&s, whole.Len(), func() error {
+		return proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(whole.ReadOnlyData(), message)
+	})
+}
+
+// readMessage reads and admits a message. gRPC buffers one that fits the window anyway, so it is admitted once it has
+// arrived. The caller must free data, also after an error.
+func (g *grpcStream) readMessage(size int64) (data mem.BufferSlice, err error) {
+	if size <= streamWindowBytes {
+		if g.x.method.duplex {
+			g.request.Wait()
+		}
+		if data, err = g.in.Read(int(size)); err != nil {
+			return nil, g.readError()
+		}
+		if g.request.Done(); size > freeRequestBytes {
+			err = g.x.admitPiece(size)
+		}
+		return data, err
+	}
+	g.request.Done()
+	reserved := g.newTransfer(gate.TransferConfig{Link: g.x.conn.Requests()})
+	for left := size; left > 0; left -= pieceBytes {
+		n := min(left, pieceBytes)
+		if err := g.x.admitPiece(n); err != nil {
+			return data, err
+		}
+		reserved.Wait()
+		piece, err := g.in.Read(int(n))
+		if reserved.Done(); err != nil {
+			return data, g.readError()
+		}
+		data = append(data, piece...)
+	}
+	return data, nil
+}
+
+// poolFor returns the pool for a message of that size. The next size in gRPC's own pool after 32 KiB is 1 MiB.
+func poolFor(size int64) mem.BufferPool {
+	if size > 32<<10 {
+		return mem.NopBufferPool{}
+	}
+	return mem.DefaultBufferPool()
+}
+
+func (g *grpcStream) readError() error {
+	if err := g.Context().Err(); err != nil {
+		return err
+	}
+	return status.Error(codes.InvalidArgument, "sett: the request ends before its message is complete")
+}
+
+// SendMsg implements grpc.ServerStream. gRPC only queues a message. SendMsg waits until a big one is written, so that the
+// call's memory stays admitted until then. The caller must not use a big message again.
+func (g *grpcStream) SendMsg(m any) error {
+	message, _ := m.(proto.Message)
+	small := proto.Size(message) <= budget.FreeBytes
+	if small && !g.x.method.streams {
+		return g.ServerStream.SendMsg(m)
+	}
+	if g.response == nil {
+		g.response = g.newTransfer(gate.TransferConfig{Link: g.x.conn.Responses(), Watch: g.x.method.follows()})
+	}
+	g.response.Wait()
+	defer g.response.Done()
+	if small { // it may stay queued for long, and a buffer of gRPC's pool can have 32 times its size
+		data, err := proto.Marshal(message)
+		if err != nil {
+			return err
+		}
+		return g.ServerStream.SendMsg(mem.BufferSlice{mem.SliceBuffer(data)})
+	}
+	pieces, err := encodeInPieces(message)
+	if err != nil {
+		return err
+	}
+	written, data, pending := make(signalPool, len(pieces)), make(mem.BufferSlice, len(pieces)), 0
+	for i, piece := range pieces {
+		if data[i] = mem.NewBuffer(&piece, written); !mem.IsBelowBufferPoolingThreshold(cap(piece)) {
+			pending++ // gRPC doesn't return tiny buffers
+		}
+	}
+	if err := g.ServerStream.SendMsg(data); err != nil {
+		return err
+	}
+	for range pending {
+		select {
+		case <-written:
+			g.response.Wait()
+		case <-g.Context().Done():
+			return context.Cause(g.Context())
+		}
+	}
+	return nil
+}
+
+// signalPool is a mem.BufferPool that reports each buffer that gRPC has finished with.
+type signalPool chan struct{}
+
+func (signalPool) Get(n int) *[]byte { return new(make([]byte, n)) }
+func (p signalPool) Put(*[]byte)     { p <- struct{}{} }

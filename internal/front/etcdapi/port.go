@@ -1,0 +1,143 @@
+package etcdapi
+
+import (
+	"context"
+	"crypto/tls"
+	"io"
+	"net"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/settkv/sett/internal/front/listener"
+)
+
+// unknownReadBytes bounds each read from a gRPC client until it has shown a valid token. The listener holds back a read that
+// opens too many streams until an earlier stream has logged in, so the first streams must arrive without the later ones.
+const unknownReadBytes = 128
+
+// conn is a client's connection whose protocol is known.
+type conn struct {
+	*listener.Conn
+	remote  string
+	name    string // of the client's certificate, if it may stand for a token
+	opening []byte // read by split, and not yet by the server
+	unknown atomic.Bool
+	out     io.Writer   // Conn, or an ackJoiner on it
+	forget  func() bool // cancels the close at the end of the uptime; nil unless gRPC serves the connection
+}
+
+// connAddr carries a connection through gRPC, which shows handlers only its addresses.
+type connAddr struct {
+	net.Addr
+	conn *conn
+}
+
+func (c *conn) LocalAddr() net.Addr { return connAddr{c.Conn.LocalAddr(), c} }
+
+func (c *conn) Read(p []byte) (int, error) {
+	if len(c.opening) > 0 {
+		n := copy(p, c.opening)
+		c.opening = c.opening[n:]
+		return n, nil
+	}
+	if c.unknown.Load() {
+		p = p[:min(len(p), unknownReadBytes)]
+	}
+	return c.Conn.Read(p)
+}
+
+func (c *conn) Write(p []byte) (int, error) { return c.out.Write(p) }
+
+// authenticate notes that the connection has carried a valid token.
+func (c *conn) authenticate() {
+	if c.unknown.Load() {
+		c.Authenticate()
+		c.unknown.Store(false)
+	}
+}
+
+func (c *conn) Close() error {
+	if c.forget != nil {
+		c.forget()
+	}
+	return c.Conn.Close()
+}
+
+func (c *conn) drop() { _ = c.Close() }
+
+// split reads the first bytes of a connection, and hands it to gRPC if they are the preface of HTTP/2. Otherwise the gateway gets it.
+func (s *Server) split(accepted *listener.Conn) {
+	c := &conn{Conn: accepted, remote: accepted.RemoteAddr().String(), out: accepted}
+	keep := context.AfterFunc(s.closing, c.drop)
+	err := c.SetReadDeadline(time.Now().Add(listener.DefaultHeaderTimeout))
+	opening := make([]byte, 0, len(listener.Preface))
+	for err == nil && len(opening) < cap(opening) && strings.HasPrefix(listener.Preface, string(opening)) {
+		var n int
+		n, err = accepted.Read(opening[len(opening):cap(opening)])
+		opening = opening[:len(opening)+n]
+	}
+	if !keep() || err != nil {
+		c.drop()
+		return
+	}
+	if c.opening = opening; s.cfg.CertLogin {
+		c.name = accepted.CommonName()
+	}
+	to := s.httpConns
+	if string(opening) == listener.Preface {
+		if !s.awaitUptime(c) {
+			c.drop()
+			return
+		}
+		to, c.out = s.grpcConns, &ackJoiner{w: accepted}
+		c.unknown.Store(true)
+		c.UseGRPC()
+	}
+	select {
+	case to.conns <- c:
+	case <-to.closed.Done():
+		c.drop()
+	}
+}
+
+// queue is the listener of one protocol's server.
+type queue struct {
+	conns  chan *conn
+	closed context.Context
+	close  context.CancelFunc
+}
+
+func newQueue(closing context.Context) *queue {
+	q := &queue{conns: make(chan *conn)}
+	q.closed, q.close = context.WithCancel(closing)
+	return q
+}
+
+func (q *queue) Accept() (net.Conn, error) {
+	select {
+	case c := <-q.conns:
+		return c, nil
+	case <-q.closed.Done():
+		return nil, net.ErrClosed
+	}
+}
+
+func (q *queue) Close() error   { q.close(); return nil }
+func (q *queue) Addr() net.Addr { return &net.TCPAddr{} }
+
+// preferHTTP1 returns a copy of cfg, which may be nil, that chooses HTTP/2 only for clients that offer nothing else. Those are
+// the gRPC clients.
+func preferHTTP1(cfg *tls.Config) *tls.Config {
+	if cfg = cfg.Clone(); cfg == nil {
+		return nil
+	}
+	cfg.NextProtos = []string{"http/1.1", "h2"}
+	if current := cfg.GetConfigForClient; current != nil {
+		cfg.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			next, err := current(hello)
+			return preferHTTP1(next), err
+		}
+	}
+	return cfg
+}

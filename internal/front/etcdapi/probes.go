@@ -1,0 +1,76 @@
+package etcdapi
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"google.golang.org/grpc"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/kv"
+)
+
+// The versions of etcd that Sett reports. Clients choose features by them.
+const (
+	serverVersion  = "3.7.3"
+	clusterVersion = "3.7.0"
+)
+
+// newPages returns the methods of the paths that support GET.
+func (s *Server) newPages() map[string]*method {
+	pages := map[string]*method{}
+	add := func(op gate.Operation, h http.HandlerFunc) {
+		pages[op.Route] = &method{Operation: op, handle: func(st grpc.ServerStream) error {
+			if j, ok := exchangeOf(st.Context()).ServerStream.(*jsonStream); ok {
+				h(j, j.r)
+			}
+			return nil
+		}}
+	}
+	add(gate.Operation{Route: "/version", Open: true}, func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = fmt.Fprintf(w, `{"etcdserver":%q,"etcdcluster":%q,"storage":%[2]q}`, serverVersion, clusterVersion)
+	})
+	add(gate.Operation{Route: "/health", Probe: true}, func(w http.ResponseWriter, r *http.Request) {
+		query, excluded := r.URL.Query(), []string{}
+		if query.Get("serializable") == "true" {
+			excluded = append(excluded, "leader", "caught-up")
+		}
+		reason := firstFailure(gate.WithAlarms(s.cfg.Store.Ready(), query["exclude"]), excluded...)
+		if reason != "" {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+		text, _ := json.Marshal(reason) // a string always marshals
+		_, _ = fmt.Fprintf(w, `{"health":"%t","reason":%s}`, reason == "", text)
+	})
+	return pages
+}
+
+// ready reports whether the node passes all its readiness checks.
+func (s *Server) ready() bool { return firstFailure(s.cfg.Store.Ready()) == "" }
+
+// firstFailure describes the first check that fails and is not excluded. It returns "" if there is none.
+func firstFailure(checks []kv.Check, excluded ...string) string {
+	for _, c := range checks {
+		if !c.OK && !slices.Contains(excluded, c.Name) {
+			return c.Name + ": " + c.Detail
+		}
+	}
+	return ""
+}
+
+// healthService reports readiness by gRPC's health protocol.
+type healthService struct {
+	*Server
+	healthpb.UnimplementedHealthServer
+}
+
+func (h healthService) Check(context.Context, *healthpb.HealthCheckRequest) (*healthpb.HealthCheckResponse, error) {
+	if !h.ready() {
+		return &healthpb.HealthCheckResponse{Status: healthpb.HealthCheckResponse_NOT_SERVING}, nil
+	}
+	return &healthpb.HealthCheckResponse{Status: healthpb.HealthCheckResponse_SERVING}, nil
+}

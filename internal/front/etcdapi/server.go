@@ -1,0 +1,145 @@
+package etcdapi
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc"
+
+	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/front/listener"
+	"github.com/settkv/sett/kv"
+)
+
+// acceptPause is the time after a failed Accept. Such a failure passes, as when the process is out of file descriptors.
+const acceptPause = 100 * time.Millisecond
+
+// Store describes the cluster and this node.
+type Store interface {
+	gate.Store
+	Cluster(ctx context.Context) kv.ClusterInfo
+	Leader() (l kv.LeaderInfo, ok bool)
+	Ready() []kv.Check
+	// Revision returns the newest revision that this node has applied.
+	Revision() kv.Revision
+}
+
+// Config configures a Server.
+type Config struct {
+	Store Store
+	Gate  *gate.Gate
+	// Native serves the paths that are not etcd's: Sett's own API, /livez, /readyz and /metrics.
+	Native http.Handler
+	// ServerID is this node's id in the Raft configuration.
+	ServerID string
+	// ClusterID and Term are called for each response.
+	ClusterID func() string
+	Term      func() uint64
+	// Nonvoter reports whether this node is a read replica.
+	Nonvoter func() bool
+	// ClientURL returns the URL at which a server serves this API, or "" if none is known.
+	ClientURL func(serverID string) string
+	// SecurePeers gives the peer URLs of the member list the scheme https.
+	SecurePeers bool
+	// FullServers returns the ids of the servers whose disks are full.
+	FullServers func(ctx context.Context) []string
+	// ProgressInterval is the interval of the progress marks of a watch that requests them.
+	ProgressInterval time.Duration
+	// TLS is nil for plain text. With CertLogin, the common name of a verified client certificate stands for the token of that name.
+	TLS       *tls.Config
+	CertLogin bool
+	// AllowedHosts and CORSOrigins protect the JSON gateway from web pages, as they protect the HTTP API.
+	AllowedHosts, CORSOrigins []string
+	Metrics                   *prometheus.Registry
+	Logger                    *slog.Logger
+}
+
+// Server serves etcd's API. It is safe for concurrent use.
+type Server struct {
+	cfg      Config
+	gate     *gate.Gate
+	memberID uint64
+	answered atomic.Uint64 // the newest revision in any response; a follower may not have applied it yet
+	uptime   atomic.Pointer[uptime]
+	streams  *budget.Account // counts the open duplex streams
+	latency  *prometheus.HistogramVec
+
+	grpc                 *grpc.Server
+	http                 *http.Server
+	grpcConns, httpConns *queue
+	paths, pages         map[string]*method // the gateway's methods below /v3/, and the paths that support GET
+	closing              context.Context    // ends when Shutdown is called
+	close                context.CancelFunc
+}
+
+// New creates a server and opens nothing. It registers its metrics with cfg.Metrics. The caller must call Shutdown.
+func New(cfg Config) *Server {
+	s := &Server{
+		cfg: cfg, gate: cfg.Gate, memberID: numberOf(cfg.ServerID), paths: map[string]*method{},
+		streams: cfg.Gate.Feeds,
+	}
+	s.latency = prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		Name:    "sett_etcd_request_seconds",
+		Help:    "Time from the start of a request or stream of etcd's API to its end, in seconds, by method and gRPC code.",
+		Buckets: []float64{.0002, .0005, .001, .002, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30},
+	}, []string{"method", "code"})
+	cfg.Metrics.MustRegister(s.latency)
+	s.closing, s.close = context.WithCancel(context.Background())
+	s.grpcConns, s.httpConns = newQueue(s.closing), newQueue(s.closing)
+	s.grpc, s.http, s.pages = s.newGRPC(), s.newGateway(), s.newPages()
+	s.uptime.Store(newUptime())
+	s.register(registrar{s})
+	return s
+}
+
+// Serve accepts connections on l until Shutdown is called, and then returns nil. It closes l.
+func (s *Server) Serve(l net.Listener) error {
+	secure := preferHTTP1(s.cfg.TLS)
+	limited := &listener.Listener{
+		Listener: l, Pool: s.gate.Conns, TLS: secure, RejectTLS: secure, Reject: writeRejection, Stopping: func() bool { return s.gate.Stopping() != nil },
+	}
+	defer limited.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer s.close()
+	wg.Go(func() { <-s.closing.Done(); _ = l.Close() })
+	wg.Go(func() { _ = s.grpc.Serve(s.grpcConns) }) // a queue fails only when it is closed
+	wg.Go(func() { _ = s.http.Serve(s.httpConns) })
+	wg.Go(s.followMembership)
+	for {
+		c, err := limited.Accept()
+		switch accepted, ok := c.(*listener.Conn); {
+		case ok:
+			wg.Go(func() { s.split(accepted) })
+		case s.closing.Err() != nil:
+			return nil
+		case errors.Is(err, net.ErrClosed):
+			return err
+		default:
+			sleep.For(s.closing, acceptPause)
+		}
+	}
+}
+
+// Shutdown stops accepting connections, and waits for the calls in flight until ctx ends. Then it closes the connections
+// that are left. The gate must be draining, which ends the streams.
+func (s *Server) Shutdown(ctx context.Context) {
+	s.close()
+	defer context.AfterFunc(ctx, s.grpc.Stop)()
+	var wg sync.WaitGroup
+	wg.Go(s.grpc.GracefulStop)
+	if s.http.Shutdown(ctx) != nil {
+		_ = s.http.Close() // its only error is that of the queue, which has none
+	}
+	wg.Wait()
+}

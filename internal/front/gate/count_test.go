@@ -1,0 +1,31 @@
+package gate
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/kv"
+)
+
+func TestListMayTakeThreeEighthsOfTheMemory(t *testing.T) {
+	t.Parallel()
+	g := New(Config{MemoryBytes: 384 << 20})
+	l := &admittedListing{c: &Call{g: g, Hold: g.Budget.Hold("")}}
+	items, err := 0, error(nil)
+	for ; err == nil; items++ {
+		err = l.keep(8 << 10)
+	}
+	if held := g.Budget.ResponseBytes(); !errors.Is(err, kv.ErrTooLarge) || items < 17_000 || held > 144<<20 {
+		t.Errorf("%d items hold %d MiB: %v", items, held>>20, err)
+	}
+}
+
+func TestWatchesLowerTheLimitOfAResponse(t *testing.T) {
+	t.Parallel()
+	g := New(Config{MemoryBytes: 384 << 20})
+	(&budget.Grant{Account: g.Watches}).Add(g.Watches.Capacity())
+	if got := g.MaxResponseBytes() >> 20; got != 16 {
+		t.Errorf("beside all watches, a response may take %d MiB", got)
+	}
+}

@@ -1,0 +1,150 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/base/seldom"
+	"github.com/settkv/sett/internal/front/listener"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// DefaultTimeout bounds the admission of a call, and is the default for its operation.
+	DefaultTimeout = 10 * time.Second
+	// waitingBytes is the memory of a waiting call, for example one that waits for a leader: its goroutine, its
+	// connection's buffers and its headers. It was measured with 20 000 HTTP requests.
+	waitingBytes = 14 << 10
+	// reservedCalls is how many calls of Reserved operations are admitted beyond the limit.
+	reservedCalls = 64
+	// WatchBytes is the memory of an idle watch that shares a stream, and whose bounds have shortBounds bytes at most.
+	// Such watches may take two thirds of the node's memory. feedBytes is the memory of a stream, with its goroutines
+	// and buffers.
+	WatchBytes  = 2560
+	shortBounds = 256
+	feedBytes   = 64 << 10
+	// unsentBytes is what the responses take that gRPC queues for a stream, and unsentWatchBytes the part of one watch.
+	unsentBytes      = 128 << 10
+	unsentWatchBytes = 8 << 10
+	// minWatches is how many watches and feeds fit on any node.
+	minWatches = 16384
+)
+
+// Config configures a Gate. Store and Login are required.
+type Config struct {
+	Store Store
+	// Login returns the backend for the bearer of a token, which may be empty.
+	Login func(ctx context.Context, token string) (Backend, error)
+	// LoginByName returns the backend for the token with a name. It is required if a front end sets Request.Certificate.
+	LoginByName func(ctx context.Context, name string) (Backend, error)
+	Limits      Limits
+	// TrustedProxies are the networks whose word about a client's address counts.
+	TrustedProxies []netip.Prefix
+	// MaxInflightBytes bounds the number of calls in flight, and the default Budget. Default 64 MiB.
+	MaxInflightBytes int64
+	Budget           *budget.Budget
+	// MemoryBytes is the memory of the node, or 0 if it is unknown. The limits of streams and watches grow with it.
+	MemoryBytes int64
+	// MaxWatches bounds the open watches. By default MemoryBytes decides, but 16384 always fit.
+	MaxWatches int
+	// Conns configures the pool of connections. The gate sets Connect, Logger and MemoryBytes.
+	Conns listener.Config
+	// Audit, if not nil, gets the audit records. With HashAuditKeys they have the SHA-256 of each key instead of the key.
+	Audit         *slog.Logger
+	HashAuditKeys bool
+	// Logger, if not nil, gets a warning about calls that take longer than SlowRequest, unless that is 0.
+	Logger      *slog.Logger
+	SlowRequest time.Duration
+	// Tracer, if not nil, gets all calls other than probes.
+	Tracer Tracer
+}
+
+// Gate admits the calls of all front ends of a node. It is safe for concurrent use.
+type Gate struct {
+	cfg Config
+	// Budget is the node's memory. Calls counts the calls in flight other than watches, and Watches counts those.
+	Budget         *budget.Budget
+	Calls, Watches *budget.Account
+	// Feeds counts the watches that have a stream of their own or long bounds, and the streams that carry many watches
+	// or renewals.
+	Feeds *budget.Account
+	// Conns limits the connections of all listeners.
+	Conns *listener.Pool
+	// Draining ends when Drain is called.
+	Draining context.Context
+	// Drain ends all streams, watches, bulk loads, restores and paged deletes, because the node is shutting down.
+	Drain context.CancelFunc
+
+	logins  chan struct{} // has an element for each awaitLogin
+	clients clients
+	stalls  stalls
+	slow    seldom.Limiter // an overloaded node has thousands of slow calls a second
+	ration  bucket         // of audit records that no other limit bounds
+	omitted atomic.Int64   // records beyond the ration since the last one within it
+
+	activity activity
+}
+
+// New returns a gate. It starts no goroutine.
+func New(cfg Config) *Gate {
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	inflight := cmp.Or(cfg.MaxInflightBytes, 64<<20)
+	watches := cmp.Or(int64(cfg.MaxWatches), max(minWatches, cfg.MemoryBytes/3*2/WatchBytes))
+	g := &Gate{
+		cfg: cfg, Budget: cmp.Or(cfg.Budget, budget.New(inflight)),
+		Calls: budget.NewSlots(max(1, inflight/waitingBytes)), Watches: budget.NewAccount(watches),
+		Feeds:   budget.NewAccount(max(minWatches, int64(cfg.MaxWatches), cfg.MemoryBytes/feedBytes)),
+		clients: clients{limits: cfg.Limits, all: map[string]*client{}}, slow: seldom.Limiter{Every: time.Second}, ration: newBucket(rationedRecords),
+	}
+	g.activity.since = time.Now()
+	cfg.Conns.Connect, cfg.Conns.Logger, cfg.Conns.MemoryBytes = g.connect, cfg.Logger, cfg.MemoryBytes
+	g.Conns = listener.NewPool(cfg.Conns)
+	g.logins = make(chan struct{}, max(1, g.Calls.Capacity()/4))
+	g.Draining, g.Drain = context.WithCancel(context.Background())
+	g.stalls.init(g)
+	return g
+}
+
+// MemoryBytes returns the memory of the node, or 0 if it is unknown.
+func (g *Gate) MemoryBytes() int64 { return g.cfg.MemoryBytes }
+
+// watchMemory returns what the watches take when a change concerns all of them.
+func (g *Gate) watchMemory() int64 {
+	watches := g.Watches.Used()
+	return watches*WatchBytes + min(g.Feeds.Used()*unsentBytes, watches*unsentWatchBytes)
+}
+
+// watchesFit reports whether the open watches leave room for another one. Watches alone doesn't know of their streams.
+func (g *Gate) watchesFit() bool {
+	return g.cfg.MaxWatches > 0 || g.Watches.Used() < minWatches || g.watchMemory() < g.cfg.MemoryBytes/3*2
+}
+
+// MaxResponseBytes returns how much memory one response may take: 3/8 of the node's, less half of what the watches
+// take. The budget admits one of any size, so whatever builds a response of many items needs this limit.
+func (g *Gate) MaxResponseBytes() int64 {
+	const most = 2 << 30 // a gRPC message has less
+	all := g.cfg.MemoryBytes
+	return min(most, cmp.Or(max(all/24, all/8*3-g.watchMemory()/2), most))
+}
+
+// MaxListBytes is MaxResponseBytes for reads, which clients can divide into pages. max-inflight-bytes bounds it too.
+func (g *Gate) MaxListBytes() int64 { return min(8*g.Budget.Requests.Capacity(), g.MaxResponseBytes()) }
+
+// MaxStreams returns the limit of streams for an HTTP/2 server. It is more than all calls and feeds of the node, so
+// that only the allowance of a connection binds.
+func (g *Gate) MaxStreams() int {
+	return int(min(2*(g.Calls.Capacity()+g.Feeds.Capacity()), 1<<28))
+}
+
+// Stopping returns the error that ends long calls once Drain was called, and nil until then.
+func (g *Gate) Stopping() error {
+	if g.Draining.Err() == nil {
+		return nil
+	}
+	return kv.Errorf(kv.CodeNotReady, "this node is shutting down; retry on another node")
+}

@@ -1,0 +1,212 @@
+package gate
+
+import (
+	"container/list"
+	"sync"
+	"time"
+
+	"github.com/settkv/sett/internal/base/budget"
+)
+
+const (
+	// slowTime is how long a transfer must have made no progress to count as stalled.
+	slowTime = 5 * time.Second
+	// TurnBytes bounds the piece of one wait. A stream has missed its turn if its share of the connection would have
+	// carried missedBytes meanwhile.
+	TurnBytes   = 256 << 10
+	missedBytes = 4 * TurnBytes
+	// watchTurnTime is how long a watch may wait for its turn. Nothing else ends one that its client never reads.
+	watchTurnTime = 30 * time.Second
+	// evictPeriod is how long an evicted transfer has to give its memory back before further ones are evicted.
+	evictPeriod = 250 * time.Millisecond
+)
+
+// AwaitBody calls await, which makes g grow for a body that is still arriving. Such bodies leave an eighth of the
+// account free, so that stalled ones don't keep small requests out until they are evicted.
+func AwaitBody(g *budget.Grant, await func() error) error {
+	g.Spare = -g.Account.Capacity() / 8
+	defer func() { g.Spare = 0 }()
+	return await()
+}
+
+// stalls holds the stalled transfers of watches, and those of other calls. Watches hold only memory for responses.
+type stalls struct{ watches, calls stallList }
+
+func (s *stalls) init(g *Gate) {
+	b := g.Budget
+	s.watches.draining = func() bool { return g.Draining.Err() != nil }
+	s.watches.short = func() bool { return b.Waiting() > 0 || s.watches.draining() }
+	s.calls.draining = s.watches.draining
+	s.calls.short = func() bool {
+		return s.watches.short() || b.Requests.Waiting()+b.Streams.Waiting()+g.Calls.Waiting() > 0
+	}
+}
+
+// stallList holds stalled transfers. They stay while nobody waits for their memory. Otherwise those that have stalled
+// longest are evicted.
+type stallList struct {
+	short    func() bool // reports whether their memory is needed
+	draining func() bool // reports whether even those without memory must go
+
+	mu        sync.Mutex
+	transfers list.List // of *Transfer, the slowest first
+	checking  bool      // a call of check is due
+	next      int       // how many transfers check evicts; it doubles while memory stays short
+}
+
+// Link is one direction of a connection that streams share. listener.Flow implements it.
+type Link interface {
+	Progress() (moved time.Time, shareBytes float64)
+}
+
+// TransferConfig configures a Transfer. Evict is required.
+type TransferConfig struct {
+	// Evict must make the read or write fail, and must not block. It runs between Wait and Done, again and again if
+	// the wait goes on.
+	Evict func()
+	// Link, if not nil, carries the transfer. Its progress counts for the transfer until that has missed its turn.
+	Link Link
+	// Watch is set for a response that reports changes. It is evicted only for the memory of responses.
+	Watch bool
+	// Holds, if not nil, reports whether an eviction would free memory that an account counts. It must not block.
+	Holds func() bool
+	// Limit, if not 0, is how long the transfer may stall even if nobody needs its memory. It must exceed 5 s.
+	Limit time.Duration
+}
+
+// Transfer is a request or a response whose client may stall. A front end calls Wait before each read or write that may
+// block, and Done after it. Only one goroutine at a time may call them.
+type Transfer struct {
+	cfg TransferConfig
+	all *stallList
+
+	mu    sync.Mutex // taken before all.mu
+	timer *time.Timer
+	since time.Time // of the last progress; zero unless a wait is in progress
+	began time.Time // of the wait
+	share float64   // of the link when the wait began
+	place *list.Element
+}
+
+// NewTransfer returns a transfer that is evicted if it stalls while calls wait for memory, or while the gate drains.
+func (g *Gate) NewTransfer(cfg TransferConfig) *Transfer {
+	if cfg.Watch {
+		return &Transfer{cfg: cfg, all: &g.stalls.watches}
+	}
+	return &Transfer{cfg: cfg, all: &g.stalls.calls}
+}
+
+// Wait begins the wait for the client to send or to take a piece.
+func (t *Transfer) Wait() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.leaveLocked()
+	if t.cfg.Link != nil {
+		_, t.share = t.cfg.Link.Progress()
+	}
+	t.began = time.Now()
+	if t.since = t.began; t.timer == nil {
+		t.timer = time.AfterFunc(slowTime, t.review)
+	} else {
+		t.timer.Reset(slowTime)
+	}
+}
+
+// Done ends the wait.
+func (t *Transfer) Done() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.leaveLocked()
+	if t.since = (time.Time{}); t.timer != nil {
+		t.timer.Stop()
+	}
+}
+
+// leaveLocked takes t off the list.
+func (t *Transfer) leaveLocked() {
+	if t.place != nil {
+		t.all.mu.Lock()
+		defer t.all.mu.Unlock()
+		t.all.transfers.Remove(t.place) // does nothing if check has removed it
+		t.place = nil
+	}
+}
+
+// stalledLocked reports whether t is stalled. If t only waits for its turn, it leaves the list until the next review.
+func (t *Transfer) stalledLocked() bool {
+	if t.since.IsZero() {
+		return false
+	}
+	if t.cfg.Link != nil && (!t.cfg.Watch || time.Since(t.began) < watchTurnTime) {
+		if moved, share := t.cfg.Link.Progress(); moved.After(t.since) && share-t.share < missedBytes {
+			t.since = moved
+		}
+	}
+	left := slowTime - time.Since(t.since)
+	if left > 0 {
+		t.leaveLocked()
+		t.timer.Reset(left)
+	}
+	return left <= 0
+}
+
+// review puts t on the list if it is stalled, and evicts it at its limit.
+func (t *Transfer) review() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.stalledLocked() {
+		return
+	}
+	if t.cfg.Limit > 0 {
+		if t.timer.Reset(slowTime); time.Since(t.since) >= t.cfg.Limit {
+			t.cfg.Evict()
+		}
+	}
+	if t.place != nil {
+		return
+	}
+	s := t.all
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t.place = s.transfers.PushBack(t)
+	if !s.checking {
+		s.checking, s.next = true, 1
+		time.AfterFunc(evictPeriod, s.check)
+	}
+}
+
+// evictIfStalled evicts t, unless its client has gone on.
+func (t *Transfer) evictIfStalled() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.stalledLocked() {
+		t.cfg.Evict()
+		t.leaveLocked()
+		t.timer.Reset(slowTime)
+	}
+}
+
+// check evicts the slowest transfers that hold memory, if that is short. It repeats until the list is empty.
+func (s *stallList) check() {
+	short := s.short()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	evicted := 0
+	for e := s.transfers.Front(); short && e != nil && evicted < s.next; {
+		place := e
+		e = e.Next()
+		if t, ok := place.Value.(*Transfer); ok && (t.cfg.Holds == nil || t.cfg.Holds() || s.draining()) {
+			s.transfers.Remove(place)
+			go t.evictIfStalled() // because of the order of the locks
+			evicted++
+		}
+	}
+	if evicted > 0 {
+		s.next = min(2*s.next, 1<<16)
+	} else {
+		s.next = 1
+	}
+	if s.checking = s.transfers.Len() > 0; s.checking {
+		time.AfterFunc(evictPeriod, s.check)
+	}
+}

@@ -1,0 +1,214 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// streamBytes is the memory of the buffers of a streamed range, and backupBytes that of a backup's frame and compressor.
+	streamBytes = 128 << 10
+	backupBytes = 4 << 20
+)
+
+// Scan reads a range for a response that the front end builds before it sends it. Each item stays admitted until End, so
+// use Stream to count or skip keys. The caller must close the scanner.
+func (s Session) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions) (sc kv.Scanner, err error) {
+	c := s.c
+	err = s.read(q.Range.Start, q.Range.Check(), func() error {
+		if sc, err = c.backend.Scan(budget.With(c.bound(ctx), &c.Hold), q, o, &c.Trace); err == nil {
+			c.Revision = sc.Revision()
+		}
+		return err
+	})
+	if err != nil || c.Metered {
+		return sc, err
+	}
+	return &meteredScanner{Scanner: sc, c: c}, nil
+}
+
+// Stream is Scan for a response that lasts as long as its client wants. ctx bounds only the start.
+func (s Session) Stream(ctx context.Context, q kv.Scan, o kv.ReadOptions) (kv.Scanner, error) {
+	sc, err := s.Scan(ctx, q, o)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := s.c.stream(&s.c.out, streamBytes); err != nil {
+		sc.Close()
+		return nil, s.c.settle(err)
+	}
+	return sc, nil
+}
+
+// Peek returns the name of the first result of q at the revision of the last Scan, or nil. That scanner keeps its value.
+func (s Session) Peek(ctx context.Context, q kv.Scan, o kv.ReadOptions) (*kv.ScanEntry, error) {
+	q.KeysOnly, o.Revision = true, s.c.Revision
+	sc, err := s.c.backend.Scan(s.c.bound(ctx), q, o, &kv.Trace{})
+	if err != nil {
+		return nil, s.c.settle(err)
+	}
+	defer sc.Close()
+	if !sc.Next() {
+		return nil, s.c.settle(sc.Err())
+	}
+	return &kv.ScanEntry{Item: kv.Item{Key: sc.Entry().Item.Key}, CommonPrefix: sc.Entry().CommonPrefix}, nil
+}
+
+// Backup reads a backup, and writes the audit record before it returns. The caller must close it. ctx bounds only the start.
+func (s Session) Backup(ctx context.Context, q kv.BackupQuery) (b kv.Backup, err error) {
+	c := s.c
+	err = s.read("", nil, func() error {
+		c.Audited = true
+		if b, err = c.backend.Backup(budget.With(c.bound(ctx), &c.Hold), q, &c.Trace); err != nil {
+			return err
+		}
+		if _, err = c.stream(&c.out, backupBytes); err != nil {
+			b.Close()
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	c.Revision = b.Header().Revision
+	if c.audit(); c.Metered {
+		return b, nil
+	}
+	return &meteredBackup{Backup: b, c: c}, nil
+}
+
+// Watch follows changes. The watch counts until the call ends, and life is the context for its Next. The caller must close the
+// watcher. ctx bounds only the start. If the watch shares a stream, the call's context must end when the gate drains.
+func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life context.Context, err error) {
+	c := s.c
+	err = s.read(q.Range.Start, q.Range.Check(), func() error {
+		if err := c.countAsWatch(q.Stream != 0 && len(q.Range.Start)+len(q.Range.End) <= shortBounds); err != nil {
+			return err
+		}
+		if _, ok := ctx.Deadline(); !ok { // as bound does, but the timer must not outlast the start
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, c.Timeout)
+			defer cancel()
+		}
+		if w, err = c.backend.Watch(budget.With(ctx, &c.Hold), q); err == nil {
+			c.Revision, life = w.Revision(), c.ctx
+			if q.Stream == 0 {
+				life, err = c.stream(&c.out, 0)
+			} else {
+				c.flowUntil(life, &c.out)
+			}
+		}
+		return err
+	})
+	if err != nil || c.Metered {
+		return w, life, err
+	}
+	return meteredWatcher{w, c}, life, nil
+}
+
+// countAsWatch makes the call count as a watch, instead of a call in flight, until it ends. Unless it is light,
+// it counts as a feed too.
+func (c *Call) countAsWatch(light bool) error {
+	g := c.g
+	c.slot.Release() // watches have a limit of their own
+	c.slot = budget.Grant{Account: g.Watches, Token: c.memory.Token}
+	fits := g.watchesFit()
+	err := c.slot.Grow(1)
+	if err == nil && !light {
+		feed := &budget.Grant{Account: g.Feeds, Token: c.memory.Token}
+		err, c.cleanup = feed.Grow(1), append(c.cleanup, feed.Release)
+	}
+	if err != nil || !fits {
+		return kv.Errorf(kv.CodeOverloaded, "this node has reached its limit of open watches; use another node, or give it more memory")
+	}
+	release, full := g.clients.open(c.names, "open watches", g.cfg.Limits.Watches, func(u *client) *int { return &u.watches })
+	if full != nil {
+		return full
+	}
+	c.cleanup = append(c.cleanup, release)
+	return nil
+}
+
+// These types call Sending for a front end that is not Metered.
+type (
+	meteredScanner struct {
+		kv.Scanner
+		c   *Call
+		err error
+	}
+	meteredBackup struct {
+		kv.Backup
+		c   *Call
+		err error
+	}
+	meteredWatcher struct {
+		kv.Watcher
+		c *Call
+	}
+)
+
+// pass counts the next item of a scan or a backup, and reports whether it may be sent. It ends a stream when the gate drains. The
+// items of other responses stay in memory.
+func (c *Call) pass(it *kv.Item, err *error) bool {
+	if c.out.paced {
+		*err = cmp.Or(c.Sending(sizeOf(it)), c.g.Stopping())
+	} else {
+		*err = cmp.Or(c.Sending(sizeOf(it)), c.admitRead(sizeOf(it)))
+	}
+	return *err == nil
+}
+
+func (m *meteredScanner) Next() bool {
+	return m.err == nil && m.Scanner.Next() && m.c.pass(&m.Entry().Item, &m.err)
+}
+func (m *meteredScanner) Err() error { return cmp.Or(m.err, m.Scanner.Err()) }
+func (m *meteredBackup) Next() bool {
+	return m.err == nil && m.Backup.Next() && m.c.pass(&m.Entry().Item, &m.err)
+}
+func (m *meteredBackup) Err() error { return cmp.Or(m.err, m.Backup.Err()) }
+
+func (m meteredWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
+	b, err := m.Watcher.Next(ctx)
+	if err != nil {
+		return b, cmp.Or(m.c.g.Stopping(), err)
+	}
+	n := 0
+	for _, e := range b.Events {
+		n += sizeOf(&e.Item) + sizeOf(e.Previous)
+	}
+	return b, m.c.Sending(n)
+}
+
+// Position implements kv.Positioner. It returns 0 if the backend's watcher has no position.
+func (m meteredWatcher) Position() kv.Revision {
+	if p, ok := m.Watcher.(kv.Positioner); ok {
+		return p.Position()
+	}
+	return 0
+}
+
+// Dozer is a kv.Watcher that can wait without a goroutine, whose stack takes more memory than all the rest of a watch.
+type Dozer interface {
+	// Doze reports whether Next would only wait. If so, resume is called once when that may no longer hold; it must not
+	// block. Until then the watcher counts as one whose Next waits. Whoever ends ctx must then call Rouse. After the
+	// first call of Doze, Next returns the zero batch instead of waiting for a change.
+	Doze(ctx context.Context, resume func()) bool
+	// Rouse resumes the watcher if it dozes. Any goroutine may call it.
+	Rouse()
+}
+
+// Doze implements Dozer. It reports false if the backend's watcher can't doze.
+func (m meteredWatcher) Doze(ctx context.Context, resume func()) bool {
+	d, ok := m.Watcher.(Dozer)
+	return ok && d.Doze(ctx, resume)
+}
+
+// Rouse implements Dozer.
+func (m meteredWatcher) Rouse() {
+	if d, ok := m.Watcher.(Dozer); ok {
+		d.Rouse()
+	}
+}

@@ -1,0 +1,270 @@
+package locks
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/kv"
+)
+
+// Forever is the Wait of a request that only its context ends.
+const Forever = time.Duration(math.MaxInt64)
+
+// outagePause is the time between two attempts while there is no leader.
+const outagePause = 100 * time.Millisecond
+
+// Request asks for a lock, or campaigns in an election.
+type Request struct {
+	Name  string
+	Lease kv.LeaseID
+	// Value is the value of a candidate.
+	Value []byte
+	// Limit is the number of holders that the request accepts, itself included. 0 means 1.
+	Limit int
+	// Wait bounds the time in the queue. With 0 the request only tries.
+	Wait time.Duration
+	// Patient is for clients that would not retry. The request waits on while this node has no leader, and leaves the
+	// queue if this node stops.
+	Patient bool
+	// Once binds all copies of the request to the claim of the first one, so that a late copy can't affect a later claim.
+	Once kv.Idempotency
+}
+
+// Acquire blocks until the lease holds the lock. ctx ends when the client is gone. While it waits, the call counts as a watch.
+//
+// A request whose lease is in the queue already takes over that place. A request that fails leaves the queue, unless the error
+// asks for a retry on another node, a later request has taken over, or another request may have been granted the lock.
+// The reasons of its errors are kv.ReasonLockHeld, kv.ReasonNoLease, and kv.ReasonNotHolder if the claim was deleted.
+// The last has the code kv.CodeNotFound if that happened before this copy of the request arrived.
+func Acquire(ctx context.Context, s gate.Session, r Request) (kv.Claim, error) {
+	r.Limit = cmp.Or(r.Limit, 1)
+	w := &waiter{Request: r, s: s, claim: kv.Claim{Key: Key(r.Name, r.Lease), Lease: r.Lease, Value: r.Value}}
+	if r.Lease == 0 {
+		return kv.Claim{}, kv.NoLease(0)
+	}
+	if r.Wait == 0 { // a try that fails writes nothing, and does not disturb a request of its lease that waits
+		q, err := Read(ctx, s, r.Name)
+		if err != nil {
+			return kv.Claim{}, err
+		}
+		if index(q.Holders, w.claim) < 0 && (len(q.Waiters) > 0 || len(q.Holders) >= r.Limit) {
+			return w.reject(ctx)
+		}
+	}
+	if err := w.join(ctx); err != nil {
+		return kv.Claim{}, err
+	}
+	return w.stay(ctx)
+}
+
+// stay blocks until the claim holds the lock, or has left the queue.
+func (w *waiter) stay(ctx context.Context) (kv.Claim, error) {
+	err := w.wait(ctx)
+	if ctx.Err() != nil {
+		err = cmp.Or(w.s.Stopping(), ctx.Err())
+	}
+	switch {
+	case err == nil:
+		return w.claim, nil
+	case !w.Patient && (errors.Is(err, kv.ErrNotReady) || errors.Is(err, kv.ErrNoLeader)):
+		return kv.Claim{}, err
+	case kv.AsError(err).Reason == kv.ReasonNotHolder:
+		return kv.Claim{}, w.unlessEnded(ctx, err)
+	}
+	lasting := context.WithoutCancel(ctx)
+	held, failed := w.leave(lasting)
+	// A client that is gone can't be asked to retry. Its claim would get the lock, and keep it for as long as the lease is renewed.
+	for isOutage(failed) && ctx.Err() != nil && w.s.Stopping() == nil {
+		sleep.For(lasting, outagePause)
+		held, failed = w.leave(lasting)
+	}
+	switch {
+	case failed != nil:
+		return kv.Claim{}, failed
+	case held:
+		return w.claim, nil
+	}
+	return kv.Claim{}, err
+}
+
+// waiter is a request in the queue.
+type waiter struct {
+	Request
+	s     gate.Session
+	claim kv.Claim
+	// stamp is the mod revision that the request gave its key. Each request writes the key before it can be granted the lock,
+	// so an unchanged stamp proves that no later request relies on the claim.
+	stamp kv.Revision
+}
+
+// get returns a key at rev, or the zero item if it is absent.
+func get(ctx context.Context, s gate.Session, key string, rev kv.Revision) (it kv.Item, err error) {
+	err = s.Step(func(s gate.Session) error {
+		it, err = s.Get(ctx, key, kv.ReadOptions{Revision: rev})
+		return err
+	})
+	if errors.Is(err, kv.ErrNotFound) {
+		return kv.Item{}, nil
+	}
+	return it, err
+}
+
+// look reads the queue. It returns no blockers if the claim holds the lock.
+func (w *waiter) look(ctx context.Context) (blockers []kv.Claim, rev kv.Revision, err error) {
+	q, err := Read(ctx, w.s, w.Name)
+	if err != nil || index(q.Holders, w.claim) >= 0 {
+		return nil, q.Revision, err
+	}
+	i := index(q.Waiters, w.claim)
+	if i < 0 {
+		return nil, 0, errLost()
+	}
+	return q.blockers(i, w.Limit), q.Revision, nil
+}
+
+// wait blocks until the claim holds the lock.
+func (w *waiter) wait(ctx context.Context) error {
+	blockers, rev, err := w.look(ctx)
+	if err == nil && len(blockers) == 0 || err != nil && !w.outlasts(err) {
+		return err
+	}
+	if w.Wait == 0 {
+		return cmp.Or(err, w.errHeld())
+	}
+	life, err := w.s.Linger(w.claim.Key)
+	if err != nil {
+		return err
+	}
+	life, end := context.WithCancelCause(life)
+	defer end(nil)
+	defer context.AfterFunc(ctx, func() { end(nil) })()
+	defer time.AfterFunc(w.Wait, func() { end(w.errHeld()) }).Stop()
+	for {
+		if err = w.awaitChange(life, blockers, rev); err == nil {
+			blockers, rev, err = w.look(life)
+		}
+		switch {
+		case err == nil && len(blockers) == 0:
+			return nil
+		case err != nil && (!w.outlasts(err) || !sleep.For(life, outagePause)):
+			return cmp.Or(w.s.Stopping(), context.Cause(life), err)
+		}
+	}
+}
+
+// outlasts reports whether the request waits on after err.
+func (w *waiter) outlasts(err error) bool { return w.Patient && isOutage(err) }
+
+// isOutage reports whether err, which may be nil, says that no leader has responded, and that one may.
+func isOutage(err error) bool {
+	return errors.Is(err, kv.ErrNoLeader) && !kv.AsError(err).Final || errors.Is(err, kv.ErrTimeout) || errors.Is(err, kv.ErrOutcomeUnknown)
+}
+
+// awaitChange blocks until the claim or one of its blockers may have been deleted after rev. It watches only those keys, so a
+// release wakes the next waiter, not all of them.
+func (w *waiter) awaitChange(ctx context.Context, blockers []kv.Claim, rev kv.Revision) error {
+	if len(blockers) == 0 { // the last look has failed
+		return nil
+	}
+	ctx, end := context.WithCancel(ctx)
+	defer end()
+	mine := []kv.Claim{w.claim}
+	err := w.s.Step(func(s gate.Session) error {
+		own, err := s.StepWatch(ctx, watchOf(mine, rev))
+		if err != nil {
+			return err
+		}
+		defer own.Close()
+		results := make(chan error, 2) // the first one ends the other watch
+		go func() { results <- awaitDelete(ctx, own, mine); end() }()
+		results <- s.Step(func(s gate.Session) error {
+			ahead, err := s.StepWatch(ctx, watchOf(blockers, rev))
+			if err != nil {
+				return err
+			}
+			defer ahead.Close()
+			return awaitDelete(ctx, ahead, blockers)
+		})
+		end()
+		err, _ = <-results, <-results
+		return err
+	})
+	if errors.Is(err, kv.ErrCompacted) {
+		return nil
+	}
+	return err
+}
+
+// watchOf returns the smallest watch of the changes of claims after rev.
+func watchOf(claims []kv.Claim, rev kv.Revision) kv.Watch {
+	byKey := func(a, b kv.Claim) int { return cmp.Compare(a.Key, b.Key) }
+	keys := kv.Range{Start: slices.MinFunc(claims, byKey).Key, End: slices.MaxFunc(claims, byKey).Key + "\x00"}
+	return kv.Watch{Range: keys, From: rev + 1, MinRevision: rev}
+}
+
+// awaitDelete blocks until one of the claims is deleted, loses its lease, or is replaced by a restore.
+func awaitDelete(ctx context.Context, w kv.Watcher, claims []kv.Claim) error {
+	deletes := func(e *kv.Event) bool {
+		i := index(claims, kv.Claim{Key: e.Item.Key})
+		return i >= 0 && (e.Type != kv.EventPut || e.Item.Lease != claims[i].Lease)
+	}
+	for {
+		if b, err := w.Next(ctx); err != nil || b.Restored || slices.ContainsFunc(b.Events, deletes) {
+			return err
+		}
+	}
+}
+
+// leave deletes the claim unless another request relies on it. It reports whether the claim stays because it holds the lock.
+func (w *waiter) leave(ctx context.Context) (held bool, err error) {
+	for {
+		t := kv.Txn{
+			If:   []kv.Cond{{Key: w.claim.Key, Target: kv.CondModRevision, Op: kv.CmpEqual, Number: uint64(w.stamp)}},
+			Then: []kv.Op{{Kind: kv.OpDelete, Key: w.claim.Key}},
+		}
+		if w.stamp != w.claim.Fence { // an earlier request may be granted the lock, but not while the blockers exist
+			blockers, _, err := w.look(ctx)
+			if err != nil || len(blockers) == 0 {
+				return err == nil, err
+			}
+			for _, b := range blockers {
+				t.If = append(t.If, b.Held())
+			}
+		}
+		var deleted bool
+		err = w.s.Step(func(s gate.Session) error {
+			if deleted, err = deleteKey(ctx, s, t); errors.Is(err, kv.ErrForbidden) {
+				deleted, err = revokeKey(ctx, s, t, err)
+			}
+			return err
+		})
+		if err != nil || deleted {
+			return false, err
+		}
+		if it, err := get(ctx, w.s, w.claim.Key, 0); err != nil || it.ModRevision != w.stamp {
+			return false, err
+		}
+	}
+}
+
+// unlessEnded returns err, unless the lease can't be used.
+func (w *waiter) unlessEnded(ctx context.Context, err error) error {
+	return cmp.Or(w.s.Step(func(s gate.Session) error {
+		_, err := s.Lease(ctx, w.Lease, false)
+		return err
+	}), err)
+}
+
+func (w *waiter) errHeld() error {
+	return failure(kv.CodeConflict, kv.ReasonLockHeld, "%+.64q is held by another lease, and was not free within %s; retry, or wait longer", w.Name, kv.FormatDuration(w.Wait))
+}
+
+func errLost() error {
+	return failure(kv.CodeConflict, kv.ReasonNotHolder, "the lease has lost its place in the queue: its key was released or deleted during the wait")
+}

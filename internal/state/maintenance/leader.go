@@ -1,0 +1,245 @@
+package maintenance
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	expiryPeriod = 200 * time.Millisecond
+	// expireBatch is the number of keys in one transaction of the expiry, because other writes wait while it is
+	// applied. After a full batch the expiry pauses for expirePause. After expireRun batches the other jobs
+	// run.
+	expireBatch = 100
+	expirePause = 5 * time.Millisecond
+	// expireBurst is the number of keys that may expire in one second and are still deleted within a second.
+	expireBurst   = 5000
+	expireRun     = 15
+	compactPeriod = 5 * time.Second
+	// surveyPeriod is the pause between two queries of the voters' free space. In the time from a full disk to the
+	// next response, the followers may still write hundreds of megabytes.
+	surveyPeriod = 500 * time.Millisecond
+	// pinsAfter is the number of compactPeriods for which a disk must have been nearly full before pins are
+	// removed too. Freeing the space of compacted history takes up to a minute.
+	pinsAfter  = 18
+	jobTimeout = 10 * time.Second
+)
+
+// Leadership starts and stops the leader's clock and jobs. Calls must come in the order of the changes. It does not block.
+func (j *Jobs) Leadership(leads bool, term uint64) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.endTerm()
+	if !leads {
+		j.cfg.FSM.TimeLeases(0)
+		j.cfg.FSM.Follow()
+		j.cfg.Logger.Info("leadership ended", "term", term)
+		return
+	}
+	j.startClock()
+	j.cfg.FSM.TimeLeases(term)
+	j.logged = j.store.Settings()
+	j.cfg.Logger.Info("this node leads", "term", term)
+	var ctx context.Context
+	ctx, j.endTerm = context.WithCancel(j.life)
+	j.wg.Go(func() { j.lead(ctx) })
+	j.wg.Go(func() { j.expireLeases(ctx, j.cfg.FSM) })
+}
+
+// propose proposes the command of a job. An error of the state machine is returned as err.
+func (j *Jobs) propose(ctx context.Context, cmd []byte) (fsm.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, jobTimeout)
+	defer cancel()
+	res, err := j.store.Propose(ctx, cmd)
+	if err == nil && res.Err != nil {
+		err = res.Err
+	}
+	return res, err
+}
+
+func (j *Jobs) lead(ctx context.Context) {
+	expiry, compact := time.NewTicker(expiryPeriod), time.NewTicker(compactPeriod)
+	defer expiry.Stop()
+	defer compact.Stop()
+	full := 0
+	var behind backlog
+	j.logFailure("initialise the cluster", j.initCluster(ctx))
+	j.wg.Go(func() { j.watchVoters(ctx) })
+	j.wg.Go(func() { j.compareClocks(ctx) })
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-expiry.C:
+			expiry.Reset(sleep.UntilTick(expiryPeriod))
+			j.logFailure("initialise the cluster", j.initCluster(ctx))
+			j.logFailure("expire keys", j.expire(ctx, &behind))
+		case <-compact.C:
+			j.logFailure("compact history", j.compact(ctx, &full))
+			j.LogSettings() // of a change whose outcome was unknown
+		}
+	}
+}
+
+// watchVoters follows the free space, the speed of the disks and the versions of the other servers. It has its own goroutine, because a server
+// that does not respond delays it.
+func (j *Jobs) watchVoters(ctx context.Context) {
+	defer j.store.Survey(func() []cluster.ServerStatus { return nil })
+	disks := newDiskWatch(j.cfg.ServerID)
+	for {
+		servers := j.store.Survey(func() []cluster.ServerStatus { return j.cfg.Cluster.Statuses(ctx) })
+		j.logFailure("raise the feature level", j.raiseLevel(ctx, servers))
+		if next := successorWithSpace(j.cfg.ServerID, servers); next != nil {
+			j.handOver(next, fullPause, "this leader's disk is nearly full; transferring leadership to a node with free space; free up space on this disk")
+		} else if next := disks.successor(servers); next != nil {
+			j.handOver(next, slowPause, "this leader's disk is slow; transferring leadership to a node with a faster one: check the disk",
+				slog.Duration("write", disks.mean[disks.self]), slog.Duration("its_write", disks.mean[next.ServerID]))
+		}
+		if !sleep.For(ctx, sleep.UntilTick(surveyPeriod)) {
+			return
+		}
+	}
+}
+
+// logFailure logs the error of a job. The next tick, or the next leader, tries it again.
+func (j *Jobs) logFailure(what string, err error) {
+	if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, kv.ErrNoLeader) && j.life.Err() == nil {
+		j.cfg.Logger.Warn("could not "+what, "error", err)
+	}
+}
+
+// initCluster gives a new cluster its identity, and its settings from the configuration of this node, which is
+// the first leader.
+func (j *Jobs) initCluster(ctx context.Context) error {
+	if j.cfg.FSM.Info().ClusterID != "" {
+		return nil
+	}
+	if _, err := j.propose(ctx, fsm.EncodeInit(j.cfg.Cluster.ClusterID(), j.cfg.ClusterName, j.store.Settings())); err != nil {
+		return err
+	}
+	return j.raiseLevel(ctx, j.cfg.Cluster.Statuses(ctx))
+}
+
+// raiseLevel raises the cluster's feature level to the highest level that the versions of all servers support.
+// The level does not rise while a server does not respond.
+func (j *Jobs) raiseLevel(ctx context.Context, servers []cluster.ServerStatus) error {
+	level := uint64(fsm.Level)
+	for _, s := range servers {
+		level = min(level, s.Level)
+	}
+	if level > j.cfg.FSM.Info().Level {
+		if _, err := j.propose(ctx, fsm.EncodeLevel(level)); err != nil {
+			return err
+		}
+		j.cfg.Logger.Info("the cluster's feature level has risen, because all members support the new one", "level", level)
+	}
+	return j.initRevisionKeys(ctx, servers)
+}
+
+// initRevisionKeys gives the setting MaxRevisionKeys its first value, once the feature level allows it. Every server
+// applies every delete, so the lowest value that they report counts.
+func (j *Jobs) initRevisionKeys(ctx context.Context, servers []cluster.ServerStatus) error {
+	info := j.cfg.FSM.Info()
+	if info.ClusterID == "" || info.Settings.MaxRevisionKeys != 0 || len(servers) == 0 {
+		return nil
+	}
+	first := kv.ClusterSettings{MaxRevisionKeys: kv.MaxRevisionKeysBound}
+	for _, s := range servers {
+		first.MaxRevisionKeys = min(first.MaxRevisionKeys, s.MaxRevisionKeys)
+	}
+	cmd := fsm.EncodeInit(info.ClusterID, info.ClusterName, first)
+	if first.MaxRevisionKeys == 0 || fsm.CommandLevel(cmd) > info.Level {
+		return nil
+	}
+	_, err := j.propose(ctx, cmd)
+	return err
+}
+
+// backlog is the number of expired keys that were deleted since the expiry last had nothing left to delete.
+type backlog int
+
+// pause returns the pause before the next batch, so that other writes can proceed. took is the duration of the
+// last batch. A backlog of up to expireBurst keys is deleted as fast as possible, to be done within a second.
+// Beyond that, the expiry takes at most a quarter of the time, so that it does not slow down writes.
+func (b backlog) pause(took time.Duration) time.Duration {
+	if b <= expireBurst {
+		return expirePause
+	}
+	return max(2*expirePause, 3*took)
+}
+
+// expire deletes the expired keys, a bounded number in each transaction.
+func (j *Jobs) expire(ctx context.Context, behind *backlog) error {
+	for range expireRun {
+		due, ok, err := j.cfg.FSM.NextExpiry()
+		if err != nil {
+			return err
+		}
+		if !ok || due >= j.cfg.FSM.Stamp() {
+			*behind = 0
+			return nil
+		}
+		t, err := j.cfg.FSM.Expiring(j.cfg.FSM.Stamp(), expireBatch)
+		if err != nil {
+			return err
+		}
+		release, ok, err := j.store.Reserve(t)
+		if !ok {
+			return err // until the next tick
+		}
+		began := time.Now()
+		res, err := j.propose(ctx, fsm.EncodeExpire(expireBatch))
+		release(err)
+		if err != nil {
+			return err
+		}
+		if len(res.Txn.Ops) != 1 || res.Txn.Ops[0].Deleted < expireBatch {
+			*behind = 0
+			continue
+		}
+		*behind += expireBatch
+		if !sleep.For(ctx, behind.pause(time.Since(began))) {
+			return nil
+		}
+	}
+	return nil
+}
+
+// compact removes the history that is older than the retention. While no quorum of voters has free space, it
+// removes all history. If that does not help, it also removes the pins that hold history, so that the cluster
+// recovers without an administrator. A full disk of the leader alone costs no history: another voter takes over.
+func (j *Jobs) compact(ctx context.Context, full *int) error {
+	info := j.cfg.FSM.Info()
+	rev := info.Revision
+	if j.store.QuorumFull() {
+		*full++
+	} else {
+		*full = 0
+		s := j.store.Settings()
+		now, keep := j.cfg.FSM.Stamp(), uint64(s.HistoryRetention/time.Millisecond)
+		var err error
+		if rev, err = j.cfg.FSM.Retained(now-min(now, keep), s.HistoryRetentionBytes); err != nil {
+			return err
+		}
+	}
+	if *full > pinsAfter {
+		for _, p := range j.cfg.FSM.Pins() {
+			j.cfg.Logger.Warn("a disk is nearly full: removing a pin that holds history", "pin", p.ID, "revision", p.Revision)
+			if _, err := j.propose(ctx, fsm.EncodeUnpin(p.ID)); err != nil && !errors.Is(err, kv.ErrNotFound) {
+				return err
+			}
+		}
+	}
+	if rev <= info.Oldest {
+		return nil
+	}
+	_, err := j.propose(ctx, fsm.EncodeCompact(rev))
+	return err
+}

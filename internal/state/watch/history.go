@@ -1,0 +1,116 @@
+package watch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/kv"
+)
+
+// History reads the revisions that are not in memory.
+type History interface {
+	// Read offers r the changes from revision from on, in order, until r is Done or the history ends. While the data is being
+	// replaced, it returns the result of r.Pause.
+	Read(ctx context.Context, from kv.Revision, r *Reading) error
+}
+
+// Reading collects one batch of events from a History.
+type Reading struct {
+	w      *Watcher
+	events []*kv.Event
+	bytes  int
+	done   bool
+	// from is the first revision of the batch, and rev the current one. seen counts the offered changes of rev.
+	from, rev kv.Revision
+	seen      int
+	// need is the memory of the last event.
+	need [3]budget.Value
+}
+
+// Done reports whether the batch is complete.
+func (r *Reading) Done() bool { return r.done }
+
+// Previous reports whether an event needs the item that its change replaced. old tells that the item ended no later than
+// the oldest revision.
+func (r *Reading) Previous(old bool) bool {
+	return r.w.watch.Previous && (!old || !r.w.watch.OptionalPrevious)
+}
+
+// Skip passes over the revisions up to rev, which have no changes.
+func (r *Reading) Skip(rev kv.Revision) { r.rev, r.seen = rev, 1 }
+
+// Offer reports whether the watcher wants the next change. If so, the History calls Admit, and then Add.
+func (r *Reading) Offer(rev kv.Revision, key string) bool {
+	if rev > r.rev {
+		r.rev, r.seen = rev, 0
+		full := len(r.events) >= batchEvents || r.bytes >= r.w.hub.batchBytes() || rev-r.from >= batchRevisions
+		// The last part of a revision ends its batch, so that whoever joins the parts gets only that revision.
+		if r.done = full || rev > r.from && r.w.within > 0; r.done {
+			return false
+		}
+	}
+	wanted := (rev > r.from || r.seen >= r.w.within) && r.w.watch.Range.Contains(key)
+	if r.done = wanted && r.bytes > revisionBytes; !r.done {
+		r.seen++
+	}
+	return wanted && !r.done
+}
+
+// Admit asks the budget for both values of an event together. If it returns false, the batch ends before the event.
+func (r *Reading) Admit(key string, value, previous budget.Value) bool {
+	r.need = [...]budget.Value{{Bytes: eventMemory(len(key))}, value, previous}
+	n := len(r.events)
+	if r.w.prepaid && n == 0 || r.w.hold.Try(r.need[:]...) {
+		return true
+	}
+	if r.done, r.seen = true, r.seen-1; n > 0 && r.events[n-1].Revision < r.rev {
+		r.seen = 0 // the batch ends with a whole revision
+	}
+	return false
+}
+
+// Add appends the event of the admitted change.
+func (r *Reading) Add(e *kv.Event) {
+	r.events = append(r.events, e)
+	r.bytes += eventBytes(e)
+}
+
+// ErrAgain makes the watcher start over. A History returns it if the data was replaced while it read.
+var ErrAgain = errors.New("read again")
+
+// Pause discards the batch and blocks until changed is closed. The watcher then reads again.
+func (r *Reading) Pause(ctx context.Context, changed <-chan struct{}) error {
+	r.events = nil
+	r.w.hold.Drop()
+	select {
+	case <-changed:
+		return ErrAgain
+	case <-r.w.hub.stop:
+		return r.w.hub.reason
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// fromHistory reads events from revision from on, without its first w.within changes. next is the first revision that it
+// has not read completely. If the first event is not admitted, it waits for memory outside of Read, which holds an old commit open.
+func (w *Watcher) fromHistory(ctx context.Context, from kv.Revision) (batch []*kv.Event, next kv.Revision, err error) {
+	r := &Reading{w: w, from: from, rev: from}
+	err = w.hub.history.Read(ctx, from, r)
+	batch, w.prepaid = r.events, false
+	switch {
+	case err != nil:
+		w.hold.Drop()
+		return nil, 0, err
+	case !r.done:
+		r.rev, r.seen = r.rev+1, 0
+	case len(batch) == 0 && r.need[0].Bytes > 0:
+		w.hold.Drop()
+		w.prepaid = true
+		return nil, 0, cmp.Or(w.hold.Await(ctx, r.need[:]...), ErrAgain)
+	}
+	w.within = r.seen
+	return batch, r.rev, nil
+}

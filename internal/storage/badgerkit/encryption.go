@@ -1,0 +1,187 @@
+package badgerkit
+
+import (
+	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	badger "github.com/dgraph-io/badger/v2"
+	"github.com/dgraph-io/badger/v2/pb"
+	"github.com/dgraph-io/badger/v2/y"
+
+	"github.com/settkv/sett/internal/base/files"
+)
+
+// Badger encrypts each file with a data key, and the data keys, which are in the key registry, with a master key. So
+// another master key needs only a new registry.
+
+// MasterKey returns the one of keys that opens the database in dir. For a new database that is the first key, and
+// without keys it is nil. It changes nothing in dir.
+//
+// A database that no key opens, or that is not encrypted although there are keys, is an error that matches
+// badger.ErrEncryptionKeyMismatch and never ErrCorrupt: the data can be read with the right key. Only if
+// one of keys is recognisably the right one is a corrupt registry reported as ErrCorrupt.
+func MasterKey(dir string, keys [][]byte) ([]byte, error) {
+	if len(keys) == 0 {
+		return nil, nil // dataKeys rejects an encrypted database
+	}
+	path := filepath.Join(dir, badger.KeyRegistryFileName)
+	f, err := os.Open(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return keys[0], nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open key registry: %w", err)
+	}
+	defer f.Close()
+	head := make([]byte, registryIVBytes+len(registrySanity))
+	if _, err := io.ReadFull(f, head); err != nil && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("read key registry: %w", err)
+	}
+	iv, sanity := head[:registryIVBytes], head[registryIVBytes:]
+	if string(sanity) == registrySanity {
+		return nil, fmt.Errorf("%w: the data in %s is not encrypted, but badger.encryption_key_file is set: start the node without "+
+			"it; or, if a quorum of other voters is healthy, with an empty data directory, to copy the data from them", badger.ErrEncryptionKeyMismatch, dir)
+	}
+	for _, key := range keys {
+		text, err := y.XORBlock(sanity, key, iv)
+		if err != nil {
+			return nil, fmt.Errorf("decrypt key registry: %w", err)
+		}
+		if string(text) == registrySanity {
+			return key, nil
+		}
+	}
+	for _, key := range keys {
+		if nearlyOpens(head, key) {
+			return nil, fmt.Errorf("%w: key registry %s: invalid header", ErrCorrupt, path)
+		}
+	}
+	return nil, fmt.Errorf("%w: no key in badger.encryption_key_file opens the data in %s: add the key with which the node ran last, "+
+		"on a line of its own; if it is there, %s is corrupt: restore the data directory from a copy", badger.ErrEncryptionKeyMismatch, dir, path)
+}
+
+// nearlyOpens reports whether key is the master key of a registry whose head is corrupt: its text is right in all but a few
+// bytes, or with one byte of its initialisation vector changed. The head has no checksum. A wrong key passes with a
+// probability below 2^-60.
+func nearlyOpens(head, key []byte) bool {
+	block, err := aes.NewCipher(key)
+	if err != nil {
+		return false
+	}
+	iv, stream := bytes.Clone(head[:registryIVBytes]), make([]byte, aes.BlockSize)
+	wrongBytes := func() (n int) {
+		block.Encrypt(stream, iv) // the first block of the key stream in counter mode
+		for i, b := range head[registryIVBytes:] {
+			if b^stream[i] != registrySanity[i] {
+				n++
+			}
+		}
+		return n
+	}
+	if wrongBytes() <= 3 {
+		return true
+	}
+	for i := range iv {
+		for range 256 { // the last round restores the byte
+			if iv[i]++; wrongBytes() == 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// Rekey makes the first of keys the master key of the database in dir. The others are former master keys. It must run
+// before any open of dir. Its errors are those of MasterKey, and ErrCorrupt for a corrupt registry. A crash leaves the
+// old or the new registry.
+func Rekey(dir string, keys [][]byte) error {
+	key, err := MasterKey(dir, keys)
+	if err != nil || key == nil {
+		return err
+	}
+	opt := badger.DefaultOptions(dir).WithEncryptionKey(key)
+	// Badger compares the age of the newest data key with this duration, and a missing one dates from 1970.
+	if now := time.Now(); now.Before(time.Unix(0, 0).Add(opt.EncryptionKeyRotationDuration)) {
+		return fmt.Errorf("the machine's clock says %v: set it, because Badger would not encrypt", now)
+	}
+	if bytes.Equal(key, keys[0]) {
+		return nil
+	}
+	if _, err := dataKeys(opt, badger.Manifest{}); err != nil { // Badger reads a corrupt registry without checks
+		return err
+	}
+	registry := badger.KeyRegistryOptions{Dir: dir, ReadOnly: true, EncryptionKey: key}
+	r, err := badger.OpenKeyRegistry(registry)
+	if err != nil {
+		return fmt.Errorf("read key registry: %w", err)
+	}
+	registry.EncryptionKey = keys[0]
+	if err := replaceRegistry(r, registry); err != nil {
+		return fmt.Errorf("write key registry: %w", err)
+	}
+	return nil
+}
+
+// replaceRegistry is badger.WriteKeyRegistry with a sync before the rename. Badger relies on O_DSYNC, with which macOS can lose the
+// content of the new registry and keep its name.
+func replaceRegistry(r *badger.KeyRegistry, opt badger.KeyRegistryOptions) error {
+	path := filepath.Join(opt.Dir, badger.KeyRegistryFileName)
+	opt.Dir = path + ".new"
+	if err := os.MkdirAll(opt.Dir, 0o700); err != nil {
+		return err
+	}
+	defer os.RemoveAll(opt.Dir)
+	if err := badger.WriteKeyRegistry(r, opt); err != nil {
+		return err
+	}
+	content, err := os.ReadFile(filepath.Join(opt.Dir, badger.KeyRegistryFileName))
+	if err != nil {
+		return err
+	}
+	return files.Replace(path, content)
+}
+
+// logCipher decrypts the entries of an encrypted value log. nil is the cipher of a plain one.
+type logCipher struct {
+	block cipher.Block
+	iv    [aes.BlockSize]byte // the last four bytes are the offset of an entry
+}
+
+// newLogCipher returns the cipher of the file that begins with header.
+func newLogCipher(header []byte, keys map[uint64]*pb.DataKey) (*logCipher, error) {
+	id := binary.BigEndian.Uint64(header)
+	if id == 0 {
+		return nil, nil
+	}
+	key := keys[id]
+	if key == nil {
+		return nil, errors.New("its key is not in the key registry")
+	}
+	block, err := aes.NewCipher(key.Data)
+	if err != nil {
+		return nil, err
+	}
+	c := &logCipher{block: block}
+	copy(c.iv[:], header[8:logHeaderBytes])
+	return c, nil
+}
+
+// decrypt returns the plain text of b, which is the beginning of key and value of the entry at offset at.
+func (c *logCipher) decrypt(b []byte, at int) []byte {
+	if c == nil {
+		return b
+	}
+	iv := c.iv
+	binary.BigEndian.PutUint32(iv[12:], uint32(at))
+	plain := make([]byte, len(b))
+	cipher.NewCTR(c.block, iv[:]).XORKeyStream(plain, b)
+	return plain
+}

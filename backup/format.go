@@ -112,7 +112,8 @@ func decodeEntry(e *kv.BackupEntry, b []byte) error {
 	}
 	if flags == flagLease|flagNoKey {
 		*it = kv.Item{}
-		if decodeLease(e, &d); d.Bad || len(d.Rest) > 0 {
+		decodeLease(e, &d)
+		if d.Bad || len(d.Rest) > 0 {
 			return errMalformedEntry()
 		}
 		return nil

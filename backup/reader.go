@@ -172,7 +172,8 @@ func (b *Reader) finish() error {
 	b.sum, b.file = b.Summary(), nil
 	b.sum.Files++
 	b.chain.Write(s.SHA256[:])
-	if b.sum.SHA256 = s.SHA256; b.sum.Files > 1 {
+	b.sum.SHA256 = s.SHA256
+	if b.sum.Files > 1 {
 		b.chain.Sum(b.sum.SHA256[:0])
 	}
 	_, err := b.r.Peek(1)

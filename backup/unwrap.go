@@ -155,7 +155,8 @@ func zstdParts() measure {
 		if kind == repeatedByte {
 			size = 1
 		}
-		if inFrame = !last; last && frame.HasCheckSum {
+		inFrame = !last
+		if last && frame.HasCheckSum {
 			size += checksumBytes
 		}
 		return blockHeaderBytes + size

@@ -132,7 +132,8 @@ func (r *request) lineReader(body io.Reader) lineReader {
 func (r *request) small() bool {
 	size := len(r.path) + len(r.query.Get("key")) + len(r.body)
 	for _, v := range r.header {
-		if size += len(v[0]); strings.ContainsFunc(v[0], func(c rune) bool { return c < ' ' || c > '~' }) {
+		size += len(v[0])
+		if strings.ContainsFunc(v[0], func(c rune) bool { return c < ' ' || c > '~' }) {
 			return false
 		}
 	}
@@ -143,7 +144,8 @@ func (r *request) small() bool {
 // executed and must go alone.
 func (c *Client) share(ctx context.Context, i int, r *request, end time.Time) (a *response, v verdict, shared bool) {
 	first := r.batchable && c.batcher != nil
-	if r.batchable = false; !first || c.batcher.calls.Load() <= loneCalls || ctx.Err() != nil || httptrace.ContextClientTrace(ctx) != nil || !r.small() || !c.responsive(i) {
+	r.batchable = false
+	if !first || c.batcher.calls.Load() <= loneCalls || ctx.Err() != nil || httptrace.ContextClientTrace(ctx) != nil || !r.small() || !c.responsive(i) {
 		return nil, v, false
 	}
 	path := r.path + "?" + r.encodeQuery(end)
@@ -155,7 +157,8 @@ func (c *Client) share(ctx context.Context, i int, r *request, end time.Time) (a
 	}
 	res, err := b.await(ctx, call, end)
 	if err != nil {
-		if b.leave(call); call.taken.CompareAndSwap(false, true) {
+		b.leave(call)
+		if call.taken.CompareAndSwap(false, true) {
 			return nil, verdict{err: transportError(c.endpoints[i].String(), r, false, err)}, true
 		}
 		select {
@@ -218,12 +221,14 @@ func (c *Client) join(i int, write bool, call *sharedCall) *batch {
 		}
 		ctx, cancel := context.WithCancel(context.Background())
 		b = &batch{endpoint: i, full: make(chan struct{}), ended: make(chan struct{}), slow: make(chan struct{}), slowAt: time.Now().Add(slowBatch), cancel: cancel}
-		if l.open[i] = b; !write {
+		l.open[i] = b
+		if !write {
 			q.reading.Store(int32(i) + 1)
 		}
 		b.waiting.Store(1) // for gather, so that the batch is not canceled while calls can join
 		go func() {
-			if c.sendBatch(ctx, l, b); write {
+			c.sendBatch(ctx, l, b)
+			if write {
 				c.findLeader()
 			}
 		}()
@@ -242,7 +247,8 @@ func (q *batcher) sealLocked(l *lane, b *batch) {
 	if l.open[b.endpoint] != b {
 		return
 	}
-	if l.open[b.endpoint], l.last = nil, b.ended; l == &q.reads {
+	l.open[b.endpoint], l.last = nil, b.ended
+	if l == &q.reads {
 		q.reading.CompareAndSwap(int32(b.endpoint)+1, 0)
 	}
 }

@@ -150,7 +150,8 @@ func (c *claimant) acquire(ctx context.Context, value []byte, wait bool) error {
 func (c *claimant) ask(caller context.Context, value []byte, wait bool) (kv.Claim, error) {
 	r := c.request(http.MethodPost, "", 0)
 	r.body, r.untimed, r.waits = value, true, true
-	if r.query.Set("timeout", "0"); wait {
+	r.query.Set("timeout", "0")
+	if wait {
 		r.query.Set("timeout", "never")
 	}
 	if c.limit != 1 {

@@ -131,7 +131,8 @@ func (c *Client) doUnbounded(ctx context.Context, r request) (*response, error) 
 			}
 			last = try.err
 			if try.foreign {
-				if foreign, corrupt = last, nil; last.Code == kv.CodeCorruption {
+				foreign, corrupt = last, nil
+				if last.Code == kv.CodeCorruption {
 					corrupt = a
 				}
 			} else if try.sent {
@@ -155,7 +156,8 @@ func (c *Client) doUnbounded(ctx context.Context, r request) (*response, error) 
 		if foreign != nil && !reached {
 			return corrupt, finalError(foreign, &r, unknown)
 		}
-		if dead++; reached || unknown {
+		dead++
+		if reached || unknown {
 			dead = 0
 		}
 		if dead == deadRounds {
@@ -291,7 +293,8 @@ func (c *Client) attempt(ctx context.Context, i int, r *request) (a *response, v
 	cancel := func() { abort(nil) }
 	unhook := context.AfterFunc(ctx, cancel)
 	defer func() {
-		if unhook(); a == nil || a.stream == nil {
+		unhook()
+		if a == nil || a.stream == nil {
 			cancel()
 		}
 	}()

@@ -165,7 +165,8 @@ func (w *whatIsWhole) Read(p []byte) (n int, err error) {
 // line reads the next line into rest. It leaves rest empty if the line must be skipped.
 func (w *whatIsWhole) line() {
 	line, err := w.lines.next()
-	if w.err = err; err != nil && (!errors.Is(err, io.EOF) || !json.Valid(line)) {
+	w.err = err
+	if err != nil && (!errors.Is(err, io.EOF) || !json.Valid(line)) {
 		return
 	}
 	if !bytes.HasPrefix(line, []byte(`{"error":`)) {

@@ -35,11 +35,13 @@ func (f failures) explain() *kv.Error {
 	var causes, advice []string
 	for _, e := range slices.DeleteFunc(list, func(e *kv.Error) bool { return e.Err == nil }) {
 		cause, ok := strings.CutSuffix(e.Msg, ": "+connectAdvice(e.Err))
-		if causes = append(causes, cause); ok && !slices.Contains(advice, connectAdvice(e.Err)) {
+		causes = append(causes, cause)
+		if ok && !slices.Contains(advice, connectAdvice(e.Err)) {
 			advice = append(advice, connectAdvice(e.Err))
 		}
 	}
-	if best.Msg = strings.Join(causes, "; "); advice != nil {
+	best.Msg = strings.Join(causes, "; ")
+	if advice != nil {
 		best.Msg += ": " + strings.Join(advice, "; ")
 	}
 	return &best

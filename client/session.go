@@ -61,8 +61,9 @@ func (c *Client) NewSession(ctx context.Context, o SessionOptions) (*Session, er
 		if err != nil {
 			return nil, err
 		}
+		s.lease = lease
 		// A grant that took long may have ended already. It has no keys, so it is left to expire.
-		if s.lease = lease; time.Since(sent) < 2*s.interval() {
+		if time.Since(sent) < 2*s.interval() {
 			s.ctx, s.end = context.WithCancelCause(context.WithoutCancel(ctx))
 			go s.renew(sent, time.AfterFunc(s.extend(sent), s.expire))
 			return s, nil

@@ -56,7 +56,8 @@ func (c *Client) survey(ctx context.Context, i int) EndpointReport {
 	rep := EndpointReport{Endpoint: c.endpoints[i].String()}
 	a, e := c.probe(ctx, i, "/readyz", longestTimeout)
 	if e != nil {
-		if rep.NotReady = e; a == nil {
+		rep.NotReady = e
+		if a == nil {
 			rep.Err = e
 			return rep
 		}
@@ -81,7 +82,8 @@ func (c *Client) survey(ctx context.Context, i int) EndpointReport {
 		}
 	}
 	info, err := clusterInfo(&view.Cluster)
-	if rep.Err = err; err == nil {
+	rep.Err = err
+	if err == nil {
 		rep.Node, rep.Status, rep.Cluster, rep.Health = status.ID, &status, &info, view.Health
 	}
 	return rep

@@ -31,7 +31,8 @@ func (c *Client) Usage(ctx context.Context, directory string, depth int) ([]kv.U
 		if err != nil {
 			return nil, err
 		}
-		if list = append(list, more...); f.Next == "" {
+		list = append(list, more...)
+		if f.Next == "" {
 			return list, nil
 		}
 		r.query.Set("after", f.Next)

@@ -120,7 +120,8 @@ func diagnose(findings []finding) diagnosis {
 		if f.recovered {
 			recovered = f.cause
 		}
-		if foreign = foreign || f.cluster != ""; f.voter {
+		foreign = foreign || f.cluster != ""
+		if f.voter {
 			voters++
 		}
 		switch {
@@ -129,7 +130,8 @@ func diagnose(findings []finding) diagnosis {
 		case f.cluster != "":
 			causes = append(causes, f.cause)
 		case f.voter:
-			if causes = append(causes, f.cause); f.remedy == sameSecret || f.remedy == compareSecrets {
+			causes = append(causes, f.cause)
+			if f.remedy == sameSecret || f.remedy == compareSecrets {
 				refusing++
 			}
 			if f.remedy != startIt && !slices.Contains(remedies, "; "+f.remedy) {
@@ -189,7 +191,8 @@ func (c *Cluster) Diagnose(ctx context.Context) {
 	}
 	slices.SortFunc(findings, func(a, b finding) int { return strings.Compare(a.name, b.name) })
 	d := diagnose(findings)
-	if c.diagnosis.Store(&d); d.replaced && c.warn.Allow("replaced") {
+	c.diagnosis.Store(&d)
+	if d.replaced && c.warn.Allow("replaced") {
 		c.log.Warn("this node's cluster has been replaced", "why", d.text)
 	}
 }

@@ -72,7 +72,8 @@ func (g *gossip) runJoin(ctx context.Context) {
 		for _, addr := range g.missing() {
 			j.once("resolve "+addr, func() { j.reach(ctx, addr) })
 		}
-		if pause = min(pause, t.JoinMax); !g.complete() {
+		pause = min(pause, t.JoinMax)
+		if !g.complete() {
 			pause = min(pause, 4*t.JoinMin)
 		}
 		select {

@@ -23,7 +23,8 @@ func fromFile(file string, settings []setting) (map[string]given, error) {
 		return nil, fmt.Errorf("read the configuration file: %w", err)
 	}
 	if file == input.Stdin {
-		if file = "stdin"; len(text) == 0 { // the node would start with other data and addresses than the user meant
+		file = "stdin"
+		if len(text) == 0 { // the node would start with other data and addresses than the user meant
 			return nil, errors.New("the configuration on standard input is empty; a container needs docker run -i to read it")
 		}
 	}

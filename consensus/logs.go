@@ -86,7 +86,8 @@ func (c *Consensus) LogWrites() (n uint64, took time.Duration) {
 	m := c.logs
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if took = m.took; !m.writing.IsZero() {
+	took = m.took
+	if !m.writing.IsZero() {
 		took += time.Since(m.writing)
 	}
 	return m.writes, took

@@ -79,7 +79,8 @@ func (g *governor) adjust(now traffic, reached float64, waiting bool) {
 		}
 		suffers = suffers || mean > g.usual[i]*tolerance+toleranceSeconds
 	}
-	if g.seen = now; !idle {
+	g.seen = now
+	if !idle {
 		g.age++
 	}
 	// A rate far above what disks and network reach would take many windows to come down.

@@ -98,7 +98,8 @@ func (rs *tombstoneRanges) jump(from []byte, seq uint64, reverse bool) (to strin
 		if r.since > seq || to < r.lo || to > r.hi {
 			break
 		}
-		if ok = true; reverse {
+		ok = true
+		if reverse {
 			to = r.lo
 		} else {
 			to = r.hi

@@ -128,7 +128,8 @@ func (e *Engine) Begin() (*Writer, error) {
 
 func (e *Engine) writer() *Writer {
 	w := &Writer{e: e, seq: e.newest.Load().seq + 2, buf: e.spare}
-	if e.spare = (buffers{}); w.buf.txn == nil {
+	e.spare = buffers{}
+	if w.buf.txn == nil {
 		w.buf.txn = new(badgerkit.Batch)
 	}
 	return w

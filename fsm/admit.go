@@ -67,11 +67,13 @@ func (r *returning) add(ops []kv.Op) (err error) {
 	for i := 0; err == nil && i < len(ops) && !r.full(); i++ {
 		op := &ops[i]
 		count := func(key string, rec *record, readErr error) (found bool) {
-			if err = readErr; rec == nil {
+			err = readErr
+			if rec == nil {
 				return false
 			}
 			r.items, r.visits = r.items+1, r.visits+1
-			if r.bytes += int64(len(key) + len(rec.contentType)); !op.KeysOnly {
+			r.bytes += int64(len(key) + len(rec.contentType))
+			if !op.KeysOnly {
 				r.bytes += int64(rec.size)
 			}
 			return true
@@ -88,7 +90,8 @@ func (r *returning) add(ops []kv.Op) (err error) {
 			for n := 0; n < limit && !r.full() && count(scan.next()); {
 				n++
 			}
-			if scan.close(); errors.Is(err, errEnough) {
+			scan.close()
+			if errors.Is(err, errEnough) {
 				return nil
 			}
 		case op.Kind == kv.OpGet || op.Previous:

@@ -158,7 +158,8 @@ func (b *batch) respond(cmd []byte, wanted bool) (Result, error) {
 func (r *Result) heldBytes() uint64 {
 	n := 0
 	for o := range r.Txn.Results {
-		if n += 1 + cap(o.Items); o.Item != nil || o.Previous != nil || o.Txn != nil {
+		n += 1 + cap(o.Items)
+		if o.Item != nil || o.Previous != nil || o.Txn != nil {
 			n++
 		}
 	}

@@ -141,7 +141,8 @@ func (im *image) describeLease(e *kv.BackupEntry) error {
 		return nil
 	}
 	l, err := im.state.set.lease(im.r, e.Item.Lease)
-	if e.LeaseTTL = kv.MinLeaseTTL; l != nil {
+	e.LeaseTTL = kv.MinLeaseTTL
+	if l != nil {
 		e.LeaseTTL, e.LeaseOwner = time.Duration(l.ttl)*time.Millisecond, l.owner
 	}
 	return err

@@ -149,7 +149,8 @@ func (bw *blockWriter) skip(w *engine.Writer, from kv.Revision, s *state) {
 }
 
 func (bw *blockWriter) write(w *engine.Writer, set dataset, continues bool) {
-	if bw.part++; bw.cut != bw.last {
+	bw.part++
+	if bw.cut != bw.last {
 		bw.part = 0
 	}
 	e := encoder{b: make([]byte, 0, len(bw.body.b)+32)}

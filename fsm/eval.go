@@ -138,7 +138,8 @@ func (t *txn) choose(tx *kv.Txn, res *kv.TxnResult) (failed kv.Revision, err err
 		}
 	}
 	ops := tx.Branch(res.Succeeded)
-	if t.ops += len(ops); len(ops) > 0 {
+	t.ops += len(ops)
+	if len(ops) > 0 {
 		res.Ops = make([]kv.OpResult, len(ops))
 	}
 	for i := 0; i < len(ops) && err == nil; i++ {

@@ -23,7 +23,8 @@ type grant struct {
 // has the id as its Number.
 func EncodeGrant(id kv.LeaseID, seed uint64, ttl time.Duration, owner string) []byte {
 	e := encoder{b: []byte{cmdGrant}}
-	if e.bool(id == 0); id == 0 {
+	e.bool(id == 0)
+	if id == 0 {
 		id = largeID(seed)
 	}
 	e.lease(id)

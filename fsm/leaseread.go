@@ -13,7 +13,8 @@ import (
 func (d dataset) leaseRange(space byte, first, last kv.LeaseID) engine.ScanOptions {
 	start, end := encoder{d.key(space, 8)}, encoder{d.key(space, 8)}
 	start.lease(first)
-	if end.lease(last + 1); last == lastLease {
+	end.lease(last + 1)
+	if last == lastLease {
 		end.b = d.end(space)
 	}
 	return engine.ScanOptions{Start: start.b, End: end.b, KeysOnly: space == spaceAttached}

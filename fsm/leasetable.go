@@ -191,7 +191,8 @@ func (t *leaseTable) count(key string, old, cur *record) error {
 		if s.cur == nil {
 			return kv.Errorf(kv.CodeCorruption, "a key has the lease %s, which is missing in the lease table", id)
 		}
-		if s.dirty = true; id == is {
+		s.dirty = true
+		if id == is {
 			s.cur.keys, s.cur.keyBytes = s.cur.keys+1, s.cur.keyBytes+uint64(len(key))
 			s.attached = append(s.attached, key)
 		} else {

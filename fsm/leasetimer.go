@@ -143,7 +143,8 @@ func (t *leaseTimer) committed(table *leaseTable, set dataset) {
 		case s.cur == nil:
 			t.remove(id)
 		default:
-			if e := t.enter(id, s.cur); s.started { // the time of a slow commit doesn't count
+			e := t.enter(id, s.cur)
+			if s.started { // the time of a slow commit doesn't count
 				e.ends = max(e.ends, now+e.ttl)
 			}
 		}
@@ -251,7 +252,8 @@ func (t *leaseTimer) due() (x leaseExpiry, withKeys []kv.LeaseID, more bool) {
 			continue
 		}
 		e.ending, keys = true, keys+e.keys
-		if x.leases = append(x.leases, dueLease{id, e.since}); e.keys > 0 {
+		x.leases = append(x.leases, dueLease{id, e.since})
+		if e.keys > 0 {
 			withKeys = append(withKeys, id)
 		}
 	}
@@ -268,7 +270,8 @@ func (t *leaseTimer) sweep(now uint64) {
 	}
 	t.next = never
 	for id, e := range t.leases {
-		if t.next = min(t.next, e.ends); t.swept <= e.ends && e.ends < now {
+		t.next = min(t.next, e.ends)
+		if t.swept <= e.ends && e.ends < now {
 			t.overdue = append(t.overdue, overdueLease{id, e.ttl})
 		}
 	}
@@ -337,7 +340,8 @@ func (f *FSM) AnswerLeases(request []byte) ([]byte, error) {
 			return nil, err
 		}
 		state := t.answer(q, l, Access{p.access}, now)
-		if e.byte(state); state <= leaseLogged {
+		e.byte(state)
+		if state <= leaseLogged {
 			e.uvarint(l.ttl, min(l.ttl, l.ends-min(now, l.ends)), l.keys)
 			e.string(l.owner.Value())
 		}

@@ -39,7 +39,8 @@ type limits struct {
 
 func limitsOf(s *kv.ClusterSettings) limits {
 	l := limits{whole: s.RevisionKeys(), value: s.MaxValueBytes, set: s.MaxRevisionKeys != 0}
-	if l.held = max(maxVisitedKeys, l.whole/heldShare); l.value == 0 || l.value > kv.MaxValueBytesBound {
+	l.held = max(maxVisitedKeys, l.whole/heldShare)
+	if l.value == 0 || l.value > kv.MaxValueBytesBound {
 		l.value = kv.MaxValueBytesBound
 	}
 	return l

@@ -123,7 +123,8 @@ func (b *batch) compactOnce(rev kv.Revision) Result {
 
 func (b *batch) rejectFuture(rev kv.Revision) Result {
 	e := errFuture(rev, b.f.state.rev)
-	if e.Outcome = kv.OutcomeNotApplied; b.f.state.level < secondLevel {
+	e.Outcome = kv.OutcomeNotApplied
+	if b.f.state.level < secondLevel {
 		e.Reason = "" // older versions can't decode a result with a reason
 	}
 	return Result{Err: e}

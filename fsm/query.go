@@ -70,9 +70,12 @@ func (t *txn) addItem(res *kv.OpResult, key string, rec *record, keysOnly bool) 
 	var it *kv.Item
 	if !keysOnly {
 		it, err = t.item(key, rec)
-	} else if err = t.countReturned(key, rec, 0); t.wanted {
-		it = rec.item(key)
-		it.Value = nil
+	} else {
+		err = t.countReturned(key, rec, 0)
+		if t.wanted {
+			it = rec.item(key)
+			it.Value = nil
+		}
 	}
 	if err == nil && it != nil {
 		res.Items = append(res.Items, *it)

@@ -108,7 +108,8 @@ func validateRestored(it *kv.Item, expires uint64) error {
 // long it is. l describes its lease, if it has one. key is empty for a lease without keys.
 func (d *decoder) restoredEntry() (key string, rec *record, l *lease) {
 	flags := d.flags(restoredFlags)
-	if key = d.string(); flags&restoredDeleted != 0 {
+	key = d.string()
+	if flags&restoredDeleted != 0 {
 		return key, nil, nil
 	}
 	rec = &record{version: min(d.uvarint(), kv.MaxRestoredCount), contentType: d.string(), expires: d.uvarint(), value: d.bytes()}
@@ -239,7 +240,8 @@ func (b *batch) loadRecord(r *restoring, key string, old, rec *record) {
 		}
 		return
 	}
-	if rec.size = uint64(len(rec.value)); rec.inPieces() {
+	rec.size = uint64(len(rec.value))
+	if rec.inPieces() {
 		pieces, data := fresh{}, rec.value
 		rec.value, rec.size = nil, 0
 		r.values++

@@ -125,7 +125,8 @@ func (s *Scanner) next() (bool, error) {
 			rec.value, err = s.im.value(rec)
 		}
 	}
-	if s.entry = (kv.ScanEntry{Item: *rec.item(key)}); s.q.KeysOnly {
+	s.entry = kv.ScanEntry{Item: *rec.item(key)}
+	if s.q.KeysOnly {
 		s.entry.Item.Value = nil
 	}
 	return true, err

@@ -281,7 +281,8 @@ func (d *decoder) op(depth int) kv.Op {
 		if limit > kv.MaxTouchedKeys {
 			d.fail()
 		}
-		if op.Limit = int(limit); flags&opQuery != 0 {
+		op.Limit = int(limit)
+		if flags&opQuery != 0 {
 			op.Query = d.query()
 		}
 		return op
@@ -299,7 +300,8 @@ func (d *decoder) op(depth int) kv.Op {
 	default:
 		op.TTL = time.Duration(ttl) * time.Millisecond
 	}
-	if op.By = d.varint(); flags&opLease != 0 {
+	op.By = d.varint()
+	if flags&opLease != 0 {
 		if op.Lease = d.lease(); op.Lease == 0 {
 			d.fail()
 		}

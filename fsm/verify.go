@@ -149,7 +149,8 @@ func (im *image) verifyHistory(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if key, _ := keyOfHistory(it.Key()); rec.end > im.state.compact {
+		if rec.end > im.state.compact {
+			key, _ := keyOfHistory(it.Key())
 			got.add(key, rec.mod, rec.end)
 		}
 	}

@@ -63,7 +63,8 @@ func (s *Server) postBatch(byPath, byQuery route) handler {
 			return err
 		}
 		for i := range parts {
-			if parts[i].route = &byPath; parts[i].r.URL.Path == rangePath {
+			parts[i].route = &byPath
+			if parts[i].r.URL.Path == rangePath {
 				parts[i].route = &byQuery
 			}
 		}
@@ -175,7 +176,8 @@ func (b *envelope) add(r *wire.BatchResult) error {
 // send writes out. It bypasses exchange.Write, because the calls have counted their bytes.
 func (b *envelope) send() {
 	x := b.x
-	if x.WriteHeader(http.StatusOK); !x.cut {
+	x.WriteHeader(http.StatusOK)
+	if !x.cut {
 		x.extendWrite()
 		n, err := x.ResponseWriter.Write(b.out)
 		x.sent, x.cut = x.sent+int64(n), err != nil
@@ -229,7 +231,8 @@ func (p *part) parse(line []byte) error {
 		}
 	}
 	p.r.Method, p.r.URL, p.r.RequestURI, p.r.Header = c.Method, u, c.Path, c.Header
-	if p.r.Body, p.r.ContentLength = http.NoBody, int64(len(c.Body)); len(c.Body) > 0 {
+	p.r.Body, p.r.ContentLength = http.NoBody, int64(len(c.Body))
+	if len(c.Body) > 0 {
 		p.r.Body = io.NopCloser(bytes.NewReader(c.Body))
 	}
 	return nil

@@ -90,7 +90,8 @@ func (x *exchange) writeParts(build func(buf []byte, next func([]byte) []byte) [
 		return x.writeBytes(out.status, out.kind, body)
 	}
 	defer x.s.buffers.put(buf)
-	if out.buf = *buf; out.begun {
+	out.buf = *buf
+	if out.begun {
 		out.send()
 		return nil
 	}

@@ -178,7 +178,8 @@ func (r *batchReader) run() {
 			if !r.handOver(true) {
 				return
 			}
-			if r.err = errEncoding(err); errors.Is(err, body.err) {
+			r.err = errEncoding(err)
+			if errors.Is(err, body.err) {
 				r.err = r.x.bodyError(err, "line", r.limit)
 			}
 			return

@@ -23,7 +23,8 @@ type lazyDeadline struct {
 func (d *lazyDeadline) start() context.Context {
 	d.once.Do(func() {
 		d.timed, d.cancel = context.WithDeadline(d.parent, d.at)
-		if d.started.Store(true); d.ended.Load() {
+		d.started.Store(true)
+		if d.ended.Load() {
 			d.cancel()
 		}
 	})
@@ -32,7 +33,8 @@ func (d *lazyDeadline) start() context.Context {
 
 // end cancels the context.
 func (d *lazyDeadline) end() {
-	if d.ended.Store(true); d.started.Load() {
+	d.ended.Store(true)
+	if d.started.Load() {
 		d.cancel()
 	}
 }

@@ -279,7 +279,8 @@ func (x *exchange) Write(p []byte) (int, error) {
 		n, err := x.ResponseWriter.Write(piece)
 		done += n
 		x.sent += int64(n)
-		if x.rest(); err != nil || done == len(p) {
+		x.rest()
+		if err != nil || done == len(p) {
 			return done, err
 		}
 	}

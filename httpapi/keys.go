@@ -36,7 +36,8 @@ func unescape(path string) (string, error) {
 
 // key returns the key that the request names. It rejects an empty key and one that is longer than the cluster allows.
 func (x *exchange) key() (key string, err error) {
-	if key = x.params["key"]; x.call.Route == routeKey {
+	key = x.params["key"]
+	if x.call.Route == routeKey {
 		key, err = pathKey(x.call.Path)
 	}
 	return key, cmp.Or(err, x.s.cfg.Store.Settings().CheckKey(key))

@@ -93,7 +93,8 @@ func (s *Server) release(ctx context.Context, x *exchange) error {
 	existed, err := locks.Release(ctx, x.session, c, x.once(nil))
 	if err == nil && !existed {
 		e := kv.NotApplied(kv.CodeNotFound, "lease %s neither holds %s nor waits for it", c.Lease, quote(name))
-		if e.Reason = kv.ReasonNotHolder; c.Fence != 0 {
+		e.Reason = kv.ReasonNotHolder
+		if c.Fence != 0 {
 			e.Msg += " with that fence"
 		}
 		return e

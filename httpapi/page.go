@@ -34,7 +34,8 @@ func (t *text) size() int { return t.bytes + len(t.buf) }
 
 // spill takes the buffer, makes it a part if it is long enough, and returns the buffer to continue with.
 func (t *text) spill(buf []byte) []byte {
-	if t.buf = buf; len(buf) >= pieceBytes {
+	t.buf = buf
+	if len(buf) >= pieceBytes {
 		t.cut()
 	}
 	return t.buf

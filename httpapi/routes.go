@@ -186,7 +186,8 @@ func (s *Server) serveRoute(rt route) http.Handler {
 func (rt *route) listParams() {
 	rt.allowed = map[string][]string{}
 	for method, e := range rt.methods {
-		if rt.allowed[method] = slices.Sorted(slices.Values(e.params)); strings.HasPrefix(rt.path, "/v1/") {
+		rt.allowed[method] = slices.Sorted(slices.Values(e.params))
+		if strings.HasPrefix(rt.path, "/v1/") {
 			rt.allowed[method] = e.withCommonParams()
 		}
 	}
@@ -201,7 +202,8 @@ func (e endpoint) withCommonParams() []string {
 func (x *exchange) run(rt *route) (err error) {
 	e, ok := rt.methods[x.r.Method]
 	p, badParams := x.parseQuery(e) // first, because the timeout bounds the wait for a slot too
-	if x.session, err = x.call.Admit(); x.call.Authenticated() {
+	x.session, err = x.call.Admit()
+	if x.call.Authenticated() {
 		http2Conn(x.r).Authenticate()
 	}
 	switch {
@@ -229,7 +231,8 @@ func (x *exchange) run(rt *route) (err error) {
 			return err
 		}
 	}
-	if x.params = p; badParams != nil {
+	x.params = p
+	if badParams != nil {
 		return badParams
 	}
 	x.deadline = x.call.Start.Add(x.call.Timeout)

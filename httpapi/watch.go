@@ -174,7 +174,8 @@ func (f *feed) tail() string {
 
 // spill takes the buffer, sends it if it is long enough, and returns the buffer to continue with.
 func (f *feed) spill(buf []byte) []byte {
-	if f.buf = buf; len(buf) >= watchPieceBytes {
+	f.buf = buf
+	if len(buf) >= watchPieceBytes {
 		f.write()
 	}
 	return f.buf

@@ -75,7 +75,8 @@ func (s ClusterSettings) CheckTxn(t Txn) (err error) {
 		} else {
 			keys, values, err = keys+len(op.Key)+len(op.Range.Start), values+len(op.Value), s.CheckOp(op)
 		}
-		if parts++; err != nil {
+		parts++
+		if err != nil {
 			return err
 		}
 	}

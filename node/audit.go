@@ -62,7 +62,8 @@ func (a *auditFile) Write(line []byte) (int, error) {
 	n, err := a.file.Write(line)
 	if err != nil {
 		a.torn = a.torn || n > 0
-		if lost := a.lost.Add(1); a.alarms.Allow("") {
+		lost := a.lost.Add(1)
+		if a.alarms.Allow("") {
 			a.log.Error("the audit log can't be written, and requests continue without it; free space for it", "error", err, "lost_lines", lost)
 		}
 	}

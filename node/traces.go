@@ -20,7 +20,8 @@ func (n *Node) openTraces(ctx context.Context, registry *prometheus.Registry) {
 	if err != nil {
 		log.Error("traces are off; correct the environment and restart the node", "error", err)
 	}
-	if n.traces = t; t == nil {
+	n.traces = t
+	if t == nil {
 		return
 	}
 	registry.MustRegister(

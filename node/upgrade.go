@@ -125,7 +125,8 @@ func (f *dataDir) convert(ctx context.Context, cfg config.Config, opts UpgradeOp
 		res.Notes = append(res.Notes, fmt.Sprintf("the data store is in %s; move its content to badger.path before the node starts", f.path(stateName)))
 	}
 	cfg.ID, cfg.DataDir, cfg.Badger.MemoryMode, cfg.Badger.Path = id.ID, f.path(upgradeName), false, ""
-	if s := old.Settings; old.ClusterName != "" {
+	if old.ClusterName != "" {
+		s := old.Settings
 		cfg.ClusterName, cfg.HistoryRetention, cfg.HistoryRetentionBytes = old.ClusterName, s.HistoryRetention, s.HistoryRetentionBytes
 		cfg.MaxKeyBytes, cfg.MaxValueBytes, cfg.MaxRequestBytes = min(s.MaxKeyBytes, kv.MaxKeyBytesBound), s.MaxValueBytes, s.MaxRequestBytes
 		if cfg.MaxKeyBytes < s.MaxKeyBytes {

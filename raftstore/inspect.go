@@ -78,7 +78,8 @@ func inspect(opt badger.Options, keys [][]byte, fn func(inner, *badger.DB) error
 func describeServers(servers []raft.Server) string {
 	names := make([]string, len(servers))
 	for i, s := range servers {
-		if names[i] = fmt.Sprintf("%s at %s", s.ID, s.Address); s.Suffrage != raft.Voter {
+		names[i] = fmt.Sprintf("%s at %s", s.ID, s.Address)
+		if s.Suffrage != raft.Voter {
 			names[i] += " without a vote"
 		}
 	}

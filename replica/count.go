@@ -13,7 +13,8 @@ import (
 func (s *Session) List(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.Trace) (kv.Listing, error) {
 	allowed := func(s *Session) error { return s.in(kv.PermissionRead, q.Range) }
 	rev := o.Revision
-	if o.Revision = 0; o.Consistency == kv.Stale && rev > s.r.Revision() {
+	o.Revision = 0
+	if o.Consistency == kv.Stale && rev > s.r.Revision() {
 		brief, cancel := context.WithTimeout(ctx, time.Second)
 		_ = s.prepare(brief, allowed, kv.ReadOptions{}, w) // after a failure, the revision is reported as a future one
 		cancel()

@@ -113,7 +113,8 @@ func (s *Session) Lease(ctx context.Context, id kv.LeaseID, keys bool, admit kv.
 	l := a.Lease
 	l.KeyCount = 0
 	rev, err := s.r.fsm.LeaseKeys(id, func(key string) error {
-		if l.KeyCount++; !now.policy.Allows(key, kv.PermissionRead) {
+		l.KeyCount++
+		if !now.policy.Allows(key, kv.PermissionRead) {
 			return nil
 		}
 		l.Keys = append(l.Keys, key)

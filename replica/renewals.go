@@ -80,7 +80,8 @@ func (r *Replica) askLeases(ctx context.Context, questions []fsm.LeaseQuestion) 
 	defer cancel()
 	err = r.whileLeads(ctx, leader, func(ctx context.Context) (err error) {
 		var a peer.Answer
-		if body := fsm.EncodeLeaseQuestions(questions); r.leads(leader) {
+		body := fsm.EncodeLeaseQuestions(questions)
+		if r.leads(leader) {
 			a.Result, err = r.answerLeases(ctx, body)
 		} else {
 			a, err = r.ask(ctx, leader, request{kind: askLeases, body: body, big: len(questions) > leaseBatch})

@@ -124,7 +124,8 @@ func (s *Session) restoreEntries(ctx context.Context, id uint64, b kv.Backup, ex
 	sent := make(chan error, 1)
 	sent <- nil
 	defer func() {
-		if last := <-sent; err == nil {
+		last := <-sent
+		if err == nil {
 			err = last
 		}
 	}()

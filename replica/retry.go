@@ -55,7 +55,8 @@ func (r *Replica) onLeader(ctx context.Context, how retryPolicy, do func(context
 			err = do(ctx, leader)
 		} else {
 			e := r.errNoLeader()
-			if err = e; e.Final {
+			err = e
+			if e.Final {
 				return settle(err, how, unknown)
 			}
 		}

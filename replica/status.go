@@ -53,12 +53,14 @@ func (r *Replica) Ready() []kv.Check {
 	leader, caughtUp := kv.Check{Name: "leader"}, kv.Check{Name: "caught-up", OK: r.caughtUp.Load() != nil}
 	// A check that fails because an earlier one does gives no advice, which would be wrong for the real cause.
 	if _, leader.OK = r.Leader(); !leader.OK {
-		if leader.Detail = "no leader is known"; membership[0].OK && stopped == "" {
+		leader.Detail = "no leader is known"
+		if membership[0].OK && stopped == "" {
 			leader.Detail, _ = r.cluster.WhyNoLeader()
 		}
 	}
 	if !caughtUp.OK {
-		if caughtUp.Detail = notCaughtUp; leader.OK {
+		caughtUp.Detail = notCaughtUp
+		if leader.OK {
 			caughtUp.Detail += r.catchUpProgress()
 		}
 	}

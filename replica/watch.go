@@ -122,7 +122,8 @@ func (g *guardedWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 			if err := context.Cause(life); err != nil && !errors.Is(err, errAccessChanged) {
 				return kv.WatchBatch{}, err
 			}
-			if batch, err := g.Watcher.Next(ctx); g.holds() {
+			batch, err := g.Watcher.Next(ctx)
+			if g.holds() {
 				return batch, err
 			}
 			continue
@@ -166,7 +167,8 @@ func (r *Replica) guardWatches() {
 			sleep.For(r.serve, sleep.UntilTick(guardPeriod))
 			reason = r.mayWatch()
 		}
-		if interrupt = end; reason == nil {
+		interrupt = end
+		if reason == nil {
 			continue
 		}
 		end(reason)

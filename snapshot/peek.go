@@ -57,7 +57,8 @@ func (l Label) String() string {
 	}
 	names := make([]string, len(servers))
 	for i, s := range servers {
-		if names[i] = s.ID + " at " + s.Addr; !s.Voter {
+		names[i] = s.ID + " at " + s.Addr
+		if !s.Voter {
 			names[i] += " without a vote"
 		}
 	}

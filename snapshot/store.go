@@ -440,7 +440,8 @@ func (s *Store) Close() error {
 // discardGeneration closes and deletes a generation that is not current.
 func discardGeneration(g *generation) error {
 	err := g.eng.Close()
-	if rerr := os.RemoveAll(g.dir); err == nil {
+	rerr := os.RemoveAll(g.dir)
+	if err == nil {
 		err = rerr
 	}
 	if err != nil {

@@ -17,7 +17,8 @@ func AppendHistory(dst []byte, h *kv.History, cursor string, next func([]byte) [
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		if dst = append(AppendEvent(dst, e, false, next), EventEnd(false)...); next != nil {
+		dst = append(AppendEvent(dst, e, false, next), EventEnd(false)...)
+		if next != nil {
 			dst = next(dst)
 		}
 	}

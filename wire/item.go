@@ -49,7 +49,8 @@ func (f *itemForm) item() (it kv.Item, err error) {
 		return it, errors.New("it has no key")
 	}
 	it = kv.Item{Key: string(key), CreateRevision: f.CreateRevision, ModRevision: f.ModRevision, Version: f.Version, ContentType: f.ContentType}
-	if it.Lease = kv.LeaseID(f.Lease); f.ExpiresAt != nil {
+	it.Lease = kv.LeaseID(f.Lease)
+	if f.ExpiresAt != nil {
 		it.ExpiresAt = f.ExpiresAt.UTC()
 	}
 	it.Value, err = join(f.Value, f.ValueBase64)

@@ -289,7 +289,8 @@ func (f *opForm) op() (op kv.Op, err error) {
 		op.Kind = kv.OpGet
 		op.Key, err = f.Get.key()
 	case f.Incr != nil:
-		if op.Kind, op.By = kv.OpIncr, 1; f.Incr.By != nil {
+		op.Kind, op.By = kv.OpIncr, 1
+		if f.Incr.By != nil {
 			op.By = *f.Incr.By
 		}
 		op.Key, err = f.Incr.key()
@@ -426,7 +427,8 @@ func newCondForm(c *kv.Cond) (*condForm, error) {
 		f.Lease = map[string]LeaseID{name: LeaseID(c.Number)}
 	case kv.CondExists:
 		exists := c.Number == 1
-		if f.Exists = &exists; c.Op != kv.CmpEqual || c.Number > 1 {
+		f.Exists = &exists
+		if c.Op != kv.CmpEqual || c.Number > 1 {
 			return nil, errors.New("existence is compared with CmpEqual, to 1 or 0")
 		}
 	case kv.CondValue:
@@ -448,7 +450,8 @@ func compared[T any](list []kv.Cond, target kv.CondTarget, m map[string]T, opera
 	}
 	var c kv.Cond
 	for name, v := range m {
-		if c = operand(v); len(m) == 1 {
+		c = operand(v)
+		if len(m) == 1 {
 			c.Op = kv.CondOp(max(0, slices.Index(comparisons, name)))
 		}
 	}
@@ -466,7 +469,8 @@ func (f *condForm) comparison() (c kv.Cond, err error) {
 	list = compared(list, kv.CondValue, f.Value, func(v text) kv.Cond { return kv.Cond{Value: v} })
 	list = compared(list, kv.CondValue, f.ValueBase64, func(v blob) kv.Cond { return kv.Cond{Value: v} })
 	if f.Exists != nil {
-		if c = (kv.Cond{Target: kv.CondExists, Op: kv.CmpEqual}); *f.Exists {
+		c = kv.Cond{Target: kv.CondExists, Op: kv.CmpEqual}
+		if *f.Exists {
 			c.Number = 1
 		}
 		list = append(list, c)

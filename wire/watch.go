@@ -112,7 +112,8 @@ func ParseWatchLine(data []byte) (l WatchLine, err error) {
 	if f.Revision == 0 {
 		return l, errors.New("an event without its revision")
 	}
-	if e.Item, err = f.item(); e.Type != kv.EventPut {
+	e.Item, err = f.item()
+	if e.Type != kv.EventPut {
 		e.Item = kv.Item{Key: e.Item.Key}
 	}
 	l.Event = e

@@ -141,7 +141,8 @@ func (c *backupChain) read(ctx context.Context, full bool, tee io.Writer, use fu
 	if err != nil {
 		return r.blame(0, err)
 	}
-	if err = use(b); b.Err() != nil {
+	err = use(b)
+	if b.Err() != nil {
 		return r.blame(b.FileOffset(), b.Err())
 	}
 	return err
@@ -177,7 +178,8 @@ func (r *chainReader) Read(p []byte) (n int, _ error) {
 		r.offset += uint64(n)
 		if r.err == io.EOF { //nolint:errorlint // io.Reader returns it bare
 			r.close()
-			if r.err = nil; r.offset == r.starts[len(r.starts)-1] {
+			r.err = nil
+			if r.offset == r.starts[len(r.starts)-1] {
 				r.err = errors.New("the file is empty; it was truncated, or the command that wrote it failed")
 			}
 		}

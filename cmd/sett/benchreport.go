@@ -84,7 +84,8 @@ func printBench(conn *connection, t bench.Target, l bench.Load, r bench.Result) 
 	}
 	rows := [][]string{{"OPERATION", "OPS", "ERRORS", "OPS/S", "MEAN", "P50", "P90", "P99", "P99.9", "MAX"}}
 	for op, s := range r.ByOp {
-		if name := bench.Op(op).String(); l.Mix[op] > 0 {
+		if l.Mix[op] > 0 {
+			name := bench.Op(op).String()
 			out.Operations[name] = newBenchStats(s)
 			rows = append(rows, out.Operations[name].row(name))
 		}

@@ -83,7 +83,8 @@ func (a *app) useContext(name string) error {
 func (a *app) deleteContext(name string) error {
 	return a.changeContexts("deleted the context "+name, func(f *contextFile) error {
 		_, err := f.find(name)
-		if delete(f.Contexts, name); f.Current == name {
+		delete(f.Contexts, name)
+		if f.Current == name {
 			f.Current = ""
 		}
 		return err
@@ -154,7 +155,8 @@ func (a *app) makeStorable(t *profile) error {
 			*path = file
 		case path == &t.TokenFile:
 			t.Token, err = a.readToken(*t)
-			if t.TokenFile = ""; err != nil {
+			t.TokenFile = ""
+			if err != nil {
 				return err
 			}
 		default:

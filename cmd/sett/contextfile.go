@@ -31,7 +31,8 @@ type contextFile struct {
 func (a *app) contextPath() string {
 	dir := a.getenv("XDG_CONFIG_HOME")
 	if !filepath.IsAbs(dir) { // the XDG specification says to ignore a relative path
-		if dir = a.getenv("HOME"); runtime.GOOS == "windows" {
+		dir = a.getenv("HOME")
+		if runtime.GOOS == "windows" {
 			dir = cmp.Or(a.getenv("APPDATA"), a.getenv("AppData"))
 		} else if dir != "" {
 			dir = filepath.Join(dir, ".config")

@@ -187,7 +187,8 @@ func endpointRow(r client.EndpointReport) nodeHealth {
 // --endpoints.
 func (s survey) complete(n *nodeHealth, named bool) {
 	m := n.member
-	if n.Lag = m.Lag; m.Install != nil && m.State != kv.StateGone {
+	n.Lag = m.Lag
+	if m.Install != nil && m.State != kv.StateGone {
 		n.Note = "receives a snapshot: " + installed(m.Install)
 	}
 	report, collected := s.collected(m.ServerID)
@@ -207,7 +208,8 @@ func (s survey) complete(n *nodeHealth, named bool) {
 		if named {
 			n.Note = "responds to the other nodes, but not to this client: " + n.Reason
 		}
-		if n.Health, n.Reason = healthReady, failedChecks(report.Checks); report.Status == nil {
+		n.Health, n.Reason = healthReady, failedChecks(report.Checks)
+		if report.Status == nil {
 			n.Version, n.Reason = m.Version, cmp.Or(n.Reason, s.noQuorum())
 			n.Note = "runs an older version, which tells other nodes only a part of its status; add its address to --endpoints for the rest"
 		}

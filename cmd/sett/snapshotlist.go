@@ -97,7 +97,8 @@ func listBackups(ctx context.Context, address string, secret *backup.Secret) ([]
 	}
 	list := make([]*listedBackup, len(names))
 	var readers errgroup.Group
-	if readers.SetLimit(listParallel); secret != nil {
+	readers.SetLimit(listParallel)
+	if secret != nil {
 		readers.SetLimit(1) // a pass phrase takes 256 MiB for each file
 	}
 	for i, name := range names {
@@ -175,7 +176,8 @@ func linkBackups(list []*listedBackup) {
 			b.Continues = restores[state{b.ClusterID, b.BaseRevision}]
 		}
 		b.Restorable = b.Kind == kindFull || b.Continues != ""
-		if s := (state{b.ClusterID, b.Revision}); b.Restorable {
+		if b.Restorable {
+			s := state{b.ClusterID, b.Revision}
 			restores[s] = cmp.Or(restores[s], b.Name)
 		}
 	}

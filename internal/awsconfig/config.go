@@ -49,7 +49,8 @@ func (c *Config) S3Endpoint() (*url.URL, error) {
 func (c *Config) stsEndpoint() (string, error) {
 	fallback := "https://sts.amazonaws.com"
 	if region := c.Region(); region != "" {
-		if fallback = "https://sts." + region + ".amazonaws.com"; inChina(region) {
+		fallback = "https://sts." + region + ".amazonaws.com"
+		if inChina(region) {
 			fallback += ".cn"
 		}
 	}

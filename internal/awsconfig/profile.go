@@ -51,7 +51,8 @@ func (f *profileFiles) read(path string, isConfig bool) string {
 		f.paths = append(f.paths, path+" (permission denied)")
 		return ""
 	}
-	if f.paths = append(f.paths, path); err != nil {
+	f.paths = append(f.paths, path)
+	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
 			f.err = errors.Join(f.err, err)
 		}

@@ -88,7 +88,8 @@ func (n *bigNode) observe(run func() (int, error)) (c cost, err error) {
 	})
 	pid, before, began := n.pid.Load(), n.cpuTime(), time.Now()
 	c.count, err = run()
-	if c.took, c.cpu = time.Since(began), n.cpuTime(); n.pid.Load() == pid {
+	c.took, c.cpu = time.Since(began), n.cpuTime()
+	if n.pid.Load() == pid {
 		c.cpu -= before
 	}
 	stop()

@@ -71,7 +71,8 @@ func (s *bigStore) awaitVote(ctx context.Context, fresh *bigNode) (phases string
 	var before float64
 	err = blackbox.Await(ctx, "the new node to vote", func(ctx context.Context) error {
 		if received, _, err := blackbox.Metric(ctx, fresh.url, "sett_install_received_bytes"); err == nil && received > before {
-			if last = time.Since(began); before == 0 {
+			last = time.Since(began)
+			if before == 0 {
 				first = last
 			}
 			before = received
@@ -108,7 +109,8 @@ func (s *bigStore) writeBeside(ctx context.Context) (stop func() string) {
 				sent := time.Now()
 				_, err := s.node.client.Put(ctx, "beside/"+strconv.Itoa(i), make([]byte, 256), sett.WriteOptions{})
 				mu.Lock()
-				if latencies = append(latencies, time.Since(sent).Round(10*time.Microsecond)); err != nil {
+				latencies = append(latencies, time.Since(sent).Round(10*time.Microsecond))
+				if err != nil {
 					failed++
 				}
 				mu.Unlock()

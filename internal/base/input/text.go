@@ -70,7 +70,8 @@ func (t *textReader) detect() {
 		_, _ = t.in.Discard(len(byteOrderMark)) // they are in the buffer
 		head, err = t.in.Peek(4)
 	}
-	if t.err = err; err != nil {
+	t.err = err
+	if err != nil {
 		t.decoded.Write(bytes.TrimPrefix(head, []byte(byteOrderMark)))
 	}
 }

@@ -98,7 +98,8 @@ func Run(ctx context.Context, o Options) (err error) {
 	c := &cluster{out: o.Out, signals: o.Signals, exits: make(chan *process, len(plan.Nodes))}
 	defer func() {
 		// Report the first error.
-		if stopErr := c.stop(); err == nil {
+		stopErr := c.stop()
+		if err == nil {
 			err = stopErr
 		}
 	}()

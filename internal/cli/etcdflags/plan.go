@@ -107,7 +107,8 @@ func parseURLs(flag, text string) (list urls, err error) {
 		if i > 0 && list.tls != (u.Scheme == "https") {
 			return list, fmt.Errorf("--%s mixes http and https: a node uses TLS on all of these addresses or on none", flag)
 		}
-		if list.tls = u.Scheme == "https"; !slices.Contains(list.addrs, u.Host) {
+		list.tls = u.Scheme == "https"
+		if !slices.Contains(list.addrs, u.Host) {
 			list.addrs = append(list.addrs, u.Host)
 		}
 	}
@@ -267,7 +268,8 @@ func (p *Plan) members(v values, name string) error {
 		if list.tls != (p.PeerTLS != nil) {
 			p.Stale = append(p.Stale, fmt.Errorf("%s in --%s and --listen-peer-urls must both be http or both be https", item, flag))
 		}
-		if names[member] = true; member != name {
+		names[member] = true
+		if member != name {
 			join = append(join, list.addrs...)
 		}
 	}

@@ -45,13 +45,15 @@ func Open(r io.Reader, o Options) (*Reader, error) {
 	if err := checkStart(text); err != nil {
 		return nil, err
 	}
-	if r = text; format == Auto {
+	r = text
+	if format == Auto {
 		s := takeSample(text)
 		var err error
 		if format, d.doubt, err = s.verdict(); err != nil {
 			return nil, err
 		}
-		if r = s.replay(); format == Sett && s.lines && !s.etcdLike {
+		r = s.replay()
+		if format == Sett && s.lines && !s.etcdLike {
 			d.lines = r
 			return d, nil
 		}

@@ -188,7 +188,8 @@ func (s *scanner) readFields(e *entry, outer bool) (ended bool, err error) {
 		}
 		name := token.String()
 		if outer && (name == "kvs" || name == "items") && !e.has("key", "begin", "end") && s.dec.PeekKind() == jsontext.KindBeginArray {
-			if e.format, s.nested = Sett, true; name == "kvs" {
+			e.format, s.nested = Sett, true
+			if name == "kvs" {
 				e.format = Etcd
 			}
 			_, err := s.dec.ReadToken()

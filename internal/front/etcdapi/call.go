@@ -216,7 +216,8 @@ func (s *Server) endEarly(x *exchange) (stop func()) {
 	if x.needsLeader {
 		go func() {
 			for missed := 0; ctx.Err() == nil; sleep.For(ctx, leaderCheckInterval) {
-				if missed++; s.hasLeader() {
+				missed++
+				if s.hasLeader() {
 					missed = 0
 				} else if missed == leaderChecks {
 					cancel(rpctypes.ErrGRPCNoLeader)

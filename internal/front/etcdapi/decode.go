@@ -94,7 +94,8 @@ func (s *shape) addJSON(text []byte) error {
 	for c := range input.Structure(text) {
 		switch c {
 		case '{', '[':
-			if s.messages++; inList[depth] {
+			s.messages++
+			if inList[depth] {
 				s.parts++
 			}
 			depth++

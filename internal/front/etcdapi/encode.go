@@ -60,7 +60,8 @@ func isBigValue(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 // nested appends m as a value of f.
 func (e *pieceEncoder) nested(f protoreflect.FieldDescriptor, m protoreflect.Message) {
 	size := proto.Size(m.Interface())
-	if e.head(f, size); size > chunkBytes {
+	e.head(f, size)
+	if size > chunkBytes {
 		e.fields(m)
 	} else {
 		e.whole(m)

@@ -57,7 +57,8 @@ func etcdError(err error) error {
 		if e.Outcome == kv.OutcomeUnknown { // clients take "no leader" to mean that nothing was applied
 			return rpctypes.ErrGRPCTimeout
 		}
-		if code = codes.Unavailable; e.Code == kv.CodeNoLeader {
+		code = codes.Unavailable
+		if e.Code == kv.CodeNoLeader {
 			return rpctypes.ErrGRPCNoLeader
 		}
 	case kv.CodeInvalidArgument:

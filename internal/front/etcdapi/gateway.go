@@ -241,7 +241,8 @@ func (j *jsonStream) Read(p []byte) (int, error) {
 // sending may otherwise miss the response.
 func (j *jsonStream) finish() {
 	j.mu.Lock()
-	if j.finished = true; !j.atEnd {
+	j.finished = true
+	if !j.atEnd {
 		_ = j.ctl.SetReadDeadline(time.Now().Add(time.Second))
 	}
 	j.mu.Unlock()
@@ -292,7 +293,8 @@ func (j *jsonStream) WriteHeader(code int) {
 		return
 	}
 	j.mu.Lock()
-	if j.started = true; !j.atEnd {
+	j.started = true
+	if !j.atEnd {
 		j.Header().Set("Connection", "close") // the rest of the body must not be taken for a request
 	}
 	j.mu.Unlock()

@@ -29,7 +29,8 @@ func (w *jsonWriter) spill() {
 
 // message appends m, and spills between its parts.
 func (w *jsonWriter) message(m protoreflect.Message) {
-	if w.spill(); w.err != nil {
+	w.spill()
+	if w.err != nil {
 		return
 	}
 	if proto.Size(m.Interface()) <= chunkBytes {
@@ -53,7 +54,8 @@ func (w *jsonWriter) field(m protoreflect.Message, f protoreflect.FieldDescripto
 	case isBigValue(f, v):
 		w.WriteString(`"` + f.TextName() + `":"`)
 		for part := range slices.Chunk(v.Bytes(), chunkBytes/4*3) { // a multiple of three bytes has no padding
-			if w.spill(); w.err != nil {
+			w.spill()
+			if w.err != nil {
 				return
 			}
 			w.Write(base64.StdEncoding.AppendEncode(w.AvailableBuffer(), part))
@@ -62,7 +64,8 @@ func (w *jsonWriter) field(m protoreflect.Message, f protoreflect.FieldDescripto
 	case f.Message() == nil || f.IsMap():
 		alone, start := m.New(), w.Len()
 		alone.Set(f, v)
-		if w.whole(alone); w.err == nil { // remove its braces
+		w.whole(alone)
+		if w.err == nil { // remove its braces
 			text := w.Bytes()[start:]
 			w.Truncate(start + copy(text, text[1:len(text)-1]))
 		}

@@ -164,7 +164,8 @@ func (g *grpcStream) readMessage(size int64) (data mem.BufferSlice, err error) {
 		if data, err = g.in.Read(int(size)); err != nil {
 			return nil, g.readError()
 		}
-		if g.request.Done(); size > freeRequestBytes {
+		g.request.Done()
+		if size > freeRequestBytes {
 			err = g.x.admitPiece(size)
 		}
 		return data, err
@@ -178,7 +179,8 @@ func (g *grpcStream) readMessage(size int64) (data mem.BufferSlice, err error) {
 		}
 		reserved.Wait()
 		piece, err := g.in.Read(int(n))
-		if reserved.Done(); err != nil {
+		reserved.Done()
+		if err != nil {
 			return data, g.readError()
 		}
 		data = append(data, piece...)
@@ -227,7 +229,8 @@ func (g *grpcStream) SendMsg(m any) error {
 	}
 	written, data, pending := make(signalPool, len(pieces)), make(mem.BufferSlice, len(pieces)), 0
 	for i, piece := range pieces {
-		if data[i] = mem.NewBuffer(&piece, written); !mem.IsBelowBufferPoolingThreshold(cap(piece)) {
+		data[i] = mem.NewBuffer(&piece, written)
+		if !mem.IsBelowBufferPoolingThreshold(cap(piece)) {
 			pending++ // gRPC doesn't return tiny buffers
 		}
 	}

@@ -125,7 +125,8 @@ func (ls leaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) erro
 				requests = nil
 			}
 		case err := <-finished:
-			if busy = false; err != nil {
+			busy = false
+			if err != nil {
 				return ls.s.interruption(ctx, err)
 			}
 		}
@@ -158,7 +159,8 @@ func (ls leaseService) renewAll(ctx context.Context, ids []int64, stream pb.Leas
 		select {
 		case ls.renewing <- struct{}{}:
 			running.Go(func() {
-				if *r = ls.renew(ctx, id); r.err != nil {
+				*r = ls.renew(ctx, id)
+				if r.err != nil {
 					failed.Store(true)
 				}
 				<-ls.renewing

@@ -33,7 +33,8 @@ func (j *ackJoiner) Write(p []byte) (int, error) {
 		if string(p) != probeAck {
 			return j.w.Write(p)
 		}
-		if j.held = true; j.timer == nil {
+		j.held = true
+		if j.timer == nil {
 			j.timer = time.AfterFunc(ackDelay, j.flush)
 		} else {
 			j.timer.Reset(ackDelay)

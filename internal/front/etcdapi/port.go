@@ -81,7 +81,8 @@ func (s *Server) split(accepted *listener.Conn) {
 		c.drop()
 		return
 	}
-	if c.opening = opening; s.cfg.CertLogin {
+	c.opening = opening
+	if s.cfg.CertLogin {
 		c.name = accepted.CommonName()
 	}
 	to := s.httpConns

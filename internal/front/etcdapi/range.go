@@ -85,7 +85,8 @@ func (s kvService) list(ctx context.Context, r *pb.RangeRequest, q kv.Scan, send
 		if err = ctx.Err(); err == nil && send != nil {
 			err, resp.Kvs = send(&pb.RangeResponse{Kvs: resp.Kvs}), nil
 		}
-		if size = 0; err != nil {
+		size = 0
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -67,7 +67,8 @@ func (o *watchSender) flushLocked(gather bool) {
 			o.wrote.Wait()
 			continue
 		}
-		if o.writing = true; gather {
+		o.writing = true
+		if gather {
 			o.mu.Unlock()
 			runtime.Gosched()
 			o.mu.Lock()
@@ -148,7 +149,8 @@ func (o *watchSender) deliver(w *watch, b kv.WatchBatch, mark bool) {
 		front := o.front
 		o.queueEventsLocked(w, events[:n], front)
 		events = events[n:]
-		if o.flushLocked(false); o.barrier && o.front == front {
+		o.flushLocked(false)
+		if o.barrier && o.front == front {
 			o.moved.Wait()
 		}
 	}

@@ -23,7 +23,8 @@ func run[T any](do func(string, error, func() error) error, target string, inval
 // other keys could find a value by comparing the hashes of guesses.
 func (s Session) Status() kv.Status {
 	st := s.c.g.cfg.Store.Status()
-	if s.c.Revision = st.Revision; s.c.backend.May(expired, kv.PermissionDebug) != nil {
+	s.c.Revision = st.Revision
+	if s.c.backend.May(expired, kv.PermissionDebug) != nil {
 		st.Digest.Hash, st.Digest.ContentHash = "", ""
 	}
 	return st

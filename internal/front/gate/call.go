@@ -208,7 +208,8 @@ func (c *Call) Explain(err error) *kv.Error {
 		e.Code, e.Msg = kv.CodeTimeout, "the request did not finish within its timeout; retry it, or give it a longer timeout"
 	}
 	if !c.Write {
-		if e.Outcome = kv.OutcomeNone; e.Code == kv.CodeOutcomeUnknown {
+		e.Outcome = kv.OutcomeNone
+		if e.Code == kv.CodeOutcomeUnknown {
 			e.Code = kv.CodeTimeout
 		}
 		return &e
@@ -242,7 +243,8 @@ func (c *Call) Report(status int, failure *kv.Error) {
 	if c.span != nil {
 		c.span.Respond()
 	}
-	if c.audit(); failure != nil {
+	c.audit()
+	if failure != nil {
 		c.slot.Release()
 	}
 }

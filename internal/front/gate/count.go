@@ -29,7 +29,8 @@ func (s Session) List(ctx context.Context, q kv.Scan, o kv.ReadOptions, stream b
 		if l.Listing, err = b.List(budget.With(c.bound(ctx), &c.Hold), q, o, &c.Trace); err != nil {
 			return err
 		}
-		if c.Revision = l.Revision(); stream {
+		c.Revision = l.Revision()
+		if stream {
 			if _, err = c.stream(&c.out, streamBytes); err != nil {
 				l.Close()
 			}

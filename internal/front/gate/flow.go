@@ -109,7 +109,8 @@ func (c *Call) Sending(n int) error {
 			continue
 		}
 		if c.out.paced && c.g.cfg.Limits.Bytes > 0 {
-			if c.pace(nil); c.ctx.Err() != nil { // pace doesn't wait then, but a client that has half-closed reads on
+			c.pace(nil)
+			if c.ctx.Err() != nil { // pace doesn't wait then, but a client that has half-closed reads on
 				return c.ctx.Err()
 			}
 		}

@@ -52,7 +52,8 @@ func (s Session) part(ctx context.Context, ops []kv.Op, once kv.Idempotency) (re
 	}
 	if err == nil && len(ops) > 0 {
 		c.record.parts++
-		if c.record.status = c.Success; c.g.cfg.Audit != nil {
+		c.record.status = c.Success
+		if c.g.cfg.Audit != nil {
 			c.writeRecord("done", res.Revision, slog.Int("part", c.record.parts))
 		}
 		c.ListOps(kv.Txn{})

@@ -105,7 +105,8 @@ func (t *Transfer) Wait() {
 		_, t.share = t.cfg.Link.Progress()
 	}
 	t.began = time.Now()
-	if t.since = t.began; t.timer == nil {
+	t.since = t.began
+	if t.timer == nil {
 		t.timer = time.AfterFunc(slowTime, t.review)
 	} else {
 		t.timer.Reset(slowTime)
@@ -117,7 +118,8 @@ func (t *Transfer) Done() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.leaveLocked()
-	if t.since = (time.Time{}); t.timer != nil {
+	t.since = time.Time{}
+	if t.timer != nil {
 		t.timer.Stop()
 	}
 }
@@ -158,7 +160,8 @@ func (t *Transfer) review() {
 		return
 	}
 	if t.cfg.Limit > 0 {
-		if t.timer.Reset(slowTime); time.Since(t.since) >= t.cfg.Limit {
+		t.timer.Reset(slowTime)
+		if time.Since(t.since) >= t.cfg.Limit {
 			t.cfg.Evict()
 		}
 	}

@@ -74,7 +74,8 @@ func (s Session) Backup(ctx context.Context, q kv.BackupQuery) (b kv.Backup, err
 		return nil, err
 	}
 	c.Revision = b.Header().Revision
-	if c.audit(); c.Metered {
+	c.audit()
+	if c.Metered {
 		return b, nil
 	}
 	return &meteredBackup{Backup: b, c: c}, nil

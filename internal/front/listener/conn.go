@@ -188,7 +188,8 @@ func (c *Conn) SetActive(active bool) {
 	if c.ledger.Load() != nil {
 		return
 	}
-	if c.active.Store(active); !active {
+	c.active.Store(active)
+	if !active {
 		c.share.release()
 	}
 }

@@ -78,7 +78,8 @@ func (c *frameCutter) cut(b *[]byte) (p framePiece, ok bool) {
 	p = framePiece{kind: h[3], flags: h[4], stream: binary.BigEndian.Uint32(h[5:]) &^ (1 << 31), size: int(binary.BigEndian.Uint32(h[:]) >> 8), at: c.at}
 	n = min(len(*b), p.size-c.at)
 	p.data, *b = (*b)[:n], (*b)[n:]
-	if c.at += n; p.last() {
+	c.at += n
+	if p.last() {
 		c.filled, c.at = 0, 0
 	}
 	return p, n > 0 || p.size == 0
@@ -121,7 +122,8 @@ func (m *frameMeter) measure(b []byte) (int, error) {
 		if err := m.ledger.receive(&p, m.fields); err != nil {
 			return 0, err
 		}
-		if m.cost += m.fields; p.last() {
+		m.cost += m.fields
+		if p.last() {
 			m.cost += controlBytes
 			m.padding = 0
 		}
@@ -177,7 +179,8 @@ func (m *frameMeter) payload(piece *framePiece) error {
 	if !last {
 		return nil
 	}
-	if m.open = !final; final {
+	m.open = !final
+	if final {
 		return m.decoder.Close()
 	}
 	return nil

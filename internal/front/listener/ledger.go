@@ -131,7 +131,8 @@ func (l *ledger) limitStreams(first []byte) []byte {
 	if p, ok := new(frameCutter).cut(&rest); ok && p.kind == frameSettings {
 		l.update(func() {
 			a := &l.allowance
-			if a.least = freeStreams; !l.grpc && a.pool.lent.Load()+httpStreams <= a.pool.capacity/2 {
+			a.least = freeStreams
+			if !l.grpc && a.pool.lent.Load()+httpStreams <= a.pool.capacity/2 {
 				a.least = httpStreams
 			}
 			a.replaceFirst(p.data)
@@ -144,7 +145,8 @@ func (l *ledger) admit() { l.update(func() { l.admitted++ }) }
 
 func (l *ledger) finish(admitted bool) {
 	l.update(func() {
-		if l.reset = 0; admitted {
+		l.reset = 0
+		if admitted {
 			l.admitted--
 		}
 	})

@@ -21,7 +21,8 @@ func (c *Conn) writeFrames(p []byte) (int, error) {
 	}
 	s, limit := &c.stall, c.l.Pool.cfg.ProgressTimeout
 	s.mu.Lock()
-	if s.since = time.Now(); s.timer == nil {
+	s.since = time.Now()
+	if s.timer == nil {
 		s.timer = time.AfterFunc(limit, c.checkStall)
 	} else {
 		s.timer.Reset(limit)

@@ -60,7 +60,8 @@ func readEnvironment() (destination, error) {
 		return destination{}, fmt.Errorf("%sPROTOCOL: %q is not supported; use %s or %s", otlpAll, d.protocol, protocolHTTP, protocolGRPC)
 	}
 	if d.url == "" {
-		if d.url = base; d.protocol == protocolHTTP {
+		d.url = base
+		if d.protocol == protocolHTTP {
 			d.url = strings.TrimSuffix(base, "/") + "/v1/traces"
 		}
 	}

@@ -41,7 +41,8 @@ func (j *Jobs) compareDigests() {
 		}
 		j.differ.Store(int64(len(c.others)))
 		if others := strings.Join(c.others, ", "); others != reported {
-			if reported = others; others != "" {
+			reported = others
+			if others != "" {
 				j.reportDifference(c)
 			}
 		}
@@ -154,7 +155,8 @@ func confirmed(self string, servers []cluster.ServerStatus) bool {
 			if s.Digests[rev] != digest {
 				continue
 			}
-			if equal++; s.Voter && !s.Copy {
+			equal++
+			if s.Voter && !s.Copy {
 				votes++
 			}
 		}

@@ -28,7 +28,8 @@ func (j *Jobs) expireLeases(ctx context.Context, timer leaseTimer) {
 	for pause := leasePeriod; sleep.For(ctx, pause); {
 		more, err := j.expireSomeLeases(ctx, timer, &awake)
 		j.logFailure("expire leases", err)
-		if pause = sleep.UntilTick(leasePeriod); more {
+		pause = sleep.UntilTick(leasePeriod)
+		if more {
 			pause = expirePause
 		}
 	}
@@ -47,7 +48,8 @@ func (j *Jobs) expireSomeLeases(ctx context.Context, timer leaseTimer, awake *ti
 	if stall := time.Since(*awake) - leaseStall; stall > 0 {
 		timer.PostponeLeases(stall)
 	}
-	if *awake = time.Now(); !due {
+	*awake = time.Now()
+	if !due {
 		return false, nil
 	}
 	d, err := timer.ExpireLeases()

@@ -21,7 +21,8 @@ const (
 func (j *Jobs) trim() {
 	full := 0
 	for sleep.For(j.life, sleep.UntilTick(trimPeriod)) {
-		if full++; !j.store.DiskFull() {
+		full++
+		if !j.store.DiskFull() {
 			full = 0
 		}
 		if full > holdsAfter {

@@ -65,7 +65,8 @@ func (r *Reading) Admit(key string, value, previous budget.Value) bool {
 	if r.w.prepaid && n == 0 || r.w.hold.Try(r.need[:]...) {
 		return true
 	}
-	if r.done, r.seen = true, r.seen-1; n > 0 && r.events[n-1].Revision < r.rev {
+	r.done, r.seen = true, r.seen-1
+	if n > 0 && r.events[n-1].Revision < r.rev {
 		r.seen = 0 // the batch ends with a whole revision
 	}
 	return false

@@ -388,12 +388,15 @@ func (h *Hub) leaveLocked(w *Watcher) {
 	}
 	w.idle = false
 	g := w.group
-	if delete(h.idle[g], w); len(h.idle[g]) > 0 || g == (group{}) { // the zero group is never removed
+	delete(h.idle[g], w)
+	if len(h.idle[g]) > 0 || g == (group{}) { // the zero group is never removed
 		return
 	}
 	delete(h.idle, g)
-	if n := len(g.key); g.prefix {
-		if h.lengths[n]--; h.lengths[n] == 0 {
+	if g.prefix {
+		n := len(g.key)
+		h.lengths[n]--
+		if h.lengths[n] == 0 {
 			delete(h.lengths, n)
 		}
 	}

@@ -236,7 +236,8 @@ func (w *Watcher) DozeAtMost(resume func(), limit time.Duration, contexts ...con
 	default:
 		h.restLocked(w)
 	}
-	if w.resume = resume; limit > 0 {
+	w.resume = resume
+	if limit > 0 {
 		w.alarm = time.AfterFunc(limit, w.Rouse)
 	}
 	return true

@@ -126,7 +126,8 @@ type run struct {
 // check ends the cursor at an error, and reports whether there is none.
 func (r *run) check(err error) bool {
 	if c := r.cursor; err != nil && c.err == nil {
-		if c.err = err; !c.quiet {
+		c.err = err
+		if !c.quiet {
 			_ = c.tree.failed(err)
 		}
 	}
@@ -207,7 +208,8 @@ func (r *run) Seek(at []byte) {
 		}
 		return
 	}
-	if r.enterBlock(next - 1); !r.load() {
+	r.enterBlock(next - 1)
+	if !r.load() {
 		return
 	}
 	n := r.block.search(&r.key, at)
@@ -241,7 +243,8 @@ func (r *run) moveTo(n int) {
 	}
 	next := r.blockNo + 1
 	if next == r.table.blocks {
-		if next = 0; !r.enterTable(r.tableNo + 1) {
+		next = 0
+		if !r.enterTable(r.tableNo + 1) {
 			return
 		}
 	}
@@ -270,7 +273,8 @@ func (r *run) previousBlock() {
 		previous = r.table.blocks - 1
 	}
 	r.enterBlock(previous)
-	if r.readAhead(); r.load() {
+	r.readAhead()
+	if r.load() {
 		r.moveTo(r.block.count() - 1)
 	}
 }

@@ -91,7 +91,8 @@ func nearlyOpens(head, key []byte) bool {
 	}
 	for i := range iv {
 		for range 256 { // the last round restores the byte
-			if iv[i]++; wrongBytes() == 0 {
+			iv[i]++
+			if wrongBytes() == 0 {
 				return true
 			}
 		}

@@ -78,7 +78,8 @@ func (t *tableFile) readOutline(f *os.File) (o *outline, filter []byte, err erro
 	if err != nil {
 		return nil, nil, err
 	}
-	if o = (&outline{at: at}); t.key != nil {
+	o = &outline{at: at}
+	if t.key != nil {
 		o.iv = bytes.Clone(data[max(0, len(data)-aes.BlockSize):])
 	}
 	if data, err = t.decrypt(data); err != nil {

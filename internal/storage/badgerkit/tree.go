@@ -217,7 +217,8 @@ func verifyKeys(tables []*table.Table, first, last []byte) error {
 				}
 			}
 		}
-		if file := fileOf(t); len(read) > 0 {
+		file := fileOf(t)
+		if len(read) > 0 {
 			if err := file.verify(tableFD(t), read); err != nil {
 				return err
 			}

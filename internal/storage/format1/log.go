@@ -127,7 +127,8 @@ func (r replayer) entry(index uint64, data []byte) error {
 		first := d.Uvarint() == 0
 		d.Byte()
 		// Only transactions are big enough for chunks, and the first chunk has all that unapplied reads.
-		if part := d.Bytes(); first {
+		part := d.Bytes()
+		if first {
 			commands = append(commands, part)
 		}
 	default:
@@ -170,7 +171,8 @@ func (r replayer) command(d *framing.Decoder, applied bool) error {
 		err = json.Unmarshal(d.Rest, &s)
 		r.clock = max(r.clock, s.Clock)
 	case cmdInit:
-		if err = json.Unmarshal(d.Rest, &s); r.ClusterName == "" { // only the first one counts
+		err = json.Unmarshal(d.Rest, &s)
+		if r.ClusterName == "" { // only the first one counts
 			r.ClusterName, r.Settings = s.ClusterName, s.Settings
 		}
 	case cmdSettings:

@@ -98,7 +98,8 @@ func newestHead(db *badger.DB) (head, error) {
 		h.command = d.Uvarint()
 		d.Uvarint() // clock
 		d.Uvarint() // oldest revision
-		if h.keys = d.Uvarint(); d.Bad || v != version {
+		h.keys = d.Uvarint()
+		if d.Bad || v != version {
 			return head{}, corrupt("revision %d cannot be read", h.revision)
 		}
 		return h, nil
@@ -141,7 +142,8 @@ func (r *records) decode(record *badger.Item) (kv.Item, error) {
 	if d.Bad || v != version || size > kv.MaxValueBytesBound {
 		return it, corrupt("the record of key %.200q cannot be read", it.Key)
 	}
-	if it.Value = d.Rest; flags&flagPieces != 0 {
+	it.Value = d.Rest
+	if flags&flagPieces != 0 {
 		if it.Value, err = r.join(it.Key, size); err != nil {
 			return it, err
 		}

@@ -21,7 +21,8 @@ func (d *Decoder) Take(n uint64) []byte {
 
 // Byte returns the next byte.
 func (d *Decoder) Byte() byte {
-	if field := d.Take(1); !d.Bad {
+	field := d.Take(1)
+	if !d.Bad {
 		return field[0]
 	}
 	return 0
@@ -29,7 +30,8 @@ func (d *Decoder) Byte() byte {
 
 // Uint64 returns the next 8 bytes as a little-endian number.
 func (d *Decoder) Uint64() uint64 {
-	if field := d.Take(8); !d.Bad {
+	field := d.Take(8)
+	if !d.Bad {
 		return binary.LittleEndian.Uint64(field)
 	}
 	return 0

@@ -80,7 +80,8 @@ func (w crowd) call(ctx context.Context, f figure, do func(context.Context) erro
 	var alone atomic.Bool
 	err := do(context.WithValue(ctx, aloneKey{}, &alone))
 	if err == nil || errors.Is(err, kv.ErrNotFound) || errors.Is(err, kv.ErrPreconditionFailed) {
-		if w.count(f); !alone.Load() {
+		w.count(f)
+		if !alone.Load() {
 			w.count(batchedCalls)
 		}
 	}

@@ -70,7 +70,8 @@ func (r *run) addNodes() (err error) {
 			r.binary, "serve", "--id", id, "--data-dir", n.dir, "--join", strings.Join(join, ","), "--trailing-logs", strconv.Itoa(trailing),
 			"--http-addr", address(p[0]), "--raft-addr", address(p[1]), "--gossip-addr", address(p[2]),
 		}, busySettings, r.modeFlags(), r.nodeFlags)
-		if n.etcdAddr = address(p[3]); !r.keysOnly {
+		n.etcdAddr = address(p[3])
+		if !r.keysOnly {
 			n.command = append(n.command, "--etcd-addr", n.etcdAddr)
 		}
 		if i == voters {

@@ -69,7 +69,8 @@ func (r *run) etcdClient(ctx context.Context, endpoints ...string) (*clientv3.Cl
 func (c *coordination) register(ctx context.Context, node int, h histories.Request) (histories.Response, error) {
 	client := c.etcd[node]
 	conn := client.ActiveConnection()
-	if conn.Connect(); conn.GetState() != connectivity.Ready { // the request would wait, and its outcome would be unknown
+	conn.Connect()
+	if conn.GetState() != connectivity.Ready { // the request would wait, and its outcome would be unknown
 		return histories.Response{}, syscall.ECONNREFUSED
 	}
 	key, _, _ := strings.Cut(strings.TrimPrefix(h.Path, "/v1/kv/"), "?")

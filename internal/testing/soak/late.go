@@ -107,7 +107,8 @@ func (c *lateConn) Write(data []byte) (int, error) {
 func (c *lateConn) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed = true; len(c.held) > 0 {
+	c.closed = true
+	if len(c.held) > 0 {
 		return c.SetReadDeadline(time.Now())
 	}
 	return c.Conn.Close()
@@ -122,7 +123,8 @@ func (c *lateConn) deliver(ctx context.Context, linger time.Duration) (closed bo
 	_ = c.SetWriteDeadline(time.Now().Add(time.Second))
 	_, err := c.Conn.Write(c.held)
 	_ = c.SetWriteDeadline(time.Time{}) // as above
-	if c.held = nil; c.closed {
+	c.held = nil
+	if c.closed {
 		sleep.For(ctx, linger)
 	}
 	if c.closed || err != nil {

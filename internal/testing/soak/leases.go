@@ -179,7 +179,8 @@ func (c *coordination) session(ctx context.Context, api leaseAPI) *lease {
 // keepOld renews the lease that passes from load to load, and replaces it when it has ended.
 func (c *coordination) keepOld(ctx context.Context, api leaseAPI) {
 	if l := c.run.oldLease; l != nil {
-		if l.violate = c.violate; c.renew(ctx, api, l) {
+		l.violate = c.violate
+		if c.renew(ctx, api, l) {
 			sleep.For(ctx, leaseTTL)
 			return
 		}

@@ -39,7 +39,8 @@ func parseOptions(args []string) (options, error) {
 	listFlag(flags, "faults", "kinds of fault", &o.faults)
 	listFlag(flags, "modes", "kinds of cluster", &o.modes)
 	err := flags.Parse(args)
-	if o.nodeFlags = flags.Args(); o.seed == 0 {
+	o.nodeFlags = flags.Args()
+	if o.seed == 0 {
 		o.seed = 1 + rand.Uint64N(1e9)
 	}
 	return o, err

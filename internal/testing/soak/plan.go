@@ -117,7 +117,8 @@ func planRound(seed uint64, round, voters int, enabled []kind) []step {
 		}
 		if f := drawFault(rng, voters, enabled, active); f != nil {
 			active = append(active, f)
-			if add(f, true); f.kind.opens {
+			add(f, true)
+			if f.kind.opens {
 				endOne()
 			}
 		}

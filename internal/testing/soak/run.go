@@ -85,10 +85,12 @@ func play(ctx context.Context, o options, dir string, isolated bool) (err error)
 	go r.clock.run(ctx, pulse)
 
 	defer func() { err = errors.Join(err, r.closeDisks()) }()
-	if r.enable(); len(r.enabled) == 0 {
+	r.enable()
+	if len(r.enabled) == 0 {
 		return errors.New("this machine can inject none of the chosen faults")
 	}
-	if r.enableModes(); len(r.playable) == 0 {
+	r.enableModes()
+	if len(r.playable) == 0 {
 		return errors.New("none of the chosen modes can run")
 	}
 	if r.ports, err = blackbox.FreePorts(4 * (maxVoters + 1)); err != nil {
@@ -175,7 +177,8 @@ func (r *run) playClusters(ctx context.Context) error {
 			if err := r.playRound(ctx); err != nil {
 				return err
 			}
-			if r.tally.rounds[m]++; time.Now().After(end) {
+			r.tally.rounds[m]++
+			if time.Now().After(end) {
 				return nil
 			}
 		}

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+
+	"github.com/settkv/sett/internal/front/httprules"
 )
 
 // prefersType reports whether the Accept header selects the media type other instead of the route's usual one.
@@ -51,7 +53,7 @@ func weigh(lines []string, alternative string) (w weight) {
 	alternative, _, _ = strings.Cut(alternative, ";")
 	alternative = strings.TrimSpace(alternative)
 	mainType, _, _ := strings.Cut(alternative, "/")
-	for element := range backward(lines, ',') {
+	for element := range httprules.Backward(lines, ',') {
 		name, args, _ := strings.Cut(element, ";")
 		name = strings.TrimSpace(name)
 		var match specificity
@@ -74,7 +76,7 @@ func weigh(lines []string, alternative string) (w weight) {
 
 // quality returns the parameter q of an element. It is 1 if it is missing or malformed.
 func quality(args string) float64 {
-	if q, err := strconv.ParseFloat(headerParam(args, "q"), 64); err == nil && q >= 0 && q < 1 {
+	if q, err := strconv.ParseFloat(httprules.Param(args, "q"), 64); err == nil && q >= 0 && q < 1 {
 		return q
 	}
 	return 1

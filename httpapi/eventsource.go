@@ -71,7 +71,7 @@ func (s *Server) eventRejection(r *http.Request, why *kv.Error) *http.Response {
 	}
 	body, h := retryEvent(p, why.RetryAfter), protection.Clone()
 	h.Set("Content-Type", eventStream)
-	s.addCORSHeaders(h, r)
+	s.site.AddCORSHeaders(h, r)
 	return &http.Response{
 		StatusCode: http.StatusOK, ProtoMajor: 1, ProtoMinor: 1, Close: true, Header: h,
 		ContentLength: int64(len(body)), Body: io.NopCloser(bytes.NewReader(body)),

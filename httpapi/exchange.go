@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/front/httprules"
 	"github.com/settkv/sett/kv"
 )
 
@@ -128,13 +129,14 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *route) {
 	x := &exchange{ResponseWriter: w, s: s, r: r, ctl: http.NewResponseController(w), allowed: rt.allowed[r.Method]}
 	x.part, _ = w.(*part)
 	x.body.init(x)
-	client, proxy := s.origin(r)
+	client, proxy := httprules.Client(s.gate, r.RemoteAddr, r.Header.Values)
 	x.call = s.gate.Begin(r.Context(), gate.Request{
 		Operation: gate.Operation{
 			Route: rt.name, Method: r.Method, Write: !safeMethod(r.Method), Permission: rt.permission,
 			Open: rt.open, Probe: rt.probe || x.isPreflight(), Reserved: rt.reserved, Audited: rt.audited,
 		},
-		ID: x.requestID(), Remote: client, Proxy: proxy, Token: bearer(r.Header.Values("Authorization")), Rejection: x.checkHost(),
+		ID: x.requestID(), Remote: client, Proxy: proxy,
+		Token: httprules.Bearer(r.Header.Values("Authorization")), Rejection: s.site.CheckHost(r),
 		Metered: true, Path: r.URL.EscapedPath(), Target: x.auditTarget, Success: http.StatusOK,
 		Parent: s.gate.TraceContext(r.Header.Values), Within: x.part.batchCall(), Impatient: http2Conn(r).Crowded(),
 	})
@@ -223,7 +225,7 @@ func (x *exchange) WriteHeader(status int) {
 			h[f.name] = f.value
 		}
 	}
-	x.s.addCORSHeaders(h, x.r)
+	x.s.site.AddCORSHeaders(h, x.r)
 	if x.mayDescribe(status) {
 		x.describe()
 	} else if x.call.Route != routeConsoleFile && http2Conn(x.r).ShouldClose() {

@@ -222,9 +222,8 @@ func (x *exchange) run(rt *route) (err error) {
 		return &methodError{strings.Join(slices.Sorted(maps.Keys(rt.methods)), ", ")}
 	}
 	if x.call.Write {
-		// A page of another site must not write to this node through its visitor's browser.
-		if err := x.s.crossOrigin.Check(x.r); err != nil && !x.trustedOrigin() {
-			return kv.Errorf(kv.CodeForbidden, "a browser sent this on behalf of another site, which is not in cors-origins")
+		if err := x.s.site.CheckOrigin(x.r); err != nil {
+			return err
 		}
 		// Sett stores no modification times and can't check If-Unmodified-Since. Ignoring it could overwrite a newer value.
 		if err := cmp.Or(x.parseOnce(), x.rejectHeaders("If-Unmodified-Since")); err != nil {

@@ -11,19 +11,19 @@ import (
 	"sync"
 
 	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/front/httprules"
 	"github.com/settkv/sett/internal/front/listener"
 )
 
 // Server is a node's HTTP server, created by New. It is safe for concurrent use.
 type Server struct {
-	cfg     Config
-	log     *slog.Logger
-	gate    *gate.Gate
-	handler http.Handler
-	http    *http.Server
-	metrics *metrics
-	// crossOrigin detects requests that a browser sends for another site.
-	crossOrigin   *http.CrossOriginProtection
+	cfg           Config
+	log           *slog.Logger
+	gate          *gate.Gate
+	handler       http.Handler
+	http          *http.Server
+	metrics       *metrics
+	site          *httprules.Site
 	buffers       bufferPool
 	eventBuffers  bufferPool
 	commonHeaders []headerField
@@ -40,7 +40,7 @@ func New(cfg Config) *Server {
 	cfg = cfg.withDefaults()
 	s := &Server{cfg: cfg, log: cfg.Logger, gate: cfg.Gate, commonHeaders: commonHeaders(&cfg)}
 	s.metrics = newMetrics(s)
-	s.crossOrigin = http.NewCrossOriginProtection()
+	s.site = &httprules.Site{AllowedHosts: cfg.AllowedHosts, CORSOrigins: cfg.CORSOrigins}
 	s.buffers.size = pieceBytes + pieceBytes/4
 	s.eventBuffers.size = watchPieceBytes + watchPieceBytes/4
 	s.handler = s.routes()

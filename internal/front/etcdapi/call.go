@@ -1,14 +1,12 @@
 package etcdapi
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"net/http"
-	"net/netip"
 	"runtime/debug"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -21,6 +19,7 @@ import (
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/front/httprules"
 	"github.com/settkv/sett/kv"
 )
 
@@ -60,10 +59,11 @@ func (x *exchange) holdsMemory() bool { return x.method.Route != watchRoute || x
 
 type exchangeKey struct{}
 
-// newExchange describes a request. header returns the values of its metadata, or its HTTP headers, with a name.
-func (s *Server) newExchange(m *method, c *conn, header func(name string) []string) *exchange {
+// newExchange describes a request. header returns the values of one of its headers, and metadata those of its
+// gRPC metadata. The two differ in the gateway, where a client can also send metadata under names that proxies ignore.
+func (s *Server) newExchange(m *method, c *conn, header, metadata func(name string) []string) *exchange {
 	first := func(name string) string {
-		if v := header(name); len(v) > 0 {
+		if v := metadata(name); len(v) > 0 {
 			return v[0]
 		}
 		return ""
@@ -72,22 +72,10 @@ func (s *Server) newExchange(m *method, c *conn, header func(name string) []stri
 	if token == "" {
 		token = first(rpctypes.TokenFieldNameSwagger)
 	}
-	if scheme, rest, ok := strings.Cut(token, " "); ok && strings.EqualFold(scheme, "Bearer") {
-		token = rest
-	}
-	r := gate.Request{Operation: m.Operation, ID: rand.Text(), Remote: c.remote, Token: input.Secret(token), Certificate: c.name, Success: http.StatusOK}
-	r.Parent = s.gate.TraceContext(header)
-	if s.gate.Trusts(c.remote) {
-		// Each proxy appends the address of its peer, so the client is the last one that is no trusted proxy.
-		r.Proxy = c.remote
-		for _, hop := range slices.Backward(strings.Split(strings.Join(header("x-forwarded-for"), ","), ",")) {
-			addr, err := netip.ParseAddr(gate.Host(strings.TrimSpace(hop)))
-			if err != nil || !s.gate.Trusts(r.Remote) {
-				break
-			}
-			r.Remote = addr.Unmap().WithZone("").String()
-		}
-	}
+	token = cmp.Or(httprules.Bearer([]string{token}), input.Secret(token)) // etcd's clients send no scheme
+	r := gate.Request{Operation: m.Operation, ID: rand.Text(), Token: token, Certificate: c.name, Success: http.StatusOK}
+	r.Parent = s.gate.TraceContext(metadata)
+	r.Remote, r.Proxy = httprules.Client(s.gate, c.remote, header)
 	return &exchange{method: m, conn: c, request: r, needsLeader: first(rpctypes.MetadataRequireLeaderKey) == rpctypes.MetadataHasLeader}
 }
 

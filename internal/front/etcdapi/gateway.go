@@ -2,6 +2,7 @@ package etcdapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -24,6 +25,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/front/httprules"
 	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/kv"
 )
@@ -86,24 +88,17 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
-	trusted := slices.Contains(s.cfg.CORSOrigins, r.Header.Get("Origin"))
-	if trusted {
-		h.Set("Access-Control-Allow-Origin", r.Header.Get("Origin"))
-		if r.Method == http.MethodOptions {
-			h.Set("Access-Control-Allow-Headers", "*, Authorization")
-			return
-		}
+	s.site.AddCORSHeaders(h, r)
+	if r.Method == http.MethodOptions && s.site.Trusts(r) {
+		httprules.AddPreflightHeaders(h)
+		return
 	}
 	c, _ := r.Context().Value(connKey{}).(*conn)
-	x := s.newExchange(m, c, func(name string) []string {
+	x := s.newExchange(m, c, r.Header.Values, func(name string) []string {
 		return slices.Concat(r.Header.Values(name), r.Header.Values("Grpc-Metadata-"+name))
 	})
 	x.ServerStream, x.request.Method, j.x = j, r.Method, x
-	if hosts := s.cfg.AllowedHosts; len(hosts) > 0 && !slices.ContainsFunc(hosts, func(h string) bool { return strings.EqualFold(h, gate.Host(r.Host)) }) {
-		x.request.Rejection = kv.NotApplied(kv.CodeForbidden, "this node serves %s only (allowed-hosts)", strings.Join(hosts, ", "))
-	} else if !trusted && new(http.CrossOriginProtection).Check(r) != nil {
-		x.request.Rejection = kv.NotApplied(kv.CodeForbidden, "a browser sent this on behalf of another site, which is not in cors-origins")
-	}
+	x.request.Rejection = cmp.Or(s.site.CheckHost(r), s.site.CheckOrigin(r))
 	if err := s.serve(r.Context(), x); err != nil {
 		st := status.Convert(err)
 		j.WriteHeader(httpStatus(st.Code()))

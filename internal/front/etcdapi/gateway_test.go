@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -128,5 +131,27 @@ func TestGatewayRejectsOtherHostsAndSites(t *testing.T) {
 	w.want("POST /v3/kv/put", put, 200, `"revision":"2"`, "Origin", app)
 	if got := w.open("OPTIONS /v3/kv/put", nil, "Origin", app).Header.Get("Access-Control-Allow-Origin"); got != app {
 		t.Errorf("the preflight allows the origin %q", got)
+	}
+	if got := w.open("GET /version", nil).Header.Get("Vary"); got != "Origin" {
+		t.Errorf("Vary is %q, so a cache may serve one origin's response to another", got)
+	}
+}
+
+func TestGatewayAuditsTheClientOfAProxy(t *testing.T) {
+	t.Parallel()
+	audit := filepath.Join(t.TempDir(), "audit")
+	w := newWeb(t, startNode(t, func(c *config.Config, _ *node.Options) {
+		c.AuditLog, c.TrustedProxies = audit, []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
+	}))
+	for client, headers := range map[string][]string{
+		"192.0.2.7": {"Forwarded", "for=192.0.2.7"},
+		"192.0.2.8": {"X-Forwarded-For", "192.0.2.1, 192.0.2.8"},
+		"192.0.2.9": {"X-Forwarded-For", "192.0.2.9", "Grpc-Metadata-X-Forwarded-For", "192.0.2.1"},
+	} {
+		w.want("POST /v3/kv/put", `{"key":"YQ=="}`, 200, "revision", headers...)
+		log, err := os.ReadFile(audit)
+		if err != nil || !strings.Contains(string(log), `"address":"`+client+`"`) {
+			t.Errorf("%q: the audit log lacks %s (%v):\n%s", headers, client, err, log)
+		}
 	}
 }

@@ -102,7 +102,8 @@ func (s *Server) serveGRPC(m *method, st grpc.ServerStream) error {
 	if !known || !readable {
 		return status.Error(codes.Internal, "sett: this build has an unsupported version of grpc-go")
 	}
-	x := s.newExchange(m, local.conn, func(name string) []string { return metadata.ValueFromIncomingContext(ctx, name) })
+	header := func(name string) []string { return metadata.ValueFromIncomingContext(ctx, name) }
+	x := s.newExchange(m, local.conn, header, header)
 	g := &grpcStream{ServerStream: st, s: s, x: x, in: in}
 	g.request = g.newTransfer(gate.TransferConfig{Link: x.conn.Requests(), Holds: func() bool { return false }})
 	x.ServerStream, x.request.Method = g, "gRPC"

@@ -17,6 +17,7 @@ import (
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/front/httprules"
 	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/kv"
 )
@@ -68,6 +69,7 @@ type Config struct {
 type Server struct {
 	cfg      Config
 	gate     *gate.Gate
+	site     *httprules.Site
 	memberID uint64
 	answered atomic.Uint64 // the newest revision in any response; a follower may not have applied it yet
 	uptime   atomic.Pointer[uptime]
@@ -86,7 +88,7 @@ type Server struct {
 func New(cfg Config) *Server {
 	s := &Server{
 		cfg: cfg, gate: cfg.Gate, memberID: numberOf(cfg.ServerID), paths: map[string]*method{},
-		streams: cfg.Gate.Feeds,
+		streams: cfg.Gate.Feeds, site: &httprules.Site{AllowedHosts: cfg.AllowedHosts, CORSOrigins: cfg.CORSOrigins},
 	}
 	s.latency = prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "sett_etcd_request_seconds",

@@ -25,7 +25,7 @@ var ours = map[string][]string{
 	"replica":                    {"kv", "fsm", "consensus", "cluster", "peer", "internal/state/maintenance", "internal/base/sleep", "internal/base/budget", "internal/base/arrival"},
 
 	// The API, its client and the configuration. None of them imports another.
-	"httpapi": {"kv", "wire", "backup", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/front/dump", "internal/base/arrival", "internal/front/console", "internal/base/stack"},
+	"httpapi": {"kv", "wire", "backup", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/front/dump", "internal/base/arrival", "internal/front/console", "internal/base/stack"},
 	"client":  {"kv", "wire", "internal/base/sleep"},
 	"config":  {"kv", "internal/base/files"},
 	// The files of the web console.
@@ -34,10 +34,12 @@ var ours = map[string][]string{
 	"internal/front/listener": {"kv", "internal/base/seldom"},
 	// The limits, the rules and the audit log of all front ends.
 	"internal/front/gate": {"kv", "backup", "internal/base/budget", "internal/front/listener", "internal/base/seldom", "internal/base/sleep"},
+	// The rules about proxies, tokens and browsers that both ports share.
+	"internal/front/httprules": {"kv", "internal/front/gate"},
 	// Exports the calls of the gate as traces.
 	"internal/front/tracing": {"kv", "wire", "internal/front/gate", "internal/base/seldom"},
 	// The front end for etcd's clients.
-	"internal/front/etcdapi": {"kv", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/base/sleep"},
+	"internal/front/etcdapi": {"kv", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/base/sleep"},
 	// Reads the data of etcd as a backup.
 	"internal/cli/etcdimport": {"kv", "engine"},
 	// Locks and elections, for all front ends.

@@ -1,4 +1,4 @@
-package httpapi
+package httprules
 
 import (
 	"iter"
@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// backward yields the elements of a header's lines from the last to the first, without blanks around them. It skips empty
+// Backward yields the elements of a header's lines from the last to the first, without blanks around them. It skips empty
 // elements, and separators within quotes. It reads from the end, so that an open quote which a client sent can't change the
 // meaning of an element that a proxy appended.
-func backward(lines []string, separator byte) iter.Seq[string] {
+func Backward(lines []string, separator byte) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, line := range slices.Backward(lines) {
 			end, quoted := len(line), false
@@ -28,9 +28,9 @@ func backward(lines []string, separator byte) iter.Seq[string] {
 	}
 }
 
-// headerParam returns the value of a parameter in a list such as a=1;b="2", without quotes. It is empty if there is none.
-func headerParam(list, name string) string {
-	for param := range backward([]string{list}, ';') {
+// Param returns the value of a parameter in a list such as a=1;b="2", without quotes. It is empty if there is none.
+func Param(list, name string) string {
+	for param := range Backward([]string{list}, ';') {
 		if n, value, _ := strings.Cut(param, "="); strings.EqualFold(strings.TrimSpace(n), name) {
 			return strings.Trim(value, "\" \t")
 		}

@@ -1,0 +1,62 @@
+package httprules
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/kv"
+)
+
+// Site keeps web pages from using a node through the browsers of their visitors. It must not be copied.
+type Site struct {
+	// AllowedHosts are the names for which the node serves requests. None means all names.
+	AllowedHosts []string
+	// CORSOrigins are the origins whose pages may use the node.
+	CORSOrigins []string
+
+	crossOrigin http.CrossOriginProtection
+}
+
+// CheckHost rejects a request for a host that the node does not serve. A page could otherwise reach the node by letting
+// its own name point to it.
+func (s *Site) CheckHost(r *http.Request) error {
+	asked := func(host string) bool { return strings.EqualFold(host, gate.Host(r.Host)) }
+	if len(s.AllowedHosts) == 0 || slices.ContainsFunc(s.AllowedHosts, asked) {
+		return nil
+	}
+	return kv.NotApplied(kv.CodeForbidden, "this node serves %s only (allowed-hosts)", strings.Join(s.AllowedHosts, ", "))
+}
+
+// CheckOrigin rejects a write that a browser sends for a page of another site, unless that site is trusted.
+func (s *Site) CheckOrigin(r *http.Request) error {
+	if s.crossOrigin.Check(r) == nil || s.Trusts(r) {
+		return nil
+	}
+	return kv.NotApplied(kv.CodeForbidden, "a browser sent this on behalf of another site, which is not in cors-origins")
+}
+
+// Trusts reports whether a browser sent r for a page of one of CORSOrigins.
+func (s *Site) Trusts(r *http.Request) bool {
+	return slices.Contains(s.CORSOrigins, r.Header.Get("Origin"))
+}
+
+// AddCORSHeaders adds the headers that let a page of a trusted origin read the response to r.
+func (s *Site) AddCORSHeaders(h http.Header, r *http.Request) {
+	if len(s.CORSOrigins) == 0 {
+		return
+	}
+	h.Add("Vary", "Origin")
+	if s.Trusts(r) {
+		h.Set("Access-Control-Allow-Origin", r.Header.Get("Origin"))
+		h.Set("Access-Control-Expose-Headers", "*")
+	}
+}
+
+// AddPreflightHeaders adds the headers with which a response to a preflight allows every request.
+func AddPreflightHeaders(h http.Header) {
+	h.Set("Access-Control-Allow-Methods", "GET, HEAD, PUT, POST, DELETE")
+	h.Set("Access-Control-Allow-Headers", "*, Authorization") // * excludes Authorization
+	h.Set("Access-Control-Max-Age", "600")
+}

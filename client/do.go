@@ -368,14 +368,16 @@ func transportError(endpoint string, r *request, sent bool, err error) *kv.Error
 	var e *kv.Error
 	switch {
 	case !sent:
-		e = kv.Errorf(kv.CodeNotReady, "cannot connect to %s: %v: %s", endpoint, reason(err), connectAdvice(err))
+		hint, advice := connectAdvice(err)
+		e = kv.Errorf(kv.CodeNotReady, "cannot connect to %s: %v: %s", endpoint, reason(err), advice).Mark(hint, advice)
 		if r.write {
 			e.Outcome = kv.OutcomeNotApplied
 		}
 	case r.write:
 		e = kv.Unknown(nil, "no response from %s: %v: read back to see whether the write was applied", endpoint, reason(err))
 	case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled):
-		e = kv.Errorf(kv.CodeTimeout, "no response from %s in time: try again, or allow more time", endpoint)
+		const advice = "try again, or allow more time"
+		e = kv.Errorf(kv.CodeTimeout, "no response from %s in time: %s", endpoint, advice).Mark(kv.HintMoreTime, advice)
 	default:
 		// The response of a read was lost. With CodeNotReady the client tries another endpoint.
 		e = kv.Errorf(kv.CodeNotReady, "no response from %s: %v: the node has stopped, or this is not its http-addr", endpoint, reason(err))

@@ -34,10 +34,16 @@ func (f failures) explain() *kv.Error {
 	}
 	var causes, advice []string
 	for _, e := range slices.DeleteFunc(list, func(e *kv.Error) bool { return e.Err == nil }) {
-		cause, ok := strings.CutSuffix(e.Msg, ": "+connectAdvice(e.Err))
-		causes = append(causes, cause)
-		if ok && !slices.Contains(advice, connectAdvice(e.Err)) {
-			advice = append(advice, connectAdvice(e.Err))
+		if e.Code != kv.CodeNotReady || e.HintText == "" { // the endpoint accepted the connection
+			causes = append(causes, e.Msg)
+			continue
+		}
+		causes = append(causes, withoutHint(e))
+		if advice == nil {
+			best.Hint, best.HintText = e.Hint, e.HintText
+		}
+		if !slices.Contains(advice, e.HintText) {
+			advice = append(advice, e.HintText)
 		}
 	}
 	best.Msg = strings.Join(causes, "; ")
@@ -45,6 +51,14 @@ func (f failures) explain() *kv.Error {
 		best.Msg += ": " + strings.Join(advice, "; ")
 	}
 	return &best
+}
+
+// withoutHint returns the message of e without the advice at its end.
+func withoutHint(e *kv.Error) string {
+	if cause, ok := strings.CutSuffix(e.Msg, e.HintText); ok && cause != "" {
+		return strings.TrimRight(cause, ":; ")
+	}
+	return e.Msg
 }
 
 // rank orders the errors of retried attempts by how much they say about the cluster. Only an error of the transport has a cause.
@@ -65,22 +79,22 @@ func rank(e *kv.Error) int {
 }
 
 // connectAdvice returns the remedy for the error of a connection that could not be opened.
-func connectAdvice(err error) string {
+func connectAdvice(err error) (kv.Hint, string) {
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return "trust the authority that signed the node's certificate"
+		return kv.HintAuthority, "trust the authority that signed the node's certificate"
 	case errors.As(err, new(x509.HostnameError)):
-		return "use a name of the node's certificate in the endpoint"
+		return "", "use a name of the node's certificate in the endpoint"
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return "check the node's certificate and this machine's clock"
+		return "", "check the node's certificate and this machine's clock"
 	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, new(tls.RecordHeaderError)):
-		return "the node does not use TLS there; begin the endpoint with http://"
+		return "", "the node does not use TLS there; begin the endpoint with http://"
 	case errors.As(err, new(*net.DNSError)):
-		return "check the host name in the endpoint"
+		return "", "check the host name in the endpoint"
 	case closedAtOnce(err):
-		return "the node may have refused the client certificate; its log says why"
+		return kv.HintHandshake, "the node may have refused the client certificate; its log says why"
 	case refusedCertificate(err):
-		return "use a valid client certificate of the node's tls-client-ca"
+		return kv.HintClientCert, "use a valid client certificate of the node's tls-client-ca"
 	}
-	return "check that the node runs and the endpoint is correct"
+	return kv.HintEndpoint, "check that the node runs and the endpoint is correct"
 }

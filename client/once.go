@@ -50,13 +50,13 @@ func finalError(e *kv.Error, r *request, unknown bool) *kv.Error {
 	}
 	text := "the write may have been applied and its response was lost"
 	if e.Msg != "" {
-		text += " (last: " + e.Msg + ")"
+		text += " (last: " + withoutHint(e) + ")"
 	}
-	then := "retry it, which is safe"
+	u := kv.Unknown(e.Err, "%s: retry it, which is safe", text)
 	if r.once != "" {
-		then = "retry it with the idempotency key " + r.once + " within 10 minutes to get its result"
+		const advice = "retry it with the idempotency key"
+		u = kv.Unknown(e.Err, "%s: %s %s within 10 minutes to get its result", text, advice, r.once).Mark(kv.HintGetResult, advice)
 	}
-	u := kv.Unknown(e.Err, "%s: %s", text, then)
 	u.Leader = e.Leader
 	return u
 }

@@ -43,7 +43,10 @@ func (r *request) checkResponse(a *response) (e *kv.Error, foreign bool) {
 	}
 	e = p.Err()
 	e.RetryAfter = retryAfter(a.header)
-	return e, !r.write && (e.Code == kv.CodeCorruption || e.Code == kv.CodeNotFound && e.Msg == wire.NoSuchResource)
+	if e.Code == kv.CodeNotFound && e.Msg == wire.NoSuchResource { // older nodes send no hint
+		e = e.Mark(kv.HintUnknownRoute, e.Msg)
+	}
+	return e, !r.write && (e.Code == kv.CodeCorruption || e.Hint == kv.HintUnknownRoute)
 }
 
 // nodeProblem decodes the body of a. ok is false unless it is a problem that a node wrote. A node that refuses a connection

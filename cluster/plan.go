@@ -115,7 +115,8 @@ func (w *world) checkQuorumWithout(id string, force bool) error {
 		return kv.NotApplied(kv.CodeConflict, "%s is the last voter; there would be no cluster left", w.name(id))
 	}
 	if live < quorum(total) && !force {
-		return kv.NotApplied(kv.CodeConflict, "without %s only %d of %d voters would be live, and %d are a quorum; bring the others back first, or use force", w.name(id), live, total, quorum(total))
+		return kv.NotApplied(kv.CodeConflict, "without %s only %d of %d voters would be live, and %d are a quorum", w.name(id), live, total, quorum(total)).
+			Advise(kv.HintForce, "bring the others back first, or use force")
 	}
 	return nil
 }

@@ -293,7 +293,7 @@ func (x *exchange) bodyError(err error, what string, limit uint64) error {
 }
 
 func errSlowBody(err error) error {
-	e := kv.NotApplied(kv.CodeTimeout, "the body arrived too slowly, or not within the request's timeout; send it faster or give a longer timeout parameter")
+	e := kv.NotApplied(kv.CodeTimeout, "the body arrived too slowly, or not within the request's timeout; send it faster, or give it a longer timeout")
 	e.Err = err
 	return e
 }

@@ -8,8 +8,6 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/settkv/sett/internal/front/console"
-	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/wire"
 )
 
 const (
@@ -45,7 +43,7 @@ func redirectToConsole(_ context.Context, x *exchange) error {
 func getConsoleFile(_ context.Context, x *exchange) error {
 	content, contentType, ok := console.File(strings.TrimPrefix(x.call.Path, consolePrefix))
 	if !ok {
-		return kv.Errorf(kv.CodeNotFound, wire.NoSuchResource)
+		return errNoRoute()
 	}
 	x.Header().Set("Content-Security-Policy", console.Policy)
 	x.Header().Set("Cross-Origin-Opener-Policy", "same-origin")

@@ -2,8 +2,6 @@ package httpapi
 
 import (
 	"bytes"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/settkv/sett/internal/front/dump"
@@ -31,11 +29,7 @@ type lineParser struct {
 
 func errLine(n uint64, err error) error {
 	e := *kv.AsError(err)
-	what, isJSON := strings.CutPrefix(e.Msg, "the JSON body ")
-	if isJSON {
-		what = "the JSON " + what
-	}
-	e.Msg = "line " + strconv.FormatUint(n, 10) + ": " + what
+	e.Msg = wire.AtLine(n) + e.Msg
 	return &e
 }
 

@@ -50,14 +50,18 @@ func parseParams(raw string, allowed []string) (params, error) {
 }
 
 func errUnknownParam(name string, allowed []string) error {
-	return kv.Errorf(kv.CodeInvalidArgument, "query parameter %s is not known here; this request takes: %s", quote(name), strings.Join(allowed, ", "))
+	const maxNameBytes = 64
+	e := kv.Errorf(kv.CodeInvalidArgument, "query parameter %s is not known here; this request takes: %s", quote(name), strings.Join(allowed, ", "))
+	e.Param = strings.ToValidUTF8(name[:min(len(name), maxNameBytes)], "")
+	return e.Mark(kv.HintUnknownParam, e.Msg)
 }
 
 // quote formats a client's bytes for a message.
 func quote(s string) string { return wire.Quote(s) }
 
 func badParam(name, format string, args ...any) error {
-	return kv.Errorf(kv.CodeInvalidArgument, "query parameter %s: %s", name, fmt.Sprintf(format, args...))
+	subject := "query parameter " + name
+	return kv.Errorf(kv.CodeInvalidArgument, "%s: %s", subject, fmt.Sprintf(format, args...)).MarkParam(name, subject)
 }
 
 func (p params) has(name string) bool {
@@ -156,7 +160,7 @@ func (p params) readOptions() (o kv.ReadOptions, err error) {
 	}
 	if p.has("max_staleness") {
 		if level != kv.Stale {
-			return o, badParam("max_staleness", "it goes with consistency=stale; the other levels are never stale")
+			return o, badParam("max_staleness", "it goes only with the consistency stale; the other levels are never stale")
 		}
 		if o.MaxStaleness, err = p.duration("max_staleness", time.Millisecond, kv.MaxTTL); err != nil {
 			return o, err

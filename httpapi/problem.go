@@ -43,31 +43,37 @@ func (e *loadError) Unwrap() error { return e.err }
 // maxInstanceBytes bounds the part of the path that an error quotes.
 const maxInstanceBytes = 512
 
-// advice returns what a client can do about e in terms of HTTP, and the name by which a message shows that it says so
-// already, as those of older nodes do. The texts are in package wire, because the command line replaces them by its own.
-func (x *exchange) advice(e *kv.Error) (text, name string) {
+// advice returns what a client can do about e in terms of HTTP, or no hint. The message of an older leader may have that
+// advice already, and then contains the word name.
+func (x *exchange) advice(e *kv.Error) (hint kv.Hint, text, name string) {
 	switch c := e.Code; {
+	case e.Hint != "": // it knows its cause better
 	case c == kv.CodeUnauthenticated:
-		return wire.AdviceToken, "Bearer"
+		return kv.HintToken, wire.AdviceToken, "Bearer"
 	case c == kv.CodeOverloaded:
-		return wire.AdviceRetryAfter, "Retry-After"
+		return kv.HintRetryLater, wire.AdviceRetryAfter, "Retry-After"
 	case (c == kv.CodeNoLeader || c == kv.CodeNotReady) && !x.call.Probe:
-		return wire.AdviceReadiness, "/readyz"
+		return kv.HintReadiness, wire.AdviceReadiness, "/readyz"
 	case c == kv.CodeOutcomeUnknown && x.onceKey != "":
-		return wire.AdviceSameKey, "Idempotency-Key"
+		return kv.HintSameKey, wire.AdviceSameKey, "Idempotency-Key"
 	case c == kv.CodeTimeout:
-		return wire.AdviceTimeout, "parameter"
+		return kv.HintTimeout, wire.AdviceTimeout, "parameter"
 	case (c == kv.CodeTooLarge || c == kv.CodeDiskFull) && x.deletesRange:
-		return wire.AdvicePages, "atomic=0"
+		return kv.HintPages, wire.AdvicePages, "atomic=0"
 	}
-	return "", ""
+	return "", "", ""
+}
+
+// errNoRoute returns the error for a path that the node does not serve.
+func errNoRoute() error {
+	return kv.Errorf(kv.CodeNotFound, wire.NoSuchResource).Mark(kv.HintUnknownRoute, wire.NoSuchResource)
 }
 
 // problemOf returns err in the form that is sent, and the kv.Error from which that was made.
 func (x *exchange) problemOf(err error) (*wire.Problem, *kv.Error) {
 	e := x.call.Explain(err)
-	if text, name := x.advice(e); x.status == 0 && !strings.Contains(e.Msg, name) {
-		e.Msg += "; " + text
+	if hint, text, name := x.advice(e); hint != "" && x.status == 0 && !strings.Contains(e.Msg, name) {
+		e = e.Advise(hint, text)
 	}
 	var load *loadError
 	isLoad := errors.As(err, &load)

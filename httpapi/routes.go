@@ -216,7 +216,7 @@ func (x *exchange) run(rt *route) (err error) {
 		http2Conn(x.r).Admit()
 	}
 	if len(rt.methods) == 0 {
-		return kv.Errorf(kv.CodeNotFound, wire.NoSuchResource)
+		return errNoRoute()
 	}
 	if !ok {
 		return &methodError{strings.Join(slices.Sorted(maps.Keys(rt.methods)), ", ")}

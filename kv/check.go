@@ -16,7 +16,9 @@ const (
 
 // TooLarge returns the error for a key, value or request that exceeds a cluster setting.
 func TooLarge(what string, limit uint64) *Error {
-	return NotApplied(CodeTooLarge, "the %s is bigger than the cluster's limit of %d bytes (settings max_key_bytes, max_value_bytes, max_request_bytes)", what, limit)
+	const settings = "max_key_bytes, max_value_bytes, max_request_bytes"
+	e := NotApplied(CodeTooLarge, "the %s is bigger than the cluster's limit of %d bytes (settings %s)", what, limit, settings)
+	return e.Mark(HintLimits, settings)
 }
 
 func checkSize(what string, bytes int, limit uint64) error {
@@ -181,7 +183,7 @@ func (m MemberSpec) Check() error {
 	check := func(name, addr string) error {
 		host, port, err := net.SplitHostPort(addr)
 		if n, badPort := strconv.ParseUint(port, 10, 16); err != nil || badPort != nil || host == "" || n == 0 {
-			return Errorf(CodeInvalidArgument, "%s %+.64q is not HOST:PORT", name, addr)
+			return Errorf(CodeInvalidArgument, "%s %+.64q is not HOST:PORT", name, addr).MarkParam(name, name)
 		}
 		return nil
 	}

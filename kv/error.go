@@ -62,8 +62,8 @@ const (
 )
 
 // Error is the error type that packages, nodes and clients exchange. Msg is for people and
-// says what to do next. Below the front ends it names no route, header or parameter: each front end derives that advice from
-// Code and its own request. Err is the internal cause; it is logged but never sent to a client.
+// says what to do next; programs read the other fields. Below the front ends Msg names no route, header or flag: each front
+// end derives that advice from Code, Hint and its own request. Err is the internal cause; it is logged but never sent to a client.
 // The JSON form is for other nodes; package wire has that for clients.
 type Error struct {
 	Code    Code    `json:"code"`
@@ -71,6 +71,12 @@ type Error struct {
 	Reason  Reason  `json:"reason,omitempty"`
 	Msg     string  `json:"msg"`
 	Err     error   `json:"-"`
+
+	// Hint names a remedy or a parameter, and HintText is the part of Msg that words it. Param is the name of the
+	// parameter in the HTTP API, for the hints that have one.
+	Hint     Hint   `json:"hint,omitempty"`
+	HintText string `json:"hint_text,omitempty"`
+	Param    string `json:"param,omitempty"`
 
 	// CurrentRevision is set with CodePreconditionFailed, OldestRevision with CodeCompacted.
 	CurrentRevision Revision `json:"current_revision,omitempty"`

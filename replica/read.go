@@ -324,7 +324,8 @@ func (r *Replica) checkAge(ctx context.Context, most time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	if err := r.catchUp(ctx); err != nil || time.Since(*r.caughtUp.Load()) > most {
-		e := notReady("this node may lag by more than the maximum staleness; retry on another node")
+		const param = "the maximum staleness"
+		e := notReady("this node may lag by more than "+param+"; retry on another node").MarkParam("max_staleness", param)
 		e.Err = err
 		return e
 	}

@@ -90,7 +90,8 @@ var rejectNull = json.UnmarshalFromFunc(func(dec *jsontext.Decoder, _ any) error
 })
 
 func badBody(format string, args ...any) *kv.Error {
-	return kv.Errorf(kv.CodeInvalidArgument, "the JSON body "+format, args...)
+	const subject = "the JSON body"
+	return kv.Errorf(kv.CodeInvalidArgument, subject+" "+format, args...).Mark(kv.HintJSON, subject)
 }
 
 // needsPlace strips the code from an invalid-argument error of a check, so that explain adds the place in the body.
@@ -100,6 +101,9 @@ func needsPlace(err error) error {
 	}
 	return err
 }
+
+// maxPointerBytes bounds the JSON pointer in an error, which consists of a client's names.
+const maxPointerBytes = 256
 
 // explain converts an error of the JSON library to an error for the client. body is the JSON that was parsed.
 func explain(err error, body []byte) error {
@@ -128,7 +132,11 @@ func explain(err error, body []byte) error {
 	if bad.JSONPointer != "" {
 		where = " at " + Quote(string(bad.JSONPointer))
 	}
-	return badBody("has a bad value%s: %s%s", where, complaint(bad), depthAdvice(body[min(int(bad.ByteOffset), len(body)):]))
+	e := badBody("has a bad value%s: %s%s", where, complaint(bad), depthAdvice(body[min(int(bad.ByteOffset), len(body)):]))
+	if len(bad.JSONPointer) <= maxPointerBytes {
+		e.Param = string(bad.JSONPointer)
+	}
+	return e
 }
 
 // complaint describes the mistake in a value that is valid JSON.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"reflect"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -71,11 +70,24 @@ type LineParser struct {
 //   - A delete: {"delete": KEY} or {"delete_base64": KEY}.
 //   - A StreamMarker, which may contain unknown fields. op.Kind is 0 then.
 func (p *LineParser) Parse(line []byte) (op kv.Op, m StreamMarker, err error) {
+	op, m, err = p.parse(line)
+	if err == nil {
+		return op, m, nil
+	}
+	e := *kv.AsError(err)
+	if e.Hint == kv.HintJSON {
+		e.Reword("the JSON") // a line is only a part of a body
+	}
+	return op, m, &e
+}
+
+func (p *LineParser) parse(line []byte) (op kv.Op, m StreamMarker, err error) {
 	f := &p.form
 	*f = lineForm{}
 	if err := Parse(line, f); err != nil {
 		e := *kv.AsError(err)
-		if e.Msg += layoutAdvice(line); strings.Contains(e.Msg, `"/lease"`) && bytes.Contains(line, []byte(`"mod_revision"`)) {
+		e.Msg += layoutAdvice(line)
+		if e.Param == "/lease" && bytes.Contains(line, []byte(`"mod_revision"`)) {
 			e.Msg += foreignField("lease")
 		}
 		return op, m, &e

@@ -65,6 +65,9 @@ type Problem struct {
 	RestoredAt      kv.Revision  `json:"restored_at,omitzero"`
 	Line            uint64       `json:"line,omitzero"`
 	Applied         *uint64      `json:"applied,omitzero"`
+	Hint            kv.Hint      `json:"hint,omitzero"`
+	HintText        string       `json:"hint_text,omitzero"`
+	Param           string       `json:"param,omitzero"`
 }
 
 // NewProblem returns the problem for a client that describes e. The caller sets Instance, RequestID, Line and
@@ -73,6 +76,7 @@ func NewProblem(e *kv.Error) *Problem {
 	p := &Problem{
 		Type: "urn:sett:problem:" + string(e.Code), Title: "Internal error", Status: http.StatusInternalServerError,
 		Detail: e.Msg, Code: e.Code, Reason: e.Reason, Outcome: e.Outcome, Leader: e.Leader,
+		Hint: e.Hint, HintText: e.HintText, Param: e.Param,
 	}
 	for _, row := range codes {
 		if row.code == e.Code {
@@ -90,7 +94,10 @@ func NewProblem(e *kv.Error) *Problem {
 
 // Err returns the error that p describes. It lacks the wrapped error, which is not sent.
 func (p *Problem) Err() *kv.Error {
-	e := &kv.Error{Code: p.Code, Reason: p.Reason, Outcome: p.Outcome, Msg: cmp.Or(p.Detail, p.Title), Leader: p.Leader, Line: p.Line, RestoredAt: p.RestoredAt}
+	e := &kv.Error{
+		Code: p.Code, Reason: p.Reason, Outcome: p.Outcome, Msg: cmp.Or(p.Detail, p.Title), Leader: p.Leader,
+		Hint: p.Hint, HintText: p.HintText, Param: p.Param, Line: p.Line, RestoredAt: p.RestoredAt,
+	}
 	if p.CurrentRevision != nil {
 		e.CurrentRevision = *p.CurrentRevision
 	}

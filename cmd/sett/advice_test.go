@@ -11,7 +11,25 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-func TestErrorsNameFlagsInsteadOfHTTP(t *testing.T) {
+// The wording of a node or of the Go client may change, so only the fields count.
+func TestErrorsAreWordedByTheirHints(t *testing.T) {
+	t.Parallel()
+	failure := func() *kv.Error { return kv.Errorf(kv.CodeConflict, "no, because of SOME WORDS") }
+	unknown := failure()
+	unknown.Param = "min_revision"
+	for want, e := range map[string]*kv.Error{
+		"no, because of SOME WORDS; wait a moment before you retry": failure().Advise(kv.HintRetryLater, "OTHER WORDS"),
+		"no, because of --max-staleness":                            failure().MarkParam("max_staleness", "SOME WORDS"),
+		"no, because of SOME WORDS; of a newer node":                failure().Advise("new-hint", "of a newer node"),
+		unknownFlag("min_revision"):                                 unknown.Mark(kv.HintUnknownParam, unknown.Msg),
+	} {
+		if got := errorLine(wire.NewProblem(e).Err()); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestErrorsOfOlderNodesNameFlagsInsteadOfHTTP(t *testing.T) {
 	t.Parallel()
 	http := regexp.MustCompile(`Authorization|Bearer|Retry-After|/readyz|Idempotency-Key|parameter|/v1/|\w=\w|header|_addr`)
 	for msg, want := range map[string]string{

@@ -75,7 +75,7 @@ func errorLine(err error) string {
 	text := err.Error()
 	if e, ok := errors.AsType[*kv.Error](err); ok {
 		before, after, wrapped := strings.Cut(text, e.Error())
-		text = inOwnTerms(cmp.Or(e.Msg, strings.ReplaceAll(string(e.Code), "-", " ")))
+		text = cmp.Or(inOwnTerms(*e), strings.ReplaceAll(string(e.Code), "-", " "))
 		if e.Code == kv.CodePreconditionFailed && !strings.Contains(text, "revision") {
 			text += fmt.Sprintf(" (the key's revision is %d)", e.CurrentRevision)
 		}

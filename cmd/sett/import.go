@@ -112,7 +112,10 @@ func importLines(ctx context.Context, cl *client.Client, lines *dump.Reader, o d
 	res, err := cl.Load(ctx, lines)
 	if err != nil { // the upload may still read lines, so Err must not be called
 		if e := *kv.AsError(err); e.Line != 0 {
-			e.Msg = fmt.Sprintf("%s; entries loaded before it: %d", strings.Replace(e.Msg, "line ", "entry ", 1), e.Applied)
+			if cause, ok := strings.CutPrefix(e.Msg, wire.AtLine(e.Line)); ok {
+				e.Msg = fmt.Sprintf("entry %d: %s", e.Line, cause)
+			}
+			e.Msg += fmt.Sprintf("; entries loaded before it: %d", e.Applied)
 			return res, &e
 		}
 		return res, err

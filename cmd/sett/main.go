@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/wire"
+	"github.com/settkv/sett/kv"
 )
 
 // version is set by the linker: -ldflags "-X main.version=v1.2.3".
@@ -67,7 +67,7 @@ func (a *app) fail(err error, note string) int {
 	line := errorLine(err)
 	for _, c := range a.connections {
 		if c.token != "" { // the advice to give a token would mislead
-			line = strings.Replace(line, inOwnTerms(wire.AdviceToken), "the token of "+c.tokenFrom+" is mistyped, expired, revoked or from another cluster", 1)
+			line = strings.Replace(line, hintWords[kv.HintToken], "the token of "+c.tokenFrom+" is mistyped, expired, revoked or from another cluster", 1)
 		}
 	}
 	fmt.Fprintln(a.err, "sett: "+line+note)

@@ -89,7 +89,7 @@ func (c *converter) appendOwn(dst []byte, e *entry) ([]byte, error) {
 	dst[len(dst)-1] = '}' // replaces the last comma; an entry has a field
 	_, marker, err := c.parser.Parse(dst[start:])
 	if err != nil {
-		return nil, errors.New(strings.Replace(kv.AsError(err).Msg, "the JSON body ", "the JSON ", 1))
+		return nil, errors.New(kv.AsError(err).Msg)
 	}
 	if marker.Error != nil { // the export failed here, so its "end" line is missing
 		c.open = true

@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -12,9 +11,33 @@ import (
 	"github.com/settkv/sett/internal/base/input"
 )
 
-// TypeFlags makes the flags in fs read numbers, booleans, durations, lists and paths as the settings do. pflag's own
-// parsers read 010 as eight and reject yes and 7d. Call FinishFlags after fs is parsed.
-func TypeFlags(fs *pflag.FlagSet) {
+// The keys of the annotations that declare what the type of a flag leaves open.
+const (
+	unitKey    = "sett-unit"
+	defaultKey = "sett-default"
+
+	unitRevision = "revision"
+	unitBytes    = "bytes"
+)
+
+// DeclareRevision declares that the flag name of fs, a uint64, takes a revision. It must exist.
+func DeclareRevision(fs *pflag.FlagSet, name string) { declare(fs.Lookup(name), unitKey, unitRevision) }
+
+// DeclareDefault declares that the flag name of fs takes word for its default, as in --limit all. It must exist.
+func DeclareDefault(fs *pflag.FlagSet, name, word string) { declare(fs.Lookup(name), defaultKey, word) }
+
+func declare(f *pflag.Flag, key, value string) {
+	if f.Annotations == nil {
+		f.Annotations = map[string][]string{}
+	}
+	f.Annotations[key] = []string{value}
+}
+
+func declared(f *pflag.Flag, key string) string { return strings.Join(f.Annotations[key], "") }
+
+// WrapFlags makes the flags in fs read numbers, booleans, durations, lists and paths as the settings do, by their types and
+// declarations. pflag's own parsers read 010 as eight and reject yes and 7d. Call FinishFlags after fs is parsed.
+func WrapFlags(fs *pflag.FlagSet) {
 	fs.VisitAll(func(f *pflag.Flag) {
 		if _, done := f.Value.(*typedValue); done {
 			return
@@ -22,10 +45,7 @@ func TypeFlags(fs *pflag.FlagSet) {
 		v := &typedValue{Value: f.Value, fs: fs, name: f.Name, convert: asTyped, initial: f.Value.String()}
 		_, isSetting := f.Value.(*flagValue)
 		if !isSetting { // Load parses the settings
-			v.convert = converter(f)
-			if m := defaultWord.FindStringSubmatch(f.Usage); m != nil && !isPathFlag(f) {
-				v.word = m[1]
-			}
+			v.convert, v.word = converter(f), declared(f, defaultKey)
 		}
 		if f.DefValue == "[]" || f.DefValue == "0s" && !isSetting { // the help omits these defaults only for pflag's own types
 			f.DefValue = ""
@@ -34,7 +54,7 @@ func TypeFlags(fs *pflag.FlagSet) {
 	})
 }
 
-// FinishFlags marks the flags whose value is the help's word for the default, as in --limit all, as not given.
+// FinishFlags marks the flags whose value is the word for the default, as in --limit all, as not given.
 func FinishFlags(fs *pflag.FlagSet) {
 	fs.Visit(func(f *pflag.Flag) {
 		if v, ok := f.Value.(*typedValue); ok && v.isDefault {
@@ -42,9 +62,6 @@ func FinishFlags(fs *pflag.FlagSet) {
 		}
 	})
 }
-
-// defaultWord finds the word for the default in the help of a flag.
-var defaultWord = regexp.MustCompile(`\(default (?:the )?(all|any|none|never|forever|newest|next)\)`)
 
 // typedValue converts a text to the form that the flag's own value parses.
 type typedValue struct {
@@ -57,7 +74,7 @@ type typedValue struct {
 	isDefault bool   // the last text was word
 }
 
-// meansDefault reports whether text is the help's word for the default, or another word for it.
+// meansDefault reports whether text is the declared word for the default, or another word for it.
 func (v *typedValue) meansDefault(text string) bool {
 	switch word := input.Word(text); {
 	case v.word == "":
@@ -110,9 +127,9 @@ func converter(f *pflag.Flag) func(string) (string, error) {
 		return reformat(input.Duration)
 	case kind == "int", kind == "int64":
 		return reformat(input.Int)
-	case kind == "uint64" && strings.Contains(f.Usage, "revision"):
+	case kind == "uint64" && declared(f, unitKey) == unitRevision:
 		return reformat(input.Revision)
-	case kind == "uint64" && strings.Contains(f.Usage, "bytes"):
+	case kind == "uint64" && declared(f, unitKey) == unitBytes:
 		return reformat(input.Size)
 	case kind == "uint", kind == "uint64":
 		return reformat(input.Uint)

@@ -53,6 +53,19 @@ func TestTypeFlags(t *testing.T) {
 	}
 }
 
+func TestOnlyDeclarationsDecideHowAFlagIsParsed(t *testing.T) {
+	for arg, valid := range map[string]bool{`--at="7"`: true, "--at=next": true, "--limit=all": false, "--rate=1KiB": false} {
+		fs := commandFlags()
+		fs.Uint64("at", 0, "some words")
+		config.DeclareRevision(fs, "at")
+		config.DeclareDefault(fs, "at", "next")
+		config.WrapFlags(fs)
+		if err := fs.Parse([]string{arg}); (err == nil) != valid {
+			t.Errorf("%s: %v", arg, err)
+		}
+	}
+}
+
 func TestTypeFlagsKeepsTheHelp(t *testing.T) {
 	settings := pflag.NewFlagSet("serve", pflag.ContinueOnError)
 	config.AddFlags(settings)

@@ -63,7 +63,8 @@ func (v *flagValue) Set(text string) error {
 }
 
 // fromFlags returns the value of s on the command line.
-func fromFlags(fs *pflag.FlagSet, s *setting) given {
+func fromFlags(src Sources, s *setting) given {
+	fs := src.Flags
 	if fs == nil {
 		return given{}
 	}
@@ -73,6 +74,9 @@ func fromFlags(fs *pflag.FlagSet, s *setting) given {
 			value = typed.Value
 		}
 		if v, ok := value.(*flagValue); ok {
+			if origin, ok := src.FlagOrigins[s.flag()]; ok {
+				return given{texts: v.raw, source: "from " + origin}
+			}
 			return given{texts: v.raw, source: "flag --" + s.flag()}
 		}
 	}

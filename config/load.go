@@ -22,6 +22,8 @@ type Sources struct {
 	Flags *pflag.FlagSet
 	// Environ is the environment as os.Environ returns it. An empty variable counts as not set.
 	Environ []string
+	// FlagOrigins names, for flags that the program has set itself, what the user gave instead. Messages quote that.
+	FlagOrigins map[string]string
 }
 
 // Loaded is a validated configuration together with the source of each value.
@@ -67,7 +69,7 @@ func Load(src Sources) (*Loaded, error) {
 		if err := s.reset(&l.Config); err != nil {
 			return nil, fmt.Errorf("default of %s: %w", s.name, err)
 		}
-		for _, g := range []given{env.given(s.defaultEnv()), yaml[s.name], env.given(s.env()), fromFlags(src.Flags, s)} {
+		for _, g := range []given{env.given(s.defaultEnv()), yaml[s.name], env.given(s.env()), fromFlags(src, s)} {
 			if g.source == "" {
 				continue
 			}

@@ -80,21 +80,19 @@ protection that Sett does not give is an error. SETT_ variables set the rest.`,
 func loadPlan(plan *etcdflags.Plan, environ []string) (*config.Loaded, error) {
 	fs := pflag.NewFlagSet("etcd", pflag.ContinueOnError)
 	config.AddFlags(fs)
-	var origins []string
 	for name, value := range plan.Settings {
 		if err := fs.Set(name, value); err != nil {
 			return nil, err
 		}
-		origins = append(origins, "(flag --"+name+")", "(from "+plan.Origins[name]+")")
 	}
 	// The first of two equal variables holds. The image's data-dir stays, but not its http-addr, which is open to the network.
 	environ = append([]string{"SETT_DEFAULT_HTTP_ADDR=127.0.0.1:0"}, environ...)
 	for name, value := range plan.Defaults {
 		environ = append(environ, "SETT_DEFAULT_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_"))+"="+value)
 	}
-	loaded, err := config.Load(config.Sources{Flags: fs, Environ: environ})
+	loaded, err := config.Load(config.Sources{Flags: fs, Environ: environ, FlagOrigins: plan.Origins})
 	if err != nil {
-		return nil, errors.New(strings.NewReplacer(origins...).Replace(err.Error()))
+		return nil, err
 	}
 	c := &loaded.Config
 	loaded.Warnings = append(loaded.Warnings, plan.Notes...)

@@ -10,8 +10,8 @@ import (
 
 // typeFlags makes the flags of cmd and of all commands below it read values as the settings do.
 func typeFlags(cmd *cobra.Command) {
-	config.TypeFlags(cmd.Flags())
-	config.TypeFlags(cmd.PersistentFlags())
+	config.WrapFlags(cmd.Flags())
+	config.WrapFlags(cmd.PersistentFlags())
 	for _, sub := range cmd.Commands() {
 		typeFlags(sub)
 	}

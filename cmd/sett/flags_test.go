@@ -1,10 +1,13 @@
 package main
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/config"
 )
 
 // Every flag of a number or a switch must use package input, also those of commands that are added later.
@@ -31,6 +34,32 @@ func TestFlagsOfAllCommandsAreTyped(t *testing.T) {
 		}
 	}
 	if check((&app{}).root()); checked < 20 {
+		t.Errorf("found only %d flags", checked)
+	}
+}
+
+func TestFlagsTakeTheDefaultThatTheirHelpNames(t *testing.T) {
+	inHelp, checked := regexp.MustCompile(`--([a-z-]+) .*\(default (?:the )?(all|any|none|never|forever|newest|next)\)`), 0
+	var check func(*cobra.Command)
+	check = func(cmd *cobra.Command) {
+		flags := cmd.Flags()
+		for _, m := range inHelp.FindAllStringSubmatch(flags.FlagUsages(), -1) {
+			if flags.Lookup("config") != nil { // package config tests the settings
+				break
+			}
+			checked++
+			err := flags.Set(m[1], m[2])
+			config.FinishFlags(flags)
+			if err != nil || flags.Changed(m[1]) {
+				t.Errorf("%s --%s %s does not mean the default: %v", cmd.CommandPath(), m[1], m[2], err)
+			}
+		}
+		for _, sub := range cmd.Commands() {
+			check(sub)
+		}
+	}
+	check((&app{}).root())
+	if checked < 10 {
 		t.Errorf("found only %d flags", checked)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/kv"
 )
 
@@ -60,6 +61,7 @@ func withPrefixAdvice(err error, key, verb string) error {
 // limitFlag adds --limit. The returned function returns its value, or 0 without the flag.
 func limitFlag(cmd *cobra.Command, usage string) func() (uint, error) {
 	limit := cmd.Flags().Uint("limit", 0, usage)
+	config.DeclareDefault(cmd.Flags(), "limit", "all")
 	return func() (uint, error) {
 		if *limit == 0 && cmd.Flags().Changed("limit") {
 			return 0, usagef("--limit 0 would list nothing: give 1 or more, or leave it out to list all")

@@ -18,7 +18,10 @@ func readFlags(cmd *cobra.Command) *reading {
 	r := &reading{cmd: cmd}
 	fs := cmd.Flags()
 	fs.Uint64Var(&r.revision, "revision", 0, "read at this revision (default the newest)")
+	config.DeclareRevision(fs, "revision")
+	config.DeclareDefault(fs, "revision", "newest")
 	fs.Uint64Var(&r.minRevision, "min-revision", 0, "wait until the node has reached this revision")
+	config.DeclareRevision(fs, "min-revision")
 	fs.StringVar(&r.consistency, "consistency", "linearizable", "linearizable, leader or stale")
 	fs.StringVar(&r.maxStaleness, "max-staleness", "", "with --consistency stale: reject a node that may lag more, such as 5s")
 	return r

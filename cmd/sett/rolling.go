@@ -19,6 +19,7 @@ import (
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 )
@@ -44,6 +45,7 @@ within the history's retention.`,
 	}
 	conn := a.connectionFlags(cmd)
 	cmd.Flags().IntVar(&keep, "keep", 0, "keep only the newest N backups of each node (default all)")
+	config.DeclareDefault(cmd.Flags(), "keep", "all")
 	secrets.add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		secret, err := secrets.secret()

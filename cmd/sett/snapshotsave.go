@@ -19,6 +19,7 @@ import (
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 )
@@ -47,7 +48,9 @@ standard output or a pipe.`,
 	conn := a.connectionFlags(cmd)
 	cmd.Flags().Var((*nonEmpty)(&since), "since", "only changes after this revision, or after the backup in this file")
 	cmd.Flags().Var((*nonEmpty)(&from), "from", "id of the node that reads the data from its disk (default any)")
+	config.DeclareDefault(cmd.Flags(), "from", "any")
 	cmd.Flags().Var((*nonEmpty)(&speed), "rate", "limit in bytes per second, such as 10MiB (default none)")
+	config.DeclareDefault(cmd.Flags(), "rate", "none")
 	cmd.Flags().BoolVar(&force, "force", false, "replace FILE if it exists")
 	secrets.add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -48,6 +49,8 @@ has been compacted.`,
 	conn := a.connectionFlags(cmd)
 	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "watch the keys with this prefix")
 	cmd.Flags().Uint64Var(&from, "from", 0, "first revision to print (default the next)")
+	config.DeclareRevision(cmd.Flags(), "from")
+	config.DeclareDefault(cmd.Flags(), "from", "next")
 	cmd.Flags().BoolVar(&o.Previous, "previous", false, "with --output json: include the previous value of each change")
 	cmd.Flags().Var((*nonEmpty)(&command), "exec", "run this shell command for each change")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -26,6 +27,7 @@ func (a *app) putCommand() *cobra.Command {
 	conn := a.connectionFlags(cmd)
 	readValue := a.valueFlag(cmd)
 	cmd.Flags().StringVar(&ttl, "ttl", "", "expire the key after this time, such as 30s or 7d (default never)")
+	config.DeclareDefault(cmd.Flags(), "ttl", "never")
 	cmd.Flags().Var((*nonEmpty)(&lease), "lease", "delete the key when the lease with this id ends")
 	cmd.Flags().StringVar(&o.ContentType, "content-type", "", "media type to store with the value")
 	cmd.Flags().StringVar(&match, "if-match", "", "only if the key has this revision; * matches any")

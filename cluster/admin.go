@@ -34,8 +34,8 @@ func unreachable(addr string, err error) error {
 
 type conditionKey struct{}
 
-// WithCondition returns a context for a membership change that fails with the error of check. check runs when the change's turn
-// has come, which can be minutes after the request.
+// WithCondition returns a context that attaches check to a membership change. If check returns an error, the change
+// fails with it. check runs just before the change starts, which can be minutes after the request.
 func WithCondition(ctx context.Context, check func(context.Context) error) context.Context {
 	return context.WithValue(ctx, conditionKey{}, check)
 }
@@ -223,8 +223,8 @@ func (c *Cluster) Promote(ctx context.Context, id string) (kv.Member, error) {
 	}
 }
 
-// promote gives a server its vote if it has caught up. Its record changes after that, because the reconciler would give it
-// the vote later although the request had failed.
+// promote makes a server a voter if it has caught up. It updates the server's record only afterwards. In the other
+// order, the reconciler would promote the server later even if this request had failed.
 func (c *Cluster) promote(ctx context.Context, id string) (serverID string, done bool, err error) {
 	w, unlock, err := c.lockChange(ctx)
 	if err != nil {

@@ -100,8 +100,8 @@ func (o *ownName) choose(ips []netip.Addr) (settled bool) {
 	return o.resolved && isLocal(o.ip)
 }
 
-// runOwnName resolves the name in gossip-advertise again and again, and moves gossip to its address. It looks often during
-// the first minute, until the name leads to this machine. Behind NAT it never does.
+// runOwnName resolves the name in gossip-advertise periodically, and makes gossip advertise the result. During the
+// first minute it resolves more often, until the name points to this machine. Behind NAT it never does.
 func (g *gossip) runOwnName(ctx context.Context) {
 	own, t := &g.own, &g.c.cfg.Timing
 	if _, err := netip.ParseAddr(own.host); own.host == "" || err == nil {

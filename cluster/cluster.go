@@ -38,8 +38,8 @@ type Consensus interface {
 	// Transfer hands leadership to the server id, or to any voter if id is "". It returns
 	// once leadership is handed over.
 	Transfer(ctx context.Context, id string) error
-	// LastContact returns the time at which the leader sent the newest message that the
-	// server responded. It returns false if the server has responded to none in this term.
+	// LastContact returns when the leader sent the newest message to which the server has responded. It returns false
+	// if the server has responded to none in this term.
 	LastContact(id string) (time.Time, bool)
 	// Match returns the last log index known to be stored at the server.
 	Match(id string) (index uint64, ok bool)
@@ -118,8 +118,8 @@ type Config struct {
 	Token string
 	// Other nodes reach this one at RaftAddr, clients at HTTPAddr.
 	RaftAddr, HTTPAddr string
-	// FixedAddr is true if an earlier node may have had RaftAddr. A node that forms a cluster alone then first waits briefly for
-	// the members of a cluster to say so.
+	// FixedAddr is true if an earlier node may have had RaftAddr. Before such a node forms a cluster alone, it waits
+	// briefly in case the members of an existing cluster reserve the address (see reserve.go).
 	FixedAddr bool
 	// Created is when this server was created. It may be zero.
 	Created time.Time

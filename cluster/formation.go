@@ -410,9 +410,8 @@ func (f *formation) onResponse(now time.Time, m message, a response) ([]message,
 			return nil, nil
 		}
 		f.failures[m.Target] = a.Reason
-		// If the founder is promised to a proposer with a higher id, this one waits: the
-		// other proposer aborts as soon as a founder refuses it for a lower one. No other
-		// rejection goes away by waiting.
+		// A founder has refused. If it is promised to a proposer with a higher id, keep waiting: that proposer aborts
+		// as soon as a founder refuses it in favour of a lower id. Any other refusal is permanent, so give up.
 		if a.PromisedTo == "" || a.PromisedTo < f.self.ID {
 			f.giveUp = true
 		}

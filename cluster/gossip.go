@@ -437,7 +437,8 @@ func (b *logBridge) Write(p []byte) (int, error) {
 	}
 	rest = strings.TrimPrefix(rest, "memberlist: ")
 	switch {
-	// NotifyConflict examines a conflict. A node refutes what the others know of its last run at every start.
+	// Two kinds of message need no warning. NotifyConflict handles a conflicting address. And after every restart, a
+	// node refutes the state that the others remember from its last run.
 	case (level == "[ERR" || level == "[WARN") && !strings.HasPrefix(rest, "Conflicting address") && !strings.HasPrefix(rest, "Refuting an alive"):
 		_, from, _ := strings.Cut(rest, " from=")
 		// A connection that one side has just closed is not worth a warning.

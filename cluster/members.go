@@ -268,9 +268,9 @@ func (c *Cluster) Clocks(ctx context.Context) []time.Time {
 	return out
 }
 
-// runRemovalCheck corrects this node's mark of removal if a notice of the leader was lost, or if
-// the leader's response was overtaken by a new membership. It asks the leader while the mark differs
-// from the state that was replicated to this node.
+// runRemovalCheck keeps this node's Removed flag correct. The flag can be wrong if the leader's notice was lost, or if
+// the node was added again while the leader's response was in flight. While the flag disagrees with the state that was
+// replicated to this node, runRemovalCheck asks the leader.
 func (c *Cluster) runRemovalCheck(ctx context.Context) {
 	t := time.NewTicker(4 * c.cfg.Timing.Reconcile)
 	defer t.Stop()

@@ -97,8 +97,8 @@ func (g *gossip) checkMove(ctx context.Context, m move) {
 	case !responds:
 	case m.server != g.c.cfg.ServerID && g.hasLeft(ctx, m):
 		g.setMove(m, moveConfirmed)
-		// The first exchange calls NotifyConflict. The second tells the server the incarnation number of its last run, which
-		// it must exceed before its messages count.
+		// Join twice. The first exchange triggers NotifyConflict, which stores the new address. The second tells the
+		// server the incarnation number of its last run; its messages are ignored until it exceeds that number.
 		for range 2 {
 			if _, err := g.list().Join([]string{m.to.gossip}); err != nil {
 				return // the next message about the server repeats the check

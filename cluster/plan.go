@@ -285,8 +285,8 @@ func (w *world) usesAddr(addr, except string) (kv.Server, bool) {
 	return w.find(func(s kv.Server) bool { return s.Addr == addr && s.ID != except })
 }
 
-// respell returns the same address with a zero before its port. Raft allows each spelling only once, so one of two servers
-// that have swapped their addresses gets this one until the other has given up the usual one.
+// respell returns the same address with a zero before its port. Raft rejects two servers with the same address string.
+// If two servers swap their addresses, one of them gets this spelling until the other has given up the normal one.
 func respell(addr string) string {
 	port := strings.LastIndexByte(addr, ':') + 1
 	return addr[:port] + "0" + addr[port:]
@@ -295,8 +295,9 @@ func respell(addr string) string {
 // memberUpdates returns the changes for servers that are in the configuration: new
 // addresses, then promotions.
 //
-// With a single voter it promotes either two nonvoters or none, because a cluster of two voters stops when either fails.
-// So the second one must respond when the first gets its vote. An administrator can still promote a single one.
+// If the cluster has a single voter, memberUpdates promotes either two nonvoters or none, because a cluster of two
+// voters stops when either fails. The first is therefore promoted only while the second responds. An administrator can
+// still promote a single one.
 func (w *world) memberUpdates() []step {
 	var out, swaps []step
 	servers := slices.SortedFunc(slices.Values(w.servers), func(a, b kv.Server) int { return strings.Compare(a.ID, b.ID) })

@@ -309,8 +309,8 @@ func (c *Cluster) askToAdopt(ctx context.Context, id identity, how admission) er
 	return interrupted(err, id)
 }
 
-// interrupted gives err, unless it is nil, an unknown outcome: a node that has adopted the cluster id joins gossip, and
-// the reconciler adds it.
+// interrupted wraps err, unless it is nil, in an error with an unknown outcome. The node may have adopted the cluster
+// id already. It then joins gossip, and the reconciler adds it although the request failed.
 func interrupted(err error, id identity) error {
 	if err == nil {
 		return nil
@@ -340,8 +340,8 @@ func (c *Cluster) addRecordedNonvoter(ctx context.Context, id identity, how admi
 
 // replace removes a lost server after its successor has adopted the cluster id. A later step adds the successor.
 //
-// Invariant (one formation): the removal ends the reservation of the address, so the successor must be unable to form a
-// cluster by then.
+// Invariant (one formation): once the old server is removed, the members no longer reserve its address. The successor
+// must have the cluster id by then, so that it can't form a cluster of its own.
 func (c *Cluster) replace(ctx context.Context, w *world, old kv.Server, successor peer.Target) error {
 	id, err := c.askIdentity(ctx, successor)
 	if err != nil {

@@ -36,7 +36,8 @@ func (c *Cluster) onReport(context.Context, empty) (Report, error) {
 func (c *Cluster) Reports(ctx context.Context) []kv.NodeReport {
 	out := inParallel(c.cfg.Consensus.Configuration(), func(s kv.Server) kv.NodeReport { return c.askReport(ctx, s) })
 	if c.cfg.Consensus.Leader() == "" {
-		// A voter that is started could give a quorum to a cluster that has been replaced.
+		// The cluster may have been replaced. Starting a missing voter could then give the old cluster a quorum again,
+		// so the advice must warn of that.
 		remedy := "start, resume or reconnect it, unless the cluster has been recovered or restored elsewhere"
 		if slices.ContainsFunc(out, func(n kv.NodeReport) bool { return n.OtherCluster != "" }) {
 			remedy = "don't start it with its old data if the other cluster replaces this one"

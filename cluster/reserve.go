@@ -13,8 +13,9 @@ import (
 	"github.com/settkv/sett/peer"
 )
 
-// A node with bootstrap-expect 1 that has lost its disk can't tell that from its first start, and knows no other node. So the
-// members reserve its address: they dial it until a node responds, and tell that node whose address it has.
+// If a node with bootstrap-expect 1 loses its disk, its next start looks like its first one, and it knows no other
+// node. It would form a new cluster. So the members reserve its address: they dial it until a node responds, and tell
+// that node which member the address belongs to.
 //
 // Invariant (one formation): a node at a reserved address forms no cluster. If the reservation comes late, the node serves no
 // clients while the address is reserved.
@@ -28,8 +29,8 @@ const (
 	reserveIdle  = 8 * time.Second
 	// reservedFor is how long a late reservation holds.
 	reservedFor = 10 * time.Second
-	// youngFor is how long a new cluster of one yields to a cluster without a leader. Later, one forgotten node of a replaced
-	// cluster must not stop it.
+	// youngFor is how long after its start a new cluster of one accepts a reservation from a cluster without a leader.
+	// After that it ignores them, so that a forgotten node of a replaced cluster can't stop it.
 	youngFor = time.Minute
 	// noticedWithin bounds the time that gossip needs to notice that a node is gone.
 	noticedWithin = time.Minute
@@ -134,8 +135,9 @@ func (c *Cluster) onReserve(_ context.Context, in reservation) (identity, error)
 	return c.identity(), nil
 }
 
-// yield makes the node join the cluster of a reservation instead of forming one. If it has formed one already and is its only
-// server, it serves no clients, unless it is too old to be the member's successor.
+// yield handles a reservation of this node's address. If the node has no cluster yet, it joins the reserving cluster
+// instead of forming one. If it has already formed one and is its only server, it stops serving clients, unless it is
+// too old to be the successor of the lost member.
 func (f *bootstrapper) yield(r *reservation) {
 	c := f.c
 	f.mu.Lock()

@@ -235,7 +235,8 @@ func decodeState(raw []byte) (*durable, error) {
 	if e.SHA256 != hex.EncodeToString(sum[:]) {
 		return nil, errors.New("the checksum does not match")
 	}
-	// The checksum does not cover the version. No format gets a number that differs from stateVersion in one bit.
+	// The checksum does not cover the version. A version that differs from stateVersion in one bit is therefore treated
+	// as corruption, and no format may use such a number.
 	if bits.OnesCount(uint(e.Version^stateVersion)) == 1 {
 		return nil, fmt.Errorf("a bit of the format version is flipped: it is %d", e.Version)
 	}

@@ -86,9 +86,10 @@ func (c *Cluster) application() *application {
 
 // checkApplication returns an error if the new node p looks for another cluster, and tells p so.
 //
-// Gossip has refused founders whose token differs from the one in the cluster id. Another token proves nothing if the
-// id has no token, or if the node only joins, for which etcd ignores the token. The same token proves nothing for a
-// founder with a new name, because clusters share the default token or a copied one. The addresses decide then.
+// Gossip has already refused founders whose token differs from the one in the cluster id. In two other cases the token
+// is no proof, and the node's addresses decide (see isListedBy). A different token proves nothing if the cluster id has
+// no token, or if the node only joins, because etcd ignores the token then. An equal token proves nothing for a founder
+// with a new name, because many clusters use the default token or a copied one.
 func (r *reconciler) checkApplication(ctx context.Context, w *world, p sighting) error {
 	id, err := r.c.askIdentity(ctx, p.target())
 	if err != nil {
@@ -121,8 +122,9 @@ func (w *world) hasRecordOf(name string) bool {
 	return false
 }
 
-// isListedBy reports whether a new node at addr means this cluster: it has the address of a member, or join has those of all
-// voters. A single voter must be the only address, because one stale address is an ordinary mistake.
+// isListedBy reports whether a new node at addr is configured for this cluster. That is so if it has the address of a
+// member, or if join lists all voters. If only one server is listed, join must contain nothing else, because a single
+// stale address is a common mistake.
 func (w *world) isListedBy(addr string, join []string) bool {
 	if _, used := w.usesAddr(addr, ""); used {
 		return true

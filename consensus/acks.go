@@ -12,8 +12,8 @@ type ack struct {
 	// sent is when the newest acknowledged message was sent. The time of the response would prove less:
 	// another leader may have been elected while the response was delayed.
 	sent time.Time
-	// toRaft is like sent, but only for messages that raft itself has acknowledged there, not the inbox. It is
-	// older than sent while that server's disk hangs.
+	// toRaft is like sent, but counts only messages that the server's raft has acknowledged, not those that its inbox
+	// has. It falls behind sent while that server's disk hangs.
 	toRaft time.Time
 	// match is the last index up to which the server's log equals ours. matchTerm is the term of that entry.
 	match, matchTerm uint64
@@ -56,7 +56,8 @@ func (t *ackTable) record(id string, a ack) {
 	signal(t.changed)
 }
 
-// overdue forgets the round trip of server id, unless it has acknowledged a message that was sent at since or later.
+// overdue clears the round trip of server id if the server has acknowledged no message sent at or after since.
+// fastestVoters then leaves it out until a new round trip is measured.
 func (t *ackTable) overdue(id string, since time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

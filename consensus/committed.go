@@ -73,7 +73,8 @@ func (c *Consensus) checkLeader(message any) error {
 	if from.index == 0 || c.extendsLog(from) {
 		return nil
 	}
-	// The entry is read before the term. A leader of the term in which it was committed, or of a later one, must have it.
+	// Read the committed entry before the current term. That term is then at least the one in which the entry was
+	// committed, so every leader of that term or a later one must have the entry.
 	own := c.committed()
 	if term < c.raft.CurrentTerm() || own.index == 0 || !c.contradicts(own, from, entries) {
 		return nil

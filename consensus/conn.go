@@ -128,8 +128,9 @@ func (c *conn) receive(b []byte) (int, error) {
 	return n, err
 }
 
-// readSnapshot reads bytes of a snapshot. It waits for snapshotStall, but only while the sender is heard on some
-// connection. raft's main loop waits for these bytes, so this server can't vote for the successor of a silent leader.
+// readSnapshot reads bytes of a snapshot. It waits for up to snapshotStall, but gives up sooner if the sender is silent
+// on all its connections for maxQuiet. raft's main loop is blocked on these bytes, so until then this server can't vote
+// for a new leader.
 func (c *conn) readSnapshot(b []byte) (int, error) {
 	for began := time.Now(); ; {
 		_ = c.Conn.SetReadDeadline(time.Now().Add(c.maxQuiet / 8))

@@ -8,11 +8,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// commitDelay is how long a commit index waits for the next entries, which would carry it without a message of its own.
+// commitDelay is how long the leader waits before it sends a new commit index in a heartbeat. If more entries follow
+// within that time, they carry the index and save the message.
 const commitDelay = 5 * time.Millisecond
 
-// courier sends heartbeats to one server between those of raft: to confirm a read, and to tell a commit index. raft could
-// only send them to all servers, or at a fixed interval that an idle cluster would pay for too.
+// courier sends extra heartbeats to one server, to confirm a read or to announce a commit index. raft itself can send
+// heartbeats only to all servers at once, or at a fixed interval, which would also load an idle cluster.
 //
 // A courier sends each heartbeat once. If it is lost, raft's next one has the same effect.
 type courier struct {
@@ -60,8 +61,8 @@ func (t *transport) runCourier(id raft.ServerID, k *courier) {
 	}
 }
 
-// commitIsDue reports whether server id has committed entries that it doesn't know as such. It starts the timer again while
-// the server has entries that are not committed yet.
+// commitIsDue reports whether server id has entries that are committed but were not announced to it as committed. If
+// the server also has uncommitted entries, commitIsDue restarts the timer to check again.
 func (t *transport) commitIsDue(id raft.ServerID, k *courier) bool {
 	a, ok := t.c.acks.get(string(id), t.c.raft.CurrentTerm())
 	if !ok || !t.c.IsLeader() {

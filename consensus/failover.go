@@ -15,9 +15,10 @@ import (
 
 // This file replaces a leader that is gone (ADR 0026). runFailover is the entry point.
 //
-// The leader is gone for a server if its address refuses connections, or if nothing has come from it for raft's heartbeat
-// timeout. A single server can't know whether the leader has died or only its own network. So a server stands for
-// election only after a quorum of voters has seen the same. A leader that is alive then has lost its quorum anyway.
+// A server considers the leader gone if the leader's address refuses connections, or if the leader has been silent for
+// raft's heartbeat timeout. One server alone can't tell a dead leader from a fault of its own network. So it stands for
+// election only after a quorum of voters considers the leader gone. If that leader is still alive, it has lost its
+// quorum anyway.
 //
 // raft alone would take up to three times as long for a silent leader: its followers notice the silence at random times,
 // and refuse each other's candidacy until both have.
@@ -114,7 +115,7 @@ func (c *Consensus) replaceIfGone(t tenure) {
 		c.dead.Store(&t)
 		defer c.dead.Store(nil)
 	}
-	// If this process was stopped, messages of the leader may be waiting.
+	// Sleep before the first check: if this process was paused, messages from the leader may be waiting to be read.
 	for sleep.For(ctx, retryPause) && c.gone(t) {
 		if c.shouldStand(t, others, voters/2+1) {
 			c.log.Info("the leader is gone; standing for election", "leader", t.leader, "term", t.term)
@@ -124,8 +125,9 @@ func (c *Consensus) replaceIfGone(t tenure) {
 	}
 }
 
-// gone reports whether this server follows the leader of t, but can't reach it or has not heard from it. If the leader
-// refuses connections, raft has processed every message of the leader when its last connection has ended.
+// gone reports whether this server follows the leader of t, but can't reach it or has not heard from it. A leader that
+// refuses connections counts as gone only after its last open connection has ended, because raft has then processed all
+// its messages.
 func (c *Consensus) gone(t tenure) bool {
 	if !c.follows(t) {
 		return false
@@ -178,8 +180,9 @@ func (c *Consensus) shouldStand(t tenure, others []raft.Server, quorum int) bool
 // respondToPoll responds to another voter's question. Success means that the leader is gone for this server too. Term and
 // LastLog are the term and index of this server's last entry. It changes no state.
 //
-// NoRetryBackoff means that raft itself has noticed the leader's silence. It is then a candidate that nobody votes for
-// while the others still have a leader, and stand would change nothing.
+// NoRetryBackoff means that this server's raft has already timed out and is a candidate. Its requests are rejected
+// while the others still have a leader, and calling stand on it would change nothing, so it does not win a tie in
+// shouldStand.
 func (c *Consensus) respondToPoll(q *raft.AppendEntriesRequest) *raft.AppendEntriesResponse {
 	var last raft.Log // zero if the log has no entries after a snapshot: the other servers then stand first
 	_ = c.logs.GetLog(c.raft.LastIndex(), &last)
@@ -190,8 +193,9 @@ func (c *Consensus) respondToPoll(q *raft.AppendEntriesRequest) *raft.AppendEntr
 	}
 }
 
-// stand makes raft stand for election if, after all earlier messages, the leader of the given tenure is still gone. It holds other
-// messages back meanwhile. Otherwise raft could vote for another server first, and then depose that server.
+// stand makes raft stand for election if the leader of the given tenure is still gone after raft has processed all
+// earlier messages. It holds back new messages meanwhile. Otherwise raft could vote for another server first, and then
+// depose that server.
 func (t *transport) stand(of tenure) {
 	release := t.holdMessages()
 	defer release()

@@ -45,8 +45,9 @@ func (t *transport) receive() {
 	}
 }
 
-// deliver passes a message to raft. It drops a small one when its sender no longer waits for the response. Otherwise
-// a late request to take over could depose a leader that has gone on after the transfer failed.
+// deliver passes a message to raft. A message with neither entries nor a snapshot is rejected if raft has not taken it
+// within RPCTimeout, because its sender no longer waits. Otherwise a late TimeoutNow could depose a leader that has
+// carried on after a failed transfer.
 func (t *transport) deliver(rpc raft.RPC) {
 	if err := cmp.Or(t.c.checkLeader(rpc.Command), t.c.checkCandidate(rpc.Command)); err != nil {
 		rpc.Respond(nil, err)
@@ -116,7 +117,8 @@ func (c *Consensus) follows(t tenure) bool {
 	return c.raft.CurrentTerm() == t.term && c.raft.State() == raft.Follower && c.Leader() == t.leader
 }
 
-// holdMessages keeps new messages from raft until release is called, and waits until raft has processed all earlier ones.
+// holdMessages stops passing new messages to raft until release is called. It returns once raft has processed all
+// earlier ones.
 func (t *transport) holdMessages() (release func()) {
 	_ = t.inbox.gate.Acquire(context.Background(), wholeGate) // the holders return when the server stops
 	// raft responds to VerifyLeader after it has processed the last message that it received.

@@ -53,8 +53,9 @@ func (t *transport) install(id raft.ServerID, addr raft.ServerAddress, args *raf
 // probe sends a message without entries that follows on the snapshot's last entry. Success in the response means that the
 // follower has that entry, in its log or as the end of its own snapshot.
 //
-// raft can believe that a follower is far behind, because responses were lost. A follower whose log continues the snapshot
-// refuses it. raft then sends no entries until it has a newer snapshot, and that needs a commit, which may need this follower.
+// If responses were lost, raft can wrongly conclude that a follower is far behind, and send it a snapshot. The follower
+// rejects the snapshot, because its log continues it. raft then sends no entries until it has a newer snapshot. That
+// takes a commit, which may need this very follower. The probe avoids this deadlock.
 func (t *transport) probe(id raft.ServerID, addr raft.ServerAddress, snapshot *raft.InstallSnapshotRequest) (raft.AppendEntriesResponse, error) {
 	for {
 		var resp raft.AppendEntriesResponse
@@ -70,9 +71,9 @@ func (t *transport) probe(id raft.ServerID, addr raft.ServerAddress, snapshot *r
 // lostAfter is the number of checks in a row, half an RPCTimeout apart, after which endLostInstall ends a transfer.
 const lostAfter = 4
 
-// endLostInstall closes the connection that carries a snapshot if raft on the follower keeps responding to heartbeats.
-// raft does not do that during an installation. So the follower has restarted or has given up, and the network has lost the
-// end of the connection. Until the transfer ends, the follower gets no entries.
+// endLostInstall detects a snapshot transfer that the follower has abandoned, and closes its connection. raft does not
+// respond to heartbeats while it installs a snapshot. If it keeps responding, the follower has restarted or given up,
+// and the close of the connection was lost in the network. The follower would get no entries until the transfer ends.
 func (t *transport) endLostInstall(ctx context.Context, id string, term uint64) {
 	for idle, since := 0, time.Now(); sleep.For(ctx, t.c.cfg.RPCTimeout/2); since = time.Now() {
 		conn := t.c.stream.link(id).sending.Load() // nil until raft's buffer is full for the first time

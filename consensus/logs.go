@@ -40,7 +40,8 @@ type mark struct {
 	at    int64
 }
 
-// markParts is the precision with which the log is cut at its limit.
+// markParts is the number of parts into which the marks divide limit. The log is cut at a mark, so it meets its limit
+// to within about one part.
 const markParts = 64
 
 func newMeteredLogs(under raft.LogStore, limit uint64) *meteredLogs {
@@ -124,8 +125,8 @@ func (m *meteredLogs) measure(ctx context.Context, last, entries uint64) {
 	m.trimLocked()
 }
 
-// trailing returns how many of the newest entries, up to entry last, have limit bytes together. longer is false if the
-// log has no more than that.
+// trailing returns how many of the newest entries, up to entry last, fit into limit bytes. longer is false if the whole
+// log fits.
 func (m *meteredLogs) trailing(last uint64) (entries uint64, longer bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

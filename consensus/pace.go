@@ -19,7 +19,8 @@ const (
 	// usualWindows is the number of windows after which the usual latency is measured again. The load may have changed, or
 	// the last measurement may have met a stall.
 	usualWindows = 24
-	// Requests suffer if their mean latency is more than tolerance times their usual one, plus toleranceSeconds.
+	// A snapshot counts as slowing requests down if their mean latency exceeds tolerance times the usual latency, plus
+	// toleranceSeconds.
 	tolerance, toleranceSeconds = 1.25, 0.0005
 	// installPause is the time between two checks whether more of a snapshot may be sent.
 	installPause = 10 * time.Millisecond
@@ -59,13 +60,14 @@ type governor struct {
 	seen traffic // at the start of this window
 	// usual is the mean latency of each kind of request at baseInstallRate, in seconds. It is 0 until it was measured.
 	usual [len(traffic{})]float64
-	// age counts the windows with requests since the last measurement was begun on purpose.
+	// age counts the windows with requests since the governor last dropped to baseInstallRate to measure usual.
 	age int
 	// resume is the rate that such a measurement has interrupted, or 0.
 	resume float64
 }
 
-// adjust ends a window in which the snapshot was sent at the rate reached. waiting tells whether writes are in flight.
+// adjust ends a window and sets the rate for the next one. reached is the rate at which the snapshot was actually sent.
+// waiting reports whether writes are in flight.
 func (g *governor) adjust(now traffic, reached float64, waiting bool) {
 	idle, suffers := now == g.seen, waiting && now[0] == g.seen[0]
 	for i := range now {

@@ -36,8 +36,8 @@ const (
 	// work, so a busy cluster is faster with few large entries.
 	lightLoad = 4
 	fullBatch = 128
-	// maxGather bounds the time for which new commands wait for others after an entry, and maxSkips the number of
-	// entries without such a wait after one that was useless (see gather).
+	// maxGather bounds how long gather waits for more commands after an entry. If a wait was useless, gather skips the
+	// wait for the next entries, at most maxSkips of them.
 	maxGather = 10 * time.Millisecond
 	maxSkips  = 63
 	// chunkWindow is how many chunk entries of one large command are in flight.
@@ -123,7 +123,8 @@ func (q *queue) push(p *proposal) {
 // abandon gives up a command that waits for an entry, and frees its memory. It returns false if the command is in an entry
 // already.
 //
-// While the disk hangs, the queue grows with each client that tries again. Only the empty proposals stay in it.
+// An abandoned proposal stays in the queue, but without its command. That matters while the disk hangs, because the
+// queue then grows with every retry of a client.
 func (q *queue) abandon(p *proposal) bool {
 	if !p.state.CompareAndSwap(stateQueued, stateAbandoned) {
 		return false
@@ -135,13 +136,15 @@ func (q *queue) abandon(p *proposal) bool {
 	return true
 }
 
-// gather waits for the next commands of the clients that have just got the results of an entry. The entry had n
-// commands and took the given time. gather returns when n commands wait, and after that time at the latest.
+// gather delays the next entry, so that the clients that have just got their results can add their next commands to it.
+// The last entry had n commands and lasted for took. gather returns once n commands are waiting, or after took or
+// maxGather, whichever is shorter.
 //
-// Clients that write without a pause send their next commands at once. If these share an entry, all servers have fewer
-// entries to write and apply, and the clients get their results sooner. Commands that come independently of the results
-// would only wait longer. They come no faster after an entry than during it, so gather then skips the next entries. A
-// single command after each burst can't be told from a returning client; it waits for maxGather at most.
+// Clients that write in a loop send their next commands at once. If these share an entry, all servers write and apply
+// fewer entries, and the clients get their results sooner. But commands that arrive independently of the results would
+// only be delayed. gather detects that case, in which commands arrive no faster after an entry than during it, and
+// skips the wait for the next entries. A single command after each burst looks like a returning client, so it is
+// delayed, by maxGather at most.
 func (q *queue) gather(n int, took time.Duration) {
 	q.mu.Lock()
 	during := len(q.waiting)

@@ -75,8 +75,9 @@ func (c *Consensus) confirm() (uint64, error) {
 	return index, nil
 }
 
-// awaitQuorum waits until a quorum of voters has responded to messages of term that were sent at t0 or later. It asks
-// the fewest voters first, and all if these take longer than usual. Whom it asks matters only for the time that it takes.
+// awaitQuorum waits until a quorum of voters has responded to messages of term that were sent at t0 or later. It first
+// asks only the fastest voters that make a quorum, and then all voters if those take longer than usual. The choice
+// affects only latency, not correctness.
 func (c *Consensus) awaitQuorum(term uint64, t0 time.Time) error {
 	asked, patience := c.fastestVoters(term)
 	for _, id := range asked {
@@ -147,7 +148,7 @@ func (c *Consensus) fastestVoters(term uint64) (ids []raft.ServerID, patience ti
 	return ids, minPatience + patience
 }
 
-// Witness is the statement of a server that it was in Term after its readers had come.
+// Witness is a server's statement that its current term was Term at some moment after its pending reads arrived.
 type Witness struct {
 	ServerID string
 	Term     uint64
@@ -157,8 +158,8 @@ type Witness struct {
 // leader are a quorum. The index covers the writes that were acknowledged before that server read its term, so no other
 // reader may use it.
 //
-// Invariant (confirmed reads): a server enters a term before it votes in it. So a quorum of voters that is in this term
-// after the readers came shows that no later leader had been elected when they came.
+// Invariant (confirmed reads): a server enters a term before it votes in it. So if a quorum of voters was still in this
+// term after the reads arrived, no later leader had been elected when they arrived.
 func (c *Consensus) ReadIndexFor(ctx context.Context, w Witness) (uint64, error) {
 	start := time.Now()
 	term, ready := c.Ready()

@@ -100,9 +100,12 @@ func (s *keepingSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, e
 	return s.SnapshotStore.Open(id)
 }
 
-// held returns the first entry that must stay for a follower after its snapshot: the last one that it has, because each
-// message names the entry before its first. ok is false if no follower needs the log. held forgets the followers that
-// have caught up or don't make progress, and those for which more log was kept than a new snapshot would cost.
+// held returns the first log entry that must be kept for the followers that install a snapshot or catch up after one.
+// That is the last entry that such a follower has, because each AppendEntries names the entry before its first. ok is
+// false if no follower needs the log.
+//
+// held stops tracking a follower once it has caught up or stopped making progress, or once the log kept for it costs
+// more than a new snapshot would.
 func (c *Consensus) held() (first uint64, ok bool) {
 	k := &c.keep
 	release := !c.IsLeader() || c.cfg.DiskFull()
@@ -135,7 +138,8 @@ func (c *Consensus) held() (first uint64, ok bool) {
 	return first, ok
 }
 
-// maxHeldFactor times SnapshotThresholdBytes of log are kept for an installation, however small the snapshot is.
+// maxHeldFactor sets a floor: however small a snapshot is, up to maxHeldFactor times SnapshotThresholdBytes of log may
+// be kept for its installation.
 const maxHeldFactor = 4
 
 // DeleteRange implements raft.LogStore. After a snapshot, raft deletes the entries before it except a few. DeleteRange

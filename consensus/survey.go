@@ -19,18 +19,20 @@ const (
 	lastEntryPoll raft.ProtocolVersion = 102 // which is the last entry of your log?
 )
 
-// The last entry of a voter counts until the voter has been silent for lastEntrySilence, and for lastEntryLimit at
-// most, in units of HeartbeatTimeout.
+// The last entry that a voter has reported keeps candidates out (see survey) until the voter has been silent for
+// lastEntrySilence, and for lastEntryLimit at most. Both are multiples of HeartbeatTimeout.
 const lastEntrySilence, lastEntryLimit = 3, 30
 
 // survey holds what the other voters have told this server since its start.
 //
-// Invariant (ask before voting): a starting server helps elect nobody, itself included, who lacks an entry that another
-// voter knows to be committed. Its disk may have gone back in time, so that it has forgotten entries that it had
-// acknowledged. If no disk has, such a candidate can't win anyway, so the rule prevents no valid election.
+// Invariant (ask before voting): the disk of a starting server may have been rolled back, so that it lacks entries that
+// it has acknowledged. The server therefore votes for no candidate, itself included, that lacks an entry which another
+// voter knows to be committed. If no disk was rolled back, such a candidate can't win anyway, so the rule prevents no
+// valid election.
 //
-// A voter learns late that its last entries are committed, so they count too. They may also be uncommitted, and a
-// majority must then be able to go on without that voter. So they count only while it responds, and for lastEntryLimit.
+// A voter's last entries may be committed before it knows that, so a candidate must have them too. But they may also be
+// uncommitted, and a majority must then be able to continue without that voter. So they are required only while the
+// voter responds, and for lastEntryLimit at most.
 type survey struct {
 	asked chan struct{} // closed when each voter has responded, could not be reached, or was silent for HeartbeatTimeout
 

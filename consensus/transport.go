@@ -87,8 +87,8 @@ func (t *transport) target(id raft.ServerID, configured raft.ServerAddress) raft
 
 // leads reports whether this server is still the leader of term.
 func (t *transport) leads(term uint64) bool {
-	// The role comes first. In the other order, both could be true if this server has lost the term between them and
-	// leads a later one.
+	// Read the role before the term. In the other order, this server could lose the term and win a later one between
+	// the two reads, and both checks would pass.
 	return t.isLeader() && t.c.raft.CurrentTerm() == term
 }
 
@@ -121,7 +121,8 @@ func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	if !t.leads(args.Term) || !t.c.knows(id) || t.c.ctx.Err() != nil {
 		return err
 	}
-	// After an error raft would wait for its CommitTimeout. After a message without entries it sends them at once.
+	// If this returned the error, raft would wait for its CommitTimeout before it retries. Send the message without
+	// entries instead: after its response, raft sends the entries at once.
 	t.log.Error("failed to appendEntries to", "peer", id, "error", err)
 	return t.append(id, addr, args, resp)
 }

@@ -77,8 +77,8 @@ type Config struct {
 	StallTimeout time.Duration
 	// Logger may be nil; the engine then logs nothing.
 	Logger *slog.Logger
-	// OnFatal is called at most once, in a goroutine of its own, with the first error of a write, a sync or a merge
-	// of tables, or when the disk is nearly full. The process must then exit. OnFatal may be nil.
+	// OnFatal is called at most once, in a goroutine of its own, with the first error of a write, a sync or a merge of
+	// tables, or when the disk runs out of space (see MinFreeBytes). The process must then exit. OnFatal may be nil.
 	OnFatal func(error)
 
 	// Phase, if not nil, is called when a collection ("gc") of the write-ahead log begins and ends. It must not

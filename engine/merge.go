@@ -16,9 +16,10 @@ import (
 	"github.com/settkv/sett/internal/storage/badgerkit"
 )
 
-// A level is compacted only when it is full, and deletions then move last, so that deleted data would stay on disk. The
-// engine therefore merges all tables when they hold much more than the caller needs. A merge consists of steps, beside the
-// other compactions, and stops before a step that needs more disk space than there is. See badgerkit.Tree.Merge.
+// A level is compacted only when it is full, and deletions are the last to move down, so deleted data would stay on
+// disk. The engine therefore merges all tables when they hold much more than the caller needs. A merge runs in steps,
+// alongside the other compactions, and stops before a step for which there is not enough disk space. See
+// badgerkit.Tree.Merge.
 const (
 	// mergeMinBytes is the least amount of garbage that starts a merge. The garbage must also be at least a quarter
 	// of the tables, unless the disk is nearly full.
@@ -51,8 +52,8 @@ type garbage struct {
 	merges atomic.Uint64 // number of complete merges
 
 	mu sync.Mutex
-	// later is the value of needed at commit seq. settled is its value at an earlier commit that is older than all
-	// open readers: a merge can drop everything that was no longer needed at that commit.
+	// later is the value that needed had at commit seq. settled is an earlier value, from a commit that is older than
+	// all open readers. No reader can see data that was garbage at that commit, so a merge can drop it.
 	settled, later int64
 	seq            uint64
 	overhead       int64     // bytes that the last complete merge kept beyond what was needed
@@ -164,7 +165,8 @@ func (e *Engine) merge(ctx context.Context, may func(s badgerkit.MergeStep, flus
 		return false, err
 	}
 	defer e.data.Leave()
-	// If the first step were rejected only after the flush, the space would stay used.
+	// Check the first step before the flush. If it were rejected afterwards, the flush would have used space without
+	// freeing any.
 	if !may(badgerkit.MergeStep{Bytes: e.firstStepBytes()}, e.flushBytes()) {
 		return false, nil
 	}
@@ -268,8 +270,9 @@ func (e *Engine) firstStepBytes() uint64 { return uint64(e.cfg.MemTableBytes) + 
 // the same again in its first step.
 func (e *Engine) fullMemtableBytes() uint64 { return 2 * uint64(e.cfg.MemTableBytes) }
 
-// reserve is the free space, beyond the Supervisor's StopBytes, that growth and deletes leave for a merge, which frees space.
-// Without it a full disk could stay full. The compaction of a full level needs less.
+// reserve returns the free space that writes and deletes must leave for a merge, on top of the Supervisor's StopBytes.
+// Only a merge frees space, so without the reserve a full disk could stay full. The compaction of a full level needs
+// less.
 func (e *Engine) reserve() uint64 {
 	meanwhile := uint64(e.cfg.MemTableBytes) // concurrent commits
 	return e.fullMemtableBytes() + e.flushBytes() + e.firstStepBytes() + meanwhile

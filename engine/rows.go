@@ -18,7 +18,8 @@ const (
 // rowCache keeps the newest values of keys that Reader.GetCached has read, or their absence. Commits update them in place, so a
 // key that is overwritten again and again is never searched in the tree.
 //
-// A row is the newest version of its key that was handed to Badger. So it is valid for each reader from row.seq on.
+// A row holds the newest version of its key that was passed to Badger. It is therefore valid for every reader whose
+// sequence number is at least row.seq.
 //
 // The zero value is ready for use. It is safe for concurrent use.
 type rowCache struct {

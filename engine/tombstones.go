@@ -36,9 +36,9 @@ type tombstoneRange struct {
 	entries int // entries that a scan had to pass here
 }
 
-// claim records that no commit after sequence number since has set a key in [lo, hi). A reader at since or later that
-// finds no key there proves a range, even if there were commits during its scan. Without claims, a scan that takes
-// longer than the time between two commits could never add a range.
+// claim records that no commit after sequence number since has set a key in [lo, hi). If a reader at since or later
+// finds no key there, the range is known to be empty, even if there were commits during the scan. Without claims, a
+// scan that lasts longer than the time between two commits could never add a range.
 type claim struct {
 	lo, hi  string
 	since   uint64

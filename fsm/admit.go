@@ -11,13 +11,13 @@ import (
 // itemOverheadBytes estimates the memory of an item of a result, without its key and its value.
 const itemOverheadBytes = 256
 
-// admitted is the part of a scanner or a backup that asks the budget before values are read.
+// admitted is embedded in scanners and backups. It reserves memory in the budget before they read a value.
 type admitted struct{ hold *budget.Hold }
 
-// Admit makes the values that Next reads count for h, until Next is called again.
+// Admit charges each value that Next reads to h, until the following call of Next.
 func (a *admitted) Admit(h *budget.Hold) { a.hold = h }
 
-// admit admits the value of r. The caller must no longer refer to the value before it.
+// admit reserves memory for the value of r. The caller must have finished with the previous value.
 func (a *admitted) admit(r *record) error {
 	if r.size > budget.FreeBytes/2 {
 		return a.hold.Next(r.memory())
@@ -62,7 +62,8 @@ func (r *returning) memory() int64 { return min(r.bytes, r.limit) + int64(r.item
 
 func (r *returning) full() bool { return r.visits >= r.maxVisits || r.bytes >= r.limit }
 
-// add adds the items of ops. For a query it takes the first keys of the range, whatever its order and its filters.
+// add adds the items that ops would return, until r is full. A query is estimated by the first keys of its range,
+// regardless of its sort order and filters.
 func (r *returning) add(ops []kv.Op) (err error) {
 	for i := 0; err == nil && i < len(ops) && !r.full(); i++ {
 		op := &ops[i]
@@ -105,8 +106,8 @@ func (r *returning) add(ops []kv.Op) (err error) {
 // errEnough ends the scan of an estimate that has visited as many keys as a transaction may.
 var errEnough = errors.New("the estimate has visited enough keys")
 
-// near returns the image at rev for an estimate, or im if rev can't be read. Only im must be closed. Its scans add the keys that
-// they skip to visited, up to limit.
+// near returns an image at rev for an estimate. If rev is 0 or can't be read, it returns im. The result shares im's
+// reader, so close only im. Its scans add each skipped key to visited, and fail with errEnough once that exceeds limit.
 func (im *image) near(rev kv.Revision, visited *int, limit int) *image {
 	if rev == 0 || im.readable(rev, 0) != nil {
 		return im

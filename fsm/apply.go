@@ -145,7 +145,7 @@ func (b *batch) respond(cmd []byte, wanted bool) (Result, error) {
 	case err != nil || !wanted:
 		return Result{}, err
 	case fits:
-		f.responseBytes += min(r.heldBytes(), maxResponseBytes/4*3) // so one result never takes the place of all others
+		f.responseBytes += min(r.heldBytes(), maxResponseBytes/4*3) // one result can't use up the limit
 	case r.returned > 0 || r.heldBytes() > fewOps*resultBytes:
 		r = Result{Txn: kv.TxnResult{Revision: f.state.rev}, Err: kv.Unknown(nil,
 			"the write was decided, but its response was dropped because too many big responses were pending; read the keys, or retry the write with its idempotency key")}

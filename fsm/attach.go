@@ -7,7 +7,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// caller is the bearer of a permit that holds.
+// caller identifies the sender of a command or request by its permit, which has already been checked.
 type caller struct {
 	access Access
 	permit Permit
@@ -24,8 +24,8 @@ func (c caller) token() (name string, policy kv.Policy, all bool) {
 	return t.Name, policy, policy.Has(kv.PermissionAuth)
 }
 
-// owns reports whether the caller may use the leases of owner. A lease has no owner if it is older than the tokens, or comes
-// from etcd. Its holder is unknown, so every token that could be granted a lease may use it.
+// owns reports whether the caller may use the leases of owner. A lease has no owner if it was granted without a token,
+// or comes from etcd. Any token that may be granted a lease may use such a lease, because its holder is unknown.
 func (c caller) owns(owner string) bool {
 	name, policy, all := c.token()
 	if owner == "" {
@@ -34,7 +34,8 @@ func (c caller) owns(owner string) bool {
 	return all || name == owner
 }
 
-// mayRevoke reports whether the caller, who may use the leases of owner, may end one that has the keys of slots.
+// mayRevoke reports whether the caller may revoke a lease of owner whose keys are slots. It assumes that owns(owner) is
+// true. If the lease has no owner, the caller needs write permission for all its keys.
 func (c caller) mayRevoke(owner string, slots []*slot) bool {
 	_, policy, all := c.token()
 	return all || owner != "" || !slices.ContainsFunc(slots, func(s *slot) bool { return !policy.Allows(s.key, kv.PermissionWrite) })
@@ -72,7 +73,8 @@ func (t *txn) useLease(id kv.LeaseID) (err error) {
 	return err
 }
 
-// checkLeases rejects a transaction that gives a lease more keys than its end can delete in one revision.
+// checkLeases rejects a transaction that attaches too many keys to a lease. When a lease ends, all its keys must be
+// deleted in one revision.
 func (t *txn) checkLeases() error {
 	type growth struct{ keys, bytes int64 }
 	more := map[kv.LeaseID]growth{}

@@ -148,8 +148,9 @@ func (im *image) describeLease(e *kv.BackupEntry) error {
 	return err
 }
 
-// changesBackup contains the keys that changed after its base. It reads the changes in their order, and returns a key at
-// its last change. So it sorts and collects nothing, and its cost depends on the number of changes only.
+// changesBackup contains the keys that changed after its base. It reads the changes in order, and returns each key when
+// it reaches the key's last change. It therefore needs no sorting or buffering, and its cost depends only on the number
+// of changes.
 type changesBackup struct {
 	*walk
 	admitted

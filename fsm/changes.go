@@ -83,8 +83,8 @@ func (d *decoder) change(from kv.Revision) change {
 	return c
 }
 
-// The flags of a block. A continued block starts within the last revision of the block before. A block that continues
-// ends within its own last revision.
+// The flags of a block, for a revision that spans several blocks. blockContinued is set if the block's first revision
+// began in the previous block, and blockContinues if its last revision goes on in the next one.
 const (
 	blockContinued = 1 << iota
 	blockContinues
@@ -236,9 +236,9 @@ func (s *blocks) next() (*block, error) {
 
 func (s *blocks) close() { s.it.Close() }
 
-// Retained returns the oldest revision that a retention keeps. It keeps the state at cluster time ms and all later
-// changes, but at most maxBytes of changed keys and values (0: no limit). The revisions of one change block are kept
-// or compacted together.
+// Retained returns the oldest revision that the history retention keeps. The retention keeps the state at cluster time
+// ms and all later changes, but at most maxBytes of changed keys and values (0: no limit). The revisions of one change
+// block are kept or compacted together.
 func (f *FSM) Retained(ms, maxBytes uint64) (kv.Revision, error) {
 	im, err := f.read()
 	if err != nil {

@@ -14,8 +14,9 @@ type initCommand struct {
 	Settings    kv.ClusterSettings `json:"settings"`
 }
 
-// EncodeInit encodes the command that gives a new cluster its identity and settings. A later one only gives a value
-// to MaxRevisionKeys if that has none, because a cluster forms at the first feature level.
+// EncodeInit encodes the command that gives a new cluster its identity and settings. If the cluster has them already,
+// the command only sets MaxRevisionKeys, and only if that is unset. A cluster forms at the first feature level, which
+// lacks this setting.
 func EncodeInit(clusterID, clusterName string, s kv.ClusterSettings) []byte {
 	return encodeJSONCommand(cmdInit, initCommand{clusterID, clusterName, s})
 }
@@ -32,16 +33,17 @@ func (b *batch) initCluster(c initCommand) Result {
 	return Result{}
 }
 
-// lostRevisions is more than the number of revisions that a survivor of a lost quorum, or the last backup of a lost cluster,
-// can lack.
+// lostRevisions is the number of revisions that a cluster skips after it may have lost changes. It exceeds the number
+// by which the survivor of a lost quorum, or the last backup of a lost cluster, can be behind.
 const lostRevisions = 1_000_000_000
 
 // EncodeRecover encodes the command that gives a cluster recovered from a lost quorum its new id. The records of all
 // members are deleted, because the lost members stay in the old cluster.
 func EncodeRecover(clusterID string) []byte { return append([]byte{cmdRecover}, clusterID...) }
 
-// recoverCluster also makes the next revision one that the lost nodes never gave to a change, and ends the history before it. A
-// client that has seen lost changes must then read everything again, and no revision that it knows matches a key.
+// recoverCluster applies cmdRecover. Clients may have seen changes that only the lost nodes had, so it also skips
+// lostRevisions and compacts all history. Such a client must then read everything again, and no key can get a revision
+// that the client knows from a lost change.
 func (b *batch) recoverCluster(id string) Result {
 	m, s := b.f.metadata, &b.f.state
 	if m.clusterID != "" { // otherwise cmdInit comes later and brings the new id
@@ -63,8 +65,9 @@ func (b *batch) recoverCluster(id string) Result {
 // EncodeLead encodes a new leader's first command. It moves the cluster clock forwards to clock, never backwards.
 func EncodeLead(clock time.Time) []byte { return encodeNumbers(cmdLead, millis(clock)) }
 
-// lead drops expired pins at once, not with the next entry. If a crash interrupts this entry, applyEntry drops them at
-// the new time before it continues with the next command. That command must see the same pins on all nodes.
+// lead applies cmdLead. It drops the pins that have expired at the new time at once, rather than at the next entry. A
+// node that crashes within this entry drops them in applyEntry, before it resumes with the next command, and that
+// command must see the same pins on all nodes.
 func (b *batch) lead(ms uint64) Result {
 	b.advance(ms)
 	b.noteTerm(ms)

@@ -153,7 +153,7 @@ func (d *decoder) varint() int64 {
 	return int64(v>>1) ^ -int64(v&1) // the zigzag encoding of binary.AppendVarint
 }
 
-// bytes returns a slice of the input, nil if empty.
+// bytes reads a length-prefixed byte string. The result is a slice of the input.
 func (d *decoder) bytes() []byte {
 	n := d.uvarint()
 	if !d.has(n) {

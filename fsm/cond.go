@@ -7,7 +7,8 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// holds evaluates a condition. If that fails, failed is the mod revision of the first key that does not meet it.
+// holds evaluates a condition. If the condition is false, failed is the mod revision of the first key that does not
+// meet it.
 func (t *txn) holds(c *kv.Cond) (ok bool, failed kv.Revision, err error) {
 	var last *record
 	if c.Range == nil {
@@ -68,7 +69,8 @@ func (r *record) hasValue(v []byte) bool {
 	return bytes.Equal(r.value, v)
 }
 
-// compareValue is bytes.Compare for the value of r and v. It reads pieces only up to the first difference.
+// compareValue compares the value of r with v, like bytes.Compare. If the value is stored in pieces, it stops reading
+// them at the first difference.
 func (t *txn) compareValue(r *record, v []byte) (int, error) {
 	if !r.inPieces() {
 		return bytes.Compare(r.value, v), nil

@@ -44,8 +44,8 @@ type Cost struct {
 	GrowthBytes int64
 	// MemoryBytes is the memory that Apply holds for the transaction.
 	MemoryBytes int64
-	// Measured reports whether the cost depends on the stored data. Earlier writes that are not applied yet can then
-	// raise DiskBytes by their GrowthBytes.
+	// Measured reports whether the cost depends on the stored data. If so, earlier writes that are still in flight can
+	// raise DiskBytes by as much as their GrowthBytes.
 	Measured bool
 }
 
@@ -258,7 +258,9 @@ func (e *estimator) scan(op *kv.Op) error {
 			e.remove(key, shapeOf(r))
 		}
 	}
-	// Apply rejects a transaction that visits more keys, unless it visits fewer than the estimator.
+	// The scan has reached the limit of visited keys. Apply normally rejects a transaction that goes further, so the
+	// cost is complete. But if the estimator has counted keys that Apply may not visit, Apply can go on: assume the
+	// worst.
 	if e.visited >= e.maxVisited && e.shifted {
 		e.giveUp()
 	}

@@ -54,8 +54,8 @@ func (l *Listing) Next() bool {
 	return true
 }
 
-// Count implements kv.Listing. It reads the counter of a directory if there is one for the revision. Otherwise it scans
-// up to the next mark, so all pages of a list together cost about one scan.
+// Count implements kv.Listing. If the range is a directory at the newest revision, Count reads the directory's counter.
+// Otherwise it scans only up to the next cached mark, so counting for every page of a list costs about one scan in all.
 func (l *Listing) Count(ctx context.Context) (uint64, error) {
 	if directory, ok := l.whole.Prefix(); ok && l.im.newest() && kv.CheckDirectory(directory) == nil {
 		c, err := (&directories{set: l.im.state.set}).at(l.im.r, directory)

@@ -75,7 +75,8 @@ func (t *txn) drop(old, next *record) {
 	}
 }
 
-// visit counts keys. A read is bounded by its client's timeout instead, because no write waits for it.
+// visit counts n keys against the transaction's limit. A read has no such limit, because it blocks no write. It ends
+// when its client stops waiting.
 func (t *txn) visit(n int) error {
 	if t.abandoned != nil {
 		return t.abandoned()
@@ -385,8 +386,8 @@ func (t *txn) put(s *slot, r *record) error {
 	return t.write(len(s.key))
 }
 
-// settled returns the slots that the transaction changes in effect. A key that it has created and deleted is not one of
-// them.
+// settled returns the slots that the transaction has really changed. It leaves out a key that the transaction both
+// created and deleted.
 func (t *txn) settled() []*slot {
 	t.slots = slices.DeleteFunc(t.slots, func(s *slot) bool {
 		s.touched = s.cur != nil || s.next != nil
@@ -395,8 +396,8 @@ func (t *txn) settled() []*slot {
 	return t.slots
 }
 
-// capRevisions corrects the results of a transaction that changes nothing in effect. It gets no revision, so the revision in
-// its results would be that of the next transaction.
+// capRevisions lowers the revisions in r to decided, for a transaction that in the end changed nothing. Such a
+// transaction gets no revision, so its results would otherwise show the revision of the next one.
 func (t *txn) capRevisions(r *kv.TxnResult, decided kv.Revision) {
 	for o := range r.Results {
 		o.ModRevision = min(o.ModRevision, decided)

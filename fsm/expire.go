@@ -71,8 +71,9 @@ func (im *image) eachExpired(now uint64, limit int, fn func(key string, expires 
 	return it.Err()
 }
 
-// NextExpiry returns the cluster time after which the next expiry command has something to remove: an expired key or pin, an
-// abandoned restore, or an expired result that no new one has removed. ok is false if there is nothing.
+// NextExpiry returns the cluster time after which the next expiry command has something to remove: an expired key or
+// pin, an abandoned restore, or an expired stored result that later writes have not removed (see forgetAtOnce). ok is
+// false if there is nothing.
 func (f *FSM) NextExpiry() (ms uint64, ok bool, err error) {
 	im, err := f.read()
 	if err != nil {
@@ -113,7 +114,7 @@ func (im *image) firstTime(start, end []byte) (uint64, error) {
 }
 
 // Expiring returns a transaction that deletes the same keys as an expiry command with that limit at cluster time ms.
-// Its cost is that of the command.
+// The caller uses it to estimate the cost of that command.
 func (f *FSM) Expiring(ms uint64, limit int) (tx kv.Txn, err error) {
 	im, err := f.read()
 	if err != nil {

@@ -72,8 +72,11 @@ func (f *FSM) imageAt(rev kv.Revision) (*image, error) {
 	return im, nil
 }
 
-// past returns the image at rev. Only im must be closed. Its scans call visit for each key that they skip. Invariant (bounded
-// apply): a key that was deleted before the compaction does not count, because nodes remove its history at different times.
+// past returns an image at the earlier revision rev. It shares im's reader, so close only im. Its scans call visit for
+// each key that they skip.
+//
+// Invariant (bounded apply): if a skipped key was deleted at or before the compaction revision, it counts as 0 keys.
+// Nodes trim its history at different times, and all of them must reach the same count.
 func (im *image) past(rev kv.Revision, visit func(keys int) error) *image {
 	past := *im
 	past.rev, past.skipped = rev, func(key string, exists bool) error {

@@ -11,8 +11,9 @@ import (
 // Import fills an empty state machine with the keys of src, which must come in their order. Unlike a restore, it keeps the
 // version and both revisions of each key. The cluster time advances to the header's CreatedAt.
 //
-// The import itself takes the revision after that of src, which has no changes and is the oldest one. So a watch that has
-// seen all changes of src continues without a gap, and an earlier one fails as compacted.
+// The import itself becomes the revision after that of src. This revision has no changes, and is the oldest one that
+// can be read. A watch that has seen all changes of src therefore continues without a gap, and a watch from an earlier
+// revision fails as compacted.
 //
 // Import bypasses the Raft log. It must be called before Raft first runs, and other nodes must receive the data
 // in a snapshot. After an error the store must be discarded.

@@ -9,7 +9,8 @@ import (
 const (
 	// historyPageBytes bounds the keys and values in a page of a key's history, unless the page has only one change.
 	historyPageBytes = 1 << 20
-	// historyPageBlocks is the number of change blocks after which a page ends. Only those blocks tell an expiry from a delete.
+	// historyPageBlocks is the number of change blocks after which a page ends. The blocks are read because only they
+	// record whether a key expired or was deleted.
 	historyPageBlocks = 256
 )
 

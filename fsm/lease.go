@@ -111,7 +111,8 @@ func (b *batch) renew(id kv.LeaseID) (kv.TxnResult, error) {
 	return numbered(int64(id)), nil
 }
 
-// errFinalLease has the reason of an ended lease, so that the holder gives up its locks and begins a new session.
+// errFinalLease returns the error for the renewal of a restored lease that can't be renewed. It has the same reason as
+// the error for an expired lease, so that the holder gives up its locks and begins a new session.
 func errFinalLease(id kv.LeaseID) *kv.Error {
 	e := kv.NoLease(id)
 	e.Msg = fmt.Sprintf("the lease %s was restored from a backup and can't be renewed; grant a new one", id)
@@ -205,8 +206,9 @@ func describeLeaseExpiry(d *decoder) string {
 
 // expireLeases ends leases, each in a revision of its own.
 //
-// Invariant (no early end): the decision holds only in its own term, because the leader of a later one may have renewed the
-// lease. It holds only if no command has renewed the lease, or granted its id again, since the decision.
+// Invariant (no early end): the leader decides on an expiry before the command is applied, and the lease may be renewed
+// in between. So the command does nothing in a later term, whose leader may have renewed the lease in memory. It also
+// skips a lease that another command has renewed, or granted again, since the decision.
 func (b *batch) expireLeases(x leaseExpiry) (kv.TxnResult, error) {
 	if x.term != b.at.term {
 		return kv.TxnResult{}, nil

@@ -9,7 +9,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// leaseRange returns the part of a keyspace of leases that has the ids from first to last, in the order of their spelling.
+// leaseRange returns the scan of the lease ids from first to last in a keyspace. Ids sort as unsigned numbers.
 func (d dataset) leaseRange(space byte, first, last kv.LeaseID) engine.ScanOptions {
 	start, end := encoder{d.key(space, 8)}, encoder{d.key(space, 8)}
 	start.lease(first)
@@ -20,10 +20,10 @@ func (d dataset) leaseRange(space byte, first, last kv.LeaseID) engine.ScanOptio
 	return engine.ScanOptions{Start: start.b, End: end.b, KeysOnly: space == spaceAttached}
 }
 
-// lastLease is the id whose spelling comes last.
+// lastLease is the id that sorts last: all its bits are set.
 const lastLease kv.LeaseID = -1
 
-// eachLease calls fn with the leases after an id, in the order of their spelling, until fn returns false.
+// eachLease calls fn with each lease whose id is greater than after, in unsigned order, until fn returns false.
 func (im *image) eachLease(after kv.LeaseID, fn func(kv.LeaseID, *lease) bool) error {
 	if after == lastLease {
 		return nil
@@ -73,8 +73,8 @@ func (f *FSM) LeaseKeys(id kv.LeaseID, fn func(key string) error) (kv.Revision, 
 	return f.reading(func(im *image) error { return im.eachAttached(id, fn) })
 }
 
-// Leases returns the ids of up to limit leases that the bearer of p may use. It begins after the id after, in the order of
-// their spelling. The permit must hold.
+// Leases returns the ids of up to limit leases that the bearer of p may use. The ids are greater than after, in
+// unsigned order. The caller must have checked p.
 func (f *FSM) Leases(ctx context.Context, p Permit, after kv.LeaseID, limit int) (ids []kv.LeaseID, rev kv.Revision, err error) {
 	c := caller{f.Access(), p}
 	rev, err = f.reading(func(im *image) error {
@@ -108,7 +108,8 @@ func (f *FSM) LeaseStats() LeaseStats {
 	return s
 }
 
-// deleting returns a transaction that deletes the keys of leases. Its cost is that of their end.
+// deleting returns a transaction that deletes the keys of the given leases. It serves to estimate the cost of ending
+// them.
 func (f *FSM) deleting(ids ...kv.LeaseID) (tx kv.Txn, err error) {
 	_, err = f.reading(func(im *image) (err error) {
 		for i := 0; i < len(ids) && err == nil; i++ {
@@ -126,7 +127,7 @@ func (f *FSM) deleting(ids ...kv.LeaseID) (tx kv.Txn, err error) {
 type LeaseCommand struct {
 	// Grants is set if the command creates a lease, and Starts if it grants or renews one.
 	Grants, Starts bool
-	// Deletes deletes the keys that a revocation would delete now.
+	// Deletes is the transaction that a revocation would run now. Admission uses it to reserve disk space.
 	Deletes kv.Txn
 }
 

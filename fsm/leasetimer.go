@@ -17,11 +17,13 @@ const (
 	longGrace = 10_000
 	// leasePage is the number of leases that the timer loads while it holds its lock.
 	leasePage = 1000
-	// expireLeases and expireLeaseKeys bound one expiry command, because other writes wait while it is applied. Its last lease
-	// may exceed the keys. A lease that had to fit could wait for ever behind those that become due later.
+	// expireLeases and expireLeaseKeys bound one expiry command, because other writes wait while it is applied. The
+	// last lease of a command may take it beyond expireLeaseKeys. Otherwise a lease with many keys could be starved by
+	// smaller ones that become due later.
 	expireLeases    = 250
 	expireLeaseKeys = 1000
-	// sweepPeriod is the time, in milliseconds, after which the timer looks for due leases although earlier ones are left.
+	// sweepPeriod is how often, in milliseconds, the timer looks for newly due leases while it has a backlog of overdue
+	// ones.
 	sweepPeriod = 100
 	// maxOwnedLeases bounds the leases of one token, so that a client that leaks them leaves some for the others.
 	maxOwnedLeases = maxLeases / 2
@@ -31,8 +33,8 @@ const (
 // which loads the lease table on demand and in the background.
 //
 // Invariant (no early end): a short lease ends no sooner than its ttl after the start of the timer. A renewal is
-// acknowledged only after a quorum has confirmed that no later leader existed when it arrived. So every later timer starts
-// after it, and keeps its promise without knowing it.
+// acknowledged only after a quorum has confirmed that no later leader existed when it arrived. The timer of every later
+// leader therefore starts after the renewal, and grants the full ttl without knowing of it.
 type leaseTimer struct {
 	now                func() uint64 // the leader's cluster time, which only its monotonic clock advances
 	renewals, expiries atomic.Uint64
@@ -43,7 +45,7 @@ type leaseTimer struct {
 	set    dataset
 	start  uint64 // when the term began, or a restore replaced the data set
 	leases map[kv.LeaseID]*timedLease
-	loaded kv.LeaseID // leases has all ids up to this one, in the order of their spelling
+	loaded kv.LeaseID // leases has all ids up to this one, in unsigned order
 	next   uint64     // no lease ends before this time
 	// owned has the number of leases of each owner.
 	owned map[unique.Handle[string]]int
@@ -63,7 +65,8 @@ type timedLease struct {
 	since           position
 	owner           unique.Handle[string]
 	final           bool
-	// ending is set once an expiry command may be on its way. The lease can't be renewed in memory any more.
+	// ending is set once an expiry command for the lease may be in flight. The lease can then no longer be renewed in
+	// memory.
 	ending bool
 }
 
@@ -125,7 +128,8 @@ func (t *leaseTimer) admit(owner string) error {
 	return nil
 }
 
-// committed follows a commit that has changed the leases of table and left set as the current data set.
+// committed updates the timer after a commit. table has the leases that the commit changed, and set is the current data
+// set after it.
 func (t *leaseTimer) committed(table *leaseTable, set dataset) {
 	if len(table.slots) == 0 && table.set == set {
 		return
@@ -200,8 +204,9 @@ func (f *FSM) loadLeases() (more, due bool, err error) {
 	return true, false, err
 }
 
-// PostponeLeases makes up for a stall that has just ended, in which this leader could serve no renewal. A lease that ran out
-// during the stall, or would within as long after it, gets that time back.
+// PostponeLeases extends leases after a stall in which this leader could serve no renewal. Call it when the stall ends.
+// If a lease ran out during the stall, or would run out within the same time after it, the stall is added to its time,
+// up to a full ttl from now.
 func (f *FSM) PostponeLeases(stall time.Duration) {
 	t := &f.timer
 	t.mu.Lock()
@@ -218,7 +223,7 @@ func (f *FSM) PostponeLeases(stall time.Duration) {
 type DueLeases struct {
 	// Command ends the leases. It is nil if there are none.
 	Command []byte
-	// Deletes has the cost of the command.
+	// Deletes is a transaction that deletes the same keys as Command. The caller uses it to reserve disk space.
 	Deletes kv.Txn
 	// More is set if other leases were left for the next call.
 	More bool
@@ -260,9 +265,10 @@ func (t *leaseTimer) due() (x leaseExpiry, withKeys []kv.LeaseID, more bool) {
 	return x, withKeys, len(t.overdue) > 0
 }
 
-// sweep finds the earliest end, and pushes the leases that have become due. So they don't wait for a mass of earlier ones.
-// The shortest come on top. Equal ones are sorted, so that a command reads few blocks of the store. Only a sweep that finds
-// the stack empty pushes the leases whose command has failed.
+// sweep updates next, and pushes the leases that have become due since the last sweep onto overdue. They go on top, so
+// that they don't wait behind a backlog. Among them the shortest ttl comes first, and equal ttls are sorted by id, so
+// that a command reads few blocks of the store. If an expiry command fails, its leases are pushed again only by a sweep
+// that finds the stack empty.
 func (t *leaseTimer) sweep(now uint64) {
 	old := len(t.overdue)
 	if old == 0 {
@@ -291,7 +297,8 @@ type LeaseAnswer struct {
 	// Lease has no Keys.
 	Lease    kv.Lease
 	Revision kv.Revision
-	// Logged is set if the lease was not renewed, because it needs the command of EncodeRenew.
+	// Logged is set if the renewal must go through the log. The lease is not renewed yet; the caller must propose the
+	// command of EncodeRenew.
 	Logged bool
 	Err    error
 }

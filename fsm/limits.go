@@ -23,8 +23,8 @@ const (
 	// pastCost is the number of keys that a range of a past revision counts for in addition. It may have to skip compacted
 	// history, which can't be counted, because nodes remove it at different times.
 	pastCost = 500
-	// heldShare is the inverse of the share of MaxRevisionKeys that a command may hold in memory at once. Only a
-	// transaction that does nothing but delete a range needs no memory for each key; see tail.
+	// heldShare limits the keys that a command may hold in memory to MaxRevisionKeys/heldShare. A transaction that only
+	// deletes one range is exempt, because it needs no memory for each key; see tail.
 	heldShare = 10
 )
 

@@ -23,8 +23,8 @@ const (
 	onceKeep   = 2*onceWindow + 10_000
 	// resultOverheadBytes is the size that a stored result counts for in addition to its body.
 	resultOverheadBytes = 96
-	// forgetAtOnce is the number of expired results that each new one removes. The expiry command removes those
-	// that are left forgetLate milliseconds after they expired.
+	// forgetAtOnce is the number of expired results that are removed whenever a new result is stored. If a result is
+	// still there forgetLate milliseconds after it expired, the expiry command removes it.
 	forgetAtOnce = 2
 	forgetLate   = 10_000
 	// agingWindow is the number of the oldest stored results that are kept in memory.
@@ -142,7 +142,8 @@ func (b *batch) setResult(h onceHash, old, o *storedResult) {
 // aging caches the oldest stored results, which expire first. It only saves work and is not part of the state.
 type aging struct {
 	next []agingResult
-	// none is the cluster time before which no stored result that is missing in next expires.
+	// none is a cluster time. While next is empty, no stored result expires before it, so forget need not read the
+	// index.
 	none uint64
 }
 
@@ -233,10 +234,10 @@ const (
 	resultItemBytes = 20
 )
 
-// checkResultFits returns an error if there is no space to store the result of a transaction with so many operations that returns so
-// many bytes of items. Only small results may fill the second half of the table. Otherwise a client could fill it
-// by 256 requests for a value of 8 MiB, or by some thousand requests of 100 000 operations, and keep the writes of all others
-// out.
+// checkResultFits returns an error if a transaction's result is too big to be stored now. ops is the number of its
+// operations, and returned the size of its items. Once the stored results take half of their byte limit, only small
+// ones are accepted. Otherwise one client could block the writes of all others, with 256 requests for a value of 8 MiB
+// or a few thousand requests of 100 000 operations.
 func (b *batch) checkResultFits(ops int, returned uint64) error {
 	if uint64(ops)*resultOpBytes+returned > smallResultBytes && b.f.state.resultBodyBytes() >= b.f.limits.bytes/2 {
 		return errOnceFull()
@@ -266,14 +267,15 @@ func EncodeOnce(o kv.Idempotency, receivedAt uint64, cmd []byte) []byte {
 	return append(e.b, cmd...)
 }
 
-// EncodeAlias gives a command with an idempotency key a second one. A result that is stored for either key counts. The
-// result is stored for the second one only while requests need no token.
+// EncodeAlias adds a second idempotency key to a command that already has one. If a result is stored under either key,
+// the command counts as a retry. A new result is stored under the second key only while authentication is off.
 func EncodeAlias(key string, cmd []byte) []byte {
 	h := hashOnce(key)
 	return slices.Concat([]byte{cmdAlias}, h[:], cmd)
 }
 
-// WantsAlias reports whether a command of a token needs an alias at the cluster time now, and may have one.
+// WantsAlias reports whether a command with a token should get an alias at the cluster time now. That is the case from
+// the third feature level on, while authentication is off and for onceKeep after it was turned on.
 func (f *FSM) WantsAlias(now time.Time) bool {
 	p := f.pub.Load()
 	return p.level >= thirdLevel && (!p.access.Enabled || millis(now) < p.access.EnabledAt+onceKeep)

@@ -37,8 +37,8 @@ func (a Access) CheckPermit(p Permit, now time.Time) *kv.Error {
 	var hash [sha256.Size]byte
 	sum := string(p[copy(hash[:], p):])
 	t, policy, ok := a.Token(hash)
-	// The permission auth allows everything, so the bearer of a stolen token can't delay its revocation
-	// by changing the administrator's policy.
+	// A token with the permission auth may do everything, so a change of its policy doesn't void its permit. Otherwise
+	// the bearer of a stolen token could delay its revocation by changing the administrator's policy.
 	if ok && (sum == a.a.sums[t.Policy] || policy.Has(kv.PermissionAuth)) && (t.ExpiresAt.IsZero() || now.Before(t.ExpiresAt)) {
 		return nil
 	}

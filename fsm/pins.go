@@ -102,8 +102,8 @@ func (b *batch) compact(rev kv.Revision) Result {
 	return Result{Compaction: c}
 }
 
-// EncodeCompactOnce is like EncodeCompact, but the command is rejected unless rev is higher than that of every earlier one
-// of its kind. Queries can't read older revisions afterwards, even if they are pinned.
+// EncodeCompactOnce is like EncodeCompact, but the command is rejected unless rev is higher than in every earlier
+// EncodeCompactOnce command. Afterwards queries can't read revisions before rev, even pinned ones.
 func EncodeCompactOnce(rev kv.Revision) []byte { return encodeNumbers(cmdCompactOnce, uint64(rev)) }
 
 func (b *batch) compactOnce(rev kv.Revision) Result {

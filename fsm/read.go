@@ -6,8 +6,8 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// Get returns the key at revision rev, 0 meaning the newest, and the revision of the read; that is
-// returned with a not-found error too. The value must not be modified. admit is called before it is read.
+// Get returns the key at revision rev (0: the newest), and the revision at which it was read. A not-found error comes
+// with that revision too. Get calls admit before it reads the value. The value must not be modified.
 func (f *FSM) Get(key string, rev kv.Revision, admit kv.Admit) (kv.Item, kv.Revision, error) {
 	im, err := f.imageAt(rev)
 	if err != nil {

@@ -244,8 +244,9 @@ func (b *batch) restoring(r *restoring) {
 }
 
 func (b *batch) endRestore() {
-	// The next trim removes a data set: that of the restore, or the one that it replaces. If the engine merged its tables
-	// before that, it would free nothing, and then wait for a long time.
+	// The end of a restore leaves an unused data set, the restore's or the replaced one, for the next trim to remove.
+	// Keep the engine from merging its tables until then: the merge would free nothing, and would delay the next one
+	// for a long time.
 	b.f.trimming = true
 	b.f.metadata.restore = nil
 	b.set(metaRestore, nil)

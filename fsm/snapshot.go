@@ -46,8 +46,8 @@ func (f *FSM) labelLocked() (snapshot.Label, error) {
 	}, nil
 }
 
-// labelServer returns the server id for a label. If the label repeats that of an installed snapshot, the id is still
-// the sender's, because this server has no log up to that entry.
+// labelServer returns the server id for a new label. If nothing was delivered after the newest snapshot, it keeps that
+// snapshot's id. For an installed snapshot this is the sender's, because this server has no log up to that entry.
 func (f *FSM) labelServer() string {
 	if old, ok := f.store.Label(); ok && old.Index >= f.delivered {
 		return old.ServerID

@@ -10,8 +10,8 @@ import (
 // maxTerms is the number of terms that the metadata lists.
 const maxTerms = 256
 
-// termStart describes the first command of a leader. The clock tells two leaders of one term apart, which nodes that
-// have forgotten their votes can elect.
+// termStart describes the first command of a leader. Nodes that have forgotten their votes can elect two leaders in one
+// term; Clock distinguishes them.
 type termStart struct {
 	Term  uint64 `json:"term"`
 	Index uint64 `json:"index"`
@@ -35,7 +35,8 @@ type lineage struct {
 	terms []termStart
 }
 
-// since returns the index from which the list has every term that any node has noted.
+// since returns the index from which the list of terms is complete. It is 0 until the list is full and may have dropped
+// its oldest terms.
 func (l lineage) since() uint64 {
 	if len(l.terms) < maxTerms {
 		return 0
@@ -50,9 +51,10 @@ func (l lineage) between(from, to uint64) []termStart {
 
 // checkContinued returns an error that matches kv.ErrLostWrites if the log of other lacks entries that l has applied.
 //
-// Invariant (committed entries stay): a snapshot replaces the log, so no comparison of entries shows what it lacks.
+// Invariant (committed entries stay): an installed snapshot replaces the log, so lost entries can't be found by
+// comparing entries. The lists of terms are compared instead.
 func (l lineage) checkContinued(other lineage) error {
-	// raft begins each term with an empty entry, so the entry before a leader's first command is of its term too.
+	// raft begins each term with an empty entry, so a term starts at least one entry before the leader's first command.
 	replaces := func(t termStart) bool { return t.Term > l.last.term && t.Index-1 <= l.last.index }
 	from, to := max(l.since(), other.since()), min(l.last.index, other.last.index)
 	if !slices.ContainsFunc(other.terms, replaces) && slices.Equal(l.between(from, to), other.between(from, to)) {

@@ -140,11 +140,13 @@ type trimmer struct {
 	part uint32
 	// limited is the last revision whose history may be removed, completely or in part.
 	limited kv.Revision
-	// unfinished is the size of the history of the oldest revision that was removed so far. The blocks of that revision
-	// stay, and a trim that was interrupted reads them again. So the size counts only when all of them are done.
+	// unfinished counts the bytes freed so far from the history of the oldest revision. They are subtracted from the
+	// state only after the revision's last block: its blocks are kept, so an interrupted trim reads them again and
+	// would subtract them twice.
 	unfinished uint64
 
-	// oldest is the compaction revision to which big refers. big reports whether it replaced more than oldestBytes.
+	// oldest is the compaction revision for which big was computed. big is set if that revision replaced more than
+	// oldestBytes of records.
 	oldest kv.Revision
 	big    bool
 }

@@ -246,7 +246,7 @@ func (d *decoder) txn(depth int) (t kv.Txn) {
 
 func (d *decoder) ops(depth int) (ops []kv.Op) {
 	n := d.count(5)
-	if depth == 1 { // otherwise each level could claim the same bytes for its operations
+	if depth == 1 { // if nested levels preallocated too, a small input could take much memory
 		ops = make([]kv.Op, 0, n)
 	}
 	for ; n > 0 && d.err == nil; n-- {

@@ -87,7 +87,8 @@ func (ds *directories) count(r *engine.Reader, key string, old, cur *record) err
 	if keys == 0 && bytes == 0 {
 		return nil
 	}
-	// A directory that holds no key but this one has the same counter as those below it, so these need not be read.
+	// If a directory holds no other key than this one, its subdirectories on the key's path have the same counts. Their
+	// counters need not be read then.
 	var above counter
 	own, alone := uint64(0), false
 	if old != nil {

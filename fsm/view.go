@@ -130,9 +130,9 @@ func (s *viewScan) nextSlot(last *slot) {
 	}
 }
 
-// next returns the next key with its slot, or with its record if it has no slot. Both are nil at the end. It returns a
-// slot without a record if the current command has deleted the key. It skips keys that earlier commands deleted,
-// because other nodes may not have them any more.
+// next returns the next key with its slot, or with its record if it has no slot. Both are nil at the end. If the
+// current command has deleted a key, next returns its slot, which has no record. If an earlier command has deleted it,
+// next skips the key: a node that has committed that command no longer sees it, and all nodes must visit the same keys.
 func (s *viewScan) next() (key string, own *slot, rec *record, err error) {
 	for {
 		if s.rec == nil && s.own == nil {

@@ -23,13 +23,14 @@ type walk struct {
 	blocks  *blocks // nil until the next block is read from im
 	changes []change
 	covered kv.Revision // last revision of the blocks that were read
-	// The next change is number within, from 0, of revision at, or one of a later revision. Every node has the changes of a
-	// revision in the same order, but an installed snapshot can bring other blocks.
+	// at and within are the position of the walk: it has returned the first within changes of revision at. The position
+	// names no block, because an installed snapshot can have other block boundaries. The order of a revision's changes
+	// is the same on every node.
 	at     kv.Revision
 	within int
 }
 
-// effect is a change with its share in the difference between the two ends of a walk.
+// effect is a change, with the records that it contributes to the difference between revisions from and to of a walk.
 type effect struct {
 	*change
 	// before is the key's record at the beginning of the walk, if this change ended it.

@@ -23,7 +23,8 @@ func (f *FSM) Watch(q kv.Watch) (*Watcher, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The hub learns of a restore after readers do, so this order misses none.
+	// Check the history only after the watcher is registered. A restore is published to readers before the hub learns
+	// of it, so either this check or the hub notices it.
 	p := f.pub.Load()
 	s := p.state
 	if q.Unpinned {
@@ -100,7 +101,8 @@ func (s *slot) eventType() kv.EventType {
 // history implements watch.History with the change blocks.
 type history struct{ *FSM }
 
-// Read pauses the watcher while a snapshot is being installed, or until a restore that it has found is published.
+// Read implements watch.History. If a snapshot is being installed, or the store has a restore that is not published
+// yet, Read pauses the watcher until the next state is published.
 func (f history) Read(ctx context.Context, from kv.Revision, r *watch.Reading) error {
 	before := f.pub.Load()
 	err := f.failIfCorrupt(f.readEvents(from, r))

@@ -12,16 +12,18 @@ import (
 // Account bounds the bytes, or the number, of things in flight. Grow rejects an amount that doesn't fit, and
 // Await waits for it. It is safe for concurrent use.
 //
-// One token may use the whole capacity. A quarter more is then left for the other tokens, so that it can't keep them out.
+// A single token may use the whole capacity. So that it can't starve the others, they may then use a reserve of another
+// quarter of the capacity.
 type Account struct {
 	capacity int64
-	// allowance is what all other grants may hold beside one that is too big to leave them as much of the capacity.
+	// allowance is how much all other grants may hold together beside an oversized one. A grant is oversized if it
+	// leaves less than allowance of the capacity.
 	allowance int64
 
 	mu      sync.Mutex
 	used    int64
 	byToken map[string]int64 // no entry is 0
-	major   int64            // what the grant holds that leaves less than the allowance; 0 if there is none
+	major   int64            // what the oversized grant holds; 0 if there is none
 
 	waiting queue
 	parked  int64  // what the waiting grants hold
@@ -41,7 +43,8 @@ func NewSlots(capacity int64) *Account {
 	return a
 }
 
-// newRequestAccount returns an empty account in which a request of any size and small ones don't keep each other out.
+// newRequestAccount returns an empty account that admits one request of any size, and still leaves an eighth of its
+// capacity for the others.
 func newRequestAccount(capacity int64) *Account {
 	a := NewAccount(capacity)
 	a.allowance = capacity / 8

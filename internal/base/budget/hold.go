@@ -130,8 +130,10 @@ func (h *Hold) Try(values ...Value) bool {
 	return ok
 }
 
-// growSmall reports whether the account for small amounts has taken over all own bytes. A response that keeps growing may
-// turn out big and wait with its part, so such responses leave half of the account to those that ask once.
+// growSmall tries to charge own, the response's unshared bytes, to the account for small amounts, and reports whether
+// it did. A response that is already charged there may turn out big, and then wait while it holds its part. So it may
+// grow only while the account is at most half full, unless it is a stream. The other half is left for responses that
+// ask once.
 func (h *Hold) growSmall(own int64) bool {
 	if a := h.small.Account; h.stream == nil && h.small.held > 0 && a.Used() > a.capacity/2 {
 		return false
@@ -155,7 +157,8 @@ func (h *Hold) takeLocked(values []Value) bool {
 	for _, s := range h.shared {
 		others -= s.Bytes
 	}
-	// Invariant (no deadlock): the lead may always grow. If there is none, a hold that has a part takes its place.
+	// Invariant (no deadlock): the lead may always grow. If there is no lead, a hold that already has memory becomes
+	// the lead instead of waiting.
 	switch n := more + fresh; {
 	case n == 0 || a.lead == &h.big:
 	case a.lead != nil && a.used-a.lead.held+n <= a.capacity-(h.big.held+n): // leave as much as h takes

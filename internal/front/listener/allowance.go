@@ -38,8 +38,8 @@ type allowance struct {
 	most int // the server's own limit; 0 until it has sent its settings
 	// least is the number of short calls below which the allowance never falls.
 	least int
-	// limit is the allowance, and told the last one that was sent. paid is more than limit until the client has complied
-	// with a reduction.
+	// limit is the current allowance, and told the last one that was sent to the client. paid is the number of streams
+	// that are accounted for. After a reduction it stays above limit until the client has complied.
 	limit, told, paid int
 	unacked           int // SETTINGS frames
 	parked            int
@@ -170,8 +170,9 @@ func (c *Conn) announce() {
 	}
 }
 
-// readFrame reads for Go's HTTP/2 server, which asks for the header of each frame by itself. That server closes a
-// connection that acknowledges more settings than it has sent, so later acknowledgements get a type that it ignores.
+// readFrame is Read for Go's HTTP/2 server, which reads each frame header in a separate call. The client also
+// acknowledges the SETTINGS frames that announce inserts, and the server would close a connection with more
+// acknowledgements than it expects. So readFrame changes all but the first to a frame type that the server ignores.
 func (c *Conn) readFrame(p []byte) (int, error) {
 	isHeader := c.frames.in.filled == 0 && len(p) == frameHeaderBytes
 	least := min(1, len(p))

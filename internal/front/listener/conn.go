@@ -150,11 +150,12 @@ func (c *Conn) countFrames(p []byte) error {
 	return nil
 }
 
-// awaitExcess holds back frames that exceed the allowance by own bytes while Pool.Ledgers is full, until the
-// connection's earlier excess is gone. A client that keeps to its allowance never gets here.
+// awaitExcess delays frames that exceed the connection's allowance while Pool.Ledgers is full. own is the memory that
+// they add. It waits until the pool has space or the connection's earlier excess is freed. A client that stays within
+// its allowance never gets here.
 //
-// Invariant (no deadlock): calls that wait for something have about half of that memory at most; see Crowded. The
-// others are admitted or rejected as soon as their handlers run, so this wait needs no further frames.
+// Invariant (no deadlock): calls that are blocked hold at most about half of Pool.Ledgers; see Crowded. All other calls
+// are admitted or rejected as soon as their handlers run, so memory is freed without reading further frames.
 func (c *Conn) awaitExcess(own int64) error {
 	const recheck = 10 * time.Millisecond
 	l := c.frames.ledger

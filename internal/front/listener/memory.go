@@ -27,8 +27,9 @@ type Memory struct {
 // Used returns the bytes in use.
 func (m *Memory) Used() int64 { return m.used.Load() }
 
-// HoldHeaders counts n bytes of headers of a request over HTTP/2 until release is called, because a handler may outlive its
-// stream, which the connection's ledger counts. ok is false if they don't fit; release must be called then, too.
+// HoldHeaders counts n bytes of headers of an HTTP/2 request until release is called. The connection's ledger counts
+// them only while the stream is open, and a handler may outlive its stream. ok is false if they don't fit; release must
+// be called even then.
 func (p *Pool) HoldHeaders(n int) (release func(), ok bool) {
 	long := int64(max(0, n-freeHeaderBytes))
 	return func() { p.Headers.used.Add(-long) }, p.Headers.used.Add(long) <= p.Headers.Max || long == 0

@@ -5,9 +5,9 @@ import (
 	"errors"
 )
 
-// UploadWindowBytes is the window of a stream in the HTTP/2 server of the HTTP API. Clients are told StreamWindowBytes,
-// so that requests which wait hold little. A stream whose handler reads a long body gets the rest, because a distant
-// client can send only one window for each round trip.
+// UploadWindowBytes is the stream window with which the HTTP/2 server of the HTTP API is configured. Clients are told
+// only StreamWindowBytes, so that waiting requests hold little memory. Once a handler reads a long body, its stream
+// gets the full window, because a distant client can send only one window per round trip.
 const UploadWindowBytes = 1 << 20
 
 const (

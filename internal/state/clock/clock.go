@@ -45,9 +45,10 @@ func (c *Clock) Now() (ms uint64, ok bool) {
 
 // Observe sets the clock to a stamp that the leader took after asked. It ignores the stamp 0.
 //
-// A stamp that is earlier than expected was delayed, or this node's monotonic clock runs faster than the leader's. So Observe
-// sets the clock back by a millisecond for each second at most, unless the leader's clock must be further behind. It can be
-// behind that of an earlier leader, and then the stamp counts as it is. If this node led by any later time, it would expire keys early.
+// A stamp can be earlier than this clock for three reasons. It may have been delayed, or this node's monotonic clock
+// may run faster than the leader's: Observe then sets the clock back by at most a millisecond for each second since it
+// was last set. Or a new leader's clock may be behind that of an earlier leader. If no delay since asked can explain
+// the difference, Observe takes the stamp as it is. Otherwise this node would expire keys early once it leads.
 func (c *Clock) Observe(stamp uint64, asked time.Time) {
 	if stamp == 0 {
 		return

@@ -39,8 +39,9 @@ func (j *Jobs) LeaderCommand(ctx context.Context) ([]byte, error) {
 // clockReading is a cluster time with the instant at which it was valid.
 type clockReading struct{ cluster, at time.Time }
 
-// startClock starts the leader's clock. After a restart of all nodes it adds the time that the first command took, which
-// includes the replay of the log. The next such restart would make up for a lag, and so end leases early.
+// startClock starts the leader's clock. After a restart of all nodes it adds the time that the first command took,
+// which includes the replay of the log. Without that, the clock would lag, and the next such restart would make it jump
+// forwards and end leases early.
 func (j *Jobs) startClock() {
 	if r := j.restart.Swap(nil); r != nil {
 		j.cfg.FSM.ObserveLeaderTime(uint64(max(0, r.cluster.Add(time.Since(r.at)).UnixMilli())), time.Now())

@@ -39,7 +39,8 @@ func (j *Jobs) expireLeases(ctx context.Context, timer leaseTimer) {
 func (j *Jobs) expireSomeLeases(ctx context.Context, timer leaseTimer, awake *time.Time) (more bool, err error) {
 	due, err := timer.LeasesDue(ctx)
 	if due && err == nil {
-		// A leader without a quorum can't serve renewals. Its command could still be committed if it is elected again.
+		// Confirm the quorum first. A leader without one can't serve renewals, so its leases only seem to be due. An
+		// expiry command that it proposed could still be committed if it is elected again.
 		err = j.store.Confirm(ctx)
 	}
 	if err != nil {

@@ -46,7 +46,8 @@ func (r *Reading) Offer(rev kv.Revision, key string) bool {
 	if rev > r.rev {
 		r.rev, r.seen = rev, 0
 		full := len(r.events) >= batchEvents || r.bytes >= r.w.hub.batchBytes() || rev-r.from >= batchRevisions
-		// The last part of a revision ends its batch, so that whoever joins the parts gets only that revision.
+		// If the batch began within a big revision, end it with that revision. A caller that joins the parts then gets
+		// exactly one revision.
 		if r.done = full || rev > r.from && r.w.within > 0; r.done {
 			return false
 		}

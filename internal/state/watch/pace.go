@@ -73,8 +73,9 @@ func (p *pacer) startLocked() {
 	time.AfterFunc(time.Duration(float64(cost)/pace*float64(time.Second)), p.advance)
 }
 
-// advance ends the first turn if it is paid, and else moves it to the end, so that cheap turns don't wait for all of an expensive
-// one. It drops the turns of closed watchers that come next.
+// advance runs when the timer of the first turn fires. If the turn's cost is covered, it wakes the watcher. Otherwise
+// it moves the turn to the end of the queue, so that cheap turns don't wait for the whole of an expensive one. It then
+// drops the turns of closed watchers from the front.
 func (p *pacer) advance() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -109,8 +110,8 @@ func (p *pacer) adjustLocked() float64 {
 	return p.pace
 }
 
-// waitLocked returns how long three of four goroutines waited for a CPU, at most, since the last call. It returns
-// seconds, 0 if unknown.
+// waitLocked returns the 75th percentile of the time that goroutines have waited for a CPU since the last call, in
+// seconds. It returns 0 if that is unknown.
 func (p *pacer) waitLocked() float64 {
 	metrics.Read(p.sample)
 	if p.sample[0].Value.Kind() != metrics.KindFloat64Histogram {

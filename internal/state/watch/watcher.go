@@ -207,9 +207,9 @@ func (w *Watcher) DozeWhile(resume func(), contexts ...context.Context) bool {
 	return w.DozeAtMost(resume, 0, contexts...)
 }
 
-// DozeAtMost reports whether Next would only wait. If so, resume is called once: when that may no longer hold, after
-// limit unless that is 0, or after Rouse. resume must not block. Whoever ends one of the contexts must then call Rouse,
-// of the watcher or of the hub.
+// DozeAtMost lets the caller wait for events without a goroutine. It returns true if Next would block. It then calls
+// resume once: when Next may have something to return, after limit unless that is 0, or after Rouse. resume must not
+// block. The contexts are not watched: after ending one of them, call Watcher.Rouse or Hub.Rouse.
 //
 // After the first call of DozeAtMost, Next returns the zero batch instead of waiting between two revisions.
 func (w *Watcher) DozeAtMost(resume func(), limit time.Duration, contexts ...context.Context) bool {

@@ -86,8 +86,8 @@ func newBuffer() *buffer {
 
 func (b *buffer) release() { buffers.Put(b) }
 
-// held returns the memory that a reader keeps with b and a block that it has read with b. A cached block may outlive its
-// place in the cache.
+// held returns the memory that a reader holds with b and the block of, which it has read with b. A block from the cache
+// counts too, because the reader may keep it after the cache has evicted it.
 func (b *buffer) held(of block) int64 {
 	return max(int64(cap(b.stored)+cap(b.plain)), int64(cap(of.entries)))
 }

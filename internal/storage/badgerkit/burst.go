@@ -5,9 +5,9 @@ import "sync"
 // burstSpareBytes is the free space that a burst leaves beyond its needs, for the writes between two measurements.
 const burstSpareBytes = 256 << 20
 
-// Burst lets a big commit, for which all other writes wait, use the whole machine. During a burst, compactions pause, and
-// level 0 grows beyond its limit. Afterwards, writes continue while one compaction takes all of those tables. That is
-// also less work than many small compactions, each of which rewrites level 1.
+// Burst gives the whole machine to a big commit, because all other writes wait for that commit. During a burst,
+// compactions pause and level 0 may grow beyond its limit. Afterwards, writes continue while a single compaction merges
+// all those tables. That is also less work than many small compactions, each of which rewrites level 1.
 //
 // The zero value is ready for use. It is safe for concurrent use.
 type Burst struct {

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 )
 
-// blockCache keeps verified blocks that are read often. A block enters at its second miss within a short time, so scans
-// and random reads of much data neither displace the others nor allocate. The oldest block leaves first, which also
-// removes those of replaced tables.
+// blockCache keeps verified blocks that are read often. A block is cached only at its second miss within a short time,
+// so scans and random reads of a large data set neither evict hot blocks nor allocate. Eviction is first in, first out,
+// which also removes the blocks of replaced tables.
 //
 // A nil blockCache keeps nothing. It is safe for concurrent use.
 type blockCache struct {
@@ -40,7 +40,8 @@ func (c *blockCache) get(name uint64) (b block, found bool) {
 	return b, found
 }
 
-// offer records that get has not found b, and keeps a copy if that is not the first time. name must not be 0.
+// offer reports a miss of get. It caches a copy of b at the second miss, so that a scan does not evict hot blocks. name
+// must not be 0.
 func (c *blockCache) offer(name uint64, b block) {
 	const golden = 0x9e3779b97f4a7c15 // spreads neighbouring names
 	if c == nil || c.missed[(name*golden>>32)%uint64(len(c.missed))].Swap(name) != name {

@@ -13,7 +13,8 @@ import (
 	"github.com/dgraph-io/badger/v2/y"
 )
 
-// deepLevel is the first level of the second compactor. The first one has the levels above it, for which writes may wait.
+// deepLevel divides the levels between the two compactors. The first compacts the levels above it, for which writes may
+// wait. The second compacts deepLevel and the levels below.
 const deepLevel = 2
 
 // startCompactors starts the goroutines that compact full levels. DB.Close ends them.
@@ -50,7 +51,8 @@ func (in *internals) wakeCompactors() {
 	}
 }
 
-// fullest returns the level from first to before end that is furthest beyond its size, or false if none has reached it.
+// fullest returns the level in [first, end) that is fullest relative to its limit. full is false if none has reached
+// its limit.
 func (in *internals) fullest(first, end int) (level int, full bool) {
 	most := 1.0
 	for i := first; i < end; i++ {
@@ -72,10 +74,11 @@ func (in *internals) fullest(first, end int) (level int, full bool) {
 type job struct {
 	level  int
 	newest uint64 // below level 0, tables with a higher id are left alone
-	// mayMove lets a table that overlaps none of the next level go there as it is, with any garbage.
+	// mayMove allows a table that overlaps no table of the next level to be moved there without a rewrite. It then
+	// keeps its garbage.
 	mayMove bool
-	// mayYield lets a full level 0 take the place of the job if the next level stays busy. A step of a merge can hold a deep
-	// level for minutes, and writes must not wait for it.
+	// mayYield allows the job to compact level 0 instead, if level 0 fills up while the job waits for a busy level. A
+	// step of a merge can hold a deep level for minutes, and writes must not wait that long.
 	mayYield bool
 }
 
@@ -98,7 +101,8 @@ func (in *internals) choose(j job) (c compaction) {
 	return c
 }
 
-// overlapping returns those tables of a level below level 0 that reach into the range which the others span.
+// overlapping returns the tables of level that overlap the key range spanned by others. level must be sorted by key, so
+// it can't be level 0.
 func overlapping(level, others []*table.Table) []*table.Table {
 	from, to := len(level), 0
 	for _, t := range others {
@@ -115,7 +119,8 @@ const yieldAfter = time.Second
 // hold keeps other compactions from changing the level of j and the next one, until release. It returns the level that it
 // holds, which is 0 if j has yielded. Compactions get a level in the order in which they asked for it.
 //
-// It takes the lower level first, so a compaction that waits for a deep one keeps no upper level from being compacted.
+// It locks the lower level first. A compaction that waits for a deep level therefore doesn't block compactions of the
+// upper levels.
 func (in *internals) hold(j job) (level int) {
 	var check <-chan time.Time
 	if j.mayYield {
@@ -168,8 +173,8 @@ func (t *Tree) compact(j job, b *builder) (err error) {
 // merge writes the entries of c.
 func (o *output) merge(c compaction, b *builder) (err error) {
 	defer CatchPanic(&err)
-	// Keys only move down, and the levels of c are held. So the deeper ones can't gain any of these keys, and a look from
-	// the top down misses none that is on its way.
+	// Check whether a deeper level has keys in the range of c. It can't gain any later, because keys only move down and
+	// the levels of c are held. Checking from the top down also finds keys that another compaction is moving.
 	o.lowest = !slices.ContainsFunc(o.in.levels[o.level+1:], func(l *levelHandle) bool {
 		return len(overlapping(l.list(), slices.Concat(c.upper, c.lower))) > 0
 	})

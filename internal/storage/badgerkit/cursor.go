@@ -26,7 +26,8 @@ type Cursor struct {
 	merged  y.Iterator
 	runs    []*run
 	err     error
-	// quiet leaves it to the caller to make err final. A compaction does that when it no longer writes files.
+	// quiet is set if the caller, not the cursor, reports err to Tree.failed. A compaction does so after it has stopped
+	// writing files.
 	quiet bool
 }
 
@@ -92,8 +93,8 @@ func (c *Cursor) Value() (value []byte, exists bool) {
 // Err returns the error that has ended the cursor, or nil.
 func (c *Cursor) Err() error { return c.err }
 
-// Rest must be called when the cursor may stay unused for long. If all cursors together hold too many blocks, it drops
-// those of this one, which then reads them again.
+// Rest must be called when the cursor may stay unused for long. If all cursors together hold more than maxHeldBytes,
+// Rest frees this cursor's blocks. The cursor reads them again when it needs them.
 func (c *Cursor) Rest() {
 	if c.tree.held.Load() > maxHeldBytes {
 		for _, r := range c.runs {

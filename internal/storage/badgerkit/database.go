@@ -190,11 +190,12 @@ func (d *Database) Replace(what string, f func() error) error {
 	return d.Write(what, f)
 }
 
-// extend makes the newest value-log file as long as it will become, without writing to it. It does nothing if another
-// call is in progress.
+// extend grows the newest value-log file to its final length, without writing data. It does nothing if another call is
+// in progress.
 //
-// A synced write that makes a file longer also changes its length on the disk, which takes a second step. With the
-// whole length set, only the data remains. Badger truncates the file to its content when it opens, closes or leaves it.
+// If a synced write grows a file, the disk needs a second step to store the new length. With the length set in advance,
+// only the data has to be synced. Badger truncates the file to its content when it opens or closes it, or moves on to
+// the next file.
 func (d *Database) extend() {
 	if d.cfg.LogFileBytes == 0 || !d.life.TryLock() {
 		return
@@ -207,8 +208,8 @@ func (d *Database) extend() {
 		return
 	}
 	newest := logs[len(logs)-1]
-	// A nearly full file is not worth it. A new one must have an entry first: its header is then on the disk.
-	// After a crash, zeros in place of the header count as corruption.
+	// Skip a nearly full file, where there is little to gain. Also skip a file without entries, whose header may not be
+	// on disk yet: after a crash it would have zeros in place of the header, which counts as corruption.
 	if info, err := os.Stat(newest); err == nil && info.Size() > logHeaderBytes && info.Size() < d.cfg.LogFileBytes*3/4 {
 		_ = os.Truncate(newest, d.cfg.LogFileBytes) // after an error the file only stays slower
 	}

@@ -56,8 +56,8 @@ func (t *Tree) DropLog() (dropped bool, err error) {
 	return true, deleteLogFile(in.vlog, file)
 }
 
-// pointsTo reports whether the newest version of a key points to the given value-log file or an older one. If it is older,
-// Badger's own collection has moved the value to any of the later files.
+// pointsTo reports whether the newest version of a key points to the given value-log file or an older one. Older files
+// count because Badger's own collection may have moved their values to any later file, including this one.
 func (t *Tree) pointsTo(file uint32) (bool, error) {
 	c := t.NewCursor(math.MaxUint64, false)
 	defer c.Close()

@@ -22,12 +22,12 @@ import (
 // Badger encrypts each file with a data key, and the data keys, which are in the key registry, with a master key. So
 // another master key needs only a new registry.
 
-// MasterKey returns the one of keys that opens the database in dir. For a new database that is the first key, and
-// without keys it is nil. It changes nothing in dir.
+// MasterKey returns the key among keys that opens the database in dir. For a new database it returns the first key, and
+// if keys is empty it returns nil. It changes nothing in dir.
 //
-// A database that no key opens, or that is not encrypted although there are keys, is an error that matches
-// badger.ErrEncryptionKeyMismatch and never ErrCorrupt: the data can be read with the right key. Only if
-// one of keys is recognisably the right one is a corrupt registry reported as ErrCorrupt.
+// If no key opens the database, or if keys are given and it is not encrypted, the error matches
+// badger.ErrEncryptionKeyMismatch. It never matches ErrCorrupt then, because the right key could still read the data. A
+// corrupt registry is reported as ErrCorrupt only if one of the keys is recognisably the right one (see nearlyOpens).
 func MasterKey(dir string, keys [][]byte) ([]byte, error) {
 	if len(keys) == 0 {
 		return nil, nil // dataKeys rejects an encrypted database
@@ -68,9 +68,9 @@ func MasterKey(dir string, keys [][]byte) ([]byte, error) {
 		"on a line of its own; if it is there, %s is corrupt: restore the data directory from a copy", badger.ErrEncryptionKeyMismatch, dir, path)
 }
 
-// nearlyOpens reports whether key is the master key of a registry whose head is corrupt: its text is right in all but a few
-// bytes, or with one byte of its initialisation vector changed. The head has no checksum. A wrong key passes with a
-// probability below 2^-60.
+// nearlyOpens reports whether key is the right master key for a registry whose head is corrupt. The head has no
+// checksum, so the test is that key decrypts all but a few bytes of its known text, or all of it after one byte of the
+// initialisation vector is changed. A wrong key passes with a probability below 2^-60.
 func nearlyOpens(head, key []byte) bool {
 	block, err := aes.NewCipher(key)
 	if err != nil {
@@ -109,7 +109,8 @@ func Rekey(dir string, keys [][]byte) error {
 		return err
 	}
 	opt := badger.DefaultOptions(dir).WithEncryptionKey(key)
-	// Badger compares the age of the newest data key with this duration, and a missing one dates from 1970.
+	// Badger creates a data key when the newest one is older than this duration, and treats a missing key as created in
+	// 1970. With a clock that early, it would never create the first one.
 	if now := time.Now(); now.Before(time.Unix(0, 0).Add(opt.EncryptionKeyRotationDuration)) {
 		return fmt.Errorf("the machine's clock says %v: set it, because Badger would not encrypt", now)
 	}

@@ -20,7 +20,7 @@ type flushTask struct {
 // channel, and DB.Close waits for it.
 func (t *Tree) takeOverFlushes(in *internals) {
 	former, tasks := *in.flushes, make(chan flushTask, cap(*in.flushes))
-	for range cap(former) + 2 { // Badger skips empty tasks; after so many it has done all earlier ones
+	for range cap(former) + 2 { // waits for Badger's earlier flushes; it skips empty tasks
 		former <- flushTask{}
 	}
 	*in.flushes = tasks
@@ -47,7 +47,8 @@ func (t *Tree) flush(in *internals, task flushTask, b *builder) error {
 	if task.memtable.Empty() {
 		return nil
 	}
-	// The table names the place in the value log at which a replay begins. A log that ends before it counts as corrupt.
+	// The table records the value-log offset at which a replay begins. Sync the log first: after a power cut, a log
+	// that ends before that offset would count as corrupt.
 	if !in.options.SyncWrites {
 		if err := files.Sync(logPath(in.options.ValueDir, uint64(task.head.Fid))); err != nil {
 			return err

@@ -80,8 +80,9 @@ func (all *outlines) forget(id uint64) {
 	delete(all.byID, id)
 }
 
-// filterMisses is the number of gets that search a table in vain before its bloom filter is loaded, which costs about as much.
-// The filters of the last level hold nearly all keys, and gets of existing keys never need them.
+// filterMisses is the number of gets that must miss in a table before its bloom filter is loaded. Loading it costs
+// about as much as those misses. Filters are loaded on demand because those of the last level cover nearly all keys,
+// and gets of existing keys never need them.
 const filterMisses = 8
 
 // lacks reports whether the bloom filter rules out the key with the given hash.

@@ -21,8 +21,8 @@ const logRotatesToFlush = 1
 // values. It calls next before each step and stops if next returns false. done reports whether all steps were done. The
 // compactions of full levels continue, so that writes don't wait for a merge.
 //
-// These alone would not free the space. New values under new keys overlap nothing and go first, so the deletions of old
-// ones would stay in the upper levels, and the old values in the last one.
+// Those compactions alone would not free the space. They prefer tables that overlap nothing, such as those with new
+// keys. The deletions would then stay in the upper levels, and the deleted values in the last one.
 func (t *Tree) Merge(next func(MergeStep) bool) (done bool, err error) {
 	in := t.open.Load()
 	var b builder
@@ -48,6 +48,6 @@ func (t *Tree) Merge(next func(MergeStep) bool) (done bool, err error) {
 	return true, nil
 }
 
-// FlushAtNextWrite makes the next write begin a new memtable, however small the current one is. Badger does that after it has
-// begun new value-log files, which it counts.
+// FlushAtNextWrite makes the next write begin a new memtable, however small the current one is. Badger flushes after a
+// number of new value-log files, so FlushAtNextWrite raises Badger's count of them.
 func (t *Tree) FlushAtNextWrite() { atomic.AddInt32(t.open.Load().rotations, logRotatesToFlush) }

@@ -34,7 +34,7 @@ func (o *output) write(from y.Iterator, b *builder) (err error) {
 	}
 	b.wrote = o.pace
 	defer func() { b.wrote = nil }()        // it would keep the tables in memory until b is used again
-	unseen := discardAtOrBelow(o.in.oracle) // readers see only the newest version up to this one
+	unseen := discardAtOrBelow(o.in.oracle) // of the versions up to this one, only the newest is visible
 	var last []byte
 	for hidden := false; from.Valid(); from.Next() {
 		key, v := from.Key(), from.Value()
@@ -95,8 +95,8 @@ func (o *output) endTable(b *builder) error {
 	return err
 }
 
-// pace is called after each chunk. It syncs the chunk, because a sync of the Raft log would otherwise wait behind a whole
-// table. It doesn't while level 0 is filling up.
+// pace is called after each chunk. It syncs the chunk, because a sync of the Raft log would otherwise wait behind a
+// whole table. While level 0 is filling up, it skips the sync.
 func (o *output) pace(file *os.File) error {
 	if o.level > 0 {
 		o.tree.Burst.Wait()

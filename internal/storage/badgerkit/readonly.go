@@ -12,10 +12,10 @@ import (
 	"github.com/settkv/sett/internal/base/files"
 )
 
-// ReadOnly returns opt changed to open the database read-only, with the one of keys that it is encrypted with. The
-// database must have been closed cleanly. ReadOnly returns an error if there is none, because Badger would create its
-// directory. Its errors for a wrong key are those of MasterKey. It verifies what Badger reads of the tables when it opens
-// them.
+// ReadOnly returns opt changed to open the database read-only, with the key among keys that decrypts it. The database
+// must have been closed cleanly. If it does not exist, ReadOnly returns an error, because Badger would create its
+// directory. A wrong key gives the errors of MasterKey. ReadOnly also verifies the parts of the tables that Badger
+// reads when it opens them.
 func ReadOnly(opt badger.Options, keys [][]byte) (badger.Options, error) {
 	present, err := exists(opt)
 	if err == nil && !present {
@@ -63,8 +63,9 @@ var errCopy = errors.New("copy its files")
 
 // recoverInto makes the empty directory tmp a recovered form of the crashed database of opt.
 //
-// The tables may be far bigger than the temporary space. The recovery gets sparse copies with only the parts that it reads, and
-// they are then replaced by links. It must not get links itself, because it opens tables for writing.
+// The tables may be far bigger than the temporary space. So the recovery runs on sparse copies that contain only the
+// parts that it reads. Afterwards, symbolic links to the originals replace the copies. The recovery can't run on the
+// links, because it opens tables for writing.
 func recoverInto(tmp string, opt badger.Options, keys [][]byte) (err error) {
 	if opt.EncryptionKey, err = MasterKey(opt.Dir, keys); err != nil {
 		return err

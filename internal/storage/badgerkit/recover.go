@@ -45,8 +45,8 @@ const (
 func Recover(opt badger.Options) error { return recovery{opt: opt}.run() }
 
 // RecoverInspect is like Recover, but for a small database that is always written with SyncWrites. It verifies all
-// tables at once. No acknowledged write may be missing, so an error matches ErrCorrupt if the value log is corrupt
-// anywhere in its replayed part but in its last write. After the replay, and before it closes the database,
+// tables at once. No acknowledged write may be missing. So if the replayed part of the value log is corrupt anywhere
+// except in its last write, the error matches ErrCorrupt. After the replay, and before it closes the database,
 // RecoverInspect calls inspect with it. inspect may only read (db.View). Its error is returned after the close. inspect
 // may be nil, and is not called for a missing or empty directory.
 func RecoverInspect(opt badger.Options, inspect func(*badger.DB) error) error {

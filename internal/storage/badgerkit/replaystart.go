@@ -9,9 +9,10 @@ import (
 	"github.com/dgraph-io/badger/v2/y"
 )
 
-// checkReplayedPart decides about the error found, which checkLogFile has returned for a synced value log. It returns nil if
-// the corruption lies before the start of the replay, and the replayed part of the file is intact. Badger reads an earlier
-// entry only for a key that still points to it, and verifies it then. So a deleted entry does no harm there.
+// checkReplayedPart decides whether the error found, which checkLogFile returned for a synced value log, can be
+// ignored. It returns nil if the corruption lies before the start of the replay and the replayed part is intact. Badger
+// reads an earlier entry only if a key still points to it, and verifies it then, so a corrupt entry that was deleted is
+// harmless.
 func checkReplayedPart(opt badger.Options, c logCheck, found error) error {
 	bad, ok := errors.AsType[*logError](found)
 	if !ok || bad.at < logHeaderBytes { // Badger reads the header of every file

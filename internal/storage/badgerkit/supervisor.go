@@ -67,8 +67,8 @@ type SupervisorConfig struct {
 
 // Supervisor watches the open databases of one store, collects their value logs, and closes them in order.
 //
-// Invariant (first error is final): the first error of a database, a write that hangs, or a nearly full disk makes
-// the Supervisor fail permanently. Badger acknowledges writes after an error and loses them at the next start.
+// Invariant (first error is final): the first error of a database, a write that hangs, or free space below StopBytes
+// makes the Supervisor fail permanently. Badger acknowledges writes after an error and loses them at the next start.
 //
 // A Supervisor is safe for concurrent use, also after Close.
 type Supervisor struct {
@@ -169,9 +169,10 @@ func (s *Supervisor) Available() int64 {
 	return int64(free) - int64(s.cfg.StopBytes+s.reserve.Load())
 }
 
-// FitsCleanup reports whether work that frees space may write. The bytes in lasting stay on the disk until later work frees
-// them, those in temporary only for a moment. Such work may use the reserve down to half of StopBytes for a moment,
-// because otherwise the space would never be freed. But the Supervisor fails if less than StopBytes stays free.
+// FitsCleanup reports whether there is enough free space for work that will itself free space. The work writes lasting
+// bytes, which stay until later work frees them, and temporary bytes, which it frees at once. It may briefly take the
+// free space down to half of StopBytes, because otherwise a nearly full disk could never be cleaned up. The lasting
+// bytes must leave StopBytes free, or the Supervisor would fail.
 func (s *Supervisor) FitsCleanup(lasting, temporary uint64) bool {
 	free, stop := s.FreeBytes(), s.cfg.StopBytes
 	return free >= stop/2+lasting+temporary && (lasting == 0 || free >= stop+lasting)
@@ -250,8 +251,8 @@ func (s *Supervisor) noSpace() error {
 // watch measures the free space and detects hanging writes. It runs until the databases are closed, because Close
 // also waits for writes.
 //
-// A write that was in progress while the process was paused looks as old as the pause. So a write counts as hanging only
-// for the time in which this loop has run too.
+// If the process is paused during a write, the write seems to hang for the length of the pause. So only the time in
+// which this loop was running counts towards StallTimeout.
 func (s *Supervisor) watch() {
 	var awake sleep.Stopwatch
 	moved := make([]time.Duration, len(s.databases)) // the reading of awake when each database last made progress

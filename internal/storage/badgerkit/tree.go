@@ -35,7 +35,8 @@ type Tree struct {
 	CacheBytes int64
 	// FilterBytes bounds the memory of the bloom filters, unless it is 0. It must be set before Attach.
 	FilterBytes int64
-	// PlainUpperLevels keeps compression from the tables of levels 0 and 1. They are few, but are written and read most.
+	// PlainUpperLevels turns compression off for the tables of levels 0 and 1. They are few, but are written and read
+	// most.
 	PlainUpperLevels bool
 
 	open     atomic.Pointer[internals]
@@ -47,9 +48,10 @@ type Tree struct {
 	held atomic.Int64 // bytes of blocks that cursors and each Recent hold
 }
 
-// Options returns opt changed for the open that follows Recover. From Attach on, t then writes the memtables to disk and, unless
-// opt has no compactors, compacts the levels. Badger's own flushes and compactions can't be used: they make a valid block
-// with wrong or missing keys from a corrupt one, and delete tables whose successors they could not write.
+// Options returns opt changed for the open that follows Recover. From Attach on, t then writes the memtables to disk
+// and, unless opt has no compactors, compacts the levels. Badger's own flushes and compactions can't be used. They
+// rewrite a corrupt block as a valid one with wrong or missing keys, and they delete the old tables even if writing the
+// new ones failed.
 //
 // fail is called for each error of a read, a flush or a compaction. The database must not be used any more then: a write
 // or DB.Close may hang.

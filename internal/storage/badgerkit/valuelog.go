@@ -34,8 +34,8 @@ const (
 	maxLogKeyBytes   = 1 << 16
 	maxLogValueBytes = 64 << 20
 
-	// missingTailBytes is the number of zeros at the end of a file that show that the end of its last write never
-	// reached the disk, although the file had already grown. No write ends with so many zeros.
+	// missingTailBytes is the number of trailing zeros that identify a torn write: the file had already grown, but the
+	// end of the data never reached the disk. No complete write ends with so many zeros.
 	missingTailBytes = 64
 
 	// sectorBytes is the size of the unit that a disk writes completely or not at all. File systems write blocks that
@@ -154,8 +154,9 @@ func (g replayGate) check(id, offset uint32) error {
 	return err
 }
 
-// cutTornEnd truncates the newest file at an entry with impossible lengths, as Badger does at any other unreadable one.
-// The part before from, where the replay begins, was synced, so such an entry is corruption there.
+// cutTornEnd truncates the newest file at an entry with impossible lengths, as Badger does at any other unreadable
+// entry. If that entry lies before from, where the replay begins, cutTornEnd reports corruption instead, because that
+// part of the file was synced.
 func cutTornEnd(path string, from int) error {
 	var bad *logError
 	if _, err := checkLogFile(path, logCheck{newest: true}); err != nil && (!errors.As(err, &bad) || bad.at < from) {

@@ -53,9 +53,9 @@ func readManifest(dir string) (badger.Manifest, error) {
 	return manifest, nil
 }
 
-// wholeChange reports whether rest begins with a complete change whose length is corrupt. rest is the end of a
-// manifest that Badger takes for an interrupted change. Badger would silently drop this change and all that follow,
-// and delete the tables that they name.
+// wholeChange reports whether rest begins with a complete change whose length field is corrupt. rest is the tail of the
+// manifest that Badger treats as an interrupted write. Badger would silently drop this change and all later ones, and
+// delete the tables that they name.
 func wholeChange(rest []byte) bool {
 	if len(rest) < 8 {
 		return false

@@ -8,8 +8,9 @@ import (
 	"github.com/settkv/sett/internal/base/files"
 )
 
-// hideFalseLogs renames the incidental files in dir that Badger would take for value logs, because it does not open with
-// them. macOS leaves ._000001.vlog beside 000001.vlog in archives and on file systems without extended attributes.
+// hideFalseLogs renames the incidental files in dir whose names end in .vlog. Badger would treat them as value logs and
+// fail to open. For example, macOS leaves ._000001.vlog beside 000001.vlog in archives and on file systems without
+// extended attributes.
 func hideFalseLogs(dir string) error {
 	entries, _ := os.ReadDir(dir) // Badger creates a missing directory, and reports other errors
 	for _, e := range entries {

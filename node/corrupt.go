@@ -123,7 +123,7 @@ func (n *Node) confirmQuorum(ctx context.Context) (clusterID string, missing err
 	if clusterID != "" {
 		return clusterID, n.askCluster(ctx, cfg, clusterID, cluster.ConfirmQuorum)
 	}
-	// No file names the cluster, so it is the one that has this server.
+	// No readable file has the cluster id. Use the cluster that lists this server.
 	var seen []string
 	err := n.askCluster(ctx, cfg, "", func(ctx context.Context, cfg cluster.Config, _ string) (err error) {
 		seen, err = cluster.SeenClusters(ctx, cfg)

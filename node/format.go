@@ -53,7 +53,8 @@ func checkFormat(dir string) error {
 			return err
 		}
 	}
-	// No file of format 1 names its format. Its labels differ, and it has a term without an owner.
+	// Format 1 stores no format number. It is recognised by its label or, without a label, by a stored term that has no
+	// owner.
 	if labelled && format1.IsLabel(label) || !labelled && votes[termKey] != nil && votes[ownerKey] == nil {
 		return needsUpgrade(dir, errFormat1)
 	}

@@ -101,7 +101,8 @@ func (f *dataDir) readIdentity() (id identity, err error) {
 	if err := json.NewDecoder(bytes.NewReader(b)).Decode(&id); err != nil {
 		return corrupt(err.Error())
 	}
-	// The checksum covers the version. If it fits the known version, another number in the file is corrupt.
+	// The checksum covers the version. If it matches when computed with the known version, but the file has another
+	// version number, that number is corrupt.
 	version := id.Version
 	id.Version = identityVersion
 	sum, err := id.sum()

@@ -6,8 +6,9 @@ func (n *Node) isUnused() bool {
 	return info.Revision == 1 && info.Keys == 0
 }
 
-// Restart is closed when the node has formed an empty cluster at the address of the member that it was before it
-// lost its data. The caller should call Shutdown and Open, and the node then rejoins its earlier cluster.
+// Restart returns a channel that is closed if the node lost its data, formed a new, empty cluster, and then learned
+// that it was a member of another one. The caller should then call Shutdown and Open, and the node rejoins its earlier
+// cluster.
 func (n *Node) Restart() <-chan struct{} { return n.restart }
 
 // askForRestart implements cluster.Config.Rejoin.

@@ -14,9 +14,9 @@ import (
 // Session executes the operations of one caller, and rejects those that the policy of the caller's token does not allow.
 // Every operation of a client passes here. A Session belongs to one request.
 //
-// Invariant (same rules everywhere): a node allows by the tokens and policies that it has applied. Before it rejects, it
-// catches up, because a new token or permission may be on its way. A write carries a permit, and the state machine skips it if
-// its token or its policy has changed meanwhile.
+// Invariant (same rules everywhere): a node authorizes a request with the tokens and policies that it has applied.
+// Before it rejects one, it catches up with the leader, because it may not have applied a new token or permission yet.
+// A write carries a permit, and the state machine skips the write if its token or policy has changed meanwhile.
 type Session struct {
 	r      *Replica
 	hash   [sha256.Size]byte
@@ -62,7 +62,7 @@ func (r *Replica) Own() *Session {
 // current reports whether the tokens and policies are still those of s, and its token has not expired.
 func (s *Session) current() bool { return s.access == s.r.fsm.Access() && !s.r.passed(s.until) }
 
-// now returns the caller's session by the tokens and policies that this node has applied.
+// now returns the caller's session under the tokens and policies that this node has applied so far.
 func (s *Session) now() (*Session, error) {
 	if s.current() {
 		return s, nil
@@ -89,7 +89,7 @@ func errNoToken() error {
 	return kv.NotApplied(kv.CodeUnauthenticated, "this request needs a valid token")
 }
 
-// passed reports whether the end of a token is over.
+// passed reports whether end, the expiry of a token, has been reached. The zero time never is.
 func (r *Replica) passed(end time.Time) bool {
 	return !end.IsZero() && !r.clock().Before(end)
 }
@@ -102,7 +102,8 @@ func (r *Replica) clock() time.Time {
 	return r.fsm.Info().Clock
 }
 
-// allow returns the caller's session as it is now, if allowed accepts it.
+// allow refreshes the caller's session, and returns it if allowed accepts it. If this node's state may be too old to
+// decide, allow catches up with the leader and checks again.
 func (s *Session) allow(ctx context.Context, allowed func(*Session) error) (*Session, error) {
 	check := func() (*Session, error) {
 		now, err := s.now()
@@ -129,13 +130,13 @@ func (s *Session) allow(ctx context.Context, allowed func(*Session) error) (*Ses
 // lacksTokens reports whether other nodes need tokens, and this one has not caught up with them since its start.
 func (r *Replica) lacksTokens() bool { return r.caughtUp.Load() == nil && r.cluster.TokensAnnounced() }
 
-// catchUpToWrite is catchUp for what a write needs to know. After an error, the write was not applied.
+// catchUpToWrite calls catchUp before a write is proposed. Its error has the outcome "not applied".
 func (r *Replica) catchUpToWrite(ctx context.Context) error {
 	return notApplied(r.whileServing(ctx, r.catchUp))
 }
 
-// onLeader is Replica.onLeader for the caller. Before each attempt allowed decides again, because a big write or a restore
-// can last longer than its token. do passes the permit on to the leader.
+// onLeader is like Replica.onLeader, but checks allowed again before each attempt, because a token can expire or be
+// revoked during a big write or a restore. do must pass the permit on to the leader.
 func (s *Session) onLeader(ctx context.Context, allowed func(*Session) error, how retryPolicy, do func(ctx context.Context, leader kv.LeaderInfo, permit fsm.Permit) error) error {
 	return s.r.onLeader(ctx, how, func(ctx context.Context, leader kv.LeaderInfo) error {
 		now, err := s.allow(ctx, allowed)
@@ -266,9 +267,10 @@ func (s *Session) op(o *kv.Op) error {
 	return err
 }
 
-// once gives each token idempotency keys of its own. It does so before requests need a token too. Otherwise a write that is
-// retried after that moment would be applied twice. It would be, too, if the nodes disagreed about the name of a new token,
-// so a node that doesn't know the token catches up first.
+// once scopes an idempotency key to the name of the caller's token, so that each token has its own keys. A retry must
+// get the same key as the first attempt, or the write would be applied twice. So once scopes keys even while
+// authentication is off, because it may be turned on between two attempts. For the same reason, a node that doesn't
+// know the token catches up first.
 func (s *Session) once(ctx context.Context, o kv.Idempotency) (kv.Idempotency, error) {
 	if o.Key == "" || s.own || s.hash == kv.HashToken("") {
 		return o, nil
@@ -286,8 +288,9 @@ func (s *Session) once(ctx context.Context, o kv.Idempotency) (kv.Idempotency, e
 	return o, nil
 }
 
-// alias adds to cmd, which has the client's idempotency key, a second key that depends on the token's hash. While requests
-// need no token, a retry is accepted although its token was created, rotated or revoked meanwhile, and so has another name.
+// alias adds a second idempotency key to cmd, derived from the client's key and the hash of its token. While
+// authentication is off, a token can be created, rotated or revoked between two attempts, and the retry is still
+// accepted. The token's name, and so the key from once, then differs. The alias stays the same.
 func (s *Session) alias(key string, cmd []byte) []byte {
 	if key == "" || s.own || s.hash == kv.HashToken("") || !s.r.fsm.WantsAlias(s.r.clock()) {
 		return cmd
@@ -295,7 +298,7 @@ func (s *Session) alias(key string, cmd []byte) []byte {
 	return fsm.EncodeAlias(keyOf("\x00"+string(s.hash[:]), key), cmd)
 }
 
-// keyOf returns the idempotency key that stands for key of the token of a name.
+// keyOf returns the idempotency key that is stored for the client's key and the token with the given name.
 func keyOf(name, key string) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%s", name, key))
 	return "token " + string(sum[:])

@@ -22,7 +22,8 @@ const (
 	smallMemoryBytes = 1 << 20
 	// pacedBytes is the size of the commit from which a transaction waits until compactions have caught up.
 	pacedBytes = 32 << 20
-	// roughShare is the inverse of the share of the free space up to which a rough estimate of a cost will do.
+	// roughShare bounds rough estimates of a cost: one that exceeds the free space divided by roughShare is measured
+	// exactly.
 	roughShare = 8
 	// bigDelete is the size from which the error of a delete that finds no space tells the client to split it.
 	bigDelete = 4 << 20
@@ -110,8 +111,8 @@ func (r *Replica) awaitMemory(ctx context.Context, t kv.Txn) (n need, free func(
 		return n, func() {}, err
 	}
 	share, turns := min(n.MemoryBytes, maxShareBytes), int64(0)
-	// A semaphore serves its waiters in order. So the transactions that may wait long do that for their turn, where no
-	// smaller one queues behind them.
+	// A semaphore serves its waiters in order, so a big transaction that waits for memory would block the smaller ones
+	// behind it. Transactions that may wait long therefore queue for r.turn first.
 	if share > txnMemoryBytes-maxShareBytes || n.DiskBytes >= pacedBytes {
 		turns = 1
 	}

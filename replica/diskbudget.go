@@ -35,15 +35,15 @@ type diskBudget struct {
 	inFlight, spare int64
 	// growing is the sum of the GrowthBytes of all reservations so far, and grown that of those that have ended.
 	growing, grown int64
-	// released is the sum of the lasting reservations that have ended. before is the part of released that the other
-	// voters had applied at the last query, so their free space accounts for it already.
+	// released is the sum of the lasting reservations that have ended (see reserveLocked). before is the part of it
+	// that the other voters had applied at the last query. Their reported free space already includes that part.
 	released, before int64
 	// next becomes before once the other voters have applied its index.
 	next appliedClaims
 }
 
-// appliedClaims says that the writes of the reservations in released are applied once the log is applied up to
-// index.
+// appliedClaims is a value of diskBudget.released with a log index. A voter that has applied index has applied all
+// writes that this value counts.
 type appliedClaims struct {
 	released int64
 	index    uint64
@@ -137,8 +137,9 @@ func (r *diskBudget) claim(n need) (release func(error), ok bool) {
 	if left < 0 {
 		return nil, false
 	}
-	// With plenty of space, the reservation ends when the leader has applied the write. Otherwise a voter that applies
-	// nothing for hours, because it installs a snapshot or its disk hangs, would use up its space by reservations.
+	// If there is plenty of space, end the reservation as soon as the leader has applied the write. A voter may apply
+	// nothing for hours, because it installs a snapshot or its disk hangs, and lasting reservations would add up until
+	// it seemed full.
 	return r.reserveLocked(&r.inFlight, n.Cost, left < plentyBytes), true
 }
 

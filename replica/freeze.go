@@ -25,7 +25,8 @@ type freezes struct {
 	began, ended time.Time // of the last freeze
 }
 
-// watch keeps a node without requests from looking frozen. It returns when ctx ends.
+// watch records every second that the process is running, so that an idle node is not mistaken for a frozen one. It
+// returns when ctx ends.
 func (f *freezes) watch(ctx context.Context) {
 	for running := true; running; running = sleep.For(ctx, sleep.UntilTick(time.Second)) {
 		f.waited()

@@ -78,7 +78,8 @@ func (s *Session) Revoke(ctx context.Context, id kv.LeaseID, once kv.Idempotency
 	return res.Txn.Revision, res.Txn.Replayed, err
 }
 
-// mayExist returns kv.NoLease while the cluster's feature level has no leases. The leader may not know requests about them.
+// mayExist returns kv.NoLease if the cluster's feature level has no leases yet. The request must not be forwarded then,
+// because an older leader may not understand it.
 func (r *Replica) mayExist(ctx context.Context, id kv.LeaseID) error {
 	if r.fsm.HasLeases() {
 		return nil
@@ -131,8 +132,8 @@ func (s *Session) readNow(ctx context.Context, w *kv.Trace) (*Session, error) {
 	return s.now()
 }
 
-// Leases returns up to limit of the leases that the caller may use, without their keys. It begins after the id after, in the
-// order of their spelling.
+// Leases returns up to limit of the leases that the caller may use, without their keys. Their ids are greater than
+// after, in unsigned order.
 func (s *Session) Leases(ctx context.Context, after kv.LeaseID, limit int, w *kv.Trace) (list []kv.Lease, more bool, rev kv.Revision, err error) {
 	now, err := s.readNow(ctx, w)
 	if err != nil {
@@ -209,7 +210,7 @@ func (r *Replica) admitLease(c *command) error {
 		return notApplied(err)
 	case l.Grants && (r.cfg.Disk.Full() || r.disks.quorumFull.Load()):
 		return kv.NotApplied(kv.CodeDiskFull, "disks are nearly full: free space (sett status shows where) or delete keys; existing leases can still be renewed and revoked")
-	case l.Starts && r.fsm.Stamp() == 0: // the stored end would count from an earlier entry
+	case l.Starts && r.fsm.Stamp() == 0: // without a stamp, the ttl would count from an earlier entry
 		return retryLater(kv.CodeNoLeader, "the leader has just changed; try again")
 	case hasOps(l.Deletes):
 		c.txn = l.Deletes

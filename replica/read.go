@@ -106,8 +106,9 @@ func (s *Session) Access(ctx context.Context, w *kv.Trace) (policies []kv.Policy
 	return a.Policies(), tokens, nil
 }
 
-// prepare waits until this node may serve a read with the options o to the caller. allowed decides again after the wait if
-// tokens or policies have changed or the token has expired, so that the response is never newer than the rules that allowed it.
+// prepare authorizes a read with the options o, and waits until this node may serve it. If tokens or policies change
+// during the wait, or the token expires, it calls allowed again. The data in a response is thus never newer than the
+// rules that allowed it.
 func (s *Session) prepare(ctx context.Context, allowed func(*Session) error, o kv.ReadOptions, w *kv.Trace) error {
 	now, err := s.allow(ctx, allowed)
 	if err == nil {
@@ -124,8 +125,9 @@ func (r *Replica) prepare(ctx context.Context, o kv.ReadOptions, w *kv.Trace) er
 	if o.Consistency == kv.Stale {
 		r.awaitOwnWrites(ctx, w)
 	}
-	// A plain stale read waits for nothing else. Nor does a linearizable one wait if a question to the leader was asked after it
-	// arrived: that covers all writes that were acknowledged before.
+	// Two kinds of read need not wait any longer. One is a stale read without further options. The other is a
+	// linearizable read, if this node has applied a read index that it requested after the read arrived: that index
+	// covers all writes that were acknowledged before.
 	asked := r.caughtUp.Load()
 	if asked != nil && (o == kv.ReadOptions{Consistency: kv.Stale} || o == kv.ReadOptions{} && arrival.Before(ctx, *asked)) {
 		return r.serving()
@@ -170,8 +172,8 @@ func (r *Replica) catchUp(ctx context.Context) error {
 	return nil
 }
 
-// readIndex returns the index of an entry after every write that the cluster had acknowledged at the time asked. Without
-// an error, that time is after the call began.
+// readIndex returns a log index that covers every write that the cluster had acknowledged at the time asked. If err is
+// nil, asked is later than the start of the call.
 func (r *Replica) readIndex(ctx context.Context) (index uint64, asked time.Time, err error) {
 	err = r.onLeader(ctx, harmless, func(ctx context.Context, leader kv.LeaderInfo) (err error) {
 		if r.leads(leader) {

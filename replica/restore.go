@@ -20,8 +20,9 @@ const (
 	// restoreStep bounds the time of one command, an election included.
 	restoreStep  = time.Minute
 	abortTimeout = 10 * time.Second
-	// restoreShare relates the size of restored data to that of a commit for which there must be free space. The space for a
-	// commit counts three times its size, and a restore needs about one and a half times its size.
+	// restoreShare converts the size of restored data to the unit of the free space, which is bytes of commits. A
+	// commit needs three times its size on disk, and a restore only about one and a half times, so its size is divided
+	// by 2.
 	restoreShare = 2
 )
 
@@ -43,7 +44,8 @@ func (s *Session) restore(ctx context.Context, b kv.BackupFiles, exact bool, w *
 	if err != nil {
 		return kv.Restored{}, unchanged(err)
 	}
-	// This spares the upload; the last command decides. At equal revisions this may be the retry of a complete restore.
+	// Reject a backup that is too old now, to save the upload; the last command makes the binding check. An equal
+	// revision passes, because the request may be the retry of a restore that has completed.
 	if rev := b.Header().Revision; exact && rev < current {
 		_, _ = s.restoreAbort(id)
 		return kv.Restored{}, kv.CheckKeptRevision(rev, current)
@@ -82,8 +84,9 @@ func (s *Session) restore(ctx context.Context, b kv.BackupFiles, exact bool, w *
 	return res.Restored, nil
 }
 
-// restoreRevision returns the revision of the backup for the last command of a restore. The state machine skips revisions
-// only if that is above its own. The proposer chooses it, so nodes of all versions apply the command alike.
+// restoreRevision returns the revision to put into the last command of a restore. The state machine skips revisions
+// only if it is above the cluster's, so a backup of another cluster gets a higher one. The proposer computes it, so
+// that nodes of all versions apply the command alike.
 func (s *Session) restoreRevision(ctx context.Context, id uint64, h kv.BackupHeader) (kv.Revision, error) {
 	if h.ClusterID == s.r.ClusterID() {
 		return h.Revision, nil
@@ -92,11 +95,13 @@ func (s *Session) restoreRevision(ctx context.Context, id uint64, h kv.BackupHea
 	return foreignRevision(h, res.Txn.Revision, time.Now()), err
 }
 
-// foreignRevision returns a revision above all that the backup's cluster can have reached by now, and above all that this
-// cluster, which is at current, can reach during one more command.
+// foreignRevision returns the revision for restoring a backup of another cluster. It is higher than any revision that
+// the backup's cluster can have reached by now. It is also higher than any that this cluster, which is at current, can
+// reach during one more command.
 //
-// No cluster makes more than one revision in a microsecond. The backup's age counts at that rate, so that two clusters
-// that are restored from one backup, one after the other, have no revision in common either.
+// No cluster creates more than one revision per microsecond, so the result grows by one for each microsecond of the
+// backup's age. Two clusters that are restored from the same backup, one after the other, then share no revision
+// either.
 func foreignRevision(h kv.BackupHeader, current kv.Revision, now time.Time) kv.Revision {
 	const (
 		oneCommand = kv.Revision(2 * restoreStep / time.Microsecond)
@@ -165,7 +170,8 @@ func (s *Session) restoreEntries(ctx context.Context, id uint64, b kv.Backup, ex
 	return loads, send()
 }
 
-// withoutClaim returns e, or the deletion of its key if that is the claim of a lock. An earlier file may have the key.
+// withoutClaim returns e, unless its key is the claim of a lock. Then it returns a deletion of the key, because an
+// earlier file of the backup may contain the key too.
 //
 // Invariant (one holder): a restore that gives all keys one revision restores no claims. They would have equal fences,
 // and etcd's clients would all take themselves for the holder.

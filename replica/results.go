@@ -13,9 +13,10 @@ import (
 // resultCopies is how many times a result is in memory while it passes between two nodes: decoded and encoded.
 const resultCopies = 2
 
-// admitResult calls execute, which applies t, after h has admitted the items that t is expected to return. The state
-// machine can't ask the budget, because it must never wait and must decide alike on all nodes. So the estimate comes from
-// this node's data. If the result is bigger and finds no memory, it is dropped. copies is the number of copies that stay.
+// admitResult reserves memory in h for the items that t is expected to return, and then calls execute, which applies t.
+// The size is estimated from this node's data: the state machine can't ask the budget, because it must never wait and
+// must decide alike on all nodes. If the result turns out bigger and the rest doesn't fit, it is dropped. copies is the
+// number of copies of the result that the caller keeps.
 func (r *Replica) admitResult(h *budget.Hold, t *kv.Txn, copies int64, execute func() (fsm.Result, error)) (fsm.Result, error) {
 	if h == nil || !readsValues(t) {
 		return execute()

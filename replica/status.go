@@ -51,7 +51,8 @@ func (r *Replica) Ready() []kv.Check {
 		membership[0].Detail = "this node is being added to the cluster"
 	}
 	leader, caughtUp := kv.Check{Name: "leader"}, kv.Check{Name: "caught-up", OK: r.caughtUp.Load() != nil}
-	// A check that fails because an earlier one does gives no advice, which would be wrong for the real cause.
+	// If a check fails only because an earlier one has failed, it gives no advice. The advice would not fit the real
+	// cause.
 	if _, leader.OK = r.Leader(); !leader.OK {
 		leader.Detail = "no leader is known"
 		if membership[0].OK && stopped == "" {
@@ -95,8 +96,8 @@ func (r *Replica) Now(ctx context.Context) (time.Time, error) {
 	return r.clock(), nil
 }
 
-// learnTime waits until this node knows the cluster's time. The leader's read index comes with it, unless the leader was
-// just elected. The log has it then.
+// learnTime waits until this node knows the cluster time. The leader sends the time with a read index. A leader that
+// was just elected doesn't; learnTime then waits until this node has applied the log, which contains the time too.
 func (r *Replica) learnTime(ctx context.Context) error {
 	index, _, err := r.readIndex(ctx)
 	if _, known := r.fsm.ClusterTime(); known || err != nil {

@@ -69,8 +69,8 @@ func (s *Session) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
 type guardedWatcher struct {
 	*fsm.Watcher
 	guard
-	// wait ends with life and with the caller's context, whose channel is done. It serves many calls of Next, because
-	// making it costs more than an event does.
+	// wait is a context that ends with life or with the caller's context, whose Done channel is done. It is reused
+	// across calls of Next, because creating it costs more than delivering an event.
 	life, wait context.Context
 	done       <-chan struct{}
 	cancel     context.CancelCauseFunc
@@ -146,7 +146,8 @@ func (g *guardedWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 	}
 }
 
-// errAccessChanged interrupts watches that wait, also when their token ends. They go on if their callers still may watch.
+// errAccessChanged interrupts waiting watches when tokens or policies change, or when their token expires. A watch
+// continues if its caller still has the permission.
 var errAccessChanged = errors.New("tokens or policies have changed")
 
 // watchLife returns the context of all watches. Its cause is the reason why they must end.

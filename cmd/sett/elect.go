@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/cli/supervise"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -45,7 +46,7 @@ resign. Without COMMAND, lead until a signal arrives. Without VALUE, print the l
 				return h.printLeader(leader)
 			})
 		}
-		return h.hold(func(ctx context.Context, s *client.Session, try bool) (granted, error) {
+		return h.hold(func(ctx context.Context, s *client.Session, try bool) (supervise.Grant, error) {
 			e := s.Election(h.name)
 			if try {
 				return e, e.TryCampaign(ctx, []byte(rest[0]))

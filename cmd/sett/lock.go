@@ -12,6 +12,7 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/supervise"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -41,14 +42,8 @@ type holder struct {
 	atExit func()
 }
 
-// granted is a lock or a leadership.
-type granted interface {
-	Claim() kv.Claim
-	Context() context.Context
-}
-
 // acquirer claims a lock or a leadership. With try it does not wait for other holders.
-type acquirer func(ctx context.Context, s *client.Session, try bool) (granted, error)
+type acquirer func(ctx context.Context, s *client.Session, try bool) (supervise.Grant, error)
 
 func (a *app) holderFlags(cmd *cobra.Command) *holder {
 	h := &holder{connection: a.connectionFlags(cmd)}
@@ -93,7 +88,7 @@ print the key and the fence, and hold the lock until a signal arrives.
 		case limit < 1 || limit > kv.MaxLockLimit:
 			return usagef("bad value %d for --limit: want 1 to %d", limit, kv.MaxLockLimit)
 		}
-		return h.hold(func(ctx context.Context, s *client.Session, try bool) (granted, error) {
+		return h.hold(func(ctx context.Context, s *client.Session, try bool) (supervise.Grant, error) {
 			m := s.Semaphore(h.name, limit)
 			if try {
 				return m, m.TryLock(ctx)
@@ -133,7 +128,7 @@ func (h *holder) hold(acquire acquirer) error {
 	}
 	if h.command != nil {
 		if _, err := exec.LookPath(h.command[0]); err != nil {
-			return h.cannotStart(err)
+			return cannotStart(err)
 		}
 	}
 	h.grace, h.atExit = min(ttl/8, 2*time.Second), func() {}
@@ -166,7 +161,7 @@ func (h *holder) hold(acquire acquirer) error {
 		case err != nil:
 			return err
 		case h.command != nil:
-			return h.supervise(ctx, s, g)
+			return h.runCommand(ctx, s, g)
 		}
 		claim := g.Claim()
 		if err := h.printResult(wire.NewFence(claim), claim.Fence, fmt.Sprintf("holding %q with fence %d", claim.Key, claim.Fence)); err != nil {
@@ -191,7 +186,7 @@ func (h *holder) release(ctx context.Context, s *client.Session) {
 	}
 }
 
-func (h *holder) lost(g granted) error {
+func (h *holder) lost(g supervise.Grant) error {
 	cause := context.Cause(g.Context())
 	if errors.Is(cause, client.ErrNotHeld) {
 		cause = errors.New("its key was deleted, or its lease was revoked")

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/cli/supervise"
 	"github.com/settkv/sett/kv"
 )
 
@@ -19,7 +20,10 @@ import (
 var version string
 
 func main() {
-	guardIfAsked()
+	if err := supervise.RunHelper(); err != nil {
+		fmt.Fprintln(os.Stderr, "sett:", cannotStart(err))
+		os.Exit(exitCannotStart)
+	}
 	a := &app{in: os.Stdin, out: os.Stdout, err: os.Stderr, environ: os.Environ()}
 	os.Exit(a.run(context.Background(), commandLine(os.Args)))
 }

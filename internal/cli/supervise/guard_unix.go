@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package supervise
 
 import (
 	"fmt"
@@ -26,16 +26,16 @@ const (
 // resumeDelay is the time from a stop of the group to its report. Some programs handle the signal first, and then stop themselves.
 const resumeDelay = 100 * time.Millisecond
 
-// guardIfAsked returns at once unless this process is a guard or a starter.
-func guardIfAsked() {
+// RunHelper returns nil at once unless this process is a guard or a starter. If it is one, RunHelper returns only if
+// the command can't be started. A program that uses [Command] must call it first in main.
+func RunHelper() error {
 	switch {
 	case os.Args[0] == guardName && syscall.Getpgrp() == os.Getpid():
 		runGuard()
 	case os.Args[0] == starterName && len(os.Args) > 3:
-		err := runStarter(os.Args[1], os.Args[2], os.Args[3:])
-		fmt.Fprintf(os.Stderr, "sett: start the command: %s: %v\n", os.Args[2], err)
-		os.Exit(exitCannotStart)
+		return fmt.Errorf("%s: %w", os.Args[2], runStarter(os.Args[1], os.Args[2], os.Args[3:]))
 	}
+	return nil
 }
 
 // runStarter orders the guard into its group, and then becomes the command. So the command never runs without a guard.

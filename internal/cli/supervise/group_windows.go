@@ -1,4 +1,4 @@
-package main
+package supervise
 
 import (
 	"os"
@@ -33,4 +33,6 @@ func (g *processGroup) signal(sig os.Signal) {
 func (*processGroup) allow(time.Duration) {}
 func (*processGroup) close()              {}
 func (*processGroup) passInterrupt(bool)  {}
-func guardIfAsked()                       {}
+
+// RunHelper returns nil, because Windows has no guard and no starter.
+func RunHelper() error { return nil }

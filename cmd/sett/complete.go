@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/cli/contexts"
 	"github.com/settkv/sett/kv"
 )
 
@@ -121,11 +122,11 @@ func listMembers(ctx context.Context, cl *client.Client, _ string) (ids []string
 }
 
 func (a *app) completeContexts(_ *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
-	f, err := a.readContexts()
+	f, err := contexts.Read(contexts.Path(a.getenv))
 	if err != nil {
 		return offer(nil, typed)
 	}
-	return offer(f.names(), typed)
+	return offer(f.Names(), typed)
 }
 
 func (a *app) completeContextArgument(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {

@@ -18,6 +18,7 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/contexts"
 	"github.com/settkv/sett/kv"
 )
 
@@ -25,7 +26,7 @@ import (
 type connection struct {
 	app     *app
 	cmd     *cobra.Command
-	flags   profile
+	flags   contexts.Profile
 	timeout string
 	output  string
 	wide    bool // --output wide was given; output is outputTable then
@@ -42,7 +43,7 @@ type connection struct {
 // environment and from the context.
 func (a *app) connectionFlags(cmd *cobra.Command) *connection {
 	c := &connection{app: a, cmd: cmd}
-	c.flags.addFlags(cmd, func(variable string) string { return " (environment: " + variable + ")" })
+	addProfileFlags(cmd, &c.flags, func(variable string) string { return " (environment: " + variable + ")" })
 	timeout := cmp.Or(a.getenv("SETT_TIMEOUT"), client.DefaultTimeout.String())
 	cmd.Flags().StringVar(&c.timeout, "timeout", timeout, "how long to try, retries included (environment: SETT_TIMEOUT)")
 	cmd.Flags().Var((*nonEmpty)(&c.context), "context", "take endpoints, certificates and token from this context (environment: SETT_CONTEXT; default the current one)")
@@ -53,26 +54,16 @@ func (a *app) connectionFlags(cmd *cobra.Command) *connection {
 	return c
 }
 
-// resolve chooses the cluster and reads the credentials, once. A flag ranks above the context of --context, that above the
-// environment, and that above any other context.
+// resolve chooses the cluster and reads the credentials, once. A flag ranks above contexts and the environment.
 func (c *connection) resolve() error {
 	if c.trust != nil {
 		return nil
 	}
-	name, stored, err := c.app.chooseContext(c.context, c.flags.Endpoints)
+	name, t, err := c.app.chooseContext(c.context, c.flags.Endpoints)
 	if err != nil {
 		return err
 	}
-	t := c.app.environProfile()
-	switch {
-	case c.context == "":
-		t = t.or(stored)
-	case len(t.Endpoints) == 0:
-		t = stored.or(t)
-	default: // the credentials in the environment belong to the endpoints there
-		t = stored
-	}
-	if t, err = t.withFlags(c.cmd, c.flags); err != nil {
+	if t, err = withFlags(c.cmd, t, c.flags); err != nil {
 		return err
 	}
 	c.context, c.endpoints = name, t.Endpoints

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/contexts"
 	"github.com/settkv/sett/kv"
 )
 
@@ -34,7 +35,7 @@ func (a *app) contextCommand() *cobra.Command {
   sett context unset`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return a.changeContexts("no context is current", func(f *contextFile) error { f.Current = ""; return nil })
+			return a.changeContexts("no context is current", func(f *contexts.File) error { f.Current = ""; return nil })
 		},
 	}, &cobra.Command{
 		Use:   "current",
@@ -58,20 +59,16 @@ func (a *app) contextCommand() *cobra.Command {
 }
 
 // changeContexts changes the file of contexts, and then prints a sentence.
-func (a *app) changeContexts(done string, change func(*contextFile) error) error {
-	if err := a.updateContexts(change); err != nil {
-		return err
+func (a *app) changeContexts(done string, change func(*contexts.File) error) error {
+	if err := contexts.Update(contexts.Path(a.getenv), change); err != nil {
+		return withContextAdvice(err)
 	}
 	_, err := fmt.Fprintln(a.out, done)
 	return err
 }
 
 func (a *app) useContext(name string) error {
-	err := a.changeContexts("the current context is "+name, func(f *contextFile) error {
-		f.Current = name
-		_, err := f.find(name)
-		return err
-	})
+	err := a.changeContexts("the current context is "+name, func(f *contexts.File) error { return f.Use(name) })
 	for _, variable := range []string{"SETT_CONTEXT", "SETT_ENDPOINTS", "SETT_TOKEN", "SETT_TOKEN_FILE"} {
 		if err == nil && a.getenv(variable) != "" {
 			a.warnOf(variable + " is set, and ranks above the current context")
@@ -81,14 +78,7 @@ func (a *app) useContext(name string) error {
 }
 
 func (a *app) deleteContext(name string) error {
-	return a.changeContexts("deleted the context "+name, func(f *contextFile) error {
-		_, err := f.find(name)
-		delete(f.Contexts, name)
-		if f.Current == name {
-			f.Current = ""
-		}
-		return err
-	})
+	return a.changeContexts("deleted the context "+name, func(f *contexts.File) error { return f.Delete(name) })
 }
 
 func (a *app) printCurrentContext() error {
@@ -104,7 +94,7 @@ func (a *app) printCurrentContext() error {
 }
 
 func (a *app) contextSetCommand() *cobra.Command {
-	var flags profile
+	var flags contexts.Profile
 	cmd := &cobra.Command{
 		Use:     "set NAME [--endpoints URLS] [--cacert FILE] [--token-file FILE]",
 		Aliases: []string{"add", "create"},
@@ -122,7 +112,7 @@ Contexts are in sett/contexts.json under $XDG_CONFIG_HOME or ~/.config, on Windo
   sett context use prod`,
 		Args: cobra.ExactArgs(1), ValidArgsFunction: a.completeContextArgument,
 	}
-	flags.addFlags(cmd, func(string) string { return "" })
+	addProfileFlags(cmd, &flags, func(string) string { return "" })
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		name := args[0]
 		if !regexp.MustCompile(`^\pL[\pL\pN_.@-]{0,127}$|^\pN[\pL\pN_.@-]{0,127}$`).MatchString(name) {
@@ -131,8 +121,8 @@ Contexts are in sett/contexts.json under $XDG_CONFIG_HOME or ~/.config, on Windo
 		if err := a.makeStorable(&flags); err != nil {
 			return err
 		}
-		return a.changeContexts("stored the context "+name, func(f *contextFile) (err error) {
-			if f.Contexts[name], err = f.Contexts[name].withFlags(cmd, flags); err != nil {
+		return a.changeContexts("stored the context "+name, func(f *contexts.File) (err error) {
+			if f.Contexts[name], err = withFlags(cmd, f.Contexts[name], flags); err != nil {
 				return err
 			}
 			return a.checkContext(f.Contexts[name])
@@ -142,7 +132,7 @@ Contexts are in sett/contexts.json under $XDG_CONFIG_HOME or ~/.config, on Windo
 }
 
 // makeStorable makes the paths of t absolute. It replaces the paths of streams, which can't be read again, by their content.
-func (a *app) makeStorable(t *profile) error {
+func (a *app) makeStorable(t *contexts.Profile) error {
 	t.Token = input.Secret(t.Token)
 	for flag, path := range map[string]*string{"--token-file": &t.TokenFile, "--cacert": &t.CACert, "--cert": &t.Cert, "--key": &t.Key} {
 		if *path == "" || isPEM(*path) {
@@ -187,11 +177,11 @@ func lastingPath(path string) (string, error) {
 }
 
 // checkContext returns the error that a client command would get with t.
-func (a *app) checkContext(t profile) error {
+func (a *app) checkContext(t contexts.Profile) error {
 	if len(t.Endpoints) == 0 {
 		return usagef("a context needs --endpoints")
 	}
-	if _, err := completeURLs(t.Endpoints); err != nil {
+	if _, err := t.URLs(); err != nil {
 		return usagef("%w", err)
 	}
 	_, _, err := a.credentials(t)
@@ -229,12 +219,12 @@ func (a *app) contextListCommand() *cobra.Command {
 	var output string
 	a.outputFlag(cmd, &output)
 	cmd.RunE = func(*cobra.Command, []string) error {
-		f, err := a.readContexts()
+		f, err := contexts.Read(contexts.Path(a.getenv))
 		if err := cmp.Or(checkOutput(output), err); err != nil {
 			return err
 		}
 		list, rows := []contextOutput{}, [][]string{{"NAME", "CURRENT", "ENDPOINTS", "TOKEN", "CACERT", "CERT"}}
-		for _, name := range f.names() {
+		for _, name := range f.Names() {
 			t := f.Contexts[name]
 			c := contextOutput{name, name == f.Current, t.Endpoints, pemName(t.CACert), pemName(t.Cert), t.Token+t.TokenFile != ""}
 			list = append(list, c)
@@ -248,42 +238,31 @@ func (a *app) contextListCommand() *cobra.Command {
 	return cmd
 }
 
-// chooseContext returns the context of a command, or the name "" if it uses none. flagName and flagEndpoints are the values of
-// --context and --endpoints.
-//
-// Invariant (tokens stay with their cluster): a context is used only with its own endpoints, or some of them. Other endpoints
-// override a context from a weaker source, and conflict with one from an equally strong source.
-func (a *app) chooseContext(flagName string, flagEndpoints []string) (name string, t profile, err error) {
-	name, nameSource := flagName, "--context"
-	endpoints, endpointsSource := flagEndpoints, "--endpoints"
-	if name == "" {
-		name, nameSource = a.getenv("SETT_CONTEXT"), "SETT_CONTEXT"
-		if len(endpoints) == 0 {
-			endpoints, endpointsSource = a.environProfile().Endpoints, "SETT_ENDPOINTS"
-		}
-	}
-	f, err := a.readContexts()
-	if name == "" && len(endpoints) > 0 { // the endpoints must work without the file
-		if err != nil || len(f.Contexts[f.Current].Endpoints) == 0 || !f.Contexts[f.Current].covers(endpoints) {
-			return "", t, nil //nolint:nilerr // see above
-		}
-	}
-	if err != nil {
-		return "", t, err
-	}
-	if name = cmp.Or(name, f.Current); name == "" {
-		return "", t, nil
-	}
-	t, err = f.find(name)
+// chooseContext calls contexts.Choose with the values of --context and --endpoints, and words its errors.
+func (a *app) chooseContext(flagName string, flagEndpoints []string) (string, contexts.Profile, error) {
+	name, t, err := contexts.Choose(contexts.Path(a.getenv), contexts.Request{
+		Name: flagName, Endpoints: flagEndpoints, EnvironName: a.getenv("SETT_CONTEXT"), Environ: a.environProfile(),
+	})
+	const conflict = "%s has an endpoint that is not in the context %q of %s; leave one of the two out"
 	switch {
-	case err != nil:
-		return "", t, err
-	case len(t.Endpoints) == 0:
-		return "", t, usagef("the context %q has no endpoints; add them with sett context set", name)
-	case len(endpoints) == 0 || t.covers(endpoints):
-		return name, t, nil
-	case flagName == "" && len(flagEndpoints) > 0:
-		return "", profile{}, nil
+	case errors.Is(err, contexts.ErrNoEndpoints):
+		err = usagef("the context %q has no endpoints; add them with sett context set", name)
+	case errors.Is(err, contexts.ErrConflict) && flagName != "":
+		err = usagef(conflict, "--endpoints", name, "--context")
+	case errors.Is(err, contexts.ErrConflict):
+		err = usagef(conflict, "SETT_ENDPOINTS", name, "SETT_CONTEXT")
 	}
-	return "", profile{}, usagef("%s has an endpoint that is not in the context %q of %s; leave one of the two out", endpointsSource, name, nameSource)
+	return name, t, withContextAdvice(err)
+}
+
+// withContextAdvice turns an error about an unknown context into a usage error with advice. Other errors stay.
+func withContextAdvice(err error) error {
+	e, ok := errors.AsType[*contexts.UnknownError](err)
+	switch {
+	case !ok:
+		return err
+	case len(e.Known) == 0:
+		return usagef("%w; create it with sett context set", e)
+	}
+	return usagef("%w%s; the contexts are %s", e, didYouMean(closest(e.Name, e.Known)), strings.Join(e.Known, ", "))
 }

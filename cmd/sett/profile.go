@@ -1,10 +1,8 @@
 package main
 
 import (
-	"cmp"
 	"crypto/tls"
 	"errors"
-	"slices"
 	"strings"
 	"unicode"
 
@@ -12,21 +10,11 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/contexts"
 )
 
-// profile says where a cluster is and how to log in. It comes from flags, from the environment or from a context. CACert, Cert
-// and Key are paths, or the PEM text itself.
-type profile struct {
-	Endpoints []string `json:"endpoints"`
-	Token     string   `json:"token,omitempty"`
-	TokenFile string   `json:"token_file,omitempty"`
-	CACert    string   `json:"cacert,omitempty"`
-	Cert      string   `json:"cert,omitempty"`
-	Key       string   `json:"key,omitempty"`
-}
-
-// addFlags adds the flags that set t. usage returns the end of a flag's help from the name of its variable.
-func (t *profile) addFlags(cmd *cobra.Command, usage func(variable string) string) {
+// addProfileFlags adds the flags that set t. usage returns the end of a flag's help from its variable's name.
+func addProfileFlags(cmd *cobra.Command, t *contexts.Profile, usage func(variable string) string) {
 	fs := cmd.Flags()
 	fs.Var((*listFlag)(&t.Endpoints), "endpoints", "URLs of nodes, comma separated"+usage("SETT_ENDPOINTS; default "+client.DefaultEndpoint))
 	fs.Var((*secretFlag)(&t.Token), "token", "bearer token"+usage("SETT_TOKEN, which other users of this machine can't see"))
@@ -60,28 +48,16 @@ func (f *secretFlag) Type() string       { return "string" }
 func (f *secretFlag) Set(v string) error { *f = secretFlag(v); return nil }
 
 // environProfile returns the profile in the environment.
-func (a *app) environProfile() profile {
+func (a *app) environProfile() contexts.Profile {
 	get := a.getenv
-	return profile{
+	return contexts.Profile{
 		Endpoints: endpointList(get("SETT_ENDPOINTS")), Token: get("SETT_TOKEN"), TokenFile: get("SETT_TOKEN_FILE"),
 		CACert: get("SETT_CACERT"), Cert: get("SETT_CERT"), Key: get("SETT_KEY"),
 	}
 }
 
-// or returns t with its empty parts taken from other.
-func (t profile) or(other profile) profile {
-	if len(t.Endpoints) == 0 {
-		t.Endpoints = other.Endpoints
-	}
-	if t.Token == "" && t.TokenFile == "" {
-		t.Token, t.TokenFile = other.Token, other.TokenFile
-	}
-	t.CACert, t.Cert, t.Key = cmp.Or(t.CACert, other.CACert), cmp.Or(t.Cert, other.Cert), cmp.Or(t.Key, other.Key)
-	return t
-}
-
 // withFlags returns t with the parts replaced whose flags were given to cmd, even if they are empty. flags has their values.
-func (t profile) withFlags(cmd *cobra.Command, flags profile) (profile, error) {
+func withFlags(cmd *cobra.Command, t, flags contexts.Profile) (contexts.Profile, error) {
 	given := cmd.Flags().Changed
 	if given("endpoints") {
 		if t.Endpoints = flags.Endpoints; len(t.Endpoints) == 0 {
@@ -103,25 +79,8 @@ func (t profile) withFlags(cmd *cobra.Command, flags profile) (profile, error) {
 	return t, nil
 }
 
-// covers reports whether all endpoints are among those of t.
-func (t profile) covers(endpoints []string) bool {
-	ours, badOurs := completeURLs(t.Endpoints)
-	theirs, badTheirs := completeURLs(endpoints)
-	return badOurs == nil && badTheirs == nil && !slices.ContainsFunc(theirs, func(e string) bool { return !slices.Contains(ours, e) })
-}
-
-// completeURLs returns endpoints in the form that a client uses.
-func completeURLs(endpoints []string) ([]string, error) {
-	cl, err := client.New(client.Config{Endpoints: endpoints})
-	if err != nil {
-		return nil, err
-	}
-	defer cl.Close()
-	return cl.Endpoints(), nil
-}
-
 // credentials reads the token and the certificates of t.
-func (a *app) credentials(t profile) (token string, trust *tls.Config, err error) {
+func (a *app) credentials(t contexts.Profile) (token string, trust *tls.Config, err error) {
 	if token, err = a.readToken(t); err != nil {
 		return "", nil, err
 	}
@@ -161,7 +120,7 @@ func (a *app) credentials(t profile) (token string, trust *tls.Config, err error
 	return token, trust, nil
 }
 
-func (a *app) readToken(t profile) (string, error) {
+func (a *app) readToken(t contexts.Profile) (string, error) {
 	token := input.Secret(t.Token)
 	if t.TokenFile != "" {
 		if token != "" {
@@ -194,7 +153,7 @@ func bareToken(text string) string {
 }
 
 // tokenSource names the flag, the variable or the context from which c has taken the token of t.
-func (c *connection) tokenSource(t profile) string {
+func (c *connection) tokenSource(t contexts.Profile) string {
 	switch env := c.app.environProfile(); {
 	case c.flags.Token != "":
 		return "--token"

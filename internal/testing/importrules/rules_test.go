@@ -10,7 +10,9 @@ var ours = map[string][]string{
 	"internal/base/input": {},
 
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"internal/cli/supervise", "internal/cli/bench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/listener", "internal/front/dump"},
+	"cmd/sett": {"internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/listener", "internal/front/dump"},
+	// Keeps the named contexts, and chooses that of a command.
+	"internal/cli/contexts": {"client", "internal/base/files"},
 	// Runs the command of sett lock and sett elect.
 	"internal/cli/supervise": {"client", "kv"},
 	// The load generator of sett bench and scripts/bench.
@@ -186,7 +188,7 @@ var doors = map[string]map[string]reach{
 	"github.com/hashicorp/go-hclog": {"consensus": anywhere, "raftstore": inTests},
 	"github.com/cenkalti/backoff":   {"backup/target": anywhere, "client": anywhere, "internal/awsconfig": oneFile},
 	"github.com/google/uuid":        {"cluster": anywhere, "node": anywhere},
-	"github.com/gofrs/flock":        {"node": anywhere, "internal/cli/devcluster": oneFile, "cmd/sett": oneFile},
+	"github.com/gofrs/flock":        {"node": anywhere, "internal/cli/devcluster": oneFile, "internal/cli/contexts": oneFile},
 	// Keeps the keys that a transaction changes in order, for reads of ranges.
 	"github.com/google/btree":               {"fsm": anywhere},
 	"golang.org/x/sync/errgroup":            {"internal/cli/bench": anywhere, "scripts/bench": anywhere, "cmd/sett": anywhere, "internal/testing/testcluster": inTests},

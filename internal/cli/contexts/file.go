@@ -1,4 +1,4 @@
-package main
+package contexts
 
 import (
 	"bytes"
@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 
 	"github.com/gofrs/flock"
 
@@ -21,19 +20,19 @@ import (
 	"github.com/settkv/sett/internal/base/input"
 )
 
-// contextFile is the content of the user's file of named contexts.
-type contextFile struct {
+// File is the content of the user's file of named contexts.
+type File struct {
 	Current  string             `json:"current,omitempty"`
-	Contexts map[string]profile `json:"contexts"`
+	Contexts map[string]Profile `json:"contexts"`
 }
 
-// contextPath returns the path of the file of contexts, or "" if the environment names no home directory.
-func (a *app) contextPath() string {
-	dir := a.getenv("XDG_CONFIG_HOME")
+// Path returns the path of the file of contexts, or "" if the environment names no home directory.
+func Path(getenv func(name string) string) string {
+	dir := getenv("XDG_CONFIG_HOME")
 	if !filepath.IsAbs(dir) { // the XDG specification says to ignore a relative path
-		dir = a.getenv("HOME")
+		dir = getenv("HOME")
 		if runtime.GOOS == "windows" {
-			dir = cmp.Or(a.getenv("APPDATA"), a.getenv("AppData"))
+			dir = cmp.Or(getenv("APPDATA"), getenv("AppData"))
 		} else if dir != "" {
 			dir = filepath.Join(dir, ".config")
 		}
@@ -44,10 +43,10 @@ func (a *app) contextPath() string {
 	return filepath.Join(dir, "sett", "contexts.json")
 }
 
-// readContexts reads the file of contexts. A missing file has none. So has one in a directory that this user can't enter,
+// Read reads the file at path. A missing file has no contexts. Nor has one in a directory that this user can't enter,
 // because services often run with the HOME of another user.
-func (a *app) readContexts() (*contextFile, error) {
-	f, path := &contextFile{}, a.contextPath()
+func Read(path string) (*File, error) {
+	f := &File{}
 	if _, err := os.Lstat(path); err != nil {
 		return f, nil //nolint:nilerr // see above
 	}
@@ -56,7 +55,7 @@ func (a *app) readContexts() (*contextFile, error) {
 		return nil, fmt.Errorf("read the contexts: %w", err)
 	}
 	dec := json.NewDecoder(bytes.NewReader(text))
-	dec.DisallowUnknownFields() // updateContexts would drop them
+	dec.DisallowUnknownFields() // Update would drop them
 	if err = dec.Decode(f); err == nil && dec.More() {
 		err = errors.New("there is text after the JSON object")
 	}
@@ -66,9 +65,8 @@ func (a *app) readContexts() (*contextFile, error) {
 	return f, nil
 }
 
-// updateContexts lets change modify the contexts, and replaces their file atomically. Only the user can read it.
-func (a *app) updateContexts(change func(*contextFile) error) error {
-	path := a.contextPath()
+// Update lets change modify the contexts, and replaces their file atomically. Only the user can read it.
+func Update(path string, change func(*File) error) error {
 	if path == "" {
 		return errors.New("there is no directory for the contexts; set HOME or XDG_CONFIG_HOME")
 	}
@@ -80,12 +78,12 @@ func (a *app) updateContexts(change func(*contextFile) error) error {
 		return fmt.Errorf("lock %s: %w", lock.Path(), err)
 	}
 	defer lock.Close()
-	f, err := a.readContexts()
+	f, err := Read(path)
 	if err != nil {
 		return err
 	}
 	if f.Contexts == nil {
-		f.Contexts = map[string]profile{}
+		f.Contexts = map[string]Profile{}
 	}
 	if err := change(f); err != nil {
 		return err
@@ -102,16 +100,42 @@ func (a *app) updateContexts(change func(*contextFile) error) error {
 	})
 }
 
-func (f *contextFile) names() []string { return slices.Sorted(maps.Keys(f.Contexts)) }
+// Names returns the names of the contexts in order.
+func (f *File) Names() []string { return slices.Sorted(maps.Keys(f.Contexts)) }
 
-// find returns the context with a name.
-func (f *contextFile) find(name string) (profile, error) {
-	t, ok := f.Contexts[name]
-	switch {
-	case !ok && len(f.Contexts) == 0:
-		return t, usagef("there is no context %q; create it with sett context set", name)
-	case !ok:
-		return t, usagef("there is no context %q%s; the contexts are %s", name, didYouMean(closest(name, f.names())), strings.Join(f.names(), ", "))
+// Use makes a context the current one, or returns an [*UnknownError].
+func (f *File) Use(name string) error {
+	if _, err := f.find(name); err != nil {
+		return err
 	}
-	return t, nil
+	f.Current = name
+	return nil
 }
+
+// Delete deletes a context, or returns an [*UnknownError]. If it was the current one, none is current afterwards.
+func (f *File) Delete(name string) error {
+	if _, err := f.find(name); err != nil {
+		return err
+	}
+	delete(f.Contexts, name)
+	if f.Current == name {
+		f.Current = ""
+	}
+	return nil
+}
+
+func (f *File) find(name string) (Profile, error) {
+	p, ok := f.Contexts[name]
+	if !ok {
+		return p, &UnknownError{Name: name, Known: f.Names()}
+	}
+	return p, nil
+}
+
+// UnknownError reports that no context has a name.
+type UnknownError struct {
+	Name  string
+	Known []string // the names of all contexts
+}
+
+func (e *UnknownError) Error() string { return fmt.Sprintf("there is no context %q", e.Name) }

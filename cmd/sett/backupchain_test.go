@@ -2,10 +2,8 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -16,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/kv"
 )
 
@@ -62,7 +61,9 @@ func newChainNode(t *testing.T) []string {
 		}
 		b, err := backup.NewReader(r.Body)
 		if err == nil {
-			_, err = readBackup(b, nil)
+			for b.Next() {
+			}
+			err = b.Err()
 		}
 		if err != nil {
 			w.Header().Set("Content-Type", "application/problem+json")
@@ -98,24 +99,6 @@ func TestBackupsFromStandardInput(t *testing.T) {
 	}
 }
 
-func TestSpooledPipeIsReadTwice(t *testing.T) {
-	t.Parallel()
-	chain, err := findBackups(t.Context(), bytes.NewReader(backupOf(t, "c", 0, 3, true)), []string{"-"}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	remove, err := chain.spool(t.Context())
-	defer remove()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for range 2 {
-		if r, err := chain.check(t.Context(), nil); r.Revision != 3 || err != nil {
-			t.Errorf("%+v, %v", r, err)
-		}
-	}
-}
-
 func TestCorruptFileOfChainIsNamed(t *testing.T) {
 	t.Parallel()
 	env := newChainNode(t)
@@ -146,29 +129,6 @@ func TestCorruptFileOfChainIsNamed(t *testing.T) {
 				}
 			}
 		}
-	}
-}
-
-// loggedFile records its Close.
-type loggedFile struct {
-	io.Reader
-	close func()
-}
-
-func (f loggedFile) Close() error { f.close(); return nil }
-
-func TestFilesOfChainAreOpenedWhenNeeded(t *testing.T) {
-	t.Parallel()
-	var log []string
-	var chain backupChain
-	for base := range kv.Revision(2) {
-		chain.files = append(chain.files, backupFile{open: func(context.Context) (io.ReadCloser, error) {
-			log = append(log, fmt.Sprint("open ", base))
-			return loggedFile{bytes.NewReader(backupOf(t, "c", base, base+1, true)), func() { log = append(log, fmt.Sprint("close ", base)) }}, nil
-		}})
-	}
-	if _, err := chain.check(t.Context(), nil); err != nil || !slices.Equal(log, []string{"open 0", "close 0", "open 1", "close 1"}) {
-		t.Errorf("%q, %v", log, err)
 	}
 }
 
@@ -224,7 +184,7 @@ func TestListShowsChains(t *testing.T) {
 	} {
 		writeBackupFile(t, dir, name, content)
 	}
-	var out struct{ Backups []listedBackup }
+	var out struct{ Backups []backups.Listed }
 	r := sett(t, "", nil, "snapshot", "list", "--output", "json", dir)
 	if err := json.Unmarshal([]byte(r.out), &out); err != nil {
 		t.Fatal(r, err)

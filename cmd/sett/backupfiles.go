@@ -2,18 +2,16 @@ package main
 
 import (
 	"cmp"
-	"context"
-	"encoding/hex"
-	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/kv"
 )
 
@@ -56,13 +54,13 @@ func (s *secretFlags) secret() (*backup.Secret, error) {
 	}
 	secret, err := parse(file)
 	if err != nil {
-		return nil, fmt.Errorf("%s %s: %w", flag, printable(path), err)
+		return nil, fmt.Errorf("%s %s: %w", flag, backups.Printable(path), err)
 	}
 	return secret, nil
 }
 
 // chain reads the secret, and returns the chain of the files at the addresses.
-func (s *secretFlags) chain(addresses []string) (*backupChain, error) {
+func (s *secretFlags) chain(addresses []string) (*backups.Chain, error) {
 	if cmp.Or(s.passFile, s.keyFile) == input.Stdin && slices.Contains(addresses, input.Stdin) {
 		return nil, usagef("standard input cannot hold both the backup and its secret; name a file for one of them")
 	}
@@ -70,65 +68,31 @@ func (s *secretFlags) chain(addresses []string) (*backupChain, error) {
 	if err != nil {
 		return nil, err
 	}
-	return findBackups(s.cmd.Context(), s.cmd.InOrStdin(), addresses, secret)
-}
-
-// backupReport is the result of inspect and verify.
-type backupReport struct {
-	FormatVersion int         `json:"format_version"`
-	ClusterID     string      `json:"cluster_id"`
-	Node          string      `json:"node"`
-	CreatedAt     time.Time   `json:"created_at"`
-	BaseRevision  kv.Revision `json:"base_revision"`
-	Revision      kv.Revision `json:"revision"`
-	Keys          uint64      `json:"keys"`
-	Bytes         uint64      `json:"bytes"`
-	SHA256        string      `json:"sha256"`
-	Complete      bool        `json:"complete"`
-}
-
-// readBackup reads b to its end, which verifies it. each may be nil.
-func readBackup(b *backup.Reader, each func(*kv.BackupEntry)) (backupReport, error) {
-	base := b.Header().Base
-	for b.Next() {
-		if each != nil {
-			each(b.Entry())
+	taken := false
+	stdin := func() (io.Reader, error) {
+		if taken {
+			return nil, usagef("give - only once; standard input may hold several files, one after another")
 		}
+		taken = true
+		in := s.cmd.InOrStdin()
+		if f, ok := in.(*os.File); ok && isTerminal(f) {
+			return nil, usagef("standard input is a terminal; pipe the backup into this command, or name its file")
+		}
+		return in, nil
 	}
-	h, sum := b.Header(), b.Summary()
-	out := backupReport{
-		FormatVersion: backup.FormatVersion, ClusterID: h.ClusterID, Node: h.Node, CreatedAt: h.CreatedAt, BaseRevision: base,
-		Revision: h.Revision, Keys: sum.Entries, Bytes: sum.Bytes, Complete: b.Err() == nil,
-	}
-	if out.Complete {
-		out.SHA256 = hex.EncodeToString(sum.SHA256[:])
-	}
-	return out, badBackup(b.Err())
+	return backups.Find(s.cmd.Context(), addresses, stdin, backupOptions(secret))
 }
 
-// check reads and verifies the chain. each may be nil.
-func (c *backupChain) check(ctx context.Context, each func(*kv.BackupEntry)) (r backupReport, err error) {
-	err = c.read(ctx, false, io.Discard, func(b *backup.Reader) (err error) {
-		r, err = readBackup(b, each)
-		return err
-	})
-	return r, err
+// backupOptions returns the options with which package backups words its errors as the command line does.
+func backupOptions(secret *backup.Secret) backups.Options {
+	return backups.Options{Secret: secret, SecretHint: "--pass-file or --key-file", Describe: errorLine}
 }
 
 // checkBackups reads and verifies the chain of the files at the addresses.
-func checkBackups(addresses []string, secrets *secretFlags, each func(*kv.BackupEntry)) (backupReport, error) {
+func checkBackups(addresses []string, secrets *secretFlags, each func(*kv.BackupEntry)) (backups.Report, error) {
 	c, err := secrets.chain(addresses)
 	if err != nil {
-		return backupReport{}, err
+		return backups.Report{}, err
 	}
-	return c.check(secrets.cmd.Context(), each)
-}
-
-// badBackup returns an error in the content of a backup as a plain one. The exit code is then 1, not that of a wrong command
-// line.
-func badBackup(err error) error {
-	if errors.Is(err, kv.ErrInvalidArgument) {
-		return errors.New(errorLine(err))
-	}
-	return err
+	return c.Verify(secrets.cmd.Context(), each)
 }

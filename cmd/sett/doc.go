@@ -3,6 +3,7 @@
 // A command parses its arguments, calls the package that does the work, and prints the result:
 //   - serve and node call package node, and dev calls internal/cli/devcluster.
 //   - The commands for a running cluster call package client. internal/cli/contexts chooses their cluster.
+//   - The commands that read or write backup files call internal/cli/backups.
 //   - lock and elect run their command through internal/cli/supervise.
 //
 // A command is in the file of its name, except for those in write.go (put, touch, append, incr, del), compact.go (pin,

@@ -146,7 +146,7 @@ Give the node's --id too: it is kept in the directory.`,
 		if err != nil {
 			return err
 		}
-		return chain.restoreWith(cmd.Context(), func(b kv.BackupFiles) error {
+		return chain.WithContent(cmd.Context(), func(b kv.BackupFiles) error {
 			res, err := node.RestoreOffline(cmd.Context(), cfg, opts, b)
 			if err == nil {
 				fmt.Fprintf(a.out, "restored %d keys at revision %d; start node %s with this directory\n", res.Keys, res.Revision, cfg.ID)

@@ -1,22 +1,18 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/backup/diff"
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -58,7 +54,7 @@ would be added, changed and deleted.`,
 			return err
 		}
 		if prefix != "" && !dryRun {
-			remove, err := chain.spool(cmd.Context())
+			remove, err := chain.Spool(cmd.Context(), "--prefix")
 			defer remove()
 			if err != nil {
 				return err
@@ -78,48 +74,17 @@ would be added, changed and deleted.`,
 // restore is a restore of the keys in a range from a chain of files.
 type restore struct {
 	conn  *connection
-	chain *backupChain
+	chain *backups.Chain
 	keys  kv.Range
 }
 
-// verdictWait bounds the wait for the local check of the bytes that a node has rejected. The check may be blocked on a pipe.
-const verdictWait = 5 * time.Second
-
-// all replaces all data of the cluster. It verifies the files while it sends them, because a node does not know their names.
+// all replaces all data of the cluster.
 func (r *restore) all(ctx context.Context, cl *client.Client, o client.RestoreOptions) error {
 	bar, done := r.conn.app.progress("restore", -1)
 	defer done()
-	reading, cancel := context.WithCancel(ctx)
-	defer cancel()
-	body, send := io.Pipe()
-	checked := make(chan error, 1)
-	go func() {
-		err := r.chain.read(reading, true, io.MultiWriter(send, bar), func(b *backup.Reader) error {
-			_, err := readBackup(b, nil)
-			return err
-		})
-		checked <- err
-		_ = send.CloseWithError(err)
-	}()
-	// The request starts with the first byte. A wrong secret then does not occupy the cluster's only restore.
-	buffered := bufio.NewReaderSize(body, 64<<10)
-	defer context.AfterFunc(reading, func() { _ = send.CloseWithError(reading.Err()) })()
-	if _, err := buffered.Peek(1); err != nil {
-		return err
-	}
-	res, err := cl.RestoreWith(ctx, buffered, o)
-	_ = body.Close()
-	if errors.Is(err, kv.ErrInvalidArgument) {
-		select {
-		case local := <-checked:
-			if errors.As(local, new(*fileError)) {
-				err = fmt.Errorf("nothing was restored, because the backup cannot be read: %w", local)
-			}
-		case <-time.After(verdictWait):
-		}
-	}
+	res, err := r.chain.Restore(ctx, cl, o, bar)
 	if err != nil {
-		return badBackup(err)
+		return err
 	}
 	done()
 	line := fmt.Sprintf("restored %d keys at revision %d", res.Keys, res.Revision)
@@ -127,11 +92,6 @@ func (r *restore) all(ctx context.Context, cl *client.Client, o client.RestoreOp
 		line = fmt.Sprintf("nothing to do: these %d keys were restored at revision %d, and nothing was written since", res.Keys, res.Revision)
 	}
 	return r.conn.printResult(wire.NewRestored(res), res.Revision, line)
-}
-
-// restoreWith calls use with the content of the chain, which must begin with a full backup.
-func (c *backupChain) restoreWith(ctx context.Context, use func(kv.BackupFiles) error) error {
-	return badBackup(c.read(ctx, true, io.Discard, func(b *backup.Reader) error { return use(b) }))
 }
 
 // changeCounts counts the keys that a restore changes.
@@ -154,55 +114,17 @@ func (c *changeCounts) count(k diff.Kind) {
 
 // differences compares the backup with the live data, prints the differences, and undoes them unless dryRun is set.
 func (r *restore) differences(ctx context.Context, cl *client.Client, dryRun bool) error {
-	var index *diff.Index
-	if err := r.chain.restoreWith(ctx, func(b kv.BackupFiles) (err error) {
-		index, err = diff.Open(b, r.keys, time.Now())
-		return err
-	}); err != nil {
-		return err
-	}
-	defer index.Close()
-	s, err := cl.Scan(ctx, r.keys, client.ScanOptions{})
-	if err != nil {
-		return err
-	}
-	defer s.Close()
 	var total changeCounts
 	byPrefix := map[string]*changeCounts{}
-	err = index.Compare(func() (*kv.Item, error) {
-		if !s.Next(ctx) {
-			return nil, s.Err()
-		}
-		it := s.Item()
-		return &it, nil
-	}, func(key string, kind diff.Kind) {
+	count := func(key string, kind diff.Kind) {
 		total.count(kind)
 		group(byPrefix, key).count(kind)
-	})
+	}
+	err := r.chain.RestoreRange(ctx, cl, backups.RangeOptions{Keys: r.keys, DryRun: dryRun, Found: count})
 	if err != nil {
 		return err
 	}
-	if !dryRun {
-		if err := r.chain.restoreWith(ctx, func(b kv.BackupFiles) error { return load(ctx, cl, index, b) }); err != nil {
-			if errors.As(err, new(*fileError)) {
-				return fmt.Errorf("%w; some keys may be restored already, so run the command again", err)
-			}
-			return err
-		}
-	}
 	return r.print(total, byPrefix, dryRun)
-}
-
-// load applies the changes that make the live data equal to the backup.
-func load(ctx context.Context, cl *client.Client, index *diff.Index, b kv.Backup) error {
-	_, err := cl.LoadChanges(ctx, func(yield func(client.Change, error) bool) {
-		for c, err := range index.Changes(ctx, b) {
-			if !yield(client.Change{Item: c.Item, Delete: c.Delete}, err) {
-				return
-			}
-		}
-	})
-	return err
 }
 
 func (r *restore) print(total changeCounts, byPrefix map[string]*changeCounts, dryRun bool) error {

@@ -21,6 +21,7 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/kv"
 )
 
@@ -163,7 +164,7 @@ func (r *rolling) save(ctx context.Context, n nodeHealth, rev kv.Revision) (one 
 		return one, err
 	}
 	defer node.Close()
-	one = rolled{Node: n.ID, File: filepath.Join(r.dir, fmt.Sprintf("%s-%d%s", n.ID, rev, backupSuffix)), Revision: rev}
+	one = rolled{Node: n.ID, File: filepath.Join(r.dir, fmt.Sprintf("%s-%d%s", n.ID, rev, backups.Suffix)), Revision: rev}
 	sum := sha256.New()
 	err = writeWhole(one.File, func(w io.Writer) error {
 		body, err := node.Backup(ctx, kv.BackupQuery{ReadOptions: kv.ReadOptions{Consistency: kv.Stale, Revision: rev, MinRevision: rev}})
@@ -187,8 +188,6 @@ func hashEntry(h hash.Hash, e *kv.BackupEntry) {
 	h.Write(it.Value)
 }
 
-const backupSuffix = ".backup"
-
 // prune deletes the oldest backups of a node.
 func (r *rolling) prune(newest rolled) error {
 	entries, err := os.ReadDir(r.dir)
@@ -199,7 +198,7 @@ func (r *rolling) prune(newest rolled) error {
 	var files []fs.FileInfo
 	for _, e := range entries {
 		name, ok := strings.CutPrefix(e.Name(), newest.Node+"-")
-		name, whole := strings.CutSuffix(name, backupSuffix)
+		name, whole := strings.CutSuffix(name, backups.Suffix)
 		if _, err := strconv.ParseUint(name, 10, 64); !ok || !whole || err != nil || e.Name() == filepath.Base(newest.File) {
 			continue
 		}

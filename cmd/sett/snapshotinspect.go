@@ -5,13 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/spf13/cobra"
 
+	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/kv"
 )
 
@@ -52,18 +50,10 @@ func (a *app) snapshotInspectCommand() *cobra.Command {
 	return cmd
 }
 
-// printable quotes a text of a file if a terminal could take parts of it for commands.
-func printable(s string) string {
-	if strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) {
-		return strconv.Quote(s)
-	}
-	return s
-}
-
-func (c *connection) printInspection(r backupReport, leased uint64, sizes map[string]*prefixSize) error {
+func (c *connection) printInspection(r backups.Report, leased uint64, sizes map[string]*prefixSize) error {
 	if c.output == outputJSON {
 		return printJSON(c.app.out, struct {
-			backupReport
+			backups.Report
 			Leased uint64 `json:"leased_keys,omitzero"`
 		}{r, leased})
 	}
@@ -71,7 +61,8 @@ func (c *connection) printInspection(r backupReport, leased uint64, sizes map[st
 		return printTable(c.app.out, c.output, [][]string{{}, {r.SHA256}})
 	}
 	rows := [][]string{
-		{"format", fmt.Sprint(r.FormatVersion)}, {"cluster", printable(r.ClusterID)}, {"node", printable(r.Node)}, {"created", r.CreatedAt.Format(time.RFC3339)},
+		{"format", fmt.Sprint(r.FormatVersion)}, {"cluster", backups.Printable(r.ClusterID)},
+		{"node", backups.Printable(r.Node)}, {"created", r.CreatedAt.Format(time.RFC3339)},
 		{"revisions", fmt.Sprintf("%d to %d", r.BaseRevision+1, r.Revision)}, {"entries", fmt.Sprint(r.Keys)}, {"bytes", fmt.Sprint(r.Bytes)},
 		{"sha256", r.SHA256}, {"complete", fmt.Sprint(r.Complete)},
 	}

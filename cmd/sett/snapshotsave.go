@@ -21,6 +21,7 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/kv"
 )
 
@@ -75,7 +76,7 @@ standard output or a pipe.`,
 				defer node.Close()
 				cl, q.Consistency = node, kv.Stale
 			}
-			var r backupReport
+			var r backups.Report
 			broken := false
 			write := func(w io.Writer) error {
 				broken = false
@@ -84,7 +85,7 @@ standard output or a pipe.`,
 				case q.Since != 0 && errors.Is(err, kv.ErrCompacted):
 					return fmt.Errorf("%w; save a full backup, without --since", err)
 				case base.ClusterID != "" && errors.Is(err, kv.ErrInvalidArgument):
-					return fmt.Errorf("%w; %s is a backup of cluster %q: check --endpoints, or save a full backup", err, printable(since), base.ClusterID)
+					return fmt.Errorf("%w; %s is a backup of cluster %q: check --endpoints, or save a full backup", err, backups.Printable(since), base.ClusterID)
 				case err != nil:
 					return err
 				}
@@ -97,7 +98,7 @@ standard output or a pipe.`,
 				r, err = a.saveBackup(in, w, secret, nil)
 				broken = in.broken.Load()
 				if err == nil && base.ClusterID != "" && base.ClusterID != r.ClusterID {
-					return fmt.Errorf("%s is a backup of cluster %q, but this is cluster %q; save a full backup, or check --endpoints", printable(since), base.ClusterID, r.ClusterID)
+					return fmt.Errorf("%s is a backup of cluster %q, but this is cluster %q; save a full backup, or check --endpoints", backups.Printable(since), base.ClusterID, r.ClusterID)
 				}
 				return err
 			}
@@ -134,26 +135,26 @@ func parseRate(text string) (int64, error) {
 
 // findBase interprets --since, and reads the secret. If since is a revision or empty, the report has no cluster. Otherwise
 // findBase verifies that file, because an increment is worthless without its base.
-func findBase(since, destination string, secrets *secretFlags) (backupReport, *backup.Secret, error) {
+func findBase(since, destination string, secrets *secretFlags) (backups.Report, *backup.Secret, error) {
 	if rev, err := input.Revision(cmp.Or(since, "0")); err == nil {
 		secret, err := secrets.secret()
-		return backupReport{Revision: kv.Revision(rev)}, secret, err
+		return backups.Report{Revision: kv.Revision(rev)}, secret, err
 	}
 	if since != input.Stdin && sameFile(since, destination) {
-		return backupReport{}, nil, usagef("the increment would replace %s, which it continues; save it under another name", printable(since))
+		return backups.Report{}, nil, usagef("the increment would replace %s, which it continues; save it under another name", backups.Printable(since))
 	}
 	if since != input.Stdin && !target.Remote(since) && stat(since) == nil {
-		return backupReport{}, nil, usagef("bad value %q for --since: want a revision, or the file of the previous backup; no readable file has that name", since)
+		return backups.Report{}, nil, usagef("bad value %q for --since: want a revision, or the file of the previous backup; no readable file has that name", since)
 	}
 	chain, err := secrets.chain([]string{since})
 	if err != nil {
-		return backupReport{}, nil, err
+		return backups.Report{}, nil, err
 	}
-	base, err := chain.check(secrets.cmd.Context(), nil)
+	base, err := chain.Verify(secrets.cmd.Context(), nil)
 	if err != nil {
 		return base, nil, fmt.Errorf("--since %w; give another backup or its revision, or save a full backup", err)
 	}
-	return base, chain.secret, nil
+	return base, chain.Secret(), nil
 }
 
 // stat returns the file at a path that a user has typed, or nil.
@@ -164,6 +165,11 @@ func stat(address string) fs.FileInfo {
 	}
 	info, _ := os.Stat(path) // the use of the file reports the error
 	return info
+}
+
+func exists(name string) bool {
+	_, err := os.Lstat(name)
+	return err == nil
 }
 
 func sameFile(a, b string) bool { return a == b || os.SameFile(stat(a), stat(b)) }
@@ -187,7 +193,7 @@ func saveFile(ctx context.Context, address string, force bool, write func(io.Wri
 			_, err := target.Open(address, os.Getenv) // it names the addresses that work
 			return err
 		case !exists(filepath.Dir(path)):
-			return fmt.Errorf("the directory %s does not exist; create or mount it", printable(filepath.Dir(path)))
+			return fmt.Errorf("the directory %s does not exist; create or mount it", backups.Printable(filepath.Dir(path)))
 		case info != nil && info.IsDir():
 			return fmt.Errorf("%s is a directory; name a file in it", address)
 		case !force && exists(path) && (info == nil || !isDevice(path) || info.Mode().Type() == fs.ModeDevice): // a disk has content to lose
@@ -220,39 +226,13 @@ func (c *connection) dialNode(ctx context.Context, cl *client.Client, id string)
 	return c.dial(endpoint)
 }
 
-// saveBackup copies a compressed backup to w, encrypts it if secret is not nil, and verifies it on the way. It calls each
-// with every entry, unless each is nil.
-func (a *app) saveBackup(body io.Reader, w io.Writer, secret *backup.Secret, each func(*kv.BackupEntry)) (r backupReport, err error) {
+// saveBackup calls backups.Copy, and shows its progress.
+func (a *app) saveBackup(
+	body io.Reader, w io.Writer, secret *backup.Secret, each func(*kv.BackupEntry),
+) (backups.Report, error) {
 	bar, done := a.progress("backup", -1)
 	defer done()
-	out := w
-	var sealed io.WriteCloser
-	if secret != nil {
-		if sealed, err = secret.Encrypt(w); err != nil {
-			return r, err
-		}
-		out = sealed
-	}
-	copied := io.TeeReader(body, io.MultiWriter(out, bar))
-	plain, err := backup.Unwrap(copied, nil)
-	if err != nil {
-		return r, err
-	}
-	defer plain.Close()
-	b, err := backup.NewPartReader(plain)
-	if err != nil {
-		return r, badBackup(err)
-	}
-	if r, err = readBackup(b, each); err != nil {
-		return r, err
-	}
-	if _, err := io.Copy(io.Discard, copied); err != nil { // bytes that the decompressor did not need
-		return r, err
-	}
-	if sealed != nil {
-		return r, sealed.Close()
-	}
-	return r, nil
+	return backups.Copy(w, io.TeeReader(body, bar), backupOptions(secret), each)
 }
 
 // limited reads a backup from a node at a limited rate.

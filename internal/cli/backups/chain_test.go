@@ -1,0 +1,75 @@
+package backups
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"testing"
+
+	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/kv"
+)
+
+// emptyBackup is a backup without keys.
+type emptyBackup struct{ header kv.BackupHeader }
+
+func (b emptyBackup) Header() kv.BackupHeader { return b.header }
+func (emptyBackup) Next() bool                { return false }
+func (emptyBackup) Entry() *kv.BackupEntry    { return nil }
+func (emptyBackup) Err() error                { return nil }
+func (emptyBackup) Close()                    {}
+
+// backupOf returns a compressed backup of the revisions after base.
+func backupOf(t *testing.T, base, revision kv.Revision) io.Reader {
+	t.Helper()
+	var b bytes.Buffer
+	header := kv.BackupHeader{ClusterID: "c", Node: "n1", Base: base, Revision: revision}
+	if _, err := backup.WriteCompressed(&b, emptyBackup{header}); err != nil {
+		t.Error(err)
+	}
+	return &b
+}
+
+func TestSpooledPipeIsReadTwice(t *testing.T) {
+	t.Parallel()
+	stdin := func() (io.Reader, error) { return backupOf(t, 0, 3), nil }
+	chain, err := Find(t.Context(), []string{"-"}, stdin, Options{Describe: error.Error})
+	if err != nil {
+		t.Fatal(err)
+	}
+	remove, err := chain.Spool(t.Context(), "the test")
+	defer remove()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if r, err := chain.Verify(t.Context(), nil); r.Revision != 3 || err != nil {
+			t.Errorf("%+v, %v", r, err)
+		}
+	}
+}
+
+// loggedFile records its Close.
+type loggedFile struct {
+	io.Reader
+	close func()
+}
+
+func (f loggedFile) Close() error { f.close(); return nil }
+
+func TestFilesOfChainAreOpenedWhenNeeded(t *testing.T) {
+	t.Parallel()
+	var log []string
+	chain := Chain{options: Options{Describe: error.Error}}
+	for base := range kv.Revision(2) {
+		chain.files = append(chain.files, backupFile{open: func(context.Context) (io.ReadCloser, error) {
+			log = append(log, fmt.Sprint("open ", base))
+			return loggedFile{backupOf(t, base, base+1), func() { log = append(log, fmt.Sprint("close ", base)) }}, nil
+		}})
+	}
+	if _, err := chain.Verify(t.Context(), nil); err != nil || !slices.Equal(log, []string{"open 0", "close 0", "open 1", "close 1"}) {
+		t.Errorf("%q, %v", log, err)
+	}
+}

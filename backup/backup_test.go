@@ -21,7 +21,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"pgregory.net/rapid"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/framing"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
@@ -273,7 +273,7 @@ func TestFalseLengthCostsNoMemory(t *testing.T) {
 
 // TestPlainBadgerLoadsTheBody restores a chain with Badger's own DB.Load, after the frame around it was removed.
 func TestPlainBadgerLoadsTheBody(t *testing.T) {
-	db, err := badger.Open(badger.DefaultOptions(t.TempDir()).WithLogger(badgerkit.Logger(slog.New(slog.DiscardHandler), "test")).WithMaxTableSize(1 << 20))
+	db, err := badger.Open(badger.DefaultOptions(t.TempDir()).WithLogger(dbdir.Logger(slog.New(slog.DiscardHandler), "test")).WithMaxTableSize(1 << 20))
 	if err != nil {
 		t.Fatal(err)
 	}

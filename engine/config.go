@@ -9,7 +9,10 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/dgraph-io/badger/v2/options"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/recovery"
+	"github.com/settkv/sett/internal/storage/supervisor"
+	"github.com/settkv/sett/internal/storage/tree"
 )
 
 // Limits of the format. They do not depend on a node's settings, so every node can store what another one has stored.
@@ -119,7 +122,7 @@ func (c Config) withDefaults() Config {
 		c.Phase = func(string, bool) {}
 	}
 	if c.freeBytes == nil {
-		c.freeBytes = badgerkit.FreeBytes
+		c.freeBytes = dbdir.FreeBytes
 	}
 	return c
 }
@@ -178,7 +181,7 @@ func (c Config) Validate() error {
 
 // options translates c into Badger's options. The defaults of c must be set.
 func (c Config) options() badger.Options {
-	o := badgerkit.OnlyThroughTree(badgerkit.BaseOptions(c.Dir, c.MemTableBytes, badgerkit.Logger(c.Logger, "data"))).
+	o := dbdir.OnlyThroughTree(dbdir.BaseOptions(c.Dir, c.MemTableBytes, dbdir.Logger(c.Logger, "data"))).
 		WithNumMemtables(c.NumMemTables).
 		WithNumLevelZeroTables(c.NumLevelZeroTables).
 		WithLevelOneSize(4 * c.MemTableBytes).
@@ -202,9 +205,9 @@ func (c Config) options() badger.Options {
 }
 
 // supervision returns the configuration of the engine's supervisor.
-func (e *Engine) supervision() badgerkit.SupervisorConfig {
+func (e *Engine) supervision() supervisor.Config {
 	c := e.cfg
-	k := badgerkit.SupervisorConfig{
+	k := supervisor.Config{
 		Name: "data store", StallTimeout: c.StallTimeout, PollInterval: c.pollInterval, Logger: c.Logger,
 		Dir: c.Dir, FreeBytes: c.freeBytes, MinFreeBytes: c.MinFreeBytes, SpareBytes: c.MinFreeBytes / 4,
 		// Half of it is reserved for a memtable that is written to disk during a merge (see Supervisor.FitsCleanup).
@@ -224,27 +227,27 @@ func (e *Engine) supervision() badgerkit.SupervisorConfig {
 // openDB makes the first encryption key the current one, checks the table files, does the recovery open, and opens the
 // database. fail is called if Badger fails later, in the background. If fail is nil, such errors are only logged and
 // Badger tries again.
-func openDB(c Config, fail func(error)) (db *badger.DB, tree *badgerkit.Tree, err error) {
-	if err := badgerkit.Rekey(c.Dir, c.EncryptionKeys); err != nil {
+func openDB(c Config, fail func(error)) (db *badger.DB, lsm *tree.Tree, err error) {
+	if err := dbdir.Rekey(c.Dir, c.EncryptionKeys); err != nil {
 		return nil, nil, err
 	}
-	if err := badgerkit.CheckTables(c.Dir, badgerkit.WasCleanClose(c.Dir)); err != nil {
+	if err := dbdir.CheckTables(c.Dir, dbdir.WasCleanClose(c.Dir)); err != nil {
 		return nil, nil, err
 	}
 	o := c.options()
 	// Invariant (two-crash recovery): without a recovery open, two crashes in a row lose acknowledged data. The
 	// recovery open replays the log into a memtable that the replay cannot fill, so that no flush happens during the
 	// replay.
-	if err := badgerkit.Recover(o); err != nil {
+	if err := recovery.Recover(o); err != nil {
 		return nil, nil, err
 	}
-	tree = &badgerkit.Tree{CacheBytes: max(0, c.BlockCacheBytes), FilterBytes: c.IndexCacheBytes, PlainUpperLevels: c.Compression == "auto"}
+	lsm = &tree.Tree{CacheBytes: max(0, c.BlockCacheBytes), FilterBytes: c.IndexCacheBytes, PlainUpperLevels: c.Compression == "auto"}
 	if fail != nil {
-		o = tree.Options(o, fail)
+		o = lsm.Options(o, fail)
 	}
-	if db, err = badgerkit.OpenManaged(o); err != nil {
+	if db, err = recovery.OpenManaged(o); err != nil {
 		return nil, nil, err
 	}
-	tree.Attach(db)
-	return db, tree, nil
+	lsm.Attach(db)
+	return db, lsm, nil
 }

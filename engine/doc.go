@@ -13,9 +13,9 @@
 // Readers: Engine.Read opens a reader of the newest commit and never waits for a writer. An open reader keeps
 // replaced values on disk, so its lifetime is bounded. Every stored value has a checksum over its key and value, and
 // every read verifies it. Corruption is reported as ErrCorrupt, never as a missing key. Open does not read all data:
-// each block of a table is verified each time it is read from its file (badgerkit.Tree).
+// each block of a table is verified each time it is read from its file (tree.Tree).
 //
-// Failures: the first error of a write, a sync, or a read, flush or merge of tables is final (badgerkit.Supervisor). The
+// Failures: the first error of a write, a sync, or a read, flush or merge of tables is final (supervisor.Supervisor). The
 // engine reports it to Config.OnFatal once and rejects every later call, because Badger acknowledges writes after an error
 // and loses them at the next start. The process must exit.
 //

@@ -12,22 +12,25 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/supervisor"
+	"github.com/settkv/sett/internal/storage/table"
+	"github.com/settkv/sett/internal/storage/tree"
 )
 
 // Errors for errors.Is.
 var (
 	// ErrClosed: the engine, the reader or the writer is closed.
-	ErrClosed = badgerkit.ErrClosed
+	ErrClosed = supervisor.ErrClosed
 	// ErrRevoked: the engine closed the reader because it was open for too long.
 	ErrRevoked = errors.New("reader was open for too long")
 	// ErrInvalid: a key, a value or the order of records breaks a rule; nothing was written.
 	ErrInvalid = errors.New("invalid write")
 	// ErrCorrupt: files of the database are corrupt or missing, or a stored value does not match its checksum. An I/O
 	// error never matches ErrCorrupt.
-	ErrCorrupt = badgerkit.ErrCorrupt
+	ErrCorrupt = dbdir.ErrCorrupt
 	// ErrFatal: the engine has failed; the process must exit.
-	ErrFatal = badgerkit.ErrFailed
+	ErrFatal = supervisor.ErrFailed
 )
 
 // Engine is one open data store. It is safe for concurrent use.
@@ -35,9 +38,9 @@ type Engine struct {
 	cfg Config
 	db  *badger.DB
 
-	supervisor *badgerkit.Supervisor
-	data       *badgerkit.Database // db as the supervisor watches it
-	tree       *badgerkit.Tree     // reads db and verifies what it reads
+	supervisor *supervisor.Supervisor
+	data       *supervisor.Database // db as the supervisor watches it
+	tree       *tree.Tree           // reads db and verifies what it reads
 
 	// batchBytes is the maximum size of a Badger transaction, as entryBytes counts it.
 	batchBytes int
@@ -100,13 +103,13 @@ func (e *Engine) open() (err error) {
 	if err := os.MkdirAll(e.cfg.Dir, 0o700); err != nil {
 		return err
 	}
-	if e.supervisor, err = badgerkit.NewSupervisor(e.supervision()); err != nil {
+	if e.supervisor, err = supervisor.New(e.supervision()); err != nil {
 		return err
 	}
 	if e.db, e.tree, err = openDB(e.cfg, func(err error) { _ = e.supervisor.Fail(err) }); err != nil {
 		return err
 	}
-	e.data = e.supervisor.Add(badgerkit.DatabaseConfig{
+	e.data = e.supervisor.Add(supervisor.DatabaseConfig{
 		Name: "data", Dir: e.cfg.Dir, DropLog: e.tree.DropLog, Round: e.collecting, Close: e.closeDB,
 		Tables: e.db.Tables, MaxLevelZero: e.cfg.NumLevelZeroTablesStall, Burst: &e.tree.Burst, NewestLog: e.tree.NewestLog,
 	})
@@ -178,7 +181,7 @@ func (e *Engine) sync() error {
 // bytes and returns the number of bytes read, or 0 at the end. Corruption is reported as ErrCorrupt. The pass finds it in
 // blocks that no read needs. next must not be called concurrently.
 func (e *Engine) ScrubTables() (next func(size int) (read int, err error)) {
-	return badgerkit.NewTableScrub(e.cfg.options()).Next
+	return table.NewScrub(e.cfg.options()).Next
 }
 
 // Err returns the fatal error, which matches ErrFatal, or nil if the engine has not failed.
@@ -216,7 +219,7 @@ func (e *Engine) closeDB() error {
 
 // DropCached drops the files below dir from the system's page cache, so that the next reads go to the disk. It does
 // nothing on systems that can't do this.
-func DropCached(dir string) { badgerkit.DropCached(dir) }
+func DropCached(dir string) { dbdir.DropCached(dir) }
 
 // FreeBytes returns how many bytes can still be written to the file system of dir.
-func FreeBytes(dir string) (uint64, error) { return badgerkit.FreeBytes(dir) }
+func FreeBytes(dir string) (uint64, error) { return dbdir.FreeBytes(dir) }

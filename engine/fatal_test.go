@@ -20,7 +20,8 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/tree"
 	"github.com/settkv/sett/internal/testing/long"
 )
 
@@ -223,10 +224,10 @@ func TestCompactionLosesNoTable(t *testing.T) {
 		c.OnFatal = nil
 		c.tune = func(o badger.Options) badger.Options {
 			return hook(o.WithNumCompactors(0), func(format string) {
-				if format == badgerkit.CompactionMessage {
+				if format == tree.CompactionMessage {
 					compacting.Store(true)
 				}
-				if format == badgerkit.TableMessage && compacting.Load() && outputs.Add(1) == 2 {
+				if format == tree.TableMessage && compacting.Load() && outputs.Add(1) == 2 {
 					restore = limit(t, syscall.RLIMIT_NOFILE, 3)
 				}
 			})
@@ -281,7 +282,7 @@ func TestFailedFlushIsFinal(t *testing.T) {
 		c.OnFatal = func(err error) { restore(); fatal <- err }
 		c.tune = func(o badger.Options) badger.Options {
 			return hook(o, func(format string) {
-				if format == badgerkit.FlushMessage {
+				if format == tree.FlushMessage {
 					committing.Lock() // the limit would hit the write-ahead log too
 					defer committing.Unlock()
 					flushing.Store(true)
@@ -330,10 +331,10 @@ func TestNothingFollowsAnIncompleteChange(t *testing.T) {
 		c.OnFatal, c.NumLevelZeroTablesStall = nil, 100
 		c.tune = func(o badger.Options) badger.Options {
 			return hook(o.WithNumCompactors(0), func(format string) {
-				if format == badgerkit.CompactionMessage {
+				if format == tree.CompactionMessage {
 					compacting.Store(true)
 				}
-				if format == badgerkit.CommitMessage && compacting.Load() {
+				if format == tree.CommitMessage && compacting.Load() {
 					info, err := os.Stat(filepath.Join(dir, badger.ManifestFilename))
 					must(t, err)
 					restore = limit(t, syscall.RLIMIT_FSIZE, uint64(info.Size())+10)
@@ -384,13 +385,13 @@ func TestFreeSpaceFloors(t *testing.T) {
 	full(134, true)
 	commitAll(t, e, "2", del("da")) // deletes are still accepted
 	free.Store(133 << 20)
-	if err := <-fatal; !errors.Is(err, badgerkit.ErrNoSpace) || !strings.Contains(err.Error(), "free some space") {
+	if err := <-fatal; !errors.Is(err, dbdir.ErrNoSpace) || !strings.Contains(err.Error(), "free some space") {
 		t.Errorf("reported %v", err)
 	}
 	if err := tryCommit(e, 3, nil); !errors.Is(err, ErrFatal) {
 		t.Errorf("commit below the hard floor: %v", err)
 	}
-	if _, err := Open(testConfig(t, freshDir(t), change)); !errors.Is(err, badgerkit.ErrNoSpace) {
+	if _, err := Open(testConfig(t, freshDir(t), change)); !errors.Is(err, dbdir.ErrNoSpace) {
 		t.Errorf("open below the hard floor: %v", err)
 	}
 }

@@ -3,7 +3,8 @@ package engine
 import (
 	"bytes"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/tree"
 )
 
 // maxSteps is the number of versions of a key that an iterator reads one by one. After that it seeks past the key.
@@ -29,7 +30,7 @@ type Iterator struct {
 	// it is nil while this iterator is parked. It also returns deleted keys and old versions, so that the scan
 	// recognizes the end of its range even if many of them follow. placed reports whether it is at the next entry to
 	// read. r.mu guards both.
-	it     *badgerkit.Cursor
+	it     *tree.Cursor
 	placed bool
 
 	// from is the position of the scan: the next key is at or after from, or before it in a reverse scan. If passed
@@ -98,7 +99,7 @@ func (it *Iterator) position() []byte {
 }
 
 func (it *Iterator) next() (found bool, err error) {
-	defer badgerkit.CatchPanic(&err)
+	defer dbdir.CatchPanic(&err)
 	r := it.r
 	if err := r.enter(); err != nil {
 		return false, err
@@ -211,7 +212,7 @@ func (it *Iterator) loadLocked() (entries int, found bool, err error) {
 }
 
 // idle returns a pointer to the reader's idle cursor for the scan's direction.
-func (it *Iterator) idle() **badgerkit.Cursor {
+func (it *Iterator) idle() **tree.Cursor {
 	if it.opt.Reverse {
 		return &it.r.idle[1]
 	}

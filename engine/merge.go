@@ -13,13 +13,13 @@ import (
 	"github.com/dgraph-io/badger/v2/y"
 
 	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/tree"
 )
 
 // A level is compacted only when it is full, and deletions are the last to move down, so deleted data would stay on
 // disk. The engine therefore merges all tables when they hold much more than the caller needs. A merge runs in steps,
 // alongside the other compactions, and stops before a step for which there is not enough disk space. See
-// badgerkit.Tree.Merge.
+// tree.Tree.Merge.
 const (
 	// mergeMinBytes is the least amount of garbage that starts a merge. The garbage must also be at least a quarter
 	// of the tables, unless the disk is nearly full.
@@ -136,7 +136,7 @@ func (e *Engine) freeGarbage(ctx context.Context) error {
 
 // hasSpace reports whether the disk has space for a step's new tables, after flush bytes were written. The step deletes the
 // old tables only at its end.
-func (e *Engine) hasSpace(s badgerkit.MergeStep, flush uint64) bool {
+func (e *Engine) hasSpace(s tree.MergeStep, flush uint64) bool {
 	g := &e.garbage
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -160,14 +160,14 @@ func (e *Engine) Compact(ctx context.Context) error {
 // merge merges all tables into one level, which drops replaced and deleted values. It calls may before each step, with the
 // number of bytes that are written before the step, and stops if may returns false. done reports whether the merge is
 // complete.
-func (e *Engine) merge(ctx context.Context, may func(s badgerkit.MergeStep, flush uint64) bool) (done bool, err error) {
+func (e *Engine) merge(ctx context.Context, may func(s tree.MergeStep, flush uint64) bool) (done bool, err error) {
 	if err := e.data.Enter(); err != nil {
 		return false, err
 	}
 	defer e.data.Leave()
 	// Check the first step before the flush. If it were rejected afterwards, the flush would have used space without
 	// freeing any.
-	if !may(badgerkit.MergeStep{Bytes: e.firstStepBytes()}, e.flushBytes()) {
+	if !may(tree.MergeStep{Bytes: e.firstStepBytes()}, e.flushBytes()) {
 		return false, nil
 	}
 	if err := e.flushMemtable(ctx); err != nil {
@@ -178,7 +178,7 @@ func (e *Engine) merge(ctx context.Context, may func(s badgerkit.MergeStep, flus
 	merged := make(chan error, 1)
 	go func() { // may hang forever after a failure
 		var err error
-		complete, err = e.tree.Merge(func(s badgerkit.MergeStep) bool { return ctx.Err() == nil && may(s, 0) })
+		complete, err = e.tree.Merge(func(s tree.MergeStep) bool { return ctx.Err() == nil && may(s, 0) })
 		merged <- err
 	}()
 	select {

@@ -3,7 +3,7 @@ package engine
 import (
 	"testing"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/tree"
 	"github.com/settkv/sett/internal/testing/long"
 )
 
@@ -18,7 +18,7 @@ func TestIncompleteMergesUseNoSpace(t *testing.T) {
 	}
 	before := size()
 	for range 3 {
-		done, err := e.merge(t.Context(), func(s badgerkit.MergeStep, _ uint64) bool { return s.Level == 0 })
+		done, err := e.merge(t.Context(), func(s tree.MergeStep, _ uint64) bool { return s.Level == 0 })
 		if done || err != nil {
 			t.Fatalf("the merge is complete: %v, %v", done, err)
 		}

@@ -12,7 +12,7 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/tree"
 	"github.com/settkv/sett/internal/testing/long"
 )
 
@@ -50,9 +50,9 @@ func powerCutAfterParts(t *testing.T, commit bool) {
 		c.tune = func(o badger.Options) badger.Options {
 			return hook(smallTables(o).WithNumLevelZeroTables(1), func(format string) {
 				switch format {
-				case badgerkit.CompactionMessage:
+				case tree.CompactionMessage:
 					<-release
-				case "Flushing memtable, mt.size=%d size of flushChan: %d\n", badgerkit.RotationMessage: // the flush syncs the log up to here
+				case "Flushing memtable, mt.size=%d size of flushChan: %d\n", tree.RotationMessage: // the flush syncs the log up to here
 					noteSync()
 				}
 			})

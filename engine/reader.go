@@ -6,7 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/tree"
 )
 
 // readers is the registry of open readers: a ring, in the order in which they were opened, which is also the order of
@@ -84,10 +85,10 @@ type Reader struct {
 	iters map[*Iterator]struct{}
 	// idle holds cursors that earlier scans have left for reuse: one ascending, one descending. Opening a cursor costs
 	// more than most scans.
-	idle [2]*badgerkit.Cursor
+	idle [2]*tree.Cursor
 	// recent is set after manyGets calls of Get, as in a scan of values that are stored apart from their keys.
 	gets   int
-	recent *badgerkit.Recent
+	recent *tree.Recent
 }
 
 const manyGets = 16
@@ -195,7 +196,7 @@ func (r *Reader) Get(key []byte) (value []byte, found bool, err error) {
 	defer r.mu.Unlock()
 	r.e.counters.reads.Add(1)
 	if r.gets++; r.gets == manyGets {
-		r.recent = new(badgerkit.Recent)
+		r.recent = new(tree.Recent)
 	}
 	value, _, found, err = r.e.getNear(r.recent, key, r.at.seq)
 	return value, found, err
@@ -207,8 +208,8 @@ func (e *Engine) getAt(key []byte, seq uint64) (value []byte, version uint64, fo
 	return e.getNear(nil, key, seq)
 }
 
-func (e *Engine) getNear(recent *badgerkit.Recent, key []byte, seq uint64) (value []byte, version uint64, found bool, err error) {
-	defer badgerkit.CatchPanic(&err)
+func (e *Engine) getNear(recent *tree.Recent, key []byte, seq uint64) (value []byte, version uint64, found bool, err error) {
+	defer dbdir.CatchPanic(&err)
 	stored, version, found, err := e.tree.GetNear(recent, key, seq)
 	if !found {
 		return nil, 0, false, err

@@ -11,7 +11,7 @@ import (
 	"github.com/dgraph-io/badger/v2/pb"
 
 	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/dbdir"
 )
 
 // RestoreWriter fills a new database with records in the order of an export. It must not be used concurrently, and
@@ -120,7 +120,7 @@ func (w *RestoreWriter) send() error {
 		return err
 	}
 	if free < w.cfg.MinFreeBytes {
-		return fmt.Errorf("%w: %s has %d MiB free", badgerkit.ErrNoSpace, w.cfg.Dir, free>>20)
+		return fmt.Errorf("%w: %s has %d MiB free", dbdir.ErrNoSpace, w.cfg.Dir, free>>20)
 	}
 	err = w.sw.Write(&w.batch)
 	w.batch.Kv, w.size = nil, 0

@@ -14,7 +14,8 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 
 	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/supervisor"
+	"github.com/settkv/sett/internal/storage/tree"
 	"github.com/settkv/sett/internal/testing/long"
 )
 
@@ -247,7 +248,7 @@ func TestTrimsAndMergesNeedNoSpace(t *testing.T) {
 			MemTableBytes: memTable, MinFreeBytes: 256 << 20, freeBytes: func(string) (uint64, error) { return free, nil },
 		}.withDefaults()}
 		var err error
-		e.supervisor, err = badgerkit.NewSupervisor(e.supervision())
+		e.supervisor, err = supervisor.New(e.supervision())
 		must(t, err)
 		e.SetNeeded(1 << 40)
 		use := func(bytes int64) {
@@ -259,7 +260,7 @@ func TestTrimsAndMergesNeedNoSpace(t *testing.T) {
 		merges := func() bool {
 			use(memTable)
 			defer use(-memTable)
-			return e.hasSpace(badgerkit.MergeStep{Bytes: e.firstStepBytes() + uint64(memTable)}, e.flushBytes())
+			return e.hasSpace(tree.MergeStep{Bytes: e.firstStepBytes() + uint64(memTable)}, e.flushBytes())
 		}
 		const trim = 4 << 20
 		if space := e.Room(); space > 0 || !e.MayFree(trim) || !merges() {

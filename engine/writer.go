@@ -7,7 +7,8 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/tree"
 )
 
 const (
@@ -21,7 +22,7 @@ const (
 	keyListBytes = 64 << 10
 	// spareBytes is the size of the biggest buffer that is kept for the next writer.
 	spareBytes = 1 << 20
-	// A commit becomes a burst (see badgerkit.Burst) when it has filled burstMemTables memtables. maxBurstBytes bounds
+	// A commit becomes a burst (see tree.Burst) when it has filled burstMemTables memtables. maxBurstBytes bounds
 	// level 0 meanwhile; it is more than the largest transaction writes.
 	burstMemTables = 2
 	maxBurstBytes  = 1 << 30
@@ -73,7 +74,7 @@ func appendSealed(dst, key, value []byte) []byte {
 func (e *Engine) unseal(key, stored []byte) ([]byte, error) {
 	n := len(stored) - checksumBytes
 	if n < 0 || binary.LittleEndian.Uint32(stored[n:]) != checksum(key, stored[:n]) {
-		badgerkit.ScheduleVerify(e.cfg.Dir)
+		dbdir.ScheduleVerify(e.cfg.Dir)
 		return nil, fmt.Errorf("%w: the value of key %q, %d bytes, does not match its checksum", ErrCorrupt, key, len(stored))
 	}
 	return stored[:n:n], nil
@@ -100,10 +101,10 @@ type Writer struct {
 
 // buffers are reused by the next writer.
 type buffers struct {
-	txn   *badgerkit.Batch // the open transaction
-	keys  []writtenKey     // of the open transaction
-	list  []byte           // for listKeys
-	bytes []byte           // stored values; the transaction refers to them, so a full buffer is replaced and not grown
+	txn   *tree.Batch  // the open transaction
+	keys  []writtenKey // of the open transaction
+	list  []byte       // for listKeys
+	bytes []byte       // stored values; the transaction refers to them, so a full buffer is replaced and not grown
 }
 
 type writtenKey struct {
@@ -130,7 +131,7 @@ func (e *Engine) writer() *Writer {
 	w := &Writer{e: e, seq: e.newest.Load().seq + 2, buf: e.spare}
 	e.spare = buffers{}
 	if w.buf.txn == nil {
-		w.buf.txn = new(badgerkit.Batch)
+		w.buf.txn = new(tree.Batch)
 	}
 	return w
 }

@@ -8,7 +8,7 @@ import (
 	raftbadger "github.com/BBVA/raft-badger"
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/dbdir"
 )
 
 // BenchmarkAppend compares this package with the bare library, with the same options and with batches as raft makes them.
@@ -20,7 +20,7 @@ func BenchmarkAppend(b *testing.B) {
 			benchAppend(b, s.Logs(), c.batch, c.size)
 		})
 		b.Run("bare/"+name, func(b *testing.B) {
-			o := badgerkit.BaseOptions(filepath.Join(b.TempDir(), "log"), 8<<20, badgerkit.Logger(nil, "")).
+			o := dbdir.BaseOptions(filepath.Join(b.TempDir(), "log"), 8<<20, dbdir.Logger(nil, "")).
 				WithSyncWrites(true).WithValueThreshold(16 << 10)
 			s, err := raftbadger.New(raftbadger.Options{BadgerOptions: &o})
 			if err != nil {

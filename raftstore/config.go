@@ -10,7 +10,8 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/supervisor"
 )
 
 const (
@@ -124,13 +125,13 @@ func (c Config) withDefaults() (Config, error) {
 		c.Phase = func(string, bool) {}
 	}
 	if c.seams.free == nil {
-		c.seams.free = badgerkit.FreeBytes
+		c.seams.free = dbdir.FreeBytes
 	}
 	return c, nil
 }
 
-func (c Config) supervisor() badgerkit.SupervisorConfig {
-	return badgerkit.SupervisorConfig{
+func (c Config) supervisor() supervisor.Config {
+	return supervisor.Config{
 		Name: "raft store", OnFatal: c.OnFatal, CollectEvery: c.GCInterval, Logger: c.Logger,
 		StallTimeout: c.StallTimeout, PollInterval: min(time.Second, max(c.StallTimeout/8, time.Millisecond)),
 		Dir: c.Dir, FreeBytes: c.seams.free, MinFreeBytes: c.MinFreeBytes,
@@ -147,7 +148,7 @@ func (c Config) encrypted(o badger.Options) badger.Options {
 }
 
 func (c Config) logOptions() badger.Options {
-	o := badgerkit.BaseOptions(filepath.Join(c.Dir, "log"), c.MemTableBytes, badgerkit.Logger(c.Logger, "raft-log"))
+	o := dbdir.BaseOptions(filepath.Join(c.Dir, "log"), c.MemTableBytes, dbdir.Logger(c.Logger, "raft-log"))
 	// Big entries stay in the value log. That is safe here because the value log is synced. Entries are deleted soon,
 	// so copies in memtables and tables would be wasted work.
 	return c.encrypted(o).WithSyncWrites(true).
@@ -159,7 +160,7 @@ func (c Config) logOptions() badger.Options {
 }
 
 func (c Config) stableOptions() badger.Options {
-	o := badgerkit.BaseOptions(filepath.Join(c.Dir, "stable"), stableMemTableBytes, badgerkit.Logger(c.Logger, "raft-stable"))
+	o := dbdir.BaseOptions(filepath.Join(c.Dir, "stable"), stableMemTableBytes, dbdir.Logger(c.Logger, "raft-stable"))
 	return c.encrypted(o).WithSyncWrites(true).
 		WithValueThreshold(maxStableValueBytes + 1). // a value in the value log would keep all later files
 		WithLevelOneSize(4 * stableMemTableBytes).

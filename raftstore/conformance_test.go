@@ -17,7 +17,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/testing/crash"
 )
 
@@ -95,7 +95,7 @@ func implementations() []implementation {
 // openBare opens raft-badger as its documentation describes: one store for both uses, with its collector on. The tables
 // are small so that a few entries reach the limits of a transaction.
 func openBare(dir string) (*subject, error) {
-	o := badger.DefaultOptions(filepath.Join(dir, "bare")).WithLogger(badgerkit.Logger(nil, "")).
+	o := badger.DefaultOptions(filepath.Join(dir, "bare")).WithLogger(dbdir.Logger(nil, "")).
 		WithMaxTableSize(1 << 16).WithValueThreshold(64).WithValueLogFileSize(16 << 20).WithNumMemtables(2)
 	s, err := raftbadger.New(raftbadger.Options{Path: dir, BadgerOptions: &o, ValueLogGC: true})
 	if err != nil {

@@ -13,12 +13,15 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 
 	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/recovery"
+	"github.com/settkv/sett/internal/storage/supervisor"
+	"github.com/settkv/sett/internal/storage/tree"
 )
 
 // database is one of the two BadgerStores. The store's supervisor watches it.
 type database struct {
-	*badgerkit.Database
+	*supervisor.Database
 	name  string
 	opt   badger.Options
 	seams seams
@@ -30,20 +33,20 @@ type database struct {
 	// Calls may use these handles only between Enter and Leave.
 	in   inner
 	db   *badger.DB
-	tree badgerkit.Tree // verifies what in reads
+	tree tree.Tree // verifies what in reads
 }
 
-func newDatabase(supervisor *badgerkit.Supervisor, name string, opt badger.Options, store Config) *database {
-	d := &database{name: name, opt: opt, seams: store.seams, fail: func(err error) { _ = supervisor.Fail(err) }}
+func newDatabase(watcher *supervisor.Supervisor, name string, opt badger.Options, store Config) *database {
+	d := &database{name: name, opt: opt, seams: store.seams, fail: func(err error) { _ = watcher.Fail(err) }}
 	d.tree.ValuesInLog = true
-	cfg := badgerkit.DatabaseConfig{
+	cfg := supervisor.DatabaseConfig{
 		Name: name, Dir: opt.Dir, DropLog: d.tree.DropLog, Close: d.close,
 		Tables: func(count bool) []badger.TableInfo { return d.db.Tables(count) }, MaxLevelZero: 8,
 	}
 	if !d.seams.exactLogs {
 		cfg.LogFileBytes = opt.ValueLogFileSize
 	}
-	d.Database = supervisor.Add(cfg)
+	d.Database = watcher.Add(cfg)
 	return d
 }
 
@@ -52,10 +55,10 @@ func (d *database) recover(inspect func(*badger.DB) error) error {
 	if err := d.removeDeleted(); err != nil {
 		return err
 	}
-	if err := badgerkit.CheckTables(d.opt.Dir, badgerkit.WasCleanClose(d.opt.Dir)); err != nil {
+	if err := dbdir.CheckTables(d.opt.Dir, dbdir.WasCleanClose(d.opt.Dir)); err != nil {
 		return err
 	}
-	return badgerkit.RecoverInspect(d.opt, inspect) // Invariant (two-crash recovery)
+	return recovery.RecoverInspect(d.opt, inspect) // Invariant (two-crash recovery)
 }
 
 // open opens the BadgerStore. The caller must have called recover.
@@ -108,7 +111,7 @@ func (d *database) read(f func(inner) error) (err error) {
 	}
 	defer d.Leave()
 	d.reads.Add(1)
-	defer badgerkit.CatchPanic(&err)
+	defer dbdir.CatchPanic(&err)
 	return f(d.in)
 }
 

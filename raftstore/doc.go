@@ -10,7 +10,7 @@
 //     in order. Deletions are limited to existing entries and done in chunks, a suffix from its end, so that a crash
 //     leaves no hole. A whole log is dropped by one rename.
 //   - Invariant (first error is final): after the first I/O error of either database, a write that hangs, or too little
-//     free disk space, every call fails. badgerkit.Supervisor detects it and calls Config.OnFatal once.
+//     free disk space, every call fails. supervisor.Supervisor detects it and calls Config.OnFatal once.
 //   - Invariant (one identity, one log): Open verifies all tables and the value log, replays in a recovery open, checks
 //     the log for holes (ErrHole) and reads its newest entries back. After ErrHole or ErrCorrupt the node must come back
 //     as a new server. An append that a power cut tore is not corruption: it was never acknowledged, and the log ends before

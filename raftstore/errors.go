@@ -3,16 +3,17 @@ package raftstore
 import (
 	"errors"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/supervisor"
 )
 
 var (
 	// ErrClosed is returned by calls after Close. raft makes such calls during its own shutdown.
-	ErrClosed = badgerkit.ErrClosed
+	ErrClosed = supervisor.ErrClosed
 
 	// ErrFailed matches every error that is returned after the store has failed. The error also matches the cause.
 	// Nothing was acknowledged since the failure, and the process must end.
-	ErrFailed = badgerkit.ErrFailed
+	ErrFailed = supervisor.ErrFailed
 
 	// ErrHole means that the log on disk lacks an entry between its first and its last. Acknowledged entries are lost, so
 	// the node must not vote under its identity again and must come back as a new server.
@@ -20,7 +21,7 @@ var (
 
 	// ErrCorrupt means that files or their content are corrupt, or older than any crash can leave them. The node must
 	// come back as a new server, as after ErrHole.
-	ErrCorrupt = badgerkit.ErrCorrupt
+	ErrCorrupt = dbdir.ErrCorrupt
 
 	// ErrNotContiguous means that an append was rejected because it doesn't continue the log. Nothing was written.
 	ErrNotContiguous = errors.New("append does not continue the raft log")
@@ -32,10 +33,10 @@ var (
 	ErrEntryTooBig = errors.New("raft log entry too big")
 
 	// ErrDiskFull means that free disk space is below the minimum. Open returns it, and it can be the cause of a failure.
-	ErrDiskFull = badgerkit.ErrNoSpace
+	ErrDiskFull = dbdir.ErrNoSpace
 
 	// ErrStalled is the cause of a failure if one write took longer than Config.StallTimeout.
-	ErrStalled = badgerkit.ErrStalled
+	ErrStalled = supervisor.ErrStalled
 
 	// ErrNotFound means that the stable store has no such key. raft recognises it by its text.
 	ErrNotFound = errors.New("not found")

@@ -8,7 +8,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/recovery"
 )
 
 // inner has the methods of raftbadger.BadgerStore that this layer uses. Tests wrap it to inject faults.
@@ -27,7 +27,7 @@ type inner interface {
 // ends, keeps the database reachable after Close, and can read tables that Close has unmapped.
 func openInner(opt badger.Options) (inner, *badger.DB, error) {
 	var store *raftbadger.BadgerStore
-	err := badgerkit.Guard(opt, func() (err error) {
+	err := recovery.Guard(opt, func() (err error) {
 		private := opt // New changes the options that it is given
 		// Invariant (synced before acknowledged): NoSync stays off.
 		store, err = raftbadger.New(raftbadger.Options{Path: opt.Dir, BadgerOptions: &private, NoSync: false, ValueLogGC: false})

@@ -11,7 +11,8 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/recovery"
+	"github.com/settkv/sett/internal/storage/tree"
 )
 
 // Inspect prints the content of a store that is not open, also after a crash: both copies of the stable values and the bounds of the
@@ -63,16 +64,16 @@ func Inspect(w io.Writer, dir string, keys [][]byte, describe func(data []byte) 
 func inspect(opt badger.Options, keys [][]byte, fn func(inner, *badger.DB) error) error {
 	var in inner
 	var db *badger.DB
-	if err := badgerkit.OpenReadOnly(opt, keys, func(opt badger.Options) (err error) {
+	if err := recovery.OpenReadOnly(opt, keys, func(opt badger.Options) (err error) {
 		in, db, err = openInner(opt)
 		return err
 	}); err != nil {
 		return err
 	}
 	defer in.Close()
-	var tree badgerkit.Tree
-	tree.Attach(db)
-	return tree.Verified([]byte{logPrefix}, []byte{0xff}, func() error { return fn(in, db) })
+	var lsm tree.Tree
+	lsm.Attach(db)
+	return lsm.Verified([]byte{logPrefix}, []byte{0xff}, func() error { return fn(in, db) })
 }
 
 func describeServers(servers []raft.Server) string {

@@ -11,7 +11,9 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/supervisor"
+	"github.com/settkv/sett/internal/storage/tree"
 )
 
 // bounds are the first and last index of the log. Both are 0 if it is empty.
@@ -19,7 +21,7 @@ type bounds struct{ first, last uint64 }
 
 // logStore implements raft.LogStore and raft.MonotonicLogStore.
 type logStore struct {
-	supervisor *badgerkit.Supervisor
+	supervisor *supervisor.Supervisor
 	db         *database
 	cache      *cache
 	phase      func(string, bool)
@@ -86,14 +88,14 @@ func (l *logStore) GetLog(index uint64, out *raft.Log) error {
 	default:
 		err = fmt.Errorf("%w: read entry %d: %w", ErrCorrupt, index, err)
 	}
-	badgerkit.ScheduleVerify(l.db.opt.Dir)
+	dbdir.ScheduleVerify(l.db.opt.Dir)
 	return l.supervisor.Fail(err)
 }
 
 // getVerified reads an entry and verifies the blocks that lead to it. Badger itself verifies an entry in the value log.
-func getVerified(in inner, tree *badgerkit.Tree, index uint64, out *raft.Log) error {
+func getVerified(in inner, lsm *tree.Tree, index uint64, out *raft.Log) error {
 	key := logKey(index)
-	return tree.Verified(key, key, func() error { return in.GetLog(index, out) })
+	return lsm.Verified(key, key, func() error { return in.GetLog(index, out) })
 }
 
 func (l *logStore) has(index uint64) bool {

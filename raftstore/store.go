@@ -11,13 +11,14 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/supervisor"
 )
 
 // Store stores the log, term and vote of one Raft server. All methods are safe for concurrent use, also after Close.
 type Store struct {
 	cfg        Config
-	supervisor *badgerkit.Supervisor
+	supervisor *supervisor.Supervisor
 	logDB      *database
 	stabDB     *database
 	logs       *logStore
@@ -46,18 +47,18 @@ func open(cfg Config) (*Store, error) {
 	if err := makeDir(cfg.Dir); err != nil {
 		return nil, err
 	}
-	supervisor, err := badgerkit.NewSupervisor(cfg.supervisor())
+	watcher, err := supervisor.New(cfg.supervisor())
 	if err != nil {
 		return nil, err
 	}
 	s := &Store{
 		cfg:        cfg,
-		supervisor: supervisor,
-		logDB:      newDatabase(supervisor, "log", cfg.logOptions(), cfg),
-		stabDB:     newDatabase(supervisor, "stable", cfg.stableOptions(), cfg),
+		supervisor: watcher,
+		logDB:      newDatabase(watcher, "log", cfg.logOptions(), cfg),
+		stabDB:     newDatabase(watcher, "stable", cfg.stableOptions(), cfg),
 	}
 	s.logs = &logStore{
-		supervisor: supervisor,
+		supervisor: watcher,
 		db:         s.logDB,
 		cache:      &cache{limit: cfg.CacheBytes},
 		phase:      cfg.Phase,
@@ -68,20 +69,20 @@ func open(cfg Config) (*Store, error) {
 	s.stable = &stableStore{db: s.stabDB, file: votesFile{dir: cfg.Dir}, log: cfg.Logger, fileWritten: cfg.seams.fileWritten}
 	s.stable.current.Store(&votes{})
 	if err := s.openDatabases(); err != nil {
-		return nil, errors.Join(err, supervisor.Close())
+		return nil, errors.Join(err, watcher.Close())
 	}
-	supervisor.Start()
+	watcher.Start()
 	return s, nil
 }
 
 func (s *Store) openDatabases() error {
 	// Before anything else: a wrong key must never look like corruption, after which a database is rebuilt or discarded.
 	for _, d := range []*database{s.logDB, s.stabDB} {
-		if err := badgerkit.Rekey(d.opt.Dir, s.cfg.EncryptionKeys); err != nil {
+		if err := dbdir.Rekey(d.opt.Dir, s.cfg.EncryptionKeys); err != nil {
 			return err
 		}
 	}
-	verifyAll := badgerkit.VerifyScheduled(s.logDB.opt.Dir)
+	verifyAll := dbdir.VerifyScheduled(s.logDB.opt.Dir)
 	var found scan
 	if err := s.logDB.recover(func(db *badger.DB) (err error) {
 		found, err = scanLog(db)
@@ -97,7 +98,7 @@ func (s *Store) openDatabases() error {
 	}
 	err := s.logs.load(found, verifyAll)
 	if errors.Is(err, ErrCorrupt) {
-		badgerkit.ScheduleVerify(s.logDB.opt.Dir)
+		dbdir.ScheduleVerify(s.logDB.opt.Dir)
 	}
 	return err
 }
@@ -148,7 +149,7 @@ func (s *Store) Err() error { return s.supervisor.Err() }
 
 // Stats has the counters of the log's database since it was opened, and the sizes of its files.
 type Stats struct {
-	badgerkit.DatabaseStats
+	supervisor.DatabaseStats
 	Reads uint64 // entries that were not in memory
 }
 

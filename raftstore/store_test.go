@@ -12,7 +12,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/testing/long"
 )
 
@@ -358,7 +358,7 @@ func checkSurvivors(t *testing.T, cfg Config, first, last uint64) {
 	s := mustOpen(t, cfg)
 	checkBounds(t, s.Logs(), first, last)
 	mustClose(t, s)
-	if !badgerkit.WasCleanClose(s.logDB.opt.Dir) || !badgerkit.WasCleanClose(s.stabDB.opt.Dir) {
+	if !dbdir.WasCleanClose(s.logDB.opt.Dir) || !dbdir.WasCleanClose(s.stabDB.opt.Dir) {
 		t.Error("not closed cleanly")
 	}
 }

@@ -12,7 +12,9 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
+	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/recovery"
+	"github.com/settkv/sett/internal/storage/table"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
 )
@@ -107,11 +109,11 @@ func (d *Dir) Header() kv.BackupHeader {
 // would skip a corrupt block without an error.
 func verifyTables(ctx context.Context, dir string, log *slog.Logger) (badger.Options, error) {
 	const memTableBytes, stepBytes = 8 << 20, 8 << 20
-	opt, err := badgerkit.ReadOnly(badgerkit.BaseOptions(dir, memTableBytes, badgerkit.Logger(log, "format-1")), nil)
+	opt, err := recovery.ReadOnly(dbdir.BaseOptions(dir, memTableBytes, dbdir.Logger(log, "format-1")), nil)
 	if err == nil {
-		err = badgerkit.CheckTables(dir, badgerkit.WasCleanClose(dir))
+		err = dbdir.CheckTables(dir, dbdir.WasCleanClose(dir))
 	}
-	tables := badgerkit.NewTableScrub(opt)
+	tables := table.NewScrub(opt)
 	for read := 1; err == nil && read > 0; err = errors.Join(err, ctx.Err()) {
 		read, err = tables.Next(stepBytes)
 	}

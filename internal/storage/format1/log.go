@@ -10,8 +10,8 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
 	"github.com/settkv/sett/internal/storage/framing"
+	"github.com/settkv/sett/internal/storage/recovery"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
 )
@@ -83,7 +83,7 @@ func (d *Dir) replay(opt badger.Options, label snapshot.Label) error {
 		}
 	}
 	var logs *raftbadger.BadgerStore
-	if err := badgerkit.Guard(opt, func() (err error) {
+	if err := recovery.Guard(opt, func() (err error) {
 		logs, err = raftbadger.New(raftbadger.Options{Path: opt.Dir, BadgerOptions: &opt})
 		return err
 	}); err != nil {

@@ -10,8 +10,8 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/storage/badgerkit"
 	"github.com/settkv/sett/internal/storage/framing"
+	"github.com/settkv/sett/internal/storage/recovery"
 	"github.com/settkv/sett/kv"
 )
 
@@ -54,7 +54,7 @@ type records struct {
 
 func openRecords(opt badger.Options) (*records, error) {
 	r := &records{}
-	if err := badgerkit.Guard(opt, func() (err error) {
+	if err := recovery.Guard(opt, func() (err error) {
 		r.db, err = badger.OpenManaged(opt)
 		return err
 	}); err != nil {

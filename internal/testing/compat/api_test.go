@@ -21,15 +21,15 @@ var apidiff = sync.OnceValues(func() (string, error) {
 var levelChange = regexp.MustCompile(`- \./fsm\.Level: value changed from \d+ to \d+`)
 
 var (
-	typeChange = regexp.MustCompile(`^- \S+: changed from (.+) to (.+)$`)
-	layer      = regexp.MustCompile(`/internal/(base|state|storage|front|cli)/`)
+	typeChange      = regexp.MustCompile(`^- \S+: changed from (.+) to (.+)$`)
+	internalPackage = regexp.MustCompile(`/internal/[\w/]+\.`)
 )
 
-// onlyMoved reports whether a line of apidiff is about a type whose package has moved within internal. No program can
+// onlyMoved reports whether a line of apidiff is about a type that has moved to another internal package. No program can
 // name such a type.
 func onlyMoved(line string) bool {
 	m := typeChange.FindStringSubmatch(strings.TrimSpace(line))
-	return m != nil && m[1] != m[2] && layer.ReplaceAllString(m[1], "/internal/") == layer.ReplaceAllString(m[2], "/internal/")
+	return m != nil && m[1] != m[2] && internalPackage.ReplaceAllString(m[1], ".") == internalPackage.ReplaceAllString(m[2], ".")
 }
 
 // A program that compiled with a release must compile with this version. apidiff leaves out internal packages.

@@ -105,6 +105,11 @@ func checkStandard(f source, imp string) string {
 	if b, ok := banned[imp]; ok && !slices.Contains(b.except, f.pkg) {
 		return b.why
 	}
+	// raftstore/inner.go takes the database out of raft-badger's struct.
+	mayReflect := f.isTest() || f.pkg == "internal/storage/badgerhook" || path.Join(f.pkg, f.name) == "raftstore/inner.go"
+	if imp == "reflect" && !mayReflect && doors[badger][f.pkg] > 0 {
+		return "only badgerhook reaches into Badger"
+	}
 	if !f.isTest() && slices.Contains(impure[f.pkg], imp) {
 		return "the state machine has no randomness and no I/O of its own"
 	}
@@ -195,8 +200,11 @@ func TestCheckReportsEachBrokenRule(t *testing.T) {
 		{"kv upwards", one("kv", "kv.go", module+"/engine"), "may import"},
 		{"sideways", one("httpapi", "a.go", module+"/client"), "may import"},
 		{"downwards", one("consensus", "a.go", module+"/peer"), ""},
-		{"badgerkit by fsm", one("fsm", "a.go", module+"/internal/storage/badgerkit"), "may import"},
-		{"badgerkit by engine", one("engine", "a.go", module+"/internal/storage/badgerkit"), ""},
+		{"the tree by fsm", one("fsm", "a.go", module+"/internal/storage/tree"), "may import"},
+		{"the tree by engine", one("engine", "a.go", module+"/internal/storage/tree"), ""},
+		{"Badger's hooks by engine", one("engine", "a.go", module+"/internal/storage/badgerhook"), "may import"},
+		{"unsafe in the tree", one("internal/storage/tree", "a.go", "unsafe"), "only badgerhook"},
+		{"reflect in engine", one("engine", "a.go", "reflect"), "only badgerhook"},
 		{"badger by fsm", one("fsm", "a.go", "github.com/dgraph-io/badger/v2/pb"), "may not import"},
 		{"badger's own packages by engine", one("engine", "a.go", "github.com/dgraph-io/badger/v2/pb"), ""},
 		{"another library of that name", one("consensus", "a.go", raft+"-boltdb"), "may not import"},

@@ -1,6 +1,9 @@
 package importrules
 
-const module = "github.com/settkv/sett"
+const (
+	module = "github.com/settkv/sett"
+	badger = "github.com/dgraph-io/badger/v2"
+)
 
 // ours lists which packages of Sett each package may import. Packages are named by their directory. All other imports of
 // this module are forbidden.
@@ -71,7 +74,7 @@ var ours = map[string][]string{
 	"internal/storage/lthash": {},
 
 	// Reads data directories of format 1, for sett node upgrade.
-	"internal/storage/format1": {"kv", "snapshot", "internal/storage/badgerkit", "internal/storage/framing"},
+	"internal/storage/format1": {"kv", "snapshot", "internal/storage/dbdir", "internal/storage/recovery", "internal/storage/table", "internal/storage/framing"},
 
 	// The format of backup files, the places where they are kept, and scheduled backups.
 	"backup":                   {"kv", "internal/storage/framing"},
@@ -82,17 +85,22 @@ var ours = map[string][]string{
 	// Finds the endpoints and credentials of buckets.
 	"internal/awsconfig": {},
 
-	// The lowest level. Both packages that open Badger databases use badgerkit.
-	"engine":                     {"internal/storage/badgerkit", "internal/base/files", "internal/base/sleep"},
-	"raftstore":                  {"internal/storage/badgerkit", "internal/base/files"},
-	"internal/storage/badgerkit": {"internal/base/files", "internal/base/sleep"},
-	"internal/base/budget":       {"kv"},
-	"internal/base/files":        {},
-	"internal/base/arrival":      {},
-	"internal/base/stack":        {},
-	"internal/base/seldom":       {},
-	"internal/base/sleep":        {},
-	"kv":                         {},
+	// The lowest level. Both packages that open Badger databases use internal/storage.
+	"engine":                      {"internal/storage/dbdir", "internal/storage/recovery", "internal/storage/supervisor", "internal/storage/table", "internal/storage/tree", "internal/base/files", "internal/base/sleep"},
+	"raftstore":                   {"internal/storage/dbdir", "internal/storage/recovery", "internal/storage/supervisor", "internal/storage/tree", "internal/base/files"},
+	"internal/storage/supervisor": {"internal/storage/dbdir", "internal/storage/tree", "internal/base/files", "internal/base/sleep"},
+	"internal/storage/recovery":   {"internal/storage/badgerhook", "internal/storage/dbdir", "internal/storage/table", "internal/storage/tree", "internal/base/files"},
+	"internal/storage/tree":       {"internal/storage/badgerhook", "internal/storage/dbdir", "internal/storage/table", "internal/base/files"},
+	"internal/storage/table":      {"internal/storage/badgerhook", "internal/storage/dbdir", "internal/base/files"},
+	"internal/storage/dbdir":      {"internal/base/files"},
+	"internal/storage/badgerhook": {},
+	"internal/base/budget":        {"kv"},
+	"internal/base/files":         {},
+	"internal/base/arrival":       {},
+	"internal/base/stack":         {},
+	"internal/base/seldom":        {},
+	"internal/base/sleep":         {},
+	"kv":                          {},
 
 	// A cluster in one process for tests, and its network, which injects faults.
 	"internal/testing/testcluster": {"node", "config", "cluster", "internal/testing/blackbox", "internal/testing/faultnet", "internal/testing/histories", "internal/base/sleep"},
@@ -109,6 +117,8 @@ var ours = map[string][]string{
 	"internal/testing/testnode": {"node", "config", "cluster", "kv", "internal/base/sleep"},
 	// Keeps tests away from cloud accounts and metadata services.
 	"internal/testing/nocloud": {},
+	// Small databases for the tests of internal/storage.
+	"internal/testing/badgertest": {"internal/storage/dbdir", "internal/testing/crash"},
 	// Simulates crashes.
 	"internal/testing/crash": {},
 
@@ -139,12 +149,16 @@ var oursInTests = map[string][]string{
 	"cluster":                      {"internal/testing/faultnet"},
 	"consensus":                    {"internal/testing/faultnet"},
 	"internal/testing/testcluster": {"kv", "engine", "fsm", "snapshot", "peer", "replica", "httpapi"},
-	"internal/storage/badgerkit":   {"internal/testing/crash"},
+	"internal/storage/recovery":    {"internal/testing/badgertest", "internal/testing/crash"},
+	"internal/storage/tree":        {"internal/testing/badgertest", "internal/storage/recovery"},
+	"internal/storage/table":       {"internal/testing/badgertest"},
+	"internal/storage/supervisor":  {"internal/testing/badgertest"},
+	"internal/storage/dbdir":       {"internal/testing/badgertest"},
 	"engine":                       {"internal/testing/crash"},
 	"raftstore":                    {"internal/testing/crash"},
 	"snapshot":                     {"internal/testing/crash"},
 	"fsm":                          {"internal/testing/crash"},
-	"backup":                       {"internal/storage/badgerkit"},
+	"backup":                       {"internal/storage/dbdir"},
 }
 
 // reach is the part of a package that may import a library.
@@ -168,12 +182,14 @@ var doors = map[string]map[string]reach{
 		"raftstore": anywhere, "consensus": anywhere, "fsm": oneFile, "snapshot": oneFile, "internal/storage/format1": oneFile, "node": inTests, "internal/testing/testcluster": inTests,
 	},
 	"github.com/BBVA/raft-badger": {"raftstore": anywhere, "internal/storage/format1": oneFile},
-	"github.com/dgraph-io/badger/v2": {
-		"engine": anywhere, "raftstore": anywhere, "internal/storage/badgerkit": anywhere, "internal/storage/format1": anywhere, "backup": inTests, "internal/storage/framing": inTests,
+	badger: {
+		"engine": anywhere, "raftstore": anywhere, "internal/storage/format1": anywhere, "backup": inTests, "internal/storage/framing": inTests,
+		"internal/storage/badgerhook": anywhere, "internal/storage/dbdir": anywhere, "internal/storage/table": anywhere,
+		"internal/storage/tree": anywhere, "internal/storage/recovery": anywhere, "internal/storage/supervisor": anywhere, "internal/testing/badgertest": anywhere,
 	},
-	"github.com/golang/snappy":           {"internal/storage/badgerkit": anywhere},
-	"github.com/dgraph-io/ristretto":     {"internal/storage/badgerkit": anywhere},
-	"github.com/dgryski/go-farm":         {"internal/storage/badgerkit": anywhere},
+	"github.com/golang/snappy":           {"internal/storage/table": anywhere},
+	"github.com/dgraph-io/ristretto":     {"internal/storage/badgerhook": oneFile, "internal/storage/table": anywhere},
+	"github.com/dgryski/go-farm":         {"internal/storage/table": anywhere},
 	"github.com/hashicorp/memberlist":    {"cluster": anywhere},
 	"github.com/gorilla/mux":             {"httpapi": anywhere},
 	"golang.org/x/net/http2/hpack":       {"internal/front/listener": oneFile, "httpapi": inTests},
@@ -195,8 +211,8 @@ var doors = map[string]map[string]reach{
 	"github.com/google/btree":               {"fsm": anywhere},
 	"golang.org/x/sync/errgroup":            {"internal/cli/bench": anywhere, "scripts/bench": anywhere, "internal/cli/backups": oneFile, "internal/testing/testcluster": inTests},
 	"golang.org/x/sync/semaphore":           {"consensus": anywhere, "replica": anywhere},
-	"golang.org/x/sys":                      {"peer": oneFile, "internal/cli/supervise": oneFile, "cmd/sett": inTests, "internal/storage/badgerkit": anywhere, "internal/storage/lthash": oneFile, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
-	"github.com/klauspost/compress":         {"backup": anywhere, "internal/storage/badgerkit": oneFile},
+	"golang.org/x/sys":                      {"peer": oneFile, "internal/cli/supervise": oneFile, "cmd/sett": inTests, "internal/storage/dbdir": anywhere, "internal/storage/lthash": oneFile, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
+	"github.com/klauspost/compress":         {"backup": anywhere, "internal/storage/table": oneFile},
 	"filippo.io/age":                        {"backup": oneFile, "internal/testing/compat": inTests},
 	"golang.org/x/time/rate":                {"cmd/sett": oneFile, "internal/front/gate": oneFile},
 	"golang.org/x/term":                     {"cmd/sett": oneFile},
@@ -232,6 +248,8 @@ var doors = map[string]map[string]reach{
 var banned = map[string]ban{
 	// cluster and consensus need it for the loggers of memberlist and raft.
 	"log": {why: "log/slog is passed in; nothing is global", except: []string{"cluster", "consensus"}},
+	// fsm converts between strings and bytes without a copy, and cmd/sett sets a default of the runtime.
+	"unsafe": {why: "only badgerhook reaches into Badger", except: []string{"internal/storage/badgerhook", "fsm", "cmd/sett"}},
 	// cmd/sett serves them at debug-addr, and nothing serves http.DefaultServeMux.
 	"net/http/pprof": {why: "it registers itself with http.DefaultServeMux", except: []string{"cmd/sett"}},
 	"expvar":         {why: "it registers itself with http.DefaultServeMux", except: []string{"cmd/sett"}},

@@ -1,0 +1,60 @@
+package dbdir
+
+import (
+	"math"
+
+	badger "github.com/dgraph-io/badger/v2"
+	"github.com/dgraph-io/badger/v2/options"
+)
+
+// BlockBytes is the size of a table's block. A read takes a whole block, verifies it, and unpacks it if it is compressed
+// or encrypted. Badger's default of 4 KiB would be hardly faster, and its indexes would be four times as big.
+const BlockBytes = 16 << 10
+
+// LogRotatesToFlush is the number of new value-log files after which Badger flushes the memtable.
+const LogRotatesToFlush = 1
+
+// OnlyThroughTree returns opt for a database that nothing but a tree.Tree reads. Badger then neither maps the tables nor keeps
+// their indexes.
+func OnlyThroughTree(opt badger.Options) badger.Options {
+	return opt.WithTableLoadingMode(options.FileIO).WithIndexCacheSize(64 << 10) // without a cache it would keep them all
+}
+
+// tableBytes returns the size of tables for memtables of memTableBytes. It is a little less than memTableBytes, which
+// is usually a power of two. Badger's own builder, which writes restores, would otherwise double its buffer once more.
+func tableBytes(memTableBytes int64) int64 { return memTableBytes - memTableBytes/16 }
+
+// BaseOptions returns the common options for a database in dir whose memtables and tables have memTableBytes. The
+// values come from measurements; callers change those that differ for their database. logger must come from Logger.
+//
+// Truncate must stay on: without it, an open after a torn write fails. Badger's own verification of tables is off,
+// because it would read all tables at each open and leave out a corrupt one without an error. Packages recovery and
+// tree verify them instead.
+func BaseOptions(dir string, memTableBytes int64, logger badger.Logger) badger.Options {
+	return badger.DefaultOptions(dir).
+		WithLogger(logger).
+		WithTruncate(true).
+		WithDetectConflicts(false).
+		WithNumVersionsToKeep(1).
+		WithMaxTableSize(tableBytes(memTableBytes)).
+		WithBlockSize(BlockBytes).
+		WithNumMemtables(2).
+		WithNumLevelZeroTables(3).
+		// Badger's own limit is off, because its waiting can deadlock: a waiting write reads the sizes of the levels
+		// while it holds the status of the compactions, and a compaction locks these in the opposite order.
+		// supervisor.Database.Write waits instead.
+		WithNumLevelZeroTablesStall(math.MaxInt32).
+		WithLevelOneSize(64 << 20).
+		WithNumCompactors(2).
+		WithValueLogFileSize(64 << 20).
+		WithLogRotatesToFlush(LogRotatesToFlush).
+		WithValueLogLoadingMode(options.FileIO).
+		WithTableLoadingMode(options.MemoryMap).
+		WithCompactL0OnClose(false).
+		WithKeepL0InMemory(false).
+		WithBlockCacheSize(0).
+		WithIndexCacheSize(0).
+		WithCompression(options.None).
+		WithVerifyValueChecksum(true).
+		WithChecksumVerificationMode(options.NoVerification)
+}

@@ -1,0 +1,66 @@
+package table
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/dgraph-io/badger/v2/options"
+	"github.com/dgraph-io/badger/v2/pb"
+	sst "github.com/dgraph-io/badger/v2/table"
+	"github.com/dgraph-io/badger/v2/y"
+
+	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/testing/badgertest"
+	"github.com/settkv/sett/internal/testing/long"
+)
+
+// TestBuilderWritesBadgersFormat compares the files of both builders. Encrypted ones differ by chance, so Badger reads them.
+func TestBuilderWritesBadgersFormat(t *testing.T) {
+	t.Parallel()
+	seed := long.Seed(t)
+	t.Log("seed", seed)
+	rnd, dir, chunks := rand.New(rand.NewPCG(seed, 0)), t.TempDir(), 0
+	b := Builder{Wrote: func(*os.File) error { chunks++; return nil }}
+	for id := range 6 {
+		b.Options = sst.Options{BlockSize: dbdir.BlockBytes, BloomFalsePositive: 0.01, Compression: options.CompressionType(id % 3), LoadingMode: options.FileIO}
+		if id >= 3 {
+			b.Options.DataKey = &pb.DataKey{Data: badgertest.Value(id)[:32]}
+		}
+		path, theirs := sst.NewFilename(uint64(id), dir), sst.NewTableBuilder(b.Options)
+		if err := b.Begin(path); err != nil {
+			t.Fatal(err)
+		}
+		var entries []y.ValueStruct
+		for i := range 1500 {
+			v := y.ValueStruct{Meta: byte(rnd.IntN(4)), Value: bytes.Repeat(badgertest.Value(i)[:rnd.IntN(256)], 1<<rnd.IntN(8))}
+			entries = append(entries, v)
+			theirs.Add(y.KeyWithTs(badgertest.Key(i), 7), v, uint32(i))
+			if err := b.Add(y.KeyWithTs(badgertest.Key(i), 7), v, uint32(i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		built, err := b.End()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if ours, err := os.ReadFile(path); err != nil || id < 3 && !bytes.Equal(ours, theirs.Finish()) {
+			t.Errorf("%+v: the files differ (%v)", b.Options, err)
+		}
+		var read []y.ValueStruct
+		it := built.NewIterator(false)
+		for it.Rewind(); it.Valid() && bytes.Equal(y.ParseKey(it.Key()), badgertest.Key(len(read))); it.Next() {
+			read = append(read, it.ValueCopy())
+		}
+		if !slices.EqualFunc(read, entries, func(a, b y.ValueStruct) bool { return a.Meta == b.Meta && bytes.Equal(a.Value, b.Value) }) || built.VerifyChecksum() != nil {
+			t.Errorf("%+v: Badger reads %d of %d entries, or other ones", b.Options, len(read), len(entries))
+		}
+		_ = it.Close()
+		_ = built.Close()
+	}
+	if chunks == 0 {
+		t.Error("no table had a second chunk")
+	}
+}

@@ -1,0 +1,39 @@
+package table
+
+import (
+	"testing"
+
+	"github.com/settkv/sett/internal/storage/dbdir"
+)
+
+func TestCacheKeepsBlocksThatAreReadAgain(t *testing.T) {
+	const limit = 8 * dbdir.BlockBytes
+	c, buf := newBlockCache(limit), make([]byte, dbdir.BlockBytes)
+	read := func(name uint64) (cached bool) {
+		b, cached := c.get(name)
+		if !cached {
+			buf[0] = byte(name) // all misses share the buffer
+			c.offer(name, block{entries: buf[:dbdir.BlockBytes-4], offsets: buf[dbdir.BlockBytes-4:]})
+		} else if b.entries[0] != byte(name) {
+			t.Fatalf("block %d has the content of %d", name, b.entries[0])
+		}
+		return cached
+	}
+	if first, second := read(1), read(1); first || second || !read(1) {
+		t.Error("a block must enter at its second miss")
+	}
+	for name := uint64(2); name < 100; name++ {
+		read(name)
+	}
+	if !read(1) || len(c.blocks) != 1 {
+		t.Errorf("after a scan the cache has %d blocks, want only the first", len(c.blocks))
+	}
+	for name := uint64(100); name < 200; name++ {
+		if read(name); read(name) || !read(name) || c.bytes > limit {
+			t.Fatalf("block %d did not enter, or the cache has %d bytes", name, c.bytes)
+		}
+	}
+	if read(1) {
+		t.Error("the oldest block has stayed")
+	}
+}

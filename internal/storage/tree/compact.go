@@ -1,0 +1,218 @@
+package tree
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"sort"
+	"time"
+
+	sst "github.com/dgraph-io/badger/v2/table"
+	"github.com/dgraph-io/badger/v2/y"
+
+	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/table"
+)
+
+// deepLevel divides the levels between the two compactors. The first compacts the levels above it, for which writes may
+// wait. The second compacts deepLevel and the levels below.
+const deepLevel = 2
+
+// startCompactors starts the goroutines that compact full levels. DB.Close ends them.
+func (t *Tree) startCompactors(in *opened) {
+	for n, levels := range [...][2]int{{0, deepLevel}, {deepLevel, len(in.levels) - 1}} {
+		in.db.GoCompact(func(closing <-chan struct{}) error {
+			var b table.Builder
+			for {
+				select {
+				case <-closing:
+					return nil
+				case <-in.wake[n]:
+				}
+				t.Burst.Wait()
+				level, full := in.fullest(levels[0], levels[1])
+				if !full {
+					continue
+				}
+				j := job{level: level, newest: math.MaxUint64, mayMove: level >= deepLevel, mayYield: level < deepLevel}
+				if err := t.compact(j, &b); err != nil {
+					return err
+				}
+			}
+		})
+	}
+	in.wakeCompactors()
+}
+
+func (in *opened) wakeCompactors() {
+	for _, wake := range in.wake {
+		select {
+		case wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// fullest returns the level in [first, end) that is fullest relative to its limit. full is false if none has reached
+// its limit.
+func (in *opened) fullest(first, end int) (level int, full bool) {
+	most := 1.0
+	for i := first; i < end; i++ {
+		share := float64(in.levels[i].Count()) / float64(in.options.NumLevelZeroTables)
+		if i > 0 {
+			size, limit := in.levels[i].Bytes()
+			share = float64(size) / float64(limit)
+		}
+		if share >= most {
+			most, level, full = share, i, true
+		}
+	}
+	return level, full
+}
+
+// job asks for a compaction.
+type job struct {
+	level  int
+	newest uint64 // below level 0, tables with a higher id are left alone
+	// mayMove allows a table that overlaps no table of the next level to be moved there without a rewrite. It then
+	// keeps its garbage.
+	mayMove bool
+	// mayYield allows the job to compact level 0 instead, if level 0 fills up while the job waits for a busy level. A
+	// step of a merge can hold a deep level for minutes, and writes must not wait that long.
+	mayYield bool
+}
+
+// compaction merges the upper tables with the lower ones, which are those of the next level with the same keys.
+type compaction struct{ upper, lower []*sst.Table }
+
+// choose returns the compaction for j: all of level 0, or the table that overlaps the fewest of the next level. It has no upper
+// tables if there is nothing to do. It stays valid while the caller holds the levels.
+func (in *opened) choose(j job) (c compaction) {
+	upper, lower := in.levels[j.level].List(), in.levels[j.level+1].List()
+	if j.level == 0 {
+		return compaction{upper, overlapping(lower, upper)}
+	}
+	for i, t := range upper {
+		below := overlapping(lower, upper[i:i+1])
+		if t.ID() <= j.newest && (c.upper == nil || len(below) < len(c.lower) || len(below) == len(c.lower) && t.ID() < c.upper[0].ID()) {
+			c = compaction{upper[i : i+1], below}
+		}
+	}
+	return c
+}
+
+// overlapping returns the tables of level that overlap the key range spanned by others. level must be sorted by key, so
+// it can't be level 0.
+func overlapping(level, others []*sst.Table) []*sst.Table {
+	from, to := len(level), 0
+	for _, t := range others {
+		first := y.ParseKey(t.Smallest())
+		from = min(from, sort.Search(len(level), func(i int) bool { return bytes.Compare(y.ParseKey(level[i].Biggest()), first) >= 0 }))
+		to = max(to, table.After(level, y.ParseKey(t.Biggest())))
+	}
+	return level[min(from, to):to]
+}
+
+// yieldAfter is longer than most compactions take.
+const yieldAfter = time.Second
+
+// hold keeps other compactions from changing the level of j and the next one, until release. It returns the level that it
+// holds, which is 0 if j has yielded. Compactions get a level in the order in which they asked for it.
+//
+// It locks the lower level first. A compaction that waits for a deep level therefore doesn't block compactions of the
+// upper levels.
+func (in *opened) hold(j job) (level int) {
+	var check <-chan time.Time
+	if j.mayYield {
+		check = time.Tick(yieldAfter)
+	}
+	for level = j.level; ; {
+		select {
+		case in.levels[level+1].compacting <- struct{}{}:
+			in.levels[level].compacting <- struct{}{}
+			return level
+		case <-check:
+			if _, full := in.fullest(0, 1); full {
+				level = 0
+			}
+		}
+	}
+}
+
+func (in *opened) release(level int) {
+	<-in.levels[level].compacting
+	<-in.levels[level+1].compacting
+}
+
+// compact runs the compaction that choose returns. Every error is final, and leaves the replaced tables in place.
+func (t *Tree) compact(j job, b *table.Builder) (err error) {
+	in := t.open.Load()
+	j.level = in.hold(j)
+	defer in.release(j.level)
+	c, out := in.choose(j), output{tree: t, in: in, level: j.level + 1}
+	if len(c.upper) == 0 {
+		return nil
+	}
+	in.options.Logger.Debugf(CompactionMessage, len(c.upper), j.level, len(c.lower))
+	if j.mayMove && len(c.lower) == 0 && c.upper[0].CompressionType() == out.compression() {
+		out.tables = c.upper
+		c.upper[0].IncrRef()
+	} else {
+		err = out.merge(c, b)
+	}
+	if err == nil {
+		err = out.replace(c)
+	}
+	if err != nil {
+		return t.failed(fmt.Errorf("a compaction was stopped: %w", err))
+	}
+	in.wakeCompactors()
+	return nil
+}
+
+// merge writes the entries of c.
+func (o *output) merge(c compaction, b *table.Builder) (err error) {
+	defer dbdir.CatchPanic(&err)
+	// Check whether a deeper level has keys in the range of c. It can't gain any later, because keys only move down and
+	// the levels of c are held. Checking from the top down also finds keys that another compaction is moving.
+	o.lowest = !slices.ContainsFunc(o.in.levels[o.level+1:], func(l *treeLevel) bool {
+		return len(overlapping(l.List(), slices.Concat(c.upper, c.lower))) > 0
+	})
+	// The scan doesn't report its error to the Tree. compact does that, after the files are no longer written.
+	scan := &table.Scan{Reader: o.in.reader}
+	from := c.entries(scan)
+	defer from.Close()
+	from.Seek(y.KeyWithTs([]byte{0}, math.MaxUint64))
+	err = o.write(from, b)
+	return cmp.Or(scan.Err, err)
+}
+
+// replace puts the tables in place of those of c.
+func (o *output) replace(c compaction) error {
+	if err := o.commit(slices.Concat(c.upper, c.lower)); err != nil {
+		return err
+	}
+	// Reads go from the top down, so the lower level must have the keys before the upper one loses them.
+	if err := o.in.levels[o.level].Replace(c.lower, o.tables); err != nil {
+		return err
+	}
+	table.Unpin(o.tables)
+	return o.in.levels[o.level-1].Delete(c.upper)
+}
+
+// entries returns an iterator that merges the tables of c, and verifies each block as it reads it.
+func (c compaction) entries(scan *table.Scan) y.Iterator {
+	for _, pinned := range slices.Concat(c.upper, c.lower) {
+		pinned.IncrRef()
+	}
+	var sources []y.Iterator // newest first
+	for n := range slices.Backward(c.upper) {
+		sources = append(sources, scan.Iterator(c.upper[n:n+1]))
+	}
+	if len(c.lower) > 0 {
+		sources = append(sources, scan.Iterator(c.lower))
+	}
+	return sst.NewMergeIterator(sources, false)
+}

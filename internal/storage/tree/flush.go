@@ -1,0 +1,108 @@
+package tree
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/dgraph-io/badger/v2/skl"
+
+	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/storage/badgerhook"
+	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/table"
+)
+
+// Batch is a transaction that only writes. It is cheaper than a badger.Txn.
+type Batch = badgerhook.Batch
+
+// Write writes b at the given version. It must not be called concurrently with itself, with another write of the database or
+// with DB.Close. It may block forever once the database has failed. b needs a Reset afterwards.
+func (t *Tree) Write(b *Batch, version uint64) error {
+	t.rotateMemtable()
+	return t.open.Load().db.Write(b, version)
+}
+
+// takeOverFlushes makes Badger pass its full memtables to t.
+func (t *Tree) takeOverFlushes(in *opened) {
+	var b table.Builder
+	in.db.TakeOverFlushes(func(task badgerhook.FlushTask) error {
+		err := t.flush(in, task, &b)
+		if err != nil {
+			t.fail(fmt.Errorf("write a memtable: %w", err))
+		}
+		return err
+	}, in.wakeCompactors)
+}
+
+// flush writes a memtable as a table of level 0.
+func (t *Tree) flush(in *opened, task badgerhook.FlushTask, b *table.Builder) error {
+	if task.Memtable.Empty() {
+		return nil
+	}
+	// The table records the value-log offset at which a replay begins. Sync the log first: after a power cut, a log
+	// that ends before that offset would count as corrupt.
+	if !in.options.SyncWrites {
+		if err := files.Sync(dbdir.LogPath(in.options.ValueDir, uint64(task.Head.Fid))); err != nil {
+			return err
+		}
+	}
+	in.options.Logger.Debugf(FlushMessage, task.Memtable.MemSize())
+	if err := in.db.StoreHead(task); err != nil {
+		return err
+	}
+	from, out := task.Memtable.NewUniIterator(false), output{tree: t, in: in}
+	defer from.Close()
+	from.Rewind()
+	if err := out.write(from, b); err != nil {
+		return err
+	}
+	if err := out.commit(nil); err != nil {
+		return err
+	}
+	for !in.levels[0].TryAdd(out.tables[0]) { // only with Badger's limit on level 0, which BaseOptions turns off
+		<-time.After(10 * time.Millisecond)
+	}
+	table.Unpin(out.tables)
+	return nil
+}
+
+// rotateMemtable hands a full memtable to the flush, and begins a new one. No write may be in progress.
+//
+// Badger would do the same at the next write, but it syncs the write-ahead log and allocates the memtable while reads and
+// writes wait. Here the memtable is allocated in advance, and the flush syncs the log.
+func (t *Tree) rotateMemtable() {
+	in := t.open.Load()
+	size := in.db.MemtableBytes()
+	if in.nextMemtable == nil && size > in.options.MaxTableSize/8*7 {
+		in.allocateMemtable()
+	}
+	if size >= in.options.MaxTableSize {
+		in.rotate()
+	}
+}
+
+// Flush hands the memtable to the flush although it is not full, so that a replay begins after its entries. It does not
+// wait for the flush. No write may be in progress.
+func (t *Tree) Flush() {
+	in := t.open.Load()
+	if in.nextMemtable == nil {
+		in.allocateMemtable()
+	}
+	in.rotate()
+}
+
+func (in *opened) allocateMemtable() {
+	next := make(chan *skl.Skiplist, 1)
+	in.nextMemtable = next
+	go func() { next <- in.db.NewMemtable() }()
+}
+
+// rotate replaces the memtable by nextMemtable, unless too many wait for the flush.
+func (in *opened) rotate() {
+	next := <-in.nextMemtable
+	if in.db.Rotate(next, func() { in.options.Logger.Debugf(RotationMessage) }) {
+		in.nextMemtable = nil
+	} else { // Badger makes the write wait
+		in.nextMemtable <- next
+	}
+}

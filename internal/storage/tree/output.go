@@ -1,0 +1,148 @@
+package tree
+
+import (
+	"errors"
+	"os"
+
+	"github.com/dgraph-io/badger/v2/options"
+	"github.com/dgraph-io/badger/v2/pb"
+	sst "github.com/dgraph-io/badger/v2/table"
+	"github.com/dgraph-io/badger/v2/y"
+
+	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/storage/badgerhook"
+	"github.com/settkv/sett/internal/storage/table"
+)
+
+// output writes the tables of one flush or compaction. It leaves out the versions that no reader can see.
+type output struct {
+	tree  *Tree
+	in    *opened
+	level int // that gets the tables
+	// lowest says that no deeper level has these keys, so that deletions can be left out too.
+	lowest bool
+
+	tables []*sst.Table
+}
+
+// write copies the entries of from, which is at its first one, and makes the tables durable. Level 0 gets one table, so
+// that a transaction is never divided. On other levels all versions of a key are in one table.
+func (o *output) write(from y.Iterator, b *table.Builder) (err error) {
+	if b.Options, err = o.in.db.TableOptions(); err != nil {
+		return err
+	}
+	b.Options.Compression, b.MinEntries = o.compression(), 0
+	if b.Options.Compression != options.None {
+		b.MinEntries = 4
+	}
+	b.Wrote = o.pace
+	defer func() { b.Wrote = nil }() // it would keep the tables in memory until b is used again
+	unseen := o.in.db.DiscardTs()    // of the versions up to this one, only the newest is visible
+	var last []byte
+	for hidden := false; from.Valid(); from.Next() {
+		key, v := from.Key(), from.Value()
+		if !y.SameKey(key, last) {
+			last, hidden = append(last[:0], key...), false
+			if o.level > 0 && b.Begun() && b.Size() >= o.in.options.MaxTableSize {
+				if err := o.endTable(b); err != nil {
+					return err
+				}
+			}
+		}
+		drop := hidden
+		if y.ParseTs(key) <= unseen {
+			drop, hidden = hidden || o.lowest && v.Meta&badgerhook.DeletedBit != 0, true
+		}
+		if drop {
+			continue
+		}
+		if err := o.add(b, key, v); err != nil {
+			return err
+		}
+	}
+	if b.Begun() {
+		err = o.endTable(b)
+	}
+	return errors.Join(err, files.Sync(o.in.options.Dir))
+}
+
+func (o *output) compression() options.CompressionType {
+	if o.tree.PlainUpperLevels && o.level < deepLevel {
+		return options.None
+	}
+	return o.in.options.Compression
+}
+
+func (o *output) add(b *table.Builder, key []byte, v y.ValueStruct) (err error) {
+	if !b.Begun() {
+		path := sst.NewFilename(o.in.db.NewTableID(), o.in.options.Dir)
+		o.in.options.Logger.Debugf(TableMessage, path, o.level)
+		if err := b.Begin(path); err != nil {
+			return err
+		}
+	}
+	var logged badgerhook.ValuePointer
+	if v.Meta&badgerhook.PointerBit != 0 {
+		if logged, err = badgerhook.DecodePointer(v.Value); err != nil {
+			return err
+		}
+	}
+	return b.Add(key, v, logged.Len)
+}
+
+func (o *output) endTable(b *table.Builder) error {
+	t, err := b.End()
+	if err == nil {
+		o.tables = append(o.tables, t)
+	}
+	return err
+}
+
+// pace is called after each chunk. It syncs the chunk, because a sync of the Raft log would otherwise wait behind a
+// whole table. While level 0 is filling up, it skips the sync.
+func (o *output) pace(file *os.File) error {
+	if o.level > 0 {
+		o.tree.Burst.Wait()
+	}
+	if o.in.levels[0].Count() > o.in.options.NumLevelZeroTables+1 {
+		return nil
+	}
+	return file.Sync()
+}
+
+// changes returns the change of the manifest that removes the replaced tables and adds the new ones. A moved table is both.
+func (o *output) changes(replaced []*sst.Table) (changes []*pb.ManifestChange) {
+	for _, t := range replaced {
+		changes = append(changes, &pb.ManifestChange{Op: pb.ManifestChange_DELETE, Id: t.ID()})
+	}
+	for _, t := range o.tables {
+		changes = append(changes, &pb.ManifestChange{
+			Op: pb.ManifestChange_CREATE, Id: t.ID(), Level: uint32(o.level),
+			KeyId: t.KeyID(), EncryptionAlgo: pb.EncryptionAlgo_aes, Compression: uint32(t.CompressionType()),
+		})
+	}
+	return changes
+}
+
+// commit puts the tables into the manifest, in place of the replaced ones.
+//
+// Invariant (first error is final): after an error the last change of the manifest may be incomplete. The next start
+// ignores an incomplete change only at the end of the manifest, so nothing is appended to it.
+func (o *output) commit(replaced []*sst.Table) error {
+	o.in.changing.Lock()
+	defer o.in.changing.Unlock()
+	if o.in.manifestErr == nil {
+		o.in.options.Logger.Debugf(CommitMessage, len(o.tables), o.level, len(replaced))
+		o.in.manifestErr = o.in.db.ChangeManifest(o.changes(replaced))
+	}
+	return o.in.manifestErr
+}
+
+// The debug messages of flushes and compactions. Tests inject faults at them.
+const (
+	RotationMessage   = "beginning a new memtable"
+	FlushMessage      = "writing a memtable of %d bytes"
+	CompactionMessage = "compacting %d tables of level %d with %d of the next"
+	TableMessage      = "writing %s for level %d"
+	CommitMessage     = "adding %d tables to level %d in place of %d"
+)

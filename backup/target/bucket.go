@@ -16,8 +16,6 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
-
-	"github.com/settkv/sett/internal/awsconfig"
 )
 
 const maxRegionLookups = 6
@@ -26,9 +24,9 @@ const maxRegionLookups = 6
 type bucket struct {
 	name, prefix string
 	partBytes    uint64
-	endpoint     *url.URL
+	settings     *settings
 	transport    *http.Transport
-	provider     *awsconfig.Provider
+	provider     *provider
 	creds        *credentials.Credentials
 	client       atomic.Pointer[regionClient]
 }
@@ -45,16 +43,13 @@ func openBucket(name, prefix string, getenv func(string) string) (Target, error)
 		return nil, fmt.Errorf("the address does not name a bucket (%w); write s3://BUCKET/PREFIX", err)
 	}
 	t := &bucket{name: name, prefix: prefix, partBytes: partBytes}
-	if err := t.configure(awsconfig.Load(getenv)); err != nil {
+	if err := t.configure(getenv); err != nil {
 		return nil, fmt.Errorf("bucket %q: %w", name, err)
 	}
 	return t, nil
 }
 
-func (t *bucket) configure(cfg *awsconfig.Config) (err error) {
-	if t.endpoint, err = cfg.S3Endpoint(); err != nil {
-		return err
-	}
+func (t *bucket) configure(getenv func(string) string) (err error) {
 	if t.transport, err = minio.DefaultTransport(true); err != nil { // STS may need TLS even if the bucket does not
 		return err
 	}
@@ -63,22 +58,35 @@ func (t *bucket) configure(cfg *awsconfig.Config) (err error) {
 	if t.transport.TLSClientConfig.RootCAs, err = roots(system); err != nil {
 		return err
 	}
-	if err := cfg.AddAuthorities(t.transport.TLSClientConfig.RootCAs); err != nil {
+	if t.settings, err = loadSettings(getenv, t.transport); err != nil {
 		return err
 	}
-	if t.provider, err = cfg.Provider(t.transport); err != nil {
+	if _, err := t.settings.endpoint("s3"); err != nil { // report a wrong address before missing credentials
+		return err
+	}
+	if err := t.settings.addAuthorities(); err != nil {
+		return err
+	}
+	if t.provider, err = newProvider(t.settings); err != nil {
 		return err
 	}
 	t.creds = credentials.New(t.provider)
-	return t.useRegion(cfg.Region())
+	return t.useRegion(t.settings.region)
 }
 
 func (t *bucket) useRegion(region string) error {
-	core, err := minio.NewCore(t.endpoint.Host, &minio.Options{Transport: t.transport, Creds: t.creds, Secure: t.endpoint.Scheme == "https", Region: region})
-	if err == nil {
-		t.client.Store(&regionClient{core, region})
+	u, err := t.settings.s3Endpoint(region)
+	if err != nil {
+		return err
 	}
-	return err
+	options := &minio.Options{Transport: t.transport, Creds: t.creds, Secure: u.Scheme == "https", Region: region}
+	core, err := minio.NewCore(u.Host, options)
+	if err != nil {
+		return err
+	}
+	core.SetS3EnableDualstack(!t.settings.ipv4Only)
+	t.client.Store(&regionClient{core, region})
+	return nil
 }
 
 // findRegion asks the server for the bucket's region, unless it is known. The S3 client would ask too, but gives up at the
@@ -186,7 +194,8 @@ func (t *bucket) explain(ctx context.Context, err error) error {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return fmt.Errorf("%w: name the file of the server's certificate authority in AWS_CA_BUNDLE", err)
 	case e.Code == minio.NoSuchBucket:
-		return fmt.Errorf("bucket %q does not exist at %s: create it, or check AWS_REGION, AWS_ENDPOINT_URL_S3 and AWS_ENDPOINT_URL: %w", t.name, t.endpoint.Host, err)
+		return fmt.Errorf("bucket %q does not exist at %s: create it, or check AWS_REGION, AWS_ENDPOINT_URL_S3 "+
+			"and AWS_ENDPOINT_URL: %w", t.name, t.client.Load().EndpointURL().Host, err)
 	}
 	return err
 }

@@ -2,11 +2,13 @@ package target
 
 import (
 	"testing"
+	"time"
 
 	"github.com/settkv/sett/internal/testing/nocloud"
 )
 
 func TestMain(m *testing.M) {
 	nocloud.Isolate()
+	metadataTimeout = time.Minute
 	m.Run()
 }

@@ -79,11 +79,9 @@ var ours = map[string][]string{
 	// The format of backup files, the places where they are kept, and scheduled backups.
 	"backup":                   {"kv", "internal/storage/framing"},
 	"backup/diff":              {"kv", "engine"},
-	"backup/target":            {"internal/base/files", "internal/awsconfig"},
+	"backup/target":            {"internal/base/files"},
 	"backup/schedule":          {"kv", "backup", "backup/target", "internal/base/sleep"},
 	"internal/storage/framing": {"kv"},
-	// Finds the endpoints and credentials of buckets.
-	"internal/awsconfig": {},
 
 	// The lowest level. Both packages that open Badger databases use internal/storage.
 	"engine":                      {"internal/storage/dbdir", "internal/storage/recovery", "internal/storage/supervisor", "internal/storage/table", "internal/storage/tree", "internal/base/files", "internal/base/sleep"},
@@ -204,7 +202,7 @@ var doors = map[string]map[string]reach{
 	},
 	// raft logs to hclog; consensus converts this to log/slog.
 	"github.com/hashicorp/go-hclog": {"consensus": anywhere, "raftstore": inTests},
-	"github.com/cenkalti/backoff":   {"backup/target": anywhere, "client": anywhere, "internal/awsconfig": oneFile},
+	"github.com/cenkalti/backoff":   {"backup/target": anywhere, "client": anywhere},
 	"github.com/google/uuid":        {"cluster": anywhere, "node": anywhere},
 	"github.com/gofrs/flock":        {"node": anywhere, "internal/cli/devcluster": oneFile, "internal/cli/contexts": oneFile},
 	// Keeps the keys that a transaction changes in order, for reads of ranges.
@@ -219,8 +217,8 @@ var doors = map[string]map[string]reach{
 	"github.com/schollz/progressbar":        {"cmd/sett": oneFile},
 	"github.com/KimMachineGun/automemlimit": {"cmd/sett": oneFile},
 	"github.com/pbnjay/memory":              {"node": oneFile},
-	"github.com/minio/minio-go":             {"backup/target": anywhere, "internal/awsconfig": anywhere},
-	"gopkg.in/ini.v1":                       {"internal/awsconfig": oneFile},
+	"github.com/minio/minio-go":             {"backup/target": anywhere},
+	"github.com/aws/aws-sdk-go-v2":          {"backup/target": anywhere},
 	"golang.org/x/crypto/x509roots":         {"backup/target": oneFile},
 
 	"go.opentelemetry.io":            {"internal/front/tracing": anywhere},

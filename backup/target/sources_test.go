@@ -1,4 +1,4 @@
-package awsconfig
+package target
 
 import (
 	"context"
@@ -10,12 +10,15 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 	"unicode/utf16"
 
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials/endpointcreds"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/settkv/sett/internal/testing/long"
@@ -46,7 +49,8 @@ type cloud struct {
 }
 
 func newCloud(t *testing.T) *cloud {
-	c := &cloud{t: t, start: time.Now()}
+	// The clock is in the past, because the SDK ends an instance's key an hour after the real time at the latest.
+	c := &cloud{t: t, start: time.Now().Add(-24 * time.Hour)}
 	c.Server = httptest.NewServer(c)
 	t.Cleanup(c.Close)
 	return c
@@ -71,6 +75,7 @@ func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case c.down.Load() || number == c.failAt.Load():
 		w.WriteHeader(http.StatusServiceUnavailable)
 	case r.Method == http.MethodPut && r.URL.Path == "/latest/api/token" && !c.noTokens.Load():
+		w.Header().Set("X-Aws-Ec2-Metadata-Token-Ttl-Seconds", "300")
 		fmt.Fprint(w, "v2")
 	case hasToken && r.URL.Path == roles:
 		fmt.Fprint(w, "role")
@@ -86,7 +91,7 @@ func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		inXML(signer + "-assumed")
 	default:
 		w.WriteHeader(http.StatusForbidden)
-		fmt.Fprint(w, "<ErrorResponse><Error><Message>not trusted</Message></Error></ErrorResponse>")
+		fmt.Fprint(w, "<ErrorResponse><Error><Code>AccessDenied</Code><Message>not trusted</Message></Error></ErrorResponse>")
 	}
 }
 
@@ -95,15 +100,24 @@ func (c *cloud) env() env {
 	return env{"AWS_ENDPOINT_URL_STS": c.URL, "AWS_EC2_METADATA_SERVICE_ENDPOINT": c.URL + "/", "AWS_EC2_METADATA_DISABLED": "false"}
 }
 
-func (c *cloud) credentials(e env) (*credentials.Credentials, error) {
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+// transport connects only to the mock. The provider sends every request through it or through a copy.
+func (c *cloud) transport() *http.Transport {
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if addr != c.Listener.Addr().String() {
 			c.t.Errorf("a connection to %s was refused", addr)
 			return nil, os.ErrPermission
 		}
 		return new(net.Dialer).DialContext(ctx, network, addr)
-	}}
-	p, err := Load(c.env().with(e).get).Provider(transport)
+	}
+	return &http.Transport{DisableKeepAlives: true, DialContext: dial}
+}
+
+func (c *cloud) credentials(e env) (*credentials.Credentials, error) {
+	s, err := loadSettings(c.env().with(e).get, c.transport())
+	if err != nil {
+		return nil, err
+	}
+	p, err := newProvider(s)
 	if err != nil {
 		return nil, err
 	}
@@ -142,40 +156,96 @@ func keyLines(id string) string {
 	return "aws_access_key_id = " + id + "\naws_secret_access_key = hidden\n"
 }
 
-func TestFirstConfiguredSourceWins(t *testing.T) {
+// Each step adds a source that outranks the earlier ones. The SDK's own chain must choose the same one.
+func TestSourcesRankAsInTheSDK(t *testing.T) {
 	c := newCloud(t)
-	e := env{}
+	e := c.env().with(env{"AWS_REGION": "eu-west-3"})
+	client := &http.Client{Transport: c.transport()}
 	for _, step := range []struct {
 		add  env
 		want string
 	}{
-		{nil, "instance1"},
-		{env{"AWS_CONTAINER_CREDENTIALS_FULL_URI": c.URL + "/container", "AWS_CONTAINER_AUTHORIZATION_TOKEN": "proof\n"}, "container2"},
-		{env{"AWS_CONTAINER_AUTHORIZATION_TOKEN": "old", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": file(t, windows("proof\n"))}, "container3"},
-		{env{"AWS_WEB_IDENTITY_TOKEN_FILE": file(t, "proof\n"), "AWS_ROLE_ARN": "arn:web", "AWS_ROLE_SESSION_NAME": "nightly"}, "web4"},
-		{env{"AWS_CONFIG_FILE": file(t, "[default]\nregion = eu-west-3\n")}, "web5"},
-		{env{"AWS_CONFIG_FILE": file(t, "[default]\n"+keyLines("config")+"[profile a.b]\n"+keyLines("named # comment"))}, "config"},
-		{env{"AWS_SHARED_CREDENTIALS_FILE": file(t, windows("[default]\n"+keyLines("shared")))}, "shared"},
-		{env{"AWS_PROFILE": "a.b"}, "named"},
-		{env{"AWS_PROFILE": "missing", "AWS_ACCESS_KEY_ID": " variable\r\n", "AWS_SECRET_ACCESS_KEY": "hidden"}, "variable"},
+		{nil, "instance"},
+		{env{"AWS_CONTAINER_CREDENTIALS_FULL_URI": c.URL + "/container", containerToken: "proof"}, "container"},
+		{env{"AWS_CONFIG_FILE": file(t, "[default]\nregion = eu-west-3\n")}, "container"},
+		{env{"AWS_CONFIG_FILE": file(t, "[default]\n"+keyLines("config")+"[profile a.b]\n"+keyLines("a"))}, "config"},
+		{env{"AWS_SHARED_CREDENTIALS_FILE": file(t, "[default]\n"+keyLines("shared"))}, "shared"},
+		{env{"AWS_PROFILE": "a.b"}, "a"},
+		{webVariables(file(t, "proof")), "web"},
+		{env{"AWS_ACCESS_KEY": "alias", "AWS_SECRET_KEY": "hidden"}, "alias"},
+		{env{"AWS_ACCESS_KEY_ID": "variable", "AWS_SECRET_ACCESS_KEY": "hidden"}, "variable"},
 	} {
 		e = e.with(step.add)
-		if got, err := c.key(e); got != step.want || err != nil {
+		if got, err := c.key(e); strings.TrimRight(got, "0123456789") != step.want || err != nil {
 			t.Errorf("after adding %q: key %q, %v; want %q", step.add, got, err, step.want)
 		}
+		for name, value := range e {
+			t.Setenv(name, value)
+		}
+		cfg, err := config.LoadDefaultConfig(t.Context(), config.WithHTTPClient(client),
+			config.WithEndpointCredentialOptions(func(o *endpointcreds.Options) { o.HTTPClient = client }))
+		if err != nil {
+			t.Fatal(err)
+		}
+		key, err := cfg.Credentials.Retrieve(t.Context())
+		if strings.TrimRight(key.AccessKeyID, "0123456789") != step.want || err != nil {
+			t.Errorf("after adding %q: the SDK has key %q, %v; want %q", step.add, key.AccessKeyID, err, step.want)
+		}
+	}
+}
+
+const containerToken = "AWS_CONTAINER_AUTHORIZATION_TOKEN"
+
+func webVariables(tokenPath string) env {
+	return env{"AWS_WEB_IDENTITY_TOKEN_FILE": tokenPath, "AWS_ROLE_ARN": "arn:web", "AWS_ROLE_SESSION_NAME": "nightly"}
+}
+
+func TestEncodingsBlanksAndQuotesAreAccepted(t *testing.T) {
+	c := newCloud(t)
+	agent := env{"AWS_CONTAINER_CREDENTIALS_FULL_URI": c.URL + "/container", containerToken: "old"}
+	shared := func(content string) env { return env{"AWS_SHARED_CREDENTIALS_FILE": file(t, content)} }
+	keys := "[default]\n" + keyLines("shared # comment")
+	for _, tt := range []struct {
+		env  env
+		want string
+	}{
+		{agent.with(env{containerToken: "proof\n"}), "container1"},
+		{agent.with(env{containerToken + "_FILE": file(t, windows("proof\n"))}), "container2"},
+		{webVariables(file(t, windows("proof\n"))), "web3"},
+		{shared(windows(keys)), "shared"},
+		{shared("\ufeff" + keys), "shared"},
+		{shared(strings.ReplaceAll(keys, "\n", "\r\n")), "shared"},
+		{shared(windows(strings.Repeat("# more than a pipe holds\n", 4000) + keys)), "shared"},
+		{env{"AWS_PROFILE": "a\n", "AWS_CONFIG_FILE": file(t, "[profile \"a\"]\n"+keyLines(`"named"`))}, "named"},
+		{env{"AWS_PROFILE": "missing", "AWS_ACCESS_KEY_ID": " own\r\n", "AWS_SECRET_ACCESS_KEY": "hidden"}, "own"},
+	} {
+		if got, err := c.key(tt.env); got != tt.want || err != nil {
+			t.Errorf("%q: key %q, %v; want %q", tt.env, got, err, tt.want)
+		}
+	}
+}
+
+func TestConvertedProfileNeedsNoTemporaryFile(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("a pipe may have no path")
+	}
+	e := env{"AWS_SHARED_CREDENTIALS_FILE": file(t, windows("[default]\n"+keyLines("shared")))}
+	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
+	if got, err := newCloud(t).key(e); got != "shared" || err != nil {
+		t.Errorf("key %q, %v", got, err)
 	}
 }
 
 func TestProfilesAssumeRoles(t *testing.T) {
 	const role = "[default]\nrole_arn = arn:assumed\nexternal_id = x\n"
-	for config, want := range map[string]string{
+	for profiles, want := range map[string]string{
 		role + "source_profile = base\n[profile base]\n" + keyLines("base"):                                           "base-assumed1",
 		role + "source_profile = default\n" + keyLines("own"):                                                         "own-assumed1",
 		role + "credential_source = Ec2InstanceMetadata\n":                                                            "instance1-assumed2",
 		"[default]\nrole_arn = arn:web\nrole_session_name = nightly\nweb_identity_token_file = " + file(t, "proof\n"): "web1",
 	} {
-		if got, err := newCloud(t).key(env{"AWS_CONFIG_FILE": file(t, config)}); got != want || err != nil {
-			t.Errorf("%s: key %q, %v; want %q", config, got, err, want)
+		if got, err := newCloud(t).key(env{"AWS_CONFIG_FILE": file(t, profiles)}); got != want || err != nil {
+			t.Errorf("%s: key %q, %v; want %q", profiles, got, err, want)
 		}
 	}
 }
@@ -185,6 +255,11 @@ func TestCredentialProcess(t *testing.T) {
 	key := file(t, `{"Version":1,"AccessKeyId":"process","SecretAccessKey":"hidden"}`)
 	if got, err := newCloud(t).key(env{"AWS_CONFIG_FILE": file(t, fmt.Sprintf("[default]\ncredential_process = \"cat\" %q\n", key))}); got != "process" || err != nil {
 		t.Errorf("key %q, %v", got, err)
+	}
+	broken := fmt.Sprintf("[default]\ncredential_process = cat %q\n", file(t, `{"SecretAccessKey":"hidden"`))
+	_, err := newCloud(t).key(env{"AWS_CONFIG_FILE": file(t, broken)})
+	if err == nil || !strings.Contains(err.Error(), "not a JSON object") || strings.Contains(err.Error(), "hidden") {
+		t.Errorf("malformed output: %v", err)
 	}
 }
 
@@ -285,52 +360,26 @@ func TestMetadataServiceCanBeSwitchedOff(t *testing.T) {
 // The mock offers an instance role, which must not replace a source that fails.
 func TestFailingSourceIsAnError(t *testing.T) {
 	c := newCloud(t)
-	config := func(text string) env { return env{"AWS_CONFIG_FILE": file(t, text)} }
+	t.Setenv("HOME", t.TempDir()) // the SDK looks there for sessions of single sign-on
+	const cycle = "role_arn = a\nsource_profile = b\n[profile b]\nrole_arn = b\nsource_profile = default\n"
+	profile := func(lines string) env { return env{"AWS_CONFIG_FILE": file(t, "[default]\n"+lines)} }
 	for want, e := range map[string]env{
 		"half of the key":           {"AWS_SECRET_ACCESS_KEY": "hidden"},
 		`there is no profile "pod"`: {"AWS_PROFILE": "pod"},
-		"is malformed":              config("[default hidden\n"),
-		"cycle":                     config("[default]\nrole_arn = a\nsource_profile = b\n[profile b]\nrole_arn = b\nsource_profile = default\n"),
-		"needs a source_profile":    config("[default]\nrole_arn = a\n"),
-		"single sign-on":            config("[default]\nsso_session = incomplete\n"),
+		"partial credentials":       profile("aws_secret_access_key = hidden\n"),
+		"save it as UTF-8":          {"AWS_CONFIG_FILE": file(t, windows("[default]\n")+"x")},
+		"assume role b":             profile(cycle),
+		"of profile gone":           profile("role_arn = a\nsource_profile = gone\n"),
+		"is not available":          profile("role_arn = a\ncredential_source = EcsContainer\n"),
+		"mfa_serial":                profile("role_arn = a\nmfa_serial = m\nsource_profile = default\n" + keyLines("own")),
+		"SSO session section":       profile("sso_session = incomplete\n"),
+		"run aws sso login":         profile("sso_start_url = https://portal.test\nsso_region = eu-west-3\n"),
+		"want true or false":        {"AWS_USE_FIPS_ENDPOINT": "ture"},
 		"not trusted":               {"AWS_WEB_IDENTITY_TOKEN_FILE": file(t, "hidden")},
 		"the container role at":     {"AWS_CONTAINER_CREDENTIALS_FULL_URI": c.URL + "/container", "AWS_CONTAINER_AUTHORIZATION_TOKEN": "hidden"},
 	} {
 		if key, err := c.key(e); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hidden") {
 			t.Errorf("key %q, %v; want an error with %q", key, err, want)
-		}
-	}
-}
-
-// This test only computes addresses. It connects to none of them.
-func TestRegionsAndEndpoints(t *testing.T) {
-	profile := env{"AWS_CONFIG_FILE": file(t, "[default]\nregion = profile\nendpoint_url = http://profile.test\nservices = own\n"+
-		"[services own]\ns3 =\n  endpoint_url = http://services.test\n")}
-	for _, tt := range []struct {
-		env             env
-		region, s3, sts string
-	}{
-		{env{}, "", "https://s3.amazonaws.com", "https://sts.amazonaws.com"},
-		{env{"AWS_DEFAULT_REGION": "eu-west-3"}, "eu-west-3", "https://s3.amazonaws.com", "https://sts.eu-west-3.amazonaws.com"},
-		{profile, "profile", "http://services.test", "http://profile.test"},
-		{profile.with(env{"AWS_DEFAULT_REGION": "b", "AWS_ENDPOINT_URL": "http://all.test"}), "b", "http://all.test", "http://all.test"},
-		{env{"AWS_REGION": "a", "AWS_DEFAULT_REGION": "b", "AWS_ENDPOINT_URL": "http://all.test", "AWS_ENDPOINT_URL_S3": "http://s3.test\n"}, "a", "http://s3.test", "http://all.test"},
-	} {
-		c := Load(tt.env.get)
-		s3, err := c.S3Endpoint()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if sts, err := c.stsEndpoint(); c.Region() != tt.region || s3.String() != tt.s3 || sts != tt.sts || err != nil {
-			t.Errorf("%+v: got %q, %s, %s, %v", tt, c.Region(), s3, sts, err)
-		}
-	}
-	if u, err := Load(env{"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": "/v2/id"}.get).containerEndpoint(); err != nil || u.String() != credentials.DefaultECSRoleEndpoint+"/v2/id" {
-		t.Errorf("the endpoint of ECS: %v, %v", u, err)
-	}
-	for address, allowed := range map[string]bool{"http://169.254.170.23/v1": true, "http://[fd00:ec2::23]/v1": true, "https://agent.test": true, "http://agent.test": false} {
-		if _, err := Load(env{"AWS_CONTAINER_CREDENTIALS_FULL_URI": address}.get).containerEndpoint(); (err == nil) != allowed {
-			t.Errorf("%s: %v", address, err)
 		}
 	}
 }

@@ -1,10 +1,8 @@
-package awsconfig
+package target
 
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"net/http"
 	"sync"
 	"time"
@@ -20,12 +18,12 @@ const (
 	fetchTimeout = time.Minute
 )
 
-// Provider caches credentials and refreshes them after four fifths of their lifetime. It implements
+// provider caches credentials and refreshes them after four fifths of their lifetime. It implements
 // [credentials.Provider], and is safe for concurrent use.
-type Provider struct {
-	getenv func(string) string
-	client *http.Client
-	now    func() time.Time
+type provider struct {
+	getenv    func(string) string
+	transport *http.Transport
+	now       func() time.Time
 
 	mu        sync.Mutex
 	value     credentials.Value
@@ -33,36 +31,35 @@ type Provider struct {
 	refreshAt time.Time
 }
 
-// Provider returns a provider that reaches STS through transport. It returns an error if it is clear without a request
-// that there are no credentials.
-func (c *Config) Provider(transport http.RoundTripper) (*Provider, error) {
-	s, err := c.source()
+// newProvider returns an error if it is clear without a request that there are no credentials.
+func newProvider(s *settings) (*provider, error) {
+	from, err := s.source()
 	if err != nil {
 		return nil, err
 	}
-	return &Provider{getenv: c.getenv, client: &http.Client{Transport: transport}, now: time.Now, source: s.name}, nil
+	return &provider{getenv: s.getenv, transport: s.transport, now: time.Now, source: from.name}, nil
 }
 
 // Source names the origin of the current credentials, for messages.
-func (p *Provider) Source() string {
+func (p *provider) Source() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.source
 }
 
 // IsExpired reports whether the credentials are due for a refresh.
-func (p *Provider) IsExpired() bool {
+func (p *provider) IsExpired() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return !p.now().Before(p.refreshAt)
 }
 
 // Retrieve is RetrieveWithCredContext without a context.
-func (p *Provider) Retrieve() (credentials.Value, error) { return p.RetrieveWithCredContext(nil) }
+func (p *provider) Retrieve() (credentials.Value, error) { return p.RetrieveWithCredContext(nil) }
 
 // RetrieveWithCredContext reads the configuration again and fetches new credentials. If that fails, it returns the
 // previous ones until they expire.
-func (p *Provider) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
+func (p *provider) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
 	ctx := context.Background()
 	if cc != nil {
 		ctx = cmp.Or(cc.Context, ctx)
@@ -83,19 +80,24 @@ func (p *Provider) RetrieveWithCredContext(cc *credentials.CredContext) (credent
 	return p.value, nil
 }
 
-func (p *Provider) fetch(ctx context.Context) (v credentials.Value, name string, err error) {
-	s, err := Load(p.getenv).source()
+func (p *provider) fetch(ctx context.Context) (v credentials.Value, name string, err error) {
+	s, err := loadSettings(p.getenv, p.transport)
+	if err != nil {
+		return v, "", err
+	}
+	from, err := s.source()
 	if err != nil {
 		return v, "", err
 	}
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	if v, err = s.fetch(&credentials.CredContext{Client: p.client, Context: ctx}); err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {
-		err = errors.New("the response contains no key")
+	key, err := from.Retrieve(ctx)
+	if err != nil && from.name == instanceRole {
+		// Nothing says whether this machine has an instance role, so a failure means that there are no credentials.
+		err = s.notFound(err)
 	}
-	if err != nil && !errors.As(err, new(notFoundError)) {
-		err = fmt.Errorf("get credentials from %s: %w", s.name, err)
-	}
-	v.SignerType = credentials.SignatureV4
-	return v, s.name, err
+	return credentials.Value{
+		AccessKeyID: key.AccessKeyID, SecretAccessKey: key.SecretAccessKey, SessionToken: key.SessionToken,
+		Expiration: key.Expires, SignerType: credentials.SignatureV4,
+	}, from.name, err
 }

@@ -39,7 +39,7 @@ func (f failures) explain() *kv.Error {
 			continue
 		}
 		causes = append(causes, withoutHint(e))
-		if advice == nil {
+		if advice == nil || best.Hint == "" {
 			best.Hint, best.HintText = e.Hint, e.HintText
 		}
 		if !slices.Contains(advice, e.HintText) {

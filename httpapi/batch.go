@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/url"
@@ -77,9 +78,8 @@ func (s *Server) postBatch(byPath, byQuery route) handler {
 func (b *envelope) read() ([]part, error) {
 	x := b.x
 	body, err := x.readBody("batch", wire.MaxBatchBytes, 0)
-	if e := kv.AsError(err); err != nil && e.Code == kv.CodeTooLarge {
-		e.Msg = "a batch may have at most 1 MiB; send big values alone"
-		return nil, e
+	if errors.Is(err, kv.ErrTooLarge) {
+		return nil, kv.NotApplied(kv.CodeTooLarge, "a batch may have at most 1 MiB; send big values alone")
 	} else if err != nil {
 		return nil, err
 	}

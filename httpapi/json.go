@@ -47,9 +47,8 @@ func (x *exchange) readSmallBody() ([]byte, error) {
 		return nil, nil
 	}
 	body, err := x.readBody("body", MaxAdminBodyBytes, 0)
-	var e *kv.Error
-	if errors.As(err, &e) && e.Code == kv.CodeTooLarge {
-		e.Msg = "the body of this request may have at most 64 KiB"
+	if errors.Is(err, kv.ErrTooLarge) {
+		return nil, kv.NotApplied(kv.CodeTooLarge, "the body of this request may have at most 64 KiB")
 	}
 	if err != nil {
 		return nil, err

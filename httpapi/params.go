@@ -160,7 +160,7 @@ func (p params) readOptions() (o kv.ReadOptions, err error) {
 	}
 	if p.has("max_staleness") {
 		if level != kv.Stale {
-			return o, badParam("max_staleness", "it goes only with the consistency stale; the other levels are never stale")
+			return o, badParam("max_staleness", "it goes with consistency=stale; the other levels are never stale")
 		}
 		if o.MaxStaleness, err = p.duration("max_staleness", time.Millisecond, kv.MaxTTL); err != nil {
 			return o, err

@@ -33,14 +33,14 @@ func TestErrorsOfOlderNodesNameFlagsInsteadOfHTTP(t *testing.T) {
 	t.Parallel()
 	http := regexp.MustCompile(`Authorization|Bearer|Retry-After|/readyz|Idempotency-Key|parameter|/v1/|\w=\w|header|_addr`)
 	for msg, want := range map[string]string{
-		"no; " + wire.AdviceToken:                                              "SETT_TOKEN",
-		"no; " + wire.AdviceRetryAfter:                                         "wait",
-		"no; " + wire.AdviceReadiness:                                          "sett status",
-		"no; " + wire.AdviceSameKey:                                            "--idempotency-key",
-		"no; " + wire.AdviceTimeout:                                            "--timeout",
-		"no; " + wire.AdvicePages:                                              "--paged",
-		wire.NoSuchResource:                                                    "older version",
-		"query parameter max_staleness: it goes with consistency=stale":        "--max-staleness: it goes with --consistency stale",
+		"no; " + wire.AdviceToken:                  "SETT_TOKEN",
+		"no; " + wire.AdviceRetryAfter:             "wait",
+		"no; " + wire.AdviceReadiness:              "sett status",
+		"no; " + wire.AdviceSameKey:                "--idempotency-key",
+		"no; " + wire.AdviceTimeout:                "--timeout",
+		"no; " + wire.AdvicePages:                  "--paged",
+		wire.NoSuchResource:                        "older version",
+		"query parameter max_staleness: too short": "--max-staleness: too short",
 		`query parameter "min_revision" is not known here; this request takes`: "does not support --min-revision",
 		`raft_addr "x" is not HOST:PORT`:                                       `--raft-addr "x"`,
 		"send it faster or give a longer timeout parameter":                    "a longer --timeout",

@@ -199,6 +199,7 @@ func TestExitCodes(t *testing.T) {
 		{"get k --revision x", 2},
 		{"get k --consistency strong", 2},
 		{"get k --max-staleness soon", 2},
+		{"get k --max-staleness 5s", 2},
 		{"put k v --no-such-flag", 2},
 		{"put k v --ttl soon", 2},
 		{"put k v --ttl 0", 2},

@@ -21,7 +21,6 @@ var oldAdvice = strings.NewReplacer(
 	"max_key_bytes, max_value_bytes, max_request_bytes", hintWords[kv.HintLimits],
 	"in pages, atomic=0)", "in pages, with --paged)",
 	"a longer timeout parameter", "a longer --timeout",
-	"it goes with consistency=stale", "it goes with --consistency stale",
 	"more than the maximum staleness", "more than --max-staleness",
 )
 

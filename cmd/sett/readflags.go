@@ -43,5 +43,8 @@ func (r *reading) options() (kv.ReadOptions, error) {
 	if o.MaxStaleness, err = config.ParseDuration(r.maxStaleness); err != nil {
 		return o, usagef("bad value %q for --max-staleness: %w", r.maxStaleness, err)
 	}
+	if o.Consistency != kv.Stale {
+		return o, usagef("--max-staleness: it goes with --consistency stale; the other levels are never stale")
+	}
 	return o, nil
 }

@@ -10,6 +10,6 @@
 //   - verified reads: a block or a page of an index is copied into memory and compared with its checksum before any of it
 //     is used. Caches hold only such copies. A mismatch is an error that matches dbdir.ErrCorrupt, never a missing key.
 //   - Badger's format: for the same entries and block limits, a Builder writes the bytes that Badger's builder writes.
-//   - bounded memory: a Builder holds one chunk of its table. Scans that rest and each Recent free their blocks when they
-//     hold too many together.
+//   - bounded memory: a Builder holds one chunk of its table. When readers hold too many blocks together, a Scan that
+//     rests frees its own, and a Recent takes no more.
 package table

@@ -126,7 +126,7 @@ func TestLoadLines(t *testing.T) {
 			t.Errorf("%s is read as %+v, %v", c.line, op, err)
 		}
 	}
-	const want = `the JSON body has an unknown field "valu"; here it takes key, value, `
+	const want = `the JSON has an unknown field "valu"; here it takes key, value, `
 	if _, _, err := p.Parse([]byte(`{"key":"a","valu":"b"}`)); !strings.HasPrefix(kv.AsError(err).Msg, want) {
 		t.Errorf("%v, want %s", err, want)
 	}

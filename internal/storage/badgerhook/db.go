@@ -81,8 +81,8 @@ func (h *DB) TableOptions() (opt sst.Options, err error) {
 // NewTableID returns an id that no table of the database has had.
 func (h *DB) NewTableID() uint64 { return reserveFileID(h.controller) }
 
-// DiscardTs returns a timestamp up to which only the newest version of each key is visible to any reader.
-func (h *DB) DiscardTs() uint64 { return discardAtOrBelow(h.oracle) }
+// DiscardTS returns a timestamp up to which only the newest version of each key is visible to any reader.
+func (h *DB) DiscardTS() uint64 { return discardAtOrBelow(h.oracle) }
 
 // ChangeManifest appends the changes to the manifest as one, and syncs it.
 func (h *DB) ChangeManifest(changes []*pb.ManifestChange) error {

@@ -37,7 +37,7 @@ func (o *output) write(from y.Iterator, b *table.Builder) (err error) {
 	}
 	b.Wrote = o.pace
 	defer func() { b.Wrote = nil }() // it would keep the tables in memory until b is used again
-	unseen := o.in.db.DiscardTs()    // of the versions up to this one, only the newest is visible
+	unseen := o.in.db.DiscardTS()    // of the versions up to this one, only the newest is visible
 	var last []byte
 	for hidden := false; from.Valid(); from.Next() {
 		key, v := from.Key(), from.Value()

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
 
@@ -35,26 +37,17 @@ func newAccess() *access {
 	return &access{policies: map[string]kv.Policy{}, tokens: map[string]kv.Token{}, names: map[[sha256.Size]byte]string{}, sums: map[string]string{}}
 }
 
-// EncodeAccess encodes the command that changes policies and tokens.
-func EncodeAccess(c kv.AccessChange) []byte { return encodeJSONCommand(cmdAccess, c) }
-
-func checkAccess(d *decoder) kv.AccessChange {
-	c := fromJSON[kv.AccessChange](d)
-	d.failWith(c.Check())
-	return c
-}
-
 // changeAccess applies c. A retried change has no effect.
 func (b *batch) changeAccess(c kv.AccessChange) Result {
 	old := b.f.metadata.access
 	next := &access{old.accessJSON, maps.Clone(old.policies), maps.Clone(old.tokens), maps.Clone(old.names), maps.Clone(old.sums)}
 	if c.Enable && !old.Enabled {
 		next.Enabled = true
-		if b.f.state.level >= thirdLevel {
-			next.EnabledAt = b.f.state.clock
+		if b.f.state.Level >= command.ThirdLevel {
+			next.EnabledAt = b.f.state.Clock
 		}
 	}
-	writes := map[string][]byte{metaAccess: encodeJSON(next.accessJSON)}
+	writes := map[string][]byte{metaAccess: codec.EncodeJSON(next.accessJSON)}
 	if c.Enable && old.Enabled && (c.SetToken == nil || old.names[c.SetToken.Hash] != c.SetToken.Name) {
 		return rejected(kv.CodeConflict, "tokens are in use already; the first administrator's token was printed when they were enabled")
 	}
@@ -66,7 +59,7 @@ func (b *batch) changeAccess(c kv.AccessChange) Result {
 		if next.memory() > maxRuleBytes {
 			return rejected(kv.CodeConflict, "the policies have too many prefixes together; delete policies, or give them fewer prefixes")
 		}
-		writes[metaPolicies+p.Name] = encodeJSON(p)
+		writes[metaPolicies+p.Name] = codec.EncodeJSON(p)
 		next.sums[p.Name] = policySum(writes[metaPolicies+p.Name])
 	}
 	if name := c.DropPolicy; name != "" {
@@ -96,7 +89,7 @@ func (b *batch) changeAccess(c kv.AccessChange) Result {
 			delete(next.names, was.Hash)
 		}
 		next.tokens[t.Name], next.names[t.Hash] = *t, t.Name
-		writes[metaTokens+t.Name] = encodeJSON(t)
+		writes[metaTokens+t.Name] = codec.EncodeJSON(t)
 	}
 	if name := c.DropToken; name != "" {
 		if t, ok := next.tokens[name]; ok {
@@ -106,7 +99,7 @@ func (b *batch) changeAccess(c kv.AccessChange) Result {
 		}
 	}
 	if next.Enabled && !next.administered() {
-		return rejected(kv.CodeConflict, msgLastAdministrator)
+		return rejected(kv.CodeConflict, command.MsgLastAdministrator)
 	}
 	for name, v := range writes {
 		b.set(name, v)

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
@@ -109,7 +111,7 @@ func TestPolicyFitsTheStore(t *testing.T) {
 func TestCommandsNeedTheirPermit(t *testing.T) {
 	t.Parallel()
 	const start, end = 1_000_000, 2_000_000
-	token := kv.Token{Name: "t", Policy: "p", Hash: kv.HashToken("t"), ExpiresAt: timeOf(end)}
+	token := kv.Token{Name: "t", Policy: "p", Hash: kv.HashToken("t"), ExpiresAt: codec.TimeOf(end)}
 	policy := kv.Policy{Name: "p", Cluster: []kv.Permission{kv.PermissionMembers}}
 	for name, tt := range map[string]struct {
 		change kv.AccessChange
@@ -163,7 +165,7 @@ func TestFullTableOfOutcomesTakesRevocations(t *testing.T) {
 
 func TestEndThatCannotBeStoredIsRejected(t *testing.T) {
 	t.Parallel()
-	if _, err := Check(append([]byte{cmdAccess}, `{"set_token":{"Name":"t","Policy":"p","ExpiresAt":"2030-01-01T00:00:00+24:00"}}`...)); err == nil {
+	if _, err := Check(append([]byte{command.KindAccess}, `{"set_token":{"Name":"t","Policy":"p","ExpiresAt":"2030-01-01T00:00:00+24:00"}}`...)); err == nil {
 		t.Error("the command may enter the log")
 	}
 }

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/cost"
 	"github.com/settkv/sett/kv"
 )
 
@@ -11,8 +14,6 @@ const (
 	// maxResponseBytes bounds the memory of one delivery's results. The result that exceeds it is still kept; later big
 	// ones are dropped.
 	maxResponseBytes = 64 << 20
-	// resultBytes estimates the memory of an item, or of an operation's result, without keys and values.
-	resultBytes = 128
 	// fewOps is the largest number of operations whose results are kept beyond maxResponseBytes, if they contain no
 	// items. They take hardly more memory than an error.
 	fewOps = 10
@@ -77,8 +78,8 @@ func (f *FSM) applyLocked(logs []Log, out [][]Result) error {
 			return err
 		}
 		f.delivered, f.deliveredTerm = l.Index, l.Term
-		if l.Index > f.state.whole() {
-			f.state.position = position{index: l.Index, term: l.Term}
+		if l.Index > f.state.Whole() {
+			f.state.Position = codec.Position{Index: l.Index, Term: l.Term}
 		}
 	}
 	if err := b.flush(); err != nil {
@@ -92,44 +93,44 @@ func (f *FSM) applyLocked(logs []Log, out [][]Result) error {
 // are skipped, because Raft delivers entries again after a start.
 func (b *batch) applyEntry(l Log) ([]Result, error) {
 	f := b.f
-	en, err := decodeEntry(l.Data)
+	en, err := command.DecodeEntry(l.Data)
 	if err != nil {
 		return nil, fmt.Errorf("apply entry %d: %w", l.Index, err)
 	}
-	f.staging.enter(l.Index, l.Term)
-	done := l.Index <= f.state.whole()
+	f.staging.Enter(l.Index, l.Term)
+	done := l.Index <= f.state.Whole()
 	if !done {
-		b.advance(en.stamp)
+		b.advance(en.Stamp)
 	}
-	cmds := en.commands
-	b.body.more = nil
-	if en.kind == entryChunk {
-		parts, ok := f.staging.stage(l.Index, &en)
+	cmds := en.Commands
+	b.body.More = nil
+	if en.Kind == command.EntryChunk {
+		parts, ok := f.staging.Stage(l.Index, &en)
 		switch {
-		case !ok && en.chunkLast:
+		case !ok && en.ChunkLast:
 			return []Result{{Err: kv.NotApplied(kv.CodeOverloaded, "parts of the write were dropped before it was complete; try again")}}, nil
-		case !ok || !en.chunkLast:
+		case !ok || !en.ChunkLast:
 			return nil, nil
 		}
 		cmds = make([][]byte, 1)
-		cmds[0], b.body.more = joinParts(parts)
+		cmds[0], b.body.More = command.JoinParts(parts)
 	}
 	results := make([]Result, len(cmds))
 	if done {
 		return results, nil
 	}
 	for i, c := range cmds {
-		b.at = position{l.Index, l.Term, uint64(i) + 1}
-		if f.state.done(l.Index, b.at.sub) {
+		b.at = codec.Position{Index: l.Index, Term: l.Term, Sub: uint64(i) + 1}
+		if f.state.Done(l.Index, b.at.Sub) {
 			continue
 		}
-		if results[i], err = b.respond(c, en.origin == f.origin); err != nil {
-			return nil, fmt.Errorf("apply command %d of entry %d (term %d): %w", b.at.sub, l.Index, l.Term, err)
+		if results[i], err = b.respond(c, en.Origin == f.origin); err != nil {
+			return nil, fmt.Errorf("apply command %d of entry %d (term %d): %w", b.at.Sub, l.Index, l.Term, err)
 		}
-		f.state.position = b.at
+		f.state.Position = b.at
 		if b.full() || b.atMilestone() {
 			if err := b.flush(); err != nil {
-				return nil, fmt.Errorf("after command %d of entry %d (term %d): %w", b.at.sub, l.Index, l.Term, err)
+				return nil, fmt.Errorf("after command %d of entry %d (term %d): %w", b.at.Sub, l.Index, l.Term, err)
 			}
 		}
 	}
@@ -140,21 +141,21 @@ func (b *batch) applyEntry(l Log) ([]Result, error) {
 func (b *batch) respond(cmd []byte, wanted bool) (Result, error) {
 	f := b.f
 	fits := f.responseBytes < maxResponseBytes
+	b.returned = 0
 	r, err := b.applyCommand(cmd, wanted && fits)
 	switch {
 	case err != nil || !wanted:
 		return Result{}, err
 	case fits:
-		f.responseBytes += min(r.heldBytes(), maxResponseBytes/4*3) // one result can't use up the limit
-	case r.returned > 0 || r.heldBytes() > fewOps*resultBytes:
-		r = Result{Txn: kv.TxnResult{Revision: f.state.rev}, Err: kv.Unknown(nil,
+		f.responseBytes += min(b.returned+r.heldBytes(), maxResponseBytes/4*3) // one result can't use up the limit
+	case b.returned > 0 || r.heldBytes() > fewOps*cost.ResultBytes:
+		r = Result{Txn: kv.TxnResult{Revision: f.state.Rev}, Err: kv.Unknown(nil,
 			"the write was decided, but its response was dropped because too many big responses were pending; read the keys, or retry the write with its idempotency key")}
 	}
-	r.returned = 0
 	return r, nil
 }
 
-// heldBytes estimates the memory that the result takes.
+// heldBytes estimates the memory that the result takes, without its keys and values.
 func (r *Result) heldBytes() uint64 {
 	n := 0
 	for o := range r.Txn.Results {
@@ -163,5 +164,9 @@ func (r *Result) heldBytes() uint64 {
 			n++
 		}
 	}
-	return r.returned + uint64(n)*resultBytes
+	return uint64(n) * cost.ResultBytes
+}
+
+func rejected(code kv.Code, format string, args ...any) Result {
+	return Result{Err: kv.NotApplied(code, format, args...)}
 }

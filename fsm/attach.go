@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"slices"
 
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -52,14 +53,14 @@ func ForeignLease(id kv.LeaseID) *kv.Error {
 }
 
 // ownLease returns the slot of a lease that exists and that the caller of the current command may use.
-func (v *view) ownLease(id kv.LeaseID) (*leaseSlot, error) {
-	s, err := v.leases.slot(id)
+func (v *view) ownLease(id kv.LeaseID) (*mvcc.LeaseSlot, error) {
+	s, err := v.leases.Slot(id)
 	switch {
 	case err != nil:
 		return nil, err
-	case s.cur == nil:
+	case s.Cur == nil:
 		return nil, kv.NoLease(id)
-	case !v.caller.owns(s.cur.owner):
+	case !v.caller.owns(s.Cur.Owner):
 		return nil, ForeignLease(id)
 	}
 	return s, nil
@@ -79,22 +80,22 @@ func (t *txn) checkLeases() error {
 	type growth struct{ keys, bytes int64 }
 	more := map[kv.LeaseID]growth{}
 	for _, s := range t.slots {
-		if was, is := leaseOf(s.cur), leaseOf(s.next); was != is {
+		if was, is := mvcc.LeaseOf(s.cur), mvcc.LeaseOf(s.next); was != is {
 			more[was] = growth{more[was].keys - 1, more[was].bytes - int64(len(s.key))}
 			more[is] = growth{more[is].keys + 1, more[is].bytes + int64(len(s.key))}
 		}
 	}
 	for _, s := range t.slots { // not the map, whose order would decide which lease the error names
-		id := leaseOf(s.next)
-		if id == 0 || id == leaseOf(s.cur) {
+		id := mvcc.LeaseOf(s.next)
+		if id == 0 || id == mvcc.LeaseOf(s.cur) {
 			continue
 		}
 		o, err := t.v.ownLease(id)
 		if err != nil {
 			return err
 		}
-		keys, bytes := t.limits.ofLease()
-		if int64(o.cur.keys)+more[id].keys > keys || int64(o.cur.keyBytes)+more[id].bytes > bytes {
+		keys, bytes := t.limits.OfLease()
+		if int64(o.Cur.Keys)+more[id].keys > keys || int64(o.Cur.KeyBytes)+more[id].bytes > bytes {
 			return kv.NotApplied(kv.CodeTooLarge, "the lease %s may have %d keys of %d bytes together at most; grant another lease", id, keys, bytes)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/settkv/sett/internal/state/integrity"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -25,20 +27,20 @@ func (f *FSM) Backup(q kv.BackupQuery, node string) (kv.Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	check, err := f.checkBackup(s.im, s.im.rev)
+	check, err := f.checkBackup(s.im, s.im.Rev)
 	if err != nil {
 		s.Close()
 		return nil, err
 	}
-	check.got = s.im.emptyTally()
+	check.got = integrity.NewTally(s.im)
 	// Both estimates are those of the newest revision.
 	h := f.backupHeader(q, node, s.im)
-	h.Keys, h.Bytes = s.im.state.keys, s.im.state.live
+	h.Keys, h.Bytes = s.im.State.Keys, s.im.State.Live
 	return &fullBackup{Scanner: s, header: h, check: check}, nil
 }
 
-func (f *FSM) backupHeader(q kv.BackupQuery, node string, im *image) kv.BackupHeader {
-	return kv.BackupHeader{ClusterID: f.Info().ClusterID, Node: node, CreatedAt: time.Now().UTC(), Base: q.Since, Revision: im.rev}
+func (f *FSM) backupHeader(q kv.BackupQuery, node string, im *mvcc.Image) kv.BackupHeader {
+	return kv.BackupHeader{ClusterID: f.Info().ClusterID, Node: node, CreatedAt: time.Now().UTC(), Base: q.Since, Revision: im.Rev}
 }
 
 // backupCheck compares the entries of a backup with the digest in memory.
@@ -47,21 +49,21 @@ type backupCheck struct {
 	rev kv.Revision
 	// got is the tally of the entries so far, for an incremental backup on top of its base. It is nil if the tally of the
 	// base is not known.
-	got *tally
+	got *integrity.Tally
 	// want is the tally of the newest revision at the beginning of the backup.
-	want       *tally
+	want       *integrity.Tally
 	generation uint64
 	release    func() // nil after the end
 	err        error
 }
 
 // checkBackup starts the check of a backup of im's revision. It holds the history after revision from.
-func (f *FSM) checkBackup(im *image, from kv.Revision) (*backupCheck, error) {
+func (f *FSM) checkBackup(im *mvcc.Image, from kv.Revision) (*backupCheck, error) {
 	release, ok := f.holds.take(from, maxBackup)
 	if !ok {
-		return nil, im.state.compacted(from)
+		return nil, im.State.Compacted(from)
 	}
-	c := &backupCheck{f: f, rev: im.rev, release: release}
+	c := &backupCheck{f: f, rev: im.Rev, release: release}
 	c.want, c.generation = f.newestTally()
 	return c, nil
 }
@@ -76,17 +78,17 @@ func (c *backupCheck) end(err error) {
 }
 
 func (c *backupCheck) compare() error {
-	w := c.f.walk(c.rev, c.want.rev)
-	defer w.close()
-	if err := c.want.undo(w); err != nil {
+	w := mvcc.NewWalk(c.rev, c.want.Rev, c.f.reopen)
+	defer w.Close()
+	if err := c.want.Undo(w); err != nil {
 		return err
 	}
 	if c.got != nil {
-		if err := c.got.match(c.want); err != nil {
+		if err := c.got.Match(c.want); err != nil {
 			return err
 		}
 	}
-	c.f.backedUp.keep(c.want, c.generation)
+	c.f.backedUp.Keep(c.want, c.generation)
 	return nil
 }
 
@@ -126,34 +128,20 @@ func (b *fullBackup) Next() bool {
 		return false
 	}
 	b.entry = kv.BackupEntry{Item: b.Scanner.Entry().Item}
-	b.check.got.addItem(&b.entry.Item)
-	if err := b.im.describeLease(&b.entry); err != nil {
+	b.check.got.AddItem(&b.entry.Item)
+	if err := b.im.DescribeLease(&b.entry); err != nil {
 		b.check.end(err)
 		return false
 	}
 	return true
 }
 
-// describeLease adds the time to live and the owner of its key's lease to e. The lease table has no history, so a lease that
-// has ended since the backup's revision gets the shortest time, and no owner.
-func (im *image) describeLease(e *kv.BackupEntry) error {
-	if e.Item.Lease == 0 {
-		return nil
-	}
-	l, err := im.state.set.lease(im.r, e.Item.Lease)
-	e.LeaseTTL = kv.MinLeaseTTL
-	if l != nil {
-		e.LeaseTTL, e.LeaseOwner = time.Duration(l.ttl)*time.Millisecond, l.owner
-	}
-	return err
-}
-
 // changesBackup contains the keys that changed after its base. It reads the changes in order, and returns each key when
 // it reaches the key's last change. It therefore needs no sorting or buffering, and its cost depends only on the number
 // of changes.
 type changesBackup struct {
-	*walk
 	admitted
+	walk   *mvcc.Walk
 	header kv.BackupHeader
 	entry  kv.BackupEntry
 	check  *backupCheck
@@ -166,23 +154,23 @@ func (f *FSM) backupChanges(q kv.BackupQuery, node string) (kv.Backup, error) {
 	}
 	var check *backupCheck
 	switch {
-	case q.Since > im.rev:
-		err = kv.Errorf(kv.CodeInvalidArgument, "the backup is of revision %d, so it cannot have the changes since revision %d", im.rev, q.Since)
-	case q.Since < im.state.compact:
-		err = im.state.compacted(q.Since)
+	case q.Since > im.Rev:
+		err = kv.Errorf(kv.CodeInvalidArgument, "the backup is of revision %d, so it cannot have the changes since revision %d", im.Rev, q.Since)
+	case q.Since < im.State.Compact:
+		err = im.State.Compacted(q.Since)
 	default:
 		check, err = f.checkBackup(im, q.Since)
 	}
 	if err != nil {
-		im.close()
+		im.Close()
 		return nil, err
 	}
-	check.got = f.backedUp.find(q.Since, check.generation)
-	b := &changesBackup{walk: f.walk(q.Since, im.rev), header: f.backupHeader(q, node, im), check: check}
-	b.im, b.opened = im, time.Now()
+	check.got = f.backedUp.Find(q.Since, check.generation)
+	b := &changesBackup{walk: mvcc.NewWalk(q.Since, im.Rev, f.reopen), header: f.backupHeader(q, node, im), check: check}
+	b.walk.Image, b.walk.Opened = im, time.Now()
 	// The number of changed keys is unknown. Overwritten values count for the bytes.
-	first, firstErr := im.writtenAt(q.Since)
-	last, lastErr := im.writtenAt(im.rev)
+	first, firstErr := im.WrittenAt(q.Since)
+	last, lastErr := im.WrittenAt(im.Rev)
 	b.header.Bytes = last - min(first, last)
 	if err := cmp.Or(firstErr, lastErr); err != nil {
 		b.Close()
@@ -191,36 +179,27 @@ func (f *FSM) backupChanges(q kv.BackupQuery, node string) (kv.Backup, error) {
 	return b, nil
 }
 
-// writtenAt estimates how many bytes were written up to revision rev.
-func (im *image) writtenAt(rev kv.Revision) (uint64, error) {
-	b, err := im.blockHead(rev)
-	if b == nil {
-		return im.state.written, err
-	}
-	return b.written, nil
-}
-
 func (b *changesBackup) Header() kv.BackupHeader { return b.header }
 func (b *changesBackup) Entry() *kv.BackupEntry  { return &b.entry }
 func (b *changesBackup) Err() error              { return b.check.err }
 
 // Close releases the backup. It is idempotent.
 func (b *changesBackup) Close() {
-	b.close()
+	b.walk.Close()
 	b.check.close()
 }
 
 func (b *changesBackup) Next() bool {
 	for !b.check.closed() {
-		e, err := b.next()
+		e, err := b.walk.Next()
 		if err == nil && e != nil {
 			err = b.take(e)
 		}
 		switch {
 		case err != nil || e == nil:
-			b.close()
+			b.walk.Close()
 			b.check.end(err)
-		case e.last:
+		case e.Last:
 			return true
 		}
 	}
@@ -228,22 +207,22 @@ func (b *changesBackup) Next() bool {
 }
 
 // take adds e to the tally. If e is the last change of its key, take makes its result the current entry.
-func (b *changesBackup) take(e *effect) (err error) {
-	b.entry = kv.BackupEntry{Item: kv.Item{Key: e.key, ModRevision: e.rev}, Deleted: true}
-	if rec := e.after; rec != nil {
+func (b *changesBackup) take(e *mvcc.Effect) (err error) {
+	b.entry = kv.BackupEntry{Item: kv.Item{Key: e.Key, ModRevision: e.Rev}, Deleted: true}
+	if rec := e.After; rec != nil {
 		if err := b.admit(rec); err != nil {
 			return err
 		}
-		if rec.value, err = b.im.verifiedValue(rec); err != nil {
+		if rec.Value, err = integrity.VerifiedValue(b.walk.Image, rec); err != nil {
 			return err
 		}
-		b.entry = kv.BackupEntry{Item: *rec.item(e.key)}
-		if err := b.im.describeLease(&b.entry); err != nil {
+		b.entry = kv.BackupEntry{Item: *rec.Item(e.Key)}
+		if err := b.walk.Image.DescribeLease(&b.entry); err != nil {
 			return err
 		}
 	}
 	if b.check.got != nil {
-		b.check.got.replace(e.key, e.before, e.after)
+		b.check.got.Replace(e.Key, e.Before, e.After)
 	}
 	return nil
 }

@@ -69,7 +69,7 @@ func TestBackupHoldsItsHistory(t *testing.T) {
 	if _, err := m.Trim(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	full.(*fullBackup).opened, changes.(*changesBackup).opened = time.Time{}, time.Time{}
+	full.(*fullBackup).opened, changes.(*changesBackup).walk.Opened = time.Time{}, time.Time{}
 	n := 0
 	for full.Next() {
 		if string(full.Entry().Item.Value) != "old" {
@@ -111,13 +111,13 @@ func TestHeldHistoryCanBeDropped(t *testing.T) {
 	if !b.Next() {
 		t.Fatal(b.Err())
 	}
-	m.apply(EncodeCompact(m.state.rev))
+	m.apply(EncodeCompact(m.state.Rev))
 	for _, drop := range []bool{false, true} {
 		if drop {
 			m.DropHolds()
 		}
-		if _, err := m.Trim(context.Background()); err != nil || (m.state.trimmed > 5) != drop {
-			t.Errorf("dropped %v: trimmed up to %d, %v", drop, m.state.trimmed, err)
+		if _, err := m.Trim(context.Background()); err != nil || (m.state.Trimmed > 5) != drop {
+			t.Errorf("dropped %v: trimmed up to %d, %v", drop, m.state.Trimmed, err)
 		}
 	}
 	b.(*fullBackup).opened = time.Time{}

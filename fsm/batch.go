@@ -6,6 +6,9 @@ import (
 	"sync"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -20,17 +23,19 @@ type batch struct {
 	f      *FSM
 	view   *view
 	w      *engine.Writer
-	at     position // the current command: entry, term, and number within the entry, from 1
-	body   decoder  // of the current command; a field, because a variable would escape to the heap
-	buf    []byte   // for setRecord
-	wanted bool     // a client waits for the items that the current command reads
+	at     codec.Position // the current command: entry, term, and number within the entry, from 1
+	body   codec.Decoder  // of the current command; a field, because a variable would escape to the heap
+	wanted bool           // a client waits for the items that the current command reads
+	// returned is the size of those items, counted even if they were not loaded.
+	returned uint64
 
 	since    uint64  // cluster time; the store contains all stored results that were decided before
 	dirty    []*slot // keys whose current record may have changed
 	pending  int     // estimated bytes of those records and of the stored results
 	metadata map[string][]byte
-	results  map[onceHash]*storedResult // nil: removed
-	blocks   blockWriter
+	results  map[command.Hash]*storedResult // nil: removed
+	records  mvcc.RecordWriter
+	blocks   mvcc.BlockWriter
 	changed  bool // commit the state even if nothing else has changed
 	switched bool // a restore has replaced the data set, so the view is out of date
 	once     bool // the current command has an idempotency key
@@ -65,8 +70,8 @@ func (b *batch) open() error {
 	if err != nil {
 		return err
 	}
-	b.view, b.since, b.switched = newView(im), b.f.state.clock, false
-	b.metadata, b.results = map[string][]byte{}, map[onceHash]*storedResult{}
+	b.view, b.since, b.switched = newView(im), b.f.state.Clock, false
+	b.metadata, b.results = map[string][]byte{}, map[command.Hash]*storedResult{}
 	if b.w, err = b.f.store.Engine().Begin(); err != nil {
 		return fmt.Errorf("begin a commit: %w", err)
 	}
@@ -78,7 +83,7 @@ func (b *batch) close() {
 		b.w.Discard()
 	}
 	if b.view != nil {
-		b.view.image.close()
+		b.view.image.Close()
 	}
 }
 
@@ -90,7 +95,7 @@ func (b *batch) set(name string, v []byte) {
 
 // full reports whether the batch should be committed before the next command.
 func (b *batch) full() bool {
-	return b.switched || len(b.view.slots)+len(b.view.leases.slots) > maxSlots || b.view.deleted > maxDeleted || b.w.Bytes()+b.pending+b.f.directories.pending >= b.f.batchBytes
+	return b.switched || len(b.view.slots)+len(b.view.leases.Slots) > maxSlots || b.view.deleted > maxDeleted || b.w.Bytes()+b.pending+b.f.directories.Pending >= b.f.batchBytes
 }
 
 // settle adds the changes of a transaction to the batch, as the next revision. It reports whether there were any.
@@ -99,7 +104,7 @@ func (b *batch) settle(t *txn) (changed bool, err error) {
 	if len(slots) == 0 {
 		return false, nil
 	}
-	b.f.state.rev = t.rev
+	b.f.state.Rev = t.rev
 	if b.f.hub.Watched() {
 		b.f.hub.Add(t.events())
 	}
@@ -108,8 +113,8 @@ func (b *batch) settle(t *txn) (changed bool, err error) {
 			return false, err
 		}
 		b.markDirty(o)
-		if o.cur != nil && !o.cur.inPieces() {
-			b.pending += int(o.cur.size)
+		if o.cur != nil && !o.cur.InPieces() {
+			b.pending += int(o.cur.Size)
 		}
 	}
 	if t.tail.count > 0 {
@@ -130,64 +135,41 @@ func (b *batch) markDirty(o *slot) {
 // settleKey counts the change of a key, and writes its history and its pieces. writeRecords writes the rest.
 func (b *batch) settleKey(o *slot, rev kv.Revision) error {
 	s, old, cur := &b.f.state, o.cur, o.next
-	if err := b.f.directories.count(b.view.image.r, o.key, old, cur); err != nil {
+	if err := b.f.directories.Count(b.view.image.Reader, o.key, old, cur); err != nil {
 		return err
 	}
-	if err := b.view.leases.count(o.key, old, cur); err != nil {
+	if err := b.view.leases.Count(o.key, old, cur); err != nil {
 		return err
 	}
-	c := change{kind: o.eventType(), rev: rev, key: o.key}
-	s.written += uint64(len(o.key))
+	c := mvcc.Change{Kind: o.eventType(), Rev: rev, Key: o.key}
+	s.Written += uint64(len(o.key))
 	if cur != nil {
-		bytes := b.writePieces(cur, rev)
-		s.written += bytes + uint64(len(cur.value))
-		s.live += bytes + cur.cost(o.key)
+		bytes := s.Set.WritePieces(b.w, b.view.image.Fresh, cur, rev)
+		s.Written += bytes + uint64(len(cur.Value))
+		s.Live += bytes + cur.Cost(o.key)
 	}
 	if old != nil {
 		// Pieces that the new record shares remain part of live.
-		c.replaced = old.mod
-		c.ended, c.replacedBytes = old.ended(cur)
-		c.replacedBytes += old.cost(o.key)
-		s.live -= c.replacedBytes
-		ended := *old
-		ended.end = rev
-		b.setRecord(s.set.historyKey(o.key, old.mod), &ended)
+		c.Replaced = old.Mod
+		c.Ended, c.ReplacedBytes = old.Ended(cur)
+		c.ReplacedBytes += old.Cost(o.key)
+		s.Live -= c.ReplacedBytes
+		b.records.End(b.w, s.Set, o.key, old, rev)
 		if old == o.stored {
-			old.dropValue()
+			old.DropValue()
 		}
 	}
 	switch {
 	case old == nil:
-		s.keys++
+		s.Keys++
 	case cur == nil:
-		s.keys--
+		s.Keys--
 		b.view.deleted++
 	}
-	s.history += c.cost()
-	b.blocks.add(b.w, &c, s)
+	s.History += c.Cost()
+	b.blocks.Add(b.w, &c, s)
 	o.cur, o.touched, o.expired = cur, false, false
 	return nil
-}
-
-func (b *batch) setRecord(key []byte, r *record) {
-	b.buf = appendRecord(b.buf[:0], r)
-	b.w.Set(key, b.buf)
-}
-
-// writePieces writes the pieces of r that revision rev created, and returns their size.
-func (b *batch) writePieces(r *record, rev kv.Revision) (bytes uint64) {
-	for _, u := range r.runs {
-		if u.rev != rev {
-			continue
-		}
-		for i := range u.count {
-			p := u.piece(i)
-			data := b.view.image.fresh[p]
-			b.w.Set(b.f.state.set.pieceKey(p), data)
-			bytes += uint64(len(data))
-		}
-	}
-	return bytes
 }
 
 // flush commits the collected changes and opens a new view. Without changes it does so only if the view is too big.
@@ -202,7 +184,7 @@ func (b *batch) flush() error {
 	default:
 		return nil
 	}
-	b.view.image.close()
+	b.view.image.Close()
 	b.view = nil
 	return b.open()
 }
@@ -211,9 +193,9 @@ func (b *batch) flush() error {
 func (b *batch) hash(slots []*slot) {
 	f := b.f
 	for _, o := range slots {
-		f.digest.replace(o.key, o.stored, o.cur)
+		f.digest.Replace(o.key, o.stored, o.cur)
 		if f.scrub != nil {
-			f.scrub.changed(o.key, o.stored, o.cur)
+			f.scrub.Changed(o.key, o.stored, o.cur)
 		}
 	}
 }
@@ -221,7 +203,6 @@ func (b *batch) hash(slots []*slot) {
 // writeRecords writes the current records and the indexes of changed keys, and adds the keys to the digests. It
 // then frees keys and records, so the view must not be used any more.
 func (b *batch) writeRecords(slots []*slot) {
-	w, set := b.w, b.f.state.set
 	var hashing sync.WaitGroup
 	if len(slots) == stepKeys {
 		hashing.Go(func() { b.hash(slots) })
@@ -229,24 +210,7 @@ func (b *batch) writeRecords(slots []*slot) {
 		b.hash(slots)
 	}
 	for _, o := range slots {
-		var was, is uint64
-		if o.stored != nil {
-			was = o.stored.expires
-		}
-		switch {
-		case o.cur != nil:
-			is = o.cur.expires
-			b.setRecord(set.currentKey(o.key), o.cur)
-		case o.stored != nil:
-			w.Delete(set.currentKey(o.key))
-		}
-		if was != is && was != 0 {
-			w.Delete(set.expiryKey(was, o.key))
-		}
-		if was != is && is != 0 {
-			w.Set(set.expiryKey(is, o.key), nil)
-		}
-		set.indexLease(w, o.key, o.stored, o.cur)
+		b.records.Replace(b.w, b.f.state.Set, o.key, o.stored, o.cur)
 	}
 	hashing.Wait()
 	for _, o := range slots {
@@ -256,13 +220,13 @@ func (b *batch) writeRecords(slots []*slot) {
 
 // commit writes the collected changes and the state in one transaction.
 func (b *batch) commit() error {
-	f, w, set := b.f, b.w, b.f.state.set
+	f, w, set := b.f, b.w, b.f.state.Set
 	b.view.slots, b.view.sorted = nil, nil // they would keep the keys that writeRecords frees
-	leased, err := b.view.leases.write(w)
+	leased, err := b.view.leases.Write(w)
 	if err != nil {
 		return err
 	}
-	f.state.live += leased + f.directories.write(w)
+	f.state.Live += leased + f.directories.Write(w)
 	for slots := range slices.Chunk(b.dirty, stepKeys) {
 		b.writeRecords(slots)
 	}
@@ -275,20 +239,20 @@ func (b *batch) commit() error {
 	}
 	for name, v := range b.metadata {
 		if v == nil {
-			w.Delete(metadataKey(name))
+			w.Delete(mvcc.MetadataKey(name))
 		} else {
-			w.Set(metadataKey(name), v)
+			w.Set(mvcc.MetadataKey(name), v)
 		}
 	}
-	b.blocks.end(w, set, false)
+	b.blocks.End(w, set, false)
 	f.uncovered += len(b.dirty)
 	if f.uncovered >= checkpointChanges {
 		f.checkpoint(w)
 	}
-	if err := w.Commit(f.state.encode()); err != nil {
+	if err := w.Commit(f.state.Encode()); err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
-	f.timer.committed(&b.view.leases, set)
+	f.timer.Committed(&b.view.leases, set)
 	if len(b.dirty) > 0 {
 		f.noteMilestone()
 	}

@@ -15,6 +15,8 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
@@ -129,7 +131,7 @@ func TestLongestKeys(t *testing.T) {
 		key := strings.Repeat(b, kv.MaxKeyBytesBound)
 		m.mustTxn(put(key, "1"))
 		m.mustTxn(put(key, "2"))
-		if it, _, err := m.Get(key, m.state.rev-1); err != nil || string(it.Value) != "1" {
+		if it, _, err := m.Get(key, m.state.Rev-1); err != nil || string(it.Value) != "1" {
 			t.Errorf("the past of %d times %q: %q, %v", len(key), b, it.Value, err)
 		}
 		if r := m.mustTxn(kv.Op{Kind: kv.OpDeleteRange, Range: kv.Range{Start: key, End: key + "\x00"}}); r.Ops[0].Deleted != 1 {
@@ -149,13 +151,13 @@ func TestEncodedTransactionsApply(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	m.mustTxn(put("k", ""))
-	for _, ttl := range []time.Duration{1, time.Millisecond - 1, time.Millisecond, time.Millisecond + 1, maxTTL, maxTTL + 1} {
+	for _, ttl := range []time.Duration{1, time.Millisecond - 1, time.Millisecond, time.Millisecond + 1, command.MaxTTL, command.MaxTTL + 1} {
 		for _, kind := range []kv.OpKind{kv.OpPut, kv.OpTouch} {
 			cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kind, Key: "k", TTL: ttl}}}, 0)
 			if err == nil {
 				m.apply(cmd)
 			}
-			if ok := ttl == time.Millisecond || ttl == maxTTL; ok != (err == nil) {
+			if ok := ttl == time.Millisecond || ttl == command.MaxTTL; ok != (err == nil) {
 				t.Errorf("kind %v with a ttl of %v: %v", kind, ttl, err)
 			}
 		}
@@ -217,7 +219,7 @@ func TestReturnedBytesIncludeAttributes(t *testing.T) {
 	m.apply(EncodeInit("c", "sett", kv.ClusterSettings{MaxValueBytes: 1 << 20}))
 	ops := make([]kv.Op, 2000)
 	for i := range ops {
-		ops[i] = kv.Op{Kind: kv.OpPut, Key: fmt.Sprint(i), ContentType: strings.Repeat("t", maxContentTypeBytes)}
+		ops[i] = kv.Op{Kind: kv.OpPut, Key: fmt.Sprint(i), ContentType: strings.Repeat("t", command.MaxContentTypeBytes)}
 	}
 	m.mustTxn(ops...)
 	for _, keysOnly := range []bool{false, true} {
@@ -236,7 +238,7 @@ func TestDeliveryIsBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer w.Close()
-	m.mustTxn(put("big", strings.Repeat("v", pieceBytes-1000)))
+	m.mustTxn(put("big", strings.Repeat("v", mvcc.PieceBytes-1000)))
 	b, err := m.newBatch()
 	if err != nil {
 		t.Fatal(err)
@@ -258,7 +260,7 @@ func TestDeliveryIsBounded(t *testing.T) {
 		for _, o := range b.results {
 			gathered += len(o.body)
 		}
-		if gathered > m.batchBytes+pieceBytes {
+		if gathered > m.batchBytes+mvcc.PieceBytes {
 			t.Fatalf("after %d commands the stored results take %d bytes", i+1, gathered)
 		}
 		if b.full() {
@@ -274,12 +276,12 @@ func TestDeliveryIsBounded(t *testing.T) {
 func TestReplacedPiecesTakeNoMemory(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	m.mustTxn(put("k", strings.Repeat("v", pieceBytes-2000)))
+	m.mustTxn(put("k", strings.Repeat("v", mvcc.PieceBytes-2000)))
 	appends := make([]kv.Op, 1000)
 	for i := range appends {
 		appends[i] = kv.Op{Kind: kv.OpAppend, Key: "k", Value: []byte("+")}
 	}
-	big := strings.Repeat("v", 3*pieceBytes)
+	big := strings.Repeat("v", 3*mvcc.PieceBytes)
 	b, err := m.newBatch()
 	if err != nil {
 		t.Fatal(err)
@@ -295,7 +297,7 @@ func TestReplacedPiecesTakeNoMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 		kept := 0
-		for _, piece := range b.view.image.fresh {
+		for _, piece := range b.view.image.Fresh {
 			kept += len(piece)
 		}
 		if kept > b.w.Bytes() {
@@ -314,16 +316,16 @@ func TestTouchedValueCountsOnce(t *testing.T) {
 	for range 100 {
 		m.mustTxn(kv.Op{Kind: kv.OpTouch, Key: "k", TTL: time.Hour})
 	}
-	if needed, written := m.needed(), m.state.written; needed > size+size/10 || written > size+size/10 {
+	if needed, written := m.needed(), m.state.Written; needed > size+size/10 || written > size+size/10 {
 		t.Errorf("one value of 1 MiB and 50 touches: needed %d bytes, written %d", needed, written)
 	}
 	m.mustTxn(del("k"))
-	if s := m.state; s.live != 0 || s.history < size || s.history > size+size/10 {
-		t.Errorf("after the delete: %d bytes live, history %d", s.live, s.history)
+	if s := m.state; s.Live != 0 || s.History < size || s.History > size+size/10 {
+		t.Errorf("after the delete: %d bytes live, history %d", s.Live, s.History)
 	}
-	m.apply(EncodeCompact(m.state.rev))
-	if _, err := m.Trim(context.Background()); err != nil || m.state.history != 0 {
-		t.Errorf("after all was trimmed the history takes %d bytes, %v", m.state.history, err)
+	m.apply(EncodeCompact(m.state.Rev))
+	if _, err := m.Trim(context.Background()); err != nil || m.state.History != 0 {
+		t.Errorf("after all was trimmed the history takes %d bytes, %v", m.state.History, err)
 	}
 }
 
@@ -418,7 +420,7 @@ func TestRangesPassFewAbsentKeys(t *testing.T) {
 // Badger cannot split a table between two versions of one key, so the history of a key must lie under many keys.
 func TestHotKeyMakesNoBigTable(t *testing.T) {
 	long.Test(t)
-	m, value := newMachine(t), bytes.Repeat([]byte("v"), inlineBytes)
+	m, value := newMachine(t), bytes.Repeat([]byte("v"), mvcc.InlineBytes)
 	for range 100 {
 		m.applyPuts(1000, func() string { return "hot" }, value)
 		m.log = nil

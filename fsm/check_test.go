@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
 
@@ -62,15 +63,15 @@ func TestCheckRejectsNodeCommands(t *testing.T) {
 func TestDescribeCommand(t *testing.T) {
 	t.Parallel()
 	for want, cmd := range map[string][]byte{
-		`txn put "a" "1" delete "b"`:                    mustTxnCommand(t, put("a", "1"), del("b")),
-		"permit(2a) pin 3 1000":                         EncodePermitted(PermitAlways, EncodePin(3, time.Second)),
-		"unpin pin-7-1":                                 EncodeUnpin("pin-7-1"),
-		`quota of "a/": 1 keys, 2 bytes`:                EncodeQuota(kv.DirectoryQuota{Directory: "a/", Quota: kv.Quota{Keys: 1, Bytes: 2}}),
-		"restore step 4 of 7, 0 bytes":                  EncodeRestoreAbort(7),
-		`access drop token "t"`:                         EncodeAccess(kv.AccessChange{DropToken: "t"}),
-		fmt.Sprintf("once %x compact 5", hashOnce("k")): EncodeOnce(kv.Idempotency{Key: "k"}, 0, EncodeCompact(5)),
+		`txn put "a" "1" delete "b"`:                            mustTxnCommand(t, put("a", "1"), del("b")),
+		"permit(2a) pin 3 1000":                                 EncodePermitted(PermitAlways, EncodePin(3, time.Second)),
+		"unpin pin-7-1":                                         EncodeUnpin("pin-7-1"),
+		`quota of "a/": 1 keys, 2 bytes`:                        EncodeQuota(kv.DirectoryQuota{Directory: "a/", Quota: kv.Quota{Keys: 1, Bytes: 2}}),
+		"restore step 4 of 7, 0 bytes":                          EncodeRestoreAbort(7),
+		`access drop token "t"`:                                 EncodeAccess(kv.AccessChange{DropToken: "t"}),
+		fmt.Sprintf("once %x compact 5", command.HashOnce("k")): EncodeOnce(kv.Idempotency{Key: "k"}, 0, EncodeCompact(5)),
 	} {
-		if got := describeCommand(cmd); got != want {
+		if got := command.Describe(cmd); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

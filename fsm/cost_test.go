@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
@@ -62,8 +65,8 @@ func (d costDice) ops() (ops []kv.Op) {
 
 func (d costDice) put(key string) kv.Op {
 	return kv.Op{
-		Kind: kv.OpPut, Key: key, Value: make([]byte, d.size(10, inlineBytes, inlineBytes, 2000, 2*pieceBytes)),
-		ContentType: strings.Repeat("t", d.size(0, maxContentTypeBytes)), TTL: time.Duration(d.size(0, 1000)) * time.Hour,
+		Kind: kv.OpPut, Key: key, Value: make([]byte, d.size(10, mvcc.InlineBytes, mvcc.InlineBytes, 2000, 2*mvcc.PieceBytes)),
+		ContentType: strings.Repeat("t", d.size(0, command.MaxContentTypeBytes)), TTL: time.Duration(d.size(0, 1000)) * time.Hour,
 	}
 }
 
@@ -158,7 +161,7 @@ func liveHeap() int64 {
 }
 
 // heldByApply evaluates tx without writing anything. It returns the memory that the evaluation holds beside the command.
-func heldByApply(t *testing.T, m *machine, tx kv.Txn) (held, command int64) {
+func heldByApply(t *testing.T, m *machine, tx kv.Txn) (held, commandBytes int64) {
 	t.Helper()
 	cmd, err := EncodeTxn(tx, 0)
 	if err != nil {
@@ -168,17 +171,17 @@ func heldByApply(t *testing.T, m *machine, tx kv.Txn) (held, command int64) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer im.close()
+	defer im.Close()
 	before := liveHeap()
-	decoded, err := decodeTxn(&decoder{b: cmd[1:]})
+	decoded, err := command.DecodeTxn(&codec.Decoder{Buf: cmd[1:]})
 	if err != nil {
 		t.Fatal(err)
 	}
-	run, counters := m.state.begin(newView(im), &decoded, &kv.ClusterSettings{}), directories{set: m.state.set}
+	run, counters := beginTxn(&m.state, newView(im), &decoded, &kv.ClusterSettings{}), mvcc.Directories{Set: m.state.Set}
 	run.wanted = true
 	res, err := run.run(&decoded)
 	for i := 0; err == nil && i < len(run.slots); i++ {
-		err = counters.count(im.r, run.slots[i].key, run.slots[i].cur, run.slots[i].next)
+		err = counters.Count(im.Reader, run.slots[i].key, run.slots[i].cur, run.slots[i].next)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"sort"
 	"sync"
 
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -35,9 +36,9 @@ func (f *FSM) List(q kv.Scan, rev kv.Revision) (*Listing, error) {
 	}
 	if floor := f.pub.Load().floor; rev != 0 && rev < floor {
 		defer s.Close()
-		return nil, s.im.readable(rev, floor)
+		return nil, s.im.Readable(rev, floor)
 	}
-	return &Listing{Scanner: s, whole: q.Range, newest: s.im.state.rev}, nil
+	return &Listing{Scanner: s, whole: q.Range, newest: s.im.State.Rev}, nil
 }
 
 // Newest implements kv.Listing.
@@ -48,7 +49,7 @@ func (l *Listing) Next() bool {
 	if !l.Scanner.Next() {
 		return false
 	}
-	if it := &l.entry.Item; len(it.Value) <= inlineBytes { // the iterator reuses its memory
+	if it := &l.entry.Item; len(it.Value) <= mvcc.InlineBytes { // the iterator reuses its memory
 		it.Value = slices.Clone(it.Value)
 	}
 	return true
@@ -57,14 +58,14 @@ func (l *Listing) Next() bool {
 // Count implements kv.Listing. If the range is a directory at the newest revision, Count reads the directory's counter.
 // Otherwise it scans only up to the next cached mark, so counting for every page of a list costs about one scan in all.
 func (l *Listing) Count(ctx context.Context) (uint64, error) {
-	if directory, ok := l.whole.Prefix(); ok && l.im.newest() && kv.CheckDirectory(directory) == nil {
-		c, err := (&directories{set: l.im.state.set}).at(l.im.r, directory)
+	if directory, ok := l.whole.Prefix(); ok && l.im.Newest() && kv.CheckDirectory(directory) == nil {
+		c, err := (&mvcc.Directories{Set: l.im.State.Set}).At(l.im.Reader, directory)
 		if err != nil {
 			return 0, l.f.failIfCorrupt(err)
 		}
-		return c.keys, nil
+		return c.Keys, nil
 	}
-	id := countID{set: l.im.state.set, rev: l.im.rev, end: l.whole.End}
+	id := countID{set: l.im.State.Set, rev: l.im.Rev, end: l.whole.End}
 	known := l.f.counts.get(id)
 	i := sort.Search(len(known), func(i int) bool { return known[i].key >= l.whole.Start })
 	next := mark{key: id.end}
@@ -81,7 +82,7 @@ func (l *Listing) Count(ctx context.Context) (uint64, error) {
 // countUpTo scans from the start of the range to next. It returns the number of keys in the range, and marks for the
 // part that it has scanned.
 func (l *Listing) countUpTo(ctx context.Context, next mark) (n uint64, added marks, err error) {
-	im, err := l.f.reopen(l.im.rev, l.im.rev)
+	im, err := l.f.reopen(l.im.Rev, l.im.Rev)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -127,7 +128,7 @@ func (ms marks) bytes() (n int) {
 
 // countID names the ranges that share marks. The keys of a revision never change, so marks are never invalidated.
 type countID struct {
-	set dataset
+	set mvcc.DataSet
 	rev kv.Revision
 	end string
 }

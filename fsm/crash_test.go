@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/testing/crash"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
@@ -48,7 +50,7 @@ func TestCrashAtAnyCommand(t *testing.T) {
 				}
 				switch rng.IntN(10) {
 				case 0:
-					cmds = append(cmds, encodeNumbers(cmdLead, clock))
+					cmds = append(cmds, EncodeLead(codec.TimeOf(clock)))
 				case 1:
 					cmds = append(cmds, EncodeExpire(1+rng.IntN(3)))
 				case 2:
@@ -72,16 +74,16 @@ func TestCrashAtAnyCommand(t *testing.T) {
 		a.ApplyBatch(logs)
 		b.log, b.index = a.log, a.index
 		at := rng.IntN(len(logs))
-		en, err := decodeEntry(logs[at].Data)
+		en, err := command.DecodeEntry(logs[at].Data)
 		if err != nil {
 			t.Fatal(err)
 		}
 		b.batch = 1 << rng.IntN(12)
 		b.batchBytes = b.batch
-		cut := rng.IntN(len(en.commands) + 1)
+		cut := rng.IntN(len(en.Commands) + 1)
 		// An unknown command stops the machine after cut commands, like a crash.
 		torn := logs[at]
-		torn.Data = encodeBatch(en.stamp, en.origin, append(slices.Clone(en.commands[:cut]), []byte{0xff}))
+		torn.Data = command.EncodeBatch(en.Stamp, en.Origin, append(slices.Clone(en.Commands[:cut]), []byte{0xff}))
 		b.onFatal = func(error) {}
 		b.ApplyBatch(append(slices.Clone(logs[:at]), torn))
 		b.crash()

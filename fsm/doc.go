@@ -1,9 +1,11 @@
 // Package fsm is Sett's replicated state machine. Only this package changes data, and only committed Raft entries make it
-// do so. It decodes entries, evaluates commands, commits their changes, and serves reads at any revision that is kept.
+// do so. It evaluates commands, commits their changes, and serves reads at any revision that is kept. The parts that it
+// joins are in internal/state: the format of the log (command), the versioned keyspaces (mvcc), the checks of the data
+// (integrity), the leader's timer of leases (leasetimer), estimates (cost), watch fan-out (watch) and the node's clock (clock).
 //
 // One delivery of entries is one commit of the engine, or several, each of which ends between two commands. A commit
 // contains records, history, change blocks, metadata, stored results of idempotency keys, and the log position, revision and
-// counters that belong to them (layout.go describes the keyspaces).
+// counters that belong to them.
 //
 // Invariants:
 //
@@ -14,10 +16,10 @@
 //   - bounded apply: work and memory are bounded for each command and each delivery. Deleted keys do not count.
 //   - errors destroy nothing: an error in Apply stops the process and leaves the disk as it is.
 //
-// A new command needs a row in commandTypes and a file with its encoder and its apply function.
+// A new command needs its format in package command, and a row in appliers (docs/adding-an-operation.md).
 //
 // How a command is applied: FSM.ApplyBatch → batch.applyCommand → txn.run on a view → batch.settle → batch.commit.
-// How a key is read: FSM.Get → image.record → image.value.
+// How a key is read: FSM.Get → mvcc.Image.Record → mvcc.Image.Item.
 //
-// The package is not an API for other programs. Watch fan-out is in internal/state/watch, and the node's clock in internal/state/clock.
+// The package is not an API for other programs.
 package fsm

@@ -7,6 +7,9 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -16,7 +19,7 @@ type txn struct {
 	v      *view
 	rev    kv.Revision // revision of this transaction if it changes anything
 	clock  uint64
-	limits limits
+	limits command.Limits
 	level  uint64
 	// floor is the oldest revision that a query may read, even if older history is kept; see EncodeCompactOnce.
 	floor kv.Revision
@@ -41,12 +44,12 @@ type txn struct {
 	maxVisited  int
 }
 
-// begin prepares the evaluation of tx on v.
-func (s *state) begin(v *view, tx *kv.Txn, settings *kv.ClusterSettings) *txn {
-	l := limitsOf(settings)
+// beginTxn prepares the evaluation of tx on v.
+func beginTxn(s *mvcc.State, v *view, tx *kv.Txn, settings *kv.ClusterSettings) *txn {
+	l := command.LimitsOf(settings)
 	return &txn{
-		v: v, rev: s.rev + 1, clock: s.clock, level: s.level,
-		limits: l, maxReturned: l.returned(!tx.ReadOnly()), maxVisited: l.held,
+		v: v, rev: s.Rev + 1, clock: s.Clock, level: s.Level,
+		limits: l, maxReturned: l.Returned(!tx.ReadOnly()), maxVisited: l.Held,
 	}
 }
 
@@ -61,16 +64,14 @@ func (t *txn) undo() {
 
 // drop frees the pieces that this transaction created for old and that next does not share. next may be nil. Nothing
 // reads those pieces, because history keeps only the last record of each revision.
-func (t *txn) drop(old, next *record) {
+func (t *txn) drop(old, next *mvcc.Record) {
 	if t.values == 0 || old == nil {
 		return
 	}
-	ended, _ := old.ended(next)
-	for _, u := range ended {
-		for i := range u.count {
-			if u.rev == t.rev {
-				delete(t.v.image.fresh, u.piece(i))
-			}
+	ended, _ := old.Ended(next)
+	for p := range mvcc.PiecesIn(ended) {
+		if p.Rev == t.rev {
+			delete(t.v.image.Fresh, p)
 		}
 	}
 }
@@ -82,25 +83,25 @@ func (t *txn) visit(n int) error {
 		return t.abandoned()
 	}
 	if t.visited += n; t.visited > t.maxVisited {
-		return t.limits.errTooMany(t.maxVisited)
+		return t.limits.ErrTooMany(t.maxVisited)
 	}
 	return nil
 }
 
 func (t *txn) write(n int) error {
 	t.written += uint64(n)
-	if limit := t.limits.scaled(maxWrittenBytes); t.written > limit {
+	if limit := t.limits.Scaled(command.MaxWrittenBytes); t.written > limit {
 		return kv.NotApplied(kv.CodeTooLarge, "a transaction may write %d bytes at most; split it", limit)
 	}
 	return nil
 }
 
 // countReturned counts a returned key and value bytes of its value. It fails if the transaction returns too much.
-func (t *txn) countReturned(key string, r *record, value uint64) error {
-	n := uint64(len(key)+len(r.contentType)) + value
-	limit := uint64(maxReturnedKeys)
+func (t *txn) countReturned(key string, r *mvcc.Record, value uint64) error {
+	n := uint64(len(key)+len(r.ContentType)) + value
+	limit := uint64(command.MaxReturnedKeys)
 	if t.abandoned != nil { // the result of a write must fit a message between nodes
-		limit = t.limits.scaled(limit)
+		limit = t.limits.Scaled(limit)
 	}
 	if t.items++; uint64(t.items) > limit {
 		return kv.NotApplied(kv.CodeTooLarge, "a transaction may return %d keys at most; ask for less at once", limit)
@@ -123,7 +124,7 @@ func (t *txn) at(key string) (*slot, error) {
 func (t *txn) run(tx *kv.Txn) (res kv.TxnResult, err error) {
 	if res.FailedRevision, err = t.choose(tx, &res); err == nil {
 		ops := tx.Branch(res.Succeeded)
-		t.lone, t.maxVisited = isLoneDelete(ops), t.limits.visits(ops)
+		t.lone, t.maxVisited = command.IsLoneDelete(ops), t.limits.Visits(ops)
 		err = t.execute(tx, &res)
 	}
 	return res, err
@@ -209,29 +210,29 @@ func (t *txn) op(op *kv.Op) (kv.OpResult, error) {
 		if s.next == nil {
 			return res, kv.NotApplied(kv.CodeNotFound, "touch: there is no such key")
 		}
-		if s.next.lease != 0 {
+		if s.next.Lease != 0 {
 			return res, kv.NotApplied(kv.CodeConflict, "touch: the key has a lease, so it can't have a ttl; renew the lease, or put the key without it")
 		}
 		r := *s.next
-		r.expires = t.expiry(op)
+		r.Expires = t.expiry(op)
 		err = t.change(s, &r)
 	}
 	if s.next != nil {
-		res.ModRevision = s.next.mod
+		res.ModRevision = s.next.Mod
 	}
 	return res, err
 }
 
 // item returns the record as an item of the result. It returns nil if the key is absent or no client waits for it.
-func (t *txn) item(key string, r *record) (*kv.Item, error) {
+func (t *txn) item(key string, r *mvcc.Record) (*kv.Item, error) {
 	if r == nil {
 		return nil, nil
 	}
 	// Count the value before reading it, so that the limit bounds work and memory.
-	if err := t.countReturned(key, r, r.size); err != nil || !t.wanted {
+	if err := t.countReturned(key, r, r.Size); err != nil || !t.wanted {
 		return nil, err
 	}
-	return t.v.image.item(key, r)
+	return t.v.image.Item(key, r)
 }
 
 // creates reports whether a change of s creates the key. A key that existed before the transaction is never created,
@@ -243,7 +244,7 @@ func (*txn) creates(s *slot) bool { return s.cur == nil && s.next == nil }
 func (t *txn) expiry(op *kv.Op) uint64 {
 	switch {
 	case !op.ExpiresAt.IsZero():
-		return max(millis(op.ExpiresAt), t.clock+1)
+		return max(codec.Millis(op.ExpiresAt), t.clock+1)
 	case op.TTL <= 0:
 		return 0
 	}
@@ -259,33 +260,33 @@ func (t *txn) putValue(op *kv.Op, s *slot) error {
 		return kv.NotApplied(kv.CodeNotFound, "put: there is no such key, so it has no value and no lease to keep")
 	}
 	if op.KeepLease {
-		lease = s.next.lease
+		lease = s.next.Lease
 	}
 	if !op.KeepValue {
-		return t.set(s, record{contentType: op.ContentType, expires: t.expiry(op), lease: lease, value: op.Value})
+		return t.set(s, mvcc.Record{ContentType: op.ContentType, Expires: t.expiry(op), Lease: lease, Value: op.Value})
 	}
 	r := *s.next
-	r.expires, r.lease = t.expiry(op), lease
+	r.Expires, r.Lease = t.expiry(op), lease
 	return t.change(s, &r)
 }
 
 func (t *txn) incr(op *kv.Op, s *slot) (n int64, err error) {
-	r := record{}
+	r := mvcc.Record{}
 	if s.next != nil {
 		// No int64 is longer than 20 characters.
-		if s.next.size <= 20 {
-			n, err = strconv.ParseInt(string(s.next.value), 10, 64)
+		if s.next.Size <= 20 {
+			n, err = strconv.ParseInt(string(s.next.Value), 10, 64)
 		}
-		if err != nil || s.next.size > 20 {
-			return 0, kv.NotApplied(kv.CodeConflict, "incr: the value is not a 64-bit decimal integer%s", newlineHint(s.next.value))
+		if err != nil || s.next.Size > 20 {
+			return 0, kv.NotApplied(kv.CodeConflict, "incr: the value is not a 64-bit decimal integer%s", newlineHint(s.next.Value))
 		}
-		r.contentType, r.expires, r.lease = s.next.contentType, s.next.expires, s.next.lease
+		r.ContentType, r.Expires, r.Lease = s.next.ContentType, s.next.Expires, s.next.Lease
 	}
 	if (op.By > 0 && n > math.MaxInt64-op.By) || (op.By < 0 && n < math.MinInt64-op.By) {
 		return 0, kv.NotApplied(kv.CodeConflict, "incr: %d plus %d overflows a 64-bit integer", n, op.By)
 	}
 	n += op.By
-	r.value = strconv.AppendInt(nil, n, 10)
+	r.Value = strconv.AppendInt(nil, n, 10)
 	return n, t.set(s, r)
 }
 
@@ -298,30 +299,29 @@ func newlineHint(v []byte) string {
 }
 
 func (t *txn) appendValue(op *kv.Op, s *slot) error {
-	r := record{contentType: op.ContentType, value: op.Value}
+	r := mvcc.Record{ContentType: op.ContentType, Value: op.Value}
 	if s.next != nil {
 		// Check the size before reading the old value, so that the limit bounds the work.
-		if size := s.next.size + uint64(len(op.Value)); size > t.limits.value {
+		if size := s.next.Size + uint64(len(op.Value)); size > t.limits.Value {
 			return t.tooBig(size)
 		}
-		r.contentType, r.expires, r.lease = s.next.contentType, s.next.expires, s.next.lease
-		if s.next.inPieces() {
-			r.value = nil
+		r.ContentType, r.Expires, r.Lease = s.next.ContentType, s.next.Expires, s.next.Lease
+		if s.next.InPieces() {
+			r.Value = nil
 			return t.extend(s, r, op.Value)
 		}
-		r.value = append(slices.Clone(s.next.value), op.Value...)
+		r.Value = append(slices.Clone(s.next.Value), op.Value...)
 	}
 	return t.set(s, r)
 }
 
 // extend appends more to the key's value, which lies in pieces, and makes r the key's record. r shares the complete
 // pieces of the old record.
-func (t *txn) extend(s *slot, r record, more []byte) error {
-	whole := s.next.complete()
-	r.runs, r.size, r.chain = whole.runs, whole.size, whole.chain
-	if s.next.size > whole.size {
-		last := s.next.runs[len(s.next.runs)-1]
-		b, err := t.v.image.piece(last.piece(last.count - 1))
+func (t *txn) extend(s *slot, r mvcc.Record, more []byte) error {
+	whole := s.next.Complete()
+	r.Runs, r.Size, r.Chain = whole.Runs, whole.Size, whole.Chain
+	if s.next.Size > whole.Size {
+		b, err := t.v.image.Piece(s.next.LastPiece())
 		if err != nil {
 			return err
 		}
@@ -335,47 +335,47 @@ func (t *txn) extend(s *slot, r record, more []byte) error {
 }
 
 // store adds data to r in new pieces, after its complete ones.
-func (t *txn) store(r *record, data []byte) {
+func (t *txn) store(r *mvcc.Record, data []byte) {
 	t.values++
-	t.v.image.fresh.store(r, data, t.rev, t.values)
+	t.v.image.Fresh.Store(r, data, t.rev, t.values)
 }
 
 func (t *txn) tooBig(size uint64) error {
-	return kv.NotApplied(kv.CodeTooLarge, "the value would take %d bytes, more than max-value-bytes (%d)", size, t.limits.value)
+	return kv.NotApplied(kv.CodeTooLarge, "the value would take %d bytes, more than max-value-bytes (%d)", size, t.limits.Value)
 }
 
 // set makes r the key's record. r.value holds the whole value; set moves a long one to pieces.
-func (t *txn) set(s *slot, r record) error {
-	r.size = uint64(len(r.value))
-	if r.size > t.limits.value {
-		return t.tooBig(r.size)
+func (t *txn) set(s *slot, r mvcc.Record) error {
+	r.Size = uint64(len(r.Value))
+	if r.Size > t.limits.Value {
+		return t.tooBig(r.Size)
 	}
-	if err := t.write(len(r.value)); err != nil {
+	if err := t.write(len(r.Value)); err != nil {
 		return err
 	}
-	if r.inPieces() {
-		data := r.value
-		r.value, r.size = nil, 0
+	if r.InPieces() {
+		data := r.Value
+		r.Value, r.Size = nil, 0
 		t.store(&r, data)
-	} else if r.value == nil {
-		r.value = []byte{}
+	} else if r.Value == nil {
+		r.Value = []byte{}
 	}
 	return t.change(s, &r)
 }
 
 // change makes r the key's record and sets its revisions and version. Several changes of a key in one transaction count
 // as one.
-func (t *txn) change(s *slot, r *record) error {
-	r.mod, r.create, r.version = t.rev, t.rev, 1
+func (t *txn) change(s *slot, r *mvcc.Record) error {
+	r.Mod, r.Create, r.Version = t.rev, t.rev, 1
 	if s.cur != nil {
-		r.create, r.version = s.cur.create, s.cur.version+1
+		r.Create, r.Version = s.cur.Create, s.cur.Version+1
 	}
 	return t.put(s, r)
 }
 
 func (t *txn) remove(s *slot) error { return t.put(s, nil) }
 
-func (t *txn) put(s *slot, r *record) error {
+func (t *txn) put(s *slot, r *mvcc.Record) error {
 	t.drop(s.next, r)
 	s.next = r
 	if !s.touched {

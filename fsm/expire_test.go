@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
 )
 
@@ -89,7 +90,7 @@ func TestClusterTimeComesFromTheLeader(t *testing.T) {
 		t.Errorf("an entry in the log says that it is %v", now)
 	}
 	m.ObserveLeaderTime(5000, time.Now())
-	if now, ok := m.ClusterTime(); !ok || now.Before(timeOf(5000)) || !now.Before(timeOf(4_000_000)) {
+	if now, ok := m.ClusterTime(); !ok || now.Before(codec.TimeOf(5000)) || !now.Before(codec.TimeOf(4_000_000)) {
 		t.Errorf("%v, %v", now, ok)
 	}
 	m.Lead()

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
@@ -107,7 +108,7 @@ func flipInTables(t *testing.T, dir string, text []byte) {
 // A node that ignored an unknown field would diverge from the nodes that know it.
 func TestUnknownFieldStopsTheNode(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []byte{cmdInit, cmdSettings, cmdMember} {
+	for _, kind := range []byte{command.KindInit, command.KindSettings, command.KindMember} {
 		m := newMachine(t)
 		var fatal error
 		m.onFatal = func(err error) { fatal = err }
@@ -134,14 +135,14 @@ func TestCrashWithinAnEntry(t *testing.T) {
 	}
 	whole.ApplyBatch([]Log{last})
 	// An unknown command stops the machine in the middle of the entry, like a crash.
-	en, err := decodeEntry(last.Data)
+	en, err := command.DecodeEntry(last.Data)
 	if err != nil {
 		t.Fatal(err)
 	}
 	crashed.onFatal = func(error) {}
-	crashed.ApplyBatch([]Log{{Index: last.Index, Term: last.Term, Data: encodeBatch(en.stamp, en.origin, [][]byte{en.commands[0], en.commands[1], {0xff}})}})
-	if crashed.err() == nil || crashed.state.sub != 2 {
-		t.Fatalf("it came to %+v", crashed.state.position)
+	crashed.ApplyBatch([]Log{{Index: last.Index, Term: last.Term, Data: command.EncodeBatch(en.Stamp, en.Origin, [][]byte{en.Commands[0], en.Commands[1], {0xff}})}})
+	if crashed.err() == nil || crashed.state.Sub != 2 {
+		t.Fatalf("it came to %+v", crashed.state.Position)
 	}
 	crashed.crash()
 	if got, want := crashed.dump(), whole.dump(); got != want {
@@ -187,8 +188,8 @@ func TestTrimThroughInstall(t *testing.T) {
 	if err := restoreSink(lagging, sink.ID()); err != nil {
 		t.Fatal(err)
 	}
-	if lagging.state.trimmed != 0 {
-		t.Fatalf("trimmed up to %d", lagging.state.trimmed)
+	if lagging.state.Trimmed != 0 {
+		t.Fatalf("trimmed up to %d", lagging.state.Trimmed)
 	}
 	for more := true; more; {
 		if more, err = trim.step(); err != nil {
@@ -217,8 +218,8 @@ func TestTrimsCutOff(t *testing.T) {
 	}
 	m.mustTxn(ops...)
 	m.mustTxn(kv.Op{Kind: kv.OpDeleteRange})
-	m.apply(EncodeCompact(m.state.rev))
-	want := m.state.history
+	m.apply(EncodeCompact(m.state.Rev))
+	want := m.state.History
 	m.mustTxn(ops...)
 	m.mustTxn(ops...)
 	for range 5 {
@@ -229,7 +230,7 @@ func TestTrimsCutOff(t *testing.T) {
 			}
 		}
 	}
-	if _, err := m.Trim(context.Background()); err != nil || m.state.history != want {
-		t.Errorf("the history takes %d bytes, want %d, %v", m.state.history, want, err)
+	if _, err := m.Trim(context.Background()); err != nil || m.state.History != want {
+		t.Errorf("the history takes %d bytes, want %d, %v", m.state.History, want, err)
 	}
 }

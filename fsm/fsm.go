@@ -11,6 +11,11 @@ import (
 
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/internal/state/clock"
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/integrity"
+	"github.com/settkv/sett/internal/state/leasetimer"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/internal/state/watch"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
@@ -48,12 +53,12 @@ type RaftLog interface {
 
 // ErrLostData means that the database lost changes that were on stable storage. The node must not continue under its
 // identity.
-var ErrLostData = errors.New("the data store lost changes that were on stable storage")
+var ErrLostData = integrity.ErrLostData
 
 // FSM is the state machine. Raft calls Apply, Snapshot and Restore from one goroutine. All other methods are safe for
 // concurrent use.
 type FSM struct {
-	values   sharedValues
+	values   mvcc.SharedValues
 	store    *snapshot.Store
 	raftLog  RaftLog
 	serverID string
@@ -70,16 +75,18 @@ type FSM struct {
 	hub    *watch.Hub
 	clock  clock.Clock
 	holds  holds
-	timer  leaseTimer
+	timer  *leasetimer.Timer
+	// expiredLeases counts the expiries that this process has applied.
+	expiredLeases atomic.Uint64
 	// scrubbed is nil before the first step of scrubbing.
 	scrubbed atomic.Pointer[scrubProgress]
 	passed   atomic.Pointer[[]kv.Digest] // see noteMilestone
-	backedUp backupTallies
+	backedUp integrity.Tallies
 	counts   counts
 
 	// mu is held while entries are applied, while a trim commits, and while other code needs an unchanged state.
 	mu       sync.Mutex
-	state    state
+	state    mvcc.State
 	metadata *metadata
 	limits   onceLimits
 	// batchBytes is the size at which a batch is committed.
@@ -87,20 +94,20 @@ type FSM struct {
 	// mayFree reports whether the disk has enough free space for a commit of so many bytes that frees space.
 	mayFree     func(bytes int) bool
 	aging       aging
-	directories directories
-	digest      *digest
+	directories mvcc.Directories
+	digest      *integrity.Digest
 	// covered is the revision of the digest in the data store, and uncovered the number of keys that changed since
 	// then.
 	covered   kv.Revision
 	uncovered int
-	trimming  bool   // a trim is running, or the next one has a data set to remove
-	scrub     *scrub // nil between two passes
+	trimming  bool             // a trim is running, or the next one has a data set to remove
+	scrub     *integrity.Scrub // nil between two passes
 	// responseBytes is the memory of the current delivery's results, in bytes.
 	responseBytes uint64
 
 	// After a start, Raft delivers all entries after the newest snapshot's label again. delivered is the last entry
 	// delivered so far. Up to the state's position, entries are applied already and only rebuild staging.
-	staging            *staging
+	staging            *command.Staging
 	delivered          uint64
 	deliveredTerm      uint64
 	configuration      []byte
@@ -117,9 +124,9 @@ type FSM struct {
 // published is the state that readers see without reading the data store. It is immutable, and replaced at the end of
 // each delivery.
 type published struct {
-	state
+	mvcc.State
 	metadata
-	digest     digest
+	digest     integrity.Digest
 	generation uint64
 	switching  bool
 	changed    chan struct{}
@@ -135,7 +142,7 @@ func Open(cfg Config) (*FSM, error) {
 		limits: defaultOnceLimits(), store: cfg.Store, raftLog: cfg.Log, serverID: cfg.ServerID, log: cfg.Logger,
 		onFatal: cfg.OnFatal, onLevel: cfg.OnLevel, phase: cfg.Phase, origin: cfg.Origin,
 	}
-	f.hub, f.timer.now = watch.NewHub(history{f}), f.Stamp
+	f.hub, f.timer = watch.NewHub(history{f}), &leasetimer.Timer{Now: f.Stamp, Read: f.reading, MaxOwned: mvcc.MaxLeases / 2}
 	if f.phase == nil {
 		f.phase = func(string, bool) {}
 	}
@@ -157,14 +164,14 @@ func (f *FSM) load() error {
 	if err != nil {
 		return err
 	}
-	defer im.close()
-	f.state, f.aging, f.scrub, f.staging = im.state, aging{}, nil, newStaging()
+	defer im.Close()
+	f.state, f.aging, f.scrub, f.staging = im.State, aging{}, nil, command.NewStaging()
 	f.passed.Store(nil)
-	f.directories = directories{set: f.state.set}
-	if err := CheckLevel(f.state.level); err != nil {
+	f.directories = mvcc.Directories{Set: f.state.Set}
+	if err := CheckLevel(f.state.Level); err != nil {
 		return err
 	}
-	small, cp, err := loadMetadata(im.r)
+	small, cp, err := loadMetadata(im.Reader)
 	if err != nil {
 		return err
 	}
@@ -173,24 +180,25 @@ func (f *FSM) load() error {
 	if l, ok := f.store.Label(); ok {
 		// Invariant (data before log): the data was synced before this snapshot was published, so an older state means
 		// that the database lost data.
-		if f.state.whole() < l.Applied {
+		if f.state.Whole() < l.Applied {
 			return fmt.Errorf("%w: the newest entry is %d at revision %d, snapshot %d was taken at entry %d, revision %d",
-				ErrLostData, f.state.whole(), f.state.rev, l.Index, l.Applied, l.Revision)
+				ErrLostData, f.state.Whole(), f.state.Rev, l.Index, l.Applied, l.Revision)
 		}
 		staged, err := f.store.LabelState()
 		if err != nil {
 			return err
 		}
-		if f.staging, err = decodeStaging(staged); err != nil {
-			return corrupt(err, "the label of snapshot %d cannot be read", l.Index)
+		if f.staging, err = command.DecodeStaging(staged); err != nil {
+			return codec.Corrupt(err, "the label of snapshot %d cannot be read", l.Index)
 		}
 		f.delivered, f.deliveredTerm = l.Index, l.Term
 		f.configuration, f.configurationIndex = l.Configuration, l.ConfigurationIndex
-		if l.Index > f.state.whole() { // Raft does not deliver the entries in between to the state machine
-			f.state.position = position{index: l.Index, term: l.Term}
+		if l.Index > f.state.Whole() { // Raft does not deliver the entries in between to the state machine
+			f.state.Position = codec.Position{Index: l.Index, Term: l.Term}
 		}
 	}
-	if err := f.loadDigest(im, cp); err != nil {
+	f.digest, f.covered = &cp.Digest, cp.Rev
+	if f.uncovered, err = cp.Advance(im); err != nil {
 		return err
 	}
 	f.publish()
@@ -199,14 +207,14 @@ func (f *FSM) load() error {
 
 // publish makes the current state visible to readers. It is called with mu held.
 func (f *FSM) publish() {
-	p := &published{state: f.state, metadata: *f.metadata, digest: *f.digest, generation: f.generation, switching: f.switching, changed: make(chan struct{})}
+	p := &published{State: f.state, metadata: *f.metadata, digest: *f.digest, generation: f.generation, switching: f.switching, changed: make(chan struct{})}
 	if old := f.pub.Swap(p); old != nil {
 		close(old.changed)
 	}
 	if !f.trimming {
 		f.store.Engine().SetNeeded(f.needed())
 	}
-	f.hub.Publish(f.state.rev, f.state.base)
+	f.hub.Publish(f.state.Rev, f.state.Base)
 }
 
 // fatal records the first failure and ends all reads and watches. Invariant (errors destroy nothing): an error in Apply
@@ -263,12 +271,12 @@ func (f *FSM) wait(ctx context.Context, ok func(*published) bool) error {
 // WaitApplied blocks until the state machine has applied every entry up to index that it receives. Raft's own applied
 // index runs ahead of that. It returns ctx's error, or the failure of the state machine.
 func (f *FSM) WaitApplied(ctx context.Context, index uint64) error {
-	return f.wait(ctx, func(p *published) bool { return p.whole() >= index })
+	return f.wait(ctx, func(p *published) bool { return p.Whole() >= index })
 }
 
 // WaitRevision blocks until the state machine has reached rev.
 func (f *FSM) WaitRevision(ctx context.Context, rev kv.Revision) error {
-	return f.wait(ctx, func(p *published) bool { return p.rev >= rev })
+	return f.wait(ctx, func(p *published) bool { return p.Rev >= rev })
 }
 
 // Info is a consistent view of the published state.
@@ -290,9 +298,9 @@ type Info struct {
 func (f *FSM) Info() Info {
 	p := f.pub.Load()
 	return Info{
-		Revision: p.rev, Oldest: p.compact, Applied: p.whole(), Term: p.term, Keys: p.keys,
-		LiveBytes: p.live, HistoryBytes: p.history, Clock: timeOf(p.state.clock),
-		Level: p.level, Settings: p.settings, ClusterID: p.clusterID, ClusterName: p.clusterName,
+		Revision: p.Rev, Oldest: p.Compact, Applied: p.Whole(), Term: p.Term, Keys: p.Keys,
+		LiveBytes: p.Live, HistoryBytes: p.History, Clock: codec.TimeOf(p.State.Clock),
+		Level: p.Level, Settings: p.settings, ClusterID: p.clusterID, ClusterName: p.clusterName,
 	}
 }
 
@@ -309,7 +317,7 @@ func (f *FSM) Pins() []kv.Pin {
 // Applied returns the index and term of the newest entry that the state machine has applied, at least in part.
 func (f *FSM) Applied() (index, term uint64) {
 	p := f.pub.Load()
-	return p.index, p.term
+	return p.Index, p.Term
 }
 
 // Changed returns a channel that is closed when the next state is published. Call it before Info, so that no change is
@@ -319,7 +327,7 @@ func (f *FSM) Changed() <-chan struct{} { return f.pub.Load().changed }
 // Digest returns the set hashes at the newest revision.
 func (f *FSM) Digest() kv.Digest {
 	p := f.pub.Load()
-	return p.digest.report(p.rev)
+	return p.digest.Report(p.Rev)
 }
 
 // Record returns the member record of a server.
@@ -332,9 +340,9 @@ func (f *FSM) Record(serverID string) (kv.MemberRecord, bool) {
 func (f *FSM) Records() []kv.MemberRecord { return sorted(f.pub.Load().records) }
 
 // Batch implements the consensus package's envelope. It encodes several commands as one entry.
-func (f *FSM) Batch(cmds [][]byte) []byte { return encodeBatch(f.Stamp(), f.origin, cmds) }
+func (f *FSM) Batch(cmds [][]byte) []byte { return command.EncodeBatch(f.Stamp(), f.origin, cmds) }
 
 // Chunk implements the consensus package's envelope. It encodes one chunk of a big command as an entry.
 func (f *FSM) Chunk(id uint64, seq int, last bool, part []byte) []byte {
-	return encodeChunk(entry{stamp: f.Stamp(), origin: f.origin, chunkID: id, chunkSeq: uint64(seq), chunkLast: last, chunk: part})
+	return command.EncodeChunk(command.Entry{Stamp: f.Stamp(), Origin: f.origin, ChunkID: id, ChunkSeq: uint64(seq), ChunkLast: last, Chunk: part})
 }

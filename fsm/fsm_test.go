@@ -11,11 +11,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/testing/crash"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
@@ -114,7 +116,7 @@ func (m *machine) redeliver() {
 // entry appends an entry with the commands and the stamp to the log.
 func (m *machine) entry(stamp uint64, cmds ...[]byte) Log {
 	m.index++
-	l := Log{Index: m.index, Term: 1, Data: encodeBatch(stamp, testOrigin, cmds)}
+	l := Log{Index: m.index, Term: 1, Data: command.EncodeBatch(stamp, testOrigin, cmds)}
 	m.log = append(m.log, l)
 	return l
 }
@@ -190,7 +192,7 @@ func TestBigCommandInChunks(t *testing.T) {
 		parts := slices.Collect(slices.Chunk(cmd, 200<<10))
 		for i, p := range parts[:upTo] {
 			m.index++
-			l := Log{Index: m.index, Term: term, Data: encodeChunk(entry{origin: testOrigin, chunkID: id, chunkSeq: uint64(i), chunkLast: i == len(parts)-1, chunk: p})}
+			l := Log{Index: m.index, Term: term, Data: command.EncodeChunk(command.Entry{Origin: testOrigin, ChunkID: id, ChunkSeq: uint64(i), ChunkLast: i == len(parts)-1, Chunk: p})}
 			m.log = append(m.log, l)
 			last = m.ApplyBatch([]Log{l})[0]
 		}
@@ -204,7 +206,7 @@ func TestBigCommandInChunks(t *testing.T) {
 	m.snapshot()
 	m.restart()
 	m.index++
-	l := Log{Index: m.index, Term: 1, Data: encodeChunk(entry{origin: testOrigin, chunkID: 1, chunkSeq: uint64(n - 1), chunkLast: true, chunk: cmd[(n-1)*(200<<10):]})}
+	l := Log{Index: m.index, Term: 1, Data: command.EncodeChunk(command.Entry{Origin: testOrigin, ChunkID: 1, ChunkSeq: uint64(n - 1), ChunkLast: true, Chunk: cmd[(n-1)*(200<<10):]})}
 	m.log = append(m.log, l)
 	if r := m.ApplyBatch([]Log{l})[0]; len(r) != 1 || r[0].Err != nil || r[0].Txn.Revision != 2 {
 		t.Fatalf("%+v", r)
@@ -216,14 +218,14 @@ func TestBigCommandInChunks(t *testing.T) {
 	// The chunks of a leader that lost its term are dropped.
 	chunks(2, 1, n-1)
 	m.index++
-	l = Log{Index: m.index, Term: 2, Data: encodeBatch(0, testOrigin, [][]byte{EncodeLead(time.Time{})})}
+	l = Log{Index: m.index, Term: 2, Data: command.EncodeBatch(0, testOrigin, [][]byte{EncodeLead(time.Time{})})}
 	m.log = append(m.log, l)
 	m.ApplyBatch([]Log{l})
-	if m.staging.waiting != 0 || len(m.staging.staged) != 0 {
-		t.Fatalf("%d bytes are left staged", m.staging.waiting)
+	if left := m.staging.String(); !strings.HasPrefix(left, "0, 0 bytes") {
+		t.Fatalf("commands are left staged: %s", left)
 	}
 	m.index++
-	l = Log{Index: m.index, Term: 2, Data: encodeChunk(entry{origin: testOrigin, chunkID: 2, chunkSeq: uint64(n - 1), chunkLast: true})}
+	l = Log{Index: m.index, Term: 2, Data: command.EncodeChunk(command.Entry{Origin: testOrigin, ChunkID: 2, ChunkSeq: uint64(n - 1), ChunkLast: true})}
 	m.log = append(m.log, l)
 	if r := m.ApplyBatch([]Log{l})[0]; len(r) != 1 || r[0].Err == nil || r[0].Err.Outcome != kv.OutcomeNotApplied {
 		t.Fatalf("a committing chunk without the others: %+v", r)
@@ -237,7 +239,7 @@ func TestLabelLetsGoOfChunks(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	m.index++
-	part := encodeChunk(entry{origin: testOrigin, chunkID: 1, chunk: make([]byte, 1<<20)})
+	part := command.EncodeChunk(command.Entry{Origin: testOrigin, ChunkID: 1, Chunk: make([]byte, 1<<20)})
 	m.ApplyBatch([]Log{{Index: m.index, Term: 1, Data: part}})
 	m.snapshot()
 	for _, when := range []string{"taken", "read"} {

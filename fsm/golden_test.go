@@ -13,6 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/integrity"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -64,7 +68,7 @@ func checkGolden(t *testing.T, name string, got []byte) {
 
 func TestTransactionsOfTheSecondLevelAreGolden(t *testing.T) {
 	cmd := mustEncode(t, goldenNestedTxn())
-	out := fmt.Appendf(nil, "txn: %x\n%s\ncompact once: %x\n", cmd, describeCommand(cmd), EncodeCompactOnce(300))
+	out := fmt.Appendf(nil, "txn: %x\n%s\ncompact once: %x\n", cmd, command.Describe(cmd), EncodeCompactOnce(300))
 	for _, r := range []Result{goldenNestedResult(), {Err: &kv.Error{Code: kv.CodeNotFound, Outcome: kv.OutcomeNotApplied, Reason: kv.ReasonNoLease, Msg: "no"}}} {
 		out = fmt.Appendf(out, "result: %x\n", EncodeResult(&r))
 		if got, err := DecodeResult(EncodeResult(&r)); err != nil || !reflect.DeepEqual(got, r) {
@@ -86,10 +90,10 @@ func TestAdditionsOfTheThirdLevelAreGolden(t *testing.T) {
 		EncodeSettings(kv.SettingsChange{MaxRevisionKeys: new(uint64(200_000))}),
 		EncodeAlias("alias", EncodeOnce(kv.Idempotency{Key: "key"}, 5, EncodeCompact(3))),
 	} {
-		if level := CommandLevel(cmd); level != thirdLevel {
-			t.Errorf("%s needs level %d", describeCommand(cmd), level)
+		if level := CommandLevel(cmd); level != command.ThirdLevel {
+			t.Errorf("%s needs level %d", command.Describe(cmd), level)
 		}
-		out = fmt.Appendf(out, "%x\n%s\n", cmd, describeCommand(cmd))
+		out = fmt.Appendf(out, "%x\n%s\n", cmd, command.Describe(cmd))
 	}
 	checkGolden(t, "level3.golden", out)
 }
@@ -100,35 +104,35 @@ func TestFormatsAreGolden(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	small := record{create: 3, mod: 9, version: 2, contentType: "text/plain", expires: 1_700_000_000_000, size: 5, value: []byte("value")}
-	big := record{create: 3, mod: 9, version: 1, size: 2*pieceBytes + 1, runs: []run{{8, 300, 0, 1}, {9, 1, 1, 2}}, chain: chain{1, 2}, hash: sha256.Sum256([]byte("big")), end: 12}
-	st := state{position: position{12, 3, 2}, rev: 9, set: 1, sets: 2, base: 2, compact: 4, clock: 1_700_000_000_000, level: 1, keys: 8, live: 700, written: 99, results: 1, resultBytes: 130, trimmed: 3, history: 400}
-	g := new(digest)
-	g.add("a", &small)
-	cp := checkpoint{9, *g}
-	cpSum := sha256.Sum256(cp.encode())
-	unfinished := newStaging()
-	unfinished.enter(7, 5)
-	unfinished.stage(7, &entry{chunkID: 11, chunk: []byte("part")})
-	key := hashOnce("w")
-	o := &storedResult{request: onceHash{1, 2, 3}, decided: 1234, size: 4, body: []byte("body")}
+	small := mvcc.Record{Create: 3, Mod: 9, Version: 2, ContentType: "text/plain", Expires: 1_700_000_000_000, Size: 5, Value: []byte("value")}
+	big := mvcc.Record{Create: 3, Mod: 9, Version: 1, Size: 2*mvcc.PieceBytes + 1, Runs: []mvcc.Run{{Rev: 8, N: 300, First: 0, Count: 1}, {Rev: 9, N: 1, First: 1, Count: 2}}, Chain: mvcc.Chain{1, 2}, Hash: sha256.Sum256([]byte("big")), End: 12}
+	st := mvcc.State{Position: codec.Position{Index: 12, Term: 3, Sub: 2}, Rev: 9, Set: 1, Sets: 2, Base: 2, Compact: 4, Clock: 1_700_000_000_000, Level: 1, Keys: 8, Live: 700, Written: 99, Results: 1, ResultBytes: 130, Trimmed: 3, History: 400}
+	g := new(integrity.Digest)
+	g.Add("a", &small)
+	cp := integrity.Checkpoint{Rev: 9, Digest: *g}
+	cpSum := sha256.Sum256(cp.Encode())
+	unfinished := command.NewStaging()
+	unfinished.Enter(7, 5)
+	unfinished.Stage(7, &command.Entry{ChunkID: 11, Chunk: []byte("part")})
+	key := command.HashOnce("w")
+	o := &storedResult{request: command.Hash{1, 2, 3}, decided: 1234, size: 4, body: []byte("body")}
 	withKey := goldenTxn()
 	withKey.Once = kv.Idempotency{Key: "key", Request: sha256.Sum256([]byte("request"))}
 	once, err := EncodeTxn(withKey, 1_700_000_000_000)
 	if err != nil {
 		t.Fatal(err)
 	}
-	until, err := EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "a", ExpiresAt: timeOf(1_700_000_000_000)}}}, 0)
+	until, err := EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "a", ExpiresAt: codec.TimeOf(1_700_000_000_000)}}}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	item := kv.Item{Key: "a", Value: []byte("v"), CreateRevision: 1, ModRevision: 2, Version: 2, ContentType: "text/plain", ExpiresAt: timeOf(1_700_000_000_000)}
+	item := kv.Item{Key: "a", Value: []byte("v"), CreateRevision: 1, ModRevision: 2, Version: 2, ContentType: "text/plain", ExpiresAt: codec.TimeOf(1_700_000_000_000)}
 	result := Result{Txn: kv.TxnResult{Succeeded: true, Revision: 9, Ops: []kv.OpResult{
 		{Kind: kv.OpPut, Created: true, ModRevision: 9, Previous: &item}, {Kind: kv.OpGet, Item: &item, ModRevision: 2}, {Kind: kv.OpRange, Items: []kv.Item{item}, More: true},
 		{Kind: kv.OpDeleteRange, Deleted: 3}, {Kind: kv.OpIncr, Number: -5, ModRevision: 9},
 	}}}
 	rejection := Result{Err: kv.NotApplied(kv.CodeConflict, "no"), Txn: kv.TxnResult{Revision: 8}}
-	pinned := Result{Txn: kv.TxnResult{Succeeded: true, Revision: 8}, Pin: kv.Pin{ID: "pin-7-1", Revision: 3, ExpiresAt: timeOf(99)}}
+	pinned := Result{Txn: kv.TxnResult{Succeeded: true, Revision: 8}, Pin: kv.Pin{ID: "pin-7-1", Revision: 3, ExpiresAt: codec.TimeOf(99)}}
 
 	load := NewRestoreLoad(7, 0, 0)
 	if err := errors.Join(load.Add(&kv.BackupEntry{Item: item}), load.Add(&kv.BackupEntry{Item: kv.Item{Key: "gone"}, Deleted: true})); err != nil {
@@ -142,11 +146,11 @@ func TestFormatsAreGolden(t *testing.T) {
 		name string
 		b    []byte
 	}{
-		{"batch", encodeBatch(1_700_000_000_000, 77, [][]byte{cmd, EncodeExpire(MaxExpire), EncodeCompact(5), EncodePin(3, time.Hour), EncodeUnpin("pin-7-1"), EncodeLevel(2)})},
+		{"batch", command.EncodeBatch(1_700_000_000_000, 77, [][]byte{cmd, EncodeExpire(MaxExpire), EncodeCompact(5), EncodePin(3, time.Hour), EncodeUnpin("pin-7-1"), EncodeLevel(2)})},
 		{"once", once},
 		{"pin with a key", EncodeOnce(withKey.Once, 1_700_000_000_000, EncodePin(3, time.Hour))},
 		{"put with the time of its end", until},
-		{"chunk", encodeChunk(entry{stamp: 5, origin: 77, chunkID: 0x1122334455667788, chunkSeq: 3, chunkLast: true, chunk: []byte("part")})},
+		{"chunk", command.EncodeChunk(command.Entry{Stamp: 5, Origin: 77, ChunkID: 0x1122334455667788, ChunkSeq: 3, ChunkLast: true, Chunk: []byte("part")})},
 		{"init", EncodeInit("c-1", "sett", kv.ClusterSettings{HistoryRetention: time.Hour, MaxKeyBytes: 4096})},
 		{"recover", EncodeRecover("c-2")},
 		{"lead", EncodeLead(time.UnixMilli(1_700_000_000_000))},
@@ -161,20 +165,20 @@ func TestFormatsAreGolden(t *testing.T) {
 		{"restore abort", EncodeRestoreAbort(7)},
 		{"restore keep", EncodeRestoreKeep(7)},
 		{"restore, sha256", restoreSum[:]},
-		{"state", st.encode()},
-		{"record", encodeRecord(&small)},
-		{"counter", (&counter{keys: 300, bytes: 70_000}).encode()},
-		{"record in pieces, ended", encodeRecord(&big)},
+		{"state", st.Encode()},
+		{"record", mvcc.EncodeRecord(&small)},
+		{"counter", (&mvcc.Counter{Keys: 300, Bytes: 70_000}).Encode()},
+		{"record in pieces, ended", mvcc.EncodeRecord(&big)},
 		{"change block", goldenBlock(t, &st)},
 		{"digest, sha256", cpSum[:]},
-		{"unfinished commands", unfinished.encode()},
+		{"unfinished commands", unfinished.Encode()},
 		{"outcome", o.encode()},
 		{"result", EncodeResult(&result)},
 		{"error", EncodeResult(&rejection)},
 		{"pin", EncodeResult(&pinned)},
 		{"restored", EncodeResult(&restoredResult)},
-		{"current key", dataset(300).currentKey("k/\x00")}, {"counter key", dataset(300).counterKey("k/")}, {"history key", dataset(3).historyKey("k\x00/", 258)}, {"piece key", dataset(3).pieceKey(pieceName{258, 3, 1})}, {"block key", dataset(3).blockKey(258, 1)},
-		{"small key", metadataKey(metaSettings)}, {"expiry key", dataset(3).expiryKey(258, "k")}, {"outcome key", resultKey(key)}, {"outcome piece key", resultPieceKey(key, 258)},
+		{"current key", mvcc.DataSet(300).CurrentKey("k/\x00")}, {"counter key", mvcc.DataSet(300).CounterKey("k/")}, {"history key", mvcc.DataSet(3).HistoryKey("k\x00/", 258)}, {"piece key", mvcc.DataSet(3).PieceKey(mvcc.PieceName{Rev: 258, N: 3, I: 1})}, {"block key", mvcc.DataSet(3).BlockKey(258, 1)},
+		{"small key", mvcc.MetadataKey(metaSettings)}, {"expiry key", mvcc.DataSet(3).ExpiryKey(258, "k")}, {"outcome key", resultKey(key)}, {"outcome piece key", resultPieceKey(key, 258)},
 	} {
 		fmt.Fprintf(&out, "%s: %s\n", row.name, hex.EncodeToString(row.b))
 	}
@@ -191,57 +195,57 @@ func TestFormatsAreGolden(t *testing.T) {
 	if got, err := decodeStoredResult(o.encode()); err != nil || !reflect.DeepEqual(got, o) {
 		t.Errorf("stored result %+v: %v", got, err)
 	}
-	en, err := decodeEntry(encodeBatch(9, 77, [][]byte{cmd}))
-	if err != nil || en.stamp != 9 || en.origin != 77 || len(en.commands) != 1 {
+	en, err := command.DecodeEntry(command.EncodeBatch(9, 77, [][]byte{cmd}))
+	if err != nil || en.Stamp != 9 || en.Origin != 77 || len(en.Commands) != 1 {
 		t.Fatalf("%+v: %v", en, err)
 	}
-	d := decoder{b: en.commands[0][1:]}
-	if tx, err := decodeTxn(&d); err != nil || fmt.Sprintf("%+v", tx) != fmt.Sprintf("%+v", goldenTxn()) {
+	d := codec.Decoder{Buf: en.Commands[0][1:]}
+	if tx, err := command.DecodeTxn(&d); err != nil || fmt.Sprintf("%+v", tx) != fmt.Sprintf("%+v", goldenTxn()) {
 		t.Errorf("transaction\n%+v, want\n%+v: %v", tx, goldenTxn(), err)
 	}
-	for _, r := range []record{small, big} {
-		if got, err := decodeRecord(encodeRecord(&r)); err != nil || !reflect.DeepEqual(*got, r) {
+	for _, r := range []mvcc.Record{small, big} {
+		if got, err := mvcc.DecodeRecord(mvcc.EncodeRecord(&r)); err != nil || !reflect.DeepEqual(*got, r) {
 			t.Errorf("record %+v, want %+v: %v", got, r, err)
 		}
 	}
-	if got, err := decodeState(st.encode()); err != nil || got != st {
+	if got, err := mvcc.DecodeState(st.Encode()); err != nil || got != st {
 		t.Errorf("state %+v: %v", got, err)
 	}
-	if got, err := decodeCheckpoint(cp.encode()); err != nil || got.rev != 9 || !got.digest.equal(g) {
+	if got, err := integrity.DecodeCheckpoint(cp.Encode()); err != nil || got.Rev != 9 || !got.Digest.Equal(g) {
 		t.Errorf("digest: %v", err)
 	}
-	if got, err := decodeStaging(unfinished.encode()); err != nil || !reflect.DeepEqual(got, unfinished) {
+	if got, err := command.DecodeStaging(unfinished.Encode()); err != nil || !reflect.DeepEqual(got, unfinished) {
 		t.Errorf("unfinished commands %+v: %v", got, err)
 	}
 	// Fields that this version does not know are not corruption.
-	unknown := encodeRecord(&small)
+	unknown := mvcc.EncodeRecord(&small)
 	unknown[1] |= 0x80
-	if _, err := decodeRecord(unknown); !errors.Is(err, kv.ErrUnknownVersion) {
+	if _, err := mvcc.DecodeRecord(unknown); !errors.Is(err, kv.ErrUnknownVersion) {
 		t.Errorf("an unknown flag: %v", err)
 	}
 }
 
-func goldenChanges() []change {
-	return []change{
-		{kind: kv.EventPut, rev: 8, key: "a"}, {kind: kv.EventDelete, rev: 9, key: "b", replaced: 3, replacedBytes: 70},
-		{kind: kv.EventExpire, rev: 9, key: "c", replaced: 7, replacedBytes: 100_050, ended: []run{{5, 300, 1, 2}, {6, 1, 3, 1}}},
+func goldenChanges() []mvcc.Change {
+	return []mvcc.Change{
+		{Kind: kv.EventPut, Rev: 8, Key: "a"}, {Kind: kv.EventDelete, Rev: 9, Key: "b", Replaced: 3, ReplacedBytes: 70},
+		{Kind: kv.EventExpire, Rev: 9, Key: "c", Replaced: 7, ReplacedBytes: 100_050, Ended: []mvcc.Run{{Rev: 5, N: 300, First: 1, Count: 2}, {Rev: 6, N: 1, First: 3, Count: 1}}},
 	}
 }
 
 // goldenBlock encodes a block of changes and decodes it again.
-func goldenBlock(t *testing.T, s *state) []byte {
+func goldenBlock(t *testing.T, s *mvcc.State) []byte {
 	m := newMachine(t)
 	w, err := m.store.Engine().Begin()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer w.Discard()
-	var bw blockWriter
+	var bw mvcc.BlockWriter
 	for _, c := range goldenChanges() {
-		bw.add(w, &c, s)
+		bw.Add(w, &c, s)
 	}
-	bw.end(w, 0, false)
-	if err := w.Commit(s.encode()); err != nil {
+	bw.End(w, 0, false)
+	if err := w.Commit(s.Encode()); err != nil {
 		t.Fatal(err)
 	}
 	r, err := m.store.Engine().Read()
@@ -249,12 +253,12 @@ func goldenBlock(t *testing.T, s *state) []byte {
 		t.Fatal(err)
 	}
 	defer r.Close()
-	v, _, err := r.Get(dataset(0).blockKey(9, 0))
+	v, _, err := r.Get(mvcc.DataSet(0).BlockKey(9, 0))
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := decodeBlock(dataset(0).blockKey(9, 0), v, true)
-	if err != nil || b.from != 8 || b.clock != s.clock || b.written != s.written || !reflect.DeepEqual(b.changes, goldenChanges()) {
+	b, err := mvcc.DecodeBlock(mvcc.DataSet(0).BlockKey(9, 0), v, true)
+	if err != nil || b.From != 8 || b.Clock != s.Clock || b.Written != s.Written || !reflect.DeepEqual(b.Changes, goldenChanges()) {
 		t.Errorf("change block %+v: %v", b, err)
 	}
 	return v
@@ -267,40 +271,40 @@ func FuzzDecodeEntry(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	f.Add(encodeBatch(1, 2, [][]byte{cmd, EncodeExpire(MaxExpire)}))
-	f.Add(encodeBatch(1, 2, [][]byte{mustEncode(f, goldenNestedTxn())}))
+	f.Add(command.EncodeBatch(1, 2, [][]byte{cmd, EncodeExpire(MaxExpire)}))
+	f.Add(command.EncodeBatch(1, 2, [][]byte{mustEncode(f, goldenNestedTxn())}))
 	f.Add(EncodeResult(new(goldenNestedResult())))
-	f.Add(encodeChunk(entry{chunkID: 2, chunk: []byte("x")}))
-	f.Add([]byte{entryVersion, entryBatch, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f})
+	f.Add(command.EncodeChunk(command.Entry{ChunkID: 2, Chunk: []byte("x")}))
+	f.Add(append(command.EncodeBatch(0, 0, nil)[:11], 0xff, 0xff, 0xff, 0xff, 0x0f))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		en, err := decodeEntry(b)
+		en, err := command.DecodeEntry(b)
 		if err != nil {
 			return
 		}
-		for _, c := range en.commands {
-			if len(c) > 0 && (c[0] == cmdTxn || c[0] == cmdPastTxn) {
-				if tx, err := decodeTxn(&decoder{b: c[1:]}); err == nil {
+		for _, c := range en.Commands {
+			if len(c) > 0 && (c[0] == command.KindTxn || c[0] == command.KindPastTxn) {
+				if tx, err := command.DecodeTxn(&codec.Decoder{Buf: c[1:]}); err == nil {
 					again, err := EncodeTxn(tx, 0)
 					if err != nil {
 						t.Fatalf("a decoded transaction does not encode: %v", err)
 					}
-					if back, err := decodeTxn(&decoder{b: again[1:]}); err != nil || !reflect.DeepEqual(back, tx) {
+					if back, err := command.DecodeTxn(&codec.Decoder{Buf: again[1:]}); err != nil || !reflect.DeepEqual(back, tx) {
 						t.Fatalf("%+v became %+v: %v", tx, back, err)
 					}
 				}
 			}
 		}
-		_, _ = decodeBlock(dataset(0).blockKey(9, 0), b, true)
+		_, _ = mvcc.DecodeBlock(mvcc.DataSet(0).BlockKey(9, 0), b, true)
 		_, _ = decodeStoredResult(b)
-		_, _ = decodeState(b)
-		_, _ = decodeStaging(b)
+		_, _ = mvcc.DecodeState(b)
+		_, _ = command.DecodeStaging(b)
 		if r, err := DecodeResult(b); err == nil {
 			if back, err := DecodeResult(EncodeResult(&r)); err != nil || !reflect.DeepEqual(back, r) {
 				t.Fatalf("%+v became %+v: %v", r, back, err)
 			}
 		}
-		if r, err := decodeRecord(b); err == nil {
-			if back, err := decodeRecord(encodeRecord(r)); err != nil || !reflect.DeepEqual(back, r) {
+		if r, err := mvcc.DecodeRecord(b); err == nil {
+			if back, err := mvcc.DecodeRecord(mvcc.EncodeRecord(r)); err != nil || !reflect.DeepEqual(back, r) {
 				t.Fatalf("%+v became %+v: %v", r, back, err)
 			}
 		}

@@ -5,6 +5,10 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/integrity"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -22,7 +26,7 @@ func (f *FSM) Import(ctx context.Context, src kv.Backup) error {
 	defer f.mu.Unlock()
 	s, h := &f.state, src.Header()
 	switch {
-	case s.rev != firstRevision || s.keys != 0:
+	case s.Rev != mvcc.FirstRevision || s.Keys != 0:
 		return errors.New("only an empty store can import data")
 	case h.Base != 0 || h.Revision > kv.MaxRestoredCount:
 		return fmt.Errorf("data with the revisions %d to %d can't be imported", h.Base, h.Revision)
@@ -32,7 +36,7 @@ func (f *FSM) Import(ctx context.Context, src kv.Backup) error {
 		return err
 	}
 	defer b.close()
-	r := &restoring{set: s.set, digest: digest{base: s.base}}
+	r := &restoring{set: s.Set, digest: integrity.Digest{Base: s.Base}}
 	for last := ""; src.Next(); {
 		it := &src.Entry().Item
 		if err := checkImported(it, last, h.Revision); err != nil {
@@ -56,9 +60,9 @@ func (f *FSM) Import(ctx context.Context, src kv.Backup) error {
 	if err := src.Err(); err != nil {
 		return err
 	}
-	s.rev, s.compact, s.trimmed, s.clock = h.Revision+1, h.Revision+1, h.Revision, max(s.clock, millis(h.CreatedAt))
-	if s.rev > firstRevision {
-		b.blocks.skip(b.w, s.rev, s)
+	s.Rev, s.Compact, s.Trimmed, s.Clock = h.Revision+1, h.Revision+1, h.Revision, max(s.Clock, codec.Millis(h.CreatedAt))
+	if s.Rev > mvcc.FirstRevision {
+		b.blocks.Skip(b.w, s.Rev, s)
 	}
 	f.digest = &r.digest
 	f.checkpoint(b.w)
@@ -73,17 +77,17 @@ func (f *FSM) Import(ctx context.Context, src kv.Backup) error {
 func checkImported(it *kv.Item, last string, rev kv.Revision) error {
 	var problem string
 	switch {
-	case len(it.Key) > maxKeyBytes:
-		problem = fmt.Sprintf("it has %d bytes, and this version of sett allows %d; delete it or give it a shorter name", len(it.Key), maxKeyBytes)
+	case len(it.Key) > kv.MaxKeyBytesBound:
+		problem = fmt.Sprintf("it has %d bytes, and this version of sett allows %d; delete it or give it a shorter name", len(it.Key), kv.MaxKeyBytesBound)
 	case it.Key <= last:
 		problem = "it is empty or out of order"
-	case it.CreateRevision < firstRevision || it.CreateRevision > it.ModRevision || it.ModRevision > rev:
+	case it.CreateRevision < mvcc.FirstRevision || it.CreateRevision > it.ModRevision || it.ModRevision > rev:
 		problem = fmt.Sprintf("its revisions %d and %d don't fit data of revision %d", it.CreateRevision, it.ModRevision, rev)
 	case it.Version == 0 || it.Version > kv.MaxRestoredCount:
 		problem = fmt.Sprintf("its version is %d", it.Version)
 	case it.Lease != 0:
 		problem = "it has a lease, which only a restore can bring back"
-	case validateRestored(it, millis(it.ExpiresAt)) != nil || kv.CheckContentType(it.ContentType) != nil:
+	case command.ValidateEntry(&kv.BackupEntry{Item: *it}, false) != nil || kv.CheckContentType(it.ContentType) != nil:
 		problem = "its value, content type or expiry is out of range"
 	default:
 		return nil
@@ -93,13 +97,10 @@ func checkImported(it *kv.Item, last string, rev kv.Revision) error {
 
 // importKey writes a new key into the data set of r, and counts it in the state.
 func (b *batch) importKey(r *restoring, it *kv.Item) error {
-	rec := &record{
-		create: it.CreateRevision, mod: it.ModRevision, version: it.Version,
-		contentType: it.ContentType, expires: millis(it.ExpiresAt), value: it.Value,
-	}
+	rec := mvcc.RecordOf(it)
 	before := r.live
 	b.loadRecord(r, it.Key, nil, rec)
-	b.f.state.keys++
-	b.f.state.live += r.live - before
-	return b.f.directories.count(b.view.image.r, it.Key, nil, rec)
+	b.f.state.Keys++
+	b.f.state.Live += r.live - before
+	return b.f.directories.Count(b.view.image.Reader, it.Key, nil, rec)
 }

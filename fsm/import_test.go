@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
 )
 
@@ -19,7 +20,7 @@ type importSource struct {
 }
 
 func (s *importSource) Header() kv.BackupHeader {
-	return kv.BackupHeader{Revision: s.rev, CreatedAt: timeOf(1 << 42)}
+	return kv.BackupHeader{Revision: s.rev, CreatedAt: codec.TimeOf(1 << 42)}
 }
 func (s *importSource) Entry() *kv.BackupEntry { return &s.entry }
 func (*importSource) Err() error               { return nil }
@@ -41,7 +42,7 @@ func TestImportKeepsRevisions(t *testing.T) {
 			CreateRevision: kv.Revision(1 + i), ModRevision: kv.Revision(1 + 2*i), Version: uint64(1 + i%7),
 		}
 		if i%3 == 0 {
-			it.ContentType, it.ExpiresAt = "text/plain", timeOf(uint64(5000+i))
+			it.ContentType, it.ExpiresAt = "text/plain", codec.TimeOf(uint64(5000+i))
 		}
 		items = append(items, it)
 	}
@@ -50,7 +51,7 @@ func TestImportKeepsRevisions(t *testing.T) {
 	if err := m.Import(t.Context(), &importSource{rev: 700, items: items}); err != nil {
 		t.Fatal(err)
 	}
-	if info := m.Info(); info.Revision != 701 || info.Oldest != 701 || info.Keys != 300 || info.Clock != timeOf(1<<42) {
+	if info := m.Info(); info.Revision != 701 || info.Oldest != 701 || info.Keys != 300 || info.Clock != codec.TimeOf(1<<42) {
 		t.Errorf("%+v", info)
 	}
 	if err := m.Scrub(t.Context()); err != nil {
@@ -77,7 +78,7 @@ func TestImportKeepsRevisions(t *testing.T) {
 func TestImportRejectsKeysThatCannotBeStored(t *testing.T) {
 	t.Parallel()
 	for message, change := range map[string]func(*kv.Item){
-		"shorter name": func(it *kv.Item) { it.Key = strings.Repeat("k", maxKeyBytes+1) },
+		"shorter name": func(it *kv.Item) { it.Key = strings.Repeat("k", kv.MaxKeyBytesBound+1) },
 		"out of order": func(it *kv.Item) { it.Key = "a" },
 		"don't fit":    func(it *kv.Item) { it.ModRevision = 6 },
 		"version is 0": func(it *kv.Item) { it.Version = 0 },

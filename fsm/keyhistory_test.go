@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -75,7 +76,7 @@ func TestHistoryListsTheKeptChangesOfOneKey(t *testing.T) {
 func TestHistoryPagesAreBoundedAndAdmitted(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	for i, size := range []int{historyPageBytes / 2, historyPageBytes / 2, historyPageBytes} {
+	for i, size := range []int{mvcc.HistoryPageBytes / 2, mvcc.HistoryPageBytes / 2, mvcc.HistoryPageBytes} {
 		m.mustTxn(put("k", strings.Repeat(fmt.Sprint(i), size)))
 	}
 	if got, pages := m.historyOf("k", 0, 100); got != "4 put 2, 3 put 1, 2 put 0" || pages != 3 {

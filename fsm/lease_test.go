@@ -8,8 +8,10 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"unique"
 
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/leasetimer"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -22,14 +24,14 @@ type leader struct {
 func newLeader(t *testing.T) *leader {
 	l := &leader{machine: newMachine(t), now: 1_000_000}
 	l.elect()
-	l.must(EncodeLevel(leaseLevel))
+	l.must(EncodeLevel(command.SecondLevel))
 	return l
 }
 
 // elect begins the next term.
 func (l *leader) elect() {
 	l.term++
-	l.timer.now = func() uint64 { return l.now }
+	l.timer.Now = func() uint64 { return l.now }
 	l.TimeLeases(l.term)
 }
 
@@ -242,7 +244,7 @@ func TestRestoredLeaseRunsOutFromTheSwitch(t *testing.T) {
 func (l *leader) printKeys() string {
 	l.t.Helper()
 	var text strings.Builder
-	if _, err := l.reading(func(im *image) error { return PrintKeys(&text, im.r) }); err != nil {
+	if err := l.reading(func(im *mvcc.Image) error { return PrintKeys(&text, im.Reader) }); err != nil {
 		l.t.Fatal(err)
 	}
 	return text.String()
@@ -278,9 +280,9 @@ func TestLeaseEndDeletesItsKeysInOneRevision(t *testing.T) {
 func TestBigLeaseEndsAmongSmallOnes(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
-	const big, small, commit = 99, 3, sweepPeriod * time.Millisecond
+	const big, small, commit = 99, 3, leasetimer.SweepPeriod * time.Millisecond
 	cmds := [][]byte{grantOf(big, time.Second)}
-	for i := range expireLeaseKeys {
+	for i := range leasetimer.MaxDueKeys {
 		cmds = append(cmds, l.ops(attach(fmt.Sprint("big/", i), big)))
 	}
 	for id := kv.LeaseID(1); id <= small; id++ {
@@ -300,7 +302,7 @@ func TestBigLeaseEndsAmongSmallOnes(t *testing.T) {
 func TestManyLeasesEndInFewCommands(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
-	const n = 2*leasePage + 1
+	const n = 2*leasetimer.PageLeases + 1
 	var cmds [][]byte
 	for id := kv.LeaseID(1); id <= n; id++ {
 		cmds = append(cmds, grantOf(id, time.Second), l.ops(attach(id.String(), id)))
@@ -310,7 +312,7 @@ func TestManyLeasesEndInFewCommands(t *testing.T) {
 	l.pass(2 * time.Second)
 	before := l.index
 	l.live()
-	if info := l.Info(); l.index-before != n/expireLeases+1 || info.Revision != 1+2*n || info.Keys != 0 || info.LiveBytes != 0 {
+	if info := l.Info(); l.index-before != n/leasetimer.MaxDue+1 || info.Revision != 1+2*n || info.Keys != 0 || info.LiveBytes != 0 {
 		t.Errorf("%d commands, %+v", l.index-before, info)
 	}
 }
@@ -318,7 +320,7 @@ func TestManyLeasesEndInFewCommands(t *testing.T) {
 func TestShortLeaseEndsAheadOfMass(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
-	const mass, together, later = 4 * expireLeases, 10_000, 10_001
+	const mass, together, later = 4 * leasetimer.MaxDue, 10_000, 10_001
 	var cmds [][]byte
 	for id := kv.LeaseID(1); id <= mass; id++ {
 		cmds = append(cmds, grantOf(id, time.Minute))
@@ -354,7 +356,10 @@ func TestStallOfLeaderEndsNoLease(t *testing.T) {
 func TestOneTokenLeavesLeasesForOthers(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
-	l.timer.owned[unique.Make("a")], l.timer.owned[unique.Make("")] = maxOwnedLeases-1, maxOwnedLeases
+	l.timer.MaxOwned = 2
+	l.must(EncodeGrant(4, 0, time.Hour, ""))
+	l.must(EncodeGrant(5, 0, time.Hour, ""))
+	l.must(EncodeGrant(6, 0, time.Hour, "a"))
 	admits := func(owner string, want error) {
 		t.Helper()
 		if _, err := l.LeaseCommand(EncodeGrant(0, 1, time.Hour, owner)); !errors.Is(err, want) {
@@ -405,18 +410,18 @@ func TestGrant(t *testing.T) {
 	if retried, other := id(EncodeGrant(0, 5, time.Second, "a")), id(EncodeGrant(0, 5, time.Second, "b")); first < 1<<62 || retried != first || other != first+1 {
 		t.Errorf("ids %s, %s, %s", first, retried, other)
 	}
-	if r := l.propose(grantOf(first, time.Second))[0]; r.Err == nil || r.Err.Reason != kv.ReasonLeaseExists || r.Txn.Revision != firstRevision {
+	if r := l.propose(grantOf(first, time.Second))[0]; r.Err == nil || r.Err.Reason != kv.ReasonLeaseExists || r.Txn.Revision != mvcc.FirstRevision {
 		t.Errorf("%+v", r)
 	}
 	for _, cmd := range [][]byte{grantOf(7, time.Second), EncodeRevoke(7)} {
 		cmd = EncodeOnce(kv.Idempotency{Key: string(cmd)}, 0, cmd)
-		if r := l.must(cmd, cmd); r[0].Txn.Replayed || !r[1].Txn.Replayed || CommandLevel(cmd) != leaseLevel {
+		if r := l.must(cmd, cmd); r[0].Txn.Replayed || !r[1].Txn.Replayed || CommandLevel(cmd) != command.SecondLevel {
 			t.Errorf("%+v", r)
 		}
 	}
-	for _, cmd := range [][]byte{grantOf(7, time.Second-time.Millisecond), grantOf(7, kv.MaxLeaseTTL+1), EncodeRevoke(7)[:5], leaseExpiry{}.encode()} {
+	for _, cmd := range [][]byte{grantOf(7, time.Second-time.Millisecond), grantOf(7, kv.MaxLeaseTTL+1), EncodeRevoke(7)[:5], command.EndLeases{}.Encode()} {
 		if _, err := Check(cmd); err == nil {
-			t.Errorf("another node may forward %s", describeCommand(cmd))
+			t.Errorf("another node may forward %s", command.Describe(cmd))
 		}
 	}
 }
@@ -430,9 +435,9 @@ func TestLeaseLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	table := &b.view.leases // pretend that it is nearly full
-	many, _ := table.slot(7)
-	long, _ := table.slot(8)
-	many.cur.keys, long.cur.keyBytes, table.added = kv.MaxLeaseKeys, kv.MaxLeaseKeyBytes-1, maxLeases-3
+	many, _ := table.Slot(7)
+	long, _ := table.Slot(8)
+	many.Cur.Keys, long.Cur.KeyBytes, table.Added = kv.MaxLeaseKeys, kv.MaxLeaseKeyBytes-1, mvcc.MaxLeases-3
 	defer b.close()
 	for i, c := range []struct {
 		cmd  []byte
@@ -444,7 +449,7 @@ func TestLeaseLimits(t *testing.T) {
 		{l.ops(attach("cc", 8)), kv.CodeTooLarge},
 		{l.ops(attach("c", 8)), ""},
 		{l.ops(attach("d", 9), del("d")), kv.CodeNotFound},
-		{EncodeSettings(kv.SettingsChange{MaxRevisionKeys: new(uint64(heldShare * (kv.MaxLeaseKeys + 1)))}), ""},
+		{EncodeSettings(kv.SettingsChange{MaxRevisionKeys: new(uint64(command.HeldShare * (kv.MaxLeaseKeys + 1)))}), ""},
 		{l.ops(attach("e", 7), attach("ff", 8)), ""},
 		{l.ops(attach("g", 7)), kv.CodeTooLarge},
 		{grantOf(9, time.Hour), ""},
@@ -458,13 +463,13 @@ func TestLeaseLimits(t *testing.T) {
 
 func TestScrubAndSnapshotFindCorruptLeases(t *testing.T) {
 	t.Parallel()
-	set := dataset(0)
+	set := mvcc.DataSet(0)
 	for name, c := range map[string]struct{ key, value []byte }{
-		"lost lease":       {set.leaseKey(7), nil},
-		"lost empty lease": {set.leaseKey(8), nil},
-		"unreadable lease": {set.leaseKey(7), []byte{leaseVersion}},
-		"lost index entry": {set.attachedKey(7, "a"), nil},
-		"stale entry":      {set.attachedKey(8, "old"), []byte{}},
+		"lost lease":       {set.LeaseKey(7), nil},
+		"lost empty lease": {set.LeaseKey(8), nil},
+		"unreadable lease": {set.LeaseKey(7), []byte{mvcc.LeaseVersion}},
+		"lost index entry": {set.AttachedKey(7, "a"), nil},
+		"stale entry":      {set.AttachedKey(8, "old"), []byte{}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newRotting(t)

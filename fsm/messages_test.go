@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
 
@@ -27,8 +28,8 @@ func TestStoredMessagesAreGolden(t *testing.T) {
 	for i := range gets {
 		gets[i] = kv.Op{Kind: kv.OpGet, Key: "full"}
 	}
-	empty := m.state.begin(nil, &kv.Txn{}, &kv.ClusterSettings{})
-	results := []Result{{Err: kv.AsError(empty.visit(maxVisitedKeys + 1))}, {Err: kv.AsError(empty.write(maxWrittenBytes + 1))}}
+	empty := beginTxn(&m.state, nil, &kv.Txn{}, &kv.ClusterSettings{})
+	results := []Result{{Err: kv.AsError(empty.visit(command.MaxVisitedKeys + 1))}, {Err: kv.AsError(empty.write(command.MaxWrittenBytes + 1))}}
 	results = append(results, m.apply(
 		mustTxnCommand(t, kv.Op{Kind: kv.OpIncr, Key: "line"}), mustTxnCommand(t, kv.Op{Kind: kv.OpIncr, Key: "max", By: 1}),
 		mustTxnCommand(t, kv.Op{Kind: kv.OpTouch, Key: "absent", TTL: time.Hour}), mustTxnCommand(t, kv.Op{Kind: kv.OpAppend, Key: "full", Value: []byte("v")}),

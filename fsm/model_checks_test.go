@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -116,7 +118,7 @@ func (r *modelRun) compareBackups(base, rev kv.Revision) {
 				case *fullBackup:
 					b.opened = time.Time{}
 				case *changesBackup:
-					b.opened = time.Time{}
+					b.walk.Opened = time.Time{}
 				}
 			}
 		}
@@ -181,32 +183,32 @@ func (m *machine) dump() string {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	defer im.close()
+	defer im.Close()
 	var out strings.Builder
-	it := im.r.Scan(engine.ScanOptions{})
+	it := im.Reader.Scan(engine.ScanOptions{})
 	defer it.Close()
 	for it.Next() {
 		k, v := it.Key(), it.Value()
 		switch {
-		case k[0] == spaceChanges:
-			b, err := decodeBlock(k, v, true)
+		case k[0] == mvcc.SpaceChanges:
+			b, err := mvcc.DecodeBlock(k, v, true)
 			if err != nil {
 				m.t.Fatal(err)
 			}
-			for _, c := range b.changes {
-				if c.rev >= im.state.compact {
+			for _, c := range b.Changes {
+				if c.Rev >= im.State.Compact {
 					fmt.Fprintf(&out, "%+v\n", c)
 				}
 			}
-		case string(k) != string(metadataKey(metaDigest)):
+		case string(k) != string(mvcc.MetadataKey(metaDigest)):
 			fmt.Fprintf(&out, "%q %x\n", k, sha256.Sum256(v))
 		}
 	}
 	if err := it.Err(); err != nil {
 		m.t.Fatal(err)
 	}
-	s := im.state
-	s.position = position{}
+	s := im.State
+	s.Position = codec.Position{}
 	fmt.Fprintf(&out, "%+v\n%+v", s, m.Digest().Hash)
 	return out.String()
 }
@@ -219,76 +221,76 @@ func (m *machine) checkSpace() {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	defer im.close()
+	defer im.Close()
 	type piece struct {
-		set dataset
-		pieceName
+		set mvcc.DataSet
+		mvcc.PieceName
 	}
 	var live, history, staged uint64
 	owners, pieces := map[piece]*uint64{}, map[piece]int{}
-	holds, counted := map[string]counter{}, map[string]counter{} // what directories hold, by the keys and by the counters
+	holds, counted := map[string]mvcc.Counter{}, map[string]mvcc.Counter{} // what directories hold, by the keys and by the counters
 	var restore *restoring
-	if v, ok, err := im.r.Get(metadataKey(metaRestore)); err != nil {
+	if v, ok, err := im.Reader.Get(mvcc.MetadataKey(metaRestore)); err != nil {
 		m.t.Fatal(err)
 	} else if ok {
 		if restore, err = decodeRestoring(v); err != nil {
 			m.t.Fatal(err)
 		}
 	}
-	it := im.r.Scan(engine.ScanOptions{})
+	it := im.Reader.Scan(engine.ScanOptions{})
 	defer it.Close()
 	for it.Next() {
 		k, count := it.Key(), &live
-		set, rest := splitKey(k)
+		set, rest := mvcc.SplitKey(k)
 		switch {
-		case set == im.state.set:
+		case set == im.State.Set:
 		case restore != nil && set == restore.set:
 			count = &staged
 		default: // not trimmed yet
 			continue
 		}
 		switch k[0] {
-		case spaceCounters:
-			c := counter{name: string(k)}
-			if err := c.decode(it.Value()); err != nil {
+		case mvcc.SpaceCounters:
+			c := mvcc.Counter{Name: string(k)}
+			if err := c.Decode(it.Value()); err != nil {
 				m.t.Fatal(err)
 			}
-			counted[c.name] = c
-			*count += uint64(len(rest)) + counterBytes
+			counted[c.Name] = c
+			*count += uint64(len(rest)) + mvcc.CounterBytes
 			continue
-		case spaceLeases:
+		case mvcc.SpaceLeases:
 			if len(rest) > 0 { // not the number of leases
-				*count += leaseBytes
+				*count += mvcc.LeaseBytes
 			}
 			continue
-		case spacePieces:
-			p, _ := splitPieceKey(k)
+		case mvcc.SpacePieces:
+			p, _ := mvcc.SplitPieceKey(k)
 			pieces[piece{set, p}] = len(it.Value())
 			continue
-		case spaceHistory:
+		case mvcc.SpaceHistory:
 			count = &history
-		case spaceCurrent:
+		case mvcc.SpaceCurrent:
 		default:
 			continue
 		}
-		rec, err := decodeRecord(it.Value())
+		rec, err := mvcc.DecodeRecord(it.Value())
 		if err != nil {
 			m.t.Fatal(err)
 		}
 		key := string(rest)
 		if count == &history {
-			key, _ = keyOfHistory(k)
+			key, _ = mvcc.KeyOfHistory(k)
 		} else {
 			for dir := range kv.Directories(key) {
-				name := string(set.counterKey(dir))
+				name := string(set.CounterKey(dir))
 				c := holds[name]
-				holds[name] = counter{name: name, keys: c.keys + 1, bytes: c.bytes + uint64(len(key)) + rec.size}
+				holds[name] = mvcc.Counter{Name: name, Keys: c.Keys + 1, Bytes: c.Bytes + uint64(len(key)) + rec.Size}
 			}
 		}
-		*count += rec.cost(key)
-		for _, u := range rec.runs {
-			for i := range u.count {
-				if p := (piece{set, u.piece(i)}); owners[p] != &live { // current records come first
+		*count += rec.Cost(key)
+		for _, u := range rec.Runs {
+			for i := range u.Count {
+				if p := (piece{set, u.Piece(i)}); owners[p] != &live { // current records come first
 					owners[p] = count
 				}
 			}
@@ -310,27 +312,27 @@ func (m *machine) checkSpace() {
 	if len(pieces) > 0 {
 		m.t.Fatalf("no record has the pieces %v", pieces)
 	}
-	bs := im.readBlocks(0)
-	defer bs.close()
+	bs := im.ReadBlocks(0)
+	defer bs.Close()
 	for {
-		b, err := bs.next()
+		b, err := bs.Next()
 		if err != nil {
 			m.t.Fatal(err)
 		}
 		if b == nil {
 			break
 		}
-		for _, c := range b.changes {
-			if c.rev > im.state.trimmed {
-				history += c.cost() - c.replacedBytes // replacedBytes was counted above
+		for _, c := range b.Changes {
+			if c.Rev > im.State.Trimmed {
+				history += c.Cost() - c.ReplacedBytes // ReplacedBytes was counted above
 			}
 		}
 	}
 	if restore != nil && restore.live != staged {
 		m.t.Fatalf("%d bytes of a restore are counted as %d", staged, restore.live)
 	}
-	if s := im.state; s.live != live || s.history != history {
-		m.t.Fatalf("%d bytes live and %d of history are counted as %d and %d", live, history, s.live, s.history)
+	if s := im.State; s.Live != live || s.History != history {
+		m.t.Fatalf("%d bytes live and %d of history are counted as %d and %d", live, history, s.Live, s.History)
 	}
 }
 

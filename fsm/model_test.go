@@ -13,6 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
@@ -104,9 +107,9 @@ func randomBranch(rng *rand.Rand, o *model, depth int) []kv.Op {
 			op.Kind, op.Value, op.ContentType = kv.OpPut, []byte(strconv.Itoa(rng.IntN(1000))), "t/"+strconv.Itoa(rng.IntN(3))
 		case 3:
 			// Most values are stored in pieces, and some exceed one transaction of the engine.
-			most := 3 * inlineBytes
+			most := 3 * mvcc.InlineBytes
 			if rng.IntN(3) == 0 {
-				most = pieceBytes * 4 / 3
+				most = mvcc.PieceBytes * 4 / 3
 			}
 			if rng.IntN(40) == 0 {
 				most = 3 << 20
@@ -115,7 +118,7 @@ func randomBranch(rng *rand.Rand, o *model, depth int) []kv.Op {
 		case 4:
 			op.Kind, op.Value, op.TTL = kv.OpPut, []byte("t"), time.Duration(1+rng.IntN(400))*time.Second
 			if rng.IntN(3) == 0 { // close to the model's clock
-				op.TTL, op.ExpiresAt = 0, timeOf(1_000_000+rng.Uint64N(1_500_000))
+				op.TTL, op.ExpiresAt = 0, codec.TimeOf(1_000_000+rng.Uint64N(1_500_000))
 			}
 		case 5, 6:
 			op.Kind = kv.OpDelete
@@ -124,7 +127,7 @@ func randomBranch(rng *rand.Rand, o *model, depth int) []kv.Op {
 		case 8:
 			op.Kind, op.Value = kv.OpAppend, []byte("+")
 			if rng.IntN(4) == 0 { // often up to the end of a piece
-				op.Value = bytes.Repeat([]byte{byte(rng.Uint32())}, rng.IntN(4)*pieceBytes/2)
+				op.Value = bytes.Repeat([]byte{byte(rng.Uint32())}, rng.IntN(4)*mvcc.PieceBytes/2)
 			}
 		case 9:
 			op.Kind, op.TTL = kv.OpTouch, time.Duration(1+rng.IntN(1000))*time.Second
@@ -210,7 +213,7 @@ type bigTxn struct {
 func runModel(t *testing.T, seed uint64) {
 	r := &modelRun{t: t, rng: rand.New(rand.NewPCG(seed, 1)), m: newMachine(t), o: newModel(), term: 1}
 	r.m.tiny(r.rng)
-	r.log(encodeBatch(r.o.clock, testOrigin, [][]byte{EncodeLevel(Level)}), []Result{r.o.done()})
+	r.log(command.EncodeBatch(r.o.clock, testOrigin, [][]byte{EncodeLevel(Level)}), []Result{r.o.done()})
 	for range 20 + r.rng.IntN(30) {
 		for range 1 + r.rng.IntN(4) {
 			r.entry()
@@ -266,7 +269,7 @@ func (r *modelRun) entry() {
 		var res Result
 		switch r.rng.IntN(40) {
 		case 33, 34, 35, 36:
-			cmd, res = r.lease(position{index: index, sub: uint64(len(cmds)) + 1})
+			cmd, res = r.lease(codec.Position{Index: index, Sub: uint64(len(cmds)) + 1})
 		case 32:
 			rev := nearRevision(r.rng, o.rev)
 			cmd, res = EncodeCompactOnce(rev), o.compactOnce(rev)
@@ -326,7 +329,7 @@ func (r *modelRun) entry() {
 			cmds, want = append(cmds, EncodePermitted(PermitOpen, cmd)), append(want, Result{Err: &kv.Error{Code: kv.CodeNotReady}})
 		}
 	}
-	r.log(encodeBatch(o.clock, testOrigin, cmds), want)
+	r.log(command.EncodeBatch(o.clock, testOrigin, cmds), want)
 }
 
 func (r *modelRun) log(data []byte, want []Result) {
@@ -353,7 +356,7 @@ func (r *modelRun) part() {
 		b.term = r.term
 	}
 	last := len(b.parts) == 1
-	r.log(encodeChunk(entry{stamp: r.o.clock, origin: testOrigin, chunkID: b.id, chunkSeq: b.seq, chunkLast: last, chunk: b.parts[0]}), nil)
+	r.log(command.EncodeChunk(command.Entry{Stamp: r.o.clock, Origin: testOrigin, ChunkID: b.id, ChunkSeq: b.seq, ChunkLast: last, Chunk: b.parts[0]}), nil)
 	b.parts, b.seq = b.parts[1:], b.seq+1
 	if !last {
 		return
@@ -367,7 +370,7 @@ func (r *modelRun) part() {
 }
 
 // lease returns a command about a lease for the log position at, and the expected result.
-func (r *modelRun) lease(at position) ([]byte, Result) {
+func (r *modelRun) lease(at codec.Position) ([]byte, Result) {
 	o, id := r.o, randomLease(r.rng)
 	since, exists := o.leases[id]
 	start := func() Result {
@@ -391,11 +394,11 @@ func (r *modelRun) lease(at position) ([]byte, Result) {
 			return o.done()
 		})
 	case n <= 2: // the decision may be of an earlier term, or older than a renewal
-		x := leaseExpiry{term: r.term - r.rng.Uint64N(4)/3, leases: []dueLease{{id, position{index: since.index, sub: since.sub + r.rng.Uint64N(4)/3}}}}
-		if exists && x.term == r.term && x.leases[0].since == since {
+		x := command.EndLeases{Term: r.term - r.rng.Uint64N(4)/3, Leases: []command.DueLease{{ID: id, Since: codec.Position{Index: since.Index, Sub: since.Sub + r.rng.Uint64N(4)/3}}}}
+		if exists && x.Term == r.term && x.Leases[0].Since == since {
 			o.endLease(id)
 		}
-		return x.encode(), o.done()
+		return x.Encode(), o.done()
 	case n == 3 && exists:
 		return EncodeRenew(id), start()
 	case n == 3:
@@ -445,16 +448,16 @@ func (r *modelRun) restore() ([]byte, Result) {
 	default:
 		l := NewRestoreLoad(p.id, p.next, 100)
 		for range r.rng.IntN(6) {
-			it := kv.Item{Key: modelKeys[r.rng.IntN(len(modelKeys))], Value: bytes.Repeat([]byte{byte(r.rng.Uint32())}, r.rng.IntN(3)*r.rng.IntN(pieceBytes))}
+			it := kv.Item{Key: modelKeys[r.rng.IntN(len(modelKeys))], Value: bytes.Repeat([]byte{byte(r.rng.Uint32())}, r.rng.IntN(3)*r.rng.IntN(mvcc.PieceBytes))}
 			it.Version, it.ContentType = 1+r.rng.Uint64N(5), "t/"+strconv.Itoa(r.rng.IntN(3))
 			if r.rng.IntN(3) == 0 {
-				it.ExpiresAt = timeOf(o.clock + r.rng.Uint64N(200_000) - 50_000)
+				it.ExpiresAt = codec.TimeOf(o.clock + r.rng.Uint64N(200_000) - 50_000)
 			}
 			en := kv.BackupEntry{Item: it, Deleted: r.rng.IntN(4) == 0}
 			if err := l.Add(&en); err != nil {
 				r.t.Fatal(err)
 			}
-			if en.Deleted || !it.ExpiresAt.IsZero() && millis(it.ExpiresAt) < o.clock {
+			if en.Deleted || !it.ExpiresAt.IsZero() && codec.Millis(it.ExpiresAt) < o.clock {
 				delete(p.keys, it.Key)
 			} else {
 				p.keys[it.Key] = it
@@ -486,7 +489,7 @@ func (r *modelRun) access() ([]byte, Result) {
 			delete(o.policies, policy)
 		}
 	case 2:
-		c.SetToken = &kv.Token{Name: token, Policy: policy, Hash: kv.HashToken(token), ExpiresAt: timeOf(r.rng.Uint64N(2) * o.clock)}
+		c.SetToken = &kv.Token{Name: token, Policy: policy, Hash: kv.HashToken(token), ExpiresAt: codec.TimeOf(r.rng.Uint64N(2) * o.clock)}
 		if o.policies[policy] {
 			o.tokens[token] = policy
 		} else {
@@ -513,7 +516,7 @@ func (r *modelRun) pin(id string) ([]byte, Result) {
 		cmd = EncodeOnce(once, o.clock, cmd)
 	}
 	return cmd, o.do(once, func() Result {
-		p := kv.Pin{ID: id, Revision: rev, ExpiresAt: timeOf(o.clock + uint64(ttl/time.Millisecond))}
+		p := kv.Pin{ID: id, Revision: rev, ExpiresAt: codec.TimeOf(o.clock + uint64(ttl/time.Millisecond))}
 		o.pins = append(o.pins, p)
 		return Result{Txn: kv.TxnResult{Succeeded: true, Revision: o.rev}, Pin: p}
 	})

@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/integrity"
 	"github.com/settkv/sett/kv"
 )
 
@@ -18,10 +21,10 @@ func loggedAsJSON() []any {
 	settings.MaxRevisionKeys = 5
 	policy := kv.Policy{Name: "shop", Rules: []kv.Rule{{Prefix: "a/\xff", Rights: []kv.Permission{kv.PermissionRead, kv.PermissionWrite, kv.PermissionDelete, kv.PermissionWatch}}},
 		Cluster: []kv.Permission{kv.PermissionMembers, kv.PermissionSnapshots, kv.PermissionAuth, kv.PermissionDebug}}
-	token := kv.Token{Name: "till", Policy: "shop", Hash: [32]byte{1, 2, 3}, ExpiresAt: timeOf(1_700_000_000_123)}
+	token := kv.Token{Name: "till", Policy: "shop", Hash: [32]byte{1, 2, 3}, ExpiresAt: codec.TimeOf(1_700_000_000_123)}
 	return []any{
 		settings, policy, token,
-		initCommand{ClusterID: "c-1", ClusterName: "sett", Settings: settings},
+		command.Init{ClusterID: "c-1", ClusterName: "sett", Settings: settings},
 		kv.SettingsChange{
 			HistoryRetention: &settings.HistoryRetention, HistoryRetentionBytes: &settings.HistoryRetentionBytes,
 			MaxKeyBytes: &settings.MaxKeyBytes, MaxValueBytes: &settings.MaxValueBytes, MaxRequestBytes: &settings.MaxRequestBytes,
@@ -34,7 +37,7 @@ func loggedAsJSON() []any {
 		clusterJSON{ID: "c-1", Name: "sett"},
 		pin{ID: "pin-7-1", Revision: 3, Expires: 4, Made: [2]uint64{7, 1}},
 		restored{ID: 1, Revision: 2, Keys: 3, SHA256: [32]byte{4}, Repeated: true},
-		termStart{Term: 1, Index: 2, Clock: 3},
+		integrity.TermStart{Term: 1, Index: 2, Clock: 3},
 	}
 }
 
@@ -42,8 +45,8 @@ func loggedAsJSON() []any {
 func TestJSONNamesAreGolden(t *testing.T) {
 	var out bytes.Buffer
 	for _, v := range loggedAsJSON() {
-		text, back := encodeJSON(v), reflect.New(reflect.TypeOf(v)).Interface()
-		if err := decodeJSON(text, back); err != nil || !bytes.Equal(encodeJSON(back), text) {
+		text, back := codec.EncodeJSON(v), reflect.New(reflect.TypeOf(v)).Interface()
+		if err := codec.DecodeJSON(text, back); err != nil || !bytes.Equal(codec.EncodeJSON(back), text) {
 			t.Errorf("%s was decoded as %+v: %v", text, back, err)
 		}
 		fmt.Fprintf(&out, "%T: %s\n", v, text)

@@ -1,19 +1,19 @@
 package fsm
 
 import (
-	"crypto/sha256"
 	"encoding/binary"
-	"slices"
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
 // The result of a command with an idempotency key is stored, so that a retried command gets the same result (ADR
 // 0011). It is written in the same commit as the command's changes. Everything here is a function of state and log.
 const (
-	onceHashBytes       = 16
 	storedResultVersion = 2
 	// onceWindow is the longest time that a command with an idempotency key may take from the request to its
 	// application, in cluster milliseconds. It equals the longest time of a request. onceKeep is how long a result is
@@ -37,18 +37,9 @@ type onceLimits struct{ results, bytes uint64 }
 
 func defaultOnceLimits() onceLimits { return onceLimits{results: 16 << 20, bytes: 2 << 30} }
 
-type onceHash [onceHashBytes]byte
-
-// hashOnce returns a 16-byte hash of an idempotency key. A collision of two keys takes about 2^64 tries, and the hash
-// of the request then still differs.
-func hashOnce(key string) onceHash {
-	sum := sha256.Sum256([]byte(key))
-	return onceHash(sum[:onceHashBytes])
-}
-
 // storedResult is the result of a command with an idempotency key.
 type storedResult struct {
-	request onceHash
+	request command.Hash
 	decided uint64 // cluster milliseconds
 	size    uint64 // of the body, in bytes
 	body    []byte // an encoded Result; nil if it lies in pieces that were not read
@@ -59,75 +50,75 @@ func (o *storedResult) bytes() uint64          { return o.size + resultOverheadB
 
 // resultBodyBytes returns the size of the bodies of all stored results. Their overhead doesn't count for the limit of
 // bytes: that of many small results would leave no space for big ones.
-func (s *state) resultBodyBytes() uint64 { return s.resultBytes - s.results*resultOverheadBytes }
+func resultBodyBytes(s *mvcc.State) uint64 { return s.ResultBytes - s.Results*resultOverheadBytes }
 
 // pieces returns the number of pieces of the body, 0 if the body is in the record itself.
 func (o *storedResult) pieces() uint32 {
-	if o.size <= pieceBytes {
+	if o.size <= mvcc.PieceBytes {
 		return 0
 	}
-	return piecesOf(o.size)
+	return mvcc.PiecesOf(o.size)
 }
 
 func (o *storedResult) encode() []byte {
-	e := encoder{b: make([]byte, 0, 48+min(len(o.body), pieceBytes))}
-	e.byte(storedResultVersion)
-	e.b = append(e.b, o.request[:]...)
-	e.uvarint(o.decided, o.size)
+	e := codec.Encoder{Buf: make([]byte, 0, 48+min(len(o.body), mvcc.PieceBytes))}
+	e.Byte(storedResultVersion)
+	e.Buf = append(e.Buf, o.request[:]...)
+	e.Uvarint(o.decided, o.size)
 	if o.pieces() == 0 {
-		e.b = append(e.b, o.body...)
+		e.Buf = append(e.Buf, o.body...)
 	}
-	return e.b
+	return e.Buf
 }
 
 func decodeStoredResult(b []byte) (*storedResult, error) {
-	d := decoder{b: b}
-	d.version(storedResultVersion)
-	o := &storedResult{request: d.onceHash(), decided: d.uvarint(), size: d.uvarint()}
+	d := codec.Decoder{Buf: b}
+	d.Version(storedResultVersion)
+	o := &storedResult{request: command.DecodeHash(&d), decided: d.Uvarint(), size: d.Uvarint()}
 	if o.pieces() == 0 {
-		if o.body, d.b = d.b, nil; uint64(len(o.body)) != o.size {
-			d.fail()
+		if o.body, d.Buf = d.Buf, nil; uint64(len(o.body)) != o.size {
+			d.Fail()
 		}
 	}
-	return o, d.end()
+	return o, d.End()
 }
 
-func resultKey(h onceHash) []byte { return append([]byte{spaceResults}, h[:]...) }
+func resultKey(h command.Hash) []byte { return append([]byte{mvcc.SpaceResults}, h[:]...) }
 
-func resultPieceKey(h onceHash, i uint32) []byte {
+func resultPieceKey(h command.Hash, i uint32) []byte {
 	return binary.BigEndian.AppendUint32(resultKey(h), i)
 }
 
 // storedResult returns the result under h, nil if there is none.
-func (b *batch) storedResult(h onceHash) (*storedResult, error) {
+func (b *batch) storedResult(h command.Hash) (*storedResult, error) {
 	if o, ok := b.results[h]; ok {
 		return o, nil
 	}
-	v, found, err := b.view.image.r.Get(resultKey(h))
+	v, found, err := b.view.image.Reader.Get(resultKey(h))
 	if err != nil || !found {
 		return nil, err
 	}
 	o, err := decodeStoredResult(v)
-	return o, corrupt(err, "a stored result cannot be read")
+	return o, codec.Corrupt(err, "a stored result cannot be read")
 }
 
 // setResult replaces the stored result old under h by o. Either may be nil. commit writes the record itself.
-func (b *batch) setResult(h onceHash, old, o *storedResult) {
+func (b *batch) setResult(h command.Hash, old, o *storedResult) {
 	s, w := &b.f.state, b.w
 	var pieces, oldPieces uint32
 	if old != nil {
-		s.results--
-		s.resultBytes -= old.bytes()
+		s.Results--
+		s.ResultBytes -= old.bytes()
 		oldPieces = old.pieces()
-		w.Delete(resultTimeKey(old.decided, string(h[:])))
+		w.Delete(mvcc.ResultTimeKey(old.decided, string(h[:])))
 	}
 	if o != nil {
-		s.results++
-		s.resultBytes += o.bytes()
+		s.Results++
+		s.ResultBytes += o.bytes()
 		pieces = o.pieces()
-		w.Set(resultTimeKey(o.decided, string(h[:])), nil)
+		w.Set(mvcc.ResultTimeKey(o.decided, string(h[:])), nil)
 		for i := range pieces {
-			w.Set(resultPieceKey(h, i), pieceOf(o.body, i))
+			w.Set(resultPieceKey(h, i), mvcc.PieceOf(o.body, i))
 		}
 		if pieces == 0 {
 			b.pending += len(o.body)
@@ -149,7 +140,7 @@ type aging struct {
 
 type agingResult struct {
 	decided uint64
-	hash    onceHash
+	hash    command.Hash
 }
 
 // settleResults commits the batch if one of its results may have expired, so that forget finds every expired result
@@ -158,8 +149,8 @@ type agingResult struct {
 func (b *batch) settleResults() error {
 	switch {
 	case len(b.results) == 0:
-		b.since = b.f.state.clock
-	case b.f.state.clock >= b.since+onceKeep:
+		b.since = b.f.state.Clock
+	case b.f.state.Clock >= b.since+onceKeep:
 		return b.flush()
 	}
 	return nil
@@ -170,7 +161,7 @@ func (b *batch) forget(limit int) error {
 	f := b.f
 	for n := 0; n < limit; {
 		if len(f.aging.next) == 0 {
-			if f.state.clock < f.aging.none {
+			if f.state.Clock < f.aging.none {
 				return nil
 			}
 			if err := b.loadAging(); err != nil {
@@ -181,7 +172,7 @@ func (b *batch) forget(limit int) error {
 			}
 		}
 		a := f.aging.next[0]
-		if a.decided+onceKeep > f.state.clock {
+		if a.decided+onceKeep > f.state.Clock {
 			return nil
 		}
 		f.aging.next = f.aging.next[1:]
@@ -201,17 +192,17 @@ func (b *batch) forget(limit int) error {
 // because more of them may follow.
 func (b *batch) loadAging() error {
 	f := b.f
-	it := b.view.image.r.Scan(engine.ScanOptions{Start: []byte{spaceResultTimes}, End: resultTimeKey(b.since, ""), KeysOnly: true})
+	it := b.view.image.Reader.Scan(engine.ScanOptions{Start: []byte{mvcc.SpaceResultTimes}, End: mvcc.ResultTimeKey(b.since, ""), KeysOnly: true})
 	defer it.Close()
 	for len(f.aging.next) < agingWindow && it.Next() {
-		ms, hash, err := splitTime(it.Key()[1:])
-		if err != nil || len(hash) != onceHashBytes {
+		ms, hash, err := mvcc.SplitTime(it.Key()[1:])
+		if err != nil || len(hash) != command.HashBytes {
 			return kv.Errorf(kv.CodeCorruption, "the index of stored results has a malformed key")
 		}
-		if b.gone(onceHash([]byte(hash)), ms) {
+		if b.gone(command.Hash([]byte(hash)), ms) {
 			continue
 		}
-		f.aging.next = append(f.aging.next, agingResult{ms, onceHash([]byte(hash))})
+		f.aging.next = append(f.aging.next, agingResult{ms, command.Hash([]byte(hash))})
 	}
 	if len(f.aging.next) == 0 {
 		f.aging.none = b.since + onceKeep
@@ -220,7 +211,7 @@ func (b *batch) loadAging() error {
 }
 
 // gone reports whether this batch has removed or replaced the stored result that was decided at ms.
-func (b *batch) gone(h onceHash, ms uint64) bool {
+func (b *batch) gone(h command.Hash, ms uint64) bool {
 	o, ok := b.results[h]
 	return ok && (o == nil || o.decided != ms)
 }
@@ -239,7 +230,7 @@ const (
 // ones are accepted. Otherwise one client could block the writes of all others, with 256 requests for a value of 8 MiB
 // or a few thousand requests of 100 000 operations.
 func (b *batch) checkResultFits(ops int, returned uint64) error {
-	if uint64(ops)*resultOpBytes+returned > smallResultBytes && b.f.state.resultBodyBytes() >= b.f.limits.bytes/2 {
+	if uint64(ops)*resultOpBytes+returned > smallResultBytes && resultBodyBytes(&b.f.state) >= b.f.limits.bytes/2 {
 		return errOnceFull()
 	}
 	return nil
@@ -251,95 +242,57 @@ func errOnceFull() *kv.Error {
 	return e
 }
 
-// onceHead precedes a command that has an idempotency key.
-type onceHead struct {
-	hash       onceHash
-	request    onceHash
-	receivedAt uint64 // cluster milliseconds at which a node received the request; 0: unknown
-}
-
-// EncodeOnce adds an idempotency key to a command. receivedAt is the cluster time in milliseconds at which a node received
-// the request, 0 if unknown.
-func EncodeOnce(o kv.Idempotency, receivedAt uint64, cmd []byte) []byte {
-	e := encoder{b: make([]byte, 0, len(cmd)+64)}
-	e.byte(cmdOnce)
-	e.once(o, receivedAt)
-	return append(e.b, cmd...)
-}
-
-// EncodeAlias adds a second idempotency key to a command that already has one. If a result is stored under either key,
-// the command counts as a retry. A new result is stored under the second key only while authentication is off.
-func EncodeAlias(key string, cmd []byte) []byte {
-	h := hashOnce(key)
-	return slices.Concat([]byte{cmdAlias}, h[:], cmd)
-}
-
 // WantsAlias reports whether a command with a token should get an alias at the cluster time now. That is the case from
 // the third feature level on, while authentication is off and for onceKeep after it was turned on.
 func (f *FSM) WantsAlias(now time.Time) bool {
 	p := f.pub.Load()
-	return p.level >= thirdLevel && (!p.access.Enabled || millis(now) < p.access.EnabledAt+onceKeep)
-}
-
-func (e *encoder) once(o kv.Idempotency, receivedAt uint64) {
-	h := hashOnce(o.Key)
-	e.b = append(e.b, h[:]...)
-	e.b = append(e.b, o.Request[:onceHashBytes]...)
-	e.uvarint(receivedAt)
-}
-
-func (d *decoder) onceHash() (h onceHash) {
-	d.hash(h[:])
-	return h
-}
-
-func (d *decoder) once() onceHead {
-	return onceHead{hash: d.onceHash(), request: d.onceHash(), receivedAt: d.uvarint()}
+	return p.Level >= command.ThirdLevel && (!p.access.Enabled || codec.Millis(now) < p.access.EnabledAt+onceKeep)
 }
 
 // applyOnce applies a command with an idempotency key. If a result is stored for the key, it returns that and applies
 // nothing.
-func (b *batch) applyOnce(c *command, wanted bool) (Result, error) {
+func (b *batch) applyOnce(c *command.Parsed, wanted bool) (Result, error) {
 	if err := b.settleResults(); err != nil {
 		return Result{}, err
 	}
-	s, head := &b.f.state, c.once
-	reject := func(e *kv.Error) (Result, error) { return Result{Err: e, Txn: kv.TxnResult{Revision: s.rev}}, nil }
-	found := head.hash
+	s, head := &b.f.state, c.Once
+	reject := func(e *kv.Error) (Result, error) { return Result{Err: e, Txn: kv.TxnResult{Revision: s.Rev}}, nil }
+	found := head.Hash
 	was, err := b.storedResult(found)
-	if err == nil && c.aliased {
+	if err == nil && c.Aliased {
 		var other *storedResult
-		if other, err = b.storedResult(c.alias); other != nil && other.live(s.clock) {
-			found, was = c.alias, other
+		if other, err = b.storedResult(c.Alias); other != nil && other.live(s.Clock) {
+			found, was = c.Alias, other
 		}
 	}
 	if err != nil {
 		return Result{}, err
 	}
-	if was != nil && was.live(s.clock) {
-		if was.request != head.request {
+	if was != nil && was.live(s.Clock) {
+		if was.request != head.Request {
 			return reject(kv.NotApplied(kv.CodeConflict, "the idempotency key was used for another request; choose a new one"))
 		}
+		b.returned = was.size
 		if !wanted {
-			return Result{returned: was.size}, nil
+			return Result{}, nil
 		}
 		return b.replay(found, was)
 	}
-	if head.receivedAt > 0 && s.clock > head.receivedAt+onceWindow {
+	if head.ReceivedAt > 0 && s.Clock > head.ReceivedAt+onceWindow {
 		return reject(kv.NotApplied(kv.CodeTimeout,
 			"the write reached the log too late for its idempotency key, and the result of an earlier attempt may be gone; read the keys before you retry"))
 	}
 	if err := b.forget(forgetAtOnce); err != nil {
 		return Result{}, err
 	}
-	if o, changed := b.results[head.hash]; changed { // forget may have removed it
+	if o, changed := b.results[head.Hash]; changed { // forget may have removed it
 		was = o
 	}
 	limits := b.f.limits
-	if c.reserved {
+	if c.Kind == command.KindAccess { // an administrator must be able to revoke the token that has reached the limits
 		limits = onceLimits{2 * limits.results, 2 * limits.bytes}
 	}
-	if was == nil && (s.results >= limits.results || s.resultBodyBytes() >= limits.bytes) {
+	if was == nil && (s.Results >= limits.results || resultBodyBytes(s) >= limits.bytes) {
 		return reject(errOnceFull())
 	}
 	open := !b.f.metadata.access.Enabled // the command may change that
@@ -347,23 +300,23 @@ func (b *batch) applyOnce(c *command, wanted bool) (Result, error) {
 	if err != nil || res.Err != nil && res.Err.Code == kv.CodeOverloaded {
 		return res, err // not stored, because the client retries with the same key
 	}
-	o := &storedResult{request: head.request, decided: s.clock, body: EncodeResult(&res)}
+	o := &storedResult{request: head.Request, decided: s.Clock, body: EncodeResult(&res)}
 	o.size = uint64(len(o.body))
-	b.setResult(head.hash, was, o)
-	if c.aliased && open {
-		if was, err = b.storedResult(c.alias); err == nil {
-			b.setResult(c.alias, was, o)
+	b.setResult(head.Hash, was, o)
+	if c.Aliased && open {
+		if was, err = b.storedResult(c.Alias); err == nil {
+			b.setResult(c.Alias, was, o)
 		}
 	}
 	return res, err
 }
 
-func (b *batch) replay(h onceHash, o *storedResult) (Result, error) {
+func (b *batch) replay(h command.Hash, o *storedResult) (Result, error) {
 	body := o.body
 	if o.pieces() > 0 && body == nil {
 		body = make([]byte, 0, o.size)
 		for i := range o.pieces() {
-			piece, _, err := b.view.image.r.Get(resultPieceKey(h, i))
+			piece, _, err := b.view.image.Reader.Get(resultPieceKey(h, i))
 			if err != nil {
 				return Result{}, err
 			}
@@ -374,6 +327,6 @@ func (b *batch) replay(h onceHash, o *storedResult) (Result, error) {
 		return Result{}, kv.Errorf(kv.CodeCorruption, "the pieces of a stored result of %d bytes have %d", o.size, len(body))
 	}
 	res, err := DecodeResult(body)
-	res.Txn.Replayed, res.returned = true, o.size
-	return res, corrupt(err, "a stored result cannot be read")
+	res.Txn.Replayed = true
+	return res, codec.Corrupt(err, "a stored result cannot be read")
 }

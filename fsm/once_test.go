@@ -25,7 +25,7 @@ func TestDelayedRetryIsNotApplied(t *testing.T) {
 			}
 			at(decided, decided)
 			receivedAt := decided + after
-			if r := at(receivedAt, receivedAt+delay); m.state.rev != 2 || delay <= onceWindow && !r.Txn.Replayed {
+			if r := at(receivedAt, receivedAt+delay); m.state.Rev != 2 || delay <= onceWindow && !r.Txn.Replayed {
 				t.Errorf("a retry received %d ms after the first was decided and %d ms on its way: %+v", after, delay, r)
 			}
 		}
@@ -120,8 +120,8 @@ func TestOnceIsBounded(t *testing.T) {
 	if r := once("0", put("k", "v")); r.Err != nil || r.Txn.Replayed || r.Txn.Revision != 5 {
 		t.Fatalf("past its time: %+v", r)
 	}
-	if m.state.results > 2 {
-		t.Errorf("%d stored results are kept", m.state.results)
+	if m.state.Results > 2 {
+		t.Errorf("%d stored results are kept", m.state.Results)
 	}
 	// The result of a command that changes nothing is stored too.
 	if r := once("none", del("absent")); r.Err != nil || r.Txn.Replayed {
@@ -137,8 +137,8 @@ func TestOnceIsBounded(t *testing.T) {
 		t.Fatalf("%d at %d, %v: %v", next, clock, ok, err)
 	}
 	m.ApplyBatch([]Log{m.entry(next+1, EncodeExpire(10))})
-	if _, ok, err := m.NextExpiry(); ok || err != nil || m.state.results != 0 || m.state.resultBytes != 0 {
-		t.Fatalf("%d stored results of %d bytes are left: %v", m.state.results, m.state.resultBytes, err)
+	if _, ok, err := m.NextExpiry(); ok || err != nil || m.state.Results != 0 || m.state.ResultBytes != 0 {
+		t.Fatalf("%d stored results of %d bytes are left: %v", m.state.Results, m.state.ResultBytes, err)
 	}
 	clock = next + 1
 	// A command that took too long to reach the log is rejected.

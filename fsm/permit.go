@@ -50,21 +50,3 @@ func errPermit() *kv.Error {
 	e.RetryAfter = time.Second
 	return e
 }
-
-// AppendPermit appends the encoding of p to b.
-func AppendPermit(b []byte, p Permit) []byte { return append(append(b, byte(len(p))), p...) }
-
-// CutPermit decodes the permit at the start of b and returns the bytes after it. ok is false if b is too short.
-func CutPermit(b []byte) (p Permit, rest []byte, ok bool) {
-	if len(b) == 0 || len(b) <= int(b[0]) {
-		return "", nil, false
-	}
-	end := 1 + int(b[0])
-	return Permit(b[1:end]), b[end:], true
-}
-
-// EncodePermitted encodes a command that applies cmd only if p still holds.
-func EncodePermitted(p Permit, cmd []byte) []byte {
-	b := append(make([]byte, 0, 2+len(p)+len(cmd)), cmdPermit)
-	return append(AppendPermit(b, p), cmd...)
-}

@@ -3,17 +3,19 @@ package fsm
 import (
 	"bytes"
 	"cmp"
-	"math"
 	"slices"
 	"strings"
 
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/cost"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
 // each calls f with the keys of a range in v, until it returns false. own is nil if the key has no slot.
-func (t *txn) each(v *view, r kv.Range, reverse bool, f func(key string, own *slot, rec *record) (bool, error)) error {
+func (t *txn) each(v *view, r kv.Range, reverse bool, f func(key string, own *slot, rec *mvcc.Record) (bool, error)) error {
 	if t.ranges++; t.ranges > 1 {
-		if err := t.visit(rangeCost); err != nil {
+		if err := t.visit(command.RangeCost); err != nil {
 			return err
 		}
 	}
@@ -44,11 +46,11 @@ func (t *txn) each(v *view, r kv.Range, reverse bool, f func(key string, own *sl
 
 func (t *txn) deleteRange(op *kv.Op) (kv.OpResult, error) {
 	res := kv.OpResult{Kind: op.Kind}
-	err := t.each(t.v, op.Range, false, func(key string, own *slot, rec *record) (bool, error) {
+	err := t.each(t.v, op.Range, false, func(key string, own *slot, rec *mvcc.Record) (bool, error) {
 		if res.More = op.Limit > 0 && res.Deleted == uint64(op.Limit); res.More {
 			return false, nil
 		}
-		if op.Previous && t.level >= secondLevel { // older versions ignore the flag
+		if op.Previous && t.level >= command.SecondLevel { // older versions ignore the flag
 			if err := t.addItem(&res, key, rec, op.KeysOnly); err != nil {
 				return false, err
 			}
@@ -65,15 +67,15 @@ func (t *txn) deleteRange(op *kv.Op) (kv.OpResult, error) {
 	return res, err
 }
 
-// addItem adds a key to the items of res.
-func (t *txn) addItem(res *kv.OpResult, key string, rec *record, keysOnly bool) (err error) {
+// AddItem adds a key to the items of res.
+func (t *txn) addItem(res *kv.OpResult, key string, rec *mvcc.Record, keysOnly bool) (err error) {
 	var it *kv.Item
 	if !keysOnly {
 		it, err = t.item(key, rec)
 	} else {
 		err = t.countReturned(key, rec, 0)
 		if t.wanted {
-			it = rec.item(key)
+			it = rec.Item(key)
 			it.Value = nil
 		}
 	}
@@ -83,33 +85,25 @@ func (t *txn) addItem(res *kv.OpResult, key string, rec *record, keysOnly bool) 
 	return err
 }
 
-// queryOf returns the query of a range, and the most items that it returns.
-func queryOf(op *kv.Op) (q kv.Query, limit int) {
-	if op.Query != nil {
-		q = *op.Query
-	}
-	return q, min(cmp.Or(op.Limit, math.MaxInt), math.MaxInt/4)
-}
-
 func (t *txn) readRange(op *kv.Op) (kv.OpResult, error) {
 	res := kv.OpResult{Kind: op.Kind}
-	q, limit := queryOf(op)
+	q, limit := command.QueryOf(op)
 	v, err := t.viewAt(q.Revision)
 	if err != nil {
 		return res, err
 	}
 	counts, sorts, found := q.Count || q.CountOnly, q.SortBy != kv.SortKey, 0
 	best := ranking{t: t, by: q.SortBy, reverse: op.Reverse, limit: limit}
-	err = t.each(v, op.Range, op.Reverse, func(key string, _ *slot, rec *record) (bool, error) {
+	err = t.each(v, op.Range, op.Reverse, func(key string, _ *slot, rec *mvcc.Record) (bool, error) {
 		if counts {
 			res.Count++
 		}
-		if q.CountOnly || !q.Admits(rec.create, rec.mod) {
+		if q.CountOnly || !q.Admits(rec.Create, rec.Mod) {
 			return true, nil
 		}
-		if found++; found > maxVisitedKeys && op.Limit == 0 && t.abandoned == nil { // see encoder.op
+		if found++; found > command.MaxVisitedKeys && op.Limit == 0 && t.abandoned == nil { // see encoder.op
 			return false, kv.NotApplied(kv.CodeTooLarge,
-				"a range of a write may return %d keys at most; give it a limit of at most that", maxVisitedKeys)
+				"a range of a write may return %d keys at most; give it a limit of at most that", command.MaxVisitedKeys)
 		}
 		switch res.More = found > limit; {
 		case sorts:
@@ -127,17 +121,17 @@ func (t *txn) readRange(op *kv.Op) (kv.OpResult, error) {
 }
 
 // viewAt returns the data at a past revision, or with 0 the data that the transaction sees. The image lacks the history
-// of uncommitted commands, so cmdPastTxn commits them first.
+// of uncommitted commands, so command.KindPastTxn commits them first.
 func (t *txn) viewAt(rev kv.Revision) (*view, error) {
 	if rev == 0 {
 		return t.v, nil
 	}
-	if err := t.v.image.readable(rev, t.floor); err != nil {
+	if err := t.v.image.Readable(rev, t.floor); err != nil {
 		e := kv.AsError(err)
 		e.Outcome = kv.OutcomeNotApplied
 		return nil, e
 	}
-	return newView(t.v.image.past(rev, t.visit)), t.visit(pastCost)
+	return newView(t.v.image.Past(rev, t.visit)), t.visit(command.PastCost)
 }
 
 // ranking finds the first keys of a range in an order other than that of the keys. It holds twice its limit at most.
@@ -154,30 +148,30 @@ type ranking struct {
 // ranked is a key with the number or the value by which it is sorted.
 type ranked struct {
 	key    string
-	rec    *record
+	rec    *mvcc.Record
 	number uint64
 	value  []byte
 	memory int
 }
 
-func (r *ranking) add(key string, rec *record) (err error) {
-	k := ranked{key: key, rec: rec, memory: recordMemory + len(key) + len(rec.contentType) + len(rec.value)}
-	if r.by == kv.SortValue && rec.inPieces() {
-		k.memory += int(rec.size)
-		err = r.t.countCompared(rec.size)
+func (r *ranking) add(key string, rec *mvcc.Record) (err error) {
+	k := ranked{key: key, rec: rec, memory: cost.RecordMemory + len(key) + len(rec.ContentType) + len(rec.Value)}
+	if r.by == kv.SortValue && rec.InPieces() {
+		k.memory += int(rec.Size)
+		err = r.t.countCompared(rec.Size)
 	}
 	if err = cmp.Or(err, r.hold(k.memory)); err != nil {
 		return err
 	}
 	switch r.by {
 	case kv.SortVersion:
-		k.number = rec.version
+		k.number = rec.Version
 	case kv.SortCreateRevision:
-		k.number = uint64(rec.create)
+		k.number = uint64(rec.Create)
 	case kv.SortModRevision:
-		k.number = uint64(rec.mod)
+		k.number = uint64(rec.Mod)
 	default:
-		k.value, err = r.t.v.image.value(rec)
+		k.value, err = r.t.v.image.Value(rec)
 	}
 	if r.keys = append(r.keys, k); len(r.keys) >= 2*r.limit {
 		r.prune()
@@ -188,7 +182,7 @@ func (r *ranking) add(key string, rec *record) (err error) {
 // hold admits n more bytes.
 func (r *ranking) hold(n int) error {
 	r.held += n
-	if limit := r.t.limits.scaled(maxSortedBytes); uint64(r.held) > limit {
+	if limit := r.t.limits.Scaled(command.MaxSortedBytes); uint64(r.held) > limit {
 		return kv.NotApplied(kv.CodeTooLarge, "a sorted range may take %d bytes of memory at most; give it a lower limit", limit)
 	}
 	if r.held <= r.admitted {

@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
@@ -40,13 +43,13 @@ func TestNestingIsBounded(t *testing.T) {
 	if _, err := EncodeTxn(tx, 0); !errors.Is(err, kv.ErrInvalidArgument) {
 		t.Errorf("one level too many: %v", err)
 	}
-	var e encoder
-	e.txn(&tx)
-	if _, err := checkTxn(e.b); !errors.Is(err, errMalformed) {
+	var e codec.Encoder
+	command.EncodeTxnBody(&e, &tx)
+	if _, err := command.DecodeTxn(&codec.Decoder{Buf: e.Buf}); !errors.Is(err, codec.ErrMalformed) {
 		t.Errorf("decoding one level too many: %v", err)
 	}
 	deeper := Result{Txn: kv.TxnResult{Ops: []kv.OpResult{{Txn: &r.Txn}}}}
-	if _, err := DecodeResult(EncodeResult(&deeper)); !errors.Is(err, errMalformed) {
+	if _, err := DecodeResult(EncodeResult(&deeper)); !errors.Is(err, codec.ErrMalformed) {
 		t.Errorf("decoding a result of one level too many: %v", err)
 	}
 }
@@ -54,7 +57,7 @@ func TestNestingIsBounded(t *testing.T) {
 func TestContradictoryOptionsAreRejected(t *testing.T) {
 	t.Parallel()
 	for want, ops := range map[string][]kv.Op{
-		"a lease or a ttl":      {{Kind: kv.OpPut, Key: "a", Lease: 1, TTL: time.Hour}, {Kind: kv.OpPut, Key: "a", KeepLease: true, ExpiresAt: timeOf(1)}},
+		"a lease or a ttl":      {{Kind: kv.OpPut, Key: "a", Lease: 1, TTL: time.Hour}, {Kind: kv.OpPut, Key: "a", KeepLease: true, ExpiresAt: codec.TimeOf(1)}},
 		"only a put":            {{Kind: kv.OpIncr, Key: "a", Lease: 1}, {Kind: kv.OpDelete, Key: "a", KeepValue: true}},
 		"keeps the lease":       {{Kind: kv.OpPut, Key: "a", Lease: 1, KeepLease: true}},
 		"keeps the value":       {{Kind: kv.OpPut, Key: "a", Value: []byte("v"), KeepValue: true}},
@@ -105,7 +108,7 @@ func TestComparedValuesAreBounded(t *testing.T) {
 	cond := kv.Cond{Key: "a", Target: kv.CondValue, Op: kv.CmpGreater} // reads one piece
 	for extra, want := range []error{nil, kv.ErrTooLarge} {
 		for _, tx := range []kv.Txn{
-			{Then: slices.Repeat([]kv.Op{sorted}, maxComparedBytes>>20+extra)}, {If: slices.Repeat([]kv.Cond{cond}, maxComparedBytes/pieceBytes+extra)},
+			{Then: slices.Repeat([]kv.Op{sorted}, command.MaxComparedBytes>>20+extra)}, {If: slices.Repeat([]kv.Cond{cond}, command.MaxComparedBytes/mvcc.PieceBytes+extra)},
 		} {
 			if _, err := m.txn(tx); !errors.Is(err, want) {
 				t.Errorf("%d conditions and %d ranges: %v, want %v", len(tx.If), len(tx.Then), err, want)
@@ -118,13 +121,13 @@ func TestOnlyAReadSortsMoreKeysThanATransactionMayVisit(t *testing.T) {
 	long.Test(t)
 	m := newMachine(t)
 	for _, prefix := range []string{"a", "b", "c"} {
-		m.putNumbered(prefix+"%06d", maxReturnedKeys/3+1)
+		m.putNumbered(prefix+"%06d", command.MaxReturnedKeys/3+1)
 	}
 	tx := kv.Txn{Then: []kv.Op{query(2, kv.Query{SortBy: kv.SortModRevision, Count: true})}}
 	tx.Then[0].Reverse = true
 	admitted := 0
 	r, err := m.View(tx, 0, func(n int) error { admitted += n; return nil })
-	if err != nil || r.Ops[0].Count != maxReturnedKeys+2 || r.Ops[0].Items[1].Key != "c000001" || admitted > 2000 {
+	if err != nil || r.Ops[0].Count != command.MaxReturnedKeys+2 || r.Ops[0].Items[1].Key != "c000001" || admitted > 2000 {
 		t.Errorf("%+v with %d bytes: %v", r, admitted, err)
 	}
 	if _, err := m.txn(tx); !errors.Is(err, kv.ErrTooLarge) {
@@ -151,11 +154,11 @@ func TestPastRangeCountsTheKeysThatItSkips(t *testing.T) {
 	m.mustTxn(put("newer", ""), put("passing", ""))
 	m.mustTxn(del("passing"))
 	m.apply(EncodeCompact(oldest))
-	const visited = pastCost + 4
+	const visited = command.PastCost + 4
 	past := query(0, kv.Query{Revision: rev})
 	for _, past.Reverse = range []bool{false, true} {
 		for extra, want := range []error{nil, kv.ErrTooLarge} {
-			filler := slices.Repeat([]kv.Cond{{Key: "kept", Target: kv.CondVersion, Op: kv.CmpGreater}}, maxVisitedKeys-visited+extra)
+			filler := slices.Repeat([]kv.Cond{{Key: "kept", Target: kv.CondVersion, Op: kv.CmpGreater}}, command.MaxVisitedKeys-visited+extra)
 			if _, err := m.txn(kv.Txn{If: filler, Then: []kv.Op{past}}); !errors.Is(err, want) {
 				t.Errorf("reverse %t, %d keys too many: %v", past.Reverse, extra, err)
 			}
@@ -200,7 +203,7 @@ func TestEstimatesSeeNestedOperationsAndThePast(t *testing.T) {
 		tx := kv.Txn{Then: []kv.Op{nested(kv.Txn{Else: []kv.Op{c.op}})}}
 		returned, err := m.ReturnedBytes(&tx)
 		if cost := mustCost(t, m, tx, 0); err != nil || returned/size != c.values || cost.DiskBytes/size != c.values {
-			t.Errorf("%s: returns %d bytes and costs %+v: %v", describeCommand(mustEncode(t, tx)), returned, cost, err)
+			t.Errorf("%s: returns %d bytes and costs %+v: %v", command.Describe(mustEncode(t, tx)), returned, cost, err)
 		}
 	}
 	if c := MaxCost(kv.Txn{Then: []kv.Op{nested(kv.Txn{Else: []kv.Op{put("a", value)}})}}); c.GrowthBytes < size {

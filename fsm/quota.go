@@ -1,10 +1,11 @@
 package fsm
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -14,59 +15,39 @@ func (b *batch) checkQuotas(t *txn) error {
 	if len(quotas) == 0 {
 		return nil
 	}
-	more := map[string]*counter{}
-	var order []*counter
+	more := map[string]*kv.Usage{}
+	var order []*kv.Usage
 	for _, s := range t.slots {
-		keys, bytes := difference(s.key, s.cur, s.next)
+		keys, bytes := mvcc.Difference(s.key, s.cur, s.next)
 		for name := range kv.Directories(s.key) {
 			if _, limited := quotas[name]; !limited {
 				continue
 			}
 			c := more[name]
 			if c == nil {
-				c = &counter{name: name}
+				c = &kv.Usage{Directory: name}
 				more[name] = c
 				order = append(order, c)
 			}
-			c.keys += keys
-			c.bytes += bytes
+			c.Keys += keys
+			c.Bytes += bytes
 		}
 	}
 	for _, c := range order {
-		used, err := b.f.directories.at(b.view.image.r, c.name)
+		used, err := b.f.directories.At(b.view.image.Reader, c.Directory)
 		if err != nil {
 			return err
 		}
 		for _, q := range []struct {
 			what              string
 			used, more, limit uint64
-		}{{"keys", used.keys, c.keys, quotas[c.name].Keys}, {"bytes", used.bytes, c.bytes, quotas[c.name].Bytes}} {
+		}{{"keys", used.Keys, c.Keys, quotas[c.Directory].Keys}, {"bytes", used.Bytes, c.Bytes, quotas[c.Directory].Bytes}} {
 			if grows := int64(q.more) > 0; grows && q.limit > 0 && q.used+q.more > q.limit {
-				return kv.NotApplied(kv.CodeQuotaExceeded, "the directory %.200q may hold %d %s and would hold more; delete some, or raise its quota", c.name, q.limit, q.what)
+				return kv.NotApplied(kv.CodeQuotaExceeded, "the directory %.200q may hold %d %s and would hold more; delete some, or raise its quota", c.Directory, q.limit, q.what)
 			}
 		}
 	}
 	return nil
-}
-
-// EncodeQuota encodes the command that changes the quota of a directory. It is idempotent.
-func EncodeQuota(c kv.DirectoryQuota) []byte {
-	return append(encodeNumbers(cmdQuota, c.Keys, c.Bytes), c.Directory...)
-}
-
-func (d *decoder) quota() kv.DirectoryQuota {
-	return kv.DirectoryQuota{Quota: kv.Quota{Keys: d.uvarint(), Bytes: d.uvarint()}, Directory: d.rest()}
-}
-
-func checkQuota(d *decoder) kv.DirectoryQuota {
-	c := d.quota()
-	d.failWith(kv.CheckDirectory(c.Directory))
-	return c
-}
-
-func describeQuota(d *decoder) string {
-	c := d.quota()
-	return fmt.Sprintf("of %q: %d keys, %d bytes", c.Directory, c.Keys, c.Bytes)
 }
 
 func (b *batch) setQuota(c kv.DirectoryQuota) Result {
@@ -83,7 +64,7 @@ func (b *batch) setQuota(c kv.DirectoryQuota) Result {
 		return rejected(kv.CodeConflict, "%d directories have quotas already; remove some", kv.MaxQuotas)
 	default:
 		quotas[c.Directory] = c.Quota
-		b.set(name, encodeJSON(c.Quota))
+		b.set(name, codec.EncodeJSON(c.Quota))
 	}
 	b.f.metadata.quotas = quotas
 	return Result{}

@@ -3,6 +3,8 @@ package fsm
 import (
 	"context"
 
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -13,20 +15,20 @@ func (f *FSM) Get(key string, rev kv.Revision, admit kv.Admit) (kv.Item, kv.Revi
 	if err != nil {
 		return kv.Item{}, 0, err
 	}
-	defer im.close()
-	im.cached = true
-	rec, err := im.record(key)
+	defer im.Close()
+	im.Cached = true
+	rec, err := im.Record(key)
 	if err != nil {
-		return kv.Item{}, im.rev, f.failIfCorrupt(err)
+		return kv.Item{}, im.Rev, f.failIfCorrupt(err)
 	}
 	if rec == nil {
-		return kv.Item{}, im.rev, kv.Errorf(kv.CodeNotFound, "there is no such key at revision %d", im.rev)
+		return kv.Item{}, im.Rev, kv.Errorf(kv.CodeNotFound, "there is no such key at revision %d", im.Rev)
 	}
-	if err := admit.Ask(int(rec.size)); err != nil {
-		return kv.Item{}, im.rev, err
+	if err := admit.Ask(int(rec.Size)); err != nil {
+		return kv.Item{}, im.Rev, err
 	}
-	it, err := im.item(key, rec)
-	return *it, im.rev, f.failIfCorrupt(err)
+	it, err := im.Item(key, rec)
+	return *it, im.Rev, f.failIfCorrupt(err)
 }
 
 // View is ViewContext without a deadline.
@@ -40,23 +42,23 @@ func (f *FSM) ViewContext(ctx context.Context, tx kv.Txn, rev kv.Revision, admit
 	if !tx.ReadOnly() {
 		return kv.TxnResult{}, kv.Errorf(kv.CodeInternal, "a transaction that writes was evaluated as a read")
 	}
-	if err := validateTxn(tx); err != nil {
+	if err := command.ValidateTxn(tx); err != nil {
 		return kv.TxnResult{}, asRead(err)
 	}
 	im, err := f.imageAt(rev)
 	if err != nil {
 		return kv.TxnResult{}, err
 	}
-	defer im.close()
-	t := im.state.begin(newView(im), &tx, &f.pub.Load().settings)
+	defer im.Close()
+	t := beginTxn(&im.State, newView(im), &tx, &f.pub.Load().settings)
 	t.wanted, t.abandoned, t.admit, t.floor = true, ctx.Err, admit, f.pub.Load().floor
-	t.maxReturned = t.limits.scaled(maxReturnedBytes) + returnedSlack
-	im.skipped = func(string, bool) error { return ctx.Err() }
+	t.maxReturned = t.limits.Scaled(command.MaxReturnedBytes) + command.ReturnedSlack
+	im.Skipped = func(string, bool) error { return ctx.Err() }
 	res, err := t.run(&tx)
 	if err != nil {
-		return kv.TxnResult{Revision: im.rev}, f.failIfCorrupt(asRead(err))
+		return kv.TxnResult{Revision: im.Rev}, f.failIfCorrupt(asRead(err))
 	}
-	res.Revision = im.rev
+	res.Revision = im.Rev
 	return res, nil
 }
 
@@ -68,4 +70,39 @@ func asRead(err error) error {
 		return &read
 	}
 	return err
+}
+
+// History returns a page of the changes of a key, the newest first. The values must not be modified. admit is called before
+// each change is read.
+func (f *FSM) History(q kv.HistoryQuery, admit kv.Admit) (kv.History, error) {
+	im, err := f.imageAt(q.Revision)
+	if err != nil {
+		return kv.History{}, err
+	}
+	defer im.Close()
+	h, err := im.KeyHistory(q, admit)
+	return h, f.failIfCorrupt(err)
+}
+
+// Usage returns what the directories of q hold. next is the first directory that the limit has left out, or "". rev is the
+// revision of the result.
+func (f *FSM) Usage(q kv.UsageQuery) (list []kv.Usage, next string, rev kv.Revision, err error) {
+	im, err := f.read()
+	if err != nil {
+		return nil, "", 0, err
+	}
+	defer im.Close()
+	list, next, err = im.Usage(q, f.pub.Load().quotas)
+	return list, next, im.Rev, f.failIfCorrupt(err)
+}
+
+// Retained returns the oldest revision that the history retention keeps. The retention keeps the state at cluster time
+// ms and all later changes, but at most maxBytes of changed keys and values (0: no limit). The revisions of one change
+// block are kept or compacted together.
+func (f *FSM) Retained(ms, maxBytes uint64) (rev kv.Revision, err error) {
+	err = f.reading(func(im *mvcc.Image) (err error) {
+		rev, err = im.Retained(ms, maxBytes)
+		return err
+	})
+	return rev, err
 }

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -26,9 +29,9 @@ type model struct {
 	once    map[string]modelOutcome
 	pins    []kv.Pin
 	oldest  kv.Revision
-	floor   kv.Revision             // of the last compactOnce
-	floored bool                    // there was one
-	leases  map[kv.LeaseID]position // of the last grant or renewal
+	floor   kv.Revision                   // of the last compactOnce
+	floored bool                          // there was one
+	leases  map[kv.LeaseID]codec.Position // of the last grant or renewal
 	quotas  map[string]kv.Quota
 	// policies has the names of the policies, and tokens the policy of each token.
 	policies map[string]bool
@@ -53,9 +56,9 @@ type modelOutcome struct {
 
 func newModel() *model {
 	return &model{
-		rev: firstRevision, oldest: firstRevision, clock: 1_000_000, keys: map[string]kv.Item{},
-		past: map[kv.Revision]map[string]kv.Item{firstRevision: {}}, once: map[string]modelOutcome{}, quotas: map[string]kv.Quota{}, policies: map[string]bool{}, tokens: map[string]string{},
-		leases: map[kv.LeaseID]position{},
+		rev: mvcc.FirstRevision, oldest: mvcc.FirstRevision, clock: 1_000_000, keys: map[string]kv.Item{},
+		past: map[kv.Revision]map[string]kv.Item{mvcc.FirstRevision: {}}, once: map[string]modelOutcome{}, quotas: map[string]kv.Quota{}, policies: map[string]bool{}, tokens: map[string]string{},
+		leases: map[kv.LeaseID]codec.Position{},
 	}
 }
 
@@ -186,7 +189,7 @@ func (o *model) commit(w *modelWork) {
 func (o *model) expire(limit int) int {
 	var due []kv.Item
 	for _, it := range o.keys {
-		if !it.ExpiresAt.IsZero() && millis(it.ExpiresAt) < o.clock {
+		if !it.ExpiresAt.IsZero() && codec.Millis(it.ExpiresAt) < o.clock {
 			due = append(due, it)
 		}
 	}
@@ -208,7 +211,7 @@ func (o *model) expire(limit int) int {
 
 func (o *model) advance(ms uint64) {
 	o.clock += ms
-	o.pins = slices.DeleteFunc(o.pins, func(p kv.Pin) bool { return millis(p.ExpiresAt) < o.clock })
+	o.pins = slices.DeleteFunc(o.pins, func(p kv.Pin) bool { return codec.Millis(p.ExpiresAt) < o.clock })
 	if o.restore != nil && o.restore.touched+restoreIdle < o.clock {
 		o.restore = nil
 	}
@@ -227,7 +230,7 @@ func (o *model) switchTo(rev kv.Revision, sum [32]byte) kv.Restored {
 	if o.rev++; rev >= o.rev {
 		o.rev = rev + lostRevisions
 	}
-	o.keys, o.leases = map[string]kv.Item{}, map[kv.LeaseID]position{}
+	o.keys, o.leases = map[string]kv.Item{}, map[kv.LeaseID]codec.Position{}
 	for k, it := range r.keys {
 		it.CreateRevision, it.ModRevision = o.rev, o.rev
 		o.keys[k] = it
@@ -306,11 +309,11 @@ func within(items map[string]kv.Item, r kv.Range, reverse bool) []string {
 func (w *modelWork) expiry(op *kv.Op) time.Time {
 	switch {
 	case !op.ExpiresAt.IsZero():
-		return timeOf(max(millis(op.ExpiresAt), w.o.clock+1))
+		return codec.TimeOf(max(codec.Millis(op.ExpiresAt), w.o.clock+1))
 	case op.TTL == 0:
 		return time.Time{}
 	}
-	return timeOf(w.o.clock + uint64(op.TTL/time.Millisecond))
+	return codec.TimeOf(w.o.clock + uint64(op.TTL/time.Millisecond))
 }
 
 func (w *modelWork) read(op *kv.Op) (kv.OpResult, *kv.Error) {
@@ -355,7 +358,7 @@ func (w *modelWork) op(op *kv.Op) (kv.OpResult, *kv.Error) {
 	if exists && op.Kind == kv.OpGet {
 		r.Item = &old
 	}
-	if exists && op.Previous && !isRange(op.Kind) {
+	if exists && op.Previous && !command.IsRange(op.Kind) {
 		r.Previous = &old
 	}
 	switch op.Kind {
@@ -426,7 +429,7 @@ func (w *modelWork) op(op *kv.Op) (kv.OpResult, *kv.Error) {
 			r.Deleted++
 		}
 	}
-	if it, ok := w.next[op.Key]; ok && !isRange(op.Kind) && op.Kind != kv.OpGet {
+	if it, ok := w.next[op.Key]; ok && !command.IsRange(op.Kind) && op.Kind != kv.OpGet {
 		r.ModRevision = it.ModRevision
 	}
 	return r, nil

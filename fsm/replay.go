@@ -16,7 +16,7 @@ func (f *FSM) replayLocked() error {
 	if !ok {
 		return nil
 	}
-	for end := f.state.index; f.delivered < end; {
+	for end := f.state.Index; f.delivered < end; {
 		logs, err := readEntries(log, f.delivered+1, end, replayEntries)
 		if err != nil {
 			return fmt.Errorf("replay the log: %w", err)

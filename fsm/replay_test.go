@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
 
@@ -34,17 +35,17 @@ func TestSnapshotIsSentBeforeRaftDeliversAgain(t *testing.T) {
 	m.index++ // an entry that Raft does not deliver
 	configuration := deliver(Log{Configuration: true, Data: testConfiguration()})
 	chunked := incr("chunked")
-	deliver(Log{Data: encodeChunk(entry{origin: testOrigin, chunkID: 1, chunk: chunked[:3]})})
+	deliver(Log{Data: command.EncodeChunk(command.Entry{Origin: testOrigin, ChunkID: 1, Chunk: chunked[:3]})})
 	torn := m.entry(0, incr("first"), incr("second"))
-	torn.Data = encodeBatch(0, testOrigin, [][]byte{incr("first")})
+	torn.Data = command.EncodeBatch(0, testOrigin, [][]byte{incr("first")})
 	m.batchBytes = 1 // each command is a commit
 	m.ApplyBatch([]Log{torn})
 	if err := m.store.Close(); err != nil {
 		t.Fatal(err)
 	}
 	m.open()
-	if m.state.sub != 1 {
-		t.Fatalf("the machine restarts at %+v, want the middle of an entry", m.state.position)
+	if m.state.Sub != 1 {
+		t.Fatalf("the machine restarts at %+v, want the middle of an entry", m.state.Position)
 	}
 	log, err := storeLog(m.log)
 	if err != nil {
@@ -66,7 +67,7 @@ func TestSnapshotIsSentBeforeRaftDeliversAgain(t *testing.T) {
 		m.ApplyBatch([]Log{l})
 	}
 	m.snapshot()
-	follower.ApplyBatch([]Log{deliver(Log{Data: encodeChunk(entry{origin: testOrigin, chunkID: 1, chunkSeq: 1, chunkLast: true, chunk: chunked[3:]})})})
+	follower.ApplyBatch([]Log{deliver(Log{Data: command.EncodeChunk(command.Entry{Origin: testOrigin, ChunkID: 1, ChunkSeq: 1, ChunkLast: true, Chunk: chunked[3:]})})})
 	for _, key := range []string{"first", "second", "chunked"} {
 		if it, _, err := follower.Get(key, 0); err != nil || string(it.Value) != "1" {
 			t.Errorf("%s is %q, want 1: %v", key, it.Value, err)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -128,11 +130,11 @@ func TestWatcherPassesOverTheRestore(t *testing.T) {
 func TestReplacedDataIsRemoved(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	big := strings.Repeat("x", 3*pieceBytes)
+	big := strings.Repeat("x", 3*mvcc.PieceBytes)
 	for i := range 20 {
 		m.mustTxn(put(string(rune('a'+i)), big), kv.Op{Kind: kv.OpPut, Key: "ttl", Value: []byte("v"), TTL: time.Hour})
 	}
-	m.restore(9, kv.Item{Key: "kept", Value: []byte(big), Version: 1, ExpiresAt: timeOf(1 << 40)})
+	m.restore(9, kv.Item{Key: "kept", Value: []byte(big), Version: 1, ExpiresAt: codec.TimeOf(1 << 40)})
 	l := NewRestoreLoad(10, 0, 0)
 	if err := l.Add(&kv.BackupEntry{Item: kv.Item{Key: "abandoned", Value: []byte(big), Version: 1}}); err != nil {
 		t.Fatal(err)
@@ -155,13 +157,13 @@ func TestReplacedDataIsRemoved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer im.close()
-	it := im.r.Scan(engine.ScanOptions{KeysOnly: true})
+	defer im.Close()
+	it := im.Reader.Scan(engine.ScanOptions{KeysOnly: true})
 	defer it.Close()
 	n := 0
 	for it.Next() {
-		if k := it.Key(); k[0] != spaceMetadata {
-			if set, _ := splitKey(k); set != im.state.set {
+		if k := it.Key(); k[0] != mvcc.SpaceMetadata {
+			if set, _ := mvcc.SplitKey(k); set != im.State.Set {
 				t.Errorf("left: %q", k)
 			}
 			n++
@@ -177,9 +179,9 @@ func TestReplacedDataIsRemoved(t *testing.T) {
 // A trim keeps the data of a restore in progress, whatever the numbers of the data sets are.
 func TestTrimKeepsARestoreInProgress(t *testing.T) {
 	t.Parallel()
-	for _, sets := range []dataset{1, 126, 127, 254, 255, 382, 16_382} {
+	for _, sets := range []mvcc.DataSet{1, 126, 127, 254, 255, 382, 16_382} {
 		m := newMachine(t)
-		m.state.sets = sets
+		m.state.Sets = sets
 		m.restore(9, kv.Item{Key: "old", Version: 1})
 		l := NewRestoreLoad(10, 0, 0)
 		if err := l.Add(&kv.BackupEntry{Item: kv.Item{Key: "new", Version: 1}}); err != nil {
@@ -190,11 +192,11 @@ func TestTrimKeepsARestoreInProgress(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, _, err := m.Get("old", 0); err != nil {
-			t.Errorf("data set %d: %v", m.state.set, err)
+			t.Errorf("data set %d: %v", m.state.Set, err)
 		}
 		m.apply(EncodeRestoreSwitch(10, 1, 0, [32]byte{}))
 		if _, _, err := m.Get("new", 0); err != nil {
-			t.Errorf("data set %d: %v", m.state.set, err)
+			t.Errorf("data set %d: %v", m.state.Set, err)
 		}
 	}
 }

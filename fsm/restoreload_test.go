@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -36,7 +38,7 @@ func (m *machine) restoreAt(t *testing.T, rev kv.Revision, entries ...kv.BackupE
 	if rev == 0 {
 		encode = EncodeRestoreSwitch
 	}
-	cmds := [][]byte{EncodeLevel(secondLevel), EncodeRestoreBegin(id, 0)}
+	cmds := [][]byte{EncodeLevel(command.SecondLevel), EncodeRestoreBegin(id, 0)}
 	for i, e := range entries {
 		cmds = append(cmds, loadOf(t, id, uint64(i), rev != 0, e))
 	}
@@ -127,7 +129,7 @@ func TestBackupsCarryLeasesThatARestoreLetsRunOut(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	attach := func(key string, id kv.LeaseID) kv.Revision {
-		m.apply(EncodeLevel(secondLevel), EncodeGrant(id, 0, time.Duration(id)*time.Minute, fmt.Sprint("owner", int(id))))
+		m.apply(EncodeLevel(command.SecondLevel), EncodeGrant(id, 0, time.Duration(id)*time.Minute, fmt.Sprint("owner", int(id))))
 		return m.mustTxn(kv.Op{Kind: kv.OpPut, Key: key, Value: []byte("v"), Lease: id}).Revision
 	}
 	base := attach("a", 1)
@@ -161,18 +163,18 @@ func TestBackupsCarryLeasesThatARestoreLetsRunOut(t *testing.T) {
 func TestRestoreRejectsALeaseWithTooManyKeys(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	m.apply(EncodeLevel(secondLevel), EncodeRestoreBegin(1, 0))
+	m.apply(EncodeLevel(command.SecondLevel), EncodeRestoreBegin(1, 0))
 	im, err := m.read()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer im.close()
+	defer im.Close()
 	w, err := m.store.Engine().Begin()
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.Set(im.state.sets.leaseKey(7), (&lease{ttl: 1000, keys: kv.MaxLeaseKeys - 1}).encode()) // instead of loading that many
-	if err := w.Commit(im.state.encode()); err != nil {
+	w.Set(im.State.Sets.LeaseKey(7), (&mvcc.Lease{TTL: 1000, Keys: kv.MaxLeaseKeys - 1}).Encode()) // instead of loading that many
+	if err := w.Commit(im.State.Encode()); err != nil {
 		t.Fatal(err)
 	}
 	res := m.apply(loadOf(t, 1, 0, true, entryAt("a", "", 2, 2, 7)), loadOf(t, 1, 1, true, entryAt("b", "", 2, 2, 7)), EncodeRestoreExact(1, 1, 9, [32]byte{}))
@@ -185,8 +187,8 @@ func TestOnlyLeasesAndExactRestoresNeedTheSecondLevel(t *testing.T) {
 	t.Parallel()
 	plain, deleted := entryAt("a", "v", 2, 2, 0), kv.BackupEntry{Item: kv.Item{Key: "b"}, Deleted: true}
 	for level, cmds := range map[uint64][][]byte{
-		firstLevel:  {EncodeRestoreBegin(1, 0), loadOf(t, 1, 0, false, plain, deleted), EncodeRestoreSwitch(1, 1, 5, [32]byte{})},
-		secondLevel: {loadOf(t, 1, 0, false, plain, entryAt("c", "", 2, 2, 7)), loadOf(t, 1, 0, true, deleted), EncodeRestoreExact(1, 0, 5, [32]byte{})},
+		command.FirstLevel:  {EncodeRestoreBegin(1, 0), loadOf(t, 1, 0, false, plain, deleted), EncodeRestoreSwitch(1, 1, 5, [32]byte{})},
+		command.SecondLevel: {loadOf(t, 1, 0, false, plain, entryAt("c", "", 2, 2, 7)), loadOf(t, 1, 0, true, deleted), EncodeRestoreExact(1, 0, 5, [32]byte{})},
 	} {
 		for i, cmd := range cmds {
 			if got := CommandLevel(cmd); got != level {

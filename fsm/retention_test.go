@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -40,8 +41,8 @@ func TestRetained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.Delete(dataset(0).blockKey(21, 0))
-	if err := w.Commit(m.state.encode()); err != nil {
+	w.Delete(mvcc.DataSet(0).BlockKey(21, 0))
+	if err := w.Commit(m.state.Encode()); err != nil {
 		t.Fatal(err)
 	}
 	var fatal error
@@ -56,7 +57,7 @@ func TestRetained(t *testing.T) {
 func TestRetainedAfterOneDelivery(t *testing.T) {
 	t.Parallel()
 	one, bundled := newMachine(t), newMachine(t)
-	const step = 2 * blockTime
+	const step = 2 * mvcc.BlockTime
 	for i := range uint64(50) {
 		one.ApplyBatch([]Log{one.entry((i+1)*step, mustTxnCommand(t, put("k", "v")))})
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
@@ -49,7 +50,7 @@ func TestRangeDeleteRemovesAsManyKeysAsTheSettingAllows(t *testing.T) {
 	if r, err := m.View(kv.Txn{Then: []kv.Op{count, count}}, 0, nil); err != nil || r.Ops[1].Count != keys {
 		t.Errorf("a read of all keys, twice: %+v, %v", r, err)
 	}
-	limit(heldShare * (keys + 1))
+	limit(command.HeldShare * (keys + 1))
 	if r, err := m.txn(kv.Txn{Then: []kv.Op{del("x"), count}}); err != nil || r.Ops[1].Count != keys {
 		t.Errorf("a write that reads all keys, with a higher setting: %+v, %v", r, err)
 	}

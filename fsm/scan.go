@@ -4,12 +4,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
-
-// refreshAfter is how long a scan reads from one commit. It then continues in the newest commit, at the same revision.
-// An open reader of an old commit would keep the data store from dropping overwritten data.
-const refreshAfter = time.Second
 
 // Scanner iterates over a range at one revision. It is not safe for concurrent use, uses constant memory, and must be
 // closed. It holds history for a bounded time only. A longer scan ends with kv.ErrCompacted; it never omits keys.
@@ -18,9 +15,9 @@ type Scanner struct {
 	f       *FSM
 	q       kv.Scan // rest of the scan
 	release func()
-	im      *image
+	im      *mvcc.Image
 	opened  time.Time
-	scan    *recordScan
+	scan    *mvcc.RecordScan
 	entry   kv.ScanEntry
 	begun   bool // entry is the last result
 	err     error
@@ -36,23 +33,23 @@ func (f *FSM) scanFor(q kv.Scan, rev kv.Revision, hold time.Duration) (*Scanner,
 	if err != nil {
 		return nil, err
 	}
-	release, ok := f.holds.take(im.rev, hold)
+	release, ok := f.holds.take(im.Rev, hold)
 	if !ok {
-		im.close()
-		return nil, im.state.compacted(im.rev)
+		im.Close()
+		return nil, im.State.Compacted(im.Rev)
 	}
 	s := &Scanner{f: f, q: q, release: release}
 	s.read(im)
 	return s, nil
 }
 
-func (s *Scanner) read(im *image) {
+func (s *Scanner) read(im *mvcc.Image) {
 	s.im, s.opened = im, time.Now()
-	s.scan = im.scan(s.q.Range, s.q.Reverse)
+	s.scan = im.Scan(s.q.Range, s.q.Reverse)
 }
 
 // Revision returns the revision of all results.
-func (s *Scanner) Revision() kv.Revision { return s.im.rev }
+func (s *Scanner) Revision() kv.Revision { return s.im.Rev }
 
 // Entry returns the current result. Its value is valid until the next call of Next.
 func (s *Scanner) Entry() *kv.ScanEntry { return &s.entry }
@@ -67,8 +64,8 @@ func (s *Scanner) Close() {
 	}
 	s.release()
 	s.release = nil
-	s.scan.close()
-	s.im.close()
+	s.scan.Close()
+	s.im.Close()
 	s.entry.Item.Value = nil
 }
 
@@ -87,7 +84,7 @@ func (s *Scanner) Next() bool {
 }
 
 func (s *Scanner) next() (bool, error) {
-	old, rolled := time.Since(s.opened) > refreshAfter, s.begun && s.entry.CommonPrefix != ""
+	old, rolled := time.Since(s.opened) > mvcc.RefreshAfter, s.begun && s.entry.CommonPrefix != ""
 	if s.begun && (old || rolled) {
 		var ok bool
 		if s.q, ok = s.q.Rest(s.entry); !ok {
@@ -96,19 +93,19 @@ func (s *Scanner) next() (bool, error) {
 	}
 	switch {
 	case old:
-		im, err := s.f.reopen(s.im.rev, s.im.rev)
+		im, err := s.f.reopen(s.im.Rev, s.im.Rev)
 		if err != nil {
 			return false, err
 		}
-		s.scan.close()
-		s.im.close()
+		s.scan.Close()
+		s.im.Close()
 		s.read(im)
 	case rolled && s.q.Reverse:
-		s.scan.seek(s.q.Range.End)
+		s.scan.Seek(s.q.Range.End)
 	case rolled:
-		s.scan.seek(s.q.Range.Start)
+		s.scan.Seek(s.q.Range.Start)
 	}
-	key, rec, err := s.scan.next()
+	key, rec, err := s.scan.Next()
 	if err != nil || rec == nil {
 		return false, err
 	}
@@ -122,10 +119,10 @@ func (s *Scanner) next() (bool, error) {
 	s.entry.Item.Value = nil
 	if !s.q.KeysOnly {
 		if err = s.admit(rec); err == nil {
-			rec.value, err = s.im.value(rec)
+			rec.Value, err = s.im.Value(rec)
 		}
 	}
-	s.entry = kv.ScanEntry{Item: *rec.item(key)}
+	s.entry = kv.ScanEntry{Item: *rec.Item(key)}
 	if s.q.KeysOnly {
 		s.entry.Item.Value = nil
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -86,8 +87,8 @@ func TestScrubFindsLostExpiry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.Delete(dataset(0).expiryKey(uint64(time.Hour/time.Millisecond), "k"))
-	if err := w.Commit(m.state.encode()); err != nil {
+	w.Delete(mvcc.DataSet(0).ExpiryKey(uint64(time.Hour/time.Millisecond), "k"))
+	if err := w.Commit(m.state.Encode()); err != nil {
 		t.Fatal(err)
 	}
 	if err := m.Scrub(context.Background()); !errors.Is(err, kv.ErrCorruption) {
@@ -132,7 +133,7 @@ func TestScrubWithinATrim(t *testing.T) {
 	m.ApplyBatch(logs)
 	m.apply(EncodeCompact(4))
 	tr := trimmer{f: m.FSM, limited: 3}
-	if err := tr.commit([][]byte{dataset(0).historyKey("k", 2)}, 0, m.state.trimmed); err != nil {
+	if err := tr.commit([][]byte{mvcc.DataSet(0).HistoryKey("k", 2)}, 0, m.state.Trimmed); err != nil {
 		t.Fatal(err)
 	}
 	m.crash()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
 )
@@ -22,7 +23,7 @@ func (f *FSM) labelLocked() (snapshot.Label, error) {
 	if err := f.err(); err != nil {
 		return snapshot.Label{}, err
 	}
-	if f.delivered < f.state.index {
+	if f.delivered < f.state.Index {
 		return snapshot.Label{}, errCatchingUp
 	}
 	b, err := f.newBatch()
@@ -31,7 +32,7 @@ func (f *FSM) labelLocked() (snapshot.Label, error) {
 	}
 	defer b.close()
 	b.changed = true
-	if f.covered != f.state.rev {
+	if f.covered != f.state.Rev {
 		f.checkpoint(b.w) // a snapshot is verified against the stored digest
 	}
 	if err := b.flush(); err != nil {
@@ -41,7 +42,7 @@ func (f *FSM) labelLocked() (snapshot.Label, error) {
 	return snapshot.Label{
 		Index: f.delivered, Term: f.deliveredTerm,
 		Configuration: f.configuration, ConfigurationIndex: f.configurationIndex,
-		Applied: f.state.index, Revision: uint64(f.state.rev), State: f.staging.encode(),
+		Applied: f.state.Index, Revision: uint64(f.state.Rev), State: f.staging.Encode(),
 		ClusterID: f.metadata.clusterID, ServerID: f.labelServer(), Time: time.Now().UTC(),
 	}, nil
 }
@@ -83,7 +84,7 @@ func (f *FSM) Capture() (snapshot.Label, *engine.Reader, error) {
 	}
 	r, err := f.store.Engine().Read()
 	if err != nil {
-		return l, nil, fmt.Errorf("capture revision %d: %w", f.state.rev, err)
+		return l, nil, fmt.Errorf("capture revision %d: %w", f.state.Rev, err)
 	}
 	return l, r, nil
 }
@@ -155,9 +156,9 @@ func (f *FSM) Install(stream io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("install: %w", err)
 	}
-	next, err := decodeState(f.store.PendingState(id))
+	next, err := mvcc.DecodeState(f.store.PendingState(id))
 	if err == nil {
-		err = f.enter(next.level)
+		err = f.enter(next.Level)
 	}
 	if err != nil {
 		err = fmt.Errorf("install: %w", err)
@@ -172,7 +173,7 @@ func (f *FSM) Install(stream io.Reader) error {
 	f.publish()
 	_, err = f.store.Switch(id, func() {
 		// The sender may have been trimming its history. The part before its oldest revision can have gaps.
-		f.holds.drop(next.compact)
+		f.holds.drop(next.Compact)
 	})
 	f.switching = false
 	if err != nil {

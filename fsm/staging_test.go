@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
 
@@ -18,14 +20,14 @@ func TestTransactionsDecodeAlikeInParts(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, body := range map[string][]byte{"whole": cmd[1:], "truncated": cmd[1 : len(cmd)-1], "too long": append(slices.Clone(cmd[1:]), 0)} {
-		whole, err := decodeTxn(&decoder{b: body})
+		whole, err := command.DecodeTxn(&codec.Decoder{Buf: body})
 		if (err == nil) != (name == "whole") || err == nil && whole.Else[len(whole.Else)-2].By != math.MinInt64 {
 			t.Fatalf("%s: %+v, %v", name, whole, err)
 		}
 		want := fmt.Sprint(whole, err)
 		for size := 1; size <= len(body); size++ {
 			parts := slices.Insert(slices.Collect(slices.Chunk(body, size)), 1, nil)
-			if got := fmt.Sprint(decodeTxn(&decoder{more: parts})); got != want {
+			if got := fmt.Sprint(command.DecodeTxn(&codec.Decoder{More: parts})); got != want {
 				t.Fatalf("%s in parts of %d bytes: got %s, want %s", name, size, got, want)
 			}
 		}

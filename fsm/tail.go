@@ -51,7 +51,7 @@ func (b *batch) settleTail(t *txn) error {
 			return err
 		}
 		if len(step) == stepKeys || left == 1 {
-			b.f.state.live += b.f.directories.writeBefore(b.w, key)
+			b.f.state.Live += b.f.directories.WriteBefore(b.w, key)
 			b.f.uncovered += len(step)
 			b.writeRecords(step)
 			step = step[:0]

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -21,7 +22,7 @@ func TestTailOfADeleteWritesTheSameAsSlots(t *testing.T) {
 		case 1:
 			load[i].Lease = 7
 		case 2:
-			load[i].Value = []byte(strings.Repeat("v", inlineBytes+1))
+			load[i].Value = []byte(strings.Repeat("v", mvcc.InlineBytes+1))
 		}
 	}
 	// The limit ends the delete within a directory.

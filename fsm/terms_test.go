@@ -4,6 +4,9 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/integrity"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -19,7 +22,7 @@ func machineAfter(t *testing.T, eras ...era) *machine {
 	m.apply(EncodeLevel(Level))
 	for _, e := range eras {
 		m.index++
-		logs := []Log{m.entry(0, EncodeLead(timeOf(e.clock)))}
+		logs := []Log{m.entry(0, EncodeLead(codec.TimeOf(e.clock)))}
 		for range e.writes {
 			logs = append(logs, m.entry(0, mustTxnCommand(t, put("k", "v"))))
 		}
@@ -34,7 +37,7 @@ func machineAfter(t *testing.T, eras ...era) *machine {
 func TestSnapshotMustContinueTheAppliedEntries(t *testing.T) {
 	t.Parallel()
 	many := []era{{2, 20, 5}}
-	for term := range uint64(maxTerms + 1) {
+	for term := range uint64(integrity.MaxTerms + 1) {
 		many = append(many, era{3 + term, 30, 0})
 	}
 	for name, c := range map[string]struct {
@@ -45,7 +48,7 @@ func TestSnapshotMustContinueTheAppliedEntries(t *testing.T) {
 		"next term":             {own: []era{{2, 20, 5}}, sent: []era{{2, 20, 5}, {3, 30, 0}}},
 		"no term yet":           {sent: []era{{2, 20, 5}, {3, 30, 5}}},
 		"own term is forgotten": {own: many[:1], sent: many},
-		"both lists are full":   {own: many[:maxTerms], sent: many},
+		"both lists are full":   {own: many[:integrity.MaxTerms], sent: many},
 		"one write is missing":  {own: []era{{2, 20, 5}}, sent: []era{{2, 20, 4}, {3, 30, 9}}, lost: true},
 		"two leaders later":     {own: []era{{2, 20, 5}}, sent: []era{{2, 20, 1}, {3, 30, 9}, {4, 40, 9}}, lost: true},
 		"own term is missing":   {own: []era{{2, 20, 1}, {3, 30, 5}}, sent: []era{{2, 20, 20}, {4, 40, 1}}, lost: true},
@@ -66,8 +69,8 @@ func TestSnapshotMustContinueTheAppliedEntries(t *testing.T) {
 			if c.lost {
 				want = before
 			}
-			if s, err := decodeState(m.store.Engine().State()); err != nil || s.rev != want {
-				t.Errorf("the store is at revision %d, want %d: %v", s.rev, want, err)
+			if s, err := mvcc.DecodeState(m.store.Engine().State()); err != nil || s.Rev != want {
+				t.Errorf("the store is at revision %d, want %d: %v", s.Rev, want, err)
 			}
 		})
 	}

@@ -1,12 +1,13 @@
 package fsm
 
 import (
-	"math"
 	"time"
+
+	"github.com/settkv/sett/internal/state/codec"
 )
 
 // Lead starts the leader's clock: Stamp advances from the cluster time that this node knows.
-func (f *FSM) Lead() { f.clock.Lead(f.pub.Load().clock) }
+func (f *FSM) Lead() { f.clock.Lead(f.pub.Load().Clock) }
 
 // Follow stops the leader's clock.
 func (f *FSM) Follow() { f.clock.Follow() }
@@ -22,15 +23,5 @@ func (f *FSM) ObserveLeaderTime(stamp uint64, asked time.Time) { f.clock.Observe
 // is false until this process has observed a leader's time or has led.
 func (f *FSM) ClusterTime() (now time.Time, ok bool) {
 	ms, ok := f.clock.Now()
-	return timeOf(ms), ok
-}
-
-func millis(t time.Time) uint64 { return uint64(max(0, t.UnixMilli())) }
-
-// timeOf converts milliseconds of cluster time to a time; 0 is the zero time.
-func timeOf(ms uint64) time.Time {
-	if ms == 0 || ms > math.MaxInt64 {
-		return time.Time{}
-	}
-	return time.UnixMilli(int64(ms)).UTC()
+	return codec.TimeOf(ms), ok
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
@@ -50,8 +51,8 @@ func TestTrimGoesOnWhenHistoryIsCompactedMeanwhile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if m.state.history > 1000 {
-		t.Fatalf("%d bytes of history are left", m.state.history)
+	if m.state.History > 1000 {
+		t.Fatalf("%d bytes of history are left", m.state.History)
 	}
 }
 
@@ -76,7 +77,7 @@ func TestStartWithinATrim(t *testing.T) {
 			if more, err = tr.step(); err != nil {
 				t.Fatal(err)
 			}
-			if m.state.trimmed == 2 || !more {
+			if m.state.Trimmed == 2 || !more {
 				m.crash()
 				m.checkDigest()
 				if _, err := m.Trim(context.Background()); err != nil {
@@ -138,7 +139,7 @@ func TestScanOutlivesItsHold(t *testing.T) {
 		o.until = time.Time{}
 	}
 	tr := trimmer{f: m.FSM}
-	for m.state.trimmed < s.Revision() || m.state.history > 300_000 {
+	for m.state.Trimmed < s.Revision() || m.state.History > 300_000 {
 		if more, err := tr.step(); err != nil || !more {
 			t.Fatal(more, err)
 		}
@@ -174,16 +175,16 @@ func TestScanThroughInstallAmidATrim(t *testing.T) {
 	s.Next()
 	both(mustTxnCommand(t, kv.Op{Kind: kv.OpDeleteRange}))
 	both(mustTxnCommand(t, put("a", "")))
-	both(EncodeCompact(leader.state.rev))
+	both(EncodeCompact(leader.state.Rev))
 	leader.mustTxn(put("b", ""))
 	tr := trimmer{f: leader.FSM}
-	for whole := leader.state.history; leader.state.trimmed < s.Revision() || leader.state.history == whole; {
+	for whole := leader.state.History; leader.state.Trimmed < s.Revision() || leader.state.History == whole; {
 		if more, err := tr.step(); err != nil || !more {
 			t.Fatal(more, err)
 		}
 	}
 	leader.snapshot()
-	s.im.close() // the install waits for open readers
+	s.im.Close() // the install waits for open readers
 	if err := follower.receive(leader); err != nil {
 		t.Fatal(err)
 	}
@@ -209,12 +210,12 @@ func TestTrimmingBigValuesIsNoBigCommit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var block blockWriter
+	var block mvcc.BlockWriter
 	for i := range uint32(200) {
-		block.add(w, &change{kind: kv.EventPut, rev: 3, key: "k", ended: []run{{rev: 2, n: i, count: 1000}}}, &m.state)
+		block.Add(w, &mvcc.Change{Kind: kv.EventPut, Rev: 3, Key: "k", Ended: []mvcc.Run{{Rev: 2, N: i, Count: 1000}}}, &m.state)
 	}
-	block.end(w, 0, false)
-	if err := w.Commit(m.state.encode()); err != nil {
+	block.End(w, 0, false)
+	if err := w.Commit(m.state.Encode()); err != nil {
 		t.Fatal(err)
 	}
 	m.apply(EncodeCompact(m.mustTxn(put("k", "3")).Revision))
@@ -239,9 +240,9 @@ func TestTrimReportsCorruption(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.Delete(dataset(0).blockKey(3, 0))
+	w.Delete(mvcc.DataSet(0).BlockKey(3, 0))
 	m.checkpoint(w) // otherwise the start would need that block
-	if err := w.Commit(m.state.encode()); err != nil {
+	if err := w.Commit(m.state.Encode()); err != nil {
 		t.Fatal(err)
 	}
 	m.apply(EncodeCompact(5))
@@ -327,7 +328,7 @@ func TestTrimWithoutRoomWritesNothing(t *testing.T) {
 	if n := trim(false); n > 0 {
 		t.Errorf("%d commits without free space", n)
 	}
-	if n := trim(true); n == 0 || m.state.history > 1000 {
-		t.Errorf("%d commits, and %d bytes of history are left", n, m.state.history)
+	if n := trim(true); n == 0 || m.state.History > 1000 {
+		t.Errorf("%d commits, and %d bytes of history are left", n, m.state.History)
 	}
 }

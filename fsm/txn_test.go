@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
@@ -270,7 +271,7 @@ func TestRangeLimits(t *testing.T) {
 func TestDeleteNeedsNoValues(t *testing.T) {
 	long.Test(t)
 	m := newMachine(t)
-	value := bytes.Repeat([]byte("x"), pieceBytes)
+	value := bytes.Repeat([]byte("x"), mvcc.PieceBytes)
 	for i := range 10 {
 		ops := make([]kv.Op, 100)
 		for j := range ops {
@@ -287,12 +288,12 @@ func TestDeleteNeedsNoValues(t *testing.T) {
 	for i := range 500 {
 		tx.Then = append(tx.Then, del(fmt.Sprintf("k%04d", 500+i)))
 	}
-	if _, err := m.state.begin(b.view, &tx, &m.metadata.settings).run(&tx); err != nil {
+	if _, err := beginTxn(&m.state, b.view, &tx, &m.metadata.settings).run(&tx); err != nil {
 		t.Fatal(err)
 	}
 	held := 0
 	for _, s := range b.view.slots {
-		held += len(s.cur.value)
+		held += len(s.cur.Value)
 	}
 	if len(b.view.slots) != 1000 || held != 0 {
 		t.Errorf("%d keys, %d bytes of old values held", len(b.view.slots), held)
@@ -311,7 +312,7 @@ func TestAppendsSharePieces(t *testing.T) {
 		want = append(want, line...)
 		last = m.mustTxn(kv.Op{Kind: kv.OpAppend, Key: "log", Value: line}).Revision
 	}
-	if h := m.state.history; h > 64*2*pieceBytes {
+	if h := m.state.History; h > 64*2*mvcc.PieceBytes {
 		t.Errorf("64 small appends to 8 MB have left %d bytes of history", h)
 	}
 	m.restart()

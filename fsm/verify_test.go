@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
@@ -36,12 +37,12 @@ func newRotting(t *testing.T) *rotting {
 	m.redeliver()
 
 	m.base = m.mustTxn(put("old", "1"), put("changed", "1"), put("deleted", "1")).Revision
-	m.stale = m.stored(dataset(0).currentKey("changed"))
+	m.stale = m.stored(mvcc.DataSet(0).CurrentKey("changed"))
 	m.must(m.backUp(0, 0))
 	_, _, err = m.Label() // stores the digest, which an older version does not do again before it sends a snapshot
 	m.must(err)
 	m.mustTxn(put("changed", "2"), del("deleted"))
-	m.mustTxn(put("big", strings.Repeat("v", 2*inlineBytes)))
+	m.mustTxn(put("big", strings.Repeat("v", 2*mvcc.InlineBytes)))
 	m.mustTxn(kv.Op{Kind: kv.OpPut, Key: "lease", TTL: time.Hour})
 	return m
 }
@@ -57,8 +58,8 @@ func (m *rotting) stored(key []byte) []byte {
 	m.t.Helper()
 	im, err := m.read()
 	m.must(err)
-	defer im.close()
-	v, found, err := im.r.Get(key)
+	defer im.Close()
+	v, found, err := im.Reader.Get(key)
 	if err != nil || !found {
 		m.t.Fatalf("%q: found %v, %v", key, found, err)
 	}
@@ -75,14 +76,14 @@ func (m *rotting) rot(key, value []byte) {
 	} else {
 		w.Set(key, value)
 	}
-	m.must(w.Commit(m.state.encode()))
+	m.must(w.Commit(m.state.Encode()))
 }
 
-func (m *rotting) firstPiece(key string) pieceName {
+func (m *rotting) firstPiece(key string) mvcc.PieceName {
 	m.t.Helper()
-	rec, err := decodeRecord(m.stored(dataset(0).currentKey(key)))
+	rec, err := mvcc.DecodeRecord(m.stored(mvcc.DataSet(0).CurrentKey(key)))
 	m.must(err)
-	return rec.runs[0].piece(0)
+	return rec.Runs[0].Piece(0)
 }
 
 // flip changes the last bit of a stored value.
@@ -122,7 +123,7 @@ func (m *rotting) sendUnchecked(to *machine) error {
 	r, err := m.store.Engine().Read()
 	m.must(err)
 	defer r.Close()
-	l := snapshot.Label{Index: m.index, Term: 1, Configuration: testConfiguration(), ConfigurationIndex: 1, Applied: m.index, State: m.staging.encode()}
+	l := snapshot.Label{Index: m.index, Term: 1, Configuration: testConfiguration(), ConfigurationIndex: 1, Applied: m.index, State: m.staging.Encode()}
 	sink, err := labelSink(to.store, l)
 	m.must(err)
 	_, err = snapshot.WriteStream(sink, snapshot.Header{Label: l}, r)
@@ -135,23 +136,23 @@ func (m *rotting) sendUnchecked(to *machine) error {
 
 func TestCorruptionDoesNotSpread(t *testing.T) {
 	t.Parallel()
-	const set dataset = 0
+	const set mvcc.DataSet = 0
 	for _, c := range []struct {
 		name   string
 		rot    func(*rotting)
 		failed string // the readers that must notice it
 	}{
 		{"nothing", func(*rotting) {}, ""},
-		{"an old key is lost", func(m *rotting) { m.rot(set.currentKey("old"), nil) }, "full past send receive"},
-		{"an old value is wrong", func(m *rotting) { m.flip(set.currentKey("old")) }, "full past send receive"},
-		{"a new key is lost", func(m *rotting) { m.rot(set.currentKey("big"), nil) }, "receive full incremental send"},
-		{"a new value is wrong", func(m *rotting) { m.flip(set.currentKey("changed")) }, "send full incremental"},
-		{"a stale record shows", func(m *rotting) { m.rot(set.currentKey("changed"), m.stale) }, "full incremental send receive"},
-		{"a deleted key is back", func(m *rotting) { m.rot(set.currentKey("deleted"), m.stale) }, "full incremental send receive"},
-		{"a piece is wrong", func(m *rotting) { m.flip(set.pieceKey(m.firstPiece("big"))) }, "full incremental send receive"},
-		{"history is lost", func(m *rotting) { m.rot(set.historyKey("deleted", m.base), nil) }, "past incremental send receive"},
-		{"the first changes are lost", func(m *rotting) { m.rot(set.blockKey(m.base+1, 0), nil) }, "incremental send receive"},
-		{"the last changes are lost", func(m *rotting) { m.rot(set.blockKey(m.base+3, 0), nil) }, "incremental send receive"},
+		{"an old key is lost", func(m *rotting) { m.rot(set.CurrentKey("old"), nil) }, "full past send receive"},
+		{"an old value is wrong", func(m *rotting) { m.flip(set.CurrentKey("old")) }, "full past send receive"},
+		{"a new key is lost", func(m *rotting) { m.rot(set.CurrentKey("big"), nil) }, "receive full incremental send"},
+		{"a new value is wrong", func(m *rotting) { m.flip(set.CurrentKey("changed")) }, "send full incremental"},
+		{"a stale record shows", func(m *rotting) { m.rot(set.CurrentKey("changed"), m.stale) }, "full incremental send receive"},
+		{"a deleted key is back", func(m *rotting) { m.rot(set.CurrentKey("deleted"), m.stale) }, "full incremental send receive"},
+		{"a piece is wrong", func(m *rotting) { m.flip(set.PieceKey(m.firstPiece("big"))) }, "full incremental send receive"},
+		{"history is lost", func(m *rotting) { m.rot(set.HistoryKey("deleted", m.base), nil) }, "past incremental send receive"},
+		{"the first changes are lost", func(m *rotting) { m.rot(set.BlockKey(m.base+1, 0), nil) }, "incremental send receive"},
+		{"the last changes are lost", func(m *rotting) { m.rot(set.BlockKey(m.base+3, 0), nil) }, "incremental send receive"},
 	} {
 		first, _, _ := strings.Cut(c.failed, " ")
 		for name, read := range map[string]func(*rotting) error{
@@ -189,7 +190,7 @@ func TestCorruptionDoesNotSpread(t *testing.T) {
 func TestScrubFindsAStaleRecordAfterARestart(t *testing.T) {
 	t.Parallel()
 	m := newRotting(t)
-	m.rot(dataset(0).currentKey("changed"), m.stale)
+	m.rot(mvcc.DataSet(0).CurrentKey("changed"), m.stale)
 	m.restart()
 	if err := m.Scrub(t.Context()); !errors.Is(err, kv.ErrCorruption) {
 		t.Errorf("the result is %v, want corruption", err)

@@ -5,20 +5,21 @@ import (
 
 	"github.com/google/btree"
 
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
 // view is the data that the next command sees: an image of the newest revision, overlaid with the changes of later
 // commands.
 type view struct {
-	image *image
+	image *mvcc.Image
 	slots map[string]*slot
 	// sorted contains the slots in the order of their keys. It is nil until a range is read. It may lack a key that
 	// exists neither in the image nor after the commands.
 	sorted *btree.BTreeG[*slot]
 	// deleted counts the keys that were deleted since the image was opened.
 	deleted int
-	leases  leaseTable
+	leases  mvcc.LeaseTable
 	caller  caller // of the current command
 }
 
@@ -27,16 +28,16 @@ type slot struct {
 	key string
 	// stored is the key's record in the image, cur the record after the finished commands, and next the record within
 	// the current command. nil means that the key is absent.
-	stored, cur, next *record
+	stored, cur, next *mvcc.Record
 
 	dirty   bool // cur may differ from stored
 	touched bool // the current command has changed the key, perhaps to the same value
 	expired bool // the change is an expiry
 }
 
-func newView(im *image) *view {
-	im.fresh, im.cached = fresh{}, true
-	return &view{image: im, slots: map[string]*slot{}, leases: leaseTable{r: im.r, set: im.state.set}}
+func newView(im *mvcc.Image) *view {
+	im.Fresh, im.Cached = mvcc.Fresh{}, true
+	return &view{image: im, slots: map[string]*slot{}, leases: mvcc.LeaseTable{Reader: im.Reader, Set: im.State.Set}}
 }
 
 // slot returns the key's slot, made from the image if it is new.
@@ -44,14 +45,14 @@ func (v *view) slot(key string) (*slot, error) {
 	if s := v.slots[key]; s != nil {
 		return s, nil
 	}
-	rec, err := v.image.record(key)
+	rec, err := v.image.Record(key)
 	if err != nil {
 		return nil, err
 	}
 	return v.enter(key, rec), nil
 }
 
-func (v *view) enter(key string, rec *record) *slot {
+func (v *view) enter(key string, rec *mvcc.Record) *slot {
 	s := &slot{key: key, stored: rec, cur: rec, next: rec}
 	v.slots[key] = s
 	v.order(s)
@@ -80,15 +81,15 @@ type viewScan struct {
 	v       *view
 	r       kv.Range
 	reverse bool
-	stored  *recordScan
-	key     string  // of rec
-	rec     *record // the image's next record, nil at its end
-	own     *slot   // the next slot in the range, nil if there is none
+	stored  *mvcc.RecordScan
+	key     string       // of rec
+	rec     *mvcc.Record // the image's next record, nil at its end
+	own     *slot        // the next slot in the range, nil if there is none
 }
 
 func (v *view) scan(r kv.Range, reverse bool) (*viewScan, error) {
 	v.sort()
-	s := &viewScan{v: v, r: r, reverse: reverse, stored: v.image.scan(r, reverse)}
+	s := &viewScan{v: v, r: r, reverse: reverse, stored: v.image.Scan(r, reverse)}
 	s.nextSlot(nil)
 	if err := s.nextStored(); err != nil {
 		s.close()
@@ -97,10 +98,10 @@ func (v *view) scan(r kv.Range, reverse bool) (*viewScan, error) {
 	return s, nil
 }
 
-func (s *viewScan) close() { s.stored.close() }
+func (s *viewScan) close() { s.stored.Close() }
 
 func (s *viewScan) nextStored() (err error) {
-	s.key, s.rec, err = s.stored.next()
+	s.key, s.rec, err = s.stored.Next()
 	return err
 }
 
@@ -133,14 +134,14 @@ func (s *viewScan) nextSlot(last *slot) {
 // next returns the next key with its slot, or with its record if it has no slot. Both are nil at the end. If the
 // current command has deleted a key, next returns its slot, which has no record. If an earlier command has deleted it,
 // next skips the key: a node that has committed that command no longer sees it, and all nodes must visit the same keys.
-func (s *viewScan) next() (key string, own *slot, rec *record, err error) {
+func (s *viewScan) next() (key string, own *slot, rec *mvcc.Record, err error) {
 	for {
 		if s.rec == nil && s.own == nil {
 			return "", nil, nil, nil
 		}
 		if s.own == nil || s.rec != nil && s.key != s.own.key && (s.key < s.own.key) != s.reverse {
 			key, rec = s.key, s.rec
-			rec.value = slices.Clone(rec.value)
+			rec.Value = slices.Clone(rec.Value)
 			return key, nil, rec, s.nextStored()
 		}
 		own = s.own

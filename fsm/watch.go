@@ -8,6 +8,7 @@ import (
 
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/internal/state/watch"
 	"github.com/settkv/sett/kv"
 )
@@ -18,7 +19,7 @@ type Watcher struct{ *watch.Watcher }
 // Watch starts to follow changes. It returns invalid-argument if q.From is later than the revision after the newest
 // one without q.Future, and compacted if it is older than the oldest revision that is kept. The caller must close the watcher.
 func (f *FSM) Watch(q kv.Watch) (*Watcher, error) {
-	f.hub.Await(f.pub.Load().rev) // readers see a revision a moment before the hub does
+	f.hub.Await(f.pub.Load().Rev) // readers see a revision a moment before the hub does
 	w, err := f.hub.Watch(q)
 	if err != nil {
 		return nil, err
@@ -26,13 +27,13 @@ func (f *FSM) Watch(q kv.Watch) (*Watcher, error) {
 	// Check the history only after the watcher is registered. A restore is published to readers before the hub learns
 	// of it, so either this check or the hub notices it.
 	p := f.pub.Load()
-	s := p.state
+	s := p.State
 	if q.Unpinned {
-		s.compact = max(s.compact, p.floor)
+		s.Compact = max(s.Compact, p.floor)
 	}
-	if q.From != 0 && q.From < s.compact {
+	if q.From != 0 && q.From < s.Compact {
 		w.Close()
-		return nil, s.compacted(q.From)
+		return nil, s.Compacted(q.From)
 	}
 	return &Watcher{w}, nil
 }
@@ -55,11 +56,11 @@ func (t *txn) events() *watch.Revision {
 		key := strings.Clone(s.key)
 		e := &kv.Event{Type: s.eventType(), Revision: t.rev, Item: kv.Item{Key: key}}
 		if value != nil {
-			e.Item = *s.next.item(key)
+			e.Item = *s.next.Item(key)
 			e.Item.Value = slices.Clone(value)
 		}
 		if previous != nil {
-			e.Previous = s.cur.item(key)
+			e.Previous = s.cur.Item(key)
 			e.Previous.Value = slices.Clone(previous)
 		}
 		re.NoValue = re.NoValue || s.next != nil && value == nil
@@ -77,14 +78,14 @@ const (
 )
 
 // inMemory returns the value of r for an event, nil if r is nil or watchers must read its value from disk.
-func (t *txn) inMemory(r *record) []byte {
+func (t *txn) inMemory(r *mvcc.Record) []byte {
 	switch {
 	case r == nil:
 		return nil
-	case r.inPieces() && r.size <= freshBytes && len(t.slots) <= freshKeys:
-		return t.v.image.fresh[r.runs[0].piece(0)]
+	case r.InPieces() && r.Size <= freshBytes && len(t.slots) <= freshKeys:
+		return t.v.image.Fresh[r.LastPiece()]
 	}
-	return r.value
+	return r.Value
 }
 
 // eventType returns how the current command has changed the key.
@@ -110,7 +111,7 @@ func (f history) Read(ctx context.Context, from kv.Revision, r *watch.Reading) e
 		return nil
 	}
 	switch restored := kv.AsError(err).RestoredAt; {
-	case restored != 0 && restored <= before.base:
+	case restored != 0 && restored <= before.Base:
 		return watch.ErrAgain
 	case restored != 0 || errors.Is(err, kv.ErrNotReady) || errors.Is(err, engine.ErrClosed):
 		return r.Pause(ctx, before.changed)
@@ -123,28 +124,28 @@ func (f history) readEvents(from kv.Revision, r *watch.Reading) error {
 	if err != nil {
 		return err
 	}
-	defer im.close()
-	if from < im.state.compact {
-		return im.state.compacted(from)
+	defer im.Close()
+	if from < im.State.Compact {
+		return im.State.Compacted(from)
 	}
-	bs := im.readBlocks(from)
-	defer bs.close()
+	bs := im.ReadBlocks(from)
+	defer bs.Close()
 	for last := kv.Revision(0); ; {
-		b, err := bs.next()
+		b, err := bs.Next()
 		switch {
 		case err != nil:
 			return err
-		case b == nil && last != 0 && last <= im.state.rev:
+		case b == nil && last != 0 && last <= im.State.Rev:
 			return nil
-		case b == nil || last == 0 && b.from > from:
+		case b == nil || last == 0 && b.From > from:
 			return kv.Errorf(kv.CodeCorruption, "the changes of revision %d are missing", max(from, last))
-		case len(b.changes) == 0:
-			r.Skip(b.last)
+		case len(b.Changes) == 0:
+			r.Skip(b.Last)
 		}
-		last = b.last
-		for i := range b.changes {
-			if c := &b.changes[i]; c.rev >= from && r.Offer(c.rev, c.key) {
-				err = im.addEvent(r, c)
+		last = b.Last
+		for i := range b.Changes {
+			if c := &b.Changes[i]; c.Rev >= from && r.Offer(c.Rev, c.Key) {
+				err = addEvent(im, r, c)
 			}
 			if err != nil || r.Done() {
 				return err
@@ -154,52 +155,37 @@ func (f history) readEvents(from kv.Revision, r *watch.Reading) error {
 }
 
 // addEvent adds the event of a change to r, if r admits it.
-func (im *image) addEvent(r *watch.Reading, c *change) (err error) {
-	var after, before *record
-	if c.kind == kv.EventPut {
-		after, err = im.changed(c, c.rev)
+func addEvent(im *mvcc.Image, r *watch.Reading, c *mvcc.Change) (err error) {
+	var after, before *mvcc.Record
+	if c.Kind == kv.EventPut {
+		after, err = im.Changed(c, c.Rev)
 	}
-	if err == nil && r.Previous(c.rev <= im.state.compact) && c.replaced != 0 {
-		before, err = im.changed(c, c.replaced)
+	if err == nil && r.Previous(c.Rev <= im.State.Compact) && c.Replaced != 0 {
+		before, err = im.Changed(c, c.Replaced)
 	}
-	if err != nil || !r.Admit(c.key, after.inEvent(), before.inEvent()) {
+	if err != nil || !r.Admit(c.Key, inEvent(after), inEvent(before)) {
 		return err
 	}
-	e := &kv.Event{Type: c.kind, Revision: c.rev, Item: kv.Item{Key: c.key}}
+	e := &kv.Event{Type: c.Kind, Revision: c.Rev, Item: kv.Item{Key: c.Key}}
 	if after != nil {
-		after.value, err = im.value(after)
-		e.Item = *after.item(c.key)
+		after.Value, err = im.Value(after)
+		e.Item = *after.Item(c.Key)
 	}
 	if before != nil && err == nil {
-		e.Previous, err = im.item(c.key, before)
+		e.Previous, err = im.Item(c.Key, before)
 	}
 	r.Add(e) // the watcher discards the batch after an error
 	return err
 }
 
 // inEvent returns the memory of the value of r in an event. r may be nil.
-func (r *record) inEvent() budget.Value {
+func inEvent(r *mvcc.Record) budget.Value {
 	if r == nil {
 		return budget.Value{}
 	}
-	v := r.memory()
-	if r.size < pieceBytes {
+	v := r.Memory()
+	if r.Size < mvcc.PieceBytes {
 		v.Bytes *= 2 // see kv.Event.Memo
 	}
 	return v
-}
-
-// changed returns the record that revision rev wrote for the key of c.
-func (im *image) changed(c *change, rev kv.Revision) (*record, error) {
-	rec, err := im.version(c.key, rev)
-	switch {
-	case err != nil || rec != nil:
-		return rec, err
-	case rev < c.rev && c.rev <= im.state.compact:
-		// A trim may have removed the records that the oldest revision replaced, completely or in part.
-		err := kv.Errorf(kv.CodeCompacted, "the values that revision %d replaced are no longer kept; watch from %d on, or without previous", c.rev, c.rev+1)
-		err.OldestRevision = c.rev + 1
-		return nil, err
-	}
-	return nil, kv.Errorf(kv.CodeCorruption, "revision %d changed a key whose record of revision %d is missing", c.rev, rev)
 }

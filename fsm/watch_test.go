@@ -13,13 +13,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
 // wantEvents returns the events that the model expects of a watch from the first revision.
 func (o *model) wantEvents(w kv.Watch, upTo kv.Revision) (out []string) {
-	for rev := max(w.From, firstRevision+1); rev <= upTo; rev++ {
+	for rev := max(w.From, mvcc.FirstRevision+1); rev <= upTo; rev++ {
 		var lines []string
 		for _, k := range modelKeys {
 			if !w.Range.Contains(k) {
@@ -445,8 +446,8 @@ func TestWatchMissesNoPart(t *testing.T) {
 		}
 		defer w.Discard()
 		m.onFatal = func(error) {}
-		w.Delete(dataset(0).blockKey(3, part))
-		if err := w.Commit(m.state.encode()); err != nil {
+		w.Delete(mvcc.DataSet(0).BlockKey(3, part))
+		if err := w.Commit(m.state.Encode()); err != nil {
 			t.Fatal(err)
 		}
 		watch, err := m.Watch(kv.Watch{From: 3})
@@ -588,7 +589,7 @@ func TestEventsDontHoldEntries(t *testing.T) {
 func TestWatchGoesOnAtTheReportedRevision(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	m.mustTxn(put("big", strings.Repeat("v", 2*oldestBytes)))
+	m.mustTxn(put("big", strings.Repeat("v", 2*mvcc.OldestBytes)))
 	oldest := m.mustTxn(del("big")).Revision
 	m.mustTxn(put("k", "v"))
 	m.apply(EncodeCompact(oldest))

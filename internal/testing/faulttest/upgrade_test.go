@@ -25,17 +25,17 @@ func buildOfLevel(t *testing.T, level int) string {
 	must := (&cluster{t: t}).must
 	dir, copies := t.TempDir(), map[string]string{}
 	for _, change := range []struct{ file, from, to string }{
-		{"level.go", "const Level = thirdLevel\n", fmt.Sprintf("const Level = %d\n", level)},
-		{"command.go", `name: "pin", level: 1,`, `name: "pin", level: 2,`},
+		{"fsm/cluster.go", "const Level = command.MaxLevel\n", fmt.Sprintf("const Level = %d\n", level)},
+		{"internal/state/command/command.go", `Name: "pin", level: 1,`, `Name: "pin", level: 2,`},
 	} {
-		source, err := filepath.Abs("../../../fsm/" + change.file)
+		source, err := filepath.Abs("../../../" + change.file)
 		must(err)
 		text, err := os.ReadFile(source)
 		must(err)
 		if strings.Count(string(text), change.from) != 1 {
 			t.Fatalf("%s does not hold %q once", source, change.from)
 		}
-		copies[source] = filepath.Join(dir, change.file)
+		copies[source] = filepath.Join(dir, filepath.Base(change.file))
 		must(os.WriteFile(copies[source], []byte(strings.Replace(string(text), change.from, change.to, 1)), 0o600))
 	}
 	overlay, bin := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "sett")

@@ -110,7 +110,7 @@ func checkStandard(f source, imp string) string {
 	if imp == "reflect" && !mayReflect && doors[badger][f.pkg] > 0 {
 		return "only badgerhook reaches into Badger"
 	}
-	if !f.isTest() && slices.Contains(impure[f.pkg], imp) {
+	if !f.isTest() && slices.Contains(pure, f.pkg) && slices.Contains(impure, imp) {
 		return "the state machine has no randomness and no I/O of its own"
 	}
 	return ""
@@ -201,6 +201,7 @@ func TestCheckReportsEachBrokenRule(t *testing.T) {
 		{"sideways", one("httpapi", "a.go", module+"/client"), "may import"},
 		{"downwards", one("consensus", "a.go", module+"/peer"), ""},
 		{"the tree by fsm", one("fsm", "a.go", module+"/internal/storage/tree"), "may import"},
+		{"the keyspaces by the format of the log", one("internal/state/command", "a.go", module+"/internal/state/mvcc"), "may import"},
 		{"the tree by engine", one("engine", "a.go", module+"/internal/storage/tree"), ""},
 		{"Badger's hooks by engine", one("engine", "a.go", module+"/internal/storage/badgerhook"), "may import"},
 		{"unsafe in the tree", one("internal/storage/tree", "a.go", "unsafe"), "only badgerhook"},

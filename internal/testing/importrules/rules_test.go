@@ -63,8 +63,19 @@ var ours = map[string][]string{
 	"cluster":   {"kv", "peer", "internal/base/files", "internal/base/seldom", "internal/base/sleep"},
 	"consensus": {"kv", "peer", "internal/base/seldom", "internal/base/sleep"},
 
-	"fsm":      {"kv", "engine", "snapshot", "internal/base/budget", "internal/state/clock", "internal/storage/lthash", "internal/state/watch"},
+	"fsm": {
+		"kv", "engine", "snapshot", "internal/base/budget", "internal/state/clock", "internal/state/watch", "internal/state/codec",
+		"internal/state/command", "internal/state/mvcc", "internal/state/integrity", "internal/state/leasetimer", "internal/state/cost",
+	},
 	"snapshot": {"kv", "engine", "internal/base/files", "internal/storage/framing"},
+
+	// The parts of the state machine. The format of the log and the keyspaces don't know each other.
+	"internal/state/codec":      {"kv"},
+	"internal/state/command":    {"kv", "internal/state/codec"},
+	"internal/state/mvcc":       {"kv", "engine", "internal/base/budget", "internal/state/codec"},
+	"internal/state/integrity":  {"kv", "engine", "internal/state/codec", "internal/state/mvcc", "internal/storage/lthash"},
+	"internal/state/leasetimer": {"kv", "internal/state/codec", "internal/state/command", "internal/state/mvcc"},
+	"internal/state/cost":       {"kv", "engine", "internal/state/command", "internal/state/mvcc"},
 
 	// Watch fan-out and the cluster clock, which are not replicated state.
 	"internal/state/watch": {"kv", "internal/base/budget"},
@@ -246,8 +257,8 @@ var doors = map[string]map[string]reach{
 var banned = map[string]ban{
 	// cluster and consensus need it for the loggers of memberlist and raft.
 	"log": {why: "log/slog is passed in; nothing is global", except: []string{"cluster", "consensus"}},
-	// fsm converts between strings and bytes without a copy, and cmd/sett sets a default of the runtime.
-	"unsafe": {why: "only badgerhook reaches into Badger", except: []string{"internal/storage/badgerhook", "fsm", "cmd/sett"}},
+	// The state machine shares the memory of keys and values, and cmd/sett sets a default of the runtime.
+	"unsafe": {why: "only badgerhook reaches into Badger", except: []string{"internal/storage/badgerhook", "internal/state/codec", "internal/state/mvcc", "fsm", "cmd/sett"}},
 	// cmd/sett serves them at debug-addr, and nothing serves http.DefaultServeMux.
 	"net/http/pprof": {why: "it registers itself with http.DefaultServeMux", except: []string{"cmd/sett"}},
 	"expvar":         {why: "it registers itself with http.DefaultServeMux", except: []string{"cmd/sett"}},
@@ -260,6 +271,10 @@ type ban struct {
 
 // impure lists packages that the state machine must not import, except in its tests. Invariant (pure apply): the
 // result of a command depends on the state and the log only.
-var impure = map[string][]string{
-	"fsm": {"math/rand/v2", "crypto/rand", "os", "net", "net/http"},
+var impure = []string{"math/rand/v2", "crypto/rand", "os", "net", "net/http"}
+
+// pure lists the packages of the state machine.
+var pure = []string{
+	"fsm", "internal/state/codec", "internal/state/command", "internal/state/mvcc", "internal/state/integrity",
+	"internal/state/leasetimer", "internal/state/cost",
 }

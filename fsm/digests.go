@@ -1,0 +1,101 @@
+package fsm
+
+import (
+	"context"
+
+	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/state/integrity"
+	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/kv"
+)
+
+// checkpointChanges is the number of changed keys after which the digest is stored again. It bounds the keys that a start
+// has to read.
+const checkpointChanges = 1024
+
+// checkpoint adds the digest to the transaction w.
+func (f *FSM) checkpoint(w *engine.Writer) {
+	w.Set(mvcc.MetadataKey(metaDigest), (&integrity.Checkpoint{Rev: f.state.Rev, Digest: *f.digest}).Encode())
+	f.covered, f.uncovered = f.state.Rev, 0
+}
+
+// newestTally returns the tally of the newest revision, which comes from memory, and the generation of its data.
+func (f *FSM) newestTally() (t *integrity.Tally, generation uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return &integrity.Tally{Rev: f.state.Rev, Keys: f.state.Keys, Digest: *f.digest}, f.generation
+}
+
+// Nodes compare their digests, which is possible only at equal revisions. While clients write, two nodes are rarely at the
+// same one at the same time. So each node also keeps the digests of its last milestones, the revisions that are multiples of
+// milestoneEvery. A batch ends at each milestone, because the digest is up to date only after a commit.
+const (
+	milestoneEvery = 1024
+	// milestones is the number of digests that a node keeps. They cover the time by which one node may be behind another
+	// while clients write as fast as they can.
+	milestones = 16
+)
+
+// atMilestone reports whether the changes of the batch end at a milestone.
+func (b *batch) atMilestone() bool { return b.f.state.Rev%milestoneEvery == 0 && len(b.dirty) > 0 }
+
+// noteMilestone keeps the digest if the commit has reached a milestone. It is called with mu held.
+func (f *FSM) noteMilestone() {
+	if f.state.Rev%milestoneEvery != 0 {
+		return
+	}
+	var next []kv.Digest
+	if old := f.passed.Load(); old != nil {
+		next = append(next, (*old)[max(0, len(*old)-milestones+1):]...)
+	}
+	next = append(next, f.digest.Report(f.state.Rev))
+	f.passed.Store(&next)
+}
+
+// IndexAndRevision returns the applied log index and the revision at that index, which is the same on all nodes. Both are
+// 0 while an entry is applied in part.
+func (f *FSM) IndexAndRevision() (index uint64, revision kv.Revision) {
+	p := f.pub.Load()
+	if p.Whole() != p.Index {
+		return 0, 0
+	}
+	return p.Index, p.Rev
+}
+
+// Digests returns the digests of the newest revision and of the last milestones. Nodes with the same data have the same
+// digest at the same revision.
+func (f *FSM) Digests() map[kv.Revision]string {
+	newest := f.Digest()
+	out := map[kv.Revision]string{newest.Revision: newest.Hash}
+	if passed := f.passed.Load(); passed != nil {
+		for _, d := range *passed {
+			out[d.Revision] = d.Hash
+		}
+	}
+	return out
+}
+
+// VerifyContent implements snapshot.Verifier. It compares the keys that r reads with the key count and the digest of the
+// same commit, big values with their hashes, and the history with the change blocks. r may belong to any database. The
+// error matches kv.ErrCorruption if they differ, and kv.ErrUnknownVersion if a newer version wrote the data.
+// If the data lacks entries that this node has applied, the error matches kv.ErrLostWrites and the node stops.
+func (f *FSM) VerifyContent(ctx context.Context, r *engine.Reader) error {
+	im, err := mvcc.ImageOf(r)
+	if err == nil {
+		err = CheckLevel(im.State.Level)
+	}
+	if err != nil {
+		return err
+	}
+	meta, cp, err := loadMetadata(r)
+	if err != nil {
+		return err
+	}
+	own := f.pub.Load()
+	ours, theirs := integrity.Lineage{Last: own.Position, Terms: own.terms}, integrity.Lineage{Last: im.State.Position, Terms: meta.terms}
+	if err := ours.CheckContinued(theirs); err != nil {
+		f.fatal(err)
+		return err
+	}
+	return integrity.Verify(ctx, im, cp)
+}

@@ -1,0 +1,140 @@
+package fsm
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/kv"
+)
+
+// appliers has a function for each kind of command, which decodes its body and applies it. A rejection is in the result;
+// an error stops the node.
+var appliers = [...]func(*batch, *codec.Decoder) (Result, error){
+	command.KindTxn:         (*batch).applyTxn,
+	command.KindLead:        applying((*codec.Decoder).Uvarint, (*batch).lead),
+	command.KindInit:        applying(codec.FromJSON[command.Init], (*batch).initCluster),
+	command.KindSettings:    applying(codec.FromJSON[kv.SettingsChange], (*batch).changeSettings),
+	command.KindMember:      applying(codec.FromJSON[kv.MemberRecord], (*batch).setMember),
+	command.KindCompact:     applying((*codec.Decoder).Revision, (*batch).compact),
+	command.KindExpire:      (*batch).expire,
+	command.KindPin:         applying(command.DecodePin, (*batch).pin),
+	command.KindUnpin:       applying((*codec.Decoder).Rest, (*batch).unpin),
+	command.KindLevel:       (*batch).raiseLevel,
+	command.KindRecover:     applying((*codec.Decoder).Rest, (*batch).recoverCluster),
+	command.KindRestore:     (*batch).applyRestore,
+	command.KindAccess:      applying(codec.FromJSON[kv.AccessChange], (*batch).changeAccess),
+	command.KindQuota:       applying(command.DecodeQuota, (*batch).setQuota),
+	command.KindPastTxn:     (*batch).applyTxn,
+	command.KindCompactOnce: applying((*codec.Decoder).Revision, (*batch).compactOnce),
+	command.KindGrant:       deciding(command.DecodeGrant, (*batch).grant),
+	command.KindRenew:       deciding((*codec.Decoder).Lease, (*batch).renew),
+	command.KindRevoke:      deciding((*codec.Decoder).Lease, (*batch).revoke),
+	command.KindEndLeases:   deciding(command.DecodeEndLeases, (*batch).expireLeases),
+}
+
+// applying returns an applier that calls apply only if the whole body can be decoded.
+func applying[T any](decode func(*codec.Decoder) T, apply func(*batch, T) Result) func(*batch, *codec.Decoder) (Result, error) {
+	return func(b *batch, d *codec.Decoder) (Result, error) {
+		v := decode(d)
+		if err := d.End(); err != nil {
+			return Result{}, err
+		}
+		r := apply(b, v)
+		r.Txn.Succeeded = r.Err == nil
+		return r, nil
+	}
+}
+
+// deciding is like applying, for a command that reads the data store. An error with the outcome not-applied is a rejection.
+func deciding[T any](decode func(*codec.Decoder) T, apply func(*batch, T) (kv.TxnResult, error)) func(*batch, *codec.Decoder) (Result, error) {
+	return func(b *batch, d *codec.Decoder) (Result, error) {
+		v := decode(d)
+		if err := d.End(); err != nil {
+			return Result{}, err
+		}
+		res, err := apply(b, v)
+		if e, ok := errors.AsType[*kv.Error](err); ok && e.Outcome == kv.OutcomeNotApplied {
+			return Result{Err: e}, nil
+		}
+		res.Succeeded = true
+		return Result{Txn: res}, err
+	}
+}
+
+// applyCommand applies one command. Unless wanted is set, the result lacks the items that the command read.
+//
+// Invariant (same rules everywhere): no command of a token takes effect after the token's revocation in the log.
+func (b *batch) applyCommand(cmd []byte, wanted bool) (Result, error) {
+	c, err := command.Parse(cmd)
+	if err != nil {
+		return Result{}, err
+	}
+	if c.Permitted {
+		if e := (Access{b.f.metadata.access}).CheckPermit(Permit(c.Permit), codec.TimeOf(b.f.state.Clock)); e != nil {
+			return Result{Err: e}, nil //nolint:nilerr // a rejection is a result
+		}
+	}
+	if c.Kind == command.KindPastTxn { // it reads history, which the view has only for committed commands
+		if err := b.flush(); err != nil {
+			return Result{}, err
+		}
+	}
+	if c.Keyed {
+		return b.applyOnce(&c, wanted)
+	}
+	return b.run(&c, wanted)
+}
+
+// run applies c regardless of its permit and its idempotency key.
+func (b *batch) run(c *command.Parsed, wanted bool) (Result, error) {
+	b.body.Buf, b.wanted, b.once = c.Body, wanted, c.Keyed
+	b.view.caller = caller{Access{b.f.metadata.access}, PermitAlways}
+	if c.Permitted {
+		b.view.caller.permit = Permit(c.Permit)
+	}
+	r, err := appliers[c.Kind](b, &b.body)
+	b.body = codec.Decoder{}
+	if err != nil {
+		return Result{}, fmt.Errorf("%s: %w", c.Name, err)
+	}
+	r.Txn.Revision = b.f.state.Rev
+	return r, nil
+}
+
+func (b *batch) applyTxn(d *codec.Decoder) (Result, error) {
+	f, s := b.f, &b.f.state
+	tx, err := command.DecodeTxn(d)
+	if err != nil {
+		return Result{}, err
+	}
+	t := beginTxn(s, b.view, &tx, &f.metadata.settings)
+	t.wanted, t.floor = b.wanted, f.metadata.floor
+	res, err := t.run(&tx)
+	if err == nil {
+		err = b.checkQuotas(t)
+	}
+	if err == nil {
+		err = t.checkLeases()
+	}
+	if err == nil && b.once {
+		err = b.checkResultFits(t.ops, t.returned+uint64(t.items)*resultItemBytes)
+	}
+	if err != nil {
+		t.undo()
+		if e, ok := errors.AsType[*kv.Error](err); ok && e.Outcome == kv.OutcomeNotApplied {
+			return Result{Err: e}, nil
+		}
+		return Result{}, err
+	}
+	changed, err := b.settle(t)
+	if err != nil {
+		return Result{}, err
+	}
+	if !changed {
+		t.capRevisions(&res, s.Rev)
+	}
+	b.returned = t.returned
+	return Result{Txn: res}, nil
+}

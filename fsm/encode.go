@@ -1,0 +1,132 @@
+package fsm
+
+import (
+	"crypto/sha256"
+	"time"
+
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/kv"
+)
+
+// Other packages make commands and read results with the functions of this file. internal/state/command has the formats.
+
+// MaxCommandBytes bounds the size of one command.
+const MaxCommandBytes = command.MaxBytes
+
+// EncodeTxn encodes the command of a client's transaction, or rejects one that could never be applied.
+func EncodeTxn(t kv.Txn, receivedAt uint64) ([]byte, error) { return command.EncodeTxn(t, receivedAt) }
+
+// EncodeOnce adds an idempotency key to a command.
+func EncodeOnce(o kv.Idempotency, receivedAt uint64, cmd []byte) []byte {
+	return command.EncodeOnce(o, receivedAt, cmd)
+}
+
+// EncodeAlias adds a second idempotency key to a command that has one.
+func EncodeAlias(key string, cmd []byte) []byte { return command.EncodeAlias(key, cmd) }
+
+// EncodeInit encodes the command that gives a new cluster its identity and settings.
+func EncodeInit(clusterID, clusterName string, s kv.ClusterSettings) []byte {
+	return command.EncodeInit(clusterID, clusterName, s)
+}
+
+// EncodeRecover encodes the command that gives a cluster recovered from a lost quorum its new id.
+func EncodeRecover(clusterID string) []byte { return command.EncodeRecover(clusterID) }
+
+// EncodeLead encodes a new leader's first command.
+func EncodeLead(clock time.Time) []byte { return command.EncodeLead(clock) }
+
+// EncodeSettings encodes the command that changes cluster settings.
+func EncodeSettings(c kv.SettingsChange) []byte { return command.EncodeSettings(c) }
+
+// EncodeMember encodes the command that stores a member record.
+func EncodeMember(r kv.MemberRecord) []byte { return command.EncodeMember(r) }
+
+// EncodeLevel encodes the command that raises the cluster's feature level.
+func EncodeLevel(level uint64) []byte { return command.EncodeLevel(level) }
+
+// EncodeAccess encodes the command that changes policies and tokens.
+func EncodeAccess(c kv.AccessChange) []byte { return command.EncodeAccess(c) }
+
+// EncodeQuota encodes the command that changes the quota of a directory.
+func EncodeQuota(c kv.DirectoryQuota) []byte { return command.EncodeQuota(c) }
+
+// EncodeExpire encodes the command that deletes expired keys and stored results. limit is 1 to MaxExpire.
+func EncodeExpire(limit int) []byte { return command.EncodeExpire(limit) }
+
+// EncodePin encodes the command that keeps the history from rev on for ttl.
+func EncodePin(rev kv.Revision, ttl time.Duration) []byte { return command.EncodePin(rev, ttl) }
+
+// EncodeUnpin encodes the command that ends a pin.
+func EncodeUnpin(id string) []byte { return command.EncodeUnpin(id) }
+
+// EncodeCompact encodes the command that compacts the history before rev, except for pinned revisions.
+func EncodeCompact(rev kv.Revision) []byte { return command.EncodeCompact(rev) }
+
+// EncodeCompactOnce is like EncodeCompact, with the rules of etcd's compaction.
+func EncodeCompactOnce(rev kv.Revision) []byte { return command.EncodeCompactOnce(rev) }
+
+// EncodeGrant encodes the command that grants a lease. If id is 0, it is derived from the random number seed.
+func EncodeGrant(id kv.LeaseID, seed uint64, ttl time.Duration, owner string) []byte {
+	return command.EncodeGrant(id, seed, ttl, owner)
+}
+
+// EncodeRenew encodes the command that renews a lease through the log.
+func EncodeRenew(id kv.LeaseID) []byte { return command.EncodeRenew(id) }
+
+// EncodeRevoke encodes the command that ends a lease and deletes its keys.
+func EncodeRevoke(id kv.LeaseID) []byte { return command.EncodeRevoke(id) }
+
+// EncodeRestoreBegin encodes the command that begins a restore.
+func EncodeRestoreBegin(id, bytes uint64) []byte { return command.EncodeRestoreBegin(id, bytes) }
+
+// EncodeRestoreAbort encodes the command that ends a restore without an effect.
+func EncodeRestoreAbort(id uint64) []byte { return command.EncodeRestoreAbort(id) }
+
+// EncodeRestoreKeep encodes a command that keeps a restore from being ended as idle.
+func EncodeRestoreKeep(id uint64) []byte { return command.EncodeRestoreKeep(id) }
+
+// EncodeRestoreSwitch encodes the last command of a restore, which replaces the data of the cluster.
+func EncodeRestoreSwitch(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
+	return command.EncodeRestoreSwitch(id, seq, rev, sum)
+}
+
+// EncodeRestoreExact is like EncodeRestoreSwitch, but the cluster continues at revision rev.
+func EncodeRestoreExact(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
+	return command.EncodeRestoreExact(id, seq, rev, sum)
+}
+
+// RestoredBytes returns by how many bytes a command of a restore enlarges the store.
+func RestoredBytes(cmd []byte) (n uint64, ok bool) { return command.RestoredBytes(cmd) }
+
+// Check validates a command that another node has sent. If it is a transaction, Check returns that too.
+func Check(cmd []byte) (t kv.Txn, err error) { return command.Check(cmd) }
+
+// CommandLevel returns the feature level that a valid command needs.
+func CommandLevel(cmd []byte) uint64 { return command.Level(cmd) }
+
+// DescribeEntry returns a description of a log entry's data for people.
+func DescribeEntry(data []byte) string { return command.DescribeEntry(data) }
+
+// EncodePermitted encodes a command that applies cmd only if p still holds.
+func EncodePermitted(p Permit, cmd []byte) []byte { return command.EncodePermitted(string(p), cmd) }
+
+// AppendPermit appends the encoding of p to b.
+func AppendPermit(b []byte, p Permit) []byte { return command.AppendPermit(b, string(p)) }
+
+// CutPermit decodes the permit at the start of b and returns the bytes after it. ok is false if b is too short.
+func CutPermit(b []byte) (p Permit, rest []byte, ok bool) {
+	text, rest, ok := command.CutPermit(b)
+	return Permit(text), rest, ok
+}
+
+// Result is the state machine's response to one command. If Err is set, the command was rejected and changed nothing.
+type Result command.Result
+
+// EncodeResult encodes the result of a client's command, or its error.
+func EncodeResult(r *Result) []byte { return command.EncodeResult((*command.Result)(r)) }
+
+// DecodeResult decodes the output of EncodeResult.
+func DecodeResult(b []byte) (Result, error) {
+	r, err := command.DecodeResult(b)
+	return Result(r), err
+}

@@ -1,0 +1,109 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/integrity"
+	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/kv"
+)
+
+// The names of the entries of the metadata.
+const (
+	metaCluster  = "cluster"
+	metaSettings = "settings"
+	metaMembers  = "member/"
+	metaPins     = "pin/"
+	metaDigest   = "digest"
+	metaRestore  = "restore"
+	metaRestored = "restored"
+	metaAccess   = "access"
+	metaPolicies = "policy/"
+	metaTokens   = "token/"
+	metaQuotas   = "quota/"
+
+	metaCompacted = "compacted" // needs the second feature level
+	metaTerms     = "terms"     // needs the third feature level
+)
+
+// metadata is the replicated state other than keys. It is stored in the data store and cached in memory.
+type metadata struct {
+	clusterID   string
+	clusterName string
+	settings    kv.ClusterSettings
+	records     map[string]kv.MemberRecord // by server id; the map is replaced, never changed
+	pins        []pin                      // in the order in which they were made
+	restore     *restoring                 // in progress, or nil; replaced, never changed
+	restored    []restored                 // the last complete ones, in their order
+	access      *access
+	quotas      map[string]kv.Quota   // by directory; replaced, never changed
+	floor       kv.Revision           // revision of the last command.KindCompactOnce
+	hasFloor    bool                  // there was one; its revision can be 0
+	terms       []integrity.TermStart // the last ones, in their order; replaced, never changed
+}
+
+type clusterJSON struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
+}
+
+// loadMetadata reads the metadata, and the digest's newest checkpoint if there is one.
+func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
+	s, cp := &metadata{records: map[string]kv.MemberRecord{}, access: newAccess(), quotas: map[string]kv.Quota{}}, &integrity.Checkpoint{Rev: mvcc.FirstRevision}
+	it := r.Scan(engine.ScanOptions{Start: mvcc.MetadataKey(""), End: []byte{mvcc.SpaceMetadata + 1}})
+	defer it.Close()
+	for it.Next() {
+		name, v := string(it.Key()[1:]), it.Value()
+		var err error
+		switch {
+		case name == metaCluster:
+			var c clusterJSON
+			err = codec.DecodeJSON(v, &c)
+			s.clusterID, s.clusterName = c.ID, c.Name
+		case name == metaSettings:
+			err = codec.DecodeJSON(v, &s.settings)
+		case strings.HasPrefix(name, metaMembers):
+			var m kv.MemberRecord
+			err = codec.DecodeJSON(v, &m)
+			s.records[m.ServerID] = m
+		case strings.HasPrefix(name, metaPins):
+			var p pin
+			err = codec.DecodeJSON(v, &p)
+			s.pins = append(s.pins, p)
+		case name == metaRestore:
+			s.restore, err = decodeRestoring(v)
+		case name == metaRestored:
+			err = codec.DecodeJSON(v, &s.restored)
+		case strings.HasPrefix(name, metaQuotas):
+			var q kv.Quota
+			err = codec.DecodeJSON(v, &q)
+			s.quotas[strings.TrimPrefix(name, metaQuotas)] = q
+		case name == metaAccess:
+			err = codec.DecodeJSON(v, &s.access.accessJSON)
+		case strings.HasPrefix(name, metaPolicies):
+			var p kv.Policy
+			err = codec.DecodeJSON(v, &p)
+			s.access.policies[p.Name], s.access.sums[p.Name] = p, policySum(v)
+		case strings.HasPrefix(name, metaTokens):
+			var t kv.Token
+			err = codec.DecodeJSON(v, &t)
+			s.access.tokens[t.Name], s.access.names[t.Hash] = t, t.Name
+		case name == metaCompacted:
+			s.hasFloor, err = true, codec.DecodeJSON(v, &s.floor)
+		case name == metaTerms:
+			err = codec.DecodeJSON(v, &s.terms)
+		case name == metaDigest:
+			cp, err = integrity.DecodeCheckpoint(v)
+		default:
+			err = kv.ErrUnknownVersion
+		}
+		if err != nil {
+			return nil, nil, codec.Corrupt(err, "the state %q cannot be read", name)
+		}
+	}
+	slices.SortFunc(s.pins, pin.compare)
+	return s, cp, it.Err()
+}

@@ -1,0 +1,200 @@
+package codec
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"unsafe"
+
+	"github.com/settkv/sett/kv"
+)
+
+// ErrMalformed means that the input does not have the format.
+var ErrMalformed = errors.New("malformed")
+
+// Decoder reads the types that Encoder writes. After the first failure, Err is set and later reads return zero values.
+type Decoder struct {
+	Buf []byte
+	// More is the input after Buf, if that has several parts. The decoder modifies the list, but not the parts.
+	More [][]byte
+	Err  error
+}
+
+// left returns the number of unread bytes.
+func (d *Decoder) left() int {
+	n := len(d.Buf)
+	for _, part := range d.More {
+		n += len(part)
+	}
+	return n
+}
+
+// has reports whether n bytes are left, and makes sure that b contains them.
+func (d *Decoder) has(n uint64) bool { return n <= uint64(len(d.Buf)) || d.join(n) }
+
+// join is the slow path of has. It copies the n bytes only if they span several parts.
+func (d *Decoder) join(n uint64) bool {
+	if n > uint64(d.left()) {
+		return false
+	}
+	for len(d.Buf) == 0 {
+		d.Buf, d.More = d.More[0], d.More[1:]
+	}
+	if n <= uint64(len(d.Buf)) {
+		return true
+	}
+	d.Buf = append(make([]byte, 0, n), d.Buf...)
+	for len(d.Buf) < int(n) {
+		part := d.More[0]
+		take := min(len(part), int(n)-len(d.Buf))
+		d.Buf, d.More[0] = append(d.Buf, part[:take]...), part[take:]
+		if take == len(part) {
+			d.More = d.More[1:]
+		}
+	}
+	return true
+}
+
+// Fail fails with ErrMalformed.
+func (d *Decoder) Fail() { d.FailWith(ErrMalformed) }
+
+// FailWith drops the unread input and keeps the first error. Checks of a whole body may pass nil.
+func (d *Decoder) FailWith(err error) { d.Buf, d.More, d.Err = nil, nil, cmp.Or(d.Err, err) }
+
+// Byte reads one byte.
+func (d *Decoder) Byte() byte {
+	if !d.has(1) {
+		d.Fail()
+		return 0
+	}
+	v := d.Buf[0]
+	d.Buf = d.Buf[1:]
+	return v
+}
+
+// Uvarint reads an unsigned varint.
+func (d *Decoder) Uvarint() uint64 {
+	v, n := binary.Uvarint(d.Buf)
+	for n == 0 && d.has(uint64(len(d.Buf))+1) {
+		v, n = binary.Uvarint(d.Buf)
+	}
+	if n <= 0 {
+		d.Fail()
+		return 0
+	}
+	d.Buf = d.Buf[n:]
+	return v
+}
+
+// Uint64 reads 8 bytes, big-endian.
+func (d *Decoder) Uint64() uint64 {
+	var b [8]byte
+	d.Hash(b[:])
+	return binary.BigEndian.Uint64(b[:])
+}
+
+// Hash fills h.
+func (d *Decoder) Hash(h []byte) {
+	if !d.has(uint64(len(h))) {
+		d.Fail()
+		return
+	}
+	d.Buf = d.Buf[copy(h, d.Buf):]
+}
+
+// Varint reads a signed varint.
+func (d *Decoder) Varint() int64 {
+	v := d.Uvarint()
+	return int64(v>>1) ^ -int64(v&1) // the zigzag encoding of binary.AppendVarint
+}
+
+// Bytes reads a length-prefixed byte string. The result is a slice of the input.
+func (d *Decoder) Bytes() []byte {
+	n := d.Uvarint()
+	if !d.has(n) {
+		d.Fail()
+		return nil
+	}
+	v := d.Buf[:n:n]
+	d.Buf = d.Buf[n:]
+	return v
+}
+
+// Text reads a copy of a length-prefixed byte string.
+func (d *Decoder) Text() string { return string(d.Bytes()) }
+
+// SharedText is like string, but the result shares the memory of the input, which must never change.
+func (d *Decoder) SharedText() string {
+	v := d.Bytes()
+	return unsafe.String(unsafe.SliceData(v), len(v))
+}
+
+// Bool reads a byte that is 0 or 1.
+func (d *Decoder) Bool() bool {
+	v := d.Byte()
+	if v > 1 {
+		d.Fail()
+	}
+	return v == 1
+}
+
+// Count reads the number of elements that follow, each of at least minBytes. It fails if the input is too short for
+// them, so that a malicious count cannot cause a large allocation.
+func (d *Decoder) Count(minBytes int) int {
+	n := d.Uvarint()
+	if n > uint64(d.left()/minBytes) {
+		d.Fail()
+		return 0
+	}
+	return int(n)
+}
+
+// Version reads the version byte of a format. Any version other than want fails with kv.ErrUnknownVersion.
+func (d *Decoder) Version(want byte) {
+	if v := d.Byte(); d.Err == nil && v != want {
+		d.FailWith(fmt.Errorf("format version %d: %w", v, kv.ErrUnknownVersion))
+	}
+}
+
+// Flags reads a byte of flags. A flag outside of known fails with kv.ErrUnknownVersion.
+func (d *Decoder) Flags(known byte) byte {
+	flags := d.Byte()
+	if flags&^known != 0 {
+		d.FailWith(fmt.Errorf("flags %#x: %w", flags, kv.ErrUnknownVersion))
+	}
+	return flags
+}
+
+// Revision reads a revision, an unsigned varint.
+func (d *Decoder) Revision() kv.Revision { return kv.Revision(d.Uvarint()) }
+
+// Rest returns all unread bytes as a string.
+func (d *Decoder) Rest() (s string) {
+	s, d.Buf = string(d.Buf), nil
+	return s
+}
+
+// End returns the first failure, or an error if bytes are left over.
+func (d *Decoder) End() error {
+	if d.Err == nil && d.left() != 0 {
+		return fmt.Errorf("%w: %d bytes left over", ErrMalformed, d.left())
+	}
+	return d.Err
+}
+
+// Lease reads the id of a lease.
+func (d *Decoder) Lease() kv.LeaseID { return kv.LeaseID(d.Uint64()) }
+
+// Corrupt returns the error for data on disk that cannot be read, nil if cause is nil. Data of a newer version is not corrupt.
+func Corrupt(cause error, format string, args ...any) error {
+	if cause == nil {
+		return nil
+	}
+	if errors.Is(cause, kv.ErrUnknownVersion) {
+		return fmt.Errorf(format+": %w", append(args, cause)...)
+	}
+	e := kv.Errorf(kv.CodeCorruption, format, args...)
+	e.Err = cause
+	return e
+}

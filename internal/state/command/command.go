@@ -1,0 +1,154 @@
+package command
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/kv"
+)
+
+// The kinds of command, the first byte of each. The numbers are part of the format.
+const (
+	KindTxn      = 1  // a client's transaction
+	KindLead     = 2  // a new leader: moves the cluster clock
+	KindInit     = 3  // formation: cluster id, name and settings
+	KindSettings = 4  // new cluster settings
+	KindMember   = 5  // a member record
+	KindCompact  = 6  // compact the history before a revision
+	KindExpire   = 7  // delete keys that are due
+	KindOnce     = 8  // another command with an idempotency key
+	KindPin      = 9  // pin history
+	KindUnpin    = 10 // end a pin
+	KindLevel    = 11 // raise the feature level
+	KindRecover  = 12 // recovery from a lost quorum: the new cluster id
+	KindRestore  = 13 // a step of a restore; see restore.go
+	KindAccess   = 14 // change policies and tokens
+	KindQuota    = 15 // change the quota of a directory
+	KindPermit   = 16 // another command with the permit of its caller
+
+	KindPastTxn     = 17 // a transaction that reads a past revision
+	KindCompactOnce = 18 // like KindCompact, but only beyond the last one
+	KindGrant       = 19 // create a lease
+	KindRenew       = 20 // renew a lease through the log
+	KindRevoke      = 21 // end a lease
+	KindEndLeases   = 22 // end leases whose time has run out
+
+	KindAlias = 23 // a KindOnce with a second idempotency key
+)
+
+// MaxBytes bounds one command, staged or not. Invariant (bounded apply): it is a constant of the format, equal
+// on every node, because nodes with different bounds would diverge.
+const MaxBytes = 64 << 20
+
+// kindInfo describes one kind of command. Its functions receive the command after the kind.
+type kindInfo struct {
+	Name string
+	// level is the feature level that the command needs. contentLevel, if not nil, returns the level of a particular one.
+	level        uint64
+	contentLevel func(body []byte) uint64
+	// check validates a command that another node has forwarded, and returns its transaction if it has one. It is nil if
+	// clients can't request the command.
+	check    func(body []byte) (kv.Txn, error)
+	describe func(*codec.Decoder) string
+	// inParts is set if a command in chunks is decoded without joining them.
+	inParts bool
+	// keyless is set if the command commits between its steps, so that it can't have an idempotency key.
+	keyless bool
+}
+
+// kinds has a row for each kind except KindOnce, KindPermit and KindAlias, which only wrap another command.
+var kinds = [...]kindInfo{
+	KindTxn:      {Name: "txn", level: 1, check: checkTxn, describe: describeTxn, contentLevel: txnLevel, inParts: true},
+	KindLead:     {Name: "lead", level: 1, describe: codec.DescribeNumbers},
+	KindInit:     {Name: "init", level: 1, describe: codec.DescribeJSON, contentLevel: initLevel},
+	KindSettings: {Name: "settings", level: 1, check: checking(codec.FromJSON[kv.SettingsChange]), describe: codec.DescribeJSON, contentLevel: settingsLevel},
+	KindMember:   {Name: "member", level: 1, describe: codec.DescribeJSON},
+	KindCompact:  {Name: "compact", level: 1, check: checking((*codec.Decoder).Revision), describe: codec.DescribeNumbers},
+	KindExpire:   {Name: "expire", level: 1, describe: codec.DescribeNumbers},
+	KindPin:      {Name: "pin", level: 1, check: checking(DecodePin), describe: codec.DescribeNumbers},
+	KindUnpin:    {Name: "unpin", level: 1, check: checking((*codec.Decoder).Rest), describe: (*codec.Decoder).Rest},
+	KindLevel:    {Name: "level", level: 1, describe: codec.DescribeNumbers},
+	KindRecover:  {Name: "recover", level: 1, describe: (*codec.Decoder).Rest},
+	KindRestore:  {Name: "restore", level: 1, check: checking(checkRestore), describe: describeRestore, contentLevel: restoreLevel, keyless: true},
+	KindAccess:   {Name: "access", level: 1, check: checking(checkAccess), describe: codec.DescribeJSON, contentLevel: accessLevel},
+	KindQuota:    {Name: "quota", level: 1, check: checking(checkQuota), describe: describeQuota},
+
+	KindPastTxn:     {Name: "txn", level: 2, check: checkTxn, describe: describeTxn, contentLevel: txnLevel, inParts: true},
+	KindCompactOnce: {Name: "compact once", level: 2, check: checking((*codec.Decoder).Revision), describe: codec.DescribeNumbers},
+	KindGrant:       {Name: "grant", level: 2, check: checking(DecodeGrant), describe: describeGrant},
+	KindRenew:       {Name: "renew", level: 2, check: checking((*codec.Decoder).Lease), describe: describeLease},
+	KindRevoke:      {Name: "revoke", level: 2, check: checking((*codec.Decoder).Lease), describe: describeLease},
+	KindEndLeases:   {Name: "end leases", level: 2, describe: describeLeaseExpiry},
+}
+
+// checking returns a kindInfo.check that accepts a body if decode reads all of it without a failure.
+func checking[T any](decode func(*codec.Decoder) T) func([]byte) (kv.Txn, error) {
+	return func(body []byte) (kv.Txn, error) {
+		d := codec.Decoder{Buf: body}
+		decode(&d)
+		return kv.Txn{}, d.End()
+	}
+}
+
+// Parsed is a parsed command: an optional permit, an optional idempotency key with an optional alias, the kind and the body.
+type Parsed struct {
+	*kindInfo
+	Kind                      byte
+	Permitted, Keyed, Aliased bool
+	Permit                    string
+	Once                      OnceHead
+	Alias                     Hash
+	Body                      []byte
+}
+
+// Parse parses a command up to its body.
+func Parse(cmd []byte) (c Parsed, err error) {
+	d := codec.Decoder{Buf: cmd}
+	kind := d.Byte()
+	if kind == KindPermit {
+		c.Permit, d.Buf, c.Permitted = CutPermit(d.Buf)
+		kind = d.Byte()
+	}
+	if kind == KindAlias {
+		c.Aliased, c.Alias, kind = true, DecodeHash(&d), d.Byte()
+	}
+	if kind == KindOnce {
+		c.Keyed, c.Once, kind = true, decodeOnceHead(&d), d.Byte()
+	}
+	if c.Aliased && (!c.Keyed || c.Alias == c.Once.Hash) {
+		d.Fail()
+	}
+	if d.Err != nil || int(kind) >= len(kinds) || kinds[kind].Name == "" {
+		// A node that skipped an unknown command would diverge from the others.
+		return c, cmp.Or(d.Err, fmt.Errorf("command kind %d: %w", kind, kv.ErrUnknownVersion))
+	}
+	c.kindInfo, c.Kind, c.Body = &kinds[kind], kind, d.Buf
+	return c, nil
+}
+
+// Check validates a command that another node has sent. It returns an error if clients may not request such a command, or if
+// it cannot be applied and so would stop every node. If it is a transaction, Check returns that too.
+func Check(cmd []byte) (t kv.Txn, err error) {
+	c, err := Parse(cmd)
+	if err == nil && (c.check == nil || c.Permitted || c.Keyed && c.keyless) {
+		err = codec.ErrMalformed
+	}
+	if err == nil {
+		t, err = c.check(c.Body)
+	}
+	if err != nil {
+		return kv.Txn{}, kv.NotApplied(kv.CodeInvalidArgument, "another node has forwarded a malformed command: %v; run the same version of sett on all nodes", err)
+	}
+	return t, nil
+}
+
+func encodeNumbers(kind byte, numbers ...uint64) []byte {
+	e := codec.Encoder{Buf: []byte{kind}}
+	e.Uvarint(numbers...)
+	return e.Buf
+}
+
+func encodeJSONCommand[T any](kind byte, v T) []byte {
+	return append([]byte{kind}, codec.EncodeJSON(v)...)
+}

@@ -1,0 +1,108 @@
+package command
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/kv"
+)
+
+// maxOwnerBytes bounds the owner of a restored lease, which is the name of a token.
+const maxOwnerBytes = 1 << 10
+
+// Grant is the body of KindGrant.
+type Grant struct {
+	ID kv.LeaseID
+	// Random is set if the client has left the id to the cluster. ID is then a random number.
+	Random bool
+	TTL    uint64 // milliseconds
+	Owner  string
+}
+
+// EncodeGrant encodes the command that grants a lease to the token with the name owner. If id is 0, the id is derived from
+// the random number seed, and the command is idempotent. The ttl is rounded up to milliseconds. The result's only operation
+// has the id as its Number.
+func EncodeGrant(id kv.LeaseID, seed uint64, ttl time.Duration, owner string) []byte {
+	e := codec.Encoder{Buf: []byte{KindGrant}}
+	e.Bool(id == 0)
+	if id == 0 {
+		id = LargeID(seed)
+	}
+	e.Lease(id)
+	e.Uvarint(uint64(kv.RoundTTL(ttl).Milliseconds()))
+	e.Text(owner)
+	return e.Buf
+}
+
+// LargeID returns a positive id of 16 hexadecimal digits that has the lower 62 bits of n.
+func LargeID(n uint64) kv.LeaseID { return kv.LeaseID(n&math.MaxInt64 | 1<<62) }
+
+// DecodeGrant reads and validates the body of KindGrant.
+func DecodeGrant(d *codec.Decoder) Grant {
+	g := Grant{Random: d.Bool(), ID: d.Lease(), TTL: d.Uvarint(), Owner: d.Text()}
+	if g.ID == 0 || g.TTL < uint64(kv.MinLeaseTTL.Milliseconds()) || g.TTL > uint64(kv.MaxLeaseTTL.Milliseconds()) || len(g.Owner) > maxOwnerBytes {
+		d.Fail()
+	}
+	return g
+}
+
+func describeGrant(d *codec.Decoder) string {
+	g := DecodeGrant(d)
+	return fmt.Sprintf("%s for %d ms to %q", g.ID, g.TTL, g.Owner)
+}
+
+func encodeLeaseCommand(kind byte, id kv.LeaseID) []byte {
+	e := codec.Encoder{Buf: []byte{kind}}
+	e.Lease(id)
+	return e.Buf
+}
+
+func describeLease(d *codec.Decoder) string { return d.Lease().String() }
+
+// EncodeRenew encodes the command that renews a lease through the log. It is idempotent.
+func EncodeRenew(id kv.LeaseID) []byte { return encodeLeaseCommand(KindRenew, id) }
+
+// EncodeRevoke encodes the command that ends a lease and deletes its keys.
+func EncodeRevoke(id kv.LeaseID) []byte { return encodeLeaseCommand(KindRevoke, id) }
+
+// EndLeases is the body of KindEndLeases: the leases whose time has run out for the leader of Term.
+type EndLeases struct {
+	Term   uint64
+	Leases []DueLease
+}
+
+// DueLease is a lease whose time has run out.
+type DueLease struct {
+	ID    kv.LeaseID
+	Since codec.Position // the command that granted the lease, or last renewed it through the log
+}
+
+// Encode encodes the command.
+func (x EndLeases) Encode() []byte {
+	e := codec.Encoder{Buf: encodeNumbers(KindEndLeases, x.Term, uint64(len(x.Leases)))}
+	for _, l := range x.Leases {
+		e.Lease(l.ID)
+		e.Uvarint(l.Since.Index, l.Since.Sub)
+	}
+	return e.Buf
+}
+
+// DecodeEndLeases reads the body of KindEndLeases.
+func DecodeEndLeases(d *codec.Decoder) EndLeases {
+	x := EndLeases{Term: d.Uvarint()}
+	for range d.Count(10) {
+		x.Leases = append(x.Leases, DueLease{ID: d.Lease(), Since: codec.Position{Index: d.Uvarint(), Sub: d.Uvarint()}})
+	}
+	return x
+}
+
+func describeLeaseExpiry(d *codec.Decoder) string {
+	x := DecodeEndLeases(d)
+	text := fmt.Sprintf("of term %d:", x.Term)
+	for _, l := range x.Leases {
+		text += " " + l.ID.String()
+	}
+	return text
+}

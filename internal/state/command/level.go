@@ -1,0 +1,87 @@
+package command
+
+import (
+	"slices"
+
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/kv"
+)
+
+// The feature level says which commands and formats every member of a cluster supports. It is replicated and never
+// falls. No node writes anything that needs a higher level than the cluster's.
+const (
+	FirstLevel = 1
+	// SecondLevel adds leases, nested transactions, queries, and conditions over ranges (ADR 0039).
+	SecondLevel = 2
+	// ThirdLevel adds the setting of the keys in a revision, aliases of idempotency keys, and the list of terms
+	// (ADR 0044).
+	ThirdLevel = 3
+	// MaxLevel is the highest level that this version knows.
+	MaxLevel = ThirdLevel
+)
+
+// The feature levels of the parts of a transaction. A kind, target or comparison without a level is invalid.
+var (
+	opLevels = [256]uint8{
+		kv.OpPut: 1, kv.OpDelete: 1, kv.OpIncr: 1, kv.OpAppend: 1, kv.OpTouch: 1, kv.OpGet: 1, kv.OpRange: 1, kv.OpDeleteRange: 1, kv.OpTxn: 2,
+	}
+	opFlagLevels     = [256]uint8{opPrevious: 1, opReverse: 1, opKeysOnly: 1, opExpiresAt: 1, opLease: 2, opKeepValue: 2, opKeepLease: 2, opQuery: 2}
+	condTargetLevels = [256]uint8{kv.CondModRevision: 1, kv.CondCreateRevision: 1, kv.CondVersion: 1, kv.CondExists: 1, kv.CondValue: 1, kv.CondLease: 2}
+	condOpLevels     = [256]uint8{kv.CmpEqual: 1, kv.CmpNotEqual: 1, kv.CmpLess: 1, kv.CmpGreater: 1, kv.CmpLessEqual: 1, kv.CmpGreaterEqual: 1}
+)
+
+// Level returns the feature level that a valid command needs, with all conditions, operations and flags of a
+// transaction. The command must not be proposed while the cluster's level is lower.
+func Level(cmd []byte) uint64 {
+	c, err := Parse(cmd)
+	switch {
+	case err != nil:
+		return FirstLevel
+	case c.Aliased:
+		return ThirdLevel
+	case c.contentLevel != nil:
+		return max(c.level, c.contentLevel(c.Body))
+	}
+	return c.level
+}
+
+func txnLevel(body []byte) uint64 {
+	t, _ := checkTxn(body) // EncodeTxn or Check has validated it
+	var level uint8
+	for c, op := range t.Parts {
+		// At the first level, a condition has a key, values compare for equality, and a delete range returns no items.
+		if c != nil && (c.Range != nil || c.Target == kv.CondValue && c.Op != kv.CmpEqual) || op != nil && op.Kind == kv.OpDeleteRange && op.Previous {
+			level = max(level, SecondLevel)
+		}
+		if c != nil {
+			level = max(level, condTargetLevels[c.Target], condOpLevels[c.Op])
+			continue
+		}
+		level = max(level, opLevels[op.Kind])
+		for flags := flagsOf(op); flags != 0; flags &= flags - 1 {
+			level = max(level, opFlagLevels[flags&-flags]) // the lowest bit
+		}
+	}
+	return uint64(level)
+}
+
+func accessLevel(body []byte) uint64 {
+	if p := codec.FromJSON[kv.AccessChange](&codec.Decoder{Buf: body}).SetPolicy; p != nil && slices.Contains(p.Cluster, kv.PermissionCompact) {
+		return SecondLevel
+	}
+	return FirstLevel
+}
+
+func initLevel(body []byte) uint64 {
+	if codec.FromJSON[Init](&codec.Decoder{Buf: body}).Settings.MaxRevisionKeys != 0 {
+		return ThirdLevel
+	}
+	return FirstLevel
+}
+
+func settingsLevel(body []byte) uint64 {
+	if codec.FromJSON[kv.SettingsChange](&codec.Decoder{Buf: body}).MaxRevisionKeys != nil {
+		return ThirdLevel
+	}
+	return FirstLevel
+}

@@ -1,0 +1,208 @@
+package command
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/kv"
+)
+
+// A restore is a series of commands. They bring the entries of a backup into a data set of its own, which clients do not read.
+// The last command makes it the data set of all clients, in one commit and at the same log index on every node. Each
+// node then removes the old data set at its own pace.
+//
+// The commands have a restore's id and a sequence number, so that they can be retried after a lost response.
+const (
+	RestoreBegin  = 1 // the command's second byte; body: id, expected size
+	RestoreLoad   = 2 // body: id, sequence number, entries up to the end of the command
+	restoreSwitch = 3 // body: id, sequence number, revision of the backup, SHA-256 of its files
+	RestoreAbort  = 4 // body: id
+	RestoreKeep   = 5 // body: id; keeps an idle restore alive
+	RestoreExact  = 6 // like restoreSwitch, but the cluster continues at exactly the backup's revision
+)
+
+// Restore is a command of a restore without its entries. The step decides which fields are set.
+type Restore struct {
+	Step           byte
+	ID, Seq, bytes uint64
+	Rev            kv.Revision
+	SHA256         [sha256.Size]byte
+}
+
+func encodeRestore(step byte, id uint64, more int) codec.Encoder {
+	return codec.Encoder{Buf: binary.BigEndian.AppendUint64(append(make([]byte, 0, 32+more), KindRestore, step), id)}
+}
+
+// EncodeRestoreBegin encodes the command that begins a restore. id is a random number that identifies it. bytes is the
+// expected size of the data, 0 if it is unknown.
+func EncodeRestoreBegin(id, bytes uint64) []byte {
+	e := encodeRestore(RestoreBegin, id, 0)
+	e.Uvarint(bytes)
+	return e.Buf
+}
+
+// EncodeRestoreAbort encodes the command that ends a restore without an effect.
+func EncodeRestoreAbort(id uint64) []byte { return encodeRestore(RestoreAbort, id, 0).Buf }
+
+// EncodeRestoreKeep encodes a command that keeps a restore from being ended as idle.
+func EncodeRestoreKeep(id uint64) []byte { return encodeRestore(RestoreKeep, id, 0).Buf }
+
+// EncodeRestoreSwitch encodes the last command of a restore, which replaces the data of the cluster. seq is the number
+// of RestoreLoads. rev is the revision of the backup, and sum identifies its files.
+func EncodeRestoreSwitch(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
+	return encodeSwitch(restoreSwitch, id, seq, rev, sum)
+}
+
+// EncodeRestoreExact is like EncodeRestoreSwitch, but the cluster continues at revision rev. The command is rejected unless
+// that is above the cluster's revision. No entry may have a later one.
+func EncodeRestoreExact(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
+	return encodeSwitch(RestoreExact, id, seq, rev, sum)
+}
+
+func encodeSwitch(step byte, id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
+	e := encodeRestore(step, id, 64)
+	e.Uvarint(seq, uint64(rev))
+	return append(e.Buf, sum[:]...)
+}
+
+// DecodeRestore decodes a command of a restore. It leaves the entries of a load in d.
+func DecodeRestore(d *codec.Decoder) Restore {
+	c := Restore{Step: d.Byte(), ID: d.Uint64()}
+	switch c.Step {
+	case RestoreAbort, RestoreKeep:
+	case RestoreBegin:
+		c.bytes = d.Uvarint()
+	case RestoreLoad:
+		c.Seq = d.Uvarint()
+		return c
+	case restoreSwitch, RestoreExact:
+		c.Seq, c.Rev = d.Uvarint(), d.Revision()
+		d.Hash(c.SHA256[:])
+	default:
+		d.Fail()
+	}
+	d.FailWith(d.End())
+	return c
+}
+
+// RestoredBytes returns by how many bytes a command of a restore enlarges the store. For the first command, these are all
+// bytes of the restore. ok is false for other commands.
+func RestoredBytes(cmd []byte) (n uint64, ok bool) {
+	d := codec.Decoder{Buf: cmd}
+	if d.Byte() != KindRestore {
+		return 0, false
+	}
+	c := DecodeRestore(&d)
+	return c.bytes + uint64(len(d.Buf)), c.Step == RestoreBegin || c.Step == RestoreLoad
+}
+
+// checkRestore validates a command of a restore, and returns the feature level that it needs.
+func checkRestore(d *codec.Decoder) (level uint64) {
+	level = FirstLevel
+	if DecodeRestore(d).Step == RestoreExact {
+		level = SecondLevel
+	}
+	for len(d.Buf) > 0 {
+		if d.Buf[0]&^restoredDeleted != 0 {
+			level = SecondLevel
+		}
+		DecodeRestoreEntry(d)
+	}
+	return level
+}
+
+func restoreLevel(body []byte) uint64 { return checkRestore(&codec.Decoder{Buf: body}) }
+
+func describeRestore(d *codec.Decoder) string {
+	return fmt.Sprintf("step %d of %x, %d bytes", d.Byte(), d.Uint64(), len(d.Buf))
+}
+
+// The flags of an entry of a RestoreLoad. All but the first need feature level 2.
+const (
+	restoredDeleted = 1 << iota
+	restoredLeased
+	restoredExact // the entry has its revisions, and its lease can be renewed
+	restoredFlags = 1<<iota - 1
+)
+
+// BeginRestoreLoad encodes the command number seq of a restore without entries, with space for so many bytes of them.
+func BeginRestoreLoad(id, seq uint64, bytes int) []byte {
+	return binary.AppendUvarint(encodeRestore(RestoreLoad, id, bytes).Buf, seq)
+}
+
+// AppendRestoreEntry appends a valid entry to a load.
+func AppendRestoreEntry(cmd []byte, en *kv.BackupEntry, exact bool) []byte {
+	e, it := codec.Encoder{Buf: cmd}, &en.Item
+	leased := it.Lease != 0 && !en.Deleted
+	e.Flags(en.Deleted, leased, exact)
+	e.Text(it.Key)
+	if en.Deleted {
+		return e.Buf
+	}
+	e.Uvarint(it.Version)
+	e.Text(it.ContentType)
+	e.Uvarint(codec.Millis(it.ExpiresAt))
+	e.Bytes(it.Value)
+	if leased {
+		e.Lease(it.Lease)
+		e.Uvarint(uint64(en.LeaseTTL.Milliseconds()))
+		e.Text(en.LeaseOwner)
+	}
+	if exact {
+		e.Uvarint(uint64(it.CreateRevision), uint64(it.ModRevision))
+	}
+	return e.Buf
+}
+
+// ValidateEntry returns an error if an entry of a backup can't be stored. It may be a lease without a key.
+func ValidateEntry(en *kv.BackupEntry, exact bool) error {
+	it, expires := &en.Item, codec.Millis(en.Item.ExpiresAt)
+	switch {
+	case en.Deleted:
+	case it.Lease != 0 && (kv.CheckLeaseTTL(en.LeaseTTL) != nil || len(en.LeaseOwner) > maxOwnerBytes || expires != 0):
+		return kv.NotApplied(kv.CodeInvalidArgument, "the backup contains the lease %s, whose time to live or owner is out of range, or whose key has an expiry too", it.Lease)
+	case it.Lease != 0 && it.Key == "":
+		return nil
+	case exact && (it.CreateRevision == 0 || it.CreateRevision > it.ModRevision):
+		return kv.NotApplied(kv.CodeInvalidArgument, "the backup contains a key that was created at revision %d and changed at revision %d", it.CreateRevision, it.ModRevision)
+	}
+	switch {
+	case it.Key == "" || len(it.Key) > kv.MaxKeyBytesBound:
+		return kv.NotApplied(kv.CodeInvalidArgument, "the backup contains a key of %d bytes; keys have 1 to %d", len(it.Key), kv.MaxKeyBytesBound)
+	case len(it.Value) > kv.MaxValueBytesBound:
+		return kv.NotApplied(kv.CodeTooLarge, "the backup contains a value of %d bytes, more than %d", len(it.Value), kv.MaxValueBytesBound)
+	case len(it.ContentType) > MaxContentTypeBytes || expires > maxExpiresAt:
+		return kv.NotApplied(kv.CodeInvalidArgument, "the backup contains a key whose content type or expiry is out of range")
+	}
+	return nil
+}
+
+// DecodeRestoreEntry decodes and validates the next entry of a load. Its key is empty for a lease without keys. Unless
+// exact is set, it has no revisions.
+func DecodeRestoreEntry(d *codec.Decoder) (en kv.BackupEntry, exact bool) {
+	flags, it := d.Flags(restoredFlags), &en.Item
+	it.Key, en.Deleted, exact = d.Text(), flags&restoredDeleted != 0, flags&restoredExact != 0
+	if en.Deleted {
+		return en, exact
+	}
+	it.Version, it.ContentType = min(d.Uvarint(), kv.MaxRestoredCount), d.Text()
+	expires, ttl := d.Uvarint(), uint64(0)
+	it.ExpiresAt, it.Value = codec.TimeOf(expires), d.Bytes()
+	if flags&restoredLeased != 0 {
+		it.Lease, ttl, en.LeaseOwner = d.Lease(), d.Uvarint(), d.Text()
+		en.LeaseTTL = time.Duration(ttl) * time.Millisecond
+		if it.Lease == 0 {
+			d.Fail()
+		}
+	}
+	if exact {
+		it.CreateRevision, it.ModRevision = d.Revision(), d.Revision()
+	}
+	if expires > maxExpiresAt || ttl > uint64(kv.MaxLeaseTTL.Milliseconds()) || ValidateEntry(&en, exact) != nil {
+		d.Fail()
+	}
+	return en, exact
+}

@@ -1,0 +1,243 @@
+package command
+
+import (
+	"cmp"
+	"math"
+	"time"
+
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/kv"
+)
+
+// EncodeTxn encodes the command of a client's transaction. ReceivedAt is the cluster time in milliseconds at which a node
+// received the request, 0 if unknown; it is used only with an idempotency key. EncodeTxn returns invalid-argument or
+// too-large if the transaction could never be applied.
+func EncodeTxn(t kv.Txn, receivedAt uint64) ([]byte, error) {
+	if n := len(t.If) + max(len(t.Then), len(t.Else)); n > kv.MaxTouchedKeys {
+		return nil, kv.NotApplied(kv.CodeTooLarge, "a transaction may have %d conditions and operations at most, this one has %d; split it", kv.MaxTouchedKeys, n)
+	}
+	if err := ValidateTxn(t); err != nil {
+		return nil, err
+	}
+	size, kind := 64, byte(KindTxn)
+	for c, op := range t.Parts {
+		size += PartBytes(c, op)
+		if op != nil && readsPast(op) {
+			kind = KindPastTxn
+		}
+	}
+	e := codec.Encoder{Buf: make([]byte, 0, size)}
+	if t.Once.Key != "" {
+		e.Byte(KindOnce)
+		encodeOnceHead(&e, t.Once, receivedAt)
+	}
+	e.Byte(kind)
+	EncodeTxnBody(&e, &t)
+	if len(e.Buf) > MaxBytes {
+		return nil, kv.NotApplied(kv.CodeTooLarge, "the transaction takes %d bytes, more than %d; split it", len(e.Buf), MaxBytes)
+	}
+	return e.Buf, nil
+}
+
+// The flags of an operation.
+const (
+	opPrevious = 1 << iota
+	opReverse
+	opKeysOnly
+	opExpiresAt // the field of the ttl holds the time at which the key expires
+	opLease     // the id follows the operation
+	opKeepValue
+	opKeepLease
+	opQuery // the query follows the operation
+	opFlags = 1<<iota - 1
+)
+
+// The flags of a query.
+const (
+	queryCount = 1 << iota
+	queryCountOnly
+	queryFlags = 1<<iota - 1
+)
+
+func flagsOf(op *kv.Op) byte {
+	return codec.PackFlags(op.Previous, op.Reverse, op.KeysOnly, !op.ExpiresAt.IsZero(), op.Lease != 0, op.KeepValue, op.KeepLease, op.Query != nil)
+}
+
+// IsRange reports whether operations of the kind have a range instead of a key.
+func IsRange(k kv.OpKind) bool { return k == kv.OpRange || k == kv.OpDeleteRange }
+
+func readsPast(op *kv.Op) bool { return op.Query != nil && op.Query.Revision != 0 }
+
+// DecodeTxn decodes a transaction. Its keys and values share the memory of the command, so code that keeps one for long
+// must copy it.
+func DecodeTxn(d *codec.Decoder) (kv.Txn, error) {
+	t := decodeTxnBody(d, 1)
+	if err := d.End(); err != nil {
+		return kv.Txn{}, err
+	}
+	return t, ValidateTxn(t)
+}
+
+func checkTxn(body []byte) (kv.Txn, error) { return DecodeTxn(&codec.Decoder{Buf: body}) }
+
+// EncodeTxnBody appends a transaction without validating it.
+func EncodeTxnBody(e *codec.Encoder, t *kv.Txn) {
+	e.Uvarint(uint64(len(t.If)))
+	for i := range t.If {
+		c := &t.If[i]
+		e.Text(c.Key)
+		e.Byte(byte(c.Target))
+		e.Byte(byte(c.Op))
+		e.Uvarint(c.Number)
+		e.Bytes(c.Value)
+		if c.Range != nil { // the key is empty
+			e.Text(c.Range.Start)
+			e.Text(c.Range.End)
+		}
+	}
+	for _, ops := range [][]kv.Op{t.Then, t.Else} {
+		e.Uvarint(uint64(len(ops)))
+		for i := range ops {
+			encodeOp(e, &ops[i])
+		}
+	}
+}
+
+func encodeOp(e *codec.Encoder, op *kv.Op) {
+	e.Byte(byte(op.Kind))
+	e.Byte(flagsOf(op))
+	if op.Kind == kv.OpTxn {
+		EncodeTxnBody(e, op.Txn)
+		return
+	}
+	if IsRange(op.Kind) {
+		e.Text(op.Range.Start)
+		e.Text(op.Range.End)
+		limit := op.Limit
+		if limit > kv.MaxTouchedKeys { // a query without a limit fails before it has found that many keys
+			limit = 0
+		}
+		e.Uvarint(uint64(limit))
+		if q := op.Query; q != nil {
+			e.Byte(byte(q.SortBy))
+			e.Flags(q.Count, q.CountOnly)
+			e.Uvarint(uint64(q.Revision), uint64(q.MinModRevision), uint64(q.MaxModRevision), uint64(q.MinCreateRevision), uint64(q.MaxCreateRevision))
+		}
+		return
+	}
+	e.Text(op.Key)
+	e.Bytes(op.Value)
+	e.Text(op.ContentType)
+	if op.ExpiresAt.IsZero() {
+		e.Uvarint(uint64(op.TTL / time.Millisecond))
+	} else {
+		e.Uvarint(codec.Millis(op.ExpiresAt))
+	}
+	e.Varint(op.By)
+	if op.Lease != 0 {
+		e.Lease(op.Lease)
+	}
+}
+
+// decodeTxnBody reads a transaction at a depth of nesting, from 1.
+func decodeTxnBody(d *codec.Decoder, depth int) (t kv.Txn) {
+	if depth > kv.MaxTxnDepth {
+		d.Fail()
+	}
+	for n := d.Count(5); n > 0 && d.Err == nil; n-- {
+		c := kv.Cond{Key: d.SharedText(), Target: kv.CondTarget(d.Byte()), Op: kv.CondOp(d.Byte()), Number: d.Uvarint(), Value: d.Bytes()}
+		if c.Key == "" {
+			c.Range = &kv.Range{Start: d.Text(), End: d.Text()}
+		}
+		t.If = append(t.If, c)
+	}
+	t.Then, t.Else = decodeOps(d, depth), decodeOps(d, depth)
+	return t
+}
+
+func decodeOps(d *codec.Decoder, depth int) (ops []kv.Op) {
+	n := d.Count(5)
+	if depth == 1 { // if nested levels preallocated too, a small input could take much memory
+		ops = make([]kv.Op, 0, n)
+	}
+	for ; n > 0 && d.Err == nil; n-- {
+		ops = append(ops, decodeOp(d, depth))
+	}
+	return ops
+}
+
+func decodeQuery(d *codec.Decoder) *kv.Query {
+	q := &kv.Query{SortBy: kv.SortTarget(d.Byte())}
+	flags := d.Flags(queryFlags)
+	q.Count, q.CountOnly, q.Revision = flags&queryCount != 0, flags&queryCountOnly != 0, d.Revision()
+	q.MinModRevision, q.MaxModRevision, q.MinCreateRevision, q.MaxCreateRevision = d.Revision(), d.Revision(), d.Revision(), d.Revision()
+	return q
+}
+
+func decodeOp(d *codec.Decoder, depth int) kv.Op {
+	op := kv.Op{Kind: kv.OpKind(d.Byte())}
+	flags := d.Flags(opFlags)
+	op.Previous, op.Reverse, op.KeysOnly = flags&opPrevious != 0, flags&opReverse != 0, flags&opKeysOnly != 0
+	op.KeepValue, op.KeepLease = flags&opKeepValue != 0, flags&opKeepLease != 0
+	if flags&opLease != 0 && op.Kind != kv.OpPut || flags&opQuery != 0 && op.Kind != kv.OpRange {
+		d.Fail()
+	}
+	if op.Kind == kv.OpTxn {
+		op.Txn = new(decodeTxnBody(d, depth+1))
+		return op
+	}
+	if IsRange(op.Kind) {
+		op.Range = kv.Range{Start: d.Text(), End: d.Text()}
+		limit := d.Uvarint()
+		if limit > kv.MaxTouchedKeys {
+			d.Fail()
+		}
+		op.Limit = int(limit)
+		if flags&opQuery != 0 {
+			op.Query = decodeQuery(d)
+		}
+		return op
+	}
+	op.Key, op.Value, op.ContentType = d.SharedText(), d.Bytes(), d.Text()
+	ttl := d.Uvarint()
+	switch {
+	case flags&opExpiresAt != 0:
+		if ttl < 1 || ttl > maxExpiresAt {
+			d.Fail()
+		}
+		op.ExpiresAt = codec.TimeOf(ttl)
+	case ttl > uint64(MaxTTL/time.Millisecond):
+		d.Fail()
+	default:
+		op.TTL = time.Duration(ttl) * time.Millisecond
+	}
+	op.By = d.Varint()
+	if flags&opLease != 0 {
+		if op.Lease = d.Lease(); op.Lease == 0 {
+			d.Fail()
+		}
+	}
+	return op
+}
+
+// OperationBytes covers a condition or an operation in the command and in the stored result.
+const OperationBytes = 40
+
+// PartBytes bounds the size in a command of the condition c or, if that is nil, the operation op.
+func PartBytes(c *kv.Cond, op *kv.Op) int {
+	if c != nil {
+		return OperationBytes + c.KeyBytes() + len(c.Value)
+	}
+	if op.Query != nil {
+		return 3*OperationBytes + len(op.Range.Start) + len(op.Range.End)
+	}
+	return OperationBytes + len(op.Key) + len(op.Value) + len(op.ContentType) + len(op.Range.Start) + len(op.Range.End)
+}
+
+// QueryOf returns the query of a range, and the most items that it returns.
+func QueryOf(op *kv.Op) (q kv.Query, limit int) {
+	if op.Query != nil {
+		q = *op.Query
+	}
+	return q, min(cmp.Or(op.Limit, math.MaxInt), math.MaxInt/4)
+}

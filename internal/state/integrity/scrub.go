@@ -1,0 +1,144 @@
+package integrity
+
+import (
+	"context"
+	"slices"
+
+	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/kv"
+)
+
+// scrubPageBytes is the size of the data that one step of scrubbing reads.
+const scrubPageBytes = 1 << 20
+
+// Scrub computes the digest again from the data on disk, page by page, while writes continue. Its digest covers the
+// keys before next at their newest revision: each commit also updates it for changed keys in that range. At the end it
+// must equal the digest that was updated with each change.
+type Scrub struct {
+	// tables verifies the checksums of the table files. It comes first and also covers the data outside the digest.
+	tables func(size int) (read int, err error)
+
+	// leases is the last id up to which the lease table is verified. It comes second.
+	leases kv.LeaseID
+
+	digest Digest
+	keys   uint64
+	next   string
+	// recent contains the keys that changed while a page is being read. It is nil between pages.
+	recent map[string]struct{}
+}
+
+// NewScrub starts a scrub of a database whose data set began at revision base.
+func NewScrub(e *engine.Engine, base kv.Revision) *Scrub {
+	return &Scrub{tables: e.ScrubTables(), digest: Digest{Base: base}}
+}
+
+// Page has the records that one step has read.
+type Page struct {
+	Bytes   int
+	records []scrubbed
+	end     string // the first key that it lacks, empty if there is none
+}
+
+type scrubbed struct {
+	key string
+	rec *mvcc.Record
+}
+
+// Changed must be called for each key that a commit changes, never at the same time as BeginPage or AddPage.
+func (s *Scrub) Changed(key string, old, cur *mvcc.Record) {
+	switch {
+	case key < s.next:
+		s.digest.Replace(key, old, cur)
+		if old != nil {
+			s.keys--
+		}
+		if cur != nil {
+			s.keys++
+		}
+	case s.recent != nil:
+		s.recent[key] = struct{}{}
+	}
+}
+
+// Prepare verifies the next part of the table files, or after them of the lease table. It returns 0 bytes when both are done.
+func (s *Scrub) Prepare(open func() (*mvcc.Image, error)) (bytes int, err error) {
+	if bytes, err = s.tables(scrubPageBytes); bytes > 0 || err != nil || s.leases == mvcc.LastLease {
+		return bytes, err
+	}
+	im, err := open()
+	if err != nil {
+		return 0, err
+	}
+	defer im.Close()
+	last, bytes, err := verifyLeases(im, context.Background(), s.leases, scrubPageBytes)
+	if err == nil {
+		s.leases = last
+	}
+	return bytes, err
+}
+
+// BeginPage must be called before the image for ReadPage is opened, while no commit is in progress.
+func (s *Scrub) BeginPage() { s.recent = map[string]struct{}{} }
+
+// ReadPage reads and verifies the next records. Commits may go on meanwhile.
+func (s *Scrub) ReadPage(im *mvcc.Image) (p Page, err error) {
+	scan := im.Scan(kv.Range{Start: s.next}, false)
+	defer scan.Close()
+	for {
+		key, rec, err := scan.Next()
+		if err != nil || rec == nil {
+			return p, err
+		}
+		if p.Bytes > scrubPageBytes {
+			p.end = key
+			return p, nil
+		}
+		if err := verifyRecord(im, key, rec); err != nil {
+			return p, err
+		}
+		if !rec.InPieces() {
+			rec.Value = slices.Clone(rec.Value)
+		}
+		p.records = append(p.records, scrubbed{key, rec})
+		p.Bytes += len(key) + int(rec.Size) + 64
+	}
+}
+
+// AddPage adds a page to the digest, and reports whether it was the last one. It reads the keys that have changed since
+// BeginPage again from im, which must be the newest commit until AddPage returns.
+func (s *Scrub) AddPage(p Page, im *mvcc.Image) (last bool, err error) {
+	for _, r := range p.records {
+		if _, ok := s.recent[r.key]; !ok {
+			s.digest.Add(r.key, r.rec)
+			s.keys++
+		}
+	}
+	for key := range s.recent {
+		if p.end != "" && key >= p.end {
+			continue
+		}
+		rec, err := im.Record(key)
+		if err != nil {
+			return false, err
+		}
+		if rec != nil {
+			s.digest.Add(key, rec)
+			s.keys++
+		}
+	}
+	s.next, s.recent = p.end, nil
+	return p.end == "", nil
+}
+
+// Part returns which fraction of so many keys the scrub has verified.
+func (s *Scrub) Part(keys uint64) float64 { return min(1, float64(s.keys)/float64(max(1, keys))) }
+
+// Match returns a corruption error if a complete scrub differs from the state and its digest.
+func (s *Scrub) Match(want *mvcc.State, g *Digest) error {
+	if s.keys != want.Keys || !s.digest.Equal(g) {
+		return digestMismatch(s.keys, want.Keys, want.Rev)
+	}
+	return nil
+}

@@ -1,0 +1,196 @@
+package integrity
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"hash/maphash"
+	"math"
+
+	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/kv"
+)
+
+// Verify compares the keys of im with its key count and with its stored digest cp, big values with their hashes, the
+// leases with their keys, and the history with the change blocks.
+func Verify(ctx context.Context, im *mvcc.Image, cp *Checkpoint) (err error) {
+	if err := verifyKeys(im, ctx, cp); err != nil {
+		return err
+	}
+	for last := kv.LeaseID(0); last != mvcc.LastLease; {
+		if last, _, err = verifyLeases(im, ctx, last, scrubPageBytes); err != nil {
+			return err
+		}
+	}
+	return verifyHistory(im, ctx)
+}
+
+// verifyKeys compares the current records with the key count and the stored digest.
+func verifyKeys(im *mvcc.Image, ctx context.Context, cp *Checkpoint) error {
+	got := NewTally(im)
+	scan := im.Scan(kv.Range{}, false)
+	defer scan.Close()
+	for {
+		key, rec, err := scan.Next()
+		if err != nil {
+			return err
+		}
+		if rec == nil {
+			break
+		}
+		if err := errors.Join(ctx.Err(), verifyRecord(im, key, rec)); err != nil {
+			return err
+		}
+		got.Replace(key, nil, rec)
+	}
+	// The stored digest may be of an earlier revision. The key count is always that of the newest one.
+	keys := got.Keys
+	if err := verifyChanges(im, ctx, cp.Rev); err != nil {
+		return err
+	}
+	w := im.Walk(ctx, cp.Rev)
+	defer w.Close()
+	if err := got.Undo(w); err != nil {
+		return err
+	}
+	got.Keys = keys
+	return got.Match(&Tally{Rev: im.Rev, Keys: im.State.Keys, Digest: cp.Digest})
+}
+
+// verifyChanges compares each change after revision from with the records of its key.
+func verifyChanges(im *mvcc.Image, ctx context.Context, from kv.Revision) error {
+	w := im.Walk(ctx, from)
+	defer w.Close()
+	for {
+		if e, err := w.Next(); err != nil || e == nil {
+			return err
+		}
+	}
+}
+
+// verifyRecord checks the parts of a key that are stored outside its current record.
+func verifyRecord(im *mvcc.Image, key string, rec *mvcc.Record) error {
+	if _, err := VerifiedValue(im, rec); err != nil {
+		return err
+	}
+	// Without an entry in an index, the key would end on all other nodes but not on this one.
+	if rec.Lease != 0 {
+		_, found, err := im.Reader.Get(im.State.Set.AttachedKey(rec.Lease, key))
+		if err != nil || !found {
+			return cmp.Or[error](err, kv.Errorf(kv.CodeCorruption, "a key is missing in the index of its lease %s", rec.Lease))
+		}
+	}
+	if rec.Expires != 0 {
+		_, found, err := im.Reader.Get(im.State.Set.ExpiryKey(rec.Expires, key))
+		if err != nil || !found {
+			return cmp.Or[error](err, kv.Errorf(kv.CodeCorruption, "a key with a time to live is missing in the expiry index"))
+		}
+	}
+	return nil
+}
+
+// VerifiedValue is like value, and compares a value in pieces with the hash in its record.
+func VerifiedValue(im *mvcc.Image, rec *mvcc.Record) ([]byte, error) {
+	v, err := im.Value(rec)
+	if err == nil && rec.InPieces() && mvcc.HashValue(v) != rec.Hash {
+		return nil, kv.Errorf(kv.CodeCorruption, "a value of %d bytes does not match its hash", rec.Size)
+	}
+	return v, err
+}
+
+// endedSet is a hash of a set of ended records that does not depend on their order. With it, change blocks and history
+// are compared in two sequential reads, without a lookup for each change.
+type endedSet struct {
+	seed       maphash.Seed
+	count, sum uint64
+}
+
+func (s *endedSet) add(key string, mod, end kv.Revision) {
+	type name struct {
+		key      string
+		mod, end kv.Revision
+	}
+	s.count++
+	s.sum += maphash.Comparable(s.seed, name{key, mod, end})
+}
+
+// verifyHistory checks that the change blocks are complete, and that the history has exactly the records that they
+// ended. It ignores compacted revisions, which an unfinished trim may have removed in part.
+func verifyHistory(im *mvcc.Image, ctx context.Context) error {
+	want := endedSet{seed: maphash.MakeSeed()}
+	got := want
+	if err := im.EndedByChanges(ctx, want.add); err != nil {
+		return err
+	}
+	if err := im.EndedInHistory(ctx, got.add); err != nil {
+		return err
+	}
+	if got != want {
+		return kv.Errorf(kv.CodeCorruption, "the history holds %d records that do not match the %d that were replaced or deleted", got.count, want.count)
+	}
+	return nil
+}
+
+// VerifyRest verifies all of im that a scrub leaves out.
+func VerifyRest(ctx context.Context, im *mvcc.Image) error {
+	// Both checks together find all corruption that can end a backup or a snapshot.
+	if err := verifyHistory(im, ctx); err != nil {
+		return err
+	}
+	if err := verifyChanges(im, ctx, im.State.Compact); err != nil {
+		return err
+	}
+	// Read the rest too, to have its checksums verified: stored results, and big values of the history.
+	it := im.Reader.Scan(engine.ScanOptions{})
+	defer it.Close()
+	for ctx.Err() == nil && it.Next() {
+	}
+	return errors.Join(ctx.Err(), it.Err())
+}
+
+// verifyLeases compares the leases after an id with the index of attached keys, until it has read about limit bytes. last
+// is the last id that it has covered. verifyRecord checks that the index has each key of a lease.
+func verifyLeases(im *mvcc.Image, ctx context.Context, after kv.LeaseID, limit int) (last kv.LeaseID, bytes int, err error) {
+	type size struct{ keys, bytes uint64 }
+	last = mvcc.LastLease
+	left := map[kv.LeaseID]size{}
+	err = im.EachLease(after, func(id kv.LeaseID, l *mvcc.Lease) bool {
+		if l.Keys != 0 || l.KeyBytes != 0 {
+			left[id] = size{l.Keys, l.KeyBytes}
+		}
+		if bytes += int(min(math.MaxInt32, mvcc.LeaseBytes*(1+l.Keys)+l.KeyBytes)); bytes >= limit {
+			last = id
+		}
+		return bytes < limit
+	})
+	if err != nil {
+		return last, bytes, err
+	}
+	err = im.EachAttachedTo(after+1, last, func(id kv.LeaseID, key string) error {
+		if left[id] = (size{left[id].keys - 1, left[id].bytes - uint64(len(key))}); left[id] == (size{}) {
+			delete(left, id)
+		}
+		return ctx.Err()
+	})
+	if err != nil {
+		return last, bytes, err
+	}
+	if len(left) > 0 {
+		return last, bytes, kv.Errorf(kv.CodeCorruption, "the index of attached keys does not match %d leases", len(left))
+	}
+	if last == mvcc.LastLease {
+		err = verifyLeaseCount(im)
+	}
+	return last, bytes, err
+}
+
+// verifyLeaseCount compares the number of leases with the stored one.
+func verifyLeaseCount(im *mvcc.Image) error {
+	n := uint64(0)
+	want, err := im.State.Set.LeaseCount(im.Reader)
+	if err = cmp.Or(err, im.EachLease(0, func(kv.LeaseID, *mvcc.Lease) bool { n++; return true })); err == nil && n != want {
+		err = kv.Errorf(kv.CodeCorruption, "the lease table has %d leases instead of %d", n, want)
+	}
+	return err
+}

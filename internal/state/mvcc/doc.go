@@ -1,0 +1,13 @@
+// Package mvcc is the versioned keyspaces of the data store: the current record of each key, its history, the changes of each
+// revision, and the indexes beside them (layout.go). It knows nothing of commands or Raft.
+//
+// An Image reads one revision from one commit. RecordWriter, BlockWriter, LeaseTable and Directories add changes to a
+// commit, and GarbageFinder finds what a compaction has made removable.
+//
+// Invariants:
+//
+//   - one commit: the State of a commit describes exactly its records, blocks and indexes.
+//   - the newest revision needs no history: its reads touch only current records and pieces.
+//   - pieces never change: records share them, and they are removed with the last record that names them.
+//   - no silent gaps: a missing block, piece or record is an error that matches kv.ErrCorruption.
+package mvcc

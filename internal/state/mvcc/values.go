@@ -1,0 +1,202 @@
+package mvcc
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"iter"
+	"slices"
+
+	"github.com/settkv/sett/kv"
+)
+
+// Values longer than InlineBytes are stored in pieces of PieceBytes; only the last piece may be shorter. A piece is
+// never rewritten. An append writes a new last piece under another name and shares the others, so its cost does not
+// depend on the size of the value.
+
+// Run names pieces of a value that were written together: Count pieces, starting with piece First of the value. Rev is
+// the revision that wrote them, and N numbers the values in pieces that the revision wrote.
+type Run struct {
+	Rev          kv.Revision
+	N            uint32
+	First, Count uint32
+}
+
+// Piece returns the name of the run's piece i, from 0.
+func (r Run) Piece(i uint32) PieceName { return PieceName{r.Rev, r.N, r.First + i} }
+
+// PiecesIn returns the names of the pieces of runs, in order.
+func PiecesIn(runs []Run) iter.Seq[PieceName] {
+	return func(yield func(PieceName) bool) {
+		for _, u := range runs {
+			for i := range u.Count {
+				if !yield(u.Piece(i)) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// PieceName names piece I of value number N of revision Rev.
+type PieceName struct {
+	Rev  kv.Revision
+	N, I uint32
+}
+
+// PieceKey returns the key of a piece.
+func (d DataSet) PieceKey(p PieceName) []byte {
+	b := binary.BigEndian.AppendUint64(d.key(SpacePieces, 16), uint64(p.Rev))
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(b, p.N), p.I)
+}
+
+// SplitPieceKey is the inverse of PieceKey.
+func SplitPieceKey(k []byte) (p PieceName, ok bool) {
+	_, k = SplitKey(k)
+	if len(k) != 16 {
+		return p, false
+	}
+	return PieceName{kv.Revision(binary.BigEndian.Uint64(k)), binary.BigEndian.Uint32(k[8:]), binary.BigEndian.Uint32(k[12:])}, true
+}
+
+// PiecesOf returns the number of pieces that hold size bytes.
+func PiecesOf(size uint64) uint32 { return uint32((size + PieceBytes - 1) / PieceBytes) }
+
+// PieceOf returns piece i of b.
+func PieceOf(b []byte, i uint32) []byte {
+	at := int(i) * PieceBytes
+	return b[at:min(at+PieceBytes, len(b))]
+}
+
+// Chain is the hash of a value's complete pieces, computed piece by piece. The hash of the value is that of the chain
+// and the rest. So an append need not read the complete pieces.
+type Chain [sha256.Size]byte
+
+func (c Chain) add(piece []byte) Chain {
+	h := sha256.New()
+	h.Write(c[:])
+	h.Write(piece)
+	return Chain(h.Sum(nil))
+}
+
+// take adds the complete pieces at the beginning of b and returns the rest of b.
+func (c Chain) take(b []byte) (Chain, []byte) {
+	for len(b) >= PieceBytes {
+		c, b = c.add(b[:PieceBytes]), b[PieceBytes:]
+	}
+	return c, b
+}
+
+// HashValue returns the hash of a value that is stored in pieces.
+func HashValue(v []byte) [sha256.Size]byte {
+	c, rest := Chain{}.take(v)
+	return c.add(rest)
+}
+
+// Fresh contains the pieces that were written since the image was opened.
+type Fresh map[PieceName][]byte
+
+// Store appends data to r in new pieces. r must have complete pieces only. n numbers the values in pieces that revision
+// rev writes.
+func (f Fresh) Store(r *Record, data []byte, rev kv.Revision, n uint32) {
+	first := uint32(r.Size / PieceBytes)
+	added := Run{Rev: rev, N: n, First: first, Count: PiecesOf(uint64(len(data)))}
+	for i := range added.Count {
+		f[added.Piece(i)] = PieceOf(data, i)
+	}
+	var rest []byte
+	r.Runs = append(slices.Clip(r.Runs), added)
+	r.Size += uint64(len(data))
+	r.Chain, rest = r.Chain.take(data)
+	r.Hash = r.Chain.add(rest)
+}
+
+// LastPiece returns the name of the last piece of a value in pieces.
+func (r *Record) LastPiece() PieceName {
+	last := r.Runs[len(r.Runs)-1]
+	return last.Piece(last.Count - 1)
+}
+
+// Complete returns a record with the complete pieces of r, to which more can be appended.
+func (r *Record) Complete() Record {
+	keep := uint32(r.Size / PieceBytes)
+	out := Record{Size: uint64(keep) * PieceBytes, Chain: r.Chain}
+	for _, u := range r.Runs {
+		if u.First < keep {
+			u.Count = min(u.Count, keep-u.First)
+			out.Runs = append(out.Runs, u)
+		}
+	}
+	return out
+}
+
+// Ended returns the pieces of r that next does not share, and their size in bytes. next may be nil. Two records share
+// pieces only at the beginning of their values.
+func (r *Record) Ended(next *Record) (runs []Run, bytes uint64) {
+	for i, u := range r.Runs {
+		if next != nil && i < len(next.Runs) && next.Runs[i].Rev == u.Rev && next.Runs[i].N == u.N {
+			shared := next.Runs[i].Count
+			u.First, u.Count = u.First+shared, u.Count-shared
+		}
+		if u.Count > 0 {
+			runs = append(runs, u)
+			bytes += min(uint64(u.Count)*PieceBytes, r.Size-uint64(u.First)*PieceBytes)
+		}
+	}
+	return runs, bytes
+}
+
+// Value returns a record's whole value, which must not be modified.
+func (im *Image) Value(r *Record) ([]byte, error) {
+	switch {
+	case !r.InPieces():
+		return r.Value, nil
+	case im.Shared != nil && r.Size >= sharedBytes:
+		return im.Shared.load(r, im.join)
+	}
+	return im.join(r)
+}
+
+// Item returns a record with its whole value, which must not be modified.
+func (im *Image) Item(key string, r *Record) (*kv.Item, error) {
+	it := r.Item(key)
+	v, err := im.Value(r)
+	if v != nil {
+		it.Value = v
+	}
+	return it, err
+}
+
+// join reads all pieces of a value.
+func (im *Image) join(r *Record) ([]byte, error) {
+	var v []byte
+	if r.Size > PieceBytes || im.Fresh != nil { // a fresh piece is a part of its command
+		v = make([]byte, 0, r.Size)
+	}
+	for p := range PiecesIn(r.Runs) {
+		b, err := im.Piece(p)
+		switch {
+		case err != nil:
+			return nil, err
+		case v == nil: // the only piece needs no copy
+			v = slices.Clip(b)
+		default:
+			v = append(v, b...)
+		}
+	}
+	if uint64(len(v)) != r.Size {
+		return nil, kv.Errorf(kv.CodeCorruption, "the pieces of a value of %d bytes have %d", r.Size, len(v))
+	}
+	return v, nil
+}
+
+// Piece returns the bytes of a piece, which must not be modified.
+func (im *Image) Piece(p PieceName) ([]byte, error) {
+	if b, ok := im.Fresh[p]; ok {
+		return b, nil
+	}
+	b, found, err := im.Reader.Get(im.State.Set.PieceKey(p))
+	if err == nil && !found {
+		err = kv.Errorf(kv.CodeCorruption, "piece %d of a value is missing", p.I)
+	}
+	return b, err
+}

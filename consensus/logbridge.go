@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log"
 	"log/slog"
 	"net"
 	"slices"
@@ -21,18 +20,17 @@ import (
 // that another server does not respond, which is temporary. raft logs the error at each attempt, so the same
 // warning is logged at most once in warnEvery.
 type logBridge struct {
-	log     *slog.Logger
-	name    string
-	implied []any
-	warn    *seldom.Limiter // shared by all loggers derived from one; raft's messages are constants
+	log  *slog.Logger
+	warn seldom.Limiter // raft's messages are constants
 }
 
 const warnEvery = 10 * time.Second
 
-var _ hclog.Logger = (*logBridge)(nil)
-
-func newLogBridge(l *slog.Logger) *logBridge {
-	return &logBridge{log: l.With("library", "raft"), name: "raft", warn: &seldom.Limiter{Every: warnEvery}}
+// newLogBridge returns a logger for raft that writes only to l.
+func newLogBridge(l *slog.Logger) hclog.Logger {
+	logger := hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: hclog.Off, Output: io.Discard})
+	logger.RegisterSink(&logBridge{log: l.With("library", "raft"), warn: seldom.Limiter{Every: warnEvery}})
+	return logger
 }
 
 func slogLevel(l hclog.Level) slog.Level {
@@ -45,8 +43,8 @@ func slogLevel(l hclog.Level) slog.Level {
 	return slog.LevelDebug
 }
 
-// Log implements hclog.Logger, as do the methods below.
-func (b *logBridge) Log(level hclog.Level, msg string, args ...any) {
+// Accept implements hclog.SinkAdapter.
+func (b *logBridge) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	to := slogLevel(level)
 	if slices.ContainsFunc(args, closedHere) {
 		to = slog.LevelDebug
@@ -83,58 +81,4 @@ func logValue(v any) any {
 		return v.String()
 	}
 	return v
-}
-
-func (b *logBridge) Trace(msg string, args ...any) { b.Log(hclog.Trace, msg, args...) }
-func (b *logBridge) Debug(msg string, args ...any) { b.Log(hclog.Debug, msg, args...) }
-func (b *logBridge) Info(msg string, args ...any)  { b.Log(hclog.Info, msg, args...) }
-func (b *logBridge) Warn(msg string, args ...any)  { b.Log(hclog.Warn, msg, args...) }
-func (b *logBridge) Error(msg string, args ...any) { b.Log(hclog.Error, msg, args...) }
-
-func (b *logBridge) enabled(l hclog.Level) bool {
-	return b.log.Enabled(context.Background(), slogLevel(l))
-}
-func (b *logBridge) IsTrace() bool { return false }
-func (b *logBridge) IsDebug() bool { return b.enabled(hclog.Debug) }
-func (b *logBridge) IsInfo() bool  { return b.enabled(hclog.Info) }
-func (b *logBridge) IsWarn() bool  { return b.enabled(hclog.Warn) }
-func (b *logBridge) IsError() bool { return b.enabled(hclog.Error) }
-
-func (b *logBridge) ImpliedArgs() []any { return b.implied }
-
-func (b *logBridge) With(args ...any) hclog.Logger {
-	d := *b
-	d.log = b.log.With(args...)
-	d.implied = append(append([]any(nil), b.implied...), args...)
-	return &d
-}
-
-func (b *logBridge) Name() string { return b.name }
-
-func (b *logBridge) Named(name string) hclog.Logger { return b.ResetNamed(b.name + "." + name) }
-
-func (b *logBridge) ResetNamed(name string) hclog.Logger {
-	d := *b
-	d.name = name
-	return &d
-}
-
-func (b *logBridge) SetLevel(hclog.Level) {} // slog's handler decides
-
-func (b *logBridge) GetLevel() hclog.Level {
-	switch {
-	case b.IsDebug():
-		return hclog.Debug
-	case b.IsInfo():
-		return hclog.Info
-	}
-	return hclog.Warn
-}
-
-func (b *logBridge) StandardLogger(*hclog.StandardLoggerOptions) *log.Logger {
-	return log.New(b.StandardWriter(nil), "", 0)
-}
-
-func (b *logBridge) StandardWriter(*hclog.StandardLoggerOptions) io.Writer {
-	return slog.NewLogLogger(b.log.Handler(), slog.LevelInfo).Writer()
 }

@@ -37,10 +37,7 @@ func (c *Consensus) lastEntry() entryID { return c.entryAt(c.raft.LastIndex()) }
 
 // entryAt returns the entry at index, or the last one of the snapshot if that is later or the log lacks the entry.
 func (c *Consensus) entryAt(index uint64) entryID {
-	var snapshot entryID
-	if list, err := c.cfg.Snapshots.List(); err == nil && len(list) > 0 {
-		snapshot = entryID{list[0].Term, list[0].Index}
-	}
+	snapshot, _ := c.snapshotEnd() // zero after an error
 	var l raft.Log
 	if index <= snapshot.index || c.logs.GetLog(index, &l) != nil {
 		return snapshot

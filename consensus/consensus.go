@@ -97,35 +97,26 @@ type Config struct {
 	writeFirst bool // for benchmarks: the leader sends an entry only after it has written it
 }
 
-const (
-	defaultHeartbeatTimeout       = time.Second
-	defaultSnapshotInterval       = 30 * time.Second
-	defaultSnapshotThreshold      = 65536
-	defaultSnapshotThresholdBytes = 256 << 20
-	defaultTrailingLogs           = 65536
-	defaultTrailingLogsBytes      = 64 << 20
-	defaultMaxInflightBytes       = 64 << 20
-
-	// maxAppendEntries bounds the number of entries in one write to the log, in one AppendEntries message and
-	// in one call of the state machine.
-	maxAppendEntries = 64
-)
+// maxAppendEntries bounds the number of entries in one write to the log, in one AppendEntries message and
+// in one call of the state machine.
+const maxAppendEntries = 64
 
 func (c *Config) setDefaults() {
-	c.HeartbeatTimeout = cmp.Or(c.HeartbeatTimeout, defaultHeartbeatTimeout)
+	c.HeartbeatTimeout = cmp.Or(c.HeartbeatTimeout, time.Second)
 	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, c.HeartbeatTimeout)
 	c.LeaseTimeout = cmp.Or(c.LeaseTimeout, c.HeartbeatTimeout/2)
 	c.RPCTimeout = cmp.Or(c.RPCTimeout, max(2*c.HeartbeatTimeout, time.Second))
-	c.SnapshotInterval = cmp.Or(c.SnapshotInterval, defaultSnapshotInterval)
-	c.SnapshotThreshold = cmp.Or(c.SnapshotThreshold, defaultSnapshotThreshold)
-	c.SnapshotThresholdBytes = cmp.Or(c.SnapshotThresholdBytes, defaultSnapshotThresholdBytes)
-	c.TrailingLogs = cmp.Or(c.TrailingLogs, defaultTrailingLogs)
-	c.TrailingLogsBytes = cmp.Or(c.TrailingLogsBytes, defaultTrailingLogsBytes)
+	c.SnapshotInterval = cmp.Or(c.SnapshotInterval, 30*time.Second)
+	c.SnapshotThreshold = cmp.Or(c.SnapshotThreshold, 65536)
+	c.SnapshotThresholdBytes = cmp.Or(c.SnapshotThresholdBytes, 256<<20)
+	c.TrailingLogs = cmp.Or(c.TrailingLogs, 65536)
+	c.TrailingLogsBytes = cmp.Or(c.TrailingLogsBytes, 64<<20)
 	if c.DiskFull == nil {
 		c.DiskFull = func() bool { return false }
 	}
-	c.MaxInflightBytes = cmp.Or(c.MaxInflightBytes, defaultMaxInflightBytes)
+	c.MaxInflightBytes = cmp.Or(c.MaxInflightBytes, 64<<20)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	c.Registerer = cmp.Or[prometheus.Registerer](c.Registerer, prometheus.NewRegistry())
 }
 
 func (c *Config) validate() error {
@@ -201,7 +192,8 @@ func Open(cfg Config) (*Consensus, error) {
 	c.metrics = newMetrics(c)
 	c.leadership.changed = make(chan struct{})
 	c.leadership.leaderChanged = make(chan struct{})
-	c.survey.asked = make(chan struct{})
+	c.survey.asked, c.survey.ends = make(chan struct{}), map[raft.ServerID]entryID{}
+	c.keep.installs = map[string]*install{}
 	c.queue.init(cfg.MaxInflightBytes)
 	now := time.Now()
 	c.heard.Store(&now)
@@ -212,7 +204,7 @@ func Open(cfg Config) (*Consensus, error) {
 		// A leader waits RPCTimeout for the response to a heartbeat, and sends the next one within HeartbeatTimeout.
 		maxQuiet: cfg.RPCTimeout + cfg.HeartbeatTimeout,
 	}
-	c.trans = newTransport(c, bridge.Named("net"))
+	c.trans = newTransport(c, bridge)
 
 	notify := make(chan bool, 64)
 	rc := raft.DefaultConfig()
@@ -238,10 +230,10 @@ func Open(cfg Config) (*Consensus, error) {
 		return nil, fmt.Errorf("open consensus: %w", err)
 	}
 	close(c.trans.ready)
-	if err := c.metrics.register(cfg.Registerer); err != nil {
+	if err := cfg.Registerer.Register(c.metrics.all); err != nil { // after c.raft is set, because the gauges read it
 		c.cancel()
 		_ = c.raft.Shutdown().Error()
-		return nil, fmt.Errorf("open consensus: %w", err)
+		return nil, fmt.Errorf("open consensus: register metrics: %w", err)
 	}
 
 	observed := make(chan raft.Observation, 16)
@@ -278,10 +270,8 @@ func repairBootstrap(logs raft.LogStore, stable raft.StableStore, snaps raft.Sna
 	if err != nil || term != 1 {
 		return ignoreNotFound(err)
 	}
-	if vote, err := stable.GetUint64([]byte(keyVoteTerm)); err != nil && ignoreNotFound(err) != nil {
-		return err
-	} else if vote != 0 {
-		return nil
+	if vote, err := stable.GetUint64([]byte(keyVoteTerm)); ignoreNotFound(err) != nil || vote != 0 {
+		return ignoreNotFound(err)
 	}
 	last, err := logs.LastIndex()
 	if err != nil || last != 0 {
@@ -363,11 +353,17 @@ func (c *Consensus) LastIndex() uint64 { return c.raft.LastIndex() }
 
 // SnapshotIndex returns the index of the newest snapshot, 0 if there is none.
 func (c *Consensus) SnapshotIndex() uint64 {
+	snapshot, _ := c.snapshotEnd() // zero after an error
+	return snapshot.index
+}
+
+// snapshotEnd returns the last entry of the newest snapshot, or zero if there is none.
+func (c *Consensus) snapshotEnd() (entryID, error) {
 	list, err := c.cfg.Snapshots.List()
 	if err != nil || len(list) == 0 {
-		return 0
+		return entryID{}, err
 	}
-	return list[0].Index
+	return entryID{list[0].Term, list[0].Index}, nil
 }
 
 // LastContact returns when this leader sent the newest message that raft on server id has
@@ -397,7 +393,7 @@ func (c *Consensus) Match(id string) (index uint64, ok bool) {
 // Configuration returns the newest configuration that this server knows, which may not be committed yet. It
 // never blocks.
 func (c *Consensus) Configuration() []kv.Server {
-	servers := c.raft.GetConfiguration().Configuration().Servers
+	servers := c.servers()
 	out := make([]kv.Server, len(servers))
 	for i, s := range servers {
 		out[i] = kv.Server{ID: string(s.ID), Addr: string(s.Address), Voter: s.Suffrage == raft.Voter}

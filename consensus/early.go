@@ -48,7 +48,7 @@ func (t *transport) sendEarly(logs []*raft.Log) {
 	if t.c.cfg.writeFirst || first.Type == raft.LogConfiguration || !t.leads(first.Term) {
 		return
 	}
-	for _, s := range t.c.raft.GetConfiguration().Configuration().Servers {
+	for _, s := range t.c.servers() {
 		a, ok := t.c.acks.get(string(s.ID), first.Term) // ok is false for this server itself
 		if !ok || a.match != first.Index-1 || s.Suffrage != raft.Voter {
 			continue

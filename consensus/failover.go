@@ -73,7 +73,7 @@ func (c *Consensus) replaceIfGone(t tenure) {
 	var leader raft.Server
 	var others []raft.Server
 	voters, vote := 0, false
-	for _, s := range c.raft.GetConfiguration().Configuration().Servers {
+	for _, s := range c.servers() {
 		if s.Suffrage != raft.Voter {
 			continue
 		}

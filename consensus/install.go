@@ -91,11 +91,11 @@ func (c *Consensus) needs(id raft.ServerID) bool {
 	if !c.IsLeader() {
 		return c.Leader() == ""
 	}
-	servers := slices.Clone(c.raft.GetConfiguration().Configuration().Servers)
+	servers := slices.Clone(c.servers())
 	for i := range servers {
 		if servers[i].ID == id {
 			servers[i].ID = "" // it stays a voter, without an ack
 		}
 	}
-	return quorumSent(servers, quorumQuery{c.cfg.ServerID, c.raft.CurrentTerm(), time.Now().Add(-c.cfg.HeartbeatTimeout), c.acks}) < 0
+	return c.acks.quorumSent(servers, c.cfg.ServerID, c.raft.CurrentTerm(), time.Now().Add(-c.cfg.HeartbeatTimeout)) < 0
 }

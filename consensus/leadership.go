@@ -112,34 +112,23 @@ func (c *Consensus) AwaitReady(ctx context.Context) (uint64, error) {
 // runLeadership starts lead when this node becomes leader, and ends it when the node stops leading. raft's main
 // loop blocks while the channel is full, so this function must never wait for raft.
 func (c *Consensus) runLeadership(notify <-chan bool) {
+	var leading sync.WaitGroup
+	defer leading.Wait()
 	stop := func() {}
-	defer func() { stop() }()
 	for {
 		select {
 		case leads := <-notify:
 			stop()
-			stop = func() {}
+			leading.Wait()
 			c.leadership.signal()
 			if leads {
-				stop = c.startLeading()
+				ctx, cancel := context.WithCancel(c.ctx)
+				stop = cancel
+				leading.Go(func() { c.lead(ctx, c.raft.CurrentTerm()) })
 			}
 		case <-c.ctx.Done():
 			return
 		}
-	}
-}
-
-// startLeading runs lead on a goroutine. stop ends it and waits for it.
-func (c *Consensus) startLeading() (stop func()) {
-	ctx, cancel := context.WithCancel(c.ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		c.lead(ctx, c.raft.CurrentTerm())
-	}()
-	return func() {
-		cancel()
-		<-done
 	}
 }
 
@@ -268,10 +257,10 @@ func (c *Consensus) Transfer(ctx context.Context, id string) error {
 		return err
 	}
 	err = c.waitFuture(ctx, c.raft.LeadershipTransferToServer(target.ID, target.Address))
+	if errors.Is(err, raft.ErrNotLeader) {
+		return noLeader(err, "this node does not lead the cluster")
+	}
 	if err != nil {
-		if errors.Is(err, raft.ErrNotLeader) {
-			return noLeader(err, "this node does not lead the cluster")
-		}
 		return kv.Unknown(err, "leadership was not transferred in time; check which node leads before trying again")
 	}
 	for {
@@ -314,7 +303,7 @@ func (c *Consensus) awaitTarget(ctx context.Context, id string, term uint64) (ra
 // the voter with the most complete log. If it has not responded recently, best.ID is "".
 func (c *Consensus) transferTarget(id string, term uint64) (best raft.Server, match uint64, err error) {
 	found := id == ""
-	for _, s := range c.raft.GetConfiguration().Configuration().Servers {
+	for _, s := range c.servers() {
 		if id != "" && string(s.ID) != id {
 			continue
 		}
@@ -341,12 +330,7 @@ func (c *Consensus) Shutdown(ctx context.Context) error {
 		c.stopErr = c.shutdown(ctx)
 		close(c.stopped)
 	})
-	select {
-	case <-c.stopped:
-		return c.stopErr
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return c.stopErr
 }
 
 func (c *Consensus) shutdown(ctx context.Context) error {
@@ -362,7 +346,7 @@ func (c *Consensus) shutdown(ctx context.Context) error {
 		c.wg.Wait()
 		done <- err
 	}()
-	defer c.metrics.unregister(c.cfg.Registerer)
+	defer c.cfg.Registerer.Unregister(c.metrics.all)
 	select {
 	case err := <-done:
 		return err

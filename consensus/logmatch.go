@@ -28,18 +28,14 @@ func (l raftLogs) GetLog(index uint64, out *raft.Log) error {
 		return err
 	}
 	last, lastErr := l.LastIndex()
-	list, listErr := l.trans.c.cfg.Snapshots.List()
+	snapshot, listErr := l.trans.c.snapshotEnd()
 	if lastErr != nil || listErr != nil {
 		return err
 	}
-	var snapshot raft.SnapshotMeta
-	if len(list) > 0 {
-		snapshot = *list[0]
-	}
 	switch {
-	case index == snapshot.Index:
-		*out = raft.Log{Index: index, Term: snapshot.Term}
-	case index > max(last, snapshot.Index):
+	case index == snapshot.index:
+		*out = raft.Log{Index: index, Term: snapshot.term}
+	case index > max(last, snapshot.index):
 		*out = raft.Log{Index: index, Type: noEntry}
 	default:
 		return err

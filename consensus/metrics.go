@@ -1,9 +1,8 @@
 package consensus
 
 import (
-	"fmt"
-
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/settkv/sett/kv"
 )
@@ -17,27 +16,23 @@ type metrics struct {
 	readRounds     *prometheus.CounterVec
 	readsPerRound  prometheus.Histogram
 	readSeconds    *latencyMeter
-	collectors     []prometheus.Collector
+	// all has all of them, so that they are exported together or not at all.
+	all *prometheus.Registry
 }
 
 func newMetrics(c *Consensus) *metrics {
-	m := &metrics{proposeSeconds: new(latencyMeter), readSeconds: new(latencyMeter)}
+	m := &metrics{proposeSeconds: new(latencyMeter), readSeconds: new(latencyMeter), all: prometheus.NewRegistry()}
+	const prefix = "sett_raft_"
+	factory := promauto.With(m.all)
 	histogram := func(name, help string, start float64, n int) prometheus.Histogram {
-		h := prometheus.NewHistogram(prometheus.HistogramOpts{
-			Namespace: "sett", Subsystem: "raft", Name: name, Help: help,
-			Buckets: prometheus.ExponentialBuckets(start, 2, n),
-		})
-		m.collectors = append(m.collectors, h)
-		return h
+		buckets := prometheus.ExponentialBuckets(start, 2, n)
+		return factory.NewHistogram(prometheus.HistogramOpts{Name: prefix + name, Help: help, Buckets: buckets})
 	}
 	counter := func(name, help, label string) *prometheus.CounterVec {
-		v := prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "sett", Subsystem: "raft", Name: name, Help: help}, []string{label})
-		m.collectors = append(m.collectors, v)
-		return v
+		return factory.NewCounterVec(prometheus.CounterOpts{Name: prefix + name, Help: help}, []string{label})
 	}
 	gauge := func(name, help string, value func() float64) {
-		m.collectors = append(m.collectors, prometheus.NewGaugeFunc(
-			prometheus.GaugeOpts{Namespace: "sett", Subsystem: "raft", Name: name, Help: help}, value))
+		factory.NewGaugeFunc(prometheus.GaugeOpts{Name: prefix + name, Help: help}, value)
 	}
 	m.proposals = counter("proposals_total",
 		"Commands proposed on this node, by outcome: applied, not-applied or unknown.", "outcome")
@@ -53,31 +48,6 @@ func newMetrics(c *Consensus) *metrics {
 	gauge("inflight_bytes",
 		"Size of the proposed commands that have no result yet, in bytes.", func() float64 { return float64(c.queue.inflight.Load()) })
 	return m
-}
-
-// register exports the metrics. c.raft must be set, because the gauges read it.
-func (m *metrics) register(reg prometheus.Registerer) error {
-	if reg == nil {
-		return nil
-	}
-	for i, col := range m.collectors {
-		if err := reg.Register(col); err != nil {
-			for _, done := range m.collectors[:i] {
-				reg.Unregister(done)
-			}
-			return fmt.Errorf("register metrics: %w", err)
-		}
-	}
-	return nil
-}
-
-func (m *metrics) unregister(reg prometheus.Registerer) {
-	if reg == nil {
-		return
-	}
-	for _, col := range m.collectors {
-		reg.Unregister(col)
-	}
 }
 
 func (m *metrics) proposed(err error) {

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"io"
 	"sync/atomic"
 	"time"
@@ -125,10 +126,7 @@ type pacedSnapshot struct {
 // pace returns data, limited for server to. startBytes is meteredLogs.bytes when the snapshot was opened.
 func (c *Consensus) pace(data io.Reader, to raft.ServerID, startBytes uint64) *pacedSnapshot {
 	p := &pacedSnapshot{Reader: data, c: c, to: to, startBytes: startBytes, began: time.Now()}
-	p.governor = governor{rate: float64(c.cfg.InstallRate), seen: c.metrics.traffic()}
-	if c.cfg.InstallRate == 0 {
-		p.governor.rate = baseInstallRate
-	}
+	p.governor = governor{rate: float64(cmp.Or(c.cfg.InstallRate, baseInstallRate)), seen: c.metrics.traffic()}
 	return p
 }
 

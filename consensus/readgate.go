@@ -185,23 +185,15 @@ func areQuorum(servers []raft.Server, ids ...string) bool {
 	return among > voters/2
 }
 
-// quorumSent calls the function quorumSent for the current configuration.
+// quorumSent calls ackTable.quorumSent for the current configuration.
 func (c *Consensus) quorumSent(term uint64, t0 time.Time) time.Duration {
-	return quorumSent(c.servers(), quorumQuery{c.cfg.ServerID, term, t0, c.acks})
-}
-
-// quorumQuery holds the arguments of quorumSent.
-type quorumQuery struct {
-	self string // this server's id; it always counts as confirmed
-	term uint64
-	t0   time.Time
-	acks *ackTable
+	return c.acks.quorumSent(c.servers(), c.cfg.ServerID, term, t0)
 }
 
 // quorumSent returns the largest d such that a quorum of the voters among servers has responded to messages of
-// q.term that were sent at q.t0+d or later. The result is negative if a quorum has responded only to messages sent
-// before q.t0, or none.
-func quorumSent(servers []raft.Server, q quorumQuery) time.Duration {
+// term that were sent at t0+d or later. The result is negative if a quorum has responded only to messages sent
+// before t0, or none. The server self always counts as confirmed.
+func (t *ackTable) quorumSent(servers []raft.Server, self string, term uint64, t0 time.Time) time.Duration {
 	const never = time.Duration(-1 << 62)
 	var ages []time.Duration
 	voters := 0
@@ -210,11 +202,11 @@ func quorumSent(servers []raft.Server, q quorumQuery) time.Duration {
 			continue
 		}
 		voters++
-		switch a, ok := q.acks.get(string(s.ID), q.term); {
-		case string(s.ID) == q.self:
-			ages = append(ages, time.Since(q.t0))
+		switch a, ok := t.get(string(s.ID), term); {
+		case string(s.ID) == self:
+			ages = append(ages, time.Since(t0))
 		case ok:
-			ages = append(ages, a.sent.Sub(q.t0))
+			ages = append(ages, a.sent.Sub(t0))
 		default:
 			ages = append(ages, never)
 		}

@@ -303,7 +303,7 @@ func TestQuorumSent(t *testing.T) {
 				ages = append(ages, age)
 			}
 		}
-		got := quorumSent(conf.Servers, quorumQuery{self: "nobody", term: 7, t0: t0, acks: acks})
+		got := acks.quorumSent(conf.Servers, "nobody", 7, t0)
 		for _, at := range []time.Duration{-6 * time.Hour, -5 * time.Hour, -time.Hour, 0, time.Hour, 5 * time.Hour, 6 * time.Hour} {
 			count := 0
 			for _, age := range ages {

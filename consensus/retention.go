@@ -47,9 +47,6 @@ func (c *Consensus) installing(id string, in *install) (done func()) {
 	in.startBytes, in.running = c.logs.bytes.Load(), true
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.installs == nil {
-		k.installs = make(map[string]*install)
-	}
 	k.installs[id] = in
 	return func() {
 		k.mu.Lock()

@@ -62,10 +62,9 @@ func (s *streamLayer) locate(id raft.ServerID, addr string) raft.ServerAddress {
 }
 
 // dialError marks the error of a connection that could not be opened, as opposed to one that broke later.
-type dialError struct{ err error }
+type dialError struct{ error }
 
-func (e *dialError) Error() string { return e.err.Error() }
-func (e *dialError) Unwrap() error { return e.err }
+func (e *dialError) Unwrap() error { return e.error }
 
 // Dial connects to a server. The argument server is a result of locate.
 func (s *streamLayer) Dial(server raft.ServerAddress, timeout time.Duration) (net.Conn, error) {

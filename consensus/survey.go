@@ -92,9 +92,6 @@ func (c *Consensus) askVoter(s raft.Server) (end entryID, err error) {
 		c.survey.newest, c.survey.by = committed, s.ID
 	}
 	if err == nil {
-		if c.survey.ends == nil {
-			c.survey.ends = map[raft.ServerID]entryID{}
-		}
 		c.survey.ends[s.ID] = end
 	}
 	return end, err

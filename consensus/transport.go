@@ -266,8 +266,7 @@ func call(fn func() error) error {
 	var err error
 	for range maxPool + 1 {
 		err = fn()
-		var dial *dialError
-		if errors.As(err, &dial) {
+		if _, dial := errors.AsType[*dialError](err); dial {
 			return err
 		}
 		if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) && !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, syscall.EPIPE) {

@@ -84,7 +84,7 @@ var errNoVote = errors.New("this server is not a voter and can't lead")
 // for itself then, so the check of votes.Set does not run.
 func (t *transport) RequestVote(id raft.ServerID, addr raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	<-t.ready
-	if !slices.ContainsFunc(t.c.Configuration(), func(s kv.Server) bool { return s.ID == t.c.cfg.ServerID && s.Voter }) {
+	if s, ok := t.c.server(raft.ServerID(t.c.cfg.ServerID)); !ok || s.Suffrage != raft.Voter {
 		return errNoVote
 	}
 	if err := t.c.checkCandidate(args); err != nil {

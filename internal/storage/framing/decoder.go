@@ -20,21 +20,21 @@ func (d *Decoder) Take(n uint64) []byte {
 }
 
 // Byte returns the next byte.
-func (d *Decoder) Byte() byte {
-	field := d.Take(1)
-	if !d.Bad {
-		return field[0]
-	}
-	return 0
-}
+func (d *Decoder) Byte() byte { return d.fixed(1)[0] }
+
+// Uint32 returns the next 4 bytes as a little-endian number.
+func (d *Decoder) Uint32() uint32 { return binary.LittleEndian.Uint32(d.fixed(4)) }
 
 // Uint64 returns the next 8 bytes as a little-endian number.
-func (d *Decoder) Uint64() uint64 {
-	field := d.Take(8)
-	if !d.Bad {
-		return binary.LittleEndian.Uint64(field)
+func (d *Decoder) Uint64() uint64 { return binary.LittleEndian.Uint64(d.fixed(8)) }
+
+// fixed is Take for a number. It returns zeros for a malformed one.
+func (d *Decoder) fixed(n uint64) []byte {
+	field := d.Take(n)
+	if d.Bad {
+		return make([]byte, n)
 	}
-	return 0
+	return field
 }
 
 // Uvarint returns the next varint.
@@ -49,3 +49,6 @@ func (d *Decoder) Uvarint() uint64 {
 
 // Bytes returns the next length-prefixed field without copying it.
 func (d *Decoder) Bytes() []byte { return d.Take(d.Uvarint()) }
+
+// Bytes32 is like Bytes, for a field whose length is a Uint32.
+func (d *Decoder) Bytes32() []byte { return d.Take(uint64(d.Uint32())) }

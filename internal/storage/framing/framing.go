@@ -1,4 +1,5 @@
 // Package framing writes and reads checksummed streams of records. Raft snapshots and backup files use it.
+// Small files use the part up to the first checksum alone (see Seal).
 //
 // A stream has a header that the caller defines, records in the format of a Badger backup, and an end record with
 // counts and a SHA-256. All numbers are little-endian:

@@ -173,7 +173,7 @@ func TestTornStreamIsNeverAccepted(t *testing.T) {
 
 // Whole frames are dropped or exchanged before an end record with a valid checksum.
 func TestFramesOutOfPlaceAreRejected(t *testing.T) {
-	head := appendHeader(nil, &sample, []byte("header"))
+	head := Seal(append(sample.Begin(), "header"...))
 	var parts [3][]byte
 	for i := range parts {
 		list := appendAll(nil, records(6)[2*i:2*i+2]...)
@@ -221,7 +221,7 @@ func TestReaderErrorIsReported(t *testing.T) {
 
 // Large lengths in a short stream do not make the reader allocate memory.
 func TestFalseLengthsCostNoMemory(t *testing.T) {
-	head := appendHeader(nil, &sample, []byte("header"))
+	head := Seal(append(sample.Begin(), "header"...))
 	over := bytes.Clone(head)
 	binary.LittleEndian.PutUint32(over[12:], ^uint32(0))
 	for name, b := range map[string][]byte{

@@ -24,14 +24,7 @@ func NewWriter(w io.Writer, f *Format, header []byte) (*Writer, error) {
 		return nil, f.malformed("header of %d bytes exceeds %d", len(header), f.MaxHeaderBytes)
 	}
 	s := &Writer{f: f, w: w, hash: sha256.New(), frame: make([]byte, prefixBytes, prefixBytes+frameTargetBytes)}
-	return s, s.write(appendHeader(nil, f, header))
-}
-
-func appendHeader(dst []byte, f *Format, header []byte) []byte {
-	start, le := len(dst), binary.LittleEndian
-	dst = le.AppendUint32(append(dst, f.Magic...), f.Version)
-	dst = append(le.AppendUint32(dst, uint32(len(header))), header...)
-	return le.AppendUint32(dst, crc32.Checksum(dst[start:], castagnoli))
+	return s, s.write(Seal(append(f.Begin(), header...)))
 }
 
 func (s *Writer) write(b []byte) error {

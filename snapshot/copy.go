@@ -13,9 +13,7 @@ const copyName = "COPY"
 // Copy returns the name of the current generation if it was installed from another server and ConfirmCopy was not
 // called for it since, also before a restart. Otherwise it returns "". A copy inherits any error in its sender's data.
 func (s *Store) Copy() (generation string) {
-	s.mu.Lock()
-	g := s.current
-	s.mu.Unlock()
+	g := s.generation()
 	if _, err := os.Lstat(filepath.Join(g.dir, copyName)); errors.Is(err, os.ErrNotExist) {
 		return ""
 	}

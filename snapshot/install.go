@@ -1,12 +1,10 @@
 package snapshot
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"os"
 	"path/filepath"
@@ -15,6 +13,7 @@ import (
 
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/storage/framing"
 	"github.com/settkv/sett/kv"
 )
 
@@ -33,8 +32,7 @@ type install struct {
 	received, size atomic.Uint64
 
 	// err is set before done is closed.
-	err  error
-	once sync.Once
+	err error
 }
 
 // startInstall starts an install into a new generation with the given name.
@@ -73,9 +71,7 @@ func (in *install) Write(p []byte) (int, error) {
 	in.received.Add(uint64(n))
 	if err != nil {
 		<-in.done
-		if in.err != nil {
-			err = in.err
-		}
+		err = cmp.Or(in.err, err)
 	}
 	return n, err
 }
@@ -83,7 +79,7 @@ func (in *install) Write(p []byte) (int, error) {
 // finish marks the end of the stream. It blocks until the new generation is verified and durable, or deleted after an
 // error.
 func (in *install) finish() error {
-	in.once.Do(func() { _ = in.pw.Close() })
+	_ = in.pw.Close()
 	<-in.done
 	return in.err
 }
@@ -91,7 +87,7 @@ func (in *install) finish() error {
 // abort ends the install unless it is finished. It blocks until the install has stopped and, if it failed, its files
 // are deleted.
 func (in *install) abort(cause error) {
-	in.once.Do(func() { _ = in.pw.CloseWithError(cause) })
+	_ = in.pw.CloseWithError(cause) // only the first close of a pipe counts
 	<-in.done
 }
 
@@ -285,35 +281,21 @@ func compareWithStream(r *engine.Reader, want Summary) error {
 
 // raft "opens" an installed snapshot and passes its content to the state machine. The content is on disk already, so
 // raft gets only the generation's name: the pending pointer.
-const (
-	pendingMagic   = "SETTPEND"
-	pendingVersion = 1
-)
+var pendingFormat = framing.Format{Magic: "SETTPEND", Version: 1, Name: "pending pointer"}
 
-// encodePending returns the pending pointer: magic, version, name length, name, checksum.
-func encodePending(name string) []byte {
-	b := append([]byte(nil), pendingMagic...)
-	b = binary.LittleEndian.AppendUint32(b, pendingVersion)
-	b = binary.LittleEndian.AppendUint32(b, uint32(len(name)))
-	b = append(b, name...)
-	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
-}
+func encodePending(name string) []byte { return framing.Seal(append(pendingFormat.Begin(), name...)) }
 
 // PendingID reads the name of an installed generation, for Switch, from the reader that raft passes to the state
 // machine's Restore. Any other content is an error, because a state machine cannot be restored from a snapshot's
 // content.
 func PendingID(r io.Reader) (string, error) {
-	want := encodePending(newGenerationName())
-	b, err := io.ReadAll(io.LimitReader(r, int64(len(want))+1))
+	b, err := io.ReadAll(io.LimitReader(r, int64(len(encodePending(newGenerationName())))+1))
 	if err != nil {
 		return "", fmt.Errorf("read pending snapshot: %w", err)
 	}
-	if len(b) != len(want) || !bytes.Equal(b[:16], want[:16]) {
+	name, err := pendingFormat.Unseal(b)
+	if err != nil || !isGenerationName(string(name)) {
 		return "", corrupt("not the name of an installed snapshot")
 	}
-	name := string(b[16 : len(b)-4])
-	if !bytes.Equal(b, encodePending(name)) || !isGenerationName(name) {
-		return "", corrupt("the name of the installed snapshot is corrupt")
-	}
-	return name, nil
+	return string(name), nil
 }

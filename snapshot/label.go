@@ -4,12 +4,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/storage/framing"
 	"github.com/settkv/sett/kv"
 )
 
@@ -38,11 +37,7 @@ type Label struct {
 }
 
 const (
-	labelMagic   = "SETTLABL"
-	labelVersion = 1
-	labelName    = "label"
-	// labelPreludeBytes is magic, version and payload length.
-	labelPreludeBytes = 8 + 4 + 4
+	labelName = "label"
 
 	// maxStateBytes bounds Label.State, which contains the staged chunks of big commands.
 	maxStateBytes = 128 << 20
@@ -52,7 +47,7 @@ const (
 	maxLabelBytes = maxStateBytes + 4*maxSmallBytes
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+var labelFormat = framing.Format{Magic: "SETTLABL", Version: 1, Name: "label"}
 
 func corrupt(format string, args ...any) *kv.Error {
 	return kv.Errorf(kv.CodeCorruption, format, args...)
@@ -91,80 +86,48 @@ func appendLabel(dst []byte, l Label) ([]byte, error) {
 	return dst, nil
 }
 
-var errShortLabel = errors.New("label ends early")
-
 // decodeLabel decodes the output of appendLabel. Additional bytes are an error. The result shares no memory with b.
 func decodeLabel(b []byte) (Label, error) {
-	var fixed [6]uint64
-	if len(b) < 8*len(fixed) {
-		return Label{}, errShortLabel
-	}
-	le := binary.LittleEndian
-	for i := range fixed {
-		fixed[i] = le.Uint64(b)
-		b = b[8:]
-	}
-	limits := [...]uint32{maxSmallBytes, maxSmallBytes, maxSmallBytes, maxStateBytes}
-	var fields [len(limits)][]byte
-	for i, limit := range limits {
-		if len(b) < 4 {
-			return Label{}, errShortLabel
-		}
-		n := le.Uint32(b)
-		b = b[4:]
-		if n > limit {
-			return Label{}, fmt.Errorf("label field of %d bytes exceeds %d", n, limit)
-		}
-		if uint64(n) > uint64(len(b)) {
-			return Label{}, errShortLabel
-		}
-		if n > 0 {
-			fields[i] = append([]byte(nil), b[:n]...)
-		}
-		b = b[n:]
-	}
-	if len(b) != 0 {
-		return Label{}, fmt.Errorf("%d bytes after the label", len(b))
-	}
-	l := Label{
-		Index: fixed[0], Term: fixed[1], ConfigurationIndex: fixed[2], Applied: fixed[3], Revision: fixed[4],
-		Configuration: fields[0], ClusterID: string(fields[1]), ServerID: string(fields[2]), State: fields[3],
-	}
-	if nanos := int64(fixed[5]); nanos != 0 {
+	d := framing.Decoder{Rest: b}
+	var l Label
+	l.Index, l.Term, l.ConfigurationIndex = d.Uint64(), d.Uint64(), d.Uint64()
+	l.Applied, l.Revision = d.Uint64(), d.Uint64()
+	if nanos := int64(d.Uint64()); nanos != 0 {
 		l.Time = time.Unix(0, nanos).UTC()
 	}
+	var fields [4][]byte
+	for i, limit := range [...]int{maxSmallBytes, maxSmallBytes, maxSmallBytes, maxStateBytes} {
+		field := d.Bytes32()
+		if len(field) > limit {
+			return Label{}, fmt.Errorf("label field of %d bytes exceeds %d", len(field), limit)
+		}
+		fields[i] = append([]byte(nil), field...)
+	}
+	if d.Bad {
+		return Label{}, errors.New("label ends early")
+	}
+	if len(d.Rest) != 0 {
+		return Label{}, fmt.Errorf("%d bytes after the label", len(d.Rest))
+	}
+	l.Configuration, l.ClusterID, l.ServerID, l.State = fields[0], string(fields[1]), string(fields[2]), fields[3]
 	return l, nil
 }
 
 // encodeLabelFile returns the content of a label file: magic, version, length, label, and a checksum of all of these.
 func encodeLabelFile(l Label) ([]byte, error) {
-	b := append(make([]byte, 0, 512), labelMagic...)
-	b = binary.LittleEndian.AppendUint32(b, labelVersion)
-	b = binary.LittleEndian.AppendUint32(b, 0)
-	b, err := appendLabel(b, l)
+	b, err := appendLabel(labelFormat.Begin(), l)
 	if err != nil {
 		return nil, err
 	}
-	binary.LittleEndian.PutUint32(b[12:], uint32(len(b)-labelPreludeBytes))
-	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli)), nil
+	return framing.Seal(b), nil
 }
 
 func decodeLabelFile(b []byte) (Label, error) {
-	le := binary.LittleEndian
-	if len(b) < labelPreludeBytes+4 || string(b[:8]) != labelMagic {
-		return Label{}, errors.New("not a label file")
+	payload, err := labelFormat.Unseal(b)
+	if err != nil {
+		return Label{}, err
 	}
-	body := b[:len(b)-4]
-	if le.Uint32(b[len(b)-4:]) != crc32.Checksum(body, castagnoli) {
-		return Label{}, errors.New("label checksum mismatch")
-	}
-	if v := le.Uint32(b[8:]); v != labelVersion {
-		return Label{}, fmt.Errorf("label format %d: %w", v, kv.ErrUnknownVersion)
-	}
-	if uint64(le.Uint32(b[12:])) != uint64(len(body)-labelPreludeBytes) {
-		return Label{}, errors.New("label length mismatch")
-	}
-	return decodeLabel(body[labelPreludeBytes:])
+	return decodeLabel(payload)
 }
 
 // writeLabel durably replaces the label of the generation in dir by l.
@@ -182,16 +145,5 @@ func writeLabel(dir string, l Label) error {
 // ReadLabel reads the label of the generation in dir. With encryption, its State is sealed (see openState). found is
 // false if none was ever written. The error for a corrupt label matches kv.ErrCorruption.
 func ReadLabel(dir string) (l Label, found bool, err error) {
-	path := filepath.Join(dir, labelName)
-	b, err := readBounded(path, labelPreludeBytes+maxLabelBytes+4)
-	if errors.Is(err, os.ErrNotExist) {
-		return Label{}, false, nil
-	}
-	if err != nil {
-		return Label{}, false, fmt.Errorf("read label: %w", err)
-	}
-	if l, err = decodeLabelFile(b); err != nil {
-		return Label{}, false, unreadable(path, err)
-	}
-	return l, true, nil
+	return readFile(filepath.Join(dir, labelName), framing.PreludeBytes+maxLabelBytes+4, decodeLabelFile)
 }

@@ -27,6 +27,8 @@ const (
 	dirMode           = 0o700
 )
 
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 func newGenerationName() string {
 	var id [generationIDBytes]byte
 	// crypto/rand.Read never fails: it ends the program instead.
@@ -72,18 +74,7 @@ func decodePointer(b []byte) (name string, err error) {
 
 // readCurrent returns the name of the current generation. found is false if the directory has none yet.
 func readCurrent(dir string) (name string, found bool, err error) {
-	path := filepath.Join(dir, currentName)
-	b, err := readBounded(path, 256)
-	if errors.Is(err, os.ErrNotExist) {
-		return "", false, nil
-	}
-	if err != nil {
-		return "", false, fmt.Errorf("read pointer file: %w", err)
-	}
-	if name, err = decodePointer(b); err != nil {
-		return "", false, unreadable(path, err)
-	}
-	return name, true, nil
+	return readFile(filepath.Join(dir, currentName), 256, decodePointer)
 }
 
 func writeCurrent(dir, name string) error {
@@ -103,21 +94,27 @@ func syncTree(dir string) error {
 	})
 }
 
-// readBounded reads a whole file of at most limit bytes.
-func readBounded(path string, limit int64) ([]byte, error) {
+// readFile reads and decodes a file of at most limit bytes. found is false if there is no such file.
+func readFile[T any](path string, limit int64, decode func([]byte) (T, error)) (v T, found bool, err error) {
 	f, err := os.Open(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return v, false, nil
+	}
 	if err != nil {
-		return nil, err
+		return v, false, err
 	}
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err != nil {
-		return nil, err
+		return v, false, err
 	}
 	if int64(len(b)) > limit {
-		return nil, corrupt("%s is longer than %d bytes", path, limit)
+		return v, false, corrupt("%s is longer than %d bytes", path, limit)
 	}
-	return b, nil
+	if v, err = decode(b); err != nil {
+		return v, false, unreadable(path, err)
+	}
+	return v, true, nil
 }
 
 // createGeneration durably creates the directory of a generation, without a database.

@@ -1,12 +1,14 @@
 package snapshot
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/engine"
@@ -34,20 +36,18 @@ type liveStream struct {
 	stall *time.Timer
 	// released is closed after the engine reader is closed.
 	released chan struct{}
-	// stopped is closed when the stream is ended early.
-	stopped chan struct{}
-
-	mu sync.Mutex
+	// life ends when the stream is ended early. Its cause is the reason.
+	life   context.Context
+	cancel context.CancelCauseFunc
 	// reader is nil until the content is captured.
-	reader *engine.Reader
-	// cause is the reason why the stream was ended early.
-	cause error
+	reader atomic.Pointer[engine.Reader]
 }
 
 // openLive captures the current content and returns its stream. The header contains the exact size.
 func (s *Store) openLive(name string) (*liveStream, error) {
 	pr, pw := io.Pipe()
-	st := &liveStream{store: s, pr: pr, pw: pw, released: make(chan struct{}), stopped: make(chan struct{})}
+	st := &liveStream{store: s, pr: pr, pw: pw, released: make(chan struct{})}
+	st.life, st.cancel = context.WithCancelCause(context.Background())
 	s.mu.Lock()
 	err := s.usableLocked()
 	switch {
@@ -86,9 +86,7 @@ func (st *liveStream) capture(source Source, newest uint64) (err error) {
 	if err != nil {
 		return err
 	}
-	st.mu.Lock()
-	st.reader = reader
-	st.mu.Unlock()
+	st.reader.Store(reader)
 	defer func() {
 		if err != nil {
 			st.release()
@@ -101,7 +99,8 @@ func (st *liveStream) capture(source Source, newest uint64) (err error) {
 	began := time.Now()
 	// Only the speed of this server's disk limits the time of the measurement.
 	reader.Extend(24 * time.Hour)
-	if err := st.verify(); err != nil {
+	err = st.store.verifyContent(st.life, reader)
+	if err := cmp.Or(context.Cause(st.life), err); err != nil {
 		return err
 	}
 	size, err := measureStream(st.header, st)
@@ -115,13 +114,11 @@ func (st *liveStream) capture(source Source, newest uint64) (err error) {
 
 // Export exports the records. It stops between two records if the stream is ended early.
 func (st *liveStream) Export(fn func(engine.Record) error) error {
-	return st.content().Export(func(r engine.Record) error {
-		select {
-		case <-st.stopped:
-			return st.stopCause()
-		default:
-			return fn(r)
+	return st.reader.Load().Export(func(r engine.Record) error {
+		if st.life.Err() != nil {
+			return context.Cause(st.life)
 		}
+		return fn(r)
 	})
 }
 
@@ -138,32 +135,15 @@ func (st *liveStream) run() {
 	_ = st.pw.CloseWithError(err)
 }
 
-func (st *liveStream) content() *engine.Reader {
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	return st.reader
-}
-
 func (st *liveStream) release() {
-	st.reader.Close()
+	st.reader.Load().Close()
 	close(st.released)
 }
 
 // stop ends the stream with cause, unless it was ended before.
 func (st *liveStream) stop(cause error) {
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	if st.cause == nil {
-		st.cause = cause
-		close(st.stopped)
-		_ = st.pw.CloseWithError(cause)
-	}
-}
-
-func (st *liveStream) stopCause() error {
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	return st.cause
+	st.cancel(cause)
+	_ = st.pw.CloseWithError(context.Cause(st.life))
 }
 
 // Read returns the stream's bytes. It returns io.EOF only after the end record.
@@ -197,7 +177,7 @@ func (s *Store) endStreams(cause error) {
 	s.mu.Unlock()
 	for _, st := range all {
 		st.stop(cause)
-		if st.content() != nil {
+		if st.reader.Load() != nil {
 			<-st.released
 		}
 	}

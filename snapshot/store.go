@@ -247,10 +247,13 @@ func (s *Store) SetSource(src Source) {
 
 // Engine returns the database of the current generation. Switch and Close close it; the caller must have stopped using
 // it by then (see Switch).
-func (s *Store) Engine() *engine.Engine {
+func (s *Store) Engine() *engine.Engine { return s.generation().eng }
+
+// generation returns the current generation. Its label may be used only under s.mu.
+func (s *Store) generation() *generation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.current.eng
+	return s.current
 }
 
 // Label returns the label of the newest Raft snapshot that the current generation includes, without its State. ok is
@@ -263,10 +266,7 @@ func (s *Store) Label() (l Label, ok bool) {
 
 // LabelState reads the State of that label from disk. No local snapshot may be taken at the same time.
 func (s *Store) LabelState() ([]byte, error) {
-	s.mu.Lock()
-	dir := s.current.dir
-	s.mu.Unlock()
-	l, _, err := ReadLabel(dir)
+	l, _, err := ReadLabel(s.generation().dir)
 	if err != nil {
 		return nil, err
 	}
@@ -439,12 +439,7 @@ func (s *Store) Close() error {
 
 // discardGeneration closes and deletes a generation that is not current.
 func discardGeneration(g *generation) error {
-	err := g.eng.Close()
-	rerr := os.RemoveAll(g.dir)
-	if err == nil {
-		err = rerr
-	}
-	if err != nil {
+	if err := cmp.Or(g.eng.Close(), os.RemoveAll(g.dir)); err != nil {
 		return fmt.Errorf("discard generation %s: %w", g.name, err)
 	}
 	return nil

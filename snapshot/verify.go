@@ -35,24 +35,6 @@ func (s *Store) verifyContent(ctx context.Context, r *engine.Reader) error {
 	return nil
 }
 
-// verify checks the captured content before the stream begins. It returns early if the stream is ended.
-func (st *liveStream) verify() error {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	go func() {
-		select {
-		case <-st.stopped:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	err := st.store.verifyContent(ctx, st.content())
-	if ctx.Err() != nil {
-		return st.stopCause()
-	}
-	return err
-}
-
 // failIfCorrupt ends the process if err, an error of a read of the current database, reports corruption. raft would only log
 // the error and try again, and no follower could catch up while this server leads.
 func (s *Store) failIfCorrupt(err error) {

@@ -56,30 +56,21 @@ func (c *cache) append(logs []*raft.Log) {
 	}
 }
 
-// dropBefore removes the entries below first.
-func (c *cache) dropBefore(first uint64) {
+// keep removes the entries outside b.
+func (c *cache) keep(b bounds) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.head < len(c.entries) && c.base < first {
+	if b.last == 0 {
+		c.clearLocked()
+	}
+	for c.head < len(c.entries) && c.base < b.first {
 		c.popLocked()
 	}
-}
-
-// dropAfter removes the entries above last.
-func (c *cache) dropAfter(last uint64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for n := len(c.entries); n > c.head && c.base+uint64(n-c.head)-1 > last; n = len(c.entries) {
+	for n := len(c.entries); n > c.head && c.base+uint64(n-c.head)-1 > b.last; n = len(c.entries) {
 		c.bytes -= entryBytes(&c.entries[n-1])
 		c.entries[n-1] = raft.Log{}
 		c.entries = c.entries[:n-1]
 	}
-}
-
-func (c *cache) clear() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.clearLocked()
 }
 
 func (c *cache) clearLocked() {

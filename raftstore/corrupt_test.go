@@ -19,7 +19,7 @@ import (
 
 // sealed appends the checksum of a votes file.
 func sealed(b []byte) []byte {
-	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)))
 }
 
 // If any byte of any file is corrupt, Open either succeeds with all acknowledged data or returns ErrCorrupt. Corruption of a

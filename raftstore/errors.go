@@ -38,6 +38,9 @@ var (
 	// ErrStalled is the cause of a failure if one write took longer than Config.StallTimeout.
 	ErrStalled = supervisor.ErrStalled
 
+	// ErrVotesFormat means that the file votes is intact, and of a format that this version does not know.
+	ErrVotesFormat = errors.New("unknown format")
+
 	// ErrNotFound means that the stable store has no such key. raft recognises it by its text.
 	ErrNotFound = errors.New("not found")
 )

@@ -2,9 +2,12 @@ package raftstore
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -23,8 +26,8 @@ func Inspect(w io.Writer, dir string, keys [][]byte, describe func(data []byte) 
 	if err != nil {
 		return err
 	}
-	file, _, err := votesFile{dir: dir}.peek()
-	if err != nil {
+	file, err := readVotes(filepath.Join(dir, votesName))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("votes: %w", err)
 	}
 	printStable(w, fmt.Sprintf("votes, written %d times", file.seq), file.values)

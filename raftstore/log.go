@@ -280,12 +280,7 @@ func (l *logStore) dropAllLocked() error {
 // publish sets the bounds for all readers. The caller then deletes the entries outside b.
 func (l *logStore) publish(b bounds) {
 	l.bounds.Store(&b)
-	if b.last == 0 {
-		l.cache.clear()
-		return
-	}
-	l.cache.dropBefore(b.first)
-	l.cache.dropAfter(b.last)
+	l.cache.keep(b)
 }
 
 // deleteChunkLocked deletes at most deleteChunk entries, which fit one transaction.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"os"
 	"slices"
 	"sync/atomic"
 
@@ -23,11 +24,8 @@ import (
 // perhaps acknowledged. A value that only Badger has shows that the file is not the newest one.
 type stableStore struct {
 	db   *database
-	file votesFile
+	path string // of the votes file
 	log  *slog.Logger
-
-	// fileWritten, if not nil, is called between the two writes of a Set. Tests use it to fail a Set there.
-	fileWritten func() error
 
 	// current is the content of stable storage in both places. Written under db.writeMu.
 	current atomic.Pointer[votes]
@@ -47,11 +45,11 @@ func (s *stableStore) Set(key, val []byte) error {
 		return fmt.Errorf("stable values of %d bytes are over the limit of %d", len(content), maxVotesBytes)
 	}
 	if err := s.db.write("set", func(in inner) error {
-		if err := files.Replace(s.file.path(), content); err != nil {
+		if err := files.Replace(s.path, content); err != nil {
 			return err
 		}
-		if s.fileWritten != nil {
-			if err := s.fileWritten(); err != nil {
+		if s.db.seams.fileWritten != nil {
+			if err := s.db.seams.fileWritten(); err != nil {
 				return err
 			}
 		}
@@ -97,8 +95,13 @@ func (s *stableStore) GetUint64(key []byte) (uint64, error) {
 // writes missing values into Badger again, and all values if Badger's files are corrupt. An error matches ErrCorrupt if
 // votes may be lost. Without an intact file, there is no way to tell which ones.
 func (s *stableStore) open() error {
-	file, found, err := s.file.read()
-	if err != nil {
+	// An interrupted write leaves a temporary file.
+	if err := os.Remove(s.path + files.TempSuffix); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("votes: %w", err)
+	}
+	file, err := readVotes(s.path)
+	found := err == nil
+	if !found && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("votes: %w", err)
 	}
 	var inBadger stableScan
@@ -117,12 +120,12 @@ func (s *stableStore) open() error {
 	}
 	switch {
 	case !found && inBadger.any():
-		return fmt.Errorf("%w: %s is missing and %s holds values, which may be older than the last vote", ErrCorrupt, s.file.path(), s.db.opt.Dir)
+		return fmt.Errorf("%w: %s is missing and %s holds values, which may be older than the last vote", ErrCorrupt, s.path, s.db.opt.Dir)
 	case !found:
 		// As far as this package knows, the node never voted.
 	default:
 		if err := inBadger.newerThan(file); err != nil {
-			return fmt.Errorf("%w: %s is older than the database: %w", ErrCorrupt, s.file.path(), err)
+			return fmt.Errorf("%w: %s is older than the database: %w", ErrCorrupt, s.path, err)
 		}
 	}
 	if err := s.db.open(); err != nil {

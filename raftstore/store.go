@@ -66,7 +66,7 @@ func open(cfg Config) (*Store, error) {
 		threshold:  s.logDB.opt.ValueThreshold,
 	}
 	s.logs.bounds.Store(&bounds{})
-	s.stable = &stableStore{db: s.stabDB, file: votesFile{dir: cfg.Dir}, log: cfg.Logger, fileWritten: cfg.seams.fileWritten}
+	s.stable = &stableStore{db: s.stabDB, path: filepath.Join(cfg.Dir, votesName), log: cfg.Logger}
 	s.stable.current.Store(&votes{})
 	if err := s.openDatabases(); err != nil {
 		return nil, errors.Join(err, watcher.Close())
@@ -172,7 +172,7 @@ func (s *Store) DiskBytes() uint64 {
 // that the next start recovers them, and returns the failure.
 func (s *Store) Close() error {
 	err := s.supervisor.Close()
-	s.logs.cache.clear()
+	s.logs.cache.keep(bounds{})
 	return err
 }
 

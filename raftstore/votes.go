@@ -4,13 +4,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/storage/framing"
+	"github.com/settkv/sett/kv"
 )
 
 // The file votes has the second copy of the stable values. All numbers are little endian:
@@ -20,16 +20,12 @@ import (
 //	per value, in the order of the keys: length of the key (4), key, length of the value (4), value,
 //	CRC-32C of everything before it (4)
 const (
-	votesName         = "votes"
-	votesMagic        = "SETTVOTE"
-	votesVersion      = 1
-	votesPreludeBytes = 8 + 4 + 4
-
+	votesName = "votes"
 	// maxVotesBytes bounds the file. raft stores three short values in it.
 	maxVotesBytes = 1 << 20
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+var votesFormat = framing.Format{Magic: "SETTVOTE", Version: 1, Name: votesName}
 
 // votes is the content of the file.
 type votes struct {
@@ -49,10 +45,7 @@ func (v votes) with(key, val []byte) votes {
 
 func (v votes) encode() []byte {
 	le := binary.LittleEndian
-	b := append(make([]byte, 0, 256), votesMagic...)
-	b = le.AppendUint32(b, votesVersion)
-	b = le.AppendUint32(b, 0)
-	b = le.AppendUint64(b, v.seq)
+	b := le.AppendUint64(votesFormat.Begin(), v.seq)
 	b = le.AppendUint32(b, uint32(len(v.values)))
 	for _, key := range slices.Sorted(maps.Keys(v.values)) {
 		b = le.AppendUint32(b, uint32(len(key)))
@@ -60,85 +53,54 @@ func (v votes) encode() []byte {
 		b = le.AppendUint32(b, uint32(len(v.values[key])))
 		b = append(b, v.values[key]...)
 	}
-	le.PutUint32(b[12:], uint32(len(b)-votesPreludeBytes))
-	return le.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	return framing.Seal(b)
 }
 
 // decodeVotes decodes the result of encode. Every error matches ErrCorrupt, except for a valid file in an unknown format.
 func decodeVotes(b []byte) (votes, error) {
-	bad := func(what string) (votes, error) { return votes{}, fmt.Errorf("%w: %s", ErrCorrupt, what) }
-	le := binary.LittleEndian
-	if len(b) < votesPreludeBytes+4 || string(b[:8]) != votesMagic {
-		return bad("not a votes file")
+	payload, err := votesFormat.Unseal(b)
+	if errors.Is(err, kv.ErrUnknownVersion) {
+		return votes{}, fmt.Errorf("%w: %w", ErrVotesFormat, err)
 	}
-	body, sum := b[:len(b)-4], le.Uint32(b[len(b)-4:])
-	if crc32.Checksum(body, castagnoli) != sum {
-		return bad("checksum mismatch")
+	if err != nil {
+		return votes{}, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	if v := le.Uint32(b[8:]); v != votesVersion {
-		return votes{}, fmt.Errorf("the format is %d; this version of sett reads format %d", v, votesVersion)
+	d := framing.Decoder{Rest: payload}
+	v := votes{seq: d.Uint64(), values: make(map[string][]byte)}
+	n := d.Uint32()
+	for i := uint32(0); i < n && !d.Bad; i++ {
+		key := string(d.Bytes32())
+		v.values[key] = slices.Clone(d.Bytes32())
 	}
-	if uint64(le.Uint32(b[12:])) != uint64(len(body)-votesPreludeBytes) || len(body) < votesPreludeBytes+12 {
-		return bad("length mismatch")
-	}
-	v := votes{seq: le.Uint64(b[votesPreludeBytes:]), values: make(map[string][]byte)}
-	n := le.Uint32(b[votesPreludeBytes+8:])
-	body = body[votesPreludeBytes+12:]
-	ok := true
-	field := func() []byte {
-		if len(body) < 4 || uint64(le.Uint32(body)) > uint64(len(body)-4) {
-			ok = false
-			return nil
-		}
-		size := int(le.Uint32(body))
-		f := body[4 : 4+size]
-		body = body[4+size:]
-		return f
-	}
-	for ; n > 0 && ok; n-- {
-		key := string(field())
-		if _, again := v.values[key]; again {
-			ok = false
-		}
-		v.values[key] = slices.Clone(field())
-	}
-	if !ok || len(body) > 0 {
-		return bad("the values are truncated, duplicated or followed by extra bytes")
+	if d.Bad || uint32(len(v.values)) != n || len(d.Rest) > 0 {
+		return votes{}, fmt.Errorf("%w: the values are truncated, duplicated or followed by extra bytes", ErrCorrupt)
 	}
 	return v, nil
 }
 
-// votesFile is the file votes in the directory dir.
-type votesFile struct{ dir string }
-
-func (f votesFile) path() string { return filepath.Join(f.dir, votesName) }
-
-// read returns the content. found is false if there is no file. It removes the temporary file of an interrupted write.
-func (f votesFile) read() (v votes, found bool, err error) {
-	if err := os.Remove(f.path() + files.TempSuffix); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return votes{}, false, err
-	}
-	return f.peek()
-}
-
-// peek is like read, but changes nothing.
-func (f votesFile) peek() (v votes, found bool, err error) {
-	info, err := os.Stat(f.path())
-	if errors.Is(err, os.ErrNotExist) {
-		return votes{}, false, nil
-	}
+// readVotes returns the content of the votes file at path. It changes nothing. If there is no file, the error matches
+// os.ErrNotExist.
+func readVotes(path string) (votes, error) {
+	info, err := os.Stat(path)
 	if err != nil {
-		return votes{}, false, err
+		return votes{}, err
 	}
 	if info.Size() > maxVotesBytes {
-		return votes{}, false, fmt.Errorf("%s: %w: it has %d bytes", f.path(), ErrCorrupt, info.Size())
+		return votes{}, fmt.Errorf("%s: %w: it has %d bytes", path, ErrCorrupt, info.Size())
 	}
-	b, err := os.ReadFile(f.path())
+	b, err := os.ReadFile(path)
 	if err != nil {
-		return votes{}, false, err
+		return votes{}, err
 	}
-	if v, err = decodeVotes(b); err != nil {
-		return votes{}, false, fmt.Errorf("%s: %w", f.path(), err)
+	v, err := decodeVotes(b)
+	if err != nil {
+		return votes{}, fmt.Errorf("%s: %w", path, err)
 	}
-	return v, true, nil
+	return v, nil
+}
+
+// PeekVotes returns the stable values in the file votes of the store in dir. It opens no database and changes nothing.
+func PeekVotes(dir string) (map[string][]byte, error) {
+	v, err := readVotes(filepath.Join(dir, votesName))
+	return v.values, err
 }

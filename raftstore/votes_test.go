@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/storage/framing"
 )
 
 var update = flag.Bool("update", false, "write the golden files anew")
@@ -416,7 +417,7 @@ func TestVotesDecode(t *testing.T) {
 		t.Errorf("newer format: %v", err)
 	}
 	// Wrong lengths under a correct checksum are detected.
-	for _, at := range []int{12, votesPreludeBytes + 8, votesPreludeBytes + 12} {
+	for _, at := range []int{12, framing.PreludeBytes + 8, framing.PreludeBytes + 12} {
 		b := slices.Clone(whole[:len(whole)-4])
 		b[at]++
 		if _, err := decodeVotes(sealed(b)); !errors.Is(err, ErrCorrupt) {

@@ -25,16 +25,15 @@ type bootstrapper struct {
 
 	mu       sync.Mutex
 	machine  *formation
-	inflight map[string]bool // calls in flight, by kind and target
-	reserved *reservation    // not nil if the node forms no cluster because of it
+	reserved *reservation // not nil if the node forms no cluster because of it
 
-	wg sync.WaitGroup // calls
+	calls tasks // by kind and target
 }
 
 func newBootstrapper(c *Cluster) *bootstrapper {
 	cfg := &c.cfg
 	return &bootstrapper{
-		c: c, wake: make(chan struct{}, 1), inflight: map[string]bool{}, opened: time.Now(), startedEmpty: c.ClusterID() == "",
+		c: c, wake: make(chan struct{}, 1), opened: time.Now(), startedEmpty: c.ClusterID() == "",
 		machine: &formation{
 			self:   founder{ID: cfg.ServerID, Name: cfg.Name, RaftAddr: cfg.RaftAddr, HTTPAddr: cfg.HTTPAddr},
 			expect: cfg.BootstrapExpect, eligible: cfg.BootstrapExpect > 0 && !cfg.Nonvoter,
@@ -144,19 +143,13 @@ func (f *bootstrapper) startRaft() {
 // same target is still in flight.
 func (f *bootstrapper) send(ctx context.Context, out []message) {
 	for _, m := range out {
-		key := m.Kind + " " + m.Target
-		f.mu.Lock()
-		busy := f.inflight[key]
-		f.inflight[key] = true
-		f.mu.Unlock()
-		if busy || ctx.Err() != nil {
-			continue
+		if ctx.Err() == nil {
+			f.calls.start(m.Kind+" "+m.Target, func() { f.deliver(ctx, m) })
 		}
-		f.wg.Go(func() { f.deliver(ctx, m, key) })
 	}
 }
 
-func (f *bootstrapper) deliver(ctx context.Context, m message, key string) {
+func (f *bootstrapper) deliver(ctx context.Context, m message) {
 	var a response
 	to := peer.Target{Server: m.Target, Addr: findFounder(m.Founders, m.Target).RaftAddr}
 	if p, ok := f.c.gossip.peer(m.Target); ok {
@@ -165,7 +158,6 @@ func (f *bootstrapper) deliver(ctx context.Context, m message, key string) {
 	err := f.c.call(ctx, to, post(pathFormation+m.Kind, m), &a)
 	before := f.c.state.load()
 	f.mu.Lock()
-	delete(f.inflight, key)
 	var more []message
 	if err != nil {
 		f.machine.unreachable(m, "no response: "+rootCause(err))

@@ -279,7 +279,7 @@ func (c *Cluster) Close() error {
 		err = c.gossip.close(c.cfg.Timing.LeaveWithin)
 		_ = c.cfg.Port.Streams(peer.Calls).Close()
 		c.wg.Wait()
-		c.form.wg.Wait()
+		c.form.calls.wg.Wait()
 		c.recon.wg.Wait()
 	})
 	return err

@@ -27,7 +27,7 @@ func (c *Cluster) runHasten(ctx context.Context) {
 
 // leaderlessQuorum reports whether a quorum of the voters responds, and none of those leads.
 func (c *Cluster) leaderlessQuorum(ctx context.Context) bool {
-	voters := slices.DeleteFunc(slices.Clone(c.cfg.Consensus.Configuration()), func(s kv.Server) bool { return !s.Voter })
+	voters := c.voters()
 	roles := forEachServer(ctx, c, func(ctx context.Context, s kv.Server) string {
 		if _, seen := c.gossip.peer(s.ID); !s.Voter || !seen && s.ID != c.cfg.ServerID {
 			return ""

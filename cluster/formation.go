@@ -121,7 +121,7 @@ type formation struct {
 	committed  map[string]bool // founders that have confirmed this node's decision
 	announcing bool            // this node decided, and some founders have not confirmed it
 
-	lastView  string
+	lastView  []founder // the candidates
 	viewSince time.Time
 }
 
@@ -176,12 +176,8 @@ func (f *formation) propose(now time.Time, v view) error {
 			return nil
 		}
 		cand := f.candidates(v)
-		key := ""
-		for _, c := range cand {
-			key += c.ID + " "
-		}
-		if key != f.lastView {
-			f.lastView, f.viewSince = key, now
+		if !slices.EqualFunc(cand, f.lastView, func(a, b founder) bool { return a.ID == b.ID }) {
+			f.lastView, f.viewSince = cand, now
 		}
 		if len(cand) < f.expect || cand[0].ID != f.self.ID || now.Sub(f.viewSince) < settleFor {
 			return nil

@@ -44,8 +44,7 @@ type gossip struct {
 	ml    *memberlist.Memberlist // advertise replaces it
 	addr  string                 // advertised
 	peers map[string]sighting    // the other nodes that are alive, by server id
-	last  map[string]string      // the newest gossip address of every node that was seen, by server id
-	etcd  map[string]string      // the newest etcd URL of every node that was seen, by server id
+	last  map[string]sighting    // the newest sighting of every node that was seen, by server id
 	gone  map[string]time.Time   // when gossip lost each node that it does not see, by server id
 	moves map[move]moveState
 	seeds []string // gossip addresses received from a leader since the start
@@ -55,6 +54,7 @@ func openGossip(ctx context.Context, c *Cluster) (*gossip, error) {
 	g := &gossip{
 		c: c, dirty: make(chan struct{}, 1), lost: make(chan struct{}, 1), found: make(chan struct{}, 1), reported: make(chan move, maxMoves),
 		peers: map[string]sighting{}, moves: map[move]moveState{}, secrets: seldom.Limiter{Every: time.Hour},
+		last: map[string]sighting{}, gone: map[string]time.Time{},
 	}
 	// Check the size with the longest values that formation can set later.
 	m := g.localMeta()
@@ -367,13 +367,9 @@ func (g *gossip) notice(n *memberlist.Node, msg string) {
 	}
 	p := sighting{meta: m, ServerID: n.Name, GossipAddr: n.Address()}
 	g.mu.Lock()
-	if g.last == nil {
-		g.last, g.etcd, g.gone = map[string]string{}, map[string]string{}, map[string]time.Time{}
-	}
 	delete(g.gone, p.ServerID)
-	g.etcd[p.ServerID] = p.EtcdURL
-	was := g.last[p.ServerID]
-	g.peers[p.ServerID], g.last[p.ServerID] = p, p.GossipAddr
+	was := g.last[p.ServerID].GossipAddr
+	g.peers[p.ServerID], g.last[p.ServerID] = p, p
 	g.mu.Unlock()
 	g.c.cfg.Port.Moved(p.ServerID, p.RaftAddr)
 	signal(g.found)

@@ -388,7 +388,7 @@ func (n *testNode) crash(t *testing.T) {
 	}
 	_ = n.cfg.Port.Close()
 	n.wg.Wait()
-	n.form.wg.Wait()
+	n.form.calls.wg.Wait()
 	n.recon.wg.Wait()
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -70,7 +69,7 @@ func (g *gossip) runJoin(ctx context.Context) {
 	defer j.wg.Wait()
 	for pause := t.JoinMin; ; pause *= 2 {
 		for _, addr := range g.missing() {
-			j.once("resolve "+addr, func() { j.reach(ctx, addr) })
+			j.start("resolve "+addr, func() { j.reach(ctx, addr) })
 		}
 		pause = min(pause, t.JoinMax)
 		if !g.complete() {
@@ -91,18 +90,7 @@ type joiner struct {
 	g *gossip
 	// quietUntil ends the time in which failures are normal, because servers start at about the same time.
 	quietUntil time.Time
-	running    sync.Map
-	wg         sync.WaitGroup
-}
-
-// once runs fn in the background, unless an earlier call with the same key still runs.
-func (j *joiner) once(key string, fn func()) {
-	if _, running := j.running.LoadOrStore(key, true); !running {
-		j.wg.Go(func() {
-			defer j.running.Delete(key)
-			fn()
-		})
-	}
+	tasks
 }
 
 // reach resolves addr, and joins the nodes at those of its addresses at which gossip sees none.
@@ -122,7 +110,7 @@ func (j *joiner) reach(ctx context.Context, addr string) {
 		if g.seesAt(to) {
 			continue
 		}
-		j.once(to, func() {
+		j.start(to, func() {
 			_, err := g.list().Join([]string{to})
 			g.c.noteJoin(addr, err)
 			if err != nil && !g.warnOfSecret(err.Error(), addr) && j.worthWarning(addr, targets) {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 )
@@ -37,7 +38,7 @@ func (c *Cluster) EtcdURL(serverID string) string {
 	}
 	c.gossip.mu.RLock()
 	defer c.gossip.mu.RUnlock()
-	return c.gossip.etcd[serverID]
+	return c.gossip.last[serverID].EtcdURL
 }
 
 // forEachServer calls fn for all servers of the Raft configuration at the same time, for at most statusTimeout, and
@@ -188,6 +189,11 @@ func memberState(gossip, raft, leader bool) string {
 
 func behind(commit, index uint64) uint64 { return commit - min(commit, index) }
 
+// voters returns the servers of the Raft configuration that have a vote.
+func (c *Cluster) voters() []kv.Server {
+	return slices.DeleteFunc(slices.Clone(c.cfg.Consensus.Configuration()), func(s kv.Server) bool { return !s.Voter })
+}
+
 func (c *Cluster) inConfiguration(serverID string) bool {
 	return slices.ContainsFunc(c.cfg.Consensus.Configuration(), func(s kv.Server) bool { return s.ID == serverID })
 }
@@ -205,61 +211,35 @@ const (
 // has just failed never responds. It takes at most Timing.Call.
 func (c *Cluster) Clocks(ctx context.Context) []time.Time {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	var wg sync.WaitGroup
-	var voters []kv.Server
-	for _, s := range c.cfg.Consensus.Configuration() {
-		if s.Voter {
-			voters = append(voters, s)
-		}
-	}
-	responses := make(chan time.Duration, len(voters)) // offsets to this node's clock
+	voters := c.voters()
+	responses := make(chan *time.Duration, len(voters))
 	for _, s := range voters {
-		wg.Go(func() {
-			var off time.Duration
-			if s.ID != c.cfg.ServerID {
-				start, own := time.Now(), c.cfg.WallClock()
-				var a clockResponse
-				if err := c.call(ctx, c.Target(s.ID), get(pathClock), &a); err != nil {
-					return
-				}
-				off = time.Unix(0, a.UnixNano).Sub(own.Round(0).Add(time.Since(start) / 2))
-			}
-			responses <- off
-		})
+		wg.Go(func() { responses <- c.clockOffset(ctx, s.ID) })
 	}
-	all := make(chan struct{})
-	go func() {
-		wg.Wait()
-		close(all)
-	}()
 	var offsets []time.Duration
 	var enough <-chan time.Time
-	patient := false
-	for waiting := true; waiting && len(offsets) < len(voters); {
+	for pending, patient := len(voters), false; pending > 0; {
 		select {
 		case off := <-responses:
-			offsets = append(offsets, off)
+			pending--
+			if off == nil {
+				continue
+			}
+			offsets = append(offsets, *off)
 			if len(offsets) == quorum(len(voters)) {
 				enough = time.After(clockGrace)
 			}
 		case <-enough:
 			// If the clocks differ, wait for another voter, so that the median is reliable.
-			if slices.Max(offsets)-slices.Min(offsets) > time.Second && !patient {
-				patient = true
-				enough = time.After(clockSkewGrace)
-				continue
+			if patient || slices.Max(offsets)-slices.Min(offsets) <= time.Second {
+				pending = 0
 			}
-			waiting = false
-		case <-all:
-			for len(responses) > 0 {
-				offsets = append(offsets, <-responses)
-			}
-			waiting = false
+			patient, enough = true, time.After(clockSkewGrace)
 		}
 	}
 	cancel()
-	<-all
+	wg.Wait()
 	now := c.cfg.WallClock()
 	out := make([]time.Time, len(offsets))
 	for i, off := range offsets {
@@ -268,23 +248,29 @@ func (c *Cluster) Clocks(ctx context.Context) []time.Time {
 	return out
 }
 
+// clockOffset returns how far the clock of a server is ahead of this node's, or nil if the server does not respond.
+func (c *Cluster) clockOffset(ctx context.Context, serverID string) *time.Duration {
+	if serverID == c.cfg.ServerID {
+		return new(time.Duration)
+	}
+	start, own := time.Now(), c.cfg.WallClock()
+	var a clockResponse
+	if err := c.call(ctx, c.Target(serverID), get(pathClock), &a); err != nil {
+		return nil
+	}
+	return new(time.Unix(0, a.UnixNano).Sub(own.Round(0).Add(time.Since(start) / 2)))
+}
+
 // runRemovalCheck keeps this node's Removed flag correct. The flag can be wrong if the leader's notice was lost, or if
 // the node was added again while the leader's response was in flight. While the flag disagrees with the state that was
 // replicated to this node, runRemovalCheck asks the leader.
 func (c *Cluster) runRemovalCheck(ctx context.Context) {
-	t := time.NewTicker(4 * c.cfg.Timing.Reconcile)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.C:
-			if c.ClusterID() == "" || c.Removed() == c.looksRemoved() {
-				continue
-			}
-			if err := c.verifyRemoval(ctx, ""); err != nil {
-				c.log.Debug("removal not verified", "error", err)
-			}
+	for sleep.For(ctx, 4*c.cfg.Timing.Reconcile) {
+		if c.ClusterID() == "" || c.Removed() == c.looksRemoved() {
+			continue
+		}
+		if err := c.verifyRemoval(ctx, ""); err != nil {
+			c.log.Debug("removal not verified", "error", err)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/settkv/sett/internal/base/seldom"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
@@ -32,12 +33,14 @@ type reconciler struct {
 	failed   map[string]time.Time // changes, by key
 	removing map[string]time.Time // servers whose removal this node proposed
 
-	told map[string]time.Time // notices that were sent; used by the loop's goroutine only
+	told seldom.Limiter // notices
 	wg   sync.WaitGroup
 }
 
 func newReconciler(c *Cluster) *reconciler {
-	return &reconciler{c: c, caughtUp: map[string]time.Time{}, failed: map[string]time.Time{}, removing: map[string]time.Time{}, told: map[string]time.Time{}}
+	return &reconciler{
+		c: c, failed: map[string]time.Time{}, removing: map[string]time.Time{}, told: seldom.Limiter{Every: tellEvery},
+	}
 }
 
 func (r *reconciler) run(ctx context.Context) {
@@ -105,16 +108,9 @@ func (r *reconciler) world() (*world, error) {
 		now: now, self: c.cfg.ServerID, clusterID: c.ClusterID(), readySince: r.since, servers: cons.Configuration(),
 		peers: map[string]sighting{}, records: map[string]kv.MemberRecord{}, founders: c.state.load().founders(),
 		contact: map[string]time.Time{}, match: map[string]uint64{}, commit: cons.CommitIndex(), caughtUp: map[string]time.Time{},
-		failed: map[string]bool{}, leaving: map[string]bool{}, replaceAfter: c.cfg.ReplaceAfter, removeDeadAfter: c.cfg.RemoveDeadAfter,
+		failed: recent(r.failed, now, retrySteps*c.cfg.Timing.Reconcile), leaving: recent(r.removing, now, 2*changeTimeout),
+		replaceAfter: c.cfg.ReplaceAfter, removeDeadAfter: c.cfg.RemoveDeadAfter,
 		liveWithin: c.cfg.Timing.LiveWithin, stabilize: c.cfg.Timing.Stabilize,
-	}
-	dropOld(r.failed, now, retrySteps*c.cfg.Timing.Reconcile)
-	for key := range r.failed {
-		w.failed[key] = true
-	}
-	dropOld(r.removing, now, 2*changeTimeout)
-	for id := range r.removing {
-		w.leaving[id] = true
 	}
 	for _, p := range c.gossip.alive() {
 		w.peers[p.ServerID] = p
@@ -138,9 +134,14 @@ func (r *reconciler) world() (*world, error) {
 	return w, nil
 }
 
-// dropOld deletes the times that are at least age before now.
-func dropOld(times map[string]time.Time, now time.Time, age time.Duration) {
+// recent deletes the times that are at least age before now, and returns the keys of the others.
+func recent(times map[string]time.Time, now time.Time, age time.Duration) map[string]bool {
 	maps.DeleteFunc(times, func(_ string, t time.Time) bool { return now.Sub(t) >= age })
+	keys := map[string]bool{}
+	for key := range times {
+		keys[key] = true
+	}
+	return keys
 }
 
 // exec executes one step. The caller holds c.change.
@@ -213,11 +214,7 @@ func (c *Cluster) makeVoter(ctx context.Context, s kv.Server, why string, with .
 
 // tell sends a notice to a node in the background, at most once per tellEvery.
 func (r *reconciler) tell(ctx context.Context, p sighting, path string, body any) {
-	key := p.ServerID + path
-	now := time.Now()
-	dropOld(r.told, now, tellEvery)
-	if _, told := r.told[key]; !told {
-		r.told[key] = now
+	if r.told.Allow(p.ServerID + path) {
 		r.notify(ctx, p, path, body)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"sync"
 	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
@@ -60,19 +59,14 @@ func (c *Cluster) runReservations(ctx context.Context) {
 	caller := &Cluster{cfg: c.cfg}
 	caller.cfg.Port = c.cfg.Port.Redialing(reserveRetry) // anonymous, because the other node may have formed a cluster
 	defer caller.cfg.Port.Close()
-	var running sync.Map
-	var wg sync.WaitGroup
-	defer wg.Wait()
+	var reserving tasks
+	defer reserving.wg.Wait()
 	for sleep.For(ctx, sleep.UntilTick(c.cfg.Timing.Reconcile)) {
 		for _, s := range c.cfg.Consensus.Configuration() {
 			if !c.needsReservation(s.ID) {
 				continue
 			}
-			if _, runs := running.LoadOrStore(s.ID, true); runs {
-				continue
-			}
-			wg.Go(func() {
-				defer running.Delete(s.ID)
+			reserving.start(s.ID, func() {
 				for c.needsReservation(s.ID) && sleep.For(ctx, reserveRetry) {
 					c.reserve(ctx, caller, s.ID)
 				}

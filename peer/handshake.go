@@ -41,15 +41,8 @@ const (
 
 // String returns the name of a kind for log messages.
 func (k Kind) String() string {
-	switch k {
-	case Raft:
-		return "raft"
-	case Requests:
-		return "requests"
-	case Calls:
-		return "calls"
-	case Gossip:
-		return "gossip"
+	if k >= Raft && k < kinds {
+		return [kinds]string{Raft: "raft", Requests: "requests", Calls: "calls", Gossip: "gossip"}[k]
 	}
 	return fmt.Sprintf("kind %d", byte(k))
 }

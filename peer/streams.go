@@ -49,13 +49,11 @@ func (s *Streams) Accept() (net.Conn, error) {
 
 // awaitOpen waits until the first call of Accept. It returns false at deadline, or if s is closed.
 func (s *Streams) awaitOpen(deadline time.Time) bool {
-	timer := time.NewTimer(time.Until(deadline))
-	defer timer.Stop()
 	select {
 	case <-s.open:
 		return true
 	case <-s.closing:
-	case <-timer.C:
+	case <-time.After(time.Until(deadline)):
 	}
 	return false
 }

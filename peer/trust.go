@@ -107,12 +107,8 @@ func certificate(ca *x509.Certificate, authority ed25519.PrivateKey) (tls.Certif
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return tls.Certificate{}, err
-	}
 	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
-		SerialNumber: serial, DNSNames: []string{nodeName}, NotBefore: validFrom, NotAfter: validUntil,
+		DNSNames: []string{nodeName}, NotBefore: validFrom, NotAfter: validUntil, // x509 chooses a random serial number
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}, ca, public, authority)
 	if err != nil {

@@ -36,9 +36,8 @@ const recoveryName = "(recovery)"
 
 // Session returns a session for the holder of a token. While requests need no token, it ignores the token.
 func (r *Replica) Session(ctx context.Context, token string) (*Session, error) {
-	anybody := func(*Session) error { return nil }
 	if token != "" {
-		return (&Session{r: r, hash: kv.HashToken(token)}).allow(ctx, anybody)
+		return (&Session{r: r, hash: kv.HashToken(token)}).allow(ctx, anyCaller)
 	}
 	if r.fsm.Access().Enabled() || r.lacksTokens() {
 		return nil, errNoToken()
@@ -47,7 +46,7 @@ func (r *Replica) Session(ctx context.Context, token string) (*Session, error) {
 	if last == nil {
 		last = &Session{r: r, hash: kv.HashToken("")}
 	}
-	s, err := last.allow(ctx, anybody)
+	s, err := last.allow(ctx, anyCaller)
 	if err == nil && s != last {
 		r.anonymous.Store(s)
 	}
@@ -104,6 +103,9 @@ func (r *Replica) clock() time.Time {
 
 // allow refreshes the caller's session, and returns it if allowed accepts it. If this node's state may be too old to
 // decide, allow catches up with the leader and checks again.
+//
+// A request to the leader calls allow before each attempt and sends the permit of the result, because a token can
+// expire or be revoked during a big write or a restore.
 func (s *Session) allow(ctx context.Context, allowed func(*Session) error) (*Session, error) {
 	check := func() (*Session, error) {
 		now, err := s.now()
@@ -133,18 +135,6 @@ func (r *Replica) lacksTokens() bool { return r.caughtUp.Load() == nil && r.clus
 // catchUpToWrite calls catchUp before a write is proposed. Its error has the outcome "not applied".
 func (r *Replica) catchUpToWrite(ctx context.Context) error {
 	return notApplied(r.whileServing(ctx, r.catchUp))
-}
-
-// onLeader is like Replica.onLeader, but checks allowed again before each attempt, because a token can expire or be
-// revoked during a big write or a restore. do must pass the permit on to the leader.
-func (s *Session) onLeader(ctx context.Context, allowed func(*Session) error, how retryPolicy, do func(ctx context.Context, leader kv.LeaderInfo, permit fsm.Permit) error) error {
-	return s.r.onLeader(ctx, how, func(ctx context.Context, leader kv.LeaderInfo) error {
-		now, err := s.allow(ctx, allowed)
-		if err != nil {
-			return err
-		}
-		return do(ctx, leader, now.permit)
-	})
 }
 
 // checkPermit returns an error if a permit doesn't hold by the tokens and policies that this leader has applied.

@@ -17,7 +17,7 @@ func (r *Replica) SessionOf(ctx context.Context, name string) (*Session, error) 
 	if !known {
 		return r.Session(ctx, "")
 	}
-	s, err := (&Session{r: r, hash: t.Hash}).allow(ctx, func(*Session) error { return nil })
+	s, err := (&Session{r: r, hash: t.Hash}).allow(ctx, anyCaller)
 	if now, ok := r.fsm.Access().Named(name); err != nil && ok && now.Hash != t.Hash { // the token has been replaced
 		return r.SessionOf(ctx, name)
 	}

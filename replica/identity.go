@@ -8,7 +8,7 @@ import (
 
 // Identity describes the caller. It needs no permission.
 func (s *Session) Identity(ctx context.Context) (kv.Identity, error) {
-	now, err := s.allow(ctx, func(*Session) error { return nil })
+	now, err := s.allow(ctx, anyCaller)
 	if err != nil {
 		return kv.Identity{}, err
 	}

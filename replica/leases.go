@@ -195,9 +195,13 @@ func (s *Session) onLeaseTimer(ctx context.Context, w *kv.Trace, do func(context
 	start := time.Now()
 	defer func() { w.Queue = time.Since(start) }()
 	return s.r.whileServing(ctx, func(ctx context.Context) error {
-		return s.onLeader(ctx, anyCaller, atMostOnce, func(ctx context.Context, leader kv.LeaderInfo, permit fsm.Permit) error {
+		return s.r.onLeader(ctx, atMostOnce, func(ctx context.Context, leader kv.LeaderInfo) error {
+			now, err := s.allow(ctx, anyCaller)
+			if err != nil {
+				return err
+			}
 			w.By = leader.ID
-			return do(ctx, permit)
+			return do(ctx, now.permit)
 		})
 	})
 }

@@ -72,17 +72,21 @@ func (s *Session) Transfer(ctx context.Context, to string, w *kv.Trace) (leader 
 // member sends a membership change to the leader, or makes it if this node leads.
 func (s *Session) member(ctx context.Context, c change, w *kv.Trace) (res changed, err error) {
 	r := s.r
-	err = s.onLeader(ctx, has(kv.PermissionMembers), c.retryPolicy(), func(ctx context.Context, leader kv.LeaderInfo, permit fsm.Permit) (err error) {
+	err = r.onLeader(ctx, c.retryPolicy(), func(ctx context.Context, leader kv.LeaderInfo) error {
+		now, err := s.allow(ctx, has(kv.PermissionMembers))
+		if err != nil {
+			return err
+		}
 		w.By = leader.ID
 		if r.leads(leader) {
-			res, err = r.changeMembers(ctx, permit, c)
+			res, err = r.changeMembers(ctx, now.permit, c)
 			return err
 		}
 		body, err := json.Marshal(c)
 		if err != nil {
 			return err
 		}
-		a, err := r.ask(ctx, leader, request{kind: askMembers, permit: permit, body: body})
+		a, err := r.ask(ctx, leader, request{kind: askMembers, permit: now.permit, body: body})
 		if err != nil {
 			return err
 		}

@@ -24,7 +24,7 @@ const (
 // request is a request of this node to the leader.
 type request struct {
 	kind   byte
-	permit fsm.Permit // see Session.onLeader
+	permit fsm.Permit // see Session.allow
 	body   []byte
 	big    bool // whether the response may be big
 }

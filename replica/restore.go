@@ -1,11 +1,14 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/sleep"
@@ -126,24 +129,18 @@ func (s *Session) restoreBegin(ctx context.Context, cmd []byte, w *kv.Trace) (kv
 // restoreEntries brings the entries of b into the state machine and returns the number of commands. It reads the next
 // entries while a command is being replicated.
 func (s *Session) restoreEntries(ctx context.Context, id uint64, b kv.Backup, exact bool) (loads uint64, err error) {
-	sent := make(chan error, 1)
-	sent <- nil
-	defer func() {
-		last := <-sent
-		if err == nil {
-			err = last
-		}
-	}()
+	var sending errgroup.Group // one command at a time
+	defer func() { err = cmp.Or(err, sending.Wait()) }()
 	load := fsm.NewRestoreLoad(id, loads, restoreLoadBytes)
 	send := func() error {
-		if err := <-sent; err != nil {
-			sent <- err
+		if err := sending.Wait(); err != nil {
 			return err
 		}
-		go func(cmd []byte) {
+		cmd := load.Command()
+		sending.Go(func() error {
 			_, err := s.restoreStep(ctx, cmd, &kv.Trace{})
-			sent <- err
-		}(load.Command())
+			return err
+		})
 		loads++
 		load = fsm.NewRestoreLoad(id, loads, restoreLoadBytes)
 		return nil

@@ -30,10 +30,15 @@ func (s *Session) Txn(ctx context.Context, t kv.Txn, w *kv.Trace) (kv.TxnResult,
 	if err != nil {
 		return kv.TxnResult{}, err
 	}
-	allowed := func(s *Session) error { return s.txn(&t) }
-	res, err := s.r.admitResult(budget.From(ctx), &t, 1, func() (fsm.Result, error) {
-		return s.command(ctx, allowed, command{txn: t, body: cmd, encode: encode, big: readsValues(&t)}, txnRetryPolicy(&t), w)
-	})
+	hold, err := s.r.reserveResult(budget.From(ctx), &t)
+	if err != nil {
+		return kv.TxnResult{}, err
+	}
+	c := command{txn: t, body: cmd, encode: encode, big: readsValues(&t)}
+	res, err := s.command(ctx, func(s *Session) error { return s.txn(&t) }, c, txnRetryPolicy(&t), w)
+	if hold != nil && hold.Resize(res.ItemBytes()) != nil {
+		return kv.TxnResult{}, errDropped()
+	}
 	if got, want := len(res.Txn.Ops), len(t.Branch(res.Txn.Succeeded)); err == nil && got != want {
 		err = fmt.Errorf("the state machine returned %d results for %d operations", got, want)
 	}
@@ -162,8 +167,12 @@ func (c *command) take() (attempt command, err error) {
 // command lets the leader propose c if allowed accepts the caller, and returns the state machine's result. An error in
 // the result is also returned as err.
 func (s *Session) command(ctx context.Context, allowed func(*Session) error, c command, how retryPolicy, w *kv.Trace) (res fsm.Result, err error) {
-	err = s.onLeader(ctx, allowed, how, func(ctx context.Context, leader kv.LeaderInfo, permit fsm.Permit) (err error) {
-		w.By, c.permit = leader.ID, &permit
+	err = s.r.onLeader(ctx, how, func(ctx context.Context, leader kv.LeaderInfo) error {
+		now, err := s.allow(ctx, allowed)
+		if err != nil {
+			return err
+		}
+		w.By, c.permit = leader.ID, &now.permit
 		attempt, err := c.take()
 		if err != nil {
 			return err

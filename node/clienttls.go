@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,8 +23,6 @@ type clientTLS struct {
 	now  atomic.Pointer[tls.Config]
 	wake chan struct{}
 	seen [3]os.FileInfo // of the files in use
-	stop context.CancelFunc
-	wg   sync.WaitGroup
 }
 
 // openClientTLS returns nil if clients don't use TLS.
@@ -87,25 +84,8 @@ func (c *clientTLS) reload() (changed bool, err error) {
 	return true, nil
 }
 
-// follow begins to reload the files when they change, until close is called.
-func (c *clientTLS) follow() {
-	if c == nil {
-		return
-	}
-	ctx, stop := context.WithCancel(context.Background())
-	c.stop = stop
-	c.wg.Go(func() { c.run(ctx) })
-}
-
-// close is idempotent.
-func (c *clientTLS) close() {
-	if c != nil && c.stop != nil {
-		c.stop()
-		c.wg.Wait()
-	}
-}
-
-func (c *clientTLS) run(ctx context.Context) {
+// follow reloads the files when they change, until ctx ends.
+func (c *clientTLS) follow(ctx context.Context) {
 	tick := time.NewTicker(reloadInterval)
 	defer tick.Stop()
 	var last string

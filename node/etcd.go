@@ -1,11 +1,11 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net"
 	"slices"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -16,19 +16,6 @@ import (
 
 // EtcdAddr returns the advertised address of etcd's API, or "" without etcd-addr.
 func (n *Node) EtcdAddr() string { return n.etcdAddr }
-
-// listenEtcd returns nil without etcd-addr.
-func (n *Node) listenEtcd() (net.Listener, error) {
-	if n.cfg.EtcdAddr == "" {
-		return nil, nil
-	}
-	l, err := n.network.Listen(n.cfg.EtcdAddr)
-	if err != nil {
-		return nil, fmt.Errorf("listen on etcd-addr: %w: free the port, or choose another etcd-addr", err)
-	}
-	n.etcdAddr = withPort(cmp.Or(n.cfg.EtcdAdvertise, l.Addr().String()), l.Addr())
-	return l, nil
-}
 
 // serveEtcd starts etcd's API on l, unless l is nil.
 func (n *Node) serveEtcd(l net.Listener, shared *gate.Gate, registry *prometheus.Registry) {
@@ -78,13 +65,10 @@ func (n *Node) fullServers(ctx context.Context) (ids []string) {
 // stopClients stops both front ends. It waits for their requests until ctx ends.
 func (n *Node) stopClients(ctx context.Context) error {
 	n.http.Drain()
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
-		if n.etcd != nil {
-			n.etcd.Shutdown(ctx)
-		}
-	}()
-	defer func() { <-stopped }()
+	var etcd sync.WaitGroup
+	defer etcd.Wait()
+	if n.etcd != nil {
+		etcd.Go(func() { n.etcd.Shutdown(ctx) })
+	}
 	return n.http.Shutdown(ctx)
 }

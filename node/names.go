@@ -59,18 +59,12 @@ func tryListen(ctx context.Context, host string) error {
 
 // watchRaftName logs for as long as the name in raft-advertise does not resolve, because no leader can reach the node until
 // then. The other nodes resolve the name for each connection.
-func (n *Node) watchRaftName() {
-	if n.opts.Network != nil {
-		return
+func (n *Node) watchRaftName(ctx context.Context) {
+	resolve := func(ctx context.Context, host string) error {
+		_, err := net.DefaultResolver.LookupHost(ctx, host)
+		return err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	n.stopNames = cancel
-	n.wg.Go(func() {
-		_ = n.awaitName(ctx, nameWait{"raft-advertise", n.raftAddr, func(ctx context.Context, host string) error { // it fails only at a shutdown
-			_, err := net.DefaultResolver.LookupHost(ctx, host)
-			return err
-		}})
-	})
+	_ = n.awaitName(ctx, nameWait{"raft-advertise", n.raftAddr, resolve}) // it fails only at a shutdown
 }
 
 // awaitName blocks until w.try succeeds or ctx ends, and logs the cause meanwhile. It returns at once if the address has no

@@ -99,7 +99,7 @@ type Node struct {
 	audit     *auditFile      // nil without an audit log
 	auditLog  *slog.Logger
 	metrics   *metrics
-	stopNames context.CancelFunc // ends watchRaftName
+	stopLoops context.CancelFunc // ends the loops of startLoops
 	wg        sync.WaitGroup
 
 	fatalOnce sync.Once
@@ -118,7 +118,7 @@ type Node struct {
 // Open starts a node and returns once it listens. The node may not be ready yet. ctx bounds only the start. If Open
 // fails, it stops all parts again.
 func Open(ctx context.Context, cfg config.Config, opts Options) (*Node, error) {
-	n := &Node{cfg: cfg, opts: opts, log: opts.Logger.With("id", cfg.ID), network: opts.Network, done: make(chan struct{}), stopNames: func() {}}
+	n := &Node{cfg: cfg, opts: opts, log: opts.Logger.With("id", cfg.ID), network: opts.Network, done: make(chan struct{})}
 	n.restart = make(chan struct{})
 	if n.network == nil {
 		n.network = &tcpNetwork{net.Dialer{Timeout: 2 * time.Second, KeepAlive: 15 * time.Second}}
@@ -209,7 +209,7 @@ const (
 
 func (n *Node) shutdown(ctx context.Context) error {
 	n.log.Info("node stops")
-	n.stopNames()
+	n.stopLoops()
 	n.probes.waitFor("stop", "this node is shutting down; use another node")
 	defer n.probes.close()
 	defer n.traces.Close() // last, so that a dead collector delays nothing else
@@ -220,7 +220,6 @@ func (n *Node) shutdown(ctx context.Context) error {
 	cancel()
 	errs := []error{n.http.Close()}
 	n.closeBackups()
-	n.clientTLS.close()
 	store.Close()
 	// raft has a time limit of its own, because it must stop before its stores close, however long the earlier steps
 	// took.
@@ -247,33 +246,17 @@ func (n *Node) shutdown(ctx context.Context) error {
 	return errors.Join(err, n.dir.close())
 }
 
-// abort stops the parts that a failed Open has started.
+// abort stops the parts that a failed Open has started. The start of gossip is the last step that can fail.
 func (n *Node) abort() {
 	defer n.probes.close()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	store := n.replica.Load()
-	if n.http != nil {
-		n.http.Close()
-	}
-	n.closeBackups()
-	n.clientTLS.close()
-	if store != nil {
-		store.Close()
-	}
 	if n.consensus != nil {
 		n.logErr("stop consensus", n.consensus.Shutdown(ctx))
-	}
-	if n.cluster != nil {
-		n.logErr("stop gossip", n.cluster.Close())
 	}
 	if n.port != nil {
 		n.logErr("close raft-addr", n.port.Close())
 	}
-	if store != nil {
-		store.Wait()
-	}
-	n.wg.Wait()
 	n.closeStores()
 	if n.dir != nil {
 		// abort leaves a marker in place. Only a clean shutdown removes it.

@@ -77,6 +77,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 		ports.close()
 		return err
 	}
+	// No step below may fail, because abort does not stop these parts.
 	memory := budget.New(n.cfg.MaxInflightBytes)
 	n.openReplica(memory)
 	if backups != nil {
@@ -85,10 +86,22 @@ func (n *Node) open(ctx context.Context) (err error) {
 	n.openTraces(ctx, registry)
 	n.serveClients(ports, conns, memory, registry)
 	n.probes.follow(n.cfg.ID, n.replica.Load(), registry)
-	n.watchRaftName()
+	n.startLoops()
 	n.log.Info("node started", "version", n.opts.Version, "server_id", n.identity.ServerID, "http", n.httpAddr,
 		"raft", n.raftAddr, "gossip", n.GossipAddr(), "data_dir", n.cfg.DataDir, "revision", n.fsm.Info().Revision)
 	return nil
+}
+
+// startLoops starts the node's own background work, which stopLoops ends.
+func (n *Node) startLoops() {
+	var ctx context.Context
+	ctx, n.stopLoops = context.WithCancel(context.Background())
+	if n.clientTLS != nil {
+		n.wg.Go(func() { n.clientTLS.follow(ctx) })
+	}
+	if n.opts.Network == nil {
+		n.wg.Go(func() { n.watchRaftName(ctx) })
+	}
 }
 
 // loadSecrets reads the encryption keys and the cluster secrets, and derives the node's credentials from the secrets.
@@ -220,7 +233,6 @@ func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget, r
 		}
 	})
 	n.serveEtcd(ports.etcd, shared, registry)
-	n.clientTLS.follow()
 }
 
 // listeners accept the connections of clients and of other nodes. etcd may be nil.
@@ -235,19 +247,30 @@ func (l listeners) close() {
 	}
 }
 
+// listen opens the ports. The caller closes them, also after an error.
 func (n *Node) listen() (l listeners, err error) {
-	if l.http, err = n.network.Listen(n.cfg.HTTPAddr); err != nil {
-		return listeners{}, fmt.Errorf("listen on http-addr: %w: free the port, or choose another http-addr", err)
+	if l.http, err = n.listenOn("http-addr", n.cfg.HTTPAddr); err != nil {
+		return l, err
 	}
 	n.httpAddr = cmp.Or(n.opts.ClientURL, withPort(n.cfg.HTTPAdvertise, l.http.Addr()))
-	if l.raft, err = n.network.Listen(n.cfg.RaftAddr); err != nil {
-		_ = l.http.Close()
-		return listeners{}, fmt.Errorf("listen on raft-addr: %w: free the port, or choose another raft-addr", err)
+	if l.raft, err = n.listenOn("raft-addr", n.cfg.RaftAddr); err != nil {
+		return l, err
 	}
 	n.raftAddr = withPort(cmp.Or(n.cfg.RaftAdvertise, l.raft.Addr().String()), l.raft.Addr())
-	if l.etcd, err = n.listenEtcd(); err != nil {
-		l.close()
-		return listeners{}, err
+	if n.cfg.EtcdAddr == "" {
+		return l, nil
+	}
+	if l.etcd, err = n.listenOn("etcd-addr", n.cfg.EtcdAddr); err != nil {
+		return l, err
+	}
+	n.etcdAddr = withPort(cmp.Or(n.cfg.EtcdAdvertise, l.etcd.Addr().String()), l.etcd.Addr())
+	return l, nil
+}
+
+func (n *Node) listenOn(setting, addr string) (net.Listener, error) {
+	l, err := n.network.Listen(addr)
+	if err != nil {
+		return nil, fmt.Errorf("listen on %s: %w: free the port, or choose another %s", setting, err, setting)
 	}
 	return l, nil
 }

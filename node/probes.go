@@ -37,9 +37,9 @@ func (n *Node) openProbes() error {
 			return fmt.Errorf("probe-addr %s and %s %s use the same port: give probe-addr a port of its own", n.cfg.ProbeAddr, other.name, other.addr)
 		}
 	}
-	l, err := n.network.Listen(n.cfg.ProbeAddr)
+	l, err := n.listenOn("probe-addr", n.cfg.ProbeAddr)
 	if err != nil {
-		return fmt.Errorf("listen on probe-addr: %w: free the port, or choose another probe-addr", err)
+		return err
 	}
 	p, log := &probes{idle: newIdleRegistry()}, n.log.With("component", "probes")
 	p.shown.Store(&httpapi.Probed{ID: n.cfg.ID})

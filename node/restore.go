@@ -69,25 +69,21 @@ func Seed(ctx context.Context, cfg config.Config, opts Options, b kv.BackupFiles
 // moveRestored moves the data from the directory build into the data directory dir. The identity comes last, because a node does
 // not start without it.
 func moveRestored(build, dir string) error {
+	move := func(name string) error { return os.Rename(filepath.Join(build, name), filepath.Join(dir, name)) }
 	entries, err := files.ReadDir(build)
+	for _, e := range entries {
+		if err == nil && e.Name() != identityName {
+			err = move(e.Name())
+		}
+	}
+	if err == nil {
+		err = files.Sync(dir)
+	}
+	if err == nil {
+		err = move(identityName)
+	}
 	if err != nil {
 		return fmt.Errorf("move the restored data: %w", err)
-	}
-	var names []string
-	for _, e := range entries {
-		if n := e.Name(); n != identityName {
-			names = append(names, n)
-		}
-	}
-	for _, n := range append(names, identityName) {
-		if n == identityName {
-			if err := files.Sync(dir); err != nil {
-				return fmt.Errorf("move the restored data: %w", err)
-			}
-		}
-		if err := os.Rename(filepath.Join(build, n), filepath.Join(dir, n)); err != nil {
-			return fmt.Errorf("move the restored data: %w", err)
-		}
 	}
 	return errors.Join(files.Sync(dir), os.RemoveAll(build))
 }

@@ -1,12 +1,14 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"slices"
+	"sync"
 	"syscall"
 
 	"github.com/settkv/sett/cluster"
@@ -92,15 +94,14 @@ func (n *Node) openStores(ctx context.Context) (err error) {
 		}
 	}
 	// Both stores open at the same time, because after a crash each replays its write-ahead log.
-	logs := make(chan error, 1)
-	go func() {
-		var err error
-		n.logs, err = raftstore.Open(raftstore.Config{
+	var logs sync.WaitGroup
+	var logsErr error
+	logs.Go(func() {
+		n.logs, logsErr = raftstore.Open(raftstore.Config{
 			Dir: n.dir.path(raftName), EncryptionKeys: n.keys, MemTableBytes: max(b.MemTableBytes, 8<<20), MinFreeBytes: minFreeBytes,
 			ValueLogFileBytes: logFileBytes, Logger: n.log.With("component", "raftstore"), OnFatal: n.fatal, Phase: n.phase,
 		})
-		logs <- err
-	}()
+	})
 	n.store, err = snapshot.OpenStore(snapshot.StoreConfig{
 		Dir: n.dir.path(stateName),
 		Engine: engine.Config{
@@ -113,10 +114,8 @@ func (n *Node) openStores(ctx context.Context) (err error) {
 		},
 		Logger: n.log.With("component", "snapshot"), OnFatal: n.fatal,
 	})
-	if logsErr := <-logs; logsErr != nil {
-		return logsErr
-	}
-	if err != nil {
+	logs.Wait()
+	if err := cmp.Or(logsErr, err); err != nil {
 		return err
 	}
 	n.fsm, err = fsm.Open(fsm.Config{

@@ -15,8 +15,9 @@
 //     the log for holes (ErrHole) and reads its newest entries back. After ErrHole or ErrCorrupt the node must come back
 //     as a new server. An append that a power cut tore is not corruption: it was never acknowledged, and the log ends before
 //     it.
-//   - Each read and each deletion of entries verifies the blocks that raft-badger reads for it. A corrupt entry makes the
-//     store fail and is never returned. The next Open then reads all entries back.
+//   - An entry is decoded only from bytes that were compared with their checksum. A deletion verifies the blocks that
+//     raft-badger reads for it, and that the entries are gone. A corrupt entry makes the store fail and is never
+//     returned. The next Open then reads all entries back.
 //   - The stable values are stored twice, in Badger and in the file votes, which is written first. A term or a vote that
 //     Badger has lost is restored from the file (see stableStore).
 //   - First and last index are kept in memory, because finding them in Badger means reading over the tombstones of

@@ -203,7 +203,7 @@ func TestReadErrorLatches(t *testing.T) {
 				}
 				return nil
 			})
-			mustStore(t, s.Logs(), entries(1, 5, 1, 10))
+			mustStore(t, s.Logs(), entries(1, 5, 1, 2<<10)) // raft-badger reads only entries in the value log
 			broken.Store(true)
 			var log raft.Log
 			if err := s.Logs().GetLog(3, &log); !errors.Is(err, fault.want) {

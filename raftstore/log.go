@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	badger "github.com/dgraph-io/badger/v2"
+	"github.com/hashicorp/go-msgpack/codec"
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
@@ -92,9 +94,23 @@ func (l *logStore) GetLog(index uint64, out *raft.Log) error {
 	return l.supervisor.Fail(err)
 }
 
-// getVerified reads an entry and verifies the blocks that lead to it. Badger itself verifies an entry in the value log.
+// valuePointerBytes is the size of what a table holds for an entry in the value log. Every encoded entry is longer.
+const valuePointerBytes = 12
+
+// getVerified reads an entry from bytes that were compared with their checksum. raft-badger would read a small entry
+// from the mapped table, whose bytes can change after a check, so the entry is decoded from the tree's verified copy.
+// Badger verifies the copy that it reads from the value log, so a wrong pointer fails there.
 func getVerified(in inner, lsm *tree.Tree, index uint64, out *raft.Log) error {
 	key := logKey(index)
+	stored, _, found, err := lsm.Get(key, math.MaxUint64)
+	switch {
+	case err != nil:
+		return err
+	case !found:
+		return raft.ErrLogNotFound
+	case len(stored) > valuePointerBytes:
+		return codec.NewDecoder(bytes.NewBuffer(stored), &codec.MsgpackHandle{}).Decode(out) // as raft-badger does
+	}
 	return lsm.Verified(key, key, func() error { return in.GetLog(index, out) })
 }
 
@@ -291,7 +307,15 @@ func (l *logStore) deleteChunkLocked(lo, hi uint64) error {
 		stop = math.MaxUint64
 	}
 	return l.db.write("delete", func(in inner) error {
-		return l.db.tree.Verified(logKey(lo), logKey(stop), func() error { return in.DeleteRange(lo, hi) })
+		err := l.db.tree.Verified(logKey(lo), logKey(stop), func() error { return in.DeleteRange(lo, hi) })
+		// A key that was wrong only while raft-badger read it leaves its entry in the log.
+		for i := lo; i <= hi && err == nil; i++ {
+			var left bool
+			if _, _, left, err = l.db.tree.Get(logKey(i), math.MaxUint64); left {
+				err = fmt.Errorf("%w: entry %d is left after its deletion", ErrCorrupt, i)
+			}
+		}
+		return err
 	})
 }
 
@@ -321,7 +345,7 @@ func (l *logStore) load(found scan, all bool) error {
 	}
 	for i := from; i <= b.last; i++ {
 		var log raft.Log
-		err := l.db.read(func(in inner) error { return in.GetLog(i, &log) })
+		err := l.db.read(func(in inner) error { return getVerified(in, &l.db.tree, i, &log) })
 		switch {
 		case errors.Is(err, raft.ErrLogNotFound):
 			return fmt.Errorf("%w: no entry %d in %d to %d", ErrHole, i, b.first, b.last)

@@ -138,6 +138,69 @@ func TestDeletionVerifiesWhatItReads(t *testing.T) {
 	}
 }
 
+// TestWrongReadIsNoticed: the disk returns a wrong bit only while raft-badger reads, and the right one before and after.
+func TestWrongReadIsNoticed(t *testing.T) {
+	// flicker reopens a log whose table has the chosen bit wrong during each call of raft-badger.
+	flicker := func(t *testing.T, choose func([]byte) int) *Store {
+		s, cfg := rottingLog(t, 100)
+		mustClose(t, s)
+		var armed bool
+		bit := -1
+		toggle := func() {
+			if armed {
+				rot(t, cfg, ".sst", func(content []byte) int {
+					if bit < 0 {
+						bit = choose(content)
+					}
+					return bit
+				})
+			}
+		}
+		cfg.seams.wrap = func(_ string, in inner) inner { return flickering{in, toggle} }
+		s = mustOpen(t, cfg)
+		armed = true
+		return s
+	}
+	t.Run("get", func(t *testing.T) {
+		var got raft.Log
+		err := flicker(t, inEntry(100)).Logs().GetLog(5, &got)
+		if err == nil {
+			err = sameEntry(&got, entry(5, 1, 100))
+		}
+		if err != nil && !errors.Is(err, ErrCorrupt) {
+			t.Fatal(err)
+		}
+	})
+	t.Run("delete", func(t *testing.T) {
+		// With this bit, the key of entry 5 names entry 133, where the deletion stops.
+		s := flicker(t, func(content []byte) int {
+			data := bytes.Index(content, entry(5, 1, 100).Data)
+			return 8*bytes.LastIndex(content[:data], []byte{5, 0xff, 0xff, 0xff, 0xff}) + 7
+		})
+		if err := s.Logs().DeleteRange(1, 10); !errors.Is(err, ErrCorrupt) {
+			t.Fatalf("a deletion that has left entries returns %v", err)
+		}
+	})
+}
+
+// flickering calls toggle before and after each read and each deletion.
+type flickering struct {
+	inner
+	toggle func()
+}
+
+func (f flickering) GetLog(index uint64, log *raft.Log) error {
+	f.toggle()
+	defer f.toggle()
+	return f.inner.GetLog(index, log)
+}
+
+func (f flickering) DeleteRange(lo, hi uint64) error {
+	f.toggle()
+	defer f.toggle()
+	return f.inner.DeleteRange(lo, hi)
+}
+
 // crashedLog returns the directory of a crashed store whose entries 1 to 100 are deleted. The tables cover the entries up to
 // 200, and a replay reads those up to 220.
 func crashedLog(t *testing.T, size int) Config {

@@ -3,6 +3,7 @@ package peer
 import (
 	"bufio"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"io"
 	"time"
@@ -141,4 +142,16 @@ func readBody(r *bufio.Reader, n uint64) ([]byte, error) {
 	b := make([]byte, n)
 	_, err := io.ReadFull(r, b)
 	return b, err
+}
+
+// EncodeError encodes an error for another node, without the wrapped error.
+func EncodeError(err error) []byte {
+	b, _ := json.Marshal(kv.AsError(err)) // can't fail, because a kv.Error has only plain fields
+	return b
+}
+
+// DecodeError decodes the result of EncodeError. ok is false if b is something else.
+func DecodeError(b []byte) (e *kv.Error, ok bool) {
+	e = &kv.Error{}
+	return e, json.Unmarshal(b, e) == nil && e.Code != ""
 }

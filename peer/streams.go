@@ -179,3 +179,11 @@ func (p *Port) introduce(c *conn, greeting []byte) error {
 	p.warn("another node refused a connection", "server", c.to.Server, "address", c.to.Addr, "error", err)
 	return err
 }
+
+// Dialer returns the id of the server that has opened c. It returns "" unless c is a result of Streams.Accept.
+func Dialer(c net.Conn) string {
+	if c, ok := c.(*conn); ok {
+		return c.from
+	}
+	return ""
+}

@@ -53,6 +53,26 @@ func (r *Replica) Session(ctx context.Context, token string) (*Session, error) {
 	return s, err
 }
 
+// SessionOf returns a session for a caller who has proved the name of a token without its secret, with a client certificate.
+// The session ends with that token.
+func (r *Replica) SessionOf(ctx context.Context, name string) (*Session, error) {
+	t, known := r.fsm.Access().Named(name)
+	if !known && (r.fsm.Access().Enabled() || r.lacksTokens()) { // the token may be on its way
+		if err := r.catchUpToWrite(ctx); err != nil {
+			return nil, err
+		}
+		t, known = r.fsm.Access().Named(name)
+	}
+	if !known {
+		return r.Session(ctx, "")
+	}
+	s, err := (&Session{r: r, hash: t.Hash}).allow(ctx, anyCaller)
+	if now, ok := r.fsm.Access().Named(name); err != nil && ok && now.Hash != t.Hash { // the token has been replaced
+		return r.SessionOf(ctx, name)
+	}
+	return s, err
+}
+
 // Own returns a session for the work of this node itself.
 func (r *Replica) Own() *Session {
 	return &Session{r: r, own: true, policy: everything, permit: fsm.PermitAlways, access: r.fsm.Access()}
@@ -172,6 +192,15 @@ func (s *Session) Err() error {
 
 // Caller returns the name of the caller's token, or "" while requests need none.
 func (s *Session) Caller() string { return s.name }
+
+// Identity describes the caller. It needs no permission.
+func (s *Session) Identity(ctx context.Context) (kv.Identity, error) {
+	now, err := s.allow(ctx, anyCaller)
+	if err != nil {
+		return kv.Identity{}, err
+	}
+	return kv.Identity{Name: now.name, Policy: now.policy, ExpiresAt: now.until}, nil
+}
 
 func (s *Session) forbidden(permission kv.Permission, what string) error {
 	return kv.NotApplied(kv.CodeForbidden, "the token %s has no permission to %s %s; its policy is %s", s.name, permission, what, s.policy.Name)

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"context"
 
 	"github.com/settkv/sett/kv"
 )
@@ -51,3 +52,20 @@ func (g *guardedBackup) Next() bool {
 
 // Err implements kv.Backup.
 func (g *guardedBackup) Err() error { return cmp.Or(g.denied, g.Backup.Err()) }
+
+type guardedListing struct {
+	guardedScanner
+	listing kv.Listing
+}
+
+// Newest implements kv.Listing.
+func (g *guardedListing) Newest() kv.Revision { return g.listing.Newest() }
+
+// Count implements kv.Listing.
+func (g *guardedListing) Count(ctx context.Context) (uint64, error) {
+	n, err := g.listing.Count(ctx)
+	if err == nil && !g.holds() {
+		return 0, g.denied
+	}
+	return n, err
+}

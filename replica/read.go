@@ -40,6 +40,28 @@ func (s *Session) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.T
 	return &guardedScanner{scan, guard{session: s, allowed: allowed}}, nil
 }
 
+// List is like Scan, for a range that the caller may want to count. A stale listing of a revision that this node lacks
+// waits at most a second for the leader.
+func (s *Session) List(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.Trace) (kv.Listing, error) {
+	allowed := func(s *Session) error { return s.in(kv.PermissionRead, q.Range) }
+	rev := o.Revision
+	o.Revision = 0
+	if o.Consistency == kv.Stale && rev > s.r.Revision() {
+		brief, cancel := context.WithTimeout(ctx, time.Second)
+		_ = s.prepare(brief, allowed, kv.ReadOptions{}, w) // after a failure, the revision is reported as a future one
+		cancel()
+	}
+	if err := s.prepare(ctx, allowed, o, w); err != nil {
+		return nil, err
+	}
+	l, err := s.r.fsm.List(q, rev)
+	if err != nil {
+		return nil, err
+	}
+	l.Admit(budget.From(ctx))
+	return &guardedListing{guardedScanner{l, guard{session: s, allowed: allowed}}, l}, nil
+}
+
 // Backup reads a backup of the data from this node. ctx bounds only the start. The caller must close the backup.
 func (s *Session) Backup(ctx context.Context, q kv.BackupQuery, w *kv.Trace) (kv.Backup, error) {
 	o := q.ReadOptions
@@ -66,6 +88,17 @@ func (s *Session) View(ctx context.Context, t kv.Txn, o kv.ReadOptions, admit kv
 	res, err := s.r.fsm.ViewContext(ctx, t, o.Revision, admit)
 	w.Read = time.Since(start)
 	return res, err
+}
+
+// History returns a page of the changes of a key. admit is called before each change is read.
+func (s *Session) History(ctx context.Context, q kv.HistoryQuery, admit kv.Admit, w *kv.Trace) (kv.History, error) {
+	if err := s.prepare(ctx, func(s *Session) error { return s.on(kv.PermissionRead, q.Key) }, q.ReadOptions, w); err != nil {
+		return kv.History{}, err
+	}
+	start := time.Now()
+	h, err := s.r.fsm.History(q, admit)
+	w.Read = time.Since(start)
+	return h, err
 }
 
 // Pins returns the pins that hold history, in the order of their creation.

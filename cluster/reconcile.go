@@ -108,8 +108,8 @@ func (r *reconciler) world() (*world, error) {
 		now: now, self: c.cfg.ServerID, clusterID: c.ClusterID(), readySince: r.since, servers: cons.Configuration(),
 		peers: map[string]sighting{}, records: map[string]kv.MemberRecord{}, founders: c.state.load().founders(),
 		contact: map[string]time.Time{}, match: map[string]uint64{}, commit: cons.CommitIndex(), caughtUp: map[string]time.Time{},
-		failed: recent(r.failed, now, retrySteps*c.cfg.Timing.Reconcile), leaving: recent(r.removing, now, 2*changeTimeout),
-		replaceAfter: c.cfg.ReplaceAfter, removeDeadAfter: c.cfg.RemoveDeadAfter,
+		failed: recent(r.failed, now, retrySteps*c.cfg.Timing.Reconcile), replaceAfter: c.cfg.ReplaceAfter,
+		leaving: recent(r.removing, now, 2*changeTimeout), removeDeadAfter: c.cfg.RemoveDeadAfter,
 		liveWithin: c.cfg.Timing.LiveWithin, stabilize: c.cfg.Timing.Stabilize,
 	}
 	for _, p := range c.gossip.alive() {

@@ -96,7 +96,7 @@ var ours = map[string][]string{
 
 	// The lowest level. Both packages that open Badger databases use internal/storage.
 	"engine":                      {"internal/storage/dbdir", "internal/storage/recovery", "internal/storage/supervisor", "internal/storage/table", "internal/storage/tree", "internal/base/files", "internal/base/sleep"},
-	"raftstore":                   {"internal/storage/dbdir", "internal/storage/recovery", "internal/storage/supervisor", "internal/storage/tree", "internal/base/files"},
+	"raftstore":                   {"kv", "internal/storage/framing", "internal/storage/dbdir", "internal/storage/recovery", "internal/storage/supervisor", "internal/storage/tree", "internal/base/files"},
 	"internal/storage/supervisor": {"internal/storage/dbdir", "internal/storage/tree", "internal/base/files", "internal/base/sleep"},
 	"internal/storage/recovery":   {"internal/storage/badgerhook", "internal/storage/dbdir", "internal/storage/table", "internal/storage/tree", "internal/base/files"},
 	"internal/storage/tree":       {"internal/storage/badgerhook", "internal/storage/dbdir", "internal/storage/table", "internal/base/files"},
@@ -217,8 +217,9 @@ var doors = map[string]map[string]reach{
 	"github.com/google/uuid":        {"cluster": anywhere, "node": anywhere},
 	"github.com/gofrs/flock":        {"node": anywhere, "internal/cli/devcluster": oneFile, "internal/cli/contexts": oneFile},
 	// Keeps the keys that a transaction changes in order, for reads of ranges.
+	"github.com/hashicorp/go-msgpack/codec": {"raftstore": oneFile},
 	"github.com/google/btree":               {"fsm": anywhere},
-	"golang.org/x/sync/errgroup":            {"internal/cli/bench": anywhere, "scripts/bench": anywhere, "internal/cli/backups": oneFile, "internal/testing/testcluster": inTests},
+	"golang.org/x/sync/errgroup":            {"replica": oneFile, "internal/cli/bench": anywhere, "scripts/bench": anywhere, "internal/cli/backups": oneFile, "internal/testing/testcluster": inTests},
 	"golang.org/x/sync/semaphore":           {"consensus": anywhere, "replica": anywhere},
 	"golang.org/x/sys":                      {"peer": oneFile, "internal/cli/supervise": oneFile, "cmd/sett": inTests, "internal/storage/dbdir": anywhere, "internal/storage/lthash": oneFile, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
 	"github.com/klauspost/compress":         {"backup": anywhere, "internal/storage/table": oneFile},

@@ -10,14 +10,31 @@ import (
 // Step runs f with a session whose memory is returned, and whose audit record is written, when f returns. It is for calls
 // that execute any number of operations, such as a waiter for a lock. Another goroutine may use the call's watcher meanwhile.
 func (s Session) Step(f func(Session) error) error {
-	c := s.c
-	step := c.g.Begin(c.ctx, c.stepRequest())
-	step.Write, step.Metered, step.Target, step.Timeout = false, false, nil, c.Timeout
-	step.backend, step.names, step.memory.Token, step.Hold = c.backend, c.names, c.memory.Token, c.g.Budget.Hold(c.memory.Token)
+	step := s.c.beginStep(s.c.ctx)
 	defer step.End()
 	err := f(Session{step})
-	c.Revision = max(c.Revision, step.Revision)
+	s.c.Revision = max(s.c.Revision, step.Revision)
 	return err
+}
+
+// Detach is like Step, but runs f in a goroutine that may outlive the call. f must return when ctx ends, which it does
+// when the gate drains.
+func (s Session) Detach(f func(ctx context.Context, s Session)) {
+	step := s.c.beginStep(s.c.g.Draining)
+	go func() {
+		defer step.End()
+		f(step.ctx, Session{step})
+	}()
+}
+
+// beginStep begins a call that has the login of c, and needs no admission.
+func (c *Call) beginStep(ctx context.Context) *Call {
+	r := c.Request
+	r.Parent, r.Within, r.Write, r.Metered, r.Target = nil, c, false, false, nil
+	step := c.g.Begin(ctx, r)
+	step.Timeout, step.backend, step.names = c.Timeout, c.backend, c.names
+	step.memory.Token, step.Hold = c.memory.Token, c.g.Budget.Hold(c.memory.Token)
+	return step
 }
 
 // Linger makes the call count as a watch of key until it ends. life ends when the client is gone, or the gate drains.

@@ -46,10 +46,3 @@ func (c *Call) startSpan() {
 		c.span = t.Start(c, within)
 	}
 }
-
-// stepRequest returns the request of a Step of c.
-func (c *Call) stepRequest() Request {
-	r := c.Request
-	r.Parent, r.Within = nil, c
-	return r
-}

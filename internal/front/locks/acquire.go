@@ -29,8 +29,7 @@ type Request struct {
 	Limit int
 	// Wait bounds the time in the queue. With 0 the request only tries.
 	Wait time.Duration
-	// Patient is for clients that would not retry. The request waits on while this node has no leader, and leaves the
-	// queue if this node stops.
+	// Patient is for clients that would not retry. The request waits on while this node has no leader.
 	Patient bool
 	// Once binds all copies of the request to the claim of the first one, so that a late copy can't affect a later claim.
 	Once kv.Idempotency
@@ -38,8 +37,9 @@ type Request struct {
 
 // Acquire blocks until the lease holds the lock. ctx ends when the client is gone. While it waits, the call counts as a watch.
 //
-// A request whose lease is in the queue already takes over that place. A request that fails leaves the queue, unless the error
-// asks for a retry on another node, a later request has taken over, or another request may have been granted the lock.
+// A request whose lease is in the queue already takes over that place. A request that fails leaves the queue, unless a
+// later request has taken over, or another request may have been granted the lock. During an outage it returns first,
+// and leaves once there is a leader.
 // The reasons of its errors are kv.ReasonLockHeld, kv.ReasonNoLease, and kv.ReasonNotHolder if the claim was deleted.
 // The last has the code kv.CodeNotFound if that happened before this copy of the request arrived.
 func Acquire(ctx context.Context, s gate.Session, r Request) (kv.Claim, error) {
@@ -72,17 +72,15 @@ func (w *waiter) stay(ctx context.Context) (kv.Claim, error) {
 	switch {
 	case err == nil:
 		return w.claim, nil
-	case !w.Patient && (errors.Is(err, kv.ErrNotReady) || errors.Is(err, kv.ErrNoLeader)):
-		return kv.Claim{}, err
 	case kv.AsError(err).Reason == kv.ReasonNotHolder:
-		return kv.Claim{}, w.unlessEnded(ctx, err)
+		return kv.Claim{}, cmp.Or(checkLease(ctx, w.s, w.Lease), err)
 	}
-	lasting := context.WithoutCancel(ctx)
-	held, failed := w.leave(lasting)
-	// A client that is gone can't be asked to retry. Its claim would get the lock, and keep it for as long as the lease is renewed.
-	for isOutage(failed) && ctx.Err() != nil && w.s.Stopping() == nil {
-		sleep.For(lasting, outagePause)
-		held, failed = w.leave(lasting)
+	held, failed := false, err
+	if !isOutage(err) { // else the attempt would delay the client's retry on another node
+		held, failed = w.leave(context.WithoutCancel(ctx))
+	}
+	if isOutage(failed) {
+		w.s.Detach(w.leaveAfterOutage)
 	}
 	switch {
 	case failed != nil:
@@ -93,6 +91,17 @@ func (w *waiter) stay(ctx context.Context) (kv.Claim, error) {
 	return kv.Claim{}, err
 }
 
+// leaveAfterOutage retries leave until a leader has responded. The client may have given up. Its claim would then get
+// the lock, and keep it for as long as the lease is renewed.
+func (w *waiter) leaveAfterOutage(ctx context.Context, s gate.Session) {
+	w.s = s
+	for sleep.For(ctx, outagePause) {
+		if _, err := w.leave(ctx); !isOutage(err) {
+			return
+		}
+	}
+}
+
 // waiter is a request in the queue.
 type waiter struct {
 	Request
@@ -101,6 +110,8 @@ type waiter struct {
 	// stamp is the mod revision that the request gave its key. Each request writes the key before it can be granted the lock,
 	// so an unchanged stamp proves that no later request relies on the claim.
 	stamp kv.Revision
+	// blockers are the claims that the last successful look has found ahead. A node that stops serves no further reads.
+	blockers []kv.Claim
 }
 
 // get returns a key at rev, or the zero item if it is absent.
@@ -118,14 +129,16 @@ func get(ctx context.Context, s gate.Session, key string, rev kv.Revision) (it k
 // look reads the queue. It returns no blockers if the claim holds the lock.
 func (w *waiter) look(ctx context.Context) (blockers []kv.Claim, rev kv.Revision, err error) {
 	q, err := Read(ctx, w.s, w.Name)
-	if err != nil || index(q.Holders, w.claim) >= 0 {
-		return nil, q.Revision, err
+	if err != nil {
+		return nil, 0, err
 	}
-	i := index(q.Waiters, w.claim)
-	if i < 0 {
+	if i := index(q.Waiters, w.claim); i >= 0 {
+		blockers = q.blockers(i, w.Limit)
+	} else if index(q.Holders, w.claim) < 0 {
 		return nil, 0, errLost()
 	}
-	return q.blockers(i, w.Limit), q.Revision, nil
+	w.blockers = blockers
+	return blockers, q.Revision, nil
 }
 
 // wait blocks until the claim holds the lock.
@@ -229,18 +242,19 @@ func (w *waiter) leave(ctx context.Context) (held bool, err error) {
 			Then: []kv.Op{{Kind: kv.OpDelete, Key: w.claim.Key}},
 		}
 		if w.stamp != w.claim.Fence { // an earlier request may be granted the lock, but not while the blockers exist
-			blockers, _, err := w.look(ctx)
-			if err != nil || len(blockers) == 0 {
-				return err == nil, err
+			if len(w.blockers) == 0 {
+				if blockers, _, err := w.look(ctx); err != nil || len(blockers) == 0 {
+					return err == nil, err
+				}
 			}
-			for _, b := range blockers {
-				t.If = append(t.If, b.Held())
+			for _, b := range w.blockers {
+				t.If = append(t.If, b.Held(), attached(b))
 			}
 		}
 		var deleted bool
 		err = w.s.Step(func(s gate.Session) error {
 			if deleted, err = deleteKey(ctx, s, t); errors.Is(err, kv.ErrForbidden) {
-				deleted, err = revokeKey(ctx, s, t, err)
+				deleted, err = revokeKey(ctx, s, t, w.claim)
 			}
 			return err
 		})
@@ -250,15 +264,16 @@ func (w *waiter) leave(ctx context.Context) (held bool, err error) {
 		if it, err := get(ctx, w.s, w.claim.Key, 0); err != nil || it.ModRevision != w.stamp {
 			return false, err
 		}
+		w.blockers = nil // one of them is gone
 	}
 }
 
-// unlessEnded returns err, unless the lease can't be used.
-func (w *waiter) unlessEnded(ctx context.Context, err error) error {
-	return cmp.Or(w.s.Step(func(s gate.Session) error {
-		_, err := s.Lease(ctx, w.Lease, false)
+// checkLease returns an error if the lease has ended, or is not the caller's.
+func checkLease(ctx context.Context, s gate.Session, id kv.LeaseID) error {
+	return s.Step(func(s gate.Session) error {
+		_, err := s.Lease(ctx, id, false)
 		return err
-	}), err)
+	})
 }
 
 func (w *waiter) errHeld() error {

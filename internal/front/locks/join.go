@@ -101,5 +101,5 @@ func (w *waiter) reject(ctx context.Context) (kv.Claim, error) {
 			return w.stay(ctx)
 		}
 	}
-	return kv.Claim{}, w.unlessEnded(ctx, w.errHeld())
+	return kv.Claim{}, cmp.Or(checkLease(ctx, w.s, w.Lease), w.errHeld())
 }

@@ -33,6 +33,8 @@ type rig struct {
 	beforeWatch atomic.Pointer[func()]
 	// lostDeletes and leaderlessScans are the numbers of the next such operations that fail.
 	lostDeletes, leaderlessScans atomic.Int64
+	// stopping makes reads fail, as on a node that stops.
+	stopping atomic.Bool
 }
 
 // newRig returns a rig with the leases 1 to 9.
@@ -55,7 +57,19 @@ func (r *rig) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.Trace
 	if r.leaderlessScans.Add(-1) >= 0 {
 		return nil, kv.NotApplied(kv.CodeNoLeader, "no leader")
 	}
+	if r.stopping.Load() {
+		return nil, kv.ErrNotReady
+	}
 	return r.Session.Scan(ctx, q, o, w)
+}
+
+func (r *rig) Lease(
+	ctx context.Context, id kv.LeaseID, keys bool, admit kv.Admit, w *kv.Trace,
+) (kv.Lease, kv.Revision, error) {
+	if r.stopping.Load() {
+		return kv.Lease{}, 0, kv.ErrNotReady
+	}
+	return r.Session.Lease(ctx, id, keys, admit, w)
 }
 
 func (r *rig) Watch(ctx context.Context, q kv.Watch) (kv.Watcher, error) {
@@ -202,6 +216,15 @@ func (r *rig) wantQueue(want string) {
 	}
 }
 
+// awaitQueue waits for a removal in the background.
+func (r *rig) awaitQueue(want string) {
+	r.t.Helper()
+	for end := time.Now().Add(10 * time.Second); r.queue() != want && time.Now().Before(end); {
+		sleep.For(r.t.Context(), 10*time.Millisecond)
+	}
+	r.wantQueue(want)
+}
+
 func TestWaitersAreServedInOrderAndWokenOneByOne(t *testing.T) {
 	r := newRig(t)
 	last := r.try(5, 1, "")
@@ -318,7 +341,37 @@ func TestClientThatIsGoneLeavesTheQueueAfterAnOutage(t *testing.T) {
 	r.lostDeletes.Store(2)
 	gone.vanish()
 	r.ends(gone, "other")
-	r.wantQueue("1|")
+	r.awaitQueue("1|")
+}
+
+func TestRequestThatFailsInAnOutageLeavesTheQueueAfterIt(t *testing.T) {
+	r := newRig(t)
+	r.try(1, 1, "")
+	for wait, scans := range map[time.Duration]int64{locks.Forever: 1, time.Millisecond: 0} {
+		r.leaderlessScans.Store(scans)
+		r.lostDeletes.Store(2)
+		if _, err := r.acquire(t.Context(), locks.Request{Name: "l", Lease: 2, Wait: wait}); reasonOf(err) != "other" {
+			t.Errorf("the request that waits for %v: %v", wait, err)
+		}
+		r.awaitQueue("1|")
+	}
+}
+
+func TestRetryAfterAnOutageKeepsItsPlace(t *testing.T) {
+	r := newRig(t)
+	r.try(1, 1, "")
+	retried := make(chan struct{})
+	r.beforeDelete.Store(new(func() { <-retried }))
+	r.leaderlessScans.Store(1)
+	if _, err := r.acquire(t.Context(), locks.Request{Name: "l", Lease: 2, Wait: locks.Forever}); err == nil {
+		t.Fatal("the request has not failed")
+	}
+	r.enqueue(3, 1)
+	retry := r.enqueue(2, 1)
+	close(retried)
+	r.release(1)
+	r.ends(retry, "")
+	r.wantQueue("2|3")
 }
 
 func TestWaiterOutlastsACompaction(t *testing.T) {
@@ -350,15 +403,19 @@ func TestOnlyAPatientWaiterOutlastsAnOutage(t *testing.T) {
 	}
 }
 
-func TestPatientWaiterLeavesTheQueueWhenItsNodeStops(t *testing.T) {
-	r := newRig(t)
-	r.try(1, 1, "")
-	r.beforeWatch.Store(new(func() { r.gate.Drain() }))
-	_, err := r.acquire(t.Context(), locks.Request{Name: "l", Lease: 2, Wait: locks.Forever, Patient: true})
-	if !errors.Is(err, kv.ErrNotReady) {
-		t.Errorf("the waiter got %v", err)
+func TestWaiterLeavesTheQueueWhenItsNodeStops(t *testing.T) {
+	for _, patient := range []bool{false, true} {
+		t.Run(fmt.Sprint("patient=", patient), func(t *testing.T) {
+			r := newRig(t)
+			r.try(1, 1, "")
+			r.beforeWatch.Store(new(func() { r.gate.Drain() }))
+			_, err := r.acquire(t.Context(), locks.Request{Name: "l", Lease: 2, Wait: locks.Forever, Patient: patient})
+			if !errors.Is(err, kv.ErrNotReady) {
+				t.Errorf("the waiter got %v", err)
+			}
+			r.wantQueue("1|")
+		})
 	}
-	r.wantQueue("1|")
 }
 
 func TestRetryKeepsItsPlace(t *testing.T) {
@@ -368,13 +425,10 @@ func TestRetryKeepsItsPlace(t *testing.T) {
 	first.vanish()
 	r.ends(first, "other")
 	r.wantQueue("1|23")
-	r.gate.Drain()
-	r.ends(retry, "other")
-	r.ends(other, "other")
-	if !errors.Is(retry.err, kv.ErrNotReady) {
-		t.Errorf("a waiter on a node that stops: %v", retry.err)
-	}
-	r.wantQueue("1|23")
+	r.release(1)
+	r.ends(retry, "")
+	r.release(2)
+	r.ends(other, "")
 }
 
 func TestLeavingNeverDropsALockThatAnotherRequestWasGranted(t *testing.T) {

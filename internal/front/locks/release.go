@@ -26,10 +26,17 @@ func Release(ctx context.Context, s gate.Session, c kv.Claim, once kv.Idempotenc
 	if errors.Is(err, kv.ErrForbidden) && c.Fence == 0 && c.Lease != 0 { // a condition needs the permission to read
 		existed, err = deleteKey(ctx, s, kv.Txn{Then: t.Then, Once: once})
 	}
-	if errors.Is(err, kv.ErrForbidden) {
-		return revokeKey(ctx, s, t, err)
+	_, c.Lease = kv.ParseClaimKey(c.Key)
+	if !errors.Is(err, kv.ErrForbidden) || c.Lease == 0 {
+		return existed, err
 	}
-	return existed, err
+	switch foreign := checkLease(ctx, s, c.Lease); {
+	case errors.Is(foreign, kv.ErrNotFound), errors.Is(foreign, kv.ErrForbidden):
+		return false, err
+	case foreign != nil:
+		return false, foreign
+	}
+	return revokeKey(ctx, s, t, c)
 }
 
 // deleteKey executes t, which deletes one key, and reports whether it did.
@@ -39,22 +46,13 @@ func deleteKey(ctx context.Context, s gate.Session, t kv.Txn) (deleted bool, err
 }
 
 // revokeKey is deleteKey for a token that may write a claim but not delete it. It moves the key to a new lease and
-// revokes that, which such a token is permitted to do. It returns denied unless the claim's lease is the caller's own.
-func revokeKey(ctx context.Context, s gate.Session, t kv.Txn, denied error) (deleted bool, err error) {
-	claim := kv.Claim{Key: t.Then[0].Key}
-	if _, claim.Lease = kv.ParseClaimKey(claim.Key); claim.Lease == 0 {
-		return false, denied
-	}
+// revokes that, which such a token is permitted to do. The claim's lease must be the caller's own.
+func revokeKey(ctx context.Context, s gate.Session, t kv.Txn, claim kv.Claim) (deleted bool, err error) {
 	var carrier kv.Lease
 	err = s.Step(func(s gate.Session) error {
-		if _, err = s.Lease(ctx, claim.Lease, false); err == nil {
-			carrier, err = s.Grant(ctx, 0, carrierTTL, kv.Idempotency{})
-		}
+		carrier, err = s.Grant(ctx, 0, carrierTTL, kv.Idempotency{})
 		return err
 	})
-	if errors.Is(err, kv.ErrNotFound) || errors.Is(err, kv.ErrForbidden) {
-		return false, denied
-	}
 	if err != nil {
 		return false, err
 	}

@@ -10,8 +10,9 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-func TestTokenThatMayNotDeleteRemovesOnlyItsOwnClaims(t *testing.T) {
-	r := newRig(t)
+// enableTokens creates the tokens a and b, which may not delete. login switches to one of them, and grants it a lease.
+func (r *rig) enableTokens() (login func(name string, lease kv.LeaseID)) {
+	t := r.t
 	rights := []kv.Permission{kv.PermissionRead, kv.PermissionWrite, kv.PermissionWatch}
 	token := func(name, policy string) *kv.Token {
 		return &kv.Token{Name: name, Policy: policy, Hash: kv.HashToken(name)}
@@ -25,7 +26,7 @@ func TestTokenThatMayNotDeleteRemovesOnlyItsOwnClaims(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	login := func(name string, lease kv.LeaseID) {
+	return func(name string, lease kv.LeaseID) {
 		s, err := r.replica.Session(t.Context(), name)
 		if err != nil {
 			t.Fatal(err)
@@ -36,6 +37,11 @@ func TestTokenThatMayNotDeleteRemovesOnlyItsOwnClaims(t *testing.T) {
 			return err
 		})
 	}
+}
+
+func TestTokenThatMayNotDeleteRemovesOnlyItsOwnClaims(t *testing.T) {
+	r := newRig(t)
+	login := r.enableTokens()
 	login("a", 0xa)
 	held := r.try(0xa, 1, "")
 
@@ -61,5 +67,21 @@ func TestTokenThatMayNotDeleteRemovesOnlyItsOwnClaims(t *testing.T) {
 		_, err := locks.Release(t.Context(), s, held, kv.Idempotency{}) // it is late
 		return err
 	})
+	r.wantQueue("a|")
+}
+
+func TestWaiterLeavesTheQueueOfANodeThatServesNoMoreReads(t *testing.T) {
+	r := newRig(t)
+	login := r.enableTokens()
+	login("a", 0xa)
+	r.try(0xa, 1, "")
+	login("b", 0xb)
+	first, retry := r.enqueue(0xb, 1), r.enqueue(0xb, 1)
+	first.vanish()
+	r.ends(first, "other")
+	r.stopping.Store(true)
+	r.gate.Drain()
+	r.ends(retry, "other")
+	r.stopping.Store(false)
 	r.wantQueue("a|")
 }

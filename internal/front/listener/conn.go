@@ -248,7 +248,13 @@ func (c *Conn) Close() error {
 	defer c.release()
 	if c.l.Stopping() {
 		// The server closes connections in turn, and TLS would wait up to 5 s for each client to take its last alert.
-		return c.socket.Close()
+		if c.l.lateAlerts.Load() >= maxLateAlerts {
+			return c.socket.Close()
+		}
+		defer time.AfterFunc(alertTime, func() {
+			c.l.lateAlerts.Add(1)
+			_ = c.socket.Close() // the alert fails
+		}).Stop()
 	}
 	return c.Conn.Close()
 }

@@ -22,6 +22,10 @@ const (
 	rejectTime = time.Second
 	// maxOverflowBytes bounds the part of a request that Overflow can read.
 	maxOverflowBytes = 16 << 10
+	// A server that stops gives each client alertTime to take the close alert of TLS. After maxLateAlerts clients have
+	// not, it sends no more alerts.
+	alertTime     = 50 * time.Millisecond
+	maxLateAlerts = 20
 )
 
 var errConnections = kv.NotApplied(kv.CodeOverloaded, "this node has reached max-connections; close some or use another node")
@@ -136,6 +140,7 @@ type Listener struct {
 	Stopping func() bool
 
 	rejections sync.WaitGroup
+	lateAlerts atomic.Int32
 }
 
 // Plain is a connection to an address that the operator has exempted from TLS.

@@ -103,21 +103,49 @@ func TestUnreadKeyUpdateEndsTheConnection(t *testing.T) {
 	})
 }
 
-func TestStoppingServerWritesNothingToClose(t *testing.T) {
-	server, client := testTLS()
-	server.SessionTicketsDisabled = true
-	l := newListener(server, 1)
-	raw, socket := net.Pipe() // a write fails after its deadline, because nobody reads
+// closeWhileStopping closes a new connection of l, and returns the bytes that its client reads after the handshake.
+func closeWhileStopping(t *testing.T, l *Listener, client *tls.Config, reads bool) []byte {
+	t.Helper()
+	l.TLS.SessionTicketsDisabled, l.Stopping = true, func() bool { return true }
+	raw, socket := net.Pipe() // has no buffer, like a socket that is full
 	defer raw.Close()
-	c := l.newConn(socket, func() {})
-	go func() { _ = tls.Client(raw, client).Handshake() }()
+	c, got := l.newConn(socket, func() {}), make(chan []byte, 1)
+	go func() {
+		var last []byte
+		if tls.Client(raw, client).Handshake() == nil && reads {
+			last, _ = io.ReadAll(raw)
+		}
+		got <- last
+	}()
 	if err := c.secure(); err != nil {
 		t.Fatal(err)
 	}
-	l.Stopping = func() bool { return true }
-	if err := c.Close(); err != nil {
-		t.Error(err)
-	}
+	_ = c.Close() // it fails if the client doesn't read
+	return <-got
+}
+
+func TestStoppingServerSendsTheCloseAlert(t *testing.T) {
+	server, client := testTLS()
+	client.MaxVersion = tls.VersionTLS12 // later versions hide the type of a record
+	synctest.Test(t, func(t *testing.T) {
+		const alert = 21
+		if got := closeWhileStopping(t, newListener(server, 1), client, true); len(got) == 0 || got[0] != alert {
+			t.Errorf("the client reads %q", got)
+		}
+	})
+}
+
+func TestClientsThatTakeNoAlertDelayAStopByASecondAtMost(t *testing.T) {
+	server, client := testTLS()
+	synctest.Test(t, func(t *testing.T) {
+		l, began := newListener(server, 1), time.Now()
+		for range 50 {
+			closeWhileStopping(t, l, client, false)
+		}
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("the stop took %v", took)
+		}
+	})
 }
 
 // tappedConn keeps the bytes that were read from it.

@@ -7,8 +7,8 @@ import (
 const (
 	// FreeBytes is how much a response may hold without an account. The limits of requests and watches bound the sum.
 	FreeBytes = 8 << 10
-	// smallBytes is the most that a response holds in the accounts small and streamed.
-	smallBytes = 256 << 10
+	// SmallBytes is the most that a response holds in the accounts small and streamed.
+	SmallBytes = 256 << 10
 )
 
 // Budget is the memory of one node for requests and responses. It is safe for concurrent use.

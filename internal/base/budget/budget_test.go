@@ -60,7 +60,7 @@ func TestBigResponsesStarveNobodyElse(t *testing.T) {
 		want   bool
 	}{
 		{"hog", mib, false, false}, {"", mib, false, false}, {"other", 8 * mib, false, true},
-		{"hog", smallBytes, false, true}, {"hog", smallBytes, true, true}, {"hog", smallBytes + 1, true, false},
+		{"hog", SmallBytes, false, true}, {"hog", SmallBytes, true, true}, {"hog", SmallBytes + 1, true, false},
 	} {
 		h := b.Hold(tt.token)
 		if tt.stream {
@@ -84,17 +84,17 @@ func TestSmallValuesOfStreamsStarveNoShortResponse(t *testing.T) {
 	for admitted := true; admitted; {
 		h := b.Hold("")
 		h.Stream(t.Context())
-		admitted = h.Try(Value{Bytes: smallBytes})
+		admitted = h.Try(Value{Bytes: SmallBytes})
 	}
-	if h := b.Hold(""); h.Keep(smallBytes) != nil || b.streamed.Used() != b.streamed.capacity {
+	if h := b.Hold(""); h.Keep(SmallBytes) != nil || b.streamed.Used() != b.streamed.capacity {
 		t.Errorf("streams hold %d bytes, and short responses %d", b.streamed.Used(), b.small.Used())
 	}
 }
 
 func TestUnreadShortResponsesAreBounded(t *testing.T) {
 	b := New(64 * mib)
-	for h := b.Hold(""); h.TryKeep(smallBytes); h = b.Hold("") {
-		if b.ResponseBytes() > 64*mib+smallBytes {
+	for h := b.Hold(""); h.TryKeep(SmallBytes); h = b.Hold("") {
+		if b.ResponseBytes() > 64*mib+SmallBytes {
 			t.Fatalf("short responses hold %d bytes", b.ResponseBytes())
 		}
 	}
@@ -106,7 +106,7 @@ func TestUnreadShortResponsesAreBounded(t *testing.T) {
 func TestGrownResponseLeavesTheSmallAccount(t *testing.T) {
 	b := New(64 * mib)
 	h := b.Hold("")
-	if err := errors.Join(h.Keep(smallBytes), h.Keep(1)); err != nil || b.small.Used() != 0 || b.values.Used() != smallBytes+1 {
+	if err := errors.Join(h.Keep(SmallBytes), h.Keep(1)); err != nil || b.small.Used() != 0 || b.values.Used() != SmallBytes+1 {
 		t.Errorf("%d small bytes, %d others: %v", b.small.Used(), b.values.Used(), err)
 	}
 }
@@ -239,7 +239,7 @@ func TestWaitingResponsesAreRejectedInTimeAndHoldUpNoSmallOne(t *testing.T) {
 			synctest.Wait()
 		}
 		get := b.Hold("")
-		if !get.TryKeep(smallBytes) {
+		if !get.TryKeep(SmallBytes) {
 			t.Errorf("%d waiting lists keep out a small response", b.Waiting())
 		}
 		lists.Wait()

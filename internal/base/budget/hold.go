@@ -138,7 +138,7 @@ func (h *Hold) growSmall(own int64) bool {
 	if a := h.small.Account; h.stream == nil && h.small.held > 0 && a.Used() > a.capacity/2 {
 		return false
 	}
-	return own <= smallBytes && h.big.held == 0 && h.small.Grow(own-h.small.held) == nil
+	return own <= SmallBytes && h.big.held == 0 && h.small.Grow(own-h.small.held) == nil
 }
 
 // takeLocked adds values if the account of values can take them and all that h has in another account.
@@ -227,6 +227,15 @@ func (h *Hold) await(ctx context.Context, limit time.Duration, values ...Value) 
 		h.small.Release()
 	}
 	return err
+}
+
+// Bytes returns the memory of the response, shared values included.
+func (h *Hold) Bytes() int64 {
+	n := h.kept + h.current
+	for _, s := range h.shared {
+		n += s.Bytes
+	}
+	return n
 }
 
 // Counted reports whether an account counts any of the memory.

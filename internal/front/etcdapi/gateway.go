@@ -133,7 +133,8 @@ type jsonStream struct {
 	r       *http.Request
 	ctl     *http.ResponseController
 	method  *method
-	started bool // the status is sent
+	started bool  // the status is sent
+	sending int64 // the size of the last message
 
 	request, response *gate.Transfer
 
@@ -249,6 +250,7 @@ func (j *jsonStream) finish() {
 func (j *jsonStream) SendMsg(m any) error {
 	message, _ := m.(proto.Message)
 	line := jsonWriter{to: j}
+	j.sending = int64(proto.Size(message))
 	if j.method.streams {
 		line.WriteString(`{"result":`)
 	}
@@ -266,20 +268,20 @@ func (j *jsonStream) send(line []byte) error {
 	if _, err := j.Write(append(line, '\n')); err != nil || !j.method.streams {
 		return err
 	}
-	j.awaitClient()
+	j.awaitClient(0)
 	defer j.response.Done()
 	return j.ctl.Flush()
 }
 
-// awaitClient begins the wait for the client to take a piece of the response. It may pause for as long as nobody needs
+// awaitClient begins the wait for the client to take n bytes of the response. It may pause for as long as nobody needs
 // the memory, unless the method needs no token: no share counts such responses.
-func (j *jsonStream) awaitClient() {
+func (j *jsonStream) awaitClient(n int) {
 	var deadline time.Time
 	if j.method.Open || j.method.Probe {
 		deadline = time.Now().Add(listener.DefaultProgressTimeout)
 	}
 	_ = j.ctl.SetWriteDeadline(deadline)
-	j.response.Wait()
+	j.response.WaitToSend(n, j.sending)
 }
 
 // WriteHeader implements http.ResponseWriter. Only its first call counts.
@@ -301,9 +303,10 @@ func (j *jsonStream) Write(p []byte) (n int, err error) {
 	j.WriteHeader(http.StatusOK)
 	defer j.response.Done()
 	for n < len(p) && err == nil {
-		j.awaitClient()
+		piece := p[n:min(len(p), n+gate.PieceBytes)]
+		j.awaitClient(len(piece))
 		var written int
-		written, err = j.ResponseWriter.Write(p[n:min(len(p), n+gate.PieceBytes)])
+		written, err = j.ResponseWriter.Write(piece)
 		n += written
 	}
 	return n, err

@@ -208,14 +208,15 @@ func (g *grpcStream) readError() error {
 // call's memory stays admitted until then. The caller must not use a big message again.
 func (g *grpcStream) SendMsg(m any) error {
 	message, _ := m.(proto.Message)
-	small := proto.Size(message) <= budget.FreeBytes
+	size := int64(proto.Size(message))
+	small := size <= budget.FreeBytes
 	if small && !g.x.method.streams {
 		return g.ServerStream.SendMsg(m)
 	}
 	if g.response == nil {
 		g.response = g.newTransfer(gate.TransferConfig{Link: g.x.conn.Responses(), Watch: g.x.method.follows()})
 	}
-	g.response.Wait()
+	g.response.WaitToSend(0, size) // the link counts the bytes
 	defer g.response.Done()
 	if small { // it may stay queued for long, and a buffer of gRPC's pool can have 32 times its size
 		data, err := proto.Marshal(message)
@@ -241,7 +242,7 @@ func (g *grpcStream) SendMsg(m any) error {
 	for range pending {
 		select {
 		case <-written:
-			g.response.Wait()
+			g.response.WaitToSend(0, size)
 		case <-g.Context().Done():
 			return context.Cause(g.Context())
 		}

@@ -37,12 +37,20 @@ func (l link) Write(p []byte) (int, error) {
 	return l.Conn.Write(p)
 }
 
+// dialLink connects over a link. Its socket has a small buffer, so that the server notices the link's rate.
+func dialLink(ctx context.Context, addr string, pass func(bytes int)) (net.Conn, error) {
+	c, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	return link{c, pass}, c.(*net.TCPConn).SetReadBuffer(256 << 10)
+}
+
 // connectOver returns a connection to n over a link. Its calls are not retried.
 func connectOver(t *testing.T, n *node.Node, pass func(bytes int)) *grpc.ClientConn {
 	t.Helper()
 	dial := grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-		c, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-		return link{c, pass}, err
+		return dialLink(ctx, addr, pass)
 	})
 	return connect(t, n, func(c *clientv3.Config) {
 		c.DialOptions, c.MaxUnaryRetries = append(c.DialOptions, dial), 1
@@ -187,4 +195,40 @@ func TestUnreadResponseWithinTheWindowStaysAdmitted(t *testing.T) {
 		t.Fatalf("the response has %d bytes: %v", got, err)
 	}
 	awaitGauge(w, "sett_response_bytes", func(n float64) bool { return n == 0 })
+}
+
+func TestSlowReadersOfBigValuesGiveWayToOtherResponses(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	const valueBytes, bytesPerSecond = 16 << 20, 500 << 10 // such a reader never stalls, and needs 32 s
+	type passer = func(bytes int)
+	overHTTP := func(request, body string) func(*testing.T, *node.Node, passer) func() {
+		return func(t *testing.T, n *node.Node, pass passer) func() {
+			dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return dialLink(ctx, addr, pass) }
+			w := web{t, &http.Client{Transport: &http.Transport{DialContext: dial}}, newWeb(t, n).base}
+			resp := w.open(request, strings.NewReader(body))
+			return func() { _, _ = io.Copy(io.Discard, resp.Body) }
+		}
+	}
+	for name, begin := range map[string]func(*testing.T, *node.Node, passer) (read func()){
+		"HTTP API": overHTTP("GET /v1/kv/a", ""),
+		"gateway":  overHTTP("POST /v3/kv/range", `{"key":"YQ=="}`),
+		"gRPC": func(t *testing.T, n *node.Node, pass passer) func() {
+			stream := beginRange(t, connectOver(t, n, pass), "a")
+			return func() { _ = stream.RecvMsg(&pb.RangeResponse{}) }
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := startNode(t, steady, func(c *config.Config, _ *node.Options) {
+				c.MaxValueBytes, c.MaxInflightBytes = valueBytes, 24<<20 // two responses fit
+			})
+			w, ctx := newWeb(t, n), t.Context()
+			w.want("PUT /v1/kv/a?timeout=1m", strings.Repeat("v", valueBytes), 201, "")
+			for range 2 {
+				go begin(t, n, func(bytes int) { sleep.For(ctx, time.Duration(bytes)*time.Second/bytesPerSecond) })()
+			}
+			w.want("GET /v1/kv/a?timeout=1m", "", 200, "vvv")
+		})
+	}
 }

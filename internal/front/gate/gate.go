@@ -82,7 +82,7 @@ type Gate struct {
 
 	logins  chan struct{} // has an element for each awaitLogin
 	clients clients
-	stalls  stalls
+	stalls  stallList
 	slow    seldom.Limiter // an overloaded node has thousands of slow calls a second
 	ration  bucket         // of audit records that no other limit bounds
 	omitted atomic.Int64   // records beyond the ration since the last one within it
@@ -106,7 +106,7 @@ func New(cfg Config) *Gate {
 	g.Conns = listener.NewPool(cfg.Conns)
 	g.logins = make(chan struct{}, max(1, g.Calls.Capacity()/4))
 	g.Draining, g.Drain = context.WithCancel(context.Background())
-	g.stalls.init(g)
+	g.stalls.need = g.need
 	return g
 }
 

@@ -29,24 +29,33 @@ func AwaitBody(g *budget.Grant, await func() error) error {
 	return await()
 }
 
-// stalls holds the stalled transfers of watches, and those of other calls. Watches hold only memory for responses.
-type stalls struct{ watches, calls stallList }
+// need says for what stalled transfers must make way. Each need includes the lower ones.
+type need int
 
-func (s *stalls) init(g *Gate) {
-	b := g.Budget
-	s.watches.draining = func() bool { return g.Draining.Err() != nil }
-	s.watches.short = func() bool { return b.Waiting() > 0 || s.watches.draining() }
-	s.calls.draining = s.watches.draining
-	s.calls.short = func() bool {
-		return s.watches.short() || b.Requests.Waiting()+b.Streams.Waiting()+g.Calls.Waiting() > 0
+const (
+	needNone      need = iota
+	needRequests       // calls wait for a slot, or for memory that no watch holds
+	needResponses      // responses wait for memory
+	needAll            // the gate drains, so even transfers without memory must go
+)
+
+func (g *Gate) need() need {
+	switch b := g.Budget; {
+	case g.Draining.Err() != nil:
+		return needAll
+	case b.Waiting() > 0:
+		return needResponses
+	case b.Requests.Waiting()+b.Streams.Waiting()+g.Calls.Waiting() > 0:
+		return needRequests
 	}
+	return needNone
 }
 
 // stallList holds stalled transfers. They stay while nobody waits for their memory. Otherwise those that have stalled
 // longest are evicted.
 type stallList struct {
-	short    func() bool // reports whether their memory is needed
-	draining func() bool // reports whether even those without memory must go
+	need   func() need
+	exempt exemption
 
 	mu        sync.Mutex
 	transfers list.List // of *Transfer, the slowest first
@@ -57,6 +66,7 @@ type stallList struct {
 // Link is one direction of a connection that streams share. listener.Flow implements it.
 type Link interface {
 	Progress() (moved time.Time, shareBytes float64)
+	Bytes() int64
 }
 
 // TransferConfig configures a Transfer. Evict is required.
@@ -74,6 +84,11 @@ type TransferConfig struct {
 	Limit time.Duration
 }
 
+// serves reports whether an eviction would serve a need.
+func (c *TransferConfig) serves(n need) bool {
+	return n == needAll || (n == needResponses || !c.Watch) && (c.Holds == nil || c.Holds())
+}
+
 // Transfer is a request or a response whose client may stall. A front end calls Wait before each read or write that may
 // block, and Done after it. Only one goroutine at a time may call them.
 type Transfer struct {
@@ -86,21 +101,31 @@ type Transfer struct {
 	began time.Time // of the wait
 	share float64   // of the link when the wait began
 	place *list.Element
+	piece int64 // the bytes of the wait, if big is set
+	big   bool  // the wait is for a big response
+	lag   lag
 }
 
 // NewTransfer returns a transfer that is evicted if it stalls while calls wait for memory, or while the gate drains.
 func (g *Gate) NewTransfer(cfg TransferConfig) *Transfer {
-	if cfg.Watch {
-		return &Transfer{cfg: cfg, all: &g.stalls.watches}
-	}
-	return &Transfer{cfg: cfg, all: &g.stalls.calls}
+	return &Transfer{cfg: cfg, all: &g.stalls}
 }
 
 // Wait begins the wait for the client to send or to take a piece.
-func (t *Transfer) Wait() {
+func (t *Transfer) Wait() { t.WaitToSend(0, 0) }
+
+// WaitToSend is Wait for n bytes of a response that holds so much memory. While other responses wait for memory, a big
+// response counts as stalled if it lags by slowTime.
+func (t *Transfer) WaitToSend(n int, memoryBytes int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.leaveLocked()
+	t.endLocked()
+	t.piece, t.big = int64(n), memoryBytes > budget.SmallBytes
+	if t.big {
+		t.lag.update(false, 0, t.cfg.Link)
+	} else {
+		t.lag.behind = 0
+	}
 	if t.cfg.Link != nil {
 		_, t.share = t.cfg.Link.Progress()
 	}
@@ -109,7 +134,7 @@ func (t *Transfer) Wait() {
 	if t.timer == nil {
 		t.timer = time.AfterFunc(slowTime, t.review)
 	} else {
-		t.timer.Reset(slowTime)
+		t.timer.Reset(slowTime - t.lag.behind)
 	}
 }
 
@@ -117,11 +142,19 @@ func (t *Transfer) Wait() {
 func (t *Transfer) Done() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.leaveLocked()
-	t.since = time.Time{}
+	t.endLocked()
 	if t.timer != nil {
 		t.timer.Stop()
 	}
+}
+
+// endLocked ends the wait, if one is in progress.
+func (t *Transfer) endLocked() {
+	t.leaveLocked()
+	if t.big {
+		t.lag.update(true, t.piece, t.cfg.Link)
+	}
+	t.since, t.big = time.Time{}, false
 }
 
 // leaveLocked takes t off the list.
@@ -145,6 +178,13 @@ func (t *Transfer) stalledLocked() bool {
 		}
 	}
 	left := slowTime - time.Since(t.since)
+	if t.big {
+		t.lag.update(true, 0, t.cfg.Link)
+		if t.lag.behind >= slowTime && !t.all.exempt.covers(t) && t.all.need() == needResponses {
+			return true
+		}
+		left = min(left, max(evictPeriod, slowTime-t.lag.behind))
+	}
 	if left > 0 {
 		t.leaveLocked()
 		t.timer.Reset(left)
@@ -191,14 +231,14 @@ func (t *Transfer) evictIfStalled() {
 
 // check evicts the slowest transfers that hold memory, if that is short. It repeats until the list is empty.
 func (s *stallList) check() {
-	short := s.short()
+	need := s.need()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	evicted := 0
-	for e := s.transfers.Front(); short && e != nil && evicted < s.next; {
+	for e := s.transfers.Front(); need != needNone && e != nil && evicted < s.next; {
 		place := e
 		e = e.Next()
-		if t, ok := place.Value.(*Transfer); ok && (t.cfg.Holds == nil || t.cfg.Holds() || s.draining()) {
+		if t, ok := place.Value.(*Transfer); ok && t.cfg.serves(need) {
 			s.transfers.Remove(place)
 			go t.evictIfStalled() // because of the order of the locks
 			evicted++

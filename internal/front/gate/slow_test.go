@@ -1,18 +1,31 @@
 package gate
 
 import (
+	"context"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/base/sleep"
 )
+
+// needIf returns a list whose memory responses need while short reports true.
+func needIf(short func() bool) *stallList {
+	return &stallList{need: func() need {
+		if short() {
+			return needResponses
+		}
+		return needNone
+	}}
+}
 
 func TestSlowReadersStayUntilMemoryIsShortAndTheSlowestGoesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var short atomic.Bool
-		all, dropped := &stallList{short: short.Load}, make(chan string, 4)
+		all, dropped := needIf(short.Load), make(chan string, 4)
 		readers := map[string]*Transfer{}
 		for _, name := range []string{"finished", "resumed", "slowest", "slow"} {
 			readers[name] = &Transfer{all: all, cfg: TransferConfig{Evict: func() {
@@ -56,6 +69,11 @@ func (l steadyLink) Progress() (time.Time, float64) {
 	return moved, moved.Sub(l.start).Seconds() * l.rate
 }
 
+func (l steadyLink) Bytes() int64 {
+	_, share := l.Progress()
+	return int64(share)
+}
+
 func TestTransferThatWaitsForItsTurnIsNotStalled(t *testing.T) {
 	for name, tt := range map[string]struct {
 		moves time.Duration
@@ -69,7 +87,7 @@ func TestTransferThatWaitsForItsTurnIsNotStalled(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			start, evicted := time.Now(), make(chan struct{}, 1)
-			transfer := &Transfer{all: &stallList{short: func() bool { return tt.short }}, cfg: TransferConfig{
+			transfer := &Transfer{all: needIf(func() bool { return tt.short }), cfg: TransferConfig{
 				Evict: func() { evicted <- struct{}{} },
 				Link:  steadyLink{start, start.Add(tt.moves), tt.rate}, Limit: time.Minute,
 			}}
@@ -85,16 +103,18 @@ func TestTransferThatWaitsForItsTurnIsNotStalled(t *testing.T) {
 
 func TestStalledWatchIsEvictedOnlyIfThatFreesMemory(t *testing.T) {
 	for name, tt := range map[string]struct {
-		holds, draining bool
-		want            time.Duration // until the eviction, within slowTime
+		holds bool
+		need  need
+		want  time.Duration // until the eviction, within slowTime
 	}{
-		"it holds memory":                {true, false, watchTurnTime},
-		"it holds none":                  {false, false, time.Hour},
-		"it holds none, the gate drains": {false, true, watchTurnTime},
+		"it holds memory":                {true, needResponses, watchTurnTime},
+		"only requests wait":             {true, needRequests, time.Hour},
+		"it holds none":                  {false, needResponses, time.Hour},
+		"it holds none, the gate drains": {false, needAll, watchTurnTime},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			start, evicted := time.Now(), make(chan struct{}, 1)
-			all := &stallList{short: func() bool { return true }, draining: func() bool { return tt.draining }}
+			all := &stallList{need: func() need { return tt.need }}
 			transfer := &Transfer{all: all, cfg: TransferConfig{
 				Evict: func() { evicted <- struct{}{} }, Watch: true, Holds: func() bool { return tt.holds },
 				Link: steadyLink{start, start.Add(2 * time.Hour), 1},
@@ -106,6 +126,54 @@ func TestStalledWatchIsEvictedOnlyIfThatFreesMemory(t *testing.T) {
 			}
 			if transfer.Done(); time.Since(start) < tt.want || time.Since(start) > tt.want+slowTime {
 				t.Errorf("%s: it stayed for %v, want %v", name, time.Since(start), tt.want)
+			}
+			sleep.For(t.Context(), time.Second) // for the last check
+		})
+	}
+}
+
+func TestAllButOneOfTheSlowReadersOfBigResponsesGiveWay(t *testing.T) {
+	const readers, big, slow = 3, 16 << 20, minBigRate / 4
+	for name, tt := range map[string]struct {
+		need             need
+		memory           int64
+		rate, linkRate   int
+		complete, within int // readers that get everything, and the seconds until the others are evicted
+	}{
+		"responses wait":       {needResponses, big, slow, 0, 1, 8},
+		"on a slow link":       {needResponses, big, slow, 2 * slow, 1, 12},
+		"nobody waits":         {needNone, big, slow, 0, readers, 0},
+		"only requests wait":   {needRequests, big, slow, 0, readers, 0},
+		"small values":         {needResponses, budget.SmallBytes, slow, 0, readers, 0},
+		"fast enough":          {needResponses, big, minBigRate, 0, readers, 0},
+		"sharing a quick link": {needResponses, big, slow, minBigRate, readers, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			all, start := &stallList{need: func() need { return tt.need }}, time.Now()
+			var complete atomic.Int64
+			var reading sync.WaitGroup
+			for range readers {
+				ctx, evict := context.WithCancel(t.Context())
+				transfer := &Transfer{all: all, cfg: TransferConfig{Evict: evict}}
+				if tt.linkRate > 0 {
+					transfer.cfg.Link = steadyLink{start, start.Add(time.Hour), float64(tt.linkRate)}
+				}
+				reading.Go(func() {
+					for sent := 0; sent < big && ctx.Err() == nil; sent += PieceBytes {
+						transfer.WaitToSend(PieceBytes, tt.memory)
+						sleep.For(ctx, PieceBytes*time.Second/time.Duration(tt.rate)+time.Microsecond)
+						transfer.Done()
+					}
+					if took := time.Since(start); ctx.Err() == nil {
+						complete.Add(1)
+					} else if took < slowTime || took > time.Duration(tt.within)*time.Second {
+						t.Errorf("%s: evicted after %v", name, took)
+					}
+				})
+			}
+			reading.Wait()
+			if complete.Load() != int64(tt.complete) {
+				t.Errorf("%s: %d responses are complete, want %d", name, complete.Load(), tt.complete)
 			}
 			sleep.For(t.Context(), time.Second) // for the last check
 		})

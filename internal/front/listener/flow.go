@@ -9,7 +9,7 @@ import (
 // link each of them may wait long although the client never pauses. A nil Flow never moves.
 type Flow struct {
 	mu    sync.Mutex
-	rest  int // bytes since moved
+	bytes int64
 	moved time.Time
 	share float64
 }
@@ -25,6 +25,16 @@ func (f *Flow) Progress() (moved time.Time, shareBytes float64) {
 	return f.moved, f.share
 }
 
+// Bytes returns the bytes of all bodies so far.
+func (f *Flow) Bytes() int64 {
+	if f == nil {
+		return 0
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.bytes
+}
+
 // count counts a piece of a frame on a connection with so many open streams.
 func (f *Flow) count(p *framePiece, streams int) {
 	if p.kind != frameData {
@@ -33,8 +43,10 @@ func (f *Flow) count(p *framePiece, streams int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.share += float64(len(p.data)) / float64(max(1, streams))
-	if f.rest += len(p.data); f.rest >= MaxFrameBytes {
-		f.rest, f.moved = 0, time.Now()
+	before := f.bytes
+	f.bytes += int64(len(p.data))
+	if f.bytes/MaxFrameBytes > before/MaxFrameBytes {
+		f.moved = time.Now()
 	}
 }
 

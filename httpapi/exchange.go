@@ -307,7 +307,7 @@ func (x *exchange) awaitClient(n int) {
 	}
 	if x.client != nil {
 		x.holds.Store(x.call.Hold.Counted())
-		x.client.Wait()
+		x.client.WaitToSend(n, x.call.Hold.Bytes())
 	}
 }
 

@@ -8,10 +8,6 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-type listBackend interface {
-	List(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.Trace) (kv.Listing, error)
-}
-
 // List is like Scan, or like Stream if stream is set, for a range that the caller may want to count. The range may be empty,
 // and its bounds must not be longer than kv.Range.Check allows. The caller must close the listing.
 func (s Session) List(ctx context.Context, q kv.Scan, o kv.ReadOptions, stream bool) (kv.Listing, error) {
@@ -21,11 +17,8 @@ func (s Session) List(ctx context.Context, q kv.Scan, o kv.ReadOptions, stream b
 	if !q.Range.Empty() {
 		invalid = q.Range.Check()
 	}
-	err := s.read(q.Range.Start, invalid, func() (err error) {
-		b, ok := c.backend.(listBackend)
-		if !ok {
-			return errUnsupported()
-		}
+	b, unsupported := c.extended()
+	err := s.read(q.Range.Start, cmp.Or(invalid, unsupported), func() (err error) {
 		if l.Listing, err = b.List(budget.With(c.bound(ctx), &c.Hold), q, o, &c.Trace); err != nil {
 			return err
 		}

@@ -4,68 +4,68 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/settkv/sett/kv"
 )
 
-// A Backend may have these operations too. They are not part of Backend, because other modules implement it as httpapi.Session.
-type (
-	historyBackend interface {
-		History(ctx context.Context, q kv.HistoryQuery, admit kv.Admit, w *kv.Trace) (kv.History, error)
-	}
-	compactOnceBackend interface {
-		CompactOnce(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv.Compaction, kv.Revision, error)
-	}
-	identityBackend interface {
-		Identity(ctx context.Context) (kv.Identity, error)
-	}
-)
+// extendedBackend has the operations that every node offers besides Backend. They can't be part of Backend, because
+// other modules implement it as httpapi.Session.
+type extendedBackend interface {
+	History(ctx context.Context, q kv.HistoryQuery, admit kv.Admit, w *kv.Trace) (kv.History, error)
+	List(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.Trace) (kv.Listing, error)
+	CompactOnce(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv.Compaction, kv.Revision, error)
+	Identity(ctx context.Context) (kv.Identity, error)
+	// RestoreExactly restores the revisions of a backup too.
+	RestoreExactly(ctx context.Context, b kv.BackupFiles, w *kv.Trace) (kv.Restored, error)
 
-func errUnsupported() error {
-	return kv.Errorf(kv.CodeNotFound, "this server does not support the operation")
+	// The methods about leases return the store's revision too, also together with kv.NoLease.
+	Grant(ctx context.Context, id kv.LeaseID, ttl time.Duration, once kv.Idempotency, w *kv.Trace) (
+		l kv.Lease, rev kv.Revision, replayed bool, err error)
+	Renew(ctx context.Context, id kv.LeaseID, w *kv.Trace) (kv.Lease, kv.Revision, error)
+	Revoke(ctx context.Context, id kv.LeaseID, once kv.Idempotency, w *kv.Trace) (
+		rev kv.Revision, replayed bool, err error)
+	Lease(ctx context.Context, id kv.LeaseID, keys bool, admit kv.Admit, w *kv.Trace) (kv.Lease, kv.Revision, error)
+	Leases(ctx context.Context, after kv.LeaseID, limit int, w *kv.Trace) (
+		list []kv.Lease, more bool, rev kv.Revision, err error)
 }
 
-// History returns a page of the changes of a key.
+// extended returns the backend, or the error for one that lacks the extensions.
+func (c *Call) extended() (b extendedBackend, unsupported error) {
+	if b, ok := c.backend.(extendedBackend); ok {
+		return b, nil
+	}
+	return nil, kv.Errorf(kv.CodeNotFound, "this server does not support the operation")
+}
+
+// History returns a page of the changes of a key. The call must be Metered.
 func (s Session) History(ctx context.Context, q kv.HistoryQuery) (h kv.History, err error) {
-	c := s.c
-	badLimit := require(q.Limit >= 1 && q.Limit <= kv.MaxRangeLimit, fmt.Sprintf("the limit is 1 to %d", kv.MaxRangeLimit))
-	err = s.read(q.Key, cmp.Or(c.g.cfg.Store.Settings().CheckKey(q.Key), badLimit), func() error {
-		b, ok := c.backend.(historyBackend)
-		if !ok {
-			return errUnsupported()
-		}
-		h, err = b.History(c.bound(ctx), q, c.admitRead, &c.Trace)
-		c.Revision = h.Revision
-		n := 0
-		for _, e := range h.Changes {
-			n += sizeOf(&e.Item)
-		}
-		s.charge(n)
+	b, unsupported := s.c.extended()
+	invalid := cmp.Or(s.c.g.cfg.Store.Settings().CheckKey(q.Key), checkLimit(q.Limit), unsupported)
+	err = s.read(q.Key, invalid, func() error {
+		h, err = b.History(s.c.bound(ctx), q, s.c.admitRead, &s.c.Trace)
+		s.c.Revision = h.Revision
 		return err
 	})
 	return h, err
 }
 
+// checkLimit checks the size of a page.
+func checkLimit(limit int) error {
+	return require(limit >= 1 && limit <= kv.MaxRangeLimit, fmt.Sprintf("the limit is 1 to %d", kv.MaxRangeLimit))
+}
+
 // CompactOnce is like Compact, but returns compacted unless rev is higher than 0 and than in every earlier call that succeeded.
 func (s Session) CompactOnce(ctx context.Context, rev kv.Revision) (kv.Compaction, error) {
-	c := s.c
-	return run(s.write, fmt.Sprint(rev), nil, func() (done kv.Compaction, err error) {
-		b, ok := c.backend.(compactOnceBackend)
-		if !ok {
-			return done, errUnsupported()
-		}
-		done, c.Revision, err = b.CompactOnce(c.bound(ctx), rev, &c.Trace)
+	b, unsupported := s.c.extended()
+	return run(s.write, fmt.Sprint(rev), unsupported, func() (done kv.Compaction, err error) {
+		done, s.c.Revision, err = b.CompactOnce(s.c.bound(ctx), rev, &s.c.Trace)
 		return done, err
 	})
 }
 
 // Identity describes the caller.
 func (s Session) Identity(ctx context.Context) (kv.Identity, error) {
-	return run(s.read, "", nil, func() (kv.Identity, error) {
-		b, ok := s.c.backend.(identityBackend)
-		if !ok {
-			return kv.Identity{}, errUnsupported()
-		}
-		return b.Identity(s.c.bound(ctx))
-	})
+	b, unsupported := s.c.extended()
+	return run(s.read, "", unsupported, func() (kv.Identity, error) { return b.Identity(s.c.bound(ctx)) })
 }

@@ -2,7 +2,6 @@ package gate
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"io"
 
@@ -17,11 +16,6 @@ const (
 	// entryCopies is how often a bigger entry is in memory: as read, in the command that is replicated, and in the next one.
 	entryCopies = 3
 )
-
-// exactRestorer is a Backend that can restore the revisions of a backup too.
-type exactRestorer interface {
-	RestoreExactly(ctx context.Context, b kv.BackupFiles, w *kv.Trace) (kv.Restored, error)
-}
 
 // Restore replaces all data by the content of a backup file, with its revisions if exact is set. It lasts as long as its client
 // wants; the backend bounds each step.
@@ -42,9 +36,9 @@ func (s Session) Restore(file io.Reader, exact bool) (res kv.Restored, err error
 func (c *Call) restore(file io.Reader, exact bool) (res kv.Restored, err error) {
 	restore := c.backend.Restore
 	if exact {
-		b, ok := c.backend.(exactRestorer)
-		if !ok {
-			return res, errUnsupported()
+		b, unsupported := c.extended()
+		if unsupported != nil {
+			return res, unsupported
 		}
 		restore = b.RestoreExactly
 	}

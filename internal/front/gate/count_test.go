@@ -11,7 +11,7 @@ import (
 func TestListMayTakeThreeEighthsOfTheMemory(t *testing.T) {
 	t.Parallel()
 	g := New(Config{MemoryBytes: 384 << 20})
-	l := &admittedListing{c: &Call{g: g, Hold: g.Budget.Hold("")}}
+	l := &meteredScanner{c: &Call{g: g, Hold: g.Budget.Hold("")}}
 	items, err := 0, error(nil)
 	for ; err == nil; items++ {
 		err = l.keep(8 << 10)

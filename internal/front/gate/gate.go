@@ -132,9 +132,6 @@ func (g *Gate) MaxResponseBytes() int64 {
 	return min(most, cmp.Or(max(all/24, all/8*3-g.watchMemory()/2), most))
 }
 
-// MaxListBytes is MaxResponseBytes for reads, which clients can divide into pages. max-inflight-bytes bounds it too.
-func (g *Gate) MaxListBytes() int64 { return min(8*g.Budget.Requests.Capacity(), g.MaxResponseBytes()) }
-
 // MaxStreams returns the limit of streams for an HTTP/2 server. It is more than all calls and feeds of the node, so
 // that only the allowance of a connection binds.
 func (g *Gate) MaxStreams() int {

@@ -18,7 +18,7 @@ const (
 )
 
 // Restore replaces all data by the content of a backup file, with its revisions if exact is set. It lasts as long as its client
-// wants; the backend bounds each step.
+// wants; the backend bounds each step. The call must be Metered.
 func (s Session) Restore(file io.Reader, exact bool) (res kv.Restored, err error) {
 	c := s.c
 	err = s.write("", nil, func() error {
@@ -70,12 +70,7 @@ func (u upload) Read(p []byte) (int, error) {
 	if err := u.c.g.Stopping(); err != nil {
 		return 0, err
 	}
-	if u.c.Metered {
-		return u.r.Read(p)
-	}
-	n, err := u.r.Read(p[:u.c.Allowance(len(p))])
-	u.c.Received(n, func() {}, nil)
-	return n, err
+	return u.r.Read(p)
 }
 
 // entryMeter admits the big entries of a backup while their bytes arrive. It is below the backup's reader to see the bytes, and

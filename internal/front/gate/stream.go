@@ -3,6 +3,7 @@ package gate
 import (
 	"cmp"
 	"context"
+	"math"
 
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/kv"
@@ -27,20 +28,25 @@ func (s Session) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions) (sc kv.S
 	if err != nil || c.Metered {
 		return sc, err
 	}
-	return &meteredScanner{Scanner: sc, c: c}, nil
+	return &meteredScanner{Scanner: sc, c: c, limit: math.MaxInt64}, nil
 }
 
 // Stream is Scan for a response that lasts as long as its client wants. ctx bounds only the start.
 func (s Session) Stream(ctx context.Context, q kv.Scan, o kv.ReadOptions) (kv.Scanner, error) {
 	sc, err := s.Scan(ctx, q, o)
+	if err == nil {
+		err = s.c.settle(s.c.streamFrom(sc, streamBytes))
+	}
+	return sc, err
+}
+
+// streamFrom makes the response a stream with buffers of that size. If that fails, it closes source.
+func (c *Call) streamFrom(source interface{ Close() }, bufferBytes int64) error {
+	_, err := c.stream(&c.out, bufferBytes)
 	if err != nil {
-		return nil, err
+		source.Close()
 	}
-	if _, err := s.c.stream(&s.c.out, streamBytes); err != nil {
-		sc.Close()
-		return nil, s.c.settle(err)
-	}
-	return sc, nil
+	return err
 }
 
 // Peek returns the name of the first result of q at the revision of the last Scan, or nil. That scanner keeps its value.
@@ -57,7 +63,8 @@ func (s Session) Peek(ctx context.Context, q kv.Scan, o kv.ReadOptions) (*kv.Sca
 	return &kv.ScanEntry{Item: kv.Item{Key: sc.Entry().Item.Key}, CommonPrefix: sc.Entry().CommonPrefix}, nil
 }
 
-// Backup reads a backup, and writes the audit record before it returns. The caller must close it. ctx bounds only the start.
+// Backup reads a backup, and writes the audit record before it returns. The call must be Metered. The caller must close
+// the backup. ctx bounds only the start.
 func (s Session) Backup(ctx context.Context, q kv.BackupQuery) (b kv.Backup, err error) {
 	c := s.c
 	err = s.read("", nil, func() error {
@@ -65,20 +72,14 @@ func (s Session) Backup(ctx context.Context, q kv.BackupQuery) (b kv.Backup, err
 		if b, err = c.backend.Backup(budget.With(c.bound(ctx), &c.Hold), q, &c.Trace); err != nil {
 			return err
 		}
-		if _, err = c.stream(&c.out, backupBytes); err != nil {
-			b.Close()
-		}
-		return err
+		return c.streamFrom(b, backupBytes)
 	})
 	if err != nil {
 		return nil, err
 	}
 	c.Revision = b.Header().Revision
 	c.audit()
-	if c.Metered {
-		return b, nil
-	}
-	return &meteredBackup{Backup: b, c: c}, nil
+	return b, nil
 }
 
 // Watch follows changes. The watch counts until the call ends, and life is the context for its Next. The caller must close the
@@ -107,7 +108,8 @@ func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life cont
 	if err != nil || c.Metered {
 		return w, life, err
 	}
-	return meteredWatcher{w, c}, life, nil
+	d, _ := w.(Dozer)
+	return meteredWatcher{w, d, c}, life, nil
 }
 
 // countAsWatch makes the call count as a watch, instead of a call in flight, until it ends. Unless it is light,
@@ -133,43 +135,12 @@ func (c *Call) countAsWatch(light bool) error {
 	return nil
 }
 
-// These types call Sending for a front end that is not Metered.
-type (
-	meteredScanner struct {
-		kv.Scanner
-		c   *Call
-		err error
-	}
-	meteredBackup struct {
-		kv.Backup
-		c   *Call
-		err error
-	}
-	meteredWatcher struct {
-		kv.Watcher
-		c *Call
-	}
-)
-
-// pass counts the next item of a scan or a backup, and reports whether it may be sent. It ends a stream when the gate drains. The
-// items of other responses stay in memory.
-func (c *Call) pass(it *kv.Item, err *error) bool {
-	if c.out.paced {
-		*err = cmp.Or(c.Sending(sizeOf(it)), c.g.Stopping())
-	} else {
-		*err = cmp.Or(c.Sending(sizeOf(it)), c.admitRead(sizeOf(it)))
-	}
-	return *err == nil
+// meteredWatcher calls Sending for a call that is not Metered. It has a Dozer if the backend is that of a node.
+type meteredWatcher struct {
+	kv.Watcher
+	Dozer
+	c *Call
 }
-
-func (m *meteredScanner) Next() bool {
-	return m.err == nil && m.Scanner.Next() && m.c.pass(&m.Entry().Item, &m.err)
-}
-func (m *meteredScanner) Err() error { return cmp.Or(m.err, m.Scanner.Err()) }
-func (m *meteredBackup) Next() bool {
-	return m.err == nil && m.Backup.Next() && m.c.pass(&m.Entry().Item, &m.err)
-}
-func (m *meteredBackup) Err() error { return cmp.Or(m.err, m.Backup.Err()) }
 
 func (m meteredWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 	b, err := m.Watcher.Next(ctx)
@@ -183,33 +154,13 @@ func (m meteredWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 	return b, m.c.Sending(n)
 }
 
-// Position implements kv.Positioner. It returns 0 if the backend's watcher has no position.
-func (m meteredWatcher) Position() kv.Revision {
-	if p, ok := m.Watcher.(kv.Positioner); ok {
-		return p.Position()
-	}
-	return 0
-}
-
 // Dozer is a kv.Watcher that can wait without a goroutine, whose stack takes more memory than all the rest of a watch.
 type Dozer interface {
+	kv.Positioner
 	// Doze reports whether Next would only wait. If so, resume is called once when that may no longer hold; it must not
 	// block. Until then the watcher counts as one whose Next waits. Whoever ends ctx must then call Rouse. After the
 	// first call of Doze, Next returns the zero batch instead of waiting for a change.
 	Doze(ctx context.Context, resume func()) bool
 	// Rouse resumes the watcher if it dozes. Any goroutine may call it.
 	Rouse()
-}
-
-// Doze implements Dozer. It reports false if the backend's watcher can't doze.
-func (m meteredWatcher) Doze(ctx context.Context, resume func()) bool {
-	d, ok := m.Watcher.(Dozer)
-	return ok && d.Doze(ctx, resume)
-}
-
-// Rouse implements Dozer.
-func (m meteredWatcher) Rouse() {
-	if d, ok := m.Watcher.(Dozer); ok {
-		d.Rouse()
-	}
 }

@@ -89,8 +89,8 @@ func (r *Reading) Pause(ctx context.Context, changed <-chan struct{}) error {
 	select {
 	case <-changed:
 		return ErrAgain
-	case <-r.w.hub.stop:
-		return r.w.hub.reason
+	case <-r.w.hub.life.Done():
+		return context.Cause(r.w.hub.life)
 	case <-ctx.Done():
 		return ctx.Err()
 	}

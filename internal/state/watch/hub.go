@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -80,18 +81,17 @@ type Hub struct {
 	pacer    *pacer
 	fresh    ring // not published yet
 
-	stop     chan struct{} // closed when all watches must end
-	reason   error         // set before stop is closed
-	stopOnce sync.Once
-	wake     chan struct{} // one token
-	running  sync.WaitGroup
+	life    context.Context // its cause is the error that ends all watches
+	end     context.CancelCauseFunc
+	start   sync.Once     // of the dispatcher
+	wake    chan struct{} // one token
+	running sync.WaitGroup
 
-	mu      sync.Mutex
-	started bool
-	ring    ring
-	newest  kv.Revision // published
-	base    kv.Revision // first revision of the data set
-	seen    kv.Revision // newest revision that the dispatcher has checked
+	mu     sync.Mutex
+	ring   ring
+	newest kv.Revision // published
+	base   kv.Revision // first revision of the data set
+	seen   kv.Revision // newest revision that the dispatcher has checked
 	// Idle watchers, indexed by their range. An idle watcher has received every event that concerns it. It is removed
 	// when a new one concerns it, and added again when it has caught up.
 	idle    map[group]watchers
@@ -123,29 +123,18 @@ func groupOf(r kv.Range) group {
 // NewHub returns a hub whose watchers read older revisions from history.
 func NewHub(history History) *Hub {
 	h := &Hub{
-		RingBytes: ringBytes, Crowd: crowd, history: history, pacer: newPacer(), stop: make(chan struct{}), wake: make(chan struct{}, 1),
+		RingBytes: ringBytes, Crowd: crowd, history: history, pacer: &pacer{pace: maxPace}, wake: make(chan struct{}, 1),
 		idle: map[group]watchers{{}: {}}, lengths: map[int]int{}, streams: map[uint64]int{},
 	}
 	h.published.L = &h.mu
+	h.life, h.end = context.WithCancelCause(context.Background())
 	return h
 }
 
-// Stop ends all watches with the error reason. Only the first call has an effect.
+// Stop ends all watches with the error reason. Only the reason of the first call counts.
 func (h *Hub) Stop(reason error) {
-	h.stopOnce.Do(func() {
-		h.reason = reason
-		close(h.stop)
-		h.Rouse()
-	})
-}
-
-func (h *Hub) stopped() bool {
-	select {
-	case <-h.stop:
-		return true
-	default:
-		return false
-	}
+	h.end(reason)
+	h.Rouse()
 }
 
 // Rouse resumes all watchers that doze.
@@ -270,7 +259,7 @@ func (h *Hub) run() {
 	for {
 		select {
 		case <-h.wake:
-		case <-h.stop:
+		case <-h.life.Done():
 			return
 		}
 		woken := 0
@@ -284,7 +273,7 @@ func (h *Hub) run() {
 		}
 		select {
 		case <-time.After(time.Duration(woken-wakeFree) * wakePause):
-		case <-h.stop:
+		case <-h.life.Done():
 			return
 		}
 	}

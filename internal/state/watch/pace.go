@@ -34,18 +34,14 @@ type pacer struct {
 	queue    []turn     // a timer runs for the first
 	pace     float64    // bytes per second
 	adjusted time.Time
-	sample   []metrics.Sample
-	counts   []uint64
+	// waits counts how often a goroutine has waited for a CPU, and longWaits how often for more than shortOfCPU.
+	waits, longWaits uint64
 }
 
 // turn is a place in the queue, with the cost that no timer has covered yet.
 type turn struct {
 	w    *Watcher
 	cost int
-}
-
-func newPacer() *pacer {
-	return &pacer{pace: maxPace, sample: []metrics.Sample{{Name: "/sched/latencies:seconds"}}}
 }
 
 // join queues w, and wakes it when it has waited for cost.
@@ -102,7 +98,7 @@ func (p *pacer) adjustLocked() float64 {
 		return p.pace
 	}
 	p.adjusted = time.Now()
-	if p.waitLocked() > shortOfCPU.Seconds() {
+	if p.shortOfCPULocked() {
 		p.pace = max(minPace, p.pace/4)
 	} else {
 		p.pace = min(maxPace, p.pace*17/16+minPace/16)
@@ -110,32 +106,24 @@ func (p *pacer) adjustLocked() float64 {
 	return p.pace
 }
 
-// waitLocked returns the 75th percentile of the time that goroutines have waited for a CPU since the last call, in
-// seconds. It returns 0 if that is unknown.
-func (p *pacer) waitLocked() float64 {
-	metrics.Read(p.sample)
-	if p.sample[0].Value.Kind() != metrics.KindFloat64Histogram {
-		return 0
+// shortOfCPULocked reports whether more than a quarter of the waits for a CPU since the last call were long.
+func (p *pacer) shortOfCPULocked() bool {
+	sample := []metrics.Sample{{Name: "/sched/latencies:seconds"}}
+	metrics.Read(sample)
+	if sample[0].Value.Kind() != metrics.KindFloat64Histogram {
+		return false
 	}
-	h := p.sample[0].Value.Float64Histogram()
-	if len(p.counts) != len(h.Counts) {
-		p.counts = append([]uint64(nil), h.Counts...)
-		return 0
-	}
-	var total uint64
+	var waits, long uint64
+	h := sample[0].Value.Float64Histogram()
 	for i, n := range h.Counts {
-		total += n - p.counts[i]
-	}
-	var seen uint64
-	wait := 0.0
-	for i, n := range h.Counts {
-		seen += n - p.counts[i]
-		p.counts[i] = n
-		if wait == 0 && seen*4 >= total*3 && total > 0 {
-			wait = h.Buckets[i]
+		waits += n
+		if h.Buckets[i] > shortOfCPU.Seconds() {
+			long += n
 		}
 	}
-	return wait
+	short := p.waits > 0 && 4*(long-p.longWaits) > waits-p.waits
+	p.waits, p.longWaits = waits, long
+	return short
 }
 
 // batchPrice returns the cost of a batch for the pacer, in bytes.

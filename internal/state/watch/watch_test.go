@@ -366,7 +366,7 @@ func TestDozingWatcherResumesOnce(t *testing.T) {
 				}
 			}
 			ended, cancel := context.WithCancel(t.Context())
-			if cancel(); w.DozeWhile(resume, t.Context(), ended) || !w.DozeWhile(resume, t.Context()) {
+			if cancel(); w.DozeAtMost(resume, 0, t.Context(), ended) || !w.DozeAtMost(resume, 0, t.Context()) {
 				t.Fatal("an idle watcher must doze, but only while its contexts last")
 			}
 			s.put("b")
@@ -375,7 +375,7 @@ func TestDozingWatcherResumesOnce(t *testing.T) {
 			want(1)
 			w.Rouse()
 			want(1)
-			if dozes := w.DozeWhile(resume); dozes != (name == "one" || name == "all") {
+			if dozes := w.DozeAtMost(resume, 0); dozes != (name == "one" || name == "all") {
 				t.Errorf("%s: dozes again: %v", name, dozes)
 			}
 		})

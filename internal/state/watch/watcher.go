@@ -61,8 +61,8 @@ func (h *Hub) Watch(watch kv.Watch) (*Watcher, error) {
 	w := &Watcher{hub: h, watch: watch, group: groupOf(watch.Range), wake: make(chan struct{}, 1)}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.stopped() {
-		return nil, h.reason
+	if err := context.Cause(h.life); err != nil {
+		return nil, err
 	}
 	w.begun, w.base, w.next = h.newest, h.base, max(watch.From, h.base+1) // the first revision has no changes
 	switch {
@@ -78,10 +78,7 @@ func (h *Hub) Watch(watch kv.Watch) (*Watcher, error) {
 	// From here on, Apply collects events for the hub. The hub lacks the events of revisions that are committed but not
 	// published yet; watchers read those from disk.
 	h.countLocked(watch.Stream, 1)
-	if !h.started {
-		h.started = true
-		h.running.Go(h.run)
-	}
+	h.start.Do(func() { h.running.Go(h.run) })
 	if w.next > h.newest {
 		h.restLocked(w)
 	}
@@ -132,12 +129,12 @@ func (w *Watcher) Next(ctx context.Context) (b kv.WatchBatch, err error) {
 		defer timer.Stop()
 		progress = timer.C
 	}
-	due := w.watch.Progress > 0 && time.Since(w.since) >= w.watch.Progress
+	due := func() bool { return w.watch.Progress > 0 && time.Since(w.since) >= w.watch.Progress }
 	w.pay()
 	w.prepaid = false
 	for {
 		// No progress is reported in the middle of a revision. The next part takes its place, so that the client sees the watch alive.
-		revs, at, idle, err := w.look(w.queued.Load() && (!due || w.within == 0))
+		revs, at, idle, err := w.look(w.queued.Load() && (!due() || w.within == 0))
 		if errors.Is(err, errRestored) {
 			return kv.WatchBatch{Revision: at, Restored: true}, nil
 		}
@@ -145,23 +142,21 @@ func (w *Watcher) Next(ctx context.Context) (b kv.WatchBatch, err error) {
 			return kv.WatchBatch{}, err
 		}
 		if idle {
-			if due && w.within == 0 {
+			if due() && w.within == 0 {
 				return kv.WatchBatch{Revision: w.progress()}, nil
 			}
-			if w.dozes && w.within == 0 && !w.hub.stopped() {
+			if w.dozes && w.within == 0 && w.hub.life.Err() == nil {
 				return kv.WatchBatch{}, ctx.Err()
 			}
 			select {
 			case <-w.wake:
-				continue
 			case <-progress:
-				due = true
-				continue
 			case <-ctx.Done():
 				return kv.WatchBatch{}, ctx.Err()
-			case <-w.hub.stop:
-				return kv.WatchBatch{}, w.hub.reason
+			case <-w.hub.life.Done():
+				return kv.WatchBatch{}, context.Cause(w.hub.life)
 			}
+			continue
 		}
 		var batch []*kv.Event
 		next, inMemory := at, false
@@ -180,12 +175,7 @@ func (w *Watcher) Next(ctx context.Context) (b kv.WatchBatch, err error) {
 			w.debt = batchPrice(batch, !inMemory)
 			return kv.WatchBatch{Events: batch, Revision: next - 1, Partial: w.within > 0}, nil
 		}
-		select {
-		case <-progress:
-			due = true
-		default:
-		}
-		if due {
+		if due() {
 			return kv.WatchBatch{Revision: next - 1}, nil
 		}
 		if err := ctx.Err(); err != nil {
@@ -200,11 +190,6 @@ func (w *Watcher) pay() {
 		w.hub.pacer.join(w, w.debt)
 	}
 	w.debt = 0
-}
-
-// DozeWhile is DozeAtMost without a limit.
-func (w *Watcher) DozeWhile(resume func(), contexts ...context.Context) bool {
-	return w.DozeAtMost(resume, 0, contexts...)
 }
 
 // DozeAtMost lets the caller wait for events without a goroutine. It returns true if Next would block. It then calls
@@ -228,7 +213,7 @@ func (w *Watcher) DozeAtMost(resume func(), limit time.Duration, contexts ...con
 	defer h.mu.Unlock()
 	ended := slices.ContainsFunc(contexts, func(ctx context.Context) bool { return ctx.Err() != nil })
 	switch {
-	case ended || h.stopped() || w.closed || w.base != h.base:
+	case ended || h.life.Err() != nil || w.closed || w.base != h.base:
 		return false
 	case w.queued.Load(): // the pacer rouses it
 	case !w.idle && w.next <= h.newest:
@@ -339,17 +324,15 @@ func (w *Watcher) pick(revs []*Revision, at kv.Revision, limit int) (batch []*kv
 	next = at
 	size := 0
 	for _, re := range revs {
-		mine := 0
 		for _, e := range re.Events {
 			if !w.watch.Range.Contains(e.Item.Key) {
 				continue
 			}
 			if re.NoValue || re.NoPrevious && w.watch.Previous {
 				// Return the events before this revision first. The next call reads it from disk.
-				return batch[:len(batch)-mine], next, next > at
+				return batch, next, next > at
 			}
 			batch = append(batch, e)
-			mine++
 			size += eventBytes(e)
 		}
 		next = re.Rev + 1

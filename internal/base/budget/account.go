@@ -1,8 +1,8 @@
 package budget
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -40,14 +40,6 @@ func NewAccount(capacity int64) *Account {
 func NewSlots(capacity int64) *Account {
 	a := NewAccount(capacity)
 	a.waiting.strict = true
-	return a
-}
-
-// newRequestAccount returns an empty account that admits one request of any size, and still leaves an eighth of its
-// capacity for the others.
-func newRequestAccount(capacity int64) *Account {
-	a := NewAccount(capacity)
-	a.allowance = capacity / 8
 	return a
 }
 
@@ -137,7 +129,7 @@ func (g *Grant) Await(ctx context.Context, n int64) error {
 	}
 	held := g.held
 	a.parked += held
-	err := a.waiting.await(ctx, &a.mu, patienceWithin(ctx), func() bool {
+	admitted := a.awaitLocked(ctx, patienceWithin(ctx), func() bool {
 		if !g.fitsLocked(n) {
 			if held == 0 || a.lead != nil || a.used-a.parked > a.allowance {
 				return false
@@ -148,13 +140,11 @@ func (g *Grant) Await(ctx context.Context, n int64) error {
 		g.addLocked(n)
 		return true
 	})
-	if err != nil {
+	if !admitted {
 		a.parked -= held
+		return cmp.Or[error](ctx.Err(), Overloaded())
 	}
-	if errors.Is(err, errWaited) {
-		return Overloaded()
-	}
-	return err
+	return nil
 }
 
 // Held returns what the grant holds.

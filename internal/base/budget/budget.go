@@ -1,8 +1,6 @@
 package budget
 
-import (
-	"crypto/sha256"
-)
+import "crypto/sha256"
 
 const (
 	// FreeBytes is how much a response may hold without an account. The limits of requests and watches bound the sum.
@@ -23,8 +21,10 @@ type Budget struct {
 
 // New returns the budget for the setting max-inflight-bytes.
 func New(inflightBytes int64) *Budget {
+	requests := NewAccount(inflightBytes)
+	requests.allowance = inflightBytes / 8 // it admits one request of any size, and leaves that much for the others
 	return &Budget{
-		Requests: newRequestAccount(inflightBytes), Streams: NewAccount(inflightBytes / 2),
+		Requests: requests, Streams: NewAccount(inflightBytes / 2),
 		small: NewAccount(inflightBytes / 4), streamed: NewAccount(inflightBytes / 8), values: NewAccount(inflightBytes - inflightBytes/4),
 		shared: map[[sha256.Size]byte]*sharedValue{},
 	}

@@ -1,8 +1,8 @@
 package budget
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 )
@@ -98,13 +98,10 @@ func (h *Hold) take(v Value) error {
 		return nil
 	case h.stream != nil:
 		return h.Await(h.stream, v)
-	case h.within == nil:
-		return errNoMemory()
+	case h.within != nil && h.await(h.within, patienceWithin(h.within), v):
+		return nil
 	}
-	if h.await(h.within, patienceWithin(h.within), v) != nil {
-		return errNoMemory() // also if the context has ended, because this error says that nothing was applied
-	}
-	return nil
+	return errNoMemory() // also if the context has ended, because this error says that nothing was applied
 }
 
 // Try adds all of the values to the current ones, or none. It never waits.
@@ -208,25 +205,23 @@ func (h *Hold) shareLocked(v Value) {
 // Await is like Try for a stream, but waits for memory. It returns the error of ctx, or code overloaded if the wait takes
 // too long.
 func (h *Hold) Await(ctx context.Context, values ...Value) error {
-	if h == nil {
+	if h == nil || h.await(ctx, patience, values...) {
 		return nil
 	}
-	return h.await(ctx, patience, values...)
+	return cmp.Or[error](ctx.Err(), errNoMemory())
 }
 
-func (h *Hold) await(ctx context.Context, limit time.Duration, values ...Value) error {
-	b := h.b
-	b.values.mu.Lock()
-	defer b.values.mu.Unlock()
+// await reports whether the values were admitted in time.
+func (h *Hold) await(ctx context.Context, limit time.Duration, values ...Value) bool {
+	a := h.b.values
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	wanted := slices.Clone(values) // so that the caller's values stay on its stack
-	err := b.values.waiting.await(ctx, &b.values.mu, limit, func() bool { return h.takeLocked(wanted) })
-	if errors.Is(err, errWaited) {
-		return errNoMemory()
-	}
-	if err == nil {
+	admitted := a.awaitLocked(ctx, limit, func() bool { return h.takeLocked(wanted) })
+	if admitted {
 		h.small.Release()
 	}
-	return err
+	return admitted
 }
 
 // Bytes returns the memory of the response, shared values included.

@@ -3,8 +3,6 @@ package budget
 import (
 	"container/list"
 	"context"
-	"errors"
-	"sync"
 	"time"
 )
 
@@ -22,9 +20,6 @@ type waiter struct {
 	admitted chan struct{}
 }
 
-// errWaited reports that a wait has reached its time limit.
-var errWaited = errors.New("no memory became free in time")
-
 // patienceWithin returns how long a call may wait if it can still be rejected. It leaves a quarter of the time until the
 // deadline of ctx, so that the client gets the rejection.
 func patienceWithin(ctx context.Context) time.Duration {
@@ -34,31 +29,27 @@ func patienceWithin(ctx context.Context) time.Duration {
 	return patience
 }
 
-// await blocks until take has succeeded, and returns nil. Otherwise it returns errWaited after limit, or the error of ctx. mu
-// must be locked; await unlocks it while it waits.
-func (q *queue) await(ctx context.Context, mu *sync.Mutex, limit time.Duration, take func() bool) error {
+// awaitLocked blocks until take has succeeded, and returns true. It returns false after limit, or when ctx ends. It
+// unlocks the account while it waits.
+func (a *Account) awaitLocked(ctx context.Context, limit time.Duration, take func() bool) bool {
 	if take() {
-		return nil
+		return true
 	}
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
 	w := &waiter{take: take, admitted: make(chan struct{})}
-	place := q.PushBack(w)
-	mu.Unlock()
-	err := errWaited
+	place := a.waiting.PushBack(w)
+	a.mu.Unlock()
 	select {
 	case <-w.admitted:
-	case <-timer.C:
+	case <-time.After(limit):
 	case <-ctx.Done():
-		err = ctx.Err()
 	}
-	mu.Lock()
+	a.mu.Lock()
 	select {
 	case <-w.admitted:
-		return nil
+		return true
 	default:
-		q.Remove(place)
-		return err
+		a.waiting.Remove(place)
+		return false
 	}
 }
 

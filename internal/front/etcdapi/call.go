@@ -154,7 +154,7 @@ func (s *Server) serve(ctx context.Context, x *exchange) (err error) {
 	}
 	if m.duplex { // it lasts as long as its client wants, so it must not keep a slot among the calls in flight
 		x.call.End()
-		slot := budget.Grant{Account: s.streams}
+		slot := budget.Grant{Account: s.gate.Feeds}
 		if err := slot.Grow(1); err != nil {
 			return s.interruption(x.ctx, err)
 		}
@@ -183,6 +183,9 @@ func (s *Server) run(x *exchange) (err error) {
 	}()
 	if x.needsLeader && !x.method.streams && !s.hasLeader() { // clients reopen streams during an election; see endEarly
 		return kv.NotApplied(kv.CodeNoLeader, "this node knows no leader")
+	}
+	if x.method.lasts() { // else the waiters for a lock could keep out the call that releases it
+		defer x.conn.Park()()
 	}
 	if err = x.method.handle(x); x.method.streams && err != nil && x.ctx.Err() != nil {
 		return context.Cause(x.ctx)

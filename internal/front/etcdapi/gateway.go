@@ -170,7 +170,8 @@ func (j *jsonStream) RecvMsg(m any) error {
 		j.decoder = nil                 // frees its buffer
 		_, err = io.Copy(io.Discard, j) // the server notices a lost client only after the end of the body
 	case j.size > gate.PieceBytes: // a decoder keeps its buffer
-		j.decoder = json.NewDecoder(io.MultiReader(bytes.NewReader(readAll(j.decoder.Buffered())), j))
+		rest, _ := io.ReadAll(j.decoder.Buffered()) // a buffer has no errors
+		j.decoder = json.NewDecoder(io.MultiReader(bytes.NewReader(rest), j))
 	}
 	if _, isStatus := status.FromError(err); !isStatus && !errors.Is(err, kv.ErrOverloaded) {
 		return errMalformed(err)
@@ -183,12 +184,6 @@ func (j *jsonStream) RecvMsg(m any) error {
 	}
 	message, _ := m.(proto.Message)
 	return j.x.decodeWithin(&s, len(raw), func() error { return protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(raw, message) })
-}
-
-// readAll copies a buffer.
-func readAll(buffer io.Reader) []byte {
-	b, _ := io.ReadAll(buffer) // a buffer has no errors
-	return b
 }
 
 // Read reads the body within the limits on size, memory and time.

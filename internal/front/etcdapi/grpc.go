@@ -25,8 +25,6 @@ import (
 )
 
 const (
-	// streamWindowBytes bounds what a client can send on a stream before the handler reads it. gRPC allows no less.
-	streamWindowBytes = listener.StreamWindowBytes
 	// pieceBytes is the unit in which messages are admitted and their progress is checked. A client may stall
 	// for pieceTimeout within each piece.
 	pieceBytes   = gate.TurnBytes
@@ -41,10 +39,11 @@ const (
 
 func (s *Server) newGRPC() *grpc.Server {
 	return grpc.NewServer(
-		grpc.ForceServerCodecV2(newCodec()), grpc.WaitForHandlers(true), grpc.NumStreamWorkers(streamWorkers),
+		grpc.ForceServerCodecV2(codec{encoding.GetCodecV2(protocodec.Name)}),
+		grpc.WaitForHandlers(true), grpc.NumStreamWorkers(streamWorkers),
 		grpc.ConnectionTimeout(listener.DefaultHeaderTimeout), grpc.MaxHeaderListSize(metadataBytes), grpc.HeaderTableSize(listener.HeaderTableBytes),
 		grpc.MaxConcurrentStreams(uint32(s.gate.MaxStreams())), grpc.ReadBufferSize(readBufferBytes),
-		grpc.StaticStreamWindowSize(streamWindowBytes), grpc.StaticConnWindowSize(listener.WindowBytes),
+		grpc.StaticStreamWindowSize(listener.StreamWindowBytes), grpc.StaticConnWindowSize(listener.WindowBytes),
 		// Pings come after two hours, as in etcd, because a suspended watcher would miss them. TCP finds dead clients.
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: idleTimeout}),
 		// etcd allows a ping every 5 s. The margin is for delays.
@@ -54,8 +53,6 @@ func (s *Server) newGRPC() *grpc.Server {
 
 // codec is gRPC's codec for protocol buffers. It passes messages that are encoded already.
 type codec struct{ encoding.CodecV2 }
-
-func newCodec() codec { return codec{encoding.GetCodecV2(protocodec.Name)} }
 
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	if data, ok := v.(mem.BufferSlice); ok {
@@ -158,7 +155,7 @@ func (g *grpcStream) RecvMsg(m any) error {
 // readMessage reads and admits a message. gRPC buffers one that fits the window anyway, so it is admitted once it has
 // arrived. The caller must free data, also after an error.
 func (g *grpcStream) readMessage(size int64) (data mem.BufferSlice, err error) {
-	if size <= streamWindowBytes {
+	if size <= listener.StreamWindowBytes {
 		if g.x.method.duplex {
 			g.request.Wait()
 		}

@@ -30,10 +30,6 @@ type leaseService struct {
 	renewing chan struct{}
 }
 
-func newLeaseService(s *Server) leaseService {
-	return leaseService{s: s, renewing: make(chan struct{}, max(1, s.gate.Calls.Capacity()/2))}
-}
-
 func seconds(d time.Duration) int64 { return int64(d / time.Second) }
 
 // LeaseGrant creates a lease.

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -24,20 +23,12 @@ var (
 	errVacant    = status.Error(codes.Unknown, "election: no leader")
 )
 
-// registerLocks registers the Lock and Election services.
-func (s *Server) registerLocks(r grpc.ServiceRegistrar) {
-	registerDynamic(r, lockService(), dynamicHandlers{"Lock": s.lock, "Unlock": s.unlock})
-	registerDynamic(r, electionService(), dynamicHandlers{
-		"Campaign": s.campaign, "Proclaim": s.proclaim, "Resign": s.resign, "Leader": s.electionLeader, "Observe": s.observe,
-	})
-}
-
 // hasReason reports whether err, which may be nil, has that reason.
 func hasReason(err error, reason kv.Reason) bool {
 	return err != nil && kv.AsError(err).Reason == reason
 }
 
-// acquire blocks until the request's lease holds the lock with the request's name. It sets the response's header.
+// acquire blocks until the request's lease holds the lock with the request's name.
 func (s *Server) acquire(ctx context.Context, c dynamicCall, value []byte) (kv.Claim, error) {
 	r := locks.Request{Name: c.req.text("name"), Lease: kv.LeaseID(c.req.number("lease")), Value: value, Wait: locks.Forever, Patient: true}
 	if r.Lease == 0 {
@@ -51,14 +42,7 @@ func (s *Server) acquire(ctx context.Context, c dynamicCall, value []byte) (kv.C
 	if hasReason(err, kv.ReasonNotHolder) {
 		return claim, errClaimLost
 	}
-	c.resp.setPart("header", s.header(c.Revision))
 	return claim, err
-}
-
-func (s *Server) release(ctx context.Context, c dynamicCall, claim kv.Claim) error {
-	_, err := locks.Release(ctx, c.Session, claim, kv.Idempotency{})
-	c.resp.setPart("header", s.header(c.Revision))
-	return err
 }
 
 func (s *Server) lock(ctx context.Context, c dynamicCall) error {
@@ -68,7 +52,8 @@ func (s *Server) lock(ctx context.Context, c dynamicCall) error {
 }
 
 func (s *Server) unlock(ctx context.Context, c dynamicCall) error {
-	return s.release(ctx, c, kv.Claim{Key: c.req.text("key")})
+	_, err := locks.Release(ctx, c.Session, kv.Claim{Key: c.req.text("key")}, kv.Idempotency{})
+	return err
 }
 
 func (s *Server) campaign(ctx context.Context, c dynamicCall) error {
@@ -107,7 +92,6 @@ func (s *Server) proclaim(ctx context.Context, c dynamicCall) error {
 	if _, err = locks.Proclaim(ctx, c.Session, name, claim); hasReason(err, kv.ReasonNotHolder) {
 		return errNotLeader
 	}
-	c.resp.setPart("header", s.header(c.Revision))
 	return err
 }
 
@@ -116,7 +100,9 @@ func (s *Server) resign(ctx context.Context, c dynamicCall) error {
 	if err != nil {
 		return err
 	}
-	return s.release(ctx, c, kv.Claim{Key: claim.Key, Fence: claim.Fence}) // etcd ignores the lease here
+	claim.Lease = 0 // etcd ignores it here
+	_, err = locks.Release(ctx, c.Session, claim, kv.Idempotency{})
+	return err
 }
 
 func (s *Server) electionLeader(ctx context.Context, c dynamicCall) error {
@@ -124,7 +110,6 @@ func (s *Server) electionLeader(ctx context.Context, c dynamicCall) error {
 	if hasReason(err, kv.ReasonVacant) {
 		return errVacant
 	}
-	c.resp.setPart("header", s.header(c.Revision))
 	c.resp.setPart("kv", keyValue(&leader))
 	return err
 }
@@ -135,8 +120,7 @@ func (s *Server) observe(ctx context.Context, c dynamicCall) error {
 		if o.Leader.Key == "" {
 			return nil
 		}
-		c.resp.setPart("header", s.header(o.Revision))
 		c.resp.setPart("kv", keyValue(&o.Leader))
-		return c.send()
+		return c.send(o.Revision)
 	})
 }

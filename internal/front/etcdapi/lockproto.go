@@ -14,6 +14,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/settkv/sett/kv"
 )
 
 // The generated code of the Lock and Election services is part of etcd's server module, which Sett does not import. So this
@@ -113,15 +115,15 @@ func (m message) setPart(name protoreflect.Name, v proto.Message) {
 type dynamicCall struct {
 	call
 	req, resp message
-	// send sends resp. Only a method with a stream of responses calls it.
-	send func() error
+	// send sends resp with the header for a revision. Only a method with a stream of responses calls it.
+	send func(kv.Revision) error
 }
 
-// dynamicHandlers has a handler for each method of a service. A handler fills in the response.
+// dynamicHandlers has a handler for each method of a service. A handler fills in the response, except its header.
 type dynamicHandlers map[protoreflect.Name]func(context.Context, dynamicCall) error
 
 // registerDynamic registers a service whose messages are dynamic.
-func registerDynamic(r grpc.ServiceRegistrar, service protoreflect.ServiceDescriptor, handlers dynamicHandlers) {
+func registerDynamic(r registrar, service protoreflect.ServiceDescriptor, handlers dynamicHandlers) {
 	desc := &grpc.ServiceDesc{ServiceName: string(service.FullName()), Metadata: service.ParentFile().Path()}
 	for name, handle := range handlers {
 		m := service.Methods().ByName(name)
@@ -130,11 +132,14 @@ func registerDynamic(r grpc.ServiceRegistrar, service protoreflect.ServiceDescri
 			if err := st.RecvMsg(req); err != nil {
 				return err
 			}
-			c := dynamicCall{callOf(st.Context()), message{req}, message{resp}, func() error { return st.SendMsg(resp) }}
+			c := dynamicCall{callOf(st.Context()), message{req}, message{resp}, func(rev kv.Revision) error {
+				message{resp}.setPart("header", r.header(rev))
+				return st.SendMsg(resp)
+			}}
 			if err := handle(st.Context(), c); err != nil || m.IsStreamingServer() {
 				return err
 			}
-			return c.send()
+			return c.send(c.Revision)
 		}})
 	}
 	r.RegisterService(desc, nil)

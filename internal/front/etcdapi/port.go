@@ -96,36 +96,29 @@ func (s *Server) split(accepted *listener.Conn) {
 		c.UseGRPC()
 	}
 	select {
-	case to.conns <- c:
-	case <-to.closed.Done():
+	case to <- c:
+	case <-s.closing.Done():
 		c.drop()
 	}
 }
 
-// queue is the listener of one protocol's server.
+// queue is the listener of one protocol's server. It closes together with the Server.
 type queue struct {
-	conns  chan *conn
-	closed context.Context
-	close  context.CancelFunc
+	s     *Server
+	conns chan *conn
 }
 
-func newQueue(closing context.Context) *queue {
-	q := &queue{conns: make(chan *conn)}
-	q.closed, q.close = context.WithCancel(closing)
-	return q
-}
-
-func (q *queue) Accept() (net.Conn, error) {
+func (q queue) Accept() (net.Conn, error) {
 	select {
 	case c := <-q.conns:
 		return c, nil
-	case <-q.closed.Done():
+	case <-q.s.closing.Done():
 		return nil, net.ErrClosed
 	}
 }
 
-func (q *queue) Close() error   { q.close(); return nil }
-func (q *queue) Addr() net.Addr { return &net.TCPAddr{} }
+func (q queue) Close() error   { q.s.close(); return nil }
+func (q queue) Addr() net.Addr { return &net.TCPAddr{} }
 
 // preferHTTP1 returns a copy of cfg, which may be nil, that chooses HTTP/2 only for clients that offer nothing else. Those are
 // the gRPC clients.

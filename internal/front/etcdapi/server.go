@@ -14,7 +14,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
-	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/httprules"
@@ -73,12 +72,11 @@ type Server struct {
 	memberID uint64
 	answered atomic.Uint64 // the newest revision in any response; a follower may not have applied it yet
 	uptime   atomic.Pointer[uptime]
-	streams  *budget.Account // counts the open duplex streams
 	latency  *prometheus.HistogramVec
 
 	grpc                 *grpc.Server
 	http                 *http.Server
-	grpcConns, httpConns *queue
+	grpcConns, httpConns chan *conn
 	paths, pages         map[string]*method // the gateway's methods below /v3/, and the paths that support GET
 	closing              context.Context    // ends when Shutdown is called
 	close                context.CancelFunc
@@ -88,7 +86,7 @@ type Server struct {
 func New(cfg Config) *Server {
 	s := &Server{
 		cfg: cfg, gate: cfg.Gate, memberID: numberOf(cfg.ServerID), paths: map[string]*method{},
-		streams: cfg.Gate.Feeds, site: &httprules.Site{AllowedHosts: cfg.AllowedHosts, CORSOrigins: cfg.CORSOrigins},
+		site: &httprules.Site{AllowedHosts: cfg.AllowedHosts, CORSOrigins: cfg.CORSOrigins},
 	}
 	s.latency = prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "sett_etcd_request_seconds",
@@ -97,7 +95,7 @@ func New(cfg Config) *Server {
 	}, []string{"method", "code"})
 	cfg.Metrics.MustRegister(s.latency)
 	s.closing, s.close = context.WithCancel(context.Background())
-	s.grpcConns, s.httpConns = newQueue(s.closing), newQueue(s.closing)
+	s.grpcConns, s.httpConns = make(chan *conn), make(chan *conn)
 	s.grpc, s.http, s.pages = s.newGRPC(), s.newGateway(), s.newPages()
 	s.uptime.Store(newUptime())
 	s.register(registrar{s})
@@ -115,8 +113,8 @@ func (s *Server) Serve(l net.Listener) error {
 	defer wg.Wait()
 	defer s.close()
 	wg.Go(func() { <-s.closing.Done(); _ = l.Close() })
-	wg.Go(func() { _ = s.grpc.Serve(s.grpcConns) }) // a queue fails only when it is closed
-	wg.Go(func() { _ = s.http.Serve(s.httpConns) })
+	wg.Go(func() { _ = s.grpc.Serve(queue{s, s.grpcConns}) }) // a queue fails only when it is closed
+	wg.Go(func() { _ = s.http.Serve(queue{s, s.httpConns}) })
 	wg.Go(s.followMembership)
 	for {
 		c, err := limited.Accept()

@@ -21,8 +21,12 @@ func (s *Server) register(r registrar) {
 	reflection.Register(r)
 	healthpb.RegisterHealthServer(r, healthService{Server: s})
 	pb.RegisterWatchServer(r, &watchService{s: s})
-	pb.RegisterLeaseServer(r, newLeaseService(s))
-	s.registerLocks(r)
+	pb.RegisterLeaseServer(r, leaseService{s: s, renewing: make(chan struct{}, max(1, s.gate.Calls.Capacity()/2))})
+	registerDynamic(r, lockService(), dynamicHandlers{"Lock": s.lock, "Unlock": s.unlock})
+	registerDynamic(r, electionService(), dynamicHandlers{
+		"Campaign": s.campaign, "Proclaim": s.proclaim, "Resign": s.resign,
+		"Leader": s.electionLeader, "Observe": s.observe,
+	})
 }
 
 // method is a method of a service.
@@ -47,15 +51,6 @@ const watchRoute = "Watch.Watch"
 
 // follows reports whether m sends changes. Its client may stop reading for as long as nobody needs the memory.
 func (m *method) follows() bool { return m.Route == watchRoute || m.Route == "Election.Observe" }
-
-// parked returns a handler whose stream doesn't count among the short calls of its connection. Otherwise the waiters for a
-// lock could keep out the call that releases it.
-func parked(handle func(grpc.ServerStream) error) func(grpc.ServerStream) error {
-	return func(st grpc.ServerStream) error {
-		defer exchangeOf(st.Context()).conn.Park()()
-		return handle(st)
-	}
-}
 
 // describe returns what the descriptor of a method doesn't say about it.
 func describe(route string) method {
@@ -117,9 +112,6 @@ func (r registrar) RegisterService(desc *grpc.ServiceDesc, impl any) {
 		m.duplex, m.streams, m.handle = d.ClientStreams, d.ServerStreams, func(st grpc.ServerStream) error { return handler(impl, st) }
 		if i := slices.IndexFunc(omissions, func(o omission) bool { return strings.HasPrefix(m.Route, o.route) }); i >= 0 && m.paths == nil {
 			m.handle = func(grpc.ServerStream) error { return omissions[i].err() }
-		}
-		if m.lasts() {
-			m.handle = parked(m.handle)
 		}
 		for _, path := range m.paths {
 			r.paths[path] = &m

@@ -147,7 +147,7 @@ func (a adminService) Authenticate(ctx context.Context, req *pb.AuthenticateRequ
 	x := exchangeOf(ctx)
 	r := x.request
 	r.Open, r.Token, r.Certificate = false, input.Secret(req.GetPassword()), ""
-	c, err := a.admit(ctx, x.conn, r)
+	c, err := a.admitCall(ctx, x.conn, r)
 	if err != nil {
 		if kv.AsError(err).Code == kv.CodeUnauthenticated {
 			return nil, rpctypes.ErrGRPCAuthFailed

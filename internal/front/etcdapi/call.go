@@ -104,7 +104,7 @@ func (s *Server) begin(ctx context.Context) (call, error) {
 	x := exchangeOf(ctx)
 	r := x.request
 	r.Impatient = x.conn.Crowded()
-	return s.admit(ctx, x.conn, r)
+	return s.admitCall(ctx, x.conn, r)
 }
 
 // beginInTurn is begin for a call that clients don't retry. It waits while the node or the client is at a limit of requests.
@@ -117,7 +117,7 @@ func (s *Server) beginInTurn(ctx context.Context) (call, error) {
 	}
 }
 
-func (s *Server) admit(ctx context.Context, from *conn, r gate.Request) (call, error) {
+func (s *Server) admitCall(ctx context.Context, from *conn, r gate.Request) (call, error) {
 	c := s.gate.Begin(ctx, r)
 	session, err := c.Admit()
 	if c.Authenticated() {

@@ -133,8 +133,8 @@ func (x *exchange) RecvMsg(m any) error {
 	return err
 }
 
-// admitPiece admits n bytes for a message that is still arriving.
-func (x *exchange) admitPiece(n int64) error {
+// admitRequestMemory admits n bytes for a message that is still arriving.
+func (x *exchange) admitRequestMemory(n int64) error {
 	return gate.AwaitBody(x.memory, func() error { return x.memory.Await(x.ctx, n) })
 }
 

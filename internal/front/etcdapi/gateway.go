@@ -221,7 +221,7 @@ func (j *jsonStream) Read(p []byte) (int, error) {
 		return 0, rpctypes.ErrGRPCRequestTooLarge
 	}
 	if n > 0 && j.size%gate.PieceBytes == 0 { // the next piece has a new deadline, so the wait doesn't count for the client
-		if err := j.x.admitPiece(jsonCopies * gate.PieceBytes); err != nil {
+		if err := j.x.admitRequestMemory(jsonCopies * gate.PieceBytes); err != nil {
 			return 0, err
 		}
 	}

@@ -164,7 +164,7 @@ func (g *grpcStream) readMessage(size int64) (data mem.BufferSlice, err error) {
 		}
 		g.request.Done()
 		if size > freeRequestBytes {
-			err = g.x.admitPiece(size)
+			err = g.x.admitRequestMemory(size)
 		}
 		return data, err
 	}
@@ -172,7 +172,7 @@ func (g *grpcStream) readMessage(size int64) (data mem.BufferSlice, err error) {
 	reserved := g.newTransfer(gate.TransferConfig{Link: g.x.conn.Requests()})
 	for left := size; left > 0; left -= pieceBytes {
 		n := min(left, pieceBytes)
-		if err := g.x.admitPiece(n); err != nil {
+		if err := g.x.admitRequestMemory(n); err != nil {
 			return data, err
 		}
 		reserved.Wait()

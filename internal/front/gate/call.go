@@ -101,13 +101,13 @@ var expired = func() context.Context {
 // Admit authenticates the caller and applies the limits, the cheapest checks first. It may wait for a slot, or because a new
 // token has not reached this node yet. The Session is valid only without an error, and not for an open operation.
 func (c *Call) Admit() (Session, error) {
-	if err := c.admit(); err != nil || c.Open || c.Probe {
+	if err := c.admitCall(); err != nil || c.Open || c.Probe {
 		return Session{}, c.settle(err)
 	}
 	return Session{c}, nil
 }
 
-func (c *Call) admit() error {
+func (c *Call) admitCall() error {
 	g := c.g
 	denied := c.login(expired) // probes never wait, and other calls only once they have a slot
 	if c.Probe {

@@ -77,7 +77,7 @@ func (m *meteredScanner) keep(n int) error {
 			"max-inflight-bytes, and at most 3/8 of the node's memory, or less beside many watches); "+
 			"read the range in pages or as a stream", m.limit)
 	}
-	return m.c.admitRead(n)
+	return m.c.admitResponseMemory(n)
 }
 
 func (m *meteredScanner) Err() error { return cmp.Or(m.err, m.Scanner.Err()) }

@@ -47,7 +47,7 @@ func (s Session) Lease(ctx context.Context, id kv.LeaseID, keys bool) (l kv.Leas
 	c := s.c
 	b, unsupported := c.extended()
 	err = s.do(false, id.String(), unsupported, func() error {
-		l, c.Revision, err = b.Lease(c.bound(ctx), id, keys, c.admitRead, &c.Trace)
+		l, c.Revision, err = b.Lease(c.bound(ctx), id, keys, c.admitResponseMemory, &c.Trace)
 		return err
 	})
 	return l, err

@@ -43,7 +43,7 @@ func (s Session) part(ctx context.Context, ops []kv.Op, once kv.Idempotency) (re
 		t.Once.Key = "\x00" + rand.Text()
 	}
 	c.ListOps(t)
-	if err := s.admitTxn(ctx, t); err != nil {
+	if err := s.admitTxnMemory(ctx, t); err != nil {
 		return res, err
 	}
 	res, err = c.backend.Txn(ctx, t, &c.Trace)

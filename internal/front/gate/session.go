@@ -55,7 +55,7 @@ func (s Session) Get(ctx context.Context, key string, o kv.ReadOptions) (it kv.I
 	c := s.c
 	err = s.read(key, c.g.cfg.Store.Settings().CheckKey(key), func() error {
 		var rev kv.Revision
-		if it, rev, err = c.backend.Get(c.bound(ctx), key, o, c.admitRead, &c.Trace); err == nil || errors.Is(err, kv.ErrNotFound) {
+		if it, rev, err = c.backend.Get(c.bound(ctx), key, o, c.admitResponseMemory, &c.Trace); err == nil || errors.Is(err, kv.ErrNotFound) {
 			c.Revision = rev
 		}
 		s.charge(sizeOf(&it))
@@ -68,10 +68,10 @@ func (s Session) Get(ctx context.Context, key string, o kv.ReadOptions) (it kv.I
 func (s Session) View(ctx context.Context, t kv.Txn, o kv.ReadOptions) (res kv.TxnResult, err error) {
 	c := s.c
 	err = s.read("", require(t.ReadOnly(), "a read-only transaction has only get, range and nested read-only transactions"), func() error {
-		if err = s.admitTxn(ctx, t); err != nil {
+		if err = s.admitTxnMemory(ctx, t); err != nil {
 			return err
 		}
-		if res, err = c.backend.View(c.bound(ctx), t, o, c.admitRead, &c.Trace); err == nil {
+		if res, err = c.backend.View(c.bound(ctx), t, o, c.admitResponseMemory, &c.Trace); err == nil {
 			c.Revision = res.Revision
 			s.chargeResult(&res)
 		}
@@ -85,7 +85,7 @@ func (s Session) Txn(ctx context.Context, t kv.Txn) (res kv.TxnResult, err error
 	c := s.c
 	t.Patient = false // only parts may wait, and exceed max_request_bytes
 	err = s.write("", CheckIdempotencyKey(t.Once.Key), func() error {
-		if err = s.admitTxn(ctx, t); err != nil {
+		if err = s.admitTxnMemory(ctx, t); err != nil {
 			return err
 		}
 		res, err = c.backend.Txn(budget.With(c.bound(ctx), &c.Hold), t, &c.Trace)
@@ -99,8 +99,8 @@ func (s Session) Txn(ctx context.Context, t kv.Txn) (res kv.TxnResult, err error
 	return res, err
 }
 
-// admitTxn checks t against the rules. Unless the front end has done so, it names t in the audit record and admits its bytes.
-func (s Session) admitTxn(ctx context.Context, t kv.Txn) error {
+// admitTxnMemory checks t against the rules. Unless the front end has done so, it names t in the audit record and admits its bytes.
+func (s Session) admitTxnMemory(ctx context.Context, t kv.Txn) error {
 	c := s.c
 	if c.Target == nil {
 		c.ListOps(t)

@@ -205,7 +205,7 @@ func (c *Conn) Authenticate() {
 // Admit stops counting the stream of an HTTP/2 request, but not its long headers, until Finish is called.
 func (c *Conn) Admit() {
 	if c != nil {
-		c.ledger.Load().admit()
+		c.ledger.Load().admitStream()
 		c.adjust((*allowance).grow)
 	}
 }

@@ -141,7 +141,7 @@ func (l *ledger) limitStreams(first []byte) []byte {
 	return first
 }
 
-func (l *ledger) admit() { l.update(func() { l.admitted++ }) }
+func (l *ledger) admitStream() { l.update(func() { l.admitted++ }) }
 
 func (l *ledger) finish(admitted bool) {
 	l.update(func() {

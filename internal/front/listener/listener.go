@@ -82,8 +82,8 @@ func (p *Pool) Open() int64 { return p.open.Load() }
 // Rejected returns the number of connections that a limit has rejected.
 func (p *Pool) Rejected() int64 { return p.rejected.Load() }
 
-// admit counts a connection until release is called.
-func (p *Pool) admit(addr net.Addr) (release func(), err *kv.Error) {
+// admitConnection counts a connection until release is called.
+func (p *Pool) admitConnection(addr net.Addr) (release func(), err *kv.Error) {
 	p.accepting.Lock()
 	defer p.accepting.Unlock()
 	if p.open.Load() >= int64(p.cfg.MaxConns) {
@@ -158,7 +158,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		release, why := l.Pool.admit(c.RemoteAddr())
+		release, why := l.Pool.admitConnection(c.RemoteAddr())
 		if why == nil {
 			return l.newConn(c, release), nil
 		}

@@ -3,9 +3,9 @@ package etcdapi
 import (
 	"context"
 	"errors"
-	"net/http"
 	"strings"
 
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -100,28 +100,5 @@ func settError(err error) error {
 	return kv.Errorf(code, "%s", st.Message())
 }
 
-// httpStatus returns the status with which the JSON gateway reports an error.
-func httpStatus(code codes.Code) int {
-	const clientClosedRequest = 499
-	switch code {
-	case codes.InvalidArgument, codes.FailedPrecondition, codes.OutOfRange:
-		return http.StatusBadRequest
-	case codes.Unauthenticated:
-		return http.StatusUnauthorized
-	case codes.PermissionDenied:
-		return http.StatusForbidden
-	case codes.NotFound:
-		return http.StatusNotFound
-	case codes.ResourceExhausted:
-		return http.StatusTooManyRequests
-	case codes.Canceled:
-		return clientClosedRequest
-	case codes.Unimplemented:
-		return http.StatusNotImplemented
-	case codes.Unavailable:
-		return http.StatusServiceUnavailable
-	case codes.DeadlineExceeded:
-		return http.StatusGatewayTimeout
-	}
-	return http.StatusInternalServerError
-}
+// httpStatus returns the status with which the JSON gateway reports an error. etcd's gateway uses the same function.
+func httpStatus(code codes.Code) int { return runtime.HTTPStatusFromCode(code) }

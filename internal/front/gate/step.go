@@ -8,7 +8,7 @@ import (
 )
 
 // Step runs f with a session whose memory is returned, and whose audit record is written, when f returns. It is for calls
-// that execute any number of operations, such as a waiter for a lock. Another goroutine may use the call's watcher meanwhile.
+// that execute any number of operations, such as a waiter for a lock.
 func (s Session) Step(f func(Session) error) error {
 	step := s.c.beginStep(s.c.ctx)
 	defer step.End()
@@ -48,18 +48,24 @@ func (s Session) Linger(key string) (life context.Context, err error) {
 	return life, err
 }
 
-// StepWatch is Watch for a Step of a call that lingers. ctx bounds the start, and the waits for memory.
-func (s Session) StepWatch(ctx context.Context, q kv.Watch) (w kv.Watcher, err error) {
-	c := s.c
-	err = s.read(q.Range.Start, q.Range.Check(), func() error {
-		c.Hold.Stream(ctx)
-		c.out.paced = true
+// Follow is a Step that passes a watcher to f, for a call that lingers. ctx bounds the start, and the waits for memory.
+// Calls of Follow may overlap.
+func (s Session) Follow(ctx context.Context, q kv.Watch, f func(kv.Watcher) error) error {
+	c := s.c.beginStep(s.c.ctx)
+	defer c.End()
+	var w kv.Watcher
+	err := Session{c}.read(q.Range.Start, q.Range.Check(), func() (err error) {
+		c.flowUntil(ctx, &c.out)
 		start, cancel := context.WithTimeout(ctx, c.Timeout)
 		defer cancel()
 		w, err = c.backend.Watch(budget.With(start, &c.Hold), q)
 		return err
 	})
-	return w, err
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	return f(w)
 }
 
 // Stopping is Gate.Stopping.

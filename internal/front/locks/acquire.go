@@ -187,27 +187,14 @@ func (w *waiter) awaitChange(ctx context.Context, blockers []kv.Claim, rev kv.Re
 	}
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	mine := []kv.Claim{w.claim}
-	err := w.s.Step(func(s gate.Session) error {
-		own, err := s.StepWatch(ctx, watchOf(mine, rev))
-		if err != nil {
-			return err
-		}
-		defer own.Close()
-		results := make(chan error, 2) // the first one ends the other watch
-		go func() { results <- awaitDelete(ctx, own, mine); end() }()
-		results <- s.Step(func(s gate.Session) error {
-			ahead, err := s.StepWatch(ctx, watchOf(blockers, rev))
-			if err != nil {
-				return err
-			}
-			defer ahead.Close()
-			return awaitDelete(ctx, ahead, blockers)
-		})
+	results := make(chan error, 2) // the first one ends the other watch
+	follow := func(claims []kv.Claim) {
+		results <- w.s.Follow(ctx, watchOf(claims, rev), func(w kv.Watcher) error { return awaitDelete(ctx, w, claims) })
 		end()
-		err, _ = <-results, <-results
-		return err
-	})
+	}
+	go follow([]kv.Claim{w.claim})
+	follow(blockers)
+	err, _ := <-results, <-results
 	if errors.Is(err, kv.ErrCompacted) {
 		return nil
 	}

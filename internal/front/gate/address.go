@@ -19,25 +19,12 @@ func (g *Gate) Trusts(addr string) bool {
 }
 
 // connect counts a connection from addr until release is called, or returns why there are too many. The connections of a
-// trusted proxy belong to many clients, and countProxied counts them.
+// trusted proxy belong to many clients, and each call counts as a connection of its client.
 func (g *Gate) connect(addr net.Addr) (release func(), err *kv.Error) {
 	if g.Trusts(addr.String()) {
 		return func() {}, nil
 	}
 	return g.openConn(addr.String())
-}
-
-// countProxied counts a call through a trusted proxy as a connection of its client until End.
-func (c *Call) countProxied() error {
-	if c.Proxy == "" {
-		return nil
-	}
-	release, err := c.g.openConn(c.Remote)
-	if err != nil {
-		return err
-	}
-	c.cleanup = append(c.cleanup, release)
-	return nil
 }
 
 func (g *Gate) openConn(addr string) (release func(), err *kv.Error) {

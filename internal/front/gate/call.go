@@ -118,8 +118,12 @@ func (c *Call) admitCall() error {
 	}
 	// Unauthenticated clients, who may be guessing tokens, count for their address too.
 	c.names = []string{addressOf(c.Remote)}
-	if err := c.countProxied(); err != nil {
-		return err
+	if c.Proxy != "" { // the call counts as a connection of its client
+		release, err := g.openConn(c.Remote)
+		if err != nil {
+			return err
+		}
+		c.cleanup = append(c.cleanup, release)
 	}
 	if err := g.clients.begin(c.names); err != nil || c.Open {
 		return err

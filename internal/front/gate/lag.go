@@ -23,7 +23,7 @@ func (l *lag) update(waited bool, sent int64, link Link) {
 		l.behind += now.Sub(l.at)
 	}
 	if link != nil {
-		carried := link.Bytes()
+		_, carried, _ := link.Progress()
 		sent, l.carried = max(sent, carried-l.carried), carried
 	}
 	// Neither a fast nor a slow start counts for long.

@@ -65,8 +65,7 @@ type stallList struct {
 
 // Link is one direction of a connection that streams share. listener.Flow implements it.
 type Link interface {
-	Progress() (moved time.Time, shareBytes float64)
-	Bytes() int64
+	Progress() (moved time.Time, bytes int64, shareBytes float64)
 }
 
 // TransferConfig configures a Transfer. Evict is required.
@@ -127,7 +126,7 @@ func (t *Transfer) WaitToSend(n int, memoryBytes int64) {
 		t.lag.behind = 0
 	}
 	if t.cfg.Link != nil {
-		_, t.share = t.cfg.Link.Progress()
+		_, _, t.share = t.cfg.Link.Progress()
 	}
 	t.began = time.Now()
 	t.since = t.began
@@ -173,7 +172,7 @@ func (t *Transfer) stalledLocked() bool {
 		return false
 	}
 	if t.cfg.Link != nil && (!t.cfg.Watch || time.Since(t.began) < watchTurnTime) {
-		if moved, share := t.cfg.Link.Progress(); moved.After(t.since) && share-t.share < missedBytes {
+		if moved, _, share := t.cfg.Link.Progress(); moved.After(t.since) && share-t.share < missedBytes {
 			t.since = moved
 		}
 	}

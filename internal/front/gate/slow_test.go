@@ -61,17 +61,13 @@ type steadyLink struct {
 	rate       float64
 }
 
-func (l steadyLink) Progress() (time.Time, float64) {
+func (l steadyLink) Progress() (time.Time, int64, float64) {
 	moved := time.Now()
 	if moved.After(l.end) {
 		moved = l.end
 	}
-	return moved, moved.Sub(l.start).Seconds() * l.rate
-}
-
-func (l steadyLink) Bytes() int64 {
-	_, share := l.Progress()
-	return int64(share)
+	bytes := moved.Sub(l.start).Seconds() * l.rate
+	return moved, int64(bytes), bytes
 }
 
 func TestTransferThatWaitsForItsTurnIsNotStalled(t *testing.T) {

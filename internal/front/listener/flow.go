@@ -14,25 +14,15 @@ type Flow struct {
 	share float64
 }
 
-// Progress returns when the connection last completed MaxFrameBytes, and how many bytes a stream would have carried
-// so far if all open streams had got equal shares.
-func (f *Flow) Progress() (moved time.Time, shareBytes float64) {
+// Progress returns when the connection last completed MaxFrameBytes, how many bytes it has carried, and how many a
+// stream would have carried if all open streams had got equal shares.
+func (f *Flow) Progress() (moved time.Time, bytes int64, shareBytes float64) {
 	if f == nil {
-		return time.Time{}, 0
+		return time.Time{}, 0, 0
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.moved, f.share
-}
-
-// Bytes returns the bytes of all bodies so far.
-func (f *Flow) Bytes() int64 {
-	if f == nil {
-		return 0
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.bytes
+	return f.moved, f.bytes, f.share
 }
 
 // count counts a piece of a frame on a connection with so many open streams.

@@ -143,7 +143,7 @@ func (w *Watcher) Next(ctx context.Context) (b kv.WatchBatch, err error) {
 		}
 		if idle {
 			if due() && w.within == 0 {
-				return kv.WatchBatch{Revision: w.progress()}, nil
+				return kv.WatchBatch{Revision: at}, nil
 			}
 			if w.dozes && w.within == 0 && w.hub.life.Err() == nil {
 				return kv.WatchBatch{}, ctx.Err()
@@ -239,8 +239,8 @@ func (w *Watcher) Rouse() {
 var errRestored = errors.New("the data was replaced by a restore")
 
 // look returns the revision at which the watcher continues, and the revisions from there on that are in memory. idle
-// reports that there is nothing to read, or that the watcher is paced. If a restore has replaced the data, look returns
-// errRestored and its revision, and the watcher continues after it.
+// reports that there is nothing to read, or that the watcher is paced; at is then its progress. If a restore has
+// replaced the data, look returns errRestored and its revision, and the watcher continues after it.
 func (w *Watcher) look(paced bool) (revs []*Revision, at kv.Revision, idle bool, err error) {
 	h := w.hub
 	h.mu.Lock()
@@ -255,23 +255,16 @@ func (w *Watcher) look(paced bool) (revs []*Revision, at kv.Revision, idle bool,
 		w.base, w.next, w.within = h.base, max(h.base+1, w.watch.From), 0
 		return nil, h.base, false, errRestored
 	case w.idle || paced:
-		return nil, 0, true, nil
+		return nil, w.progressLocked(), true, nil
 	case w.next > h.newest:
 		h.restLocked(w)
-		return nil, 0, true, nil
+		return nil, w.progressLocked(), true, nil
 	}
 	return h.fromLocked(w.next), w.next, false, nil
 }
 
-// progress returns the revision up to which the watcher has received everything. For an idle watcher this includes the
-// revisions that the hub has checked.
-func (w *Watcher) progress() kv.Revision {
-	h := w.hub
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return w.progressLocked()
-}
-
+// progressLocked returns the revision up to which the watcher has received everything. For an idle watcher this
+// includes the revisions that the hub has checked.
 func (w *Watcher) progressLocked() kv.Revision {
 	switch h := w.hub; {
 	case w.next == w.watch.From && w.next > h.newest: // it may begin in the future

@@ -106,7 +106,8 @@ func TestUnreadShortResponsesAreBounded(t *testing.T) {
 func TestGrownResponseLeavesTheSmallAccount(t *testing.T) {
 	b := New(64 * mib)
 	h := b.Hold("")
-	if err := errors.Join(h.Keep(SmallBytes), h.Keep(1)); err != nil || b.small.Used() != 0 || b.values.Used() != SmallBytes+1 {
+	err := errors.Join(h.Keep(SmallBytes), h.Keep(1))
+	if err != nil || b.small.Used() != 0 || b.values.Used() != SmallBytes+1 {
 		t.Errorf("%d small bytes, %d others: %v", b.small.Used(), b.values.Used(), err)
 	}
 }

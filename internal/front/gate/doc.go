@@ -8,6 +8,8 @@
 //	session, err := call.Admit()  // login, rate limits, requests in flight
 //	res, err := session.Txn(…)    // rules, permissions, memory, byte limit, outcome
 //
+// History, Backup and Restore count no bytes for the limits, so only a front end that is Metered may offer them.
+//
 // Permissions are decided by the Backend, which also holds them against tokens that end during a call.
 //
 // Invariants:

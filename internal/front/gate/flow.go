@@ -140,7 +140,8 @@ func (c *Call) pace(stop <-chan struct{}) {
 	}
 }
 
-// admitResponseMemory admits an item of n bytes that is about to be read. It stays in memory until the client has received it.
+// admitResponseMemory admits an item of n bytes that is about to be read. It stays in memory until the client has
+// received it.
 func (c *Call) admitResponseMemory(n int) error { return c.Hold.Keep(int64(n) + itemBytes) }
 
 // stream makes f a paced flow whose values wait for memory, and waits for that of its buffers. The context ends with the call,

@@ -55,7 +55,8 @@ func (s Session) Get(ctx context.Context, key string, o kv.ReadOptions) (it kv.I
 	c := s.c
 	err = s.read(key, c.g.cfg.Store.Settings().CheckKey(key), func() error {
 		var rev kv.Revision
-		if it, rev, err = c.backend.Get(c.bound(ctx), key, o, c.admitResponseMemory, &c.Trace); err == nil || errors.Is(err, kv.ErrNotFound) {
+		it, rev, err = c.backend.Get(c.bound(ctx), key, o, c.admitResponseMemory, &c.Trace)
+		if err == nil || errors.Is(err, kv.ErrNotFound) {
 			c.Revision = rev
 		}
 		s.charge(sizeOf(&it))
@@ -99,7 +100,8 @@ func (s Session) Txn(ctx context.Context, t kv.Txn) (res kv.TxnResult, err error
 	return res, err
 }
 
-// admitTxnMemory checks t against the rules. Unless the front end has done so, it names t in the audit record and admits its bytes.
+// admitTxnMemory checks t against the rules. Unless the front end has done so, it names t in the audit record and
+// admits its bytes.
 func (s Session) admitTxnMemory(ctx context.Context, t kv.Txn) error {
 	c := s.c
 	if c.Target == nil {

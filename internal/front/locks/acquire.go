@@ -29,7 +29,8 @@ type Request struct {
 	Limit int
 	// Wait bounds the time in the queue. With 0 the request only tries.
 	Wait time.Duration
-	// Patient is for clients that would not retry. The request waits on while this node has no leader.
+	// Patient is for clients that would not retry. The request waits on while this node has no leader, and leaves the
+	// queue if this node stops.
 	Patient bool
 	// Once binds all copies of the request to the claim of the first one, so that a late copy can't affect a later claim.
 	Once kv.Idempotency
@@ -37,9 +38,9 @@ type Request struct {
 
 // Acquire blocks until the lease holds the lock. ctx ends when the client is gone. While it waits, the call counts as a watch.
 //
-// A request whose lease is in the queue already takes over that place. A request that fails leaves the queue, unless a
-// later request has taken over, or another request may have been granted the lock. During an outage it returns first,
-// and leaves once there is a leader.
+// A request whose lease is in the queue already takes over that place. A request that fails leaves the queue, unless the
+// error asks for a retry on another node, a later request has taken over, or another request may have been granted the
+// lock. If no leader responds to that, the request returns first, and leaves once there is one.
 // The reasons of its errors are kv.ReasonLockHeld, kv.ReasonNoLease, and kv.ReasonNotHolder if the claim was deleted.
 // The last has the code kv.CodeNotFound if that happened before this copy of the request arrived.
 func Acquire(ctx context.Context, s gate.Session, r Request) (kv.Claim, error) {
@@ -72,6 +73,8 @@ func (w *waiter) stay(ctx context.Context) (kv.Claim, error) {
 	switch {
 	case err == nil:
 		return w.claim, nil
+	case !w.Patient && (errors.Is(err, kv.ErrNotReady) || errors.Is(err, kv.ErrNoLeader)):
+		return kv.Claim{}, err // the client's retry on another node keeps the place
 	case kv.AsError(err).Reason == kv.ReasonNotHolder:
 		return kv.Claim{}, cmp.Or(checkLease(ctx, w.s, w.Lease), err)
 	}

@@ -35,6 +35,7 @@ type rig struct {
 	lostDeletes, leaderlessScans atomic.Int64
 	// stopping makes reads fail, as on a node that stops.
 	stopping atomic.Bool
+	patient  bool // of the requests that enqueue makes
 }
 
 // newRig returns a rig with the leases 1 to 9.
@@ -152,7 +153,8 @@ func (r *rig) enqueue(lease kv.LeaseID, limit int) *pending {
 	p, before := &pending{vanish: cancel, done: make(chan struct{})}, r.watches.Load()
 	go func() {
 		defer close(p.done)
-		p.claim, p.err = r.acquire(ctx, locks.Request{Name: "l", Lease: lease, Limit: limit, Wait: locks.Forever, Value: fmt.Append(nil, "v", int(lease))})
+		value := fmt.Append(nil, "v", int(lease))
+		p.claim, p.err = r.acquire(ctx, locks.Request{Name: "l", Lease: lease, Limit: limit, Wait: locks.Forever, Value: value, Patient: r.patient})
 	}()
 	r.t.Cleanup(func() { <-p.done })
 	for r.watches.Load() < before+2 {
@@ -344,31 +346,25 @@ func TestClientThatIsGoneLeavesTheQueueAfterAnOutage(t *testing.T) {
 	r.awaitQueue("1|")
 }
 
-func TestRequestThatFailsInAnOutageLeavesTheQueueAfterIt(t *testing.T) {
+func TestRequestThatTimesOutInAnOutageLeavesTheQueueAfterIt(t *testing.T) {
 	r := newRig(t)
 	r.try(1, 1, "")
-	for wait, scans := range map[time.Duration]int64{locks.Forever: 1, time.Millisecond: 0} {
-		r.leaderlessScans.Store(scans)
-		r.lostDeletes.Store(2)
-		if _, err := r.acquire(t.Context(), locks.Request{Name: "l", Lease: 2, Wait: wait}); reasonOf(err) != "other" {
-			t.Errorf("the request that waits for %v: %v", wait, err)
-		}
-		r.awaitQueue("1|")
+	r.lostDeletes.Store(2)
+	if _, err := r.acquire(t.Context(), locks.Request{Name: "l", Lease: 2, Wait: time.Millisecond}); reasonOf(err) != "other" {
+		t.Errorf("the request returns %v", err)
 	}
+	r.awaitQueue("1|")
 }
 
 func TestRetryAfterAnOutageKeepsItsPlace(t *testing.T) {
 	r := newRig(t)
 	r.try(1, 1, "")
-	retried := make(chan struct{})
-	r.beforeDelete.Store(new(func() { <-retried }))
 	r.leaderlessScans.Store(1)
 	if _, err := r.acquire(t.Context(), locks.Request{Name: "l", Lease: 2, Wait: locks.Forever}); err == nil {
 		t.Fatal("the request has not failed")
 	}
 	r.enqueue(3, 1)
 	retry := r.enqueue(2, 1)
-	close(retried)
 	r.release(1)
 	r.ends(retry, "")
 	r.wantQueue("2|3")
@@ -403,19 +399,15 @@ func TestOnlyAPatientWaiterOutlastsAnOutage(t *testing.T) {
 	}
 }
 
-func TestWaiterLeavesTheQueueWhenItsNodeStops(t *testing.T) {
-	for _, patient := range []bool{false, true} {
-		t.Run(fmt.Sprint("patient=", patient), func(t *testing.T) {
-			r := newRig(t)
-			r.try(1, 1, "")
-			r.beforeWatch.Store(new(func() { r.gate.Drain() }))
-			_, err := r.acquire(t.Context(), locks.Request{Name: "l", Lease: 2, Wait: locks.Forever, Patient: patient})
-			if !errors.Is(err, kv.ErrNotReady) {
-				t.Errorf("the waiter got %v", err)
-			}
-			r.wantQueue("1|")
-		})
+func TestPatientWaiterLeavesTheQueueWhenItsNodeStops(t *testing.T) {
+	r := newRig(t)
+	r.try(1, 1, "")
+	r.beforeWatch.Store(new(func() { r.gate.Drain() }))
+	_, err := r.acquire(t.Context(), locks.Request{Name: "l", Lease: 2, Wait: locks.Forever, Patient: true})
+	if !errors.Is(err, kv.ErrNotReady) {
+		t.Errorf("the waiter got %v", err)
 	}
+	r.wantQueue("1|")
 }
 
 func TestRetryKeepsItsPlace(t *testing.T) {
@@ -425,10 +417,13 @@ func TestRetryKeepsItsPlace(t *testing.T) {
 	first.vanish()
 	r.ends(first, "other")
 	r.wantQueue("1|23")
-	r.release(1)
-	r.ends(retry, "")
-	r.release(2)
-	r.ends(other, "")
+	r.gate.Drain()
+	r.ends(retry, "other")
+	r.ends(other, "other")
+	if !errors.Is(retry.err, kv.ErrNotReady) {
+		t.Errorf("a waiter on a node that stops: %v", retry.err)
+	}
+	r.wantQueue("1|23")
 }
 
 func TestLeavingNeverDropsALockThatAnotherRequestWasGranted(t *testing.T) {

@@ -70,12 +70,13 @@ func TestTokenThatMayNotDeleteRemovesOnlyItsOwnClaims(t *testing.T) {
 	r.wantQueue("a|")
 }
 
-func TestWaiterLeavesTheQueueOfANodeThatServesNoMoreReads(t *testing.T) {
+func TestPatientWaiterLeavesTheQueueOfANodeThatServesNoMoreReads(t *testing.T) {
 	r := newRig(t)
 	login := r.enableTokens()
 	login("a", 0xa)
 	r.try(0xa, 1, "")
 	login("b", 0xb)
+	r.patient = true
 	first, retry := r.enqueue(0xb, 1), r.enqueue(0xb, 1)
 	first.vanish()
 	r.ends(first, "other")

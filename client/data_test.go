@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"reflect"
 	"slices"
@@ -446,6 +447,28 @@ func TestLoadErrors(t *testing.T) {
 	}()
 	if _, err = dial(t, patience, stuck).Load(ctx, blocked); kv.AsError(err).Outcome != kv.OutcomeUnknown || !errors.Is(err, context.Canceled) {
 		t.Errorf("canceled: %v", err)
+	}
+}
+
+func TestUnreadableInputReplacesTheHintOfTheNode(t *testing.T) {
+	broken := errors.New("bad sector")
+	// The node responds only after the input has failed.
+	transport := roundTripper(func(r *http.Request) (*http.Response, error) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		w := httptest.NewRecorder()
+		problem(400, map[string]any{
+			"code": "invalid-argument", "detail": "no p", "hint": "parameter", "hint_text": "p", "param": "p",
+		})(w, r)
+		return w.Result(), nil
+	})
+	c, err := client.New(client.Config{HTTPClient: &http.Client{Transport: transport}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = c.Load(t.Context(), iotest.ErrReader(broken))
+	e := kv.AsError(err)
+	if e.Msg != "the input can't be read: bad sector" || e.Hint != "" || e.HintText != "" || e.Param != "" {
+		t.Errorf("%#v", e)
 	}
 }
 

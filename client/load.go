@@ -70,9 +70,7 @@ func (c *Client) load(ctx context.Context, u *upload) (LoadResult, error) {
 	if err != nil {
 		if cause := u.failed.Load(); cause != nil && kv.AsError(err).Line == 0 {
 			e := *kv.AsError(err)
-			e.Msg = fmt.Sprintf("the input can't be read: %v", *cause)
-			e.Hint, e.HintText, e.Param = "", "", ""
-			err = &e
+			err = e.Restate("the input can't be read: %v", *cause)
 		}
 		return LoadResult{Applied: kv.AsError(err).Applied}, loadError(err)
 	}

@@ -209,9 +209,9 @@ func errNotAKey(s *lineStream, cause error) *kv.Error {
 // endOfContext returns the error of a stream whose context ended.
 func endOfContext(ctx context.Context) *kv.Error {
 	e := kv.Errorf(kv.CodeTimeout, "timed out: allow more time")
-	if errors.Is(ctx.Err(), context.Canceled) {
-		e.Msg = "canceled by the caller"
-	}
 	e.Err = ctx.Err()
+	if errors.Is(e.Err, context.Canceled) {
+		return e.Restate("canceled by the caller")
+	}
 	return e
 }

@@ -32,9 +32,7 @@ func (x *exchange) pathLease() (kv.LeaseID, error) {
 	}
 	id, err := kv.ParseLeaseID(text)
 	if err != nil {
-		e := kv.NoLease(0)
-		e.Msg = kv.AsError(err).Msg
-		return 0, e
+		return 0, kv.NoLease(0).Restate("%s", kv.AsError(err).Msg)
 	}
 	return id, nil
 }

@@ -1,6 +1,9 @@
 package kv
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+)
 
 // Hint names the remedy or the parameter that the message of an Error mentions. A front end uses it to replace that part
 // of the message by words of its own, such as the name of a flag. Most errors have none.
@@ -48,6 +51,13 @@ func (e *Error) Mark(h Hint, text string) *Error {
 func (e *Error) MarkParam(name, text string) *Error {
 	e.Param = name
 	return e.Mark(HintParam, text)
+}
+
+// Restate replaces the whole message, and removes the hint and the parameter, which describe the old one. It returns e.
+func (e *Error) Restate(format string, args ...any) *Error {
+	e.Msg = fmt.Sprintf(format, args...)
+	e.Hint, e.HintText, e.Param = "", "", ""
+	return e
 }
 
 // Reword replaces the wording of the hint in the message by text.

@@ -151,3 +151,17 @@ func TestBrowsersOfOtherSitesAreRejected(t *testing.T) {
 		t.Error("the request was executed")
 	}
 }
+
+func TestProblemHasItsDetailOnce(t *testing.T) {
+	f := sharedFixture(t)
+	hints := map[string]kv.Hint{"/v1/kv/a?tll=5s": kv.HintUnknownParam, "/v1/nothing": kv.HintUnknownRoute}
+	for target, hint := range hints {
+		var p problem
+		strictJSON(t, f.do(t, "GET", target, "").Body.Bytes(), &p)
+		e := p.Err()
+		e.Reword("other words")
+		if p.Hint != hint || p.HintText != "" || e.Msg != "other words" {
+			t.Errorf("%s: %+v is reworded as %q", target, p, e.Msg)
+		}
+	}
+}

@@ -48,7 +48,8 @@ func CodeOf(status int) (code kv.Code, ok bool) {
 // ProblemType is the media type of a Problem.
 const ProblemType = "application/problem+json"
 
-// Problem is the body of every error (RFC 9457). The pointer fields are set only for some codes.
+// Problem is the body of every error (RFC 9457). The pointer fields are set only for some codes. A Hint without
+// a HintText stands for the whole Detail.
 type Problem struct {
 	Type            string       `json:"type"`
 	Title           string       `json:"title"`
@@ -78,6 +79,9 @@ func NewProblem(e *kv.Error) *Problem {
 		Detail: e.Msg, Code: e.Code, Reason: e.Reason, Outcome: e.Outcome, Leader: e.Leader,
 		Hint: e.Hint, HintText: e.HintText, Param: e.Param,
 	}
+	if p.HintText == p.Detail {
+		p.HintText = ""
+	}
 	for _, row := range codes {
 		if row.code == e.Code {
 			p.Status, p.Title = row.status, row.title
@@ -97,6 +101,9 @@ func (p *Problem) Err() *kv.Error {
 	e := &kv.Error{
 		Code: p.Code, Reason: p.Reason, Outcome: p.Outcome, Msg: cmp.Or(p.Detail, p.Title), Leader: p.Leader,
 		Hint: p.Hint, HintText: p.HintText, Param: p.Param, Line: p.Line, RestoredAt: p.RestoredAt,
+	}
+	if e.Hint != "" {
+		e.HintText = cmp.Or(e.HintText, p.Detail)
 	}
 	if p.CurrentRevision != nil {
 		e.CurrentRevision = *p.CurrentRevision

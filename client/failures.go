@@ -39,7 +39,7 @@ func (f failures) explain() *kv.Error {
 			continue
 		}
 		causes = append(causes, withoutHint(e))
-		if advice == nil || best.Hint == "" {
+		if advice == nil {
 			best.Hint, best.HintText = e.Hint, e.HintText
 		}
 		if !slices.Contains(advice, e.HintText) {
@@ -84,13 +84,13 @@ func connectAdvice(err error) (kv.Hint, string) {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return kv.HintAuthority, "trust the authority that signed the node's certificate"
 	case errors.As(err, new(x509.HostnameError)):
-		return "", "use a name of the node's certificate in the endpoint"
+		return kv.HintCertName, "use a name of the node's certificate in the endpoint"
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return "", "check the node's certificate and this machine's clock"
+		return kv.HintNodeCert, "check the node's certificate and this machine's clock"
 	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, new(tls.RecordHeaderError)):
-		return "", "the node does not use TLS there; begin the endpoint with http://"
+		return kv.HintScheme, "the node does not use TLS there; begin the endpoint with http://"
 	case errors.As(err, new(*net.DNSError)):
-		return "", "check the host name in the endpoint"
+		return kv.HintHost, "check the host name in the endpoint"
 	case closedAtOnce(err):
 		return kv.HintHandshake, "the node may have refused the client certificate; its log says why"
 	case refusedCertificate(err):

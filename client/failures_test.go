@@ -2,6 +2,8 @@ package client_test
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"log/slog"
 	"net"
@@ -122,5 +124,29 @@ func TestErrorNamesAMistakeWithTLS(t *testing.T) {
 	refusing := newRawNode(t, foreign(400, "Client sent an HTTP request to an HTTPS server.\n"))
 	if err := dial(t, time.Minute, refusing).Ready(t.Context()); err == nil || !strings.Contains(err.Error(), "begin the endpoint with https://") {
 		t.Error(err)
+	}
+}
+
+func TestAdviceAboutAConnectionHasAHint(t *testing.T) {
+	t.Parallel()
+	for hint, cause := range map[kv.Hint]error{
+		kv.HintAuthority: x509.UnknownAuthorityError{},
+		kv.HintCertName:  x509.HostnameError{Certificate: &x509.Certificate{}, Host: "n1"},
+		kv.HintNodeCert:  &tls.CertificateVerificationError{Err: errors.New("expired")},
+		kv.HintScheme:    http.ErrSchemeMismatch,
+		kv.HintHost:      &net.DNSError{Err: "no such host"},
+		kv.HintEndpoint:  syscall.ECONNREFUSED,
+	} {
+		refuse := roundTripper(func(*http.Request) (*http.Response, error) {
+			return nil, &net.OpError{Op: "dial", Err: cause}
+		})
+		c, err := client.New(client.Config{HTTPClient: &http.Client{Transport: refuse}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		e := kv.AsError(c.Ready(t.Context()))
+		if e.Hint != hint || e.HintText == "" || !strings.HasSuffix(e.Msg, e.HintText) {
+			t.Errorf("%v: got %#v, want the hint %s", cause, e, hint)
+		}
 	}
 }

@@ -29,6 +29,10 @@ const (
 const (
 	HintEndpoint   Hint = "endpoint"           // check that a node runs at the endpoint
 	HintAuthority  Hint = "authority"          // trust the authority of the node's certificate
+	HintHost       Hint = "host"               // correct the host name in the endpoint
+	HintScheme     Hint = "scheme"             // begin the endpoint with http://
+	HintCertName   Hint = "certificate-name"   // use a name that the node's certificate has
+	HintNodeCert   Hint = "node-certificate"   // check the node's certificate and the clock
 	HintClientCert Hint = "client-certificate" // show a valid client certificate
 	HintHandshake  Hint = "handshake"          // the node closed the connection, perhaps because of the client certificate
 	HintMoreTime   Hint = "more-time"          // give the call a later deadline

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 
@@ -10,21 +11,62 @@ import (
 
 // A cursor encodes the rest of a listing, so that any node can continue the listing and no node has to store it:
 //
-//	version (1 byte) | revision (8, big endian) | bound | tag (8)
+//	1 (1 byte) | revision (8, big endian) | bound | tag (8)
+//	2 (1 byte) | revision (8, big endian) | hash of the cluster's id (8) | bound | tag (8)
 //
 // in base64url. The bound is the start of the remaining range, or its end for a reverse listing. The tag is a hash of the
 // listing's parameters and the other fields. It detects a modified cursor and the cursor of another listing. It is not a
-// secret: a forged cursor gives a client no more than a query of its own. The bound usually ends in a stamp of the cluster.
+// secret: a forged cursor gives a client no more than a query of its own.
+//
+// All nodes read version 1, whose bound names the cluster with a stamp. Version 2 is for the bounds that have no space
+// for a stamp. Nodes write it only from namedCursorLevel on, because older nodes reject it.
 const (
-	cursorVersion  = 1
+	stampedCursor    = 1
+	namedCursor      = 2
+	namedCursorLevel = 3
+
 	cursorHead     = 1 + 8
 	cursorTagBytes = 8
-	maxCursorBytes = (cursorHead+kv.MaxKeyBytesBound+1+cursorTagBytes)*4/3 + 1
+	maxCursorBytes = (cursorHead+stampClusterBytes+kv.MaxKeyBytesBound+1+cursorTagBytes)*4/3 + 1
 )
 
-// encodeCursor returns the cursor for rest, the part of l.scan that is still to be read.
-func encodeCursor(l *listing, rev kv.Revision, rest kv.Scan) string {
-	b := append(binary.BigEndian.AppendUint64([]byte{cursorVersion}, uint64(rev)), boundOf(rest)...)
+// cursor is the position of a listing at the revision rev. rest is the part of its scan that is still to be read.
+type cursor struct {
+	rev  kv.Revision
+	rest kv.Scan
+	// cluster is the hash of the cluster's id in version 2, and "" in version 1.
+	cluster string
+}
+
+// newCursor returns the cursor of this cluster for rest, a scan at rev whose first result is next.
+func (s *Server) newCursor(rev kv.Revision, rest kv.Scan, next kv.ScanEntry) cursor {
+	id := s.clusterID()
+	c := cursor{rev: rev, rest: stamped(id, rev, rest, next)}
+	if c.rest == rest && id != "" && s.cfg.Store.Status().FeatureLevel >= namedCursorLevel {
+		c.cluster = clusterHash(id)
+	}
+	return c
+}
+
+// checkCluster returns an error if c names another cluster than the one with that id.
+func (c cursor) checkCluster(id string) error {
+	switch hash := cmp.Or(c.cluster, stampOf(c.rev, c.rest)); {
+	case hash == "" || hash == clusterHash(id):
+		return nil
+	case id == "":
+		return kv.Errorf(kv.CodeNotReady, "this node belongs to no cluster yet; continue the listing at another one")
+	}
+	return kv.Errorf(kv.CodeCompacted, "the cursor is of another cluster, whose revisions are unrelated; "+
+		"check the endpoint, or start the listing again")
+}
+
+// encodeCursor returns the text of c, a cursor of l.
+func encodeCursor(l *listing, c cursor) string {
+	b := binary.BigEndian.AppendUint64([]byte{stampedCursor}, uint64(c.rev))
+	if c.cluster != "" {
+		b[0] = namedCursor
+	}
+	b = append(append(b, c.cluster...), boundOf(c.rest)...)
 	tag := cursorTag(l, b)
 	return base64.RawURLEncoding.EncodeToString(append(b, tag[:]...))
 }
@@ -37,40 +79,34 @@ func boundOf(q kv.Scan) string {
 	return q.Range.Start
 }
 
-// decodeCursor decodes a cursor of l. It returns the revision of the listing and the part of l.scan that is still to be
-// read.
-func decodeCursor(l *listing, text string) (rev kv.Revision, rest kv.Scan, err error) {
+// decodeCursor decodes a cursor of l.
+func decodeCursor(l *listing, text string) (cursor, error) {
 	bad := badParam("after", "it is not a cursor of this listing; copy \"next\" from the last page, and keep the other parameters unchanged")
 	if len(text) > maxCursorBytes {
-		return 0, rest, bad
+		return cursor{}, bad
 	}
-	b, decodeErr := base64.RawURLEncoding.DecodeString(text)
-	if decodeErr != nil || len(b) < cursorHead+cursorTagBytes || b[0] != cursorVersion ||
-		base64.RawURLEncoding.EncodeToString(b) != text { // only the canonical encoding is valid
-		return 0, rest, bad
+	b, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || len(b) < cursorHead+cursorTagBytes {
+		return cursor{}, bad
 	}
-	head, tag := b[:len(b)-cursorTagBytes], b[len(b)-cursorTagBytes:]
-	if cursorTag(l, head) != [cursorTagBytes]byte(tag) {
-		return 0, rest, bad
+	c := cursor{rev: kv.Revision(binary.BigEndian.Uint64(b[1:])), rest: l.scan}
+	bound := string(b[cursorHead : len(b)-cursorTagBytes])
+	if b[0] == namedCursor && len(bound) >= stampClusterBytes {
+		c.cluster, bound = bound[:stampClusterBytes], bound[stampClusterBytes:]
 	}
-	rev = kv.Revision(binary.BigEndian.Uint64(head[1:]))
-	bound := string(head[cursorHead:])
-	rest = l.scan
-	if rest.Reverse {
-		if bound == "" || (rest.Range.End != "" && bound > rest.Range.End) {
-			return 0, rest, bad
-		}
-		rest.Range.End = bound
+	var inRange bool
+	if r := &c.rest.Range; l.scan.Reverse {
+		inRange = bound != "" && (r.End == "" || bound <= r.End)
+		r.End = bound
 	} else {
-		if bound < rest.Range.Start {
-			return 0, rest, bad
-		}
-		rest.Range.Start = bound
+		inRange = bound >= r.Start
+		r.Start = bound
 	}
-	if rev == 0 || rest.Range.Empty() {
-		return 0, rest, bad
+	// Encoding c again checks the version and the tag, and that the base64 is canonical.
+	if !inRange || c.rev == 0 || c.rest.Range.Empty() || encodeCursor(l, c) != text {
+		return cursor{}, bad
 	}
-	return rev, rest, nil
+	return c, nil
 }
 
 // cursorTag hashes head and the parameters of the listing that decide its results.

@@ -108,7 +108,7 @@ func (x *exchange) sendPage(ctx context.Context, l *listing) error {
 	}
 	p.body.cut()
 	head := len(p.body.parts)
-	p.finish(x.s.clusterID())
+	p.finish(x.s)
 	*buf, p.body.buf = p.body.buf, nil
 	x.s.buffers.put(buf)
 	x.call.Trace.Read += time.Since(began)
@@ -211,7 +211,7 @@ func (p *draft) add(e *kv.ScanEntry) {
 }
 
 // finish adds all that follows the items to the parts of body.
-func (p *draft) finish(cluster string) {
+func (p *draft) finish(s *Server) {
 	t := &p.body
 	t.buf = append(t.buf, ']')
 	if p.l.scan.Delimiter != "" && !p.l.countOnly {
@@ -223,9 +223,8 @@ func (p *draft) finish(cluster string) {
 	p.prefixes, p.binary = text{}, text{}
 	t.buf = strconv.AppendInt(append(t.buf, `,"count":`...), int64(p.count), 10)
 	if rest, ok := p.scan.Rest(p.last); p.next != nil && ok {
-		rest = stamped(cluster, p.rev, rest, *p.next)
 		t.buf = append(t.buf, `,"more":true,"next":"`...)
-		t.buf = append(append(t.buf, encodeCursor(p.l, p.rev, rest)...), "\"}\n"...)
+		t.buf = append(append(t.buf, encodeCursor(p.l, s.newCursor(p.rev, rest, *p.next))...), "\"}\n"...)
 	} else {
 		t.buf = append(t.buf, ",\"more\":false}\n"...)
 	}

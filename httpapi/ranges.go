@@ -102,17 +102,18 @@ func (x *exchange) parseListing(stream bool) (*listing, error) {
 	}
 	l.rest = l.scan
 	if p.has("after") {
-		rev, rest, err := decodeCursor(l, p["after"])
+		c, err := decodeCursor(l, p["after"])
 		if err == nil {
-			err = checkStamp(x.s.clusterID(), rev, rest)
+			err = c.checkCluster(x.s.clusterID())
 		}
 		if err != nil {
 			return nil, err
 		}
-		if l.opts.Revision != 0 && l.opts.Revision != rev {
-			return nil, badParam("revision", "the cursor is of revision %d; leave revision out, since a cursor brings its own", rev)
+		if l.opts.Revision != 0 && l.opts.Revision != c.rev {
+			return nil, badParam("revision",
+				"the cursor is of revision %d; leave revision out, since a cursor brings its own", c.rev)
 		}
-		l.opts.Revision, l.rest = rev, rest
+		l.opts.Revision, l.rest = c.rev, c.rest
 	}
 	return l, nil
 }

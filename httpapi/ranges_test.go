@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -13,9 +14,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/testing/testnode"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/node"
 )
 
 // page is one page of a listing as a client parses it.
@@ -413,5 +417,32 @@ func BenchmarkPage(b *testing.B) {
 		if w := f.do(b, "GET", "/v1/kv", ""); w.Code != 200 {
 			b.Fatal(w.Code)
 		}
+	}
+}
+
+func TestCursorWithoutSpaceForAStampNamesItsCluster(t *testing.T) {
+	longKeys := func(c *config.Config, _ *node.Options) { c.MaxKeyBytes = kv.MaxKeyBytesBound }
+	ours, theirs := fixtureOf(t, testnode.Start(t, longKeys)), fixtureOf(t, testnode.Start(t, longKeys))
+	long := strings.Repeat("l", kv.MaxKeyBytesBound-1)
+	for _, f := range []*fixture{ours, theirs} {
+		f.store.set(kv.Item{Key: "a"}, kv.Item{Key: "a\x00"}, kv.Item{Key: long + "1"}, kv.Item{Key: long + "2"})
+	}
+	for query, want := range map[string]string{
+		"prefix=a": "a\x00", "prefix=a&reverse=1": "a", "prefix=l": long + "2", "prefix=l&reverse=1": long + "1",
+	} {
+		query += "&limit=1"
+		next := query + "&after=" + ours.list(t, query).Next
+		if p := ours.list(t, next); len(p.Items) != 1 || *p.Items[0].Key != want || p.More {
+			t.Errorf("%s: the second page is %.40q", query, p.keys())
+		}
+		if w := theirs.do(t, "GET", "/v1/kv?"+next, ""); w.Code != http.StatusGone {
+			t.Errorf("%s: status %d at another cluster", query, w.Code)
+		}
+	}
+
+	ours.store.level = 2
+	b, err := base64.RawURLEncoding.DecodeString(ours.list(t, "prefix=a&limit=1").Next)
+	if err != nil || b[0] != 1 {
+		t.Errorf("older members can't read the cursor %q: %v", b, err)
 	}
 }

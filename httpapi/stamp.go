@@ -52,21 +52,16 @@ func stamped(cluster string, rev kv.Revision, rest kv.Scan, next kv.ScanEntry) k
 	return rest
 }
 
-// checkStamp returns an error if the bound of rest, a scan at rev, has the stamp of another cluster.
-func checkStamp(cluster string, rev kv.Revision, rest kv.Scan) error {
+// stampOf returns the hash of the cluster's id from the bound of rest, a scan at rev. It returns "" if the bound has no
+// stamp.
+func stampOf(rev kv.Revision, rest kv.Scan) string {
 	bound := boundOf(rest)
 	at := len(bound) - stampBytes
-	if at < 0 {
-		return nil
+	end := at + stampClusterBytes
+	if at < 0 || bound[end:] != stampCheck(rev, bound[:end]) {
+		return ""
 	}
-	hash, check := bound[at:at+stampClusterBytes], bound[at+stampClusterBytes:]
-	switch {
-	case check != stampCheck(rev, bound[:at]+hash) || hash == clusterHash(cluster):
-		return nil
-	case cluster == "":
-		return kv.Errorf(kv.CodeNotReady, "this node belongs to no cluster yet; continue the listing at another one")
-	}
-	return kv.Errorf(kv.CodeCompacted, "the cursor is of another cluster, whose revisions are unrelated; check the endpoint, or start the listing again")
+	return bound[at:end]
 }
 
 func clusterHash(cluster string) string {

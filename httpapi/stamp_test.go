@@ -68,3 +68,7 @@ func TestCursorBetweenOrdinaryKeysHasAStamp(t *testing.T) {
 		}
 	}
 }
+
+func checkStamp(cluster string, rev kv.Revision, rest kv.Scan) error {
+	return cursor{rev: rev, rest: rest}.checkCluster(cluster)
+}

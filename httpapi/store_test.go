@@ -45,6 +45,7 @@ type store struct {
 	panics       bool // Status, StorageStats and Cluster panic
 	leader       *kv.LeaderInfo
 	behind       kv.Revision // revisions that n1 has not applied yet
+	level        uint64      // the feature level in Status
 	caller       string
 	stats        *kv.StorageStats
 
@@ -187,7 +188,9 @@ func (s *store) Cluster(ctx context.Context) kv.ClusterInfo {
 
 func (s *store) Status() kv.Status {
 	s.mayPanic()
-	return s.Replica.Status()
+	status := s.Replica.Status()
+	status.FeatureLevel = cmp.Or(s.level, status.FeatureLevel)
+	return status
 }
 
 func (s *store) StorageStats() kv.StorageStats {

@@ -52,7 +52,7 @@ func (p *pieces) lines(sc kv.Scanner, bare bool) (count uint64, err error) {
 		case bare:
 			p.buf = wire.AppendBareItem(p.buf, &e.Item)
 		default:
-			p.buf = wire.AppendItem(p.buf, &e.Item, p.spill)
+			p.buf = wire.AppendStreamItem(p.buf, &e.Item, p.spill)
 		}
 		p.buf = append(p.buf, '\n')
 		count++

@@ -12,7 +12,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/settkv/sett/internal/testing/testnode"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
 )
 
 // streamLines reads a streamed response and returns its lines.
@@ -198,3 +200,22 @@ type countedScanner struct {
 }
 
 func (s *countedScanner) Next() bool { s.n--; return s.n >= 0 }
+
+func TestStreamOfControlCharactersLoadsWithTheDefaultLimits(t *testing.T) {
+	f := fixtureOf(t, testnode.Start(t))
+	zeros := make([]byte, f.store.Settings().MaxValueBytes)
+	f.store.set(kv.Item{Key: "few", Value: zeros[:1]}, kv.Item{Key: "many", Value: zeros})
+	export := f.do(t, "GET", "/v1/kv", "", "Accept: "+ndjson).Body.String()
+	if !strings.HasPrefix(export, `{"key":"few","value":"\u0000",`) {
+		t.Errorf("a short text is exported as %.60s", export)
+	}
+	put := wire.AppendPut(nil, &kv.Item{Key: "many", Value: zeros})
+	for name, lines := range map[string]string{"stream": export, "put": string(put)} {
+		f.store.reset()
+		if w := f.do(t, "POST", "/v1/kv", lines, "Content-Type: "+ndjson); w.Code != http.StatusOK {
+			t.Errorf("%s: %d %s", name, w.Code, w.Body)
+		} else if !bytes.Equal(f.store.item("many").Value, zeros) {
+			t.Errorf("%s: the value has changed", name)
+		}
+	}
+}

@@ -8,7 +8,8 @@
 //
 // Keys and values are bytes. If they are valid UTF-8, a field such as "key" holds them as a
 // plain string. Otherwise the field "key_base64" holds them in base64 (standard alphabet,
-// padded). Requests may use either field.
+// padded). Requests may use either field. The lines of streams and bulk loads also have base64
+// for text that takes more than 16 MiB with its escapes.
 //
 // The package does no I/O. Of HTTP it knows only the status codes of problems. Functions named
 // Append… are for hot paths: they allocate memory only to extend dst.

@@ -73,8 +73,31 @@ func AppendItem(dst []byte, it *kv.Item, next func([]byte) []byte) []byte {
 	if it == nil {
 		return append(dst, "null"...)
 	}
-	dst = appendValue(append(appendKey(append(dst, '{'), it.Key), ','), it.Value, next)
+	dst = appendValue(append(appendKey(append(dst, '{'), it.Key), ','), it.Value, utf8.Valid(it.Value), next)
 	return append(appendRest(dst, it), '}')
+}
+
+// AppendStreamItem is AppendItem for the line of a stream or an export, which a bulk load must accept again. So it
+// writes text in base64 if escapes would make that too long.
+func AppendStreamItem(dst []byte, it *kv.Item, next func([]byte) []byte) []byte {
+	dst = appendValue(append(appendKey(append(dst, '{'), it.Key), ','), it.Value, loadsAsText(it.Value), next)
+	return append(appendRest(dst, it), '}')
+}
+
+// maxEscapedBytes is the length of an escaped value above which a line has base64 instead, if that is shorter. It is
+// half of the default of max_request_bytes.
+const maxEscapedBytes = 16 << 20
+
+// loadsAsText reports whether a line of a bulk load has the value v as text.
+func loadsAsText(v []byte) bool {
+	var longest [len(`\u0000`)]byte
+	n := len(v) // with the escapes, if they can matter
+	if len(v)*len(longest) > maxEscapedBytes {
+		for i := plain(v); i < len(v); i += 1 + plain(v[i+1:]) {
+			n += len(appendEscape(longest[:0], v[i])) - 1
+		}
+	}
+	return n <= max(maxEscapedBytes, base64.StdEncoding.EncodedLen(len(v))) && utf8.Valid(v)
 }
 
 // AppendBareItem appends the JSON form of an item without its value.
@@ -119,11 +142,11 @@ func appendKey(dst []byte, key string) []byte {
 	return appendNamed(dst, "key", key, utf8.ValidString(key))
 }
 
-// appendValue appends the field of a value, as AppendItem does.
-func appendValue(dst, v []byte, next func([]byte) []byte) []byte {
+// appendValue appends the field of a value, as AppendItem does. isText is as in appendNamed.
+func appendValue(dst, v []byte, isText bool, next func([]byte) []byte) []byte {
 	const part = 12 << 10 // a multiple of 3, so that the base64 of a part needs no padding
 	encode, name := appendEscaped[[]byte], `"value":"`
-	if !utf8.Valid(v) {
+	if !isText {
 		encode, name = appendBase64[[]byte], `"value_base64":"`
 	}
 	dst = append(dst, name...)

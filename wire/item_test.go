@@ -152,3 +152,20 @@ func BenchmarkItem(b *testing.B) {
 		})
 	}
 }
+
+func TestOnlyTextWithVeryLongEscapesIsStreamedInBase64(t *testing.T) {
+	for _, c := range []struct {
+		text  string
+		times int
+		want  bool
+	}{
+		{"\x00", maxEscapedBytes / 6, true},
+		{"\x00", maxEscapedBytes/6 + 1, false},
+		{"plain text\n", 2 << 20, true},
+		{"\xff", 1, false},
+	} {
+		if got := loadsAsText(bytes.Repeat([]byte(c.text), c.times)); got != c.want {
+			t.Errorf("%d times %q: text is %v", c.times, c.text, got)
+		}
+	}
+}

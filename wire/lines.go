@@ -45,7 +45,7 @@ func EndExport(rev kv.Revision, count uint64) StreamMarker {
 // AppendPut appends the line of a bulk load that puts an item. It uses only Key, Value, ContentType and
 // ExpiresAt.
 func AppendPut(dst []byte, it *kv.Item) []byte {
-	dst = appendValue(append(appendKey(append(dst, '{'), it.Key), ','), it.Value, nil)
+	dst = appendValue(append(appendKey(append(dst, '{'), it.Key), ','), it.Value, loadsAsText(it.Value), nil)
 	return append(appendAttributes(dst, it), "}\n"...)
 }
 

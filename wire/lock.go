@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"unicode/utf8"
 
 	"github.com/settkv/sett/kv"
 )
@@ -82,7 +83,7 @@ const (
 // AppendLeader appends the line that reports the leader of an election at rev. next is used as in AppendItem.
 func AppendLeader(dst []byte, c *kv.Claim, rev kv.Revision, next func([]byte) []byte) []byte {
 	dst = appendUint(dst, `{"type":"leader","revision":`, uint64(rev))
-	dst = appendValue(append(appendKey(append(dst, ','), c.Key), ','), c.Value, next)
+	dst = appendValue(append(appendKey(append(dst, ','), c.Key), ','), c.Value, utf8.Valid(c.Value), next)
 	return append(appendLease(appendUint(dst, `,"fence":`, uint64(c.Fence)), c.Lease), '}')
 }
 

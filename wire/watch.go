@@ -3,6 +3,7 @@ package wire
 import (
 	"errors"
 	"fmt"
+	"unicode/utf8"
 
 	"github.com/settkv/sett/kv"
 )
@@ -14,7 +15,7 @@ func AppendEvent(dst []byte, e *kv.Event, previous bool, next func([]byte) []byt
 	dst = appendUint(dst, `","revision":`, uint64(e.Revision))
 	dst = appendKey(append(dst, ','), e.Item.Key)
 	if e.Type == kv.EventPut {
-		dst = appendRest(appendValue(append(dst, ','), e.Item.Value, next), &e.Item)
+		dst = appendRest(appendValue(append(dst, ','), e.Item.Value, utf8.Valid(e.Item.Value), next), &e.Item)
 	} else {
 		dst = appendUint(dst, `,"mod_revision":`, uint64(e.Revision))
 	}

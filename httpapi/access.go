@@ -28,30 +28,30 @@ func (s *Server) getTokens(ctx context.Context, x *exchange) error {
 }
 
 func (s *Server) getPolicy(ctx context.Context, x *exchange) error {
-	name, badName := x.pathID(policyPrefix)
+	name := x.pathID(policyPrefix)
 	policies, _, err := x.session.Access(ctx)
 	if i := slices.IndexFunc(policies, func(p kv.Policy) bool { return p.Name == name }); i >= 0 {
 		return x.writeJSON(http.StatusOK, wire.NewPolicy(policies[i]))
 	}
-	return cmp.Or(badName, err, error(kv.Errorf(kv.CodeNotFound, "there is no policy %s", quote(name))))
+	return cmp.Or(err, error(kv.Errorf(kv.CodeNotFound, "there is no policy %s", quote(name))))
 }
 
 func (s *Server) getToken(ctx context.Context, x *exchange) error {
-	name, badName := x.pathID(tokenPrefix)
+	name := x.pathID(tokenPrefix)
 	_, tokens, err := x.session.Access(ctx)
 	if i := slices.IndexFunc(tokens, func(t kv.Token) bool { return t.Name == name }); i >= 0 {
 		return x.writeJSON(http.StatusOK, wire.NewToken(tokens[i]))
 	}
-	return cmp.Or(badName, err, error(kv.Errorf(kv.CodeNotFound, "there is no token %s", quote(name))))
+	return cmp.Or(err, error(kv.Errorf(kv.CodeNotFound, "there is no token %s", quote(name))))
 }
 
 func (s *Server) putPolicy(ctx context.Context, x *exchange) error {
 	var f wire.Policy
-	name, body, err := x.accessForm(policyPrefix, &f)
+	body, err := x.readForm(false, &f)
 	if err != nil {
 		return err
 	}
-	p, err := f.Policy(name)
+	p, err := f.Policy(x.pathID(policyPrefix))
 	if err != nil {
 		return err
 	}
@@ -60,11 +60,11 @@ func (s *Server) putPolicy(ctx context.Context, x *exchange) error {
 
 func (s *Server) putToken(ctx context.Context, x *exchange) error {
 	var f wire.Token
-	name, body, err := x.accessForm(tokenPrefix, &f)
+	body, err := x.readForm(false, &f)
 	if err != nil {
 		return err
 	}
-	t, err := f.Token(name)
+	t, err := f.Token(x.pathID(tokenPrefix))
 	if err != nil {
 		return err
 	}
@@ -72,19 +72,11 @@ func (s *Server) putToken(ctx context.Context, x *exchange) error {
 }
 
 func (s *Server) deletePolicy(ctx context.Context, x *exchange) error {
-	name, err := x.pathID(policyPrefix)
-	if err := cmp.Or(err, x.noBody()); err != nil {
-		return err
-	}
-	return x.changeAccess(ctx, nil, kv.AccessChange{DropPolicy: name})
+	return x.changeAccess(ctx, nil, kv.AccessChange{DropPolicy: x.pathID(policyPrefix)})
 }
 
 func (s *Server) deleteToken(ctx context.Context, x *exchange) error {
-	name, err := x.pathID(tokenPrefix)
-	if err := cmp.Or(err, x.noBody()); err != nil {
-		return err
-	}
-	return x.changeAccess(ctx, nil, kv.AccessChange{DropToken: name})
+	return x.changeAccess(ctx, nil, kv.AccessChange{DropToken: x.pathID(tokenPrefix)})
 }
 
 // postEnable serves POST /v1/auth/enable.
@@ -102,13 +94,6 @@ func (s *Server) postEnable(ctx context.Context, x *exchange) error {
 		Enable: true, SetPolicy: &kv.Policy{Name: administrator, Cluster: []kv.Permission{kv.PermissionAuth}},
 		SetToken: &kv.Token{Name: administrator, Policy: administrator, Hash: sum},
 	})
-}
-
-// accessForm returns the name in the path and parses the body.
-func (x *exchange) accessForm(prefix string, form any) (name string, body []byte, err error) {
-	name, badName := x.pathID(prefix)
-	body, err = x.readForm(false, form)
-	return name, body, cmp.Or(badName, err)
 }
 
 func (x *exchange) changeAccess(ctx context.Context, body []byte, c kv.AccessChange) error {

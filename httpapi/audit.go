@@ -33,20 +33,17 @@ func (x *exchange) auditTarget() (target, query string) {
 // querySeparators escapes the characters that have a meaning in a query, but none in a path.
 var querySeparators = strings.NewReplacer("&", "%26", "+", "%2B")
 
-// auditPath returns the path in one spelling, however the client has escaped it. The HTTP library rejects malformed escapes.
+// auditPath returns the path in one spelling, however the client has escaped it.
 func (x *exchange) auditPath() string {
 	if x.call.Route == routeKey {
-		key, _ := pathKey(x.call.Path)
-		return keyPrefix + gate.EscapeKey(x.s.gate.Conceal(key))
+		return keyPrefix + gate.EscapeKey(x.s.gate.Conceal(pathKey(x.call.Path)))
 	}
 	if around, ok := lockPaths[x.call.Route]; ok { // the name is the beginning of a key
-		name, _ := x.lockName()
-		return around.prefix + gate.EscapeKey(x.s.gate.Conceal(name)) + around.suffix
+		return around.prefix + gate.EscapeKey(x.s.gate.Conceal(x.lockName())) + around.suffix
 	}
 	segments := strings.Split(x.call.Path, "/")
 	for i, s := range segments {
-		s, _ = unescape(s)
-		segments[i] = url.PathEscape(s)
+		segments[i] = url.PathEscape(unescape(s))
 	}
 	return strings.Join(segments, "/")
 }

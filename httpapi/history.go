@@ -88,9 +88,5 @@ func (s *Server) postPin(ctx context.Context, x *exchange) error {
 
 // deletePin serves DELETE /v1/pins/{id}.
 func (s *Server) deletePin(ctx context.Context, x *exchange) error {
-	id, err := x.pathID(pinPrefix)
-	if err := cmp.Or(err, x.noBody()); err != nil {
-		return err
-	}
-	return x.writeDone(x.session.Unpin(ctx, id, x.once(nil)))
+	return x.writeDone(x.session.Unpin(ctx, x.pathID(pinPrefix), x.once(nil)))
 }

@@ -22,25 +22,23 @@ const (
 )
 
 // pathKey returns the key in an escaped path: the part after the prefix, percent-decoded once.
-func pathKey(escapedPath string) (string, error) {
+func pathKey(escapedPath string) string {
 	return unescape(strings.TrimPrefix(escapedPath, keyPrefix))
 }
 
-func unescape(path string) (string, error) {
-	s, err := url.PathUnescape(path)
-	if err != nil { // the server has already rejected such a request line
-		return "", kv.Errorf(kv.CodeInvalidArgument, "the path has a malformed percent-escape")
-	}
-	return s, nil
+// unescape decodes a part of the result of url.URL.EscapedPath, which has no malformed escapes.
+func unescape(path string) string {
+	s, _ := url.PathUnescape(path)
+	return s
 }
 
 // key returns the key that the request names. It rejects an empty key and one that is longer than the cluster allows.
-func (x *exchange) key() (key string, err error) {
-	key = x.params["key"]
+func (x *exchange) key() (string, error) {
+	key := x.params["key"]
 	if x.call.Route == routeKey {
-		key, err = pathKey(x.call.Path)
+		key = pathKey(x.call.Path)
 	}
-	return key, cmp.Or(err, x.s.cfg.Store.Settings().CheckKey(key))
+	return key, x.s.cfg.Store.Settings().CheckKey(key)
 }
 
 // getKey serves GET and HEAD of a key.

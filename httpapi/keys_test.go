@@ -494,8 +494,8 @@ func FuzzKeyPath(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if back, err := httpapi.PathKey(httptest.NewRequest(http.MethodGet, to.String(), nil).URL.EscapedPath()); err != nil || back != key {
-			t.Fatalf("redirected to %q: key %q, %v", to, back, err)
+		if back := httpapi.PathKey(httptest.NewRequest(http.MethodGet, to.String(), nil).URL.EscapedPath()); back != key {
+			t.Fatalf("redirected to %q: key %q", to, back)
 		}
 	})
 }

@@ -24,13 +24,9 @@ func (p params) lease(name string) (kv.LeaseID, error) {
 	return id, nil
 }
 
-// pathLease returns the lease in the path of a request that has no body. A malformed id is an unknown lease.
+// pathLease returns the lease in the path. A malformed id is an unknown lease.
 func (x *exchange) pathLease() (kv.LeaseID, error) {
-	text, err := x.pathID(leasePrefix)
-	if err := cmp.Or(err, x.noBody()); err != nil {
-		return 0, err
-	}
-	id, err := kv.ParseLeaseID(text)
+	id, err := kv.ParseLeaseID(x.pathID(leasePrefix))
 	if err != nil {
 		return 0, kv.NoLease(0).Restate("%s", kv.AsError(err).Msg)
 	}
@@ -59,7 +55,7 @@ func (s *Server) postLease(ctx context.Context, x *exchange) error {
 func (s *Server) renewLease(ctx context.Context, x *exchange) error {
 	x.call.Write = false // a renewal has no outcome, and is not audited
 	id, err := x.pathLease()
-	if err != nil {
+	if err := cmp.Or(x.noBody(), err); err != nil {
 		return err
 	}
 	l, err := x.session.Renew(ctx, id)

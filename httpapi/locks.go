@@ -31,17 +31,17 @@ var lockPaths = map[string]struct{ prefix, suffix string }{
 }
 
 // lockName returns the name of the lock or the election in the path. It may contain slashes.
-func (x *exchange) lockName() (string, error) {
+func (x *exchange) lockName() string {
 	around := lockPaths[x.call.Route]
 	return unescape(strings.TrimSuffix(strings.TrimPrefix(x.call.Path, around.prefix), around.suffix))
 }
 
 // claim returns the name in the path, and the claim that the parameters lease and fence describe.
 func (x *exchange) claim() (name string, c kv.Claim, err error) {
-	name, badName := x.lockName()
+	name = x.lockName()
 	lease, badLease := x.params.lease("lease")
 	fence, badFence := x.params.revision("fence")
-	switch err = cmp.Or(badName, badLease, badFence, x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"), x.rejectEncoding()); {
+	switch err = cmp.Or(badLease, badFence, x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"), x.rejectEncoding()); {
 	case err != nil:
 	case lease == 0:
 		err = badParam("lease", `it is missing; POST {"ttl":"10s"} to /v1/leases, and give the id from its response`)
@@ -104,11 +104,7 @@ func (s *Server) release(ctx context.Context, x *exchange) error {
 
 // getLock serves GET /v1/locks/{name}.
 func (s *Server) getLock(ctx context.Context, x *exchange) error {
-	name, err := x.lockName()
-	if err != nil {
-		return err
-	}
-	q, err := locks.Read(ctx, x.session, name)
+	q, err := locks.Read(ctx, x.session, x.lockName())
 	return x.writeResult(wire.NewLock(q.Holders, q.Waiters), err)
 }
 
@@ -129,11 +125,7 @@ func (s *Server) getLocks(ctx context.Context, x *exchange) error {
 
 // getLeader serves GET /v1/elections/{name}.
 func (s *Server) getLeader(ctx context.Context, x *exchange) error {
-	name, err := x.lockName()
-	if err != nil {
-		return err
-	}
-	it, err := locks.Leader(ctx, x.session, name)
+	it, err := locks.Leader(ctx, x.session, x.lockName())
 	return x.writeResult(wire.NewLeader(locks.ClaimOf(&it)), err)
 }
 
@@ -152,12 +144,8 @@ func (s *Server) proclaim(ctx context.Context, x *exchange) error {
 
 // observe serves GET /v1/elections/{name}/observe.
 func (s *Server) observe(_ context.Context, x *exchange) error {
-	name, err := x.lockName()
-	if err != nil {
-		return err
-	}
 	f := feed{x: x, sse: wantsEvents(x.r.Header)}
-	err = locks.Observe(x.r.Context(), x.session, name, s.cfg.WatchProgress, func(o locks.Observation) error {
+	err := locks.Observe(x.r.Context(), x.session, x.lockName(), s.cfg.WatchProgress, func(o locks.Observation) error {
 		if x.status == 0 && !f.begin() {
 			return io.EOF
 		}

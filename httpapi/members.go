@@ -28,8 +28,7 @@ func (s *Server) postMember(ctx context.Context, x *exchange) error {
 
 // memberOp parses a request that names a member and has no body.
 func (x *exchange) memberOp() (id string, force bool, err error) {
-	id, err = x.pathID("/v1/cluster/members/")
-	return id, x.params.flag("force"), cmp.Or(err, x.params.checkFlags("force"), x.noBody())
+	return x.pathID("/v1/cluster/members/"), x.params.flag("force"), cmp.Or(x.params.checkFlags("force"), x.noBody())
 }
 
 func (s *Server) deleteMember(ctx context.Context, x *exchange) error {

@@ -170,7 +170,7 @@ func (p params) readOptions() (o kv.ReadOptions, err error) {
 }
 
 // pathID returns the element of the path after prefix, percent-decoded.
-func (x *exchange) pathID(prefix string) (string, error) {
+func (x *exchange) pathID(prefix string) string {
 	id, _, _ := strings.Cut(strings.TrimPrefix(x.call.Path, prefix), "/")
 	return unescape(id)
 }

@@ -243,7 +243,7 @@ func (x *exchange) run(rt *route) (err error) {
 			return err
 		}
 	}
-	if !x.call.Write {
+	if !x.call.Write || x.r.Method == http.MethodDelete {
 		if err := x.noBody(); err != nil {
 			return err
 		}

@@ -17,12 +17,9 @@ const backupType = "application/octet-stream"
 // client must receive the file at the minimum rate.
 func (s *Server) getBackup(ctx context.Context, x *exchange) error {
 	opts, err := x.params.readOptions()
-	since, badSince := x.params.revision("since")
+	since, badSince := x.params.revision("since", "revisions begin at 1; leave it out for a full backup")
 	if err := cmp.Or(err, badSince); err != nil {
 		return err
-	}
-	if x.params.has("since") && since == 0 {
-		return badParam("since", "revisions begin at 1; leave it out for a full backup")
 	}
 	b, err := x.session.Backup(ctx, kv.BackupQuery{ReadOptions: opts, Since: since})
 	if err != nil {
@@ -67,7 +64,7 @@ func (s *Server) putBackup(_ context.Context, x *exchange) error {
 	if x.onceKey != "" {
 		return kv.Errorf(kv.CodeInvalidArgument, "a restore takes no Idempotency-Key: retry it if its response was lost; if nothing was written since, that changes nothing")
 	}
-	if err := cmp.Or(x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"), x.params.checkFlags("keep_revisions")); err != nil {
+	if err := x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"); err != nil {
 		return err
 	}
 	// A deadline ends a Read that waits for the client. It does no harm to later requests, because the connection closes.

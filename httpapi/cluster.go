@@ -10,9 +10,6 @@ import (
 
 // getCluster serves GET /v1/cluster. With the parameter health it adds the reports of all members.
 func (s *Server) getCluster(ctx context.Context, x *exchange) error {
-	if err := x.params.checkFlags("health"); err != nil {
-		return err
-	}
 	var c wire.ClusterWithHealth
 	var wg sync.WaitGroup // both parts wait for members that don't respond
 	if x.params.flag("health") {

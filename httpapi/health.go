@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -45,9 +46,6 @@ const plainText = "text/plain; charset=utf-8"
 // describeChecks returns 200 and "ok", or an error with the failed checks. With the parameter verbose it returns 200 or 503, and
 // every check on a line of its own.
 func describeChecks(checks []kv.Check, p params) (status int, text string, err error) {
-	if err := p.checkFlags("verbose"); err != nil {
-		return 0, "", err
-	}
 	status = http.StatusOK
 	var lines, failed []string
 	for _, c := range checks {
@@ -88,11 +86,8 @@ func probeResponse(r *http.Request, id string, checks []kv.Check) (resp *http.Re
 		return etcdHealth(checks)
 	}
 	p, err := parseParams(r.URL.RawQuery, []string{"verbose"})
-	if err != nil {
-		return problemResponse(kv.AsError(err))
-	}
-	status, text, err := describeChecks(checks, p)
-	if err != nil {
+	status, text, notReady := describeChecks(checks, p)
+	if err := cmp.Or(err, p.checkFlags(), notReady); err != nil {
 		return problemResponse(kv.AsError(err))
 	}
 	return lastResponse(status, plainText, []byte(text))

@@ -12,11 +12,7 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-const (
-	pinPrefix = "/v1/pins/"
-	// defaultHistoryLimit is the number of changes in a page, unless the request names another.
-	defaultHistoryLimit = 1000
-)
+const pinPrefix = "/v1/pins/"
 
 // getHistory serves GET /v1/history. It returns a page of the changes of a key, the newest first.
 func (s *Server) getHistory(ctx context.Context, x *exchange) error {
@@ -24,7 +20,7 @@ func (s *Server) getHistory(ctx context.Context, x *exchange) error {
 		return badParam("key", "it is missing; name the key, as in /v1/history?key=app/mode")
 	}
 	opts, err := x.params.readOptions()
-	limit, badLimit := x.params.number("limit", 1, kv.MaxRangeLimit, defaultHistoryLimit)
+	limit, badLimit := x.params.number("limit", 1, kv.MaxRangeLimit, wire.DefaultLimit)
 	if err := cmp.Or(err, badLimit); err != nil {
 		return err
 	}

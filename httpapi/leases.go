@@ -65,7 +65,7 @@ func (s *Server) renewLease(ctx context.Context, x *exchange) error {
 // getLease serves GET /v1/leases/{id}.
 func (s *Server) getLease(ctx context.Context, x *exchange) error {
 	id, err := x.pathLease()
-	if err := cmp.Or(x.params.checkFlags("keys"), err); err != nil {
+	if err != nil {
 		return err
 	}
 	keys := !x.params.has("keys") || x.params.flag("keys")

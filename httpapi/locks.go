@@ -39,27 +39,21 @@ func (x *exchange) lockName() string {
 // claim returns the name in the path, and the claim that the parameters lease and fence describe.
 func (x *exchange) claim() (name string, c kv.Claim, err error) {
 	name = x.lockName()
-	lease, badLease := x.params.lease("lease")
-	fence, badFence := x.params.revision("fence")
-	switch err = cmp.Or(badLease, badFence, x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"), x.rejectEncoding()); {
-	case err != nil:
-	case lease == 0:
+	lease, err := x.params.lease("lease")
+	if err == nil && lease == 0 {
 		err = badParam("lease", `it is missing; POST {"ttl":"10s"} to /v1/leases, and give the id from its response`)
-	case fence == 0 && x.params.has("fence"):
-		err = badParam("fence", "a fence is not 0")
 	}
+	fence, badFence := x.params.revision("fence", "a fence is not 0")
+	err = cmp.Or(err, badFence, x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"), x.rejectEncoding())
 	return name, kv.Claim{Key: locks.Key(name, lease), Lease: lease, Fence: fence}, err
 }
 
 // wait parses the timeout of a request that waits in a queue.
 func (p params) wait() (time.Duration, error) {
-	switch {
-	case !p.has("timeout"):
-		return gate.DefaultTimeout, nil
-	case input.Off(p["timeout"]):
+	if input.Off(p["timeout"]) {
 		return locks.Forever, nil
 	}
-	return p.duration("timeout", 0, kv.MaxTTL)
+	return p.duration("timeout", 0, kv.MaxTTL, gate.DefaultTimeout)
 }
 
 // acquire serves POST of a lock, and of an election, which has a value.

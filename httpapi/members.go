@@ -1,13 +1,14 @@
 package httpapi
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
+
+const memberPrefix = "/v1/cluster/members/"
 
 // postMember serves POST /v1/cluster/members.
 func (s *Server) postMember(ctx context.Context, x *exchange) error {
@@ -26,33 +27,22 @@ func (s *Server) postMember(ctx context.Context, x *exchange) error {
 	return x.writeJSON(status, member)
 }
 
-// memberOp parses a request that names a member and has no body.
-func (x *exchange) memberOp() (id string, force bool, err error) {
-	return x.pathID("/v1/cluster/members/"), x.params.flag("force"), cmp.Or(x.params.checkFlags("force"), x.noBody())
-}
-
 func (s *Server) deleteMember(ctx context.Context, x *exchange) error {
-	id, force, err := x.memberOp()
-	if err != nil {
-		return err
-	}
-	return x.writeDone(x.session.RemoveMember(ctx, id, force))
+	return x.writeDone(x.session.RemoveMember(ctx, x.pathID(memberPrefix), x.params.flag("force")))
 }
 
 func (s *Server) promoteMember(ctx context.Context, x *exchange) error {
-	id, _, err := x.memberOp()
-	if err != nil {
+	if err := x.noBody(); err != nil {
 		return err
 	}
-	return x.writeResult(x.session.Promote(ctx, id))
+	return x.writeResult(x.session.Promote(ctx, x.pathID(memberPrefix)))
 }
 
 func (s *Server) demoteMember(ctx context.Context, x *exchange) error {
-	id, force, err := x.memberOp()
-	if err != nil {
+	if err := x.noBody(); err != nil {
 		return err
 	}
-	return x.writeResult(x.session.Demote(ctx, id, force))
+	return x.writeResult(x.session.Demote(ctx, x.pathID(memberPrefix), x.params.flag("force")))
 }
 
 // postTransfer serves POST /v1/cluster/transfer.

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -69,16 +70,22 @@ func (p params) has(name string) bool {
 	return ok
 }
 
-// flag reports whether a boolean parameter is on. checkFlags must have verified its value.
+// flag reports whether a boolean parameter is on. It must be one of flagParams.
 func (p params) flag(name string) bool {
 	v, ok := p[name]
 	on, _ := input.Bool(v)
 	return on || ok && v == ""
 }
 
-// checkFlags verifies the values of boolean parameters.
-func (p params) checkFlags(names ...string) error {
-	for _, name := range names {
+// flagParams are the boolean parameters of all routes.
+var flagParams = []string{
+	"timing", "redirect", "previous", "reverse", "keys_only", "count_only", "all", "atomic",
+	"keys", "force", "health", "keep_revisions", "verbose",
+}
+
+// checkFlags verifies the values of the boolean parameters.
+func (p params) checkFlags() error {
+	for _, name := range flagParams {
 		if v := p[name]; v != "" {
 			if _, err := input.Bool(v); err != nil {
 				return badParam(name, "%s is neither true nor false", quote(v))
@@ -88,21 +95,29 @@ func (p params) checkFlags(names ...string) error {
 	return nil
 }
 
-func (p params) revision(name string) (kv.Revision, error) {
-	v, ok := p[name]
-	if !ok {
+// revision parses a revision, and returns 0 if the parameter is missing. If ifZero is not empty, it is the complaint
+// about the value 0.
+func (p params) revision(name, ifZero string) (kv.Revision, error) {
+	if !p.has(name) {
 		return 0, nil
 	}
-	n, err := input.Revision(v)
-	if err != nil {
-		return 0, badParam(name, "%s is not a revision (a decimal number)", quote(v))
+	n, err := input.Revision(p[name])
+	switch {
+	case err != nil:
+		return 0, badParam(name, "%s is not a revision (a decimal number)", quote(p[name]))
+	case n == 0 && ifZero != "":
+		return 0, badParam(name, "%s", ifZero)
 	}
 	return kv.Revision(n), nil
 }
 
-// duration parses "1m30s", "7d" or a number of seconds. The result must be between low and high, inclusive.
-func (p params) duration(name string, low, high time.Duration) (time.Duration, error) {
-	v := p[name]
+// duration parses "1m30s", "7d" or a number of seconds. The result must be between low and high, inclusive. It is
+// otherwise if the parameter is missing.
+func (p params) duration(name string, low, high, otherwise time.Duration) (time.Duration, error) {
+	v, ok := p[name]
+	if !ok {
+		return otherwise, nil
+	}
 	d, err := input.Duration(v)
 	if err != nil && !errors.Is(err, input.ErrRange) {
 		return 0, badParam(name, "%s: %v", quote(v), err)
@@ -148,25 +163,22 @@ func (p params) readOptions() (o kv.ReadOptions, err error) {
 	if !ok || (p.has("consistency") && p["consistency"] == "") {
 		return o, badParam("consistency", "%s is unknown; use linearizable, leader or stale", quote(p["consistency"]))
 	}
-	o.Consistency = level
-	if o.Revision, err = p.revision("revision"); err != nil {
-		return o, err
+	if p.has("max_staleness") && level != kv.Stale {
+		return o, badParam("max_staleness", "it goes with consistency=stale; the other levels are never stale")
 	}
-	if p.has("revision") && o.Revision == 0 {
-		return o, badParam("revision", "revisions begin at 1")
+	rev, badRev := p.revision("revision", "revisions begin at 1")
+	minRev, badMinRev := p.revision("min_revision", "")
+	staleness, badStaleness := p.duration("max_staleness", time.Millisecond, kv.MaxTTL, 0)
+	o = kv.ReadOptions{Consistency: level, Revision: rev, MinRevision: minRev, MaxStaleness: staleness}
+	return o, cmp.Or(badRev, badMinRev, badStaleness)
+}
+
+// reject returns an error with the complaint why if p has one of the parameters.
+func (p params) reject(why string, names ...string) error {
+	if i := slices.IndexFunc(names, p.has); i >= 0 {
+		return badParam(names[i], "%s", why)
 	}
-	if o.MinRevision, err = p.revision("min_revision"); err != nil {
-		return o, err
-	}
-	if p.has("max_staleness") {
-		if level != kv.Stale {
-			return o, badParam("max_staleness", "it goes with consistency=stale; the other levels are never stale")
-		}
-		if o.MaxStaleness, err = p.duration("max_staleness", time.Millisecond, kv.MaxTTL); err != nil {
-			return o, err
-		}
-	}
-	return o, nil
+	return nil
 }
 
 // pathID returns the element of the path after prefix, percent-decoded.

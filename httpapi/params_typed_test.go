@@ -14,7 +14,7 @@ func TestParametersAreReadAsTyped(t *testing.T) {
 	o, badOptions := p.readOptions()
 	limit, badLimit := p.number("limit", 1, 100, 0)
 	ttl, badTTL := p.ttl()
-	if err := cmp.Or(err, badOptions, badLimit, badTTL, p.checkFlags("reverse", "atomic")); err != nil {
+	if err := cmp.Or(err, badOptions, badLimit, badTTL, p.checkFlags()); err != nil {
 		t.Fatal(err)
 	}
 	if o.Consistency != kv.Stale || o.MaxStaleness != 24*time.Hour || o.Revision != 10 || limit != 10 || ttl != 0 || !p.flag("reverse") || p.flag("atomic") {

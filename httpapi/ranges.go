@@ -83,7 +83,7 @@ func (x *exchange) parseListing(stream bool) (*listing, error) {
 	r, badRange := p.rangeOf()
 	opts, badOptions := p.readOptions()
 	limit, badLimit := p.number("limit", 1, kv.MaxRangeLimit, wire.DefaultLimit)
-	if err := cmp.Or(p.checkFlags("reverse", "keys_only", "count_only"), badRange, badOptions, badLimit); err != nil {
+	if err := cmp.Or(badRange, badOptions, badLimit); err != nil {
 		return nil, err
 	}
 	l := &listing{scan: kv.Scan{Range: r}, opts: opts, limit: limit}
@@ -94,10 +94,9 @@ func (x *exchange) parseListing(stream bool) (*listing, error) {
 		return nil, badParam("delimiter", "it has at least one byte, for example delimiter=/")
 	}
 	if stream {
-		for _, name := range []string{"limit", "after", "count_only"} {
-			if p.has(name) {
-				return nil, badParam(name, "it is for pages; a stream of application/x-ndjson has all of the range")
-			}
+		const why = "it is for pages; a stream of application/x-ndjson has all of the range"
+		if err := p.reject(why, "limit", "after", "count_only"); err != nil {
+			return nil, err
 		}
 	}
 	l.rest = l.scan
@@ -122,7 +121,7 @@ func (x *exchange) parseListing(stream bool) (*listing, error) {
 func (s *Server) deleteRange(ctx context.Context, x *exchange) error {
 	p := x.params
 	r, err := p.rangeOf()
-	if err := cmp.Or(p.checkFlags("all", "atomic"), err); err != nil {
+	if err != nil {
 		return err
 	}
 	all := p.flag("all")

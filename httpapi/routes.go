@@ -79,7 +79,7 @@ func (s *Server) routeTable() []route {
 	follow := func(h handler, params ...string) map[string]endpoint {
 		return map[string]endpoint{http.MethodGet: {handle: h, params: params, follows: true}}
 	}
-	const member = "/v1/cluster/members/{id:[^/]+}"
+	const member = memberPrefix + "{id:[^/]+}"
 	const lease, election = leasePrefix + "{id:[^/]+}", electionPrefix + "{name:.+}"
 	release := endpoint{handle: s.release, params: []string{"lease", "fence"}, leader: true}
 	all := func() []kv.Check { return append(s.liveness(), s.cfg.Store.Ready()...) }
@@ -263,11 +263,11 @@ func (x *exchange) run(rt *route) (err error) {
 // parseQuery returns the parameters of a request for e, and sets the call's timeout.
 func (x *exchange) parseQuery(e endpoint) (params, error) {
 	p, err := parseParams(x.r.URL.RawQuery, x.allowed)
-	if err := cmp.Or(err, p.checkFlags("timing", "redirect", "previous")); err != nil {
+	if err := cmp.Or(err, p.checkFlags()); err != nil {
 		return nil, err
 	}
-	if p.has("timeout") && !e.waits {
-		timeout, err := p.duration("timeout", minTimeout, MaxTimeout)
+	if !e.waits {
+		timeout, err := p.duration("timeout", minTimeout, MaxTimeout, x.call.Timeout)
 		if err != nil {
 			return p, err
 		}

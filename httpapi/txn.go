@@ -33,10 +33,9 @@ func (s *Server) postTxn(ctx context.Context, x *exchange) error {
 	if t.ReadOnly() {
 		return x.readTxn(ctx, t)
 	}
-	for _, name := range readParams() {
-		if x.params.has(name) {
-			return badParam(name, "it is for transactions that only get and range; one that can change a key is always linearizable")
-		}
+	const why = "it is for transactions that only get and range; one that can change a key is always linearizable"
+	if err := x.params.reject(why, readParams()...); err != nil {
+		return err
 	}
 	if redirected, err := x.redirect(ctx); redirected || err != nil {
 		return err

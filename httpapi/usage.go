@@ -11,14 +11,11 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-// defaultUsageLimit is the number of directories in one response, unless the request names another.
-const defaultUsageLimit = 1000
-
 // getUsage serves GET /v1/usage. It returns what directories hold.
 func (s *Server) getUsage(ctx context.Context, x *exchange) error {
 	opts, err := x.params.readOptions()
 	depth, badDepth := x.params.number("depth", 0, kv.MaxDirectoryLevels, 1)
-	limit, badLimit := x.params.number("limit", 1, kv.MaxUsageLimit, defaultUsageLimit)
+	limit, badLimit := x.params.number("limit", 1, kv.MaxUsageLimit, wire.DefaultLimit)
 	if err := cmp.Or(err, badDepth, badLimit); err != nil {
 		return err
 	}

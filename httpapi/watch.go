@@ -46,27 +46,16 @@ func (x *exchange) parseWatch() (q kv.Watch, err error) {
 	p := x.params
 	q = kv.Watch{Previous: p.flag("previous"), Progress: x.s.cfg.WatchProgress}
 	if p.has("key") {
-		for _, name := range rangeParams() {
-			if p.has(name) {
-				return q, badParam(name, "it does not go with key; watch a key or a range")
-			}
-		}
-		key, err := x.key()
-		if err != nil {
-			return q, err
-		}
+		key, badKey := x.key()
 		q.Range = kv.Range{Start: key, End: key + "\x00"}
-	} else if q.Range, err = p.rangeOf(); err != nil {
-		return q, err
+		err = cmp.Or(p.reject("it does not go with key; watch a key or a range", rangeParams()...), badKey)
+	} else {
+		q.Range, err = p.rangeOf()
 	}
-	if q.From, err = p.revision("from"); err != nil {
-		return q, err
-	}
-	if p.has("from") && q.From == 0 {
-		return q, badParam("from", "revisions begin at 1; leave it out to watch from now on")
-	}
-	last, ok, err := singleHeader(x.r.Header, "Last-Event-ID")
-	if err != nil || !ok || last == "" {
+	from, badFrom := p.revision("from", "revisions begin at 1; leave it out to watch from now on")
+	last, _, badLast := singleHeader(x.r.Header, "Last-Event-ID")
+	q.From = from
+	if err := cmp.Or(err, badFrom, badLast); err != nil || last == "" {
 		return q, err
 	}
 	n, err := input.Revision(last)

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"cmp"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -84,38 +85,27 @@ func singleHeader(h http.Header, name string) (string, bool, error) {
 	return "", false, kv.Errorf(kv.CodeInvalidArgument, "header %s is given twice", name)
 }
 
+// listedTag matches the first tag of a list, and the separator after it.
+var listedTag = regexp.MustCompile(`^(W/)?"[^"]*"[ \t]*(,[, \t]*|$)`)
+
 // noneMatch evaluates the If-None-Match header of a read: a list of tags, compared weakly, or *. It reports whether the
 // response is 304. A tag that is not a revision matches nothing.
 func noneMatch(h http.Header, r kv.Revision) (notModified bool, err error) {
-	bad := func() error {
-		return kv.Errorf(kv.CodeInvalidArgument, `If-None-Match takes * or a list of tags in quotes, as ETag shows them, for example If-None-Match: "42"`)
-	}
 	for _, line := range h.Values("If-None-Match") {
 		rest := strings.Trim(line, " \t")
 		if rest == "*" {
 			return true, nil
 		}
 		for rest != "" {
-			rest = strings.TrimPrefix(rest, "W/")
-			if !strings.HasPrefix(rest, `"`) {
-				return false, bad()
+			tag := listedTag.FindString(rest)
+			if tag == "" {
+				return false, kv.Errorf(kv.CodeInvalidArgument, `If-None-Match takes * or a list of tags in quotes, `+
+					`as ETag shows them, for example If-None-Match: "42"`)
 			}
-			end := strings.IndexByte(rest[1:], '"')
-			if end < 0 {
-				return false, bad()
-			}
-			tag := rest[:end+2]
-			if rev, ok := wire.ParseETag(tag); ok && rev == r {
+			if rev, ok := wire.ParseETag(strings.TrimRight(tag, ", \t")); ok && rev == r {
 				notModified = true
 			}
-			rest = strings.TrimLeft(rest[end+2:], " \t")
-			if rest == "" {
-				break
-			}
-			if !strings.HasPrefix(rest, ",") {
-				return false, bad()
-			}
-			rest = strings.TrimLeft(rest, ", \t")
+			rest = rest[len(tag):]
 		}
 	}
 	return notModified, nil
@@ -128,58 +118,34 @@ type byteRange struct{ from, to int } // to is exclusive
 // header is missing, malformed, has another unit than bytes or names several ranges. RFC 9110 allows a server to ignore
 // such a header.
 func parseRange(h http.Header, size int) (r byteRange, ok bool, err error) {
+	const digits = "0123456789"
 	v := h.Values("Range")
 	if len(v) != 1 {
 		return r, false, nil
 	}
-	unit, spec, found := strings.Cut(v[0], "=")
-	if !found || !strings.EqualFold(strings.TrimSpace(unit), "bytes") || strings.Contains(spec, ",") {
-		return r, false, nil
-	}
+	unit, spec, _ := strings.Cut(v[0], "=")
 	first, last, found := strings.Cut(strings.TrimSpace(spec), "-")
-	if !found {
+	numeric := found && first+last != "" && strings.Trim(first, digits) == "" && strings.Trim(last, digits) == ""
+	if !numeric || !strings.EqualFold(strings.TrimSpace(unit), "bytes") {
 		return r, false, nil
 	}
-	if first == "" { // the last N bytes
-		n, good := rangeNumber(last)
-		if !good {
-			return r, false, nil
-		}
-		if n == 0 || size == 0 {
-			return r, false, &rangeError{size}
-		}
-		return byteRange{max(0, size-n), size}, true, nil
-	}
-	from, good := rangeNumber(first)
-	if !good {
+	// Atoi returns the highest int for a number that doesn't fit, which is bigger than any value's size.
+	from, _ := strconv.Atoi(first)
+	to, _ := strconv.Atoi(last)
+	switch {
+	case first == "": // the last N bytes
+		r = byteRange{max(0, size-to), size}
+	case last == "":
+		r = byteRange{from, size}
+	case to < from:
 		return r, false, nil
+	default:
+		r = byteRange{from, min(to, size-1) + 1}
 	}
-	to := size
-	if last != "" {
-		n, good := rangeNumber(last)
-		if !good || n < from {
-			return r, false, nil
-		}
-		if n < size {
-			to = n + 1
-		}
-	}
-	if from >= size {
+	if r.from >= size {
 		return r, false, &rangeError{size}
 	}
-	return byteRange{from, to}, true, nil
-}
-
-// rangeNumber parses digits. A number that doesn't fit an int is replaced by one that is bigger than any value's size.
-func rangeNumber(s string) (int, bool) {
-	if s == "" || strings.Trim(s, "0123456789") != "" {
-		return 0, false
-	}
-	n, err := strconv.Atoi(s)
-	if err != nil {
-		return int(^uint(0)>>1) - 1, true
-	}
-	return n, true
+	return r, true, nil
 }
 
 // wantsRange reports whether the Range header applies: there is no If-Range header, or it has the tag of revision r. A tag that

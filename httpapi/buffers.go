@@ -38,37 +38,28 @@ func (p *bufferPool) put(b *[]byte) {
 	}
 }
 
-// pieces builds the body of a response step by step. It sends a short body whole, with its Content-Length, and a longer
-// one in pieces, so that memory doesn't grow with the response. The caller appends to buf and calls next between the steps.
+// pieces sends a body in pieces of about size bytes, so that memory doesn't grow with the response. The caller appends
+// to buf, and calls spill between its steps.
 type pieces struct {
-	x      *exchange
-	status int
-	kind   string // content type
-	buf    []byte
-	begun  bool
-	err    error // of the first write that failed, because the client is gone
+	x    *exchange
+	size int
+	buf  []byte
+	err  error // of the first write that failed, because the client is gone
 }
 
-// next sends buf if it holds at least pieceBytes.
-func (p *pieces) next() {
-	if len(p.buf) >= pieceBytes {
-		p.send()
-	}
-}
-
-// spill sends buf once it holds pieceBytes, and returns the buffer to append to.
+// spill takes the buffer, sends it if it is long enough, and returns the buffer to continue with.
 func (p *pieces) spill(buf []byte) []byte {
 	p.buf = buf
-	p.next()
+	if len(buf) >= p.size {
+		p.send()
+	}
 	return p.buf
 }
 
+// send sends buf unless an earlier write failed. If the response has not begun, it begins with status 200.
 func (p *pieces) send() {
-	if !p.begun {
-		p.begun = true
+	if p.x.status == 0 {
 		p.x.keepBuffer(p.buf)
-		p.x.Header().Set("Content-Type", p.kind)
-		p.x.WriteHeader(p.status)
 	}
 	if p.err == nil {
 		_, p.err = p.x.Write(p.buf)
@@ -76,22 +67,31 @@ func (p *pieces) send() {
 	p.buf = p.buf[:0]
 }
 
+// flush is send, and makes the bytes leave the buffers of the HTTP server.
+func (p *pieces) flush() {
+	p.send()
+	if p.err == nil {
+		p.err = p.x.flush()
+	}
+}
+
 // writeParts responds with the JSON that build appends to a buffer. build calls next after each part, so that a long response
 // is never in memory as a whole: the JSON form of a value can be six times as long as the value, and only the value counts
-// for the admission.
+// for the admission. A short response is sent whole, with its Content-Length.
 func (x *exchange) writeParts(build func(buf []byte, next func([]byte) []byte) []byte) error {
+	x.setHeader("Content-Type", "application/json")
 	buf := x.s.buffers.get()
-	out := pieces{x: x, status: http.StatusOK, kind: "application/json", buf: *buf}
+	out := pieces{x: x, size: pieceBytes, buf: *buf}
 	*buf = append(build(out.buf, out.spill), '\n')
-	if !out.begun && len(*buf) <= budget.FreeBytes {
+	if x.status == 0 && len(*buf) <= budget.FreeBytes {
 		// A client that doesn't read must not keep the whole buffer.
 		body := bytes.Clone(*buf)
 		x.s.buffers.put(buf)
-		return x.writeBytes(out.status, out.kind, body)
+		return x.writeBytes(http.StatusOK, "", body)
 	}
 	defer x.s.buffers.put(buf)
 	out.buf = *buf
-	if out.begun {
+	if x.status != 0 {
 		out.send()
 		return nil
 	}
@@ -100,7 +100,7 @@ func (x *exchange) writeParts(build func(buf []byte, next func([]byte) []byte) [
 	} else if err := x.call.Hold.Keep(int64(cap(out.buf))); err != nil {
 		return err
 	}
-	return x.writeBytes(out.status, out.kind, out.buf)
+	return x.writeBytes(http.StatusOK, "", out.buf)
 }
 
 // keepBuffer counts the buffer of a response that can no longer be rejected. If responses have no memory left, it takes that

@@ -32,6 +32,12 @@ func (x *exchange) writeResult(v any, err error) error {
 	return x.writeJSON(http.StatusOK, v)
 }
 
+// appendJSONLine appends v in JSON and a line feed. v must consist of strings and numbers, which always marshal.
+func appendJSONLine(dst []byte, v any) []byte {
+	text, _ := wire.Marshal(v)
+	return append(append(dst, text...), '\n')
+}
+
 // readForm reads the request's body, which may have at most MaxAdminBodyBytes, parses it strictly into form and returns
 // it. If optional is set, an empty body leaves form unchanged.
 func (x *exchange) readForm(optional bool, form any) (body []byte, err error) {

@@ -138,7 +138,7 @@ func (s *Server) proclaim(ctx context.Context, x *exchange) error {
 
 // observe serves GET /v1/elections/{name}/observe.
 func (s *Server) observe(_ context.Context, x *exchange) error {
-	f := feed{x: x, sse: wantsEvents(x.r.Header)}
+	f := newFeed(x, false)
 	err := locks.Observe(x.r.Context(), x.session, x.lockName(), s.cfg.WatchProgress, func(o locks.Observation) error {
 		if x.status == 0 && !f.begin() {
 			return io.EOF

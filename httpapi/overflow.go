@@ -50,8 +50,7 @@ func writeRejection(w io.Writer, why *kv.Error) error {
 
 func problemResponse(why *kv.Error) *http.Response {
 	p := wire.NewProblem(why)
-	body, _ := wire.Marshal(p) // strings and numbers always marshal
-	return lastResponse(p.Status, wire.ProblemType, append(body, '\n'))
+	return lastResponse(p.Status, wire.ProblemType, appendJSONLine(nil, p))
 }
 
 // lastResponse returns an HTTP/1 response that ends its connection.

@@ -128,10 +128,7 @@ func (x *exchange) writeProblem(err error) {
 	x.failure = e
 	x.logProblem(e, p.Status)
 
-	body, err := wire.Marshal(p)
-	if err != nil { // strings and numbers always marshal
-		body = []byte(`{}`)
-	}
+	body, _ := wire.Marshal(p) // strings and numbers always marshal
 	h.Set("Content-Type", wire.ProblemType)
 	h.Set("Content-Length", strconv.Itoa(len(body)+1))
 	x.WriteHeader(p.Status)

@@ -18,27 +18,28 @@ func (s *Server) streamRange(ctx context.Context, x *exchange, l *listing) error
 	}
 	defer sc.Close()
 	x.Header().Set("Content-Type", ndjson)
-	if x.r.Method == http.MethodHead {
-		x.WriteHeader(http.StatusOK)
+	x.WriteHeader(http.StatusOK)
+	if x.r.Method == http.MethodHead || x.flush() != nil { // the first value may have to wait for memory
 		return nil
 	}
 	buf := s.buffers.get()
 	defer s.buffers.put(buf)
-	out := &pieces{x: x, status: http.StatusOK, kind: ndjson, buf: *buf, begun: true}
-	x.WriteHeader(http.StatusOK)
-	if x.flush() != nil { // the first value may have to wait for memory
-		return nil // the client is gone
-	}
+	out := &pieces{x: x, size: pieceBytes, buf: *buf}
 	count, err := out.lines(sc, l.scan.KeysOnly)
 	*buf = out.buf
 	switch {
-	case out.err != nil:
-		return nil // the client is gone
+	case out.err != nil: // the client is gone
 	case err != nil:
-		out.breakOff(cmp.Or(s.gate.Stopping(), err))
+		// The last line names the error. The connection is aborted too, so that no client takes the response for
+		// complete.
+		problem, _ := x.problemOf(cmp.Or(s.gate.Stopping(), err))
+		out.buf = appendJSONLine(out.buf, wire.StreamMarker{Error: problem})
+		out.flush()
+		panic(http.ErrAbortHandler)
+	default:
+		out.buf = appendJSONLine(out.buf, wire.EndExport(sc.Revision(), count))
+		out.send()
 	}
-	out.mark(wire.EndExport(sc.Revision(), count))
-	*buf = out.buf
 	return nil
 }
 
@@ -54,9 +55,8 @@ func (p *pieces) lines(sc kv.Scanner, bare bool) (count uint64, err error) {
 		default:
 			p.buf = wire.AppendStreamItem(p.buf, &e.Item, p.spill)
 		}
-		p.buf = append(p.buf, '\n')
+		p.spill(append(p.buf, '\n'))
 		count++
-		p.next()
 		if len(p.buf) > before { // nothing was sent
 			continue
 		}
@@ -65,22 +65,4 @@ func (p *pieces) lines(sc kv.Scanner, bare bool) (count uint64, err error) {
 		}
 	}
 	return count, sc.Err()
-}
-
-// mark adds a line that is not an item, and sends buf.
-func (p *pieces) mark(m wire.StreamMarker) {
-	text, err := wire.Marshal(m)
-	if err == nil { // strings and numbers always marshal
-		p.buf = append(append(p.buf, text...), '\n')
-		p.send()
-	}
-}
-
-// breakOff ends an incomplete response with a line that names the error. It also aborts the connection, so that no client
-// takes the response for complete.
-func (p *pieces) breakOff(err error) {
-	problem, _ := p.x.problemOf(err)
-	p.mark(wire.StreamMarker{Error: problem})
-	_ = p.x.flush() // an error means that the client is gone
-	panic(http.ErrAbortHandler)
 }

@@ -28,7 +28,7 @@ func (s *Server) getWatch(ctx context.Context, x *exchange) error {
 	}
 	defer w.Close()
 
-	f := feed{x: x, w: w, from: q.From, sse: wantsEvents(x.r.Header), previous: q.Previous}
+	f := newFeed(x, q.Previous)
 	if !f.begin() {
 		return nil
 	}
@@ -37,7 +37,7 @@ func (s *Server) getWatch(ctx context.Context, x *exchange) error {
 		f.mark("progress", w.Revision(), wire.AppendProgress)
 	}
 	f.flush()
-	f.run(life)
+	f.run(life, w, q.From)
 	return nil
 }
 
@@ -68,13 +68,13 @@ func (x *exchange) parseWatch() (q kv.Watch, err error) {
 
 // feed sends the events of a watch to one client.
 type feed struct {
-	x        *exchange
-	w        kv.Watcher
-	from     kv.Revision // as the client asked, 0 for the newest
+	pieces   // its buf is from the pool, while events are being sent
 	sse      bool
 	previous bool
-	buf      []byte // from the pool, while events are being sent
-	err      error  // of the first write that failed, because the client is gone
+}
+
+func newFeed(x *exchange, previous bool) *feed {
+	return &feed{pieces{x: x, size: watchPieceBytes}, wantsEvents(x.r.Header), previous}
 }
 
 // begin sends the headers, and reports whether the response has a body.
@@ -90,11 +90,12 @@ func (f *feed) begin() bool {
 	return f.x.r.Method != http.MethodHead
 }
 
-// run sends events until the watch, the client or the server ends it.
-func (f *feed) run(ctx context.Context) {
+// run sends the events of w until the watch, the client or the server ends it. from is the revision that the client
+// asked for, or 0 for the newest.
+func (f *feed) run(ctx context.Context, w kv.Watcher, from kv.Revision) {
 	marked := time.Now()
 	for f.err == nil {
-		b, err := f.w.Next(ctx)
+		b, err := w.Next(ctx)
 		if err != nil {
 			if f.x.r.Context().Err() == nil {
 				f.fail(err)
@@ -118,7 +119,7 @@ func (f *feed) run(ctx context.Context) {
 		f.flush()
 		*pooled, f.buf = f.buf, nil
 		f.x.s.eventBuffers.put(pooled)
-		if b.Restored && b.Revision != f.from {
+		if b.Restored && b.Revision != from {
 			return // the client must read the data again
 		}
 	}
@@ -161,15 +162,6 @@ func (f *feed) tail() string {
 	return "\n"
 }
 
-// spill takes the buffer, sends it if it is long enough, and returns the buffer to continue with.
-func (f *feed) spill(buf []byte) []byte {
-	f.buf = buf
-	if len(buf) >= watchPieceBytes {
-		f.write()
-	}
-	return f.buf
-}
-
 // mark sends a line about revision rev that is no event of a key.
 func (f *feed) mark(kind string, rev kv.Revision, line func([]byte, kv.Revision) []byte) {
 	f.buf = append(line(f.head(kind, rev, true), rev), f.tail()...)
@@ -181,20 +173,4 @@ func (f *feed) fail(err error) {
 	f.x.logProblem(e, http.StatusOK)
 	f.buf = append(append(f.head("error", 0, false), watchFailure(p)...), f.tail()...)
 	f.flush()
-}
-
-// write sends buf unless an earlier write failed.
-func (f *feed) write() {
-	if f.err == nil {
-		_, f.err = f.x.Write(f.buf)
-	}
-	f.buf = f.buf[:0]
-}
-
-// flush sends all buffered events.
-func (f *feed) flush() {
-	f.write()
-	if f.err == nil {
-		f.err = f.x.flush()
-	}
 }

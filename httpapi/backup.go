@@ -3,7 +3,9 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
+	"os"
 	"time"
 
 	"github.com/settkv/sett/backup"
@@ -70,7 +72,7 @@ func (s *Server) putBackup(_ context.Context, x *exchange) error {
 	// A deadline ends a Read that waits for the client. It does no harm to later requests, because the connection closes.
 	defer context.AfterFunc(s.gate.Draining, func() { _ = x.ctl.SetReadDeadline(time.Now()) })()
 	res, err := x.session.Restore(&x.body, x.params.flag("keep_revisions"))
-	if err != nil && x.body.slow {
+	if err != nil && errors.Is(x.body.err, os.ErrDeadlineExceeded) {
 		return cmp.Or(s.gate.Stopping(), errSlowBody(err))
 	}
 	return x.writeResult(wire.NewRestored(res), err)

@@ -26,7 +26,7 @@ type bodyState struct {
 	left int         // bytes until the read deadline moves
 	last time.Time   // end of the last Read of a body without a deadline
 	eof  atomic.Bool // the whole body has been read
-	slow bool        // reading ended at a deadline
+	err  error       // of the read from the client that failed
 	// client is nil until the first Read, and for the calls of a batch.
 	client *gate.Transfer
 	// begun is set by the first Read, which asks a client that sent Expect: 100-continue for the body.
@@ -118,7 +118,7 @@ func (b *bodyState) Read(p []byte) (int, error) {
 	}
 	if err != nil {
 		b.eof.Store(errors.Is(err, io.EOF))
-		b.slow = errors.Is(err, os.ErrDeadlineExceeded)
+		b.err = err
 	}
 	return n, err
 }
@@ -284,7 +284,9 @@ func (x *exchange) bodyError(err error, what string, limit uint64) error {
 		return ended
 	case errors.As(err, &tooBig):
 		return kv.TooLarge(what, limit)
-	case x.body.slow:
+	case !errors.Is(err, x.body.err): // a decoder has rejected what it read
+		return errEncoding(err)
+	case errors.Is(err, os.ErrDeadlineExceeded):
 		return errSlowBody(err)
 	}
 	e := kv.NotApplied(kv.CodeInvalidArgument, "the body could not be read: it ended early or is badly framed")

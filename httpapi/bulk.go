@@ -24,14 +24,6 @@ const (
 	minLineBytes = int64(len(`{"delete":"k"}`))
 )
 
-// loaded is the progress of a bulk load.
-type loaded struct {
-	applied uint64 // lines that put or delete a key
-	leased  uint64 // those of them that were skipped for their lease
-	begun   bool   // the line that begins a load was read
-	ended   bool   // the line that ends a load was read
-}
-
 // postBulk serves POST /v1/kv without a key: a bulk load.
 func (s *Server) postBulk(_ context.Context, x *exchange) error {
 	kind, _, err := mime.ParseMediaType(x.r.Header.Get("Content-Type"))
@@ -53,49 +45,36 @@ func (s *Server) postBulk(_ context.Context, x *exchange) error {
 	if err := x.call.Grow(gate.RequestBytes + weight); err != nil {
 		return err
 	}
-	var at loaded
-	_ = x.session.Load(func(apply gate.Apply) error { // err is the same error, with the progress of the load
-		at, err = x.load(apply)
-		return err
-	})
-	return x.writeResult(wire.Loaded{Applied: at.applied, Revision: x.call.Revision, SkippedLeased: at.leased}, err)
+	x.loaded = &loaded{}
+	err = x.session.Load(x.load)
+	result := wire.Loaded{Applied: x.loaded.applied, Revision: x.call.Revision, SkippedLeased: x.loaded.skippedLeased}
+	return x.writeResult(result, err)
 }
 
 // load reads the body in batches. It applies one batch while it reads the next.
-func (x *exchange) load(apply gate.Apply) (at loaded, err error) {
+func (x *exchange) load(apply gate.Apply) error {
 	stop := make(chan struct{})
-	in := &batchReader{x: x, limit: x.s.cfg.Store.Settings().MaxRequestBytes, stop: stop, out: make(chan batch)}
+	in := &batchReader{x: x, limit: x.s.cfg.Store.Settings().MaxRequestBytes, stop: stop, out: make(chan []byte)}
 	endReading := x.body.readAside(stop, in.run)
 	defer endReading()
-	given := false
-	for b := range in.out {
-		given = true
-		if at, err = x.loadBatch(b, at, apply); err != nil {
-			break
+	for lines := range in.out {
+		if err := x.loadBatch(lines, apply); err != nil {
+			return err
 		}
 	}
-	if !given && in.err == nil {
-		at, err = x.loadBatch(batch{}, at, apply)
+	if x.loaded.lines == 0 && in.err == nil {
+		return x.loadBatch(nil, apply)
 	}
-	if err == nil && in.err != nil {
-		err = &loadError{err: in.err, line: in.errLine, applied: at.applied}
-	}
-	return at, err
+	return in.err
 }
 
-// loadBatch applies all lines of b before the first bad one in one transaction. It returns the progress of the load.
-func (x *exchange) loadBatch(b batch, at loaded, apply gate.Apply) (loaded, error) {
-	fail := func(err error, line uint64) (loaded, error) {
-		return at, &loadError{err: err, line: line, applied: at.applied}
-	}
-	if at.ended {
-		for i, line := range bytes.Split(b.data, []byte{'\n'}) {
-			if len(bytes.TrimSpace(line)) > 0 {
-				n := b.lines + uint64(i) + 1
-				return fail(errLine(n, errAfterEnd()), n)
-			}
-		}
-		return at, nil
+// loadBatch applies all lines before the first bad one in one transaction, and then advances x.loaded.
+func (x *exchange) loadBatch(lines []byte, apply gate.Apply) error {
+	p := lineParser{json: wire.LineParser{Limits: x.s.cfg.Store.Settings()}, loaded: *x.loaded}
+	if p.ended { // only empty lines may follow
+		err := p.parse(lines)
+		*x.loaded = p.loaded
+		return err
 	}
 	ctx := x.r.Context()
 	if ctx.Err() != nil { // over HTTP/1 a failed read ends it, but the complete lines before that must be applied
@@ -105,29 +84,18 @@ func (x *exchange) loadBatch(b batch, at loaded, apply gate.Apply) (loaded, erro
 	defer cancel()
 	now, err := x.s.cfg.Store.Now(wait)
 	if err != nil {
-		return fail(err, 0)
+		return err
 	}
-	p := lineParser{
-		json: wire.LineParser{Limits: x.s.cfg.Store.Settings()}, now: now, lines: b.lines, applied: at.applied, begun: at.begun,
-	}
-	badLine := p.parse(b.data)
+	p.now = now
+	badLine := p.parse(lines)
 	if len(p.ops) > 0 || badLine == nil {
 		// A batch that changes no key is proposed too, because the response names the revision at which it was decided.
 		if err := apply(ctx, p.ops); err != nil {
-			return fail(err, 0)
+			return err
 		}
 	}
-	at = loaded{p.applied, at.leased + p.skippedLeased, p.begun, p.ended}
-	if badLine != nil {
-		return fail(errLine(p.lines, badLine), p.lines)
-	}
-	return at, nil
-}
-
-// batch holds whole lines of a bulk load.
-type batch struct {
-	data  []byte
-	lines uint64 // lines of the load before this batch
+	*x.loaded = p.loaded
+	return badLine
 }
 
 // batchReader splits the body into batches. It passes a batch on when it is full, or as soon as load waits for one. So
@@ -137,11 +105,9 @@ type batchReader struct {
 	x     *exchange
 	limit uint64 // of a line, in bytes
 	stop  <-chan struct{}
-	out   chan batch
-	// err is the reason why the body was not read to its end, and errLine the number of the bad line, or 0 if no line is
-	// bad. Both are set before out is closed.
-	err     error
-	errLine uint64
+	out   chan []byte // gets whole lines
+	// err is the reason why the body was not read to its end. It is set before out is closed.
+	err error
 
 	buf     []byte
 	end     int    // of the last whole line in buf
@@ -152,116 +118,88 @@ type batchReader struct {
 
 func (r *batchReader) run() {
 	defer close(r.out)
+	r.err = r.read()
+	r.handOver(true)
+}
+
+// read reads the body up to its end or the first error. Whole lines may be left in buf.
+func (r *batchReader) read() error {
 	r.buf = make([]byte, 0, firstReadBytes)
-	body := &lastError{r: &r.x.body}
-	text := input.Text(body)
+	text := input.Text(&r.x.body)
 	for {
-		if len(r.buf) == cap(r.buf) && !r.makeSpace() {
-			return
+		if err := r.makeSpace(); err != nil {
+			return err
 		}
 		n, err := text.Read(r.buf[len(r.buf):cap(r.buf)])
 		r.buf = r.buf[:len(r.buf)+n]
-		if !r.scan() {
-			return
+		if err := r.scan(); err != nil {
+			return err
 		}
 		switch {
 		case errors.Is(err, io.EOF):
-			if len(r.buf) > r.end {
-				r.lines++
-				r.end = len(r.buf)
-			}
-			r.handOver(true)
-			return
-		case errors.Is(err, errBodyStopped):
-			return
+			r.end = len(r.buf) // the last line needs no line feed
+			return nil
 		case err != nil:
-			if !r.handOver(true) {
-				return
-			}
-			r.err = errEncoding(err)
-			if errors.Is(err, body.err) {
-				r.err = r.x.bodyError(err, "line", r.limit)
-			}
-			return
-		}
-		if (r.x.r.ContentLength < 0 || r.end >= firstReadBytes) && !r.handOver(false) {
-			return
+			return r.x.bodyError(err, "line", r.limit)
+		case r.x.r.ContentLength < 0 || r.end >= firstReadBytes:
+			r.handOver(false)
 		}
 	}
 }
 
-// lastError keeps the last error of r, which tells a failure of the connection from invalid text.
-type lastError struct {
-	r   io.Reader
-	err error
-}
-
-func (l *lastError) Read(p []byte) (n int, err error) {
-	n, l.err = l.r.Read(p)
-	return n, l.err
-}
-
-// makeSpace makes space in buf: it passes the whole lines on, or grows buf for a long line. It reports whether reading goes on.
-func (r *batchReader) makeSpace() bool {
-	if r.end > 0 && cap(r.buf) >= batchBytes {
-		return r.handOver(true)
-	}
+// makeSpace makes space in buf if it is full: it passes the whole lines on, or grows buf for a long line.
+func (r *batchReader) makeSpace() error {
 	size := 2 * cap(r.buf)
-	if size > batchBytes {
+	switch {
+	case len(r.buf) < cap(r.buf):
+		return nil
+	case r.end > 0 && cap(r.buf) >= batchBytes:
+		r.handOver(true)
+		return nil
+	case size > batchBytes:
 		if err := r.x.body.grow(2 * int64(size-cap(r.buf))); err != nil {
-			r.err = err
-			return false
+			return err
 		}
 	}
 	r.buf = append(make([]byte, 0, size), r.buf...)
-	return true
+	return nil
 }
 
-// scan counts the new lines in buf and passes full batches on. It reports whether reading goes on.
-func (r *batchReader) scan() bool {
-	for {
-		i := bytes.IndexByte(r.buf[r.scanned:], '\n')
-		next := len(r.buf)
-		if i >= 0 {
-			next = r.scanned + i
+// scan counts the new lines in buf and passes full batches on. It returns an error at a line that is too long.
+func (r *batchReader) scan() error {
+	for line := range bytes.Lines(r.buf[r.scanned:]) {
+		text, whole := bytes.CutSuffix(line, []byte{'\n'})
+		if uint64(r.scanned+len(text)-r.end) > r.limit {
+			return errLine(r.before+r.lines+1, kv.TooLarge("line", r.limit))
 		}
-		if uint64(next-r.end) > r.limit {
-			line := r.before + r.lines + 1
-			if r.handOver(true) {
-				r.err, r.errLine = errLine(line, kv.TooLarge("line", r.limit)), line
-			}
-			return false
+		r.scanned += len(line)
+		if whole {
+			r.end, r.lines = r.scanned, r.lines+1
 		}
-		r.scanned = next
-		if i < 0 {
-			return true
-		}
-		r.scanned++
-		r.end = r.scanned
-		if r.lines++; (r.lines == batchLines || r.end >= batchBytes) && !r.handOver(true) {
-			return false
+		if r.lines == batchLines || r.end >= batchBytes {
+			r.handOver(true)
 		}
 	}
+	return nil
 }
 
 // handOver passes the whole lines in buf on. If load isn't ready for them, it blocks if wait is set and keeps them
-// otherwise. It reports whether reading goes on.
-func (r *batchReader) handOver(wait bool) bool {
+// otherwise. After stop it drops them, and the next read of the body fails.
+func (r *batchReader) handOver(wait bool) {
 	if r.end == 0 {
-		return true
+		return
 	}
-	b := batch{data: r.buf[:r.end:r.end], lines: r.before}
+	lines := r.buf[:r.end:r.end]
 	if wait {
 		select {
-		case r.out <- b:
+		case r.out <- lines:
 		case <-r.stop:
-			return false
 		}
 	} else {
 		select {
-		case r.out <- b:
+		case r.out <- lines:
 		default:
-			return true
+			return
 		}
 	}
 	rest := r.buf[r.end:]
@@ -269,5 +207,4 @@ func (r *batchReader) handOver(wait bool) bool {
 	r.scanned -= r.end
 	r.before += r.lines
 	r.end, r.lines = 0, 0
-	return true
 }

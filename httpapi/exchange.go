@@ -87,6 +87,7 @@ type exchange struct {
 	rejected bool // the response was sent before the body was read
 	// deletesRange is set if the request deletes a range in one transaction, and could do so in pages.
 	deletesRange bool
+	loaded       *loaded // nil unless a bulk load has begun
 
 	// asEvent is set if the client gets 200 and an error event. Logs and metrics have the status of the error.
 	asEvent bool

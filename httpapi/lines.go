@@ -17,24 +17,22 @@ type lineParser struct {
 	// now is the cluster's time. A key whose expires_at has passed is left out.
 	now time.Time
 	ops []kv.Op
-	// lines is the number of lines that were read, and applied the number of those that put or delete a key. Both count
-	// from the beginning of the load.
-	lines   uint64
-	applied uint64
-	// skippedLeased is the number of leased keys of an export among the applied lines of this batch.
-	skippedLeased uint64
+	loaded
+}
+
+// loaded is the progress of a bulk load.
+type loaded struct {
+	lines         uint64 // lines that were read
+	applied       uint64 // those of them that put or delete a key
+	skippedLeased uint64 // those among applied that were skipped, because they are leased keys of an export
 	// begun and ended are true after the lines with "begin" and "end".
 	begun, ended bool
 }
 
 func errLine(n uint64, err error) error {
 	e := *kv.AsError(err)
-	e.Msg = wire.AtLine(n) + e.Msg
+	e.Msg, e.Line = wire.AtLine(n)+e.Msg, n
 	return &e
-}
-
-func errAfterEnd() error {
-	return kv.Errorf(kv.CodeInvalidArgument, `it comes after the line with "end"`)
 }
 
 // parse parses data up to the first bad line. p.lines includes the bad line.
@@ -47,11 +45,8 @@ func (p *lineParser) parse(data []byte) error {
 		if line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte(byteOrderMark))); len(line) == 0 {
 			continue
 		}
-		if p.ended {
-			return errAfterEnd()
-		}
 		if err := p.line(line); err != nil {
-			return err
+			return errLine(p.lines, err)
 		}
 	}
 	return nil
@@ -61,6 +56,8 @@ func (p *lineParser) line(line []byte) error {
 	op, m, err := p.json.Parse(line)
 	first := p.applied == 0 && !p.begun
 	switch {
+	case p.ended:
+		return kv.Errorf(kv.CodeInvalidArgument, `it comes after the line with "end"`)
 	case err != nil:
 		return err
 	case m.Error != nil:

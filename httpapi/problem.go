@@ -30,16 +30,6 @@ func (e *methodError) Unwrap() error {
 	return kv.Errorf(kv.CodeMethodNotAllowed, "this resource takes %s", e.allow)
 }
 
-// loadError is the error that ended a bulk load, with the progress of the load.
-type loadError struct {
-	err     error
-	line    uint64 // number of the bad line, from 1; 0 if no line is bad
-	applied uint64 // lines that were applied
-}
-
-func (e *loadError) Error() string { return e.err.Error() }
-func (e *loadError) Unwrap() error { return e.err }
-
 // maxInstanceBytes bounds the part of the path that an error quotes.
 const maxInstanceBytes = 512
 
@@ -75,15 +65,13 @@ func (x *exchange) problemOf(err error) (*wire.Problem, *kv.Error) {
 	if hint, text, name := x.advice(e); hint != "" && x.status == 0 && !strings.Contains(e.Msg, name) {
 		e = e.Advise(hint, text)
 	}
-	var load *loadError
-	isLoad := errors.As(err, &load)
-	if isLoad && e.Outcome != kv.OutcomeUnknown {
+	if x.loaded != nil && e.Outcome != kv.OutcomeUnknown {
 		e.Outcome = kv.OutcomeNone // some lines may have been applied
 	}
 	p := wire.NewProblem(e)
 	p.Instance, p.RequestID = x.call.Path[:min(len(x.call.Path), maxInstanceBytes)], x.call.ID
-	if isLoad {
-		p.Line, p.Applied = load.line, &load.applied
+	if x.loaded != nil {
+		p.Line, p.Applied = e.Line, &x.loaded.applied
 	}
 	if !x.mayDescribe(p.Status) {
 		p.Leader = ""

@@ -1,9 +1,7 @@
 package httpapi
 
 import (
-	"bytes"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"time"
@@ -69,11 +67,7 @@ func (s *Server) eventRejection(r *http.Request, why *kv.Error) *http.Response {
 	if r == nil || !failsAsEvent(r, p.Status) {
 		return nil
 	}
-	body, h := retryEvent(p, why.RetryAfter), protection.Clone()
-	h.Set("Content-Type", eventStream)
-	s.site.AddCORSHeaders(h, r)
-	return &http.Response{
-		StatusCode: http.StatusOK, ProtoMajor: 1, ProtoMinor: 1, Close: true, Header: h,
-		ContentLength: int64(len(body)), Body: io.NopCloser(bytes.NewReader(body)),
-	}
+	resp := lastResponse(http.StatusOK, eventStream, retryEvent(p, why.RetryAfter))
+	s.site.AddCORSHeaders(resp.Header, r)
+	return resp
 }

@@ -8,13 +8,30 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 )
 
-// liveness returns the check of /livez. A node that fails it should be restarted.
-func (s *Server) liveness() []kv.Check { return liveChecks(s.cfg.Store.Live()) }
+// probeChecks returns the checks of the probe that r asks for, or nil if r is not a probe.
+func probeChecks(h Health, r *http.Request) func() []kv.Check {
+	live := func() []kv.Check { return liveChecks(h.Live()) }
+	switch r.URL.EscapedPath() {
+	case "/livez":
+		return live
+	case "/readyz":
+		return h.Ready
+	case "/health": // etcd's probe. With serializable=true it is a liveness probe, which must not fail without a quorum.
+		if r.URL.Query().Get("serializable") == "true" {
+			return live
+		}
+		return func() []kv.Check { return gate.WithAlarms(h.Ready(), r.URL.Query()["exclude"]) }
+	case "/healthz":
+		return func() []kv.Check { return append(live(), h.Ready()...) }
+	}
+	return nil
+}
 
-// liveChecks returns the check for a result of Store.Live.
+// liveChecks returns the check of /livez for a result of Store.Live. A node that fails it should be restarted.
 func liveChecks(err error) []kv.Check {
 	if err != nil {
 		e := kv.AsError(err)
@@ -27,18 +44,17 @@ func liveChecks(err error) []kv.Check {
 	return []kv.Check{{Name: "live", OK: true}}
 }
 
-// probe serves /livez, /readyz and /healthz.
-func (s *Server) probe(checks func() []kv.Check) handler {
-	return func(_ context.Context, x *exchange) error {
-		status, text, err := describeChecks(checks(), x.params)
-		if err != nil {
-			return err
-		}
-		if status != http.StatusOK {
-			x.Header().Set("Retry-After", "1")
-		}
-		return x.writeBytes(status, plainText, []byte(text))
+// getProbe serves /livez, /readyz and /healthz.
+func (s *Server) getProbe(_ context.Context, x *exchange) error {
+	checks := probeChecks(s.cfg.Store, x.r)
+	status, text, err := describeChecks(checks(), x.params)
+	if err != nil {
+		return err
 	}
+	if status != http.StatusOK {
+		x.Header().Set("Retry-After", "1")
+	}
+	return x.writeBytes(status, plainText, []byte(text))
 }
 
 const plainText = "text/plain; charset=utf-8"

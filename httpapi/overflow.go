@@ -34,7 +34,7 @@ func overflow(special func(r *http.Request, why *kv.Error) *http.Response) func(
 // clients to the next one. /readyz is rejected like other requests: a full node should get no further clients.
 func (s *Server) respondWhenFull(r *http.Request, why *kv.Error) *http.Response {
 	if isRead(r) && r.URL.EscapedPath() == "/livez" {
-		return probeResponse(r, s.cfg.ID, s.liveness())
+		return probeResponse(r, s.cfg.ID, liveChecks(s.cfg.Store.Live()))
 	}
 	return s.eventRejection(r, why)
 }

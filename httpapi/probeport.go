@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/kv"
 )
@@ -77,7 +76,7 @@ func (s *ProbeServer) Close() error { return s.http.Close() }
 func (s *ProbeServer) serve(w http.ResponseWriter, r *http.Request) {
 	maps.Copy(w.Header(), protection)
 	node := s.node()
-	checks := node.checks(r)
+	checks := probeChecks(node.Health, r)
 	switch {
 	case checks == nil && r.URL.EscapedPath() != "/metrics":
 		// This is not a problem document, because a client would take not-found for a missing key.
@@ -108,27 +107,8 @@ func (s *ProbeServer) scrape(w http.ResponseWriter, r *http.Request, metrics pro
 // respondWhenFull serves the probes beyond maxProbeConns.
 func (s *ProbeServer) respondWhenFull(r *http.Request, _ *kv.Error) *http.Response {
 	node := s.node()
-	if checks := node.checks(r); checks != nil && isRead(r) {
+	if checks := probeChecks(node.Health, r); checks != nil && isRead(r) {
 		return probeResponse(r, node.ID, checks())
 	}
 	return problemResponse(kv.Errorf(kv.CodeOverloaded, "probe-addr has %d open connections, which is its limit; retry", maxProbeConns))
-}
-
-// checks returns the checks of the probe that r asks for, or nil if r is not a probe.
-func (p *Probed) checks(r *http.Request) func() []kv.Check {
-	live := func() []kv.Check { return liveChecks(p.Health.Live()) }
-	switch r.URL.EscapedPath() {
-	case "/livez":
-		return live
-	case "/readyz":
-		return p.Health.Ready
-	case "/health": // etcd's probe. With serializable=true it is a liveness probe, which must not fail without a quorum.
-		if r.URL.Query().Get("serializable") == "true" {
-			return live
-		}
-		return func() []kv.Check { return gate.WithAlarms(p.Health.Ready(), r.URL.Query()["exclude"]) }
-	case "/healthz":
-		return func() []kv.Check { return append(live(), p.Health.Ready()...) }
-	}
-	return nil
 }

@@ -22,14 +22,6 @@ func (e *rangeError) Unwrap() error {
 	return kv.Errorf(kv.CodeInvalidArgument, "the range lies outside the value, which has %d bytes", e.size)
 }
 
-// methodError reports a method that the route does not support.
-type methodError struct{ allow string }
-
-func (e *methodError) Error() string { return e.Unwrap().Error() }
-func (e *methodError) Unwrap() error {
-	return kv.Errorf(kv.CodeMethodNotAllowed, "this resource takes %s", e.allow)
-}
-
 // maxInstanceBytes bounds the part of the path that an error quotes.
 const maxInstanceBytes = 512
 
@@ -79,10 +71,6 @@ func (x *exchange) problemOf(err error) (*wire.Problem, *kv.Error) {
 		leader, _ := x.s.cfg.Store.Leader()
 		p.Leader = leader.ID
 	}
-	var rng *rangeError
-	if errors.As(err, &rng) {
-		p.Status, p.Title = http.StatusRequestedRangeNotSatisfiable, "Range not satisfiable"
-	}
 	return p, e
 }
 
@@ -93,13 +81,9 @@ func (x *exchange) writeProblem(err error) {
 	for _, name := range []string{"Content-Length", "Content-Encoding", "Content-Range", "Cache-Control", "Etag", "Vary", "Accept-Ranges"} {
 		h.Del(name)
 	}
-	var rng *rangeError
-	if errors.As(err, &rng) {
+	if rng, ok := errors.AsType[*rangeError](err); ok {
+		p.Status, p.Title = http.StatusRequestedRangeNotSatisfiable, "Range not satisfiable"
 		h.Set("Content-Range", "bytes */"+strconv.Itoa(rng.size))
-	}
-	var method *methodError
-	if errors.As(err, &method) {
-		h.Set("Allow", method.allow)
 	}
 	if p.Status == http.StatusUnauthorized {
 		h.Set("WWW-Authenticate", `Bearer realm="sett"`)

@@ -82,7 +82,6 @@ func (s *Server) routeTable() []route {
 	const member = memberPrefix + "{id:[^/]+}"
 	const lease, election = leasePrefix + "{id:[^/]+}", electionPrefix + "{name:.+}"
 	release := endpoint{handle: s.release, params: []string{"lease", "fence"}, leader: true}
-	all := func() []kv.Check { return append(s.liveness(), s.cfg.Store.Ready()...) }
 	return []route{
 		{name: routeKey, path: keyPrefix, prefix: true, methods: key()},
 		{name: routeKeyQuery, path: "/v1/kv", methods: many},
@@ -141,9 +140,9 @@ func (s *Server) routeTable() []route {
 			http.MethodPost: {handle: s.postSnapshot},
 			http.MethodPut:  {handle: s.putBackup, leader: true, params: []string{"keep_revisions"}},
 		}},
-		{name: "livez", path: "/livez", probe: true, methods: only(http.MethodGet, s.probe(s.liveness), "verbose")},
-		{name: "readyz", path: "/readyz", probe: true, methods: only(http.MethodGet, s.probe(s.cfg.Store.Ready), "verbose")},
-		{name: "healthz", path: "/healthz", probe: true, methods: only(http.MethodGet, s.probe(all), "verbose")},
+		{name: "livez", path: "/livez", probe: true, methods: only(http.MethodGet, s.getProbe, "verbose")},
+		{name: "readyz", path: "/readyz", probe: true, methods: only(http.MethodGet, s.getProbe, "verbose")},
+		{name: "healthz", path: "/healthz", probe: true, methods: only(http.MethodGet, s.getProbe, "verbose")},
 		{name: "openapi", path: "/openapi.yaml", open: true, methods: only(http.MethodGet, s.getOpenAPI)},
 		{name: "badger_stats", path: "/badger/stats", permission: kv.PermissionDebug, reserved: true, methods: only(http.MethodGet, s.getStorageStats)},
 		{name: "metrics", path: "/metrics", permission: kv.PermissionDebug, reserved: true, methods: only(http.MethodGet, s.metricsHandler(), "name[]")},
@@ -219,7 +218,9 @@ func (x *exchange) run(rt *route) (err error) {
 		return errNoRoute()
 	}
 	if !ok {
-		return &methodError{strings.Join(slices.Sorted(maps.Keys(rt.methods)), ", ")}
+		allow := strings.Join(slices.Sorted(maps.Keys(rt.methods)), ", ")
+		x.Header().Set("Allow", allow)
+		return kv.Errorf(kv.CodeMethodNotAllowed, "this resource takes %s", allow)
 	}
 	if x.call.Write {
 		if err := x.s.site.CheckOrigin(x.r); err != nil {

@@ -284,7 +284,7 @@ func (c *Client) try(ctx context.Context, i int, r *request, limit time.Duration
 func (r *request) singleUse() bool { return r.write && !r.idempotent }
 
 // consumed reports whether the transport has begun to read a body that can be read only once.
-func (r *request) consumed() bool { return r.upload != nil && r.upload.begun() }
+func (r *request) consumed() bool { return r.upload != nil && r.upload.begun.Load() }
 
 // attempt sends r to endpoint i. It does not set verdict.again.
 func (c *Client) attempt(ctx context.Context, i int, r *request) (a *response, v verdict) {

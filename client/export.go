@@ -1,7 +1,9 @@
 package client
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -137,41 +139,23 @@ func (e *edges) Read(p []byte) (int, error) {
 
 func (e *edges) whole() bool { return !begins(e.head) || ends(e.tail) }
 
-// whatIsWhole reads the complete lines of a truncated export. It skips the line that reports
-// the failure of the export.
-type whatIsWhole struct {
-	lines lineReader
-	// buf is the current line, and rest its unread part.
-	rest, buf []byte
-	err       error
-}
-
-// Read fills p completely if it can, because a node applies small reads in small batches.
-func (w *whatIsWhole) Read(p []byte) (n int, err error) {
-	for n < len(p) && (len(w.rest) > 0 || w.err == nil) {
-		if len(w.rest) == 0 {
-			w.line()
+// copyWholeLines copies the complete lines of a truncated export. It skips the line that reports the failure of the
+// export.
+func copyWholeLines(w io.Writer, r io.Reader) error {
+	in, out := newLineReader(r), bufio.NewWriterSize(w, uploadPieceBytes)
+	for {
+		line, err := in.next()
+		ended := errors.Is(err, io.EOF)
+		if whole := err == nil || ended && json.Valid(line); whole && !bytes.HasPrefix(line, []byte(`{"error":`)) {
+			_, _ = out.Write(line) // WriteByte returns its error too
+			err = cmp.Or(out.WriteByte('\n'), err)
 		}
-		m := copy(p[n:], w.rest)
-		w.rest = w.rest[m:]
-		n += m
-	}
-	if n == 0 {
-		return 0, w.err
-	}
-	return n, nil
-}
-
-// line reads the next line into rest. It leaves rest empty if the line must be skipped.
-func (w *whatIsWhole) line() {
-	line, err := w.lines.next()
-	w.err = err
-	if err != nil && (!errors.Is(err, io.EOF) || !json.Valid(line)) {
-		return
-	}
-	if !bytes.HasPrefix(line, []byte(`{"error":`)) {
-		w.buf = append(append(w.buf[:0], line...), '\n')
-		w.rest = w.buf
+		switch {
+		case ended:
+			return out.Flush()
+		case err != nil:
+			return cmp.Or(out.Flush(), err)
+		}
 	}
 }
 
@@ -189,7 +173,7 @@ type ImportOptions struct {
 func (c *Client) Import(ctx context.Context, r io.Reader, o ImportOptions) (LoadResult, error) {
 	r = input.Text(r)
 	if o.Partial {
-		return c.Load(ctx, &whatIsWhole{lines: newLineReader(r)})
+		return c.load(ctx, newUpload(func(w io.Writer) error { return copyWholeLines(w, r) }))
 	}
 	e := &edges{r: r}
 	res, err := c.Load(ctx, e)

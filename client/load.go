@@ -1,7 +1,8 @@
 package client
 
 import (
-	"bytes"
+	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,10 @@ import (
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
+
+// uploadPieceBytes is how much of the lines of a load is sent at once, because a node applies small reads in small
+// batches.
+const uploadPieceBytes = 32 << 10
 
 // LoadResult is the result of a bulk load.
 type LoadResult struct {
@@ -37,7 +42,7 @@ type LoadResult struct {
 // stops responding for about Config.Timeout. If Load returns early, one Read of r may still be in
 // progress.
 func (c *Client) Load(ctx context.Context, r io.Reader) (LoadResult, error) {
-	return c.load(ctx, newUpload(r))
+	return c.load(ctx, newUpload(copyOf(r)))
 }
 
 // Change is a line of a bulk load.
@@ -51,17 +56,27 @@ type Change struct {
 // LoadChanges loads the changes that an iterator yields, like Load. It reads about 32 KiB of changes at a time. If the
 // iterator yields an error, LoadChanges stops and returns it; earlier changes may or may not have been applied.
 func (c *Client) LoadChanges(ctx context.Context, changes iter.Seq2[Change, error]) (LoadResult, error) {
-	next, stop := iter.Pull2(changes)
-	lines := &changeLines{next: next}
-	u := newUpload(lines)
+	var yielded error
+	u := newUpload(func(w io.Writer) error {
+		lines := bufio.NewWriterSize(w, uploadPieceBytes)
+		for ch, err := range changes {
+			switch {
+			case err != nil:
+				yielded = err
+			case ch.Delete:
+				_, err = lines.Write(wire.AppendDelete(lines.AvailableBuffer(), ch.Item.Key))
+			default:
+				_, err = lines.Write(wire.AppendPut(lines.AvailableBuffer(), &ch.Item))
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return lines.Flush()
+	})
 	res, err := c.load(ctx, u)
-	// Wait until the upload no longer uses the iterator, because stop must not run at the same time.
-	<-u.ended
-	stop()
-	if lines.err != nil {
-		return res, lines.err
-	}
-	return res, err
+	<-u.ended // the iterator must not run after the call has returned
+	return res, cmp.Or(yielded, err)
 }
 
 func (c *Client) load(ctx context.Context, u *upload) (LoadResult, error) {
@@ -97,7 +112,7 @@ func (c *Client) send(ctx context.Context, u *upload, r *request) (*response, er
 	defer u.stop()
 	defer context.AfterFunc(ctx, u.stop)()
 	unhook := context.AfterFunc(start, func() {
-		if !u.begun() {
+		if !u.begun.Load() {
 			stop(start.Err())
 		}
 	})
@@ -121,17 +136,17 @@ func loadError(err error) error {
 // upload is a request body that can be read only once. It records whether the transport has
 // started to read it, because a request with an unread body can go to another endpoint.
 //
-// A read of from may block for any time, and the transport ends a request only after a read of
-// its body has returned. Therefore a goroutine reads from. It starts with the first read of the
-// body and ends after stop, once its current read has returned.
+// The caller's input may block for any time, and the transport ends a request only after a read of
+// its body has returned. Therefore a goroutine runs write. It starts with the first read of the
+// body and ends after stop, at its next write.
 type upload struct {
-	from  io.Reader
+	write func(io.Writer) error // produces the body
 	pr    *io.PipeReader
 	pw    *io.PipeWriter
 	once  sync.Once
-	begin chan struct{}
+	begun atomic.Bool // changes only under mu
 	ended chan struct{}
-	// failed is the error with which reading of from ended.
+	// failed is the error of the input with which write ended.
 	failed atomic.Pointer[error]
 	// progress counts the bytes that the transport has read.
 	progress atomic.Int64
@@ -157,23 +172,22 @@ func (u *upload) lend() io.ReadCloser {
 func (u *upload) recall() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if !u.begun() {
+	if !u.begun.Load() {
 		u.loan = nil
 	}
 }
 
-func newUpload(r io.Reader) *upload {
-	u := &upload{from: r, begin: make(chan struct{}), ended: make(chan struct{})}
+func newUpload(write func(io.Writer) error) *upload {
+	u := &upload{write: write, ended: make(chan struct{})}
 	u.pr, u.pw = io.Pipe()
 	return u
 }
 
-func (u *upload) begun() bool {
-	select {
-	case <-u.begin:
-		return true
-	default:
-		return false
+// copyOf returns the write function of an upload with the content of r.
+func copyOf(r io.Reader) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := io.Copy(w, r)
+		return err
 	}
 }
 
@@ -197,10 +211,10 @@ func (u *upload) start(b *uploadBody) bool {
 		return false
 	}
 	u.once.Do(func() {
-		close(u.begin)
+		u.begun.Store(true)
 		go func() {
 			defer close(u.ended)
-			_, err := io.Copy(u.pw, u.from)
+			err := u.write(u.pw)
 			if err != nil && !errors.Is(err, io.ErrClosedPipe) {
 				u.failed.Store(&err)
 			}
@@ -214,32 +228,4 @@ func (u *upload) start(b *uploadBody) bool {
 func (u *upload) stop() {
 	u.once.Do(func() { close(u.ended) })
 	_ = u.pr.Close() // never fails
-}
-
-// changeLines encodes changes as lines of a bulk load.
-type changeLines struct {
-	next func() (Change, error, bool)
-	buf  bytes.Buffer
-	// ended is true after the last change. err is the error that the iterator yielded.
-	ended bool
-	err   error
-}
-
-// Read fills p completely if it can, because a node applies small reads in small batches.
-func (l *changeLines) Read(p []byte) (int, error) {
-	for l.buf.Len() < len(p) && !l.ended {
-		ch, err, ok := l.next()
-		switch {
-		case err != nil:
-			l.err = err
-			return 0, err
-		case !ok:
-			l.ended = true
-		case ch.Delete:
-			l.buf.Write(wire.AppendDelete(l.buf.AvailableBuffer(), ch.Item.Key))
-		default:
-			l.buf.Write(wire.AppendPut(l.buf.AvailableBuffer(), &ch.Item))
-		}
-	}
-	return l.buf.Read(p)
 }

@@ -34,7 +34,7 @@ func (c *Client) RestoreWith(ctx context.Context, r io.Reader, o RestoreOptions)
 	if o.KeepRevisions {
 		put.query = url.Values{"keep_revisions": {"true"}}
 	}
-	u := newUpload(r)
+	u := newUpload(copyOf(r))
 	a, err := c.send(ctx, u, &put)
 	if cause := u.failed.Load(); err != nil && cause != nil {
 		return kv.Restored{}, fmt.Errorf("nothing was restored, because the backup cannot be read: %w", *cause)

@@ -117,18 +117,6 @@ func (c *Client) Snapshot(ctx context.Context) (uint64, error) {
 	return res.Index, c.call(ctx, r, &res)
 }
 
-func read(path string) request { return request{method: http.MethodGet, path: path} }
-
-// change returns an administrative request with a JSON body, or without a body if it is nil.
-func change(method, path string, body any) request {
-	r := request{method: method, path: path, header: http.Header{}, write: true, forwarded: true, idempotent: true}
-	if body != nil {
-		r.body, _ = wire.Marshal(body) // strings and numbers always marshal
-		r.header.Set("Content-Type", "application/json")
-	}
-	return r
-}
-
 func memberRequest(method, id, action string, o MemberOptions) request {
 	const prefix = "/v1/cluster/members/"
 	r := change(method, prefix+id+action, nil)

@@ -17,41 +17,6 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// request is one call of the API, independent of the endpoint.
-type request struct {
-	method string
-	// path is decoded. rawPath is percent-encoded, or "" if it equals path.
-	path, rawPath string
-	query         url.Values
-	header        http.Header
-	body          []byte
-	// upload is a body that can be read only once.
-	upload *upload
-	// stream is true if the caller reads the body of a successful response as a stream.
-	stream bool
-	// write is true if the request changes something.
-	write bool
-	// idempotent is true if a write may be sent again after an unknown outcome: it has an
-	// idempotency key, or it is an idempotent change of the cluster.
-	idempotent bool
-	// once is the idempotency key, or "".
-	once string
-	// forwarded is true if the leader serves the request, so that the client tries it first.
-	forwarded bool
-	// untimed is true if the request gets no timeout parameter from newRequest.
-	untimed bool
-	// heartbeat is true if the node writes to the stream at intervals, so that the stream needs no probes.
-	heartbeat bool
-	// waits is true if the response may take any time. The client probes the node meanwhile.
-	waits bool
-	// anyName is true if rawPath has a name that may contain slashes.
-	anyName bool
-	// batchable is true if the request is for one key, and its next attempt may go in a batch.
-	batchable bool
-	// cluster is the id of the cluster whose revisions the request continues, or "".
-	cluster string
-}
-
 // response is an HTTP response with its complete body.
 type response struct {
 	endpoint string

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"path"
 	"strconv"
 	"strings"
 	"time"
@@ -141,22 +140,6 @@ func (c *Client) Get(ctx context.Context, key string, o kv.ReadOptions) (kv.Item
 	return item, revisionOf(a), nil
 }
 
-// setReadOptions adds the parameters of o to q.
-func setReadOptions(q url.Values, o kv.ReadOptions) {
-	if o.Consistency != kv.Linearizable {
-		q.Set("consistency", o.Consistency.String())
-	}
-	if o.Revision != 0 {
-		q.Set("revision", formatRevision(o.Revision))
-	}
-	if o.MinRevision != 0 {
-		q.Set("min_revision", formatRevision(o.MinRevision))
-	}
-	if o.MaxStaleness != 0 {
-		q.Set("max_staleness", o.MaxStaleness.String())
-	}
-}
-
 // keyRequest returns a write of key. Proxies decode and clean paths, so a key that this could change goes into the query.
 func keyRequest(method, key string) request {
 	r := request{method: method, path: keyPrefix + key, query: url.Values{}, header: http.Header{}, write: true, forwarded: true, batchable: true}
@@ -175,28 +158,6 @@ func plainKey(key string) bool {
 		}
 	}
 	return true
-}
-
-// check rejects a key that no cluster accepts, because a node's HTTP library would reject the request line before the node
-// could tell why. It also rejects a name such as ../x, which a proxy could turn into the path of another resource.
-func (r *request) check() error {
-	key, ok := strings.CutPrefix(r.path, keyPrefix)
-	if !ok {
-		key = r.query.Get("key")
-	}
-	var e *kv.Error
-	switch dir, name := path.Split(r.path); {
-	case len(key) > kv.MaxKeyBytesBound:
-		e = kv.Errorf(kv.CodeTooLarge, "the key has %d bytes, and no cluster allows more than %d: use a shorter key", len(key), kv.MaxKeyBytesBound)
-	case !r.anyName && (name == "" || path.Clean(dir)+"/" != dir):
-		e = kv.Errorf(kv.CodeInvalidArgument, "the name or id in %s is empty or has a slash: check it", wire.Quote(r.path))
-	default:
-		return nil
-	}
-	if r.write {
-		e.Outcome = kv.OutcomeNotApplied
-	}
-	return e
 }
 
 func (c *Client) write(ctx context.Context, r request, o WriteOptions) (WriteResult, error) {
@@ -244,29 +205,10 @@ func (r *request) unreadable(a *response, err error) *kv.Error {
 
 const keyPrefix = "/v1/kv/"
 
-// escapeKey percent-encodes every byte of a key that is not unreserved in a URL. That includes
-// the slash, so that no proxy takes it for a path separator.
-func escapeKey(key string) string {
-	const hex = "0123456789ABCDEF"
-	// URL libraries remove path segments that consist of dots, so encode those dots too.
-	dots := strings.Trim(key, ".") == ""
-	var b strings.Builder
-	for i := range len(key) {
-		if ch := key[i]; reserved(rune(ch)) || dots {
-			b.Write([]byte{'%', hex[ch>>4], hex[ch&15]})
-		} else {
-			b.WriteByte(ch)
-		}
-	}
-	return b.String()
-}
-
 // reserved reports whether c is not one of the unreserved characters of a URL.
 func reserved(c rune) bool {
 	return (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '-' && c != '_' && c != '~' && c != '.'
 }
-
-func formatRevision(r kv.Revision) string { return strconv.FormatUint(uint64(r), 10) }
 
 // revisionOf returns the header Sett-Revision, or 0 if there is none.
 func revisionOf(a *response) kv.Revision {

@@ -156,9 +156,3 @@ func onlyKey(r kv.Range) (string, bool) {
 	key, ok := strings.CutSuffix(r.End, "\x00")
 	return r.Start, ok && key == r.Start && key != ""
 }
-
-func setFlag(q url.Values, name string, on bool) {
-	if on {
-		q.Set(name, "1")
-	}
-}

@@ -91,9 +91,3 @@ func txnRequest(body []byte, o kv.ReadOptions) request {
 	setReadOptions(r.query, o)
 	return r
 }
-
-// writes makes r a write with an idempotency key. It generates a random key if key is empty.
-func (r *request) writes(key string) {
-	r.write, r.forwarded = true, true
-	r.setOnce(key)
-}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"net/url"
 
 	"github.com/settkv/sett/kv"
 )
@@ -14,11 +13,9 @@ import (
 // incomplete. A Read fails if the node stops responding for about Config.Timeout, or sends nothing for five minutes. The next
 // call then starts at another endpoint.
 func (c *Client) Backup(ctx context.Context, q kv.BackupQuery) (io.ReadCloser, error) {
-	r := request{method: http.MethodGet, path: "/v1/snapshot", query: url.Values{}, header: http.Header{"Accept-Encoding": {"zstd"}}, stream: true}
-	setReadOptions(r.query, q.ReadOptions)
-	if q.Since != 0 {
-		r.query.Set("since", formatRevision(q.Since))
-	}
+	r := readWith("/v1/snapshot", q.ReadOptions)
+	r.header, r.stream, r.forwarded = http.Header{"Accept-Encoding": {"zstd"}}, true, false
+	setParam(r.query, "since", q.Since, formatRevision)
 	a, err := c.do(ctx, r)
 	if err != nil {
 		return nil, err

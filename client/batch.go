@@ -46,7 +46,7 @@ type batcher struct {
 	calls atomic.Int32
 	// reading is 1 plus the index of the endpoint at which reads are gathering, or 0.
 	reading atomic.Int32
-	// readers has the idle *bufio.Reader values for responses.
+	// readers has the idle *bufio.Reader values for responses, which live briefly.
 	readers sync.Pool
 
 	mu sync.Mutex
@@ -118,14 +118,6 @@ func (q *batcher) gathering() int {
 		return -1
 	}
 	return int(q.reading.Load()) - 1
-}
-
-// lineReader returns the reader of the response to r. That of a batch lives briefly, so receive lends it a buffer.
-func (r *request) lineReader(body io.Reader) lineReader {
-	if r.path == wire.BatchPath {
-		return lineReader{}
-	}
-	return newLineReader(body)
 }
 
 // small reports whether r, a request for one key, fits a line of a batch.

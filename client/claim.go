@@ -60,9 +60,7 @@ func namedRequest(method, prefix, name, action string) request {
 func (c *claimant) request(method, action string, fence kv.Revision) request {
 	r := namedRequest(method, c.prefix, c.name, action)
 	r.query.Set("lease", c.s.lease.ID.String())
-	if fence != 0 {
-		r.query.Set("fence", formatRevision(fence))
-	}
+	setParam(r.query, "fence", fence, formatRevision)
 	return r
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"net/url"
 
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -120,7 +119,7 @@ func (c *Client) Snapshot(ctx context.Context) (uint64, error) {
 func memberRequest(method, id, action string, o MemberOptions) request {
 	const prefix = "/v1/cluster/members/"
 	r := change(method, prefix+id+action, nil)
-	r.rawPath, r.query = prefix+escapeKey(id)+action, url.Values{}
+	r.rawPath = prefix + escapeKey(id) + action
 	setFlag(r.query, "force", o.Force)
 	return r
 }

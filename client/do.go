@@ -14,6 +14,7 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 )
 
@@ -132,10 +133,7 @@ func (c *Client) doUnbounded(ctx context.Context, r request) (*response, error) 
 		if last.Code == kv.CodeOverloaded {
 			wait = max(wait, last.RetryAfter)
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, wait)
 	}
 }
 
@@ -153,10 +151,7 @@ func (c *Client) gaveUp(ctx context.Context, r *request, last *kv.Error, unknown
 		return finalError(last, r, true)
 	}
 	if errors.Is(context.Cause(ctx), context.Canceled) {
-		e := kv.Errorf(kv.CodeTimeout, "canceled by the caller")
-		if r.write {
-			e.Outcome = kv.OutcomeNotApplied
-		}
+		e := r.unsent(kv.CodeTimeout, "canceled by the caller")
 		e.Err = ctx.Err()
 		return e
 	}
@@ -293,7 +288,7 @@ func (c *Client) attempt(ctx context.Context, i int, r *request) (a *response, v
 			if !r.heartbeat {
 				body = &supervisedBody{ReadCloser: body, c: c, index: i, abort: abort}
 			}
-			a.stream = &lineStream{index: i, endpoint: endpoint, lines: r.lineReader(body), body: body, cancel: cancel}
+			a.stream = &lineStream{index: i, endpoint: endpoint, body: body, cancel: cancel}
 		} else {
 			err = r.readBody(a, resp.Body)
 		}
@@ -334,10 +329,7 @@ func transportError(endpoint string, r *request, sent bool, err error) *kv.Error
 	switch {
 	case !sent:
 		hint, advice := connectAdvice(err)
-		e = kv.Errorf(kv.CodeNotReady, "cannot connect to %s: %v: %s", endpoint, reason(err), advice).Mark(hint, advice)
-		if r.write {
-			e.Outcome = kv.OutcomeNotApplied
-		}
+		e = r.unsent(kv.CodeNotReady, "cannot connect to %s: %v: %s", endpoint, reason(err), advice).Mark(hint, advice)
 	case r.write:
 		e = kv.Unknown(nil, "no response from %s: %v: read back to see whether the write was applied", endpoint, reason(err))
 	case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled):

@@ -69,7 +69,6 @@ func (c *Client) Leader(ctx context.Context, name string) (kv.Claim, error) {
 func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[kv.Claim, error] {
 	r := namedRequest(http.MethodGet, electionsPath, name, "/observe")
 	r.heartbeat = true
-	r.header.Set("Accept", wire.NDJSON)
 	return func(yield func(kv.Claim, error) bool) {
 		var last *kv.Claim
 		changed := func(l kv.Claim) bool {

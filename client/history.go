@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"net/url"
 	"strconv"
 	"time"
 
@@ -31,15 +30,10 @@ type HistoryPage struct {
 // History reads a page of the changes of a key that the cluster still keeps, the newest first. The page is empty if there are
 // none. History returns kv.ErrCompacted if the revision at which the page would begin has been compacted.
 func (c *Client) History(ctx context.Context, key string, o HistoryOptions) (HistoryPage, error) {
-	r := read("/v1/history")
-	r.query, r.forwarded = url.Values{"key": {key}}, o.Consistency == kv.Leader
-	setReadOptions(r.query, o.ReadOptions)
-	if o.Limit != 0 {
-		r.query.Set("limit", strconv.Itoa(o.Limit))
-	}
-	if o.After != "" {
-		r.query.Set("after", o.After)
-	}
+	r := readWith("/v1/history", o.ReadOptions)
+	r.query.Set("key", key)
+	setParam(r.query, "limit", o.Limit, strconv.Itoa)
+	setText(r.query, "after", o.After)
 	a, err := c.do(ctx, r)
 	if err != nil {
 		return HistoryPage{}, needsUpgrade(err, "list the history of a key")

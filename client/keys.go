@@ -56,15 +56,8 @@ type WriteResult struct {
 func (c *Client) Put(ctx context.Context, key string, value []byte, o WriteOptions) (WriteResult, error) {
 	r := keyRequest(http.MethodPut, key)
 	r.body = value
-	if value == nil {
-		r.body = []byte{}
-	}
-	if o.TTL != 0 {
-		r.query.Set("ttl", o.TTL.String())
-	}
-	if o.Lease != 0 {
-		r.query.Set("lease", o.Lease.String())
-	}
+	setParam(r.query, "ttl", o.TTL, time.Duration.String)
+	setParam(r.query, "lease", o.Lease, kv.LeaseID.String)
 	if o.ContentType != "" {
 		r.header.Set("Content-Type", o.ContentType)
 	}
@@ -108,9 +101,6 @@ func (c *Client) Append(ctx context.Context, key string, value []byte, o WriteOp
 	r := keyRequest(http.MethodPost, key)
 	r.query.Set("op", "append")
 	r.body = value
-	if value == nil {
-		r.body = []byte{}
-	}
 	return c.write(ctx, r, o)
 }
 
@@ -127,8 +117,8 @@ func (c *Client) Touch(ctx context.Context, key string, ttl time.Duration, o Wri
 // kv.ErrNotFound too. If the key has no content type, Item.ContentType is application/octet-stream.
 func (c *Client) Get(ctx context.Context, key string, o kv.ReadOptions) (kv.Item, kv.Revision, error) {
 	r := keyRequest(http.MethodGet, key)
-	r.write, r.forwarded = false, o.Consistency == kv.Leader
-	setReadOptions(r.query, o)
+	r.write = false
+	r.setReadOptions(o)
 	a, err := c.do(ctx, r)
 	if err != nil {
 		return kv.Item{}, revisionOf(a), err

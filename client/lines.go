@@ -6,10 +6,12 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net/http"
 	"sync"
 	"time"
 
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
 )
 
 const (
@@ -23,7 +25,7 @@ type lineStream struct {
 	// index is the index of the endpoint.
 	index    int
 	endpoint string
-	lines    lineReader
+	lines    lineReader // set by open; backups and batches read body
 	body     io.ReadCloser
 	cancel   context.CancelFunc
 	once     sync.Once
@@ -123,10 +125,14 @@ func (l *lineReader) next() ([]byte, error) {
 	}
 }
 
-// open starts a stream. ctx and Config.Timeout bound only the start.
+// open starts a stream of lines. ctx and Config.Timeout bound only the start.
 func (c *Client) open(ctx context.Context, r request) (*response, error) {
-	r.stream = true
+	r.stream, r.header = true, http.Header{"Accept": {wire.NDJSON}}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	return c.do(ctx, r)
+	a, err := c.do(ctx, r)
+	if err == nil {
+		a.stream.lines = newLineReader(a.stream.body)
+	}
+	return a, err
 }

@@ -44,18 +44,10 @@ type Page struct {
 
 // List reads a page of the keys in r.
 func (c *Client) List(ctx context.Context, r kv.Range, o ListOptions) (Page, error) {
-	req := rangeRequest(http.MethodGet, r)
-	req.forwarded = o.Consistency == kv.Leader
-	setReadOptions(req.query, o.ReadOptions)
-	if o.Limit != 0 {
-		req.query.Set("limit", strconv.Itoa(o.Limit))
-	}
-	if o.After != "" {
-		req.query.Set("after", o.After)
-	}
-	if o.Delimiter != "" {
-		req.query.Set("delimiter", o.Delimiter)
-	}
+	req := rangeRead(r, o.ReadOptions)
+	setParam(req.query, "limit", o.Limit, strconv.Itoa)
+	setText(req.query, "after", o.After)
+	setText(req.query, "delimiter", o.Delimiter)
 	setFlag(req.query, "reverse", o.Reverse)
 	setFlag(req.query, "keys_only", o.KeysOnly)
 	var res wire.Page
@@ -74,9 +66,7 @@ func (c *Client) List(ctx context.Context, r kv.Range, o ListOptions) (Page, err
 
 // Count returns the number of keys in r and the revision at which it counted them.
 func (c *Client) Count(ctx context.Context, r kv.Range, o kv.ReadOptions) (uint64, kv.Revision, error) {
-	req := rangeRequest(http.MethodGet, r)
-	req.forwarded = o.Consistency == kv.Leader
-	setReadOptions(req.query, o)
+	req := rangeRead(r, o)
 	req.query.Set("count_only", "1")
 	var res wire.Page
 	err := c.call(ctx, req, &res)
@@ -103,7 +93,8 @@ type DeleteRangeResult struct {
 
 // DeleteRange deletes all keys in r. The zero Range contains all keys of the store.
 func (c *Client) DeleteRange(ctx context.Context, r kv.Range, o DeleteRangeOptions) (DeleteRangeResult, error) {
-	req := rangeRequest(http.MethodDelete, r)
+	req := change(http.MethodDelete, rangePath, nil)
+	setRange(req.query, r)
 	if r == (kv.Range{}) {
 		req.query.Set("all", "true")
 	}
@@ -112,7 +103,7 @@ func (c *Client) DeleteRange(ctx context.Context, r kv.Range, o DeleteRangeOptio
 	} else if r == (kv.Range{}) {
 		req.query.Set("atomic", "1") // without it the server deletes all keys in pages
 	}
-	req.writes(o.IdempotencyKey)
+	req.setOnce(o.IdempotencyKey)
 	a, err := c.do(ctx, req)
 	if err != nil {
 		return DeleteRangeResult{Revision: revisionOf(a), Replayed: replayed(a)}, err
@@ -124,8 +115,8 @@ func (c *Client) DeleteRange(ctx context.Context, r kv.Range, o DeleteRangeOptio
 	return DeleteRangeResult{Deleted: res.Deleted, Revision: res.Revision, Replayed: replayed(a)}, nil
 }
 
-func rangeRequest(method string, r kv.Range) request {
-	req := request{method: method, path: rangePath, query: url.Values{}, header: http.Header{}}
+func rangeRead(r kv.Range, o kv.ReadOptions) request {
+	req := readWith(rangePath, o)
 	setRange(req.query, r)
 	return req
 }
@@ -133,19 +124,12 @@ func rangeRequest(method string, r kv.Range) request {
 // setRange adds the parameters of r to q. It sends a prefix if r is a prefix range, because the
 // server groups keys by the delimiter after the prefix.
 func setRange(q url.Values, r kv.Range) {
-	if r == (kv.Range{}) {
-		return
-	}
 	if prefix, ok := r.Prefix(); ok {
-		q.Set("prefix", prefix)
+		setText(q, "prefix", prefix)
 		return
 	}
-	if r.Start != "" {
-		q.Set("start", r.Start)
-	}
-	if r.End != "" {
-		q.Set("end", r.End)
-	}
+	setText(q, "start", r.Start)
+	setText(q, "end", r.End)
 }
 
 // KeyRange returns the range that contains only key.

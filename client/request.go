@@ -6,6 +6,7 @@ import (
 	"path"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -46,11 +47,21 @@ type request struct {
 	cluster string
 }
 
-func read(path string) request { return request{method: http.MethodGet, path: path} }
+func read(path string) request {
+	return request{method: http.MethodGet, path: path, query: url.Values{}}
+}
 
-// change returns an administrative request with a JSON body, or without a body if it is nil.
+// readWith returns a read with the options o.
+func readWith(path string, o kv.ReadOptions) request {
+	r := read(path)
+	r.setReadOptions(o)
+	return r
+}
+
+// change returns an idempotent write with a JSON body, or without a body if it is nil.
 func change(method, path string, body any) request {
-	r := request{method: method, path: path, header: http.Header{}, write: true, forwarded: true, idempotent: true}
+	r := request{method: method, path: path, query: url.Values{}, header: http.Header{}}
+	r.write, r.forwarded, r.idempotent = true, true, true
 	if body != nil {
 		r.body, _ = wire.Marshal(body) // strings and numbers always marshal
 		r.header.Set("Content-Type", "application/json")
@@ -71,34 +82,45 @@ func (r *request) check() error {
 	if !ok {
 		key = r.query.Get("key")
 	}
-	var e *kv.Error
 	switch dir, name := path.Split(r.path); {
 	case len(key) > kv.MaxKeyBytesBound:
-		e = kv.Errorf(kv.CodeTooLarge, "the key has %d bytes, and no cluster allows more than %d: use a shorter key", len(key), kv.MaxKeyBytesBound)
+		return r.unsent(kv.CodeTooLarge, "the key has %d bytes, and no cluster allows more than %d: use a shorter key",
+			len(key), kv.MaxKeyBytesBound)
 	case !r.anyName && (name == "" || path.Clean(dir)+"/" != dir):
-		e = kv.Errorf(kv.CodeInvalidArgument, "the name or id in %s is empty or has a slash: check it", wire.Quote(r.path))
-	default:
-		return nil
+		return r.unsent(kv.CodeInvalidArgument, "the name or id in %s is empty or has a slash: check it",
+			wire.Quote(r.path))
 	}
-	if r.write {
-		e.Outcome = kv.OutcomeNotApplied
-	}
-	return e
+	return nil
 }
 
-// setReadOptions adds the parameters of o to q.
-func setReadOptions(q url.Values, o kv.ReadOptions) {
-	if o.Consistency != kv.Linearizable {
-		q.Set("consistency", o.Consistency.String())
+// unsent returns an error of r, which no node has executed.
+func (r *request) unsent(code kv.Code, format string, args ...any) *kv.Error {
+	if r.write {
+		return kv.NotApplied(code, format, args...)
 	}
-	if o.Revision != 0 {
-		q.Set("revision", formatRevision(o.Revision))
+	return kv.Errorf(code, format, args...)
+}
+
+// setReadOptions adds the parameters of o.
+func (r *request) setReadOptions(o kv.ReadOptions) {
+	r.forwarded = o.Consistency == kv.Leader
+	setParam(r.query, "consistency", o.Consistency, kv.Consistency.String)
+	setParam(r.query, "revision", o.Revision, formatRevision)
+	setParam(r.query, "min_revision", o.MinRevision, formatRevision)
+	setParam(r.query, "max_staleness", o.MaxStaleness, time.Duration.String)
+}
+
+// setParam sets a parameter unless v is the zero value, which stands for the node's default. So do setText and setFlag.
+func setParam[T comparable](q url.Values, name string, v T, format func(T) string) {
+	var zero T
+	if v != zero {
+		q.Set(name, format(v))
 	}
-	if o.MinRevision != 0 {
-		q.Set("min_revision", formatRevision(o.MinRevision))
-	}
-	if o.MaxStaleness != 0 {
-		q.Set("max_staleness", o.MaxStaleness.String())
+}
+
+func setText(q url.Values, name, v string) {
+	if v != "" {
+		q.Set(name, v)
 	}
 }
 
@@ -113,16 +135,8 @@ func formatRevision(r kv.Revision) string { return strconv.FormatUint(uint64(r),
 // escapeKey percent-encodes every byte of a key that is not unreserved in a URL. That includes
 // the slash, so that no proxy takes it for a path separator.
 func escapeKey(key string) string {
-	const hex = "0123456789ABCDEF"
-	// URL libraries remove path segments that consist of dots, so encode those dots too.
-	dots := strings.Trim(key, ".") == ""
-	var b strings.Builder
-	for i := range len(key) {
-		if ch := key[i]; reserved(rune(ch)) || dots {
-			b.Write([]byte{'%', hex[ch>>4], hex[ch&15]})
-		} else {
-			b.WriteByte(ch)
-		}
+	if strings.Trim(key, ".") == "" { // URL libraries remove path segments that consist of dots
+		return strings.Repeat("%2E", len(key))
 	}
-	return b.String()
+	return strings.ReplaceAll(url.QueryEscape(key), "+", "%20")
 }

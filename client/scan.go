@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -163,10 +162,8 @@ func (s *Scanner) resume(ctx context.Context) error {
 }
 
 func (s *Scanner) start(ctx context.Context) error {
-	req := rangeRequest(http.MethodGet, s.scan.Range)
-	req.forwarded, req.cluster = s.opts.Consistency == kv.Leader, s.cluster
-	req.header.Set("Accept", wire.NDJSON)
-	setReadOptions(req.query, s.opts)
+	req := rangeRead(s.scan.Range, s.opts)
+	req.cluster = s.cluster
 	setFlag(req.query, "reverse", s.scan.Reverse)
 	setFlag(req.query, "keys_only", s.scan.KeysOnly)
 	a, err := s.c.open(ctx, req)

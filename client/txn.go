@@ -86,8 +86,8 @@ func onlyReads(body []byte) bool {
 func txnRequest(body []byte, o kv.ReadOptions) request {
 	r := request{
 		method: http.MethodPost, path: "/v1/txn", query: url.Values{}, body: body,
-		header: http.Header{"Content-Type": {"application/json"}}, forwarded: o.Consistency == kv.Leader,
+		header: http.Header{"Content-Type": {"application/json"}},
 	}
-	setReadOptions(r.query, o)
+	r.setReadOptions(o)
 	return r
 }

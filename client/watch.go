@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
@@ -227,16 +225,14 @@ func final(e *kv.Error) bool {
 }
 
 func (w *Watcher) start(ctx context.Context) error {
-	r := request{method: http.MethodGet, path: "/v1/watch", query: url.Values{}, header: http.Header{"Accept": {wire.NDJSON}}}
+	r := read("/v1/watch")
 	r.heartbeat, r.cluster = true, w.cluster
 	if key, ok := onlyKey(w.rng); ok {
 		r.query.Set("key", key)
 	} else {
 		setRange(r.query, w.rng)
 	}
-	if w.next != 0 {
-		r.query.Set("from", formatRevision(w.next))
-	}
+	setParam(r.query, "from", w.next, formatRevision)
 	setFlag(r.query, "previous", w.opts.Previous)
 	a, err := w.c.open(ctx, r)
 	if err != nil {

@@ -225,7 +225,7 @@ func (c *claimant) remove(ctx context.Context, fence kv.Revision) error {
 	if c.prefix == electionsPath {
 		r = c.request(http.MethodPost, "/resign", fence)
 	}
-	r.writes("")
+	r.setOnce("")
 	return c.explain(c.s.c.call(ctx, r, nil))
 }
 

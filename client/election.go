@@ -38,7 +38,7 @@ func (e *Election) Proclaim(ctx context.Context, value []byte) error {
 	}
 	r := e.request(http.MethodPut, "", h.claim.Fence)
 	r.body = value
-	r.writes("")
+	r.setOnce("")
 	return e.explain(e.s.c.call(ctx, r, nil))
 }
 

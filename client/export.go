@@ -68,36 +68,23 @@ func errNoEnd() *kv.Error {
 // CheckExport returns an error with the code kv.CodeCorruption if f is a truncated export. size
 // is the size of f in bytes. It reads only the start and the end of f, unless f is UTF-16.
 func CheckExport(f io.ReaderAt, size int64) error {
-	head, err := readAt(f, 0, min(size, edgeBytes))
-	if err != nil {
-		return err
+	n := min(size, edgeBytes)
+	e := &edges{head: make([]byte, n), tail: make([]byte, n)}
+	_, badHead := f.ReadAt(e.head, 0)
+	_, badTail := f.ReadAt(e.tail, size-n)
+	if err := cmp.Or(badHead, badTail); err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("read the export: %w", err)
 	}
-	if bytes.IndexByte(head[:min(len(head), 4)], 0) >= 0 { // JSON begins with ASCII, which has a zero byte in UTF-16
-		e := &edges{r: input.Text(io.NewSectionReader(f, 0, size))}
-		if _, err = io.Copy(io.Discard, e); err == nil && !e.whole() {
-			return errNoEnd()
+	if bytes.IndexByte(e.head[:min(n, 4)], 0) >= 0 { // JSON begins with ASCII, which has a zero byte in UTF-16
+		e = &edges{r: input.Text(io.NewSectionReader(f, 0, size))}
+		if _, err := io.Copy(io.Discard, e); err != nil {
+			return err
 		}
-		return err
 	}
-	if !begins(head) {
-		return nil
-	}
-	tail, err := readAt(f, max(0, size-edgeBytes), min(size, edgeBytes))
-	if err != nil {
-		return err
-	}
-	if !ends(tail) {
+	if !e.whole() {
 		return errNoEnd()
 	}
 	return nil
-}
-
-func readAt(f io.ReaderAt, at, n int64) ([]byte, error) {
-	b := make([]byte, n)
-	if _, err := f.ReadAt(b, at); err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("read the export: %w", err)
-	}
-	return b, nil
 }
 
 // begins reports whether the first line is the "begin" line of an export.

@@ -117,7 +117,6 @@ func (c *Client) Touch(ctx context.Context, key string, ttl time.Duration, o Wri
 // kv.ErrNotFound too. If the key has no content type, Item.ContentType is application/octet-stream.
 func (c *Client) Get(ctx context.Context, key string, o kv.ReadOptions) (kv.Item, kv.Revision, error) {
 	r := keyRequest(http.MethodGet, key)
-	r.write = false
 	r.setReadOptions(o)
 	a, err := c.do(ctx, r)
 	if err != nil {
@@ -130,9 +129,10 @@ func (c *Client) Get(ctx context.Context, key string, o kv.ReadOptions) (kv.Item
 	return item, revisionOf(a), nil
 }
 
-// keyRequest returns a write of key. Proxies decode and clean paths, so a key that this could change goes into the query.
+// keyRequest returns a request for key. Proxies decode and clean paths, so a key that this could change goes into the
+// query.
 func keyRequest(method, key string) request {
-	r := request{method: method, path: keyPrefix + key, query: url.Values{}, header: http.Header{}, write: true, forwarded: true, batchable: true}
+	r := request{method: method, path: keyPrefix + key, query: url.Values{}, header: http.Header{}, batchable: true}
 	if !plainKey(key) {
 		r.path = rangePath
 		r.query.Set("key", key)

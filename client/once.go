@@ -1,7 +1,6 @@
 package client
 
 import (
-	"crypto/rand"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -21,15 +20,6 @@ const onceBudget = kv.OnceWindow - 2*time.Minute
 type OnceOptions struct {
 	// IdempotencyKey is as in WriteOptions.
 	IdempotencyKey string
-}
-
-// setOnce sets the idempotency key of r. It generates a random key if key is empty.
-func (r *request) setOnce(key string) {
-	if key == "" {
-		key = rand.Text()
-	}
-	r.header.Set(headerIdempotencyKey, key)
-	r.once, r.idempotent = key, true
 }
 
 func replayed(a *response) bool { return a != nil && a.header.Get(headerReplayed) == "true" }

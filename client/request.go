@@ -1,6 +1,7 @@
 package client
 
 import (
+	"crypto/rand"
 	"net/http"
 	"net/url"
 	"path"
@@ -69,10 +70,13 @@ func change(method, path string, body any) request {
 	return r
 }
 
-// writes makes r a write with an idempotency key. It generates a random key if key is empty.
-func (r *request) writes(key string) {
-	r.write, r.forwarded = true, true
-	r.setOnce(key)
+// setOnce makes r a write with an idempotency key. It generates a random key if key is empty.
+func (r *request) setOnce(key string) {
+	if key == "" {
+		key = rand.Text()
+	}
+	r.header.Set(headerIdempotencyKey, key)
+	r.once, r.idempotent, r.write, r.forwarded = key, true, true, true
 }
 
 // check rejects a key that no cluster accepts, because a node's HTTP library would reject the request line before the node

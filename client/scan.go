@@ -80,7 +80,7 @@ func (s *Scanner) Next(ctx context.Context) bool {
 func (s *Scanner) nextLine(ctx context.Context) bool {
 	for s.err == nil && !s.done {
 		if s.stream == nil {
-			if err := s.resume(ctx); err != nil {
+			if err := s.start(ctx); err != nil {
 				return s.fail(err)
 			}
 			continue
@@ -155,12 +155,7 @@ func (s *Scanner) remember() {
 	s.scan, s.done = rest, !ok
 }
 
-// resume starts a new stream for the rest of the scan, at the same revision.
-func (s *Scanner) resume(ctx context.Context) error {
-	s.opts.Revision, s.opts.MaxStaleness = s.revision, 0
-	return s.start(ctx)
-}
-
+// start starts a stream for the rest of the scan. All later streams read at the revision of the first.
 func (s *Scanner) start(ctx context.Context) error {
 	req := rangeRead(s.scan.Range, s.opts)
 	req.cluster = s.cluster
@@ -172,6 +167,7 @@ func (s *Scanner) start(ctx context.Context) error {
 	}
 	s.stream, s.cluster = a.stream, cmp.Or(s.cluster, a.header.Get(headerCluster))
 	s.revision = cmp.Or(s.revision, revisionOf(a))
+	s.opts.Revision, s.opts.MaxStaleness = s.revision, 0
 	return nil
 }
 

@@ -33,7 +33,7 @@ func (c *Client) txn(ctx context.Context, t kv.Txn, o kv.ReadOptions) (kv.TxnRes
 	}
 	r := txnRequest(body, o)
 	if !t.ReadOnly() {
-		r.writes(t.Once.Key)
+		r.setOnce(t.Once.Key)
 	}
 	a, err := c.do(ctx, r)
 	if err != nil {
@@ -53,7 +53,7 @@ func (c *Client) txn(ctx context.Context, t kv.Txn, o kv.ReadOptions) (kv.TxnRes
 func (c *Client) TxnJSON(ctx context.Context, body []byte, idempotencyKey string, o kv.ReadOptions) ([]byte, error) {
 	r := txnRequest(body, o)
 	if !onlyReads(body) {
-		r.writes(idempotencyKey)
+		r.setOnce(idempotencyKey)
 	}
 	a, err := c.do(ctx, r)
 	if err != nil {

@@ -115,7 +115,7 @@ func (w *Watcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 func (w *Watcher) take(line []byte) (b kv.WatchBatch, told bool) {
 	l, err := wire.ParseWatchLine(line)
 	if err != nil {
-		w.err = kv.Errorf(kv.CodeInternal, "%s sent an invalid line: is it a Sett node of another version?", w.stream.endpoint)
+		w.err = errNotAKey(w.stream, err)
 		return b, false
 	}
 	fresh := w.fresh

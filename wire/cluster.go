@@ -43,12 +43,12 @@ func (s *Settings) Settings() (kv.ClusterSettings, error) {
 // bounds.
 func ParseSettings(body []byte) (c kv.SettingsChange, err error) {
 	var f struct {
-		HistoryRetention      *duration `json:"history_retention"`
-		HistoryRetentionBytes *limit    `json:"history_retention_bytes"`
-		MaxKeyBytes           *size     `json:"max_key_bytes"`
-		MaxValueBytes         *size     `json:"max_value_bytes"`
-		MaxRequestBytes       *size     `json:"max_request_bytes"`
-		MaxRevisionKeys       *uint64   `json:"max_revision_keys"`
+		HistoryRetention      *Span   `json:"history_retention"`
+		HistoryRetentionBytes *limit  `json:"history_retention_bytes"`
+		MaxKeyBytes           *size   `json:"max_key_bytes"`
+		MaxValueBytes         *size   `json:"max_value_bytes"`
+		MaxRequestBytes       *size   `json:"max_request_bytes"`
+		MaxRevisionKeys       *uint64 `json:"max_revision_keys"`
 	}
 	if err := Parse(body, &f); err != nil {
 		return c, err

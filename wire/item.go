@@ -2,7 +2,6 @@ package wire
 
 import (
 	"encoding/base64"
-	"errors"
 	"math/bits"
 	"strconv"
 	"time"
@@ -41,15 +40,12 @@ type itemForm struct {
 }
 
 func (f *itemForm) item() (it kv.Item, err error) {
-	key, err := join(f.Key, f.KeyBase64)
+	key, err := f.key()
 	if err != nil {
 		return it, err
 	}
-	if key == nil {
-		return it, errors.New("it has no key")
-	}
-	it = kv.Item{Key: string(key), CreateRevision: f.CreateRevision, ModRevision: f.ModRevision, Version: f.Version, ContentType: f.ContentType}
-	it.Lease = kv.LeaseID(f.Lease)
+	it = kv.Item{Key: key, CreateRevision: f.CreateRevision, ModRevision: f.ModRevision, Version: f.Version}
+	it.ContentType, it.Lease = f.ContentType, kv.LeaseID(f.Lease)
 	if f.ExpiresAt != nil {
 		it.ExpiresAt = f.ExpiresAt.UTC()
 	}
@@ -194,14 +190,7 @@ func appendQuoted[T bytesOrText](dst []byte, v T, isText bool) []byte {
 }
 
 func appendBase64[T bytesOrText](dst []byte, v T) []byte {
-	const piece = 3 << 10
-	var buf [piece]byte
-	for len(v) > 0 {
-		n := copy(buf[:], v)
-		dst = base64.StdEncoding.AppendEncode(dst, buf[:n])
-		v = v[n:]
-	}
-	return dst
+	return base64.StdEncoding.AppendEncode(dst, []byte(v)) // the compiler doesn't copy a string that is only read
 }
 
 // appendEscaped appends v, which must be valid UTF-8, escaped for a JSON string.

@@ -169,3 +169,11 @@ func TestOnlyTextWithVeryLongEscapesIsStreamedInBase64(t *testing.T) {
 		}
 	}
 }
+
+func TestBinaryItemIsAppendedWithoutAllocation(t *testing.T) {
+	binary := bytes.Repeat([]byte{0xff}, 5000)
+	it, buf := &kv.Item{Key: string(binary), Value: binary}, make([]byte, 0, 16<<10)
+	if n := testing.AllocsPerRun(10, func() { AppendItem(buf, it, nil) }); n != 0 {
+		t.Errorf("%v allocations", n)
+	}
+}

@@ -45,7 +45,9 @@ type Span time.Duration
 
 // UnmarshalJSONFrom implements json.UnmarshalerFrom.
 func (s *Span) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
-	return (*duration)(s).UnmarshalJSONFrom(dec)
+	d, err := readScalar(dec, takesDuration, quoting(input.Duration))
+	*s = Span(d)
+	return err
 }
 
 // MarshalJSONTo implements json.MarshalerTo.

@@ -191,16 +191,10 @@ func eachAs[T, F any](before func(*jsontext.Decoder) error, value func(*F) (T, e
 
 // MarshalTxn returns the body of a transaction. It fails if the API has no form for an operation or condition.
 func MarshalTxn(t kv.Txn) ([]byte, error) {
-	conds, err := forms("condition", t.If, newCondForm)
-	if err != nil {
-		return nil, err
-	}
-	then, err := forms("operation", t.Then, newOpForm)
-	if err != nil {
-		return nil, err
-	}
-	otherwise, err := forms("operation", t.Else, newOpForm)
-	if err != nil {
+	conds, badIf := forms("condition", t.If, newCondForm)
+	then, badThen := forms("operation", t.Then, newOpForm)
+	otherwise, badElse := forms("operation", t.Else, newOpForm)
+	if err := cmp.Or(badIf, badThen, badElse); err != nil {
 		return nil, err
 	}
 	return Marshal(struct {
@@ -274,10 +268,9 @@ func (f *opForm) op() (op kv.Op, err error) {
 			given++
 		}
 	}
-	if given != 1 {
-		return op, errors.New("an operation is one of put, get, range, delete, incr, append, touch and txn")
-	}
 	switch {
+	case given != 1:
+		return op, errors.New("an operation is one of put, get, range, delete, incr, append, touch and txn")
 	case f.Put != nil:
 		return f.Put.op()
 	case f.Txn != nil:

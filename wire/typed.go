@@ -3,7 +3,6 @@ package wire
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -34,16 +33,6 @@ func quoting[T any](parse func(string) (T, error)) func(string) (T, error) {
 }
 
 const takesDuration = `a duration such as "30s", or a number of seconds`
-
-// duration is a duration in a request: a string such as "7d", or a number of seconds.
-type duration time.Duration
-
-// UnmarshalJSONFrom implements json.UnmarshalerFrom.
-func (d *duration) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
-	v, err := readScalar(dec, takesDuration, quoting(input.Duration))
-	*d = duration(v)
-	return err
-}
 
 // size is a number of bytes in a request: a number, or a string such as "8MiB".
 type size uint64

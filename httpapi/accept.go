@@ -13,11 +13,6 @@ func prefersType(h http.Header, other, usual string) bool {
 	return prefers(h.Values("Accept"), other, usual)
 }
 
-// prefersEncoding reports whether the Accept-Encoding header selects a coding instead of none.
-func prefersEncoding(h http.Header, coding string) bool {
-	return prefers(h.Values("Accept-Encoding"), coding, "identity")
-}
-
 // prefers reports whether the lines of a header that lists alternatives select other instead of usual. The higher weight
 // wins, and other wins a tie if it is listed by name. A wildcard selects other only if the header gives usual a lower weight.
 // So a header that matches neither gets the usual form, which RFC 9110 allows instead of 406.

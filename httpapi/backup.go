@@ -31,7 +31,7 @@ func (s *Server) getBackup(ctx context.Context, x *exchange) error {
 	h := x.Header()
 	h.Set("Content-Type", backupType)
 	h.Set("Vary", "Accept-Encoding")
-	compress := prefersEncoding(x.r.Header, "zstd")
+	compress := prefers(x.r.Header.Values("Accept-Encoding"), "zstd", "identity")
 	if compress {
 		h.Set("Content-Encoding", "zstd")
 	}

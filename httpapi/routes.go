@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/front/httprules"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -209,7 +210,8 @@ func (x *exchange) run(rt *route) (err error) {
 	case err != nil:
 		return err
 	case x.isPreflight():
-		return x.writePreflight()
+		httprules.AddPreflightHeaders(x.Header())
+		return x.writeDone(nil)
 	case !rt.open && !rt.probe:
 		x.admitted = true
 		http2Conn(x.r).Admit()

@@ -43,10 +43,7 @@ func (s *Server) postTxn(ctx context.Context, x *exchange) error {
 	x.deletesRange = len(t.If)+len(t.Else) == 0 && len(t.Then) == 1 && t.Then[0].Kind == kv.OpDeleteRange
 	t.Once = x.once(body)
 	result, err := x.session.Txn(ctx, t)
-	if err != nil {
-		return err
-	}
-	return x.writeResults(&t, &result)
+	return x.writeResults(&t, &result, err)
 }
 
 // readTxn serves a transaction that cannot change a key. It is a read, and its idempotency key has no effect.
@@ -57,13 +54,13 @@ func (x *exchange) readTxn(ctx context.Context, t kv.Txn) error {
 		return err
 	}
 	result, err := x.session.View(ctx, t, opts)
+	return x.writeResults(&t, &result, err)
+}
+
+// writeResults responds with the results of the operations that were executed, or returns err if it is not nil.
+func (x *exchange) writeResults(t *kv.Txn, result *kv.TxnResult, err error) error {
 	if err != nil {
 		return err
 	}
-	return x.writeResults(&t, &result)
-}
-
-// writeResults responds with the results of the operations that were executed.
-func (x *exchange) writeResults(t *kv.Txn, result *kv.TxnResult) error {
 	return x.writeParts(func(buf []byte, next func([]byte) []byte) []byte { return wire.AppendTxnResult(buf, t, result, next) })
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
-	"net/http"
 	"strings"
 
 	"github.com/settkv/sett/kv"
@@ -31,12 +30,9 @@ func (s *Server) getUsage(ctx context.Context, x *exchange) error {
 		}
 	}
 	list, next, err := x.session.Usage(ctx, q)
-	if err != nil {
-		return err
-	}
 	f := wire.NewUsage(list, x.call.Revision)
 	f.Next = base64.RawURLEncoding.EncodeToString([]byte(next))
-	return x.writeJSON(http.StatusOK, f)
+	return x.writeResult(f, err)
 }
 
 // getQuotas serves GET /v1/quotas.

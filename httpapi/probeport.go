@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"errors"
 	"io"
 	"log/slog"
 	"maps"
@@ -62,13 +61,7 @@ func NewProbeServer(l net.Listener, node func() *Probed, log *slog.Logger) *Prob
 }
 
 // Serve accepts connections until Close is called, and then returns nil. It closes the listener.
-func (s *ProbeServer) Serve() error {
-	defer s.listener.Wait()
-	if err := s.http.Serve(s.listener); !errors.Is(err, http.ErrServerClosed) {
-		return err
-	}
-	return nil
-}
+func (s *ProbeServer) Serve() error { return serveUntilClosed(s.http, s.listener) }
 
 // Close closes all connections, and makes Serve return.
 func (s *ProbeServer) Close() error { return s.http.Close() }

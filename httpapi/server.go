@@ -28,10 +28,8 @@ type Server struct {
 	eventBuffers  bufferPool
 	commonHeaders []headerField
 
-	serving sync.WaitGroup
-	// mu guards closed. No Serve starts once closed is set.
-	mu     sync.Mutex
-	closed bool
+	// serving is locked for reading while Serve runs, so that Shutdown and Close can wait for it.
+	serving sync.RWMutex
 }
 
 // New creates a server and opens nothing. It registers the server's metrics with cfg.Metrics, so that a registry can
@@ -85,24 +83,21 @@ func (s *Server) Routes() map[string][]string {
 
 // Serve accepts connections on l until Shutdown or Close is called, and then returns nil. It closes l.
 func (s *Server) Serve(l net.Listener) error {
-	s.mu.Lock()
-	if s.closed {
-		s.mu.Unlock()
-		return l.Close()
-	}
-	s.serving.Add(1)
-	s.mu.Unlock()
-	defer s.serving.Done()
-	limited := &listener.Listener{
+	s.serving.RLock()
+	defer s.serving.RUnlock()
+	return serveUntilClosed(s.http, &listener.Listener{
 		Listener: l, Pool: s.gate.Conns, TLS: s.cfg.TLS, RejectTLS: onlyHTTP1(s.cfg.TLS),
 		Reject: writeRejection, Overflow: overflow(s.respondWhenFull), Stopping: func() bool { return s.gate.Stopping() != nil },
+	})
+}
+
+// serveUntilClosed returns nil when srv is closed, at once if it is closed already. It closes l and waits for it.
+func serveUntilClosed(srv *http.Server, l *listener.Listener) error {
+	defer l.Wait()
+	if err := srv.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return err
 	}
-	defer limited.Wait()
-	err := s.http.Serve(limited)
-	if errors.Is(err, http.ErrServerClosed) {
-		return nil
-	}
-	return err
+	return nil
 }
 
 // Drain makes clients move to other nodes: every response closes its connection, and streams, watches, bulk loads and
@@ -132,9 +127,8 @@ func (s *Server) Close() error {
 	return err
 }
 
+// waitServing blocks until all calls of Serve have returned.
 func (s *Server) waitServing() {
-	s.mu.Lock()
-	s.closed = true
-	s.mu.Unlock()
-	s.serving.Wait()
+	s.serving.Lock()
+	defer s.serving.Unlock()
 }

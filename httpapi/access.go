@@ -99,3 +99,9 @@ func (s *Server) postEnable(ctx context.Context, x *exchange) error {
 func (x *exchange) changeAccess(ctx context.Context, body []byte, c kv.AccessChange) error {
 	return x.writeDone(x.session.ChangeAccess(ctx, c, x.once(body)))
 }
+
+// getWhoami serves GET /v1/auth/whoami. It describes the caller's token.
+func (s *Server) getWhoami(ctx context.Context, x *exchange) error {
+	id, err := x.session.Identity(ctx)
+	return x.writeResult(wire.NewIdentity(id), err)
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"runtime/debug"
@@ -372,4 +373,17 @@ func (x *exchange) writeDone(err error) error {
 		x.WriteHeader(http.StatusNoContent)
 	}
 	return err
+}
+
+// mayDescribe reports whether a response with a status may show the cluster's revision and leader. Nobody without a valid token
+// learns them.
+func (x *exchange) mayDescribe(status int) bool {
+	return x.call.Authenticated() && status != http.StatusUnauthorized
+}
+
+// serverTiming formats the stages as the value of a Server-Timing header, in milliseconds.
+func serverTiming(t kv.Trace) string {
+	ms := func(d time.Duration) float64 { return d.Seconds() * 1000 }
+	return fmt.Sprintf("forward;dur=%.3f, queue;dur=%.3f, replicate;dur=%.3f, apply;dur=%.3f, read;dur=%.3f",
+		ms(t.Forward), ms(t.Queue), ms(t.Replicate), ms(t.Apply), ms(t.Read))
 }

@@ -268,3 +268,13 @@ func (g grants) cover(r Range, permission Permission) bool {
 	last := ranges[after-1]
 	return last.Contains(r.Start) && (last.End == "" || r.End != "" && r.End <= last.End)
 }
+
+// Identity describes a caller as the cluster sees it.
+type Identity struct {
+	// Name is the name of the caller's token, or "" while requests need none.
+	Name string
+	// Policy has the permissions of the token. It has no meaning without a Name.
+	Policy Policy
+	// ExpiresAt is the end of the token in cluster time; zero means never.
+	ExpiresAt time.Time
+}

@@ -1,5 +1,7 @@
 package kv
 
+import "context"
+
 // Range is an interval of keys in bytewise order, from Start (inclusive) to End (exclusive).
 // With an empty Start it begins at the first key, and with an empty End it includes the last.
 type Range struct{ Start, End string }
@@ -82,4 +84,13 @@ func (s Scan) Rest(e ScanEntry) (rest Scan, ok bool) {
 		rest.Range.Start = e.Item.Key + "\x00"
 	}
 	return rest, !rest.Range.Empty()
+}
+
+// Listing is a Scanner that can also count its range. Unlike those of other scanners, its values stay valid after Next.
+type Listing interface {
+	Scanner
+	// Newest returns the store's revision when the listing began.
+	Newest() Revision
+	// Count returns the number of keys in the whole range. It must be called before Next has returned false.
+	Count(ctx context.Context) (uint64, error)
 }

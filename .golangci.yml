@@ -38,6 +38,8 @@ linters:
         - fmt.Fprint
         - fmt.Fprintf
         - fmt.Fprintln
+        # Returns its receiver, for chaining.
+        - (*github.com/settkv/sett/kv.Error).Restate
     forbidigo:
       forbid:
         - pattern: ^time\.Sleep$

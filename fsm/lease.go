@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/settkv/sett/internal/state/command"
@@ -63,9 +62,7 @@ func (b *batch) renew(id kv.LeaseID) (kv.TxnResult, error) {
 // errFinalLease returns the error for the renewal of a restored lease that can't be renewed. It has the same reason as
 // the error for an expired lease, so that the holder gives up its locks and begins a new session.
 func errFinalLease(id kv.LeaseID) *kv.Error {
-	e := kv.NoLease(id)
-	e.Msg = fmt.Sprintf("the lease %s was restored from a backup and can't be renewed; grant a new one", id)
-	return e
+	return kv.NoLease(id).Restate("the lease %s was restored from a backup and can't be renewed; grant a new one", id)
 }
 
 func (b *batch) revoke(id kv.LeaseID) (kv.TxnResult, error) {

@@ -209,7 +209,8 @@ func (c *Call) TokenErr() error {
 func (c *Call) Explain(err error) *kv.Error {
 	e := *kv.AsError(err)
 	if !errors.As(err, new(*kv.Error)) && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)) {
-		e.Code, e.Msg = kv.CodeTimeout, "the request did not finish within its timeout; retry it, or give it a longer timeout"
+		e.Code = kv.CodeTimeout
+		e.Restate("the request did not finish within its timeout; retry it, or give it a longer timeout")
 	}
 	if !c.Write {
 		e.Outcome = kv.OutcomeNone
@@ -225,7 +226,8 @@ func (c *Call) Explain(err error) *kv.Error {
 		e.Outcome = cmp.Or(e.Outcome, kv.OutcomeNotApplied)
 	}
 	if e.Code == kv.CodeTimeout && e.Outcome == kv.OutcomeUnknown {
-		e.Code, e.Msg = kv.CodeOutcomeUnknown, "the write was proposed, and it is not known whether it was applied; read the key before you retry"
+		e.Code = kv.CodeOutcomeUnknown
+		return e.Restate("the write was proposed, and it is not known whether it was applied; read the key before you retry")
 	}
 	return &e
 }

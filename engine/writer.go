@@ -101,10 +101,10 @@ type Writer struct {
 
 // buffers are reused by the next writer.
 type buffers struct {
-	txn   *tree.Batch  // the open transaction
-	keys  []writtenKey // of the open transaction
-	list  []byte       // for listKeys
-	bytes []byte       // stored values; the transaction refers to them, so a full buffer is replaced and not grown
+	txn   []tree.Change // the open transaction
+	keys  []writtenKey  // of the open transaction
+	list  []byte        // for listKeys
+	bytes []byte        // stored values; the transaction refers to them, so a full buffer is replaced and not grown
 }
 
 type writtenKey struct {
@@ -130,17 +130,19 @@ func (e *Engine) Begin() (*Writer, error) {
 func (e *Engine) writer() *Writer {
 	w := &Writer{e: e, seq: e.newest.Load().seq + 2, buf: e.spare}
 	e.spare = buffers{}
-	if w.buf.txn == nil {
-		w.buf.txn = new(tree.Batch)
-	}
 	return w
 }
 
 // reset empties the open transaction.
 func (w *Writer) reset() {
-	w.buf.txn.Reset()
+	clear(w.buf.txn)
 	clear(w.buf.keys)
-	w.buf.keys, w.buf.bytes, w.size = w.buf.keys[:0], w.buf.bytes[:0], 0
+	w.buf.txn, w.buf.keys, w.buf.bytes, w.size = w.buf.txn[:0], w.buf.keys[:0], w.buf.bytes[:0], 0
+}
+
+// change adds a stored value to the open transaction, or a deletion if stored is nil.
+func (w *Writer) change(key, stored []byte) {
+	w.buf.txn = append(w.buf.txn, tree.Change{Key: key, Value: stored})
 }
 
 // BatchBytes returns the approximate size, as counted by Writer.Bytes, up to which a commit takes a single Badger
@@ -191,7 +193,7 @@ func (w *Writer) set(key, value []byte) error {
 	}
 	at := len(w.buf.bytes)
 	w.buf.bytes = appendSealed(w.buf.bytes, key, value)
-	w.buf.txn.Set(key, w.buf.bytes[at:])
+	w.change(key, w.buf.bytes[at:])
 	w.buf.keys = append(w.buf.keys, writtenKey{key: key, value: w.buf.bytes[at : at+len(value)]})
 	return nil
 }
@@ -200,7 +202,7 @@ func (w *Writer) delete(key []byte) error {
 	if err := w.reserve(key, 0); err != nil {
 		return err
 	}
-	w.buf.txn.Delete(key)
+	w.change(key, nil)
 	w.buf.keys = append(w.buf.keys, writtenKey{key: key, deleted: true})
 	return nil
 }
@@ -248,7 +250,7 @@ func (w *Writer) listKeys() {
 			continue
 		}
 		name := partKey(w.lists)
-		w.buf.txn.Set(name, appendSealed(make([]byte, 0, len(list)+checksumBytes), name, list))
+		w.change(name, appendSealed(make([]byte, 0, len(list)+checksumBytes), name, list))
 		w.lists++
 		list = list[:0]
 	}
@@ -285,9 +287,9 @@ func (w *Writer) complete(state []byte) error {
 		}
 	}
 	for i := range w.lists {
-		w.buf.txn.Delete(partKey(i))
+		w.change(partKey(i), nil)
 	}
-	w.buf.txn.Set(stateKey, appendSealed(nil, stateKey, state))
+	w.change(stateKey, appendSealed(nil, stateKey, state))
 	if err := w.write(w.seq); err != nil {
 		return err
 	}

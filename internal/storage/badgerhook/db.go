@@ -54,9 +54,6 @@ func Attach(db *badger.DB) *DB {
 		oracle:     v.FieldByName("orc").UnsafePointer(), controller: controller.UnsafePointer(),
 		manifest: v.FieldByName("manifest").UnsafePointer(), vlog: vlog.Addr().UnsafePointer(),
 	}
-	if v.FieldByName("writeCh").Type().Elem().Elem().Size() != unsafe.Sizeof(request{}) {
-		panic("Badger's requests have another layout: build with Badger v2.2007.4")
-	}
 	handlers := controller.Elem().FieldByName("levels")
 	for i := range handlers.Len() {
 		h.levels = append(h.levels, levelOf(handlers.Index(i).Elem()))

@@ -8,7 +8,7 @@ import (
 	sst "github.com/dgraph-io/badger/v2/table"
 )
 
-// These unexported functions of Badger are the steps of its writes, flushes and compactions that Sett leaves to it.
+// These unexported functions of Badger are the steps of its flushes and compactions that Sett leaves to it.
 // The first parameter of a method is its receiver.
 
 //go:linkname arenaSize github.com/dgraph-io/badger/v2.arenaSize
@@ -43,6 +43,3 @@ func deleteTables(handler unsafe.Pointer, remove []*sst.Table) error
 
 //go:linkname deleteLogFile github.com/dgraph-io/badger/v2.(*valueLog).deleteLogFile
 func deleteLogFile(vlog, file unsafe.Pointer) error
-
-//go:linkname writeRequests github.com/dgraph-io/badger/v2.(*DB).writeRequests
-func writeRequests(db *badger.DB, requests []*request) error

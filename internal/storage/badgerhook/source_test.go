@@ -109,7 +109,7 @@ func TestLinkedFunctionsHaveBadgersSignatures(t *testing.T) {
 
 func TestMirroredStructsHaveBadgersFields(t *testing.T) {
 	badger, own := parseBadger(t), parseSource(t, ".")
-	for _, name := range []string{"FlushTask", "ValuePointer", "request"} {
+	for _, name := range []string{"FlushTask", "ValuePointer"} {
 		ours, theirs := own.structs[name], badger.structs[inBadgersWords.Replace(name)]
 		if ours == nil || theirs == nil {
 			t.Fatalf("the struct %s is missing", name)

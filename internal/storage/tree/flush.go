@@ -12,14 +12,27 @@ import (
 	"github.com/settkv/sett/internal/storage/table"
 )
 
-// Batch is a transaction that only writes. It is cheaper than a badger.Txn.
-type Batch = badgerhook.Batch
+// Change sets a key, or deletes it if Value is nil.
+type Change struct{ Key, Value []byte }
 
-// Write writes b at the given version. It must not be called concurrently with itself, with another write of the database or
-// with DB.Close. It may block forever once the database has failed. b needs a Reset afterwards.
-func (t *Tree) Write(b *Batch, version uint64) error {
+// Write commits changes to a managed database in one transaction, at the given version. If a key is changed twice, the
+// second change wins. Write must not be called concurrently with itself, with another write of the database or with
+// DB.Close. It may block forever once the database has failed.
+func (t *Tree) Write(changes []Change, version uint64) (err error) {
 	t.rotateMemtable()
-	return t.open.Load().db.Write(b, version)
+	txn := t.open.Load().badger.NewTransactionAt(version, true)
+	defer txn.Discard()
+	for _, c := range changes {
+		if c.Value == nil {
+			err = txn.Delete(c.Key)
+		} else {
+			err = txn.Set(c.Key, c.Value)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return txn.CommitAt(version, nil)
 }
 
 // takeOverFlushes makes Badger pass its full memtables to t.

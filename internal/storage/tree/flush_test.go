@@ -32,13 +32,7 @@ func openManaged(t *testing.T, opt badger.Options) (db *badger.DB, tree *Tree, f
 // commitAt sets key k, or deletes it if v is nil.
 func commitAt(t *testing.T, tree *Tree, ts uint64, k, v []byte) {
 	t.Helper()
-	var b Batch
-	if v == nil {
-		b.Delete(k)
-	} else {
-		b.Set(k, v)
-	}
-	if err := tree.Write(&b, ts); err != nil {
+	if err := tree.Write([]Change{{Key: k, Value: v}}, ts); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 // opened is an open database, with the state that ends with it.
 type opened struct {
+	badger  *badger.DB
 	db      *badgerhook.DB
 	options badger.Options
 	levels  []*treeLevel
@@ -35,7 +36,7 @@ type treeLevel struct {
 }
 
 func newOpened(db *badger.DB, reader *table.Reader) *opened {
-	in := &opened{db: badgerhook.Attach(db), reader: reader}
+	in := &opened{badger: db, db: badgerhook.Attach(db), reader: reader}
 	in.options = in.db.Options()
 	in.wake = [2]chan struct{}{make(chan struct{}, 1), make(chan struct{}, 1)}
 	for _, l := range in.db.Levels() {

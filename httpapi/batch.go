@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/arrival"
-	"github.com/settkv/sett/internal/base/stack"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -123,13 +122,13 @@ func (b *envelope) run(parts []part) {
 		if p := &parts[i]; p.r.Method == http.MethodGet {
 			reads <- p
 		} else {
-			go p.serveAside()
+			go p.serve()
 		}
 	}
 	close(reads)
 	slow := time.AfterFunc(readsInTurn, func() {
 		for p := range reads {
-			go p.serveAside()
+			go p.serve()
 		}
 	})
 	for p := range reads {
@@ -236,12 +235,6 @@ func (p *part) parse(line []byte) error {
 		p.r.Body = io.NopCloser(bytes.NewReader(c.Body))
 	}
 	return nil
-}
-
-// serveAside is serve for a new goroutine.
-func (p *part) serveAside() {
-	stack.Grow()
-	p.serve()
 }
 
 // serve executes the call. If its response is aborted, the call gets no result.

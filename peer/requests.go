@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/internal/base/stack"
 	"github.com/settkv/sett/kv"
 )
 
@@ -99,7 +98,6 @@ func (s *server) serve(conn net.Conn) {
 		}
 		slots <- struct{}{}
 		work.Go(func() {
-			stack.Grow()
 			defer func() { <-slots }()
 			defer s.release(n)
 			ctx, cancel := context.WithTimeout(s.life, budget)

@@ -34,7 +34,7 @@ var ours = map[string][]string{
 	"replica":                    {"kv", "fsm", "consensus", "cluster", "peer", "internal/state/maintenance", "internal/base/sleep", "internal/base/budget", "internal/base/arrival"},
 
 	// The API, its client and the configuration. None of them imports another.
-	"httpapi": {"kv", "wire", "backup", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/front/dump", "internal/base/arrival", "internal/front/console", "internal/base/stack"},
+	"httpapi": {"kv", "wire", "backup", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/front/dump", "internal/base/arrival", "internal/front/console"},
 	"client":  {"kv", "wire", "internal/base/sleep"},
 	"config":  {"kv", "internal/base/files"},
 	// The files of the web console.
@@ -59,7 +59,7 @@ var ours = map[string][]string{
 	"internal/front/dump": {"kv", "wire"},
 
 	// Connections between nodes, and the packages that use them.
-	"peer":      {"kv", "internal/base/seldom", "internal/base/stack"},
+	"peer":      {"kv", "internal/base/seldom"},
 	"cluster":   {"kv", "peer", "internal/base/files", "internal/base/seldom", "internal/base/sleep"},
 	"consensus": {"kv", "peer", "internal/base/seldom", "internal/base/sleep"},
 
@@ -106,7 +106,6 @@ var ours = map[string][]string{
 	"internal/base/budget":        {"kv"},
 	"internal/base/files":         {},
 	"internal/base/arrival":       {},
-	"internal/base/stack":         {},
 	"internal/base/seldom":        {},
 	"internal/base/sleep":         {},
 	"kv":                          {},

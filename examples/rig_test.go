@@ -18,6 +18,7 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/nocloud"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // patience bounds every wait. It only turns a hang into a failure.
@@ -37,9 +38,9 @@ func startCluster(t *testing.T) *cluster {
 	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", c.bin, "../cmd/sett", "./election").CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
-	ports, err := blackbox.FreePorts(9)
+	ports, err := procs.FreePorts(9)
 	must(t, err)
-	t.Cleanup(func() { blackbox.ReleasePorts(ports) })
+	t.Cleanup(func() { procs.ReleasePorts(ports) })
 	addr := func(i int) string { return fmt.Sprint("127.0.0.1:", ports[i]) }
 	for i := range 3 {
 		cmd := exec.Command(filepath.Join(c.bin, "sett"), "serve", "--id", fmt.Sprint("n", i), "--data-dir", t.TempDir(), "--bootstrap-expect", "3",

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // bigOptions are the options of the measurements with much data.
@@ -64,7 +65,7 @@ func measureBig(ctx context.Context, o options) (err error) {
 	if s.dir, err = os.MkdirTemp("", "sett-bench"); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, blackbox.CgroupOf(s.dir).Remove(), os.RemoveAll(s.dir)) }()
+	defer func() { err = errors.Join(err, procs.CgroupOf(s.dir).Remove(), os.RemoveAll(s.dir)) }()
 	if s.node, err = s.startNode("node1", "--bootstrap-expect", "1"); err != nil {
 		return err
 	}

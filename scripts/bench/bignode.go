@@ -12,7 +12,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // bigNode is a server whose CPU time and memory are observed.
@@ -25,7 +25,7 @@ type bigNode struct {
 
 // startNode starts a new node, in a control group of its own unless -memory is 0. The caller must kill it.
 func (s *bigStore) startNode(name string, flags ...string) (*bigNode, error) {
-	ports, err := blackbox.FreePorts(4)
+	ports, err := procs.FreePorts(4)
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/settkv/sett/internal/cli/bench"
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // server is a process of Sett or etcd that can be killed and started again.
@@ -45,7 +46,7 @@ func (s *server) start() error {
 // confine makes the next starts of s happen in a control group with so much memory. The group is below that of the run, which
 // is named after the parent of s.dir.
 func (s *server) confine(mebibytes int) error {
-	run := blackbox.CgroupOf(filepath.Dir(s.dir))
+	run := procs.CgroupOf(filepath.Dir(s.dir))
 	if err := run.Create(); err != nil && !errors.Is(err, os.ErrExist) {
 		return fmt.Errorf("make a control group, which needs root: %w", err)
 	}
@@ -55,7 +56,7 @@ func (s *server) confine(mebibytes int) error {
 	}
 	// A node reads its limit at its start, so it must begin in the group.
 	s.path, s.args = "sh", append([]string{"-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, group, s.path}, s.args...)
-	return blackbox.Cgroup(group).Limit(mebibytes << 20)
+	return procs.Cgroup(group).Limit(mebibytes << 20)
 }
 
 func (s *server) kill() {
@@ -125,7 +126,7 @@ func (c *cluster) awaitReady(ctx context.Context) error {
 
 func (c *cluster) newServers(nodes int) ([]*server, error) {
 	const httpPort, etcdPort, peerPort, gossipPort, portsOfNode = 0, 1, 2, 3, 4
-	ports, err := blackbox.FreePorts(portsOfNode * nodes)
+	ports, err := procs.FreePorts(portsOfNode * nodes)
 	if err != nil {
 		return nil, err
 	}
@@ -166,7 +167,7 @@ func (c *cluster) stop() {
 			}
 		}
 	}
-	_ = blackbox.CgroupOf(c.data).Remove()
+	_ = procs.CgroupOf(c.data).Remove()
 	_ = os.RemoveAll(c.data)
 }
 

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 const usage = `usage: smoke [flags] COMMAND URL…
@@ -67,7 +68,7 @@ func run(command string, o options) error {
 	defer cancel()
 	switch command {
 	case "ports":
-		ports, err := blackbox.FreePorts(o.n)
+		ports, err := procs.FreePorts(o.n)
 		for _, p := range ports {
 			fmt.Println(p)
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // patience bounds the start of a node.
@@ -46,7 +47,7 @@ func newCluster(t *testing.T, client string, size int) *cluster {
 	c, dir := &cluster{t: t, ctx: ctx, client: client}, t.TempDir()
 	var join []string
 	for i := range size {
-		ports, err := blackbox.FreePorts(3)
+		ports, err := procs.FreePorts(3)
 		must(t, err)
 		at := func(i int) string { return fmt.Sprintf("127.0.0.1:%d", ports[i]) }
 		id := fmt.Sprintf("n%d", i+1)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // fullNode is a single node on a small disk of its own.
@@ -249,11 +250,11 @@ func TestFaultWaitingDeleteEndsWithItsToken(t *testing.T) {
 func TestFaultNearlyFullNodeStaysReady(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	ports, err := blackbox.FreePorts(2)
+	ports, err := procs.FreePorts(2)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { blackbox.ReleasePorts(ports) })
+	t.Cleanup(func() { procs.ReleasePorts(ports) })
 	probes, etcd := fmt.Sprint("127.0.0.1:", ports[0]), fmt.Sprint("127.0.0.1:", ports[1])
 	f := newSmallNode(t, "--probe-addr", probes, "--etcd-addr", etcd)
 	f.crowd(filepath.Join(f.disk, "filler"), 220<<20)

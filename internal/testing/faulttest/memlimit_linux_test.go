@@ -12,12 +12,13 @@ import (
 
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // memoryCgroup makes a cgroup with a memory limit and returns its directory.
 func memoryCgroup(t *testing.T, limitBytes int) string {
 	t.Helper()
-	parent := blackbox.CgroupOf(fmt.Sprint("sett-fault", os.Getpid()))
+	parent := procs.CgroupOf(fmt.Sprint("sett-fault", os.Getpid()))
 	t.Cleanup(func() {
 		if err := parent.Remove(); err != nil {
 			t.Error(err)
@@ -25,7 +26,7 @@ func memoryCgroup(t *testing.T, limitBytes int) string {
 	})
 	long.Need(t, "a memory cgroup of its own", parent.Create(), os.ErrPermission, os.ErrNotExist, syscall.EROFS)
 	dir := filepath.Join(string(parent), "node")
-	if err := errors.Join(os.Mkdir(dir, 0o755), blackbox.Cgroup(dir).Limit(limitBytes)); err != nil {
+	if err := errors.Join(os.Mkdir(dir, 0o755), procs.Cgroup(dir).Limit(limitBytes)); err != nil {
 		t.Fatal(err)
 	}
 	return dir

@@ -23,6 +23,7 @@ import (
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // program returns the path of the first of names that is installed. Otherwise it skips the test.
@@ -91,11 +92,11 @@ const clientAddress = "127.0.0.2"
 // startNginx runs a configuration of the manual, with a free port and with three URLs as the nodes.
 func startNginx(t *testing.T, bin, site string, nodes ...string) *nginxClient {
 	t.Helper()
-	ports, err := blackbox.FreePorts(1)
+	ports, err := procs.FreePorts(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { blackbox.ReleasePorts(ports) })
+	t.Cleanup(func() { procs.ReleasePorts(ports) })
 	addr, dir := fmt.Sprint("127.0.0.1:", ports[0]), t.TempDir()
 	changes := []string{"listen 8000", "listen " + addr}
 	for i, u := range nodes {

@@ -22,6 +22,7 @@ import (
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/nocloud"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // work is a directory for the binary and the certificates. TestMain makes and removes it.
@@ -275,7 +276,7 @@ var nodesAdded atomic.Int64
 func (c *cluster) add(bin, id, dir string) *node {
 	c.t.Helper()
 	c.must(certificates())
-	ports, err := blackbox.FreePorts(3)
+	ports, err := procs.FreePorts(3)
 	c.must(err)
 	c.ports = append(c.ports, ports...)
 	at := func(i int) string { return "127.0.0.1:" + strconv.Itoa(ports[i]) }
@@ -377,7 +378,7 @@ func (c *cluster) end() {
 	for _, text := range last {
 		c.t.Log(text)
 	}
-	blackbox.ReleasePorts(c.ports)
+	procs.ReleasePorts(c.ports)
 }
 
 // must ends the test at once if err is not nil.

@@ -17,8 +17,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/faultdisk"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // The program starts itself in these roles. The role is the name of the process, its argument 0.
@@ -133,7 +133,7 @@ func work(role, dir string, args []string) error {
 // cleanUp removes what the namespaces of a run don't take with them, except for the logs. Both the overseer and the worker call
 // it, because either may be killed.
 func cleanUp(dir string) error {
-	return errors.Join(blackbox.CgroupOf(dir).Remove(), os.RemoveAll(filepath.Join(dir, workDir)))
+	return errors.Join(procs.CgroupOf(dir).Remove(), os.RemoveAll(filepath.Join(dir, workDir)))
 }
 
 // raiseLoopback brings up the loopback interface, which is down in a new network namespace.

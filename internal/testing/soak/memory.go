@@ -8,17 +8,17 @@ import (
 	"os"
 	"strconv"
 
-	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // limitMemory leaves a node only a little more memory than it has. A process that starts meanwhile gets that much in all.
 func (r *run) limitMemory(_ context.Context, t target) (ending, error) {
 	n, sizeBytes := t.nodes[0], oneOf(t.rng, 256<<10, 512<<10, 1<<20, 4<<20)
-	dir, err := os.MkdirTemp(string(blackbox.CgroupOf(r.dir)), n.id+"-")
+	dir, err := os.MkdirTemp(string(procs.CgroupOf(r.dir)), n.id+"-")
 	if err != nil {
 		return nil, err
 	}
-	c := blackbox.Cgroup(dir)
+	c := procs.Cgroup(dir)
 	if err := c.Limit(sizeBytes); err != nil {
 		return nil, err
 	}
@@ -33,14 +33,14 @@ func (r *run) limitMemory(_ context.Context, t target) (ending, error) {
 			evidence = fmt.Sprintf("allocations at the limit of %d KiB: %d, processes killed for it: %d", sizeBytes>>10, hits, kills)
 		}
 		if r.limited--; r.limited == 0 {
-			blackbox.CgroupOf(r.dir).Prune()
+			procs.CgroupOf(r.dir).Prune()
 		}
 		return evidence, err
 	}, nil
 }
 
 // setCgroup moves the node's process and its later ones into c. If c is empty, the process stays where it is.
-func (n *node) setCgroup(c blackbox.Cgroup) {
+func (n *node) setCgroup(c procs.Cgroup) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cgroup = c

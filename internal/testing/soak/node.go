@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/faultdisk"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // restartDelay is the time after which a node that has ended by itself is started again.
@@ -45,9 +45,9 @@ type node struct {
 	process *os.Process   // nil while none runs
 	gone    chan struct{} // closed when process has ended
 	holds   int
-	cgroup  blackbox.Cgroup // for new processes; empty for none
-	excused bool            // a fault of this round may make the node end by itself
-	trouble error           // failed starts, and exits without an excuse
+	cgroup  procs.Cgroup // for new processes; empty for none
+	excused bool         // a fault of this round may make the node end by itself
+	trouble error        // failed starts, and exits without an excuse
 }
 
 // release undoes one hold, and starts the process after the last one. A new node is held once.

@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/faultdisk"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 const (
@@ -93,7 +93,7 @@ func play(ctx context.Context, o options, dir string, isolated bool) (err error)
 	if len(r.playable) == 0 {
 		return errors.New("none of the chosen modes can run")
 	}
-	if r.ports, err = blackbox.FreePorts(4 * (maxVoters + 1)); err != nil {
+	if r.ports, err = procs.FreePorts(4 * (maxVoters + 1)); err != nil {
 		return err
 	}
 	r.say("seed %d, %v of %s, logs in %s", r.seed, r.duration, r.binary, dir)
@@ -121,7 +121,7 @@ var errViolation = errors.New("a rule was broken, see VIOLATION above")
 func (r *run) enable() {
 	var disks, firewall, cgroups error
 	if r.isolated {
-		disks, firewall, cgroups = r.openDisks(), tryFirewall(), blackbox.CgroupOf(r.dir).Create()
+		disks, firewall, cgroups = r.openDisks(), tryFirewall(), procs.CgroupOf(r.dir).Create()
 	} else {
 		disks = errors.New("it needs root, and the permission to make namespaces")
 		firewall, cgroups = disks, disks

@@ -19,9 +19,9 @@ import (
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/faultnet"
 	"github.com/settkv/sett/internal/testing/histories"
+	"github.com/settkv/sett/internal/testing/procs"
 	"github.com/settkv/sett/node"
 )
 
@@ -329,11 +329,11 @@ func (c *Cluster) Do(ctx context.Context, n *Node, r Request) (Response, error) 
 
 func freePorts(t testing.TB, n int) []string {
 	t.Helper()
-	ports, err := blackbox.FreePorts(n)
+	ports, err := procs.FreePorts(n)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { blackbox.ReleasePorts(ports) })
+	t.Cleanup(func() { procs.ReleasePorts(ports) })
 	var addrs []string
 	for _, p := range ports {
 		addrs = append(addrs, fmt.Sprint("127.0.0.1:", p))

@@ -1,0 +1,72 @@
+package procs
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"strconv"
+	"sync"
+)
+
+// FreePorts chooses among portCount ports from firstPort on. These are below the range for outgoing connections, so that a
+// port is still free when its node restarts, and above the ports that sett dev chooses.
+const (
+	firstPort = 24000
+	portCount = 4000
+)
+
+// reservations holds the socket of each reserved port.
+var reservations sync.Map
+
+// reserve reserves port p. It returns false if any process has reserved p already. A reservation is a UDP socket on the port
+// p+portCount.
+func reserve(p int) bool {
+	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: p + portCount})
+	if err != nil {
+		return false
+	}
+	reservations.Store(p, socket)
+	return true
+}
+
+// FreePorts returns n ports on loopback that are free for TCP and UDP. No other call returns them, in any process, until
+// ReleasePorts is called or this process ends.
+func FreePorts(n int) ([]int, error) {
+	var ports []int
+	for range 2000 {
+		p := firstPort + rand.IntN(portCount)
+		if !reserve(p) || !PortFree(p) {
+			continue
+		}
+		if ports = append(ports, p); len(ports) == n {
+			return ports, nil
+		}
+	}
+	return nil, fmt.Errorf("found %d free ports of %d", len(ports), n)
+}
+
+// ReleasePorts lets FreePorts return ports again. Call it when no node listens on them or knows them any more.
+func ReleasePorts(ports []int) {
+	for _, p := range ports {
+		socket, _ := reservations.LoadAndDelete(p)
+		if socket, ok := socket.(*net.UDPConn); ok {
+			_ = socket.Close() // nothing was written to it
+		}
+	}
+}
+
+// PortFree reports whether a port on loopback is free for TCP and UDP.
+func PortFree(p int) bool {
+	addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(p))
+	t, err := net.Listen("tcp", addr)
+	if err != nil {
+		return false
+	}
+	_ = t.Close() // only the success of Listen matters
+	u, err := net.ListenPacket("udp", addr)
+	if err != nil {
+		return false
+	}
+	_ = u.Close() // as above
+	return true
+}

@@ -34,6 +34,15 @@ func (c Cgroup) Create() error {
 	return c.Limit(-1)
 }
 
+// Child makes a cgroup below c, with a memory limit. Its name begins with prefix.
+func (c Cgroup) Child(prefix string, limitBytes int) (Cgroup, error) {
+	dir, err := os.MkdirTemp(string(c), prefix+"-")
+	if err != nil {
+		return "", err
+	}
+	return Cgroup(dir), Cgroup(dir).Limit(limitBytes)
+}
+
 // Set writes to an existing file of the cgroup.
 func (c Cgroup) Set(name, value string) error {
 	f, err := os.OpenFile(filepath.Join(string(c), name), os.O_WRONLY, 0)

@@ -9,5 +9,5 @@
 //   - On Linux a process ends when this program does, however that ends. Its process group ends with it.
 //   - A node and a command get no SETT_ variable unless the caller adds it. Such a variable may name a real cluster.
 //   - No two nodes get the same port, even if different programs start them.
-//   - The package imports only the standard library, because the module scripts/conformance compiles it too.
+//   - The package and its tests import only the standard library, because the module scripts/conformance links to it.
 package procs

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"strconv"
+	"net/netip"
 	"sync"
 )
 
@@ -35,7 +35,7 @@ func FreePorts(n int) ([]int, error) {
 	var ports []int
 	for range 2000 {
 		p := firstPort + rand.IntN(portCount)
-		if !reserve(p) || !PortFree(p) {
+		if !reserve(p) || !portFree(p) {
 			continue
 		}
 		if ports = append(ports, p); len(ports) == n {
@@ -55,9 +55,30 @@ func ReleasePorts(ports []int) {
 	}
 }
 
-// PortFree reports whether a port on loopback is free for TCP and UDP.
-func PortFree(p int) bool {
-	addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(p))
+// FreeAddrs is FreePorts for whole addresses.
+func FreeAddrs(n int) (addrs []string, err error) {
+	ports, err := FreePorts(n)
+	for _, p := range ports {
+		addrs = append(addrs, addrOf(p))
+	}
+	return addrs, err
+}
+
+// ReleaseAddrs is ReleasePorts for addresses of FreeAddrs.
+func ReleaseAddrs(addrs ...string) {
+	for _, addr := range addrs {
+		ReleasePorts([]int{Port(addr)})
+	}
+}
+
+// Port returns the port of an address of FreeAddrs.
+func Port(addr string) int { return int(netip.MustParseAddrPort(addr).Port()) }
+
+func addrOf(port int) string { return fmt.Sprint("127.0.0.1:", port) }
+
+// portFree reports whether a port on loopback is free for TCP and UDP.
+func portFree(p int) bool {
+	addr := addrOf(p)
 	t, err := net.Listen("tcp", addr)
 	if err != nil {
 		return false

@@ -3,10 +3,8 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"net/http"
@@ -104,17 +102,12 @@ func run(command string, o options) error {
 func everywhere(ctx context.Context, o options) error {
 	for i, through := range o.urls {
 		key := fmt.Sprintf("/v1/kv/everywhere/%d", i)
-		req, err := http.NewRequestWithContext(ctx, http.MethodPut, through+key, strings.NewReader(through))
-		if err != nil {
-			return fmt.Errorf("make request: %w", err)
-		}
-		resp, err := blackbox.Do(req)
+		a, err := blackbox.Send(ctx, http.MethodPut, through+key, through)
 		if err != nil {
 			return err
 		}
-		_ = resp.Body.Close() // the status is enough
-		if resp.StatusCode != http.StatusCreated {
-			return fmt.Errorf("put through %s: %s", through, resp.Status)
+		if a.Status != http.StatusCreated {
+			return fmt.Errorf("put through %s: %v", through, a)
 		}
 		for _, at := range o.urls {
 			got, err := blackbox.Fetch(ctx, http.MethodGet, at+key)
@@ -157,19 +150,8 @@ func progress(ctx context.Context, o options) error {
 }
 
 func ackedLines(file string) (int, error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return 0, err
-	}
-	defer func() { _ = f.Close() }() // opened for reading only
-	n := 0
-	sc := bufio.NewScanner(f)
-	for sc.Scan() {
-		if strings.HasPrefix(sc.Text(), "A ") {
-			n++
-		}
-	}
-	return n, sc.Err()
+	text, err := os.ReadFile(file)
+	return strings.Count("\n"+string(text), "\nA "), err
 }
 
 func verify(ctx context.Context, o options) error {
@@ -182,16 +164,8 @@ func verify(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	bad := ledger.Violations()
-	for _, url := range o.urls {
-		lines, err := blackbox.Verify(ctx, url, ledger)
-		if err != nil {
-			return err
-		}
-		bad = append(bad, lines...)
-	}
-	if len(bad) > 0 {
-		return errors.New("guarantees were broken:\n  " + strings.Join(bad, "\n  "))
+	if err := blackbox.Judge(ctx, o.urls, ledger); err != nil {
+		return err
 	}
 	s, err := blackbox.AwaitEqual(ctx, o.urls)
 	if err != nil {

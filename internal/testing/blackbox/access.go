@@ -12,11 +12,8 @@ import (
 	"time"
 )
 
-// shared sends the requests of this package that need no connections of their own.
-var shared = sync.OnceValue(NewClient)
-
-// Do sends a request with the access that the package comment describes.
-func Do(req *http.Request) (*http.Response, error) { return shared().Do(req) }
+// Client returns the client for requests that need no connections of their own. It is one of NewClient.
+var Client = sync.OnceValue(NewClient)
 
 // NewClient returns a client that follows no redirects and shares no connections with other
 // clients. Its access is the one that the package comment describes.
@@ -77,3 +74,6 @@ func (a access) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	return a.Transport.RoundTrip(req)
 }
+
+// Do sends a request through Client.
+func Do(req *http.Request) (*http.Response, error) { return Client().Do(req) }

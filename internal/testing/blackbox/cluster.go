@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -57,30 +56,6 @@ type Cluster struct {
 	Members []Member `json:"members"`
 }
 
-// Fetch sends a request without a body and returns the body of the response. If the status is not
-// 2xx, it returns an error with the body. It waits at most 5 s.
-func Fetch(ctx context.Context, method, url string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, url, nil)
-	if err != nil {
-		return nil, fmt.Errorf("make request: %w", err)
-	}
-	resp, err := Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = resp.Body.Close() }() // read to its end below
-	body, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return nil, fmt.Errorf("%s %s: read response: %w", method, url, err)
-	}
-	if resp.StatusCode/100 != 2 {
-		return nil, fmt.Errorf("%s %s: %d %s", method, url, resp.StatusCode, strings.TrimSpace(string(body)))
-	}
-	return body, nil
-}
-
 func fetchJSON(ctx context.Context, url string, into any) error {
 	body, err := Fetch(ctx, http.MethodGet, url)
 	if err != nil {
@@ -129,13 +104,16 @@ func Await(ctx context.Context, what string, check func(context.Context) error) 
 	}
 }
 
+// Ready returns nil if the node responds with 200 on /readyz, and otherwise its reasons.
+func Ready(ctx context.Context, endpoint string) error {
+	_, err := Fetch(ctx, http.MethodGet, endpoint+"/readyz?verbose")
+	return err
+}
+
 // AwaitReady waits until every endpoint returns 200 on /readyz.
 func AwaitReady(ctx context.Context, endpoints ...string) error {
 	for _, e := range endpoints {
-		if err := Await(ctx, e+" to be ready", func(ctx context.Context) error {
-			_, err := Fetch(ctx, http.MethodGet, e+"/readyz?verbose")
-			return err
-		}); err != nil {
+		if err := Await(ctx, e+" to be ready", func(ctx context.Context) error { return Ready(ctx, e) }); err != nil {
 			return err
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -172,11 +174,7 @@ func (l *Ledger) Counts() Counts {
 func (l *Ledger) Keys() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	keys := make([]string, 0, len(l.keys))
-	for k := range l.keys {
-		keys = append(keys, k)
-	}
-	return keys
+	return slices.Collect(maps.Keys(l.keys))
 }
 
 // Seen is the result of a read of one key.
@@ -252,9 +250,6 @@ func describeSeen(s Seen) string {
 	if !s.Exists {
 		return "absence"
 	}
-	head := s.Value
-	if len(head) > 48 {
-		head = head[:48]
-	}
+	head := s.Value[:min(len(s.Value), 48)]
 	return fmt.Sprintf("%d bytes %q… at revision %d", len(s.Value), head, s.Revision)
 }

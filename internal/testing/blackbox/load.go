@@ -1,12 +1,11 @@
 package blackbox
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"strconv"
@@ -36,22 +35,13 @@ type Load struct {
 }
 
 func (l Load) withDefaults() Load {
-	set := func(p *int, v int) {
-		if *p == 0 {
-			*p = v
-		}
-	}
-	set(&l.Writers, 8)
-	set(&l.Rate, 200)
-	set(&l.ValueBytes, 200)
-	set(&l.BigBytes, 96<<10)
-	set(&l.BigEvery, 40)
-	if l.Timeout == 0 {
-		l.Timeout = 3 * time.Second
-	}
-	if l.Prefix == "" {
-		l.Prefix = "load"
-	}
+	l.Prefix = cmp.Or(l.Prefix, "load")
+	l.Writers = cmp.Or(l.Writers, 8)
+	l.Rate = cmp.Or(l.Rate, 200)
+	l.ValueBytes = cmp.Or(l.ValueBytes, 200)
+	l.BigBytes = cmp.Or(l.BigBytes, 96<<10)
+	l.BigEvery = cmp.Or(l.BigEvery, 40)
+	l.Timeout = cmp.Or(l.Timeout, 3*time.Second)
 	return l
 }
 
@@ -64,14 +54,23 @@ func (l Load) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	for i := range l.Writers {
 		w := &writer{load: l, id: i, http: NewClient(), avoid: make([]time.Time, len(l.Endpoints))}
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			defer w.http.CloseIdleConnections()
 			w.run(ctx, tick.C)
-		}()
+		})
 	}
 	wg.Wait()
+}
+
+// Start runs the load in the background. stop ends it, and waits for the requests in flight.
+func (l Load) Start(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() { l.Run(ctx) })
+	return func() {
+		cancel()
+		wg.Wait()
+	}
 }
 
 const (
@@ -168,12 +167,12 @@ func (w *writer) judge(rec Record, a response, err error) (Outcome, uint64) {
 	}
 	deleted := rec.SizeBytes < 0
 	switch {
-	case a.status == http.StatusCreated && !deleted, a.status == http.StatusNoContent:
+	case a.Status == http.StatusCreated && !deleted, a.Status == http.StatusNoContent:
 		if a.revision == 0 {
-			w.load.Ledger.Violate("%s: acknowledged with %d and no Sett-Revision", rec.Key, a.status)
+			w.load.Ledger.Violate("%s: acknowledged with %d and no Sett-Revision", rec.Key, a.Status)
 		}
 		return Acked, a.revision
-	case a.status == http.StatusNotFound && deleted && a.code == "not-found":
+	case a.Status == http.StatusNotFound && deleted && a.code == "not-found":
 		// The delete changed nothing. That is correct only if the key may be absent.
 		if bad := w.load.Ledger.Check(rec.Key, Seen{}); bad != "" {
 			w.load.Ledger.Violate("delete found nothing: %s", bad)
@@ -182,7 +181,7 @@ func (w *writer) judge(rec Record, a response, err error) (Outcome, uint64) {
 	case a.outcome == "not-applied":
 		return NotApplied, 0
 	case a.outcome != "unknown":
-		w.load.Ledger.Violate("%s: a write got the response %d %q without an outcome", rec.Key, a.status, a.code)
+		w.load.Ledger.Violate("%s: a write got the response %d %q without an outcome", rec.Key, a.Status, a.code)
 	}
 	return Unknown, 0
 }
@@ -218,15 +217,13 @@ func (w *writer) pick() int {
 
 type request struct {
 	method, base, key string
-	query             string // further query parameters, without a leading "&"
 	body              []byte
 	timeout           time.Duration
 }
 
 // response has the parts of a response that the tests use.
 type response struct {
-	status   int
-	body     []byte
+	Response
 	revision uint64 // Sett-Revision
 	etag     uint64
 	version  uint64
@@ -237,42 +234,31 @@ type response struct {
 // seen returns the result of a GET. ok is false if the response does not tell the state of the key.
 func (a response) seen() (Seen, bool) {
 	switch {
-	case a.status == http.StatusOK:
-		return Seen{Exists: true, Value: a.body, Revision: a.etag, Version: a.version}, true
-	case a.status == http.StatusNotFound && a.code == "not-found":
+	case a.Status == http.StatusOK:
+		return Seen{Exists: true, Value: a.Body, Revision: a.etag, Version: a.version}, true
+	case a.Status == http.StatusNotFound && a.code == "not-found":
 		return Seen{}, true
 	}
 	return Seen{}, false
 }
 
 func send(ctx context.Context, c *http.Client, r request) (response, error) {
-	url := fmt.Sprintf("%s/v1/kv/%s?timeout=%dms", strings.TrimSuffix(r.base, "/"), r.key, r.timeout.Milliseconds())
-	if r.query != "" {
-		url += "&" + r.query
-	}
-	req, err := http.NewRequestWithContext(ctx, r.method, url, bytes.NewReader(r.body))
-	if err != nil {
-		return response{}, fmt.Errorf("make request: %w", err)
-	}
+	req := Request{Method: r.method, Body: string(r.body)}
+	req.Path = fmt.Sprintf("/v1/kv/%s?timeout=%dms", r.key, r.timeout.Milliseconds())
 	if r.method == http.MethodPut {
-		req.Header.Set("Content-Type", "application/octet-stream")
+		req.Header = Header("Content-Type", "application/octet-stream")
 	}
-	resp, err := c.Do(req)
+	resp, err := req.Send(ctx, c, strings.TrimSuffix(r.base, "/"))
 	if err != nil {
 		return response{}, err
 	}
-	defer func() { _ = resp.Body.Close() }() // read to its end below
-	body, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return response{}, fmt.Errorf("read response: %w", err)
-	}
-	a := response{status: resp.StatusCode, body: body}
+	a := response{Response: resp}
 	a.revision, _ = strconv.ParseUint(resp.Header.Get("Sett-Revision"), 10, 64)
 	a.version, _ = strconv.ParseUint(resp.Header.Get("Sett-Version"), 10, 64)
 	a.etag, _ = strconv.ParseUint(strings.Trim(resp.Header.Get("ETag"), `"`), 10, 64)
 	if strings.HasPrefix(resp.Header.Get("Content-Type"), "application/problem+json") {
 		var p struct{ Code, Outcome string }
-		if err := json.Unmarshal(body, &p); err != nil {
+		if err := json.Unmarshal(resp.Body, &p); err != nil {
 			return response{}, fmt.Errorf("parse problem: %w", err)
 		}
 		a.code, a.outcome = p.Code, p.Outcome

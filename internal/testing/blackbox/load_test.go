@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/check"
 )
 
 type stored struct {
@@ -125,36 +127,23 @@ func TestLedgerCatchesLies(t *testing.T) {
 			defer srv.Close()
 			var file bytes.Buffer
 			ledger := NewLedger(&file)
-			ctx, stop := context.WithCancel(t.Context())
-			done := make(chan struct{})
-			go func() {
-				defer close(done)
-				Load{Endpoints: []string{srv.URL}, Ledger: ledger, Writers: 4, Rate: 2000, BigEvery: 1 << 30}.Run(ctx)
-			}()
+			load := Load{Endpoints: []string{srv.URL}, Ledger: ledger, Writers: 4, Rate: 2000, BigEvery: 1 << 30}
+			stop := load.Start(t.Context())
 			wait, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 			defer cancel()
-			if err := AwaitAcked(wait, ledger, 1200); err != nil {
-				t.Fatal(err)
-			}
+			check.Must(t, AwaitAcked(wait, ledger, 1200))
 			stop()
-			<-done
 			if c := ledger.Counts(); c.Unknown == 0 || c.NotApplied == 0 || c.Reads == 0 {
 				t.Fatalf("the load met no unknown outcome, no rejection or no read: %s", c)
 			}
 
 			// A ledger that another process reads from the file must find the same violations.
 			again, err := ReadLedger(&file)
-			if err != nil {
-				t.Fatal(err)
-			}
+			check.Must(t, err)
 			for name, l := range map[string]*Ledger{"ledger": ledger, "ledger read back": again} {
-				bad, err := Verify(wait, srv.URL, l)
-				if err != nil {
-					t.Fatal(err)
-				}
-				bad = append(bad, l.Violations()...)
-				if found := len(bad) > 0; found != (lie != "") {
-					t.Errorf("%s: %d broken promises found: %s", name, len(bad), strings.Join(bad, "\n"))
+				err := Judge(wait, []string{srv.URL}, l)
+				if (err != nil) != (lie != "") || err != nil && !strings.HasPrefix(err.Error(), "guarantees") {
+					t.Errorf("%s: %v", name, err)
 				}
 			}
 		}
@@ -167,33 +156,6 @@ func TestReadLedgerRejectsTruncatedLine(t *testing.T) {
 		if _, err := ReadLedger(strings.NewReader("A load/0/once/1 1 200 16 .\n" + text)); err == nil {
 			t.Errorf("a ledger that ends in %q was taken", text)
 		}
-	}
-}
-
-func TestFreePortsDiffer(t *testing.T) {
-	seen := map[int]bool{}
-	for range 100 {
-		ports, err := FreePorts(3)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer ReleasePorts(ports)
-		for _, p := range ports {
-			if seen[p] {
-				t.Fatalf("port %d was given twice", p)
-			}
-			seen[p] = true
-		}
-	}
-}
-
-func TestReleasedPortsDoNotRunOut(t *testing.T) {
-	for range portCount/10 + 1 {
-		ports, err := FreePorts(10)
-		if err != nil {
-			t.Fatal(err)
-		}
-		ReleasePorts(ports)
 	}
 }
 

@@ -3,11 +3,15 @@ package blackbox
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/settkv/sett/internal/base/sleep"
 )
@@ -21,51 +25,57 @@ const maxReported = 20
 func Verify(ctx context.Context, endpoint string, l *Ledger) ([]string, error) {
 	keys := l.Keys()
 	rand.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
-	work := make(chan string)
-	var (
-		mu  sync.Mutex
-		bad []string
-		err error
-		wg  sync.WaitGroup
-	)
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	for range 16 {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
-			c := NewClient()
-			defer c.CloseIdleConnections()
-			for key := range work {
-				seen, rerr := readDecided(ctx, c, endpoint, key)
-				mu.Lock()
-				if rerr != nil {
-					err = rerr
-					cancel()
-				} else if line := l.Check(key, seen); line != "" {
-					bad = append(bad, endpoint+": "+line)
-				}
-				mu.Unlock()
-			}
-		}()
-	}
-	for _, key := range keys {
-		select {
-		case work <- key:
-			continue
-		case <-ctx.Done():
+	var mu sync.Mutex
+	var bad []string
+	err := share(ctx, 16, len(keys), func(ctx context.Context, c *http.Client, i int) error {
+		seen, err := readDecided(ctx, c, endpoint, keys[i])
+		if err != nil {
+			return err
 		}
-		break
-	}
-	close(work)
-	wg.Wait()
-	if err == nil {
-		err = ctx.Err()
-	}
+		mu.Lock()
+		defer mu.Unlock()
+		if line := l.Check(keys[i], seen); line != "" {
+			bad = append(bad, endpoint+": "+line)
+		}
+		return nil
+	})
 	if n := len(bad); n > maxReported {
 		bad = append(bad[:maxReported], fmt.Sprintf("%s: and %d more", endpoint, n-maxReported))
 	}
 	return bad, err
+}
+
+// Judge returns the violations of a load that has ended: those in the ledger, and those of Verify at each endpoint.
+func Judge(ctx context.Context, endpoints []string, l *Ledger) error {
+	bad := l.Violations()
+	for _, e := range endpoints {
+		lines, err := Verify(ctx, e, l)
+		if err != nil {
+			return err
+		}
+		bad = append(bad, lines...)
+	}
+	if len(bad) > 0 {
+		return errors.New("guarantees were broken:\n  " + strings.Join(bad, "\n  "))
+	}
+	return nil
+}
+
+// share calls do for the numbers below n, in workers that each have a client of their own. It stops at the first error,
+// or when ctx ends.
+func share(ctx context.Context, workers, n int, do func(ctx context.Context, c *http.Client, i int) error) error {
+	g, running := errgroup.WithContext(ctx)
+	for first := range workers {
+		g.Go(func() (err error) {
+			c := NewClient()
+			defer c.CloseIdleConnections()
+			for i := first; i < n && err == nil && running.Err() == nil; i += workers {
+				err = do(running, c, i)
+			}
+			return err
+		})
+	}
+	return cmp.Or(g.Wait(), ctx.Err())
 }
 
 func readDecided(ctx context.Context, c *http.Client, endpoint, key string) (Seen, error) {
@@ -75,7 +85,7 @@ func readDecided(ctx context.Context, c *http.Client, endpoint, key string) (See
 			return seen, nil
 		}
 		if !sleep.For(ctx, 100*time.Millisecond) {
-			return Seen{}, fmt.Errorf("read %s through %s (last response %d %q, %w)", key, endpoint, a.status, a.code, cmp.Or(err, ctx.Err()))
+			return Seen{}, fmt.Errorf("read %s through %s (last response %d %q, %w)", key, endpoint, a.Status, a.code, cmp.Or(err, ctx.Err()))
 		}
 	}
 }
@@ -83,55 +93,24 @@ func readDecided(ctx context.Context, c *http.Client, endpoint, key string) (See
 // Fill puts n keys with values of valueBytes under prefix, so that a cluster holds some data. It puts
 // many keys concurrently and retries failed puts. The keys are in no ledger.
 func Fill(ctx context.Context, endpoints []string, prefix string, n, valueBytes int) error {
-	numbers := make(chan int)
-	errs := make(chan error, 1)
-	var wg sync.WaitGroup
-	for w := range 64 {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
-			c := NewClient()
-			defer c.CloseIdleConnections()
-			for i := range numbers {
-				if err := fillOne(ctx, c, endpoints[w%len(endpoints)], fmt.Sprintf("%s/%07d", prefix, i), valueBytes); err != nil {
-					select {
-					case errs <- err:
-					default:
-					}
-				}
-			}
-		}()
-	}
-	for i := range n {
-		select {
-		case numbers <- i:
-			continue
-		case <-ctx.Done():
-		}
-		break
-	}
-	close(numbers)
-	wg.Wait()
-	select {
-	case err := <-errs:
-		return err
-	default:
-		return ctx.Err()
-	}
+	const workers = 64
+	return share(ctx, workers, n, func(ctx context.Context, c *http.Client, i int) error {
+		return fillOne(ctx, c, endpoints[i%workers%len(endpoints)], fmt.Sprintf("%s/%07d", prefix, i), valueBytes)
+	})
 }
 
 func fillOne(ctx context.Context, c *http.Client, endpoint, key string, valueBytes int) error {
 	r := request{method: http.MethodPut, base: endpoint, key: key, body: value(key, 0, valueBytes), timeout: 5 * time.Second}
 	for {
 		a, err := send(ctx, c, r)
-		if err == nil && (a.status == http.StatusCreated || a.status == http.StatusNoContent) {
+		if err == nil && (a.Status == http.StatusCreated || a.Status == http.StatusNoContent) {
 			return nil
 		}
-		if err == nil && a.status >= 400 && a.status < 500 && a.status != http.StatusTooManyRequests {
-			return fmt.Errorf("put %s through %s: %d %s", key, endpoint, a.status, a.body)
+		if err == nil && a.Status >= 400 && a.Status < 500 && a.Status != http.StatusTooManyRequests {
+			return fmt.Errorf("put %s through %s: %d %s", key, endpoint, a.Status, a.Body)
 		}
 		if !sleep.For(ctx, 50*time.Millisecond) {
-			return fmt.Errorf("put %s through %s (last response %d %q, %w)", key, endpoint, a.status, a.code, cmp.Or(err, ctx.Err()))
+			return fmt.Errorf("put %s through %s (last response %d %q, %w)", key, endpoint, a.Status, a.code, cmp.Or(err, ctx.Err()))
 		}
 	}
 }

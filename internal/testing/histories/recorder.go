@@ -3,7 +3,9 @@ package histories
 import (
 	"context"
 	"errors"
-	"net/http"
+	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -12,21 +14,14 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/testing/blackbox"
 )
 
 // Request is an HTTP request to a node.
-type Request struct {
-	Method, Path string
-	Header       http.Header
-	Body         string
-}
+type Request = blackbox.Request
 
 // Response is an HTTP response with its complete body.
-type Response struct {
-	Status int
-	Header http.Header
-	Body   []byte
-}
+type Response = blackbox.Response
 
 // as converts v to T, because porcupine's models use untyped values. It panics if v has another type.
 func as[T any](v any) T {
@@ -36,6 +31,20 @@ func as[T any](v any) T {
 	}
 	return t
 }
+
+// partitionBy returns a function that divides a history into parts whose inputs have the same key.
+func partitionBy[I any, K comparable](key func(I) K) func([]porcupine.Operation) [][]porcupine.Operation {
+	return func(history []porcupine.Operation) [][]porcupine.Operation {
+		parts := map[K][]porcupine.Operation{}
+		for _, o := range history {
+			k := key(as[I](o.Input))
+			parts[k] = append(parts[k], o)
+		}
+		return slices.Collect(maps.Values(parts))
+	}
+}
+
+func describe(in, out any) string { return fmt.Sprintf("%+v -> %+v", in, out) }
 
 // mayHaveArrived reports whether a request that failed with err may have reached the node. A refused connection means that
 // it did not. Workers get hundreds of those in a second while a node is down, and the check would take too long with so

@@ -45,19 +45,8 @@ type cell struct {
 // Registers is a model in which each key is a register with a revision. A write of unknown outcome may
 // or may not have been applied.
 var Registers = porcupine.NondeterministicModel{
-	Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
-		byKey := map[string][]porcupine.Operation{}
-		for _, o := range history {
-			k := as[input](o.Input).key
-			byKey[k] = append(byKey[k], o)
-		}
-		var parts [][]porcupine.Operation
-		for _, p := range byKey {
-			parts = append(parts, p)
-		}
-		return parts
-	},
-	Init: func() []any { return []any{cell{}} },
+	Partition: partitionBy(func(in input) string { return in.key }),
+	Init:      func() []any { return []any{cell{}} },
 	Step: func(state, in, out any) []any {
 		s, i, o := as[cell](state), as[input](in), as[output](out)
 		// written is the key after a write. If the response was lost, its revision is unknown (0), and
@@ -107,10 +96,8 @@ var Registers = porcupine.NondeterministicModel{
 		}
 		return nil
 	},
-	Equal: func(a, b any) bool { return as[cell](a) == as[cell](b) },
-	DescribeOperation: func(in, out any) string {
-		return fmt.Sprintf("%+v -> %+v", in, out)
-	},
+	Equal:             func(a, b any) bool { return as[cell](a) == as[cell](b) },
+	DescribeOperation: describe,
 }
 
 // RegisterWorker runs one client that writes and reads single keys until ctx ends. After an unknown outcome the worker
@@ -138,7 +125,7 @@ func (r *Recorder) RegisterWorker(ctx context.Context, c Cluster, rng *rand.Rand
 		}
 		rctx, cancel := context.WithTimeout(ctx, 1500*time.Millisecond)
 		call := time.Since(r.start)
-		a, err := c.Do(rctx, rng.IntN(c.Nodes), Request{method, path, header, body})
+		a, err := c.Do(rctx, rng.IntN(c.Nodes), Request{Method: method, Path: path, Header: header, Body: body})
 		cancel()
 		out, counts := judge(in, a, err)
 		if !counts {

@@ -78,19 +78,8 @@ func (s trio) apply(in trioInput, out trioOutput) (next trio, fits bool) {
 
 // Trios is a model of three keys that transactions change and read together.
 var Trios = porcupine.NondeterministicModel{
-	Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
-		byEpoch := map[int64][]porcupine.Operation{}
-		for _, o := range history {
-			e := as[trioInput](o.Input).epoch
-			byEpoch[e] = append(byEpoch[e], o)
-		}
-		var parts [][]porcupine.Operation
-		for _, p := range byEpoch {
-			parts = append(parts, p)
-		}
-		return parts
-	},
-	Init: func() []any { return []any{trio{}} },
+	Partition: partitionBy(func(in trioInput) int64 { return in.epoch }),
+	Init:      func() []any { return []any{trio{}} },
 	Step: func(state, in, out any) []any {
 		s, o := as[trio](state), as[trioOutput](out)
 		next, fits := s.apply(as[trioInput](in), o)
@@ -102,10 +91,8 @@ var Trios = porcupine.NondeterministicModel{
 		}
 		return []any{next}
 	},
-	Equal: func(a, b any) bool { return as[trio](a) == as[trio](b) },
-	DescribeOperation: func(in, out any) string {
-		return fmt.Sprintf("%+v -> %+v", in, out)
-	},
+	Equal:             func(a, b any) bool { return as[trio](a) == as[trio](b) },
+	DescribeOperation: describe,
 }
 
 var trioKeys = [3]string{"a", "b", "c"}

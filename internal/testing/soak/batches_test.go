@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/check"
 )
 
 func TestRunWithoutSharedCallsIsIncomplete(t *testing.T) {
@@ -22,15 +23,11 @@ func TestRunWithoutSharedCallsIsIncomplete(t *testing.T) {
 		_, err := w.noteRequest(httptest.NewRequestWithContext(ctx, http.MethodGet, "/v1/kv/k", nil))
 		return err
 	}
-	if err := w.call(t.Context(), clientOperations, alone); err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, w.call(t.Context(), clientOperations, alone))
 	if err := w.covered(t.Context()); err == nil || !strings.Contains(err.Error(), string(batchedCalls)) {
 		t.Errorf("after a call with a request of its own: got %v", err)
 	}
-	if err := w.call(t.Context(), clientOperations, func(context.Context) error { return nil }); err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, w.call(t.Context(), clientOperations, func(context.Context) error { return nil }))
 	if err := w.covered(t.Context()); err != nil {
 		t.Errorf("after a call without one: got %v", err)
 	}

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"sync"
@@ -20,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/testing/blackbox"
 )
 
 // errNoLeader marks the failures that a call of a burst may retry: a burst can take the CPU time that a leader needs.
@@ -87,7 +87,7 @@ func (do burstCall) check(ctx context.Context, i int) error {
 
 // burstByGRPC returns a call without the retries of etcd's client. Its connection ends with ctx.
 func (r *run) burstByGRPC(ctx context.Context, n *node) (burstCall, error) {
-	c, err := r.etcdClient(ctx, n.etcdAddr)
+	c, err := r.etcdClient(ctx, n.EtcdAddr)
 	if err != nil {
 		return nil, err
 	}
@@ -115,6 +115,7 @@ func (r *run) burstByHTTP(ctx context.Context, n *node) (burstCall, error) {
 	transport.Protocols.SetHTTP2(true)
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	context.AfterFunc(ctx, transport.CloseIdleConnections)
+	client := &http.Client{Transport: transport}
 	// A connection has 250 streams. Further calls wait here, because Go's StrictMaxConcurrentRequests deadlocks.
 	streams := make(chan struct{}, 240)
 	var do burstCall = func(ctx context.Context, key, value string) (string, error) {
@@ -124,23 +125,14 @@ func (r *run) burstByHTTP(ctx context.Context, n *node) (burstCall, error) {
 		if value == "" {
 			method = http.MethodGet
 		}
-		req, err := http.NewRequestWithContext(ctx, method, n.url+"/v1/kv/"+key, strings.NewReader(value))
-		if err != nil {
-			return "", err
+		a, err := blackbox.Request{Method: method, Path: "/v1/kv/" + key, Body: value}.Send(ctx, client, n.URL)
+		switch {
+		case a.Unavailable():
+			return "", fmt.Errorf("%w: %v", errNoLeader, a)
+		case err == nil && !a.OK():
+			return "", errors.New(a.String())
 		}
-		resp, err := transport.RoundTrip(req)
-		if err != nil {
-			return "", err
-		}
-		defer resp.Body.Close()
-		body, err := io.ReadAll(resp.Body)
-		switch code := resp.StatusCode; {
-		case code == http.StatusServiceUnavailable || code == http.StatusGatewayTimeout:
-			return "", fmt.Errorf("%w: %s", errNoLeader, body)
-		case code/100 != 2:
-			return "", fmt.Errorf("%s: %s", resp.Status, body)
-		}
-		return string(body), err
+		return string(a.Body), err
 	}
 	// The first call opens the connection, and learns its limit.
 	return do, retry(ctx, "a connection", func(ctx context.Context) error { return do.check(ctx, 1) })

@@ -3,11 +3,9 @@
 package soak
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -18,6 +16,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // patience bounds every wait for which Sett promises no time, such as the rebuild of a node.
@@ -27,61 +26,60 @@ const patience = 90 * time.Second
 const trailingLogs = 8
 
 // busySettings make snapshots, truncations of the log, merges of tables and replacements of servers frequent with little data.
-var busySettings = strings.Fields(`--log-format text --snapshot-interval 1s --snapshot-threshold 24 --history-retention 5s
+var busySettings = strings.Fields(`--snapshot-interval 1s --snapshot-threshold 24 --history-retention 5s
 	--replace-after 1s --badger-value-log-file-size 4MiB --badger-num-level0-tables 2 --badger-value-log-gc-interval-in-seconds 2`)
 
 // addNodes makes the voters and the spare node of a new cluster, all of them held. Their logs start empty.
-func (r *run) addNodes() (err error) {
-	r.nodes = nil
-	ports, voters, scheme := r.ports, r.voters, "http://"
-	if r.tls {
-		scheme = "https://"
-	}
-	address := func(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
-	var join []string
-	for i := range voters {
-		join = append(join, address(ports[4*i+2]))
-	}
-	for i := range voters + 1 {
-		id, p := fmt.Sprint("n", i+1), ports[4*i:]
-		n := &node{
-			id: id, url: scheme + address(p[0]), peerPorts: [2]int{p[1], p[2]}, holds: 1, modeled: r.model,
-			dir: filepath.Join(r.dir, workDir, id), clockFile: filepath.Join(r.dir, workDir, id+".clock"),
-		}
-		const fresh = os.O_CREATE | os.O_TRUNC | os.O_APPEND | os.O_RDWR
-		if n.log, err = os.OpenFile(filepath.Join(r.dir, id+".log"), fresh, 0o600); err != nil {
+func (r *run) addNodes() error {
+	var all []*node
+	var processes []*procs.Node
+	for i := range r.voters + 1 {
+		n, err := r.newNode(i)
+		if err != nil {
 			return err
 		}
-		if err := n.shiftClock(0); err != nil {
-			return err
-		}
-		if r.isolated {
-			n.group = 60001 + i
-		}
-		if i < min(voters, len(r.disks)) {
-			n.disk, n.dir = r.disks[i], filepath.Join(r.disks[i].Dir, id)
-		}
-		// Followers of the last voter mostly catch up from its log. The other voters have to send snapshots.
-		trailing := trailingLogs
-		if i == voters-1 {
-			trailing = 256
-		}
-		n.command = slices.Concat([]string{
-			r.binary, "serve", "--id", id, "--data-dir", n.dir, "--join", strings.Join(join, ","), "--trailing-logs", strconv.Itoa(trailing),
-			"--http-addr", address(p[0]), "--raft-addr", address(p[1]), "--gossip-addr", address(p[2]),
-		}, busySettings, r.modeFlags(), r.nodeFlags)
-		n.etcdAddr = address(p[3])
-		if !r.keysOnly {
-			n.command = append(n.command, "--etcd-addr", n.etcdAddr)
-		}
-		if i == voters {
-			r.spare = n
-			break
-		}
-		n.command = append(n.command, "--bootstrap-expect", strconv.Itoa(voters))
-		r.nodes = append(r.nodes, n)
+		all, processes = append(all, n), append(processes, n.Node)
 	}
+	for _, n := range all {
+		n.AddFlags("--join", procs.Join(processes[:r.voters]))
+		n.AddFlags(r.nodeFlags...)
+	}
+	r.nodes, r.spare = all[:r.voters:r.voters], all[r.voters]
 	return nil
+}
+
+// newNode makes node number i of the cluster. The spare node follows the voters.
+func (r *run) newNode(i int) (*node, error) {
+	p, err := procs.NewNode(r.binary, fmt.Sprint("n", i+1), filepath.Join(r.dir, workDir))
+	if err != nil {
+		return nil, err
+	}
+	n := &node{Node: p, holds: 1, modeled: r.model, clockFile: p.Dir + ".clock"}
+	n.Log, n.Env = filepath.Join(r.dir, n.ID+".log"), []string{"GOMEMLIMIT=200MiB", clockVariable + "=" + n.clockFile}
+	if n.log, err = os.OpenFile(n.Log, os.O_CREATE|os.O_TRUNC|os.O_APPEND|os.O_RDWR, 0o600); err != nil {
+		return nil, err
+	}
+	if r.isolated {
+		n.GID = 60001 + i
+	}
+	if i < min(r.voters, len(r.disks)) {
+		n.disk, n.Dir = r.disks[i], filepath.Join(r.disks[i].Dir, n.ID)
+	}
+	// Followers of the last voter mostly catch up from its log. The other voters have to send snapshots.
+	trailing := trailingLogs
+	if i == r.voters-1 {
+		trailing = 256
+	}
+	n.AddFlags("--trailing-logs", strconv.Itoa(trailing))
+	n.AddFlags(busySettings...)
+	r.addModeFlags(n)
+	if !r.keysOnly {
+		n.AddFlags("--etcd-addr", n.EtcdAddr)
+	}
+	if i < r.voters {
+		n.AddFlags("--bootstrap-expect", strconv.Itoa(r.voters))
+	}
+	return n, n.shiftClock(0)
 }
 
 // everyNode returns the voters and the spare node.
@@ -99,7 +97,7 @@ func (r *run) healthy() []*node {
 
 func urls(nodes []*node) (all []string) {
 	for _, n := range nodes {
-		all = append(all, n.url)
+		all = append(all, n.URL)
 	}
 	return all
 }
@@ -107,7 +105,7 @@ func urls(nodes []*node) (all []string) {
 func names(nodes []*node) string {
 	var all []string
 	for _, n := range nodes {
-		all = append(all, n.id)
+		all = append(all, n.ID)
 	}
 	return strings.Join(all, "+")
 }
@@ -119,24 +117,11 @@ const ndjson = "application/x-ndjson"
 func call(ctx context.Context, method, url string, body []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
+	var header []string
+	if path, _, _ := strings.Cut(url, "?"); strings.HasSuffix(path, "/v1/kv") {
+		header = []string{"Content-Type", ndjson, "Accept", ndjson}
 	}
-	if req.URL.Path == "/v1/kv" {
-		req.Header.Set("Content-Type", ndjson)
-		req.Header.Set("Accept", ndjson)
-	}
-	resp, err := blackbox.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	got, err := io.ReadAll(resp.Body)
-	if err == nil && resp.StatusCode/100 != 2 {
-		err = fmt.Errorf("%s %s: %d %s", method, url, resp.StatusCode, bytes.TrimSpace(got))
-	}
-	return got, err
+	return blackbox.Call(ctx, method, url, string(body), header...)
 }
 
 // await retries check until it returns nil, for as long as patience allows.
@@ -162,7 +147,7 @@ func (r *run) insist(ctx context.Context, method, path string, body []byte) (res
 	try := 0
 	err = r.await(ctx, method+" "+path, func(ctx context.Context) (err error) {
 		try++
-		response, err = call(ctx, method, r.nodes[try%r.voters].url+path, body)
+		response, err = call(ctx, method, r.nodes[try%r.voters].URL+path, body)
 		return err
 	})
 	return response, err
@@ -182,7 +167,7 @@ func (r *run) majorityServes(ctx context.Context) error {
 	defer cancel()
 	results := make(chan error, len(healthy))
 	for _, n := range healthy {
-		wg.Go(func() { results <- retry(ctx, n.id, n.serves) })
+		wg.Go(func() { results <- retry(ctx, n.ID, n.serves) })
 	}
 	var errs []error
 	served := 0
@@ -203,23 +188,20 @@ func (r *run) majorityServes(ctx context.Context) error {
 
 // serves writes a key through the node and reads it.
 func (n *node) serves(ctx context.Context) error {
-	url := n.url + "/v1/kv/" + loosePrefix + n.id + "?timeout=1s"
+	url := n.URL + "/v1/kv/" + loosePrefix + n.ID + "?timeout=1s"
 	method, body := http.MethodPut, []byte("probe")
 	if n.modeled { // a write that goes through the log, but makes no revision
-		method, url, body = http.MethodDelete, n.url+"/v1/kv?timeout=1s&prefix="+loosePrefix, nil
+		method, url, body = http.MethodDelete, n.URL+"/v1/kv?timeout=1s&prefix="+loosePrefix, nil
 	}
 	_, err := call(ctx, method, url, body)
 	if err == nil {
 		// A listing succeeds even if a restore has just removed the key.
-		_, err = call(ctx, http.MethodGet, n.url+"/v1/kv?timeout=1s&prefix="+loosePrefix+n.id, nil)
+		_, err = call(ctx, http.MethodGet, n.URL+"/v1/kv?timeout=1s&prefix="+loosePrefix+n.ID, nil)
 	}
 	return err
 }
 
-func (n *node) ready(ctx context.Context) error {
-	_, err := blackbox.Fetch(ctx, http.MethodGet, n.url+"/readyz")
-	return err
-}
+func (n *node) ready(ctx context.Context) error { return blackbox.Ready(ctx, n.URL) }
 
 // awaitWhole undoes changes of membership, and waits until the cluster consists of its voters and all of them are ready. It then
 // checks that only nodes with destroyed data have become new servers. It returns the nodes with the leader first.
@@ -237,37 +219,37 @@ func (r *run) awaitWhole(ctx context.Context) ([]*node, error) {
 	for _, n := range r.nodes {
 		now := memberOf(view, n).ServerID
 		if n.serverID != "" && n.serverID != now && !n.destroyed {
-			return nil, fmt.Errorf("%s gave up its data and became a new server, though no fault had destroyed its data", n.id)
+			return nil, fmt.Errorf("%s gave up its data and became a new server, though no fault had destroyed its data", n.ID)
 		}
 		n.serverID = now
-		lost, _ := filepath.Glob(filepath.Join(n.dir, "lost-*")) // the pattern is valid
+		lost, _ := filepath.Glob(filepath.Join(n.Dir, "lost-*")) // the pattern is valid
 		for _, dir := range lost {
 			if err := os.RemoveAll(dir); err != nil {
 				return nil, err
 			}
 		}
 	}
-	first := max(0, slices.IndexFunc(r.nodes, func(n *node) bool { return n.id == view.Leader }))
+	first := max(0, slices.IndexFunc(r.nodes, func(n *node) bool { return n.ID == view.Leader }))
 	return slices.Concat(r.nodes[first:], r.nodes[:first]), nil
 }
 
 func (r *run) checkWhole(ctx context.Context, view blackbox.Cluster) error {
 	if memberOf(view, r.spare).ID != "" {
-		return errors.Join(errors.New("the spare node is a member"), r.changeMember(ctx, http.MethodDelete, r.spare.id))
+		return errors.Join(errors.New("the spare node is a member"), r.changeMember(ctx, http.MethodDelete, r.spare.ID))
 	}
 	for _, n := range r.nodes {
 		if err := n.ready(ctx); err != nil {
 			return err
 		}
-		status, err := blackbox.FetchStatus(ctx, n.url)
+		status, err := blackbox.FetchStatus(ctx, n.URL)
 		if err != nil {
 			return err
 		}
 		if n == r.demoted && !memberOf(view, n).Voter {
-			return errors.Join(fmt.Errorf("%s is demoted", n.id), r.changeMember(ctx, http.MethodPost, n.id+"/promote"))
+			return errors.Join(fmt.Errorf("%s is demoted", n.ID), r.changeMember(ctx, http.MethodPost, n.ID+"/promote"))
 		}
 		if m := memberOf(view, n); len(view.Members) != r.voters || !m.Voter || m.ServerID != status.ServerID {
-			return fmt.Errorf("%s is the server %s, and the members are %+v", n.id, status.ServerID, view.Members)
+			return fmt.Errorf("%s is the server %s, and the members are %+v", n.ID, status.ServerID, view.Members)
 		}
 	}
 	return nil
@@ -275,7 +257,7 @@ func (r *run) checkWhole(ctx context.Context, view blackbox.Cluster) error {
 
 // memberOf returns the member with the node's id, or the zero value.
 func memberOf(view blackbox.Cluster, n *node) blackbox.Member {
-	if i := slices.IndexFunc(view.Members, func(m blackbox.Member) bool { return m.ID == n.id }); i >= 0 {
+	if i := slices.IndexFunc(view.Members, func(m blackbox.Member) bool { return m.ID == n.ID }); i >= 0 {
 		return view.Members[i]
 	}
 	return blackbox.Member{}

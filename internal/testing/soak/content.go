@@ -57,7 +57,7 @@ func (l line) seen() blackbox.Seen {
 
 // list reads all keys through the node, linearizably.
 func (n *node) list(ctx context.Context) (listing, error) {
-	body, err := call(ctx, http.MethodGet, n.url+"/v1/kv?timeout=2s", nil)
+	body, err := call(ctx, http.MethodGet, n.URL+"/v1/kv?timeout=2s", nil)
 	if err != nil {
 		return listing{}, err
 	}
@@ -66,13 +66,13 @@ func (n *node) list(ctx context.Context) (listing, error) {
 		var l line
 		switch err := json.Unmarshal(text, &l); {
 		case err != nil || l.Error != nil:
-			return listing{}, fmt.Errorf("the listing of %s has the line %.300s", n.id, text)
+			return listing{}, fmt.Errorf("the listing of %s has the line %.300s", n.ID, text)
 		case l.End:
 			return listing{l.Revision, keys}, nil
 		}
 		keys[l.key()] = l.seen()
 	}
-	return listing{}, fmt.Errorf("the listing of %s has no end", n.id)
+	return listing{}, fmt.Errorf("the listing of %s has no end", n.ID)
 }
 
 // listAll returns the keys of the cluster, and checks that all nodes have the same keys and digest. No load may run.
@@ -84,7 +84,7 @@ func (r *run) listAll(ctx context.Context) (listing, error) {
 				return err
 			}
 			if all[i].revision != all[0].revision {
-				return fmt.Errorf("%s is at %d, %s at %d", r.nodes[0].id, all[0].revision, n.id, all[i].revision)
+				return fmt.Errorf("%s is at %d, %s at %d", r.nodes[0].ID, all[0].revision, n.ID, all[i].revision)
 			}
 		}
 		return nil
@@ -94,7 +94,7 @@ func (r *run) listAll(ctx context.Context) (listing, error) {
 	}
 	for i := 1; i < r.voters; i++ {
 		if err := compare(all[0], all[i], differs); err != nil {
-			return listing{}, fmt.Errorf("%s differs from %s at revision %d:\n%w", r.nodes[i].id, r.nodes[0].id, all[0].revision, err)
+			return listing{}, fmt.Errorf("%s differs from %s at revision %d:\n%w", r.nodes[i].ID, r.nodes[0].ID, all[0].revision, err)
 		}
 	}
 	ctx, cancel := r.clock.within(ctx, patience)

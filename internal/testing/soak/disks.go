@@ -55,7 +55,7 @@ func (r *run) closeDisks() error {
 // files returns the paths of the node's files that are not empty, without data that it has put aside.
 func (n *node) files() (paths []string) {
 	// Files come and go during the walk, so errors are normal.
-	_ = filepath.WalkDir(n.dir, func(path string, e fs.DirEntry, _ error) error {
+	_ = filepath.WalkDir(n.Dir, func(path string, e fs.DirEntry, _ error) error {
 		if e == nil || strings.HasPrefix(e.Name(), "lost-") {
 			return fs.SkipDir
 		}

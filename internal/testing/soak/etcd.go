@@ -31,7 +31,7 @@ func (r *run) dialEtcd(ctx context.Context) (clients etcdClients, err error) {
 	var all []string
 	var endpoints [][]string
 	for _, n := range r.nodes {
-		all, endpoints = append(all, n.etcdAddr), append(endpoints, []string{n.etcdAddr})
+		all, endpoints = append(all, n.EtcdAddr), append(endpoints, []string{n.EtcdAddr})
 	}
 	for _, e := range append(endpoints, all) {
 		c, err := r.etcdClient(ctx, e...)
@@ -126,7 +126,7 @@ func (c *coordination) watchAt(ctx context.Context, node int) {
 				Type: strings.ToLower(e.Type.String()), KeyBytes: e.Kv.Key, Value: string(e.Kv.Value),
 				Revision: revision, ModRevision: revision, Version: uint64(e.Kv.Version),
 			}); complaint != "" {
-				c.violate("watch through etcd's API of %s: %s", c.run.nodes[node].id, complaint)
+				c.violate("watch through etcd's API of %s: %s", c.run.nodes[node].ID, complaint)
 			}
 			c.count(etcdEvents)
 		}

@@ -44,7 +44,7 @@ func (r *run) flipBit(ctx context.Context, t target) (ending, error) {
 	if flipped := ok && f.toggle() == nil; !flipped { // the node may have removed the file
 		return func(context.Context) (string, error) { return "", nil }, nil
 	}
-	r.say("    bit %#02x at offset %d of %s %s", f.mask, f.offset, strings.TrimPrefix(f.path, n.dir+"/"), f.key)
+	r.say("    bit %#02x at offset %d of %s %s", f.mask, f.offset, strings.TrimPrefix(f.path, n.Dir+"/"), f.key)
 	restart := oneOf(t.rng, syscall.SIGKILL, syscall.SIGTERM)
 	return func(ctx context.Context) (string, error) {
 		if err := r.readThrough(ctx, n, f.key); err != nil {
@@ -63,7 +63,7 @@ func (r *run) flipBit(ctx context.Context, t target) (ending, error) {
 // outlive waits until the node has got rid of a flip or works with it. It then removes the flip, which could otherwise add up
 // with a later one to the loss of a majority.
 func (r *run) outlive(ctx context.Context, n *node, f flip) error {
-	err := r.await(ctx, n.id+" to heal", func(ctx context.Context) error {
+	err := r.await(ctx, n.ID+" to heal", func(ctx context.Context) error {
 		if !f.present() {
 			return nil
 		}
@@ -92,15 +92,15 @@ func (r *run) readThrough(ctx context.Context, n *node, key string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	if key != "" {
-		got, err := call(ctx, http.MethodGet, n.url+"/v1/kv/"+key, nil)
+		got, err := call(ctx, http.MethodGet, n.URL+"/v1/kv/"+key, nil)
 		if want := r.content.keys[key].Value; err == nil && !bytes.Equal(got, want) || bytes.Contains(got, []byte(`"code":"not-found"`)) {
-			return fmt.Errorf("wrong response to a linearizable read of %s through %s: want %q, got %s", key, n.id, want, got)
+			return fmt.Errorf("wrong response to a linearizable read of %s through %s: want %q, got %s", key, n.ID, want, got)
 		}
 	}
 	// During a restore two contents are right.
 	if got, err := n.list(ctx); err == nil && r.restoring == nil {
 		if err := r.content.unchanged(got, r.load.prefix); err != nil {
-			return fmt.Errorf("wrong response to a listing through %s:\n%w", n.id, err)
+			return fmt.Errorf("wrong response to a listing through %s:\n%w", n.ID, err)
 		}
 	}
 	return nil

@@ -8,23 +8,19 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/check"
 )
 
 func TestHeldDataArrivesAfterItsClientHasClosedTheConnection(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, err)
 	defer listener.Close()
 	var network holdback
 	client, err := network.dial(t.Context(), "tcp", listener.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, err)
 	server, err := listener.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, err)
 	defer server.Close()
 
 	io.WriteString(client, "prompt")

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
@@ -89,7 +88,7 @@ func (r *run) increment(ctx context.Context, l *load) {
 			continue
 		}
 		if strings.TrimSpace(string(got.Body)) != want {
-			l.ledger.Violate("increment %s of a counter through %s gave %q", want, r.nodes[try%r.voters].id, got.Body)
+			l.ledger.Violate("increment %s of a counter through %s gave %q", want, r.nodes[try%r.voters].ID, got.Body)
 			return
 		}
 		l.increments++
@@ -98,20 +97,7 @@ func (r *run) increment(ctx context.Context, l *load) {
 
 // send sends one request to a voter.
 func (r *run) send(ctx context.Context, node int, h histories.Request) (histories.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, h.Method, r.nodes[node].url+h.Path, strings.NewReader(h.Body))
-	if err != nil {
-		return histories.Response{}, err
-	}
-	for name := range h.Header {
-		req.Header.Set(name, h.Header.Get(name))
-	}
-	resp, err := blackbox.Do(req)
-	if err != nil {
-		return histories.Response{}, err
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	return histories.Response{Status: resp.StatusCode, Header: resp.Header, Body: body}, err
+	return h.Send(ctx, blackbox.Client(), r.nodes[node].URL)
 }
 
 // wrongResponses returns the violations that the ledger has found so far.

@@ -16,7 +16,7 @@ import (
 func (r *run) changeMember(ctx context.Context, method, path string) error {
 	var errs []error
 	for _, n := range r.nodes {
-		_, err := blackbox.Fetch(ctx, method, n.url+"/v1/cluster/members/"+path+"?timeout=1s")
+		_, err := blackbox.Fetch(ctx, method, n.URL+"/v1/cluster/members/"+path+"?timeout=1s")
 		if err == nil {
 			return nil
 		}
@@ -32,11 +32,11 @@ func (r *run) changeMembership(ctx context.Context, t target) (ending, error) {
 	case 0:
 		return r.grow(), nil
 	case 1:
-		demoted := r.requestChange(ctx, http.MethodPost, n.id+"/demote")
+		demoted := r.requestChange(ctx, http.MethodPost, n.ID+"/demote")
 		r.demoted = n
 		return func(context.Context) (string, error) { return demoted("it was demoted, and is promoted"), nil }, nil
 	default:
-		removed := r.requestChange(ctx, http.MethodDelete, n.id)
+		removed := r.requestChange(ctx, http.MethodDelete, n.ID)
 		return func(context.Context) (string, error) {
 			return removed("it was removed, and joins without data"), n.whileDown(n.wipe)
 		}, nil
@@ -64,10 +64,10 @@ func (r *run) requestChange(ctx context.Context, method, path string) func(evide
 
 // grow starts the spare node, which joins by itself. When the fault ends it is killed, and awaitWhole removes it.
 func (r *run) grow() ending {
-	r.say("    %s joins", r.spare.id)
+	r.say("    %s joins", r.spare.ID)
 	r.spare.release()
 	return func(ctx context.Context) (string, error) {
-		err := r.await(ctx, r.spare.id+" to become a voter", func(ctx context.Context) error {
+		err := r.await(ctx, r.spare.ID+" to become a voter", func(ctx context.Context) error {
 			view, err := blackbox.FetchCluster(ctx, urls(r.nodes))
 			if err == nil && !memberOf(view, r.spare).Voter {
 				err = errors.New("it has no vote")

@@ -5,7 +5,6 @@ package soak
 import (
 	"context"
 	"fmt"
-	"os"
 	"strconv"
 
 	"github.com/settkv/sett/internal/testing/procs"
@@ -14,12 +13,8 @@ import (
 // limitMemory leaves a node only a little more memory than it has. A process that starts meanwhile gets that much in all.
 func (r *run) limitMemory(_ context.Context, t target) (ending, error) {
 	n, sizeBytes := t.nodes[0], oneOf(t.rng, 256<<10, 512<<10, 1<<20, 4<<20)
-	dir, err := os.MkdirTemp(string(procs.CgroupOf(r.dir)), n.id+"-")
+	c, err := procs.CgroupOf(r.dir).Child(n.ID, sizeBytes)
 	if err != nil {
-		return nil, err
-	}
-	c := procs.Cgroup(dir)
-	if err := c.Limit(sizeBytes); err != nil {
 		return nil, err
 	}
 	n.excuse(true)
@@ -48,8 +43,8 @@ func (n *node) setCgroup(c procs.Cgroup) {
 }
 
 func (n *node) enterCgroupLocked() {
-	if n.cgroup != "" && n.process != nil {
+	if n.cgroup != "" && n.Process != nil {
 		// The process may have ended just now. Any other failure shows as a fault without an effect.
-		_ = n.cgroup.Set("cgroup.procs", strconv.Itoa(n.process.Pid))
+		_ = n.cgroup.Set("cgroup.procs", strconv.Itoa(n.Pid()))
 	}
 }

@@ -37,7 +37,7 @@ func (r *run) startChecker(ctx context.Context) (*load, error) {
 	mix, file := []string{"etcd", "kubernetes"}[r.tally.rounds[r.mode]%2], filepath.Join(r.dir, "history.json")
 	args := []string{mix, file}
 	for _, n := range r.nodes {
-		args = append(args, n.etcdAddr)
+		args = append(args, n.EtcdAddr)
 	}
 	ctx, kill := context.WithCancel(ctx)
 	cmd := exec.CommandContext(ctx, r.checker, args...)

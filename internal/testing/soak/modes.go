@@ -3,18 +3,18 @@
 package soak
 
 import (
-	"fmt"
+	"context"
 	"iter"
 	"os"
-	"os/exec"
 	"path/filepath"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 const (
-	// minVoters and maxVoters are the sizes of clusters.
-	minVoters, maxVoters = 3, 5
+	// minVoters is the size of the smallest cluster.
+	minVoters = 3
 	// A mode has minRounds rounds at its first turn, and twice as many at each later one, up to maxRounds.
 	minRounds, maxRounds = 2, 32
 )
@@ -71,8 +71,8 @@ func (r *run) certFile(name string) string { return filepath.Join(r.dir, workDir
 // makeCertificates makes a certificate for the nodes, and lets the clients trust it. Call it before the first request,
 // because package blackbox reads the authority only once.
 func (r *run) makeCertificates() (err error) {
-	if out, err := exec.Command(r.binary, "cert", r.certFile("")).CombinedOutput(); err != nil {
-		return fmt.Errorf("%s cert: %w: %.200s", r.binary, err, out)
+	if _, err := procs.Run(context.Background(), r.binary, "cert", r.certFile("")); err != nil {
+		return err
 	}
 	if r.trust, err = blackbox.Trust(r.certFile("ca.pem")); err != nil {
 		return err
@@ -80,16 +80,13 @@ func (r *run) makeCertificates() (err error) {
 	return os.Setenv("SETT_CACERT", r.certFile("ca.pem"))
 }
 
-// modeFlags returns the flags of `sett serve` that the current mode needs.
-func (r *run) modeFlags() []string {
+// addModeFlags gives a node the flags that the current mode needs.
+func (r *run) addModeFlags(n *node) {
 	switch {
 	case r.tls:
-		return []string{
-			"--tls-cert", r.certFile("server.pem"), "--tls-key", r.certFile("server-key.pem"),
-			"--cluster-secret", clusterSecret,
-		}
+		n.UseTLS(r.certFile(""))
+		n.AddFlags("--cluster-secret", clusterSecret)
 	case r.model:
-		return []string{"--history-retention", "1h"} // only the checker may compact
+		n.AddFlags("--history-retention", "1h") // only the checker may compact
 	}
-	return nil
 }

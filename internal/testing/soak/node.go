@@ -4,11 +4,11 @@ package soak
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"regexp"
 	"sync"
 	"sync/atomic"
@@ -24,15 +24,12 @@ const restartDelay = time.Second
 
 // node is a sett process with a supervisor: it runs unless it is held.
 type node struct {
-	id, url, dir string
-	etcdAddr     string
-	clockFile    string // has the shift of its wall clock
-	modeled      bool   // only the checker may change its keys
-	command      []string
-	log          *os.File        // the output of all its processes
-	peerPorts    [2]int          // for Raft and for gossip
-	group        int             // the firewall knows the node's packets by this group id; 0 without a firewall
-	disk         *faultdisk.Disk // nil if dir is a plain directory
+	// mu guards the Process, which is nil while none runs.
+	*procs.Node
+	clockFile string          // has the shift of its wall clock
+	modeled   bool            // only the checker may change its keys
+	log       *os.File        // the file Log
+	disk      *faultdisk.Disk // nil if Dir is a plain directory
 
 	responsive atomic.Bool // it was ready at the last probe
 
@@ -42,10 +39,9 @@ type node struct {
 	destroyed bool // a fault of this round may have cost the node its data
 
 	mu      sync.Mutex
-	process *os.Process   // nil while none runs
-	gone    chan struct{} // closed when process has ended
+	gone    chan struct{} // closed when the supervisor has seen the end of the process
 	holds   int
-	cgroup  procs.Cgroup // for new processes; empty for none
+	cgroup  procs.Cgroup // which new processes enter after their start; empty for none
 	excused bool         // a fault of this round may make the node end by itself
 	trouble error        // failed starts, and exits without an excuse
 }
@@ -62,41 +58,35 @@ func (n *node) release() {
 func (n *node) start() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.holds > 0 || n.process != nil {
+	if n.holds > 0 || n.Process != nil {
 		return
 	}
 	fmt.Fprintf(n.log, "==== started at %s\n", time.Now().Format(timeFormat))
-	cmd := exec.Command(n.command[0], n.command[1:]...)
-	cmd.Stdout, cmd.Stderr, cmd.Env = n.log, n.log, []string{"GOMEMLIMIT=200MiB", clockVariable + "=" + n.clockFile}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if n.group != 0 {
-		cmd.SysProcAttr.Credential = &syscall.Credential{Gid: uint32(n.group)}
-	}
 	from := n.logSize()
-	if err := cmd.Start(); err != nil {
-		n.trouble = errors.Join(n.trouble, fmt.Errorf("start %s: %w", n.id, err))
+	if err := n.Start(); err != nil {
+		n.trouble = errors.Join(n.trouble, fmt.Errorf("start %s: %w", n.ID, err))
 		return
 	}
-	n.process, n.gone = cmd.Process, make(chan struct{})
+	n.gone = make(chan struct{})
 	n.enterCgroupLocked()
-	go n.supervise(cmd, from)
+	go n.supervise(n.Process, from)
 }
 
 // lastWords matches the line with which a process explains its end.
 var lastWords = regexp.MustCompile(`(?m)^(sett:|panic:|fatal error:|unexpected fault).*`)
 
-func (n *node) supervise(cmd *exec.Cmd, logFrom int64) {
-	_ = cmd.Wait() // ProcessState has the result
+func (n *node) supervise(p *procs.Process, logFrom int64) {
+	result := cmp.Or(p.Wait(), errors.New("exit status 0"))
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	fmt.Fprintf(n.log, "==== ended at %s: %v\n", time.Now().Format(timeFormat), cmd.ProcessState)
-	n.process = nil
+	fmt.Fprintf(n.log, "==== ended at %s: %v\n", time.Now().Format(timeFormat), result)
+	n.Process = nil
 	close(n.gone)
 	if n.holds > 0 {
 		return
 	}
 	if !n.excused && n.trouble == nil {
-		n.trouble = fmt.Errorf("%s ended by itself (%v), though its disk and its memory had no fault: %s", n.id, cmd.ProcessState, n.logged(logFrom, lastWords))
+		n.trouble = fmt.Errorf("%s ended by itself (%v), though its disk and its memory had no fault: %s", n.ID, result, n.logged(logFrom, lastWords))
 	}
 	time.AfterFunc(restartDelay, n.start)
 }
@@ -112,7 +102,7 @@ func (n *node) hold() {
 func (n *node) signal(s syscall.Signal) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.process != nil && n.process.Signal(s) == nil
+	return n.Process != nil && n.Signal(s) == nil
 }
 
 // end sends a signal to the process of a held node and waits until it has ended. After 3 s it kills the process. It reports
@@ -143,7 +133,7 @@ func (n *node) whileDown(f func() error) error {
 }
 
 // wipe deletes the data directory. The node must be down.
-func (n *node) wipe() error { return os.RemoveAll(n.dir) }
+func (n *node) wipe() error { return os.RemoveAll(n.Dir) }
 
 // excuse sets whether the node may end by itself.
 func (n *node) excuse(excused bool) {

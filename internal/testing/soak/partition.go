@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // way is the connections that one node makes to another, and its gossip to that node.
@@ -52,7 +54,7 @@ func (r *run) cutLink(_ context.Context, t target) (ending, error) {
 	ways := bothWays(t.nodes, r.othersThan(t.nodes[0], t.rng)[:1])
 	ways = oneOf(t.rng, ways, ways, ways[:1], ways[1:])
 	for _, w := range ways {
-		r.say("    from %s to %s", w.from.id, w.to.id)
+		r.say("    from %s to %s", w.from.ID, w.to.ID)
 	}
 	end, err := r.cut(ways, "")
 	return r.doubt(1, end), err
@@ -83,7 +85,7 @@ func (r *run) cut(ways []way, only string) (ending, error) {
 	var marks strings.Builder
 	for _, w := range ways {
 		fmt.Fprintf(&marks, "meta skgid %d %s th dport { %d, %d } meta mark set %d\n",
-			w.from.group, only, w.to.peerPorts[0], w.to.peerPorts[1], id)
+			w.from.GID, only, procs.Port(w.to.RaftAddr), procs.Port(w.to.GossipAddr), id)
 	}
 	if err := dropMarked(id, marks.String()); err != nil {
 		return nil, err
@@ -134,9 +136,5 @@ func tryFirewall() error {
 func nft(script string) (string, error) {
 	cmd := exec.Command("nft", "--file", "-")
 	cmd.Stdin = strings.NewReader(script + "\n")
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("nft: %w: %s", err, out)
-	}
-	return string(out), nil
+	return procs.Output(context.Background(), cmd)
 }

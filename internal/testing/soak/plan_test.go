@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"github.com/settkv/sett/internal/testing/check"
 )
 
 func TestPlansNeverDestroyAMajority(t *testing.T) {
@@ -65,9 +67,7 @@ func TestPrintedArgumentsRepeatThePlan(t *testing.T) {
 	first, err := parseOptions([]string{
 		"-faults", "away,kill,pause", "-modes", "five", "-serve-within", "20s", "--", "--log-level", "debug",
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, err)
 	second, err := parseOptions(first.arguments())
 	if err != nil || !reflect.DeepEqual(first, second) {
 		t.Fatalf("%v gives %+v, %v; want %+v", first.arguments(), second, err, first)

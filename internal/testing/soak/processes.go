@@ -60,7 +60,7 @@ func (r *run) pause(_ context.Context, t target) (ending, error) {
 		silent := 0
 		for _, n := range paused {
 			ctx, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
-			if _, err := blackbox.Fetch(ctx, http.MethodGet, n.url+"/livez"); errors.Is(err, context.DeadlineExceeded) {
+			if _, err := blackbox.Fetch(ctx, http.MethodGet, n.URL+"/livez"); errors.Is(err, context.DeadlineExceeded) {
 				silent++
 			}
 			cancel()
@@ -83,7 +83,7 @@ func (r *run) truncateLogs(ctx context.Context, n *node) {
 		}
 	}
 	for _, other := range r.healthy() {
-		if _, err := blackbox.Fetch(ctx, http.MethodPost, other.url+"/v1/snapshot"); err != nil {
+		if _, err := blackbox.Fetch(ctx, http.MethodPost, other.URL+"/v1/snapshot"); err != nil {
 			return
 		}
 	}

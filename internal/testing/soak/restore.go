@@ -43,7 +43,7 @@ func (r *run) beginRestore(ctx context.Context, t target) (ending, error) {
 		tries, cancel := context.WithTimeout(ctx, 3*time.Second)
 		defer cancel()
 		_ = retry(tries, "the node", t.nodes[0].ready) // the restore then reports the cause
-		_, err := call(ctx, http.MethodPut, t.nodes[0].url+restorePath, backup)
+		_, err := call(ctx, http.MethodPut, t.nodes[0].URL+restorePath, backup)
 		done <- err
 	}()
 	return func(context.Context) (string, error) {

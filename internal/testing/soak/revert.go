@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // revertDisk replaces a node's data by an older copy, at the worst moment at which Sett promises to lose nothing.
@@ -26,8 +26,8 @@ func (r *run) revertDisk(ctx context.Context, t target) (ending, error) {
 	n := t.nodes[0]
 	others := r.othersThan(n, t.rng)
 	lagging, witnesses := others[:r.voters-r.quorum()], others[r.voters-r.quorum():]
-	old := n.dir + ".old"
-	if err := n.copyData(old); err != nil {
+	old := n.Dir + ".old"
+	if err := n.copyData(ctx, old); err != nil {
 		return nil, err
 	}
 	r.say("    %s misses the next writes", names(lagging))
@@ -40,7 +40,7 @@ func (r *run) revertDisk(ctx context.Context, t target) (ending, error) {
 		return nil, err
 	}
 	restartVictim := takeDown(t.nodes, syscall.SIGKILL)
-	if err := errors.Join(n.wipe(), os.Rename(old, n.dir), removeDurably(old)); err != nil {
+	if err := errors.Join(n.wipe(), os.Rename(old, n.Dir), removeDurably(old)); err != nil {
 		return nil, err
 	}
 	var ways []way
@@ -67,7 +67,7 @@ func (r *run) revertDisk(ctx context.Context, t target) (ending, error) {
 // awaitServing waits until each of the nodes has served a write and a linearizable read.
 func (r *run) awaitServing(ctx context.Context, nodes []*node) error {
 	for _, n := range nodes {
-		if err := r.await(ctx, n.id+" to serve", n.serves); err != nil {
+		if err := r.await(ctx, n.ID+" to serve", n.serves); err != nil {
 			return err
 		}
 	}
@@ -75,21 +75,19 @@ func (r *run) awaitServing(ctx context.Context, nodes []*node) error {
 }
 
 // copyData copies the data directory of a running node as it is at one moment, as a snapshot of its disk does.
-func (n *node) copyData(to string) error {
+func (n *node) copyData(ctx context.Context, to string) error {
 	n.mu.Lock()
-	process := n.process
+	process := n.Process
 	n.mu.Unlock()
 	if process == nil || !n.signal(syscall.SIGSTOP) {
-		return fmt.Errorf("%s is not running", n.id)
+		return fmt.Errorf("%s is not running", n.ID)
 	}
 	defer n.signal(syscall.SIGCONT)
 	// The signal takes effect later. WNOWAIT leaves an exit to the supervisor.
 	const stopped = unix.WSTOPPED | unix.WEXITED | unix.WNOWAIT
-	if err := unix.Waitid(unix.P_PID, process.Pid, &unix.Siginfo{}, stopped, nil); err != nil {
-		return fmt.Errorf("wait until %s has stopped: %w", n.id, err)
+	if err := unix.Waitid(unix.P_PID, process.Pid(), &unix.Siginfo{}, stopped, nil); err != nil {
+		return fmt.Errorf("wait until %s has stopped: %w", n.ID, err)
 	}
-	if out, err := exec.Command("cp", "-a", "--sparse=always", n.dir, to).CombinedOutput(); err != nil {
-		return fmt.Errorf("cp: %w: %s", err, out)
-	}
-	return nil
+	_, err := procs.Run(ctx, "cp", "-a", "--sparse=always", n.Dir, to)
+	return err
 }

@@ -66,7 +66,7 @@ func (r *run) playRound(ctx context.Context) error {
 		return err
 	}
 	r.demoted = nil
-	r.say("round %d: %s leads", r.round, order[0].id)
+	r.say("round %d: %s leads", r.round, order[0].ID)
 	if !r.model {
 		r.load = r.startLoad(ctx, prefix)
 	} else if r.load, err = r.startChecker(ctx); err != nil {

@@ -40,7 +40,6 @@ type run struct {
 	playable []mode
 
 	disks      []*faultdisk.Disk
-	ports      []int       // four for each node
 	trust      *tls.Config // nil if no mode has TLS
 	hadHolder  atomic.Bool // of a lock; the first one goes silent
 	partitions int         // so far
@@ -92,9 +91,6 @@ func play(ctx context.Context, o options, dir string, isolated bool) (err error)
 	r.enableModes()
 	if len(r.playable) == 0 {
 		return errors.New("none of the chosen modes can run")
-	}
-	if r.ports, err = procs.FreePorts(4 * (maxVoters + 1)); err != nil {
-		return err
 	}
 	r.say("seed %d, %v of %s, logs in %s", r.seed, r.duration, r.binary, dir)
 	err = r.playClusters(ctx)
@@ -190,7 +186,7 @@ func (r *run) playClusters(ctx context.Context) error {
 func (r *run) formCluster(ctx context.Context, m mode) error {
 	r.endNodes(false)
 	for _, n := range r.everyNode() {
-		if err := removeDurably(n.dir); err != nil {
+		if err := removeDurably(n.Dir); err != nil {
 			return err
 		}
 	}
@@ -228,11 +224,12 @@ func (r *run) endNodes(diagnose bool) {
 	}
 	takeDown(r.everyNode(), signal)
 	for _, n := range r.everyNode() {
-		if _, err := os.Stat(n.dir); diagnose && err == nil {
-			if err := os.CopyFS(filepath.Join(r.dir, n.id), os.DirFS(n.dir)); err != nil {
-				r.say("the copy of the data of %s is incomplete: %v", n.id, err)
+		if _, err := os.Stat(n.Dir); diagnose && err == nil {
+			if err := os.CopyFS(filepath.Join(r.dir, n.ID), os.DirFS(n.Dir)); err != nil {
+				r.say("the copy of the data of %s is incomplete: %v", n.ID, err)
 			}
 		}
+		n.Release()
 		_ = n.log.Close() // only the node's output is in it
 	}
 }

@@ -63,15 +63,10 @@ func (r *run) jumpClock(ctx context.Context, t target) (ending, error) {
 func (n *node) showsShift(ctx context.Context, by time.Duration) bool {
 	ctx, cancel := brief(ctx)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.url+"/livez", nil)
+	resp, err := blackbox.Send(ctx, http.MethodGet, n.URL+"/livez", "")
 	if err != nil {
 		return false
 	}
-	resp, err := blackbox.Do(req)
-	if err != nil {
-		return false
-	}
-	defer resp.Body.Close()
 	date, err := http.ParseTime(resp.Header.Get("Date"))
 	return err == nil && (time.Until(date)-by).Abs() < 5*time.Second
 }

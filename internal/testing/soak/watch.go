@@ -31,11 +31,8 @@ func (w *watcher) follow(ctx context.Context, l *load, nodes []*node) {
 func (w *watcher) followAt(ctx context.Context, l *load, n *node) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("%s/v1/watch?prefix=%s&from=%d", n.url, l.prefix, w.revision+1), nil)
-	if err != nil {
-		return
-	}
-	resp, err := blackbox.Do(req)
+	url := fmt.Sprintf("%s/v1/watch?prefix=%s&from=%d", n.URL, l.prefix, w.revision+1)
+	resp, err := blackbox.Request{Method: http.MethodGet}.Open(ctx, blackbox.Client(), url)
 	if err != nil {
 		return
 	}
@@ -46,7 +43,7 @@ func (w *watcher) followAt(ctx context.Context, l *load, n *node) {
 			return
 		}
 		if complaint := w.apply(text); complaint != "" {
-			l.ledger.Violate("watch through %s: %s", n.id, complaint)
+			l.ledger.Violate("watch through %s: %s", n.ID, complaint)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // browserPage reads a key in both forms, and then watches at one node. It reports all that it sees, in order. Its first
@@ -70,10 +71,10 @@ func newBrowser(t *testing.T) *browser {
 // open starts Chromium, which can reach only 127.0.0.1. Its files are not in t.TempDir, because its processes end one by one.
 func (b *browser) open(bin, node string) {
 	home, err := os.MkdirTemp(work, "chromium")
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	runBeside(b.t, "env", slices.Concat([]string{"HOME=" + home, bin}, chromiumArgs(home), []string{b.server.URL + "/?node=" + node})...)
+	must(b.t, err)
+	cmd := procs.Command(bin, append(chromiumArgs(home), b.server.URL+"/?node="+node)...)
+	cmd.Env = append(cmd.Env, "HOME="+home)
+	procs.Spawn(b.t, cmd)
 }
 
 // await waits for one of the reports in want. It skips those of reconnections and progress, and fails at any other.
@@ -101,13 +102,13 @@ func TestBrowserMissesNoEvent(t *testing.T) {
 	c := newPlainCluster(t, "--cors-origins", b.server.URL, "--limit-watches", "1")
 	put := func(n *node, key string) {
 		t.Helper()
-		_, err := c.output("", "put", "--endpoints", n.url, "--timeout", "50s", key, "raw")
+		_, err := c.output("", "put", "--endpoints", n.URL, "--timeout", "50s", key, "raw")
 		c.must(err)
 	}
 	watched := c.leader()
 	others := c.others(watched)
 	put(watched, "form")
-	b.open(bin, watched.url)
+	b.open(bin, watched.URL)
 	for _, form := range []string{"raw", `{"key":"form"`, "raw"} {
 		b.await("form " + form)
 	}
@@ -116,22 +117,18 @@ func TestBrowserMissesNoEvent(t *testing.T) {
 	b.await("progress")
 
 	// The node dies before the first change. The others elect a leader, and write while the page has no connection.
-	watched.kill()
+	watched.Kill()
 	put(others[0], "a/1")
-	watched.start(t)
+	c.must(watched.Start())
 	b.await("put a/1")
 
 	// The node stops in order, and returns without a quorum.
-	for _, n := range others {
-		n.kill()
-	}
-	watched.stop()
-	watched.start(t)
+	kill(others...)
+	watched.Stop()
+	c.must(watched.Start())
 	b.await("error no-leader", "error timeout")
-	for _, n := range others {
-		n.start(t)
-	}
-	c.must(blackbox.AwaitReady(c.within(time.Minute), others[0].url))
+	c.startAgain(others...)
+	c.must(blackbox.AwaitReady(c.within(time.Minute), others[0].URL))
 	for i := 2; i <= 3; i++ {
 		put(others[0], fmt.Sprint("a/", i))
 		b.await(fmt.Sprint("put a/", i))

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -40,7 +40,7 @@ func TestConsole(t *testing.T) {
 		return
 	}
 	c := newCluster(t, "--backup-target", t.TempDir(), "--backup-interval", "1m", "--max-value-bytes", "4MiB")
-	x := &consoleTest{page: newPage(t), c: c, home: c.nodes[0]}
+	x := &consoleTest{page: newPage(t), c: c, home: c.Nodes[0]}
 	for _, part := range []struct {
 		name string
 		run  func()
@@ -59,40 +59,30 @@ func TestConsole(t *testing.T) {
 }
 
 // api sends a request as the administrator, beside the page. It retries while the cluster has no leader, and returns the body.
-func (x *consoleTest) api(method, path, body string, headers ...string) (response string) {
+func (x *consoleTest) api(method, path, body string, headers ...string) string {
 	x.t.Helper()
-	once, status := client.NewToken(), 0
-	x.c.must(blackbox.Await(blackbox.WithToken(x.c.within(time.Minute), x.c.admin), method+" "+path, func(ctx context.Context) error {
-		req, err := http.NewRequestWithContext(ctx, method, x.home.url+"/v1/"+path, strings.NewReader(body))
-		x.c.must(err)
-		if path != "kv" { // a bulk load takes no key
-			req.Header.Set("Idempotency-Key", once)
-		}
-		for _, header := range headers {
-			req.Header.Set(strings.Split(header, ": ")[0], strings.SplitN(header, ": ", 2)[1])
-		}
-		resp, err := blackbox.Do(req)
-		if err != nil {
-			return err
-		}
-		defer resp.Body.Close()
-		data, err := io.ReadAll(resp.Body)
-		if response, status = string(data), resp.StatusCode; status >= 500 {
-			return fmt.Errorf("%d %s", status, response)
+	var a blackbox.Response
+	if path != "kv" { // a bulk load takes no key
+		headers = append(headers, "Idempotency-Key", client.NewToken())
+	}
+	x.c.await(time.Minute, method+" "+path, func(ctx context.Context) (err error) {
+		a, err = blackbox.Send(blackbox.WithToken(ctx, x.c.admin), method, x.home.URL+"/v1/"+path, body, headers...)
+		if a.Status >= 500 {
+			return errors.New(a.String())
 		}
 		return err
-	}))
-	if status >= 300 && method != "GET" {
-		x.t.Fatalf("%s %s: %d %s", method, path, status, response)
+	})
+	if !a.OK() && method != "GET" {
+		x.t.Fatalf("%s %s: %v", method, path, a)
 	}
-	return response
+	return string(a.Body)
 }
 
 func keyPath(key string) string { return "kv?key=" + url.QueryEscape(key) }
 
 func (x *consoleTest) put(key, value, contentType string) {
 	x.t.Helper()
-	x.api("PUT", keyPath(key), value, "Content-Type: "+contentType)
+	x.api("PUT", keyPath(key), value, "Content-Type", contentType)
 }
 
 // load puts n keys, whose names are a format with their number.
@@ -102,7 +92,7 @@ func (x *consoleTest) load(format string, n, valueBytes int) {
 	for i := range n {
 		fmt.Fprintf(&lines, `{"key":%q,"value":%q}`+"\n", fmt.Sprintf(format, i), strings.Repeat("v", valueBytes))
 	}
-	x.api("POST", "kv", lines.String(), "Content-Type: application/x-ndjson")
+	x.api("POST", "kv", lines.String(), "Content-Type", "application/x-ndjson")
 }
 
 // stored checks the value of a key, and that its JSON form has some parts.
@@ -117,7 +107,7 @@ func (x *consoleTest) stored(key, value string, parts ...string) {
 // responds checks that the JSON of a resource has some parts, and lacks those that begin with "!".
 func (x *consoleTest) responds(path string, parts ...string) {
 	x.t.Helper()
-	got := x.api("GET", path, "", "Accept: application/json")
+	got := x.api("GET", path, "", "Accept", "application/json")
 	for _, part := range parts {
 		if text, lacks := strings.CutPrefix(part, "!"); strings.Contains(got, text) == lacks {
 			x.t.Fatalf("%.100s is %.500s, want %s", path, got, part)
@@ -132,14 +122,14 @@ func (x *consoleTest) signIn(token string) {
 }
 
 func (x *consoleTest) signsIn() {
-	x.open(x.home.url + "/")
+	x.open(x.home.URL + "/")
 	x.await("location.pathname === '/console/' && document.activeElement === control('Token')")
 	x.inspect("sign-in")
 	x.signIn("sett_wrong")
 	x.see(".notice", "does not accept this token")
 	x.signIn(x.c.admin)
 	x.see(".user", "admin")
-	x.open(x.home.url + "/console")
+	x.open(x.home.URL + "/console")
 	x.see(".user", "admin")
 	x.await("!document.cookie && !location.href.includes('sett_') && !JSON.stringify(localStorage).includes('sett_')")
 
@@ -344,7 +334,7 @@ func (x *consoleTest) servesFewPermissions() {
 
 // The proxy serves the node under a path, and speaks HTTP/1.1, for which Chromium opens at most six connections.
 func (x *consoleTest) worksBehindProxy() {
-	target, err := url.Parse(x.home.url)
+	target, err := url.Parse(x.home.URL)
 	x.c.must(err)
 	trust, err := blackbox.Trust(os.Getenv("SETT_CACERT"))
 	x.c.must(err)
@@ -368,7 +358,7 @@ func (x *consoleTest) worksBehindProxy() {
 	x.fill("Value", "through the proxy")
 	x.submit("Save")
 	x.stored("users/0007", "through the proxy")
-	x.open(x.home.url + "/")
+	x.open(x.home.URL + "/")
 	x.signIn(x.c.admin)
 }
 
@@ -380,7 +370,7 @@ func (x *consoleTest) showsCluster() {
 	defer cancel()
 	load.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
-			blackbox.Fetch(ctx, []string{"PUT", "GET", "GET", "GET"}[i%4], x.c.nodes[2].url+"/v1/kv/jobs/heartbeat") // the charts tell whether it worked
+			blackbox.Fetch(ctx, []string{"PUT", "GET", "GET", "GET"}[i%4], x.c.Nodes[2].URL+"/v1/kv/jobs/heartbeat") // the charts tell whether it worked
 		}
 	})
 	x.see(".tiles", "3 of 3 nodes ready", "One every 1 min", " ago")
@@ -393,18 +383,18 @@ func (x *consoleTest) showsCluster() {
 }
 
 func (x *consoleTest) survivesFailures() {
-	leader, third := x.c.nodes[1], x.c.nodes[2]
+	leader, third := x.c.Nodes[1], x.c.Nodes[2]
 	if x.c.leader() == leader {
 		leader, third = third, leader
 	}
-	x.click("Make " + leader.id + " the leader")
+	x.click("Make " + leader.ID + " the leader")
 	x.submit("Transfer")
-	x.see(".toast", leader.id+" is the leader")
-	x.await("text('.tile:nth-child(2) .value') === %s", leader.id)
+	x.see(".toast", leader.ID+" is the leader")
+	x.await("text('.tile:nth-child(2) .value') === %s", leader.ID)
 
 	x.visit("#/keys?key=shop/name")
 	x.see(".list footer", "Live")
-	leader.kill()
+	leader.Kill()
 	x.put("shop/name", "after the leader's death", "")
 	x.see(".value", "after the leader's death")
 	x.click("Edit")
@@ -413,10 +403,10 @@ func (x *consoleTest) survivesFailures() {
 	x.stored("shop/name", "written without it")
 	x.click("Cluster")
 	x.see("main", "Degraded", "2 of 3 nodes ready", "Down")
-	x.await("![%s, 'None'].includes(text('.tile:nth-child(2) .value'))", leader.id)
+	x.await("![%s, 'None'].includes(text('.tile:nth-child(2) .value'))", leader.ID)
 	x.inspect("degraded")
 
-	third.kill()
+	third.Kill()
 	x.see(".notice", "The cluster has no quorum")
 	if text := x.read("main"); !strings.Contains(text, "Leader\nNone") || strings.Contains(text, "Make leader") {
 		x.t.Fatalf("without a quorum the page says: %s", text)
@@ -429,12 +419,10 @@ func (x *consoleTest) survivesFailures() {
 	x.see(".value", "written without it")
 	x.see(".notice", "may be old")
 
-	x.home.kill()
+	x.home.Kill()
 	x.see(".notice", "This node does not respond", "n2", "n3")
 	x.inspect("disconnected")
-	for _, n := range x.c.nodes {
-		n.start(x.t)
-	}
+	x.c.startAgain(x.c.Nodes...)
 	x.put("shop/name", "all are back", "")
 	x.see(".value", "all are back")
 	x.await("all('.notice').length === 0")

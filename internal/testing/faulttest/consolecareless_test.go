@@ -9,7 +9,7 @@ import (
 // edit stores a key, and opens its editor.
 func (x *consoleTest) edit(key, value, params string) {
 	x.t.Helper()
-	x.api("PUT", keyPath(key)+params, value, "Content-Type: text/csv")
+	x.api("PUT", keyPath(key)+params, value, "Content-Type", "text/csv")
 	x.choose(key)
 	x.see(".title", key)
 	x.see(".value", value)

@@ -12,8 +12,6 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
-
-	"github.com/settkv/sett/internal/testing/blackbox"
 )
 
 const shopConfig = `{"currency":"EUR","checkout":{"provider":"card","retries":3,"timeout":"5s"},"regions":["eu-west","us-east"],"maintenance":false,"last_order":9007199254740993}`
@@ -215,12 +213,12 @@ func (x *consoleTest) keepsOddValues() {
 	}
 	x.see(".pane", "These are the first 256 KiB of 2.86 MiB")
 	x.click("Download")
-	x.c.must(blackbox.Await(x.c.within(time.Minute), "the download", func(context.Context) error {
+	x.c.await(time.Minute, "the download", func(context.Context) error {
 		if data, err := os.ReadFile(filepath.Join(x.downloads, "value4")); string(data) != big {
 			return fmt.Errorf("it has %d bytes: %w", len(data), err)
 		}
 		return nil
-	}))
+	})
 
 	x.await("text('.attributes div:nth-child(3) dd') === '2'")
 	x.click("Edit")
@@ -240,7 +238,7 @@ func (x *consoleTest) keepsOddValues() {
 }
 
 func (x *consoleTest) worksByKeyboard() {
-	x.open(x.home.url + "/console/")
+	x.open(x.home.URL + "/console/")
 	x.see("h1", "Cluster")
 	x.press("Tab", "Enter")
 	x.await("document.activeElement.matches('main')")

@@ -2,8 +2,8 @@ package faulttest
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -19,41 +19,38 @@ import (
 // sends the write again, so it may be applied twice.
 func (c *cluster) send(method, url, body string) {
 	c.t.Helper()
-	if status, response := c.verdict(method, url, body); status/100 != 2 {
-		c.t.Fatalf("%s %s: %d %s", method, url, status, response)
+	if a := c.verdict(method, url, body); !a.OK() {
+		c.t.Fatalf("%s %s: %v", method, url, a)
 	}
 }
 
 // verdict sends a request until the response is neither 503 nor 504, and returns that response.
-func (c *cluster) verdict(method, url, body string) (status int, response []byte) {
+func (c *cluster) verdict(method, url, body string) (a blackbox.Response) {
 	c.t.Helper()
-	c.must(blackbox.Await(c.within(time.Minute), method+" "+url, func(ctx context.Context) error {
-		req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
+	c.await(time.Minute, method+" "+url, func(ctx context.Context) (err error) {
+		a, err = blackbox.Send(ctx, method, url, body)
 		c.must(err)
-		resp, err := blackbox.Do(req)
-		c.must(err)
-		defer func() { _ = resp.Body.Close() }() // the body is read to its end below
-		response, err = io.ReadAll(resp.Body)
-		c.must(err)
-		if status = resp.StatusCode; status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout {
-			return fmt.Errorf("%d %s", status, response)
+		if a.Unavailable() {
+			return errors.New(a.String())
 		}
 		return nil
-	}))
-	return status, response
+	})
+	return a
+}
+
+// insist repeats a request until it succeeds.
+func (c *cluster) insist(limit time.Duration, method, url, body string) {
+	c.t.Helper()
+	c.await(limit, method+" "+url, func(ctx context.Context) error {
+		_, err := blackbox.Call(ctx, method, url, body)
+		return err
+	})
 }
 
 // followers returns all nodes except the leader.
 func (c *cluster) followers() []*node {
 	c.t.Helper()
-	l := c.leader()
-	var out []*node
-	for _, n := range c.nodes {
-		if n != l {
-			out = append(out, n)
-		}
-	}
-	return out
+	return c.others(c.leader())
 }
 
 // A follower catches up on three writes to one big key at once. The touch does not carry the value, but the append needs
@@ -63,19 +60,17 @@ func TestFollowerReplaysTouchedBigValue(t *testing.T) {
 	c := newCluster(t)
 	ids := c.serverIDs()
 	away := c.followers()[0]
-	away.kill()
-	key := c.leader().url + "/v1/kv/big"
+	away.Kill()
+	key := c.leader().URL + "/v1/kv/big"
 	c.send(http.MethodPut, key, strings.Repeat("x", 5<<20))
 	c.send(http.MethodPost, key+"?op=touch&ttl=1h", "")
 	c.send(http.MethodPost, key+"?op=append", "more")
-	away.start(t)
-	c.must(blackbox.Await(c.within(30*time.Second), away.id+" to be ready", func(ctx context.Context) error {
+	c.must(away.Start())
+	c.await(30*time.Second, away.ID+" to be ready", func(ctx context.Context) error {
 		c.mustRun()
-		_, err := blackbox.Fetch(ctx, http.MethodGet, away.url+"/readyz?verbose")
-		return err
-	}))
-	_, err := blackbox.AwaitEqual(c.within(20*time.Second), c.urls)
-	c.must(err)
+		return blackbox.Ready(ctx, away.URL)
+	})
+	c.awaitEqual(20 * time.Second)
 	if now := c.serverIDs(); fmt.Sprint(now) != fmt.Sprint(ids) {
 		t.Errorf("servers were %v, are %v", ids, now)
 	}
@@ -87,57 +82,56 @@ func TestCorruptNodeWaitsForQuorum(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "--replace-after", "2s")
 	ids := c.serverIDs()
-	c.must(blackbox.Fill(c.within(time.Minute), c.urls, "fill", 500, 100))
+	c.must(blackbox.Fill(c.within(time.Minute), c.URLs(), "fill", 500, 100))
 	followers := c.followers()
 	victim, other := followers[0], followers[1]
 	c.stop(victim)
-	tables, err := filepath.Glob(filepath.Join(victim.dir, "state", "gen-*", "*", "*.sst"))
+	tables, err := filepath.Glob(filepath.Join(victim.Dir, "state", "gen-*", "*", "*.sst"))
 	c.must(err)
 	if len(tables) == 0 {
-		t.Fatalf("%s has no tables", victim.id)
+		t.Fatalf("%s has no tables", victim.ID)
 	}
 	for _, path := range tables {
 		c.must(os.Truncate(path, 100))
 	}
-	other.kill()
+	other.Kill()
 
-	victim.start(t)
-	c.must(blackbox.Await(c.within(30*time.Second), victim.id+" to say that it keeps its data", func(ctx context.Context) error {
-		if !victim.running() {
-			t.Fatalf("%s ended by itself: %v", victim.id, victim.err)
+	c.must(victim.Start())
+	c.await(30*time.Second, victim.ID+" to say that it keeps its data", func(ctx context.Context) error {
+		if !victim.Running() {
+			t.Fatalf("%s ended by itself: %v", victim.ID, victim.Wait())
 		}
-		_, err := blackbox.Fetch(ctx, http.MethodGet, victim.url+"/readyz?verbose")
+		err := blackbox.Ready(ctx, victim.URL)
 		if err != nil && strings.Contains(err.Error(), "seems corrupt") && strings.Contains(err.Error(), "no leader with a quorum") {
 			return nil
 		}
 		return fmt.Errorf("the node reports: %w", err)
-	}))
+	})
 	c.stop(victim)
-	if lost, err := filepath.Glob(filepath.Join(victim.dir, "lost-*")); err != nil || len(lost) != 0 {
+	if lost, err := filepath.Glob(filepath.Join(victim.Dir, "lost-*")); err != nil || len(lost) != 0 {
 		t.Fatalf("data was moved aside without a quorum: %v, %v", lost, err)
 	}
 
-	victim.start(t)
-	other.start(t)
-	c.must(blackbox.AwaitReady(c.within(60*time.Second), c.urls...))
+	c.must(victim.Start())
+	c.must(other.Start())
+	c.awaitReady(60 * time.Second)
 	now := c.serverIDs()
 	for id, server := range ids {
-		if (now[id] == server) == (id == victim.id) {
+		if (now[id] == server) == (id == victim.ID) {
 			t.Errorf("%s was server %s, is %s", id, server, now[id])
 		}
 	}
-	_, err = blackbox.AwaitEqual(c.within(20*time.Second), c.urls)
-	c.must(err)
+	c.awaitEqual(20 * time.Second)
 }
 
 // stop stops a node in order and fails the test if the node takes too long or reports an error.
 func (c *cluster) stop(n *node) {
 	c.t.Helper()
-	c.must(n.cmd.Process.Signal(syscall.SIGTERM))
+	c.must(n.Signal(syscall.SIGTERM))
 	select {
-	case <-n.gone:
-		c.must(n.err)
+	case <-n.Gone():
+		c.must(n.Wait())
 	case <-time.After(10 * time.Second):
-		c.t.Fatalf("%s did not stop in time", n.id)
+		c.t.Fatalf("%s did not stop in time", n.ID)
 	}
 }

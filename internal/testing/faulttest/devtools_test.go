@@ -46,21 +46,15 @@ type devtools struct {
 func startDevtools(t *testing.T, onEvent func(method string, params json.RawMessage), args ...string) *devtools {
 	t.Helper()
 	bin := program(t, "chromium", "chromium-browser")
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	home, err := os.MkdirTemp(work, "chromium") // not t.TempDir, because its processes end one by one
-	must(err)
+	must(t, err)
 	theirInput, commands, err := os.Pipe()
-	must(err)
+	must(t, err)
 	messages, theirOutput, err := os.Pipe()
-	must(err)
+	must(t, err)
 	cmd := exec.Command(bin, append(append(chromiumArgs(home), args...), "--remote-debugging-pipe", "about:blank")...)
 	cmd.Env, cmd.ExtraFiles = append(os.Environ(), "HOME="+home), []*os.File{theirInput, theirOutput}
-	must(cmd.Start())
+	must(t, cmd.Start())
 	theirInput.Close()
 	theirOutput.Close()
 
@@ -75,8 +69,8 @@ func startDevtools(t *testing.T, onEvent func(method string, params json.RawMess
 		reading.Wait()
 	})
 	var page struct{ TargetID, SessionID string }
-	must(d.call("Target.createTarget", object{"url": "about:blank"}, &page))
-	must(d.call("Target.attachToTarget", object{"targetId": page.TargetID, "flatten": true}, &page))
+	must(t, d.call("Target.createTarget", object{"url": "about:blank"}, &page))
+	must(t, d.call("Target.attachToTarget", object{"targetId": page.TargetID, "flatten": true}, &page))
 	d.session = page.SessionID
 	return d
 }

@@ -26,9 +26,7 @@ func goesOn(command string) bool {
 func examples(t *testing.T, path string) (list []example) {
 	t.Helper()
 	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	in, more := false, false
 	// The nodes of this package are named n1 to n3, those of sett dev node1 to node3.
 	text := regexp.MustCompile(`\bnode([0-9])\b`).ReplaceAllString(string(b), "n$1")
@@ -114,8 +112,8 @@ func runExamples(t *testing.T, list []example) (problems []string, disturbed boo
 		fmt.Fprintf(&script, "%s\necho \"%s $?\"\n", e.command, mark)
 	}
 	text := script.String()
-	for i, n := range c.nodes {
-		text = strings.ReplaceAll(text, fmt.Sprintf("http://127.0.0.1:%d", 8080+i), n.url)
+	for i, n := range c.Nodes {
+		text = strings.ReplaceAll(text, fmt.Sprintf("http://127.0.0.1:%d", 8080+i), n.URL)
 	}
 	cmd := exec.CommandContext(t.Context(), "bash", "-c", text)
 	cmd.Dir = t.TempDir() // an example writes a file

@@ -1,9 +1,7 @@
 package faulttest
 
 import (
-	"bytes"
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
 	"syscall"
@@ -19,10 +17,10 @@ func TestFaultDeadLeaders(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.replaceLeaders(func(leader *node) (back func()) {
-		c.must(leader.cmd.Process.Signal(syscall.SIGKILL))
+		c.must(leader.Signal(syscall.SIGKILL))
 		return func() {
-			<-leader.gone
-			leader.start(t)
+			<-leader.Gone()
+			c.must(leader.Start())
 		}
 	})
 }
@@ -38,8 +36,8 @@ func TestFaultSilentLeaders(t *testing.T) {
 		if cut = !cut; cut {
 			return c.cutOff(leader)
 		}
-		c.must(leader.cmd.Process.Signal(syscall.SIGSTOP))
-		return func() { c.must(leader.cmd.Process.Signal(syscall.SIGCONT)) }
+		c.must(leader.Signal(syscall.SIGSTOP))
+		return func() { c.must(leader.Signal(syscall.SIGCONT)) }
 	})
 }
 
@@ -52,11 +50,11 @@ func TestFaultPulledCable(t *testing.T) {
 	follower := c.others(c.leader())[0]
 	put := func(limit time.Duration) {
 		t.Helper()
-		c.must(blackbox.Await(c.within(limit), "a write", func(ctx context.Context) error {
+		c.await(limit, "a write", func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
 			return c.put(ctx, follower)
-		}))
+		})
 	}
 	put(10 * time.Second)
 	back := c.cutOff(follower)
@@ -69,7 +67,7 @@ func TestFaultPulledCable(t *testing.T) {
 	back()
 	began := time.Now()
 	put(3 * time.Second)
-	t.Logf("%s serves %v after its return", follower.id, time.Since(began).Round(time.Millisecond))
+	t.Logf("%s serves %v after its return", follower.ID, time.Since(began).Round(time.Millisecond))
 }
 
 // replaceLeaders takes the leader away repeatedly under load, and brings it back. It prints the time from each loss until
@@ -82,19 +80,19 @@ func (c *cluster) replaceLeaders(lose func(leader *node) (back func())) {
 	for len(took) < losses {
 		c.goesOn(ledger, 100)
 		leader := c.leader()
-		before, err := blackbox.FetchStatus(c.context(), leader.url)
+		before, err := blackbox.FetchStatus(c.context(), leader.URL)
 		c.must(err)
 		began := time.Now()
 		back := lose(leader)
 		next := c.firstWrite(leader).Sub(began)
-		after, err := blackbox.FetchStatus(c.context(), c.others(leader)[0].url)
+		after, err := blackbox.FetchStatus(c.context(), c.others(leader)[0].URL)
 		c.must(err)
 		if after.Term > before.Term { // else it had lost the leadership already
 			took = append(took, next)
-			c.t.Logf("%s lost: the next write took %v, term %d after %d", leader.id, next.Round(time.Millisecond), after.Term, before.Term)
+			c.t.Logf("%s lost: the next write took %v, term %d after %d", leader.ID, next.Round(time.Millisecond), after.Term, before.Term)
 		}
 		back()
-		c.must(blackbox.AwaitReady(c.within(60*time.Second), c.urls...))
+		c.awaitReady(60 * time.Second)
 	}
 	stop()
 	c.judge(ledger)
@@ -108,7 +106,7 @@ func (c *cluster) firstWrite(dead *node) time.Time {
 	c.t.Helper()
 	ctx, cancel := context.WithCancel(c.within(30 * time.Second))
 	defer cancel()
-	acked := make(chan time.Time, len(c.nodes))
+	acked := make(chan time.Time, len(c.Nodes))
 	for _, n := range c.others(dead) {
 		go func() {
 			for ctx.Err() == nil {
@@ -130,21 +128,6 @@ func (c *cluster) firstWrite(dead *node) time.Time {
 
 // put writes a key through n. It returns an error if the write was not acknowledged.
 func (c *cluster) put(ctx context.Context, n *node) error {
-	return c.putKey(ctx, n, "written", []byte(n.id))
-}
-
-func (c *cluster) putKey(ctx context.Context, n *node, key string, value []byte) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPut, n.url+"/v1/kv/"+key, bytes.NewReader(value))
-	if err != nil {
-		return err
-	}
-	resp, err := blackbox.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode >= 300 {
-		return fmt.Errorf("%s: %s", n.id, resp.Status)
-	}
-	return nil
+	_, err := blackbox.Call(ctx, http.MethodPut, n.URL+"/v1/kv/written", n.ID)
+	return err
 }

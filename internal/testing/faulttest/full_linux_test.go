@@ -29,24 +29,26 @@ type fullNode struct {
 	keys int // number of loaded keys
 }
 
-// newSmallNode starts an empty node on a small disk, with further flags.
-func newSmallNode(t *testing.T, flags ...string) *fullNode {
+// smallDisk mounts a disk in memory, with a size such as "2g", and returns its directory.
+func smallDisk(t *testing.T, size string) string {
 	t.Helper()
-	disk := filepath.Join(t.TempDir(), "disk")
-	if err := os.Mkdir(disk, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	long.Need(t, "a disk of its own", unix.Mount("tmpfs", disk, "tmpfs", 0, "size=700m"), os.ErrPermission)
+	disk := t.TempDir()
+	long.Need(t, "a disk of its own", unix.Mount("tmpfs", disk, "tmpfs", 0, "size="+size), os.ErrPermission)
 	t.Cleanup(func() {
 		if err := unix.Unmount(disk, unix.MNT_DETACH); err != nil {
 			t.Error(err)
 		}
 	})
-	bin := mustBinary(t)
-	c := &cluster{t: t}
-	f := &fullNode{cluster: c, node: c.add(bin, "n1", disk), disk: disk}
-	f.log = filepath.Join(t.TempDir(), "log")
-	c.start(append(flags, "--bootstrap-expect", "1")...)
+	return disk
+}
+
+// newSmallNode starts an empty node on a small disk, with further flags.
+func newSmallNode(t *testing.T, flags ...string) *fullNode {
+	t.Helper()
+	disk, c := smallDisk(t, "700m"), emptyCluster(t)
+	f := &fullNode{cluster: c, node: c.add(mustBinary(t), "n1"), disk: disk}
+	f.Dir = filepath.Join(disk, f.ID)
+	c.start(flags...)
 	c.needTokens()
 	c.token = c.admin // these tests delete all keys
 	return f
@@ -81,27 +83,17 @@ func newFullNode(t *testing.T) *fullNode {
 func (f *fullNode) ask(method, target string, body []byte) (status int, response string) {
 	ctx, cancel := context.WithTimeout(f.context(), time.Minute)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, f.url+target, bytes.NewReader(body))
+	a, err := blackbox.Send(ctx, method, f.URL+target, string(body), "Content-Type", "application/x-ndjson")
 	if err != nil {
 		return 0, err.Error()
 	}
-	req.Header.Set("Content-Type", "application/x-ndjson")
-	resp, err := blackbox.Do(req)
-	if err != nil {
-		return 0, err.Error()
-	}
-	defer resp.Body.Close()
-	b, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return 0, err.Error()
-	}
-	return resp.StatusCode, string(b)
+	return a.Status, string(a.Body)
 }
 
-// await retries a request until it gets the status want. It fails the test if the node doesn't respond at all.
-func (f *fullNode) await(what string, want int, method, target string, body []byte) {
+// awaitStatus retries a request until it gets the status want. It fails the test if the node doesn't respond at all.
+func (f *fullNode) awaitStatus(what string, want int, method, target string, body []byte) {
 	f.t.Helper()
-	f.must(blackbox.Await(f.within(4*time.Minute), what, func(context.Context) error {
+	f.await(4*time.Minute, what, func(context.Context) error {
 		status, response := f.ask(method, target, body)
 		if status == 0 {
 			f.t.Fatalf("%s %s: %s", method, target, response)
@@ -110,7 +102,7 @@ func (f *fullNode) await(what string, want int, method, target string, body []by
 			return fmt.Errorf("%s %s: %d %s", method, target, status, response)
 		}
 		return nil
-	}))
+	})
 }
 
 func (f *fullNode) free() uint64 {
@@ -125,7 +117,7 @@ func (f *fullNode) settle() {
 	f.t.Helper()
 	var last uint64
 	var since time.Time
-	f.must(blackbox.Await(f.within(4*time.Minute), "the use of the disk settles", func(context.Context) error {
+	f.await(4*time.Minute, "the use of the disk settles", func(context.Context) error {
 		if now := f.free(); now != last {
 			last, since = now, time.Now()
 		}
@@ -133,14 +125,14 @@ func (f *fullNode) settle() {
 			return fmt.Errorf("%d MiB are free", last>>20)
 		}
 		return nil
-	}))
+	})
 }
 
 // heals deletes everything and waits until the node accepts growth again.
 func (f *fullNode) heals() {
 	f.t.Helper()
-	f.await("everything is deleted", http.StatusOK, http.MethodDelete, "/v1/kv?all=true&timeout=5s", nil)
-	f.await("there is free space again", http.StatusCreated, http.MethodPut, "/v1/kv/a", []byte("b"))
+	f.awaitStatus("everything is deleted", http.StatusOK, http.MethodDelete, "/v1/kv?all=true&timeout=5s", nil)
+	f.awaitStatus("there is free space again", http.StatusCreated, http.MethodPut, "/v1/kv/a", []byte("b"))
 }
 
 // A full disk must be recoverable by deletes. Each delete writes about as much as it frees later, so that deletes at full
@@ -226,14 +218,14 @@ func TestFaultWaitingDeleteEndsWithItsToken(t *testing.T) {
 	t.Parallel()
 	f := newSmallNode(t)
 	idle := f.serving(f.node)
-	f.await("a key is written", http.StatusCreated, http.MethodPut, "/v1/kv/kept", []byte("v"))
+	f.awaitStatus("a key is written", http.StatusCreated, http.MethodPut, "/v1/kv/kept", []byte("v"))
 	filler := filepath.Join(f.disk, "filler")
 	f.crowd(filler, 110<<20) // enough for the Raft log, too little for a delete
-	f.await("deletes wait", http.StatusTooManyRequests, http.MethodDelete, "/v1/kv/absent?timeout=200ms", nil)
+	f.awaitStatus("deletes wait", http.StatusTooManyRequests, http.MethodDelete, "/v1/kv/absent?timeout=200ms", nil)
 	f.awaitServing(f.node, idle)
 
 	f.useToken("revoked")
-	deleted := f.sendLater(http.MethodDelete, f.url+"/v1/kv/kept?timeout=60s")
+	deleted := f.sendLater(http.MethodDelete, f.URL+"/v1/kv/kept?timeout=60s")
 	f.token = f.admin
 	f.awaitServing(f.node, idle+1)
 	f.must(f.sett("token", "revoke", "revoked"))
@@ -250,23 +242,19 @@ func TestFaultWaitingDeleteEndsWithItsToken(t *testing.T) {
 func TestFaultNearlyFullNodeStaysReady(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	ports, err := procs.FreePorts(2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { procs.ReleasePorts(ports) })
-	probes, etcd := fmt.Sprint("127.0.0.1:", ports[0]), fmt.Sprint("127.0.0.1:", ports[1])
+	addrs := procs.Addrs(t, 2)
+	probes, etcd := addrs[0], addrs[1]
 	f := newSmallNode(t, "--probe-addr", probes, "--etcd-addr", etcd)
 	f.crowd(filepath.Join(f.disk, "filler"), 220<<20)
-	f.await("growth is rejected", http.StatusInsufficientStorage, http.MethodPut, "/v1/kv/a", []byte("b"))
+	f.awaitStatus("growth is rejected", http.StatusInsufficientStorage, http.MethodPut, "/v1/kv/a", []byte("b"))
 	want := func(url string, status int, text string) {
 		t.Helper()
-		asker := fullNode{cluster: f.cluster, node: &node{url: url}}
-		if got, body := asker.ask(http.MethodGet, "", nil); got != status || !strings.Contains(body, text) {
-			t.Errorf("%s: %d %s; want %d %q", url, got, body, status, text)
+		a, err := blackbox.Send(f.within(time.Minute), http.MethodGet, url, "")
+		if err != nil || a.Status != status || !a.Has(text) {
+			t.Errorf("%s: %v, %v; want %d %q", url, a, err, status, text)
 		}
 	}
-	want(f.url+"/readyz", http.StatusOK, "ok")
+	want(f.URL+"/readyz", http.StatusOK, "ok")
 	for _, url := range []string{"http://" + probes, "https://" + etcd} {
 		want(url+"/readyz?verbose", http.StatusOK, "[+]disk ok: the disk is nearly full")
 		want(url+"/health", http.StatusServiceUnavailable, "nearly full")

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -22,13 +20,14 @@ func TestFaultJoinUnderFullLoad(t *testing.T) {
 	const mib = "1048576"
 	small := []string{"--snapshot-threshold-bytes", mib, "--trailing-logs-bytes", mib, "--install-rate", mib}
 	c := newCluster(t, small...)
-	c.must(blackbox.Fill(c.within(2*time.Minute), c.urls, "fill", 3000, 16<<10))
+	c.must(blackbox.Fill(c.within(2*time.Minute), c.URLs(), "fill", 3000, 16<<10))
 
 	ctx, stop := context.WithCancel(c.context())
 	ended := make(chan error, 1)
+	busy := c.URLs()
 	go func() {
 		for ctx.Err() == nil { // the same keys again and again
-			if err := blackbox.Fill(ctx, c.urls[:3], "busy", 5000, 1<<10); err != nil && ctx.Err() == nil {
+			if err := blackbox.Fill(ctx, busy, "busy", 5000, 1<<10); err != nil && ctx.Err() == nil {
 				ended <- fmt.Errorf("write beside the installation: %w", err)
 				return
 			}
@@ -37,20 +36,20 @@ func TestFaultJoinUnderFullLoad(t *testing.T) {
 	}()
 	defer stop()
 
-	joiner := c.add(c.nodes[0].bin, "n4", filepath.Dir(c.nodes[0].dir))
-	joiner.args = append(joiner.args, append([]string{"--join", argument(c.nodes[0], "--gossip-addr")}, small...)...)
+	joiner := c.add(c.Nodes[0].Bin, "n4")
+	joiner.AddFlags(append(small, "--join", c.Nodes[0].GossipAddr)...)
 	began := time.Now()
-	joiner.start(t)
+	c.must(joiner.Start())
 
 	shown := uint64(0) // the highest progress that another node has reported
-	c.must(blackbox.Await(c.within(2*time.Minute), "a fourth voter", func(ctx context.Context) error {
-		info, err := blackbox.FetchCluster(ctx, c.urls[:1])
+	c.await(2*time.Minute, "a fourth voter", func(ctx context.Context) error {
+		info, err := blackbox.FetchCluster(ctx, c.URLs()[:1])
 		if err != nil {
 			return err
 		}
 		for _, m := range info.Members {
 			switch {
-			case m.ID != joiner.id:
+			case m.ID != joiner.ID:
 			case m.Voter:
 				return nil
 			case m.Install != nil:
@@ -58,16 +57,14 @@ func TestFaultJoinUnderFullLoad(t *testing.T) {
 			}
 		}
 		return errors.New("it has no vote yet")
-	}))
+	})
 	took := time.Since(began)
 	stop()
 	c.must(<-ended)
 
 	installs := 0
-	for _, n := range c.nodes {
-		log, err := os.ReadFile(n.log)
-		c.must(err)
-		installs += strings.Count(string(log), "installed snapshot is in use")
+	for _, n := range c.Nodes {
+		installs += strings.Count(n.Output(), "installed snapshot is in use")
 	}
 	t.Logf("a voter after %v and %d installations; %d MB of a snapshot were shown", took.Round(time.Millisecond), installs, shown/1e6)
 	if installs != 1 {
@@ -76,18 +73,6 @@ func TestFaultJoinUnderFullLoad(t *testing.T) {
 	if shown == 0 {
 		t.Error("the progress of the installation was never shown")
 	}
-	c.must(blackbox.AwaitReady(c.within(30*time.Second), c.urls...))
-	if _, err := blackbox.AwaitEqual(c.within(30*time.Second), c.urls); err != nil {
-		t.Error(err)
-	}
-}
-
-// argument returns the value of one of the node's arguments.
-func argument(n *node, name string) string {
-	for i, a := range n.args {
-		if a == name {
-			return n.args[i+1]
-		}
-	}
-	return ""
+	c.awaitReady(30 * time.Second)
+	c.awaitEqual(30 * time.Second)
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -100,7 +101,7 @@ func TestFaultKills(t *testing.T) {
 
 	c := newCluster(t, killArgs()...)
 	identities := c.serverIDs()
-	c.must(blackbox.Fill(c.within(2*time.Minute), c.urls, "fill", fillKeys, 8<<10))
+	c.must(blackbox.Fill(c.within(2*time.Minute), c.URLs(), "fill", fillKeys, 8<<10))
 	ledger, stop := c.load(blackbox.Load{Rate: 250})
 	c.goesOn(ledger, 50)
 
@@ -158,16 +159,14 @@ func (k *killer) run(number int, e event) {
 	k.wait(time.Duration(k.rng.Int64N(int64(spread(e.phase)))))
 	killed := []*node{victim}
 	if e.target == all {
-		killed = k.nodes
+		killed = k.Nodes
 	}
 	for _, n := range killed {
 		// All signals are sent before the first wait, so that the nodes die at the same moment.
-		_ = n.cmd.Process.Kill() // it may have ended; mustRun checked before
+		_ = n.Signal(syscall.SIGKILL) // it may have ended; mustRun checked before
 	}
 	gap := time.Since(seen)
-	for _, n := range killed {
-		n.kill()
-	}
+	kill(killed...)
 	if e.phase == phaseInstall && k.halfReceived(victim) {
 		k.received++
 	}
@@ -175,29 +174,27 @@ func (k *killer) run(number int, e event) {
 	k.perTarget[e.target]++
 
 	started := time.Now()
-	for _, n := range killed {
-		n.start(k.t)
-	}
+	k.startAgain(killed...)
 	if e.target == twice {
 		k.wait(time.Duration(k.rng.Int64N(int64(400 * time.Millisecond))))
-		victim.kill()
+		victim.Kill()
 		started = time.Now()
-		victim.start(k.t)
+		k.must(victim.Start())
 	}
-	k.must(blackbox.AwaitReady(k.within(40*time.Second), k.urls...))
+	k.awaitReady(40 * time.Second)
 	took := time.Since(started)
 	k.slowest = max(k.slowest, took)
 	k.mustRun()
 	k.goesOn(k.ledger, 20)
 	k.t.Logf("kill %2d: %s, %v after %s was in %s; ready after %v",
-		number, e.target, gap.Round(10*time.Microsecond), victim.id, e.phase, took.Round(time.Millisecond))
+		number, e.target, gap.Round(10*time.Microsecond), victim.ID, e.phase, took.Round(time.Millisecond))
 }
 
 // halfReceived reports whether a dead node has a generation of its data besides the current one. It then died while it
 // received a snapshot or switched to it.
 func (k *killer) halfReceived(n *node) bool {
 	k.t.Helper()
-	generations, err := filepath.Glob(filepath.Join(n.dir, "state", "gen-*"))
+	generations, err := filepath.Glob(filepath.Join(n.Dir, "state", "gen-*"))
 	k.must(err)
 	return len(generations) > 1
 }
@@ -222,7 +219,7 @@ func (k *killer) victim(e event) *node {
 	if e.target == leader {
 		return l
 	}
-	others := slices.DeleteFunc(slices.Clone(k.nodes), func(n *node) bool { return n == l })
+	others := k.others(l)
 	return others[k.rng.IntN(len(others))]
 }
 
@@ -230,26 +227,23 @@ func (k *killer) victim(e event) *node {
 // must install a snapshot.
 func (k *killer) holdBack(n *node) {
 	k.t.Helper()
-	status, err := blackbox.FetchStatus(k.within(10*time.Second), n.url)
+	status, err := blackbox.FetchStatus(k.within(10*time.Second), n.URL)
 	k.must(err)
-	n.kill()
+	n.Kill()
 	beyond := status.LastLogIndex + 2*trailingLogs
-	for _, other := range k.nodes {
-		if other == n {
-			continue
-		}
-		k.must(blackbox.Await(k.within(30*time.Second), other.id+" to drop its log", func(ctx context.Context) error {
-			s, err := blackbox.FetchStatus(ctx, other.url)
+	for _, other := range k.others(n) {
+		k.await(30*time.Second, other.ID+" to drop its log", func(ctx context.Context) error {
+			s, err := blackbox.FetchStatus(ctx, other.URL)
 			if err == nil && s.SnapshotIndex < beyond {
-				_, err = blackbox.Fetch(ctx, http.MethodPost, other.url+"/v1/snapshot")
+				_, err = blackbox.Fetch(ctx, http.MethodPost, other.URL+"/v1/snapshot")
 				if err == nil {
 					err = fmt.Errorf("its snapshot is at %d, wanted %d", s.SnapshotIndex, beyond)
 				}
 			}
 			return err
-		}))
+		})
 	}
-	n.start(k.t)
+	k.must(n.Start())
 }
 
 // awaitPhase waits until the node reports the phase, and returns the time of that request. An install can end before the
@@ -265,27 +259,25 @@ func (k *killer) awaitPhase(n *node, phase string) time.Time {
 	sample := fmt.Sprintf("sett_phase{phase=%q}", phase)
 	var last error
 	for asks := 1; ctx.Err() == nil; asks++ {
-		if phase == phaseInstall && asks%20 == 0 {
-			if _, err := blackbox.Fetch(ctx, http.MethodGet, n.url+"/readyz"); err == nil {
-				return time.Time{}
-			}
+		if phase == phaseInstall && asks%20 == 0 && blackbox.Ready(ctx, n.URL) == nil {
+			return time.Time{}
 		}
 		asked := time.Now()
-		v, present, err := blackbox.Metric(ctx, n.url, sample)
+		v, present, err := blackbox.Metric(ctx, n.URL, sample)
 		switch {
 		case err == nil && !present:
-			k.t.Fatalf("%s has no metric %s", n.id, sample)
+			k.t.Fatalf("%s has no metric %s", n.ID, sample)
 		case err == nil && v > 0:
 			return asked
-		case !n.running():
-			k.t.Fatalf("%s ended by itself: %v", n.id, n.err)
+		case !n.Running():
+			k.t.Fatalf("%s ended by itself: %v", n.ID, n.Wait())
 		case err != nil:
 			// The node is not listening yet.
 			last = err
 			k.wait(time.Millisecond)
 		}
 	}
-	k.t.Fatalf("%s was never seen in phase %s; last error: %v", n.id, phase, last)
+	k.t.Fatalf("%s was never seen in phase %s; last error: %v", n.ID, phase, last)
 	return time.Time{}
 }
 
@@ -298,18 +290,13 @@ func (k *killer) keepSnapshotting(ctx context.Context, n *node) func() {
 		defer close(done)
 		for ctx.Err() == nil {
 			// A rejected or interrupted request is followed by the next one.
-			_, _ = blackbox.Fetch(ctx, http.MethodPost, n.url+"/v1/snapshot")
+			_, _ = blackbox.Fetch(ctx, http.MethodPost, n.URL+"/v1/snapshot")
 		}
 	}()
 	return func() {
 		cancel()
 		<-done
 	}
-}
-
-// wait waits for d. The duration is a part of the fault, not a synchronisation.
-func (k *killer) wait(d time.Duration) {
-	<-k.within(d).Done()
 }
 
 // Every plan must contain every phase and every target, for any seed.

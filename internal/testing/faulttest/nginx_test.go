@@ -42,9 +42,7 @@ func program(t *testing.T, names ...string) string {
 func manualBlocks(t *testing.T, language string) (blocks []string) {
 	t.Helper()
 	page, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "proxies.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for _, m := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
 		blocks = append(blocks, m[1])
 	}
@@ -54,29 +52,13 @@ func manualBlocks(t *testing.T, language string) (blocks []string) {
 // newPlainCluster starts three nodes without TLS and tokens. Each writes its audit log to its data directory's path plus .audit.
 func newPlainCluster(t *testing.T, args ...string) *cluster {
 	t.Helper()
-	c, dir := &cluster{t: t}, t.TempDir()
-	var join []string
-	for i, id := range []string{"n1", "n2", "n3"} {
-		n := c.add(mustBinary(t), id, dir)
-		tls := slices.Index(n.args, "--tls-cert")
-		n.args = slices.Replace(n.args, tls, tls+4, "--audit-log", n.dir+".audit")
-		n.url = strings.Replace(n.url, "https", "http", 1)
-		c.urls[i], join = n.url, append(join, argument(n, "--gossip-addr"))
+	c := emptyCluster(t)
+	for _, id := range threeIDs {
+		n := c.Add(mustBinary(t), id)
+		n.AddFlags("--audit-log", n.Dir+".audit")
 	}
-	c.start(append([]string{"--bootstrap-expect", "3", "--join", strings.Join(join, ",")}, args...)...)
+	c.start(args...)
 	return c
-}
-
-// runBeside runs another program until the test ends. If the test fails, it prints the program's output.
-func runBeside(t *testing.T, bin string, args ...string) {
-	t.Helper()
-	p := &node{bin: bin, args: args, log: filepath.Join(t.TempDir(), "log")}
-	p.start(t)
-	t.Cleanup(func() {
-		if p.stop(); t.Failed() {
-			t.Logf("--- last lines of %s\n%s", bin, p.tail(30))
-		}
-	})
 }
 
 // nginxClient is a client of a running nginx.
@@ -92,12 +74,7 @@ const clientAddress = "127.0.0.2"
 // startNginx runs a configuration of the manual, with a free port and with three URLs as the nodes.
 func startNginx(t *testing.T, bin, site string, nodes ...string) *nginxClient {
 	t.Helper()
-	ports, err := procs.FreePorts(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { procs.ReleasePorts(ports) })
-	addr, dir := fmt.Sprint("127.0.0.1:", ports[0]), t.TempDir()
+	addr, dir := procs.Addrs(t, 1)[0], t.TempDir()
 	changes := []string{"listen 8000", "listen " + addr}
 	for i, u := range nodes {
 		_, host, _ := strings.Cut(u, "://")
@@ -112,17 +89,13 @@ func startNginx(t *testing.T, bin, site string, nodes ...string) *nginxClient {
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		conf += kind + "_temp_path " + kind + ";\n"
 	}
-	if err := os.WriteFile(filepath.Join(dir, "conf"), []byte(conf+strings.NewReplacer(changes...).Replace(site)+"}"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	runBeside(t, bin, "-p", dir, "-c", "conf", "-g", "error_log stderr;")
+	must(t, os.WriteFile(filepath.Join(dir, "conf"), []byte(conf+strings.NewReplacer(changes...).Replace(site)+"}"), 0o600))
+	procs.Spawn(t, procs.Command(bin, "-p", dir, "-c", "conf", "-g", "error_log stderr;"))
 	transport := &http.Transport{DialContext: (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(clientAddress)}}).DialContext}
 	t.Cleanup(transport.CloseIdleConnections)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := blackbox.AwaitReady(ctx, "http://"+addr); err != nil {
-		t.Fatal(err)
-	}
+	must(t, blackbox.AwaitReady(ctx, "http://"+addr))
 	return &nginxClient{t, "http://" + addr, &http.Client{Transport: transport, Timeout: 3 * time.Minute}}
 }
 
@@ -134,17 +107,9 @@ func (p *nginxClient) send(method, path, body string, headers []string) *http.Re
 	} else {
 		path += "?timeout=50s"
 	}
-	req, err := http.NewRequestWithContext(p.t.Context(), method, p.url+path, strings.NewReader(body))
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	for h := range slices.Chunk(headers, 2) {
-		req.Header.Set(h[0], h[1])
-	}
-	resp, err := p.client.Do(req)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	r := blackbox.Request{Method: method, Path: path, Header: blackbox.Header(headers...), Body: body}
+	resp, err := r.Open(p.t.Context(), p.client, p.url)
+	must(p.t, err)
 	p.t.Cleanup(func() { _ = resp.Body.Close() })
 	return resp
 }
@@ -176,9 +141,7 @@ func (p *nginxClient) do(status int, method, path, body string, headers ...strin
 	p.t.Helper()
 	resp := p.open(status, method, path, body, headers...)
 	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	must(p.t, err)
 	return resp.Header, string(text)
 }
 
@@ -187,7 +150,7 @@ func TestNginxOfTheManual(t *testing.T) {
 	t.Parallel()
 	bin, site := program(t, "nginx", "/usr/sbin/nginx"), manualBlocks(t, "nginx")[0]
 	c := newPlainCluster(t, "--trusted-proxies", "127.0.0.1", "--max-key-bytes", "28672", "--max-value-bytes", "2MiB")
-	nginx := startNginx(t, bin, site, c.urls...)
+	nginx := startNginx(t, bin, site, c.URLs()...)
 	for _, step := range []struct {
 		name string
 		run  func(*nginxClient, *cluster)
@@ -229,7 +192,7 @@ func checkLargeBodies(p *nginxClient, _ *cluster) {
 }
 
 func checkOddKeys(p *nginxClient, c *cluster) {
-	direct := &nginxClient{p.t, c.urls[0], p.client}
+	direct := &nginxClient{p.t, c.Nodes[0].URL, p.client}
 	stored := func(key, path string) {
 		p.do(201, "PUT", path, "v")
 		direct.do(200, "GET", "/v1/kv?key="+url.QueryEscape(key), "")
@@ -257,13 +220,13 @@ func checkWeakTag(p *nginxClient, _ *cluster) {
 // checkClientAddress writes through each node, so two of the writes are forwarded to the leader.
 func checkClientAddress(p *nginxClient, c *cluster) {
 	asked := map[string]bool{}
-	for i := 0; len(asked) < len(c.nodes); i++ {
+	for i := 0; len(asked) < len(c.Nodes); i++ {
 		if i == 100 {
 			p.t.Fatalf("nginx asks only %v", asked)
 		}
 		h, _ := p.do(201, "PUT", fmt.Sprint("/v1/kv/audited/", i), "v", "X-Forwarded-For", "192.0.2.1", "Forwarded", "for=192.0.2.1")
 		asked[h.Get("Sett-Node")] = true
-		log, err := os.ReadFile(c.byID(h.Get("Sett-Node")).dir + ".audit")
+		log, err := os.ReadFile(c.byID(h.Get("Sett-Node")).Dir + ".audit")
 		if want := fmt.Sprintf(`"request_id":%q,"address":%q`, h.Get("Sett-Request-Id"), clientAddress); !strings.Contains(string(log), want) {
 			p.t.Fatalf("the audit log of %s lacks %s: %v", h.Get("Sett-Node"), want, err)
 		}
@@ -272,10 +235,8 @@ func checkClientAddress(p *nginxClient, c *cluster) {
 
 // checkResentWrite loses the response to a write between the node and nginx.
 func checkResentWrite(t *testing.T, bin, site string, c *cluster) {
-	target, err := url.Parse(c.urls[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	target, err := url.Parse(c.Nodes[0].URL)
+	must(t, err)
 	var lost atomic.Bool
 	forward := httputil.NewSingleHostReverseProxy(target)
 	lossy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -297,14 +258,13 @@ func checkResentWrite(t *testing.T, bin, site string, c *cluster) {
 }
 
 func checkNodesDown(p *nginxClient, c *cluster) {
-	c.nodes[0].kill()
-	for i := range 2 * len(c.nodes) {
+	c.Nodes[0].Kill()
+	for i := range 2 * len(c.Nodes) {
 		path := fmt.Sprint("/v1/kv/down/", i)
 		p.do(201, "PUT", path, "v")
 		p.do(200, "GET", path, "")
 	}
-	c.nodes[1].kill()
-	c.nodes[2].kill()
+	kill(c.Nodes[1:]...)
 	p.do(502, "GET", "/v1/watch", "")
 	p.do(502, "GET", "/v1/watch", "", "Accept", "text/event-stream") // as curl asks
 	for name, value := range map[string]string{"Cache-Control": "no-cache", "Last-Event-ID": "7"} {
@@ -319,10 +279,10 @@ func TestNginxOfTheManualWithTLS(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	bin, blocks := program(t, "nginx", "/usr/sbin/nginx"), manualBlocks(t, "nginx")
-	c := &cluster{t: t}
-	n := c.add(mustBinary(t), "n1", t.TempDir())
-	c.start("--bootstrap-expect", "1")
+	c := emptyCluster(t)
+	n := c.add(mustBinary(t), "n1")
+	c.start()
 	tls := strings.ReplaceAll(blocks[1], "/etc/sett/ca.pem", os.Getenv("SETT_CACERT"))
 	site := strings.NewReplacer("http://sett", "https://sett", "server {\n", "server {\n"+tls).Replace(blocks[0])
-	startNginx(t, bin, site, n.url, n.url, n.url).do(201, "PUT", "/v1/kv/k", "v")
+	startNginx(t, bin, site, n.URL, n.URL, n.URL).do(201, "PUT", "/v1/kv/k", "v")
 }

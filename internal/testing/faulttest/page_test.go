@@ -28,9 +28,7 @@ func ranInOwnNetwork(t *testing.T) bool {
 	cmd := isolated(os.Args[0], "-test.v", "-test.timeout=10m", "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), "SETT_FAULT_OWN_NETWORK=1", "SETT_FAULT_BINARY="+mustBinary(t))
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
-	if err := cmd.Run(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, cmd.Run())
 	return true
 }
 
@@ -67,9 +65,7 @@ type page struct {
 func newPage(t *testing.T) *page {
 	t.Helper()
 	cert, err := tls.LoadX509KeyPair(filepath.Join(work, "first", "server.pem"), filepath.Join(work, "first", "server-key.pem"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	pin := sha256.Sum256(cert.Leaf.RawSubjectPublicKeyInfo)
 	p := &page{t: t, downloads: t.TempDir()}
 	t.Cleanup(func() {
@@ -116,9 +112,7 @@ func (p *page) onEvent(method string, params json.RawMessage) {
 
 func (p *page) do(method string, params object) {
 	p.t.Helper()
-	if err := p.call(method, params, nil); err != nil {
-		p.t.Fatal(err)
-	}
+	must(p.t, p.call(method, params, nil))
 }
 
 // evaluated is the result of an expression: a text, or the id of an object.
@@ -152,9 +146,7 @@ func (p *page) await(expression string, texts ...string) evaluated {
 // read returns the text of the elements that a selector matches, as soon as there is some.
 func (p *page) read(selector string) (text string) {
 	p.t.Helper()
-	if err := json.Unmarshal(p.await("text(%s)", selector).Value, &text); err != nil {
-		p.t.Fatal(err)
-	}
+	must(p.t, json.Unmarshal(p.await("text(%s)", selector).Value, &text))
 	return text
 }
 
@@ -231,9 +223,7 @@ func (p *page) write(text string) {
 func (p *page) upload(file string, content []byte) {
 	p.t.Helper()
 	path := filepath.Join(p.t.TempDir(), file)
-	if err := os.WriteFile(path, content, 0o600); err != nil {
-		p.t.Fatal(err)
-	}
+	must(p.t, os.WriteFile(path, content, 0o600))
 	p.do("DOM.setFileInputFiles", object{"files": []string{path}, "objectId": p.await("all('input[type=file]')[0]").ObjectID})
 }
 
@@ -293,7 +283,5 @@ func (p *page) screenshot(name string) {
 	if err == nil {
 		err = os.WriteFile(filepath.Join(dir, name+".png"), picture.Data, 0o644)
 	}
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	must(p.t, err)
 }

@@ -3,10 +3,7 @@ package faulttest
 import (
 	"context"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"net/http"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -24,38 +21,18 @@ import (
 func (c *cluster) forHistories() histories.Cluster {
 	client := blackbox.NewClient()
 	c.t.Cleanup(client.CloseIdleConnections)
-	return histories.Cluster{Nodes: len(c.nodes), Pause: 5 * time.Millisecond, Do: func(ctx context.Context, i int, r histories.Request) (histories.Response, error) {
-		req, err := http.NewRequestWithContext(ctx, r.Method, c.urls[i]+r.Path, strings.NewReader(r.Body))
-		if err != nil {
-			return histories.Response{}, err
-		}
-		if r.Header != nil {
-			req.Header = r.Header
-		}
-		req.GetBody = nil // the transport must not retry a request by itself
-		resp, err := client.Do(req)
-		if err != nil {
-			return histories.Response{}, err
-		}
-		defer resp.Body.Close()
-		b, err := io.ReadAll(resp.Body)
-		return histories.Response{Status: resp.StatusCode, Header: resp.Header, Body: b}, err
+	return histories.Cluster{Nodes: len(c.Nodes), Pause: 5 * time.Millisecond, Do: func(ctx context.Context, i int, r histories.Request) (histories.Response, error) {
+		r.NoRetry = true
+		return r.Send(ctx, client, c.Nodes[i].URL)
 	}}
 }
 
 // pause stops a process with SIGSTOP and continues it after d. The process does not notice the pause.
-func (n *node) pause(t *testing.T, d time.Duration) {
-	t.Helper()
-	if err := n.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
-	// Here the duration is a part of the fault.
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	<-timer.C
-	if err := n.cmd.Process.Signal(syscall.SIGCONT); err != nil {
-		t.Fatal(err)
-	}
+func (c *cluster) pause(n *node, d time.Duration) {
+	c.t.Helper()
+	c.must(n.Signal(syscall.SIGSTOP))
+	c.wait(d)
+	c.must(n.Signal(syscall.SIGCONT))
 }
 
 // Leaders and followers are paused and continued, and leaders are killed. The operations on single keys and the
@@ -82,12 +59,12 @@ func TestFaultPausesAreLinearizable(t *testing.T) {
 	progress := func(n int64) {
 		t.Helper()
 		wantKeys, wantTxns := keys.Done.Load()+n, transactions.Done.Load()+n
-		c.must(blackbox.Await(c.within(40*time.Second), "operations", func(context.Context) error {
+		c.await(40*time.Second, "operations", func(context.Context) error {
 			if k, x := keys.Done.Load(), transactions.Done.Load(); k < wantKeys || x < wantTxns {
 				return fmt.Errorf("%d of %d and %d of %d", k, wantKeys, x, wantTxns)
 			}
 			return nil
-		}))
+		})
 	}
 	counts := map[string]int{}
 	progress(50)
@@ -97,18 +74,18 @@ func TestFaultPausesAreLinearizable(t *testing.T) {
 		switch p := rng.IntN(10); {
 		case p < 6:
 			counts["leader paused"]++
-			leader.pause(t, d)
+			c.pause(leader, d)
 		case p < 8:
 			counts["follower paused"]++
 			others := c.others(leader)
-			others[rng.IntN(len(others))].pause(t, d)
+			c.pause(others[rng.IntN(len(others))], d)
 		default:
 			counts["leader killed"]++
-			leader.kill()
+			leader.Kill()
 			progress(20)
-			leader.start(t)
+			c.must(leader.Start())
 		}
-		c.must(blackbox.AwaitReady(c.within(40*time.Second), c.urls...))
+		c.awaitReady(40 * time.Second)
 		progress(50)
 	}
 	cancel()
@@ -125,7 +102,6 @@ func TestFaultPausesAreLinearizable(t *testing.T) {
 		}
 		t.Logf("%s: %d operations, %d with a known outcome", h.name, len(ops), h.rec.Done.Load())
 	}
-	_, err := blackbox.AwaitEqual(c.within(30*time.Second), c.urls)
-	c.must(err)
+	c.awaitEqual(30 * time.Second)
 	t.Logf("faults: %v", counts)
 }

@@ -19,37 +19,28 @@ func TestFaultRestartIsFast(t *testing.T) {
 
 	c := newCluster(t)
 	began := time.Now()
-	c.must(blackbox.Fill(c.within(10*time.Minute), c.urls, "fill", keys, 100))
+	c.must(blackbox.Fill(c.within(10*time.Minute), c.URLs(), "fill", keys, 100))
 	t.Logf("%d keys in %v", keys, time.Since(began).Round(time.Millisecond))
 
-	l := c.leader()
-	for _, n := range []*node{c.nodes[0], c.nodes[1], c.nodes[2]} {
-		if n == l {
-			continue
-		}
-		n.kill()
+	for _, n := range c.followers() {
+		n.Kill()
 		began = time.Now()
-		n.start(t)
-		c.must(blackbox.AwaitReady(c.within(60*time.Second), n.url))
+		c.must(n.Start())
+		c.must(blackbox.AwaitReady(c.within(60*time.Second), n.URL))
 		took := time.Since(began)
-		t.Logf("follower %s was ready %v after its start, with %d keys", n.id, took.Round(time.Millisecond), keys)
+		t.Logf("follower %s was ready %v after its start, with %d keys", n.ID, took.Round(time.Millisecond), keys)
 		if took > limit {
-			t.Errorf("%s took %v to be ready, want at most %v", n.id, took, limit)
+			t.Errorf("%s took %v to be ready, want at most %v", n.ID, took, limit)
 		}
 	}
 
-	for _, n := range c.nodes {
-		n.kill()
-	}
+	kill(c.Nodes...)
 	began = time.Now()
-	for _, n := range c.nodes {
-		n.start(t)
-	}
-	c.must(blackbox.AwaitReady(c.within(60*time.Second), c.urls...))
+	c.startAgain(c.Nodes...)
+	c.awaitReady(60 * time.Second)
 	t.Logf("all three were ready %v after their start, an election included", time.Since(began).Round(time.Millisecond))
 
-	status, err := blackbox.AwaitEqual(c.within(20*time.Second), c.urls)
-	c.must(err)
+	status := c.awaitEqual(20 * time.Second)
 	if status.Keys != uint64(keys) {
 		t.Errorf("there are %d keys, want %d", status.Keys, keys)
 	}
@@ -65,29 +56,28 @@ func TestFaultWipedNode(t *testing.T) {
 	ledger, stop := c.load(blackbox.Load{Prefix: "wiped"})
 	c.goesOn(ledger, 100)
 
-	l := c.leader()
-	victim := c.nodes[0]
-	if victim == l {
-		victim = c.nodes[1]
-	}
-	victim.kill()
+	victim := c.followers()[0]
+	victim.Kill()
 	// The directory is removed anyway, so the test inspects it first.
-	if out, err := victim.inspect("--keys"); err != nil || !strings.Contains(out, "\nkey \"wiped/") {
+	inspect := func(flags ...string) (string, error) {
+		return c.output("", append([]string{"node", "inspect", "--data-dir", victim.Dir}, flags...)...)
+	}
+	if out, err := inspect("--keys"); err != nil || !strings.Contains(out, "\nkey \"wiped/") {
 		t.Errorf("inspect of a crashed node's directory: %v, %s", err, out)
 	}
-	if out, err := victim.inspect("--recover", "--log", "--keys"); err != nil || !strings.Contains(out, "\nraft log: entries 1 to ") || !strings.Contains(out, "\nkey \"wiped/") {
+	if out, err := inspect("--recover", "--log", "--keys"); err != nil || !strings.Contains(out, "\nraft log: entries 1 to ") || !strings.Contains(out, "\nkey \"wiped/") {
 		t.Errorf("inspect --recover: %v, %s", err, out)
 	}
-	c.must(os.RemoveAll(victim.dir))
+	c.must(os.RemoveAll(victim.Dir))
 	c.goesOn(ledger, 50)
 	began := time.Now()
-	victim.start(t)
+	c.must(victim.Start())
 
-	c.must(blackbox.AwaitReady(c.within(60*time.Second), c.urls...))
+	c.awaitReady(60 * time.Second)
 	after := c.serverIDs()
-	t.Logf("%s was a ready voter again %v after its start", victim.id, time.Since(began).Round(time.Millisecond))
+	t.Logf("%s was a ready voter again %v after its start", victim.ID, time.Since(began).Round(time.Millisecond))
 	for id, server := range before {
-		if is := after[id]; (is == server) == (id == victim.id) || is == "" {
+		if is := after[id]; (is == server) == (id == victim.ID) || is == "" {
 			t.Errorf("%s had server id %s, has %q", id, server, is)
 		}
 	}

@@ -3,11 +3,9 @@ package faulttest
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -15,6 +13,7 @@ import (
 
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // bulkLoad writes n keys with random values of about 100 bytes. It takes a fraction of the CPU that single puts take.
@@ -24,15 +23,9 @@ func (c *cluster) bulkLoad(prefix string, n int, rng *rand.Rand) {
 	for i := range n {
 		fmt.Fprintf(&lines, `{"key":"%s/%07d","value":"%s"}`+"\n", prefix, i, strings.Repeat(fmt.Sprintf("%020d", rng.Uint64()), 5))
 	}
-	req, err := http.NewRequestWithContext(c.within(2*time.Minute), http.MethodPost, c.urls[0]+"/v1/kv?timeout=60s", &lines)
+	ctx, url := c.within(2*time.Minute), c.Nodes[0].URL+"/v1/kv?timeout=60s"
+	_, err := blackbox.Call(ctx, http.MethodPost, url, lines.String(), "Content-Type", "application/x-ndjson")
 	c.must(err)
-	req.Header.Set("Content-Type", "application/x-ndjson")
-	resp, err := blackbox.Do(req)
-	c.must(err)
-	defer resp.Body.Close()
-	if body, err := io.ReadAll(resp.Body); err != nil || resp.StatusCode != http.StatusOK {
-		c.t.Fatalf("bulk load: %s %s, %v", resp.Status, body, err)
-	}
 }
 
 // A base and two increments are restored while nodes are killed with SIGKILL, in the running cluster and into the empty
@@ -57,12 +50,11 @@ func TestFaultRestore(t *testing.T) {
 		c.bulkLoad(prefix, keys/(1+2*i), rng)
 		file := filepath.Join(dir, fmt.Sprint(i))
 		c.must(c.sett(append(save, file)...))
-		s, err := blackbox.AwaitEqual(c.within(30*time.Second), c.urls)
-		c.must(err)
+		s := c.awaitEqual(30 * time.Second)
 		save = []string{"snapshot", "save", "--since", fmt.Sprint(s.Digest.Revision)}
 		files = append(files, file)
 	}
-	restored := content(c.urls...)
+	restored := content(c.URLs()...)
 
 	restore := append([]string{"snapshot", "restore"}, files...)
 	began := time.Now()
@@ -70,24 +62,19 @@ func TestFaultRestore(t *testing.T) {
 	took := time.Since(began)
 	for round := range rounds {
 		c.must(c.sett("put", fmt.Sprint("since/", round), "v"))
-		old := content(c.urls...)
+		old := content(c.URLs()...)
 		done := make(chan error)
 		go func() { done <- c.sett(restore...) }()
-		after := time.NewTimer(time.Duration(rng.Int64N(int64(took))))
-		<-after.C
-		victims := []*node{c.nodes[rng.IntN(3)]}
+		c.wait(time.Duration(rng.Int64N(int64(took))))
+		victims := []*node{c.Nodes[rng.IntN(3)]}
 		if round == 2 {
-			victims = c.nodes
+			victims = c.Nodes
 		}
-		for _, n := range victims {
-			n.kill()
-		}
-		for _, n := range victims {
-			n.start(t)
-		}
+		kill(victims...)
+		c.startAgain(victims...)
 		err := <-done
-		c.must(blackbox.AwaitReady(c.within(60*time.Second), c.urls...))
-		switch now := content(c.urls...); {
+		c.awaitReady(60 * time.Second)
+		switch now := content(c.URLs()...); {
 		case err == nil && now != restored, now != old && now != restored:
 			t.Errorf("round %d, %d killed: the content is %s, before it was %s, the backup's is %s: %v", round, len(victims), now, old, restored, err)
 		default:
@@ -96,26 +83,22 @@ func TestFaultRestore(t *testing.T) {
 	}
 
 	// Into an empty directory. After a kill, the directory has to be emptied.
-	n := c.nodes[0]
-	for _, o := range c.nodes {
-		o.kill()
-	}
+	n := c.Nodes[0]
+	kill(c.Nodes...)
 	alone := filepath.Join(dir, "alone")
-	offline := exec.Command(n.bin, append([]string{"node", "restore", "--data-dir", alone, "--id", "alone"}, files...)...)
-	offline.Env = withoutSettings(os.Environ())
-	c.must(offline.Start())
-	after := time.NewTimer(took / 3)
-	<-after.C
-	_ = offline.Process.Kill()
+	restore = append([]string{"node", "restore", "--data-dir", alone, "--id", "alone"}, files...)
+	offline := procs.Spawn(t, procs.Command(n.Bin, restore...))
+	c.wait(took / 3)
+	offline.Kill()
 	if err := offline.Wait(); err == nil {
 		t.Log("the offline restore was done before it was killed")
 	}
 	c.must(os.RemoveAll(alone))
-	c.must(c.sett(append([]string{"node", "restore", "--data-dir", alone, "--id", "alone"}, files...)...))
-	n.args = append(n.args, "--id", "alone", "--data-dir", alone)
-	n.start(t)
-	c.must(blackbox.AwaitReady(c.within(60*time.Second), n.url))
-	if got := content(n.url); got != restored {
+	c.must(c.sett(restore...))
+	n.ID, n.Dir = "alone", alone
+	c.must(n.Start())
+	c.must(blackbox.AwaitReady(c.within(60*time.Second), n.URL))
+	if got := content(n.URL); got != restored {
 		t.Errorf("the content of a node that was restored offline is %s, want %s", got, restored)
 	}
 }

@@ -3,7 +3,6 @@ package faulttest
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -29,9 +28,7 @@ func TestFaultRollingRestart(t *testing.T) {
 	link := filepath.Join(t.TempDir(), "certs")
 	certify := func(authority string) {
 		t.Helper()
-		if err := errors.Join(os.Symlink(filepath.Join(work, authority), link+".next"), os.Rename(link+".next", link)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Symlink(filepath.Join(work, authority), link+".next"), os.Rename(link+".next", link))
 	}
 	certify("first")
 	c := newCluster(t, "--tls-cert", filepath.Join(link, "server.pem"), "--tls-key", filepath.Join(link, "server-key.pem"))
@@ -47,7 +44,7 @@ func TestFaultRollingRestart(t *testing.T) {
 		}
 		trust, err := blackbox.Trust(authorities...)
 		c.must(err)
-		next, err := client.New(client.Config{Endpoints: c.urls, TLS: trust, Token: c.token})
+		next, err := client.New(client.Config{Endpoints: c.URLs(), TLS: trust, Token: c.token})
 		c.must(err)
 		use.Lock()
 		defer use.Unlock()
@@ -80,12 +77,12 @@ func TestFaultRollingRestart(t *testing.T) {
 	written := func() int { mu.Lock(); defer mu.Unlock(); return len(acked) }
 	await := func(n int) {
 		t.Helper()
-		c.must(blackbox.Await(c.within(time.Minute), "writes", func(context.Context) error {
+		c.await(time.Minute, "writes", func(context.Context) error {
 			if have := written(); have < n {
 				return fmt.Errorf("%d of %d", have, n)
 			}
 			return nil
-		}))
+		})
 	}
 	measure := func(what string, do func()) {
 		t.Helper()
@@ -113,15 +110,15 @@ func TestFaultRollingRestart(t *testing.T) {
 		certify("second")
 		second, err := blackbox.Trust(filepath.Join(work, "second", "ca.pem"))
 		c.must(err)
-		for _, n := range c.nodes {
-			c.must(n.cmd.Process.Signal(syscall.SIGHUP))
-			c.must(blackbox.Await(c.within(20*time.Second), n.id+" to show its new certificate", func(context.Context) error {
-				conn, err := tls.Dial("tcp", argument(n, "--http-addr"), second)
+		for _, n := range c.Nodes {
+			c.must(n.Signal(syscall.SIGHUP))
+			c.await(20*time.Second, n.ID+" to show its new certificate", func(context.Context) error {
+				conn, err := tls.Dial("tcp", n.HTTPAddr, second)
 				if err == nil {
 					err = conn.Close()
 				}
 				return err
-			}))
+			})
 		}
 		connect("second")
 	})
@@ -131,9 +128,9 @@ func TestFaultRollingRestart(t *testing.T) {
 		connect("second")
 		_, err := c.output(c.admin, "token", "revoke", "first")
 		c.must(err)
-		for _, n := range c.nodes {
-			if _, err := c.output(old, "put", "revoked", "", "--endpoints", n.url); err == nil || !strings.Contains(err.Error(), "valid token") {
-				t.Errorf("%s: a put with a revoked token: %v", n.id, err)
+		for _, n := range c.Nodes {
+			if _, err := c.output(old, "put", "revoked", "", "--endpoints", n.URL); err == nil || !strings.Contains(err.Error(), "valid token") {
+				t.Errorf("%s: a put with a revoked token: %v", n.ID, err)
 			}
 		}
 	})
@@ -145,9 +142,9 @@ func TestFaultRollingRestart(t *testing.T) {
 			c.secrets(step.secrets...)
 			leader := c.leader()
 			for _, n := range append(c.others(leader), leader) {
-				n.stop()
-				n.start(t)
-				c.must(blackbox.AwaitReady(c.within(time.Minute), c.urls...))
+				n.Stop()
+				c.must(n.Start())
+				c.awaitReady(time.Minute)
 			}
 		})
 	}

@@ -27,9 +27,8 @@ func TestUnauthenticatedPeersChangeNothing(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	c := newCluster(t)
-	c.must(blackbox.Fill(c.within(time.Minute), c.urls, "k", 100, 100))
-	before, err := blackbox.AwaitEqual(c.within(20*time.Second), c.urls)
-	c.must(err)
+	c.must(blackbox.Fill(c.within(time.Minute), c.URLs(), "k", 100, 100))
+	before := c.awaitEqual(20 * time.Second)
 	servers := c.serverIDs()
 
 	foreign, err := tls.LoadX509KeyPair(filepath.Join(work, "first", "client.pem"), filepath.Join(work, "first", "client-key.pem"))
@@ -41,9 +40,8 @@ func TestUnauthenticatedPeersChangeNothing(t *testing.T) {
 	greetings := [][]byte{
 		noise, []byte("GET / HTTP/1.1\r\n\r\n"), append([]byte("SettPeer\x02\x01"), noise[:1000]...), {22, 3, 1, 255, 255}, bytes.Repeat([]byte{0}, 1<<20), nil,
 	}
-	for _, n := range c.nodes {
-		for _, flag := range []string{"--raft-addr", "--gossip-addr"} {
-			addr := argument(n, flag)
+	for _, n := range c.Nodes {
+		for _, addr := range []string{n.RaftAddr, n.GossipAddr} {
 			for range 2 {
 				for _, g := range greetings {
 					for _, network := range []string{"tcp", "udp"} {
@@ -51,7 +49,7 @@ func TestUnauthenticatedPeersChangeNothing(t *testing.T) {
 					}
 				}
 			}
-			if flag == "--raft-addr" {
+			if addr == n.RaftAddr {
 				for _, certificate := range []*tls.Certificate{{}, &foreign} {
 					conn, err := tls.Dial("tcp", addr, &tls.Config{
 						InsecureSkipVerify:   true,
@@ -64,7 +62,7 @@ func TestUnauthenticatedPeersChangeNothing(t *testing.T) {
 					_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
 					_, _ = conn.Write([]byte("SettPeer\x02\x03\x00\x01x\x00")) // a call from the server x, of no cluster
 					if response, _ := io.ReadAll(io.LimitReader(conn, 1)); len(response) > 0 {
-						t.Errorf("%s responds to a peer with %d certificates, none of them its cluster's", n.id, len(certificate.Certificate))
+						t.Errorf("%s responds to a peer with %d certificates, none of them its cluster's", n.ID, len(certificate.Certificate))
 					}
 					_ = conn.Close()
 				}
@@ -74,50 +72,45 @@ func TestUnauthenticatedPeersChangeNothing(t *testing.T) {
 
 	// Whole nodes, which want to join.
 	for name, secret := range map[string][]byte{"without": nil, "foreign": bytes.Repeat([]byte{'9'}, 32)} {
-		s := (&cluster{t: t}).add(c.nodes[0].bin, name, t.TempDir())
-		s.args = append(s.args, "--join", argument(c.nodes[0], "--gossip-addr"))
+		s := emptyCluster(t).add(c.Nodes[0].Bin, name)
+		s.AddFlags("--join", c.Nodes[0].GossipAddr)
 		if secret != nil {
-			s.args = append(s.args, "--cluster-secret", base64.StdEncoding.EncodeToString(secret))
+			s.AddFlags("--cluster-secret", base64.StdEncoding.EncodeToString(secret))
 		}
-		s.start(t)
-		t.Cleanup(s.kill)
-		reasons := map[*node]string{s: "encrypts, and this one has no cluster-secret", c.nodes[0]: "does not encrypt"}
+		c.must(s.Start())
+		reasons := map[*node]string{s: "encrypts, and this one has no cluster-secret", c.Nodes[0]: "does not encrypt"}
 		if secret != nil {
-			reasons = map[*node]string{s: "has another cluster-secret", c.nodes[0]: "has another cluster-secret"}
+			reasons = map[*node]string{s: "has another cluster-secret", c.Nodes[0]: "has another cluster-secret"}
 		}
 		for n, why := range reasons { // afterwards the new node listens on its ports
-			c.must(blackbox.Await(c.within(20*time.Second), n.id+" to log why "+name+" is rejected", func(context.Context) error {
-				log, err := os.ReadFile(n.log)
-				if err == nil && !strings.Contains(string(log), "no gossip with a node: the other node "+why) {
-					err = errors.New("it does not")
+			c.await(20*time.Second, n.ID+" to log why "+name+" is rejected", func(context.Context) error {
+				if !strings.Contains(n.Output(), "no gossip with a node: the other node "+why) {
+					return errors.New("it does not")
 				}
-				return err
-			}))
+				return nil
+			})
 		}
 		// A member that invites the node must not reach it either.
-		err = c.sett("join", "--id", name, "--raft-addr", argument(s, "--raft-addr"), "--http-addr", argument(s, "--http-addr"), "--timeout", "3s")
+		err = c.sett("join", "--id", name, "--raft-addr", s.RaftAddr, "--http-addr", s.HTTPAddr, "--timeout", "3s")
 		if err == nil {
 			t.Errorf("the node %s was taken in", name)
 		}
-		if _, err := blackbox.Fetch(c.within(5*time.Second), "GET", s.url+"/readyz"); err == nil {
+		if blackbox.Ready(c.context(), s.URL) == nil {
 			t.Errorf("the node %s is ready", name)
 		}
 	}
 
-	after, err := blackbox.AwaitEqual(c.within(20*time.Second), c.urls)
-	c.must(err)
+	after := c.awaitEqual(20 * time.Second)
 	if after.Digest != before.Digest || fmt.Sprint(c.serverIDs()) != fmt.Sprint(servers) {
 		t.Errorf("the cluster was changed: %+v, %+v", before.Digest, after.Digest)
 	}
 	c.mustRun()
-	for _, n := range c.nodes {
-		log, err := os.ReadFile(n.log)
-		c.must(err)
-		if lines := strings.Count(string(log), "refused a connection to raft-addr"); lines == 0 || lines > 20 {
-			t.Errorf("%s tells of it in %d lines", n.id, lines)
+	for _, n := range c.Nodes {
+		if lines := strings.Count(n.Output(), "refused a connection to raft-addr"); lines == 0 || lines > 20 {
+			t.Errorf("%s tells of it in %d lines", n.ID, lines)
 		}
 		if kb := memory(t, n); kb > 400<<10 {
-			t.Errorf("%s uses %d KiB", n.id, kb)
+			t.Errorf("%s uses %d KiB", n.ID, kb)
 		}
 	}
 }
@@ -126,9 +119,7 @@ func TestUnauthenticatedPeersChangeNothing(t *testing.T) {
 func send(t *testing.T, network, addr string, b []byte) {
 	t.Helper()
 	conn, err := net.DialTimeout(network, addr, 5*time.Second)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(200 * time.Millisecond))
 	for len(b) > 0 {
@@ -143,10 +134,8 @@ func send(t *testing.T, network, addr string, b []byte) {
 // memory returns the resident memory of a node in KiB.
 func memory(t *testing.T, n *node) (kb int) {
 	t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.cmd.Process.Pid))
-	if err != nil {
-		t.Fatal(err)
-	}
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.Pid()))
+	must(t, err)
 	_, rest, _ := strings.Cut(string(status), "VmRSS:")
 	if _, err := fmt.Sscan(rest, &kb); err != nil {
 		t.Fatal(err)
@@ -163,26 +152,22 @@ func TestTrafficBetweenNodesIsEncrypted(t *testing.T) {
 			marker := []byte("a marker that nobody else writes")
 			var mu sync.Mutex
 			found := false
-			bin := mustBinary(t)
-			c := &cluster{t: t}
+			c := emptyCluster(t)
 			if secret {
-				c.secret = filepath.Join(t.TempDir(), "secret")
 				c.secrets('1')
 			}
-			var join []string
-			for i := range 3 {
-				n := c.add(bin, fmt.Sprint("n", i+1), t.TempDir())
-				join = append(join, argument(n, "--gossip-addr"))
+			for _, id := range threeIDs {
+				n := c.add(mustBinary(t), id)
 				// The others reach this node through a proxy, which looks at all bytes.
-				n.args = append(n.args, "--raft-advertise", proxy(t, argument(n, "--raft-addr"), func(b []byte) {
+				n.AddFlags("--raft-advertise", proxy(t, n.RaftAddr, func(b []byte) {
 					mu.Lock()
 					defer mu.Unlock()
 					found = found || bytes.Contains(b, marker)
 				}))
 			}
-			c.start("--bootstrap-expect", "3", "--join", strings.Join(join, ","))
-			for _, n := range c.nodes {
-				c.send(http.MethodPut, n.url+"/v1/kv/written", string(marker))
+			c.start()
+			for _, n := range c.Nodes {
+				c.send(http.MethodPut, n.URL+"/v1/kv/written", string(marker))
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -197,9 +182,7 @@ func TestTrafficBetweenNodesIsEncrypted(t *testing.T) {
 func proxy(t *testing.T, to string, see func([]byte)) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	pass := func(dst, src net.Conn) {
 		defer dst.Close()

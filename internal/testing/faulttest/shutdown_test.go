@@ -14,35 +14,31 @@ import (
 // serving returns the number of requests that n is serving, including the one for this number.
 func (c *cluster) serving(n *node) float64 {
 	c.t.Helper()
-	count, _, err := blackbox.Metric(c.within(time.Minute), n.url, "sett_http_requests_serving")
+	count, _, err := blackbox.Metric(c.within(time.Minute), n.URL, "sett_http_requests_serving")
 	c.must(err)
 	return count
 }
 
 func (c *cluster) awaitServing(n *node, want float64) {
 	c.t.Helper()
-	c.must(blackbox.Await(c.within(time.Minute), "the requests in flight", func(context.Context) error {
+	c.await(time.Minute, "the requests in flight", func(context.Context) error {
 		if got := c.serving(n); got != want {
 			return fmt.Errorf("there are %v, want %v", got, want)
 		}
 		return nil
-	}))
+	})
 }
 
-// sendLater sends a request with the current token. The channel gets its status, or the error.
+// sendLater sends a request with the current token. The channel gets its status and body, or the error.
 func (c *cluster) sendLater(method, url string) <-chan string {
-	c.t.Helper()
-	req, err := http.NewRequestWithContext(c.within(2*time.Minute), method, url, nil)
-	c.must(err)
-	status := make(chan string, 1)
+	ctx, status := c.within(2*time.Minute), make(chan string, 1)
 	go func() {
-		resp, err := blackbox.Do(req)
+		a, err := blackbox.Send(ctx, method, url, "")
 		if err != nil {
 			status <- err.Error()
 			return
 		}
-		defer resp.Body.Close()
-		status <- resp.Status
+		status <- a.String()
 	}()
 	return status
 }
@@ -50,11 +46,11 @@ func (c *cluster) sendLater(method, url string) <-chan string {
 // A read that waits for a future revision must not use up the time of a shutdown, and must get a response.
 func TestShutdownEndsAWaitingRead(t *testing.T) {
 	t.Parallel()
-	c := &cluster{t: t}
-	n := c.add(mustBinary(t), "n1", t.TempDir())
-	c.start("--bootstrap-expect", "1")
+	c := emptyCluster(t)
+	n := c.add(mustBinary(t), "n1")
+	c.start()
 	idle := c.serving(n)
-	status := c.sendLater(http.MethodGet, n.url+"/v1/kv/k?min_revision=1000&timeout=60s")
+	status := c.sendLater(http.MethodGet, n.URL+"/v1/kv/k?min_revision=1000&timeout=60s")
 	c.awaitServing(n, idle+1)
 	c.stop(n)
 	if got := <-status; !strings.HasPrefix(got, "503") {

@@ -8,19 +8,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 
 	"github.com/settkv/sett/internal/testing/long"
 )
-
-// attributes makes the kernel kill a node when this test process ends, and puts it into the group if this process may.
-func attributes(group int) *syscall.SysProcAttr {
-	a := &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if group != 0 && os.Geteuid() == 0 {
-		a.Credential = &syscall.Credential{Gid: uint32(group)}
-	}
-	return a
-}
 
 // probeIptables lists a chain of the table that cutOff needs. The error matches os.ErrPermission if this process may not
 // use iptables, and errors.ErrUnsupported if the kernel lacks the table.
@@ -48,7 +38,7 @@ func probeIptables() error {
 func (c *cluster) cutOff(n *node) (back func()) {
 	c.t.Helper()
 	long.Need(c.t, "root and iptables", probeIptables(), exec.ErrNotFound, os.ErrPermission, errors.ErrUnsupported)
-	group := strconv.Itoa(n.group)
+	group := strconv.Itoa(n.GID)
 	// The packets are dropped where they arrive. The kernel would tell the sender about a packet that is dropped before.
 	rules := func(action string) error {
 		return errors.Join(

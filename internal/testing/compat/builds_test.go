@@ -1,18 +1,18 @@
 package compat
 
 import (
-	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // format1 is the commit of the last version with data directories of format 1.
@@ -65,26 +65,17 @@ func needCompat(t *testing.T) {
 // command returns a command whose environment has no settings of sett. With -trimpath, Go's build cache serves a source in
 // any directory.
 func command(name string, args ...string) *exec.Cmd {
-	cmd := exec.Command(name, args...)
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "SETT_") })
+	cmd := procs.Command(name, args...)
 	cmd.Env = append(cmd.Env, "CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false")
 	return cmd
 }
 
 // output runs cmd and returns its standard output. An error contains the standard error.
 func output(cmd *exec.Cmd) (string, error) {
-	var stdout, stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	err := cmd.Start()
-	if err == nil {
-		// This is enough for a build with a cold cache, and ends a node that should have refused to start.
-		defer time.AfterFunc(5*time.Minute, func() { cmd.Process.Kill() }).Stop()
-		err = cmd.Wait()
-	}
-	if err != nil {
-		err = fmt.Errorf("%s: %w: %s", cmd, err, &stderr)
-	}
-	return stdout.String(), err
+	// This is enough for a build with a cold cache, and ends a node that should have refused to start.
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	defer cancel()
+	return procs.Output(ctx, cmd)
 }
 
 // version is a version of Sett. Its functions do their work once, and return paths.
@@ -133,9 +124,4 @@ func pathOf(t *testing.T, get func() (string, error)) string {
 	return path
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = check.Must

@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/settkv/sett/internal/testing/blackbox"
 )
 
 // putKeys writes keys of every shape under the prefix data/, with history.
@@ -15,7 +17,7 @@ func (c *cluster) putKeys() {
 	c.t.Helper()
 	write := func(method, key, query, body string, headers ...string) {
 		c.t.Helper()
-		if r := c.request(method, c.urls[0]+"/v1/kv/data/"+url.PathEscape(key)+"?timeout=60s"+query, body, headers...); r.status/100 != 2 {
+		if r := c.request(method, c.Nodes[0].URL+"/v1/kv/data/"+url.PathEscape(key)+"?timeout=60s"+query, body, headers...); !r.OK() {
 			c.t.Fatalf("%s %q: %+v", method, key, r)
 		}
 	}
@@ -63,7 +65,7 @@ type item struct {
 // export returns the keys under data/ that one node has on its own disk. args are more flags of sett export.
 func (c *cluster) export(m *member, args ...string) (items []item) {
 	c.t.Helper()
-	lines := strings.Split(c.sett(append([]string{"export", "--prefix", "data/", "--endpoints", m.url}, args...)...), "\n")
+	lines := strings.Split(c.sett(append([]string{"export", "--prefix", "data/", "--endpoints", m.URL}, args...)...), "\n")
 	for _, line := range lines[1 : len(lines)-1] {
 		var it item
 		d := json.NewDecoder(strings.NewReader(line))
@@ -72,7 +74,7 @@ func (c *cluster) export(m *member, args ...string) (items []item) {
 		items = append(items, it)
 	}
 	if len(items) == 0 {
-		c.t.Fatalf("%s has no keys", m.id)
+		c.t.Fatalf("%s has no keys", m.ID)
 	}
 	return items
 }
@@ -103,8 +105,8 @@ func (c *cluster) settings(m *member) string {
 			MaxRequestBytes       uint64          `json:"max_request_bytes"`
 		}
 	}
-	r := c.request(http.MethodGet, m.url+"/v1/cluster?timeout=60s", "")
-	if err := json.Unmarshal([]byte(r.body), &info); err != nil || info.Settings.MaxKeyBytes == 0 {
+	r := c.request(http.MethodGet, m.URL+"/v1/cluster?timeout=60s", "")
+	if err := json.Unmarshal(r.Body, &info); err != nil || info.Settings.MaxKeyBytes == 0 {
 		c.t.Fatalf("%+v: %v", r, err)
 	}
 	text, err := json.Marshal(info)
@@ -116,9 +118,8 @@ func (c *cluster) settings(m *member) string {
 // first event.
 func (c *cluster) watchUntil(m *member, from uint64, end string) (text string) {
 	c.t.Helper()
-	req, err := http.NewRequestWithContext(c.ctx, http.MethodGet, fmt.Sprintf("%s/v1/watch?prefix=&from=%d", m.url, from), nil)
-	must(c.t, err)
-	resp, err := http.DefaultClient.Do(req)
+	watch := blackbox.Request{Method: http.MethodGet, Path: fmt.Sprint("/v1/watch?prefix=&from=", from)}
+	resp, err := watch.Open(c.ctx, oneUse, m.URL)
 	must(c.t, err)
 	defer resp.Body.Close()
 	for lines := bufio.NewScanner(resp.Body); !strings.Contains(text, end) && !strings.Contains(text, `"key"`) && lines.Scan(); {

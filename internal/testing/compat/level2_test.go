@@ -29,16 +29,16 @@ var level2Requests = map[string]string{
 	"/v1/txn":    `{"then":[{"txn":{"then":[{"put":{"key":"nested","value":"v"}}]}}]}`,
 }
 
-func (c *cluster) post(m *member, path, body string) response {
+func (c *cluster) post(m *member, path, body string) blackbox.Response {
 	c.t.Helper()
-	return c.request(http.MethodPost, m.url+path, body, "Content-Type", "application/json")
+	return c.request(http.MethodPost, m.URL+path, body, "Content-Type", "application/json")
 }
 
 // mustPost sends a request that must succeed. A node waits for the feature level by itself.
 func (c *cluster) mustPost(m *member, path, body string) {
 	c.t.Helper()
-	if r := c.post(m, path+"?timeout=60s", body); r.status/100 != 2 {
-		c.t.Fatalf("POST %s %s at %s: %+v", path, body, m.id, r)
+	if r := c.post(m, path+"?timeout=60s", body); !r.OK() {
+		c.t.Fatalf("POST %s %s at %s: %+v", path, body, m.ID, r)
 	}
 }
 
@@ -55,52 +55,58 @@ func (c *cluster) sharesLeases(granter, user *member) {
 	c.t.Helper()
 	var lease struct{ ID string }
 	granted := c.post(granter, "/v1/leases?timeout=60s", `{"ttl":"1h"}`)
-	if err := json.Unmarshal([]byte(granted.body), &lease); err != nil || granted.status/100 != 2 {
-		c.t.Fatalf("grant a lease at %s: %+v, %v", granter.id, granted, err)
+	if err := json.Unmarshal(granted.Body, &lease); err != nil || !granted.OK() {
+		c.t.Fatalf("grant a lease at %s: %+v, %v", granter.ID, granted, err)
 	}
 	c.mustPost(user, "/v1/leases/"+lease.ID+"/renew", "")
 	c.mustPost(user, "/v1/txn", fmt.Sprintf(`{"then":[{"txn":{"then":[{"put":{"key":"leased","value":"v","lease":%q}}]}}]}`, lease.ID))
 	wantKey := func(status int) {
 		c.t.Helper()
-		for _, m := range c.members {
-			if r := c.request(http.MethodGet, m.url+"/v1/kv/leased?timeout=60s", ""); r.status != status {
-				c.t.Errorf("the key of the lease at %s: %+v, want %d", m.id, r, status)
+		for _, m := range c.Nodes {
+			if r := c.request(http.MethodGet, m.URL+"/v1/kv/leased?timeout=60s", ""); r.Status != status {
+				c.t.Errorf("the key of the lease at %s: %+v, want %d", m.ID, r, status)
 			}
 		}
 	}
 	wantKey(http.StatusOK)
-	c.request(http.MethodDelete, user.url+"/v1/leases/"+lease.ID+"?timeout=60s", "")
+	c.request(http.MethodDelete, user.URL+"/v1/leases/"+lease.ID+"?timeout=60s", "")
 	wantKey(http.StatusNotFound)
+}
+
+// awaitRefusal repeats a request until it is rejected for its feature level, with the member old and its release as the
+// cause. The request must never succeed.
+func (c *cluster) awaitRefusal(level int, old *member, from release, send func() blackbox.Response) {
+	c.t.Helper()
+	need := fmt.Sprint("needs feature level ", level)
+	must(c.t, blackbox.Await(c.ctx, "the rejection of a request that "+need, func(context.Context) error {
+		r := send()
+		if r.OK() {
+			c.t.Fatalf("a request that %s was accepted although %s is old: %v", need, old.ID, r)
+		}
+		if !r.Has(need) || !r.Has(old.ID+" runs "+from.name) {
+			return errors.New(r.String()) // a stall can end the timeout earlier
+		}
+		return nil
+	}))
 }
 
 // refusesLevel2 checks that the node m rejects level2Requests, and names the member old and its release as the cause.
 func (c *cluster) refusesLevel2(m, old *member, from release) {
 	c.t.Helper()
 	for path, body := range level2Requests {
-		must(c.t, blackbox.Await(c.ctx, m.id+" to reject "+path, func(context.Context) error {
-			r := c.post(m, path+"?timeout=300ms", body)
-			if r.status/100 == 2 {
-				c.t.Fatalf("%s has accepted POST %s although %s is old: %+v", m.id, path, old.id, r)
-			}
-			if !strings.Contains(r.body, "needs feature level 2") || !strings.Contains(r.body, old.id+" runs "+from.name) {
-				return fmt.Errorf("%+v", r) // a stall can end the timeout earlier
-			}
-			return nil
-		}))
+		c.awaitRefusal(2, old, from, func() blackbox.Response { return c.post(m, path+"?timeout=300ms", body) })
 	}
 	// A node that had received a command that it does not know would stop before this write.
 	c.sett("put", "after refusal", "v")
-	if got := c.sett("get", "after refusal", "--endpoints", old.url); got != "v" {
-		c.t.Errorf("%s returned %q", old.id, got)
+	if got := c.sett("get", "after refusal", "--endpoints", old.URL); got != "v" {
+		c.t.Errorf("%s returned %q", old.ID, got)
 	}
 }
 
 // writeLevel2Golden writes level2Golden with this version.
 func writeLevel2Golden(t *testing.T, this string) {
 	t.Helper()
-	c := newCluster(t, this, 1)
-	m := c.members[0]
-	c.start(this, c.members, "--bootstrap-expect", "1")
+	c, m := startSingle(t, this)
 	c.putKeys()
 	for _, grant := range []string{`"id":"1","ttl":"5m"`, `"id":"2","ttl":"800000h"`, `"id":"3","ttl":"5m"`, `"id":"4","ttl":"5m"`} {
 		c.mustPost(m, "/v1/leases", "{"+grant+"}")
@@ -114,12 +120,12 @@ func writeLevel2Golden(t *testing.T, this string) {
 	dir := t.TempDir()
 	c.sett("snapshot", "save", filepath.Join(dir, "full.backup"))
 	attach("moved", "2", strings.Repeat("in pieces ", 100))
-	c.request(http.MethodDelete, m.url+"/v1/leases/3?timeout=60s", "")
+	c.request(http.MethodDelete, m.URL+"/v1/leases/3?timeout=60s", "")
 	c.sett("snapshot", "save", filepath.Join(dir, "changes.backup"), "--since", filepath.Join(dir, "full.backup"))
 	items, err := json.Marshal(c.export(m))
 	must(t, err)
 	c.stop(m)
-	must(t, errors.Join(os.WriteFile(filepath.Join(dir, "items.json"), items, 0o600), os.Rename(m.dir, filepath.Join(dir, "data"))))
+	must(t, errors.Join(os.WriteFile(filepath.Join(dir, "items.json"), items, 0o600), os.Rename(m.Dir, filepath.Join(dir, "data"))))
 	writeGolden(t, level2Golden, dir)
 }
 
@@ -157,11 +163,11 @@ func TestDataOfLevel2Opens(t *testing.T) {
 
 	for _, source := range []string{"directory", "backups"} {
 		c := newCluster(t, this, 1)
-		m := c.members[0]
+		m := c.Nodes[0]
 		if source == "directory" {
-			must(t, os.Rename(filepath.Join(dir, "data"), m.dir))
+			must(t, os.Rename(filepath.Join(dir, "data"), m.Dir))
 		}
-		c.start(this, c.members, "--bootstrap-expect", "1")
+		c.start(this, c.Nodes, "--bootstrap-expect", "1")
 		if source == "backups" {
 			c.sett("snapshot", "restore", "--keep-revisions", filepath.Join(dir, "full.backup"), filepath.Join(dir, "changes.backup"))
 		} else {
@@ -169,11 +175,11 @@ func TestDataOfLevel2Opens(t *testing.T) {
 		}
 		c.sameItems(source, c.export(m), items)
 		for id, ttl := range map[string]string{"1": `"5m0s"`, "2": `"800000h0m0s"`} {
-			if r := c.post(m, "/v1/leases/"+id+"/renew?timeout=60s", ""); r.status != http.StatusOK || !strings.Contains(r.body, ttl) {
+			if r := c.post(m, "/v1/leases/"+id+"/renew?timeout=60s", ""); r.Status != http.StatusOK || !r.Has(ttl) {
 				t.Errorf("%s: renew the lease %s: %+v, want the ttl %s", source, id, r, ttl)
 			}
 		}
-		c.request(http.MethodDelete, m.url+"/v1/leases/1?timeout=60s", "")
+		c.request(http.MethodDelete, m.URL+"/v1/leases/1?timeout=60s", "")
 		c.sameItems(source+" without the lease 1", c.export(m), slices.DeleteFunc(slices.Clone(items), func(it item) bool { return it.Key == "data/leased/short" }))
 		c.sett("snapshot", "save", filepath.Join(dir, source+".backup")) // this compares the keys with the digest
 	}

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"filippo.io/age"
@@ -38,13 +37,13 @@ func (c *cluster) fill() (s stored) {
 	c.putKeys()
 	c.sett("put", "full/1", "v")
 	c.sett("quota", "set", "full/", "--keys", "1", "--bytes", "1MiB")
-	s.pinned = fmt.Sprint(c.status(c.members[0]).Revision)
+	s.pinned = fmt.Sprint(c.status(c.Nodes[0]).Revision)
 	c.sett("pin", s.pinned, "--ttl", "1h")
-	s.past = c.export(c.members[0], "--revision", s.pinned)
+	s.past = c.export(c.Nodes[0], "--revision", s.pinned)
 	c.sett("compact", "3")
 	c.sett("del", "data/typed")
 	c.sett("incr", "data/counter", "--idempotency-key", "once")
-	s.items, s.settings, s.lists = c.export(c.members[0]), c.settings(c.members[0]), map[string]string{}
+	s.items, s.settings, s.lists = c.export(c.Nodes[0]), c.settings(c.Nodes[0]), map[string]string{}
 	for _, args := range []string{"policy list", "policy get shop", "token list", "quota list", "pins", "usage data/"} {
 		s.lists[args] = c.sett(strings.Fields(args)...)
 	}
@@ -55,17 +54,17 @@ func (c *cluster) fill() (s stored) {
 func (c *cluster) check(m *member, s stored) {
 	t := c.t
 	t.Helper()
-	if got := c.sett("incr", "data/counter", "--idempotency-key", "once", "--endpoints", m.url); got != "4" {
-		t.Errorf("%s: a retry of the increment returned %s, want 4", m.id, got)
+	if got := c.sett("incr", "data/counter", "--idempotency-key", "once", "--endpoints", m.URL); got != "4" {
+		t.Errorf("%s: a retry of the increment returned %s, want 4", m.ID, got)
 	}
-	c.sameItems(m.id, c.export(m), s.items)
-	c.sameItems(m.id+" at the pinned revision", c.export(m, "--revision", s.pinned), s.past)
+	c.sameItems(m.ID, c.export(m), s.items)
+	c.sameItems(m.ID+" at the pinned revision", c.export(m, "--revision", s.pinned), s.past)
 	if got := c.settings(m); got != s.settings {
-		t.Errorf("%s has the settings %s, want %s", m.id, got, s.settings)
+		t.Errorf("%s has the settings %s, want %s", m.ID, got, s.settings)
 	}
 	for args, want := range s.lists {
-		if got := c.sett(append(strings.Fields(args), "--endpoints", m.url)...); got != want {
-			t.Errorf("%s: sett %s printed\n%s\nwant\n%s", m.id, args, got, want)
+		if got := c.sett(append(strings.Fields(args), "--endpoints", m.URL)...); got != want {
+			t.Errorf("%s: sett %s printed\n%s\nwant\n%s", m.ID, args, got, want)
 		}
 	}
 	for _, r := range []struct {
@@ -79,8 +78,8 @@ func (c *cluster) check(m *member, s stored) {
 		{http.MethodGet, "data/first?revision=2&", c.token, http.StatusGone, "compacted"},
 		{http.MethodPut, "full/2?", c.token, http.StatusInsufficientStorage, "quota"},
 	} {
-		if got := c.request(r.method, m.url+"/v1/kv/"+r.path+"timeout=60s", "", "Authorization", "Bearer "+r.token); got.status != r.status || !strings.Contains(got.body, r.body) {
-			t.Errorf("%s: %s %s: %+v, want %d with %q", m.id, r.method, r.path, got, r.status, r.body)
+		if got := c.request(r.method, m.URL+"/v1/kv/"+r.path+"timeout=60s", "", "Authorization", "Bearer "+r.token); got.Status != r.status || !got.Has(r.body) {
+			t.Errorf("%s: %s %s: %+v, want %d with %q", m.ID, r.method, r.path, got, r.status, r.body)
 		}
 	}
 }
@@ -90,19 +89,19 @@ func (c *cluster) check(m *member, s stored) {
 func (c *cluster) restartBehind(m *member, bin string, args []string) {
 	c.t.Helper()
 	generation := func() string {
-		b, err := os.ReadFile(filepath.Join(m.dir, "state", "CURRENT"))
+		b, err := os.ReadFile(filepath.Join(m.Dir, "state", "CURRENT"))
 		must(c.t, err)
 		return string(b)
 	}
 	c.stop(m)
 	before := generation()
-	for _, other := range c.members {
+	for _, other := range c.Nodes {
 		if other != m {
 			c.awaitSnapshot(other, c.status(other).LastLogIndex+2*trailingLogs)
 		}
 	}
 	c.start(bin, []*member{m}, args...)
-	must(c.t, blackbox.Await(c.ctx, m.id+" to install a snapshot", func(context.Context) error {
+	must(c.t, blackbox.Await(c.ctx, m.ID+" to install a snapshot", func(context.Context) error {
 		if generation() == before {
 			return errors.New("it still has its own data")
 		}
@@ -113,8 +112,8 @@ func (c *cluster) restartBehind(m *member, bin string, args []string) {
 // lead makes a node the leader.
 func (c *cluster) lead(m *member) {
 	c.t.Helper()
-	must(c.t, blackbox.Await(c.ctx, m.id+" to lead", func(context.Context) error {
-		_, err := output(c.command("transfer-leader", m.id))
+	must(c.t, blackbox.Await(c.ctx, m.ID+" to lead", func(context.Context) error {
+		_, err := output(c.command("transfer-leader", m.ID))
 		if role := c.status(m).Role; role != "leader" {
 			return fmt.Errorf("it is a %s: %v", role, err)
 		}
@@ -134,15 +133,15 @@ func TestRollingUpgrade(t *testing.T) {
 func upgradeFrom(t *testing.T, from release) {
 	old, this := pathOf(t, from.binary), pathOf(t, thisVersion.binary)
 	c := newCluster(t, old, 3)
-	n1, n2, n3 := c.members[0], c.members[1], c.members[2]
-	file := func(name string) string { return filepath.Join(filepath.Dir(n1.dir), name) }
+	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	file := func(name string) string { return filepath.Join(filepath.Dir(n1.Dir), name) }
 	c.sett("secret", "new", "--file", file("secret"))
 	c.sett("secret", "new", "--file", file("key"))
 	args := []string{
 		"--bootstrap-expect", "3", "--cluster-secret-file", file("secret"), "--badger-encryption-key-file", file("key"),
 		"--snapshot-threshold", "20", "--snapshot-interval", "1s", "--trailing-logs", fmt.Sprint(trailingLogs),
 	}
-	c.start(old, c.members, args...)
+	c.start(old, c.Nodes, args...)
 	s := c.fill()
 	backupAt := fmt.Sprint(c.status(n1).Revision)
 	c.sett("snapshot", "save", file("full"), "--key-file", backupKey(t, file("age")))
@@ -150,10 +149,7 @@ func upgradeFrom(t *testing.T, from release) {
 	c.sett("snapshot", "save", file("increment"), "--since", backupAt, "--key-file", file("age"))
 
 	ledger := blackbox.NewLedger(nil)
-	loading, cancel := context.WithCancel(c.ctx)
-	var load sync.WaitGroup
-	load.Go(func() { blackbox.Load{Endpoints: c.urls, Ledger: ledger, Rate: 40}.Run(loading) })
-	stopLoad := func() { cancel(); load.Wait() }
+	stopLoad := blackbox.Load{Endpoints: c.URLs(), Ledger: ledger, Rate: 40}.Start(c.ctx)
 	defer stopLoad()
 
 	// checkMixed makes leader lead, and sends requests of newer feature levels to an upgraded node while n3 is still old.
@@ -193,7 +189,7 @@ func upgradeFrom(t *testing.T, from release) {
 			checkMixed(n2, n1)
 		}
 	}
-	for _, m := range c.members {
+	for _, m := range c.Nodes {
 		c.useLevel2(m)
 		c.useLevel3(m)
 	}
@@ -202,21 +198,15 @@ func upgradeFrom(t *testing.T, from release) {
 	c.check(n1, s)
 	stopLoad()
 	must(t, blackbox.Await(c.ctx, "a key to expire", func(context.Context) error {
-		if r := c.request(http.MethodGet, n1.url+"/v1/kv/brief", ""); r.status != http.StatusNotFound {
+		if r := c.request(http.MethodGet, n1.URL+"/v1/kv/brief", ""); r.Status != http.StatusNotFound {
 			return fmt.Errorf("%+v", r)
 		}
 		return nil
 	}))
-	_, err := blackbox.AwaitEqual(c.ctx, c.urls)
+	_, err := blackbox.AwaitEqual(c.ctx, c.URLs())
 	must(t, err)
-	violations := ledger.Violations()
-	for _, url := range c.urls {
-		found, err := blackbox.Verify(c.ctx, url, ledger)
-		must(t, err)
-		violations = append(violations, found...)
-	}
-	if len(violations) > 0 {
-		t.Errorf("the load found violations:\n%s", strings.Join(violations, "\n"))
+	if err := blackbox.Judge(c.ctx, c.URLs(), ledger); err != nil {
+		t.Error(err)
 	}
 	t.Log(ledger.Counts())
 

@@ -17,11 +17,11 @@ func TestServerInterfaceIsKept(t *testing.T) { forEachRelease(t, compareServers)
 
 func compareServers(t *testing.T, r release) {
 	start := func(v version) *cluster {
-		c := newCluster(t, pathOf(t, v.binary), 1)
-		c.start(c.client, c.members, "--bootstrap-expect", "1", "--backup-target", t.TempDir(), "--audit-log", filepath.Join(t.TempDir(), "audit"))
+		audit := filepath.Join(t.TempDir(), "audit")
+		c, m := startSingle(t, pathOf(t, v.binary), "--backup-target", t.TempDir(), "--audit-log", audit)
 		c.putKeys()
 		if r.level >= 2 {
-			c.useLevel2(c.members[0])
+			c.useLevel2(m)
 		}
 		return c
 	}
@@ -45,7 +45,7 @@ func compareServers(t *testing.T, r release) {
 type openAPI struct{ root map[string]any }
 
 func (c *cluster) openAPI() (api openAPI) {
-	must(c.t, yaml.Unmarshal([]byte(c.request(http.MethodGet, c.urls[0]+"/openapi.yaml", "").body), &api.root))
+	must(c.t, yaml.Unmarshal(c.request(http.MethodGet, c.Nodes[0].URL+"/openapi.yaml", "").Body, &api.root))
 	return api
 }
 
@@ -116,8 +116,8 @@ var placeholder = regexp.MustCompile(`\{\w+\}`)
 func (c *cluster) routes(api openAPI) names {
 	n := names{}
 	for path := range api.object(api.root["paths"]) {
-		r := c.request("LINK", c.urls[0]+placeholder.ReplaceAllString(path, "x"), "")
-		for method := range strings.FieldsSeq(strings.ReplaceAll(r.header.Get("Allow"), ",", " ")) {
+		r := c.request("LINK", c.Nodes[0].URL+placeholder.ReplaceAllString(path, "x"), "")
+		for method := range strings.FieldsSeq(strings.ReplaceAll(r.Header.Get("Allow"), ",", " ")) {
 			n.add("%s %s", method, path)
 		}
 	}
@@ -143,7 +143,7 @@ var (
 // metrics returns the names of the node's metrics with their types, and with the names of their labels. It leaves out those
 // of the Go runtime, which depend on the toolchain.
 func (c *cluster) metrics() names {
-	text := c.request(http.MethodGet, c.urls[0]+"/metrics", "").body
+	text := string(c.request(http.MethodGet, c.Nodes[0].URL+"/metrics", "").Body)
 	lines := slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool { return strings.HasPrefix(strings.TrimPrefix(line, "# TYPE "), "go_") })
 	text = strings.Join(lines, "\n")
 	n := names{}

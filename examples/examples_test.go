@@ -40,8 +40,8 @@ func (c *cluster) testLock(t *testing.T) {
 	}
 	var numbers []string
 	for _, p := range scripts {
-		must(t, p.wait())
-		numbers = append(numbers, p.stdout.String())
+		must(t, p.Wait())
+		numbers = append(numbers, p.stdout())
 	}
 	if slices.Sort(numbers); strings.Join(numbers, "") != "1\n2\n3\n4\n5\n6\n" {
 		t.Errorf("concurrent scripts printed %q, want 1 to 6", numbers)
@@ -50,8 +50,8 @@ func (c *cluster) testLock(t *testing.T) {
 	// This script continues with a claim that has ended, as after a long pause.
 	late := c.run(t, "/usr/bin/env", "SETT_LOCK_KEY=examples/invoicing/1", "SETT_LOCK_FENCE=2", "lock/invoice.sh", "--locked")
 	late.stderr.await(t, "the lock was lost", 1)
-	if it, _, err := c.Get(t.Context(), "examples/invoice", kv.ReadOptions{}); late.wait() == nil || err != nil || string(it.Value) != "6" {
-		t.Errorf("a script without the lock ended with %v, and left %q (%v); want a failure and 6", late.wait(), it.Value, err)
+	if it, _, err := c.Get(t.Context(), "examples/invoice", kv.ReadOptions{}); late.Wait() == nil || err != nil || string(it.Value) != "6" {
+		t.Errorf("a script without the lock ended with %v, and left %q (%v); want a failure and 6", late.Wait(), it.Value, err)
 	}
 }
 
@@ -75,10 +75,10 @@ func (c *cluster) testElection(t *testing.T) {
 	a.pause(t)
 	awaitWork("b")
 	repeat() // a write of a that was long on its way
-	a.signal(t, syscall.SIGCONT)
+	must(t, a.Signal(syscall.SIGCONT))
 	a.stderr.await(t, "campaigning", 2)
-	b.signal(t, syscall.SIGTERM)
-	must(t, b.wait())
+	must(t, b.Signal(syscall.SIGTERM))
+	must(t, b.Wait())
 	awaitWork("a")
 
 	history, err := c.History(t.Context(), "examples/work", client.HistoryOptions{})
@@ -115,20 +115,13 @@ func (c *cluster) recordTxn(t *testing.T) (proxyURL string, repeat func()) {
 	}})
 	t.Cleanup(proxy.Close)
 	return proxy.URL, func() {
-		body := <-first
+		body, url := string(<-first), c.urls[0]+"/v1/txn"
 		await(t, "the repeated transaction", func(ctx context.Context) error {
-			req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.urls[0]+"/v1/txn", bytes.NewReader(body))
-			must(t, err)
-			req.Header.Set("Content-Type", "application/json")
-			resp, err := blackbox.Do(req)
-			if err != nil {
-				return err
+			a, err := blackbox.Send(ctx, http.MethodPost, url, body, "Content-Type", "application/json")
+			if err == nil && a.Status != http.StatusOK {
+				err = errors.New(a.String())
 			}
-			defer resp.Body.Close()
-			if resp.StatusCode != http.StatusOK {
-				return errors.New(resp.Status)
-			}
-			return nil
+			return err
 		})
 	}
 }
@@ -154,8 +147,9 @@ func (c *cluster) testWatcher(t *testing.T) {
 	expect := func(lines ...string) {
 		t.Helper()
 		want += strings.Join(lines, "\n") + "\n"
-		if w.stdout.await(t, "\n", strings.Count(want, "\n")); w.stdout.String() != want {
-			t.Fatalf("the watcher has not printed:\n%s", want)
+		w.stdout.await(t, "\n", strings.Count(want, "\n"))
+		if got := w.stdout(); got != want {
+			t.Fatalf("the watcher has printed:\n%swant:\n%s", got, want)
 		}
 	}
 	expect(`{"c/a": "1"}`)
@@ -164,24 +158,24 @@ func (c *cluster) testWatcher(t *testing.T) {
 
 	// The watcher uses the first node. It must get each change that it has missed from another.
 	w.pause(t)
-	c.nodes[0].kill()
+	c.nodes[0].Kill()
 	commit(remove("c/b"))
 	commit(put("c/a", "2"))
-	w.signal(t, syscall.SIGCONT)
+	must(t, w.Signal(syscall.SIGCONT))
 	expect(`{"c/a": ""}`, `{"c/a": "2"}`)
 
 	// The cluster restarts, so the watcher must resume again. By then, the changes that it has missed are compacted.
 	w.pause(t)
-	c.nodes[1].kill()
-	c.nodes[2].kill()
+	c.nodes[1].Kill()
+	c.nodes[2].Kill()
 	for _, n := range c.nodes {
-		n.restart(t)
+		must(t, n.Start())
 	}
 	commit(remove("c/a"))
 	commit(put("c/c", "3"))
 	_, err = c.Compact(t.Context(), commit(put("c/c", "4")))
 	must(t, err)
-	w.signal(t, syscall.SIGCONT)
+	must(t, w.Signal(syscall.SIGCONT))
 	expect(`{"c/c": "4"}`)
 	w.stderr.await(t, "compacted; reading all keys again", 1)
 	commit(put("c/d", "5"))

@@ -14,6 +14,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/crash"
 )
 
@@ -26,9 +27,7 @@ func Options(dir string) badger.Options {
 func Fill(t *testing.T, dir string, n int) *badger.DB {
 	t.Helper()
 	db, err := badger.Open(Options(dir))
-	if err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, err)
 	t.Cleanup(func() { _ = db.Close() })
 	for i := 0; i < n; i += 10 {
 		if err := db.Update(func(txn *badger.Txn) error {
@@ -52,9 +51,7 @@ func Key(i int) []byte { return fmt.Appendf(nil, "key-%06d", i) }
 func Crashed(t *testing.T, dir string) string {
 	t.Helper()
 	to := filepath.Join(t.TempDir(), "db")
-	if err := crash.Copy(dir, to); err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, crash.Copy(dir, to))
 	return to
 }
 
@@ -89,14 +86,10 @@ func Deep(t *testing.T, change func(badger.Options) badger.Options) string {
 	t.Helper()
 	dir := t.TempDir()
 	db, err := badger.Open(change(DeepOptions(dir)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, err)
 	wb := db.NewWriteBatch()
 	for i := range DeepKeys {
-		if err := wb.Set(Key(i), Value(i)); err != nil {
-			t.Fatal(err)
-		}
+		check.Must(t, wb.Set(Key(i), Value(i)))
 	}
 	if err := errors.Join(wb.Flush(), db.Close()); err != nil { // Close writes all data to tables
 		t.Fatal(err)
@@ -104,9 +97,7 @@ func Deep(t *testing.T, change func(badger.Options) badger.Options) string {
 	if db, err = badger.Open(change(DeepOptions(dir))); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(db.Flatten(1), db.Close()); err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, db.Flatten(1), db.Close())
 	return dir
 }
 
@@ -127,16 +118,12 @@ func Plain(o badger.Options) badger.Options { return o }
 func FlipBit(t *testing.T, path string, bit int64) {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, err)
 	var b [1]byte
 	_, readErr := f.ReadAt(b[:], bit/8)
 	b[0] ^= 1 << (bit % 8)
 	_, err = f.WriteAt(b[:], bit/8)
-	if err := errors.Join(readErr, err, f.Close()); err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, readErr, err, f.Close())
 }
 
 // Eventually waits until cond returns true, and fails the test after 20 s.
@@ -158,9 +145,7 @@ func Eventually(t *testing.T, what string, cond func() bool) {
 func SkipIfNullSyncs(t *testing.T) {
 	t.Helper()
 	null, err := os.Open(os.DevNull)
-	if err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, err)
 	defer null.Close()
 	if null.Sync() == nil {
 		t.Skip("SKIPPED: this system syncs " + os.DevNull)

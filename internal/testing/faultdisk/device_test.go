@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/settkv/sett/internal/testing/check"
 )
 
 const partBytes = 64 << 10
@@ -14,13 +16,9 @@ const partBytes = 64 << 10
 func newDevice(t *testing.T) *device {
 	t.Helper()
 	image, err := os.Create(filepath.Join(t.TempDir(), "image"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, err)
 	t.Cleanup(func() { image.Close() })
-	if err := image.Truncate(2 * partBytes); err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, image.Truncate(2*partBytes))
 	return &device{image: image}
 }
 
@@ -33,15 +31,11 @@ func TestPowerCutLosesOnlyUnflushedSectors(t *testing.T) {
 			t.Fatalf("seed %d: a read misses a write: %v", seed, err)
 		}
 		var lost int
-		if err := d.CutPower(Cut{Seed: seed}, &lost); err != nil {
-			t.Fatal(err)
-		}
+		check.Must(t, d.CutPower(Cut{Seed: seed}, &lost))
 		if d.write(ones, partBytes) == nil || d.flush() == nil {
 			t.Errorf("seed %d: the disk works without power", seed)
 		}
-		if err := errors.Join(d.Set(Failure{}, new(int)), d.read(got, 0)); err != nil {
-			t.Fatal(err)
-		}
+		check.Must(t, d.Set(Failure{}, new(int)), d.read(got, 0))
 		if zeros := bytes.Count(got, []byte{0}); !bytes.Equal(got[:partBytes], ones) || zeros != lost {
 			t.Errorf("seed %d: %d bytes are lost, want %d and none that was flushed", seed, zeros, lost)
 		}

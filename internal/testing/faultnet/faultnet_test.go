@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/long"
 )
 
@@ -21,13 +22,9 @@ const patience = 30 * time.Second
 func pairOf(t *testing.T, n *Network) (near, far net.Conn) {
 	t.Helper()
 	a, err := n.Listen("a", "a:1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, err)
 	b, err := n.Listen("b", "b:1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, err)
 	t.Cleanup(func() { _, _ = a.Close(), b.Close() })
 	if near, err = a.Dial("b:1", time.Second); err != nil {
 		t.Fatal(err)
@@ -95,9 +92,7 @@ func TestDialWaitsForBlockToBeLifted(t *testing.T) {
 	n := New(1)
 	pairOf(t, n)
 	c, err := n.Listen("c", "c:1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, err)
 	n.Isolate("c", "a", "b")
 	start := time.Now()
 	if _, err := c.Dial("a:1", 30*time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(start) < 30*time.Millisecond {
@@ -178,9 +173,7 @@ func TestReject(t *testing.T) {
 	n := New(1)
 	near, _ := pairOf(t, n)
 	c, err := n.Listen("c", "c:1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, err)
 	n.Reject("b", "c")
 	if _, err := c.Dial("b:1", patience); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("dial a server that rejects: %v", err)
@@ -291,9 +284,7 @@ func TestCloseEndsEverything(t *testing.T) {
 	n := New(1)
 	near, far := pairOf(t, n)
 	a, err := n.Listen("a", "a:2")
-	if err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, err)
 	accepting := make(chan error, 1)
 	go func() { _, err := a.Accept(); accepting <- err }()
 	_ = a.Close()

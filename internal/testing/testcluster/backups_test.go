@@ -46,13 +46,6 @@ func TestScheduledBackups(t *testing.T) {
 		}
 	}
 	c.Await(time.Minute, "both followers to make backups", alone(4, 2))
-	for _, n := range c.Nodes {
-		if n != c.Leader() {
-			if err := n.Kill(); err != nil {
-				t.Fatal(err)
-			}
-			break
-		}
-	}
+	must(t, c.except(c.Leader())[0].Kill())
 	c.Await(time.Minute, "the other follower to make all backups", alone(3, 1))
 }

@@ -63,6 +63,6 @@ func TestLeaderFreesABigCommandWhileItIsApplied(t *testing.T) {
 		if i == 10 {
 			t.Fatal("the encoded command was in memory whenever it was applied")
 		}
-		c.must(0, request)
+		c.must(c.Nodes[0], request)
 	}
 }

@@ -5,12 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,8 +17,9 @@ import (
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/faultnet"
-	"github.com/settkv/sett/internal/testing/histories"
 	"github.com/settkv/sett/internal/testing/procs"
 	"github.com/settkv/sett/node"
 )
@@ -91,22 +90,18 @@ func launch(t testing.TB, n int, seed uint64, setUp func(*Node)) *Cluster {
 	t.Helper()
 	c := &Cluster{Net: faultnet.New(seed), t: t}
 	out, err := c.Net.Listen(Client, Client+":1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, err)
 	c.http = &http.Client{Transport: &http.Transport{
 		DialContext:         network{net: c.Net, id: Client, out: out}.DialContext,
 		MaxIdleConnsPerHost: 64,
 	}}
-	gossip := freePorts(t, n+1)
+	gossip := procs.Addrs(t, n+1)
 	gossip, c.spareGossip = gossip[:n], gossip[n]
 	dir := t.TempDir()
 	for i := range n {
 		id := fmt.Sprintf("n%d", i+1)
 		loaded, err := config.Load(config.Sources{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		check.Must(t, err)
 		cfg := loaded.Config
 		cfg.ID, cfg.DataDir = id, filepath.Join(dir, id)
 		cfg.HTTPAddr, cfg.HTTPAdvertise = id+":80", id+":80"
@@ -271,9 +266,9 @@ func (c *Cluster) AwaitReady(limit time.Duration) {
 			if r == nil {
 				return fmt.Errorf("%s is down", n.ID)
 			}
-			for _, check := range r.Replica().Ready() {
-				if !check.OK {
-					return fmt.Errorf("%s: %s: %s", n.ID, check.Name, check.Detail)
+			for _, part := range r.Replica().Ready() {
+				if !part.OK {
+					return fmt.Errorf("%s: %s: %s", n.ID, part.Name, part.Detail)
 				}
 			}
 		}
@@ -302,44 +297,18 @@ func (c *Cluster) Await(limit time.Duration, what string, done func() error) {
 }
 
 // Response is an HTTP response with its whole body.
-type Response = histories.Response
+type Response = blackbox.Response
 
 // Request is an HTTP request to a node.
-type Request = histories.Request
+type Request = blackbox.Request
 
 // Do sends one HTTP request to a node, from the test's place in the network.
 func (c *Cluster) Do(ctx context.Context, n *Node, r Request) (Response, error) {
-	req, err := http.NewRequestWithContext(ctx, r.Method, "http://"+n.ID+":80"+r.Path, strings.NewReader(r.Body))
-	if err != nil {
-		return Response{}, err
-	}
-	if r.Header != nil {
-		req.Header = r.Header
-	}
-	// The transport must not retry a request by itself: the test decides about retries.
-	req.GetBody = nil
-	resp, err := c.http.Do(req)
-	if err != nil {
-		return Response{}, err
-	}
-	defer resp.Body.Close()
-	b, err := io.ReadAll(resp.Body)
-	return Response{Status: resp.StatusCode, Header: resp.Header, Body: b}, err
+	r.NoRetry = true // the test decides about retries
+	return r.Send(ctx, c.http, n.url())
 }
 
-func freePorts(t testing.TB, n int) []string {
-	t.Helper()
-	ports, err := procs.FreePorts(n)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { procs.ReleasePorts(ports) })
-	var addrs []string
-	for _, p := range ports {
-		addrs = append(addrs, fmt.Sprint("127.0.0.1:", p))
-	}
-	return addrs
-}
+func (n *Node) url() string { return "http://" + n.ID + ":80" }
 
 // logBuffer keeps a node's log.
 type logBuffer struct {

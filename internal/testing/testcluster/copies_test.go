@@ -17,26 +17,17 @@ func TestCopiesDoNotOutvoteAnIntactNode(t *testing.T) {
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t), func(n *Node) { n.cfg.TrailingLogs = 1 })
 	intact := c.Leader()
-	var others []*Node
-	for _, n := range c.Nodes {
-		if n != intact {
-			others = append(others, n)
-		}
-	}
+	others := c.except(intact)
 	wrong, copied := others[0], others[1]
-	if err := errors.Join(copied.Stop(), os.RemoveAll(copied.cfg.DataDir)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, copied.Stop(), os.RemoveAll(copied.cfg.DataDir))
 	c.Net.Tamper(intact.ID, wrong.ID, func(b []byte) { copy(b, bytes.ReplaceAll(b, []byte("the valid value"), []byte("the wrong value"))) })
 	put(t, c, intact, "k", "the valid value")
 	c.Net.Tamper(intact.ID, wrong.ID, nil)
 	takeSnapshot(t, c, wrong, intact.Running().FSM().Info().Applied)
 	c.Net.Block(intact.ID, copied.ID)
-	if err := copied.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, copied.Start())
 	c.Await(60*time.Second, "an install from "+wrong.ID, func() error {
-		if bytes.Contains(copied.log.tail(1<<20), []byte("installed snapshot is in use")) {
+		if copied.hasLogged("installed snapshot is in use") {
 			return nil
 		}
 		var err error
@@ -79,26 +70,17 @@ func TestCopyIsConfirmedByTheOthers(t *testing.T) {
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t), func(n *Node) { n.cfg.TrailingLogs = 1 })
 	leader := c.Leader()
-	copied := c.Nodes[0]
-	if copied == leader {
-		copied = c.Nodes[1]
-	}
-	if err := copied.Stop(); err != nil {
-		t.Fatal(err)
-	}
+	copied := c.except(leader)[0]
+	must(t, copied.Stop())
 	for i := range 5 {
 		put(t, c, leader, fmt.Sprint("k", i), "v")
 	}
-	for _, n := range c.Nodes {
-		if n != copied {
-			takeSnapshot(t, c, n, leader.Running().FSM().Info().Applied)
-		}
+	for _, n := range c.except(copied) {
+		takeSnapshot(t, c, n, leader.Running().FSM().Info().Applied)
 	}
-	if err := copied.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, copied.Start())
 	c.Await(30*time.Second, "a confirmed copy", func() error {
-		if !bytes.Contains(copied.log.tail(1<<20), []byte("installed snapshot is in use")) || copied.Running().FSM().IsCopy() {
+		if !copied.hasLogged("installed snapshot is in use") || copied.Running().FSM().IsCopy() {
 			return errors.New("there is none")
 		}
 		return nil

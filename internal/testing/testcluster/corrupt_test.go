@@ -2,20 +2,20 @@ package testcluster
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/internal/testing/check"
 )
 
 // beginStart starts a node whose start may never end. giveUp stops the attempt and returns its error.
@@ -24,15 +24,10 @@ func beginStart(t *testing.T, n *Node) (giveUp func() error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- n.StartWithin(ctx) }()
-	var err error
-	ended := false
-	giveUp = func() error {
+	giveUp = sync.OnceValue(func() error {
 		cancel()
-		if !ended {
-			err, ended = <-done, true
-		}
-		return err
-	}
+		return <-done
+	})
 	t.Cleanup(func() { _ = giveUp() }) // the tests check the error where it matters
 	return giveUp
 }
@@ -80,43 +75,19 @@ func corruptTables(t *testing.T, n *Node) (repair func()) {
 	flip := func() {
 		for _, path := range tables {
 			b, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			b[len(b)/3] ^= 0x10
-			if err := os.WriteFile(path, b, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			must(t, os.WriteFile(path, b, 0o600))
 		}
 	}
 	flip()
 	return flip
 }
 
-// contents returns the hash of each file in a node's data directory.
-func contents(t *testing.T, n *Node) map[string][sha256.Size]byte {
-	t.Helper()
-	sums := map[string][sha256.Size]byte{}
-	err := filepath.WalkDir(n.cfg.DataDir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		b, err := os.ReadFile(path)
-		sums[strings.TrimPrefix(path, n.cfg.DataDir)] = sha256.Sum256(b)
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return sums
-}
-
 func movedAside(t *testing.T, n *Node) []string {
 	t.Helper()
 	lost, err := filepath.Glob(filepath.Join(n.cfg.DataDir, "lost-*"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return lost
 }
 
@@ -130,9 +101,7 @@ func startWithoutQuorum(t *testing.T) (c *Cluster, victim, other *Node, old stri
 	victim, other = c.Nodes[2], c.Nodes[1]
 	old = victim.Running().ServerID()
 	for _, n := range []*Node{victim, other} {
-		if err := n.Stop(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, n.Stop())
 	}
 	return c, victim, other, old
 }
@@ -148,13 +117,9 @@ func TestCorruptFollowerIsRebuiltOnlyFromAQuorum(t *testing.T) {
 	if lost := movedAside(t, victim); len(lost) != 0 {
 		t.Fatalf("data was moved aside without a quorum: %v", lost)
 	}
-	if err := other.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, other.Start())
 	c.AwaitReady(60 * time.Second)
-	if err := giveUp(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, giveUp())
 	if victim.Running().ServerID() == old {
 		t.Fatal("the node kept its identity, with corrupt data")
 	}
@@ -173,18 +138,9 @@ func TestTransientCorruptionKeepsIdentity(t *testing.T) {
 	awaitCorrupt(t, c, victim, "no leader with a quorum")
 	repair()
 	// Two of three nodes are a quorum again.
-	c.Await(30*time.Second, victim.ID+" to go on", func() error {
-		if victim.Running() == nil {
-			return errors.New("the node has not started")
-		}
-		return nil
-	})
-	if err := giveUp(); err != nil {
-		t.Fatal(err)
-	}
-	if err := other.Start(); err != nil {
-		t.Fatal(err)
-	}
+	c.until(30*time.Second, victim.ID+" to go on", func() bool { return victim.Running() != nil })
+	must(t, giveUp())
+	must(t, other.Start())
 	c.AwaitReady(60 * time.Second)
 	if got := victim.Running().ServerID(); got != old {
 		t.Fatalf("the node is server %s, was %s", got, old)
@@ -206,25 +162,17 @@ func TestRemovedNodeStaysOutWithCorruptData(t *testing.T) {
 			victim := c.Nodes[2]
 			put(t, c, victim, "k0", "v")
 			if !knows {
-				if err := victim.Stop(); err != nil {
-					t.Fatal(err)
-				}
+				must(t, victim.Stop())
 			}
 			c.Await(30*time.Second, "the removal of "+victim.ID, func() error {
-				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-				defer cancel()
-				a, err := c.Do(ctx, c.Nodes[0], Request{Method: http.MethodDelete, Path: "/v1/cluster/members/" + victim.ID})
-				if err == nil && a.Status != http.StatusNoContent {
-					err = fmt.Errorf("%d: %s", a.Status, a.Body)
-				}
+				remove := Request{Method: http.MethodDelete, Path: "/v1/cluster/members/" + victim.ID}
+				err := c.attempt(c.Nodes[0], remove, http.StatusNoContent)
 				if st, stErr := cluster.OpenState(victim.cfg.DataDir); err == nil && (stErr != nil || st.Removed() != knows) {
 					err = fmt.Errorf("its own record of the removal is wrong: %w", stErr)
 				}
 				return err
 			})
-			if err := victim.Stop(); err != nil {
-				t.Fatal(err)
-			}
+			must(t, victim.Stop())
 			corruptTables(t, victim)
 			giveUp := beginStart(t, victim)
 			awaitCorrupt(t, c, victim, "this node was removed from its cluster")
@@ -246,19 +194,17 @@ func TestSingleNodeKeepsCorruptData(t *testing.T) {
 	for i := range 50 {
 		put(t, c, n, fmt.Sprintf("k%d", i), "v")
 	}
-	if err := n.Stop(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, n.Stop())
 	repair := corruptTables(t, n)
-	before := contents(t, n)
+	before := check.Files(t, n.cfg.DataDir)
 	giveUp := beginStart(t, n)
 	awaitCorrupt(t, c, n, "no address of another node is known")
 	if err := giveUp(); !errors.Is(err, context.Canceled) {
 		t.Fatalf("the start ended with: %v", err)
 	}
-	after := contents(t, n)
+	after := check.Files(t, n.cfg.DataDir)
 	for _, path := range slices.Sorted(maps.Keys(before)) {
-		if sum, ok := after[path]; !ok || sum != before[path] {
+		if file, ok := after[path]; !ok || file.Content != before[path].Content {
 			t.Errorf("%s: there %v, changed", path, ok)
 		}
 	}
@@ -268,8 +214,6 @@ func TestSingleNodeKeepsCorruptData(t *testing.T) {
 		}
 	}
 	repair()
-	if err := n.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, n.Start())
 	c.AwaitReady(30 * time.Second)
 }

@@ -66,15 +66,11 @@ func TestClientsCannotDisconnectNodes(t *testing.T) {
 	leader := c.Leader()
 	put(t, c, leader, "a", "1")
 	clients, err := c.Net.Listen(Client, Client+":crowd")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer clients.Close()
 	c.http.CloseIdleConnections()
-	for _, n := range c.Nodes {
-		if n != leader {
-			defer crowd(t, clients, n)()
-		}
+	for _, n := range c.except(leader) {
+		defer crowd(t, clients, n)()
 	}
 
 	ids := c.IDs()
@@ -88,11 +84,9 @@ func TestClientsCannotDisconnectNodes(t *testing.T) {
 	defer often.Stop()
 	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); <-often.C {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-		a, err := c.Do(ctx, leader, Request{Method: http.MethodPut, Path: "/v1/kv/b", Body: "2"})
+		_, err := c.try(ctx, leader, Request{Method: http.MethodPut, Path: "/v1/kv/b", Body: "2"})
 		cancel()
-		if err != nil || a.Status >= 300 {
-			t.Fatalf("a write through the leader: %d %s, %v", a.Status, a.Body, err)
-		}
+		must(t, err)
 	}
 
 	c.Net.Isolate(leader.ID, append(ids, Client)...)

@@ -38,14 +38,10 @@ func TestCollectedHashesNeedThePermissionDebug(t *testing.T) {
 	c := Start(t, 1, seedOf(t))
 	n := c.Nodes[0]
 	put(t, c, n, "k", "v")
-	for _, change := range []kv.AccessChange{
-		{Enable: true, SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}}, SetToken: &kv.Token{Name: "admin", Policy: "admin", Hash: kv.HashToken("admin")}},
-		{SetPolicy: &kv.Policy{Name: "none"}, SetToken: &kv.Token{Name: "app", Policy: "none", Hash: kv.HashToken("app")}},
-	} {
-		if _, err := n.Running().Replica().Own().ChangeAccess(t.Context(), change, kv.Idempotency{}, &kv.Trace{}); err != nil {
-			t.Fatal(err)
-		}
-	}
+	enableTokens(t, n)
+	changeAccess(t, n, kv.AccessChange{
+		SetPolicy: &kv.Policy{Name: "none"}, SetToken: &kv.Token{Name: "app", Policy: "none", Hash: kv.HashToken("app")},
+	})
 	for token, sees := range map[string]bool{"admin": true, "app": false} {
 		if d := awaitHealth(t, c, n, token, complete).Nodes[0].Status.Digest; (d.Hash != "") != sees || (d.ContentHash != "") != sees {
 			t.Errorf("%s gets the digest %+v", token, d)
@@ -65,9 +61,7 @@ func TestNodeExplainsLostQuorumAndRecovery(t *testing.T) {
 	}
 	put(t, c, recovered, "k", "v")
 	for _, n := range c.Nodes[1:] {
-		if err := n.Stop(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, n.Stop())
 	}
 	awaitHealth(t, c, left, "", func(h kv.ClusterHealth) bool {
 		if h.Quorum {
@@ -76,12 +70,8 @@ func TestNodeExplainsLostQuorumAndRecovery(t *testing.T) {
 		return strings.Contains(h.Reason, "1 of 3 voters respond")
 	})
 
-	if err := node.Recover(t.Context(), recovered.cfg.DataDir, nil); err != nil {
-		t.Fatal(err)
-	}
-	if err := recovered.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, node.Recover(t.Context(), recovered.cfg.DataDir, nil))
+	must(t, recovered.Start())
 	h := awaitHealth(t, c, left, "", func(h kv.ClusterHealth) bool { return len(h.Nodes) == 3 && h.Nodes[1].OtherCluster != "" })
 	if !strings.Contains(h.Nodes[2].Problem, "don't start it with its old data") {
 		t.Errorf("the advice for the third voter is %q", h.Nodes[2].Problem)

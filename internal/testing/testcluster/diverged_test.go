@@ -22,10 +22,7 @@ func TestNodeWithOtherDataIsRebuilt(t *testing.T) {
 			t.Parallel()
 			c := startSteady(t, 3, seedOf(t))
 			leader := c.Leader()
-			victim := c.Nodes[0]
-			if victim == leader {
-				victim = c.Nodes[1]
-			}
+			victim := c.except(leader)[0]
 			old := victim.Running().ServerID()
 			changed := make(chan struct{}, 100)
 			c.Net.Tamper(leader.ID, victim.ID, func(b []byte) {
@@ -57,9 +54,7 @@ func TestNodeWithOtherDataIsRebuilt(t *testing.T) {
 			if err := victim.Stop(); !errors.Is(err, replica.ErrDiverged) {
 				t.Fatal(err)
 			}
-			if err := victim.Start(); err != nil {
-				t.Fatal(err)
-			}
+			must(t, victim.Start())
 			c.AwaitReady(60 * time.Second)
 			if victim.Running().ServerID() == old {
 				t.Error("the node kept its identity and its data")

@@ -13,37 +13,23 @@ func TestExpiredTokensStayExpiredThroughRestarts(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 1, seedOf(t))
 	n := c.Nodes[0]
-	admin := func(method, path, body string) {
-		t.Helper()
-		a, err := c.Do(t.Context(), n, Request{Method: method, Path: "/v1/auth/" + path, Body: body, Header: as("admin")})
-		if err != nil || a.Status != http.StatusNoContent {
-			t.Fatalf("%s %s: %v %d %s", method, path, err, a.Status, a.Body)
-		}
-	}
-	admin("POST", "enable", fmt.Sprintf(`{"sha256":%q}`, hashOf("admin")))
-	admin("PUT", "policies/all", `{"prefixes":[{"prefix":"","rights":["read","write"]}],"cluster":[]}`)
-	admin("PUT", "tokens/short", fmt.Sprintf(`{"policy":"all","sha256":%q,"expires_at":%q}`, hashOf("short"), time.Now().Add(time.Second).UTC().Format(time.RFC3339Nano)))
+	c.administer("POST", "enable", fmt.Sprintf(`{"sha256":%q}`, hashOf("admin")))
+	c.administer("PUT", "policies/all", `{"prefixes":[{"prefix":"","rights":["read","write"]}],"cluster":[]}`)
+	c.administer("PUT", "tokens/short", fmt.Sprintf(`{"policy":"all","sha256":%q,"expires_at":%q}`, hashOf("short"), time.Now().Add(time.Second).UTC().Format(time.RFC3339Nano)))
 	requests := []Request{
 		{Method: "PUT", Path: "/v1/kv/k", Body: "v"}, {Method: "GET", Path: "/v1/kv/k"}, {Method: "GET", Path: "/v1/kv/k?consistency=leader"},
 		{Method: "POST", Path: "/v1/txn", Body: `{"then":[{"get":{"key":"k"}}]}`},
 	}
 	ended := func(r Request) error {
 		r.Header = as("short")
-		a, err := c.Do(t.Context(), n, r)
-		if err == nil && a.Status != http.StatusUnauthorized {
-			err = fmt.Errorf("%s %s: %d %s", r.Method, r.Path, a.Status, a.Body)
-		}
+		_, err := c.try(t.Context(), n, r, http.StatusUnauthorized)
 		return err
 	}
 	c.Await(20*time.Second, "the token's end", func() error { return ended(requests[1]) })
 
-	if err := n.Stop(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, n.Stop())
 	n.SetClock(time.Minute) // the node was down for a minute
-	if err := n.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, n.Start())
 	var all sync.WaitGroup
 	for _, r := range requests {
 		all.Go(func() {

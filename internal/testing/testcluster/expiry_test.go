@@ -2,7 +2,6 @@ package testcluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -176,35 +175,19 @@ func TestReturningNodeKnowsTheTime(t *testing.T) {
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
 	leader := c.Leader()
-	back := c.Nodes[0]
-	if back == leader {
-		back = c.Nodes[1]
-	}
-	if err := back.Stop(); err != nil {
-		t.Fatal(err)
-	}
-	if a, err := c.Do(t.Context(), leader, Request{Method: http.MethodPut, Path: "/v1/kv/last", Body: "v"}); err != nil || a.Status != http.StatusCreated {
-		t.Fatalf("put: %d %s, %v", a.Status, a.Body, err)
-	}
+	back := c.except(leader)[0]
+	must(t, back.Stop())
+	c.must(leader, Request{Method: http.MethodPut, Path: "/v1/kv/last", Body: "v"}, http.StatusCreated)
 	quiet := time.Now()
-	c.Await(10*time.Second, "a time without writes", func() error {
-		if time.Since(quiet) < 3*time.Second {
-			return errors.New("it is not over")
-		}
-		return nil
-	})
-	if err := back.Start(); err != nil {
-		t.Fatal(err)
-	}
+	c.until(10*time.Second, "a time without writes", func() bool { return time.Since(quiet) >= 3*time.Second })
+	must(t, back.Start())
 	c.AwaitReady(30 * time.Second)
 	before := clockOf(t, leader)
 	if _, err := leader.Running().Replica().Own().Transfer(t.Context(), back.ID, &kv.Trace{}); err != nil {
 		t.Fatal(err)
 	}
 	// The response of a write shows that the new leader has set its clock.
-	if a, err := c.Do(t.Context(), back, Request{Method: http.MethodPut, Path: "/v1/kv/next", Body: "v"}); err != nil || a.Status != http.StatusCreated {
-		t.Fatalf("put: %d %s, %v", a.Status, a.Body, err)
-	}
+	c.must(back, Request{Method: http.MethodPut, Path: "/v1/kv/next", Body: "v"}, http.StatusCreated)
 	if late := before.Sub(clockOf(t, back)); late > time.Second {
 		t.Errorf("the new leader's clock is %v behind", late)
 	}
@@ -216,25 +199,15 @@ func TestFollowerImportsNoExpiredKeys(t *testing.T) {
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
 	leader := c.Leader()
-	follower := c.Nodes[0]
-	if follower == leader {
-		follower = c.Nodes[1]
-	}
-	if a, err := c.Do(t.Context(), follower, Request{Method: http.MethodPut, Path: "/v1/kv/a", Body: "new"}); err != nil || a.Status != http.StatusCreated {
-		t.Fatalf("put: %d %s, %v", a.Status, a.Body, err)
-	}
+	follower := c.except(leader)[0]
+	c.must(follower, Request{Method: http.MethodPut, Path: "/v1/kv/a", Body: "new"}, http.StatusCreated)
 	expired := clockOf(t, leader).Add(time.Second)
-	c.Await(10*time.Second, "the time of the old key", func() error {
-		if !clockOf(t, leader).After(expired.Add(time.Second)) {
-			return errors.New("it is not over")
-		}
-		return nil
+	c.until(10*time.Second, "the time of the old key", func() bool {
+		return clockOf(t, leader).After(expired.Add(time.Second))
 	})
 	old := fmt.Sprintf(`{"key":"a","value":"old","expires_at":%q}`, expired.Format(time.RFC3339Nano))
 	load := Request{Method: http.MethodPost, Path: "/v1/kv", Body: old, Header: http.Header{"Content-Type": {"application/x-ndjson"}}}
-	if a, err := c.Do(t.Context(), follower, load); err != nil || a.Status != http.StatusOK {
-		t.Fatalf("load: %d %s, %v", a.Status, a.Body, err)
-	}
+	c.must(follower, load, http.StatusOK)
 	if a, err := c.Do(t.Context(), follower, Request{Method: http.MethodGet, Path: "/v1/kv/a"}); err != nil || string(a.Body) != "new" {
 		t.Errorf("the key is now %d %s, %v", a.Status, a.Body, err)
 	}
@@ -245,33 +218,22 @@ func TestFollowerImportsNoExpiredKeys(t *testing.T) {
 func TestImportAfterAStartKnowsTheTime(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, seedOf(t))
-	if a, err := c.Do(t.Context(), c.Nodes[0], Request{Method: http.MethodPut, Path: "/v1/kv/a", Body: "new"}); err != nil || a.Status != http.StatusCreated {
-		t.Fatalf("put: %d %s, %v", a.Status, a.Body, err)
-	}
+	c.must(c.Nodes[0], Request{Method: http.MethodPut, Path: "/v1/kv/a", Body: "new"}, http.StatusCreated)
 	for _, n := range c.Nodes {
-		if err := n.Stop(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, n.Stop())
 		n.SetClock(time.Hour)
 	}
-	if err := c.Nodes[0].Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Nodes[0].Start())
 	loaded := make(chan error, 1)
 	go func() {
 		old := fmt.Sprintf(`{"key":"a","value":"old","expires_at":%q}`, time.Now().Add(time.Minute).Format(time.RFC3339Nano))
-		a, err := c.Do(t.Context(), c.Nodes[0], Request{
+		_, err := c.try(t.Context(), c.Nodes[0], Request{
 			Method: http.MethodPost, Path: "/v1/kv?timeout=30s", Body: old, Header: http.Header{"Content-Type": {"application/x-ndjson"}},
-		})
-		if err == nil && a.Status != http.StatusOK {
-			err = fmt.Errorf("%d %s", a.Status, a.Body)
-		}
+		}, http.StatusOK)
 		loaded <- err
 	}()
 	for _, n := range c.Nodes[1:] {
-		if err := n.Start(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, n.Start())
 	}
 	if err := <-loaded; err != nil {
 		t.Fatalf("load: %v", err)
@@ -284,8 +246,6 @@ func TestImportAfterAStartKnowsTheTime(t *testing.T) {
 func clockOf(t *testing.T, n *Node) time.Time {
 	t.Helper()
 	now, err := n.Running().Replica().Now(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return now
 }

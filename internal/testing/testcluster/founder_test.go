@@ -1,7 +1,6 @@
 package testcluster
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -33,9 +32,7 @@ func TestFounderGivesUpItsEmptyCluster(t *testing.T) {
 	})
 	put(t, c, founder, "before", "v")
 	c.Net.Isolate("n1", "n2", "n3")
-	if err := errors.Join(founder.Stop(), os.RemoveAll(founder.cfg.DataDir), founder.Start()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, founder.Stop(), os.RemoveAll(founder.cfg.DataDir), founder.Start())
 	if _, err := founder.Running().Replica().AwaitLeader(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -45,9 +42,7 @@ func TestFounderGivesUpItsEmptyCluster(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Fatal("the founder asks for no restart")
 	}
-	if err := errors.Join(founder.Stop(), founder.Start()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, founder.Stop(), founder.Start())
 	if lost := movedAside(t, founder); len(lost) != 1 {
 		t.Fatalf("moved aside: %v", lost)
 	}

@@ -1,44 +1,16 @@
 package testcluster
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/node"
 )
-
-// files returns the content and the modification time of all files and directories below dir.
-func files(t *testing.T, dir string) map[string]string {
-	t.Helper()
-	all := map[string]string{}
-	err := filepath.WalkDir(dir, func(path string, e os.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		info, err := e.Info()
-		if err != nil {
-			return err
-		}
-		all[path] = info.ModTime().String()
-		if e.IsDir() {
-			return nil
-		}
-		b, err := os.ReadFile(path)
-		all[path] += string(b)
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return all
-}
 
 // TestInspect prints the data directory of a stopped node. The directory has every durable format, and must be unchanged
 // afterwards.
@@ -61,29 +33,20 @@ func TestInspect(t *testing.T) {
 		{Method: "POST", Path: "/v1/pins", Body: `{"revision":2,"ttl":"1h"}`, Header: http.Header{"Content-Type": {"application/json"}}},
 		{Method: "POST", Path: "/v1/kv", Body: many.String(), Header: http.Header{"Content-Type": {"application/x-ndjson"}}},
 	} {
-		if a, err := c.Do(t.Context(), n, r); err != nil || a.Status/100 != 2 {
-			t.Fatalf("%s %s: %d %s, %v", r.Method, r.Path, a.Status, a.Body, err)
-		}
+		c.must(n, r)
 	}
-	c.Await(10*time.Second, "the record of the member", func() error {
-		if len(n.Running().FSM().Records()) == 0 {
-			return errors.New("there is no snapshot")
-		}
-		return nil
-	})
+	c.until(10*time.Second, "the record of the member", func() bool { return len(n.Running().FSM().Records()) != 0 })
 	dir := n.cfg.DataDir
 	var out strings.Builder
 	if err := node.Inspect(&out, dir, node.Inspection{}); err == nil || !strings.Contains(err.Error(), "is in use") {
 		t.Errorf("inspecting a running node: %v", err)
 	}
-	if err := n.Stop(); err != nil {
-		t.Fatal(err)
-	}
-	before := files(t, dir)
+	must(t, n.Stop())
+	before := check.Files(t, dir)
 	if err := node.Inspect(&out, dir, node.Inspection{Keys: true, Log: true}); err != nil {
 		t.Error(err)
 	}
-	if !maps.Equal(before, files(t, dir)) {
+	if !maps.Equal(before, check.Files(t, dir)) {
 		t.Error("the data directory has changed")
 	}
 	for _, part := range []string{

@@ -28,17 +28,13 @@ func TestReadReplica(t *testing.T) {
 	c := startSteady(t, 3, seedOf(t))
 	replica := addNode(t, c)
 	replica.cfg.Nonvoter = true
-	if err := replica.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, replica.Start())
 	c.AwaitReady(60 * time.Second)
 	put(t, c, replica, "k", "the value")
 	get := func(query string) string {
 		t.Helper()
 		a, err := c.Do(t.Context(), replica, Request{Method: http.MethodGet, Path: "/v1/kv/k?" + query})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		return fmt.Sprint(a.Status, " ", string(a.Body))
 	}
 	for _, query := range []string{"consistency=linearizable", "consistency=stale&max_staleness=5s"} {
@@ -82,9 +78,7 @@ func TestNewNodeStoppedDuringItsFirstInstall(t *testing.T) {
 	for _, n := range c.Nodes[:3] {
 		c.Net.SetDelay(n.ID, "n4", 30*time.Millisecond, 0)
 	}
-	if err := joiner.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, joiner.Start())
 	id := joiner.Running().ServerID()
 	c.Await(30*time.Second, "the install to begin", func() error {
 		if found, _ := filepath.Glob(filepath.Join(joiner.cfg.DataDir, "state", "gen-*")); len(found) < 2 {
@@ -95,13 +89,9 @@ func TestNewNodeStoppedDuringItsFirstInstall(t *testing.T) {
 	if last := joiner.Running().Consensus().LastIndex(); last != 0 {
 		t.Fatalf("too late: the new node has entry %d", last)
 	}
-	if err := joiner.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, joiner.Kill())
 	c.Net.Heal()
-	if err := joiner.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, joiner.Start())
 	c.AwaitReady(60 * time.Second)
 	if got := joiner.Running().ServerID(); got != id {
 		t.Errorf("the node is server %s, was %s", got, id)

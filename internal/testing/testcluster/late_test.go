@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -32,10 +31,8 @@ func tryLateSnapshot(t *testing.T) bool {
 	const late = 8 * time.Second
 	c := Start(t, 3, 1)
 	leader := c.Leader()
-	victim := c.Nodes[slices.IndexFunc(c.Nodes, func(n *Node) bool { return n != leader })]
-	if err := victim.Stop(); err != nil {
-		t.Fatal(err)
-	}
+	victim := c.except(leader)[0]
+	must(t, victim.Stop())
 	for i := range 500 {
 		put(t, c, leader, fmt.Sprintf("k%d", i%90), fmt.Sprint(i))
 	}
@@ -62,9 +59,7 @@ func tryLateSnapshot(t *testing.T) bool {
 		}
 	}
 	leader.log.line.Store(&hold)
-	if err := victim.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, victim.Start())
 	// Not for readiness: the delay may also hold up a connection that the follower opens meanwhile.
 	c.Await(late-time.Second, "the second snapshot to be installed", func() error {
 		if at := victim.Running().Consensus().SnapshotIndex(); held.Load() == 0 || at < held.Load() {
@@ -90,14 +85,12 @@ func tryLateSnapshot(t *testing.T) bool {
 	}
 	c.Await(5*time.Second, "all nodes to have all", haveAll)
 	c.Await(late+5*time.Second, "the late snapshot to be rejected", func() error {
-		if !bytes.Contains(victim.log.tail(1<<20), []byte("failed to copy snapshot")) {
+		if !victim.hasLogged("failed to copy snapshot") {
 			return errors.Join(errors.New("it has not arrived"), haveAll())
 		}
 		return nil
 	})
-	if err := haveAll(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, haveAll())
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	c.Await(10*time.Second, "the follower to lead", func() error {

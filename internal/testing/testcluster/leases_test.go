@@ -37,9 +37,7 @@ func eachLease(t *testing.T, nodes []*Node, n int, f func(*replica.Session, kv.L
 			return err
 		})
 	}
-	if err := g.Wait(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, g.Wait())
 }
 
 func TestRenewalsWriteNothingAndOutliveTheLeader(t *testing.T) {
@@ -88,7 +86,7 @@ func renewAcrossFailover(t *testing.T, n int) {
 
 	stopped, failover := make(chan error, 1), time.Now()
 	go func() { stopped <- leader.Stop() }()
-	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n == leader })
+	others := c.except(leader)
 	for done := false; !done; {
 		done = len(stopped) > 0
 		eachLease(t, others, n, renew)
@@ -108,9 +106,7 @@ func TestIsolatedLeaderRenewsNoLease(t *testing.T) {
 	c := startSteady(t, 3, seedOf(t))
 	leader := c.Leader()
 	l, _, _, err := own(leader).Grant(t.Context(), 0, time.Minute, kv.Idempotency{}, &kv.Trace{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	c.Net.Isolate(leader.ID, c.others(leader.ID)...)
 	defer c.Net.Heal()
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
@@ -162,9 +158,7 @@ func TestOnlyOwnerOrAdministratorUsesLease(t *testing.T) {
 			}, kv.Idempotency{}, w)
 		}
 		s, loginErr := l.Running().Replica().Session(ctx, name)
-		if err := errors.Join(err, loginErr); err != nil {
-			t.Fatal(err)
-		}
+		must(t, err, loginErr)
 		return s
 	}
 	admin, reader := session("admin"), session("reader", kv.PermissionRead)
@@ -174,9 +168,7 @@ func TestOnlyOwnerOrAdministratorUsesLease(t *testing.T) {
 	}
 	for s, want := range map[*replica.Session]error{owner: nil, admin: nil, other: kv.ErrForbidden} {
 		lease, _, _, err := owner.Grant(ctx, 0, time.Minute, kv.Idempotency{}, w)
-		if err := errors.Join(err, attachKey(ctx, admin, "secret", lease.ID)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, err, attachKey(ctx, admin, "secret", lease.ID))
 		attachErr := attachKey(ctx, s, "app/a", lease.ID)
 		_, _, renewErr := s.Renew(ctx, lease.ID, w)
 		got, _, getErr := s.Lease(ctx, lease.ID, true, nil, w)

@@ -1,41 +1,29 @@
 package testcluster
 
 import (
-	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/settkv/sett/internal/testing/blackbox"
 )
 
 // An export that is loaded again gives the same content, with every expiry time exact to the millisecond.
 func TestLoadKeepsContent(t *testing.T) {
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
-	ctx := context.Background()
 	do := func(node int, method, path, body string, header ...string) Response {
 		t.Helper()
-		h := http.Header{}
-		for i := 0; i < len(header); i += 2 {
-			h.Set(header[i], header[i+1])
-		}
-		a, err := c.Do(ctx, c.Nodes[node], Request{Method: method, Path: path, Body: body, Header: h})
-		if err != nil || a.Status >= 300 {
-			t.Fatalf("%s %s: %d %s, %v", method, path, a.Status, a.Body, err)
-		}
-		return a
+		r := Request{Method: method, Path: path, Body: body, Header: blackbox.Header(header...)}
+		return c.must(c.Nodes[node], r)
 	}
 	hash := func(revision string) string {
 		t.Helper()
 		do(0, http.MethodGet, "/v1/kv?limit=1&min_revision="+revision, "")
-		var s struct {
-			Digest struct {
-				ContentHash string `json:"content_hash"`
-			}
-		}
-		if a := do(0, http.MethodGet, "/v1/status", ""); json.Unmarshal(a.Body, &s) != nil || s.Digest.ContentHash == "" {
-			t.Fatalf("%s", a.Body)
+		s := c.status(c.Nodes[0])
+		if s.Digest.ContentHash == "" {
+			t.Fatalf("%+v", s)
 		}
 		return s.Digest.ContentHash
 	}

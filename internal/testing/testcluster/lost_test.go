@@ -2,7 +2,6 @@ package testcluster
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -14,20 +13,6 @@ import (
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
-
-// put writes a key through a node and retries until the write is acknowledged.
-func put(t *testing.T, c *Cluster, n *Node, key, value string) {
-	t.Helper()
-	c.Await(20*time.Second, "a write of "+key, func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
-		a, err := c.Do(ctx, n, Request{Method: http.MethodPut, Path: "/v1/kv/" + key, Body: value})
-		if err == nil && a.Status >= 300 {
-			err = fmt.Errorf("%d: %s", a.Status, a.Body)
-		}
-		return err
-	})
-}
 
 // Parts of a node's disk are removed while the node is stopped. The node must find the loss, never vote again under its
 // old identity, and come back by itself with all data.
@@ -65,16 +50,10 @@ func TestLostDataComesBackAsNewServer(t *testing.T) {
 			if c.snapshot {
 				takeSnapshot(t, cl, victim, 300)
 			}
-			if err := victim.Stop(); err != nil {
-				t.Fatal(err)
-			}
-			if err := c.lose(victim.cfg.DataDir); err != nil {
-				t.Fatal(err)
-			}
+			must(t, victim.Stop())
+			must(t, c.lose(victim.cfg.DataDir))
 			put(t, cl, cl.Nodes[0], "while-away", "v")
-			if err := victim.Start(); err != nil {
-				t.Fatal(err)
-			}
+			must(t, victim.Start())
 			cl.AwaitReady(60 * time.Second)
 			if victim.Running().ServerID() == old {
 				t.Fatalf("%s lost %s and kept its identity %s", victim.ID, c.name, old)
@@ -96,12 +75,7 @@ func TestLostDataComesBackAsNewServer(t *testing.T) {
 func takeSnapshot(t *testing.T, c *Cluster, n *Node, least uint64) {
 	t.Helper()
 	c.Await(30*time.Second, "a snapshot on "+n.ID, func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
-		a, err := c.Do(ctx, n, Request{Method: http.MethodPost, Path: "/v1/snapshot"})
-		if err == nil && a.Status != 200 {
-			err = fmt.Errorf("%d: %s", a.Status, a.Body)
-		}
+		err := c.attempt(n, Request{Method: http.MethodPost, Path: "/v1/snapshot"}, http.StatusOK)
 		if got := n.Running().Consensus().SnapshotIndex(); err == nil && got < least {
 			err = fmt.Errorf("it is at %d", got)
 		}
@@ -115,30 +89,20 @@ func TestNewerFormatIsNotCorruption(t *testing.T) {
 	c := Start(t, 1, 1)
 	n := c.Nodes[0]
 	put(t, c, n, "k", "v")
-	if err := n.Stop(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, n.Stop())
 	path := filepath.Join(n.cfg.DataDir, "cluster.json")
 	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	newer := bytes.Replace(b, []byte(`"version":1`), []byte(`"version":2`), 1)
-	if err := os.WriteFile(path, newer, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(path, newer, 0o600))
 	if err := n.Start(); !errors.Is(err, kv.ErrUnknownVersion) {
 		t.Fatalf("started on a newer format: %v", err)
 	}
-	if lost, err := filepath.Glob(filepath.Join(n.cfg.DataDir, "lost-*")); err != nil || len(lost) != 0 {
-		t.Fatalf("data was moved aside: %v, %v", lost, err)
+	if lost := movedAside(t, n); len(lost) != 0 {
+		t.Fatalf("data was moved aside: %v", lost)
 	}
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := n.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(path, b, 0o600))
+	must(t, n.Start())
 	c.AwaitReady(20 * time.Second)
 }
 
@@ -148,18 +112,14 @@ func TestInstallOverNetwork(t *testing.T) {
 	c := Start(t, 3, 1)
 	away := c.Nodes[1]
 	id := away.Running().ServerID()
-	if err := away.Stop(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, away.Stop())
 	for i := range 500 {
 		put(t, c, c.Nodes[2*(i%2)], fmt.Sprintf("k%d", i%90), fmt.Sprint(i))
 	}
 	for _, n := range []*Node{c.Nodes[0], c.Nodes[2]} {
 		takeSnapshot(t, c, n, 350)
 	}
-	if err := away.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, away.Start())
 	c.AwaitReady(60 * time.Second)
 	sameContent(t, c)
 	if away.Running().ServerID() != id {

@@ -2,7 +2,6 @@ package testcluster
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 )
@@ -13,32 +12,24 @@ func TestRestartedLeaderSendsASnapshotBeforeItsFirstCommit(t *testing.T) {
 	t.Parallel()
 	c := StartWith(t, 3, 1, func(n *Node) { n.cfg.TrailingLogs, n.cfg.SnapshotInterval = 2, time.Hour })
 	gone := c.Leader()
-	rest := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n == gone })
+	rest := c.except(gone)
 	ahead, behind := rest[0], rest[1]
 	write := func(key string) (applied uint64) {
 		put(t, c, gone, key, "v")
 		applied = gone.Running().FSM().Info().Applied
-		if err := ahead.Running().FSM().WaitApplied(t.Context(), applied); err != nil {
-			t.Fatal(err)
-		}
+		must(t, ahead.Running().FSM().WaitApplied(t.Context(), applied))
 		return applied
 	}
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	check(behind.Stop())
+	must(t, behind.Stop())
 	for i := range 10 {
 		write(fmt.Sprint("missed", i))
 	}
 	takeSnapshot(t, c, ahead, write("in-snapshot"))
 	write("after-snapshot")
-	check(ahead.Kill())
-	check(gone.Kill())
-	check(ahead.Start())
-	check(behind.Start())
+	must(t, ahead.Kill())
+	must(t, gone.Kill())
+	must(t, ahead.Start())
+	must(t, behind.Start())
 
 	put(t, c, behind, "again", "v")
 	if behind.Running().Consensus().SnapshotIndex() == 0 {

@@ -25,46 +25,34 @@ func TestMemoryMode(t *testing.T) {
 	})
 	c := Start(t, 3, seedOf(t))
 	n := c.Nodes[2]
-	stop := func(n *Node) {
-		t.Helper()
-		if err := n.Stop(); err != nil {
-			t.Fatal(err)
-		}
-	}
 	start := func(n *Node) string {
 		t.Helper()
-		if err := n.Start(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, n.Start())
 		return n.Running().ServerID()
 	}
 	place := func() string { // where the data is
 		t.Helper()
 		for _, name := range []string{"raft", "state"} {
 			dir, err := os.Readlink(filepath.Join(n.cfg.DataDir, name))
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			places = append(places, dir)
 		}
 		return places[len(places)-1]
 	}
 	put(t, c, c.Nodes[0], "a", "v")
-	stop(n)
+	must(t, n.Stop())
 	n.cfg.Badger.MemoryMode = true
 	if err := n.Start(); err == nil {
 		t.Fatal("the node left its data on the disk")
 	}
-	if err := os.RemoveAll(n.cfg.DataDir); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.RemoveAll(n.cfg.DataDir))
 	id := start(n)
 	c.AwaitReady(60 * time.Second)
 	put(t, c, n, "b", "v")
 	sameContent(t, c)
 
 	dir := place()
-	stop(n)
+	must(t, n.Stop())
 	if _, err := os.Stat(dir); !os.IsNotExist(err) {
 		t.Errorf("the stopped node occupies memory: %v", err)
 	}
@@ -76,9 +64,9 @@ func TestMemoryMode(t *testing.T) {
 	c.AwaitReady(60 * time.Second)
 	sameContent(t, c)
 
-	stop(c.Nodes[0])
+	must(t, c.Nodes[0].Stop())
 	dir = place()
-	stop(n)
+	must(t, n.Stop())
 	if _, err := os.Stat(dir); err != nil {
 		t.Fatalf("the node gave up data that the others may lack: %v", err)
 	}

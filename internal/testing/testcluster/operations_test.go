@@ -40,7 +40,8 @@ func TestAdministrationCanBeRetried(t *testing.T) {
 			a := send(n, method, path, body)
 			mu.Lock()
 			defer mu.Unlock()
-			if seen = append(seen, a.Status); !slices.Contains(statuses, a.Status) || !strings.Contains(string(a.Body), text) || a.Header.Get("Sett-Replayed") != "" {
+			seen = append(seen, a.Status)
+			if !slices.Contains(statuses, a.Status) || !strings.Contains(string(a.Body), text) || a.Header.Get("Sett-Replayed") != "" {
 				t.Errorf("%s %s %s at %s: %d %s; want %d with %s", method, path, body, n.ID, a.Status, a.Body, statuses, text)
 			}
 		}
@@ -123,17 +124,11 @@ func TestStorageStats(t *testing.T) {
 	n := c.Nodes[0]
 	fetch := func(path string) string {
 		t.Helper()
-		a, err := c.Do(t.Context(), n, Request{Method: http.MethodGet, Path: path})
-		if err != nil || a.Status != http.StatusOK {
-			t.Fatalf("%s: %d %s, %v", path, a.Status, a.Body, err)
-		}
-		return string(a.Body)
+		return string(c.must(n, Request{Method: http.MethodGet, Path: path}, http.StatusOK).Body)
 	}
 	stats := func() (s kv.StorageStats) {
 		t.Helper()
-		if err := json.Unmarshal([]byte(fetch("/badger/stats")), &s); err != nil {
-			t.Fatal(err)
-		}
+		must(t, json.Unmarshal([]byte(fetch("/badger/stats")), &s))
 		return s
 	}
 	metric := func(metrics, name string) float64 {

@@ -15,14 +15,12 @@ func TestRevisionsOfAnotherCluster(t *testing.T) {
 	revision := func(a Response) uint64 {
 		t.Helper()
 		rev, err := strconv.ParseUint(a.Header.Get("Sett-Revision"), 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		return rev
 	}
 	put := func(c *Cluster, keys ...string) (a Response) {
 		for _, key := range keys {
-			a = c.must(0, Request{Method: http.MethodPut, Path: "/v1/kv/" + key, Body: "v"})
+			a = c.must(c.Nodes[0], Request{Method: http.MethodPut, Path: "/v1/kv/" + key, Body: "v"})
 		}
 		return a
 	}
@@ -34,22 +32,20 @@ func TestRevisionsOfAnotherCluster(t *testing.T) {
 	for _, options := range []string{"", "&reverse=1", "&delimiter=/", "&delimiter=/&reverse=1"} {
 		list := Request{Method: http.MethodGet, Path: "/v1/kv?limit=1" + options}
 		var page struct{ Next string }
-		if err := json.Unmarshal(lost.must(0, list).Body, &page); err != nil {
-			t.Fatal(err)
-		}
+		must(t, json.Unmarshal(lost.must(lost.Nodes[0], list).Body, &page))
 		list.Path += "&after=" + page.Next
-		lost.must(0, list)
+		lost.must(lost.Nodes[0], list)
 		if a, err := next.Do(t.Context(), next.Nodes[0], list); err != nil || a.Status != http.StatusGone {
 			t.Errorf("%s at the other cluster: %d %s, %v", list.Path, a.Status, a.Body, err)
 		}
 	}
 
-	restore := Request{Method: http.MethodPut, Path: "/v1/snapshot", Body: string(lost.must(0, Request{Method: http.MethodGet, Path: "/v1/snapshot"}).Body)}
+	restore := Request{Method: http.MethodPut, Path: "/v1/snapshot", Body: string(lost.must(lost.Nodes[0], Request{Method: http.MethodGet, Path: "/v1/snapshot"}).Body)}
 	last := revision(put(lost, "c", "c", "c"))
-	if rev := revision(next.must(0, restore)); rev < last+1_000_000_000 {
+	if rev := revision(next.must(next.Nodes[0], restore)); rev < last+1_000_000_000 {
 		t.Errorf("the other cluster continues at revision %d; the backup's cluster reached %d", rev, last)
 	}
-	if rev := revision(lost.must(0, restore)); rev != last+1 {
+	if rev := revision(lost.must(lost.Nodes[0], restore)); rev != last+1 {
 		t.Errorf("the backup's own cluster continues at revision %d after %d", rev, last)
 	}
 }

@@ -13,10 +13,7 @@ import (
 func TestStaleReadSeesTheWritesOfItsNode(t *testing.T) {
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
-	follower := c.Nodes[0]
-	if follower == c.Leader() {
-		follower = c.Nodes[1]
-	}
+	follower := c.except(c.Leader())[0]
 	store := follower.Running().Replica().Own()
 	write := func(key string) {
 		t.Helper()

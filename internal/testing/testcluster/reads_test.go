@@ -2,7 +2,6 @@ package testcluster
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -17,19 +16,8 @@ func TestTransactionsThatReadCostNothing(t *testing.T) {
 	c := startSteady(t, 3, seedOf(t))
 	value := strings.Repeat("v", 1<<20)
 	put(t, c, c.Nodes[0], "big", value)
-	lastLogIndex := func() uint64 {
-		t.Helper()
-		a, err := c.Do(t.Context(), c.Leader(), Request{Method: http.MethodGet, Path: "/v1/status"})
-		var status struct {
-			LastLogIndex uint64 `json:"last_log_index"`
-		}
-		if err != nil || json.Unmarshal(a.Body, &status) != nil {
-			t.Fatalf("%+v, %v", a, err)
-		}
-		return status.LastLogIndex
-	}
 	const reads = 30
-	before := lastLogIndex()
+	before := c.status(c.Leader()).LastLogIndex
 	for i := range reads {
 		n := c.Nodes[i%len(c.Nodes)]
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -43,7 +31,7 @@ func TestTransactionsThatReadCostNothing(t *testing.T) {
 		}
 	}
 	// A leader may still write some entries about its members.
-	if after := lastLogIndex(); after-before > reads/2 {
+	if after := c.status(c.Leader()).LastLogIndex; after-before > reads/2 {
 		t.Errorf("%d reads made %d entries in the log", reads, after-before)
 	}
 }

@@ -1,7 +1,6 @@
 package testcluster
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"net/http"
@@ -10,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )
@@ -21,9 +21,7 @@ func TestRecoverLostQuorum(t *testing.T) {
 	c := Start(t, 5, seedOf(t))
 	newest, older, lost := c.Nodes[0], c.Nodes[1], c.Nodes[2:]
 	put(t, c, newest, "early", "v")
-	if err := older.Stop(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, older.Stop())
 	for i := range 50 {
 		put(t, c, lost[0], fmt.Sprintf("k%d", i), "v")
 	}
@@ -41,22 +39,16 @@ func TestRecoverLostQuorum(t *testing.T) {
 		return nil
 	})
 	for _, n := range lost {
-		if err := n.Kill(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, n.Kill())
 	}
-	if err := newest.Stop(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, newest.Stop())
 
 	var found [][2]uint64 // term and index
 	for _, n := range []*Node{newest, older} {
-		before := files(t, n.cfg.DataDir)
+		before := check.Files(t, n.cfg.DataDir)
 		term, index, err := node.LastEntry(n.cfg.DataDir, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !maps.Equal(before, files(t, n.cfg.DataDir)) {
+		must(t, err)
+		if !maps.Equal(before, check.Files(t, n.cfg.DataDir)) {
 			t.Errorf("reading the directory of %s has changed it", n.ID)
 		}
 		found = append(found, [2]uint64{term, index})
@@ -64,24 +56,16 @@ func TestRecoverLostQuorum(t *testing.T) {
 	if slices.Compare(found[0][:], found[1][:]) <= 0 {
 		t.Errorf("the last entries are %v, but %s has more of them", found, newest.ID)
 	}
-	if err := node.Recover(t.Context(), newest.cfg.DataDir, nil); err != nil {
-		t.Fatal(err)
-	}
-	if err := newest.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, node.Recover(t.Context(), newest.cfg.DataDir, nil))
+	must(t, newest.Start())
 	put(t, c, newest, "after", "v")
 	if got := newest.Running().FSM().Info(); got.Revision <= want || got.Keys != 52 || got.ClusterID == old {
 		t.Errorf("the recovered node has %d keys at revision %d, want 52 after %d; its cluster is %s, the old one was %s",
 			got.Keys, got.Revision, want, got.ClusterID, old)
 	}
 
-	if err := os.RemoveAll(older.cfg.DataDir); err != nil {
-		t.Fatal(err)
-	}
-	if err := older.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.RemoveAll(older.cfg.DataDir))
+	must(t, older.Start())
 	all := c.Nodes
 	c.Nodes = []*Node{newest, older}
 	c.AwaitReady(30 * time.Second)
@@ -92,11 +76,9 @@ func TestRecoverLostQuorum(t *testing.T) {
 	if len(servers) != 2 {
 		t.Errorf("the servers are %v", servers)
 	}
-	if err := lost[0].Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, lost[0].Start())
 	c.Await(20*time.Second, "the lost node to be rejected", func() error {
-		if !bytes.Contains(newest.log.tail(1<<20), []byte("refused a connection from another cluster")) {
+		if !newest.hasLogged("refused a connection from another cluster") {
 			return fmt.Errorf("%s has rejected nobody", newest.ID)
 		}
 		return nil

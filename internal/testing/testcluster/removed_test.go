@@ -14,20 +14,13 @@ func TestRemovedNodeServesNoRequests(t *testing.T) {
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
 	leader := c.Leader()
-	var gone *Node
-	for _, n := range c.Nodes {
-		if n != leader {
-			gone = n
-		}
-	}
+	gone := c.except(leader)[1]
 	ask := func(n *Node, method, path, body string) (int, string) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		a, err := c.Do(ctx, n, Request{Method: method, Path: path, Body: body})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		return a.Status, string(a.Body)
 	}
 	if status, body := ask(leader, http.MethodDelete, "/v1/cluster/members/"+gone.ID, ""); status != http.StatusNoContent {

@@ -14,19 +14,13 @@ func TestRenamedNodeKeepsItsData(t *testing.T) {
 	c := Start(t, 3, seedOf(t))
 	n := c.Nodes[2]
 	put(t, c, n, "k", "v")
-	if err := n.Stop(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, n.Stop())
 	path := filepath.Join(n.cfg.DataDir, "node.json")
 	intact, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	name := func(id string) {
 		n.cfg.ID = id
-		if err := os.WriteFile(path, bytes.Replace(intact, []byte(`"`+n.ID+`"`), []byte(`"`+id+`"`), 1), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(path, bytes.Replace(intact, []byte(`"`+n.ID+`"`), []byte(`"`+id+`"`), 1), 0o600))
 	}
 
 	name("renamed")
@@ -37,9 +31,7 @@ func TestRenamedNodeKeepsItsData(t *testing.T) {
 	}
 
 	name(n.ID)
-	if err := n.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, n.Start())
 	if lost := movedAside(t, n); len(lost) > 0 {
 		t.Errorf("moved aside: %v", lost)
 	}

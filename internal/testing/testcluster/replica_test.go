@@ -22,9 +22,7 @@ func TestForwardedRequestsAreNotForwardedAgain(t *testing.T) {
 	leader := c.Leader()
 	const id = "n9"
 	out, err := c.Net.Listen(id, id+":out")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer out.Close()
 	port := peer.Open(peer.Config{
 		ServerID: id, ClusterID: leader.Running().Replica().ClusterID, Addr: id + ":70",
@@ -41,9 +39,7 @@ func TestForwardedRequestsAreNotForwardedAgain(t *testing.T) {
 		return err
 	}
 	put, err := fsm.EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "a", Value: []byte("v")}}}, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	requests := []struct {
 		name string
 		body []byte
@@ -52,12 +48,10 @@ func TestForwardedRequestsAreNotForwardedAgain(t *testing.T) {
 		{"a transfer", fmt.Appendf([]byte{4, 0}, `{"transfer":%q}`, leader.ID)}, // to the leader, so that it needs no election
 	}
 	before := leader.Running().Replica().Revision()
-	for _, n := range c.Nodes {
+	for _, n := range c.except(leader) {
 		for _, r := range requests {
-			if n != leader {
-				if err := ask(n, r.body); !errors.Is(err, kv.ErrNoLeader) {
-					t.Errorf("%s at a follower: %v", r.name, err)
-				}
+			if err := ask(n, r.body); !errors.Is(err, kv.ErrNoLeader) {
+				t.Errorf("%s at a follower: %v", r.name, err)
 			}
 		}
 	}
@@ -90,12 +84,7 @@ func tryFrozenLeader(t *testing.T) (spoiled error) {
 	t.Helper()
 	c := Start(t, 3, seedOf(t))
 	leader := c.Leader()
-	var asked *Node
-	for _, n := range c.Nodes {
-		if n != leader {
-			asked = n
-		}
-	}
+	asked := c.except(leader)[1]
 	store := asked.Running().Replica().Own()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/kv"
 )
 
 // backups makes random changes and takes a full backup and two increments between them. It returns the files and the
@@ -22,7 +22,7 @@ func (c *Cluster) backups(rng *rand.Rand) (files []byte, content string) {
 	since := ""
 	for range 3 {
 		c.scribble(rng, long.Size(100, 300))
-		a := c.must(rng.IntN(3), Request{Method: http.MethodGet, Path: "/v1/snapshot" + since})
+		a := c.must(c.Nodes[rng.IntN(3)], Request{Method: http.MethodGet, Path: "/v1/snapshot" + since})
 		since = "?since=" + a.Header.Get("Sett-Revision")
 		files = append(files, a.Body...)
 	}
@@ -50,40 +50,25 @@ func (c *Cluster) scribble(rng *rand.Rand, n int) {
 		}
 	}
 	for i := range lines {
-		c.must(rng.IntN(3), Request{Method: http.MethodPost, Path: "/v1/kv", Body: lines[i].String(), Header: http.Header{"Content-Type": {"application/x-ndjson"}}})
+		c.must(c.Nodes[rng.IntN(3)], Request{Method: http.MethodPost, Path: "/v1/kv", Body: lines[i].String(), Header: http.Header{"Content-Type": {"application/x-ndjson"}}})
 	}
-}
-
-func (c *Cluster) must(node int, r Request) Response {
-	c.t.Helper()
-	a, err := c.Do(context.Background(), c.Nodes[node], r)
-	if err != nil || a.Status >= 300 {
-		c.t.Fatalf("%s %s through node %d: %d %.300s, %v", r.Method, r.Path, node, a.Status, a.Body, err)
-	}
-	return a
 }
 
 // content returns the content hash of all nodes, once they agree on one revision.
 func (c *Cluster) content() (hash string) {
 	c.t.Helper()
 	c.Await(time.Minute, "all nodes have the same data", func() error {
-		seen := map[string]bool{}
-		for i := range c.Nodes {
-			var s struct {
-				Digest struct {
-					Revision    uint64
-					ContentHash string `json:"content_hash"`
-				}
-			}
-			a, err := c.Do(context.Background(), c.Nodes[i], Request{Method: http.MethodGet, Path: "/v1/status"})
+		seen := map[kv.Digest]bool{}
+		for _, n := range c.Nodes {
+			var s kv.Status
+			a, err := c.Do(context.Background(), n, Request{Method: http.MethodGet, Path: "/v1/status"})
 			if err != nil {
 				return err
 			}
 			if err := json.Unmarshal(a.Body, &s); err != nil {
 				return fmt.Errorf("%s: %w", a.Body, err)
 			}
-			hash = s.Digest.ContentHash
-			seen[fmt.Sprint(s.Digest)] = true
+			hash, seen[s.Digest] = s.Digest.ContentHash, true
 		}
 		if len(seen) != 1 {
 			return fmt.Errorf("the nodes differ: %v", seen)
@@ -102,9 +87,10 @@ func TestRestore(t *testing.T) {
 	files, want := from.backups(rng)
 	from.scribble(rng, 100)
 	to.scribble(rng, 100)
+	restore := Request{Method: http.MethodPut, Path: "/v1/snapshot", Body: string(files)}
 	for _, c := range []*Cluster{from, to} {
 		for again := range 2 {
-			a := c.must(rng.IntN(3), Request{Method: http.MethodPut, Path: "/v1/snapshot", Body: string(files)})
+			a := c.must(c.Nodes[rng.IntN(3)], restore)
 			var res struct {
 				Revision uint64
 				Repeated bool
@@ -167,24 +153,12 @@ func TestRestoreThroughCrashes(t *testing.T) {
 				t.Error(err)
 			}
 		}}
-		req, err := http.NewRequestWithContext(context.Background(), http.MethodPut, "http://"+asked.ID+":80/v1/snapshot", io.NopCloser(body))
-		if err != nil {
-			t.Fatal(err)
-		}
-		status, response := 0, ""
-		resp, err := c.http.Do(req)
-		if err == nil {
-			var b []byte
-			b, err = io.ReadAll(resp.Body)
-			status, response = resp.StatusCode, string(b)
-			resp.Body.Close()
-		}
+		a, err := c.Do(context.Background(), asked, Request{Method: http.MethodPut, Path: "/v1/snapshot", Stream: body})
+		status := a.Status
 		if asked != victim && (err != nil || status != http.StatusOK) {
-			t.Errorf("round %d: the restore got the response %d %s, %v", round, status, response, err)
+			t.Errorf("round %d: the restore got the response %v, %v", round, a, err)
 		}
-		if err := victim.Start(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, victim.Start())
 		c.AwaitReady(time.Minute)
 		got := c.content()
 		if status == http.StatusOK && got != restored || got != restored && got != old {

@@ -1,7 +1,6 @@
 package testcluster
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -28,17 +27,11 @@ func loseWrites(t *testing.T, snapshot bool) {
 		}
 	})
 	witness, reverted, lagging := c.Nodes[0], c.Nodes[1], c.Nodes[2]
-	must := func(errs ...error) {
-		t.Helper()
-		if err := errors.Join(errs...); err != nil {
-			t.Fatal(err)
-		}
-	}
 	c.Await(time.Minute, "the newest feature level", func() error { return levelOf(reverted) })
 	saved := t.TempDir() + "/saved"
-	must(reverted.Stop(), os.CopyFS(saved, os.DirFS(reverted.cfg.DataDir)), reverted.Start())
+	must(t, reverted.Stop(), os.CopyFS(saved, os.DirFS(reverted.cfg.DataDir)), reverted.Start())
 	c.AwaitReady(60 * time.Second)
-	must(lagging.Stop())
+	must(t, lagging.Stop())
 	const writes = 20
 	for i := range writes {
 		put(t, c, witness, fmt.Sprint("acknowledged/", i), "v")
@@ -49,8 +42,8 @@ func loseWrites(t *testing.T, snapshot bool) {
 		}
 		return nil
 	})
-	must(reverted.Kill(), witness.Kill(), os.RemoveAll(reverted.cfg.DataDir), os.Rename(saved, reverted.cfg.DataDir))
-	must(reverted.Start(), lagging.Start())
+	must(t, reverted.Kill(), witness.Kill(), os.RemoveAll(reverted.cfg.DataDir), os.Rename(saved, reverted.cfg.DataDir))
+	must(t, reverted.Start(), lagging.Start())
 	for i := 0; snapshot && i < 2*writes; i++ { // the terms that follow begin behind the witness's log
 		put(t, c, lagging, "later", "v")
 	}
@@ -67,11 +60,11 @@ func loseWrites(t *testing.T, snapshot bool) {
 		if snapshot {
 			put(t, c, n, "later", "v")
 			_, err := n.Running().Consensus().Snapshot(t.Context())
-			must(err)
+			must(t, err)
 		}
 	}
 
-	must(witness.Start())
+	must(t, witness.Start())
 	select {
 	case <-witness.Running().Done():
 	case <-time.After(60 * time.Second):
@@ -85,7 +78,7 @@ func loseWrites(t *testing.T, snapshot bool) {
 	}
 	put(t, c, lagging, "later", "v")
 
-	must(node.Recover(t.Context(), witness.cfg.DataDir, nil), witness.Start())
+	must(t, node.Recover(t.Context(), witness.cfg.DataDir, nil), witness.Start())
 	put(t, c, witness, "recovered", "v")
 	if keys := witness.Running().FSM().Info().Keys; keys != writes+1 {
 		t.Errorf("the recovered witness has %d keys, want %d", keys, writes+1)
@@ -96,8 +89,6 @@ func loseWrites(t *testing.T, snapshot bool) {
 func termOf(t *testing.T, n *Node) uint64 {
 	t.Helper()
 	term, _, err := node.LastEntry(n.cfg.DataDir, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return term
 }

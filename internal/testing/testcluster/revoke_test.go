@@ -61,9 +61,7 @@ func (l locked) second(end time.Time) *replica.Session {
 	r := putToken(end)
 	l.must(r.Method, r.Path, r.Body)
 	s, err := l.Running().Replica().Session(l.t.Context(), "second")
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	must(l.t, err)
 	return s
 }
 
@@ -113,9 +111,7 @@ func TestReadsEndWithTheirToken(t *testing.T) {
 	scan, err1 := s.Scan(ctx, kv.Scan{}, kv.ReadOptions{}, &kv.Trace{})
 	backup, err2 := s.Backup(ctx, kv.BackupQuery{}, &kv.Trace{})
 	watch, err3 := s.Watch(ctx, kv.Watch{Progress: time.Hour})
-	if err := errors.Join(err1, err2, err3); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err1, err2, err3)
 	defer scan.Close()
 	defer backup.Close()
 	defer watch.Close()
@@ -139,12 +135,7 @@ func TestReadsEndWithTheirToken(t *testing.T) {
 		_, _, err := s.Get(ctx, "k", next, nil, &kv.Trace{})
 		waited <- err
 	}()
-	l.cluster.Await(time.Minute, "the token to expire", func() error {
-		if !l.revoked() {
-			return errors.New("it is valid")
-		}
-		return nil
-	})
+	l.cluster.until(time.Minute, "the token to expire", l.revoked)
 	l.must("PUT", "/v1/kv/k", "newer")
 	rejected("a read that waited", <-waited)
 }
@@ -171,9 +162,7 @@ func TestWatchEndsAfterTwoQuickTokenChanges(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	w, err := l.second(time.Time{}).Watch(ctx, kv.Watch{Progress: time.Hour})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	waits, ended := signallingContext{ctx, make(chan struct{}, 1)}, make(chan error, 1)
 	go func() {
 		defer w.Close()
@@ -214,9 +203,7 @@ func TestJoiningNodeRejectsUnknownTokens(t *testing.T) {
 	c := startLocked(t, 1).cluster
 	joiner := addNode(t, c)
 	c.Net.Partition([]string{"n1"}, []string{joiner.ID}) // gossip has a network of its own
-	if err := joiner.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, joiner.Start())
 	c.Await(10*time.Second, "the new node to ask for tokens", func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
@@ -245,9 +232,7 @@ func TestWaitingChangeOfMembersEndsWithItsToken(t *testing.T) {
 	t.Parallel()
 	l := startLocked(t, 1)
 	silent, err := l.cluster.Net.Listen("silent", "silent:70")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer silent.Close()
 	s, ended := l.second(time.Time{}), make(chan error, 1)
 	var first sync.WaitGroup
@@ -256,9 +241,7 @@ func TestWaitingChangeOfMembersEndsWithItsToken(t *testing.T) {
 		_, _, _ = s.AddMember(t.Context(), kv.MemberSpec{ID: "silent", RaftAddr: "silent:70", HTTPAddr: "silent:80"}, &kv.Trace{})
 	})
 	conn, err := silent.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	go func() {
 		_, err := s.Transfer(t.Context(), "n1", &kv.Trace{})
 		ended <- err

@@ -110,10 +110,7 @@ func TestEveryRouteNeedsItsPermission(t *testing.T) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
-		req, err := http.NewRequestWithContext(ctx, method, "http://n1:80"+path, strings.NewReader(body))
-		if err != nil {
-			t.Fatal(err)
-		}
+		req := Request{Method: method, Path: path, Header: http.Header{}, Body: body}
 		if token != "" {
 			req.Header.Set("Authorization", "Bearer "+token)
 		}
@@ -123,7 +120,7 @@ func TestEveryRouteNeedsItsPermission(t *testing.T) {
 		case strings.HasPrefix(body, "{"):
 			req.Header.Set("Content-Type", "application/json")
 		}
-		resp, err := c.http.Do(req)
+		resp, err := req.Open(ctx, c.http, c.Nodes[0].url())
 		if err != nil {
 			t.Fatalf("%s %s: %v", method, path, err)
 		}
@@ -135,13 +132,11 @@ func TestEveryRouteNeedsItsPermission(t *testing.T) {
 			}
 		}
 		if path == "/v1/batch" && a.Status == http.StatusOK { // its one call has the status that counts
-			if err := json.Unmarshal(a.Body, &struct{ Status *int }{&a.Status}); err != nil {
-				t.Fatal(err)
-			}
+			must(t, json.Unmarshal(a.Body, &struct{ Status *int }{&a.Status}))
 		}
 		return a
 	}
-	must := func(method, path, body string) string {
+	admin := func(method, path, body string) string {
 		t.Helper()
 		a := ask("admin", method, path, body)
 		if a.Status >= 300 {
@@ -149,7 +144,7 @@ func TestEveryRouteNeedsItsPermission(t *testing.T) {
 		}
 		return string(a.Body)
 	}
-	must("POST", "/v1/auth/enable", fmt.Sprintf(`{"sha256":%q}`, hashOf("admin")))
+	admin("POST", "/v1/auth/enable", fmt.Sprintf(`{"sha256":%q}`, hashOf("admin")))
 
 	// bearerOf returns a token with exactly these permissions. Those on keys are for keys that begin with k.
 	bearers := map[string]bool{}
@@ -166,8 +161,8 @@ func TestEveryRouteNeedsItsPermission(t *testing.T) {
 		name := "may-" + strings.Join(append(slices.Clone(onKeys), onCluster...), "-")
 		if !bearers[name] {
 			quoted := func(s []string) string { b, _ := json.Marshal(append([]string{}, s...)); return string(b) }
-			must("PUT", "/v1/auth/policies/"+name, fmt.Sprintf(`{"prefixes":[{"prefix":"k","rights":%s}],"cluster":%s}`, quoted(onKeys), quoted(onCluster)))
-			must("PUT", "/v1/auth/tokens/"+name, fmt.Sprintf(`{"policy":%q,"sha256":%q}`, name, hashOf(name)))
+			admin("PUT", "/v1/auth/policies/"+name, fmt.Sprintf(`{"prefixes":[{"prefix":"k","rights":%s}],"cluster":%s}`, quoted(onKeys), quoted(onCluster)))
+			admin("PUT", "/v1/auth/tokens/"+name, fmt.Sprintf(`{"policy":%q,"sha256":%q}`, name, hashOf(name)))
 			bearers[name] = true
 		}
 		return name
@@ -179,9 +174,9 @@ func TestEveryRouteNeedsItsPermission(t *testing.T) {
 		})
 	}
 	bearerOf(nil)
-	must("PUT", "/v1/auth/tokens/expired", fmt.Sprintf(`{"policy":"may-","sha256":%q,"expires_at":"2020-01-01T00:00:00Z"}`, hashOf("expired")))
-	must("PUT", "/v1/auth/tokens/revoked", fmt.Sprintf(`{"policy":"may-","sha256":%q}`, hashOf("revoked")))
-	must("DELETE", "/v1/auth/tokens/revoked", "")
+	admin("PUT", "/v1/auth/tokens/expired", fmt.Sprintf(`{"policy":"may-","sha256":%q,"expires_at":"2020-01-01T00:00:00Z"}`, hashOf("expired")))
+	admin("PUT", "/v1/auth/tokens/revoked", fmt.Sprintf(`{"policy":"may-","sha256":%q}`, hashOf("revoked")))
+	admin("DELETE", "/v1/auth/tokens/revoked", "")
 
 	// The hashes of all data would confirm a guess of a value.
 	var status map[string]map[string]any
@@ -195,9 +190,7 @@ func TestEveryRouteNeedsItsPermission(t *testing.T) {
 		t.Helper()
 		var status, cluster map[string]any
 		for path, v := range map[string]*map[string]any{"/v1/status": &status, "/v1/cluster": &cluster} {
-			if err := json.Unmarshal([]byte(must("GET", path, "")), v); err != nil {
-				t.Fatal(err)
-			}
+			must(t, json.Unmarshal([]byte(admin("GET", path, "")), v))
 		}
 		for _, m := range cluster["members"].([]any) {
 			m := m.(map[string]any)
@@ -205,10 +198,10 @@ func TestEveryRouteNeedsItsPermission(t *testing.T) {
 		}
 		digest := status["digest"].(map[string]any)
 		return fmt.Sprint(status["revision"], status["oldest_revision"], status["term"], status["snapshot_index"], digest["hash"], cluster["members"], cluster["settings"],
-			must("GET", "/v1/pins", ""), must("GET", "/v1/auth/policies", ""), must("GET", "/v1/auth/tokens", ""))
+			admin("GET", "/v1/pins", ""), admin("GET", "/v1/auth/policies", ""), admin("GET", "/v1/auth/tokens", ""))
 	}
 
-	all := routeCases(must("GET", "/v1/snapshot", ""))
+	all := routeCases(admin("GET", "/v1/snapshot", ""))
 	r := c.Nodes[0].Running().Replica()
 	routes := httpapi.New(httpapi.Config{ID: "n1", Store: r}).Routes()
 	for _, route := range slices.Sorted(maps.Keys(routes)) {

@@ -32,14 +32,10 @@ func TestRaftClientNeedsTheSecret(t *testing.T) {
 	c := StartWith(t, 1, seedOf(t), func(n *Node) { n.cfg.ClusterSecrets = secret('1') })
 	victim := c.Leader().Running()
 	out, err := c.Net.Listen("outsider", "outsider:1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	deposes := func(secrets [][]byte) bool {
 		trust, err := peer.Trust(secrets)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if trust != nil {
 			trust.InsecureSkipVerify = true // the victim must reject the connection
 		}

@@ -2,7 +2,6 @@ package testcluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"sync"
@@ -19,12 +18,7 @@ func TestSlowDiskCostsTheLead(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	old := c.Leader()
-	var slow, fast *Node
-	for _, n := range c.Nodes {
-		if n != old {
-			slow, fast = fast, n
-		}
-	}
+	slow, fast := c.except(old)[0], c.except(old)[1]
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -42,12 +36,7 @@ func TestSlowDiskCostsTheLead(t *testing.T) {
 	old.SlowLog(300 * time.Millisecond)
 	slow.SlowLog(250 * time.Millisecond)
 	began := time.Now()
-	c.Await(10*time.Second, "the fast node to lead", func() error {
-		if !fast.Running().Consensus().IsLeader() {
-			return errors.New("it does not")
-		}
-		return nil
-	})
+	c.until(10*time.Second, "the fast node to lead", func() bool { return fast.Running().Consensus().IsLeader() })
 	t.Logf("leadership moved after %v", time.Since(began))
 	s := fast.Running().Replica().Status()
 	term := s.Term

@@ -1,7 +1,6 @@
 package testcluster
 
 import (
-	"errors"
 	"testing"
 	"time"
 
@@ -18,15 +17,8 @@ func TestClusterClockDoesNotLagAfterASlowStart(t *testing.T) {
 	put(t, c, n, "k", "v")
 	stopped := n.Stop()
 	n.SlowLog(slow)
-	if err := errors.Join(stopped, n.Start()); err != nil {
-		t.Fatal(err)
-	}
-	c.Await(time.Minute, "the leader's clock", func() error {
-		if n.Running().FSM().Stamp() == 0 {
-			return errors.New("it has not started")
-		}
-		return nil
-	})
+	must(t, stopped, n.Start())
+	c.until(time.Minute, "the leader's clock", func() bool { return n.Running().FSM().Stamp() != 0 })
 	n.SlowLog(0)
 	wall := time.Now()
 	if lag := wall.Sub(time.UnixMilli(int64(n.Running().FSM().Stamp()))); lag >= slow {

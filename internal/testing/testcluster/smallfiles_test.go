@@ -27,9 +27,7 @@ func flipAfter(t *testing.T, n *Node, pattern, marker string) {
 		t.Fatalf("%s has no %q: %v", pattern, marker, err)
 	}
 	b[at+len(marker)] ^= 2
-	if err := os.WriteFile(paths[0], b, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(paths[0], b, 0o600))
 }
 
 // smallFile names the byte of a file that a test changes.
@@ -42,9 +40,7 @@ func healSmallFiles(t *testing.T, c *Cluster, files []smallFile, before func(*No
 	for i, f := range files {
 		put(t, c, victim, fmt.Sprint("k", i), "v")
 		before(victim)
-		if err := victim.Stop(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, victim.Stop())
 		flipAfter(t, victim, f.pattern, f.marker)
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		err := victim.StartWithin(ctx)
@@ -72,9 +68,7 @@ func TestFaultEverySmallFileHeals(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	keyFile := filepath.Join(t.TempDir(), "key")
-	if err := os.WriteFile(keyFile, []byte("MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(keyFile, []byte("MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n"), 0o600))
 	c := StartWith(t, 3, seedOf(t), func(n *Node) { n.cfg.Badger.EncryptionKeyFile = keyFile })
 	healSmallFiles(t, c, []smallFile{
 		{"cluster.json", `"version":`}, {"node.json", `"version": `}, {"node.json", `"id": "`},
@@ -89,14 +83,10 @@ func TestRemovedNodeStaysOutWithACorruptIdentity(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	victim := c.Nodes[2]
-	if err := victim.Stop(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, victim.Stop())
 	c.Await(30*time.Second, "the removal of "+victim.ID, func() error {
-		a, err := c.Do(t.Context(), c.Nodes[0], Request{Method: http.MethodDelete, Path: "/v1/cluster/members/" + victim.ID})
-		if err == nil && a.Status != http.StatusNoContent {
-			err = fmt.Errorf("%d: %s", a.Status, a.Body)
-		}
+		remove := Request{Method: http.MethodDelete, Path: "/v1/cluster/members/" + victim.ID}
+		_, err := c.try(t.Context(), c.Nodes[0], remove, http.StatusNoContent)
 		return err
 	})
 	flipAfter(t, victim, "node.json", `"server_id": "`)

@@ -37,9 +37,7 @@ func startStalling(t *testing.T, nodes, keys int) *stalling {
 	t.Helper()
 	s := &stalling{Cluster: startSteady(t, nodes, seedOf(t), func(n *Node) { n.cfg.MaxInflightBytes = stalledBudget })}
 	out, err := s.Net.Listen(Client, Client+":2")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	// The network's buffers are in this process, too. A small window of HTTP/2 keeps them empty.
 	var h2 http.Protocols
 	h2.SetUnencryptedHTTP2(true)
@@ -49,7 +47,7 @@ func startStalling(t *testing.T, nodes, keys int) *stalling {
 	}}
 	t.Cleanup(s.client.CloseIdleConnections)
 	for i := range keys {
-		a := s.must(t, s.Leader(), Request{Method: http.MethodPut, Path: fmt.Sprintf("/v1/kv/big/%02d", i), Body: stalledValue(i)})
+		a := s.must(s.Leader(), Request{Method: http.MethodPut, Path: fmt.Sprintf("/v1/kv/big/%02d", i), Body: stalledValue(i)})
 		if s.revisions[i], err = strconv.Atoi(a.Header.Get("Sett-Revision")); err != nil {
 			t.Fatal(err)
 		}
@@ -57,34 +55,16 @@ func startStalling(t *testing.T, nodes, keys int) *stalling {
 	return s
 }
 
-func (s *stalling) must(t *testing.T, n *Node, r Request) Response {
-	t.Helper()
-	a, err := s.Do(t.Context(), n, r)
-	if err != nil || a.Status/100 != 2 {
-		t.Fatalf("%s %s: %d %.200s %v", r.Method, r.Path, a.Status, a.Body, err)
-	}
-	return a
-}
-
 // open returns when the headers of the response have arrived. The response stays open until ctx ends.
 func (s *stalling) open(ctx context.Context, t *testing.T, n *Node, r Request) (int, *bufio.Reader) {
 	t.Helper()
 	status, body, err := s.tryOpen(ctx, n, r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return status, body
 }
 
 func (s *stalling) tryOpen(ctx context.Context, n *Node, r Request) (int, *bufio.Reader, error) {
-	req, err := http.NewRequestWithContext(ctx, r.Method, "http://"+n.ID+":80"+r.Path, strings.NewReader(r.Body))
-	if err != nil {
-		return 0, nil, err
-	}
-	if r.Header != nil {
-		req.Header = r.Header
-	}
-	resp, err := s.client.Do(req)
+	resp, err := r.Open(ctx, s.client, n.url())
 	if err != nil {
 		return 0, nil, err
 	}
@@ -95,7 +75,7 @@ func (s *stalling) tryOpen(ctx context.Context, n *Node, r Request) (int, *bufio
 // gauge returns the value of a metric, or 0 if the node has none.
 func (s *stalling) gauge(t *testing.T, n *Node, name string) int {
 	t.Helper()
-	_, rest, _ := strings.Cut(string(s.must(t, n, Request{Method: http.MethodGet, Path: "/metrics?name[]=" + name}).Body), "\n"+name+" ")
+	_, rest, _ := strings.Cut(string(s.must(n, Request{Method: http.MethodGet, Path: "/metrics?name[]=" + name}).Body), "\n"+name+" ")
 	v, _ := strconv.ParseFloat(strings.TrimSpace(rest), 64)
 	return int(v)
 }
@@ -197,9 +177,9 @@ func TestStalledReadersTakeBoundedMemory(t *testing.T) {
 			if served.Load() == 0 || took > limit {
 				t.Error("want some responses, and less memory")
 			}
-			s.must(t, n, Request{Method: http.MethodPut, Path: "/v1/kv/other", Body: strings.Repeat("v", 100<<10)})
-			s.must(t, n, get("/v1/kv/other", "application/json"))
-			s.must(t, n, get("/v1/kv?keys_only=1", "*/*"))
+			s.must(n, Request{Method: http.MethodPut, Path: "/v1/kv/other", Body: strings.Repeat("v", 100<<10)})
+			s.must(n, get("/v1/kv/other", "application/json"))
+			s.must(n, get("/v1/kv?keys_only=1", "*/*"))
 		})
 	}
 }
@@ -209,7 +189,7 @@ func TestPageOfABigValueIsNotBuiltWhole(t *testing.T) {
 	const size = 4 << 20
 	s := startStalling(t, 1, 0)
 	n := s.Nodes[0]
-	s.must(t, n, Request{Method: http.MethodPut, Path: "/v1/kv/docs/big", Body: string(make([]byte, size))})
+	s.must(n, Request{Method: http.MethodPut, Path: "/v1/kv/docs/big", Body: string(make([]byte, size))})
 	before := liveHeap()
 	ctx, hangUp := context.WithCancel(t.Context())
 	defer hangUp()
@@ -229,7 +209,7 @@ func TestLongResponsesWaitForMemory(t *testing.T) {
 	t.Parallel()
 	s := startStalling(t, 1, 2)
 	n := s.Nodes[0]
-	s.must(t, n, Request{Method: http.MethodPut, Path: "/v1/kv/bigger", Body: strings.Repeat("b", 3<<20)})
+	s.must(n, Request{Method: http.MethodPut, Path: "/v1/kv/bigger", Body: strings.Repeat("b", 3<<20)})
 	waits := func(t *testing.T, begin func()) {
 		t.Helper()
 		s.awaitGauge(t, n, "sett_response_bytes", func() int { return 0 })
@@ -256,7 +236,7 @@ func TestLongResponsesWaitForMemory(t *testing.T) {
 			}
 		})
 	}
-	file := string(s.must(t, n, Request{Method: http.MethodGet, Path: "/v1/snapshot"}).Body)
+	file := string(s.must(n, Request{Method: http.MethodGet, Path: "/v1/snapshot"}).Body)
 	var restore sync.WaitGroup
 	defer restore.Wait()
 	waits(t, func() {
@@ -273,10 +253,8 @@ func TestLongResponsesWaitForMemory(t *testing.T) {
 func TestResultsBetweenNodesAreAdmitted(t *testing.T) {
 	t.Parallel()
 	s := startStalling(t, 2, 1)
-	leader, follower := s.Leader(), s.Nodes[0]
-	if follower == leader {
-		follower = s.Nodes[1]
-	}
+	leader := s.Leader()
+	follower := s.except(leader)[0]
 	write := Request{Method: http.MethodPost, Path: "/v1/txn?timeout=1m", Body: `{"then":[{"incr":{"key":"n"}},{"get":{"key":"big/00"}}]}`}
 	put(t, s.Cluster, follower, "n", "0")
 	for i, full := range []*Node{leader, follower} {
@@ -289,7 +267,7 @@ func TestResultsBetweenNodesAreAdmitted(t *testing.T) {
 		})
 		s.awaitGauge(t, full, "sett_responses_waiting", func() int { return 1 })
 		put(t, s.Cluster, follower, "small", "v")
-		if a := s.must(t, follower, Request{Method: http.MethodGet, Path: "/v1/kv/n"}); string(a.Body) != strconv.Itoa(i) {
+		if a := s.must(follower, Request{Method: http.MethodGet, Path: "/v1/kv/n"}); string(a.Body) != strconv.Itoa(i) {
 			t.Errorf("while %s has no memory, the counter is %s", full.ID, a.Body)
 		}
 		free()

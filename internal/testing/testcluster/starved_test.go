@@ -14,8 +14,8 @@ func TestSlowReadersOfBigValuesDoNotStopOtherStreams(t *testing.T) {
 	s := startStalling(t, 1, 1)
 	n := s.Nodes[0]
 	value := strings.Repeat("v", 20<<10)
-	rev := s.must(t, n, Request{Method: http.MethodPut, Path: "/v1/kv/app/config", Body: value}).Header.Get("Sett-Revision")
-	s.must(t, n, Request{Method: http.MethodPut, Path: "/v1/kv/app/config", Body: value})
+	rev := s.must(n, Request{Method: http.MethodPut, Path: "/v1/kv/app/config", Body: value}).Header.Get("Sett-Revision")
+	s.must(n, Request{Method: http.MethodPut, Path: "/v1/kv/app/config", Body: value})
 	defer s.hog(t, n)()
 	for name, r := range map[string]Request{
 		"watch":   {Path: "/v1/watch?prefix=app/&from=" + rev},

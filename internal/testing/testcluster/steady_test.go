@@ -2,11 +2,9 @@ package testcluster
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
-	"net/http"
 	"testing"
 	"time"
 
@@ -59,9 +57,7 @@ func elect(t *testing.T, c *Cluster, n *Node) {
 		return nil
 	})
 	out, err := c.Net.Listen("elector", "elector:1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer out.Close()
 	r := n.Running()
 	port := peer.Open(peer.Config{ServerID: "elector", ClusterID: r.Replica().ClusterID, Dial: out.DialContext, Logger: slog.New(slog.DiscardHandler)})
@@ -77,16 +73,4 @@ func elect(t *testing.T, c *Cluster, n *Node) {
 	if err := client.TimeoutNow("", "", stand, &raft.TimeoutNowResponse{}); err != nil {
 		t.Logf("%s waits for its timeout: %v", n.ID, err)
 	}
-}
-
-// insist sends a request that may be repeated, until the response is neither 503 nor 504, which an election causes.
-func (c *Cluster) insist(n *Node, r Request) (a Response) {
-	c.t.Helper()
-	c.Await(time.Minute, "a response to "+r.Method+" "+r.Path, func() (err error) {
-		if a, err = c.Do(c.t.Context(), n, r); err == nil && (a.Status == http.StatusServiceUnavailable || a.Status == http.StatusGatewayTimeout) {
-			err = fmt.Errorf("%d %s", a.Status, a.Body)
-		}
-		return err
-	})
-	return a
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/kv"
 )
 
@@ -33,21 +34,12 @@ func TestTokensThatEndDuringRequests(t *testing.T) {
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
 	put(t, c, c.Nodes[0], "k", "v")
-	admin := func(method, path, body string) {
-		t.Helper()
-		a, err := c.Do(t.Context(), c.Nodes[0], Request{Method: method, Path: "/v1/auth/" + path, Body: body, Header: as("admin")})
-		if err != nil || a.Status != http.StatusNoContent {
-			t.Fatalf("%s %s: %v %d %s", method, path, err, a.Status, a.Body)
-		}
-	}
-	admin("POST", "enable", fmt.Sprintf(`{"sha256":%q}`, hashOf("admin")))
-	admin("PUT", "policies/all", `{"prefixes":[{"prefix":"","rights":["read","write","watch"]}],"cluster":[]}`)
+	c.administer("POST", "enable", fmt.Sprintf(`{"sha256":%q}`, hashOf("admin")))
+	c.administer("PUT", "policies/all", `{"prefixes":[{"prefix":"","rights":["read","write","watch"]}],"cluster":[]}`)
 
 	// A node that joins has not applied yet that requests need a token.
 	joiner := addNode(t, c)
-	if err := joiner.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, joiner.Start())
 	for _, r := range []Request{
 		{Method: "PUT", Path: "/v1/kv/new?timeout=30s", Body: "v"}, {Method: "GET", Path: "/v1/kv/k?timeout=30s"},
 	} {
@@ -60,22 +52,17 @@ func TestTokensThatEndDuringRequests(t *testing.T) {
 	defer cancel()
 	open := func(method, path, token string, body io.Reader) *http.Response {
 		t.Helper()
-		req, err := http.NewRequestWithContext(ctx, method, "http://n1:80"+path, body)
-		if err != nil {
-			t.Fatal(err)
-		}
-		req.Header = as(token)
-		req.Header.Set("Content-Type", "application/x-ndjson")
-		resp, err := c.http.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
+		header := blackbox.Header("Authorization", "Bearer "+token, "Content-Type", "application/x-ndjson")
+		r := Request{Method: method, Path: path, Header: header, Stream: body}
+		resp, err := r.Open(ctx, c.http, c.Nodes[0].url())
+		must(t, err)
 		return resp
 	}
 
 	// A watch ends with its token.
 	end := time.Now().Add(3 * time.Second).UTC().Format(time.RFC3339Nano)
-	admin("PUT", "tokens/short", fmt.Sprintf(`{"policy":"all","sha256":%q,"expires_at":%q}`, hashOf("short"), end))
+	c.administer("PUT", "tokens/short",
+		fmt.Sprintf(`{"policy":"all","sha256":%q,"expires_at":%q}`, hashOf("short"), end))
 	watch := open("GET", "/v1/watch", "short", nil)
 	defer watch.Body.Close()
 	if b, err := io.ReadAll(watch.Body); err != nil || !strings.Contains(string(b), string(kv.CodeUnauthenticated)) {
@@ -83,18 +70,16 @@ func TestTokensThatEndDuringRequests(t *testing.T) {
 	}
 
 	// So does a bulk load.
-	admin("PUT", "tokens/loader", fmt.Sprintf(`{"policy":"all","sha256":%q}`, hashOf("loader")))
+	c.administer("PUT", "tokens/loader", fmt.Sprintf(`{"policy":"all","sha256":%q}`, hashOf("loader")))
 	body, lines := io.Pipe()
 	go func() {
 		_, _ = fmt.Fprintln(lines, `{"key":"first","value":"v"}`)
 		c.Await(30*time.Second, "the first line", func() error {
-			a, err := c.Do(ctx, c.Nodes[0], Request{Method: "GET", Path: "/v1/kv/first", Header: as("admin")})
-			if err == nil && a.Status != http.StatusOK {
-				err = fmt.Errorf("%d", a.Status)
-			}
+			first := Request{Method: "GET", Path: "/v1/kv/first", Header: as("admin")}
+			_, err := c.try(ctx, c.Nodes[0], first, http.StatusOK)
 			return err
 		})
-		admin("DELETE", "tokens/loader", "")
+		c.administer("DELETE", "tokens/loader", "")
 		_, _ = fmt.Fprintln(lines, `{"key":"second","value":"v"}`)
 		_ = lines.Close()
 	}()
@@ -111,11 +96,8 @@ func TestRetryAfterTokensAreEnabled(t *testing.T) {
 	c := Start(t, 1, seedOf(t))
 	send := func(method, path, token, body string) Response {
 		t.Helper()
-		a, err := c.Do(t.Context(), c.Nodes[0], Request{Method: method, Path: path, Body: body, Header: http.Header{"Authorization": {"Bearer " + token}, "Idempotency-Key": {path}}})
-		if err != nil || a.Status >= 300 {
-			t.Fatalf("%s %s: %v %d %s", method, path, err, a.Status, a.Body)
-		}
-		return a
+		header := blackbox.Header("Authorization", "Bearer "+token, "Idempotency-Key", path)
+		return c.must(c.Nodes[0], Request{Method: method, Path: path, Body: body, Header: header})
 	}
 	send("PUT", "/v1/auth/policies/all", "", `{"prefixes":[{"prefix":"","rights":["read","write"]}],"cluster":[]}`)
 	send("PUT", "/v1/auth/tokens/writer", "", fmt.Sprintf(`{"policy":"all","sha256":%q}`, hashOf("writer")))
@@ -130,17 +112,11 @@ func TestRetryAfterTokensAreEnabled(t *testing.T) {
 func TestRetryAfterItsTokenHasChanged(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 1, seedOf(t))
-	r := c.Nodes[0].Running().Replica()
 	c.Await(time.Minute, "the newest feature level", func() error { return levelOf(c.Nodes[0]) })
-	change := func(c kv.AccessChange) {
-		t.Helper()
-		if _, err := r.Own().ChangeAccess(t.Context(), c, kv.Idempotency{}, &kv.Trace{}); err != nil {
-			t.Fatal(err)
-		}
-	}
 	set := func(name, secret string) {
 		t.Helper()
-		change(kv.AccessChange{SetToken: &kv.Token{Name: name, Policy: "admin", Hash: kv.HashToken(secret)}})
+		token := kv.Token{Name: name, Policy: "admin", Hash: kv.HashToken(secret)}
+		changeAccess(t, c.Nodes[0], kv.AccessChange{SetToken: &token})
 	}
 	incr := func(key, secret, want string) {
 		t.Helper()
@@ -150,7 +126,8 @@ func TestRetryAfterItsTokenHasChanged(t *testing.T) {
 			t.Errorf("%s with the token %s: %v %d %s, want %s", key, secret, err, a.Status, a.Body, want)
 		}
 	}
-	change(kv.AccessChange{SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}}})
+	admin := kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}}
+	changeAccess(t, c.Nodes[0], kv.AccessChange{SetPolicy: &admin})
 
 	incr("created", "first", "1")
 	set("writer", "first")
@@ -162,13 +139,13 @@ func TestRetryAfterItsTokenHasChanged(t *testing.T) {
 	incr("rotated", "second", "1")
 
 	incr("revoked", "second", "1")
-	change(kv.AccessChange{DropToken: "writer"})
+	changeAccess(t, c.Nodes[0], kv.AccessChange{DropToken: "writer"})
 	incr("revoked", "second", "1")
 
 	incr("enabled", "third", "1")
 	set("writer", "third")
 	set("other", "other")
-	change(kv.AccessChange{Enable: true})
+	changeAccess(t, c.Nodes[0], kv.AccessChange{Enable: true})
 	incr("enabled", "third", "1")
 	incr("enabled", "other", "2") // each token has keys of its own
 }
@@ -186,14 +163,11 @@ func TestRetryWithNewToken(t *testing.T) {
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
 	leader := c.Leader()
-	followers := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n == leader })
+	followers := c.except(leader)
 	followers[0].SlowLog(time.Second)
-	_, err := leader.Running().Replica().Own().ChangeAccess(t.Context(), kv.AccessChange{
+	changeAccess(t, leader, kv.AccessChange{
 		SetPolicy: &kv.Policy{Name: "all"}, SetToken: &kv.Token{Name: "writer", Policy: "all", Hash: kv.HashToken("writer")},
-	}, kv.Idempotency{}, &kv.Trace{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	})
 	for _, n := range followers {
 		a, err := c.Do(t.Context(), n, Request{Method: "POST", Path: "/v1/kv/n?op=incr", Header: http.Header{"Authorization": {"Bearer writer"}, "Idempotency-Key": {"k"}}})
 		if err != nil || a.Status != http.StatusOK || string(a.Body) != "1" {
@@ -208,27 +182,16 @@ func TestEveryOperationNeedsAPermission(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 1, seedOf(t))
 	r := c.Nodes[0].Running().Replica()
-	p := kv.Policy{Name: "none"}
-	for _, change := range []kv.AccessChange{
-		{Enable: true, SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}}, SetToken: &kv.Token{Name: "admin", Policy: "admin", Hash: kv.HashToken("admin")}},
-		{SetPolicy: &p, SetToken: &kv.Token{Name: "t", Policy: p.Name, Hash: kv.HashToken("t")}},
-	} {
-		if _, err := r.Own().ChangeAccess(t.Context(), change, kv.Idempotency{}, &kv.Trace{}); err != nil {
-			t.Fatal(err)
-		}
-	}
+	enableTokens(t, c.Nodes[0])
+	changeAccess(t, c.Nodes[0], kv.AccessChange{
+		SetPolicy: &kv.Policy{Name: "none"}, SetToken: &kv.Token{Name: "t", Policy: "none", Hash: kv.HashToken("t")},
+	})
 	session, err := r.Session(t.Context(), "t")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	admin, err := r.Session(t.Context(), "admin")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	foreign, _, _, err := admin.Grant(t.Context(), 0, time.Hour, kv.Idempotency{}, &kv.Trace{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if list, _, _, err := session.Leases(t.Context(), 0, 10, &kv.Trace{}); len(list) > 0 || err != nil {
 		t.Errorf("Leases: %v, %v", list, err)
 	}
@@ -275,21 +238,13 @@ func TestPermissionsHoldOnAllNodesAtOnce(t *testing.T) {
 	t.Parallel()
 	seed := seedOf(t)
 	c := startSteady(t, 3, seed, func(n *Node) { n.heartbeat = 3 * steadyHeartbeat }) // hundreds of requests, and none may fail
-	change := func(n *Node, change kv.AccessChange) {
-		t.Helper()
-		if _, err := n.Running().Replica().Own().ChangeAccess(t.Context(), change, kv.Idempotency{}, &kv.Trace{}); err != nil {
-			t.Fatal(err)
-		}
-	}
 	put(t, c, c.Nodes[0], "a/k", "v")
-	change(c.Nodes[0], kv.AccessChange{
-		Enable: true, SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}}, SetToken: &kv.Token{Name: "admin", Policy: "admin", Hash: kv.HashToken("admin")},
-	})
+	enableTokens(t, c.Nodes[0])
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for round := range 60 {
 		token := fmt.Sprint("t", round)
 		rule := kv.Rule{Prefix: "a/", Rights: []kv.Permission{kv.PermissionRead, kv.PermissionWrite}}
-		change(c.Nodes[rng.IntN(3)], kv.AccessChange{SetPolicy: &kv.Policy{Name: "p", Rules: []kv.Rule{rule}}, SetToken: &kv.Token{Name: "t", Policy: "p", Hash: kv.HashToken(token)}})
+		changeAccess(t, c.Nodes[rng.IntN(3)], kv.AccessChange{SetPolicy: &kv.Policy{Name: "p", Rules: []kv.Rule{rule}}, SetToken: &kv.Token{Name: "t", Policy: "p", Hash: kv.HashToken(token)}})
 		expect := func(status ...int) {
 			t.Helper()
 			requests := []Request{{Method: "PUT", Path: "/v1/kv/a/k", Body: "v"}, {Method: "GET", Path: "/v1/kv/a/k"}}
@@ -303,10 +258,10 @@ func TestPermissionsHoldOnAllNodesAtOnce(t *testing.T) {
 		}
 		expect(http.StatusCreated, http.StatusNoContent, http.StatusOK)
 		if round%2 == 0 {
-			change(c.Nodes[rng.IntN(3)], kv.AccessChange{SetPolicy: &kv.Policy{Name: "p"}})
+			changeAccess(t, c.Nodes[rng.IntN(3)], kv.AccessChange{SetPolicy: &kv.Policy{Name: "p"}})
 			expect(http.StatusForbidden)
 		} else {
-			change(c.Nodes[rng.IntN(3)], kv.AccessChange{DropToken: "t"})
+			changeAccess(t, c.Nodes[rng.IntN(3)], kv.AccessChange{DropToken: "t"})
 			expect(http.StatusUnauthorized)
 		}
 	}
@@ -321,27 +276,14 @@ func TestRestoreEndsWithItsToken(t *testing.T) {
 	files, _ := c.backups(rng)
 	c.scribble(rng, 20)
 	old := c.content()
-	c.must(0, Request{Method: "POST", Path: "/v1/auth/enable", Body: fmt.Sprintf(`{"sha256":%q}`, hashOf("admin"))})
-	c.must(0, Request{Method: "PUT", Path: "/v1/auth/policies/backups", Body: `{"prefixes":[],"cluster":["snapshots"]}`, Header: as("admin")})
-	c.must(0, Request{Method: "PUT", Path: "/v1/auth/tokens/backups", Body: fmt.Sprintf(`{"policy":"backups","sha256":%q}`, hashOf("backups")), Header: as("admin")})
-	body := &half{r: bytes.NewReader(files), do: func() {
-		c.must(0, Request{Method: "DELETE", Path: "/v1/auth/tokens/backups", Header: as("admin")})
-	}}
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://n1:80/v1/snapshot", io.NopCloser(body))
-	if err != nil {
-		t.Fatal(err)
-	}
-	req.Header = as("backups")
-	resp, err := c.http.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusUnauthorized {
-		t.Errorf("the restore got the response %s", resp.Status)
-	}
-	c.must(0, Request{Method: "GET", Path: "/v1/kv?limit=1", Header: as("admin")}) // n1 has then applied all that was committed
-	a := c.must(0, Request{Method: "GET", Path: "/v1/status", Header: as("admin")})
+	c.administer("POST", "enable", fmt.Sprintf(`{"sha256":%q}`, hashOf("admin")))
+	c.administer("PUT", "policies/backups", `{"prefixes":[],"cluster":["snapshots"]}`)
+	c.administer("PUT", "tokens/backups", fmt.Sprintf(`{"policy":"backups","sha256":%q}`, hashOf("backups")))
+	body := &half{r: bytes.NewReader(files), do: func() { c.administer("DELETE", "tokens/backups", "") }}
+	restore := Request{Method: http.MethodPut, Path: "/v1/snapshot", Header: as("backups"), Stream: body}
+	c.must(c.Nodes[0], restore, http.StatusUnauthorized)
+	c.must(c.Nodes[0], Request{Method: "GET", Path: "/v1/kv?limit=1", Header: as("admin")}) // n1 has then applied all that was committed
+	a := c.must(c.Nodes[0], Request{Method: "GET", Path: "/v1/status", Header: as("admin")})
 	if !strings.Contains(string(a.Body), old) {
 		t.Errorf("the data was replaced: %s, want the hash %s", a.Body, old)
 	}

@@ -91,17 +91,14 @@ func (o *observer) stream(ctx context.Context, upTo *atomic.Uint64) error {
 	if !resume {
 		q += fmt.Sprintf("&from=%d", o.next)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+o.c.Nodes[o.node].ID+":80/v1/watch?"+q, nil)
-	if err != nil {
-		return err
-	}
+	req := Request{Method: http.MethodGet, Path: "/v1/watch?" + q, Header: http.Header{}}
 	if o.sse {
 		req.Header.Set("Accept", "text/event-stream")
 	}
 	if resume {
 		req.Header.Set("Last-Event-ID", o.lastID)
 	}
-	resp, err := o.c.http.Do(req)
+	resp, err := req.Open(ctx, o.c.http, o.c.Nodes[o.node].url())
 	if err != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -285,9 +282,7 @@ func TestWatchUnderFaults(t *testing.T) {
 	var want []*eventLine
 	for i := range c.Nodes {
 		ref := &observer{name: "reference", query: "prefix=&previous=1", previous: true, c: c, node: i, next: 1}
-		if err := ref.watch(ctx, &upTo); err != nil {
-			t.Fatal(err)
-		}
+		must(t, ref.watch(ctx, &upTo))
 		if i == 0 {
 			want = ref.events
 		}
@@ -339,7 +334,8 @@ func checkFold(t *testing.T, c *Cluster, events []*eventLine, upTo uint64) {
 		if e.Revision > upTo {
 			break
 		}
-		if delete(state, e.Key); e.Type == "put" {
+		delete(state, e.Key)
+		if e.Type == "put" {
 			state[e.Key] = e.Value
 		}
 	}
@@ -366,7 +362,8 @@ func checkPrevious(t *testing.T, events []*eventLine) {
 		if (before == nil) != (e.Previous == nil) || before != nil && (before.Value != e.Previous.Value || before.Version != e.Previous.Version) {
 			t.Errorf("%s: previous %+v, the event before was %v", e, e.Previous, before)
 		}
-		if state[e.Key] = e; e.Type != "put" {
+		state[e.Key] = e
+		if e.Type != "put" {
 			delete(state, e.Key)
 		}
 	}

@@ -1,0 +1,115 @@
+package testcluster
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/kv"
+)
+
+var must = check.Must
+
+// except returns the nodes other than n.
+func (c *Cluster) except(n *Node) []*Node {
+	return slices.DeleteFunc(slices.Clone(c.Nodes), func(other *Node) bool { return other == n })
+}
+
+// hasLogged reports whether the node's log contains text.
+func (n *Node) hasLogged(text string) bool { return bytes.Contains(n.log.tail(1<<20), []byte(text)) }
+
+// until is Await for a condition that needs no explanation.
+func (c *Cluster) until(limit time.Duration, what string, done func() bool) {
+	c.t.Helper()
+	c.Await(limit, what, func() error {
+		if !done() {
+			return errors.New("it has not happened")
+		}
+		return nil
+	})
+}
+
+// try is Do with an error unless the response has one of the statuses. If none is given, any below 300 will do.
+func (c *Cluster) try(ctx context.Context, n *Node, r Request, statuses ...int) (Response, error) {
+	a, err := c.Do(ctx, n, r)
+	if wanted := slices.Contains(statuses, a.Status) || len(statuses) == 0 && a.Status < 300; err == nil && !wanted {
+		err = fmt.Errorf("the response is %.300v", a)
+	}
+	if err != nil {
+		err = fmt.Errorf("%s %s through %s: %w", r.Method, r.Path, n.ID, err)
+	}
+	return a, err
+}
+
+// must is like try, but ends the test after an error.
+func (c *Cluster) must(n *Node, r Request, statuses ...int) Response {
+	c.t.Helper()
+	a, err := c.try(c.t.Context(), n, r, statuses...)
+	must(c.t, err)
+	return a
+}
+
+// attempt is try for a request that the caller repeats. It waits at most 5 s.
+func (c *Cluster) attempt(n *Node, r Request, statuses ...int) error {
+	ctx, cancel := context.WithTimeout(c.t.Context(), 5*time.Second)
+	defer cancel()
+	_, err := c.try(ctx, n, r, statuses...)
+	return err
+}
+
+// insist sends a request that may be repeated, until the response is neither 503 nor 504, which an election causes.
+func (c *Cluster) insist(n *Node, r Request) (a Response) {
+	c.t.Helper()
+	c.Await(time.Minute, "a response to "+r.Method+" "+r.Path, func() (err error) {
+		if a, err = c.Do(c.t.Context(), n, r); err == nil && a.Unavailable() {
+			err = errors.New(a.String())
+		}
+		return err
+	})
+	return a
+}
+
+// put writes a key through a node and retries until the write is acknowledged.
+func put(t *testing.T, c *Cluster, n *Node, key, value string) {
+	t.Helper()
+	write := Request{Method: http.MethodPut, Path: "/v1/kv/" + key, Body: value}
+	c.Await(20*time.Second, "a write of "+key, func() error { return c.attempt(n, write) })
+}
+
+// status returns the response of a node to GET /v1/status.
+func (c *Cluster) status(n *Node) (s kv.Status) {
+	c.t.Helper()
+	must(c.t, json.Unmarshal(c.must(n, Request{Method: http.MethodGet, Path: "/v1/status"}).Body, &s))
+	return s
+}
+
+// administer sends a change below /v1/auth/ through the first node, with the token "admin".
+func (c *Cluster) administer(method, path, body string) {
+	c.t.Helper()
+	r := Request{Method: method, Path: "/v1/auth/" + path, Body: body, Header: as("admin")}
+	c.must(c.Nodes[0], r, http.StatusNoContent)
+}
+
+// changeAccess changes tokens and policies at a node, without a token.
+func changeAccess(t *testing.T, n *Node, change kv.AccessChange) {
+	t.Helper()
+	_, err := own(n).ChangeAccess(t.Context(), change, kv.Idempotency{}, &kv.Trace{})
+	must(t, err)
+}
+
+// enableTokens makes requests need a token. The token "admin" may manage tokens and policies.
+func enableTokens(t *testing.T, n *Node) {
+	t.Helper()
+	changeAccess(t, n, kv.AccessChange{
+		Enable:    true,
+		SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}},
+		SetToken:  &kv.Token{Name: "admin", Policy: "admin", Hash: kv.HashToken("admin")},
+	})
+}

@@ -6,14 +6,13 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"slices"
+	"sync/atomic"
 	"text/tabwriter"
 	"time"
 
-	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/testing/procs"
 )
 
@@ -35,14 +34,14 @@ func (b *bigOptions) declare() {
 	flag.DurationVar(&b.sample, "sample", 0, "with -big: end each scan and backup after this time; 0 reads all data")
 }
 
-func (b *bigOptions) chosen() bool { return b.gigabytes != 0 || b.catchUp != 0 }
-
 // bigStore is one node that is filled in steps.
 type bigStore struct {
 	options
-	dir  string
-	node *bigNode
-	data dataset
+	cluster *cluster
+	node    *procs.Node
+	pid     atomic.Int64 // of the node
+	client  *client.Client
+	data    dataset
 	// loaded is the cost of the load since the last report.
 	loaded cost
 	rows   []bigRow
@@ -61,18 +60,19 @@ func measureBig(ctx context.Context, o options) (err error) {
 	if b := o.big; b.valueBytes < 1 || min(b.gigabytes, b.catchUp) < 0 || b.memoryMiB < 0 || b.beside < 0 {
 		return errors.New("-big-value-size must be positive, and -big, -catch-up, -memory and -beside must not be negative")
 	}
-	s := &bigStore{options: o, data: dataset{valueBytes: o.big.valueBytes}}
-	if s.dir, err = os.MkdirTemp("", "sett-bench"); err != nil {
+	one := store{name: "sett", path: o.sett, memoryMiB: o.big.memoryMiB, profiled: true}
+	s := &bigStore{options: o}
+	s.data = dataset{prefix: "big/", valueBytes: o.big.valueBytes, grow: randomBytes, binary: true}
+	if s.cluster, err = one.start(ctx, 1); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, procs.CgroupOf(s.dir).Remove(), os.RemoveAll(s.dir)) }()
-	if s.node, err = s.startNode("node1", "--bootstrap-expect", "1"); err != nil {
+	defer s.cluster.stop()
+	s.node = s.cluster.nodes[0]
+	s.pid.Store(int64(s.node.Pid()))
+	if s.client, err = dial(s.node.URL); err != nil {
 		return err
 	}
-	defer s.node.kill()
-	if _, err := timeToReady(ctx, s.node.url, time.Now()); err != nil {
-		return err
-	}
+	defer s.client.Close()
 	type stage struct {
 		gigabytes float64
 		measure   func(context.Context, float64) error
@@ -94,16 +94,15 @@ func measureBig(ctx context.Context, o options) (err error) {
 
 // fill loads keys in ascending order until their values have the given size.
 func (s *bigStore) fill(ctx context.Context, gigabytes float64) error {
-	first := s.data.keys
-	if s.data.keys = max(1, int(gigabytes*1e9)/s.data.valueBytes); s.data.keys == first {
+	s.data.first, s.data.keys = s.data.keys, max(1, int(gigabytes*1e9)/s.data.valueBytes)
+	if s.data.keys == s.data.first {
 		return nil
 	}
-	c, err := s.node.observe(func() (int, error) {
-		got, err := s.node.client.Load(ctx, s.data.lines(first))
-		return int(got.Applied), err
-	})
+	stop := observe(&s.pid)
+	_, err := s.data.load(ctx, s.client)
+	c := stop(s.data.keys - s.data.first)
 	if err != nil {
-		return fmt.Errorf("load: %w", err)
+		return err
 	}
 	s.loaded.add(c)
 	fmt.Printf("%g GB: %d more keys loaded in %v\n", gigabytes, c.count, c.took.Round(time.Second))
@@ -117,7 +116,9 @@ func (s *bigStore) measureOperations(ctx context.Context, gigabytes float64) err
 		name string
 		run  func(context.Context) (count int, err error)
 	}{{"scan, a key", s.scan}, {"backup, a key", s.backup}, {"random get", s.readRandomly}, {"restart after kill -9", s.restart}} {
-		c, err := s.node.observe(func() (int, error) { return op.run(ctx) })
+		stop := observe(&s.pid)
+		count, err := op.run(ctx)
+		c := stop(count)
 		if err != nil {
 			return fmt.Errorf("%s: %w", op.name, err)
 		}
@@ -130,66 +131,37 @@ func (s *bigStore) measureOperations(ctx context.Context, gigabytes float64) err
 // readRandomly reads random keys, one after another, and compares their values.
 func (s *bigStore) readRandomly(ctx context.Context) (count int, err error) {
 	for end := time.Now().Add(s.duration); err == nil && time.Now().Before(end); count++ {
-		err = s.data.checkRandom(ctx, s.node.client)
+		err = s.data.checkRandom(ctx, s.client)
 	}
 	return count, err
 }
 
 func (s *bigStore) scan(ctx context.Context) (keys int, err error) {
-	var lines lineCounter
-	_, whole, err := s.download(ctx, "/v1/kv", &lines)
-	if !whole {
-		return int(lines), err
+	got, err := download(ctx, s.node.URL+"/v1/kv", streamed, s.big.sample)
+	if got.whole && got.lines <= s.data.keys { // the last line has no key
+		return 0, fmt.Errorf("got %d lines for %d keys", got.lines, s.data.keys)
 	}
-	if int(lines) <= s.data.keys { // the last line has no key
-		return 0, fmt.Errorf("got %d lines for %d keys", lines, s.data.keys)
-	}
-	return s.data.keys, nil
+	return min(got.lines, s.data.keys), err
 }
 
 func (s *bigStore) backup(ctx context.Context) (keys int, err error) {
-	size, whole, err := s.download(ctx, "/v1/snapshot", io.Discard)
-	if keys = int(size) / s.data.valueBytes; whole && keys < s.data.keys {
-		return 0, fmt.Errorf("got %d bytes for %d keys", size, s.data.keys)
+	got, err := download(ctx, s.node.URL+"/v1/snapshot", streamed, s.big.sample)
+	if keys = got.size / s.data.valueBytes; got.whole && keys < s.data.keys {
+		return 0, fmt.Errorf("got %d bytes for %d keys", got.size, s.data.keys)
 	}
 	return min(keys, s.data.keys), err
 }
 
-// download copies a response to w. whole is false after an error, or if -sample has ended it.
-func (s *bigStore) download(ctx context.Context, path string, w io.Writer) (size int64, whole bool, err error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.node.url+path, http.NoBody)
-	if err != nil {
-		return 0, false, err
-	}
-	req.Header.Set("Accept", "application/x-ndjson, */*") // a scan is then one stream
-	resp, err := blackbox.Do(req)
-	if err != nil {
-		return 0, false, err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return 0, false, fmt.Errorf("GET %s: %s", path, resp.Status)
-	}
-	for began := time.Now(); err == nil && (s.big.sample == 0 || time.Since(began) < s.big.sample); {
-		var n int64
-		n, err = io.CopyN(w, resp.Body, 16<<20)
-		size += n
-	}
-	if errors.Is(err, io.EOF) {
-		return size, true, nil
-	}
-	return size, false, err
-}
-
 func (s *bigStore) restart(ctx context.Context) (int, error) {
-	s.node.kill()
-	if err := s.node.start(); err != nil {
+	s.node.Kill()
+	if err := s.node.Start(); err != nil {
 		return 0, err
 	}
-	if _, err := timeToReady(ctx, s.node.url, time.Now()); err != nil {
+	s.pid.Store(int64(s.node.Pid()))
+	if err := awaitReady(ctx, s.node); err != nil {
 		return 0, err
 	}
-	return 1, s.data.checkRandom(ctx, s.node.client)
+	return 1, s.data.checkRandom(ctx, s.client)
 }
 
 func (s *bigStore) print() {

@@ -5,71 +5,25 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/settkv/sett/internal/cli/bench"
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/procs"
 )
 
-// server is a process of Sett or etcd that can be killed and started again.
-type server struct {
-	path string
-	args []string
-	dir  string // of its data
-	log  string
-	url  string // of Sett's HTTP API
-	etcd string // URL of etcd's API
-	cmd  *exec.Cmd
-}
-
-func (s *server) start() error {
-	log, err := os.OpenFile(s.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = log.Close() }() // the process has its own copy
-	s.cmd = exec.Command(s.path, s.args...)
-	s.cmd.Stdout, s.cmd.Stderr = log, log
-	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C must reach only this program
-	return s.cmd.Start()
-}
-
-// confine makes the next starts of s happen in a control group with so much memory. The group is below that of the run, which
-// is named after the parent of s.dir.
-func (s *server) confine(mebibytes int) error {
-	run := procs.CgroupOf(filepath.Dir(s.dir))
-	if err := run.Create(); err != nil && !errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("make a control group, which needs root: %w", err)
-	}
-	group := filepath.Join(string(run), filepath.Base(s.dir))
-	if err := os.Mkdir(group, 0o755); err != nil {
-		return err
-	}
-	// A node reads its limit at its start, so it must begin in the group.
-	s.path, s.args = "sh", append([]string{"-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, group, s.path}, s.args...)
-	return procs.Cgroup(group).Limit(mebibytes << 20)
-}
-
-func (s *server) kill() {
-	_ = s.cmd.Process.Kill() // an error means that it has ended already
-	_ = s.cmd.Wait()         // the error reports the kill
-}
-
 // store describes how to run Sett or etcd.
 type store struct {
 	name, path string
 	isEtcd     bool
 	flags      []string
-	memoryMiB  int // of each node's control group; 0 for none
+	memoryMiB  int    // of each node's control group; 0 for none
+	profiled   bool   // the nodes serve profiles
+	certs      string // the directory of the nodes' certificate; empty without TLS
 	// access has the TLS settings and the token that clients need.
 	access bench.Target
 }
@@ -77,8 +31,8 @@ type store struct {
 // cluster is a store that runs on loopback.
 type cluster struct {
 	store
-	data    string
-	servers []*server
+	data  string
+	nodes []*procs.Node
 }
 
 // start starts a new cluster and waits until each node responds to a linearizable read.
@@ -92,77 +46,90 @@ func (s store) start(ctx context.Context, nodes int) (_ *cluster, err error) {
 			c.stop()
 		}
 	}()
-	servers, err := c.newServers(nodes)
-	if err != nil {
-		return nil, err
-	}
-	for _, server := range servers {
-		if s.memoryMiB > 0 {
-			if err := server.confine(s.memoryMiB); err != nil {
-				return nil, err
-			}
+	for range nodes {
+		if _, err := c.add(); err != nil {
+			return nil, err
 		}
-		if err := server.start(); err != nil {
+	}
+	for _, n := range c.nodes {
+		n.AddFlags("--bootstrap-expect", strconv.Itoa(nodes), "--join", procs.Join(c.nodes), "--etcd-addr", n.EtcdAddr)
+		n.AddFlags(s.flags...)
+		if err := c.startNode(n); err != nil {
 			return nil, fmt.Errorf("start %s (make bench or make bench-etcd builds it): %w", s.path, err)
 		}
-		c.servers = append(c.servers, server)
 	}
 	return c, c.awaitReady(ctx)
 }
 
+// add adds a node that is not started yet.
+func (c *cluster) add() (*procs.Node, error) {
+	n, err := procs.NewNode(c.path, fmt.Sprint("node", len(c.nodes)+1), c.data)
+	if err != nil {
+		return nil, err
+	}
+	c.nodes = append(c.nodes, n)
+	if c.certs != "" {
+		n.UseTLS(c.certs)
+	}
+	if c.profiled {
+		debug, err := procs.FreeAddrs(1)
+		if err != nil {
+			return nil, err
+		}
+		n.AddFlags("--debug-addr", debug[0])
+		fmt.Printf("%s serves profiles at http://%s/debug/pprof/\n", n.ID, debug[0])
+	}
+	return n, c.confine(n, c.memoryMiB)
+}
+
+// confine makes the next starts of n happen in a control group with so much memory, unless that is 0.
+func (c *cluster) confine(n *procs.Node, mebibytes int) (err error) {
+	if mebibytes == 0 {
+		return nil
+	}
+	run := procs.CgroupOf(c.data)
+	if err := run.Create(); err != nil && !errors.Is(err, os.ErrExist) {
+		return fmt.Errorf("make a control group, which needs root: %w", err)
+	}
+	n.Cgroup, err = run.Child(n.ID, mebibytes<<20)
+	return err
+}
+
+func (c *cluster) startNode(n *procs.Node) error {
+	if !c.isEtcd {
+		return n.Start()
+	}
+	peers := mapped(c.nodes, func(n *procs.Node) string { return n.ID + "=http://" + n.RaftAddr })
+	return n.StartWithArgs([]string{
+		"-name", n.ID, "-data-dir", n.Dir, "-initial-cluster", strings.Join(peers, ","),
+		"-client", etcdURL(n), "-peer", "http://" + n.RaftAddr,
+	})
+}
+
+func etcdURL(n *procs.Node) string { return strings.Replace(n.URL, n.HTTPAddr, n.EtcdAddr, 1) }
+
 func (c *cluster) awaitReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	for _, server := range c.servers {
+	for _, n := range c.nodes {
 		t := c.target(bench.HTTP)
-		t.Endpoints, t.Timeout = []string{c.endpoint(server, t.API)}, time.Second
+		t.Endpoints, t.Timeout = []string{c.endpoint(n, t.API)}, time.Second
 		if err := blackbox.Await(ctx, c.name+" is ready", func(ctx context.Context) error { return bench.Check(ctx, t, bench.Load{}) }); err != nil {
-			log, _ := os.ReadFile(server.log) // the error is reported without it otherwise
-			return fmt.Errorf("%w\n%s", err, log)
+			return fmt.Errorf("%w\n%s", err, n.Output())
 		}
 	}
 	return nil
 }
 
-func (c *cluster) newServers(nodes int) ([]*server, error) {
-	const httpPort, etcdPort, peerPort, gossipPort, portsOfNode = 0, 1, 2, 3, 4
-	ports, err := procs.FreePorts(portsOfNode * nodes)
-	if err != nil {
-		return nil, err
-	}
-	address := func(node, kind int) string { return "127.0.0.1:" + strconv.Itoa(ports[node*portsOfNode+kind]) }
-	name := func(node int) string { return "node" + strconv.Itoa(node+1) }
-	scheme := "http://"
-	if c.access.TLS != nil {
-		scheme = "https://"
-	}
-	var gossip, peers []string
-	for i := range nodes {
-		gossip, peers = append(gossip, address(i, gossipPort)), append(peers, name(i)+"=http://"+address(i, peerPort))
-	}
-	servers := make([]*server, nodes)
-	for i := range servers {
-		dir := filepath.Join(c.data, name(i))
-		s := &server{path: c.path, dir: dir, log: dir + ".log", url: scheme + address(i, httpPort), etcd: scheme + address(i, etcdPort)}
-		s.args = []string{
-			"serve", "--id", name(i), "--data-dir", dir, "--bootstrap-expect", strconv.Itoa(nodes), "--join", strings.Join(gossip, ","),
-			"--http-addr", address(i, httpPort), "--etcd-addr", address(i, etcdPort), "--raft-addr", address(i, peerPort), "--gossip-addr", gossip[i],
-		}
-		if c.isEtcd {
-			s.args = []string{"-name", name(i), "-data-dir", dir, "-initial-cluster", strings.Join(peers, ","), "-client", s.etcd, "-peer", "http://" + address(i, peerPort)}
-		}
-		s.args = append(s.args, c.flags...)
-		servers[i] = s
-	}
-	return servers, nil
-}
-
 // stop kills the nodes and removes their data. An error can only leave temporary files.
 func (c *cluster) stop() {
-	for _, s := range c.servers {
-		s.kill()
+	for _, n := range c.nodes {
+		defer n.Release()
+		if n.Process != nil {
+			n.Kill()
+		}
 		for _, name := range []string{"raft", "state"} { // in memory mode, links to directories in memory
-			if target, err := os.Readlink(filepath.Join(s.dir, name)); err == nil {
+			if target, err := os.Readlink(filepath.Join(n.Dir, name)); err == nil {
 				_ = os.RemoveAll(target)
 			}
 		}
@@ -171,17 +138,15 @@ func (c *cluster) stop() {
 	_ = os.RemoveAll(c.data)
 }
 
-func (c *cluster) pids() []int {
-	return mapped(c.servers, func(s *server) int { return s.cmd.Process.Pid })
-}
+func (c *cluster) pids() []int { return mapped(c.nodes, func(n *procs.Node) int { return n.Pid() }) }
 
-func (c *cluster) urls() []string { return c.target(bench.HTTP).Endpoints }
+func (c *cluster) urls() []string { return procs.URLs(c.nodes) }
 
-func (c *cluster) endpoint(s *server, api bench.API) string {
+func (c *cluster) endpoint(n *procs.Node, api bench.API) string {
 	if c.isEtcd || api.IsEtcd() {
-		return s.etcd
+		return etcdURL(n)
 	}
-	return s.url
+	return n.URL
 }
 
 // target returns the way to c through api. For etcd, its Go client stands in for Sett's APIs: with shared connections for
@@ -196,11 +161,11 @@ func (c *cluster) target(api bench.API) bench.Target {
 	default:
 		t.API = bench.Etcd
 	}
-	t.Endpoints = mapped(c.servers, func(s *server) string { return c.endpoint(s, api) })
+	t.Endpoints = mapped(c.nodes, func(n *procs.Node) string { return c.endpoint(n, api) })
 	return t
 }
 
-// sortLeaderFirst moves the leader to the front of c.servers. A lone client asks the first node, and is faster at the leader.
+// sortLeaderFirst moves the leader to the front of c.nodes. A lone client asks the first node, and is faster at the leader.
 func (c *cluster) sortLeaderFirst(ctx context.Context) error {
 	client, err := bench.DialEtcd(c.target(bench.SharedEtcd))
 	if err != nil {
@@ -210,18 +175,16 @@ func (c *cluster) sortLeaderFirst(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	return blackbox.Await(ctx, c.name+" has a leader", func(ctx context.Context) error {
-		i := slices.IndexFunc(c.servers, func(s *server) bool { return leads(ctx, client, s) })
+		i := slices.IndexFunc(c.nodes, func(n *procs.Node) bool {
+			status, err := client.Status(ctx, etcdURL(n))
+			return err == nil && status.Leader == status.Header.MemberId
+		})
 		if i < 0 {
 			return errors.New("no node leads")
 		}
-		c.servers[0], c.servers[i] = c.servers[i], c.servers[0]
+		c.nodes[0], c.nodes[i] = c.nodes[i], c.nodes[0]
 		return nil
 	})
-}
-
-func leads(ctx context.Context, client *clientv3.Client, s *server) bool {
-	status, err := client.Status(ctx, s.etcd)
-	return err == nil && status.Leader == status.Header.MemberId
 }
 
 // pair has the two clusters of a comparison. Ratios are the first by the second.

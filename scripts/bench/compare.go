@@ -34,7 +34,7 @@ func (c *cluster) observe(ctx context.Context, round func(begin func()) (bench.S
 	s.loadCPU = (cpuTime(self) - s.loadCPU) / time.Duration(s.Count)
 	for _, pid := range pids {
 		s.anonBytes += float64((memoryOf(pid, "RssAnon:")+memoryOf(pid, "RssShmem:"))<<10) / float64(len(pids))
-		s.lazyBytes += float64(kilobytesIn(pid, "smaps_rollup", "LazyFree:")<<10) / float64(len(pids))
+		s.lazyBytes += float64(lazyFreeOf(pid)<<10) / float64(len(pids))
 	}
 	c.awaitQuiet(ctx, 5*time.Second)
 	s.nodeCPU = (cpuTime(pids) - s.nodeCPU) / time.Duration(s.Count)
@@ -103,6 +103,11 @@ func (o options) side(s series) side {
 			return r.Stats, err
 		})
 	}}
+}
+
+// compare runs a workload on both clusters in turn, and returns the rounds of each.
+func (o options) compare(ctx context.Context, p pair, api bench.API, w workload) ([][]sample, error) {
+	return alternate(ctx, w.String(), o.rounds, mapped(p[:], func(c *cluster) side { return o.side(c.series(api, w)) }))
 }
 
 // prepare creates the keys in both clusters, and warms them up with puts: the first use of memory is slow.
@@ -183,6 +188,14 @@ func failures(rounds []sample) (sum int64) {
 func median(values []float64) float64 {
 	sorted := slices.Sorted(slices.Values(values))
 	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+}
+
+// quantile returns the value below which the share q of the values lies, or 0 if there are none.
+func quantile[T int | time.Duration](values []T, q float64) T {
+	if len(values) == 0 {
+		return 0
+	}
+	return slices.Sorted(slices.Values(values))[min(int(q*float64(len(values))), len(values)-1)]
 }
 
 // ratios returns ours divided by theirs for each round.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
@@ -78,9 +77,9 @@ func (c *comparison) compareRounds(ctx context.Context, p pair, title string, ro
 				if err != nil {
 					return bench.Stats{}, err
 				}
-				perSecond, n := float64(count)/time.Since(began).Seconds(), len(took)
-				slices.Sort(took)
-				return bench.Stats{Count: int64(count), PerSecond: perSecond, P50: took[n/2], P99: took[n*99/100], P999: took[n*999/1000]}, nil
+				s := bench.Stats{Count: int64(count), PerSecond: float64(count) / time.Since(began).Seconds()}
+				s.P50, s.P99, s.P999 = quantile(took, 0.5), quantile(took, 0.99), quantile(took, 0.999)
+				return s, nil
 			})
 		}}
 	}))

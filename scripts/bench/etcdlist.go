@@ -18,15 +18,13 @@ const (
 func listKey(i int) string { return fmt.Sprintf("%s%09d", listPrefix, i) }
 
 // measureList compares paged lists of many keys.
-func (c *comparison) measureList(ctx context.Context) error {
-	return withPair(ctx, c.stores, 3, func(p pair) error {
-		for _, cl := range p {
-			if err := c.fillList(ctx, cl); err != nil {
-				return err
-			}
+func (c *comparison) measureList(ctx context.Context, p pair) error {
+	for _, cl := range p {
+		if err := c.fillList(ctx, cl); err != nil {
+			return err
 		}
-		return c.compareRounds(ctx, p, "keys of a paged list", c.list)
-	})
+	}
+	return c.compareRounds(ctx, p, "keys of a paged list", c.list)
 }
 
 func (o options) fillList(ctx context.Context, c *cluster) error {

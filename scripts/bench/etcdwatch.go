@@ -17,16 +17,14 @@ type watchLoad struct {
 }
 
 // measureWatches compares the creation of watches, and their events.
-func (c *comparison) measureWatches(ctx context.Context) error {
+func (c *comparison) measureWatches(ctx context.Context, p pair) error {
 	own := watchLoad{nodes: 3, watchers: c.watchers, keys: c.watchers, events: 4, valueBytes: c.valueBytes}
 	same := own
 	same.keys, same.events = 1, 128
-	return withPair(ctx, c.stores, own.nodes, func(p pair) error {
-		return errors.Join(
-			c.compareRounds(ctx, p, "new watches", own.create),
-			c.compareRounds(ctx, p, "events, a key for each watch", own.deliver),
-			c.compareRounds(ctx, p, "events, one key for all", same.deliver))
-	})
+	return errors.Join(
+		c.compareRounds(ctx, p, "new watches", own.create),
+		c.compareRounds(ctx, p, "events, a key for each watch", own.deliver),
+		c.compareRounds(ctx, p, "events, one key for all", same.deliver))
 }
 
 func (l watchLoad) key(node, i int) string { return fmt.Sprintf("watch/%d/%09d", node, i%l.keys) }

@@ -15,50 +15,45 @@ import (
 )
 
 // measureIdleCPU measures the CPU time of clusters that have keys and no clients.
-func (c *comparison) measureIdleCPU(ctx context.Context) error {
-	return withPair(ctx, c.stores, 3, func(p pair) error {
-		for _, cl := range p {
-			if _, err := bench.Fill(ctx, cl.target(bench.Go), c.load(put, 1)); err != nil {
-				return err
-			}
+func (c *comparison) measureIdleCPU(ctx context.Context, p pair) error {
+	for _, cl := range p {
+		if _, err := bench.Fill(ctx, cl.target(bench.Go), c.load(put, 1)); err != nil {
+			return err
 		}
-		sleep.For(ctx, 2*c.duration)
-		// The kernel counts in steps of 10 ms, so there is one long round.
-		began, before := time.Now(), mapped(p[:], func(cl *cluster) time.Duration { return cpuTime(cl.pids()) })
-		if !sleep.For(ctx, time.Duration(c.rounds)*c.duration) {
-			return ctx.Err()
-		}
-		v := verdict{label: "CPU of three idle nodes, of one core", goal: goal{atMost: 2, own: true}, format: func(v float64) string { return fmt.Sprintf("%.1f %%", v) }}
-		for i, cl := range p {
-			v.rounds[i] = []float64{100 * (cpuTime(cl.pids()) - before[i]).Seconds() / time.Since(began).Seconds()}
-		}
-		c.table = append(c.table, v)
-		return nil
-	})
+	}
+	sleep.For(ctx, 2*c.duration)
+	// The kernel counts in steps of 10 ms, so there is one long round.
+	began, before := time.Now(), mapped(p[:], func(cl *cluster) time.Duration { return cpuTime(cl.pids()) })
+	if !sleep.For(ctx, time.Duration(c.rounds)*c.duration) {
+		return ctx.Err()
+	}
+	v := verdict{label: "CPU of three idle nodes, of one core", goal: goal{atMost: 2, own: true}, format: func(v float64) string { return fmt.Sprintf("%.1f %%", v) }}
+	for i, cl := range p {
+		v.rounds[i] = []float64{100 * (cpuTime(cl.pids()) - before[i]).Seconds() / time.Since(began).Seconds()}
+	}
+	c.table = append(c.table, v)
+	return nil
 }
 
 // measureMemory measures the anonymous memory of nodes with many keys, under puts and gets.
-func (c *comparison) measureMemory(ctx context.Context) error {
+func (c *comparison) measureMemory(ctx context.Context, p pair) error {
 	o := c.options
 	o.keys = o.memoryKeys
-	return withPair(ctx, c.stores, 3, func(p pair) error {
-		// The warm-up also pushes the big entries of the fill out of the log that etcd keeps in memory.
-		if err := o.prepare(ctx, p); err != nil {
-			return err
-		}
-		work := workload{op: mixed, clients: manyClients}
-		all, err := alternate(ctx, work.String(), o.rounds, mapped(p[:], func(cl *cluster) side { return o.side(cl.series(bench.HTTP, work)) }))
-		if err != nil {
-			return err
-		}
-		mebibytes := func(v float64) string { return fmt.Sprintf("%.0f MiB", v/(1<<20)) }
-		used := figure{func(s sample) float64 { return s.anonBytes - s.lazyBytes }, mebibytes}
-		resident := figure{func(s sample) float64 { return s.anonBytes }, mebibytes}
-		c.table = append(c.table,
-			newVerdict(fmt.Sprintf("memory of a node that is not file cache, %d keys", o.keys), used, goal{atMost: 1}, all[0], all[1]),
-			newVerdict("the same with freed pages that the kernel has not taken", resident, goal{}, all[0], all[1]))
-		return nil
-	})
+	// The warm-up also pushes the big entries of the fill out of the log that etcd keeps in memory.
+	if err := o.prepare(ctx, p); err != nil {
+		return err
+	}
+	all, err := o.compare(ctx, p, bench.HTTP, workload{op: mixed, clients: manyClients})
+	if err != nil {
+		return err
+	}
+	mebibytes := func(v float64) string { return fmt.Sprintf("%.0f MiB", v/(1<<20)) }
+	used := figure{func(s sample) float64 { return s.anonBytes - s.lazyBytes }, mebibytes}
+	resident := figure{func(s sample) float64 { return s.anonBytes }, mebibytes}
+	c.table = append(c.table,
+		newVerdict(fmt.Sprintf("memory of a node that is not file cache, %d keys", o.keys), used, goal{atMost: 1}, all[0], all[1]),
+		newVerdict("the same with freed pages that the kernel has not taken", resident, goal{}, all[0], all[1]))
+	return nil
 }
 
 // measureColdGets measures gets from one node of each store whose data is three times its memory.
@@ -73,10 +68,10 @@ func (c *comparison) measureColdGets(ctx context.Context) error {
 		}
 		for _, cl := range p {
 			cl.awaitQuiet(ctx, time.Minute)
-			s := cl.servers[0]
-			s.kill()
-			s.path, s.args = "env", append([]string{fmt.Sprintf("GOMEMLIMIT=%dMiB", memoryMiB/2), s.path}, s.args...)
-			if err := s.confine(memoryMiB); err != nil {
+			n := cl.nodes[0]
+			n.Kill()
+			n.Env = append(n.Env, fmt.Sprintf("GOMEMLIMIT=%dMiB", memoryMiB/2))
+			if err := cl.confine(n, memoryMiB); err != nil {
 				return err
 			}
 		}
@@ -84,7 +79,7 @@ func (c *comparison) measureColdGets(ctx context.Context) error {
 			return err
 		}
 		for _, cl := range p {
-			if err := cl.servers[0].start(); err != nil {
+			if err := cl.startNode(cl.nodes[0]); err != nil {
 				return err
 			}
 			if err := cl.awaitReady(ctx); err != nil {
@@ -92,8 +87,7 @@ func (c *comparison) measureColdGets(ctx context.Context) error {
 			}
 			cl.awaitQuiet(ctx, time.Minute)
 		}
-		work := workload{op: getLinearizable, clients: clients}
-		all, err := alternate(ctx, work.String(), o.rounds, mapped(p[:], func(cl *cluster) side { return o.side(cl.series(bench.HTTP, work)) }))
+		all, err := o.compare(ctx, p, bench.HTTP, workload{op: getLinearizable, clients: clients})
 		if err == nil {
 			c.table = append(c.table, newVerdict(fmt.Sprintf("gets from 820 MB in %d MiB", memoryMiB), throughput, goal{}, all[0], all[1]))
 		}
@@ -102,38 +96,36 @@ func (c *comparison) measureColdGets(ctx context.Context) error {
 }
 
 // measurePods puts the same pods into one node of each store, and measures their whole data directories.
-func (c *comparison) measurePods(ctx context.Context) error {
-	return withPair(ctx, c.stores, 1, func(p pair) error {
-		began := time.Now()
-		count, size, err := putPods(ctx, p, int64(c.podMegabytes)*1e6)
+func (c *comparison) measurePods(ctx context.Context, p pair) error {
+	began := time.Now()
+	count, size, err := putPods(ctx, p, int64(c.podMegabytes)*1e6)
+	if err != nil {
+		return err
+	}
+	fmt.Printf("%d pods of %d bytes on average, put into both stores in %v; MB on the disk %v later:\n", count, size/count, time.Since(began).Round(time.Second), c.rest)
+	if !sleep.For(ctx, c.rest) {
+		return ctx.Err()
+	}
+	v := verdict{label: fmt.Sprintf("data directory for %d MB of pods", c.podMegabytes), goal: goal{atMost: 0.4}, format: func(v float64) string { return fmt.Sprintf("%.0f MB", v/1e6) }}
+	for i, cl := range p {
+		dir, log := cl.nodes[0].Dir, "raft"
+		if cl.isEtcd {
+			log = "member/wal"
+		}
+		all, err := diskBytes(dir)
 		if err != nil {
 			return err
 		}
-		fmt.Printf("%d pods of %d bytes on average, put into both stores in %v; MB on the disk %v later:\n", count, size/count, time.Since(began).Round(time.Second), c.rest)
-		if !sleep.For(ctx, c.rest) {
-			return ctx.Err()
+		logBytes, err := diskBytes(filepath.Join(dir, log))
+		if err != nil {
+			return err
 		}
-		v := verdict{label: fmt.Sprintf("data directory for %d MB of pods", c.podMegabytes), goal: goal{atMost: 0.4}, format: func(v float64) string { return fmt.Sprintf("%.0f MB", v/1e6) }}
-		for i, cl := range p {
-			dir, log := cl.servers[0].dir, "raft"
-			if cl.isEtcd {
-				log = "member/wal"
-			}
-			all, err := diskBytes(dir)
-			if err != nil {
-				return err
-			}
-			logBytes, err := diskBytes(filepath.Join(dir, log))
-			if err != nil {
-				return err
-			}
-			fmt.Printf("  %-6s %6d, of which the Raft log has %d\n", cl.name, all/1e6, logBytes/1e6)
-			v.rounds[i] = []float64{float64(all)}
-		}
-		fmt.Println()
-		c.table = append(c.table, v)
-		return nil
-	})
+		fmt.Printf("  %-6s %6d, of which the Raft log has %d\n", cl.name, all/1e6, logBytes/1e6)
+		v.rounds[i] = []float64{float64(all)}
+	}
+	fmt.Println()
+	c.table = append(c.table, v)
+	return nil
 }
 
 // putPods puts pods of at least wantBytes together. As Kubernetes does, it uses etcd's client and one request for each.

@@ -12,6 +12,7 @@ import (
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/cli/bench"
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // activity is what a cluster has done since its start.
@@ -20,15 +21,15 @@ type activity struct {
 	entries, term, renewals uint64
 	writtenBytes            uint64
 	cpu                     time.Duration
-	leader                  *server
+	leader                  *procs.Node
 }
 
 func activityOf(ctx context.Context, c *cluster) (activity, error) {
 	a := activity{at: time.Now(), cpu: cpuTime(c.pids())}
-	for _, s := range c.servers {
-		st, statusErr := blackbox.FetchStatus(ctx, s.url)
-		renewals, _, metricErr := blackbox.Metric(ctx, s.url, "sett_lease_renewals_total")
-		written, ioErr := bytesWritten(s.cmd.Process.Pid)
+	for _, s := range c.nodes {
+		st, statusErr := blackbox.FetchStatus(ctx, s.URL)
+		renewals, _, metricErr := blackbox.Metric(ctx, s.URL, "sett_lease_renewals_total")
+		written, ioErr := bytesWritten(s.Pid())
 		if err := errors.Join(statusErr, metricErr, ioErr); err != nil {
 			return a, err
 		}
@@ -88,7 +89,7 @@ func measureLeases(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	leader.kill()
+	leader.Kill()
 	sleep.For(ctx, o.leaseTTL*3/2) // a lease that is no longer renewed has ended by then
 	list, err := clients[0].Leases(ctx)
 	if err != nil {
@@ -111,7 +112,7 @@ func measureLeases(ctx context.Context, o options) error {
 }
 
 // watchRenewals prints what c does for the time to live of a lease, and returns its leader.
-func watchRenewals(ctx context.Context, o options, c *cluster) (*server, error) {
+func watchRenewals(ctx context.Context, o options, c *cluster) (*procs.Node, error) {
 	sleep.For(ctx, o.leaseTTL/2) // the nodes finish their work on the grants
 	before, err := activityOf(ctx, c)
 	if err != nil {

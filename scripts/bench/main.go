@@ -42,7 +42,7 @@ type options struct {
 	restartKeys   int
 	dataKeys      int
 	steps         string
-	flat          int
+	flat          float64
 	big           bigOptions
 	secure        bool
 	idle          int
@@ -79,7 +79,7 @@ func main() {
 	flag.IntVar(&o.restartKeys, "restart", 0, "measure only the restart after kill -9, with this many keys")
 	flag.IntVar(&o.dataKeys, "data", 0, "measure only operations on much data, with this many keys: loads, streams, pages, watches, expiry")
 	flag.StringVar(&o.steps, "steps", "load,stream,pages,watched,expiry", "with -data: the operations to measure")
-	flag.IntVar(&o.flat, "flat", 0, "measure only memory while this many gigabytes are streamed in and out")
+	flag.Float64Var(&o.flat, "flat", 0, "measure only memory while this many gigabytes are streamed in and out")
 	flag.BoolVar(&o.secure, "secure", false, "compare a cluster with secret, TLS and tokens with one without, in alternate rounds")
 	o.big.declare()
 	flag.IntVar(&o.disk, "disk", 0, "measure only disk use while this many megabytes are put, overwritten and deleted")
@@ -108,48 +108,6 @@ func main() {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
-}
-
-func run(ctx context.Context, o options) error {
-	if o.restartKeys > 0 {
-		return measureRestart(ctx, o)
-	}
-	if o.etcd != "" || o.against != "" {
-		return measureParts(ctx, o)
-	}
-	if o.secure {
-		return measureSecure(ctx, o)
-	}
-	if o.big.chosen() {
-		return measureBig(ctx, o)
-	}
-	if o.tuning != "" {
-		return measureTuning(ctx, o, strings.Split(o.tuning, "|"))
-	}
-	urls := strings.Split(o.endpoints, ",")
-	var pids []int
-	if o.endpoints == "" {
-		c, err := o.store().start(ctx, 3)
-		if err != nil {
-			return err
-		}
-		defer c.stop()
-		urls, pids = c.urls(), c.pids()
-		printMemory("empty store", pids)
-	}
-	switch {
-	case o.dataKeys > 0:
-		return measureData(ctx, o, urls, pids)
-	case o.flat > 0:
-		return measureFlat(ctx, o, urls, pids)
-	case o.disk > 0 && o.overwrites > 0:
-		return measureOverwrites(ctx, o, urls)
-	case o.disk > 0:
-		return measureDisk(ctx, o, urls, pids)
-	case o.idle > 0:
-		return measureIdle(ctx, o, urls, pids)
-	}
-	return measureAlone(ctx, o, urls, pids)
 }
 
 // store returns the Sett that is measured.

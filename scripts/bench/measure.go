@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/settkv/sett/internal/cli/bench"
@@ -44,21 +45,39 @@ func runLoad(ctx context.Context, t bench.Target, l bench.Load) (bench.Result, e
 	return r, err
 }
 
-func (o options) putsPerSecond(ctx context.Context, urls []string) (float64, error) {
-	r, err := runLoad(ctx, bareHTTP(urls), o.load(put, o.clients[len(o.clients)-1]))
-	return r.PerSecond, err
+// inBackground runs a load until stop is called.
+func inBackground(ctx context.Context, t bench.Target, l bench.Load) (stop func() (bench.Result, error)) {
+	ctx, cancel := context.WithCancel(ctx)
+	l.Duration = 24 * time.Hour
+	run := sync.OnceValues(func() (bench.Result, error) { return bench.Run(ctx, t, l) })
+	go func() { _, _ = run() }() // stop returns the result
+	return func() (bench.Result, error) {
+		cancel()
+		return run()
+	}
+}
+
+// mostClients returns the last number of -clients.
+func (o options) mostClients() int { return o.clients[len(o.clients)-1] }
+
+func (s site) puts(ctx context.Context) (bench.Result, error) {
+	return runLoad(ctx, bareHTTP(s.urls), s.load(put, s.mostClients()))
+}
+
+func describe(r bench.Result) string {
+	return fmt.Sprintf("%.0f/s, p50 %v, p99 %v, %d errors", r.PerSecond, short(r.P50), short(r.P99), r.Errors)
 }
 
 // measureAlone prints throughput and latencies of each operation.
-func measureAlone(ctx context.Context, o options, urls []string, pids []int) error {
-	if _, err := bench.Fill(ctx, bareHTTP(urls), o.load(put, 1)); err != nil {
+func (s site) measureAlone(ctx context.Context) error {
+	if _, err := bench.Fill(ctx, bareHTTP(s.urls), s.load(put, 1)); err != nil {
 		return err
 	}
-	fmt.Printf("%d nodes, values of %d bytes, %v each, closed loop, clients spread over all nodes\n\n", len(urls), o.valueBytes, o.duration)
+	fmt.Printf("%d nodes, values of %d bytes, %v each, closed loop, clients spread over all nodes\n\n", len(s.urls), s.valueBytes, s.duration)
 	fmt.Printf("%-22s %8s %10s %9s %9s %9s %9s %8s\n", "operation", "clients", "ops/s", "p50", "p99", "p99.9", "max", "errors")
-	for _, clients := range o.clients {
+	for _, clients := range s.clients {
 		for _, op := range []operation{put, getLinearizable, getLeader, getStale} {
-			r, err := runLoad(ctx, bareHTTP(urls), o.load(op, clients))
+			r, err := runLoad(ctx, bareHTTP(s.urls), s.load(op, clients))
 			if err != nil {
 				return err
 			}
@@ -66,7 +85,7 @@ func measureAlone(ctx context.Context, o options, urls []string, pids []int) err
 		}
 	}
 	fmt.Println()
-	printMemory("after the load", pids)
+	printMemory("after the load", s.pids)
 	return nil
 }
 

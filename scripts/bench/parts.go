@@ -14,14 +14,27 @@ const defaultParts = "http,go,kv,chart,idle,memory,disk"
 // part is a measurement with clusters of its own, so that it does not pay for the background work of another.
 type part struct {
 	name    string
-	measure func(*comparison, context.Context) error
+	measure measurement
 }
+
+type measurement func(*comparison, context.Context) error
 
 func ownParts() []part {
 	return []part{
-		{"idle", (*comparison).measureIdleCPU}, {"memory", (*comparison).measureMemory}, {"disk", (*comparison).measurePods},
-		{"watch", (*comparison).measureWatches}, {"list", (*comparison).measureList}, {"cold", (*comparison).measureColdGets},
+		{"idle", onPair(3, (*comparison).measureIdleCPU)},
+		{"memory", onPair(3, (*comparison).measureMemory)},
+		{"disk", onPair(1, (*comparison).measurePods)},
+		{"watch", onPair(3, (*comparison).measureWatches)},
+		{"list", onPair(3, (*comparison).measureList)},
+		{"cold", (*comparison).measureColdGets},
 		{"leases", func(c *comparison, ctx context.Context) error { return measureLeases(ctx, c.options) }},
+	}
+}
+
+// onPair returns a measurement that gets a new cluster of each store, with so many nodes.
+func onPair(nodes int, measure func(*comparison, context.Context, pair) error) measurement {
+	return func(c *comparison, ctx context.Context) error {
+		return withPair(ctx, c.stores, nodes, func(p pair) error { return measure(c, ctx, p) })
 	}
 }
 

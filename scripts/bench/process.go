@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io/fs"
 	"os"
@@ -10,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/settkv/sett/internal/base/sleep"
 )
 
 // cpuTime returns the CPU time that the processes have used so far, or 0 without /proc.
@@ -32,23 +35,47 @@ func cpuTime(pids []int) time.Duration {
 	return sum
 }
 
-// memoryOf returns a value of a process's status in KiB, or 0 if it can't be read.
-func memoryOf(pid int, name string) int { return kilobytesIn(pid, "status", name) }
-
-func kilobytesIn(pid int, file, name string) int {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
-	if err != nil {
-		return 0
+// cpuMeter returns a function that returns the CPU time of the processes since its last call.
+func cpuMeter(pids []int) func() time.Duration {
+	last := cpuTime(pids)
+	return func() time.Duration {
+		before := last
+		last = cpuTime(pids)
+		return last - before
 	}
-	for line := range strings.Lines(string(status)) {
-		if kb, ok := strings.CutPrefix(line, name); ok {
-			n, err := strconv.Atoi(strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(kb), "kB")))
-			if err == nil {
-				return n
+}
+
+// sampleMemory calls read at an interval until stop is called. stop returns the results that were above 0.
+func sampleMemory(interval time.Duration, read func() int) (stop func() []int) {
+	ctx, cancel := context.WithCancel(context.Background())
+	result := make(chan []int)
+	go func() {
+		var samples []int
+		for sleep.For(ctx, interval) {
+			if kb := read(); kb > 0 {
+				samples = append(samples, kb)
 			}
 		}
+		result <- samples
+	}()
+	return func() []int {
+		cancel()
+		return <-result
 	}
-	return 0
+}
+
+// memoryOf returns a value of a process's status in KiB, or 0 if it can't be read.
+func memoryOf(pid int, name string) int { return numberIn(pid, "status", name) }
+
+// lazyFreeOf returns the KiB that a process has freed, and that stay resident until the kernel needs them.
+func lazyFreeOf(pid int) int { return numberIn(pid, "smaps_rollup", "LazyFree:") }
+
+// numberIn returns the number after name in a file about a process, or 0 if it can't be read.
+func numberIn(pid int, file, name string) (n int) {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
+	_, rest, _ := strings.Cut(string(text), "\n"+name)
+	_, _ = fmt.Sscan(rest, &n)
+	return n
 }
 
 func printMemory(when string, pids []int) {

@@ -2,18 +2,16 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"os"
-	"strings"
-	"sync"
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/cli/bench"
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // measureRestart writes o.restartKeys keys to three nodes, kills nodes with SIGKILL during more writes, starts them
@@ -24,19 +22,15 @@ func measureRestart(ctx context.Context, o options) error {
 		return err
 	}
 	defer c.stop()
-	servers, urls := c.servers, c.urls()
-	began := time.Now()
+	urls, began := c.urls(), time.Now()
 	if err := fill(ctx, o, urls); err != nil {
 		return err
 	}
 	took := time.Since(began)
 	fmt.Printf("%d keys of %d bytes loaded in %v, %.0f a second\n", o.restartKeys, o.valueBytes, took.Round(time.Second), float64(o.restartKeys)/took.Seconds())
-	for _, round := range []struct {
-		what    string
-		victims []*server
-	}{{"one of three", servers[:1]}, {"all three", servers}} {
-		if err := restartAll(ctx, o, round.victims, urls); err != nil {
-			return fmt.Errorf("%s: %w", round.what, err)
+	for _, victims := range []int{1, 3} {
+		if err := restartAll(ctx, o, c.nodes[:victims], urls); err != nil {
+			return fmt.Errorf("%d of 3 nodes: %w", victims, err)
 		}
 	}
 	st, err := blackbox.FetchStatus(ctx, urls[0])
@@ -51,71 +45,63 @@ func measureRestart(ctx context.Context, o options) error {
 }
 
 // restartAll kills the victims under load, starts them again and measures the time until they are ready.
-func restartAll(ctx context.Context, o options, victims []*server, urls []string) error {
-	load, stop := context.WithCancel(ctx)
-	defer stop()
-	var wg sync.WaitGroup
+func restartAll(ctx context.Context, o options, victims []*procs.Node, urls []string) error {
 	const clients = 16
-	o.duration = time.Hour // until stop is called
-	var loadErr error
-	wg.Go(func() { _, loadErr = bench.Run(load, bareHTTP(urls), o.load(put, clients)) })
+	stop := inBackground(ctx, bareHTTP(urls), o.load(put, clients))
 	sleep.For(ctx, 3*time.Second)
-	for _, s := range victims {
-		s.kill()
+	for _, n := range victims {
+		n.Kill()
 	}
-	stop()
-	wg.Wait()
-	if loadErr != nil {
-		return loadErr
+	if _, err := stop(); err != nil {
+		return err
 	}
 	cache := "cold"
 	if err := dropPageCache(); err != nil {
 		cache = "warm (" + err.Error() + ")"
 	}
-	ready := make([]time.Duration, len(victims))
-	errs := make([]error, len(victims))
-	began := time.Now()
-	for i, s := range victims {
-		if err := s.start(); err != nil {
+	var g errgroup.Group
+	began, ready := time.Now(), make([]time.Duration, len(victims))
+	for i, n := range victims {
+		if err := n.Start(); err != nil {
 			return err
 		}
-		wg.Go(func() { ready[i], errs[i] = timeToReady(ctx, s.url, began) })
+		g.Go(func() error {
+			err := awaitReady(ctx, n)
+			ready[i] = time.Since(began).Round(time.Millisecond)
+			return err
+		})
 	}
-	wg.Wait()
-	if err := errors.Join(errs...); err != nil {
+	if err := g.Wait(); err != nil {
 		return err
 	}
-	texts := make([]string, len(ready))
-	for i, d := range ready {
-		texts[i] = d.Round(time.Millisecond).String()
-	}
-	fmt.Printf("kill -9 of %d of %d under load, started again, page cache %s: ready after %s\n", len(victims), len(urls), cache, strings.Join(texts, ", "))
+	fmt.Printf("kill -9 of %d of %d under load, started again, page cache %s: ready after %v\n", len(victims), len(urls), cache, ready)
 	return nil
 }
 
-func timeToReady(ctx context.Context, url string, began time.Time) (time.Duration, error) {
+// awaitReady is like blackbox.AwaitReady, but asks often enough for a measurement.
+func awaitReady(ctx context.Context, n *procs.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		if _, err := blackbox.Fetch(ctx, http.MethodGet, url+"/readyz"); err == nil {
-			return time.Since(began), nil
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return 0, fmt.Errorf("%s is not ready: %w", url, ctx.Err())
+	for blackbox.Ready(ctx, n.URL) != nil {
+		if !sleep.For(ctx, 10*time.Millisecond) {
+			return fmt.Errorf("%s is not ready: %w", n.URL, ctx.Err())
 		}
 	}
+	return nil
 }
 
 // fill loads o.restartKeys keys in portions, through each node in turn.
 func fill(ctx context.Context, o options, urls []string) error {
 	const portion = 500_000
 	for i := 0; i*portion < o.restartKeys; i++ {
-		l := lines{prefix: fmt.Sprintf("restart/%05d/", i), keys: min(portion, o.restartKeys-i*portion), valueBytes: o.valueBytes}
-		if _, err := bulk(ctx, urls[i%len(urls)], l); err != nil {
+		c, err := dial(urls[i%len(urls)])
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		data := dataset{prefix: "restart/", valueBytes: o.valueBytes}
+		data.first, data.keys = i*portion, min((i+1)*portion, o.restartKeys)
+		if _, err := data.load(ctx, c); err != nil {
 			return err
 		}
 	}

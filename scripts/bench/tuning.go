@@ -1,13 +1,10 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"strings"
-	"syscall"
 	"time"
 )
 
@@ -20,7 +17,7 @@ var tunedNames = [len(tuned{})]string{"load", "load/cpu", "put/cpu", "get/cpu", 
 
 // measureTuning measures a node for each line of settings, and prints the figures as multiples of those of the first
 // line, which should be empty for the defaults. A line has flags of sett serve.
-func measureTuning(ctx context.Context, o options, settings []string) error {
+func measureTuning(ctx context.Context, o options) error {
 	fmt.Printf("one node, %d keys with values of %d bytes, loaded twice; seconds, microseconds for a put and a get, MiB; then ratios\n\n", o.keys, o.valueBytes)
 	row := func(cells []string, line string) {
 		for _, c := range cells {
@@ -30,7 +27,7 @@ func measureTuning(ctx context.Context, o options, settings []string) error {
 	}
 	row(tunedNames[:], "settings")
 	var base tuned
-	for i, line := range settings {
+	for i, line := range strings.Split(o.tuning, "|") {
 		t, err := measureSettings(ctx, o, strings.Fields(line))
 		if err != nil {
 			return fmt.Errorf("%s: %w", line, err)
@@ -56,57 +53,44 @@ func measureSettings(ctx context.Context, o options, flags []string) (t tuned, e
 		return t, err
 	}
 	defer c.stop()
-	s, pids := c.servers[0], c.pids()
-	began, cpu := time.Now(), cpuTime(pids)
-	used := func() float64 { // CPU seconds since the last call
-		before := cpu
-		cpu = cpuTime(pids)
-		return (cpu - before).Seconds()
+	n := c.nodes[0]
+	loader, err := dial(n.URL)
+	if err != nil {
+		return t, err
 	}
-	for round := range 2 {
-		if err := loadDocuments(ctx, s.url, o, uint64(round)); err != nil {
+	defer loader.Close()
+	began, cpu := time.Now(), cpuMeter(c.pids())
+	for round := range uint64(2) {
+		if _, err := o.documents(round).load(ctx, loader); err != nil {
 			return t, err
 		}
 	}
-	t[0], t[1] = time.Since(began).Seconds(), used()
+	t[0], t[1] = time.Since(began).Seconds(), cpu().Seconds()
 	for i, op := range []operation{put, getStale} {
 		r, err := runLoad(ctx, bareHTTP(c.urls()), o.load(op, 16))
 		if err != nil {
 			return t, err
 		}
-		t[2+i] = 1e6 * used() / float64(r.Count)
+		t[2+i] = 1e6 * cpu().Seconds() / float64(r.Count)
 	}
-	t[4] = float64(memoryOf(pids[0], "VmHWM:")) / 1024
-	if err := s.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+	t[4] = float64(memoryOf(n.Pid(), "VmHWM:")) / 1024
+	if err := n.Stop(); err != nil {
 		return t, err
 	}
-	if err := s.cmd.Wait(); err != nil {
-		return t, err
-	}
-	size, err := diskBytes(s.dir)
+	size, err := diskBytes(n.Dir)
 	t[5] = float64(size) / (1 << 20)
 	return t, err
 }
 
-// loadDocuments puts all keys of a measurement with values that compress as well as typical documents.
-func loadDocuments(ctx context.Context, url string, o options, seed uint64) error {
+// documents returns all keys of a measurement with values that compress as well as typical documents.
+func (o options) documents(seed uint64) dataset {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	words := make([]string, 500)
 	for i := range words {
 		words[i] = fmt.Sprintf("%x", rng.Uint64()>>(32+rng.IntN(24)))
 	}
-	r, w := io.Pipe()
-	go func() {
-		b := bufio.NewWriterSize(w, 1<<20)
-		var value []byte
-		for i := range o.keys {
-			for value = value[:0]; len(value) < o.valueBytes; {
-				value = append(append(value, words[rng.IntN(len(words))]...), ' ')
-			}
-			fmt.Fprintf(b, `{"key":"bench/%09d","value":"%s"}`+"\n", i, value[:o.valueBytes]) // Flush returns the error
-		}
-		w.CloseWithError(b.Flush())
-	}()
-	_, err := sendLines(ctx, url, r)
-	return err
+	addWord := func(value []byte, rng *rand.Rand) []byte {
+		return append(append(value, words[rng.IntN(len(words))]...), ' ')
+	}
+	return dataset{prefix: "bench/", keys: o.keys, valueBytes: o.valueBytes, seed: seed, grow: addWord}
 }

@@ -74,6 +74,3 @@ func (a access) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	return a.Transport.RoundTrip(req)
 }
-
-// Do sends a request through Client.
-func Do(req *http.Request) (*http.Response, error) { return Client().Do(req) }

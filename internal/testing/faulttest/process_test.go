@@ -136,7 +136,11 @@ func newClusterOf(t *testing.T, bin string, args ...string) *cluster {
 var threeIDs = []string{"n1", "n2", "n3"}
 
 // emptyCluster returns a cluster without nodes.
-func emptyCluster(t *testing.T) *cluster { return &cluster{Cluster: procs.NewCluster(t, "", 0), t: t} }
+func emptyCluster(t *testing.T) *cluster {
+	t.Helper()
+	must(t, certificates()) // package blackbox reads them once, at its first request with or without TLS
+	return &cluster{Cluster: procs.NewCluster(t, "", 0), t: t}
+}
 
 // nodesAdded counts the nodes of all tests.
 var nodesAdded atomic.Int64
@@ -144,7 +148,6 @@ var nodesAdded atomic.Int64
 // add adds a node with TLS, and with the cluster's secret if there is one. It is not started yet.
 func (c *cluster) add(bin, id string) *node {
 	c.t.Helper()
-	c.must(certificates())
 	n := c.Add(bin, id)
 	n.GID = 1000*os.Getpid() + int(nodesAdded.Add(1)%1000) // so that a firewall rule left by a killed test harms no other one
 	n.UseTLS(filepath.Join(work, "first"))

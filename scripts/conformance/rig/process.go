@@ -2,57 +2,25 @@ package rig
 
 import (
 	"context"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
+
+	procs "github.com/settkv/sett/scripts/conformance/rig/_procs"
 )
 
 // patience bounds every wait. It only turns a hang into a failure.
 const patience = 3 * time.Minute
 
-// Process is a program that runs until Kill is called or the test ends.
-type Process struct {
-	cmd *exec.Cmd
-	log string
-}
+// Process is a program that runs until Kill is called or the test ends. Its process group ends with it.
+type Process = procs.Process
 
 // Spawn starts cmd. If the test fails, it shows the end of the output.
 func Spawn(t *testing.T, cmd *exec.Cmd) *Process {
 	t.Helper()
-	log, err := os.CreateTemp(t.TempDir(), "log")
-	Must(t, err)
-	defer log.Close()
-	if cmd.SysProcAttr == nil {
-		cmd.SysProcAttr = &syscall.SysProcAttr{}
-	}
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr.Setpgid, cmd.SysProcAttr.Pdeathsig = log, log, true, syscall.SIGKILL
-	Must(t, cmd.Start())
-	p := &Process{cmd: cmd, log: log.Name()}
-	t.Cleanup(func() {
-		if p.Kill(); t.Failed() {
-			out := p.Output()
-			t.Logf("%s:\n%s", cmd, out[max(0, len(out)-4000):])
-		}
-	})
-	return p
-}
-
-// Kill ends the process and its group with SIGKILL.
-func (p *Process) Kill() {
-	if p.cmd.ProcessState == nil {
-		_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
-		_ = p.cmd.Wait()
-	}
-}
-
-// Output returns what the process has printed.
-func (p *Process) Output() string {
-	b, _ := os.ReadFile(p.log)
-	return string(b)
+	return procs.Spawn(t, cmd)
 }
 
 // Must fails the test if err is not nil.

@@ -111,9 +111,9 @@ var ours = map[string][]string{
 	"kv":                          {},
 
 	// A cluster in one process for tests, and its network, which injects faults.
-	"internal/testing/testcluster": {"node", "config", "cluster", "internal/testing/blackbox", "internal/testing/faultnet", "internal/testing/histories", "internal/base/sleep"},
+	"internal/testing/testcluster": {"internal/testing/procs", "internal/testing/check", "node", "config", "cluster", "internal/testing/blackbox", "internal/testing/faultnet", "internal/testing/histories", "internal/base/sleep"},
 	"internal/testing/faultnet":    {},
-	"internal/testing/histories":   {"internal/base/sleep"},
+	"internal/testing/histories":   {"internal/testing/blackbox", "internal/base/sleep"},
 
 	// The examples use only what users can import.
 	"examples":          {},
@@ -126,20 +126,22 @@ var ours = map[string][]string{
 	// Keeps tests away from cloud accounts and metadata services.
 	"internal/testing/nocloud": {},
 	// Small databases for the tests of internal/storage.
-	"internal/testing/badgertest": {"internal/storage/dbdir", "internal/testing/crash"},
+	"internal/testing/badgertest": {"internal/testing/check", "internal/storage/dbdir", "internal/testing/crash"},
 	// Simulates crashes.
 	"internal/testing/crash": {},
+	"internal/testing/procs": {},
+	"internal/testing/check": {},
 
 	// Tests that use Sett as a user does, and their tools.
-	"internal/testing/blackbox":    {"internal/base/sleep"},
+	"internal/testing/blackbox":    {"internal/testing/procs", "internal/base/sleep"},
 	"internal/testing/compat":      {"internal/testing/blackbox"},
 	"internal/testing/faulttest":   {"client", "internal/base/sleep", "internal/testing/blackbox", "internal/testing/histories"},
 	"internal/testing/faultdisk":   {"internal/base/sleep"},
-	"internal/testing/soak":        {"client", "kv", "wire", "internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/base/sleep"},
+	"internal/testing/soak":        {"internal/testing/procs", "client", "kv", "wire", "internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/base/sleep"},
 	"scripts/soak":                 {"internal/testing/soak"},
 	"internal/testing/importrules": {},
-	"scripts/bench":                {"internal/cli/bench", "client", "kv", "internal/testing/nocloud", "internal/testing/blackbox", "internal/base/sleep"},
-	"scripts/smoke":                {"internal/testing/blackbox", "client", "kv"},
+	"scripts/bench":                {"internal/testing/procs", "internal/cli/bench", "client", "kv", "internal/testing/nocloud", "internal/testing/blackbox", "internal/base/sleep"},
+	"scripts/smoke":                {"internal/testing/procs", "internal/testing/blackbox", "client", "kv"},
 }
 
 // oursInTests lists the packages that only the test files of a package may import.
@@ -147,7 +149,7 @@ var oursInTests = map[string][]string{
 	"examples":                     {"client", "kv", "internal/testing/blackbox"},
 	"client":                       {"internal/testing/faultnet"},
 	"cmd/sett":                     {"internal/testing/blackbox", "internal/testing/faultnet", "internal/testing/crash"},
-	everywhere:                     {"internal/testing/long", "internal/testing/nocloud"},
+	everywhere:                     {"internal/testing/long", "internal/testing/nocloud", "internal/testing/check", "internal/testing/procs"},
 	"internal/front/tracing":       {"config", "node", "internal/testing/testnode"},
 	"internal/front/locks":         {"replica", "internal/base/sleep", "internal/testing/testnode"},
 	"internal/front/gate":          {"config", "httpapi", "node", "internal/testing/testnode"},
@@ -219,7 +221,7 @@ var doors = map[string]map[string]reach{
 	"github.com/hashicorp/go-msgpack/codec":     {"raftstore": oneFile},
 	"github.com/grpc-ecosystem/grpc-gateway/v2": {"internal/front/etcdapi": oneFile},
 	"github.com/google/btree":                   {"fsm": anywhere},
-	"golang.org/x/sync/errgroup":                {"replica": oneFile, "internal/cli/bench": anywhere, "scripts/bench": anywhere, "internal/cli/backups": oneFile, "internal/testing/testcluster": inTests},
+	"golang.org/x/sync/errgroup":                {"replica": oneFile, "internal/testing/blackbox": oneFile, "internal/cli/bench": anywhere, "scripts/bench": anywhere, "internal/cli/backups": oneFile, "internal/testing/testcluster": inTests},
 	"golang.org/x/sync/semaphore":               {"consensus": anywhere, "replica": anywhere},
 	"golang.org/x/sys":                          {"peer": oneFile, "internal/cli/supervise": oneFile, "cmd/sett": inTests, "internal/storage/dbdir": anywhere, "internal/storage/lthash": oneFile, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
 	"github.com/klauspost/compress":             {"backup": anywhere, "internal/storage/table": oneFile},

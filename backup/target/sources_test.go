@@ -227,7 +227,7 @@ func TestEncodingsBlanksAndQuotesAreAccepted(t *testing.T) {
 
 func TestConvertedProfileNeedsNoTemporaryFile(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("a pipe may have no path")
+		t.Skip("SKIPPED: a pipe may have no path")
 	}
 	e := env{"AWS_SHARED_CREDENTIALS_FILE": file(t, windows("[default]\n"+keyLines("shared")))}
 	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))

@@ -554,3 +554,10 @@ func TestSecretNew(t *testing.T) {
 		t.Errorf("the secret is refused: %s", out)
 	}
 }
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -121,9 +121,8 @@ func (f benchFlags) load() (l bench.Load, err error) {
 		return l, usagef("bad value %q for --value-size: %w", f.valueSize, err)
 	}
 	l.ValueBytes = int(size)
-	var ok bool
-	if l.Consistency, ok = kv.ParseConsistency(f.consistency); !ok {
-		return l, usagef("bad value %q for --consistency: want linearizable, leader or stale", f.consistency)
+	if l.Consistency, err = parseConsistency(f.consistency); err != nil {
+		return l, err
 	}
 	l.Duration, err = positiveDuration("--duration", f.duration)
 	return l, err
@@ -135,7 +134,7 @@ func (f benchFlags) target(conn *connection, l bench.Load) (t bench.Target, err 
 		return t, err
 	}
 	defer cl.Close()
-	t = bench.Target{Endpoints: cl.Endpoints(), Token: conn.token, User: f.user, TLS: conn.trust}
+	t = bench.Target{Endpoints: cl.Endpoints(), Token: conn.token, User: f.user, TLS: conn.trust, Timeout: conn.limit}
 	t.API, err = bench.ParseAPI(f.api)
 	switch {
 	case err != nil:
@@ -147,8 +146,7 @@ func (f benchFlags) target(conn *connection, l bench.Load) (t bench.Target, err 
 	case f.user != "" && (!t.API.IsEtcd() || t.Token == ""):
 		return t, usagef("--user needs --api etcd or etcd-shared, and the password as the token")
 	}
-	t.Timeout, err = conn.limit()
-	return t, err
+	return t, nil
 }
 
 // runBench creates the keys, measures, prints the result and deletes the keys.

@@ -18,25 +18,21 @@ import (
 
 func (a *app) compactCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "compact REV", Short: "Discard history before REV, except pinned revisions", Args: cobra.ExactArgs(1)}
-	conn := a.connectionFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		rev, err := parseRevision("REV", args[0])
 		if err != nil {
 			return err
 		}
-		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
-			res, err := cl.Compact(ctx, rev)
-			if err != nil {
-				return err
-			}
-			sentence := fmt.Sprintf("compacted to revision %d", res.To)
-			if len(res.HeldBy) > 0 {
-				sentence += " only, which these pins hold: " + strings.Join(res.HeldBy, ", ")
-			}
-			return conn.printResult(wire.Compaction(res), res.To, sentence)
-		})
-	}
-	return cmd
+		res, err := cl.Compact(ctx, rev)
+		if err != nil {
+			return err
+		}
+		sentence := fmt.Sprintf("compacted to revision %d", res.To)
+		if len(res.HeldBy) > 0 {
+			sentence += " only, which these pins hold: " + strings.Join(res.HeldBy, ", ")
+		}
+		return conn.printResult(wire.Compaction(res), res.To, sentence)
+	})
 }
 
 func (a *app) pinCommand() *cobra.Command {
@@ -46,11 +42,10 @@ func (a *app) pinCommand() *cobra.Command {
 		Short: "Keep history from REV on for a time, and print the pin's id",
 		Args:  cobra.ExactArgs(1),
 	}
-	conn := a.connectionFlags(cmd)
 	var o client.OnceOptions
 	onceFlag(cmd, &o.IdempotencyKey)
 	cmd.Flags().StringVar(&ttl, "ttl", "", fmt.Sprintf("how long to keep the history, at most %s", kv.MaxPinTTL))
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		rev, err := parseRevision("REV", args[0])
 		if err != nil {
 			return err
@@ -65,22 +60,19 @@ func (a *app) pinCommand() *cobra.Command {
 		if d <= 0 || d > kv.MaxPinTTL {
 			return usagef("bad value %q for --ttl: want more than 0 and at most %s", ttl, kv.MaxPinTTL)
 		}
-		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
-			pin, err := cl.Pin(ctx, rev, d, o)
-			if err != nil {
-				return err
-			}
-			switch conn.output {
-			case outputJSON:
-				return printJSON(a.out, wire.Pin(pin))
-			case outputTable:
-				return printPins(a.out, conn.output, []kv.Pin{pin})
-			}
-			_, err = fmt.Fprintln(a.out, pin.ID)
+		pin, err := cl.Pin(ctx, rev, d, o)
+		if err != nil {
 			return err
-		})
-	}
-	return cmd
+		}
+		switch conn.output {
+		case outputJSON:
+			return printJSON(a.out, wire.Pin(pin))
+		case outputTable:
+			return printPins(a.out, conn.output, []kv.Pin{pin})
+		}
+		_, err = fmt.Fprintln(a.out, pin.ID)
+		return err
+	})
 }
 
 func printPins(w io.Writer, output string, pins []kv.Pin) error {

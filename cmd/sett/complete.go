@@ -70,8 +70,7 @@ func (c *connection) completion(list completer) cobra.CompletionFunc {
 			return offer(nil, typed)
 		}
 		defer cl.Close()
-		limit, _ := c.limit() // dial has checked it
-		ctx, cancel := context.WithTimeout(cmd.Context(), limit/completionShare)
+		ctx, cancel := context.WithTimeout(cmd.Context(), c.limit/completionShare)
 		defer cancel()
 		names, err := list(ctx, cl, typed)
 		if err != nil {

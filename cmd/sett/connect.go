@@ -37,6 +37,9 @@ type connection struct {
 	token     string
 	tokenFrom string      // where a token that is not empty came from
 	trust     *tls.Config // nil before resolve
+
+	// limit is the value of --timeout. dial sets it.
+	limit time.Duration
 }
 
 // connectionFlags adds the flags of a client command to cmd. Their defaults come from the
@@ -48,8 +51,11 @@ func (a *app) connectionFlags(cmd *cobra.Command) *connection {
 	cmd.Flags().StringVar(&c.timeout, "timeout", timeout, "how long to try, retries included (environment: SETT_TIMEOUT)")
 	cmd.Flags().Var((*nonEmpty)(&c.context), "context", "take endpoints, certificates and token from this context (environment: SETT_CONTEXT; default the current one)")
 	a.addOutputFlag(cmd, outputValue{&c.output, &c.wide})
-	// This runs before the command reads its input, which may be a terminal.
-	cmd.PreRunE = func(*cobra.Command, []string) error { return cmp.Or(checkOutput(c.output), c.resolve()) }
+	// This hook replaces that of the root. It runs before the command reads its input, which may be a terminal.
+	cmd.PersistentPreRunE = func(*cobra.Command, []string) error {
+		a.parsed = true
+		return cmp.Or(checkOutput(c.output), c.resolve())
+	}
 	a.connections = append(a.connections, c)
 	return c
 }
@@ -87,11 +93,6 @@ func (a *app) getenv(name string) string {
 	return ""
 }
 
-// limit parses --timeout.
-func (c *connection) limit() (time.Duration, error) {
-	return positiveDuration("--timeout (or SETT_TIMEOUT)", c.timeout)
-}
-
 // positiveDuration parses text, the value of a flag.
 func positiveDuration(flag, text string) (time.Duration, error) {
 	d, err := config.ParseDuration(text)
@@ -105,15 +106,15 @@ func positiveDuration(flag, text string) (time.Duration, error) {
 }
 
 // dial returns a client for the given endpoints, or for those of the flags if there are none.
-func (c *connection) dial(endpoints ...string) (*client.Client, error) {
-	limit, err := c.limit()
+func (c *connection) dial(endpoints ...string) (cl *client.Client, err error) {
+	c.limit, err = positiveDuration("--timeout (or SETT_TIMEOUT)", c.timeout)
 	if err := cmp.Or(err, c.resolve()); err != nil {
 		return nil, err
 	}
 	if len(endpoints) == 0 {
 		endpoints = c.endpoints
 	}
-	cl, err := client.New(client.Config{Endpoints: endpoints, Timeout: limit, Token: c.token, TLS: c.trust})
+	cl, err = client.New(client.Config{Endpoints: endpoints, Timeout: c.limit, Token: c.token, TLS: c.trust})
 	if err != nil {
 		return nil, usagef("%w", err)
 	}
@@ -121,38 +122,46 @@ func (c *connection) dial(endpoints ...string) (*client.Client, error) {
 }
 
 // do calls fn with a client and a context that ends after --timeout or at a signal.
-func (c *connection) do(cmd *cobra.Command, fn func(context.Context, *client.Client) error) error {
-	limit, err := c.limit()
-	if err != nil {
-		return err
-	}
-	return c.stream(cmd, func(ctx context.Context, cl *client.Client) error {
-		ctx, cancel := context.WithTimeout(ctx, limit)
+func (c *connection) do(fn func(context.Context, *client.Client) error) error {
+	return c.stream(func(ctx context.Context, cl *client.Client) error {
+		ctx, cancel := context.WithTimeout(ctx, c.limit)
 		defer cancel()
 		return fn(ctx, cl)
 	})
 }
 
-// clientCommand adds the flags of a client command to cmd, which then calls run as do does.
-func (a *app) clientCommand(cmd *cobra.Command, run func(context.Context, *connection, *client.Client, []string) error) *cobra.Command {
-	conn := a.connectionFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error { return run(ctx, conn, cl, args) })
-	}
-	return cmd
-}
-
 // stream is like do, but the context ends only at a signal. --timeout bounds the start of each
 // request.
-func (c *connection) stream(cmd *cobra.Command, fn func(context.Context, *client.Client) error) error {
+func (c *connection) stream(fn func(context.Context, *client.Client) error) error {
 	cl, err := c.dial()
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(c.cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	return fn(ctx, cl)
+}
+
+// action is the work of a client command. It must not wait for standard input, because signals only end its context.
+type action func(ctx context.Context, conn *connection, cl *client.Client, args []string) error
+
+// clientCommand adds the flags of a client command to cmd, which then calls run as do does.
+func (a *app) clientCommand(cmd *cobra.Command, run action) *cobra.Command {
+	conn := a.connectionFlags(cmd)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		return conn.do(func(ctx context.Context, cl *client.Client) error { return run(ctx, conn, cl, args) })
+	}
+	return cmd
+}
+
+// streamCommand is like clientCommand, but cmd calls run as stream does.
+func (a *app) streamCommand(cmd *cobra.Command, run action) *cobra.Command {
+	conn := a.connectionFlags(cmd)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		return conn.stream(func(ctx context.Context, cl *client.Client) error { return run(ctx, conn, cl, args) })
+	}
+	return cmd
 }
 
 // nonEmpty is the value of a flag that must not be empty. An empty value is most likely an unset shell variable. Taken as

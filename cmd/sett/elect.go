@@ -36,9 +36,9 @@ resign. Without COMMAND, lead until a signal arrives. Without VALUE, print the l
 		case len(rest) == 1 && observe:
 			return usagef("--observe can't be combined with a VALUE")
 		case observe:
-			return h.stream(cmd, h.observe)
+			return h.stream(h.observe)
 		case len(rest) == 0:
-			return h.do(cmd, func(ctx context.Context, cl *client.Client) error {
+			return h.do(func(ctx context.Context, cl *client.Client) error {
 				leader, err := cl.Leader(ctx, h.name)
 				if err != nil {
 					return err

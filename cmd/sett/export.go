@@ -25,44 +25,36 @@ FILE appears once it is complete and on disk. Standard output is complete if the
 code is 0. The last line marks a complete export, and sett import checks it.`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	conn := a.connectionFlags(cmd)
 	reading := readFlags(cmd)
 	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "only keys with this prefix")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		o, err := reading.options()
-		if err != nil {
+	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
+		var res client.ExportResult
+		export := func(w io.Writer) error {
+			bar, done := a.progress("export", -1)
+			defer done()
+			buf := bufio.NewWriterSize(io.MultiWriter(w, bar), 256<<10)
+			var err error
+			if res, err = cl.Export(ctx, buf, prefix, *reading); err != nil {
+				return err
+			}
+			if res.Count == 0 {
+				a.warnPrefix(prefix)
+			}
+			return buf.Flush()
+		}
+		if len(args) == 0 || isOutput(args[0]) {
+			return export(a.out)
+		}
+		if err := local(args[0]); err != nil {
 			return err
 		}
-		return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
-			var res client.ExportResult
-			export := func(w io.Writer) error {
-				bar, done := a.progress("export", -1)
-				defer done()
-				buf := bufio.NewWriterSize(io.MultiWriter(w, bar), 256<<10)
-				var err error
-				if res, err = cl.Export(ctx, buf, prefix, o); err != nil {
-					return err
-				}
-				if res.Count == 0 {
-					a.warnPrefix(prefix)
-				}
-				return buf.Flush()
-			}
-			if len(args) == 0 || isOutput(args[0]) {
-				return export(a.out)
-			}
-			if err := local(args[0]); err != nil {
-				return err
-			}
-			path, err := input.Path(args[0])
-			if err != nil {
-				return usagef("bad value %q for FILE: %w", args[0], err)
-			}
-			if err := writeWhole(path, export); err != nil {
-				return err
-			}
-			return conn.printResult(countOutput{res.Count, uint64(res.Revision)}, res.Count, fmt.Sprintf("exported %d keys of revision %d", res.Count, res.Revision))
-		})
-	}
-	return cmd
+		path, err := input.Path(args[0])
+		if err != nil {
+			return usagef("bad value %q for FILE: %w", args[0], err)
+		}
+		if err := writeWhole(path, export); err != nil {
+			return err
+		}
+		return conn.printResult(countOutput{res.Count, uint64(res.Revision)}, res.Count, fmt.Sprintf("exported %d keys of revision %d", res.Count, res.Revision))
+	})
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -26,26 +25,22 @@ one revision. --output raw prints only the values, and --output json a line for 
 		Args: cobra.MaximumNArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
-	reading := readFlags(cmd)
-	prefixFlag := addPrefixFlag(cmd, "print all keys with this prefix")
-	limitOf := limitFlag(cmd, "with --prefix: print at most this many keys (default all)")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		o, badOptions := reading.options()
-		limit, badLimit := limitOf()
-		prefix, badPrefix := prefixFlag.prefix(args)
-		switch err := cmp.Or(badOptions, badLimit, badPrefix); {
-		case err != nil:
-			return err
-		case prefixFlag.given:
-			return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
-				return conn.list(ctx, cl, listing{prefix, client.ListOptions{ReadOptions: o}, limit}, conn.printValues)
+	o := readFlags(cmd)
+	limit := limitFlag(cmd, "with --prefix: print at most this many keys (default all)")
+	prefix := addPrefixFlag(cmd, "print all keys with this prefix")
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		switch {
+		case prefix.given:
+			return conn.stream(func(ctx context.Context, cl *client.Client) error {
+				keys := listing{prefix.value, client.ListOptions{ReadOptions: *o}, *limit}
+				return conn.list(ctx, cl, keys, conn.printValues)
 			})
-		case len(args) == 0 || limit != 0:
+		case len(args) == 0 || *limit != 0:
 			return usagef("get takes a KEY or --prefix PREFIX; --limit needs --prefix")
 		}
-		err := conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
+		err := conn.do(func(ctx context.Context, cl *client.Client) error {
 			if conn.output == outputDefault || conn.output == outputRaw {
-				item, _, err := cl.Get(ctx, args[0], o)
+				item, _, err := cl.Get(ctx, args[0], *o)
 				if err != nil {
 					return err
 				}
@@ -53,7 +48,7 @@ one revision. --output raw prints only the values, and --output json a line for 
 				return err
 			}
 			// The response with the bare value does not tell whether a content type was stored with it.
-			r, err := cl.View(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpGet, Key: args[0]}}}, o)
+			r, err := cl.View(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpGet, Key: args[0]}}}, *o)
 			if err != nil {
 				return err
 			}

@@ -53,7 +53,6 @@ const (
 // clusterHealth returns an error unless the cluster has a quorum. Without a valid token, and from older versions, it learns only
 // whether a node is ready. That counts as a quorum once it has lasted for stepDownTime.
 func (c *connection) clusterHealth(ctx context.Context, cl *client.Client) error {
-	limit, _ := c.limit() // dial has checked it
 	began := time.Now()
 	for readySince := began; ; {
 		asked := time.Now()
@@ -62,14 +61,14 @@ func (c *connection) clusterHealth(ctx context.Context, cl *client.Client) error
 			return c.printHealth(s)
 		}
 		i := slices.IndexFunc(s.reports, func(r client.EndpointReport) bool { return r.Health == nil && r.NotReady == nil })
-		if i >= 0 && asked.Sub(readySince) >= min(stepDownTime, limit/4) {
+		if i >= 0 && asked.Sub(readySince) >= min(stepDownTime, c.limit/4) {
 			node := s.reports[i].Node
 			return c.printDone(kv.ClusterHealth{Quorum: true, Nodes: []kv.NodeReport{}}, "ready: %s has a leader", node)
 		}
 		if i < 0 {
 			readySince = time.Now()
 		}
-		if (i >= 0 || time.Since(began) < min(electionTime, limit/3)) && sleep.For(ctx, healthPause) {
+		if (i >= 0 || time.Since(began) < min(electionTime, c.limit/3)) && sleep.For(ctx, healthPause) {
 			continue
 		}
 		if s.best == nil {

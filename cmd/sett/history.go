@@ -27,23 +27,11 @@ completely, and --output json prints each change as a line of JSON.
   sett get app/mode --revision 12`,
 		Args: cobra.ExactArgs(1),
 	}
-	conn := a.connectionFlags(cmd)
 	reading := readFlags(cmd)
 	limit := limitFlag(cmd, "list at most this many changes (default all)")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		o, err := reading.options()
-		if err != nil {
-			return err
-		}
-		left, err := limit()
-		if err != nil {
-			return err
-		}
-		return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
-			return conn.history(ctx, cl, args[0], client.HistoryOptions{ReadOptions: o}, left)
-		})
-	}
-	return cmd
+	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
+		return conn.history(ctx, cl, args[0], client.HistoryOptions{ReadOptions: *reading}, *limit)
+	})
 }
 
 // history prints the pages of a key's history. left is the number of changes to print; 0 means all.

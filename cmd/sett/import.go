@@ -57,7 +57,7 @@ If the import fails, nothing changes.`,
 			return err
 		}
 		if etcd.wanted() {
-			return etcd.run(cmd, conn)
+			return conn.stream(func(ctx context.Context, cl *client.Client) error { return etcd.run(ctx, conn, cl) })
 		}
 		if o.Format, err = dump.ParseFormat(format); err != nil {
 			return usagef("bad value %q for --format: %w", format, err)
@@ -87,7 +87,7 @@ If the import fails, nothing changes.`,
 			return err
 		}
 		a.warnOf(lines.Doubt()) // before the load, which may fail after it has stored some lines
-		return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
+		return conn.stream(func(ctx context.Context, cl *client.Client) error {
 			res, err := importLines(ctx, cl, lines, o)
 			if err != nil {
 				return err

@@ -59,6 +59,7 @@ func (e *etcdImport) checkFlags(cmd *cobra.Command, args []string) error {
 // config reads the credentials for etcd. A flag ranks above etcdctl's variable.
 func (e *etcdImport) config(conn *connection) (cfg etcdimport.Config, err error) {
 	env := conn.app.getenv
+	cfg.Timeout = conn.limit
 	if cfg.Endpoints = input.List(e.endpoints); len(cfg.Endpoints) == 0 {
 		return cfg, usagef("--from-etcd names no endpoint")
 	}
@@ -74,10 +75,8 @@ func (e *etcdImport) config(conn *connection) (cfg etcdimport.Config, err error)
 	if (cfg.User == "") != (cfg.Password == "") {
 		return cfg, usagef("give both --etcd-user and its password (--etcd-password-file or ETCDCTL_PASSWORD), or neither")
 	}
-	if cfg.TLS, err = etcdTLS(cmp.Or(e.cacert, env("ETCDCTL_CACERT")), cmp.Or(e.cert, env("ETCDCTL_CERT")), cmp.Or(e.key, env("ETCDCTL_KEY"))); err != nil {
-		return cfg, err
-	}
-	cfg.Timeout, err = conn.limit()
+	cacert, cert := cmp.Or(e.cacert, env("ETCDCTL_CACERT")), cmp.Or(e.cert, env("ETCDCTL_CERT"))
+	cfg.TLS, err = etcdTLS(cacert, cert, cmp.Or(e.key, env("ETCDCTL_KEY")))
 	return cfg, err
 }
 
@@ -117,46 +116,44 @@ func (e *etcdImport) open(ctx context.Context, conn *connection, limits kv.Clust
 	return etcdimport.Dial(ctx, cfg, limits)
 }
 
-func (e *etcdImport) run(cmd *cobra.Command, conn *connection) error {
-	return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
-		info, err := cl.Cluster(ctx)
-		if err != nil {
-			return err
-		}
-		keys, current, err := cl.Count(ctx, kv.Range{}, kv.ReadOptions{})
-		if err != nil {
-			return err
-		}
-		if keys > 0 && !e.replace {
-			return fmt.Errorf("the cluster has %d keys, which the import would delete; use a new cluster, or give --replace", keys)
-		}
-		reading, stop := context.WithCancel(ctx)
-		defer stop()
-		src, err := e.open(reading, conn, info.Settings)
-		if err != nil {
-			return err
-		}
-		defer src.Close()
-		if src.Header().Revision == 1 && keys == 0 { // the revision of every new cluster, which no restore can have
-			conn.app.warnOf("etcd has never had a key, so nothing was imported, not even leases; check that it is the right one")
-			return conn.printResult(wire.NewRestored(kv.Restored{Revision: current}), current, fmt.Sprintf("imported 0 keys and 0 leases at revision %d", current))
-		}
-		if err := kv.CheckKeptRevision(src.Header().Revision, current); err != nil {
-			return err
-		}
-		res, err := conn.app.restoreExactly(ctx, cl, src, stop)
-		if err != nil {
-			return err
-		}
-		switch newest, err := src.Newest(); {
-		case err != nil:
-			conn.app.warnOf(fmt.Sprintf("it is unknown whether etcd was written to during the import: %v", err))
-		case newest > res.Revision:
-			conn.app.warnOf(fmt.Sprintf("etcd went on to revision %d during the import, and the changes after revision %d were not imported; "+
-				"stop its clients, and import again with --replace", newest, res.Revision))
-		}
-		return conn.printResult(wire.NewRestored(res), res.Revision, fmt.Sprintf("imported %d keys and %d leases at revision %d", res.Keys, src.Leases(), res.Revision))
-	})
+func (e *etcdImport) run(ctx context.Context, conn *connection, cl *client.Client) error {
+	info, err := cl.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	keys, current, err := cl.Count(ctx, kv.Range{}, kv.ReadOptions{})
+	if err != nil {
+		return err
+	}
+	if keys > 0 && !e.replace {
+		return fmt.Errorf("the cluster has %d keys, which the import would delete; use a new cluster, or give --replace", keys)
+	}
+	reading, stop := context.WithCancel(ctx)
+	defer stop()
+	src, err := e.open(reading, conn, info.Settings)
+	if err != nil {
+		return err
+	}
+	defer src.Close()
+	if src.Header().Revision == 1 && keys == 0 { // the revision of every new cluster, which no restore can have
+		conn.app.warnOf("etcd has never had a key, so nothing was imported, not even leases; check that it is the right one")
+		return conn.printResult(wire.NewRestored(kv.Restored{Revision: current}), current, fmt.Sprintf("imported 0 keys and 0 leases at revision %d", current))
+	}
+	if err := kv.CheckKeptRevision(src.Header().Revision, current); err != nil {
+		return err
+	}
+	res, err := conn.app.restoreExactly(ctx, cl, src, stop)
+	if err != nil {
+		return err
+	}
+	switch newest, err := src.Newest(); {
+	case err != nil:
+		conn.app.warnOf(fmt.Sprintf("it is unknown whether etcd was written to during the import: %v", err))
+	case newest > res.Revision:
+		conn.app.warnOf(fmt.Sprintf("etcd went on to revision %d during the import, and the changes after revision %d were not imported; "+
+			"stop its clients, and import again with --replace", newest, res.Revision))
+	}
+	return conn.printResult(wire.NewRestored(res), res.Revision, fmt.Sprintf("imported %d keys and %d leases at revision %d", res.Keys, src.Leases(), res.Revision))
 }
 
 // restoreExactly replaces all data by src, with its revisions. After a failure it calls stop, which must end a read of src.

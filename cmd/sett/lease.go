@@ -87,33 +87,29 @@ func (a *app) leaseKeepAliveCommand() *cobra.Command {
 renewal it outlasts any outage of the cluster. It does not revoke the lease.`,
 		Args: cobra.ExactArgs(1),
 	}
-	conn := a.connectionFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		id, err := kv.ParseLeaseID(args[0])
 		if err != nil {
 			return err
 		}
-		return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
-			l, err := cl.Renew(ctx, id)
-			if err == nil {
-				err = conn.printRenewal(l)
+		l, err := cl.Renew(ctx, id)
+		if err == nil {
+			err = conn.printRenewal(l)
+		}
+		for pause := l.TTL / 3; err == nil && sleep.For(ctx, pause); {
+			try, cancel := context.WithTimeout(ctx, min(l.TTL/3, client.DefaultTimeout))
+			if _, err = cl.Renew(try, id); err == nil {
+				pause = l.TTL / 3
+			} else if exitCode(err) == exitUnavailable {
+				pause, err = 100*time.Millisecond, nil
 			}
-			for pause := l.TTL / 3; err == nil && sleep.For(ctx, pause); {
-				try, cancel := context.WithTimeout(ctx, min(l.TTL/3, client.DefaultTimeout))
-				if _, err = cl.Renew(try, id); err == nil {
-					pause = l.TTL / 3
-				} else if exitCode(err) == exitUnavailable {
-					pause, err = 100*time.Millisecond, nil
-				}
-				cancel()
-			}
-			if errors.Is(err, context.Canceled) {
-				return nil
-			}
-			return err
-		})
-	}
-	return cmd
+			cancel()
+		}
+		if errors.Is(err, context.Canceled) {
+			return nil
+		}
+		return err
+	})
 }
 
 func (a *app) leaseRevokeCommand() *cobra.Command {

@@ -103,7 +103,7 @@ print the key and the fence, and hold the lock until a signal arrives.
 func (h *holder) patience() (time.Duration, error) {
 	switch {
 	case !h.cmd.Flags().Changed("wait") && h.cmd.Flags().Changed("timeout"):
-		return h.limit()
+		return positiveDuration("--timeout (or SETT_TIMEOUT)", h.timeout)
 	case !h.cmd.Flags().Changed("wait"), input.Word(h.wait) == "forever", input.Word(h.wait) == "unlimited":
 		return -1, nil
 	case input.Off(h.wait): // no wait, or no bound?
@@ -133,7 +133,7 @@ func (h *holder) hold(acquire acquirer) error {
 	}
 	h.grace, h.atExit = min(ttl/8, 2*time.Second), func() {}
 	defer func() { h.atExit() }()
-	return h.stream(h.cmd, func(ctx context.Context, cl *client.Client) error {
+	return h.stream(func(ctx context.Context, cl *client.Client) error {
 		s, err := cl.NewSession(ctx, client.SessionOptions{TTL: ttl, Margin: 2 * h.grace})
 		if err != nil {
 			return err

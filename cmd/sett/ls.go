@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -31,35 +30,22 @@ from one revision. --output json prints each key with its value as a line of JSO
   sett ls --prefix app/ --delimiter /`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	conn := a.connectionFlags(cmd)
 	reading := readFlags(cmd)
-	prefixFlag := addPrefixFlag(cmd, "list the keys with this prefix; the same as the argument")
-	limitOf := limitFlag(cmd, "list at most this many keys (default all)")
+	limit := limitFlag(cmd, "list at most this many keys (default all)")
+	prefix := addPrefixFlag(cmd, "list the keys with this prefix; the same as the argument")
 	cmd.Flags().BoolVar(&o.Reverse, "reverse", false, "from the last key to the first")
 	cmd.Flags().StringVar(&o.Delimiter, "delimiter", "", "group keys by this delimiter after PREFIX, such as /")
 	cmd.Flags().BoolVar(&count, "count", false, "print only how many keys there are")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var err error
-		if o.ReadOptions, err = reading.options(); err != nil {
-			return err
-		}
-		limit, badLimit := limitOf()
-		prefix, badPrefix := prefixFlag.prefix(args)
-		if err := cmp.Or(badLimit, badPrefix); err != nil {
-			return err
-		}
-		if count && (limit != 0 || o.Delimiter != "") {
+	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
+		if count && (*limit != 0 || o.Delimiter != "") {
 			return usagef("--count counts all keys: leave out --limit and --delimiter")
 		}
-		return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
-			if count {
-				return conn.printCount(ctx, cl, prefix, o.ReadOptions)
-			}
-			o.KeysOnly = conn.output != outputJSON && conn.output != outputTable
-			return conn.list(ctx, cl, listing{prefix, o, limit}, conn.printEntries)
-		})
-	}
-	return cmd
+		if count {
+			return conn.printCount(ctx, cl, prefix.value, *reading)
+		}
+		o.ReadOptions, o.KeysOnly = *reading, conn.output != outputJSON && conn.output != outputTable
+		return conn.list(ctx, cl, listing{prefix.value, o, *limit}, conn.printEntries)
+	})
 }
 
 func (c *connection) printCount(ctx context.Context, cl *client.Client, prefix string, o kv.ReadOptions) error {
@@ -90,9 +76,7 @@ type listing struct {
 func (c *connection) list(ctx context.Context, cl *client.Client, l listing, show func([]kv.ScanEntry) error) error {
 	prefix, o, left := l.prefix, l.options, l.limit
 	for bounded := left > 0; ; {
-		if bounded {
-			o.Limit = int(min(left, kv.MaxRangeLimit))
-		}
+		o.Limit = int(min(left, kv.MaxRangeLimit))
 		page, err := cl.List(ctx, kv.PrefixRange(prefix), o)
 		if err != nil {
 			return err

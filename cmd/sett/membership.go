@@ -21,28 +21,24 @@ and outside any cluster. It becomes a voter once it has caught up, unless
 --nonvoter keeps it a read replica.`,
 		Args: cobra.NoArgs,
 	}
-	conn := a.connectionFlags(cmd)
 	cmd.Flags().StringVar(&spec.ID, "id", "", "the node's id")
 	cmd.Flags().StringVar(&spec.RaftAddr, "raft-addr", "", "the node's Raft address, host:port")
 	cmd.Flags().StringVar(&spec.HTTPAddr, "http-addr", "", "the node's HTTP address, host:port")
 	cmd.Flags().BoolVar(&nonvoter, "nonvoter", false, "keep it a read replica")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
 		if spec.ID == "" || spec.RaftAddr == "" || spec.HTTPAddr == "" {
 			return usagef("join needs --id, --raft-addr and --http-addr of the node to add")
 		}
 		spec.Voter = !nonvoter
-		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
-			m, err := cl.AddMember(ctx, spec)
-			if err != nil {
-				return err
-			}
-			if m.Voter || nonvoter {
-				return conn.printDone(m, "%s is a member", spec.ID)
-			}
-			return conn.printDone(m, "%s is a member; it becomes a voter once it has caught up", spec.ID)
-		})
-	}
-	return cmd
+		m, err := cl.AddMember(ctx, spec)
+		if err != nil {
+			return err
+		}
+		if m.Voter || nonvoter {
+			return conn.printDone(m, "%s is a member", spec.ID)
+		}
+		return conn.printDone(m, "%s is a member; it becomes a voter once it has caught up", spec.ID)
+	})
 }
 
 func (a *app) leaveCommand() *cobra.Command {
@@ -123,21 +119,17 @@ func (a *app) transferLeaderCommand() *cobra.Command {
 		Short: "Transfer leadership (default: to the most up-to-date voter)",
 		Args:  cobra.MaximumNArgs(1),
 	}
-	conn := a.connectionFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		to := ""
 		if len(args) > 0 {
 			if to = args[0]; to == "" {
 				return usagef("the ID is empty; leave it out to hand leadership to any member")
 			}
 		}
-		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
-			leader, err := cl.Transfer(ctx, to)
-			if err != nil {
-				return err
-			}
-			return conn.printDone(wire.Leader{Leader: leader}, "%s leads", leader)
-		})
-	}
-	return cmd
+		leader, err := cl.Transfer(ctx, to)
+		if err != nil {
+			return err
+		}
+		return conn.printDone(wire.Leader{Leader: leader}, "%s leads", leader)
+	})
 }

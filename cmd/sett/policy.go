@@ -62,12 +62,11 @@ permissions on the cluster: members, compact, snapshots, auth and debug.
 body of PUT /v1/auth/policies/NAME.`,
 		Args: cobra.ExactArgs(1),
 	}
-	conn := a.connectionFlags(cmd)
 	cmd.Flags().StringArrayVar(&allow, "allow", nil, "PREFIX=PERMISSIONS")
 	cmd.Flags().StringSliceVar(&cluster, "cluster", nil, "permissions on the cluster")
 	cmd.Flags().VarP((*nonEmpty)(&file), "file", "f", "read the policy from this JSON file; - is standard input")
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		var p kv.Policy
+	var p kv.Policy
+	prepare(cmd, func(args []string) (err error) {
 		switch {
 		case file == "":
 			p, err = policyOfFlags(args[0], allow, cluster)
@@ -76,18 +75,15 @@ body of PUT /v1/auth/policies/NAME.`,
 		default:
 			p, err = a.policyOfFile(args[0], file)
 		}
-		if err != nil {
+		return err
+	})
+	return a.clientCommand(cmd, func(ctx context.Context, _ *connection, cl *client.Client, _ []string) error {
+		if err := cl.PutPolicy(ctx, p); err != nil {
 			return err
 		}
-		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
-			if err := cl.PutPolicy(ctx, p); err != nil {
-				return err
-			}
-			a.warnOf(policyMistakes(p)...)
-			return nil
-		})
-	}
-	return cmd
+		a.warnOf(policyMistakes(p)...)
+		return nil
+	})
 }
 
 func policyOfFlags(name string, allow, cluster []string) (kv.Policy, error) {

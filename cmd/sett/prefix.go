@@ -28,24 +28,22 @@ func (f *prefixFlag) Set(v string) error {
 	return nil
 }
 
+// addPrefixFlag adds --prefix. When cmd runs, the value is the prefix from the flag or from the only argument.
 func addPrefixFlag(cmd *cobra.Command, usage string) *prefixFlag {
 	f := &prefixFlag{}
 	cmd.Flags().VarPF(f, "prefix", "", usage).NoOptDefVal = bareFlag
+	prepare(cmd, func(args []string) error {
+		switch attached := f.given && f.value != bareFlag; {
+		case attached && len(args) > 0:
+			return usagef("there are two prefixes, %q and %q; give one", f.value, args[0])
+		case len(args) > 0:
+			f.value = args[0]
+		case f.given && !attached:
+			return usagef(`--prefix needs a prefix, such as app/; "" means all keys`)
+		}
+		return nil
+	})
 	return f
-}
-
-// prefix returns the prefix from the flag or from args, which has at most one element.
-func (f *prefixFlag) prefix(args []string) (string, error) {
-	attached := f.given && f.value != bareFlag
-	switch {
-	case attached && len(args) > 0:
-		return "", usagef("there are two prefixes, %q and %q; give one", f.value, args[0])
-	case len(args) > 0:
-		return args[0], nil
-	case f.given && !attached:
-		return "", usagef(`--prefix needs a prefix, such as app/; "" means all keys`)
-	}
-	return f.value, nil
 }
 
 // withPrefixAdvice points to --prefix if err says that a key is absent, and the key looks like a prefix. verb says what the command does.
@@ -58,14 +56,15 @@ func withPrefixAdvice(err error, key, verb string) error {
 	return &e
 }
 
-// limitFlag adds --limit. The returned function returns its value, or 0 without the flag.
-func limitFlag(cmd *cobra.Command, usage string) func() (uint, error) {
+// limitFlag adds --limit. Its value is 0 without the flag.
+func limitFlag(cmd *cobra.Command, usage string) *uint {
 	limit := cmd.Flags().Uint("limit", 0, usage)
 	config.DeclareDefault(cmd.Flags(), "limit", "all")
-	return func() (uint, error) {
+	prepare(cmd, func([]string) error {
 		if *limit == 0 && cmd.Flags().Changed("limit") {
-			return 0, usagef("--limit 0 would list nothing: give 1 or more, or leave it out to list all")
+			return usagef("--limit 0 would list nothing: give 1 or more, or leave it out to list all")
 		}
-		return *limit, nil
-	}
+		return nil
+	})
+	return limit
 }

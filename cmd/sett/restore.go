@@ -61,7 +61,7 @@ would be added, changed and deleted.`,
 			}
 		}
 		r := restore{conn: conn, chain: chain, keys: kv.PrefixRange(prefix)}
-		return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
+		return conn.stream(func(ctx context.Context, cl *client.Client) error {
 			if dryRun || prefix != "" {
 				return r.differences(ctx, cl, dryRun)
 			}

@@ -67,7 +67,7 @@ within the history's retention.`,
 			return err
 		}
 		r := rolling{conn: conn, dir: dir, secret: secret, keep: keep}
-		return conn.stream(cmd, r.run)
+		return conn.stream(r.run)
 	}
 	return cmd
 }

@@ -66,7 +66,7 @@ standard output or a pipe.`,
 		if err != nil {
 			return err
 		}
-		return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
+		return conn.stream(func(ctx context.Context, cl *client.Client) error {
 			q := kv.BackupQuery{Since: base.Revision}
 			if from != "" {
 				node, err := conn.dialNode(ctx, cl, from)

@@ -19,8 +19,7 @@ type survey struct {
 
 // surveyOnce asks all endpoints of cl. A node that hangs gets a third of --timeout.
 func (c *connection) surveyOnce(ctx context.Context, cl *client.Client) survey {
-	limit, _ := c.limit() // dial has checked it
-	ctx, cancel := context.WithTimeout(ctx, limit/3)
+	ctx, cancel := context.WithTimeout(ctx, c.limit/3)
 	defer cancel()
 	s := survey{reports: cl.Survey(ctx)}
 	for i := range s.reports {

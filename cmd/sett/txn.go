@@ -26,7 +26,7 @@ The field "succeeded" of the result says which branch ran.`,
 	conn := a.connectionFlags(cmd)
 	cmd.Flags().StringVarP(&file, "file", "f", "", "the same as FILE")
 	onceFlag(cmd, &key)
-	rd := readFlags(cmd)
+	reading := readFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
 			if cmd.Flags().Changed("file") {
@@ -34,16 +34,12 @@ The field "succeeded" of the result says which branch ran.`,
 			}
 			file = args[0]
 		}
-		opts, err := rd.options()
-		if err != nil {
-			return err
-		}
 		body, err := a.readJSON(file)
 		if err != nil {
 			return err
 		}
-		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
-			res, err := cl.TxnJSON(ctx, body, key, opts)
+		return conn.do(func(ctx context.Context, cl *client.Client) error {
+			res, err := cl.TxnJSON(ctx, body, key, *reading)
 			if err != nil {
 				return err
 			}

@@ -21,7 +21,6 @@ import (
 
 func (a *app) watchCommand() *cobra.Command {
 	var prefix, command string
-	var from uint64
 	var o client.WatchOptions
 	cmd := &cobra.Command{
 		Use:   "watch [KEY] [--prefix P]",
@@ -46,14 +45,13 @@ A signal ends the watch with exit code 0. The watch fails if the history that it
 has been compacted.`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	conn := a.connectionFlags(cmd)
 	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "watch the keys with this prefix")
-	cmd.Flags().Uint64Var(&from, "from", 0, "first revision to print (default the next)")
+	cmd.Flags().Uint64Var((*uint64)(&o.From), "from", 0, "first revision to print (default the next)")
 	config.DeclareRevision(cmd.Flags(), "from")
 	config.DeclareDefault(cmd.Flags(), "from", "next")
 	cmd.Flags().BoolVar(&o.Previous, "previous", false, "with --output json: include the previous value of each change")
 	cmd.Flags().Var((*nonEmpty)(&command), "exec", "run this shell command for each change")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		r := kv.PrefixRange(prefix)
 		if len(args) > 0 {
 			if cmd.Flags().Changed("prefix") {
@@ -64,15 +62,11 @@ has been compacted.`,
 			}
 			r = client.KeyRange(args[0])
 		}
-		if cmd.Flags().Changed("from") && from == 0 {
+		if cmd.Flags().Changed("from") && o.From == 0 {
 			return usagef("bad value 0 for --from: revisions begin at 1; leave it out to watch from now on")
 		}
-		o.From = kv.Revision(from)
-		return conn.stream(cmd, func(ctx context.Context, cl *client.Client) error {
-			return conn.watch(ctx, cl, r, o, command)
-		})
-	}
-	return cmd
+		return conn.watch(ctx, cl, r, o, command)
+	})
 }
 
 func (c *connection) watch(ctx context.Context, cl *client.Client, r kv.Range, o client.WatchOptions, command string) error {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -18,85 +17,71 @@ import (
 )
 
 func (a *app) putCommand() *cobra.Command {
-	var ttl, match, lease string
+	var ttl, lease string
 	var o client.WriteOptions
 	cmd := &cobra.Command{
 		Use: "put KEY [VALUE]", Aliases: []string{"set"}, Short: "Store a value (default: from standard input)", Args: cobra.RangeArgs(1, 2),
 		Long: "Store a value.\n\n" + valueHelp,
 	}
-	conn := a.connectionFlags(cmd)
-	readValue := a.valueFlag(cmd)
 	cmd.Flags().StringVar(&ttl, "ttl", "", "expire the key after this time, such as 30s or 7d (default never)")
 	config.DeclareDefault(cmd.Flags(), "ttl", "never")
 	cmd.Flags().Var((*nonEmpty)(&lease), "lease", "delete the key when the lease with this id ends")
 	cmd.Flags().StringVar(&o.ContentType, "content-type", "", "media type to store with the value")
-	cmd.Flags().StringVar(&match, "if-match", "", "only if the key has this revision; * matches any")
 	cmd.Flags().BoolVar(&o.IfAbsent, "if-absent", false, "only if the key does not exist")
-	onceFlag(cmd, &o.IdempotencyKey)
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if err := parseMatch(cmd, match, &o); err != nil {
-			return err
-		}
+	conditionFlags(cmd, &o)
+	prepare(cmd, func([]string) (err error) {
 		if cmd.Flags().Changed("ttl") && !input.Off(ttl) {
-			if o.TTL, err = positiveDuration("--ttl", ttl); err != nil {
-				return err
-			}
+			o.TTL, err = positiveDuration("--ttl", ttl)
 		}
-		if lease != "" {
-			if o.Lease, err = kv.ParseLeaseID(lease); err != nil {
-				return err
-			}
+		if err == nil && lease != "" {
+			o.Lease, err = kv.ParseLeaseID(lease)
 		}
-		value, err := readValue(args)
+		return err
+	})
+	value := a.valueFlag(cmd)
+	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
+		r, err := cl.Put(ctx, args[0], *value, o)
 		if err != nil {
 			return err
 		}
-		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
-			r, err := cl.Put(ctx, args[0], value, o)
-			if err != nil {
-				return err
-			}
-			verb := "replaced"
-			if r.Created {
-				verb = "created"
-			}
-			return conn.printWrite(verb, r)
-		})
-	}
-	return cmd
+		if r.Created {
+			return conn.printWrite("created", r)
+		}
+		return conn.printWrite("replaced", r)
+	})
 }
 
 const valueHelp = `The value is VALUE, the content of --file, or else standard input. Its bytes are stored
 unchanged. A VALUE of - or @FILE is stored as that text, with a warning; -- before the
 arguments turns warnings off.`
 
-// valueFlag adds the flag --file to a put or an append. It returns a function that reads the value and warns about
-// likely mistakes.
-func (a *app) valueFlag(cmd *cobra.Command) func(args []string) ([]byte, error) {
+// valueFlag adds the flag --file to a put or an append. Before cmd runs, it reads the value and warns about likely
+// mistakes.
+func (a *app) valueFlag(cmd *cobra.Command) *[]byte {
 	var file string
+	var value []byte
 	cmd.Flags().VarP((*nonEmpty)(&file), "file", "f", "read the value from this file; - is standard input")
-	return func(args []string) (value []byte, err error) {
+	prepare(cmd, func(args []string) (err error) {
 		var mistake string
 		switch {
 		case len(args) > 1 && file != "":
-			return nil, usagef("VALUE can't be combined with --file")
+			return usagef("VALUE can't be combined with --file")
 		case len(args) > 1:
 			value, mistake = []byte(args[1]), argumentMistake(args[1])
 		default:
-			if value, err = a.readFile(file); err != nil {
-				return nil, err
-			}
+			value, err = a.readFile(file)
 			mistake = contentMistake(args[0], value, file)
 		}
-		if cmd.ArgsLenAtDash() < 0 {
+		if err == nil && cmd.ArgsLenAtDash() < 0 {
 			a.warnOf(keyMistake(args[0]), mistake)
 		}
-		return value, nil
-	}
+		return err
+	})
+	return &value
 }
 
 func (a *app) touchCommand() *cobra.Command {
-	var ttl, match string
+	var ttl string
 	var o client.WriteOptions
 	cmd := &cobra.Command{
 		Use:     "touch KEY [TTL]",
@@ -104,11 +89,9 @@ func (a *app) touchCommand() *cobra.Command {
 		Example: "  sett touch session/7 --ttl 30s",
 		Args:    cobra.RangeArgs(1, 2),
 	}
-	conn := a.connectionFlags(cmd)
 	cmd.Flags().StringVar(&ttl, "ttl", "", "expire the key after this time from now, such as 30s or 7d; the same as TTL")
-	cmd.Flags().StringVar(&match, "if-match", "", "only if the key has this revision; * matches any")
-	onceFlag(cmd, &o.IdempotencyKey)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	conditionFlags(cmd, &o)
+	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		name := "--ttl"
 		if cmd.Flags().Changed("ttl") == (len(args) > 1) {
 			return usagef("touch takes one time to live, for example: sett touch KEY --ttl 30s")
@@ -119,36 +102,34 @@ func (a *app) touchCommand() *cobra.Command {
 			return usagef("touch can't remove an expiry; put the value again without --ttl")
 		}
 		d, err := positiveDuration(name, ttl)
-		if err := cmp.Or(err, parseMatch(cmd, match, &o)); err != nil {
+		if err != nil {
 			return err
 		}
-		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
-			r, err := cl.Touch(ctx, args[0], d, o)
-			if err != nil {
-				return err
-			}
-			return conn.printWrite("touched", r)
-		})
-	}
-	return cmd
+		r, err := cl.Touch(ctx, args[0], d, o)
+		if err != nil {
+			return err
+		}
+		return conn.printWrite("touched", r)
+	})
 }
 
-// parseMatch parses text, the value of --if-match, into o. If the flag is given, text must not be empty, for example
-// because of an unset shell variable: the write would have no condition.
-func parseMatch(cmd *cobra.Command, text string, o *client.WriteOptions) error {
-	switch {
-	case !cmd.Flags().Changed("if-match"):
+// conditionFlags adds --if-match and --idempotency-key, which set o. The value of --if-match must not be empty, for
+// example because of an unset shell variable: the write would have no condition.
+func conditionFlags(cmd *cobra.Command, o *client.WriteOptions) {
+	onceFlag(cmd, &o.IdempotencyKey)
+	text := cmd.Flags().String("if-match", "", "only if the key has this revision; * matches any")
+	prepare(cmd, func([]string) error {
+		o.IfExists = strings.TrimSpace(*text) == "*"
+		if o.IfExists || !cmd.Flags().Changed("if-match") {
+			return nil
+		}
+		n, err := input.Revision(*text)
+		if err != nil || n == 0 {
+			return usagef("bad value %q for --if-match: want a revision, such as 12, or *", *text)
+		}
+		o.IfMatch = kv.Revision(n)
 		return nil
-	case strings.TrimSpace(text) == "*":
-		o.IfExists = true
-		return nil
-	}
-	n, err := input.Revision(text)
-	if err != nil || n == 0 {
-		return usagef("bad value %q for --if-match: want a revision, such as 12, or *", text)
-	}
-	o.IfMatch = kv.Revision(n)
-	return nil
+	})
 }
 
 func (a *app) appendCommand() *cobra.Command {
@@ -156,26 +137,18 @@ func (a *app) appendCommand() *cobra.Command {
 		Use: "append KEY [VALUE]", Short: "Append to a value (default: from standard input)", Args: cobra.RangeArgs(1, 2),
 		Long: "Append to a value. An absent key counts as empty.\n\n" + valueHelp,
 	}
-	conn := a.connectionFlags(cmd)
-	readValue := a.valueFlag(cmd)
+	value := a.valueFlag(cmd)
 	var key string
 	onceFlag(cmd, &key)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		value, err := readValue(args)
+	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
+		// WriteResult.Created is valid only with Previous.
+		o := client.WriteOptions{Previous: conn.output == outputJSON, IdempotencyKey: key}
+		r, err := cl.Append(ctx, args[0], *value, o)
 		if err != nil {
 			return err
 		}
-		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
-			// WriteResult.Created is valid only with Previous.
-			o := client.WriteOptions{Previous: conn.output == outputJSON, IdempotencyKey: key}
-			r, err := cl.Append(ctx, args[0], value, o)
-			if err != nil {
-				return err
-			}
-			return conn.printWrite("appended", r)
-		})
-	}
-	return cmd
+		return conn.printWrite("appended", r)
+	})
 }
 
 func (a *app) incrCommand() *cobra.Command {
@@ -184,10 +157,9 @@ func (a *app) incrCommand() *cobra.Command {
 		Short: "Add N (default 1, may be negative) to an integer, and print the result",
 		Args:  cobra.RangeArgs(1, 2),
 	}
-	conn := a.connectionFlags(cmd)
 	var key string
 	onceFlag(cmd, &key)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		by := int64(1)
 		if len(args) > 1 {
 			var err error
@@ -195,22 +167,19 @@ func (a *app) incrCommand() *cobra.Command {
 				return usagef("bad value %q for N: %w", args[1], err)
 			}
 		}
-		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
-			// WriteResult.Created is valid only with Previous.
-			o := client.WriteOptions{Previous: conn.output == outputJSON, IdempotencyKey: key}
-			r, err := cl.Incr(ctx, args[0], by, o)
-			if err != nil {
-				return err
-			}
-			v := struct {
-				Revision uint64 `json:"revision"`
-				Created  bool   `json:"created"`
-				Value    int64  `json:"value"`
-			}{uint64(r.Revision), r.Created, r.Number}
-			return conn.printResult(v, r.Number, fmt.Sprint(r.Number))
-		})
-	}
-	return cmd
+		// WriteResult.Created is valid only with Previous.
+		o := client.WriteOptions{Previous: conn.output == outputJSON, IdempotencyKey: key}
+		r, err := cl.Incr(ctx, args[0], by, o)
+		if err != nil {
+			return err
+		}
+		v := struct {
+			Revision uint64 `json:"revision"`
+			Created  bool   `json:"created"`
+			Value    int64  `json:"value"`
+		}{uint64(r.Revision), r.Created, r.Number}
+		return conn.printResult(v, r.Number, fmt.Sprint(r.Number))
+	})
 }
 
 // negativeLast allows `sett incr KEY -5`. It moves the negative number to the end of the arguments
@@ -234,7 +203,7 @@ func negativeLast(root *cobra.Command, args []string) []string {
 }
 
 func (a *app) delCommand() *cobra.Command {
-	var match, prefix string
+	var prefix string
 	var paged bool
 	var o client.WriteOptions
 	cmd := &cobra.Command{
@@ -243,40 +212,29 @@ func (a *app) delCommand() *cobra.Command {
 		Short:   "Delete a key (exit code 3 if it is absent), or all keys with a prefix",
 		Args:    cobra.MaximumNArgs(1),
 	}
-	conn := a.connectionFlags(cmd)
-	cmd.Flags().StringVar(&match, "if-match", "", "only if the key has this revision; * matches any")
 	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "delete all keys with this prefix, in one transaction")
 	cmd.Flags().BoolVar(&paged, "paged", false, "with --prefix: delete in several transactions; needed for more keys than the cluster's max-revision-keys")
-	onceFlag(cmd, &o.IdempotencyKey)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if cmd.Flags().Changed("prefix") {
-			if len(args) > 0 || cmd.Flags().Changed("if-match") {
-				return usagef("--prefix can't be combined with a KEY or --if-match")
+	conditionFlags(cmd, &o)
+	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
+		switch {
+		case prefix != "" && (len(args) > 0 || cmd.Flags().Changed("if-match")):
+			return usagef("--prefix can't be combined with a KEY or --if-match")
+		case prefix != "":
+			r, err := cl.DeleteRange(ctx, kv.PrefixRange(prefix), client.DeleteRangeOptions{Paged: paged, IdempotencyKey: o.IdempotencyKey})
+			if err != nil {
+				return err
 			}
-			return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
-				r, err := cl.DeleteRange(ctx, kv.PrefixRange(prefix), client.DeleteRangeOptions{Paged: paged, IdempotencyKey: o.IdempotencyKey})
-				if err != nil {
-					return err
-				}
-				if r.Deleted == 0 {
-					a.warnPrefix(prefix)
-				}
-				return conn.printResult(wire.Deleted{Deleted: r.Deleted, Revision: r.Revision}, r.Revision, fmt.Sprintf("deleted %d keys at revision %d", r.Deleted, r.Revision))
-			})
-		}
-		if len(args) == 0 || paged {
+			if r.Deleted == 0 {
+				a.warnPrefix(prefix)
+			}
+			return conn.printResult(wire.Deleted{Deleted: r.Deleted, Revision: r.Revision}, r.Revision, fmt.Sprintf("deleted %d keys at revision %d", r.Deleted, r.Revision))
+		case len(args) == 0 || paged:
 			return usagef("del takes a KEY or --prefix P; --paged needs --prefix")
 		}
-		if err := parseMatch(cmd, match, &o); err != nil {
-			return err
+		r, err := cl.Delete(ctx, args[0], o)
+		if err != nil {
+			return withPrefixAdvice(err, args[0], "deletes")
 		}
-		return conn.do(cmd, func(ctx context.Context, cl *client.Client) error {
-			r, err := cl.Delete(ctx, args[0], o)
-			if err != nil {
-				return withPrefixAdvice(err, args[0], "deletes")
-			}
-			return conn.printWrite("deleted", r)
-		})
-	}
-	return cmd
+		return conn.printWrite("deleted", r)
+	})
 }

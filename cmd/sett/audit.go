@@ -33,7 +33,7 @@ type auditRecord struct {
 }
 
 func (a *app) auditCommand() *cobra.Command {
-	var output, token, since string
+	var token, since string
 	var refused bool
 	cmd := &cobra.Command{
 		Use:   "audit [FILE]",
@@ -45,12 +45,12 @@ out.
   tail -f /var/log/sett/audit | sett audit --refused`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	a.outputFlag(cmd, &output)
+	out := a.outputFlag(cmd)
 	cmd.Flags().Var((*nonEmpty)(&token), "token", "only requests with the token of this name")
 	cmd.Flags().Var((*nonEmpty)(&since), "since", "only requests of the last 2h, for example, or since a time such as 2026-01-02T15:04:05Z")
 	cmd.Flags().BoolVar(&refused, "refused", false, "only requests that were rejected")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		if err := checkOutput(output); err != nil {
+		if err := checkOutput(out.output); err != nil {
 			return err
 		}
 		from, err := parseSince(since)
@@ -70,7 +70,7 @@ out.
 			defer f.Close()
 			in = f
 		}
-		return printAudit(a.out, output, input.Text(in), func(r *auditRecord) bool {
+		return printAudit(a.out, out.output, input.Text(in), func(r *auditRecord) bool {
 			return (token == "" || r.Token == token) && (!refused || r.Outcome == "refused") && !r.Time.Before(from)
 		})
 	}

@@ -93,15 +93,12 @@ func printBench(conn *connection, t bench.Target, l bench.Load, r bench.Result) 
 	if len(out.Operations) > 1 {
 		rows = append(rows, out.row("all"))
 	}
-	if conn.output == outputJSON {
-		return printJSON(conn.app.out, out)
-	}
-	if conn.output != outputRaw {
+	if conn.output != outputJSON && conn.output != outputRaw {
 		loop := "closed loop"
 		if l.Rate > 0 {
 			loop = fmt.Sprintf("open loop at %.0f ops/s", l.Rate)
 		}
 		fmt.Fprintf(conn.app.out, "api %s, clients %d, keys %d, value size %d, %s gets, %s, %.1fs\n\n", t.API, l.Clients, l.Keys, l.ValueBytes, l.Consistency, loop, out.Seconds)
 	}
-	return printTable(conn.app.out, conn.output, rows)
+	return conn.printTable(out, rows)
 }

@@ -143,7 +143,7 @@ func TestCompletionOfKeysAndMembers(t *testing.T) {
 func TestPagesOfAHistoryAlign(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	c := &connection{app: &app{out: &out}}
+	c := &connection{printer: &printer{app: &app{out: &out}}}
 	for i, e := range []*kv.Event{{Revision: 12345}, {Revision: 9, Item: kv.Item{ExpiresAt: time.Unix(1, 0).UTC()}}} {
 		e.Type, e.Item.Value = kv.EventPut, []byte("v")
 		if err := c.printChanges([]*kv.Event{e}, i == 0); err != nil {

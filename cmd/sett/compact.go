@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -64,23 +63,19 @@ func (a *app) pinCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		switch conn.output {
-		case outputJSON:
-			return printJSON(a.out, wire.Pin(pin))
-		case outputTable:
-			return printPins(a.out, conn.output, []kv.Pin{pin})
+		if conn.output == outputTable {
+			return conn.printTable(nil, pinRows(pin))
 		}
-		_, err = fmt.Fprintln(a.out, pin.ID)
-		return err
+		return conn.printDone(wire.Pin(pin), "%s", pin.ID)
 	})
 }
 
-func printPins(w io.Writer, output string, pins []kv.Pin) error {
+func pinRows(pins ...kv.Pin) [][]string {
 	rows := [][]string{{"ID", "REVISION", "EXPIRES"}}
 	for _, p := range pins {
 		rows = append(rows, []string{p.ID, fmt.Sprint(p.Revision), p.ExpiresAt.Format(time.RFC3339Nano)})
 	}
-	return printTable(w, output, rows)
+	return rows
 }
 
 func parseRevision(name, text string) (kv.Revision, error) {
@@ -98,10 +93,7 @@ func (a *app) pinsCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if conn.output != outputJSON {
-			return printPins(a.out, conn.output, pins)
-		}
-		return printJSON(a.out, wire.NewPins(pins))
+		return conn.printTable(wire.NewPins(pins), pinRows(pins...))
 	})
 }
 
@@ -113,7 +105,6 @@ func (a *app) unpinCommand() *cobra.Command {
 		if err := cl.Unpin(ctx, args[0], o); err != nil {
 			return err
 		}
-		_, err := fmt.Fprintf(a.out, "%s holds nothing any more\n", args[0])
-		return err
+		return a.printf("%s holds nothing any more\n", args[0])
 	})
 }

@@ -24,12 +24,10 @@ import (
 
 // connection holds the flags of every client command.
 type connection struct {
-	app     *app
+	*printer
 	cmd     *cobra.Command
 	flags   contexts.Profile
 	timeout string
-	output  string
-	wide    bool // --output wide was given; output is outputTable then
 
 	// resolve sets these from the flags, the environment and the context.
 	context   string // the name of the context, or ""
@@ -45,12 +43,11 @@ type connection struct {
 // connectionFlags adds the flags of a client command to cmd. Their defaults come from the
 // environment and from the context.
 func (a *app) connectionFlags(cmd *cobra.Command) *connection {
-	c := &connection{app: a, cmd: cmd}
+	c := &connection{printer: a.outputFlag(cmd), cmd: cmd}
 	addProfileFlags(cmd, &c.flags, func(variable string) string { return " (environment: " + variable + ")" })
 	timeout := cmp.Or(a.getenv("SETT_TIMEOUT"), client.DefaultTimeout.String())
 	cmd.Flags().StringVar(&c.timeout, "timeout", timeout, "how long to try, retries included (environment: SETT_TIMEOUT)")
 	cmd.Flags().Var((*nonEmpty)(&c.context), "context", "take endpoints, certificates and token from this context (environment: SETT_CONTEXT; default the current one)")
-	a.addOutputFlag(cmd, outputValue{&c.output, &c.wide})
 	// This hook replaces that of the root. It runs before the command reads its input, which may be a terminal.
 	cmd.PersistentPreRunE = func(*cobra.Command, []string) error {
 		a.parsed = true

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -63,8 +62,7 @@ func (a *app) changeContexts(done string, change func(*contexts.File) error) err
 	if err := contexts.Update(contexts.Path(a.getenv), change); err != nil {
 		return withContextAdvice(err)
 	}
-	_, err := fmt.Fprintln(a.out, done)
-	return err
+	return a.printf("%s\n", done)
 }
 
 func (a *app) useContext(name string) error {
@@ -89,8 +87,7 @@ func (a *app) printCurrentContext() error {
 	if name == "" {
 		return kv.Errorf(kv.CodeNotFound, "no context is in use: none is current (see sett context use), or SETT_ENDPOINTS overrides it")
 	}
-	_, err = fmt.Fprintln(a.out, name)
-	return err
+	return a.printf("%s\n", name)
 }
 
 func (a *app) contextSetCommand() *cobra.Command {
@@ -216,11 +213,10 @@ func (a *app) contextListCommand() *cobra.Command {
   sett context list`,
 		Args: cobra.NoArgs,
 	}
-	var output string
-	a.outputFlag(cmd, &output)
+	out := a.outputFlag(cmd)
 	cmd.RunE = func(*cobra.Command, []string) error {
 		f, err := contexts.Read(contexts.Path(a.getenv))
-		if err := cmp.Or(checkOutput(output), err); err != nil {
+		if err := cmp.Or(checkOutput(out.output), err); err != nil {
 			return err
 		}
 		list, rows := []contextOutput{}, [][]string{{"NAME", "CURRENT", "ENDPOINTS", "TOKEN", "CACERT", "CERT"}}
@@ -230,10 +226,7 @@ func (a *app) contextListCommand() *cobra.Command {
 			list = append(list, c)
 			rows = append(rows, []string{name, yesNo(c.Current), strings.Join(c.Endpoints, ","), yesNo(c.HasToken), c.CACert, c.Cert})
 		}
-		if output == outputJSON {
-			return printJSON(a.out, list)
-		}
-		return printTable(a.out, output, rows)
+		return out.printTable(list, rows)
 	}
 	return cmd
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -71,8 +70,7 @@ func (h *holder) observe(ctx context.Context, cl *client.Client) error {
 
 func (h *holder) printLeader(leader kv.Claim) error {
 	if leader.Key == "" && h.output == outputJSON {
-		_, err := fmt.Fprintln(h.app.out, "null")
-		return err
+		return h.app.printf("null\n")
 	}
 	return h.printResult(wire.NewLeader(leader), string(leader.Value), string(leader.Value))
 }

@@ -57,9 +57,8 @@ protection that Sett does not give is an error. SETT_ variables set the rest.`,
 			case err != nil:
 				return usagef("%w", err)
 			case plan.Version:
-				_, err := fmt.Fprintf(a.out, "etcd Version: %s\nSett Version: %s\nGo Version: %s\nGo OS/Arch: %s/%s\n",
+				return a.printf("etcd Version: %s\nSett Version: %s\nGo Version: %s\nGo OS/Arch: %s/%s\n",
 					etcdversion.Version, buildVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
-				return err
 			}
 			loaded, err := loadPlan(plan, a.environ)
 			if err == nil {

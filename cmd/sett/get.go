@@ -44,8 +44,7 @@ one revision. --output raw prints only the values, and --output json a line for 
 				if err != nil {
 					return err
 				}
-				_, err = a.out.Write(item.Value)
-				return err
+				return a.write(item.Value)
 			}
 			// The response with the bare value does not tell whether a content type was stored with it.
 			r, err := cl.View(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpGet, Key: args[0]}}}, *o)
@@ -74,8 +73,7 @@ func (c *connection) printValues(entries []kv.ScanEntry) error {
 		}
 		text = append(append(text, e.Item.Value...), '\n')
 	}
-	_, err := c.app.out.Write(text)
-	return err
+	return c.app.write(text)
 }
 
 // printItems prints items as JSON or as a table.
@@ -91,5 +89,5 @@ func (c *connection) printItems(entries []kv.ScanEntry) error {
 			fmt.Sprint(item.Version), item.ContentType, keyExpiry(item), fmt.Sprintf("%q", item.Value),
 		})
 	}
-	return printTable(c.app.out, c.output, rows)
+	return c.printTable(nil, rows)
 }

@@ -76,8 +76,7 @@ func (c *connection) printChanges(changes []*kv.Event, first bool) error {
 			text = appendChangeRow(text, changeRow(e, c.wide))
 		}
 	}
-	_, err := c.app.out.Write(text)
-	return err
+	return c.app.write(text)
 }
 
 // appendChangeRow appends a line of the table. Its columns have fixed widths, so that all pages align.
@@ -106,13 +105,13 @@ func keyExpiry(it *kv.Item) string {
 	if it.Lease != 0 {
 		return "lease " + it.Lease.String()
 	}
-	return expiry(it.ExpiresAt)
+	return expiry(it.ExpiresAt, time.RFC3339Nano)
 }
 
 // expiry formats the end of a key or a token.
-func expiry(t time.Time) string {
+func expiry(t time.Time, layout string) string {
 	if t.IsZero() {
 		return "never"
 	}
-	return t.Format(time.RFC3339Nano)
+	return t.Format(layout)
 }

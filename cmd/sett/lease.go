@@ -131,11 +131,8 @@ func (a *app) leaseShowCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if conn.output == outputJSON {
-			return printJSON(a.out, wire.NewLease(l, true))
-		}
-		err = conn.printLeases([]kv.Lease{l})
-		for i := 0; i < len(l.Keys) && err == nil; i++ {
+		err = conn.printTable(wire.NewLease(l, true), leaseRows(l))
+		for i := 0; i < len(l.Keys) && err == nil && conn.output != outputJSON; i++ {
 			err = conn.printResult(nil, l.Keys[i], "  "+strconv.Quote(l.Keys[i]))
 		}
 		return err
@@ -149,17 +146,14 @@ func (a *app) leaseListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if conn.output == outputJSON {
-			return printJSON(a.out, wire.NewLeases(list, false))
-		}
-		return conn.printLeases(list)
+		return conn.printTable(wire.NewLeases(list, false), leaseRows(list...))
 	})
 }
 
-func (c *connection) printLeases(list []kv.Lease) error {
+func leaseRows(list ...kv.Lease) [][]string {
 	rows := [][]string{{"ID", "TTL", "REMAINING", "KEYS", "OWNER"}}
 	for _, l := range list {
 		rows = append(rows, []string{l.ID.String(), kv.FormatDuration(l.TTL), kv.FormatDuration(l.Remaining.Truncate(100 * time.Millisecond)), fmt.Sprint(l.KeyCount), l.Owner})
 	}
-	return printTable(c.app.out, c.output, rows)
+	return rows
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -117,7 +116,6 @@ func entriesOf(p client.Page, reverse bool) []kv.ScanEntry {
 func nameOf(e kv.ScanEntry) string { return e.Item.Key + e.CommonPrefix }
 
 func (c *connection) printEntries(entries []kv.ScanEntry) error {
-	out := c.app.out
 	if c.output == outputTable {
 		rows := [][]string{{"KEY", "REVISION", "VERSION", "SIZE"}}
 		for _, e := range entries {
@@ -127,26 +125,19 @@ func (c *connection) printEntries(entries []kv.ScanEntry) error {
 			}
 			rows = append(rows, row)
 		}
-		return printTable(out, c.output, rows)
+		return c.printTable(nil, rows)
 	}
+	var text []byte
 	for _, e := range entries {
-		var err error
 		switch {
 		case c.output != outputJSON:
-			_, err = io.WriteString(out, nameOf(e)+"\n")
+			text = append(text, nameOf(e)...)
 		case e.CommonPrefix != "":
-			_, err = out.Write(append(wire.AppendCommonPrefix(nil, e.CommonPrefix), '\n'))
+			text = wire.AppendCommonPrefix(text, e.CommonPrefix)
 		default:
-			err = printForm(out, e.Item)
+			text = wire.AppendItem(text, &e.Item, nil)
 		}
-		if err != nil {
-			return err
-		}
+		text = append(text, '\n')
 	}
-	return nil
-}
-
-func printForm(w io.Writer, item kv.Item) error {
-	_, err := w.Write(append(wire.AppendItem(nil, &item, nil), '\n'))
-	return err
+	return c.app.write(text)
 }

@@ -22,16 +22,14 @@ func (a *app) membersCommand() *cobra.Command {
 			warnings = append(warnings, "this list is the view of "+s.best.Node+", and may be out of date: "+reason)
 		}
 		defer conn.warn(warnings)
-		if conn.output == outputJSON {
-			return printJSON(a.out, struct {
-				ID           string      `json:"id"`
-				Name         string      `json:"name"`
-				Leader       string      `json:"leader"`
-				Term         uint64      `json:"term"`
-				FeatureLevel uint64      `json:"feature_level"`
-				Members      []kv.Member `json:"members"`
-			}{info.ID, info.Name, info.Leader, info.Term, info.FeatureLevel, info.Members})
-		}
+		list := struct {
+			ID           string      `json:"id"`
+			Name         string      `json:"name"`
+			Leader       string      `json:"leader"`
+			Term         uint64      `json:"term"`
+			FeatureLevel uint64      `json:"feature_level"`
+			Members      []kv.Member `json:"members"`
+		}{info.ID, info.Name, info.Leader, info.Term, info.FeatureLevel, info.Members}
 		rows := [][]string{{"ID", "ROLE", "VOTER", "STATE", "APPLIED", "LAG", "INSTALL", "HTTP", "RAFT", "GOSSIP", "VERSION", "SERVER ID"}}
 		for _, m := range info.Members {
 			rows = append(rows, []string{
@@ -39,7 +37,7 @@ func (a *app) membersCommand() *cobra.Command {
 				m.HTTPAddr, m.RaftAddr, m.GossipAddr, m.Version, m.ServerID,
 			})
 		}
-		return printTable(a.out, conn.output, rows)
+		return conn.printTable(list, rows)
 	})
 }
 

@@ -74,10 +74,7 @@ func (c *connection) remove(ctx context.Context, cl *client.Client, id string, o
 	if err := cl.RemoveMember(ctx, id, o); err != nil {
 		return err
 	}
-	v := struct {
-		Removed string `json:"removed"`
-	}{id}
-	return c.printDone(v, "%s is no longer a member", id)
+	return c.printDone(map[string]string{"removed": id}, "%s is no longer a member", id)
 }
 
 func (a *app) removeCommand() *cobra.Command {

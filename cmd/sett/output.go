@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/wire"
 )
 
@@ -22,33 +23,35 @@ const (
 	outputRaw     = "raw"
 )
 
-// outputValue is the value of --output. It stores "wide" as outputTable and sets wide, so that only the commands with a
-// narrow table need to know that format.
-type outputValue struct {
-	format *string
-	wide   *bool
+// printer prints the results of a command in the format of --output.
+type printer struct {
+	app    *app
+	output string
+	// wide means --output wide. output is outputTable then, so only the commands with a narrow table know that format.
+	wide bool
 }
 
-func (v outputValue) String() string { return *v.format }
-func (v outputValue) Type() string   { return "string" }
+// outputValue is a printer as the value of --output.
+type outputValue printer
+
+func (v *outputValue) String() string { return v.output }
+func (v *outputValue) Type() string   { return "string" }
 
 // Set accepts any text. checkOutput rejects unknown formats, including those from the environment.
-func (v outputValue) Set(text string) error {
-	*v.format = strings.ToLower(strings.TrimSpace(text))
-	if *v.wide = *v.format == "wide"; *v.wide {
-		*v.format = outputTable
+func (v *outputValue) Set(text string) error {
+	v.output, v.wide = input.Word(text), input.Word(text) == "wide"
+	if v.wide {
+		v.output = outputTable
 	}
 	return nil
 }
 
-// outputFlag adds --output to a command that has one form of table.
-func (a *app) outputFlag(cmd *cobra.Command, output *string) {
-	a.addOutputFlag(cmd, outputValue{output, new(bool)})
-}
-
-func (a *app) addOutputFlag(cmd *cobra.Command, v outputValue) {
+// outputFlag adds --output to cmd.
+func (a *app) outputFlag(cmd *cobra.Command) *printer {
+	v := &outputValue{app: a}
 	_ = v.Set(a.getenv("SETT_OUTPUT")) // never fails
 	cmd.Flags().VarP(v, "output", "o", "output format: table, wide (a table with all columns), json or raw (environment: SETT_OUTPUT)")
+	return (*printer)(v)
 }
 
 func checkOutput(output string) error {
@@ -58,33 +61,44 @@ func checkOutput(output string) error {
 	return nil
 }
 
+// printf writes to standard output.
+func (a *app) printf(format string, args ...any) error {
+	return a.write(fmt.Appendf(nil, format, args...))
+}
+
+// write writes data to standard output.
+func (a *app) write(data []byte) error {
+	_, err := a.out.Write(data)
+	return err
+}
+
 // printJSON writes v as one line.
-func printJSON(w io.Writer, v any) error {
+func (c *printer) printJSON(v any) error {
 	data, err := wire.Marshal(v)
 	if err != nil {
 		return err
 	}
-	_, err = w.Write(append(data, '\n'))
-	return err
+	return c.app.printf("%s\n", data)
 }
 
-// printTable prints rows in columns. The first row is the header. Raw output has no header, and
+// printTable prints v as JSON, or else rows in columns. The first row is the header. Raw output has no header, and
 // tabs separate its cells.
-func printTable(w io.Writer, output string, rows [][]string) error {
-	if output == outputRaw {
+func (c *printer) printTable(v any, rows [][]string) error {
+	switch c.output {
+	case outputJSON:
+		return c.printJSON(v)
+	case outputRaw:
 		for _, row := range rows[1:] {
-			if _, err := fmt.Fprintln(w, strings.Join(row, "\t")); err != nil {
+			if err := c.app.printf("%s\n", strings.Join(row, "\t")); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
-	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	tw := tabwriter.NewWriter(c.app.out, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
 		for i, cell := range row {
-			if cell == "" {
-				row[i] = "-"
-			}
+			row[i] = cmp.Or(cell, "-")
 		}
 		fmt.Fprintln(tw, strings.Join(row, "\t"))
 	}
@@ -92,25 +106,23 @@ func printTable(w io.Writer, output string, rows [][]string) error {
 }
 
 // printResult prints the result of a command: v as JSON, raw as raw output, or else the sentence.
-func (c *connection) printResult(v, raw any, sentence string) error {
+func (c *printer) printResult(v, raw any, sentence string) error {
 	switch c.output {
 	case outputJSON:
-		return printJSON(c.app.out, v)
+		return c.printJSON(v)
 	case outputRaw:
-		_, err := fmt.Fprintln(c.app.out, raw)
-		return err
+		return c.app.printf("%v\n", raw)
 	}
-	_, err := fmt.Fprintln(c.app.out, sentence)
-	return err
+	return c.app.printf("%s\n", sentence)
 }
 
 // printDone prints v as JSON, or else the formatted sentence.
-func (c *connection) printDone(v any, format string, args ...any) error {
+func (c *printer) printDone(v any, format string, args ...any) error {
 	sentence := fmt.Sprintf(format, args...)
 	return c.printResult(v, sentence, sentence)
 }
 
-func (c *connection) printWrite(verb string, r client.WriteResult) error {
+func (c *printer) printWrite(verb string, r client.WriteResult) error {
 	v := struct {
 		Revision uint64 `json:"revision"`
 		Created  bool   `json:"created"`

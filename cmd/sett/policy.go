@@ -31,14 +31,14 @@ func (a *app) policyCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.printPolicies(conn, []kv.Policy{p})
+			return conn.printPolicies([]kv.Policy{p})
 		}),
 		a.clientCommand(list, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
 			policies, err := cl.Policies(ctx)
 			if err != nil {
 				return err
 			}
-			return a.printPolicies(conn, policies)
+			return conn.printPolicies(policies)
 		}),
 	)
 	return cmd
@@ -135,10 +135,7 @@ func permissions(text string) (list []kv.Permission) {
 }
 
 // printPolicies prints a row for each prefix, and one for the permissions on the cluster.
-func (a *app) printPolicies(conn *connection, policies []kv.Policy) error {
-	if conn.output == outputJSON {
-		return printJSON(a.out, wire.NewPolicies(policies))
-	}
+func (c *printer) printPolicies(policies []kv.Policy) error {
 	rows := [][]string{{"NAME", "ON", "PERMISSIONS"}}
 	for _, p := range policies {
 		rows = append(rows, []string{p.Name, "the cluster", joinPermissions(p.Cluster)})
@@ -146,7 +143,7 @@ func (a *app) printPolicies(conn *connection, policies []kv.Policy) error {
 			rows = append(rows, []string{p.Name, fmt.Sprintf("%q", r.Prefix), joinPermissions(r.Rights)})
 		}
 	}
-	return printTable(a.out, conn.output, rows)
+	return c.printTable(wire.NewPolicies(policies), rows)
 }
 
 func joinPermissions(permissions []kv.Permission) string {

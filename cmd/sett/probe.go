@@ -63,8 +63,7 @@ func (p *nodeProbe) run(ctx context.Context, conn *connection, cl *client.Client
 		}
 		return fmt.Errorf("not %s: %s", state, line)
 	}
-	_, err = fmt.Fprintln(p.app.out, state)
-	return err
+	return p.app.printf("%s\n", state)
 }
 
 // localNode returns the configuration that a node would have in this environment. It has no addresses if the environment

@@ -146,11 +146,10 @@ func (r *restore) print(total changeCounts, byPrefix map[string]*changeCounts, d
 		row(groupName(name), byPrefix[name])
 	}
 	row("all", &total)
-	if err := printTable(r.conn.app.out, r.conn.output, table); err != nil {
+	if err := r.conn.printTable(nil, table); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(r.conn.app.out, "%s %d keys\n", verb, total.Added+total.Changed+total.Deleted)
-	return err
+	return r.conn.app.printf("%s %d keys\n", verb, total.Added+total.Changed+total.Deleted)
 }
 
 // otherPrefixes stands for the prefixes beyond maxPrefixes. No other name lacks a slash at its end.

@@ -218,12 +218,9 @@ func (r *rolling) prune(newest rolled) error {
 }
 
 func (r *rolling) print(done []rolled) error {
-	if r.conn.output == outputJSON {
-		return printJSON(r.conn.app.out, done)
-	}
 	table := [][]string{{"NODE", "REVISION", "KEYS", "FILE"}}
 	for _, o := range done {
 		table = append(table, []string{o.Node, fmt.Sprint(o.Revision), fmt.Sprint(o.Keys), o.File})
 	}
-	return printTable(r.conn.app.out, r.conn.output, table)
+	return r.conn.printTable(done, table)
 }

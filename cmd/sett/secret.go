@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 
@@ -28,8 +27,7 @@ same one, as cluster-secret or in the file of cluster-secret-file.`,
 			rand.Read(secret) // never fails
 			line := base64.StdEncoding.EncodeToString(secret) + "\n"
 			if path == "" || path == "-" {
-				_, err := fmt.Fprint(a.out, line)
-				return err
+				return a.write([]byte(line))
 			}
 			if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
 				_, err = (&config.Config{ClusterSecretFile: path}).Secrets()

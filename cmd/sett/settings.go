@@ -172,12 +172,9 @@ func settingValues(s kv.ClusterSettings) map[string]string {
 }
 
 func (c *connection) printSettings(s kv.ClusterSettings) error {
-	if c.output == outputJSON {
-		return printJSON(c.app.out, wire.NewSettings(s))
-	}
 	rows, values := [][]string{{"SETTING", "VALUE"}}, settingValues(s)
 	for _, name := range settingNames() {
 		rows = append(rows, []string{name, values[name]})
 	}
-	return printTable(c.app.out, c.output, rows)
+	return c.printTable(wire.NewSettings(s), rows)
 }

@@ -27,13 +27,6 @@ func (a *app) restoreCommand() *cobra.Command {
 	return cmd
 }
 
-// offlineFlags adds --output to a command that asks no node.
-func (a *app) offlineFlags(cmd *cobra.Command) *connection {
-	c := &connection{app: a}
-	a.outputFlag(cmd, &c.output)
-	return c
-}
-
 func (a *app) snapshotVerifyCommand() *cobra.Command {
 	var secrets secretFlags
 	cmd := &cobra.Command{
@@ -44,14 +37,14 @@ a chain: each has to continue the one before it. A FILE may be an address s3://B
 or - for standard input.`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	conn := a.offlineFlags(cmd)
+	out := a.outputFlag(cmd)
 	secrets.add(cmd)
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		r, err := checkBackups(args, &secrets, nil)
 		if err != nil {
 			return err
 		}
-		return conn.printResult(r, r.Revision, fmt.Sprintf("complete: %d entries up to revision %d, SHA-256 %s", r.Keys, r.Revision, r.SHA256))
+		return out.printResult(r, r.Revision, fmt.Sprintf("complete: %d entries up to revision %d, SHA-256 %s", r.Keys, r.Revision, r.SHA256))
 	}
 	return cmd
 }

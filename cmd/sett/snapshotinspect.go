@@ -21,7 +21,7 @@ type prefixSize struct{ keys, bytes, deleted uint64 }
 func (a *app) snapshotInspectCommand() *cobra.Command {
 	var secrets secretFlags
 	cmd := &cobra.Command{Use: "inspect FILE", Short: "Print a backup's header, counts and sizes by prefix", Args: cobra.ExactArgs(1)}
-	conn := a.offlineFlags(cmd)
+	out := a.outputFlag(cmd)
 	secrets.add(cmd)
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		sizes := map[string]*prefixSize{}
@@ -45,20 +45,20 @@ func (a *app) snapshotInspectCommand() *cobra.Command {
 			return err // there is no header
 		}
 		// An incomplete backup is shown as far as it can be read, and is an error.
-		return errors.Join(conn.printInspection(r, leased, sizes), err)
+		return errors.Join(out.printInspection(r, leased, sizes), err)
 	}
 	return cmd
 }
 
-func (c *connection) printInspection(r backups.Report, leased uint64, sizes map[string]*prefixSize) error {
+func (c *printer) printInspection(r backups.Report, leased uint64, sizes map[string]*prefixSize) error {
 	if c.output == outputJSON {
-		return printJSON(c.app.out, struct {
+		return c.printJSON(struct {
 			backups.Report
 			Leased uint64 `json:"leased_keys,omitzero"`
 		}{r, leased})
 	}
 	if c.output == outputRaw {
-		return printTable(c.app.out, c.output, [][]string{{}, {r.SHA256}})
+		return c.printTable(nil, [][]string{{}, {r.SHA256}})
 	}
 	rows := [][]string{
 		{"format", fmt.Sprint(r.FormatVersion)}, {"cluster", backups.Printable(r.ClusterID)},
@@ -79,5 +79,5 @@ func (c *connection) printInspection(r backups.Report, leased uint64, sizes map[
 		s := sizes[name]
 		table = append(table, []string{groupName(name), fmt.Sprint(s.keys), fmt.Sprint(s.bytes), fmt.Sprint(s.deleted)})
 	}
-	return printTable(c.app.out, c.output, table)
+	return c.printTable(nil, table)
 }

@@ -25,7 +25,7 @@ CONTINUES names the file that a restore needs before an incremental backup. The 
 reads only the first header of each file; sett snapshot verify checks the content.`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	conn := a.offlineFlags(cmd)
+	out := a.outputFlag(cmd)
 	secrets.add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		address := cmp.Or(strings.Join(args, ""), strings.TrimSpace(a.getenv("SETT_BACKUP_TARGET")), ".")
@@ -44,17 +44,12 @@ reads only the first header of each file; sett snapshot verify checks the conten
 		if err != nil {
 			return err
 		}
-		return conn.printBackups(list)
+		return out.printBackups(list)
 	}
 	return cmd
 }
 
-func (c *connection) printBackups(list []*backups.Listed) error {
-	if c.output == outputJSON {
-		return printJSON(c.app.out, struct {
-			Backups []*backups.Listed `json:"backups"`
-		}{list})
-	}
+func (c *printer) printBackups(list []*backups.Listed) error {
 	table := [][]string{{"NAME", "KIND", "CREATED", "REVISION", "BYTES", "CLUSTER", "CONTINUES"}}
 	for _, b := range list {
 		var created, revision string
@@ -72,5 +67,5 @@ func (c *connection) printBackups(list []*backups.Listed) error {
 		}
 		table = append(table, []string{backups.Printable(b.Name), b.Kind, created, revision, fmt.Sprint(b.FileBytes), backups.Printable(b.ClusterID), continues})
 	}
-	return printTable(c.app.out, c.output, table)
+	return c.printTable(map[string][]*backups.Listed{"backups": list}, table)
 }

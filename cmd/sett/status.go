@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -34,16 +33,14 @@ On a terminal the table has the columns that fit into 100 characters. In a pipe,
 		}
 		nodes := conn.nodes(ctx, s, false)
 		warnings := append(s.conflicts(), divergences(nodes)...)
-		if conn.output != outputJSON && conn.output != outputRaw { // the reasons below the table need no repetition
+		reasons := conn.output != outputJSON && conn.output != outputRaw
+		if reasons { // the reasons below the table need no repetition
 			warnings = slices.DeleteFunc(warnings, func(w string) bool {
 				return slices.ContainsFunc(nodes, func(n nodeHealth) bool { return n.Reason == w })
 			})
 		}
 		defer conn.warn(warnings)
-		if conn.output == outputJSON {
-			return printJSON(a.out, nodes)
-		}
-		if err := printTable(a.out, conn.output, statusTable(nodes, conn.narrow())); err != nil || conn.output == outputRaw {
+		if err := conn.printTable(nodes, statusTable(nodes, conn.narrow())); err != nil || !reasons {
 			return err
 		}
 		return conn.printReasons(nodes)
@@ -117,8 +114,7 @@ func (c *connection) printReasons(nodes []nodeHealth) error {
 			text += "\n" + c.fit(name+" "+oneLine(n.Note)) + "\n"
 		}
 	}
-	_, err := io.WriteString(c.app.out, text)
-	return err
+	return c.app.write([]byte(text))
 }
 
 // fit wraps a line if the output is for a terminal.

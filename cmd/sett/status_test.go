@@ -149,7 +149,8 @@ func TestStatusFitsATerminal(t *testing.T) {
 			ID: id, Role: kv.RoleCandidate, Term: 12345, Revision: 1 << 40, Keys: 1 << 30, UptimeS: math.MaxInt32, Version: "v0.0.0-20260102030405-0123456789ab+dirty",
 		}}
 		var out strings.Builder
-		if err := printTable(&out, outputTable, statusTable([]nodeHealth{n, {Endpoint: "http://a:1", Health: unreachable + " (gone to the leader)"}}, true)); err != nil {
+		p := printer{app: &app{out: &out}}
+		if err := p.printTable(nil, statusTable([]nodeHealth{n, {Endpoint: "http://a:1", Health: unreachable + " (gone to the leader)"}}, true)); err != nil {
 			t.Fatal(err)
 		}
 		text := out.String() + wrap(strings.Repeat("a reason ", 40), terminalWidth)

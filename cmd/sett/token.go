@@ -26,8 +26,7 @@ func (a *app) printToken(token string, err error) error {
 	if err != nil && kv.AsError(err).Outcome != kv.OutcomeUnknown {
 		return err
 	}
-	_, failed := fmt.Fprintln(a.out, token)
-	return cmp.Or(err, failed)
+	return cmp.Or(err, a.printf("%s\n", token))
 }
 
 func (a *app) tokenCommand() *cobra.Command {
@@ -89,18 +88,11 @@ func (a *app) tokenCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if conn.output == outputJSON {
-				return printJSON(a.out, wire.NewTokens(tokens))
-			}
 			rows := [][]string{{"NAME", "POLICY", "EXPIRES"}}
 			for _, t := range tokens {
-				expires := "never"
-				if !t.ExpiresAt.IsZero() {
-					expires = t.ExpiresAt.Format(time.RFC3339)
-				}
-				rows = append(rows, []string{t.Name, t.Policy, expires})
+				rows = append(rows, []string{t.Name, t.Policy, expiry(t.ExpiresAt, time.RFC3339)})
 			}
-			return printTable(a.out, conn.output, rows)
+			return conn.printTable(wire.NewTokens(tokens), rows)
 		}),
 	)
 	return cmd

@@ -44,8 +44,7 @@ The field "succeeded" of the result says which branch ran.`,
 				return err
 			}
 			a.warnOf(txnMistake(body))
-			_, err = a.out.Write(res)
-			return err
+			return a.write(res)
 		})
 	}
 	return cmd

@@ -31,14 +31,11 @@ slash, up to three levels deep and 128 bytes long. Without one, all keys count.`
 		if err != nil {
 			return err
 		}
-		if conn.output == outputJSON {
-			return printJSON(a.out, wire.NewUsage(list, 0).Directories)
-		}
 		rows := [][]string{{"DIRECTORY", "KEYS", "BYTES", "MOST KEYS", "MOST BYTES"}}
 		for _, u := range list {
 			rows = append(rows, append([]string{fmt.Sprintf("%q", u.Directory), strconv.FormatUint(u.Keys, 10), strconv.FormatUint(u.Bytes, 10)}, bounds(u.Quota)...))
 		}
-		return printTable(a.out, conn.output, rows)
+		return conn.printTable(wire.NewUsage(list, 0).Directories, rows)
 	})
 }
 
@@ -81,14 +78,11 @@ rejected. A directory that already exceeds it can be read, and can shrink.
 			if err != nil {
 				return err
 			}
-			if conn.output == outputJSON {
-				return printJSON(a.out, wire.NewQuotas(quotas))
-			}
 			rows := [][]string{{"DIRECTORY", "MOST KEYS", "MOST BYTES"}}
 			for _, q := range quotas {
 				rows = append(rows, append([]string{fmt.Sprintf("%q", q.Directory)}, bounds(q.Quota)...))
 			}
-			return printTable(a.out, conn.output, rows)
+			return conn.printTable(wire.NewQuotas(quotas), rows)
 		}),
 	)
 	return cmd

@@ -96,26 +96,23 @@ func (c *connection) watch(ctx context.Context, cl *client.Client, r kv.Range, o
 
 func (c *connection) printBatch(b kv.WatchBatch, o client.WatchOptions) error {
 	if c.output == outputJSON {
-		_, err := c.app.out.Write(wire.AppendBatch(nil, b, o.Previous))
-		return err
+		return c.app.write(wire.AppendBatch(nil, b, o.Previous))
 	}
 	if b.Restored {
-		_, err := fmt.Fprintf(c.app.out, "%d\trestored\n", b.Revision)
-		return err
+		return c.app.printf("%d\trestored\n", b.Revision)
 	}
+	var text []byte
 	for _, e := range b.Events {
-		line := fmt.Sprintf("%d\t%s\t%s", e.Revision, e.Type, e.Item.Key)
-		if c.output != outputRaw {
-			line = fmt.Sprintf("%d\t%s\t%q", e.Revision, e.Type, e.Item.Key)
-			if e.Type == kv.EventPut {
-				line += "\t" + shortened(e.Item.Value)
-			}
-		}
-		if _, err := fmt.Fprintln(c.app.out, line); err != nil {
-			return err
+		switch {
+		case c.output == outputRaw:
+			text = fmt.Appendf(text, "%d\t%s\t%s\n", e.Revision, e.Type, e.Item.Key)
+		case e.Type == kv.EventPut:
+			text = fmt.Appendf(text, "%d\t%s\t%q\t%s\n", e.Revision, e.Type, e.Item.Key, shortened(e.Item.Value))
+		default:
+			text = fmt.Appendf(text, "%d\t%s\t%q\n", e.Revision, e.Type, e.Item.Key)
 		}
 	}
-	return nil
+	return c.app.write(text)
 }
 
 // shortened returns a quoted value, truncated to fit on a line.

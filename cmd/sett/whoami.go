@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -32,7 +33,7 @@ Every valid token may ask. --output raw prints only the name.
 		}
 		rows := [][]string{
 			{"token", id.Name},
-			{"expires", expiry(id.ExpiresAt)},
+			{"expires", expiry(id.ExpiresAt, time.RFC3339Nano)},
 			{"context", cmp.Or(conn.context, "none")},
 			{"endpoints", strings.Join(cl.Endpoints(), ",")},
 			{"policy", id.Policy.Name},
@@ -41,6 +42,6 @@ Every valid token may ask. --output raw prints only the name.
 		for _, r := range id.Policy.Rules {
 			rows = append(rows, []string{fmt.Sprintf("on %q", r.Prefix), joinPermissions(r.Rights)})
 		}
-		return printTable(a.out, conn.output, rows)
+		return conn.printTable(nil, rows)
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -24,10 +23,11 @@ type secretFlags struct {
 	cmd               *cobra.Command
 }
 
-func (s *secretFlags) add(cmd *cobra.Command) {
-	s.cmd = cmd
+func addSecretFlags(cmd *cobra.Command) *secretFlags {
+	s := &secretFlags{cmd: cmd}
 	cmd.Flags().Var((*nonEmpty)(&s.passFile), "pass-file", "file with the pass phrase of an encrypted backup")
 	cmd.Flags().Var((*nonEmpty)(&s.keyFile), "key-file", "file with the keys of an encrypted backup, as age-keygen writes it")
+	return s
 }
 
 // secret returns nil if no flag is given.
@@ -75,7 +75,7 @@ func (s *secretFlags) chain(addresses []string) (*backups.Chain, error) {
 		}
 		taken = true
 		in := s.cmd.InOrStdin()
-		if f, ok := in.(*os.File); ok && isTerminal(f) {
+		if isTerminal(in) {
 			return nil, usagef("standard input is a terminal; pipe the backup into this command, or name its file")
 		}
 		return in, nil

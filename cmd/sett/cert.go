@@ -11,7 +11,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -96,11 +95,6 @@ func makeCertificates(dir string, hosts []string) error {
 }
 
 func loadAuthority(dir string) (*tls.Certificate, error) {
-	for _, name := range []string{"ca.pem", "ca-key.pem"} {
-		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
-			return nil, err
-		}
-	}
 	ca, err := input.KeyPair(filepath.Join(dir, "ca.pem"), filepath.Join(dir, "ca-key.pem"))
 	return &ca, err
 }
@@ -109,9 +103,6 @@ func loadAuthority(dir string) (*tls.Certificate, error) {
 func writeCertificate(dir, name string, c *x509.Certificate, ca *tls.Certificate) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return err
-	}
-	if c.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)); err != nil {
 		return err
 	}
 	c.NotBefore = time.Now().Add(-time.Hour) // other clocks may be behind

@@ -127,7 +127,3 @@ func (a *app) completeContexts(_ *cobra.Command, _ []string, typed string) ([]st
 	}
 	return offer(f.Names(), typed)
 }
-
-func (a *app) completeContextArgument(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-	return firstArgument(a.completeContexts)(cmd, args, typed)
-}

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"os/signal"
 	"strings"
 	"syscall"
@@ -195,20 +194,4 @@ func (k *onceKey) Set(v string) error {
 	}
 	*k = onceKey(v)
 	return nil
-}
-
-// maxInputBytes bounds a value or a transaction in memory. The cluster's own limit is not higher.
-const maxInputBytes = 64 << 20
-
-// readInput reads all of r. It returns an error if r has more than maxInputBytes. name is for
-// error messages.
-func readInput(r io.Reader, name string) ([]byte, error) {
-	data, err := io.ReadAll(io.LimitReader(r, maxInputBytes+1))
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", name, err)
-	}
-	if len(data) > maxInputBytes {
-		return nil, fmt.Errorf("%s has more than %d bytes: split it into several writes", name, maxInputBytes)
-	}
-	return data, nil
 }

@@ -24,7 +24,7 @@ func (a *app) contextCommand() *cobra.Command {
 --endpoints or SETT_ENDPOINTS names another cluster.
 
   sett context use prod`,
-		Args: cobra.ExactArgs(1), ValidArgsFunction: a.completeContextArgument,
+		Args: cobra.ExactArgs(1), ValidArgsFunction: firstArgument(a.completeContexts),
 		RunE: func(_ *cobra.Command, args []string) error { return a.useContext(args[0]) },
 	}, &cobra.Command{
 		Use:   "unset",
@@ -51,7 +51,7 @@ func (a *app) contextCommand() *cobra.Command {
 		Long: `Delete a context from this machine. Its token stays valid in the cluster.
 
   sett context delete staging`,
-		Args: cobra.ExactArgs(1), ValidArgsFunction: a.completeContextArgument,
+		Args: cobra.ExactArgs(1), ValidArgsFunction: firstArgument(a.completeContexts),
 		RunE: func(_ *cobra.Command, args []string) error { return a.deleteContext(args[0]) },
 	})
 	return cmd
@@ -107,7 +107,7 @@ Contexts are in sett/contexts.json under $XDG_CONFIG_HOME or ~/.config, on Windo
   sett context set prod --endpoints https://n1:8080,https://n2:8080 --cacert ca.pem --token-file -
   sett status --context prod
   sett context use prod`,
-		Args: cobra.ExactArgs(1), ValidArgsFunction: a.completeContextArgument,
+		Args: cobra.ExactArgs(1), ValidArgsFunction: firstArgument(a.completeContexts),
 	}
 	addProfileFlags(cmd, &flags, func(string) string { return "" })
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -20,14 +20,9 @@ const (
 	exitOutcomeUnknown = 6
 )
 
-// usageError is an error in a command line.
-type usageError struct{ err error }
-
-func (e *usageError) Error() string { return e.err.Error() }
-func (e *usageError) Unwrap() error { return e.err }
-
+// usagef returns an error in a command line.
 func usagef(format string, args ...any) error {
-	return &usageError{fmt.Errorf(format, args...)}
+	return &codedError{exitUsage, fmt.Errorf(format, args...)}
 }
 
 // codedError is an error that names its exit code.
@@ -42,9 +37,6 @@ func (e *codedError) Unwrap() error { return e.error }
 func exitCode(err error) int {
 	if e, ok := errors.AsType[*codedError](err); ok {
 		return e.code
-	}
-	if _, ok := errors.AsType[*usageError](err); ok {
-		return exitUsage
 	}
 	e, ok := errors.AsType[*kv.Error](err)
 	if !ok {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/front/dump"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -62,12 +64,10 @@ If the import fails, nothing changes.`,
 		if o.Format, err = dump.ParseFormat(format); err != nil {
 			return usagef("bad value %q for --format: %w", format, err)
 		}
-		name := "-"
-		if len(args) > 0 {
-			if name = args[0]; name == "" {
-				return usagef("FILE is empty; name a file, or - for standard input")
-			}
+		if len(args) > 0 && args[0] == "" {
+			return usagef("FILE is empty; name a file, or - for standard input")
 		}
+		name := cmp.Or(cmp.Or(args...), input.Stdin)
 		in, closeFile, err := a.openFile(name)
 		if err != nil {
 			return err

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -76,32 +75,10 @@ func (e *etcdImport) config(conn *connection) (cfg etcdimport.Config, err error)
 		return cfg, usagef("give both --etcd-user and its password (--etcd-password-file or ETCDCTL_PASSWORD), or neither")
 	}
 	cacert, cert := cmp.Or(e.cacert, env("ETCDCTL_CACERT")), cmp.Or(e.cert, env("ETCDCTL_CERT"))
-	cfg.TLS, err = etcdTLS(cacert, cert, cmp.Or(e.key, env("ETCDCTL_KEY")))
+	if key := cmp.Or(e.key, env("ETCDCTL_KEY")); cmp.Or(cacert, cert, key) != "" {
+		cfg.TLS, err = readTLS(input.ReadFile, "--etcd-", cacert, cert, key)
+	}
 	return cfg, err
-}
-
-// etcdTLS reads the files that are named. It returns nil if none is.
-func etcdTLS(cacert, cert, key string) (trust *tls.Config, err error) {
-	if cmp.Or(cacert, cert, key) == "" {
-		return nil, nil
-	}
-	trust = &tls.Config{MinVersion: tls.VersionTLS12}
-	if cacert != "" {
-		if trust.RootCAs, err = input.CertPool(cacert); err != nil {
-			return nil, usagef("--etcd-cacert: %w", err)
-		}
-	}
-	if (cert == "") != (key == "") {
-		return nil, usagef("--etcd-cert and --etcd-key: give both, or neither")
-	}
-	if cert != "" {
-		pair, err := input.KeyPair(cert, key)
-		if err != nil {
-			return nil, usagef("--etcd-cert and --etcd-key: %w", err)
-		}
-		trust.Certificates = []tls.Certificate{pair}
-	}
-	return trust, nil
 }
 
 // open returns the data of etcd.

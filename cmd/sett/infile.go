@@ -11,7 +11,7 @@ import (
 // openFile opens the named file, or standard input if the name is "" or "-". The caller must call done.
 func (a *app) openFile(name string) (r io.Reader, done func(), err error) {
 	if name == "" || name == input.Stdin {
-		if f, ok := a.in.(*os.File); ok && isTerminal(f) {
+		if isTerminal(a.in) {
 			fmt.Fprintln(a.err, "sett: reading from the terminal; end the input with Ctrl-D, or cancel with Ctrl-C")
 		}
 		return a.in, func() {}, nil
@@ -34,30 +34,33 @@ func (a *app) openFile(name string) (r io.Reader, done func(), err error) {
 	return f, func() { _ = f.Close() }, nil
 }
 
+// maxInputBytes bounds a value or a transaction in memory. The cluster's own limit is not higher.
+const maxInputBytes = 64 << 20
+
 // readFile returns the bytes of a file that openFile opens.
 func (a *app) readFile(name string) ([]byte, error) {
-	r, done, err := a.openFile(name)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
-	return readInput(r, fileLabel(name))
+	return a.readThrough(name, func(r io.Reader) io.Reader { return r })
 }
 
 // readJSON is like readFile, but returns UTF-8 without a byte order mark.
-func (a *app) readJSON(name string) ([]byte, error) {
+func (a *app) readJSON(name string) ([]byte, error) { return a.readThrough(name, input.Text) }
+
+// readThrough returns the output of decode for a file. More than maxInputBytes are an error.
+func (a *app) readThrough(name string, decode func(io.Reader) io.Reader) ([]byte, error) {
 	r, done, err := a.openFile(name)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	return readInput(input.Text(r), fileLabel(name))
-}
-
-// fileLabel returns the name of a file for messages.
-func fileLabel(name string) string {
 	if name == "" || name == input.Stdin {
-		return "standard input"
+		name = "standard input"
 	}
-	return name
+	data, err := io.ReadAll(io.LimitReader(decode(r), maxInputBytes+1))
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
+	if len(data) > maxInputBytes {
+		return nil, fmt.Errorf("%s has more than %d bytes: split it into several writes", name, maxInputBytes)
+	}
+	return data, nil
 }

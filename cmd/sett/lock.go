@@ -36,10 +36,6 @@ type holder struct {
 	ttl, wait string
 	name      string
 	command   []string
-	// grace is the time between SIGTERM and SIGKILL.
-	grace time.Duration
-	// atExit runs after the release, and may end the process.
-	atExit func()
 }
 
 // acquirer claims a lock or a leadership. With try it does not wait for other holders.
@@ -131,10 +127,13 @@ func (h *holder) hold(acquire acquirer) error {
 			return cannotStart(err)
 		}
 	}
-	h.grace, h.atExit = min(ttl/8, 2*time.Second), func() {}
-	defer func() { h.atExit() }()
+	a, grace := h.app, min(ttl/8, 2*time.Second)
+	cmd := &supervise.Command{
+		Args: h.command, Environ: a.environ, Stdin: a.in, Stdout: a.out, Stderr: a.err, Grace: grace,
+	}
+	defer cmd.PassInterrupt() // after the release
 	return h.stream(func(ctx context.Context, cl *client.Client) error {
-		s, err := cl.NewSession(ctx, client.SessionOptions{TTL: ttl, Margin: 2 * h.grace})
+		s, err := cl.NewSession(ctx, client.SessionOptions{TTL: ttl, Margin: 2 * grace})
 		if err != nil {
 			return err
 		}
@@ -161,7 +160,7 @@ func (h *holder) hold(acquire acquirer) error {
 		case err != nil:
 			return err
 		case h.command != nil:
-			return h.runCommand(ctx, s, g)
+			return h.runCommand(ctx, cmd, s, g)
 		}
 		claim := g.Claim()
 		if err := h.printResult(wire.NewFence(claim), claim.Fence, fmt.Sprintf("holding %q with fence %d", claim.Key, claim.Fence)); err != nil {

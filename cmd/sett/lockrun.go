@@ -24,12 +24,7 @@ func cannotStart(err error) error {
 }
 
 // runCommand runs the command of sett lock or sett elect until it ends or the claim is lost.
-func (h *holder) runCommand(ctx context.Context, s *client.Session, g supervise.Grant) error {
-	a := h.app
-	cmd := &supervise.Command{
-		Args: h.command, Environ: a.environ, Stdin: a.in, Stdout: a.out, Stderr: a.err, Grace: h.grace,
-	}
-	h.atExit = cmd.PassInterrupt
+func (h *holder) runCommand(ctx context.Context, cmd *supervise.Command, s *client.Session, g supervise.Grant) error {
 	state, err := cmd.Run(ctx, s, g)
 	switch {
 	case errors.Is(err, supervise.ErrLost):

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
@@ -117,13 +118,10 @@ func (a *app) transferLeaderCommand() *cobra.Command {
 		Args:  cobra.MaximumNArgs(1),
 	}
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
-		to := ""
-		if len(args) > 0 {
-			if to = args[0]; to == "" {
-				return usagef("the ID is empty; leave it out to hand leadership to any member")
-			}
+		if len(args) > 0 && args[0] == "" {
+			return usagef("the ID is empty; leave it out to hand leadership to any member")
 		}
-		leader, err := cl.Transfer(ctx, to)
+		leader, err := cl.Transfer(ctx, cmp.Or(args...))
 		if err != nil {
 			return err
 		}

@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )
@@ -19,19 +18,6 @@ func (a *app) nodeCommand() *cobra.Command {
 	cmd.PersistentFlags().Var((*nonEmpty)(&keyFile), "encryption-key-file", "the file of the node's badger.encryption_key_file, if its data is encrypted")
 	cmd.AddCommand(a.nodeInspectCommand(&keyFile), a.nodeRecoverCommand(&keyFile), a.nodeRestoreCommand(&keyFile), a.nodeUpgradeCommand(&keyFile))
 	return cmd
-}
-
-// directoryFlag is the value of --data-dir. It must not be empty, and may begin with ~.
-type directoryFlag string
-
-func (d *directoryFlag) String() string { return string(*d) }
-func (d *directoryFlag) Type() string   { return "string" }
-
-func (d *directoryFlag) Set(v string) (err error) {
-	if v != "" {
-		v, err = input.Path(v)
-	}
-	return cmp.Or(err, (*nonEmpty)(d).Set(v))
 }
 
 // offlineConfig returns the settings and options of a command that writes a new data directory, and limits its memory as sett
@@ -69,7 +55,7 @@ needs space for a copy of them and of the Raft log.`,
 			return node.Inspect(a.out, dir, what)
 		},
 	}
-	cmd.Flags().Var((*directoryFlag)(&dir), "data-dir", "the data directory")
+	cmd.Flags().Var((*nonEmpty)(&dir), "data-dir", "the data directory")
 	cmd.Flags().BoolVar(&what.Keys, "keys", false, "print every key of the data store too: records, history, changes, outcomes")
 	cmd.Flags().BoolVar(&what.Log, "log", false, "print every entry of the Raft log too")
 	cmd.Flags().BoolVar(&what.Recover, "recover", false, "run crash recovery in the directory itself, which changes it; this needs no temporary space")
@@ -117,13 +103,12 @@ The recovered cluster has a new id, so it rejects nodes with data of the old one
 			return err
 		},
 	}
-	cmd.Flags().Var((*directoryFlag)(&dir), "data-dir", "the data directory")
+	cmd.Flags().Var((*nonEmpty)(&dir), "data-dir", "the data directory")
 	cmd.Flags().BoolVar(&yes, "yes", false, "make this node a cluster of one")
 	return cmd
 }
 
 func (a *app) nodeRestoreCommand(keyFile *string) *cobra.Command {
-	var secrets secretFlags
 	cmd := &cobra.Command{
 		Use:   "restore --data-dir DIR FILE [INCREMENT...]",
 		Short: "Fill the empty data directory of a stopped node from a backup",
@@ -136,7 +121,7 @@ Give the node's --id too: it is kept in the directory.`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	config.AddFlags(cmd.Flags())
-	secrets.add(cmd)
+	secrets := addSecretFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		cfg, opts, err := a.offlineConfig(cmd, *keyFile)
 		if err != nil {

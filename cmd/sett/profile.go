@@ -17,7 +17,7 @@ import (
 func addProfileFlags(cmd *cobra.Command, t *contexts.Profile, usage func(variable string) string) {
 	fs := cmd.Flags()
 	fs.Var((*listFlag)(&t.Endpoints), "endpoints", "URLs of nodes, comma separated"+usage("SETT_ENDPOINTS; default "+client.DefaultEndpoint))
-	fs.Var((*secretFlag)(&t.Token), "token", "bearer token"+usage("SETT_TOKEN, which other users of this machine can't see"))
+	fs.StringVar(&t.Token, "token", "", "bearer token"+usage("SETT_TOKEN, which other users of this machine can't see"))
 	fs.Var((*nonEmpty)(&t.TokenFile), "token-file", "file with the token, or - for standard input"+usage("SETT_TOKEN_FILE"))
 	fs.StringVar(&t.CACert, "cacert", "", "CA certificates that verify the nodes"+usage("SETT_CACERT; default those of the system"))
 	fs.StringVar(&t.Cert, "cert", "", "client certificate, for nodes that require one"+usage("SETT_CERT"))
@@ -39,13 +39,6 @@ func (f *listFlag) Set(v string) error {
 func endpointList(text string) []string {
 	return strings.FieldsFunc(input.Secret(text), func(r rune) bool { return r == ',' || r == '"' || unicode.IsSpace(r) })
 }
-
-// secretFlag is a text that help and error messages don't show.
-type secretFlag string
-
-func (f *secretFlag) String() string     { return "" }
-func (f *secretFlag) Type() string       { return "string" }
-func (f *secretFlag) Set(v string) error { *f = secretFlag(v); return nil }
 
 // environProfile returns the profile in the environment.
 func (a *app) environProfile() contexts.Profile {
@@ -84,7 +77,6 @@ func (a *app) credentials(t contexts.Profile) (token string, trust *tls.Config, 
 	if token, err = a.readToken(t); err != nil {
 		return "", nil, err
 	}
-	trust = &tls.Config{MinVersion: tls.VersionTLS12}
 	// Messages name an embedded text by a placeholder, because it may contain a private key.
 	embedded := map[string]string{}
 	name := func(flag, source string) string {
@@ -101,23 +93,29 @@ func (a *app) credentials(t contexts.Profile) (token string, trust *tls.Config, 
 		}
 		return a.readCredential(path)
 	})
-	if t.CACert != "" {
-		if trust.RootCAs, err = read.CertPool(name("--cacert", t.CACert)); err != nil {
-			return "", nil, usagef("--cacert: %w", err)
+	trust, err = readTLS(read, "--", name("--cacert", t.CACert), name("--cert", t.Cert), name("--key", t.Key))
+	return token, trust, err
+}
+
+// readTLS reads the files that are named. Errors name them by their flags, which begin with prefix.
+func readTLS(read input.Source, prefix, cacert, cert, key string) (trust *tls.Config, err error) {
+	trust = &tls.Config{MinVersion: tls.VersionTLS12}
+	if cacert != "" {
+		if trust.RootCAs, err = read.CertPool(cacert); err != nil {
+			return nil, usagef("%scacert: %w", prefix, err)
 		}
 	}
-	if t.Cert == "" && t.Key == "" {
-		return token, trust, nil
+	if (cert == "") != (key == "") {
+		return nil, usagef("%scert and %[1]skey: give both, or neither", prefix)
 	}
-	if t.Cert == "" || t.Key == "" {
-		return "", nil, usagef("--cert and --key: give both, or neither")
+	if cert != "" {
+		pair, err := read.KeyPair(cert, key)
+		if err != nil {
+			return nil, usagef("%scert and %[1]skey: %w", prefix, err)
+		}
+		trust.Certificates = []tls.Certificate{pair}
 	}
-	pair, err := read.KeyPair(name("--cert", t.Cert), name("--key", t.Key))
-	if err != nil {
-		return "", nil, usagef("--cert and --key: %w", err)
-	}
-	trust.Certificates = []tls.Certificate{pair}
-	return token, trust, nil
+	return trust, nil
 }
 
 func (a *app) readToken(t contexts.Profile) (string, error) {

@@ -26,7 +26,8 @@ func (a *app) progress(what string, size int64) (w io.Writer, done func()) {
 	return bar, func() { _ = bar.Finish() } // an error affects only the display
 }
 
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
+// isTerminal reports whether a reader or a writer is a terminal.
+func isTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }

@@ -18,7 +18,6 @@ import (
 )
 
 func (a *app) snapshotRestoreCommand() *cobra.Command {
-	var secrets secretFlags
 	var dryRun bool
 	var options client.RestoreOptions
 	var prefix string
@@ -44,7 +43,7 @@ would be added, changed and deleted.`,
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only print what would change")
 	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "restore only the keys with this prefix")
 	cmd.Flags().BoolVar(&options.KeepRevisions, "keep-revisions", false, "keep revisions and renewable leases, to move the data to a new cluster")
-	secrets.add(cmd)
+	secrets := addSecretFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if options.KeepRevisions && prefix != "" {
 			return usagef("--keep-revisions replaces all data, so it can't be combined with --prefix")

@@ -27,7 +27,6 @@ import (
 
 func (a *app) snapshotRollingCommand() *cobra.Command {
 	var keep int
-	var secrets secretFlags
 	cmd := &cobra.Command{
 		Use:   "rolling DIR [--keep N]",
 		Short: "Back up every node in turn, and check that all have the same content",
@@ -47,7 +46,7 @@ within the history's retention.`,
 	conn := a.connectionFlags(cmd)
 	cmd.Flags().IntVar(&keep, "keep", 0, "keep only the newest N backups of each node (default all)")
 	config.DeclareDefault(cmd.Flags(), "keep", "all")
-	secrets.add(cmd)
+	secrets := addSecretFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		secret, err := secrets.secret()
 		if err != nil {

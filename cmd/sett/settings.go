@@ -25,12 +25,13 @@ const (
 	maxRevisionKeys       = "max-revision-keys"
 )
 
-func settingNames() []string {
-	return []string{historyRetention, historyRetentionBytes, maxKeyBytes, maxValueBytes, maxRequestBytes, maxRevisionKeys}
+var settingNames = []string{
+	historyRetention, historyRetentionBytes, maxKeyBytes, maxValueBytes, maxRequestBytes, maxRevisionKeys,
 }
 
 func (a *app) settingsCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "settings", Short: "Show and change the settings of the whole cluster"}
+	completeSettings := firstArgument(cobra.FixedCompletions(settingNames, cobra.ShellCompDirectiveNoFileComp))
 	get := &cobra.Command{
 		Use:     "get [NAME]",
 		Aliases: []string{"list", "ls", "show"},
@@ -55,13 +56,6 @@ max-request-bytes and max-revision-keys.
 	}
 	cmd.AddCommand(a.clientCommand(get, getSettings), a.clientCommand(set, setSettings))
 	return cmd
-}
-
-func completeSettings(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	return settingNames(), cobra.ShellCompDirectiveNoFileComp
 }
 
 func getSettings(ctx context.Context, conn *connection, cl *client.Client, args []string) (err error) {
@@ -100,11 +94,11 @@ func setSettings(ctx context.Context, conn *connection, cl *client.Client, args 
 // settingName returns the name of the setting that text means. It accepts the spelling of the HTTP API too.
 func settingName(text string) (string, error) {
 	name := strings.ReplaceAll(input.Word(text), "_", "-")
-	if slices.Contains(settingNames(), name) {
+	if slices.Contains(settingNames, name) {
 		return name, nil
 	}
 	return "", usagef("%q is not a cluster setting%s; they are %s; change other settings in each node's configuration",
-		text, didYouMean(closest(name, settingNames())), strings.Join(settingNames(), ", "))
+		text, didYouMean(closest(name, settingNames)), strings.Join(settingNames, ", "))
 }
 
 // parseSettings parses arguments of the forms NAME VALUE and NAME=VALUE.
@@ -173,7 +167,7 @@ func settingValues(s kv.ClusterSettings) map[string]string {
 
 func (c *connection) printSettings(s kv.ClusterSettings) error {
 	rows, values := [][]string{{"SETTING", "VALUE"}}, settingValues(s)
-	for _, name := range settingNames() {
+	for _, name := range settingNames {
 		rows = append(rows, []string{name, values[name]})
 	}
 	return c.printTable(wire.NewSettings(s), rows)

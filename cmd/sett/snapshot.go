@@ -28,7 +28,6 @@ func (a *app) restoreCommand() *cobra.Command {
 }
 
 func (a *app) snapshotVerifyCommand() *cobra.Command {
-	var secrets secretFlags
 	cmd := &cobra.Command{
 		Use:   "verify FILE [INCREMENT...]",
 		Short: "Check a backup completely, without restoring it",
@@ -38,9 +37,9 @@ or - for standard input.`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	out := a.outputFlag(cmd)
-	secrets.add(cmd)
+	secrets := addSecretFlags(cmd)
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		r, err := checkBackups(args, &secrets, nil)
+		r, err := checkBackups(args, secrets, nil)
 		if err != nil {
 			return err
 		}

@@ -19,14 +19,13 @@ const maxPrefixes = 1000
 type prefixSize struct{ keys, bytes, deleted uint64 }
 
 func (a *app) snapshotInspectCommand() *cobra.Command {
-	var secrets secretFlags
 	cmd := &cobra.Command{Use: "inspect FILE", Short: "Print a backup's header, counts and sizes by prefix", Args: cobra.ExactArgs(1)}
 	out := a.outputFlag(cmd)
-	secrets.add(cmd)
+	secrets := addSecretFlags(cmd)
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		sizes := map[string]*prefixSize{}
 		var leased uint64
-		r, err := checkBackups(args, &secrets, func(e *kv.BackupEntry) {
+		r, err := checkBackups(args, secrets, func(e *kv.BackupEntry) {
 			if e.Item.Key == "" { // a lease without keys
 				return
 			}

@@ -13,7 +13,6 @@ import (
 )
 
 func (a *app) snapshotListCommand() *cobra.Command {
-	var secrets secretFlags
 	cmd := &cobra.Command{
 		Use:     "list [DIR]",
 		Aliases: []string{"ls"},
@@ -26,7 +25,7 @@ reads only the first header of each file; sett snapshot verify checks the conten
 		Args: cobra.MaximumNArgs(1),
 	}
 	out := a.outputFlag(cmd)
-	secrets.add(cmd)
+	secrets := addSecretFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		address := cmp.Or(strings.Join(args, ""), strings.TrimSpace(a.getenv("SETT_BACKUP_TARGET")), ".")
 		address, err := input.Path(address)

@@ -32,7 +32,6 @@ const minRate = 256 << 10
 func (a *app) snapshotSaveCommand() *cobra.Command {
 	var since, speed, from string
 	var force bool
-	var secrets secretFlags
 	cmd := &cobra.Command{
 		Use:   "save FILE [--since REV|FILE] [--from NODE]",
 		Short: "Save a full or incremental backup",
@@ -53,7 +52,7 @@ standard output or a pipe.`,
 	cmd.Flags().Var((*nonEmpty)(&speed), "rate", "limit in bytes per second, such as 10MiB (default none)")
 	config.DeclareDefault(cmd.Flags(), "rate", "none")
 	cmd.Flags().BoolVar(&force, "force", false, "replace FILE if it exists")
-	secrets.add(cmd)
+	secrets := addSecretFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		perSecond, err := parseRate(speed)
 		if err != nil {
@@ -62,7 +61,7 @@ standard output or a pipe.`,
 		if isOutput(args[0]) && isTerminal(a.out) {
 			return usagef("standard output is a terminal, which would corrupt the backup; name a file or redirect the output, and run docker, kubectl or ssh without a terminal (no -t; docker compose exec -T)")
 		}
-		base, secret, err := findBase(since, args[0], &secrets)
+		base, secret, err := findBase(since, args[0], secrets)
 		if err != nil {
 			return err
 		}

@@ -23,7 +23,7 @@ var foreignCommands = map[string]string{
 	"expire": "touch", "user": "token", "role": "policy", "acl": "token", "acl policy": "policy", "acl bootstrap": "auth enable",
 	"auth whoami": "whoami", "token ls": "token list", "settings put": "settings set",
 	"auth status": "whoami", "token lookup": "whoami", "token add": "token create", "token delete": "token revoke",
-	"policy create": "policy put", "policy write": "policy put", "policy set": "policy put", "policy read": "policy get",
+	"policy create": "policy put", "policy write": "policy put", "policy read": "policy get",
 	"login": "context set", "config": "context", "keygen": "secret new", "tls": "cert", "kv": "get",
 	"read": "get", "cat": "get", "write": "put", "keys": "ls", "scan": "ls", "range": "ls", "decr": "incr", "versions": "history",
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -103,10 +104,8 @@ func findToken(ctx context.Context, cl *client.Client, name string) (kv.Token, e
 	if err != nil {
 		return kv.Token{}, err
 	}
-	for _, t := range tokens {
-		if t.Name == name {
-			return t, nil
-		}
+	if i := slices.IndexFunc(tokens, func(t kv.Token) bool { return t.Name == name }); i >= 0 {
+		return tokens[i], nil
 	}
 	return kv.Token{}, kv.NotApplied(kv.CodeNotFound, "there is no token %s; sett token list shows all", name)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -23,11 +24,7 @@ slash, up to three levels deep and 128 bytes long. Without one, all keys count.`
 	}
 	depth := cmd.Flags().Int("depth", 1, "levels below the directory, 0 to 3")
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
-		directory := ""
-		if len(args) > 0 {
-			directory = args[0]
-		}
-		list, err := cl.Usage(ctx, directory, *depth)
+		list, err := cl.Usage(ctx, cmp.Or(args...), *depth)
 		if err != nil {
 			return err
 		}

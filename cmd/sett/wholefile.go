@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"io"
 	"os"
 	"path/filepath"
@@ -42,9 +43,5 @@ func writeTo(name string, write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	if err := write(f); err != nil {
-		_ = f.Close() // report the first error
-		return err
-	}
-	return f.Close()
+	return cmp.Or(write(f), f.Close())
 }

@@ -163,8 +163,8 @@ func FlagHint(fs *pflag.FlagSet, err error) (hint string) {
 		}
 		var names []string
 		fs.VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
-		if question, ok := strings.CutPrefix(suggestion(e.GetSpecifiedName(), names), "; "); ok {
-			return " (" + question + ")" // more text may follow the question mark
+		if best := similar(e.GetSpecifiedName(), names); best != "" {
+			return " (did you mean " + best + "?)"
 		}
 		return ""
 	}

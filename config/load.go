@@ -36,8 +36,12 @@ type Loaded struct {
 	sources map[string]string // by name of setting
 }
 
-// defaultSource is the source of a setting that has its default value.
-const defaultSource = "default"
+// The sources of a setting that has its default value.
+const (
+	defaultSource = "default"
+	memorySource  = "default, from the node's memory"
+	filesSource   = "default, from the limit on open files"
+)
 
 // given is the value of one setting in one source. It is zero if the source does not name the setting.
 type given struct {
@@ -83,7 +87,8 @@ func Load(src Sources) (*Loaded, error) {
 	if err := l.derive(machineAddrs); err != nil {
 		return nil, err
 	}
-	return l, cmp.Or(l.check(), l.checkStdin(file), l.checkStranded(env.get(defaultPrefix+"DATA_DIR")))
+	stranded := l.checkStranded(env.get(defaultPrefix+"DATA_DIR"), yaml["data-dir"])
+	return l, cmp.Or(l.check(), l.checkStdin(file), stranded)
 }
 
 func badValue(s *setting, g given, err error) error {
@@ -131,12 +136,12 @@ func (l *Loaded) checkStdin(file string) error {
 
 // checkStranded rejects an empty data-dir of the configuration file while dir, the image's default, holds data. Older images
 // override the file, so their nodes have the data in dir. Such a node must not start empty.
-func (l *Loaded) checkStranded(dir string) error {
+func (l *Loaded) checkStranded(dir string, inFile given) error {
 	holdsNode := func(dir string) bool {
 		_, err := os.Stat(filepath.Join(dir, "raft"))
 		return err == nil
 	}
-	if dir == "" || !strings.HasPrefix(l.sources["data-dir"], "yaml ") || !holdsNode(dir) || holdsNode(l.Config.DataDir) {
+	if dir == "" || l.sources["data-dir"] != inFile.source || !holdsNode(dir) || holdsNode(l.Config.DataDir) {
 		return nil
 	}
 	return l.conflict("data-dir", "is %s, which holds no node, but the default %s holds one: remove data-dir from the file to keep that node, "+

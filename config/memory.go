@@ -2,7 +2,7 @@ package config
 
 import (
 	"math"
-	"strings"
+	"slices"
 
 	"github.com/settkv/sett/kv"
 )
@@ -33,14 +33,15 @@ func (l *Loaded) FitMemory(nodeBytes int64) {
 // fit gives a setting the value fitting, unless a source sets it.
 func fit[T comparable](l *Loaded, name string, value *T, fitting T) {
 	if l.sources[name] == defaultSource && fitting != *value {
-		*value, l.sources[name] = fitting, defaultSource+", from the node's memory"
+		*value, l.sources[name] = fitting, memorySource
 	}
 }
 
 // FitOpenFiles lowers the default of max-connections to the connections that the limit on open files allows.
 func (l *Loaded) FitOpenFiles(conns int) {
 	const name = "max-connections"
-	if strings.HasPrefix(l.sources[name], defaultSource) && conns < l.Config.MaxConnections {
-		l.Config.MaxConnections, l.sources[name] = conns, defaultSource+", from the limit on open files"
+	isDefault := slices.Contains([]string{defaultSource, memorySource, filesSource}, l.sources[name])
+	if isDefault && conns < l.Config.MaxConnections {
+		l.Config.MaxConnections, l.sources[name] = conns, filesSource
 	}
 }

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/settkv/sett/internal/base/input"
@@ -22,9 +21,16 @@ var synonyms = map[string]string{
 	"cert-file": "tls-cert", "key-file": "tls-key", "encrypt": "cluster-secret",
 }
 
-// suggestion returns the end of an error message that proposes the known name most similar to
-// the unknown one. It returns "" if no known name is similar.
+// suggestion returns the end of an error message that proposes a similar name, or "".
 func suggestion(unknown string, known []string) string {
+	if best := similar(unknown, known); best != "" {
+		return "; did you mean " + best + "?"
+	}
+	return ""
+}
+
+// similar returns the known name that is most similar to the unknown one, or a few names. It returns "" if none is.
+func similar(unknown string, known []string) string {
 	typed := spelling(unknown)
 	best, distance := "", max(len(typed), 4)/4+1
 	var related []string // names that have the typed one as a part, or the reverse
@@ -44,8 +50,5 @@ func suggestion(unknown string, known []string) string {
 	if best == "" && len(related) <= 4 {
 		best = strings.Join(related, " or ")
 	}
-	if best == "" {
-		return ""
-	}
-	return fmt.Sprintf("; did you mean %s?", best)
+	return best
 }

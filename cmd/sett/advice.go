@@ -48,3 +48,8 @@ func flagOf(param string) string { return "--" + strings.ReplaceAll(param, "_", 
 func unknownFlag(param string) string {
 	return "the node runs an older version of sett, which does not support " + flagOf(param) + "; upgrade it"
 }
+
+// reword replaces the advice for a hint in a result of errorLine, which may quote several errors.
+func reword(line string, h kv.Hint, words string) string {
+	return strings.Replace(line, hintWords[h], words, 1)
+}

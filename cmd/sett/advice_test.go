@@ -58,3 +58,16 @@ func TestErrorLineKeepsTheContext(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestErrorLineDependsOnFieldsOnly(t *testing.T) {
+	t.Parallel()
+	for want, e := range map[string]*kv.Error{
+		`bad key "loaded"; lines loaded before it: 4`: {Msg: `bad key "loaded"`, Line: 5, Applied: 4},
+		"no revision (the key's revision is 0)":       {Code: kv.CodePreconditionFailed, Msg: "no revision"},
+		"no":                                          {Code: kv.CodePreconditionFailed, Msg: "no", CurrentRevision: 5},
+	} {
+		if got := errorLine(e); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -461,8 +461,8 @@ func TestErrorLines(t *testing.T) {
 	f := newFake(t)
 	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=1m"}
 	for line, want := range map[string]string{
-		"put guarded v":               "sett: what; to do (the key's revision is 5)\n",
-		"get old":                     "sett: what; to do (the oldest revision is 3)\n",
+		"put guarded v":               "sett: what; to do\n",
+		"get old":                     "sett: what; to do\n",
 		"get k --no-flag":             "sett: unknown flag: --no-flag; see \"sett get --help\"\n",
 		"snapshot save f --rate 1000": "sett: --rate is in bytes per second, 262144 or more: nodes close slower connections\n",
 		"dev --data-dir= --nodes 0":   "sett: invalid argument \"\" for \"--data-dir\" flag: it is empty; give it a value, or leave the flag out; see \"sett dev --help\"\n",

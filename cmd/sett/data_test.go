@@ -153,7 +153,7 @@ func TestDataCommands(t *testing.T) {
 		{"ls --limit 1 --output table", "", 0, "KEY  REVISION  VERSION  SIZE\n\"a\"  3         1        1\n", "GET /v1/kv limit=1"},
 		{"ls --count", "", 0, "2\n", "GET /v1/kv count_only=1"},
 		{"ls a --count --output json", "", 0, `{"count":2,"revision":9}` + "\n", "GET /v1/kv count_only=1&prefix=a"},
-		{"ls old", "", 1, "gone (the oldest revision is 3)", "-"},
+		{"ls old", "", 1, "gone", "-"},
 		{"ls --count --limit 2", "", 2, "--count counts all keys: leave out --limit and --delimiter", ""},
 		{"ls --consistency strong", "", 2, `bad value "strong" for --consistency: want linearizable, leader or stale`, ""},
 		{"ls a b", "", 2, "-", ""},
@@ -177,7 +177,7 @@ func TestDataCommands(t *testing.T) {
 
 		{"export", "", 0, `{"begin":true,"revision":9,"prefix":""}` + "\n" + formA + "\n" + formB + "\n" + `{"end":true,"count":2,"revision":9}` + "\n", "GET /v1/kv"},
 		{"export - --prefix a --revision 9", "", 0, "-", "GET /v1/kv prefix=a&revision=9"},
-		{"export --prefix old", "", 1, "gone (the oldest revision is 3)", "-"},
+		{"export --prefix old", "", 1, "gone", "-"},
 
 		{"import", formA + "\n", 0, "loaded 1 lines, the last at revision 12\n", "POST /v1/kv  " + formA},
 		{"import - --output json", formA + "\n" + formB, 0, `{"applied":2,"revision":12}` + "\n", "-"},
@@ -188,7 +188,7 @@ func TestDataCommands(t *testing.T) {
 		{"import /nonexistent", "", 1, "open /nonexistent: no such file or directory", ""},
 		{"import /", "", 2, "/ is a directory; name the file in it", ""},
 
-		{"watch", "", 1, "fell behind (the oldest revision is 20)", "GET /v1/watch"},
+		{"watch", "", 1, "fell behind", "GET /v1/watch"},
 		{"watch k --from 10 --previous --output json", "", 1, "-", "GET /v1/watch from=10&key=k&previous=1"},
 		{"watch --prefix p", "", 1, "-", "GET /v1/watch prefix=p"},
 		{"watch k --prefix p", "", 2, "watch takes a KEY or --prefix, not both", ""},

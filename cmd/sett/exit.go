@@ -68,14 +68,11 @@ func errorLine(err error) string {
 	if e, ok := errors.AsType[*kv.Error](err); ok {
 		before, after, wrapped := strings.Cut(text, e.Error())
 		text = cmp.Or(inOwnTerms(*e), strings.ReplaceAll(string(e.Code), "-", " "))
-		if e.Code == kv.CodePreconditionFailed && !strings.Contains(text, "revision") {
-			text += fmt.Sprintf(" (the key's revision is %d)", e.CurrentRevision)
+		if e.Code == kv.CodePreconditionFailed && e.CurrentRevision == 0 { // nodes name any other revision themselves
+			text += " (the key's revision is 0)"
 		}
-		if e.Line != 0 && !strings.Contains(text, "loaded") {
+		if e.Line != 0 {
 			text += fmt.Sprintf("; lines loaded before it: %d", e.Applied)
-		}
-		if e.Code == kv.CodeCompacted && !strings.Contains(text, "revision") {
-			text += fmt.Sprintf(" (the oldest revision is %d)", e.OldestRevision)
 		}
 		if wrapped {
 			text = before + text + after

@@ -115,8 +115,8 @@ func importLines(ctx context.Context, cl *client.Client, lines *dump.Reader, o d
 			if cause, ok := strings.CutPrefix(e.Msg, wire.AtLine(e.Line)); ok {
 				e.Msg = fmt.Sprintf("entry %d: %s", e.Line, cause)
 			}
-			e.Msg += fmt.Sprintf("; entries loaded before it: %d", e.Applied)
-			return res, &e
+			e.Line = 0 // or errorLine would count lines
+			return res, &codedError{exitCode(err), fmt.Errorf("%w; entries loaded before it: %d", &e, e.Applied)}
 		}
 		return res, err
 	}

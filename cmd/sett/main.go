@@ -71,7 +71,8 @@ func (a *app) fail(err error, note string) int {
 	line := errorLine(err)
 	for _, c := range a.connections {
 		if c.token != "" { // the advice to give a token would mislead
-			line = strings.Replace(line, hintWords[kv.HintToken], "the token of "+c.tokenFrom+" is mistyped, expired, revoked or from another cluster", 1)
+			const causes = " is mistyped, expired, revoked or from another cluster"
+			line = reword(line, kv.HintToken, "the token of "+c.tokenFrom+causes)
 		}
 	}
 	fmt.Fprintln(a.err, "sett: "+line+note)

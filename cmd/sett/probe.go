@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/kv"
 )
 
 // nodeProbe is the check of one node by sett health.
@@ -57,7 +57,7 @@ func (p *nodeProbe) run(ctx context.Context, conn *connection, cl *client.Client
 	if err := check(ctx); err != nil {
 		line := errorLine(err)
 		if setting != "" {
-			line = strings.Replace(line, "and --endpoints (or SETT_ENDPOINTS)", "and listens on this "+setting, 1)
+			line = reword(line, kv.HintEndpoint, "check that the node runs, and listens on this "+setting)
 		} else if len(cl.Endpoints()) > 1 {
 			line += " (this is the first endpoint only; --cluster checks the cluster)"
 		}

@@ -122,9 +122,11 @@ func parseSettings(args []string) (change kv.SettingsChange, err error) {
 		if err := setSetting(&change, name, value); err != nil {
 			return change, usagef("bad value %q for %s: %w", value, name, err)
 		}
-	}
-	if err := change.Check(); err != nil {
-		return change, usagef("%s", strings.ReplaceAll(kv.AsError(err).Msg, "_", "-"))
+		if err := change.Check(); err != nil { // the earlier settings have passed it
+			e, field := kv.AsError(err), strings.ReplaceAll(name, "-", "_")
+			e.MarkParam(field, field).Reword(name)
+			return change, usagef("%s", e.Msg)
+		}
 	}
 	return change, nil
 }

@@ -61,7 +61,9 @@ func statusTable(nodes []nodeHealth, narrow bool) [][]string {
 		row := n.row()
 		if narrow {
 			row[0] = shorten(cmp.Or(n.ID, n.Endpoint), 40)
-			row[1], _, _ = strings.Cut(n.Health, " (")
+			if n.Health != healthReady && n.Health != healthNotReady {
+				row[1] = unreachable
+			}
 			row[slices.Index(header, "VERSION")] = shorten(n.Version, 14)
 		}
 		rows = append(rows, row)

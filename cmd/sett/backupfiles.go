@@ -10,6 +10,7 @@ import (
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/kv"
 )
@@ -85,7 +86,7 @@ func (s *secretFlags) chain(addresses []string) (*backups.Chain, error) {
 
 // backupOptions returns the options with which package backups words its errors as the command line does.
 func backupOptions(secret *backup.Secret) backups.Options {
-	return backups.Options{Secret: secret, SecretHint: "--pass-file or --key-file", Describe: errorLine}
+	return backups.Options{Secret: secret, SecretHint: "--pass-file or --key-file", Describe: advice.Line}
 }
 
 // checkBackups reads and verifies the chain of the files at the addresses.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/bench"
 	"github.com/settkv/sett/kv"
 )
@@ -166,7 +167,7 @@ func runBench(ctx context.Context, conn *connection, t bench.Target, l bench.Loa
 		cleanErr := bench.Clean(context.WithoutCancel(ctx), t, l, sent)
 		line.show("")
 		if cleanErr != nil {
-			err = errors.Join(err, fmt.Errorf("keys with the prefix %q may be left, because their delete failed: %s", l.Prefix, errorLine(cleanErr)))
+			err = errors.Join(err, fmt.Errorf("keys with the prefix %q may be left, because their delete failed: %s", l.Prefix, advice.Line(cleanErr)))
 		}
 	}()
 	if ctx.Err() != nil {
@@ -189,7 +190,7 @@ func runBench(ctx context.Context, conn *connection, t bench.Target, l bench.Loa
 	}
 	switch {
 	case r.Errors > 0:
-		return fmt.Errorf("%d of %d requests failed; the first: %s", r.Errors, r.Errors+r.Count, errorLine(r.FirstError))
+		return fmt.Errorf("%d of %d requests failed; the first: %s", r.Errors, r.Errors+r.Count, advice.Line(r.FirstError))
 	case ctx.Err() != nil:
 		return errors.New("interrupted; the figures cover the time until then")
 	}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/bench"
 )
 
@@ -80,7 +81,7 @@ func printBench(conn *connection, t bench.Target, l bench.Load, r bench.Result) 
 		Seconds: float64(r.Took.Milliseconds()) / 1000, benchStats: newBenchStats(r.Stats), Unsent: r.Unsent, Operations: map[string]benchStats{},
 	}
 	if r.FirstError != nil {
-		out.FirstError = errorLine(r.FirstError)
+		out.FirstError = advice.Line(r.FirstError)
 	}
 	rows := [][]string{{"OPERATION", "OPS", "ERRORS", "OPS/S", "MEAN", "P50", "P90", "P99", "P99.9", "MAX"}}
 	for op, s := range r.ByOp {

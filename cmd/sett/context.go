@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/contexts"
 	"github.com/settkv/sett/kv"
 )
@@ -257,5 +258,5 @@ func withContextAdvice(err error) error {
 	case len(e.Known) == 0:
 		return usagef("%w; create it with sett context set", e)
 	}
-	return usagef("%w%s; the contexts are %s", e, didYouMean(closest(e.Name, e.Known)), strings.Join(e.Known, ", "))
+	return usagef("%w%s; the contexts are %s", e, advice.DidYouMean(advice.Closest(e.Name, e.Known)), strings.Join(e.Known, ", "))
 }

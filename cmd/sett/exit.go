@@ -1,10 +1,8 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/settkv/sett/kv"
 )
@@ -59,29 +57,4 @@ func exitCode(err error) int {
 		return exitUnavailable
 	}
 	return exitOther
-}
-
-// errorLine returns an error as one line for people. It leaves out the code and the internal cause of a kv.Error, and words its
-// advice in terms of the command line.
-func errorLine(err error) string {
-	text := err.Error()
-	if e, ok := errors.AsType[*kv.Error](err); ok {
-		before, after, wrapped := strings.Cut(text, e.Error())
-		text = cmp.Or(inOwnTerms(*e), strings.ReplaceAll(string(e.Code), "-", " "))
-		if e.Code == kv.CodePreconditionFailed && e.CurrentRevision == 0 { // nodes name any other revision themselves
-			text += " (the key's revision is 0)"
-		}
-		if e.Line != 0 {
-			text += fmt.Sprintf("; lines loaded before it: %d", e.Applied)
-		}
-		if wrapped {
-			text = before + text + after
-		}
-	}
-	return oneLine(text)
-}
-
-// oneLine joins the lines of text.
-func oneLine(text string) string {
-	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
 )
 
@@ -72,7 +73,7 @@ func (c *connection) clusterHealth(ctx context.Context, cl *client.Client) error
 			continue
 		}
 		if s.best == nil {
-			return fmt.Errorf("no quorum is confirmed: %s", errorLine(s.failure()))
+			return fmt.Errorf("no quorum is confirmed: %s", advice.Line(s.failure()))
 		}
 		return fmt.Errorf("the cluster is not available, says %s: %s", s.best.Node, s.noQuorum())
 	}

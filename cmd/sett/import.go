@@ -115,7 +115,7 @@ func importLines(ctx context.Context, cl *client.Client, lines *dump.Reader, o d
 			if cause, ok := strings.CutPrefix(e.Msg, wire.AtLine(e.Line)); ok {
 				e.Msg = fmt.Sprintf("entry %d: %s", e.Line, cause)
 			}
-			e.Line = 0 // or errorLine would count lines
+			e.Line = 0 // or advice.Line would count lines
 			return res, &codedError{exitCode(err), fmt.Errorf("%w; entries loaded before it: %d", &e, e.Applied)}
 		}
 		return res, err

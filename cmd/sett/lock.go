@@ -12,6 +12,7 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/supervise"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -181,7 +182,7 @@ func (h *holder) release(ctx context.Context, s *client.Session) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(max(time.Until(s.Deadline()), time.Second), client.DefaultTimeout))
 	defer cancel()
 	if err := s.Close(ctx); err != nil && !ended {
-		h.app.warnOf(fmt.Sprintf("%q stays claimed until its lease expires: %s", h.name, errorLine(err)))
+		h.app.warnOf(fmt.Sprintf("%q stays claimed until its lease expires: %s", h.name, advice.Line(err)))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/supervise"
 	"github.com/settkv/sett/kv"
 )
@@ -68,11 +69,11 @@ func (a *app) run(ctx context.Context, args []string) int {
 
 // fail prints an error and a note in one line, and returns the exit code.
 func (a *app) fail(err error, note string) int {
-	line := errorLine(err)
+	line := advice.Line(err)
 	for _, c := range a.connections {
 		if c.token != "" { // the advice to give a token would mislead
 			const causes = " is mistyped, expired, revoked or from another cluster"
-			line = reword(line, kv.HintToken, "the token of "+c.tokenFrom+causes)
+			line = advice.Reword(line, kv.HintToken, "the token of "+c.tokenFrom+causes)
 		}
 	}
 	fmt.Fprintln(a.err, "sett: "+line+note)

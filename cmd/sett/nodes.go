@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
 )
 
@@ -170,13 +171,13 @@ func endpointRow(r client.EndpointReport) nodeHealth {
 	}
 	switch {
 	case r.Node == "":
-		n.Health, n.Reason = unreachable, errorLine(r.Err)
+		n.Health, n.Reason = unreachable, advice.Line(r.Err)
 	case r.NotReady != nil && r.Status == nil && kv.AsError(r.NotReady).Code != kv.CodeNotReady:
-		n.Health, n.Reason = unreachable, errorLine(r.NotReady)
+		n.Health, n.Reason = unreachable, advice.Line(r.NotReady)
 	case r.NotReady != nil:
-		n.Health, n.Reason = healthNotReady, errorLine(r.NotReady)
+		n.Health, n.Reason = healthNotReady, advice.Line(r.NotReady)
 	case r.Err != nil:
-		n.Note = "did not send its status: " + errorLine(r.Err)
+		n.Note = "did not send its status: " + advice.Line(r.Err)
 	case n.Disk.Full:
 		n.Note = fullDiskNote
 	}
@@ -238,7 +239,7 @@ func failedChecks(checks []kv.Check) string {
 			failed = append(failed, c.Name+": "+c.Detail)
 		}
 	}
-	return oneLine(strings.Join(failed, "; "))
+	return advice.OneLine(strings.Join(failed, "; "))
 }
 
 // divergences returns a sentence for each member whose data differs from that of an earlier one at the same revision. Only a token

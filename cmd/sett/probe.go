@@ -10,6 +10,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
 )
 
@@ -45,7 +46,7 @@ func (p *nodeProbe) run(ctx context.Context, conn *connection, cl *client.Client
 		cl, err = conn.dial(localURL(node.HTTPAddr, node.TLS.Cert != ""))
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %s", setting, errorLine(err))
+		return fmt.Errorf("%s: %s", setting, advice.Line(err))
 	}
 	if setting != "" {
 		defer cl.Close()
@@ -55,9 +56,9 @@ func (p *nodeProbe) run(ctx context.Context, conn *connection, cl *client.Client
 		state, check = "live", cl.Live
 	}
 	if err := check(ctx); err != nil {
-		line := errorLine(err)
+		line := advice.Line(err)
 		if setting != "" {
-			line = reword(line, kv.HintEndpoint, "check that the node runs, and listens on this "+setting)
+			line = advice.Reword(line, kv.HintEndpoint, "check that the node runs, and listens on this "+setting)
 		} else if len(cl.Endpoints()) > 1 {
 			line += " (this is the first endpoint only; --cluster checks the cluster)"
 		}
@@ -88,7 +89,7 @@ func (p *nodeProbe) localNode() (none config.Config) {
 	}
 	loaded, err := config.Load(config.Sources{Environ: environ})
 	if err != nil {
-		a.warnOf("probe-addr and http-addr are not used: " + errorLine(err))
+		a.warnOf("probe-addr and http-addr are not used: " + advice.Line(err))
 		return none
 	}
 	return loaded.Config

@@ -15,6 +15,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
 )
 
@@ -91,7 +92,7 @@ func (s *scaler) run(ctx context.Context, cl *client.Client, round scaleFunc) er
 		if err == nil {
 			continue
 		}
-		if line := errorLine(err); line != reason && (ctx.Err() == nil || reason == "") {
+		if line := advice.Line(err); line != reason && (ctx.Err() == nil || reason == "") {
 			reason = line
 			fmt.Fprintln(s.conn.app.err, "sett: waiting: "+reason)
 		}
@@ -132,7 +133,7 @@ func (s *scaler) down(ctx context.Context, cl *client.Client) (bool, error) {
 	v, at, err := s.view(ctx, cl)
 	if err != nil {
 		if absent {
-			s.conn.app.warnOf("the members were not checked, but DNS has no node to remove: " + errorLine(err))
+			s.conn.app.warnOf("the members were not checked, but DNS has no node to remove: " + advice.Line(err))
 			return true, nil
 		}
 		return false, err

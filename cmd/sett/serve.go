@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/node"
 )
 
@@ -64,11 +65,11 @@ key of the YAML file of --config; the order of precedence is flag, environment, 
 // fatal prints err as one line and ends the process. The goroutine that finds the error must call
 // it directly, because libraries may panic if that goroutine continues.
 func (a *app) fatal(err error) {
-	fmt.Fprintln(a.err, "sett: the node stopped itself: "+errorLine(wholeCause(err)))
+	fmt.Fprintln(a.err, "sett: the node stopped itself: "+advice.Line(wholeCause(err)))
 	os.Exit(exitOther)
 }
 
-// wholeCause returns err as a plain error, so that errorLine prints its internal cause too. The operator of a node needs
+// wholeCause returns err as a plain error, so that advice.Line prints its internal cause too. The operator of a node needs
 // the cause, for example the log entry that could not be applied. The exit code is then always 1.
 func wholeCause(err error) error { return errors.New(err.Error()) }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -98,7 +99,7 @@ func settingName(text string) (string, error) {
 		return name, nil
 	}
 	return "", usagef("%q is not a cluster setting%s; they are %s; change other settings in each node's configuration",
-		text, didYouMean(closest(name, settingNames)), strings.Join(settingNames, ", "))
+		text, advice.DidYouMean(advice.Closest(name, settingNames)), strings.Join(settingNames, ", "))
 }
 
 // parseSettings parses arguments of the forms NAME VALUE and NAME=VALUE.

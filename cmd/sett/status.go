@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/cli/advice"
 )
 
 func (a *app) statusCommand() *cobra.Command {
@@ -110,10 +111,10 @@ func (c *connection) printReasons(nodes []nodeHealth) error {
 	for _, n := range nodes {
 		name := cmp.Or(n.ID, n.Endpoint)
 		if n.Reason != "" {
-			text += "\n" + c.fit(name+" is "+n.Health+": "+oneLine(n.Reason)) + "\n"
+			text += "\n" + c.fit(name+" is "+n.Health+": "+advice.OneLine(n.Reason)) + "\n"
 		}
 		if n.Note != "" {
-			text += "\n" + c.fit(name+" "+oneLine(n.Note)) + "\n"
+			text += "\n" + c.fit(name+" "+advice.OneLine(n.Note)) + "\n"
 		}
 	}
 	return c.app.write([]byte(text))

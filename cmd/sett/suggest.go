@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/advice"
 )
 
 // foreignCommands maps the commands of etcdctl, consul, vault and redis-cli to those of Sett that do the same.
@@ -37,29 +37,6 @@ var foreignFlags = map[string][]string{
 	"lease": {"ttl"}, "cas": {"if-match"}, "modify-index": {"if-match"}, "prev-kv": {"previous", "output"}, "stale": {"consistency"},
 	"command-timeout": {"timeout"}, "dial-timeout": {"timeout"}, "print-value-only": {"output"}, "detailed": {"output"}, "profile": {"context"},
 	"out": {"output"}, "r": {"prefix"}, "rf": {"prefix"},
-}
-
-// closest returns the name that typed most likely means: a misspelling of it, or its beginning. It returns "" if none is similar.
-func closest(typed string, names []string) string {
-	typed = strings.ToLower(typed)
-	best, least := "", 1+(max(len(typed), 3)+1)/4
-	for _, name := range names {
-		if d := input.Distance(typed, strings.ToLower(name)); d < least {
-			best, least = name, d
-		}
-	}
-	if i := slices.IndexFunc(names, func(name string) bool { return len(typed) >= 3 && strings.HasPrefix(name, typed) }); best == "" && i >= 0 {
-		return names[i]
-	}
-	return best
-}
-
-// didYouMean returns the part of a message that suggests a name, or "" if the name is "".
-func didYouMean(name string) string {
-	if name == "" {
-		return ""
-	}
-	return " (did you mean " + name + "?)"
 }
 
 // seeHelp appends a pointer to the help of cmd to a usage error.
@@ -89,7 +66,7 @@ func checkCommand(root *cobra.Command, args []string) error {
 			err = fmt.Errorf("%w; it has %s", err, subcommandNames(cmd))
 		}
 	}
-	return seeHelp(fmt.Errorf("%w%s", err, didYouMean(suggestion)), cmd)
+	return seeHelp(fmt.Errorf("%w%s", err, advice.DidYouMean(suggestion)), cmd)
 }
 
 // commandWords returns the arguments that are neither flags nor their values. As cobra does, it assumes that an unknown flag has a value.
@@ -135,7 +112,7 @@ func suggestCommand(parent *cobra.Command, words []string) string {
 			names, paths[name] = append(names, name), sub.CommandPath()
 		}
 	}
-	if name := closest(words[0], names); name != "" {
+	if name := advice.Closest(words[0], names); name != "" {
 		return paths[name]
 	}
 	for _, group := range parent.Commands() { // as in sett save
@@ -157,7 +134,7 @@ func withFlagAdvice(cmd *cobra.Command, err error) error {
 		return err
 	}
 	if suggestion := suggestFlag(cmd, e); suggestion != "" {
-		return fmt.Errorf("%w%s", e, didYouMean(suggestion))
+		return fmt.Errorf("%w%s", e, advice.DidYouMean(suggestion))
 	}
 	return fmt.Errorf("%w%s", err, dashHint(cmd, err))
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
 )
 
@@ -55,7 +56,7 @@ func (s survey) failure() error {
 			continue
 		}
 		if r.Err != nil && kv.AsError(r.Err).Code == kv.CodeUnauthenticated {
-			return fmt.Errorf("%s is not ready (%s), and %w", r.Node, errorLine(r.NotReady), r.Err)
+			return fmt.Errorf("%s is not ready (%s), and %w", r.Node, advice.Line(r.NotReady), r.Err)
 		}
 		return fmt.Errorf("%s is not ready: %w", r.Node, r.NotReady)
 	}
@@ -115,7 +116,7 @@ func (s survey) noQuorum() string {
 	case b.Cluster.Leader != "":
 		return ""
 	case b.NotReady != nil:
-		return errorLine(b.NotReady)
+		return advice.Line(b.NotReady)
 	}
 	return "no leader is known"
 }
@@ -141,6 +142,6 @@ func (s survey) conflicts() (list []string) {
 // warn prints warnings about the cluster to standard error.
 func (c *connection) warn(warnings []string) {
 	for _, w := range warnings {
-		fmt.Fprintln(c.app.err, c.fit("sett: warning: "+oneLine(w)))
+		fmt.Fprintln(c.app.err, c.fit("sett: warning: "+advice.OneLine(w)))
 	}
 }

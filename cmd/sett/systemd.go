@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
 )
 
@@ -67,9 +68,9 @@ func (s systemd) follow(ctx context.Context, checks func() []kv.Check, patience 
 		}
 		message := "STATUS=ready"
 		if len(failed) > 0 {
-			message = "STATUS=not ready: " + oneLine(failed[0].Detail)
+			message = "STATUS=not ready: " + advice.OneLine(failed[0].Detail)
 		} else if i := slices.IndexFunc(all, func(c kv.Check) bool { return c.Name == "disk" && c.Detail != "" }); i >= 0 {
-			message += ", but " + oneLine(all[i].Detail)
+			message += ", but " + advice.OneLine(all[i].Detail)
 		}
 		if poll == startingPoll && (!fails("caught-up") || fails("leader") && time.Since(hadLeader) >= patience) {
 			poll = startedPoll

@@ -1,8 +1,13 @@
-package main
+package advice
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 )
 
@@ -49,7 +54,55 @@ func unknownFlag(param string) string {
 	return "the node runs an older version of sett, which does not support " + flagOf(param) + "; upgrade it"
 }
 
-// reword replaces the advice for a hint in a result of errorLine, which may quote several errors.
-func reword(line string, h kv.Hint, words string) string {
+// Reword replaces the advice for a hint in a result of Line, which may quote several errors.
+func Reword(line string, h kv.Hint, words string) string {
 	return strings.Replace(line, hintWords[h], words, 1)
+}
+
+// Line returns an error as one line for people. It leaves out the code and the internal cause of a kv.Error, and words its
+// advice in terms of the command line.
+func Line(err error) string {
+	text := err.Error()
+	if e, ok := errors.AsType[*kv.Error](err); ok {
+		before, after, wrapped := strings.Cut(text, e.Error())
+		text = cmp.Or(inOwnTerms(*e), strings.ReplaceAll(string(e.Code), "-", " "))
+		if e.Code == kv.CodePreconditionFailed && e.CurrentRevision == 0 { // nodes name any other revision themselves
+			text += " (the key's revision is 0)"
+		}
+		if e.Line != 0 {
+			text += fmt.Sprintf("; lines loaded before it: %d", e.Applied)
+		}
+		if wrapped {
+			text = before + text + after
+		}
+	}
+	return OneLine(text)
+}
+
+// OneLine joins the lines of text.
+func OneLine(text string) string {
+	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
+}
+
+// Closest returns the name that typed most likely means: a misspelling of it, or its beginning. It returns "" if none is similar.
+func Closest(typed string, names []string) string {
+	typed = strings.ToLower(typed)
+	best, least := "", 1+(max(len(typed), 3)+1)/4
+	for _, name := range names {
+		if d := input.Distance(typed, strings.ToLower(name)); d < least {
+			best, least = name, d
+		}
+	}
+	if i := slices.IndexFunc(names, func(name string) bool { return len(typed) >= 3 && strings.HasPrefix(name, typed) }); best == "" && i >= 0 {
+		return names[i]
+	}
+	return best
+}
+
+// DidYouMean returns the part of a message that suggests a name, or "" if the name is "".
+func DidYouMean(name string) string {
+	if name == "" {
+		return ""
+	}
+	return " (did you mean " + name + "?)"
 }

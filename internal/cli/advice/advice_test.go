@@ -1,4 +1,4 @@
-package main
+package advice
 
 import (
 	"errors"
@@ -23,7 +23,7 @@ func TestErrorsAreWordedByTheirHints(t *testing.T) {
 		"no, because of SOME WORDS; of a newer node":                failure().Advise("new-hint", "of a newer node"),
 		unknownFlag("min_revision"):                                 unknown.Mark(kv.HintUnknownParam, unknown.Msg),
 	} {
-		if got := errorLine(wire.NewProblem(e).Err()); got != want {
+		if got := Line(wire.NewProblem(e).Err()); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -45,7 +45,7 @@ func TestErrorsOfOlderNodesNameFlagsInsteadOfHTTP(t *testing.T) {
 		`raft_addr "x" is not HOST:PORT`:                                       `--raft-addr "x"`,
 		"send it faster or give a longer timeout parameter":                    "a longer --timeout",
 	} {
-		if got := errorLine(kv.Errorf(kv.CodeConflict, "%s", msg)); !strings.Contains(got, want) || http.MatchString(got) {
+		if got := Line(kv.Errorf(kv.CodeConflict, "%s", msg)); !strings.Contains(got, want) || http.MatchString(got) {
 			t.Errorf("%q becomes %q, want %q in it", msg, got, want)
 		}
 	}
@@ -54,7 +54,7 @@ func TestErrorsOfOlderNodesNameFlagsInsteadOfHTTP(t *testing.T) {
 func TestErrorLineKeepsTheContext(t *testing.T) {
 	t.Parallel()
 	err := fmt.Errorf("back up node n2: %w; then this", &kv.Error{Code: kv.CodeTimeout, Msg: "too slow", Err: errors.New("internal")})
-	if got := errorLine(err); got != "back up node n2: too slow; then this" {
+	if got := Line(err); got != "back up node n2: too slow; then this" {
 		t.Error(got)
 	}
 }
@@ -66,7 +66,7 @@ func TestErrorLineDependsOnFieldsOnly(t *testing.T) {
 		"no revision (the key's revision is 0)":       {Code: kv.CodePreconditionFailed, Msg: "no revision"},
 		"no":                                          {Code: kv.CodePreconditionFailed, Msg: "no", CurrentRevision: 5},
 	} {
-		if got := errorLine(e); got != want {
+		if got := Line(e); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

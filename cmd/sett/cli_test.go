@@ -15,6 +15,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/internal/testing/faultnet"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
@@ -356,7 +357,7 @@ func TestStatusTable(t *testing.T) {
 		t.Errorf("%s%s", r.out, r.stderr)
 	}
 	r = sett(t, "", env, "status", "--output", "json")
-	var nodes []nodeHealth
+	var nodes []survey.Node
 	if err := json.Unmarshal([]byte(r.out), &nodes); err != nil || len(nodes) != 2 || nodes[0].Keys != 4 || nodes[1].Lag != 2 {
 		t.Errorf("%s: %v", r.out, err)
 	}
@@ -376,7 +377,7 @@ func TestSilentEndpoints(t *testing.T) {
 	f := newFake(t)
 	env := []string{"SETT_ENDPOINTS=" + f.URL + "," + f.gone + "," + faultnet.DeadAddr(t), "SETT_TIMEOUT=1m"}
 	r := sett(t, "", env, "status", "--output", "json")
-	var nodes []nodeHealth
+	var nodes []survey.Node
 	if err := json.Unmarshal([]byte(r.out), &nodes); err != nil || len(nodes) != 3 || nodes[1].ID != "n2" || nodes[2].ID != "" {
 		t.Errorf("%s: %v", r.out, err)
 	}
@@ -514,15 +515,6 @@ func TestVersionAndCompletion(t *testing.T) {
 	}
 	if r := sett(t, "", nil); r.code != 0 || !strings.Contains(r.out, "sett dev") {
 		t.Errorf("%+v", r)
-	}
-}
-
-func TestByteCount(t *testing.T) {
-	t.Parallel()
-	for n, want := range map[uint64]string{0: "0B", 1023: "1023B", 1024: "1.0KiB", 1536 << 10: "1.5MiB", 5 << 40: "5.0TiB"} {
-		if got := byteCount(n); got != want {
-			t.Errorf("%d: %s, want %s", n, got, want)
-		}
 	}
 }
 

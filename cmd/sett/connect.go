@@ -18,6 +18,7 @@ import (
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/contexts"
+	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/kv"
 )
 
@@ -115,6 +116,11 @@ func (c *connection) dial(endpoints ...string) (cl *client.Client, err error) {
 		return nil, usagef("%w", err)
 	}
 	return cl, nil
+}
+
+// surveyor returns a surveyor of the endpoints of cl, which is a result of dial.
+func (c *connection) surveyor(cl *client.Client) *survey.Surveyor {
+	return &survey.Surveyor{Client: cl, Timeout: c.limit, Dial: c.dial, Warn: c.warn}
 }
 
 // do calls fn with a client and a context that ends after --timeout or at a signal.

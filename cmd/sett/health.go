@@ -2,17 +2,10 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/cli/advice"
-	"github.com/settkv/sett/kv"
 )
 
 func (a *app) healthCommand() *cobra.Command {
@@ -36,70 +29,13 @@ has not, or if the endpoints belong to two clusters that both accept writes.`,
 		if whole && probe.live {
 			return usagef("--live checks one node, and --cluster the cluster: leave out one of them")
 		}
-		if whole {
-			return conn.clusterHealth(ctx, cl)
+		if !whole {
+			return probe.run(ctx, conn, cl)
 		}
-		return probe.run(ctx, conn, cl)
+		health, sentence, err := conn.surveyor(cl).Health(ctx)
+		if err != nil {
+			return err
+		}
+		return conn.printDone(health, "%s", sentence)
 	})
-}
-
-const (
-	// electionTime is how long health --cluster waits for a quorum, so that an election does not count as its loss.
-	electionTime = 3 * time.Second
-	// stepDownTime is the time after which no node reports readiness without a quorum.
-	stepDownTime = 2 * time.Second
-	healthPause  = 250 * time.Millisecond
-)
-
-// clusterHealth returns an error unless the cluster has a quorum. Without a valid token, and from older versions, it learns only
-// whether a node is ready. That counts as a quorum once it has lasted for stepDownTime.
-func (c *connection) clusterHealth(ctx context.Context, cl *client.Client) error {
-	began := time.Now()
-	for readySince := began; ; {
-		asked := time.Now()
-		s := c.surveyOnce(ctx, cl)
-		if s.best != nil && s.best.Health != nil && s.best.Health.Quorum {
-			return c.printHealth(s)
-		}
-		i := slices.IndexFunc(s.reports, func(r client.EndpointReport) bool { return r.Health == nil && r.NotReady == nil })
-		if i >= 0 && asked.Sub(readySince) >= min(stepDownTime, c.limit/4) {
-			node := s.reports[i].Node
-			return c.printDone(kv.ClusterHealth{Quorum: true, Nodes: []kv.NodeReport{}}, "ready: %s has a leader", node)
-		}
-		if i < 0 {
-			readySince = time.Now()
-		}
-		if (i >= 0 || time.Since(began) < min(electionTime, c.limit/3)) && sleep.For(ctx, healthPause) {
-			continue
-		}
-		if s.best == nil {
-			return fmt.Errorf("no quorum is confirmed: %s", advice.Line(s.failure()))
-		}
-		return fmt.Errorf("the cluster is not available, says %s: %s", s.best.Node, s.noQuorum())
-	}
-}
-
-// printHealth prints the result for a cluster with a quorum, and warns of members that are not ready.
-func (c *connection) printHealth(s survey) error {
-	warnings := s.conflicts()
-	if slices.ContainsFunc(s.reports, func(r client.EndpointReport) bool { return s.foreign(&r) && r.Health != nil && r.Health.Quorum }) {
-		return errors.New("both clusters accept writes: " + warnings[0])
-	}
-	h, ready := s.best.Health, 0
-	for _, n := range h.Nodes {
-		switch failed := failedChecks(n.Checks); {
-		case n.OtherCluster != "":
-		case !n.Responded:
-			warnings = append(warnings, n.Problem)
-		case failed != "":
-			warnings = append(warnings, n.ID+" is not ready: "+failed)
-		default:
-			ready++
-			if n.Status != nil && n.Status.Disk.Full {
-				warnings = append(warnings, n.ID+" "+fullDiskNote)
-			}
-		}
-	}
-	c.warn(warnings)
-	return c.printDone(h, "ready: the cluster has a quorum, and %d of %d members are ready", ready, len(h.Nodes))
 }

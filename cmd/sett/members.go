@@ -7,19 +7,20 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/kv"
 )
 
 func (a *app) membersCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "members", Short: "List the servers of the cluster, as the leader sees them", Args: cobra.NoArgs}
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
-		s, err := conn.cluster(ctx, cl)
+		s, err := conn.surveyor(cl).Cluster(ctx)
 		if err != nil {
 			return err
 		}
-		info, warnings := s.best.Cluster, s.conflicts()
-		if reason := s.noQuorum(); reason != "" {
-			warnings = append(warnings, "this list is the view of "+s.best.Node+", and may be out of date: "+reason)
+		info, warnings := s.Best.Cluster, s.Conflicts()
+		if reason := s.NoQuorum(); reason != "" {
+			warnings = append(warnings, "this list is the view of "+s.Best.Node+", and may be out of date: "+reason)
 		}
 		defer conn.warn(warnings)
 		list := struct {
@@ -33,20 +34,12 @@ func (a *app) membersCommand() *cobra.Command {
 		rows := [][]string{{"ID", "ROLE", "VOTER", "STATE", "APPLIED", "LAG", "INSTALL", "HTTP", "RAFT", "GOSSIP", "VERSION", "SERVER ID"}}
 		for _, m := range info.Members {
 			rows = append(rows, []string{
-				m.ID, m.Role, yesNo(m.Voter), m.State, fmt.Sprint(m.AppliedIndex), fmt.Sprint(m.Lag), installed(m.Install),
+				m.ID, m.Role, yesNo(m.Voter), m.State, fmt.Sprint(m.AppliedIndex), fmt.Sprint(m.Lag), survey.Installed(m.Install),
 				m.HTTPAddr, m.RaftAddr, m.GossipAddr, m.Version, m.ServerID,
 			})
 		}
 		return conn.printTable(list, rows)
 	})
-}
-
-// installed formats the progress of a snapshot, such as "45% of 1.2GiB".
-func installed(i *kv.Install) string {
-	if i == nil {
-		return ""
-	}
-	return fmt.Sprintf("%d%% of %s", 100*i.ReceivedBytes/max(i.TotalBytes, 1), byteCount(i.TotalBytes))
 }
 
 func yesNo(b bool) string {

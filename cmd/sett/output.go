@@ -6,11 +6,13 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/wire"
 )
 
@@ -128,4 +130,51 @@ func (c *printer) printWrite(verb string, r client.WriteResult) error {
 		Created  bool   `json:"created"`
 	}{uint64(r.Revision), r.Created}
 	return c.printResult(v, r.Revision, fmt.Sprintf("%s at revision %d", verb, r.Revision))
+}
+
+// warn prints warnings about the cluster to standard error.
+func (c *printer) warn(warnings []string) {
+	for _, w := range warnings {
+		fmt.Fprintln(c.app.err, c.fit("sett: warning: "+advice.OneLine(w)))
+	}
+}
+
+// terminalWidth is the number of characters in a line for a terminal.
+const terminalWidth = 100
+
+// width returns the number of characters in a line of output, or 0 if the output is not fitted to a terminal.
+func (c *printer) width() int {
+	if !isTerminal(c.app.out) || c.wide || c.output == outputRaw {
+		return 0
+	}
+	return terminalWidth
+}
+
+// fit wraps a line if the output is for a terminal.
+func (c *printer) fit(line string) string {
+	if c.width() == 0 {
+		return line
+	}
+	return wrap(line, terminalWidth)
+}
+
+// wrap breaks text at blanks into lines of at most width characters, and indents all but the first. It does not break words.
+func wrap(text string, width int) string {
+	var b strings.Builder
+	column := 0
+	for _, word := range strings.Fields(text) {
+		size := utf8.RuneCountInString(word)
+		switch {
+		case column == 0:
+		case column+1+size > width:
+			b.WriteString("\n  ")
+			column = 2
+		default:
+			b.WriteByte(' ')
+			column++
+		}
+		b.WriteString(word)
+		column += size
+	}
+	return b.String()
 }

@@ -51,7 +51,7 @@ func (p *nodeProbe) run(ctx context.Context, conn *connection, cl *client.Client
 	if setting != "" {
 		defer cl.Close()
 	}
-	state, check := healthReady, cl.Ready
+	state, check := "ready", cl.Ready
 	if p.live {
 		state, check = "live", cl.Live
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/kv"
 )
 
@@ -135,21 +136,21 @@ func (r *rolling) run(ctx context.Context, cl *client.Client) (err error) {
 }
 
 // members returns each member once, the leader last. It returns an error unless all respond to this client.
-func (r *rolling) members(ctx context.Context, cl *client.Client) ([]nodeHealth, error) {
-	nodes, err := r.conn.members(ctx, cl)
+func (r *rolling) members(ctx context.Context, cl *client.Client) ([]survey.Node, error) {
+	nodes, err := r.conn.surveyor(cl).Members(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, n := range nodes {
-		if err := n.reachable(); err != nil {
+		if err := n.Reachable(); err != nil {
 			return nil, fmt.Errorf("%w; sett snapshot save needs only a quorum", err)
 		}
 	}
-	slices.SortStableFunc(nodes, func(a, b nodeHealth) int { return cmp.Compare(leads(a), leads(b)) })
+	slices.SortStableFunc(nodes, func(a, b survey.Node) int { return cmp.Compare(leads(a), leads(b)) })
 	return nodes, nil
 }
 
-func leads(n nodeHealth) int {
+func leads(n survey.Node) int {
 	if n.Role == kv.RoleLeader {
 		return 1
 	}
@@ -157,7 +158,7 @@ func leads(n nodeHealth) int {
 }
 
 // save writes and verifies the backup of one node.
-func (r *rolling) save(ctx context.Context, n nodeHealth, rev kv.Revision) (one rolled, err error) {
+func (r *rolling) save(ctx context.Context, n survey.Node, rev kv.Revision) (one rolled, err error) {
 	node, err := r.conn.dial(n.Endpoint)
 	if err != nil {
 		return one, err

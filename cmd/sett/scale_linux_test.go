@@ -20,15 +20,15 @@ func TestScaleRemovesMembersAndAddsThemAgain(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	up, cl := scalerAt(t, endpoint, 3, hosts)
-	up.raftPort = 17000
+	up := scalerAt(t, endpoint, 3, hosts)
+	up.RaftPort = 17000
 	scaleUp := func(want int) {
 		t.Helper()
-		if err := up.run(ctx, cl, up.up); err != nil {
+		if _, err := up.Up(ctx); err != nil {
 			t.Fatal(err)
 		}
 		for {
-			c, err := cl.Cluster(ctx)
+			c, err := up.Client.Cluster(ctx)
 			if err != nil {
 				t.Fatalf("waiting for %d members: %v", want, err)
 			}
@@ -46,6 +46,7 @@ func TestScaleRemovesMembersAndAddsThemAgain(t *testing.T) {
 		}
 	}
 	scaleUp(1) // a run that has seen the members does not undo their removal
-	clear(up.joined)
+	up = scalerAt(t, endpoint, 3, hosts)
+	up.RaftPort = 17000
 	scaleUp(3)
 }

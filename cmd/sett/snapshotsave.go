@@ -68,7 +68,7 @@ standard output or a pipe.`,
 		return conn.stream(func(ctx context.Context, cl *client.Client) error {
 			q := kv.BackupQuery{Since: base.Revision}
 			if from != "" {
-				node, err := conn.dialNode(ctx, cl, from)
+				node, err := conn.surveyor(cl).DialMember(ctx, from)
 				if err != nil {
 					return err
 				}
@@ -214,15 +214,6 @@ func saveFile(ctx context.Context, address string, force bool, write func(io.Wri
 		}
 	}
 	return t.Put(ctx, name, write)
-}
-
-// dialNode returns a client for one member of the cluster.
-func (c *connection) dialNode(ctx context.Context, cl *client.Client, id string) (*client.Client, error) {
-	endpoint, err := c.memberEndpoint(ctx, cl, id)
-	if err != nil {
-		return nil, err
-	}
-	return c.dial(endpoint)
 }
 
 // saveBackup calls backups.Copy, and shows its progress.

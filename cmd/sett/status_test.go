@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/internal/testing/faultnet"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -77,12 +78,12 @@ func TestMembersBehindUnreachableAddressesAreHealthy(t *testing.T) {
 	t.Parallel()
 	n1 := viewer{id: "n1", cluster: "c", leader: "n1", members: []string{"n1", "n2", "n3"}}.start(t)
 	r := settAt(t, "status --output json", n1)
-	var nodes []nodeHealth
+	var nodes []survey.Node
 	if err := json.Unmarshal([]byte(r.out), &nodes); err != nil || len(nodes) != 3 {
 		t.Fatalf("%+v: %v", r, err)
 	}
 	for i, n := range nodes {
-		if n.ID != fmt.Sprint("n", i+1) || n.Health != healthReady || n.Keys != 3 {
+		if n.ID != fmt.Sprint("n", i+1) || n.Health != survey.Ready || n.Keys != 3 {
 			t.Errorf("%+v", n)
 		}
 	}
@@ -145,12 +146,12 @@ func TestClusterHealthFails(t *testing.T) {
 func TestStatusFitsATerminal(t *testing.T) {
 	t.Parallel()
 	for _, id := range []string{"n1", strings.Repeat("long-", 25) + "1"} {
-		n := nodeHealth{Health: healthNotReady, Lag: 1 << 30, direct: true, Status: kv.Status{
+		n := survey.Node{Health: survey.NotReady, Lag: 1 << 30, Status: kv.Status{
 			ID: id, Role: kv.RoleCandidate, Term: 12345, Revision: 1 << 40, Keys: 1 << 30, UptimeS: math.MaxInt32, Version: "v0.0.0-20260102030405-0123456789ab+dirty",
 		}}
 		var out strings.Builder
 		p := printer{app: &app{out: &out}}
-		if err := p.printTable(nil, statusTable([]nodeHealth{n, {Endpoint: "http://a:1", Health: unreachable + " (gone to the leader)"}}, true)); err != nil {
+		if err := p.printTable(nil, survey.Table([]survey.Node{n, {Endpoint: "http://a:1", Health: "unreachable (gone to the leader)"}}, terminalWidth)); err != nil {
 			t.Fatal(err)
 		}
 		text := out.String() + wrap(strings.Repeat("a reason ", 40), terminalWidth)
@@ -169,16 +170,5 @@ func TestStatusFitsATerminal(t *testing.T) {
 	r := settAt(t, "status", viewer{id: "n1"}.start(t))
 	if header, _, _ := strings.Cut(r.out, "\n"); strings.Join(strings.Fields(header), " ") != all {
 		t.Errorf("in a pipe: %+v", r)
-	}
-}
-
-func TestStatusWarnsOfDifferentData(t *testing.T) {
-	t.Parallel()
-	node := func(id string, rev kv.Revision, hash string) nodeHealth {
-		return nodeHealth{member: &kv.Member{}, Status: kv.Status{ID: id, Digest: kv.Digest{Revision: rev, Hash: hash}}}
-	}
-	got := divergences([]nodeHealth{node("n1", 5, "a"), node("n2", 4, "b"), node("n3", 5, "a"), node("n4", 5, ""), node("n5", 5, "c")})
-	if len(got) != 1 || !strings.HasPrefix(got[0], "n1 and n5 hold different data at revision 5") {
-		t.Errorf("%q", got)
 	}
 }

@@ -1,48 +1,58 @@
-package main
+package survey
 
 import (
 	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
 )
 
-// survey has the responses of all endpoints.
-type survey struct {
-	reports []client.EndpointReport
-	// best is the report with the most reliable view of a cluster. It is nil if no node has sent its status.
-	best *client.EndpointReport
+// Surveyor asks the endpoints of a client about their cluster. All fields are required.
+type Surveyor struct {
+	Client  *client.Client
+	Timeout time.Duration // of the whole command
+	// Dial returns a client like Client for other endpoints.
+	Dial func(endpoints ...string) (*client.Client, error)
+	Warn func(warnings []string)
 }
 
-// surveyOnce asks all endpoints of cl. A node that hangs gets a third of --timeout.
-func (c *connection) surveyOnce(ctx context.Context, cl *client.Client) survey {
-	ctx, cancel := context.WithTimeout(ctx, c.limit/3)
+// View has the responses of all endpoints.
+type View struct {
+	reports []client.EndpointReport
+	// Best is the report with the most reliable view of a cluster. It is nil if no node has sent its status.
+	Best *client.EndpointReport
+}
+
+// surveyOnce asks all endpoints. A node that hangs gets a third of --timeout.
+func (c *Surveyor) surveyOnce(ctx context.Context) View {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout/3)
 	defer cancel()
-	s := survey{reports: cl.Survey(ctx)}
+	s := View{reports: c.Client.Survey(ctx)}
 	for i := range s.reports {
-		if r := &s.reports[i]; r.Err == nil && (s.best == nil || reliability(r) > reliability(s.best)) {
-			s.best = r
+		if r := &s.reports[i]; r.Err == nil && (s.Best == nil || reliability(r) > reliability(s.Best)) {
+			s.Best = r
 		}
 	}
 	return s
 }
 
-// survey is like surveyOnce, but waits for nodes that are starting or overloaded. It returns an error unless a node has sent its
+// Survey is like surveyOnce, but waits for nodes that are starting or overloaded. It returns an error unless a node has sent its
 // status.
-func (c *connection) survey(ctx context.Context, cl *client.Client) (survey, error) {
-	s := c.surveyOnce(ctx, cl)
-	if s.best != nil {
+func (c *Surveyor) Survey(ctx context.Context) (View, error) {
+	s := c.surveyOnce(ctx)
+	if s.Best != nil {
 		return s, nil
 	}
 	if !slices.ContainsFunc(s.reports, func(r client.EndpointReport) bool { return r.Node != "" && r.NotReady != nil }) {
-		if _, err := cl.Cluster(ctx); err != nil {
+		if _, err := c.Client.Cluster(ctx); err != nil {
 			return s, err
 		}
-		if s = c.surveyOnce(ctx, cl); s.best != nil {
+		if s = c.surveyOnce(ctx); s.Best != nil {
 			return s, nil
 		}
 	}
@@ -50,7 +60,7 @@ func (c *connection) survey(ctx context.Context, cl *client.Client) (survey, err
 }
 
 // failure returns the reason why no endpoint describes a cluster. It prefers the reasons of nodes to errors of the network.
-func (s survey) failure() error {
+func (s View) failure() error {
 	for _, r := range s.reports {
 		if r.Node == "" || r.NotReady == nil {
 			continue
@@ -78,24 +88,24 @@ func reliability(r *client.EndpointReport) int {
 	return 4
 }
 
-// cluster is like survey, but returns an error unless a node is a member of a cluster.
-func (c *connection) cluster(ctx context.Context, cl *client.Client) (survey, error) {
-	s, err := c.survey(ctx, cl)
-	if err == nil && len(s.best.Cluster.Members) == 0 {
+// Cluster is like Survey, but returns an error unless a node is a member of a cluster.
+func (c *Surveyor) Cluster(ctx context.Context) (View, error) {
+	s, err := c.Survey(ctx)
+	if err == nil && len(s.Best.Cluster.Members) == 0 {
 		err = s.failure()
 	}
 	return s, err
 }
 
 // foreign reports whether r comes from a node of another cluster than the best report.
-func (s survey) foreign(r *client.EndpointReport) bool {
-	return r.Cluster != nil && r.Cluster.ID != "" && r.Cluster.ID != s.best.Cluster.ID
+func (s View) foreign(r *client.EndpointReport) bool {
+	return r.Cluster != nil && r.Cluster.ID != "" && r.Cluster.ID != s.Best.Cluster.ID
 }
 
 // collected returns the report of a member that a node of the cluster has collected. It prefers one with a response, because the
 // nodes may reach different members. ok is false if all endpoints have an older version of Sett.
-func (s survey) collected(serverID string) (report kv.NodeReport, ok bool) {
-	for _, r := range append([]client.EndpointReport{*s.best}, s.reports...) {
+func (s View) collected(serverID string) (report kv.NodeReport, ok bool) {
+	for _, r := range append([]client.EndpointReport{*s.Best}, s.reports...) {
 		if r.Health == nil || s.foreign(&r) {
 			continue
 		}
@@ -108,9 +118,9 @@ func (s survey) collected(serverID string) (report kv.NodeReport, ok bool) {
 	return report, ok
 }
 
-// noQuorum returns the reason why the cluster has no quorum, or "" if it has one.
-func (s survey) noQuorum() string {
-	switch b := s.best; {
+// NoQuorum returns the reason why the cluster has no quorum, or "" if it has one.
+func (s View) NoQuorum() string {
+	switch b := s.Best; {
 	case b.Health != nil:
 		return b.Health.Reason
 	case b.Cluster.Leader != "":
@@ -121,15 +131,15 @@ func (s survey) noQuorum() string {
 	return "no leader is known"
 }
 
-// conflicts returns a sentence for each endpoint of another cluster, and for each member whose address leads to another cluster.
-func (s survey) conflicts() (list []string) {
+// Conflicts returns a sentence for each endpoint of another cluster, and for each member whose address leads to another cluster.
+func (s View) Conflicts() (list []string) {
 	for _, r := range s.reports {
 		if s.foreign(&r) {
 			list = append(list, fmt.Sprintf("--endpoints names two clusters: %s at %s belongs to %s, but %s to %s, which this command describes. "+
-				"Use the endpoints of one cluster only", r.Node, r.Endpoint, r.Cluster.ID, s.best.Node, s.best.Cluster.ID))
+				"Use the endpoints of one cluster only", r.Node, r.Endpoint, r.Cluster.ID, s.Best.Node, s.Best.Cluster.ID))
 		}
 	}
-	if h := s.best.Health; h != nil && h.Quorum { // without a quorum, the reason says it
+	if h := s.Best.Health; h != nil && h.Quorum { // without a quorum, the reason says it
 		for _, n := range h.Nodes {
 			if n.OtherCluster != "" {
 				list = append(list, n.Problem)
@@ -137,11 +147,4 @@ func (s survey) conflicts() (list []string) {
 		}
 	}
 	return list
-}
-
-// warn prints warnings about the cluster to standard error.
-func (c *connection) warn(warnings []string) {
-	for _, w := range warnings {
-		fmt.Fprintln(c.app.err, c.fit("sett: warning: "+advice.OneLine(w)))
-	}
 }

@@ -1,4 +1,4 @@
-package main
+package survey
 
 import (
 	"cmp"
@@ -13,15 +13,15 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// The values of nodeHealth.Health.
+// The values of Node.Health.
 const (
-	healthReady    = "ready"
-	healthNotReady = "not ready"
-	unreachable    = "unreachable"
+	Ready       = "ready"
+	NotReady    = "not ready"
+	unreachable = "unreachable"
 )
 
-// nodeHealth is one row of the status table.
-type nodeHealth struct {
+// Node is one row of the status table.
+type Node struct {
 	Endpoint string `json:"endpoint"`
 	// Health is "ready", "not ready" or "unreachable". After "unreachable" it has the member's state
 	// in the cluster, if known.
@@ -42,20 +42,20 @@ type nodeHealth struct {
 }
 
 // hasStatus reports whether n.Status comes from the node itself.
-func (n nodeHealth) hasStatus() bool { return n.direct || n.Revision != 0 }
+func (n Node) hasStatus() bool { return n.direct || n.Revision != 0 }
 
-// nodes returns a row for each endpoint of the survey, and then for each other member. The status of those comes from the nodes that
-// have collected it. nodes asks a member at its advertised address if no node has its status, or if dialAll is set.
-func (c *connection) nodes(ctx context.Context, s survey, dialAll bool) []nodeHealth {
-	members := s.best.Cluster.Members
-	scheme, _, _ := strings.Cut(s.best.Endpoint, "://")
+// Nodes returns a row for each endpoint of the survey, and then for each other member. The status of those comes from the nodes that
+// have collected it. Nodes asks a member at its advertised address if no node has its status, or if dialAll is set.
+func (c *Surveyor) Nodes(ctx context.Context, s View, dialAll bool) []Node {
+	members := s.Best.Cluster.Members
+	scheme, _, _ := strings.Cut(s.Best.Endpoint, "://")
 	advertised := func(m kv.Member) string {
 		if m.HTTPAddr == "" || strings.Contains(m.HTTPAddr, "://") {
 			return m.HTTPAddr
 		}
 		return scheme + "://" + m.HTTPAddr
 	}
-	var nodes []nodeHealth
+	var nodes []Node
 	for _, r := range s.reports {
 		n := endpointRow(r)
 		if i := slices.IndexFunc(members, func(m kv.Member) bool { return s.isMember(r, m) || r.Node == "" && r.Endpoint == advertised(m) }); i >= 0 {
@@ -65,10 +65,10 @@ func (c *connection) nodes(ctx context.Context, s survey, dialAll bool) []nodeHe
 	}
 	var ask []string
 	for i, m := range members {
-		if slices.ContainsFunc(nodes, func(n nodeHealth) bool { return n.member == &members[i] }) {
+		if slices.ContainsFunc(nodes, func(n Node) bool { return n.member == &members[i] }) {
 			continue
 		}
-		nodes = append(nodes, nodeHealth{Endpoint: advertised(m), Health: unreachable, member: &members[i]})
+		nodes = append(nodes, Node{Endpoint: advertised(m), Health: unreachable, member: &members[i]})
 		if report, _ := s.collected(m.ServerID); m.HTTPAddr != "" && (dialAll || report.Status == nil) {
 			ask = append(ask, advertised(m))
 		}
@@ -91,45 +91,46 @@ func (c *connection) nodes(ctx context.Context, s survey, dialAll bool) []nodeHe
 	return nodes
 }
 
-// members returns a row for each member, ordered by id, for commands that connect to particular nodes.
-func (c *connection) members(ctx context.Context, cl *client.Client) ([]nodeHealth, error) {
-	s, err := c.cluster(ctx, cl)
+// Members returns a row for each member, ordered by id, for commands that connect to particular nodes.
+func (c *Surveyor) Members(ctx context.Context) ([]Node, error) {
+	s, err := c.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}
-	c.warn(s.conflicts())
-	nodes := slices.DeleteFunc(c.nodes(ctx, s, true), func(n nodeHealth) bool { return n.member == nil })
+	c.Warn(s.Conflicts())
+	nodes := slices.DeleteFunc(c.Nodes(ctx, s, true), func(n Node) bool { return n.member == nil })
 	// Two endpoints may lead to one node. One that responds comes first, and stays.
-	slices.SortFunc(nodes, func(a, b nodeHealth) int {
-		return cmp.Or(strings.Compare(a.ID, b.ID), strings.Compare(yesNo(b.direct), yesNo(a.direct)))
+	silent := map[bool]int{false: 1}
+	slices.SortFunc(nodes, func(a, b Node) int {
+		return cmp.Or(strings.Compare(a.ID, b.ID), silent[a.direct]-silent[b.direct])
 	})
-	return slices.CompactFunc(nodes, func(a, b nodeHealth) bool { return a.ID == b.ID }), nil
+	return slices.CompactFunc(nodes, func(a, b Node) bool { return a.ID == b.ID }), nil
 }
 
-// memberEndpoint returns an endpoint at which the member id responds.
-func (c *connection) memberEndpoint(ctx context.Context, cl *client.Client, id string) (string, error) {
-	nodes, err := c.members(ctx, cl)
+// DialMember returns a client for an endpoint at which the member id responds.
+func (c *Surveyor) DialMember(ctx context.Context, id string) (*client.Client, error) {
+	nodes, err := c.Members(ctx)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	i := slices.IndexFunc(nodes, func(n nodeHealth) bool { return n.ID == id })
+	i := slices.IndexFunc(nodes, func(n Node) bool { return n.ID == id })
 	if i < 0 {
-		return "", kv.Errorf(kv.CodeNotFound, "the cluster has no member %q; see sett members", id)
+		return nil, kv.Errorf(kv.CodeNotFound, "the cluster has no member %q; see sett members", id)
 	}
-	if err := nodes[i].reachable(); err != nil {
-		return "", kv.Errorf(kv.CodeNotReady, "%v", err)
+	if err := nodes[i].Reachable(); err != nil {
+		return nil, kv.Errorf(kv.CodeNotReady, "%v", err)
 	}
-	return nodes[i].Endpoint, nil
+	return c.Dial(nodes[i].Endpoint)
 }
 
-// reachable returns an error with the cause and the remedy unless the node has responded to this client.
-func (n nodeHealth) reachable() error {
+// Reachable returns an error with the cause and the remedy unless the node has responded to this client.
+func (n Node) Reachable() error {
 	switch {
 	case n.direct:
 		return nil
-	case n.Health == healthNotReady:
+	case n.Health == NotReady:
 		return fmt.Errorf("node %s is not ready: %s", n.ID, n.Reason)
-	case n.Health == healthReady:
+	case n.Health == Ready:
 		return fmt.Errorf("node %s is healthy, but this client does not reach it at %s: add an address of it to --endpoints", n.ID, n.Endpoint)
 	case n.problem != "":
 		return fmt.Errorf("node %s does not respond at %s: %s", n.ID, n.Endpoint, n.problem)
@@ -138,22 +139,23 @@ func (n nodeHealth) reachable() error {
 }
 
 // isMember reports whether r comes from the member m.
-func (s survey) isMember(r client.EndpointReport, m kv.Member) bool {
+func (s View) isMember(r client.EndpointReport, m kv.Member) bool {
 	return r.Node == m.ID && !s.foreign(&r) && (r.Status == nil || r.Status.ServerID == m.ServerID)
 }
 
 // askAll surveys more endpoints and returns their reports by endpoint.
-func (c *connection) askAll(ctx context.Context, endpoints []string) map[string]client.EndpointReport {
+func (c *Surveyor) askAll(ctx context.Context, endpoints []string) map[string]client.EndpointReport {
 	if len(endpoints) == 0 {
 		return nil
 	}
-	cl, err := c.dial(endpoints...)
+	cl, err := c.Dial(endpoints...)
 	if err != nil { // a member advertises no valid address
 		return nil
 	}
 	defer cl.Close()
+	other := Surveyor{Client: cl, Timeout: c.Timeout}
 	reports := map[string]client.EndpointReport{}
-	for i, r := range c.surveyOnce(ctx, cl).reports {
+	for i, r := range other.surveyOnce(ctx).reports {
 		reports[endpoints[i]] = r
 	}
 	return reports
@@ -164,8 +166,8 @@ const fullDiskNote = "has a nearly full disk, so writes fail unless a majority o
 	"grow the volume, free space on it or delete keys; don't delete files in the data directory"
 
 // endpointRow returns the row of a node that was asked at its endpoint.
-func endpointRow(r client.EndpointReport) nodeHealth {
-	n := nodeHealth{Endpoint: r.Endpoint, Health: healthReady, Status: kv.Status{ID: r.Node}, direct: r.Status != nil}
+func endpointRow(r client.EndpointReport) Node {
+	n := Node{Endpoint: r.Endpoint, Health: Ready, Status: kv.Status{ID: r.Node}, direct: r.Status != nil}
 	if n.direct {
 		n.Status = *r.Status
 	}
@@ -175,7 +177,7 @@ func endpointRow(r client.EndpointReport) nodeHealth {
 	case r.NotReady != nil && r.Status == nil && kv.AsError(r.NotReady).Code != kv.CodeNotReady:
 		n.Health, n.Reason = unreachable, advice.Line(r.NotReady)
 	case r.NotReady != nil:
-		n.Health, n.Reason = healthNotReady, advice.Line(r.NotReady)
+		n.Health, n.Reason = NotReady, advice.Line(r.NotReady)
 	case r.Err != nil:
 		n.Note = "did not send its status: " + advice.Line(r.Err)
 	case n.Disk.Full:
@@ -186,15 +188,15 @@ func endpointRow(r client.EndpointReport) nodeHealth {
 
 // complete adds to the row of a member what the other nodes know about it. named is true if the row is that of an endpoint in
 // --endpoints.
-func (s survey) complete(n *nodeHealth, named bool) {
+func (s View) complete(n *Node, named bool) {
 	m := n.member
 	n.Lag = m.Lag
 	if m.Install != nil && m.State != kv.StateGone {
-		n.Note = "receives a snapshot: " + installed(m.Install)
+		n.Note = "receives a snapshot: " + Installed(m.Install)
 	}
 	report, collected := s.collected(m.ServerID)
 	if n.direct {
-		if collected && !report.Responded && n.Health == healthReady {
+		if collected && !report.Responded && n.Health == Ready {
 			n.Note = "responds to clients, but: " + report.Problem
 		}
 		return
@@ -209,18 +211,18 @@ func (s survey) complete(n *nodeHealth, named bool) {
 		if named {
 			n.Note = "responds to the other nodes, but not to this client: " + n.Reason
 		}
-		n.Health, n.Reason = healthReady, failedChecks(report.Checks)
+		n.Health, n.Reason = Ready, failedChecks(report.Checks)
 		if report.Status == nil {
-			n.Version, n.Reason = m.Version, cmp.Or(n.Reason, s.noQuorum())
+			n.Version, n.Reason = m.Version, cmp.Or(n.Reason, s.NoQuorum())
 			n.Note = "runs an older version, which tells other nodes only a part of its status; add its address to --endpoints for the rest"
 		}
 		if n.Reason != "" {
-			n.Health = healthNotReady
+			n.Health = NotReady
 		} else if n.Disk.Full {
 			n.Note = fullDiskNote
 		}
 	default:
-		if s.best.Cluster.Leader != "" {
+		if s.Best.Cluster.Leader != "" {
 			n.Health += " (" + m.State + " to the leader)"
 		}
 		if collected {
@@ -242,10 +244,10 @@ func failedChecks(checks []kv.Check) string {
 	return advice.OneLine(strings.Join(failed, "; "))
 }
 
-// divergences returns a sentence for each member whose data differs from that of an earlier one at the same revision. Only a token
+// Divergences returns a sentence for each member whose data differs from that of an earlier one at the same revision. Only a token
 // with the permission debug gets the hashes.
-func divergences(nodes []nodeHealth) (list []string) {
-	first := map[kv.Revision]nodeHealth{}
+func Divergences(nodes []Node) (list []string) {
+	first := map[kv.Revision]Node{}
 	for _, n := range nodes {
 		if n.member == nil || n.Digest.Hash == "" {
 			continue

@@ -1,0 +1,76 @@
+package survey
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/cli/advice"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// electionTime is how long health --cluster waits for a quorum, so that an election does not count as its loss.
+	electionTime = 3 * time.Second
+	// stepDownTime is the time after which no node reports readiness without a quorum.
+	stepDownTime = 2 * time.Second
+	healthPause  = 250 * time.Millisecond
+)
+
+// Health returns the health of a cluster and a sentence about it, or an error unless it has a quorum. Without a valid
+// token, and from older versions, it learns only whether a node is ready. That counts as a quorum once it has lasted
+// for stepDownTime.
+func (c *Surveyor) Health(ctx context.Context) (*kv.ClusterHealth, string, error) {
+	began := time.Now()
+	for readySince := began; ; {
+		asked := time.Now()
+		s := c.surveyOnce(ctx)
+		if s.Best != nil && s.Best.Health != nil && s.Best.Health.Quorum {
+			return c.summarize(s)
+		}
+		i := slices.IndexFunc(s.reports, func(r client.EndpointReport) bool { return r.Health == nil && r.NotReady == nil })
+		if i >= 0 && asked.Sub(readySince) >= min(stepDownTime, c.Timeout/4) {
+			node := s.reports[i].Node
+			return &kv.ClusterHealth{Quorum: true, Nodes: []kv.NodeReport{}}, "ready: " + node + " has a leader", nil
+		}
+		if i < 0 {
+			readySince = time.Now()
+		}
+		if (i >= 0 || time.Since(began) < min(electionTime, c.Timeout/3)) && sleep.For(ctx, healthPause) {
+			continue
+		}
+		if s.Best == nil {
+			return nil, "", fmt.Errorf("no quorum is confirmed: %s", advice.Line(s.failure()))
+		}
+		return nil, "", fmt.Errorf("the cluster is not available, says %s: %s", s.Best.Node, s.NoQuorum())
+	}
+}
+
+// summarize returns the result of Health for a cluster with a quorum, and warns of members that are not ready.
+func (c *Surveyor) summarize(s View) (*kv.ClusterHealth, string, error) {
+	warnings := s.Conflicts()
+	if slices.ContainsFunc(s.reports, func(r client.EndpointReport) bool { return s.foreign(&r) && r.Health != nil && r.Health.Quorum }) {
+		return nil, "", errors.New("both clusters accept writes: " + warnings[0])
+	}
+	h, ready := s.Best.Health, 0
+	for _, n := range h.Nodes {
+		switch failed := failedChecks(n.Checks); {
+		case n.OtherCluster != "":
+		case !n.Responded:
+			warnings = append(warnings, n.Problem)
+		case failed != "":
+			warnings = append(warnings, n.ID+" is not ready: "+failed)
+		default:
+			ready++
+			if n.Status != nil && n.Status.Disk.Full {
+				warnings = append(warnings, n.ID+" "+fullDiskNote)
+			}
+		}
+	}
+	c.Warn(warnings)
+	return h, fmt.Sprintf("ready: the cluster has a quorum, and %d of %d members are ready", ready, len(h.Nodes)), nil
+}

@@ -1,0 +1,71 @@
+package survey
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/kv"
+)
+
+// surveyOf returns a survey of members that are written as ID, with the suffixes ! for down, ? for a nonvoter and * for the leader.
+func surveyOf(members string) View {
+	r := client.EndpointReport{Cluster: &kv.ClusterInfo{}, Health: &kv.ClusterHealth{Quorum: true}}
+	for _, m := range strings.Fields(members) {
+		id := strings.TrimRight(m, "!?*")
+		if strings.Contains(m, "*") {
+			r.Cluster.Leader = id
+		}
+		r.Cluster.Members = append(r.Cluster.Members, kv.Member{ID: id, ServerID: id, Voter: !strings.Contains(m, "?")})
+		r.Health.Nodes = append(r.Health.Nodes, kv.NodeReport{ID: id, ServerID: id, Responded: !strings.Contains(m, "!")})
+	}
+	return View{Best: &r}
+}
+
+func TestScaleDownChoosesASafeOrder(t *testing.T) {
+	t.Parallel()
+	const waits = "(waits)"
+	for _, c := range []struct {
+		count         int
+		members, want string
+	}{
+		{3, "s-0* s-1 s-2", ""},
+		{3, "s-0* s-1 s-2 s-03 s--3 s-+3 s-3x s-far-3 7", ""},
+		{3, "s-0 s-1 s-2 s-3* s-4", "s-4"},
+		{3, "s-0 s-1 s-2 s-3*", "s-3"},
+		{3, "s-0* s-1 s-2! s-3 s-10!", "s-10"},
+		{3, "s-0* s-1! s-2! s-3 s-4", waits},
+		{3, "s-0* s-1? s-2! s-3 other", waits},
+		{3, "s-0* s-1? s-2!? s-3?", "s-3"},
+		{1, "s-0! s-1* s-2", waits},
+		{1, "s-0 s-1* s-2", "s-2"},
+	} {
+		got, err := (&Scaler{Name: "s", Count: c.count}).nextRemoval(surveyOf(c.members))
+		if err != nil {
+			got = waits
+		}
+		if got != c.want {
+			t.Errorf("from %s to %d nodes: got %q (%v), want %q", c.members, c.count, got, err, c.want)
+		}
+	}
+}
+
+func TestStatusWarnsOfDifferentData(t *testing.T) {
+	t.Parallel()
+	node := func(id string, rev kv.Revision, hash string) Node {
+		return Node{member: &kv.Member{}, Status: kv.Status{ID: id, Digest: kv.Digest{Revision: rev, Hash: hash}}}
+	}
+	got := Divergences([]Node{node("n1", 5, "a"), node("n2", 4, "b"), node("n3", 5, "a"), node("n4", 5, ""), node("n5", 5, "c")})
+	if len(got) != 1 || !strings.HasPrefix(got[0], "n1 and n5 hold different data at revision 5") {
+		t.Errorf("%q", got)
+	}
+}
+
+func TestByteCount(t *testing.T) {
+	t.Parallel()
+	for n, want := range map[uint64]string{0: "0B", 1023: "1023B", 1024: "1.0KiB", 1536 << 10: "1.5MiB", 5 << 40: "5.0TiB"} {
+		if got := byteCount(n); got != want {
+			t.Errorf("%d: %s, want %s", n, got, want)
+		}
+	}
+}

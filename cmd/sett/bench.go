@@ -16,6 +16,7 @@ import (
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/bench"
+	"github.com/settkv/sett/internal/cli/daemon"
 	"github.com/settkv/sett/kv"
 )
 
@@ -89,8 +90,8 @@ table counts them and the exit code is 1. --timeout limits each request.`,
 		if err != nil {
 			return err
 		}
-		catchHangups() // the keys must be deleted also if the terminal or the reader of the output has gone
-		ctx, cancel := whileTerminal(cmd.Context())
+		daemon.CatchHangups() // the keys must be deleted also if the terminal or the reader of the output has gone
+		ctx, cancel := daemon.WhileTerminal(cmd.Context())
 		defer cancel()
 		ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 		defer stop()

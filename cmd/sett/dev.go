@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/settkv/sett/internal/cli/daemon"
 	"github.com/settkv/sett/internal/cli/devcluster"
 )
 
@@ -29,7 +30,7 @@ stays, and the same command brings the cluster back with it.`,
 	cmd.Flags().IntVar(&o.HTTPBase, "http-base", 8080, "HTTP port of the first node; 0 picks free ports")
 	cmd.Flags().IntVar(&o.EtcdBase, "etcd-base", 2379, "port of etcd's API on the first node; 0 picks free ports, and is the default with --http-base 0")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		catchHangups()
+		daemon.CatchHangups()
 		if o.Nodes < 1 || o.Nodes > devcluster.MaxNodes {
 			return usagef("bad value %d for --nodes: want 1 to %d", o.Nodes, devcluster.MaxNodes)
 		}
@@ -51,7 +52,7 @@ stays, and the same command brings the cluster back with it.`,
 		signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
 		defer signal.Stop(signals)
 		o.Signals = signals
-		ctx, cancel := whileTerminal(cmd.Context())
+		ctx, cancel := daemon.WhileTerminal(cmd.Context())
 		defer cancel()
 		return devcluster.Run(ctx, o)
 	}

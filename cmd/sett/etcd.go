@@ -1,30 +1,17 @@
 package main
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"flag"
-	"fmt"
-	"io"
-	"log/slog"
-	"net"
-	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 	etcdversion "go.etcd.io/etcd/api/v3/version"
 
-	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/cli/daemon"
 	"github.com/settkv/sett/internal/cli/etcdflags"
-	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/node"
 )
 
 // commandLine returns the arguments for run. A program that is called etcd is the command sett etcd.
@@ -49,7 +36,7 @@ protection that Sett does not give is an error. SETT_ variables set the rest.`,
 		Example:            "  sett etcd --name one --data-dir one.sett --listen-client-urls http://127.0.0.1:2379",
 		DisableFlagParsing: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			catchHangups()
+			daemon.CatchHangups()
 			plan, err := etcdflags.Translate(args, a.environ)
 			switch {
 			case errors.Is(err, flag.ErrHelp):
@@ -60,113 +47,11 @@ protection that Sett does not give is an error. SETT_ variables set the rest.`,
 				return a.printf("etcd Version: %s\nSett Version: %s\nGo Version: %s\nGo OS/Arch: %s/%s\n",
 					etcdversion.Version, buildVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 			}
-			loaded, err := loadPlan(plan, a.environ)
-			if err == nil {
-				err = preferData(plan, loaded)
-			}
+			loaded, err := daemon.LoadPlan(plan, a.environ)
 			if err != nil {
 				return usagef("%w", err)
 			}
-			if err := a.standIn(cmd.Context(), plan, loaded); err != nil {
-				return wholeCause(err)
-			}
-			return nil
+			return wholeCause(a.process().StandIn(cmd.Context(), plan, loaded))
 		},
 	}
-}
-
-// loadPlan returns the settings of a plan together with those of the environment.
-func loadPlan(plan *etcdflags.Plan, environ []string) (*config.Loaded, error) {
-	fs := pflag.NewFlagSet("etcd", pflag.ContinueOnError)
-	config.AddFlags(fs)
-	for name, value := range plan.Settings {
-		if err := fs.Set(name, value); err != nil {
-			return nil, err
-		}
-	}
-	// The first of two equal variables holds. The image's data-dir stays, but not its http-addr, which is open to the network.
-	environ = append([]string{"SETT_DEFAULT_HTTP_ADDR=127.0.0.1:0"}, environ...)
-	for name, value := range plan.Defaults {
-		environ = append(environ, "SETT_DEFAULT_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_"))+"="+value)
-	}
-	loaded, err := config.Load(config.Sources{Flags: fs, Environ: environ, FlagOrigins: plan.Origins})
-	if err != nil {
-		return nil, err
-	}
-	c := &loaded.Config
-	loaded.Warnings = append(loaded.Warnings, plan.Notes...)
-	open := slices.ContainsFunc(append(plan.Also[c.RaftAddr], c.RaftAddr), func(addr string) bool { return !config.IsLoopback(addr) })
-	if open && plan.PeerTLS == nil && len(c.ClusterSecrets) == 0 && c.ClusterSecretFile == "" {
-		loaded.Warnings = append(loaded.Warnings, "--listen-peer-urls is http: everybody who reaches it can read and change all data; use https, or set SETT_CLUSTER_SECRET_FILE")
-	}
-	return loaded, nil
-}
-
-// preferData lets the data of a member override --name and excuse wrong --initial- flags, as etcd starts with both.
-func preferData(plan *etcdflags.Plan, loaded *config.Loaded) error {
-	c := &loaded.Config
-	if !node.HasCluster(c.DataDir) {
-		return cmp.Or(plan.Stale...)
-	}
-	for _, err := range plan.Stale {
-		loaded.Warnings = append(loaded.Warnings, "ignored, because this member has its data: "+err.Error())
-	}
-	if stored := node.StoredID(c.DataDir); stored != "" && stored != c.ID {
-		loaded.Warnings = append(loaded.Warnings, fmt.Sprintf("the name %q is ignored: this member keeps the name %q of its data", c.ID, stored))
-		c.ID = stored
-	}
-	return nil
-}
-
-// standIn runs the node of a plan.
-func (a *app) standIn(ctx context.Context, plan *etcdflags.Plan, loaded *config.Loaded) (err error) {
-	dir := loaded.Config.DataDir
-	if _, err := os.Stat(filepath.Join(dir, "member")); err == nil {
-		return fmt.Errorf("%s holds the data of etcd, which Sett can't open: save it with `etcdctl snapshot save FILE` while etcd runs, "+
-			"move member/ away on all nodes, start them, and run `sett import --from-etcd-snapshot FILE` before any client connects", dir)
-	}
-	var outputs []io.Writer
-	for _, name := range plan.LogOutputs {
-		w := map[string]io.Writer{"stderr": a.err, "stdout": a.out}[name]
-		if w == nil {
-			f, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-			if err != nil {
-				return fmt.Errorf("--log-outputs: %w", err)
-			}
-			defer f.Close()
-			w = f
-		}
-		outputs = append(outputs, w)
-	}
-	log := newLogger(io.MultiWriter(outputs...), loaded.Config)
-	o := node.Options{Logger: log, Exit: a.fatal, ClientURL: plan.ClientURL, Network: &severalAddrs{net.Dialer{Timeout: 2 * time.Second}, plan}}
-	o.ClusterToken, o.KeepsAddr = plan.ClusterToken, plan.KeepsAddr
-	if plan.PeerTLS != nil {
-		if o.PeerTLS, err = plan.PeerTLS.TLS(); err != nil {
-			return fmt.Errorf("read the peer certificates: %w", err)
-		}
-	}
-	return serve(ctx, loaded, o, func(ctx context.Context, n *node.Node) { a.announceReady(ctx, n, log) })
-}
-
-// notReadyEvery is how often a stand-in that starts logs what it waits for.
-const notReadyEvery = 10 * time.Second
-
-// announceReady waits until the node is ready, and then tells the log and systemd.
-func (a *app) announceReady(ctx context.Context, n *node.Node, log *slog.Logger) {
-	for said := time.Now(); ; {
-		failed := slices.DeleteFunc(n.Replica().Ready(), func(c kv.Check) bool { return c.OK })
-		if len(failed) == 0 {
-			break
-		}
-		if time.Since(said) > notReadyEvery {
-			said = time.Now()
-			log.Warn("not ready yet", "check", failed[0].Name, "detail", failed[0].Detail)
-		}
-		if !sleep.For(ctx, 20*time.Millisecond) {
-			return
-		}
-	}
-	log.Info("ready to serve client requests") // scripts wait for these words
-	a.systemd(log).notify("READY=1")
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/cli/daemon"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )
@@ -30,9 +31,9 @@ func (a *app) offlineConfig(cmd *cobra.Command, keyFile string) (config.Config, 
 	cfg := loaded.Config
 	cfg.LogLevel = max(cfg.LogLevel, slog.LevelError)
 	cfg.Badger.EncryptionKeyFile = cmp.Or(keyFile, cfg.Badger.EncryptionKeyFile)
-	log := newLogger(a.err, cfg)
-	limitMemory(cmd.Context(), log)
-	return cfg, node.Options{Logger: log, Version: buildVersion(), Exit: a.fatal}, nil
+	o := a.process().Options(cfg)
+	daemon.LimitMemory(cmd.Context(), o.Logger)
+	return cfg, o, nil
 }
 
 func (a *app) nodeInspectCommand(keyFile *string) *cobra.Command {

@@ -1,12 +1,15 @@
 package main
 
 import (
+	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -43,5 +46,24 @@ func TestPackagedUnitRestartsACrashedNode(t *testing.T) {
 	err := cmd.Wait()
 	if err == nil || slices.Contains(unitSetting(t, "RestartPreventExitStatus"), strconv.Itoa(cmd.ProcessState.ExitCode())) {
 		t.Errorf("the crashed node ended with %v, after which systemd does not restart it", err)
+	}
+}
+
+// listenAsSystemd returns the path of a notify socket, and a function that checks its next message.
+func listenAsSystemd(t *testing.T) (socket string, expect func(string)) {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "") // the path of a socket must be short
+	must(t, err)
+	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	c, err := net.ListenPacket("unixgram", filepath.Join(dir, "s"))
+	must(t, err)
+	t.Cleanup(func() { _ = c.Close() })
+	return c.LocalAddr().String(), func(want string) {
+		t.Helper()
+		must(t, c.SetDeadline(time.Now().Add(time.Minute)))
+		got := make([]byte, 4096)
+		if n, _, err := c.ReadFrom(got); string(got[:n]) != want {
+			t.Fatalf("systemd got %q, %v; want %q", got[:n], err, want)
+		}
 	}
 }

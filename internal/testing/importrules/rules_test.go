@@ -13,7 +13,7 @@ var ours = map[string][]string{
 	"internal/base/input": {},
 
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/listener", "internal/front/dump", "internal/cli/advice", "internal/cli/survey"},
+	"cmd/sett": {"internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/listener", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon"},
 	// Lists, verifies and restores chains of backup files.
 	"internal/cli/backups": {"backup", "backup/diff", "backup/target", "client", "kv", "internal/base/files"},
 	// Keeps the named contexts, and chooses that of a command.
@@ -30,6 +30,8 @@ var ours = map[string][]string{
 	"internal/cli/advice": {"kv", "wire"},
 	// Combines the views of all nodes, and scales a cluster.
 	"internal/cli/survey": {"client", "kv", "internal/cli/advice", "internal/base/sleep"},
+	// Runs a node as a process.
+	"internal/cli/daemon": {"config", "kv", "node", "internal/cli/advice", "internal/cli/etcdflags", "internal/front/listener", "internal/base/sleep"},
 	// Assembles a node from all other packages.
 	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/front/etcdapi", "internal/front/tracing", "backup/schedule", "backup/target", "internal/base/files", "internal/storage/format1", "internal/base/seldom", "internal/base/sleep", "internal/base/budget", "internal/front/gate", "internal/front/listener"},
 
@@ -267,8 +269,8 @@ var banned = map[string]ban{
 	// The state machine shares the memory of keys and values, and cmd/sett sets a default of the runtime.
 	"unsafe": {why: "only badgerhook reaches into Badger", except: []string{"internal/storage/badgerhook", "internal/state/codec", "internal/state/mvcc", "fsm", "cmd/sett"}},
 	// cmd/sett serves them at debug-addr, and nothing serves http.DefaultServeMux.
-	"net/http/pprof": {why: "it registers itself with http.DefaultServeMux", except: []string{"cmd/sett"}},
-	"expvar":         {why: "it registers itself with http.DefaultServeMux", except: []string{"cmd/sett"}},
+	"net/http/pprof": {why: "it registers itself with http.DefaultServeMux", except: []string{"cmd/sett", "internal/cli/daemon"}},
+	"expvar":         {why: "it registers itself with http.DefaultServeMux", except: []string{"cmd/sett", "internal/cli/daemon"}},
 }
 
 type ban struct {

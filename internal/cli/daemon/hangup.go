@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"context"
@@ -10,12 +10,12 @@ import (
 	"github.com/settkv/sett/internal/base/sleep"
 )
 
-// hangups receives SIGHUP after catchHangups. It keeps a signal that arrives before a command is ready for it.
+// hangups receives SIGHUP after CatchHangups. It keeps a signal that arrives before a command is ready for it.
 var hangups = make(chan os.Signal, 1)
 
-// catchHangups makes the process outlive SIGHUP and the reader of its output. It is never undone, because a signal may also
+// CatchHangups makes the process outlive SIGHUP and the reader of its output. It is never undone, because a signal may also
 // arrive while the process ends.
-func catchHangups() {
+func CatchHangups() {
 	signal.Notify(hangups, syscall.SIGHUP)
 	signal.Ignore(syscall.SIGPIPE)
 }
@@ -23,8 +23,8 @@ func catchHangups() {
 // hangupSettles is how long the kernel may take to detach a terminal after it has sent SIGHUP.
 const hangupSettles = 100 * time.Millisecond
 
-// whileTerminal returns a context that ends when the terminal of the process is closed. Any other SIGHUP changes nothing.
-func whileTerminal(ctx context.Context) (context.Context, context.CancelFunc) {
+// WhileTerminal returns a context that ends when the terminal of the process is closed. Any other SIGHUP changes nothing.
+func WhileTerminal(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	if !hasTerminal() {
 		return ctx, cancel

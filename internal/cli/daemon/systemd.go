@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"context"
@@ -28,7 +28,7 @@ type systemd struct {
 	log    *slog.Logger
 }
 
-func (a *app) systemd(log *slog.Logger) systemd { return systemd{a.getenv("NOTIFY_SOCKET"), log} }
+func (p Process) systemd(log *slog.Logger) systemd { return systemd{p.NotifySocket, log} }
 
 // notify sends one message. It logs an error, because the node works without its service manager.
 func (s systemd) notify(message string) {

@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"context"
@@ -15,9 +15,9 @@ import (
 // twice its live size, and the rest caches the tables.
 const heapShare = 0.75
 
-// limitMemory sets the Go runtime's memory limit from the process's control group, unless GOMEMLIMIT is set. It follows
+// LimitMemory sets the Go runtime's memory limit from the process's control group, unless GOMEMLIMIT is set. It follows
 // changes of the group's limit until ctx ends.
-func limitMemory(ctx context.Context, log *slog.Logger) {
+func LimitMemory(ctx context.Context, log *slog.Logger) {
 	if _, err := memlimit.FromCgroup(); err != nil && !errors.Is(err, memlimit.ErrNoLimit) {
 		log.Debug("no memory limit is known", "error", err) // as on systems without control groups
 		return

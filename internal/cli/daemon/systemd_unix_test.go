@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package daemon
 
 import (
 	"context"
@@ -77,5 +77,12 @@ func TestWhenSystemdLearnsThatANodeHasStarted(t *testing.T) {
 			}
 			expect("STOPPING=1\nSTATUS=stopping")
 		})
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

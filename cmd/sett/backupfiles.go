@@ -10,7 +10,6 @@ import (
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/kv"
 )
@@ -81,12 +80,7 @@ func (s *secretFlags) chain(addresses []string) (*backups.Chain, error) {
 		}
 		return in, nil
 	}
-	return backups.Find(s.cmd.Context(), addresses, stdin, backupOptions(secret))
-}
-
-// backupOptions returns the options with which package backups words its errors as the command line does.
-func backupOptions(secret *backup.Secret) backups.Options {
-	return backups.Options{Secret: secret, SecretHint: "--pass-file or --key-file", Describe: advice.Line}
+	return backups.Find(s.cmd.Context(), addresses, stdin, secret)
 }
 
 // checkBackups reads and verifies the chain of the files at the addresses.

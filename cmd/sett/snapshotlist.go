@@ -39,7 +39,7 @@ reads only the first header of each file; sett snapshot verify checks the conten
 		if err != nil {
 			return err
 		}
-		list, err := backups.List(cmd.Context(), address, backupOptions(secret))
+		list, err := backups.List(cmd.Context(), address, secret)
 		if err != nil {
 			return err
 		}

@@ -222,7 +222,7 @@ func (a *app) saveBackup(
 ) (backups.Report, error) {
 	bar, done := a.progress("backup", -1)
 	defer done()
-	return backups.Copy(w, io.TeeReader(body, bar), backupOptions(secret), each)
+	return backups.Copy(w, io.TeeReader(body, bar), secret, each)
 }
 
 // limited reads a backup from a node at a limited rate.

@@ -23,14 +23,16 @@ type backupFile struct {
 
 // Chain is a sequence of backup files, in which each continues the one before it.
 type Chain struct {
-	files   []backupFile
-	options Options
+	files  []backupFile
+	secret *backup.Secret // opens the encrypted files; may be nil
 }
 
 // Find returns the chain of the files at the addresses. It checks that they exist, so that a misspelled name does not
 // end a long restore, but opens none. It calls stdin for each address "-", and returns its error unchanged.
-func Find(ctx context.Context, addresses []string, stdin func() (io.Reader, error), o Options) (*Chain, error) {
-	c, buckets := &Chain{options: o}, map[string]target.Target{}
+func Find(
+	ctx context.Context, addresses []string, stdin func() (io.Reader, error), secret *backup.Secret,
+) (*Chain, error) {
+	c, buckets := &Chain{secret: secret}, map[string]target.Target{}
 	for _, address := range addresses {
 		if address == input.Stdin {
 			r, err := stdin()
@@ -51,7 +53,7 @@ func Find(ctx context.Context, addresses []string, stdin func() (io.Reader, erro
 }
 
 // Secret returns the secret that opens the files, or nil.
-func (c *Chain) Secret() *backup.Secret { return c.options.Secret }
+func (c *Chain) Secret() *backup.Secret { return c.secret }
 
 // findBackup returns the file at address. Files under one prefix share an entry of buckets, and so fetch credentials once.
 func findBackup(ctx context.Context, address string, buckets map[string]target.Target) (backupFile, error) {

@@ -35,7 +35,7 @@ func backupOf(t *testing.T, base, revision kv.Revision) io.Reader {
 func TestSpooledPipeIsReadTwice(t *testing.T) {
 	t.Parallel()
 	stdin := func() (io.Reader, error) { return backupOf(t, 0, 3), nil }
-	chain, err := Find(t.Context(), []string{"-"}, stdin, Options{Describe: error.Error})
+	chain, err := Find(t.Context(), []string{"-"}, stdin, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func (f loggedFile) Close() error { f.close(); return nil }
 func TestFilesOfChainAreOpenedWhenNeeded(t *testing.T) {
 	t.Parallel()
 	var log []string
-	chain := Chain{options: Options{Describe: error.Error}}
+	chain := Chain{}
 	for base := range kv.Revision(2) {
 		chain.files = append(chain.files, backupFile{open: func(context.Context) (io.ReadCloser, error) {
 			log = append(log, fmt.Sprint("open ", base))

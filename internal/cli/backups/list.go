@@ -15,6 +15,7 @@ import (
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
 )
 
@@ -49,7 +50,7 @@ type Listed struct {
 }
 
 // List returns the backups in a directory or under an s3:// address, oldest first, and linked to chains.
-func List(ctx context.Context, address string, o Options) ([]*Listed, error) {
+func List(ctx context.Context, address string, secret *backup.Secret) ([]*Listed, error) {
 	t, err := target.Open(address, os.Getenv)
 	if err != nil {
 		return nil, err
@@ -61,7 +62,7 @@ func List(ctx context.Context, address string, o Options) ([]*Listed, error) {
 	list := make([]*Listed, len(names))
 	var readers errgroup.Group
 	readers.SetLimit(listParallel)
-	if o.Secret != nil {
+	if secret != nil {
 		readers.SetLimit(1) // a pass phrase takes 256 MiB for each file
 	}
 	for i, name := range names {
@@ -69,7 +70,7 @@ func List(ctx context.Context, address string, o Options) ([]*Listed, error) {
 			continue
 		}
 		readers.Go(func() error {
-			list[i] = describeBackup(ctx, t, name, o)
+			list[i] = describeBackup(ctx, t, name, secret)
 			return ctx.Err()
 		})
 	}
@@ -82,12 +83,12 @@ func List(ctx context.Context, address string, o Options) ([]*Listed, error) {
 }
 
 // describeBackup reads the header of a file. It returns nil if the file is not a backup and is not named like one.
-func describeBackup(ctx context.Context, t target.Target, name string, o Options) *Listed {
+func describeBackup(ctx context.Context, t target.Target, name string, secret *backup.Secret) *Listed {
 	b := &Listed{Name: name, Kind: KindFull}
 	var h kv.BackupHeader
 	var err error
 	if b.FileBytes, err = target.Size(ctx, t, name); err == nil {
-		h, err = readHeader(ctx, t, name, o.Secret)
+		h, err = readHeader(ctx, t, name, secret)
 	}
 	switch {
 	case errors.Is(err, backup.ErrEncrypted):
@@ -97,7 +98,7 @@ func describeBackup(ctx context.Context, t target.Target, name string, o Options
 	case errors.Is(err, kv.ErrInvalidArgument) && !errors.Is(err, kv.ErrUnknownVersion) && !strings.HasSuffix(name, Suffix):
 		return nil
 	case err != nil:
-		b.Kind, b.Error = KindUnreadable, o.Describe(err)
+		b.Kind, b.Error = KindUnreadable, advice.Line(err)
 	case h.Base != 0:
 		b.Kind = KindIncremental
 	}

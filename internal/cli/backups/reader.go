@@ -5,9 +5,12 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
 )
 
@@ -58,7 +61,7 @@ func (r *chainReader) openNext() error {
 		return err
 	}
 	r.file = file
-	r.plain, err = backup.Unwrap(file, r.chain.options.Secret)
+	r.plain, err = backup.Unwrap(file, r.chain.secret)
 	return err
 }
 
@@ -77,14 +80,30 @@ func (r *chainReader) blame(offset uint64, err error) error {
 		if !errors.Is(err, kv.ErrInvalidArgument) {
 			return err // of the tee
 		}
-		return &fileError{name, r.chain.options.Describe(err)}
+		return &fileError{name, advice.Line(err)}
 	}
 	e := &fileError{name: r.chain.files[len(r.starts)-1].name}
-	switch e.cause = strings.TrimPrefix(r.chain.options.Describe(r.err), e.name+": "); {
+	switch e.cause = strings.TrimPrefix(advice.Line(r.err), e.name+": "); {
 	case errors.Is(r.err, backup.ErrEncrypted):
-		e.cause += " (" + r.chain.options.SecretHint + ")"
+		e.cause += " (--pass-file or --key-file)"
 	case errors.Is(r.err, io.ErrUnexpectedEOF):
 		e.cause = "the file is truncated"
 	}
 	return e
+}
+
+// badBackup returns an error in the content of a backup as a plain one, so that it doesn't pass for a wrong argument.
+func badBackup(err error) error {
+	if errors.Is(err, kv.ErrInvalidArgument) {
+		return errors.New(advice.Line(err))
+	}
+	return err
+}
+
+// Printable quotes a text of a file if a terminal could take parts of it for commands.
+func Printable(s string) string {
+	if strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return strconv.Quote(s)
+	}
+	return s
 }

@@ -51,13 +51,13 @@ func (c *Chain) Restore(
 		case <-time.After(verdictWait):
 		}
 	}
-	return res, c.options.badBackup(err)
+	return res, badBackup(err)
 }
 
 // WithContent calls use with the content of the chain, which must begin with a full backup. If a file is unreadable or
 // corrupt, it returns an error that names the file instead of use's error.
 func (c *Chain) WithContent(ctx context.Context, use func(kv.BackupFiles) error) error {
-	return c.options.badBackup(c.read(ctx, true, io.Discard, func(b *backup.Reader) error { return use(b) }))
+	return badBackup(c.read(ctx, true, io.Discard, func(b *backup.Reader) error { return use(b) }))
 }
 
 // RangeOptions are the options of [Chain.RestoreRange].

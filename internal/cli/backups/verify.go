@@ -53,13 +53,13 @@ func (c *Chain) Verify(ctx context.Context, each func(*kv.BackupEntry)) (r Repor
 	return r, err
 }
 
-// Copy copies a compressed backup from body to w, encrypts it if o has a secret, and verifies it on the way. It calls
+// Copy copies a compressed backup from body to w, encrypts it unless secret is nil, and verifies it on the way. It calls
 // each with every entry, unless each is nil.
-func Copy(w io.Writer, body io.Reader, o Options, each func(*kv.BackupEntry)) (r Report, err error) {
+func Copy(w io.Writer, body io.Reader, secret *backup.Secret, each func(*kv.BackupEntry)) (r Report, err error) {
 	out := w
 	var sealed io.WriteCloser
-	if o.Secret != nil {
-		if sealed, err = o.Secret.Encrypt(w); err != nil {
+	if secret != nil {
+		if sealed, err = secret.Encrypt(w); err != nil {
 			return r, err
 		}
 		out = sealed
@@ -72,10 +72,10 @@ func Copy(w io.Writer, body io.Reader, o Options, each func(*kv.BackupEntry)) (r
 	defer plain.Close()
 	b, err := backup.NewPartReader(plain)
 	if err != nil {
-		return r, o.badBackup(err)
+		return r, badBackup(err)
 	}
 	if r, err = readBackup(b, each); err != nil {
-		return r, o.badBackup(err)
+		return r, badBackup(err)
 	}
 	if _, err := io.Copy(io.Discard, copied); err != nil { // bytes that the decompressor did not need
 		return r, err

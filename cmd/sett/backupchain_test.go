@@ -143,7 +143,7 @@ func TestSaveSinceFile(t *testing.T) {
 		"yesterday": "want a revision, or the file",
 		next:        "would replace",
 	} {
-		if r := sett(t, "", env, "backup", "--since", since, next); r.code == exitDone || !strings.Contains(r.stderr, want) || exists(next) {
+		if r := sett(t, "", env, "backup", "--since", since, next); r.code == exitDone || !strings.Contains(r.stderr, want) || backups.Stat(next) != nil {
 			t.Errorf("--since %s: %+v; want %q and no file", since, r, want)
 		}
 	}

@@ -32,7 +32,7 @@ reads only the first header of each file; sett snapshot verify checks the conten
 		if err != nil {
 			return err
 		}
-		if info := stat(address); address == input.Stdin && info == nil || info != nil && !info.IsDir() {
+		if info := backups.Stat(address); address == input.Stdin && info == nil || info != nil && !info.IsDir() {
 			return usagef("%s is not a directory; sett snapshot inspect describes one backup", backups.Printable(address))
 		}
 		secret, err := secrets.secret()

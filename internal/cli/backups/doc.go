@@ -1,4 +1,4 @@
-// Package backups finds, lists, verifies, copies and restores the backup files that a user names. Package backup has
+// Package backups saves, finds, lists, verifies and restores the backup files that a user names. Package backup has
 // their format, and backup/target the places where they are kept.
 //
 // A [Chain] is a backup and the increments that continue it. Each of its files is a path, an s3:// address or standard

@@ -53,9 +53,9 @@ func (c *Chain) Verify(ctx context.Context, each func(*kv.BackupEntry)) (r Repor
 	return r, err
 }
 
-// Copy copies a compressed backup from body to w, encrypts it unless secret is nil, and verifies it on the way. It calls
-// each with every entry, unless each is nil.
-func Copy(w io.Writer, body io.Reader, secret *backup.Secret, each func(*kv.BackupEntry)) (r Report, err error) {
+// copyBackup copies a compressed backup from in to w, encrypts it unless secret is nil, and verifies it on the way.
+// It calls each with every entry, unless each is nil.
+func copyBackup(w io.Writer, in io.Reader, secret *backup.Secret, each func(*kv.BackupEntry)) (r Report, err error) {
 	out := w
 	var sealed io.WriteCloser
 	if secret != nil {
@@ -64,7 +64,7 @@ func Copy(w io.Writer, body io.Reader, secret *backup.Secret, each func(*kv.Back
 		}
 		out = sealed
 	}
-	copied := io.TeeReader(body, out)
+	copied := io.TeeReader(in, out)
 	plain, err := backup.Unwrap(copied, nil)
 	if err != nil {
 		return r, err

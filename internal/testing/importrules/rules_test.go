@@ -15,7 +15,7 @@ var ours = map[string][]string{
 	// The command line. It needs kv for the codes that determine exit codes.
 	"cmd/sett": {"internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/listener", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon"},
 	// Lists, verifies and restores chains of backup files.
-	"internal/cli/backups": {"backup", "backup/diff", "backup/target", "client", "kv", "internal/base/files", "internal/cli/advice"},
+	"internal/cli/backups": {"backup", "backup/diff", "backup/target", "client", "kv", "internal/base/files", "internal/cli/advice", "internal/cli/survey"},
 	// Keeps the named contexts, and chooses that of a command.
 	"internal/cli/contexts": {"client", "internal/base/files"},
 	// Runs the command of sett lock and sett elect.

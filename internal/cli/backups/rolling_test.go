@@ -1,4 +1,4 @@
-package main
+package backups
 
 import (
 	"os"
@@ -21,9 +21,9 @@ func TestPruneKeepsTheNewest(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r := rolling{dir: dir, keep: 2}
+	r := Rolling{Dir: dir, Keep: 2}
 	// The one that was just made is kept, although the clock was set back before.
-	if err := r.prune(rolled{Node: "n1", File: filepath.Join(dir, "n1-900.backup")}); err != nil {
+	if err := r.prune(Rolled{Node: "n1", File: filepath.Join(dir, "n1-900.backup")}); err != nil {
 		t.Fatal(err)
 	}
 	left, err := filepath.Glob(filepath.Join(dir, "*"))

@@ -1,6 +1,7 @@
-package main
+package backups
 
 import (
+	"bytes"
 	"io"
 	"testing"
 	"testing/synctest"
@@ -12,7 +13,7 @@ import (
 func TestLimitedReadsAtItsRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const perSecond, burst, size = 1000, 100, 5000
-		in := &limited{ctx: t.Context(), r: io.LimitReader(zeros{}, size), limiter: rate.NewLimiter(perSecond, burst)}
+		in := &limited{ctx: t.Context(), r: bytes.NewReader(make([]byte, size)), limiter: rate.NewLimiter(perSecond, burst)}
 		begun := time.Now()
 		n, err := io.Copy(io.Discard, in)
 		if took := time.Since(begun).Round(time.Millisecond); err != nil || n != size || took != (size-burst)*time.Second/perSecond {

@@ -1,0 +1,97 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/settkv/sett/backup/target"
+	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/base/input"
+)
+
+// WriteWhole writes a file with files.Write. If name exists and is not a regular file, for example a pipe, WriteWhole
+// writes to it directly. If name is a link, WriteWhole replaces the file to which it leads and keeps the link:
+// /dev/stdout is one, and every process of the machine uses it.
+func WriteWhole(name string, write func(io.Writer) error) error {
+	if info, err := os.Stat(name); err == nil {
+		path, err := filepath.EvalSymlinks(name) // it fails if standard output is a deleted file
+		if err != nil || !info.Mode().IsRegular() {
+			return writeTo(name, write)
+		}
+		name = path
+	}
+	return files.Write(name, write)
+}
+
+func writeTo(name string, write func(io.Writer) error) error {
+	f, err := os.OpenFile(name, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(write(f), f.Close())
+}
+
+// saveFile writes a file at a path or an s3:// address. It replaces an existing file only with force.
+func saveFile(ctx context.Context, address string, force bool, write func(io.Writer) error) error {
+	taken := fmt.Errorf("%s exists; choose another name, or replace it with --force", address)
+	if !target.Remote(address) {
+		path, err := input.Path(address)
+		if err != nil {
+			return err
+		}
+		switch info := Stat(address); {
+		case strings.Contains(address, "://") && !exists(filepath.Dir(path)):
+			_, err := target.Open(address, os.Getenv) // it names the addresses that work
+			return err
+		case !exists(filepath.Dir(path)):
+			return fmt.Errorf("the directory %s does not exist; create or mount it", Printable(filepath.Dir(path)))
+		case info != nil && info.IsDir():
+			return fmt.Errorf("%s is a directory; name a file in it", address)
+		case !force && exists(path) && (info == nil || !isDevice(path) || info.Mode().Type() == fs.ModeDevice): // a disk has content to lose
+			return taken
+		}
+		return WriteWhole(path, write)
+	}
+	t, name, err := target.Locate(address, os.Getenv)
+	if err != nil {
+		return err
+	}
+	if !force {
+		names, err := t.List(ctx, name)
+		if err != nil {
+			return err
+		}
+		if slices.Contains(names, name) {
+			return taken
+		}
+	}
+	return t.Put(ctx, name, write)
+}
+
+// Stat returns the file at a path that a user has typed, or nil.
+func Stat(address string) fs.FileInfo {
+	path, err := input.Path(address)
+	if err != nil {
+		return nil
+	}
+	info, _ := os.Stat(path) // the use of the file reports the error
+	return info
+}
+
+func exists(name string) bool {
+	_, err := os.Lstat(name)
+	return err == nil
+}
+
+// isDevice reports whether name is a pipe or a device, whose reader cannot discard the start of a failed backup.
+func isDevice(name string) bool {
+	info := Stat(name)
+	return info != nil && info.Mode()&(fs.ModeNamedPipe|fs.ModeDevice) != 0
+}

@@ -1,0 +1,165 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/cli/survey"
+	"github.com/settkv/sett/kv"
+)
+
+// Rolling backs up every node of a cluster in turn, at one revision.
+type Rolling struct {
+	Cluster  *survey.Surveyor
+	Dir      string         // must exist
+	Secret   *backup.Secret // encrypts the backups; may be nil
+	Keep     int            // backups of each node; 0 means all
+	Progress Progress
+}
+
+// Rolled is the backup of one node.
+type Rolled struct {
+	Node     string      `json:"node"`
+	File     string      `json:"file"`
+	Revision kv.Revision `json:"revision"`
+	Keys     uint64      `json:"keys"`
+	Content  string      `json:"content"` // a hash that is equal on all nodes
+}
+
+// Run saves and verifies the backups, the leader's last. It returns an error if the content of two nodes differs.
+func (r *Rolling) Run(ctx context.Context) (done []Rolled, err error) {
+	nodes, err := r.members(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var rev kv.Revision
+	var endpoints []string
+	for _, n := range nodes {
+		rev, endpoints = max(rev, n.Revision), append(endpoints, n.Endpoint)
+	}
+	members, err := r.Cluster.Dial(endpoints...) // --endpoints may name nodes of another cluster too
+	if err != nil {
+		return nil, err
+	}
+	defer members.Close()
+	// The pin keeps the revision until the last node has been read. Without one, the history's retention must suffice.
+	pin, err := members.Pin(ctx, rev, kv.MaxPinTTL, client.OnceOptions{})
+	if err == nil {
+		defer func() {
+			err = errors.Join(err, members.Unpin(context.WithoutCancel(ctx), pin.ID, client.OnceOptions{}))
+		}()
+	} else if !errors.Is(err, kv.ErrForbidden) {
+		return nil, err
+	}
+	for _, n := range nodes {
+		one, err := r.save(ctx, n, rev)
+		if errors.Is(err, kv.ErrCompacted) && pin.ID == "" {
+			return nil, fmt.Errorf("back up node %s: %w; give the token the permission members too, so that this command can pin the revision", n.ID, err)
+		} else if err != nil {
+			return nil, fmt.Errorf("back up node %s: %w", n.ID, err)
+		}
+		done = append(done, one)
+		if one.Content != done[0].Content {
+			return nil, fmt.Errorf("nodes %s and %s have different content at revision %d; see sett status, and keep both files", done[0].Node, one.Node, one.Revision)
+		}
+	}
+	if r.Keep > 0 {
+		for _, o := range done {
+			if err := r.prune(o); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return done, nil
+}
+
+// members returns each member once, the leader last. It returns an error unless all respond to this client.
+func (r *Rolling) members(ctx context.Context) ([]survey.Node, error) {
+	nodes, err := r.Cluster.Members(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range nodes {
+		if err := n.Reachable(); err != nil {
+			return nil, fmt.Errorf("%w; sett snapshot save needs only a quorum", err)
+		}
+	}
+	slices.SortStableFunc(nodes, func(a, b survey.Node) int { return cmp.Compare(leads(a), leads(b)) })
+	return nodes, nil
+}
+
+func leads(n survey.Node) int {
+	if n.Role == kv.RoleLeader {
+		return 1
+	}
+	return 0
+}
+
+// save writes and verifies the backup of one node.
+func (r *Rolling) save(ctx context.Context, n survey.Node, rev kv.Revision) (one Rolled, err error) {
+	node, err := r.Cluster.Dial(n.Endpoint)
+	if err != nil {
+		return one, err
+	}
+	defer node.Close()
+	one = Rolled{Node: n.ID, File: filepath.Join(r.Dir, fmt.Sprintf("%s-%d%s", n.ID, rev, Suffix)), Revision: rev}
+	sum := sha256.New()
+	s := Save{Client: node, Secret: r.Secret, Progress: r.Progress, each: func(e *kv.BackupEntry) { hashEntry(sum, e) }}
+	s.Query.ReadOptions = kv.ReadOptions{Consistency: kv.Stale, Revision: rev, MinRevision: rev}
+	err = WriteWhole(one.File, func(w io.Writer) error {
+		report, err := s.To(ctx, w)
+		one.Keys = report.Keys
+		return err
+	})
+	one.Content = fmt.Sprintf("%x", sum.Sum(nil))
+	return one, err
+}
+
+// hashEntry adds an entry with all its attributes to h.
+func hashEntry(h hash.Hash, e *kv.BackupEntry) {
+	it := &e.Item
+	fmt.Fprintf(h, "%q %d %d %d %q %d %d ", it.Key, it.CreateRevision, it.ModRevision, it.Version, it.ContentType, it.ExpiresAt.UnixNano(), len(it.Value))
+	h.Write(it.Value)
+}
+
+// prune deletes the oldest backups of a node.
+func (r *Rolling) prune(newest Rolled) error {
+	entries, err := os.ReadDir(r.Dir)
+	if err != nil {
+		return err
+	}
+	// The age decides, because the revisions of a new cluster begin at 1 again.
+	var files []fs.FileInfo
+	for _, e := range entries {
+		name, ok := strings.CutPrefix(e.Name(), newest.Node+"-")
+		name, whole := strings.CutSuffix(name, Suffix)
+		if _, err := strconv.ParseUint(name, 10, 64); !ok || !whole || err != nil || e.Name() == filepath.Base(newest.File) {
+			continue
+		}
+		info, err := e.Info()
+		if err != nil {
+			return err
+		}
+		files = append(files, info)
+	}
+	slices.SortFunc(files, func(a, b fs.FileInfo) int { return a.ModTime().Compare(b.ModTime()) })
+	for _, f := range files[:max(0, len(files)+1-r.Keep)] {
+		if err := os.Remove(filepath.Join(r.Dir, f.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
+}

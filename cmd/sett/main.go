@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/cli/advice"
+	"github.com/settkv/sett/internal/cli/cmdline"
 	"github.com/settkv/sett/internal/cli/supervise"
 	"github.com/settkv/sett/kv"
 )
@@ -45,13 +45,13 @@ type app struct {
 // run executes one command line and returns the exit code.
 func (a *app) run(ctx context.Context, args []string) int {
 	root := a.root()
-	if err := checkCommand(root, args); err != nil {
-		return a.fail(err, "")
+	if err := cmdline.CheckCommand(root, args); err != nil {
+		return a.fail(usagef("%w", err), "")
 	}
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		a.addCompletions()
 	}
-	root.SetArgs(negativeLast(root, args))
+	root.SetArgs(cmdline.NegativeLast(root, args))
 	cmd, err := root.ExecuteContextC(ctx)
 	status, passed := errors.AsType[*statusError](err)
 	switch {
@@ -60,7 +60,7 @@ func (a *app) run(ctx context.Context, args []string) int {
 	case passed:
 		return status.code
 	case !a.parsed:
-		return a.fail(seeHelp(withFlagAdvice(cmd, err), cmd), "")
+		return a.fail(usagef("%w", cmdline.Explain(cmd, err)), "")
 	case cmd.HasAlias(cmd.CalledAs()): // the user may have expected another command, as with rm for remove
 		return a.fail(err, fmt.Sprintf(" (%s is an alias of %s)", cmd.CalledAs(), cmd.CommandPath()))
 	}
@@ -78,27 +78,6 @@ func (a *app) fail(err error, note string) int {
 	}
 	fmt.Fprintln(a.err, "sett: "+line+note)
 	return exitCode(err)
-}
-
-// dashHint explains how to pass an argument that begins with a dash, if err rejects one as
-// an unknown flag and cmd takes arguments. An unknown flag with two dashes is more likely
-// misspelled.
-func dashHint(cmd *cobra.Command, err error) string {
-	arg, ok := config.UnknownShortFlag(err)
-	if !ok {
-		return ""
-	}
-	var names []string // of the arguments, in capitals in cmd.Use
-	for _, word := range strings.Fields(cmd.Use)[1:] {
-		if word == "|" || word != strings.ToUpper(word) {
-			break
-		}
-		names = append(names, word)
-	}
-	if names == nil {
-		return ""
-	}
-	return fmt.Sprintf("; if %s is not a flag, put -- before the arguments: %s -- %s", arg, cmd.CommandPath(), strings.Join(names, " "))
 }
 
 func (a *app) root() *cobra.Command {
@@ -148,11 +127,9 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 	for _, c := range root.Commands() {
 		if c.HasSubCommands() {
 			// By default cobra prints the help if the subcommand is missing, and exits with 0.
-			c.RunE = func(c *cobra.Command, _ []string) error {
-				return seeHelp(fmt.Errorf("%s needs one of these commands: %s", c.Name(), subcommandNames(c)), c)
-			}
+			c.RunE = func(c *cobra.Command, _ []string) error { return usagef("%w", cmdline.MissingSubcommand(c)) }
 		}
 	}
-	typeFlags(root)
+	cmdline.TypeFlags(root)
 	return root
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/settkv/sett/internal/cli/cmdline"
 )
 
 func TestMistypedCommandsAndFlagsGetASuggestion(t *testing.T) {
@@ -49,7 +51,7 @@ func TestMistypedCommandsAndFlagsGetASuggestion(t *testing.T) {
 func TestSuggestedCommandsExist(t *testing.T) {
 	t.Parallel()
 	root := (&app{}).root()
-	for theirs, ours := range foreignCommands {
+	for theirs, ours := range cmdline.ForeignCommands {
 		if problem := checkCommandLine(root, strings.Fields(ours)); problem != "" {
 			t.Errorf("%s leads to sett %s: %s", theirs, ours, problem)
 		}

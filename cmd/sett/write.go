@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -180,26 +178,6 @@ func (a *app) incrCommand() *cobra.Command {
 		}{uint64(r.Revision), r.Created, r.Number}
 		return conn.printResult(v, r.Number, fmt.Sprint(r.Number))
 	})
-}
-
-// negativeLast allows `sett incr KEY -5`. It moves the negative number to the end of the arguments
-// after "--", so that it is not parsed as a flag. The value of a flag stays in its place.
-func negativeLast(root *cobra.Command, args []string) []string {
-	cmd, _, err := root.Find(args)
-	if err != nil || cmd.Name() != "incr" || slices.Contains(args, "--") {
-		return args
-	}
-	negative := regexp.MustCompile(`^-[0-9]`)
-	for i := 0; i < len(args); i++ {
-		if negative.MatchString(args[i]) {
-			return slices.Concat(args[:i], args[i+1:], []string{"--", args[i]})
-		}
-		name, isFlag := strings.CutPrefix(args[i], "--")
-		if f := cmd.Flags().Lookup(name); isFlag && f != nil && f.NoOptDefVal == "" {
-			i++
-		}
-	}
-	return args
 }
 
 func (a *app) delCommand() *cobra.Command {

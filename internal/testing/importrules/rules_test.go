@@ -13,7 +13,7 @@ var ours = map[string][]string{
 	"internal/base/input": {},
 
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/listener", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon"},
+	"cmd/sett": {"internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/listener", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage"},
 	// Lists, verifies and restores chains of backup files.
 	"internal/cli/backups": {"backup", "backup/diff", "backup/target", "client", "kv", "internal/base/files", "internal/cli/advice", "internal/cli/survey"},
 	// Keeps the named contexts, and chooses that of a command.
@@ -32,6 +32,10 @@ var ours = map[string][]string{
 	"internal/cli/survey": {"client", "kv", "internal/cli/advice", "internal/base/sleep"},
 	// Runs a node as a process.
 	"internal/cli/daemon": {"config", "kv", "node", "internal/cli/advice", "internal/cli/etcdflags", "internal/front/listener", "internal/base/sleep"},
+	// Explains mistyped commands and flags.
+	"internal/cli/cmdline": {"config", "internal/cli/advice"},
+	// Writes the pages of sett man.
+	"internal/cli/manpage": {},
 	// Assembles a node from all other packages.
 	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/front/etcdapi", "internal/front/tracing", "backup/schedule", "backup/target", "internal/base/files", "internal/storage/format1", "internal/base/seldom", "internal/base/sleep", "internal/base/budget", "internal/front/gate", "internal/front/listener"},
 
@@ -211,8 +215,8 @@ var doors = map[string]map[string]reach{
 	"golang.org/x/net/http2/hpack":       {"internal/front/listener": oneFile, "httpapi": inTests},
 	"github.com/go-json-experiment/json": {"wire": anywhere, "internal/front/dump": anywhere},
 	"go.yaml.in/yaml":                    {"config": anywhere, "internal/cli/etcdflags": oneFile, "internal/testing/compat": inTests},
-	"github.com/spf13/pflag":             {"config": anywhere, "cmd/sett": anywhere},
-	"github.com/spf13/cobra":             {"cmd/sett": anywhere},
+	"github.com/spf13/pflag":             {"config": anywhere, "cmd/sett": anywhere, "internal/cli/cmdline": anywhere},
+	"github.com/spf13/cobra":             {"cmd/sett": anywhere, "internal/cli/cmdline": anywhere, "internal/cli/manpage": anywhere},
 	"go.etcd.io/etcd/api/v3/version":     {"cmd/sett": oneFile, "internal/front/etcdapi": anywhere},
 
 	"github.com/prometheus/client_golang": {

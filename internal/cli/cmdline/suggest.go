@@ -1,4 +1,4 @@
-package main
+package cmdline
 
 import (
 	"cmp"
@@ -10,11 +10,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/cli/advice"
 )
 
-// foreignCommands maps the commands of etcdctl, consul, vault and redis-cli to those of Sett that do the same.
-var foreignCommands = map[string]string{
+// ForeignCommands maps the commands of etcdctl, consul, vault and redis-cli to those of Sett that do the same.
+var ForeignCommands = map[string]string{
 	"member": "members", "member add": "join", "member remove": "remove", "member promote": "promote", "nodes": "members",
 	"endpoint": "status", "endpoint health": "health", "info": "status", "cluster": "status", "alarm": "status", "ping": "health",
 	"operator": "members", "operator raft remove-peer": "remove", "operator raft transfer-leader": "transfer-leader",
@@ -41,12 +42,12 @@ var foreignFlags = map[string][]string{
 
 // seeHelp appends a pointer to the help of cmd to a usage error.
 func seeHelp(err error, cmd *cobra.Command) error {
-	return usagef("%w; see %q", err, cmd.CommandPath()+" --help")
+	return fmt.Errorf("%w; see %q", err, cmd.CommandPath()+" --help")
 }
 
-// checkCommand rejects a command line with an unknown command or subcommand. Cobra would report a flag of the intended command
+// CheckCommand rejects a command line with an unknown command or subcommand. Cobra would report a flag of the intended command
 // first, or print some help and exit with 0.
-func checkCommand(root *cobra.Command, args []string) error {
+func CheckCommand(root *cobra.Command, args []string) error {
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		return nil
 	}
@@ -101,7 +102,7 @@ func suggestCommand(parent *cobra.Command, words []string) string {
 	}
 	above := strings.Fields(parent.CommandPath())[1:]
 	for n := len(words); n > 0; n-- {
-		if ours, ok := foreignCommands[strings.ToLower(strings.Join(slices.Concat(above, words[:n]), " "))]; ok {
+		if ours, ok := ForeignCommands[strings.ToLower(strings.Join(slices.Concat(above, words[:n]), " "))]; ok {
 			return root.Name() + " " + ours
 		}
 	}
@@ -121,6 +122,14 @@ func suggestCommand(parent *cobra.Command, words []string) string {
 		}
 	}
 	return ""
+}
+
+// Explain adds advice to an error from parsing the flags or checking the arguments of cmd.
+func Explain(cmd *cobra.Command, err error) error { return seeHelp(withFlagAdvice(cmd, err), cmd) }
+
+// MissingSubcommand returns the error for a command line that ends with cmd, which has subcommands.
+func MissingSubcommand(cmd *cobra.Command) error {
+	return seeHelp(fmt.Errorf("%s needs one of these commands: %s", cmd.Name(), subcommandNames(cmd)), cmd)
 }
 
 // withFlagAdvice improves err if it rejects the flag of another tool, or an argument that begins with a dash. withFlagHint
@@ -152,4 +161,25 @@ func suggestFlag(cmd *cobra.Command, e *pflag.NotExistError) string {
 		}
 	}
 	return ""
+}
+
+// dashHint explains how to pass an argument that begins with a dash, if err rejects one as
+// an unknown flag and cmd takes arguments. An unknown flag with two dashes is more likely
+// misspelled.
+func dashHint(cmd *cobra.Command, err error) string {
+	arg, ok := config.UnknownShortFlag(err)
+	if !ok {
+		return ""
+	}
+	var names []string // of the arguments, in capitals in cmd.Use
+	for _, word := range strings.Fields(cmd.Use)[1:] {
+		if word == "|" || word != strings.ToUpper(word) {
+			break
+		}
+		names = append(names, word)
+	}
+	if names == nil {
+		return ""
+	}
+	return fmt.Sprintf("; if %s is not a flag, put -- before the arguments: %s -- %s", arg, cmd.CommandPath(), strings.Join(names, " "))
 }

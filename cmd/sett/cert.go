@@ -1,31 +1,12 @@
 package main
 
 import (
-	"crypto"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
-	"errors"
-	"fmt"
-	"net"
-	"os"
-	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/base/input"
-)
-
-const (
-	authorityLife   = 10 * 365 * 24 * time.Hour
-	certificateLife = 365 * 24 * time.Hour
+	"github.com/settkv/sett/internal/cli/certs"
 )
 
 func (a *app) certCommand() *cobra.Command {
@@ -52,74 +33,7 @@ In production, use your organisation's CA.`,
 			if len(hosts) == 0 {
 				hosts = []string{"localhost", "127.0.0.1", "::1"}
 			}
-			return makeCertificates(dir, hosts)
+			return certs.Make(dir, hosts)
 		},
 	}
-}
-
-func makeCertificates(dir string, hosts []string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	ca, err := loadAuthority(dir)
-	if errors.Is(err, os.ErrNotExist) {
-		err = writeCertificate(dir, "ca", &x509.Certificate{
-			Subject: pkix.Name{CommonName: "Sett development authority"}, NotAfter: time.Now().Add(authorityLife),
-			IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-		}, nil)
-		if err == nil {
-			ca, err = loadAuthority(dir)
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("the authority in %s: %w", dir, err)
-	}
-	server := &x509.Certificate{
-		Subject: pkix.Name{CommonName: hosts[0]}, NotAfter: time.Now().Add(certificateLife),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-	}
-	for _, h := range hosts {
-		if ip := net.ParseIP(h); ip != nil {
-			server.IPAddresses = append(server.IPAddresses, ip)
-		} else {
-			server.DNSNames = append(server.DNSNames, h)
-		}
-	}
-	if err := writeCertificate(dir, "server", server, ca); err != nil {
-		return err
-	}
-	return writeCertificate(dir, "client", &x509.Certificate{
-		Subject: pkix.Name{CommonName: "client"}, NotAfter: time.Now().Add(certificateLife),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	}, ca)
-}
-
-func loadAuthority(dir string) (*tls.Certificate, error) {
-	ca, err := input.KeyPair(filepath.Join(dir, "ca.pem"), filepath.Join(dir, "ca-key.pem"))
-	return &ca, err
-}
-
-// writeCertificate completes and signs a certificate, and writes it and its new key to dir. Without ca it signs itself.
-func writeCertificate(dir, name string, c *x509.Certificate, ca *tls.Certificate) error {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return err
-	}
-	c.NotBefore = time.Now().Add(-time.Hour) // other clocks may be behind
-	parent, signer := c, crypto.PrivateKey(key)
-	if ca != nil {
-		parent, signer = ca.Leaf, ca.PrivateKey
-	}
-	der, err := x509.CreateCertificate(rand.Reader, c, parent, key.Public(), signer)
-	if err != nil {
-		return err
-	}
-	secret, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		return err
-	}
-	if err := files.Replace(filepath.Join(dir, name+"-key.pem"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret})); err != nil {
-		return err
-	}
-	return files.Replace(filepath.Join(dir, name+".pem"), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }

@@ -74,10 +74,11 @@ func (c *connection) resolve() error {
 	if len(c.endpoints) == 0 {
 		c.endpoints = []string{client.DefaultEndpoint}
 	}
-	if c.token, c.trust, err = c.app.credentials(t); err != nil && name != "" {
+	c.token, c.trust, err = t.Credentials(c.app.readCredential)
+	if err != nil && name != "" {
 		return usagef("with the context %q: %w", name, err)
 	}
-	return err
+	return asUsage(err)
 }
 
 // getenv returns a variable without the blanks and the line end around it. So a blank variable counts as unset.
@@ -113,7 +114,7 @@ func (c *connection) dial(endpoints ...string) (cl *client.Client, err error) {
 	}
 	cl, err = client.New(client.Config{Endpoints: endpoints, Timeout: c.limit, Token: c.token, TLS: c.trust})
 	if err != nil {
-		return nil, usagef("%w", err)
+		return nil, asUsage(err)
 	}
 	return cl, nil
 }

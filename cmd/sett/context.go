@@ -3,14 +3,11 @@ package main
 import (
 	"cmp"
 	"errors"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/contexts"
 	"github.com/settkv/sett/kv"
@@ -116,82 +113,17 @@ Contexts are in sett/contexts.json under $XDG_CONFIG_HOME or ~/.config, on Windo
 		if !regexp.MustCompile(`^\pL[\pL\pN_.@-]{0,127}$|^\pN[\pL\pN_.@-]{0,127}$`).MatchString(name) {
 			return usagef("bad name %q for a context: want up to 128 letters, digits, dots, dashes or underscores, beginning with a letter or a digit", name)
 		}
-		if err := a.makeStorable(&flags); err != nil {
-			return err
+		if err := flags.MakeStorable(a.readCredential); err != nil {
+			return asUsage(err)
 		}
 		return a.changeContexts("stored the context "+name, func(f *contexts.File) (err error) {
 			if f.Contexts[name], err = withFlags(cmd, f.Contexts[name], flags); err != nil {
 				return err
 			}
-			return a.checkContext(f.Contexts[name])
+			return asUsage(f.Contexts[name].Check(a.readCredential))
 		})
 	}
 	return cmd
-}
-
-// makeStorable makes the paths of t absolute. It replaces the paths of streams, which can't be read again, by their content.
-func (a *app) makeStorable(t *contexts.Profile) error {
-	t.Token = input.Secret(t.Token)
-	for flag, path := range map[string]*string{"--token-file": &t.TokenFile, "--cacert": &t.CACert, "--cert": &t.Cert, "--key": &t.Key} {
-		if *path == "" || isPEM(*path) {
-			continue
-		}
-		file, err := lastingPath(*path)
-		switch {
-		case err != nil:
-		case file != "":
-			*path = file
-		case path == &t.TokenFile:
-			t.Token, err = a.readToken(*t)
-			t.TokenFile = ""
-			if err != nil {
-				return err
-			}
-		default:
-			if *path, err = a.readCredentialText(*path); err == nil && !isPEM(*path) {
-				err = errors.New("the input is not in PEM")
-			}
-		}
-		if err != nil {
-			return usagef("%s: %w", flag, err)
-		}
-	}
-	return nil
-}
-
-// lastingPath returns the absolute path of a regular file, or "" if path names a stream.
-func lastingPath(path string) (string, error) {
-	if path == input.Stdin || path == "/dev/stdin" {
-		return "", nil
-	}
-	path, err := input.Path(path)
-	if err != nil {
-		return "", err
-	}
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return "", err
-	}
-	return filepath.Abs(path)
-}
-
-// checkContext returns the error that a client command would get with t.
-func (a *app) checkContext(t contexts.Profile) error {
-	if len(t.Endpoints) == 0 {
-		return usagef("a context needs --endpoints")
-	}
-	if _, err := t.URLs(); err != nil {
-		return usagef("%w", err)
-	}
-	_, _, err := a.credentials(t)
-	return err
-}
-
-// pemName returns the path of a source of PEM. It never returns the text, which may contain a private key.
-func pemName(source string) string {
-	if isPEM(source) {
-		return "(embedded)"
-	}
-	return source
 }
 
 // contextOutput is a context in JSON, without its secrets.
@@ -223,7 +155,8 @@ func (a *app) contextListCommand() *cobra.Command {
 		list, rows := []contextOutput{}, [][]string{{"NAME", "CURRENT", "ENDPOINTS", "TOKEN", "CACERT", "CERT"}}
 		for _, name := range f.Names() {
 			t := f.Contexts[name]
-			c := contextOutput{name, name == f.Current, t.Endpoints, pemName(t.CACert), pemName(t.Cert), t.Token+t.TokenFile != ""}
+			cacert, cert := contexts.PEMName(t.CACert), contexts.PEMName(t.Cert)
+			c := contextOutput{name, name == f.Current, t.Endpoints, cacert, cert, t.Token+t.TokenFile != ""}
 			list = append(list, c)
 			rows = append(rows, []string{name, yesNo(c.Current), strings.Join(c.Endpoints, ","), yesNo(c.HasToken), c.CACert, c.Cert})
 		}

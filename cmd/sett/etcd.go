@@ -42,14 +42,14 @@ protection that Sett does not give is an error. SETT_ variables set the rest.`,
 			case errors.Is(err, flag.ErrHelp):
 				return cmd.Help()
 			case err != nil:
-				return usagef("%w", err)
+				return asUsage(err)
 			case plan.Version:
 				return a.printf("etcd Version: %s\nSett Version: %s\nGo Version: %s\nGo OS/Arch: %s/%s\n",
 					etcdversion.Version, buildVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 			}
 			loaded, err := daemon.LoadPlan(plan, a.environ)
 			if err != nil {
-				return usagef("%w", err)
+				return asUsage(err)
 			}
 			return wholeCause(a.process().StandIn(cmd.Context(), plan, loaded))
 		},

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/cli/certs"
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/long"
 )
@@ -53,7 +54,7 @@ func startStandIn(t *testing.T, line string) (ready func(), stop func() string) 
 func TestStandInServesEachClientURL(t *testing.T) {
 	t.Parallel()
 	dir, urls, secure := t.TempDir(), freeURLs(t, "http", 3), freeURLs(t, "https", 2)
-	must(t, makeCertificates(dir, []string{"localhost"}))
+	must(t, certs.Make(dir, []string{"localhost"}))
 	ready, stop := startStandIn(t, fmt.Sprintf("-data-dir %s/data --cert-file %[1]s/server.pem --key-file %[1]s/server-key.pem --snapshot-count 5 "+
 		"--listen-client-urls %s,%s --listen-peer-urls %s --listen-metrics-urls %s --advertise-client-urls %[2]s", dir, urls[0], strings.Join(secure, ","), urls[1], urls[2]))
 	ready()
@@ -103,7 +104,7 @@ func TestStandInClusterWithPeerCertificates(t *testing.T) {
 	t.Parallel()
 	dir, clients, peers := t.TempDir(), freeURLs(t, "http", 5), freeURLs(t, "https", 5)
 	for _, name := range []string{"ours", "theirs"} {
-		must(t, makeCertificates(filepath.Join(dir, name), []string{"localhost"}))
+		must(t, certs.Make(filepath.Join(dir, name), []string{"localhost"}))
 	}
 	line := func(i int, certs, state string) string {
 		s := fmt.Sprintf("--name n%d --data-dir %s/%[1]d --listen-client-urls %[3]s --advertise-client-urls %[3]s --listen-peer-urls %s --initial-cluster-state %s "+

@@ -23,6 +23,14 @@ func usagef(format string, args ...any) error {
 	return &codedError{exitUsage, fmt.Errorf(format, args...)}
 }
 
+// asUsage returns err, which may be nil, as an error in a command line.
+func asUsage(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &codedError{exitUsage, err}
+}
+
 // codedError is an error that names its exit code.
 type codedError struct {
 	code int

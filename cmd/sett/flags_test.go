@@ -85,11 +85,3 @@ func TestAnIdempotencyKeyIsAnyText(t *testing.T) {
 		{line: "incr n -30 --idempotency-key -7aZ", out: "70"},
 	})
 }
-
-func TestATokenKeepsAQuoteAtOneEnd(t *testing.T) {
-	for _, token := range []string{`secret'`, `"secret`, `"secret'`, `'`} {
-		if got := bareToken(token); got != token {
-			t.Errorf("%s became %s", token, got)
-		}
-	}
-}

@@ -13,6 +13,7 @@ import (
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/contexts"
 	"github.com/settkv/sett/internal/cli/etcdimport"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -76,9 +77,9 @@ func (e *etcdImport) config(conn *connection) (cfg etcdimport.Config, err error)
 	}
 	cacert, cert := cmp.Or(e.cacert, env("ETCDCTL_CACERT")), cmp.Or(e.cert, env("ETCDCTL_CERT"))
 	if key := cmp.Or(e.key, env("ETCDCTL_KEY")); cmp.Or(cacert, cert, key) != "" {
-		cfg.TLS, err = readTLS(input.ReadFile, "--etcd-", cacert, cert, key)
+		cfg.TLS, err = contexts.ReadTLS(input.ReadFile, "--etcd-", cacert, cert, key)
 	}
-	return cfg, err
+	return cfg, asUsage(err)
 }
 
 // open returns the data of etcd.

@@ -46,7 +46,7 @@ type app struct {
 func (a *app) run(ctx context.Context, args []string) int {
 	root := a.root()
 	if err := cmdline.CheckCommand(root, args); err != nil {
-		return a.fail(usagef("%w", err), "")
+		return a.fail(asUsage(err), "")
 	}
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		a.addCompletions()
@@ -60,7 +60,7 @@ func (a *app) run(ctx context.Context, args []string) int {
 	case passed:
 		return status.code
 	case !a.parsed:
-		return a.fail(usagef("%w", cmdline.Explain(cmd, err)), "")
+		return a.fail(asUsage(cmdline.Explain(cmd, err)), "")
 	case cmd.HasAlias(cmd.CalledAs()): // the user may have expected another command, as with rm for remove
 		return a.fail(err, fmt.Sprintf(" (%s is an alias of %s)", cmd.CalledAs(), cmd.CommandPath()))
 	}
@@ -127,7 +127,7 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 	for _, c := range root.Commands() {
 		if c.HasSubCommands() {
 			// By default cobra prints the help if the subcommand is missing, and exits with 0.
-			c.RunE = func(c *cobra.Command, _ []string) error { return usagef("%w", cmdline.MissingSubcommand(c)) }
+			c.RunE = func(c *cobra.Command, _ []string) error { return asUsage(cmdline.MissingSubcommand(c)) }
 		}
 	}
 	cmdline.TypeFlags(root)

@@ -26,7 +26,7 @@ func (a *app) nodeCommand() *cobra.Command {
 func (a *app) offlineConfig(cmd *cobra.Command, keyFile string) (config.Config, node.Options, error) {
 	loaded, err := config.Load(config.Sources{Flags: cmd.Flags(), Environ: a.environ})
 	if err != nil {
-		return config.Config{}, node.Options{}, usagef("%w", err)
+		return config.Config{}, node.Options{}, asUsage(err)
 	}
 	cfg := loaded.Config
 	cfg.LogLevel = max(cfg.LogLevel, slog.LevelError)

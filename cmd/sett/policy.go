@@ -96,7 +96,7 @@ func policyOfFlags(name string, allow, cluster []string) (kv.Policy, error) {
 		p.Rules = append(p.Rules, kv.Rule{Prefix: text[:i], Rights: permissions(text[i+1:])})
 	}
 	if err := p.Check(); err != nil {
-		return p, usagef("%w", err)
+		return p, asUsage(err)
 	}
 	return p, nil
 }

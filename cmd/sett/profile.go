@@ -1,7 +1,6 @@
 package main
 
 import (
-	"crypto/tls"
 	"errors"
 	"strings"
 	"unicode"
@@ -72,84 +71,6 @@ func withFlags(cmd *cobra.Command, t, flags contexts.Profile) (contexts.Profile,
 	return t, nil
 }
 
-// credentials reads the token and the certificates of t.
-func (a *app) credentials(t contexts.Profile) (token string, trust *tls.Config, err error) {
-	if token, err = a.readToken(t); err != nil {
-		return "", nil, err
-	}
-	// Messages name an embedded text by a placeholder, because it may contain a private key.
-	embedded := map[string]string{}
-	name := func(flag, source string) string {
-		if !isPEM(source) {
-			return source
-		}
-		placeholder := "the text of " + flag
-		embedded[placeholder] = source
-		return placeholder
-	}
-	read := input.Source(func(path string) ([]byte, error) {
-		if text, ok := embedded[path]; ok {
-			return []byte(text), nil
-		}
-		return a.readCredential(path)
-	})
-	trust, err = readTLS(read, "--", name("--cacert", t.CACert), name("--cert", t.Cert), name("--key", t.Key))
-	return token, trust, err
-}
-
-// readTLS reads the files that are named. Errors name them by their flags, which begin with prefix.
-func readTLS(read input.Source, prefix, cacert, cert, key string) (trust *tls.Config, err error) {
-	trust = &tls.Config{MinVersion: tls.VersionTLS12}
-	if cacert != "" {
-		if trust.RootCAs, err = read.CertPool(cacert); err != nil {
-			return nil, usagef("%scacert: %w", prefix, err)
-		}
-	}
-	if (cert == "") != (key == "") {
-		return nil, usagef("%scert and %[1]skey: give both, or neither", prefix)
-	}
-	if cert != "" {
-		pair, err := read.KeyPair(cert, key)
-		if err != nil {
-			return nil, usagef("%scert and %[1]skey: %w", prefix, err)
-		}
-		trust.Certificates = []tls.Certificate{pair}
-	}
-	return trust, nil
-}
-
-func (a *app) readToken(t contexts.Profile) (string, error) {
-	token := input.Secret(t.Token)
-	if t.TokenFile != "" {
-		if token != "" {
-			return "", usagef("give either --token (SETT_TOKEN) or --token-file (SETT_TOKEN_FILE), not both")
-		}
-		text, err := a.readCredentialText(t.TokenFile)
-		if err != nil {
-			return "", usagef("--token-file: %w", err)
-		}
-		if token = input.Secret(text); token == "" {
-			return "", usagef("--token-file: %s is empty", t.TokenFile)
-		}
-	}
-	if strings.ContainsFunc(token, unicode.IsControl) {
-		return "", usagef("the token has several lines or a control character; give --token or --token-file only the token")
-	}
-	return bareToken(token), nil
-}
-
-// bareToken removes the quotes that docker's --env-file keeps, and the scheme of an Authorization header. A quote
-// at one end stays, because users may choose their tokens.
-func bareToken(text string) string {
-	if last := len(text) - 1; last > 0 && text[0] == text[last] && (text[0] == '"' || text[0] == '\'') {
-		text = text[1:last]
-	}
-	if scheme, token, ok := strings.Cut(text, " "); ok && strings.EqualFold(scheme, "Bearer") {
-		return strings.TrimSpace(token)
-	}
-	return text
-}
-
 // tokenSource names the flag, the variable or the context from which c has taken the token of t.
 func (c *connection) tokenSource(t contexts.Profile) string {
 	switch env := c.app.environProfile(); {
@@ -164,8 +85,6 @@ func (c *connection) tokenSource(t contexts.Profile) string {
 	}
 	return "SETT_TOKEN_FILE"
 }
-
-func isPEM(source string) bool { return strings.Contains(source, "-----BEGIN ") }
 
 // readCredential returns the bytes of a file with a token, a key or certificates. After it has read standard input, the command's
 // own read of it fails. Otherwise the command would see an empty input, and put would store an empty value.
@@ -182,15 +101,6 @@ func (a *app) readCredential(path string) ([]byte, error) {
 		a.in = usedInput{}
 	}
 	return a.credential, nil
-}
-
-func (a *app) readCredentialText(path string) (string, error) {
-	data, err := a.readCredential(path)
-	if err != nil {
-		return "", err
-	}
-	data, err = input.Decode(data)
-	return string(data), err
 }
 
 // usedInput replaces standard input after readCredential has read it.

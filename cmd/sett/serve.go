@@ -30,7 +30,7 @@ key of the YAML file of --config; the order of precedence is flag, environment, 
 		daemon.CatchHangups()
 		loaded, err := config.Load(config.Sources{Flags: cmd.Flags(), Environ: a.environ})
 		if err != nil {
-			return usagef("%w", err)
+			return asUsage(err)
 		}
 		loaded.KeepID(node.StoredID(loaded.Config.DataDir))
 		if show {

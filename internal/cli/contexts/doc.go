@@ -1,6 +1,6 @@
 // Package contexts keeps the user's named contexts, and chooses the one that a command uses. A context is a [Profile]
 // with a name: the endpoints of a cluster and the credentials for it. All contexts are in one JSON file. The package
-// does not read the files of tokens and certificates, and connects to no cluster.
+// also reads the token and the certificates of a profile. It connects to no cluster.
 //
 // Three sources can name a cluster. From the strongest, they are the command line, the environment, and the file's
 // current context.

@@ -50,7 +50,9 @@ func (a *app) contextCommand() *cobra.Command {
 
   sett context delete staging`,
 		Args: cobra.ExactArgs(1), ValidArgsFunction: firstArgument(a.completeContexts),
-		RunE: func(_ *cobra.Command, args []string) error { return a.deleteContext(args[0]) },
+		RunE: func(_ *cobra.Command, args []string) error {
+			return a.changeContexts("deleted the context "+args[0], func(f *contexts.File) error { return f.Delete(args[0]) })
+		},
 	})
 	return cmd
 }
@@ -71,10 +73,6 @@ func (a *app) useContext(name string) error {
 		}
 	}
 	return err
-}
-
-func (a *app) deleteContext(name string) error {
-	return a.changeContexts("deleted the context "+name, func(f *contexts.File) error { return f.Delete(name) })
 }
 
 func (a *app) printCurrentContext() error {

@@ -6,44 +6,23 @@ import (
 	"net"
 	"slices"
 
-	"github.com/spf13/cobra"
-
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
 )
 
-// nodeProbe is the check of one node by sett health.
-type nodeProbe struct {
-	app  *app
-	cmd  *cobra.Command
-	live bool
-}
-
-// probeFlags adds --live to cmd, and describes the use of probe-addr in its help.
-func (a *app) probeFlags(cmd *cobra.Command) *nodeProbe {
-	p := &nodeProbe{app: a, cmd: cmd}
-	cmd.Flags().BoolVar(&p.live, "live", false, "check only that the node needs no restart (GET /livez); it may be starting, full or without a leader")
-	cmd.Long += `
-
-If no endpoint is given, and SETT_PROBE_ADDR or the file of SETT_CONFIG sets probe-addr,
-that port of this machine is asked. It needs neither a certificate nor a token. Without
-probe-addr and a context, the http-addr of SETT_HTTP_ADDR or of that file is asked.`
-	return p
-}
-
-// run checks the node at probe-addr or http-addr if one applies, and otherwise the first endpoint of cl. Its errors give exit code 1,
+// probe checks the node at probe-addr or http-addr if one applies, and otherwise the first endpoint of cl. Its errors give exit code 1,
 // because health probes expect only 0 and 1.
-func (p *nodeProbe) run(ctx context.Context, conn *connection, cl *client.Client) (err error) {
+func (c *connection) probe(ctx context.Context, cl *client.Client, live bool) (err error) {
 	setting := ""
-	switch node := p.localNode(); {
+	switch node := c.localNode(); {
 	case node.ProbeAddr != "":
 		setting = "probe-addr"
 		cl, err = client.New(client.Config{Endpoints: []string{localURL(node.ProbeAddr, false)}})
-	case node.HTTPAddr != "" && conn.context == "": // a context has its own endpoints, and its token stays with them
+	case node.HTTPAddr != "" && c.context == "": // a context has its own endpoints, and its token stays with them
 		setting = "http-addr"
-		cl, err = conn.dial(localURL(node.HTTPAddr, node.TLS.Cert != ""))
+		cl, err = c.dial(localURL(node.HTTPAddr, node.TLS.Cert != ""))
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %s", setting, advice.Line(err))
@@ -52,7 +31,7 @@ func (p *nodeProbe) run(ctx context.Context, conn *connection, cl *client.Client
 		defer cl.Close()
 	}
 	state, check := "ready", cl.Ready
-	if p.live {
+	if live {
 		state, check = "live", cl.Live
 	}
 	if err := check(ctx); err != nil {
@@ -64,14 +43,14 @@ func (p *nodeProbe) run(ctx context.Context, conn *connection, cl *client.Client
 		}
 		return fmt.Errorf("not %s: %s", state, line)
 	}
-	return p.app.printf("%s\n", state)
+	return c.app.printf("%s\n", state)
 }
 
 // localNode returns the configuration that a node would have in this environment. It has no addresses if the environment
 // gives none, or if the user has named a node.
-func (p *nodeProbe) localNode() (none config.Config) {
-	a, isSet := p.app, func(name string) bool { return p.app.getenv(name) != "" }
-	if slices.ContainsFunc([]string{"endpoints", "context"}, p.cmd.Flags().Changed) || isSet("SETT_ENDPOINTS") || isSet("SETT_CONTEXT") {
+func (c *connection) localNode() (none config.Config) {
+	a, isSet := c.app, func(name string) bool { return c.app.getenv(name) != "" }
+	if slices.ContainsFunc([]string{"endpoints", "context"}, c.cmd.Flags().Changed) || isSet("SETT_ENDPOINTS") || isSet("SETT_CONTEXT") {
 		return none
 	}
 	// The other variables may be valid only with the node's flags.

@@ -59,29 +59,24 @@ would be added, changed and deleted.`,
 				return err
 			}
 		}
-		r := restore{conn: conn, chain: chain, keys: kv.PrefixRange(prefix)}
 		return conn.stream(func(ctx context.Context, cl *client.Client) error {
 			if dryRun || prefix != "" {
-				return r.differences(ctx, cl, dryRun)
+				o := backups.RangeOptions{Keys: kv.PrefixRange(prefix), DryRun: dryRun}
+				return conn.restoreRange(ctx, cl, chain, o)
 			}
-			return r.all(ctx, cl, options)
+			return conn.restoreAll(ctx, cl, chain, options)
 		})
 	}
 	return cmd
 }
 
-// restore is a restore of the keys in a range from a chain of files.
-type restore struct {
-	conn  *connection
-	chain *backups.Chain
-	keys  kv.Range
-}
-
-// all replaces all data of the cluster.
-func (r *restore) all(ctx context.Context, cl *client.Client, o client.RestoreOptions) error {
-	bar, done := r.conn.app.progress("restore", -1)
+// restoreAll replaces all data of the cluster.
+func (c *connection) restoreAll(
+	ctx context.Context, cl *client.Client, chain *backups.Chain, o client.RestoreOptions,
+) error {
+	bar, done := c.app.progress("restore", -1)
 	defer done()
-	res, err := r.chain.Restore(ctx, cl, o, bar)
+	res, err := chain.Restore(ctx, cl, o, bar)
 	if err != nil {
 		return err
 	}
@@ -90,7 +85,7 @@ func (r *restore) all(ctx context.Context, cl *client.Client, o client.RestoreOp
 	if res.Repeated {
 		line = fmt.Sprintf("nothing to do: these %d keys were restored at revision %d, and nothing was written since", res.Keys, res.Revision)
 	}
-	return r.conn.printResult(wire.NewRestored(res), res.Revision, line)
+	return c.printResult(wire.NewRestored(res), res.Revision, line)
 }
 
 // changeCounts counts the keys that a restore changes.
@@ -111,44 +106,41 @@ func (c *changeCounts) count(k diff.Kind) {
 	}
 }
 
-// differences compares the backup with the live data, prints the differences, and undoes them unless dryRun is set.
-func (r *restore) differences(ctx context.Context, cl *client.Client, dryRun bool) error {
+// restoreRange compares the chain with the live data, undoes the differences unless it is a dry run, and prints them.
+func (c *connection) restoreRange(
+	ctx context.Context, cl *client.Client, chain *backups.Chain, o backups.RangeOptions,
+) error {
 	var total changeCounts
 	byPrefix := map[string]*changeCounts{}
-	count := func(key string, kind diff.Kind) {
+	o.Found = func(key string, kind diff.Kind) {
 		total.count(kind)
 		group(byPrefix, key).count(kind)
 	}
-	err := r.chain.RestoreRange(ctx, cl, backups.RangeOptions{Keys: r.keys, DryRun: dryRun, Found: count})
-	if err != nil {
+	if err := chain.RestoreRange(ctx, cl, o); err != nil {
 		return err
 	}
-	return r.print(total, byPrefix, dryRun)
-}
-
-func (r *restore) print(total changeCounts, byPrefix map[string]*changeCounts, dryRun bool) error {
 	verb := "restored"
-	if dryRun {
+	if o.DryRun {
 		verb = "would restore"
 	}
-	if r.conn.output != outputDefault && r.conn.output != outputTable {
-		return r.conn.printResult(struct {
+	if c.output != outputDefault && c.output != outputTable {
+		return c.printResult(struct {
 			changeCounts
 			Prefixes map[string]*changeCounts `json:"prefixes"`
 		}{total, byPrefix}, total.Added+total.Changed+total.Deleted, "")
 	}
 	table := [][]string{{"PREFIX", "ADDED", "CHANGED", "DELETED"}}
-	row := func(name string, c *changeCounts) {
-		table = append(table, []string{name, fmt.Sprint(c.Added), fmt.Sprint(c.Changed), fmt.Sprint(c.Deleted)})
+	row := func(name string, n *changeCounts) {
+		table = append(table, []string{name, fmt.Sprint(n.Added), fmt.Sprint(n.Changed), fmt.Sprint(n.Deleted)})
 	}
 	for _, name := range slices.Sorted(maps.Keys(byPrefix)) {
 		row(groupName(name), byPrefix[name])
 	}
 	row("all", &total)
-	if err := r.conn.printTable(nil, table); err != nil {
+	if err := c.printTable(nil, table); err != nil {
 		return err
 	}
-	return r.conn.app.printf("%s %d keys\n", verb, total.Added+total.Changed+total.Deleted)
+	return c.app.printf("%s %d keys\n", verb, total.Added+total.Changed+total.Deleted)
 }
 
 // otherPrefixes stands for the prefixes beyond maxPrefixes. No other name lacks a slash at its end.

@@ -57,7 +57,7 @@ func (c *printer) printInspection(r backups.Report, leased uint64, sizes map[str
 		}{r, leased})
 	}
 	if c.output == outputRaw {
-		return c.printTable(nil, [][]string{{}, {r.SHA256}})
+		return c.app.printf("%s\n", r.SHA256)
 	}
 	rows := [][]string{
 		{"format", fmt.Sprint(r.FormatVersion)}, {"cluster", backups.Printable(r.ClusterID)},

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"os/signal"
 	"strings"
 	"syscall"
@@ -15,11 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/contexts"
 	"github.com/settkv/sett/internal/cli/survey"
-	"github.com/settkv/sett/kv"
 )
 
 // connection holds the flags of every client command.
@@ -91,18 +88,6 @@ func (a *app) getenv(name string) string {
 	return ""
 }
 
-// positiveDuration parses text, the value of a flag.
-func positiveDuration(flag, text string) (time.Duration, error) {
-	d, err := config.ParseDuration(text)
-	if err == nil && d == 0 {
-		err = errors.New("want more than 0")
-	}
-	if err != nil {
-		return 0, usagef("bad value %q for %s: %w", text, flag, err)
-	}
-	return d, nil
-}
-
 // dial returns a client for the given endpoints, or for those of the flags if there are none.
 func (c *connection) dial(endpoints ...string) (cl *client.Client, err error) {
 	c.limit, err = positiveDuration("--timeout (or SETT_TIMEOUT)", c.timeout)
@@ -167,38 +152,100 @@ func (a *app) streamCommand(cmd *cobra.Command, run action) *cobra.Command {
 	return cmd
 }
 
-// nonEmpty is the value of a flag that must not be empty. An empty value is most likely an unset shell variable. Taken as
-// a missing flag, it could restore all keys instead of those with a prefix, write a backup without encryption, or run the
-// command of a watch for every key.
-type nonEmpty string
+// addProfileFlags adds the flags that set t. usage returns the end of a flag's help from its variable's name.
+func addProfileFlags(cmd *cobra.Command, t *contexts.Profile, usage func(variable string) string) {
+	fs := cmd.Flags()
+	fs.Var((*listFlag)(&t.Endpoints), "endpoints", "URLs of nodes, comma separated"+usage("SETT_ENDPOINTS; default "+client.DefaultEndpoint))
+	fs.StringVar(&t.Token, "token", "", "bearer token"+usage("SETT_TOKEN, which other users of this machine can't see"))
+	fs.Var((*nonEmpty)(&t.TokenFile), "token-file", "file with the token, or - for standard input"+usage("SETT_TOKEN_FILE"))
+	fs.StringVar(&t.CACert, "cacert", "", "CA certificates that verify the nodes"+usage("SETT_CACERT; default those of the system"))
+	fs.StringVar(&t.Cert, "cert", "", "client certificate, for nodes that require one"+usage("SETT_CERT"))
+	fs.StringVar(&t.Key, "key", "", "private key of --cert"+usage("SETT_KEY"))
+}
 
-func (s *nonEmpty) String() string { return string(*s) }
-func (s *nonEmpty) Type() string   { return "string" }
+// listFlag is a list that grows with each use of its flag.
+type listFlag []string
 
-func (s *nonEmpty) Set(v string) error {
-	if v == "" {
-		return errors.New("it is empty; give it a value, or leave the flag out")
-	}
-	*s = nonEmpty(v)
+func (f *listFlag) String() string { return strings.Join(*f, ",") }
+func (f *listFlag) Type() string   { return "strings" }
+
+func (f *listFlag) Set(v string) error {
+	*f = append(*f, endpointList(v)...)
 	return nil
 }
 
-// onceFlag adds the flag --idempotency-key to a write.
-func onceFlag(cmd *cobra.Command, key *string) {
-	cmd.Flags().Var((*onceKey)(key), "idempotency-key", "idempotency key: a retry with the same key returns the first result and changes nothing; without it, each run has a new key")
+// endpointList splits a list of URLs. Blanks separate them too, and quotes around them are dropped: no URL has either.
+func endpointList(text string) []string {
+	return strings.FieldsFunc(input.Secret(text), func(r rune) bool { return r == ',' || r == '"' || unicode.IsSpace(r) })
 }
 
-// onceKey is the value of --idempotency-key. It must not be empty, for example because of an unset shell variable: the
-// client would generate a random key, and a retried command would write a second time.
-type onceKey string
-
-func (k *onceKey) String() string { return string(*k) }
-func (k *onceKey) Type() string   { return "string" }
-
-func (k *onceKey) Set(v string) error {
-	if v == "" || len(v) > kv.MaxOnceKeyBytes || strings.ContainsFunc(v, unicode.IsControl) {
-		return fmt.Errorf("want 1 to %d bytes, and no control characters", kv.MaxOnceKeyBytes)
+// environProfile returns the profile in the environment.
+func (a *app) environProfile() contexts.Profile {
+	get := a.getenv
+	return contexts.Profile{
+		Endpoints: endpointList(get("SETT_ENDPOINTS")), Token: get("SETT_TOKEN"), TokenFile: get("SETT_TOKEN_FILE"),
+		CACert: get("SETT_CACERT"), Cert: get("SETT_CERT"), Key: get("SETT_KEY"),
 	}
-	*k = onceKey(v)
-	return nil
+}
+
+// withFlags returns t with the parts replaced whose flags were given to cmd, even if they are empty. flags has their values.
+func withFlags(cmd *cobra.Command, t, flags contexts.Profile) (contexts.Profile, error) {
+	given := cmd.Flags().Changed
+	if given("endpoints") {
+		if t.Endpoints = flags.Endpoints; len(t.Endpoints) == 0 {
+			return t, usagef("--endpoints names no endpoint")
+		}
+	}
+	if given("token") || given("token-file") {
+		t.Token, t.TokenFile = flags.Token, flags.TokenFile
+	}
+	if given("cacert") {
+		t.CACert = flags.CACert
+	}
+	if given("cert") {
+		t.Cert = flags.Cert
+	}
+	if given("key") {
+		t.Key = flags.Key
+	}
+	return t, nil
+}
+
+// tokenSource names the flag, the variable or the context from which c has taken the token of t.
+func (c *connection) tokenSource(t contexts.Profile) string {
+	switch env := c.app.environProfile(); {
+	case c.flags.Token != "":
+		return "--token"
+	case c.flags.TokenFile != "":
+		return "--token-file"
+	case t.Token != env.Token || t.TokenFile != env.TokenFile:
+		return "the context " + c.context
+	case t.Token != "":
+		return "SETT_TOKEN"
+	}
+	return "SETT_TOKEN_FILE"
+}
+
+// readCredential returns the bytes of a file with a token, a key or certificates. After it has read standard input, the command's
+// own read of it fails. Otherwise the command would see an empty input, and put would store an empty value.
+func (a *app) readCredential(path string) ([]byte, error) {
+	if path != input.Stdin {
+		return input.ReadFile(path)
+	}
+	if a.credential == nil {
+		data, err := a.readFile(input.Stdin)
+		if err != nil {
+			return nil, err
+		}
+		a.credential = data
+		a.in = usedInput{}
+	}
+	return a.credential, nil
+}
+
+// usedInput replaces standard input after readCredential has read it.
+type usedInput struct{}
+
+func (usedInput) Read([]byte) (int, error) {
+	return 0, errors.New("a flag has read a token or a certificate from it; give that flag a file")
 }

@@ -1,17 +1,12 @@
 // Command sett is the server, the client and the administration tool of Sett.
 //
-// A command parses its arguments, calls the package that does the work, and prints the result:
-//   - serve and node call package node, and dev calls internal/cli/devcluster.
-//   - The commands for a running cluster call package client. internal/cli/contexts chooses their cluster.
-//   - The commands that read or write backup files call internal/cli/backups.
-//   - lock and elect run their command through internal/cli/supervise.
+// A command parses its arguments, calls the package that does the work, and prints the result. That is package client
+// for most commands, package node for those of sett node, and a package under internal/cli for the others.
 //
 // A command is in the file of its name, except for those in write.go (put, touch, append, incr, del), compact.go (pin,
-// pins, unpin), membership.go (join, leave, remove, promote, demote, transfer-leader) and usage.go (quota). The
-// subcommands of snapshot are in snapshot*.go, restore.go and rolling.go; snapshot.go also has backup and restore.
+// pins, unpin), membership.go (join, leave, remove, promote, demote, transfer-leader), usage.go (quota) and auth.go
+// (whoami). The subcommands of snapshot are in snapshot*.go and restore.go; snapshot.go also has backup and restore.
 //
-// The commands share main.go (start and exit), exit.go (exit codes and error lines), suggest.go (mistyped commands and
-// flags), complete.go (shell completion), connect.go, profile.go, prefix.go and readflags.go (flags of client
-// commands), output.go and progress.go (output), backupfiles.go (flags for backup files) and wholefile.go (writing
-// files).
+// The commands share main.go (start), exit.go (exit codes), connect.go (client commands), flags.go and readflags.go
+// (flags), infile.go (input), mistakes.go (warnings), output.go (output) and complete.go (shell completion).
 package main

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -192,4 +194,41 @@ func (h *holder) lost(g supervise.Grant) error {
 		cause = errors.New("its key was deleted, or its lease was revoked")
 	}
 	return &codedError{exitOutcomeUnknown, fmt.Errorf("lost %q: %w", h.name, cause)}
+}
+
+// exitCannotStart is the exit code of shells for a command that is not found.
+const exitCannotStart = 127
+
+// statusError passes on the exit code of a command that has reported its failure itself.
+type statusError struct{ code int }
+
+func (s *statusError) Error() string { return fmt.Sprintf("exit status %d", s.code) }
+
+func cannotStart(err error) error {
+	return &codedError{exitCannotStart, fmt.Errorf("start the command: %w", err)}
+}
+
+// runCommand runs the command of sett lock or sett elect until it ends or the claim is lost.
+func (h *holder) runCommand(ctx context.Context, cmd *supervise.Command, s *client.Session, g supervise.Grant) error {
+	state, err := cmd.Run(ctx, s, g)
+	switch {
+	case errors.Is(err, supervise.ErrLost):
+		return h.lost(g)
+	case errors.Is(err, supervise.ErrInterrupted):
+		return err
+	case err != nil:
+		return cannotStart(err)
+	}
+	return statusOf(state)
+}
+
+// statusOf returns the end of a process as a shell reports it.
+func statusOf(p *os.ProcessState) error {
+	if status, ok := p.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+		return &statusError{128 + int(status.Signal())}
+	}
+	if p.Success() {
+		return nil
+	}
+	return &statusError{p.ExitCode()}
 }

@@ -3,12 +3,17 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"io"
+	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 	"unicode/utf8"
 
+	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
@@ -177,4 +182,27 @@ func wrap(text string, width int) string {
 		column += size
 	}
 	return b.String()
+}
+
+// progress returns a writer that counts its bytes and shows them in a progress bar on standard
+// error, if that is a terminal. size is the expected number of bytes, or -1 if unknown. done
+// removes the bar.
+func (a *app) progress(what string, size int64) (w io.Writer, done func()) {
+	if !isTerminal(a.err) {
+		return io.Discard, func() {}
+	}
+	bar := progressbar.NewOptions64(size,
+		progressbar.OptionSetWriter(a.err),
+		progressbar.OptionSetDescription(what),
+		progressbar.OptionShowBytes(true),
+		progressbar.OptionThrottle(100*time.Millisecond),
+		progressbar.OptionClearOnFinish(),
+	)
+	return bar, func() { _ = bar.Finish() } // an error affects only the display
+}
+
+// isTerminal reports whether a reader or a writer is a terminal.
+func isTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
 }

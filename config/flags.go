@@ -64,21 +64,19 @@ func (v *flagValue) Set(text string) error {
 
 // fromFlags returns the value of s on the command line.
 func fromFlags(src Sources, s *setting) given {
-	fs := src.Flags
-	if fs == nil {
+	if src.Flags == nil || !src.Flags.Changed(s.flag()) {
 		return given{}
 	}
-	if f := fs.Lookup(s.flag()); f != nil && f.Changed {
-		value := f.Value
-		if typed, ok := value.(*typedValue); ok {
-			value = typed.Value
-		}
-		if v, ok := value.(*flagValue); ok {
-			if origin, ok := src.FlagOrigins[s.flag()]; ok {
-				return given{texts: v.raw, source: "from " + origin}
-			}
-			return given{texts: v.raw, source: "flag --" + s.flag()}
-		}
+	value := src.Flags.Lookup(s.flag()).Value
+	if typed, ok := value.(*typedValue); ok {
+		value = typed.Value
 	}
-	return given{}
+	v, ok := value.(*flagValue)
+	if !ok {
+		return given{}
+	}
+	if origin, ok := src.FlagOrigins[s.flag()]; ok {
+		return given{texts: v.raw, source: "from " + origin}
+	}
+	return given{texts: v.raw, source: "flag --" + s.flag()}
 }

@@ -162,8 +162,7 @@ func perSecond[T any](t valueType[T]) valueType[T] {
 
 // logPath is the type of a log's path. - and stdout are standard output.
 func logPath() valueType[string] {
-	t := path()
-	t.parse = func(s string) (string, error) {
+	return valueType[string]{pathKind, func(s string) (string, error) {
 		switch input.Word(s) {
 		case "stdout":
 			return "-", nil
@@ -171,21 +170,23 @@ func logPath() valueType[string] {
 			return "", errors.New("want a path, or - for standard output; write ./stderr if that is its name")
 		}
 		return path().parse(s)
-	}
-	return t
+	}, same}
 }
 
-// orOff returns t for a value whose 0 may also be a word such as never or off.
-func orOff[T int | time.Duration](t valueType[T]) valueType[T] {
+// orZero returns t for a value that is zero if its text satisfies isZero.
+func orZero[T any](t valueType[T], isZero func(string) bool) valueType[T] {
 	parse := t.parse
-	t.parse = func(s string) (T, error) {
-		if input.Off(s) {
-			return 0, nil
+	t.parse = func(s string) (zero T, err error) {
+		if isZero(s) {
+			return zero, nil
 		}
 		return parse(s)
 	}
 	return t
 }
+
+// orOff returns t for a value whose 0 may also be a word such as never or off.
+func orOff[T int | time.Duration](t valueType[T]) valueType[T] { return orZero(t, input.Off) }
 
 // orAuto returns t with the further value auto, which is 0.
 func orAuto(t valueType[uint64]) valueType[uint64] {
@@ -393,14 +394,7 @@ func address() valueType[string] {
 
 // optional returns t for a value that may also be empty.
 func optional(t valueType[string]) valueType[string] {
-	parse := t.parse
-	t.parse = func(s string) (string, error) {
-		if s == "" {
-			return "", nil
-		}
-		return parse(s)
-	}
-	return t
+	return orZero(t, func(s string) bool { return s == "" })
 }
 
 // network is the type of an IP network or a single address. It parses IPv4-mapped addresses to IPv4.
@@ -422,10 +416,7 @@ func network() valueType[netip.Prefix] {
 
 // loopback is the type of a host:port that only this machine can reach. It may be empty.
 func loopback() valueType[string] {
-	return valueType[string]{"host:port", func(s string) (string, error) {
-		if s == "" {
-			return "", nil
-		}
+	return optional(valueType[string]{"host:port", func(s string) (string, error) {
 		if _, err := addressHost(s, 0); err != nil {
 			return "", err
 		}
@@ -433,7 +424,7 @@ func loopback() valueType[string] {
 			return "", errors.New("want a loopback address, for example 127.0.0.1:6060")
 		}
 		return s, nil
-	}, same}
+	}, same})
 }
 
 // peer is the type of another node's host:port. Both parts are required. With emptyOK the whole

@@ -240,46 +240,23 @@ func badgerSettings() []setting {
 
 const oneDatabase = "all keys are in one database, and a bucket is a prefix of keys"
 
-func inMemory(c *Config) string {
-	if !c.Badger.MemoryMode {
-		return ""
-	}
-	return "badger.memory_mode is true"
-}
+// The reasons why settings have no effect.
+var (
+	inMemory      = idleIf("badger.memory_mode is true", func(c *Config) bool { return c.Badger.MemoryMode })
+	withoutGC     = idleIf("badger.value_log_gc_enabled is false", func(c *Config) bool { return !c.Badger.GCEnabled })
+	withoutTLS    = idleIf("tls-cert is not set", func(c *Config) bool { return c.TLS.Cert == "" })
+	withoutEtcd   = idleIf("etcd-addr is not set", func(c *Config) bool { return c.EtcdAddr == "" })
+	withoutAudit  = idleIf("audit-log is not set", func(c *Config) bool { return c.AuditLog == "" })
+	withoutTarget = idleIf("backup-target is not set", func(c *Config) bool { return c.BackupTarget == "" })
+)
 
-func withoutTLS(c *Config) string {
-	if c.TLS.Cert != "" {
+func idleIf(reason string, holds func(*Config) bool) func(*Config) string {
+	return func(c *Config) string {
+		if holds(c) {
+			return reason
+		}
 		return ""
 	}
-	return "tls-cert is not set"
-}
-
-func withoutEtcd(c *Config) string {
-	if c.EtcdAddr != "" {
-		return ""
-	}
-	return "etcd-addr is not set"
-}
-
-func withoutAudit(c *Config) string {
-	if c.AuditLog != "" {
-		return ""
-	}
-	return "audit-log is not set"
-}
-
-func withoutTarget(c *Config) string {
-	if c.BackupTarget != "" {
-		return ""
-	}
-	return "backup-target is not set"
-}
-
-func withoutGC(c *Config) string {
-	if c.Badger.GCEnabled {
-		return ""
-	}
-	return "badger.value_log_gc_enabled is false"
 }
 
 // defaultID returns the host name. It is an error if that is no valid name.

@@ -3,6 +3,7 @@
 package files
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -18,21 +19,26 @@ const TempSuffix = ".tmp"
 // Replace replaces the content of the file at path, or creates it. When it returns nil, the new content is durable.
 // Only one goroutine may replace a file at a time.
 func Replace(path string, data []byte) error {
-	temp := path + TempSuffix
-	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := os.OpenFile(path+TempSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
 	_, err = f.Write(data)
+	return install(f, path, err)
+}
+
+// install closes the temporary file f, and makes it the durable content of path. If written, the result of writing f,
+// is an error, it deletes f and returns that error.
+func install(f *os.File, path string, written error) error {
+	err := written
 	if err == nil {
 		err = f.Sync()
 	}
-	err = errors.Join(err, f.Close())
-	if err == nil {
-		err = os.Rename(temp, path)
+	if err = cmp.Or(err, f.Close()); err == nil {
+		err = os.Rename(f.Name(), path)
 	}
 	if err != nil {
-		_ = os.Remove(temp) // it may hold space on a full disk
+		_ = os.Remove(f.Name()) // it may hold space on a full disk
 		return err
 	}
 	return Sync(filepath.Dir(path))
@@ -45,31 +51,12 @@ const PartialSuffix = ".sett-partial"
 // Write replaces the file at path, or creates it, with what write writes. When it returns nil, the content is durable.
 // Only the owner can read the file. Write uses a temporary file of its own in the same directory, which a crash can leave, so
 // several processes may write the same file; the last one wins.
-func Write(path string, write func(io.Writer) error) (err error) {
-	dir := filepath.Dir(path)
-	f, err := os.CreateTemp(dir, "."+filepath.Base(path)+".*"+PartialSuffix)
+func Write(path string, write func(io.Writer) error) error {
+	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*"+PartialSuffix)
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if err != nil {
-			_ = f.Close()           // it may already be closed
-			_ = os.Remove(f.Name()) // report the first error
-		}
-	}()
-	if err := write(f); err != nil {
-		return err
-	}
-	if err := f.Sync(); err != nil {
-		return err
-	}
-	if err := f.Close(); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return err
-	}
-	return Sync(dir)
+	return install(f, path, write(f))
 }
 
 // Within returns path relative to dir, and reports whether path is dir or lies in it. It compares the names and follows no
@@ -87,24 +74,16 @@ func Within(dir, path string) (rel string, inside bool) {
 func DirBytes(dir string, exts ...string) (uint64, error) {
 	var sum uint64
 	err := Walk(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			if errors.Is(err, os.ErrNotExist) {
-				return nil
+		if err == nil && d.Type().IsRegular() && (len(exts) == 0 || slices.Contains(exts, filepath.Ext(path))) {
+			var info fs.FileInfo
+			if info, err = d.Info(); err == nil {
+				sum += uint64(usedBytes(info))
 			}
-			return err
 		}
-		if !d.Type().IsRegular() || (len(exts) > 0 && !slices.Contains(exts, filepath.Ext(path))) {
-			return nil
-		}
-		info, err := d.Info()
 		if errors.Is(err, os.ErrNotExist) {
 			return nil
 		}
-		if err != nil {
-			return err
-		}
-		sum += uint64(usedBytes(info))
-		return nil
+		return err
 	})
 	if err != nil {
 		return 0, fmt.Errorf("size of %s: %w", dir, err)

@@ -12,10 +12,10 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"os"
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/cli/tempindex"
 	"github.com/settkv/sett/kv"
 )
 
@@ -26,15 +26,10 @@ const (
 	spaceDelete = 'd' // the live key must be deleted
 )
 
-// batchBytes is the size at which a batch of index writes is committed.
-const batchBytes = 1 << 20
-
 // Index holds the keys of a backup that lie in a range.
 type Index struct {
-	rng kv.Range
-	dir string
-	eng *engine.Engine
-	w   *engine.Writer // of the commit in progress, or nil
+	rng  kv.Range
+	keys *tempindex.Index
 }
 
 // Kind is a kind of difference.
@@ -54,17 +49,14 @@ const (
 // of a deleted one would go on.
 func Open(b kv.Backup, r kv.Range, now time.Time) (_ *Index, err error) {
 	x := &Index{rng: r}
-	if x.dir, err = os.MkdirTemp("", "sett-diff-"); err != nil {
-		return nil, fmt.Errorf("create a temporary directory: %w", err)
+	if x.keys, err = tempindex.Open("sett-diff-"); err != nil {
+		return nil, err
 	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, x.Close())
 		}
 	}()
-	if x.eng, err = engine.Open(engine.Config{Dir: x.dir, GCEnabled: true, MaxReaderAge: 24 * time.Hour}); err != nil {
-		return nil, err
-	}
 	for b.Next() {
 		e := b.Entry()
 		if e.Item.Key == "" || !r.Contains(e.Item.Key) {
@@ -79,7 +71,7 @@ func Open(b kv.Backup, r kv.Range, now time.Time) (_ *Index, err error) {
 			return nil, err
 		}
 	}
-	return x, errors.Join(b.Err(), x.commit())
+	return x, b.Err()
 }
 
 func revision(it *kv.Item) []byte { return binary.BigEndian.AppendUint64(nil, uint64(it.ModRevision)) }
@@ -97,50 +89,17 @@ func hash(it *kv.Item) []byte {
 }
 
 // write sets a key of the index, or deletes it if value is nil.
-func (x *Index) write(space byte, key string, value []byte) (err error) {
-	if x.w == nil {
-		if x.w, err = x.eng.Begin(); err != nil {
-			return err
-		}
-	}
-	k := append([]byte{space}, key...)
-	if value == nil {
-		x.w.Delete(k)
-	} else {
-		x.w.Set(k, value)
-	}
-	if x.w.Bytes() < batchBytes {
-		return nil
-	}
-	return x.commit()
-}
-
-func (x *Index) commit() error {
-	if x.w == nil {
-		return nil
-	}
-	w := x.w
-	x.w = nil
-	return w.Commit([]byte{1})
+func (x *Index) write(space byte, key string, value []byte) error {
+	return x.keys.Set(string(space)+key, value)
 }
 
 // Close removes the index.
-func (x *Index) Close() error {
-	if x.w != nil {
-		x.w.Discard()
-		x.w = nil
-	}
-	var err error
-	if x.eng != nil {
-		err = x.eng.Close()
-	}
-	return errors.Join(err, os.RemoveAll(x.dir))
-}
+func (x *Index) Close() error { return x.keys.Close() }
 
 // Compare calls found with each difference from the live data, in key order, and records the change that undoes it.
 // live returns the items of the range in that order, and nil at the end.
 func (x *Index) Compare(live func() (*kv.Item, error), found func(key string, kind Kind)) error {
-	r, err := x.eng.Read()
+	r, err := x.keys.Read()
 	if err != nil {
 		return err
 	}
@@ -186,7 +145,7 @@ func (x *Index) Compare(live func() (*kv.Item, error), found func(key string, ki
 			}
 		}
 	}
-	return errors.Join(it.Err(), x.commit())
+	return it.Err()
 }
 
 // Change puts an item, or deletes its key.
@@ -206,7 +165,7 @@ func (x *Index) Changes(ctx context.Context, b kv.Backup) iter.Seq2[Change, erro
 }
 
 func (x *Index) changes(ctx context.Context, b kv.Backup, yield func(Change) bool) error {
-	r, err := x.eng.Read()
+	r, err := x.keys.Read()
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/cli/tempindex"
 	"github.com/settkv/sett/kv"
 )
 
@@ -36,8 +38,12 @@ type file struct {
 	db      *bbolt.DB
 	tx      *bbolt.Tx
 	changes *bbolt.Bucket
-	index   index
 	rev     kv.Revision
+
+	// The file has the keys in the order of their changes. index maps each to the revision of its last change.
+	index  *tempindex.Index
+	reader *engine.Reader
+	sorted *engine.Iterator
 }
 
 // Open returns the data in a snapshot of etcdctl snapshot save, or in the file member/snap/db of a stopped member. Keys and
@@ -214,11 +220,11 @@ func decode(v []byte, m proto.Message) error {
 }
 
 // sortKeys fills the index, and raises rev to the last change.
-func (f *file) sortKeys(ctx context.Context) error {
-	if err := f.index.open(); err != nil {
+func (f *file) sortKeys(ctx context.Context) (err error) {
+	if f.index, err = tempindex.Open("sett-import-"); err != nil {
 		return err
 	}
-	err := each(f.changes, func(k, v []byte) error {
+	err = each(f.changes, func(k, v []byte) error {
 		deleted := len(k) == revisionBytes+1 && k[revisionBytes] == tombstone
 		if len(k) != revisionBytes && !deleted || k[8] != '_' {
 			return corrupt("a change has no valid revision")
@@ -232,21 +238,29 @@ func (f *file) sortKeys(ctx context.Context) error {
 		if deleted {
 			k = nil
 		}
-		return errors.Join(f.index.set(item.Key, bytes.Clone(k)), ctx.Err())
+		key := string(item.Key)
+		if len(key) > kv.MaxKeyBytesBound { // such a key ends the import, unless it is deleted later
+			sum := sha256.Sum256(item.Key)
+			key = key[:kv.MaxKeyBytesBound] + string(sum[:])
+		}
+		return errors.Join(f.index.Set("k"+key, bytes.Clone(k)), ctx.Err())
 	})
 	if err != nil {
 		return err
 	}
-	return f.index.finish()
+	if f.reader, err = f.index.Read(); err == nil {
+		f.sorted = f.reader.Scan(engine.ScanOptions{Start: []byte("k"), End: []byte("l")})
+	}
+	return err
 }
 
 func (f *file) next() (*mvccpb.KeyValue, error) {
-	if !f.index.sorted.Next() {
-		return nil, f.index.sorted.Err()
+	if !f.sorted.Next() {
+		return nil, f.sorted.Err()
 	}
 	item := &mvccpb.KeyValue{}
 	return item, f.guard(func() error {
-		v := f.changes.Get(f.index.sorted.Value())
+		v := f.changes.Get(f.sorted.Value())
 		if v == nil {
 			return corrupt("a change can't be found by its revision")
 		}
@@ -258,7 +272,13 @@ func (f *file) ttl(kv.LeaseID) (seconds int64, ok bool, err error) { return 0, f
 func (f *file) newest() (kv.Revision, error)                       { return f.rev, nil }
 
 func (f *file) close() {
-	f.index.close()
+	if f.sorted != nil {
+		f.sorted.Close()
+		f.reader.Close()
+	}
+	if f.index != nil {
+		_ = f.index.Close() // a failure leaves only temporary files
+	}
 	if f.tx != nil {
 		_ = f.tx.Rollback() // nothing was written
 	}

@@ -38,6 +38,8 @@ var ours = map[string][]string{
 	"internal/cli/manpage": {},
 	// Creates the certificates of sett cert.
 	"internal/cli/certs": {"internal/base/files"},
+	// Sorts keys in a temporary database.
+	"internal/cli/tempindex": {"engine"},
 	// Assembles a node from all other packages.
 	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/front/etcdapi", "internal/front/tracing", "backup/schedule", "backup/target", "internal/base/files", "internal/storage/format1", "internal/base/seldom", "internal/base/sleep", "internal/base/budget", "internal/front/gate", "internal/front/listener"},
 
@@ -62,7 +64,7 @@ var ours = map[string][]string{
 	// The front end for etcd's clients.
 	"internal/front/etcdapi": {"kv", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/base/sleep"},
 	// Reads the data of etcd as a backup.
-	"internal/cli/etcdimport": {"kv", "engine"},
+	"internal/cli/etcdimport": {"kv", "engine", "internal/cli/tempindex"},
 	// Locks and elections, for all front ends.
 	"internal/front/locks": {"kv", "internal/front/gate", "internal/base/sleep"},
 	// The types that httpapi and client exchange.
@@ -101,7 +103,7 @@ var ours = map[string][]string{
 
 	// The format of backup files, the places where they are kept, and scheduled backups.
 	"backup":                   {"kv", "internal/storage/framing"},
-	"backup/diff":              {"kv", "engine"},
+	"backup/diff":              {"kv", "engine", "internal/cli/tempindex"},
 	"backup/target":            {"internal/base/files"},
 	"backup/schedule":          {"kv", "backup", "backup/target", "internal/base/sleep"},
 	"internal/storage/framing": {"kv"},

@@ -1,0 +1,74 @@
+package tempindex
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/settkv/sett/engine"
+)
+
+// batchBytes is the size at which the pending changes are committed.
+const batchBytes = 1 << 20
+
+// Index is a temporary database. It must not be used concurrently.
+type Index struct {
+	dir     string
+	eng     *engine.Engine
+	pending map[string][]byte // the changes for the next commit; nil deletes
+	bytes   int
+}
+
+// Open creates an index in a temporary directory whose name begins with prefix. The caller must close it.
+func Open(prefix string) (*Index, error) {
+	dir, err := os.MkdirTemp("", prefix)
+	if err != nil {
+		return nil, fmt.Errorf("create a temporary directory: %w", err)
+	}
+	eng, err := engine.Open(engine.Config{Dir: dir, GCEnabled: true, MaxReaderAge: 24 * time.Hour})
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	return &Index{dir: dir, eng: eng, pending: map[string][]byte{}}, nil
+}
+
+// Set sets a key, or deletes it if value is nil. It keeps value.
+func (x *Index) Set(key string, value []byte) error {
+	x.pending[key] = value
+	if x.bytes += len(key) + len(value) + 64; x.bytes < batchBytes {
+		return nil
+	}
+	return x.commit()
+}
+
+func (x *Index) commit() error {
+	w, err := x.eng.Begin()
+	if err != nil {
+		return err
+	}
+	for key, value := range x.pending {
+		if value == nil {
+			w.Delete([]byte(key))
+		} else {
+			w.Set([]byte(key), value)
+		}
+	}
+	clear(x.pending)
+	x.bytes = 0
+	if err := w.Commit([]byte{1}); err != nil {
+		return fmt.Errorf("sort the keys in %s (TMPDIR chooses another directory): %w", x.dir, err)
+	}
+	return nil
+}
+
+// Read returns a reader of all changes so far. The caller must close it before the index.
+func (x *Index) Read() (*engine.Reader, error) {
+	if err := x.commit(); err != nil {
+		return nil, err
+	}
+	return x.eng.Read()
+}
+
+// Close removes the index.
+func (x *Index) Close() error { return errors.Join(x.eng.Close(), os.RemoveAll(x.dir)) }

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -96,13 +97,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	fmt.Fprintf(o.Out, "Starting a cluster of %s in %s (%s)\n", countNodes(len(plan.Nodes)), dir, kept)
 
 	c := &cluster{out: o.Out, signals: o.Signals, exits: make(chan *process, len(plan.Nodes))}
-	defer func() {
-		// Report the first error.
-		stopErr := c.stop()
-		if err == nil {
-			err = stopErr
-		}
-	}()
+	defer func() { err = cmp.Or(err, c.stop()) }()
 	for _, n := range plan.Nodes {
 		if err := c.start(n, plan, dir, o); err != nil {
 			return err
@@ -134,7 +129,7 @@ func (c *cluster) start(n node, plan clusterPlan, dir string, o Options) error {
 		return fmt.Errorf("open the log of %s: %w", n.ID, err)
 	}
 	defer log.Close() // the child has its own descriptor
-	gossip := make([]string, 0, len(plan.Nodes))
+	var gossip []string
 	for _, m := range plan.Nodes {
 		gossip = append(gossip, m.Gossip)
 	}
@@ -147,11 +142,7 @@ func (c *cluster) start(n node, plan clusterPlan, dir string, o Options) error {
 		p.cmd.Args = append(p.cmd.Args, "--etcd-addr", n.etcd)
 	}
 	// SETT_ variables in the environment are settings for other nodes.
-	for _, v := range o.Environ {
-		if !strings.HasPrefix(v, "SETT_") {
-			p.cmd.Env = append(p.cmd.Env, v)
-		}
-	}
+	p.cmd.Env = slices.DeleteFunc(slices.Clone(o.Environ), func(v string) bool { return strings.HasPrefix(v, "SETT_") })
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	p.cmd.SysProcAttr = childAttributes()
 	if err := p.cmd.Start(); err != nil {
@@ -363,12 +354,8 @@ func lastLine(file string) string {
 	}
 	defer f.Close()
 	const tail = 4 << 10
-	if info, err := f.Stat(); err == nil && info.Size() > tail {
-		if _, err := f.Seek(-tail, io.SeekEnd); err != nil {
-			return err.Error()
-		}
-	}
-	data, err := io.ReadAll(f)
+	size, _ := f.Seek(0, io.SeekEnd) // after an error it is 0
+	data, err := io.ReadAll(io.NewSectionReader(f, max(0, size-tail), tail))
 	if err != nil {
 		return err.Error()
 	}

@@ -1,6 +1,7 @@
 package devcluster
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -175,18 +176,12 @@ func (p *portSet) take(addr string, withUDP bool) (string, error) {
 
 // takeOrFree takes addr if it is free, and any free port otherwise. Nodes may change their ports,
 // because they find each other by gossip.
-func (p *portSet) takeOrFree(addr string, withUDP bool) (string, error) {
-	if addr != "" {
-		if got, err := p.take(addr, withUDP); err == nil {
-			return got, nil
-		}
-	}
-	var err error
+func (p *portSet) takeOrFree(addr string, withUDP bool) (got string, err error) {
 	for range 20 {
-		var got string
-		if got, err = p.take(loopback(firstPort+rand.IntN(portCount)), withUDP); err == nil {
+		if got, err = p.take(cmp.Or(addr, loopback(firstPort+rand.IntN(portCount))), withUDP); err == nil {
 			return got, nil
 		}
+		addr = ""
 	}
 	return "", fmt.Errorf("find a free port: %w", err)
 }

@@ -8,5 +8,5 @@
 // (whoami). The subcommands of snapshot are in snapshot*.go and restore.go; snapshot.go also has backup and restore.
 //
 // The commands share main.go (start), exit.go (exit codes), connect.go (client commands), flags.go and readflags.go
-// (flags), infile.go (input), mistakes.go (warnings), output.go (output) and complete.go (shell completion).
+// (flags), infile.go (input), output.go (output) and complete.go (shell completion).
 package main

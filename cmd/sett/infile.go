@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/advice"
 )
 
 // openFile opens the named file, or standard input if the name is "" or "-". The caller must call done.
@@ -21,7 +22,7 @@ func (a *app) openFile(name string) (r io.Reader, done func(), err error) {
 		return nil, nil, usagef("bad file name %q: %w", name, err)
 	}
 	f, err := os.Open(path)
-	if err != nil && isFileReference(name) {
+	if err != nil && advice.IsFileReference(name) {
 		err = fmt.Errorf("%w; leave out the @", err)
 	}
 	if err != nil {

@@ -206,3 +206,15 @@ func isTerminal(stream any) bool {
 	f, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
+
+// warnOf prints each warning that is not empty to standard error.
+func (a *app) warnOf(warnings ...string) {
+	for _, w := range warnings {
+		if w != "" {
+			fmt.Fprintln(a.err, "sett: warning: "+w)
+		}
+	}
+}
+
+// warnPrefix warns about a likely mistake in a prefix. Call it if no key has the prefix.
+func (a *app) warnPrefix(prefix string) { a.warnOf(advice.PrefixMistake(prefix)) }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -81,7 +82,7 @@ body of PUT /v1/auth/policies/NAME.`,
 		if err := cl.PutPolicy(ctx, p); err != nil {
 			return err
 		}
-		a.warnOf(policyMistakes(p)...)
+		a.warnOf(advice.PolicyMistakes(p)...)
 		return nil
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/cli/advice"
 )
 
 func (a *app) txnCommand() *cobra.Command {
@@ -43,7 +44,7 @@ The field "succeeded" of the result says which branch ran.`,
 			if err != nil {
 				return err
 			}
-			a.warnOf(txnMistake(body))
+			a.warnOf(advice.TxnMistake(body))
 			return a.write(res)
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -65,13 +66,13 @@ func (a *app) valueFlag(cmd *cobra.Command) *[]byte {
 		case len(args) > 1 && file != "":
 			return usagef("VALUE can't be combined with --file")
 		case len(args) > 1:
-			value, mistake = []byte(args[1]), argumentMistake(args[1])
+			value, mistake = []byte(args[1]), advice.ArgumentMistake(args[1])
 		default:
 			value, err = a.readFile(file)
-			mistake = contentMistake(args[0], value, file)
+			mistake = advice.ContentMistake(args[0], value, file)
 		}
 		if err == nil && cmd.ArgsLenAtDash() < 0 {
-			a.warnOf(keyMistake(args[0]), mistake)
+			a.warnOf(advice.KeyMistake(args[0]), mistake)
 		}
 		return err
 	})

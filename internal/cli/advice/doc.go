@@ -1,4 +1,4 @@
-// Package advice words errors and suggestions for the user of the command line.
+// Package advice words errors, warnings and suggestions for the user of the command line.
 //
 // A message of a node advises in terms of HTTP, and one of package client in terms of Go. [Line] names flags instead.
 //

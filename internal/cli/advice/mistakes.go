@@ -1,4 +1,4 @@
-package main
+package advice
 
 import (
 	"bytes"
@@ -16,20 +16,8 @@ import (
 // This file recognises input that is valid, but probably not what the user meant. Each function whose name ends in
 // Mistake returns a warning, or "" if it finds nothing.
 
-// warnOf prints each warning that is not empty to standard error.
-func (a *app) warnOf(warnings ...string) {
-	for _, w := range warnings {
-		if w != "" {
-			fmt.Fprintln(a.err, "sett: warning: "+w)
-		}
-	}
-}
-
-// warnPrefix warns about a likely mistake in a prefix. Call it if no key has the prefix.
-func (a *app) warnPrefix(prefix string) { a.warnOf(prefixMistake(prefix)) }
-
-// isFileReference reports whether s is @ and the name of a file or of standard input, as curl, Consul and Vault take it.
-func isFileReference(s string) bool {
+// IsFileReference reports whether s is @ and the name of a file or of standard input, as curl, Consul and Vault take it.
+func IsFileReference(s string) bool {
 	name, ok := strings.CutPrefix(s, "@")
 	if !ok || name == input.Stdin {
 		return ok
@@ -42,12 +30,12 @@ func isFileReference(s string) bool {
 	return err == nil && !info.IsDir()
 }
 
-// argumentMistake checks a value that is an argument.
-func argumentMistake(value string) string {
+// ArgumentMistake checks a value that is an argument.
+func ArgumentMistake(value string) string {
 	switch {
 	case value == input.Stdin:
 		return `the value is the text "-"; to read standard input, leave VALUE out or use --file -`
-	case isFileReference(value):
+	case IsFileReference(value):
 		return fmt.Sprintf("the value is the text %q, not the content of that file; to read the file, give its name to --file", value)
 	case strings.HasSuffix(value, "\r"):
 		return "the value ends in a carriage return; does the script have Windows line ends?"
@@ -55,8 +43,8 @@ func argumentMistake(value string) string {
 	return ""
 }
 
-// contentMistake checks a value that was read from a file, or from standard input if file is "".
-func contentMistake(key string, value []byte, file string) string {
+// ContentMistake checks a value that was read from a file, or from standard input if file is "".
+func ContentMistake(key string, value []byte, file string) string {
 	switch {
 	case file == "" && len(value) == 0 && strings.Contains(key, "="):
 		return fmt.Sprintf("the key is %q and its value is empty; separate KEY and VALUE with a blank, not with =", key)
@@ -70,8 +58,8 @@ func contentMistake(key string, value []byte, file string) string {
 	return ""
 }
 
-// keyMistake checks a key that is written.
-func keyMistake(key string) string {
+// KeyMistake checks a key that is written.
+func KeyMistake(key string) string {
 	if input.Secret(key) != key {
 		return fmt.Sprintf("the key %q begins or ends with a blank or an invisible character", key)
 	}
@@ -81,8 +69,8 @@ func keyMistake(key string) string {
 // wildcard matches the patterns of shells, Vault (+), NATS (>) and regular expressions.
 var wildcard = regexp.MustCompile(`\*|(^|/)\+(/|$)|(^|[./])>$|^\^`)
 
-// prefixMistake checks a prefix.
-func prefixMistake(prefix string) string {
+// PrefixMistake checks a prefix.
+func PrefixMistake(prefix string) string {
 	if at := wildcard.FindStringIndex(prefix); at != nil {
 		text := fmt.Sprintf("the prefix %q has no wildcards: it matches only keys that begin with exactly these characters", prefix)
 		if plain := strings.TrimRight(prefix, "*"); len(plain) == at[0] {
@@ -103,8 +91,8 @@ func prefixMistake(prefix string) string {
 	return ""
 }
 
-// txnMistake checks the prefixes of a transaction for wildcards.
-func txnMistake(body []byte) string {
+// TxnMistake checks the prefixes of a transaction for wildcards.
+func TxnMistake(body []byte) string {
 	type operation map[string]struct {
 		Prefix string `json:"prefix"`
 	}
@@ -116,7 +104,7 @@ func txnMistake(body []byte) string {
 	for _, op := range slices.Concat(t.Then, t.Else) {
 		for _, fields := range op {
 			if wildcard.MatchString(fields.Prefix) {
-				return prefixMistake(fields.Prefix)
+				return PrefixMistake(fields.Prefix)
 			}
 		}
 	}
@@ -126,13 +114,13 @@ func txnMistake(body []byte) string {
 // joinedRules matches a prefix that contains another rule, as a/=read,b/=write gives.
 var joinedRules = regexp.MustCompile(`=(read|write|delete|watch|none)?[,; ]`)
 
-// policyMistakes checks a policy.
-func policyMistakes(p kv.Policy) (warnings []string) {
+// PolicyMistakes checks a policy.
+func PolicyMistakes(p kv.Policy) (warnings []string) {
 	if len(p.Rules)+len(p.Cluster) == 0 {
 		return []string{"the policy allows nothing; give --allow or --cluster"}
 	}
 	for _, r := range p.Rules {
-		w := prefixMistake(r.Prefix)
+		w := PrefixMistake(r.Prefix)
 		if joinedRules.MatchString(r.Prefix) {
 			w = fmt.Sprintf("%q is one prefix; give --allow once for each prefix", r.Prefix)
 		}

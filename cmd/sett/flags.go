@@ -32,8 +32,7 @@ func prepare(cmd *cobra.Command, step func(args []string) error) {
 type nonEmpty string
 
 func (s *nonEmpty) String() string { return string(*s) }
-
-func (s *nonEmpty) Type() string { return "string" }
+func (s *nonEmpty) Type() string   { return "string" }
 
 func (s *nonEmpty) Set(v string) error {
 	if v == "" {
@@ -53,8 +52,7 @@ func onceFlag(cmd *cobra.Command, key *string) {
 type onceKey string
 
 func (k *onceKey) String() string { return string(*k) }
-
-func (k *onceKey) Type() string { return "string" }
+func (k *onceKey) Type() string   { return "string" }
 
 func (k *onceKey) Set(v string) error {
 	if v == "" || len(v) > kv.MaxOnceKeyBytes || strings.ContainsFunc(v, unicode.IsControl) {

@@ -43,8 +43,8 @@ key of the YAML file of --config; the order of precedence is flag, environment, 
 	return cmd
 }
 
-// wholeCause returns err as a plain error, so that advice.Line prints its internal cause too. The operator of a node needs
-// the cause, for example the log entry that could not be applied. The exit code is then always 1.
+// wholeCause returns err as a plain error, so that advice.Line prints its internal cause too. The operator of a node
+// needs the cause, for example the log entry that could not be applied. The exit code is then always 1.
 func wholeCause(err error) error {
 	if err == nil {
 		return nil

@@ -41,8 +41,8 @@ func (c *Surveyor) surveyOnce(ctx context.Context) View {
 	return s
 }
 
-// Survey is like surveyOnce, but waits for nodes that are starting or overloaded. It returns an error unless a node has sent its
-// status.
+// Survey asks all endpoints, and waits for nodes that are starting or overloaded. It returns an error unless a node has
+// sent its status.
 func (c *Surveyor) Survey(ctx context.Context) (View, error) {
 	s := c.surveyOnce(ctx)
 	if s.Best != nil {

@@ -219,7 +219,7 @@ var doors = map[string]map[string]reach{
 	"golang.org/x/net/http2/hpack":       {"internal/front/listener": oneFile, "httpapi": inTests},
 	"github.com/go-json-experiment/json": {"wire": anywhere, "internal/front/dump": anywhere},
 	"go.yaml.in/yaml":                    {"config": anywhere, "internal/cli/etcdflags": oneFile, "internal/testing/compat": inTests},
-	"github.com/spf13/pflag":             {"config": anywhere, "cmd/sett": anywhere, "internal/cli/cmdline": anywhere},
+	"github.com/spf13/pflag":             {"config": anywhere, "cmd/sett": anywhere, "internal/cli/cmdline": anywhere, "internal/cli/daemon": oneFile},
 	"github.com/spf13/cobra":             {"cmd/sett": anywhere, "internal/cli/cmdline": anywhere, "internal/cli/manpage": anywhere},
 	"go.etcd.io/etcd/api/v3/version":     {"cmd/sett": oneFile, "internal/front/etcdapi": anywhere},
 

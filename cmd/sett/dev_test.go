@@ -143,7 +143,16 @@ func (d *devRun) end() error {
 	return d.cmd.Wait()
 }
 
-func alive(pid int) bool { return !errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }
+func signalProcess(pid int, s syscall.Signal) error {
+	p, err := os.FindProcess(pid)
+	if err != nil {
+		return err
+	}
+	defer p.Release()
+	return p.Signal(s)
+}
+
+func alive(pid int) bool { return !errors.Is(signalProcess(pid, 0), os.ErrProcessDone) }
 
 // httpDo sends one request. The idempotency key lets a node send a write again if its leader dies before the response.
 func httpDo(t *testing.T, method, url, body string) (int, string) {
@@ -195,7 +204,7 @@ func TestDev(t *testing.T) {
 		}
 
 		// sett dev reports a node that dies, and the other two continue.
-		if err := syscall.Kill(pids[2], syscall.SIGKILL); err != nil {
+		if err := signalProcess(pids[2], syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
 		d.until(`^node3 stopped \(signal: killed, log in .*2 of 3 nodes left`)

@@ -10,10 +10,6 @@ STRIP_FLAGS :=
 # What `make release` builds, and where it puts it.
 TARGETS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 DIST    := dist
-# GODEBUG=madvdontneed=0 by default: freed memory stays mapped until the kernel needs it. Badger allocates big buffers
-# all the time, and mapping new memory for them takes a tenth of the CPU time of a busy node. With Go 1.26,
-# cmd/sett/lazyfree_linux.go sets this default too; later toolchains overwrite that, and need the flag.
-FREE_LAZILY := -X runtime.godebugDefault=madvdontneed=0
 # Arguments of `make bench`; see docs/benchmarks.md.
 BENCH      ?= -clients 1,64 -value-size 256 -duration 10s
 BENCH_ETCD ?= -duration 2.5s -rounds 5 -chart docs/images/bench-etcd.svg
@@ -35,7 +31,7 @@ help: ## list the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## compile bin/sett, static
-	CGO_ENABLED=0 GOOS=$(GOOS) GOARCH=$(GOARCH) $(GO) build -trimpath -buildvcs=false -ldflags "$(STRIP_FLAGS) -X main.version=$(VERSION) $(FREE_LAZILY)" -o $(BINARY) ./cmd/sett
+	CGO_ENABLED=0 GOOS=$(GOOS) GOARCH=$(GOARCH) $(GO) build -trimpath -buildvcs=false -ldflags "$(STRIP_FLAGS) -X main.version=$(VERSION)" -o $(BINARY) ./cmd/sett
 
 release: $(NFPM) ## binaries, archives, .deb and .rpm, and their checksums, in dist/
 	GO="$(GO)" NFPM=$(NFPM) VERSION="$(VERSION)" TARGETS="$(TARGETS)" DIST="$(DIST)" bash scripts/release.sh

@@ -169,7 +169,7 @@ func (s *bigStore) print() {
 		return
 	}
 	slices.SortStableFunc(s.rows, func(a, b bigRow) int { return a.kind - b.kind })
-	fmt.Printf("\nOne node, random values of %d bytes. Memory is the node's, without the file cache and without freed pages.\n\n", s.data.valueBytes)
+	fmt.Printf("\nOne node, random values of %d bytes. Memory is the node's, without the file cache.\n\n", s.data.valueBytes)
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "operation\tdata\tcount\ttime of each\tnode's CPU for each\tmedian memory\tpeak memory")
 	for _, r := range s.rows {

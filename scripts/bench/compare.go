@@ -19,9 +19,8 @@ type sample struct {
 	bench.Stats
 	// nodeCPU is the CPU time of all nodes, and loadCPU that of this process, for each operation.
 	nodeCPU, loadCPU time.Duration
-	// anonBytes is the mean anonymous memory of the nodes at the end of the load. lazyBytes of it are free (MADV_FREE), and
-	// stay resident only until the kernel needs them.
-	anonBytes, lazyBytes float64
+	// anonBytes is the mean anonymous memory of the nodes at the end of the load.
+	anonBytes float64
 }
 
 // observe runs one round on c. The round calls begin after its preparations. Afterwards observe waits for the background
@@ -34,7 +33,6 @@ func (c *cluster) observe(ctx context.Context, round func(begin func()) (bench.S
 	s.loadCPU = (cpuTime(self) - s.loadCPU) / time.Duration(s.Count)
 	for _, pid := range pids {
 		s.anonBytes += float64((memoryOf(pid, "RssAnon:")+memoryOf(pid, "RssShmem:"))<<10) / float64(len(pids))
-		s.lazyBytes += float64(lazyFreeOf(pid)<<10) / float64(len(pids))
 	}
 	c.awaitQuiet(ctx, 5*time.Second)
 	s.nodeCPU = (cpuTime(pids) - s.nodeCPU) / time.Duration(s.Count)

@@ -23,10 +23,7 @@ func (c *cost) memoryMiB(q float64) int { return quantile(c.memoryKiB, q) >> 10 
 // CPU time of the new process counts.
 func observe(pid *atomic.Int64) (stop func(count int) cost) {
 	current := func() int { return int(pid.Load()) }
-	// Pages that the runtime has freed stay resident long after the operation that used them.
-	samples := sampleMemory(200*time.Millisecond, func() int {
-		return memoryOf(current(), "RssAnon:") - lazyFreeOf(current())
-	})
+	samples := sampleMemory(200*time.Millisecond, func() int { return memoryOf(current(), "RssAnon:") })
 	first, began := current(), time.Now()
 	before := cpuTime([]int{first})
 	return func(count int) cost {

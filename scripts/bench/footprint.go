@@ -48,11 +48,9 @@ func (c *comparison) measureMemory(ctx context.Context, p pair) error {
 		return err
 	}
 	mebibytes := func(v float64) string { return fmt.Sprintf("%.0f MiB", v/(1<<20)) }
-	used := figure{func(s sample) float64 { return s.anonBytes - s.lazyBytes }, mebibytes}
-	resident := figure{func(s sample) float64 { return s.anonBytes }, mebibytes}
-	c.table = append(c.table,
-		newVerdict(fmt.Sprintf("memory of a node that is not file cache, %d keys", o.keys), used, goal{atMost: 1}, all[0], all[1]),
-		newVerdict("the same with freed pages that the kernel has not taken", resident, goal{}, all[0], all[1]))
+	used := figure{func(s sample) float64 { return s.anonBytes }, mebibytes}
+	title := fmt.Sprintf("memory of a node that is not file cache, %d keys", o.keys)
+	c.table = append(c.table, newVerdict(title, used, goal{atMost: 1}, all[0], all[1]))
 	return nil
 }
 

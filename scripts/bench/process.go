@@ -65,14 +65,8 @@ func sampleMemory(interval time.Duration, read func() int) (stop func() []int) {
 }
 
 // memoryOf returns a value of a process's status in KiB, or 0 if it can't be read.
-func memoryOf(pid int, name string) int { return numberIn(pid, "status", name) }
-
-// lazyFreeOf returns the KiB that a process has freed, and that stay resident until the kernel needs them.
-func lazyFreeOf(pid int) int { return numberIn(pid, "smaps_rollup", "LazyFree:") }
-
-// numberIn returns the number after name in a file about a process, or 0 if it can't be read.
-func numberIn(pid int, file, name string) (n int) {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
+func memoryOf(pid int, name string) (n int) {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	_, rest, _ := strings.Cut(string(text), "\n"+name)
 	_, _ = fmt.Sscan(rest, &n)
 	return n

@@ -15,13 +15,13 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 func TestBenchWithEachAPILeavesOtherKeysAlone(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	ports, err := blackbox.FreePorts(1)
+	ports, err := procs.FreePorts(1)
 	if err != nil {
 		t.Fatal(err)
 	}

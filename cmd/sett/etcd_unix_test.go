@@ -14,15 +14,15 @@ import (
 
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/cli/certs"
-	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 func freeURLs(t *testing.T, scheme string, n int) (urls []string) {
 	t.Helper()
-	ports, err := blackbox.FreePorts(n)
+	ports, err := procs.FreePorts(n)
 	must(t, err)
-	t.Cleanup(func() { blackbox.ReleasePorts(ports) })
+	t.Cleanup(func() { procs.ReleasePorts(ports) })
 	for _, p := range ports {
 		urls = append(urls, fmt.Sprintf("%s://localhost:%d", scheme, p))
 	}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // Status has the fields of /v1/status that the tests use.
@@ -215,9 +214,3 @@ func Metric(ctx context.Context, endpoint, sample string) (value float64, presen
 	}
 	return 0, false, nil
 }
-
-// FreePorts is procs.FreePorts.
-func FreePorts(n int) ([]int, error) { return procs.FreePorts(n) }
-
-// ReleasePorts is procs.ReleasePorts.
-func ReleasePorts(ports []int) { procs.ReleasePorts(ports) }

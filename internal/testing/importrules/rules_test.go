@@ -13,7 +13,7 @@ var ours = map[string][]string{
 	"internal/base/input": {},
 
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/listener", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs"},
+	"cmd/sett": {"internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs"},
 	// Lists, verifies and restores chains of backup files.
 	"internal/cli/backups": {"backup", "backup/diff", "backup/target", "client", "kv", "internal/base/files", "internal/cli/advice", "internal/cli/survey"},
 	// Keeps the named contexts, and chooses that of a command.
@@ -147,7 +147,7 @@ var ours = map[string][]string{
 	"internal/testing/check": {},
 
 	// Tests that use Sett as a user does, and their tools.
-	"internal/testing/blackbox":    {"internal/testing/procs", "internal/base/sleep"},
+	"internal/testing/blackbox":    {"internal/base/sleep"},
 	"internal/testing/compat":      {"internal/testing/blackbox"},
 	"internal/testing/faulttest":   {"client", "internal/base/sleep", "internal/testing/blackbox", "internal/testing/histories"},
 	"internal/testing/faultdisk":   {"internal/base/sleep"},
@@ -240,10 +240,10 @@ var doors = map[string]map[string]reach{
 	"golang.org/x/sys":                          {"peer": oneFile, "internal/cli/supervise": oneFile, "cmd/sett": inTests, "internal/storage/dbdir": anywhere, "internal/storage/lthash": oneFile, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
 	"github.com/klauspost/compress":             {"backup": anywhere, "internal/storage/table": oneFile},
 	"filippo.io/age":                            {"backup": oneFile, "internal/testing/compat": inTests},
-	"golang.org/x/time/rate":                    {"cmd/sett": oneFile, "internal/front/gate": oneFile},
+	"golang.org/x/time/rate":                    {"internal/cli/backups": anywhere, "internal/front/gate": oneFile},
 	"golang.org/x/term":                         {"cmd/sett": oneFile},
 	"github.com/schollz/progressbar":            {"cmd/sett": oneFile},
-	"github.com/KimMachineGun/automemlimit":     {"cmd/sett": oneFile},
+	"github.com/KimMachineGun/automemlimit":     {"internal/cli/daemon": oneFile},
 	"github.com/pbnjay/memory":                  {"node": oneFile},
 	"github.com/minio/minio-go":                 {"backup/target": anywhere},
 	"github.com/aws/aws-sdk-go-v2":              {"backup/target": anywhere},
@@ -275,10 +275,10 @@ var banned = map[string]ban{
 	// cluster and consensus need it for the loggers of memberlist and raft.
 	"log": {why: "log/slog is passed in; nothing is global", except: []string{"cluster", "consensus"}},
 	// The state machine shares the memory of keys and values, and cmd/sett sets a default of the runtime.
-	"unsafe": {why: "only badgerhook reaches into Badger", except: []string{"internal/storage/badgerhook", "internal/state/codec", "internal/state/mvcc", "fsm", "cmd/sett"}},
-	// cmd/sett serves them at debug-addr, and nothing serves http.DefaultServeMux.
-	"net/http/pprof": {why: "it registers itself with http.DefaultServeMux", except: []string{"cmd/sett", "internal/cli/daemon"}},
-	"expvar":         {why: "it registers itself with http.DefaultServeMux", except: []string{"cmd/sett", "internal/cli/daemon"}},
+	"unsafe": {why: "only badgerhook reaches into Badger", except: []string{"internal/storage/badgerhook", "internal/state/codec", "internal/state/mvcc", "fsm"}},
+	// daemon serves them at debug-addr, and nothing serves http.DefaultServeMux.
+	"net/http/pprof": {why: "it registers itself with http.DefaultServeMux", except: []string{"internal/cli/daemon"}},
+	"expvar":         {why: "it registers itself with http.DefaultServeMux", except: []string{"internal/cli/daemon"}},
 }
 
 type ban struct {

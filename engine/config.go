@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	badger "github.com/dgraph-io/badger/v2"
@@ -165,10 +166,7 @@ func (c Config) Validate() error {
 		return fmt.Errorf("badger.value_log_gc_discard_ratio is %v, but must be between 0 and 1", c.GCDiscardRatio)
 	case c.GCInterval < 0 || c.MaxReaderAge < 0 || c.CloseGrace < 0 || c.StallTimeout < 0:
 		return fmt.Errorf("engine: GCInterval, MaxReaderAge, CloseGrace and StallTimeout must not be negative")
-	}
-	switch c.Compression {
-	case "auto", "none", "snappy", "zstd":
-	default:
+	case !slices.Contains([]string{"auto", "none", "snappy", "zstd"}, c.Compression):
 		return fmt.Errorf("badger.compression is %q, but must be auto, none, snappy or zstd", c.Compression)
 	}
 	for _, key := range c.EncryptionKeys {
@@ -204,7 +202,6 @@ func (c Config) options() badger.Options {
 	return o
 }
 
-// supervision returns the configuration of the engine's supervisor.
 func (e *Engine) supervision() supervisor.Config {
 	c := e.cfg
 	k := supervisor.Config{

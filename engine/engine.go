@@ -130,7 +130,7 @@ func (e *Engine) recover() error {
 	if err := e.findNewest(); err != nil {
 		return err
 	}
-	_, _, torn, err := e.getAt(partKey(0), math.MaxUint64)
+	_, _, torn, err := e.getAt(nil, partKey(0), math.MaxUint64)
 	if err != nil || !torn {
 		return err
 	}
@@ -139,7 +139,7 @@ func (e *Engine) recover() error {
 
 // findNewest reads the newest complete commit from the database and publishes it.
 func (e *Engine) findNewest() error {
-	state, seq, _, err := e.getAt(stateKey, math.MaxUint64)
+	state, seq, _, err := e.getAt(nil, stateKey, math.MaxUint64)
 	if err != nil {
 		return fmt.Errorf("find the newest commit: %w", err)
 	}

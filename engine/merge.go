@@ -174,19 +174,11 @@ func (e *Engine) merge(ctx context.Context, may func(s tree.MergeStep, flush uin
 		return false, err
 	}
 	e.purge()
-	var complete bool // valid once merged has delivered
-	merged := make(chan error, 1)
-	go func() { // may hang forever after a failure
-		var err error
+	var complete bool // valid only without an error
+	if err := e.supervisor.Await(func() (err error) {
 		complete, err = e.tree.Merge(func(s tree.MergeStep) bool { return ctx.Err() == nil && may(s, 0) })
-		merged <- err
-	}()
-	select {
-	case err = <-merged:
-	case <-e.supervisor.Failed():
-		return false, e.Err()
-	}
-	if err != nil {
+		return err
+	}); err != nil {
 		// Invariant (first error is final): a failed step may have changed some of the tables.
 		return false, e.supervisor.Fail(fmt.Errorf("merge tables: %w", err))
 	}

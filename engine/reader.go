@@ -3,7 +3,6 @@ package engine
 import (
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
@@ -15,21 +14,15 @@ import (
 type readers struct {
 	mu      sync.Mutex
 	ring    Reader // ring.next is the oldest reader
-	count   int
-	idle    *sync.Cond
 	revoked uint64
 	purged  uint64 // Badger's discard timestamp
 }
 
-func (rs *readers) init() {
-	rs.ring.next, rs.ring.prev = &rs.ring, &rs.ring
-	rs.idle = sync.NewCond(&rs.mu)
-}
+func (rs *readers) init() { rs.ring.next, rs.ring.prev = &rs.ring, &rs.ring }
 
-func (rs *readers) all() []*Reader {
+func (rs *readers) all() (out []*Reader) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	out := make([]*Reader, 0, rs.count)
 	for r := rs.ring.next; r != &rs.ring; r = r.next {
 		out = append(out, r)
 	}
@@ -77,9 +70,6 @@ type Reader struct {
 	prev, next *Reader
 	maxAge     time.Duration
 
-	// evicted holds the reason why the engine closes the reader. It is set before the reader is closed.
-	evicted atomic.Pointer[error]
-
 	mu    sync.Mutex
 	err   error // why the reader is closed, nil while it is open
 	iters map[*Iterator]struct{}
@@ -95,21 +85,17 @@ const manyGets = 16
 
 // Read opens a reader of the newest commit. It never waits for a commit.
 func (e *Engine) Read() (*Reader, error) {
-	if err := e.data.Usable(); err != nil {
-		return nil, err
-	}
 	r := &Reader{e: e, opened: time.Now(), maxAge: e.cfg.MaxReaderAge}
 	rs := &e.readers
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	// Check again under mu: evictReaders also takes it, so it cannot miss this reader.
+	// Check under mu: evictReaders also takes it, so it cannot miss this reader.
 	if err := e.data.Usable(); err != nil {
 		return nil, err
 	}
 	r.at = e.newest.Load()
 	r.prev, r.next = rs.ring.prev, &rs.ring
 	r.prev.next, rs.ring.prev = r, r
-	rs.count++
 	return r, nil
 }
 
@@ -125,15 +111,13 @@ func (r *Reader) Extend(maxAge time.Duration) {
 }
 
 // Close releases the reader and its iterators. It is idempotent.
-func (r *Reader) Close() {
+func (r *Reader) Close() { r.end(ErrClosed) }
+
+// end closes the reader's cursors, then removes the reader from the registry. It waits for a call in progress, which
+// therefore still reads complete data. Keys and values that iterators have returned are copies and stay valid.
+func (r *Reader) end(reason error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.endLocked(ErrClosed)
-}
-
-// endLocked closes the reader's cursors, then removes the reader from the registry. Keys and values that its
-// iterators have returned stay valid, because they are copies.
-func (r *Reader) endLocked(reason error) {
 	if r.err != nil {
 		return
 	}
@@ -143,9 +127,6 @@ func (r *Reader) endLocked(reason error) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	r.prev.next, r.next.prev = r.next, r.prev
-	if rs.count--; rs.count == 0 {
-		rs.idle.Broadcast()
-	}
 }
 
 // parkLocked closes all cursors of the reader. Its scans continue at their positions with new ones.
@@ -162,27 +143,14 @@ func (r *Reader) parkLocked() {
 	}
 }
 
-// enter begins a call. It locks mu, or returns an error if the reader is closed or must close.
+// enter begins a call. It locks mu, or returns an error if the reader is closed.
 func (r *Reader) enter() error {
 	r.mu.Lock()
-	if d := r.evicted.Load(); d != nil {
-		r.endLocked(*d)
-	}
-	if r.err != nil {
-		err := r.err
+	if err := r.err; err != nil {
 		r.mu.Unlock()
 		return err
 	}
 	return nil
-}
-
-// evict closes the reader on behalf of the engine. It waits for a call in progress. That call still reads complete data,
-// because the reader leaves the registry only afterwards.
-func (r *Reader) evict(reason error) {
-	r.evicted.CompareAndSwap(nil, &reason)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.endLocked(*r.evicted.Load())
 }
 
 // Get returns the value of key. The caller owns the slice.
@@ -198,24 +166,20 @@ func (r *Reader) Get(key []byte) (value []byte, found bool, err error) {
 	if r.gets++; r.gets == manyGets {
 		r.recent = new(tree.Recent)
 	}
-	value, _, found, err = r.e.getNear(r.recent, key, r.at.seq)
+	value, _, found, err = r.e.getAt(r.recent, key, r.at.seq)
 	return value, found, err
 }
 
 // getAt returns a copy of key's value at sequence number seq, and the sequence number that wrote it. It verifies the
-// checksum.
-func (e *Engine) getAt(key []byte, seq uint64) (value []byte, version uint64, found bool, err error) {
-	return e.getNear(nil, key, seq)
-}
-
-func (e *Engine) getNear(recent *tree.Recent, key []byte, seq uint64) (value []byte, version uint64, found bool, err error) {
+// checksum. near has the blocks of earlier gets, or is nil.
+func (e *Engine) getAt(near *tree.Recent, key []byte, seq uint64) (value []byte, wrote uint64, found bool, err error) {
 	defer dbdir.CatchPanic(&err)
-	stored, version, found, err := e.tree.GetNear(recent, key, seq)
+	stored, wrote, found, err := e.tree.GetNear(near, key, seq)
 	if !found {
 		return nil, 0, false, err
 	}
 	value, err = e.unseal(key, stored)
-	return value, version, err == nil, err
+	return value, wrote, err == nil, err
 }
 
 // revokeOld revokes the readers that have kept replaced values on disk for too long.
@@ -232,27 +196,17 @@ func (e *Engine) revokeOld() {
 	rs.revoked += uint64(len(old))
 	rs.mu.Unlock()
 	for _, r := range old {
-		r.evict(ErrRevoked)
+		r.end(ErrRevoked)
 	}
 }
 
 // evictReaders waits up to Config.CloseGrace for readers to be closed, then closes the others.
 func (e *Engine) evictReaders() {
-	rs := &e.readers
-	deadline := time.Now().Add(e.cfg.CloseGrace)
-	late := time.AfterFunc(e.cfg.CloseGrace, func() {
-		rs.mu.Lock()
-		defer rs.mu.Unlock()
-		rs.idle.Broadcast()
-	})
-	defer late.Stop()
-	rs.mu.Lock()
-	for rs.count > 0 && time.Now().Before(deadline) {
-		rs.idle.Wait()
+	for began := time.Now(); len(e.readers.all()) > 0 && time.Since(began) < e.cfg.CloseGrace; {
+		<-time.After(time.Millisecond)
 	}
-	rs.mu.Unlock()
-	for _, r := range rs.all() {
-		r.evict(ErrClosed)
+	for _, r := range e.readers.all() {
+		r.Close()
 	}
 }
 

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -42,15 +41,14 @@ func CreateRestore(cfg Config) (*RestoreWriter, error) {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
-	entries, err := files.ReadDir(cfg.Dir)
-	switch {
-	case err == nil && len(entries) > 0:
-		return nil, fmt.Errorf("create restore: %s is not empty", cfg.Dir)
-	case err != nil && !errors.Is(err, os.ErrNotExist):
-		return nil, fmt.Errorf("create restore: %w", err)
-	}
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create restore: %w", err)
+	}
+	switch entries, err := files.ReadDir(cfg.Dir); {
+	case err != nil:
+		return nil, fmt.Errorf("create restore: %w", err)
+	case len(entries) > 0:
+		return nil, fmt.Errorf("create restore: %s is not empty", cfg.Dir)
 	}
 	db, _, err := openDB(cfg, nil)
 	if err != nil {
@@ -100,8 +98,7 @@ func (w *RestoreWriter) add(r *Record) error {
 		return fmt.Errorf("%w: records out of order", ErrInvalid)
 	}
 	w.key = append(w.key[:0], r.Key...)
-	// Badger keeps a reference to the value until it has built the table.
-	stored := appendSealed(make([]byte, 0, len(r.Value)+checksumBytes), r.Key, r.Value)
+	stored := sealed(r.Key, r.Value) // Badger keeps a reference to the value until it has built the table
 	w.batch.Kv = append(w.batch.Kv, &pb.KV{Key: bytes.Clone(r.Key), Value: stored, Version: restoredSeq, StreamId: 1})
 	w.size += entryBytes(len(r.Key), len(r.Value))
 	if w.size >= restoreBatchBytes {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync/atomic"
 
-	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/base/sleep"
 )
 
@@ -55,9 +54,8 @@ func (e *Engine) collecting(begins bool) {
 // Sizes returns the size on disk of the tables (lsm) and of the write-ahead log (vlog), in bytes. It reads the
 // directory.
 func (e *Engine) Sizes() (lsm, vlog uint64) {
-	lsm, _ = files.DirBytes(e.cfg.Dir, ".sst") // after an error, the sizes are those of the files that were found
-	vlog, _ = files.DirBytes(e.cfg.Dir, ".vlog")
-	return lsm, vlog
+	s := e.data.Stats()
+	return s.LSMBytes, s.ValueLogBytes
 }
 
 // Stats describes the state of the engine. Counters start at zero with Open.
@@ -92,8 +90,9 @@ func (e *Engine) Stats() Stats {
 		PendingWrites: data.PendingWrites, GCRuns: data.CollectedFiles, Merges: e.garbage.merges.Load(),
 	}
 	rs := &e.readers
+	s.Readers = len(rs.all())
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	s.Purged, s.Readers, s.RevokedReaders = rs.purged, rs.count, rs.revoked
+	s.Purged, s.RevokedReaders = rs.purged, rs.revoked
 	return s
 }

@@ -70,6 +70,11 @@ func appendSealed(dst, key, value []byte) []byte {
 	return binary.LittleEndian.AppendUint32(append(dst, value...), checksum(key, value))
 }
 
+// sealed returns the stored form of a value in a new slice.
+func sealed(key, value []byte) []byte {
+	return appendSealed(make([]byte, 0, len(value)+checksumBytes), key, value)
+}
+
 // unseal verifies the checksum of a stored value and returns the value, a slice of stored.
 func (e *Engine) unseal(key, stored []byte) ([]byte, error) {
 	n := len(stored) - checksumBytes
@@ -133,7 +138,6 @@ func (e *Engine) writer() *Writer {
 	return w
 }
 
-// reset empties the open transaction.
 func (w *Writer) reset() {
 	clear(w.buf.txn)
 	clear(w.buf.keys)
@@ -250,7 +254,7 @@ func (w *Writer) listKeys() {
 			continue
 		}
 		name := partKey(w.lists)
-		w.change(name, appendSealed(make([]byte, 0, len(list)+checksumBytes), name, list))
+		w.change(name, sealed(name, list))
 		w.lists++
 		list = list[:0]
 	}
@@ -280,7 +284,6 @@ func (w *Writer) Commit(state []byte) error {
 }
 
 func (w *Writer) complete(state []byte) error {
-	state = bytes.Clone(state)
 	if w.size+int(w.lists)*entryBytes(len(partPrefix)+4, 0)+entryBytes(len(stateKey), len(state)) > w.e.batchBytes && len(w.buf.keys) > 0 {
 		if err := w.writePart(); err != nil {
 			return err
@@ -289,7 +292,8 @@ func (w *Writer) complete(state []byte) error {
 	for i := range w.lists {
 		w.change(partKey(i), nil)
 	}
-	w.change(stateKey, appendSealed(nil, stateKey, state))
+	stored := sealed(stateKey, state)
+	w.change(stateKey, stored)
 	if err := w.write(w.seq); err != nil {
 		return err
 	}
@@ -301,7 +305,7 @@ func (w *Writer) complete(state []byte) error {
 			return err
 		}
 	}
-	w.e.publish(w.seq, state)
+	w.e.publish(w.seq, stored[:len(state):len(state)])
 	w.e.counters.commits.Add(1)
 	w.e.counters.bytes.Add(uint64(w.total))
 	return nil
@@ -346,17 +350,12 @@ func (w *Writer) write(seq uint64) error {
 		return err
 	}
 	return e.data.Write("commit", func() error {
-		txn, done := w.buf.txn, make(chan error, 1)
-		go func() { done <- e.tree.Write(txn, seq) }()
-		select {
-		case err := <-done:
-			if err == nil && e.cfg.commitFault != nil {
-				err = e.cfg.commitFault(seq)
-			}
-			return err
-		case <-e.supervisor.Failed(): // the write may hang forever
-			return e.Err()
+		txn := w.buf.txn
+		err := e.supervisor.Await(func() error { return e.tree.Write(txn, seq) })
+		if err == nil && e.cfg.commitFault != nil {
+			err = e.cfg.commitFault(seq)
 		}
+		return err
 	})
 }
 
@@ -368,7 +367,7 @@ func (e *Engine) rollBack() error {
 	w := e.writer()
 	w.undo = true
 	for ; ; w.lists++ {
-		list, _, found, err := e.getAt(partKey(w.lists), last.seq+1)
+		list, _, found, err := e.getAt(nil, partKey(w.lists), last.seq+1)
 		if err != nil {
 			return fmt.Errorf("roll back: %w", err)
 		}
@@ -395,7 +394,7 @@ func (w *Writer) restore(last *commit, list []byte) error {
 		}
 		key := list[used : used+int(n)]
 		list = list[used+int(n):]
-		value, _, found, err := w.e.getAt(key, last.seq)
+		value, _, found, err := w.e.getAt(nil, key, last.seq)
 		if err != nil {
 			return err
 		}

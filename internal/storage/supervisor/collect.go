@@ -21,26 +21,11 @@ type collection struct {
 	left   int    // value-log files at its end
 }
 
-func newCollection() collection {
-	c := collection{token: make(chan struct{}, 1), ended: time.Now(), idle: true}
-	c.token <- struct{}{}
-	return c
-}
-
 // collect is the background task that removes value-log files. A round runs every CollectEvery if there were writes,
 // and at once if there is a new file, or if a write may have freed an older one. The round after the last write may come
 // before the flush of its memtable, so another round follows it.
 func (s *Supervisor) collect(ctx context.Context) error {
-	period := min(s.cfg.CollectEvery, s.cfg.PollInterval)
-	tick := time.NewTicker(period)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			tick.Reset(sleep.UntilTick(period))
-		case <-ctx.Done():
-			return nil
-		}
+	for sleep.For(ctx, sleep.UntilTick(min(s.cfg.CollectEvery, s.cfg.PollInterval))) {
 		for _, d := range s.databases {
 			select {
 			case <-d.collection.token:
@@ -58,6 +43,7 @@ func (s *Supervisor) collect(ctx context.Context) error {
 			}
 		}
 	}
+	return nil
 }
 
 func (d *Database) collectionDue() bool {
@@ -126,8 +112,7 @@ func (d *Database) dropLog() (dropped bool, err error) {
 	return d.cfg.DropLog()
 }
 
-// valueLogs counts the value-log files.
 func (d *Database) valueLogs() int {
-	_, n, _ := dbdir.TableFiles(d.cfg.Dir) // 0 if the directory can't be read
-	return n
+	logs, _ := dbdir.ValueLogs(d.cfg.Dir) // none if the directory can't be read
+	return len(logs)
 }

@@ -68,7 +68,9 @@ type Database struct {
 
 // Add registers a database with s. It must be called before Start.
 func (s *Supervisor) Add(cfg DatabaseConfig) *Database {
-	d := &Database{supervisor: s, cfg: cfg, collection: newCollection()}
+	d := &Database{supervisor: s, cfg: cfg}
+	d.collection = collection{token: make(chan struct{}, 1), ended: time.Now(), idle: true}
+	d.collection.token <- struct{}{}
 	s.databases = append(s.databases, d)
 	return d
 }
@@ -234,17 +236,10 @@ func (d *Database) close() error {
 		return nil
 	}
 	// Badger writes during its Close. With corrupt tables or a hanging disk, it never returns.
-	closed := make(chan error, 1)
-	go func() { closed <- d.watched(d.cfg.Close) }()
-	select {
-	case <-d.supervisor.failed:
-		return nil
-	case err := <-closed:
-		if err != nil {
-			return fmt.Errorf("close %s: %w", d.cfg.Name, err)
-		}
-		return nil
+	if err := d.supervisor.Await(func() error { return d.watched(d.cfg.Close) }); err != nil {
+		return fmt.Errorf("close %s: %w", d.cfg.Name, err)
 	}
+	return nil
 }
 
 // DatabaseStats holds counters since the start and the current sizes of the files.

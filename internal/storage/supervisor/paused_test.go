@@ -14,7 +14,7 @@ func TestPausedProcessHasNoHangingWrite(t *testing.T) {
 	k.cfg.FreeBytes = func(string) (uint64, error) {
 		select {
 		case looks <- struct{}{}:
-		case <-k.Failed():
+		case <-k.failed:
 		case <-t.Context().Done():
 		}
 		return k.free.Load(), nil
@@ -25,7 +25,7 @@ func TestPausedProcessHasNoHangingWrite(t *testing.T) {
 		for range 2 { // the loop checks the writes between two measurements
 			select {
 			case <-looks:
-			case <-k.Failed():
+			case <-k.failed:
 			}
 		}
 		return nil

@@ -179,9 +179,18 @@ func (s *Supervisor) FitsCleanup(lasting, temporary uint64) bool {
 	return free >= stop/2+lasting+temporary && (lasting == 0 || free >= stop+lasting)
 }
 
-// Failed returns a channel that is closed when the Supervisor fails. A caller that waits for Badger must then give up,
-// because Badger may hang forever.
-func (s *Supervisor) Failed() <-chan struct{} { return s.failed }
+// Await calls f in a goroutine and returns its error. If the Supervisor fails first, Await returns that failure and
+// leaves f running, because Badger may then hang forever.
+func (s *Supervisor) Await(f func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- f() }()
+	select {
+	case err := <-done:
+		return err
+	case <-s.failed:
+		return s.Err()
+	}
+}
 
 // FreeBytes returns the free space at the last measurement, which is at most PollInterval old.
 func (s *Supervisor) FreeBytes() uint64 { return s.free.Load() }
@@ -292,15 +301,10 @@ func (s *Supervisor) Close() error {
 	s.closeOnce.Do(func() {
 		s.closing.Store(true)
 		s.stop()
-		ended := make(chan struct{})
-		go func() {
+		_ = s.Await(func() error { // a failure is returned below
 			s.tasks.Wait()
-			close(ended)
-		}()
-		select {
-		case <-ended:
-		case <-s.failed:
-		}
+			return nil
+		})
 		var errs []error
 		for _, d := range s.databases {
 			errs = append(errs, d.close())

@@ -19,8 +19,16 @@ type Change struct{ Key, Value []byte }
 // second change wins. Write must not be called concurrently with itself, with another write of the database or with
 // DB.Close. It may block forever once the database has failed.
 func (t *Tree) Write(changes []Change, version uint64) (err error) {
-	t.rotateMemtable()
-	txn := t.open.Load().badger.NewTransactionAt(version, true)
+	// Badger would replace a full memtable by itself, but it syncs the write-ahead log and allocates the memtable while
+	// reads and writes wait. Here the memtable is allocated in advance, and the flush syncs the log.
+	in := t.open.Load()
+	switch size := in.db.MemtableBytes(); {
+	case size >= in.options.MaxTableSize:
+		t.Flush()
+	case size > in.options.MaxTableSize/8*7:
+		in.allocateMemtable()
+	}
+	txn := in.badger.NewTransactionAt(version, true)
 	defer txn.Discard()
 	for _, c := range changes {
 		if c.Value == nil {
@@ -79,43 +87,24 @@ func (t *Tree) flush(in *opened, task badgerhook.FlushTask, b *table.Builder) er
 	return nil
 }
 
-// rotateMemtable hands a full memtable to the flush, and begins a new one. No write may be in progress.
-//
-// Badger would do the same at the next write, but it syncs the write-ahead log and allocates the memtable while reads and
-// writes wait. Here the memtable is allocated in advance, and the flush syncs the log.
-func (t *Tree) rotateMemtable() {
-	in := t.open.Load()
-	size := in.db.MemtableBytes()
-	if in.nextMemtable == nil && size > in.options.MaxTableSize/8*7 {
-		in.allocateMemtable()
-	}
-	if size >= in.options.MaxTableSize {
-		in.rotate()
-	}
-}
-
-// Flush hands the memtable to the flush although it is not full, so that a replay begins after its entries. It does not
-// wait for the flush. No write may be in progress.
+// Flush hands the memtable to the flush, full or not, so that a replay begins after its entries. It does not wait for
+// the flush, and does nothing if too many memtables wait for theirs. No write may be in progress.
 func (t *Tree) Flush() {
 	in := t.open.Load()
-	if in.nextMemtable == nil {
-		in.allocateMemtable()
-	}
-	in.rotate()
-}
-
-func (in *opened) allocateMemtable() {
-	next := make(chan *skl.Skiplist, 1)
-	in.nextMemtable = next
-	go func() { next <- in.db.NewMemtable() }()
-}
-
-// rotate replaces the memtable by nextMemtable, unless too many wait for the flush.
-func (in *opened) rotate() {
+	in.allocateMemtable()
 	next := <-in.nextMemtable
 	if in.db.Rotate(next, func() { in.options.Logger.Debugf(RotationMessage) }) {
 		in.nextMemtable = nil
 	} else { // Badger makes the write wait
 		in.nextMemtable <- next
+	}
+}
+
+// allocateMemtable begins to allocate nextMemtable, unless there is one.
+func (in *opened) allocateMemtable() {
+	if in.nextMemtable == nil {
+		next := make(chan *skl.Skiplist, 1)
+		in.nextMemtable = next
+		go func() { next <- in.db.NewMemtable() }()
 	}
 }

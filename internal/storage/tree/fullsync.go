@@ -2,11 +2,9 @@ package tree
 
 import (
 	"fmt"
-	"runtime"
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/storage/dbdir"
 )
 
@@ -14,14 +12,6 @@ import (
 // the data to the drive, which may keep it in its cache and write it in any order. F_FULLFSYNC empties the cache, and
 // os.File.Sync uses it. There a logSyncer therefore syncs the value log after each synced write, before Badger acknowledges it
 // or begins the next one. All other files are synced with os.File.Sync.
-
-// systemFullSync returns the function that makes a file durable after a write with O_DSYNC, or nil if the system needs none.
-func systemFullSync() func(path string) error {
-	if runtime.GOOS == "darwin" {
-		return files.Sync
-	}
-	return nil
-}
 
 // logWrittenMessage is logged by Badger's one writing goroutine after each write to the value log.
 const logWrittenMessage = "Done"

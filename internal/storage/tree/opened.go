@@ -19,7 +19,7 @@ type opened struct {
 	levels  []*treeLevel
 	reader  *table.Reader
 
-	nextMemtable chan *skl.Skiplist // nil until rotateMemtable allocates one
+	nextMemtable chan *skl.Skiplist // nil until allocateMemtable is called
 	wake         [2]chan struct{}   // of each compactor
 
 	changing    sync.Mutex // held while the manifest changes; guards manifestErr

@@ -110,8 +110,12 @@ func (o *output) pace(file *os.File) error {
 	return file.Sync()
 }
 
-// changes returns the change of the manifest that removes the replaced tables and adds the new ones. A moved table is both.
-func (o *output) changes(replaced []*sst.Table) (changes []*pb.ManifestChange) {
+// commit puts the tables into the manifest, in place of the replaced ones. A moved table is both.
+//
+// Invariant (first error is final): after an error the last change of the manifest may be incomplete. The next start
+// ignores an incomplete change only at the end of the manifest, so nothing is appended to it.
+func (o *output) commit(replaced []*sst.Table) error {
+	var changes []*pb.ManifestChange
 	for _, t := range replaced {
 		changes = append(changes, &pb.ManifestChange{Op: pb.ManifestChange_DELETE, Id: t.ID()})
 	}
@@ -121,19 +125,11 @@ func (o *output) changes(replaced []*sst.Table) (changes []*pb.ManifestChange) {
 			KeyId: t.KeyID(), EncryptionAlgo: pb.EncryptionAlgo_aes, Compression: uint32(t.CompressionType()),
 		})
 	}
-	return changes
-}
-
-// commit puts the tables into the manifest, in place of the replaced ones.
-//
-// Invariant (first error is final): after an error the last change of the manifest may be incomplete. The next start
-// ignores an incomplete change only at the end of the manifest, so nothing is appended to it.
-func (o *output) commit(replaced []*sst.Table) error {
 	o.in.changing.Lock()
 	defer o.in.changing.Unlock()
 	if o.in.manifestErr == nil {
 		o.in.options.Logger.Debugf(CommitMessage, len(o.tables), o.level, len(replaced))
-		o.in.manifestErr = o.in.db.ChangeManifest(o.changes(replaced))
+		o.in.manifestErr = o.in.db.ChangeManifest(changes)
 	}
 	return o.in.manifestErr
 }

@@ -3,6 +3,7 @@ package tree
 import (
 	"bytes"
 	"errors"
+	"runtime"
 	"slices"
 	"sync/atomic"
 
@@ -12,6 +13,7 @@ import (
 	sst "github.com/dgraph-io/badger/v2/table"
 	"github.com/dgraph-io/badger/v2/y"
 
+	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/storage/badgerhook"
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/table"
@@ -44,7 +46,8 @@ type Tree struct {
 	fail     func(error) // set by Options, like compacts
 	compacts bool
 
-	fullSync func(path string) error // see systemFullSync; tests set it before Options
+	// fullSync makes a file durable after a write with O_DSYNC; nil if the system needs none. Tests set it before Options.
+	fullSync func(path string) error
 }
 
 // Options returns opt changed for the open that follows Recover. From Attach on, t then writes the memtables to disk
@@ -57,8 +60,8 @@ type Tree struct {
 func (t *Tree) Options(opt badger.Options, fail func(error)) badger.Options {
 	t.fail, t.compacts = fail, opt.NumCompactors > 0
 	opt.NumCompactors, opt.ChecksumVerificationMode = 0, options.NoVerification
-	if t.fullSync == nil {
-		t.fullSync = systemFullSync()
+	if t.fullSync == nil && runtime.GOOS == "darwin" {
+		t.fullSync = files.Sync
 	}
 	if t.fullSync != nil && opt.SyncWrites {
 		opt.Logger = logSyncer{Logger: opt.Logger, tree: t, dir: opt.Dir}

@@ -19,11 +19,10 @@ func (t *File) Verify(whole bool) error {
 	if err != nil {
 		return err
 	}
-	blocks := index.Offsets
-	if !whole {
-		blocks = blocksOfOpen(blocks)
+	if whole {
+		return t.check(index.Offsets...)
 	}
-	return t.check(blocks...)
+	return t.check(blocksOfOpen(index.Offsets)...)
 }
 
 // blocksOfOpen returns the blocks of a table that Badger reads when it opens the database, in order.
@@ -52,7 +51,7 @@ func (t *File) Head() (head badgerhook.ValuePointer, version uint64, err error) 
 		return head, 0, err
 	}
 	defer f.Close()
-	index, err := t.indexOf(f)
+	index, err := t.index()
 	if err != nil {
 		return head, 0, err
 	}

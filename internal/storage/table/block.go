@@ -39,7 +39,6 @@ func parseBlock(b []byte) (block, bool) {
 	return block{entries: b[:end-int(size)], offsets: b[end-int(size) : end]}, true
 }
 
-// count returns the number of entries.
 func (b block) count() int { return len(b.offsets) / 4 }
 
 // split returns the parts of entry i.

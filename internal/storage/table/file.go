@@ -92,11 +92,6 @@ func (t *File) index() (*pb.TableIndex, error) {
 		return nil, err
 	}
 	defer f.Close()
-	return t.indexOf(f)
-}
-
-// indexOf is like index, for the open file f.
-func (t *File) indexOf(f *os.File) (*pb.TableIndex, error) {
 	data, _, err := t.indexData(f)
 	if err != nil {
 		return nil, err
@@ -119,36 +114,27 @@ func (t *File) indexData(f *os.File) (data []byte, at int64, err error) {
 		return nil, 0, err
 	}
 	end := info.Size()
-	before := func(n int64) ([]byte, error) {
-		if n > end {
+	// previous reads the length before end, then the part of that length before it, and moves end to that part.
+	previous := func(most int64) ([]byte, error) {
+		if end -= 4; end < 0 {
+			return nil, t.corrupt("its footer has an invalid length")
+		}
+		length, err := t.readAt(f, make([]byte, 4), end)
+		if err != nil {
+			return nil, err
+		}
+		n := int64(y.BytesToU32(length))
+		if n > min(most, end) {
 			return nil, t.corrupt("its footer has an invalid length")
 		}
 		end -= n
 		return t.readAt(f, make([]byte, n), end)
 	}
-	length := func(most int64) (int64, error) {
-		b, err := before(4)
-		if err != nil {
-			return 0, err
-		}
-		n := int64(y.BytesToU32(b))
-		if n > most {
-			return 0, t.corrupt("its footer has an invalid length")
-		}
-		return n, nil
-	}
-	n, err := length(maxChecksumBytes)
+	sum, err := previous(maxChecksumBytes)
 	if err != nil {
 		return nil, 0, err
 	}
-	sum, err := before(n)
-	if err != nil {
-		return nil, 0, err
-	}
-	if n, err = length(end); err != nil {
-		return nil, 0, err
-	}
-	if data, err = before(n); err != nil {
+	if data, err = previous(end); err != nil {
 		return nil, 0, err
 	}
 	if len(data) == 0 || !matches(data, sum) { // zeros would look like an empty index with a valid checksum

@@ -88,12 +88,6 @@ func (all *outlines) forget(id uint64) {
 // and gets of existing keys never need them.
 const filterMisses = 8
 
-// lacks reports whether the bloom filter rules out the key with the given hash.
-func (t *liveTable) lacks(hash uint64) bool {
-	filter := t.filter.Load()
-	return filter != nil && !filter.Has(hash)
-}
-
 // missed notes that a get has not found its key, and loads the bloom filter when that pays. If bounded is set,
 // it loads none beyond the Reader's limit on filters.
 func (t *liveTable) missed(bounded bool) error {

@@ -64,8 +64,11 @@ func (r *Reader) Search(at []byte, recent *Recent) Search {
 // filter; with bounded, only while the Reader's limit on filters allows it.
 func (s *Search) In(t *sst.Table, bounded bool) (v y.ValueStruct, found bool, err error) {
 	live, err := s.reader.openLive(t)
-	if err != nil || live.lacks(s.hash) {
+	if err != nil {
 		return v, false, err
+	}
+	if filter := live.filter.Load(); filter != nil && !filter.Has(s.hash) {
+		return v, false, nil
 	}
 	v, found, err = live.get(s.at, s.buf, s.recent)
 	if !found && err == nil {

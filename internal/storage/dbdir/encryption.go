@@ -5,7 +5,6 @@ import (
 	"crypto/aes"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"time"
@@ -30,18 +29,15 @@ func MasterKey(dir string, keys [][]byte) ([]byte, error) {
 		return nil, nil // DataKeys rejects an encrypted database
 	}
 	path := filepath.Join(dir, badger.KeyRegistryFileName)
-	f, err := os.Open(path)
+	content, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return keys[0], nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open key registry: %w", err)
-	}
-	defer f.Close()
-	head := make([]byte, registryIVBytes+len(registrySanity))
-	if _, err := io.ReadFull(f, head); err != nil && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("read key registry: %w", err)
 	}
+	head := make([]byte, registryIVBytes+len(registrySanity))
+	copy(head, content) // a short file reads as zeros
 	iv, sanity := head[:registryIVBytes], head[registryIVBytes:]
 	if string(sanity) == registrySanity {
 		return nil, fmt.Errorf("%w: the data in %s is not encrypted, but badger.encryption_key_file is set: start the node without "+

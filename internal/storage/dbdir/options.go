@@ -20,10 +20,6 @@ func OnlyThroughTree(opt badger.Options) badger.Options {
 	return opt.WithTableLoadingMode(options.FileIO).WithIndexCacheSize(64 << 10) // without a cache it would keep them all
 }
 
-// tableBytes returns the size of tables for memtables of memTableBytes. It is a little less than memTableBytes, which
-// is usually a power of two. Badger's own builder, which writes restores, would otherwise double its buffer once more.
-func tableBytes(memTableBytes int64) int64 { return memTableBytes - memTableBytes/16 }
-
 // BaseOptions returns the common options for a database in dir whose memtables and tables have memTableBytes. The
 // values come from measurements; callers change those that differ for their database. logger must come from Logger.
 //
@@ -36,7 +32,9 @@ func BaseOptions(dir string, memTableBytes int64, logger badger.Logger) badger.O
 		WithTruncate(true).
 		WithDetectConflicts(false).
 		WithNumVersionsToKeep(1).
-		WithMaxTableSize(tableBytes(memTableBytes)).
+		// A little less than memTableBytes, which is usually a power of two. Badger's own builder, which writes restores,
+		// would otherwise double its buffer once more.
+		WithMaxTableSize(memTableBytes - memTableBytes/16).
 		WithBlockSize(BlockBytes).
 		WithNumMemtables(2).
 		WithNumLevelZeroTables(3).

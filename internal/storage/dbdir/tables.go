@@ -81,11 +81,10 @@ func TableFiles(dir string) (ids map[uint64]bool, vlogs int, err error) {
 		case ".vlog":
 			vlogs++
 		case ".sst":
-			id, err := strconv.ParseUint(strings.TrimSuffix(e.Name(), ".sst"), 10, 64)
-			if err != nil {
-				continue // Badger never creates such a name, and ignores it
+			// Badger never creates a name that is no number, and ignores it.
+			if id, err := strconv.ParseUint(strings.TrimSuffix(e.Name(), ".sst"), 10, 64); err == nil {
+				ids[id] = true
 			}
-			ids[id] = true
 		}
 	}
 	return ids, vlogs, nil

@@ -6,7 +6,6 @@ import (
 	"os"
 
 	badger "github.com/dgraph-io/badger/v2"
-	"github.com/dgraph-io/badger/v2/options"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/tree"
@@ -94,17 +93,19 @@ func (r recovery) open() error {
 		}
 	}
 	ropt.Logger = replayGate{Logger: ropt.Logger, opt: ropt, torn: crashed && !r.strict}
-	lsm, failed := &tree.Tree{PlainUpperLevels: true}, make(chan error, 1)
-	ropt = lsm.Options(ropt, func(err error) {
+	// ended gets the result of Close, or else the first failure of the tree, after which Close never returns.
+	ended := make(chan error, 1)
+	end := func(err error) {
 		select {
-		case failed <- err:
+		case ended <- err:
 		default:
 		}
-	})
+	}
+	lsm := &tree.Tree{PlainUpperLevels: true}
 
 	// Use managed mode for ordinary databases too: there the discard timestamp is zero after an open, so the recovery
 	// open drops no old version.
-	db, err := OpenManaged(ropt)
+	db, err := OpenManaged(lsm.Options(ropt, end))
 	if err != nil {
 		return fmt.Errorf("open: %w", err)
 	}
@@ -117,14 +118,8 @@ func (r recovery) open() error {
 	if serr := db.Sync(); serr != nil && err == nil {
 		err = fmt.Errorf("sync: %w", serr)
 	}
-	closed := make(chan error, 1)
-	go func() { closed <- db.Close() }()
-	var cerr error
-	select {
-	case cerr = <-closed:
-	case cerr = <-failed: // Close never returns then
-	}
-	if cerr != nil && err == nil {
+	go func() { end(db.Close()) }()
+	if cerr := <-ended; cerr != nil && err == nil {
 		err = fmt.Errorf("close: %w", cerr)
 	}
 	return err
@@ -160,7 +155,6 @@ func recoveryOptions(opt badger.Options) (badger.Options, error) {
 
 	opt.ReadOnly = false
 	opt.Truncate = true
-	opt.ChecksumVerificationMode = options.NoVerification
 	return opt, nil
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/dgraph-io/badger/v2/pb"
 	"github.com/dgraph-io/badger/v2/y"
 
+	"github.com/settkv/sett/internal/storage/badgerhook"
 	"github.com/settkv/sett/internal/storage/dbdir"
 )
 
@@ -222,10 +223,10 @@ func checkLogFile(path string, c logCheck) (size int64, err error) {
 // is none.
 func (c logCheck) findCorruption(b []byte) (at int, what string) {
 	at = dbdir.LogHeaderBytes
-	if c.synced && allZero(b[:at]) { // half of the header is random, and it is synced before the first entry
-		return 0, "its header is zeroed"
-	}
 	if c.synced {
+		if allZero(b[:at]) { // half of the header is random, and it is synced before the first entry
+			return 0, "its header is zeroed"
+		}
 		var err error
 		if c.cipher, err = newLogCipher(b, c.keys); err != nil {
 			return 0, err.Error()
@@ -426,8 +427,7 @@ func (c *logCipher) readEntry(b []byte, start int) (e entry) {
 // computing a checksum at every byte. It checks that only flags that are in use are set (deletion, part of a
 // transaction, end of a transaction), and that the key is longer than a timestamp.
 func likelyEntry(b []byte) bool {
-	const flagDelete = 0x01
-	return len(b) > 2 && b[0]&(flagTxn|flagTxnEnd) != 0 && b[0]&^(flagTxn|flagTxnEnd|flagDelete) == 0 &&
+	return len(b) > 2 && b[0]&(flagTxn|flagTxnEnd) != 0 && b[0]&^(flagTxn|flagTxnEnd|badgerhook.DeletedBit) == 0 &&
 		b[1] == 0 && b[2] > stampBytes
 }
 

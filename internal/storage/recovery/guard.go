@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 
 	badger "github.com/dgraph-io/badger/v2"
 	sst "github.com/dgraph-io/badger/v2/table"
 
+	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/storage/dbdir"
 )
 
@@ -82,6 +84,21 @@ func tryTables(opt badger.Options) error {
 			return fmt.Errorf("open %d tables: %w", len(ids), err)
 		}
 		defer f.Close()
+	}
+	return nil
+}
+
+// hideFalseLogs renames the incidental files in dir whose names end in .vlog. Badger would treat them as value logs and
+// fail to open. For example, macOS leaves ._000001.vlog beside 000001.vlog in archives and on file systems without
+// extended attributes.
+func hideFalseLogs(dir string) error {
+	entries, _ := os.ReadDir(dir) // Badger creates a missing directory, and reports other errors
+	for _, e := range entries {
+		if path := filepath.Join(dir, e.Name()); files.Incidental(e.Name()) && filepath.Ext(path) == ".vlog" {
+			if err := os.Rename(path, path+".ignored"); err != nil {
+				return fmt.Errorf("%s is no value log, but its name ends like one; delete it: %w", path, err)
+			}
+		}
 	}
 	return nil
 }

@@ -2,15 +2,12 @@ package recovery
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"math"
 	"os"
 	"path/filepath"
 	"runtime/debug"
-	"strconv"
 	"syscall"
 
 	badger "github.com/dgraph-io/badger/v2"
@@ -19,6 +16,7 @@ import (
 
 	"github.com/settkv/sett/internal/storage/badgerhook"
 	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/table"
 )
 
 const (
@@ -356,99 +354,46 @@ func missingSector(b []byte, from, to int) int {
 
 func allZero(b []byte) bool { return len(bytes.TrimLeft(b, "\x00")) == 0 }
 
-// entryState describes how much of an entry can be read.
-type entryState int
-
-const (
-	entryWhole       entryState = iota
-	entryTruncated              // it continues after the available bytes
-	entryBadChecksum            // it is complete, but its checksum is wrong
-	entryInvalid                // its header has impossible values
-)
-
-// The flags of entries that belong to a transaction.
-const (
-	flagTxn    = 0x40
-	flagTxnEnd = 0x80
-)
-
-// entry describes an entry of a value log. Unless state is entryWhole, the other fields may be wrong.
-type entry struct {
-	state    entryState
-	flags    byte
-	size     int    // with header and checksum
-	keyStart int    // where its key begins
-	keyEnd   int    // where its key ends
-	stamp    uint64 // the timestamp of its transaction; 0 if it belongs to none
+// checkReplayedPart decides whether the error found, which checkLogFile returned for a synced value log, can be
+// ignored. It returns nil if the corruption lies before the start of the replay and the replayed part is intact. Badger
+// reads an earlier entry only if a key still points to it, and verifies it then, so a corrupt entry that was deleted is
+// harmless.
+func checkReplayedPart(opt badger.Options, c logCheck, found error) error {
+	bad, ok := errors.AsType[*logError](found)
+	if !ok || bad.at < dbdir.LogHeaderBytes { // Badger reads the header of every file
+		return found
+	}
+	head, err := storedHead(opt)
+	if err != nil {
+		return errors.Join(found, err)
+	}
+	c.from = int(head.Offset + head.Len)
+	switch first := dbdir.LogPath(opt.Dir, uint64(head.Fid)); {
+	case bad.path < first:
+		return nil
+	case bad.path > first || bad.at >= c.from:
+		return found
+	}
+	_, err = checkLogFile(bad.path, c)
+	return err
 }
 
-// readEntry reads the entry at offset start of the file b. An entry consists of flags (2 bytes), the length of the key,
-// the length of the value and the expiry time as varints, the key, the value, and a CRC-32C. Key and value may be
-// encrypted; the checksum is that of the stored bytes.
-func (c *logCipher) readEntry(b []byte, start int) (e entry) {
-	b = b[start:]
-	var fields [3]uint64
-	at := 2
-	for i := range fields {
-		if at >= len(b) {
-			return entry{state: entryTruncated}
-		}
-		v, n := binary.Uvarint(b[at:])
-		if n < 0 {
-			return entry{state: entryInvalid}
-		}
-		if n == 0 {
-			return entry{state: entryTruncated}
-		}
-		fields[i] = v
-		at += n
+// storedHead returns the last entry of the value log that the tables of a closed database cover. A replay begins after it.
+// It is zero if there are no tables.
+func storedHead(opt badger.Options) (head badgerhook.ValuePointer, err error) {
+	tables, err := table.Named(opt)
+	if err != nil {
+		return head, err
 	}
-	if fields[0] > maxLogKeyBytes || fields[1] > maxLogValueBytes {
-		return entry{state: entryInvalid}
-	}
-	key := at
-	e.flags, e.keyStart, e.keyEnd = b[0], key, key+int(fields[0])
-	end := e.keyEnd + int(fields[1])
-	e.size = end + crc32.Size
-	if e.size > len(b) {
-		e.state = entryTruncated
-		return e
-	}
-	if e.flags&(flagTxn|flagTxnEnd) != 0 && fields[0] >= stampBytes {
-		e.stamp = math.MaxUint64 - binary.BigEndian.Uint64(c.decrypt(b[key:e.keyEnd], start)[e.keyEnd-stampBytes-key:])
-	}
-	if crc32.Checksum(b[:end], y.CastagnoliCrcTable) != binary.BigEndian.Uint32(b[end:]) {
-		e.state = entryBadChecksum
-	}
-	return e
-}
-
-// likelyEntry reports whether b may begin with an entry of a transaction. The search for entries uses it to avoid
-// computing a checksum at every byte. It checks that only flags that are in use are set (deletion, part of a
-// transaction, end of a transaction), and that the key is longer than a timestamp.
-func likelyEntry(b []byte) bool {
-	return len(b) > 2 && b[0]&(flagTxn|flagTxnEnd) != 0 && b[0]&^(flagTxn|flagTxnEnd|badgerhook.DeletedBit) == 0 &&
-		b[1] == 0 && b[2] > stampBytes
-}
-
-// endsTransaction reports whether b ends with the end of a transaction: key, timestamp, the same timestamp in
-// decimal, checksum. It does not depend on the content of the entry's header, which may be corrupt.
-func (c *logCipher) endsTransaction(b []byte) bool {
-	const headerBytes = 5 // all three numbers are small
-	for digits := 1; digits <= 20; digits++ {
-		at := len(b) - crc32.Size - digits - stampBytes - len(endKey)
-		if at < headerBytes {
-			return false
+	var newest uint64
+	for _, t := range tables {
+		found, version, err := t.Head()
+		if err != nil {
+			return head, err
 		}
-		plain := c.decrypt(b[at:len(b)-crc32.Size], at-headerBytes)
-		rest, ok := bytes.CutPrefix(plain, []byte(endKey))
-		if !ok {
-			continue
-		}
-		stamp := math.MaxUint64 - binary.BigEndian.Uint64(rest)
-		if string(rest[stampBytes:]) == strconv.FormatUint(stamp, 10) {
-			return true
+		if version > newest || version == newest && found.Before(head) {
+			head, newest = found, version
 		}
 	}
-	return false
+	return head, nil
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/settkv/sett/peer"
 )
@@ -48,37 +49,40 @@ type meta struct {
 	Nonvoter, Promised, Removed, Started, Waits, Tokens bool
 }
 
-// encode returns the encoded metadata, or an error if it does not fit maxMetaBytes.
-func (m meta) encode() ([]byte, error) {
-	b := []byte{metaVersion}
-	for _, f := range []struct {
-		tag byte
-		v   string
-	}{{tagName, m.Name}, {tagCluster, m.ClusterID}, {tagRaftAddr, m.RaftAddr}, {tagHTTPAddr, m.HTTPAddr}, {tagVersion, m.Version}} {
-		if f.v == "" {
-			continue
-		}
-		b = append(b, f.tag)
-		b = binary.AppendUvarint(b, uint64(len(f.v)))
-		b = append(b, f.v...)
+// texts returns the fields of m that are strings, by tag.
+func (m *meta) texts() map[byte]*string {
+	return map[byte]*string{
+		tagName: &m.Name, tagCluster: &m.ClusterID, tagRaftAddr: &m.RaftAddr, tagHTTPAddr: &m.HTTPAddr,
+		tagVersion: &m.Version, tagEtcdURL: &m.EtcdURL, tagToken: &m.Token,
 	}
+}
+
+// flags returns the fields of m that travel in tagFlags, by bit.
+func (m *meta) flags() map[byte]*bool {
+	return map[byte]*bool{
+		flagNonvoter: &m.Nonvoter, flagPromised: &m.Promised, flagRemoved: &m.Removed,
+		flagStarted: &m.Started, flagWaits: &m.Waits, flagTokens: &m.Tokens,
+	}
+}
+
+// encode returns the encoded metadata, or an error if it does not fit maxMetaBytes. It leaves out empty fields.
+func (m meta) encode() ([]byte, error) {
 	var flags byte
-	for bit, on := range map[byte]bool{flagNonvoter: m.Nonvoter, flagPromised: m.Promised, flagRemoved: m.Removed, flagStarted: m.Started, flagWaits: m.Waits, flagTokens: m.Tokens} {
-		if on {
+	for bit, on := range m.flags() {
+		if *on {
 			flags |= bit
 		}
 	}
-	if flags != 0 {
-		b = append(b, tagFlags, 1, flags)
-	}
-	if m.Expect > 0 {
-		b = append(b, tagExpect, 1, byte(m.Expect))
-	}
-	if m.EtcdURL != "" {
-		b = append(binary.AppendUvarint(append(b, tagEtcdURL), uint64(len(m.EtcdURL))), m.EtcdURL...)
-	}
-	if m.Token != "" {
-		b = append(binary.AppendUvarint(append(b, tagToken), uint64(len(m.Token))), m.Token...)
+	b, texts := []byte{metaVersion}, m.texts()
+	for tag := range byte(math.MaxUint8) {
+		switch text := texts[tag]; {
+		case text != nil && *text != "":
+			b = append(binary.AppendUvarint(append(b, tag), uint64(len(*text))), *text...)
+		case tag == tagFlags && flags != 0:
+			b = append(b, tag, 1, flags)
+		case tag == tagExpect && m.Expect > 0:
+			b = append(b, tag, 1, byte(m.Expect))
+		}
 	}
 	if len(b) > maxMetaBytes {
 		return nil, fmt.Errorf("the node's id, addresses and version take %d bytes of gossip metadata; at most %d fit: shorten the id or the addresses", len(b), maxMetaBytes)
@@ -97,7 +101,7 @@ func decodeMeta(b []byte) (meta, error) {
 	if b[0] != metaVersion {
 		return m, fmt.Errorf("metadata version %d is not known", b[0])
 	}
-	b = b[1:]
+	b, texts := b[1:], m.texts()
 	for last := byte(0); len(b) > 0; {
 		tag := b[0]
 		if tag <= last {
@@ -110,31 +114,17 @@ func decodeMeta(b []byte) (meta, error) {
 		}
 		v := b[1+w : 1+w+int(n)]
 		b = b[1+w+int(n):]
-		switch tag {
-		case tagName:
-			m.Name = string(v)
-		case tagCluster:
-			m.ClusterID = string(v)
-		case tagRaftAddr:
-			m.RaftAddr = string(v)
-		case tagHTTPAddr:
-			m.HTTPAddr = string(v)
-		case tagEtcdURL:
-			m.EtcdURL = string(v)
-		case tagToken:
-			m.Token = string(v)
-		case tagVersion:
-			m.Version = string(v)
-		case tagFlags, tagExpect:
-			if len(v) != 1 {
-				return m, errors.New("metadata field has a wrong size")
+		switch {
+		case texts[tag] != nil:
+			*texts[tag] = string(v)
+		case (tag == tagFlags || tag == tagExpect) && len(v) != 1:
+			return m, errors.New("metadata field has a wrong size")
+		case tag == tagExpect:
+			m.Expect = int(v[0])
+		case tag == tagFlags:
+			for bit, on := range m.flags() {
+				*on = v[0]&bit != 0
 			}
-			if tag == tagExpect {
-				m.Expect = int(v[0])
-				continue
-			}
-			m.Nonvoter, m.Promised, m.Tokens = v[0]&flagNonvoter != 0, v[0]&flagPromised != 0, v[0]&flagTokens != 0
-			m.Removed, m.Started, m.Waits = v[0]&flagRemoved != 0, v[0]&flagStarted != 0, v[0]&flagWaits != 0
 		}
 	}
 	if m.Name == "" {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -222,6 +223,7 @@ func (c *Cluster) onMembership(ctx context.Context, in membershipRequest) (membe
 type request struct {
 	path string
 	body any
+	port *peer.Port // nil means Config.Port
 }
 
 func get(path string) request            { return request{path: path} }
@@ -247,7 +249,7 @@ func (c *Cluster) call(ctx context.Context, to peer.Target, r request, out any) 
 	if err != nil {
 		return err
 	}
-	resp, err := c.cfg.Port.RoundTrip(to, req)
+	resp, err := cmp.Or(r.port, c.cfg.Port).RoundTrip(to, req)
 	if err != nil {
 		return err
 	}

@@ -56,9 +56,8 @@ func (r *reservation) String() string {
 
 // runReservations runs reserve for each server that needs it.
 func (c *Cluster) runReservations(ctx context.Context) {
-	caller := &Cluster{cfg: c.cfg}
-	caller.cfg.Port = c.cfg.Port.Redialing(reserveRetry) // anonymous, because the other node may have formed a cluster
-	defer caller.cfg.Port.Close()
+	port := c.cfg.Port.Redialing(reserveRetry) // anonymous, because the other node may have formed a cluster
+	defer port.Close()
 	var reserving tasks
 	defer reserving.wg.Wait()
 	for sleep.For(ctx, sleep.UntilTick(c.cfg.Timing.Reconcile)) {
@@ -68,7 +67,7 @@ func (c *Cluster) runReservations(ctx context.Context) {
 			}
 			reserving.start(s.ID, func() {
 				for c.needsReservation(s.ID) && sleep.For(ctx, reserveRetry) {
-					c.reserve(ctx, caller, s.ID)
+					c.reserve(ctx, port, s.ID)
 				}
 			})
 		}
@@ -82,9 +81,9 @@ func (c *Cluster) needsReservation(serverID string) bool {
 }
 
 // reserve sends a reservation to the address of a server. It returns when the next one is due, or when the node there stops.
-func (c *Cluster) reserve(ctx context.Context, caller *Cluster, serverID string) {
+func (c *Cluster) reserve(ctx context.Context, port *peer.Port, serverID string) {
 	to := peer.Target{Addr: c.Target(serverID).Addr}
-	conn, err := caller.cfg.Port.Streams(peer.Calls).Dial(ctx, to)
+	conn, err := port.Streams(peer.Calls).Dial(ctx, to)
 	if err != nil {
 		if !isVacant(err) {
 			sleep.For(ctx, reserveEvery)
@@ -93,10 +92,10 @@ func (c *Cluster) reserve(ctx context.Context, caller *Cluster, serverID string)
 	}
 	defer conn.Close()
 	var id identity
-	err = caller.call(ctx, to, post(pathReserve, reservation{
+	err = c.call(ctx, to, request{path: pathReserve, port: port, body: reservation{
 		ClusterID: c.ClusterID(), ClusterName: c.cfg.ClusterName, ServerID: serverID, Name: c.nameOf(serverID), From: c.cfg.Name,
 		HasLeader: c.cfg.Consensus.Leader() != "", Seeds: c.seeds(), AbsentFor: c.gossip.absence(serverID),
-	}), &id)
+	}}, &id)
 	pause := reserveEvery
 	if id.ServerID == serverID || errors.Is(err, kv.ErrNotFound) { // an earlier version does not know the call
 		pause = reserveIdle

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
@@ -23,13 +22,8 @@ func (c *Cluster) noLeader() *kv.Error {
 	return e
 }
 
-// unreachable explains a network error. It returns an error that the node itself reported unchanged.
-func unreachable(addr string, err error) error {
-	if _, reported := errors.AsType[*kv.Error](err); reported {
-		return err
-	}
-	return &kv.Error{Code: kv.CodeConflict, Outcome: kv.OutcomeNotApplied, Err: err,
-		Msg: "the node does not respond at raft address " + addr + " (" + rootCause(err) + "): start it, or check the address"}
+func unknownMember(id string) error {
+	return kv.NotApplied(kv.CodeNotFound, "unknown member %q; `sett members` lists them", id)
 }
 
 type conditionKey struct{}
@@ -41,12 +35,12 @@ func WithCondition(ctx context.Context, check func(context.Context) error) conte
 }
 
 // lockChange waits until no other membership change runs on this node, and then collects
-// the leader's knowledge. The caller must call unlock if err is nil.
-func (c *Cluster) lockChange(ctx context.Context) (w *world, unlock func(), err error) {
+// the leader's knowledge. The caller must call unlockChange if err is nil.
+func (c *Cluster) lockChange(ctx context.Context) (w *world, err error) {
 	select {
 	case c.change <- struct{}{}:
 	case <-ctx.Done():
-		return nil, nil, kv.NotApplied(kv.CodeTimeout, "another membership change is in progress; try again")
+		return nil, kv.NotApplied(kv.CodeTimeout, "another membership change is in progress; try again")
 	}
 	w, err = c.recon.world()
 	if check, ok := ctx.Value(conditionKey{}).(func(context.Context) error); ok && err == nil {
@@ -54,9 +48,14 @@ func (c *Cluster) lockChange(ctx context.Context) (w *world, unlock func(), err 
 	}
 	if err != nil {
 		<-c.change
-		return nil, nil, err
+		return nil, err
 	}
-	return w, func() { <-c.change; c.wakeReconciler() }, nil
+	return w, nil
+}
+
+func (c *Cluster) unlockChange() {
+	<-c.change
+	signal(c.poke)
 }
 
 // AddMember adds the node that responds at spec.RaftAddr; leader only. It returns once the
@@ -68,11 +67,11 @@ func (c *Cluster) AddMember(ctx context.Context, spec kv.MemberSpec) (m kv.Membe
 	if spec.ID == "" || spec.RaftAddr == "" || spec.HTTPAddr == "" {
 		return m, false, kv.NotApplied(kv.CodeInvalidArgument, "id, raft_addr and http_addr are required")
 	}
-	w, unlock, err := c.lockChange(ctx)
+	w, err := c.lockChange(ctx)
 	if err != nil {
 		return m, false, err
 	}
-	defer unlock()
+	defer c.unlockChange()
 	id, err := c.askIdentity(ctx, peer.Target{Addr: spec.RaftAddr})
 	if err != nil {
 		return m, false, err
@@ -118,33 +117,31 @@ func (c *Cluster) probe() {
 	}
 }
 
-// lockRemoval is lockChange for a removal or a demotion. It also finds the server with the
-// name or server id id; ok is false if there is none.
+// lockRemoval is lockChange for a removal or a demotion of the server with the name or server id id.
 //
 // Invariant (quorum guard): the change must leave a quorum of live voters. Here a voter
 // counts as live only if it responded to a message sent after the administrator's request.
 // Otherwise a voter that died a second ago would count, and the change could cost the
 // quorum. lockRemoval retries the check until every voter had time to respond. A new leader
 // waits longer, because it may have to connect to the voters first.
-func (c *Cluster) lockRemoval(ctx context.Context, id string, force bool) (w *world, s kv.Server, ok bool, unlock func(), err error) {
+func (c *Cluster) lockRemoval(ctx context.Context, id string, force bool) (*world, error) {
 	asked := time.Now()
 	c.probe()
 	for {
-		if w, unlock, err = c.lockChange(ctx); err != nil {
-			return nil, kv.Server{}, false, nil, err
+		w, err := c.lockChange(ctx)
+		if err != nil {
+			return nil, err
 		}
-		if s, ok = w.byName(id); !ok {
-			return w, s, false, unlock, nil
-		}
+		s, _ := w.byName(id) // the guard lets a server pass that does not exist
 		hopeless := w.checkQuorumWithout(s.ID, force) != nil && w.now.Sub(w.readySince) > w.liveWithin
 		w.askedAt = asked
 		if err = w.checkQuorumWithout(s.ID, force); err == nil {
-			return w, s, true, unlock, nil
+			return w, nil
 		}
-		unlock()
+		c.unlockChange()
 		waited := w.now.Sub(asked) > w.liveWithin/3 && w.now.Sub(w.readySince) > w.liveWithin
 		if hopeless || waited || !sleep.For(ctx, c.cfg.Timing.Reconcile/10) {
-			return nil, kv.Server{}, false, nil, err
+			return nil, err
 		}
 	}
 }
@@ -155,16 +152,16 @@ func (c *Cluster) lockRemoval(ctx context.Context, id string, force bool) (w *wo
 // removes itself transfers leadership first, and fails with kv.ErrNoLeader: the new leader must be asked.
 // Without force RemoveMember refuses a removal that would leave no quorum of live voters.
 func (c *Cluster) RemoveMember(ctx context.Context, id string, force bool) error {
-	w, s, ok, unlock, err := c.lockRemoval(ctx, id, force)
+	w, err := c.lockRemoval(ctx, id, force)
 	if err != nil {
 		return err
 	}
-	defer unlock()
+	defer c.unlockChange()
+	s, ok := w.byName(id)
 	if !ok {
 		return c.removeAbsent(ctx, w, id)
 	}
-	c.warnForced(w, s, force)
-	if s.ID == w.self && c.transferToAny(ctx, w) {
+	if moved := c.prepareRemoval(ctx, w, s, force); moved {
 		return leadershipMoved()
 	}
 	if err := c.removeServer(ctx, w, s, byAdmin); err != nil {
@@ -193,17 +190,27 @@ func (c *Cluster) removeAbsent(ctx context.Context, w *world, id string) error {
 		}
 	}
 	if !known {
-		return kv.NotApplied(kv.CodeNotFound, "unknown member %q; `sett members` lists them", id)
+		return unknownMember(id)
 	}
 	return nil
 }
 
-// warnForced logs a change that the quorum guard would have refused without force.
-func (c *Cluster) warnForced(w *world, s kv.Server, force bool) {
+// prepareRemoval logs a removal or demotion of s that the quorum guard would have refused without force. If s is this
+// leader, it transfers leadership to any voter. moved is false if that fails or if no other voter is live. The leader
+// then makes the change itself: Raft allows a leader to remove itself, and it steps down afterwards.
+func (c *Cluster) prepareRemoval(ctx context.Context, w *world, s kv.Server, force bool) (moved bool) {
+	total, live := w.voters(s.ID)
 	if force && w.checkQuorumWithout(s.ID, false) != nil {
-		total, live := w.voters(s.ID)
 		c.log.Warn("quorum guard overridden by force", "node", w.name(s.ID), "server", s.ID, "voters", total, "live", live)
 	}
+	if s.ID != w.self || live == 0 {
+		return false
+	}
+	err := c.cfg.Consensus.Transfer(ctx, "")
+	if err != nil {
+		c.log.Warn("leadership not handed over", "error", err)
+	}
+	return err == nil
 }
 
 // Promote makes a nonvoter a voter; leader only. It waits until the server has caught up,
@@ -226,14 +233,14 @@ func (c *Cluster) Promote(ctx context.Context, id string) (kv.Member, error) {
 // promote makes a server a voter if it has caught up. It updates the server's record only afterwards. In the other
 // order, the reconciler would promote the server later even if this request had failed.
 func (c *Cluster) promote(ctx context.Context, id string) (serverID string, done bool, err error) {
-	w, unlock, err := c.lockChange(ctx)
+	w, err := c.lockChange(ctx)
 	if err != nil {
 		return "", false, err
 	}
-	defer unlock()
+	defer c.unlockChange()
 	s, ok := w.byName(id)
 	if !ok {
-		return "", false, kv.NotApplied(kv.CodeNotFound, "unknown member %q; `sett members` lists them", id)
+		return "", false, unknownMember(id)
 	}
 	if !s.Voter {
 		if !w.isCaughtUp(s.ID) {
@@ -253,11 +260,10 @@ func (c *Cluster) promote(ctx context.Context, id string) (serverID string, done
 // not undo an administrator's promotion or demotion.
 func (c *Cluster) recordNonvoter(ctx context.Context, w *world, serverID string, stay bool) error {
 	r, ok := w.records[serverID]
-	if ok && r.Nonvoter == stay {
-		return nil
-	}
 	if !ok {
 		r = c.describe(serverID)
+	} else if r.Nonvoter == stay {
+		return nil
 	}
 	r.Nonvoter, r.Removed = stay, false
 	return c.cfg.Directory.PutRecord(ctx, r)
@@ -266,16 +272,16 @@ func (c *Cluster) recordNonvoter(ctx context.Context, w *world, serverID string,
 // Demote makes a voter a permanent nonvoter; leader only. As with RemoveMember, the quorum
 // guard may reject it. To demote itself, the leader transfers leadership; the caller retries on the new leader.
 func (c *Cluster) Demote(ctx context.Context, id string, force bool) (kv.Member, error) {
-	w, s, ok, unlock, err := c.lockRemoval(ctx, id, force)
+	w, err := c.lockRemoval(ctx, id, force)
 	if err != nil {
 		return kv.Member{}, err
 	}
-	defer unlock()
+	defer c.unlockChange()
+	s, ok := w.byName(id)
 	if !ok {
-		return kv.Member{}, kv.NotApplied(kv.CodeNotFound, "unknown member %q; `sett members` lists them", id)
+		return kv.Member{}, unknownMember(id)
 	}
-	c.warnForced(w, s, force)
-	if s.ID == w.self && c.transferToAny(ctx, w) {
+	if moved := c.prepareRemoval(ctx, w, s, force); moved {
 		return kv.Member{}, leadershipMoved()
 	}
 	if err := c.recordNonvoter(ctx, w, s.ID, true); err != nil {
@@ -293,17 +299,17 @@ func (c *Cluster) Demote(ctx context.Context, id string, force bool) (kv.Member,
 // It returns the new leader's name once that node leads. If another server than to has become
 // the leader, it fails with kv.ErrNoLeader: that server must be asked.
 func (c *Cluster) Transfer(ctx context.Context, to string) (leader string, err error) {
-	w, unlock, err := c.lockChange(ctx)
+	w, err := c.lockChange(ctx)
 	if err != nil {
 		return "", err
 	}
-	defer unlock()
+	defer c.unlockChange()
 	serverID := ""
 	if to != "" {
 		s, ok := w.byName(to)
 		switch {
 		case !ok:
-			return "", kv.NotApplied(kv.CodeNotFound, "unknown member %q; `sett members` lists them", to)
+			return "", unknownMember(to)
 		case s.ID == w.self:
 			return c.cfg.Name, nil
 		case !s.Voter:
@@ -323,20 +329,6 @@ func (c *Cluster) Transfer(ctx context.Context, to string) (leader string, err e
 		return "", leadershipMoved() // another server has won the election
 	}
 	return next.ID, err
-}
-
-// transferToAny transfers leadership to any voter. It returns false if that fails or if no other
-// voter is live. The leader then makes the change itself: Raft allows a leader to remove
-// itself, and it steps down afterwards.
-func (c *Cluster) transferToAny(ctx context.Context, w *world) bool {
-	if _, live := w.voters(w.self); live == 0 {
-		return false
-	}
-	err := c.cfg.Consensus.Transfer(ctx, "")
-	if err != nil {
-		c.log.Warn("leadership not handed over", "error", err)
-	}
-	return err == nil
 }
 
 // leadershipMoved is the error of a request that this server's successor must execute. The caller retries it there.

@@ -12,9 +12,6 @@ import (
 	"github.com/settkv/sett/internal/base/sleep"
 )
 
-// lookupFunc resolves a host name.
-type lookupFunc func(ctx context.Context, host string) ([]netip.Addr, error)
-
 // lookup returns the IP addresses of host, at least one, with those of IPv4 first. An empty host is the wildcard.
 func (g *gossip) lookup(ctx context.Context, host string) (ips []netip.Addr, err error) {
 	switch ip, notIP := netip.ParseAddr(host); {

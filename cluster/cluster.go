@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -166,7 +168,7 @@ type Config struct {
 	// replace the member of its name in a cluster with a leader. It must not block.
 	Rejoin func(clusterID string)
 
-	lookup lookupFunc // replaces DNS in tests
+	lookup func(ctx context.Context, host string) ([]netip.Addr, error) // replaces DNS in tests
 }
 
 // Cluster is one node's part in membership. Its methods are safe for concurrent use.
@@ -304,12 +306,8 @@ func (c *Cluster) Resolve(serverID string) (addr string, ok bool) {
 	if p, ok := c.gossip.peer(serverID); ok && p.RaftAddr != "" {
 		return p.RaftAddr, true
 	}
-	for _, s := range c.cfg.Consensus.Configuration() {
-		if s.ID == serverID && s.Addr != "" {
-			return s.Addr, true
-		}
-	}
-	return "", false
+	s, _ := c.server(serverID)
+	return s.Addr, s.Addr != ""
 }
 
 // Target returns the server with its Raft address, for a call to it. The address is "" if it is unknown.
@@ -331,8 +329,6 @@ func (c *Cluster) Leader() (l kv.LeaderInfo, ok bool) {
 // LeaderChanged returns a channel that is closed when another server leads, or none is known any more. Call
 // it before Leader, so that no change is missed.
 func (c *Cluster) LeaderChanged() <-chan struct{} { return c.cfg.Consensus.LeaderChanged() }
-
-func (c *Cluster) wakeReconciler() { signal(c.poke) }
 
 // signal sends to ch, unless that would block.
 func signal(ch chan<- struct{}) {
@@ -368,4 +364,12 @@ func (c *Cluster) describe(serverID string) kv.MemberRecord {
 // jitter returns d ± 25 %.
 func jitter(d time.Duration) time.Duration {
 	return d*3/4 + rand.N(d/2+1)
+}
+
+// find returns the first element of list that matches.
+func find[T any](list []T, match func(T) bool) (found T, ok bool) {
+	if i := slices.IndexFunc(list, match); i >= 0 {
+		return list[i], true
+	}
+	return found, false
 }

@@ -52,11 +52,10 @@ func (c *Cluster) examine(ctx context.Context, s kv.Server) finding {
 		}
 		return f
 	}
-	asker := &Cluster{cfg: c.cfg}
-	asker.cfg.Port = c.cfg.Port.Anonymous()
-	defer asker.cfg.Port.Close()
+	port := c.cfg.Port.Anonymous()
+	defer port.Close()
 	var id identity
-	err := asker.call(ctx, peer.Target{Addr: c.Target(s.ID).Addr}, get(pathIdentity), &id)
+	err := c.call(ctx, peer.Target{Addr: c.Target(s.ID).Addr}, request{path: pathIdentity, port: port}, &id)
 	say := func(remedy, format string, args ...any) finding {
 		f.cause, f.remedy = f.name+" "+fmt.Sprintf(format, args...), remedy
 		return f
@@ -66,8 +65,10 @@ func (c *Cluster) examine(ctx context.Context, s kv.Server) finding {
 		return say(sameSecret, "and %s don't have the same cluster-secret", c.cfg.Name)
 	case err != nil && closedAtOnce(err): // the handshake ends so if only one of the two has a secret
 		return say(compareSecrets, "closes the connections of %s, as a node with another cluster-secret does", c.cfg.Name)
+	case errors.Is(err, context.DeadlineExceeded):
+		return say(startIt, "does not respond to %s (timed out)", c.cfg.Name)
 	case err != nil:
-		return say(startIt, "does not respond to %s (%s)", c.cfg.Name, dialCause(err))
+		return say(startIt, "does not respond to %s (%s)", c.cfg.Name, rootCause(err))
 	case id.ClusterID != "" && id.ClusterID != c.ClusterID():
 		if f.cluster, f.recovered = id.ClusterID, id.ServerID == s.ID; f.recovered {
 			return say("two clusters may accept writes, so stop the nodes of the one that you don't want, and let them join the other with empty data directories",
@@ -82,14 +83,6 @@ func (c *Cluster) examine(ctx context.Context, s kv.Server) finding {
 		return say("mount the volume of "+f.name+" if that is missing, or wait until a leader replaces the old server", "runs without its data, so it can't vote")
 	}
 	return say(startIt, "is not at its address, where node %s responds", id.ID)
-}
-
-// dialCause returns the cause of a failed call in a few words.
-func dialCause(err error) string {
-	if errors.Is(err, context.DeadlineExceeded) {
-		return "timed out"
-	}
-	return rootCause(err)
 }
 
 // closedAtOnce reports whether the other side accepted a connection and closed it without a response. Gossip's errors keep only the
@@ -185,7 +178,7 @@ func (c *Cluster) Diagnose(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, ReportTimeout)
 	defer cancel()
-	findings := inParallel(c.cfg.Consensus.Configuration(), func(s kv.Server) finding { return c.examine(ctx, s) })
+	findings := forEachServer(ctx, c, c.examine)
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return
 	}

@@ -32,7 +32,7 @@ func (c *Cluster) leaderlessQuorum(ctx context.Context) bool {
 		if _, seen := c.gossip.peer(s.ID); !s.Voter || !seen && s.ID != c.cfg.ServerID {
 			return ""
 		}
-		st, _ := c.askStatus(ctx, s.ID) // without a response there is no role
+		st, _ := c.askStatus(ctx, s.ID, statusTimeout) // without a response there is no role
 		return st.Role
 	})
 	roles = slices.DeleteFunc(roles, func(role string) bool { return role == "" })

@@ -84,12 +84,7 @@ type view struct {
 
 // formed returns a peer that belongs to a cluster, if there is one.
 func (v view) formed() (sighting, bool) {
-	for _, p := range v.peers {
-		if p.ClusterID != "" {
-			return p, true
-		}
-	}
-	return sighting{}, false
+	return find(v.peers, func(p sighting) bool { return p.ClusterID != "" })
 }
 
 // Intervals of formation. Safety does not depend on them.

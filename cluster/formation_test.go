@@ -21,6 +21,17 @@ type simDisk struct {
 	armed int // 0: no crash, 1: before the write, 2: after it
 }
 
+func (d *durable) clone() *durable {
+	n := *d
+	n.Founders, n.Seeds = slices.Clone(d.Founders), slices.Clone(d.Seeds)
+	if d.Promise != nil {
+		p := *d.Promise
+		p.Founders = slices.Clone(p.Founders)
+		n.Promise = &p
+	}
+	return &n
+}
+
 func (s *simDisk) load() *durable { return s.d }
 
 func (s *simDisk) update(fn func(*durable) error) error {

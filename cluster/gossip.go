@@ -377,7 +377,7 @@ func (g *gossip) notice(n *memberlist.Node, msg string) {
 		g.redirect(p, was)
 		g.c.log.Info(msg, "node", p.Name, "server", p.ServerID, "addr", p.GossipAddr)
 	}
-	g.c.wakeReconciler()
+	signal(g.c.poke)
 }
 
 // NotifyLeave implements memberlist.EventDelegate. It changes only the table of peers.

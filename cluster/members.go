@@ -41,20 +41,14 @@ func (c *Cluster) EtcdURL(serverID string) string {
 	return c.gossip.last[serverID].EtcdURL
 }
 
-// forEachServer calls fn for all servers of the Raft configuration at the same time, for at most statusTimeout, and
-// returns the results.
+// forEachServer calls fn for all servers of the Raft configuration at the same time, and returns the results in their
+// order.
 func forEachServer[T any](ctx context.Context, c *Cluster, fn func(context.Context, kv.Server) T) []T {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	return inParallel(c.cfg.Consensus.Configuration(), func(s kv.Server) T { return fn(ctx, s) })
-}
-
-// inParallel calls fn for all servers at the same time, and returns the results in their order.
-func inParallel[T any](servers []kv.Server, fn func(kv.Server) T) []T {
+	servers := c.cfg.Consensus.Configuration()
 	out := make([]T, len(servers))
 	var wg sync.WaitGroup
 	for i, s := range servers {
-		wg.Go(func() { out[i] = fn(s) })
+		wg.Go(func() { out[i] = fn(ctx, s) })
 	}
 	wg.Wait()
 	return out
@@ -76,7 +70,7 @@ type ServerStatus struct {
 // half a second.
 func (c *Cluster) Statuses(ctx context.Context) []ServerStatus {
 	return forEachServer(ctx, c, func(ctx context.Context, s kv.Server) ServerStatus {
-		st, err := c.askStatus(ctx, s.ID)
+		st, err := c.askStatus(ctx, s.ID, statusTimeout)
 		contact, known := c.cfg.Consensus.LastContact(s.ID)
 		return ServerStatus{
 			ServerID: s.ID, Name: c.nameOf(s.ID), Voter: s.Voter, Answered: err == nil, Status: st,
@@ -85,10 +79,12 @@ func (c *Cluster) Statuses(ctx context.Context) []ServerStatus {
 	})
 }
 
-func (c *Cluster) askStatus(ctx context.Context, serverID string) (st Status, err error) {
+func (c *Cluster) askStatus(ctx context.Context, serverID string, timeout time.Duration) (st Status, err error) {
 	if serverID == c.cfg.ServerID {
 		return c.ownStatus(), nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	err = c.call(ctx, c.Target(serverID), get(pathStatus), &st)
 	return st, err
 }
@@ -115,12 +111,8 @@ func RoomForGrowth(servers []ServerStatus) bool {
 
 // member returns one server of the Raft configuration, with its status.
 func (c *Cluster) member(ctx context.Context, serverID string) (kv.Member, error) {
-	for _, s := range c.cfg.Consensus.Configuration() {
-		if s.ID == serverID {
-			ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-			defer cancel()
-			return c.describeMember(ctx, s), nil
-		}
+	if s, ok := c.server(serverID); ok {
+		return c.describeMember(ctx, s), nil
 	}
 	return kv.Member{}, kv.Errorf(kv.CodeNotFound, "server %s is not a member any more", serverID)
 }
@@ -133,17 +125,12 @@ func (c *Cluster) describeMember(ctx context.Context, s kv.Server) kv.Member {
 		LastContactMS: -1,
 	}
 	commit := cons.CommitIndex()
-	if s.ID == c.cfg.ServerID {
-		st := c.ownStatus()
-		m.State, m.LastContactMS, m.AppliedIndex, m.Version, m.Install = kv.StateAlive, 0, st.AppliedIndex, st.Version, st.Install
-		m.Role = c.roleOf(s.ID, st.Role)
-		m.Lag = behind(commit, m.AppliedIndex)
-		return m
-	}
 	p, seen := c.gossip.peer(s.ID)
 	contact, known := cons.LastContact(s.ID)
 	recent := known && time.Since(contact) <= c.cfg.Timing.LiveWithin
-	if known && c.IsLeader() {
+	if s.ID == c.cfg.ServerID {
+		seen, recent, m.LastContactMS = true, true, 0
+	} else if known && c.IsLeader() {
 		m.LastContactMS = max(time.Since(contact).Milliseconds(), 0)
 	}
 	m.State, m.Version = memberState(seen, recent, c.IsLeader()), p.Version
@@ -154,7 +141,7 @@ func (c *Cluster) describeMember(ctx context.Context, s kv.Server) kv.Member {
 	var st Status
 	if seen || recent {
 		var err error
-		if st, err = c.askStatus(ctx, s.ID); err == nil {
+		if st, err = c.askStatus(ctx, s.ID, statusTimeout); err == nil {
 			m.AppliedIndex, m.Version, m.Install = st.AppliedIndex, st.Version, st.Install
 			m.Lag = behind(commit, st.AppliedIndex)
 		}
@@ -194,8 +181,13 @@ func (c *Cluster) voters() []kv.Server {
 	return slices.DeleteFunc(slices.Clone(c.cfg.Consensus.Configuration()), func(s kv.Server) bool { return !s.Voter })
 }
 
+func (c *Cluster) server(serverID string) (kv.Server, bool) {
+	return find(c.cfg.Consensus.Configuration(), func(s kv.Server) bool { return s.ID == serverID })
+}
+
 func (c *Cluster) inConfiguration(serverID string) bool {
-	return slices.ContainsFunc(c.cfg.Consensus.Configuration(), func(s kv.Server) bool { return s.ID == serverID })
+	_, ok := c.server(serverID)
+	return ok
 }
 
 const (

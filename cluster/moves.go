@@ -177,10 +177,8 @@ func (g *gossip) ping(server, addr string) bool {
 func (g *gossip) twin(ctx context.Context) (identity, bool) {
 	cfg := &g.c.cfg
 	var places []place
-	for _, s := range cfg.Consensus.Configuration() {
-		if s.ID == cfg.ServerID && s.Addr != cfg.RaftAddr {
-			places = append(places, place{raft: s.Addr})
-		}
+	if s, ok := g.c.server(cfg.ServerID); ok && s.Addr != cfg.RaftAddr {
+		places = append(places, place{raft: s.Addr})
 	}
 	g.mu.RLock()
 	for m, state := range g.moves {

@@ -56,14 +56,7 @@ func (w *world) silence(id string) time.Duration {
 }
 
 func (w *world) server(id string) (kv.Server, bool) {
-	return w.find(func(s kv.Server) bool { return s.ID == id })
-}
-
-func (w *world) find(match func(kv.Server) bool) (kv.Server, bool) {
-	if i := slices.IndexFunc(w.servers, match); i >= 0 {
-		return w.servers[i], true
-	}
-	return kv.Server{}, false
+	return find(w.servers, func(s kv.Server) bool { return s.ID == id })
 }
 
 // name returns the name of a server, or "" if it is unknown.
@@ -79,7 +72,7 @@ func (w *world) name(id string) string {
 
 // byName finds a server by its name or by its server id.
 func (w *world) byName(name string) (kv.Server, bool) {
-	if s, ok := w.find(func(s kv.Server) bool { return w.name(s.ID) == name }); ok {
+	if s, ok := find(w.servers, func(s kv.Server) bool { return w.name(s.ID) == name }); ok {
 		return s, true
 	}
 	return w.server(name)
@@ -132,7 +125,7 @@ func (w *world) isCaughtUp(id string) bool {
 
 // catchingUp returns a live nonvoter that will become a voter.
 func (w *world) catchingUp() (string, bool) {
-	s, ok := w.find(func(s kv.Server) bool { return !s.Voter && !w.records[s.ID].Nonvoter && w.live(s.ID) })
+	s, ok := find(w.servers, func(s kv.Server) bool { return !s.Voter && !w.records[s.ID].Nonvoter && w.live(s.ID) })
 	return s.ID, ok
 }
 
@@ -282,7 +275,7 @@ func (w *world) newcomers() (changes, notes []step) {
 
 // usesAddr finds the server with a Raft address, ignoring the server except.
 func (w *world) usesAddr(addr, except string) (kv.Server, bool) {
-	return w.find(func(s kv.Server) bool { return s.Addr == addr && s.ID != except })
+	return find(w.servers, func(s kv.Server) bool { return s.Addr == addr && s.ID != except })
 }
 
 // respell returns the same address with a zero before its port. Raft rejects two servers with the same address string.

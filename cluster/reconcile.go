@@ -159,13 +159,11 @@ func (r *reconciler) exec(ctx context.Context, w *world, s step) error {
 		return c.cfg.Directory.PutRecord(ctx, s.record)
 	case stepTell:
 		r.tell(ctx, s.peer, pathRemoved, removedRequest{From: w.self})
-		return nil
 	case stepRefuse:
 		if s.clash && c.warn.Allow("clash "+s.peer.ServerID) {
 			c.log.Warn("new server refused", "node", s.peer.Name, "server", s.peer.ServerID, "why", s.reason)
 		}
 		r.tell(ctx, s.peer, pathRefused, refusedRequest{Reason: s.reason})
-		return nil
 	case stepAddress:
 		// Gossip may be outdated, so the server itself must confirm its address.
 		id, err := c.askIdentity(ctx, s.peer.target())
@@ -293,7 +291,21 @@ func (c *Cluster) addServer(ctx context.Context, id identity, how admission) err
 	if err := c.askToAdopt(ctx, id, how); err != nil {
 		return err
 	}
-	return interrupted(c.addRecordedNonvoter(ctx, id, how), id)
+	rec := kv.MemberRecord{ServerID: id.ServerID, ID: id.ID, HTTPAddr: id.HTTPAddr, GossipAddr: id.GossipAddr, Nonvoter: how.nonvoter}
+	if old, ok := c.cfg.Directory.Record(id.ServerID); !ok || old != rec {
+		if err := c.cfg.Directory.PutRecord(ctx, rec); err != nil {
+			return interrupted(err, id)
+		}
+	}
+	c.recon.mu.Lock()
+	delete(c.recon.removing, id.ServerID)
+	c.recon.mu.Unlock()
+	why := "it has joined"
+	if how.rejoin {
+		why = byAdmin
+	}
+	err := c.cfg.Consensus.AddNonvoter(ctx, id.ServerID, id.RaftAddr)
+	return interrupted(c.logChange(memberAdded, kv.Server{ID: id.ServerID, Addr: id.RaftAddr}, why, err), id)
 }
 
 // askToAdopt makes a node store the id of this cluster.
@@ -314,25 +326,6 @@ func interrupted(err error, id identity) error {
 	}
 	return kv.Unknown(err,
 		"adding %s was interrupted, and it may still become a member; retry the request, which is safe", id.ID)
-}
-
-// addRecordedNonvoter makes a server that has adopted the cluster id a member.
-func (c *Cluster) addRecordedNonvoter(ctx context.Context, id identity, how admission) error {
-	rec := kv.MemberRecord{ServerID: id.ServerID, ID: id.ID, HTTPAddr: id.HTTPAddr, GossipAddr: id.GossipAddr, Nonvoter: how.nonvoter}
-	if old, ok := c.cfg.Directory.Record(id.ServerID); !ok || old != rec {
-		if err := c.cfg.Directory.PutRecord(ctx, rec); err != nil {
-			return err
-		}
-	}
-	c.recon.mu.Lock()
-	delete(c.recon.removing, id.ServerID)
-	c.recon.mu.Unlock()
-	why := "it has joined"
-	if how.rejoin {
-		why = byAdmin
-	}
-	err := c.cfg.Consensus.AddNonvoter(ctx, id.ServerID, id.RaftAddr)
-	return c.logChange(memberAdded, kv.Server{ID: id.ServerID, Addr: id.RaftAddr}, why, err)
 }
 
 // replace removes a lost server after its successor has adopted the cluster id. A later step adds the successor.
@@ -384,19 +377,21 @@ func (c *Cluster) seeds() []string {
 // node that can't be a member of this cluster.
 func (c *Cluster) askIdentity(ctx context.Context, to peer.Target) (identity, error) {
 	var id identity
-	if err := c.call(ctx, to, get(pathIdentity), &id); err != nil {
-		return id, unreachable(to.Addr, err)
-	}
-	if id.ServerID == "" || id.ID == "" || id.RaftAddr == "" || to.Server != "" && id.ServerID != to.Server {
+	err := c.call(ctx, to, get(pathIdentity), &id)
+	switch _, reported := errors.AsType[*kv.Error](err); {
+	case reported:
+		return id, err
+	case err != nil:
+		return id, &kv.Error{Code: kv.CodeConflict, Outcome: kv.OutcomeNotApplied, Err: err,
+			Msg: "the node does not respond at raft address " + to.Addr + " (" + rootCause(err) +
+				"): start it, or check the address"}
+	case id.ServerID == "" || id.ID == "" || id.RaftAddr == "" || to.Server != "" && id.ServerID != to.Server:
 		return id, kv.NotApplied(kv.CodeConflict, "another node responds at %s", to.Addr)
-	}
-	if id.ClusterName != c.cfg.ClusterName {
+	case id.ClusterName != c.cfg.ClusterName:
 		return id, kv.NotApplied(kv.CodeConflict, "%s is for a cluster named %q, this is %q", id.ID, id.ClusterName, c.cfg.ClusterName)
-	}
-	if id.ClusterID != "" && id.ClusterID != c.ClusterID() {
+	case id.ClusterID != "" && id.ClusterID != c.ClusterID():
 		return id, kv.NotApplied(kv.CodeConflict, "%s belongs to another cluster, %s", id.ID, id.ClusterID)
-	}
-	if id.Promise != nil && id.Promise.ClusterID != c.ClusterID() {
+	case id.Promise != nil && id.Promise.ClusterID != c.ClusterID():
 		return id, kv.NotApplied(kv.CodeConflict, "%s %s", id.ID, promiseAdvice(id.Promise))
 	}
 	return id, nil

@@ -34,7 +34,7 @@ func (c *Cluster) onReport(context.Context, empty) (Report, error) {
 // Reports asks every server of the Raft configuration for its report, and returns them ordered by name. It waits until ctx
 // ends for servers that don't respond.
 func (c *Cluster) Reports(ctx context.Context) []kv.NodeReport {
-	out := inParallel(c.cfg.Consensus.Configuration(), func(s kv.Server) kv.NodeReport { return c.askReport(ctx, s) })
+	out := forEachServer(ctx, c, c.askReport)
 	if c.cfg.Consensus.Leader() == "" {
 		// The cluster may have been replaced. Starting a missing voter could then give the old cluster a quorum again,
 		// so the advice must warn of that.
@@ -66,7 +66,7 @@ func (c *Cluster) askReport(ctx context.Context, s kv.Server) kv.NodeReport {
 		return n
 	}
 	if errors.Is(err, kv.ErrNotFound) { // an older version
-		if st, err := c.askStatus(ctx, s.ID); err == nil {
+		if st, err := c.askStatus(ctx, s.ID, c.cfg.Timing.Call); err == nil {
 			n.Checks = []kv.Check{DiskCheck(st.DiskFull)}
 			return n
 		}

@@ -50,10 +50,9 @@ func (p *promise) proposer() founder { return findFounder(p.Founders, p.Proposer
 
 // findFounder returns the founder with a server id. If there is none, only ID is set in the result.
 func findFounder(founders []founder, id string) founder {
-	if i := slices.IndexFunc(founders, func(f founder) bool { return f.ID == id }); i >= 0 {
-		return founders[i]
-	}
-	return founder{ID: id}
+	f, _ := find(founders, func(f founder) bool { return f.ID == id })
+	f.ID = id
+	return f
 }
 
 // durable is the content of cluster.json. A published value is immutable; update replaces it.
@@ -170,11 +169,12 @@ func (s *State) ReplaceClusterID(clusterID string) error {
 func (s *State) load() *durable { return s.cur.Load() }
 
 // update runs fn on a copy, writes the copy to stable storage and then publishes it. If fn or
-// the write fails, the state stays unchanged. Unchanged content is not written.
+// the write fails, the state stays unchanged. Unchanged content is not written. The copy is shallow: fn may
+// replace the slices and the promise, but must not change their content.
 func (s *State) update(fn func(d *durable) error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	next := s.load().clone()
+	next := new(*s.load())
 	if err := fn(next); err != nil {
 		return err
 	}
@@ -188,17 +188,6 @@ func (s *State) update(fn func(d *durable) error) error {
 	return nil
 }
 
-func (d *durable) clone() *durable {
-	n := *d
-	n.Founders, n.Seeds = slices.Clone(d.Founders), slices.Clone(d.Seeds)
-	if d.Promise != nil {
-		p := *d.Promise
-		p.Founders = slices.Clone(p.Founders)
-		n.Promise = &p
-	}
-	return &n
-}
-
 // stateEnvelope keeps the exact bytes of the body, because the checksum covers them.
 type stateEnvelope struct {
 	Magic   string          `json:"magic"`
@@ -208,15 +197,10 @@ type stateEnvelope struct {
 }
 
 func encodeState(d *durable) []byte {
-	body, err := json.Marshal(d)
-	if err != nil {
-		panic(fmt.Sprintf("encode cluster state: %v", err)) // unreachable: durable has plain fields only
-	}
+	body, _ := json.Marshal(d) // neither call can fail, because both types have only plain fields
 	sum := sha256.Sum256(body)
-	out, err := json.Marshal(stateEnvelope{Magic: stateMagic, Version: stateVersion, SHA256: hex.EncodeToString(sum[:]), Body: body})
-	if err != nil {
-		panic(fmt.Sprintf("encode cluster state: %v", err))
-	}
+	e := stateEnvelope{Magic: stateMagic, Version: stateVersion, SHA256: hex.EncodeToString(sum[:]), Body: body}
+	out, _ := json.Marshal(e)
 	return append(out, '\n')
 }
 

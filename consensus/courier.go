@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,22 +21,18 @@ type courier struct {
 
 	told    atomic.Uint64 // the highest commit index in a message to the server
 	awaited atomic.Uint64 // the highest index for which a reader on the server has waited
-}
 
-// couriers holds a courier for each server that this one has ever led.
-type couriers struct {
-	mu       sync.Mutex
-	byServer map[raft.ServerID]*courier
+	early atomic.Pointer[earlyAppend] // the newest one for the server, until raft requests that message
 }
 
 // courier returns the courier of server id. It runs until Shutdown.
 func (t *transport) courier(id raft.ServerID) *courier {
-	t.couriers.mu.Lock()
-	defer t.couriers.mu.Unlock()
-	k := t.couriers.byServer[id]
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	k := t.couriers[id]
 	if k == nil {
 		k = &courier{now: make(chan struct{}, 1), later: time.NewTimer(commitDelay)}
-		t.couriers.byServer[id] = k
+		t.couriers[id] = k
 		t.c.goRun(func() { t.runCourier(id, k) })
 	}
 	return k

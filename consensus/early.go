@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"runtime"
-	"sync"
 
 	"github.com/hashicorp/raft"
 )
@@ -34,12 +33,6 @@ type earlyAppend struct {
 	err  error
 }
 
-// earlyAppends holds the newest earlyAppend for each server until raft requests that message.
-type earlyAppends struct {
-	mu       sync.Mutex
-	byServer map[raft.ServerID]*earlyAppend
-}
-
 // sendEarly sends logs, which raft is about to write, to each voter that has acknowledged all entries before
 // them. raft sends them to the other followers after the write. sendEarly does nothing on a server that does
 // not lead.
@@ -63,27 +56,21 @@ func (t *transport) sendEarly(logs []*raft.Log) {
 			e.err = t.append(s.ID, s.Address, e.args, &e.resp)
 		})
 		if started {
-			t.early.put(s.ID, e)
+			t.courier(s.ID).early.Store(e)
 		}
 	}
 	runtime.Gosched() // lets the messages leave before this goroutine writes to the disk
 }
 
-func (m *earlyAppends) put(id raft.ServerID, e *earlyAppend) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.byServer[id] = e
-}
-
-// take removes and returns the early message whose entries are the first ones of args, or nil if there is none.
+// takeEarly removes and returns the early message whose entries are the first ones of args, or nil if there is none.
 // Both messages come from this leader's log in one term, so entries with the same index are equal.
-func (m *earlyAppends) take(id raft.ServerID, args *raft.AppendEntriesRequest) *earlyAppend {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	e := m.byServer[id]
+func (k *courier) takeEarly(args *raft.AppendEntriesRequest) *earlyAppend {
+	e := k.early.Load()
 	if e == nil || e.args.Term != args.Term || e.args.PrevLogEntry != args.PrevLogEntry || len(e.args.Entries) > len(args.Entries) {
 		return nil
 	}
-	delete(m.byServer, id)
+	if !k.early.CompareAndSwap(e, nil) { // a newer message has replaced it
+		return nil
+	}
 	return e
 }

@@ -147,12 +147,8 @@ func (c *Consensus) shouldStand(t tenure, others []raft.Server, quorum int) bool
 	responses := make(chan raft.AppendEntriesResponse, len(others))
 	for _, s := range others {
 		go func() {
-			var a raft.AppendEntriesResponse
-			if err := call(func() error {
-				return c.trans.NetworkTransport.AppendEntries(s.ID, c.trans.target(s.ID, s.Address), question, &a)
-			}); err != nil {
-				a.Success = false
-			}
+			a, err := c.trans.poll(s, question)
+			a.Success = a.Success && err == nil
 			responses <- a
 		}()
 	}

@@ -121,10 +121,7 @@ func (c *Consensus) followEnd(s raft.Server, end entryID) {
 func (c *Consensus) askEntry(s raft.Server, poll raft.ProtocolVersion) (entryID, error) {
 	question := &raft.AppendEntriesRequest{RPCHeader: c.trans.header()}
 	question.ProtocolVersion = poll
-	var resp raft.AppendEntriesResponse
-	err := call(func() error {
-		return c.trans.NetworkTransport.AppendEntries(s.ID, c.trans.target(s.ID, s.Address), question, &resp)
-	})
+	resp, err := c.trans.poll(s, question)
 	return entryID{resp.Term, resp.LastLog}, err
 }
 

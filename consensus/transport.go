@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"sync"
 	"syscall"
 	"time"
 
@@ -29,11 +30,11 @@ type transport struct {
 	*raft.NetworkTransport
 	c     *Consensus
 	ready chan struct{} // closed once c.raft is set
-	early earlyAppends
 	inbox inbox
 	log   hclog.Logger
 
-	couriers couriers
+	mu       sync.Mutex
+	couriers map[raft.ServerID]*courier // for each server that this one has ever led
 }
 
 func newTransport(c *Consensus, log hclog.Logger) *transport {
@@ -47,13 +48,11 @@ func newTransport(c *Consensus, log hclog.Logger) *transport {
 			MaxRPCsInFlight: 1,
 			Timeout:         c.cfg.RPCTimeout,
 		}),
-		c:     c,
-		ready: make(chan struct{}),
-		early: earlyAppends{byServer: make(map[raft.ServerID]*earlyAppend)},
-		inbox: inbox{toRaft: make(chan raft.RPC), gate: semaphore.NewWeighted(wholeGate)},
-		log:   log,
-
-		couriers: couriers{byServer: make(map[raft.ServerID]*courier)},
+		c:        c,
+		ready:    make(chan struct{}),
+		inbox:    inbox{toRaft: make(chan raft.RPC), gate: semaphore.NewWeighted(wholeGate)},
+		log:      log,
+		couriers: make(map[raft.ServerID]*courier),
 	}
 }
 
@@ -128,7 +127,7 @@ func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 }
 
 func (t *transport) replicate(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if e := t.early.take(id, args); e != nil {
+	if e := t.courier(id).takeEarly(args); e != nil {
 		<-e.done
 		args.Entries, *resp = args.Entries[:len(e.args.Entries)], e.resp // raft sends the rest next
 		return e.err
@@ -274,6 +273,12 @@ func call(fn func() error) error {
 		}
 	}
 	return err
+}
+
+// poll sends a question in the form of an AppendEntries message (see leaderGonePoll), and returns the response.
+func (t *transport) poll(s raft.Server, question *raft.AppendEntriesRequest) (a raft.AppendEntriesResponse, err error) {
+	err = call(func() error { return t.NetworkTransport.AppendEntries(s.ID, t.target(s.ID, s.Address), question, &a) })
+	return a, err
 }
 
 // RequestPreVote implements raft.WithPreVote.

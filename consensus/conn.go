@@ -122,8 +122,7 @@ func (c *conn) Read(b []byte) (int, error) {
 func (c *conn) receive(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 {
-		now := time.Now()
-		c.link.heard.Store(&now)
+		c.link.heard.Store(new(time.Now()))
 	}
 	return n, err
 }

@@ -142,14 +142,17 @@ type Consensus struct {
 	logs    *meteredLogs
 	metrics *metrics
 
-	leadership leadership
-	queue      queue
-	rounds     *Rounds
-	kick       chan struct{} // holds a token while raft should send heartbeats at once
-	keep       logKeeper
-	heard      atomic.Pointer[time.Time] // when the last message of a leader came, or when this server started
-	dead       atomic.Pointer[tenure]    // the leader that runFailover can't reach and is replacing; nil if there is none
-	stood      atomic.Uint64             // the last term whose leader this server tried to replace
+	readyTerm     atomic.Uint64 // the newest term that this node led and whose leader command it has applied
+	roleChanged   broadcast     // when this node starts or stops leading, or becomes ready
+	leaderChanged broadcast     // when the result of Leader changes
+
+	queue  queue
+	rounds *Rounds
+	kick   chan struct{} // holds a token while raft should send heartbeats at once
+	keep   logKeeper
+	heard  atomic.Pointer[time.Time] // when the last message of a leader came, or when this server started
+	dead   atomic.Pointer[tenure]    // the leader that runFailover can't reach and is replacing; nil if there is none
+	stood  atomic.Uint64             // the last term whose leader this server tried to replace
 
 	staleQuorum atomic.Bool // this server is a candidate, and has taken entries or a snapshot; see votes
 
@@ -190,13 +193,10 @@ func Open(cfg Config) (*Consensus, error) {
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.metrics = newMetrics(c)
-	c.leadership.changed = make(chan struct{})
-	c.leadership.leaderChanged = make(chan struct{})
 	c.survey.asked, c.survey.ends = make(chan struct{}), map[raft.ServerID]entryID{}
 	c.keep.installs = map[string]*install{}
 	c.queue.init(cfg.MaxInflightBytes)
-	now := time.Now()
-	c.heard.Store(&now)
+	c.heard.Store(new(time.Now()))
 
 	bridge := newLogBridge(c.log)
 	c.stream = &streamLayer{

@@ -66,8 +66,7 @@ func (t *transport) deliver(rpc raft.RPC) {
 			return
 		}
 		if a.Term >= t.c.raft.CurrentTerm() {
-			now := time.Now()
-			t.c.heard.Store(&now)
+			t.c.heard.Store(new(time.Now()))
 		}
 		rpc.RespChan = t.c.matchSnapshot(a, rpc.RespChan)
 		if len(a.Entries) == 0 {
@@ -122,6 +121,6 @@ func (c *Consensus) follows(t tenure) bool {
 func (t *transport) holdMessages() (release func()) {
 	_ = t.inbox.gate.Acquire(context.Background(), wholeGate) // the holders return when the server stops
 	// raft responds to VerifyLeader after it has processed the last message that it received.
-	_ = t.c.waitFuture(t.c.ctx, t.c.raft.VerifyLeader())
+	_ = t.c.waitFuture(t.c.ctx, t.c.raft.VerifyLeader().Error)
 	return func() { t.inbox.gate.Release(wholeGate) }
 }

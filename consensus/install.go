@@ -3,7 +3,6 @@ package consensus
 import (
 	"context"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -91,11 +90,6 @@ func (c *Consensus) needs(id raft.ServerID) bool {
 	if !c.IsLeader() {
 		return c.Leader() == ""
 	}
-	servers := slices.Clone(c.servers())
-	for i := range servers {
-		if servers[i].ID == id {
-			servers[i].ID = "" // it stays a voter, without an ack
-		}
-	}
-	return c.acks.quorumSent(servers, c.cfg.ServerID, c.raft.CurrentTerm(), time.Now().Add(-c.cfg.HeartbeatTimeout)) < 0
+	servers, term, t0 := c.servers(), c.raft.CurrentTerm(), time.Now().Add(-c.cfg.HeartbeatTimeout)
+	return !isQuorum(servers, func(other string) bool { return other != string(id) && c.confirms(other, term, t0) })
 }

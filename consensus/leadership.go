@@ -13,61 +13,47 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// leadership holds this node's view of the current leader and of its own readiness to lead.
-type leadership struct {
-	mu        sync.Mutex
-	readyTerm uint64        // the newest term that this node led and whose leader command it has applied
-	changed   chan struct{} // closed and replaced when this node starts or stops leading, or becomes ready
-
-	leaderChanged chan struct{} // closed and replaced when the result of Leader changes
-	lastLeader    string
+// broadcast wakes all goroutines that wait for a change. The zero value is ready.
+type broadcast struct {
+	mu   sync.Mutex
+	next chan struct{} // nil if wait was not called since the last signal
 }
 
-// signal wakes all goroutines that wait for a change of this node's role or readiness.
-func (l *leadership) signal() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	close(l.changed)
-	l.changed = make(chan struct{})
+// wait returns a channel that the next call of signal closes.
+func (b *broadcast) wait() <-chan struct{} {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.next == nil {
+		b.next = make(chan struct{})
+	}
+	return b.next
 }
 
-func (l *leadership) wait() <-chan struct{} {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.changed
+func (b *broadcast) signal() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.next != nil {
+		close(b.next)
+		b.next = nil
+	}
 }
 
 // LeaderChanged returns a channel that is closed when the result of Leader changes next. Call it before Leader,
 // or a change in between is missed.
-func (c *Consensus) LeaderChanged() <-chan struct{} {
-	c.leadership.mu.Lock()
-	defer c.leadership.mu.Unlock()
-	return c.leadership.leaderChanged
-}
+func (c *Consensus) LeaderChanged() <-chan struct{} { return c.leaderChanged.wait() }
 
-// noteLeader closes the channel of LeaderChanged if the leader has changed.
-func (c *Consensus) noteLeader() {
-	l := &c.leadership
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	id := c.Leader()
-	if id == l.lastLeader {
-		return
-	}
-	l.lastLeader = id
-	close(l.leaderChanged)
-	l.leaderChanged = make(chan struct{})
-}
-
-// runObserver calls noteLeader after each of raft's observations.
+// runObserver closes the channel of LeaderChanged if the leader has changed after one of raft's observations.
 func (c *Consensus) runObserver(observer *raft.Observer, observed <-chan raft.Observation) {
 	defer c.raft.DeregisterObserver(observer)
-	for {
+	for last := ""; ; {
 		select {
 		case <-observed:
-			// raft drops an observation if the channel is full. That loses nothing: noteLeader reads the current state, and
+			// raft drops an observation if the channel is full. That loses nothing: Leader reads the current state, and
 			// runs again for the observations that are still in the channel.
-			c.noteLeader()
+			if id := c.Leader(); id != last {
+				last = id
+				c.leaderChanged.signal()
+			}
 		case <-c.ctx.Done():
 			return
 		}
@@ -79,19 +65,14 @@ func (c *Consensus) runObserver(observer *raft.Observer, observed <-chan raft.Ob
 // may merge several changes of leadership into one signal.
 func (c *Consensus) Ready() (term uint64, ok bool) {
 	term = c.raft.CurrentTerm()
-	if c.raft.State() != raft.Leader {
-		return term, false
-	}
-	c.leadership.mu.Lock()
-	defer c.leadership.mu.Unlock()
-	return term, c.leadership.readyTerm == term
+	return term, c.IsLeader() && c.readyTerm.Load() == term
 }
 
 // AwaitReady waits until this leader is ready. It fails with kv.CodeNoLeader (not applied) at once if this node
 // does not lead, and when ctx ends.
 func (c *Consensus) AwaitReady(ctx context.Context) (uint64, error) {
 	for {
-		changed := c.leadership.wait()
+		changed := c.roleChanged.wait()
 		term, ok := c.Ready()
 		if ok {
 			return term, nil
@@ -120,7 +101,7 @@ func (c *Consensus) runLeadership(notify <-chan bool) {
 		case leads := <-notify:
 			stop()
 			leading.Wait()
-			c.leadership.signal()
+			c.roleChanged.signal()
 			if leads {
 				ctx, cancel := context.WithCancel(c.ctx)
 				stop = cancel
@@ -148,10 +129,8 @@ func (c *Consensus) lead(ctx context.Context, term uint64) {
 			return
 		}
 	}
-	c.leadership.mu.Lock()
-	c.leadership.readyTerm = term
-	c.leadership.mu.Unlock()
-	c.leadership.signal()
+	c.readyTerm.Store(term)
+	c.roleChanged.signal()
 	c.log.Info("ready to lead", "term", term)
 	if c.cfg.OnLeadership != nil {
 		c.cfg.OnLeadership(true, term)
@@ -174,7 +153,7 @@ func (c *Consensus) proposeLeaderCommand(ctx context.Context, term uint64) error
 		return errTermEnded
 	}
 	future := c.raft.Apply(c.cfg.Envelope.Batch([][]byte{cmd}), c.enqueueTimeout(ctx))
-	if err := c.waitFuture(ctx, future); err != nil {
+	if err := c.waitFuture(ctx, future.Error); err != nil {
 		return err
 	}
 	// Terms never decrease. If the term is the same before and after, the entry belongs to it.
@@ -186,11 +165,11 @@ func (c *Consensus) proposeLeaderCommand(ctx context.Context, term uint64) error
 
 var errTermEnded = errors.New("the term ended")
 
-// waitFuture waits for a future of raft until ctx ends, because a future may never resolve. In that case it
+// waitFuture waits for the Error method of a future until ctx ends, because it may never return. In that case it
 // leaves a goroutine behind, which ends when the future resolves.
-func (c *Consensus) waitFuture(ctx context.Context, f raft.Future) error {
+func (c *Consensus) waitFuture(ctx context.Context, wait func() error) error {
 	done := make(chan error, 1)
-	go func() { done <- f.Error() }()
+	go func() { done <- wait() }()
 	select {
 	case err := <-done:
 		c.noteTransferState(err)
@@ -256,7 +235,7 @@ func (c *Consensus) Transfer(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	err = c.waitFuture(ctx, c.raft.LeadershipTransferToServer(target.ID, target.Address))
+	err = c.waitFuture(ctx, c.raft.LeadershipTransferToServer(target.ID, target.Address).Error)
 	if errors.Is(err, raft.ErrNotLeader) {
 		return noLeader(err, "this node does not lead the cluster")
 	}

@@ -33,21 +33,15 @@ func newLogBridge(l *slog.Logger) hclog.Logger {
 	return logger
 }
 
-func slogLevel(l hclog.Level) slog.Level {
-	switch l {
-	case hclog.Info:
-		return slog.LevelInfo
-	case hclog.Warn, hclog.Error:
-		return slog.LevelWarn
-	}
-	return slog.LevelDebug
-}
-
 // Accept implements hclog.SinkAdapter.
 func (b *logBridge) Accept(_ string, level hclog.Level, msg string, args ...any) {
-	to := slogLevel(level)
-	if slices.ContainsFunc(args, closedHere) {
-		to = slog.LevelDebug
+	to := slog.LevelDebug
+	switch {
+	case slices.ContainsFunc(args, closedHere):
+	case level == hclog.Info:
+		to = slog.LevelInfo
+	case level == hclog.Warn || level == hclog.Error:
+		to = slog.LevelWarn
 	}
 	if !b.log.Enabled(context.Background(), to) {
 		return

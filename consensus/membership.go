@@ -95,15 +95,10 @@ func (c *Consensus) changeServer(ctx context.Context, id, addr string, change fu
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = max(time.Until(deadline), time.Millisecond)
 	}
-	err := c.waitFuture(ctx, lazyFuture(func() error { return change(timeout).Error() }))
+	// raft may block already while it accepts the request.
+	err := c.waitFuture(ctx, func() error { return change(timeout).Error() })
 	return proposalError(err, "the configuration change was proposed, but may not have been committed; list the members before trying again")
 }
-
-// lazyFuture is a raft.Future whose request begins with the call of Error, because raft may block already while it
-// accepts the request.
-type lazyFuture func() error
-
-func (f lazyFuture) Error() error { return f() }
 
 func (c *Consensus) checkChange(id, addr string) error {
 	if id == "" || len(id) > peer.MaxNameBytes {

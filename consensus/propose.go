@@ -373,7 +373,7 @@ func (c *Consensus) apply(ctx context.Context, entry []byte, want int) ([]any, u
 	ctx, cancel := context.WithTimeout(ctx, maxEntryWait)
 	defer cancel()
 	future := c.raft.Apply(entry, c.enqueueTimeout(ctx))
-	if err := c.waitFuture(ctx, future); err != nil {
+	if err := c.waitFuture(ctx, future.Error); err != nil {
 		return nil, 0, proposalError(err,
 			"the write was proposed, but whether it was committed is not known; read before trying again, or retry it with its idempotency key")
 	}
@@ -438,7 +438,7 @@ func (c *Consensus) proposeChunks(ctx context.Context, cmd []byte, start time.Ti
 func (c *Consensus) waitChunk(ctx context.Context, f raft.ApplyFuture) error {
 	ctx, cancel := context.WithTimeout(ctx, maxEntryWait)
 	defer cancel()
-	if err := c.waitFuture(ctx, f); err != nil {
+	if err := c.waitFuture(ctx, f.Error); err != nil {
 		return noLeader(err, "the leader could not store the whole write, and nothing of it was applied; try again")
 	}
 	return nil

@@ -86,11 +86,11 @@ func (c *Consensus) awaitQuorum(term uint64, t0 time.Time) error {
 	timer := time.NewTimer(patience)
 	defer timer.Stop()
 	for askedAll := false; ; {
-		changed := c.leadership.wait() // taken before the checks, so that no change is missed
+		changed := c.roleChanged.wait() // taken before the checks, so that no change is missed
 		if !c.trans.leads(term) {
 			return raft.ErrLeadershipLost
 		}
-		if c.quorumSent(term, t0) >= 0 {
+		if c.confirmed(term, t0) {
 			return nil
 		}
 		select {
@@ -173,50 +173,32 @@ func (c *Consensus) ReadIndexFor(ctx context.Context, w Witness) (uint64, error)
 
 // areQuorum reports whether the servers with the given ids include a quorum of the voters.
 func areQuorum(servers []raft.Server, ids ...string) bool {
-	voters, among := 0, 0
+	return isQuorum(servers, func(id string) bool { return slices.Contains(ids, id) })
+}
+
+// isQuorum reports whether counts is true for a quorum of the voters among servers.
+func isQuorum(servers []raft.Server, counts func(id string) bool) bool {
+	voters, counted := 0, 0
 	for _, s := range servers {
 		if s.Suffrage == raft.Voter {
 			voters++
-			if slices.Contains(ids, string(s.ID)) {
-				among++
+			if counts(string(s.ID)) {
+				counted++
 			}
 		}
 	}
-	return among > voters/2
+	return counted > voters/2
 }
 
-// quorumSent calls ackTable.quorumSent for the current configuration.
-func (c *Consensus) quorumSent(term uint64, t0 time.Time) time.Duration {
-	return c.acks.quorumSent(c.servers(), c.cfg.ServerID, term, t0)
+// confirmed reports whether a quorum of the voters has responded to messages of term that were sent at t0 or later.
+func (c *Consensus) confirmed(term uint64, t0 time.Time) bool {
+	return isQuorum(c.servers(), func(id string) bool { return c.confirms(id, term, t0) })
 }
 
-// quorumSent returns the largest d such that a quorum of the voters among servers has responded to messages of
-// term that were sent at t0+d or later. The result is negative if a quorum has responded only to messages sent
-// before t0, or none. The server self always counts as confirmed.
-func (t *ackTable) quorumSent(servers []raft.Server, self string, term uint64, t0 time.Time) time.Duration {
-	const never = time.Duration(-1 << 62)
-	var ages []time.Duration
-	voters := 0
-	for _, s := range servers {
-		if s.Suffrage != raft.Voter {
-			continue
-		}
-		voters++
-		switch a, ok := t.get(string(s.ID), term); {
-		case string(s.ID) == self:
-			ages = append(ages, time.Since(t0))
-		case ok:
-			ages = append(ages, a.sent.Sub(t0))
-		default:
-			ages = append(ages, never)
-		}
-	}
-	if voters == 0 {
-		return never
-	}
-	slices.Sort(ages)
-	quorum := voters/2 + 1
-	return ages[len(ages)-quorum] // the quorum-th largest
+// confirms reports whether server id is this one, or has responded to a message of term that was sent at t0 or later.
+func (c *Consensus) confirms(id string, term uint64, t0 time.Time) bool {
+	a, ok := c.acks.get(id, term)
+	return id == c.cfg.ServerID || ok && !a.sent.Before(t0)
 }
 
 // runKicker calls VerifyLeader, which makes raft send heartbeats at once. It runs on a goroutine of its own,
@@ -242,7 +224,7 @@ const maxLeaderReadAge = time.Second
 func (c *Consensus) RecentIndex(ctx context.Context) (uint64, error) {
 	term, err := c.AwaitReady(ctx)
 	index := c.raft.CommitIndex()
-	if err == nil && c.quorumSent(term, time.Now().Add(-maxLeaderReadAge)) >= 0 && c.raft.CurrentTerm() == term {
+	if err == nil && c.confirmed(term, time.Now().Add(-maxLeaderReadAge)) && c.raft.CurrentTerm() == term {
 		return index, nil
 	}
 	return c.ReadIndex(ctx) // fails with err, if that is not nil

@@ -87,7 +87,7 @@ func TestNonvoterIsNotCounted(t *testing.T) {
 		}
 		// The nonvoter does not confirm reads at the level kv.Leader either, once the voters' responses are old.
 		tc.until("the voters' responses are old", func() bool {
-			return l.c.quorumSent(l.c.Term(), time.Now().Add(-maxLeaderReadAge)) < 0 || !l.c.IsLeader()
+			return !l.c.confirmed(l.c.Term(), time.Now().Add(-maxLeaderReadAge)) || !l.c.IsLeader()
 		})
 		tc.net.Heal()
 		tc.until("a read after healing", func() bool {
@@ -280,9 +280,9 @@ func TestRecentReadsNeedNoRound(t *testing.T) {
 	})
 }
 
-// TestQuorumSent compares quorumSent with its definition: the largest time t such that a quorum of voters has
-// responded to a message sent at t or later.
-func TestQuorumSent(t *testing.T) {
+// TestQuorumConfirms compares isQuorum and confirms with their definition: a quorum of voters has responded in the term
+// to messages that were sent at a given time or later.
+func TestQuorumConfirms(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		voters := rapid.IntRange(1, 7).Draw(rt, "voters")
 		acks := newAckTable()
@@ -303,7 +303,7 @@ func TestQuorumSent(t *testing.T) {
 				ages = append(ages, age)
 			}
 		}
-		got := acks.quorumSent(conf.Servers, "nobody", 7, t0)
+		c := &Consensus{cfg: Config{ServerID: "nobody"}, acks: acks}
 		for _, at := range []time.Duration{-6 * time.Hour, -5 * time.Hour, -time.Hour, 0, time.Hour, 5 * time.Hour, 6 * time.Hour} {
 			count := 0
 			for _, age := range ages {
@@ -311,8 +311,9 @@ func TestQuorumSent(t *testing.T) {
 					count++
 				}
 			}
-			if want := count > voters/2; (got >= at) != want {
-				rt.Fatalf("%d of %d voters responded at %v or later, quorumSent says %v", count, voters, at, got)
+			got := isQuorum(conf.Servers, func(id string) bool { return c.confirms(id, 7, t0.Add(at)) })
+			if want := count > voters/2; got != want {
+				rt.Fatalf("%d of %d voters responded at %v or later, isQuorum says %v", count, voters, at, got)
 			}
 		}
 	})

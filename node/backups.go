@@ -6,8 +6,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/settkv/sett/backup/schedule"
 	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/kv"
@@ -25,12 +23,11 @@ func (n *Node) openTarget() (target.Target, error) {
 	return t, nil
 }
 
-func (n *Node) scheduleBackups(t target.Target, reg *prometheus.Registry) {
+func (n *Node) scheduleBackups(t target.Target) {
 	n.backups = schedule.Open(schedule.Config{
 		Target: t, Store: backupStore{n}, Logger: n.log.With("component", "backup", "target", n.cfg.BackupTarget),
 		Interval: n.cfg.BackupInterval, Keep: n.cfg.BackupKeep, KeepFor: n.cfg.BackupKeepFor,
 	})
-	registerBackups(reg, n.backups, n.cfg.BackupInterval)
 }
 
 // backupStatus describes the scheduled backups. It returns nil if there are none.

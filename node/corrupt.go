@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -37,16 +36,14 @@ const (
 // read, the node keeps its identity.
 func (n *Node) recoverCorruptData(ctx context.Context, found error, l net.Listener) error {
 	n.log.Error("this node's data seems corrupt; the node keeps the data, serves only the probes and checks the disk again", "found", found)
-	var detail atomic.Pointer[string]
 	report := func(found, missing error) {
 		s := fmt.Sprintf("the data in %s seems corrupt: %v. The node keeps the data. It continues when the disk can be read again, or "+
 			"when a quorum of healthy voters can rebuild it, which is not possible yet: %v. If there are no other voters, or they are lost "+
 			"permanently, restore the data directory from a copy, or move it away to start without its data", n.dir.root, found, missing)
-		detail.Store(&s)
-		n.probes.waitFor("storage", s)
+		n.showNotReady("storage", s)
 	}
 	report(found, errors.New("the voters have not been asked yet"))
-	server := httpapi.NewProbeOnly(func() []kv.Check { return []kv.Check{{Name: "storage", Detail: *detail.Load()}} },
+	server := httpapi.NewProbeOnly(func() []kv.Check { return n.probes.shown.Load().Health.Ready() },
 		httpapi.Config{ID: n.cfg.ID, TLS: n.clientTLS.server(), CORSOrigins: n.cfg.CORSOrigins, Logger: n.log.With("component", "http"), Version: n.opts.Version})
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
@@ -94,9 +91,6 @@ func (n *Node) reopen(ctx context.Context) (err error) {
 // rebuild moves the data aside, or deletes it if it is in memory, and opens empty stores for a new server with the same name.
 func (n *Node) rebuild(ctx context.Context, found error, clusterID string) (err error) {
 	n.log.Error("this node's data is corrupt; it is moved aside, and the node comes back as a new server", "found", found, "server_id", n.identity.ServerID)
-	if err := n.dir.freeMemory(); err != nil {
-		return err
-	}
 	if n.identity, err = n.dir.reseed(n.cfg.ID, clusterID); err != nil {
 		return err
 	}

@@ -23,22 +23,18 @@ const (
 // stores fail if they can't create a file. Go's runtime has already raised the soft limit to the hard limit.
 func (n *Node) maxConns() (int, error) {
 	f, err := measureFiles(n.dir)
-	if err != nil {
-		return 0, err
-	}
 	want := n.cfg.MaxConnections
-	possible, err := connsWithin(f.limit, math.MaxInt, f.data)
-	if err == nil && (possible < want || possible == want && want < fewConns) {
+	if err == nil && (f.conns < want || f.conns == want && want < fewConns) {
 		n.log.Warn("the limit on open files allows only few client connections; raise it (LimitNOFILE in systemd, --ulimit nofile in Docker)",
-			"limit", f.limit, "data_files", f.data, "client_connections", possible)
+			"limit", f.limit, "data_files", f.data, "client_connections", f.conns)
 	}
-	return min(possible, want), err
+	return min(f.conns, want), err
 }
 
-// openFiles is the process's limit on open files, and the number of files that the data takes.
+// openFiles is the process's limit on open files, the number of data files, and the connections that fit.
 type openFiles struct {
-	limit uint64
-	data  int
+	limit       uint64
+	data, conns int
 }
 
 func measureFiles(dir *dataDir) (f openFiles, err error) {
@@ -48,7 +44,8 @@ func measureFiles(dir *dataDir) (f openFiles, err error) {
 	for _, place := range dir.places() {
 		f.data += countFiles(place)
 	}
-	return f, nil
+	f.conns, err = connsWithin(f.limit, math.MaxInt, f.data)
+	return f, err
 }
 
 // countFiles returns the number of tables and value logs below dir. It leaves out data that stays closed: what was given up,

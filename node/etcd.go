@@ -7,8 +7,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/settkv/sett/internal/front/etcdapi"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
@@ -18,15 +16,16 @@ import (
 func (n *Node) EtcdAddr() string { return n.etcdAddr }
 
 // serveEtcd starts etcd's API on l, unless l is nil.
-func (n *Node) serveEtcd(l net.Listener, shared *gate.Gate, registry *prometheus.Registry) {
+func (n *Node) serveEtcd(l net.Listener, shared *gate.Gate) {
 	if l == nil {
 		return
 	}
 	log := n.log.With("component", "etcd")
 	n.etcd = etcdapi.New(etcdapi.Config{
 		Store: n.replica.Load(), Gate: shared, Native: n.http.Handler(), ServerID: n.identity.ServerID, ClusterID: n.state.ClusterID, Term: n.consensus.Term,
-		ProgressInterval: n.cfg.EtcdProgressInterval, TLS: n.clientTLS.server(), CertLogin: n.cfg.EtcdCertLogin, Metrics: registry, Logger: log,
+		ProgressInterval: n.cfg.EtcdProgressInterval, TLS: n.clientTLS.server(), CertLogin: n.cfg.EtcdCertLogin,
 		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins, ClientURL: n.cluster.EtcdURL, FullServers: n.fullServers, SecurePeers: n.opts.PeerTLS != nil,
+		Metrics: n.metrics.registry, Logger: log,
 		Nonvoter: func() bool {
 			return slices.ContainsFunc(n.consensus.Configuration(), func(s kv.Server) bool { return s.ID == n.identity.ServerID && !s.Voter })
 		},

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"math"
 	"runtime/debug"
 
 	"github.com/pbnjay/memory"
@@ -14,9 +13,7 @@ import (
 func FitDefaults(l *config.Loaded) {
 	l.FitMemory(nodeMemoryBytes())
 	if f, err := measureFiles(&dataDir{root: l.Config.DataDir}); err == nil { // Open returns these errors
-		if conns, err := connsWithin(f.limit, math.MaxInt, f.data); err == nil {
-			l.FitOpenFiles(conns)
-		}
+		l.FitOpenFiles(f.conns)
 	}
 }
 

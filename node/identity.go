@@ -120,15 +120,12 @@ func newIdentity(name, rejoin string) identity {
 }
 
 func (f *dataDir) writeIdentity(id identity) (identity, error) {
-	var err error
-	if id.Checksum, err = id.sum(); err != nil {
-		return identity{}, fmt.Errorf("write identity: %w", err)
-	}
+	id.Checksum, _ = id.sum() // MarshalIndent returns the same error
 	b, err := json.MarshalIndent(id, "", "  ")
-	if err != nil {
-		return identity{}, fmt.Errorf("write identity: %w", err)
+	if err == nil {
+		err = files.Replace(f.path(identityName), append(b, '\n'))
 	}
-	if err := files.Replace(f.path(identityName), append(b, '\n')); err != nil {
+	if err != nil {
 		return identity{}, fmt.Errorf("write identity: %w", err)
 	}
 	return id, nil
@@ -136,8 +133,11 @@ func (f *dataDir) writeIdentity(id identity) (identity, error) {
 
 // reseed gives the node a new identity that can only rejoin the same cluster, and moves all data of the lost identity
 // aside. It writes the new identity first: after a crash in between, the old identity must not start with an empty log,
-// because it would vote without knowing its earlier votes.
+// because it would vote without knowing its earlier votes. Data in memory is deleted instead.
 func (f *dataDir) reseed(name, clusterID string) (identity, error) {
+	if err := f.freeMemory(); err != nil {
+		return identity{}, err
+	}
 	// The old identity is kept with the old data, so that both can be restored.
 	if b, err := os.ReadFile(f.path(identityName)); err == nil {
 		if err := files.Replace(f.path(oldName), b); err != nil {

@@ -8,15 +8,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"github.com/settkv/sett/backup/schedule"
 	"github.com/settkv/sett/kv"
 )
 
-// metrics are this package's metrics: gauges of the node's state, and the phases of its storage work. The crash tests use
-// the phases to choose the moment of a kill.
+// metrics has the metrics of a node, and measures the phases of its storage work. The crash tests use the phases to
+// choose the moment of a kill.
 type metrics struct {
-	phases  *prometheus.GaugeVec
-	seconds *prometheus.HistogramVec
+	registry *prometheus.Registry
+	phases   *prometheus.GaugeVec
+	seconds  *prometheus.HistogramVec
 
 	mu     sync.Mutex
 	active map[string]int
@@ -25,16 +25,16 @@ type metrics struct {
 
 var readyMetric = prometheus.GaugeOpts{Name: "sett_ready", Help: "1 while /readyz succeeds."}
 
-// newIdleRegistry returns the metrics of a node that starts or stops. It leaves out those of the stores, because a 0 would
-// look like a measurement.
-func newIdleRegistry() *prometheus.Registry {
+// newRegistry returns a registry with the metrics of the process.
+func newRegistry() *prometheus.Registry {
 	reg := prometheus.NewRegistry()
-	reg.MustRegister(prometheus.NewGauge(readyMetric), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return reg
 }
 
-func newMetrics(n *Node, reg *prometheus.Registry) *metrics {
+func newMetrics() *metrics {
 	m := &metrics{
+		registry: newRegistry(),
 		phases: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "sett_phase", Help: "1 while storage work of this phase is in progress.",
 		}, []string{"phase"}),
@@ -47,21 +47,18 @@ func newMetrics(n *Node, reg *prometheus.Registry) *metrics {
 	for _, p := range []string{"append", "apply", "snapshot", "install", "gc"} {
 		m.phases.WithLabelValues(p).Set(0)
 	}
-	reg.MustRegister(m.phases, m.seconds, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	// While the node starts, all values are 0.
-	started := func(value func() float64) func() float64 {
-		return func() float64 {
-			if n.replica.Load() == nil {
-				return 0
-			}
-			return value()
-		}
-	}
+	m.registry.MustRegister(m.phases, m.seconds)
+	return m
+}
+
+// registerState adds the metrics that read the node's parts. Those must be open.
+func (n *Node) registerState() {
+	reg := n.metrics.registry
 	gauge := func(name, help string, value func() float64) {
-		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, started(value)))
+		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}
 	counter := func(name, help string, value func() float64) {
-		reg.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, started(value)))
+		reg.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, value))
 	}
 	gauge(readyMetric.Name, readyMetric.Help, func() float64 {
 		if slices.ContainsFunc(n.replica.Load().Ready(), func(c kv.Check) bool { return !c.OK }) {
@@ -130,22 +127,20 @@ func newMetrics(n *Node, reg *prometheus.Registry) *metrics {
 	counter("sett_log_files_collected_total", "Value-log files of the Raft log that were freed.", func() float64 {
 		return float64(n.logs.Stats().CollectedFiles)
 	})
-	return m
-}
-
-// registerBackups adds the metrics of a node with scheduled backups.
-func registerBackups(reg *prometheus.Registry, s *schedule.Schedule, interval time.Duration) {
-	reg.MustRegister(
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "sett_backup_last_verified_seconds", Help: "Unix time at which this node last read a scheduled backup back and verified it, 0 if never.",
-		}, func() float64 { return float64(s.LastVerified()) }),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "sett_backup_interval_seconds", Help: "The setting backup-interval.",
-		}, interval.Seconds),
-		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "sett_backup_failures_total", Help: "Scheduled backups that this node could not make or verify.",
-		}, func() float64 { return float64(s.Failures()) }),
-	)
+	if s := n.backups; s != nil {
+		gauge("sett_backup_last_verified_seconds",
+			"Unix time at which this node last read a scheduled backup back and verified it, 0 if never.",
+			func() float64 { return float64(s.LastVerified()) })
+		gauge("sett_backup_interval_seconds", "The setting backup-interval.", n.cfg.BackupInterval.Seconds)
+		counter("sett_backup_failures_total", "Scheduled backups that this node could not make or verify.",
+			func() float64 { return float64(s.Failures()) })
+	}
+	if t := n.traces; t != nil {
+		counter("sett_trace_spans_total", "Sampled spans that have ended. Only with traces.",
+			func() float64 { return float64(t.Recorded()) })
+		counter("sett_trace_spans_exported_total", "Spans that the collector has accepted. Only with traces.",
+			func() float64 { return float64(t.Exported()) })
+	}
 }
 
 // phase records that storage work of a phase begins or ends. Work of the same phase may overlap.

@@ -1,19 +1,14 @@
 package node
 
-import (
-	"testing"
-
-	"github.com/prometheus/client_golang/prometheus"
-)
+import "testing"
 
 // TestPhaseSeconds: work that overlaps is measured once, from the first begin to the last end.
 func TestPhaseSeconds(t *testing.T) {
-	reg := prometheus.NewRegistry()
-	m := newMetrics(&Node{}, reg)
+	m := newMetrics()
 	for _, begin := range []bool{true, false, true, true, false, false, true} {
 		m.phase("append", begin)
 	}
-	families, err := reg.Gather()
+	families, err := m.registry.Gather()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,25 +20,24 @@ const (
 	nameWarnEvery    = 30 * time.Second
 )
 
-// nameWait is a wait for the host name in a setting.
-type nameWait struct {
-	setting, addr string
-	// try returns an error while the name is not usable.
-	try func(ctx context.Context, host string) error
+// address is a setting and its value.
+type address struct{ setting, addr string }
+
+// servedAddrs returns the addresses on which the node serves clients and other nodes.
+func (n *Node) servedAddrs() []address {
+	return []address{
+		{"http-addr", n.cfg.HTTPAddr}, {"raft-addr", n.cfg.RaftAddr},
+		{"gossip-addr", n.cfg.GossipAddr}, {"etcd-addr", n.cfg.EtcdAddr},
+	}
 }
 
-// awaitListenName blocks until this machine can listen on the host of addr, if that is a name.
-func (n *Node) awaitListenName(ctx context.Context, setting, addr string) error {
+// awaitListenNames blocks until this machine can listen on those hosts of addrs that are names.
+func (n *Node) awaitListenNames(ctx context.Context, addrs ...address) error {
 	if n.opts.Network != nil {
 		return nil // it has its own names
 	}
-	return n.awaitName(ctx, nameWait{setting, addr, tryListen})
-}
-
-// awaitListenNames calls awaitListenName for the addresses on which the node serves clients and other nodes.
-func (n *Node) awaitListenNames(ctx context.Context) error {
-	for _, a := range [][2]string{{"http-addr", n.cfg.HTTPAddr}, {"raft-addr", n.cfg.RaftAddr}, {"gossip-addr", n.cfg.GossipAddr}, {"etcd-addr", n.cfg.EtcdAddr}} {
-		if err := n.awaitListenName(ctx, a[0], a[1]); err != nil {
+	for _, a := range addrs {
+		if err := n.awaitName(ctx, a, tryListen); err != nil {
 			return err
 		}
 	}
@@ -64,32 +63,32 @@ func (n *Node) watchRaftName(ctx context.Context) {
 		_, err := net.DefaultResolver.LookupHost(ctx, host)
 		return err
 	}
-	_ = n.awaitName(ctx, nameWait{"raft-advertise", n.raftAddr, resolve}) // it fails only at a shutdown
+	_ = n.awaitName(ctx, address{"raft-advertise", n.raftAddr}, resolve) // it fails only at a shutdown
 }
 
-// awaitName blocks until w.try succeeds or ctx ends, and logs the cause meanwhile. It returns at once if the address has no
-// name.
-func (n *Node) awaitName(ctx context.Context, w nameWait) error {
-	host, _, _ := net.SplitHostPort(w.addr) // the listener reports a bad address
+// awaitName blocks until try accepts the host of a, or ctx ends, and logs the cause meanwhile. It returns at once if
+// the address has no name.
+func (n *Node) awaitName(ctx context.Context, a address, try func(ctx context.Context, host string) error) error {
+	host, _, _ := net.SplitHostPort(a.addr) // the listener reports a bad address
 	if _, err := netip.ParseAddr(host); host == "" || err == nil {
 		return nil
 	}
 	warnings, start := seldom.Limiter{Every: nameWarnEvery}, time.Now()
 	for waited := false; ; waited = true {
-		err := w.try(ctx, host)
+		err := try(ctx, host)
 		switch {
 		case err == nil:
 			if waited {
-				n.log.Info("the name in "+w.setting+" resolves", "name", host)
+				n.log.Info("the name in "+a.setting+" resolves", "name", host)
 				n.showWait("start", "this node is starting; wait, or use another node")
 			}
 			return nil
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case warnings.Allow(""):
-			n.log.Warn("waiting for the name in "+w.setting+" to resolve to this machine", "name", host, "error", err)
+			n.log.Warn("waiting for the name in "+a.setting+" to resolve to this machine", "name", host, "error", err)
 		}
-		n.showWait("name", fmt.Sprintf("this node waits for %s, the name in %s, to resolve to this machine: %v; check the setting and DNS", host, w.setting, err))
+		n.showWait("name", fmt.Sprintf("this node waits for %s, the name in %s, to resolve to this machine: %v; check the setting and DNS", host, a.setting, err))
 		pause := namePause
 		if time.Since(start) > time.Minute {
 			pause = longestNamePause
@@ -103,6 +102,6 @@ func (n *Node) awaitName(ctx context.Context, w nameWait) error {
 // showWait shows on probe-addr why the node is not ready, unless it has started and has checks of its own.
 func (n *Node) showWait(check, detail string) {
 	if n.replica.Load() == nil {
-		n.probes.waitFor(check, detail)
+		n.showNotReady(check, detail)
 	}
 }

@@ -93,7 +93,7 @@ type Node struct {
 	backups   *schedule.Schedule              // nil without backup-target
 	http      *httpapi.Server
 	etcd      *etcdapi.Server // nil without etcd-addr
-	probes    *probes         // nil without probe-addr
+	probes    probes
 	clientTLS *clientTLS      // nil if clients use plain text
 	traces    *tracing.Tracer // nil without traces
 	audit     *auditFile      // nil without an audit log
@@ -118,8 +118,8 @@ type Node struct {
 // Open starts a node and returns once it listens. The node may not be ready yet. ctx bounds only the start. If Open
 // fails, it stops all parts again.
 func Open(ctx context.Context, cfg config.Config, opts Options) (*Node, error) {
-	n := &Node{cfg: cfg, opts: opts, log: opts.Logger.With("id", cfg.ID), network: opts.Network, done: make(chan struct{})}
-	n.restart = make(chan struct{})
+	n := &Node{cfg: cfg, opts: opts, log: opts.Logger.With("id", cfg.ID), network: opts.Network, metrics: newMetrics()}
+	n.done, n.restart = make(chan struct{}), make(chan struct{})
 	if n.network == nil {
 		n.network = &tcpNetwork{net.Dialer{Timeout: 2 * time.Second, KeepAlive: 15 * time.Second}}
 	}
@@ -210,7 +210,7 @@ const (
 func (n *Node) shutdown(ctx context.Context) error {
 	n.log.Info("node stops")
 	n.stopLoops()
-	n.probes.waitFor("stop", "this node is shutting down; use another node")
+	n.showNotReady("stop", "this node is shutting down; use another node")
 	defer n.probes.close()
 	defer n.traces.Close() // last, so that a dead collector delays nothing else
 	store := n.replica.Load()

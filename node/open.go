@@ -9,8 +9,6 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/consensus"
@@ -26,7 +24,7 @@ import (
 
 // open starts the parts of the node, each after those that it needs.
 func (n *Node) open(ctx context.Context) (err error) {
-	if err := n.awaitListenName(ctx, "probe-addr", n.cfg.ProbeAddr); err != nil {
+	if err := n.awaitListenNames(ctx, address{"probe-addr", n.cfg.ProbeAddr}); err != nil {
 		return err
 	}
 	if err := n.openProbes(); err != nil {
@@ -61,14 +59,12 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err := n.identify(); err != nil {
 		return err
 	}
-	if err := n.awaitListenNames(ctx); err != nil {
+	if err := n.awaitListenNames(ctx, n.servedAddrs()...); err != nil {
 		return err
 	}
-	registry := prometheus.NewRegistry()
-	n.metrics = newMetrics(n, registry)
 	ports, err := n.listenAndOpenStores(ctx)
 	if err == nil {
-		err = n.openConsensus(ports.raft, registry)
+		err = n.openConsensus(ports.raft)
 	}
 	if err == nil {
 		err = n.openCluster(ctx)
@@ -81,11 +77,12 @@ func (n *Node) open(ctx context.Context) (err error) {
 	memory := budget.New(n.cfg.MaxInflightBytes)
 	n.openReplica(memory)
 	if backups != nil {
-		n.scheduleBackups(backups, registry)
+		n.scheduleBackups(backups)
 	}
-	n.openTraces(ctx, registry)
-	n.serveClients(ports, conns, memory, registry)
-	n.probes.follow(n.cfg.ID, n.replica.Load(), registry)
+	n.openTraces(ctx)
+	n.registerState()
+	n.serveClients(ports, conns, memory)
+	n.probes.shown.Store(&httpapi.Probed{ID: n.cfg.ID, Health: n.replica.Load(), Metrics: n.metrics.registry})
 	n.startLoops()
 	n.log.Info("node started", "version", n.opts.Version, "server_id", n.identity.ServerID, "http", n.httpAddr,
 		"raft", n.raftAddr, "gossip", n.GossipAddr(), "data_dir", n.cfg.DataDir, "revision", n.fsm.Info().Revision)
@@ -163,7 +160,7 @@ func (n *Node) listenAndOpenStores(ctx context.Context) (ports listeners, err er
 	return ports, n.dir.markRunning()
 }
 
-func (n *Node) openConsensus(l net.Listener, registry *prometheus.Registry) (err error) {
+func (n *Node) openConsensus(l net.Listener) (err error) {
 	n.port = peer.Open(peer.Config{
 		ServerID: n.identity.ServerID, ClusterID: n.state.ClusterID, Listener: l, Addr: n.raftAddr,
 		Dial: n.network.DialContext, TLS: n.trust, Logger: n.log.With("component", "peer"),
@@ -182,8 +179,8 @@ func (n *Node) openConsensus(l net.Listener, registry *prometheus.Registry) (err
 		// A snapshot's label and its data are in one directory. fsm.Open has checked that the data covers the newest snapshot.
 		NoSnapshotRestoreOnStart: true,
 		AppliedIndex:             n.fsm.Info().Applied,
-		MaxInflightBytes:         n.cfg.MaxInflightBytes, Logger: n.log,
-		OnLeadership: func(leads bool, term uint64) { n.replica.Load().Leadership(leads, term) }, OnFatal: n.fatal, Registerer: registry,
+		MaxInflightBytes:         n.cfg.MaxInflightBytes, Logger: n.log, Registerer: n.metrics.registry,
+		OnLeadership: func(leads bool, term uint64) { n.replica.Load().Leadership(leads, term) }, OnFatal: n.fatal,
 	})
 	return err
 }
@@ -209,7 +206,7 @@ func (n *Node) openReplica(memory *budget.Budget) {
 }
 
 // serveClients starts the front ends, with at most conns connections together.
-func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget, registry *prometheus.Registry) {
+func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget) {
 	store := n.replica.Load()
 	httpLog := n.log.With("component", "http")
 	shared := gate.New(gate.Config{
@@ -224,15 +221,16 @@ func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget, r
 		return cluster.Report{Status: store.Status(), Checks: store.Ready(), Activity: shared.Activity(), Backups: n.backupStatus()}
 	})
 	n.http = httpapi.New(httpapi.Config{
-		ID: n.cfg.ID, Store: store, Gate: shared, TLS: n.clientTLS.server(), Metrics: registry, Logger: httpLog, Version: n.opts.Version,
-		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins, Console: n.cfg.Console,
+		ID: n.cfg.ID, Store: store, Gate: shared, TLS: n.clientTLS.server(), Logger: httpLog, Version: n.opts.Version,
+		Console:      n.cfg.Console,
+		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins, Metrics: n.metrics.registry,
 	})
 	n.wg.Go(func() {
 		if err := n.http.Serve(ports.http); err != nil && !errors.Is(err, http.ErrServerClosed) {
 			n.fatal(fmt.Errorf("serve http: %w", err))
 		}
 	})
-	n.serveEtcd(ports.etcd, shared, registry)
+	n.serveEtcd(ports.etcd, shared)
 }
 
 // listeners accept the connections of clients and of other nodes. etcd may be nil.

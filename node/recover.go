@@ -8,7 +8,6 @@ import (
 	"os"
 
 	"github.com/google/uuid"
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/consensus"
@@ -117,9 +116,8 @@ func openSurvivor(ctx context.Context, dir string, keys [][]byte) (*Node, error)
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{dir: f, keys: keys, log: slog.New(slog.DiscardHandler), done: make(chan struct{})}
+	n := &Node{dir: f, keys: keys, log: slog.New(slog.DiscardHandler), metrics: newMetrics(), done: make(chan struct{})}
 	n.cfg.Badger.MemoryMode = f.inMemory(raftName) != ""
-	n.metrics = newMetrics(n, prometheus.NewRegistry())
 	if n.identity, err = f.readIdentity(); err == nil {
 		err = f.markRunning()
 	}

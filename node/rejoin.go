@@ -28,9 +28,6 @@ func (n *Node) giveUpUnusedCluster() error {
 		return nil
 	}
 	n.log.Warn("this node gives up its empty cluster, and rejoins its earlier one", "cluster", *clusterID)
-	if err := n.dir.freeMemory(); err != nil {
-		return err
-	}
 	_, err := n.dir.reseed(n.cfg.ID, *clusterID)
 	return err
 }

@@ -3,15 +3,13 @@ package node
 import (
 	"context"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/tracing"
 )
 
 // openTraces starts the export of traces, if the environment asks for it. A wrong variable doesn't keep the node from starting,
 // because platforms set the OTEL_* variables for all their programs at once.
-func (n *Node) openTraces(ctx context.Context, registry *prometheus.Registry) {
+func (n *Node) openTraces(ctx context.Context) {
 	if !n.opts.Traces {
 		return
 	}
@@ -21,17 +19,6 @@ func (n *Node) openTraces(ctx context.Context, registry *prometheus.Registry) {
 		log.Error("traces are off; correct the environment and restart the node", "error", err)
 	}
 	n.traces = t
-	if t == nil {
-		return
-	}
-	registry.MustRegister(
-		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "sett_trace_spans_total", Help: "Sampled spans that have ended. Only with traces.",
-		}, func() float64 { return float64(t.Recorded()) }),
-		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "sett_trace_spans_exported_total", Help: "Spans that the collector has accepted. Only with traces.",
-		}, func() float64 { return float64(t.Exported()) }),
-	)
 }
 
 // tracer returns the gate's Tracer, which is nil without traces.

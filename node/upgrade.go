@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/google/uuid"
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/config"
@@ -220,8 +219,7 @@ func moveDurably(name, from, to string) error {
 // of a new cluster of one, with the name and the cluster settings of cfg. load opens no port, and verifies the stored data
 // before it returns. After an error the directory must be deleted.
 func load(ctx context.Context, cfg config.Config, opts Options, src kv.Backup) (info fsm.Info, err error) {
-	n := &Node{cfg: cfg, opts: opts, log: opts.Logger, done: make(chan struct{})}
-	n.metrics = newMetrics(n, prometheus.NewRegistry())
+	n := &Node{cfg: cfg, opts: opts, log: opts.Logger, metrics: newMetrics(), done: make(chan struct{})}
 	if n.keys, err = config.ReadKeyFile(cfg.Badger.EncryptionKeyFile); err != nil {
 		return info, err
 	}

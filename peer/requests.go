@@ -87,12 +87,8 @@ func (s *server) serve(conn net.Conn) {
 			continue
 		}
 		b, err := readBody(r, n)
-		if err != nil {
-			s.release(n)
-			return
-		}
-		id, budget, body, err := parseRequest(b)
-		if err != nil {
+		id, budget, body, malformed := parseRequest(b)
+		if err != nil || malformed != nil {
 			s.release(n)
 			return
 		}

@@ -192,8 +192,7 @@ func (s *Session) askLease(ctx context.Context, q fsm.LeaseQuestion, w *kv.Trace
 
 // onLeaseTimer calls do until a leader has responded to it.
 func (s *Session) onLeaseTimer(ctx context.Context, w *kv.Trace, do func(context.Context, fsm.Permit) error) error {
-	start := time.Now()
-	defer func() { w.Queue = time.Since(start) }()
+	defer record(&w.Queue, time.Now())
 	return s.r.whileServing(ctx, func(ctx context.Context) error {
 		return s.r.onLeader(ctx, atMostOnce, func(ctx context.Context, leader kv.LeaderInfo) error {
 			now, err := s.allow(ctx, anyCaller)

@@ -20,10 +20,8 @@ func (s *Session) Get(ctx context.Context, key string, o kv.ReadOptions, admit k
 	if err := s.prepare(ctx, func(s *Session) error { return s.on(kv.PermissionRead, key) }, o, w); err != nil {
 		return kv.Item{}, 0, err
 	}
-	start := time.Now()
-	it, rev, err := s.r.fsm.Get(key, o.Revision, admit)
-	w.Read = time.Since(start)
-	return it, rev, err
+	defer record(&w.Read, time.Now())
+	return s.r.fsm.Get(key, o.Revision, admit)
 }
 
 // Scan reads a range at one revision. ctx bounds only the start of the scan. The caller must close the scanner.
@@ -84,10 +82,8 @@ func (s *Session) View(ctx context.Context, t kv.Txn, o kv.ReadOptions, admit kv
 	if err := s.prepare(ctx, func(s *Session) error { return s.txn(&t) }, o, w); err != nil {
 		return kv.TxnResult{}, err
 	}
-	start := time.Now()
-	res, err := s.r.fsm.ViewContext(ctx, t, o.Revision, admit)
-	w.Read = time.Since(start)
-	return res, err
+	defer record(&w.Read, time.Now())
+	return s.r.fsm.ViewContext(ctx, t, o.Revision, admit)
 }
 
 // History returns a page of the changes of a key. admit is called before each change is read.
@@ -95,10 +91,8 @@ func (s *Session) History(ctx context.Context, q kv.HistoryQuery, admit kv.Admit
 	if err := s.prepare(ctx, func(s *Session) error { return s.on(kv.PermissionRead, q.Key) }, q.ReadOptions, w); err != nil {
 		return kv.History{}, err
 	}
-	start := time.Now()
-	h, err := s.r.fsm.History(q, admit)
-	w.Read = time.Since(start)
-	return h, err
+	defer record(&w.Read, time.Now())
+	return s.r.fsm.History(q, admit)
 }
 
 // Pins returns the pins that hold history, in the order of their creation.
@@ -165,8 +159,7 @@ func (r *Replica) prepare(ctx context.Context, o kv.ReadOptions, w *kv.Trace) er
 	if asked != nil && (o == kv.ReadOptions{Consistency: kv.Stale} || o == kv.ReadOptions{} && arrival.Before(ctx, *asked)) {
 		return r.serving()
 	}
-	start := time.Now()
-	defer func() { w.Queue = time.Since(start) }()
+	defer record(&w.Queue, time.Now())
 	return r.whileServing(ctx, func(ctx context.Context) error {
 		var err error
 		switch o.Consistency {
@@ -190,6 +183,9 @@ func (r *Replica) prepare(ctx context.Context, o kv.ReadOptions, w *kv.Trace) er
 		return nil
 	})
 }
+
+// record sets a duration of a trace to the time since start.
+func record(d *time.Duration, start time.Time) { *d = time.Since(start) }
 
 // catchUp waits until this node has applied every write that the cluster had acknowledged when the call began.
 func (r *Replica) catchUp(ctx context.Context) error {

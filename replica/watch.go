@@ -61,7 +61,7 @@ func (s *Session) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
 		return nil, err
 	}
 	watcher.Admit(budget.From(ctx))
-	return &guardedWatcher{Watcher: watcher, guard: guard{session: s, allowed: allowed}}, nil
+	return &guardedWatcher{Watcher: watcher, guard: guard{session: s, allowed: allowed}, cancel: func(error) {}}, nil
 }
 
 // guardedWatcher ends a watch when this node may no longer receive changes. Otherwise the client would wait for
@@ -78,9 +78,7 @@ type guardedWatcher struct {
 }
 
 func (g *guardedWatcher) renew(ctx, life context.Context) {
-	if g.cancel != nil {
-		g.cancel(nil)
-	}
+	g.cancel(nil)
 	wait, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(life, func() { cancel(context.Cause(life)) })
 	g.done, g.life, g.wait = ctx.Done(), life, wait
@@ -89,9 +87,7 @@ func (g *guardedWatcher) renew(ctx, life context.Context) {
 
 // Close implements kv.Watcher.
 func (g *guardedWatcher) Close() {
-	if g.cancel != nil {
-		g.cancel(nil)
-	}
+	g.cancel(nil)
 	g.Watcher.Close()
 }
 

@@ -233,3 +233,55 @@ func (c *Cluster) joinFailures() string {
 	}
 	return ". No gossip with " + strings.Join(list, ", ")
 }
+
+// rejectionShownFor is how long the readiness check shows a leader's rejection after its last arrival.
+const rejectionShownFor = 30 * time.Second
+
+// Ready reports whether this node is a member of a cluster. If not, the detail gives the
+// reason and the remedy.
+func (c *Cluster) Ready() []kv.Check {
+	ok, detail := c.readiness()
+	return []kv.Check{{Name: "membership", OK: ok, Detail: detail}}
+}
+
+func (c *Cluster) readiness() (ok bool, detail string) {
+	d := c.state.load()
+	if d.Removed {
+		return false, "this node was removed from cluster " + d.ClusterID + "; it comes back when an administrator adds it: " + c.joinCommand()
+	}
+	if why := c.Displaced(); why != "" {
+		return false, why
+	}
+	if d.ClusterID != "" && c.inConfiguration(c.cfg.ServerID) {
+		return true, ""
+	}
+	if r := c.rejection.Load(); r != nil && time.Since(r.at) < rejectionShownFor {
+		return false, "the cluster does not accept this node: " + r.reason
+	}
+	if d.ClusterID != "" {
+		return false, "this node belongs to cluster " + d.ClusterID + " and waits for its leader" + ifLeaderless
+	}
+	if p, formed := c.form.view().formed(); formed && d.Promise == nil {
+		return false, "this node sees cluster " + p.ClusterID + " (" + p.Name + ") and waits for its leader to add it" + ifLeaderless
+	}
+	if s := c.form.detail(); s != "" {
+		return false, s + c.joinFailures()
+	}
+	if len(c.cfg.Join) > 0 {
+		return false, "no member of a cluster responds at " + strings.Join(c.cfg.Join, ", ") + " yet; retrying: check join, cluster-name and cluster-secret" + c.joinFailures()
+	}
+	return false, "this node belongs to no cluster: start it with bootstrap-expect or join, or send to a member of a running cluster: " + c.joinCommand() +
+		". If this node had data before, its volume is missing: mount it, because bootstrap-expect would form a new, empty cluster"
+}
+
+// ifLeaderless is the advice for a node that waits for the leader of a cluster that may have none.
+const ifLeaderless = "; if this lasts, ask a member with sett status whether the cluster has a leader"
+
+// joinCommand returns the command with which an administrator adds this node.
+func (c *Cluster) joinCommand() string {
+	cmd := "sett join --id " + c.cfg.Name + " --raft-addr " + c.cfg.RaftAddr + " --http-addr " + c.cfg.HTTPAddr
+	if c.cfg.Nonvoter {
+		cmd += " --nonvoter"
+	}
+	return cmd
+}

@@ -3,14 +3,13 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/peer"
 )
 
 // statusTimeout is how long Members and Statuses wait for the nodes' responses.
@@ -190,6 +189,89 @@ func (c *Cluster) inConfiguration(serverID string) bool {
 	return ok
 }
 
+// Report is a node's status and readiness, as it sends them to other nodes.
+type Report struct {
+	Status kv.Status  `json:"status"`
+	Checks []kv.Check `json:"checks"`
+	// Activity and Backups are optional, and older versions ignore them.
+	Activity *kv.Activity     `json:"activity,omitempty"`
+	Backups  *kv.BackupStatus `json:"backups,omitempty"`
+}
+
+// ReportWith sets the function that returns this node's report. Until then the node reports only its Status.
+func (c *Cluster) ReportWith(report func() Report) { c.report.Store(&report) }
+
+func (c *Cluster) onReport(context.Context, empty) (Report, error) {
+	report := c.report.Load()
+	if report == nil {
+		return Report{}, kv.Errorf(kv.CodeNotFound, "this node has no report yet")
+	}
+	return (*report)(), nil
+}
+
+// Reports asks every server of the Raft configuration for its report, and returns them ordered by name. It waits until ctx
+// ends for servers that don't respond.
+func (c *Cluster) Reports(ctx context.Context) []kv.NodeReport {
+	out := forEachServer(ctx, c, c.askReport)
+	if c.cfg.Consensus.Leader() == "" {
+		// The cluster may have been replaced. Starting a missing voter could then give the old cluster a quorum again,
+		// so the advice must warn of that.
+		remedy := "start, resume or reconnect it, unless the cluster has been recovered or restored elsewhere"
+		if slices.ContainsFunc(out, func(n kv.NodeReport) bool { return n.OtherCluster != "" }) {
+			remedy = "don't start it with its old data if the other cluster replaces this one"
+		}
+		for i := range out {
+			out[i].Problem = strings.Replace(out[i].Problem, startIt, remedy, 1)
+		}
+	}
+	slices.SortFunc(out, func(a, b kv.NodeReport) int {
+		return cmp.Or(strings.Compare(a.ID, b.ID), strings.Compare(a.ServerID, b.ServerID))
+	})
+	return out
+}
+
+func (c *Cluster) askReport(ctx context.Context, s kv.Server) kv.NodeReport {
+	n := kv.NodeReport{ID: c.nameOf(s.ID), ServerID: s.ID, Responded: true}
+	var r Report
+	var err error
+	if s.ID == c.cfg.ServerID {
+		r, err = c.onReport(ctx, empty{})
+	} else {
+		err = c.call(ctx, c.Target(s.ID), get(pathReport), &r)
+	}
+	if err == nil {
+		n.Status, n.Checks, n.Activity, n.Backups = &r.Status, r.Checks, r.Activity, r.Backups
+		return n
+	}
+	if errors.Is(err, kv.ErrNotFound) { // an older version
+		if st, err := c.askStatus(ctx, s.ID, c.cfg.Timing.Call); err == nil {
+			n.Checks = []kv.Check{DiskCheck(st.DiskFull)}
+			return n
+		}
+	}
+	f := c.examine(ctx, s)
+	n.Responded, n.Problem, n.OtherCluster = false, f.cause+": "+f.remedy, f.cluster
+	return n
+}
+
+// DiskCheck returns the readiness check of a node's disk.
+func DiskCheck(full bool) kv.Check {
+	if full {
+		return kv.Check{Name: "disk", Detail: "the disk is nearly full, so writes fail unless a majority of the voters has space: " +
+			"grow the volume, free space on it or delete keys; don't delete files in the data directory"}
+	}
+	return kv.Check{Name: "disk", OK: true}
+}
+
+// Installing returns the progress of the snapshot that this node receives, or nil if it receives none.
+func (c *Cluster) Installing() *kv.Install { return c.cfg.Status().Install }
+
+// nameOf returns the name of a server's node, or the server id if the name is unknown.
+func (c *Cluster) nameOf(serverID string) string { return cmp.Or(c.describe(serverID).ID, serverID) }
+
+// ReportTimeout is a time within which a healthy member sends its report.
+const ReportTimeout = 1500 * time.Millisecond
+
 const (
 	// clockGrace is how long Clocks waits for more voters after a majority has responded.
 	clockGrace = 50 * time.Millisecond
@@ -251,133 +333,4 @@ func (c *Cluster) clockOffset(ctx context.Context, serverID string) *time.Durati
 		return nil
 	}
 	return new(time.Unix(0, a.UnixNano).Sub(own.Round(0).Add(time.Since(start) / 2)))
-}
-
-// runRemovalCheck keeps this node's Removed flag correct. The flag can be wrong if the leader's notice was lost, or if
-// the node was added again while the leader's response was in flight. While the flag disagrees with the state that was
-// replicated to this node, runRemovalCheck asks the leader.
-func (c *Cluster) runRemovalCheck(ctx context.Context) {
-	for sleep.For(ctx, 4*c.cfg.Timing.Reconcile) {
-		if c.ClusterID() == "" || c.Removed() == c.looksRemoved() {
-			continue
-		}
-		if err := c.verifyRemoval(ctx, ""); err != nil {
-			c.log.Debug("removal not verified", "error", err)
-		}
-	}
-}
-
-// looksRemoved reports whether this node's record is marked as removed, or the configuration lacks this node.
-func (c *Cluster) looksRemoved() bool {
-	r, _ := c.cfg.Directory.Record(c.cfg.ServerID)
-	servers := c.cfg.Consensus.Configuration()
-	return r.Removed || len(servers) > 0 && !c.inConfiguration(c.cfg.ServerID)
-}
-
-// verifyRemoval asks the leader whether this node was removed, and stores the response durably.
-// first, if set, is the server to ask first.
-func (c *Cluster) verifyRemoval(ctx context.Context, first string) error {
-	var err error = c.noLeader()
-	for _, to := range c.leaderGuesses(first) {
-		var a membershipResponse
-		if err = c.call(ctx, to, post(pathMembership, membershipRequest{ServerID: c.cfg.ServerID}), &a); err != nil {
-			continue // not the leader, or unreachable
-		}
-		if a.Member == a.Removed {
-			return kv.Errorf(kv.CodeConflict, "the leader is changing the membership of this node")
-		}
-		changed := false
-		err = c.state.update(func(d *durable) error {
-			changed = d.Removed != a.Removed
-			d.Removed = a.Removed
-			return nil
-		})
-		if err != nil || !changed {
-			return err
-		}
-		if a.Removed {
-			c.log.Warn("this node was removed from the cluster; it comes back only when an administrator adds it", "cluster", c.ClusterID())
-		} else {
-			c.log.Info("this node is a member of the cluster again", "cluster", c.ClusterID())
-		}
-		c.gossip.announce()
-		return nil
-	}
-	return err
-}
-
-// leaderGuesses returns the servers that may be the leader, the most likely first.
-func (c *Cluster) leaderGuesses(first string) []peer.Target {
-	ids := []string{first, c.cfg.Consensus.Leader()}
-	for _, p := range c.gossip.alive() {
-		if p.ClusterID == c.ClusterID() {
-			ids = append(ids, p.ServerID)
-		}
-	}
-	for _, r := range c.cfg.Directory.Records() {
-		if !r.Removed {
-			ids = append(ids, r.ServerID)
-		}
-	}
-	seen := map[string]bool{"": true, c.cfg.ServerID: true}
-	var out []peer.Target
-	for _, id := range ids {
-		if to := c.Target(id); !seen[id] && to.Addr != "" {
-			out = append(out, to)
-		}
-		seen[id] = true
-	}
-	return out
-}
-
-// rejectionShownFor is how long the readiness check shows a leader's rejection after its last arrival.
-const rejectionShownFor = 30 * time.Second
-
-// Ready reports whether this node is a member of a cluster. If not, the detail gives the
-// reason and the remedy.
-func (c *Cluster) Ready() []kv.Check {
-	ok, detail := c.readiness()
-	return []kv.Check{{Name: "membership", OK: ok, Detail: detail}}
-}
-
-func (c *Cluster) readiness() (ok bool, detail string) {
-	d := c.state.load()
-	if d.Removed {
-		return false, "this node was removed from cluster " + d.ClusterID + "; it comes back when an administrator adds it: " + c.joinCommand()
-	}
-	if why := c.Displaced(); why != "" {
-		return false, why
-	}
-	if d.ClusterID != "" && c.inConfiguration(c.cfg.ServerID) {
-		return true, ""
-	}
-	if r := c.rejection.Load(); r != nil && time.Since(r.at) < rejectionShownFor {
-		return false, "the cluster does not accept this node: " + r.reason
-	}
-	if d.ClusterID != "" {
-		return false, "this node belongs to cluster " + d.ClusterID + " and waits for its leader" + ifLeaderless
-	}
-	if p, formed := c.form.view().formed(); formed && d.Promise == nil {
-		return false, "this node sees cluster " + p.ClusterID + " (" + p.Name + ") and waits for its leader to add it" + ifLeaderless
-	}
-	if s := c.form.detail(); s != "" {
-		return false, s + c.joinFailures()
-	}
-	if len(c.cfg.Join) > 0 {
-		return false, "no member of a cluster responds at " + strings.Join(c.cfg.Join, ", ") + " yet; retrying: check join, cluster-name and cluster-secret" + c.joinFailures()
-	}
-	return false, "this node belongs to no cluster: start it with bootstrap-expect or join, or send to a member of a running cluster: " + c.joinCommand() +
-		". If this node had data before, its volume is missing: mount it, because bootstrap-expect would form a new, empty cluster"
-}
-
-// ifLeaderless is the advice for a node that waits for the leader of a cluster that may have none.
-const ifLeaderless = "; if this lasts, ask a member with sett status whether the cluster has a leader"
-
-// joinCommand returns the command with which an administrator adds this node.
-func (c *Cluster) joinCommand() string {
-	cmd := "sett join --id " + c.cfg.Name + " --raft-addr " + c.cfg.RaftAddr + " --http-addr " + c.cfg.HTTPAddr
-	if c.cfg.Nonvoter {
-		cmd += " --nonvoter"
-	}
-	return cmd
 }

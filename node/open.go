@@ -17,6 +17,7 @@ import (
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/listener"
+	"github.com/settkv/sett/internal/front/tracing"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 	"github.com/settkv/sett/replica"
@@ -311,3 +312,42 @@ func withPort(advertise string, bound net.Addr) string {
 
 // Package cluster finds Probe by a type assertion, because its interface Consensus can't grow.
 var _ interface{ Probe() } = (*consensus.Consensus)(nil)
+
+// openTraces starts the export of traces, if the environment asks for it. A wrong variable doesn't keep the node from starting,
+// because platforms set the OTEL_* variables for all their programs at once.
+func (n *Node) openTraces(ctx context.Context) {
+	if !n.opts.Traces {
+		return
+	}
+	log := n.log.With("component", "traces")
+	t, err := tracing.Open(ctx, tracing.Config{NodeID: n.cfg.ID, Version: n.opts.Version, Logger: log})
+	if err != nil {
+		log.Error("traces are off; correct the environment and restart the node", "error", err)
+	}
+	n.traces = t
+}
+
+// tracer returns the gate's Tracer, which is nil without traces.
+func (n *Node) tracer() gate.Tracer {
+	if n.traces == nil {
+		return nil
+	}
+	return n.traces
+}
+
+// directory implements cluster.Directory. The state machine holds the member records, and commands change them.
+type directory struct {
+	*fsm.FSM
+	consensus *consensus.Consensus
+}
+
+func (d directory) PutRecord(ctx context.Context, r kv.MemberRecord) error {
+	res, _, err := d.consensus.Propose(ctx, fsm.EncodeMember(r))
+	if err != nil {
+		return err
+	}
+	if out, ok := res.(fsm.Result); !ok || out.Err != nil {
+		return kv.Unknown(out.Err, "the member's record may not have been stored")
+	}
+	return nil
+}

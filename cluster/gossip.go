@@ -97,7 +97,6 @@ func (g *gossip) start() error {
 	return nil
 }
 
-// list returns the current memberlist.
 func (g *gossip) list() *memberlist.Memberlist {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
@@ -185,7 +184,6 @@ func (g *gossip) close(d time.Duration) error {
 	return g.list().Shutdown()
 }
 
-// localMeta returns this node's own metadata.
 func (g *gossip) localMeta() meta {
 	cfg, d := &g.c.cfg, g.c.state.load()
 	m := meta{

@@ -29,7 +29,6 @@ type move struct {
 	from, to     place
 }
 
-// moveState is the progress of the check of a move.
 type moveState int
 
 const (

@@ -178,7 +178,6 @@ type step struct {
 	clash  bool // stepRefuse: two live servers of one name
 }
 
-// key identifies a change.
 func (s step) key() string { return fmt.Sprint(s.kind, " ", s.server.ID, " ", s.peer.ServerID) }
 
 // plan returns the next steps: any number of records and notices, and then at most one

@@ -277,7 +277,6 @@ func (c *Cluster) logChange(event string, s kv.Server, why string, err error) er
 	return err
 }
 
-// admission holds the options of addServer.
 type admission struct {
 	nonvoter bool // the server stays a nonvoter
 	rejoin   bool // an administrator adds the server, also if it was removed

@@ -54,7 +54,6 @@ func (r *reservation) String() string {
 	return fmt.Sprintf("%s says that this node has the address of %s, a member of cluster %s", r.From, r.Name, r.ClusterID)
 }
 
-// runReservations runs reserve for each server that needs it.
 func (c *Cluster) runReservations(ctx context.Context) {
 	port := c.cfg.Port.Redialing(reserveRetry) // anonymous, because the other node may have formed a cluster
 	defer port.Close()

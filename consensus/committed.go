@@ -14,7 +14,6 @@ import (
 // no disk goes back in time, as that of a reverted virtual machine does.
 var ErrLostWrites = kv.ErrLostWrites
 
-// entryID names an entry of the log.
 type entryID struct{ term, index uint64 }
 
 // before reports whether a log that ends with e is older than one that ends with other.

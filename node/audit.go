@@ -70,7 +70,6 @@ func (a *auditFile) Write(line []byte) (int, error) {
 	return n, err
 }
 
-// lostLines returns how many lines could not be written.
 func (a *auditFile) lostLines() uint64 {
 	if a == nil {
 		return 0

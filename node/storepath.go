@@ -197,7 +197,6 @@ func sameFile(a, b string) bool {
 	return err == nil && os.SameFile(first, second)
 }
 
-// isLinkedDir reports whether path is a link to a directory.
 func isLinkedDir(path string) bool {
 	if _, err := os.Readlink(path); err != nil {
 		return false

@@ -128,7 +128,6 @@ func parseResponse(b []byte) (id uint64, a Answer, rejection *kv.Error, err erro
 	return 0, Answer{}, nil, errFrame
 }
 
-// readLength reads the length of a frame's content.
 func readLength(r *bufio.Reader) (uint64, error) {
 	n, err := binary.ReadUvarint(r)
 	if err == nil && n > maxFrameBytes {

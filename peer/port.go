@@ -237,7 +237,6 @@ func (p *Port) track(nc net.Conn, to Target, kind Kind) (*conn, error) {
 	return c, nil
 }
 
-// conn is a connection to another node.
 type conn struct {
 	net.Conn
 	socket net.Conn // below TLS, or the same

@@ -20,7 +20,6 @@ type change struct {
 	Force    bool           `json:"force,omitempty"`
 }
 
-// retryPolicy says when c may be retried.
 func (c change) retryPolicy() retryPolicy {
 	if c.Transfer != nil && *c.Transfer == "" {
 		return atMostOnce // a second transfer could return the leadership to the old leader

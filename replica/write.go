@@ -116,7 +116,6 @@ func (s *Session) onceCommand(ctx context.Context, permission kv.Permission, cmd
 	return s.command(ctx, has(permission), command{body: cmd}, retryPolicyOf(once), w)
 }
 
-// txnRetryPolicy says when t may be retried.
 func txnRetryPolicy(t *kv.Txn) retryPolicy {
 	how := retryPolicyOf(t.Once)
 	if how == keyed && t.Patient {
@@ -142,7 +141,6 @@ func readsValues(t *kv.Txn) bool {
 	return false
 }
 
-// command is a command for the state machine.
 type command struct {
 	txn  kv.Txn // the decoded command, if it is a transaction
 	body []byte

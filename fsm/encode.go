@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"time"
 
+	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
@@ -24,75 +25,95 @@ func EncodeOnce(o kv.Idempotency, receivedAt uint64, cmd []byte) []byte {
 // EncodeAlias adds a second idempotency key to a command that has one.
 func EncodeAlias(key string, cmd []byte) []byte { return command.EncodeAlias(key, cmd) }
 
-// EncodeInit encodes the command that gives a new cluster its identity and settings.
+// EncodeInit encodes the command that gives a new cluster its identity and settings. If the cluster has them already,
+// the command only sets MaxRevisionKeys, and only if that is unset. A cluster forms at the first feature level, which
+// lacks this setting.
 func EncodeInit(clusterID, clusterName string, s kv.ClusterSettings) []byte {
-	return command.EncodeInit(clusterID, clusterName, s)
+	return command.OfJSON(command.KindInit, command.Init{ClusterID: clusterID, ClusterName: clusterName, Settings: s})
 }
 
-// EncodeRecover encodes the command that gives a cluster recovered from a lost quorum its new id.
-func EncodeRecover(clusterID string) []byte { return command.EncodeRecover(clusterID) }
+// EncodeRecover encodes the command that gives a cluster recovered from a lost quorum its new id. The records of all
+// members are deleted, because the lost members stay in the old cluster.
+func EncodeRecover(clusterID string) []byte { return command.OfText(command.KindRecover, clusterID) }
 
-// EncodeLead encodes a new leader's first command.
-func EncodeLead(clock time.Time) []byte { return command.EncodeLead(clock) }
+// EncodeLead encodes a new leader's first command. It moves the cluster clock forwards to clock, never backwards.
+func EncodeLead(clock time.Time) []byte {
+	return command.OfNumbers(command.KindLead, codec.Millis(clock))
+}
 
 // EncodeSettings encodes the command that changes cluster settings.
-func EncodeSettings(c kv.SettingsChange) []byte { return command.EncodeSettings(c) }
+func EncodeSettings(c kv.SettingsChange) []byte { return command.OfJSON(command.KindSettings, c) }
 
 // EncodeMember encodes the command that stores a member record.
-func EncodeMember(r kv.MemberRecord) []byte { return command.EncodeMember(r) }
+func EncodeMember(r kv.MemberRecord) []byte { return command.OfJSON(command.KindMember, r) }
 
 // EncodeLevel encodes the command that raises the cluster's feature level.
-func EncodeLevel(level uint64) []byte { return command.EncodeLevel(level) }
+func EncodeLevel(level uint64) []byte { return command.OfNumbers(command.KindLevel, level) }
 
 // EncodeAccess encodes the command that changes policies and tokens.
-func EncodeAccess(c kv.AccessChange) []byte { return command.EncodeAccess(c) }
+func EncodeAccess(c kv.AccessChange) []byte { return command.OfJSON(command.KindAccess, c) }
 
 // EncodeQuota encodes the command that changes the quota of a directory.
 func EncodeQuota(c kv.DirectoryQuota) []byte { return command.EncodeQuota(c) }
 
-// EncodeExpire encodes the command that deletes expired keys and stored results. limit is 1 to MaxExpire.
-func EncodeExpire(limit int) []byte { return command.EncodeExpire(limit) }
+// EncodeExpire encodes the command that deletes expired keys and stored results, oldest first, at most limit of each.
+// limit is 1 to MaxExpire.
+func EncodeExpire(limit int) []byte { return command.OfNumbers(command.KindExpire, uint64(limit)) }
 
 // EncodePin encodes the command that keeps the history from rev on for ttl.
 func EncodePin(rev kv.Revision, ttl time.Duration) []byte { return command.EncodePin(rev, ttl) }
 
 // EncodeUnpin encodes the command that ends a pin.
-func EncodeUnpin(id string) []byte { return command.EncodeUnpin(id) }
+func EncodeUnpin(id string) []byte { return command.OfText(command.KindUnpin, id) }
 
 // EncodeCompact encodes the command that compacts the history before rev, except for pinned revisions.
-func EncodeCompact(rev kv.Revision) []byte { return command.EncodeCompact(rev) }
+func EncodeCompact(rev kv.Revision) []byte {
+	return command.OfNumbers(command.KindCompact, uint64(rev))
+}
 
-// EncodeCompactOnce is like EncodeCompact, with the rules of etcd's compaction.
-func EncodeCompactOnce(rev kv.Revision) []byte { return command.EncodeCompactOnce(rev) }
+// EncodeCompactOnce is like EncodeCompact, but the command is rejected unless rev is higher than in every earlier
+// EncodeCompactOnce command. Afterwards queries can't read revisions before rev, even pinned ones.
+func EncodeCompactOnce(rev kv.Revision) []byte {
+	return command.OfNumbers(command.KindCompactOnce, uint64(rev))
+}
 
 // EncodeGrant encodes the command that grants a lease. If id is 0, it is derived from the random number seed.
 func EncodeGrant(id kv.LeaseID, seed uint64, ttl time.Duration, owner string) []byte {
 	return command.EncodeGrant(id, seed, ttl, owner)
 }
 
-// EncodeRenew encodes the command that renews a lease through the log.
-func EncodeRenew(id kv.LeaseID) []byte { return command.EncodeRenew(id) }
+// EncodeRenew encodes the command that renews a lease through the log. It is idempotent.
+func EncodeRenew(id kv.LeaseID) []byte { return command.OfLease(command.KindRenew, id) }
 
 // EncodeRevoke encodes the command that ends a lease and deletes its keys.
-func EncodeRevoke(id kv.LeaseID) []byte { return command.EncodeRevoke(id) }
+func EncodeRevoke(id kv.LeaseID) []byte { return command.OfLease(command.KindRevoke, id) }
 
-// EncodeRestoreBegin encodes the command that begins a restore.
-func EncodeRestoreBegin(id, bytes uint64) []byte { return command.EncodeRestoreBegin(id, bytes) }
-
-// EncodeRestoreAbort encodes the command that ends a restore without an effect.
-func EncodeRestoreAbort(id uint64) []byte { return command.EncodeRestoreAbort(id) }
-
-// EncodeRestoreKeep encodes a command that keeps a restore from being ended as idle.
-func EncodeRestoreKeep(id uint64) []byte { return command.EncodeRestoreKeep(id) }
-
-// EncodeRestoreSwitch encodes the last command of a restore, which replaces the data of the cluster.
-func EncodeRestoreSwitch(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
-	return command.EncodeRestoreSwitch(id, seq, rev, sum)
+// EncodeRestoreBegin encodes the command that begins a restore. id is a random number that identifies it. bytes is the
+// expected size of the data, 0 if it is unknown.
+func EncodeRestoreBegin(id, bytes uint64) []byte {
+	return command.Restore{Step: command.RestoreBegin, ID: id, Bytes: bytes}.Encode()
 }
 
-// EncodeRestoreExact is like EncodeRestoreSwitch, but the cluster continues at revision rev.
+// EncodeRestoreAbort encodes the command that ends a restore without an effect.
+func EncodeRestoreAbort(id uint64) []byte {
+	return command.Restore{Step: command.RestoreAbort, ID: id}.Encode()
+}
+
+// EncodeRestoreKeep encodes a command that keeps a restore from being ended as idle.
+func EncodeRestoreKeep(id uint64) []byte {
+	return command.Restore{Step: command.RestoreKeep, ID: id}.Encode()
+}
+
+// EncodeRestoreSwitch encodes the last command of a restore, which replaces the data of the cluster. seq is the number
+// of RestoreLoads. rev is the revision of the backup, and sum identifies its files.
+func EncodeRestoreSwitch(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
+	return command.Restore{Step: command.RestoreSwitch, ID: id, Seq: seq, Rev: rev, SHA256: sum}.Encode()
+}
+
+// EncodeRestoreExact is like EncodeRestoreSwitch, but the cluster continues at revision rev. The command is rejected
+// unless that is above the cluster's revision. No entry may have a later one.
 func EncodeRestoreExact(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
-	return command.EncodeRestoreExact(id, seq, rev, sum)
+	return command.Restore{Step: command.RestoreExact, ID: id, Seq: seq, Rev: rev, SHA256: sum}.Encode()
 }
 
 // RestoredBytes returns by how many bytes a command of a restore enlarges the store.

@@ -24,7 +24,7 @@ type RestoreLoad struct {
 
 // NewRestoreLoad returns the command number seq, from 0, of a restore. It has no entries yet. bytes is the expected size.
 func NewRestoreLoad(id, seq uint64, bytes int) *RestoreLoad {
-	cmd := command.BeginRestoreLoad(id, seq, bytes)
+	cmd := slices.Grow(command.Restore{Step: command.RestoreLoad, ID: id, Seq: seq}.Encode(), bytes)
 	return &RestoreLoad{cmd: cmd, empty: len(cmd)}
 }
 

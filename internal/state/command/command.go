@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
 
 	"github.com/settkv/sett/internal/state/codec"
@@ -114,7 +115,8 @@ func Parse(cmd []byte) (c Parsed, err error) {
 		c.Aliased, c.Alias, kind = true, DecodeHash(&d), d.Byte()
 	}
 	if kind == KindOnce {
-		c.Keyed, c.Once, kind = true, decodeOnceHead(&d), d.Byte()
+		c.Once = OnceHead{Hash: DecodeHash(&d), Request: DecodeHash(&d), ReceivedAt: d.Uvarint()}
+		c.Keyed, kind = true, d.Byte()
 	}
 	if c.Aliased && (!c.Keyed || c.Alias == c.Once.Hash) {
 		d.Fail()
@@ -143,12 +145,20 @@ func Check(cmd []byte) (t kv.Txn, err error) {
 	return t, nil
 }
 
-func encodeNumbers(kind byte, numbers ...uint64) []byte {
+// OfNumbers encodes a command whose body consists of unsigned varints.
+func OfNumbers(kind byte, numbers ...uint64) []byte {
 	e := codec.Encoder{Buf: []byte{kind}}
 	e.Uvarint(numbers...)
 	return e.Buf
 }
 
-func encodeJSONCommand[T any](kind byte, v T) []byte {
-	return append([]byte{kind}, codec.EncodeJSON(v)...)
+// OfJSON encodes a command whose body is v as JSON.
+func OfJSON(kind byte, v any) []byte { return append([]byte{kind}, codec.EncodeJSON(v)...) }
+
+// OfText encodes a command whose body is text, without its length.
+func OfText(kind byte, text string) []byte { return append([]byte{kind}, text...) }
+
+// OfLease encodes a command whose body is the id of a lease.
+func OfLease(kind byte, id kv.LeaseID) []byte {
+	return binary.BigEndian.AppendUint64([]byte{kind}, uint64(id))
 }

@@ -53,19 +53,7 @@ func describeGrant(d *codec.Decoder) string {
 	return fmt.Sprintf("%s for %d ms to %q", g.ID, g.TTL, g.Owner)
 }
 
-func encodeLeaseCommand(kind byte, id kv.LeaseID) []byte {
-	e := codec.Encoder{Buf: []byte{kind}}
-	e.Lease(id)
-	return e.Buf
-}
-
 func describeLease(d *codec.Decoder) string { return d.Lease().String() }
-
-// EncodeRenew encodes the command that renews a lease through the log. It is idempotent.
-func EncodeRenew(id kv.LeaseID) []byte { return encodeLeaseCommand(KindRenew, id) }
-
-// EncodeRevoke encodes the command that ends a lease and deletes its keys.
-func EncodeRevoke(id kv.LeaseID) []byte { return encodeLeaseCommand(KindRevoke, id) }
 
 // EndLeases is the body of KindEndLeases: the leases whose time has run out for the leader of Term.
 type EndLeases struct {
@@ -81,7 +69,7 @@ type DueLease struct {
 
 // Encode encodes the command.
 func (x EndLeases) Encode() []byte {
-	e := codec.Encoder{Buf: encodeNumbers(KindEndLeases, x.Term, uint64(len(x.Leases)))}
+	e := codec.Encoder{Buf: OfNumbers(KindEndLeases, x.Term, uint64(len(x.Leases)))}
 	for _, l := range x.Leases {
 		e.Lease(l.ID)
 		e.Uvarint(l.Since.Index, l.Since.Sub)

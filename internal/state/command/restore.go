@@ -18,54 +18,33 @@ import (
 const (
 	RestoreBegin  = 1 // the command's second byte; body: id, expected size
 	RestoreLoad   = 2 // body: id, sequence number, entries up to the end of the command
-	restoreSwitch = 3 // body: id, sequence number, revision of the backup, SHA-256 of its files
+	RestoreSwitch = 3 // body: id, sequence number, revision of the backup, SHA-256 of its files
 	RestoreAbort  = 4 // body: id
 	RestoreKeep   = 5 // body: id; keeps an idle restore alive
-	RestoreExact  = 6 // like restoreSwitch, but the cluster continues at exactly the backup's revision
+	RestoreExact  = 6 // like RestoreSwitch, but the cluster continues at exactly the backup's revision
 )
 
 // Restore is a command of a restore without its entries. The step decides which fields are set.
 type Restore struct {
 	Step           byte
-	ID, Seq, bytes uint64
+	ID, Seq, Bytes uint64
 	Rev            kv.Revision
 	SHA256         [sha256.Size]byte
 }
 
-func encodeRestore(step byte, id uint64, more int) codec.Encoder {
-	return codec.Encoder{Buf: binary.BigEndian.AppendUint64(append(make([]byte, 0, 32+more), KindRestore, step), id)}
-}
-
-// EncodeRestoreBegin encodes the command that begins a restore. id is a random number that identifies it. bytes is the
-// expected size of the data, 0 if it is unknown.
-func EncodeRestoreBegin(id, bytes uint64) []byte {
-	e := encodeRestore(RestoreBegin, id, 0)
-	e.Uvarint(bytes)
+// Encode encodes the command. AppendRestoreEntry adds the entries of a load.
+func (c Restore) Encode() []byte {
+	e := codec.Encoder{Buf: binary.BigEndian.AppendUint64([]byte{KindRestore, c.Step}, c.ID)}
+	switch c.Step {
+	case RestoreBegin:
+		e.Uvarint(c.Bytes)
+	case RestoreLoad:
+		e.Uvarint(c.Seq)
+	case RestoreSwitch, RestoreExact:
+		e.Uvarint(c.Seq, uint64(c.Rev))
+		e.Buf = append(e.Buf, c.SHA256[:]...)
+	}
 	return e.Buf
-}
-
-// EncodeRestoreAbort encodes the command that ends a restore without an effect.
-func EncodeRestoreAbort(id uint64) []byte { return encodeRestore(RestoreAbort, id, 0).Buf }
-
-// EncodeRestoreKeep encodes a command that keeps a restore from being ended as idle.
-func EncodeRestoreKeep(id uint64) []byte { return encodeRestore(RestoreKeep, id, 0).Buf }
-
-// EncodeRestoreSwitch encodes the last command of a restore, which replaces the data of the cluster. seq is the number
-// of RestoreLoads. rev is the revision of the backup, and sum identifies its files.
-func EncodeRestoreSwitch(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
-	return encodeSwitch(restoreSwitch, id, seq, rev, sum)
-}
-
-// EncodeRestoreExact is like EncodeRestoreSwitch, but the cluster continues at revision rev. The command is rejected unless
-// that is above the cluster's revision. No entry may have a later one.
-func EncodeRestoreExact(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
-	return encodeSwitch(RestoreExact, id, seq, rev, sum)
-}
-
-func encodeSwitch(step byte, id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
-	e := encodeRestore(step, id, 64)
-	e.Uvarint(seq, uint64(rev))
-	return append(e.Buf, sum[:]...)
 }
 
 // DecodeRestore decodes a command of a restore. It leaves the entries of a load in d.
@@ -74,11 +53,11 @@ func DecodeRestore(d *codec.Decoder) Restore {
 	switch c.Step {
 	case RestoreAbort, RestoreKeep:
 	case RestoreBegin:
-		c.bytes = d.Uvarint()
+		c.Bytes = d.Uvarint()
 	case RestoreLoad:
 		c.Seq = d.Uvarint()
 		return c
-	case restoreSwitch, RestoreExact:
+	case RestoreSwitch, RestoreExact:
 		c.Seq, c.Rev = d.Uvarint(), d.Revision()
 		d.Hash(c.SHA256[:])
 	default:
@@ -96,7 +75,7 @@ func RestoredBytes(cmd []byte) (n uint64, ok bool) {
 		return 0, false
 	}
 	c := DecodeRestore(&d)
-	return c.bytes + uint64(len(d.Buf)), c.Step == RestoreBegin || c.Step == RestoreLoad
+	return c.Bytes + uint64(len(d.Buf)), c.Step == RestoreBegin || c.Step == RestoreLoad
 }
 
 // checkRestore validates a command of a restore, and returns the feature level that it needs.
@@ -127,11 +106,6 @@ const (
 	restoredExact // the entry has its revisions, and its lease can be renewed
 	restoredFlags = 1<<iota - 1
 )
-
-// BeginRestoreLoad encodes the command number seq of a restore without entries, with space for so many bytes of them.
-func BeginRestoreLoad(id, seq uint64, bytes int) []byte {
-	return binary.AppendUvarint(encodeRestore(RestoreLoad, id, bytes).Buf, seq)
-}
 
 // AppendRestoreEntry appends a valid entry to a load.
 func AppendRestoreEntry(cmd []byte, en *kv.BackupEntry, exact bool) []byte {

@@ -28,7 +28,6 @@ func EncodeTxn(t kv.Txn, receivedAt uint64) ([]byte, error) {
 	}
 	e := codec.Encoder{Buf: make([]byte, 0, size)}
 	if t.Once.Key != "" {
-		e.Byte(KindOnce)
 		encodeOnceHead(&e, t.Once, receivedAt)
 	}
 	e.Byte(kind)

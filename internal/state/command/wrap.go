@@ -32,7 +32,6 @@ type OnceHead struct {
 // the request, 0 if unknown.
 func EncodeOnce(o kv.Idempotency, receivedAt uint64, cmd []byte) []byte {
 	e := codec.Encoder{Buf: make([]byte, 0, len(cmd)+64)}
-	e.Byte(KindOnce)
 	encodeOnceHead(&e, o, receivedAt)
 	return append(e.Buf, cmd...)
 }
@@ -46,6 +45,7 @@ func EncodeAlias(key string, cmd []byte) []byte {
 
 func encodeOnceHead(e *codec.Encoder, o kv.Idempotency, receivedAt uint64) {
 	h := HashOnce(o.Key)
+	e.Byte(KindOnce)
 	e.Buf = append(e.Buf, h[:]...)
 	e.Buf = append(e.Buf, o.Request[:HashBytes]...)
 	e.Uvarint(receivedAt)
@@ -55,10 +55,6 @@ func encodeOnceHead(e *codec.Encoder, o kv.Idempotency, receivedAt uint64) {
 func DecodeHash(d *codec.Decoder) (h Hash) {
 	d.Hash(h[:])
 	return h
-}
-
-func decodeOnceHead(d *codec.Decoder) OnceHead {
-	return OnceHead{Hash: DecodeHash(d), Request: DecodeHash(d), ReceivedAt: d.Uvarint()}
 }
 
 // AppendPermit appends the encoding of p to b.

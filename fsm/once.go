@@ -76,9 +76,8 @@ func decodeStoredResult(b []byte) (*storedResult, error) {
 	d.Version(storedResultVersion)
 	o := &storedResult{request: command.DecodeHash(&d), decided: d.Uvarint(), size: d.Uvarint()}
 	if o.pieces() == 0 {
-		if o.body, d.Buf = d.Buf, nil; uint64(len(o.body)) != o.size {
-			d.Fail()
-		}
+		o.body, d.Buf = d.Buf, nil
+		d.FailIf(uint64(len(o.body)) != o.size)
 	}
 	return o, d.End()
 }

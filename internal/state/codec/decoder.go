@@ -59,6 +59,13 @@ func (d *Decoder) join(n uint64) bool {
 // Fail fails with ErrMalformed.
 func (d *Decoder) Fail() { d.FailWith(ErrMalformed) }
 
+// FailIf fails with ErrMalformed if malformed is true.
+func (d *Decoder) FailIf(malformed bool) {
+	if malformed {
+		d.Fail()
+	}
+}
+
 // FailWith drops the unread input and keeps the first error. Checks of a whole body may pass nil.
 func (d *Decoder) FailWith(err error) { d.Buf, d.More, d.Err = nil, nil, cmp.Or(d.Err, err) }
 
@@ -133,9 +140,7 @@ func (d *Decoder) SharedText() string {
 // Bool reads a byte that is 0 or 1.
 func (d *Decoder) Bool() bool {
 	v := d.Byte()
-	if v > 1 {
-		d.Fail()
-	}
+	d.FailIf(v > 1)
 	return v == 1
 }
 

@@ -118,9 +118,7 @@ func Parse(cmd []byte) (c Parsed, err error) {
 		c.Once = OnceHead{Hash: DecodeHash(&d), Request: DecodeHash(&d), ReceivedAt: d.Uvarint()}
 		c.Keyed, kind = true, d.Byte()
 	}
-	if c.Aliased && (!c.Keyed || c.Alias == c.Once.Hash) {
-		d.Fail()
-	}
+	d.FailIf(c.Aliased && (!c.Keyed || c.Alias == c.Once.Hash))
 	if d.Err != nil || int(kind) >= len(kinds) || kinds[kind].Name == "" {
 		// A node that skipped an unknown command would diverge from the others.
 		return c, cmp.Or(d.Err, fmt.Errorf("command kind %d: %w", kind, kv.ErrUnknownVersion))

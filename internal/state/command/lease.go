@@ -42,9 +42,8 @@ func LargeID(n uint64) kv.LeaseID { return kv.LeaseID(n&math.MaxInt64 | 1<<62) }
 // DecodeGrant reads and validates the body of KindGrant.
 func DecodeGrant(d *codec.Decoder) Grant {
 	g := Grant{Random: d.Bool(), ID: d.Lease(), TTL: d.Uvarint(), Owner: d.Text()}
-	if g.ID == 0 || g.TTL < uint64(kv.MinLeaseTTL.Milliseconds()) || g.TTL > uint64(kv.MaxLeaseTTL.Milliseconds()) || len(g.Owner) > maxOwnerBytes {
-		d.Fail()
-	}
+	d.FailIf(g.ID == 0 || len(g.Owner) > maxOwnerBytes)
+	d.FailIf(g.TTL < uint64(kv.MinLeaseTTL.Milliseconds()) || g.TTL > uint64(kv.MaxLeaseTTL.Milliseconds()))
 	return g
 }
 

@@ -168,15 +168,11 @@ func DecodeRestoreEntry(d *codec.Decoder) (en kv.BackupEntry, exact bool) {
 	if flags&restoredLeased != 0 {
 		it.Lease, ttl, en.LeaseOwner = d.Lease(), d.Uvarint(), d.Text()
 		en.LeaseTTL = time.Duration(ttl) * time.Millisecond
-		if it.Lease == 0 {
-			d.Fail()
-		}
+		d.FailIf(it.Lease == 0)
 	}
 	if exact {
 		it.CreateRevision, it.ModRevision = d.Revision(), d.Revision()
 	}
-	if expires > maxExpiresAt || ttl > uint64(kv.MaxLeaseTTL.Milliseconds()) || ValidateEntry(&en, exact) != nil {
-		d.Fail()
-	}
+	d.FailIf(expires > maxExpiresAt || ttl > uint64(kv.MaxLeaseTTL.Milliseconds()) || ValidateEntry(&en, exact) != nil)
 	return en, exact
 }

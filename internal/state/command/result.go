@@ -151,9 +151,7 @@ func DecodeResult(b []byte) (Result, error) {
 		}
 		e.CurrentRevision, e.OldestRevision = d.Revision(), d.Revision()
 		after := d.Uvarint()
-		if after > math.MaxInt32 {
-			d.Fail()
-		}
+		d.FailIf(after > math.MaxInt32)
 		e.RetryAfter = time.Duration(after) * time.Millisecond
 		if flags&resultReason != 0 {
 			e.Reason = kv.Reason(d.Text())
@@ -170,8 +168,8 @@ func DecodeResult(b []byte) (Result, error) {
 				r.Compaction.HeldBy = append(r.Compaction.HeldBy, d.Text())
 			}
 		}
-		if flags&resultSettings != 0 && codec.DecodeJSON(d.Bytes(), &r.Settings) != nil {
-			d.Fail()
+		if flags&resultSettings != 0 {
+			d.FailIf(codec.DecodeJSON(d.Bytes(), &r.Settings) != nil)
 		}
 		if flags&resultRestored != 0 {
 			r.Restored.Revision, r.Restored.Keys = d.Revision(), d.Uvarint()
@@ -232,9 +230,7 @@ func encodeItem(e *codec.Encoder, it *kv.Item) {
 
 // decodeOpResults reads the results of a transaction at a depth of nesting, from 1.
 func decodeOpResults(d *codec.Decoder, depth int) (ops []kv.OpResult) {
-	if depth > kv.MaxTxnDepth {
-		d.Fail()
-	}
+	d.FailIf(depth > kv.MaxTxnDepth)
 	for n := d.Count(6); n > 0 && d.Err == nil; n-- {
 		ops = append(ops, decodeOpResult(d, depth))
 	}
@@ -247,15 +243,12 @@ func decodeOpResult(d *codec.Decoder, depth int) kv.OpResult {
 	o.Created, o.More = flags&opCreated != 0, flags&opMore != 0
 	o.ModRevision, o.Deleted, o.Number = d.Revision(), d.Uvarint(), d.Varint()
 	if flags&opHasItem != 0 {
-		it := decodeItem(d)
-		o.Item = &it
+		o.Item = new(decodeItem(d))
 	}
 	if flags&opHasPrevious != 0 {
-		it := decodeItem(d)
-		o.Previous = &it
+		o.Previous = new(decodeItem(d))
 	}
-	n := d.Count(7)
-	for range n {
+	for range d.Count(7) {
 		o.Items = append(o.Items, decodeItem(d))
 	}
 	if flags&opHasCount != 0 {

@@ -140,9 +140,7 @@ func encodeOp(e *codec.Encoder, op *kv.Op) {
 
 // decodeTxnBody reads a transaction at a depth of nesting, from 1.
 func decodeTxnBody(d *codec.Decoder, depth int) (t kv.Txn) {
-	if depth > kv.MaxTxnDepth {
-		d.Fail()
-	}
+	d.FailIf(depth > kv.MaxTxnDepth)
 	for n := d.Count(5); n > 0 && d.Err == nil; n-- {
 		c := kv.Cond{Key: d.SharedText(), Target: kv.CondTarget(d.Byte()), Op: kv.CondOp(d.Byte()), Number: d.Uvarint(), Value: d.Bytes()}
 		if c.Key == "" {
@@ -178,9 +176,7 @@ func decodeOp(d *codec.Decoder, depth int) kv.Op {
 	flags := d.Flags(opFlags)
 	op.Previous, op.Reverse, op.KeysOnly = flags&opPrevious != 0, flags&opReverse != 0, flags&opKeysOnly != 0
 	op.KeepValue, op.KeepLease = flags&opKeepValue != 0, flags&opKeepLease != 0
-	if flags&opLease != 0 && op.Kind != kv.OpPut || flags&opQuery != 0 && op.Kind != kv.OpRange {
-		d.Fail()
-	}
+	d.FailIf(flags&opLease != 0 && op.Kind != kv.OpPut || flags&opQuery != 0 && op.Kind != kv.OpRange)
 	if op.Kind == kv.OpTxn {
 		op.Txn = new(decodeTxnBody(d, depth+1))
 		return op
@@ -188,9 +184,7 @@ func decodeOp(d *codec.Decoder, depth int) kv.Op {
 	if IsRange(op.Kind) {
 		op.Range = kv.Range{Start: d.Text(), End: d.Text()}
 		limit := d.Uvarint()
-		if limit > kv.MaxTouchedKeys {
-			d.Fail()
-		}
+		d.FailIf(limit > kv.MaxTouchedKeys)
 		op.Limit = int(limit)
 		if flags&opQuery != 0 {
 			op.Query = decodeQuery(d)
@@ -201,9 +195,7 @@ func decodeOp(d *codec.Decoder, depth int) kv.Op {
 	ttl := d.Uvarint()
 	switch {
 	case flags&opExpiresAt != 0:
-		if ttl < 1 || ttl > maxExpiresAt {
-			d.Fail()
-		}
+		d.FailIf(ttl < 1 || ttl > maxExpiresAt)
 		op.ExpiresAt = codec.TimeOf(ttl)
 	case ttl > uint64(MaxTTL/time.Millisecond):
 		d.Fail()
@@ -212,9 +204,8 @@ func decodeOp(d *codec.Decoder, depth int) kv.Op {
 	}
 	op.By = d.Varint()
 	if flags&opLease != 0 {
-		if op.Lease = d.Lease(); op.Lease == 0 {
-			d.Fail()
-		}
+		op.Lease = d.Lease()
+		d.FailIf(op.Lease == 0)
 	}
 	return op
 }

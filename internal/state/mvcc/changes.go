@@ -249,9 +249,7 @@ func encodeChange(e *codec.Encoder, c *Change, from kv.Revision) {
 func decodeChange(d *codec.Decoder, from kv.Revision) Change {
 	flags := d.Byte()
 	c := Change{Kind: kv.EventType(flags & changeKind), Rev: from + d.Revision(), Key: d.Text()}
-	if flags&^changeFlags != 0 || c.Kind == 0 {
-		d.Fail()
-	}
+	d.FailIf(flags&^changeFlags != 0 || c.Kind == 0)
 	if flags&changeReplaced != 0 {
 		c.Replaced, c.ReplacedBytes = c.Rev-d.Revision(), d.Uvarint()
 	}

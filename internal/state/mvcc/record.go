@@ -124,9 +124,7 @@ func DecodeRecord(b []byte) (*Record, error) {
 	}
 	if flags&flagPieces == 0 {
 		r.Value, r.Size = d.Buf, uint64(len(d.Buf))
-		if r.Size > InlineBytes {
-			d.Fail()
-		}
+		d.FailIf(r.Size > InlineBytes)
 	} else {
 		r.Size = d.Uvarint()
 		next := uint32(0)
@@ -139,9 +137,7 @@ func DecodeRecord(b []byte) (*Record, error) {
 			d.Hash(r.Chain[:])
 		}
 		d.Hash(r.Hash[:])
-		if len(d.Buf) != 0 || !r.InPieces() || next != PiecesOf(r.Size) {
-			d.Fail()
-		}
+		d.FailIf(len(d.Buf) != 0 || !r.InPieces() || next != PiecesOf(r.Size))
 	}
 	if d.Err != nil {
 		return nil, fmt.Errorf("decode record: %w", d.Err)

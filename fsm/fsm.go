@@ -165,7 +165,7 @@ func (f *FSM) load() error {
 		return err
 	}
 	defer im.Close()
-	f.state, f.aging, f.scrub, f.staging = im.State, aging{}, nil, command.NewStaging()
+	f.state, f.aging, f.scrub, f.staging = im.State, aging{}, nil, &command.Staging{}
 	f.passed.Store(nil)
 	f.directories = mvcc.Directories{Set: f.state.Set}
 	if err := CheckLevel(f.state.Level); err != nil {

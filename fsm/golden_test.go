@@ -111,7 +111,7 @@ func TestFormatsAreGolden(t *testing.T) {
 	g.Add("a", &small)
 	cp := integrity.Checkpoint{Rev: 9, Digest: *g}
 	cpSum := sha256.Sum256(cp.Encode())
-	unfinished := command.NewStaging()
+	unfinished := &command.Staging{}
 	unfinished.Enter(7, 5)
 	unfinished.Stage(7, &command.Entry{ChunkID: 11, Chunk: []byte("part")})
 	key := command.HashOnce("w")

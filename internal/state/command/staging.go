@@ -18,55 +18,47 @@ const (
 )
 
 // Staging is a function of the log and is kept in memory. The label of a Raft snapshot contains it as of the snapshot's
-// index, and Raft delivers the entries after that again.
+// index, and Raft delivers the entries after that again. The zero value has no chunks.
 type Staging struct {
-	term    uint64                    // of the newest entry
-	staged  map[uint64]*stagedCommand // by chunk id, of the current term only
-	oldest  []uint64                  // their ids in the order of their first chunks
-	waiting int                       // bytes
+	term    uint64           // of the newest entry
+	staged  []*stagedCommand // of the current term only, in the order of their first chunks
+	waiting int              // bytes
 }
 
 // stagedCommand is a big command whose last chunk has not arrived.
 type stagedCommand struct {
+	id    uint64 // of its chunks
 	first uint64 // log index of its first chunk
 	next  uint64 // sequence number expected
 	parts [][]byte
 	size  int // of all parts, in bytes
 }
 
-// NewStaging returns a Staging without chunks.
-func NewStaging() *Staging { return &Staging{staged: map[uint64]*stagedCommand{}} }
-
 // Enter is called for each entry before its commands. It drops the chunks of earlier terms and the commands beyond the
 // limits.
 func (s *Staging) Enter(index, term uint64) {
 	if term > s.term {
-		s.term = term
-		s.staged, s.oldest, s.waiting = map[uint64]*stagedCommand{}, nil, 0
+		*s = Staging{term: term}
 	}
-	for len(s.oldest) > 0 {
-		id := s.oldest[0]
-		if s.waiting <= maxStagedBytes && index-s.staged[id].first <= maxStagedEntries {
-			break
-		}
-		s.drop(id)
+	for len(s.staged) > 0 && (s.waiting > maxStagedBytes || index-s.staged[0].first > maxStagedEntries) {
+		s.drop(0)
 	}
 }
 
 // Stage adds a chunk and keeps its bytes without a copy. With the last chunk it returns the parts of the command. ok is
 // false if an earlier chunk is missing; the command is then dropped.
 func (s *Staging) Stage(index uint64, en *Entry) (parts [][]byte, ok bool) {
-	st := s.staged[en.ChunkID]
-	if st == nil {
+	i := slices.IndexFunc(s.staged, func(st *stagedCommand) bool { return st.id == en.ChunkID })
+	if i < 0 {
 		if en.ChunkSeq != 0 {
 			return nil, false
 		}
-		st = &stagedCommand{first: index}
-		s.staged[en.ChunkID] = st
-		s.oldest = append(s.oldest, en.ChunkID)
+		i = len(s.staged)
+		s.staged = append(s.staged, &stagedCommand{id: en.ChunkID, first: index})
 	}
+	st := s.staged[i]
 	if st.next != en.ChunkSeq || st.size+len(en.Chunk) > MaxBytes {
-		s.drop(en.ChunkID)
+		s.drop(i)
 		return nil, false
 	}
 	st.next++
@@ -76,8 +68,13 @@ func (s *Staging) Stage(index uint64, en *Entry) (parts [][]byte, ok bool) {
 	if !en.ChunkLast {
 		return nil, true
 	}
-	s.drop(en.ChunkID)
+	s.drop(i)
 	return st.parts, true
+}
+
+func (s *Staging) drop(i int) {
+	s.waiting -= s.staged[i].size
+	s.staged = slices.Delete(s.staged, i, i+1)
 }
 
 // JoinParts returns a command that starts with cmd and continues in more. It joins the parts unless the command is a
@@ -89,24 +86,13 @@ func JoinParts(parts [][]byte) (cmd []byte, more [][]byte) {
 	return parts[0], parts[1:]
 }
 
-func (s *Staging) drop(id uint64) {
-	st := s.staged[id]
-	if st == nil {
-		return
-	}
-	delete(s.staged, id)
-	s.waiting -= st.size
-	s.oldest = slices.DeleteFunc(s.oldest, func(v uint64) bool { return v == id })
-}
-
 // Encode encodes the chunks for the label of a snapshot.
 func (s *Staging) Encode() []byte {
 	e := codec.Encoder{Buf: make([]byte, 0, 16+s.waiting)}
 	e.Byte(stagingVersion)
-	e.Uvarint(s.term, uint64(len(s.oldest)))
-	for _, id := range s.oldest {
-		st := s.staged[id]
-		e.Uvarint(id, st.first, st.next, uint64(st.size))
+	e.Uvarint(s.term, uint64(len(s.staged)))
+	for _, st := range s.staged {
+		e.Uvarint(st.id, st.first, st.next, uint64(st.size))
 		for _, p := range st.parts {
 			e.Buf = append(e.Buf, p...)
 		}
@@ -118,15 +104,12 @@ func (s *Staging) Encode() []byte {
 func DecodeStaging(b []byte) (*Staging, error) {
 	d := codec.Decoder{Buf: b}
 	d.Version(stagingVersion)
-	s := NewStaging()
-	s.term = d.Uvarint()
+	s := &Staging{term: d.Uvarint()}
 	for range d.Count(4) {
-		id := d.Uvarint()
-		st := &stagedCommand{first: d.Uvarint(), next: d.Uvarint()}
+		st := &stagedCommand{id: d.Uvarint(), first: d.Uvarint(), next: d.Uvarint()}
 		part := slices.Clone(d.Bytes())
 		st.parts, st.size = [][]byte{part}, len(part)
-		s.staged[id] = st
-		s.oldest = append(s.oldest, id)
+		s.staged = append(s.staged, st)
 		s.waiting += st.size
 	}
 	return s, d.End()

@@ -34,8 +34,8 @@ func (f *FSM) ApplyBatch(logs []Log) [][]Result {
 	out := make([][]Result, len(logs))
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.phase("apply", true)
-	defer f.phase("apply", false)
+	f.cfg.Phase("apply", true)
+	defer f.cfg.Phase("apply", false)
 	start := time.Now()
 	err := f.err()
 	if err == nil {
@@ -124,7 +124,7 @@ func (b *batch) applyEntry(l Log) ([]Result, error) {
 		if f.state.Done(l.Index, b.at.Sub) {
 			continue
 		}
-		if results[i], err = b.respond(c, en.Origin == f.origin); err != nil {
+		if results[i], err = b.respond(c, en.Origin == f.cfg.Origin); err != nil {
 			return nil, fmt.Errorf("apply command %d of entry %d (term %d): %w", b.at.Sub, l.Index, l.Term, err)
 		}
 		f.state.Position = b.at

@@ -253,8 +253,8 @@ func (b *batch) commit() error {
 		return fmt.Errorf("commit: %w", err)
 	}
 	f.timer.Committed(&b.view.leases, set)
-	if len(b.dirty) > 0 {
-		f.noteMilestone()
+	if b.atMilestone() {
+		f.passed = appendLast(f.passed, f.digest.Report(f.state.Rev), milestones)
 	}
 	b.w, b.dirty, b.pending, b.changed = nil, nil, 0, false
 	return nil

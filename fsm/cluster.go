@@ -3,7 +3,6 @@ package fsm
 import (
 	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
@@ -88,8 +87,8 @@ func (b *batch) noteTerm(clock uint64) {
 	if b.f.state.Level < command.ThirdLevel || len(m.terms) > 0 && m.terms[len(m.terms)-1].Term == b.at.Term {
 		return
 	}
-	kept := m.terms[max(0, len(m.terms)+1-integrity.MaxTerms):]
-	m.terms = append(slices.Clone(kept), integrity.TermStart{Term: b.at.Term, Index: b.at.Index, Clock: clock}) // readers hold the old slice
+	start := integrity.TermStart{Term: b.at.Term, Index: b.at.Index, Clock: clock}
+	m.terms = appendLast(m.terms, start, integrity.MaxTerms)
 	b.set(metaTerms, codec.EncodeJSON(m.terms))
 }
 
@@ -117,7 +116,7 @@ func CheckLevel(level uint64) error {
 
 // enter must be called before anything that needs the feature level is written to the data store.
 func (f *FSM) enter(level uint64) error {
-	if err := f.onLevel(level); err != nil {
+	if err := f.cfg.OnLevel(level); err != nil {
 		return fmt.Errorf("record feature level %d: %w", level, err)
 	}
 	return CheckLevel(level)

@@ -84,7 +84,7 @@ func TestCrashAtAnyCommand(t *testing.T) {
 		// An unknown command stops the machine after cut commands, like a crash.
 		torn := logs[at]
 		torn.Data = command.EncodeBatch(en.Stamp, en.Origin, append(slices.Clone(en.Commands[:cut]), []byte{0xff}))
-		b.onFatal = func(error) {}
+		b.cfg.OnFatal = func(error) {}
 		b.ApplyBatch(append(slices.Clone(logs[:at]), torn))
 		b.crash()
 		a.snapshot()

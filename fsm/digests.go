@@ -39,19 +39,6 @@ const (
 // atMilestone reports whether the changes of the batch end at a milestone.
 func (b *batch) atMilestone() bool { return b.f.state.Rev%milestoneEvery == 0 && len(b.dirty) > 0 }
 
-// noteMilestone keeps the digest if the commit has reached a milestone. It is called with mu held.
-func (f *FSM) noteMilestone() {
-	if f.state.Rev%milestoneEvery != 0 {
-		return
-	}
-	var next []kv.Digest
-	if old := f.passed.Load(); old != nil {
-		next = append(next, (*old)[max(0, len(*old)-milestones+1):]...)
-	}
-	next = append(next, f.digest.Report(f.state.Rev))
-	f.passed.Store(&next)
-}
-
 // IndexAndRevision returns the applied log index and the revision at that index, which is the same on all nodes. Both are
 // 0 while an entry is applied in part.
 func (f *FSM) IndexAndRevision() (index uint64, revision kv.Revision) {
@@ -65,12 +52,10 @@ func (f *FSM) IndexAndRevision() (index uint64, revision kv.Revision) {
 // Digests returns the digests of the newest revision and of the last milestones. Nodes with the same data have the same
 // digest at the same revision.
 func (f *FSM) Digests() map[kv.Revision]string {
-	newest := f.Digest()
-	out := map[kv.Revision]string{newest.Revision: newest.Hash}
-	if passed := f.passed.Load(); passed != nil {
-		for _, d := range *passed {
-			out[d.Revision] = d.Hash
-		}
+	p := f.pub.Load()
+	out := map[kv.Revision]string{p.Rev: p.digest.Report(p.Rev).Hash}
+	for _, d := range p.passed {
+		out[d.Revision] = d.Hash
 	}
 	return out
 }

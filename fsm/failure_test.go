@@ -22,7 +22,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	var fatal error
-	m.onFatal = func(err error) { fatal = err }
+	m.cfg.OnFatal = func(err error) { fatal = err }
 	if r := m.apply([]byte{200, 1, 2}); r[0].Err == nil || r[0].Err.Outcome != kv.OutcomeUnknown {
 		t.Errorf("%+v", r)
 	}
@@ -64,7 +64,7 @@ func TestRotIsNotServed(t *testing.T) {
 			m.rots.Store(true)
 			flipInTables(t, m.dir, []byte("rot in here"))
 			var fatal error
-			m.onFatal = func(err error) { fatal = err }
+			m.cfg.OnFatal = func(err error) { fatal = err }
 			err := use(m)
 			if err == nil || fatal == nil && name != "scrub" {
 				t.Errorf("%v, the node stops with %v", err, fatal)
@@ -111,7 +111,7 @@ func TestUnknownFieldStopsTheNode(t *testing.T) {
 	for _, kind := range []byte{command.KindInit, command.KindSettings, command.KindMember} {
 		m := newMachine(t)
 		var fatal error
-		m.onFatal = func(err error) { fatal = err }
+		m.cfg.OnFatal = func(err error) { fatal = err }
 		m.apply(append([]byte{kind}, `{"of_a_later_version":1}`...))
 		if !errors.Is(fatal, kv.ErrUnknownVersion) {
 			t.Errorf("command %d: %v", kind, fatal)
@@ -139,7 +139,7 @@ func TestCrashWithinAnEntry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	crashed.onFatal = func(error) {}
+	crashed.cfg.OnFatal = func(error) {}
 	crashed.ApplyBatch([]Log{{Index: last.Index, Term: last.Term, Data: command.EncodeBatch(en.Stamp, en.Origin, [][]byte{en.Commands[0], en.Commands[1], {0xff}})}})
 	if crashed.err() == nil || crashed.state.Sub != 2 {
 		t.Fatalf("it came to %+v", crashed.state.Position)

@@ -31,7 +31,8 @@ type Config struct {
 	Log RaftLog
 	// ServerID is written into labels.
 	ServerID string
-	// Origin is a random number that names this process in the entries that it proposes.
+	// Origin is a random number that names this process in the entries that it proposes. Only the results of those
+	// entries have a caller that waits.
 	Origin uint64
 	Logger *slog.Logger
 	// OnFatal is called once, from any goroutine, when the database fails. The process must then end, because it can no
@@ -58,17 +59,9 @@ var ErrLostData = integrity.ErrLostData
 // FSM is the state machine. Raft calls Apply, Snapshot and Restore from one goroutine. All other methods are safe for
 // concurrent use.
 type FSM struct {
-	values   mvcc.SharedValues
-	store    *snapshot.Store
-	raftLog  RaftLog
-	serverID string
-	log      *slog.Logger
-	onFatal  func(error)
-	onLevel  func(uint64) error
-	phase    func(string, bool)
-	// origin identifies this process in the entries that it proposes. Only the results of those entries have a caller
-	// that waits.
-	origin uint64
+	cfg    Config
+	store  *snapshot.Store // of cfg
+	values mvcc.SharedValues
 
 	failed atomic.Pointer[error]
 	pub    atomic.Pointer[published]
@@ -80,7 +73,6 @@ type FSM struct {
 	expiredLeases atomic.Uint64
 	// scrubbed is nil before the first step of scrubbing.
 	scrubbed atomic.Pointer[scrubProgress]
-	passed   atomic.Pointer[[]kv.Digest] // see noteMilestone
 	backedUp integrity.Tallies
 	counts   counts
 
@@ -96,6 +88,7 @@ type FSM struct {
 	aging       aging
 	directories mvcc.Directories
 	digest      *integrity.Digest
+	passed      []kv.Digest // of the last milestones; replaced, never changed
 	// covered is the revision of the digest in the data store, and uncovered the number of keys that changed since
 	// then.
 	covered   kv.Revision
@@ -127,6 +120,7 @@ type published struct {
 	mvcc.State
 	metadata
 	digest     integrity.Digest
+	passed     []kv.Digest
 	generation uint64
 	switching  bool
 	changed    chan struct{}
@@ -138,19 +132,17 @@ func (f *FSM) Close() { f.hub.Close() }
 // Open reads the state from the store. Its cost does not grow with the data. If it returns ErrLostData, the store must
 // not be used under this identity.
 func Open(cfg Config) (*FSM, error) {
-	f := &FSM{
-		limits: defaultOnceLimits(), store: cfg.Store, raftLog: cfg.Log, serverID: cfg.ServerID, log: cfg.Logger,
-		onFatal: cfg.OnFatal, onLevel: cfg.OnLevel, phase: cfg.Phase, origin: cfg.Origin,
+	if cfg.Phase == nil {
+		cfg.Phase = func(string, bool) {}
 	}
-	f.hub, f.timer = watch.NewHub(history{f}), &leasetimer.Timer{Now: f.Stamp, Read: f.reading, MaxOwned: mvcc.MaxLeases / 2}
-	if f.phase == nil {
-		f.phase = func(string, bool) {}
+	if cfg.OnLevel == nil {
+		cfg.OnLevel = func(uint64) error { return nil }
 	}
+	f := &FSM{cfg: cfg, store: cfg.Store, limits: defaultOnceLimits()}
+	f.hub = watch.NewHub(history{f})
+	f.timer = &leasetimer.Timer{Now: f.Stamp, Read: f.reading, MaxOwned: mvcc.MaxLeases / 2}
 	f.batchBytes = f.store.Engine().BatchBytes() * 9 / 10
 	f.mayFree = func(bytes int) bool { return f.store.Engine().MayFree(bytes) }
-	if f.onLevel == nil {
-		f.onLevel = func(uint64) error { return nil }
-	}
 	if err := f.load(); err != nil {
 		return nil, fmt.Errorf("open state machine: %w", err)
 	}
@@ -166,8 +158,7 @@ func (f *FSM) load() error {
 	}
 	defer im.Close()
 	f.state, f.aging, f.scrub, f.staging = im.State, aging{}, nil, &command.Staging{}
-	f.passed.Store(nil)
-	f.directories = mvcc.Directories{Set: f.state.Set}
+	f.passed, f.directories = nil, mvcc.Directories{Set: f.state.Set}
 	if err := CheckLevel(f.state.Level); err != nil {
 		return err
 	}
@@ -207,7 +198,10 @@ func (f *FSM) load() error {
 
 // publish makes the current state visible to readers. It is called with mu held.
 func (f *FSM) publish() {
-	p := &published{State: f.state, metadata: *f.metadata, digest: *f.digest, generation: f.generation, switching: f.switching, changed: make(chan struct{})}
+	p := &published{
+		State: f.state, metadata: *f.metadata, digest: *f.digest, passed: f.passed,
+		generation: f.generation, switching: f.switching, changed: make(chan struct{}),
+	}
 	if old := f.pub.Swap(p); old != nil {
 		close(old.changed)
 	}
@@ -221,9 +215,9 @@ func (f *FSM) publish() {
 // ends the process and leaves the disk as it is.
 func (f *FSM) fatal(err error) {
 	if f.failed.CompareAndSwap(nil, &err) {
-		f.log.Error("the state machine has failed; this node stops", "error", err)
-		if f.onFatal != nil {
-			f.onFatal(err)
+		f.cfg.Logger.Error("the state machine has failed; this node stops", "error", err)
+		if f.cfg.OnFatal != nil {
+			f.cfg.OnFatal(err)
 		}
 		if p := f.pub.Load(); p != nil {
 			next := *p
@@ -340,9 +334,11 @@ func (f *FSM) Record(serverID string) (kv.MemberRecord, bool) {
 func (f *FSM) Records() []kv.MemberRecord { return sorted(f.pub.Load().records) }
 
 // Batch implements the consensus package's envelope. It encodes several commands as one entry.
-func (f *FSM) Batch(cmds [][]byte) []byte { return command.EncodeBatch(f.Stamp(), f.origin, cmds) }
+func (f *FSM) Batch(cmds [][]byte) []byte { return command.EncodeBatch(f.Stamp(), f.cfg.Origin, cmds) }
 
 // Chunk implements the consensus package's envelope. It encodes one chunk of a big command as an entry.
 func (f *FSM) Chunk(id uint64, seq int, last bool, part []byte) []byte {
-	return command.EncodeChunk(command.Entry{Stamp: f.Stamp(), Origin: f.origin, ChunkID: id, ChunkSeq: uint64(seq), ChunkLast: last, Chunk: part})
+	return command.EncodeChunk(command.Entry{
+		Stamp: f.Stamp(), Origin: f.cfg.Origin, ChunkID: id, ChunkSeq: uint64(seq), ChunkLast: last, Chunk: part,
+	})
 }

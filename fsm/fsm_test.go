@@ -425,7 +425,7 @@ func TestLateInstallTakesNothingBack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t)
-			m.raftLog = c.log
+			m.cfg.Log = c.log
 			for range c.applied {
 				m.mustTxn(put("k", "v"))
 			}

@@ -71,8 +71,8 @@ func TestHigherLevelStopsBeforeTheData(t *testing.T) {
 			before := m.store.Engine().State()
 			var reported uint64
 			var failed error
-			m.onLevel = func(level uint64) error { reported = level; return nil }
-			m.onFatal = func(err error) { failed = err }
+			m.cfg.OnLevel = func(level uint64) error { reported = level; return nil }
+			m.cfg.OnFatal = func(err error) { failed = err }
 			receive(t, m)
 			if reported != Level+1 {
 				t.Errorf("level %d was recorded, want %d", reported, Level+1)

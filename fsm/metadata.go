@@ -45,6 +45,11 @@ type metadata struct {
 	terms       []integrity.TermStart // the last ones, in their order; replaced, never changed
 }
 
+// appendLast returns list with v added, cut to its last n elements. It makes a copy, because readers hold the old list.
+func appendLast[T any](list []T, v T, n int) []T {
+	return slices.Concat(list[max(0, len(list)+1-n):], []T{v})
+}
+
 type clusterJSON struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`

@@ -67,7 +67,7 @@ func (a RaftFSM) Snapshot() (raft.FSMSnapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	return labelSnapshot{label: l, engine: eng, phase: a.FSM.phase}, nil
+	return labelSnapshot{label: l, engine: eng, phase: a.FSM.cfg.Phase}, nil
 }
 
 // Restore implements raft.FSM. It switches to the database of an installed snapshot.

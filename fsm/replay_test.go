@@ -51,7 +51,7 @@ func TestSnapshotIsSentBeforeRaftDeliversAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.raftLog = log
+	m.cfg.Log = log
 
 	follower := newMachine(t)
 	if err := follower.receive(m); err != nil {

@@ -154,8 +154,7 @@ func (b *batch) switchTo(r *restoring, rev kv.Revision, next restored, exact boo
 	f.digest.Base = s.Base
 	f.checkpoint(b.w)
 	f.directories = mvcc.Directories{Set: r.set}
-	f.scrub = nil
-	f.passed.Store(nil)
+	f.scrub, f.passed = nil, nil
 	f.generation++
 	b.switched = true
 	return b.remember(next), nil
@@ -164,7 +163,7 @@ func (b *batch) switchTo(r *restoring, rev kv.Revision, next restored, exact boo
 // remember stores the result of a restore, and returns it.
 func (b *batch) remember(r restored) kv.Restored {
 	s := b.f.metadata
-	s.restored = append(slices.Clone(s.restored[max(0, len(s.restored)+1-maxRestored):]), r)
+	s.restored = appendLast(s.restored, r, maxRestored)
 	b.set(metaRestored, codec.EncodeJSON(s.restored))
 	return r.report()
 }

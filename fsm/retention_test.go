@@ -46,7 +46,7 @@ func TestRetained(t *testing.T) {
 		t.Fatal(err)
 	}
 	var fatal error
-	m.onFatal = func(err error) { fatal = err }
+	m.cfg.OnFatal = func(err error) { fatal = err }
 	if _, err := m.Retained(5000, 0); !errors.Is(err, kv.ErrCorruption) || !errors.Is(fatal, kv.ErrCorruption) {
 		t.Errorf("without the newest changes: %v, the node stops with %v", err, fatal)
 	}

@@ -53,7 +53,7 @@ func (f *FSM) labelServer() string {
 	if old, ok := f.store.Label(); ok && old.Index >= f.delivered {
 		return old.ServerID
 	}
-	return f.serverID
+	return f.cfg.ServerID
 }
 
 // Label returns a label of the current state for a Raft snapshot, and the database that contains it. It copies no data.
@@ -108,15 +108,15 @@ func (f *FSM) CheckSnapshot(l snapshot.Label) error {
 	if applied, _ := f.Applied(); applied > l.Index {
 		return kv.Errorf(kv.CodeConflict, "the snapshot ends at entry %d, this server has applied entry %d", l.Index, applied)
 	}
-	if f.raftLog == nil {
+	if f.cfg.Log == nil {
 		return nil
 	}
-	first, last := f.raftLog.Bounds()
+	first, last := f.cfg.Log.Bounds()
 	if last <= l.Index {
 		return nil
 	}
 	if first <= l.Index {
-		term, err := f.raftLog.Term(l.Index)
+		term, err := f.cfg.Log.Term(l.Index)
 		if err != nil {
 			return fmt.Errorf("read entry %d: %w", l.Index, err)
 		}
@@ -147,8 +147,8 @@ func (f *FSM) ConfirmCopy(agrees func() bool) error {
 func (f *FSM) Install(stream io.Reader) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.phase("install", true)
-	defer f.phase("install", false)
+	f.cfg.Phase("install", true)
+	defer f.cfg.Phase("install", false)
 	if err := f.err(); err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func TestSnapshotMustContinueTheAppliedEntries(t *testing.T) {
 			t.Parallel()
 			m, leader := machineAfter(t, c.own...), machineAfter(t, c.sent...)
 			var failed error
-			m.onFatal = func(err error) { failed = err }
+			m.cfg.OnFatal = func(err error) { failed = err }
 			before := m.Info().Revision
 			leader.snapshot()
 			err := m.receive(leader)

@@ -99,7 +99,7 @@ func TestWatchWithinATrim(t *testing.T) {
 	m.mustTxn(ops...)
 	oldest := m.mustTxn(kv.Op{Kind: kv.OpDeleteRange}).Revision
 	m.apply(EncodeCompact(oldest))
-	m.onFatal = func(err error) { t.Errorf("the node stops: %v", err) }
+	m.cfg.OnFatal = func(err error) { t.Errorf("the node stops: %v", err) }
 	tr := trimmer{f: m.FSM}
 	for more := true; more; {
 		var err error
@@ -247,7 +247,7 @@ func TestTrimReportsCorruption(t *testing.T) {
 	}
 	m.apply(EncodeCompact(5))
 	var fatal error
-	m.onFatal = func(err error) { fatal = err }
+	m.cfg.OnFatal = func(err error) { fatal = err }
 	if _, err := m.Trim(context.Background()); !errors.Is(err, kv.ErrCorruption) || !errors.Is(fatal, kv.ErrCorruption) {
 		t.Errorf("%v, the node stops with %v", err, fatal)
 	}
@@ -274,7 +274,7 @@ func TestInstallDoesNotWaitForATrim(t *testing.T) {
 	leader.snapshot()
 	stepped := make(chan error, 1)
 	var began time.Time
-	lagging.phase = func(phase string, begin bool) {
+	lagging.cfg.Phase = func(phase string, begin bool) {
 		if phase != "install" || !begin {
 			return
 		}

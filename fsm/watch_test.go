@@ -445,7 +445,7 @@ func TestWatchMissesNoPart(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer w.Discard()
-		m.onFatal = func(error) {}
+		m.cfg.OnFatal = func(error) {}
 		w.Delete(mvcc.DataSet(0).BlockKey(3, part))
 		if err := w.Commit(m.state.Encode()); err != nil {
 			t.Fatal(err)

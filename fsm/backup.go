@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/state/integrity"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
@@ -27,110 +28,114 @@ func (f *FSM) Backup(q kv.BackupQuery, node string) (kv.Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	check, err := f.checkBackup(s.im, s.im.Rev)
+	b, err := f.beginBackup(q, node, s.im)
 	if err != nil {
 		s.Close()
 		return nil, err
 	}
-	check.got = integrity.NewTally(s.im)
-	// Both estimates are those of the newest revision.
-	h := f.backupHeader(q, node, s.im)
-	h.Keys, h.Bytes = s.im.State.Keys, s.im.State.Live
-	return &fullBackup{Scanner: s, header: h, check: check}, nil
+	b.got = integrity.NewTally(s.im)
+	b.header.Keys, b.header.Bytes = s.im.State.Keys, s.im.State.Live // both estimates are those of the newest revision
+	return &fullBackup{backup: b, scanner: s}, nil
 }
 
-func (f *FSM) backupHeader(q kv.BackupQuery, node string, im *mvcc.Image) kv.BackupHeader {
-	return kv.BackupHeader{ClusterID: f.Info().ClusterID, Node: node, CreatedAt: time.Now().UTC(), Base: q.Since, Revision: im.Rev}
-}
-
-// backupCheck compares the entries of a backup with the digest in memory.
-type backupCheck struct {
-	f   *FSM
-	rev kv.Revision
+// backup is what both kinds of backup have in common. It compares their entries with the digest in memory.
+type backup struct {
+	f      *FSM
+	header kv.BackupHeader
+	entry  kv.BackupEntry
 	// got is the tally of the entries so far, for an incremental backup on top of its base. It is nil if the tally of the
 	// base is not known.
 	got *integrity.Tally
 	// want is the tally of the newest revision at the beginning of the backup.
-	want       *integrity.Tally
-	generation uint64
-	release    func() // nil after the end
-	err        error
+	want    *integrity.Tally
+	release func() // nil after the end
+	err     error
 }
 
-// checkBackup starts the check of a backup of im's revision. It holds the history after revision from.
-func (f *FSM) checkBackup(im *mvcc.Image, from kv.Revision) (*backupCheck, error) {
+// beginBackup starts a backup of im's revision. It holds the history after its base, or else after that revision.
+func (f *FSM) beginBackup(q kv.BackupQuery, node string, im *mvcc.Image) (*backup, error) {
+	from := cmp.Or(q.Since, im.Rev)
 	release, ok := f.holds.take(from, maxBackup)
 	if !ok {
 		return nil, im.State.Compacted(from)
 	}
-	c := &backupCheck{f: f, rev: im.Rev, release: release}
-	c.want, c.generation = f.newestTally()
-	return c, nil
+	b := &backup{f: f, want: f.newestTally(), release: release}
+	b.header = kv.BackupHeader{
+		ClusterID: f.Info().ClusterID, Node: node, CreatedAt: time.Now().UTC(), Base: q.Since, Revision: im.Rev,
+	}
+	return b, nil
 }
+
+// newestTally returns the tally of the newest revision, which comes from memory.
+func (f *FSM) newestTally() *integrity.Tally {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return &integrity.Tally{Rev: f.state.Rev, Keys: f.state.Keys, Digest: *f.digest, Generation: f.generation}
+}
+
+func (b *backup) Header() kv.BackupHeader { return b.header }
+func (b *backup) Entry() *kv.BackupEntry  { return &b.entry }
+func (b *backup) Err() error              { return b.err }
 
 // end ends the backup with err. If err is nil, all entries were read, and end compares them with the digest.
-func (c *backupCheck) end(err error) {
+func (b *backup) end(err error) {
 	if err == nil {
-		err = c.compare()
+		err = b.compare()
 	}
-	c.err = c.f.failIfCorrupt(err)
-	c.close()
+	b.err = b.f.failIfCorrupt(err)
+	b.close()
 }
 
-func (c *backupCheck) compare() error {
-	w := mvcc.NewWalk(c.rev, c.want.Rev, c.f.reopen)
+func (b *backup) compare() error {
+	w := mvcc.NewWalk(b.header.Revision, b.want.Rev, b.f.reopen)
 	defer w.Close()
-	if err := c.want.Undo(w); err != nil {
+	if err := b.want.Undo(w); err != nil {
 		return err
 	}
-	if c.got != nil {
-		if err := c.got.Match(c.want); err != nil {
+	if b.got != nil {
+		if err := b.got.Match(b.want); err != nil {
 			return err
 		}
 	}
-	c.f.backedUp.Keep(c.want, c.generation)
+	b.f.backedUp.Keep(b.want)
 	return nil
 }
 
-func (c *backupCheck) closed() bool { return c.release == nil }
+func (b *backup) closed() bool { return b.release == nil }
 
-func (c *backupCheck) close() {
-	if !c.closed() {
-		c.release()
-		c.release = nil
+func (b *backup) close() {
+	if !b.closed() {
+		b.release()
+		b.release = nil
 	}
 }
 
 // fullBackup contains all keys of one revision.
 type fullBackup struct {
-	*Scanner
-	header kv.BackupHeader
-	entry  kv.BackupEntry
-	check  *backupCheck
+	*backup
+	scanner *Scanner
 }
 
-func (b *fullBackup) Header() kv.BackupHeader { return b.header }
-func (b *fullBackup) Entry() *kv.BackupEntry  { return &b.entry }
-func (b *fullBackup) Err() error              { return b.check.err }
+func (b *fullBackup) Admit(h *budget.Hold) { b.scanner.Admit(h) }
 
 // Close releases the backup. It is idempotent.
 func (b *fullBackup) Close() {
-	b.Scanner.Close()
-	b.check.close()
+	b.scanner.Close()
+	b.close()
 }
 
 func (b *fullBackup) Next() bool {
-	if b.check.closed() {
+	if b.closed() {
 		return false
 	}
-	if !b.Scanner.Next() {
-		b.check.end(b.Scanner.Err())
+	if !b.scanner.Next() {
+		b.end(b.scanner.Err())
 		return false
 	}
-	b.entry = kv.BackupEntry{Item: b.Scanner.Entry().Item}
-	b.check.got.AddItem(&b.entry.Item)
-	if err := b.im.DescribeLease(&b.entry); err != nil {
-		b.check.end(err)
+	b.entry = kv.BackupEntry{Item: b.scanner.Entry().Item}
+	b.got.AddItem(&b.entry.Item)
+	if err := b.scanner.im.DescribeLease(&b.entry); err != nil {
+		b.end(err)
 		return false
 	}
 	return true
@@ -141,10 +146,8 @@ func (b *fullBackup) Next() bool {
 // of changes.
 type changesBackup struct {
 	admitted
-	walk   *mvcc.Walk
-	header kv.BackupHeader
-	entry  kv.BackupEntry
-	check  *backupCheck
+	*backup
+	walk *mvcc.Walk
 }
 
 func (f *FSM) backupChanges(q kv.BackupQuery, node string) (kv.Backup, error) {
@@ -152,21 +155,21 @@ func (f *FSM) backupChanges(q kv.BackupQuery, node string) (kv.Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	var check *backupCheck
+	b := &changesBackup{}
 	switch {
 	case q.Since > im.Rev:
 		err = kv.Errorf(kv.CodeInvalidArgument, "the backup is of revision %d, so it cannot have the changes since revision %d", im.Rev, q.Since)
 	case q.Since < im.State.Compact:
 		err = im.State.Compacted(q.Since)
 	default:
-		check, err = f.checkBackup(im, q.Since)
+		b.backup, err = f.beginBackup(q, node, im)
 	}
 	if err != nil {
 		im.Close()
 		return nil, err
 	}
-	check.got = f.backedUp.Find(q.Since, check.generation)
-	b := &changesBackup{walk: mvcc.NewWalk(q.Since, im.Rev, f.reopen), header: f.backupHeader(q, node, im), check: check}
+	b.got = f.backedUp.Find(q.Since, b.want.Generation)
+	b.walk = mvcc.NewWalk(q.Since, im.Rev, f.reopen)
 	b.walk.Image, b.walk.Opened = im, time.Now()
 	// The number of changed keys is unknown. Overwritten values count for the bytes.
 	first, firstErr := im.WrittenAt(q.Since)
@@ -179,18 +182,14 @@ func (f *FSM) backupChanges(q kv.BackupQuery, node string) (kv.Backup, error) {
 	return b, nil
 }
 
-func (b *changesBackup) Header() kv.BackupHeader { return b.header }
-func (b *changesBackup) Entry() *kv.BackupEntry  { return &b.entry }
-func (b *changesBackup) Err() error              { return b.check.err }
-
 // Close releases the backup. It is idempotent.
 func (b *changesBackup) Close() {
 	b.walk.Close()
-	b.check.close()
+	b.close()
 }
 
 func (b *changesBackup) Next() bool {
-	for !b.check.closed() {
+	for !b.closed() {
 		e, err := b.walk.Next()
 		if err == nil && e != nil {
 			err = b.take(e)
@@ -198,7 +197,7 @@ func (b *changesBackup) Next() bool {
 		switch {
 		case err != nil || e == nil:
 			b.walk.Close()
-			b.check.end(err)
+			b.end(err)
 		case e.Last:
 			return true
 		}
@@ -221,8 +220,8 @@ func (b *changesBackup) take(e *mvcc.Effect) (err error) {
 			return err
 		}
 	}
-	if b.check.got != nil {
-		b.check.got.Replace(e.Key, e.Before, e.After)
+	if b.got != nil {
+		b.got.Replace(e.Key, e.Before, e.After)
 	}
 	return nil
 }

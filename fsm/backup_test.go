@@ -69,7 +69,7 @@ func TestBackupHoldsItsHistory(t *testing.T) {
 	if _, err := m.Trim(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	full.(*fullBackup).opened, changes.(*changesBackup).walk.Opened = time.Time{}, time.Time{}
+	full.(*fullBackup).scanner.opened, changes.(*changesBackup).walk.Opened = time.Time{}, time.Time{}
 	n := 0
 	for full.Next() {
 		if string(full.Entry().Item.Value) != "old" {
@@ -120,7 +120,7 @@ func TestHeldHistoryCanBeDropped(t *testing.T) {
 			t.Errorf("dropped %v: trimmed up to %d, %v", drop, m.state.Trimmed, err)
 		}
 	}
-	b.(*fullBackup).opened = time.Time{}
+	b.(*fullBackup).scanner.opened = time.Time{}
 	if b.Next() || !errors.Is(b.Err(), kv.ErrCompacted) {
 		t.Errorf("%v, want compacted", b.Err())
 	}

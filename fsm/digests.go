@@ -19,13 +19,6 @@ func (f *FSM) checkpoint(w *engine.Writer) {
 	f.covered, f.uncovered = f.state.Rev, 0
 }
 
-// newestTally returns the tally of the newest revision, which comes from memory, and the generation of its data.
-func (f *FSM) newestTally() (t *integrity.Tally, generation uint64) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return &integrity.Tally{Rev: f.state.Rev, Keys: f.state.Keys, Digest: *f.digest}, f.generation
-}
-
 // Nodes compare their digests, which is possible only at equal revisions. While clients write, two nodes are rarely at the
 // same one at the same time. So each node also keeps the digests of its last milestones, the revisions that are multiples of
 // milestoneEvery. A batch ends at each milestone, because the digest is up to date only after a commit.

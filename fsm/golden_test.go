@@ -108,7 +108,7 @@ func TestFormatsAreGolden(t *testing.T) {
 	big := mvcc.Record{Create: 3, Mod: 9, Version: 1, Size: 2*mvcc.PieceBytes + 1, Runs: []mvcc.Run{{Rev: 8, N: 300, First: 0, Count: 1}, {Rev: 9, N: 1, First: 1, Count: 2}}, Chain: mvcc.Chain{1, 2}, Hash: sha256.Sum256([]byte("big")), End: 12}
 	st := mvcc.State{Position: codec.Position{Index: 12, Term: 3, Sub: 2}, Rev: 9, Set: 1, Sets: 2, Base: 2, Compact: 4, Clock: 1_700_000_000_000, Level: 1, Keys: 8, Live: 700, Written: 99, Results: 1, ResultBytes: 130, Trimmed: 3, History: 400}
 	g := new(integrity.Digest)
-	g.Add("a", &small)
+	g.Replace("a", nil, &small)
 	cp := integrity.Checkpoint{Rev: 9, Digest: *g}
 	cpSum := sha256.Sum256(cp.Encode())
 	unfinished := &command.Staging{}

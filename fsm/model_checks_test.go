@@ -116,7 +116,7 @@ func (r *modelRun) compareBackups(base, rev kv.Revision) {
 			if r.rng.IntN(4) == 0 { // makes the backup continue in a new commit
 				switch b := b.(type) {
 				case *fullBackup:
-					b.opened = time.Time{}
+					b.scanner.opened = time.Time{}
 				case *changesBackup:
 					b.walk.Opened = time.Time{}
 				}

@@ -36,13 +36,6 @@ type Digest struct {
 	Base kv.Revision
 }
 
-// Add adds a key's record to the digest.
-func (g *Digest) Add(key string, r *mvcc.Record) {
-	content, full := g.elements(key, r)
-	g.content.Add(&content)
-	g.full.Add(&full)
-}
-
 // Replace replaces the key's record old by cur; nil means that the key is absent.
 func (g *Digest) Replace(key string, old, cur *mvcc.Record) {
 	if old == cur {
@@ -54,7 +47,9 @@ func (g *Digest) Replace(key string, old, cur *mvcc.Record) {
 		g.full.Remove(&full)
 	}
 	if cur != nil {
-		g.Add(key, cur)
+		content, full := g.elements(key, cur)
+		g.content.Add(&content)
+		g.full.Add(&full)
 	}
 }
 

@@ -50,16 +50,16 @@ type scrubbed struct {
 func (s *Scrub) Changed(key string, old, cur *mvcc.Record) {
 	switch {
 	case key < s.next:
-		s.digest.Replace(key, old, cur)
-		if old != nil {
-			s.keys--
-		}
-		if cur != nil {
-			s.keys++
-		}
+		s.replace(key, old, cur)
 	case s.recent != nil:
 		s.recent[key] = struct{}{}
 	}
+}
+
+func (s *Scrub) replace(key string, old, cur *mvcc.Record) {
+	keys, _ := mvcc.Difference(key, old, cur)
+	s.keys += keys
+	s.digest.Replace(key, old, cur)
 }
 
 // Prepare verifies the next part of the table files, or after them of the lease table. It returns 0 bytes when both are done.
@@ -72,7 +72,7 @@ func (s *Scrub) Prepare(open func() (*mvcc.Image, error)) (bytes int, err error)
 		return 0, err
 	}
 	defer im.Close()
-	last, bytes, err := verifyLeases(im, context.Background(), s.leases, scrubPageBytes)
+	last, bytes, err := verifyLeases(context.Background(), im, s.leases)
 	if err == nil {
 		s.leases = last
 	}
@@ -111,8 +111,7 @@ func (s *Scrub) ReadPage(im *mvcc.Image) (p Page, err error) {
 func (s *Scrub) AddPage(p Page, im *mvcc.Image) (last bool, err error) {
 	for _, r := range p.records {
 		if _, ok := s.recent[r.key]; !ok {
-			s.digest.Add(r.key, r.rec)
-			s.keys++
+			s.replace(r.key, nil, r.rec)
 		}
 	}
 	for key := range s.recent {
@@ -123,10 +122,7 @@ func (s *Scrub) AddPage(p Page, im *mvcc.Image) (last bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if rec != nil {
-			s.digest.Add(key, rec)
-			s.keys++
-		}
+		s.replace(key, nil, rec)
 	}
 	s.next, s.recent = p.end, nil
 	return p.end == "", nil

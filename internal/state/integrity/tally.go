@@ -14,6 +14,8 @@ type Tally struct {
 	Rev    kv.Revision
 	Keys   uint64
 	Digest Digest // without the content hash, whose elements are part of those of the full hash
+	// Generation tells data sets and databases apart, for Tallies.
+	Generation uint64
 }
 
 // NewTally returns a tally without keys for the image's revision.
@@ -67,28 +69,25 @@ const keptTallies = 8
 // Tallies keeps the tallies of the last backups in memory. An incremental backup reads only changes, so it can be
 // compared with the digest only if the tally of its base is known.
 type Tallies struct {
-	mu         sync.Mutex
-	generation uint64
-	list       []*Tally // oldest first; immutable
+	mu   sync.Mutex
+	list []*Tally // oldest first; immutable
 }
 
 // Keep records the tally of a backup. It drops the tallies of other generations.
-func (b *Tallies) Keep(t *Tally, generation uint64) {
+func (b *Tallies) Keep(t *Tally) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.list = slices.DeleteFunc(b.list, func(o *Tally) bool { return b.generation != generation || o.Rev == t.Rev })
+	b.list = slices.DeleteFunc(b.list, func(o *Tally) bool { return o.Generation != t.Generation || o.Rev == t.Rev })
 	b.list = append(slices.Delete(b.list, 0, max(0, len(b.list)+1-keptTallies)), t)
-	b.generation = generation
 }
 
 // Find returns a copy of the tally of revision rev, or nil if it is not known.
 func (b *Tallies) Find(rev kv.Revision, generation uint64) *Tally {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	i := slices.IndexFunc(b.list, func(t *Tally) bool { return t.Rev == rev })
-	if i < 0 || b.generation != generation {
+	i := slices.IndexFunc(b.list, func(t *Tally) bool { return t.Rev == rev && t.Generation == generation })
+	if i < 0 {
 		return nil
 	}
-	t := *b.list[i]
-	return &t
+	return new(*b.list[i])
 }

@@ -15,19 +15,19 @@ import (
 // Verify compares the keys of im with its key count and with its stored digest cp, big values with their hashes, the
 // leases with their keys, and the history with the change blocks.
 func Verify(ctx context.Context, im *mvcc.Image, cp *Checkpoint) (err error) {
-	if err := verifyKeys(im, ctx, cp); err != nil {
+	if err := verifyKeys(ctx, im, cp); err != nil {
 		return err
 	}
 	for last := kv.LeaseID(0); last != mvcc.LastLease; {
-		if last, _, err = verifyLeases(im, ctx, last, scrubPageBytes); err != nil {
+		if last, _, err = verifyLeases(ctx, im, last); err != nil {
 			return err
 		}
 	}
-	return verifyHistory(im, ctx)
+	return verifyHistory(ctx, im)
 }
 
 // verifyKeys compares the current records with the key count and the stored digest.
-func verifyKeys(im *mvcc.Image, ctx context.Context, cp *Checkpoint) error {
+func verifyKeys(ctx context.Context, im *mvcc.Image, cp *Checkpoint) error {
 	got := NewTally(im)
 	scan := im.Scan(kv.Range{}, false)
 	defer scan.Close()
@@ -46,7 +46,7 @@ func verifyKeys(im *mvcc.Image, ctx context.Context, cp *Checkpoint) error {
 	}
 	// The stored digest may be of an earlier revision. The key count is always that of the newest one.
 	keys := got.Keys
-	if err := verifyChanges(im, ctx, cp.Rev); err != nil {
+	if err := verifyChanges(ctx, im, cp.Rev); err != nil {
 		return err
 	}
 	w := im.Walk(ctx, cp.Rev)
@@ -59,7 +59,7 @@ func verifyKeys(im *mvcc.Image, ctx context.Context, cp *Checkpoint) error {
 }
 
 // verifyChanges compares each change after revision from with the records of its key.
-func verifyChanges(im *mvcc.Image, ctx context.Context, from kv.Revision) error {
+func verifyChanges(ctx context.Context, im *mvcc.Image, from kv.Revision) error {
 	w := im.Walk(ctx, from)
 	defer w.Close()
 	for {
@@ -117,7 +117,7 @@ func (s *endedSet) add(key string, mod, end kv.Revision) {
 
 // verifyHistory checks that the change blocks are complete, and that the history has exactly the records that they
 // ended. It ignores compacted revisions, which an unfinished trim may have removed in part.
-func verifyHistory(im *mvcc.Image, ctx context.Context) error {
+func verifyHistory(ctx context.Context, im *mvcc.Image) error {
 	want := endedSet{seed: maphash.MakeSeed()}
 	got := want
 	if err := im.EndedByChanges(ctx, want.add); err != nil {
@@ -135,10 +135,10 @@ func verifyHistory(im *mvcc.Image, ctx context.Context) error {
 // VerifyRest verifies all of im that a scrub leaves out.
 func VerifyRest(ctx context.Context, im *mvcc.Image) error {
 	// Both checks together find all corruption that can end a backup or a snapshot.
-	if err := verifyHistory(im, ctx); err != nil {
+	if err := verifyHistory(ctx, im); err != nil {
 		return err
 	}
-	if err := verifyChanges(im, ctx, im.State.Compact); err != nil {
+	if err := verifyChanges(ctx, im, im.State.Compact); err != nil {
 		return err
 	}
 	// Read the rest too, to have its checksums verified: stored results, and big values of the history.
@@ -149,9 +149,9 @@ func VerifyRest(ctx context.Context, im *mvcc.Image) error {
 	return errors.Join(ctx.Err(), it.Err())
 }
 
-// verifyLeases compares the leases after an id with the index of attached keys, until it has read about limit bytes. last
-// is the last id that it has covered. verifyRecord checks that the index has each key of a lease.
-func verifyLeases(im *mvcc.Image, ctx context.Context, after kv.LeaseID, limit int) (last kv.LeaseID, bytes int, err error) {
+// verifyLeases compares the leases after an id with the index of attached keys, until it has read about a page.
+// last is the last id that it has covered. verifyRecord checks that the index has each key of a lease.
+func verifyLeases(ctx context.Context, im *mvcc.Image, after kv.LeaseID) (last kv.LeaseID, bytes int, err error) {
 	type size struct{ keys, bytes uint64 }
 	last = mvcc.LastLease
 	left := map[kv.LeaseID]size{}
@@ -159,10 +159,10 @@ func verifyLeases(im *mvcc.Image, ctx context.Context, after kv.LeaseID, limit i
 		if l.Keys != 0 || l.KeyBytes != 0 {
 			left[id] = size{l.Keys, l.KeyBytes}
 		}
-		if bytes += int(min(math.MaxInt32, mvcc.LeaseBytes*(1+l.Keys)+l.KeyBytes)); bytes >= limit {
+		if bytes += int(min(math.MaxInt32, mvcc.LeaseBytes*(1+l.Keys)+l.KeyBytes)); bytes >= scrubPageBytes {
 			last = id
 		}
-		return bytes < limit
+		return bytes < scrubPageBytes
 	})
 	if err != nil {
 		return last, bytes, err

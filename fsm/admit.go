@@ -25,14 +25,10 @@ func (a *admitted) admit(r *mvcc.Record) error {
 
 // ReturnedBytes estimates the memory of the items that tx would return if it were applied now.
 func (f *FSM) ReturnedBytes(tx *kv.Txn) (int64, error) {
-	im, err := f.read()
-	if err != nil {
-		return 0, err
-	}
-	defer im.Close()
-	n, err := cost.Returned(im, command.LimitsOf(&f.pub.Load().settings), tx)
-	return n, f.failIfCorrupt(err)
+	return readOne(f, func(im *mvcc.Image) (int64, error) { return cost.Returned(im, f.txnLimits(), tx) })
 }
+
+func (f *FSM) txnLimits() command.Limits { return command.LimitsOf(&f.pub.Load().settings) }
 
 // ItemBytes returns the memory of the items in r, as ReturnedBytes estimates it.
 func (r *Result) ItemBytes() (n int64) {
@@ -51,13 +47,8 @@ func MaxCost(tx kv.Txn) Cost { return Cost(cost.Worst(&tx)) }
 
 // Cost returns the cost of tx on the newest revision. It is less exact if DiskBytes is at most enough.
 func (f *FSM) Cost(tx kv.Txn, enough int64) (Cost, error) {
-	im, err := f.read()
-	if err != nil {
-		return Cost{}, err
-	}
-	defer im.Close()
-	c, err := cost.Of(im, command.LimitsOf(&f.pub.Load().settings), &tx, enough)
-	return Cost(c), f.failIfCorrupt(err)
+	c, err := readOne(f, func(im *mvcc.Image) (cost.Cost, error) { return cost.Of(im, f.txnLimits(), &tx, enough) })
+	return Cost(c), err
 }
 
 // Backlogged reports whether the data store is still compacting earlier writes, so that a big transaction would hold other

@@ -66,14 +66,6 @@ func (v *view) ownLease(id kv.LeaseID) (*mvcc.LeaseSlot, error) {
 	return s, nil
 }
 
-// useLease rejects a put with a lease that does not exist, or that the caller may not use. It accepts the id 0.
-func (t *txn) useLease(id kv.LeaseID) (err error) {
-	if id != 0 {
-		_, err = t.v.ownLease(id)
-	}
-	return err
-}
-
 // checkLeases rejects a transaction that attaches too many keys to a lease. When a lease ends, all its keys must be
 // deleted in one revision.
 func (t *txn) checkLeases() error {

@@ -253,8 +253,10 @@ func (t *txn) expiry(op *kv.Op) uint64 {
 
 func (t *txn) putValue(op *kv.Op, s *slot) error {
 	lease := op.Lease
-	if err := t.useLease(lease); err != nil {
-		return err
+	if lease != 0 {
+		if _, err := t.v.ownLease(lease); err != nil {
+			return err
+		}
 	}
 	if s.next == nil && (op.KeepValue || op.KeepLease) {
 		return kv.NotApplied(kv.CodeNotFound, "put: there is no such key, so it has no value and no lease to keep")

@@ -53,17 +53,14 @@ func (b *batch) expire(d *codec.Decoder) (Result, error) {
 // pin, an abandoned restore, or an expired stored result that later writes have not removed (see forgetAtOnce). ok is
 // false if there is nothing.
 func (f *FSM) NextExpiry() (ms uint64, ok bool, err error) {
-	im, err := f.read()
+	ms, err = readOne(f, func(im *mvcc.Image) (uint64, error) {
+		key, result, err := im.FirstTimes()
+		return min(key, result+onceKeep+forgetLate), err
+	})
 	if err != nil {
 		return 0, false, err
 	}
-	defer im.Close()
 	p := f.pub.Load()
-	key, result, err := im.FirstTimes()
-	if err != nil {
-		return 0, false, f.failIfCorrupt(err)
-	}
-	ms = min(key, result+onceKeep+forgetLate)
 	for _, pin := range p.pins {
 		ms = min(ms, pin.Expires)
 	}

@@ -166,9 +166,9 @@ func TestFormatsAreGolden(t *testing.T) {
 		{"restore keep", EncodeRestoreKeep(7)},
 		{"restore, sha256", restoreSum[:]},
 		{"state", st.Encode()},
-		{"record", mvcc.EncodeRecord(&small)},
+		{"record", small.Append(nil)},
 		{"counter", (&mvcc.Counter{Keys: 300, Bytes: 70_000}).Encode()},
-		{"record in pieces, ended", mvcc.EncodeRecord(&big)},
+		{"record in pieces, ended", big.Append(nil)},
 		{"change block", goldenBlock(t, &st)},
 		{"digest, sha256", cpSum[:]},
 		{"unfinished commands", unfinished.Encode()},
@@ -204,7 +204,7 @@ func TestFormatsAreGolden(t *testing.T) {
 		t.Errorf("transaction\n%+v, want\n%+v: %v", tx, goldenTxn(), err)
 	}
 	for _, r := range []mvcc.Record{small, big} {
-		if got, err := mvcc.DecodeRecord(mvcc.EncodeRecord(&r)); err != nil || !reflect.DeepEqual(*got, r) {
+		if got, err := mvcc.DecodeRecord(r.Append(nil)); err != nil || !reflect.DeepEqual(*got, r) {
 			t.Errorf("record %+v, want %+v: %v", got, r, err)
 		}
 	}
@@ -218,7 +218,7 @@ func TestFormatsAreGolden(t *testing.T) {
 		t.Errorf("unfinished commands %+v: %v", got, err)
 	}
 	// Fields that this version does not know are not corruption.
-	unknown := mvcc.EncodeRecord(&small)
+	unknown := small.Append(nil)
 	unknown[1] |= 0x80
 	if _, err := mvcc.DecodeRecord(unknown); !errors.Is(err, kv.ErrUnknownVersion) {
 		t.Errorf("an unknown flag: %v", err)
@@ -304,7 +304,7 @@ func FuzzDecodeEntry(f *testing.F) {
 			}
 		}
 		if r, err := mvcc.DecodeRecord(b); err == nil {
-			if back, err := mvcc.DecodeRecord(mvcc.EncodeRecord(r)); err != nil || !reflect.DeepEqual(back, r) {
+			if back, err := mvcc.DecodeRecord(r.Append(nil)); err != nil || !reflect.DeepEqual(back, r) {
 				t.Fatalf("%+v became %+v: %v", r, back, err)
 			}
 		}

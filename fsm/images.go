@@ -39,6 +39,15 @@ func (f *FSM) reading(fn func(*mvcc.Image) error) error {
 	return f.failIfCorrupt(fn(im))
 }
 
+// readOne is like reading, for a function with a result.
+func readOne[T any](f *FSM, fn func(*mvcc.Image) (T, error)) (v T, err error) {
+	err = f.reading(func(im *mvcc.Image) (err error) {
+		v, err = fn(im)
+		return err
+	})
+	return v, err
+}
+
 // imageAt opens the data at rev; 0 means the newest revision. It returns compacted if the history of rev is gone, and
 // invalid-argument if rev is in the future.
 func (f *FSM) imageAt(rev kv.Revision) (*mvcc.Image, error) {

@@ -15,11 +15,7 @@ func (f *FSM) HasLeases() bool { return f.pub.Load().Level >= command.SecondLeve
 
 // LeaseKeys calls fn with the keys of a lease, in order, and returns the revision that it has read.
 func (f *FSM) LeaseKeys(id kv.LeaseID, fn func(key string) error) (rev kv.Revision, err error) {
-	err = f.reading(func(im *mvcc.Image) error {
-		rev = im.Rev
-		return im.EachAttached(id, fn)
-	})
-	return rev, err
+	return readOne(f, func(im *mvcc.Image) (kv.Revision, error) { return im.Rev, im.EachAttached(id, fn) })
 }
 
 // Leases returns the ids of up to limit leases that the bearer of p may use. The ids are greater than after, in
@@ -51,10 +47,7 @@ type LeaseStats struct {
 // LeaseStats returns the current numbers. Leases is 0 while the data store can't be read.
 func (f *FSM) LeaseStats() LeaseStats {
 	s := LeaseStats{Renewals: f.timer.Renewals.Load(), Expiries: f.expiredLeases.Load()}
-	_ = f.reading(func(im *mvcc.Image) (err error) {
-		s.Leases, err = im.State.Set.LeaseCount(im.Reader)
-		return err
-	})
+	s.Leases, _ = readOne(f, func(im *mvcc.Image) (uint64, error) { return im.State.Set.LeaseCount(im.Reader) })
 	return s
 }
 

@@ -166,14 +166,11 @@ func (b *batch) forget(limit int) error {
 			if err := b.loadAging(); err != nil {
 				return err
 			}
-			if len(f.aging.next) == 0 {
-				return nil
-			}
 		}
-		a := f.aging.next[0]
-		if a.decided+onceKeep > f.state.Clock {
+		if len(f.aging.next) == 0 || f.aging.next[0].decided+onceKeep > f.state.Clock {
 			return nil
 		}
+		a := f.aging.next[0]
 		f.aging.next = f.aging.next[1:]
 		o, err := b.storedResult(a.hash)
 		if err != nil {
@@ -198,21 +195,16 @@ func (b *batch) loadAging() error {
 		if err != nil || len(hash) != command.HashBytes {
 			return kv.Errorf(kv.CodeCorruption, "the index of stored results has a malformed key")
 		}
-		if b.gone(command.Hash([]byte(hash)), ms) {
-			continue
+		h := command.Hash([]byte(hash))
+		if o, changed := b.results[h]; changed && (o == nil || o.decided != ms) {
+			continue // this batch has removed or replaced it
 		}
-		f.aging.next = append(f.aging.next, agingResult{ms, command.Hash([]byte(hash))})
+		f.aging.next = append(f.aging.next, agingResult{ms, h})
 	}
 	if len(f.aging.next) == 0 {
 		f.aging.none = b.since + onceKeep
 	}
 	return it.Err()
-}
-
-// gone reports whether this batch has removed or replaced the stored result that was decided at ms.
-func (b *batch) gone(h command.Hash, ms uint64) bool {
-	o, ok := b.results[h]
-	return ok && (o == nil || o.decided != ms)
 }
 
 const (

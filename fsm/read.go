@@ -100,9 +100,5 @@ func (f *FSM) Usage(q kv.UsageQuery) (list []kv.Usage, next string, rev kv.Revis
 // ms and all later changes, but at most maxBytes of changed keys and values (0: no limit). The revisions of one change
 // block are kept or compacted together.
 func (f *FSM) Retained(ms, maxBytes uint64) (rev kv.Revision, err error) {
-	err = f.reading(func(im *mvcc.Image) (err error) {
-		rev, err = im.Retained(ms, maxBytes)
-		return err
-	})
-	return rev, err
+	return readOne(f, func(im *mvcc.Image) (kv.Revision, error) { return im.Retained(ms, maxBytes) })
 }

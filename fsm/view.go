@@ -66,16 +66,6 @@ func (v *view) order(s *slot) {
 	}
 }
 
-func (v *view) sort() {
-	if v.sorted != nil {
-		return
-	}
-	v.sorted = btree.NewG(32, func(a, b *slot) bool { return a.key < b.key })
-	for _, s := range v.slots {
-		v.sorted.ReplaceOrInsert(s)
-	}
-}
-
 // viewScan iterates over the keys of a range as the current command sees them. Slots override the records of the image.
 type viewScan struct {
 	v       *view
@@ -88,7 +78,12 @@ type viewScan struct {
 }
 
 func (v *view) scan(r kv.Range, reverse bool) (*viewScan, error) {
-	v.sort()
+	if v.sorted == nil {
+		v.sorted = btree.NewG(32, func(a, b *slot) bool { return a.key < b.key })
+		for _, s := range v.slots {
+			v.order(s)
+		}
+	}
 	s := &viewScan{v: v, r: r, reverse: reverse, stored: v.image.Scan(r, reverse)}
 	s.nextSlot(nil)
 	if err := s.nextStored(); err != nil {

@@ -134,18 +134,12 @@ func (im *Image) current(rec *Record, err error) (*Record, error) {
 	return rec, nil
 }
 
-// version returns the record that revision mod wrote for the key, from the current records or the history. It returns
-// nil if the record was trimmed.
-func (im *Image) version(key string, mod kv.Revision) (*Record, error) {
-	if rec, err := im.Get(im.State.Set.CurrentKey(key)); err != nil || rec != nil && rec.Mod == mod {
-		return rec, err
-	}
-	return im.Get(im.State.Set.HistoryKey(key, mod))
-}
-
-// Changed returns the record that revision rev wrote for the key of c.
+// Changed returns the record that revision rev wrote for the key of c, from the current records or the history.
 func (im *Image) Changed(c *Change, rev kv.Revision) (*Record, error) {
-	rec, err := im.version(c.Key, rev)
+	rec, err := im.Get(im.State.Set.CurrentKey(c.Key))
+	if err == nil && (rec == nil || rec.Mod != rev) {
+		rec, err = im.Get(im.State.Set.HistoryKey(c.Key, rev))
+	}
 	switch {
 	case err != nil || rec != nil:
 		return rec, err

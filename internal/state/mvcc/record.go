@@ -67,13 +67,9 @@ func (r *Record) DropValue() { r.Hash, r.Value = r.ValueHash(), nil }
 // Cost estimates the size of the record in the data store in bytes, without pieces.
 func (r *Record) Cost(key string) uint64 { return uint64(len(key)) + uint64(len(r.Value)) + 48 }
 
-// EncodeRecord encodes r: version, flags, mod, mod−create, number of changes; depending on the flags,
-// the expiry, the content type, end−mod and the lease; and then the value, or its size, runs and hashes.
-func EncodeRecord(r *Record) []byte {
-	return appendRecord(make([]byte, 0, 48+len(r.ContentType)+sha256.Size+min(len(r.Value), InlineBytes)), r)
-}
-
-func appendRecord(dst []byte, r *Record) []byte {
+// Append appends the stored form of r to dst: version, flags, mod, mod−create, number of changes; depending on the
+// flags, the expiry, the content type, end−mod and the lease; and then the value, or its size, runs and hashes.
+func (r *Record) Append(dst []byte) []byte {
 	e := codec.Encoder{Buf: dst}
 	e.Byte(recordVersion)
 	e.Flags(r.Expires != 0, r.ContentType != "", r.InPieces(), r.End != 0, r.Lease != 0)

@@ -9,7 +9,7 @@ import (
 type RecordWriter struct{ buf []byte }
 
 func (rw *RecordWriter) set(w *engine.Writer, key []byte, r *Record) {
-	rw.buf = appendRecord(rw.buf[:0], r)
+	rw.buf = r.Append(rw.buf[:0])
 	w.Set(key, rw.buf)
 }
 

@@ -346,7 +346,7 @@ func (t *txn) tooBig(size uint64) error {
 	return kv.NotApplied(kv.CodeTooLarge, "the value would take %d bytes, more than max-value-bytes (%d)", size, t.limits.Value)
 }
 
-// set makes r the key's record. r.value holds the whole value; set moves a long one to pieces.
+// set makes r the key's record. r.Value holds the whole value; set moves a long one to pieces.
 func (t *txn) set(s *slot, r mvcc.Record) error {
 	r.Size = uint64(len(r.Value))
 	if r.Size > t.limits.Value {

@@ -62,7 +62,6 @@ func printRange(w io.Writer, r *engine.Reader, o engine.ScanOptions) error {
 	return it.Err()
 }
 
-// describe returns a description of a key of the data store and of its value.
 func describe(k, v []byte) (string, error) {
 	name, n := string(k[1:]), len(k)
 	switch {

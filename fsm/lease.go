@@ -110,7 +110,7 @@ func (b *batch) endLease(id kv.LeaseID, s *mvcc.LeaseSlot, expired bool) error {
 	return nil
 }
 
-// leasetimer.MaxDue ends leases, each in a revision of its own.
+// expireLeases ends leases, each in a revision of its own.
 //
 // Invariant (no early end): the leader decides on an expiry before the command is applied, and the lease may be renewed
 // in between. So the command does nothing in a later term, whose leader may have renewed the lease in memory. It also

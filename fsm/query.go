@@ -67,7 +67,6 @@ func (t *txn) deleteRange(op *kv.Op) (kv.OpResult, error) {
 	return res, err
 }
 
-// AddItem adds a key to the items of res.
 func (t *txn) addItem(res *kv.OpResult, key string, rec *mvcc.Record, keysOnly bool) (err error) {
 	var it *kv.Item
 	if !keysOnly {
@@ -101,7 +100,7 @@ func (t *txn) readRange(op *kv.Op) (kv.OpResult, error) {
 		if q.CountOnly || !q.Admits(rec.Create, rec.Mod) {
 			return true, nil
 		}
-		if found++; found > command.MaxVisitedKeys && op.Limit == 0 && t.abandoned == nil { // see encoder.op
+		if found++; found > command.MaxVisitedKeys && op.Limit == 0 && t.abandoned == nil { // see encodeOp in package command
 			return false, kv.NotApplied(kv.CodeTooLarge,
 				"a range of a write may return %d keys at most; give it a limit of at most that", command.MaxVisitedKeys)
 		}

@@ -66,7 +66,6 @@ func (r *restored) report() kv.Restored {
 	return kv.Restored{Revision: r.Revision, Keys: r.Keys, SHA256: r.SHA256, Repeated: r.Repeated}
 }
 
-// applyRestore applies a command of a restore.
 func (b *batch) applyRestore(d *codec.Decoder) (res Result, err error) {
 	// The entries are compared with those of earlier commands, which must be in the store for that.
 	if err := b.flush(); err != nil {

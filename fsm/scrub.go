@@ -90,7 +90,6 @@ func (f *FSM) Scrub(ctx context.Context) error {
 // Merges returns the number of merges that the current database has completed. A merge rewrites all tables.
 func (f *FSM) Merges() uint64 { return f.store.Engine().Merges() }
 
-// scrubProgress is the progress of scrubbing, as readers see it.
 type scrubProgress struct {
 	part     float64
 	verified time.Time

@@ -30,7 +30,7 @@ func (d *Decoder) left() int {
 	return n
 }
 
-// has reports whether n bytes are left, and makes sure that b contains them.
+// has reports whether n bytes are left, and makes sure that Buf contains them.
 func (d *Decoder) has(n uint64) bool { return n <= uint64(len(d.Buf)) || d.join(n) }
 
 // join is the slow path of has. It copies the n bytes only if they span several parts.
@@ -131,7 +131,7 @@ func (d *Decoder) Bytes() []byte {
 // Text reads a copy of a length-prefixed byte string.
 func (d *Decoder) Text() string { return string(d.Bytes()) }
 
-// SharedText is like string, but the result shares the memory of the input, which must never change.
+// SharedText is like Text, but the result shares the memory of the input, which must never change.
 func (d *Decoder) SharedText() string {
 	v := d.Bytes()
 	return unsafe.String(unsafe.SliceData(v), len(v))

@@ -19,8 +19,8 @@ func TimeOf(ms uint64) time.Time {
 	return time.UnixMilli(int64(ms)).UTC()
 }
 
-// Position is a place in the log. All entries before index are applied. Of entry index, the first sub commands are
-// applied, or all if sub is 0.
+// Position is a place in the log. All entries before Index are applied. Of entry Index, the first Sub commands are
+// applied, or all if Sub is 0.
 type Position struct{ Index, Term, Sub uint64 }
 
 // Done reports whether the command with number sub (from 1) of entry index is applied at p.

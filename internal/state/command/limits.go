@@ -47,7 +47,7 @@ func LimitsOf(s *kv.ClusterSettings) Limits {
 	return l
 }
 
-// Scaled raises one of the constant limits in proportion to held.
+// Scaled raises one of the constant limits in proportion to Held.
 func (l Limits) Scaled(limit uint64) uint64 { return limit * uint64(l.Held) / MaxVisitedKeys }
 
 // Returned returns how many bytes of items a transaction in the log may return. Its result must fit a message between

@@ -9,7 +9,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// EncodeTxn encodes the command of a client's transaction. ReceivedAt is the cluster time in milliseconds at which a node
+// EncodeTxn encodes the command of a client's transaction. receivedAt is the cluster time in milliseconds at which a node
 // received the request, 0 if unknown; it is used only with an idempotency key. EncodeTxn returns invalid-argument or
 // too-large if the transaction could never be applied.
 func EncodeTxn(t kv.Txn, receivedAt uint64) ([]byte, error) {

@@ -90,7 +90,7 @@ func verifyRecord(im *mvcc.Image, key string, rec *mvcc.Record) error {
 	return nil
 }
 
-// VerifiedValue is like value, and compares a value in pieces with the hash in its record.
+// VerifiedValue is like Image.Value, and compares a value in pieces with the hash in its record.
 func VerifiedValue(im *mvcc.Image, rec *mvcc.Record) ([]byte, error) {
 	v, err := im.Value(rec)
 	if err == nil && rec.InPieces() && mvcc.HashValue(v) != rec.Hash {
@@ -185,7 +185,6 @@ func verifyLeases(ctx context.Context, im *mvcc.Image, after kv.LeaseID) (last k
 	return last, bytes, err
 }
 
-// verifyLeaseCount compares the number of leases with the stored one.
 func verifyLeaseCount(im *mvcc.Image) error {
 	n := uint64(0)
 	want, err := im.State.Set.LeaseCount(im.Reader)

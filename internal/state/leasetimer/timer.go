@@ -35,7 +35,6 @@ type overdueLease struct {
 	ttl uint64
 }
 
-// timedLease is a lease in the timer.
 type timedLease struct {
 	ttl, ends, keys uint64
 	since           codec.Position

@@ -64,7 +64,6 @@ func (j *Jobs) scrub() {
 // can follow each other without end, and a scrub costs CPU time for every key.
 const scrubPause = 20
 
-// scrubPass describes a scrub.
 type scrubPass struct {
 	began, ended time.Time // ended is zero while the scrub runs
 	merges       uint64    // the number of merges of the data store when it began

@@ -84,7 +84,7 @@ type BlockWriter struct {
 	within     bool // that block ended within revision cut
 }
 
-// Add appends a change. If the block is full, add first writes it to w. s is the state after the change.
+// Add appends a change. If the block is full, Add first writes it to w. s is the state after the change.
 func (bw *BlockWriter) Add(w *engine.Writer, c *Change, s *State) {
 	if bw.n > 0 && (len(bw.body.Buf)+len(c.Key) > blockBytes || s.Clock > bw.began+BlockTime) {
 		bw.End(w, s.Set, c.Rev == bw.last)

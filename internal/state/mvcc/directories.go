@@ -145,7 +145,7 @@ func (ds *Directories) Write(w *engine.Writer) (more uint64) {
 	return more
 }
 
-// WriteBefore is like write for the directories whose keys all precede key, and forgets them. Nothing may read or
+// WriteBefore is like Write for the directories whose keys all precede key, and forgets them. Nothing may read or
 // change them before the commit.
 func (ds *Directories) WriteBefore(w *engine.Writer, key string) (more uint64) {
 	ds.changed = slices.DeleteFunc(ds.changed, func(c *Counter) bool {

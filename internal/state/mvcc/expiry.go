@@ -24,14 +24,15 @@ func (im *Image) EachExpired(now uint64, limit int, fn func(key string, expires 
 	return it.Err()
 }
 
-// FirstTimes returns when the first key expires, and when the oldest stored result was decided. Either may be never.
+// FirstTimes returns when the first key expires, and when the oldest stored result was decided. Either may be
+// codec.Never.
 func (im *Image) FirstTimes() (key, result uint64, err error) {
 	key, keyErr := im.firstTime(im.State.Set.key(spaceExpiry, 0), im.State.Set.end(spaceExpiry))
 	result, err = im.firstTime([]byte{SpaceResultTimes}, []byte{SpaceResultTimes + 1})
 	return key, result, cmp.Or(keyErr, err)
 }
 
-// firstTime returns the earliest time in an index by time, or never. All keys of the index begin with start.
+// firstTime returns the earliest time in an index by time, or codec.Never. All keys of the index begin with start.
 func (im *Image) firstTime(start, end []byte) (uint64, error) {
 	it := im.Reader.Scan(engine.ScanOptions{Start: start, End: end, KeysOnly: true})
 	defer it.Close()

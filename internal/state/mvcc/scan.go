@@ -51,7 +51,7 @@ func (s *RecordScan) Close() {
 	}
 }
 
-// Seek positions the scan. The next call of next returns the first key at or after key, or, in a reverse scan, the
+// Seek positions the scan. The next call of Next returns the first key at or after key, or, in a reverse scan, the
 // first key before it.
 func (s *RecordScan) Seek(key string) {
 	to := func(c *cursor, k []byte) {

@@ -62,51 +62,43 @@ func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
 	defer it.Close()
 	for it.Next() {
 		name, v := string(it.Key()[1:]), it.Value()
-		var err error
+		d := &codec.Decoder{Buf: v}
 		switch {
 		case name == metaCluster:
-			var c clusterJSON
-			err = codec.DecodeJSON(v, &c)
+			c := codec.FromJSON[clusterJSON](d)
 			s.clusterID, s.clusterName = c.ID, c.Name
 		case name == metaSettings:
-			err = codec.DecodeJSON(v, &s.settings)
+			s.settings = codec.FromJSON[kv.ClusterSettings](d)
 		case strings.HasPrefix(name, metaMembers):
-			var m kv.MemberRecord
-			err = codec.DecodeJSON(v, &m)
+			m := codec.FromJSON[kv.MemberRecord](d)
 			s.records[m.ServerID] = m
 		case strings.HasPrefix(name, metaPins):
-			var p pin
-			err = codec.DecodeJSON(v, &p)
-			s.pins = append(s.pins, p)
+			s.pins = append(s.pins, codec.FromJSON[pin](d))
 		case name == metaRestore:
-			s.restore, err = decodeRestoring(v)
+			s.restore, d.Err = decodeRestoring(v)
 		case name == metaRestored:
-			err = codec.DecodeJSON(v, &s.restored)
+			s.restored = codec.FromJSON[[]restored](d)
 		case strings.HasPrefix(name, metaQuotas):
-			var q kv.Quota
-			err = codec.DecodeJSON(v, &q)
-			s.quotas[strings.TrimPrefix(name, metaQuotas)] = q
+			s.quotas[strings.TrimPrefix(name, metaQuotas)] = codec.FromJSON[kv.Quota](d)
 		case name == metaAccess:
-			err = codec.DecodeJSON(v, &s.access.accessJSON)
+			s.access.accessJSON = codec.FromJSON[accessJSON](d)
 		case strings.HasPrefix(name, metaPolicies):
-			var p kv.Policy
-			err = codec.DecodeJSON(v, &p)
+			p := codec.FromJSON[kv.Policy](d)
 			s.access.policies[p.Name], s.access.sums[p.Name] = p, policySum(v)
 		case strings.HasPrefix(name, metaTokens):
-			var t kv.Token
-			err = codec.DecodeJSON(v, &t)
+			t := codec.FromJSON[kv.Token](d)
 			s.access.tokens[t.Name], s.access.names[t.Hash] = t, t.Name
 		case name == metaCompacted:
-			s.hasFloor, err = true, codec.DecodeJSON(v, &s.floor)
+			s.hasFloor, s.floor = true, codec.FromJSON[kv.Revision](d)
 		case name == metaTerms:
-			err = codec.DecodeJSON(v, &s.terms)
+			s.terms = codec.FromJSON[[]integrity.TermStart](d)
 		case name == metaDigest:
-			cp, err = integrity.DecodeCheckpoint(v)
+			cp, d.Err = integrity.DecodeCheckpoint(v)
 		default:
-			err = kv.ErrUnknownVersion
+			d.Err = kv.ErrUnknownVersion
 		}
-		if err != nil {
-			return nil, nil, codec.Corrupt(err, "the state %q cannot be read", name)
+		if d.Err != nil {
+			return nil, nil, codec.Corrupt(d.Err, "the state %q cannot be read", name)
 		}
 	}
 	slices.SortFunc(s.pins, pin.compare)

@@ -37,13 +37,8 @@ func NewScrub(e *engine.Engine, base kv.Revision) *Scrub {
 // Page has the records that one step has read.
 type Page struct {
 	Bytes   int
-	records []scrubbed
+	records map[string]*mvcc.Record
 	end     string // the first key that it lacks, empty if there is none
-}
-
-type scrubbed struct {
-	key string
-	rec *mvcc.Record
 }
 
 // Changed must be called for each key that a commit changes, never at the same time as BeginPage or AddPage.
@@ -84,6 +79,7 @@ func (s *Scrub) BeginPage() { s.recent = map[string]struct{}{} }
 
 // ReadPage reads and verifies the next records. Commits may go on meanwhile.
 func (s *Scrub) ReadPage(im *mvcc.Image) (p Page, err error) {
+	p.records = map[string]*mvcc.Record{}
 	scan := im.Scan(kv.Range{Start: s.next}, false)
 	defer scan.Close()
 	for {
@@ -101,7 +97,7 @@ func (s *Scrub) ReadPage(im *mvcc.Image) (p Page, err error) {
 		if !rec.InPieces() {
 			rec.Value = slices.Clone(rec.Value)
 		}
-		p.records = append(p.records, scrubbed{key, rec})
+		p.records[key] = rec
 		p.Bytes += len(key) + int(rec.Size) + 64
 	}
 }
@@ -109,19 +105,15 @@ func (s *Scrub) ReadPage(im *mvcc.Image) (p Page, err error) {
 // AddPage adds a page to the digest, and reports whether it was the last one. It reads the keys that have changed since
 // BeginPage again from im, which must be the newest commit until AddPage returns.
 func (s *Scrub) AddPage(p Page, im *mvcc.Image) (last bool, err error) {
-	for _, r := range p.records {
-		if _, ok := s.recent[r.key]; !ok {
-			s.replace(r.key, nil, r.rec)
-		}
-	}
 	for key := range s.recent {
 		if p.end != "" && key >= p.end {
 			continue
 		}
-		rec, err := im.Record(key)
-		if err != nil {
+		if p.records[key], err = im.Record(key); err != nil {
 			return false, err
 		}
+	}
+	for key, rec := range p.records {
 		s.replace(key, nil, rec)
 	}
 	s.next, s.recent = p.end, nil

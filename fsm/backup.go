@@ -21,21 +21,21 @@ const maxBackup = kv.MaxPinTTL
 // Invariant (corruption does not spread): a backup whose entries do not match the key count and the digest ends with a
 // corruption error, and the node stops.
 func (f *FSM) Backup(q kv.BackupQuery, node string) (kv.Backup, error) {
-	if q.Since != 0 {
-		return f.backupChanges(q, node)
-	}
-	s, err := f.scanFor(kv.Scan{}, q.Revision, maxBackup)
+	im, err := f.imageAt(q.Revision)
 	if err != nil {
 		return nil, err
 	}
-	b, err := f.beginBackup(q, node, s.im)
-	if err != nil {
-		s.Close()
+	b, err := f.beginBackup(q, node, im)
+	switch {
+	case err != nil:
+		im.Close()
 		return nil, err
+	case q.Since != 0:
+		return b.ofChanges(im)
 	}
-	b.got = integrity.NewTally(s.im)
-	b.header.Keys, b.header.Bytes = s.im.State.Keys, s.im.State.Live // both estimates are those of the newest revision
-	return &fullBackup{backup: b, scanner: s}, nil
+	b.got = integrity.NewTally(im)
+	b.header.Keys, b.header.Bytes = im.State.Keys, im.State.Live // both estimates are those of the newest revision
+	return &fullBackup{backup: b, scanner: f.scanHeld(im, kv.Scan{})}, nil
 }
 
 // backup is what both kinds of backup have in common. It compares their entries with the digest in memory.
@@ -55,6 +55,13 @@ type backup struct {
 // beginBackup starts a backup of im's revision. It holds the history after its base, or else after that revision.
 func (f *FSM) beginBackup(q kv.BackupQuery, node string, im *mvcc.Image) (*backup, error) {
 	from := cmp.Or(q.Since, im.Rev)
+	switch {
+	case from > im.Rev:
+		return nil, kv.Errorf(kv.CodeInvalidArgument,
+			"the backup is of revision %d, so it cannot have the changes since revision %d", im.Rev, from)
+	case from < im.State.Compact:
+		return nil, im.State.Compacted(from)
+	}
 	release, ok := f.holds.take(from, maxBackup)
 	if !ok {
 		return nil, im.State.Compacted(from)
@@ -150,36 +157,21 @@ type changesBackup struct {
 	walk *mvcc.Walk
 }
 
-func (f *FSM) backupChanges(q kv.BackupQuery, node string) (kv.Backup, error) {
-	im, err := f.imageAt(q.Revision)
-	if err != nil {
-		return nil, err
-	}
-	b := &changesBackup{}
-	switch {
-	case q.Since > im.Rev:
-		err = kv.Errorf(kv.CodeInvalidArgument, "the backup is of revision %d, so it cannot have the changes since revision %d", im.Rev, q.Since)
-	case q.Since < im.State.Compact:
-		err = im.State.Compacted(q.Since)
-	default:
-		b.backup, err = f.beginBackup(q, node, im)
-	}
-	if err != nil {
-		im.Close()
-		return nil, err
-	}
-	b.got = f.backedUp.Find(q.Since, b.want.Generation)
-	b.walk = mvcc.NewWalk(q.Since, im.Rev, f.reopen)
-	b.walk.Image, b.walk.Opened = im, time.Now()
+// ofChanges returns b as an incremental backup, which owns im.
+func (b *backup) ofChanges(im *mvcc.Image) (kv.Backup, error) {
+	since := b.header.Base
+	b.got = b.f.backedUp.Find(since, b.want.Generation)
+	c := &changesBackup{backup: b, walk: mvcc.NewWalk(since, im.Rev, b.f.reopen)}
+	c.walk.Image, c.walk.Opened = im, time.Now()
 	// The number of changed keys is unknown. Overwritten values count for the bytes.
-	first, firstErr := im.WrittenAt(q.Since)
+	first, firstErr := im.WrittenAt(since)
 	last, lastErr := im.WrittenAt(im.Rev)
 	b.header.Bytes = last - min(first, last)
 	if err := cmp.Or(firstErr, lastErr); err != nil {
-		b.Close()
-		return nil, f.failIfCorrupt(err)
+		c.Close()
+		return nil, b.f.failIfCorrupt(err)
 	}
-	return b, nil
+	return c, nil
 }
 
 // Close releases the backup. It is idempotent.

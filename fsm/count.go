@@ -86,8 +86,7 @@ func (l *Listing) countUpTo(ctx context.Context, next mark) (n uint64, added mar
 	if err != nil {
 		return 0, nil, err
 	}
-	s := &Scanner{f: l.f, q: kv.Scan{Range: kv.Range{Start: l.whole.Start, End: next.key}, KeysOnly: true}, release: func() {}} // l holds the history
-	s.read(im)
+	s := l.f.scanHeld(im, kv.Scan{Range: kv.Range{Start: l.whole.Start, End: next.key}, KeysOnly: true})
 	defer s.Close()
 	for stride, size := uint64(markKeys), 0; s.Next(); n++ {
 		if n%markKeys == 0 && ctx.Err() != nil {

@@ -25,22 +25,26 @@ type Scanner struct {
 
 // Scan starts a scan of q at revision rev; 0 means the newest. It returns compacted if the history of rev is gone, and
 // invalid-argument if rev is in the future. Keys with a common prefix that is rolled up are skipped with one seek.
-func (f *FSM) Scan(q kv.Scan, rev kv.Revision) (*Scanner, error) { return f.scanFor(q, rev, maxHold) }
-
-// scanFor is like Scan, and the scanner can hold history for the time hold.
-func (f *FSM) scanFor(q kv.Scan, rev kv.Revision, hold time.Duration) (*Scanner, error) {
+func (f *FSM) Scan(q kv.Scan, rev kv.Revision) (*Scanner, error) {
 	im, err := f.imageAt(rev)
 	if err != nil {
 		return nil, err
 	}
-	release, ok := f.holds.take(im.Rev, hold)
+	release, ok := f.holds.take(im.Rev, maxHold)
 	if !ok {
 		im.Close()
 		return nil, im.State.Compacted(im.Rev)
 	}
-	s := &Scanner{f: f, q: q, release: release}
-	s.read(im)
+	s := f.scanHeld(im, q)
+	s.release = release
 	return s, nil
+}
+
+// scanHeld returns a scanner that owns im. The caller holds the history of its revision.
+func (f *FSM) scanHeld(im *mvcc.Image, q kv.Scan) *Scanner {
+	s := &Scanner{f: f, q: q, release: func() {}}
+	s.read(im)
+	return s
 }
 
 func (s *Scanner) read(im *mvcc.Image) {

@@ -3,12 +3,64 @@ package codec
 import (
 	"cmp"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"unsafe"
 
 	"github.com/settkv/sett/kv"
 )
+
+// Encoder appends the primitive types of the formats to a buffer.
+type Encoder struct{ Buf []byte }
+
+// Byte appends one byte.
+func (e *Encoder) Byte(v byte) { e.Buf = append(e.Buf, v) }
+
+// Uvarint appends unsigned varints.
+func (e *Encoder) Uvarint(numbers ...uint64) {
+	for _, n := range numbers {
+		e.Buf = binary.AppendUvarint(e.Buf, n)
+	}
+}
+
+// Varint appends a signed varint.
+func (e *Encoder) Varint(v int64) { e.Buf = binary.AppendVarint(e.Buf, v) }
+
+// Bytes appends the length of v, and v.
+func (e *Encoder) Bytes(v []byte) {
+	e.Uvarint(uint64(len(v)))
+	e.Buf = append(e.Buf, v...)
+}
+
+// Text is like Bytes.
+func (e *Encoder) Text(v string) {
+	e.Uvarint(uint64(len(v)))
+	e.Buf = append(e.Buf, v...)
+}
+
+// Bool appends a byte that is 0 or 1.
+func (e *Encoder) Bool(v bool) { e.Flags(v) }
+
+// Flags appends a byte of flags and returns it. Bit i is set if on[i] is true, so the order is that of the constants.
+func (e *Encoder) Flags(on ...bool) byte {
+	flags := PackFlags(on...)
+	e.Byte(flags)
+	return flags
+}
+
+// Lease appends the id of a lease in 8 bytes, big-endian.
+func (e *Encoder) Lease(id kv.LeaseID) { e.Buf = binary.BigEndian.AppendUint64(e.Buf, uint64(id)) }
+
+// PackFlags returns the byte that Encoder.Flags appends.
+func PackFlags(on ...bool) (flags byte) {
+	for i, set := range on {
+		if set {
+			flags |= 1 << i
+		}
+	}
+	return flags
+}
 
 // ErrMalformed means that the input does not have the format.
 var ErrMalformed = errors.New("malformed")
@@ -202,4 +254,29 @@ func Corrupt(cause error, format string, args ...any) error {
 	e := kv.Errorf(kv.CodeCorruption, format, args...)
 	e.Err = cause
 	return e
+}
+
+// EncodeJSON encodes a value whose fields all have JSON names.
+func EncodeJSON(v any) []byte {
+	b, err := json.Marshal(v)
+	if err != nil {
+		panic(fmt.Sprintf("encode %T: %v", v, err)) // only our own plain structs come here
+	}
+	return b
+}
+
+// DecodeJSON decodes the output of EncodeJSON. A field that this version does not know is an error, because a node that
+// ignored it would diverge from the others.
+func DecodeJSON(b []byte, v any) error {
+	err := kv.UnmarshalStrict(b, v)
+	if err != nil && json.Valid(b) {
+		return fmt.Errorf("%w: %w", kv.ErrUnknownVersion, err)
+	}
+	return err
+}
+
+// FromJSON decodes all unread bytes.
+func FromJSON[T any](d *Decoder) (v T) {
+	d.Err, d.Buf = cmp.Or(d.Err, DecodeJSON(d.Buf, &v)), nil
+	return v
 }

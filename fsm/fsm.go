@@ -298,16 +298,6 @@ func (f *FSM) Info() Info {
 	}
 }
 
-// Pins returns the pins that hold history, in the order in which they were made.
-func (f *FSM) Pins() []kv.Pin {
-	p := f.pub.Load()
-	out := make([]kv.Pin, len(p.pins))
-	for i := range p.pins {
-		out[i] = p.pins[i].report()
-	}
-	return out
-}
-
 // Applied returns the index and term of the newest entry that the state machine has applied, at least in part.
 func (f *FSM) Applied() (index, term uint64) {
 	p := f.pub.Load()
@@ -318,12 +308,6 @@ func (f *FSM) Applied() (index, term uint64) {
 // missed.
 func (f *FSM) Changed() <-chan struct{} { return f.pub.Load().changed }
 
-// Digest returns the set hashes at the newest revision.
-func (f *FSM) Digest() kv.Digest {
-	p := f.pub.Load()
-	return p.digest.Report(p.Rev)
-}
-
 // Record returns the member record of a server.
 func (f *FSM) Record(serverID string) (kv.MemberRecord, bool) {
 	r, ok := f.pub.Load().records[serverID]
@@ -332,6 +316,26 @@ func (f *FSM) Record(serverID string) (kv.MemberRecord, bool) {
 
 // Records returns all member records in the order of their server ids.
 func (f *FSM) Records() []kv.MemberRecord { return sorted(f.pub.Load().records) }
+
+// Lead starts the leader's clock: Stamp advances from the cluster time that this node knows.
+func (f *FSM) Lead() { f.clock.Lead(f.pub.Load().Clock) }
+
+// Follow stops the leader's clock.
+func (f *FSM) Follow() { f.clock.Follow() }
+
+// Stamp returns the cluster time in milliseconds if this node leads, else 0. It advances by the monotonic clock only.
+func (f *FSM) Stamp() uint64 { return f.clock.Stamp() }
+
+// ObserveLeaderTime sets this node's clock to a Stamp that the leader took after asked. The stamps in the log can't be used
+// for that, because a node that was down receives them late.
+func (f *FSM) ObserveLeaderTime(stamp uint64, asked time.Time) { f.clock.Observe(stamp, asked) }
+
+// ClusterTime returns the cluster time. It lags behind the leader by the time that the last stamp took to reach this node. ok
+// is false until this process has observed a leader's time or has led.
+func (f *FSM) ClusterTime() (now time.Time, ok bool) {
+	ms, ok := f.clock.Now()
+	return codec.TimeOf(ms), ok
+}
 
 // Batch implements the consensus package's envelope. It encodes several commands as one entry.
 func (f *FSM) Batch(cmds [][]byte) []byte { return command.EncodeBatch(f.Stamp(), f.cfg.Origin, cmds) }

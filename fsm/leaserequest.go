@@ -1,12 +1,132 @@
 package fsm
 
 import (
+	"context"
 	"time"
 
 	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/leasetimer"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
+
+// HasLeases reports whether the cluster's feature level has leases.
+func (f *FSM) HasLeases() bool { return f.pub.Load().Level >= command.SecondLevel }
+
+// LeaseKeys calls fn with the keys of a lease, in order, and returns the revision that it has read.
+func (f *FSM) LeaseKeys(id kv.LeaseID, fn func(key string) error) (rev kv.Revision, err error) {
+	return readOne(f, func(im *mvcc.Image) (kv.Revision, error) { return im.Rev, im.EachAttached(id, fn) })
+}
+
+// Leases returns the ids of up to limit leases that the bearer of p may use. The ids are greater than after, in
+// unsigned order. The caller must have checked p.
+func (f *FSM) Leases(ctx context.Context, p Permit, after kv.LeaseID, limit int) (ids []kv.LeaseID, rev kv.Revision, err error) {
+	c := caller{f.Access(), p}
+	err = f.reading(func(im *mvcc.Image) error {
+		rev = im.Rev
+		return im.EachLease(after, func(id kv.LeaseID, l *mvcc.Lease) bool {
+			if c.owns(l.Owner) {
+				ids = append(ids, id)
+			}
+			return len(ids) < limit && ctx.Err() == nil
+		})
+	})
+	if err == nil && ctx.Err() != nil {
+		err = &kv.Error{Code: kv.CodeTimeout, Msg: "the leases could not be listed in time; retry with a longer timeout", Err: ctx.Err()}
+	}
+	return ids, rev, err
+}
+
+// LeaseStats describes the leases for metrics.
+type LeaseStats struct {
+	Leases uint64
+	// Renewals counts those that this process has served as leader, and Expiries those that it has applied.
+	Renewals, Expiries uint64
+}
+
+// LeaseStats returns the current numbers. Leases is 0 while the data store can't be read.
+func (f *FSM) LeaseStats() LeaseStats {
+	s := LeaseStats{Renewals: f.timer.Renewals.Load(), Expiries: f.expiredLeases.Load()}
+	s.Leases, _ = readOne(f, func(im *mvcc.Image) (uint64, error) { return im.State.Set.LeaseCount(im.Reader) })
+	return s
+}
+
+// deleting returns a transaction that deletes the keys of the given leases. It serves to estimate the cost of ending
+// them.
+func (f *FSM) deleting(ids ...kv.LeaseID) (tx kv.Txn, err error) {
+	err = f.reading(func(im *mvcc.Image) (err error) {
+		for i := 0; i < len(ids) && err == nil; i++ {
+			err = im.EachAttached(ids[i], func(key string) error {
+				tx.Then = append(tx.Then, kv.Op{Kind: kv.OpDelete, Key: key})
+				return nil
+			})
+		}
+		return err
+	})
+	return tx, err
+}
+
+// LeaseCommand describes a client's command about a lease, for its admission.
+type LeaseCommand struct {
+	// Grants is set if the command creates a lease, and Starts if it grants or renews one.
+	Grants, Starts bool
+	// Deletes is the transaction that a revocation would run now. Admission uses it to reserve disk space.
+	Deletes kv.Txn
+}
+
+// LeaseCommand describes cmd. The result is zero for other kinds of command. It fails if cmd is a grant to a token that has
+// too many leases.
+func (f *FSM) LeaseCommand(cmd []byte) (l LeaseCommand, err error) {
+	c, _ := command.Parse(cmd) // an encoder or Check has validated it
+	switch c.Kind {
+	case command.KindGrant:
+		l.Grants, l.Starts = true, true
+		err = f.timer.Admit(command.DecodeGrant(&codec.Decoder{Buf: c.Body}).Owner)
+	case command.KindRenew:
+		l.Starts = true
+	case command.KindRevoke:
+		l.Deletes, err = f.deleting((&codec.Decoder{Buf: c.Body}).Lease())
+	}
+	return l, err
+}
+
+// TimeLeases starts to time the leases for the leader of term, in constant time. Call it after Lead. Call it with 0 before
+// Follow.
+func (f *FSM) TimeLeases(term uint64) { f.timer.Lead(term, f.pub.Load().Set) }
+
+// LeasesDue loads the leases that the timer lacks, and reports whether the time of one may have run out.
+func (f *FSM) LeasesDue(ctx context.Context) (due bool, err error) {
+	for more := true; more && err == nil && ctx.Err() == nil; {
+		more, due, err = f.timer.Load()
+	}
+	return due, err
+}
+
+// PostponeLeases extends leases after a stall in which this leader could serve no renewal. Call it when the stall ends.
+func (f *FSM) PostponeLeases(stall time.Duration) { f.timer.Postpone(stall) }
+
+// DueLeases is the result of ExpireLeases.
+type DueLeases struct {
+	// Command ends the leases. It is nil if there are none.
+	Command []byte
+	// Deletes is a transaction that deletes the same keys as Command. The caller uses it to reserve disk space.
+	Deletes kv.Txn
+	// More is set if other leases were left for the next call.
+	More bool
+}
+
+// ExpireLeases returns some of the leases whose time has run out. They can't be renewed in this term any more, and later
+// calls return them until they have ended.
+func (f *FSM) ExpireLeases() (d DueLeases, err error) {
+	x, withKeys, more := f.timer.Due()
+	if len(x.Leases) == 0 {
+		return d, nil
+	}
+	d.Command, d.More = x.Encode(), more
+	d.Deletes, err = f.deleting(withKeys...)
+	return d, err
+}
 
 // LeaseQuestion asks the leader about a lease, or to renew it.
 type LeaseQuestion struct {

@@ -109,3 +109,13 @@ func (b *batch) rejectFuture(rev kv.Revision) Result {
 	}
 	return Result{Err: e}
 }
+
+// Pins returns the pins that hold history, in the order in which they were made.
+func (f *FSM) Pins() []kv.Pin {
+	p := f.pub.Load()
+	out := make([]kv.Pin, len(p.pins))
+	for i := range p.pins {
+		out[i] = p.pins[i].report()
+	}
+	return out
+}

@@ -4,9 +4,25 @@ import (
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
+
+// admitted is embedded in scanners and backups. It reserves memory in the budget before they read a value.
+type admitted struct{ hold *budget.Hold }
+
+// Admit charges each value that Next reads to h, until the following call of Next.
+func (a *admitted) Admit(h *budget.Hold) { a.hold = h }
+
+// admit reserves memory for the value of r. The caller must have finished with the previous value.
+func (a *admitted) admit(r *mvcc.Record) error {
+	if r.Size > budget.FreeBytes/2 {
+		return a.hold.Next(r.Memory())
+	}
+	a.hold.Drop()
+	return nil
+}
 
 // Scanner iterates over a range at one revision. It is not safe for concurrent use, uses constant memory, and must be
 // closed. It holds history for a bounded time only. A longer scan ends with kv.ErrCompacted; it never omits keys.

@@ -1,27 +1,11 @@
 package fsm
 
 import (
-	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/cost"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
-
-// admitted is embedded in scanners and backups. It reserves memory in the budget before they read a value.
-type admitted struct{ hold *budget.Hold }
-
-// Admit charges each value that Next reads to h, until the following call of Next.
-func (a *admitted) Admit(h *budget.Hold) { a.hold = h }
-
-// admit reserves memory for the value of r. The caller must have finished with the previous value.
-func (a *admitted) admit(r *mvcc.Record) error {
-	if r.Size > budget.FreeBytes/2 {
-		return a.hold.Next(r.Memory())
-	}
-	a.hold.Drop()
-	return nil
-}
 
 // ReturnedBytes estimates the memory of the items that tx would return if it were applied now.
 func (f *FSM) ReturnedBytes(tx *kv.Txn) (int64, error) {

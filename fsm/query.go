@@ -201,7 +201,7 @@ func (t *txn) readRange(op *kv.Op) (kv.OpResult, error) {
 		if q.CountOnly || !q.Admits(rec.Create, rec.Mod) {
 			return true, nil
 		}
-		if found++; found > command.MaxVisitedKeys && op.Limit == 0 && t.abandoned == nil { // see encodeOp in package command
+		if found++; found > command.MaxVisitedKeys && op.Limit == 0 && t.abandoned == nil { // see command.encodeOp
 			return false, kv.NotApplied(kv.CodeTooLarge,
 				"a range of a write may return %d keys at most; give it a limit of at most that", command.MaxVisitedKeys)
 		}

@@ -183,8 +183,8 @@ type OnceHead struct {
 	ReceivedAt uint64 // cluster milliseconds at which a node received the request; 0: unknown
 }
 
-// EncodeOnce adds an idempotency key to a command. receivedAt is the cluster time in milliseconds at which a node received
-// the request, 0 if unknown.
+// EncodeOnce adds an idempotency key to a command. receivedAt is the cluster time in milliseconds at which a node
+// received the request, 0 if unknown.
 func EncodeOnce(o kv.Idempotency, receivedAt uint64, cmd []byte) []byte {
 	e := codec.Encoder{Buf: make([]byte, 0, len(cmd)+64)}
 	encodeOnceHead(&e, o, receivedAt)

@@ -18,7 +18,10 @@ func TestCommandLevel(t *testing.T) {
 	for _, c := range []struct {
 		cmd  []byte
 		want uint64
-	}{{OfText(KindUnpin, "a"), FirstLevel}, {pin, 2}, {EncodeOnce(kv.Idempotency{Key: "k"}, 0, pin), 2}, {EncodePermitted("*", pin), 2}} {
+	}{
+		{OfText(KindUnpin, "a"), FirstLevel}, {pin, 2},
+		{EncodeOnce(kv.Idempotency{Key: "k"}, 0, pin), 2}, {EncodePermitted("*", pin), 2},
+	} {
 		if got := Level(c.cmd); got != c.want {
 			t.Errorf("command of kind %d: level %d, want %d", c.cmd[0], got, c.want)
 		}

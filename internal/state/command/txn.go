@@ -9,9 +9,9 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// EncodeTxn encodes the command of a client's transaction. receivedAt is the cluster time in milliseconds at which a node
-// received the request, 0 if unknown; it is used only with an idempotency key. EncodeTxn returns invalid-argument or
-// too-large if the transaction could never be applied.
+// EncodeTxn encodes the command of a client's transaction. receivedAt is the cluster time in milliseconds at which a
+// node received the request, 0 if unknown; it is used only with an idempotency key. EncodeTxn returns invalid-argument
+// or too-large if the transaction could never be applied.
 func EncodeTxn(t kv.Txn, receivedAt uint64) ([]byte, error) {
 	if n := len(t.If) + max(len(t.Then), len(t.Else)); n > kv.MaxTouchedKeys {
 		return nil, kv.NotApplied(kv.CodeTooLarge, "a transaction may have %d conditions and operations at most, this one has %d; split it", kv.MaxTouchedKeys, n)

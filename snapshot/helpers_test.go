@@ -339,3 +339,9 @@ func generationsIn(t testing.TB, dir string) []string {
 	}
 	return names
 }
+
+// measureStream returns the exact length of the stream that WriteStream would write.
+func measureStream(h Header, src exporter) (uint64, error) {
+	sum, err := WriteStream(nil, h, src)
+	return sum.Bytes, err
+}

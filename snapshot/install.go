@@ -94,11 +94,9 @@ func (in *install) abort(cause error) {
 func (in *install) run(pr *io.PipeReader, stale *generation) {
 	s := in.store
 	defer close(in.done)
-	if stale != nil {
-		// Delete the unused generation first, because the disk may lack the space for another copy.
-		if err := discardGeneration(stale); err != nil {
-			s.log.Warn("could not discard an unused install", "error", err)
-		}
+	// Delete the unused generation first, because the disk may lack the space for another copy.
+	if err := discardGeneration(stale); err != nil {
+		s.log.Warn("could not discard an unused install", "error", err)
 	}
 	g, err := in.receive(pr)
 	if err != nil {
@@ -134,7 +132,7 @@ func (in *install) receive(r io.Reader) (*generation, error) {
 	}
 	in.size.Store(d.header.Size)
 	// Invariant (switch by rename): install into a new directory, never over live data.
-	if _, err := createGeneration(s.cfg.Dir, in.name); err != nil {
+	if err := createGeneration(s.cfg.Dir, in.name); err != nil {
 		return nil, err
 	}
 	s.cfg.step("install: directory created")
@@ -214,16 +212,13 @@ func (in *install) fill(d *decoder) (Summary, error) {
 	if err != nil {
 		return Summary{}, err
 	}
-	for first := true; ; first = false {
+	for n := 0; err == nil; n++ {
+		if n == 1 {
+			s.cfg.step("install: mid-stream")
+		}
 		var r engine.Record
 		if r, err = d.next(); err == nil {
 			err = w.Write(r)
-		}
-		if err != nil {
-			break
-		}
-		if first {
-			s.cfg.step("install: mid-stream")
 		}
 	}
 	if !errors.Is(err, io.EOF) {

@@ -49,7 +49,7 @@ const (
 
 var labelFormat = framing.Format{Magic: "SETTLABL", Version: 1, Name: "label"}
 
-func corrupt(format string, args ...any) *kv.Error {
+func corrupt(format string, args ...any) error {
 	return kv.Errorf(kv.CodeCorruption, format, args...)
 }
 
@@ -59,9 +59,7 @@ func unreadable(path string, cause error) error {
 	if errors.Is(cause, kv.ErrUnknownVersion) {
 		return fmt.Errorf("%s: %w", path, cause)
 	}
-	e := corrupt("%s is corrupt", path)
-	e.Err = cause
-	return e
+	return &kv.Error{Code: kv.CodeCorruption, Msg: path + " is corrupt", Err: cause}
 }
 
 // appendLabel appends the encoding of l: six fixed fields, then four of variable length, each preceded by its length.

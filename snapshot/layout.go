@@ -2,14 +2,15 @@ package snapshot
 
 import (
 	"bytes"
-	"crypto/rand"
-	"encoding/hex"
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/settkv/sett/internal/base/files"
@@ -17,33 +18,18 @@ import (
 )
 
 const (
-	currentName      = "CURRENT"
-	dbName           = "db"
-	generationPrefix = "gen-"
-	// generationIDBytes is the number of random bytes in a generation's name.
-	generationIDBytes = 8
-	pointerMagic      = "SETTCURRENT"
-	pointerVersion    = "1"
-	dirMode           = 0o700
+	currentName    = "CURRENT"
+	dbName         = "db"
+	pointerMagic   = "SETTCURRENT"
+	pointerVersion = "1"
+	dirMode        = 0o700
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func newGenerationName() string {
-	var id [generationIDBytes]byte
-	// crypto/rand.Read never fails: it ends the program instead.
-	_, _ = rand.Read(id[:])
-	return generationPrefix + hex.EncodeToString(id[:])
-}
+func newGenerationName() string { return fmt.Sprintf("gen-%016x", rand.Uint64()) }
 
-func isGenerationName(name string) bool {
-	id, ok := strings.CutPrefix(name, generationPrefix)
-	if !ok || len(id) != 2*generationIDBytes {
-		return false
-	}
-	_, err := hex.DecodeString(id)
-	return err == nil && id == strings.ToLower(id)
-}
+var isGenerationName = regexp.MustCompile(`^gen-[0-9a-f]{16}$`).MatchString
 
 // encodePointer returns the content of CURRENT: one line of readable text with magic, version, name and checksum.
 func encodePointer(name string) []byte {
@@ -118,15 +104,11 @@ func readFile[T any](path string, limit int64, decode func([]byte) (T, error)) (
 }
 
 // createGeneration durably creates the directory of a generation, without a database.
-func createGeneration(dir, name string) (path string, err error) {
-	path = filepath.Join(dir, name)
-	if err := os.Mkdir(path, dirMode); err != nil {
-		return "", fmt.Errorf("create generation: %w", err)
+func createGeneration(dir, name string) error {
+	if err := cmp.Or(os.Mkdir(filepath.Join(dir, name), dirMode), files.Sync(dir)); err != nil {
+		return fmt.Errorf("create generation: %w", err)
 	}
-	if err := files.Sync(dir); err != nil {
-		return "", fmt.Errorf("create generation: %w", err)
-	}
-	return path, nil
+	return nil
 }
 
 // generations returns the names of all generation directories in dir.

@@ -103,12 +103,12 @@ func (st *liveStream) capture(source Source, newest uint64) (err error) {
 	if err := cmp.Or(context.Cause(st.life), err); err != nil {
 		return err
 	}
-	size, err := measureStream(st.header, st)
+	sum, err := WriteStream(nil, st.header, st) // it only counts
 	if err != nil {
 		return err
 	}
-	st.header.Size = size
-	reader.Extend(time.Since(began) + streamGrace + time.Duration(size/minStreamRate)*time.Second)
+	st.header.Size = sum.Bytes
+	reader.Extend(time.Since(began) + streamGrace + time.Duration(sum.Bytes/minStreamRate)*time.Second)
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -27,11 +28,8 @@ func PeekLabel(dir string) (l Label, found bool, err error) {
 // engine.Config.
 func Peek(dir string, keys [][]byte, fn func(generation string, l Label, r *engine.Reader) error) error {
 	name, found, err := readCurrent(dir)
-	if err == nil && !found {
-		err = fmt.Errorf("there is no %s in %s", currentName, dir)
-	}
-	if err != nil {
-		return err
+	if err != nil || !found {
+		return cmp.Or(err, fmt.Errorf("there is no %s in %s", currentName, dir))
 	}
 	l, _, err := ReadLabel(filepath.Join(dir, name))
 	if err != nil {

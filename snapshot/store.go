@@ -108,15 +108,12 @@ func OpenStore(cfg StoreConfig) (*Store, error) {
 	if cfg.freeBytes == nil {
 		cfg.freeBytes = engine.FreeBytes
 	}
-	s := &Store{
-		cfg: cfg, log: cfg.Logger,
-		streams: map[*liveStream]struct{}{}, installs: map[*install]struct{}{},
+	s := &Store{cfg: cfg, log: cfg.Logger, streams: map[*liveStream]struct{}{}, installs: map[*install]struct{}{}}
+	err := os.Mkdir(cfg.Dir, dirMode)
+	if err == nil {
+		err = files.Sync(filepath.Dir(cfg.Dir))
 	}
-	if err := os.Mkdir(cfg.Dir, dirMode); err == nil {
-		if err := files.Sync(filepath.Dir(cfg.Dir)); err != nil {
-			return nil, fmt.Errorf("open snapshot store: %w", err)
-		}
-	} else if !errors.Is(err, os.ErrExist) {
+	if err != nil && !errors.Is(err, os.ErrExist) {
 		return nil, fmt.Errorf("open snapshot store: %w", err)
 	}
 	name, leftovers, err := s.findCurrent()
@@ -132,11 +129,8 @@ func OpenStore(cfg StoreConfig) (*Store, error) {
 		g.setLabel(label)
 		// A label is written only after its database was synced. If a label has no database, the data is lost, and an
 		// empty database must not replace it.
-		ok, err := hasDatabase(g.dir)
-		if err == nil && !ok {
-			err = corrupt("the database in %s is missing", g.dir)
-		}
-		if err != nil {
+		if ok, err := hasDatabase(g.dir); !ok || err != nil {
+			err = cmp.Or(err, corrupt("the database in %s is missing", g.dir))
 			return nil, fmt.Errorf("open snapshot store: %w", err)
 		}
 	}
@@ -176,16 +170,12 @@ func (s *Store) findCurrent() (name string, leftovers []string, err error) {
 		// CURRENT is written before the first database is created. So a database without CURRENT means that CURRENT was
 		// lost, not that the store is new.
 		for _, g := range all {
-			ok, err := hasDatabase(filepath.Join(dir, g))
-			if err == nil && ok {
-				err = corrupt("%s holds a database but no %s", dir, currentName)
-			}
-			if err != nil {
-				return "", nil, err
+			if ok, err := hasDatabase(filepath.Join(dir, g)); ok || err != nil {
+				return "", nil, cmp.Or(err, corrupt("%s holds a database but no %s", dir, currentName))
 			}
 		}
 		name = newGenerationName()
-		if _, err := createGeneration(dir, name); err != nil {
+		if err := createGeneration(dir, name); err != nil {
 			return "", nil, err
 		}
 		if err := writeCurrent(dir, name); err != nil {
@@ -427,18 +417,18 @@ func (s *Store) Close() error {
 	pending := s.pending
 	s.pending = nil
 	s.mu.Unlock()
-	var errs []error
-	if pending != nil {
-		errs = append(errs, discardGeneration(pending))
-	}
+	discardErr := discardGeneration(pending)
 	if err := s.current.eng.Close(); err != nil {
-		errs = append(errs, fmt.Errorf("close database: %w", err))
+		return errors.Join(discardErr, fmt.Errorf("close database: %w", err))
 	}
-	return errors.Join(errs...)
+	return discardErr
 }
 
-// discardGeneration closes and deletes a generation that is not current.
+// discardGeneration closes and deletes a generation that is not current. g may be nil.
 func discardGeneration(g *generation) error {
+	if g == nil {
+		return nil
+	}
 	if err := cmp.Or(g.eng.Close(), os.RemoveAll(g.dir)); err != nil {
 		return fmt.Errorf("discard generation %s: %w", g.name, err)
 	}

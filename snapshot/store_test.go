@@ -272,10 +272,10 @@ func TestFirstStartAfterCrash(t *testing.T) {
 	cases := map[string]func(dir string) error{
 		"no directory":    func(dir string) error { return os.Remove(dir) },
 		"empty directory": func(string) error { return nil },
-		"generation only": func(dir string) error { _, err := createGeneration(dir, newGenerationName()); return err },
+		"generation only": func(dir string) error { return createGeneration(dir, newGenerationName()) },
 		"no database yet": func(dir string) error {
 			name := newGenerationName()
-			if _, err := createGeneration(dir, name); err != nil {
+			if err := createGeneration(dir, name); err != nil {
 				return err
 			}
 			return writeCurrent(dir, name)

@@ -83,12 +83,6 @@ func WriteStream(w io.Writer, h Header, src exporter) (Summary, error) {
 	return Summary{Header: h, Summary: sum}, err
 }
 
-// measureStream returns the exact length of the stream that WriteStream would write.
-func measureStream(h Header, src exporter) (uint64, error) {
-	sum, err := WriteStream(nil, h, src)
-	return sum.Bytes, err
-}
-
 // decoder reads one stream. It holds one frame in memory. Do not trust its records before next has returned io.EOF.
 type decoder struct {
 	r      *bufio.Reader
@@ -109,9 +103,7 @@ func newDecoder(r io.Reader) (*decoder, error) {
 	}
 	d.stream, d.header.Size = stream, binary.LittleEndian.Uint64(b)
 	if d.header.Label, err = decodeLabel(b[headerFixedBytes:]); err != nil {
-		e := corrupt("snapshot stream header is corrupt")
-		e.Err = err
-		return nil, e
+		return nil, &kv.Error{Code: kv.CodeCorruption, Msg: "snapshot stream header is corrupt", Err: err}
 	}
 	return d, nil
 }

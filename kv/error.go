@@ -162,8 +162,7 @@ func Unknown(cause error, format string, args ...any) *Error {
 // AsError returns the first Error in the chain of err. If there is none, it returns an
 // internal error that wraps err.
 func AsError(err error) *Error {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e
 	}
 	return &Error{Code: CodeInternal, Msg: "internal error; see the node's log", Err: err}

@@ -51,18 +51,13 @@ type UsageQuery struct {
 func Directories(key string) iter.Seq[string] {
 	key = key[:min(len(key), MaxDirectoryBytes)]
 	return func(yield func(string) bool) {
-		end := 0
-		for range MaxDirectoryLevels {
-			if !yield(key[:end]) {
-				return
-			}
+		for end, level := 0, 0; yield(key[:end]) && level < MaxDirectoryLevels; level++ {
 			i := strings.IndexByte(key[end:], '/')
 			if i < 0 {
 				return
 			}
 			end += i + 1
 		}
-		yield(key[:end])
 	}
 }
 

@@ -18,11 +18,7 @@ func roots(system *x509.CertPool) (*x509.CertPool, error) {
 		if err != nil {
 			return nil, fmt.Errorf("parse the bundled root certificates: %w", err)
 		}
-		if root.Constraint == nil {
-			pool.AddCert(cert)
-		} else {
-			pool.AddCertWithConstraint(cert, root.Constraint)
-		}
+		pool.AddCertWithConstraint(cert, root.Constraint) // most have none
 	}
 	return pool, nil
 }

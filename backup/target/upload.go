@@ -102,15 +102,12 @@ func (u *upload) complete() error {
 
 // abort discards the parts. It stops waiting for the server when the upload's context is done.
 func (u *upload) abort() {
-	done := make(chan struct{})
+	waiting, done := context.WithCancel(u.ctx)
 	go func() {
-		defer close(done)
+		defer done()
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(u.ctx), abortTimeout)
 		defer cancel()
 		_ = u.t.client.Load().AbortMultipartUpload(ctx, u.t.name, u.key, u.id) // the bucket's lifecycle rule is the fallback
 	}()
-	select {
-	case <-done:
-	case <-u.ctx.Done():
-	}
+	<-waiting.Done()
 }

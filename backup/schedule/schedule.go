@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -49,7 +50,7 @@ type Schedule struct {
 	cfg    Config
 	done   time.Time // beginning of the last interval whose backup is verified
 	cancel context.CancelFunc
-	ended  chan struct{}
+	runner sync.WaitGroup
 
 	verified atomic.Int64
 	failures atomic.Uint64
@@ -58,15 +59,15 @@ type Schedule struct {
 // Open starts a schedule. The first backup is due at once.
 func Open(cfg Config) *Schedule {
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &Schedule{cfg: cfg, cancel: cancel, ended: make(chan struct{})}
-	go s.run(ctx)
+	s := &Schedule{cfg: cfg, cancel: cancel}
+	s.runner.Go(func() { s.run(ctx) })
 	return s
 }
 
 // Close stops the schedule and waits for it. A backup in progress is aborted.
 func (s *Schedule) Close() {
 	s.cancel()
-	<-s.ended
+	s.runner.Wait()
 }
 
 // LastVerified returns the Unix time at which this node last verified a backup at the target, or 0 if it never has.
@@ -76,7 +77,6 @@ func (s *Schedule) LastVerified() int64 { return s.verified.Load() }
 func (s *Schedule) Failures() uint64 { return s.failures.Load() }
 
 func (s *Schedule) run(ctx context.Context) {
-	defer close(s.ended)
 	pollInterval := min(time.Minute, s.cfg.Interval/10)
 	for pause := pollInterval; sleep.For(ctx, pause); {
 		pause = pollInterval

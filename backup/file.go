@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -53,12 +54,9 @@ type Secret struct {
 
 // PassPhrase returns a Secret that encrypts and decrypts with the pass phrase text.
 func PassPhrase(text string) (*Secret, error) {
-	r, err := age.NewScryptRecipient(text)
-	if err != nil {
-		return nil, fmt.Errorf("use the pass phrase: %w", err)
-	}
+	r, rerr := age.NewScryptRecipient(text)
 	id, err := age.NewScryptIdentity(text)
-	if err != nil {
+	if err := cmp.Or(rerr, err); err != nil {
 		return nil, fmt.Errorf("use the pass phrase: %w", err)
 	}
 	id.SetMaxWorkFactor(maxWorkFactor)
@@ -142,16 +140,11 @@ func (s *Secret) decrypt(r io.Reader) (io.Reader, error) {
 		return nil, &kv.Error{Code: kv.CodeInvalidArgument, Msg: "the backup is encrypted; give its pass phrase or private key", Err: ErrEncrypted}
 	}
 	plain, err := age.Decrypt(r, s.identities...)
-	if noMatch := (*age.NoIdentityMatchError)(nil); errors.As(err, &noMatch) {
+	if errors.As(err, new(*age.NoIdentityMatchError)) {
 		return nil, &kv.Error{Code: kv.CodeInvalidArgument, Msg: "the backup cannot be decrypted; check the pass phrase or key", Err: errors.Join(ErrEncrypted, err)}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the header of the encrypted backup is corrupt or truncated: %w", err)
 	}
 	return plain, nil
-}
-
-// newDecompressor returns a decoder that starts no goroutine, and so needs no Close.
-func newDecompressor() (*zstd.Decoder, error) {
-	return zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindowBytes))
 }

@@ -25,7 +25,6 @@ type Reader struct {
 	entry  kv.BackupEntry
 	sum    Summary
 	chain  hash.Hash // of the SHA-256 of all files
-	done   bool
 	err    error
 }
 
@@ -87,7 +86,7 @@ func (b *Reader) SHA256() [sha256.Size]byte { return b.sum.SHA256 }
 
 // Next moves to the next entry and reports whether there is one.
 func (b *Reader) Next() bool {
-	if b.done || b.err != nil {
+	if b.file == nil || b.err != nil {
 		return false
 	}
 	more, err := b.next()
@@ -98,8 +97,11 @@ func (b *Reader) Next() bool {
 func (b *Reader) next() (bool, error) {
 	r, err := b.file.Next()
 	for errors.Is(err, io.EOF) {
-		if err := b.finish(); err != nil || b.done {
-			return false, err
+		b.finish()
+		if _, err := b.r.Peek(1); errors.Is(err, io.EOF) {
+			return false, nil
+		} else if err != nil {
+			return false, fmt.Errorf("read backup: %w", err)
 		}
 		if err := b.open(); err != nil {
 			return false, err
@@ -166,8 +168,8 @@ func continues(last, h kv.BackupHeader) error {
 	return nil
 }
 
-// finish adds a file that was read to its end to the summary, and determines whether another one follows.
-func (b *Reader) finish() error {
+// finish adds a file that was read to its end to the summary.
+func (b *Reader) finish() {
 	s := b.file.Summary()
 	b.sum, b.file = b.Summary(), nil
 	b.sum.Files++
@@ -176,20 +178,12 @@ func (b *Reader) finish() error {
 	if b.sum.Files > 1 {
 		b.chain.Sum(b.sum.SHA256[:0])
 	}
-	_, err := b.r.Peek(1)
-	if b.done = errors.Is(err, io.EOF); b.done {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("read backup: %w", err)
-	}
-	return nil
 }
 
 // inFile prefixes err with the current file's position in the chain, unless it is the first file.
 func (b *Reader) inFile(err error) error {
-	var e *kv.Error
-	if b.sum.Files == 0 || !errors.As(err, &e) {
+	e, ok := errors.AsType[*kv.Error](err)
+	if b.sum.Files == 0 || !ok {
 		return err
 	}
 	named := *e

@@ -86,8 +86,10 @@ func (u *unwrapper) next() error {
 		inner.err = inner.next()
 		u.file = inner
 	case isZstd(head):
-		if u.decoder == nil {
-			if u.decoder, err = newDecompressor(); err != nil {
+		if u.decoder == nil { // it starts no goroutine, and so needs no Close
+			u.decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
+				zstd.WithDecoderMaxWindow(maxWindowBytes))
+			if err != nil {
 				return fmt.Errorf("decompress backup: %w", err)
 			}
 		}

@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/wire"
 )
 
@@ -32,7 +32,7 @@ const (
 
 // ParseFormat parses the name of a format.
 func ParseFormat(s string) (Format, error) {
-	switch f := Format(strings.ToLower(strings.TrimSpace(s))); f {
+	switch f := Format(input.Word(s)); f {
 	case "auto":
 		return Auto, nil
 	case Sett, Consul, Etcd:
@@ -83,14 +83,11 @@ func (s *sample) Read(p []byte) (int, error) {
 // replay returns the whole input.
 func (s *sample) replay() io.Reader {
 	if s.err != nil {
-		return io.MultiReader(&s.head, failedReader{s.err})
+		s.hurry = false
+		return io.MultiReader(&s.head, s) // Read repeats the error
 	}
 	return io.MultiReader(&s.head, s.in)
 }
-
-type failedReader struct{ err error }
-
-func (f failedReader) Read([]byte) (int, error) { return 0, f.err }
 
 // takeSample reads the first entries of r. It stops at an error, which the conversion or the node reports later.
 func takeSample(r *bufio.Reader) *sample {

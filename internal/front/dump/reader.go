@@ -2,6 +2,7 @@ package dump
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -32,10 +33,9 @@ type Reader struct {
 	scan    *scanner
 	conv    *converter
 	entries int
-	// chunk holds converted lines, and rest their unread part.
-	chunk, rest []byte
-	ended       bool
-	err         error
+	chunk   bytes.Buffer // converted lines that are not read yet
+	ended   bool
+	err     error
 }
 
 // Open reads the start of r, in any encoding that input.Text reads. It returns an error if the format is ambiguous.
@@ -89,23 +89,18 @@ func (d *Reader) Read(p []byte) (int, error) {
 	if !d.Converts() {
 		return d.lines.Read(p)
 	}
-	if len(d.rest) == 0 && !d.ended {
-		if d.err = d.fill(); d.err == nil {
-			d.rest = d.chunk
+	if d.chunk.Len() == 0 && !d.ended {
+		if d.err = d.fill(); d.err != nil {
+			d.chunk.Reset()
+			d.ended = true
 		}
-		d.ended = d.ended || d.err != nil
 	}
-	if len(d.rest) == 0 {
-		return 0, io.EOF
-	}
-	n := copy(p, d.rest)
-	d.rest = d.rest[n:]
-	return n, nil
+	return d.chunk.Read(p)
 }
 
 // fill converts the next chunk.
 func (d *Reader) fill() error {
-	for d.chunk = d.chunk[:0]; len(d.chunk) < chunkBytes; {
+	for d.chunk.Reset(); d.chunk.Len() < chunkBytes; {
 		e, err := d.scan.next()
 		if err != nil {
 			d.ended = true
@@ -115,9 +110,11 @@ func (d *Reader) fill() error {
 			break
 		}
 		d.entries++
-		if d.chunk, err = d.conv.appendLine(d.chunk, &e); err != nil {
+		line, err := d.conv.appendLine(d.chunk.AvailableBuffer(), &e)
+		if err != nil {
 			return fmt.Errorf("entry %d, which ends in line %d: %w", d.entries, d.scan.line(0), err)
 		}
+		d.chunk.Write(line)
 	}
 	if d.conv.detected && d.conv.format == Etcd && d.entries > 0 && !d.conv.hasValues {
 		return errors.New("the keys have no values, as after etcdctl get --keys-only; if the values are empty, use --format etcd")

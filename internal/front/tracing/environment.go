@@ -1,6 +1,7 @@
 package tracing
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -40,7 +41,8 @@ func readEnvironment() (destination, error) {
 	if strings.EqualFold(env("OTEL_SDK_DISABLED"), "true") || exporter == "none" {
 		return destination{}, nil
 	}
-	d := destination{url: env(otlpTraces + "ENDPOINT"), protocol: protocolHTTP}
+	protocol := cmp.Or(env(otlpTraces+"PROTOCOL"), env(otlpAll+"PROTOCOL"), protocolHTTP)
+	d := destination{url: env(otlpTraces + "ENDPOINT"), protocol: strings.ToLower(protocol)}
 	base := env(otlpAll + "ENDPOINT")
 	if d.url == "" && base == "" {
 		if exporter != "" {
@@ -50,11 +52,6 @@ func readEnvironment() (destination, error) {
 	}
 	if err := checkEnvironment(); err != nil {
 		return destination{}, err
-	}
-	for _, prefix := range []string{otlpAll, otlpTraces} {
-		if p := env(prefix + "PROTOCOL"); p != "" {
-			d.protocol = strings.ToLower(p)
-		}
 	}
 	if d.protocol != protocolHTTP && d.protocol != protocolGRPC {
 		return destination{}, fmt.Errorf("%sPROTOCOL: %q is not supported; use %s or %s", otlpAll, d.protocol, protocolHTTP, protocolGRPC)

@@ -114,7 +114,7 @@ func (a adminService) MoveLeader(ctx context.Context, req *pb.MoveLeaderRequest)
 // HashKV hashes this node's keys at a revision, without their history. It reads them all, so the caller must be allowed to.
 func (a adminService) HashKV(ctx context.Context, req *pb.HashKVRequest) (*pb.HashKVResponse, error) {
 	session := callOf(ctx).Session
-	sc, err := session.Stream(ctx, kv.Scan{}, kv.ReadOptions{Consistency: kv.Stale, Revision: kv.Revision(max(0, req.GetRevision()))})
+	sc, err := session.Stream(ctx, kv.Scan{}, kv.ReadOptions{Consistency: kv.Stale, Revision: revisionOf(req.GetRevision())})
 	if err != nil {
 		return nil, err
 	}

@@ -68,10 +68,7 @@ func (s *Server) newExchange(m *method, c *conn, header, metadata func(name stri
 		}
 		return ""
 	}
-	token := first(rpctypes.TokenFieldNameGRPC)
-	if token == "" {
-		token = first(rpctypes.TokenFieldNameSwagger)
-	}
+	token := cmp.Or(first(rpctypes.TokenFieldNameGRPC), first(rpctypes.TokenFieldNameSwagger))
 	token = cmp.Or(httprules.Bearer([]string{token}), input.Secret(token)) // etcd's clients send no scheme
 	r := gate.Request{Operation: m.Operation, ID: rand.Text(), Token: token, Certificate: c.name, Success: http.StatusOK}
 	r.Parent = s.gate.TraceContext(metadata)

@@ -10,13 +10,12 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// kvService is etcd's KV service.
+// kvService implements pb.KVServer.
 type kvService struct {
 	pb.UnsafeKVServer
 	*Server
 }
 
-// Put implements pb.KVServer.
 func (s kvService) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
 	op, err := putOp(r)
 	if err != nil {
@@ -29,7 +28,6 @@ func (s kvService) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, 
 	return &pb.PutResponse{Header: s.header(res.Revision), PrevKv: keyValue(res.Ops[0].Previous)}, nil
 }
 
-// DeleteRange implements pb.KVServer.
 func (s kvService) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
 	op, err := s.translator().deleteOp(r)
 	if err != nil {
@@ -42,7 +40,6 @@ func (s kvService) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*
 	return deleteResponse(s.header(res.Revision), &res.Ops[0]), nil
 }
 
-// Txn implements pb.KVServer.
 func (s kvService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	tr := s.translator()
 	t, err := tr.txn(r, 1)
@@ -60,7 +57,7 @@ func (s kvService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, 
 	return h.txnResponse(s.header(res.Revision), r, &res), nil
 }
 
-// Compact implements pb.KVServer. Each node removes the history afterwards, also if the request is physical.
+// Compact lets each node remove the history afterwards, also if the request is physical.
 func (s kvService) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.CompactionResponse, error) {
 	if r.Revision < 0 {
 		return nil, rpctypes.ErrGRPCCompacted

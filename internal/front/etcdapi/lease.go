@@ -21,7 +21,6 @@ const (
 	leaseBytes = 80
 )
 
-// leaseService implements the Lease service.
 type leaseService struct {
 	pb.UnimplementedLeaseServer
 	s *Server
@@ -32,7 +31,6 @@ type leaseService struct {
 
 func seconds(d time.Duration) int64 { return int64(d / time.Second) }
 
-// LeaseGrant creates a lease.
 func (ls leaseService) LeaseGrant(ctx context.Context, req *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
 	if req.GetTTL() > seconds(kv.MaxLeaseTTL) {
 		return nil, rpctypes.ErrGRPCLeaseTTLTooLarge
@@ -130,7 +128,6 @@ func (ls leaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) erro
 	return nil
 }
 
-// renewal is the result of one renewal.
 type renewal struct {
 	ttl      int64
 	revision kv.Revision

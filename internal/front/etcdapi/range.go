@@ -15,12 +15,11 @@ import (
 // chunkBytes is the size at which RangeStream sends a message. It fits the buffers that the gate admits for a stream.
 const chunkBytes = 64 << 10
 
-// Range implements pb.KVServer.
 func (s kvService) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	return s.read(ctx, r, nil)
 }
 
-// RangeStream implements pb.KVServer. Only the last message has the header, the count and more.
+// RangeStream has the header, the count and more only in its last message.
 func (s kvService) RangeStream(r *pb.RangeRequest, st pb.KV_RangeStreamServer) error {
 	send := func(resp *pb.RangeResponse) error { return st.Send(&pb.RangeStreamResponse{RangeResponse: resp}) }
 	last, err := s.read(st.Context(), r, send)

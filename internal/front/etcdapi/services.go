@@ -12,7 +12,6 @@ import (
 	"github.com/settkv/sett/internal/front/gate"
 )
 
-// register registers all services.
 func (s *Server) register(r registrar) {
 	pb.RegisterKVServer(r, kvService{Server: s})
 	pb.RegisterClusterServer(r, adminService{Server: s})

@@ -27,7 +27,6 @@ const (
 	eventBytes = 512
 )
 
-// watchService implements the Watch service.
 type watchService struct {
 	pb.UnimplementedWatchServer
 	s       *Server

@@ -88,16 +88,12 @@ func (o *watchSender) flushLocked(gather bool) {
 	}
 }
 
-func (o *watchSender) sendLocked(resp *pb.WatchResponse) {
-	o.queueLocked(resp)
-	o.flushLocked(false)
-}
-
 // respond sends a response that concerns no open watch.
 func (o *watchSender) respond(resp *pb.WatchResponse) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.sendLocked(resp)
+	o.queueLocked(resp)
+	o.flushLocked(false)
 }
 
 func (o *watchSender) find(id int64) *watch {
@@ -132,7 +128,8 @@ func (o *watchSender) remove(w *watch, last *pb.WatchResponse) {
 	if !w.ended {
 		w.ended = true
 		delete(o.watches, w.id)
-		o.sendLocked(last)
+		o.queueLocked(last)
+		o.flushLocked(false)
 	}
 }
 

@@ -25,11 +25,6 @@ func DialEtcd(t Target) (*clientv3.Client, error) {
 // etcdStore sends requests through etcd's Go client.
 type etcdStore struct{ c *clientv3.Client }
 
-func openEtcd(t Target) (store, error) {
-	c, err := DialEtcd(t)
-	return etcdStore{c}, err
-}
-
 func (s etcdStore) put(ctx context.Context, key string, value []byte) error {
 	_, err := s.c.Put(ctx, key, string(value))
 	return err

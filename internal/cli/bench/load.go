@@ -22,9 +22,9 @@ const (
 	opCount
 )
 
-func opNames() []string { return []string{Put: "put", Get: "get"} }
+var opNames = []string{Put: "put", Get: "get"}
 
-func (o Op) String() string { return opNames()[o] }
+func (o Op) String() string { return opNames[o] }
 
 // Mix has the weight of each Op.
 type Mix [opCount]int
@@ -37,7 +37,7 @@ func ParseMix(text string) (Mix, error) {
 	var seen [opCount]bool
 	for part := range strings.SplitSeq(text, ",") {
 		name, weight, weighted := strings.Cut(part, "=")
-		op := slices.Index(opNames(), input.Word(name))
+		op := slices.Index(opNames, input.Word(name))
 		if op < 0 {
 			return m, fmt.Errorf("unknown operation %q; want put or get, as in put=20,get=80", name)
 		}

@@ -10,11 +10,6 @@ import (
 // settStore sends requests through Sett's Go client.
 type settStore struct{ c *client.Client }
 
-func newSett(t Target) (store, error) {
-	c, err := client.New(client.Config{Endpoints: t.Endpoints, Timeout: t.Timeout, Token: t.Token, TLS: t.TLS})
-	return settStore{c}, err
-}
-
 func (s settStore) put(ctx context.Context, key string, value []byte) error {
 	_, err := s.c.Put(ctx, key, value, client.WriteOptions{})
 	return err

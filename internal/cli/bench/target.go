@@ -77,9 +77,11 @@ type store interface {
 
 func (t Target) openStore() (store, error) {
 	if t.API.IsEtcd() {
-		return openEtcd(t)
+		c, err := DialEtcd(t)
+		return etcdStore{c}, err
 	}
-	return newSett(t)
+	c, err := client.New(client.Config{Endpoints: t.Endpoints, Timeout: t.Timeout, Token: t.Token, TLS: t.TLS})
+	return settStore{c}, err
 }
 
 func (t Target) openConn() (conn, error) {

@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -39,6 +40,14 @@ type Source interface {
 	// Admit returns an error if the installation of the snapshot with that label would roll back entries that this
 	// server has applied or acknowledged. It is called while raft waits for the install.
 	Admit(Label) error
+}
+
+// Verifier is a Source that can check the content of a database. The store then checks each snapshot before it sends
+// it, and before it switches to it.
+type Verifier interface {
+	// VerifyContent reads the content of r. The error matches kv.ErrCorruption or engine.ErrCorrupt if the content is
+	// incomplete or wrong, and kv.ErrUnknownVersion if a newer version wrote it.
+	VerifyContent(ctx context.Context, r *engine.Reader) error
 }
 
 // StoreConfig configures a Store.

@@ -40,6 +40,20 @@ const (
 	PermissionDebug Permission = "debug"
 )
 
+// Other names of the permissions.
+//
+// Deprecated: Use the constants that begin with Permission.
+const (
+	RightRead      = PermissionRead
+	RightWrite     = PermissionWrite
+	RightDelete    = PermissionDelete
+	RightWatch     = PermissionWatch
+	RightMembers   = PermissionMembers
+	RightSnapshots = PermissionSnapshots
+	RightAuth      = PermissionAuth
+	RightDebug     = PermissionDebug
+)
+
 var (
 	keyPermissions     = []Permission{PermissionRead, PermissionWrite, PermissionDelete, PermissionWatch}
 	clusterPermissions = []Permission{PermissionMembers, PermissionSnapshots, PermissionAuth, PermissionDebug, PermissionCompact}

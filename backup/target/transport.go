@@ -2,8 +2,12 @@ package target
 
 import (
 	"context"
+	"crypto/x509"
+	"fmt"
 	"net"
 	"time"
+
+	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
 // idleTimeout is the time without a byte in either direction after which a connection to a bucket fails. The S3 client
@@ -34,4 +38,20 @@ func (c idleConn) Read(p []byte) (int, error) {
 func (c idleConn) Write(p []byte) (int, error) {
 	_ = c.SetDeadline(time.Now().Add(idleTimeout)) // if the connection is closed, Write reports it
 	return c.Conn.Write(p)
+}
+
+// roots returns the system's root certificates, or Mozilla's if there are none, as in Sett's container image.
+func roots(system *x509.CertPool) (*x509.CertPool, error) {
+	if system != nil && !system.Equal(x509.NewCertPool()) {
+		return system, nil
+	}
+	pool := x509.NewCertPool()
+	for root := range bundle.Roots() {
+		cert, err := x509.ParseCertificate(root.Certificate)
+		if err != nil {
+			return nil, fmt.Errorf("parse the bundled root certificates: %w", err)
+		}
+		pool.AddCertWithConstraint(cert, root.Constraint) // most have none
+	}
+	return pool, nil
 }

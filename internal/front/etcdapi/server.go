@@ -2,7 +2,9 @@ package etcdapi
 
 import (
 	"context"
+	"crypto/sha256"
 	"crypto/tls"
+	"encoding/binary"
 	"errors"
 	"log/slog"
 	"net"
@@ -12,6 +14,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
 	"github.com/settkv/sett/internal/base/sleep"
@@ -142,4 +145,30 @@ func (s *Server) Shutdown(ctx context.Context) {
 		_ = s.http.Close() // its only error is that of the queue, which has none
 	}
 	wg.Wait()
+}
+
+// newest returns the newest revision that this node has applied or acknowledged. A follower acknowledges a write before
+// it has applied it.
+func (s *Server) newest() kv.Revision {
+	return max(s.cfg.Store.Revision(), kv.Revision(s.answered.Load()))
+}
+
+// header returns the header of a response that is valid at rev. With 0 it has the newest revision.
+func (s *Server) header(rev kv.Revision) *pb.ResponseHeader {
+	if rev == 0 {
+		rev = s.newest()
+	}
+	for old := s.answered.Load(); old < uint64(rev) && !s.answered.CompareAndSwap(old, uint64(rev)); {
+		old = s.answered.Load()
+	}
+	return &pb.ResponseHeader{ClusterId: numberOf(s.cfg.ClusterID()), MemberId: s.memberID, Revision: int64(rev), RaftTerm: s.cfg.Term()}
+}
+
+// numberOf derives etcd's id from that of a cluster or a server. It is 0 only for "".
+func numberOf(id string) uint64 {
+	if id == "" {
+		return 0
+	}
+	sum := sha256.Sum256([]byte(id))
+	return max(1, binary.BigEndian.Uint64(sum[:]))
 }

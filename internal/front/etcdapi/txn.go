@@ -2,6 +2,8 @@ package etcdapi
 
 import (
 	"cmp"
+	"slices"
+	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -19,6 +21,31 @@ type translator struct {
 
 func (s kvService) translator() *translator {
 	return &translator{maxKeyBytes: int(s.cfg.Store.Settings().MaxKeyBytes)}
+}
+
+// keyRange returns the keys that etcd's key and range_end select. Without an end that is one key: single is true, and r holds
+// only r.Start. The end "\x00" means all keys from key on. An end at or before the key gives a range that is Empty.
+//
+// No other code may build a range from a request, because an empty End of a kv.Range means all keys from Start on.
+func keyRange(key, end []byte) (r kv.Range, single bool) {
+	switch r.Start = string(key); string(end) {
+	case "":
+		r.End = r.Start + "\x00"
+		return r, true
+	case "\x00":
+		if r.Start == "\x00" { // no key is smaller, and a policy for all keys has this range
+			r.Start = ""
+		}
+	default:
+		r.End = string(end)
+	}
+	return r, false
+}
+
+// shorten cuts bounds that are longer than any key. The result selects the same keys as r, but it may be Empty.
+func shorten(r kv.Range) kv.Range {
+	cut := func(bound string) string { return bound[:min(len(bound), kv.MaxKeyBytesBound+1)] }
+	return kv.Range{Start: cut(r.Start), End: cut(r.End)}
 }
 
 // keys is keyRange for bounds of any length. It shortens them so that they still select the same keys. A key that is too long
@@ -186,4 +213,74 @@ func deleteResponse(h *pb.ResponseHeader, res *kv.OpResult) *pb.DeleteRangeRespo
 		resp.PrevKvs = append(resp.PrevKvs, keyValue(&res.Items[i]))
 	}
 	return resp
+}
+
+// write is a put of the key keys.Start, or a delete of keys.
+type write struct {
+	keys kv.Range
+	put  bool
+	// op is the position of the write, or of the nested transaction that has it, in the branch that is being checked.
+	op int
+}
+
+// writesOf returns the writes of t and its nested transactions. ok is false if one execution of t could put a key twice, or both
+// put and delete it. Deletes may overlap. It sorts the writes once for each level.
+func writesOf(t *kv.Txn) (all []write, ok bool) {
+	for _, branch := range [...][]kv.Op{t.Then, t.Else} {
+		first := len(all)
+		for i := range branch {
+			switch op := &branch[i]; op.Kind {
+			case kv.OpPut, kv.OpDelete:
+				all = append(all, write{kv.Range{Start: op.Key, End: op.Key + "\x00"}, op.Kind == kv.OpPut, i})
+			case kv.OpDeleteRange:
+				all = append(all, write{op.Range, false, i})
+			case kv.OpTxn:
+				nested, ok := writesOf(op.Txn)
+				if !ok {
+					return nil, false
+				}
+				for _, w := range nested {
+					all = append(all, write{w.keys, w.put, i})
+				}
+			}
+		}
+		if overlap(all[first:]) {
+			return nil, false
+		}
+	}
+	return all, true
+}
+
+// overlap reports whether a put has a key that another op writes too. It sorts writes.
+func overlap(writes []write) bool {
+	slices.SortFunc(writes, func(a, b write) int {
+		if order := strings.Compare(a.keys.Start, b.keys.Start); order != 0 || a.put == b.put {
+			return order
+		}
+		if a.put {
+			return 1
+		}
+		return -1
+	})
+	endsAfter := func(a, b *write) bool {
+		return b == nil || b.keys.End != "" && (a.keys.End == "" || a.keys.End > b.keys.End)
+	}
+	// Of the writes so far, last ends last, and other ends last among those of other ops.
+	var last, other *write
+	for i := range writes {
+		w := &writes[i]
+		rival := last
+		if last != nil && last.op == w.op {
+			rival = other
+		}
+		switch {
+		case w.put && rival != nil && rival.keys.Contains(w.keys.Start):
+			return true
+		case endsAfter(w, last):
+			last, other = w, rival
+		case w.op != last.op && endsAfter(w, other):
+			other = w
+		}
+	}
+	return false
 }

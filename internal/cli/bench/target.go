@@ -68,22 +68,6 @@ type conn interface {
 	close()
 }
 
-// store is a conn that many goroutines can share, and that also changes many keys at once.
-type store interface {
-	conn
-	putAll(ctx context.Context, items []kv.Item) error
-	deleteRange(ctx context.Context, r kv.Range) error
-}
-
-func (t Target) openStore() (store, error) {
-	if t.API.IsEtcd() {
-		c, err := DialEtcd(t)
-		return etcdStore{c}, err
-	}
-	c, err := client.New(client.Config{Endpoints: t.Endpoints, Timeout: t.Timeout, Token: t.Token, TLS: t.TLS})
-	return settStore{c}, err
-}
-
 func (t Target) openConn() (conn, error) {
 	if t.API == HTTP || t.API == BareHTTP {
 		return newHTTP(t), nil
@@ -143,4 +127,31 @@ func closeAll(conns []conn) {
 
 func absent(key string) error {
 	return &kv.Error{Code: kv.CodeNotFound, Msg: fmt.Sprintf("the key %q is absent", key)}
+}
+
+// watchdog limits the time of one request after another. It reuses a context without a deadline: gRPC would send a deadline
+// to the server, which would cost etcd work that an HTTP server does not have.
+//
+// Nothing else cancels a request. An abandoned put could be applied after Clean, and leave its key behind.
+type watchdog struct {
+	timeout time.Duration
+	ctx     context.Context // nil before the first request and after a timeout
+	timer   *time.Timer
+}
+
+func (w *watchdog) do(request func(context.Context) error) error {
+	if w.ctx == nil {
+		ctx, cancel := context.WithCancel(context.Background())
+		w.ctx, w.timer = ctx, time.AfterFunc(w.timeout, cancel)
+	} else {
+		w.timer.Reset(w.timeout)
+	}
+	err := request(w.ctx)
+	if !w.timer.Stop() {
+		w.ctx = nil
+		if err != nil {
+			return &kv.Error{Code: kv.CodeTimeout, Msg: fmt.Sprintf("no response within %v", w.timeout), Err: err}
+		}
+	}
+	return err
 }

@@ -7,8 +7,25 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/kv"
 )
+
+// store is a conn that many goroutines can share, and that also changes many keys at once.
+type store interface {
+	conn
+	putAll(ctx context.Context, items []kv.Item) error
+	deleteRange(ctx context.Context, r kv.Range) error
+}
+
+func (t Target) openStore() (store, error) {
+	if t.API.IsEtcd() {
+		c, err := DialEtcd(t)
+		return etcdStore{c}, err
+	}
+	c, err := client.New(client.Config{Endpoints: t.Endpoints, Timeout: t.Timeout, Token: t.Token, TLS: t.TLS})
+	return settStore{c}, err
+}
 
 // DialEtcd returns etcd's Go client for t. It logs nothing.
 func DialEtcd(t Target) (*clientv3.Client, error) {
@@ -57,3 +74,35 @@ func (s etcdStore) deleteRange(ctx context.Context, r kv.Range) error {
 }
 
 func (s etcdStore) close() { _ = s.c.Close() } // all responses have arrived
+
+// settStore sends requests through Sett's Go client.
+type settStore struct{ c *client.Client }
+
+func (s settStore) put(ctx context.Context, key string, value []byte) error {
+	_, err := s.c.Put(ctx, key, value, client.WriteOptions{})
+	return err
+}
+
+func (s settStore) get(ctx context.Context, key string, level kv.Consistency) error {
+	_, _, err := s.c.Get(ctx, key, kv.ReadOptions{Consistency: level})
+	return err
+}
+
+func (s settStore) putAll(ctx context.Context, items []kv.Item) error {
+	if len(items) == 1 { // a transaction has a size limit of its own
+		return s.put(ctx, items[0].Key, items[0].Value)
+	}
+	var t kv.Txn
+	for _, item := range items {
+		t.Then = append(t.Then, kv.Op{Kind: kv.OpPut, Key: item.Key, Value: item.Value})
+	}
+	_, err := s.c.Txn(ctx, t)
+	return err
+}
+
+func (s settStore) deleteRange(ctx context.Context, r kv.Range) error {
+	_, err := s.c.DeleteRange(ctx, r, client.DeleteRangeOptions{Paged: true})
+	return err
+}
+
+func (s settStore) close() { s.c.Close() }

@@ -234,7 +234,8 @@ func QueryOf(op *kv.Op) (q kv.Query, limit int) {
 
 const (
 	maxExpiresAt = 253_402_300_799_999 // milliseconds; the end of the year 9999
-	MaxTTL       = 100 * 366 * 24 * time.Hour
+	// MaxTTL bounds the time to live in a command. It is a little above the limit for clients, kv.MaxTTL.
+	MaxTTL = 100 * 366 * 24 * time.Hour
 	// MaxContentTypeBytes bounds the content type of a key.
 	MaxContentTypeBytes = 1 << 10
 )

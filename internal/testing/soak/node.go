@@ -86,7 +86,7 @@ func (n *node) supervise(p *procs.Process, logFrom int64) {
 		return
 	}
 	if !n.excused && n.trouble == nil {
-		n.trouble = fmt.Errorf("%s ended by itself (%v), though its disk and its memory had no fault: %s", n.ID, result, n.logged(logFrom, lastWords))
+		n.trouble = fmt.Errorf("%s ended by itself (%w), though its disk and its memory had no fault: %s", n.ID, result, n.logged(logFrom, lastWords))
 	}
 	time.AfterFunc(restartDelay, n.start)
 }

@@ -48,10 +48,11 @@ func (h *half) wake() {
 	h.wakeLocked()
 }
 
-func (h *half) reset() {
+// set sets one of the flags of h.
+func (h *half) set(flag *bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.broken = true
+	*flag = true
 	h.wakeLocked()
 }
 
@@ -115,12 +116,11 @@ func (h *half) write(b []byte, at time.Time) (n int, changed <-chan struct{}, er
 
 // conn is one end of a connection.
 type conn struct {
-	net           *Network
-	stream        *Stream
-	self, peer    string
-	local, remote string
-	in, out       *half
-	first         *conn // the end that Network.conns holds
+	net     *Network
+	stream  *Stream
+	in, out *half
+	first   *conn // the dialer's end, which Network.conns holds
+	other   *conn // the opposite end
 
 	once          sync.Once
 	closed        chan struct{}
@@ -130,10 +130,15 @@ type conn struct {
 
 var _ net.Conn = (*conn)(nil)
 
-func (c *conn) init() {
-	c.closed = make(chan struct{})
-	c.readDeadline.init()
-	c.writeDeadline.init()
+func newConn(s *Stream, in, out *half) *conn {
+	c := &conn{net: s.net, stream: s, in: in, out: out, closed: make(chan struct{})}
+	c.readDeadline.expired, c.writeDeadline.expired = make(chan struct{}), make(chan struct{})
+	return c
+}
+
+func (c *conn) reset() {
+	c.in.set(&c.in.broken)
+	c.out.set(&c.out.broken)
 }
 
 // Read implements net.Conn.
@@ -182,10 +187,9 @@ func (c *conn) sleep(expired, changed <-chan struct{}, wait time.Duration) error
 
 // Write implements net.Conn. It returns when all bytes are queued, before they arrive.
 func (c *conn) Write(b []byte) (int, error) {
-	at, reset, tamper := c.net.fate(c.self, c.peer)
+	at, reset, tamper := c.net.fate(c.out.from, c.out.to)
 	if reset {
-		c.in.reset()
-		c.out.reset()
+		c.reset()
 		return 0, syscall.ECONNRESET
 	}
 	if tamper != nil {
@@ -233,15 +237,8 @@ func (n *Network) fate(from, to string) (at time.Time, reset bool, tamper func([
 func (c *conn) Close() error {
 	c.once.Do(func() {
 		close(c.closed)
-		c.out.mu.Lock()
-		c.out.eof = true
-		c.out.wakeLocked()
-		c.out.mu.Unlock()
-		c.in.mu.Lock()
-		c.in.gone = true
-		c.in.wakeLocked()
-		c.in.mu.Unlock()
-		c.stream.drop(c)
+		c.out.set(&c.out.eof)
+		c.in.set(&c.in.gone)
 		c.net.mu.Lock()
 		if c.net.conns[c.first]--; c.net.conns[c.first] <= 0 {
 			delete(c.net.conns, c.first)
@@ -252,10 +249,10 @@ func (c *conn) Close() error {
 }
 
 // LocalAddr implements net.Conn.
-func (c *conn) LocalAddr() net.Addr { return address(c.local) }
+func (c *conn) LocalAddr() net.Addr { return c.stream.Addr() }
 
 // RemoteAddr implements net.Conn.
-func (c *conn) RemoteAddr() net.Addr { return address(c.remote) }
+func (c *conn) RemoteAddr() net.Addr { return c.other.stream.Addr() }
 
 // SetDeadline implements net.Conn.
 func (c *conn) SetDeadline(t time.Time) error {
@@ -277,8 +274,6 @@ type deadline struct {
 	expired chan struct{}
 	epoch   int // counts the calls of set, so that an old timer that could not be stopped has no effect
 }
-
-func (d *deadline) init() { d.expired = make(chan struct{}) }
 
 func (d *deadline) wait() <-chan struct{} {
 	d.mu.Lock()

@@ -26,12 +26,10 @@ func pairOf(t *testing.T, n *Network) (near, far net.Conn) {
 	b, err := n.Listen("b", "b:1")
 	check.Must(t, err)
 	t.Cleanup(func() { _, _ = a.Close(), b.Close() })
-	if near, err = a.Dial("b:1", time.Second); err != nil {
-		t.Fatal(err)
-	}
-	if far, err = b.Accept(); err != nil {
-		t.Fatal(err)
-	}
+	near, err = a.Dial("b:1", time.Second)
+	check.Must(t, err)
+	far, err = b.Accept()
+	check.Must(t, err)
 	return near, far
 }
 
@@ -57,9 +55,8 @@ func expect(t *testing.T, c net.Conn, want string) {
 
 func send(t *testing.T, c net.Conn, text string) {
 	t.Helper()
-	if _, err := c.Write([]byte(text)); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.Write([]byte(text))
+	check.Must(t, err)
 }
 
 func TestBlockIsOneWayAndLosesNothing(t *testing.T) {
@@ -68,8 +65,8 @@ func TestBlockIsOneWayAndLosesNothing(t *testing.T) {
 	send(t, near, "hello")
 	expect(t, far, "hello")
 	n.Block("a", "b")
-	if !n.Blocked("a", "b") || n.Blocked("b", "a") || n.Reachable("a", "b") {
-		t.Error("Blocked or Reachable is wrong")
+	if !n.Blocked("a", "b") || n.Blocked("b", "a") {
+		t.Error("Blocked is wrong")
 	}
 	send(t, near, "held up")
 	quiet(t, far)

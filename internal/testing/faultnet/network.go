@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -81,17 +82,13 @@ func (n *Network) set(from, to string, blocked bool) {
 	n.announceLocked()
 }
 
-// Blocked reports whether the direction from node from to node to is blocked. A request with a response
-// needs both directions; see Reachable.
+// Blocked reports whether the direction from node from to node to is blocked.
 func (n *Network) Blocked(from, to string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	l := n.links[pair{from, to}]
 	return l != nil && l.blocked
 }
-
-// Reachable reports whether no direction between a and b is blocked.
-func (n *Network) Reachable(a, b string) bool { return !n.Blocked(a, b) && !n.Blocked(b, a) }
 
 // Partition blocks all links between nodes of different groups and unblocks all other links. Nodes that
 // are in no group can reach every node.
@@ -174,50 +171,41 @@ func (n *Network) SetResetRate(p float64) {
 	n.resetRate = p
 }
 
+// ends returns the ends that match, of all connections that have an open end.
+func (n *Network) ends(match func(*conn) bool) (found []*conn) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for c := range n.conns {
+		found = append(found, c, c.other)
+	}
+	return slices.DeleteFunc(found, func(c *conn) bool { return !match(c) })
+}
+
+// between returns a's ends of its connections with b.
+func (n *Network) between(a, b string) []*conn {
+	return n.ends(func(c *conn) bool { return c.out.from == a && c.out.to == b })
+}
+
 // Drop resets all connections between a and b and returns their number.
 func (n *Network) Drop(a, b string) int {
-	n.mu.Lock()
-	var hit []*conn
-	for c := range n.conns {
-		if (c.self == a && c.peer == b) || (c.self == b && c.peer == a) {
-			hit = append(hit, c)
-		}
-	}
-	n.mu.Unlock()
+	hit := n.between(a, b)
 	for _, c := range hit {
-		c.in.reset()
-		c.out.reset()
+		c.reset()
 	}
 	return len(hit)
 }
 
 // Hangup closes a's ends of the connections that a has dialed to b. What a wrote before still arrives.
 func (n *Network) Hangup(a, b string) {
-	n.mu.Lock()
-	var hit []*conn
-	for c := range n.conns {
-		if c.self == a && c.peer == b {
-			hit = append(hit, c)
+	for _, c := range n.between(a, b) {
+		if c == c.first {
+			_ = c.Close()
 		}
-	}
-	n.mu.Unlock()
-	for _, c := range hit {
-		_ = c.Close()
 	}
 }
 
 // Connections returns the number of open connections between a and b.
-func (n *Network) Connections(a, b string) int {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	count := 0
-	for c := range n.conns {
-		if (c.self == a && c.peer == b) || (c.self == b && c.peer == a) {
-			count++
-		}
-	}
-	return count
-}
+func (n *Network) Connections(a, b string) int { return len(n.between(a, b)) }
 
 // Listen opens a Stream for node id at addr. addr can be any text that no open Stream uses. Close of the
 // Stream frees the address.
@@ -241,9 +229,6 @@ type Stream struct {
 	backlog chan *conn
 	once    sync.Once
 	closed  chan struct{}
-
-	mu   sync.Mutex
-	open map[*conn]struct{} // this node's ends
 }
 
 type address string
@@ -267,41 +252,15 @@ func (s *Stream) Accept() (net.Conn, error) {
 // Close frees the address and closes all connections of this Stream, as the end of a process would.
 func (s *Stream) Close() error {
 	s.once.Do(func() {
-		close(s.closed)
 		s.net.mu.Lock()
+		close(s.closed)
 		delete(s.net.listeners, s.addr)
 		s.net.mu.Unlock()
-		s.mu.Lock()
-		open := s.open
-		s.open = nil
-		s.mu.Unlock()
-		for c := range open {
+		for _, c := range s.net.ends(func(c *conn) bool { return c.stream == s }) {
 			_ = c.Close()
 		}
 	})
 	return nil
-}
-
-// adopt registers an end of a connection. It returns false if the Stream is closed.
-func (s *Stream) adopt(c *conn) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	select {
-	case <-s.closed:
-		return false
-	default:
-	}
-	if s.open == nil {
-		s.open = make(map[*conn]struct{})
-	}
-	s.open[c] = struct{}{}
-	return true
-}
-
-func (s *Stream) drop(c *conn) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.open, c)
 }
 
 // Dial is like DialContext with a timeout. 0 means no timeout.
@@ -357,25 +316,16 @@ func (s *Stream) tryDial(addr string) (*conn, <-chan struct{}, error) {
 	if n.linkLocked(s.id, target.id).blocked || n.linkLocked(target.id, s.id).blocked {
 		return nil, n.changed, nil
 	}
-	there, back := newHalf(n, s.id, target.id), newHalf(n, target.id, s.id)
-	near := &conn{net: n, stream: s, self: s.id, peer: target.id, local: s.addr, remote: target.addr, in: back, out: there}
-	far := &conn{net: n, stream: target, self: target.id, peer: s.id, local: target.addr, remote: s.addr, in: there, out: back}
-	near.init()
-	far.init()
-	near.first = near
-	far.first = near
-	if !target.adopt(far) {
-		return nil, nil, syscall.ECONNREFUSED
-	}
-	if !s.adopt(near) {
-		target.drop(far)
+	if n.listeners[s.addr] != s { // s is closed
 		return nil, nil, net.ErrClosed
 	}
+	there, back := newHalf(n, s.id, target.id), newHalf(n, target.id, s.id)
+	near, far := newConn(s, back, there), newConn(target, there, back)
+	near.first, near.other = near, far
+	far.first, far.other = near, near
 	select {
 	case target.backlog <- far:
 	default:
-		target.drop(far)
-		s.drop(near)
 		return nil, nil, errBacklog
 	}
 	n.conns[near] = 2

@@ -213,16 +213,12 @@ func (n *Node) Stop() error {
 // itself. Package faulttest kills real processes.
 func (n *Node) Kill() error {
 	for _, id := range append(n.cluster.others(n.ID), Client) {
-		n.cluster.Net.Block(n.ID, id)
-		n.cluster.Net.Block(id, n.ID)
+		n.cluster.Net.Isolate(n.ID, id)
 		n.cluster.Net.Drop(n.ID, id)
+		defer n.cluster.Net.Unblock(n.ID, id)
+		defer n.cluster.Net.Unblock(id, n.ID)
 	}
-	err := n.Stop()
-	for _, id := range append(n.cluster.others(n.ID), Client) {
-		n.cluster.Net.Unblock(n.ID, id)
-		n.cluster.Net.Unblock(id, n.ID)
-	}
-	return err
+	return n.Stop()
 }
 
 func (c *Cluster) others(id string) []string {
@@ -279,18 +275,12 @@ func (c *Cluster) AwaitReady(limit time.Duration) {
 // Await polls until done returns nil.
 func (c *Cluster) Await(limit time.Duration, what string, done func() error) {
 	c.t.Helper()
-	deadline := time.NewTimer(limit)
-	defer deadline.Stop()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	for end, tick := time.Now().Add(limit), time.Tick(10*time.Millisecond); ; <-tick {
 		err := done()
 		if err == nil {
 			return
 		}
-		select {
-		case <-tick.C:
-		case <-deadline.C:
+		if time.Now().After(end) {
 			c.t.Fatalf("waited %v for %s: %v", limit, what, err)
 		}
 	}

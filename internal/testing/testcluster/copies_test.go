@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -38,13 +39,9 @@ func TestCopiesDoNotOutvoteAnIntactNode(t *testing.T) {
 	})
 	c.Net.Unblock(intact.ID, copied.ID)
 	c.AwaitReady(60 * time.Second)
-	c.Await(30*time.Second, "the copy to vote", func() error {
-		for _, s := range intact.Running().Consensus().Configuration() {
-			if s.ID == copied.Running().ServerID() && s.Voter {
-				return nil
-			}
-		}
-		return errors.New("it is no voter")
+	c.until(30*time.Second, "the copy to vote", func() bool {
+		votes := func(s kv.Server) bool { return s.ID == copied.Running().ServerID() && s.Voter }
+		return slices.ContainsFunc(intact.Running().Consensus().Configuration(), votes)
 	})
 
 	// An outvoted node stops a fraction of a second after the first comparison that shows the difference.
@@ -72,17 +69,12 @@ func TestCopyIsConfirmedByTheOthers(t *testing.T) {
 	leader := c.Leader()
 	copied := c.except(leader)[0]
 	must(t, copied.Stop())
-	for i := range 5 {
-		put(t, c, leader, fmt.Sprint("k", i), "v")
-	}
+	putMany(t, c, 5, leader)
 	for _, n := range c.except(copied) {
 		takeSnapshot(t, c, n, leader.Running().FSM().Info().Applied)
 	}
 	must(t, copied.Start())
-	c.Await(30*time.Second, "a confirmed copy", func() error {
-		if !copied.hasLogged("installed snapshot is in use") || copied.Running().FSM().IsCopy() {
-			return errors.New("there is none")
-		}
-		return nil
+	c.until(30*time.Second, "a confirmed copy", func() bool {
+		return copied.hasLogged("installed snapshot is in use") && !copied.Running().FSM().IsCopy()
 	})
 }

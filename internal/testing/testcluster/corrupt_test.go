@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -36,16 +35,11 @@ func beginStart(t *testing.T, n *Node) (giveUp func() error) {
 // responses.
 func awaitCorrupt(t *testing.T, c *Cluster, n *Node, why string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	get := func(method, path string) (int, string, error) {
-		a, err := c.Do(ctx, n, Request{Method: method, Path: path})
-		return a.Status, string(a.Body), err
-	}
+	ctx := within(t, 30*time.Second)
 	c.Await(30*time.Second, n.ID+" to report corrupt data", func() error {
-		status, body, err := get(http.MethodGet, "/readyz?verbose")
-		if err == nil && (status != http.StatusServiceUnavailable || !strings.Contains(body, "seems corrupt") || !strings.Contains(body, why)) {
-			err = fmt.Errorf("%d: %s", status, body)
+		a, err := c.try(ctx, n, Request{Method: http.MethodGet, Path: "/readyz?verbose"}, http.StatusServiceUnavailable)
+		if err == nil && (!a.Has("seems corrupt") || !a.Has(why)) {
+			err = errors.New(a.String())
 		}
 		return err
 	})
@@ -59,9 +53,20 @@ func awaitCorrupt(t *testing.T, c *Cluster, n *Node, why string) {
 		{http.MethodGet, "/v1/status", `"code":"not-ready"`, http.StatusServiceUnavailable},
 		{http.MethodGet, "/internal/v1/identity", `"code":"not-ready"`, http.StatusServiceUnavailable},
 	} {
-		if status, body, err := get(want.method, want.path); err != nil || status != want.status || !strings.Contains(body, want.body) {
-			t.Errorf("%s %s: %d %s, %v; want %d with %s", want.method, want.path, status, body, err, want.status, want.body)
+		a, err := c.try(ctx, n, Request{Method: want.method, Path: want.path}, want.status)
+		if err != nil || !a.Has(want.body) {
+			t.Errorf("%s %s: %v, %v; want %d with %s", want.method, want.path, a, err, want.status, want.body)
 		}
+	}
+}
+
+// staysCorrupt starts a node that must keep its data because of why, and gives the start up.
+func staysCorrupt(t *testing.T, c *Cluster, n *Node, why string) {
+	t.Helper()
+	giveUp := beginStart(t, n)
+	awaitCorrupt(t, c, n, why)
+	if err := giveUp(); !errors.Is(err, context.Canceled) {
+		t.Fatalf("the start ended with: %v", err)
 	}
 }
 
@@ -84,25 +89,22 @@ func corruptTables(t *testing.T, n *Node) (repair func()) {
 	return flip
 }
 
-func movedAside(t *testing.T, n *Node) []string {
+// wantMovedAside ends the test unless the node has moved its data aside so many times.
+func wantMovedAside(t *testing.T, n *Node, times int) {
 	t.Helper()
-	lost, err := filepath.Glob(filepath.Join(n.cfg.DataDir, "lost-*"))
-	must(t, err)
-	return lost
+	if lost, err := filepath.Glob(filepath.Join(n.cfg.DataDir, "lost-*")); err != nil || len(lost) != times {
+		t.Fatalf("%s has moved %v aside, want %d directories: %v", n.ID, lost, times, err)
+	}
 }
 
 // startWithoutQuorum starts three nodes, writes some keys and stops two of the nodes. old is the ServerID of the victim.
 func startWithoutQuorum(t *testing.T) (c *Cluster, victim, other *Node, old string) {
 	t.Helper()
 	c = Start(t, 3, 1)
-	for i := range 50 {
-		put(t, c, c.Nodes[i%3], fmt.Sprintf("k%d", i), "v")
-	}
+	putMany(t, c, 50, c.Nodes...)
 	victim, other = c.Nodes[2], c.Nodes[1]
 	old = victim.Running().ServerID()
-	for _, n := range []*Node{victim, other} {
-		must(t, n.Stop())
-	}
+	must(t, victim.Stop(), other.Stop())
 	return c, victim, other, old
 }
 
@@ -114,18 +116,14 @@ func TestCorruptFollowerIsRebuiltOnlyFromAQuorum(t *testing.T) {
 	corruptTables(t, victim)
 	giveUp := beginStart(t, victim)
 	awaitCorrupt(t, c, victim, "no leader with a quorum")
-	if lost := movedAside(t, victim); len(lost) != 0 {
-		t.Fatalf("data was moved aside without a quorum: %v", lost)
-	}
+	wantMovedAside(t, victim, 0)
 	must(t, other.Start())
 	c.AwaitReady(60 * time.Second)
 	must(t, giveUp())
 	if victim.Running().ServerID() == old {
 		t.Fatal("the node kept its identity, with corrupt data")
 	}
-	if lost := movedAside(t, victim); len(lost) != 1 {
-		t.Fatalf("moved aside: %v", lost)
-	}
+	wantMovedAside(t, victim, 1)
 	sameContent(t, c)
 }
 
@@ -145,9 +143,7 @@ func TestTransientCorruptionKeepsIdentity(t *testing.T) {
 	if got := victim.Running().ServerID(); got != old {
 		t.Fatalf("the node is server %s, was %s", got, old)
 	}
-	if lost := movedAside(t, victim); len(lost) != 0 {
-		t.Fatalf("data was moved aside: %v", lost)
-	}
+	wantMovedAside(t, victim, 0)
 	sameContent(t, c)
 }
 
@@ -174,14 +170,8 @@ func TestRemovedNodeStaysOutWithCorruptData(t *testing.T) {
 			})
 			must(t, victim.Stop())
 			corruptTables(t, victim)
-			giveUp := beginStart(t, victim)
-			awaitCorrupt(t, c, victim, "this node was removed from its cluster")
-			if err := giveUp(); !errors.Is(err, context.Canceled) {
-				t.Fatalf("the start ended with: %v", err)
-			}
-			if lost := movedAside(t, victim); len(lost) != 0 {
-				t.Fatalf("data was moved aside: %v", lost)
-			}
+			staysCorrupt(t, c, victim, "this node was removed from its cluster")
+			wantMovedAside(t, victim, 0)
 		})
 	}
 }
@@ -191,17 +181,11 @@ func TestSingleNodeKeepsCorruptData(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 1, 1)
 	n := c.Nodes[0]
-	for i := range 50 {
-		put(t, c, n, fmt.Sprintf("k%d", i), "v")
-	}
+	putMany(t, c, 50, n)
 	must(t, n.Stop())
 	repair := corruptTables(t, n)
 	before := check.Files(t, n.cfg.DataDir)
-	giveUp := beginStart(t, n)
-	awaitCorrupt(t, c, n, "no address of another node is known")
-	if err := giveUp(); !errors.Is(err, context.Canceled) {
-		t.Fatalf("the start ended with: %v", err)
-	}
+	staysCorrupt(t, c, n, "no address of another node is known")
 	after := check.Files(t, n.cfg.DataDir)
 	for _, path := range slices.Sorted(maps.Keys(before)) {
 		if file, ok := after[path]; !ok || file.Content != before[path].Content {

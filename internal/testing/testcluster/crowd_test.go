@@ -3,9 +3,9 @@ package testcluster
 import (
 	"bufio"
 	"context"
-	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -83,21 +83,14 @@ func TestClientsCannotDisconnectNodes(t *testing.T) {
 	often := time.NewTicker(100 * time.Millisecond)
 	defer often.Stop()
 	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); <-often.C {
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-		_, err := c.try(ctx, leader, Request{Method: http.MethodPut, Path: "/v1/kv/b", Body: "2"})
-		cancel()
+		_, err := c.try(within(t, 20*time.Second), leader, Request{Method: http.MethodPut, Path: "/v1/kv/b", Body: "2"})
 		must(t, err)
 	}
 
 	c.Net.Isolate(leader.ID, append(ids, Client)...)
 	began := time.Now()
-	c.Await(60*time.Second, "a new leader to be ready", func() error {
-		for _, n := range c.Nodes {
-			if _, ready := n.Running().Consensus().Ready(); ready && n != leader {
-				return nil
-			}
-		}
-		return errors.New("there is no leader")
+	c.until(60*time.Second, "a new leader to be ready", func() bool {
+		return slices.ContainsFunc(c.except(leader), leadsReady)
 	})
 	t.Logf("a new leader was ready after %v", time.Since(began).Round(time.Millisecond))
 }

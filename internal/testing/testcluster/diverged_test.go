@@ -35,15 +35,10 @@ func TestNodeWithOtherDataIsRebuilt(t *testing.T) {
 			<-changed
 			c.Net.Tamper(leader.ID, victim.ID, nil)
 			if leads {
-				if _, err := leader.Running().Replica().Own().Transfer(t.Context(), victim.ID, &kv.Trace{}); err != nil {
-					t.Fatal(err)
-				}
+				_, err := leader.Running().Replica().Own().Transfer(t.Context(), victim.ID, &kv.Trace{})
+				must(t, err)
 			}
-			select {
-			case <-victim.Running().Done():
-			case <-time.After(30 * time.Second):
-				t.Fatal("the node did not notice that its data differs")
-			}
+			awaitClosed(t, victim.Running().Done(), 30*time.Second, "the node did not notice that its data differs")
 			if err := victim.Running().Err(); !errors.Is(err, replica.ErrDiverged) {
 				t.Fatalf("the node stopped because of: %v", err)
 			}
@@ -59,9 +54,7 @@ func TestNodeWithOtherDataIsRebuilt(t *testing.T) {
 			if victim.Running().ServerID() == old {
 				t.Error("the node kept its identity and its data")
 			}
-			if lost := movedAside(t, victim); len(lost) != 1 {
-				t.Errorf("moved aside: %v", lost)
-			}
+			wantMovedAside(t, victim, 1)
 			sameContent(t, c)
 		})
 	}

@@ -87,12 +87,7 @@ func TestExpiryKeepsTheTime(t *testing.T) {
 	}
 	// These keys must still exist at the end. A clock that jumps by an hour would expire them.
 	putLasting := func(name string) {
-		c.Await(20*time.Second, "a key for most of an hour", func() error {
-			if !put(ctx, c.Nodes[0], name, 50*time.Minute) {
-				return fmt.Errorf("%s was not written", name)
-			}
-			return nil
-		})
+		c.until(20*time.Second, "a write of "+name, func() bool { return put(ctx, c.Nodes[0], name, 50*time.Minute) })
 	}
 	putLasting("long/before")
 
@@ -183,9 +178,8 @@ func TestReturningNodeKnowsTheTime(t *testing.T) {
 	must(t, back.Start())
 	c.AwaitReady(30 * time.Second)
 	before := clockOf(t, leader)
-	if _, err := leader.Running().Replica().Own().Transfer(t.Context(), back.ID, &kv.Trace{}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := leader.Running().Replica().Own().Transfer(t.Context(), back.ID, &kv.Trace{})
+	must(t, err)
 	// The response of a write shows that the new leader has set its clock.
 	c.must(back, Request{Method: http.MethodPut, Path: "/v1/kv/next", Body: "v"}, http.StatusCreated)
 	if late := before.Sub(clockOf(t, back)); late > time.Second {

@@ -33,19 +33,12 @@ func TestFounderGivesUpItsEmptyCluster(t *testing.T) {
 	put(t, c, founder, "before", "v")
 	c.Net.Isolate("n1", "n2", "n3")
 	must(t, founder.Stop(), os.RemoveAll(founder.cfg.DataDir), founder.Start())
-	if _, err := founder.Running().Replica().AwaitLeader(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	_, err := founder.Running().Replica().AwaitLeader(t.Context())
+	must(t, err)
 	c.Net.Heal()
-	select {
-	case <-founder.Running().Restart():
-	case <-time.After(time.Minute):
-		t.Fatal("the founder asks for no restart")
-	}
+	awaitClosed(t, founder.Running().Restart(), time.Minute, "the founder asks for no restart")
 	must(t, founder.Stop(), founder.Start())
-	if lost := movedAside(t, founder); len(lost) != 1 {
-		t.Fatalf("moved aside: %v", lost)
-	}
+	wantMovedAside(t, founder, 1)
 	c.AwaitReady(time.Minute)
 	sameContent(t, c)
 }

@@ -2,6 +2,7 @@ package testcluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,6 +18,13 @@ import (
 
 var must = check.Must
 
+// within returns a context that ends after d or with the test.
+func within(t testing.TB, d time.Duration) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), d)
+	t.Cleanup(cancel)
+	return ctx
+}
+
 // except returns the nodes other than n.
 func (c *Cluster) except(n *Node) []*Node {
 	return slices.DeleteFunc(slices.Clone(c.Nodes), func(other *Node) bool { return other == n })
@@ -24,6 +32,12 @@ func (c *Cluster) except(n *Node) []*Node {
 
 // hasLogged reports whether the node's log contains text.
 func (n *Node) hasLogged(text string) bool { return bytes.Contains(n.log.tail(1<<20), []byte(text)) }
+
+// leadsReady reports whether the node is a leader that is ready in its term.
+func leadsReady(n *Node) bool {
+	_, ready := n.Running().Consensus().Ready()
+	return ready
+}
 
 // until is Await for a condition that needs no explanation.
 func (c *Cluster) until(limit time.Duration, what string, done func() bool) {
@@ -34,6 +48,27 @@ func (c *Cluster) until(limit time.Duration, what string, done func() bool) {
 		}
 		return nil
 	})
+}
+
+// atLeast waits until a number has reached want.
+func atLeast[N cmp.Ordered](c *Cluster, limit time.Duration, what string, want N, number func() N) {
+	c.t.Helper()
+	c.Await(limit, what, func() error {
+		if got := number(); got < want {
+			return fmt.Errorf("it is at %v of %v", got, want)
+		}
+		return nil
+	})
+}
+
+// awaitClosed ends the test with the complaint unless the channel is closed in time.
+func awaitClosed(t *testing.T, closed <-chan struct{}, limit time.Duration, complaint string) {
+	t.Helper()
+	select {
+	case <-closed:
+	case <-time.After(limit):
+		t.Fatal(complaint)
+	}
 }
 
 // try is Do with an error unless the response has one of the statuses. If none is given, any below 300 will do.
@@ -81,6 +116,14 @@ func put(t *testing.T, c *Cluster, n *Node, key, value string) {
 	t.Helper()
 	write := Request{Method: http.MethodPut, Path: "/v1/kv/" + key, Body: value}
 	c.Await(20*time.Second, "a write of "+key, func() error { return c.attempt(n, write) })
+}
+
+// putMany writes the keys k0, k1 and so on, through the given nodes in turn.
+func putMany(t *testing.T, c *Cluster, keys int, through ...*Node) {
+	t.Helper()
+	for i := range keys {
+		put(t, c, through[i%len(through)], fmt.Sprint("k", i), "v")
+	}
 }
 
 // status returns the response of a node to GET /v1/status.

@@ -1,7 +1,6 @@
 package testcluster
 
 import (
-	"context"
 	"net/http"
 	"testing"
 	"time"
@@ -12,13 +11,11 @@ import (
 func TestFutureHistoryIsRejected(t *testing.T) {
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	defer cancel()
+	ctx := within(t, 30*time.Second)
 	do := func(n *Node, r Request, want int) {
 		t.Helper()
-		a, err := c.Do(ctx, n, r)
-		if err != nil || a.Status != want {
-			t.Errorf("%s %s %s: %d %s, want %d: %v", r.Method, r.Path, r.Body, a.Status, a.Body, want, err)
+		if _, err := c.try(ctx, n, r, want); err != nil {
+			t.Errorf("with the body %q, want %d: %v", r.Body, want, err)
 		}
 	}
 	do(c.Nodes[0], Request{Method: http.MethodPut, Path: "/v1/kv/a", Body: "v"}, http.StatusCreated)

@@ -1,7 +1,6 @@
 package testcluster
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"path/filepath"
@@ -80,11 +79,9 @@ func TestNewNodeStoppedDuringItsFirstInstall(t *testing.T) {
 	}
 	must(t, joiner.Start())
 	id := joiner.Running().ServerID()
-	c.Await(30*time.Second, "the install to begin", func() error {
-		if found, _ := filepath.Glob(filepath.Join(joiner.cfg.DataDir, "state", "gen-*")); len(found) < 2 {
-			return errors.New("there is no directory for it")
-		}
-		return nil
+	c.until(30*time.Second, "a directory for the install", func() bool {
+		found, _ := filepath.Glob(filepath.Join(joiner.cfg.DataDir, "state", "gen-*"))
+		return len(found) >= 2
 	})
 	if last := joiner.Running().Consensus().LastIndex(); last != 0 {
 		t.Fatalf("too late: the new node has entry %d", last)
@@ -96,7 +93,5 @@ func TestNewNodeStoppedDuringItsFirstInstall(t *testing.T) {
 	if got := joiner.Running().ServerID(); got != id {
 		t.Errorf("the node is server %s, was %s", got, id)
 	}
-	if lost := movedAside(t, joiner); len(lost) != 0 {
-		t.Errorf("it has moved data aside: %v", lost)
-	}
+	wantMovedAside(t, joiner, 0)
 }

@@ -2,7 +2,6 @@ package testcluster
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -91,8 +90,7 @@ func tryLateSnapshot(t *testing.T) bool {
 		return nil
 	})
 	must(t, haveAll())
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
+	ctx := within(t, 10*time.Second)
 	c.Await(10*time.Second, "the follower to lead", func() error {
 		if now := c.Leader(); now != victim {
 			return errors.Join(fmt.Errorf("%s leads", now.ID), now.Running().Consensus().Transfer(ctx, victim.Running().ServerID()))

@@ -66,12 +66,8 @@ func renewAcrossFailover(t *testing.T, n int) {
 		return err
 	}
 	leader := c.Leader()
-	c.Await(time.Minute, "all member records", func() error { // the last entries of the formation
-		if got := len(leader.Running().FSM().Records()); got < 3 {
-			return fmt.Errorf("there are %d", got)
-		}
-		return nil
-	})
+	// They are the last entries of the formation.
+	atLeast(c, time.Minute, "all member records", 3, func() int { return len(leader.Running().FSM().Records()) })
 	raft := leader.Running().Consensus()
 	wrote := true
 	for round := 0; round < 3 && wrote; round++ { // an entry of the leader's own jobs can fall into a round
@@ -109,8 +105,7 @@ func TestIsolatedLeaderRenewsNoLease(t *testing.T) {
 	must(t, err)
 	c.Net.Isolate(leader.ID, c.others(leader.ID)...)
 	defer c.Net.Heal()
-	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-	defer cancel()
+	ctx := within(t, 200*time.Millisecond)
 	if l, _, err := own(leader).Renew(ctx, l.ID, &kv.Trace{}); err == nil {
 		t.Errorf("renewed: %+v", l)
 	}
@@ -121,9 +116,8 @@ func TestLeaderExpiresLeases(t *testing.T) {
 	c, ctx, w := startSteady(t, 1, seedOf(t)), t.Context(), &kv.Trace{}
 	s, began := own(c.Nodes[0]), time.Now()
 	for id, ttl := range []time.Duration{time.Second, time.Hour, time.Hour} {
-		if _, _, _, err := s.Grant(ctx, kv.LeaseID(id+1), ttl, kv.Idempotency{}, w); err != nil {
-			t.Fatal(err)
-		}
+		_, _, _, err := s.Grant(ctx, kv.LeaseID(id+1), ttl, kv.Idempotency{}, w)
+		must(t, err)
 	}
 	c.Await(time.Minute, "the lease to end", func() error {
 		if l, _, err := s.Lease(ctx, 1, false, nil, w); !errors.Is(err, kv.ErrNotFound) {

@@ -114,9 +114,8 @@ func seedOf(t *testing.T) uint64 {
 	seed := long.Seed(t)
 	if s := os.Getenv("SETT_SEED"); s != "" {
 		var err error
-		if seed, err = strconv.ParseUint(s, 10, 64); err != nil {
-			t.Fatal(err)
-		}
+		seed, err = strconv.ParseUint(s, 10, 64)
+		must(t, err)
 	}
 	t.Logf("seed %d: SETT_SEED=%d go test -run '^%s$' ./internal/testing/testcluster", seed, seed, t.Name())
 	return seed
@@ -127,12 +126,7 @@ func progressOf(c *Cluster, done *atomic.Int64) func(n int64) {
 	return func(n int64) {
 		c.t.Helper()
 		from := done.Load()
-		c.Await(90*time.Second, "the clients to make progress", func() error {
-			if got := done.Load() - from; got < n {
-				return fmt.Errorf("%d of %d operations", got, n)
-			}
-			return nil
-		})
+		atLeast(c, 90*time.Second, "the clients to make progress", n, func() int64 { return done.Load() - from })
 	}
 }
 
@@ -182,25 +176,19 @@ func fault(t *testing.T, c *Cluster, rng *rand.Rand, progress func(int64)) strin
 		progress(20)
 		return "leader mute"
 	case 4:
-		if err := leader.Kill(); err != nil {
-			t.Fatalf("kill %s: %v", leader.ID, err)
-		}
+		must(t, leader.Kill())
 		progress(30)
-		if err := leader.Start(); err != nil {
-			t.Fatalf("start %s: %v", leader.ID, err)
-		}
+		must(t, leader.Start())
 		return "leader killed"
 	case 5:
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
+		ctx := within(t, 5*time.Second)
 		if _, err := c.Do(ctx, leader, Request{Method: http.MethodPost, Path: "/v1/cluster/transfer", Body: "{}"}); err != nil {
 			t.Logf("transfer: %v", err)
 		}
 		return "leadership moved"
 	default:
 		// Two followers can't reach each other, but the leader reaches both.
-		c.Net.Block(others[0], others[1])
-		c.Net.Block(others[1], others[0])
+		c.Net.Isolate(others[0], others[1])
 		c.Net.SetResetRate(0.01)
 		sleep.For(t.Context(), short)
 		c.Net.SetResetRate(0)

@@ -42,9 +42,7 @@ func TestLostDataComesBackAsNewServer(t *testing.T) {
 			}
 			t.Parallel()
 			cl := Start(t, 3, 1)
-			for i := range 300 {
-				put(t, cl, cl.Nodes[i%3], fmt.Sprintf("k%d", i), "v")
-			}
+			putMany(t, cl, 300, cl.Nodes...)
 			victim := cl.Nodes[2]
 			old := victim.Running().ServerID()
 			if c.snapshot {
@@ -98,9 +96,7 @@ func TestNewerFormatIsNotCorruption(t *testing.T) {
 	if err := n.Start(); !errors.Is(err, kv.ErrUnknownVersion) {
 		t.Fatalf("started on a newer format: %v", err)
 	}
-	if lost := movedAside(t, n); len(lost) != 0 {
-		t.Fatalf("data was moved aside: %v", lost)
-	}
+	wantMovedAside(t, n, 0)
 	must(t, os.WriteFile(path, b, 0o600))
 	must(t, n.Start())
 	c.AwaitReady(20 * time.Second)

@@ -127,12 +127,7 @@ func TestExactlyOnce(t *testing.T) {
 		counts[fault(t, c, rng, func(n int64) {
 			n, from := min(n, 10), done.Load()
 			release(int(n) + len(workers)) // all earlier operations may be done
-			c.Await(90*time.Second, "the clients to make progress", func() error {
-				if got := done.Load() - from; got < n {
-					return fmt.Errorf("%d of %d operations", got, n)
-				}
-				return nil
-			})
+			atLeast(c, 90*time.Second, "the clients to make progress", n, func() int64 { return done.Load() - from })
 		})]++
 		c.Net.Heal()
 		c.AwaitReady(30 * time.Second)

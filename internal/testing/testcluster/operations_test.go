@@ -1,7 +1,6 @@
 package testcluster
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -24,8 +23,7 @@ func TestAdministrationCanBeRetried(t *testing.T) {
 	c := startSteady(t, 5, seedOf(t))
 	nodes := slices.Clone(c.Nodes)
 	send := func(n *Node, method, path, body string) Response {
-		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-		defer cancel()
+		ctx := within(t, 30*time.Second)
 		a, err := c.Do(ctx, n, Request{Method: method, Path: path, Body: body, Header: http.Header{"Idempotency-Key": {"one for all"}}})
 		if err != nil {
 			t.Errorf("%s %s at %s: %v", method, path, n.ID, err)

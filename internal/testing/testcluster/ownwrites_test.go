@@ -17,9 +17,8 @@ func TestStaleReadSeesTheWritesOfItsNode(t *testing.T) {
 	store := follower.Running().Replica().Own()
 	write := func(key string) {
 		t.Helper()
-		if _, err := store.Txn(t.Context(), kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: key}}}, &kv.Trace{}); err != nil {
-			t.Fatal(err)
-		}
+		_, err := store.Txn(t.Context(), kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: key}}}, &kv.Trace{})
+		must(t, err)
 	}
 	read := func(ctx context.Context, key string) error {
 		_, _, err := store.Get(ctx, key, kv.ReadOptions{Consistency: kv.Stale}, nil, &kv.Trace{})
@@ -39,8 +38,7 @@ func TestStaleReadSeesTheWritesOfItsNode(t *testing.T) {
 	follower.SlowLog(200 * time.Millisecond)
 	write("last")
 	c.Net.Isolate(follower.ID, c.others(follower.ID)...)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := within(t, time.Minute)
 	if err := read(ctx, "last"); err != nil && !errors.Is(err, kv.ErrNotFound) || ctx.Err() != nil {
 		t.Errorf("a stale read without a quorum: %v, %v", err, ctx.Err())
 	}

@@ -1,7 +1,6 @@
 package testcluster
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"strings"
@@ -20,12 +19,10 @@ func TestTransactionsThatReadCostNothing(t *testing.T) {
 	before := c.status(c.Leader()).LastLogIndex
 	for i := range reads {
 		n := c.Nodes[i%len(c.Nodes)]
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-		a, err := c.Do(ctx, n, Request{
+		a, err := c.Do(within(t, 10*time.Second), n, Request{
 			Method: http.MethodPost, Path: "/v1/txn", Body: `{"if":[{"key":"big","exists":true}],"then":[{"get":{"key":"big"}}]}`,
 			Header: http.Header{"Idempotency-Key": {fmt.Sprint("read ", i)}},
 		})
-		cancel()
 		if err != nil || a.Status != http.StatusOK || !strings.Contains(string(a.Body), value) || a.Header.Get("Sett-Served-By") != n.ID {
 			t.Fatalf("read %d at %s: %d %.200s, %v", i, n.ID, a.Status, a.Body, err)
 		}

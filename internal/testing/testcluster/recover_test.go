@@ -1,7 +1,6 @@
 package testcluster
 
 import (
-	"fmt"
 	"maps"
 	"net/http"
 	"os"
@@ -22,9 +21,7 @@ func TestRecoverLostQuorum(t *testing.T) {
 	newest, older, lost := c.Nodes[0], c.Nodes[1], c.Nodes[2:]
 	put(t, c, newest, "early", "v")
 	must(t, older.Stop())
-	for i := range 50 {
-		put(t, c, lost[0], fmt.Sprintf("k%d", i), "v")
-	}
+	putMany(t, c, 50, lost[0])
 	old := lost[0].Running().FSM().Info().ClusterID
 	want := kv.Revision(0) // of the last write; the leader has applied it
 	for _, n := range c.Nodes {
@@ -32,11 +29,8 @@ func TestRecoverLostQuorum(t *testing.T) {
 			want = max(want, r.FSM().Info().Revision)
 		}
 	}
-	c.Await(20*time.Second, "the survivor to have all writes", func() error {
-		if got := newest.Running().FSM().Info().Revision; got < want {
-			return fmt.Errorf("it is at revision %d of %d", got, want)
-		}
-		return nil
+	atLeast(c, 20*time.Second, "the survivor to have all writes", want, func() kv.Revision {
+		return newest.Running().FSM().Info().Revision
 	})
 	for _, n := range lost {
 		must(t, n.Kill())
@@ -77,11 +71,8 @@ func TestRecoverLostQuorum(t *testing.T) {
 		t.Errorf("the servers are %v", servers)
 	}
 	must(t, lost[0].Start())
-	c.Await(20*time.Second, "the lost node to be rejected", func() error {
-		if !newest.hasLogged("refused a connection from another cluster") {
-			return fmt.Errorf("%s has rejected nobody", newest.ID)
-		}
-		return nil
+	c.until(20*time.Second, "the lost node to be rejected", func() bool {
+		return newest.hasLogged("refused a connection from another cluster")
 	})
 	put(t, c, older, "later", "v")
 	if a, err := c.Do(t.Context(), lost[0], Request{Method: http.MethodGet, Path: "/v1/kv/later?timeout=100ms"}); err != nil || a.Status != http.StatusServiceUnavailable {

@@ -1,7 +1,6 @@
 package testcluster
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"strings"
@@ -17,8 +16,7 @@ func TestRemovedNodeServesNoRequests(t *testing.T) {
 	gone := c.except(leader)[1]
 	ask := func(n *Node, method, path, body string) (int, string) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-		defer cancel()
+		ctx := within(t, 10*time.Second)
 		a, err := c.Do(ctx, n, Request{Method: method, Path: path, Body: body})
 		must(t, err)
 		return a.Status, string(a.Body)

@@ -24,15 +24,9 @@ func TestRenamedNodeKeepsItsData(t *testing.T) {
 	}
 
 	name("renamed")
-	giveUp := beginStart(t, n)
-	awaitCorrupt(t, c, n, "belongs to node "+n.ID)
-	if err := giveUp(); err == nil {
-		t.Fatal("the node has started")
-	}
+	staysCorrupt(t, c, n, "belongs to node "+n.ID)
 
 	name(n.ID)
 	must(t, n.Start())
-	if lost := movedAside(t, n); len(lost) > 0 {
-		t.Errorf("moved aside: %v", lost)
-	}
+	wantMovedAside(t, n, 0)
 }

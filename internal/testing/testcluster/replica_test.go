@@ -1,10 +1,10 @@
 package testcluster
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -32,8 +32,7 @@ func TestForwardedRequestsAreNotForwardedAgain(t *testing.T) {
 	asker := peer.NewClient(port)
 	defer asker.Close()
 	ask := func(n *Node, body []byte) error {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-		defer cancel()
+		ctx := within(t, 10*time.Second)
 		to := peer.Target{Server: n.Running().ServerID(), Addr: n.ID + ":70"}
 		_, err := asker.Do(ctx, peer.Request{To: to, Body: body})
 		return err
@@ -86,8 +85,7 @@ func tryFrozenLeader(t *testing.T) (spoiled error) {
 	leader := c.Leader()
 	asked := c.except(leader)[1]
 	store := asked.Running().Replica().Own()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
+	ctx := within(t, 30*time.Second)
 	incr := func(key string, once kv.Idempotency) (kv.TxnResult, error) {
 		return store.Txn(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: key, By: 1}}, Once: once}, &kv.Trace{})
 	}
@@ -123,13 +121,10 @@ func tryFrozenLeader(t *testing.T) (spoiled error) {
 		_, err := incr("plain", kv.Idempotency{})
 		return err
 	})
-	c.Await(20*time.Second, "a new leader to be ready", func() error {
-		for _, n := range c.Nodes {
-			if _, ready := n.Running().Consensus().Ready(); ready && n != leader && asked.Running().Consensus().Leader() == n.Running().ServerID() {
-				return nil
-			}
-		}
-		return errors.New("there is no new leader")
+	c.until(20*time.Second, "a new leader to be ready", func() bool {
+		return slices.ContainsFunc(c.except(leader), func(n *Node) bool {
+			return leadsReady(n) && asked.Running().Consensus().Leader() == n.Running().ServerID()
+		})
 	})
 	elected := time.Now()
 	for range cap(responses) {

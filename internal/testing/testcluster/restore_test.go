@@ -2,6 +2,7 @@ package testcluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -62,10 +63,7 @@ func (c *Cluster) content() (hash string) {
 		for _, n := range c.Nodes {
 			var s kv.Status
 			a, err := c.Do(context.Background(), n, Request{Method: http.MethodGet, Path: "/v1/status"})
-			if err != nil {
-				return err
-			}
-			if err := json.Unmarshal(a.Body, &s); err != nil {
+			if err := cmp.Or(err, json.Unmarshal(a.Body, &s)); err != nil {
 				return fmt.Errorf("%s: %w", a.Body, err)
 			}
 			hash, seen[s.Digest] = s.Digest.ContentHash, true

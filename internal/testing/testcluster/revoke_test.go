@@ -2,7 +2,6 @@ package testcluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"sync"
@@ -204,13 +203,9 @@ func TestJoiningNodeRejectsUnknownTokens(t *testing.T) {
 	joiner := addNode(t, c)
 	c.Net.Partition([]string{"n1"}, []string{joiner.ID}) // gossip has a network of its own
 	must(t, joiner.Start())
-	c.Await(10*time.Second, "the new node to ask for tokens", func() error {
-		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		defer cancel()
-		if _, err := joiner.Running().Replica().Session(ctx, "guess"); err == nil {
-			return errors.New("it accepts an unknown token")
-		}
-		return nil
+	c.until(10*time.Second, "the new node to reject an unknown token", func() bool {
+		_, err := joiner.Running().Replica().Session(within(t, 50*time.Millisecond), "guess")
+		return err != nil
 	})
 }
 

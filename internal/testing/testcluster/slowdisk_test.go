@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/kv"
 )
 
 // TestSlowDiskCostsTheLead: a leader whose log takes 300 ms for each write hands leadership
@@ -41,11 +42,8 @@ func TestSlowDiskCostsTheLead(t *testing.T) {
 	s := fast.Running().Replica().Status()
 	term := s.Term
 	// A quorum includes a slow disk, so this takes several times as long as a decision.
-	c.Await(30*time.Second, "more writes", func() error {
-		if now := fast.Running().Replica().Status(); now.Revision < s.Revision+40 {
-			return fmt.Errorf("revision %d, it was %d", now.Revision, s.Revision)
-		}
-		return nil
+	atLeast(c, 30*time.Second, "more writes", s.Revision+40, func() kv.Revision {
+		return fast.Running().Replica().Status().Revision
 	})
 	if now := fast.Running().Consensus().Term(); now != term {
 		t.Errorf("the leader changed again: term %d, then %d", term, now)

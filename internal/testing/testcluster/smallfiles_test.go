@@ -2,8 +2,6 @@ package testcluster
 
 import (
 	"bytes"
-	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -42,10 +40,7 @@ func healSmallFiles(t *testing.T, c *Cluster, files []smallFile, before func(*No
 		before(victim)
 		must(t, victim.Stop())
 		flipAfter(t, victim, f.pattern, f.marker)
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-		err := victim.StartWithin(ctx)
-		cancel()
-		if err != nil {
+		if err := victim.StartWithin(within(t, 30*time.Second)); err != nil {
 			t.Fatalf("%+v: %v", f, err)
 		}
 		c.AwaitReady(60 * time.Second)
@@ -59,9 +54,7 @@ func TestNodeWithACorruptIdentityIsRebuilt(t *testing.T) {
 	c := Start(t, 3, seedOf(t))
 	files := []smallFile{{"cluster.json", `"cluster_id":"`}, {"node.json", `"server_id": "`}}
 	healSmallFiles(t, c, files, func(*Node) {})
-	if lost := movedAside(t, c.Nodes[2]); len(lost) != len(files) {
-		t.Errorf("moved aside: %v", lost)
-	}
+	wantMovedAside(t, c.Nodes[2], len(files))
 }
 
 func TestFaultEverySmallFileHeals(t *testing.T) {
@@ -86,13 +79,8 @@ func TestRemovedNodeStaysOutWithACorruptIdentity(t *testing.T) {
 	must(t, victim.Stop())
 	c.Await(30*time.Second, "the removal of "+victim.ID, func() error {
 		remove := Request{Method: http.MethodDelete, Path: "/v1/cluster/members/" + victim.ID}
-		_, err := c.try(t.Context(), c.Nodes[0], remove, http.StatusNoContent)
-		return err
+		return c.attempt(c.Nodes[0], remove, http.StatusNoContent)
 	})
 	flipAfter(t, victim, "node.json", `"server_id": "`)
-	giveUp := beginStart(t, victim)
-	awaitCorrupt(t, c, victim, "this node was removed from its cluster")
-	if err := giveUp(); !errors.Is(err, context.Canceled) {
-		t.Fatalf("the start ended with: %v", err)
-	}
+	staysCorrupt(t, c, victim, "this node was removed from its cluster")
 }

@@ -48,9 +48,8 @@ func startStalling(t *testing.T, nodes, keys int) *stalling {
 	t.Cleanup(s.client.CloseIdleConnections)
 	for i := range keys {
 		a := s.must(s.Leader(), Request{Method: http.MethodPut, Path: fmt.Sprintf("/v1/kv/big/%02d", i), Body: stalledValue(i)})
-		if s.revisions[i], err = strconv.Atoi(a.Header.Get("Sett-Revision")); err != nil {
-			t.Fatal(err)
-		}
+		s.revisions[i], err = strconv.Atoi(a.Header.Get("Sett-Revision"))
+		must(t, err)
 	}
 	return s
 }

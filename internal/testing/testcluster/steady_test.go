@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -33,13 +34,9 @@ func startSteady(t *testing.T, nodes int, seed uint64, setUps ...func(*Node)) *C
 		elect(t, c, c.Nodes[rand.New(rand.NewPCG(seed, 0)).IntN(nodes)])
 	}
 	// If another node has stood at the same time, the loser can remain a candidate until its election times out.
-	c.Await(60*time.Second, "the election to end", func() error {
-		for _, n := range c.Nodes {
-			if n.Running().Consensus().Role() == kv.RoleCandidate {
-				return errors.New(n.ID + " is a candidate")
-			}
-		}
-		return nil
+	c.until(60*time.Second, "the election to end", func() bool {
+		stands := func(n *Node) bool { return n.Running().Consensus().Role() == kv.RoleCandidate }
+		return !slices.ContainsFunc(c.Nodes, stands)
 	})
 	c.AwaitReady(60 * time.Second)
 	return c

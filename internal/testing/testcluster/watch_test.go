@@ -2,6 +2,7 @@ package testcluster
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -100,10 +101,7 @@ func (o *observer) stream(ctx context.Context, upTo *atomic.Uint64) error {
 	}
 	resp, err := req.Open(ctx, o.c.http, o.c.Nodes[o.node].url())
 	if err != nil {
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		return errGone
+		return cmp.Or(ctx.Err(), errGone)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
@@ -141,10 +139,7 @@ func (o *observer) stream(ctx context.Context, upTo *atomic.Uint64) error {
 			return nil
 		}
 	}
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	return errGone
+	return cmp.Or(ctx.Err(), errGone)
 }
 
 // slowly reads in small pieces with pauses, to simulate a slow client.
@@ -266,9 +261,8 @@ func TestWatchUnderFaults(t *testing.T) {
 		if a.Status >= 300 {
 			t.Fatalf("%d %s", a.Status, a.Body)
 		}
-		if _, err := fmt.Sscan(a.Header.Get("Sett-Revision"), &last); err != nil {
-			t.Fatal(err)
-		}
+		_, err := fmt.Sscan(a.Header.Get("Sett-Revision"), &last)
+		must(t, err)
 	}
 	upTo.Store(last)
 	watchers.Wait()

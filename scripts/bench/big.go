@@ -21,7 +21,6 @@ type bigOptions struct {
 	gigabytes, catchUp float64
 	valueBytes         int
 	memoryMiB          int
-	beside             int
 	sample             time.Duration
 }
 
@@ -30,7 +29,6 @@ func (b *bigOptions) declare() {
 	flag.Float64Var(&b.catchUp, "catch-up", 0, "measure only how a new node catches up with this many gigabytes; with -big, both use one load")
 	flag.IntVar(&b.valueBytes, "big-value-size", 4096, "with -big or -catch-up: bytes of a value")
 	flag.IntVar(&b.memoryMiB, "memory", 1024, "with -big or -catch-up: MiB of each node's control group, which needs root; 0 for none")
-	flag.IntVar(&b.beside, "beside", 0, "with -catch-up: clients that write meanwhile")
 	flag.DurationVar(&b.sample, "sample", 0, "with -big: end each scan and backup after this time; 0 reads all data")
 }
 
@@ -57,8 +55,8 @@ type bigRow struct {
 
 // measureBig fills one node, and stops at each size at which it has something to measure.
 func measureBig(ctx context.Context, o options) (err error) {
-	if b := o.big; b.valueBytes < 1 || min(b.gigabytes, b.catchUp) < 0 || b.memoryMiB < 0 || b.beside < 0 {
-		return errors.New("-big-value-size must be positive, and -big, -catch-up, -memory and -beside must not be negative")
+	if b := o.big; b.valueBytes < 1 || min(b.gigabytes, b.catchUp) < 0 || b.memoryMiB < 0 {
+		return errors.New("-big-value-size must be positive, and -big, -catch-up and -memory must not be negative")
 	}
 	one := store{name: "sett", path: o.sett, memoryMiB: o.big.memoryMiB, profiled: true}
 	s := &bigStore{options: o}

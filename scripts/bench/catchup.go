@@ -8,9 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	sett "github.com/settkv/sett/client"
+	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/cli/bench"
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/procs"
 )
@@ -23,13 +22,6 @@ const catchUpTimeout = time.Hour
 func (s *bigStore) measureCatchUp(ctx context.Context, gigabytes float64) error {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	if s.big.beside > 0 {
-		stop := s.writeBeside(ctx)
-		sleep.For(ctx, s.duration)
-		fmt.Printf("%g GB: before the catch-up: %s\n", gigabytes, stop())
-	}
-	stop := s.writeBeside(ctx)
-	defer stop()
 	fresh, err := s.cluster.add()
 	if err != nil {
 		return err
@@ -42,7 +34,6 @@ func (s *bigStore) measureCatchUp(ctx context.Context, gigabytes float64) error 
 	stopSender, stopReceiver := observe(&s.pid), observe(&freshPid)
 	phases, err := s.awaitVote(ctx, fresh)
 	sender, receiver := stopSender(1), stopReceiver(1)
-	meanwhile := stop()
 	if err != nil {
 		return fmt.Errorf("catch up: %w", err)
 	}
@@ -51,10 +42,7 @@ func (s *bigStore) measureCatchUp(ctx context.Context, gigabytes float64) error 
 	}
 	fmt.Printf("%g GB: a new node has all data and votes after %v (%s)\n", gigabytes, receiver.took.Round(100*time.Millisecond), phases)
 	fmt.Printf("%g GB: the sender took %v of CPU and at most %d MiB, the receiver %v and %d MiB\n", gigabytes, sender.cpu, sender.memoryMiB(1), receiver.cpu, receiver.memoryMiB(1))
-	if s.big.beside > 0 {
-		fmt.Printf("%g GB: during the catch-up: %s\n", gigabytes, meanwhile)
-	}
-	if err := s.client.RemoveMember(ctx, fresh.ID, sett.MemberOptions{}); err != nil {
+	if err := s.client.RemoveMember(ctx, fresh.ID, client.MemberOptions{}); err != nil {
 		return err
 	}
 	fresh.Kill()
@@ -90,21 +78,4 @@ func (s *bigStore) awaitVote(ctx context.Context, fresh *procs.Node) (phases str
 		return "no snapshot was seen", err
 	}
 	return fmt.Sprintf("the snapshot arrived from %.1fs to %.1fs", first.Seconds(), last.Seconds()), err
-}
-
-// writeBeside starts the clients of -beside. Each waits for the response to a small put before the next one. stop ends them
-// and describes their latencies.
-func (s *bigStore) writeBeside(ctx context.Context) (stop func() string) {
-	if s.big.beside == 0 {
-		return func() string { return "no puts" }
-	}
-	puts := bench.Load{Prefix: "beside/", Keys: s.big.beside, ValueBytes: 256, Mix: put.mix, Clients: s.big.beside}
-	end := inBackground(ctx, bench.Target{API: bench.Go, Endpoints: []string{s.node.URL}, Timeout: time.Minute}, puts)
-	return func() string {
-		r, err := end()
-		if err != nil {
-			return err.Error()
-		}
-		return "puts: " + describe(r)
-	}
 }

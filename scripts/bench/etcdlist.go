@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -63,9 +64,7 @@ func (o options) list(ctx context.Context, clients etcdClients, begin func()) (n
 		if last := page.Kvs[len(page.Kvs)-1]; string(last.Key) != listKey(n-1) || string(last.Value) != seededValue(n-1, listValueBytes) {
 			return 0, nil, fmt.Errorf("the page that should end with %s ends with another key or value", listKey(n-1))
 		}
-		if revision == 0 {
-			revision = page.Header.Revision
-		}
+		revision = cmp.Or(revision, page.Header.Revision)
 	}
 	return n, latencies, nil
 }

@@ -19,7 +19,6 @@ import (
 
 type options struct {
 	sett       string
-	endpoints  string
 	duration   time.Duration
 	valueBytes int
 	keys       int
@@ -57,7 +56,6 @@ func main() {
 	var o options
 	var clients string
 	flag.StringVar(&o.sett, "sett", "bin/sett", "path of the sett binary")
-	flag.StringVar(&o.endpoints, "endpoints", "", "measure a cluster that runs already (comma separated URLs) instead of starting one")
 	flag.DurationVar(&o.duration, "duration", 10*time.Second, "length of each measurement")
 	flag.IntVar(&o.valueBytes, "value-size", 256, "bytes of a value")
 	flag.IntVar(&o.keys, "keys", 20_000, "keys to choose from")

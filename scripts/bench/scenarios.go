@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/settkv/sett/client"
@@ -40,24 +39,21 @@ type site struct {
 	options
 	urls  []string
 	nodes []*client.Client // a client of each
-	pids  []int            // none with -endpoints
+	pids  []int
 }
 
-// onThreeNodes returns a scenario that measures a new cluster, or that of -endpoints.
+// onThreeNodes returns a scenario that measures a new cluster.
 func onThreeNodes(measure func(site, context.Context) error) func(context.Context, options) error {
 	return func(ctx context.Context, o options) error {
-		s := site{options: o, urls: strings.Split(o.endpoints, ",")}
-		if o.endpoints == "" {
-			three := o.store()
-			three.profiled = true
-			c, err := three.start(ctx, 3)
-			if err != nil {
-				return err
-			}
-			defer c.stop()
-			s.urls, s.pids = c.urls(), c.pids()
-			printMemory("empty store", s.pids)
+		three := o.store()
+		three.profiled = true
+		c, err := three.start(ctx, 3)
+		if err != nil {
+			return err
 		}
+		defer c.stop()
+		s := site{options: o, urls: c.urls(), pids: c.pids()}
+		printMemory("empty store", s.pids)
 		for _, url := range s.urls {
 			c, err := dial(url)
 			if err != nil {

@@ -3,7 +3,6 @@ package badgertest
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -30,16 +29,12 @@ func Fill(t *testing.T, dir string, n int) *badger.DB {
 	check.Must(t, err)
 	t.Cleanup(func() { _ = db.Close() })
 	for i := 0; i < n; i += 10 {
-		if err := db.Update(func(txn *badger.Txn) error {
+		check.Must(t, db.Update(func(txn *badger.Txn) error {
 			for j := i; j < i+10; j++ {
-				if err := txn.Set(Key(j), bytes.Repeat([]byte{byte(j)}, 100)); err != nil {
-					return err
-				}
+				check.Must(t, txn.Set(Key(j), bytes.Repeat([]byte{byte(j)}, 100)))
 			}
 			return nil
-		}); err != nil {
-			t.Fatal(err)
-		}
+		}))
 	}
 	return db
 }
@@ -59,16 +54,14 @@ func Crashed(t *testing.T, dir string) string {
 func CountIn(t *testing.T, db *badger.DB) int {
 	t.Helper()
 	n := 0
-	if err := db.View(func(txn *badger.Txn) error {
+	check.Must(t, db.View(func(txn *badger.Txn) error {
 		it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte("key-")})
 		defer it.Close()
 		for it.Rewind(); it.Valid(); it.Next() {
 			n++
 		}
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	}))
 	return n
 }
 
@@ -91,12 +84,9 @@ func Deep(t *testing.T, change func(badger.Options) badger.Options) string {
 	for i := range DeepKeys {
 		check.Must(t, wb.Set(Key(i), Value(i)))
 	}
-	if err := errors.Join(wb.Flush(), db.Close()); err != nil { // Close writes all data to tables
-		t.Fatal(err)
-	}
-	if db, err = badger.Open(change(DeepOptions(dir))); err != nil {
-		t.Fatal(err)
-	}
+	check.Must(t, wb.Flush(), db.Close()) // Close writes all data to tables
+	db, err = badger.Open(change(DeepOptions(dir)))
+	check.Must(t, err)
 	check.Must(t, db.Flatten(1), db.Close())
 	return dir
 }
@@ -129,13 +119,8 @@ func FlipBit(t *testing.T, path string, bit int64) {
 // Eventually waits until cond returns true, and fails the test after 20 s.
 func Eventually(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	deadline := time.After(20 * time.Second)
-	for !cond() {
-		select {
-		case <-tick.C:
-		case <-deadline:
+	for end, tick := time.Now().Add(20*time.Second), time.Tick(2*time.Millisecond); !cond(); <-tick {
+		if time.Now().After(end) {
 			t.Fatalf("it does not happen that %s", what)
 		}
 	}

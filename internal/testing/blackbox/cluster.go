@@ -190,9 +190,7 @@ func AwaitEqual(ctx context.Context, endpoints []string) (Status, error) {
 		}
 		return nil
 	})
-	if err == nil {
-		err = diverged
-	}
+	err = cmp.Or(err, diverged)
 	if err == nil && first.Digest.Hash == "" {
 		err = errors.New("the nodes show no digest")
 	}

@@ -2,6 +2,7 @@ package blackbox
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"io"
 	"maps"
@@ -236,7 +237,7 @@ func (r *Record) matches(seen Seen) bool {
 	if r.SizeBytes < 0 {
 		return !seen.Exists
 	}
-	return seen.Exists && matchesValue(r, seen.Value)
+	return seen.Exists && bytes.Equal(seen.Value, value(r.Key, r.Seq, r.SizeBytes))
 }
 
 func (r *Record) describe() string {

@@ -27,9 +27,8 @@ type Load struct {
 	Writers int
 	// Rate bounds the operations per second of all writers together; default 200.
 	Rate int
-	// ValueBytes is the usual size of a value; default 200. One of BigEvery values (default 40) has
-	// BigBytes (default 96 KiB) instead, so that the store splits it into pieces.
-	ValueBytes, BigBytes, BigEvery int
+	// One of BigEvery values is big; default 40.
+	BigEvery int
 	// Timeout is the timeout of one request; default 3 s.
 	Timeout time.Duration
 }
@@ -38,8 +37,6 @@ func (l Load) withDefaults() Load {
 	l.Prefix = cmp.Or(l.Prefix, "load")
 	l.Writers = cmp.Or(l.Writers, 8)
 	l.Rate = cmp.Or(l.Rate, 200)
-	l.ValueBytes = cmp.Or(l.ValueBytes, 200)
-	l.BigBytes = cmp.Or(l.BigBytes, 96<<10)
 	l.BigEvery = cmp.Or(l.BigEvery, 40)
 	l.Timeout = cmp.Or(l.Timeout, 3*time.Second)
 	return l
@@ -78,6 +75,8 @@ const (
 	overwritten = 8
 	// readEvery is the interval of reads: one of readEvery operations is a read.
 	readEvery = 5
+	// The sizes of a usual and of a big value. The store splits a big one into pieces.
+	usualBytes, bigBytes = 200, 96 << 10
 )
 
 type writer struct {
@@ -140,9 +139,9 @@ func (w *writer) write(ctx context.Context, key string, seq uint64, isDelete boo
 	rec := Record{Key: key, Seq: seq, SizeBytes: -1}
 	method, body := http.MethodDelete, []byte(nil)
 	if !isDelete {
-		rec.SizeBytes = w.load.ValueBytes
+		rec.SizeBytes = usualBytes
 		if seq%uint64(w.load.BigEvery) == 1 {
-			rec.SizeBytes = w.load.BigBytes
+			rec.SizeBytes = bigBytes
 		}
 		method, body = http.MethodPut, value(key, seq, rec.SizeBytes)
 		rec.SizeBytes = len(body)
@@ -159,8 +158,7 @@ func (w *writer) write(ctx context.Context, key string, seq uint64, isDelete boo
 // judge returns the outcome of a write from its response, and checks the response against the API.
 func (w *writer) judge(rec Record, a response, err error) (Outcome, uint64) {
 	if err != nil {
-		var op *net.OpError
-		if errors.As(err, &op) && op.Op == "dial" {
+		if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 			return NotApplied, 0
 		}
 		return Unknown, 0

@@ -102,8 +102,7 @@ func TestBrowserMissesNoEvent(t *testing.T) {
 	c := newPlainCluster(t, "--cors-origins", b.server.URL, "--limit-watches", "1")
 	put := func(n *node, key string) {
 		t.Helper()
-		_, err := c.output("", "put", "--endpoints", n.URL, "--timeout", "50s", key, "raw")
-		c.must(err)
+		c.must(c.sett("put", "--endpoints", n.URL, "--timeout", "50s", key, "raw"))
 	}
 	watched := c.leader()
 	others := c.others(watched)

@@ -76,11 +76,8 @@ func pattern(output []string) *regexp.Regexp {
 // documented output.
 func TestAPIExamples(t *testing.T) {
 	t.Parallel()
-	for _, tool := range []string{"bash", "curl"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("SKIPPED: the examples of docs/api.md need %s, which is not installed", tool)
-		}
-	}
+	program(t, "bash")
+	program(t, "curl")
 	list := examples(t, filepath.Join("..", "..", "..", "docs", "api.md"))
 	if len(list) < 30 {
 		t.Fatalf("only %d examples were found", len(list))

@@ -47,7 +47,7 @@ func TestFaultPulledCable(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	c := newCluster(t)
-	follower := c.others(c.leader())[0]
+	follower := c.followers()[0]
 	put := func(limit time.Duration) {
 		t.Helper()
 		c.await(limit, "a write", func(ctx context.Context) error {

@@ -34,11 +34,7 @@ func smallDisk(t *testing.T, size string) string {
 	t.Helper()
 	disk := t.TempDir()
 	long.Need(t, "a disk of its own", unix.Mount("tmpfs", disk, "tmpfs", 0, "size="+size), os.ErrPermission)
-	t.Cleanup(func() {
-		if err := unix.Unmount(disk, unix.MNT_DETACH); err != nil {
-			t.Error(err)
-		}
-	})
+	t.Cleanup(func() { must(t, unix.Unmount(disk, unix.MNT_DETACH)) })
 	return disk
 }
 

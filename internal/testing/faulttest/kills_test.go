@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -251,11 +252,9 @@ func (k *killer) holdBack(n *node) {
 func (k *killer) awaitPhase(n *node, phase string) time.Time {
 	k.t.Helper()
 	ctx := k.within(90 * time.Second) // a collection may be too short to be seen until the load has filled a memtable
-	stop := func() {}
 	if phase == phaseSnapshot {
-		stop = k.keepSnapshotting(ctx, n)
+		defer k.keepSnapshotting(ctx, n)()
 	}
-	defer stop()
 	sample := fmt.Sprintf("sett_phase{phase=%q}", phase)
 	var last error
 	for asks := 1; ctx.Err() == nil; asks++ {
@@ -285,17 +284,16 @@ func (k *killer) awaitPhase(n *node, phase string) time.Time {
 // function cancels the last request and waits for it.
 func (k *killer) keepSnapshotting(ctx context.Context, n *node) func() {
 	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		for ctx.Err() == nil {
 			// A rejected or interrupted request is followed by the next one.
 			_, _ = blackbox.Fetch(ctx, http.MethodPost, n.URL+"/v1/snapshot")
 		}
-	}()
+	})
 	return func() {
 		cancel()
-		<-done
+		wg.Wait()
 	}
 }
 

@@ -17,11 +17,7 @@ import (
 func memoryCgroup(t *testing.T, limitBytes int) procs.Cgroup {
 	t.Helper()
 	parent := procs.CgroupOf(fmt.Sprint("sett-fault", os.Getpid()))
-	t.Cleanup(func() {
-		if err := parent.Remove(); err != nil {
-			t.Error(err)
-		}
-	})
+	t.Cleanup(func() { must(t, parent.Remove()) })
 	long.Need(t, "a memory cgroup of its own", parent.Create(), os.ErrPermission, os.ErrNotExist, syscall.EROFS)
 	cgroup, err := parent.Child("node", limitBytes)
 	must(t, err)

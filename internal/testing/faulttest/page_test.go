@@ -279,9 +279,6 @@ func (p *page) screenshot(name string) {
 	}
 	p.await("(document.querySelector('.toast')?.remove(), document.querySelector('nav :focus, .button:focus:not(dialog *)')?.blur(), true)")
 	var picture struct{ Data []byte }
-	err := p.call("Page.captureScreenshot", object{}, &picture)
-	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, name+".png"), picture.Data, 0o644)
-	}
-	must(p.t, err)
+	must(p.t, p.call("Page.captureScreenshot", object{}, &picture))
+	must(p.t, os.WriteFile(filepath.Join(dir, name+".png"), picture.Data, 0o644))
 }

@@ -126,8 +126,7 @@ func TestFaultRollingRestart(t *testing.T) {
 		old := c.token
 		c.useToken("second")
 		connect("second")
-		_, err := c.output(c.admin, "token", "revoke", "first")
-		c.must(err)
+		c.must(c.sett("token", "revoke", "first"))
 		for _, n := range c.Nodes {
 			if _, err := c.output(old, "put", "revoked", "", "--endpoints", n.URL); err == nil || !strings.Contains(err.Error(), "valid token") {
 				t.Errorf("%s: a put with a revoked token: %v", n.ID, err)

@@ -137,9 +137,8 @@ func memory(t *testing.T, n *node) (kb int) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.Pid()))
 	must(t, err)
 	_, rest, _ := strings.Cut(string(status), "VmRSS:")
-	if _, err := fmt.Sscan(rest, &kb); err != nil {
-		t.Fatal(err)
-	}
+	_, err = fmt.Sscan(rest, &kb)
+	must(t, err)
 	return kb
 }
 

@@ -1,12 +1,12 @@
 package histories
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -147,7 +147,7 @@ func judge(in input, a Response, err error) (out output, counts bool) {
 		return output{unknown: true}, in.op != opGet && mayHaveArrived(err)
 	}
 	rev := func(name string) uint64 {
-		v, err := strconv.ParseUint(string(bytes.Trim([]byte(a.Header.Get(name)), `"`)), 10, 64)
+		v, err := strconv.ParseUint(strings.Trim(a.Header.Get(name), `"`), 10, 64)
 		if err != nil {
 			panic(fmt.Sprintf("%s: %q in a response %d to %+v", name, a.Header.Get(name), a.Status, in))
 		}
@@ -165,7 +165,7 @@ func judge(in input, a Response, err error) (out output, counts bool) {
 		return output{ok: true, rev: rev("ETag")}, true
 	case a.Status == 404 && in.op == opDelete, a.Status == 412:
 		return output{}, true
-	case in.op == opGet || bytes.Contains(a.Body, []byte(`"outcome":"not-applied"`)):
+	case in.op == opGet || a.Has(`"outcome":"not-applied"`):
 		return output{}, false
 	}
 	return output{unknown: true}, true

@@ -155,7 +155,7 @@ func judgeTrio(in trioInput, a Response, err error) (out trioOutput, counts bool
 	case a.Status == 404 && in.op == txnDelete:
 		return trioOutput{}, true
 	case a.Status < 300:
-	case in.op == txnRead || strings.Contains(string(a.Body), `"outcome":"not-applied"`):
+	case in.op == txnRead || a.Has(`"outcome":"not-applied"`):
 		return trioOutput{}, false
 	default:
 		return trioOutput{unknown: true}, true

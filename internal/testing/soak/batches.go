@@ -107,15 +107,14 @@ func (w crowd) execute(ctx context.Context, _ int, h histories.Request) (histori
 		}
 		return err
 	})
-	var failure *kv.Error
-	switch {
+	switch failure, known := errors.AsType[*kv.Error](err); {
 	case err == nil:
 		got.Header, got.Body = http.Header{"Etag": {strconv.FormatUint(uint64(max(written.Revision, item.ModRevision)), 10)}}, item.Value
 	case errors.Is(err, kv.ErrNotFound):
 		got.Status = http.StatusNotFound
 	case errors.Is(err, kv.ErrPreconditionFailed):
 		got.Status = http.StatusPreconditionFailed
-	case errors.As(err, &failure) && failure.Outcome == kv.OutcomeNotApplied:
+	case known && failure.Outcome == kv.OutcomeNotApplied:
 		got = histories.Response{Status: http.StatusServiceUnavailable, Body: []byte(`{"outcome":"not-applied"}`)}
 	default:
 		// The client has said that the outcome is unknown. Its error may wrap the refused connection of a later attempt, which

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -58,4 +60,71 @@ func TestNodeWithOtherDataIsRebuilt(t *testing.T) {
 			sameContent(t, c)
 		})
 	}
+}
+
+// One node gets a wrong value and leads. Another node loses its disk and installs the leader's snapshot. The two agree with
+// each other, but the third node has the only correct data and must keep it.
+func TestCopiesDoNotOutvoteAnIntactNode(t *testing.T) {
+	t.Parallel()
+	c := startSteady(t, 3, seedOf(t), func(n *Node) { n.cfg.TrailingLogs = 1 })
+	intact := c.Leader()
+	others := c.except(intact)
+	wrong, copied := others[0], others[1]
+	must(t, copied.Stop(), os.RemoveAll(copied.cfg.DataDir))
+	c.Net.Tamper(intact.ID, wrong.ID, func(b []byte) { copy(b, bytes.ReplaceAll(b, []byte("the valid value"), []byte("the wrong value"))) })
+	put(t, c, intact, "k", "the valid value")
+	c.Net.Tamper(intact.ID, wrong.ID, nil)
+	takeSnapshot(t, c, wrong, intact.Running().FSM().Info().Applied)
+	c.Net.Block(intact.ID, copied.ID)
+	must(t, copied.Start())
+	c.Await(60*time.Second, "an install from "+wrong.ID, func() error {
+		if copied.hasLogged("installed snapshot is in use") {
+			return nil
+		}
+		var err error
+		if r := intact.Running(); r.Consensus().IsLeader() {
+			_, err = r.Replica().Own().Transfer(t.Context(), wrong.ID, &kv.Trace{})
+		}
+		return errors.Join(errors.New("there is none"), err)
+	})
+	c.Net.Unblock(intact.ID, copied.ID)
+	c.AwaitReady(60 * time.Second)
+	c.until(30*time.Second, "the copy to vote", func() bool {
+		votes := func(s kv.Server) bool { return s.ID == copied.Running().ServerID() && s.Voter }
+		return slices.ContainsFunc(intact.Running().Consensus().Configuration(), votes)
+	})
+
+	// An outvoted node stops a fraction of a second after the first comparison that shows the difference.
+	r := intact.Running()
+	c.Await(30*time.Second, "the intact node to see the difference", func() error {
+		if n := r.Replica().DifferentDigests(); n != 2 {
+			return fmt.Errorf("%d nodes differ", n)
+		}
+		return nil
+	})
+	select {
+	case <-r.Done():
+		t.Fatalf("the intact node stopped: %v", r.Err())
+	case <-time.After(3 * time.Second):
+	}
+	if !copied.Running().FSM().IsCopy() {
+		t.Error("the copy of the wrong data is confirmed")
+	}
+}
+
+// A copy that agrees with the other nodes gets its vote, or no cluster with a rebuilt node could ever outvote a wrong one.
+func TestCopyIsConfirmedByTheOthers(t *testing.T) {
+	t.Parallel()
+	c := startSteady(t, 3, seedOf(t), func(n *Node) { n.cfg.TrailingLogs = 1 })
+	leader := c.Leader()
+	copied := c.except(leader)[0]
+	must(t, copied.Stop())
+	putMany(t, c, 5, leader)
+	for _, n := range c.except(copied) {
+		takeSnapshot(t, c, n, leader.Running().FSM().Info().Applied)
+	}
+	must(t, copied.Start())
+	c.until(30*time.Second, "a confirmed copy", func() bool {
+		return copied.hasLogged("installed snapshot is in use") && !copied.Running().FSM().IsCopy()
+	})
 }

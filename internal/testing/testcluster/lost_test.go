@@ -7,11 +7,14 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/node"
 )
 
 // Parts of a node's disk are removed while the node is stopped. The node must find the loss, never vote again under its
@@ -125,4 +128,186 @@ func TestInstallOverNetwork(t *testing.T) {
 	if label < 350 {
 		t.Fatalf("the node's snapshot is at %d: the node caught up from the log, not from a snapshot", label)
 	}
+}
+
+// The founder loses its data and forms a cluster of its own before the other members reach it.
+func TestFounderGivesUpItsEmptyCluster(t *testing.T) {
+	t.Parallel()
+	c := StartWith(t, 3, seedOf(t), func(n *Node) {
+		FastElections(n)
+		n.cfg.BootstrapExpect = 0
+		if n.ID == "n1" {
+			n.cfg.BootstrapExpect, n.cfg.Join = 1, nil
+		}
+	})
+	founder := c.Nodes[0]
+	c.Await(time.Minute, "three voters", func() error {
+		for _, n := range c.Nodes {
+			servers := n.Running().Consensus().Configuration()
+			if len(servers) != 3 || slices.ContainsFunc(servers, func(s kv.Server) bool { return !s.Voter }) {
+				return fmt.Errorf("%s has %v", n.ID, servers)
+			}
+		}
+		return nil
+	})
+	put(t, c, founder, "before", "v")
+	c.Net.Isolate("n1", "n2", "n3")
+	must(t, founder.Stop(), os.RemoveAll(founder.cfg.DataDir), founder.Start())
+	_, err := founder.Running().Replica().AwaitLeader(t.Context())
+	must(t, err)
+	c.Net.Heal()
+	awaitClosed(t, founder.Running().Restart(), time.Minute, "the founder asks for no restart")
+	must(t, founder.Stop(), founder.Start())
+	wantMovedAside(t, founder, 1)
+	c.AwaitReady(time.Minute)
+	sameContent(t, c)
+}
+
+// The disk of one node goes back in time while the only other node with the last writes is down. The remaining two can't
+// know that, and go on. The third must not serve beside them, and must keep the writes so that they can be exported.
+func TestNodeKeepsWritesThatItsClusterHasLost(t *testing.T) {
+	t.Parallel()
+	t.Run("log", func(t *testing.T) { loseWrites(t, false) })
+	t.Run("snapshot", func(t *testing.T) { loseWrites(t, true) })
+}
+
+// loseWrites lets the last node with some writes return. With snapshot, the others have dropped their logs by then.
+func loseWrites(t *testing.T, snapshot bool) {
+	t.Parallel()
+	c := StartWith(t, 3, seedOf(t), func(n *Node) {
+		if snapshot {
+			n.cfg.TrailingLogs = 0
+		}
+	})
+	witness, reverted, lagging := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	c.Await(time.Minute, "the newest feature level", func() error { return levelOf(reverted) })
+	saved := t.TempDir() + "/saved"
+	must(t, reverted.Stop(), os.CopyFS(saved, os.DirFS(reverted.cfg.DataDir)), reverted.Start())
+	c.AwaitReady(60 * time.Second)
+	must(t, lagging.Stop())
+	const writes = 20
+	for i := range writes {
+		put(t, c, witness, fmt.Sprint("acknowledged/", i), "v")
+	}
+	c.Await(30*time.Second, "the witness to apply the writes", func() error {
+		if keys := witness.Running().FSM().Info().Keys; keys != writes {
+			return fmt.Errorf("it has %d keys", keys)
+		}
+		return nil
+	})
+	must(t, reverted.Kill(), witness.Kill(), os.RemoveAll(reverted.cfg.DataDir), os.Rename(saved, reverted.cfg.DataDir))
+	must(t, reverted.Start(), lagging.Start())
+	for i := 0; snapshot && i < 2*writes; i++ { // the terms that follow begin behind the witness's log
+		put(t, c, lagging, "later", "v")
+	}
+	// Each election raises the term. The witness then has no newer term than the others, and does not depose their leader.
+	for term := termOf(t, witness); ; {
+		put(t, c, lagging, "later", "v")
+		leader := c.Leader().Running().Consensus()
+		if leader.Term() > term+1 {
+			break
+		}
+		_ = leader.Transfer(t.Context(), "") // the loop repeats a transfer that has failed
+	}
+	for _, n := range []*Node{reverted, lagging} {
+		if snapshot {
+			put(t, c, n, "later", "v")
+			_, err := n.Running().Consensus().Snapshot(t.Context())
+			must(t, err)
+		}
+	}
+
+	must(t, witness.Start())
+	awaitClosed(t, witness.Running().Done(), 60*time.Second, "the witness goes on beside a leader that lacks its writes")
+	for _, err := range []error{witness.Stop(), witness.Start()} {
+		text := fmt.Sprint(err)
+		if !strings.HasPrefix(text, "acknowledged writes were lost") || !strings.Contains(text, "recover --data-dir "+witness.cfg.DataDir) {
+			t.Fatalf("the witness stays down because of: %v", err)
+		}
+	}
+	put(t, c, lagging, "later", "v")
+
+	must(t, node.Recover(t.Context(), witness.cfg.DataDir, nil), witness.Start())
+	put(t, c, witness, "recovered", "v")
+	if keys := witness.Running().FSM().Info().Keys; keys != writes+1 {
+		t.Errorf("the recovered witness has %d keys, want %d", keys, writes+1)
+	}
+}
+
+// termOf returns the term of the last log entry of a stopped node.
+func termOf(t *testing.T, n *Node) uint64 {
+	t.Helper()
+	term, _, err := node.LastEntry(n.cfg.DataDir, nil)
+	must(t, err)
+	return term
+}
+
+// TestMemoryMode: a node in memory mode that stops frees its memory and comes back as a new server with all data. If the
+// others are no quorum, it keeps the data, and continues as the same server.
+func TestMemoryMode(t *testing.T) {
+	t.Parallel()
+	_, err := os.Stat("/dev/shm")
+	long.Need(t, "/dev/shm", err, os.ErrNotExist)
+	var places []string // the last stop leaves the data there
+	t.Cleanup(func() {
+		for _, dir := range places {
+			if err := os.RemoveAll(dir); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+	c := Start(t, 3, seedOf(t))
+	n := c.Nodes[2]
+	start := func(n *Node) string {
+		t.Helper()
+		must(t, n.Start())
+		return n.Running().ServerID()
+	}
+	place := func() string { // where the data is
+		t.Helper()
+		for _, name := range []string{"raft", "state"} {
+			dir, err := os.Readlink(filepath.Join(n.cfg.DataDir, name))
+			must(t, err)
+			places = append(places, dir)
+		}
+		return places[len(places)-1]
+	}
+	put(t, c, c.Nodes[0], "a", "v")
+	must(t, n.Stop())
+	n.cfg.Badger.MemoryMode = true
+	if err := n.Start(); err == nil {
+		t.Fatal("the node left its data on the disk")
+	}
+	must(t, os.RemoveAll(n.cfg.DataDir))
+	id := start(n)
+	c.AwaitReady(60 * time.Second)
+	put(t, c, n, "b", "v")
+	sameContent(t, c)
+
+	dir := place()
+	must(t, n.Stop())
+	if _, err := os.Stat(dir); !os.IsNotExist(err) {
+		t.Errorf("the stopped node occupies memory: %v", err)
+	}
+	put(t, c, c.Nodes[0], "while-away", "v")
+	next := start(n)
+	if next == id {
+		t.Error("the node has lost its votes and kept its identity")
+	}
+	c.AwaitReady(60 * time.Second)
+	sameContent(t, c)
+
+	must(t, c.Nodes[0].Stop())
+	dir = place()
+	must(t, n.Stop())
+	if _, err := os.Stat(dir); err != nil {
+		t.Fatalf("the node gave up data that the others may lack: %v", err)
+	}
+	if id := start(n); id != next {
+		t.Error("the node had its data and did not continue with it")
+	}
+	start(c.Nodes[0])
+	c.AwaitReady(60 * time.Second)
+	put(t, c, n, "after", "v")
+	sameContent(t, c)
 }

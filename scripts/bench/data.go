@@ -4,7 +4,12 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
+	"os/exec"
+	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
@@ -99,5 +104,117 @@ func (s site) writeExpiring(ctx context.Context) error {
 	}
 	fmt.Printf("puts by %d clients: %s; while %d keys expire: %s (ratio of p99 %.2f)\n",
 		s.mostClients(), describe(free), s.dataKeys, describe(busy), float64(busy.P99)/float64(free.P99))
+	return nil
+}
+
+// writeWatched measures puts with and without watchers of the written keys, in alternate rounds.
+func (s site) writeWatched(ctx context.Context) error {
+	var ratios []float64
+	for range s.rounds {
+		ratio, err := s.putBesideWatchers(ctx, s.watchers, "")
+		if err != nil {
+			return err
+		}
+		ratios = append(ratios, ratio)
+	}
+	fmt.Printf("writes beside watchers: %.2f of those without (median of %d)\n", median(ratios), len(ratios))
+	return nil
+}
+
+// measureIdle measures the cost of watches of keys that nobody writes.
+func (s site) measureIdle(ctx context.Context) error {
+	_, err := s.putBesideWatchers(ctx, s.idle, "idle/")
+	return err
+}
+
+// putBesideWatchers measures puts alone, and then beside n watches of a prefix. It returns the ratio of their rates.
+func (s site) putBesideWatchers(ctx context.Context, n int, prefix string) (float64, error) {
+	free, err := s.puts(ctx)
+	if err != nil {
+		return 0, err
+	}
+	printMemory("before", s.pids)
+	watching, stop := context.WithCancel(ctx)
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	defer stop()
+	var gotBytes atomic.Int64
+	began := time.Now()
+	for i := range n {
+		events, err := open(watching, s.urls[i%len(s.urls)]+"/v1/watch?prefix="+prefix, "*/*")
+		if err != nil {
+			return 0, err
+		}
+		readers.Go(func() {
+			defer events.Close()
+			buf := make([]byte, 64<<10)
+			for k, err := events.Read(buf); err == nil; k, err = events.Read(buf) {
+				gotBytes.Add(int64(k))
+			}
+		})
+	}
+	fmt.Printf("%d watches opened in %v\n", n, time.Since(began).Round(time.Millisecond))
+	printMemory("with them", s.pids)
+	watched, err := s.puts(ctx)
+	if err != nil {
+		return 0, err
+	}
+	printMemory("after writes beside them", s.pids)
+	ratio := watched.PerSecond / free.PerSecond
+	fmt.Printf("puts by %d clients: %.0f/s alone, %.0f/s beside %d watchers (which got %d MB): %.2f\n",
+		s.mostClients(), free.PerSecond, watched.PerSecond, n, gotBytes.Load()/1e6, ratio)
+	return ratio, nil
+}
+
+const (
+	// flatValueBytes is the size of the values that are streamed.
+	flatValueBytes = 4096
+	// flatParts is the number of parts into which a stream's time is divided. The memory of each part is printed.
+	flatParts = 5
+)
+
+// measureFlat streams -flat gigabytes in and out with the command line client, through the last node. It prints the
+// memory of all processes for each part of the time.
+func (s site) measureFlat(ctx context.Context) error {
+	url := s.urls[len(s.urls)-1]
+	data := dataset{prefix: "flat/", keys: int(s.flat * 1e9 / flatValueBytes), valueBytes: flatValueBytes}
+	in := exec.CommandContext(ctx, s.sett, "import", "--endpoints", url)
+	in.Stdin = data.lines()
+	if err := s.runSampled(fmt.Sprintf("%g GB in", s.flat), in); err != nil {
+		return err
+	}
+	out := exec.CommandContext(ctx, s.sett, "export", "--endpoints", url, "--prefix", data.prefix)
+	out.Stdout = io.Discard
+	return s.runSampled(fmt.Sprintf("%g GB out", s.flat), out)
+}
+
+// runSampled runs a command and samples its memory and that of the nodes.
+func (s site) runSampled(what string, cmd *exec.Cmd) error {
+	var problems bytes.Buffer
+	cmd.Stderr = &problems
+	began := time.Now()
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	samplers := mapped(append(slices.Clone(s.pids), cmd.Process.Pid), func(pid int) func() []int {
+		return sampleMemory(100*time.Millisecond, func() int { return memoryOf(pid, "RssAnon:") })
+	})
+	err := cmd.Wait()
+	all := mapped(samplers, func(stop func() []int) []int { return stop() })
+	if err != nil {
+		return fmt.Errorf("%s: %w: %s", what, err, problems.Bytes())
+	}
+	fmt.Printf("%s: %v; memory that is not files, in MiB, the median of each fifth of the time (and the peak):\n", what, time.Since(began).Round(time.Millisecond))
+	for i, kb := range all {
+		name := fmt.Sprintf("node %d", i+1)
+		if i == len(s.pids) {
+			name = "client"
+		}
+		fmt.Printf("  %-8s", name)
+		for part := range flatParts {
+			fmt.Printf(" %5d", quantile(kb[part*len(kb)/flatParts:(part+1)*len(kb)/flatParts], 0.5)>>10)
+		}
+		fmt.Printf("  (%d)\n", quantile(kb, 1)>>10)
+	}
 	return nil
 }

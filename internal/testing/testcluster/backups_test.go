@@ -110,6 +110,7 @@ func (c *Cluster) content() (hash string) {
 			if err := cmp.Or(err, json.Unmarshal(a.Body, &s)); err != nil {
 				return fmt.Errorf("%s: %w", a.Body, err)
 			}
+			s.Digest.VerifiedAt = "" // each node verifies its data at a time of its own
 			hash, seen[s.Digest] = s.Digest.ContentHash, true
 		}
 		if len(seen) != 1 {

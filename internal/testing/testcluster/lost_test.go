@@ -218,7 +218,7 @@ func loseWrites(t *testing.T, snapshot bool) {
 	}
 
 	must(t, witness.Start())
-	awaitClosed(t, witness.Running().Done(), 60*time.Second, "the witness goes on beside a leader that lacks its writes")
+	awaitClosed(t, witness.Running().Done(), time.Minute, "the witness goes on beside a leader that lacks its writes")
 	for _, err := range []error{witness.Stop(), witness.Start()} {
 		text := fmt.Sprint(err)
 		if !strings.HasPrefix(text, "acknowledged writes were lost") || !strings.Contains(text, "recover --data-dir "+witness.cfg.DataDir) {

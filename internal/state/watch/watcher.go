@@ -192,6 +192,11 @@ func (w *Watcher) pay() {
 	w.debt = 0
 }
 
+// DozeWhile is DozeAtMost without a limit. It is part of the released API, because fsm.FSM.Watch returns a Watcher.
+func (w *Watcher) DozeWhile(resume func(), contexts ...context.Context) bool {
+	return w.DozeAtMost(resume, 0, contexts...)
+}
+
 // DozeAtMost lets the caller wait for events without a goroutine. It returns true if Next would block. It then calls
 // resume once: when Next may have something to return, after limit unless that is 0, or after Rouse. resume must not
 // block. The contexts are not watched: after ending one of them, call Watcher.Rouse or Hub.Rouse.

@@ -20,6 +20,7 @@ import (
 
 type options struct {
 	sett       string
+	endpoints  string
 	duration   time.Duration
 	valueBytes int
 	keys       int
@@ -57,6 +58,7 @@ func main() {
 	var o options
 	var clients string
 	flag.StringVar(&o.sett, "sett", "bin/sett", "path of the sett binary")
+	flag.StringVar(&o.endpoints, "endpoints", "", "measure a cluster that runs already (comma separated URLs) instead of starting one")
 	flag.DurationVar(&o.duration, "duration", 10*time.Second, "length of each measurement")
 	flag.IntVar(&o.valueBytes, "value-size", 256, "bytes of a value")
 	flag.IntVar(&o.keys, "keys", 20_000, "keys to choose from")
@@ -146,21 +148,24 @@ type site struct {
 	options
 	urls  []string
 	nodes []*client.Client // a client of each
-	pids  []int
+	pids  []int            // none with -endpoints
 }
 
-// onThreeNodes returns a scenario that measures a new cluster.
+// onThreeNodes returns a scenario that measures a new cluster, or that of -endpoints.
 func onThreeNodes(measure func(site, context.Context) error) func(context.Context, options) error {
 	return func(ctx context.Context, o options) error {
-		three := o.store()
-		three.profiled = true
-		c, err := three.start(ctx, 3)
-		if err != nil {
-			return err
+		s := site{options: o, urls: strings.Split(o.endpoints, ",")}
+		if o.endpoints == "" {
+			three := o.store()
+			three.profiled = true
+			c, err := three.start(ctx, 3)
+			if err != nil {
+				return err
+			}
+			defer c.stop()
+			s.urls, s.pids = c.urls(), c.pids()
+			printMemory("empty store", s.pids)
 		}
-		defer c.stop()
-		s := site{options: o, urls: c.urls(), pids: c.pids()}
-		printMemory("empty store", s.pids)
 		for _, url := range s.urls {
 			c, err := dial(url)
 			if err != nil {

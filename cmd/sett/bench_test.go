@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -21,11 +20,7 @@ import (
 func TestBenchWithEachAPILeavesOtherKeysAlone(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	ports, err := procs.FreePorts(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	etcd := "127.0.0.1:" + strconv.Itoa(ports[0])
+	etcd := procs.Addrs(t, 1)[0]
 	mustRun(t, "", nil, "cert "+dir)
 	_, addr := serveNode(t, dir, "--etcd-addr", etcd, "--tls-cert", filepath.Join(dir, "server.pem"), "--tls-key", filepath.Join(dir, "server-key.pem"))
 	env := []string{"SETT_ENDPOINTS=https://" + addr, "SETT_CACERT=" + filepath.Join(dir, "ca.pem"), "SETT_TIMEOUT=1m"}

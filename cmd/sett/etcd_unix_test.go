@@ -20,11 +20,8 @@ import (
 
 func freeURLs(t *testing.T, scheme string, n int) (urls []string) {
 	t.Helper()
-	ports, err := procs.FreePorts(n)
-	must(t, err)
-	t.Cleanup(func() { procs.ReleasePorts(ports) })
-	for _, p := range ports {
-		urls = append(urls, fmt.Sprintf("%s://localhost:%d", scheme, p))
+	for _, addr := range procs.Addrs(t, n) {
+		urls = append(urls, fmt.Sprintf("%s://localhost:%d", scheme, procs.Port(addr)))
 	}
 	return urls
 }

@@ -69,9 +69,9 @@ func run(command string, o options) error {
 	defer cancel()
 	switch command {
 	case "ports":
-		ports, err := procs.FreePorts(o.n)
-		for _, p := range ports {
-			fmt.Println(p)
+		addrs, err := procs.FreeAddrs(o.n)
+		for _, addr := range addrs {
+			fmt.Println(procs.Port(addr))
 		}
 		return err
 	case "true":

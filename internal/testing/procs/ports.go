@@ -8,7 +8,7 @@ import (
 	"sync"
 )
 
-// FreePorts chooses among portCount ports from firstPort on. These are below the range for outgoing connections, so that a
+// FreeAddrs chooses among portCount ports from firstPort on. These are below the range for outgoing connections, so that a
 // port is still free when its node restarts, and above the ports that sett dev chooses.
 const (
 	firstPort = 24000
@@ -29,45 +29,28 @@ func reserve(p int) bool {
 	return true
 }
 
-// FreePorts returns n ports on loopback that are free for TCP and UDP. No other call returns them, in any process, until
-// ReleasePorts is called or this process ends.
-func FreePorts(n int) ([]int, error) {
-	var ports []int
+// FreeAddrs returns n addresses on loopback whose ports are free for TCP and UDP. No other call returns them, in any
+// process, until ReleaseAddrs is called or this process ends.
+func FreeAddrs(n int) (addrs []string, err error) {
 	for range 2000 {
 		p := firstPort + rand.IntN(portCount)
 		if !reserve(p) || !portFree(p) {
 			continue
 		}
-		if ports = append(ports, p); len(ports) == n {
-			return ports, nil
+		if addrs = append(addrs, addrOf(p)); len(addrs) == n {
+			return addrs, nil
 		}
 	}
-	return nil, fmt.Errorf("found %d free ports of %d", len(ports), n)
+	return nil, fmt.Errorf("found %d free ports of %d", len(addrs), n)
 }
 
-// ReleasePorts lets FreePorts return ports again. Call it when no node listens on them or knows them any more.
-func ReleasePorts(ports []int) {
-	for _, p := range ports {
-		socket, _ := reservations.LoadAndDelete(p)
+// ReleaseAddrs lets FreeAddrs return addresses again. Call it when no node listens on them or knows them any more.
+func ReleaseAddrs(addrs ...string) {
+	for _, addr := range addrs {
+		socket, _ := reservations.LoadAndDelete(Port(addr))
 		if socket, ok := socket.(*net.UDPConn); ok {
 			_ = socket.Close() // nothing was written to it
 		}
-	}
-}
-
-// FreeAddrs is FreePorts for whole addresses.
-func FreeAddrs(n int) (addrs []string, err error) {
-	ports, err := FreePorts(n)
-	for _, p := range ports {
-		addrs = append(addrs, addrOf(p))
-	}
-	return addrs, err
-}
-
-// ReleaseAddrs is ReleasePorts for addresses of FreeAddrs.
-func ReleaseAddrs(addrs ...string) {
-	for _, addr := range addrs {
-		ReleasePorts([]int{Port(addr)})
 	}
 }
 

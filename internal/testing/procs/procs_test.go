@@ -11,15 +11,15 @@ import (
 	"time"
 )
 
-func TestFreePortsDiffer(t *testing.T) {
-	seen := map[int]bool{}
+func TestFreeAddrsDiffer(t *testing.T) {
+	seen := map[string]bool{}
 	for range 100 {
-		ports, err := FreePorts(3)
+		ports, err := FreeAddrs(3)
 		must(t, err)
-		defer ReleasePorts(ports)
+		defer ReleaseAddrs(ports...)
 		for _, p := range ports {
 			if seen[p] {
-				t.Fatalf("port %d was given twice", p)
+				t.Fatalf("%s was given twice", p)
 			}
 			seen[p] = true
 		}
@@ -28,9 +28,9 @@ func TestFreePortsDiffer(t *testing.T) {
 
 func TestReleasedPortsDoNotRunOut(t *testing.T) {
 	for range portCount/10 + 1 {
-		ports, err := FreePorts(10)
+		ports, err := FreeAddrs(10)
 		must(t, err)
-		ReleasePorts(ports)
+		ReleaseAddrs(ports...)
 	}
 }
 

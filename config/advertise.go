@@ -11,11 +11,8 @@ import (
 )
 
 func isWildcard(host string) bool {
-	if host == "" {
-		return true
-	}
 	ip, err := netip.ParseAddr(host)
-	return err == nil && ip.IsUnspecified()
+	return host == "" || err == nil && ip.IsUnspecified()
 }
 
 // IsLoopback reports whether only this machine can reach an address. The port is optional.
@@ -38,7 +35,10 @@ func (l *Loaded) KeepID(stored string) {
 func (l *Loaded) derive(interfaces func() ([]netip.Addr, error)) error {
 	c := &l.Config
 	if c.ID == "" {
-		id, err := defaultID()
+		id, err := os.Hostname()
+		if err == nil {
+			_, err = name.parse(id)
+		}
 		if err != nil {
 			return fmt.Errorf("the host name cannot be this node's id (%w): set --id", err)
 		}

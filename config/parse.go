@@ -43,16 +43,12 @@ type binding struct {
 func bind[T any](t valueType[T], field func(*Config) *T) binding {
 	return binding{
 		kind: t.kind,
-		set: func(c *Config, raw []string) error {
+		set: func(c *Config, raw []string) (err error) {
 			if len(raw) != 1 {
 				return errors.New("want one value, not a list")
 			}
-			v, err := t.parse(raw[0])
-			if err != nil {
-				return err
-			}
-			*field(c) = v
-			return nil
+			*field(c), err = t.parse(raw[0])
+			return err
 		},
 		clear: func(c *Config) { *field(c) = *new(T) },
 		show:  func(c *Config) string { return t.format(*field(c)) },
@@ -63,9 +59,8 @@ func bindList[T any](t valueType[T], field func(*Config) *[]T) binding {
 	return binding{
 		kind: "list of " + t.kind,
 		list: true,
-		set: func(c *Config, raw []string) error {
-			list, err := parseList(t, strings.Join(raw, ","))
-			*field(c) = list
+		set: func(c *Config, raw []string) (err error) {
+			*field(c), err = parseList(t, strings.Join(raw, ","))
 			return err
 		},
 		clear: func(c *Config) { *field(c) = nil },
@@ -106,17 +101,15 @@ func same(s string) string { return s }
 const pathKind = "path"
 
 // path is the type of a path, which must not be empty. Loaded.apply has expanded it.
-func path() valueType[string] {
-	return valueType[string]{pathKind, func(s string) (string, error) {
-		switch word := input.Word(s); {
-		case s == "":
-			return "", errors.New("want a path, got nothing")
-		case word == "true", word == "yes", word == "on", input.Off(word), urlStart.MatchString(word):
-			return s, existing(s)
-		}
-		return s, nil
-	}, same}
-}
+var path = valueType[string]{pathKind, func(s string) (string, error) {
+	switch word := input.Word(s); {
+	case s == "":
+		return "", errors.New("want a path, got nothing")
+	case word == "true", word == "yes", word == "on", input.Off(word), urlStart.MatchString(word):
+		return s, existing(s)
+	}
+	return s, nil
+}, same}
 
 // urlStart matches the scheme of a URL, also with one slash too few.
 var urlStart = regexp.MustCompile(`^(\w+://|(s3|gs|file|https?):)`)
@@ -130,28 +123,24 @@ func existing(s string) error {
 }
 
 // directory is the type of a directory's path. It can't be standard input.
-func directory() valueType[string] {
-	return valueType[string]{pathKind, func(s string) (string, error) {
-		if s == input.Stdin {
-			return s, existing(s)
-		}
-		return path().parse(s)
-	}, same}
-}
+var directory = valueType[string]{pathKind, func(s string) (string, error) {
+	if s == input.Stdin {
+		return s, existing(s)
+	}
+	return path.parse(s)
+}, same}
 
 // backupTarget is the type of a directory's path or a URL. Package target checks the URL.
-func backupTarget() valueType[string] {
-	return valueType[string]{pathKind, func(s string) (string, error) {
-		if strings.Contains(s, "://") {
-			return s, nil
-		}
-		s, err := directory().parse(s)
-		if err != nil {
-			err = fmt.Errorf("%w; a bucket is s3://BUCKET/PREFIX", err)
-		}
-		return s, err
-	}, same}
-}
+var backupTarget = valueType[string]{pathKind, func(s string) (string, error) {
+	if strings.Contains(s, "://") {
+		return s, nil
+	}
+	s, err := directory.parse(s)
+	if err != nil {
+		err = fmt.Errorf("%w; a bucket is s3://BUCKET/PREFIX", err)
+	}
+	return s, err
+}, same}
 
 // perSecond returns t for a rate, which may end in /s.
 func perSecond[T any](t valueType[T]) valueType[T] {
@@ -161,17 +150,15 @@ func perSecond[T any](t valueType[T]) valueType[T] {
 }
 
 // logPath is the type of a log's path. - and stdout are standard output.
-func logPath() valueType[string] {
-	return valueType[string]{pathKind, func(s string) (string, error) {
-		switch input.Word(s) {
-		case "stdout":
-			return "-", nil
-		case "stderr":
-			return "", errors.New("want a path, or - for standard output; write ./stderr if that is its name")
-		}
-		return path().parse(s)
-	}, same}
-}
+var logPath = valueType[string]{pathKind, func(s string) (string, error) {
+	switch input.Word(s) {
+	case "stdout":
+		return "-", nil
+	case "stderr":
+		return "", errors.New("want a path, or - for standard output; write ./stderr if that is its name")
+	}
+	return path.parse(s)
+}, same}
 
 // orZero returns t for a value that is zero if its text satisfies isZero.
 func orZero[T any](t valueType[T], isZero func(string) bool) valueType[T] {
@@ -212,46 +199,40 @@ func orAuto(t valueType[uint64]) valueType[uint64] {
 const nameBytes = 128
 
 // name is the type of a name that needs no quoting in a URL or a shell.
-func name() valueType[string] {
-	return valueType[string]{"name", func(s string) (string, error) {
-		bad := func(r rune) bool {
-			return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-')
-		}
-		if s == "" || len(s) > nameBytes || strings.ContainsFunc(s, bad) || s == "." || s == ".." {
-			return "", fmt.Errorf("want 1 to %d letters, digits, dots, dashes or underscores", nameBytes)
-		}
-		return s, nil
-	}, same}
-}
+var name = valueType[string]{"name", func(s string) (string, error) {
+	bad := func(r rune) bool {
+		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-')
+	}
+	if s == "" || len(s) > nameBytes || strings.ContainsFunc(s, bad) || s == "." || s == ".." {
+		return "", fmt.Errorf("want 1 to %d letters, digits, dots, dashes or underscores", nameBytes)
+	}
+	return s, nil
+}, same}
 
 // host is the type of a name or an IP address.
-func host() valueType[string] {
-	return valueType[string]{"host", func(s string) (string, error) {
-		ip := strings.Trim(s, "[]")
-		if _, err := netip.ParseAddr(ip); err == nil {
-			return ip, nil
-		}
-		if input.Off(s) || slices.Contains([]string{"true", "false", "yes", "no"}, input.Word(s)) {
-			return "", errors.New("want names or addresses, or all: no client could use the node")
-		}
-		if _, err := name().parse(s); err != nil {
-			return "", errors.New("want a host name or an IP address, without a scheme, a port or a wildcard")
-		}
-		return s, nil
-	}, same}
-}
+var host = valueType[string]{"host", func(s string) (string, error) {
+	ip := strings.Trim(s, "[]")
+	if _, err := netip.ParseAddr(ip); err == nil {
+		return ip, nil
+	}
+	if input.Off(s) || slices.Contains([]string{"true", "false", "yes", "no"}, input.Word(s)) {
+		return "", errors.New("want names or addresses, or all: no client could use the node")
+	}
+	if _, err := name.parse(s); err != nil {
+		return "", errors.New("want a host name or an IP address, without a scheme, a port or a wildcard")
+	}
+	return s, nil
+}, same}
 
 // origin is the type of a web origin. It parses to the form that browsers send.
-func origin() valueType[string] {
-	return valueType[string]{"origin", func(s string) (string, error) {
-		s = strings.TrimSuffix(strings.ToLower(s), "/") // as a browser's address bar shows it
-		u, err := url.Parse(s)
-		if err != nil || u.Hostname() == "" || s != u.Scheme+"://"+u.Host || strings.Contains(s, "*") {
-			return "", errors.New("want a scheme and a host without a path or a wildcard, such as https://app.example")
-		}
-		return strings.TrimSuffix(s, map[string]string{"http": ":80", "https": ":443"}[u.Scheme]), nil
-	}, same}
-}
+var origin = valueType[string]{"origin", func(s string) (string, error) {
+	s = strings.TrimSuffix(strings.ToLower(s), "/") // as a browser's address bar shows it
+	u, err := url.Parse(s)
+	if err != nil || u.Hostname() == "" || s != u.Scheme+"://"+u.Host || strings.Contains(s, "*") {
+		return "", errors.New("want a scheme and a host without a path or a wildcard, such as https://app.example")
+	}
+	return strings.TrimSuffix(s, map[string]string{"http": ":80", "https": ":443"}[u.Scheme]), nil
+}, same}
 
 // oneOf is the type of a setting that accepts only the given words.
 func oneOf(words ...string) valueType[string] {
@@ -263,34 +244,26 @@ func oneOf(words ...string) valueType[string] {
 	}, same}
 }
 
-func level() valueType[slog.Level] {
-	words := []string{"debug", "info", "warn", "error"}
-	levels := []slog.Level{slog.LevelDebug, slog.LevelInfo, slog.LevelWarn, slog.LevelError}
-	return valueType[slog.Level]{strings.Join(words, "|"), func(s string) (slog.Level, error) {
-		for i, w := range words {
-			if strings.EqualFold(s, w) || w == "warn" && strings.EqualFold(s, "warning") {
-				return levels[i], nil
-			}
+var level = valueType[slog.Level]{"debug|info|warn|error", func(s string) (slog.Level, error) {
+	for _, l := range []slog.Level{slog.LevelDebug, slog.LevelInfo, slog.LevelWarn, slog.LevelError} {
+		if strings.EqualFold(s, l.String()) || l == slog.LevelWarn && strings.EqualFold(s, "warning") {
+			return l, nil
 		}
-		return 0, fmt.Errorf("want one of %s", strings.Join(words, ", "))
-	}, func(l slog.Level) string { return strings.ToLower(l.String()) }}
-}
+	}
+	return 0, errors.New("want one of debug, info, warn, error")
+}, func(l slog.Level) string { return strings.ToLower(l.String()) }}
 
-func boolean() valueType[bool] {
-	return valueType[bool]{"bool", input.Bool, strconv.FormatBool}
-}
+var boolean = valueType[bool]{"bool", input.Bool, strconv.FormatBool}
 
 // onlyTrue is the type of a boolean that must be true, for the given reason.
 func onlyTrue(reason string) valueType[bool] {
-	t := boolean()
-	t.parse = func(s string) (bool, error) {
-		v, err := boolean().parse(s)
+	return valueType[bool]{"bool", func(s string) (bool, error) {
+		v, err := input.Bool(s)
 		if err == nil && !v {
 			err = errors.New("want true: " + reason)
 		}
 		return v, err
-	}
-	return t
+	}, strconv.FormatBool}
 }
 
 // integer is the type of a whole number from low to high, both included.
@@ -305,15 +278,13 @@ func integer[T int | uint32 | uint64](low, high T) valueType[T] {
 }
 
 // fraction is the type of a number strictly between 0 and 1.
-func fraction() valueType[float64] {
-	return valueType[float64]{"fraction", func(s string) (float64, error) {
-		f, err := input.Float(s)
-		if err != nil || f <= 0 || f >= 1 {
-			return 0, errors.New("want a number between 0 and 1, for example 0.5")
-		}
-		return f, nil
-	}, func(f float64) string { return strconv.FormatFloat(f, 'g', -1, 64) }}
-}
+var fraction = valueType[float64]{"fraction", func(s string) (float64, error) {
+	f, err := input.Float(s)
+	if err != nil || f <= 0 || f >= 1 {
+		return 0, errors.New("want a number between 0 and 1, for example 0.5")
+	}
+	return f, nil
+}, func(f float64) string { return strconv.FormatFloat(f, 'g', -1, 64) }}
 
 // duration is the type of a duration from low to high.
 func duration(low, high time.Duration) valueType[time.Duration] {
@@ -385,12 +356,10 @@ func formatSize(n uint64) string {
 }
 
 // address is the type of a host:port to listen on. The host may be empty and the port 0.
-func address() valueType[string] {
-	return valueType[string]{"host:port", func(s string) (string, error) {
-		_, err := addressHost(s, 0)
-		return s, err
-	}, same}
-}
+var address = valueType[string]{"host:port", func(s string) (string, error) {
+	_, err := addressHost(s, 0)
+	return s, err
+}, same}
 
 // optional returns t for a value that may also be empty.
 func optional(t valueType[string]) valueType[string] {
@@ -398,52 +367,37 @@ func optional(t valueType[string]) valueType[string] {
 }
 
 // network is the type of an IP network or a single address. It parses IPv4-mapped addresses to IPv4.
-func network() valueType[netip.Prefix] {
-	return valueType[netip.Prefix]{"network", func(s string) (netip.Prefix, error) {
-		p, err := netip.ParsePrefix(s)
-		if ip, ipErr := netip.ParseAddr(strings.Trim(s, "[]")); ipErr == nil {
-			p, err = ip.Prefix(ip.BitLen())
-		}
-		if err != nil {
-			return p, errors.New("want an IP address or a network without a port, such as 10.0.0.5 or 10.0.0.0/8")
-		}
-		if p = p.Masked(); p.Addr().Is4In6() {
-			p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-96)
-		}
-		return p, nil
-	}, netip.Prefix.String}
-}
+var network = valueType[netip.Prefix]{"network", func(s string) (netip.Prefix, error) {
+	p, err := netip.ParsePrefix(s)
+	if ip, ipErr := netip.ParseAddr(strings.Trim(s, "[]")); ipErr == nil {
+		p, err = ip.Prefix(ip.BitLen())
+	}
+	if err != nil {
+		return p, errors.New("want an IP address or a network without a port, such as 10.0.0.5 or 10.0.0.0/8")
+	}
+	if p = p.Masked(); p.Addr().Is4In6() {
+		p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-96)
+	}
+	return p, nil
+}, netip.Prefix.String}
 
-// loopback is the type of a host:port that only this machine can reach. It may be empty.
-func loopback() valueType[string] {
-	return optional(valueType[string]{"host:port", func(s string) (string, error) {
-		if _, err := addressHost(s, 0); err != nil {
-			return "", err
-		}
-		if !IsLoopback(s) {
-			return "", errors.New("want a loopback address, for example 127.0.0.1:6060")
-		}
-		return s, nil
-	}, same})
-}
+// loopback is the type of a host:port that only this machine can reach.
+var loopback = valueType[string]{"host:port", func(s string) (string, error) {
+	_, err := addressHost(s, 0)
+	if err == nil && !IsLoopback(s) {
+		err = errors.New("want a loopback address, for example 127.0.0.1:6060")
+	}
+	return s, err
+}, same}
 
-// peer is the type of another node's host:port. Both parts are required. With emptyOK the whole
-// text may be empty, which means that derive sets the address.
-func peer(emptyOK bool) valueType[string] {
-	return valueType[string]{"host:port", func(s string) (string, error) {
-		if s == "" && emptyOK {
-			return "", nil
-		}
-		host, err := addressHost(s, 1)
-		if err != nil {
-			return "", err
-		}
-		if isWildcard(host) {
-			return "", errors.New("want an address that others can reach, not a wildcard")
-		}
-		return s, nil
-	}, same}
-}
+// peer is the type of another node's host:port. Both parts are required.
+var peer = valueType[string]{"host:port", func(s string) (string, error) {
+	host, err := addressHost(s, 1)
+	if err == nil && isWildcard(host) {
+		err = errors.New("want an address that others can reach, not a wildcard")
+	}
+	return s, err
+}, same}
 
 // addressHost checks a host:port and returns its host.
 func addressHost(s string, lowPort int) (string, error) {
@@ -461,41 +415,32 @@ func addressHost(s string, lowPort int) (string, error) {
 	return host, nil
 }
 
-// tlsVersion is the type of a version of TLS.
-func tlsVersion() valueType[uint16] {
+var tlsVersion = valueType[uint16]{"version", func(s string) (uint16, error) {
 	versions := map[string]uint16{"1.2": tls.VersionTLS12, "1.3": tls.VersionTLS13}
-	return valueType[uint16]{"version", func(s string) (uint16, error) {
-		if v, ok := versions[strings.TrimLeft(input.Word(s), "tlsv ")]; ok {
-			return v, nil
-		}
-		return 0, errors.New("want 1.2 or 1.3")
-	}, func(v uint16) string { return strings.TrimPrefix(tls.VersionName(v), "TLS ") }}
-}
+	if v, ok := versions[strings.TrimLeft(input.Word(s), "tlsv ")]; ok {
+		return v, nil
+	}
+	return 0, errors.New("want 1.2 or 1.3")
+}, func(v uint16) string { return strings.TrimPrefix(tls.VersionName(v), "TLS ") }}
 
 // secret is the type of one cluster secret in base64. Its format never shows the secret.
-func secret() valueType[[]byte] {
-	return valueType[[]byte]{"base64", func(s string) ([]byte, error) {
-		b, err := base64.StdEncoding.DecodeString(s)
-		if err != nil || !isSecret(b) {
-			return nil, errors.New("want at least 32 bytes in base64; make a secret with: sett secret new")
-		}
-		return b, nil
-	}, func([]byte) string { return "(redacted)" }}
-}
+var secret = valueType[[]byte]{"base64", func(s string) ([]byte, error) {
+	b, err := base64.StdEncoding.DecodeString(s)
+	if err != nil || !isSecret(b) {
+		return nil, errors.New("want at least 32 bytes in base64; make a secret with: sett secret new")
+	}
+	return b, nil
+}, func([]byte) string { return "(redacted)" }}
 
 // gossipKey is the type of a key in base64 that serves as a cluster secret. A key that is too short for a secret is hashed.
-func gossipKey() valueType[[]byte] {
-	t := secret()
-	t.parse = func(s string) ([]byte, error) {
-		b, err := base64.StdEncoding.DecodeString(s)
-		switch {
-		case err == nil && isSecret(b):
-			return b, nil
-		case err == nil && isKey(b):
-			sum := sha256.Sum256(b)
-			return sum[:], nil
-		}
-		return nil, errors.New("want 16, 24 or 32 bytes in base64; or set cluster-secret to the output of: sett secret new")
+var gossipKey = valueType[[]byte]{"base64", func(s string) ([]byte, error) {
+	b, err := base64.StdEncoding.DecodeString(s)
+	switch {
+	case err == nil && isSecret(b):
+		return b, nil
+	case err == nil && isKey(b):
+		sum := sha256.Sum256(b)
+		return sum[:], nil
 	}
-	return t
-}
+	return nil, errors.New("want 16, 24 or 32 bytes in base64; or set cluster-secret to the output of: sett secret new")
+}, secret.format}

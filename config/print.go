@@ -14,10 +14,8 @@ func (l *Loaded) Print(w io.Writer) error {
 	fmt.Fprintln(tw, "SETTING\tVALUE\tSOURCE")
 	for _, s := range table() {
 		fmt.Fprintf(tw, "%s\t%s\t%s", s.name, cmp.Or(s.binding.show(&l.Config), "-"), l.sources[s.name])
-		if s.idle != nil {
-			if why := s.idle(&l.Config); why != "" {
-				fmt.Fprintf(tw, "\tno effect: %s", why)
-			}
+		if s.idle.holds != nil && s.idle.holds(&l.Config) {
+			fmt.Fprintf(tw, "\tno effect: %s", s.idle.reason)
 		}
 		fmt.Fprintln(tw)
 	}

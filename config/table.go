@@ -4,7 +4,6 @@ import (
 	"log/slog"
 	"math"
 	"net/netip"
-	"os"
 	"strings"
 	"time"
 
@@ -25,8 +24,8 @@ type setting struct {
 	cluster bool
 	// secret keeps the value out of error messages.
 	secret bool
-	// idle returns the reason why the setting has no effect beside the others, "" if it has one. It may be nil.
-	idle    func(*Config) string
+	// idle is zero if the setting always has an effect.
+	idle    idleness
 	binding binding
 }
 
@@ -46,14 +45,12 @@ func (s *setting) defaultEnv() string { return defaultPrefix + strings.TrimPrefi
 // badgerPrefix is the prefix of the settings in the nested YAML mapping "badger".
 const badgerPrefix = "badger."
 
-const (
-	// minMemTableBytes is the smallest memtable. A Badger transaction holds at most 15 % of a
-	// memtable, and one part of a command must fit it.
-	//
-	// Invariant (bounded apply): a command's bounds are constants of the format, so every node's
-	// memtable must be big enough for them.
-	minMemTableBytes = 8 << 20
-)
+// minMemTableBytes is the smallest memtable. A Badger transaction holds at most 15 % of a
+// memtable, and one part of a command must fit it.
+//
+// Invariant (bounded apply): a command's bounds are constants of the format, so every node's
+// memtable must be big enough for them.
+const minMemTableBytes = 8 << 20
 
 // table returns all settings, in the order of the manual.
 func table() []setting {
@@ -62,55 +59,55 @@ func table() []setting {
 
 func nodeSettings() []setting {
 	return []setting{
-		{name: "id", defDoc: "host name", binding: bind(name(), func(c *Config) *string { return &c.ID }),
+		{name: "id", defDoc: "host name", binding: bind(name, func(c *Config) *string { return &c.ID }),
 			help: "name of the node, for people and for the API; stored in the data directory. Without it the stored id holds, and a start with another id fails"},
-		{name: "data-dir", def: "./sett-data", binding: bind(directory(), func(c *Config) *string { return &c.DataDir }),
+		{name: "data-dir", def: "./sett-data", binding: bind(directory, func(c *Config) *string { return &c.DataDir }),
 			help: "directory for all durable data, except a data store in badger.path; locked, one process at a time"},
-		{name: "http-addr", def: "127.0.0.1:8080", binding: bind(address(), func(c *Config) *string { return &c.HTTPAddr }),
+		{name: "http-addr", def: "127.0.0.1:8080", binding: bind(address, func(c *Config) *string { return &c.HTTPAddr }),
 			help: "where to listen for clients"},
-		{name: "http-advertise", defDoc: "from http-addr", binding: bind(peer(true), func(c *Config) *string { return &c.HTTPAdvertise }),
+		{name: "http-advertise", defDoc: "from http-addr", binding: bind(optional(peer), func(c *Config) *string { return &c.HTTPAdvertise }),
 			help: "http-addr as others reach it"},
-		{name: "probe-addr", defDoc: "none", binding: bind(optional(address()), func(c *Config) *string { return &c.ProbeAddr }),
+		{name: "probe-addr", defDoc: "none", binding: bind(optional(address), func(c *Config) *string { return &c.ProbeAddr }),
 			help: "where to serve only the probes and the metrics, in plain HTTP and without a token"},
-		{name: "etcd-addr", defDoc: "none", binding: bind(optional(address()), func(c *Config) *string { return &c.EtcdAddr }),
+		{name: "etcd-addr", defDoc: "none", binding: bind(optional(address), func(c *Config) *string { return &c.EtcdAddr }),
 			help: "where to listen for clients of etcd's API, such as 127.0.0.1:2379; TLS, tokens and limits are those of http-addr"},
-		{name: "etcd-advertise", defDoc: "from etcd-addr", binding: bind(peer(true), func(c *Config) *string { return &c.EtcdAdvertise }),
+		{name: "etcd-advertise", defDoc: "from etcd-addr", binding: bind(optional(peer), func(c *Config) *string { return &c.EtcdAdvertise }),
 			help: "etcd-addr as clients reach it; etcd's member list shows it", idle: withoutEtcd},
 		{name: "etcd-progress-interval", def: "5s", binding: bind(duration(10*time.Millisecond, 24*time.Hour), func(c *Config) *time.Duration { return &c.EtcdProgressInterval }),
 			help: "how often an idle watch of etcd's API reports its revision, if it has requested that", idle: withoutEtcd},
-		{name: "etcd-cert-login", def: "false", binding: bind(boolean(), func(c *Config) *bool { return &c.EtcdCertLogin }),
+		{name: "etcd-cert-login", def: "false", binding: bind(boolean, func(c *Config) *bool { return &c.EtcdCertLogin }),
 			help: "on etcd-addr, let a client without a token act as the token that the common name of its certificate names; needs tls-client-ca", idle: withoutEtcd},
-		{name: "raft-addr", def: "127.0.0.1:7000", binding: bind(address(), func(c *Config) *string { return &c.RaftAddr }),
+		{name: "raft-addr", def: "127.0.0.1:7000", binding: bind(address, func(c *Config) *string { return &c.RaftAddr }),
 			help: "where to listen for the other nodes: all traffic between nodes, except gossip"},
-		{name: "raft-advertise", defDoc: "from raft-addr", binding: bind(peer(true), func(c *Config) *string { return &c.RaftAdvertise }),
+		{name: "raft-advertise", defDoc: "from raft-addr", binding: bind(optional(peer), func(c *Config) *string { return &c.RaftAdvertise }),
 			help: "raft-addr as others reach it"},
-		{name: "gossip-addr", def: "127.0.0.1:7946", binding: bind(address(), func(c *Config) *string { return &c.GossipAddr }),
+		{name: "gossip-addr", def: "127.0.0.1:7946", binding: bind(address, func(c *Config) *string { return &c.GossipAddr }),
 			help: "where to listen for gossip, TCP and UDP, between nodes"},
-		{name: "gossip-advertise", defDoc: "from gossip-addr", binding: bind(peer(true), func(c *Config) *string { return &c.GossipAdvertise }),
+		{name: "gossip-advertise", defDoc: "from gossip-addr", binding: bind(optional(peer), func(c *Config) *string { return &c.GossipAdvertise }),
 			help: "gossip-addr as others reach it"},
 		{name: "bootstrap-expect", def: "0", binding: bind(orOff(integer(0, 99)), func(c *Config) *int { return &c.BootstrapExpect }),
 			help: "form a new cluster once this many servers see each other; 1 is alone, 0 never; ignored forever once the node holds Raft state"},
-		{name: "join", defDoc: "none", binding: bindList(peer(false), func(c *Config) *[]string { return &c.Join }),
+		{name: "join", defDoc: "none", binding: bindList(peer, func(c *Config) *[]string { return &c.Join }),
 			help: "gossip addresses to contact, retried forever"},
-		{name: "nonvoter", def: "false", binding: bind(boolean(), func(c *Config) *bool { return &c.Nonvoter }),
+		{name: "nonvoter", def: "false", binding: bind(boolean, func(c *Config) *bool { return &c.Nonvoter }),
 			help: "stay a read replica"},
-		{name: "cluster-name", def: "sett", binding: bind(name(), func(c *Config) *string { return &c.ClusterName }),
+		{name: "cluster-name", def: "sett", binding: bind(name, func(c *Config) *string { return &c.ClusterName }),
 			help: "label of the cluster's gossip; nodes with another name are rejected"},
-		{name: "cluster-secret", defDoc: "none", secret: true, binding: bindList(secret(), func(c *Config) *[][]byte { return &c.ClusterSecrets }),
+		{name: "cluster-secret", defDoc: "none", secret: true, binding: bindList(secret, func(c *Config) *[][]byte { return &c.ClusterSecrets }),
 			help: "secret that all nodes share, from `sett secret new`: it encrypts and authenticates everything between them; more than one for rotation, a node presents the first and accepts all"},
-		{name: "cluster-secret-file", defDoc: "none", binding: bind(path(), func(c *Config) *string { return &c.ClusterSecretFile }),
+		{name: "cluster-secret-file", defDoc: "none", binding: bind(path, func(c *Config) *string { return &c.ClusterSecretFile }),
 			help: "file with the cluster secrets, one a line, instead of cluster-secret"},
-		{name: "gossip-key", defDoc: "none", secret: true, binding: bindList(gossipKey(), func(c *Config) *[][]byte { return &c.gossipSecrets }),
+		{name: "gossip-key", defDoc: "none", secret: true, binding: bindList(gossipKey, func(c *Config) *[][]byte { return &c.gossipSecrets }),
 			help: "deprecated: use cluster-secret. Keys of 16, 24 or 32 bytes, which serve as the cluster secrets"},
-		{name: "insecure", def: "false", binding: bind(boolean(), func(c *Config) *bool { return &c.Insecure }),
+		{name: "insecure", def: "false", binding: bind(boolean, func(c *Config) *bool { return &c.Insecure }),
 			help: "let nodes talk in plain text over a network; otherwise a node that is open to other machines doesn't start without a cluster secret"},
-		{name: "tls-cert", defDoc: "none", binding: bind(path(), func(c *Config) *string { return &c.TLS.Cert }),
+		{name: "tls-cert", defDoc: "none", binding: bind(path, func(c *Config) *string { return &c.TLS.Cert }),
 			help: "file with this node's certificate for clients, in PEM, followed by any intermediate certificates; it and the next two are read again when they change, and on SIGHUP"},
-		{name: "tls-key", defDoc: "none", binding: bind(path(), func(c *Config) *string { return &c.TLS.Key }),
+		{name: "tls-key", defDoc: "none", binding: bind(path, func(c *Config) *string { return &c.TLS.Key }),
 			help: "file with the key of tls-cert, in PEM"},
-		{name: "tls-client-ca", defDoc: "none", binding: bind(path(), func(c *Config) *string { return &c.TLS.ClientCA }),
+		{name: "tls-client-ca", defDoc: "none", binding: bind(path, func(c *Config) *string { return &c.TLS.ClientCA }),
 			help: "file with the authorities, in PEM, one of which must have signed a client's certificate; without it clients need none", idle: withoutTLS},
-		{name: "tls-min-version", def: "1.3", binding: bind(tlsVersion(), func(c *Config) *uint16 { return &c.TLS.MinVersion }),
+		{name: "tls-min-version", def: "1.3", binding: bind(tlsVersion, func(c *Config) *uint16 { return &c.TLS.MinVersion }),
 			help: "oldest version of TLS for clients", idle: withoutTLS},
 		{name: "snapshot-interval", def: "30s", binding: bind(duration(time.Second, 24*time.Hour), func(c *Config) *time.Duration { return &c.SnapshotInterval }),
 			help: "how often to check whether a Raft snapshot is due"},
@@ -145,13 +142,13 @@ func nodeSettings() []setting {
 		{name: "max-connections", def: "16384", binding: bind(integer(1, math.MaxInt32), func(c *Config) *int { return &c.MaxConnections }),
 			help: "open connections of all clients to this node; beyond it a connection gets 429 and is closed; " +
 				"if it is not set, a starting node allows one for each 15 KiB of its memory, within its limit on open files"},
-		{name: "allowed-hosts", defDoc: "all", binding: bindList(host(), func(c *Config) *[]string { return &c.AllowedHosts }),
+		{name: "allowed-hosts", defDoc: "all", binding: bindList(host, func(c *Config) *[]string { return &c.AllowedHosts }),
 			help: "names and addresses, without port, for which this node serves clients; requests for other names are rejected, except probes"},
-		{name: "cors-origins", defDoc: "none", binding: bindList(origin(), func(c *Config) *[]string { return &c.CORSOrigins }),
+		{name: "cors-origins", defDoc: "none", binding: bindList(origin, func(c *Config) *[]string { return &c.CORSOrigins }),
 			help: "origins, such as https://app.example, whose pages may use the API from a browser"},
-		{name: "console", def: "true", binding: bind(boolean(), func(c *Config) *bool { return &c.Console }),
+		{name: "console", def: "true", binding: bind(boolean, func(c *Config) *bool { return &c.Console }),
 			help: "serve the web console at /console/ of http-addr; it can do only what the API allows its user"},
-		{name: "trusted-proxies", defDoc: "none", binding: bindList(network(), func(c *Config) *[]netip.Prefix { return &c.TrustedProxies }),
+		{name: "trusted-proxies", defDoc: "none", binding: bindList(network, func(c *Config) *[]netip.Prefix { return &c.TrustedProxies }),
 			help: "addresses and networks, such as 10.0.0.0/8, of the proxies whose X-Forwarded-For names the client for limits and the audit log"},
 		{name: "limit-requests", def: "0", defDoc: "none", binding: bind(perSecond(integer(0, math.MaxInt32)), func(c *Config) *int { return &c.LimitRequests }),
 			help: "requests a second that this node accepts from each token and each address; beyond it the response is 429. In all limits, an IPv6 /64 is one address"},
@@ -161,7 +158,7 @@ func nodeSettings() []setting {
 			help: "open watches of each token and each address on this node"},
 		{name: "limit-connections", def: "0", defDoc: "none", binding: bind(integer(0, math.MaxInt32), func(c *Config) *int { return &c.LimitConnections }),
 			help: "open connections of each address to this node; beyond it a connection gets 429 and is closed"},
-		{name: "audit-log", defDoc: "none", binding: bind(logPath(), func(c *Config) *string { return &c.AuditLog }),
+		{name: "audit-log", defDoc: "none", binding: bind(logPath, func(c *Config) *string { return &c.AuditLog }),
 			help: "file that gets a line of JSON for each write, each rejected request, each backup and each change of the cluster; - is standard output"},
 		{name: "audit-keys", def: AuditPlain, binding: bind(oneOf(AuditPlain, AuditHash), func(c *Config) *string { return &c.AuditKeys }),
 			help: "keys in the audit log: plain shows them, hash the SHA-256 of each key, prefix and cursor", idle: withoutAudit},
@@ -171,7 +168,7 @@ func nodeSettings() []setting {
 			help: "how long a server must be gone before the leader removes it from the cluster, if at least three live voters remain; 0 is never"},
 		{name: "scrub-interval", def: "24h", binding: bind(duration(time.Minute, 365*24*time.Hour), func(c *Config) *time.Duration { return &c.ScrubInterval }),
 			help: "longest time between two scrubs, in which a node compares all of its data with its checksums and its digest, at 4 MiB a second at most"},
-		{name: "backup-target", defDoc: "none", binding: bind(backupTarget(), func(c *Config) *string { return &c.BackupTarget }),
+		{name: "backup-target", defDoc: "none", binding: bind(backupTarget, func(c *Config) *string { return &c.BackupTarget }),
 			help: "where one node at a time keeps backups of the cluster: a directory that all nodes share, or `s3://BUCKET/PREFIX`; the same on all nodes, as are the next three"},
 		{name: "backup-interval", def: "24h", binding: bind(duration(time.Minute, 365*24*time.Hour), func(c *Config) *time.Duration { return &c.BackupInterval }),
 			help: "how often to make a backup", idle: withoutTarget},
@@ -181,9 +178,9 @@ func nodeSettings() []setting {
 			help: "how long older backups are kept as well", idle: withoutTarget},
 		{name: "slow-request", def: "1s", binding: bind(orOff(duration(0, 24*time.Hour)), func(c *Config) *time.Duration { return &c.SlowRequest }),
 			help: "log requests that take longer than this, with the time of each step, one a second at most; 0 logs none"},
-		{name: "debug-addr", defDoc: "none", binding: bind(loopback(), func(c *Config) *string { return &c.DebugAddr }),
+		{name: "debug-addr", defDoc: "none", binding: bind(optional(loopback), func(c *Config) *string { return &c.DebugAddr }),
 			help: "where to serve Go's profiles (/debug/pprof/) and variables (/debug/vars), for this machine only"},
-		{name: "log-level", def: "info", binding: bind(level(), func(c *Config) *slog.Level { return &c.LogLevel }),
+		{name: "log-level", def: "info", binding: bind(level, func(c *Config) *slog.Level { return &c.LogLevel }),
 			help: "lowest level that is logged"},
 		{name: "log-format", def: LogAuto, binding: bind(oneOf(LogAuto, LogText, LogJSON), func(c *Config) *string { return &c.LogFormat }),
 			help: "auto is text on a terminal, else json"},
@@ -196,13 +193,13 @@ func badgerSettings() []setting {
 	return []setting{
 		{name: "badger.enabled", def: "true", binding: bind(onlyTrue("Badger is the only storage engine; for a node without a disk, set badger.memory_mode"), func(c *Config) *bool { return &c.Badger.enabled }),
 			help: "must be true: Badger is the only storage engine"},
-		{name: "badger.single_bucket_mode", def: "true", binding: bind(boolean(), func(c *Config) *bool { return &c.Badger.singleBucket }),
-			help: "has no effect: " + oneDatabase, idle: func(*Config) string { return oneDatabase }},
-		{name: "badger.path", defDoc: "state in data-dir", binding: bind(directory(), func(c *Config) *string { return &c.Badger.Path }),
+		{name: "badger.single_bucket_mode", def: "true", binding: bind(boolean, func(c *Config) *bool { return &c.Badger.singleBucket }),
+			help: "has no effect: " + oneDatabase, idle: idleness{oneDatabase, always}},
+		{name: "badger.path", defDoc: "state in data-dir", binding: bind(directory, func(c *Config) *string { return &c.Badger.Path }),
 			help: "directory of the data store, one for each node; data-dir keeps the Raft log and the node's identity", idle: inMemory},
-		{name: "badger.sync_writes", def: "false", binding: bind(boolean(), func(c *Config) *bool { return &c.Badger.SyncWrites }),
+		{name: "badger.sync_writes", def: "false", binding: bind(boolean, func(c *Config) *bool { return &c.Badger.SyncWrites }),
 			help: "fsync each commit of the data store as well; acknowledged writes are on disk either way, in the Raft log", idle: inMemory},
-		{name: "badger.memory_mode", def: "false", binding: bind(boolean(), func(c *Config) *bool { return &c.Badger.MemoryMode }),
+		{name: "badger.memory_mode", def: "false", binding: bind(boolean, func(c *Config) *bool { return &c.Badger.MemoryMode }),
 			help: "keep data and Raft log in memory only (/dev/shm); a node that restarts gets its data from the others, and the cluster loses everything if a majority of the machines restarts"},
 		{name: "badger.mem_table_size", def: "8MiB", binding: bind(size[int64](minMemTableBytes, 128<<20), func(c *Config) *int64 { return &c.Badger.MemTableBytes }),
 			help: "size of a memtable and of a level 0 table; 128MiB at most"},
@@ -214,7 +211,7 @@ func badgerSettings() []setting {
 			help: "entries of a file of the data store's write-ahead log"},
 		{name: "badger.value_threshold", def: "1MiB", binding: bind(size[int64](1, 1<<20), func(c *Config) *int64 { return &c.Badger.ValueThreshold }),
 			help: "values of this size and more would leave the LSM tree; none may, so less than 264KiB is raised to it with a warning",
-			idle: func(*Config) string { return "values are stored in pieces that stay inside the LSM tree" }},
+			idle: idleness{"values are stored in pieces that stay inside the LSM tree", always}},
 		{name: "badger.num_level0_tables", def: "3", binding: bind(integer(1, 100), func(c *Config) *int { return &c.Badger.NumLevelZeroTables }),
 			help: "level 0 tables at which compaction starts"},
 		{name: "badger.num_level0_tables_stall", def: "8", binding: bind(integer(2, 200), func(c *Config) *int { return &c.Badger.NumLevelZeroTablesStall }),
@@ -226,12 +223,12 @@ func badgerSettings() []setting {
 		{name: "badger.index_cache_size", def: "0", binding: bind(size[int64](0, 1<<40), func(c *Config) *int64 { return &c.Badger.IndexCacheBytes }),
 			help: "limit of the memory for the tables' bloom filters, about 2 bytes a key; 0 is no limit; without its filter, a table is read for keys that it lacks"},
 		{name: "badger.encryption_key_file", defDoc: "none",
-			binding: bind(path(), func(c *Config) *string { return &c.Badger.EncryptionKeyFile }),
+			binding: bind(path, func(c *Config) *string { return &c.Badger.EncryptionKeyFile }),
 			help:    "file with the key that encrypts the data on disk: base64 of 16, 24 or 32 bytes; previous keys on further lines"},
-		{name: "badger.value_log_gc_enabled", def: "true", binding: bind(boolean(), func(c *Config) *bool { return &c.Badger.GCEnabled }),
+		{name: "badger.value_log_gc_enabled", def: "true", binding: bind(boolean, func(c *Config) *bool { return &c.Badger.GCEnabled }),
 			help: "reclaim the space of the data store's write-ahead log; without it the log grows forever"},
-		{name: "badger.value_log_gc_discard_ratio", def: "0.5", binding: bind(fraction(), func(c *Config) *float64 { return &c.Badger.GCDiscardRatio }),
-			help: "has no effect: " + wholeFiles, idle: func(*Config) string { return wholeFiles }},
+		{name: "badger.value_log_gc_discard_ratio", def: "0.5", binding: bind(fraction, func(c *Config) *float64 { return &c.Badger.GCDiscardRatio }),
+			help: "has no effect: " + wholeFiles, idle: idleness{wholeFiles, always}},
 		{name: "badger.value_log_gc_interval_in_seconds", def: "60",
 			binding: bind(seconds(duration(time.Second, 24*time.Hour)), func(c *Config) *time.Duration { return &c.Badger.GCInterval }),
 			help:    "how often to run garbage collection", idle: withoutGC},
@@ -240,30 +237,19 @@ func badgerSettings() []setting {
 
 const oneDatabase = "all keys are in one database, and a bucket is a prefix of keys"
 
-// The reasons why settings have no effect.
+// idleness is a condition under which a setting has no effect beside the others.
+type idleness struct {
+	reason string
+	holds  func(*Config) bool
+}
+
 var (
-	inMemory      = idleIf("badger.memory_mode is true", func(c *Config) bool { return c.Badger.MemoryMode })
-	withoutGC     = idleIf("badger.value_log_gc_enabled is false", func(c *Config) bool { return !c.Badger.GCEnabled })
-	withoutTLS    = idleIf("tls-cert is not set", func(c *Config) bool { return c.TLS.Cert == "" })
-	withoutEtcd   = idleIf("etcd-addr is not set", func(c *Config) bool { return c.EtcdAddr == "" })
-	withoutAudit  = idleIf("audit-log is not set", func(c *Config) bool { return c.AuditLog == "" })
-	withoutTarget = idleIf("backup-target is not set", func(c *Config) bool { return c.BackupTarget == "" })
+	inMemory      = idleness{"badger.memory_mode is true", func(c *Config) bool { return c.Badger.MemoryMode }}
+	withoutGC     = idleness{"badger.value_log_gc_enabled is false", func(c *Config) bool { return !c.Badger.GCEnabled }}
+	withoutTLS    = idleness{"tls-cert is not set", func(c *Config) bool { return c.TLS.Cert == "" }}
+	withoutEtcd   = idleness{"etcd-addr is not set", func(c *Config) bool { return c.EtcdAddr == "" }}
+	withoutAudit  = idleness{"audit-log is not set", func(c *Config) bool { return c.AuditLog == "" }}
+	withoutTarget = idleness{"backup-target is not set", func(c *Config) bool { return c.BackupTarget == "" }}
 )
 
-func idleIf(reason string, holds func(*Config) bool) func(*Config) string {
-	return func(c *Config) string {
-		if holds(c) {
-			return reason
-		}
-		return ""
-	}
-}
-
-// defaultID returns the host name. It is an error if that is no valid name.
-func defaultID() (string, error) {
-	host, err := os.Hostname()
-	if err != nil {
-		return "", err
-	}
-	return name().parse(host)
-}
+func always(*Config) bool { return true }

@@ -2,13 +2,11 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/contexts"
 	"github.com/settkv/sett/kv"
 )
@@ -60,7 +58,7 @@ func (a *app) contextCommand() *cobra.Command {
 // changeContexts changes the file of contexts, and then prints a sentence.
 func (a *app) changeContexts(done string, change func(*contexts.File) error) error {
 	if err := contexts.Update(contexts.Path(a.getenv), change); err != nil {
-		return withContextAdvice(err)
+		return err
 	}
 	return a.printf("%s\n", done)
 }
@@ -163,31 +161,9 @@ func (a *app) contextListCommand() *cobra.Command {
 	return cmd
 }
 
-// chooseContext calls contexts.Choose with the values of --context and --endpoints, and words its errors.
+// chooseContext calls contexts.Choose with the values of --context and --endpoints.
 func (a *app) chooseContext(flagName string, flagEndpoints []string) (string, contexts.Profile, error) {
-	name, t, err := contexts.Choose(contexts.Path(a.getenv), contexts.Request{
+	return contexts.Choose(contexts.Path(a.getenv), contexts.Request{
 		Name: flagName, Endpoints: flagEndpoints, EnvironName: a.getenv("SETT_CONTEXT"), Environ: a.environProfile(),
 	})
-	const conflict = "%s has an endpoint that is not in the context %q of %s; leave one of the two out"
-	switch {
-	case errors.Is(err, contexts.ErrNoEndpoints):
-		err = usagef("the context %q has no endpoints; add them with sett context set", name)
-	case errors.Is(err, contexts.ErrConflict) && flagName != "":
-		err = usagef(conflict, "--endpoints", name, "--context")
-	case errors.Is(err, contexts.ErrConflict):
-		err = usagef(conflict, "SETT_ENDPOINTS", name, "SETT_CONTEXT")
-	}
-	return name, t, withContextAdvice(err)
-}
-
-// withContextAdvice turns an error about an unknown context into a usage error with advice. Other errors stay.
-func withContextAdvice(err error) error {
-	e, ok := errors.AsType[*contexts.UnknownError](err)
-	switch {
-	case !ok:
-		return err
-	case len(e.Known) == 0:
-		return usagef("%w; create it with sett context set", e)
-	}
-	return usagef("%w%s; the contexts are %s", e, advice.DidYouMean(advice.Closest(e.Name, e.Known)), strings.Join(e.Known, ", "))
 }

@@ -2,13 +2,8 @@ package contexts
 
 import (
 	"cmp"
-	"errors"
-)
 
-// The errors of [Choose] about the chosen context.
-var (
-	ErrNoEndpoints = errors.New("the context has no endpoints")
-	ErrConflict    = errors.New("an endpoint is not in the context")
+	"github.com/settkv/sett/kv"
 )
 
 // Request holds what the user has said about the cluster of a command. Any field may be empty.
@@ -25,7 +20,7 @@ type Request struct {
 // that context and the environment. The caller puts the values of the command line on top. A context that the command
 // line names ranks above the environment, and the environment above any other context.
 //
-// The name is also set with [ErrNoEndpoints] and [ErrConflict]. A name without a context gives an [*UnknownError].
+// A context that is unknown, has no endpoints or conflicts with the given ones gives kv.ErrInvalidArgument.
 func Choose(path string, r Request) (name string, p Profile, err error) {
 	name, stored, err := r.lookUp(path)
 	switch {
@@ -58,16 +53,24 @@ func (r Request) lookUp(path string) (name string, p Profile, err error) {
 	if name = cmp.Or(name, f.Current); name == "" {
 		return "", p, nil
 	}
+	const conflict = "%s has an endpoint that is not in the context %q of %s; leave one of the two out"
 	p, err = f.find(name)
 	switch {
 	case err != nil:
 		return "", p, err
 	case len(p.Endpoints) == 0:
-		return name, p, ErrNoEndpoints
+		return name, p, invalid("the context %q has no endpoints; add them with sett context set", name)
 	case len(endpoints) == 0 || p.covers(endpoints):
 		return name, p, nil
-	case r.Name == "" && len(r.Endpoints) > 0:
-		return "", Profile{}, nil
+	case r.Name != "":
+		return name, p, invalid(conflict, "--endpoints", name, "--context")
+	case len(r.Endpoints) == 0:
+		return name, p, invalid(conflict, "SETT_ENDPOINTS", name, "SETT_CONTEXT")
 	}
-	return name, p, ErrConflict
+	return "", Profile{}, nil
+}
+
+// invalid returns an error in what the user has asked for.
+func invalid(format string, args ...any) error {
+	return kv.Errorf(kv.CodeInvalidArgument, format, args...)
 }

@@ -13,11 +13,13 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 
 	"github.com/gofrs/flock"
 
 	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/advice"
 )
 
 // File is the content of the user's file of named contexts.
@@ -103,7 +105,7 @@ func Update(path string, change func(*File) error) error {
 // Names returns the names of the contexts in order.
 func (f *File) Names() []string { return slices.Sorted(maps.Keys(f.Contexts)) }
 
-// Use makes a context the current one, or returns an [*UnknownError].
+// Use makes a context the current one. An unknown name gives kv.ErrInvalidArgument.
 func (f *File) Use(name string) error {
 	if _, err := f.find(name); err != nil {
 		return err
@@ -112,7 +114,7 @@ func (f *File) Use(name string) error {
 	return nil
 }
 
-// Delete deletes a context, or returns an [*UnknownError]. If it was the current one, none is current afterwards.
+// Delete deletes a context, or fails as Use does. If it was the current one, none is current afterwards.
 func (f *File) Delete(name string) error {
 	if _, err := f.find(name); err != nil {
 		return err
@@ -126,16 +128,13 @@ func (f *File) Delete(name string) error {
 
 func (f *File) find(name string) (Profile, error) {
 	p, ok := f.Contexts[name]
-	if !ok {
-		return p, &UnknownError{Name: name, Known: f.Names()}
+	switch known := f.Names(); {
+	case ok:
+		return p, nil
+	case len(known) == 0:
+		return p, invalid("there is no context %q; create it with sett context set", name)
+	default:
+		hint := advice.DidYouMean(advice.Closest(name, known))
+		return p, invalid("there is no context %q%s; the contexts are %s", name, hint, strings.Join(known, ", "))
 	}
-	return p, nil
 }
-
-// UnknownError reports that no context has a name.
-type UnknownError struct {
-	Name  string
-	Known []string // the names of all contexts
-}
-
-func (e *UnknownError) Error() string { return fmt.Sprintf("there is no context %q", e.Name) }

@@ -3,8 +3,6 @@ package main
 import (
 	"fmt"
 	"os"
-	"os/signal"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -48,10 +46,6 @@ stays, and the same command brings the cluster back with it.`,
 			return fmt.Errorf("find this program: %w", err)
 		}
 		o.Program, o.Environ, o.Out = program, a.environ, a.out
-		signals := make(chan os.Signal, 2)
-		signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
-		defer signal.Stop(signals)
-		o.Signals = signals
 		ctx, cancel := daemon.WhileTerminal(cmd.Context())
 		defer cancel()
 		return devcluster.Run(ctx, o)

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -31,11 +32,9 @@ type Options struct {
 	Program    string // the path of sett
 	Environ    []string
 	Out        io.Writer
-	Signals    <-chan os.Signal // the first stops the nodes, the second kills them
 }
 
 const (
-	// pollInterval is the interval at which sett dev polls the nodes.
 	pollInterval = 200 * time.Millisecond
 	// reportAfter is the time without progress after which sett dev prints why nodes are not ready.
 	reportAfter = 10 * time.Second
@@ -46,27 +45,27 @@ const (
 // cluster is a running cluster of processes. Only one goroutine may use it.
 type cluster struct {
 	out     io.Writer
-	signals <-chan os.Signal
-	procs   []*process
-	exits   chan *process // receives each process once, after it has ended
-	running int
+	signals <-chan os.Signal // the first stops the nodes, the second kills them
+	procs   []*process       // those that have not been received from exits
+	exits   chan *process    // receives each process once, after it has ended
 }
 
-// process is one node's process.
 type process struct {
 	node
 	cmd    *exec.Cmd
 	client *client.Client
 	log    string
 	err    error // the result of cmd.Wait
-	ended  bool
-	up     bool // it has responded to a request
+	up     bool  // it has responded to a request
 	ready  bool
 	why    string // why it is not ready
 }
 
 // Run runs a cluster until a signal arrives or ctx ends. Options that do not fit Dir give kv.ErrInvalidArgument.
 func Run(ctx context.Context, o Options) (err error) {
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
+	defer signal.Stop(signals)
 	// The nodes must die with this process. Linux kills a child when the thread that started it
 	// ends, so this goroutine must keep its thread.
 	runtime.LockOSThread()
@@ -96,15 +95,14 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	fmt.Fprintf(o.Out, "Starting a cluster of %s in %s (%s)\n", countNodes(len(plan.Nodes)), dir, kept)
 
-	c := &cluster{out: o.Out, signals: o.Signals, exits: make(chan *process, len(plan.Nodes))}
+	c := &cluster{out: o.Out, signals: signals, exits: make(chan *process, len(plan.Nodes))}
 	defer func() { err = cmp.Or(err, c.stop()) }()
 	for _, n := range plan.Nodes {
 		if err := c.start(n, plan, dir, o); err != nil {
 			return err
 		}
 	}
-	formed, err := c.form(ctx)
-	if err != nil || !formed {
+	if formed, err := c.form(ctx); err != nil || !formed {
 		return err
 	}
 	c.welcome()
@@ -149,7 +147,6 @@ func (c *cluster) start(n node, plan clusterPlan, dir string, o Options) error {
 		return fmt.Errorf("start %s: %w", n.ID, err)
 	}
 	c.procs = append(c.procs, p)
-	c.running++
 	fmt.Fprintf(c.out, "  %s  starting as process %d, log in %s\n", n.ID, p.cmd.Process.Pid, p.log)
 	go func() {
 		p.err = p.cmd.Wait()
@@ -161,8 +158,7 @@ func (c *cluster) start(n node, plan clusterPlan, dir string, o Options) error {
 // form waits until every node is ready. It returns false if a signal arrives or ctx ends first.
 func (c *cluster) form(ctx context.Context) (bool, error) {
 	fmt.Fprintln(c.out, "Waiting for the nodes to find each other and to elect a leader")
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
+	tick := time.Tick(pollInterval)
 	reported := time.Now()
 	for {
 		select {
@@ -173,7 +169,7 @@ func (c *cluster) form(ctx context.Context) (bool, error) {
 		case p := <-c.exits:
 			c.ended(p)
 			return false, fmt.Errorf("%s stopped while starting (%s)", p.ID, p.end())
-		case <-tick.C:
+		case <-tick:
 		}
 		progress, all := c.poll(ctx)
 		if all {
@@ -217,9 +213,6 @@ func (c *cluster) poll(ctx context.Context) (progress, all bool) {
 // leader returns the id of the leader, or "" if no running node knows it.
 func (c *cluster) leader(ctx context.Context) string {
 	for _, p := range c.procs {
-		if p.ended {
-			continue
-		}
 		if s, err := p.client.Status(ctx); err == nil && s.Leader != "" {
 			return s.Leader
 		}
@@ -259,9 +252,8 @@ Ctrl-C stops all of it.
 // watch prints changes of the leader and nodes that stop. It returns at a signal, or with an
 // error if no node is left.
 func (c *cluster) watch(ctx context.Context) error {
-	tick := time.NewTicker(5 * pollInterval)
-	defer tick.Stop()
-	leader := c.leader(ctx)
+	tick := time.Tick(5 * pollInterval)
+	leader, started := c.leader(ctx), len(c.procs)
 	for {
 		select {
 		case <-ctx.Done():
@@ -270,11 +262,11 @@ func (c *cluster) watch(ctx context.Context) error {
 			return nil
 		case p := <-c.exits:
 			c.ended(p)
-			fmt.Fprintf(c.out, "%s stopped (%s); %d of %d nodes left\n", p.ID, p.end(), c.running, len(c.procs))
-			if c.running == 0 {
+			fmt.Fprintf(c.out, "%s stopped (%s); %d of %d nodes left\n", p.ID, p.end(), len(c.procs), started)
+			if len(c.procs) == 0 {
 				return errors.New("no node is left; see their logs")
 			}
-		case <-tick.C:
+		case <-tick:
 			if now := c.leader(ctx); now != "" && now != leader {
 				leader = now
 				fmt.Fprintf(c.out, "Leader is %s\n", leader)
@@ -285,21 +277,20 @@ func (c *cluster) watch(ctx context.Context) error {
 
 func (c *cluster) ended(p *process) {
 	p.client.Close()
-	p.ended = true
-	c.running--
+	c.procs = slices.DeleteFunc(c.procs, func(other *process) bool { return other == p })
 }
 
 // stop sends SIGTERM to every running node and waits for them. It kills those that still run
 // after stopTimeout, or at once if another signal arrives.
 func (c *cluster) stop() error {
-	if c.running == 0 {
+	if len(c.procs) == 0 {
 		return nil
 	}
-	fmt.Fprintf(c.out, "\nStopping %s\n", countNodes(c.running))
+	fmt.Fprintf(c.out, "\nStopping %s\n", countNodes(len(c.procs)))
 	c.signal(syscall.SIGTERM)
 	timeout := time.After(stopTimeout)
 	var failed error
-	for c.running > 0 {
+	for len(c.procs) > 0 {
 		select {
 		case p := <-c.exits:
 			c.ended(p)
@@ -319,10 +310,8 @@ func (c *cluster) stop() error {
 
 func (c *cluster) signal(s os.Signal) {
 	for _, p := range c.procs {
-		if !p.ended {
-			// An error means that the process has just ended. It arrives on c.exits.
-			_ = p.cmd.Process.Signal(s)
-		}
+		// An error means that the process has just ended. It arrives on c.exits.
+		_ = p.cmd.Process.Signal(s)
 	}
 }
 
@@ -336,14 +325,10 @@ func (p *process) terminated() bool {
 // end describes how the process ended. If no signal killed it, the text includes the last line of
 // its log.
 func (p *process) end() string {
-	if exit, ok := errors.AsType[*exec.ExitError](p.err); ok && exit.ExitCode() < 0 {
-		return exit.Error() + ", log in " + p.log
+	if p.cmd.ProcessState.ExitCode() < 0 {
+		return fmt.Sprintf("%v, log in %s", p.err, p.log)
 	}
-	how := "exit status 0"
-	if p.err != nil {
-		how = p.err.Error()
-	}
-	return how + ", " + lastLine(p.log) + ", log in " + p.log
+	return fmt.Sprintf("%v, %s, log in %s", p.cmd.ProcessState, lastLine(p.log), p.log)
 }
 
 // lastLine returns the last line of a log, which probably has the reason why the process ended.

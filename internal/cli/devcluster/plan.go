@@ -30,14 +30,12 @@ type clusterPlan struct {
 	Nodes  []node `json:"nodes"`
 }
 
-// planName is the file that holds the plan.
-const planName = "dev.json"
-
-// lockName is the lock file. It is the first file in the directory, and sett dev holds its lock
-// while the cluster runs.
-const lockName = "dev.lock"
-
-const planFormat = 1
+const (
+	planName   = "dev.json"
+	planFormat = 1
+	// lockName is the first file in the directory. sett dev holds its lock while the cluster runs.
+	lockName = "dev.lock"
+)
 
 // node is one node. Its addresses are host:port on loopback.
 type node struct {

@@ -152,20 +152,13 @@ func openNode(ctx context.Context, cfg config.Config, o node.Options) (*node.Nod
 		n   *node.Node
 		err error
 	}
-	opened := make(chan result, 1)
+	opened := make(chan result, 2) // the first result counts
 	go func() {
 		n, err := node.Open(ctx, cfg, o)
 		opened <- result{n, err}
 	}()
-	select {
-	case r := <-opened:
-		return r.n, r.err
-	case <-ctx.Done():
-	}
-	select {
-	case r := <-opened:
-		return r.n, r.err
-	case <-time.After(startGrace):
-		return nil, ctx.Err()
-	}
+	giveUp := func() { opened <- result{err: ctx.Err()} }
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(startGrace, giveUp) })()
+	r := <-opened
+	return r.n, r.err
 }

@@ -175,21 +175,16 @@ func (s *Scaler) up(ctx context.Context) (bool, error) {
 	for _, m := range v.Best.Cluster.Members {
 		s.joined[m.ID] = true
 	}
-	var missing []string
+	done := true
 	for n := range s.Count {
 		if id := s.id(n); !s.joined[id] {
-			missing = append(missing, id)
+			done = false
+			if failed := s.add(ctx, at, id); failed != nil {
+				err = cmp.Or(err, fmt.Errorf("add %s: %w", id, failed))
+			}
 		}
 	}
-	if missing == nil {
-		return true, nil
-	}
-	for _, id := range missing {
-		if failed := s.add(ctx, at, id); failed != nil {
-			err = cmp.Or(err, fmt.Errorf("add %s: %w", id, failed))
-		}
-	}
-	return false, err
+	return done, err
 }
 
 // add adds a node at the address that it advertises: one of its IP addresses, or its name. The leader checks who responds there.

@@ -45,18 +45,17 @@ func (c *Surveyor) surveyOnce(ctx context.Context) View {
 // sent its status.
 func (c *Surveyor) Survey(ctx context.Context) (View, error) {
 	s := c.surveyOnce(ctx)
-	if s.Best != nil {
-		return s, nil
-	}
-	if !slices.ContainsFunc(s.reports, func(r client.EndpointReport) bool { return r.Node != "" && r.NotReady != nil }) {
+	saysWhy := func(r client.EndpointReport) bool { return r.Node != "" && r.NotReady != nil }
+	if s.Best == nil && !slices.ContainsFunc(s.reports, saysWhy) {
 		if _, err := c.Client.Cluster(ctx); err != nil {
 			return s, err
 		}
-		if s = c.surveyOnce(ctx); s.Best != nil {
-			return s, nil
-		}
+		s = c.surveyOnce(ctx)
 	}
-	return s, s.failure()
+	if s.Best == nil {
+		return s, s.failure()
+	}
+	return s, nil
 }
 
 // failure returns the reason why no endpoint describes a cluster. It prefers the reasons of nodes to errors of the network.

@@ -21,9 +21,9 @@ import (
 
 // The keys of the index begin with one of these bytes and end with the user's key.
 const (
-	spaceBackup = 'b' // value: mod_revision, and the item's hash
-	spacePut    = 'p' // the backup's key must be put; value: mod_revision
-	spaceDelete = 'd' // the live key must be deleted
+	spaceBackup = "b" // value: mod_revision, and the item's hash
+	spacePut    = "p" // the backup's key must be put; value: mod_revision
+	spaceDelete = "d" // the live key must be deleted
 )
 
 // Index holds the keys of a backup that lie in a range.
@@ -67,7 +67,7 @@ func Open(b kv.Backup, r kv.Range, now time.Time) (_ *Index, err error) {
 		if !e.Deleted && !expired && !e.Item.IsClaim() {
 			value = append(revision(&e.Item), hash(&e.Item)...)
 		}
-		if err := x.write(spaceBackup, e.Item.Key, value); err != nil {
+		if err := x.keys.Set(spaceBackup+e.Item.Key, value); err != nil {
 			return nil, err
 		}
 	}
@@ -88,11 +88,6 @@ func hash(it *kv.Item) []byte {
 	return h.Sum(nil)
 }
 
-// write sets a key of the index, or deletes it if value is nil.
-func (x *Index) write(space byte, key string, value []byte) error {
-	return x.keys.Set(string(space)+key, value)
-}
-
 // Close removes the index.
 func (x *Index) Close() error { return x.keys.Close() }
 
@@ -104,7 +99,7 @@ func (x *Index) Compare(live func() (*kv.Item, error), found func(key string, ki
 		return err
 	}
 	defer r.Close()
-	it := r.Scan(engine.ScanOptions{Start: []byte{spaceBackup}, End: []byte{spaceBackup + 1}})
+	it := r.Scan(engine.ScanOptions{Start: []byte(spaceBackup), End: []byte{spaceBackup[0] + 1}})
 	defer it.Close()
 	cur, err := live()
 	if err != nil {
@@ -123,12 +118,12 @@ func (x *Index) Compare(live func() (*kv.Item, error), found func(key string, ki
 		switch {
 		case order >= 0 && cur.IsClaim():
 		case order > 0:
-			key, kind, err = cur.Key, Deleted, x.write(spaceDelete, cur.Key, []byte{})
+			key, kind, err = cur.Key, Deleted, x.keys.Set(spaceDelete+cur.Key, []byte{})
 		case order < 0:
 			key, kind = string(it.Key()[1:]), Added
-			err = x.write(spacePut, key, bytes.Clone(it.Value()[:8]))
+			err = x.keys.Set(spacePut+key, bytes.Clone(it.Value()[:8]))
 		case !bytes.Equal(it.Value()[8:], hash(cur)):
-			key, kind, err = cur.Key, Changed, x.write(spacePut, cur.Key, bytes.Clone(it.Value()[:8]))
+			key, kind, err = cur.Key, Changed, x.keys.Set(spacePut+cur.Key, bytes.Clone(it.Value()[:8]))
 		}
 		if err != nil {
 			return err
@@ -170,7 +165,7 @@ func (x *Index) changes(ctx context.Context, b kv.Backup, yield func(Change) boo
 		return err
 	}
 	defer r.Close()
-	it := r.Scan(engine.ScanOptions{Start: []byte{spaceDelete}, End: []byte{spaceDelete + 1}, KeysOnly: true})
+	it := r.Scan(engine.ScanOptions{Start: []byte(spaceDelete), End: []byte{spaceDelete[0] + 1}, KeysOnly: true})
 	defer it.Close()
 	for it.Next() {
 		if !yield(Change{Item: kv.Item{Key: string(it.Key()[1:])}, Delete: true}) {
@@ -189,7 +184,7 @@ func (x *Index) changes(ctx context.Context, b kv.Backup, yield func(Change) boo
 			continue
 		}
 		// An incremental backup may have changed the key again.
-		rev, found, err := r.Get(append([]byte{spacePut}, e.Item.Key...))
+		rev, found, err := r.Get([]byte(spacePut + e.Item.Key))
 		if err != nil {
 			return err
 		}

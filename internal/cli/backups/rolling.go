@@ -1,7 +1,6 @@
 package backups
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -97,15 +96,9 @@ func (r *Rolling) members(ctx context.Context) ([]survey.Node, error) {
 			return nil, fmt.Errorf("%w; sett snapshot save needs only a quorum", err)
 		}
 	}
-	slices.SortStableFunc(nodes, func(a, b survey.Node) int { return cmp.Compare(leads(a), leads(b)) })
+	rank := map[string]int{kv.RoleLeader: 1}
+	slices.SortStableFunc(nodes, func(a, b survey.Node) int { return rank[a.Role] - rank[b.Role] })
 	return nodes, nil
-}
-
-func leads(n survey.Node) int {
-	if n.Role == kv.RoleLeader {
-		return 1
-	}
-	return 0
 }
 
 // save writes and verifies the backup of one node.

@@ -30,14 +30,15 @@ func Make(dir string, hosts []string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	ca, err := loadAuthority(dir)
+	caFile, caKeyFile := filepath.Join(dir, "ca.pem"), filepath.Join(dir, "ca-key.pem")
+	ca, err := input.KeyPair(caFile, caKeyFile)
 	if errors.Is(err, os.ErrNotExist) {
 		err = writeCertificate(dir, "ca", &x509.Certificate{
 			Subject: pkix.Name{CommonName: "Sett development authority"}, NotAfter: time.Now().Add(authorityLife),
 			IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 		}, nil)
 		if err == nil {
-			ca, err = loadAuthority(dir)
+			ca, err = input.KeyPair(caFile, caKeyFile)
 		}
 	}
 	if err != nil {
@@ -54,18 +55,13 @@ func Make(dir string, hosts []string) error {
 			server.DNSNames = append(server.DNSNames, h)
 		}
 	}
-	if err := writeCertificate(dir, "server", server, ca); err != nil {
+	if err := writeCertificate(dir, "server", server, &ca); err != nil {
 		return err
 	}
 	return writeCertificate(dir, "client", &x509.Certificate{
 		Subject: pkix.Name{CommonName: "client"}, NotAfter: time.Now().Add(certificateLife),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	}, ca)
-}
-
-func loadAuthority(dir string) (*tls.Certificate, error) {
-	ca, err := input.KeyPair(filepath.Join(dir, "ca.pem"), filepath.Join(dir, "ca-key.pem"))
-	return &ca, err
+	}, &ca)
 }
 
 // writeCertificate completes and signs a certificate, and writes it and its new key to dir. Without ca it signs itself.

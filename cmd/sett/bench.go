@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"os/signal"
 	"strconv"
@@ -31,7 +30,6 @@ const (
 	maxBenchFlightBytes = 1 << 30
 )
 
-// benchFlags holds the flags of sett bench.
 type benchFlags struct {
 	api, mix, valueSize, duration, consistency, prefix, user string
 	clients, keys, rate                                      int
@@ -164,13 +162,13 @@ func runBench(ctx context.Context, conn *connection, t bench.Target, l bench.Loa
 	if err := bench.Clean(context.WithoutCancel(ctx), t, l, 1); err != nil {
 		return fmt.Errorf("check that the keys can be deleted afterwards: %w", err)
 	}
-	line := statusLine{conn.app.err}
-	line.show(fmt.Sprintf("creating %d keys", l.Keys))
+	show := conn.app.showStatus
+	show(fmt.Sprintf("creating %d keys", l.Keys))
 	sent, err := bench.Fill(ctx, t, l)
 	defer func() {
-		line.show("deleting the keys")
+		show("deleting the keys")
 		cleanErr := bench.Clean(context.WithoutCancel(ctx), t, l, sent)
-		line.show("")
+		show("")
 		if cleanErr != nil {
 			err = errors.Join(err, fmt.Errorf("keys with the prefix %q may be left, because their delete failed: %s", l.Prefix, advice.Line(cleanErr)))
 		}
@@ -181,12 +179,18 @@ func runBench(ctx context.Context, conn *connection, t bench.Target, l bench.Loa
 	if err != nil {
 		return fmt.Errorf("create the keys: %w", err)
 	}
-	l.Progress = line.benchProgress(l.Duration)
+	var last bench.Progress
+	l.Progress = func(p bench.Progress) {
+		perSecond := float64(p.Count-last.Count) / max(p.Elapsed-last.Elapsed, 1).Seconds()
+		elapsed := p.Elapsed.Round(time.Second)
+		show(fmt.Sprintf("%v of %v, %.0f ops/s, %d errors", elapsed, l.Duration, perSecond, p.Errors))
+		last = p
+	}
 	r, err := bench.Run(ctx, t, l)
 	if err != nil {
 		return err
 	}
-	line.show("")
+	show("")
 	if err := printBench(conn, t, l, r); err != nil {
 		return err
 	}
@@ -202,22 +206,10 @@ func runBench(ctx context.Context, conn *connection, t bench.Target, l bench.Loa
 	return nil
 }
 
-// statusLine is a line of text that replaces itself, if w is a terminal.
-type statusLine struct{ w io.Writer }
-
-func (s statusLine) show(text string) {
-	if isTerminal(s.w) {
-		fmt.Fprint(s.w, "\r\x1b[K"+text)
-	}
-}
-
-// benchProgress returns a function that shows the throughput since its last call.
-func (s statusLine) benchProgress(total time.Duration) func(bench.Progress) {
-	var last bench.Progress
-	return func(p bench.Progress) {
-		perSecond := float64(p.Count-last.Count) / max(p.Elapsed-last.Elapsed, 1).Seconds()
-		s.show(fmt.Sprintf("%v of %v, %.0f ops/s, %d errors", p.Elapsed.Round(time.Second), total, perSecond, p.Errors))
-		last = p
+// showStatus writes a line that replaces the last one, if standard error is a terminal.
+func (a *app) showStatus(text string) {
+	if isTerminal(a.err) {
+		fmt.Fprint(a.err, "\r\x1b[K"+text)
 	}
 }
 

@@ -98,10 +98,7 @@ func (c *connection) dial(endpoints ...string) (cl *client.Client, err error) {
 		endpoints = c.endpoints
 	}
 	cl, err = client.New(client.Config{Endpoints: endpoints, Timeout: c.limit, Token: c.token, TLS: c.trust})
-	if err != nil {
-		return nil, asUsage(err)
-	}
-	return cl, nil
+	return cl, asUsage(err)
 }
 
 // surveyor returns a surveyor of the endpoints of cl, which is a result of dial.
@@ -179,7 +176,6 @@ func endpointList(text string) []string {
 	return strings.FieldsFunc(input.Secret(text), func(r rune) bool { return r == ',' || r == '"' || unicode.IsSpace(r) })
 }
 
-// environProfile returns the profile in the environment.
 func (a *app) environProfile() contexts.Profile {
 	get := a.getenv
 	return contexts.Profile{

@@ -13,6 +13,7 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/kv"
 )
 
 func (a *app) exportCommand() *cobra.Command {
@@ -28,7 +29,8 @@ FILE appears once it is complete and on disk. Standard output is complete if the
 code is 0. The last line marks a complete export, and sett import checks it.`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	reading := readFlags(cmd)
+	var reading kv.ReadOptions
+	readFlags(cmd, &reading)
 	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "only keys with this prefix")
 	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		var res client.ExportResult
@@ -37,7 +39,7 @@ code is 0. The last line marks a complete export, and sett import checks it.`,
 			defer done()
 			buf := bufio.NewWriterSize(io.MultiWriter(w, bar), 256<<10)
 			var err error
-			if res, err = cl.Export(ctx, buf, prefix, *reading); err != nil {
+			if res, err = cl.Export(ctx, buf, prefix, reading); err != nil {
 				return err
 			}
 			if res.Count == 0 {

@@ -62,7 +62,6 @@ func (k *onceKey) Set(v string) error {
 	return nil
 }
 
-// positiveDuration parses text, the value of a flag.
 func positiveDuration(flag, text string) (time.Duration, error) {
 	d, err := config.ParseDuration(text)
 	if err == nil && d == 0 {

@@ -25,29 +25,29 @@ one revision. --output raw prints only the values, and --output json a line for 
 		Args: cobra.MaximumNArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
-	o := readFlags(cmd)
-	limit := limitFlag(cmd, "with --prefix: print at most this many keys (default all)")
+	var o client.ListOptions
+	readFlags(cmd, &o.ReadOptions)
+	limitFlag(cmd, &o.Limit, "with --prefix: print at most this many keys (default all)")
 	prefix := addPrefixFlag(cmd, "print all keys with this prefix")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		switch {
 		case prefix.given:
 			return conn.stream(func(ctx context.Context, cl *client.Client) error {
-				keys := listing{prefix.value, client.ListOptions{ReadOptions: *o}, *limit}
-				return conn.list(ctx, cl, keys, conn.printValues)
+				return conn.list(ctx, cl, prefix.value, o, conn.printValues)
 			})
-		case len(args) == 0 || *limit != 0:
+		case len(args) == 0 || o.Limit != 0:
 			return usagef("get takes a KEY or --prefix PREFIX; --limit needs --prefix")
 		}
 		err := conn.do(func(ctx context.Context, cl *client.Client) error {
 			if conn.output == outputDefault || conn.output == outputRaw {
-				item, _, err := cl.Get(ctx, args[0], *o)
+				item, _, err := cl.Get(ctx, args[0], o.ReadOptions)
 				if err != nil {
 					return err
 				}
 				return a.write(item.Value)
 			}
 			// The response with the bare value does not tell whether a content type was stored with it.
-			r, err := cl.View(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpGet, Key: args[0]}}}, *o)
+			r, err := cl.View(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpGet, Key: args[0]}}}, o.ReadOptions)
 			if err != nil {
 				return err
 			}
@@ -61,7 +61,6 @@ one revision. --output raw prints only the values, and --output json a line for 
 	return cmd
 }
 
-// printValues prints keys with their values.
 func (c *connection) printValues(entries []kv.ScanEntry) error {
 	if c.output == outputJSON || c.output == outputTable {
 		return c.printItems(entries)

@@ -27,17 +27,18 @@ completely, and --output json prints each change as a line of JSON.
   sett get app/mode --revision 12`,
 		Args: cobra.ExactArgs(1),
 	}
-	reading := readFlags(cmd)
-	limit := limitFlag(cmd, "list at most this many changes (default all)")
+	var o client.HistoryOptions
+	readFlags(cmd, &o.ReadOptions)
+	limitFlag(cmd, &o.Limit, "list at most this many changes (default all)")
 	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
-		return conn.history(ctx, cl, args[0], client.HistoryOptions{ReadOptions: *reading}, *limit)
+		return conn.history(ctx, cl, args[0], o)
 	})
 }
 
-// history prints the pages of a key's history. left is the number of changes to print; 0 means all.
-func (c *connection) history(ctx context.Context, cl *client.Client, key string, o client.HistoryOptions, left uint) error {
-	for bounded := left > 0; ; {
-		o.Limit = int(min(left, kv.MaxRangeLimit))
+// history prints the pages of a key's history. o.Limit bounds all pages together; 0 means no limit.
+func (c *connection) history(ctx context.Context, cl *client.Client, key string, o client.HistoryOptions) error {
+	for left, bounded := o.Limit, o.Limit > 0; ; {
+		o.Limit = min(left, kv.MaxRangeLimit)
 		page, err := cl.History(ctx, key, o)
 		if err != nil {
 			return err
@@ -49,7 +50,7 @@ func (c *connection) history(ctx context.Context, cl *client.Client, key string,
 		if err := c.printChanges(page.Changes, first); err != nil {
 			return err
 		}
-		left -= min(left, uint(len(page.Changes)))
+		left -= min(left, len(page.Changes))
 		if !page.More && page.OldestRevision > 1 {
 			fmt.Fprintf(c.app.err, "sett: the kept history begins at revision %d; the key may have had earlier changes\n", page.OldestRevision)
 		}

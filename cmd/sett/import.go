@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/front/dump"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -67,14 +66,13 @@ If the import fails, nothing changes.`,
 		if len(args) > 0 && args[0] == "" {
 			return usagef("FILE is empty; name a file, or - for standard input")
 		}
-		name := cmp.Or(cmp.Or(args...), input.Stdin)
-		in, closeFile, err := a.openFile(name)
+		in, err := a.openFile(cmp.Or(args...))
 		if err != nil {
 			return err
 		}
-		defer closeFile()
+		defer in.Close()
 		size := int64(-1)
-		if f, ok := in.(*os.File); ok && name != "-" {
+		if f, ok := in.(*os.File); ok {
 			if size, err = checkFile(f, o); err != nil {
 				return err
 			}

@@ -9,30 +9,30 @@ import (
 	"github.com/settkv/sett/internal/cli/advice"
 )
 
-// openFile opens the named file, or standard input if the name is "" or "-". The caller must call done.
-func (a *app) openFile(name string) (r io.Reader, done func(), err error) {
+// openFile opens the named file, or standard input if the name is "" or "-". The caller must close it.
+func (a *app) openFile(name string) (io.ReadCloser, error) {
 	if name == "" || name == input.Stdin {
 		if isTerminal(a.in) {
 			fmt.Fprintln(a.err, "sett: reading from the terminal; end the input with Ctrl-D, or cancel with Ctrl-C")
 		}
-		return a.in, func() {}, nil
+		return io.NopCloser(a.in), nil
 	}
 	path, err := input.Path(name)
 	if err != nil {
-		return nil, nil, usagef("bad file name %q: %w", name, err)
+		return nil, usagef("bad file name %q: %w", name, err)
 	}
 	f, err := os.Open(path)
 	if err != nil && advice.IsFileReference(name) {
 		err = fmt.Errorf("%w; leave out the @", err)
 	}
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if info, err := f.Stat(); err == nil && info.IsDir() {
 		_ = f.Close() // nothing was written
-		return nil, nil, usagef("%s is a directory; name the file in it", name)
+		return nil, usagef("%s is a directory; name the file in it", name)
 	}
-	return f, func() { _ = f.Close() }, nil
+	return f, nil
 }
 
 // maxInputBytes bounds a value or a transaction in memory. The cluster's own limit is not higher.
@@ -48,11 +48,11 @@ func (a *app) readJSON(name string) ([]byte, error) { return a.readThrough(name,
 
 // readThrough returns the output of decode for a file. More than maxInputBytes are an error.
 func (a *app) readThrough(name string, decode func(io.Reader) io.Reader) ([]byte, error) {
-	r, done, err := a.openFile(name)
+	r, err := a.openFile(name)
 	if err != nil {
 		return nil, err
 	}
-	defer done()
+	defer r.Close()
 	if name == "" || name == input.Stdin {
 		name = "standard input"
 	}

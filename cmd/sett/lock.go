@@ -199,10 +199,8 @@ func (h *holder) lost(g supervise.Grant) error {
 // exitCannotStart is the exit code of shells for a command that is not found.
 const exitCannotStart = 127
 
-// statusError passes on the exit code of a command that has reported its failure itself.
-type statusError struct{ code int }
-
-func (s *statusError) Error() string { return fmt.Sprintf("exit status %d", s.code) }
+// errReported is the cause of an exit code that is passed on from a command, which has reported its failure itself.
+var errReported = errors.New("the command failed")
 
 func cannotStart(err error) error {
 	return &codedError{exitCannotStart, fmt.Errorf("start the command: %w", err)}
@@ -225,10 +223,10 @@ func (h *holder) runCommand(ctx context.Context, cmd *supervise.Command, s *clie
 // statusOf returns the end of a process as a shell reports it.
 func statusOf(p *os.ProcessState) error {
 	if status, ok := p.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		return &statusError{128 + int(status.Signal())}
+		return &codedError{128 + int(status.Signal()), errReported}
 	}
 	if p.Success() {
 		return nil
 	}
-	return &statusError{p.ExitCode()}
+	return &codedError{p.ExitCode(), errReported}
 }

@@ -29,21 +29,21 @@ from one revision. --output json prints each key with its value as a line of JSO
   sett ls --prefix app/ --delimiter /`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	reading := readFlags(cmd)
-	limit := limitFlag(cmd, "list at most this many keys (default all)")
+	readFlags(cmd, &o.ReadOptions)
+	limitFlag(cmd, &o.Limit, "list at most this many keys (default all)")
 	prefix := addPrefixFlag(cmd, "list the keys with this prefix; the same as the argument")
 	cmd.Flags().BoolVar(&o.Reverse, "reverse", false, "from the last key to the first")
 	cmd.Flags().StringVar(&o.Delimiter, "delimiter", "", "group keys by this delimiter after PREFIX, such as /")
 	cmd.Flags().BoolVar(&count, "count", false, "print only how many keys there are")
 	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
-		if count && (*limit != 0 || o.Delimiter != "") {
+		if count && (o.Limit != 0 || o.Delimiter != "") {
 			return usagef("--count counts all keys: leave out --limit and --delimiter")
 		}
 		if count {
-			return conn.printCount(ctx, cl, prefix.value, *reading)
+			return conn.printCount(ctx, cl, prefix.value, o.ReadOptions)
 		}
-		o.ReadOptions, o.KeysOnly = *reading, conn.output != outputJSON && conn.output != outputTable
-		return conn.list(ctx, cl, listing{prefix.value, o, *limit}, conn.printEntries)
+		o.KeysOnly = conn.output != outputJSON && conn.output != outputTable
+		return conn.list(ctx, cl, prefix.value, o, conn.printEntries)
 	})
 }
 
@@ -64,18 +64,12 @@ type countOutput struct {
 	Revision uint64 `json:"revision"`
 }
 
-// listing selects the keys with a prefix.
-type listing struct {
-	prefix  string
-	options client.ListOptions
-	limit   uint // of all pages together; 0 means no limit
-}
-
-// list passes the pages of l to show.
-func (c *connection) list(ctx context.Context, cl *client.Client, l listing, show func([]kv.ScanEntry) error) error {
-	prefix, o, left := l.prefix, l.options, l.limit
-	for bounded := left > 0; ; {
-		o.Limit = int(min(left, kv.MaxRangeLimit))
+// list passes the pages of the keys with a prefix to show. o.Limit bounds all pages together; 0 means no limit.
+func (c *connection) list(
+	ctx context.Context, cl *client.Client, prefix string, o client.ListOptions, show func([]kv.ScanEntry) error,
+) error {
+	for left, bounded := o.Limit, o.Limit > 0; ; {
+		o.Limit = min(left, kv.MaxRangeLimit)
 		page, err := cl.List(ctx, kv.PrefixRange(prefix), o)
 		if err != nil {
 			return err
@@ -87,7 +81,7 @@ func (c *connection) list(ctx context.Context, cl *client.Client, l listing, sho
 		if err := show(entries); err != nil {
 			return err
 		}
-		left -= min(left, uint(len(entries)))
+		left -= min(left, len(entries))
 		if !page.More || bounded && left == 0 {
 			return nil
 		}

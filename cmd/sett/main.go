@@ -53,12 +53,11 @@ func (a *app) run(ctx context.Context, args []string) int {
 	}
 	root.SetArgs(cmdline.NegativeLast(root, args))
 	cmd, err := root.ExecuteContextC(ctx)
-	status, passed := errors.AsType[*statusError](err)
 	switch {
 	case err == nil:
 		return exitDone
-	case passed:
-		return status.code
+	case errors.Is(err, errReported):
+		return exitCode(err)
 	case !a.parsed:
 		return a.fail(asUsage(cmdline.Explain(cmd, err)), "")
 	case cmd.HasAlias(cmd.CalledAs()): // the user may have expected another command, as with rm for remove

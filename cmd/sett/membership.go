@@ -70,7 +70,6 @@ To stop a node for a while, send it SIGTERM.`,
 	})
 }
 
-// remove removes a server and prints the result.
 func (c *connection) remove(ctx context.Context, cl *client.Client, id string, o client.MemberOptions) error {
 	if err := cl.RemoveMember(ctx, id, o); err != nil {
 		return err

@@ -53,7 +53,6 @@ func (v *outputValue) Set(text string) error {
 	return nil
 }
 
-// outputFlag adds --output to cmd.
 func (a *app) outputFlag(cmd *cobra.Command) *printer {
 	v := &outputValue{app: a}
 	_ = v.Set(a.getenv("SETT_OUTPUT")) // never fails

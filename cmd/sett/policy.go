@@ -96,10 +96,7 @@ func policyOfFlags(name string, allow, cluster []string) (kv.Policy, error) {
 		}
 		p.Rules = append(p.Rules, kv.Rule{Prefix: text[:i], Rights: permissions(text[i+1:])})
 	}
-	if err := p.Check(); err != nil {
-		return p, asUsage(err)
-	}
-	return p, nil
+	return p, asUsage(p.Check())
 }
 
 func (a *app) policyOfFile(name, file string) (kv.Policy, error) {

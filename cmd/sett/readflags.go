@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"math"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,9 +12,9 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// readFlags adds the flags of a read. The options are valid when cmd runs.
-func readFlags(cmd *cobra.Command) *kv.ReadOptions {
-	o, fs := &kv.ReadOptions{}, cmd.Flags()
+// readFlags adds the flags of a read, which set o before cmd runs.
+func readFlags(cmd *cobra.Command, o *kv.ReadOptions) {
+	fs := cmd.Flags()
 	fs.Uint64Var((*uint64)(&o.Revision), "revision", 0, "read at this revision (default the newest)")
 	config.DeclareRevision(fs, "revision")
 	config.DeclareDefault(fs, "revision", "newest")
@@ -36,7 +37,6 @@ func readFlags(cmd *cobra.Command) *kv.ReadOptions {
 		}
 		return nil
 	})
-	return o
 }
 
 func parseConsistency(text string) (kv.Consistency, error) {
@@ -93,15 +93,15 @@ func withPrefixAdvice(err error, key, verb string) error {
 	return &e
 }
 
-// limitFlag adds --limit. Its value is 0 without the flag.
-func limitFlag(cmd *cobra.Command, usage string) *uint {
-	limit := cmd.Flags().Uint("limit", 0, usage)
+// limitFlag adds --limit, which sets limit before cmd runs. It is 0 without the flag.
+func limitFlag(cmd *cobra.Command, limit *int, usage string) {
+	given := cmd.Flags().Uint("limit", 0, usage)
 	config.DeclareDefault(cmd.Flags(), "limit", "all")
 	prepare(cmd, func([]string) error {
+		*limit = int(min(*given, math.MaxInt))
 		if *limit == 0 && cmd.Flags().Changed("limit") {
 			return usagef("--limit 0 would list nothing: give 1 or more, or leave it out to list all")
 		}
 		return nil
 	})
-	return limit
 }

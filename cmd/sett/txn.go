@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/cli/advice"
+	"github.com/settkv/sett/kv"
 )
 
 func (a *app) txnCommand() *cobra.Command {
@@ -24,29 +26,24 @@ The field "succeeded" of the result says which branch ran.`,
 		Example: `  echo '{"if":[{"key":"lock","exists":false}],"then":[{"put":{"key":"lock","value":"me"}}]}' | sett txn`,
 		Args:    cobra.MaximumNArgs(1),
 	}
-	conn := a.connectionFlags(cmd)
 	cmd.Flags().StringVarP(&file, "file", "f", "", "the same as FILE")
 	onceFlag(cmd, &key)
-	reading := readFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if len(args) > 0 {
-			if cmd.Flags().Changed("file") {
-				return usagef("FILE can't be combined with --file")
-			}
-			file = args[0]
+	var reading kv.ReadOptions
+	readFlags(cmd, &reading)
+	var body []byte
+	prepare(cmd, func(args []string) (err error) {
+		if len(args) > 0 && cmd.Flags().Changed("file") {
+			return usagef("FILE can't be combined with --file")
 		}
-		body, err := a.readJSON(file)
+		body, err = a.readJSON(cmp.Or(cmp.Or(args...), file))
+		return err
+	})
+	return a.clientCommand(cmd, func(ctx context.Context, _ *connection, cl *client.Client, _ []string) error {
+		res, err := cl.TxnJSON(ctx, body, key, reading)
 		if err != nil {
 			return err
 		}
-		return conn.do(func(ctx context.Context, cl *client.Client) error {
-			res, err := cl.TxnJSON(ctx, body, key, *reading)
-			if err != nil {
-				return err
-			}
-			a.warnOf(advice.TxnMistake(body))
-			return a.write(res)
-		})
-	}
-	return cmd
+		a.warnOf(advice.TxnMistake(body))
+		return a.write(res)
+	})
 }

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"text/tabwriter"
 
 	"github.com/spf13/pflag"
 
@@ -221,4 +223,19 @@ const minIndexCacheBytes = 16 << 20
 
 func (l *Loaded) conflict(name, format string, args ...any) error {
 	return fmt.Errorf("%s (%s) %s", name, l.sources[name], fmt.Sprintf(format, args...))
+}
+
+// Print writes a table of all settings with their values and sources, and says which have no effect. Secrets are
+// redacted.
+func (l *Loaded) Print(w io.Writer) error {
+	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(tw, "SETTING\tVALUE\tSOURCE")
+	for _, s := range table() {
+		fmt.Fprintf(tw, "%s\t%s\t%s", s.name, cmp.Or(s.binding.show(&l.Config), "-"), l.sources[s.name])
+		if s.idle.holds != nil && s.idle.holds(&l.Config) {
+			fmt.Fprintf(tw, "\tno effect: %s", s.idle.reason)
+		}
+		fmt.Fprintln(tw)
+	}
+	return tw.Flush()
 }

@@ -17,7 +17,7 @@ var ours = map[string][]string{
 	// Lists, verifies and restores chains of backup files.
 	"internal/cli/backups": {"backup", "backup/diff", "backup/target", "client", "kv", "internal/base/files", "internal/cli/advice", "internal/cli/survey"},
 	// Keeps the named contexts, and chooses that of a command.
-	"internal/cli/contexts": {"client", "internal/base/files"},
+	"internal/cli/contexts": {"client", "kv", "internal/base/files", "internal/cli/advice"},
 	// Runs the command of sett lock and sett elect.
 	"internal/cli/supervise": {"client", "kv"},
 	// The load generator of sett bench and scripts/bench.

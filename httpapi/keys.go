@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -45,19 +46,20 @@ func (x *exchange) key() (string, error) {
 func (s *Server) getKey(ctx context.Context, x *exchange) error {
 	key, badKey := x.key()
 	opts, badOptions := x.params.readOptions()
-	ifMatch, badMatch := parseIfMatch(x.r.Header)
+	ifMatch, badMatch := parseIfMatch(x.r.Header, key)
 	_, err := noneMatch(x.r.Header, 0)
 	if err := cmp.Or(badKey, badOptions, badMatch, err); err != nil {
 		return err
 	}
 	item, err := x.session.Get(ctx, key, opts)
-	if errors.Is(err, kv.ErrNotFound) && ifMatch.present {
+	if errors.Is(err, kv.ErrNotFound) && len(ifMatch) > 0 {
 		return &kv.Error{Code: kv.CodePreconditionFailed, Msg: "there is no such key"}
 	}
 	if err != nil {
 		return err
 	}
-	if !ifMatch.holds(item.ModRevision) {
+	differs := func(c kv.Cond) bool { return c.Target == kv.CondModRevision && c.Number != uint64(item.ModRevision) }
+	if slices.ContainsFunc(ifMatch, differs) {
 		return &kv.Error{Code: kv.CodePreconditionFailed, Msg: "the key is at another revision", CurrentRevision: item.ModRevision}
 	}
 	// Both forms have the revision as their ETag, which programs parse. So the response must stay no-store: a browser would
@@ -81,15 +83,13 @@ func (s *Server) getKey(ctx context.Context, x *exchange) error {
 		return x.writeItem(&item)
 	}
 	x.setHeader("Accept-Ranges", "bytes")
-	if wantsRange(x.r.Header, item.ModRevision) {
-		part, ok, err := parseRange(x.r.Header, len(item.Value))
-		if err != nil {
-			return err
-		}
-		if ok {
-			x.setHeader("Content-Range", "bytes "+strconv.Itoa(part.from)+"-"+strconv.Itoa(part.to-1)+"/"+strconv.Itoa(len(item.Value)))
-			return x.writeBytes(http.StatusPartialContent, contentType, item.Value[part.from:part.to])
-		}
+	part, ok, err := parseRange(x.r.Header, len(item.Value), item.ModRevision)
+	if err != nil {
+		return err
+	}
+	if ok {
+		x.setHeader("Content-Range", "bytes "+strconv.Itoa(part.from)+"-"+strconv.Itoa(part.to-1)+"/"+strconv.Itoa(len(item.Value)))
+		return x.writeBytes(http.StatusPartialContent, contentType, item.Value[part.from:part.to])
 	}
 	return x.writeBytes(http.StatusOK, contentType, item.Value)
 }

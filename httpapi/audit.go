@@ -35,11 +35,8 @@ var querySeparators = strings.NewReplacer("&", "%26", "+", "%2B")
 
 // auditPath returns the path in one spelling, however the client has escaped it.
 func (x *exchange) auditPath() string {
-	if x.call.Route == routeKey {
-		return keyPrefix + gate.EscapeKey(x.s.gate.Conceal(pathKey(x.call.Path)))
-	}
-	if around, ok := lockPaths[x.call.Route]; ok { // the name is the beginning of a key
-		return around.prefix + gate.EscapeKey(x.s.gate.Conceal(x.lockName())) + around.suffix
+	if around, ok := namePaths[x.call.Route]; ok { // the name is a key, or the beginning of one
+		return around.prefix + gate.EscapeKey(x.s.gate.Conceal(x.pathName())) + around.suffix
 	}
 	segments := strings.Split(x.call.Path, "/")
 	for i, s := range segments {

@@ -24,7 +24,14 @@ const (
 	Burst          = 2
 )
 
-var LeaderURL, PathKey, HeaderBytes = leaderURL, pathKey, headerBytes
+var LeaderURL, HeaderBytes = leaderURL, headerBytes
+
+// PathKey returns the key in an escaped path.
+func PathKey(path string) string {
+	x := exchange{call: &gate.Call{}}
+	x.call.Route, x.call.Path = routeKey, path
+	return x.pathName()
+}
 
 func (s *Server) Conns() *listener.Pool     { return s.gate.Conns }
 func (s *Server) Requests() *budget.Account { return s.gate.Calls }

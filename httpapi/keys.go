@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,22 +21,11 @@ const (
 	keyPrefix = rangePath + "/"
 )
 
-// pathKey returns the key in an escaped path: the part after the prefix, percent-decoded once.
-func pathKey(escapedPath string) string {
-	return unescape(strings.TrimPrefix(escapedPath, keyPrefix))
-}
-
-// unescape decodes a part of the result of url.URL.EscapedPath, which has no malformed escapes.
-func unescape(path string) string {
-	s, _ := url.PathUnescape(path)
-	return s
-}
-
 // key returns the key that the request names. It rejects an empty key and one that is longer than the cluster allows.
 func (x *exchange) key() (string, error) {
 	key := x.params["key"]
 	if x.call.Route == routeKey {
-		key = pathKey(x.call.Path)
+		key = x.pathName()
 	}
 	return key, x.s.cfg.Store.Settings().CheckKey(key)
 }

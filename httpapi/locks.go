@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/settkv/sett/internal/base/input"
@@ -24,21 +23,9 @@ const (
 	defaultListedLeases, maxListedLeases = 100, 1000
 )
 
-// lockPaths has, for each route of locks and elections, the parts of the path before and after the name.
-var lockPaths = map[string]struct{ prefix, suffix string }{
-	"lock": {lockPrefix, ""}, "election": {electionPrefix, ""},
-	"election_resign": {electionPrefix, resignSuffix}, "election_observe": {electionPrefix, observeSuffix},
-}
-
-// lockName returns the name of the lock or the election in the path. It may contain slashes.
-func (x *exchange) lockName() string {
-	around := lockPaths[x.call.Route]
-	return unescape(strings.TrimSuffix(strings.TrimPrefix(x.call.Path, around.prefix), around.suffix))
-}
-
 // claim returns the name in the path, and the claim that the parameters lease and fence describe.
 func (x *exchange) claim() (name string, c kv.Claim, err error) {
-	name = x.lockName()
+	name = x.pathName()
 	lease, err := x.params.lease("lease")
 	if err == nil && lease == 0 {
 		err = badParam("lease", `it is missing; POST {"ttl":"10s"} to /v1/leases, and give the id from its response`)
@@ -98,7 +85,7 @@ func (s *Server) release(ctx context.Context, x *exchange) error {
 
 // getLock serves GET /v1/locks/{name}.
 func (s *Server) getLock(ctx context.Context, x *exchange) error {
-	q, err := locks.Read(ctx, x.session, x.lockName())
+	q, err := locks.Read(ctx, x.session, x.pathName())
 	return x.writeResult(wire.NewLock(q.Holders, q.Waiters), err)
 }
 
@@ -119,7 +106,7 @@ func (s *Server) getLocks(ctx context.Context, x *exchange) error {
 
 // getLeader serves GET /v1/elections/{name}.
 func (s *Server) getLeader(ctx context.Context, x *exchange) error {
-	it, err := locks.Leader(ctx, x.session, x.lockName())
+	it, err := locks.Leader(ctx, x.session, x.pathName())
 	return x.writeResult(wire.NewLeader(locks.ClaimOf(&it)), err)
 }
 
@@ -139,7 +126,7 @@ func (s *Server) proclaim(ctx context.Context, x *exchange) error {
 // observe serves GET /v1/elections/{name}/observe.
 func (s *Server) observe(_ context.Context, x *exchange) error {
 	f := newFeed(x, false)
-	err := locks.Observe(x.r.Context(), x.session, x.lockName(), s.cfg.WatchProgress, func(o locks.Observation) error {
+	err := locks.Observe(x.r.Context(), x.session, x.pathName(), s.cfg.WatchProgress, func(o locks.Observation) error {
 		if x.status == 0 && !f.begin() {
 			return io.EOF
 		}

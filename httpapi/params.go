@@ -186,3 +186,21 @@ func (x *exchange) pathID(prefix string) string {
 	id, _, _ := strings.Cut(strings.TrimPrefix(x.call.Path, prefix), "/")
 	return unescape(id)
 }
+
+// namePaths has, for each route that names a key, a lock or an election, the parts of the path around the name.
+var namePaths = map[string]struct{ prefix, suffix string }{
+	routeKey: {keyPrefix, ""}, "lock": {lockPrefix, ""}, "election": {electionPrefix, ""},
+	"election_resign": {electionPrefix, resignSuffix}, "election_observe": {electionPrefix, observeSuffix},
+}
+
+// pathName returns the name in the path of one of namePaths, percent-decoded once. It may contain slashes.
+func (x *exchange) pathName() string {
+	around := namePaths[x.call.Route]
+	return unescape(strings.TrimSuffix(strings.TrimPrefix(x.call.Path, around.prefix), around.suffix))
+}
+
+// unescape decodes a part of the result of url.URL.EscapedPath, which has no malformed escapes.
+func unescape(path string) string {
+	s, _ := url.PathUnescape(path)
+	return s
+}

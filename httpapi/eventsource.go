@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
 
@@ -58,16 +57,4 @@ func (x *exchange) writeFailure(err error) {
 	x.failure, x.asEvent = e, true
 	x.logProblem(e, p.Status)
 	_ = x.writeBytes(p.Status, eventStream, retryEvent(p, e.RetryAfter)) // it returns nil
-}
-
-// eventRejection returns the response to r on a connection that the listener rejects, if it must be an event. Otherwise, and if
-// r is nil, it returns nil.
-func (s *Server) eventRejection(r *http.Request, why *kv.Error) *http.Response {
-	p := wire.NewProblem(why)
-	if r == nil || !failsAsEvent(r, p.Status) {
-		return nil
-	}
-	resp := lastResponse(http.StatusOK, eventStream, retryEvent(p, why.RetryAfter))
-	s.site.AddCORSHeaders(resp.Header, r)
-	return resp
 }

@@ -11,18 +11,15 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-// overflow returns a listener's Overflow. special returns the response to a request that must not get the usual rejection, or nil.
-func overflow(special func(r *http.Request, why *kv.Error) *http.Response) func(io.Reader) listener.Responder {
+// overflow returns a listener's Overflow. respond returns the response to a request that can be read.
+func overflow(respond func(r *http.Request, why *kv.Error) *http.Response) func(io.Reader) listener.Responder {
 	return func(request io.Reader) listener.Responder {
 		r, err := http.ReadRequest(bufio.NewReader(request))
 		if err != nil {
 			return writeRejection
 		}
 		return func(w io.Writer, why *kv.Error) error {
-			resp := special(r, why)
-			if resp == nil {
-				resp = problemResponse(why)
-			}
+			resp := respond(r, why)
 			defer resp.Body.Close()
 			resp.Request = r // the response to HEAD has no body
 			return resp.Write(w)
@@ -36,7 +33,13 @@ func (s *Server) respondWhenFull(r *http.Request, why *kv.Error) *http.Response 
 	if isRead(r) && r.URL.EscapedPath() == "/livez" {
 		return probeResponse(r, s.cfg.ID, liveChecks(s.cfg.Store.Live()))
 	}
-	return s.eventRejection(r, why)
+	p := wire.NewProblem(why)
+	if !failsAsEvent(r, p.Status) {
+		return problemResponse(why)
+	}
+	resp := lastResponse(http.StatusOK, eventStream, retryEvent(p, why.RetryAfter))
+	s.site.AddCORSHeaders(resp.Header, r)
+	return resp
 }
 
 func isRead(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }

@@ -45,22 +45,15 @@ var protection = http.Header{
 	"X-Content-Type-Options":       {"nosniff"},
 }
 
-// headerField is a header with its canonical name. Responses share value, so it must not be modified.
-type headerField struct {
-	name  string
-	value []string
-}
-
-// commonHeaders returns the headers that are the same in all responses of a server.
-func commonHeaders(cfg *Config) []headerField {
-	fields := []headerField{{headerNode, []string{cfg.ID}}}
+// commonHeaders returns the headers that are the same in all responses of a server. Responses share their values, which
+// must not be modified.
+func commonHeaders(cfg *Config) http.Header {
+	h := protection.Clone()
+	h.Set(headerNode, cfg.ID)
 	if cfg.Version != "" {
-		fields = append(fields, headerField{"Server", []string{"sett/" + cfg.Version}})
+		h.Set("Server", "sett/"+cfg.Version)
 	}
-	for name, value := range protection {
-		fields = append(fields, headerField{name, value})
-	}
-	return fields
+	return h
 }
 
 const maxRequestIDBytes = 128
@@ -222,9 +215,9 @@ func (x *exchange) WriteHeader(status int) {
 		return
 	}
 	x.setHeader(headerRequestID, x.call.ID)
-	for _, f := range x.s.commonHeaders {
-		if _, ok := h[f.name]; !ok {
-			h[f.name] = f.value
+	for name, value := range x.s.commonHeaders {
+		if _, ok := h[name]; !ok {
+			h[name] = value
 		}
 	}
 	x.s.site.AddCORSHeaders(h, x.r)

@@ -26,7 +26,7 @@ type Server struct {
 	site          *httprules.Site
 	buffers       bufferPool
 	eventBuffers  bufferPool
-	commonHeaders []headerField
+	commonHeaders http.Header
 
 	// serving is locked for reading while Serve runs, so that Shutdown and Close can wait for it.
 	serving sync.RWMutex

@@ -32,7 +32,7 @@ type bodyState struct {
 	// begun is set by the first Read, which asks a client that sent Expect: 100-continue for the body.
 	begun bool
 	// stop, if not nil, is closed to end reading.
-	stop <-chan struct{}
+	stop chan struct{}
 	// aside is closed when the goroutine that still reads a rejected body ends. It is nil if there is no such goroutine.
 	aside <-chan struct{}
 }
@@ -53,15 +53,15 @@ func (b *bodyState) unread() bool { return b.aside != nil || !b.eof.Load() }
 // the body ended at the same moment, the deadline would hit the server's own read on the connection and so cancel all
 // later requests on it. Instead, the response is sent first, the connection closes with the response, and finish waits
 // for read.
-func (b *bodyState) readAside(stop chan struct{}, read func()) (end func()) {
+func (b *bodyState) readAside(read func()) (end func()) {
 	done := make(chan struct{})
-	b.stop = stop
+	b.stop = make(chan struct{})
 	go func() {
 		defer close(done)
 		read()
 	}()
 	return func() {
-		close(stop)
+		close(b.stop)
 		if !b.eof.Load() {
 			b.aside = done
 			return
@@ -97,8 +97,8 @@ func (b *bodyState) Read(p []byte) (int, error) {
 			return 0, err
 		}
 		d := time.Now().Add(b.x.progressTimeout())
-		if !upload && b.x.deadline.Before(d) {
-			d = b.x.deadline
+		if end := b.x.call.Start.Add(b.x.call.Timeout); !upload && end.Before(d) {
+			d = end
 		}
 		_ = b.x.ctl.SetReadDeadline(d) // a recorder in a test has none
 		b.left = ProgressBytes

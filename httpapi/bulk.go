@@ -53,9 +53,8 @@ func (s *Server) postBulk(_ context.Context, x *exchange) error {
 
 // load reads the body in batches. It applies one batch while it reads the next.
 func (x *exchange) load(apply gate.Apply) error {
-	stop := make(chan struct{})
-	in := &batchReader{x: x, limit: x.s.cfg.Store.Settings().MaxRequestBytes, stop: stop, out: make(chan []byte)}
-	endReading := x.body.readAside(stop, in.run)
+	in := &batchReader{x: x, limit: x.s.cfg.Store.Settings().MaxRequestBytes, out: make(chan []byte)}
+	endReading := x.body.readAside(in.run)
 	defer endReading()
 	for lines := range in.out {
 		if err := x.loadBatch(lines, apply); err != nil {
@@ -103,8 +102,7 @@ func (x *exchange) loadBatch(lines []byte, apply gate.Apply) error {
 // without delay. A short body with a Content-Length becomes one batch.
 type batchReader struct {
 	x     *exchange
-	limit uint64 // of a line, in bytes
-	stop  <-chan struct{}
+	limit uint64      // of a line, in bytes
 	out   chan []byte // gets whole lines
 	// err is the reason why the body was not read to its end. It is set before out is closed.
 	err error
@@ -184,7 +182,7 @@ func (r *batchReader) scan() error {
 }
 
 // handOver passes the whole lines in buf on. If load isn't ready for them, it blocks if wait is set and keeps them
-// otherwise. After stop it drops them, and the next read of the body fails.
+// otherwise. Once reading is stopped it drops them, and the next read of the body fails.
 func (r *batchReader) handOver(wait bool) {
 	if r.end == 0 {
 		return
@@ -193,7 +191,7 @@ func (r *batchReader) handOver(wait bool) {
 	if wait {
 		select {
 		case r.out <- lines:
-		case <-r.stop:
+		case <-r.x.body.stop:
 		}
 	} else {
 		select {

@@ -68,13 +68,11 @@ type exchange struct {
 	// part is the ResponseWriter if the request is a call of a batch, and nil otherwise.
 	part *part
 
-	call    *gate.Call
-	session gate.Session // valid once the request is admitted, unless its route is open
-	failure *kv.Error    // for the audit log
-	allowed []string     // names of the query parameters that the route knows
-	params  params
-	// deadline ends the request, unless it is an upload or a stream.
-	deadline time.Time
+	call     *gate.Call
+	session  gate.Session // valid once the request is admitted, unless its route is open
+	failure  *kv.Error    // for the audit log
+	allowed  []string     // names of the query parameters that the route knows
+	params   params
 	onceKey  string // the request's idempotency key, or empty
 	body     bodyState
 	admitted bool // the request has a slot among those in flight, or is a watch
@@ -108,9 +106,6 @@ func (x *exchange) setHeader(name, value string) {
 	x.values[0] = value
 	x.Header()[name], x.values = x.values[:1:1], x.values[1:]
 }
-
-// Unwrap lets http.ResponseController find the connection.
-func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
 
 // serve serves a request for a route. It begins and ends the call, and handles errors, panics, metrics and the access log.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *route) {
@@ -263,9 +258,7 @@ func (x *exchange) describeCall() {
 // Write implements http.ResponseWriter. The client has progressTimeout to receive each ProgressBytes. A client
 // that stops reading loses its response, so that it can't hold a value in memory for ever. A watcher has no such limit.
 func (x *exchange) Write(p []byte) (int, error) {
-	if x.status == 0 {
-		x.WriteHeader(http.StatusOK)
-	}
+	x.WriteHeader(http.StatusOK) // has no effect if the response has begun
 	done := 0
 	for {
 		piece := p[done:min(len(p), done+ProgressBytes)]

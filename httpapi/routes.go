@@ -237,8 +237,7 @@ func (x *exchange) run(rt *route) (err error) {
 	if badParams != nil {
 		return badParams
 	}
-	x.deadline = x.call.Start.Add(x.call.Timeout)
-	ctx := &lazyDeadline{parent: x.r.Context(), at: x.deadline}
+	ctx := &lazyDeadline{parent: x.r.Context(), at: x.call.Start.Add(x.call.Timeout)}
 	defer ctx.end()
 	x.call.Hold.Within(ctx)
 	if e.leader || p["consistency"] == kv.Leader.String() {

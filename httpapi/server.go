@@ -20,7 +20,6 @@ type Server struct {
 	cfg           Config
 	log           *slog.Logger
 	gate          *gate.Gate
-	handler       http.Handler
 	http          *http.Server
 	metrics       *metrics
 	site          *httprules.Site
@@ -41,13 +40,12 @@ func New(cfg Config) *Server {
 	s.site = &httprules.Site{AllowedHosts: cfg.AllowedHosts, CORSOrigins: cfg.CORSOrigins}
 	s.buffers.size = pieceBytes + pieceBytes/4
 	s.eventBuffers.size = watchPieceBytes + watchPieceBytes/4
-	s.handler = s.routes()
 
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(true) // the listener hides TLS from the server
 	s.http = &http.Server{
-		Handler:           s.handler,
+		Handler:           s.routes(),
 		Protocols:         &protocols,
 		ReadHeaderTimeout: cfg.HeaderTimeout,
 		IdleTimeout:       idleTimeout,
@@ -70,7 +68,7 @@ func New(cfg Config) *Server {
 }
 
 // Handler returns the server's handler, for tests and for embedding.
-func (s *Server) Handler() http.Handler { return s.handler }
+func (s *Server) Handler() http.Handler { return s.http.Handler }
 
 // Routes returns the methods of each path, in mux's syntax, for tests that must not miss one. GET stands for HEAD as well.
 func (s *Server) Routes() map[string][]string {

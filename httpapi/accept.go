@@ -1,17 +1,11 @@
 package httpapi
 
 import (
-	"net/http"
 	"strconv"
 	"strings"
 
 	"github.com/settkv/sett/internal/front/httprules"
 )
-
-// prefersType reports whether the Accept header selects the media type other instead of the route's usual one.
-func prefersType(h http.Header, other, usual string) bool {
-	return prefers(h.Values("Accept"), other, usual)
-}
 
 // prefers reports whether the lines of a header that lists alternatives select other instead of usual. The higher weight
 // wins, and other wins a tie if it is listed by name. A wildcard selects other only if the header gives usual a lower weight.

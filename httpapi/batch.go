@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/arrival"
-	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -196,14 +195,6 @@ type part struct {
 	header http.Header
 	status int
 	body   []byte // the piece that was written last
-}
-
-// batchCall returns the call of p's batch, or nil if p is nil.
-func (p *part) batchCall() *gate.Call {
-	if p == nil {
-		return nil
-	}
-	return p.b.x.call
 }
 
 // parse makes p.r, a copy of the batch's request, the request of a line.

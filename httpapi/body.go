@@ -39,11 +39,6 @@ type bodyState struct {
 
 var errBodyStopped = errors.New("reading of the body was stopped")
 
-func (b *bodyState) init(x *exchange) {
-	b.x, b.src = x, x.r.Body
-	b.eof.Store(x.r.Body == nil || x.r.Body == http.NoBody || x.r.ContentLength == 0)
-}
-
 // unread reports whether some of the body has not been read.
 func (b *bodyState) unread() bool { return b.aside != nil || !b.eof.Load() }
 

@@ -18,7 +18,7 @@ const (
 )
 
 // wantsEvents reports whether a watch is to be sent as server-sent events.
-func wantsEvents(h http.Header) bool { return prefersType(h, eventStream, ndjson) }
+func wantsEvents(h http.Header) bool { return prefers(h.Values("Accept"), eventStream, ndjson) }
 
 // isEventSource reports whether a watch is that of an EventSource. Browsers send no-cache with each of its requests, and an
 // id with those that resume, which counts in case a proxy removes the former. Other readers of events can act on a status.

@@ -117,18 +117,23 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *route) {
 		}
 	}
 	x := &exchange{ResponseWriter: w, s: s, r: r, ctl: http.NewResponseController(w), allowed: rt.allowed[r.Method]}
-	x.part, _ = w.(*part)
-	x.body.init(x)
+	x.body.x, x.body.src = x, r.Body
+	x.body.eof.Store(r.Body == nil || r.Body == http.NoBody || r.ContentLength == 0)
+	var batch *gate.Call
+	if p, ok := w.(*part); ok {
+		x.part, batch = p, p.b.x.call
+	}
 	client, proxy := httprules.Client(s.gate, r.RemoteAddr, r.Header.Values)
 	x.call = s.gate.Begin(r.Context(), gate.Request{
 		Operation: gate.Operation{
-			Route: rt.name, Method: r.Method, Write: !safeMethod(r.Method), Permission: rt.permission,
-			Open: rt.open, Probe: rt.probe || x.isPreflight(), Reserved: rt.reserved, Audited: rt.audited,
+			Route: rt.name, Method: r.Method, Write: !isRead(r) && r.Method != http.MethodOptions,
+			Open: rt.open, Probe: rt.probe || x.isPreflight(),
+			Permission: rt.permission, Reserved: rt.reserved, Audited: rt.audited,
 		},
 		ID: x.requestID(), Remote: client, Proxy: proxy,
 		Token: httprules.Bearer(r.Header.Values("Authorization")), Rejection: s.site.CheckHost(r),
 		Metered: true, Path: r.URL.EscapedPath(), Target: x.auditTarget, Success: http.StatusOK,
-		Parent: s.gate.TraceContext(r.Header.Values), Within: x.part.batchCall(), Impatient: http2Conn(r).Crowded(),
+		Parent: s.gate.TraceContext(r.Header.Values), Within: batch, Impatient: http2Conn(r).Crowded(),
 	})
 	defer x.finish()
 	defer x.onPanic()
@@ -176,10 +181,6 @@ func (x *exchange) onPanic() {
 		panic(http.ErrAbortHandler)
 	}
 	x.writeProblem(kv.Errorf(kv.CodeInternal, "internal error; the node's log has it under this request id"))
-}
-
-func safeMethod(m string) bool {
-	return m == http.MethodGet || m == http.MethodHead || m == http.MethodOptions
 }
 
 // requestID returns the client's request id if it can be logged and sent back safely, and a new one otherwise.

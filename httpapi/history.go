@@ -25,9 +25,13 @@ func (s *Server) getHistory(ctx context.Context, x *exchange) error {
 		return err
 	}
 	if x.params.has("after") {
-		if opts.Revision, err = parseHistoryCursor(x.params["after"], s.clusterID()); err != nil {
-			return err
+		// The cursor names its cluster, because a revision means nothing in another one.
+		number, cluster, _ := strings.Cut(x.params["after"], ".")
+		rev, err := strconv.ParseUint(number, 10, 64)
+		if err != nil || rev == 0 || cluster != s.clusterID() {
+			return badParam("after", "it does not continue a history of this cluster; copy \"next\" from the last page")
 		}
+		opts.Revision = kv.Revision(rev)
 	}
 	h, err := x.session.History(ctx, kv.HistoryQuery{Key: x.params["key"], Limit: limit, ReadOptions: opts})
 	if err != nil {
@@ -38,17 +42,6 @@ func (s *Server) getHistory(ctx context.Context, x *exchange) error {
 		cursor = fmt.Sprintf("%d.%s", h.Changes[len(h.Changes)-1].Revision-1, s.clusterID())
 	}
 	return x.writeParts(func(buf []byte, next func([]byte) []byte) []byte { return wire.AppendHistory(buf, &h, cursor, next) })
-}
-
-// parseHistoryCursor returns the revision at which a history continues. The cursor names its cluster, because a revision
-// means nothing in another one.
-func parseHistoryCursor(cursor, cluster string) (kv.Revision, error) {
-	number, from, _ := strings.Cut(cursor, ".")
-	rev, err := strconv.ParseUint(number, 10, 64)
-	if err != nil || rev == 0 || from != cluster {
-		return 0, badParam("after", "it does not continue a history of this cluster; copy \"next\" from the last page")
-	}
-	return kv.Revision(rev), nil
 }
 
 // postCompact serves POST /v1/compact. It removes the history below a revision that no pin holds.

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"maps"
 	"net/url"
 	"slices"
@@ -28,16 +27,12 @@ func (x *exchange) parseOnce() error {
 }
 
 // once returns the idempotency key and the hash of the request, or the zero kv.Idempotency if the request has no key.
+// The hash covers the parts that decide the request's effect. It leaves out the parameters that may differ between two
+// attempts: timeout, timing and redirect.
 func (x *exchange) once(body []byte) kv.Idempotency {
 	if x.onceKey == "" {
 		return kv.Idempotency{}
 	}
-	return kv.Idempotency{Key: x.onceKey, Request: x.requestHash(body)}
-}
-
-// requestHash hashes the parts of the request that decide its effect. It leaves out the parameters that may differ
-// between two attempts: timeout, timing and redirect.
-func (x *exchange) requestHash(body []byte) [sha256.Size]byte {
 	fields := [][]byte{[]byte(x.r.Method), []byte(x.r.URL.EscapedPath())}
 	common := commonParams()
 	for _, name := range slices.Sorted(maps.Keys(x.params)) {
@@ -48,5 +43,5 @@ func (x *exchange) requestHash(body []byte) [sha256.Size]byte {
 	for _, name := range []string{"Content-Type", "If-Match", "If-None-Match"} {
 		fields = append(fields, []byte(name+": "+strings.Trim(strings.Join(x.r.Header.Values(name), ","), " \t")))
 	}
-	return gate.Digest(append(fields, body)...)
+	return kv.Idempotency{Key: x.onceKey, Request: gate.Digest(append(fields, body)...)}
 }

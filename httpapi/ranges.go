@@ -65,7 +65,7 @@ func (s *Server) byKey(one, many endpoint) endpoint {
 
 // getRange serves GET and HEAD of a range.
 func (s *Server) getRange(ctx context.Context, x *exchange) error {
-	stream := prefersType(x.r.Header, ndjson, "application/json")
+	stream := prefers(x.r.Header.Values("Accept"), ndjson, "application/json")
 	l, err := x.parseListing(stream)
 	if err := cmp.Or(err, x.rejectHeaders("If-Match", "If-None-Match")); err != nil {
 		return err

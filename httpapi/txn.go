@@ -30,8 +30,14 @@ func (s *Server) postTxn(ctx context.Context, x *exchange) error {
 		return err
 	}
 	x.call.ListOps(t)
-	if t.ReadOnly() {
-		return x.readTxn(ctx, t)
+	if t.ReadOnly() { // it is a read, and its idempotency key has no effect
+		x.call.Write = false
+		opts, err := x.params.readOptions()
+		if err != nil {
+			return err
+		}
+		result, err := x.session.View(ctx, t, opts)
+		return x.writeResults(&t, &result, err)
 	}
 	const why = "it is for transactions that only get and range; one that can change a key is always linearizable"
 	if err := x.params.reject(why, readParams()...); err != nil {
@@ -43,17 +49,6 @@ func (s *Server) postTxn(ctx context.Context, x *exchange) error {
 	x.deletesRange = len(t.If)+len(t.Else) == 0 && len(t.Then) == 1 && t.Then[0].Kind == kv.OpDeleteRange
 	t.Once = x.once(body)
 	result, err := x.session.Txn(ctx, t)
-	return x.writeResults(&t, &result, err)
-}
-
-// readTxn serves a transaction that cannot change a key. It is a read, and its idempotency key has no effect.
-func (x *exchange) readTxn(ctx context.Context, t kv.Txn) error {
-	x.call.Write = false
-	opts, err := x.params.readOptions()
-	if err != nil {
-		return err
-	}
-	result, err := x.session.View(ctx, t, opts)
 	return x.writeResults(&t, &result, err)
 }
 

@@ -31,17 +31,14 @@ func (s *Server) getBackup(ctx context.Context, x *exchange) error {
 	h := x.Header()
 	h.Set("Content-Type", backupType)
 	h.Set("Vary", "Accept-Encoding")
-	compress := prefers(x.r.Header.Values("Accept-Encoding"), "zstd", "identity")
-	if compress {
+	write := backup.Write
+	if prefers(x.r.Header.Values("Accept-Encoding"), "zstd", "identity") {
+		write = backup.WriteCompressed
 		h.Set("Content-Encoding", "zstd")
 	}
 	x.WriteHeader(http.StatusOK)
 	if x.r.Method == http.MethodHead || x.flush() != nil { // the first value may have to wait for memory
 		return nil
-	}
-	write := backup.Write
-	if compress {
-		write = backup.WriteCompressed
 	}
 	if _, err := write(untilStop{x}, b); err != nil {
 		s.log.Warn("backup ended early", "request_id", x.call.ID, "error", err)

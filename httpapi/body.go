@@ -261,23 +261,20 @@ func (x *exchange) readBody(what string, limit uint64, extra int64) ([]byte, err
 			return nil, kv.NotApplied(kv.CodeInvalidArgument, "the body is longer than its Content-Length")
 		}
 		buf = buf[:len(buf)+n]
-		if err == nil {
-			continue
-		}
 		if errors.Is(err, io.EOF) {
 			return buf, nil
 		}
-		return nil, x.bodyError(err, what, limit)
+		if err != nil {
+			return nil, x.bodyError(err, what, limit)
+		}
 	}
 }
 
 func (x *exchange) bodyError(err error, what string, limit uint64) error {
-	var tooBig *http.MaxBytesError
-	var ended *kv.Error
 	switch {
-	case errors.As(err, &ended):
-		return ended
-	case errors.As(err, &tooBig):
+	case errors.As(err, new(*kv.Error)):
+		return kv.AsError(err)
+	case errors.As(err, new(*http.MaxBytesError)):
 		return kv.TooLarge(what, limit)
 	case !errors.Is(err, x.body.err): // a decoder has rejected what it read
 		return errEncoding(err)

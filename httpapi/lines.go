@@ -37,9 +37,7 @@ func errLine(n uint64, err error) error {
 
 // parse parses data up to the first bad line. p.lines includes the bad line.
 func (p *lineParser) parse(data []byte) error {
-	for len(data) > 0 {
-		var line []byte
-		line, data, _ = bytes.Cut(data, []byte{'\n'})
+	for line := range bytes.Lines(data) {
 		p.lines++
 		// Each of several concatenated files may have a byte order mark.
 		if line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte(byteOrderMark))); len(line) == 0 {

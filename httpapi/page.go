@@ -138,10 +138,8 @@ func (x *exchange) sendPage(ctx context.Context, l *listing) error {
 func (p *draft) read(ctx context.Context, sc kv.Scanner) error {
 	p.body.buf = append(strconv.AppendUint(append(p.body.buf, `{"revision":`...), uint64(p.rev), 10), `,"items":[`...)
 	for p.lone == nil && sc.Next() {
-		if p.count%checkEvery == 0 {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
+		if p.count%checkEvery == 0 && ctx.Err() != nil {
+			return ctx.Err()
 		}
 		if p.l.countOnly {
 			p.count++

@@ -268,14 +268,12 @@ func (x *exchange) parseQuery(e endpoint) (params, error) {
 	if err := cmp.Or(err, p.checkFlags()); err != nil {
 		return nil, err
 	}
-	if !e.waits {
-		timeout, err := p.duration("timeout", minTimeout, MaxTimeout, x.call.Timeout)
-		if err != nil {
-			return p, err
-		}
-		x.call.Timeout = timeout
+	if e.waits {
+		return p, nil
 	}
-	return p, nil
+	timeout, err := p.duration("timeout", minTimeout, MaxTimeout, 0)
+	x.call.Timeout = cmp.Or(timeout, x.call.Timeout)
+	return p, err
 }
 
 // metricsHandler serves the registry.

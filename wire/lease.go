@@ -45,9 +45,7 @@ type Span time.Duration
 
 // UnmarshalJSONFrom implements json.UnmarshalerFrom.
 func (s *Span) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
-	d, err := readScalar(dec, takesDuration, quoting(input.Duration))
-	*s = Span(d)
-	return err
+	return readScalar(dec, (*time.Duration)(s), takesDuration, quoting(input.Duration))
 }
 
 // MarshalJSONTo implements json.MarshalerTo.

@@ -70,18 +70,6 @@ type LineParser struct {
 //   - A delete: {"delete": KEY} or {"delete_base64": KEY}.
 //   - A StreamMarker, which may contain unknown fields. op.Kind is 0 then.
 func (p *LineParser) Parse(line []byte) (op kv.Op, m StreamMarker, err error) {
-	op, m, err = p.parse(line)
-	if err == nil {
-		return op, m, nil
-	}
-	e := *kv.AsError(err)
-	if e.Hint == kv.HintJSON {
-		e.Reword("the JSON") // a line is only a part of a body
-	}
-	return op, m, &e
-}
-
-func (p *LineParser) parse(line []byte) (op kv.Op, m StreamMarker, err error) {
 	f := &p.form
 	*f = lineForm{}
 	if err := Parse(line, f); err != nil {
@@ -90,7 +78,7 @@ func (p *LineParser) parse(line []byte) (op kv.Op, m StreamMarker, err error) {
 		if e.Param == "/lease" && bytes.Contains(line, []byte(`"mod_revision"`)) {
 			e.Msg += foreignField("lease")
 		}
-		return op, m, &e
+		return op, m, aboutLine(e)
 	}
 	if f.Begin || f.End || f.Error != nil {
 		return op, f.StreamMarker, nil
@@ -102,9 +90,17 @@ func (p *LineParser) parse(line []byte) (op kv.Op, m StreamMarker, err error) {
 		err = needsPlace(p.Limits.CheckOp(&op))
 	}
 	if err != nil {
-		err = explain(&json.SemanticError{Err: err}, line)
+		err = aboutLine(*kv.AsError(explain(&json.SemanticError{Err: err}, line)))
 	}
 	return op, m, err
+}
+
+// aboutLine returns e with words that fit a line, which is only a part of a body.
+func aboutLine(e kv.Error) error {
+	if e.Hint == kv.HintJSON {
+		e.Reword("the JSON")
+	}
+	return &e
 }
 
 type lineForm struct {

@@ -419,8 +419,7 @@ func newCondForm(c *kv.Cond) (*condForm, error) {
 	case kv.CondLease:
 		f.Lease = map[string]LeaseID{name: LeaseID(c.Number)}
 	case kv.CondExists:
-		exists := c.Number == 1
-		f.Exists = &exists
+		f.Exists = new(c.Number == 1)
 		if c.Op != kv.CmpEqual || c.Number > 1 {
 			return nil, errors.New("existence is compared with CmpEqual, to 1 or 0")
 		}

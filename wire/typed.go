@@ -11,16 +11,17 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// readScalar reads a JSON string or number, and parses its text. takes describes the value for an error.
-func readScalar[T any](dec *jsontext.Decoder, takes string, parse func(string) (T, error)) (v T, err error) {
+// readScalar reads a JSON string or number, and parses its text into v. takes describes the value for an error.
+func readScalar[T any](dec *jsontext.Decoder, v *T, takes string, parse func(string) (T, error)) error {
 	token, err := dec.ReadToken()
 	if err != nil {
-		return v, err
+		return err
 	}
 	if k := token.Kind(); k != jsontext.KindString && k != jsontext.KindNumber {
-		return v, errors.New("it takes " + takes)
+		return errors.New("it takes " + takes)
 	}
-	return parse(token.String())
+	*v, err = parse(token.String())
+	return err
 }
 
 // quoting returns parse with errors that name the text.
@@ -41,9 +42,7 @@ type size uint64
 
 // UnmarshalJSONFrom implements json.UnmarshalerFrom.
 func (s *size) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
-	v, err := readScalar(dec, takesSize, quoting(parseSize))
-	*s = size(v)
-	return err
+	return readScalar(dec, (*uint64)(s), takesSize, quoting(parseSize))
 }
 
 // limit is a size whose 0 means no limit, so it may also be a word such as "none".
@@ -51,14 +50,12 @@ type limit uint64
 
 // UnmarshalJSONFrom implements json.UnmarshalerFrom.
 func (l *limit) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
-	v, err := readScalar(dec, takesSize, quoting(func(s string) (uint64, error) {
+	return readScalar(dec, (*uint64)(l), takesSize, quoting(func(s string) (uint64, error) {
 		if input.Off(s) {
 			return 0, nil
 		}
 		return parseSize(s)
 	}))
-	*l = limit(v)
-	return err
 }
 
 const takesSize = `a number of bytes, or a size such as "8MiB"`
@@ -89,14 +86,12 @@ type TTL time.Duration
 
 // UnmarshalJSONFrom implements json.UnmarshalerFrom.
 func (t *TTL) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
-	d, err := readScalar(dec, takesDuration, func(v string) (time.Duration, error) {
+	return readScalar(dec, (*time.Duration)(t), takesDuration, func(v string) (time.Duration, error) {
 		if input.Off(v) {
 			return 0, nil
 		}
 		return ParseTTL(v)
 	})
-	*t = TTL(d)
-	return err
 }
 
 // MarshalJSONTo implements json.MarshalerTo.

@@ -93,10 +93,8 @@ func ParseWatchLine(data []byte) (l WatchLine, err error) {
 	l.Revision, l.Last = f.Revision, f.Last
 	e := &kv.Event{Revision: f.Revision, Previous: f.Previous}
 	switch f.Type {
-	case "progress":
-		return l, nil
-	case "restored":
-		l.Restored = true
+	case "progress", "restored":
+		l.Restored = f.Type == "restored"
 		return l, nil
 	case "error":
 		l.Err = (&Problem{Code: f.Code, Detail: f.Detail, OldestRevision: f.OldestRevision}).Err()

@@ -79,7 +79,6 @@ func (s *Server) deleteToken(ctx context.Context, x *exchange) error {
 	return x.changeAccess(ctx, nil, kv.AccessChange{DropToken: x.pathID(tokenPrefix)})
 }
 
-// postEnable serves POST /v1/auth/enable.
 func (s *Server) postEnable(ctx context.Context, x *exchange) error {
 	var f wire.EnableAccess
 	body, err := x.readForm(false, &f)

@@ -22,7 +22,6 @@ func (s *Server) getCluster(ctx context.Context, x *exchange) error {
 	return x.writeJSON(http.StatusOK, c)
 }
 
-// putSettings serves PUT /v1/cluster/settings.
 func (s *Server) putSettings(ctx context.Context, x *exchange) error {
 	body, err := x.readSmallBody()
 	if err != nil {
@@ -38,7 +37,6 @@ func (s *Server) putSettings(ctx context.Context, x *exchange) error {
 
 const memberPrefix = "/v1/cluster/members/"
 
-// postMember serves POST /v1/cluster/members.
 func (s *Server) postMember(ctx context.Context, x *exchange) error {
 	m := kv.MemberSpec{Voter: true}
 	if _, err := x.readForm(false, &m); err != nil {
@@ -73,7 +71,6 @@ func (s *Server) demoteMember(ctx context.Context, x *exchange) error {
 	return x.writeResult(x.session.Demote(ctx, x.pathID(memberPrefix), x.params.flag("force")))
 }
 
-// postTransfer serves POST /v1/cluster/transfer.
 func (s *Server) postTransfer(ctx context.Context, x *exchange) error {
 	var f wire.Transfer
 	if _, err := x.readForm(true, &f); err != nil {

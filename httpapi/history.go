@@ -54,7 +54,6 @@ func (s *Server) postCompact(ctx context.Context, x *exchange) error {
 	return x.writeResult(wire.Compaction(c), err)
 }
 
-// getPins serves GET /v1/pins.
 func (s *Server) getPins(ctx context.Context, x *exchange) error {
 	opts, err := x.params.readOptions()
 	if err != nil {
@@ -75,7 +74,6 @@ func (s *Server) postPin(ctx context.Context, x *exchange) error {
 	return x.writeResult(wire.Pin(p), err)
 }
 
-// deletePin serves DELETE /v1/pins/{id}.
 func (s *Server) deletePin(ctx context.Context, x *exchange) error {
 	return x.writeDone(x.session.Unpin(ctx, x.pathID(pinPrefix), x.once(nil)))
 }

@@ -30,7 +30,6 @@ func (x *exchange) key() (string, error) {
 	return key, x.s.cfg.Store.Settings().CheckKey(key)
 }
 
-// getKey serves GET and HEAD of a key.
 func (s *Server) getKey(ctx context.Context, x *exchange) error {
 	key, badKey := x.key()
 	opts, badOptions := x.params.readOptions()
@@ -82,7 +81,6 @@ func (s *Server) getKey(ctx context.Context, x *exchange) error {
 	return x.writeBytes(http.StatusOK, contentType, item.Value)
 }
 
-// putKey serves PUT of a key.
 func (s *Server) putKey(ctx context.Context, x *exchange) error {
 	ttl, badTTL := x.params.ttl()
 	lease, badLease := x.params.lease("lease")
@@ -101,7 +99,6 @@ func (s *Server) putKey(ctx context.Context, x *exchange) error {
 	})
 }
 
-// deleteKey serves DELETE of a key.
 func (s *Server) deleteKey(ctx context.Context, x *exchange) error {
 	return x.writeKey(ctx, kv.Op{Kind: kv.OpDelete}, func(r kv.OpResult) error {
 		if r.Deleted == 0 {

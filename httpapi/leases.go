@@ -33,7 +33,6 @@ func (x *exchange) pathLease() (kv.LeaseID, error) {
 	return id, nil
 }
 
-// postLease serves POST /v1/leases.
 func (s *Server) postLease(ctx context.Context, x *exchange) error {
 	var f wire.Grant
 	body, err := x.readForm(true, &f)
@@ -51,7 +50,6 @@ func (s *Server) postLease(ctx context.Context, x *exchange) error {
 	return x.writeJSON(http.StatusCreated, wire.NewGrant(l))
 }
 
-// renewLease serves POST /v1/leases/{id}/renew.
 func (s *Server) renewLease(ctx context.Context, x *exchange) error {
 	x.call.Write = false // a renewal has no outcome, and is not audited
 	id, err := x.pathLease()
@@ -62,7 +60,6 @@ func (s *Server) renewLease(ctx context.Context, x *exchange) error {
 	return x.writeResult(wire.NewGrant(l), err)
 }
 
-// getLease serves GET /v1/leases/{id}.
 func (s *Server) getLease(ctx context.Context, x *exchange) error {
 	id, err := x.pathLease()
 	if err != nil {
@@ -73,7 +70,6 @@ func (s *Server) getLease(ctx context.Context, x *exchange) error {
 	return x.writeResult(wire.NewLease(l, keys), err)
 }
 
-// getLeases serves GET /v1/leases.
 func (s *Server) getLeases(ctx context.Context, x *exchange) error {
 	after, badAfter := x.params.lease("after")
 	limit, err := x.params.number("limit", 1, kv.MaxRangeLimit, wire.DefaultLimit)
@@ -87,7 +83,6 @@ func (s *Server) getLeases(ctx context.Context, x *exchange) error {
 	return x.writeJSON(http.StatusOK, wire.NewLeases(list, more))
 }
 
-// deleteLease serves DELETE /v1/leases/{id}.
 func (s *Server) deleteLease(ctx context.Context, x *exchange) error {
 	id, err := x.pathLease()
 	if err != nil {

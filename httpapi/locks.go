@@ -83,13 +83,11 @@ func (s *Server) release(ctx context.Context, x *exchange) error {
 	return x.writeDone(err)
 }
 
-// getLock serves GET /v1/locks/{name}.
 func (s *Server) getLock(ctx context.Context, x *exchange) error {
 	q, err := locks.Read(ctx, x.session, x.pathName())
 	return x.writeResult(wire.NewLock(q.Holders, q.Waiters), err)
 }
 
-// getLocks serves GET /v1/locks.
 func (s *Server) getLocks(ctx context.Context, x *exchange) error {
 	after, badAfter := x.params.lease("after")
 	limit, err := x.params.number("limit", 1, maxListedLeases, defaultListedLeases)

@@ -11,7 +11,6 @@ import (
 //go:embed openapi.yaml
 var openAPI []byte
 
-// getOpenAPI serves GET /openapi.yaml.
 func (s *Server) getOpenAPI(_ context.Context, x *exchange) error {
 	return x.writeBytes(http.StatusOK, "application/yaml", openAPI)
 }

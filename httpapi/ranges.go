@@ -63,7 +63,6 @@ func (s *Server) byKey(one, many endpoint) endpoint {
 	}
 }
 
-// getRange serves GET and HEAD of a range.
 func (s *Server) getRange(ctx context.Context, x *exchange) error {
 	stream := prefers(x.r.Header.Values("Accept"), ndjson, "application/json")
 	l, err := x.parseListing(stream)
@@ -117,7 +116,6 @@ func (x *exchange) parseListing(stream bool) (*listing, error) {
 	return l, nil
 }
 
-// deleteRange serves DELETE of a range.
 func (s *Server) deleteRange(ctx context.Context, x *exchange) error {
 	p := x.params
 	r, err := p.rangeOf()

@@ -9,7 +9,6 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-// postTxn serves POST /v1/txn.
 func (s *Server) postTxn(ctx context.Context, x *exchange) error {
 	if err := cmp.Or(x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"), x.rejectEncoding()); err != nil {
 		return err

@@ -35,7 +35,6 @@ func (s *Server) getUsage(ctx context.Context, x *exchange) error {
 	return x.writeResult(f, err)
 }
 
-// getQuotas serves GET /v1/quotas.
 func (s *Server) getQuotas(ctx context.Context, x *exchange) error {
 	quotas, err := x.session.Quotas(ctx)
 	return x.writeResult(wire.NewQuotas(quotas), err)

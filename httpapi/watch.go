@@ -16,7 +16,6 @@ import (
 // hold one piece in memory.
 const watchPieceBytes = 16 << 10
 
-// getWatch serves GET /v1/watch.
 func (s *Server) getWatch(ctx context.Context, x *exchange) error {
 	q, err := x.parseWatch()
 	if err != nil {

@@ -3,6 +3,8 @@ package wire
 import (
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -97,4 +99,15 @@ func (t *TTL) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
 // MarshalJSONTo implements json.MarshalerTo.
 func (t TTL) MarshalJSONTo(enc *jsontext.Encoder) error {
 	return enc.WriteToken(jsontext.String(time.Duration(t).String()))
+}
+
+// ParseETag returns the revision in the ETag of a key, such as "42". It also accepts the tags that proxies make of it when
+// they compress a response: W/"42" (nginx), and "42-gzip" or the same with br, zstd or deflate (Apache, Caddy).
+func ParseETag(tag string) (kv.Revision, bool) {
+	text, quoted := input.UnquoteETag(strings.TrimPrefix(tag, "W/"))
+	n, err := strconv.ParseUint(text, 10, 64)
+	if !quoted || err != nil || len(text) > 1 && text[0] == '0' {
+		return 0, false
+	}
+	return kv.Revision(n), true
 }

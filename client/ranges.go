@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -134,9 +133,3 @@ func setRange(q url.Values, r kv.Range) {
 
 // KeyRange returns the range that contains only key.
 func KeyRange(key string) kv.Range { return kv.Range{Start: key, End: key + "\x00"} }
-
-// onlyKey returns the key of r if r contains only one key.
-func onlyKey(r kv.Range) (string, bool) {
-	key, ok := strings.CutSuffix(r.End, "\x00")
-	return r.Start, ok && key == r.Start && key != ""
-}

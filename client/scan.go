@@ -71,26 +71,23 @@ func (s *Scanner) Next(ctx context.Context) bool {
 	}
 	s.item = kv.Item{}
 	if err := wire.Unmarshal(s.line, &s.item); err != nil {
-		return s.fail(errNotAKey(s.stream, err))
+		s.err = errNotAKey(s.stream, err)
 	}
-	return true
+	return s.err == nil
 }
 
 // nextLine moves to the next item like Next, but does not decode it. Export uses it.
 func (s *Scanner) nextLine(ctx context.Context) bool {
 	for s.err == nil && !s.done {
 		if s.stream == nil {
-			if err := s.start(ctx); err != nil {
-				return s.fail(err)
-			}
+			s.err = s.start(ctx)
 			continue
 		}
-		line, err := s.stream.next(ctx, scanIdle)
-		switch {
+		switch line, err := s.stream.next(ctx, scanIdle); {
 		case ctx.Err() != nil:
-			return s.fail(endOfContext(ctx))
+			s.err = endOfContext(ctx)
 		case errors.Is(err, kv.ErrTooLarge):
-			return s.fail(err)
+			s.err = err
 		case err != nil:
 			// This also drops an incomplete line.
 			s.drop(s.stream.broken(err))
@@ -111,21 +108,20 @@ func (s *Scanner) nextLine(ctx context.Context) bool {
 // last handles a line that is not an item: the end of the scan, or an error.
 func (s *Scanner) last(line []byte) {
 	var m wire.StreamMarker
-	err := wire.Unmarshal(line, &m)
-	switch {
+	switch err := wire.Unmarshal(line, &m); {
 	case err == nil && m.Error != nil:
-		e := m.Error.Err()
-		if e.Code == kv.CodeNotReady || e.Code == kv.CodeNoLeader {
+		if e := m.Error.Err(); e.Code == kv.CodeNotReady || e.Code == kv.CodeNoLeader {
 			s.drop(e)
-			return
+		} else {
+			s.err = e
 		}
-		s.fail(e)
-	case err == nil && m.End && m.Count != nil && *m.Count == s.lines:
-		s.done = true
-	case err == nil && m.End && m.Count != nil:
-		s.fail(kv.Errorf(kv.CodeInternal, "%s sent %d keys but reported %d: the result is incomplete", s.stream.endpoint, s.lines, *m.Count))
+	case err != nil || !m.End || m.Count == nil:
+		s.err = errNotAKey(s.stream, err)
+	case *m.Count != s.lines:
+		s.err = kv.Errorf(kv.CodeInternal, "%s sent %d keys but reported %d: the result is incomplete",
+			s.stream.endpoint, s.lines, *m.Count)
 	default:
-		s.fail(errNotAKey(s.stream, err))
+		s.done = true
 	}
 }
 
@@ -136,7 +132,7 @@ func (s *Scanner) drop(e *kv.Error) {
 	s.stream.close()
 	s.stream = nil
 	if s.broken++; s.broken == scanTries {
-		s.fail(e)
+		s.err = e
 	}
 }
 
@@ -148,7 +144,7 @@ func (s *Scanner) remember() {
 	s.lines = 0
 	var last kv.Item
 	if err := wire.Unmarshal(s.line, &last); err != nil {
-		s.fail(errNotAKey(s.stream, err))
+		s.err = errNotAKey(s.stream, err)
 		return
 	}
 	rest, ok := s.scan.Rest(kv.ScanEntry{Item: last})
@@ -186,11 +182,6 @@ func (s *Scanner) Close() {
 	if s.stream != nil {
 		s.stream.close()
 	}
-}
-
-func (s *Scanner) fail(err error) bool {
-	s.err = err
-	return false
 }
 
 func errNotAKey(s *lineStream, cause error) *kv.Error {

@@ -87,53 +87,40 @@ func (w *Watcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 			return kv.WatchBatch{}, endOfContext(ctx)
 		}
 		if w.stream == nil {
-			if err := w.resume(ctx); err != nil {
-				return kv.WatchBatch{}, err
-			}
+			w.resume(ctx)
 			continue
 		}
-		line, err := w.stream.next(ctx, watchIdle)
-		if errors.Is(err, kv.ErrTooLarge) {
+		switch line, err := w.stream.next(ctx, watchIdle); {
+		case err == nil:
+			if b := w.take(line); len(b.Events) > 0 || b.Restored || w.opts.Progress && b.Revision != 0 {
+				return b, nil
+			}
+		case errors.Is(err, kv.ErrTooLarge):
 			w.err = err
-			break
-		}
-		if err != nil {
-			if ctx.Err() == nil {
-				w.fail()
-			}
-			continue
-		}
-		b, told := w.take(line)
-		if told && (len(b.Events) > 0 || b.Restored || w.opts.Progress) {
-			return b, nil
+		case ctx.Err() == nil:
+			w.fail()
 		}
 	}
 	return kv.WatchBatch{}, w.err
 }
 
-// take handles a line. told is true if b is a complete batch.
-func (w *Watcher) take(line []byte) (b kv.WatchBatch, told bool) {
-	l, err := wire.ParseWatchLine(line)
-	if err != nil {
-		w.err = errNotAKey(w.stream, err)
-		return b, false
-	}
+// take handles a line. It returns the batch that the line completes, or the zero batch.
+func (w *Watcher) take(line []byte) kv.WatchBatch {
 	fresh := w.fresh
 	w.fresh = false
-	switch {
+	switch l, err := wire.ParseWatchLine(line); {
+	case err != nil:
+		w.err = errNotAKey(w.stream, err)
 	case l.Event != nil:
 		return w.event(l)
+	case l.Err != nil && final(l.Err):
+		w.err = l.Err
 	case l.Err != nil:
-		if final(l.Err) {
-			w.err = l.Err
-			break
-		}
 		w.fail()
+	case l.Restored && fresh && w.opts.From == l.Revision:
+		w.next = l.Revision + 1
+		return kv.WatchBatch{Revision: l.Revision, Restored: true}
 	case l.Restored:
-		if fresh && w.opts.From == l.Revision {
-			w.next = l.Revision + 1
-			return kv.WatchBatch{Revision: l.Revision, Restored: true}, true
-		}
 		w.err = &kv.Error{
 			Code: kv.CodeCompacted, OldestRevision: l.Revision,
 			Msg: "the data was replaced by a restore; read it anew, then watch from the revision after the one that was read",
@@ -143,38 +130,35 @@ func (w *Watcher) take(line []byte) (b kv.WatchBatch, told bool) {
 		if len(w.pending) > 0 {
 			// The node skipped the rest of a revision. The next stream sends that revision again.
 			w.fail()
-			return b, false
+		} else if l.Revision >= w.next {
+			w.next = l.Revision + 1
+			return kv.WatchBatch{Revision: l.Revision}
 		}
-		if l.Revision < w.next {
-			return b, false
-		}
-		w.next = l.Revision + 1
-		return kv.WatchBatch{Revision: l.Revision}, true
 	}
-	return b, false
+	return kv.WatchBatch{}
 }
 
 // event handles an event. It returns the batch of a revision with the revision's last event.
-func (w *Watcher) event(l wire.WatchLine) (b kv.WatchBatch, told bool) {
+func (w *Watcher) event(l wire.WatchLine) (b kv.WatchBatch) {
 	e := l.Event
 	if n := len(w.pending); n > 0 && w.pending[n-1].Revision != e.Revision {
 		// The previous revision is incomplete. The next stream sends it again.
 		w.fail()
-		return b, false
+		return b
 	}
 	if e.Revision >= w.next {
 		w.pending = append(w.pending, e)
 	}
 	if !l.Last {
-		return b, false
+		return b
 	}
 	w.stuck = 0
 	if e.Revision < w.next {
-		return b, false
+		return b
 	}
 	b = kv.WatchBatch{Events: w.pending, Revision: e.Revision}
 	w.pending, w.next = nil, e.Revision+1
-	return b, true
+	return b
 }
 
 // fail closes the stream like drop and records a failure of its endpoint.
@@ -193,25 +177,16 @@ func (w *Watcher) drop() {
 }
 
 // resume tries once to start a new stream after the last complete revision. It pauses first if
-// an earlier resumption made no progress. It returns an error only if ctx ended or the error is
-// final.
-func (w *Watcher) resume(ctx context.Context) error {
+// an earlier resumption made no progress. It sets w.err only if the error is final.
+func (w *Watcher) resume(ctx context.Context) {
 	if w.stuck++; w.stuck == 1 {
 		w.pause.Reset()
 	} else if !sleep.For(ctx, w.pause.NextBackOff()) {
-		return endOfContext(ctx)
+		return
 	}
-	err := w.start(ctx)
-	switch {
-	case err == nil:
-		return nil
-	case ctx.Err() != nil:
-		return endOfContext(ctx)
-	case final(kv.AsError(err)):
+	if err := w.start(ctx); err != nil && ctx.Err() == nil && final(kv.AsError(err)) {
 		w.err = err
-		return err
 	}
-	return nil
 }
 
 // final reports whether a watch that failed with e would also fail at any other node and at any
@@ -227,7 +202,7 @@ func final(e *kv.Error) bool {
 func (w *Watcher) start(ctx context.Context) error {
 	r := read("/v1/watch")
 	r.heartbeat, r.cluster = true, w.cluster
-	if key, ok := onlyKey(w.rng); ok {
+	if key := w.rng.Start; key != "" && w.rng == KeyRange(key) {
 		r.query.Set("key", key)
 	} else {
 		setRange(r.query, w.rng)

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
@@ -35,9 +36,7 @@ type claimant struct {
 	s            *Session
 	prefix, name string
 	limit        int
-
-	mu   sync.Mutex
-	last *hold // nil before the first claim is granted
+	last         atomic.Pointer[hold] // nil before the first claim is granted
 }
 
 // hold is a granted claim.
@@ -46,7 +45,7 @@ type hold struct {
 	ctx      context.Context
 	end      context.CancelCauseFunc
 	watch    sync.Once
-	released bool // guarded by claimant.mu
+	released atomic.Bool
 }
 
 // namedRequest returns a request for the lock or election name. The request is retried as a read is.
@@ -118,9 +117,7 @@ func (c *claimant) acquire(ctx context.Context, value []byte, wait bool) error {
 		if failure = cmp.Or(c.s.Err(), err); failure == nil {
 			h := &hold{claim: claim}
 			h.ctx, h.end = context.WithCancelCause(c.s.ctx)
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			c.last = h
+			c.last.Store(h)
 			return nil
 		}
 		if errors.Is(failure, ErrLocked) { // the node has removed the claim
@@ -178,7 +175,6 @@ func (c *claimant) ask(caller context.Context, value []byte, wait bool) (kv.Clai
 	}
 }
 
-// claim decodes the claim in a, the response to r.
 func (r *request) claim(a *response) (kv.Claim, error) {
 	var f wire.Claim
 	if err := r.decode(a, &f); err != nil {
@@ -261,14 +257,8 @@ func (c *claimant) leave(fence kv.Revision) {
 }
 
 func (c *claimant) release(ctx context.Context) error {
-	c.mu.Lock()
-	h := c.last
-	held := h != nil && !h.released
-	if held {
-		h.released = true
-	}
-	c.mu.Unlock()
-	if !held {
+	h := c.last.Load()
+	if h == nil || h.released.Swap(true) {
 		return ErrNotHeld
 	}
 	h.end(ErrNotHeld)
@@ -281,16 +271,10 @@ func (c *claimant) release(ctx context.Context) error {
 	return err
 }
 
-func (c *claimant) current() *hold {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.last
-}
-
 // Claim returns the claim that was granted last, or the zero value. Its Fence is higher than that of every earlier holder. Its
 // method Held returns the condition with which a transaction demands that the claim still holds.
 func (c *claimant) Claim() kv.Claim {
-	if h := c.current(); h != nil {
+	if h := c.last.Load(); h != nil {
 		return h.claim
 	}
 	return kv.Claim{}
@@ -299,7 +283,7 @@ func (c *claimant) Claim() kv.Claim {
 // Context returns a context that ends when the claim that was granted last is released or deleted, or the session ends.
 // context.Cause then matches ErrNotHeld or ErrSessionEnded.
 func (c *claimant) Context() context.Context {
-	h := c.current()
+	h := c.last.Load()
 	if h == nil {
 		ctx, end := context.WithCancelCause(context.Background())
 		end(ErrNotHeld)

@@ -32,7 +32,7 @@ func (e *Election) TryCampaign(ctx context.Context, value []byte) error {
 
 // Proclaim replaces the leader's value. It returns ErrNotHeld unless the session leads.
 func (e *Election) Proclaim(ctx context.Context, value []byte) error {
-	h := e.current()
+	h := e.last.Load()
 	if h == nil {
 		return ErrNotHeld
 	}

@@ -78,7 +78,6 @@ type batch struct {
 	cancel  context.CancelFunc
 }
 
-// sharedCall is a call in a batch.
 type sharedCall struct {
 	line []byte
 	// taken is set once, either by the batch to send the call, or by the caller to withdraw it.
@@ -149,7 +148,9 @@ func (c *Client) share(ctx context.Context, i int, r *request, end time.Time) (a
 	}
 	res, err := b.await(ctx, call, end)
 	if err != nil {
-		b.leave(call)
+		if b.release(call) {
+			b.cancel() // the last caller has given up
+		}
 		if call.taken.CompareAndSwap(false, true) {
 			return nil, verdict{err: transportError(c.endpoints[i].String(), r, false, err)}, true
 		}
@@ -250,25 +251,16 @@ func (b *batch) release(call *sharedCall) bool {
 	return call.released.CompareAndSwap(false, true) && b.waiting.Add(-1) == 0
 }
 
-// leave notes that a caller has given up. The request ends with the last one.
-func (b *batch) leave(call *sharedCall) {
-	if b.release(call) {
-		b.cancel()
-	}
-}
-
 // gather waits while calls join b, seals it, and returns those that were not withdrawn.
 func (q *batcher) gather(l *lane, b *batch) (calls []*sharedCall) {
 	q.mu.Lock()
 	last := l.last
 	q.mu.Unlock()
 	if last != nil {
-		timer := time.NewTimer(gatherTime)
-		defer timer.Stop()
 		select {
 		case <-last:
 		case <-b.full:
-		case <-timer.C:
+		case <-time.After(gatherTime):
 		}
 	}
 	runtime.Gosched() // callers that have just got a result are about to call again

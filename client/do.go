@@ -169,11 +169,7 @@ func retriable(e *kv.Error, r *request) bool {
 	if r.write && e.Outcome != kv.OutcomeNotApplied {
 		return false
 	}
-	switch e.Code {
-	case kv.CodeNoLeader, kv.CodeNotReady, kv.CodeOverloaded:
-		return true
-	}
-	return false
+	return e.Code == kv.CodeNoLeader || e.Code == kv.CodeNotReady || e.Code == kv.CodeOverloaded
 }
 
 // verdict is the result of one attempt.

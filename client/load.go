@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -83,11 +84,7 @@ func (c *Client) load(ctx context.Context, u *upload) (LoadResult, error) {
 	r := request{method: http.MethodPost, path: rangePath, header: http.Header{"Content-Type": {wire.NDJSON}}}
 	a, err := c.send(ctx, u, &r)
 	if err != nil {
-		if cause := u.failed.Load(); cause != nil && kv.AsError(err).Line == 0 {
-			e := *kv.AsError(err)
-			err = e.Restate("the input can't be read: %v", *cause)
-		}
-		return LoadResult{Applied: kv.AsError(err).Applied}, loadError(err)
+		return LoadResult{Applied: kv.AsError(err).Applied}, u.loadError(err)
 	}
 	var res wire.Loaded
 	if err := wire.Unmarshal(a.body, &res); err != nil {
@@ -99,30 +96,29 @@ func (c *Client) load(ctx context.Context, u *upload) (LoadResult, error) {
 // send sends r, a write, with u as its body. ctx bounds the whole request, and Config.Timeout the time until a node
 // accepts the body.
 func (c *Client) send(ctx context.Context, u *upload, r *request) (*response, error) {
-	start, cancel := context.WithTimeout(context.Background(), c.timeout)
-	defer cancel()
 	r.write, r.forwarded, r.upload, r.untimed = true, true, u, true
 	r.header.Set("Expect", "100-continue")
-	deadline, _ := start.Deadline()
-	query := url.Values{"timeout": {serverTimeout(deadline).String()}}
+	query := url.Values{"timeout": {serverTimeout(time.Now().Add(c.timeout)).String()}}
 	maps.Copy(query, r.query)
 	r.query = query
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	defer u.stop()
 	defer context.AfterFunc(ctx, u.stop)()
-	unhook := context.AfterFunc(start, func() {
+	defer time.AfterFunc(c.timeout, func() {
 		if !u.begun.Load() {
-			stop(start.Err())
+			stop(context.DeadlineExceeded)
 		}
-	})
-	defer unhook()
+	}).Stop()
 	return c.doUnbounded(ctx, *r)
 }
 
 // loadError adds to the error of a load how far the load came and what to do.
-func loadError(err error) error {
+func (u *upload) loadError(err error) error {
 	e := *kv.AsError(err)
+	if cause := u.failed.Load(); cause != nil && e.Line == 0 {
+		e.Restate("the input can't be read: %v", *cause)
+	}
 	switch {
 	case e.Line != 0: // the line must be corrected first
 	case e.Applied > 0:
@@ -165,7 +161,7 @@ func (u *upload) lend() io.ReadCloser {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.loan = &uploadBody{u}
-	return u.loan
+	return io.NopCloser(u.loan) // another attempt may need the upload
 }
 
 // recall makes reads of the lent body fail, unless they have begun. Afterwards begun is final for the attempt.
@@ -199,9 +195,6 @@ func (b *uploadBody) Read(p []byte) (int, error) {
 	b.u.progress.Add(int64(n))
 	return n, err
 }
-
-// Close does nothing, because another attempt may need the upload.
-func (*uploadBody) Close() error { return nil }
 
 // start reports whether b may read, and starts the goroutine for its first read.
 func (u *upload) start(b *uploadBody) bool {

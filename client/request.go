@@ -52,7 +52,6 @@ func read(path string) request {
 	return request{method: http.MethodGet, path: path, query: url.Values{}}
 }
 
-// readWith returns a read with the options o.
 func readWith(path string, o kv.ReadOptions) request {
 	r := read(path)
 	r.setReadOptions(o)
@@ -105,7 +104,6 @@ func (r *request) unsent(code kv.Code, format string, args ...any) *kv.Error {
 	return kv.Errorf(code, format, args...)
 }
 
-// setReadOptions adds the parameters of o.
 func (r *request) setReadOptions(o kv.ReadOptions) {
 	r.forwarded = o.Consistency == kv.Leader
 	setParam(r.query, "consistency", o.Consistency, kv.Consistency.String)

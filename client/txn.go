@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"net/http"
-	"net/url"
 
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -84,10 +83,7 @@ func onlyReads(body []byte) bool {
 
 // txnRequest returns the request of a read-only transaction.
 func txnRequest(body []byte, o kv.ReadOptions) request {
-	r := request{
-		method: http.MethodPost, path: "/v1/txn", query: url.Values{}, body: body,
-		header: http.Header{"Content-Type": {"application/json"}},
-	}
-	r.setReadOptions(o)
+	r := readWith("/v1/txn", o)
+	r.method, r.body, r.header = http.MethodPost, body, http.Header{"Content-Type": {"application/json"}}
 	return r
 }

@@ -50,7 +50,6 @@ func (s Session) History(ctx context.Context, q kv.HistoryQuery) (h kv.History, 
 	return h, err
 }
 
-// checkLimit checks the size of a page.
 func checkLimit(limit int) error {
 	return require(limit >= 1 && limit <= kv.MaxRangeLimit, fmt.Sprintf("the limit is 1 to %d", kv.MaxRangeLimit))
 }

@@ -144,22 +144,14 @@ func (c *Call) pace(stop <-chan struct{}) {
 // received it.
 func (c *Call) admitResponseMemory(n int) error { return c.Hold.Keep(int64(n) + itemBytes) }
 
-// stream makes f a paced flow whose values wait for memory, and waits for that of its buffers. The context ends with the call,
-// when the client is gone, or when the gate drains.
-func (c *Call) stream(f *flow, bufferBytes int64) (context.Context, error) {
-	buffers := &budget.Grant{Account: c.g.Budget.Streams, Token: c.memory.Token}
-	if bufferBytes > 0 {
-		wait, cancel := context.WithDeadline(c.ctx, c.Start.Add(c.Timeout))
-		defer cancel()
-		if err := buffers.Await(wait, bufferBytes); err != nil {
-			return nil, err
-		}
-	}
+// stream makes f a paced flow whose values wait for memory. The context ends with the call, when the client is gone, or
+// when the gate drains.
+func (c *Call) stream(f *flow) context.Context {
 	ctx, cancel := context.WithCancel(c.ctx)
 	unhook := context.AfterFunc(c.g.Draining, cancel)
-	c.cleanup = append(c.cleanup, buffers.Release, cancel, func() { unhook() })
+	c.cleanup = append(c.cleanup, cancel, func() { unhook() })
 	c.flowUntil(ctx, f)
-	return ctx, nil
+	return ctx
 }
 
 // flowUntil makes f a paced flow whose values wait for memory until ctx ends.

@@ -45,9 +45,7 @@ func (c *Call) restore(file io.Reader, exact bool) (res kv.Restored, err error) 
 	if err := c.Grow(restoreBytes); err != nil {
 		return res, err
 	}
-	if _, err := c.stream(&c.in, 0); err != nil {
-		return res, err
-	}
+	c.stream(&c.in)
 	plain, err := backup.Unwrap(upload{file, c}, nil)
 	if err != nil {
 		return res, err

@@ -39,13 +39,10 @@ func (c *Call) beginStep(ctx context.Context) *Call {
 
 // Linger makes the call count as a watch of key until it ends. life ends when the client is gone, or the gate drains.
 func (s Session) Linger(key string) (life context.Context, err error) {
-	err = s.read(key, nil, func() error {
-		if err = s.c.countAsWatch(false); err == nil {
-			life, err = s.c.stream(&s.c.out, 0)
-		}
-		return err
-	})
-	return life, err
+	if err := s.read(key, nil, func() error { return s.c.countAsWatch(false) }); err != nil {
+		return nil, err
+	}
+	return s.c.stream(&s.c.out), nil
 }
 
 // Follow is a Step that passes a watcher to f, for a call that lingers. ctx bounds the start, and the waits for memory.

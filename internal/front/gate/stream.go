@@ -40,13 +40,19 @@ func (s Session) Stream(ctx context.Context, q kv.Scan, o kv.ReadOptions) (kv.Sc
 	return sc, err
 }
 
-// streamFrom makes the response a stream with buffers of that size. If that fails, it closes source.
+// streamFrom waits for the memory of buffers of that size, and makes the response a stream. If that fails, it closes
+// source.
 func (c *Call) streamFrom(source interface{ Close() }, bufferBytes int64) error {
-	_, err := c.stream(&c.out, bufferBytes)
-	if err != nil {
+	buffers := &budget.Grant{Account: c.g.Budget.Streams, Token: c.memory.Token}
+	wait, cancel := context.WithDeadline(c.ctx, c.Start.Add(c.Timeout))
+	defer cancel()
+	if err := buffers.Await(wait, bufferBytes); err != nil {
 		source.Close()
+		return err
 	}
-	return err
+	c.cleanup = append(c.cleanup, buffers.Release)
+	c.stream(&c.out)
+	return nil
 }
 
 // Peek returns the name of the first result of q at the revision of the last Scan, or nil. That scanner keeps its value.
@@ -98,7 +104,7 @@ func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life cont
 		if w, err = c.backend.Watch(budget.With(ctx, &c.Hold), q); err == nil {
 			c.Revision, life = w.Revision(), c.ctx
 			if q.Stream == 0 {
-				life, err = c.stream(&c.out, 0)
+				life = c.stream(&c.out)
 			} else {
 				c.flowUntil(life, &c.out)
 			}

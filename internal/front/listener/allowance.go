@@ -121,10 +121,7 @@ func (a *allowance) announcement() []byte {
 // Park adds a stream that may last as long as its client wants to the allowance of an HTTP/2 connection, until unpark
 // is called. The caller must bound the number of such streams. c may be nil.
 func (c *Conn) Park() (unpark func()) {
-	if c == nil {
-		return func() {}
-	}
-	l := c.ledger.Load()
+	l := c.http2()
 	l.update(func() { l.allowance.parked++ })
 	c.adjust((*allowance).grow)
 	return func() {
@@ -133,9 +130,9 @@ func (c *Conn) Park() (unpark func()) {
 	}
 }
 
-// adjust applies change to the allowance of an HTTP/2 connection, and tells the client.
+// adjust applies change to the allowance of an HTTP/2 connection, and tells the client. c may be nil.
 func (c *Conn) adjust(change func(a *allowance, open int)) {
-	l, changed := c.ledger.Load(), false
+	l, changed := c.http2(), false
 	l.update(func() {
 		a := &l.allowance
 		if a.most == 0 || l.ended {

@@ -34,7 +34,6 @@ type Conn struct {
 	// writing is held during a write over HTTP/2, because announce writes too. It guards greeted.
 	writing sync.Mutex
 	greeted bool
-	grpc    atomic.Bool
 	stall   stall
 
 	// Only Read uses these.
@@ -86,7 +85,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 	if err := c.secure(); err != nil {
 		return 0, &net.OpError{Op: "read", Err: err}
 	}
-	if c.frames != nil && !c.grpc.Load() {
+	if c.frames != nil && !c.frames.ledger.grpc.Load() {
 		return c.readFrame(p)
 	}
 	n, err := c.Conn.Read(p)
@@ -168,10 +167,14 @@ func (c *Conn) awaitExcess(own int64) error {
 }
 
 // UseGRPC tells a connection that has read just the Preface that a gRPC server will serve it.
-func (c *Conn) UseGRPC() {
-	l := c.frames.ledger
-	l.update(func() { l.grpc = true })
-	c.grpc.Store(true)
+func (c *Conn) UseGRPC() { c.frames.ledger.grpc.Store(true) }
+
+// http2 returns the ledger, or nil if c is nil or doesn't use HTTP/2.
+func (c *Conn) http2() *ledger {
+	if c == nil {
+		return nil
+	}
+	return c.ledger.Load()
 }
 
 // CommonName returns the common name of the client's verified certificate, or "". It is valid after the first Read.
@@ -197,32 +200,30 @@ func (c *Conn) SetActive(active bool) {
 
 // Authenticate notes that an HTTP/2 connection has carried a valid token. Like Admit, Finish and ShouldClose, it accepts a nil c.
 func (c *Conn) Authenticate() {
-	if c != nil && c.ledger.Load() != nil { // a request over HTTP/1 can claim to be HTTP/2
+	if c.http2() != nil { // a request over HTTP/1 can claim to be HTTP/2
 		c.endCount()
 	}
 }
 
 // Admit stops counting the stream of an HTTP/2 request, but not its long headers, until Finish is called.
 func (c *Conn) Admit() {
-	if c != nil {
-		c.ledger.Load().admitStream()
-		c.adjust((*allowance).grow)
-	}
+	l := c.http2()
+	l.update(func() { l.admitted++ })
+	c.adjust((*allowance).grow)
 }
 
 // Finish notes that the handler of an HTTP/2 request is about to return.
-func (c *Conn) Finish(admitted bool) {
-	if c != nil {
-		c.ledger.Load().finish(admitted)
-	}
-}
+func (c *Conn) Finish(admitted bool) { c.http2().finish(admitted) }
 
 // ShouldClose reports whether an unauthenticated client is short of memory and should continue on a new connection.
 func (c *Conn) ShouldClose() bool { return c != nil && c.share.tight() }
 
 // Crowded reports whether an HTTP/2 connection exceeds its allowance while memory for that is short. Its new calls must
 // not wait then. Clients do that in good faith before they have received the server's settings.
-func (c *Conn) Crowded() bool { return c != nil && c.ledger.Load().crowded() }
+func (c *Conn) Crowded() bool {
+	l := c.http2()
+	return l != nil && l.taken.Load() > 0 && l.memory.used.Load() > l.memory.Max/2
+}
 
 // Write tells the ledger which streams the server ends, and the client how many it may open.
 func (c *Conn) Write(p []byte) (int, error) {

@@ -42,26 +42,26 @@ func (f *Flow) count(p *framePiece, streams int) {
 
 // Requests returns the flow from the client. It is nil if c is nil or doesn't use HTTP/2.
 func (c *Conn) Requests() *Flow {
-	if c == nil || c.ledger.Load() == nil {
-		return nil
+	if l := c.http2(); l != nil {
+		return &l.requests
 	}
-	return &c.ledger.Load().requests
+	return nil
 }
 
 // Responses is like Requests, for the flow to the client.
 func (c *Conn) Responses() *Flow {
-	if c == nil || c.ledger.Load() == nil {
-		return nil
+	if l := c.http2(); l != nil {
+		return &l.responses
 	}
-	return &c.ledger.Load().responses
+	return nil
 }
 
 // Streams returns the number of streams that share the connection, and at least 1. c may be nil.
 func (c *Conn) Streams() int {
-	if c == nil || c.ledger.Load() == nil {
+	l := c.http2()
+	if l == nil {
 		return 1
 	}
-	l := c.ledger.Load()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return max(1, len(l.streams))

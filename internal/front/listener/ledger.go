@@ -32,7 +32,7 @@ type ledger struct {
 	out      frameCutter
 	counts   bool // set between begin and end
 	ended    bool
-	grpc     bool
+	grpc     atomic.Bool
 	taken    atomic.Int64 // from memory
 
 	// The streams within the allowance take nothing from memory.
@@ -72,11 +72,6 @@ func (l *ledger) fits(own int64) bool {
 	return l.taken.Load() <= own || l.memory.used.Load() <= l.memory.Max
 }
 
-// crowded reports whether the ledger takes memory while half of it is in use. l may be nil.
-func (l *ledger) crowded() bool {
-	return l != nil && l.taken.Load() > 0 && l.memory.used.Load() > l.memory.Max/2
-}
-
 // onlyParked reports whether the connection has admitted requests, and all of them are parked.
 func (l *ledger) onlyParked() bool {
 	l.mu.Lock()
@@ -88,7 +83,7 @@ func (l *ledger) onlyParked() bool {
 func (l *ledger) idle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.grpc && l.open+l.reset+l.longest+l.unacked == 0
+	return l.grpc.Load() && l.open+l.reset+l.longest+l.unacked == 0
 }
 
 // begin starts to take memory.
@@ -132,7 +127,7 @@ func (l *ledger) limitStreams(first []byte) []byte {
 		l.update(func() {
 			a := &l.allowance
 			a.least = freeStreams
-			if !l.grpc && a.pool.lent.Load()+httpStreams <= a.pool.capacity/2 {
+			if !l.grpc.Load() && a.pool.lent.Load()+httpStreams <= a.pool.capacity/2 {
 				a.least = httpStreams
 			}
 			a.replaceFirst(p.data)
@@ -140,8 +135,6 @@ func (l *ledger) limitStreams(first []byte) []byte {
 	}
 	return first
 }
-
-func (l *ledger) admitStream() { l.update(func() { l.admitted++ }) }
 
 func (l *ledger) finish(admitted bool) {
 	l.update(func() {
@@ -175,7 +168,7 @@ func (l *ledger) receive(p *framePiece, headers int) (err error) {
 				l.longest = max(l.longest, l.block)
 			}
 		case frameData:
-			if _, open := l.streams[p.stream]; open && !l.grpc {
+			if _, open := l.streams[p.stream]; open && !l.grpc.Load() {
 				l.windows.receive(p)
 			}
 		case frameReset:

@@ -16,7 +16,7 @@ type stall struct {
 // HTTP API that takes nothing for ProgressTimeout loses its connection, unless all its requests are parked. A gRPC
 // server times its messages itself.
 func (c *Conn) writeFrames(p []byte) (int, error) {
-	if c.grpc.Load() {
+	if c.ledger.Load().grpc.Load() {
 		return c.Conn.Write(p)
 	}
 	s, limit := &c.stall, c.l.Pool.cfg.ProgressTimeout

@@ -66,7 +66,6 @@ func (ws *windows) update(p *framePiece, mayWiden bool) {
 	ws.of[p.stream] = w
 }
 
-// close forgets a stream.
 func (ws *windows) close(stream uint32) {
 	if ws.of[stream].wide {
 		ws.wide--

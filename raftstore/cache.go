@@ -15,9 +15,8 @@ type cache struct {
 	limit int64
 
 	mu      sync.RWMutex
-	entries []raft.Log // entries[head:] are cached; entries[head] has index base
+	entries []raft.Log // entries[head:] are cached
 	head    int
-	base    uint64
 	bytes   int64
 }
 
@@ -29,9 +28,10 @@ func entryBytes(l *raft.Log) int64 {
 func (c *cache) get(index uint64, out *raft.Log) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	ok := index >= c.base && index-c.base < uint64(len(c.entries)-c.head)
+	cached := c.entries[c.head:]
+	ok := len(cached) > 0 && index >= cached[0].Index && index <= cached[len(cached)-1].Index
 	if ok {
-		*out = c.entries[c.head+int(index-c.base)]
+		*out = cached[index-cached[0].Index]
 	}
 	return ok
 }
@@ -43,9 +43,8 @@ func (c *cache) append(logs []*raft.Log) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := len(c.entries) - c.head; n == 0 || logs[0].Index != c.base+uint64(n) {
+	if n := len(c.entries); n == c.head || logs[0].Index != c.entries[n-1].Index+1 {
 		c.clearLocked()
-		c.base = logs[0].Index
 	}
 	for _, l := range logs {
 		c.entries = append(c.entries, *l)
@@ -63,10 +62,10 @@ func (c *cache) keep(b bounds) {
 	if b.last == 0 {
 		c.clearLocked()
 	}
-	for c.head < len(c.entries) && c.base < b.first {
+	for c.head < len(c.entries) && c.entries[c.head].Index < b.first {
 		c.popLocked()
 	}
-	for n := len(c.entries); n > c.head && c.base+uint64(n-c.head)-1 > b.last; n = len(c.entries) {
+	for n := len(c.entries); n > c.head && c.entries[n-1].Index > b.last; n = len(c.entries) {
 		c.bytes -= entryBytes(&c.entries[n-1])
 		c.entries[n-1] = raft.Log{}
 		c.entries = c.entries[:n-1]
@@ -74,7 +73,7 @@ func (c *cache) keep(b bounds) {
 }
 
 func (c *cache) clearLocked() {
-	c.entries, c.head, c.base, c.bytes = nil, 0, 0, 0
+	c.entries, c.head, c.bytes = nil, 0, 0
 }
 
 // popLocked removes the oldest entry. It moves the slice down once half of it is empty, so that its memory shrinks with
@@ -83,7 +82,6 @@ func (c *cache) popLocked() {
 	c.bytes -= entryBytes(&c.entries[c.head])
 	c.entries[c.head] = raft.Log{}
 	c.head++
-	c.base++
 	if c.head >= 256 && c.head*2 >= len(c.entries) {
 		n := copy(c.entries, c.entries[c.head:])
 		clear(c.entries[n:])

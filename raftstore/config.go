@@ -99,12 +99,6 @@ type seams struct {
 
 // withDefaults checks c and sets defaults for zero fields.
 func (c Config) withDefaults() (Config, error) {
-	if c.Dir == "" {
-		return c, errors.New("the directory is missing")
-	}
-	if c.OnFatal == nil {
-		return c, errors.New("OnFatal is missing")
-	}
 	c.MemTableBytes = cmp.Or(c.MemTableBytes, 16<<20)
 	c.ValueLogFileBytes = cmp.Or(c.ValueLogFileBytes, 64<<20)
 	c.CacheBytes = cmp.Or(c.CacheBytes, 32<<20)
@@ -112,13 +106,16 @@ func (c Config) withDefaults() (Config, error) {
 	c.MinFreeBytes = cmp.Or(c.MinFreeBytes, 512<<20)
 	c.GCInterval = cmp.Or(c.GCInterval, 30*time.Second)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	if c.MemTableBytes < minMemTableBytes {
+	switch {
+	case c.Dir == "":
+		return c, errors.New("the directory is missing")
+	case c.OnFatal == nil:
+		return c, errors.New("OnFatal is missing")
+	case c.MemTableBytes < minMemTableBytes:
 		return c, fmt.Errorf("MemTableBytes is %d, must be at least %d", c.MemTableBytes, minMemTableBytes)
-	}
-	if c.ValueLogFileBytes < 1<<20 || c.ValueLogFileBytes > 1<<30 {
+	case c.ValueLogFileBytes < 1<<20 || c.ValueLogFileBytes > 1<<30:
 		return c, fmt.Errorf("ValueLogFileBytes is %d, must be from 1 MiB to 1 GiB", c.ValueLogFileBytes)
-	}
-	if c.StallTimeout < 0 || c.GCInterval < 0 {
+	case c.StallTimeout < 0 || c.GCInterval < 0:
 		return c, errors.New("StallTimeout and GCInterval must not be negative")
 	}
 	if c.Phase == nil {

@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -180,13 +181,8 @@ func (l *logStore) storeChunkLocked(logs []*raft.Log) error {
 	if err := l.db.write("append", func(in inner) error { return in.StoreLogs(logs) }); err != nil {
 		return err
 	}
-	b := *l.bounds.Load()
-	if b.last == 0 {
-		b.first = logs[0].Index
-	}
-	b.last = logs[len(logs)-1].Index
 	l.cache.append(logs)
-	l.bounds.Store(&b)
+	l.bounds.Store(&bounds{cmp.Or(l.bounds.Load().first, logs[0].Index), logs[len(logs)-1].Index})
 	return nil
 }
 
@@ -266,10 +262,7 @@ func (l *logStore) deleteSome(lo, hi uint64) (more bool, err error) {
 func (l *logStore) deleteSuffixLocked(lo uint64) error {
 	b := *l.bounds.Load()
 	for last := b.last; last >= lo; {
-		from := lo
-		if last-lo >= deleteChunk {
-			from = last - deleteChunk + 1
-		}
+		from := last - min(last-lo, deleteChunk-1)
 		l.publish(bounds{b.first, from - 1})
 		if err := l.deleteChunkLocked(from, last); err != nil {
 			return err
@@ -321,7 +314,7 @@ func (l *logStore) deleteChunkLocked(lo, hi uint64) error {
 
 // load sets the bounds at Open and reads the newest entries back, or all of them. Recovery has just verified all
 // tables, but not the entries in older value-log files.
-func (l *logStore) load(found scan, all bool) error {
+func (l *logStore) load(found bounds, all bool) error {
 	var b bounds
 	if err := l.db.read(func(in inner) (err error) {
 		if b.first, err = in.FirstIndex(); err == nil {
@@ -331,7 +324,7 @@ func (l *logStore) load(found scan, all bool) error {
 	}); err != nil {
 		return fmt.Errorf("read bounds of the log: %w", err)
 	}
-	if found.done && (found.first != b.first || found.last != b.last) {
+	if found != b {
 		return fmt.Errorf("%w: recovery found entries %d to %d, the open log has %d to %d",
 			ErrCorrupt, found.first, found.last, b.first, b.last)
 	}
@@ -359,21 +352,14 @@ func (l *logStore) load(found scan, all bool) error {
 	return nil
 }
 
-// scan is the result of scanLog.
-type scan struct {
-	done        bool
-	first, last uint64
-}
-
 // logPrefix is the first byte of raft-badger's log keys.
 const logPrefix = 0x00
 
 func logKey(index uint64) []byte { return binary.BigEndian.AppendUint64([]byte{logPrefix}, index) }
 
-// scanLog reads the keys of the log, without the values, and fails at the first hole.
-func scanLog(db *badger.DB) (scan, error) {
-	s := scan{done: true}
-	err := db.View(func(txn *badger.Txn) error {
+// scanLog returns the bounds of the log. It reads the keys without the values, and fails at the first hole.
+func scanLog(db *badger.DB) (s bounds, err error) {
+	err = db.View(func(txn *badger.Txn) error {
 		it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{logPrefix}})
 		defer it.Close()
 		for it.Rewind(); it.Valid(); it.Next() {

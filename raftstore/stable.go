@@ -118,15 +118,12 @@ func (s *stableStore) open() error {
 	if err != nil {
 		return err
 	}
-	switch {
-	case !found && inBadger.any():
+	// Without a file and without values, the node never voted as far as this package knows.
+	if !found && (len(inBadger.values) > 0 || inBadger.unreadable > 0) {
 		return fmt.Errorf("%w: %s is missing and %s holds values, which may be older than the last vote", ErrCorrupt, s.path, s.db.opt.Dir)
-	case !found:
-		// As far as this package knows, the node never voted.
-	default:
-		if err := inBadger.newerThan(file); err != nil {
-			return fmt.Errorf("%w: %s is older than the database: %w", ErrCorrupt, s.path, err)
-		}
+	}
+	if err := inBadger.newerThan(file); err != nil {
+		return fmt.Errorf("%w: %s is older than the database: %w", ErrCorrupt, s.path, err)
 	}
 	if err := s.db.open(); err != nil {
 		return err
@@ -140,6 +137,8 @@ func (s *stableStore) open() error {
 
 // repair writes into Badger the values of the file that it lacks or that differ.
 func (s *stableStore) repair(file votes, has stableScan) error {
+	s.db.writeMu.Lock()
+	defer s.db.writeMu.Unlock()
 	for _, key := range slices.Sorted(maps.Keys(file.values)) {
 		val := file.values[key]
 		if old, ok := has.values[key]; ok && bytes.Equal(old, val) {
@@ -147,10 +146,7 @@ func (s *stableStore) repair(file votes, has stableScan) error {
 		}
 		s.log.Warn("raft's term or vote is missing or stale in the database; restoring it from the votes file",
 			slog.String("key", key), slog.Uint64("sequence", file.seq))
-		s.db.writeMu.Lock()
-		err := s.db.write("repair", func(in inner) error { return in.Set([]byte(key), val) })
-		s.db.writeMu.Unlock()
-		if err != nil {
+		if err := s.db.write("repair", func(in inner) error { return in.Set([]byte(key), val) }); err != nil {
 			return err
 		}
 	}
@@ -166,9 +162,6 @@ type stableScan struct {
 	unreadable int
 }
 
-func (s stableScan) any() bool { return len(s.values) > 0 || s.unreadable > 0 }
-
-// scanStable reads all stable values.
 func scanStable(db *badger.DB) (stableScan, error) {
 	s := stableScan{values: make(map[string][]byte)}
 	err := db.View(func(txn *badger.Txn) error {

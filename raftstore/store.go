@@ -65,9 +65,7 @@ func open(cfg Config) (*Store, error) {
 		txnBytes:   cfg.MemTableBytes * 15 / 100 * 6 / 10, // Badger takes up to 15 % of a memtable
 		threshold:  s.logDB.opt.ValueThreshold,
 	}
-	s.logs.bounds.Store(&bounds{})
 	s.stable = &stableStore{db: s.stabDB, path: filepath.Join(cfg.Dir, votesName), log: cfg.Logger}
-	s.stable.current.Store(&votes{})
 	if err := s.openDatabases(); err != nil {
 		return nil, errors.Join(err, watcher.Close())
 	}
@@ -83,7 +81,7 @@ func (s *Store) openDatabases() error {
 		}
 	}
 	verifyAll := dbdir.VerifyScheduled(s.logDB.opt.Dir)
-	var found scan
+	var found bounds // of a new log, if there is no directory
 	if err := s.logDB.recover(func(db *badger.DB) (err error) {
 		found, err = scanLog(db)
 		return err
@@ -119,10 +117,8 @@ func (s *Store) Bounds() (first, last uint64) {
 // Term returns the term of the entry at index, or raft.ErrLogNotFound.
 func (s *Store) Term(index uint64) (uint64, error) {
 	var l raft.Log
-	if err := s.logs.GetLog(index, &l); err != nil {
-		return 0, err
-	}
-	return l.Term, nil
+	err := s.logs.GetLog(index, &l)
+	return l.Term, err
 }
 
 // Reset deletes all entries of the log and keeps the stable values. It is atomic, also across a crash. The caller uses it

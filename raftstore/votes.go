@@ -35,10 +35,8 @@ type votes struct {
 
 // with returns v after one more write.
 func (v votes) with(key, val []byte) votes {
-	next := votes{seq: v.seq + 1, values: maps.Clone(v.values)}
-	if next.values == nil {
-		next.values = make(map[string][]byte)
-	}
+	next := votes{seq: v.seq + 1, values: make(map[string][]byte)}
+	maps.Copy(next.values, v.values)
 	next.values[string(key)] = slices.Clone(val)
 	return next
 }

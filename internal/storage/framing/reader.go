@@ -31,11 +31,33 @@ type Reader struct {
 // byte beyond the end record.
 func NewReader(r *bufio.Reader, f *Format) (*Reader, []byte, error) {
 	s := &Reader{f: f, r: r, hash: sha256.New()}
-	header, err := s.header()
+	b, err := s.appendNext(nil, PreludeBytes, "header")
 	if err != nil {
 		return nil, nil, err
 	}
-	return s, header, nil
+	le := binary.LittleEndian
+	if string(b[:8]) != f.Magic {
+		return nil, nil, f.malformed("expected, but the data does not begin with %q", f.Magic)
+	}
+	if v := le.Uint32(b[8:]); v != f.Version {
+		return nil, nil, &kv.Error{
+			Code: kv.CodeInvalidArgument, Err: kv.ErrUnknownVersion,
+			Msg: fmt.Sprintf("%s has format %d, but this version of sett supports only format %d; use a newer one", f.Name, v, f.Version),
+		}
+	}
+	n := le.Uint32(b[12:])
+	if uint64(n) > uint64(f.MaxHeaderBytes) {
+		return nil, nil, f.malformed("header of %d bytes exceeds %d", n, f.MaxHeaderBytes)
+	}
+	if b, err = s.appendNext(b, int(n)+checksumBytes, "header"); err != nil {
+		return nil, nil, err
+	}
+	s.hash.Write(b)
+	body := b[:len(b)-checksumBytes]
+	if le.Uint32(b[len(body):]) != crc32.Checksum(body, castagnoli) {
+		return nil, nil, f.malformed("is corrupt: its header does not match its checksum")
+	}
+	return s, body[PreludeBytes:], nil
 }
 
 // appendNext appends the next n bytes of the stream to dst. It grows dst in steps, so a corrupt length wastes no memory.
@@ -63,46 +85,14 @@ func (s *Reader) readError(err error, what string) error {
 	return fmt.Errorf("read %s's %s: %w", s.f.Name, what, err)
 }
 
-func (s *Reader) header() ([]byte, error) {
-	b, err := s.appendNext(nil, PreludeBytes, "header")
-	if err != nil {
-		return nil, err
-	}
-	le := binary.LittleEndian
-	if string(b[:8]) != s.f.Magic {
-		return nil, s.f.malformed("expected, but the data does not begin with %q", s.f.Magic)
-	}
-	if v := le.Uint32(b[8:]); v != s.f.Version {
-		return nil, &kv.Error{
-			Code: kv.CodeInvalidArgument, Err: kv.ErrUnknownVersion,
-			Msg: fmt.Sprintf("%s has format %d, but this version of sett supports only format %d; use a newer one", s.f.Name, v, s.f.Version),
-		}
-	}
-	n := le.Uint32(b[12:])
-	if uint64(n) > uint64(s.f.MaxHeaderBytes) {
-		return nil, s.f.malformed("header of %d bytes exceeds %d", n, s.f.MaxHeaderBytes)
-	}
-	if b, err = s.appendNext(b, int(n)+checksumBytes, "header"); err != nil {
-		return nil, err
-	}
-	s.hash.Write(b)
-	body := b[:len(b)-checksumBytes]
-	if le.Uint32(b[len(body):]) != crc32.Checksum(body, castagnoli) {
-		return nil, s.f.malformed("is corrupt: its header does not match its checksum")
-	}
-	return body[PreludeBytes:], nil
-}
-
 // Next returns the next record. Its key and value are valid until the next call. Next returns io.EOF after it has
 // compared the end record with everything that was read. After an error, every call returns that error.
 func (s *Reader) Next() (Record, error) {
+	if s.err == nil && len(s.list) == 0 {
+		s.err = s.fill()
+	}
 	if s.err != nil {
 		return Record{}, s.err
-	}
-	if len(s.list) == 0 {
-		if s.err = s.fill(); s.err != nil {
-			return Record{}, s.err
-		}
 	}
 	r, rest, err := takeRecord(s.list)
 	if err != nil {

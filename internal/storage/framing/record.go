@@ -1,6 +1,7 @@
 package framing
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"math/bits"
@@ -18,14 +19,6 @@ const (
 	tagKVMeta    = 6<<3 | 2
 	// metaDeleted is Badger's tombstone bit.
 	metaDeleted = 1
-)
-
-var (
-	errElement = errors.New("invalid list element")
-	errKey     = errors.New("record without a key")
-	errValue   = errors.New("invalid value")
-	errVersion = errors.New("record without a version")
-	errMeta    = errors.New("invalid tombstone")
 )
 
 // uvarintBytes returns the length of n as a varint, which holds 7 bits in each byte.
@@ -76,24 +69,22 @@ func appendRecord(dst []byte, r *Record) []byte {
 func takeRecord(list []byte) (r Record, rest []byte, err error) {
 	b, rest, ok := takeField(list, tagListKV)
 	if !ok {
-		return Record{}, nil, errElement
+		return Record{}, nil, errors.New("invalid list element")
 	}
 	if r.Key, b, ok = takeField(b, tagKVKey); !ok || len(r.Key) == 0 {
-		return Record{}, nil, errKey
+		return Record{}, nil, errors.New("record without a key")
 	}
 	if len(b) > 0 && b[0] == tagKVValue {
 		if r.Value, b, ok = takeField(b, tagKVValue); !ok || len(r.Value) == 0 {
-			return Record{}, nil, errValue
+			return Record{}, nil, errors.New("invalid value")
 		}
 	}
-	if len(b) == 0 || b[0] != tagKVVersion {
-		return Record{}, nil, errVersion
-	}
-	if r.Version, b, ok = takeUvarint(b[1:]); !ok || r.Version == 0 {
-		return Record{}, nil, errVersion
+	b, tagged := bytes.CutPrefix(b, []byte{tagKVVersion})
+	if r.Version, b, ok = takeUvarint(b); !tagged || !ok || r.Version == 0 {
+		return Record{}, nil, errors.New("record without a version")
 	}
 	if r.Deleted = len(b) > 0; r.Deleted && (string(b) != string([]byte{tagKVMeta, 1, metaDeleted}) || len(r.Value) > 0) {
-		return Record{}, nil, errMeta
+		return Record{}, nil, errors.New("invalid tombstone")
 	}
 	return r, rest, nil
 }

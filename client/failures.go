@@ -53,6 +53,33 @@ func (f failures) explain() *kv.Error {
 	return &best
 }
 
+// finalError returns the error to report for a request whose last attempt failed with e. unknown is
+// true if the outcome of any attempt is unknown.
+func finalError(e *kv.Error, r *request, unknown bool) *kv.Error {
+	switch {
+	case !unknown:
+		return e
+	case e.Code.FromStateMachine() && r.once == "":
+		// Without a key the error holds only for the last attempt.
+		last := *e
+		last.Outcome = kv.OutcomeUnknown
+		return &last
+	case e.Code.FromStateMachine() && e.Outcome != kv.OutcomeUnknown:
+		return e
+	}
+	text := "the write may have been applied and its response was lost"
+	if e.Msg != "" {
+		text += " (last: " + withoutHint(e) + ")"
+	}
+	u := kv.Unknown(e.Err, "%s: retry it, which is safe", text)
+	if r.once != "" {
+		const advice = "retry it with the idempotency key"
+		u = kv.Unknown(e.Err, "%s: %s %s within 10 minutes to get its result", text, advice, r.once).Mark(kv.HintGetResult, advice)
+	}
+	u.Leader = e.Leader
+	return u
+}
+
 // withoutHint returns the message of e without the advice at its end.
 func withoutHint(e *kv.Error) string {
 	if cause, ok := strings.CutSuffix(e.Msg, e.HintText); ok && cause != "" {

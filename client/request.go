@@ -69,6 +69,24 @@ func change(method, path string, body any) request {
 	return r
 }
 
+const (
+	headerIdempotencyKey = "Idempotency-Key"
+	headerReplayed       = "Sett-Replayed"
+)
+
+// onceBudget is the longest time for which a write is retried after an attempt with an unknown
+// outcome. The cluster keeps results for kv.OnceWindow, and a repetition after that could be
+// applied a second time. The margin is larger than the drift of the clocks in that time.
+const onceBudget = kv.OnceWindow - 2*time.Minute
+
+// OnceOptions are the options of Pin and Unpin.
+type OnceOptions struct {
+	// IdempotencyKey is as in WriteOptions.
+	IdempotencyKey string
+}
+
+func replayed(a *response) bool { return a != nil && a.header.Get(headerReplayed) == "true" }
+
 // setOnce makes r a write with an idempotency key. It generates a random key if key is empty.
 func (r *request) setOnce(key string) {
 	if key == "" {

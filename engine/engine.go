@@ -112,7 +112,7 @@ func (e *Engine) open() (err error) {
 	}
 	e.data = e.supervisor.Add(supervisor.DatabaseConfig{
 		Name: "data", Dir: e.cfg.Dir, DropLog: e.tree.DropLog, Round: e.collecting, Close: e.closeDB,
-		Tables: e.db.Tables, MaxLevelZero: e.cfg.NumLevelZeroTablesStall, Burst: &e.tree.Burst, NewestLog: e.tree.NewestLog,
+		LevelZero: e.tree.LevelZero, MaxLevelZero: e.cfg.NumLevelZeroTablesStall, Burst: &e.tree.Burst, NewestLog: e.tree.NewestLog,
 	})
 	tasks := []func(context.Context) error{e.expireReaders}
 	if e.cfg.GCEnabled {

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	raftbadger "github.com/BBVA/raft-badger"
 )
 
 const inTable, inValueLog = 500, 20 << 10 // sizes of entries
@@ -57,9 +59,13 @@ func TestCollectionKeepsLiveEntries(t *testing.T) {
 func TestCollectionStopsAtCorruption(t *testing.T) {
 	t.Parallel()
 	s, cfg := collectableLog(t, nil)
+	db, err := handle(s.logDB.in.(*raftbadger.BadgerStore))
+	if err != nil {
+		t.Fatal(err)
+	}
 	eventually(t, time.Minute, "the compactions have ended", func() bool {
 		files, err := filepath.Glob(filepath.Join(cfg.Dir, "log", "*.sst"))
-		return s.logDB.LevelZero() < s.logDB.opt.NumLevelZeroTables && err == nil && len(files) == len(s.logDB.db.Tables(false))
+		return s.logDB.LevelZero() < s.logDB.opt.NumLevelZeroTables && err == nil && len(files) == len(db.Tables(false))
 	})
 	tables, err := filepath.Glob(filepath.Join(cfg.Dir, "log", "*.sst"))
 	for _, path := range tables {

@@ -32,7 +32,6 @@ type database struct {
 
 	// Calls may use these handles only between Enter and Leave.
 	in   inner
-	db   *badger.DB
 	tree tree.Tree // verifies what in reads
 }
 
@@ -41,7 +40,7 @@ func newDatabase(watcher *supervisor.Supervisor, name string, opt badger.Options
 	d.tree.ValuesInLog = true
 	cfg := supervisor.DatabaseConfig{
 		Name: name, Dir: opt.Dir, DropLog: d.tree.DropLog, Close: d.close,
-		Tables: func(count bool) []badger.TableInfo { return d.db.Tables(count) }, MaxLevelZero: 8,
+		LevelZero: d.tree.LevelZero, MaxLevelZero: 8,
 	}
 	if !d.seams.exactLogs {
 		cfg.LogFileBytes = opt.ValueLogFileSize
@@ -78,7 +77,7 @@ func (d *database) open() error {
 	if d.seams.wrap != nil {
 		in = d.seams.wrap(d.name, in)
 	}
-	d.in, d.db = in, db
+	d.in = in
 	d.tree.Attach(db)
 	return nil
 }
@@ -182,6 +181,6 @@ func (d *database) close() error {
 		return nil
 	}
 	in := d.in
-	d.in, d.db = nil, nil
+	d.in = nil
 	return in.Close()
 }

@@ -37,7 +37,7 @@ func abandon(s *Store) {
 	for _, d := range []*database{s.logDB, s.stabDB} {
 		if d.in != nil {
 			d.in.Close()
-			d.in, d.db = nil, nil
+			d.in = nil
 		}
 	}
 }

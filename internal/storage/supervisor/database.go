@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	badger "github.com/dgraph-io/badger/v2"
-
 	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/tree"
@@ -25,9 +23,9 @@ type DatabaseConfig struct {
 	// DropLog is Tree.DropLog.
 	DropLog func() (dropped bool, err error)
 
-	// Tables is DB.Tables. Writes wait while level 0 has MaxLevelZero tables or more, because each read searches all
-	// of them.
-	Tables       func(withKeysCount bool) []badger.TableInfo
+	// LevelZero is Tree.LevelZero. Writes wait while level 0 has MaxLevelZero tables or more, because each read
+	// searches all of them.
+	LevelZero    func() int
 	MaxLevelZero int
 	// Burst, if not nil, raises MaxLevelZero for big commits. It must be that of the database's Tree.
 	Burst *tree.Burst
@@ -59,8 +57,6 @@ type Database struct {
 
 	writes    atomic.Uint64
 	collected atomic.Uint64 // value-log files removed
-
-	nextCheck atomic.Int64 // when to check level 0 again, in UnixNano
 
 	collection collection
 	syncedLogs atomic.Uint64 // the value-log files with lower ids have a durable header
@@ -121,40 +117,23 @@ func (d *Database) Write(what string, f func() error) error {
 	return d.supervisor.Err()
 }
 
-const (
-	// checkPeriod is the shortest interval between two checks of level 0. No disk fills a table in that time.
-	checkPeriod = 10 * time.Millisecond
-	// checkRest is the shortest interval between two checks as a multiple of the last check's duration. Badger lists
-	// all tables for a check, and there can be ten thousand.
-	checkRest = 50
-)
+// checkPeriod is the interval at which a waiting write checks level 0.
+const checkPeriod = 10 * time.Millisecond
 
 // awaitLevelZero waits until level 0 is not full.
 func (d *Database) awaitLevelZero() error {
-	began := time.Now()
-	if began.UnixNano() < d.nextCheck.Load() {
-		return nil
-	}
-	for ; d.levelZeroFull(); began = time.Now() {
+	for d.levelZeroFull() {
 		select {
 		case <-time.After(checkPeriod):
 		case <-d.supervisor.failed:
 			return d.supervisor.Err()
 		}
 	}
-	d.nextCheck.Store(time.Now().Add(max(checkPeriod, checkRest*time.Since(began))).UnixNano())
 	return nil
 }
 
 // LevelZero counts the tables on level 0.
-func (d *Database) LevelZero() (n int) {
-	for _, t := range d.cfg.Tables(false) {
-		if t.Level == 0 {
-			n++
-		}
-	}
-	return n
-}
+func (d *Database) LevelZero() int { return d.cfg.LevelZero() }
 
 // watched runs f, counts it as a write, and lets the Supervisor detect if it hangs.
 func (d *Database) watched(f func() error) error {

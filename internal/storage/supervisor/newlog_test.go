@@ -6,8 +6,6 @@ import (
 	"os"
 	"testing"
 
-	badger "github.com/dgraph-io/badger/v2"
-
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/testing/badgertest"
 )
@@ -25,7 +23,7 @@ func TestWriteSyncsANewValueLog(t *testing.T) {
 	}
 	newest := uint32(7)
 	d := k.Add(DatabaseConfig{
-		Dir: dir, MaxLevelZero: 1, Tables: func(bool) []badger.TableInfo { return nil }, NewestLog: func() uint32 { return newest },
+		Dir: dir, MaxLevelZero: 1, LevelZero: func() int { return 0 }, NewestLog: func() uint32 { return newest },
 	})
 	if err := d.Write("commit", func() error { return nil }); err != nil {
 		t.Fatal(err)

@@ -12,8 +12,6 @@ import (
 	"testing"
 	"time"
 
-	badger "github.com/dgraph-io/badger/v2"
-
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/testing/badgertest"
 )
@@ -38,8 +36,8 @@ func keep(t *testing.T, change func(*Config, *DatabaseConfig)) *kept {
 	}
 	dbCfg := DatabaseConfig{
 		Name: "db", Dir: cfg.Dir, DropLog: func() (bool, error) { return false, nil },
-		Close:  func() error { k.closed.Add(1); return nil },
-		Tables: func(bool) []badger.TableInfo { return nil }, MaxLevelZero: 8,
+		Close:     func() error { k.closed.Add(1); return nil },
+		LevelZero: func() int { return 0 }, MaxLevelZero: 8,
 	}
 	if change != nil {
 		change(&cfg, &dbCfg)
@@ -324,7 +322,7 @@ func TestWritesWaitForLevelZero(t *testing.T) {
 	var full atomic.Int64
 	full.Store(8)
 	k := keep(t, func(_ *Config, db *DatabaseConfig) {
-		db.Tables = func(bool) []badger.TableInfo { return make([]badger.TableInfo, full.Load()) }
+		db.LevelZero = func() int { return int(full.Load()) }
 	})
 	written := make(chan error, 1)
 	go func() { written <- k.write(func() error { return nil }) }()

@@ -24,7 +24,7 @@ func (b *Burst) Begin(tables int) {
 	}
 }
 
-// End ends the burst, if one runs. tables is the current size of level 0, which writes check only now and then.
+// End ends the burst, if one runs. tables is the current size of level 0, which may have grown since the last write.
 func (b *Burst) End(tables int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -203,6 +203,9 @@ func (t *Tree) DataBytes() (total int64) {
 	return total
 }
 
+// LevelZero returns the number of tables on level 0, in constant time.
+func (t *Tree) LevelZero() int { return t.open.Load().levels[0].Count() }
+
 // opened is an open database, with the state that ends with it.
 type opened struct {
 	badger  *badger.DB

@@ -6,13 +6,10 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
-
-const pinPrefix = "/v1/pins/"
 
 // getHistory serves GET /v1/history. It returns a page of the changes of a key, the newest first.
 func (s *Server) getHistory(ctx context.Context, x *exchange) error {
@@ -42,38 +39,4 @@ func (s *Server) getHistory(ctx context.Context, x *exchange) error {
 		cursor = fmt.Sprintf("%d.%s", h.Changes[len(h.Changes)-1].Revision-1, s.clusterID())
 	}
 	return x.writeParts(func(buf []byte, next func([]byte) []byte) []byte { return wire.AppendHistory(buf, &h, cursor, next) })
-}
-
-// postCompact serves POST /v1/compact. It removes the history below a revision that no pin holds.
-func (s *Server) postCompact(ctx context.Context, x *exchange) error {
-	var f wire.Compact
-	if _, err := x.readForm(false, &f); err != nil {
-		return err
-	}
-	c, err := x.session.Compact(ctx, f.Revision)
-	return x.writeResult(wire.Compaction(c), err)
-}
-
-func (s *Server) getPins(ctx context.Context, x *exchange) error {
-	opts, err := x.params.readOptions()
-	if err != nil {
-		return err
-	}
-	pins, err := x.session.Pins(ctx, opts)
-	return x.writeResult(wire.NewPins(pins), err)
-}
-
-// postPin serves POST /v1/pins. It holds the history from a revision on for some time.
-func (s *Server) postPin(ctx context.Context, x *exchange) error {
-	var f wire.HoldHistory
-	body, err := x.readForm(false, &f)
-	if err != nil {
-		return err
-	}
-	p, err := x.session.Pin(ctx, f.Revision, time.Duration(f.TTL), x.once(body))
-	return x.writeResult(wire.Pin(p), err)
-}
-
-func (s *Server) deletePin(ctx context.Context, x *exchange) error {
-	return x.writeDone(x.session.Unpin(ctx, x.pathID(pinPrefix), x.once(nil)))
 }

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"cmp"
 	"context"
-	_ "embed"
 	"maps"
 	"net/http"
 	"slices"
@@ -292,13 +291,4 @@ func (s *Server) metricsHandler() handler {
 // probe it is never rejected, because the page would see a forbidden origin instead of a failure that it can retry.
 func (x *exchange) isPreflight() bool {
 	return x.r.Method == http.MethodOptions && x.r.Header.Get("Access-Control-Request-Method") != "" && !x.body.unread() && x.s.site.Trusts(x.r)
-}
-
-// openAPI describes the API. A test compares it with the handlers.
-//
-//go:embed openapi.yaml
-var openAPI []byte
-
-func (s *Server) getOpenAPI(_ context.Context, x *exchange) error {
-	return x.writeBytes(http.StatusOK, "application/yaml", openAPI)
 }

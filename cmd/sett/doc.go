@@ -5,8 +5,8 @@
 //
 // A command is in the file of its name, except for those in write.go (put, touch, append, incr, del), compact.go (pin,
 // pins, unpin), membership.go (members, join, leave, remove, promote, demote, transfer-leader), usage.go (quota),
-// auth.go (whoami), lock.go (elect), serve.go (etcd), secret.go (cert) and version.go (man). The subcommands of
-// snapshot are in snapshot*.go and restore.go; snapshot.go also has backup and restore.
+// auth.go (whoami) and lock.go (elect). The subcommands of snapshot are in snapshot*.go and restore.go; snapshot.go
+// also has backup and restore.
 //
 // The commands share main.go (start), exit.go (exit codes), connect.go (client commands), flags.go (flags), infile.go
 // (input), output.go (output) and complete.go (shell completion).

@@ -5,11 +5,9 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/backups"
@@ -62,17 +60,4 @@ code is 0. The last line marks a complete export, and sett import checks it.`,
 		}
 		return conn.printResult(countOutput{res.Count, uint64(res.Revision)}, res.Count, fmt.Sprintf("exported %d keys of revision %d", res.Count, res.Revision))
 	})
-}
-
-// isOutput reports whether name means standard output. A command that writes its data there must print nothing else.
-func isOutput(name string) bool {
-	return slices.Contains([]string{"-", "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"}, name)
-}
-
-// local returns an error if name is the address of a bucket. As a path, s3://BUCKET would be a directory on this machine.
-func local(name string) error {
-	if target.Remote(name) {
-		return usagef("%s is in a bucket, but this command writes to a path on this machine", name)
-	}
-	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/advice"
@@ -217,3 +218,16 @@ func (a *app) warnOf(warnings ...string) {
 
 // warnPrefix warns about a likely mistake in a prefix. Call it if no key has the prefix.
 func (a *app) warnPrefix(prefix string) { a.warnOf(advice.PrefixMistake(prefix)) }
+
+// isOutput reports whether name means standard output. A command that writes its data there must print nothing else.
+func isOutput(name string) bool {
+	return slices.Contains([]string{"-", "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"}, name)
+}
+
+// local returns an error if name is the address of a bucket. As a path, s3://BUCKET would be a directory on this machine.
+func local(name string) error {
+	if target.Remote(name) {
+		return usagef("%s is in a bucket, but this command writes to a path on this machine", name)
+	}
+	return nil
+}

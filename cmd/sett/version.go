@@ -1,13 +1,10 @@
 package main
 
 import (
-	"os"
 	"runtime"
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
-
-	"github.com/settkv/sett/internal/cli/manpage"
 )
 
 func (a *app) versionCommand() *cobra.Command {
@@ -39,19 +36,4 @@ func buildVersion() string {
 		}
 	}
 	return "dev"
-}
-
-func (a *app) manCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:     "man DIR",
-		Short:   "Write a man page for each command into a directory",
-		Example: "  sett man ~/.local/share/man/man1 && man sett-put",
-		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := os.MkdirAll(args[0], 0o755); err != nil {
-				return err
-			}
-			return manpage.Write(args[0], cmd.Root())
-		},
-	}
 }

@@ -6,11 +6,9 @@ import (
 	"io"
 	"net"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/front/listener"
 )
 
@@ -136,117 +134,4 @@ func preferHTTP1(cfg *tls.Config) *tls.Config {
 		}
 	}
 	return cfg
-}
-
-const (
-	// holdTimeout bounds how long a gRPC connection waits for its handshake. gRPC's clients give up after this time.
-	holdTimeout = 20 * time.Second
-	// readyPoll is the interval at which a node that can't serve yet repeats its readiness checks.
-	readyPoll = 20 * time.Millisecond
-	// removalGrace lets the calls in flight on a removed node finish. One of them may be the removal.
-	removalGrace = time.Second
-)
-
-// uptime is the time in which a node takes gRPC connections: from when it is first ready until it is removed from its
-// cluster. etcd's clients send calls to every endpoint that completes a handshake, and never retry a write. So a node
-// that can't serve must have no connection.
-type uptime struct {
-	begun chan struct{}
-	over  context.Context
-	end   context.CancelFunc
-}
-
-func newUptime() *uptime {
-	u := &uptime{begun: make(chan struct{})}
-	u.over, u.end = context.WithCancel(context.Background())
-	return u
-}
-
-// followMembership begins and ends the uptimes until the server closes. A removed node can be added again.
-func (s *Server) followMembership() {
-	for {
-		for !s.ready() {
-			if !sleep.For(s.closing, readyPoll) {
-				return
-			}
-		}
-		close(s.uptime.Load().begun)
-		for s.cfg.Store.Absent() == nil {
-			if !sleep.For(s.closing, sleep.UntilTick(time.Second)) {
-				return
-			}
-		}
-		last := s.uptime.Swap(newUptime())
-		sleep.For(s.closing, removalGrace)
-		last.end()
-	}
-}
-
-// awaitUptime blocks until the node takes gRPC connections, and arranges that c is closed at the end of that uptime. It
-// returns false after holdTimeout, or if the server closes.
-func (s *Server) awaitUptime(c *conn) bool {
-	u := s.uptime.Load()
-	select {
-	case <-u.begun:
-		c.forget = context.AfterFunc(u.over, func() { _ = c.Conn.Close() })
-		return true
-	case <-time.After(holdTimeout):
-	case <-s.closing.Done():
-	}
-	return false
-}
-
-const (
-	// probeAck is the frame that acknowledges the ping by which gRPC's clients in Go estimate the bandwidth.
-	probeAck = "\x00\x00\x08\x06\x01\x00\x00\x00\x00" + "\x02\x04\x10\x10\x09\x0e\x07\x07"
-	// ackDelay is how long probeAck waits for a response.
-	ackDelay = 25 * time.Millisecond
-	// maxJoinedBytes bounds a write that is copied behind probeAck.
-	maxJoinedBytes = 4 << 10
-)
-
-// ackJoiner sends probeAck together with the next write, or after ackDelay. A client sends that ping after each response, so a
-// connection with one call at a time would otherwise carry two packets to the client for each call. The bytes and their order
-// stay the same.
-type ackJoiner struct {
-	w io.Writer
-
-	mu    sync.Mutex
-	held  bool
-	timer *time.Timer
-}
-
-func (j *ackJoiner) Write(p []byte) (int, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if !j.held {
-		if string(p) != probeAck {
-			return j.w.Write(p)
-		}
-		j.held = true
-		if j.timer == nil {
-			j.timer = time.AfterFunc(ackDelay, j.flush)
-		} else {
-			j.timer.Reset(ackDelay)
-		}
-		return len(p), nil
-	}
-	j.held = false
-	j.timer.Stop()
-	head := p[:min(len(p), maxJoinedBytes)]
-	n, err := j.w.Write(append(append(make([]byte, 0, len(probeAck)+len(head)), probeAck...), head...))
-	if err != nil || len(head) == len(p) {
-		return max(0, n-len(probeAck)), err
-	}
-	n, err = j.w.Write(p[len(head):])
-	return len(head) + n, err
-}
-
-func (j *ackJoiner) flush() {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.held {
-		j.held = false
-		_, _ = io.WriteString(j.w, probeAck) // the next write fails too
-	}
 }

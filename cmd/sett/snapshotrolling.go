@@ -1,0 +1,72 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/backups"
+)
+
+func (a *app) snapshotRollingCommand() *cobra.Command {
+	var keep int
+	cmd := &cobra.Command{
+		Use:   "rolling DIR [--keep N]",
+		Short: "Back up every node in turn, and check that all have the same content",
+		Long: `Write a backup from the disk of every node to the directory DIR, one after another: the
+followers first, the leader last. All are of the same revision. Each is verified, and the
+command fails if the content of two nodes differs.
+
+The files are called NODE-REVISION.backup. With --keep the oldest ones beyond N for each
+node are deleted.
+
+This command connects to every node. If it can't reach their advertised addresses, as on the
+host of containers, name all nodes in --endpoints. The token needs the permission snapshots.
+With the permission members too, the command pins the revision; otherwise it must finish
+within the history's retention.`,
+		Args: cobra.ExactArgs(1),
+	}
+	conn := a.connectionFlags(cmd)
+	cmd.Flags().IntVar(&keep, "keep", 0, "keep only the newest N backups of each node (default all)")
+	config.DeclareDefault(cmd.Flags(), "keep", "all")
+	secrets := addSecretFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		secret, err := secrets.secret()
+		if err != nil {
+			return err
+		}
+		if keep < 0 {
+			return usagef("--keep is the number of backups to keep, 1 or more")
+		}
+		if err := local(args[0]); err != nil {
+			return err
+		}
+		dir, err := input.Path(args[0])
+		if err != nil {
+			return err
+		}
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return err
+		}
+		return conn.stream(func(ctx context.Context, cl *client.Client) error {
+			r := backups.Rolling{
+				Cluster: conn.surveyor(cl), Dir: dir, Secret: secret, Keep: keep, Progress: a.backupProgress,
+			}
+			done, err := r.Run(ctx)
+			if err != nil {
+				return err
+			}
+			table := [][]string{{"NODE", "REVISION", "KEYS", "FILE"}}
+			for _, o := range done {
+				table = append(table, []string{o.Node, fmt.Sprint(o.Revision), fmt.Sprint(o.Keys), o.File})
+			}
+			return conn.printTable(done, table)
+		})
+	}
+	return cmd
+}

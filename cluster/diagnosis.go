@@ -70,7 +70,8 @@ func (c *Cluster) examine(ctx context.Context, s kv.Server) finding {
 	case err != nil:
 		return say(startIt, "does not respond to %s (%s)", c.cfg.Name, rootCause(err))
 	case id.ClusterID != "" && id.ClusterID != c.ClusterID():
-		if f.cluster, f.recovered = id.ClusterID, id.ServerID == s.ID; f.recovered {
+		f.cluster, f.recovered = id.ClusterID, id.ServerID == s.ID
+		if f.recovered {
 			return say("two clusters may accept writes, so stop the nodes of the one that you don't want, and let them join the other with empty data directories",
 				"was made a new cluster (%s) by sett node recover", id.ClusterID)
 		}

@@ -104,7 +104,8 @@ func badValue(s *setting, g given, err error) error {
 func configFile(fs *pflag.FlagSet, env environment) (string, error) {
 	text, source := env.get(fileEnv), fileEnv
 	if fs != nil && fs.Changed(fileFlag) {
-		if text, source = fs.Lookup(fileFlag).Value.String(), "--"+fileFlag; text == "" {
+		text, source = fs.Lookup(fileFlag).Value.String(), "--"+fileFlag
+		if text == "" {
 			return "", errors.New("bad value \"\" for --config: want the path of a YAML file")
 		}
 	}

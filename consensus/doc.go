@@ -36,7 +36,5 @@
 // Connections between servers come from package peer. Its handshake rejects messages of other
 // clusters and messages for another server. Votes are recorded for server ids, not addresses.
 //
-// The package is internal to Sett and not meant as an API: programs use package client or node.
-//
-// Every method of Consensus is safe for concurrent use. ADR 0003 describes the read path.
+// Every method of Consensus is safe for concurrent use. Programs use package client or node, not this one.
 package consensus

@@ -345,12 +345,11 @@ func TestCrashesAmongBigCommits(t *testing.T) {
 	for range 8 {
 		cmd, acks := child(t, "parts", dir)
 		last = kill(t, cmd, acks, last+1+rnd.IntN(3), moment(20*time.Millisecond))
-		if torn := copyDir(t, dir); true {
-			tearLog(t, torn, rnd.IntN(1<<20))
-			e := open(t, torn, small)
-			checkBig(t, e, number(e.State()))
-			must(t, e.Close())
-		}
+		torn := copyDir(t, dir)
+		tearLog(t, torn, rnd.IntN(1<<20))
+		reopened := open(t, torn, small)
+		checkBig(t, reopened, number(reopened.State()))
+		must(t, reopened.Close())
 		cmd, acks = child(t, "open", dir)
 		kill(t, cmd, acks, 0, moment(100*time.Millisecond))
 		e := open(t, dir, small)

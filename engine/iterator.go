@@ -107,7 +107,8 @@ func (it *Iterator) next() (found bool, err error) {
 	defer r.mu.Unlock()
 	if it.it == nil {
 		idle := it.idle()
-		if it.it, *idle = *idle, nil; it.it == nil {
+		it.it, *idle = *idle, nil
+		if it.it == nil {
 			it.it = r.e.tree.NewCursor(r.at.seq, it.opt.Reverse)
 		}
 		if r.iters == nil {

@@ -104,7 +104,8 @@ func (t *txn) readRange(op *kv.Op) (kv.OpResult, error) {
 			return false, kv.NotApplied(kv.CodeTooLarge,
 				"a range of a write may return %d keys at most; give it a limit of at most that", command.MaxVisitedKeys)
 		}
-		switch res.More = found > limit; {
+		res.More = found > limit
+		switch {
 		case sorts:
 			return true, best.add(key, rec)
 		case res.More:

@@ -95,7 +95,8 @@ func decodeCursor(l *listing, text string) (cursor, error) {
 		c.cluster, bound = bound[:stampClusterBytes], bound[stampClusterBytes:]
 	}
 	var inRange bool
-	if r := &c.rest.Range; l.scan.Reverse {
+	r := &c.rest.Range
+	if l.scan.Reverse {
 		inRange = bound != "" && (r.End == "" || bound <= r.End)
 		r.End = bound
 	} else {

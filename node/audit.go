@@ -45,7 +45,8 @@ func (a *auditFile) open() error {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.file, f = f, a.file; f == os.Stdout {
+	a.file, f = f, a.file
+	if f == os.Stdout {
 		return nil
 	}
 	return f.Close()

@@ -104,8 +104,8 @@ func (r *Replica) claim(n need) (release func(error), ok bool) {
 	return r.disks.claimSpare(n.Cost)
 }
 
-// awaitMemory waits until t fits into txnMemoryBytes and the data store is ready for it. It returns what t needs then.
-// The caller must call free.
+// awaitMemory waits until t fits into txnMemoryBytes and the data store is ready for it. It returns the disk space
+// and the memory that t needs at that moment. The caller must call free.
 func (r *Replica) awaitMemory(ctx context.Context, t kv.Txn) (n need, free func(), err error) {
 	if n, err = r.measure(t); err != nil || n.MemoryBytes <= smallMemoryBytes {
 		return n, func() {}, err

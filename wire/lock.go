@@ -112,7 +112,8 @@ func ParseElectionLine(data []byte) (l ElectionLine, err error) {
 	if err := Unmarshal(data, &f); err != nil {
 		return l, err
 	}
-	switch l.Revision = f.Revision; f.Type {
+	l.Revision = f.Revision
+	switch f.Type {
 	case "progress":
 	case LineVacant:
 		l.Vacant = true

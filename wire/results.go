@@ -95,7 +95,8 @@ func ParseTxnResult(data []byte, t *kv.Txn) (r kv.TxnResult, err error) {
 }
 
 func parseOpResult(data []byte, op *kv.Op, r *kv.OpResult) error {
-	switch r.Kind = op.Kind; op.Kind {
+	r.Kind = op.Kind
+	switch op.Kind {
 	case kv.OpGet:
 		return Unmarshal(data, &r.Item)
 	case kv.OpTxn:

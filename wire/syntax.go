@@ -54,7 +54,8 @@ func foreignField(name string) string {
 
 // layoutAdvice returns advice if a line of a bulk load is not exactly one JSON object, or else "".
 func layoutAdvice(line []byte) string {
-	switch line = bytes.TrimSpace(line); {
+	line = bytes.TrimSpace(line)
+	switch {
 	case bytes.HasPrefix(line, []byte("[")):
 		return "; a line takes one object, not an array: sett import loads arrays, also those of Consul"
 	case bytes.HasPrefix(line, []byte(`{"header":`)):

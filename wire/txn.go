@@ -288,7 +288,8 @@ func (f *opForm) op() (op kv.Op, err error) {
 		}
 		op.Key, err = f.Incr.key()
 	case f.Touch != nil:
-		if op.Kind, op.TTL = kv.OpTouch, time.Duration(f.Touch.TTL); op.TTL == 0 {
+		op.Kind, op.TTL = kv.OpTouch, time.Duration(f.Touch.TTL)
+		if op.TTL == 0 {
 			return op, errors.New(`touch needs a ttl, for example {"key": "a", "ttl": "30s"}`)
 		}
 		op.Key, err = f.Touch.key()

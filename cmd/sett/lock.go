@@ -54,7 +54,8 @@ func (a *app) holderFlags(cmd *cobra.Command) *holder {
 // split takes the name and the command from args, and returns the arguments between them.
 func (h *holder) split(args []string) ([]string, error) {
 	if dash := h.cmd.ArgsLenAtDash(); dash >= 0 {
-		if args, h.command = args[:dash], args[dash:]; len(h.command) == 0 {
+		args, h.command = args[:dash], args[dash:]
+		if len(h.command) == 0 {
 			return nil, usagef("there is no COMMAND after --")
 		}
 	}

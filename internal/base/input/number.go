@@ -46,7 +46,8 @@ func floor(n *big.Rat) *big.Int { return new(big.Int).Quo(n.Num(), n.Denom()) }
 
 // malformed returns the error for s, which is not a value of the kind that want describes. It names a common cause.
 func malformed(s, want string) error {
-	switch s = strings.ToLower(s); {
+	s = strings.ToLower(s)
+	switch {
 	case strings.Contains(s, ","):
 		want += " (without a comma: it could separate thousands or decimals)"
 	case strings.HasPrefix(s, "0x"), strings.HasPrefix(s, "0o"):

@@ -222,7 +222,8 @@ func (r *chainReader) blame(offset uint64, err error) error {
 		return &fileError{name, advice.Line(err)}
 	}
 	e := &fileError{name: r.chain.files[len(r.starts)-1].name}
-	switch e.cause = strings.TrimPrefix(advice.Line(r.err), e.name+": "); {
+	e.cause = strings.TrimPrefix(advice.Line(r.err), e.name+": ")
+	switch {
 	case errors.Is(r.err, backup.ErrEncrypted):
 		e.cause += " (--pass-file or --key-file)"
 	case errors.Is(r.err, io.ErrUnexpectedEOF):

@@ -162,7 +162,8 @@ func verify(ctx context.Context, path string) (size int64, err error) {
 		return 0, errors.New("it is not a snapshot of etcd: decompress a compressed one first, " +
 			"use sett import FILE for JSON, and sett snapshot restore for a backup of Sett")
 	}
-	switch size = info.Size(); size % sectorBytes {
+	size = info.Size()
+	switch size % sectorBytes {
 	case 0:
 		return size, nil
 	case sha256.Size:

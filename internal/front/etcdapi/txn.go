@@ -28,7 +28,8 @@ func (s kvService) translator() *translator {
 //
 // No other code may build a range from a request, because an empty End of a kv.Range means all keys from Start on.
 func keyRange(key, end []byte) (r kv.Range, single bool) {
-	switch r.Start = string(key); string(end) {
+	r.Start = string(key)
+	switch string(end) {
 	case "":
 		r.End = r.Start + "\x00"
 		return r, true

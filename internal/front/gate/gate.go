@@ -28,7 +28,7 @@ const (
 	WatchBytes  = 2560
 	shortBounds = 256
 	feedBytes   = 64 << 10
-	// unsentBytes is what the responses take that gRPC queues for a stream, and unsentWatchBytes the part of one watch.
+	// unsentBytes is the memory of the responses that gRPC queues for a stream. unsentWatchBytes is one watch's part.
 	unsentBytes      = 128 << 10
 	unsentWatchBytes = 8 << 10
 	// minWatches is how many watches and feeds fit on any node.

@@ -29,7 +29,7 @@ func AwaitBody(g *budget.Grant, await func() error) error {
 	return await()
 }
 
-// need says for what stalled transfers must make way. Each need includes the lower ones.
+// need is a reason to evict stalled transfers. Each need includes the lower ones.
 type need int
 
 const (

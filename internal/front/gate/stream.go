@@ -215,7 +215,7 @@ func (c *Call) countAsWatch(light bool) error {
 	return nil
 }
 
-// meteredWatcher calls Sending for a call that is not Metered. It has a Dozer if the backend is that of a node.
+// meteredWatcher counts the bytes of each batch for a front end that doesn't. It has a Dozer if the backend is a node.
 type meteredWatcher struct {
 	kv.Watcher
 	Dozer

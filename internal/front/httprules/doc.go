@@ -4,6 +4,6 @@
 // Invariants:
 //
 //   - one copy: no front end reads these headers itself, so a setting protects both ports alike.
-//   - only proxies name clients: a header counts only if a trusted proxy has sent it, and only from the end that proxies
-//     append to.
+//   - only proxies name clients: a header counts only if a trusted proxy has sent it, and its list of addresses is
+//     read from right to left.
 package httprules

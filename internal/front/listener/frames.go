@@ -71,7 +71,8 @@ type frameCutter struct {
 // cut removes the next piece from the bytes in b. ok is false if they end before it.
 func (c *frameCutter) cut(b *[]byte) (p framePiece, ok bool) {
 	n := copy(c.header[c.filled:], *b)
-	if c.filled, *b = c.filled+n, (*b)[n:]; c.filled < frameHeaderBytes {
+	c.filled, *b = c.filled+n, (*b)[n:]
+	if c.filled < frameHeaderBytes {
 		return p, false
 	}
 	h := &c.header

@@ -8,5 +8,5 @@
 //
 //   - released bytes stay: what a released version wrote is decoded to the same command. Golden files hold this.
 //   - everything has a level: each kind, operation and flag names the feature level from which it may be proposed.
-//   - checked is applicable: a command that an encoder returns, or that Check accepts, stops no node.
+//   - valid commands stop no node: a command that an encoder returns, or that Check accepts, can be applied.
 package command

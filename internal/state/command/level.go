@@ -50,7 +50,8 @@ func txnLevel(body []byte) uint64 {
 	var level uint8
 	for c, op := range t.Parts {
 		// At the first level, a condition has a key, values compare for equality, and a delete range returns no items.
-		if c != nil && (c.Range != nil || c.Target == kv.CondValue && c.Op != kv.CmpEqual) || op != nil && op.Kind == kv.OpDeleteRange && op.Previous {
+		newCondition := c != nil && (c.Range != nil || c.Target == kv.CondValue && c.Op != kv.CmpEqual)
+		if newCondition || op != nil && op.Kind == kv.OpDeleteRange && op.Previous {
 			level = max(level, SecondLevel)
 		}
 		if c != nil {

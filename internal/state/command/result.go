@@ -90,7 +90,8 @@ func EncodeResult(r *Result) []byte {
 	}
 	e.Byte(resultVersion)
 	t, ok := &r.Txn, r.Err == nil
-	flags := e.Flags(!ok, ok && t.Succeeded, t.Replayed, ok && r.Pin.ID != "", ok && r.Compaction.To != 0, ok && r.Settings != kv.ClusterSettings{}, ok && r.Restored != kv.Restored{}, !ok && r.Err.Reason != "")
+	flags := e.Flags(!ok, ok && t.Succeeded, t.Replayed, ok && r.Pin.ID != "", ok && r.Compaction.To != 0,
+		ok && r.Settings != kv.ClusterSettings{}, ok && r.Restored != kv.Restored{}, !ok && r.Err.Reason != "")
 	e.Uvarint(uint64(t.Revision))
 	if !ok {
 		_, msg := wordings(r.Err.Msg)

@@ -62,7 +62,8 @@ func (im *Image) Past(rev kv.Revision, visit func(keys int) error) *Image {
 // Readable returns an error if rev is in the future, or older than the kept history or than oldest.
 func (im *Image) Readable(rev, oldest kv.Revision) error {
 	s := im.State
-	switch s.Compact = max(s.Compact, oldest); {
+	s.Compact = max(s.Compact, oldest)
+	switch {
 	case rev > s.Rev:
 		return ErrFuture(rev, s.Rev)
 	case rev < s.Compact:

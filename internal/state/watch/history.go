@@ -32,8 +32,8 @@ type Reading struct {
 // Done reports whether the batch is complete.
 func (r *Reading) Done() bool { return r.done }
 
-// Previous reports whether an event needs the item that its change replaced. old tells that the item ended no later than
-// the oldest revision.
+// Previous reports whether an event needs the item that its change replaced. old is true if that item may have been
+// compacted.
 func (r *Reading) Previous(old bool) bool {
 	return r.w.watch.Previous && (!old || !r.w.watch.OptionalPrevious)
 }

@@ -24,7 +24,7 @@ const (
 	// memtable are in at most two files, and at most NumMemtables+2 memtables can be missing on disk.
 	replayedLogs = 8
 
-	// replayedBytes is more than a replay reads if all values are in the memtables, whatever the size of the files.
+	// replayedBytes is an upper bound on what a replay reads if all values are in the memtables, for files of any size.
 	replayedBytes = 512 << 20
 
 	// maxLogKeyBytes and maxLogValueBytes are limits that no written entry exceeds. Without them, a corrupt length

@@ -63,7 +63,8 @@ func cutField(b []byte) (tag byte, number uint64, value, rest []byte) {
 	if n <= 0 {
 		return 0, 0, nil, nil
 	}
-	if tag, rest = b[0], b[1+n:]; tag&7 == 0 {
+	tag, rest = b[0], b[1+n:]
+	if tag&7 == 0 {
 		return tag, number, nil, rest
 	}
 	if number > uint64(len(rest)) {
@@ -88,7 +89,8 @@ func (t *File) readOutline(f *os.File) (o *outline, filter []byte, err error) {
 	for rest := data; len(rest) > 0; {
 		start := uint32(len(data) - len(rest))
 		tag, number, value, next := cutField(rest)
-		switch rest = next; {
+		rest = next
+		switch {
 		case tag == tagDataBytes:
 			o.dataBytes = number
 		case tag == tagFilter:
@@ -172,7 +174,8 @@ func (b block) place(i int) (p pb.BlockOffset) {
 	_, _, rest, _ := cutField(b.entries[binary.NativeEndian.Uint32(b.offsets[4*i:]):])
 	for len(rest) > 0 {
 		tag, number, value, next := cutField(rest)
-		switch rest = next; tag {
+		rest = next
+		switch tag {
 		case tagKey:
 			p.Key = value
 		case tagOffset:

@@ -101,7 +101,8 @@ func record(ctx context.Context, endpoints []string, mix traffic.Traffic, during
 		}),
 		during())
 	close(finish)
-	if wg.Wait(); err != nil {
+	wg.Wait()
+	if err != nil {
 		return nil, err
 	}
 

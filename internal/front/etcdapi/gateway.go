@@ -89,7 +89,7 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	s.site.AddCORSHeaders(h, r)
-	if r.Method == http.MethodOptions && s.site.Trusts(r) {
+	if s.site.IsPreflight(r) && s.site.CheckHost(r) == nil {
 		httprules.AddPreflightHeaders(h)
 		return
 	}

@@ -129,9 +129,12 @@ func TestGatewayRejectsOtherHostsAndSites(t *testing.T) {
 	w.want("POST /v3/kv/put", put, 403, "cors-origins", "Origin", "https://other.example")
 	w.want("POST /v3/kv/put", put, 403, "cors-origins", "Sec-Fetch-Site", "cross-site")
 	w.want("POST /v3/kv/put", put, 200, `"revision":"2"`, "Origin", app)
-	if got := w.open("OPTIONS /v3/kv/put", nil, "Origin", app).Header.Get("Access-Control-Allow-Origin"); got != app {
-		t.Errorf("the preflight allows the origin %q", got)
+	preflight := []string{"Origin", app, "Access-Control-Request-Method", "POST"}
+	if res := w.open("OPTIONS /v3/kv/put", nil, preflight...); res.StatusCode != 200 || res.Header.Get("Access-Control-Allow-Origin") != app {
+		t.Errorf("the preflight got %s with %v", res.Status, res.Header)
 	}
+	w.want("OPTIONS /v3/kv/put", "", 403, "allowed-hosts", append(preflight, "Host", "other.example")...)
+	w.want("OPTIONS /v3/kv/put", put, 501, "needs the method POST", "Origin", app)
 	if got := w.open("GET /version", nil).Header.Get("Vary"); got != "Origin" {
 		t.Errorf("Vary is %q, so a cache may serve one origin's response to another", got)
 	}

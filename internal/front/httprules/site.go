@@ -31,15 +31,20 @@ func (s *Site) CheckHost(r *http.Request) error {
 
 // CheckOrigin rejects a write that a browser sends for a page of another site, unless that site is trusted.
 func (s *Site) CheckOrigin(r *http.Request) error {
-	if s.crossOrigin.Check(r) == nil || s.Trusts(r) {
+	if s.crossOrigin.Check(r) == nil || s.trusts(r) {
 		return nil
 	}
 	return kv.NotApplied(kv.CodeForbidden, "a browser sent this on behalf of another site, which is not in cors-origins")
 }
 
-// Trusts reports whether a browser sent r for a page of one of CORSOrigins.
-func (s *Site) Trusts(r *http.Request) bool {
+// trusts reports whether a browser sent r for a page of one of CORSOrigins.
+func (s *Site) trusts(r *http.Request) bool {
 	return slices.Contains(s.CORSOrigins, r.Header.Get("Origin"))
+}
+
+// IsPreflight reports whether r is the preflight of a trusted origin. Browsers send no token with it.
+func (s *Site) IsPreflight(r *http.Request) bool {
+	return r.Method == http.MethodOptions && r.Header.Get("Access-Control-Request-Method") != "" && s.trusts(r)
 }
 
 // AddCORSHeaders adds the headers that let a page of a trusted origin read the response to r.
@@ -48,7 +53,7 @@ func (s *Site) AddCORSHeaders(h http.Header, r *http.Request) {
 		return
 	}
 	h.Add("Vary", "Origin")
-	if s.Trusts(r) {
+	if s.trusts(r) {
 		h.Set("Access-Control-Allow-Origin", r.Header.Get("Origin"))
 		h.Set("Access-Control-Expose-Headers", "*")
 	}

@@ -24,20 +24,29 @@ const (
 // DeclareRevision declares that the flag name of fs, a uint64, takes a revision. It must exist.
 func DeclareRevision(fs *pflag.FlagSet, name string) { declare(fs.Lookup(name), unitKey, unitRevision) }
 
-// DeclareDefault declares that the flag name of fs takes word for its default, as in --limit all. It must exist.
-func DeclareDefault(fs *pflag.FlagSet, name, word string) { declare(fs.Lookup(name), defaultKey, word) }
+// DeclareDefault declares that the flag name of fs takes each of words for its default, as in --keep all. It must exist.
+func DeclareDefault(fs *pflag.FlagSet, name string, words ...string) {
+	declare(fs.Lookup(name), defaultKey, words...)
+}
 
-func declare(f *pflag.Flag, key, value string) {
+// DeclareLimit is like DeclareDefault, for a flag whose default is no limit. It also takes none, off and their like.
+func DeclareLimit(fs *pflag.FlagSet, name string, words ...string) {
+	DeclareDefault(fs, name, slices.Concat(words, input.OffWords)...)
+}
+
+func declare(f *pflag.Flag, key string, values ...string) {
 	if f.Annotations == nil {
 		f.Annotations = map[string][]string{}
 	}
-	f.Annotations[key] = []string{value}
+	f.Annotations[key] = values
 }
 
 func declared(f *pflag.Flag, key string) string { return strings.Join(f.Annotations[key], "") }
 
 // WrapFlags makes the flags in fs read numbers, booleans, durations, lists and paths as the settings do, by their types and
 // declarations. pflag's own parsers read 010 as eight and reject yes and 7d. Call FinishFlags after fs is parsed.
+//
+// Names have one meaning in all commands: --file, --*-file and --*-dir are paths, and --prefix and --delimiter are parts of keys.
 func WrapFlags(fs *pflag.FlagSet) {
 	fs.VisitAll(func(f *pflag.Flag) {
 		if _, done := f.Value.(*typedValue); done {
@@ -46,7 +55,7 @@ func WrapFlags(fs *pflag.FlagSet) {
 		v := &typedValue{Value: f.Value, fs: fs, name: f.Name, convert: asTyped, initial: f.Value.String()}
 		_, isSetting := f.Value.(*flagValue)
 		if !isSetting { // Load parses the settings
-			v.convert, v.word = converter(f), declared(f, defaultKey)
+			v.convert, v.words = converter(f), f.Annotations[defaultKey]
 		}
 		if f.DefValue == "[]" || f.DefValue == "0s" && !isSetting { // the help omits these defaults only for pflag's own types
 			f.DefValue = ""
@@ -71,21 +80,8 @@ type typedValue struct {
 	name      string
 	convert   func(string) (string, error)
 	initial   string
-	word      string // means the default; may be empty
-	isDefault bool   // the last text was word
-}
-
-// meansDefault reports whether text is the declared word for the default, or another word for it.
-func (v *typedValue) meansDefault(text string) bool {
-	switch word := input.Word(text); {
-	case v.word == "":
-		return false
-	case word == v.word, word == "latest" && v.word == "newest":
-		return true
-	case v.name == "keep": // --keep none does not mean all
-		return word == "unlimited"
-	}
-	return input.Off(text) && slices.Contains([]string{"ttl", "rate", "limit", "keys", "bytes"}, v.name)
+	words     []string // mean the default
+	isDefault bool     // the last text was one of words
 }
 
 // isFlag reports whether text is another flag of the command. pflag takes it as the value after an unset shell variable, as in
@@ -106,7 +102,7 @@ func (v *typedValue) Set(text string) error {
 	if v.isFlag(text) {
 		return errors.New("want a value, but this is the next flag; is a shell variable empty?")
 	}
-	if v.isDefault = v.meansDefault(text); v.isDefault {
+	if v.isDefault = slices.Contains(v.words, input.Word(text)); v.isDefault {
 		if v.String() == v.initial {
 			return nil
 		}
@@ -184,13 +180,19 @@ func FlagHint(fs *pflag.FlagSet, err error) (hint string) {
 // defaultWord finds the word for the default in the help of a flag.
 var defaultWord = regexp.MustCompile(`\(default (?:the )?(all|any|none|never|forever|newest|next)\)`)
 
+// otherWords has the other words that TypeFlags accepts, by the word for the default or by the name of the flag.
+var otherWords = map[string][]string{
+	"newest": {"latest"}, "keep": {"unlimited"},
+	"ttl": input.OffWords, "rate": input.OffWords, "limit": input.OffWords, "keys": input.OffWords, "bytes": input.OffWords,
+}
+
 // TypeFlags is like WrapFlags, but guesses the declarations of each flag from its help.
 //
-// Deprecated: Use DeclareRevision, DeclareDefault and WrapFlags, which don't depend on the wording.
+// Deprecated: Use DeclareRevision, DeclareDefault, DeclareLimit and WrapFlags, which don't depend on the wording.
 func TypeFlags(fs *pflag.FlagSet) {
 	fs.VisitAll(func(f *pflag.Flag) {
 		if m := defaultWord.FindStringSubmatch(f.Usage); m != nil && !isPathFlag(f) {
-			declare(f, defaultKey, m[1])
+			declare(f, defaultKey, slices.Concat(m[1:], otherWords[m[1]], otherWords[f.Name])...)
 		}
 		for _, unit := range []string{unitBytes, unitRevision} {
 			if strings.Contains(f.Usage, unit) {

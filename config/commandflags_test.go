@@ -54,8 +54,12 @@ func TestTypeFlags(t *testing.T) {
 }
 
 func TestOnlyDeclarationsDecideHowAFlagIsParsed(t *testing.T) {
-	for arg, valid := range map[string]bool{`--at="7"`: true, "--at=next": true, "--limit=all": false, "--rate=1KiB": false} {
+	for arg, valid := range map[string]bool{
+		`--at="7"`: true, "--at=next": true, "--limit=all": false, "--rate=1KiB": false, "--limit=off": false, "--depth=off": true,
+	} {
 		fs := commandFlags()
+		config.DeclareDefault(fs, "limit", "any")
+		config.DeclareLimit(fs, "depth")
 		fs.Uint64("at", 0, "some words")
 		config.DeclareRevision(fs, "at")
 		config.DeclareDefault(fs, "at", "next")

@@ -80,7 +80,7 @@ func readFlags(cmd *cobra.Command, o *kv.ReadOptions) {
 	fs := cmd.Flags()
 	fs.Uint64Var((*uint64)(&o.Revision), "revision", 0, "read at this revision (default the newest)")
 	config.DeclareRevision(fs, "revision")
-	config.DeclareDefault(fs, "revision", "newest")
+	config.DeclareDefault(fs, "revision", "newest", "latest")
 	fs.Uint64Var((*uint64)(&o.MinRevision), "min-revision", 0, "wait until the node has reached this revision")
 	config.DeclareRevision(fs, "min-revision")
 	consistency := fs.String("consistency", "linearizable", "linearizable, leader or stale")
@@ -159,7 +159,7 @@ func withPrefixAdvice(err error, key, verb string) error {
 // limitFlag adds --limit, which sets limit before cmd runs. It is 0 without the flag.
 func limitFlag(cmd *cobra.Command, limit *int, usage string) {
 	given := cmd.Flags().Uint("limit", 0, usage)
-	config.DeclareDefault(cmd.Flags(), "limit", "all")
+	config.DeclareLimit(cmd.Flags(), "limit", "all")
 	prepare(cmd, func([]string) error {
 		*limit = int(min(*given, math.MaxInt))
 		if *limit == 0 && cmd.Flags().Changed("limit") {

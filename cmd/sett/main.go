@@ -129,7 +129,7 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 			c.RunE = func(c *cobra.Command, _ []string) error { return asUsage(cmdline.MissingSubcommand(c)) }
 		}
 	}
-	cmdline.TypeFlags(root)
+	cmdline.WrapFlags(root)
 	return root
 }
 

@@ -33,7 +33,7 @@ within the history's retention.`,
 	}
 	conn := a.connectionFlags(cmd)
 	cmd.Flags().IntVar(&keep, "keep", 0, "keep only the newest N backups of each node (default all)")
-	config.DeclareDefault(cmd.Flags(), "keep", "all")
+	config.DeclareDefault(cmd.Flags(), "keep", "all", "unlimited") // --keep none does not mean all
 	secrets := addSecretFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		secret, err := secrets.secret()

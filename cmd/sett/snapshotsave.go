@@ -44,7 +44,7 @@ standard output or a pipe.`,
 	cmd.Flags().Var((*nonEmpty)(&from), "from", "id of the node that reads the data from its disk (default any)")
 	config.DeclareDefault(cmd.Flags(), "from", "any")
 	cmd.Flags().Var((*nonEmpty)(&speed), "rate", "limit in bytes per second, such as 10MiB (default none)")
-	config.DeclareDefault(cmd.Flags(), "rate", "none")
+	config.DeclareLimit(cmd.Flags(), "rate")
 	cmd.Flags().BoolVar(&force, "force", false, "replace FILE if it exists")
 	secrets := addSecretFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

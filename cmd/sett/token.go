@@ -40,7 +40,7 @@ func (a *app) tokenCommand() *cobra.Command {
 	}
 	create.Flags().StringVar(&policy, "policy", "", "name of the policy")
 	create.Flags().StringVar(&ttl, "ttl", "", "how long the token is valid (default forever)")
-	config.DeclareDefault(create.Flags(), "ttl", "forever")
+	config.DeclareLimit(create.Flags(), "ttl")
 	rotate := &cobra.Command{Use: "rotate NAME", Short: "Replace a token, and print the new one", Args: cobra.ExactArgs(1)}
 	revoke := &cobra.Command{Use: "revoke NAME", Short: "Revoke a token; its watches end within a second", Args: cobra.ExactArgs(1)}
 	list := &cobra.Command{Use: "list", Short: "List the names of all tokens, with their policies", Args: cobra.NoArgs}

@@ -48,9 +48,9 @@ rejected. A directory that already exceeds it can be read, and can shrink.
 		Args: cobra.ExactArgs(1),
 	}
 	keys := set.Flags().Uint64("keys", 0, "number of keys (default any)")
-	config.DeclareDefault(set.Flags(), "keys", "any")
+	config.DeclareLimit(set.Flags(), "keys", "any")
 	bytes := set.Flags().String("bytes", "", "size of keys and values (default any)")
-	config.DeclareDefault(set.Flags(), "bytes", "any")
+	config.DeclareLimit(set.Flags(), "bytes", "any")
 	remove := &cobra.Command{Use: "delete DIRECTORY", Short: "Delete a directory's quota", Args: cobra.ExactArgs(1)}
 	list := &cobra.Command{Use: "list", Short: "List all quotas", Args: cobra.NoArgs}
 	cmd.AddCommand(

@@ -23,7 +23,7 @@ func (a *app) putCommand() *cobra.Command {
 		Long: "Store a value.\n\n" + valueHelp,
 	}
 	cmd.Flags().StringVar(&ttl, "ttl", "", "expire the key after this time, such as 30s or 7d (default never)")
-	config.DeclareDefault(cmd.Flags(), "ttl", "never")
+	config.DeclareLimit(cmd.Flags(), "ttl")
 	cmd.Flags().Var((*nonEmpty)(&lease), "lease", "delete the key when the lease with this id ends")
 	cmd.Flags().StringVar(&o.ContentType, "content-type", "", "media type to store with the value")
 	cmd.Flags().BoolVar(&o.IfAbsent, "if-absent", false, "only if the key does not exist")

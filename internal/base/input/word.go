@@ -20,11 +20,11 @@ func Bool(s string) (bool, error) {
 	return false, errors.New("want true or false")
 }
 
-// Off reports whether s is a word that turns off a limit or a timer, such as none, never or unlimited. Use it only
-// for a value whose 0 has that meaning.
-func Off(s string) bool {
-	return slices.Contains([]string{"none", "never", "forever", "off", "unlimited", "disabled"}, Word(s))
-}
+// OffWords turn off a limit or a timer. Accept them only for a value whose 0 has that meaning.
+var OffWords = []string{"none", "never", "forever", "off", "unlimited", "disabled"}
+
+// Off reports whether s is one of OffWords.
+func Off(s string) bool { return slices.Contains(OffWords, Word(s)) }
 
 // List splits s at commas and line ends. It removes the blanks around each item, and empty items.
 func List(s string) []string {

@@ -11,12 +11,12 @@ import (
 	"github.com/settkv/sett/config"
 )
 
-// TypeFlags makes the flags of cmd and of all commands below it read values as the settings do.
-func TypeFlags(cmd *cobra.Command) {
+// WrapFlags makes the flags of cmd and of all commands below it read values as the settings do.
+func WrapFlags(cmd *cobra.Command) {
 	config.WrapFlags(cmd.Flags())
 	config.WrapFlags(cmd.PersistentFlags())
 	for _, sub := range cmd.Commands() {
-		TypeFlags(sub)
+		WrapFlags(sub)
 	}
 	if cmd.HasSubCommands() {
 		return

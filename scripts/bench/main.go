@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -122,9 +123,9 @@ type scenario struct {
 	measure func(context.Context, options) error
 }
 
-// run runs the first scenario that the options choose.
+// run runs the scenario that the options choose.
 func run(ctx context.Context, o options) error {
-	for _, s := range []scenario{
+	chosen := slices.DeleteFunc([]scenario{
 		{o.restartKeys > 0, measureRestart},
 		{o.etcd != "" || o.against != "", measureParts}, // parts.go has its table
 		{o.secure, measureSecure},
@@ -133,14 +134,16 @@ func run(ctx context.Context, o options) error {
 		{o.dataKeys > 0, onThreeNodes(site.measureData)},
 		{o.flat > 0, onThreeNodes(site.measureFlat)},
 		{o.disk > 0 && o.overwrites > 0, onThreeNodes(site.measureOverwrites)},
-		{o.disk > 0, onThreeNodes(site.measureDisk)},
+		{o.disk > 0 && o.overwrites <= 0, onThreeNodes(site.measureDisk)},
 		{o.idle > 0, onThreeNodes(site.measureIdle)},
-	} {
-		if s.chosen {
-			return s.measure(ctx, o)
-		}
+	}, func(s scenario) bool { return !s.chosen })
+	switch len(chosen) {
+	case 0:
+		return onThreeNodes(site.measureAlone)(ctx, o)
+	case 1:
+		return chosen[0].measure(ctx, o)
 	}
-	return onThreeNodes(site.measureAlone)(ctx, o)
+	return fmt.Errorf("the flags choose %d measurements; run one at a time", len(chosen))
 }
 
 // site is the one cluster of a scenario that compares nothing.

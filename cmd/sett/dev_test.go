@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -22,6 +21,7 @@ import (
 
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/nocloud"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // beSett in the environment makes this test binary run as sett, and so do its child processes. The
@@ -44,10 +44,8 @@ func program(t *testing.T, args ...string) *exec.Cmd {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(self, args...)
-	// sett serve rejects variables that are not settings, such as SETT_SEEDS.
-	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "SETT_") }), beSett+"=1")
-	cmd.Env = append(cmd.Env, "XDG_CONFIG_HOME="+t.TempDir()) // hides the user's contexts
+	cmd := procs.Command(self, args...)
+	cmd.Env = append(cmd.Env, beSett+"=1", "XDG_CONFIG_HOME="+t.TempDir()) // hides the user's contexts
 	return cmd
 }
 

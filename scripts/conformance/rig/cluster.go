@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+
+	procs "github.com/settkv/sett/scripts/conformance/rig/_procs"
 )
 
 // Program returns the path of the server.
@@ -76,8 +77,8 @@ func (c *Cluster) Config() clientv3.Config {
 
 // Spawn starts member i, which must not be running. It does not wait until the member serves.
 func (c *Cluster) Spawn(i int) {
-	cmd := exec.Command(Program(c.t), c.flags[i]...)
-	cmd.Env = append(os.Environ(), c.env...)
+	cmd := procs.Command(Program(c.t), c.flags[i]...)
+	cmd.Env = append(cmd.Env, c.env...)
 	c.processes[i] = Spawn(c.t, cmd)
 }
 

@@ -21,15 +21,16 @@ const (
 	unitBytes    = "bytes"
 )
 
-// DeclareRevision declares that the flag name of fs, a uint64, takes a revision. It must exist.
+// DeclareRevision declares that the flag name of fs, a uint64, takes a revision. The flag must exist.
 func DeclareRevision(fs *pflag.FlagSet, name string) { declare(fs.Lookup(name), unitKey, unitRevision) }
 
-// DeclareDefault declares that the flag name of fs takes each of words for its default, as in --keep all. It must exist.
+// DeclareDefault declares that the flag name of fs takes each of words for its default, as in --keep all. The flag must exist.
 func DeclareDefault(fs *pflag.FlagSet, name string, words ...string) {
 	declare(fs.Lookup(name), defaultKey, words...)
 }
 
-// DeclareLimit is like DeclareDefault, for a flag whose default is no limit. It also takes none, off and their like.
+// DeclareLimit is like DeclareDefault, for a flag whose default is no limit. The flag also takes none, never,
+// forever, off, unlimited and disabled.
 func DeclareLimit(fs *pflag.FlagSet, name string, words ...string) {
 	DeclareDefault(fs, name, slices.Concat(words, input.OffWords)...)
 }
@@ -80,7 +81,7 @@ type typedValue struct {
 	name      string
 	convert   func(string) (string, error)
 	initial   string
-	words     []string // mean the default
+	words     []string // the words that select the default
 	isDefault bool     // the last text was one of words
 }
 
@@ -102,7 +103,8 @@ func (v *typedValue) Set(text string) error {
 	if v.isFlag(text) {
 		return errors.New("want a value, but this is the next flag; is a shell variable empty?")
 	}
-	if v.isDefault = slices.Contains(v.words, input.Word(text)); v.isDefault {
+	v.isDefault = slices.Contains(v.words, input.Word(text))
+	if v.isDefault {
 		if v.String() == v.initial {
 			return nil
 		}

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	_ "embed"
 	"net/http"
 	"strings"
 
@@ -49,13 +48,4 @@ func getConsoleFile(_ context.Context, x *exchange) error {
 	x.Header().Set("Content-Security-Policy", console.Policy)
 	x.Header().Set("Cross-Origin-Opener-Policy", "same-origin")
 	return x.writeBytes(http.StatusOK, contentType, content)
-}
-
-// openAPI describes the API. A test compares it with the handlers.
-//
-//go:embed openapi.yaml
-var openAPI []byte
-
-func (s *Server) getOpenAPI(_ context.Context, x *exchange) error {
-	return x.writeBytes(http.StatusOK, "application/yaml", openAPI)
 }

@@ -287,6 +287,6 @@ func (s *Server) metricsHandler() handler {
 	}
 }
 
-// isPreflight reports whether the request is a preflight. Like a probe it is never rejected for load, because the page
-// would see a forbidden origin instead of a failure that it can retry.
+// isPreflight reports whether the request is a trusted origin's preflight, without a body. Like a probe it is never rejected
+// for load, because the page would see a forbidden origin instead of a failure that it can retry.
 func (x *exchange) isPreflight() bool { return x.s.site.IsPreflight(x.r) && !x.body.unread() }

@@ -106,7 +106,7 @@ func (s Session) SetSettings(ctx context.Context, c kv.SettingsChange) (kv.Clust
 	return run(s.write, "", c.Check(), func() (kv.ClusterSettings, error) { return s.c.backend.SetSettings(s.c.bound(ctx), c, &s.c.Trace) })
 }
 
-// Usage returns what directories hold, and the name at which the next page starts.
+// Usage returns the usage of the directories, and the name at which the next page starts.
 func (s Session) Usage(ctx context.Context, q kv.UsageQuery) (list []kv.Usage, next string, err error) {
 	invalid := require(q.Depth >= 0 && q.Depth <= kv.MaxDirectoryLevels && q.Limit >= 1 && q.Limit <= kv.MaxUsageLimit,
 		fmt.Sprintf("the depth is 0 to %d, and the limit 1 to %d", kv.MaxDirectoryLevels, kv.MaxUsageLimit))

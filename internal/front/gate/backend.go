@@ -40,7 +40,7 @@ type Backend interface {
 	Pins(ctx context.Context, o kv.ReadOptions, w *kv.Trace) ([]kv.Pin, error)
 	// SetSettings changes some cluster settings and returns all settings in force.
 	SetSettings(ctx context.Context, c kv.SettingsChange, w *kv.Trace) (kv.ClusterSettings, error)
-	// Usage returns what the directories of q hold, and the name at which the next page starts, or "" after the last.
+	// Usage returns the usage of the directories of q, and the name at which the next page starts, or "" after the last.
 	Usage(ctx context.Context, q kv.UsageQuery, w *kv.Trace) (list []kv.Usage, next string, rev kv.Revision, err error)
 	Quotas(ctx context.Context, w *kv.Trace) ([]kv.DirectoryQuota, error)
 	SetQuota(ctx context.Context, q kv.DirectoryQuota, w *kv.Trace) error

@@ -215,7 +215,8 @@ func (c *Call) countAsWatch(light bool) error {
 	return nil
 }
 
-// meteredWatcher counts the bytes of each batch for a front end that doesn't. It has a Dozer if the backend is a node.
+// meteredWatcher counts the bytes of each batch if the front end does not count them itself.
+// It has a Dozer if the backend is a node.
 type meteredWatcher struct {
 	kv.Watcher
 	Dozer

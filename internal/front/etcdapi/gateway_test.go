@@ -130,7 +130,7 @@ func TestGatewayRejectsOtherHostsAndSites(t *testing.T) {
 	w.want("POST /v3/kv/put", put, 403, "cors-origins", "Sec-Fetch-Site", "cross-site")
 	w.want("POST /v3/kv/put", put, 200, `"revision":"2"`, "Origin", app)
 	preflight := []string{"Origin", app, "Access-Control-Request-Method", "POST"}
-	if res := w.open("OPTIONS /v3/kv/put", nil, preflight...); res.StatusCode != 200 || res.Header.Get("Access-Control-Allow-Origin") != app {
+	if res := w.open("OPTIONS /v3/kv/put", nil, preflight...); res.StatusCode != http.StatusOK || res.Header.Get("Access-Control-Allow-Origin") != app {
 		t.Errorf("the preflight got %s with %v", res.Status, res.Header)
 	}
 	w.want("OPTIONS /v3/kv/put", "", 403, "allowed-hosts", append(preflight, "Host", "other.example")...)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/kv"
 )
 
 // loseQuorum runs a node that writes the key k and adds a second voter, which doesn't exist. It returns a copy of the data
@@ -27,9 +28,13 @@ func loseQuorum(t *testing.T, cfg config.Config) (crashed string) {
 	if got := request(t, n, http.MethodPut, "v"); got != "201 " {
 		t.Fatal(got)
 	}
-	// raft commits the second voter with the first one's vote only.
-	if err := n.Consensus().AddVoter(t.Context(), "ghost", "127.0.0.1:1"); err != nil {
+	// The second voter counts as soon as it is in the log. The leader then lacks a quorum, and may step down before it
+	// has reported the change as committed.
+	if err := n.Consensus().AddVoter(t.Context(), "ghost", "127.0.0.1:1"); err != nil && !errors.Is(err, kv.ErrOutcomeUnknown) {
 		t.Fatal(err)
+	}
+	if servers := n.Consensus().Configuration(); len(servers) != 2 {
+		t.Fatalf("the configuration is %v, want two voters", servers)
 	}
 	crashed = filepath.Join(t.TempDir(), "crashed")
 	if err := os.CopyFS(crashed, os.DirFS(cfg.DataDir)); err != nil {

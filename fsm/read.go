@@ -168,13 +168,12 @@ func (f *FSM) History(q kv.HistoryQuery, admit kv.Admit) (kv.History, error) {
 // Usage returns what the directories of q hold. next is the first directory that the limit has left out, or "". rev is the
 // revision of the result.
 func (f *FSM) Usage(q kv.UsageQuery) (list []kv.Usage, next string, rev kv.Revision, err error) {
-	im, err := f.read()
-	if err != nil {
-		return nil, "", 0, err
-	}
-	defer im.Close()
-	list, next, err = im.Usage(q, f.pub.Load().quotas)
-	return list, next, im.Rev, f.failIfCorrupt(err)
+	err = f.reading(func(im *mvcc.Image) (err error) {
+		rev = im.Rev
+		list, next, err = im.Usage(q, f.pub.Load().quotas)
+		return err
+	})
+	return list, next, rev, err
 }
 
 // Retained returns the oldest revision that the history retention keeps. The retention keeps the state at cluster time

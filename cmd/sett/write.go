@@ -29,7 +29,7 @@ func (a *app) putCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&o.IfAbsent, "if-absent", false, "only if the key does not exist")
 	conditionFlags(cmd, &o)
 	prepare(cmd, func([]string) (err error) {
-		if cmd.Flags().Changed("ttl") && !input.Off(ttl) {
+		if cmd.Flags().Changed("ttl") { // FinishFlags has cleared it for never, off and their like
 			o.TTL, err = positiveDuration("--ttl", ttl)
 		}
 		if err == nil && lease != "" {

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 )
 
@@ -40,26 +39,6 @@ var omissions = []omission{
 
 func (o omission) err() error {
 	return status.Error(codes.Unimplemented, "sett: this method of etcd is not supported; "+o.instead)
-}
-
-// MemberList lists the members that this node knows. It needs no quorum.
-func (a adminService) MemberList(ctx context.Context, _ *pb.MemberListRequest) (*pb.MemberListResponse, error) {
-	members := a.cfg.Store.Cluster(ctx).Members
-	if len(members) == 0 { // the node has not joined yet, and clients would replace their endpoints by none
-		return nil, rpctypes.ErrGRPCNoLeader
-	}
-	resp, scheme := &pb.MemberListResponse{Header: a.header(0)}, "http://"
-	if a.cfg.SecurePeers {
-		scheme = "https://"
-	}
-	for _, m := range members {
-		member := &pb.Member{ID: numberOf(m.ServerID), Name: m.ID, PeerURLs: []string{scheme + m.RaftAddr}, IsLearner: !m.Voter}
-		if url := a.cfg.ClientURL(m.ServerID); url != "" {
-			member.ClientURLs = []string{url}
-		}
-		resp.Members = append(resp.Members, member)
-	}
-	return resp, nil
 }
 
 func (a adminService) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
@@ -140,29 +119,4 @@ func (a adminService) HashKV(ctx context.Context, req *pb.HashKVRequest) (*pb.Ha
 func (a adminService) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.HashResponse, error) {
 	resp, err := a.HashKV(ctx, &pb.HashKVRequest{})
 	return &pb.HashResponse{Header: a.header(kv.Revision(resp.GetHashRevision())), Hash: resp.GetHash()}, err
-}
-
-// Authenticate checks that the password is a valid token, and returns it as the token for further calls. It ignores the name.
-func (a adminService) Authenticate(ctx context.Context, req *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
-	x := exchangeOf(ctx)
-	r := x.request
-	r.Open, r.Token, r.Certificate = false, input.Secret(req.GetPassword()), ""
-	c, err := a.admitCall(ctx, x.conn, r)
-	if err != nil {
-		if kv.AsError(err).Code == kv.CodeUnauthenticated {
-			return nil, rpctypes.ErrGRPCAuthFailed
-		}
-		return nil, etcdError(err) // as a status it is not audited again
-	}
-	defer c.End()
-	id, err := c.Session.Identity(ctx)
-	if err == nil && id.Name == "" {
-		err = rpctypes.ErrGRPCAuthNotEnabled
-	}
-	return &pb.AuthenticateResponse{Header: a.header(0), Token: r.Token}, err
-}
-
-func (a adminService) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*pb.AuthStatusResponse, error) {
-	id, err := callOf(ctx).Session.Identity(ctx)
-	return &pb.AuthStatusResponse{Header: a.header(0), Enabled: id.Name != "", AuthRevision: 1}, err
 }

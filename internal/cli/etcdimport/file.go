@@ -14,22 +14,22 @@ import (
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
+	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/internal/cli/tempindex"
+	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/kv"
 )
 
-// The bucket "key" has every change that was not compacted. Its key is the revision u64, '_' and the position within the
-// revision u64, big-endian, followed by 't' for a deletion.
 const (
-	revisionBytes = 17
-	tombstone     = 't'
 	// sectorBytes divides the size of every bbolt file. A snapshot is such a file followed by its SHA-256.
 	sectorBytes = 512
+	// maxMessageBytes is a length that only a corrupt page can have.
+	maxMessageBytes = 4 * kv.MaxValueBytesBound
 )
 
 // file reads a bbolt file of etcd.
@@ -51,7 +51,7 @@ type file struct {
 func Open(ctx context.Context, path string, limits kv.ClusterSettings) (*Source, error) {
 	f := &file{path: path}
 	s := newSource(f, limits)
-	if err := f.guard(func() error { return f.open(ctx, s) }); err != nil {
+	if err := f.guard(func() error { return f.load(ctx, s) }); err != nil {
 		f.close()
 		return nil, err
 	}
@@ -77,7 +77,23 @@ func corrupt(format string, args ...any) error {
 	return fmt.Errorf("the file is truncated or corrupt: %s; copy it again, or save a new one with etcdctl snapshot save", fmt.Sprintf(format, args...))
 }
 
-func (f *file) open(ctx context.Context, s *Source) error {
+// load opens the file, and prepares s.
+func (f *file) load(ctx context.Context, s *Source) (err error) {
+	if err := f.open(ctx); err != nil {
+		return err
+	}
+	s.header.Revision = f.rev
+	if s.auth, err = f.readAuth(); err != nil {
+		return err
+	}
+	if err := f.readLeases(s.leases); err != nil {
+		return err
+	}
+	return f.sortKeys(ctx)
+}
+
+// open opens and checks the file, and finds its revision.
+func (f *file) open(ctx context.Context) error {
 	size, err := verify(ctx, f.path)
 	if err != nil {
 		return err
@@ -98,23 +114,25 @@ func (f *file) open(ctx context.Context, s *Source) error {
 	if err := f.checkPages(); err != nil {
 		return err
 	}
-	meta := f.tx.Bucket([]byte("meta"))
-	if f.changes = f.tx.Bucket([]byte("key")); f.changes == nil || meta == nil {
+	if f.changes = f.tx.Bucket([]byte(etcdfile.KeyBucket)); f.changes == nil || f.tx.Bucket([]byte(etcdfile.MetaBucket)) == nil {
 		return errors.New(`it is a bbolt database, but not one of etcd 3: it lacks the bucket "key" or "meta"`)
 	}
 	// A compaction may have removed the newest changes, if they were deletions.
-	f.rev = 1
-	for _, name := range []string{"finishedCompactRev", "scheduledCompactRev"} {
-		if v := meta.Get([]byte(name)); len(v) >= revisionBytes {
-			f.rev = max(f.rev, kv.Revision(binary.BigEndian.Uint64(v)))
-		}
-	}
-	if err := f.readLeases(s.leases); err != nil {
+	f.rev = kv.Revision(max(1, f.number(etcdfile.FinishedCompaction), f.number(etcdfile.ScheduledCompaction)))
+	if last, _ := f.changes.Cursor().Last(); last != nil {
+		rev, _, err := parseChangeKey(last)
+		f.rev = max(f.rev, rev)
 		return err
 	}
-	err = f.sortKeys(ctx)
-	s.header.Revision = f.rev
-	return err
+	return nil
+}
+
+func parseChangeKey(k []byte) (rev kv.Revision, deleted bool, err error) {
+	deleted = len(k) == etcdfile.ChangeKeyBytes+1 && k[etcdfile.ChangeKeyBytes] == etcdfile.Tombstone
+	if len(k) != etcdfile.ChangeKeyBytes && !deleted || k[8] != '_' {
+		return 0, false, corrupt("a change has no valid revision")
+	}
+	return kv.Revision(binary.BigEndian.Uint64(k)), deleted, nil
 }
 
 // checkPages checks the tree of the buckets, and then those of the buckets that are read.
@@ -127,7 +145,9 @@ func (f *file) checkPages() error {
 	p := pages{in: in, bytes: int64(f.db.Info().PageSize)}
 	p.left = f.tx.Size() / p.bytes
 	err = p.checkTree(uint64(f.tx.Cursor().Bucket().Root()), 0)
-	for _, name := range []string{"key", "lease", "meta"} {
+	for _, name := range []string{
+		etcdfile.KeyBucket, etcdfile.LeaseBucket, etcdfile.MetaBucket, etcdfile.MembersBucket, etcdfile.AuthBucket, etcdfile.UsersBucket, etcdfile.RolesBucket,
+	} {
 		if err != nil {
 			return err
 		}
@@ -153,7 +173,7 @@ func verify(ctx context.Context, path string) (size int64, err error) {
 	}
 	defer in.Close()
 	defer context.AfterFunc(ctx, func() { _ = in.Close() })() // this ends the reading
-	const magicAt, magic = 16, "\xed\xda\x0c\xed"
+	const magicAt, magic = etcdfile.PageHeadBytes, etcdfile.Magic
 	head := make([]byte, magicAt+len(magic))
 	if _, err := in.ReadAt(head, 0); err != nil && !errors.Is(err, io.EOF) {
 		return 0, err
@@ -184,8 +204,9 @@ func verify(ctx context.Context, path string) (size int64, err error) {
 	return size, nil
 }
 
-// each calls do for the entries of a bucket, which may be nil. It checks their order, which a corrupt page can break.
-func each(b *bbolt.Bucket, do func(k, v []byte) error) error {
+// each calls do for the entries of a bucket, which may be missing. It checks their order, which a corrupt page can break.
+func (f *file) each(bucket string, do func(k, v []byte) error) error {
+	b := f.tx.Bucket([]byte(bucket))
 	if b == nil {
 		return nil
 	}
@@ -200,7 +221,7 @@ func each(b *bbolt.Bucket, do func(k, v []byte) error) error {
 }
 
 func (f *file) readLeases(leases map[kv.LeaseID]lease) error {
-	return each(f.tx.Bucket([]byte("lease")), func(_, v []byte) error {
+	return f.each(etcdfile.LeaseBucket, func(_, v []byte) error {
 		// The message of a stored lease is part of etcd's server. This one has the same first two fields, of which the second
 		// is the granted time there.
 		var l pb.LeaseCheckpoint
@@ -212,30 +233,53 @@ func (f *file) readLeases(leases map[kv.LeaseID]lease) error {
 	})
 }
 
+func (f *file) readAuth() (a etcdfile.Auth, err error) {
+	if b := f.tx.Bucket([]byte(etcdfile.AuthBucket)); b != nil {
+		a.Enabled = bytes.Equal(b.Get([]byte(etcdfile.AuthEnabled)), []byte{1})
+	}
+	read := func(v []byte, m proto.Message) error {
+		if decode(v, m) != nil {
+			return corrupt("a user or a role can't be decoded")
+		}
+		return nil
+	}
+	err = f.each(etcdfile.UsersBucket, func(_, v []byte) error {
+		a.Users = append(a.Users, &authpb.User{})
+		return read(v, a.Users[len(a.Users)-1])
+	})
+	if err != nil {
+		return a, err
+	}
+	err = f.each(etcdfile.RolesBucket, func(_, v []byte) error {
+		a.Roles = append(a.Roles, &authpb.Role{})
+		return read(v, a.Roles[len(a.Roles)-1])
+	})
+	return a, err
+}
+
 // decode decodes a message of the file. It rejects a length that only a corrupt page can have before it allocates memory.
 func decode(v []byte, m proto.Message) error {
-	if len(v) > 4*kv.MaxValueBytesBound {
+	if len(v) > maxMessageBytes {
 		return fmt.Errorf("it has %d bytes", len(v))
 	}
 	return proto.Unmarshal(v, m)
 }
 
-// sortKeys fills the index, and raises rev to the last change.
+// sortKeys fills the index.
 func (f *file) sortKeys(ctx context.Context) (err error) {
 	if f.index, err = tempindex.Open("sett-import-"); err != nil {
 		return err
 	}
-	err = each(f.changes, func(k, v []byte) error {
-		deleted := len(k) == revisionBytes+1 && k[revisionBytes] == tombstone
-		if len(k) != revisionBytes && !deleted || k[8] != '_' {
-			return corrupt("a change has no valid revision")
+	err = f.each(etcdfile.KeyBucket, func(k, v []byte) error {
+		rev, deleted, err := parseChangeKey(k)
+		// An empty entry only marks a revision, as after etcdutl snapshot restore --bump-revision. No compaction removes it.
+		if err != nil || len(v) == 0 {
+			return err
 		}
-		rev := binary.BigEndian.Uint64(k)
 		var item mvccpb.KeyValue
-		if err := decode(v, &item); err != nil || !deleted && uint64(item.ModRevision) != rev {
+		if err := decode(v, &item); err != nil || !deleted && kv.Revision(item.ModRevision) != rev {
 			return corrupt("a change of revision %d can't be decoded", rev)
 		}
-		f.rev = max(f.rev, kv.Revision(rev))
 		if deleted {
 			k = nil
 		}

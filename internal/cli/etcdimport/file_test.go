@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/kv"
 )
 
@@ -108,6 +109,36 @@ func TestFileKeepsTheRevisionOfACompactedDeletion(t *testing.T) {
 	wantEntries(t, s, err, `"a"= 2 2 v1 lease 7 1m0s`, `"b"= 3 3 v1 lease 8 1m40s`, "revision 40")
 }
 
+func TestFileOfABumpedRestoreIsRead(t *testing.T) {
+	t.Parallel()
+	change, err := proto.Marshal(item("a", "v", 2, 2, 1))
+	must(t, err)
+	s, err := openFile(t, boltFile(t, map[string]map[string][]byte{
+		"key": {string(revisionKey(2, 0)): change, string(revisionKey(1002, 0)): {}}, "meta": {},
+	}))
+	wantEntries(t, s, err, `"a"=v 2 2 v1`, "revision 1002")
+}
+
+func TestDescribeReadsPositionAndMembers(t *testing.T) {
+	t.Parallel()
+	describe := func(member string) (Description, error) {
+		path := filepath.Join(t.TempDir(), "db")
+		must(t, os.WriteFile(path, boltFile(t, map[string]map[string][]byte{
+			"key":     {string(revisionKey(5, 0)): {}, string(revisionKey(9, 0)) + "t": {}},
+			"meta":    {"consistent_index": binary.BigEndian.AppendUint64(nil, 70), "term": binary.BigEndian.AppendUint64(nil, 3)},
+			"members": {"ffffffffffffffff": []byte(member)},
+		}), 0o400))
+		return Describe(t.Context(), path)
+	}
+	d, err := describe(`{"id":18446744073709551615,"peerURLs":["http://a:2380"],"isLearner":true,"name":"a"}`)
+	if want := "{70 3 9 [{18446744073709551615 a [http://a:2380] true}]}"; err != nil || fmt.Sprint(d) != want {
+		t.Errorf("got %v, %v, want %s", d, err, want)
+	}
+	if _, err := describe(`{"id":`); err == nil || !strings.Contains(err.Error(), "a member can't be decoded") {
+		t.Errorf("a corrupt member gives %v", err)
+	}
+}
+
 func TestWrongFilesAreRejected(t *testing.T) {
 	t.Parallel()
 	var changes []*mvccpb.KeyValue
@@ -118,11 +149,11 @@ func TestWrongFilesAreRejected(t *testing.T) {
 	flipped, overwritten := withHash(db), slices.Clone(db)
 	at := bytes.Index(db, []byte("key7"))
 	flipped[at+100] ^= 1
-	copy(overwritten[at/testPageBytes*testPageBytes+pageHeadBytes:], bytes.Repeat([]byte{0x7f}, 100))
+	copy(overwritten[at/testPageBytes*testPageBytes+etcdfile.PageHeadBytes:], bytes.Repeat([]byte{0x7f}, 100))
 	cyclic := slices.Clone(db)
 	for page := range slices.Chunk(cyclic, testPageBytes) {
-		if page[8] == branchPage {
-			copy(page[pageHeadBytes+8:], page[:8]) // it becomes its own first child
+		if page[8] == etcdfile.BranchPage {
+			copy(page[etcdfile.PageHeadBytes+8:], page[:8]) // it becomes its own first child
 		}
 	}
 	for _, c := range []struct {

@@ -3,16 +3,12 @@ package etcdimport
 import (
 	"encoding/binary"
 	"io"
+
+	"github.com/settkv/sett/internal/front/etcdfile"
 )
 
-// A page of bbolt begins with its number u64, its flags u16, the number of its elements u16 and four more bytes. An element of
-// a branch has 16 bytes, and ends with the number of its child u64. All are little-endian.
-const (
-	pageHeadBytes, elementBytes = 16, 16
-	branchPage, leafPage        = 1, 2
-	// maxDepth is more than any tree of bbolt has, because each branch has two children at least.
-	maxDepth = 64
-)
+// maxDepth is more than any tree of bbolt has, because each branch has two children at least.
+const maxDepth = 64
 
 // pages checks the trees of a bbolt file. bbolt follows a cycle of pages until it is out of memory, and the copy of a file that
 // was being written can have one.
@@ -30,21 +26,21 @@ func (p *pages) checkTree(id uint64, depth int) error {
 	if p.left--; p.left < 0 || depth > maxDepth {
 		return corrupt("its pages form a cycle")
 	}
-	var head [pageHeadBytes]byte
+	var head [etcdfile.PageHeadBytes]byte
 	at := int64(id) * p.bytes
 	_, err := p.in.ReadAt(head[:], at)
 	flags := binary.LittleEndian.Uint16(head[8:])
-	if err != nil || binary.LittleEndian.Uint64(head[:]) != id || flags != branchPage && flags != leafPage {
+	if err != nil || binary.LittleEndian.Uint64(head[:]) != id || flags != etcdfile.BranchPage && flags != etcdfile.LeafPage {
 		return corrupt("the page %d can't be read", id)
 	}
-	if flags == leafPage {
+	if flags == etcdfile.LeafPage {
 		return nil
 	}
-	elements := make([]byte, elementBytes*max(1, int(binary.LittleEndian.Uint16(head[10:]))))
-	if _, err := p.in.ReadAt(elements, at+pageHeadBytes); err != nil {
+	elements := make([]byte, etcdfile.ElementBytes*max(1, int(binary.LittleEndian.Uint16(head[10:]))))
+	if _, err := p.in.ReadAt(elements, at+etcdfile.PageHeadBytes); err != nil {
 		return corrupt("the page %d can't be read", id)
 	}
-	for ; len(elements) > 0; elements = elements[elementBytes:] {
+	for ; len(elements) > 0; elements = elements[etcdfile.ElementBytes:] {
 		if err := p.checkTree(binary.LittleEndian.Uint64(elements[8:]), depth+1); err != nil {
 			return err
 		}

@@ -1,5 +1,5 @@
 // Package etcdimport reads all keys and leases of etcd as a full backup, with their revisions and versions. [Dial] reads a running
-// cluster, and [Open] a snapshot or a member's db file. History, users and roles are not read.
+// cluster, and [Open] a snapshot or a member's db file. Both also read users and roles, but no history.
 //
 // Memory grows with the number of leases, but not with the keys or their values.
 package etcdimport
@@ -12,6 +12,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/kv"
 )
 
@@ -34,6 +35,7 @@ type Source struct {
 	limits kv.ClusterSettings
 	header kv.BackupHeader
 	leases map[kv.LeaseID]lease
+	auth   etcdfile.Auth
 	entry  kv.BackupEntry
 	// keyless lists the leases that are left after the last key. ended reports that the last key was read.
 	keyless []kv.LeaseID
@@ -53,6 +55,9 @@ func newSource(s store, limits kv.ClusterSettings) *Source {
 
 // Header returns the header, whose revision is etcd's.
 func (s *Source) Header() kv.BackupHeader { return s.header }
+
+// Auth returns etcd's users, with their password hashes, and its roles.
+func (s *Source) Auth() etcdfile.Auth { return s.auth }
 
 // Entry returns the current entry.
 func (s *Source) Entry() *kv.BackupEntry { return &s.entry }

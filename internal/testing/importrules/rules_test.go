@@ -64,7 +64,9 @@ var ours = map[string][]string{
 	// The front end for etcd's clients.
 	"internal/front/etcdapi": {"kv", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/base/sleep"},
 	// Reads the data of etcd as a backup.
-	"internal/cli/etcdimport": {"kv", "engine", "internal/cli/tempindex"},
+	"internal/cli/etcdimport": {"kv", "engine", "internal/cli/tempindex", "internal/front/etcdfile", "internal/base/files"},
+	// Writes snapshots in the format of etcd.
+	"internal/front/etcdfile": {"kv", "internal/base/files"},
 	// Locks and elections, for all front ends.
 	"internal/front/locks": {"kv", "internal/front/gate", "internal/base/sleep"},
 	// The types that httpapi and client exchange.
@@ -253,7 +255,7 @@ var doors = map[string]map[string]reach{
 	"golang.org/x/net/http/httpguts": {"internal/front/tracing": oneFile},
 
 	// etcd's protocol and files. No package imports etcd's server.
-	"go.etcd.io/etcd/api/v3":     {"internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/testing/soak": anywhere},
+	"go.etcd.io/etcd/api/v3":     {"internal/front/etcdfile": anywhere, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/testing/soak": anywhere},
 	"google.golang.org/grpc":     {"internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "internal/testing/soak": anywhere},
 	"google.golang.org/protobuf": {"internal/front/tracing": inTests, "scripts/bench": oneFile, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests},
 	"go.etcd.io/bbolt":           {"internal/cli/etcdimport": oneFile, "cmd/sett": inTests},

@@ -1,0 +1,11 @@
+// Package etcdfile writes snapshots in etcd's format: a bbolt database followed by its SHA-256. It also names the parts of
+// that format for etcdimport, which reads it.
+//
+// etcd stores keys in the order of their revisions, so a [Builder] sorts them in a scratch file. It then writes the pages itself,
+// in one sequence. The bbolt library would need the whole database as a plain file, and map it into memory.
+//
+// The database has the schema of etcd 3.5, without a version of the storage or of the cluster. etcd 3.6 and 3.7 upgrade that
+// schema, while each version refuses a newer one.
+//
+// Invariant (nothing stays): the scratch file has no name, and is encrypted with a key that exists only in memory.
+package etcdfile

@@ -43,11 +43,14 @@ type dataDir struct {
 
 // openDataDir locks the data directory, and creates it if it doesn't exist. It rejects a directory with other files that is not
 // a data directory, and never changes such files.
-func openDataDir(dir string) (*dataDir, error) {
+func openDataDir(dir string) (*dataDir, error) { return openDataDirWith(dir, Options{}) }
+
+// openDataDirWith is openDataDir, but accepts other files if o.SharedDataDir is set.
+func openDataDirWith(dir string, o Options) (*dataDir, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create data directory: %w; choose another data-dir or fix its permissions", err)
 	}
-	if err := checkForeign(dir); err != nil {
+	if err := checkForeign(dir); err != nil && (!o.SharedDataDir || !errors.Is(err, errForeign)) {
 		return nil, err
 	}
 	l := flock.New(filepath.Join(dir, lockName))
@@ -87,6 +90,8 @@ func shellWord(path string) string {
 	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 }
 
+var errForeign = errors.New("it is not a Sett data directory")
+
 func checkForeign(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, identityName)); err == nil {
 		return nil
@@ -112,7 +117,7 @@ func checkForeign(dir string) error {
 		}
 	}
 	if foreign != "" {
-		return fmt.Errorf("directory %s holds %q but no %s, so it is not a Sett data directory: choose an empty directory as data-dir", dir, foreign, identityName)
+		return fmt.Errorf("directory %s holds %q but no %s, so %w: choose an empty directory as data-dir", dir, foreign, identityName, errForeign)
 	}
 	return nil
 }

@@ -53,6 +53,8 @@ type Options struct {
 	// KeepsAddr, if not nil, reports whether a member advertises the address that its data has for it, instead of
 	// raft-advertise. It counts only if gossip travels through raft-addr.
 	KeepsAddr func(stored string) bool
+	// SharedDataDir lets a new node use a data directory in which other programs keep files.
+	SharedDataDir bool
 	// Phase, if not nil, is called when storage work of a phase begins and when it ends (see sett_phase_seconds). It may block, to
 	// simulate a slow disk.
 	Phase func(phase string, begin bool)

@@ -34,7 +34,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err := checkFormat(n.cfg.DataDir); err != nil {
 		return err
 	}
-	if n.dir, err = openDataDir(n.cfg.DataDir); err != nil {
+	if n.dir, err = openDataDirWith(n.cfg.DataDir, n.opts); err != nil {
 		return err
 	}
 	if err := n.dir.checkLostWrites(); err != nil {

@@ -16,8 +16,11 @@ import (
 type Certificates struct {
 	// Cert and Key are read again for each connection. ClientCert and ClientKey, if set, replace them when this node dials.
 	Cert, Key, ClientCert, ClientKey string
-	// CA has the authorities, one of which must have signed the other node's certificate.
+	// CA has the authorities, one of which must have signed the other node's certificate. Without it, everybody may connect,
+	// and the system's authorities verify a dialed node.
 	CA string
+	// Unverified accepts any certificate of a dialed node. It counts only without CA.
+	Unverified bool
 	// CommonNames and Hosts, if not empty, restrict the other node's certificate to one with such a name.
 	CommonNames, Hosts []string
 }
@@ -25,11 +28,7 @@ type Certificates struct {
 var errCertificate = errors.New("a peer certificate was rejected")
 
 // TLS returns the settings for Config.TLS. The certificate of a dialed node must be valid for the dialed host.
-func (c Certificates) TLS() (*tls.Config, error) {
-	pool, err := input.CertPool(c.CA)
-	if err != nil {
-		return nil, err
-	}
+func (c Certificates) TLS() (cfg *tls.Config, err error) {
 	load := func(cert, key string) (*tls.Certificate, error) {
 		pair, err := input.KeyPair(cert, key)
 		if err != nil {
@@ -37,13 +36,19 @@ func (c Certificates) TLS() (*tls.Config, error) {
 		}
 		return &pair, nil
 	}
-	cfg := &tls.Config{
+	cfg = &tls.Config{
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return load(c.Cert, c.Key) },
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return load(cmp.Or(c.ClientCert, c.Cert), cmp.Or(c.ClientKey, c.Key))
 		},
-		RootCAs: pool, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert, VerifyConnection: c.checkNames,
+		ClientAuth: tls.RequireAnyClientCert, VerifyConnection: c.checkNames, InsecureSkipVerify: c.Unverified && c.CA == "",
 		MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true,
+	}
+	if c.CA != "" || len(c.CommonNames)+len(c.Hosts) > 0 { // names mean nothing without an authority
+		if cfg.RootCAs, err = input.CertPool(c.CA); err != nil {
+			return nil, err
+		}
+		cfg.ClientCAs, cfg.ClientAuth = cfg.RootCAs, tls.RequireAndVerifyClientCert
 	}
 	if _, err = cfg.GetCertificate(nil); err == nil {
 		_, err = cfg.GetClientCertificate(nil)
@@ -67,7 +72,7 @@ func (p *Port) hasCertificates() bool { return p.cfg.TLS != nil && p.cfg.TLS.Get
 
 // dialTLS returns the settings for a connection to addr.
 func (p *Port) dialTLS(addr string, kind Kind) *tls.Config {
-	if !p.hasCertificates() {
+	if !p.hasCertificates() || p.cfg.TLS.InsecureSkipVerify {
 		return p.cfg.TLS
 	}
 	cfg := p.cfg.TLS.Clone()

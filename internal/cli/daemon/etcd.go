@@ -43,8 +43,9 @@ func LoadPlan(plan *etcdflags.Plan, environ []string) (*config.Loaded, error) {
 	c := &loaded.Config
 	loaded.Warnings = append(loaded.Warnings, plan.Notes...)
 	open := slices.ContainsFunc(append(plan.Also[c.RaftAddr], c.RaftAddr), func(addr string) bool { return !config.IsLoopback(addr) })
-	if open && plan.PeerTLS == nil && len(c.ClusterSecrets) == 0 && c.ClusterSecretFile == "" {
-		loaded.Warnings = append(loaded.Warnings, "--listen-peer-urls is http: everybody who reaches it can read and change all data; use https, or set SETT_CLUSTER_SECRET_FILE")
+	if open && (plan.PeerTLS == nil || plan.PeerTLS.CA == "") && len(c.ClusterSecrets) == 0 && c.ClusterSecretFile == "" {
+		loaded.Warnings = append(loaded.Warnings, "--listen-peer-urls asks for no certificate: everybody who reaches it can read and change all data; "+
+			"use https with --peer-trusted-ca-file, or set SETT_CLUSTER_SECRET_FILE")
 	}
 	return loaded, preferData(plan, loaded)
 }
@@ -89,10 +90,9 @@ func (p Process) StandIn(ctx context.Context, plan *etcdflags.Plan, loaded *conf
 	o.Logger = Process{Stderr: io.MultiWriter(outputs...)}.Options(loaded.Config).Logger
 	o.ClientURL, o.Network = plan.ClientURL, &severalAddrs{net.Dialer{Timeout: 2 * time.Second}, plan}
 	o.ClusterToken, o.KeepsAddr = plan.ClusterToken, plan.KeepsAddr
-	if plan.PeerTLS != nil {
-		if o.PeerTLS, err = plan.PeerTLS.TLS(); err != nil {
-			return fmt.Errorf("read the peer certificates: %w", err)
-		}
+	o.SharedDataDir = true
+	if o.PeerTLS, err = prepareTLS(plan, &loaded.Config); err != nil {
+		return err
 	}
 	return serve(ctx, loaded, o, func(ctx context.Context, n *node.Node) { p.announceReady(ctx, n, o.Logger) })
 }

@@ -35,6 +35,8 @@ type Plan struct {
 	ClusterToken string
 	// PeerTLS is nil if the peer URLs are http.
 	PeerTLS *peer.Certificates
+	// AutoTLS and PeerAutoTLS, if not nil, stand for the certificate files of clients and of PeerTLS.
+	AutoTLS, PeerAutoTLS *SelfSigned
 	// LogOutputs lists "stderr", "stdout" and paths.
 	LogOutputs []string
 	// Notes are lines for the log.
@@ -45,6 +47,27 @@ type Plan struct {
 
 	// derived is true if no flag gives the advertised peer address.
 	derived bool
+}
+
+// SelfSigned describes a certificate that the node makes for itself.
+type SelfSigned struct {
+	Use   string   // "client" or "peer"
+	Addrs []string // host:port
+	Years int
+}
+
+// selfSigned returns the certificate that --auto-tls or --peer-auto-tls asks for, or nil. As in etcd, files rank above these flags.
+func (p *Plan) selfSigned(v values, prefix, addr, advertised string) (*SelfSigned, error) {
+	if v[prefix+"auto-tls"] != "true" || v[prefix+"cert-file"] != "" {
+		return nil, nil
+	}
+	text := cmp.Or(v["self-signed-cert-validity"], "1")
+	years, err := input.Uint(text)
+	if err != nil || years < 1 || years > 1000 {
+		return nil, fmt.Errorf("bad value %q for --self-signed-cert-validity: want 1 to 1000 years", text)
+	}
+	use := strings.TrimSuffix(cmp.Or(prefix, "client"), "-")
+	return &SelfSigned{Use: use, Addrs: append([]string{addr, advertised}, p.Also[addr]...), Years: int(years)}, nil
 }
 
 // Translate reads etcd's arguments, without the program's name, and the environment. It returns flag.ErrHelp for --help.
@@ -133,14 +156,18 @@ func (p *Plan) listen(setting, flag, text string) (tls bool, err error) {
 
 // checkTLS rejects URLs and certificate flags that contradict each other. prefix is "" or "peer-".
 func (v values) checkTLS(prefix, flag string, tls bool) error {
-	for _, name := range []string{"cert-file", "key-file", "trusted-ca-file", "client-cert-auth", "cert-allowed-cn", "cert-allowed-hostname"} {
+	for _, name := range []string{"auto-tls", "cert-file", "key-file", "trusted-ca-file", "client-cert-auth", "cert-allowed-cn", "cert-allowed-hostname"} {
 		if text := v[prefix+name]; !tls && text != "" && text != "false" {
 			return fmt.Errorf("--%s%s would protect nothing, because --%s has no https URL: use https, or remove the flag", prefix, name, flag)
 		}
 	}
 	switch {
-	case tls && (v[prefix+"cert-file"] == "" || v[prefix+"key-file"] == ""):
-		return fmt.Errorf("--%s has an https URL, which needs --%scert-file and --%[2]skey-file", flag, prefix)
+	case (v[prefix+"cert-file"] == "") != (v[prefix+"key-file"] == ""), tls && v[prefix+"cert-file"] == "" && v[prefix+"auto-tls"] != "true":
+		return fmt.Errorf("--%s has an https URL, which needs --%scert-file and --%[2]skey-file, or --%[2]sauto-tls", flag, prefix)
+	case v[prefix+"trusted-ca-file"] != "" && v[prefix+"cert-file"] == "":
+		return fmt.Errorf("--%strusted-ca-file needs --%[1]scert-file and --%[1]skey-file: --%[1]sauto-tls verifies nobody", prefix)
+	case v[prefix+"trusted-ca-file"] == "" && v[prefix+"cert-allowed-cn"]+v[prefix+"cert-allowed-hostname"] != "":
+		return fmt.Errorf("--%scert-allowed-cn and --%[1]scert-allowed-hostname need --%[1]strusted-ca-file: anybody can sign a name", prefix)
 	case v[prefix+"trusted-ca-file"] == "" && v[prefix+"client-cert-auth"] == "true":
 		return fmt.Errorf("--%sclient-cert-auth needs --%[1]strusted-ca-file", prefix)
 	}
@@ -190,6 +217,9 @@ func (p *Plan) clients(v values) error {
 		p.set("etcd-advertise", "advertise-client-urls", list.addrs[0])
 		p.ClientURL = strings.TrimSuffix(input.List(text)[0], "/")
 	}
+	if p.AutoTLS, err = p.selfSigned(v, "", p.Settings["etcd-addr"], p.Settings["etcd-advertise"]); err != nil {
+		return err
+	}
 	if text := v["listen-metrics-urls"]; text != "" {
 		if tls, err = p.listen("probe-addr", "listen-metrics-urls", text); err == nil && tls {
 			err = errors.New("--listen-metrics-urls with https is not supported: use http on a trusted address, or read /metrics at a client URL")
@@ -225,10 +255,9 @@ func (p *Plan) peers(v values) error {
 		Cert: v["peer-cert-file"], Key: v["peer-key-file"], ClientCert: v["peer-client-cert-file"], ClientKey: v["peer-client-key-file"],
 		CA: v["peer-trusted-ca-file"], CommonNames: input.List(v["peer-cert-allowed-cn"]), Hosts: input.List(v["peer-cert-allowed-hostname"]),
 	}
-	if p.PeerTLS.CA == "" {
-		return errors.New("--peer-cert-file needs --peer-trusted-ca-file: nodes always verify each other")
-	}
-	return nil
+	p.PeerAutoTLS, err = p.selfSigned(v, "peer-", p.Settings["raft-addr"], advertised.addrs[0])
+	p.PeerTLS.Unverified = p.PeerAutoTLS != nil
+	return err
 }
 
 // KeepsAddr reports whether a member advertises its stored peer address instead of the one in Settings. A member moves only

@@ -76,7 +76,7 @@ func TestErrorsNameTheFlag(t *testing.T) {
 	for line, want := range map[string]string{
 		"--no-such-flag":                    "no-such-flag",
 		"--client-cert-auth true":           `"true" is not a flag`,
-		"--peer-auto-tls":                   "--peer-auto-tls is not supported",
+		"--peer-auto-tls":                   "--peer-auto-tls would protect nothing",
 		"--client-crl-file f":               "--client-crl-file is not supported",
 		"--auth-token jwt,pub-key=k":        "--auth-token is not supported",
 		"--cert-file c --key-file k":        "--cert-file would protect nothing",
@@ -92,7 +92,7 @@ func TestErrorsNameTheFlag(t *testing.T) {
 
 		"--listen-peer-urls https://a:1,http://b:1":                                      "mixes http and https",
 		"--listen-client-urls https://a:1 --cert-file c --key-file k --client-cert-auth": "needs --trusted-ca-file",
-		peerTLS + " --peer-trusted-ca-file=":                                             "needs --peer-trusted-ca-file",
+		peerTLS + " --peer-trusted-ca-file= --peer-cert-allowed-cn a":                    "need --peer-trusted-ca-file",
 		peerTLS + " --initial-cluster default=http://a:1":                                "both be https",
 		"--config-file " + writeFile(t, "name: a") + " --client-cert-auth":               "--client-cert-auth would have no effect",
 		"--config-file " + writeFile(t, "title: a"):                                      `"title" is not a setting`,

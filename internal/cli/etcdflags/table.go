@@ -30,12 +30,11 @@ type row struct {
 var table = []row{
 	{names: "name data-dir config-file version? listen-client-urls listen-client-http-urls advertise-client-urls listen-peer-urls " +
 		"initial-advertise-peer-urls listen-metrics-urls initial-cluster initial-cluster-state initial-cluster-token " +
-		"max-request-bytes auto-compaction-mode " +
+		"max-request-bytes self-signed-cert-validity auto-compaction-mode " +
 		"auto-compaction-retention watch-progress-notify-interval warning-unary-request-duration log-level debug? log-format log-outputs log-output"},
-	{names: "cert-file key-file trusted-ca-file client-cert-auth? tls-min-version peer-cert-file peer-key-file peer-client-cert-file " +
+	{names: "auto-tls? peer-auto-tls? cert-file key-file trusted-ca-file client-cert-auth? tls-min-version peer-cert-file peer-key-file peer-client-cert-file " +
 		"peer-client-key-file peer-trusted-ca-file peer-client-cert-auth? peer-cert-allowed-cn peer-cert-allowed-hostname", treatment: protecting},
 
-	{names: "auto-tls? peer-auto-tls?", treatment: refused, why: "Sett uses no unverified certificates; give certificates and their authority as files"},
 	{names: "client-crl-file peer-crl-file", treatment: refused, why: "Sett reads no revocation lists; revoke the certificate's token, or replace the authority"},
 	{names: "client-cert-allowed-hostname", treatment: refused, why: "Sett admits clients by tokens; give each allowed certificate a token, and run `sett auth enable`"},
 	{names: "cipher-suites", treatment: refused, why: "Sett has no choice of cipher suites; use --tls-min-version=TLS1.3, which has only strong ones"},
@@ -60,7 +59,7 @@ var table = []row{
 	{names: "logger log-package-levels enable-log-rotation? log-rotation-config-json warning-apply-duration metrics enable-pprof? " +
 		"enable-distributed-tracing? distributed-tracing-address distributed-tracing-service-name distributed-tracing-instance-id " +
 		"distributed-tracing-sampling-rate", treatment: ignored, why: "Sett has its own logs and metrics, and the OTEL_ variables configure its traces"},
-	{names: "enable-v2? enable-v2v3 v2-deprecation enable-grpc-gateway? cors feature-gates bcrypt-cost self-signed-cert-validity client-cert-file " +
+	{names: "enable-v2? enable-v2v3 v2-deprecation enable-grpc-gateway? cors feature-gates bcrypt-cost client-cert-file " +
 		"client-key-file discovery-fallback discovery-proxy discovery-srv-name discovery-dial-timeout discovery-request-timeout " +
 		"discovery-keepalive-time discovery-keepalive-timeout discovery-insecure-transport? discovery-insecure-skip-tls-verify? discovery-cert " +
 		"discovery-key discovery-cacert discovery-user discovery-password proxy-failure-wait proxy-refresh-interval proxy-dial-timeout " +

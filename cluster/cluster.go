@@ -88,6 +88,8 @@ type Status struct {
 	Copy bool `json:"copy,omitempty"`
 	// Install is the progress of the snapshot that the node receives, nil if there is none.
 	Install *kv.Install `json:"install,omitempty"`
+	// Etcd is set while the node continues a cluster of etcd, and has not seen the end of that.
+	Etcd *EtcdData `json:"etcd,omitempty"`
 }
 
 // Timing holds the intervals and timeouts of gossip and of this package's loops. A zero

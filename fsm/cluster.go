@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 
@@ -12,14 +13,22 @@ import (
 
 func (b *batch) initCluster(c command.Init) Result {
 	switch m := b.f.metadata; {
+	case c.EtcdID != 0:
+		m.etcdID = cmp.Or(m.etcdID, c.EtcdID)
+		b.storeCluster()
 	case m.clusterID == "":
 		m.clusterID, m.clusterName, m.settings = c.ClusterID, c.ClusterName, c.Settings
-		b.set(metaCluster, codec.EncodeJSON(clusterJSON{c.ClusterID, c.ClusterName}))
+		b.storeCluster()
 		b.set(metaSettings, codec.EncodeJSON(c.Settings))
 	case m.settings.MaxRevisionKeys == 0 && c.Settings.MaxRevisionKeys != 0:
 		b.changeSettings(kv.SettingsChange{MaxRevisionKeys: &c.Settings.MaxRevisionKeys})
 	}
 	return Result{}
+}
+
+func (b *batch) storeCluster() {
+	m := b.f.metadata
+	b.set(metaCluster, codec.EncodeJSON(clusterJSON{m.clusterID, m.clusterName, m.etcdID}))
 }
 
 // lostRevisions is the number of revisions that a cluster skips after it may have lost changes. It exceeds the number
@@ -33,7 +42,7 @@ func (b *batch) recoverCluster(id string) Result {
 	m, s := b.f.metadata, &b.f.state
 	if m.clusterID != "" { // otherwise command.KindInit comes later and brings the new id
 		m.clusterID = id
-		b.set(metaCluster, codec.EncodeJSON(clusterJSON{id, m.clusterName}))
+		b.storeCluster()
 	}
 	for id := range m.records {
 		b.set(metaMembers+id, nil)

@@ -32,6 +32,11 @@ func EncodeInit(clusterID, clusterName string, s kv.ClusterSettings) []byte {
 	return command.OfJSON(command.KindInit, command.Init{ClusterID: clusterID, ClusterName: clusterName, Settings: s})
 }
 
+// EncodeEtcdID encodes the command that makes a formed cluster the successor of a cluster of etcd. Only the first one counts.
+func EncodeEtcdID(id uint64) []byte {
+	return command.OfJSON(command.KindInit, command.Init{EtcdID: id})
+}
+
 // EncodeRecover encodes the command that gives a cluster recovered from a lost quorum its new id. The records of all
 // members are deleted, because the lost members stay in the old cluster.
 func EncodeRecover(clusterID string) []byte { return command.OfText(command.KindRecover, clusterID) }

@@ -286,6 +286,8 @@ type Info struct {
 	Level                   uint64
 	Settings                kv.ClusterSettings
 	ClusterID, ClusterName  string
+	// EtcdID is the id of the cluster of etcd that this cluster continues, or 0.
+	EtcdID uint64
 }
 
 // Info returns the published state.
@@ -294,7 +296,7 @@ func (f *FSM) Info() Info {
 	return Info{
 		Revision: p.Rev, Oldest: p.Compact, Applied: p.Whole(), Term: p.Term, Keys: p.Keys,
 		LiveBytes: p.Live, HistoryBytes: p.History, Clock: codec.TimeOf(p.State.Clock),
-		Level: p.Level, Settings: p.settings, ClusterID: p.clusterID, ClusterName: p.clusterName,
+		Level: p.Level, Settings: p.settings, ClusterID: p.clusterID, ClusterName: p.clusterName, EtcdID: p.etcdID,
 	}
 }
 

@@ -33,6 +33,7 @@ const (
 type metadata struct {
 	clusterID   string
 	clusterName string
+	etcdID      uint64
 	settings    kv.ClusterSettings
 	records     map[string]kv.MemberRecord // by server id; the map is replaced, never changed
 	pins        []pin                      // in the order in which they were made
@@ -51,8 +52,9 @@ func appendLast[T any](list []T, v T, n int) []T {
 }
 
 type clusterJSON struct {
-	ID   string `json:"id"`
-	Name string `json:"name"`
+	ID     string `json:"id"`
+	Name   string `json:"name"`
+	EtcdID uint64 `json:"etcd_id,omitempty"` // needs the third feature level
 }
 
 // loadMetadata reads the metadata, and the digest's newest checkpoint if there is one.
@@ -66,7 +68,7 @@ func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
 		switch {
 		case name == metaCluster:
 			c := codec.FromJSON[clusterJSON](d)
-			s.clusterID, s.clusterName = c.ID, c.Name
+			s.clusterID, s.clusterName, s.etcdID = c.ID, c.Name, c.EtcdID
 		case name == metaSettings:
 			s.settings = codec.FromJSON[kv.ClusterSettings](d)
 		case strings.HasPrefix(name, metaMembers):

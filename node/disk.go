@@ -65,6 +65,9 @@ func (n *Node) peerStatus() cluster.Status {
 		MaxRevisionKeys: cmp.Or(n.cfg.MaxRevisionKeys, kv.MaxRevisionKeysFloor),
 		DiskFull:        disk{n}.Full(), Room: disk{n}.Room(), Digests: n.fsm.Digests(), Copy: n.fsm.IsCopy(),
 	}
+	if n.takeoverDetail() != "" {
+		s.Etcd = &n.opts.Takeover.Data
+	}
 	s.RevisionIndex, s.Revision = n.fsm.IndexAndRevision()
 	s.LogWrites, s.LogWriteTime = n.consensus.LogWrites()
 	if received, size := n.store.Installing(); size > 0 {

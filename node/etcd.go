@@ -25,7 +25,7 @@ func (n *Node) serveEtcd(l net.Listener, shared *gate.Gate) {
 		Store: n.replica.Load(), Gate: shared, Native: n.http.Handler(), ServerID: n.identity.ServerID, ClusterID: n.state.ClusterID, Term: n.consensus.Term,
 		ProgressInterval: n.cfg.EtcdProgressInterval, TLS: n.clientTLS.server(), CertLogin: n.cfg.EtcdCertLogin,
 		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins, ClientURL: n.cluster.EtcdURL, FullServers: n.fullServers, SecurePeers: n.opts.PeerTLS != nil,
-		Metrics: n.metrics.registry, Logger: log,
+		Metrics: n.metrics.registry, Logger: log, EtcdID: func() uint64 { return n.fsm.Info().EtcdID },
 		Nonvoter: func() bool {
 			return slices.ContainsFunc(n.consensus.Configuration(), func(s kv.Server) bool { return s.ID == n.identity.ServerID && !s.Voter })
 		},

@@ -55,6 +55,8 @@ type Options struct {
 	KeepsAddr func(stored string) bool
 	// SharedDataDir lets a new node use a data directory in which other programs keep files.
 	SharedDataDir bool
+	// Takeover, if not nil, keeps clients out until the cluster has the data of etcd.
+	Takeover *Takeover
 	// Phase, if not nil, is called when storage work of a phase begins and when it ends (see sett_phase_seconds). It may block, to
 	// simulate a slow disk.
 	Phase func(phase string, begin bool)

@@ -202,7 +202,7 @@ func (n *Node) openReplica(memory *budget.Budget) {
 	n.replica.Store(replica.Open(replica.Config{
 		ID: n.cfg.ID, ServerID: n.identity.ServerID, Version: n.opts.Version, ClusterName: n.cfg.ClusterName, Settings: n.ownSettings(),
 		RecoveryTokens: n.recovery, ScrubInterval: n.cfg.ScrubInterval, FSM: n.fsm, Consensus: n.consensus, Cluster: n.cluster, Port: n.port, Disk: disk{n}, Budget: memory,
-		OnFatal: n.fatal, WallClock: n.opts.WallClock, Logger: n.log,
+		OnFatal: n.fatal, WallClock: n.opts.WallClock, Logger: n.log, Takeover: n.takeoverDetail,
 	}))
 }
 
@@ -211,8 +211,7 @@ func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget) {
 	store := n.replica.Load()
 	httpLog := n.log.With("component", "http")
 	shared := gate.New(gate.Config{
-		Store: store, Login: func(ctx context.Context, token string) (gate.Backend, error) { return store.Session(ctx, token) },
-		LoginByName:      func(ctx context.Context, name string) (gate.Backend, error) { return store.SessionOf(ctx, name) },
+		Store: store, Login: n.login(store.Session), LoginByName: n.login(store.SessionOf),
 		Limits:           gate.Limits{Requests: int64(n.cfg.LimitRequests), Bytes: n.cfg.LimitBytes, Watches: n.cfg.LimitWatches, Connections: n.cfg.LimitConnections},
 		MaxInflightBytes: n.cfg.MaxInflightBytes, Budget: memory, Logger: httpLog, SlowRequest: n.cfg.SlowRequest,
 		Audit: n.auditLog, HashAuditKeys: n.cfg.AuditKeys == config.AuditHash, TrustedProxies: n.cfg.TrustedProxies, Conns: listener.Config{MaxConns: conns},

@@ -32,7 +32,7 @@ type Disk interface {
 	Stats() kv.StorageStats
 }
 
-// Config holds the settings of Open. All fields but Budget and WallClock are required.
+// Config holds the settings of Open. All fields but Budget, Takeover and WallClock are required.
 type Config struct {
 	// ID is the node's name for people. ServerID identifies it in the Raft configuration.
 	ID, ServerID string
@@ -54,6 +54,8 @@ type Config struct {
 
 	// RecoveryTokens are the hashes of tokens that may do everything, without an entry in the replicated state.
 	RecoveryTokens [][sha256.Size]byte
+	// Takeover, if not nil, returns why the cluster lacks the data of etcd so far, or "". The node is not ready until then.
+	Takeover func() string
 	// OnFatal is called when this node's data is corrupt. The process must then exit.
 	OnFatal   func(error)
 	WallClock func() time.Time // default: time.Now

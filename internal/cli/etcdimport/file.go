@@ -35,6 +35,7 @@ const (
 // file reads a bbolt file of etcd.
 type file struct {
 	path    string
+	tempDir string
 	db      *bbolt.DB
 	tx      *bbolt.Tx
 	changes *bbolt.Bucket
@@ -49,7 +50,12 @@ type file struct {
 // Open returns the data in a snapshot of etcdctl snapshot save, or in the file member/snap/db of a stopped member. Keys and
 // values must fit limits. Open reads the whole file, and sorts the keys, without their values, in a temporary directory.
 func Open(ctx context.Context, path string, limits kv.ClusterSettings) (*Source, error) {
-	f := &file{path: path}
+	return OpenWith(ctx, path, "", limits)
+}
+
+// OpenWith is Open, but its temporary directory lies in tempDir, unless that is "".
+func OpenWith(ctx context.Context, path, tempDir string, limits kv.ClusterSettings) (*Source, error) {
+	f := &file{path: path, tempDir: tempDir}
 	s := newSource(f, limits)
 	if err := f.guard(func() error { return f.load(ctx, s) }); err != nil {
 		f.close()
@@ -267,7 +273,7 @@ func decode(v []byte, m proto.Message) error {
 
 // sortKeys fills the index.
 func (f *file) sortKeys(ctx context.Context) (err error) {
-	if f.index, err = tempindex.Open("sett-import-"); err != nil {
+	if f.index, err = tempindex.OpenIn(f.tempDir, "sett-import-"); err != nil {
 		return err
 	}
 	err = f.each(etcdfile.KeyBucket, func(k, v []byte) error {

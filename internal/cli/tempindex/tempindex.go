@@ -21,8 +21,11 @@ type Index struct {
 }
 
 // Open creates an index in a temporary directory whose name begins with prefix. The caller must close it.
-func Open(prefix string) (*Index, error) {
-	dir, err := os.MkdirTemp("", prefix)
+func Open(prefix string) (*Index, error) { return OpenIn("", prefix) }
+
+// OpenIn is Open within the directory parent. "" means the directory for temporary files.
+func OpenIn(parent, prefix string) (*Index, error) {
+	dir, err := os.MkdirTemp(parent, prefix)
 	if err != nil {
 		return nil, fmt.Errorf("create a temporary directory: %w", err)
 	}

@@ -48,6 +48,8 @@ type Config struct {
 	// ClusterID and Term are called for each response.
 	ClusterID func() string
 	Term      func() uint64
+	// EtcdID, if not nil, returns the id of the cluster of etcd that this cluster continues, or 0.
+	EtcdID func() uint64
 	// Nonvoter reports whether this node is a read replica.
 	Nonvoter func() bool
 	// ClientURL returns the URL at which a server serves this API, or "" if none is known.
@@ -161,7 +163,17 @@ func (s *Server) header(rev kv.Revision) *pb.ResponseHeader {
 	for old := s.answered.Load(); old < uint64(rev) && !s.answered.CompareAndSwap(old, uint64(rev)); {
 		old = s.answered.Load()
 	}
-	return &pb.ResponseHeader{ClusterId: numberOf(s.cfg.ClusterID()), MemberId: s.memberID, Revision: int64(rev), RaftTerm: s.cfg.Term()}
+	return &pb.ResponseHeader{ClusterId: s.clusterNumber(), MemberId: s.memberID, Revision: int64(rev), RaftTerm: s.cfg.Term()}
+}
+
+// clusterNumber returns the cluster's id in etcd's API.
+func (s *Server) clusterNumber() uint64 {
+	if s.cfg.EtcdID != nil {
+		if id := s.cfg.EtcdID(); id != 0 {
+			return id
+		}
+	}
+	return numberOf(s.cfg.ClusterID())
 }
 
 // numberOf derives etcd's id from that of a cluster or a server. It is 0 only for "".

@@ -14,6 +14,8 @@ type Init struct {
 	ClusterID   string             `json:"cluster_id"`
 	ClusterName string             `json:"cluster_name"`
 	Settings    kv.ClusterSettings `json:"settings"`
+	// EtcdID is the id of the cluster of etcd that this cluster continues. It needs ThirdLevel.
+	EtcdID uint64 `json:"etcd_id,omitempty"`
 }
 
 func checkAccess(d *codec.Decoder) kv.AccessChange {

@@ -74,7 +74,7 @@ func accessLevel(body []byte) uint64 {
 }
 
 func initLevel(body []byte) uint64 {
-	if codec.FromJSON[Init](&codec.Decoder{Buf: body}).Settings.MaxRevisionKeys != 0 {
+	if c := codec.FromJSON[Init](&codec.Decoder{Buf: body}); c.Settings.MaxRevisionKeys != 0 || c.EtcdID != 0 {
 		return ThirdLevel
 	}
 	return FirstLevel

@@ -230,8 +230,7 @@ func (c *Cluster) Promote(ctx context.Context, id string) (kv.Member, error) {
 	}
 }
 
-// promote makes a server a voter if it has caught up. It updates the server's record only afterwards. In the other
-// order, the reconciler would promote the server later even if this request had failed.
+// promote makes the server with the name or server id id a voter, if it has caught up.
 func (c *Cluster) promote(ctx context.Context, id string) (serverID string, done bool, err error) {
 	w, err := c.lockChange(ctx)
 	if err != nil {
@@ -242,18 +241,25 @@ func (c *Cluster) promote(ctx context.Context, id string) (serverID string, done
 	if !ok {
 		return "", false, unknownMember(id)
 	}
+	done, err = c.promoteServer(ctx, w, s)
+	return s.ID, done, err
+}
+
+// promoteServer makes a server a voter if it has caught up. It updates the server's record only afterwards. In the other
+// order, the reconciler would promote the server later even if this request had failed.
+func (c *Cluster) promoteServer(ctx context.Context, w *world, s kv.Server) (done bool, err error) {
 	if !s.Voter {
 		if !w.isCaughtUp(s.ID) {
-			return s.ID, false, nil
+			return false, nil
 		}
 		if err := c.makeVoter(ctx, s, byAdmin); err != nil {
-			return "", false, err
+			return false, err
 		}
 	}
 	if err := c.recordNonvoter(ctx, w, s.ID, false); err != nil {
-		return "", false, kv.Unknown(err, "%s votes, but its record does not say so yet; retry the request, which is safe", id)
+		return false, kv.Unknown(err, "%s votes, but its record does not say so yet; retry the request, which is safe", w.name(s.ID))
 	}
-	return s.ID, true, nil
+	return true, nil
 }
 
 // recordNonvoter records whether a server stays a nonvoter, so that the reconciler does
@@ -265,7 +271,7 @@ func (c *Cluster) recordNonvoter(ctx context.Context, w *world, serverID string,
 	} else if r.Nonvoter == stay {
 		return nil
 	}
-	r.Nonvoter, r.Removed = stay, false
+	r.Nonvoter, r.Learner, r.Removed = stay, false, false
 	return c.cfg.Directory.PutRecord(ctx, r)
 }
 

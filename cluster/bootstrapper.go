@@ -99,6 +99,7 @@ func (f *bootstrapper) changed(before *durable) {
 	switch {
 	case after.ClusterID != before.ClusterID:
 		f.c.log.Info("this node belongs to a cluster", "cluster", after.ClusterID, "founders", len(after.Founders))
+		f.c.gossip.noteCluster()
 	case after.Promise != nil && before.Promise == nil:
 		f.c.log.Info("formation: promised", "proposer", after.Promise.proposer().Name, "cluster", after.Promise.ClusterID)
 	case after.Promise == nil && before.Promise != nil:

@@ -145,6 +145,11 @@ type Config struct {
 	// takes no part in a formation.
 	BootstrapExpect int
 	Nonvoter        bool
+	// Listed, if not empty, names the members of a new cluster, which then forms once a majority of the voters among them runs.
+	// The others become unstarted members. BootstrapExpect must be the number of those voters, or 0.
+	Listed []kv.ListedMember
+	// SteadyFor is how long a quorum of the voters must have been connected before ChangeRoster adds or removes a member.
+	SteadyFor time.Duration
 	// ReplaceAfter is how long a server must have had no Raft contact before a new server
 	// with the same name replaces it; default 30 s.
 	ReplaceAfter time.Duration
@@ -161,6 +166,8 @@ type Config struct {
 	// Status returns this node's report for other nodes. If it is nil, the report holds
 	// only the version.
 	Status func() Status
+	// FeatureLevel returns the cluster's feature level; default State.FeatureLevel.
+	FeatureLevel func() uint64
 	// WallClock returns the wall clock time that this node reports to a leader; default time.Now.
 	WallClock func() time.Time
 	Logger    *slog.Logger
@@ -268,6 +275,9 @@ func (cfg *Config) defaults() {
 	cfg.ReplaceAfter = cmp.Or(cfg.ReplaceAfter, 30*time.Second)
 	if cfg.WallClock == nil {
 		cfg.WallClock = time.Now
+	}
+	if cfg.FeatureLevel == nil {
+		cfg.FeatureLevel = cfg.State.FeatureLevel
 	}
 	if cfg.Status == nil {
 		cfg.Status = func() Status { return Status{} }

@@ -46,6 +46,7 @@ type gossip struct {
 	peers map[string]sighting    // the other nodes that are alive, by server id
 	last  map[string]sighting    // the newest sighting of every node that was seen, by server id
 	gone  map[string]time.Time   // when gossip lost each node that it does not see, by server id
+	since map[string]time.Time   // since when gossip has seen each node without a break, by server id
 	moves map[move]moveState
 	seeds []string // gossip addresses received from a leader since the start
 }
@@ -54,7 +55,7 @@ func openGossip(ctx context.Context, c *Cluster) (*gossip, error) {
 	g := &gossip{
 		c: c, dirty: make(chan struct{}, 1), lost: make(chan struct{}, 1), found: make(chan struct{}, 1), reported: make(chan move, maxMoves),
 		peers: map[string]sighting{}, moves: map[move]moveState{}, secrets: seldom.Limiter{Every: time.Hour},
-		last: map[string]sighting{}, gone: map[string]time.Time{},
+		last: map[string]sighting{}, gone: map[string]time.Time{}, since: map[string]time.Time{},
 	}
 	// Check the size with the longest values that formation can set later.
 	m := g.localMeta()
@@ -245,6 +246,23 @@ func (g *gossip) absence(serverID string) time.Duration {
 	return 0
 }
 
+// presence returns for how long gossip has seen a server while this node was in its cluster. It returns 0 if gossip does not see it.
+func (g *gossip) presence(serverID string) time.Duration {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	if _, seen := g.peers[serverID]; !seen {
+		return 0
+	}
+	return min(time.Since(g.since[serverID]), time.Since(g.since[g.c.cfg.ServerID]))
+}
+
+// noteCluster records that this node has just formed or joined a cluster.
+func (g *gossip) noteCluster() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.since[g.c.cfg.ServerID] = time.Now()
+}
+
 // alive returns the other nodes that gossip sees alive, ordered by server id.
 func (g *gossip) alive() []sighting {
 	g.mu.RLock()
@@ -366,6 +384,9 @@ func (g *gossip) notice(n *memberlist.Node, msg string) {
 	p := sighting{meta: m, ServerID: n.Name, GossipAddr: n.Address()}
 	g.mu.Lock()
 	delete(g.gone, p.ServerID)
+	if _, seen := g.peers[p.ServerID]; !seen {
+		g.since[p.ServerID] = time.Now()
+	}
 	was := g.last[p.ServerID].GossipAddr
 	g.peers[p.ServerID], g.last[p.ServerID] = p, p
 	g.mu.Unlock()

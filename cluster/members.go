@@ -25,18 +25,22 @@ func (c *Cluster) Members(ctx context.Context) []kv.Member {
 	return out
 }
 
-// EtcdURL returns the URL at which a server serves etcd's API. It is "" if the server has none, or if gossip has not seen the
-// server since this node started. Nodes that advertise one URL for both APIs also find it in the server's record.
+// EtcdURL returns the URL at which a server serves etcd's API. It is "" if the server has none. Below feature level 3 the
+// server's record has the URL only if the nodes advertise one URL for both APIs, so it may be unknown while the server is down.
 func (c *Cluster) EtcdURL(serverID string) string {
 	if serverID == c.cfg.ServerID {
 		return c.cfg.EtcdURL
 	}
-	if addr := c.describe(serverID).HTTPAddr; c.cfg.EtcdURL == c.cfg.HTTPAddr && strings.Contains(addr, "://") {
-		return addr
+	r := c.describe(serverID)
+	if c.cfg.EtcdURL == c.cfg.HTTPAddr && strings.Contains(r.HTTPAddr, "://") {
+		return r.HTTPAddr
 	}
 	c.gossip.mu.RLock()
 	defer c.gossip.mu.RUnlock()
-	return c.gossip.last[serverID].EtcdURL
+	if p, seen := c.gossip.last[serverID]; seen {
+		return p.EtcdURL
+	}
+	return r.EtcdURL
 }
 
 // forEachServer calls fn for all servers of the Raft configuration at the same time, and returns the results in their

@@ -124,7 +124,7 @@ func askLeader(ctx context.Context, cfg Config, clusterID string) (own membershi
 // openObserver opens gossip that sees the other nodes and stays invisible to them.
 func openObserver(ctx context.Context, c *Cluster) (*gossip, error) {
 	g := &gossip{c: c, dirty: make(chan struct{}, 1), peers: map[string]sighting{}}
-	g.last, g.gone = map[string]sighting{}, map[string]time.Time{}
+	g.last, g.gone, g.since = map[string]sighting{}, map[string]time.Time{}, map[string]time.Time{}
 	conf, err := g.config(ctx)
 	if err != nil {
 		return nil, err

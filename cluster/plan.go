@@ -20,6 +20,8 @@ type world struct {
 	peers      map[string]sighting // alive in gossip, this node included
 	records    map[string]kv.MemberRecord
 	founders   []founder
+	listed     []kv.ListedMember    // the list of a formation in which this process took part
+	numbers    bool                 // the feature level allows numbers and URLs in records
 	contact    map[string]time.Time // last Raft contact in this term, if any
 	match      map[string]uint64
 	commit     uint64
@@ -186,6 +188,9 @@ func (s step) key() string { return fmt.Sprint(s.kind, " ", s.server.ID, " ", s.
 // Invariant (gossip informs): only the leader changes the servers, one change at a time.
 func (w *world) plan() []step {
 	out := w.planRecords()
+	if len(out) == 0 {
+		out = w.planListed()
+	}
 	newcomers, notes := w.newcomers()
 	out = append(out, notes...)
 	for _, s := range slices.Concat(w.memberUpdates(), newcomers, w.dead()) {
@@ -213,6 +218,9 @@ func (w *world) planRecords() []step {
 			want.ID, want.HTTPAddr, want.GossipAddr = p.Name, p.HTTPAddr, p.GossipAddr
 			if !ok {
 				want.Nonvoter = p.Nonvoter
+			}
+			if w.numbers {
+				want.EtcdURL = p.EtcdURL
 			}
 		} else if !ok {
 			f := findFounder(w.founders, s.ID)
@@ -286,10 +294,6 @@ func respell(addr string) string {
 
 // memberUpdates returns the changes for servers that are in the configuration: new
 // addresses, then promotions.
-//
-// If the cluster has a single voter, memberUpdates promotes either two nonvoters or none, because a cluster of two
-// voters stops when either fails. The first is therefore promoted only while the second responds. An administrator can
-// still promote a single one.
 func (w *world) memberUpdates() []step {
 	var out, swaps []step
 	servers := slices.SortedFunc(slices.Values(w.servers), func(a, b kv.Server) int { return strings.Compare(a.ID, b.ID) })
@@ -308,25 +312,36 @@ func (w *world) memberUpdates() []step {
 	if len(out) == 0 {
 		out = swaps
 	}
-	var ready []step
+	return append(out, w.promotions(servers)...)
+}
+
+// promotions returns the promotions of nonvoters. One that an operator chose as a voter is promoted as soon as it has caught up.
+//
+// Of the others, a cluster with a single voter promotes either two or none, because a cluster of two
+// voters stops when either fails. The first is therefore promoted only while the second responds. An administrator can
+// still promote a single one.
+func (w *world) promotions(servers []kv.Server) []step {
+	var chosen, ready []step
 	for _, s := range servers {
 		r, recorded := w.records[s.ID]
 		if s.Voter || !recorded || r.Nonvoter || !w.isCaughtUp(s.ID) {
 			continue
 		}
-		if t, ok := w.caughtUp[s.ID]; ok && w.now.Sub(t) >= w.stabilize {
+		if isChosenVoter(r) {
+			chosen = append(chosen, step{kind: stepPromote, server: s})
+		} else if t, ok := w.caughtUp[s.ID]; ok && w.now.Sub(t) >= w.stabilize {
 			ready = append(ready, step{kind: stepPromote, server: s})
 		}
 	}
 	if voters, _ := w.voters(""); voters == 1 {
 		if len(ready) == 1 {
-			return out
+			return chosen
 		}
 		for i := range ready {
 			ready[i].with = []kv.Server{ready[(i+1)%len(ready)].server}
 		}
 	}
-	return append(out, ready...)
+	return append(chosen, ready...)
 }
 
 // minVotersLeft is the number of live voters that must remain after the removal of a dead one. With fewer, the next failure

@@ -85,6 +85,9 @@ func (r *reconciler) step(ctx context.Context) {
 			}
 			return
 		}
+		if s.kind == stepRecord && len(w.listed) > 0 {
+			signal(c.poke) // the list is enrolled once the servers have records
+		}
 	}
 }
 
@@ -110,7 +113,10 @@ func (r *reconciler) world() (*world, error) {
 		contact: map[string]time.Time{}, match: map[string]uint64{}, commit: cons.CommitIndex(), caughtUp: map[string]time.Time{},
 		failed: recent(r.failed, now, retrySteps*c.cfg.Timing.Reconcile), replaceAfter: c.cfg.ReplaceAfter,
 		leaving: recent(r.removing, now, 2*changeTimeout), removeDeadAfter: c.cfg.RemoveDeadAfter,
-		liveWithin: c.cfg.Timing.LiveWithin, stabilize: c.cfg.Timing.Stabilize,
+		liveWithin: c.cfg.Timing.LiveWithin, stabilize: c.cfg.Timing.Stabilize, numbers: c.cfg.FeatureLevel() >= numbersLevel,
+	}
+	if c.form.startedEmpty { // at a later start, the list may be outdated
+		w.listed = c.cfg.Listed
 	}
 	for _, p := range c.gossip.alive() {
 		w.peers[p.ServerID] = p
@@ -248,6 +254,9 @@ func (s step) String() string {
 
 // setAddress writes a server's new address to the Raft configuration.
 func (c *Cluster) setAddress(ctx context.Context, s kv.Server) error {
+	if err := c.forgetPeerURLs(ctx, s); err != nil {
+		return err
+	}
 	set := c.cfg.Consensus.AddNonvoter
 	if s.Voter {
 		set = c.cfg.Consensus.AddVoter
@@ -283,14 +292,16 @@ type admission struct {
 }
 
 // addServer adds a server as a nonvoter: the server adopts the cluster id, then its record is
-// written, then Raft adds it. Every part is idempotent. The reconciler promotes the server
-// once it has caught up. The caller holds c.change and has checked that the server's name
+// written, then Raft adds it. Every part is idempotent. The record takes over an unstarted member with the server's address
+// or name. The reconciler promotes the server once it has caught up. The caller holds c.change and has checked that the server's name
 // and address are free.
 func (c *Cluster) addServer(ctx context.Context, id identity, how admission) error {
 	if err := c.askToAdopt(ctx, id, how); err != nil {
 		return err
 	}
-	rec := kv.MemberRecord{ServerID: id.ServerID, ID: id.ID, HTTPAddr: id.HTTPAddr, GossipAddr: id.GossipAddr, Nonvoter: how.nonvoter}
+	rec := c.awaited(id)
+	rec.ServerID, rec.ID, rec.HTTPAddr, rec.GossipAddr = id.ServerID, id.ID, id.HTTPAddr, id.GossipAddr
+	rec.Nonvoter = rec.Nonvoter || how.nonvoter
 	if old, ok := c.cfg.Directory.Record(id.ServerID); !ok || old != rec {
 		if err := c.cfg.Directory.PutRecord(ctx, rec); err != nil {
 			return interrupted(err, id)
@@ -344,7 +355,11 @@ func (c *Cluster) replace(ctx context.Context, w *world, old kv.Server, successo
 			return err
 		}
 	}
-	return c.removeServer(ctx, w, old, fmt.Sprintf("it was gone for %v, and server %s takes its place", w.silence(old.ID).Round(time.Millisecond), id.ServerID))
+	why := fmt.Sprintf("it was gone for %v, and server %s takes its place", w.silence(old.ID).Round(time.Millisecond), id.ServerID)
+	if err := c.removeServer(ctx, w, old, why); err != nil {
+		return err
+	}
+	return c.keepNumber(ctx, w.records[old.ID], id)
 }
 
 // removeServer records a server as removed and then removes it. After a crash between the two,

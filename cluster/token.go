@@ -129,7 +129,8 @@ func (w *world) hasRecordOf(name string) bool {
 // member, or if join lists all voters. If only one server is listed, join must contain nothing else, because a single
 // stale address is a common mistake.
 func (w *world) isListedBy(addr string, join []string) bool {
-	if _, used := w.usesAddr(addr, ""); used {
+	awaits := func(r kv.MemberRecord) bool { return leadsTo(r.Listed().PeerURLs, addr) }
+	if _, used := w.usesAddr(addr, ""); used || slices.ContainsFunc(w.unstarted(), awaits) {
 		return true
 	}
 	listed := 0

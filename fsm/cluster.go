@@ -85,6 +85,13 @@ func (b *batch) changeSettings(c kv.SettingsChange) Result {
 func (b *batch) setMember(r kv.MemberRecord) Result {
 	m := b.f.metadata
 	m.records = maps.Clone(m.records) // readers hold the old map
+	for _, old := range sorted(m.records) {
+		// A node takes over an unstarted member in one step, so that two members never have the same number.
+		if r.Number != 0 && !r.Removed && old.Number == r.Number && !old.Removed && old.ServerID != r.ServerID {
+			delete(m.records, old.ServerID)
+			b.set(metaMembers+old.ServerID, nil)
+		}
+	}
 	m.records[r.ServerID] = r
 	b.set(metaMembers+r.ServerID, codec.EncodeJSON(r))
 	return Result{}

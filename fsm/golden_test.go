@@ -89,6 +89,10 @@ func TestAdditionsOfTheThirdLevelAreGolden(t *testing.T) {
 		EncodeInit("c-1", "sett", kv.ClusterSettings{MaxRevisionKeys: 200_000}),
 		EncodeSettings(kv.SettingsChange{MaxRevisionKeys: new(uint64(200_000))}),
 		EncodeAlias("alias", EncodeOnce(kv.Idempotency{Key: "key"}, 5, EncodeCompact(3))),
+		EncodeMember(kv.MemberRecord{ServerID: "s-1", Number: 7}),
+		EncodeMember(kv.MemberRecord{ServerID: "s-1", PeerURLs: "http://h:3"}),
+		EncodeMember(kv.MemberRecord{ServerID: "s-1", Learner: true}),
+		EncodeMember(kv.MemberRecord{ServerID: "s-1", EtcdURL: "http://h:4"}),
 	} {
 		if level := CommandLevel(cmd); level != command.ThirdLevel {
 			t.Errorf("%s needs level %d", command.Describe(cmd), level)

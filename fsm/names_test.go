@@ -31,7 +31,10 @@ func loggedAsJSON() []any {
 			MaxRevisionKeys: &settings.MaxRevisionKeys,
 		},
 		kv.AccessChange{SetPolicy: &policy, DropPolicy: "p", SetToken: &token, DropToken: "t", Enable: true},
-		kv.MemberRecord{ServerID: "s-1", ID: "n1", HTTPAddr: "h:1", GossipAddr: "h:2", Nonvoter: true, Removed: true},
+		kv.MemberRecord{
+			ServerID: "s-1", ID: "n1", HTTPAddr: "h:1", GossipAddr: "h:2", Nonvoter: true, Removed: true,
+			Number: 7, PeerURLs: "http://h:3", Learner: true, EtcdURL: "http://h:4",
+		},
 		kv.Quota{Keys: 1, Bytes: 2},
 		accessJSON{Enabled: true, EnabledAt: 1},
 		clusterJSON{ID: "c-1", Name: "sett"},

@@ -14,6 +14,8 @@ const (
 	StateAlive   = "alive"
 	StateSuspect = "suspect"
 	StateGone    = "gone"
+	// StateUnstarted is the state of a member that was added before its node started.
+	StateUnstarted = "unstarted"
 )
 
 // Member is a server of the cluster as people see it.
@@ -50,6 +52,8 @@ type ClusterInfo struct {
 	FeatureLevel uint64          `json:"feature_level"`
 	Members      []Member        `json:"members"`
 	Settings     ClusterSettings `json:"settings"`
+	// Unstarted has the members that wait for their nodes. They are no servers, and don't count for the quorum.
+	Unstarted []Member `json:"unstarted,omitempty"`
 }
 
 // ClusterSettings are the settings whose effect a client can observe. They are replicated
@@ -215,6 +219,8 @@ type Server struct {
 // MemberRecord is the replicated record of a server. It keeps the name and addresses of a
 // server that is down. The records of removed servers stay, so that a removed server comes
 // back only if an administrator adds it.
+//
+// A record that has a Number and no server is an unstarted member. The fields from Number on need feature level 3.
 type MemberRecord struct {
 	ServerID   string `json:"server_id"`
 	ID         string `json:"id"`
@@ -223,6 +229,15 @@ type MemberRecord struct {
 	// Nonvoter is true if the server stays a read replica.
 	Nonvoter bool `json:"nonvoter,omitempty"`
 	Removed  bool `json:"removed,omitempty"`
+	// Number is the id in etcd's API of a member that an operator has named. With 0 the id is NumberOf(ServerID). A new record
+	// replaces any other with its Number that is not removed.
+	Number uint64 `json:"number,omitempty"`
+	// PeerURLs has the peer URLs as an operator gave them, separated by commas.
+	PeerURLs string `json:"peer_urls,omitempty"`
+	// Learner is true for a Nonvoter that was added as one of etcd's learners, until its promotion.
+	Learner bool `json:"learner,omitempty"`
+	// EtcdURL is where the server serves etcd's API.
+	EtcdURL string `json:"etcd_url,omitempty"`
 }
 
 // ClusterHealth is the state of a cluster, as one node has collected it from the others.

@@ -57,6 +57,17 @@ const (
 	ReasonFutureRevision Reason = "future-revision" // invalid-argument: the store has not reached the revision
 )
 
+// The reasons for which a RosterChange is refused.
+const (
+	ReasonBadPeerURL    Reason = "bad-peer-url"    // invalid-argument
+	ReasonNoMember      Reason = "no-member"       // not-found: no member has the number
+	ReasonPeerURLExists Reason = "peer-url-exists" // conflict: another member has the peer address
+	ReasonNotLearner    Reason = "not-learner"     // conflict: the member to promote is a voter
+	ReasonLearnerBehind Reason = "learner-behind"  // conflict: the member to promote has not caught up
+	ReasonLastVoter     Reason = "last-voter"      // conflict: the member to remove is the only voter
+	ReasonUnsteady      Reason = "unsteady"        // conflict: too few voters are connected
+)
+
 // Outcome tells whether a failed write was applied.
 type Outcome string
 
@@ -217,6 +228,12 @@ func (e *Error) Advise(h Hint, text string) *Error {
 // Mark records that text, which is a part of the message, is the wording of h. It returns e.
 func (e *Error) Mark(h Hint, text string) *Error {
 	e.Hint, e.HintText = h, text
+	return e
+}
+
+// Because sets the Reason of e, and returns e.
+func (e *Error) Because(r Reason) *Error {
+	e.Reason = r
 	return e
 }
 

@@ -50,6 +50,10 @@ type Options struct {
 	ClientURL string
 	// ClusterToken, if not empty, is etcd's --initial-cluster-token. See cluster.Config.Token.
 	ClusterToken string
+	// Members, if not empty, lists the members of a new cluster. See cluster.Config.Listed.
+	Members []kv.ListedMember
+	// SteadyFor is how long a quorum must have been connected before etcd's API adds or removes a member.
+	SteadyFor time.Duration
 	// KeepsAddr, if not nil, reports whether a member advertises the address that its data has for it, instead of
 	// raft-advertise. It counts only if gossip travels through raft-addr.
 	KeepsAddr func(stored string) bool

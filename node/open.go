@@ -192,7 +192,8 @@ func (n *Node) openCluster(ctx context.Context) (err error) {
 	cc.State, cc.Consensus, cc.Directory = n.state, n.consensus, directory{n.fsm, n.consensus}
 	cc.Status, cc.Hasten, cc.EtcdURL = n.peerStatus, n.consensus.Hasten, n.etcdURL()
 	cc.FixedAddr, cc.Created = !strings.HasSuffix(n.cfg.RaftAddr, ":0"), n.identity.Created
-	cc.Rejoin = n.askForRestart
+	cc.Rejoin, cc.FeatureLevel = n.askForRestart, func() uint64 { return n.fsm.Info().Level }
+	cc.Listed, cc.SteadyFor = n.opts.Members, n.opts.SteadyFor
 	n.keepStoredAddr(&cc)
 	n.cluster, err = cluster.Open(ctx, cc)
 	return err

@@ -18,6 +18,9 @@ type change struct {
 	Demote   string         `json:"demote,omitempty"`
 	Transfer *string        `json:"transfer,omitempty"` // the id of the next leader; "" means any member
 	Force    bool           `json:"force,omitempty"`
+
+	Enroll []kv.ListedMember `json:"enroll,omitempty"`
+	Roster *kv.RosterChange  `json:"roster,omitempty"`
 }
 
 func (c change) retryPolicy() retryPolicy {
@@ -32,6 +35,8 @@ type changed struct {
 	Member kv.Member `json:"member"`
 	Added  bool      `json:"added,omitempty"`
 	Leader string    `json:"leader,omitempty"`
+
+	Roster []kv.RosterEntry `json:"roster,omitempty"`
 }
 
 // AddMember adds a server. If the server is already a member with the same id and addresses, nothing changes
@@ -93,7 +98,7 @@ func (s *Session) member(ctx context.Context, c change, w *kv.Trace) (res change
 		if err := json.Unmarshal(a.Result, &res); err != nil {
 			return kv.Unknown(err, "the leader's response can't be read; list the members to see whether the change was made")
 		}
-		if c.Remove != r.cfg.ID && c.Remove != r.cfg.ServerID { // a removed node learns of no more changes
+		if !r.removes(c) { // a removed node learns of no more changes
 			r.showChange(ctx)
 		}
 		return nil
@@ -123,6 +128,11 @@ func (r *Replica) changeMembers(ctx context.Context, p fsm.Permit, c change) (re
 		res.Member, err = r.cluster.Demote(ctx, c.Demote, c.Force)
 	case c.Transfer != nil:
 		res.Leader, err = r.cluster.Transfer(ctx, *c.Transfer)
+	case c.Enroll != nil:
+		err = r.cluster.Enroll(ctx, c.Enroll)
+	case c.Roster != nil:
+		err = r.cluster.ChangeRoster(ctx, *c.Roster)
+		res.Roster = r.cluster.Roster()
 	default:
 		err = kv.NotApplied(kv.CodeInvalidArgument, "another node asked for an unknown change of the membership; run the same version of sett on all nodes")
 	}
@@ -134,7 +144,7 @@ func (r *Replica) Cluster(ctx context.Context) kv.ClusterInfo {
 	leader, _ := r.Leader()
 	return kv.ClusterInfo{
 		ID: r.ClusterID(), Name: r.cfg.ClusterName, Leader: leader.ID, Term: r.consensus.Term(),
-		FeatureLevel: r.fsm.Info().Level, Members: r.cluster.Members(ctx), Settings: r.Settings(),
+		FeatureLevel: r.fsm.Info().Level, Members: r.cluster.Members(ctx), Settings: r.Settings(), Unstarted: r.cluster.Unstarted(),
 	}
 }
 

@@ -66,7 +66,7 @@ var kinds = [...]kindInfo{
 	KindLead:     {Name: "lead", level: 1, describe: codec.DescribeNumbers},
 	KindInit:     {Name: "init", level: 1, describe: codec.DescribeJSON, contentLevel: initLevel},
 	KindSettings: {Name: "settings", level: 1, check: checking(codec.FromJSON[kv.SettingsChange]), describe: codec.DescribeJSON, contentLevel: settingsLevel},
-	KindMember:   {Name: "member", level: 1, describe: codec.DescribeJSON},
+	KindMember:   {Name: "member", level: 1, describe: codec.DescribeJSON, contentLevel: memberLevel},
 	KindCompact:  {Name: "compact", level: 1, check: checking((*codec.Decoder).Revision), describe: codec.DescribeNumbers},
 	KindExpire:   {Name: "expire", level: 1, describe: codec.DescribeNumbers},
 	KindPin:      {Name: "pin", level: 1, check: checking(DecodePin), describe: codec.DescribeNumbers},

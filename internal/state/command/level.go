@@ -86,3 +86,10 @@ func settingsLevel(body []byte) uint64 {
 	}
 	return FirstLevel
 }
+
+func memberLevel(body []byte) uint64 {
+	if r := codec.FromJSON[kv.MemberRecord](&codec.Decoder{Buf: body}); r.Number != 0 || r.PeerURLs != "" || r.Learner || r.EtcdURL != "" {
+		return ThirdLevel
+	}
+	return FirstLevel
+}

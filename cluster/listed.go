@@ -1,0 +1,226 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/settkv/sett/kv"
+)
+
+// An operator can name a member before its node starts. Such an unstarted member is a record with a number and without a
+// server, so it costs no quorum. The node that joins at its peer address, or under its name, takes over its number and role.
+
+// numbersLevel is the feature level at which a record may have a number and URLs.
+const numbersLevel = 3
+
+// spelling replaces the spellings of the loopback address by one.
+var spelling = strings.NewReplacer("localhost:", "127.0.0.1:", "0.0.0.0:", "127.0.0.1:", "[::]:", "127.0.0.1:")
+
+// addrOf returns the HOST:PORT of a peer URL. It returns an address unchanged.
+func addrOf(url string) string { return url[strings.LastIndexByte(url, '/')+1:] }
+
+// leadsTo reports whether one of the peer URLs has the address addr.
+func leadsTo(urls []string, addr string) bool {
+	return slices.ContainsFunc(urls, func(url string) bool {
+		return strings.EqualFold(spelling.Replace(addrOf(url)), spelling.Replace(addr))
+	})
+}
+
+// seatOf returns the index of the entry of list that has the address of a node, or else its name. It returns -1 if there is none.
+func seatOf(list []kv.ListedMember, name, addr string) int {
+	if i := slices.IndexFunc(list, func(m kv.ListedMember) bool { return leadsTo(m.PeerURLs, addr) }); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(list, func(m kv.ListedMember) bool { return m.Name == name && name != "" })
+}
+
+// unstarted returns the records of the unstarted members, ordered by server id. They include that of a node whose
+// addition was interrupted after it took over a number.
+func unstarted(records []kv.MemberRecord, servers []kv.Server) []kv.MemberRecord {
+	out := slices.DeleteFunc(slices.Clone(records), func(r kv.MemberRecord) bool {
+		return r.Number == 0 || r.Removed || slices.ContainsFunc(servers, func(s kv.Server) bool { return s.ID == r.ServerID })
+	})
+	slices.SortFunc(out, func(a, b kv.MemberRecord) int { return strings.Compare(a.ServerID, b.ServerID) })
+	return out
+}
+
+func (c *Cluster) unstarted() []kv.MemberRecord {
+	return unstarted(c.cfg.Directory.Records(), c.cfg.Consensus.Configuration())
+}
+
+func (w *world) unstarted() []kv.MemberRecord {
+	return unstarted(slices.Collect(maps.Values(w.records)), w.servers)
+}
+
+// awaited returns the unstarted member that a new node takes over, or the zero record.
+func (c *Cluster) awaited(id identity) kv.MemberRecord {
+	records := c.unstarted()
+	list := make([]kv.ListedMember, len(records))
+	for i, r := range records {
+		if r.ServerID == id.ServerID {
+			return r
+		}
+		list[i] = r.Listed()
+	}
+	if i := seatOf(list, id.ID, id.RaftAddr); i >= 0 {
+		return records[i]
+	}
+	return kv.MemberRecord{}
+}
+
+// unstartedRecord returns the record of a new, unstarted member. m must have a number.
+func unstartedRecord(m kv.ListedMember) kv.MemberRecord {
+	return kv.MemberRecord{
+		ServerID: fmt.Sprintf("unstarted-%x", m.Number), ID: m.Name, Number: m.Number, PeerURLs: strings.Join(m.PeerURLs, ","),
+		Nonvoter: m.Learner, Learner: m.Learner,
+	}
+}
+
+// byNumber returns the record of the member with a number. A server that has no record yet gets an empty one.
+func (w *world) byNumber(number uint64) (kv.MemberRecord, bool) {
+	return find(w.members(), func(r kv.MemberRecord) bool { return r.Listed().Number == number })
+}
+
+// members returns a record for each server, and then those of the unstarted members.
+func (w *world) members() []kv.MemberRecord {
+	var out []kv.MemberRecord
+	for _, s := range w.servers {
+		r := w.records[s.ID]
+		r.ServerID, r.ID = s.ID, w.name(s.ID)
+		out = append(out, r)
+	}
+	return append(out, w.unstarted()...)
+}
+
+// addr returns the Raft address of a member, or the first peer address of an unstarted one.
+func (w *world) addr(r kv.MemberRecord) string {
+	s, _ := w.server(r.ServerID)
+	first, _, _ := strings.Cut(r.PeerURLs, ",")
+	return cmp.Or(s.Addr, addrOf(first))
+}
+
+// hasNumber reports whether a member has or had a number that an operator gave it.
+func (w *world) hasNumber(number uint64) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(w.records)), func(r kv.MemberRecord) bool { return r.Number == number })
+}
+
+// enrolment returns the record that gives a member the number, role and URLs of list[i]. ok is false if that was done before.
+func (w *world) enrolment(list []kv.ListedMember, i int) (r kv.MemberRecord, ok bool) {
+	m := list[i]
+	r, found := find(w.members(), func(r kv.MemberRecord) bool { return seatOf(list, r.ID, w.addr(r)) == i })
+	if !found {
+		if m.Number == 0 && w.hasRecordOf(m.Name) && m.Name != "" {
+			return r, false // it was removed
+		}
+		m.Number = cmp.Or(m.Number, kv.NumberOf(fmt.Sprint(w.clusterID, m.Name, m.PeerURLs)))
+		return unstartedRecord(m), !w.hasNumber(m.Number)
+	}
+	// A list without numbers only describes a new cluster, and leaves a read replica as it is.
+	r.Nonvoter = m.Learner || m.Number == 0 && r.Nonvoter
+	r.Number, r.Learner, r.PeerURLs = cmp.Or(m.Number, r.Listed().Number), m.Learner, strings.Join(m.PeerURLs, ",")
+	return r, !w.hasNumber(r.Number)
+}
+
+// planListed returns the steps that enroll the list from which the cluster was formed. The founders come last, so their
+// numbers show that the work is done.
+func (w *world) planListed() []step {
+	if !w.numbers || !slices.ContainsFunc(w.founders, func(f founder) bool { return w.records[f.ID].Number == 0 }) {
+		return nil
+	}
+	var others, founders []step
+	for i := range w.listed {
+		switch r, ok := w.enrolment(w.listed, i); {
+		case !ok:
+		case findFounder(w.founders, r.ServerID).Name != "":
+			founders = append(founders, step{kind: stepRecord, record: r})
+		default:
+			others = append(others, step{kind: stepRecord, record: r})
+		}
+	}
+	return append(others, founders...)
+}
+
+// Enroll gives the member with the peer address or the name of each entry that entry's number, role and peer URLs; leader only.
+// Each other entry becomes an unstarted member. Enroll skips an entry whose number a member has or had, so a repetition
+// undoes no later change.
+func (c *Cluster) Enroll(ctx context.Context, list []kv.ListedMember) error {
+	if len(list) > kv.MaxListedMembers {
+		return kv.NotApplied(kv.CodeInvalidArgument, "the list has %d members; at most %d are supported", len(list), kv.MaxListedMembers)
+	}
+	for _, m := range list {
+		if err := m.Check(); err != nil {
+			return err
+		}
+	}
+	w, err := c.lockChange(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.unlockChange()
+	if err := w.checkNumbers(); err != nil {
+		return err
+	}
+	for i := range list {
+		r, ok := w.enrolment(list, i)
+		if !ok {
+			continue
+		}
+		if err := c.enroll(ctx, w, r); err != nil {
+			return err
+		}
+		w.records[r.ServerID], w.servers = r, c.cfg.Consensus.Configuration()
+	}
+	return nil
+}
+
+// enroll stores r. It first demotes a voter that r makes a nonvoter, because a repetition skips the stored record.
+func (c *Cluster) enroll(ctx context.Context, w *world, r kv.MemberRecord) error {
+	if s, _ := w.server(r.ServerID); s.Voter && r.Nonvoter {
+		if err := w.checkQuorumWithout(s.ID, false); err != nil {
+			return err
+		}
+		if moved := c.prepareRemoval(ctx, w, s, false); moved {
+			return leadershipMoved()
+		}
+		if err := c.logChange(memberDemoted, s, byAdmin, c.cfg.Consensus.Demote(ctx, s.ID)); err != nil {
+			return err
+		}
+	}
+	return c.cfg.Directory.PutRecord(ctx, r)
+}
+
+// checkNumbers returns an error if the feature level does not allow numbers and URLs in records. The caller may retry.
+func (w *world) checkNumbers() error {
+	if w.numbers {
+		return nil
+	}
+	return kv.NotApplied(kv.CodeNotReady, "this change needs feature level %d, which the cluster gets once all members run a version "+
+		"of sett that knows it: upgrade and start them all; sett members shows their versions", numbersLevel)
+}
+
+// forgetPeerURLs drops the peer URLs of a server's record if the server has moved to an address that they don't have.
+func (c *Cluster) forgetPeerURLs(ctx context.Context, s kv.Server) error {
+	r, _ := c.cfg.Directory.Record(s.ID)
+	if r.PeerURLs == "" || leadsTo(r.Listed().PeerURLs, c.Target(s.ID).Addr) {
+		return nil
+	}
+	r.PeerURLs = ""
+	return c.cfg.Directory.PutRecord(ctx, r)
+}
+
+// keepNumber turns the number and the role of a replaced server into an unstarted member, which its successor takes over.
+func (c *Cluster) keepNumber(ctx context.Context, old kv.MemberRecord, successor identity) error {
+	if old.Number == 0 || c.awaited(successor).Number != 0 {
+		return nil
+	}
+	r := unstartedRecord(old.Listed())
+	r.Learner = old.Learner
+	if !leadsTo(old.Listed().PeerURLs, successor.RaftAddr) {
+		r.PeerURLs = ""
+	}
+	return c.cfg.Directory.PutRecord(ctx, r)
+}

@@ -47,7 +47,7 @@ func (a adminService) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.Stat
 	size := max(st.Disk.DataBytes, st.Disk.LiveBytes+st.Disk.HistoryBytes, 1)
 	resp := &pb.StatusResponse{
 		Header: a.header(st.Revision), Version: serverVersion, StorageVersion: clusterVersion, DowngradeInfo: &pb.DowngradeInfo{},
-		Leader: numberOf(leader.ServerID), RaftTerm: st.Term, RaftIndex: st.CommitIndex, RaftAppliedIndex: st.AppliedIndex, IsLearner: a.cfg.Nonvoter(),
+		Leader: a.memberID(leader.ServerID), RaftTerm: st.Term, RaftIndex: st.CommitIndex, RaftAppliedIndex: st.AppliedIndex, IsLearner: a.isLearner(),
 		// All of the size counts as in use, because tools defragment a member if the two differ.
 		DbSize: int64(size), DbSizeInUse: int64(size), DbSizeQuota: int64(size + st.Disk.FreeBytes),
 	}
@@ -55,7 +55,7 @@ func (a adminService) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.Stat
 		resp.Errors = append(resp.Errors, rpctypes.ErrNoLeader.Error())
 	}
 	if st.Disk.Full {
-		resp.Errors = append(resp.Errors, (&pb.AlarmMember{MemberID: a.memberID, Alarm: pb.AlarmType_NOSPACE}).String())
+		resp.Errors = append(resp.Errors, (&pb.AlarmMember{MemberID: a.memberID(a.cfg.ServerID), Alarm: pb.AlarmType_NOSPACE}).String())
 	}
 	return resp, nil
 }
@@ -68,7 +68,7 @@ func (a adminService) Alarm(ctx context.Context, req *pb.AlarmRequest) (*pb.Alar
 		return nil, omission{instead: "an alarm follows the state of a disk, which `sett status` shows"}.err()
 	case req.GetAction() == pb.AlarmRequest_GET && req.GetAlarm() != pb.AlarmType_CORRUPT:
 		for _, id := range a.cfg.FullServers(ctx) {
-			resp.Alarms = append(resp.Alarms, &pb.AlarmMember{MemberID: numberOf(id), Alarm: pb.AlarmType_NOSPACE})
+			resp.Alarms = append(resp.Alarms, &pb.AlarmMember{MemberID: a.memberID(id), Alarm: pb.AlarmType_NOSPACE})
 		}
 	}
 	return resp, nil
@@ -82,7 +82,7 @@ func (a adminService) Defragment(context.Context, *pb.DefragmentRequest) (*pb.De
 // MoveLeader transfers the leadership. Unlike in etcd, every member accepts it.
 func (a adminService) MoveLeader(ctx context.Context, req *pb.MoveLeaderRequest) (*pb.MoveLeaderResponse, error) {
 	members := a.cfg.Store.Cluster(ctx).Members
-	i := slices.IndexFunc(members, func(m kv.Member) bool { return m.Voter && numberOf(m.ServerID) == req.GetTargetID() })
+	i := slices.IndexFunc(members, func(m kv.Member) bool { return m.Voter && a.memberID(m.ServerID) == req.GetTargetID() })
 	if i < 0 {
 		return nil, rpctypes.ErrGRPCBadLeaderTransferee
 	}

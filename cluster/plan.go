@@ -327,7 +327,7 @@ func (w *world) promotions(servers []kv.Server) []step {
 		if s.Voter || !recorded || r.Nonvoter || !w.isCaughtUp(s.ID) {
 			continue
 		}
-		if isChosenVoter(r) {
+		if r.ChosenVoter() {
 			chosen = append(chosen, step{kind: stepPromote, server: s})
 		} else if t, ok := w.caughtUp[s.ID]; ok && w.now.Sub(t) >= w.stabilize {
 			ready = append(ready, step{kind: stepPromote, server: s})

@@ -28,10 +28,7 @@ func (c *Cluster) Roster() []kv.RosterEntry {
 	return out
 }
 
-// isChosenVoter reports whether an operator has named the member of r as a voter.
-func isChosenVoter(r kv.MemberRecord) bool { return r.Number != 0 && !r.Nonvoter }
-
-func isLearner(s kv.Server, r kv.MemberRecord) bool { return !s.Voter && !isChosenVoter(r) }
+func isLearner(s kv.Server, r kv.MemberRecord) bool { return !s.Voter && !r.ChosenVoter() }
 
 // Unstarted returns the members that were added and have not started. One without a name has its server id as ID.
 func (c *Cluster) Unstarted() []kv.Member {

@@ -97,3 +97,6 @@ func (r MemberRecord) Listed() ListedMember {
 	}
 	return m
 }
+
+// ChosenVoter reports whether an operator has named the member of r as a voter. Its server may still be catching up.
+func (r MemberRecord) ChosenVoter() bool { return r.Number != 0 && !r.Nonvoter }

@@ -22,10 +22,10 @@ func (n *Node) serveEtcd(l net.Listener, shared *gate.Gate) {
 	}
 	log := n.log.With("component", "etcd")
 	n.etcd = etcdapi.New(etcdapi.Config{
-		Store: n.replica.Load(), Gate: shared, Native: n.http.Handler(), ServerID: n.identity.ServerID, ClusterID: n.state.ClusterID, Term: n.consensus.Term,
+		Store: n.replica.Load(), Gate: shared, Native: n.http.Handler(), ServerID: n.identity.ServerID, ClusterID: n.clusterNumber, Term: n.consensus.Term,
 		ProgressInterval: n.cfg.EtcdProgressInterval, TLS: n.clientTLS.server(), CertLogin: n.cfg.EtcdCertLogin,
-		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins, ClientURL: n.cluster.EtcdURL, FullServers: n.fullServers, SecurePeers: n.opts.PeerTLS != nil,
-		Metrics: n.metrics.registry, Logger: log, EtcdID: func() uint64 { return n.fsm.Info().EtcdID },
+		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins, FullServers: n.fullServers, SecurePeers: n.opts.PeerTLS != nil,
+		Metrics: n.metrics.registry, Logger: log,
 		Nonvoter: func() bool {
 			return slices.ContainsFunc(n.consensus.Configuration(), func(s kv.Server) bool { return s.ID == n.identity.ServerID && !s.Voter })
 		},
@@ -36,6 +36,14 @@ func (n *Node) serveEtcd(l net.Listener, shared *gate.Gate) {
 		}
 	})
 	log.Info("serving etcd's API", "addr", n.etcdAddr)
+}
+
+// clusterNumber returns the cluster's id in etcd's API. A cluster that continues one of etcd keeps its id.
+func (n *Node) clusterNumber() uint64 {
+	if id := n.fsm.Info().EtcdID; id != 0 {
+		return id
+	}
+	return kv.NumberOf(n.state.ClusterID())
 }
 
 // etcdURL returns the URL of this node's etcd API, or "" without etcd-addr.

@@ -29,6 +29,9 @@ func etcdError(err error) error {
 		}
 		e = kv.AsError(err)
 	}
+	if known := memberErrors[e.Reason]; known != nil {
+		return known
+	}
 	switch e.Reason {
 	case kv.ReasonNoLease:
 		return rpctypes.ErrGRPCLeaseNotFound

@@ -23,7 +23,7 @@ func (s kvService) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, 
 	if err != nil {
 		return nil, err
 	}
-	res, err := execute(ctx, kv.Txn{Then: []kv.Op{op}}, false)
+	res, err := s.execute(ctx, kv.Txn{Then: []kv.Op{op}}, false)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func (s kvService) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	res, err := execute(ctx, kv.Txn{Then: []kv.Op{op}}, false)
+	res, err := s.execute(ctx, kv.Txn{Then: []kv.Op{op}}, false)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func (s kvService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, 
 	if _, ok := writesOf(t); !ok {
 		return nil, rpctypes.ErrGRPCDuplicateKey
 	}
-	res, err := execute(ctx, *t, tr.serializable && !tr.linearizable)
+	res, err := s.execute(ctx, *t, tr.serializable && !tr.linearizable)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,10 @@ func (s kvService) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.Co
 }
 
 // execute executes t, as a read if it is one.
-func execute(ctx context.Context, t kv.Txn, serializable bool) (kv.TxnResult, error) {
+func (s kvService) execute(ctx context.Context, t kv.Txn, serializable bool) (kv.TxnResult, error) {
+	if !serializable && s.awaitsPromotion() {
+		return kv.TxnResult{}, rpctypes.ErrGRPCNotSupportedForLearner
+	}
 	session := callOf(ctx).Session
 	if !t.ReadOnly() {
 		return session.Txn(ctx, t)
@@ -115,12 +118,14 @@ func (s kvService) read(ctx context.Context, r *pb.RangeRequest, send func(*pb.R
 	switch {
 	case err != nil:
 		return nil, err
+	case !r.Serializable && s.awaitsPromotion():
+		return nil, rpctypes.ErrGRPCNotSupportedForLearner
 	case op.Kind == kv.OpGet:
 		return s.get(ctx, r, op.Key)
 	case r.CountOnly || r.SortTarget == pb.RangeRequest_KEY && !filtered(r):
 		return s.list(ctx, r, kv.Scan{Range: op.Range, KeysOnly: op.KeysOnly, Reverse: op.Reverse}, send)
 	}
-	res, err := execute(ctx, kv.Txn{Then: []kv.Op{op}}, r.Serializable)
+	res, err := s.execute(ctx, kv.Txn{Then: []kv.Op{op}}, r.Serializable)
 	if err != nil {
 		return nil, err
 	}

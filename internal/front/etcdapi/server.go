@@ -2,9 +2,7 @@ package etcdapi
 
 import (
 	"context"
-	"crypto/sha256"
 	"crypto/tls"
-	"encoding/binary"
 	"errors"
 	"log/slog"
 	"net"
@@ -35,6 +33,9 @@ type Store interface {
 	Ready() []kv.Check
 	// Revision returns the newest revision that this node has applied.
 	Revision() kv.Revision
+	// MemberNumber returns the id by which this API knows a server. It is 0 only for "".
+	MemberNumber(serverID string) uint64
+	MemberRecord(serverID string) kv.MemberRecord
 }
 
 // Config configures a Server.
@@ -46,15 +47,10 @@ type Config struct {
 	// ServerID is this node's id in the Raft configuration.
 	ServerID string
 	// ClusterID and Term are called for each response.
-	ClusterID func() string
-	Term      func() uint64
-	// EtcdID, if not nil, returns the id of the cluster of etcd that this cluster continues, or 0.
-	EtcdID func() uint64
+	ClusterID, Term func() uint64
 	// Nonvoter reports whether this node is a read replica.
 	Nonvoter func() bool
-	// ClientURL returns the URL at which a server serves this API, or "" if none is known.
-	ClientURL func(serverID string) string
-	// SecurePeers gives the peer URLs of the member list the scheme https.
+	// SecurePeers gives the scheme https to the peer URL of a member for which no operator has given one.
 	SecurePeers bool
 	// FullServers returns the ids of the servers whose disks are full.
 	FullServers func(ctx context.Context) []string
@@ -74,7 +70,6 @@ type Server struct {
 	cfg      Config
 	gate     *gate.Gate
 	site     *httprules.Site
-	memberID uint64
 	answered atomic.Uint64 // the newest revision in any response; a follower may not have applied it yet
 	uptime   atomic.Pointer[uptime]
 	latency  *prometheus.HistogramVec
@@ -90,7 +85,7 @@ type Server struct {
 // New creates a server and opens nothing. It registers its metrics with cfg.Metrics. The caller must call Shutdown.
 func New(cfg Config) *Server {
 	s := &Server{
-		cfg: cfg, gate: cfg.Gate, memberID: numberOf(cfg.ServerID), paths: map[string]*method{},
+		cfg: cfg, gate: cfg.Gate, paths: map[string]*method{},
 		site: &httprules.Site{AllowedHosts: cfg.AllowedHosts, CORSOrigins: cfg.CORSOrigins},
 	}
 	s.latency = prometheus.NewHistogramVec(prometheus.HistogramOpts{
@@ -163,24 +158,5 @@ func (s *Server) header(rev kv.Revision) *pb.ResponseHeader {
 	for old := s.answered.Load(); old < uint64(rev) && !s.answered.CompareAndSwap(old, uint64(rev)); {
 		old = s.answered.Load()
 	}
-	return &pb.ResponseHeader{ClusterId: s.clusterNumber(), MemberId: s.memberID, Revision: int64(rev), RaftTerm: s.cfg.Term()}
-}
-
-// clusterNumber returns the cluster's id in etcd's API.
-func (s *Server) clusterNumber() uint64 {
-	if s.cfg.EtcdID != nil {
-		if id := s.cfg.EtcdID(); id != 0 {
-			return id
-		}
-	}
-	return numberOf(s.cfg.ClusterID())
-}
-
-// numberOf derives etcd's id from that of a cluster or a server. It is 0 only for "".
-func numberOf(id string) uint64 {
-	if id == "" {
-		return 0
-	}
-	sum := sha256.Sum256([]byte(id))
-	return max(1, binary.BigEndian.Uint64(sum[:]))
+	return &pb.ResponseHeader{ClusterId: s.cfg.ClusterID(), MemberId: s.memberID(s.cfg.ServerID), Revision: int64(rev), RaftTerm: s.cfg.Term()}
 }

@@ -58,6 +58,9 @@ func describe(route string) method {
 	admin := func(path string) method {
 		return method{paths: []string{path}, Operation: gate.Operation{Reserved: true}}
 	}
+	change := func(path string) method {
+		return method{paths: []string{path}, Operation: gate.Operation{Reserved: true, Write: true}}
+	}
 	m := map[string]method{
 		"KV.Range":       read("kv/range"),
 		"KV.RangeStream": read("kv/rangestream"),
@@ -82,6 +85,10 @@ func describe(route string) method {
 		"Election.Observe":  read("election/observe"),
 
 		"Cluster.MemberList":     admin("cluster/member/list"),
+		"Cluster.MemberAdd":      change("cluster/member/add"),
+		"Cluster.MemberPromote":  change("cluster/member/promote"),
+		"Cluster.MemberRemove":   change("cluster/member/remove"),
+		"Cluster.MemberUpdate":   change("cluster/member/update"),
 		"Maintenance.Status":     admin("maintenance/status"),
 		"Maintenance.Alarm":      admin("maintenance/alarm"),
 		"Maintenance.Defragment": admin("maintenance/defragment"),

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -36,11 +37,16 @@ func newBootstrapper(c *Cluster) *bootstrapper {
 		c: c, wake: make(chan struct{}, 1), opened: time.Now(), startedEmpty: c.ClusterID() == "",
 		machine: &formation{
 			self:   founder{ID: cfg.ServerID, Name: cfg.Name, RaftAddr: cfg.RaftAddr, HTTPAddr: cfg.HTTPAddr},
-			expect: cfg.BootstrapExpect, eligible: cfg.BootstrapExpect > 0 && !cfg.Nonvoter,
+			expect: cfg.BootstrapExpect, listed: cfg.listedVoters(), eligible: cfg.BootstrapExpect > 0 && !cfg.Nonvoter,
 			ledger: c.state, newID: func() string { return newClusterID(cfg.founderToken()) },
 			rng: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 		},
 	}
+}
+
+// listedVoters returns the members of Listed that may be founders.
+func (cfg *Config) listedVoters() []kv.ListedMember {
+	return slices.DeleteFunc(slices.Clone(cfg.Listed), func(m kv.ListedMember) bool { return m.Learner })
 }
 
 func (f *bootstrapper) run(ctx context.Context) {
@@ -259,6 +265,12 @@ func (f *bootstrapper) detail() string {
 	}
 	s := fmt.Sprintf("waiting to form a cluster: %d of %d servers see each other (%s); check join, cluster-name, cluster-secret and bootstrap-expect of the others",
 		len(cand), m.expect, strings.Join(names, ", "))
+	if len(m.listed) > 0 {
+		s += fmt.Sprintf("; %d of the listed members suffice, if they advertise their listed addresses", quorum(m.expect))
+	}
+	if p, found := m.dissenter(v); found {
+		s += fmt.Sprintf("; %s expects %d members: give all the same list", p.Name, p.Expect)
+	}
 	for _, p := range v.peers {
 		switch {
 		case p.Name == m.self.Name:

@@ -252,6 +252,8 @@ func (cfg *Config) check() error {
 		return fmt.Errorf("bootstrap-expect is %d; it must be 0 to %d", cfg.BootstrapExpect, maxFounders)
 	case cfg.BootstrapExpect > 0 && cfg.Nonvoter:
 		return errors.New("a nonvoter can't take part in formation: leave out bootstrap-expect or nonvoter")
+	case cfg.BootstrapExpect > 0 && len(cfg.Listed) > 0 && cfg.BootstrapExpect != len(cfg.listedVoters()):
+		return fmt.Errorf("bootstrap-expect is %d, and the list of members has %d voters: make them agree", cfg.BootstrapExpect, len(cfg.listedVoters()))
 	case len(cfg.ClusterName) > maxClusterName:
 		return fmt.Errorf("cluster-name has %d bytes; at most %d fit", len(cfg.ClusterName), maxClusterName)
 	}

@@ -17,6 +17,8 @@
 //     and the reconciler makes one membership change at a time.
 //   - Administration: add, remove, promote, demote and transfer. The quorum guard refuses
 //     a change that would leave too few live voters.
+//   - An operator can name members before their nodes start (listed.go), and change
+//     members by their numbers, as etcd's API does (roster.go).
 //   - Calls between nodes (peerapi.go): JSON over HTTP on connections of package peer,
 //     which refuses nodes of other clusters and calls that are meant for another server.
 //   - The file cluster.json in the data directory holds the cluster id, the formation

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/settkv/sett/kv"
 )
 
 // Formation works like this. A node holds at most one promise. The proposer is the node
@@ -13,12 +15,22 @@ import (
 // promises. Once it has all of them, it decides: it stores the cluster id as its own. Then
 // each founder starts Raft with the same configuration.
 //
+// Nodes that have a list of the N voters need not wait for all of them. After listedGrace,
+// a majority of the list may be the founders. Each node checks a proposal against its own list.
+//
 // Invariant (one formation): two halves of a cluster never form two clusters. It holds for
 // these reasons:
 //
-//   - A decision needs the durable promises of all N founders, and a node that holds a
+//   - A decision needs the durable promises of all its founders, and a node that holds a
 //     promise gives no other. So two decided configurations have no founder in common.
-//     With fewer than 2N servers there is at most one decided configuration.
+//   - Without lists, a configuration has N founders. With fewer than 2N servers there is
+//     therefore at most one decided configuration.
+//   - A node with a list promises only to founders that are a majority of that list, and any
+//     two majorities of a list have a member in common. So nodes with the same list never
+//     found two clusters, whatever lists the other nodes have. A node that sees nobody is no
+//     majority, and waits. This assumes one server for each entry: like Raft, it does not hold
+//     after a founder has lost its disk. Such a node and an absent one are kept from a second
+//     cluster only by seeing a member of the first, for which listedGrace leaves them time.
 //   - A founder releases its promise only after the proposer has durably aborted the
 //     proposal. The proposer can't decide an aborted proposal, and it never uses the same
 //     cluster id again.
@@ -90,6 +102,7 @@ func (v view) formed() (sighting, bool) {
 // Intervals of formation. Safety does not depend on them.
 const (
 	settleFor      = 300 * time.Millisecond // the candidates must stay the same for this long before a proposal
+	listedGrace    = 4 * time.Second        // the same, if some listed voters are absent; longer than a call may take
 	resendEvery    = 500 * time.Millisecond
 	giveUpAfter    = 6 * time.Second
 	proposePauseLo = 200 * time.Millisecond
@@ -99,7 +112,8 @@ const (
 type formation struct {
 	self     founder
 	expect   int
-	eligible bool // may take part: bootstrap-expect is set, not a nonvoter
+	listed   []kv.ListedMember // the expect voters; empty without a list
+	eligible bool              // may take part: bootstrap-expect is set, not a nonvoter
 	ledger   ledger
 	newID    func() string
 	rng      *rand.Rand
@@ -146,7 +160,7 @@ func (f *formation) tick(now time.Time, v view) ([]message, error) {
 func (f *formation) candidates(v view) []founder {
 	all := []founder{f.self}
 	for _, p := range v.peers {
-		if p.ClusterID == "" && p.Expect == f.expect && !p.Nonvoter && !p.Removed && !p.Started && !p.Promised {
+		if p.ClusterID == "" && p.Expect == f.expect && !p.Nonvoter && !p.Removed && !p.Started && !p.Promised && f.lists(p.founder()) {
 			all = append(all, p.founder())
 		}
 	}
@@ -156,6 +170,35 @@ func (f *formation) candidates(v view) []founder {
 		clash := names[x.Name] || addrs[x.RaftAddr]
 		names[x.Name], addrs[x.RaftAddr] = true, true
 		return clash
+	})
+}
+
+// lists reports whether x may be a founder by this node's list. Without a list, any node may.
+func (f *formation) lists(x founder) bool {
+	return len(f.listed) == 0 || seatOf(f.listed, x.Name, x.RaftAddr) >= 0
+}
+
+// suffice reports whether founders may form a cluster: all that this node expects, or a majority of its list. The members of
+// a mere majority must have their listed addresses, because two nodes can have one name.
+func (f *formation) suffice(founders []founder) bool {
+	if len(f.listed) == 0 {
+		return len(founders) == f.expect
+	}
+	seats := map[int]bool{}
+	for _, x := range founders {
+		i := seatOf(f.listed, x.Name, x.RaftAddr)
+		if i < 0 || seats[i] || len(founders) < f.expect && !leadsTo(f.listed[i].PeerURLs, x.RaftAddr) {
+			return false
+		}
+		seats[i] = true
+	}
+	return len(seats) >= quorum(f.expect)
+}
+
+// dissenter returns a listed node that would form a cluster of another size. It may be part of a majority of another list.
+func (f *formation) dissenter(v view) (sighting, bool) {
+	return find(v.peers, func(p sighting) bool {
+		return len(f.listed) > 0 && p.Expect != 0 && p.Expect != f.expect && f.lists(p.founder())
 	})
 }
 
@@ -174,10 +217,17 @@ func (f *formation) propose(now time.Time, v view) error {
 		if !slices.EqualFunc(cand, f.lastView, func(a, b founder) bool { return a.ID == b.ID }) {
 			f.lastView, f.viewSince = cand, now
 		}
-		if len(cand) < f.expect || cand[0].ID != f.self.ID || now.Sub(f.viewSince) < settleFor {
+		founders = slices.Clone(cand[:min(len(cand), f.expect)])
+		wait := settleFor
+		if len(founders) < f.expect {
+			if _, found := f.dissenter(v); found {
+				return nil
+			}
+			wait = listedGrace
+		}
+		if !f.suffice(founders) || cand[0].ID != f.self.ID || now.Sub(f.viewSince) < wait {
 			return nil
 		}
-		founders = slices.Clone(cand[:f.expect])
 	}
 	return f.hold(&promise{Proposer: f.self.ID, ClusterID: f.newID(), Founders: founders})
 }
@@ -319,8 +369,8 @@ func (f *formation) onPromise(m message, v view) (response, error) {
 		return response{Kind: ansGranted}, nil
 	case d.Promise != nil:
 		return response{Kind: ansRefused, PromisedTo: d.Promise.Proposer, Reason: "it has promised itself to " + d.Promise.proposer().Name}, nil
-	case !f.eligible || len(m.Founders) != f.expect || f.expect < 2:
-		return refuse("its bootstrap-expect differs, or it may not take part in formation")
+	case !f.eligible || !f.suffice(m.Founders) || f.expect < 2:
+		return refuse("its bootstrap-expect or its list of members differs, or it may not take part in formation")
 	case m.ClusterID == "" || m.Proposer != m.From || !slices.ContainsFunc(m.Founders, func(x founder) bool { return x.ID == m.From }):
 		return refuse("the proposal is malformed")
 	case !slices.Contains(m.Founders, f.self):

@@ -56,18 +56,11 @@ func (s *Survivor) Single(payload []byte) ([]*raft.Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	newest := s.Configuration // committed or not
-	for i := last; i > s.Index; i-- {
-		var l raft.Log
-		if err := s.Logs.GetLog(i, &l); err != nil {
-			return nil, fmt.Errorf("read entry %d: %w", i, err)
-		}
-		if l.Type == raft.LogConfiguration {
-			newest = l.Data
-			break
-		}
+	servers, err := s.servers(last)
+	if err != nil {
+		return nil, err
 	}
-	for _, self := range raft.DecodeConfiguration(newest).Servers {
+	for _, self := range servers {
 		if string(self.ID) == s.ServerID {
 			self.Suffrage = raft.Voter
 			single := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{self}})
@@ -78,6 +71,30 @@ func (s *Survivor) Single(payload []byte) ([]*raft.Log, error) {
 		}
 	}
 	return nil, ErrRemoved
+}
+
+// Alone reports whether the server is a voter, and the only server of its newest configuration.
+func (s *Survivor) Alone() (bool, error) {
+	_, last, err := s.Last()
+	if err != nil {
+		return false, err
+	}
+	servers, err := s.servers(last)
+	return len(servers) == 1 && string(servers[0].ID) == s.ServerID && servers[0].Suffrage == raft.Voter, err
+}
+
+// servers returns the newest configuration up to the entry last, committed or not.
+func (s *Survivor) servers(last uint64) ([]raft.Server, error) {
+	for i := last; i > s.Index; i-- {
+		var l raft.Log
+		if err := s.Logs.GetLog(i, &l); err != nil {
+			return nil, fmt.Errorf("read entry %d: %w", i, err)
+		}
+		if l.Type == raft.LogConfiguration {
+			return raft.DecodeConfiguration(l.Data).Servers, nil
+		}
+	}
+	return raft.DecodeConfiguration(s.Configuration).Servers, nil
 }
 
 // Founder has the stores of a stopped server without Raft state, whose state machine was filled without the log.

@@ -201,3 +201,6 @@ func (n *Node) giveUpUnusedCluster() error {
 	_, err := n.dir.reseed(n.cfg.ID, *clusterID)
 	return err
 }
+
+// Removed reports whether the node was removed from its cluster.
+func (n *Node) Removed() bool { return n.cluster.Removed() }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 
 	"github.com/google/uuid"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/settkv/sett/consensus"
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/raftstore"
 	"github.com/settkv/sett/snapshot"
 )
@@ -53,13 +55,44 @@ func Recover(ctx context.Context, dir string, keys [][]byte) error {
 	if err != nil {
 		return err
 	}
+	return errors.Join(unusable(n.recoverAlone()), n.closeSurvivor())
+}
+
+// ForceNewCluster is Recover for a setting that stays in place across restarts. It does nothing, and returns false, if dir
+// has no data of a cluster, or if its node is the only member already.
+func ForceNewCluster(ctx context.Context, dir string, keys [][]byte) (recovered bool, err error) {
+	if st, err := cluster.OpenState(dir); err == nil && !st.Started() {
+		return false, nil
+	}
+	n, err := openSurvivor(ctx, dir, keys)
+	if err != nil {
+		return false, err
+	}
+	alone, err := n.survivor().Alone()
+	others := slices.ContainsFunc(n.fsm.Records(), func(r kv.MemberRecord) bool { return !r.Removed && r.ServerID != n.identity.ServerID })
+	if err == nil && (!alone || others || n.dir.checkLostWrites() != nil) {
+		err = n.recoverAlone()
+		recovered = err == nil
+	}
+	return recovered, errors.Join(unusable(err), n.closeSurvivor())
+}
+
+func (n *Node) recoverAlone() error {
 	steps, err := n.recoverySteps()
 	for _, step := range steps {
 		if err = step(); err != nil {
 			break
 		}
 	}
-	return errors.Join(unusable(err), n.closeSurvivor())
+	return err
+}
+
+func (n *Node) survivor() *consensus.Survivor {
+	label, _ := n.store.Label()
+	return &consensus.Survivor{
+		ServerID: n.identity.ServerID, Logs: n.logs.Logs(),
+		Index: label.Index, Term: label.Term, Configuration: label.Configuration,
+	}
 }
 
 // recoverySteps returns the steps that make this node a cluster of one, in their order.
@@ -68,13 +101,13 @@ func Recover(ctx context.Context, dir string, keys [][]byte) error {
 // cluster without a quorum. It can't do anything, and the others reject it. In another order it would lead the old cluster
 // alone, and overwrite the logs of lost nodes that return.
 func (n *Node) recoverySteps() ([]func() error, error) {
-	id := uuid.NewString()
-	label, _ := n.store.Label()
-	s := consensus.Survivor{
-		ServerID: n.identity.ServerID, Logs: n.logs.Logs(),
-		Index: label.Index, Term: label.Term, Configuration: label.Configuration,
+	id, s := uuid.NewString(), n.survivor()
+	commands := [][]byte{fsm.EncodeRecover(id)}
+	if own, _ := n.fsm.Record(s.ServerID); own.Number != 0 { // the recovery drops all records, and the member's id must stay
+		own.Nonvoter, own.Learner, own.Removed = false, false, false
+		commands = append(commands, fsm.EncodeMember(own))
 	}
-	entries, err := s.Single(n.fsm.Batch([][]byte{fsm.EncodeRecover(id)}))
+	entries, err := s.Single(n.fsm.Batch(commands))
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -149,9 +150,10 @@ func (a *app) membersCommand() *cobra.Command {
 			Term         uint64      `json:"term"`
 			FeatureLevel uint64      `json:"feature_level"`
 			Members      []kv.Member `json:"members"`
-		}{info.ID, info.Name, info.Leader, info.Term, info.FeatureLevel, info.Members}
+			Unstarted    []kv.Member `json:"unstarted,omitempty"`
+		}{info.ID, info.Name, info.Leader, info.Term, info.FeatureLevel, info.Members, info.Unstarted}
 		rows := [][]string{{"ID", "ROLE", "VOTER", "STATE", "APPLIED", "LAG", "INSTALL", "HTTP", "RAFT", "GOSSIP", "VERSION", "SERVER ID"}}
-		for _, m := range info.Members {
+		for _, m := range slices.Concat(info.Members, info.Unstarted) {
 			rows = append(rows, []string{
 				m.ID, m.Role, yesNo(m.Voter), m.State, fmt.Sprint(m.AppliedIndex), fmt.Sprint(m.Lag), survey.Installed(m.Install),
 				m.HTTPAddr, m.RaftAddr, m.GossipAddr, m.Version, m.ServerID,

@@ -94,7 +94,7 @@ func (p Process) StandIn(ctx context.Context, plan *etcdflags.Plan, loaded *conf
 	if o.PeerTLS, err = prepareTLS(plan, &loaded.Config); err != nil {
 		return err
 	}
-	return serve(ctx, loaded, o, func(ctx context.Context, n *node.Node) { p.announceReady(ctx, n, o.Logger) })
+	return serveMember(ctx, plan.Membership, loaded, o, func(ctx context.Context, n *node.Node) { p.announceReady(ctx, n, o.Logger) })
 }
 
 // notReadyEvery is how often a stand-in that starts logs what it waits for.

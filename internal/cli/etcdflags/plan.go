@@ -33,6 +33,8 @@ type Plan struct {
 	ClientURL string
 	// ClusterToken is empty only for a node that joins an existing cluster and names no token.
 	ClusterToken string
+	// Membership has the rest of the flags about members.
+	Membership Membership
 	// PeerTLS is nil if the peer URLs are http.
 	PeerTLS *peer.Certificates
 	// AutoTLS and PeerAutoTLS, if not nil, stand for the certificate files of clients and of PeerTLS.
@@ -278,47 +280,6 @@ func (p *Plan) KeepsAddr(stored string) bool {
 		h, listenPort, _ := net.SplitHostPort(addr) // parseURLs has checked it
 		return listenPort == port && (h == host || h == "" || net.ParseIP(h).IsUnspecified() || isName && net.ParseIP(h) != nil)
 	})
-}
-
-// defaultToken is etcd's default of --initial-cluster-token.
-const defaultToken = "etcd-cluster"
-
-// members sets how the node finds or forms its cluster. A node that has one already ignores bootstrap-expect.
-func (p *Plan) members(v values, name string) error {
-	const flag = "initial-cluster"
-	names, join := map[string]bool{}, []string{}
-	for _, item := range input.List(v[flag]) {
-		member, text, _ := strings.Cut(item, "=")
-		list, err := parseURLs(flag, dialable(text))
-		if err != nil {
-			p.Stale = append(p.Stale, fmt.Errorf("bad value %q in --%s: want NAME=URL, such as one=http://10.0.0.1:2380", item, flag))
-			continue
-		}
-		if list.tls != (p.PeerTLS != nil) {
-			p.Stale = append(p.Stale, fmt.Errorf("%s in --%s and --listen-peer-urls must both be http or both be https", item, flag))
-		}
-		names[member] = true
-		if member != name {
-			join = append(join, list.addrs...)
-		}
-	}
-	if len(names) > 0 && !names[name] {
-		p.Stale = append(p.Stale, fmt.Errorf("--%s has no member %q: add it, or correct --name", flag, name))
-	}
-	p.set("join", flag, strings.Join(join, ","))
-	p.ClusterToken = cmp.Or(v["initial-cluster-token"], defaultToken)
-	switch state := v["initial-cluster-state"]; {
-	case state == "existing":
-		p.ClusterToken = v["initial-cluster-token"]
-		p.set("bootstrap-expect", "initial-cluster-state", "0")
-	case state != "" && state != "new":
-		return fmt.Errorf("bad value %q for --initial-cluster-state: want new or existing", state)
-	case len(names) > 0:
-		p.set("bootstrap-expect", flag, strconv.Itoa(len(names)))
-	default:
-		p.Defaults["bootstrap-expect"] = "1"
-	}
-	return nil
 }
 
 func (p *Plan) limits(v values) error {

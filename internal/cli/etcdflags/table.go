@@ -41,7 +41,7 @@ var table = []row{
 	{names: "tls-max-version", treatment: refused, harmless: []string{"TLS1.3"}, why: "Sett always offers TLS 1.3"},
 	{names: "host-whitelist", treatment: refused, harmless: []string{"*"}, why: "Sett does not check the host name of etcd's clients; use TLS"},
 	{names: "auth-token auth-token-ttl", treatment: refused, harmless: []string{"simple", "300"}, why: "a password is a Sett token, which has its own expiry; see `sett token`"},
-	{names: "force-new-cluster?", treatment: refused, why: "use `sett node recover`"},
+	{names: "force-new-cluster?"},
 	{names: "discovery discovery-srv discovery-token discovery-endpoints", treatment: refused, why: "list the members in --initial-cluster"},
 	{names: "proxy", treatment: refused, harmless: []string{"off"}, why: "Sett has no proxy mode; run a read replica"},
 

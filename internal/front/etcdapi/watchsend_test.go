@@ -45,7 +45,7 @@ func (r *senderRig) Send(resp *pb.WatchResponse) error {
 }
 
 func rigConfig(r *senderRig) Config {
-	return Config{Store: r, ClusterID: func() string { return "" }, Term: func() uint64 { return 1 }}
+	return Config{Store: r, ClusterID: func() uint64 { return 0 }, Term: func() uint64 { return 1 }}
 }
 
 func newSenderRig(t *testing.T) *senderRig {

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"slices"
@@ -67,6 +68,8 @@ const (
 	// MaxAccessEntries bounds the number of tokens, and that of policies.
 	MaxAccessEntries = 10_000
 	maxNameBytes     = 128
+	// maxFreeNameBytes bounds the names that only etcd's rules allow. The name of a token must fit the owner of a lease.
+	maxFreeNameBytes = 512
 )
 
 // Policy says what its tokens may do. Everything else is forbidden.
@@ -77,15 +80,19 @@ type Policy struct {
 	Rules []Rule `json:"Rules"`
 	// Cluster lists permissions on the cluster.
 	Cluster []Permission `json:"Cluster"`
-	// granted is made of Rules, or nil if the policy was not decoded from JSON.
+	// Ranges add to what Rules give.
+	Ranges []RangeRule `json:"Ranges,omitempty"`
+	// granted is made of Rules and Ranges, or nil if the policy was not decoded from JSON.
 	granted grants
+	// parts are the policies of a Union.
+	parts []Policy
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (p *Policy) UnmarshalJSON(b []byte) error {
 	type plain Policy // without this method
 	err := UnmarshalStrict(b, (*plain)(p))
-	p.granted = newGrants(p.Rules)
+	p.granted = newGrants(p.Rules).with(p.Ranges)
 	return err
 }
 
@@ -117,10 +124,20 @@ func (r *Rule) UnmarshalJSON(b []byte) error {
 
 // Token is the entry of a token. The token itself is known only to its holder.
 type Token struct {
-	Name      string            `json:"Name"`
+	Name string `json:"Name"`
+	// Policy is the first of the token's policies. See Policies.
 	Policy    string            `json:"Policy"`
 	Hash      [sha256.Size]byte `json:"Hash"`
 	ExpiresAt time.Time         `json:"ExpiresAt"` // cluster time; zero means never
+	// MorePolicies has the names of the other policies, one a line. It is no slice, so that tokens can be compared.
+	MorePolicies string `json:"MorePolicies,omitempty"`
+	// User is set for a user of etcd's API. It may have no policy, and etcd's rules for leases apply to it. Its Hash is
+	// random, unless it was given a token too.
+	User bool `json:"User,omitempty"`
+	// Password is the bcrypt hash of the password of a User, or "" if it has none.
+	Password string `json:"Password,omitempty"`
+	// Since is the revision of the AccessState at which a User got its Hash. The cluster sets it.
+	Since uint64 `json:"Since,omitempty"`
 }
 
 // AccessChange changes who may do what. The fields that are set are applied in their order, all or none.
@@ -129,8 +146,12 @@ type AccessChange struct {
 	DropPolicy string  `json:"drop_policy,omitempty"`
 	SetToken   *Token  `json:"set_token,omitempty"`
 	DropToken  string  `json:"drop_token,omitempty"`
-	// Enable makes every request need a token from now on. It can't be undone.
+	// Enable makes every request need a token from now on. It is for the change that sets the first administrator's token.
 	Enable bool `json:"enable,omitempty"`
+	// KeepSecret makes SetToken keep the Hash of a token that has the same name and password, and so its logins.
+	KeepSecret bool `json:"keep_secret,omitempty"`
+	// Edit is applied last.
+	Edit *AccessEdit `json:"edit,omitempty"`
 }
 
 // Check returns an error if c could not be applied in any state.
@@ -141,17 +162,19 @@ func (c *AccessChange) Check() error {
 		}
 	}
 	if t := c.SetToken; t != nil {
-		return t.check()
+		if err := t.check(); err != nil {
+			return err
+		}
+	}
+	if c.Edit != nil {
+		return c.Edit.check()
 	}
 	return nil
 }
 
 func (t *Token) check() error {
-	if !ValidName(t.Name) {
-		return NotApplied(CodeInvalidArgument, "invalid token name %.200q; use letters, digits, dots, hyphens and underscores", t.Name)
-	}
-	if !ValidName(t.Policy) {
-		return NotApplied(CodeInvalidArgument, "invalid policy name %.200q; use letters, digits, dots, hyphens and underscores", t.Policy)
+	if err := cmp.Or(checkName("token", t.Name), t.checkUser()); err != nil {
+		return err
 	}
 	if t.Hash == HashToken("") {
 		return NotApplied(CodeInvalidArgument, "sha256 is the hash of an empty token, which is unusable; hash a long random string")
@@ -165,7 +188,7 @@ func (t *Token) check() error {
 // HashToken returns the hash under which the cluster knows a token.
 func HashToken(token string) [sha256.Size]byte { return sha256.Sum256([]byte(token)) }
 
-// ValidName reports whether a policy or a token can have this name.
+// ValidName reports whether a policy or a token can have this name at every feature level.
 func ValidName(name string) bool {
 	return name != "" && len(name) <= maxNameBytes && !strings.ContainsFunc(name, func(r rune) bool {
 		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-_.", r))
@@ -174,8 +197,8 @@ func ValidName(name string) bool {
 
 // Check returns an error if p can't be stored.
 func (p *Policy) Check() error {
-	if !ValidName(p.Name) {
-		return NotApplied(CodeInvalidArgument, "invalid policy name %.200q; use 1 to %d letters, digits, dots, hyphens and underscores", p.Name, maxNameBytes)
+	if err := cmp.Or(checkName("policy", p.Name), checkRanges(p.Ranges)); err != nil {
+		return err
 	}
 	if len(p.Rules) > MaxPolicyRules {
 		return NotApplied(CodeInvalidArgument, "the policy has %d prefixes; at most %d are allowed", len(p.Rules), MaxPolicyRules)
@@ -222,11 +245,35 @@ func (p *Policy) AllowsRange(r Range, permission Permission) bool {
 	if p.Has(PermissionSnapshots) { // a backup has all keys
 		return true
 	}
-	granted := p.granted
-	if granted == nil {
-		granted = newGrants(p.Rules)
+	for from := r.Start; ; { // the parts of a union may each give a piece of r
+		end, ok := p.reach(from, permission)
+		if !ok || end == "" || r.End != "" && r.End <= end {
+			return ok
+		}
+		from = end
 	}
-	return granted.cover(r, permission)
+}
+
+// reach returns the end of a range with the key from, on which the policy gives a permission.
+func (p *Policy) reach(from string, permission Permission) (end string, ok bool) {
+	for i := range p.parts {
+		if end, ok := p.parts[i].reach(from, permission); ok {
+			return end, true
+		}
+	}
+	ranges := p.grants()[permission]
+	after := sort.Search(len(ranges), func(i int) bool { return ranges[i].Start > from })
+	if after == 0 || !ranges[after-1].Contains(from) {
+		return "", false
+	}
+	return ranges[after-1].End, true
+}
+
+func (p *Policy) grants() grants {
+	if p.granted != nil {
+		return p.granted
+	}
+	return newGrants(p.Rules).with(p.Ranges)
 }
 
 // grants has the ranges of keys on which a policy gives each permission. Those of one permission are sorted, and between two of them is
@@ -272,22 +319,11 @@ func (g grants) give(permissions []Permission, r Range) {
 	}
 }
 
-// cover reports whether the policy gives a permission on every key of r.
-func (g grants) cover(r Range, permission Permission) bool {
-	ranges := g[permission]
-	after := sort.Search(len(ranges), func(i int) bool { return ranges[i].Start > r.Start })
-	if after == 0 {
-		return false
-	}
-	last := ranges[after-1]
-	return last.Contains(r.Start) && (last.End == "" || r.End != "" && r.End <= last.End)
-}
-
 // Identity describes a caller as the cluster sees it.
 type Identity struct {
 	// Name is the name of the caller's token, or "" while requests need none.
 	Name string
-	// Policy has the permissions of the token. It has no meaning without a Name.
+	// Policy has the permissions of the token; see Union for a token with several policies. It has no meaning without a Name.
 	Policy Policy
 	// ExpiresAt is the end of the token in cluster time; zero means never.
 	ExpiresAt time.Time

@@ -63,6 +63,8 @@ var ours = map[string][]string{
 	"internal/front/tracing": {"kv", "wire", "internal/front/gate", "internal/base/seldom"},
 	// The front end for etcd's clients.
 	"internal/front/etcdapi": {"kv", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/base/sleep"},
+	// Converts between etcd's users and roles, and tokens and policies.
+	"internal/front/etcdauth": {"kv"},
 	// Reads the data of etcd as a backup.
 	"internal/cli/etcdimport": {"kv", "engine", "internal/cli/tempindex", "internal/front/etcdfile", "internal/base/files"},
 	// Writes snapshots in the format of etcd.

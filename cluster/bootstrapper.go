@@ -38,7 +38,7 @@ func newBootstrapper(c *Cluster) *bootstrapper {
 		machine: &formation{
 			self:   founder{ID: cfg.ServerID, Name: cfg.Name, RaftAddr: cfg.RaftAddr, HTTPAddr: cfg.HTTPAddr},
 			expect: cfg.BootstrapExpect, listed: cfg.listedVoters(), eligible: cfg.BootstrapExpect > 0 && !cfg.Nonvoter,
-			ledger: c.state, newID: func() string { return newClusterID(cfg.founderToken()) },
+			takeover: c.takingOver(), ledger: c.state, newID: func() string { return newClusterID(cfg.founderToken()) },
 			rng: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 		},
 	}

@@ -166,6 +166,8 @@ type Config struct {
 	// Status returns this node's report for other nodes. If it is nil, the report holds
 	// only the version.
 	Status func() Status
+	// TakingOver, if not nil, reports whether this node waits for the data of etcd. Meanwhile its cluster takes no other kind of node.
+	TakingOver func() bool
 	// FeatureLevel returns the cluster's feature level; default State.FeatureLevel.
 	FeatureLevel func() uint64
 	// WallClock returns the wall clock time that this node reports to a leader; default time.Now.

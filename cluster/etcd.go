@@ -14,3 +14,6 @@ type EtcdData struct {
 	LastTerm  uint64 `json:"last_term"`
 	LastWrite uint64 `json:"last_write"`
 }
+
+// takingOver reports whether this node continues a cluster of etcd, and serves no clients yet.
+func (c *Cluster) takingOver() bool { return c.cfg.TakingOver != nil && c.cfg.TakingOver() }

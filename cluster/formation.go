@@ -114,6 +114,7 @@ type formation struct {
 	expect   int
 	listed   []kv.ListedMember // the expect voters; empty without a list
 	eligible bool              // may take part: bootstrap-expect is set, not a nonvoter
+	takeover bool              // forms a cluster only with nodes that have data of etcd too
 	ledger   ledger
 	newID    func() string
 	rng      *rand.Rand
@@ -160,7 +161,7 @@ func (f *formation) tick(now time.Time, v view) ([]message, error) {
 func (f *formation) candidates(v view) []founder {
 	all := []founder{f.self}
 	for _, p := range v.peers {
-		if p.ClusterID == "" && p.Expect == f.expect && !p.Nonvoter && !p.Removed && !p.Started && !p.Promised && f.lists(p.founder()) {
+		if p.ClusterID == "" && p.Expect == f.expect && p.Takeover == f.takeover && !p.Nonvoter && !p.Removed && !p.Started && !p.Promised && f.lists(p.founder()) {
 			all = append(all, p.founder())
 		}
 	}

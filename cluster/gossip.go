@@ -191,6 +191,7 @@ func (g *gossip) localMeta() meta {
 		Name: cfg.Name, ClusterID: d.ClusterID, RaftAddr: cfg.RaftAddr, HTTPAddr: cfg.HTTPAddr, EtcdURL: cfg.EtcdURL, Version: cfg.Version,
 		Expect: cfg.BootstrapExpect, Nonvoter: cfg.Nonvoter, Promised: d.Promise != nil, Removed: d.Removed,
 		Started: d.Started, Waits: d.ClusterID == "" && len(cfg.Join) == 0 && cfg.BootstrapExpect == 0, Tokens: g.c.tokens.Load(),
+		Takeover: g.c.takingOver(),
 	}
 	if d.ClusterID == "" {
 		m.Token = cfg.founderToken()

@@ -256,6 +256,10 @@ func (w *world) newcomers() (changes, notes []step) {
 		if p.ClusterID == "" && p.Promised {
 			continue // promised to a formation; its own readiness check says so
 		}
+		if w.peers[w.self].Takeover && !p.Takeover { // it would serve clients from an empty store
+			notes = append(notes, step{kind: stepRefuse, peer: p, reason: "the cluster is taking over the data of etcd, and adds this node afterwards"})
+			continue
+		}
 		if other, clash := taken[p.Name]; clash {
 			notes = append(notes, step{kind: stepRefuse, peer: p, clash: true,
 				reason: fmt.Sprintf("another new server (%s) is called %s too: give one of them another id", other, p.Name)})

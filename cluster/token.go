@@ -96,9 +96,6 @@ func (r *reconciler) checkApplication(ctx context.Context, w *world, p sighting)
 		return err
 	}
 	a := id.Application
-	if r.c.cfg.Status().Etcd != nil && (a == nil || a.Token != tokenOf(w.clusterID)) { // it would serve clients from an empty store
-		return kv.NotApplied(kv.CodeNotReady, "%s has no data of etcd, so it joins after the cluster has taken that over", id.ID)
-	}
 	if a == nil || w.isListedBy(id.RaftAddr, a.Join) {
 		return nil
 	}

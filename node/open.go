@@ -194,6 +194,7 @@ func (n *Node) openCluster(ctx context.Context) (err error) {
 	cc.FixedAddr, cc.Created = !strings.HasSuffix(n.cfg.RaftAddr, ":0"), n.identity.Created
 	cc.Rejoin, cc.FeatureLevel = n.askForRestart, func() uint64 { return n.fsm.Info().Level }
 	cc.Listed, cc.SteadyFor = n.opts.Members, n.opts.SteadyFor
+	cc.TakingOver = func() bool { return n.takeoverDetail() != "" }
 	n.keepStoredAddr(&cc)
 	n.cluster, err = cluster.Open(ctx, cc)
 	return err

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/cli/etcdflags"
+	"github.com/settkv/sett/internal/cli/takeover"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )
@@ -53,7 +53,7 @@ func LoadPlan(plan *etcdflags.Plan, environ []string) (*config.Loaded, error) {
 // preferData lets the data of a member override --name and excuse wrong --initial- flags, as etcd starts with both.
 func preferData(plan *etcdflags.Plan, loaded *config.Loaded) error {
 	c := &loaded.Config
-	if !node.HasCluster(c.DataDir) {
+	if !node.HasCluster(c.DataDir) && !takeover.HasFiles(c.DataDir) {
 		return cmp.Or(plan.Stale...)
 	}
 	for _, err := range plan.Stale {
@@ -68,11 +68,6 @@ func preferData(plan *etcdflags.Plan, loaded *config.Loaded) error {
 
 // StandIn runs the node of a plan.
 func (p Process) StandIn(ctx context.Context, plan *etcdflags.Plan, loaded *config.Loaded) (err error) {
-	dir := loaded.Config.DataDir
-	if _, err := os.Stat(filepath.Join(dir, "member")); err == nil {
-		return fmt.Errorf("%s holds the data of etcd, which Sett can't open: save it with `etcdctl snapshot save FILE` while etcd runs, "+
-			"move member/ away on all nodes, start them, and run `sett import --from-etcd-snapshot FILE` before any client connects", dir)
-	}
 	var outputs []io.Writer
 	for _, name := range plan.LogOutputs {
 		w := map[string]io.Writer{"stderr": p.Stderr, "stdout": p.Stdout}[name]
@@ -94,7 +89,7 @@ func (p Process) StandIn(ctx context.Context, plan *etcdflags.Plan, loaded *conf
 	if o.PeerTLS, err = prepareTLS(plan, &loaded.Config); err != nil {
 		return err
 	}
-	return serveMember(ctx, plan.Membership, loaded, o, func(ctx context.Context, n *node.Node) { p.announceReady(ctx, n, o.Logger) })
+	return serveInPlace(ctx, plan, loaded, o, func(ctx context.Context, n *node.Node) { p.announceReady(ctx, n, o.Logger) })
 }
 
 // notReadyEvery is how often a stand-in that starts logs what it waits for.

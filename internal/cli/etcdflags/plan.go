@@ -33,6 +33,8 @@ type Plan struct {
 	ClientURL string
 	// ClusterToken is empty only for a node that joins an existing cluster and names no token.
 	ClusterToken string
+	// WALDir is where etcd has kept its log, or "" for the default.
+	WALDir string
 	// Membership has the rest of the flags about members.
 	Membership Membership
 	// PeerTLS is nil if the peer URLs are http.
@@ -102,6 +104,7 @@ func Translate(args, environ []string) (*Plan, error) {
 	} {
 		p.set(setting, flag, v[flag])
 	}
+	p.WALDir = v["wal-dir"]
 	p.logging(v)
 	return p, cmp.Or(p.clients(v), p.peers(v), p.members(v, name), p.limits(v), p.compaction(v))
 }

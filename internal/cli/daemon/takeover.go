@@ -1,0 +1,61 @@
+package daemon
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/cli/etcdflags"
+	"github.com/settkv/sett/internal/cli/takeover"
+	"github.com/settkv/sett/node"
+)
+
+// serveInPlace is serveMember for a data directory that may have etcd's files. Their list of members then replaces the
+// --initial- flags, which etcd reads only at its first start.
+func serveInPlace(ctx context.Context, plan *etcdflags.Plan, loaded *config.Loaded, o node.Options, opened func(context.Context, *node.Node)) error {
+	c, m := &loaded.Config, plan.Membership
+	t, err := takeover.Open(ctx, takeover.Config{Name: c.ID, Dir: c.DataDir, WALDir: plan.WALDir, Alone: m.ForceNew, Logger: o.Logger})
+	if err != nil {
+		return err
+	}
+	if t != nil {
+		o.Takeover, o.ClusterToken, m.Listed, m.ForceNew = t.Options(), "", t.Members, false
+		useStoredMembers(c, t)
+	}
+	return serveMember(ctx, m, loaded, o, func(ctx context.Context, n *node.Node) {
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		if t != nil {
+			wg.Go(func() { t.Run(ctx, n) })
+		}
+		// RKE2 takes this directory as the sign that a member exists. The node itself doesn't need it.
+		if err := os.MkdirAll(filepath.Join(c.DataDir, "member", "wal"), 0o700); err != nil {
+			o.Logger.Warn("could not create member/wal", "error", err)
+		}
+		opened(ctx, n)
+	})
+}
+
+// useStoredMembers makes the node form a cluster with the members of t, at the addresses that etcd has for them.
+func useStoredMembers(c *config.Config, t *takeover.Takeover) {
+	c.Join, c.BootstrapExpect = nil, 0
+	for _, m := range t.Members {
+		var addrs []string
+		for _, url := range m.PeerURLs {
+			_, addr, _ := strings.Cut(url, "://")
+			addrs = append(addrs, addr)
+		}
+		if m.Number != t.Self.Number {
+			c.Join = append(c.Join, addrs...)
+		} else if len(t.Members) > 1 && len(addrs) > 0 && !slices.Contains(addrs, c.RaftAdvertise) {
+			c.RaftAdvertise, c.GossipAdvertise = addrs[0], addrs[0]
+		}
+		if !m.Learner && !t.Self.Learner {
+			c.BootstrapExpect++
+		}
+	}
+}

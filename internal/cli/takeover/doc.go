@@ -1,0 +1,14 @@
+// Package takeover lets the stand-in continue a cluster of etcd from its data directories.
+//
+// The members form an ordinary, empty cluster, and serve no client. Each reports how far its database and its log of etcd reach.
+// The member with the newest database restores it through Raft, copies users, roles and member ids, and finally stores etcd's
+// cluster id. That last command opens the cluster. All steps can be repeated, so after a crash any member starts over.
+//
+// Invariants:
+//
+//   - etcd's files are only read.
+//   - A cluster opens only if its data has every write that etcd may have acknowledged (see choose).
+//   - Sett's data is never deleted. A restore of etcd's files moves it aside.
+//
+// The package does not replay etcd's log. That would need etcd's state machine, and etcd does it at its next start.
+package takeover

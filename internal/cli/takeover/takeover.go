@@ -1,0 +1,130 @@
+package takeover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+
+	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/internal/cli/etcdimport"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/node"
+)
+
+// Config describes a member of etcd by its flags.
+type Config struct {
+	Name, Dir string
+	// WALDir is the directory of etcd's log, or "" for the default.
+	WALDir string
+	// Alone drops the other members, as --force-new-cluster does.
+	Alone  bool
+	Logger *slog.Logger
+}
+
+// Takeover is one member's part in continuing a cluster of etcd.
+type Takeover struct {
+	// Members lists the members in etcd's database. Self is the one that wrote the files.
+	Members []kv.ListedMember
+	Self    kv.ListedMember
+
+	cfg      Config
+	data     cluster.EtcdData
+	origin   origin
+	restored bool                   // etcdutl wrote the files, and etcd has not run on them
+	detail   atomic.Pointer[string] // why clients wait
+}
+
+// Open reads etcd's files in a data directory. It returns nil if there are none, or if the node's data has replaced them.
+func Open(ctx context.Context, cfg Config) (*Takeover, error) {
+	cfg.WALDir = cmp.Or(cfg.WALDir, filepath.Join(cfg.Dir, "member", "wal"))
+	t := &Takeover{cfg: cfg}
+	logs, err := walFiles(cfg.WALDir)
+	info, missing := os.Stat(databaseIn(t.cfg.Dir))
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("read etcd's log: %w", err)
+	case len(logs) == 0 && errors.Is(missing, os.ErrNotExist):
+		return nil, checkWithoutFiles(cfg.Dir)
+	case len(logs) == 0:
+		err = fmt.Errorf("%s has no log: give etcd's --wal-dir, or make a data directory with etcdutl snapshot restore", cfg.WALDir)
+	case missing != nil:
+		err = missing
+	default:
+		t.origin.Modified = info.ModTime().Unix()
+		err = t.read(ctx, logs)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("etcd's data can't be used: %w. If the other members have the data, move member/ away, and this one gets it from them", err)
+	}
+	if done, err := t.settle(); err != nil || done {
+		return nil, err
+	}
+	t.say("the cluster is taking over the data of etcd")
+	return t, nil
+}
+
+// HasFiles reports whether the data directory dir has a database of etcd.
+func HasFiles(dir string) bool {
+	_, err := os.Stat(databaseIn(dir))
+	return err == nil
+}
+
+func databaseIn(dir string) string { return filepath.Join(dir, "member", "snap", "db") }
+
+// tempDir is in the data directory, because a container may have no other place to write.
+func (t *Takeover) tempDir() string { return filepath.Join(t.cfg.Dir, "etcd-index") }
+
+func (t *Takeover) read(ctx context.Context, logs []string) error {
+	db, err := etcdimport.Describe(ctx, databaseIn(t.cfg.Dir))
+	if err != nil {
+		return err
+	}
+	w, err := readWAL(logs, db.ConsistentIndex)
+	if err != nil {
+		return err
+	}
+	if w.last < db.ConsistentIndex {
+		return fmt.Errorf("its log ends at index %d, before its database, which ends at %d", w.last, db.ConsistentIndex)
+	}
+	t.data = cluster.EtcdData{
+		Cluster: w.cluster, Member: w.member, Applied: db.ConsistentIndex, AppliedTerm: db.Term, Last: w.last, LastTerm: w.lastTerm, LastWrite: w.lastWrite,
+	}
+	t.origin.Files = fingerprint{Cluster: w.cluster, Member: w.member, Applied: db.ConsistentIndex, Revision: uint64(db.Revision), Checksum: w.checksum}
+	t.restored = w.lastTerm == 1 && w.hasSnapshot // etcd's first leader has term 2
+	for _, m := range db.Members {
+		member := kv.ListedMember{Number: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, Learner: m.Learner}
+		switch {
+		case m.ID == w.member:
+			member.Name, member.Learner = t.cfg.Name, m.Learner && !t.cfg.Alone
+			t.Self = member
+		case t.cfg.Alone:
+			continue
+		}
+		if t.Members = append(t.Members, member); !member.Learner {
+			t.data.Voters = append(t.data.Voters, m.ID)
+		}
+	}
+	if t.Self.Number == 0 || len(t.data.Voters) == 0 {
+		return fmt.Errorf("its database does not list the member %x, which was removed or has never run", w.member)
+	}
+	return nil
+}
+
+// Options returns the option for the node on which Run is called.
+func (t *Takeover) Options() *node.Takeover {
+	return &node.Takeover{Data: t.data, Detail: func() string { return *t.detail.Load() }}
+}
+
+func (t *Takeover) say(detail string) { t.detail.Store(&detail) }
+
+// peers returns the reports of those members that belong to the same cluster of etcd, this one included.
+func (t *Takeover) peers(ctx context.Context, n *node.Node) []cluster.EtcdData {
+	others := slices.DeleteFunc(n.EtcdData(ctx), func(d cluster.EtcdData) bool { return d.Cluster != t.data.Cluster || d.Member == t.data.Member })
+	return append(others, t.data)
+}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/kv"
 )
 
 var errCrash = errors.New("the process died")
@@ -53,6 +54,8 @@ func (s *simDisk) update(fn func(*durable) error) error {
 
 type simNode struct {
 	self    founder
+	expect  int
+	listed  []kv.ListedMember // empty without a list
 	disk    *simDisk
 	machine *formation // nil while the node is down
 	started string     // the configuration with which its Raft was bootstrapped
@@ -69,39 +72,68 @@ type sim struct {
 	t      *testing.T
 	seed   uint64
 	rng    *rand.Rand
-	expect int
 	nodes  map[string]*simNode
 	ids    []string
 	side   map[string]int // network partition: only nodes of the same side reach each other
 	mail   []letter
 	now    time.Time
 	made   int
-	stale  map[string]sighting // the last gossip about each node
-	formed map[string]bool     // distinct configurations with which any Raft was bootstrapped
+	stale  map[string]sighting  // the last gossip about each node
+	formed map[string][]founder // distinct configurations with which any Raft was bootstrapped
+}
+
+func emptySim(t *testing.T, seed uint64) *sim {
+	return &sim{
+		t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 28)), nodes: map[string]*simNode{}, side: map[string]int{},
+		now: time.Unix(0, 0), stale: map[string]sighting{}, formed: map[string][]founder{},
+	}
 }
 
 func newSim(t *testing.T, seed uint64) *sim {
-	s := &sim{
-		t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 28)), nodes: map[string]*simNode{}, side: map[string]int{},
-		now: time.Unix(0, 0), stale: map[string]sighting{}, formed: map[string]bool{},
-	}
-	s.expect = 2 + s.rng.IntN(3)
+	s := emptySim(t, seed)
+	expect := 2 + s.rng.IntN(3)
 	// Fewer than 2N nodes, because 2N nodes may form two separate clusters of N.
-	total := s.expect + s.rng.IntN(s.expect)
-	for i := range total {
-		id := fmt.Sprintf("server-%d", i)
-		n := &simNode{self: founder{ID: id, Name: fmt.Sprintf("n%d", i), RaftAddr: fmt.Sprintf("r%d", i), HTTPAddr: fmt.Sprintf("h%d", i)}, disk: &simDisk{d: &durable{}}}
-		s.nodes[id] = n
-		s.ids = append(s.ids, id)
-		s.start(n)
-		s.gossip(n)
+	for range expect + s.rng.IntN(expect) {
+		s.add(expect, nil)
 	}
 	return s
 }
 
+// newListedSim returns at least a majority of the nodes of a list. With rival, each of them may have a longer list instead, whose
+// further nodes run too.
+func newListedSim(t *testing.T, seed uint64, rival bool) *sim {
+	s := emptySim(t, seed)
+	size := 2 + s.rng.IntN(4)
+	var list []kv.ListedMember
+	for i := range size + 2 {
+		list = append(list, kv.ListedMember{Name: fmt.Sprintf("n%d", i), PeerURLs: []string{fmt.Sprintf("http://r%d", i)}})
+	}
+	running := quorum(size) + s.rng.IntN(size-quorum(size)+1)
+	if rival {
+		running = len(list)
+	}
+	for i := range running {
+		if rival && (i >= size || s.rng.IntN(3) == 0) {
+			s.add(len(list), list)
+		} else {
+			s.add(size, list[:size])
+		}
+	}
+	return s
+}
+
+func (s *sim) add(expect int, listed []kv.ListedMember) {
+	i := len(s.ids)
+	self := founder{ID: fmt.Sprintf("server-%d", i), Name: fmt.Sprintf("n%d", i), RaftAddr: fmt.Sprintf("r%d", i), HTTPAddr: fmt.Sprintf("h%d", i)}
+	n := &simNode{self: self, expect: expect, listed: listed, disk: &simDisk{d: &durable{}}}
+	s.nodes[self.ID], s.ids = n, append(s.ids, self.ID)
+	s.start(n)
+	s.gossip(n)
+}
+
 func (s *sim) start(n *simNode) {
 	n.machine = &formation{
-		self: n.self, expect: s.expect, eligible: true, ledger: n.disk, rng: s.rng,
+		self: n.self, expect: n.expect, listed: n.listed, eligible: true, ledger: n.disk, rng: s.rng,
 		newID: func() string { s.made++; return fmt.Sprintf("cluster-%d", s.made) },
 	}
 }
@@ -110,7 +142,7 @@ func (s *sim) start(n *simNode) {
 func (s *sim) gossip(n *simNode) {
 	d := n.disk.d
 	s.stale[n.self.ID] = sighting{ServerID: n.self.ID, meta: meta{
-		Name: n.self.Name, RaftAddr: n.self.RaftAddr, HTTPAddr: n.self.HTTPAddr, Expect: s.expect, ClusterID: d.ClusterID, Promised: d.Promise != nil,
+		Name: n.self.Name, RaftAddr: n.self.RaftAddr, HTTPAddr: n.self.HTTPAddr, Expect: n.expect, ClusterID: d.ClusterID, Promised: d.Promise != nil,
 	}}
 }
 
@@ -154,12 +186,19 @@ func (s *sim) bootstrap(n *simNode) {
 		ids[i] = f.ID
 	}
 	n.started = d.ClusterID + " of " + strings.Join(ids, " ")
-	s.formed[n.started] = true
-	if len(ids) != s.expect || !slices.Contains(ids, n.self.ID) {
-		s.t.Fatalf("seed %d: %s started Raft with %s, expecting %d founders", s.seed, n.self.ID, n.started, s.expect)
+	s.formed[n.started] = d.Founders
+	least := n.expect
+	if n.listed != nil {
+		least = quorum(n.expect)
 	}
-	if len(s.formed) > 1 {
-		s.t.Fatalf("seed %d: formation split: %v", s.seed, s.formed)
+	if len(ids) < least || len(ids) > n.expect || !slices.Contains(ids, n.self.ID) {
+		s.t.Fatalf("seed %d: %s started Raft with %s, expecting %d founders", s.seed, n.self.ID, n.started, n.expect)
+	}
+	for other, founders := range s.formed {
+		sameList := slices.ContainsFunc(founders, func(f founder) bool { return s.nodes[f.ID].expect == n.expect })
+		if other != n.started && sameList {
+			s.t.Fatalf("seed %d: formation split: %v", s.seed, s.formed)
+		}
 	}
 	next := d.clone()
 	next.Started = true
@@ -250,8 +289,10 @@ func (s *sim) heal() bool {
 				started++
 			}
 		}
-		if started == s.expect {
-			return true
+		for _, founders := range s.formed {
+			if started == len(founders) {
+				return true
+			}
 		}
 	}
 	return false
@@ -282,6 +323,82 @@ func TestFormationCannotSplit(t *testing.T) {
 	t.Logf("seeds %d to %d: %d of %d formed while there were faults", base, base+runs-1, early, runs)
 	if early < runs/20 || early == runs {
 		t.Errorf("%d of %d formed while there were faults: the simulation tries too little", early, runs)
+	}
+}
+
+// Invariant (one formation): nodes with the same list found at most one cluster, also beside nodes with another list. A majority
+// of the list founds it after the faults end.
+func TestListedFormationCannotSplit(t *testing.T) {
+	base, partial := long.Seed(t), 0
+	const runs = 600
+	for i := range uint64(runs) {
+		rival := i%3 == 0
+		s := newListedSim(t, base+i, rival)
+		for range 2 + s.rng.IntN(4) {
+			for range s.rng.IntN(150) {
+				s.step()
+			}
+			s.calm(listedGrace + time.Second) // within the partitions; a majority proposes only after a steady view
+		}
+		for _, founders := range s.formed {
+			if len(founders) < s.nodes[founders[0].ID].expect {
+				partial++
+			}
+		}
+		if !rival && !s.heal() {
+			t.Fatalf("seed %d: nothing was formed after the faults ended", s.seed)
+		}
+	}
+	if partial < runs/20 {
+		t.Errorf("a mere majority formed %d of %d clusters while there were faults: the simulation tries too little", partial, runs)
+	}
+}
+
+// calm lets time pass for the running nodes, with steady views, and delivers no message.
+func (s *sim) calm(d time.Duration) {
+	for range 2 {
+		for _, id := range s.ids {
+			if n := s.nodes[id]; n.machine != nil {
+				out, err := n.machine.tick(s.now, s.view(n, 0))
+				s.after(n, out, err)
+			}
+		}
+		s.now = s.now.Add(d)
+	}
+}
+
+func TestMajorityOfTheListProposes(t *testing.T) {
+	var list []kv.ListedMember
+	for _, id := range []string{"a", "b", "c"} {
+		list = append(list, kv.ListedMember{Name: "name-" + id, PeerURLs: []string{"http://" + id + ":7000"}})
+	}
+	b, c, moved := testPeer("b", 3), testPeer("c", 3), testPeer("b", 3)
+	moved.RaftAddr = "elsewhere:7000"
+	for _, tt := range []struct {
+		name     string
+		peers    []sighting
+		after    time.Duration
+		founders int
+	}{
+		{"all, without the grace", []sighting{b, c}, settleFor, 3},
+		{"a majority, within the grace", []sighting{b}, listedGrace - 1, 0},
+		{"a majority", []sighting{b}, listedGrace, 2},
+		{"a node that sees nobody", nil, time.Hour, 0},
+		{"nodes outside the list", []sighting{testPeer("x", 3), testPeer("y", 3)}, time.Hour, 0},
+		{"a majority only by name", []sighting{moved}, time.Hour, 0},
+		{"all, one only by name", []sighting{moved, c}, settleFor, 3},
+		{"a listed node with a longer list", []sighting{b, testPeer("c", 5)}, time.Hour, 0},
+	} {
+		f, disk := testMachine("a", 3, &durable{})
+		f.listed = list
+		for _, now := range []time.Time{noon, noon.Add(tt.after)} {
+			if _, err := f.tick(now, view{peers: tt.peers}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := disk.d.founders(); len(got) != tt.founders {
+			t.Errorf("%s: proposed %v, want %d founders", tt.name, got, tt.founders)
+		}
 	}
 }
 

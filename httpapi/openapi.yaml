@@ -2241,7 +2241,7 @@ components:
         http_addr: {type: string}
         gossip_addr: {type: string}
         voter: {type: boolean}
-        state: {enum: [alive, suspect, gone, ""]}
+        state: {enum: [alive, suspect, gone, unstarted, ""]}
         role: {enum: [leader, follower, candidate, ""]}
         last_contact_ms: {type: integer, minimum: -1}
         applied_index: {type: integer, minimum: 0}
@@ -2266,6 +2266,7 @@ components:
         term: {type: integer, minimum: 0}
         feature_level: {type: integer, minimum: 0, description: "which commands and formats all members know; it rises by itself once every member's version has a higher one"}
         members: {type: array, items: {$ref: "#/components/schemas/Member"}}
+        unstarted: {type: array, items: {$ref: "#/components/schemas/Member"}, description: members that wait for their nodes and don't count for the quorum}
         settings: {$ref: "#/components/schemas/Settings"}
         health: {$ref: "#/components/schemas/ClusterHealth"}
     ClusterHealth:

@@ -235,3 +235,44 @@ func TestOtherBytesInMemoryMode(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestForceNewClusterRecoversOnlyOnce(t *testing.T) {
+	t.Parallel()
+	cfg := aloneConfig(t)
+	cfg.HTTPAddr, cfg.RaftAddr, cfg.GossipAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	cfg.HTTPAdvertise, cfg.RaftAdvertise, cfg.GossipAdvertise = "127.0.0.1:0", "", ""
+	force := func(when string, want bool) {
+		t.Helper()
+		if got, err := ForceNewCluster(t.Context(), cfg.DataDir, nil); err != nil || got != want {
+			t.Fatalf("%s: recovered is %v, %v", when, got, err)
+		}
+	}
+	run := func(fn func(*Node)) {
+		t.Helper()
+		n := openAlone(t, cfg)
+		if got := request(t, n, http.MethodGet, ""); got != "200 v" {
+			t.Errorf("the key is %s", got)
+		}
+		fn(n)
+		if err := n.Shutdown(context.Background()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	force("without data", false)
+	loseQuorum(t, cfg)
+	force("with a second voter", true)
+	force("before the next start", false)
+	run(func(n *Node) {
+		list := []kv.ListedMember{{Number: 7, Name: cfg.ID, PeerURLs: []string{"http://a:1"}}, {PeerURLs: []string{"http://b:1"}}}
+		if err := n.Replica().Own().Enroll(t.Context(), list, &kv.Trace{}); err != nil {
+			t.Error(err)
+		}
+	})
+	force("with an unstarted member", true)
+	run(func(n *Node) {
+		if roster := n.cluster.Roster(); len(roster) != 1 || roster[0].Number != 7 {
+			t.Errorf("the members are %+v, want only number 7", roster)
+		}
+	})
+	force("alone", false)
+}

@@ -49,10 +49,9 @@ func TestMaintenanceOfOneNode(t *testing.T) {
 	if _, err := c.HashKV(ctx, addr, 9); !errors.Is(err, rpctypes.ErrFutureRev) {
 		t.Errorf("the hash of a future revision: %v", err)
 	}
-	_, addErr := c.MemberAdd(ctx, []string{"http://127.0.0.1:1"})
 	_, userErr := c.UserList(ctx)
 	_, saveErr := c.SnapshotWithVersion(ctx)
-	for command, err := range map[string]error{"sett join": addErr, "sett token": userErr, "sett snapshot save": saveErr} {
+	for command, err := range map[string]error{"sett token": userErr, "sett snapshot save": saveErr} {
 		if status.Code(err) != codes.Unimplemented || !strings.Contains(err.Error(), command) {
 			t.Errorf("got %v, want Unimplemented with %s", err, command)
 		}
@@ -80,10 +79,11 @@ func TestMembersUntilTheQuorumIsLost(t *testing.T) {
 	}
 	members := func() []*pb.Member {
 		t.Helper()
-		list, err := c2.MemberList(ctx)
+		list, err := c2.MemberList(ctx, clientv3.WithSerializable())
 		if err != nil || len(list.Members) != 3 {
 			t.Fatalf("members: %v, %v", list, err)
 		}
+		slices.SortFunc(list.Members, func(a, b *pb.Member) int { return strings.Compare(a.Name, b.Name) })
 		for i, n := range []*node.Node{n1, n2, n3} {
 			if m := list.Members[i]; !slices.Equal(m.ClientURLs, []string{"http://" + n.EtcdAddr()}) {
 				t.Errorf("member %v lacks the address %s", m, n.EtcdAddr())
@@ -129,6 +129,9 @@ func TestMembersUntilTheQuorumIsLost(t *testing.T) {
 		t.Errorf("a put with a far deadline: %v, want an error before that deadline", err)
 	}
 	members()
+	if list, err := c2.MemberList(ctx); !errors.Is(err, rpctypes.ErrNoLeader) {
+		t.Errorf("a linearizable member list: %v, %v", list, err)
+	}
 	w := newWeb(t, n2)
 	w.want("GET /health", "", 503, `"health":"false"`)
 	w.want("GET /health?serializable=true", "", 200, `"health":"true"`)

@@ -69,8 +69,9 @@ func ForceNewCluster(ctx context.Context, dir string, keys [][]byte) (recovered 
 		return false, err
 	}
 	alone, err := n.survivor().Alone()
-	others := slices.ContainsFunc(n.fsm.Records(), func(r kv.MemberRecord) bool { return !r.Removed && r.ServerID != n.identity.ServerID })
-	if err == nil && (!alone || others || n.dir.checkLostWrites() != nil) {
+	// The records may be older than the log, so they count only for the members that no configuration shows.
+	unstarted := slices.ContainsFunc(n.fsm.Records(), func(r kv.MemberRecord) bool { return r.Number != 0 && r.HTTPAddr == "" && !r.Removed })
+	if err == nil && (!alone || unstarted || n.dir.checkLostWrites() != nil) {
 		err = n.recoverAlone()
 		recovered = err == nil
 	}

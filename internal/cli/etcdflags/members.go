@@ -73,8 +73,10 @@ func (p *Plan) initialCluster(value, name string) (listed []kv.ListedMember, joi
 		if index(member) < 0 {
 			listed = append(listed, kv.ListedMember{Name: member})
 		}
-		m := &listed[index(member)]
-		m.PeerURLs = append(m.PeerURLs, strings.TrimSuffix(dialable(strings.TrimSpace(text)), "/"))
+		m, url := &listed[index(member)], strings.TrimSuffix(dialable(strings.TrimSpace(text)), "/")
+		if !slices.Contains(m.PeerURLs, url) {
+			m.PeerURLs = append(m.PeerURLs, url)
+		}
 		if member != name {
 			join = append(join, list.addrs...)
 		}

@@ -6,6 +6,9 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"net/http"
+	"net/url"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -15,6 +18,11 @@ import (
 // tokenPrefix makes a token recognisable, for example to tools that search for leaked ones.
 const tokenPrefix = "sett_"
 
+const (
+	policiesPath = "/v1/auth/policies/"
+	tokensPath   = "/v1/auth/tokens/"
+)
+
 // NewToken returns a random token. The cluster stores only its hash, so the token can't be retrieved later.
 func NewToken() string {
 	b := make([]byte, 32)
@@ -22,9 +30,9 @@ func NewToken() string {
 	return tokenPrefix + base64.RawURLEncoding.EncodeToString(b)
 }
 
-// EnableAuth requires a token for every later request; this can't be undone. token becomes the first administrator's token.
+// EnableAuth requires a token for every later request. token becomes the first administrator's token.
 func (c *Client) EnableAuth(ctx context.Context, token string) error {
-	return c.changeAccess(ctx, http.MethodPost, "/v1/auth/enable", wire.EnableAccess{SHA256: hashOf(token)})
+	return c.changeAccess(ctx, change(http.MethodPost, "/v1/auth/enable", wire.EnableAccess{SHA256: hashOf(token)}))
 }
 
 // Policies returns all policies by name.
@@ -46,7 +54,7 @@ func (c *Client) Policies(ctx context.Context) ([]kv.Policy, error) {
 // Policy returns the policy with the given name.
 func (c *Client) Policy(ctx context.Context, name string) (kv.Policy, error) {
 	var f wire.Policy
-	if err := c.call(ctx, read("/v1/auth/policies/"+name), &f); err != nil {
+	if err := c.call(ctx, named(read(policiesPath), name), &f); err != nil {
 		return kv.Policy{}, err
 	}
 	return f.Policy(f.Name)
@@ -56,12 +64,12 @@ func (c *Client) Policy(ctx context.Context, name string) (kv.Policy, error) {
 func (c *Client) PutPolicy(ctx context.Context, p kv.Policy) error {
 	f := wire.NewPolicy(p)
 	f.Name = ""
-	return c.changeAccess(ctx, http.MethodPut, "/v1/auth/policies/"+p.Name, f)
+	return c.changeAccess(ctx, named(change(http.MethodPut, policiesPath, f), p.Name))
 }
 
 // DeletePolicy deletes a policy that no token uses. It succeeds if the policy does not exist.
 func (c *Client) DeletePolicy(ctx context.Context, name string) error {
-	return c.changeAccess(ctx, http.MethodDelete, "/v1/auth/policies/"+name, nil)
+	return c.changeAccess(ctx, named(change(http.MethodDelete, policiesPath, nil), name))
 }
 
 // Tokens returns all tokens by name, without their hashes.
@@ -72,27 +80,69 @@ func (c *Client) Tokens(ctx context.Context) ([]kv.Token, error) {
 	}
 	list := make([]kv.Token, len(f.Tokens))
 	for i, t := range f.Tokens {
-		list[i] = kv.Token{Name: t.Name, Policy: t.Policy, ExpiresAt: t.ExpiresAt}
+		list[i] = t.Entry()
 	}
 	return list, nil
 }
 
 // PutToken stores a token with a name, a policy and an expiry time (zero: never). It revokes any other token of that name.
 func (c *Client) PutToken(ctx context.Context, name, policy, token string, expires time.Time) error {
-	f := wire.Token{Policy: policy, SHA256: hashOf(token), ExpiresAt: expires}
-	return c.changeAccess(ctx, http.MethodPut, "/v1/auth/tokens/"+name, f)
+	return c.putToken(ctx, name, wire.Token{Policy: policy, SHA256: hashOf(token), ExpiresAt: expires})
+}
+
+// RotateToken replaces the secret of a token, and ends its logins. Its policies, its expiry and its password stay.
+func (c *Client) RotateToken(ctx context.Context, name, token string) error {
+	return c.putToken(ctx, name, wire.Token{SHA256: hashOf(token), Rotate: true})
+}
+
+func (c *Client) putToken(ctx context.Context, name string, f wire.Token) error {
+	return c.changeAccess(ctx, named(change(http.MethodPut, tokensPath, f), name))
+}
+
+// AccessState returns all policies and tokens at one moment, with the hashes of the passwords.
+func (c *Client) AccessState(ctx context.Context) (kv.AccessState, error) {
+	var f wire.AccessState
+	if err := c.call(ctx, read("/v1/auth/state"), &f); err != nil {
+		return kv.AccessState{}, needsUpgrade(err, "read the users")
+	}
+	return f.AccessState()
+}
+
+// ChangeAccess applies a change that does one of three things: it sets a policy, it sets a token, or it is the edit
+// kv.EditEnable. With KeepSecret, the token must be a user, and the cluster draws its Hash.
+func (c *Client) ChangeAccess(ctx context.Context, a kv.AccessChange) error {
+	switch {
+	case a.SetPolicy != nil && a == kv.AccessChange{SetPolicy: a.SetPolicy}:
+		return c.PutPolicy(ctx, *a.SetPolicy)
+	case a.SetToken != nil && a == kv.AccessChange{SetToken: a.SetToken, KeepSecret: a.KeepSecret}:
+		f := wire.NewToken(*a.SetToken)
+		if f.Name, f.PasswordHash = "", a.SetToken.Password; !a.KeepSecret {
+			f.SHA256 = hex.EncodeToString(a.SetToken.Hash[:])
+		}
+		return c.putToken(ctx, a.SetToken.Name, f)
+	case a.Edit != nil && a.Edit.Kind == kv.EditEnable && a.Edit.Token == "" && a == kv.AccessChange{Edit: a.Edit}:
+		return c.changeAccess(ctx, change(http.MethodPost, "/v1/auth/enable", wire.EnableAccess{Existing: true}))
+	}
+	return kv.NotApplied(kv.CodeInvalidArgument, "the API has no request for this change; set one policy or one token at a time")
 }
 
 // DeleteToken revokes a token. It succeeds if no token has that name.
 func (c *Client) DeleteToken(ctx context.Context, name string) error {
-	return c.changeAccess(ctx, http.MethodDelete, "/v1/auth/tokens/"+name, nil)
+	return c.changeAccess(ctx, named(change(http.MethodDelete, tokensPath, nil), name))
 }
 
 // changeAccess sends a change under an idempotency key. A retry without one could undo a revocation by somebody else.
-func (c *Client) changeAccess(ctx context.Context, method, path string, body any) error {
-	r := change(method, path, body)
+func (c *Client) changeAccess(ctx context.Context, r request) error {
 	r.setOnce("")
 	return c.call(ctx, r, nil)
+}
+
+// named appends the name of a token or a policy to the path of r. The name may have slashes, but not look like a way to
+// another resource.
+func named(r request, name string) request {
+	r.path, r.rawPath = r.path+name, r.path+url.PathEscape(name)
+	r.anyName = name != "" && !slices.Contains(strings.Split(name, "/"), "..")
+	return r
 }
 
 func hashOf(token string) string {

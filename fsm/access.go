@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/settkv/sett/internal/state/accessedit"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
@@ -32,81 +33,147 @@ type accessJSON struct {
 	Enabled bool `json:"enabled"`
 	// EnabledAt is the cluster time in milliseconds at which Enabled was set. It is 0 below the third feature level.
 	EnabledAt uint64 `json:"enabled_at,omitempty"`
+	// Changes counts the changes since the third feature level.
+	Changes uint64 `json:"changes,omitempty"`
 }
 
 func newAccess() *access {
 	return &access{policies: map[string]kv.Policy{}, tokens: map[string]kv.Token{}, names: map[[sha256.Size]byte]string{}, sums: map[string]string{}}
 }
 
-// changeAccess applies c. A retried change has no effect.
+// changeAccess applies c. A retried change without an Edit leaves the same tokens and policies.
 func (b *batch) changeAccess(c kv.AccessChange) Result {
-	old := b.f.metadata.access
-	next := &access{old.accessJSON, maps.Clone(old.policies), maps.Clone(old.tokens), maps.Clone(old.names), maps.Clone(old.sums)}
-	if c.Enable && !old.Enabled {
-		next.Enabled = true
-		if b.f.state.Level >= command.ThirdLevel {
-			next.EnabledAt = b.f.state.Clock
-		}
-	}
-	writes := map[string][]byte{metaAccess: codec.EncodeJSON(next.accessJSON)}
+	old, third := b.f.metadata.access, b.f.state.Level >= command.ThirdLevel
 	if c.Enable && old.Enabled && (c.SetToken == nil || old.names[c.SetToken.Hash] != c.SetToken.Name) {
 		return rejected(kv.CodeConflict, "tokens are in use already; the first administrator's token was printed when they were enabled")
 	}
-	if p := c.SetPolicy; p != nil {
-		if _, ok := next.policies[p.Name]; !ok && len(next.policies) >= kv.MaxAccessEntries {
-			return rejected(kv.CodeConflict, "there are %d policies already; delete some", kv.MaxAccessEntries)
-		}
-		next.policies[p.Name] = *p
-		if next.memory() > maxRuleBytes {
-			return rejected(kv.CodeConflict, "the policies have too many prefixes together; delete policies, or give them fewer prefixes")
-		}
-		writes[metaPolicies+p.Name] = codec.EncodeJSON(p)
-		next.sums[p.Name] = policySum(writes[metaPolicies+p.Name])
+	next := &access{old.accessJSON, maps.Clone(old.policies), maps.Clone(old.tokens), maps.Clone(old.names), maps.Clone(old.sums)}
+	if next.Enabled = old.Enabled || c.Enable; third {
+		next.Changes++
 	}
-	if name := c.DropPolicy; name != "" {
-		for _, t := range slices.Sorted(maps.Keys(next.tokens)) {
-			if next.tokens[t].Policy == name {
-				return rejected(kv.CodeConflict, "the token %s has the policy %s; give it another one, or revoke it", t, name)
-			}
-		}
-		if _, ok := next.policies[name]; ok { // a name that no policy has may be too long for the database
-			delete(next.policies, name)
-			delete(next.sums, name)
-			writes[metaPolicies+name] = nil
-		}
+	d := draft{next, map[string][]byte{}}
+	r := d.apply(c)
+	if r.Err == nil && c.Edit != nil {
+		r = d.edit(c.Edit)
 	}
-	if t := c.SetToken; t != nil {
-		was, exists := next.tokens[t.Name]
-		_, known := next.policies[t.Policy]
-		switch other, taken := next.names[t.Hash]; {
-		case !known:
-			return rejected(kv.CodeInvalidArgument, "there is no policy %s", t.Policy)
-		case taken && other != t.Name:
-			return rejected(kv.CodeConflict, "the token %s has this hash already; make another token", other)
-		case !exists && len(next.tokens) >= kv.MaxAccessEntries:
-			return rejected(kv.CodeConflict, "there are %d tokens already; revoke some", kv.MaxAccessEntries)
-		}
-		if exists {
-			delete(next.names, was.Hash)
-		}
-		next.tokens[t.Name], next.names[t.Hash] = *t, t.Name
-		writes[metaTokens+t.Name] = codec.EncodeJSON(t)
-	}
-	if name := c.DropToken; name != "" {
-		if t, ok := next.tokens[name]; ok {
-			delete(next.names, t.Hash)
-			delete(next.tokens, name)
-			writes[metaTokens+name] = nil
-		}
-	}
-	if next.Enabled && !next.administered() {
+	switch {
+	case r.Err != nil:
+		return r
+	case next.Enabled && !next.administered():
 		return rejected(kv.CodeConflict, command.MsgLastAdministrator)
+	case next.Enabled && !old.Enabled && third:
+		next.EnabledAt = b.f.state.Clock
 	}
-	for name, v := range writes {
+	b.set(metaAccess, codec.EncodeJSON(next.accessJSON))
+	for name, v := range d.writes {
 		b.set(name, v)
 	}
 	b.f.metadata.access = next
 	return Result{}
+}
+
+// draft is an access that no reader has yet, with the entries of the metadata that have changed.
+type draft struct {
+	*access
+	writes map[string][]byte
+}
+
+func (d draft) edit(e *kv.AccessEdit) (r Result) {
+	s := accessedit.State{Enabled: d.Enabled, Policies: d.policies, Tokens: d.tokens}
+	changes, err := s.Plan(e)
+	if err != nil {
+		return Result{Err: err}
+	}
+	for i := 0; i < len(changes) && r.Err == nil; i++ {
+		r = d.apply(changes[i])
+	}
+	d.Enabled = e.Kind == kv.EditEnable || d.Enabled && e.Kind != kv.EditDisable
+	return r
+}
+
+// apply sets and drops the policies and tokens of c.
+func (d draft) apply(c kv.AccessChange) Result {
+	if p := c.SetPolicy; p != nil {
+		if _, ok := d.policies[p.Name]; !ok && len(d.policies) >= kv.MaxAccessEntries {
+			return rejected(kv.CodeConflict, "there are %d policies already; delete some", kv.MaxAccessEntries)
+		}
+		d.policies[p.Name] = *p
+		if d.memory() > maxRuleBytes {
+			return rejected(kv.CodeConflict, "the policies have too many prefixes together; delete policies, or give them fewer prefixes")
+		}
+		d.writes[metaPolicies+p.Name] = codec.EncodeJSON(p)
+		d.sums[p.Name] = policySum(d.writes[metaPolicies+p.Name])
+	}
+	if name := c.DropPolicy; name != "" {
+		for _, t := range sorted(d.tokens) {
+			if slices.Contains(t.Policies(), name) {
+				return rejected(kv.CodeConflict, "the token %s has the policy %s; give it another one, or revoke it", t.Name, name)
+			}
+		}
+		if _, ok := d.policies[name]; ok { // a name that no policy has may be too long for the database
+			delete(d.policies, name)
+			delete(d.sums, name)
+			d.writes[metaPolicies+name] = nil
+		}
+	}
+	if c.SetToken != nil {
+		if r := d.setToken(*c.SetToken, c.KeepSecret); r.Err != nil {
+			return r
+		}
+	}
+	if t, ok := d.tokens[c.DropToken]; ok {
+		delete(d.names, t.Hash)
+		delete(d.tokens, t.Name)
+		d.writes[metaTokens+t.Name] = nil
+	}
+	return Result{}
+}
+
+func (d draft) setToken(t kv.Token, keepSecret bool) Result {
+	for _, name := range t.Policies() {
+		if _, known := d.policies[name]; !known && (name != kv.Root || !t.User) {
+			return rejected(kv.CodeInvalidArgument, "there is no policy %s", name)
+		}
+	}
+	was, exists := d.tokens[t.Name]
+	if keepSecret && exists && was.Password == t.Password {
+		t.Hash = was.Hash
+	}
+	switch other, taken := d.names[t.Hash]; {
+	case taken && other != t.Name:
+		return rejected(kv.CodeConflict, "the token %s has this hash already; make another token", other)
+	case !exists && len(d.tokens) >= kv.MaxAccessEntries:
+		return rejected(kv.CodeConflict, "there are %d tokens already; revoke some", kv.MaxAccessEntries)
+	}
+	if t.Since = was.Since; t.User && (t.Hash != was.Hash || t.Password != was.Password) {
+		t.Since = Access{d.access}.Revision()
+	}
+	if exists {
+		delete(d.names, was.Hash)
+	}
+	d.tokens[t.Name], d.names[t.Hash] = t, t.Name
+	d.writes[metaTokens+t.Name] = codec.EncodeJSON(t)
+	return Result{}
+}
+
+// policyOf returns what the policies of t allow together.
+func (a *access) policyOf(t kv.Token) kv.Policy {
+	if p, ok := a.policies[t.Policy]; ok && t.MorePolicies == "" {
+		return p
+	}
+	return kv.Union(accessedit.State{Policies: a.policies}.PoliciesOf(t))
+}
+
+// sumOf returns the hash of the policies of t.
+func (a *access) sumOf(t kv.Token) string {
+	if t.MorePolicies == "" {
+		return a.sums[t.Policy]
+	}
+	var sums []byte
+	for _, name := range t.Policies() {
+		sums = append(sums, a.sums[name]...)
+	}
+	return policySum(sums)
 }
 
 // memory estimates the size of the rules of all policies.
@@ -115,6 +182,9 @@ func (a *access) memory() (n int) {
 		for _, r := range p.Rules {
 			n += ruleBytes + len(r.Prefix)
 		}
+		for _, r := range p.Ranges {
+			n += ruleBytes + len(r.Range.Start) + len(r.Range.End)
+		}
 	}
 	return n
 }
@@ -122,7 +192,7 @@ func (a *access) memory() (n int) {
 // administered reports whether a token without an expiry can change tokens.
 func (a *access) administered() bool {
 	for _, t := range a.tokens {
-		p := a.policies[t.Policy]
+		p := a.policyOf(t)
 		if t.ExpiresAt.IsZero() && p.Has(kv.PermissionAuth) {
 			return true
 		}
@@ -139,10 +209,13 @@ func (f *FSM) Access() Access { return Access{f.pub.Load().access} }
 // Enabled reports whether requests need a token.
 func (a Access) Enabled() bool { return a.a.Enabled }
 
-// Token returns the token with a hash and its policy. It doesn't look at the token's end.
+// Revision rises with each change of the tokens and policies, from the third feature level on. It begins at 1.
+func (a Access) Revision() uint64 { return a.a.Changes + 1 }
+
+// Token returns the token with a hash, and the union of its policies. It doesn't look at the token's end.
 func (a Access) Token(hash [sha256.Size]byte) (t kv.Token, p kv.Policy, ok bool) {
 	t, ok = a.a.tokens[a.a.names[hash]]
-	return t, a.a.policies[t.Policy], ok
+	return t, a.a.policyOf(t), ok
 }
 
 // Named returns the token with a name. It doesn't look at the token's end.
@@ -165,7 +238,7 @@ func sorted[V any](m map[string]V) []V {
 	return out
 }
 
-// Permit names the rules that allowed a command: the hash of a token, followed by that of its policy (ADR 0034).
+// Permit names the rules that allowed a command: the hash of a token, followed by that of its policies (ADR 0034).
 type Permit string
 
 const (
@@ -184,7 +257,7 @@ func policySum(stored []byte) string {
 }
 
 // Permit returns the permit of one of a's tokens.
-func (a Access) Permit(t kv.Token) Permit { return Permit(string(t.Hash[:]) + a.a.sums[t.Policy]) }
+func (a Access) Permit(t kv.Token) Permit { return Permit(string(t.Hash[:]) + a.a.sumOf(t)) }
 
 // CheckPermit returns an error if p doesn't hold at the cluster time now. The node that allowed the command must then
 // decide again.
@@ -197,7 +270,7 @@ func (a Access) CheckPermit(p Permit, now time.Time) *kv.Error {
 	t, policy, ok := a.Token(hash)
 	// A token with the permission auth may do everything, so a change of its policy doesn't void its permit. Otherwise
 	// the bearer of a stolen token could delay its revocation by changing the administrator's policy.
-	if ok && (sum == a.a.sums[t.Policy] || policy.Has(kv.PermissionAuth)) && (t.ExpiresAt.IsZero() || now.Before(t.ExpiresAt)) {
+	if ok && (sum == a.a.sumOf(t) || policy.Has(kv.PermissionAuth)) && (t.ExpiresAt.IsZero() || now.Before(t.ExpiresAt)) {
 		return nil
 	}
 	return errPermit()

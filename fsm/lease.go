@@ -95,6 +95,9 @@ func (b *batch) endLease(id kv.LeaseID, s *mvcc.LeaseSlot, expired bool) error {
 		}
 	}
 	if !expired && !b.view.caller.mayRevoke(s.Cur.Owner, t.slots) {
+		if s.Cur.Owner != "" {
+			return kv.NotApplied(kv.CodeForbidden, "a user may revoke the lease %s only if it may write all its keys", id)
+		}
 		return kv.NotApplied(kv.CodeForbidden, "the lease %s has no owner, so only a token that may write all its keys may revoke it", id)
 	}
 	for _, o := range t.slots {
@@ -139,38 +142,37 @@ type caller struct {
 	permit Permit
 }
 
-// token returns the name and the policy of the caller's token. all is set if the caller may use all leases.
-func (c caller) token() (name string, policy kv.Policy, all bool) {
+// token returns the caller's token and its policy. all is set if the caller may use all leases.
+func (c caller) token() (t kv.Token, policy kv.Policy, all bool) {
 	if c.permit == PermitAlways || !c.access.Enabled() {
-		return "", policy, true
+		return t, policy, true
 	}
 	var hash [sha256.Size]byte
 	copy(hash[:], c.permit)
-	t, policy, _ := c.access.Token(hash)
-	return t.Name, policy, policy.Has(kv.PermissionAuth)
+	t, policy, _ = c.access.Token(hash)
+	return t, policy, policy.Has(kv.PermissionAuth)
 }
 
 // owns reports whether the caller may use the leases of owner. A lease has no owner if it was granted without a token,
-// or comes from etcd. Any token that may be granted a lease may use such a lease, because its holder is unknown.
+// or comes from etcd. Any token that may be granted a lease may use such a lease, because its holder is unknown. Users
+// share their leases, as in etcd.
 func (c caller) owns(owner string) bool {
-	name, policy, all := c.token()
+	t, policy, all := c.token()
 	if owner == "" {
-		return all || MayLease(&policy)
+		return all || t.User || MayLease(&policy)
 	}
-	return all || name == owner
+	return all || t.Name == owner || t.User && c.access.a.tokens[owner].User
 }
 
 // mayRevoke reports whether the caller may revoke a lease of owner whose keys are slots. It assumes that owns(owner) is
-// true. If the lease has no owner, the caller needs write permission for all its keys.
+// true. If the lease has no owner, or the caller is a user, the caller needs write permission for all its keys.
 func (c caller) mayRevoke(owner string, slots []*slot) bool {
-	_, policy, all := c.token()
-	return all || owner != "" || !slices.ContainsFunc(slots, func(s *slot) bool { return !policy.Allows(s.key, kv.PermissionWrite) })
+	t, policy, all := c.token()
+	return all || owner != "" && !t.User || !slices.ContainsFunc(slots, func(s *slot) bool { return !policy.Allows(s.key, kv.PermissionWrite) })
 }
 
 // MayLease reports whether p allows writing some key. A lease is of no use to others.
-func MayLease(p *kv.Policy) bool {
-	return p.Allows("", kv.PermissionWrite) || slices.ContainsFunc(p.Rules, func(r kv.Rule) bool { return p.Allows(r.Prefix, kv.PermissionWrite) })
-}
+func MayLease(p *kv.Policy) bool { return p.AllowsSome(kv.PermissionWrite) }
 
 // ForeignLease returns the error for a lease that the caller may not use.
 func ForeignLease(id kv.LeaseID) *kv.Error {

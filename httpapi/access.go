@@ -27,6 +27,11 @@ func (s *Server) getTokens(ctx context.Context, x *exchange) error {
 	return x.writeResult(wire.NewTokens(tokens), err)
 }
 
+func (s *Server) getAccessState(ctx context.Context, x *exchange) error {
+	a, err := x.session.AccessState(ctx)
+	return x.writeResult(wire.NewAccessState(a), err)
+}
+
 func (s *Server) getPolicy(ctx context.Context, x *exchange) error {
 	name := x.pathID(policyPrefix)
 	policies, _, err := x.session.Access(ctx)
@@ -64,11 +69,11 @@ func (s *Server) putToken(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	t, err := f.Token(x.pathID(tokenPrefix))
+	c, err := f.Change(x.pathID(tokenPrefix))
 	if err != nil {
 		return err
 	}
-	return x.changeAccess(ctx, body, kv.AccessChange{SetToken: &t})
+	return x.changeAccess(ctx, body, c)
 }
 
 func (s *Server) deletePolicy(ctx context.Context, x *exchange) error {
@@ -84,6 +89,9 @@ func (s *Server) postEnable(ctx context.Context, x *exchange) error {
 	body, err := x.readForm(false, &f)
 	if err != nil {
 		return err
+	}
+	if f == (wire.EnableAccess{Existing: true}) {
+		return x.changeAccess(ctx, body, kv.AccessChange{Edit: &kv.AccessEdit{Kind: kv.EditEnable}})
 	}
 	sum, err := wire.ParseSHA256(f.SHA256)
 	if err != nil {

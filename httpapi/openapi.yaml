@@ -1091,7 +1091,7 @@ paths:
 
   /v1/auth/policies/{name}:
     parameters:
-      - {name: name, in: path, required: true, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{1,128}$'}}
+      - {name: name, in: path, required: true, schema: {type: string, pattern: '^[^\x00-\x1f\x7f]{1,512}$'}}
       - {$ref: "#/components/parameters/timeout"}
       - {$ref: "#/components/parameters/redirect"}
       - {$ref: "#/components/parameters/timing"}
@@ -1151,6 +1151,26 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
 
+  /v1/auth/state:
+    parameters: *common
+    get:
+      tags: [access]
+      operationId: getAccessState
+      summary: All policies and tokens at one moment, with the hashes of the passwords
+      responses:
+        "200":
+          description: The policies and tokens, by name
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AccessState"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+
   /v1/auth/tokens:
     parameters: *common
     get:
@@ -1173,7 +1193,7 @@ paths:
 
   /v1/auth/tokens/{name}:
     parameters:
-      - {name: name, in: path, required: true, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{1,128}$'}}
+      - {name: name, in: path, required: true, schema: {type: string, pattern: '^[^\x00-\x1f\x7f]{1,512}$'}}
       - {$ref: "#/components/parameters/timeout"}
       - {$ref: "#/components/parameters/redirect"}
       - {$ref: "#/components/parameters/timing"}
@@ -1267,14 +1287,20 @@ paths:
     post:
       tags: [access]
       operationId: enableAuth
-      summary: Require a token for all requests, permanently
+      summary: Require a token for all requests
       parameters:
         - {$ref: "#/components/parameters/idempotency-key"}
       requestBody:
         required: true
         content:
           application/json:
-            schema: {type: object, required: [sha256], additionalProperties: false, properties: {sha256: {$ref: "#/components/schemas/SHA256"}}}
+            schema:
+              type: object
+              oneOf: [{required: [sha256]}, {required: [existing]}]
+              additionalProperties: false
+              properties:
+                sha256: {$ref: "#/components/schemas/SHA256"}
+                existing: {const: true, description: create no token; the cluster must have an administrator}
       responses:
         "204": {description: The token admin with this hash has all permissions}
         "307": {$ref: "#/components/responses/Redirect"}
@@ -1921,12 +1947,38 @@ components:
         prefix: {type: string}
         prefix_base64: {$ref: "#/components/schemas/Base64"}
         rights: {type: array, uniqueItems: true, items: {enum: [read, write, delete, watch]}}
+    RangeRules:
+      description: permissions on the keys from start to before end, which add to those of the prefixes; an empty end means no end
+      type: array
+      items:
+        type: object
+        required: [rights]
+        allOf:
+          - oneOf: [{required: [start]}, {required: [start_base64]}]
+          - oneOf: [{required: [end]}, {required: [end_base64]}]
+        additionalProperties: false
+        properties:
+          start: {type: string}
+          start_base64: {$ref: "#/components/schemas/Base64"}
+          end: {type: string}
+          end_base64: {$ref: "#/components/schemas/Base64"}
+          rights: {type: array, uniqueItems: true, items: {enum: [read, write, delete, watch]}}
+    AccessState:
+      type: object
+      required: [auth_enabled, auth_revision, policies, tokens]
+      additionalProperties: false
+      properties:
+        auth_enabled: {type: boolean}
+        auth_revision: {type: integer, minimum: 1}
+        policies: {type: array, items: {$ref: "#/components/schemas/Policy"}}
+        tokens: {type: array, items: {$ref: "#/components/schemas/Token"}}
     ClusterRights: {type: array, uniqueItems: true, items: {enum: [members, snapshots, auth, debug, compact]}}
     PolicyForm:
       type: object
       additionalProperties: false
       properties:
         prefixes: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/Rule"}}
+        ranges: {$ref: "#/components/schemas/RangeRules"}
         cluster: {$ref: "#/components/schemas/ClusterRights"}
     Policy:
       type: object
@@ -1935,13 +1987,18 @@ components:
       properties:
         name: {type: string}
         prefixes: {type: array, items: {$ref: "#/components/schemas/Rule"}}
+        ranges: {$ref: "#/components/schemas/RangeRules"}
         cluster: {$ref: "#/components/schemas/ClusterRights"}
     TokenForm:
       type: object
-      required: [policy, sha256]
+      anyOf: [{required: [policy, sha256]}, {required: [policies, sha256]}, {required: [rotate, sha256]}, {required: [user]}]
       additionalProperties: false
       properties:
         policy: {type: string}
+        policies: {type: array, items: {type: string}, description: further policies}
+        user: {type: boolean, description: "a user of etcd's API; without sha256 it keeps its secret and its logins, unless its password changes"}
+        password_hash: {type: string, description: the bcrypt hash of a user's password}
+        rotate: {type: boolean, description: change only the sha256 of an existing token}
         sha256: {$ref: "#/components/schemas/SHA256"}
         expires_at: {type: string, format: date-time}
     Token:
@@ -1950,7 +2007,10 @@ components:
       additionalProperties: false
       properties:
         name: {type: string}
-        policy: {type: string}
+        policy: {type: string, description: "the first policy; empty if the token has none"}
+        policies: {type: array, items: {type: string}, description: all policies of a token with several}
+        user: {type: boolean}
+        password_hash: {type: string, description: only in /v1/auth/state}
         expires_at: {type: string, format: date-time}
     End:
       type: object
@@ -2218,7 +2278,7 @@ components:
         detail: {type: string, description: for people; says what to do}
         instance: {type: string}
         code: {$ref: "#/components/schemas/Code"}
-        reason: {type: string, description: "tells errors with the same code apart: no-lease, lease-exists, lock-held, not-holder, vacant, future-revision"}
+        reason: {type: string, description: "tells errors with the same code apart: no-lease, lease-exists, lock-held, not-holder, vacant, future-revision, no-token"}
         hint: {type: string, description: "the remedy or parameter that the detail mentions: token, retry-later, readiness, same-key, timeout, pages, force, limits, parameter, unknown-parameter, unknown-route, json"}
         hint_text: {type: string, description: "the part of the detail that words the hint, for clients that replace it by their own words; absent if that is the whole detail"}
         param: {type: string, description: "the parameter of the hint, or the JSON pointer of a bad value"}

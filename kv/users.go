@@ -72,8 +72,8 @@ func checkPassword(hash string) error {
 // checkUser checks the policies and the password.
 func (t *Token) checkUser() error {
 	switch {
-	case t.Policy == "" && !t.User:
-		return checkName("policy", "")
+	case t.Policy == "" && !t.User || strings.Contains(t.Policy, "\n"):
+		return checkName("policy", t.Policy)
 	case t.Password != "" && !t.User:
 		return NotApplied(CodeInvalidArgument, "only a user has a password; make the token a user")
 	case len(t.MorePolicies) > maxPolicyNameBytes:

@@ -19,6 +19,7 @@ import (
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/base/login"
 	"github.com/settkv/sett/internal/front/etcdapi"
 	"github.com/settkv/sett/internal/front/tracing"
 	"github.com/settkv/sett/kv"
@@ -48,6 +49,8 @@ type Options struct {
 	PeerTLS *tls.Config
 	// ClientURL, if not empty, leads to etcd-addr. The node advertises it for both APIs.
 	ClientURL string
+	// Login has etcd's options for passwords and logins.
+	Login login.Config
 	// ClusterToken, if not empty, is etcd's --initial-cluster-token. See cluster.Config.Token.
 	ClusterToken string
 	// Members, if not empty, lists the members of a new cluster. See cluster.Config.Listed.

@@ -23,6 +23,7 @@ type Session struct {
 	hash   [sha256.Size]byte
 	own    bool   // the caller is this node
 	name   string // of the token, or "" while requests need none
+	user   bool   // the token is a user of etcd's API
 	policy kv.Policy
 	permit fsm.Permit
 	until  time.Time  // end of the token in cluster time; zero means never
@@ -32,11 +33,15 @@ type Session struct {
 // everything is the policy while requests need no token, that of the recovery token, and that of this node.
 var everything = kv.Policy{Name: "everything", Cluster: []kv.Permission{kv.PermissionAuth}}
 
-// recoveryName is the name under which the recovery token appears. No other token can have it.
-const recoveryName = "(recovery)"
-
-// Session returns a session for the holder of a token. While requests need no token, it ignores the token.
+// Session returns a session for the holder of a token, or of the token of a login. While requests need no token, it
+// ignores the token.
 func (r *Replica) Session(ctx context.Context, token string) (*Session, error) {
+	if err := r.awaitRoot(ctx); err != nil {
+		return nil, err
+	}
+	if r.isLogin(token) {
+		return r.resume(ctx, token)
+	}
 	if token != "" {
 		return (&Session{r: r, hash: kv.HashToken(token)}).allow(ctx, anyCaller)
 	}
@@ -57,6 +62,9 @@ func (r *Replica) Session(ctx context.Context, token string) (*Session, error) {
 // SessionOf returns a session for a caller who has proved the name of a token without its secret, with a client certificate.
 // The session ends with that token.
 func (r *Replica) SessionOf(ctx context.Context, name string) (*Session, error) {
+	if err := r.awaitRoot(ctx); err != nil {
+		return nil, err
+	}
 	t, known := r.fsm.Access().Named(name)
 	if !known && (r.fsm.Access().Enabled() || r.lacksTokens()) { // the token may be on its way
 		if err := r.catchUpToWrite(ctx); err != nil {
@@ -94,13 +102,13 @@ func (s *Session) now() (*Session, error) {
 	case !a.Enabled():
 		next.permit = fsm.PermitOpen
 	case slices.Contains(s.r.cfg.RecoveryTokens, s.hash):
-		next.name = recoveryName
+		next.name = kv.RecoveryName
 	default:
 		t, p, ok := a.Token(s.hash)
 		if !ok || s.r.passed(t.ExpiresAt) {
 			return nil, errNoToken()
 		}
-		next.name, next.policy, next.permit, next.until = t.Name, p, a.Permit(t), t.ExpiresAt
+		next.name, next.user, next.policy, next.permit, next.until = t.Name, t.User, p, a.Permit(t), t.ExpiresAt
 	}
 	return next, nil
 }
@@ -200,7 +208,7 @@ func (s *Session) Identity(ctx context.Context) (kv.Identity, error) {
 	if err != nil {
 		return kv.Identity{}, err
 	}
-	return kv.Identity{Name: now.name, Policy: now.policy, ExpiresAt: now.until}, nil
+	return kv.Identity{Name: now.name, Policy: now.policy.Flat(), ExpiresAt: now.until}, nil
 }
 
 func (s *Session) forbidden(permission kv.Permission, what string) error {
@@ -252,14 +260,14 @@ func (s *Session) txn(t *kv.Txn) (err error) {
 			err = s.on(kv.PermissionRead, c.Key)
 		}
 		if err != nil {
-			break
+			return err
 		}
 	}
-	return err
+	return s.attaches(t)
 }
 
 func (s *Session) op(o *kv.Op) error {
-	reads := o.Previous || o.KeepValue
+	reads := o.Previous || o.KeepValue && !s.user // etcd lets a writer keep the value
 	var err error
 	switch o.Kind {
 	case kv.OpTxn:
@@ -327,7 +335,7 @@ func keyOf(name, key string) string {
 // tokenName returns the name of the caller's token, or "" if this node knows none. Requests may not need one yet.
 func (s *Session) tokenName() string {
 	if slices.Contains(s.r.cfg.RecoveryTokens, s.hash) {
-		return recoveryName
+		return kv.RecoveryName
 	}
 	t, _, _ := s.r.fsm.Access().Token(s.hash)
 	return t.Name

@@ -15,9 +15,9 @@ import (
 
 func anyCaller(*Session) error { return nil }
 
-// writesKeys accepts a caller who may write some key.
+// writesKeys accepts a caller who may write some key, and every user.
 func writesKeys(s *Session) error {
-	if fsm.MayLease(&s.policy) {
+	if s.user || fsm.MayLease(&s.policy) {
 		return nil
 	}
 	return s.forbidden(kv.PermissionWrite, "any key, so it gets no lease")
@@ -94,6 +94,11 @@ func (r *Replica) mayExist(ctx context.Context, id kv.LeaseID) error {
 
 // Renew gives a lease its full time again, counted from no sooner than the call. It is retried across a change of leader.
 func (s *Session) Renew(ctx context.Context, id kv.LeaseID, w *kv.Trace) (kv.Lease, kv.Revision, error) {
+	if s.user {
+		if _, err := s.allow(ctx, func(s *Session) error { return s.onLease(kv.PermissionWrite, id) }); err != nil {
+			return kv.Lease{}, 0, err
+		}
+	}
 	a, err := s.askLease(ctx, fsm.LeaseQuestion{ID: id, Renew: true}, w)
 	if err == nil && a.Logged {
 		var res fsm.Result
@@ -111,6 +116,9 @@ func (s *Session) Lease(ctx context.Context, id kv.LeaseID, keys bool, admit kv.
 	}
 	now, err := s.readNow(ctx, w)
 	if err != nil {
+		return kv.Lease{}, 0, err
+	}
+	if err := now.onLease(kv.PermissionRead, id); err != nil {
 		return kv.Lease{}, 0, err
 	}
 	l := a.Lease
@@ -149,6 +157,9 @@ func (s *Session) Leases(ctx context.Context, after kv.LeaseID, limit int, w *kv
 		}
 		more, ids = len(ids) > want, ids[:min(want, len(ids))]
 		after = ids[len(ids)-1]
+		if err := now.onLease(kv.PermissionRead, ids...); err != nil {
+			return nil, false, 0, err
+		}
 		described, err := s.describeLeases(ctx, ids, w)
 		if err != nil {
 			return nil, false, 0, err

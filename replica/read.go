@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"sync/atomic"
@@ -119,19 +118,6 @@ func (s *Session) Quotas(ctx context.Context, w *kv.Trace) ([]kv.DirectoryQuota,
 		return nil, err
 	}
 	return s.r.fsm.Quotas(), nil
-}
-
-// Access returns all policies and tokens, without the tokens' hashes.
-func (s *Session) Access(ctx context.Context, w *kv.Trace) (policies []kv.Policy, tokens []kv.Token, err error) {
-	if err := s.prepare(ctx, has(kv.PermissionAuth), kv.ReadOptions{}, w); err != nil {
-		return nil, nil, err
-	}
-	a := s.r.fsm.Access()
-	tokens = a.Tokens()
-	for i := range tokens {
-		tokens[i].Hash = [sha256.Size]byte{}
-	}
-	return a.Policies(), tokens, nil
 }
 
 // prepare authorizes a read with the options o, and waits until this node may serve it. If tokens or policies change

@@ -15,6 +15,7 @@ import (
 	"github.com/settkv/sett/consensus"
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/base/login"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/state/maintenance"
 	"github.com/settkv/sett/kv"
@@ -56,6 +57,8 @@ type Config struct {
 	RecoveryTokens [][sha256.Size]byte
 	// Takeover, if not nil, returns why the cluster lacks the data of etcd so far, or "". The node is not ready until then.
 	Takeover func() string
+	// Login configures the passwords and the logins of users.
+	Login login.Config
 	// OnFatal is called when this node's data is corrupt. The process must then exit.
 	OnFatal   func(error)
 	WallClock func() time.Time // default: time.Now
@@ -81,6 +84,9 @@ type Replica struct {
 	freezes    freezes
 	anonymous  atomic.Pointer[Session]         // the newest session without a token, which all such callers share
 	watches    atomic.Pointer[context.Context] // see watchLife
+	passwords  *login.Passwords
+	logins     *login.Tokens
+	rooted     chan struct{} // see setUpRoot
 	jobs       *maintenance.Jobs
 	proposals  *semaphore.Weighted // of the proposals in flight; Drain acquires all of it
 	disks      diskBudget
@@ -112,6 +118,7 @@ func Open(cfg Config) *Replica {
 	r.patience, r.hurry = context.WithCancel(r.life)
 	r.serve, r.end = context.WithCancelCause(r.life)
 	r.watches.Store(&r.serve)
+	r.passwords, r.logins, r.rooted = login.NewPasswords(cfg.Login), login.NewTokens(cfg.Login), make(chan struct{})
 	r.leaseCalls = make(chan leaseCall, leaseBatch)
 	r.disks.own, r.costs = cfg.Disk.Room, cfg.FSM
 	r.memory, r.turn = semaphore.NewWeighted(txnMemoryBytes), semaphore.NewWeighted(1)
@@ -120,7 +127,7 @@ func Open(cfg Config) *Replica {
 		FSM: cfg.FSM, Cluster: cfg.Cluster, OnFatal: cfg.OnFatal, WallClock: cfg.WallClock, Logger: cfg.Logger,
 	})
 	cfg.Cluster.ReportWith(func() cluster.Report { return cluster.Report{Status: r.Status(), Checks: r.Ready()} })
-	for _, run := range []func(){r.followLeader, r.keepFresh, r.guardWatches, r.sendLeaseBatches} {
+	for _, run := range []func(){r.followLeader, r.keepFresh, r.guardWatches, r.sendLeaseBatches, r.setUpRoot} {
 		r.wg.Go(run)
 	}
 	r.wg.Go(func() { r.freezes.watch(r.life) })

@@ -1,8 +1,10 @@
 package wire
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +16,35 @@ type Policy struct {
 	Name     string          `json:"name,omitzero"` // in responses; a request has it in its path
 	Prefixes []Rule          `json:"prefixes"`
 	Cluster  []kv.Permission `json:"cluster"`
+	Ranges   []RangeRule     `json:"ranges,omitzero"`
+}
+
+// RangeRule is the JSON form of a kv.RangeRule. An empty end means no end.
+type RangeRule struct {
+	Start       text            `json:"start,omitzero"`
+	StartBase64 blob            `json:"start_base64,omitzero"`
+	End         text            `json:"end,omitzero"`
+	EndBase64   blob            `json:"end_base64,omitzero"`
+	Rights      []kv.Permission `json:"rights"`
+}
+
+func newRangeRule(r kv.RangeRule) RangeRule {
+	f := RangeRule{Rights: append([]kv.Permission{}, r.Rights...)}
+	f.Start, f.StartBase64 = split(r.Range.Start)
+	f.End, f.EndBase64 = split(r.Range.End)
+	return f
+}
+
+func (f *RangeRule) rule() (r kv.RangeRule, err error) {
+	start, badStart := join(f.Start, f.StartBase64)
+	end, badEnd := join(f.End, f.EndBase64)
+	if err := cmp.Or(badStart, badEnd); err != nil {
+		return r, badBody("has a bad range: %v", err)
+	}
+	if start == nil || end == nil {
+		return r, badBody(`has a range without a start or an end; "end":"" means all keys from the start on`)
+	}
+	return kv.RangeRule{Range: kv.Range{Start: string(start), End: string(end)}, Rights: lowered(f.Rights)}, nil
 }
 
 // Rule is the JSON form of a kv.Rule.
@@ -30,11 +61,19 @@ func NewPolicy(p kv.Policy) Policy {
 		f.Prefixes[i].Prefix, f.Prefixes[i].PrefixBase64 = split(r.Prefix)
 		f.Prefixes[i].Rights = append([]kv.Permission{}, r.Rights...)
 	}
+	for _, r := range p.Ranges {
+		f.Ranges = append(f.Ranges, newRangeRule(r))
+	}
 	return f
 }
 
 // Policy returns the policy with a name that f describes.
 func (f *Policy) Policy(name string) (kv.Policy, error) {
+	p, err := f.unchecked(name)
+	return p, cmp.Or(err, p.Check())
+}
+
+func (f *Policy) unchecked(name string) (kv.Policy, error) {
 	p := kv.Policy{Name: name, Cluster: lowered(f.Cluster)}
 	for _, r := range f.Prefixes {
 		prefix, err := join(r.Prefix, r.PrefixBase64)
@@ -46,7 +85,14 @@ func (f *Policy) Policy(name string) (kv.Policy, error) {
 		}
 		p.Rules = append(p.Rules, kv.Rule{Prefix: string(prefix), Rights: lowered(r.Rights)})
 	}
-	return p, p.Check()
+	for _, r := range f.Ranges {
+		rule, err := r.rule()
+		if err != nil {
+			return p, err
+		}
+		p.Ranges = append(p.Ranges, rule)
+	}
+	return p, nil
 }
 
 // lowered returns the permissions in lower case.
@@ -79,20 +125,93 @@ type Token struct {
 	Policy    string    `json:"policy"`
 	SHA256    string    `json:"sha256,omitzero"`
 	ExpiresAt time.Time `json:"expires_at,omitzero"`
+	// Policies has all policies of a token with several. It is a pointer, so that tokens can be compared.
+	Policies *[]string `json:"policies,omitzero"`
+	User     bool      `json:"user,omitzero"`
+	// PasswordHash is only in requests and in an AccessState.
+	PasswordHash string `json:"password_hash,omitzero"`
+	// Rotate asks to change only the SHA256 of an existing token.
+	Rotate bool `json:"rotate,omitzero"`
+}
+
+// AccessState is the JSON form of a kv.AccessState.
+type AccessState struct {
+	Enabled  bool     `json:"auth_enabled"`
+	Revision uint64   `json:"auth_revision"`
+	Policies []Policy `json:"policies"`
+	Tokens   []Token  `json:"tokens"`
+}
+
+// NewAccessState returns the JSON form of a, with the hashes of the passwords.
+func NewAccessState(a kv.AccessState) AccessState {
+	f := AccessState{a.Enabled, a.Revision, mapped(a.Policies, NewPolicy), mapped(a.Tokens, NewToken)}
+	for i, t := range a.Tokens {
+		f.Tokens[i].PasswordHash = t.Password
+	}
+	return f
+}
+
+// AccessState returns the state that f describes.
+func (f *AccessState) AccessState() (kv.AccessState, error) {
+	a := kv.AccessState{Enabled: f.Enabled, Revision: f.Revision, Tokens: mapped(f.Tokens, Token.Entry)}
+	for _, form := range f.Policies {
+		p, err := form.Policy(form.Name)
+		if err != nil {
+			return a, err
+		}
+		a.Policies = append(a.Policies, p)
+	}
+	return a, nil
 }
 
 // EnableAccess requests that all requests need a token. SHA256 is that of the first administrator's.
 type EnableAccess struct {
-	SHA256 string `json:"sha256"`
+	SHA256 string `json:"sha256,omitzero"`
+	// Existing, instead of SHA256, creates no token. The cluster must have an administrator.
+	Existing bool `json:"existing,omitzero"`
 }
 
-// NewToken returns the JSON form of t, without its hash.
-func NewToken(t kv.Token) Token { return Token{Name: t.Name, Policy: t.Policy, ExpiresAt: t.ExpiresAt} }
+// NewToken returns the JSON form of t, without the hashes of the token and the password.
+func NewToken(t kv.Token) Token {
+	f := Token{Name: t.Name, Policy: t.Policy, ExpiresAt: t.ExpiresAt, User: t.User}
+	if t.MorePolicies != "" {
+		f.Policies = new(t.Policies())
+	}
+	return f
+}
+
+// Entry returns the token that f describes, without its hash.
+func (f Token) Entry() kv.Token {
+	t := kv.Token{Name: f.Name, Policy: f.Policy, ExpiresAt: f.ExpiresAt, User: f.User, Password: f.PasswordHash}
+	if f.Policies != nil {
+		t = t.WithPolicies(append(t.Policies(), *f.Policies...)...)
+	}
+	return t
+}
 
 // Token returns the token with a name that f describes.
-func (f *Token) Token(name string) (kv.Token, error) {
-	hash, err := ParseSHA256(f.SHA256)
-	return kv.Token{Name: name, Policy: f.Policy, Hash: hash, ExpiresAt: f.ExpiresAt}, err
+func (f *Token) Token(name string) (t kv.Token, err error) {
+	t = f.Entry()
+	t.Name = name
+	t.Hash, err = ParseSHA256(f.SHA256)
+	return t, err
+}
+
+// Change returns the change that f requests for the token with a name. A user needs no SHA256.
+func (f *Token) Change(name string) (kv.AccessChange, error) {
+	t, err := f.Token(name)
+	switch {
+	case f.Policies != nil && slices.ContainsFunc(*f.Policies, func(p string) bool { return p == "" || strings.Contains(p, "\n") }):
+		return kv.AccessChange{}, badBody("has a policy whose name is empty or has several lines")
+	case f.Rotate && *f != (Token{Name: f.Name, SHA256: f.SHA256, Rotate: true}):
+		return kv.AccessChange{}, badBody("has rotate, which goes only with sha256")
+	case f.Rotate:
+		return kv.AccessChange{Edit: &kv.AccessEdit{Kind: kv.EditRotate, Token: name, Hash: t.Hash}}, err
+	case f.User && f.SHA256 == "":
+		t.Hash = kv.RandomHash()
+		return kv.AccessChange{SetToken: &t, KeepSecret: true}, nil
+	}
+	return kv.AccessChange{SetToken: &t}, err
 }
 
 // ParseSHA256 parses the hash of a token.
@@ -124,7 +243,7 @@ func NewIdentity(id kv.Identity) Identity {
 func (f *Identity) Identity() (id kv.Identity, err error) {
 	id = kv.Identity{Name: f.Name, ExpiresAt: f.ExpiresAt}
 	if f.Policy != nil {
-		id.Policy, err = f.Policy.Policy(f.Policy.Name)
+		id.Policy, err = f.Policy.unchecked(f.Policy.Name) // a union may exceed the limits of one policy
 	}
 	return id, err
 }

@@ -23,8 +23,8 @@ func (a *app) authCommand() *cobra.Command {
 	enable := &cobra.Command{
 		Use:   "enable",
 		Short: "Require tokens, and print the first administrator's token",
-		Long: `Require a token for every request, and print the first administrator's token. This
-can't be undone. Keep the token: the cluster knows only its hash.
+		Long: `Require a token for every request, and print the first administrator's token.
+Keep the token: the cluster knows only its hash.
 
 With --use-token, your own token (--token-file, SETT_TOKEN) becomes the first administrator's.
 The command then also succeeds if tokens are required already and yours is an administrator's,
@@ -94,7 +94,7 @@ one is revoked. FILE has the first of the cluster's secrets in its first line.`,
 				}
 				return err
 			}
-			return a.makeToken(ctx, cl, "admin", "admin", time.Time{})
+			return a.makeToken(ctx, cl, kv.Token{Name: "admin", Policy: "admin"})
 		})
 	}
 	return cmd
@@ -141,8 +141,8 @@ Every valid token may ask. --output raw prints only the name.
 			{"policy", id.Policy.Name},
 			{"on the cluster", joinPermissions(id.Policy.Cluster)},
 		}
-		for _, r := range id.Policy.Rules {
-			rows = append(rows, []string{fmt.Sprintf("on %q", r.Prefix), joinPermissions(r.Rights)})
+		for on, rights := range keyRules(id.Policy) {
+			rows = append(rows, []string{"on " + on, rights})
 		}
 		return conn.printTable(nil, rows)
 	})

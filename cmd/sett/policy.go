@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"iter"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -60,7 +61,7 @@ permissions on the cluster: members, compact, snapshots, auth and debug.
   sett policy put shop --allow shop/=read,write,delete --allow shop/secrets/=
 
 --file reads the policy as JSON: the output of sett policy get --output json, or the
-body of PUT /v1/auth/policies/NAME.`,
+body of PUT /v1/auth/policies/NAME. Only that form has ranges of keys.`,
 		Args: cobra.ExactArgs(1),
 	}
 	cmd.Flags().StringArrayVar(&allow, "allow", nil, "PREFIX=PERMISSIONS")
@@ -132,16 +133,39 @@ func permissions(text string) (list []kv.Permission) {
 	return list
 }
 
-// printPolicies prints a row for each prefix, and one for the permissions on the cluster.
+// printPolicies prints a row for each prefix and range, and one for the permissions on the cluster.
 func (c *printer) printPolicies(policies []kv.Policy) error {
 	rows := [][]string{{"NAME", "ON", "PERMISSIONS"}}
 	for _, p := range policies {
 		rows = append(rows, []string{p.Name, "the cluster", joinPermissions(p.Cluster)})
-		for _, r := range p.Rules {
-			rows = append(rows, []string{p.Name, fmt.Sprintf("%q", r.Prefix), joinPermissions(r.Rights)})
+		for on, rights := range keyRules(p) {
+			rows = append(rows, []string{p.Name, on, rights})
 		}
 	}
 	return c.printTable(wire.NewPolicies(policies), rows)
+}
+
+// keyRules describes the keys and the permissions of each prefix and range of p.
+func keyRules(p kv.Policy) iter.Seq2[string, string] {
+	return func(yield func(on, rights string) bool) {
+		for _, r := range p.Rules {
+			if !yield(fmt.Sprintf("%q", r.Prefix), joinPermissions(r.Rights)) {
+				return
+			}
+		}
+		for _, r := range p.Ranges {
+			on := fmt.Sprintf("from %q to %q", r.Range.Start, r.Range.End)
+			switch r.Range.End {
+			case "":
+				on = fmt.Sprintf("from %q on", r.Range.Start)
+			case r.Range.Start + "\x00":
+				on = fmt.Sprintf("the key %q", r.Range.Start)
+			}
+			if !yield(on, joinPermissions(r.Rights)) {
+				return
+			}
+		}
+	}
 }
 
 func joinPermissions(permissions []kv.Permission) string {

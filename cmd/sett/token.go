@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,9 +17,11 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-func (a *app) makeToken(ctx context.Context, cl *client.Client, name, policy string, expires time.Time) error {
+// makeToken stores t with a new secret, and prints that.
+func (a *app) makeToken(ctx context.Context, cl *client.Client, t kv.Token) error {
 	token := client.NewToken()
-	return a.printToken(token, cl.PutToken(ctx, name, policy, token, expires))
+	t.Hash = kv.HashToken(token)
+	return a.printToken(token, cl.ChangeAccess(ctx, kv.AccessChange{SetToken: &t}))
 }
 
 // printToken prints a token whose hash was sent to the cluster. err is the error of that request. If its outcome is
@@ -32,13 +35,14 @@ func (a *app) printToken(token string, err error) error {
 
 func (a *app) tokenCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "token", Short: "Create and revoke tokens"}
-	var policy, ttl string
+	var policies []string
+	var ttl string
 	create := &cobra.Command{
-		Use:   "create NAME --policy POLICY [--ttl 720h]",
+		Use:   "create NAME --policy POLICY... [--ttl 720h]",
 		Short: "Create a token with a policy, and print it",
 		Args:  cobra.ExactArgs(1),
 	}
-	create.Flags().StringVar(&policy, "policy", "", "name of the policy")
+	create.Flags().StringArrayVar(&policies, "policy", nil, "name of a policy; with several, the token may do what any of them allows")
 	create.Flags().StringVar(&ttl, "ttl", "", "how long the token is valid (default forever)")
 	config.DeclareLimit(create.Flags(), "ttl")
 	rotate := &cobra.Command{Use: "rotate NAME", Short: "Replace a token, and print the new one", Args: cobra.ExactArgs(1)}
@@ -46,7 +50,7 @@ func (a *app) tokenCommand() *cobra.Command {
 	list := &cobra.Command{Use: "list", Short: "List the names of all tokens, with their policies", Args: cobra.NoArgs}
 	cmd.AddCommand(
 		a.clientCommand(create, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
-			if policy == "" {
+			if len(policies) == 0 || slices.Contains(policies, "") {
 				return usagef("token create needs --policy")
 			}
 			if ttl == "" && create.Flags().Changed("ttl") {
@@ -66,7 +70,7 @@ func (a *app) tokenCommand() *cobra.Command {
 			case !errors.Is(err, kv.ErrNotFound):
 				return err
 			}
-			return a.makeToken(ctx, cl, args[0], policy, expires)
+			return a.makeToken(ctx, cl, kv.Token{Name: args[0], ExpiresAt: expires}.WithPolicies(policies...))
 		}),
 		a.clientCommand(rotate, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
 			old, err := findToken(ctx, cl, args[0])
@@ -76,7 +80,11 @@ func (a *app) tokenCommand() *cobra.Command {
 			if !old.ExpiresAt.IsZero() && old.ExpiresAt.Before(time.Now()) {
 				return fmt.Errorf("the token %s has expired, and a rotation keeps the expiry time: revoke it, and create it again", old.Name)
 			}
-			return a.makeToken(ctx, cl, old.Name, old.Policy, old.ExpiresAt)
+			if old.User || old.MorePolicies != "" || old.Policy == "" { // older nodes lack RotateToken, and such tokens
+				token := client.NewToken()
+				return a.printToken(token, cl.RotateToken(ctx, old.Name, token))
+			}
+			return a.makeToken(ctx, cl, old)
 		}),
 		a.clientCommand(revoke, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
 			if _, err := findToken(ctx, cl, args[0]); err != nil { // a mistyped name must not look like a revocation
@@ -91,7 +99,7 @@ func (a *app) tokenCommand() *cobra.Command {
 			}
 			rows := [][]string{{"NAME", "POLICY", "EXPIRES"}}
 			for _, t := range tokens {
-				rows = append(rows, []string{t.Name, t.Policy, expiry(t.ExpiresAt, time.RFC3339)})
+				rows = append(rows, []string{t.Name, cmp.Or(strings.Join(t.Policies(), ","), "none"), expiry(t.ExpiresAt, time.RFC3339)})
 			}
 			return conn.printTable(wire.NewTokens(tokens), rows)
 		}),

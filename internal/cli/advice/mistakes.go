@@ -116,7 +116,7 @@ var joinedRules = regexp.MustCompile(`=(read|write|delete|watch|none)?[,; ]`)
 
 // PolicyMistakes checks a policy.
 func PolicyMistakes(p kv.Policy) (warnings []string) {
-	if len(p.Rules)+len(p.Cluster) == 0 {
+	if len(p.Rules)+len(p.Ranges)+len(p.Cluster) == 0 {
 		return []string{"the policy allows nothing; give --allow or --cluster"}
 	}
 	for _, r := range p.Rules {

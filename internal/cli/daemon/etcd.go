@@ -85,7 +85,7 @@ func (p Process) StandIn(ctx context.Context, plan *etcdflags.Plan, loaded *conf
 	o.Logger = Process{Stderr: io.MultiWriter(outputs...)}.Options(loaded.Config).Logger
 	o.ClientURL, o.Network = plan.ClientURL, &severalAddrs{net.Dialer{Timeout: 2 * time.Second}, plan}
 	o.ClusterToken, o.KeepsAddr = plan.ClusterToken, plan.KeepsAddr
-	o.SharedDataDir = true
+	o.SharedDataDir, o.Login = true, plan.Login
 	if o.PeerTLS, err = prepareTLS(plan, &loaded.Config); err != nil {
 		return err
 	}

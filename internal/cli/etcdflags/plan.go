@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/base/login"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 )
@@ -41,6 +42,8 @@ type Plan struct {
 	PeerTLS *peer.Certificates
 	// AutoTLS and PeerAutoTLS, if not nil, stand for the certificate files of clients and of PeerTLS.
 	AutoTLS, PeerAutoTLS *SelfSigned
+	// Login has the options for passwords and logins.
+	Login login.Config
 	// LogOutputs lists "stderr", "stdout" and paths.
 	LogOutputs []string
 	// Notes are lines for the log.
@@ -105,6 +108,9 @@ func Translate(args, environ []string) (*Plan, error) {
 		p.set(setting, flag, v[flag])
 	}
 	p.WALDir = v["wal-dir"]
+	if err := p.logins(v, environ); err != nil {
+		return nil, err
+	}
 	p.logging(v)
 	return p, cmp.Or(p.clients(v), p.peers(v), p.members(v, name), p.limits(v), p.compaction(v))
 }

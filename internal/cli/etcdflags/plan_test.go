@@ -78,7 +78,6 @@ func TestErrorsNameTheFlag(t *testing.T) {
 		"--client-cert-auth true":           `"true" is not a flag`,
 		"--peer-auto-tls":                   "--peer-auto-tls would protect nothing",
 		"--client-crl-file f":               "--client-crl-file is not supported",
-		"--auth-token jwt,pub-key=k":        "--auth-token is not supported",
 		"--cert-file c --key-file k":        "--cert-file would protect nothing",
 		"--client-cert-auth":                "--client-cert-auth would protect nothing",
 		"--peer-cert-allowed-cn etcd":       "--peer-cert-allowed-cn would protect nothing",
@@ -106,7 +105,7 @@ func TestErrorsNameTheFlag(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", line, err, want)
 		}
 	}
-	for _, variable := range []string{"ETCD_AUTO_TLS=1", "ETCD_ROOT_PASSWORD=x", "ETCD_ROOT_PASSWORD_FILE=f"} {
+	for _, variable := range []string{"ETCD_AUTO_TLS=1", "ETCD_ROOT_PASSWORD_FILE=f"} {
 		if _, err := Translate(nil, []string{variable}); err == nil {
 			t.Errorf("%s may ask for a protection that is not given", variable)
 		}

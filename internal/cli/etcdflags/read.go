@@ -40,8 +40,7 @@ func (p *Plan) read(args, environ []string) (values, error) {
 		s, ok := known[strings.ToLower(strings.ReplaceAll(rest, "_", "-"))]
 		switch {
 		case !ours || text == "":
-		case strings.HasPrefix(rest, "ROOT_PASSWORD"): // Bitnami's images turn on authentication with it
-			return nil, fmt.Errorf("%s is not supported: Sett admits clients by tokens; remove it, and run `sett auth enable`", name)
+		case name == rootPassword || name == rootPasswordFile: // Plan.logins reads them
 		case !ok || s.name == "version": // images and Kubernetes set ETCD_VERSION, ETCD_PORT and the like
 			p.note("%s is ignored: it is not a setting of etcd", name)
 		default:

@@ -40,7 +40,7 @@ var table = []row{
 	{names: "cipher-suites", treatment: refused, why: "Sett has no choice of cipher suites; use --tls-min-version=TLS1.3, which has only strong ones"},
 	{names: "tls-max-version", treatment: refused, harmless: []string{"TLS1.3"}, why: "Sett always offers TLS 1.3"},
 	{names: "host-whitelist", treatment: refused, harmless: []string{"*"}, why: "Sett does not check the host name of etcd's clients; use TLS"},
-	{names: "auth-token auth-token-ttl", treatment: refused, harmless: []string{"simple", "300"}, why: "a password is a Sett token, which has its own expiry; see `sett token`"},
+	{names: "auth-token auth-token-ttl bcrypt-cost", treatment: protecting},
 	{names: "force-new-cluster?"},
 	{names: "discovery discovery-srv discovery-token discovery-endpoints", treatment: refused, why: "list the members in --initial-cluster"},
 	{names: "proxy", treatment: refused, harmless: []string{"off"}, why: "Sett has no proxy mode; run a read replica"},
@@ -59,7 +59,7 @@ var table = []row{
 	{names: "logger log-package-levels enable-log-rotation? log-rotation-config-json warning-apply-duration metrics enable-pprof? " +
 		"enable-distributed-tracing? distributed-tracing-address distributed-tracing-service-name distributed-tracing-instance-id " +
 		"distributed-tracing-sampling-rate", treatment: ignored, why: "Sett has its own logs and metrics, and the OTEL_ variables configure its traces"},
-	{names: "enable-v2? enable-v2v3 v2-deprecation enable-grpc-gateway? cors feature-gates bcrypt-cost client-cert-file " +
+	{names: "enable-v2? enable-v2v3 v2-deprecation enable-grpc-gateway? cors feature-gates client-cert-file " +
 		"client-key-file discovery-fallback discovery-proxy discovery-srv-name discovery-dial-timeout discovery-request-timeout " +
 		"discovery-keepalive-time discovery-keepalive-timeout discovery-insecure-transport? discovery-insecure-skip-tls-verify? discovery-cert " +
 		"discovery-key discovery-cacert discovery-user discovery-password proxy-failure-wait proxy-refresh-interval proxy-dial-timeout " +

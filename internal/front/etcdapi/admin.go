@@ -15,12 +15,11 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// adminService implements the services Cluster, Maintenance and Auth, except for the omissions.
+// adminService implements the services Cluster and Maintenance, except for the omissions.
 type adminService struct {
 	*Server
 	pb.UnimplementedClusterServer
 	pb.UnimplementedMaintenanceServer
-	pb.UnimplementedAuthServer
 }
 
 // omission is a group of etcd's methods that Sett doesn't have. route and path are prefixes of theirs.
@@ -34,7 +33,6 @@ var omissions = []omission{
 	{"Cluster.MemberUpdate", "cluster/member/update", "restart the node with the new address, and the cluster follows it"},
 	{"Maintenance.Snapshot", "maintenance/snapshot", "make a backup with `sett snapshot save`"},
 	{"Maintenance.Downgrade", "maintenance/downgrade", "to return to an older version, restore a backup with `sett snapshot restore`"},
-	{"Auth.", "auth/", "Sett has tokens and policies instead of users and roles: see `sett auth`, `sett token` and `sett policy`"},
 }
 
 func (o omission) err() error {
@@ -66,6 +64,8 @@ func (a adminService) Alarm(ctx context.Context, req *pb.AlarmRequest) (*pb.Alar
 	switch {
 	case req.GetAction() == pb.AlarmRequest_ACTIVATE:
 		return nil, omission{instead: "an alarm follows the state of a disk, which `sett status` shows"}.err()
+	case req.GetAction() == pb.AlarmRequest_DEACTIVATE:
+		return resp, callOf(ctx).Session.May(ctx, kv.PermissionMembers)
 	case req.GetAction() == pb.AlarmRequest_GET && req.GetAlarm() != pb.AlarmType_CORRUPT:
 		for _, id := range a.cfg.FullServers(ctx) {
 			resp.Alarms = append(resp.Alarms, &pb.AlarmMember{MemberID: a.memberID(id), Alarm: pb.AlarmType_NOSPACE})
@@ -75,8 +75,8 @@ func (a adminService) Alarm(ctx context.Context, req *pb.AlarmRequest) (*pb.Alar
 }
 
 // Defragment has nothing to do, because Sett frees space as it runs.
-func (a adminService) Defragment(context.Context, *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
-	return &pb.DefragmentResponse{Header: a.header(0)}, nil
+func (a adminService) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
+	return &pb.DefragmentResponse{Header: a.header(0)}, callOf(ctx).Session.May(ctx, kv.PermissionMembers)
 }
 
 // MoveLeader transfers the leadership. Unlike in etcd, every member accepts it.

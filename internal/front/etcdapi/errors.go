@@ -40,6 +40,9 @@ func etcdError(err error) error {
 	case kv.ReasonFutureRevision:
 		return rpctypes.ErrGRPCFutureRev
 	}
+	if known := authError(e.Reason); known != nil {
+		return known
+	}
 	code := codes.Internal
 	switch e.Code {
 	case kv.CodeUnauthenticated:

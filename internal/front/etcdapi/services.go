@@ -16,7 +16,7 @@ func (s *Server) register(r registrar) {
 	pb.RegisterKVServer(r, kvService{Server: s})
 	pb.RegisterClusterServer(r, adminService{Server: s})
 	pb.RegisterMaintenanceServer(r, adminService{Server: s})
-	pb.RegisterAuthServer(r, adminService{Server: s})
+	pb.RegisterAuthServer(r, authService{Server: s})
 	reflection.Register(r)
 	healthpb.RegisterHealthServer(r, healthService{Server: s})
 	pb.RegisterWatchServer(r, &watchService{s: s})
@@ -96,11 +96,12 @@ func describe(route string) method {
 		"Maintenance.Hash":       read("maintenance/hash"),
 		"Maintenance.HashKV":     read("maintenance/hashkv"),
 
-		"Auth.Authenticate": {paths: []string{"auth/authenticate"}, Operation: gate.Operation{Open: true}},
-		"Auth.AuthStatus":   read("auth/status"),
-		"Health.Check":      {Operation: gate.Operation{Probe: true}},
-		"Health.Watch":      {Operation: gate.Operation{Probe: true}},
+		"Health.Check": {Operation: gate.Operation{Probe: true}},
+		"Health.Watch": {Operation: gate.Operation{Probe: true}},
 	}[route]
+	if name, ok := strings.CutPrefix(route, "Auth."); ok {
+		m = describeAuth(name)
+	}
 	m.Route = route
 	return m
 }

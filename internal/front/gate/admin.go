@@ -130,28 +130,6 @@ func (s Session) SetQuota(ctx context.Context, q kv.DirectoryQuota) error {
 	})
 }
 
-// Access returns all policies and tokens. It is audited.
-func (s Session) Access(ctx context.Context) (policies []kv.Policy, tokens []kv.Token, err error) {
-	err = s.read("", nil, func() error {
-		s.c.Audited = true
-		policies, tokens, err = s.c.backend.Access(s.c.bound(ctx), &s.c.Trace)
-		return err
-	})
-	return policies, tokens, err
-}
-
-// ChangeAccess changes policies and tokens.
-func (s Session) ChangeAccess(ctx context.Context, c kv.AccessChange, once kv.Idempotency) error {
-	token, policy := cmp.Or(c.SetToken, &kv.Token{Name: c.DropToken}), cmp.Or(c.SetPolicy, &kv.Policy{Name: c.DropPolicy})
-	return s.write(cmp.Or(token.Name, policy.Name), CheckIdempotencyKey(once.Key), func() (err error) {
-		if c.SetToken != nil && !c.Enable {
-			s.c.record.subject = slog.String("policy", token.Policy)
-		}
-		s.c.Replayed, err = s.c.backend.ChangeAccess(s.c.bound(ctx), c, once, &s.c.Trace)
-		return err
-	})
-}
-
 // AddMember adds a server.
 func (s Session) AddMember(ctx context.Context, spec kv.MemberSpec) (m kv.Member, added bool, err error) {
 	err = s.write(spec.ID, spec.Check(), func() error {

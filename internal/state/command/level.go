@@ -14,7 +14,7 @@ const (
 	// SecondLevel adds leases, nested transactions, queries, and conditions over ranges (ADR 0039).
 	SecondLevel = 2
 	// ThirdLevel adds the setting of the keys in a revision, aliases of idempotency keys, and the list of terms
-	// (ADR 0044).
+	// (ADR 0044). It also adds users, several policies for a token, and ranges in policies.
 	ThirdLevel = 3
 	// MaxLevel is the highest level that this version knows.
 	MaxLevel = ThirdLevel
@@ -67,7 +67,14 @@ func txnLevel(body []byte) uint64 {
 }
 
 func accessLevel(body []byte) uint64 {
-	if p := codec.FromJSON[kv.AccessChange](&codec.Decoder{Buf: body}).SetPolicy; p != nil && slices.Contains(p.Cluster, kv.PermissionCompact) {
+	c := codec.FromJSON[kv.AccessChange](&codec.Decoder{Buf: body})
+	p, t := c.SetPolicy, c.SetToken
+	switch {
+	case c.Edit != nil || c.KeepSecret,
+		p != nil && (len(p.Ranges) > 0 || !kv.ValidName(p.Name)),
+		t != nil && (t.User || t.MorePolicies != "" || t.Since != 0 || !kv.ValidName(t.Name) || !kv.ValidName(t.Policy)):
+		return ThirdLevel
+	case p != nil && slices.Contains(p.Cluster, kv.PermissionCompact):
 		return SecondLevel
 	}
 	return FirstLevel

@@ -23,7 +23,7 @@ var ours = map[string][]string{
 	// The load generator of sett bench and scripts/bench.
 	"internal/cli/bench": {"client", "kv", "internal/base/sleep"},
 	// Translates the flags of etcd.
-	"internal/cli/etcdflags": {"kv", "peer"},
+	"internal/cli/etcdflags": {"kv", "peer", "internal/base/login"},
 	// Runs the processes of sett dev.
 	"internal/cli/devcluster": {"client", "kv", "internal/base/files"},
 	// Words errors and suggestions for the command line.
@@ -41,11 +41,11 @@ var ours = map[string][]string{
 	// Sorts keys in a temporary database.
 	"internal/cli/tempindex": {"engine"},
 	// Assembles a node from all other packages.
-	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/front/etcdapi", "internal/front/tracing", "backup/schedule", "backup/target", "internal/base/files", "internal/storage/format1", "internal/base/seldom", "internal/base/sleep", "internal/base/budget", "internal/front/gate", "internal/front/listener"},
+	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/front/etcdapi", "internal/front/tracing", "backup/schedule", "backup/target", "internal/base/files", "internal/storage/format1", "internal/base/seldom", "internal/base/sleep", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/base/login"},
 
 	// Offers the whole store on every node.
 	"internal/state/maintenance": {"kv", "fsm", "cluster", "internal/base/sleep"},
-	"replica":                    {"kv", "fsm", "consensus", "cluster", "peer", "internal/state/maintenance", "internal/base/sleep", "internal/base/budget", "internal/base/arrival"},
+	"replica":                    {"kv", "fsm", "consensus", "cluster", "peer", "internal/state/maintenance", "internal/base/sleep", "internal/base/budget", "internal/base/arrival", "internal/base/login"},
 
 	// The API, its client and the configuration. None of them imports another.
 	"httpapi": {"kv", "wire", "backup", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/front/dump", "internal/base/arrival", "internal/front/console"},
@@ -62,7 +62,7 @@ var ours = map[string][]string{
 	// Exports the calls of the gate as traces.
 	"internal/front/tracing": {"kv", "wire", "internal/front/gate", "internal/base/seldom"},
 	// The front end for etcd's clients.
-	"internal/front/etcdapi": {"kv", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/base/sleep"},
+	"internal/front/etcdapi": {"kv", "internal/front/etcdauth", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/base/sleep"},
 	// Converts between etcd's users and roles, and tokens and policies.
 	"internal/front/etcdauth": {"kv"},
 	// Reads the data of etcd as a backup.
@@ -84,11 +84,13 @@ var ours = map[string][]string{
 	"fsm": {
 		"kv", "engine", "snapshot", "internal/base/budget", "internal/state/clock", "internal/state/watch", "internal/state/codec",
 		"internal/state/command", "internal/state/mvcc", "internal/state/integrity", "internal/state/leasetimer", "internal/state/cost",
+		"internal/state/accessedit",
 	},
 	"snapshot": {"kv", "engine", "internal/base/files", "internal/storage/framing"},
 
 	// The parts of the state machine. The format of the log and the keyspaces don't know each other.
 	"internal/state/codec":      {"kv"},
+	"internal/state/accessedit": {"kv", "internal/state/codec"},
 	"internal/state/command":    {"kv", "internal/state/codec"},
 	"internal/state/mvcc":       {"kv", "engine", "internal/base/budget", "internal/state/codec"},
 	"internal/state/integrity":  {"kv", "engine", "internal/state/codec", "internal/state/mvcc", "internal/storage/lthash"},
@@ -122,6 +124,7 @@ var ours = map[string][]string{
 	"internal/storage/dbdir":      {"internal/base/files"},
 	"internal/storage/badgerhook": {},
 	"internal/base/budget":        {"kv"},
+	"internal/base/login":         {"kv"},
 	"internal/base/files":         {},
 	"internal/base/arrival":       {},
 	"internal/base/seldom":        {},
@@ -251,13 +254,15 @@ var doors = map[string]map[string]reach{
 	"github.com/pbnjay/memory":                  {"node": oneFile},
 	"github.com/minio/minio-go":                 {"backup/target": anywhere},
 	"github.com/aws/aws-sdk-go-v2":              {"backup/target": anywhere},
+	"golang.org/x/crypto/bcrypt":                {"internal/base/login": anywhere},
+	"github.com/golang-jwt/jwt/v5":              {"internal/base/login": anywhere},
 	"golang.org/x/crypto/x509roots":             {"backup/target": oneFile},
 
 	"go.opentelemetry.io":            {"internal/front/tracing": anywhere},
 	"golang.org/x/net/http/httpguts": {"internal/front/tracing": oneFile},
 
 	// etcd's protocol and files. No package imports etcd's server.
-	"go.etcd.io/etcd/api/v3":     {"internal/front/etcdfile": anywhere, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/testing/soak": anywhere},
+	"go.etcd.io/etcd/api/v3":     {"internal/front/etcdfile": anywhere, "internal/front/etcdauth": anywhere, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/testing/soak": anywhere},
 	"google.golang.org/grpc":     {"internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "internal/testing/soak": anywhere},
 	"google.golang.org/protobuf": {"internal/front/tracing": inTests, "scripts/bench": oneFile, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests},
 	"go.etcd.io/bbolt":           {"internal/cli/etcdimport": oneFile, "cmd/sett": inTests},

@@ -14,12 +14,13 @@ const clusterPermissions = {
 };
 const shownRules = 8;
 
-export function permissionsOf({prefixes, cluster}) {
-  if (prefixes.length + cluster.length === 0) return muted("none");
+export function permissionsOf({prefixes, cluster, ranges = []}) {
+  if (prefixes.length + ranges.length + cluster.length === 0) return muted("none");
   return h("ul.rules",
     prefixes.slice(0, shownRules).map(rule => h("li", field(rule, "prefix") ? h("span.mono", show(field(rule, "prefix"))) : muted("All keys"),
       h("span.rights", rule.rights.length ? rule.rights.map(right => badge(right)) : badge("forbidden", "bad")))),
     prefixes.length > shownRules && h("li", muted(`and ${prefixes.length - shownRules} more prefixes`)),
+    ranges.length > 0 && h("li", muted(`Ranges of keys: ${ranges.length}; sett policy get shows them`)),
     cluster.length > 0 && h("li", muted("Cluster"), h("span.rights", cluster.map(permission => badge(permission, "accent")))));
 }
 
@@ -63,7 +64,7 @@ export function editPolicy(policy, changed) {
         changed();
         throw invalid("Somebody has changed this policy meanwhile, so nothing was saved. Cancel, and look at it again.");
       }
-      await call("PUT", path, {json: {prefixes: [...rules].map(rule => ({prefix_base64: btoa(parse(rule.prefix)), rights: [...rule.rights]})), cluster: [...cluster]}});
+      await call("PUT", path, {json: {prefixes: [...rules].map(rule => ({prefix_base64: btoa(parse(rule.prefix)), rights: [...rule.rights]})), cluster: [...cluster], ranges: policy?.ranges}});
       toast("Saved");
       changed();
     },

@@ -7,7 +7,7 @@ import {h} from "./dom.js";
 import {checkUnused, nameField, pathOf} from "./names.js";
 import {copyButton, labelled, select, toast} from "./ui.js";
 
-async function putToken({name, policy, expires_at}) {
+async function putToken({name, policy, expires_at, user, policies}) {
   if (!crypto.subtle) throw invalid("Browsers make tokens only with TLS or on localhost. Use “sett token” on the command line.");
   const secret = "sett_" + btoa(fromArray(randomBytes(32))).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
   const sha256 = toHex(new Uint8Array(await crypto.subtle.digest("SHA-256", toArray(secret)))).join("");
@@ -20,7 +20,7 @@ async function putToken({name, policy, expires_at}) {
     ],
   }));
   try {
-    await call("PUT", pathOf("tokens", name), {json: {policy, sha256, expires_at}});
+    await call("PUT", pathOf("tokens", name), {json: user || policies || !policy ? {sha256, rotate: true} : {policy, sha256, expires_at}});
   } catch (error) {
     if (error.outcome === "unknown") reveal(true); // it may be the only valid secret now
     throw error;

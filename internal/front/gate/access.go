@@ -1,0 +1,138 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"strings"
+
+	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/kv"
+)
+
+// userBackend has the operations on users. Like extendedBackend, it can't be part of Backend.
+type userBackend interface {
+	AccessState(ctx context.Context, w *kv.Trace) (kv.AccessState, error)
+	OwnAccess(ctx context.Context, w *kv.Trace) ([]kv.Policy, []kv.Token, error)
+	HashPassword(ctx context.Context, password string) (string, error)
+}
+
+// userStore is a Store at which users can log in.
+type userStore interface {
+	Login(ctx context.Context, from, name, password string) (token string, err error)
+	AuthStatus(ctx context.Context) (enabled bool, revision uint64, err error)
+}
+
+func errNoUsers() error { return kv.Errorf(kv.CodeNotFound, "this server has no users") }
+
+func (c *Call) users() (b userBackend, unsupported error) {
+	if b, ok := c.backend.(userBackend); ok {
+		return b, nil
+	}
+	return nil, errNoUsers()
+}
+
+// Login exchanges a user's password for a token. The call is an open one.
+func (c *Call) Login(ctx context.Context, name, password string) (token string, err error) {
+	c.record.target = name
+	err = c.withoutToken(ctx, func(ctx context.Context, store userStore) error {
+		token, err = store.Login(ctx, addressOf(c.Remote), name, password)
+		return err
+	})
+	return token, err
+}
+
+// AuthStatus reports whether requests need a token, and the revision of the kv.AccessState. The call is an open one.
+func (c *Call) AuthStatus(ctx context.Context) (enabled bool, revision uint64, err error) {
+	err = c.withoutToken(ctx, func(ctx context.Context, store userStore) error {
+		enabled, revision, err = store.AuthStatus(ctx)
+		return err
+	})
+	return enabled, revision, err
+}
+
+// withoutToken runs f, which may wait. An open call has no slot, so it counts among those of awaitLogin.
+func (c *Call) withoutToken(ctx context.Context, f func(context.Context, userStore) error) error {
+	store, ok := c.g.cfg.Store.(userStore)
+	if !ok {
+		return c.settle(errNoUsers())
+	}
+	select {
+	case c.g.logins <- struct{}{}:
+		defer func() { <-c.g.logins }()
+	default:
+		return c.settle(budget.Overloaded())
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout) // the client's deadline may be far away
+	defer cancel()
+	return c.settle(f(ctx, store))
+}
+
+// May returns an error if the caller lacks a permission on the cluster.
+func (s Session) May(ctx context.Context, p kv.Permission) error {
+	return s.c.settle(s.c.backend.May(s.c.bound(ctx), p))
+}
+
+// HashPassword returns the hash of a password, for the change that follows.
+func (s Session) HashPassword(ctx context.Context, password string) (hash string, err error) {
+	b, err := s.c.users()
+	if err == nil {
+		hash, err = b.HashPassword(s.c.bound(ctx), password)
+	}
+	return hash, s.c.settle(err)
+}
+
+// Access returns all policies and tokens. It is audited.
+func (s Session) Access(ctx context.Context) (policies []kv.Policy, tokens []kv.Token, err error) {
+	err = s.read("", nil, func() error {
+		s.c.Audited = true
+		policies, tokens, err = s.c.backend.Access(s.c.bound(ctx), &s.c.Trace)
+		return err
+	})
+	return policies, tokens, err
+}
+
+// AccessState is Access with the hashes of the passwords.
+func (s Session) AccessState(ctx context.Context) (kv.AccessState, error) {
+	b, unsupported := s.c.users()
+	return run(s.read, "", unsupported, func() (kv.AccessState, error) {
+		s.c.Audited = true
+		return b.AccessState(s.c.bound(ctx), &s.c.Trace)
+	})
+}
+
+// OwnAccess returns the caller's token and its policies. It needs no permission.
+func (s Session) OwnAccess(ctx context.Context) (policies []kv.Policy, tokens []kv.Token, err error) {
+	b, unsupported := s.c.users()
+	err = s.read("", unsupported, func() error {
+		policies, tokens, err = b.OwnAccess(s.c.bound(ctx), &s.c.Trace)
+		return err
+	})
+	return policies, tokens, err
+}
+
+// ChangeAccess changes policies and tokens.
+func (s Session) ChangeAccess(ctx context.Context, c kv.AccessChange, once kv.Idempotency) error {
+	return s.write(c.Subject(), CheckIdempotencyKey(once.Key), func() (err error) {
+		s.c.record.subject = s.c.g.describeChange(c)
+		s.c.Replayed, err = s.c.backend.ChangeAccess(s.c.bound(ctx), c, once, &s.c.Trace)
+		return err
+	})
+}
+
+// describeChange returns what the audit record says about c besides its subject.
+func (g *Gate) describeChange(c kv.AccessChange) slog.Attr {
+	switch e := cmp.Or(c.Edit, &kv.AccessEdit{}); {
+	case c.SetToken != nil && !c.Enable:
+		return slog.String("policy", strings.Join(c.SetToken.Policies(), ","))
+	case e.Kind == kv.EditGrantPolicy || e.Kind == kv.EditRevokePolicy:
+		return slog.String("policy", e.Policy)
+	case e.Kind == kv.EditGrantRange || e.Kind == kv.EditRevokeRange:
+		words := []string{g.auditKey(e.Rule.Range.Start), g.auditKey(e.Rule.Range.End)}
+		for _, p := range e.Rule.Rights {
+			words = append(words, string(p))
+		}
+		return slog.String("range", strings.Join(words, " "))
+	}
+	return slog.Attr{}
+}

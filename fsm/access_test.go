@@ -62,7 +62,7 @@ func TestAccess(t *testing.T) {
 	}
 	change(kv.AccessChange{DropPolicy: strings.Repeat("n", 70_000)}, nil)
 	change(kv.AccessChange{DropToken: strings.Repeat("n", 70_000)}, nil)
-	if _, err := Check(EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "no name"}})); !errors.Is(err, kv.ErrInvalidArgument) {
+	if _, err := Check(EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "no\nname"}})); !errors.Is(err, kv.ErrInvalidArgument) {
 		t.Errorf("a malformed policy would enter the log: %v", err)
 	}
 }

@@ -314,3 +314,27 @@ func FuzzDecodeEntry(f *testing.F) {
 		}
 	})
 }
+
+func TestUsersAreGolden(t *testing.T) {
+	const password = "$2a$04$abcdefghijklmnopqrstuuabcdefghijklmnopqrstuvwxyz01234"
+	rule := kv.RangeRule{Range: kv.Range{Start: "a", End: "\xff"}, Rights: []kv.Permission{kv.PermissionRead}}
+	var out []byte
+	for _, c := range []kv.AccessChange{
+		{SetPolicy: &kv.Policy{Name: "p", Ranges: []kv.RangeRule{rule}}},
+		{SetPolicy: &kv.Policy{Name: "system:p"}},
+		{SetToken: &kv.Token{Name: "a@b", Policy: "p"}},
+		{SetToken: new(kv.Token{Name: "t"}.WithPolicies("q", "p"))},
+		{SetToken: &kv.Token{Name: "u", User: true, Password: password, Hash: [32]byte{7}}, KeepSecret: true},
+		{Edit: &kv.AccessEdit{Kind: kv.EditAddUser, Token: "u", Password: password, Hash: [32]byte{7}}},
+		{Edit: &kv.AccessEdit{Kind: kv.EditGrantRange, Policy: "p", Rule: rule}},
+		{Edit: &kv.AccessEdit{Kind: kv.EditDisable}},
+	} {
+		cmd := EncodeAccess(c)
+		text := command.Describe(cmd)
+		if _, err := Check(cmd); err != nil || CommandLevel(cmd) != command.ThirdLevel || bytes.Contains([]byte(text), []byte("$2a")) {
+			t.Errorf("%s: level %d, %v", text, CommandLevel(cmd), err)
+		}
+		out = fmt.Appendf(out, "%q\n", cmd)
+	}
+	checkGolden(t, "users.golden", out)
+}

@@ -49,9 +49,9 @@ func TestMaintenanceOfOneNode(t *testing.T) {
 	if _, err := c.HashKV(ctx, addr, 9); !errors.Is(err, rpctypes.ErrFutureRev) {
 		t.Errorf("the hash of a future revision: %v", err)
 	}
-	_, userErr := c.UserList(ctx)
+	_, addErr := c.MemberAdd(ctx, []string{"http://127.0.0.1:1"})
 	_, saveErr := c.SnapshotWithVersion(ctx)
-	for command, err := range map[string]error{"sett token": userErr, "sett snapshot save": saveErr} {
+	for command, err := range map[string]error{"sett join": addErr, "sett snapshot save": saveErr} {
 		if status.Code(err) != codes.Unimplemented || !strings.Contains(err.Error(), command) {
 			t.Errorf("got %v, want Unimplemented with %s", err, command)
 		}

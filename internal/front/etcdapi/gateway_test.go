@@ -80,7 +80,7 @@ func TestGatewayResponses(t *testing.T) {
 	w.want("POST /v3/watch", `[`, 400, `{"error":{"code":3,"grpc_code":3,"http_code":400,`)
 	w.want("POST /v3/maintenance/status", "", 200, `"version":"3.7.`)
 	w.want("POST /v3/cluster/member/list", "{}", 200, `"clientURLs":["`+w.base+`"]`)
-	w.want("POST /v3/auth/user/add", "{}", 501, "sett token")
+	w.want("POST /v3/auth/user/add", "{}", 400, "user name is empty")
 	w.want("POST /v3/nothing", "{}", 404, "no such path")
 	w.want("GET /v3/kv/range", "", 501, "POST")
 	w.want("GET /version", "", 200, `{"etcdserver":"3.7.`)

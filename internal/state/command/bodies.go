@@ -24,6 +24,25 @@ func checkAccess(d *codec.Decoder) kv.AccessChange {
 	return c
 }
 
+// describeAccess hides the hash of a password, and the Hash that goes with it. Together they sign the user's logins.
+func describeAccess(d *codec.Decoder) string {
+	const hidden = "(hidden)"
+	body := []byte(d.Rest())
+	var c kv.AccessChange
+	if codec.DecodeJSON(body, &c) != nil {
+		return codec.PlainJSON(body)
+	}
+	if t := c.SetToken; t != nil && t.Password != "" {
+		t.Password, t.Hash = hidden, [len(t.Hash)]byte{}
+		body = codec.EncodeJSON(c)
+	}
+	if e := c.Edit; e != nil && e.Password != "" {
+		e.Password, e.Hash = hidden, [len(e.Hash)]byte{}
+		body = codec.EncodeJSON(c)
+	}
+	return codec.PlainJSON(body)
+}
+
 // EncodeQuota encodes the command that changes the quota of a directory. It is idempotent.
 func EncodeQuota(c kv.DirectoryQuota) []byte {
 	return append(OfNumbers(KindQuota, c.Keys, c.Bytes), c.Directory...)

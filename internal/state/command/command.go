@@ -74,7 +74,7 @@ var kinds = [...]kindInfo{
 	KindLevel:    {Name: "level", level: 1, describe: codec.DescribeNumbers},
 	KindRecover:  {Name: "recover", level: 1, describe: (*codec.Decoder).Rest},
 	KindRestore:  {Name: "restore", level: 1, check: checking(checkRestore), describe: describeRestore, contentLevel: restoreLevel, keyless: true},
-	KindAccess:   {Name: "access", level: 1, check: checking(checkAccess), describe: codec.DescribeJSON, contentLevel: accessLevel},
+	KindAccess:   {Name: "access", level: 1, check: checking(checkAccess), describe: describeAccess, contentLevel: accessLevel},
 	KindQuota:    {Name: "quota", level: 1, check: checking(checkQuota), describe: describeQuota},
 
 	KindPastTxn:     {Name: "txn", level: 2, check: checkTxn, describe: describeTxn, contentLevel: txnLevel, inParts: true},

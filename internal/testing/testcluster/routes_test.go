@@ -83,6 +83,7 @@ func routeCases(backup string) map[string]routeCase {
 		"GET /v1/auth/policies/{name}":          {need: auth},
 		"PUT /v1/auth/policies/{name}":          {need: auth, body: `{"prefixes":[],"cluster":[]}`},
 		"DELETE /v1/auth/policies/{name}":       {need: auth},
+		"GET /v1/auth/state":                    {need: auth},
 		"GET /v1/auth/tokens":                   {need: auth},
 		"GET /v1/auth/tokens/{name}":            {need: auth},
 		"PUT /v1/auth/tokens/{name}":            {need: auth, body: `{"policy":"admin","sha256":"` + sum + `"}`},

@@ -48,7 +48,7 @@ export function accessView({signal, session}) {
   }
 
   const render = () => [
-    heading("Access", "A token has one policy, which says what it may do."),
+    heading("Access", "A token's policies say what it may do."),
     session.identity.data?.auth_enabled === false &&
       notice("warn", h("strong", "Requests need no token, so everybody who reaches a node may do everything. "), "To change that, run ", code("sett auth enable"), "."),
     loaded(feed, ({tokens, policies}) => [

@@ -1,0 +1,35 @@
+package etcdflags
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/base/login"
+)
+
+func TestFlagsOfLogins(t *testing.T) {
+	file := writeFile(t, "from a file\n")
+	want := login.Config{Cost: 5, TTL: time.Minute, RootPassword: "from a file"}
+	if got := translate(t, "--bcrypt-cost 5 --auth-token-ttl 60", "ETCD_ROOT_PASSWORD=x", "ETCD_ROOT_PASSWORD_FILE="+file).Login; got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	jwt := "jwt,sign-method=HS256,priv-key=" + file
+	if got := translate(t, "--auth-token "+jwt+",ttl=10m", "ETCD_ROOT_PASSWORD=x").Login; got.Keys == nil || got.TTL != 10*time.Minute || got.RootPassword != "x" {
+		t.Errorf("%+v", got)
+	}
+	for arg, want := range map[string]string{
+		"--bcrypt-cost=3":                         "4 to 31",
+		"--auth-token-ttl=5m":                     "seconds",
+		"--auth-token=other":                      "want simple",
+		"--auth-token=jwt":                        "sign-method is missing",
+		"--auth-token=jwt,sign-method=RS256":      "priv-key, pub-key or both",
+		"--auth-token=" + jwt + ",tll=1m":         `"tll"`,
+		"--auth-token=" + jwt + ",ttl=0s":         "no duration",
+		"--auth-token=jwt,pub-key=" + file + "no": file + "no",
+	} {
+		if _, err := Translate([]string{arg}, nil); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", arg, err, want)
+		}
+	}
+}

@@ -175,7 +175,7 @@ var oursInTests = map[string][]string{
 	"internal/front/locks":         {"replica", "internal/base/sleep", "internal/testing/testnode"},
 	"internal/front/gate":          {"config", "httpapi", "node", "internal/testing/testnode"},
 	"httpapi":                      {"client", "config", "node", "replica", "internal/testing/faultnet", "internal/testing/testnode"},
-	"internal/front/etcdapi":       {"config", "node", "internal/testing/testnode", "internal/testing/blackbox"},
+	"internal/front/etcdapi":       {"client", "config", "node", "internal/testing/testnode", "internal/testing/blackbox"},
 	"peer":                         {"internal/testing/faultnet"},
 	"cluster":                      {"internal/testing/faultnet"},
 	"consensus":                    {"internal/testing/faultnet"},

@@ -413,6 +413,14 @@ func (s *store) Access(ctx context.Context, w *kv.Trace) ([]kv.Policy, []kv.Toke
 	return s.session.Access(ctx, w)
 }
 
+func (s *store) AccessState(ctx context.Context, w *kv.Trace) (kv.AccessState, error) {
+	if s.fail != nil {
+		return kv.AccessState{}, s.fail
+	}
+	defer s.relabel(w)
+	return s.session.AccessState(ctx, w)
+}
+
 func (s *store) ChangeAccess(ctx context.Context, c kv.AccessChange, once kv.Idempotency, w *kv.Trace) (bool, error) {
 	if s.fail != nil {
 		return false, s.fail

@@ -26,6 +26,30 @@ func (c *Client) Backup(ctx context.Context, q kv.BackupQuery) (io.ReadCloser, e
 	return &fileStream{c, a.stream}, nil
 }
 
+// EtcdSnapshot describes a snapshot in etcd's format.
+type EtcdSnapshot struct {
+	// File is read like the result of Backup. The caller must close it.
+	File     io.ReadCloser
+	Revision kv.Revision
+	// Notes say what etcd can't hold and what became of it, in a sentence each.
+	Notes []string
+}
+
+// EtcdSnapshot requests a snapshot of the newest revision, from which etcdutl restores a cluster of etcd. It returns once a node
+// has read all data. ctx bounds that wait; Config.Timeout does not.
+func (c *Client) EtcdSnapshot(ctx context.Context) (EtcdSnapshot, error) {
+	if _, err := c.Cluster(ctx); err != nil { // the next request would retry without a limit
+		return EtcdSnapshot{}, err
+	}
+	r := readWith("/v1/snapshot/etcd", kv.ReadOptions{})
+	r.stream, r.untimed, r.waits = true, true, true
+	a, err := c.doUnbounded(ctx, r)
+	if err != nil {
+		return EtcdSnapshot{}, err
+	}
+	return EtcdSnapshot{File: &fileStream{c, a.stream}, Revision: revisionOf(a), Notes: a.header.Values("Sett-Note")}, nil
+}
+
 // fileStream reads the body of a response that has no lines.
 type fileStream struct {
 	c *Client

@@ -34,6 +34,9 @@ const commitCost = 3
 // deletes must wait, because they write before they free space.
 func (e *Engine) Room() int64 { return e.supervisor.Available() / commitCost }
 
+// Available returns the free bytes of the disk beyond those that the engine reserves.
+func (e *Engine) Available() int64 { return e.supervisor.Available() }
+
 // MayFree reports whether there is space for a commit of the given size that removes unneeded data, and for the
 // merge that then frees the space. Such a commit is allowed even if Room is used up, because nothing else would free
 // space.

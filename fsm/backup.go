@@ -38,6 +38,17 @@ func (f *FSM) Backup(q kv.BackupQuery, node string) (kv.Backup, error) {
 	return &fullBackup{backup: b, scanner: f.scanHeld(im, kv.Scan{})}, nil
 }
 
+// BackupWithLeases starts a full backup of the newest revision that begins with all leases, in the unsigned order of their ids.
+// h admits its values.
+func (f *FSM) BackupWithLeases(node string, h *budget.Hold) (kv.Backup, error) {
+	b, err := f.Backup(kv.BackupQuery{}, node)
+	if full, ok := b.(*fullBackup); ok {
+		full.Admit(h)
+		full.inLeases = true
+	}
+	return b, err
+}
+
 // backup is what both kinds of backup have in common. It compares their entries with the digest in memory.
 type backup struct {
 	f      *FSM
@@ -120,7 +131,8 @@ func (b *backup) close() {
 // fullBackup contains all keys of one revision.
 type fullBackup struct {
 	*backup
-	scanner *Scanner
+	scanner  *Scanner
+	inLeases bool // the next entry may be a lease
 }
 
 func (b *fullBackup) Admit(h *budget.Hold) { b.scanner.Admit(h) }
@@ -134,6 +146,20 @@ func (b *fullBackup) Close() {
 func (b *fullBackup) Next() bool {
 	if b.closed() {
 		return false
+	}
+	if b.inLeases { // they come from the image of the revision, before the scanner replaces it
+		b.inLeases = false
+		err := b.scanner.im.EachLease(b.entry.Item.Lease, func(id kv.LeaseID, l *mvcc.Lease) bool {
+			b.entry = kv.BackupEntry{Item: kv.Item{Lease: id}, LeaseTTL: time.Duration(l.TTL) * time.Millisecond, LeaseOwner: l.Owner}
+			b.inLeases = true
+			return false
+		})
+		if err != nil {
+			b.end(err)
+		}
+		if err != nil || b.inLeases {
+			return err == nil
+		}
 	}
 	if !b.scanner.Next() {
 		b.end(b.scanner.Err())

@@ -3,9 +3,12 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
+	"strconv"
 	"time"
 
 	"github.com/settkv/sett/backup"
@@ -13,7 +16,11 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-const backupType = "application/octet-stream"
+const (
+	backupType = "application/octet-stream"
+	// maxNotes bounds the headers of a snapshot for etcd, because proxies reject big ones.
+	maxNotes = 12
+)
 
 // getBackup serves GET /v1/snapshot: a backup file. The request's timeout bounds only the start. After the start, the
 // client must receive the file at the minimum rate.
@@ -43,6 +50,32 @@ func (s *Server) getBackup(ctx context.Context, x *exchange) error {
 	if _, err := write(untilStop{x}, b); err != nil {
 		s.log.Warn("backup ended early", "request_id", x.call.ID, "error", err)
 		// The client must not take the file for complete.
+		panic(http.ErrAbortHandler)
+	}
+	return nil
+}
+
+// getEtcdSnapshot serves GET /v1/snapshot/etcd: a snapshot in etcd's format. The response begins once the node has read all data.
+func (s *Server) getEtcdSnapshot(ctx context.Context, x *exchange) error {
+	snap, err := x.session.EtcdSnapshot(ctx)
+	if err != nil {
+		return err
+	}
+	h := x.Header()
+	h.Set("Content-Type", backupType)
+	h.Set("Content-Length", strconv.FormatInt(snap.Size()+sha256.Size, 10))
+	for i, note := range snap.Notes {
+		if i == maxNotes {
+			h.Add("Sett-Note", fmt.Sprintf("the node's log has %d more differences under the request id %s", len(snap.Notes)-i, x.call.ID))
+			break
+		}
+		h.Add("Sett-Note", note)
+	}
+	if x.WriteHeader(http.StatusOK); x.r.Method == http.MethodHead {
+		return nil
+	}
+	if err := snap.Write(x); err != nil {
+		s.log.Warn("snapshot for etcd ended early", "request_id", x.call.ID, "error", err)
 		panic(http.ErrAbortHandler)
 	}
 	return nil

@@ -1489,6 +1489,29 @@ paths:
         "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
 
+  /v1/snapshot/etcd:
+    parameters: *common
+    get:
+      tags: [node]
+      operationId: etcdSnapshot
+      summary: A snapshot of the newest revision in etcd's format
+      description: >-
+        The file has keys, leases, users and roles, and ends with its SHA-256; see docs/backup.md. The response begins once the node
+        has read all data. It needs the permission snapshots, and auth too if a token has a password.
+      responses:
+        "200":
+          description: The file
+          headers:
+            Sett-Note: {description: what etcd can't hold, schema: {type: string}}
+          content: {application/octet-stream: {schema: {}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+        "507": {$ref: "#/components/responses/DiskFull"}
   /v1/snapshot:
     parameters: *common
     get:

@@ -7,6 +7,7 @@ import (
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/kv"
 )
 
@@ -15,6 +16,16 @@ type disk struct{ n *Node }
 
 func (d disk) Full() bool  { return d.n.logs.Full() || d.n.store.Engine().Full() }
 func (d disk) Room() int64 { return d.n.store.Engine().Room() }
+
+// scratch returns the place for temporary copies of the data. They must leave the space that the data store keeps for itself.
+func (d disk) scratch() etcdfile.Disk {
+	return etcdfile.Disk{Dir: d.n.dir.path(stateName), Available: func() int64 {
+		if d.Full() {
+			return 0
+		}
+		return d.n.store.Engine().Available()
+	}}
+}
 
 // freeBytes returns the free space of the disk that has less.
 func (d disk) freeBytes() uint64 {

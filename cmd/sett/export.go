@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -14,29 +15,52 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
+type revisionOutput struct {
+	Revision uint64 `json:"revision"`
+}
+
 func (a *app) exportCommand() *cobra.Command {
-	var prefix string
+	var prefix, format string
 	cmd := &cobra.Command{
 		Use:   "export [--prefix P] [FILE]",
-		Short: "Export keys and values as JSON lines",
+		Short: "Export keys and values as JSON lines, or all data as a snapshot for etcd",
 		Long: `Write all keys, or those that begin with a prefix, as lines of JSON: {"begin":true,…},
 the JSON form of each key, {"end":true,"count":N,"revision":R}. All come from one
 revision, even while writes continue.
 
 FILE appears once it is complete and on disk. Standard output is complete if the exit
-code is 0. The last line marks a complete export, and sett import checks it.`,
+code is 0. The last line marks a complete export, and sett import checks it.
+
+--format etcd writes the file of etcdctl snapshot save, with all keys, leases, users and
+roles. etcdutl snapshot restore makes a cluster of etcd from it. Warnings name what etcd
+can't hold.`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	var reading kv.ReadOptions
 	readFlags(cmd, &reading)
 	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "only keys with this prefix")
+	cmd.Flags().StringVar(&format, "format", "sett", "sett (lines of JSON) or etcd (a snapshot of all data)")
+	prepare(cmd, func(args []string) error {
+		switch {
+		case format != "sett" && format != "etcd":
+			return usagef("bad value %q for --format: want sett or etcd", format)
+		case format == "etcd" && (prefix != "" || reading != kv.ReadOptions{}):
+			return usagef("--format etcd exports all keys of the newest revision; leave out --prefix and the flags that choose a revision or a consistency")
+		case format == "etcd" && len(args) == 0:
+			return usagef("--format etcd writes a binary file; name a FILE, or - for standard output")
+		}
+		return nil
+	})
 	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		var res client.ExportResult
-		export := func(w io.Writer) error {
+		export := func(w io.Writer) (err error) {
+			if format == "etcd" {
+				res.Revision, err = a.exportForEtcd(ctx, cl, w)
+				return err
+			}
 			bar, done := a.progress("export", -1)
 			defer done()
 			buf := bufio.NewWriterSize(io.MultiWriter(w, bar), 256<<10)
-			var err error
 			if res, err = cl.Export(ctx, buf, prefix, reading); err != nil {
 				return err
 			}
@@ -58,6 +82,24 @@ code is 0. The last line marks a complete export, and sett import checks it.`,
 		if err := backups.WriteWhole(path, export); err != nil {
 			return err
 		}
+		if format == "etcd" {
+			return conn.printResult(revisionOutput{uint64(res.Revision)}, res.Revision, fmt.Sprintf("exported revision %d for etcd", res.Revision))
+		}
 		return conn.printResult(countOutput{res.Count, uint64(res.Revision)}, res.Count, fmt.Sprintf("exported %d keys of revision %d", res.Count, res.Revision))
 	})
+}
+
+// exportForEtcd writes a snapshot in etcd's format.
+func (a *app) exportForEtcd(ctx context.Context, cl *client.Client, w io.Writer) (kv.Revision, error) {
+	snap, err := cl.EtcdSnapshot(ctx)
+	if err != nil {
+		return 0, err
+	}
+	defer snap.File.Close()
+	defer context.AfterFunc(ctx, func() { _ = snap.File.Close() })() // this ends the reading
+	a.warnOf(snap.Notes...)
+	bar, done := a.progress("export", -1)
+	defer done()
+	_, err = io.Copy(io.MultiWriter(w, bar), snap.File)
+	return snap.Revision, cmp.Or(ctx.Err(), err)
 }

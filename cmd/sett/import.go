@@ -42,7 +42,8 @@ Loading the same input again does no harm.
 --from-etcd and --from-etcd-snapshot replace all data by that of a running etcd, or of its
 snapshot or db file. They keep revisions, versions and leases, so that Kubernetes continues
 where it stopped. Stop etcd's clients first. The cluster's revision must be below etcd's.
-If the import fails, nothing changes.`,
+Users, passwords and roles are copied first, and if etcd required a login, the cluster does
+from then on. If the import fails, no key changes.`,
 		Example: `  consul kv export | sett import
   etcdctl get "" --prefix -w json | sett import
   sett import --from-etcd https://etcd1:2379 --etcd-cacert ca.crt --etcd-cert c.crt --etcd-key c.key

@@ -22,7 +22,7 @@ import (
 // etcdImport holds the flags with which sett import moves all data of etcd.
 type etcdImport struct {
 	endpoints, snapshot string
-	replace             bool
+	replace, noUsers    bool
 	cacert, cert, key   string
 	user, passwordFile  string
 }
@@ -31,7 +31,8 @@ func (e *etcdImport) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.Var((*nonEmpty)(&e.endpoints), "from-etcd", "move all data of the running etcd at these endpoints, separated by commas")
 	flags.Var((*nonEmpty)(&e.snapshot), "from-etcd-snapshot", "move all data of this snapshot of etcd, or of a stopped member's file member/snap/db")
-	flags.BoolVar(&e.replace, "replace", false, "let the data of etcd replace the keys that the cluster has")
+	flags.BoolVar(&e.replace, "replace", false, "let the data of etcd replace the cluster's keys, and its tokens and policies of the same names")
+	flags.BoolVar(&e.noUsers, "without-users", false, "leave out etcd's users and roles, even if that opens its data to everybody")
 	flags.Var((*nonEmpty)(&e.cacert), "etcd-cacert", "file with the authorities that sign etcd's certificates (environment: ETCDCTL_CACERT)")
 	flags.Var((*nonEmpty)(&e.cert), "etcd-cert", "file with the client certificate for etcd (environment: ETCDCTL_CERT)")
 	flags.Var((*nonEmpty)(&e.key), "etcd-key", "file with the key of that certificate (environment: ETCDCTL_KEY)")
@@ -50,6 +51,8 @@ func (e *etcdImport) checkFlags(cmd *cobra.Command, args []string) error {
 		return usagef("--from-etcd and --from-etcd-snapshot take no FILE, --format or --partial; separate endpoints by commas")
 	case e.replace && !e.wanted():
 		return usagef("--replace needs --from-etcd or --from-etcd-snapshot")
+	case e.noUsers && !e.wanted():
+		return usagef("--without-users needs --from-etcd or --from-etcd-snapshot")
 	case e.endpoints == "" && cmp.Or(e.cacert, e.cert, e.key, e.user, e.passwordFile) != "":
 		return usagef("the flags --etcd-… need --from-etcd")
 	}
@@ -59,7 +62,7 @@ func (e *etcdImport) checkFlags(cmd *cobra.Command, args []string) error {
 // config reads the credentials for etcd. A flag ranks above etcdctl's variable.
 func (e *etcdImport) config(conn *connection) (cfg etcdimport.Config, err error) {
 	env := conn.app.getenv
-	cfg.Timeout = conn.limit
+	cfg.Timeout, cfg.WithoutUsers = conn.limit, e.noUsers
 	if cfg.Endpoints = input.List(e.endpoints); len(cfg.Endpoints) == 0 {
 		return cfg, usagef("--from-etcd names no endpoint")
 	}
@@ -113,13 +116,27 @@ func (e *etcdImport) run(ctx context.Context, conn *connection, cl *client.Clien
 		return err
 	}
 	defer src.Close()
-	if src.Header().Revision == 1 && keys == 0 { // the revision of every new cluster, which no restore can have
-		conn.app.warnOf("etcd has never had a key, so nothing was imported, not even leases; check that it is the right one")
-		return conn.printResult(wire.NewRestored(kv.Restored{Revision: current}), current, fmt.Sprintf("imported 0 keys and 0 leases at revision %d", current))
-	}
-	if err := kv.CheckKeptRevision(src.Header().Revision, current); err != nil {
+	empty := src.Header().Revision == 1 && keys == 0 // the revision of every new cluster, which no restore can have
+	if err := kv.CheckKeptRevision(src.Header().Revision, current); err != nil && !empty {
 		return err
 	}
+	if auth := src.Auth(); e.noUsers {
+		conn.app.warnOf("etcd's users and roles are left out; the data is open to everybody unless this cluster requires tokens")
+	} else if auth.Enabled || len(auth.Users)+len(auth.Roles) > 0 {
+		if cl, err = e.copyUsers(ctx, conn, cl, auth); err != nil {
+			return err
+		}
+		defer cl.Close()
+	}
+	if empty {
+		conn.app.warnOf("etcd has never had a key, so no keys and no leases were imported; check that it is the right one")
+		return conn.printResult(wire.NewRestored(kv.Restored{Revision: current}), current, fmt.Sprintf("imported 0 keys and 0 leases at revision %d", current))
+	}
+	return copyKeys(ctx, conn, cl, src, stop)
+}
+
+// copyKeys replaces all keys and leases by those of src. stop must end a read of src.
+func copyKeys(ctx context.Context, conn *connection, cl *client.Client, src *etcdimport.Source, stop func()) error {
 	res, err := conn.app.restoreExactly(ctx, cl, src, stop)
 	if err != nil {
 		return err
@@ -154,7 +171,7 @@ func (a *app) restoreExactly(ctx context.Context, cl *client.Client, src kv.Back
 	}
 	<-written
 	if unreadable != nil && errors.Is(err, unreadable) {
-		return res, fmt.Errorf("%w; nothing was imported", unreadable)
+		return res, fmt.Errorf("%w; no key was imported", unreadable)
 	}
 	return res, err
 }

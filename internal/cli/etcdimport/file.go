@@ -21,6 +21,7 @@ import (
 
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/internal/cli/tempindex"
+	"github.com/settkv/sett/internal/front/etcdauth"
 	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/kv"
 )
@@ -36,6 +37,7 @@ const (
 type file struct {
 	path    string
 	tempDir string
+	in      *os.File // open opens path unless this is set
 	db      *bbolt.DB
 	tx      *bbolt.Tx
 	changes *bbolt.Bucket
@@ -99,12 +101,19 @@ func (f *file) load(ctx context.Context, s *Source) (err error) {
 }
 
 // open opens and checks the file, and finds its revision.
-func (f *file) open(ctx context.Context) error {
-	size, err := verify(ctx, f.path)
+func (f *file) open(ctx context.Context) (err error) {
+	if f.in == nil {
+		if f.in, err = openRegular(f.path); err != nil {
+			return err
+		}
+	}
+	size, err := verify(ctx, f.in)
 	if err != nil {
 		return err
 	}
-	f.db, err = bbolt.Open(f.path, 0, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
+	f.db, err = bbolt.Open(f.path, 0, &bbolt.Options{
+		ReadOnly: true, Timeout: time.Second, OpenFile: func(string, int, os.FileMode) (*os.File, error) { return f.in, nil },
+	})
 	if errors.Is(err, bolterrors.ErrTimeout) {
 		return errors.New("a running etcd uses the file; stop it, or use etcdctl snapshot save or --from-etcd")
 	}
@@ -143,14 +152,9 @@ func parseChangeKey(k []byte) (rev kv.Revision, deleted bool, err error) {
 
 // checkPages checks the tree of the buckets, and then those of the buckets that are read.
 func (f *file) checkPages() error {
-	in, err := os.Open(f.path)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	p := pages{in: in, bytes: int64(f.db.Info().PageSize)}
+	p := pages{in: f.in, bytes: int64(f.db.Info().PageSize)}
 	p.left = f.tx.Size() / p.bytes
-	err = p.checkTree(uint64(f.tx.Cursor().Bucket().Root()), 0)
+	err := p.checkTree(uint64(f.tx.Cursor().Bucket().Root()), 0)
 	for _, name := range []string{
 		etcdfile.KeyBucket, etcdfile.LeaseBucket, etcdfile.MetaBucket, etcdfile.MembersBucket, etcdfile.AuthBucket, etcdfile.UsersBucket, etcdfile.RolesBucket,
 	} {
@@ -164,20 +168,20 @@ func (f *file) checkPages() error {
 	return err
 }
 
-// verify checks that path is a bbolt file, and its SHA-256 if it has one. It returns the size without that.
-func verify(ctx context.Context, path string) (size int64, err error) {
-	info, err := os.Stat(path)
-	switch {
-	case err != nil:
-		return 0, errors.Unwrap(err) // guard adds the path
-	case !info.Mode().IsRegular():
-		return 0, errors.New("it is a directory or a pipe; name a snapshot, or the file member/snap/db in etcd's data directory")
+func openRegular(path string) (*os.File, error) {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // opening a pipe would block
+		return nil, errors.New("it is a directory or a pipe; name a snapshot, or the file member/snap/db in etcd's data directory")
 	}
 	in, err := os.Open(path)
+	return in, errors.Unwrap(err) // guard adds the path
+}
+
+// verify checks that in is a bbolt file, and its SHA-256 if it has one. It returns the size without that.
+func verify(ctx context.Context, in *os.File) (size int64, err error) {
+	info, err := in.Stat()
 	if err != nil {
-		return 0, errors.Unwrap(err)
+		return 0, err
 	}
-	defer in.Close()
 	defer context.AfterFunc(ctx, func() { _ = in.Close() })() // this ends the reading
 	const magicAt, magic = etcdfile.PageHeadBytes, etcdfile.Magic
 	head := make([]byte, magicAt+len(magic))
@@ -198,10 +202,10 @@ func verify(ctx context.Context, path string) (size int64, err error) {
 		return 0, corrupt("no snapshot has %d bytes", size)
 	}
 	h, want := sha256.New(), make([]byte, sha256.Size)
-	if _, err := io.CopyN(h, in, size); err != nil {
+	if _, err := io.Copy(h, io.NewSectionReader(in, 0, size)); err != nil {
 		return 0, err
 	}
-	if _, err := io.ReadFull(in, want); err != nil {
+	if _, err := in.ReadAt(want, size); err != nil {
 		return 0, err
 	}
 	if !bytes.Equal(h.Sum(nil), want) {
@@ -239,7 +243,7 @@ func (f *file) readLeases(leases map[kv.LeaseID]lease) error {
 	})
 }
 
-func (f *file) readAuth() (a etcdfile.Auth, err error) {
+func (f *file) readAuth() (a etcdauth.State, err error) {
 	if b := f.tx.Bucket([]byte(etcdfile.AuthBucket)); b != nil {
 		a.Enabled = bytes.Equal(b.Get([]byte(etcdfile.AuthEnabled)), []byte{1})
 	}
@@ -336,4 +340,5 @@ func (f *file) close() {
 	if f.db != nil {
 		_ = f.db.Close()
 	}
+	_ = f.in.Close() // it may be nil, or closed by bbolt
 }

@@ -43,6 +43,8 @@ type Config struct {
 	User, Password string
 	// Timeout bounds each request.
 	Timeout time.Duration
+	// WithoutUsers leaves Source.Auth empty. Reading it needs the role root, and space for a snapshot in the temporary directory.
+	WithoutUsers bool
 }
 
 // live reads a running etcd in pages.
@@ -70,7 +72,7 @@ func Dial(ctx context.Context, cfg Config, limits kv.ClusterSettings) (*Source, 
 	return s, nil
 }
 
-// begin connects, chooses the revision, and reads the header and the leases of s.
+// begin connects, chooses the revision, and reads the header, the users and the leases of s.
 func (l *live) begin(s *Source) error {
 	for _, endpoint := range l.cfg.Endpoints {
 		conn, err := connect(endpoint, l.cfg.TLS)
@@ -82,6 +84,11 @@ func (l *live) begin(s *Source) error {
 	all, err := l.get(&pb.RangeRequest{Key: l.from, RangeEnd: l.from, CountOnly: true})
 	if err != nil {
 		return err
+	}
+	if !l.cfg.WithoutUsers {
+		if s.auth, err = l.readAuth(); err != nil {
+			return fmt.Errorf("copy users and roles (--without-users leaves them out): %w", err)
+		}
 	}
 	l.rev = all.GetHeader().GetRevision()
 	s.header.Revision, s.header.Keys = kv.Revision(l.rev), uint64(all.Count)

@@ -26,8 +26,11 @@ type fakeEtcd struct {
 	pb.UnimplementedKVServer
 	pb.UnimplementedLeaseServer
 	pb.UnimplementedAuthServer
-	items  []*mvccpb.KeyValue
-	leases map[int64]int64
+	pb.UnimplementedMaintenanceServer
+	// snapshot is nil if etcd has no users.
+	snapshot []byte
+	items    []*mvccpb.KeyValue
+	leases   map[int64]int64
 	// before may reject a request. It runs with mu held.
 	before func(ctx context.Context, request any) error
 
@@ -53,6 +56,7 @@ func (f *fakeEtcd) serve(t *testing.T) string {
 	pb.RegisterKVServer(s, f)
 	pb.RegisterLeaseServer(s, f)
 	pb.RegisterAuthServer(s, f)
+	pb.RegisterMaintenanceServer(s, f)
 	go s.Serve(l)
 	t.Cleanup(s.Stop)
 	return l.Addr().String()
@@ -89,6 +93,36 @@ func (f *fakeEtcd) Authenticate(_ context.Context, r *pb.AuthenticateRequest) (*
 	}
 	f.logins++
 	return &pb.AuthenticateResponse{Token: fmt.Sprint("token", f.logins)}, nil
+}
+
+func (f *fakeEtcd) UserList(context.Context, *pb.AuthUserListRequest) (*pb.AuthUserListResponse, error) {
+	return &pb.AuthUserListResponse{Users: make([]string, min(1, len(f.snapshot)))}, nil
+}
+
+func (f *fakeEtcd) RoleList(context.Context, *pb.AuthRoleListRequest) (*pb.AuthRoleListResponse, error) {
+	return &pb.AuthRoleListResponse{}, nil
+}
+
+func (f *fakeEtcd) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenance_SnapshotServer) error {
+	return stream.Send(&pb.SnapshotResponse{Blob: f.snapshot})
+}
+
+func TestPasswordsOfARunningEtcdComeFromItsSnapshot(t *testing.T) {
+	t.Parallel()
+	whole := withHash(boltFile(t, map[string]map[string][]byte{
+		"key": {}, "meta": {}, "auth": {"authEnabled": {1}}, "authUsers": {"root": []byte("\x0a\x04root\x12\x04hash")},
+	}))
+	s, err := dial(t, Config{}, (&fakeEtcd{snapshot: whole}).serve(t))
+	must(t, err)
+	defer s.Close()
+	if a := s.Auth(); !a.Enabled || len(a.Users) != 1 || string(a.Users[0].Password) != "hash" {
+		t.Errorf("got %v", a)
+	}
+	truncated := (&fakeEtcd{snapshot: whole[:1000]}).serve(t)
+	s, err = dial(t, Config{}, truncated)
+	wantError(t, s, err, "--without-users")
+	s, err = dial(t, Config{WithoutUsers: true}, truncated)
+	wantEntries(t, s, err, "revision 500")
 }
 
 func dial(t *testing.T, cfg Config, endpoints ...string) (*Source, error) {

@@ -12,7 +12,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"github.com/settkv/sett/internal/front/etcdfile"
+	"github.com/settkv/sett/internal/front/etcdauth"
 	"github.com/settkv/sett/kv"
 )
 
@@ -35,7 +35,7 @@ type Source struct {
 	limits kv.ClusterSettings
 	header kv.BackupHeader
 	leases map[kv.LeaseID]lease
-	auth   etcdfile.Auth
+	auth   etcdauth.State
 	entry  kv.BackupEntry
 	// keyless lists the leases that are left after the last key. ended reports that the last key was read.
 	keyless []kv.LeaseID
@@ -57,7 +57,7 @@ func newSource(s store, limits kv.ClusterSettings) *Source {
 func (s *Source) Header() kv.BackupHeader { return s.header }
 
 // Auth returns etcd's users, with their password hashes, and its roles.
-func (s *Source) Auth() etcdfile.Auth { return s.auth }
+func (s *Source) Auth() etcdauth.State { return s.auth }
 
 // Entry returns the current entry.
 func (s *Source) Entry() *kv.BackupEntry { return &s.entry }

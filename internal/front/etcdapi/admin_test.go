@@ -50,8 +50,7 @@ func TestMaintenanceOfOneNode(t *testing.T) {
 		t.Errorf("the hash of a future revision: %v", err)
 	}
 	_, addErr := c.MemberAdd(ctx, []string{"http://127.0.0.1:1"})
-	_, saveErr := c.SnapshotWithVersion(ctx)
-	for command, err := range map[string]error{"sett join": addErr, "sett snapshot save": saveErr} {
+	for command, err := range map[string]error{"sett join": addErr} {
 		if status.Code(err) != codes.Unimplemented || !strings.Contains(err.Error(), command) {
 			t.Errorf("got %v, want Unimplemented with %s", err, command)
 		}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/reflection"
 
 	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/kv"
 )
 
 func (s *Server) register(r registrar) {
@@ -93,6 +94,7 @@ func describe(route string) method {
 		"Maintenance.Alarm":      admin("maintenance/alarm"),
 		"Maintenance.Defragment": admin("maintenance/defragment"),
 		"Maintenance.MoveLeader": admin("maintenance/transfer-leadership"),
+		"Maintenance.Snapshot":   {paths: []string{"maintenance/snapshot"}, Operation: gate.Operation{Audited: true, Permission: kv.PermissionSnapshots}},
 		"Maintenance.Hash":       read("maintenance/hash"),
 		"Maintenance.HashKV":     read("maintenance/hashkv"),
 

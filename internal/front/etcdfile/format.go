@@ -1,18 +1,6 @@
 package etcdfile
 
-import (
-	"encoding/binary"
-
-	"go.etcd.io/etcd/api/v3/authpb"
-)
-
-// Auth is etcd's access control.
-type Auth struct {
-	// Enabled is set if clients must log in.
-	Enabled bool
-	Users   []*authpb.User
-	Roles   []*authpb.Role
-}
+import "encoding/binary"
 
 // The buckets of etcd's database.
 const (

@@ -10,6 +10,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/base/seldom"
+	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/kv"
 )
@@ -62,6 +63,8 @@ type Config struct {
 	SlowRequest time.Duration
 	// Tracer, if not nil, gets all calls other than probes.
 	Tracer Tracer
+	// Scratch is the place for the temporary files of EtcdSnapshot, which is not supported without it.
+	Scratch etcdfile.Disk
 }
 
 // Gate admits the calls of all front ends of a node. It is safe for concurrent use.
@@ -87,7 +90,8 @@ type Gate struct {
 	ration  bucket         // of audit records that no other limit bounds
 	omitted atomic.Int64   // records beyond the ration since the last one within it
 
-	activity activity
+	activity      activity
+	etcdSnapshots chan struct{} // has an element for each
 }
 
 // New returns a gate. It starts no goroutine.
@@ -106,6 +110,7 @@ func New(cfg Config) *Gate {
 	g.Conns = listener.NewPool(cfg.Conns)
 	g.logins = make(chan struct{}, max(1, g.Calls.Capacity()/4))
 	g.Draining, g.Drain = context.WithCancel(context.Background())
+	g.etcdSnapshots = make(chan struct{}, maxEtcdSnapshots)
 	g.stalls.need = g.need
 	return g
 }

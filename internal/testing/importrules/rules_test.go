@@ -13,7 +13,7 @@ var ours = map[string][]string{
 	"internal/base/input": {},
 
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs"},
+	"cmd/sett": {"internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs", "internal/front/etcdauth"},
 	// Lists, verifies and restores chains of backup files.
 	"internal/cli/backups": {"backup", "backup/diff", "backup/target", "client", "kv", "internal/base/files", "internal/cli/advice", "internal/cli/survey"},
 	// Keeps the named contexts, and chooses that of a command.
@@ -23,7 +23,7 @@ var ours = map[string][]string{
 	// The load generator of sett bench and scripts/bench.
 	"internal/cli/bench": {"client", "kv", "internal/base/sleep"},
 	// Translates the flags of etcd.
-	"internal/cli/etcdflags": {"kv", "peer", "internal/base/login"},
+	"internal/cli/etcdflags": {"kv", "peer", "internal/base/login", "internal/base/yamlfile"},
 	// Runs the processes of sett dev.
 	"internal/cli/devcluster": {"client", "kv", "internal/base/files"},
 	// Words errors and suggestions for the command line.
@@ -31,7 +31,7 @@ var ours = map[string][]string{
 	// Combines the views of all nodes, and scales a cluster.
 	"internal/cli/survey": {"client", "kv", "internal/cli/advice", "internal/base/sleep"},
 	// Runs a node as a process.
-	"internal/cli/daemon": {"config", "kv", "node", "internal/cli/advice", "internal/cli/etcdflags", "internal/front/listener", "internal/base/sleep"},
+	"internal/cli/daemon": {"config", "kv", "node", "internal/cli/advice", "internal/cli/etcdflags", "internal/front/listener", "internal/base/sleep", "peer", "internal/base/files"},
 	// Explains mistyped commands and flags.
 	"internal/cli/cmdline": {"config", "internal/cli/advice"},
 	// Writes the pages of sett man.
@@ -41,7 +41,7 @@ var ours = map[string][]string{
 	// Sorts keys in a temporary database.
 	"internal/cli/tempindex": {"engine"},
 	// Assembles a node from all other packages.
-	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/front/etcdapi", "internal/front/tracing", "backup/schedule", "backup/target", "internal/base/files", "internal/storage/format1", "internal/base/seldom", "internal/base/sleep", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/base/login"},
+	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/front/etcdapi", "internal/front/tracing", "backup/schedule", "backup/target", "internal/base/files", "internal/storage/format1", "internal/base/seldom", "internal/base/sleep", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/base/login", "internal/front/etcdfile"},
 
 	// Offers the whole store on every node.
 	"internal/state/maintenance": {"kv", "fsm", "cluster", "internal/base/sleep"},
@@ -50,13 +50,13 @@ var ours = map[string][]string{
 	// The API, its client and the configuration. None of them imports another.
 	"httpapi": {"kv", "wire", "backup", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/front/dump", "internal/base/arrival", "internal/front/console"},
 	"client":  {"kv", "wire", "internal/base/sleep"},
-	"config":  {"kv", "internal/base/files"},
+	"config":  {"kv", "internal/base/files", "internal/base/yamlfile"},
 	// The files of the web console.
 	"internal/front/console": {},
 	// Accepts the connections of all front ends.
 	"internal/front/listener": {"kv", "internal/base/seldom"},
 	// The limits, the rules and the audit log of all front ends.
-	"internal/front/gate": {"kv", "backup", "internal/base/budget", "internal/front/listener", "internal/base/seldom", "internal/base/sleep"},
+	"internal/front/gate": {"kv", "backup", "internal/base/budget", "internal/front/listener", "internal/base/seldom", "internal/base/sleep", "internal/front/etcdauth", "internal/front/etcdfile"},
 	// The rules about proxies, tokens and browsers that both ports share.
 	"internal/front/httprules": {"kv", "internal/front/gate"},
 	// Exports the calls of the gate as traces.
@@ -66,9 +66,9 @@ var ours = map[string][]string{
 	// Converts between etcd's users and roles, and tokens and policies.
 	"internal/front/etcdauth": {"kv"},
 	// Reads the data of etcd as a backup.
-	"internal/cli/etcdimport": {"kv", "engine", "internal/cli/tempindex", "internal/front/etcdfile", "internal/base/files"},
+	"internal/cli/etcdimport": {"kv", "engine", "internal/cli/tempindex", "internal/front/etcdfile", "internal/base/files", "internal/front/etcdauth"},
 	// Writes snapshots in the format of etcd.
-	"internal/front/etcdfile": {"kv", "internal/base/files"},
+	"internal/front/etcdfile": {"kv", "internal/base/files", "internal/front/etcdauth"},
 	// Locks and elections, for all front ends.
 	"internal/front/locks": {"kv", "internal/front/gate", "internal/base/sleep"},
 	// The types that httpapi and client exchange.
@@ -126,6 +126,7 @@ var ours = map[string][]string{
 	"internal/base/budget":        {"kv"},
 	"internal/base/login":         {"kv"},
 	"internal/base/files":         {},
+	"internal/base/yamlfile":      {},
 	"internal/base/arrival":       {},
 	"internal/base/seldom":        {},
 	"internal/base/sleep":         {},
@@ -158,7 +159,7 @@ var ours = map[string][]string{
 	"internal/testing/compat":      {"internal/testing/blackbox"},
 	"internal/testing/faulttest":   {"client", "internal/base/sleep", "internal/testing/blackbox", "internal/testing/histories"},
 	"internal/testing/faultdisk":   {"internal/base/sleep"},
-	"internal/testing/soak":        {"internal/testing/procs", "client", "kv", "wire", "internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/base/sleep"},
+	"internal/testing/soak":        {"internal/testing/procs", "client", "kv", "wire", "internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/base/sleep", "internal/cli/etcdimport"},
 	"scripts/soak":                 {"internal/testing/soak"},
 	"internal/testing/importrules": {},
 	"scripts/bench":                {"internal/testing/procs", "internal/cli/bench", "client", "kv", "internal/testing/nocloud", "internal/testing/blackbox", "internal/base/sleep"},
@@ -175,8 +176,9 @@ var oursInTests = map[string][]string{
 	"internal/front/locks":         {"replica", "internal/base/sleep", "internal/testing/testnode"},
 	"internal/front/gate":          {"config", "httpapi", "node", "internal/testing/testnode"},
 	"httpapi":                      {"client", "config", "node", "replica", "internal/testing/faultnet", "internal/testing/testnode"},
-	"internal/front/etcdapi":       {"client", "config", "node", "internal/testing/testnode", "internal/testing/blackbox"},
+	"internal/front/etcdapi":       {"client", "config", "node", "internal/testing/testnode", "internal/testing/blackbox", "internal/cli/etcdimport"},
 	"peer":                         {"internal/testing/faultnet"},
+	"internal/cli/daemon":          {"internal/testing/testnode"},
 	"cluster":                      {"internal/testing/faultnet"},
 	"consensus":                    {"internal/testing/faultnet"},
 	"internal/testing/testcluster": {"kv", "engine", "fsm", "snapshot", "peer", "replica", "httpapi"},
@@ -225,7 +227,7 @@ var doors = map[string]map[string]reach{
 	"github.com/gorilla/mux":             {"httpapi": anywhere},
 	"golang.org/x/net/http2/hpack":       {"internal/front/listener": oneFile, "httpapi": inTests},
 	"github.com/go-json-experiment/json": {"wire": anywhere, "internal/front/dump": anywhere},
-	"go.yaml.in/yaml":                    {"config": anywhere, "internal/cli/etcdflags": oneFile, "internal/testing/compat": inTests},
+	"go.yaml.in/yaml":                    {"config": anywhere, "internal/cli/etcdflags": oneFile, "internal/testing/compat": inTests, "internal/base/yamlfile": oneFile},
 	"github.com/spf13/pflag":             {"config": anywhere, "cmd/sett": anywhere, "internal/cli/cmdline": anywhere, "internal/cli/daemon": oneFile},
 	"github.com/spf13/cobra":             {"cmd/sett": anywhere, "internal/cli/cmdline": anywhere, "internal/cli/manpage": anywhere},
 	"go.etcd.io/etcd/api/v3/version":     {"cmd/sett": oneFile, "internal/front/etcdapi": anywhere},
@@ -241,10 +243,11 @@ var doors = map[string]map[string]reach{
 	// Keeps the keys that a transaction changes in order, for reads of ranges.
 	"github.com/hashicorp/go-msgpack/codec":     {"raftstore": oneFile},
 	"github.com/grpc-ecosystem/grpc-gateway/v2": {"internal/front/etcdapi": oneFile},
+	"github.com/coder/websocket":                {"internal/front/etcdapi": oneFile},
 	"github.com/google/btree":                   {"fsm": anywhere},
 	"golang.org/x/sync/errgroup":                {"replica": oneFile, "internal/testing/blackbox": oneFile, "internal/cli/bench": anywhere, "scripts/bench": anywhere, "internal/cli/backups": oneFile, "internal/testing/testcluster": inTests},
 	"golang.org/x/sync/semaphore":               {"consensus": anywhere, "replica": anywhere},
-	"golang.org/x/sys":                          {"peer": oneFile, "internal/cli/supervise": oneFile, "cmd/sett": inTests, "internal/storage/dbdir": anywhere, "internal/storage/lthash": oneFile, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere},
+	"golang.org/x/sys":                          {"peer": oneFile, "internal/cli/supervise": oneFile, "cmd/sett": inTests, "internal/storage/dbdir": anywhere, "internal/storage/lthash": oneFile, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere, "internal/base/files": oneFile},
 	"github.com/klauspost/compress":             {"backup": anywhere, "internal/storage/table": oneFile},
 	"filippo.io/age":                            {"backup": oneFile, "internal/testing/compat": inTests},
 	"golang.org/x/time/rate":                    {"internal/cli/backups": anywhere, "internal/front/gate": oneFile},
@@ -264,8 +267,8 @@ var doors = map[string]map[string]reach{
 	// etcd's protocol and files. No package imports etcd's server.
 	"go.etcd.io/etcd/api/v3":     {"internal/front/etcdfile": anywhere, "internal/front/etcdauth": anywhere, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/testing/soak": anywhere},
 	"google.golang.org/grpc":     {"internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "internal/testing/soak": anywhere},
-	"google.golang.org/protobuf": {"internal/front/tracing": inTests, "scripts/bench": oneFile, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests},
-	"go.etcd.io/bbolt":           {"internal/cli/etcdimport": oneFile, "cmd/sett": inTests},
+	"google.golang.org/protobuf": {"internal/front/tracing": inTests, "scripts/bench": oneFile, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/front/etcdfile": anywhere},
+	"go.etcd.io/bbolt":           {"internal/cli/etcdimport": oneFile, "cmd/sett": inTests, "internal/front/etcdfile": inTests},
 	"go.etcd.io/etcd/client/v3":  {"internal/cli/bench": oneFile, "scripts/bench": anywhere, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},
 	"go.uber.org/zap":            {"internal/cli/bench": oneFile, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},
 
@@ -273,7 +276,7 @@ var doors = map[string]map[string]reach{
 	"github.com/johannesboyne/gofakes3":     {"backup/target": inTests, "cmd/sett": inTests},
 	"github.com/pb33f/libopenapi":           {"httpapi": inTests},
 	"github.com/pb33f/libopenapi-validator": {"httpapi": inTests},
-	"github.com/prometheus/client_model/go": {everywhere: inTests},
+	"github.com/prometheus/client_model/go": {everywhere: inTests, "internal/front/etcdapi": oneFile},
 	"github.com/hanwen/go-fuse/v2":          {"internal/testing/faultdisk": oneFile},
 	"pgregory.net/rapid":                    {everywhere: inTests},
 	"github.com/anishathalye/porcupine":     {"internal/testing/histories": anywhere, "internal/testing/soak": oneFile, "internal/testing/testcluster": inTests, "internal/testing/faulttest": inTests},

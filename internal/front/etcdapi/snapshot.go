@@ -1,0 +1,39 @@
+package etcdapi
+
+import (
+	"bytes"
+	"errors"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/settkv/sett/kv"
+)
+
+// Snapshot sends a snapshot in etcd's format. The last message is its SHA-256.
+func (a adminService) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenance_SnapshotServer) error {
+	ctx := stream.Context()
+	snap, err := callOf(ctx).Session.EtcdSnapshot(ctx)
+	// etcd's texts would hide the cause of these two errors. Callers without the permission for snapshots get its text from Admit.
+	switch {
+	case errors.Is(err, kv.ErrDiskFull):
+		return status.Error(codes.ResourceExhausted, "sett: "+kv.AsError(err).Msg)
+	case errors.Is(err, kv.ErrForbidden):
+		return status.Error(codes.PermissionDenied, "sett: "+kv.AsError(err).Msg)
+	case err != nil:
+		return err
+	}
+	return snap.Write(&blobWriter{stream, uint64(snap.Size())})
+}
+
+// blobWriter sends each write as a message.
+type blobWriter struct {
+	stream pb.Maintenance_SnapshotServer
+	left   uint64 // bytes before the SHA-256
+}
+
+func (w *blobWriter) Write(p []byte) (int, error) {
+	w.left -= min(w.left, uint64(len(p)))
+	return len(p), w.stream.Send(&pb.SnapshotResponse{RemainingBytes: w.left, Blob: bytes.Clone(p), Version: clusterVersion})
+}

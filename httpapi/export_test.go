@@ -56,3 +56,8 @@ func (s *Server) Parameters() map[string][]string {
 	}
 	return ops
 }
+
+// UseScratch lets the server sort snapshots for etcd in dir.
+func (s *Server) UseScratch(dir string) {
+	s.gate.Scratch.Dir, s.gate.Scratch.Available = dir, func() int64 { return 1 << 30 }
+}

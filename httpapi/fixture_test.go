@@ -117,6 +117,7 @@ func fixtureOf(t testing.TB, n *node.Node, change ...func(*Config)) *fixture {
 			t.Errorf("close: %v", err)
 		}
 	})
+	f.srv.UseScratch(os.TempDir())
 	return f
 }
 

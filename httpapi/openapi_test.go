@@ -252,7 +252,7 @@ func (d *description) seeSuccess(t *testing.T) {
 		{req: "POST /v1/compact", headers: []string{"Content-Type: application/json"}, body: `{"revision":4}`, status: 200},
 		{req: "GET /v1/pins?consistency=stale&max_staleness=5s&min_revision=1", status: 200}, {req: "DELETE /v1/pins/{pin}", status: 204}, {req: "GET /v1/pins", status: 200},
 		{req: "GET /v1/cluster", status: 200}, {req: "GET /v1/status", status: 200}, {req: "POST /v1/snapshot", status: 200},
-		{req: "GET /v1/snapshot?since=3&revision=4&consistency=stale", status: 200},
+		{req: "GET /v1/snapshot?since=3&revision=4&consistency=stale", status: 200}, {req: "GET /v1/snapshot/etcd", status: 200},
 		{req: "POST /v1/cluster/members", headers: []string{"Content-Type: application/json"}, body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2","voter":false}`, status: 201},
 		{req: "POST /v1/cluster/members", headers: []string{"Content-Type: application/json"}, body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2"}`, status: 200},
 		{req: "POST /v1/cluster/members", headers: []string{"Content-Type: application/json", "Idempotency-Key: m"}, body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2"}`, status: 200},
@@ -393,6 +393,7 @@ func theRequests(backupFile string) []step {
 		{req: "GET /v1/cluster?"}, {req: "POST /v1/cluster/members?", body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2"}`, headers: js}, {req: "DELETE /v1/cluster/members/n4?"},
 		{req: "POST /v1/cluster/members/n4/promote?"}, {req: "POST /v1/cluster/members/n4/demote?"}, {req: "POST /v1/cluster/transfer?", body: `{}`, headers: js},
 		{req: "PUT /v1/cluster/settings?", body: `{}`, headers: js}, {req: "GET /v1/status?"}, {req: "GET /badger/stats?"}, {req: "POST /v1/snapshot?"}, {req: "GET /v1/snapshot?"},
+		{req: "GET /v1/snapshot/etcd?"},
 		{req: "PUT /v1/snapshot?", body: backupFile, headers: []string{"Content-Type: application/octet-stream"}},
 		{req: "GET /v1/history?key=k&"}, {req: "GET /v1/auth/whoami?"},
 		{req: "GET /v1/leases?"}, {req: "POST /v1/leases?", body: `{"ttl":"1h"}`, headers: js}, {req: "GET /v1/leases/a?"}, {req: "DELETE /v1/leases/a?"}, {req: "POST /v1/leases/a/renew?"},
@@ -477,7 +478,7 @@ func (d *description) seeBadRequests(t *testing.T) {
 		}
 		f.store.lead("n2", "127.0.0.1:1")
 		switch s.req {
-		case "GET /v1/watch?", "GET /v1/auth/whoami?", "GET /v1/auth/policies?", "GET /v1/auth/tokens?", "GET /v1/auth/state?", "GET /v1/auth/policies/p?", "GET /v1/auth/tokens/t?", "GET /v1/quotas?", "GET /v1/cluster?", "GET /v1/status?", "GET /badger/stats?", "POST /v1/snapshot?": // these concern only the node that is asked
+		case "GET /v1/watch?", "GET /v1/snapshot/etcd?", "GET /v1/auth/whoami?", "GET /v1/auth/policies?", "GET /v1/auth/tokens?", "GET /v1/auth/state?", "GET /v1/auth/policies/p?", "GET /v1/auth/tokens/t?", "GET /v1/quotas?", "GET /v1/cluster?", "GET /v1/status?", "GET /badger/stats?", "POST /v1/snapshot?": // these concern only the node that is asked
 		default:
 			if !isCoordination(s) || !strings.HasPrefix(s.req, "GET ") {
 				d.see(t, f, redirect)
@@ -550,6 +551,8 @@ func (d *description) seeFailures(t *testing.T) {
 		case strings.HasPrefix(s.req, "PUT /v1/kv"), strings.HasPrefix(s.req, "POST /v1/kv"), strings.HasPrefix(s.req, "POST /v1/txn"), strings.HasPrefix(s.req, "DELETE /v1/kv?"):
 			return all + "overloaded disk-full quota-exceeded"
 		case s.req == "POST /v1/leases?", strings.HasSuffix(s.req, "/l?lease=a&") && !strings.HasPrefix(s.req, "DELETE "):
+			return all + "disk-full"
+		case s.req == "GET /v1/snapshot/etcd?":
 			return all + "disk-full"
 		case s.req == "GET /v1/locks?":
 			return all + "too-large"

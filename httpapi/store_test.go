@@ -325,6 +325,14 @@ func (s *store) Backup(ctx context.Context, q kv.BackupQuery, w *kv.Trace) (kv.B
 	return b, err
 }
 
+func (s *store) WholeBackup(ctx context.Context, w *kv.Trace) (kv.Backup, kv.AccessState, error) {
+	if s.fail != nil {
+		return nil, kv.AccessState{}, s.fail
+	}
+	defer s.relabel(w)
+	return s.session.WholeBackup(ctx, w)
+}
+
 type brokenBackup struct {
 	kv.Backup
 	err error

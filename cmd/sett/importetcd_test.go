@@ -99,7 +99,7 @@ func TestImportFromEtcdClosesTheClusterBeforeTheKeysArrive(t *testing.T) {
 	from := func(key string, rev int64) string {
 		return "import --from-etcd-snapshot " + etcdFile(t, key, rev, root)
 	}
-	closed := writeStep{line: "get /a", code: exitCode(kv.ErrUnauthenticated), stderr: "token"}
+	closed := writeStep{line: "get /a", code: exitCode(&kv.Error{Code: kv.CodeUnauthenticated}), stderr: "token"}
 	runWriteSteps(t, []writeStep{
 		{line: from("/a", 40) + " --without-users", out: "imported 1 keys", stderr: "open to everybody"},
 		{line: "get /a", out: "v"},

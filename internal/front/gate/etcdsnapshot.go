@@ -54,7 +54,7 @@ func (s Session) EtcdSnapshot(ctx context.Context) (*EtcdSnapshot, error) {
 func (e *EtcdSnapshot) build(ctx context.Context) error {
 	c, g := e.c, e.c.g
 	backend, ok := c.backend.(wholeBackend)
-	if !ok || g.cfg.Scratch.Available == nil {
+	if !ok || g.Scratch.Available == nil {
 		return kv.Errorf(kv.CodeNotFound, "this server does not support the operation")
 	}
 	if err := c.backend.May(ctx, kv.PermissionSnapshots); err != nil { // before the call takes a turn
@@ -77,7 +77,7 @@ func (e *EtcdSnapshot) build(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b, err := etcdfile.NewBuilder(data.Header(), now, g.cfg.Scratch)
+	b, err := etcdfile.NewBuilder(data.Header(), now, g.Scratch)
 	if err != nil {
 		return err
 	}

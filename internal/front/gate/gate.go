@@ -76,6 +76,8 @@ type Gate struct {
 	// Feeds counts the watches that have a stream of their own or long bounds, and the streams that carry many watches
 	// or renewals.
 	Feeds *budget.Account
+	// Scratch is that of the Config.
+	Scratch etcdfile.Disk
 	// Conns limits the connections of all listeners.
 	Conns *listener.Pool
 	// Draining ends when Drain is called.
@@ -110,7 +112,7 @@ func New(cfg Config) *Gate {
 	g.Conns = listener.NewPool(cfg.Conns)
 	g.logins = make(chan struct{}, max(1, g.Calls.Capacity()/4))
 	g.Draining, g.Drain = context.WithCancel(context.Background())
-	g.etcdSnapshots = make(chan struct{}, maxEtcdSnapshots)
+	g.Scratch, g.etcdSnapshots = cfg.Scratch, make(chan struct{}, maxEtcdSnapshots)
 	g.stalls.need = g.need
 	return g
 }

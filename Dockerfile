@@ -18,6 +18,8 @@ FROM scratch AS base
 COPY --from=empty --chown=65532:65532 /empty /data
 COPY --from=empty --chown=65532:65532 /empty /tmp
 COPY --from=empty --chown=65532:65532 /empty /secret
+# /usr/local/bin/etcd is a link to /sett, so a manifest for etcd can name this image.
+COPY deploy/image/ /
 # The program is /sett. The other directories are for images that build on this one.
 ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/
 # These defaults rank below flags, variables and a configuration file.
@@ -25,7 +27,9 @@ ENV SETT_DEFAULT_DATA_DIR=/data/sett \
     SETT_DEFAULT_HTTP_ADDR=0.0.0.0:8080 \
     SETT_DEFAULT_RAFT_ADDR=0.0.0.0:7000 \
     SETT_DEFAULT_GOSSIP_ADDR=0.0.0.0:7946
-USER 65532:65532
+# kubeadm's files belong to root: for its static pod, build with --build-arg RUN_AS=0:0.
+ARG RUN_AS=65532:65532
+USER ${RUN_AS}
 EXPOSE 8080 7000 7946 7946/udp
 HEALTHCHECK --interval=2s --timeout=3s --start-period=20s --retries=3 CMD ["/sett", "health"]
 STOPSIGNAL SIGTERM

@@ -65,6 +65,12 @@ type Config struct {
 	Insecure bool
 	// TLS is for clients. Without a certificate they use plain text.
 	TLS TLS
+	// TLSCipherSuites, if not empty, are the only cipher suites of TLS 1.2 for clients.
+	TLSCipherSuites []uint16
+	// TLSClientNames and TLSClientHosts, if not empty, admit only clients whose certificate has such a common name and such a host.
+	TLSClientNames, TLSClientHosts []string
+	// ProbeTLS makes ProbeAddr use TLS as the addresses for clients do.
+	ProbeTLS bool
 
 	// SnapshotInterval is the interval at which the node checks the thresholds. It takes a Raft
 	// snapshot after SnapshotThreshold entries or SnapshotThresholdBytes of log, whichever comes
@@ -139,6 +145,10 @@ type Config struct {
 type TLS struct {
 	Cert, Key, ClientCA string
 	MinVersion          uint16
+	// MaxVersion is the newest version; 0 means TLS 1.3.
+	MaxVersion uint16
+	// CRL is the path of a file with revocation lists, or empty.
+	CRL string
 }
 
 // Badger is the tuning of the data store's Badger. Sizes are in bytes.

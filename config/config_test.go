@@ -103,7 +103,7 @@ func TestDefaults(t *testing.T) {
 		{"cluster-secret", len(c.ClusterSecrets), 0},
 		{"cluster-secret-file", c.ClusterSecretFile, ""},
 		{"insecure", c.Insecure, false},
-		{"tls", c.TLS, config.TLS{MinVersion: tls.VersionTLS13}},
+		{"tls", c.TLS, config.TLS{MinVersion: tls.VersionTLS13, MaxVersion: tls.VersionTLS13}},
 		{"max-key-bytes", c.MaxKeyBytes, uint64(4096)},
 		{"max-value-bytes", c.MaxValueBytes, uint64(8 << 20)},
 		{"max-request-bytes", c.MaxRequestBytes, uint64(32 << 20)},
@@ -301,6 +301,12 @@ func TestBadSettingsAreRejected(t *testing.T) {
 		{"two secrets", input{args: []string{"--cluster-secret", key(1, 32), "--cluster-secret-file", "x"}}, `cluster-secret-file (flag --cluster-secret-file) cannot go with cluster-secret…`},
 		{"certificate without a key", input{args: []string{"--tls-cert", "x"}}, `tls-cert (flag --tls-cert) and tls-key go together: set both, or neither`},
 		{"client authority alone", input{args: []string{"--tls-client-ca", "x"}}, `tls-client-ca (flag --tls-client-ca) needs tls-cert and tls-key`},
+		{"newest TLS too old", input{args: []string{"--tls-max-version", "1.2"}}, `tls-max-version (flag --tls-max-version) is lower than tls-min-version (default)…`},
+		{"revocation alone", input{args: []string{"--tls-client-crl", "x"}}, `tls-client-crl (flag --tls-client-crl) needs tls-client-ca`},
+		{"client names alone", input{args: []string{"--tls-client-names", "x"}}, `tls-client-names (flag --tls-client-names) needs tls-client-ca`},
+		{"client hosts alone", input{args: []string{"--tls-client-hosts", "x"}}, `tls-client-hosts (flag --tls-client-hosts) needs tls-client-ca`},
+		{"probes without a certificate", input{args: []string{"--probe-tls"}}, `probe-tls (flag --probe-tls) needs tls-cert and tls-key`},
+		{"cipher suite", input{args: []string{"--tls-cipher-suites", "RC5"}}, `bad value "RC5" for tls-cipher-suites (flag --tls-cipher-suites): want names such as…`},
 		{"old TLS", input{args: []string{"--tls-min-version", "1.1"}}, `bad value "1.1" for tls-min-version (flag --tls-min-version): want 1.2 or 1.3`},
 		{"dead too soon", input{args: []string{"--remove-dead-after", "30s"}}, `remove-dead-after (flag --remove-dead-after) must be 0 or more than replace-after (30s)`},
 		{"stall", input{args: []string{"--badger-num-level0-tables", "8"}}, `badger.num_level0_tables_stall (default) must be more than badger.num_level0_tables (8)`},
@@ -404,7 +410,8 @@ func TestEmptyFile(t *testing.T) {
 func TestNames(t *testing.T) {
 	want := strings.Fields(`config
 		id data-dir http-addr http-advertise etcd-addr etcd-advertise etcd-cert-login etcd-progress-interval probe-addr trusted-proxies raft-addr raft-advertise gossip-addr gossip-advertise bootstrap-expect join nonvoter
-		cluster-name cluster-secret cluster-secret-file insecure tls-cert tls-key tls-client-ca tls-min-version backup-target backup-interval backup-keep backup-keep-for slow-request debug-addr snapshot-interval snapshot-threshold snapshot-threshold-bytes trailing-logs trailing-logs-bytes install-rate max-key-bytes
+		cluster-name cluster-secret cluster-secret-file insecure tls-cert tls-key tls-client-ca tls-min-version
+		tls-max-version tls-cipher-suites tls-client-crl tls-client-names tls-client-hosts probe-tls backup-target backup-interval backup-keep backup-keep-for slow-request debug-addr snapshot-interval snapshot-threshold snapshot-threshold-bytes trailing-logs trailing-logs-bytes install-rate max-key-bytes
 		max-value-bytes max-request-bytes max-revision-keys history-retention history-retention-bytes max-inflight-bytes max-connections allowed-hosts cors-origins console limit-requests limit-bytes limit-watches limit-connections audit-log audit-keys replace-after remove-dead-after scrub-interval log-level log-format
 		gossip-key badger-enabled badger-single-bucket-mode badger-path badger-sync-writes badger-memory-mode badger-mem-table-size badger-num-mem-tables badger-value-log-file-size
 		badger-value-log-max-entries badger-value-threshold badger-num-level0-tables badger-num-level0-tables-stall badger-compression

@@ -90,7 +90,7 @@ func Load(src Sources) (*Loaded, error) {
 		return nil, err
 	}
 	stranded := l.checkStranded(env.get(defaultPrefix+"DATA_DIR"), yaml["data-dir"])
-	return l, cmp.Or(l.check(), l.checkStdin(file), stranded)
+	return l, cmp.Or(l.check(), l.checkTLS(), l.checkStdin(file), stranded)
 }
 
 func badValue(s *setting, g given, err error) error {
@@ -124,7 +124,7 @@ func (l *Loaded) checkStdin(file string) error {
 	c, first := &l.Config, ""
 	for _, f := range []struct{ name, path string }{
 		{"--config", file}, {"cluster-secret-file", c.ClusterSecretFile}, {"badger.encryption_key_file", c.Badger.EncryptionKeyFile},
-		{"tls-client-ca", c.TLS.ClientCA}, {"tls-cert", c.TLS.Cert}, {"tls-key", c.TLS.Key},
+		{"tls-client-crl", c.TLS.CRL}, {"tls-client-ca", c.TLS.ClientCA}, {"tls-cert", c.TLS.Cert}, {"tls-key", c.TLS.Key},
 	} {
 		if f.path != input.Stdin {
 			continue
@@ -208,6 +208,24 @@ func (l *Loaded) check() error {
 		l.warn("badger.value_threshold", "%d is raised to %d: values stay inside the LSM tree, where they are safe", asked, MinValueThreshold)
 		l.sources["badger.value_threshold"] += fmt.Sprintf(", raised from %d", asked)
 		c.Badger.ValueThreshold = MinValueThreshold
+	}
+	return nil
+}
+
+// checkTLS rejects settings of TLS that would not protect what they name.
+func (l *Loaded) checkTLS() error {
+	switch c := &l.Config; {
+	case c.TLS.MaxVersion < c.TLS.MinVersion:
+		return l.conflict("tls-max-version", "is lower than tls-min-version (%s): lower that too", l.sources["tls-min-version"])
+	case c.ProbeTLS && c.TLS.Cert == "":
+		return l.conflict("probe-tls", "needs tls-cert and tls-key")
+	case c.TLS.ClientCA != "":
+	case c.TLS.CRL != "":
+		return l.conflict("tls-client-crl", "needs tls-client-ca")
+	case len(c.TLSClientNames) > 0:
+		return l.conflict("tls-client-names", "needs tls-client-ca")
+	case len(c.TLSClientHosts) > 0:
+		return l.conflict("tls-client-hosts", "needs tls-client-ca")
 	}
 	return nil
 }

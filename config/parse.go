@@ -423,6 +423,21 @@ var tlsVersion = valueType[uint16]{"version", func(s string) (uint16, error) {
 	return 0, errors.New("want 1.2 or 1.3")
 }, func(v uint16) string { return strings.TrimPrefix(tls.VersionName(v), "TLS ") }}
 
+// cipherSuite is the type of a cipher suite's name. The two suites with ChaCha20 also have an older name without the hash.
+var cipherSuite = valueType[uint16]{"name", func(s string) (uint16, error) {
+	var names []string
+	for _, suite := range append(tls.CipherSuites(), tls.InsecureCipherSuites()...) {
+		if strings.EqualFold(suite.Name, s) || strings.EqualFold(strings.Replace(suite.Name, "POLY1305_SHA256", "POLY1305", 1), s) {
+			return suite.ID, nil
+		}
+		names = append(names, suite.Name)
+	}
+	return 0, fmt.Errorf("want names such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, not %q%s", s, suggestion(s, names))
+}, tls.CipherSuiteName}
+
+// commonName is the type of a certificate's common name.
+var commonName = valueType[string]{"name", func(s string) (string, error) { return s, nil }, same}
+
 // secret is the type of one cluster secret in base64. Its format never shows the secret.
 var secret = valueType[[]byte]{"base64", func(s string) ([]byte, error) {
 	b, err := base64.StdEncoding.DecodeString(s)

@@ -47,8 +47,8 @@ func similar(unknown string, known []string) string {
 			related = append(related, name)
 		}
 	}
-	if best == "" && len(related) <= 4 {
-		best = strings.Join(related, " or ")
+	if best == "" && len(related) <= 10 {
+		best = strings.Join(related[:min(len(related), 4)], " or ")
 	}
 	return best
 }

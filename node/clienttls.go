@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -18,19 +19,22 @@ const reloadInterval = 10 * time.Second
 
 // clientTLS has the TLS settings for clients. They follow their files, and open connections keep theirs.
 type clientTLS struct {
-	cfg  config.TLS
-	log  *slog.Logger
-	now  atomic.Pointer[tls.Config]
-	wake chan struct{}
-	seen [3]os.FileInfo // of the files in use
+	cfg config.TLS
+	// suites, names and hosts are the lists of config.Config for TLS.
+	suites       []uint16
+	names, hosts []string
+	log          *slog.Logger
+	now          atomic.Pointer[tls.Config]
+	wake         chan struct{}
+	seen         [4]os.FileInfo // of the files in use
 }
 
 // openClientTLS returns nil if clients don't use TLS.
-func openClientTLS(cfg config.TLS, log *slog.Logger) (*clientTLS, error) {
-	if cfg.Cert == "" {
+func openClientTLS(cfg *config.Config, log *slog.Logger) (*clientTLS, error) {
+	if cfg.TLS.Cert == "" {
 		return nil, nil
 	}
-	c := &clientTLS{cfg: cfg, log: log, wake: make(chan struct{}, 1)}
+	c := &clientTLS{cfg: cfg.TLS, suites: cfg.TLSCipherSuites, names: cfg.TLSClientNames, hosts: cfg.TLSClientHosts, log: log, wake: make(chan struct{}, 1)}
 	_, err := c.reload()
 	return c, err
 }
@@ -50,7 +54,7 @@ func (c *clientTLS) server() *tls.Config {
 func (c *clientTLS) reload() (changed bool, err error) {
 	seen := c.seen
 	changed = c.now.Load() == nil
-	for i, path := range []string{c.cfg.Cert, c.cfg.Key, c.cfg.ClientCA} {
+	for i, path := range []string{c.cfg.Cert, c.cfg.Key, c.cfg.ClientCA, c.cfg.CRL} {
 		if path == "" || path == input.Stdin {
 			continue
 		}
@@ -69,12 +73,12 @@ func (c *clientTLS) reload() (changed bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("tls-cert %s with tls-key %s: %w", c.cfg.Cert, c.cfg.Key, err)
 	}
-	next := &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: c.cfg.MinVersion, NextProtos: []string{"h2", "http/1.1"}}
-	if c.cfg.ClientCA != "" {
-		if next.ClientCAs, err = input.CertPool(c.cfg.ClientCA); err != nil {
-			return false, fmt.Errorf("tls-client-ca: %w", err)
-		}
-		next.ClientAuth = tls.RequireAndVerifyClientCert
+	next := &tls.Config{
+		Certificates: []tls.Certificate{cert}, MinVersion: c.cfg.MinVersion, MaxVersion: c.cfg.MaxVersion, CipherSuites: c.suites,
+		NextProtos: []string{"h2", "http/1.1"},
+	}
+	if err := c.verifyClients(next); err != nil {
+		return false, err
 	}
 	if until := time.Until(cert.Leaf.NotAfter); until < 0 {
 		c.log.Warn("the certificate for clients has expired; clients will reject it", "file", c.cfg.Cert, "expired", cert.Leaf.NotAfter)
@@ -82,6 +86,36 @@ func (c *clientTLS) reload() (changed bool, err error) {
 	c.seen = seen
 	c.now.Store(next)
 	return true, nil
+}
+
+// verifyClients makes next require and check the certificates of clients, if there are authorities for them.
+func (c *clientTLS) verifyClients(next *tls.Config) (err error) {
+	if c.cfg.ClientCA == "" {
+		return nil
+	}
+	if next.ClientCAs, err = input.CertPool(c.cfg.ClientCA); err != nil {
+		return fmt.Errorf("tls-client-ca: %w", err)
+	}
+	revoked, err := input.ReadRevoked(c.cfg.CRL)
+	if err != nil {
+		return fmt.Errorf("tls-client-crl: %w", err)
+	}
+	next.ClientAuth = tls.RequireAndVerifyClientCert
+	next.VerifyConnection = func(s tls.ConnectionState) error { // it also runs for a resumed session
+		return cmp.Or(revoked.Check(s.PeerCertificates), input.CheckNames(s.PeerCertificates[0], c.names, c.hosts))
+	}
+	return nil
+}
+
+// probeServer returns the settings for probe-addr, which speaks only HTTP/1.1.
+func (c *clientTLS) probeServer() *tls.Config {
+	cfg := c.server()
+	cfg.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		now := c.now.Load().Clone()
+		now.NextProtos = []string{"http/1.1"}
+		return now, nil
+	}
+	return cfg
 }
 
 // follow reloads the files when they change, until ctx ends.

@@ -60,6 +60,10 @@ type Options struct {
 	// KeepsAddr, if not nil, reports whether a member advertises the address that its data has for it, instead of
 	// raft-advertise. It counts only if gossip travels through raft-addr.
 	KeepsAddr func(stored string) bool
+	// PlainPeers lets the node dial those nodes in plain text that have no TLS. See peer.Config.DialPlain.
+	PlainPeers bool
+	// Listeners replace Network.Listen for the settings that are their keys, such as "etcd-addr".
+	Listeners map[string]func() (net.Listener, error)
 	// SharedDataDir lets a new node use a data directory in which other programs keep files.
 	SharedDataDir bool
 	// Takeover, if not nil, keeps clients out until the cluster has the data of etcd.

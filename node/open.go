@@ -28,6 +28,9 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err := n.awaitListenNames(ctx, address{"probe-addr", n.cfg.ProbeAddr}); err != nil {
 		return err
 	}
+	if n.clientTLS, err = openClientTLS(&n.cfg, n.log); err != nil {
+		return err
+	}
 	if err := n.openProbes(); err != nil {
 		return err
 	}
@@ -41,9 +44,6 @@ func (n *Node) open(ctx context.Context) (err error) {
 		return err
 	}
 	if err := n.loadSecrets(); err != nil {
-		return err
-	}
-	if n.clientTLS, err = openClientTLS(n.cfg.TLS, n.log); err != nil {
 		return err
 	}
 	if err := n.openAudit(); err != nil {
@@ -164,7 +164,7 @@ func (n *Node) listenAndOpenStores(ctx context.Context) (ports listeners, err er
 func (n *Node) openConsensus(l net.Listener) (err error) {
 	n.port = peer.Open(peer.Config{
 		ServerID: n.identity.ServerID, ClusterID: n.state.ClusterID, Listener: l, Addr: n.raftAddr,
-		Dial: n.network.DialContext, TLS: n.trust, Logger: n.log.With("component", "peer"),
+		Dial: n.network.DialContext, TLS: n.trust, DialPlain: n.opts.PlainPeers, Logger: n.log.With("component", "peer"),
 	})
 	n.consensus, err = consensus.Open(consensus.Config{
 		ServerID: n.identity.ServerID, Streams: n.port.Streams(peer.Raft),
@@ -252,7 +252,9 @@ func (n *Node) listen() (l listeners, err error) {
 	if l.http, err = n.listenOn("http-addr", n.cfg.HTTPAddr); err != nil {
 		return l, err
 	}
-	n.httpAddr = cmp.Or(n.opts.ClientURL, withPort(n.cfg.HTTPAdvertise, l.http.Addr()))
+	if n.httpAddr = n.opts.ClientURL; !strings.HasPrefix(n.httpAddr, "http") { // Sett's clients use no Unix socket
+		n.httpAddr = withPort(n.cfg.HTTPAdvertise, l.http.Addr())
+	}
 	if l.raft, err = n.listenOn("raft-addr", n.cfg.RaftAddr); err != nil {
 		return l, err
 	}
@@ -267,8 +269,12 @@ func (n *Node) listen() (l listeners, err error) {
 	return l, nil
 }
 
-func (n *Node) listenOn(setting, addr string) (net.Listener, error) {
-	l, err := n.network.Listen(addr)
+func (n *Node) listenOn(setting, addr string) (l net.Listener, err error) {
+	if listen := n.opts.Listeners[setting]; listen != nil {
+		l, err = listen()
+	} else {
+		l, err = n.network.Listen(addr)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w: free the port, or choose another %s", setting, err, setting)
 	}

@@ -48,6 +48,9 @@ func (n *Node) openProbes() error {
 	p.idle.MustRegister(prometheus.NewGauge(readyMetric))
 	n.showNotReady("start", "this node is starting and opens its data, which takes longer after a crash; wait, or use another node")
 	p.server = httpapi.NewProbeServer(l, p.shown.Load, log)
+	if n.cfg.ProbeTLS {
+		p.server.UseTLS(n.clientTLS.probeServer())
+	}
 	p.serving.Go(func() {
 		if err := p.server.Serve(); err != nil {
 			log.Error("probe-addr accepts no more connections; restart the node", "error", err)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 
 	"github.com/settkv/sett/internal/base/input"
 )
@@ -23,6 +22,11 @@ type Certificates struct {
 	Unverified bool
 	// CommonNames and Hosts, if not empty, restrict the other node's certificate to one with such a name.
 	CommonNames, Hosts []string
+	// CRL, if set, has revocation lists. It is read again for each connection, which fails if that is impossible.
+	CRL string
+	// MinVersion, MaxVersion and CipherSuites are those of tls.Config, but the default of MinVersion is TLS 1.3.
+	MinVersion, MaxVersion uint16
+	CipherSuites           []uint16
 }
 
 var errCertificate = errors.New("a peer certificate was rejected")
@@ -41,14 +45,17 @@ func (c Certificates) TLS() (cfg *tls.Config, err error) {
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return load(cmp.Or(c.ClientCert, c.Cert), cmp.Or(c.ClientKey, c.Key))
 		},
-		ClientAuth: tls.RequireAnyClientCert, VerifyConnection: c.checkNames, InsecureSkipVerify: c.Unverified && c.CA == "",
-		MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true,
+		ClientAuth: tls.RequireAnyClientCert, VerifyConnection: c.check, InsecureSkipVerify: c.Unverified && c.CA == "",
+		MinVersion: cmp.Or(c.MinVersion, tls.VersionTLS13), MaxVersion: c.MaxVersion, CipherSuites: c.CipherSuites, SessionTicketsDisabled: true,
 	}
-	if c.CA != "" || len(c.CommonNames)+len(c.Hosts) > 0 { // names mean nothing without an authority
+	if c.CA != "" || len(c.CommonNames)+len(c.Hosts)+len(c.CRL) > 0 { // these mean nothing without an authority
 		if cfg.RootCAs, err = input.CertPool(c.CA); err != nil {
 			return nil, err
 		}
 		cfg.ClientCAs, cfg.ClientAuth = cfg.RootCAs, tls.RequireAndVerifyClientCert
+	}
+	if _, err = input.ReadRevoked(c.CRL); err != nil {
+		return nil, err
 	}
 	if _, err = cfg.GetCertificate(nil); err == nil {
 		_, err = cfg.GetClientCertificate(nil)
@@ -56,13 +63,10 @@ func (c Certificates) TLS() (cfg *tls.Config, err error) {
 	return cfg, err
 }
 
-func (c Certificates) checkNames(s tls.ConnectionState) error {
-	leaf := s.PeerCertificates[0]
-	if len(c.CommonNames) > 0 && !slices.Contains(c.CommonNames, leaf.Subject.CommonName) {
-		return fmt.Errorf("%w: its common name %q is not one of %q", errCertificate, leaf.Subject.CommonName, c.CommonNames)
-	}
-	if len(c.Hosts) > 0 && !slices.ContainsFunc(c.Hosts, func(h string) bool { return leaf.VerifyHostname(h) == nil }) {
-		return fmt.Errorf("%w: it is valid for none of %q", errCertificate, c.Hosts)
+func (c Certificates) check(s tls.ConnectionState) error {
+	revoked, err := input.ReadRevoked(c.CRL)
+	if err = cmp.Or(err, revoked.Check(s.PeerCertificates), input.CheckNames(s.PeerCertificates[0], c.CommonNames, c.Hosts)); err != nil {
+		return fmt.Errorf("%w: %w", errCertificate, err)
 	}
 	return nil
 }

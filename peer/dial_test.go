@@ -53,8 +53,8 @@ func TestConnectionToAbandonedAddressOfNameIsClosed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := p.track(socket, Target{Server: "b", Addr: "b.test:70"}, Raft)
-	if err != nil {
+	c := &conn{Conn: socket, socket: socket, port: p, to: Target{Server: "b", Addr: "b.test:70"}}
+	if err := p.track(c); err != nil {
 		t.Fatal(err)
 	}
 	p.ResolveAgain("b", netip.MustParseAddr("127.0.0.9"))

@@ -38,8 +38,10 @@ type Config struct {
 	// Dial opens a connection to an address.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// TLS encrypts and authenticates all connections (see Trust and Certificates). If it is nil, they are plain text.
-	TLS    *tls.Config
-	Logger *slog.Logger
+	TLS *tls.Config
+	// DialPlain lets the port dial again in plain text if the other node has no TLS. See OptionalTLS.
+	DialPlain bool
+	Logger    *slog.Logger
 }
 
 // Port holds all connections between this node and others. Its methods are safe for concurrent use.
@@ -128,8 +130,12 @@ func (p *Port) accept() {
 			continue
 		}
 		pause = acceptPause
-		c, err := p.track(nc, Target{}, 0)
-		if err != nil {
+		c := &conn{socket: nc, port: p}
+		if optional, ok := nc.(OptionalTLS); ok {
+			c.socket, c.optionalTLS = optional.Conn, p.cfg.TLS != nil
+		}
+		c.Conn = p.secure(c.socket, "", 0)
+		if p.track(c) != nil {
 			return
 		}
 		p.wg.Go(func() { p.welcome(c) })
@@ -155,6 +161,11 @@ func (p *Port) greet(c *conn) (hello, error) {
 		defer p.mu.Unlock()
 		p.greeting = slices.DeleteFunc(p.greeting, func(g *conn) bool { return g == c })
 	}()
+	if c.optionalTLS {
+		if err := p.followDialer(c); err != nil {
+			return hello{}, err
+		}
+	}
 	h, err := readHello(c)
 	return h, p.tlsError(err)
 }
@@ -221,20 +232,19 @@ func (p *Port) judge(c *conn, h hello, err error) byte {
 	return statusOK
 }
 
-// track registers a new connection until it is closed. to and kind are set if this node has dialed. If the port is
-// closed, track closes nc. Every connection passes here before its first byte is sent or read.
-func (p *Port) track(nc net.Conn, to Target, kind Kind) (*conn, error) {
-	c := &conn{Conn: p.secure(nc, to.Addr, kind), socket: nc, port: p, to: to}
+// track registers a new connection until it is closed. If the port is closed, track closes the socket. Every connection
+// passes here before its first byte is sent or read.
+func (p *Port) track(c *conn) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	select {
 	case <-p.closing:
-		_ = nc.Close()
-		return nil, net.ErrClosed
+		_ = c.socket.Close()
+		return net.ErrClosed
 	default:
 	}
 	p.conns[c] = struct{}{}
-	return c, nil
+	return nil
 }
 
 type conn struct {
@@ -242,6 +252,8 @@ type conn struct {
 	socket net.Conn // below TLS, or the same
 	port   *Port
 	to     Target // the target if this node has dialed, else empty
+	// optionalTLS is true if the dialer chooses between TLS and plain text. greet then replaces Conn.
+	optionalTLS bool
 	// cluster and from are the dialer's names from its hello, if this node has accepted the connection.
 	cluster, from string
 
@@ -250,7 +262,7 @@ type conn struct {
 	once    sync.Once
 }
 
-func (c *conn) remote() string { return c.RemoteAddr().String() }
+func (c *conn) remote() string { return c.socket.RemoteAddr().String() }
 
 // Close closes the connection. It is idempotent.
 func (c *conn) Close() error {

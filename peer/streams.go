@@ -131,26 +131,45 @@ func (s *Streams) Dial(ctx context.Context, to Target) (net.Conn, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	nc, err := p.connect(ctx, to)
-	if err != nil {
-		return nil, err
+	for plain := false; ; plain = true {
+		nc, err := p.connect(ctx, to)
+		if err != nil {
+			return nil, err
+		}
+		c := &conn{Conn: nc, socket: nc, port: p, to: to}
+		if !plain {
+			c.Conn = p.secure(nc, to.Addr, s.kind)
+		}
+		if err = s.shakeHands(ctx, c, greeting); err == nil {
+			return c, nil
+		}
+		if !p.cfg.DialPlain || !lacksTLS(c, err) {
+			return nil, err
+		}
+		p.warn("another node has no TLS yet; connecting to it in plain text", "address", to.Addr)
 	}
-	c, err := p.track(nc, to, s.kind)
+}
+
+// shakeHands completes the handshake of a connection that this node has opened. It closes c if that fails.
+func (s *Streams) shakeHands(ctx context.Context, c *conn, greeting []byte) error {
+	err := s.port.track(c)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
 	if err = s.own(c, false); err == nil {
-		err = p.introduce(c, greeting)
+		err = s.port.introduce(c, greeting)
 	}
 	if !stop() {
 		err = context.Cause(ctx)
 	}
 	if err != nil {
 		_ = c.Close()
-		return nil, err
 	}
-	return c, nil
+	if errors.Is(err, errCertificate) {
+		s.port.warn("can't connect to another node; check the peer certificates of both", "address", c.to.Addr, "error", err)
+	}
+	return err
 }
 
 // introduce sends a hello and checks the response.

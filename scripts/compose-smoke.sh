@@ -70,7 +70,8 @@ await_health() {
 
 echo "compose smoke: project $project, $("${compose[@]}" version --short 2>/dev/null || echo unknown) ($COMPOSE)"
 
-mkdir -p "$work/context/bin"
+mkdir -p "$work/context/bin" "$work/context/deploy"
+cp -RP deploy/image "$work/context/deploy"
 cp LICENSE "$work/context"
 if [ -n "${BINARY:-}" ]; then
   cp "$BINARY" "$work/context/bin/sett"
@@ -83,6 +84,8 @@ docker build --target prebuilt --tag "$SETT_IMAGE" --file Dockerfile "$work/cont
 user=$(docker image inspect -f '{{.Config.User}}' "$SETT_IMAGE")
 case "$user" in ""|0|0:*|root*) echo "the image runs as root ('$user')" >&2; exit 1 ;; esac
 pass "image built from scratch, runs as $user"
+docker run --rm --network none --entrypoint /usr/local/bin/etcd "$SETT_IMAGE" --version | grep '^etcd Version' >/dev/null || exit 1
+pass "the image has the program etcd"
 
 shown=$(printf 'data-dir: /tmp/from-file\ninsecure: true\n' |
   docker run --rm -i --network none --entrypoint sett "$SETT_IMAGE" serve --config /dev/stdin --print-config)

@@ -38,7 +38,7 @@ func TestChartSchemaListsTheSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The chart sets these itself, or can't work with them.
-	known := strings.Fields(`config id data-dir http-addr http-advertise probe-addr etcd-addr etcd-advertise raft-addr raft-advertise
+	known := strings.Fields(`config id data-dir http-addr http-advertise probe-addr probe-tls etcd-addr etcd-advertise raft-addr raft-advertise
 		gossip-addr gossip-advertise bootstrap-expect join nonvoter cluster-secret cluster-secret-file gossip-key insecure
 		tls-cert tls-key tls-client-ca backup-target backup-interval backup-keep backup-keep-for`)
 	settings := values.Properties["settings"]

@@ -52,7 +52,7 @@ func TestStandInServesEachClientURL(t *testing.T) {
 	t.Parallel()
 	dir, urls, secure := t.TempDir(), freeURLs(t, "http", 3), freeURLs(t, "https", 2)
 	must(t, certs.Make(dir, []string{"localhost"}))
-	ready, stop := startStandIn(t, fmt.Sprintf("-data-dir %s/data --cert-file %[1]s/server.pem --key-file %[1]s/server-key.pem --snapshot-count 5 "+
+	ready, stop := startStandIn(t, fmt.Sprintf("-data-dir %s/data --cert-file %[1]s/server.pem --key-file %[1]s/server-key.pem --max-wals 5 "+
 		"--listen-client-urls %s,%s --listen-peer-urls %s --listen-metrics-urls %s --advertise-client-urls %[2]s", dir, urls[0], strings.Join(secure, ","), urls[1], urls[2]))
 	ready()
 	if status, body := httpDo(t, "GET", urls[2]+"/health?exclude=NOSPACE&serializable=true", ""); status != 200 || !strings.Contains(body, `"health":"true"`) {
@@ -72,7 +72,7 @@ func TestStandInServesEachClientURL(t *testing.T) {
 		}
 	}
 	log := stop()
-	for _, line := range []string{"ready to serve client requests", "--snapshot-count is ignored"} {
+	for _, line := range []string{"ready to serve client requests", "--max-wals is ignored"} {
 		if strings.Count(log, line) != 1 {
 			t.Errorf("want %q once in\n%s", line, log)
 		}
@@ -84,7 +84,7 @@ func TestStandInRefusals(t *testing.T) {
 	dir := t.TempDir()
 	must(t, os.Mkdir(filepath.Join(dir, "member"), 0o700))
 	urls := freeURLs(t, "http", 2)
-	for flag, want := range map[string]string{"--name=a": "sett import --from-etcd-snapshot", "--name=a/b": "for id (from --name)", "--auto-tls": "not supported"} {
+	for flag, want := range map[string]string{"--name=a": "sett import --from-etcd-snapshot", "--name=a/b": "for id (from --name)", "--auto-tls": "would protect nothing"} {
 		if r := sett(t, "", nil, "etcd", "--data-dir", dir, "--listen-client-urls", urls[0], "--listen-peer-urls", urls[1], flag); r.code == 0 || !strings.Contains(r.stderr, want) {
 			t.Errorf("%s: %+v", flag, r)
 		}

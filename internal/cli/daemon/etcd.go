@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -42,8 +42,10 @@ func LoadPlan(plan *etcdflags.Plan, environ []string) (*config.Loaded, error) {
 	}
 	c := &loaded.Config
 	loaded.Warnings = append(loaded.Warnings, plan.Notes...)
-	open := slices.ContainsFunc(append(plan.Also[c.RaftAddr], c.RaftAddr), func(addr string) bool { return !config.IsLoopback(addr) })
-	if open && (plan.PeerTLS == nil || plan.PeerTLS.CA == "") && len(c.ClusterSecrets) == 0 && c.ClusterSecretFile == "" {
+	open := slices.ContainsFunc(plan.Sockets["raft-addr"], func(s etcdflags.Socket) bool {
+		return !s.Unix && !config.IsLoopback(s.Addr) && (s.Plain || plan.PeerTLS.CA == "")
+	})
+	if open && len(c.ClusterSecrets) == 0 && c.ClusterSecretFile == "" {
 		loaded.Warnings = append(loaded.Warnings, "--listen-peer-urls asks for no certificate: everybody who reaches it can read and change all data; "+
 			"use https with --peer-trusted-ca-file, or set SETT_CLUSTER_SECRET_FILE")
 	}
@@ -83,20 +85,31 @@ func (p Process) StandIn(ctx context.Context, plan *etcdflags.Plan, loaded *conf
 	}
 	o := p.Options(loaded.Config)
 	o.Logger = Process{Stderr: io.MultiWriter(outputs...)}.Options(loaded.Config).Logger
-	o.ClientURL, o.Network = plan.ClientURL, &severalAddrs{net.Dialer{Timeout: 2 * time.Second}, plan}
+	o.ClientURL, o.Network = plan.ClientURL, newNetwork(plan)
+	o.Listeners, o.PlainPeers, o.HeartbeatTimeout = listeners(plan), plan.PlainPeers, plan.ElectionTimeout
 	o.ClusterToken, o.KeepsAddr = plan.ClusterToken, plan.KeepsAddr
 	o.SharedDataDir, o.Login = true, plan.Login
 	if o.PeerTLS, err = prepareTLS(plan, &loaded.Config); err != nil {
 		return err
 	}
-	return serveInPlace(ctx, plan, loaded, o, func(ctx context.Context, n *node.Node) { p.announceReady(ctx, n, o.Logger) })
+	return serveInPlace(ctx, plan, loaded, o, func(ctx context.Context, n *node.Node) {
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		wg.Go(func() { keepRevisions(ctx, n, plan.KeepRevisions, o.Logger) })
+		applied := make(chan struct{})
+		wg.Go(func() {
+			defer close(applied)
+			applyChangedFlags(ctx, n, plan, &loaded.Config, o.Logger)
+		})
+		p.announceReady(ctx, n, applied, o.Logger)
+	})
 }
 
 // notReadyEvery is how often a stand-in that starts logs what it waits for.
 const notReadyEvery = 10 * time.Second
 
-// announceReady waits until the node is ready, and then tells the log and systemd.
-func (p Process) announceReady(ctx context.Context, n *node.Node, log *slog.Logger) {
+// announceReady waits until the node is ready, and for a while until applied is closed. Then it tells the log and systemd.
+func (p Process) announceReady(ctx context.Context, n *node.Node, applied <-chan struct{}, log *slog.Logger) {
 	for said := time.Now(); ; {
 		failed := slices.DeleteFunc(n.Replica().Ready(), func(c kv.Check) bool { return c.OK })
 		if len(failed) == 0 {
@@ -109,6 +122,10 @@ func (p Process) announceReady(ctx context.Context, n *node.Node, log *slog.Logg
 		if !sleep.For(ctx, 20*time.Millisecond) {
 			return
 		}
+	}
+	select {
+	case <-applied:
+	case <-time.After(notReadyEvery):
 	}
 	log.Info("ready to serve client requests") // scripts wait for these words
 	p.systemd(log).notify("READY=1")

@@ -2,7 +2,9 @@ package daemon
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/cli/etcdflags"
@@ -17,18 +19,21 @@ func prepareTLS(plan *etcdflags.Plan, c *config.Config) (peers *tls.Config, err 
 			return nil, fmt.Errorf("--auto-tls: make a certificate: %w", err)
 		}
 	}
+	c.ProbeTLS = c.ProbeTLS || slices.ContainsFunc(plan.Sockets["probe-addr"], func(s etcdflags.Socket) bool { return s.TLS })
 	if plan.PeerTLS == nil {
 		return nil, nil
 	}
 	certs := *plan.PeerTLS
-	if certs.CA == "" { // these certificates admit everybody, so they must not replace a cluster secret
-		secrets, err := c.Secrets()
-		if err != nil {
-			return nil, err
-		}
-		if len(secrets) > 0 {
-			return peer.Trust(secrets)
-		}
+	certs.MinVersion, certs.MaxVersion, certs.CipherSuites = c.TLS.MinVersion, c.TLS.MaxVersion, c.TLSCipherSuites
+	switch secrets, err := c.Secrets(); {
+	case err != nil:
+		return nil, err
+	case len(secrets) == 0:
+	case slices.ContainsFunc(plan.Sockets["raft-addr"], func(s etcdflags.Socket) bool { return s.Plain }):
+		return nil, errors.New("--listen-peer-urls has both http and https, which would admit nodes without the cluster secret: " +
+			"keep only http, which the secret encrypts already")
+	case certs.CA == "": // these certificates admit everybody, so they must not replace the secret
+		return peer.Trust(secrets)
 	}
 	if plan.PeerAutoTLS != nil {
 		if certs.Cert, certs.Key, err = selfSign(c.DataDir, *plan.PeerAutoTLS); err != nil {

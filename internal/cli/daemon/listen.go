@@ -1,37 +1,90 @@
 package daemon
 
 import (
+	"context"
 	"errors"
 	"net"
-	"slices"
+	"os"
 	"sync"
+	"syscall"
+	"time"
 
+	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/cli/etcdflags"
 	"github.com/settkv/sett/internal/front/listener"
+	"github.com/settkv/sett/peer"
 )
 
-// severalAddrs is a node.Network on which an address stands for further ones too.
-type severalAddrs struct {
+// network is the node.Network of a stand-in.
+type network struct {
 	net.Dialer
-	plan *etcdflags.Plan
+	unixPeers bool
 }
 
-// Listen listens on first and on its further addresses. Addr of the result is that of first.
-func (n *severalAddrs) Listen(first string) (net.Listener, error) {
-	addrs := append([]string{first}, n.plan.Also[first]...)
-	if len(addrs) == 1 {
-		return net.Listen("tcp", addrs[0])
+func newNetwork(plan *etcdflags.Plan) *network {
+	return &network{net.Dialer{Timeout: 2 * time.Second}, plan.Sockets["raft-addr"][0].Unix}
+}
+
+// Listen implements node.Network.
+func (*network) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
+
+// DialContext implements node.Network. The Unix socket of a node is a file with the name HOST:PORT.
+func (n *network) DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
+	if !n.unixPeers {
+		return n.Dialer.DialContext(ctx, network, addr)
 	}
+	c, err := n.Dialer.DialContext(ctx, "unix", addr)
+	if _, port, _ := net.SplitHostPort(addr); errors.Is(err, os.ErrNotExist) && config.IsLoopback(addr) { // gossip has resolved the name
+		return n.Dialer.DialContext(ctx, "unix", "localhost:"+port)
+	}
+	return c, err
+}
+
+// listeners returns node.Options.Listeners for the sockets of a plan.
+func listeners(plan *etcdflags.Plan) map[string]func() (net.Listener, error) {
+	all := map[string]func() (net.Listener, error){}
+	for setting, sockets := range plan.Sockets {
+		exempt := func(c net.Conn) net.Conn { return listener.Plain{Conn: c} }
+		if setting == "raft-addr" {
+			exempt = func(c net.Conn) net.Conn { return peer.OptionalTLS{Conn: c} }
+		}
+		all[setting] = func() (net.Listener, error) { return listenOnAll(sockets, exempt, plan.Certified(setting)) }
+	}
+	return all
+}
+
+// listenOnAll returns one listener for all sockets, with the address of the first. If the server has TLS, the connections
+// of a plain socket pass through exempt.
+func listenOnAll(sockets []etcdflags.Socket, exempt func(net.Conn) net.Conn, hasTLS bool) (net.Listener, error) {
 	s := &several{accepted: make(chan accepted), closed: make(chan struct{})}
-	for _, addr := range addrs {
-		l, err := net.Listen("tcp", addr)
+	for _, socket := range sockets {
+		l, err := listen(socket)
 		if err != nil {
 			return nil, errors.Join(err, s.Close())
 		}
 		s.all = append(s.all, l)
-		go s.forward(l, slices.Contains(n.plan.Plain, addr))
+		if socket.Plain && hasTLS {
+			go s.forward(l, exempt)
+		} else {
+			go s.forward(l, func(c net.Conn) net.Conn { return c })
+		}
 	}
 	return s, nil
+}
+
+// listen opens a socket. It replaces a Unix socket that a crashed process has left, but no other file.
+func listen(s etcdflags.Socket) (net.Listener, error) {
+	if !s.Unix {
+		return net.Listen("tcp", s.Addr)
+	}
+	if info, err := os.Lstat(s.Addr); err == nil && info.Mode().Type() == os.ModeSocket {
+		if c, err := net.Dial("unix", s.Addr); err == nil {
+			_ = c.Close()
+		} else if errors.Is(err, syscall.ECONNREFUSED) {
+			_ = os.Remove(s.Addr) // Listen reports a file that stays
+		}
+	}
+	return net.Listen("unix", s.Addr)
 }
 
 type several struct {
@@ -46,11 +99,11 @@ type accepted struct {
 	err  error
 }
 
-func (s *several) forward(l net.Listener, plain bool) {
+func (s *several) forward(l net.Listener, mark func(net.Conn) net.Conn) {
 	for {
 		c, err := l.Accept()
-		if tcp, ok := c.(*net.TCPConn); ok && plain {
-			c = listener.Plain{TCPConn: tcp}
+		if err == nil {
+			c = mark(c)
 		}
 		select {
 		case s.accepted <- accepted{c, err}:

@@ -98,6 +98,7 @@ func serve(ctx context.Context, loaded *config.Loaded, o node.Options, opened fu
 			return err
 		}
 		defer debug.Close()
+		log.Info("serving profiles", "url", "http://"+debug.Addr+"/debug/pprof/")
 	}
 	for {
 		if err := runNode(ctx, loaded.Config, o, opened); err != nil || ctx.Err() != nil {

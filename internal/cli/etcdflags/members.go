@@ -67,7 +67,7 @@ func (p *Plan) initialCluster(value, name string) (listed []kv.ListedMember, joi
 			p.Stale = append(p.Stale, fmt.Errorf("bad value %q in --%s: want NAME=URL, such as one=http://10.0.0.1:2380", item, flag))
 			continue
 		}
-		if list.tls != (p.PeerTLS != nil) {
+		if list.tls != (p.PeerTLS != nil) && !p.mixedPeers {
 			p.Stale = append(p.Stale, fmt.Errorf("%s in --%s and --listen-peer-urls must both be http or both be https", item, flag))
 		}
 		if index(member) < 0 {

@@ -2,7 +2,6 @@
 package etcdflags
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
 	"io"
@@ -10,8 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"go.yaml.in/yaml/v3"
 
 	"github.com/settkv/sett/internal/base/input"
 )
@@ -58,19 +55,16 @@ func (p *Plan) read(args, environ []string) (values, error) {
 		}
 		define(name, "", func(text string) error { return v.set(s, text) })
 	}
-	if err := fs.Parse(args); err != nil {
-		return nil, err
-	}
-	if fs.NArg() > 0 {
-		return nil, fmt.Errorf("%q is not a flag; a boolean takes its value after =, as in --client-cert-auth=true", fs.Arg(0))
+	if err := fs.Parse(args); err != nil || fs.NArg() > 0 {
+		return nil, explain(fs, err, known)
 	}
 	path := v["config-file"]
 	if path == "" || v["version"] == "true" {
 		return v, nil
 	}
-	file, err := readFile(path, known)
+	file, err := p.readFile(path, known)
 	if err != nil {
-		return nil, fmt.Errorf("--config-file %s: %w", path, err)
+		return nil, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(v)) {
 		switch s := known[name]; {
@@ -84,65 +78,31 @@ func (p *Plan) read(args, environ []string) (values, error) {
 	return file, nil
 }
 
-// sections has the mappings of a configuration file, and the prefix that makes a flag of each of their keys.
-var sections = map[string]string{"client-transport-security": "", "peer-transport-security": "peer-", "socket-options": "socket-", "discovery-config": "discovery-"}
-
-// fileKeys has the keys of sections whose flag has another name.
-var fileKeys = map[string]string{
-	"allowed-cn": "client-cert-allowed-hostname", "allowed-hostname": "client-cert-allowed-hostname",
-	"peer-allowed-cn": "peer-cert-allowed-cn", "peer-allowed-hostname": "peer-cert-allowed-hostname",
+// commands has the commands of etcd that Sett lacks, and what to do instead.
+var commands = map[string]string{
+	"gateway":    "give the clients the URLs of all members, or use a TCP load balancer or etcd's own gateway in front of them",
+	"grpc-proxy": "run etcd's own grpc-proxy in front of Sett, or add a read replica (SETT_NONVOTER=true) to take reads and watches",
 }
 
-// fileDurations has the translated durations, which a file may give in nanoseconds.
-var fileDurations = []string{"watch-progress-notify-interval", "warning-unary-request-duration"}
-
-func readFile(path string, known map[string]spec) (values, error) {
-	text, err := input.ReadText(path)
-	if err != nil {
-		return nil, err
-	}
-	var top map[string]yaml.Node
-	if err := yaml.Unmarshal(text, &top); err != nil {
-		return nil, err
-	}
-	v := values{}
-	for _, key := range slices.Sorted(maps.Keys(top)) {
-		node := top[key]
-		prefix, isSection := sections[key]
-		entries := map[string]yaml.Node{key: node}
-		if isSection {
-			clear(entries)
-			if err := node.Decode(&entries); err != nil {
-				return nil, fmt.Errorf("%s: %w", key, err)
-			}
+// explain returns the error for arguments that fs has not parsed to their end. err is the error of Parse.
+func explain(fs *flag.FlagSet, err error, known map[string]spec) error {
+	if err == nil {
+		switch word := fs.Arg(0); {
+		case commands[word] != "":
+			return fmt.Errorf("Sett has no `etcd %s`: %s", word, commands[word]) //nolint:staticcheck // a name
+		case word == "help":
+			return flag.ErrHelp
+		case known[word].row != nil:
+			return fmt.Errorf("%q is not a flag; did you mean --%[1]s?", word)
 		}
-		for key, node := range entries {
-			s, ok := known[cmp.Or(fileKeys[prefix+key], prefix+key)]
-			if !ok {
-				return nil, fmt.Errorf("line %d: %q is not a setting of etcd", node.Line, key)
-			}
-			if err := v.setNode(s, &node); err != nil {
-				return nil, fmt.Errorf("line %d: bad value for %s: %w", node.Line, key, err)
-			}
-		}
+		return fmt.Errorf("%q is not a flag; a boolean takes its value after =, as in --client-cert-auth=true", fs.Arg(0))
 	}
-	return v, nil
-}
-
-// setNode sets a flag to a YAML scalar or list.
-func (v values) setNode(s spec, node *yaml.Node) error {
-	list := make([]string, 1)
-	if node.Decode(&list[0]) != nil {
-		if err := node.Decode(&list); err != nil {
-			return err
-		}
+	typed, unknown := strings.CutPrefix(err.Error(), "flag provided but not defined: -") // the error has no type
+	if !unknown {
+		return err
 	}
-	text := strings.Join(list, ",")
-	if text == "" {
-		return nil
+	if s, ok := nearest(typed, known); ok {
+		return fmt.Errorf("unknown flag --%s; did you mean --%s?", typed, s.name)
 	}
-	if node.Tag == "!!int" && slices.Contains(fileDurations, s.name) {
-		text += "ns"
-	}
-	return v.set(s, text)
+	return fmt.Errorf("unknown flag --%s: etcd 3.4 to 3.7 have none of that name; SETT_ variables set Sett's own settings", typed)
 }

@@ -1,8 +1,11 @@
 package etcdflags
 
 import (
+	"maps"
 	"slices"
 	"strings"
+
+	"github.com/settkv/sett/internal/base/input"
 )
 
 // treatment says what the stand-in does with a flag.
@@ -22,7 +25,7 @@ type row struct {
 	treatment treatment
 	// why tells the operator what holds instead.
 	why string
-	// harmless lists the values that a refused flag may have, besides zero and false.
+	// harmless lists the values with which a refused or protecting flag asks for nothing, besides zero and false.
 	harmless []string
 }
 
@@ -34,32 +37,30 @@ var table = []row{
 		"auto-compaction-retention watch-progress-notify-interval warning-unary-request-duration log-level debug? log-format log-outputs log-output"},
 	{names: "auto-tls? peer-auto-tls? cert-file key-file trusted-ca-file client-cert-auth? tls-min-version peer-cert-file peer-key-file peer-client-cert-file " +
 		"peer-client-key-file peer-trusted-ca-file peer-client-cert-auth? peer-cert-allowed-cn peer-cert-allowed-hostname", treatment: protecting},
+	{names: "tls-max-version cipher-suites client-crl-file peer-crl-file client-cert-allowed-cn client-cert-allowed-hostname", treatment: protecting},
+	{names: "host-whitelist", treatment: protecting, harmless: []string{"*"}},
+	{names: "cors election-timeout enable-pprof? snapshot-count snapshot-catchup-entries corrupt-check-time"},
 
-	{names: "client-crl-file peer-crl-file", treatment: refused, why: "Sett reads no revocation lists; revoke the certificate's token, or replace the authority"},
-	{names: "client-cert-allowed-hostname", treatment: refused, why: "Sett admits clients by tokens; give each allowed certificate a token, and run `sett auth enable`"},
-	{names: "cipher-suites", treatment: refused, why: "Sett has no choice of cipher suites; use --tls-min-version=TLS1.3, which has only strong ones"},
-	{names: "tls-max-version", treatment: refused, harmless: []string{"TLS1.3"}, why: "Sett always offers TLS 1.3"},
-	{names: "host-whitelist", treatment: refused, harmless: []string{"*"}, why: "Sett does not check the host name of etcd's clients; use TLS"},
 	{names: "auth-token auth-token-ttl bcrypt-cost", treatment: protecting},
-	{names: "force-new-cluster?"},
+	{names: "force-new-cluster? strict-reconfig-check? wal-dir"},
 	{names: "discovery discovery-srv discovery-token discovery-endpoints", treatment: refused, why: "list the members in --initial-cluster"},
 	{names: "proxy", treatment: refused, harmless: []string{"off"}, why: "Sett has no proxy mode; run a read replica"},
 
 	{names: "quota-backend-bytes", treatment: ignored, why: "only the disk bounds the data; see `sett quota`"},
 	{names: "max-txn-ops max-concurrent-streams max-learners", treatment: ignored, why: "Sett's own limits hold"},
-	{names: "heartbeat-interval election-timeout initial-election-tick-advance? pre-vote? strict-reconfig-check? raft-read-timeout raft-write-timeout " +
+	{names: "heartbeat-interval initial-election-tick-advance? pre-vote? raft-read-timeout raft-write-timeout " +
 		"grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout socket-reuse-port? socket-reuse-address? " +
 		"peer-skip-client-san-verification? enable-lease-checkpoint? enable-lease-checkpoint-persist? downgrade-check-time",
 		treatment: ignored, why: "Sett has its own rules for elections, leases and connections"},
-	{names: "wal-dir snapshot-count snapshot-catchup-entries max-snapshots max-wals backend-bbolt-freelist-type backend-batch-interval " +
+	{names: "max-snapshots max-wals backend-bbolt-freelist-type backend-batch-interval " +
 		"backend-batch-limit compaction-batch-limit compaction-sleep-interval bootstrap-defrag-threshold-megabytes memory-mlock? unsafe-no-fsync? " +
 		"txn-mode-write-with-shared-buffer? stop-grpc-service-on-defrag?", treatment: ignored, why: "Sett has its own storage, all of it in --data-dir"},
-	{names: "initial-corrupt-check? corrupt-check-time compact-hash-check-enabled? compact-hash-check-time", treatment: ignored,
+	{names: "initial-corrupt-check? compact-hash-check-enabled? compact-hash-check-time", treatment: ignored,
 		why: "Sett always verifies its data, and compares it between nodes"},
-	{names: "logger log-package-levels enable-log-rotation? log-rotation-config-json warning-apply-duration metrics enable-pprof? " +
+	{names: "logger log-package-levels enable-log-rotation? log-rotation-config-json warning-apply-duration metrics " +
 		"enable-distributed-tracing? distributed-tracing-address distributed-tracing-service-name distributed-tracing-instance-id " +
 		"distributed-tracing-sampling-rate", treatment: ignored, why: "Sett has its own logs and metrics, and the OTEL_ variables configure its traces"},
-	{names: "enable-v2? enable-v2v3 v2-deprecation enable-grpc-gateway? cors feature-gates client-cert-file " +
+	{names: "enable-v2? enable-v2v3 v2-deprecation enable-grpc-gateway? feature-gates client-cert-file " +
 		"client-key-file discovery-fallback discovery-proxy discovery-srv-name discovery-dial-timeout discovery-request-timeout " +
 		"discovery-keepalive-time discovery-keepalive-timeout discovery-insecure-transport? discovery-insecure-skip-tls-verify? discovery-cert " +
 		"discovery-key discovery-cacert discovery-user discovery-password proxy-failure-wait proxy-refresh-interval proxy-dial-timeout " +
@@ -84,6 +85,19 @@ func specs() map[string]spec {
 		}
 	}
 	return all
+}
+
+// nearest returns the flag that typed most likely means, if one is similar enough.
+func nearest(typed string, known map[string]spec) (best spec, ok bool) {
+	typed = strings.TrimPrefix(strings.NewReplacer("_", "-", ".", "-", " ", "-").Replace(strings.ToLower(typed)), "etcd-")
+	typed = strings.TrimPrefix(strings.TrimLeft(typed, "-"), "experimental-")
+	limit := min(len(typed)/4, 3) + 1
+	for _, name := range slices.Sorted(maps.Keys(known)) {
+		if d := input.Distance(typed, name); d < limit {
+			best, ok, limit = known[name], true, d
+		}
+	}
+	return best, ok
 }
 
 // asksNothing reports whether a flag with this value is as good as none.

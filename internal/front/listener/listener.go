@@ -144,7 +144,10 @@ type Listener struct {
 }
 
 // Plain is a connection to an address that the operator has exempted from TLS.
-type Plain struct{ *net.TCPConn }
+type Plain struct{ net.Conn }
+
+// CloseWrite stops sending.
+func (p Plain) CloseWrite() error { return closeWrite(p.Conn) }
 
 func (l *Listener) usesTLS(c net.Conn) bool {
 	_, plain := c.(Plain)

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/settkv/sett/internal/base/input"
@@ -46,6 +47,9 @@ func similar(unknown string, known []string) string {
 		if strings.Contains("-"+s+"-", "-"+typed+"-") || strings.HasPrefix(typed, s) && len(s) > 4 {
 			related = append(related, name)
 		}
+	}
+	if len(related) > 4 {
+		related = slices.DeleteFunc(related, func(name string) bool { return !strings.HasPrefix(spelling(name), typed) })
 	}
 	if best == "" && len(related) <= 10 {
 		best = strings.Join(related[:min(len(related), 4)], " or ")

@@ -2,6 +2,8 @@ package peer
 
 import (
 	"context"
+	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -33,11 +35,31 @@ func certificatesOf(t *testing.T, signer, trusted string) Certificates {
 	return Certificates{Cert: write("CERTIFICATE", own.Certificate[0]), Key: write("PRIVATE KEY", key), CA: write("CERTIFICATE", root.Raw)}
 }
 
+// revoke writes a list that revokes the certificate of c.
+func revoke(t *testing.T, c Certificates) (path string) {
+	t.Helper()
+	pair, err1 := tls.LoadX509KeyPair(c.Cert, c.Key)
+	ca, key, err2 := authority([]byte(strings.Repeat("a", MinSecretBytes)))
+	if err := errors.Join(err1, err2); err != nil {
+		t.Fatal(err)
+	}
+	ca.KeyUsage |= x509.KeyUsageCRLSign
+	entries := []x509.RevocationListEntry{{SerialNumber: pair.Leaf.SerialNumber, RevocationTime: validFrom}}
+	list, err := x509.CreateRevocationList(rand.Reader, &x509.RevocationList{Number: ca.SerialNumber, RevokedCertificateEntries: entries}, ca, key)
+	path = filepath.Join(t.TempDir(), "crl")
+	if err = errors.Join(err, os.WriteFile(path, list, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
 func TestCertificatesAuthenticateBothSides(t *testing.T) {
 	t.Parallel()
 	good, foreign := certificatesOf(t, "a", "a"), certificatesOf(t, "b", "a")
 	byName, byHost, byOtherHost := good, good, good
 	byName.CommonNames, byHost.Hosts, byOtherHost.Hosts = []string{"etcd"}, []string{nodeName}, []string{"other"}
+	revoked, revoking := certificatesOf(t, "a", "a"), good
+	revoking.CRL = revoke(t, revoked)
 	for _, tt := range []struct {
 		name             string
 		dialer, acceptor Certificates
@@ -47,6 +69,9 @@ func TestCertificatesAuthenticateBothSides(t *testing.T) {
 	}{
 		{"one authority", good, byHost, Calls, nodeName, true},
 		{"gossip to an address", good, good, Gossip, "127.0.0.1", true},
+		{"not revoked", revoking, revoking, Calls, nodeName, true},
+		{"revoked dialer", revoked, revoking, Calls, nodeName, false},
+		{"revoked acceptor of gossip", revoking, revoked, Gossip, nodeName, false},
 		{"another host", good, good, Calls, "127.0.0.1", false},
 		{"foreign dialer", foreign, good, Gossip, nodeName, false},
 		{"foreign acceptor", good, foreign, Calls, nodeName, false},

@@ -91,6 +91,8 @@ type Config struct {
 	// OnFatal is called at most once, after an error that only a restart of the process can repair. If it is
 	// nil, the error is only logged.
 	OnFatal func(error)
+	// OnRoundTrip, if not nil, is called with the time that a follower took to respond to a heartbeat. It must not block.
+	OnRoundTrip func(server string, d time.Duration)
 	// Registerer receives the metrics. If it is nil, they are not exported.
 	Registerer prometheus.Registerer
 
@@ -145,6 +147,7 @@ type Consensus struct {
 	readyTerm     atomic.Uint64 // the newest term that this node led and whose leader command it has applied
 	roleChanged   broadcast     // when this node starts or stops leading, or becomes ready
 	leaderChanged broadcast     // when the result of Leader changes
+	leadersSeen   atomic.Uint64
 
 	queue  queue
 	rounds *Rounds

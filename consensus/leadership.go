@@ -42,6 +42,9 @@ func (b *broadcast) signal() {
 // or a change in between is missed.
 func (c *Consensus) LeaderChanged() <-chan struct{} { return c.leaderChanged.wait() }
 
+// LeadersSeen returns how often the result of Leader has changed to a server.
+func (c *Consensus) LeadersSeen() uint64 { return c.leadersSeen.Load() }
+
 // runObserver closes the channel of LeaderChanged if the leader has changed after one of raft's observations.
 func (c *Consensus) runObserver(observer *raft.Observer, observed <-chan raft.Observation) {
 	defer c.raft.DeregisterObserver(observer)
@@ -51,7 +54,9 @@ func (c *Consensus) runObserver(observer *raft.Observer, observed <-chan raft.Ob
 			// raft drops an observation if the channel is full. That loses nothing: Leader reads the current state, and
 			// runs again for the observations that are still in the channel.
 			if id := c.Leader(); id != last {
-				last = id
+				if last = id; id != "" {
+					c.leadersSeen.Add(1)
+				}
 				c.leaderChanged.signal()
 			}
 		case <-c.ctx.Done():

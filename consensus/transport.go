@@ -214,7 +214,9 @@ func (t *transport) append(id raft.ServerID, addr raft.ServerAddress, args *raft
 		a.toRaft, a.match, a.matchTerm = sent, last, lastTerm
 	}
 	if len(args.Entries) == 0 {
-		a.roundTrip = time.Since(sent)
+		if a.roundTrip = time.Since(sent); t.c.cfg.OnRoundTrip != nil {
+			t.c.cfg.OnRoundTrip(string(id), a.roundTrip)
+		}
 	}
 	t.c.acks.record(string(id), a)
 	if len(args.Entries) > 0 {

@@ -147,6 +147,7 @@ func (b *batch) settleKey(o *slot, rev kv.Revision) error {
 		bytes := s.Set.WritePieces(b.w, b.view.image.Fresh, cur, rev)
 		s.Written += bytes + uint64(len(cur.Value))
 		s.Live += bytes + cur.Cost(o.key)
+		b.f.puts.Add(1)
 	}
 	if old != nil {
 		// Pieces that the new record shares remain part of live.
@@ -165,6 +166,7 @@ func (b *batch) settleKey(o *slot, rev kv.Revision) error {
 	case cur == nil:
 		s.Keys--
 		b.view.deleted++
+		b.f.deletes.Add(1)
 	}
 	s.History += c.Cost()
 	b.blocks.Add(b.w, &c, s)

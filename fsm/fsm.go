@@ -71,6 +71,8 @@ type FSM struct {
 	timer  *leasetimer.Timer
 	// expiredLeases counts the expiries that this process has applied.
 	expiredLeases atomic.Uint64
+	puts, deletes atomic.Uint64 // of keys, by this process
+	oneTrim       sync.Mutex    // held during Trim
 	// scrubbed is nil before the first step of scrubbing.
 	scrubbed atomic.Pointer[scrubProgress]
 	backedUp integrity.Tallies
@@ -299,6 +301,9 @@ func (f *FSM) Info() Info {
 		Level: p.Level, Settings: p.settings, ClusterID: p.clusterID, ClusterName: p.clusterName, EtcdID: p.etcdID,
 	}
 }
+
+// KeyChanges returns how many puts and deletions of keys this process has applied.
+func (f *FSM) KeyChanges() (puts, deletes uint64) { return f.puts.Load(), f.deletes.Load() }
 
 // Applied returns the index and term of the newest entry that the state machine has applied, at least in part.
 func (f *FSM) Applied() (index, term uint64) {

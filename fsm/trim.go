@@ -31,6 +31,8 @@ var errNoSpace = errors.New("the disk is too full even for a commit that frees s
 // Trim removes compacted history until none is left, the disk is too full, or ctx ends. It returns the number of
 // removed changes.
 func (f *FSM) Trim(ctx context.Context) (int, error) {
+	f.oneTrim.Lock()
+	defer f.oneTrim.Unlock()
 	t := trimmer{f: f}
 	defer t.end()
 	for ctx.Err() == nil {

@@ -17,11 +17,11 @@ func TestLazyDeadlineEndsLikeAnyOther(t *testing.T) {
 			gone:                     func(_ *lazyDeadline, cancel context.CancelCauseFunc) { cancel(gone) },
 		} {
 			synctest.Test(t, func(t *testing.T) {
-				parent, cancel := context.WithCancelCause(context.WithValue(t.Context(), connKey{}, "value"))
+				parent, cancel := context.WithCancelCause(context.WithValue(t.Context(), valueKey{}, "value"))
 				defer cancel(nil)
 				d := &lazyDeadline{parent: parent, at: time.Now().Add(time.Second)}
-				if at, ok := d.Deadline(); !ok || !at.Equal(d.at) || d.Value(connKey{}) != "value" || d.started.Load() {
-					t.Errorf("deadline %v, value %v, started %v", at, d.Value(connKey{}), d.started.Load())
+				if at, ok := d.Deadline(); !ok || !at.Equal(d.at) || d.Value(valueKey{}) != "value" || d.started.Load() {
+					t.Errorf("deadline %v, value %v, started %v", at, d.Value(valueKey{}), d.started.Load())
 				}
 				var ctx context.Context = d
 				if early {
@@ -37,3 +37,5 @@ func TestLazyDeadlineEndsLikeAnyOther(t *testing.T) {
 		}
 	}
 }
+
+type valueKey struct{}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/httprules"
+	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/kv"
 )
 
@@ -110,7 +111,7 @@ func (x *exchange) setHeader(name, value string) {
 // serve serves a request for a route. It begins and ends the call, and handles errors, panics, metrics and the access log.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *route) {
 	if r.ProtoMajor > 1 {
-		release, ok := s.gate.Conns.HoldHeaders(headerBytes(r))
+		release, ok := s.gate.Conns.HoldHeaders(listener.RequestHeaderBytes(r))
 		defer release()
 		if !ok {
 			panic(http.ErrAbortHandler) // a client that doesn't read could keep a response, and so the headers, waiting

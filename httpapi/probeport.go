@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/settkv/sett/internal/front/httprules"
 	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/kv"
 )
@@ -69,23 +70,40 @@ func (s *ProbeServer) Close() error { return s.http.Close() }
 func (s *ProbeServer) serve(w http.ResponseWriter, r *http.Request) {
 	maps.Copy(w.Header(), protection)
 	node := s.node()
-	checks := probeChecks(node.Health, r)
+	respond := node.probe(r)
 	switch {
-	case checks == nil && r.URL.EscapedPath() != "/metrics":
+	case respond == nil && r.URL.EscapedPath() != "/metrics":
 		// This is not a problem document, because a client would take not-found for a missing key.
 		http.Error(w, "this port (probe-addr) serves only /livez, /readyz, /healthz and /metrics; the API is on http-addr", http.StatusNotFound)
 	case !isRead(r):
 		w.Header().Set("Allow", "GET, HEAD")
 		http.Error(w, "use GET or HEAD", http.StatusMethodNotAllowed)
-	case checks == nil:
+	case respond == nil:
 		s.scrape(w, r, node.Metrics)
 	default:
-		resp := probeResponse(r, node.ID, checks())
+		resp := respond()
 		defer resp.Body.Close()
 		maps.Copy(w.Header(), resp.Header)
 		w.WriteHeader(resp.StatusCode)
 		_, _ = io.Copy(w, resp.Body) // an error means that the client is gone
 	}
+}
+
+// probe returns the function that responds to r, or nil if r is not a probe.
+func (p *Probed) probe(r *http.Request) func() *http.Response {
+	if httprules.IsEtcdProbe(r.URL) {
+		return func() *http.Response {
+			text, ok := httprules.EtcdProbe(p.Health, r.URL)
+			if !ok {
+				return lastResponse(http.StatusServiceUnavailable, plainText, []byte(text))
+			}
+			return lastResponse(http.StatusOK, plainText, []byte(text))
+		}
+	}
+	if checks := probeChecks(p.Health, r); checks != nil {
+		return func() *http.Response { return probeResponse(r, p.ID, checks()) }
+	}
+	return nil
 }
 
 func (s *ProbeServer) scrape(w http.ResponseWriter, r *http.Request, metrics prometheus.Gatherer) {
@@ -99,9 +117,8 @@ func (s *ProbeServer) scrape(w http.ResponseWriter, r *http.Request, metrics pro
 
 // respondWhenFull serves the probes beyond maxProbeConns.
 func (s *ProbeServer) respondWhenFull(r *http.Request, _ *kv.Error) *http.Response {
-	node := s.node()
-	if checks := probeChecks(node.Health, r); checks != nil && isRead(r) {
-		return probeResponse(r, node.ID, checks())
+	if respond := s.node().probe(r); respond != nil && isRead(r) {
+		return respond()
 	}
 	return problemResponse(kv.Errorf(kv.CodeOverloaded, "probe-addr has %d open connections, which is its limit; retry", maxProbeConns))
 }

@@ -42,12 +42,8 @@ func New(cfg Config) *Server {
 	s.buffers.size = pieceBytes + pieceBytes/4
 	s.eventBuffers.size = watchPieceBytes + watchPieceBytes/4
 
-	var protocols http.Protocols
-	protocols.SetHTTP1(true)
-	protocols.SetUnencryptedHTTP2(true) // the listener hides TLS from the server
 	s.http = &http.Server{
 		Handler:           s.routes(),
-		Protocols:         &protocols,
 		ReadHeaderTimeout: cfg.HeaderTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    listener.MaxHeaderBytes,
@@ -56,15 +52,8 @@ func New(cfg Config) *Server {
 		// The router serves OPTIONS *, too.
 		DisableGeneralOptionsHandler: true,
 		ErrorLog:                     slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
-		// The server sends no pings, which a watcher that has stopped reading would miss. TCP finds dead clients.
-		HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams:          s.gate.MaxStreams(),
-			MaxReadFrameSize:              listener.MaxFrameBytes,
-			MaxDecoderHeaderTableSize:     listener.HeaderTableBytes,
-			MaxReceiveBufferPerConnection: listener.WindowBytes,
-			MaxReceiveBufferPerStream:     listener.UploadWindowBytes,
-		},
 	}
+	listener.EnableHTTP2(s.http, s.gate.MaxStreams())
 	return s
 }
 
@@ -85,7 +74,7 @@ func (s *Server) Serve(l net.Listener) error {
 	s.serving.RLock()
 	defer s.serving.RUnlock()
 	return serveUntilClosed(s.http, &listener.Listener{
-		Listener: l, Pool: s.gate.Conns, TLS: s.cfg.TLS, RejectTLS: onlyHTTP1(s.cfg.TLS),
+		Listener: l, Pool: s.gate.Conns, TLS: s.cfg.TLS, RejectTLS: listener.WithProtocols(s.cfg.TLS),
 		Reject: writeRejection, Overflow: overflow(s.respondWhenFull), Stopping: func() bool { return s.gate.Stopping() != nil },
 	})
 }

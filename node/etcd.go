@@ -4,12 +4,10 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"slices"
 	"sync"
 
 	"github.com/settkv/sett/internal/front/etcdapi"
 	"github.com/settkv/sett/internal/front/gate"
-	"github.com/settkv/sett/kv"
 )
 
 // EtcdAddr returns the advertised address of etcd's API, or "" without etcd-addr.
@@ -26,10 +24,14 @@ func (n *Node) serveEtcd(l net.Listener, shared *gate.Gate) {
 		ProgressInterval: n.cfg.EtcdProgressInterval, TLS: n.clientTLS.server(), CertLogin: n.cfg.EtcdCertLogin,
 		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins, FullServers: n.fullServers, SecurePeers: n.opts.PeerTLS != nil && !n.opts.PlainPeers,
 		Metrics: n.metrics.registry, Logger: log,
-		Nonvoter: func() bool {
-			return slices.ContainsFunc(n.consensus.Configuration(), func(s kv.Server) bool { return s.ID == n.identity.ServerID && !s.Voter })
+		Nonvoter: n.replica.Load().Nonvoter, Trim: n.fsm.Trim, Histograms: n.opts.EtcdHistograms,
+		Limits: etcdapi.Limits{TxnOps: n.opts.EtcdTxnOps, WriteBytes: n.opts.EtcdWriteBytes, QuotaBytes: n.opts.EtcdQuotaBytes},
+		StoredBytes: func() int64 {
+			info := n.fsm.Info()
+			return int64(info.LiveBytes + info.HistoryBytes)
 		},
 	})
+	n.metrics.registry.MustRegister(etcdapi.Scraper(n.scrapeAsEtcd))
 	n.wg.Go(func() {
 		if err := n.etcd.Serve(l); err != nil {
 			n.fatal(fmt.Errorf("serve etcd-addr: %w", err))

@@ -17,6 +17,8 @@ type metrics struct {
 	registry *prometheus.Registry
 	phases   *prometheus.GaugeVec
 	seconds  *prometheus.HistogramVec
+	// roundTrips is by server id. Only scrapeAsEtcd exports it.
+	roundTrips *prometheus.HistogramVec
 
 	mu     sync.Mutex
 	active map[string]int
@@ -42,7 +44,8 @@ func newMetrics() *metrics {
 			Name: "sett_phase_seconds", Help: "Duration of storage work of this phase, in seconds. Overlapping work counts as one.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2, 18),
 		}, []string{"phase"}),
-		active: map[string]int{}, began: map[string]time.Time{},
+		roundTrips: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "round_trips", Buckets: prometheus.ExponentialBuckets(0.0001, 2, 16)}, []string{"server"}),
+		active:     map[string]int{}, began: map[string]time.Time{},
 	}
 	for _, p := range []string{"append", "apply", "snapshot", "install", "gc"} {
 		m.phases.WithLabelValues(p).Set(0)

@@ -9,7 +9,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/settkv/sett/httpapi"
+	"github.com/settkv/sett/internal/front/etcdapi"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/replica"
 )
 
 // probes has the health that the node shows, and serves it on probe-addr from the first step of a start to the last
@@ -28,6 +30,19 @@ type notReady kv.Check
 
 func (notReady) Live() error         { return nil }
 func (c notReady) Ready() []kv.Check { return []kv.Check{kv.Check(c)} }
+
+// started is the health of a node that serves. etcd is nil without etcd-addr.
+type started struct {
+	*replica.Replica
+	etcd *etcdapi.Server
+}
+
+func (r started) Ready() []kv.Check {
+	if r.etcd == nil {
+		return r.Replica.Ready()
+	}
+	return r.etcd.WithQuota(r.Replica.Ready())
+}
 
 // openProbes listens on probe-addr, if it is set.
 func (n *Node) openProbes() error {

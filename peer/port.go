@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/internal/base/seldom"
@@ -57,7 +58,8 @@ type Port struct {
 	mu       sync.Mutex
 	conns    map[*conn]struct{} // every open connection
 	attempts map[*attempt]struct{}
-	greeting []*conn // accepted connections without a complete hello, the oldest first
+	past     map[string]Traffic // of closed connections, for the servers of the last call of Traffic
+	greeting []*conn            // accepted connections without a complete hello, the oldest first
 }
 
 // Open makes a port and starts to accept connections. The handshakes of a kind wait until Accept of its Streams
@@ -260,6 +262,8 @@ type conn struct {
 	streams *Streams // of its kind; nil until the kind is known. Guarded by port.mu
 	counted bool     // whether it counts towards the limit of its kind. Guarded by port.mu
 	once    sync.Once
+
+	sent, received atomic.Uint64 // bytes
 }
 
 func (c *conn) remote() string { return c.socket.RemoteAddr().String() }
@@ -270,6 +274,7 @@ func (c *conn) Close() error {
 	c.once.Do(func() {
 		c.port.mu.Lock()
 		delete(c.port.conns, c)
+		c.countLocked(c.port.past)
 		if c.counted {
 			c.streams.inward--
 		}

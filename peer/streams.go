@@ -134,6 +134,7 @@ func (s *Streams) Dial(ctx context.Context, to Target) (net.Conn, error) {
 	for plain := false; ; plain = true {
 		nc, err := p.connect(ctx, to)
 		if err != nil {
+			p.countFailedDial(to.Server)
 			return nil, err
 		}
 		c := &conn{Conn: nc, socket: nc, port: p, to: to}
@@ -164,6 +165,7 @@ func (s *Streams) shakeHands(ctx context.Context, c *conn, greeting []byte) erro
 		err = context.Cause(ctx)
 	}
 	if err != nil {
+		p.countFailedDial(to.Server)
 		_ = c.Close()
 	}
 	if errors.Is(err, errCertificate) {

@@ -83,6 +83,11 @@ func (r *Replica) catchUpProgress() string {
 	return ": wait, or check that it reaches the leader"
 }
 
+// Nonvoter reports whether this node is a member that does not vote.
+func (r *Replica) Nonvoter() bool {
+	return slices.ContainsFunc(r.consensus.Configuration(), func(s kv.Server) bool { return s.ID == r.cfg.ServerID && !s.Voter })
+}
+
 // Revision returns the newest revision that this node has applied.
 func (r *Replica) Revision() kv.Revision { return r.fsm.Info().Revision }
 

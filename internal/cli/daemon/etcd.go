@@ -84,7 +84,8 @@ func (p Process) StandIn(ctx context.Context, plan *etcdflags.Plan, loaded *conf
 		outputs = append(outputs, w)
 	}
 	o := p.Options(loaded.Config)
-	o.Logger = Process{Stderr: io.MultiWriter(outputs...)}.Options(loaded.Config).Logger
+	o.Logger = asEtcd(Process{Stderr: io.MultiWriter(outputs...)}.Options(loaded.Config).Logger)
+	o.EtcdTxnOps, o.EtcdWriteBytes, o.EtcdQuotaBytes, o.EtcdHistograms = plan.API.MaxTxnOps, plan.API.MaxWriteBytes, plan.API.QuotaBytes, plan.API.Histograms
 	o.ClientURL, o.Network = plan.ClientURL, newNetwork(plan)
 	o.Listeners, o.PlainPeers, o.HeartbeatTimeout = listeners(plan), plan.PlainPeers, plan.ElectionTimeout
 	o.ClusterToken, o.KeepsAddr = plan.ClusterToken, plan.KeepsAddr

@@ -39,7 +39,7 @@ func (p Process) Options(c config.Config) node.Options {
 	if c.LogFormat == config.LogText || c.LogFormat == config.LogAuto && p.Terminal {
 		log = slog.New(slog.NewTextHandler(p.Stderr, options))
 	}
-	return node.Options{Logger: log, Version: p.Version, Exit: p.fatal}
+	return node.Options{Logger: slog.New(uniqueKeys{Handler: log.Handler()}), Version: p.Version, Exit: p.fatal}
 }
 
 // Serve runs a node until a signal arrives or ctx ends.

@@ -47,6 +47,7 @@ type Plan struct {
 	Login login.Config
 	// LogOutputs lists "stderr", "stdout" and paths.
 	LogOutputs []string
+	API        API
 	// Notes are lines for the log.
 	Notes []string
 	// Stale has the errors in the --initial- flags. They count only for a node without data, because etcd reads these flags
@@ -106,7 +107,7 @@ func (p *Plan) translate(v values) error {
 		return nil, err
 	}
 	p.logging(v)
-	return cmp.Or(p.clients(v), p.peers(v), p.members(v, name), p.limits(v), p.compaction(v), p.tuning(v))
+	return cmp.Or(p.clients(v), p.peers(v), p.members(v, name), p.limits(v), p.compaction(v), p.tuning(v), p.api(v))
 }
 
 func (p *Plan) note(format string, args ...any) {
@@ -136,7 +137,7 @@ func (p *Plan) limits(v values) error {
 		return fmt.Errorf("bad value for --%s: %w", request, err)
 	}
 	bounded := min(max(n, kv.MaxRequestBytesFloor), kv.MaxRequestBytesBound)
-	if bounded != n {
+	if bounded < n {
 		p.note("--%s is %d, the nearest value that Sett supports", request, bounded)
 	}
 	p.set(request, request, strconv.FormatInt(bounded, 10))

@@ -46,8 +46,8 @@ var table = []row{
 	{names: "discovery discovery-srv discovery-token discovery-endpoints", treatment: refused, why: "list the members in --initial-cluster"},
 	{names: "proxy", treatment: refused, harmless: []string{"off"}, why: "Sett has no proxy mode; run a read replica"},
 
-	{names: "quota-backend-bytes", treatment: ignored, why: "only the disk bounds the data; see `sett quota`"},
-	{names: "max-txn-ops max-concurrent-streams max-learners", treatment: ignored, why: "Sett's own limits hold"},
+	{names: "quota-backend-bytes max-txn-ops metrics"},
+	{names: "max-concurrent-streams max-learners", treatment: ignored, why: "Sett's own limits hold"},
 	{names: "heartbeat-interval initial-election-tick-advance? pre-vote? raft-read-timeout raft-write-timeout " +
 		"grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout socket-reuse-port? socket-reuse-address? " +
 		"peer-skip-client-san-verification? enable-lease-checkpoint? enable-lease-checkpoint-persist? downgrade-check-time",
@@ -57,7 +57,7 @@ var table = []row{
 		"txn-mode-write-with-shared-buffer? stop-grpc-service-on-defrag?", treatment: ignored, why: "Sett has its own storage, all of it in --data-dir"},
 	{names: "initial-corrupt-check? compact-hash-check-enabled? compact-hash-check-time", treatment: ignored,
 		why: "Sett always verifies its data, and compares it between nodes"},
-	{names: "logger log-package-levels enable-log-rotation? log-rotation-config-json warning-apply-duration metrics " +
+	{names: "logger log-package-levels enable-log-rotation? log-rotation-config-json warning-apply-duration " +
 		"enable-distributed-tracing? distributed-tracing-address distributed-tracing-service-name distributed-tracing-instance-id " +
 		"distributed-tracing-sampling-rate", treatment: ignored, why: "Sett has its own logs and metrics, and the OTEL_ variables configure its traces"},
 	{names: "enable-v2? enable-v2v3 v2-deprecation enable-grpc-gateway? feature-gates client-cert-file " +

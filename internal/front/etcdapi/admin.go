@@ -32,7 +32,7 @@ var omissions = []omission{
 	{"Cluster.MemberPromote", "cluster/member/promote", "promote a member with `sett promote`"},
 	{"Cluster.MemberUpdate", "cluster/member/update", "restart the node with the new address, and the cluster follows it"},
 	{"Maintenance.Snapshot", "maintenance/snapshot", "make a backup with `sett snapshot save`"},
-	{"Maintenance.Downgrade", "maintenance/downgrade", "to return to an older version, restore a backup with `sett snapshot restore`"},
+	{"Auth.", "auth/", "Sett has tokens and policies instead of users and roles: see `sett auth`, `sett token` and `sett policy`"},
 }
 
 func (o omission) err() error {
@@ -42,45 +42,75 @@ func (o omission) err() error {
 func (a adminService) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
 	st := callOf(ctx).Session.Status()
 	leader, _ := a.cfg.Store.Leader()
-	size := max(st.Disk.DataBytes, st.Disk.LiveBytes+st.Disk.HistoryBytes, 1)
+	size, quota := a.sizes(st.Disk)
 	resp := &pb.StatusResponse{
 		Header: a.header(st.Revision), Version: serverVersion, StorageVersion: clusterVersion, DowngradeInfo: &pb.DowngradeInfo{},
 		Leader: a.memberID(leader.ServerID), RaftTerm: st.Term, RaftIndex: st.CommitIndex, RaftAppliedIndex: st.AppliedIndex, IsLearner: a.isLearner(),
 		// All of the size counts as in use, because tools defragment a member if the two differ.
-		DbSize: int64(size), DbSizeInUse: int64(size), DbSizeQuota: int64(size + st.Disk.FreeBytes),
+		DbSize: size, DbSizeInUse: size, DbSizeQuota: quota,
 	}
 	if resp.Leader == 0 {
 		resp.Errors = append(resp.Errors, rpctypes.ErrNoLeader.Error())
 	}
-	if st.Disk.Full {
-		resp.Errors = append(resp.Errors, (&pb.AlarmMember{MemberID: a.memberID(a.cfg.ServerID), Alarm: pb.AlarmType_NOSPACE}).String())
+	if st.Disk.Full || a.overQuota() {
+		resp.Errors = append(resp.Errors, (&pb.AlarmMember{MemberID: a.memberID, Alarm: pb.AlarmType_NOSPACE}).String())
 	}
 	return resp, nil
 }
 
-// Alarm lists NOSPACE for each member whose disk is full. An alarm ends with its cause, so a request to end it changes nothing.
+// Alarm lists NOSPACE for each member whose disk is full, and for this one if it is over its quota. Only the latter can be
+// disarmed. Both end with their cause.
 func (a adminService) Alarm(ctx context.Context, req *pb.AlarmRequest) (*pb.AlarmResponse, error) {
-	resp := &pb.AlarmResponse{Header: a.header(0)}
+	var ids []uint64
 	switch {
 	case req.GetAction() == pb.AlarmRequest_ACTIVATE:
-		return nil, omission{instead: "an alarm follows the state of a disk, which `sett status` shows"}.err()
-	case req.GetAction() == pb.AlarmRequest_DEACTIVATE:
-		return resp, callOf(ctx).Session.May(ctx, kv.PermissionMembers)
-	case req.GetAction() == pb.AlarmRequest_GET && req.GetAlarm() != pb.AlarmType_CORRUPT:
+		return nil, status.Error(codes.Unimplemented, "sett: an alarm can't be raised by hand; it follows the state of a disk, which `sett status` shows")
+	case req.GetAlarm() == pb.AlarmType_CORRUPT:
+	case req.GetAction() == pb.AlarmRequest_GET:
 		for _, id := range a.cfg.FullServers(ctx) {
-			resp.Alarms = append(resp.Alarms, &pb.AlarmMember{MemberID: a.memberID(id), Alarm: pb.AlarmType_NOSPACE})
+			ids = append(ids, numberOf(id))
 		}
+		if a.overQuota() && !slices.Contains(ids, a.memberID) {
+			ids = append(ids, a.memberID)
+		}
+	case req.GetAction() == pb.AlarmRequest_DEACTIVATE:
+		if err := callOf(ctx).Session.Maintain(ctx, kv.PermissionCompact); err != nil {
+			return nil, err
+		}
+		if req.GetAlarm() == pb.AlarmType_NOSPACE && req.GetMemberID() == a.memberID && a.alarmBytes.Swap(0) != 0 {
+			ids = append(ids, a.memberID)
+		}
+	}
+	resp := &pb.AlarmResponse{Header: a.header(0)}
+	for _, id := range ids {
+		resp.Alarms = append(resp.Alarms, &pb.AlarmMember{MemberID: id, Alarm: pb.AlarmType_NOSPACE})
 	}
 	return resp, nil
 }
 
-// Defragment has nothing to do, because Sett frees space as it runs.
+// Defragment returns once this node has removed the compacted history, which it also does by itself. As in etcd, the response
+// has no header.
 func (a adminService) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
-	return &pb.DefragmentResponse{Header: a.header(0)}, callOf(ctx).Session.May(ctx, kv.PermissionMembers)
+	if err := callOf(ctx).Session.May(ctx, kv.PermissionMembers); err != nil {
+		return nil, err
+	}
+	_, err := a.cfg.Trim(ctx)
+	return &pb.DefragmentResponse{}, cmp.Or(err, ctx.Err())
 }
 
-// MoveLeader transfers the leadership. Unlike in etcd, every member accepts it.
+// Downgrade rejects every version, because no version of etcd reads Sett's data.
+func (a adminService) Downgrade(_ context.Context, req *pb.DowngradeRequest) (*pb.DowngradeResponse, error) {
+	if req.GetAction() == pb.DowngradeRequest_CANCEL {
+		return nil, rpctypes.ErrGRPCNoInflightDowngrade
+	}
+	return nil, rpctypes.ErrGRPCInvalidDowngradeTargetVersion
+}
+
+// MoveLeader transfers the leadership. Only the leader accepts it, so a tool that drains a follower causes no election.
 func (a adminService) MoveLeader(ctx context.Context, req *pb.MoveLeaderRequest) (*pb.MoveLeaderResponse, error) {
+	if leader, _ := a.cfg.Store.Leader(); leader.ServerID != a.cfg.ServerID {
+		return nil, rpctypes.ErrGRPCNotLeader
+	}
 	members := a.cfg.Store.Cluster(ctx).Members
 	i := slices.IndexFunc(members, func(m kv.Member) bool { return m.Voter && a.memberID(m.ServerID) == req.GetTargetID() })
 	if i < 0 {
@@ -89,6 +119,9 @@ func (a adminService) MoveLeader(ctx context.Context, req *pb.MoveLeaderRequest)
 	_, err := callOf(ctx).Session.Transfer(ctx, &members[i].ID)
 	return &pb.MoveLeaderResponse{Header: a.header(0)}, err
 }
+
+// emptyHash is the hash of a store without keys. It is etcd's. Clients take 0 for a missing hash.
+const emptyHash = 1084519789
 
 // HashKV hashes this node's keys at a revision, without their history. It reads them all, so the caller must be allowed to.
 func (a adminService) HashKV(ctx context.Context, req *pb.HashKVRequest) (*pb.HashKVResponse, error) {
@@ -113,7 +146,7 @@ func (a adminService) HashKV(ctx context.Context, req *pb.HashKVRequest) (*pb.Ha
 	if err := cmp.Or(ctx.Err(), sc.Err()); err != nil {
 		return nil, err
 	}
-	return &pb.HashKVResponse{Header: a.header(0), Hash: hash.Sum32(), HashRevision: int64(sc.Revision()), CompactRevision: int64(session.Status().OldestRevision)}, nil
+	return &pb.HashKVResponse{Header: a.header(0), Hash: cmp.Or(hash.Sum32(), emptyHash), HashRevision: int64(sc.Revision()), CompactRevision: int64(session.Status().OldestRevision)}, nil
 }
 
 func (a adminService) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.HashResponse, error) {

@@ -45,7 +45,8 @@ type exchange struct {
 	conn              *conn
 	request           gate.Request
 	needsLeader       bool
-	readOnly          bool // the request is a transaction that can't write
+	apiVersion        string // of the client
+	readOnly          bool   // the request is a transaction that can't write
 	call              call
 	// memory admits the message that is received. keepMemory, if not nil, cancels its release at the end of the stream.
 	memory     *budget.Grant
@@ -73,7 +74,10 @@ func (s *Server) newExchange(m *method, c *conn, header, metadata func(name stri
 	r := gate.Request{Operation: m.Operation, ID: rand.Text(), Token: token, Certificate: c.name, Success: http.StatusOK}
 	r.Parent = s.gate.TraceContext(metadata)
 	r.Remote, r.Proxy = httprules.Client(s.gate, c.remote, header)
-	return &exchange{method: m, conn: c, request: r, needsLeader: first(rpctypes.MetadataRequireLeaderKey) == rpctypes.MetadataHasLeader}
+	return &exchange{
+		method: m, conn: c, request: r, needsLeader: first(rpctypes.MetadataRequireLeaderKey) == rpctypes.MetadataHasLeader,
+		apiVersion: first(rpctypes.MetadataClientAPIVersionKey),
+	}
 }
 
 // Context implements grpc.ServerStream.

@@ -36,22 +36,35 @@ const jsonCopies = 3
 type connKey struct{}
 
 func (s *Server) newGateway() *http.Server {
-	return &http.Server{
+	srv := &http.Server{
 		Handler: http.HandlerFunc(s.serveHTTP), ReadHeaderTimeout: listener.DefaultHeaderTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: listener.MaxHeaderBytes,
 		DisableGeneralOptionsHandler: true, ErrorLog: slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
-		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
+		ConnContext: func(ctx context.Context, nc net.Conn) context.Context {
+			c, _ := nc.(*conn) // the queue has no others
+			return context.WithValue(listener.WithConn(ctx, c.Conn), connKey{}, c)
+		},
 		ConnState: func(nc net.Conn, state http.ConnState) {
 			if c, ok := nc.(*conn); ok && (state == http.StateActive || state == http.StateIdle) {
 				c.SetActive(state == http.StateActive)
 			}
 		},
 	}
+	listener.EnableHTTP2(srv, s.gate.MaxStreams())
+	return srv
+}
+
+func connOf(r *http.Request) *conn {
+	c, _ := r.Context().Value(connKey{}).(*conn)
+	return c
 }
 
 // route returns the method for a request, or nil if its path is not one of etcd's.
 func (s *Server) route(r *http.Request) *method {
 	version, path, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	m, allowed := s.pages[r.URL.Path], []string{http.MethodGet, http.MethodHead}
+	if httprules.IsEtcdProbe(r.URL) {
+		m = s.pages[checksRoute]
+	}
 	err := status.Error(codes.NotFound, "sett: etcd's API has no such path")
 	if version == "v3" || version == "v3beta" || version == "v3alpha" {
 		m, allowed = s.paths[path], []string{http.MethodPost}
@@ -67,22 +80,59 @@ func (s *Server) route(r *http.Request) *method {
 		}
 		err = status.Errorf(codes.Unimplemented, "sett: this path needs the method %s", allowed[0])
 	}
+	return rejection(err)
+}
+
+// rejection returns a method that fails with err.
+func rejection(err error) *method {
 	return &method{Operation: gate.Operation{Route: gate.NoRoute, Open: true}, handle: func(grpc.ServerStream) error { return err }}
 }
 
 func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
-	m, h := s.route(r), w.Header()
-	if m == nil {
+	post := asPost(r)
+	m := s.route(cmp.Or(post, r))
+	if m == nil && !isGRPC(r) {
 		s.cfg.Native.ServeHTTP(w, r)
 		return
 	}
-	j := &jsonStream{ResponseWriter: w, s: s, r: r, method: m, ctl: http.NewResponseController(w), atEnd: r.ContentLength == 0}
+	if r.ProtoMajor > 1 {
+		release, ok := s.gate.Conns.HoldHeaders(listener.RequestHeaderBytes(r))
+		defer release()
+		if !ok {
+			panic(http.ErrAbortHandler) // a client that doesn't read could keep a response, and so the headers, waiting
+		}
+	}
+	switch {
+	case isGRPC(r):
+		s.serveFramed(w, r)
+	case post == nil:
+		s.serveJSON(w, r, m)
+	case m.paths == nil || cmp.Or(s.site.CheckHost(post), s.site.CheckOrigin(post)) != nil: // the response says why
+		post.ContentLength = r.ContentLength
+		s.serveJSON(w, post, m)
+	default:
+		s.serveSocket(w, r, post, m)
+	}
+}
+
+// newJSONStream returns the stream of a request. The caller must set its exchange, and call finish.
+func (s *Server) newJSONStream(w http.ResponseWriter, r *http.Request, m *method) *jsonStream {
+	j := &jsonStream{ResponseWriter: w, s: s, r: r, conn: connOf(r), method: m, ctl: http.NewResponseController(w), atEnd: r.ContentLength == 0}
 	j.response = s.gate.NewTransfer(gate.TransferConfig{
-		Evict: func() { _ = j.ctl.SetWriteDeadline(time.Unix(1, 0)) }, Watch: m.follows(),
-		Holds: func() bool { return j.x.holdsMemory() },
+		Evict: func() {
+			_ = j.ctl.SetWriteDeadline(time.Unix(1, 0))
+			listener.HTTP2Conn(r).CloseIfStalled(time.Second) // the server can't reset a stream while a write blocks
+		},
+		Watch: m.follows(), Link: j.conn.Responses(), Holds: func() bool { return j.x.holdsMemory() },
 	})
-	j.request = s.gate.NewTransfer(gate.TransferConfig{Evict: func() { _ = j.ctl.SetReadDeadline(time.Unix(1, 0)) }})
-	_ = j.ctl.EnableFullDuplex() // every connection of HTTP/1 supports it, and deadlines
+	j.request = s.gate.NewTransfer(gate.TransferConfig{Evict: func() { _ = j.ctl.SetReadDeadline(time.Unix(1, 0)) }, Link: j.conn.Requests()})
+	_ = j.ctl.EnableFullDuplex() // a WebSocket has it anyway
+	return j
+}
+
+// serveJSON serves a request of the gateway.
+func (s *Server) serveJSON(w http.ResponseWriter, r *http.Request, m *method) {
+	j, h := s.newJSONStream(w, r, m), w.Header()
 	defer j.finish()
 	h.Set("Content-Type", "application/json")
 	h.Set("Cache-Control", "no-store")
@@ -93,13 +143,12 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 		httprules.AddPreflightHeaders(h)
 		return
 	}
-	c, _ := r.Context().Value(connKey{}).(*conn)
-	x := s.newExchange(m, c, r.Header.Values, func(name string) []string {
+	x := s.newExchange(m, j.conn, r.Header.Values, func(name string) []string {
 		return slices.Concat(r.Header.Values(name), r.Header.Values("Grpc-Metadata-"+name))
 	})
 	x.ServerStream, x.request.Method, j.x = j, r.Method, x
 	x.request.Rejection = cmp.Or(s.site.CheckHost(r), s.site.CheckOrigin(r))
-	if err := s.serve(r.Context(), x); err != nil {
+	if err := s.serveCounted(r.Context(), x); err != nil {
 		st := status.Convert(err)
 		j.WriteHeader(httpStatus(st.Code()))
 		_ = j.send(errorJSON(st, m.streams)) // it fails if the client is gone
@@ -132,7 +181,9 @@ type jsonStream struct {
 	x       *exchange
 	r       *http.Request
 	ctl     *http.ResponseController
+	conn    *conn
 	method  *method
+	framed  bool  // the body has gRPC's messages instead of JSON
 	started bool  // the status is sent
 	sending int64 // the size of the last message
 
@@ -173,7 +224,7 @@ func (j *jsonStream) RecvMsg(m any) error {
 		rest, _ := io.ReadAll(j.decoder.Buffered()) // a buffer has no errors
 		j.decoder = json.NewDecoder(io.MultiReader(bytes.NewReader(rest), j))
 	}
-	if _, isStatus := status.FromError(err); !isStatus && !errors.Is(err, kv.ErrOverloaded) {
+	if err != nil && !isRejection(err) {
 		return errMalformed(err)
 	} else if err != nil {
 		return err
@@ -184,6 +235,12 @@ func (j *jsonStream) RecvMsg(m any) error {
 	}
 	message, _ := m.(proto.Message)
 	return j.x.decodeWithin(&s, len(raw), func() error { return protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(raw, message) })
+}
+
+// isRejection reports whether an error of Read comes from a limit.
+func isRejection(err error) bool {
+	_, isStatus := status.FromError(err)
+	return isStatus || errors.Is(err, kv.ErrOverloaded)
 }
 
 // Read reads the body within the limits on size, memory and time.
@@ -197,7 +254,7 @@ func (j *jsonStream) Read(p []byte) (int, error) {
 	case j.size == 0 && j.method.duplex: // the client may pause between messages
 		_ = j.ctl.SetReadDeadline(time.Time{})
 	case j.size%gate.PieceBytes == 0:
-		_ = j.ctl.SetReadDeadline(time.Now().Add(listener.DefaultProgressTimeout))
+		_ = j.ctl.SetReadDeadline(j.progressDeadline())
 	}
 	j.reading.Add(1)
 	defer j.reading.Done()
@@ -214,7 +271,7 @@ func (j *jsonStream) Read(p []byte) (int, error) {
 		_ = j.ctl.SetReadDeadline(time.Time{})
 		j.mu.Unlock()
 	}
-	if j.size == 0 && len(bytes.TrimSpace(p[:n])) == 0 && j.method.duplex && err == nil {
+	if j.size == 0 && !j.framed && len(bytes.TrimSpace(p[:n])) == 0 && j.method.duplex && err == nil {
 		return 0, nil // white space between messages
 	}
 	if j.size += n; j.size > j.s.requestLimit(j.method)/3*4 { // base64 has four characters for three bytes
@@ -228,17 +285,24 @@ func (j *jsonStream) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// progressDeadline returns the time by which the next piece must have passed. The streams of a connection share its speed.
+func (j *jsonStream) progressDeadline() time.Time {
+	return time.Now().Add(listener.DefaultProgressTimeout * time.Duration(j.conn.Streams()))
+}
+
 // finish ends a read that is in progress. It gives the rest of the body a moment to arrive, because a client that is still
-// sending may otherwise miss the response.
+// sending over HTTP/1 may otherwise miss the response.
 func (j *jsonStream) finish() {
 	j.mu.Lock()
 	j.finished = true
-	if !j.atEnd {
+	if j.r.ProtoMajor > 1 {
+		_ = j.r.Body.Close()
+	} else if !j.atEnd {
 		_ = j.ctl.SetReadDeadline(time.Now().Add(time.Second))
 	}
 	j.mu.Unlock()
 	j.reading.Wait()
-	_ = j.ctl.SetWriteDeadline(time.Now().Add(listener.DefaultProgressTimeout)) // for the end of the response
+	_ = j.ctl.SetWriteDeadline(j.progressDeadline()) // for the end of the response
 }
 
 // SendMsg sends a response as one line.
@@ -263,6 +327,10 @@ func (j *jsonStream) send(line []byte) error {
 	if _, err := j.Write(append(line, '\n')); err != nil || !j.method.streams {
 		return err
 	}
+	return j.flush()
+}
+
+func (j *jsonStream) flush() error {
 	j.awaitClient(0)
 	defer j.response.Done()
 	return j.ctl.Flush()
@@ -276,6 +344,9 @@ func (j *jsonStream) awaitClient(n int) {
 		deadline = time.Now().Add(listener.DefaultProgressTimeout)
 	}
 	_ = j.ctl.SetWriteDeadline(deadline)
+	if j.r.ProtoMajor > 1 {
+		n = 0 // the link counts the bytes
+	}
 	j.response.WaitToSend(n, j.sending)
 }
 
@@ -286,8 +357,9 @@ func (j *jsonStream) WriteHeader(code int) {
 	}
 	j.mu.Lock()
 	j.started = true
-	if !j.atEnd {
-		j.Header().Set("Connection", "close") // the rest of the body must not be taken for a request
+	// Over HTTP/1, the rest of the body must not be taken for a request.
+	if j.r.ProtoMajor == 1 && !j.atEnd || listener.HTTP2Conn(j.r).ShouldClose() {
+		j.Header().Set("Connection", "close")
 	}
 	j.mu.Unlock()
 	j.ResponseWriter.WriteHeader(code)

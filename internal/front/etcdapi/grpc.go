@@ -104,10 +104,7 @@ func (s *Server) serveGRPC(m *method, st grpc.ServerStream) error {
 	g := &grpcStream{ServerStream: st, s: s, x: x, in: in}
 	g.request = g.newTransfer(gate.TransferConfig{Link: x.conn.Requests(), Holds: func() bool { return false }})
 	x.ServerStream, x.request.Method = g, "gRPC"
-	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) > gate.DefaultTimeout {
-		return s.serve(hiddenDeadline{ctx}, x)
-	}
-	return s.serve(ctx, x)
+	return s.serveCall(ctx, x)
 }
 
 // hiddenDeadline ends with its context, but shows no deadline, so that the gate applies its own timeout to each operation.
@@ -122,17 +119,15 @@ func (g *grpcStream) RecvMsg(m any) error {
 	if !g.x.method.duplex { // otherwise the client may pause between messages
 		g.request.Wait()
 	}
-	var header [5]byte // whether the message is compressed, and its length
+	var header [5]byte
 	if err := g.in.ReadMessageHeader(header[:]); errors.Is(err, io.EOF) && g.x.method.duplex {
 		return io.EOF
 	} else if err != nil {
-		return g.readError()
+		return errIncomplete(g.Context())
 	}
-	size := int64(binary.BigEndian.Uint32(header[1:]))
-	if header[0] != 0 {
-		return status.Error(codes.Unimplemented, "sett: compressed requests are not supported")
-	} else if size > int64(g.s.requestLimit(g.x.method)) {
-		return rpctypes.ErrGRPCRequestTooLarge
+	size, err := g.s.messageSize(g.x.method, header)
+	if err != nil {
+		return err
 	}
 	data, err := g.readMessage(size)
 	if err != nil {
@@ -142,14 +137,28 @@ func (g *grpcStream) RecvMsg(m any) error {
 	whole := data.MaterializeToBuffer(poolFor(size))
 	defer whole.Free()
 	data.Free()
+	return g.x.decodeProto(whole.ReadOnlyData(), m)
+}
+
+// messageSize checks the header of a request message of m, which says whether it is compressed, and its length.
+func (s *Server) messageSize(m *method, header [5]byte) (int64, error) {
+	size := int64(binary.BigEndian.Uint32(header[1:]))
+	if header[0] != 0 {
+		return 0, status.Error(codes.Unimplemented, "sett: compressed requests are not supported")
+	} else if size > int64(s.requestLimit(m)) {
+		return 0, rpctypes.ErrGRPCRequestTooLarge
+	}
+	return size, nil
+}
+
+// decodeProto decodes a request into the message m, once its memory is admitted.
+func (x *exchange) decodeProto(data []byte, m any) error {
 	message, _ := m.(proto.Message)
 	var s shape
-	if err := s.addProto(whole.ReadOnlyData(), message.ProtoReflect().Descriptor(), 1); err != nil {
+	if err := s.addProto(data, message.ProtoReflect().Descriptor(), 1); err != nil {
 		return err
 	}
-	return g.x.decodeWithin(&s, whole.Len(), func() error {
-		return proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(whole.ReadOnlyData(), message)
-	})
+	return x.decodeWithin(&s, len(data), func() error { return proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(data, message) })
 }
 
 // readMessage reads and admits a message. gRPC buffers one that fits the window anyway, so it is admitted once it has
@@ -160,7 +169,7 @@ func (g *grpcStream) readMessage(size int64) (data mem.BufferSlice, err error) {
 			g.request.Wait()
 		}
 		if data, err = g.in.Read(int(size)); err != nil {
-			return nil, g.readError()
+			return nil, errIncomplete(g.Context())
 		}
 		g.request.Done()
 		if size > freeRequestBytes {
@@ -179,7 +188,7 @@ func (g *grpcStream) readMessage(size int64) (data mem.BufferSlice, err error) {
 		piece, err := g.in.Read(int(n))
 		reserved.Done()
 		if err != nil {
-			return data, g.readError()
+			return data, errIncomplete(g.Context())
 		}
 		data = append(data, piece...)
 	}
@@ -194,8 +203,9 @@ func poolFor(size int64) mem.BufferPool {
 	return mem.DefaultBufferPool()
 }
 
-func (g *grpcStream) readError() error {
-	if err := g.Context().Err(); err != nil {
+// errIncomplete returns the error of a call whose request has ended within a message.
+func errIncomplete(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
 		return err
 	}
 	return status.Error(codes.InvalidArgument, "sett: the request ends before its message is complete")

@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/settkv/sett/kv"
 )
@@ -23,7 +24,7 @@ func (s kvService) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, 
 	if err != nil {
 		return nil, err
 	}
-	res, err := s.execute(ctx, kv.Txn{Then: []kv.Op{op}}, false)
+	res, err := s.execute(ctx, r, kv.Txn{Then: []kv.Op{op}}, false)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +36,7 @@ func (s kvService) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	res, err := s.execute(ctx, kv.Txn{Then: []kv.Op{op}}, false)
+	res, err := s.execute(ctx, r, kv.Txn{Then: []kv.Op{op}}, false)
 	if err != nil {
 		return nil, err
 	}
@@ -48,10 +49,13 @@ func (s kvService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, 
 	if err != nil {
 		return nil, err
 	}
+	if limit := s.cfg.Limits.TxnOps; limit > 0 && !fitsOps(r, limit) {
+		return nil, rpctypes.ErrGRPCTooManyOps
+	}
 	if _, ok := writesOf(t); !ok {
 		return nil, rpctypes.ErrGRPCDuplicateKey
 	}
-	res, err := s.execute(ctx, *t, tr.serializable && !tr.linearizable)
+	res, err := s.execute(ctx, r, *t, tr.serializable && !tr.linearizable)
 	if err != nil {
 		return nil, err
 	}
@@ -71,15 +75,15 @@ func (s kvService) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.Co
 	return &pb.CompactionResponse{Header: s.header(c.Revision)}, nil
 }
 
-// execute executes t, as a read if it is one.
-func (s kvService) execute(ctx context.Context, t kv.Txn, serializable bool) (kv.TxnResult, error) {
+// execute executes t, which is the translation of r, as a read if it is one.
+func (s kvService) execute(ctx context.Context, r proto.Message, t kv.Txn, serializable bool) (kv.TxnResult, error) {
 	if !serializable && s.awaitsPromotion() {
 		return kv.TxnResult{}, rpctypes.ErrGRPCNotSupportedForLearner
 	}
-	session := callOf(ctx).Session
 	if !t.ReadOnly() {
-		return session.Txn(ctx, t)
+		return s.write(ctx, r, t)
 	}
+	session := callOf(ctx).Session
 	exchangeOf(ctx).readOnly = true
 	return readAs(serializable, func(o kv.ReadOptions) (kv.TxnResult, error) { return session.View(ctx, t, o) })
 }
@@ -97,6 +101,9 @@ func readAs[T any](serializable bool, read func(kv.ReadOptions) (T, error)) (T, 
 
 // chunkBytes is the size at which RangeStream sends a message. It fits the buffers that the gate admits for a stream.
 const chunkBytes = 64 << 10
+
+// firstChunkKeys bounds the first message of RangeStream, as in etcd, so that the client can begin early.
+const firstChunkKeys = 10
 
 func (s kvService) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	return s.read(ctx, r, nil)
@@ -125,7 +132,7 @@ func (s kvService) read(ctx context.Context, r *pb.RangeRequest, send func(*pb.R
 	case r.CountOnly || r.SortTarget == pb.RangeRequest_KEY && !filtered(r):
 		return s.list(ctx, r, kv.Scan{Range: op.Range, KeysOnly: op.KeysOnly, Reverse: op.Reverse}, send)
 	}
-	res, err := s.execute(ctx, kv.Txn{Then: []kv.Op{op}}, r.Serializable)
+	res, err := s.execute(ctx, r, kv.Txn{Then: []kv.Op{op}}, r.Serializable)
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +170,7 @@ func (s kvService) list(ctx context.Context, r *pb.RangeRequest, q kv.Scan, send
 		}
 		it := &l.Entry().Item
 		resp.Kvs = append(resp.Kvs, rangeValue(r, it))
-		if size += len(it.Key) + len(it.Value) + keyValueBytes; size < chunkBytes {
+		if size += len(it.Key) + len(it.Value) + keyValueBytes; size < chunkBytes && n+1 != firstChunkKeys {
 			continue
 		}
 		if err = ctx.Err(); err == nil && send != nil {

@@ -1,7 +1,9 @@
 package etcdapi
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,7 +20,7 @@ const (
 	// maxRenewals bounds a batch of one stream's renewals.
 	maxRenewals = 4096
 	// leaseBytes is the memory of a lease in the response of LeaseLeases.
-	leaseBytes = 80
+	leaseBytes = 96
 )
 
 type leaseService struct {
@@ -69,26 +71,35 @@ func (ls leaseService) LeaseTimeToLive(ctx context.Context, req *pb.LeaseTimeToL
 	return resp, nil
 }
 
-// LeaseLeases lists the caller's leases.
+// LeaseLeases lists the caller's leases in the order of their expiry.
 func (ls leaseService) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb.LeaseLeasesResponse, error) {
-	c, resp := callOf(ctx), &pb.LeaseLeasesResponse{}
-	for after := kv.LeaseID(0); ; {
-		page, more, err := c.Session.Leases(ctx, after, kv.MaxRangeLimit)
+	type expiry struct {
+		id kv.LeaseID
+		at time.Duration // since start
+	}
+	var all []expiry
+	c, start := callOf(ctx), time.Now()
+	for after, more := kv.LeaseID(0), true; more; {
+		page, further, err := c.Session.Leases(ctx, after, kv.MaxRangeLimit)
 		if err == nil {
 			err = c.Hold.Keep(int64(len(page)) * leaseBytes)
 		}
 		if err != nil {
 			return nil, err
 		}
+		elapsed := time.Since(start)
 		for i := range page {
 			after = page[i].ID
-			resp.Leases = append(resp.Leases, &pb.LeaseStatus{ID: int64(after)})
+			all = append(all, expiry{after, elapsed + page[i].Remaining})
 		}
-		if !more {
-			resp.Header = ls.s.header(c.Revision)
-			return resp, nil
-		}
+		more = further
 	}
+	slices.SortStableFunc(all, func(a, b expiry) int { return cmp.Compare(a.at, b.at) })
+	resp := &pb.LeaseLeasesResponse{Header: ls.s.header(c.Revision), Leases: make([]*pb.LeaseStatus, len(all))}
+	for i, l := range all {
+		resp.Leases[i] = &pb.LeaseStatus{ID: int64(l.id)}
+	}
+	return resp, nil
 }
 
 // LeaseKeepAlive renews leases in batches, and responds in the order of the requests. The TTL 0 makes a client give up its

@@ -2,7 +2,6 @@ package etcdapi
 
 import (
 	"context"
-	"crypto/tls"
 	"io"
 	"net"
 	"strings"
@@ -19,6 +18,7 @@ const unknownReadBytes = 128
 // conn is a client's connection whose protocol is known.
 type conn struct {
 	*listener.Conn
+	counts  *counts
 	remote  string
 	name    string // of the client's certificate, if it may stand for a token
 	opening []byte // read by split, and not yet by the server
@@ -44,15 +44,21 @@ func (c *conn) Read(p []byte) (int, error) {
 	if c.unknown.Load() {
 		p = p[:min(len(p), unknownReadBytes)]
 	}
-	return c.Conn.Read(p)
+	n, err := c.Conn.Read(p)
+	c.counts.received.Add(uint64(n))
+	return n, err
 }
 
-func (c *conn) Write(p []byte) (int, error) { return c.out.Write(p) }
+func (c *conn) Write(p []byte) (int, error) {
+	n, err := c.out.Write(p)
+	c.counts.sent.Add(uint64(n))
+	return n, err
+}
 
 // authenticate notes that the connection has carried a valid token.
 func (c *conn) authenticate() {
+	c.Authenticate()
 	if c.unknown.Load() {
-		c.Authenticate()
 		c.unknown.Store(false)
 	}
 }
@@ -66,9 +72,10 @@ func (c *conn) Close() error {
 
 func (c *conn) drop() { _ = c.Close() }
 
-// split reads the first bytes of a connection, and hands it to gRPC if they are the preface of HTTP/2. Otherwise the gateway gets it.
+// split reads the first bytes of a connection, and hands it to gRPC if they are the preface of HTTP/2. Otherwise the HTTP
+// server gets it. It also gets a client that offers both versions of HTTP, such as curl or a proxy, which may send any request.
 func (s *Server) split(accepted *listener.Conn) {
-	c := &conn{Conn: accepted, remote: accepted.RemoteAddr().String(), out: accepted}
+	c := &conn{Conn: accepted, counts: &s.counts, remote: accepted.RemoteAddr().String(), out: accepted}
 	keep := context.AfterFunc(s.closing, c.drop)
 	err := c.SetReadDeadline(time.Now().Add(listener.DefaultHeaderTimeout))
 	opening := make([]byte, 0, len(listener.Preface))
@@ -86,7 +93,7 @@ func (s *Server) split(accepted *listener.Conn) {
 		c.name = accepted.CommonName()
 	}
 	to := s.httpConns
-	if string(opening) == listener.Preface {
+	if string(opening) == listener.Preface && !accepted.OffersHTTP1() {
 		if !s.awaitUptime(c) {
 			c.drop()
 			return
@@ -119,19 +126,3 @@ func (q queue) Accept() (net.Conn, error) {
 
 func (q queue) Close() error   { q.s.close(); return nil }
 func (q queue) Addr() net.Addr { return &net.TCPAddr{} }
-
-// preferHTTP1 returns a copy of cfg, which may be nil, that chooses HTTP/2 only for clients that offer nothing else. Those are
-// the gRPC clients.
-func preferHTTP1(cfg *tls.Config) *tls.Config {
-	if cfg = cfg.Clone(); cfg == nil {
-		return nil
-	}
-	cfg.NextProtos = []string{"http/1.1", "h2"}
-	if current := cfg.GetConfigForClient; current != nil {
-		cfg.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-			next, err := current(hello)
-			return preferHTTP1(next), err
-		}
-	}
-	return cfg
-}

@@ -4,14 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
-	"slices"
 
 	"google.golang.org/grpc"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/settkv/sett/internal/front/gate"
-	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/internal/front/httprules"
 )
 
 // The versions of etcd that Sett reports. Clients choose features by them.
@@ -19,6 +19,9 @@ const (
 	serverVersion  = "3.7.3"
 	clusterVersion = "3.7.0"
 )
+
+// checksRoute is the page of all probes that name checks of etcd.
+const checksRoute = "checks"
 
 // newPages returns the methods of the paths that support GET.
 func (s *Server) newPages() map[string]*method {
@@ -39,28 +42,26 @@ func (s *Server) newPages() map[string]*method {
 		if query.Get("serializable") == "true" {
 			excluded = append(excluded, "leader", "caught-up")
 		}
-		reason := firstFailure(gate.WithAlarms(s.cfg.Store.Ready(), query["exclude"]), excluded...)
+		reason := httprules.FirstFailure(gate.WithAlarms(s.WithQuota(s.cfg.Store.Ready()), query["exclude"]), excluded...)
 		if reason != "" {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 		text, _ := json.Marshal(reason) // a string always marshals
 		_, _ = fmt.Fprintf(w, `{"health":"%t","reason":%s}`, reason == "", text)
 	})
+	add(gate.Operation{Route: checksRoute, Probe: true}, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+		text, ok := httprules.EtcdProbe(s.cfg.Store, r.URL)
+		if !ok {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+		_, _ = io.WriteString(w, text)
+	})
 	return pages
 }
 
 // ready reports whether the node passes all its readiness checks.
-func (s *Server) ready() bool { return firstFailure(s.cfg.Store.Ready()) == "" }
-
-// firstFailure describes the first check that fails and is not excluded. It returns "" if there is none.
-func firstFailure(checks []kv.Check, excluded ...string) string {
-	for _, c := range checks {
-		if !c.OK && !slices.Contains(excluded, c.Name) {
-			return c.Name + ": " + c.Detail
-		}
-	}
-	return ""
-}
+func (s *Server) ready() bool { return httprules.FirstFailure(s.cfg.Store.Ready()) == "" }
 
 // healthService reports readiness by gRPC's health protocol.
 type healthService struct {

@@ -30,6 +30,7 @@ type Store interface {
 	gate.Store
 	Cluster(ctx context.Context) kv.ClusterInfo
 	Leader() (l kv.LeaderInfo, ok bool)
+	Live() error
 	Ready() []kv.Check
 	// Revision returns the newest revision that this node has applied.
 	Revision() kv.Revision
@@ -54,6 +55,13 @@ type Config struct {
 	SecurePeers bool
 	// FullServers returns the ids of the servers whose disks are full.
 	FullServers func(ctx context.Context) []string
+	Limits      Limits
+	// StoredBytes returns the size that Limits.QuotaBytes bounds. It is called for each write.
+	StoredBytes func() int64
+	// Trim removes the compacted history from this node.
+	Trim func(ctx context.Context) (removed int, err error)
+	// Histograms adds the metric grpc_server_handling_seconds.
+	Histograms bool
 	// ProgressInterval is the interval of the progress marks of a watch that requests them.
 	ProgressInterval time.Duration
 	// TLS is nil for plain text. With CertLogin, the common name of a verified client certificate stands for the token of that name.
@@ -73,6 +81,11 @@ type Server struct {
 	answered atomic.Uint64 // the newest revision in any response; a follower may not have applied it yet
 	uptime   atomic.Pointer[uptime]
 	latency  *prometheus.HistogramVec
+	counts   counts
+
+	alarmBytes atomic.Int64       // the size of the data when the quota last rejected a put, or 0 without that alarm
+	sockets    sync.RWMutex       // locked for reading while a WebSocket is served, so that Shutdown can wait for it
+	methods    map[string]*method // by their paths in gRPC
 
 	grpc                 *grpc.Server
 	http                 *http.Server
@@ -85,7 +98,7 @@ type Server struct {
 // New creates a server and opens nothing. It registers its metrics with cfg.Metrics. The caller must call Shutdown.
 func New(cfg Config) *Server {
 	s := &Server{
-		cfg: cfg, gate: cfg.Gate, paths: map[string]*method{},
+		cfg: cfg, gate: cfg.Gate, paths: map[string]*method{}, methods: map[string]*method{},
 		site: &httprules.Site{AllowedHosts: cfg.AllowedHosts, CORSOrigins: cfg.CORSOrigins},
 	}
 	s.latency = prometheus.NewHistogramVec(prometheus.HistogramOpts{
@@ -99,14 +112,15 @@ func New(cfg Config) *Server {
 	s.grpc, s.http, s.pages = s.newGRPC(), s.newGateway(), s.newPages()
 	s.uptime.Store(newUptime())
 	s.register(registrar{s})
+	s.registerMetrics()
 	return s
 }
 
 // Serve accepts connections on l until Shutdown is called, and then returns nil. It closes l.
 func (s *Server) Serve(l net.Listener) error {
-	secure := preferHTTP1(s.cfg.TLS)
 	limited := &listener.Listener{
-		Listener: l, Pool: s.gate.Conns, TLS: secure, RejectTLS: secure, Reject: writeRejection, Stopping: func() bool { return s.gate.Stopping() != nil },
+		Listener: l, Pool: s.gate.Conns, TLS: listener.WithProtocols(s.cfg.TLS, "h2", "http/1.1"), RejectTLS: listener.WithProtocols(s.cfg.TLS, "http/1.1", "h2"),
+		Reject: writeRejection, Stopping: func() bool { return s.gate.Stopping() != nil },
 	}
 	defer limited.Wait()
 	var wg sync.WaitGroup
@@ -142,6 +156,8 @@ func (s *Server) Shutdown(ctx context.Context) {
 		_ = s.http.Close() // its only error is that of the queue, which has none
 	}
 	wg.Wait()
+	s.sockets.Lock()
+	defer s.sockets.Unlock()
 }
 
 // newest returns the newest revision that this node has applied or acknowledged. A follower acknowledges a write before

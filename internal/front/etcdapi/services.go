@@ -40,6 +40,7 @@ type method struct {
 	// streams is set if the server sends a stream of responses.
 	streams bool
 	handle  func(grpc.ServerStream) error
+	counts  *callCounts // nil for a page
 }
 
 // lasts reports whether an admitted call of m may last as long as its client wants.
@@ -95,6 +96,7 @@ func describe(route string) method {
 		"Maintenance.Defragment": admin("maintenance/defragment"),
 		"Maintenance.MoveLeader": admin("maintenance/transfer-leadership"),
 		"Maintenance.Snapshot":   {paths: []string{"maintenance/snapshot"}, Operation: gate.Operation{Audited: true, Permission: kv.PermissionSnapshots}},
+		"Maintenance.Downgrade":  admin("maintenance/downgrade"),
 		"Maintenance.Hash":       read("maintenance/hash"),
 		"Maintenance.HashKV":     read("maintenance/hashkv"),
 
@@ -122,6 +124,7 @@ func (r registrar) RegisterService(desc *grpc.ServiceDesc, impl any) {
 		if i := slices.IndexFunc(omissions, func(o omission) bool { return strings.HasPrefix(m.Route, o.route) }); i >= 0 && m.paths == nil {
 			m.handle = func(grpc.ServerStream) error { return omissions[i].err() }
 		}
+		m.counts, r.methods["/"+desc.ServiceName+"/"+d.StreamName] = newCallCounts(desc.ServiceName, &d), &m
 		for _, path := range m.paths {
 			r.paths[path] = &m
 		}

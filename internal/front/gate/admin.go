@@ -67,6 +67,11 @@ func WithAlarms(ready []kv.Check, excluded []string) []kv.Check {
 	return checks
 }
 
+// Maintain checks the caller's permission for a change that a front end makes itself, and audits it.
+func (s Session) Maintain(ctx context.Context, p kv.Permission) error {
+	return s.write("", nil, func() error { return s.c.backend.May(s.c.bound(ctx), p) })
+}
+
 // Snapshot makes this node take a Raft snapshot.
 func (s Session) Snapshot(ctx context.Context) (index uint64, err error) {
 	return run(s.write, "", nil, func() (uint64, error) { return s.c.backend.Snapshot(s.c.bound(ctx)) })

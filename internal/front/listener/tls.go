@@ -59,6 +59,7 @@ type boundedConn struct {
 	read         int // bytes since the last plain text
 	writeTimeout time.Duration
 	timed        atomic.Int32 // calls of tlsConn.Write in progress
+	offersHTTP1  bool         // in the client's hello
 }
 
 func (b *boundedConn) Read(p []byte) (int, error) {

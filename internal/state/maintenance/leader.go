@@ -138,7 +138,7 @@ func (j *Jobs) raiseLevel(ctx context.Context, servers []cluster.ServerStatus) e
 		if _, err := j.propose(ctx, fsm.EncodeLevel(level)); err != nil {
 			return err
 		}
-		j.cfg.Logger.Info("the cluster's feature level has risen, because all members support the new one", "level", level)
+		j.cfg.Logger.Info("the cluster's feature level has risen, because all members support the new one", "feature_level", level)
 	}
 	return j.initRevisionKeys(ctx, servers)
 }

@@ -233,7 +233,7 @@ var doors = map[string]map[string]reach{
 	"go.etcd.io/etcd/api/v3/version":     {"cmd/sett": oneFile, "internal/front/etcdapi": anywhere},
 
 	"github.com/prometheus/client_golang": {
-		"httpapi": anywhere, "internal/front/etcdapi": oneFile, "consensus": anywhere, "node": anywhere,
+		"httpapi": anywhere, "internal/front/etcdapi": anywhere, "consensus": anywhere, "node": anywhere,
 	},
 	// raft logs to hclog; consensus converts this to log/slog.
 	"github.com/hashicorp/go-hclog": {"consensus": anywhere, "raftstore": inTests},

@@ -41,6 +41,12 @@ func TestMaintenanceOfOneNode(t *testing.T) {
 		}
 		return resp.Hash
 	}
+	if hash(0) == 0 {
+		t.Error("an empty store has the hash 0, which the gateway omits")
+	}
+	if _, err := c.Downgrade(ctx, clientv3.DowngradeEnable, "3.6"); !errors.Is(err, rpctypes.ErrInvalidDowngradeTargetVersion) {
+		t.Errorf("a downgrade: %v", err)
+	}
 	wantPut(t, c, "a", nil)
 	first := hash(0)
 	if wantPut(t, c, "a", nil); hash(0) == first || hash(2) != first {
@@ -100,8 +106,12 @@ func TestMembersUntilTheQuorumIsLost(t *testing.T) {
 	if err1 != nil || err2 != nil || h1.Hash != h2.Hash || h1.Header.ClusterId != h2.Header.ClusterId || h1.Header.MemberId == h2.Header.MemberId {
 		t.Errorf("hashes: %v, %v; %v, %v", h1, err1, h2, err2)
 	}
-	if _, err := c1.MoveLeader(ctx, 7); !errors.Is(err, rpctypes.ErrBadLeaderTransferee) {
-		t.Errorf("a transfer to no member: %v", err)
+	await("the leader to reject a transfer to no member", func() bool {
+		_, err := c1.MoveLeader(ctx, 7)
+		return errors.Is(err, rpctypes.ErrBadLeaderTransferee)
+	})
+	if _, err := c2.MoveLeader(ctx, members()[1].ID); !errors.Is(err, rpctypes.ErrNotLeader) {
+		t.Errorf("a transfer through a follower: %v", err)
 	}
 	await("a transfer to n2", func() bool { // after a stall, an election can undo it
 		_, moveErr := c1.MoveLeader(ctx, members()[1].ID)

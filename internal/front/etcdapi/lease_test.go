@@ -146,3 +146,17 @@ func TestRejectedRenewalDoesNotEndTheLease(t *testing.T) {
 		}
 	}
 }
+
+func TestLeasesAreListedInTheOrderOfTheirExpiry(t *testing.T) {
+	t.Parallel()
+	_, c := start(t)
+	ctx, leases := withinAMinute(t), pb.NewLeaseClient(c.ActiveConnection())
+	for id, ttl := range map[int64]int64{1: 3000, 2: 1000, 3: 2000} {
+		if _, err := leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: id, TTL: ttl}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if r, err := c.Leases(ctx); err != nil || len(r.Leases) != 3 || r.Leases[0].ID != 2 || r.Leases[1].ID != 3 {
+		t.Errorf("got %v, %v; want the leases 2, 3 and 1", r, err)
+	}
+}

@@ -166,6 +166,7 @@ func (t *trimmer) commit(keys [][]byte, freed uint64, trimmed kv.Revision) error
 		f.fatal(fmt.Errorf("trim history: %w", err))
 		return err
 	}
+	f.publish() // the size of the history
 	return nil
 }
 

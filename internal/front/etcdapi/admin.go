@@ -58,8 +58,8 @@ func (a adminService) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.Stat
 	return resp, nil
 }
 
-// Alarm lists NOSPACE for each member whose disk is full, and for this one if it is over its quota. Only the latter can be
-// disarmed. Both end with their cause.
+// Alarm lists NOSPACE for each member whose disk is full, and for this one once its quota has rejected a put. The former
+// ends with its cause, and the latter when it is disarmed.
 func (a adminService) Alarm(ctx context.Context, req *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	var ids []uint64
 	switch {
@@ -70,7 +70,7 @@ func (a adminService) Alarm(ctx context.Context, req *pb.AlarmRequest) (*pb.Alar
 		for _, id := range a.cfg.FullServers(ctx) {
 			ids = append(ids, numberOf(id))
 		}
-		if a.overQuota() && !slices.Contains(ids, a.memberID) {
+		if a.alarmBytes.Load() > 0 && !slices.Contains(ids, a.memberID) {
 			ids = append(ids, a.memberID)
 		}
 	case req.GetAction() == pb.AlarmRequest_DEACTIVATE:

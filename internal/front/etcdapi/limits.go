@@ -75,15 +75,11 @@ func (s *Server) write(ctx context.Context, r proto.Message, t kv.Txn) (kv.TxnRe
 	return res, err
 }
 
-// overQuota reports whether this node has the alarm NOSPACE because of Limits.QuotaBytes. A rejected put raises the alarm. It
-// ends when it is disarmed, or when the data has shrunk.
+// overQuota reports whether Limits.QuotaBytes has raised the alarm NOSPACE, and the data has not shrunk since. The alarm is
+// listed until it is disarmed, but a member whose cause is gone is healthy without that.
 func (s *Server) overQuota() bool {
 	raised := s.alarmBytes.Load()
-	if raised > 0 && s.cfg.StoredBytes() < raised {
-		s.alarmBytes.CompareAndSwap(raised, 0)
-		return false
-	}
-	return raised > 0
+	return raised > 0 && s.cfg.StoredBytes() >= raised
 }
 
 // WithQuota returns a node's readiness checks, with the alarm of overQuota as the detail of the check disk.

@@ -51,7 +51,8 @@ func TestQuotaRejectsPutsUntilHistoryIsCompacted(t *testing.T) {
 	if err := errors.Join(compactErr, err, put()); err != nil {
 		t.Fatal(err)
 	}
-	wantAlarms(0)
+	wantAlarms(1)
+	w.want("GET /health", "", 200, "true")
 
 	requireTokens(t, n)
 	_, err = connect(t, n, withPassword).AlarmDisarm(ctx, &clientv3.AlarmMember{MemberID: deleted.Header.MemberId, Alarm: pb.AlarmType_NOSPACE})

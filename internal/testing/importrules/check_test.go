@@ -1,6 +1,7 @@
 package importrules
 
 import (
+	"cmp"
 	"fmt"
 	"go/parser"
 	"go/token"
@@ -94,7 +95,7 @@ func doorFor(f source, imp string) (lib string, r reach) {
 			lib = l
 		}
 	}
-	r = max(doors[lib][f.pkg], doors[lib][everywhere])
+	r = cmp.Or(doors[lib][f.pkg], doors[lib][everywhere])
 	if r == inTests && !f.isTest() {
 		r = 0
 	}

@@ -222,12 +222,19 @@ func (r *run) awaitWhole(ctx context.Context) ([]*node, error) {
 		if n.serverID != "" && n.serverID != now && !n.destroyed {
 			return nil, fmt.Errorf("%s gave up its data and became a new server, though no fault had destroyed its data", n.ID)
 		}
-		n.serverID = now
+		if n.serverID != now {
+			n.serverID, n.memberID = now, 0
+		}
 		lost, _ := filepath.Glob(filepath.Join(n.Dir, "lost-*")) // the pattern is valid
 		for _, dir := range lost {
 			if err := os.RemoveAll(dir); err != nil {
 				return nil, err
 			}
+		}
+	}
+	if !r.keysOnly {
+		if err := r.insistViaEtcd(ctx, "the voters to have their ids", r.checkMemberIDs); err != nil {
+			return nil, err
 		}
 	}
 	first := max(0, slices.IndexFunc(r.nodes, func(n *node) bool { return n.ID == view.Leader }))

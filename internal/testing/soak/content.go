@@ -56,8 +56,11 @@ func (l line) seen() blackbox.Seen {
 }
 
 // list reads all keys through the node, linearizably.
-func (n *node) list(ctx context.Context) (listing, error) {
-	body, err := call(ctx, http.MethodGet, n.URL+"/v1/kv?timeout=2s", nil)
+func (n *node) list(ctx context.Context) (listing, error) { return n.listWith(ctx, "") }
+
+// listWith is list with more parameters, each after an ampersand.
+func (n *node) listWith(ctx context.Context, parameters string) (listing, error) {
+	body, err := call(ctx, http.MethodGet, n.URL+"/v1/kv?timeout=2s"+parameters, nil)
 	if err != nil {
 		return listing{}, err
 	}

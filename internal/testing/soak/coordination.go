@@ -31,6 +31,8 @@ const (
 	etcdOperations figure = "operations of etcd's API in the histories"
 	etcdEvents     figure = "events of etcd's watches"
 	etcdMarks      figure = "progress marks of etcd's watches"
+	etcdSnapshots  figure = "snapshots in etcd's format"
+	accountChanges figure = "changes of users and roles"
 
 	clientTenures    figure = "tenures of the Go client's mutexes"
 	clientOperations figure = "operations of the Go client in the histories"
@@ -41,7 +43,7 @@ const (
 
 var figures = []figure{
 	httpTenures, mutexTenures, serviceTenures, httpRenewals, etcdRenewals, expiries, etcdOperations, etcdEvents, etcdMarks,
-	clientTenures, clientOperations, clientIncrements, batchedCalls, batchRequests,
+	etcdSnapshots, accountChanges, clientTenures, clientOperations, clientIncrements, batchedCalls, batchRequests,
 }
 
 // coordination is the part of a load that uses leases, a lock, etcd's API and batches.
@@ -51,6 +53,8 @@ type coordination struct {
 	prefix  string // of its own keys
 	etcd    etcdClients
 	watcher watcher // of the keys in the ledger
+	// accounts has one writer while the load runs.
+	accounts []account
 
 	mu        sync.Mutex
 	counts    map[figure]int
@@ -79,6 +83,11 @@ func (c *coordination) start(ctx context.Context, wg *sync.WaitGroup) (err error
 		})
 	}
 	repeat(func(i int) { c.watchAt(ctx, i%c.run.voters) })
+	repeat(func(i int) { c.changeAccount(ctx, i) })
+	repeat(func(int) {
+		c.checkSnapshot(ctx)
+		sleep.For(ctx, time.Second)
+	})
 	viaHTTP, viaEtcd := httpLeases{c.run}, etcdLeases{c}
 	repeat(func(int) { c.keepOld(ctx, viaHTTP) })
 	for k, api := range []leaseAPI{viaHTTP, viaEtcd, viaHTTP, viaEtcd} {
@@ -159,5 +168,5 @@ func (c *coordination) check(ctx context.Context, got listing) error {
 	if err := c.watcher.agrees(got, c.load.prefix); err != nil {
 		return fmt.Errorf("through etcd's API, %w", err)
 	}
-	return errors.Join(fencesRise(c.writes), c.awaitExpiries(ctx))
+	return errors.Join(fencesRise(c.writes), c.awaitExpiries(ctx), c.checkAccounts(ctx))
 }

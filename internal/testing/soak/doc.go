@@ -19,6 +19,9 @@
 //   - All calls of a burst succeed.
 //   - No lease or key ends early, also if a node's wall clock jumps.
 //   - An abandoned lease ends, and its keys are deleted in one revision.
+//   - Acknowledged changes of users and roles are on every node.
+//   - A complete snapshot in etcd's format has the keys of one revision, and every write that was acknowledged before it.
+//   - A member keeps its id in etcd's API, and the role with which it was added. One that never starts costs no quorum.
 //   - All nodes have the same keys and the same digest.
 //   - Whenever a majority is free of faults, a majority serves a write and a linearizable read in time. Time in
 //     which the whole machine stalled doesn't count, and time counts less while other programs overload it.

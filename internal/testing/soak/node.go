@@ -35,8 +35,9 @@ type node struct {
 
 	// Only the goroutine of the run uses these fields.
 	serverID  string
-	faults    int  // active faults
-	destroyed bool // a fault of this round may have cost the node its data
+	memberID  uint64 // in etcd's API; 0 if the server is new
+	faults    int    // active faults
+	destroyed bool   // a fault of this round may have cost the node its data
 
 	mu      sync.Mutex
 	gone    chan struct{} // closed when the supervisor has seen the end of the process

@@ -18,7 +18,7 @@ type kind struct {
 	weight int
 	// wide faults may hit several nodes at once.
 	wide bool
-	// destructive faults may cost their victim its data or its vote.
+	// destructive faults may cost their victim its data or its vote. If the victim is spared, they do that to the spare node.
 	destructive bool
 	// replaces is set for a fault that replaces the data of the whole cluster. Its victim is only the node that is asked.
 	replaces bool
@@ -58,10 +58,11 @@ var (
 	clockJump    = kind{name: "clock-jump", weight: 3, spares: true}
 	revert       = kind{name: "revert", weight: 6, opens: true}
 	burst        = kind{name: "burst", weight: 5, spares: true, opens: true}
+	memberCalls  = kind{name: "member-calls", weight: 5, destructive: true, spares: true}
 
 	kinds = []kind{
 		kill, stop, pause, partition, powerCut, fullDisk, memory, bitFlip, ioError, membership, away, restore,
-		linkCut, latePackets, lateRequests, clockJump, revert, burst,
+		linkCut, latePackets, lateRequests, clockJump, revert, burst, memberCalls,
 	}
 )
 

@@ -29,7 +29,7 @@ var injectors = map[kind]func(*run, context.Context, target) (ending, error){
 	powerCut: (*run).cutPower, fullDisk: (*run).fillDisk, ioError: (*run).failDisk, bitFlip: (*run).flipBit,
 	membership: (*run).changeMembership, restore: (*run).beginRestore,
 	linkCut: (*run).cutLink, latePackets: (*run).holdPackets, lateRequests: (*run).holdRequests,
-	revert: (*run).revertDisk, clockJump: (*run).jumpClock, burst: (*run).burst,
+	revert: (*run).revertDisk, clockJump: (*run).jumpClock, burst: (*run).burst, memberCalls: (*run).callMembers,
 }
 
 // activeFault is a fault that has begun.
@@ -91,6 +91,7 @@ func (r *run) playRound(ctx context.Context) error {
 	case r.restoring != nil:
 		r.load.stop()
 		r.oldLease = nil // a restore ends all leases
+		r.accounts = nil
 		err = r.checkRestore(ctx)
 	default:
 		err = r.checkLoad(ctx, r.load)
@@ -148,8 +149,8 @@ func (r *run) begin(ctx context.Context, f *fault, order []*node) (a activeFault
 	for _, v := range f.victims {
 		n := order[v]
 		a.nodes = append(a.nodes, n)
-		n.destroyed = n.destroyed || f.kind.destructive
 		if !f.kind.spares {
+			n.destroyed = n.destroyed || f.kind.destructive
 			n.faults++
 		}
 	}

@@ -52,8 +52,9 @@ type run struct {
 	nodes      []*node // the voters
 	spare      *node   // joins for some changes of membership
 	content    content
-	leftLeases []string // the ids of the leases that existed at the last check
-	oldLease   *lease   // only the running load uses it; nil if there is none
+	leftLeases []string  // the ids of the leases that existed at the last check
+	oldLease   *lease    // only the running load uses it; nil if there is none
+	accounts   []account // of the last checked load
 
 	// The current round.
 	round         int
@@ -128,6 +129,7 @@ func (r *run) enable() {
 	}
 	if r.keysOnly {
 		obstacles[lateRequests] = errors.New("-keys-only leaves out its clients")
+		obstacles[memberCalls] = errors.New("-keys-only leaves out etcd's API")
 	}
 	for _, k := range r.faults {
 		if why := obstacles[k]; why != nil {
@@ -191,6 +193,7 @@ func (r *run) formCluster(ctx context.Context, m mode) error {
 		}
 	}
 	r.mode, r.content, r.leftLeases, r.oldLease, r.demoted = m, content{}, nil, nil, nil
+	r.accounts = nil
 	r.say("a new cluster: %s", m)
 	if err := r.addNodes(); err != nil {
 		return err

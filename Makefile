@@ -96,7 +96,7 @@ soak: ## random faults on real processes under load; most kinds need root
 
 # The suites mostly wait, so many of their tests run at a time.
 conformance: export TEST_LONG ?= 1
-conformance: build ## the etcd API against etcd itself, the tests of etcd and Kubernetes, kube-apiserver and Patroni
+conformance: build ## the etcd API against etcd itself, the tests of etcd and Kubernetes, kube-apiserver, kubeadm and Patroni
 	ln -sf sett bin/etcd
 	CONFORMANCE_SERVER=$(CONFORMANCE_SERVER) CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath" $(GO) -C scripts/conformance test -tags e2e -vet=off -ldflags "-s -w" -count=1 -p 2 -parallel 4 -timeout 60m $(CONFORMANCE)
 

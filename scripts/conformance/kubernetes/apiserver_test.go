@@ -52,7 +52,7 @@ func count(ctx context.Context, maps typed.ConfigMapInterface) (n int, err error
 // TestLeaderKilled creates, lists and watches objects while one leader after the other is killed. One watch stays open all the
 // time, and must bring each object once, in order. Without the watch cache, it is a watch of the store itself.
 func TestLeaderKilled(t *testing.T) {
-	program := rig.Tool(t, "k8s.io/kubernetes/cmd/kube-apiserver")
+	program := rig.Tool(t, "kube-apiserver")
 	for _, cache := range []string{"--watch-cache=true", "--watch-cache=false"} {
 		t.Run(cache, func(t *testing.T) { killLeaders(t, program, cache) })
 	}

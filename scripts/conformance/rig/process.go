@@ -59,12 +59,27 @@ func Output(t *testing.T, cmd *exec.Cmd) string {
 	return strings.TrimSpace(string(out))
 }
 
-// Tool builds a tool of this module and returns its path. `go tool` would compile all libraries again, with its own flags.
-func Tool(t *testing.T, pkg string) string {
+// tools has the package of each tool of this module.
+var tools = map[string]string{
+	"etcd": "go.etcd.io/etcd/server/v3", "etcdctl": "go.etcd.io/etcd/etcdctl/v3", "etcdutl": "go.etcd.io/etcd/etcdutl/v3",
+	"kube-apiserver": "k8s.io/kubernetes/cmd/kube-apiserver", "kubeadm": "k8s.io/kubernetes/cmd/kubeadm",
+}
+
+// Tools builds tools of this module, and returns a new directory that has them. `go tool` would compile all libraries again,
+// with its own flags.
+func Tools(t *testing.T, names ...string) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), filepath.Base(pkg))
-	Output(t, exec.Command("go", "build", "-ldflags=-s -w", "-o", path, pkg))
-	return path
+	dir := t.TempDir()
+	for _, name := range names {
+		Output(t, exec.Command("go", "build", "-ldflags=-s -w", "-o", filepath.Join(dir, name), tools[name]))
+	}
+	return dir
+}
+
+// Tool is Tools for one tool. It returns its path.
+func Tool(t *testing.T, name string) string {
+	t.Helper()
+	return filepath.Join(Tools(t, name), name)
 }
 
 // Suite builds the tests of a package of another module as a program with the given name, and returns its path.
@@ -81,20 +96,44 @@ func Source(t *testing.T, module string) string {
 	return Output(t, exec.Command("go", "list", "-m", "-f", "{{.Dir}}", module))
 }
 
-// Each runs every test of a suite that matches pattern as a subtest, by the command that start makes of its arguments.
-func Each(t *testing.T, suite, pattern string, start func(t *testing.T, flags ...string) *exec.Cmd) {
+// Alone returns a command that runs args with a network and a process table of its own. The network has only the loopback
+// interface, so fixed ports are free there. All processes end with the command.
+func Alone(t *testing.T, args ...string) *exec.Cmd {
+	unshare := []string{"--map-root-user", "--net", "--pid", "--mount-proc", "--fork", "--kill-child", "sh", "-c", `ip link set lo up && "$@"`, "sh"}
+	cmd := exec.CommandContext(t.Context(), "unshare", append(unshare, args...)...)
+	cmd.Env = procs.Command("unshare").Env
+	return cmd
+}
+
+// Starter makes a command of a suite and its flags.
+type Starter func(t *testing.T, args ...string) *exec.Cmd
+
+// List returns the tests of a suite that match pattern. It fails the test if there is none.
+func List(t *testing.T, suite, pattern string, start Starter) []string {
 	t.Helper()
 	names := strings.Fields(Output(t, start(t, suite, "-test.list", pattern)))
 	if len(names) == 0 {
 		t.Fatalf("no test of %s matches %s", suite, pattern)
 	}
-	for _, name := range names {
+	return names
+}
+
+// Pass runs one test of a suite. It fails t if that test fails or skips itself.
+func Pass(t *testing.T, suite, name string, start Starter) {
+	t.Helper()
+	out, err := start(t, suite, "-test.v", "-test.timeout=10m", "-test.run", "^"+name+"$").CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "--- PASS: "+name+" ") {
+		t.Errorf("did not pass: %v\n%s", err, out[max(0, len(out)-20000):])
+	}
+}
+
+// Each runs every test of a suite that matches pattern as a parallel subtest.
+func Each(t *testing.T, suite, pattern string, start Starter) {
+	t.Helper()
+	for _, name := range List(t, suite, pattern, start) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			out, err := start(t, suite, "-test.v", "-test.timeout=10m", "-test.run", "^"+name+"$").CombinedOutput()
-			if err != nil || !strings.Contains(string(out), "--- PASS: "+name+" ") {
-				t.Errorf("did not pass: %v\n%s", err, out[max(0, len(out)-20000):])
-			}
+			Pass(t, suite, name, start)
 		})
 	}
 }

@@ -24,7 +24,7 @@ const (
 	Burst          = 2
 )
 
-var LeaderURL, HeaderBytes = leaderURL, headerBytes
+var LeaderURL = leaderURL
 
 // PathKey returns the key in an escaped path.
 func PathKey(path string) string {

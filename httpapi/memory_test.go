@@ -180,7 +180,7 @@ func TestEachAnnouncedTrailerCountsAfterLogin(t *testing.T) {
 	for i := range 1000 {
 		r.Trailer[fmt.Sprint(i)] = nil
 	}
-	if n := httpapi.HeaderBytes(r); n < 1000*listener.FieldBytes {
+	if n := listener.RequestHeaderBytes(r); n < 1000*listener.FieldBytes {
 		t.Errorf("1000 announced trailers count as %d bytes", n)
 	}
 }

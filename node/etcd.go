@@ -8,6 +8,7 @@ import (
 
 	"github.com/settkv/sett/internal/front/etcdapi"
 	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/kv"
 )
 
 // EtcdAddr returns the advertised address of etcd's API, or "" without etcd-addr.

@@ -165,7 +165,7 @@ func (s *Streams) shakeHands(ctx context.Context, c *conn, greeting []byte) erro
 		err = context.Cause(ctx)
 	}
 	if err != nil {
-		p.countFailedDial(to.Server)
+		s.port.countFailedDial(c.to.Server)
 		_ = c.Close()
 	}
 	if errors.Is(err, errCertificate) {

@@ -220,3 +220,11 @@ func (r *Replica) awaitRoot(ctx context.Context) error {
 		return kv.NotApplied(kv.CodeNotReady, "this node has not created the user root yet; retry")
 	}
 }
+
+// UserMay is May for a user of etcd's API. It lets other tokens pass.
+func (s *Session) UserMay(ctx context.Context, permission kv.Permission) error {
+	if !s.user {
+		return nil
+	}
+	return s.May(ctx, permission)
+}

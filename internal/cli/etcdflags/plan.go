@@ -72,14 +72,14 @@ func Translate(args, environ []string) (*Plan, error) {
 	if v["version"] == "true" {
 		return &Plan{Version: true}, nil
 	}
-	err = p.translate(v)
+	err = p.translate(v, environ)
 	for i, stale := range p.Stale {
 		p.Stale[i] = p.locate(stale)
 	}
 	return p, p.locate(err)
 }
 
-func (p *Plan) translate(v values) error {
+func (p *Plan) translate(v values, environ []string) error {
 	known := specs()
 	for _, name := range slices.Sorted(maps.Keys(v)) {
 		switch s := known[name]; {
@@ -104,7 +104,7 @@ func (p *Plan) translate(v values) error {
 	}
 	p.WALDir = v["wal-dir"]
 	if err := p.logins(v, environ); err != nil {
-		return nil, err
+		return err
 	}
 	p.logging(v)
 	return cmp.Or(p.clients(v), p.peers(v), p.members(v, name), p.limits(v), p.compaction(v), p.tuning(v), p.api(v))

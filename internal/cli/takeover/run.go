@@ -84,8 +84,7 @@ func (t *Takeover) copy(ctx context.Context, n *node.Node) error {
 		return err
 	}
 	defer src.Close()
-	auth := src.Auth()
-	changes, err := etcdauth.ToSett(etcdauth.State{Enabled: auth.Enabled, Users: auth.Users, Roles: auth.Roles})
+	changes, err := etcdauth.ToSett(src.Auth())
 	if err != nil {
 		return err
 	}

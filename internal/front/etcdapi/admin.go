@@ -12,31 +12,15 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/kv"
 )
 
-// adminService implements the services Cluster and Maintenance, except for the omissions.
+// adminService implements the services Cluster and Maintenance.
 type adminService struct {
 	*Server
 	pb.UnimplementedClusterServer
 	pb.UnimplementedMaintenanceServer
-}
-
-// omission is a group of etcd's methods that Sett doesn't have. route and path are prefixes of theirs.
-type omission struct{ route, path, instead string }
-
-// omissions holds for the methods that describe doesn't know. The first one that matches applies.
-var omissions = []omission{
-	{"Cluster.MemberAdd", "cluster/member/add", "start the new node, which joins by itself (--initial-cluster-state=existing, or the setting join), or add it with `sett join`"},
-	{"Cluster.MemberRemove", "cluster/member/remove", "remove a member with `sett remove`"},
-	{"Cluster.MemberPromote", "cluster/member/promote", "promote a member with `sett promote`"},
-	{"Cluster.MemberUpdate", "cluster/member/update", "restart the node with the new address, and the cluster follows it"},
-	{"Maintenance.Snapshot", "maintenance/snapshot", "make a backup with `sett snapshot save`"},
-	{"Auth.", "auth/", "Sett has tokens and policies instead of users and roles: see `sett auth`, `sett token` and `sett policy`"},
-}
-
-func (o omission) err() error {
-	return status.Error(codes.Unimplemented, "sett: this method of etcd is not supported; "+o.instead)
 }
 
 func (a adminService) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
@@ -53,7 +37,7 @@ func (a adminService) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.Stat
 		resp.Errors = append(resp.Errors, rpctypes.ErrNoLeader.Error())
 	}
 	if st.Disk.Full || a.overQuota() {
-		resp.Errors = append(resp.Errors, (&pb.AlarmMember{MemberID: a.memberID, Alarm: pb.AlarmType_NOSPACE}).String())
+		resp.Errors = append(resp.Errors, (&pb.AlarmMember{MemberID: a.memberID(a.cfg.ServerID), Alarm: pb.AlarmType_NOSPACE}).String())
 	}
 	return resp, nil
 }
@@ -62,23 +46,24 @@ func (a adminService) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.Stat
 // ends with its cause, and the latter when it is disarmed.
 func (a adminService) Alarm(ctx context.Context, req *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	var ids []uint64
+	own := a.memberID(a.cfg.ServerID)
 	switch {
 	case req.GetAction() == pb.AlarmRequest_ACTIVATE:
 		return nil, status.Error(codes.Unimplemented, "sett: an alarm can't be raised by hand; it follows the state of a disk, which `sett status` shows")
 	case req.GetAlarm() == pb.AlarmType_CORRUPT:
 	case req.GetAction() == pb.AlarmRequest_GET:
 		for _, id := range a.cfg.FullServers(ctx) {
-			ids = append(ids, numberOf(id))
+			ids = append(ids, a.memberID(id))
 		}
-		if a.alarmBytes.Load() > 0 && !slices.Contains(ids, a.memberID) {
-			ids = append(ids, a.memberID)
+		if a.alarmBytes.Load() > 0 && !slices.Contains(ids, own) {
+			ids = append(ids, own)
 		}
 	case req.GetAction() == pb.AlarmRequest_DEACTIVATE:
 		if err := callOf(ctx).Session.Maintain(ctx, kv.PermissionCompact); err != nil {
 			return nil, err
 		}
-		if req.GetAlarm() == pb.AlarmType_NOSPACE && req.GetMemberID() == a.memberID && a.alarmBytes.Swap(0) != 0 {
-			ids = append(ids, a.memberID)
+		if req.GetAlarm() == pb.AlarmType_NOSPACE && req.GetMemberID() == own && a.alarmBytes.Swap(0) != 0 {
+			ids = append(ids, own)
 		}
 	}
 	resp := &pb.AlarmResponse{Header: a.header(0)}
@@ -88,10 +73,10 @@ func (a adminService) Alarm(ctx context.Context, req *pb.AlarmRequest) (*pb.Alar
 	return resp, nil
 }
 
-// Defragment returns once this node has removed the compacted history, which it also does by itself. As in etcd, the response
-// has no header.
+// Defragment returns once this node has removed the compacted history, which it also does by itself. So every token may ask
+// for it, but a user needs the role root, as in etcd. The response has no header there either.
 func (a adminService) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
-	if err := callOf(ctx).Session.May(ctx, kv.PermissionMembers); err != nil {
+	if err := callOf(ctx).Session.UserMay(ctx, kv.PermissionMembers); err != nil {
 		return nil, err
 	}
 	_, err := a.cfg.Trim(ctx)
@@ -106,11 +91,8 @@ func (a adminService) Downgrade(_ context.Context, req *pb.DowngradeRequest) (*p
 	return nil, rpctypes.ErrGRPCInvalidDowngradeTargetVersion
 }
 
-// MoveLeader transfers the leadership. Only the leader accepts it, so a tool that drains a follower causes no election.
+// MoveLeader transfers the leadership. Unlike in etcd, every member accepts it.
 func (a adminService) MoveLeader(ctx context.Context, req *pb.MoveLeaderRequest) (*pb.MoveLeaderResponse, error) {
-	if leader, _ := a.cfg.Store.Leader(); leader.ServerID != a.cfg.ServerID {
-		return nil, rpctypes.ErrGRPCNotLeader
-	}
 	members := a.cfg.Store.Cluster(ctx).Members
 	i := slices.IndexFunc(members, func(m kv.Member) bool { return m.Voter && a.memberID(m.ServerID) == req.GetTargetID() })
 	if i < 0 {
@@ -120,8 +102,10 @@ func (a adminService) MoveLeader(ctx context.Context, req *pb.MoveLeaderRequest)
 	return &pb.MoveLeaderResponse{Header: a.header(0)}, err
 }
 
-// emptyHash is the hash of a store without keys. It is etcd's. Clients take 0 for a missing hash.
-const emptyHash = 1084519789
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// emptyHash stands for a store without keys, because clients take 0 for a missing hash. etcd hashes the name of its bucket then.
+var emptyHash = crc32.Checksum([]byte(etcdfile.KeyBucket), castagnoli)
 
 // HashKV hashes this node's keys at a revision, without their history. It reads them all, so the caller must be allowed to.
 func (a adminService) HashKV(ctx context.Context, req *pb.HashKVRequest) (*pb.HashKVResponse, error) {
@@ -131,7 +115,7 @@ func (a adminService) HashKV(ctx context.Context, req *pb.HashKVRequest) (*pb.Ha
 		return nil, err
 	}
 	defer sc.Close()
-	hash := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	hash := crc32.New(castagnoli)
 	var fields []byte
 	for ctx.Err() == nil && sc.Next() {
 		it := &sc.Entry().Item

@@ -55,12 +55,6 @@ func TestMaintenanceOfOneNode(t *testing.T) {
 	if _, err := c.HashKV(ctx, addr, 9); !errors.Is(err, rpctypes.ErrFutureRev) {
 		t.Errorf("the hash of a future revision: %v", err)
 	}
-	_, addErr := c.MemberAdd(ctx, []string{"http://127.0.0.1:1"})
-	for command, err := range map[string]error{"sett join": addErr} {
-		if status.Code(err) != codes.Unimplemented || !strings.Contains(err.Error(), command) {
-			t.Errorf("got %v, want Unimplemented with %s", err, command)
-		}
-	}
 }
 
 func TestMembersUntilTheQuorumIsLost(t *testing.T) {

@@ -68,9 +68,6 @@ func (s *Server) route(r *http.Request) *method {
 	err := status.Error(codes.NotFound, "sett: etcd's API has no such path")
 	if version == "v3" || version == "v3beta" || version == "v3alpha" {
 		m, allowed = s.paths[path], []string{http.MethodPost}
-		if i := slices.IndexFunc(omissions, func(o omission) bool { return strings.HasPrefix(path, o.path) }); i >= 0 {
-			err = omissions[i].err()
-		}
 	} else if m == nil {
 		return nil
 	}

@@ -121,7 +121,7 @@ func (s *Server) scrapeCalls(p Page) {
 
 // MemberLabel returns the id of a server as etcd's metrics spell it.
 func (s *Server) MemberLabel(serverID string) string {
-	return strconv.FormatUint(numberOf(serverID), 16)
+	return strconv.FormatUint(s.memberID(serverID), 16)
 }
 
 // Scraper is a prometheus.Collector that reads its values at each scrape.

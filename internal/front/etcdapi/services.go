@@ -1,7 +1,6 @@
 package etcdapi
 
 import (
-	"slices"
 	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -121,10 +120,6 @@ func (r registrar) RegisterService(desc *grpc.ServiceDesc, impl any) {
 		m := describe(desc.ServiceName[strings.LastIndex(desc.ServiceName, ".")+1:] + "." + d.StreamName)
 		handler := d.Handler
 		m.duplex, m.streams, m.handle = d.ClientStreams, d.ServerStreams, func(st grpc.ServerStream) error { return handler(impl, st) }
-		if i := slices.IndexFunc(omissions, func(o omission) bool { return strings.HasPrefix(m.Route, o.route) }); i >= 0 && m.paths == nil {
-			m.handle = func(grpc.ServerStream) error { return omissions[i].err() }
-		}
-		m.counts, r.methods["/"+desc.ServiceName+"/"+d.StreamName] = newCallCounts(desc.ServiceName, &d), &m
 		for _, path := range m.paths {
 			r.paths[path] = &m
 		}

@@ -15,6 +15,7 @@ type userBackend interface {
 	AccessState(ctx context.Context, w *kv.Trace) (kv.AccessState, error)
 	OwnAccess(ctx context.Context, w *kv.Trace) ([]kv.Policy, []kv.Token, error)
 	HashPassword(ctx context.Context, password string) (string, error)
+	UserMay(ctx context.Context, p kv.Permission) error
 }
 
 // userStore is a Store at which users can log in.
@@ -68,9 +69,13 @@ func (c *Call) withoutToken(ctx context.Context, f func(context.Context, userSto
 	return c.settle(f(ctx, store))
 }
 
-// May returns an error if the caller lacks a permission on the cluster.
-func (s Session) May(ctx context.Context, p kv.Permission) error {
-	return s.c.settle(s.c.backend.May(s.c.bound(ctx), p))
+// UserMay returns an error if the caller is a user who lacks a permission on the cluster.
+func (s Session) UserMay(ctx context.Context, p kv.Permission) error {
+	b, err := s.c.users()
+	if err == nil {
+		err = b.UserMay(s.c.bound(ctx), p)
+	}
+	return s.c.settle(err)
 }
 
 // HashPassword returns the hash of a password, for the change that follows.

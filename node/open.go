@@ -214,7 +214,8 @@ func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget) {
 	store := n.replica.Load()
 	httpLog := n.log.With("component", "http")
 	shared := gate.New(gate.Config{
-		Store: store, Login: n.login(store.Session), LoginByName: n.login(store.SessionOf),
+		Store: store, Login: func(ctx context.Context, token string) (gate.Backend, error) { return store.Session(ctx, token) },
+		LoginByName:      func(ctx context.Context, name string) (gate.Backend, error) { return store.SessionOf(ctx, name) },
 		Limits:           gate.Limits{Requests: int64(n.cfg.LimitRequests), Bytes: n.cfg.LimitBytes, Watches: n.cfg.LimitWatches, Connections: n.cfg.LimitConnections},
 		MaxInflightBytes: n.cfg.MaxInflightBytes, Budget: memory, Logger: httpLog, SlowRequest: n.cfg.SlowRequest,
 		Audit: n.auditLog, HashAuditKeys: n.cfg.AuditKeys == config.AuditHash, TrustedProxies: n.cfg.TrustedProxies, Conns: listener.Config{MaxConns: conns},

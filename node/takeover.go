@@ -3,12 +3,8 @@ package node
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/internal/front/gate"
-	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/replica"
 )
 
 // Takeover describes a node whose new cluster continues one of etcd. The caller of Open brings the data into the cluster.
@@ -34,18 +30,6 @@ func (n *Node) takeoverDetail() string {
 		return ""
 	}
 	return n.opts.Takeover.Detail()
-}
-
-// login returns a login for the gate. It rejects every caller during a takeover, because keys and users are missing then.
-func (n *Node) login(session func(context.Context, string) (*replica.Session, error)) func(context.Context, string) (gate.Backend, error) {
-	return func(ctx context.Context, credential string) (gate.Backend, error) {
-		if detail := n.takeoverDetail(); detail != "" {
-			err := kv.NotApplied(kv.CodeNotReady, "%s", detail)
-			err.RetryAfter = time.Second
-			return nil, err
-		}
-		return session(ctx, credential)
-	}
 }
 
 // SetAside moves the data of a stopped node into a directory lost-TIME within its data directory dir. The node then starts

@@ -36,7 +36,7 @@ var everything = kv.Policy{Name: "everything", Cluster: []kv.Permission{kv.Permi
 // Session returns a session for the holder of a token, or of the token of a login. While requests need no token, it
 // ignores the token.
 func (r *Replica) Session(ctx context.Context, token string) (*Session, error) {
-	if err := r.awaitRoot(ctx); err != nil {
+	if err := r.awaitOpening(ctx); err != nil {
 		return nil, err
 	}
 	if r.isLogin(token) {
@@ -62,7 +62,7 @@ func (r *Replica) Session(ctx context.Context, token string) (*Session, error) {
 // SessionOf returns a session for a caller who has proved the name of a token without its secret, with a client certificate.
 // The session ends with that token.
 func (r *Replica) SessionOf(ctx context.Context, name string) (*Session, error) {
-	if err := r.awaitRoot(ctx); err != nil {
+	if err := r.awaitOpening(ctx); err != nil {
 		return nil, err
 	}
 	t, known := r.fsm.Access().Named(name)

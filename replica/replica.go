@@ -55,7 +55,7 @@ type Config struct {
 
 	// RecoveryTokens are the hashes of tokens that may do everything, without an entry in the replicated state.
 	RecoveryTokens [][sha256.Size]byte
-	// Takeover, if not nil, returns why the cluster lacks the data of etcd so far, or "". The node is not ready until then.
+	// Takeover, if not nil, returns why the cluster lacks the data of etcd so far, or "". The node serves no client until then.
 	Takeover func() string
 	// Login configures the passwords and the logins of users.
 	Login login.Config

@@ -21,7 +21,7 @@ func (r *Replica) Login(ctx context.Context, from, name, password string) (token
 	if r.accepts(token) {
 		return token, nil
 	}
-	if err := r.awaitRoot(ctx); err != nil {
+	if err := r.awaitOpening(ctx); err != nil {
 		return "", err
 	}
 	if !r.fsm.Access().Enabled() && !r.lacksTokens() {
@@ -81,7 +81,7 @@ func (r *Replica) resume(ctx context.Context, token string) (*Session, error) {
 // AuthStatus reports whether requests need a token, and the revision of the kv.AccessState. Without a leader, it reports what
 // this node has applied.
 func (r *Replica) AuthStatus(ctx context.Context) (enabled bool, revision uint64, err error) {
-	if err := r.awaitRoot(ctx); err != nil {
+	if err := r.awaitOpening(ctx); err != nil {
 		return false, 0, err
 	}
 	r.showChange(ctx)
@@ -203,8 +203,11 @@ func (r *Replica) addRoot(ctx context.Context) error {
 	return err
 }
 
-// awaitRoot waits for setUpRoot.
-func (r *Replica) awaitRoot(ctx context.Context) error {
+// awaitOpening keeps clients out while keys or users are missing. It fails during a takeover, and waits for setUpRoot.
+func (r *Replica) awaitOpening(ctx context.Context) error {
+	if failed := r.takeoverCheck(); failed != nil {
+		return retryLater(kv.CodeNotReady, "%s", failed[0].Detail)
+	}
 	if r.cfg.Login.RootPassword == "" || r.fsm.Access().Enabled() {
 		return nil
 	}

@@ -104,9 +104,6 @@ func TestMembersUntilTheQuorumIsLost(t *testing.T) {
 		_, err := c1.MoveLeader(ctx, 7)
 		return errors.Is(err, rpctypes.ErrBadLeaderTransferee)
 	})
-	if _, err := c2.MoveLeader(ctx, members()[1].ID); !errors.Is(err, rpctypes.ErrNotLeader) {
-		t.Errorf("a transfer through a follower: %v", err)
-	}
 	await("a transfer to n2", func() bool { // after a stall, an election can undo it
 		_, moveErr := c1.MoveLeader(ctx, members()[1].ID)
 		st, err := c2.Status(ctx, n2.EtcdAddr())

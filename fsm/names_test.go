@@ -21,23 +21,27 @@ func loggedAsJSON() []any {
 	settings.MaxRevisionKeys = 5
 	policy := kv.Policy{Name: "shop", Rules: []kv.Rule{{Prefix: "a/\xff", Rights: []kv.Permission{kv.PermissionRead, kv.PermissionWrite, kv.PermissionDelete, kv.PermissionWatch}}},
 		Cluster: []kv.Permission{kv.PermissionMembers, kv.PermissionSnapshots, kv.PermissionAuth, kv.PermissionDebug}}
+	rule := kv.RangeRule{Range: kv.Range{Start: "b", End: "c\xff"}, Rights: []kv.Permission{kv.PermissionRead}}
+	policy.Ranges = []kv.RangeRule{rule}
 	token := kv.Token{Name: "till", Policy: "shop", Hash: [32]byte{1, 2, 3}, ExpiresAt: codec.TimeOf(1_700_000_000_123)}
+	token.MorePolicies, token.User, token.Password, token.Since = "a\nb", true, "hash", 2
+	edit := kv.AccessEdit{Kind: kv.EditGrantRange, Token: "till", Policy: "shop", Rule: rule, Password: "hash", Hash: [32]byte{4}}
 	return []any{
-		settings, policy, token,
-		command.Init{ClusterID: "c-1", ClusterName: "sett", Settings: settings},
+		settings, policy, token, edit,
+		command.Init{ClusterID: "c-1", ClusterName: "sett", Settings: settings, EtcdID: 8},
 		kv.SettingsChange{
 			HistoryRetention: &settings.HistoryRetention, HistoryRetentionBytes: &settings.HistoryRetentionBytes,
 			MaxKeyBytes: &settings.MaxKeyBytes, MaxValueBytes: &settings.MaxValueBytes, MaxRequestBytes: &settings.MaxRequestBytes,
 			MaxRevisionKeys: &settings.MaxRevisionKeys,
 		},
-		kv.AccessChange{SetPolicy: &policy, DropPolicy: "p", SetToken: &token, DropToken: "t", Enable: true},
+		kv.AccessChange{SetPolicy: &policy, DropPolicy: "p", SetToken: &token, DropToken: "t", Enable: true, KeepSecret: true, Edit: &edit},
 		kv.MemberRecord{
 			ServerID: "s-1", ID: "n1", HTTPAddr: "h:1", GossipAddr: "h:2", Nonvoter: true, Removed: true,
 			Number: 7, PeerURLs: "http://h:3", Learner: true, EtcdURL: "http://h:4",
 		},
 		kv.Quota{Keys: 1, Bytes: 2},
-		accessJSON{Enabled: true, EnabledAt: 1},
-		clusterJSON{ID: "c-1", Name: "sett"},
+		accessJSON{Enabled: true, EnabledAt: 1, Changes: 2},
+		clusterJSON{ID: "c-1", Name: "sett", EtcdID: 8},
 		pin{ID: "pin-7-1", Revision: 3, Expires: 4, Made: [2]uint64{7, 1}},
 		restored{ID: 1, Revision: 2, Keys: 3, SHA256: [32]byte{4}, Repeated: true},
 		integrity.TermStart{Term: 1, Index: 2, Clock: 3},

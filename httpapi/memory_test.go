@@ -19,7 +19,6 @@ import (
 
 	"golang.org/x/net/http2/hpack"
 
-	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/testnode"

@@ -70,7 +70,9 @@ func ForceNewCluster(ctx context.Context, dir string, keys [][]byte) (recovered 
 	}
 	alone, err := n.survivor().Alone()
 	// The records may be older than the log, so they count only for the members that no configuration shows.
-	unstarted := slices.ContainsFunc(n.fsm.Records(), func(r kv.MemberRecord) bool { return r.Number != 0 && r.HTTPAddr == "" && !r.Removed })
+	unstarted := slices.ContainsFunc(n.fsm.Records(), func(r kv.MemberRecord) bool {
+		return r.ServerID != n.identity.ServerID && r.Number != 0 && r.HTTPAddr == "" && !r.Removed
+	})
 	if err == nil && (!alone || unstarted || n.dir.checkLostWrites() != nil) {
 		err = n.recoverAlone()
 		recovered = err == nil

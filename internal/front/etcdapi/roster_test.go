@@ -18,8 +18,6 @@ import (
 )
 
 // errorOf returns a call's error without its response.
-func errorOf[T any](_ T, err error) error { return err }
-
 func listedMember(t *testing.T, c *clientv3.Client, id uint64) *pb.Member {
 	t.Helper()
 	list, err := c.MemberList(withinAMinute(t))

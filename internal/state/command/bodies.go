@@ -18,6 +18,13 @@ type Init struct {
 	EtcdID uint64 `json:"etcd_id,omitempty"`
 }
 
+// checkEtcdID accepts the only Init that a follower may send.
+func checkEtcdID(d *codec.Decoder) Init {
+	c := codec.FromJSON[Init](d)
+	d.FailIf(c.EtcdID == 0 || c != Init{EtcdID: c.EtcdID})
+	return c
+}
+
 func checkAccess(d *codec.Decoder) kv.AccessChange {
 	c := codec.FromJSON[kv.AccessChange](d)
 	d.FailWith(c.Check())

@@ -64,7 +64,7 @@ type kindInfo struct {
 var kinds = [...]kindInfo{
 	KindTxn:      {Name: "txn", level: 1, check: checkTxn, describe: describeTxn, contentLevel: txnLevel, inParts: true},
 	KindLead:     {Name: "lead", level: 1, describe: codec.DescribeNumbers},
-	KindInit:     {Name: "init", level: 1, describe: codec.DescribeJSON, contentLevel: initLevel},
+	KindInit:     {Name: "init", level: 1, check: checking(checkEtcdID), describe: codec.DescribeJSON, contentLevel: initLevel, keyless: true},
 	KindSettings: {Name: "settings", level: 1, check: checking(codec.FromJSON[kv.SettingsChange]), describe: codec.DescribeJSON, contentLevel: settingsLevel},
 	KindMember:   {Name: "member", level: 1, describe: codec.DescribeJSON, contentLevel: memberLevel},
 	KindCompact:  {Name: "compact", level: 1, check: checking((*codec.Decoder).Revision), describe: codec.DescribeNumbers},

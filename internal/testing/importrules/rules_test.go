@@ -31,7 +31,9 @@ var ours = map[string][]string{
 	// Combines the views of all nodes, and scales a cluster.
 	"internal/cli/survey": {"client", "kv", "internal/cli/advice", "internal/base/sleep"},
 	// Runs a node as a process.
-	"internal/cli/daemon": {"config", "kv", "node", "internal/cli/advice", "internal/cli/etcdflags", "internal/front/listener", "internal/base/sleep", "peer", "internal/base/files"},
+	"internal/cli/daemon": {"config", "kv", "node", "internal/cli/advice", "internal/cli/etcdflags", "internal/front/listener", "internal/base/sleep", "peer", "internal/base/files", "internal/cli/takeover"},
+	// Continues a cluster of etcd from its data directories.
+	"internal/cli/takeover": {"kv", "cluster", "fsm", "replica", "node", "internal/cli/etcdimport", "internal/front/etcdauth", "internal/base/files", "internal/base/sleep"},
 	// Explains mistyped commands and flags.
 	"internal/cli/cmdline": {"config", "internal/cli/advice"},
 	// Writes the pages of sett man.
@@ -62,7 +64,7 @@ var ours = map[string][]string{
 	// Exports the calls of the gate as traces.
 	"internal/front/tracing": {"kv", "wire", "internal/front/gate", "internal/base/seldom"},
 	// The front end for etcd's clients.
-	"internal/front/etcdapi": {"kv", "internal/front/etcdauth", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/base/sleep"},
+	"internal/front/etcdapi": {"kv", "internal/front/etcdauth", "internal/front/etcdfile", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/base/sleep"},
 	// Converts between etcd's users and roles, and tokens and policies.
 	"internal/front/etcdauth": {"kv"},
 	// Reads the data of etcd as a backup.
@@ -178,6 +180,7 @@ var oursInTests = map[string][]string{
 	"httpapi":                      {"client", "config", "node", "replica", "internal/testing/faultnet", "internal/testing/testnode"},
 	"internal/front/etcdapi":       {"client", "config", "node", "internal/testing/testnode", "internal/testing/blackbox", "internal/cli/etcdimport"},
 	"peer":                         {"internal/testing/faultnet"},
+	"internal/cli/takeover":        {"internal/front/etcdfile", "internal/testing/blackbox", "internal/testing/faultdisk"},
 	"internal/cli/daemon":          {"internal/testing/testnode"},
 	"cluster":                      {"internal/testing/faultnet"},
 	"consensus":                    {"internal/testing/faultnet"},
@@ -257,7 +260,7 @@ var doors = map[string]map[string]reach{
 	"github.com/pbnjay/memory":                  {"node": oneFile},
 	"github.com/minio/minio-go":                 {"backup/target": anywhere},
 	"github.com/aws/aws-sdk-go-v2":              {"backup/target": anywhere},
-	"golang.org/x/crypto/bcrypt":                {"internal/base/login": anywhere},
+	"golang.org/x/crypto/bcrypt":                {"internal/cli/takeover": inTests, "internal/base/login": anywhere},
 	"github.com/golang-jwt/jwt/v5":              {"internal/base/login": anywhere},
 	"golang.org/x/crypto/x509roots":             {"backup/target": oneFile},
 
@@ -265,12 +268,12 @@ var doors = map[string]map[string]reach{
 	"golang.org/x/net/http/httpguts": {"internal/front/tracing": oneFile},
 
 	// etcd's protocol and files. No package imports etcd's server.
-	"go.etcd.io/etcd/api/v3":     {"internal/front/etcdfile": anywhere, "internal/front/etcdauth": anywhere, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/testing/soak": anywhere},
+	"go.etcd.io/etcd/api/v3":     {"internal/cli/takeover": inTests, "internal/front/etcdfile": anywhere, "internal/front/etcdauth": anywhere, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/testing/soak": anywhere},
 	"google.golang.org/grpc":     {"internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "internal/testing/soak": anywhere},
-	"google.golang.org/protobuf": {"internal/front/tracing": inTests, "scripts/bench": oneFile, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/front/etcdfile": anywhere},
-	"go.etcd.io/bbolt":           {"internal/cli/etcdimport": oneFile, "cmd/sett": inTests, "internal/front/etcdfile": inTests},
-	"go.etcd.io/etcd/client/v3":  {"internal/cli/bench": oneFile, "scripts/bench": anywhere, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},
-	"go.uber.org/zap":            {"internal/cli/bench": oneFile, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},
+	"google.golang.org/protobuf": {"internal/cli/takeover": anywhere, "internal/front/tracing": inTests, "scripts/bench": oneFile, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/front/etcdfile": anywhere},
+	"go.etcd.io/bbolt":           {"internal/cli/takeover": inTests, "internal/cli/etcdimport": oneFile, "cmd/sett": inTests, "internal/front/etcdfile": inTests},
+	"go.etcd.io/etcd/client/v3":  {"internal/cli/takeover": inTests, "internal/cli/bench": oneFile, "scripts/bench": anywhere, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},
+	"go.uber.org/zap":            {"internal/cli/takeover": inTests, "internal/cli/bench": oneFile, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},
 
 	"github.com/hashicorp/go-metrics":       {"consensus": inTests},
 	"github.com/johannesboyne/gofakes3":     {"backup/target": inTests, "cmd/sett": inTests},

@@ -214,7 +214,7 @@ func TestInvalidTokensAndPoliciesAreRejected(t *testing.T) {
 	l := startLocked(t, 1)
 	for path, body := range map[string]string{
 		"tokens/empty": fmt.Sprintf(`{"policy":"admin","sha256":"%x"}`, kv.HashToken("")),
-		"tokens/a%20b": putToken(time.Time{}).Body,
+		"tokens/a%0Ab": putToken(time.Time{}).Body,
 		"policies/p":   `{"prefixes":[{"rights":["read"]}]}`,
 	} {
 		if got := l.status("admin", Request{Method: "PUT", Path: "/v1/auth/" + path, Body: body}); got != http.StatusBadRequest {

@@ -199,7 +199,10 @@ func TestEveryOperationNeedsAPermission(t *testing.T) {
 	s := reflect.ValueOf(session)
 	for i := range s.NumMethod() {
 		name, m := s.Type().Method(i).Name, s.Method(i)
-		if name == "Caller" || name == "Err" || name == "Identity" || name == "Leases" { // they describe only the caller
+		switch name {
+		case "Caller", "Err", "Identity", "Leases", "OwnAccess", "UserMay": // they describe only the caller
+			continue
+		case "Roster": // etcd's clients find their endpoints in it
 			continue
 		}
 		args := make([]reflect.Value, m.Type().NumIn())
@@ -215,6 +218,8 @@ func TestEveryOperationNeedsAPermission(t *testing.T) {
 				args[j] = reflect.ValueOf(foreign.ID)
 			case reflect.TypeFor[time.Duration]():
 				args[j] = reflect.ValueOf(time.Hour)
+			case reflect.TypeFor[[]kv.ListedMember]():
+				args[j] = reflect.ValueOf([]kv.ListedMember{{Number: 7}})
 			case reflect.TypeFor[kv.BackupFiles]():
 				args[j] = reflect.ValueOf(noBackup{})
 			default:

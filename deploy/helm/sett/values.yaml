@@ -29,7 +29,7 @@ clusterSecret:
   key: cluster-secret # in existingSecret
 
 auth:
-  # Require tokens. This can't be undone.
+  # Require tokens. Setting this back to false does not open the cluster.
   enabled: false
   # A Secret with the administrator's token, 24 random characters or more. Without it the chart generates one.
   existingSecret: ""

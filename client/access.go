@@ -141,7 +141,8 @@ func (c *Client) changeAccess(ctx context.Context, r request) error {
 // another resource.
 func named(r request, name string) request {
 	r.path, r.rawPath = r.path+name, r.path+url.PathEscape(name)
-	r.anyName = name != "" && !slices.Contains(strings.Split(name, "/"), "..")
+	parts := strings.Split(name, "/")
+	r.anyName = parts[0] != "" && parts[len(parts)-1] != "" && !slices.Contains(parts, "..") && !slices.Contains(parts, ".")
 	return r
 }
 

@@ -82,9 +82,10 @@ func TestStandInServesEachClientURL(t *testing.T) {
 func TestStandInRefusals(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	must(t, os.Mkdir(filepath.Join(dir, "member"), 0o700))
+	must(t, os.MkdirAll(filepath.Join(dir, "member", "snap"), 0o700))
+	must(t, os.WriteFile(filepath.Join(dir, "member", "snap", "db"), nil, 0o600))
 	urls := freeURLs(t, "http", 2)
-	for flag, want := range map[string]string{"--name=a": "sett import --from-etcd-snapshot", "--name=a/b": "for id (from --name)", "--auto-tls": "would protect nothing"} {
+	for flag, want := range map[string]string{"--name=a": "has no log: give etcd's --wal-dir", "--name=a/b": "for id (from --name)", "--auto-tls": "would protect nothing"} {
 		if r := sett(t, "", nil, "etcd", "--data-dir", dir, "--listen-client-urls", urls[0], "--listen-peer-urls", urls[1], flag); r.code == 0 || !strings.Contains(r.stderr, want) {
 			t.Errorf("%s: %+v", flag, r)
 		}

@@ -120,6 +120,7 @@ func (r registrar) RegisterService(desc *grpc.ServiceDesc, impl any) {
 		m := describe(desc.ServiceName[strings.LastIndex(desc.ServiceName, ".")+1:] + "." + d.StreamName)
 		handler := d.Handler
 		m.duplex, m.streams, m.handle = d.ClientStreams, d.ServerStreams, func(st grpc.ServerStream) error { return handler(impl, st) }
+		m.counts, r.methods["/"+desc.ServiceName+"/"+d.StreamName] = newCallCounts(desc.ServiceName, &d), &m
 		for _, path := range m.paths {
 			r.paths[path] = &m
 		}

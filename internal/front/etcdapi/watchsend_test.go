@@ -32,6 +32,8 @@ func (watcherAt5) Revision() kv.Revision { return 5 }
 
 func (r *senderRig) Revision() kv.Revision { return 5 }
 
+func (r *senderRig) MemberNumber(string) uint64 { return 1 }
+
 func (r *senderRig) Send(resp *pb.WatchResponse) error {
 	r.logMu.Lock()
 	defer r.logMu.Unlock()

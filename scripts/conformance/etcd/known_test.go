@@ -14,11 +14,10 @@ import (
 
 // knownToFail has the tests that pass on etcd and fail on Sett, by the last element of their suite's directory. They are skipped.
 var knownToFail = map[string][]string{
-	"e2e":          {"TestCtlV3DefragOffline", "TestCtlV3GetFormat", "TestGateway", "TestGrpcProxyAutoSync", "TestV3MetricsInsecure"},
+	"e2e":          {"TestCtlV3DefragOffline", "TestCtlV3GetFormat", "TestGateway", "TestGrpcProxyAutoSync"},
 	"integration":  {"TestMoveLeaderError", "TestV3RangeStreamPartialThenCompacted"},
 	"clientv3":     {"TestKVPutWithRequireLeader", "TestMaintenanceMoveLeader", "TestMaintenanceStatus"},
 	"connectivity": {"TestDropReadUnderNetworkPartition"},
-	"lease":        {"TestLeaseWithRequireLeader"},
 	"watch": {
 		"TestV3WatchProgressWaitsForSync", "TestWatchFragmentDisable", "TestWatchFragmentDisableWithGRPCLimit", "TestWatchFragmentEnable",
 		"TestWatchFragmentEnableWithGRPCLimit",

@@ -33,10 +33,10 @@ func TestUseRenewsALoginOnThatNode(t *testing.T) {
 	token, node := issue(t, Config{}, user, start), NewTokens(Config{})
 	for _, step := range []struct {
 		node   *Tokens
-		minute time.Duration
+		minute int
 		want   bool
 	}{{node, 4, true}, {node, 8, true}, {NewTokens(Config{}), 8, false}, {node, 14, false}} {
-		if _, ok := step.node.Verify(token, only(user), start.Add(step.minute*time.Minute)); ok != step.want {
+		if _, ok := step.node.Verify(token, only(user), start.Add(time.Duration(step.minute)*time.Minute)); ok != step.want {
 			t.Errorf("in minute %d: %v", step.minute, ok)
 		}
 	}
@@ -77,7 +77,7 @@ func TestOperatorsKeys(t *testing.T) {
 	for _, c := range []struct {
 		name, token string
 		user        kv.Token
-		minute      time.Duration
+		minute      int
 		want        bool
 	}{
 		{"valid", token, user, 4, true},
@@ -87,7 +87,7 @@ func TestOperatorsKeys(t *testing.T) {
 		{"other key", issue(t, config(otherPrivate, nil), user, now), user, 0, false},
 		{"other method", issue(t, Config{}, user, now), user, 0, false},
 	} {
-		if _, ok := verifier.Verify(c.token, only(c.user), now.Add(c.minute*time.Minute)); ok != c.want {
+		if _, ok := verifier.Verify(c.token, only(c.user), now.Add(time.Duration(c.minute)*time.Minute)); ok != c.want {
 			t.Errorf("%s: %v", c.name, ok)
 		}
 	}

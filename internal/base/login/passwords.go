@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 )
 
@@ -81,7 +82,7 @@ func (p *Passwords) Check(ctx context.Context, address, hash, password string) (
 	end := time.Now().Add(failurePause)
 	if ok, err = p.compare(ctx, hash, password); !ok {
 		// The pause ignores ctx. Otherwise a client could give up on each guess that is not confirmed at once.
-		time.Sleep(time.Until(end))
+		sleep.For(context.WithoutCancel(ctx), time.Until(end))
 	}
 	return ok, err
 }

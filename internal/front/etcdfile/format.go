@@ -27,9 +27,10 @@ const (
 )
 
 const (
-	// ChangeKeyBytes is the length of a ChangeKey. The key of a deletion is followed by Tombstone.
+	// ChangeKeyBytes is the length of a ChangeKey.
 	ChangeKeyBytes = 17
-	Tombstone      = 't'
+	// Tombstone follows the key of a deletion.
+	Tombstone = 't'
 )
 
 // ChangeKey returns the key of a change: its revision, '_' and its position within the revision.
@@ -42,9 +43,12 @@ func ChangeKey(rev, position uint64) []byte {
 // that it fills u32. An element of a branch has the distance to its key u32, the key's length u32 and the number of its child
 // u64. An element of a leaf has flags, the distance to its key, and the lengths of key and value, u32 each. All are little-endian.
 const (
-	PageHeadBytes, ElementBytes = 16, 16
-	BranchPage, LeafPage        = 1, 2
-	metaPage, freelistPage      = 4, 16
+	PageHeadBytes = 16
+	ElementBytes  = 16
+	BranchPage    = 1
+	LeafPage      = 2
+	metaPage      = 4
+	freelistPage  = 16
 	// Magic follows the head of the first page.
 	Magic = "\xed\xda\x0c\xed"
 )

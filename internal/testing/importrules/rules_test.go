@@ -126,7 +126,7 @@ var ours = map[string][]string{
 	"internal/storage/dbdir":      {"internal/base/files"},
 	"internal/storage/badgerhook": {},
 	"internal/base/budget":        {"kv"},
-	"internal/base/login":         {"kv"},
+	"internal/base/login":         {"kv", "internal/base/sleep"},
 	"internal/base/files":         {},
 	"internal/base/yamlfile":      {},
 	"internal/base/arrival":       {},

@@ -21,6 +21,7 @@ import (
 
 const readWrite = clientv3.PermissionType(clientv3.PermReadWrite)
 
+// errorOf returns a call's error without its response.
 func errorOf[T any](_ T, err error) error { return err }
 
 func wantError(t *testing.T, got, want error) {

@@ -17,7 +17,6 @@ import (
 	"github.com/settkv/sett/node"
 )
 
-// errorOf returns a call's error without its response.
 func listedMember(t *testing.T, c *clientv3.Client, id uint64) *pb.Member {
 	t.Helper()
 	list, err := c.MemberList(withinAMinute(t))

@@ -168,6 +168,8 @@ type Config struct {
 	Status func() Status
 	// TakingOver, if not nil, reports whether this node waits for the data of etcd. Meanwhile its cluster takes no other kind of node.
 	TakingOver func() bool
+	// EtcdMember is the id of the member that wrote this node's data of etcd.
+	EtcdMember uint64
 	// FeatureLevel returns the cluster's feature level; default State.FeatureLevel.
 	FeatureLevel func() uint64
 	// WallClock returns the wall clock time that this node reports to a leader; default time.Now.

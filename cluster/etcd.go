@@ -1,5 +1,10 @@
 package cluster
 
+import "fmt"
+
+// IfMajorityIsLost is the remedy for a takeover that lacks the data of a majority of etcd's members.
+const IfMajorityIsLost = "if a majority has lost its data, start the member with the newest data with --force-new-cluster, or restore a snapshot"
+
 // EtcdData says how far the data reaches that etcd has left in a node's data directory. Indexes and terms are those of etcd's log.
 type EtcdData struct {
 	Cluster uint64 `json:"cluster"`
@@ -17,3 +22,21 @@ type EtcdData struct {
 
 // takingOver reports whether this node continues a cluster of etcd, and serves no clients yet.
 func (c *Cluster) takingOver() bool { return c.cfg.TakingOver != nil && c.cfg.TakingOver() }
+
+// etcdMember returns this node's id in etcd while it takes over, and otherwise 0.
+func (c *Cluster) etcdMember() uint64 {
+	if !c.takingOver() {
+		return 0
+	}
+	return c.cfg.EtcdMember
+}
+
+// outcast returns why a new node with etcd's files of a member may not join, or "". As in etcd, a removed member stays out.
+// While the leader itself takes over, the members may lack their numbers.
+func (w *world) outcast(member uint64) string {
+	if _, found := w.byNumber(member); found || member == 0 || w.peers[w.self].Takeover {
+		return ""
+	}
+	return fmt.Sprintf("has etcd's files of the member %x, which was removed or belongs to another cluster: to add it, empty its data directory; "+
+		"to restore a snapshot, stop all members and restore it on each", member)
+}

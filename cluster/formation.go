@@ -99,6 +99,12 @@ func (v view) formed() (sighting, bool) {
 	return find(v.peers, func(p sighting) bool { return p.ClusterID != "" })
 }
 
+// heir returns a peer that continues a cluster of etcd, if this node has no data of etcd. An empty cluster beside that peer would
+// serve etcd's clients without their keys and logins.
+func (f *formation) heir(v view) (sighting, bool) {
+	return find(v.peers, func(p sighting) bool { return p.Takeover && !f.takeover })
+}
+
 // Intervals of formation. Safety does not depend on them.
 const (
 	settleFor      = 300 * time.Millisecond // the candidates must stay the same for this long before a proposal
@@ -206,7 +212,7 @@ func (f *formation) dissenter(v view) (sighting, bool) {
 // propose makes a new configuration and promises this node to it, if this node is the
 // lowest of enough candidates.
 func (f *formation) propose(now time.Time, v view) error {
-	if !f.eligible || now.Before(f.nextTry) {
+	if _, found := f.heir(v); found || !f.eligible || now.Before(f.nextTry) {
 		return nil
 	}
 	founders := []founder{f.self}
@@ -379,6 +385,9 @@ func (f *formation) onPromise(m message, v view) (response, error) {
 	}
 	if x, formed := v.formed(); formed {
 		return refuse("it sees cluster " + x.ClusterID)
+	}
+	if x, found := f.heir(v); found {
+		return refuse("it sees " + x.Name + ", which has the data of etcd")
 	}
 	p := &promise{Proposer: m.From, ClusterID: m.ClusterID, Founders: slices.Clone(m.Founders)}
 	return response{Kind: ansGranted}, f.hold(p)

@@ -630,3 +630,22 @@ func TestRefusedProposerAborts(t *testing.T) {
 		}
 	}
 }
+
+func TestNoEmptyClusterBesideTheDataOfEtcd(t *testing.T) {
+	founders := []founder{{ID: "a", Name: "a", RaftAddr: "a:1"}, {ID: "b", Name: "b", RaftAddr: "b:1"}}
+	for _, takeover := range []bool{false, true} {
+		v := view{peers: make([]sighting, 2)}
+		v.peers[0].ServerID, v.peers[0].Name, v.peers[0].RaftAddr, v.peers[0].Expect = "b", "b", "b:1", 2
+		v.peers[1].ServerID, v.peers[1].Takeover = "c", takeover
+		machine := func(i int) *formation {
+			return &formation{self: founders[i], expect: 2, eligible: true, ledger: &simDisk{d: &durable{}}, newID: func() string { return "id" }}
+		}
+		a, now := machine(0), time.Now()
+		_, err1 := a.tick(now, v)
+		out, err2 := a.tick(now.Add(time.Minute), v)
+		got, err3 := machine(1).handle(message{Kind: msgPromise, From: "a", Target: "b", Proposer: "a", ClusterID: "id", Founders: founders}, v)
+		if err := errors.Join(err1, err2, err3); err != nil || (len(out) == 0) != takeover || (got.Kind == ansRefused) != takeover {
+			t.Errorf("with a takeover %t: the proposal is %v, the response %v: %v", takeover, out, got, err)
+		}
+	}
+}

@@ -50,6 +50,8 @@ type identity struct {
 	Promise *promise `json:"promise,omitempty"`
 	// Application is nil unless the node has a token and no cluster.
 	Application *application `json:"application,omitempty"`
+	// EtcdMember is the node's id in etcd while it waits for the data of etcd.
+	EtcdMember uint64 `json:"etcd_member,omitempty"`
 }
 
 type adoptRequest struct {
@@ -178,7 +180,7 @@ func (c *Cluster) identity() identity {
 	return identity{
 		ServerID: cfg.ServerID, ID: cfg.Name, ClusterID: d.ClusterID, Promise: d.Promise, ClusterName: cfg.ClusterName, RaftAddr: cfg.RaftAddr,
 		HTTPAddr: cfg.HTTPAddr, GossipAddr: c.GossipAddr(), Nonvoter: cfg.Nonvoter, Version: cfg.Version,
-		Application: c.application(),
+		Application: c.application(), EtcdMember: c.etcdMember(),
 	}
 }
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -84,32 +85,38 @@ func (c *Cluster) application() *application {
 	return &application{Token: hashToken(c.cfg.Token), Join: c.cfg.Join}
 }
 
-// checkApplication returns an error if the new node p looks for another cluster, and tells p so.
-//
-// Gossip has already refused founders whose token differs from the one in the cluster id. In two other cases the token
-// is no proof, and the node's addresses decide (see isListedBy). A different token proves nothing if the cluster id has
-// no token, or if the node only joins, because etcd ignores the token then. An equal token proves nothing for a founder
-// with a new name, because many clusters use the default token or a copied one.
+// checkApplication returns an error if the new node p belongs elsewhere, and tells p so.
 func (r *reconciler) checkApplication(ctx context.Context, w *world, p sighting) error {
 	id, err := r.c.askIdentity(ctx, p.target())
 	if err != nil {
 		return err
 	}
-	a := id.Application
-	if a == nil || w.isListedBy(id.RaftAddr, a.Join) {
+	reason := cmp.Or(w.outcast(id.EtcdMember), r.stranger(w, p, id))
+	if reason == "" {
 		return nil
-	}
-	reason := "has another --initial-cluster-token than the cluster, and its --initial-cluster does not list " +
-		"the cluster's members: correct the addresses in the list, or the token"
-	if a.Token == tokenOf(w.clusterID) || a.Token == hashToken(r.c.cfg.Token) {
-		if p.Expect == 0 || w.hasRecordOf(id.ID) {
-			return nil
-		}
-		reason = "would form a new cluster, and its --initial-cluster does not list the cluster's members: " +
-			"correct the addresses in the list, or set --initial-cluster-state=existing to join"
 	}
 	r.tell(ctx, p, pathRefused, refusedRequest{Reason: "this node " + reason})
 	return kv.NotApplied(kv.CodeConflict, "%s %s", id.ID, reason)
+}
+
+// stranger returns why the new node p looks for another cluster, or "".
+//
+// Gossip has already refused founders whose token differs from the one in the cluster id. In two other cases the token
+// is no proof, and the node's addresses decide (see isListedBy). A different token proves nothing if the cluster id has
+// no token, or if the node only joins, because etcd ignores the token then. An equal token proves nothing for a founder
+// with a new name, because many clusters use the default token or a copied one.
+func (r *reconciler) stranger(w *world, p sighting, id identity) string {
+	switch a := id.Application; {
+	case a == nil || w.isListedBy(id.RaftAddr, a.Join):
+		return ""
+	case a.Token != tokenOf(w.clusterID) && a.Token != hashToken(r.c.cfg.Token):
+		return "has another --initial-cluster-token than the cluster, and its --initial-cluster does not list " +
+			"the cluster's members: correct the addresses in the list, or the token"
+	case p.Expect == 0 || w.hasRecordOf(id.ID):
+		return ""
+	}
+	return "would form a new cluster, and its --initial-cluster does not list the cluster's members: " +
+		"correct the addresses in the list, or set --initial-cluster-state=existing to join"
 }
 
 // hasRecordOf reports whether a member has or had a name. An administrator may have removed the lost server.

@@ -195,7 +195,9 @@ func (n *Node) openCluster(ctx context.Context) (err error) {
 	cc.FixedAddr, cc.Created = !strings.HasSuffix(n.cfg.RaftAddr, ":0"), n.identity.Created
 	cc.Rejoin, cc.FeatureLevel = n.askForRestart, func() uint64 { return n.fsm.Info().Level }
 	cc.Listed, cc.SteadyFor = n.opts.Members, n.opts.SteadyFor
-	cc.TakingOver = func() bool { return n.takeoverDetail() != "" }
+	if t := n.opts.Takeover; t != nil {
+		cc.TakingOver, cc.EtcdMember = func() bool { return t.Detail() != "" }, t.Data.Member
+	}
 	n.keepStoredAddr(&cc)
 	n.cluster, err = cluster.Open(ctx, cc)
 	return err

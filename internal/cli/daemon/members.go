@@ -16,26 +16,28 @@ import (
 // removalGrace lets the calls in flight on a removed member finish. One of them may be the removal.
 const removalGrace = time.Second
 
-// serveMember is serve for the stand-in. As etcd does, it returns nil once the member was removed from its cluster.
-func serveMember(ctx context.Context, m etcdflags.Membership, loaded *config.Loaded, o node.Options, opened func(context.Context, *node.Node)) error {
+// serveMember is serve for the stand-in. As etcd does, it ends without an error once the member was removed from its cluster.
+// outcast is true if that had happened before the start.
+func serveMember(ctx context.Context, m etcdflags.Membership, loaded *config.Loaded, o node.Options, opened func(context.Context, *node.Node)) (outcast bool, err error) {
 	o.Members, o.SteadyFor = m.Listed, m.SteadyFor
 	if m.ForceNew {
 		if err := forceNewCluster(ctx, loaded.Config, o.Logger); err != nil {
-			return fmt.Errorf("--force-new-cluster: %w", err)
+			return false, fmt.Errorf("--force-new-cluster: %w", err)
 		}
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	return serve(ctx, loaded, o, func(ctx context.Context, n *node.Node) {
+	err = serve(ctx, loaded, o, func(ctx context.Context, n *node.Node) {
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		wg.Go(func() { opened(ctx, n) })
-		if removed := followPeers(ctx, n, o.Logger); removed {
-			o.Logger.Warn("the member has been permanently removed from the cluster; to add this machine again, delete its data directory")
-			sleep.For(ctx, removalGrace)
+		if met := followPeers(ctx, n, o.Logger); ctx.Err() == nil {
+			o.Logger.Warn("the member has been permanently removed from the cluster; to add this machine again, empty its data directory")
+			outcast = sleep.For(ctx, removalGrace) && !met
 			stop()
 		}
 	})
+	return outcast, err
 }
 
 func forceNewCluster(ctx context.Context, c config.Config, log *slog.Logger) error {
@@ -50,23 +52,21 @@ func forceNewCluster(ctx context.Context, c config.Config, log *slog.Logger) err
 	return err
 }
 
-// followPeers logs each peer with which the node begins to exchange Raft's messages. It returns true once the node was
-// removed, and false when ctx ends.
-func followPeers(ctx context.Context, n *node.Node, log *slog.Logger) (removed bool) {
+// followPeers logs each peer with which the node begins to exchange Raft's messages, until the node is removed or ctx ends.
+// It reports whether there was any.
+func followPeers(ctx context.Context, n *node.Node, log *slog.Logger) (met bool) {
 	connected, cons := map[string]bool{}, n.Consensus()
-	for sleep.For(ctx, sleep.UntilTick(time.Second)) {
-		if n.Removed() {
-			return true
-		}
+	for sleep.For(ctx, sleep.UntilTick(time.Second)) && !n.Removed() {
 		was := connected
 		connected = map[string]bool{}
 		for _, s := range cons.Configuration() {
 			_, responded := cons.LastContact(s.ID)
 			connected[s.ID] = s.ID != n.ServerID() && (s.ID == cons.Leader() || responded && cons.IsLeader())
 			if connected[s.ID] && !was[s.ID] { // Bitnami's image waits for these words
+				met = true
 				log.Info("established TCP streaming connection with remote peer", "remote-peer-id", fmt.Sprintf("%x", n.Replica().MemberNumber(s.ID)))
 			}
 		}
 	}
-	return false
+	return met
 }

@@ -26,18 +26,29 @@ func serveInPlace(ctx context.Context, plan *etcdflags.Plan, loaded *config.Load
 		o.Takeover, o.ClusterToken, m.Listed, m.ForceNew = t.Options(), "", t.Members, false
 		useStoredMembers(c, t)
 	}
-	return serveMember(ctx, m, loaded, o, func(ctx context.Context, n *node.Node) {
+	mark := filepath.Join(c.DataDir, "member")
+	_, absent := os.Stat(mark)
+	outcast, err := serveMember(ctx, m, loaded, o, func(ctx context.Context, n *node.Node) {
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		if t != nil {
 			wg.Go(func() { t.Run(ctx, n) })
 		}
 		// RKE2 takes this directory as the sign that a member exists. The node itself doesn't need it.
-		if err := os.MkdirAll(filepath.Join(c.DataDir, "member", "wal"), 0o700); err != nil {
+		if err := os.MkdirAll(filepath.Join(mark, "wal"), 0o700); err != nil {
 			o.Logger.Warn("could not create member/wal", "error", err)
 		}
 		opened(ctx, n)
 	})
+	if err != nil || !outcast || absent == nil || c.BootstrapExpect > 0 {
+		return err
+	}
+	// An operator of etcd deletes only member/ before adding a removed member again.
+	o.Logger.Warn("member/ was deleted, so this node joins as a new member; its old data moves into a directory lost-TIME", "data_dir", c.DataDir)
+	if err := node.SetAside(c.DataDir, c.ID); err != nil {
+		return err
+	}
+	return serveInPlace(ctx, plan, loaded, o, opened)
 }
 
 // useStoredMembers makes the node form a cluster with the members of t, at the addresses that etcd has for them.

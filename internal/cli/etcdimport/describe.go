@@ -4,10 +4,15 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
+	"slices"
 
 	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/kv"
 )
+
+// ErrInUse is the error for the database of a running etcd.
+var ErrInUse = errors.New("a running etcd uses the file; stop it, or use etcdctl snapshot save or --from-etcd")
 
 // Description says how far a member of etcd has come, and which members it knows.
 type Description struct {
@@ -34,11 +39,16 @@ func Describe(ctx context.Context, path string) (d Description, err error) {
 			return err
 		}
 		d = Description{ConsistentIndex: f.number(etcdfile.ConsistentIndex), Term: f.number(etcdfile.Term), Revision: f.rev}
+		var raft struct{ Voters []uint64 }
+		if v := f.tx.Bucket([]byte(etcdfile.MetaBucket)).Get([]byte(etcdfile.ConfState)); v != nil && (len(v) > maxMessageBytes || json.Unmarshal(v, &raft) != nil) {
+			return corrupt("the list of voters can't be decoded")
+		}
 		return f.each(etcdfile.MembersBucket, func(_, v []byte) error {
 			var m Member
 			if len(v) > maxMessageBytes || json.Unmarshal(v, &m) != nil || m.ID == 0 {
 				return corrupt("a member can't be decoded")
 			}
+			m.Learner = m.Learner && !slices.Contains(raft.Voters, m.ID) // etcd 3.5.1 to 3.5.19 leave the mark after a promotion
 			d.Members = append(d.Members, m)
 			return nil
 		})

@@ -115,7 +115,7 @@ func (f *file) open(ctx context.Context) (err error) {
 		ReadOnly: true, Timeout: time.Second, OpenFile: func(string, int, os.FileMode) (*os.File, error) { return f.in, nil },
 	})
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		return errors.New("a running etcd uses the file; stop it, or use etcdctl snapshot save or --from-etcd")
+		return ErrInUse
 	}
 	if err != nil {
 		return corrupt("%v", err)

@@ -38,7 +38,10 @@ func choose(present []cluster.EtcdData) (member uint64, err error) {
 	slices.Sort(ends)
 	committed := ends[(len(ends)-1)/2] // at most
 	switch {
-	case committed != math.MaxUint64 && min(committed, lastWrite) <= best.Applied:
+	case committed == math.MaxUint64:
+		return 0, fmt.Errorf("etcd's members %s may have acknowledged writes that the others lack: start Sett on their data too; %s",
+			strings.Join(absent, ", "), cluster.IfMajorityIsLost)
+	case min(committed, lastWrite) <= best.Applied:
 		return best.Member, nil
 	case len(absent) > 0:
 		return 0, fmt.Errorf("etcd's members %s may have acknowledged writes that the others lack: start Sett on their data too; "+

@@ -105,3 +105,9 @@ func checkWithoutFiles(dir string) error {
 	}
 	return err
 }
+
+// isLeftOver reports whether a part of etcd's files is only the rest of a complete takeover. db is nil if the database is gone.
+func isLeftOver(dir string, db os.FileInfo) bool {
+	old, err := readOrigin(dir)
+	return err == nil && old.Done && (db == nil || db.ModTime().Unix() == old.Modified)
+}

@@ -97,6 +97,8 @@ type member struct {
 	last         uint64
 	restored     bool
 	withPassword bool
+	// voters is Raft's configuration, if the database has one.
+	voters []uint64
 }
 
 func keyOf(i uint64) string   { return fmt.Sprintf("/registry/%06d", i) }
@@ -135,6 +137,11 @@ func (m member) fill(t *testing.T, tx *bbolt.Tx, term uint64) {
 	set(etcdfile.MetaBucket, etcdfile.ConsistentIndex, binary.BigEndian.AppendUint64(nil, m.applied))
 	set(etcdfile.MetaBucket, etcdfile.Term, binary.BigEndian.AppendUint64(nil, term))
 	set(etcdfile.LeaseBucket, string(binary.BigEndian.AppendUint64(nil, leaseID)), message(nil, leaseID, 3600))
+	if m.voters != nil {
+		b, err := json.Marshal(map[string][]uint64{"voters": m.voters})
+		check.Must(t, err)
+		set(etcdfile.MetaBucket, etcdfile.ConfState, b)
+	}
 	for _, other := range m.members {
 		b, err := json.Marshal(other)
 		check.Must(t, err)

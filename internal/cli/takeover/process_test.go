@@ -64,6 +64,8 @@ type standIns struct {
 	members       []etcdimport.Member
 	running       []*procs.Process
 	user          string
+	// flags follow the usual ones, and override them.
+	flags []string
 }
 
 func newStandIns(t *testing.T, n int) *standIns {
@@ -87,10 +89,36 @@ func (s *standIns) start(members ...int) {
 	check.Must(s.t, err)
 	for _, i := range members {
 		m := s.members[i]
-		s.running[i] = procs.Spawn(s.t, procs.Command(path, "--name", m.Name, "--data-dir", s.dirs[i], "--initial-cluster", m.Name+"="+m.PeerURLs[0],
+		s.running[i] = procs.Spawn(s.t, procs.Command(path, append([]string{
+			"--name", m.Name, "--data-dir", s.dirs[i], "--initial-cluster", m.Name + "=" + m.PeerURLs[0],
 			"--listen-client-urls", s.clients[i], "--advertise-client-urls", s.clients[i],
-			"--listen-peer-urls", m.PeerURLs[0], "--initial-advertise-peer-urls", m.PeerURLs[0]))
+			"--listen-peer-urls", m.PeerURLs[0], "--initial-advertise-peer-urls", m.PeerURLs[0],
+		}, s.flags...)...))
 	}
+}
+
+// listAll makes later starts list all members, in a state of the cluster.
+func (s *standIns) listAll(state string) {
+	var list []string
+	for _, m := range s.members {
+		list = append(list, m.Name+"="+m.PeerURLs[0])
+	}
+	s.flags = []string{"--initial-cluster", strings.Join(list, ","), "--initial-cluster-state", state, "--strict-reconfig-check=false"}
+}
+
+// expectUnready waits until the readiness of member i gives a reason.
+func (s *standIns) expectUnready(i int, reason string) {
+	s.t.Helper()
+	check.Must(s.t, blackbox.Await(s.context(), reason, func(ctx context.Context) error {
+		got, err := blackbox.Send(ctx, "GET", s.clients[i]+"/readyz?verbose", "")
+		if err == nil && got.OK() {
+			s.t.Fatalf("member %d is ready: %s", i, got)
+		}
+		if err == nil && !got.Has(reason) {
+			err = errors.New(got.String())
+		}
+		return err
+	}))
 }
 
 func (s *standIns) context() context.Context {
@@ -181,6 +209,93 @@ func TestWaitsAndRefusesWhileWritesMayBeMissing(t *testing.T) {
 	}
 	s.start(0, 1, 2)
 	s.expect(1, 12)
+}
+
+func TestMembersWithoutFilesWaitForTheOneThatHasThem(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	s := newStandIns(t, 3)
+	s.user = "root"
+	s.write(0, member{applied: 10})
+	s.listAll("new")
+	s.start(0)
+	s.expectUnready(0, "waiting to form")
+	s.start(1, 2)
+	s.expectUnready(0, "--force-new-cluster")
+	s.expectUnready(1, "m0 has the data of etcd")
+	s.expectUnready(2, "m0 has the data of etcd")
+	check.Must(t, s.running[0].Stop(), s.running[1].Stop(), s.running[2].Stop())
+	s.flags = []string{"--force-new-cluster"}
+	s.start(0)
+	s.expect(0, 10)
+}
+
+// A member is removed while it is down. It stays out with etcd's files and with Sett's, and joins again once member/ is deleted.
+func TestRemovedMemberStaysOutUntilItsFilesAreDeleted(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	s := newStandIns(t, 3)
+	for i := range 3 {
+		s.write(i, member{applied: 10})
+	}
+	s.listAll("existing")
+	s.start(0, 1)
+	c := s.client(0, "")
+	remove := func() {
+		t.Helper()
+		_, err := c.MemberRemove(s.context(), s.members[2].ID)
+		check.Must(t, err)
+	}
+	addAgain := func(paths ...string) {
+		t.Helper()
+		added, err := c.MemberAdd(s.context(), s.members[2].PeerURLs)
+		check.Must(t, err)
+		for _, path := range paths {
+			check.Must(t, os.RemoveAll(filepath.Join(s.dirs[2], path)))
+		}
+		s.members[2].ID = added.Member.ID
+		s.start(2)
+		s.expect(2, 10)
+	}
+	remove()
+	s.start(2)
+	s.expectUnready(2, "member a2, which was removed")
+	check.Must(t, s.running[2].Stop())
+	addAgain(".")
+
+	check.Must(t, s.running[2].Stop())
+	remove()
+	s.start(2)
+	if err := s.running[2].Wait(); err != nil || !strings.Contains(s.running[2].Output(), "permanently removed") {
+		t.Fatalf("a start after the removal: %v\n%s", err, s.running[2].Output())
+	}
+	addAgain("member")
+}
+
+func TestPromotedLearnersVote(t *testing.T) {
+	dir := t.TempDir()
+	member{id: 1, applied: 5, voters: []uint64{1, 2}, members: []etcdimport.Member{{ID: 1}, {ID: 2, Learner: true}, {ID: 3, Learner: true}}}.write(t, dir)
+	got, err := Open(t.Context(), Config{Name: "m1", Dir: dir})
+	check.Must(t, err)
+	if !reflect.DeepEqual(got.data.Voters, []uint64{1, 2}) {
+		t.Errorf("the voters are %v, want 1 and 2", got.data.Voters)
+	}
+}
+
+func TestEitherPartOfTheFilesMayGoAfterTheTakeover(t *testing.T) {
+	for _, part := range []string{"wal", "snap"} {
+		for _, done := range []bool{false, true} {
+			cfg := Config{Name: "m1", Dir: t.TempDir()}
+			member{id: 1, applied: 5, members: []etcdimport.Member{{ID: 1}}}.write(t, cfg.Dir)
+			first, err := Open(t.Context(), cfg)
+			check.Must(t, err)
+			first.origin.Done = done
+			check.Must(t, first.origin.write(cfg.Dir), os.RemoveAll(filepath.Join(cfg.Dir, "member", part)))
+			if again, err := Open(t.Context(), cfg); again != nil || (err == nil) != done {
+				t.Errorf("without %s, done %t: %v, %v", part, done, again, err)
+			}
+		}
+	}
 }
 
 func TestNoticesLaterChangesOfEtcdFiles(t *testing.T) {

@@ -51,16 +51,22 @@ func Open(ctx context.Context, cfg Config) (*Takeover, error) {
 		return nil, fmt.Errorf("read etcd's log: %w", err)
 	case len(logs) == 0 && errors.Is(missing, os.ErrNotExist):
 		return nil, checkWithoutFiles(cfg.Dir)
+	case (len(logs) == 0 || errors.Is(missing, os.ErrNotExist)) && isLeftOver(cfg.Dir, info):
+		return nil, nil
 	case len(logs) == 0:
-		err = fmt.Errorf("%s has no log: give etcd's --wal-dir, or make a data directory with etcdutl snapshot restore", cfg.WALDir)
+		return nil, fmt.Errorf("etcd's data can't be used: %s has no log: give etcd's --wal-dir, or make a data directory with etcdutl snapshot restore", cfg.WALDir)
 	case missing != nil:
 		err = missing
 	default:
 		t.origin.Modified = info.ModTime().Unix()
 		err = t.read(ctx, logs)
 	}
+	if errors.Is(err, etcdimport.ErrInUse) {
+		return nil, fmt.Errorf("etcd still runs in %s: stop it with SIGTERM", cfg.Dir)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("etcd's data can't be used: %w. If the other members have the data, move member/ away, and this one gets it from them", err)
+		return nil, fmt.Errorf("etcd's data can't be used: %w. If a majority of the members has its data, move etcd's files away here, and start this one "+
+			"with --initial-cluster-state=existing; %s", err, cluster.IfMajorityIsLost)
 	}
 	if done, err := t.settle(); err != nil || done {
 		return nil, err

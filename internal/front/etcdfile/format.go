@@ -21,6 +21,8 @@ const (
 	Term                = "term"
 	FinishedCompaction  = "finishedCompactRev"
 	ScheduledCompaction = "scheduledCompactRev"
+	// ConfState is Raft's configuration, in JSON.
+	ConfState = "confState"
 	// AuthEnabled is one byte, which is 1 if clients must log in.
 	AuthEnabled  = "authEnabled"
 	authRevision = "authRevision"

@@ -64,7 +64,8 @@ func (ls leaseService) LeaseTimeToLive(ctx context.Context, req *pb.LeaseTimeToL
 	} else if err != nil {
 		return nil, err
 	}
-	resp.TTL, resp.GrantedTTL = seconds(l.Remaining), seconds(l.TTL)
+	// etcd never reports a whole TTL as left, because its clock has nanoseconds. Sett's has milliseconds.
+	resp.TTL, resp.GrantedTTL = seconds(l.Remaining-time.Nanosecond), seconds(l.TTL)
 	for _, key := range l.Keys {
 		resp.Keys = append(resp.Keys, []byte(key))
 	}

@@ -160,3 +160,16 @@ func TestLeasesAreListedInTheOrderOfTheirExpiry(t *testing.T) {
 		t.Errorf("got %v, %v; want the leases 2, 3 and 1", r, err)
 	}
 }
+
+func TestTimeToLiveIsLessThanTheGrantedTime(t *testing.T) {
+	_, c := start(t)
+	ctx := withinAMinute(t)
+	l, err := c.Grant(ctx, 600)
+	wantError(t, err, nil)
+	for range 200 { // some pairs fall into one millisecond
+		wantError(t, errorOf(c.KeepAliveOnce(ctx, l.ID)), nil)
+		if r, err := c.TimeToLive(ctx, l.ID); err != nil || r.TTL >= 600 {
+			t.Fatalf("time to live: %+v, %v", r, err)
+		}
+	}
+}

@@ -35,7 +35,7 @@ func TestStandInMembersFromAMajorityToOne(t *testing.T) {
 	awaitMember := func(text string) {
 		t.Helper()
 		for deadline := time.Now().Add(time.Minute); ; sleep.For(t.Context(), 50*time.Millisecond) {
-			r := sett(t, "", nil, "members", "--endpoints", clients[0])
+			r := runNoted(t, "", nil, "members", "--endpoints", clients[0])
 			if strings.Contains(r.out, text) {
 				return
 			}

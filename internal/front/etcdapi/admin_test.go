@@ -127,7 +127,8 @@ func TestMembersUntilTheQuorumIsLost(t *testing.T) {
 		t.Errorf("a put with a far deadline: %v, want an error before that deadline", err)
 	}
 	members()
-	if list, err := c2.MemberList(ctx); !errors.Is(err, rpctypes.ErrNoLeader) {
+	unretried := pb.NewClusterClient(c2.ActiveConnection())
+	if list, err := unretried.MemberList(ctx, &pb.MemberListRequest{Linearizable: true}); !errors.Is(err, rpctypes.ErrGRPCNoLeader) {
 		t.Errorf("a linearizable member list: %v, %v", list, err)
 	}
 	w := newWeb(t, n2)

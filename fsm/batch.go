@@ -106,7 +106,7 @@ func (b *batch) settle(t *txn) (changed bool, err error) {
 	}
 	b.f.state.Rev = t.rev
 	if b.f.hub.Watched() {
-		b.f.hub.Add(t.events())
+		b.f.hub.Add(b.f.events(t))
 	}
 	for _, o := range slots {
 		if err := b.settleKey(o, t.rev); err != nil {
@@ -141,7 +141,7 @@ func (b *batch) settleKey(o *slot, rev kv.Revision) error {
 	if err := b.view.leases.Count(o.key, old, cur); err != nil {
 		return err
 	}
-	c := mvcc.Change{Kind: o.eventType(), Rev: rev, Key: o.key}
+	c := mvcc.Change{KeyChange: mvcc.KeyChange{Kind: o.eventType(), Rev: rev, Key: o.key}}
 	s.Written += uint64(len(o.key))
 	if cur != nil {
 		bytes := s.Set.WritePieces(b.w, b.view.image.Fresh, cur, rev)

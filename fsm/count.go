@@ -4,20 +4,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sort"
+	"strings"
 	"sync"
 
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
-)
-
-const (
-	// markKeys is the number of keys between two marks, unless the marks of a range would exceed rangeMarkBytes.
-	markKeys       = 128
-	rangeMarkBytes = 1 << 20
-	// allMarkBytes and maxCountedRanges bound the cache.
-	allMarkBytes     = 8 << 20
-	maxCountedRanges = 256
 )
 
 // Listing implements kv.Listing.
@@ -55,125 +46,152 @@ func (l *Listing) Next() bool {
 	return true
 }
 
-// Count implements kv.Listing. If the range is a directory at the newest revision, Count reads the directory's counter.
-// Otherwise it scans only up to the next cached mark, so counting for every page of a list costs about one scan in all.
-func (l *Listing) Count(ctx context.Context) (uint64, error) {
-	if directory, ok := l.whole.Prefix(); ok && l.im.Newest() && kv.CheckDirectory(directory) == nil {
-		c, err := (&mvcc.Directories{Set: l.im.State.Set}).At(l.im.Reader, directory)
-		if err != nil {
+const (
+	// aheadSteps is how many keys Count passes before its range for each key in it.
+	aheadSteps = 8
+	// fewKeys are counted sooner than the changes since a past revision.
+	fewKeys = 32
+)
+
+// Count implements kv.Listing. It needs a mark at or before the start of the range: that of an earlier count, or the counter
+// of a directory. It then counts the keys between the mark and the range, and those in the range, until either is done.
+// So a directory costs no scan, and counting for every page of a list costs about one scan in all.
+func (l *Listing) Count(ctx context.Context) (n uint64, err error) {
+	if l.whole.Empty() {
+		return 0, nil
+	}
+	from := l.f.marks.before(mark{base: l.im.State.Base, rev: l.im.Rev, keys: l.whole})
+	if directory, ok := directoryAround(l.whole); ok && (from == nil || from.keys.Start < directory) {
+		if from, err = l.countDirectory(ctx, directory); err != nil {
 			return 0, l.f.failIfCorrupt(err)
 		}
-		return c.Keys, nil
 	}
-	id := countID{set: l.im.State.Set, rev: l.im.Rev, end: l.whole.End}
-	known := l.f.counts.get(id)
-	i := sort.Search(len(known), func(i int) bool { return known[i].key >= l.whole.Start })
-	next := mark{key: id.end}
-	if i < len(known) {
-		next = known[i]
+	if from != nil && from.keys == l.whole {
+		return from.n, nil
 	}
-	n, added, err := l.countUpTo(ctx, next)
-	if err == nil && i == 0 && len(added) > 0 {
-		l.f.counts.put(id, append(added, known...))
+	if n, err = l.countFrom(ctx, from); err == nil && n > fewKeys {
+		l.f.marks.add(&mark{base: l.im.State.Base, rev: l.im.Rev, keys: l.whole, n: n})
 	}
 	return n, err
 }
 
-// countUpTo scans from the start of the range to next. It returns the number of keys in the range, and marks for the
-// part that it has scanned.
-func (l *Listing) countUpTo(ctx context.Context, next mark) (n uint64, added marks, err error) {
-	im, err := l.f.reopen(l.im.Rev, l.im.Rev)
+// directoryAround returns the directory that contains r and ends with it.
+func directoryAround(r kv.Range) (directory string, ok bool) {
+	if parent, ok := strings.CutSuffix(r.End, "0"); ok {
+		directory = parent + "/"
+	}
+	return directory, kv.PrefixEnd(directory) == r.End && directory <= r.Start && kv.CheckDirectory(directory) == nil
+}
+
+// countDirectory takes the changes after the listing's revision back from a directory's counter. It returns nil if a scan of
+// the directory is cheaper.
+func (l *Listing) countDirectory(ctx context.Context, directory string) (*mark, error) {
+	im := l.im
+	c, err := (&mvcc.Directories{Set: im.State.Set}).At(im.Reader, directory)
 	if err != nil {
-		return 0, nil, err
+		return nil, err
 	}
-	s := l.f.scanHeld(im, kv.Scan{Range: kv.Range{Start: l.whole.Start, End: next.key}, KeysOnly: true})
-	defer s.Close()
-	for stride, size := uint64(markKeys), 0; s.Next(); n++ {
-		if n%markKeys == 0 && ctx.Err() != nil {
-			return 0, nil, ctx.Err()
+	m := &mark{keys: kv.PrefixRange(directory), n: c.Keys}
+	changes := 4*c.Keys + fewKeys // as many as take the time of the scan
+	if uint64(im.State.Rev-im.Rev) > changes {
+		return nil, nil
+	}
+	for part, err := range im.Changes(im.Rev + 1) {
+		if err = cmp.Or(err, ctx.Err()); err != nil || uint64(part.Len()) > changes {
+			return nil, err
 		}
-		if n == 0 || n%stride != 0 {
-			continue
-		}
-		added = append(added, mark{key: s.entry.Item.Key, keys: n}) // until the end of the scan: the keys before it
-		if size += added[len(added)-1:].bytes(); size > cmp.Or(l.f.counts.rangeBytes, rangeMarkBytes) {
-			stride *= 2
-			added = slices.DeleteFunc(added, func(m mark) bool { return m.keys%stride != 0 })
-			size = added.bytes()
+		changes -= uint64(part.Len())
+		for c := range part.In(m.keys) {
+			if c.Kind != kv.EventPut {
+				m.n++
+			} else if c.Replaced == 0 {
+				m.n--
+			}
 		}
 	}
-	n += next.keys
-	for i := range added {
-		added[i].keys = n - added[i].keys
-	}
-	return n, added, s.Err()
+	return m, nil
 }
 
-// mark is a key with the number of keys from it to the end of a range.
+// countFrom counts the listing's keys with the help of a mark before them, which may be nil.
+func (l *Listing) countFrom(ctx context.Context, from *mark) (uint64, error) {
+	inside := counter{l: l, keys: l.whole}
+	defer inside.close()
+	ahead := counter{l: l}
+	defer ahead.close()
+	if from != nil {
+		ahead.keys = kv.Range{Start: from.keys.Start, End: l.whole.Start}
+	}
+	for ctx.Err() == nil {
+		if from != nil && ahead.pass(aheadSteps*fewKeys) {
+			return from.n - ahead.n, ahead.err
+		}
+		if inside.pass(fewKeys) {
+			return inside.n, inside.err
+		}
+	}
+	return 0, ctx.Err()
+}
+
+// counter counts a range at the revision of a listing, in steps.
+type counter struct {
+	l    *Listing
+	keys kv.Range
+	scan *Scanner
+	n    uint64
+	err  error
+}
+
+// pass counts up to n more keys, and reports whether the count has ended.
+func (c *counter) pass(n int) (ended bool) {
+	if c.scan == nil {
+		im, err := c.l.f.reopen(c.l.im.Rev, c.l.im.Rev)
+		if c.err = err; err != nil {
+			return true
+		}
+		c.scan = c.l.f.scanHeld(im, kv.Scan{Range: c.keys, KeysOnly: true})
+	}
+	for ; n > 0 && c.scan.Next(); n-- {
+		c.n++
+	}
+	c.err = c.scan.Err()
+	return n > 0
+}
+
+func (c *counter) close() {
+	if c.scan != nil {
+		c.scan.Close()
+	}
+}
+
+// mark is the number of keys in a range, at a revision of the data set that began at base. That number never changes.
 type mark struct {
-	key  string
-	keys uint64
+	base, rev kv.Revision
+	keys      kv.Range
+	n         uint64
 }
 
-// marks are in the order of their keys.
-type marks []mark
+// marks keeps the results of the last counts. It is safe for concurrent use.
+type marks struct {
+	mu   sync.Mutex
+	last [128]*mark
+	next int
+}
 
-func (ms marks) bytes() (n int) {
-	for _, m := range ms {
-		n += len(m.key) + 32
+func (ms *marks) add(m *mark) {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	ms.last[ms.next], ms.next = m, (ms.next+1)%len(ms.last)
+}
+
+// before returns the mark of the shortest range that contains that of want and has the same end, or nil.
+func (ms *marks) before(want mark) (best *mark) {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	for _, m := range &ms.last {
+		if m != nil && m.rev == want.rev && m.base == want.base && m.keys.End == want.keys.End && m.keys.Start <= want.keys.Start &&
+			(best == nil || m.keys.Start > best.keys.Start) {
+			best = m
+		}
 	}
-	return n
-}
-
-// countID names the ranges that share marks. The keys of a revision never change, so marks are never invalidated.
-type countID struct {
-	set mvcc.DataSet
-	rev kv.Revision
-	end string
-}
-
-type countedRange struct {
-	id    countID
-	marks marks // immutable
-	bytes int
-}
-
-// counts caches the marks of the ranges that were counted last. It is safe for concurrent use.
-type counts struct {
-	rangeBytes int // replaces rangeMarkBytes in tests
-
-	mu     sync.Mutex
-	ranges []countedRange // the most recently used one is last
-	bytes  int
-}
-
-func (c *counts) get(id countID) marks {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	r := c.removeLocked(id)
-	if r.marks != nil {
-		c.addLocked(r)
-	}
-	return r.marks
-}
-
-func (c *counts) put(id countID, ms marks) {
-	r := countedRange{id: id, marks: ms, bytes: len(id.end) + ms.bytes()}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.removeLocked(id)
-	c.addLocked(r)
-	for c.bytes > allMarkBytes || len(c.ranges) > maxCountedRanges {
-		c.removeLocked(c.ranges[0].id)
-	}
-}
-
-func (c *counts) addLocked(r countedRange) { c.ranges, c.bytes = append(c.ranges, r), c.bytes+r.bytes }
-
-func (c *counts) removeLocked(id countID) (r countedRange) {
-	if i := slices.IndexFunc(c.ranges, func(r countedRange) bool { return r.id == id }); i >= 0 {
-		r = c.ranges[i]
-		c.ranges, c.bytes = slices.Delete(c.ranges, i, i+1), c.bytes-r.bytes
-	}
-	return r
+	return best
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strings"
+	"runtime"
 	"testing"
 
 	"github.com/settkv/sett/internal/testing/long"
@@ -65,53 +65,34 @@ func TestCountEqualsScanUnderRandomWrites(t *testing.T) {
 	}
 }
 
-func TestCountOfAPageScansOnlyToTheNextMark(t *testing.T) {
+func TestCountsScanOnlyFromTheLastMark(t *testing.T) {
 	m := newMachine(t)
 	rev := m.putNumbered("d/%04d", 4000)
-	allocations := func(r kv.Range, want uint64) float64 { // each scanned key allocates
-		return testing.AllocsPerRun(1, func() {
-			l, err := m.List(kv.Scan{Range: r}, rev)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer l.Close()
-			if n, err := l.Count(t.Context()); n != want || err != nil {
-				t.Fatalf("%q has %d keys, want %d: %v", r, n, want, err)
-			}
-		})
-	}
-	if n := allocations(kv.PrefixRange("d/"), 4000); n > markKeys {
-		t.Errorf("counting a directory allocates %v times", n)
-	}
-	m.mustTxn(del("d/3000"))
-	m.count(kv.PrefixRange("d/"), rev)
-	if n := allocations(kv.Range{Start: "d/0500", End: "d0"}, 3500); n > 8*markKeys {
-		t.Errorf("counting for the second page allocates %v times", n)
-	}
-}
-
-func TestMarksAreBounded(t *testing.T) {
-	t.Parallel()
-	m, long := newMachine(t), strings.Repeat("k", kv.MaxKeyBytesBound)
-	m.counts.rangeBytes = 3 * marks{{key: "k0000"}}.bytes()
-	rev := m.putNumbered("k%04d", 2000)
-	for _, start := range []string{"k", "k0600", "k1537"} {
-		m.count(kv.Range{Start: start}, rev)
-	}
-	if got := fmt.Sprint(m.counts.ranges[0].marks); got != "[{k0512 1488} {k1024 976} {k1536 464}]" {
-		t.Errorf("the marks are %s", got)
-	}
-	for i := range 2 * maxCountedRanges {
-		m.counts.put(countID{rev: kv.Revision(i)}, marks{{key: "k"}})
-	}
-	if n := len(m.counts.ranges); n != maxCountedRanges {
-		t.Errorf("the cache has %d ranges", n)
-	}
-	for i := range maxCountedRanges {
-		m.counts.put(countID{rev: kv.Revision(i), end: long}, marks{{key: long}})
-	}
-	if n := len(m.counts.ranges); n != allMarkBytes/(len(long)+marks{{key: long}}.bytes()) {
-		t.Errorf("the cache has %d ranges with long keys", n)
+	m.mustTxn(del("d/3000"), put("d/new", "v"), put("d/0001", "v"), del("d/3001"))
+	for _, c := range []struct {
+		keys        kv.Range
+		want, scans uint64
+	}{
+		{kv.PrefixRange("d/"), 4000, 0},
+		{kv.Range{Start: "d/0100", End: "d0"}, 3900, 100},
+		{kv.Range{Start: "d/3990", End: "d0"}, 10, 10 + aheadSteps*fewKeys},
+		{kv.Range{Start: "d/1", End: "e"}, 3000, 3000},
+		{kv.Range{Start: "d/1100", End: "e"}, 2900, 100},
+		{kv.Range{Start: "d/1200", End: "e"}, 2800, 100},
+	} {
+		l, err := m.List(kv.Scan{Range: c.keys}, rev)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		n, err := l.Count(t.Context())
+		runtime.ReadMemStats(&after)
+		l.Close()
+		// Each scanned key allocates.
+		if allocations := after.Mallocs - before.Mallocs; n != c.want || err != nil || allocations > 4*c.scans+300 {
+			t.Errorf("%q has %d keys after %d allocations, want %d after a scan of %d: %v", c.keys, n, allocations, c.want, c.scans, err)
+		}
 	}
 }
 

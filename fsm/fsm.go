@@ -59,9 +59,10 @@ var ErrLostData = integrity.ErrLostData
 // FSM is the state machine. Raft calls Apply, Snapshot and Restore from one goroutine. All other methods are safe for
 // concurrent use.
 type FSM struct {
-	cfg    Config
-	store  *snapshot.Store // of cfg
-	values mvcc.SharedValues
+	cfg     Config
+	store   *snapshot.Store // of cfg
+	values  mvcc.SharedValues
+	changes mvcc.ChangeIndex
 
 	failed atomic.Pointer[error]
 	pub    atomic.Pointer[published]
@@ -76,7 +77,7 @@ type FSM struct {
 	// scrubbed is nil before the first step of scrubbing.
 	scrubbed atomic.Pointer[scrubProgress]
 	backedUp integrity.Tallies
-	counts   counts
+	marks    marks
 
 	// mu is held while entries are applied, while a trim commits, and while other code needs an unchanged state.
 	mu       sync.Mutex

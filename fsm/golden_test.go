@@ -231,8 +231,8 @@ func TestFormatsAreGolden(t *testing.T) {
 
 func goldenChanges() []mvcc.Change {
 	return []mvcc.Change{
-		{Kind: kv.EventPut, Rev: 8, Key: "a"}, {Kind: kv.EventDelete, Rev: 9, Key: "b", Replaced: 3, ReplacedBytes: 70},
-		{Kind: kv.EventExpire, Rev: 9, Key: "c", Replaced: 7, ReplacedBytes: 100_050, Ended: []mvcc.Run{{Rev: 5, N: 300, First: 1, Count: 2}, {Rev: 6, N: 1, First: 3, Count: 1}}},
+		{KeyChange: mvcc.KeyChange{Kind: kv.EventPut, Rev: 8, Key: "a"}}, {KeyChange: mvcc.KeyChange{Kind: kv.EventDelete, Rev: 9, Key: "b", Replaced: 3}, ReplacedBytes: 70},
+		{KeyChange: mvcc.KeyChange{Kind: kv.EventExpire, Rev: 9, Key: "c", Replaced: 7}, ReplacedBytes: 100_050, Ended: []mvcc.Run{{Rev: 5, N: 300, First: 1, Count: 2}, {Rev: 6, N: 1, First: 3, Count: 1}}},
 	}
 }
 

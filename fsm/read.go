@@ -57,7 +57,7 @@ func (f *FSM) imageAt(rev kv.Revision) (*mvcc.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	im.Shared = &f.values
+	im.Shared, im.Index = &f.values, &f.changes
 	if rev == 0 {
 		return im, nil
 	}

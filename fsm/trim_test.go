@@ -212,7 +212,7 @@ func TestTrimmingBigValuesIsNoBigCommit(t *testing.T) {
 	}
 	var block mvcc.BlockWriter
 	for i := range uint32(200) {
-		block.Add(w, &mvcc.Change{Kind: kv.EventPut, Rev: 3, Key: "k", Ended: []mvcc.Run{{Rev: 2, N: i, Count: 1000}}}, &m.state)
+		block.Add(w, &mvcc.Change{KeyChange: mvcc.KeyChange{Kind: kv.EventPut, Rev: 3, Key: "k"}, Ended: []mvcc.Run{{Rev: 2, N: i, Count: 1000}}}, &m.state)
 	}
 	block.End(w, 0, false)
 	if err := w.Commit(m.state.Encode()); err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/internal/base/budget"
@@ -41,16 +42,26 @@ func (f *FSM) Watch(q kv.Watch) (*Watcher, error) {
 // RouseWatchers resumes all watchers that doze.
 func (f *FSM) RouseWatchers() { f.hub.Rouse() }
 
+// freshBytes bounds the values in pieces that the events of one revision keep, or share once a watcher has read them.
+// Each watcher reads bigger values from disk.
+const freshBytes = 256 << 10
+
 // events returns the events of a transaction that is about to be settled, nil if they are too big for memory. It
 // copies keys and values, because they may be slices of whole log entries.
-func (t *txn) events() *watch.Revision {
+func (f *FSM) events(t *txn) *watch.Revision {
 	if t.tail.count > 0 {
 		return nil
 	}
 	re := &watch.Revision{Rev: t.rev, Events: make([]*kv.Event, 0, len(t.slots))}
-	for _, s := range t.slots {
+	var stored []storedValue
+	for i, s := range t.slots {
 		value, previous := t.inMemory(s.next), t.inMemory(s.cur)
-		if !re.Reserve(len(s.key), len(value)+len(previous)) {
+		size, shared := len(value)+len(previous), previous == nil && t.shares(s.cur)
+		if shared {
+			size += int(s.cur.Size)
+			stored = append(stored, storedValue{event: i, record: *s.cur})
+		}
+		if !re.Reserve(len(s.key), size) {
 			return nil
 		}
 		key := strings.Clone(s.key)
@@ -64,28 +75,55 @@ func (t *txn) events() *watch.Revision {
 			e.Previous.Value = slices.Clone(previous)
 		}
 		re.NoValue = re.NoValue || s.next != nil && value == nil
-		re.NoPrevious = re.NoPrevious || s.cur != nil && previous == nil
+		re.NoPrevious = re.NoPrevious || s.cur != nil && previous == nil && !shared
 		re.Events = append(re.Events, e)
+	}
+	if base := f.state.Base; len(stored) > 0 {
+		re.WithPrevious = sync.OnceValue(func() []*kv.Event { return f.withPrevious(re.Events, stored, base) })
 	}
 	return re
 }
 
-// Events keep new values of up to freshBytes if their revision changes at most freshKeys keys. Otherwise each watcher reads
-// such a value from disk.
-const (
-	freshBytes = 8 << 10
-	freshKeys  = 32
-)
+// shares reports whether r, which may be nil, has a value in one piece that all watchers share.
+func (t *txn) shares(r *mvcc.Record) bool {
+	return r != nil && r.InPieces() && r.Size <= min(mvcc.PieceBytes, freshBytes/uint64(len(t.slots)))
+}
 
-// inMemory returns the value of r for an event, nil if r is nil or watchers must read its value from disk.
+// inMemory returns the value of r for an event, nil if r is nil or its value is on disk.
 func (t *txn) inMemory(r *mvcc.Record) []byte {
 	switch {
 	case r == nil:
 		return nil
-	case r.InPieces() && r.Size <= freshBytes && len(t.slots) <= freshKeys:
+	case t.shares(r):
 		return t.v.image.Fresh[r.LastPiece()]
 	}
 	return r.Value
+}
+
+// storedValue is a previous value that an event lacks.
+type storedValue struct {
+	event  int
+	record mvcc.Record
+}
+
+// withPrevious returns a copy of events with their previous values, or nil if it can't read them from the data set that
+// began at base. Each watcher then meets the cause in the history.
+func (f *FSM) withPrevious(events []*kv.Event, stored []storedValue, base kv.Revision) []*kv.Event {
+	im, err := f.read()
+	if err != nil {
+		return nil
+	}
+	defer im.Close()
+	events = slices.Clone(events)
+	for _, s := range stored {
+		e := events[s.event]
+		previous, err := im.Item(e.Item.Key, &s.record)
+		if err != nil || im.State.Base != base {
+			return nil
+		}
+		events[s.event] = &kv.Event{Type: e.Type, Revision: e.Revision, Item: e.Item, Previous: previous}
+	}
+	return events
 }
 
 // eventType returns how the current command has changed the key.
@@ -128,34 +166,30 @@ func (f history) readEvents(from kv.Revision, r *watch.Reading) error {
 	if from < im.State.Compact {
 		return im.State.Compacted(from)
 	}
-	bs := im.ReadBlocks(from)
-	defer bs.Close()
-	for last := kv.Revision(0); ; {
-		b, err := bs.Next()
-		switch {
-		case err != nil:
+	if from > im.State.Rev {
+		return kv.Errorf(kv.CodeCorruption, "the changes of revision %d are missing", from)
+	}
+	for part, err := range im.Changes(from) {
+		if err != nil {
 			return err
-		case b == nil && last != 0 && last <= im.State.Rev:
-			return nil
-		case b == nil || last == 0 && b.From > from:
-			return kv.Errorf(kv.CodeCorruption, "the changes of revision %d are missing", max(from, last))
-		case len(b.Changes) == 0:
-			r.Skip(b.Last)
 		}
-		last = b.Last
-		for i := range b.Changes {
-			if c := &b.Changes[i]; c.Rev >= from && r.Offer(c.Rev, c.Key) {
+		for c := range part.In(r.Range()) {
+			if r.Offer(c.Rev, c.Key) {
 				err = addEvent(im, r, c)
 			}
 			if err != nil || r.Done() {
 				return err
 			}
 		}
+		if !r.Reach(part.Last) {
+			break
+		}
 	}
+	return nil
 }
 
 // addEvent adds the event of a change to r, if r admits it.
-func addEvent(im *mvcc.Image, r *watch.Reading, c *mvcc.Change) (err error) {
+func addEvent(im *mvcc.Image, r *watch.Reading, c *mvcc.KeyChange) (err error) {
 	var after, before *mvcc.Record
 	if c.Kind == kv.EventPut {
 		after, err = im.Changed(c, c.Rev)

@@ -151,7 +151,6 @@ func TestWatch(t *testing.T) {
 			m, o := newMachine(t), newModel()
 			t.Cleanup(func() { m.FSM.Close() })
 			m.hub.RingBytes = ring
-			m.hub.Crowd = 1000 // see TestPacedWatch
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 
@@ -471,34 +470,6 @@ func TestWatchMissesNoPart(t *testing.T) {
 	}
 }
 
-// Many watchers are paced, but still receive every event.
-func TestPacedWatch(t *testing.T) {
-	t.Parallel()
-	m := newMachine(t)
-	t.Cleanup(func() { m.FSM.Close() })
-	m.hub.Crowd, m.hub.RingBytes = 2, 4000
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	const revisions, watchers = 60, 20 // from revision 2 on
-	var wg sync.WaitGroup
-	errs := make([]error, watchers)
-	for i := range errs {
-		v := &follower{w: kv.Watch{Range: kv.PrefixRange("k"), From: 1, Progress: time.Millisecond}}
-		wg.Go(func() {
-			if errs[i] = v.take(ctx, m.FSM, revisions+1); errs[i] == nil && len(v.got) != revisions {
-				errs[i] = fmt.Errorf("%d events of %d", len(v.got), revisions)
-			}
-		})
-	}
-	for i := range revisions {
-		m.mustTxn(put("k", fmt.Sprint(i)))
-	}
-	wg.Wait()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // A revision that is too big for memory is returned in parts. Each event comes once, and the revision is not reported
 // as received before the last part.
 func TestWatchBigRevision(t *testing.T) {
@@ -514,7 +485,6 @@ func TestWatchBigRevision(t *testing.T) {
 	m.mustTxn(put("b/after", "x"))
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	m.hub.Crowd = 0 // the watcher is paced, and progress is due each time
 	w, err := m.Watch(kv.Watch{Range: kv.PrefixRange(""), From: r.Revision, Previous: true, Progress: time.Nanosecond})
 	if err != nil {
 		t.Fatal(err)

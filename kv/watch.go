@@ -69,8 +69,8 @@ type Watch struct {
 	// MinRevision, if not 0, spares the question to the leader. The watch begins as soon as the serving node has reached
 	// that revision, which may be behind the cluster's.
 	MinRevision Revision
-	// Stream, if not 0, is the same for all watches that share one sender. That sender bounds their load, so they are
-	// paced as one watch.
+	// Stream, if not 0, is the same for all watches that share one sender. That sender bounds their load, so each
+	// counts less for the node's limits.
 	Stream uint64
 }
 

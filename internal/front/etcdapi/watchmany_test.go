@@ -18,8 +18,7 @@ func liveBytes() int {
 	return int(m.HeapAlloc + m.StackInuse)
 }
 
-// The watches have had events, and have enough streams to be paced. The test is not parallel, because it measures the
-// process.
+// The watches have had events. The test is not parallel, because it measures the process.
 func TestIdleWatchesTakeWhatTheyAreCharged(t *testing.T) {
 	const streams, each = 20, 250
 	n, c := start(t, steady)

@@ -20,15 +20,19 @@ const (
 	BlockTime = 5000
 )
 
-// Change records how a revision changed one key.
-type Change struct {
+// KeyChange says how a revision changed one key.
+type KeyChange struct {
 	Kind kv.EventType
 	Rev  kv.Revision
 	Key  string
+	// Replaced is the revision of the record that the change ended, 0 if there was none.
+	Replaced kv.Revision
+}
 
-	// Replaced is the revision of the record that the change ended, 0 if there was none. ReplacedBytes is the size of
-	// that record and of the pieces in Ended.
-	Replaced      kv.Revision
+// Change is a KeyChange with what its trim frees.
+type Change struct {
+	KeyChange
+	// ReplacedBytes is the size of the replaced record and of the pieces in Ended.
 	ReplacedBytes uint64
 	// Ended lists the pieces of the old record that the new one does not share.
 	Ended []Run
@@ -248,7 +252,7 @@ func encodeChange(e *codec.Encoder, c *Change, from kv.Revision) {
 
 func decodeChange(d *codec.Decoder, from kv.Revision) Change {
 	flags := d.Byte()
-	c := Change{Kind: kv.EventType(flags & changeKind), Rev: from + d.Revision(), Key: d.Text()}
+	c := Change{KeyChange: KeyChange{Kind: kv.EventType(flags & changeKind), Rev: from + d.Revision(), Key: d.Text()}}
 	d.FailIf(flags&^changeFlags != 0 || c.Kind == 0)
 	if flags&changeReplaced != 0 {
 		c.Replaced, c.ReplacedBytes = c.Rev-d.Revision(), d.Uvarint()

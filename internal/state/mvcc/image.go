@@ -20,7 +20,9 @@ type Image struct {
 	// Cached is set if current records may come from the engine's cache. Code that verifies the data reads the disk.
 	Cached bool
 
-	Shared *SharedValues // for reads of clients, else nil
+	// Shared and Index are set for reads of clients, and nil otherwise.
+	Shared *SharedValues
+	Index  *ChangeIndex
 	// Skipped, if not nil, is called for each key that a scan passes because it was absent at Rev. exists reports whether the
 	// key is in the commit. An error ends the scan.
 	Skipped func(key string, exists bool) error
@@ -136,7 +138,7 @@ func (im *Image) current(rec *Record, err error) (*Record, error) {
 }
 
 // Changed returns the record that revision rev wrote for the key of c, from the current records or the history.
-func (im *Image) Changed(c *Change, rev kv.Revision) (*Record, error) {
+func (im *Image) Changed(c *KeyChange, rev kv.Revision) (*Record, error) {
 	rec, err := im.Get(im.State.Set.CurrentKey(c.Key))
 	if err == nil && (rec == nil || rec.Mod != rev) {
 		rec, err = im.Get(im.State.Set.HistoryKey(c.Key, rev))

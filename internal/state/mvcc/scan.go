@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/settkv/sett/engine"
@@ -9,7 +10,8 @@ import (
 )
 
 // RecordScan iterates over the records of a range at the image's revision. For a past revision it merges the current
-// records with the history, which also contains the keys that were deleted since then.
+// records with the keys that have changed since then: from a list if they are few, and else from the history, which has
+// all keys that ever changed.
 type RecordScan struct {
 	im      *Image
 	reverse bool
@@ -21,7 +23,8 @@ type RecordScan struct {
 
 // cursor is one of the two sources. Its entry stays valid until the cursor advances.
 type cursor struct {
-	it   *engine.Iterator // nil: no source
+	it   *engine.Iterator // nil: the source is rest
+	rest []string         // in the order of the scan
 	key  string
 	used bool // the entry was consumed, or there is none yet
 	end  bool
@@ -36,9 +39,17 @@ func (im *Image) Scan(r kv.Range, reverse bool) *RecordScan {
 	s := &RecordScan{im: im, reverse: reverse, current: cursor{used: true}, past: cursor{end: true}}
 	start, end := im.State.Set.currentRange(r)
 	s.current.it = im.Reader.Scan(engine.ScanOptions{Start: start, End: end, Reverse: reverse})
-	if !im.Newest() {
+	if im.Newest() {
+		return s
+	}
+	s.past = cursor{used: true}
+	if keys, ok := im.changedSince(r); ok {
+		if s.past.rest = keys; reverse {
+			slices.Reverse(keys)
+		}
+	} else {
 		start, end = im.State.Set.historyRange(r)
-		s.past = cursor{used: true, it: im.Reader.Scan(engine.ScanOptions{Start: start, End: end, Reverse: reverse, KeysOnly: true})}
+		s.past.it = im.Reader.Scan(engine.ScanOptions{Start: start, End: end, Reverse: reverse})
 	}
 	return s
 }
@@ -58,7 +69,12 @@ func (s *RecordScan) Seek(key string) {
 		if c.end || !c.used && (c.key >= key) != s.reverse {
 			return
 		}
-		c.it.Seek(k)
+		if c.it != nil {
+			c.it.Seek(k)
+		}
+		for len(c.rest) > 0 && (c.rest[0] >= key) == s.reverse {
+			c.rest = c.rest[1:]
+		}
 		c.used = true
 		s.ahead = s.ahead && c != &s.past
 	}
@@ -130,7 +146,13 @@ func (s *RecordScan) advance() error {
 			c.key, c.used = string(key), false
 		}
 	}
-	if p := &s.past; p.used && !p.end {
+	switch p := &s.past; {
+	case !p.used || p.end:
+	case p.it == nil:
+		if p.end = len(p.rest) == 0; !p.end {
+			p.key, p.rest, p.used = p.rest[0], p.rest[1:], false
+		}
+	default:
 		if err := s.pass(); err != nil || p.end {
 			return err
 		}
@@ -169,13 +191,12 @@ func (s *RecordScan) pass() error {
 // ended returns the record of the past's key that was current at the image's revision, nil if there was none.
 func (s *RecordScan) ended(key string) (*Record, error) {
 	p := &s.past
-	if s.reverse || s.ahead {
+	if s.reverse || s.ahead || p.it == nil {
 		return s.im.ended(key)
 	}
 	for range nearby {
-		k := p.it.Key()
-		if mod := revisionOfHistory(k); mod <= s.im.Rev {
-			return s.im.current(s.im.Get(k))
+		if revisionOfHistory(p.it.Key()) <= s.im.Rev {
+			return s.im.current(s.im.decode(p.it.Value()))
 		}
 		if p.end = !p.it.Next(); p.end {
 			return nil, p.it.Err()

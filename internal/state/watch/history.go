@@ -11,7 +11,7 @@ import (
 
 // History reads the revisions that are not in memory.
 type History interface {
-	// Read offers r the changes from revision from on, in order, until r is Done or the history ends. While the data is being
+	// Read offers r the changes of its range from revision from on, in order, until r is Done or the history ends. While the data is being
 	// replaced, it returns the result of r.Pause.
 	Read(ctx context.Context, from kv.Revision, r *Reading) error
 }
@@ -22,7 +22,7 @@ type Reading struct {
 	events []*kv.Event
 	bytes  int
 	done   bool
-	// from is the first revision of the batch, and rev the current one. seen counts the offered changes of rev.
+	// from is the first revision of the batch, and rev the current one. seen counts the changes of rev in the range.
 	from, rev kv.Revision
 	seen      int
 	// need is the memory of the last event.
@@ -38,21 +38,27 @@ func (r *Reading) Previous(old bool) bool {
 	return r.w.watch.Previous && (!old || !r.w.watch.OptionalPrevious)
 }
 
-// Skip passes over the revisions up to rev, which have no changes.
-func (r *Reading) Skip(rev kv.Revision) { r.rev, r.seen = rev, 1 }
+// Range returns the keys whose changes r needs.
+func (r *Reading) Range() kv.Range { return r.w.watch.Range }
+
+// Reach tells r that it was offered all changes before revision rev, and reports whether the batch goes on. The History must
+// reach its last revision, even if that has no change for r.
+func (r *Reading) Reach(rev kv.Revision) bool {
+	if rev > r.rev {
+		r.rev, r.seen = rev, 0
+		// If the batch began within a big revision, end it with that revision. A caller that joins the parts then gets
+		// exactly one revision.
+		r.done = len(r.events) >= batchEvents || r.bytes >= r.w.hub.batchBytes() || rev-r.from >= historyRevisions || r.w.within > 0
+	}
+	return !r.done
+}
 
 // Offer reports whether the watcher wants the next change. If so, the History calls Admit, and then Add.
 func (r *Reading) Offer(rev kv.Revision, key string) bool {
-	if rev > r.rev {
-		r.rev, r.seen = rev, 0
-		full := len(r.events) >= batchEvents || r.bytes >= r.w.hub.batchBytes() || rev-r.from >= batchRevisions
-		// If the batch began within a big revision, end it with that revision. A caller that joins the parts then gets
-		// exactly one revision.
-		if r.done = full || rev > r.from && r.w.within > 0; r.done {
-			return false
-		}
+	if !r.Reach(rev) || !r.Range().Contains(key) {
+		return false
 	}
-	wanted := (rev > r.from || r.seen >= r.w.within) && r.w.watch.Range.Contains(key)
+	wanted := rev > r.from || r.seen >= r.w.within
 	if r.done = wanted && r.bytes > revisionBytes; !r.done {
 		r.seen++
 	}

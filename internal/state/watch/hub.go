@@ -21,10 +21,6 @@ const (
 	// matchBudget bounds the watchers and events that the dispatcher checks while it holds the lock. Apply needs the
 	// same lock at the end of each delivery.
 	matchBudget = 2000
-	// wakePause is how long the dispatcher pauses for each watcher that it woke beyond the first wakeFree. With many
-	// watchers, each of them then receives more events at once, and writes get the CPU in the meantime.
-	wakePause = 50 * time.Microsecond
-	wakeFree  = 16
 )
 
 // Revision holds the events of one revision.
@@ -33,7 +29,21 @@ type Revision struct {
 	Events []*kv.Event
 	// NoValue and NoPrevious report that some event lacks a value or previous value that must be read from the History.
 	NoValue, NoPrevious bool
-	bytes               int
+	// WithPrevious is set if Events lacks previous values that the watchers can share. Its first call reads them, and every
+	// call returns the complete events, or nil if that has failed.
+	WithPrevious func() []*kv.Event
+	bytes        int
+}
+
+// eventsFor returns the events for a watch, or nil if it must read them from the History.
+func (r *Revision) eventsFor(q *kv.Watch) []*kv.Event {
+	switch {
+	case r.NoValue || q.Previous && r.NoPrevious:
+		return nil
+	case q.Previous && r.WithPrevious != nil:
+		return r.WithPrevious()
+	}
+	return r.Events
 }
 
 // Reserve counts the memory of an event with so many bytes of key and values. It returns false if the revision becomes too
@@ -70,16 +80,12 @@ func (r *ring) add(re *Revision, limit int) {
 // Hub keeps the newest revisions in memory and wakes the watchers that a change concerns. Calls of Add and Publish must not
 // overlap. All other methods are safe for concurrent use.
 type Hub struct {
-	// RingBytes bounds the memory of the newest revisions, and Crowd is the number of watchers up to which none is paced.
-	// Tests change them before the first watch.
+	// RingBytes bounds the memory of the newest revisions. Tests change it before the first watch.
 	RingBytes int
-	Crowd     int64
 
 	history  History
 	watching atomic.Int64 // number of watchers; Apply reads it without the lock
-	senders  atomic.Int64 // number of watchers, with those of one kv.Watch.Stream as one
-	pacer    *pacer
-	fresh    ring // not published yet
+	fresh    ring         // not published yet
 
 	life    context.Context // its cause is the error that ends all watches
 	end     context.CancelCauseFunc
@@ -98,8 +104,7 @@ type Hub struct {
 	lengths map[int]int // number of idle prefixes of each length
 	roused  []func()    // what unlock calls
 
-	streams   map[uint64]int // number of watchers of each kv.Watch.Stream
-	published sync.Cond      // signals a change of newest
+	published sync.Cond // signals a change of newest
 }
 
 type watchers map[*Watcher]struct{}
@@ -123,8 +128,8 @@ func groupOf(r kv.Range) group {
 // NewHub returns a hub whose watchers read older revisions from history.
 func NewHub(history History) *Hub {
 	h := &Hub{
-		RingBytes: ringBytes, Crowd: crowd, history: history, pacer: &pacer{pace: maxPace}, wake: make(chan struct{}, 1),
-		idle: map[group]watchers{{}: {}}, lengths: map[int]int{}, streams: map[uint64]int{},
+		RingBytes: ringBytes, history: history, wake: make(chan struct{}, 1),
+		idle: map[group]watchers{{}: {}}, lengths: map[int]int{},
 	}
 	h.published.L = &h.mu
 	h.life, h.end = context.WithCancelCause(context.Background())
@@ -139,12 +144,8 @@ func (h *Hub) Stop(reason error) {
 
 // Rouse resumes all watchers that doze.
 func (h *Hub) Rouse() {
-	paced := h.pacer.turns()
 	h.mu.Lock()
 	defer h.unlock()
-	for _, t := range paced {
-		h.rouseLocked(t.w)
-	}
 	for _, set := range h.idle {
 		for w := range set {
 			h.rouseLocked(w)
@@ -187,7 +188,7 @@ func (h *Hub) Add(re *Revision) { h.fresh.add(re, h.RingBytes) }
 
 // batchBytes returns the size in bytes at which a watcher's batch ends.
 func (h *Hub) batchBytes() int {
-	if h.watching.Load() > h.Crowd {
+	if h.watching.Load() > crowd {
 		return crowdBytes
 	}
 	return batchBytes
@@ -228,15 +229,6 @@ func (h *Hub) Await(rev kv.Revision) {
 	}
 }
 
-// countLocked adds n, which is 1 or -1, to the watchers of a stream. It returns the number of all watchers.
-func (h *Hub) countLocked(stream uint64, n int) int64 {
-	if h.streams[stream] += n; h.streams[stream] == 0 {
-		delete(h.streams, stream)
-	}
-	h.senders.Store(int64(len(h.streams) + max(0, h.streams[0]-1)))
-	return h.watching.Add(int64(n))
-}
-
 // signal puts a token into wake, unless it has one.
 func signal(wake chan<- struct{}) {
 	select {
@@ -262,40 +254,28 @@ func (h *Hub) run() {
 		case <-h.life.Done():
 			return
 		}
-		woken := 0
-		for more := true; more; {
-			var n int
-			n, more = h.dispatch()
-			woken += n
-		}
-		if woken = min(woken, int(h.senders.Load())); woken <= wakeFree {
-			continue
-		}
-		select {
-		case <-time.After(time.Duration(woken-wakeFree) * wakePause):
-		case <-h.life.Done():
-			return
+		for h.dispatch() {
 		}
 	}
 }
 
-// dispatch checks some of the new revisions and wakes the idle watchers that they concern. It returns the number of
-// woken watchers, and whether revisions are left to check.
-func (h *Hub) dispatch() (woken int, more bool) {
+// dispatch checks some of the new revisions and wakes the idle watchers that they concern. It reports whether
+// revisions are left to check.
+func (h *Hub) dispatch() (more bool) {
 	h.mu.Lock()
 	defer h.unlock()
 	if h.seen >= h.newest {
-		return 0, false
+		return false
 	}
 	next := h.seen + 1
 	if len(h.ring.revs) == 0 || h.ring.revs[0].Rev > next {
 		// Some revisions are not in memory. They may concern any watcher.
-		woken = h.wakeAllLocked(next)
+		h.wakeAllLocked(next)
 		h.seen = h.newest
 		if len(h.ring.revs) > 0 {
 			h.seen = h.ring.revs[0].Rev - 1
 		}
-		return woken, h.seen < h.newest
+		return h.seen < h.newest
 	}
 	cost := 0
 	for h.seen < h.newest && cost < matchBudget {
@@ -305,14 +285,12 @@ func (h *Hub) dispatch() (woken int, more bool) {
 			if ranges == 0 && len(h.idle) == 1 {
 				break // no watcher is idle
 			}
-			n := h.matchLocked(e.Item.Key, re.Rev)
-			woken += n
-			cost += 1 + n + ranges + len(h.lengths)
+			cost += 1 + h.matchLocked(e.Item.Key, re.Rev) + ranges + len(h.lengths)
 		}
 		cost++
 		h.seen = re.Rev
 	}
-	return woken, h.seen < h.newest
+	return h.seen < h.newest
 }
 
 // matchLocked wakes the idle watchers whose range contains key.
@@ -335,15 +313,14 @@ func (h *Hub) matchLocked(key string, rev kv.Revision) (woken int) {
 }
 
 // wakeAllLocked wakes all idle watchers. Each reads from rev on, or from its own position if that is later.
-func (h *Hub) wakeAllLocked(rev kv.Revision) (woken int) {
+func (h *Hub) wakeAllLocked(rev kv.Revision) {
 	for _, set := range h.idle {
 		for w := range set {
 			if at := max(rev, w.next); at <= h.newest {
-				woken += h.wakeLocked(w, at)
+				h.wakeLocked(w, at)
 			}
 		}
 	}
-	return woken
 }
 
 // wakeLocked wakes an idle watcher to read from rev on, unless it has received rev already.

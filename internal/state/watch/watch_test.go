@@ -176,89 +176,25 @@ func TestPositionNeverPassesAnEvent(t *testing.T) {
 	})
 }
 
-func TestWatchersOfOneStreamArePacedAsOne(t *testing.T) {
-	for stream, paced := range []bool{true, false} {
-		synctest.Test(t, func(t *testing.T) {
-			s := newStore(t)
-			var w *Watcher
-			for range 100 {
-				w = s.watch(t, kv.Watch{Stream: uint64(stream)})
+func TestPreviousValuesAreReadOnceOrFromTheHistory(t *testing.T) {
+	for _, readable := range []bool{true, false} {
+		s := newStore(t)
+		plain, asks := s.watch(t, kv.Watch{}), s.watch(t, kv.Watch{Previous: true})
+		s.keys = []string{"a"}
+		complete := event(2, "a")
+		s.Add(&Revision{Rev: 2, Events: []*kv.Event{event(2, "a")}, WithPrevious: func() []*kv.Event {
+			if !readable {
+				return nil
 			}
-			start := time.Now()
-			for range 2 {
-				s.put("a")
-				if _, err := w.Next(t.Context()); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if took := time.Since(start); took > 0 != paced {
-				t.Errorf("stream %d: the events took %v", stream, took)
-			}
-		})
-	}
-}
-
-// paced returns a watcher that must queue for a batch, and for which another event is ready.
-func (s *store) paced(t *testing.T, q kv.Watch, keyBytes int) *Watcher {
-	t.Helper()
-	s.Crowd, s.pacer.pace, s.pacer.adjusted = 0, minPace, time.Now().Add(time.Hour) // the pace stays
-	w := s.watch(t, q)
-	s.put(q.Range.Start + strings.Repeat("k", keyBytes))
-	if b, err := w.Next(t.Context()); err != nil || len(b.Events) != 1 {
-		t.Fatalf("%d events: %v", len(b.Events), err)
-	}
-	s.put(q.Range.Start)
-	return w
-}
-
-// The times are those of the simulated clock.
-func TestPacedWatcherKeepsItsPlace(t *testing.T) {
-	const keyBytes, wait = minPace / 4, 250 * time.Millisecond
-	for name, c := range map[string]struct{ progress, interrupt time.Duration }{
-		"undisturbed": {0, time.Hour}, "progress": {time.Millisecond, time.Hour}, "interrupted": {0, time.Millisecond},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			w := newStore(t).paced(t, kv.Watch{Progress: c.progress}, keyBytes)
-			began := time.Now()
-			var b kv.WatchBatch
-			for len(b.Events) == 0 && time.Since(began) < 2*wait {
-				if b.Revision > 2 {
-					t.Fatalf("%s: progress has passed the event", name)
-				}
-				ctx, cancel := context.WithTimeout(t.Context(), c.interrupt)
-				b, _ = w.Next(ctx)
-				cancel()
-			}
-			if took := time.Since(began); took < wait || took > wait*11/10 {
-				t.Errorf("%s: %d events after %v, want one after about %v", name, len(b.Events), took, wait)
-			}
-		})
-	}
-}
-
-// Two watchers owe half a second each. The third waits for a period of each, or only for the one that has begun if they are closed.
-func TestExpensiveTurnsDelayOthersLittle(t *testing.T) {
-	for closed, want := range map[bool]time.Duration{false: 2 * pacePeriod, true: pacePeriod} {
-		synctest.Test(t, func(t *testing.T) {
-			s := newStore(t)
-			first := s.paced(t, kv.Watch{Range: kv.PrefixRange("a")}, minPace/2)
-			second := s.paced(t, kv.Watch{Range: kv.PrefixRange("b")}, minPace/2)
-			last := s.paced(t, kv.Watch{Range: kv.PrefixRange("c")}, 1)
-			ended, cancel := context.WithCancel(t.Context())
-			cancel()
-			for _, w := range []*Watcher{first, second} {
-				if _, err := w.Next(ended); !errors.Is(err, context.Canceled) {
-					t.Fatalf("the watcher has not queued: %v", err)
-				}
-				if closed {
-					w.Close()
-				}
-			}
-			began := time.Now()
-			if b, err := last.Next(t.Context()); err != nil || len(b.Events) != 1 || time.Since(began) > want*11/10 {
-				t.Errorf("closed %v: %d events after %v, want one after %v: %v", closed, len(b.Events), time.Since(began), want, err)
-			}
-		})
+			return []*kv.Event{complete}
+		}})
+		s.Publish(2, 1)
+		if b, err := plain.Next(t.Context()); err != nil || len(b.Events) != 1 || b.Events[0] == complete || s.reads > 0 {
+			t.Errorf("without previous values: %+v after %d reads: %v", b, s.reads, err)
+		}
+		if b, err := asks.Next(t.Context()); err != nil || len(b.Events) != 1 || (b.Events[0] == complete) != readable || (s.reads == 0) != readable {
+			t.Errorf("readable %t: %+v after %d reads: %v", readable, b, s.reads, err)
+		}
 	}
 }
 
@@ -275,29 +211,6 @@ func (b bigRevision) Read(_ context.Context, _ kv.Revision, r *Reading) error {
 		}
 	}
 	return nil
-}
-
-// A client takes a silent watch for dead, and would get the first part of the revision again and again.
-func TestPacedWatcherIsNotSilentWithinARevision(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const progress = 10 * time.Millisecond
-		s := &store{Hub: NewHub(bigRevision(2))}
-		defer s.Close()
-		s.Publish(2, 1)
-		s.Crowd, s.pacer.pace, s.pacer.adjusted = 0, minPace, time.Now().Add(time.Hour)
-		w := s.watch(t, kv.Watch{From: 2, Progress: progress})
-		for got, parts := 0, 0; got < bigChanges; parts++ {
-			began := time.Now()
-			b, err := w.Next(t.Context())
-			got += len(b.Events)
-			if took := time.Since(began); err != nil || len(b.Events) == 0 || b.Partial != (got < bigChanges) || parts > 0 && took != progress {
-				t.Fatalf("part %d: %d events after %v, partial %v: %v", parts, len(b.Events), took, b.Partial, err)
-			}
-		}
-		if n := len(s.pacer.queue); n != 1 {
-			t.Errorf("the watcher has %d places in the queue", n)
-		}
-	})
 }
 
 // chainedRevisions is a history in which revisions 2 and 3 are too big for a batch. The last change of each is small.
@@ -382,10 +295,9 @@ func TestDozingWatcherResumesOnce(t *testing.T) {
 	}
 }
 
-func TestDozingWatcherResumesForProgressAtItsLimitAndAfterItsTurn(t *testing.T) {
+func TestDozingWatcherResumesForProgressAndAtItsLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStore(t)
-		s.Crowd = 0
 		w := s.watch(t, kv.Watch{Range: kv.PrefixRange("a"), Progress: time.Minute})
 		resumed, began := make(chan struct{}, 1), time.Now()
 		want := func(limit, at time.Duration, rev kv.Revision) {
@@ -402,7 +314,5 @@ func TestDozingWatcherResumesForProgressAtItsLimitAndAfterItsTurn(t *testing.T) 
 		want(time.Hour, time.Minute, 1)
 		s.put("a")
 		want(0, time.Minute, 2)
-		s.put("a")
-		want(0, time.Minute, 3) // it was paced
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/internal/base/budget"
@@ -17,8 +16,10 @@ const (
 	batchEvents = 1000
 	batchBytes  = 256 << 10
 	crowdBytes  = 32 << 10 // for more than crowd watchers
-	// batchRevisions bounds the revisions that are searched for one batch.
-	batchRevisions = 4096
+	crowd       = 16
+	// batchRevisions bounds the revisions that are searched for one batch in memory, and historyRevisions in the History.
+	batchRevisions   = 4096
+	historyRevisions = 1 << 16
 )
 
 // Watcher follows the changes of a range. It is not safe for concurrent use, except for Close, Position and Rouse. Recent events come from
@@ -31,9 +32,6 @@ type Watcher struct {
 	group group
 	begun kv.Revision
 	wake  chan struct{} // one token
-	// debt is the cost of the last batch, for which the watcher has not queued yet. queued is set until its turn is over. See pacer.
-	debt   int
-	queued atomic.Bool
 	// since is when Next began to wait. A call that ctx ended leaves it to the next one.
 	since time.Time
 	// within is the number of changes of revision next that were returned or skipped. It is not 0 only if the revision
@@ -77,7 +75,7 @@ func (h *Hub) Watch(watch kv.Watch) (*Watcher, error) {
 	}
 	// From here on, Apply collects events for the hub. The hub lacks the events of revisions that are committed but not
 	// published yet; watchers read those from disk.
-	h.countLocked(watch.Stream, 1)
+	h.watching.Add(1)
 	h.start.Do(func() { h.running.Go(h.run) })
 	if w.next > h.newest {
 		h.restLocked(w)
@@ -100,11 +98,10 @@ func (w *Watcher) Close() {
 		return
 	}
 	w.closed = true
-	w.queued.Store(false)
 	h.leaveLocked(w)
 	signal(w.wake) // for a waiting Next
 	h.rouseLocked(w)
-	if h.countLocked(w.watch.Stream, -1) == 0 {
+	if h.watching.Add(-1) == 0 {
 		h.ring = ring{}
 		h.seen = h.newest
 	}
@@ -130,11 +127,9 @@ func (w *Watcher) Next(ctx context.Context) (b kv.WatchBatch, err error) {
 		progress = timer.C
 	}
 	due := func() bool { return w.watch.Progress > 0 && time.Since(w.since) >= w.watch.Progress }
-	w.pay()
 	w.prepaid = false
 	for {
-		// No progress is reported in the middle of a revision. The next part takes its place, so that the client sees the watch alive.
-		revs, at, idle, err := w.look(w.queued.Load() && (!due() || w.within == 0))
+		revs, at, idle, err := w.look()
 		if errors.Is(err, errRestored) {
 			return kv.WatchBatch{Revision: at, Restored: true}, nil
 		}
@@ -142,7 +137,7 @@ func (w *Watcher) Next(ctx context.Context) (b kv.WatchBatch, err error) {
 			return kv.WatchBatch{}, err
 		}
 		if idle {
-			if due() && w.within == 0 {
+			if due() && w.within == 0 { // no progress is reported in the middle of a revision
 				return kv.WatchBatch{Revision: at}, nil
 			}
 			if w.dozes && w.within == 0 && w.hub.life.Err() == nil {
@@ -172,7 +167,6 @@ func (w *Watcher) Next(ctx context.Context) (b kv.WatchBatch, err error) {
 		}
 		w.moveTo(next)
 		if len(batch) > 0 {
-			w.debt = batchPrice(batch, !inMemory)
 			return kv.WatchBatch{Events: batch, Revision: next - 1, Partial: w.within > 0}, nil
 		}
 		if due() {
@@ -182,14 +176,6 @@ func (w *Watcher) Next(ctx context.Context) (b kv.WatchBatch, err error) {
 			return kv.WatchBatch{}, err
 		}
 	}
-}
-
-// pay queues the watcher for its last batch, if watchers are paced.
-func (w *Watcher) pay() {
-	if w.debt > 0 && w.hub.senders.Load() > w.hub.Crowd && !w.queued.Load() {
-		w.hub.pacer.join(w, w.debt)
-	}
-	w.debt = 0
 }
 
 // DozeWhile is DozeAtMost without a limit. It is part of the released API, because fsm.FSM.Watch returns a Watcher.
@@ -204,7 +190,6 @@ func (w *Watcher) DozeWhile(resume func(), contexts ...context.Context) bool {
 // After the first call of DozeAtMost, Next returns the zero batch instead of waiting between two revisions.
 func (w *Watcher) DozeAtMost(resume func(), limit time.Duration, contexts ...context.Context) bool {
 	w.dozes = true
-	w.pay()
 	if w.watch.Progress > 0 {
 		w.since = cmp.Or(w.since, time.Now())
 		left := w.watch.Progress - time.Since(w.since)
@@ -217,15 +202,10 @@ func (w *Watcher) DozeAtMost(resume func(), limit time.Duration, contexts ...con
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	ended := slices.ContainsFunc(contexts, func(ctx context.Context) bool { return ctx.Err() != nil })
-	switch {
-	case ended || h.life.Err() != nil || w.closed || w.base != h.base:
+	if ended || h.life.Err() != nil || w.closed || w.base != h.base || !w.idle && w.next <= h.newest {
 		return false
-	case w.queued.Load(): // the pacer rouses it
-	case !w.idle && w.next <= h.newest:
-		return false
-	default:
-		h.restLocked(w)
 	}
+	h.restLocked(w)
 	w.resume = resume
 	if limit > 0 {
 		w.alarm = time.AfterFunc(limit, w.Rouse)
@@ -244,22 +224,21 @@ func (w *Watcher) Rouse() {
 var errRestored = errors.New("the data was replaced by a restore")
 
 // look returns the revision at which the watcher continues, and the revisions from there on that are in memory. idle
-// reports that there is nothing to read, or that the watcher is paced; at is then its progress. If a restore has
+// reports that there is nothing to read; at is then its progress. If a restore has
 // replaced the data, look returns errRestored and its revision, and the watcher continues after it.
-func (w *Watcher) look(paced bool) (revs []*Revision, at kv.Revision, idle bool, err error) {
+func (w *Watcher) look() (revs []*Revision, at kv.Revision, idle bool, err error) {
 	h := w.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
 	case w.closed:
 		// A closed watcher must not become idle, because nothing would remove it from the hub.
-		w.queued.Store(false) // it may have joined after Close
 		return nil, 0, false, kv.Errorf(kv.CodeNotReady, "the watch was closed")
 	case w.base != h.base:
 		h.leaveLocked(w)
 		w.base, w.next, w.within = h.base, max(h.base+1, w.watch.From), 0
 		return nil, h.base, false, errRestored
-	case w.idle || paced:
+	case w.idle:
 		return nil, w.progressLocked(), true, nil
 	case w.next > h.newest:
 		h.restLocked(w)
@@ -321,17 +300,19 @@ func eventMemory(bytes int) int64 { return int64(eventOverheadBytes + 2*bytes) }
 func (w *Watcher) pick(revs []*Revision, at kv.Revision, limit int) (batch []*kv.Event, next kv.Revision, ok bool) {
 	next = at
 	size := 0
+	concerns := func(e *kv.Event) bool { return w.watch.Range.Contains(e.Item.Key) }
 	for _, re := range revs {
-		for _, e := range re.Events {
-			if !w.watch.Range.Contains(e.Item.Key) {
-				continue
+		if first := slices.IndexFunc(re.Events, concerns); first >= 0 {
+			events := re.eventsFor(&w.watch)
+			if events == nil {
+				break // return the events before this revision first; the next call reads it from disk
 			}
-			if re.NoValue || re.NoPrevious && w.watch.Previous {
-				// Return the events before this revision first. The next call reads it from disk.
-				return batch, next, next > at
+			for _, e := range events[first:] {
+				if concerns(e) {
+					batch = append(batch, e)
+					size += eventBytes(e)
+				}
 			}
-			batch = append(batch, e)
-			size += eventBytes(e)
 		}
 		next = re.Rev + 1
 		if len(batch) >= batchEvents || size >= limit {

@@ -149,13 +149,14 @@ type Consensus struct {
 	leaderChanged broadcast     // when the result of Leader changes
 	leadersSeen   atomic.Uint64
 
-	queue  queue
-	rounds *Rounds
-	kick   chan struct{} // holds a token while raft should send heartbeats at once
-	keep   logKeeper
-	heard  atomic.Pointer[time.Time] // when the last message of a leader came, or when this server started
-	dead   atomic.Pointer[tenure]    // the leader that runFailover can't reach and is replacing; nil if there is none
-	stood  atomic.Uint64             // the last term whose leader this server tried to replace
+	queue     queue
+	rounds    *Rounds
+	kick      chan struct{} // holds a token while raft should send heartbeats at once
+	keep      logKeeper
+	lastBatch atomic.Pointer[time.Time] // when the last entry of commands was done
+	heard     atomic.Pointer[time.Time] // when the last message of a leader came, or when this server started
+	dead      atomic.Pointer[tenure]    // the leader that runFailover can't reach and is replacing; nil if there is none
+	stood     atomic.Uint64             // the last term whose leader this server tried to replace
 
 	staleQuorum atomic.Bool // this server is a candidate, and has taken entries or a snapshot; see votes
 

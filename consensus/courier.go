@@ -7,9 +7,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// commitDelay is how long the leader waits before it sends a new commit index in a heartbeat. If more entries follow
-// within that time, they carry the index and save the message.
-const commitDelay = 5 * time.Millisecond
+const (
+	// commitDelay is how long the leader waits before it sends a new commit index in a heartbeat. If more entries follow
+	// within that time, they carry the index and save the message.
+	commitDelay = time.Millisecond
+	// quietGap is the pause before an entry from which the leader expects no other to follow, and doesn't wait.
+	quietGap = commitDelay / 2
+)
 
 // courier sends extra heartbeats to one server, to confirm a read or to announce a commit index. raft itself can send
 // heartbeats only to all servers at once, or at a fixed interval, which would also load an idle cluster.
@@ -87,6 +91,20 @@ func (c *Consensus) Announce(id string, index uint64) {
 		}
 		if k := c.trans.courier(s.ID); index > k.told.Load() {
 			raise(&k.awaited, index) // for entries that are still on their way
+			signal(k.now)
+		}
+	}
+}
+
+// announceCommit tells each server the commit index as soon as it has the entries, so that its watchers get their events.
+func (c *Consensus) announceCommit() {
+	commit := c.raft.CommitIndex()
+	for _, s := range c.servers() {
+		if string(s.ID) == c.cfg.ServerID {
+			continue
+		}
+		k := c.trans.courier(s.ID)
+		if raise(&k.awaited, commit); c.trans.commitIsDue(s.ID, k) {
 			signal(k.now)
 		}
 	}

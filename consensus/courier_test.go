@@ -99,6 +99,20 @@ func TestFollowersLearnTheLastCommit(t *testing.T) {
 	})
 }
 
+func TestCommitAfterAPauseIsAnnouncedAtOnce(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		tc, _, l, followers := led(t)
+		for _, f := range followers {
+			sleep.For(t.Context(), 2*commitDelay)
+			tc.put("x")
+			if took := timeDelivery(tc, f, l.c.CommitIndex()); took >= commitDelay/2 {
+				t.Errorf("%s had the entry after %v", f.id, took)
+			}
+		}
+	})
+}
+
 // The entry is committed without the slow follower, which has not acknowledged it when its reader begins to wait.
 func TestAnnouncedCommitDoesNotWait(t *testing.T) {
 	t.Parallel()
@@ -107,9 +121,10 @@ func TestAnnouncedCommitDoesNotWait(t *testing.T) {
 		slow := followers[0]
 		tc.net.SetDelay(slow.id, l.id, 500*time.Microsecond, 0)
 		for _, id := range []string{slow.id, "", slow.id, ""} {
+			l.c.lastBatch.Store(new(time.Now())) // the leader is busy, so it waits for more entries
 			tc.put("x")
 			l.c.Announce(id, l.c.CommitIndex())
-			if took := timeDelivery(tc, slow, l.c.CommitIndex()); took >= commitDelay/2 {
+			if took := timeDelivery(tc, slow, l.c.CommitIndex()); took >= commitDelay {
 				t.Errorf("announced to %q: the follower had the entry after %v", id, took)
 			}
 			sleep.For(t.Context(), 2*commitDelay)

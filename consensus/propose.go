@@ -308,6 +308,9 @@ func (c *Consensus) runProposer() {
 			}
 			began := time.Now()
 			c.proposeBatch(batch)
+			if last := c.lastBatch.Swap(new(time.Now())); last == nil || began.Sub(*last) >= quietGap {
+				c.announceCommit()
+			}
 			if len(batch) >= lightLoad {
 				c.queue.gather(len(batch), time.Since(began))
 			}

@@ -84,6 +84,8 @@ func (t *txn) addItem(res *kv.OpResult, key string, rec *mvcc.Record, keysOnly b
 	return err
 }
 
+const fewSorted = 4
+
 func (t *txn) readRange(op *kv.Op) (kv.OpResult, error) {
 	res := kv.OpResult{Kind: op.Kind}
 	q, limit := command.QueryOf(op)
@@ -93,7 +95,10 @@ func (t *txn) readRange(op *kv.Op) (kv.OpResult, error) {
 	}
 	counts, sorts, found := q.Count || q.CountOnly, q.SortBy != kv.SortKey, 0
 	best := ranking{t: t, by: q.SortBy, reverse: op.Reverse, limit: limit}
-	err = t.each(v, op.Range, op.Reverse, func(key string, _ *slot, rec *mvcc.Record) (bool, error) {
+	// A scan backwards is slower. Sorting a few keys by a number stays far below MaxSortedBytes in either direction, so
+	// nodes that scan backwards reach the same result.
+	reverse := op.Reverse && (!sorts || q.SortBy == kv.SortValue || limit > fewSorted)
+	err = t.each(v, op.Range, reverse, func(key string, _ *slot, rec *mvcc.Record) (bool, error) {
 		if counts {
 			res.Count++
 		}

@@ -15,9 +15,9 @@ import (
 
 // encodeInPieces encodes a big response as protocol buffers, in pieces of about pieceBytes at most. Only the message is
 // admitted, so the pieces take its place: they refer to its big values, and it loses the elements of its lists as they
-// are copied. The values must never change, and m must not be used again.
-func encodeInPieces(m proto.Message) ([][]byte, error) {
-	var e pieceEncoder
+// are copied. The values must never change, and m must not be used again. size is the result of proto.Size.
+func encodeInPieces(m proto.Message, size int) ([][]byte, error) {
+	e := pieceEncoder{left: size}
 	e.fields(m.ProtoReflect())
 	e.cut()
 	return e.pieces, e.err
@@ -26,8 +26,12 @@ func encodeInPieces(m proto.Message) ([][]byte, error) {
 type pieceEncoder struct {
 	pieces [][]byte
 	buf    []byte // the start of the next piece
+	left   int    // bytes that are in no piece yet
 	err    error  // the first one
 }
+
+// sized reuses the sizes that proto.Size has left in a message and its parts.
+var sized = proto.MarshalOptions{UseCachedSize: true}
 
 // fields appends the fields of m.
 func (e *pieceEncoder) fields(m protoreflect.Message) {
@@ -38,11 +42,12 @@ func (e *pieceEncoder) fields(m protoreflect.Message) {
 		case isBigValue(f, v):
 			e.head(f, len(v.Bytes()))
 			e.cut()
+			e.left -= len(v.Bytes())
 			e.pieces = slices.AppendSeq(e.pieces, slices.Chunk(v.Bytes(), pieceBytes))
 		case f.Message() == nil || f.IsMap():
 			alone := m.New()
 			alone.Set(f, v)
-			e.whole(alone)
+			e.whole(alone, proto.Size(alone.Interface()))
 		case f.IsList():
 			list := v.List()
 			empty := list.NewElement()
@@ -63,32 +68,39 @@ func isBigValue(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 
 // nested appends m as a value of f.
 func (e *pieceEncoder) nested(f protoreflect.FieldDescriptor, m protoreflect.Message) {
-	size := proto.Size(m.Interface())
+	size := sized.Size(m.Interface())
 	e.head(f, size)
 	if size > chunkBytes {
 		e.fields(m)
 	} else {
-		e.whole(m)
+		e.whole(m, size)
 	}
 }
 
 func (e *pieceEncoder) head(f protoreflect.FieldDescriptor, size int) {
+	e.reserve(protowire.SizeTag(f.Number()) + protowire.SizeVarint(uint64(size)))
 	e.buf = protowire.AppendVarint(protowire.AppendTag(e.buf, f.Number(), protowire.BytesType), uint64(size))
 }
 
-func (e *pieceEncoder) whole(m protoreflect.Message) {
+func (e *pieceEncoder) whole(m protoreflect.Message, size int) {
 	if e.err == nil {
-		e.buf, e.err = proto.MarshalOptions{}.MarshalAppend(e.buf, m.Interface())
-	}
-	if len(e.buf) >= pieceBytes {
-		e.cut()
+		e.reserve(size)
+		e.buf, e.err = sized.MarshalAppend(e.buf, m.Interface())
 	}
 }
 
-// cut ends the current piece.
+// reserve begins a new piece unless the current one has space for n more bytes.
+func (e *pieceEncoder) reserve(n int) {
+	if cap(e.buf)-len(e.buf) < n {
+		e.cut()
+		e.buf = make([]byte, 0, max(n, min(e.left, pieceBytes)))
+	}
+}
+
+// cut ends the current piece. The next one gets the rest of its buffer.
 func (e *pieceEncoder) cut() {
-	if len(e.buf) > 0 {
-		e.pieces, e.buf = append(e.pieces, bytes.Clone(e.buf)), e.buf[:0]
+	if n := len(e.buf); n > 0 {
+		e.pieces, e.buf, e.left = append(e.pieces, e.buf[:n:n]), e.buf[n:], e.left-n
 	}
 }
 

@@ -34,7 +34,7 @@ func TestPiecesOfAResponseTakeThePlaceOfItsMessage(t *testing.T) {
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	pieces, err := encodeInPieces(m)
+	pieces, err := encodeInPieces(m, proto.Size(m))
 	runtime.ReadMemStats(&after)
 	if got := slices.Concat(pieces...); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("%d bytes in pieces differ from %d at once: %v", len(got), len(want), err)

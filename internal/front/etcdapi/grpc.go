@@ -232,7 +232,7 @@ func (g *grpcStream) SendMsg(m any) error {
 		}
 		return g.ServerStream.SendMsg(mem.BufferSlice{mem.SliceBuffer(data)})
 	}
-	pieces, err := encodeInPieces(message)
+	pieces, err := encodeInPieces(message, int(size))
 	if err != nil {
 		return err
 	}

@@ -100,7 +100,7 @@ func (f framedStream) SendMsg(m any) (err error) {
 	if f.sending <= budget.FreeBytes {
 		pieces[0], err = proto.Marshal(message)
 	} else {
-		pieces, err = encodeInPieces(message)
+		pieces, err = encodeInPieces(message, int(f.sending))
 	}
 	if err != nil {
 		return err

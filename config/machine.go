@@ -120,6 +120,8 @@ const (
 	// By default max-inflight-bytes is an eighth of the node's memory up to ampleInflightBytes, and at least 1/32. All
 	// shares and the calls in flight together take about four times as much.
 	ampleInflightBytes = 256 << 20
+	// By default badger.block_cache_size is this share of the node's memory, up to ampleBlockCacheBytes.
+	blockCacheShare, ampleBlockCacheBytes = 64, 256 << 20
 	// connectionBytes is the node's memory for each connection of the default of max-connections. An idle connection takes
 	// at least 20 KiB, as in etcd, and the memory of a node is three quarters of its control group's. So the default
 	// rejects no connection that would fit.
@@ -136,6 +138,9 @@ func (l *Loaded) FitMemory(nodeBytes int64) {
 	inflight := max(min(nodeBytes/8, ampleInflightBytes), nodeBytes/32)
 	fit(l, "max-inflight-bytes", &c.MaxInflightBytes, max(c.MaxInflightBytes, inflight))
 	fit(l, "max-revision-keys", &c.MaxRevisionKeys, max(c.MaxRevisionKeys, uint64(keys)))
+	if cache := min(nodeBytes/blockCacheShare, ampleBlockCacheBytes) &^ (1<<20 - 1); cache > 16<<20 { // 0 means that much
+		fit(l, "badger.block_cache_size", &c.Badger.BlockCacheBytes, cache)
+	}
 	fit(l, "max-connections", &c.MaxConnections, int(min(max(1, nodeBytes/connectionBytes), math.MaxInt32)))
 }
 

@@ -50,3 +50,13 @@ func TestDefaultOfConnectionsFollowsTheMemoryAndTheOpenFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestDefaultOfTheBlockCacheGrowsWithTheMemory(t *testing.T) {
+	t.Parallel()
+	for memory, want := range map[int64]int64{384 << 20: 0, 1536 << 20: 24 << 20, 64 << 30: 256 << 20} {
+		l := mustLoad(t, input{})
+		if l.FitMemory(memory); l.Config.Badger.BlockCacheBytes != want {
+			t.Errorf("%d bytes: a cache of %d, want %d", memory, l.Config.Badger.BlockCacheBytes, want)
+		}
+	}
+}

@@ -66,6 +66,7 @@ func (f *FSM) scanHeld(im *mvcc.Image, q kv.Scan) *Scanner {
 func (s *Scanner) read(im *mvcc.Image) {
 	s.im, s.opened = im, time.Now()
 	s.scan = im.Scan(s.q.Range, s.q.Reverse)
+	s.scan.Reused = new(mvcc.Record)
 }
 
 // Revision returns the revision of all results.
@@ -143,6 +144,7 @@ func (s *Scanner) next() (bool, error) {
 		}
 	}
 	s.entry = kv.ScanEntry{Item: *rec.Item(key)}
+	rec.Value = nil // the entry alone keeps a big value
 	if s.q.KeysOnly {
 		s.entry.Item.Value = nil
 	}

@@ -75,8 +75,14 @@ func (im *Image) Readable(rev, oldest kv.Revision) error {
 }
 
 // decode decodes a record. Restored records are stored without a revision; theirs is the first one of the data set.
-func (im *Image) decode(v []byte) (*Record, error) {
-	rec, err := DecodeRecord(v)
+func (im *Image) decode(v []byte) (*Record, error) { return im.decodeInto(nil, v) }
+
+// decodeInto is decode with a record to overwrite, which may be nil.
+func (im *Image) decodeInto(rec *Record, v []byte) (*Record, error) {
+	if rec == nil {
+		rec = new(Record)
+	}
+	rec, err := rec.decode(v)
 	if err != nil {
 		return nil, codec.Corrupt(err, "the record of a key cannot be read")
 	}

@@ -101,11 +101,14 @@ func (r *Record) Append(dst []byte) []byte {
 }
 
 // DecodeRecord decodes a record. Its value is a slice of b.
-func DecodeRecord(b []byte) (*Record, error) {
+func DecodeRecord(b []byte) (*Record, error) { return new(Record).decode(b) }
+
+// decode overwrites r, and reuses the memory of its runs.
+func (r *Record) decode(b []byte) (*Record, error) {
 	d := codec.Decoder{Buf: b}
 	d.Version(recordVersion)
 	flags := d.Flags(recordFlags)
-	r := &Record{Mod: d.Revision()}
+	*r = Record{Mod: d.Revision(), Runs: r.Runs[:0]}
 	r.Create, r.Version = r.Mod-d.Revision(), d.Uvarint()
 	if flags&flagExpires != 0 {
 		r.Expires = d.Uvarint()

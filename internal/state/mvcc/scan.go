@@ -13,6 +13,9 @@ import (
 // records with the keys that have changed since then: from a list if they are few, and else from the history, which has
 // all keys that ever changed.
 type RecordScan struct {
+	// Reused, if not nil, is overwritten by Next instead of a new record.
+	Reused *Record
+
 	im      *Image
 	reverse bool
 	current cursor
@@ -108,7 +111,7 @@ func (s *RecordScan) Next() (key string, rec *Record, err error) {
 		}
 		if order <= 0 {
 			c.used = true
-			if rec, err = s.im.decode(c.it.Value()); err != nil {
+			if rec, err = s.im.decodeInto(s.Reused, c.it.Value()); err != nil {
 				return "", nil, err
 			}
 			if rec.Mod > s.im.Rev {

@@ -20,6 +20,7 @@ type Cursor struct {
 	ts     uint64
 	scan   table.Scan
 	merged y.Iterator
+	key    []byte // of the entry, or nil; the merged iterator passes each question down through all its sources
 }
 
 // NewCursor returns a Cursor that reads at timestamp ts. Seek must be called first.
@@ -62,16 +63,20 @@ func (c *Cursor) Next() {
 }
 
 func (c *Cursor) skipHidden() {
-	for c.Valid() && (y.ParseTs(c.merged.Key()) > c.ts || bytes.HasPrefix(c.Key(), []byte(badgerhook.OwnPrefix))) {
-		c.merged.Next()
+	for ; c.scan.Err == nil && c.merged.Valid(); c.merged.Next() {
+		k := c.merged.Key()
+		if c.key = y.ParseKey(k); y.ParseTs(k) <= c.ts && !bytes.HasPrefix(c.key, []byte(badgerhook.OwnPrefix)) {
+			return
+		}
 	}
+	c.key = nil
 }
 
 // Valid reports whether the cursor is at an entry.
-func (c *Cursor) Valid() bool { return c.scan.Err == nil && c.merged.Valid() }
+func (c *Cursor) Valid() bool { return c.scan.Err == nil && c.key != nil }
 
 // Key returns the key of the entry. It is valid until the cursor moves.
-func (c *Cursor) Key() []byte { return y.ParseKey(c.merged.Key()) }
+func (c *Cursor) Key() []byte { return c.key }
 
 // Value returns the value of the entry, or false for a deletion. It is valid until the cursor moves or rests.
 func (c *Cursor) Value() (value []byte, exists bool) {

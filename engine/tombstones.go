@@ -9,9 +9,11 @@ import (
 
 const (
 	// minRangeEntries is the number of consecutive entries of deleted keys from which a scan remembers a range.
-	minRangeEntries = 64
+	minRangeEntries = 32
+	// lookAfter is the number of such entries after which a scan first looks for a known range.
+	lookAfter = 2
 	// maxRanges, maxRangeBytes (the size of the ranges' bounds) and maxClaims limit the use of memory.
-	maxRanges     = 256
+	maxRanges     = 1024
 	maxRangeBytes = 1 << 20
 	maxClaims     = 16
 )
@@ -56,16 +58,20 @@ type tombstoneSpan struct {
 // passLocked counts the entries of a deleted key. If a known range begins at the current position, it skips the range.
 func (s *tombstoneSpan) passLocked(it *Iterator, entries int) {
 	it.r.e.counters.passed.Add(uint64(entries))
-	steps := s.entries / minRangeEntries
-	if s.entries += entries; s.entries/minRangeEntries == steps {
+	rs, before := &it.r.e.tombstones, s.entries
+	s.entries += entries
+	at := it.key
+	switch {
+	case s.entries/minRangeEntries > before/minRangeEntries:
+		if s.claim == nil {
+			s.start = string(it.from)
+			s.claim = rs.claim(it.from, it.opt)
+		}
+		at = it.position()
+	case before >= lookAfter || s.entries < lookAfter:
 		return
 	}
-	rs := &it.r.e.tombstones
-	if s.claim == nil {
-		s.start = string(it.from)
-		s.claim = rs.claim(it.from, it.opt)
-	}
-	if _, known := rs.jump(it.position(), it.r.at.seq, it.opt.Reverse); known {
+	if _, known := rs.jump(at, it.r.at.seq, it.opt.Reverse); known {
 		it.placeLocked()
 	}
 }

@@ -6,9 +6,6 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"net/http"
-	"net/url"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -137,12 +134,9 @@ func (c *Client) changeAccess(ctx context.Context, r request) error {
 	return c.call(ctx, r, nil)
 }
 
-// named appends the name of a token or a policy to the path of r. The name may have slashes, but not look like a way to
-// another resource.
+// named appends the name of a token or a policy to the path of r.
 func named(r request, name string) request {
-	r.path, r.rawPath = r.path+name, r.path+url.PathEscape(name)
-	parts := strings.Split(name, "/")
-	r.anyName = parts[0] != "" && parts[len(parts)-1] != "" && !slices.Contains(parts, "..") && !slices.Contains(parts, ".")
+	r.path, r.rawPath = r.path+name, r.path+escapeKey(name)
 	return r
 }
 

@@ -444,11 +444,16 @@ func TestKeysSurviveProxyThatCleansPaths(t *testing.T) {
 		}
 	}
 	before := len(n.seen())
-	for _, name := range []string{"../kv/k", "../policies/p", "x/", ""} {
+	for _, name := range []string{"../kv/k", "../policies/p", "x/", "", "/x", "a//b", "a/./b", "a/.", "a/..", "x://", "x://../y"} {
 		for _, err := range []error{c.Unpin(t.Context(), name, client.OnceOptions{}), c.DeleteToken(t.Context(), name)} {
 			if !errors.Is(err, kv.ErrInvalidArgument) || len(n.seen()) != before {
 				t.Errorf("name %q: %v", name, err)
 			}
+		}
+	}
+	for i, name := range []string{"a/b", "spiffe://shop/a", ".."} {
+		if err := c.DeleteToken(t.Context(), name); len(n.seen()) != before+i+1 {
+			t.Errorf("name %q was not sent: %v", name, err)
 		}
 	}
 }

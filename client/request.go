@@ -40,7 +40,7 @@ type request struct {
 	heartbeat bool
 	// waits is true if the response may take any time. The client probes the node meanwhile.
 	waits bool
-	// anyName is true if rawPath has a name that may contain slashes.
+	// anyName is true if rawPath has the name of a lock or an election, which check accepts in any form.
 	anyName bool
 	// batchable is true if the request is for one key, and its next attempt may go in a batch.
 	batchable bool
@@ -103,12 +103,13 @@ func (r *request) check() error {
 	if !ok {
 		key = r.query.Get("key")
 	}
-	switch dir, name := path.Split(r.path); {
+	// The name of a user may be a URI. A name that consists of dots is escaped.
+	switch p := strings.Replace(r.path, "://", ":/", 1); {
 	case len(key) > kv.MaxKeyBytesBound:
 		return r.unsent(kv.CodeTooLarge, "the key has %d bytes, and no cluster allows more than %d: use a shorter key",
 			len(key), kv.MaxKeyBytesBound)
-	case !r.anyName && (name == "" || path.Clean(dir)+"/" != dir):
-		return r.unsent(kv.CodeInvalidArgument, "the name or id in %s is empty or has a slash: check it",
+	case !r.anyName && path.Clean(p) != p && !strings.HasSuffix(r.rawPath, "%2E"):
+		return r.unsent(kv.CodeInvalidArgument, "the name or id in %s is empty or has a slash that a proxy could misread: check it",
 			wire.Quote(r.path))
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/base/login"
 )
 
@@ -79,11 +80,11 @@ func readRootPassword(environ []string) (string, error) {
 	}
 	name, password := rootPassword, variables[rootPassword]
 	if path := variables[rootPasswordFile]; path != "" {
-		content, err := os.ReadFile(path)
+		content, err := input.ReadText(path)
 		if err != nil {
 			return "", fmt.Errorf("%s: %w", rootPasswordFile, err)
 		}
-		if name, password = rootPasswordFile, strings.TrimRight(string(content), "\n"); password == "" {
+		if name, password = rootPasswordFile, strings.TrimRight(string(content), "\r\n"); password == "" {
 			return "", fmt.Errorf("%s: %s is empty; put the password of the user root into it", name, path)
 		}
 	}

@@ -8,6 +8,14 @@ import (
 	"github.com/settkv/sett/internal/base/login"
 )
 
+func TestRootPasswordFileMayComeFromWindows(t *testing.T) {
+	for _, content := range []string{" a b \r\n", " a b \r", "\uFEFF a b ", "\xff\xfe \x00a\x00 \x00b\x00 \x00\r\x00\n\x00"} {
+		if got := translate(t, "--name a", "ETCD_ROOT_PASSWORD_FILE="+writeFile(t, content)).Login.RootPassword; got != " a b " {
+			t.Errorf("%q gives the password %q", content, got)
+		}
+	}
+}
+
 func TestFlagsOfLogins(t *testing.T) {
 	file := writeFile(t, "from a file\n")
 	want := login.Config{Cost: 5, TTL: time.Minute, RootPassword: "from a file"}

@@ -112,7 +112,7 @@ func TestPasswordIsAToken(t *testing.T) {
 	if _, err := shop.HashKV(ctx, n.EtcdAddr(), 0); !errors.Is(err, rpctypes.ErrPermissionDenied) {
 		t.Errorf("the hash of keys outside the policy: %v", err)
 	}
-	if st, err := shop.AuthStatus(ctx); err != nil || !st.Enabled {
+	if st, err := anonymous.AuthStatus(ctx); err != nil || !st.Enabled { // as in etcd
 		t.Errorf("auth status: %v, %v", st, err)
 	}
 	w, get := newWeb(t, n), `{"key":"c2hvcC9h"}`

@@ -79,6 +79,7 @@ func TestMemberCallsNeedThePermission(t *testing.T) {
 	ctx, urls := withinAMinute(t), []string{"http://a:1"}
 	for i, err := range []error{
 		errorOf(c.MemberAdd(ctx, urls)), errorOf(c.MemberUpdate(ctx, 1, urls)), errorOf(c.MemberPromote(ctx, 1)), errorOf(c.MemberRemove(ctx, 1)),
+		errorOf(c.MoveLeader(ctx, 1)),
 	} {
 		if !errors.Is(err, rpctypes.ErrPermissionDenied) {
 			t.Errorf("call %d: %v", i, err)

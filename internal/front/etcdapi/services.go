@@ -93,7 +93,7 @@ func describe(route string) method {
 		"Maintenance.Status":     admin("maintenance/status"),
 		"Maintenance.Alarm":      admin("maintenance/alarm"),
 		"Maintenance.Defragment": admin("maintenance/defragment"),
-		"Maintenance.MoveLeader": admin("maintenance/transfer-leadership"),
+		"Maintenance.MoveLeader": {paths: []string{"maintenance/transfer-leadership"}, Operation: gate.Operation{Reserved: true, Permission: kv.PermissionMembers}},
 		"Maintenance.Snapshot":   {paths: []string{"maintenance/snapshot"}, Operation: gate.Operation{Audited: true, Permission: kv.PermissionSnapshots}},
 		"Maintenance.Downgrade":  admin("maintenance/downgrade"),
 		"Maintenance.Hash":       read("maintenance/hash"),

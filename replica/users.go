@@ -172,7 +172,8 @@ func (s *Session) attaches(t *kv.Txn) error {
 	return s.onLease(kv.PermissionWrite, slices.Compact(ids)...)
 }
 
-// setUpRoot closes an open cluster with login.Config.RootPassword, and then closes r.rooted.
+// setUpRoot closes an open cluster with login.Config.RootPassword, and then closes r.rooted. It warns if the cluster was closed
+// with another password.
 func (r *Replica) setUpRoot() {
 	const retry = 200 * time.Millisecond
 	for warned := false; r.cfg.Login.RootPassword != "" && !r.fsm.Access().Enabled(); {
@@ -188,6 +189,12 @@ func (r *Replica) setUpRoot() {
 		}
 	}
 	close(r.rooted)
+	if password := r.cfg.Login.RootPassword; password != "" {
+		root, _ := r.fsm.Access().Named(kv.Root)
+		if ok, err := r.passwords.Check(r.life, "", root.Password, password); !ok && err == nil {
+			r.log.Warn("ETCD_ROOT_PASSWORD is not the password of the user root, and has no effect while logins are on; use etcdctl user passwd root")
+		}
+	}
 }
 
 func (r *Replica) addRoot(ctx context.Context) error {

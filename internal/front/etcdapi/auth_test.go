@@ -3,9 +3,11 @@ package etcdapi_test
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"sync"
 	"testing"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/front/etcdauth"
+	"github.com/settkv/sett/internal/testing/testnode"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )
@@ -163,6 +166,55 @@ func TestRootPasswordClosesANewCluster(t *testing.T) {
 	n, c := start(t, func(_ *config.Config, o *node.Options) { o.Login.RootPassword = "password of root" })
 	wantPut(t, c, "k", rpctypes.ErrUserEmpty)
 	wantPut(t, connect(t, n, as("root")), "k", nil)
+}
+
+// lineWriter sends each line of a log that contains a text.
+type lineWriter struct {
+	text  string
+	lines chan string
+}
+
+func (w lineWriter) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), w.text) {
+		w.lines <- string(line)
+	}
+	return len(line), nil
+}
+
+func TestChangedRootPasswordIsLogged(t *testing.T) {
+	t.Parallel()
+	dir, log := t.TempDir(), lineWriter{"ETCD_ROOT_PASSWORD", make(chan string, 10)}
+	for _, password := range []string{"first", "first", "second"} {
+		n, err := testnode.Open(dir, quickHashes, func(_ *config.Config, o *node.Options) {
+			o.Login.RootPassword, o.Logger = password, slog.New(slog.NewTextHandler(log, nil))
+		})
+		wantError(t, err, nil)
+		_, err = n.Replica().Login(withinAMinute(t), "", "root", "first")
+		if password == "second" {
+			select {
+			case <-log.lines:
+			case <-withinAMinute(t).Done():
+				t.Error("the changed password was ignored silently")
+			}
+		}
+		wantError(t, errors.Join(err, n.Shutdown(withinAMinute(t))), nil)
+		if len(log.lines) > 0 {
+			t.Errorf("with the password %s: %s", password, <-log.lines)
+		}
+	}
+}
+
+func TestFailedLoginsHaveOneError(t *testing.T) {
+	t.Parallel()
+	n, c := start(t, quickHashes)
+	requireTokens(t, n)
+	addUsers(t, connect(t, n, func(c *clientv3.Config) { c.Username, c.Password = "x", "sett_admin" }))
+	changeAccess(t, n, kv.AccessChange{SetToken: new(kv.NewUser("certified", ""))})
+	ctx, w := withinAMinute(t), newWeb(t, n)
+	for _, l := range [][2]string{{"root", "wrong"}, {"root", ""}, {"root", strings.Repeat("x", 100)}, {"", ""}, {"nobody", "x"}, {"certified", "x"}, {"shop", "x"}} {
+		wantError(t, errorOf(c.Authenticate(ctx, l[0], l[1])), rpctypes.ErrAuthFailed)
+		w.want("POST /v3/auth/authenticate", fmt.Sprintf(`{"name":%q,"password":%q}`, l[0], l[1]), 400, rpctypes.ErrAuthFailed.Error(), "Authorization", "expired")
+	}
 }
 
 func nativeClient(t *testing.T, n *node.Node, token string) *client.Client {

@@ -54,6 +54,28 @@ func TestWhatEtcdCannotHoldIsReported(t *testing.T) {
 	}
 }
 
+func TestReportNamesTheLostPermissions(t *testing.T) {
+	rights := []kv.Permission{kv.PermissionRead, kv.PermissionWrite, kv.PermissionDelete}
+	s, lost := FromSett(kv.AccessState{Policies: []kv.Policy{{Name: "shop", Rules: []kv.Rule{{Prefix: "shop/", Rights: rights}}}}})
+	if got := s.Roles[0].GetKeyPermission(); len(got) != 1 || got[0].GetPermType() != authpb.Permission_WRITE {
+		t.Errorf("the role has %v", got)
+	}
+	if len(lost) != 1 || !strings.Contains(lost[0], "the role shop lacks the permissions [read] on") {
+		t.Errorf("lost: %q", lost)
+	}
+}
+
+// sett export shows only the first lines of the report.
+func TestMissingRootIsReportedFirst(t *testing.T) {
+	ops := kv.NewUser("ops", hash).WithPolicies(kv.Root)
+	for _, other := range []kv.Token{{Name: "app"}, kv.NewUser(kv.Root, hash)} {
+		_, lost := FromSett(kv.AccessState{Enabled: true, Tokens: []kv.Token{ops, other}})
+		if len(lost) == 0 || !strings.Contains(lost[0], "/readyz") {
+			t.Errorf("with %s: %q", other.Name, lost)
+		}
+	}
+}
+
 func TestRoleIsNeverMoreOpenThanItsPolicy(t *testing.T) {
 	all := slices.Concat(reading, writing)
 	key, rights := rapid.StringOfN(rapid.RuneFrom([]rune("ab")), 0, 3, -1), rapid.SliceOfDistinct(rapid.SampledFrom(all), rapid.ID)
@@ -65,11 +87,11 @@ func TestRoleIsNeverMoreOpenThanItsPolicy(t *testing.T) {
 		if r := (kv.Range{Start: key.Draw(t, "start"), End: key.Draw(t, "end")}); !r.Empty() {
 			p.Ranges = []kv.RangeRule{{Range: r, Rights: rights.Draw(t, "rights")}}
 		}
-		permissions, exact := Permissions(p)
+		permissions, lacking := Permissions(p)
 		back := policyOf(&authpb.Role{KeyPermission: permissions})
 		for _, k := range rapid.SliceOfN(key, 20, 20).Draw(t, "keys") {
 			for _, permission := range all {
-				if was, is := p.Allows(k, permission), back.Allows(k, permission); is && !was || exact && is != was {
+				if was, is := p.Allows(k, permission), back.Allows(k, permission); is && !was || is != was && !slices.Contains(lacking, permission) {
 					t.Fatalf("%s of %q was %v, and is %v", permission, k, was, is)
 				}
 			}

@@ -11,7 +11,8 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// FromSett converts a to etcd's users and roles. lost has a sentence for each thing that etcd can't hold.
+// FromSett converts a to etcd's users and roles. lost has a sentence for each thing that etcd can't hold. Those about the
+// whole cluster come first.
 func FromSett(a kv.AccessState) (s State, lost []string) {
 	s = State{Enabled: a.Enabled, Revision: max(a.Revision, 1)}
 	report := func(format string, args ...any) { lost = append(lost, fmt.Sprintf(format, args...)) }
@@ -29,13 +30,13 @@ func FromSett(a kv.AccessState) (s State, lost []string) {
 		case !admin && len(p.Cluster) > 0:
 			report("the role %s lacks the permissions %v on the cluster, which etcd gives only to the role root", p.Name, p.Cluster)
 		}
-		permissions, exact := Permissions(p)
-		if !exact {
-			report("the role %s lacks some permissions on keys: etcd has read only with watch, and write only with delete", p.Name)
+		permissions, lacking := Permissions(p)
+		if lacking != nil {
+			report("the role %s lacks the permissions %v on some keys, because etcd has read only with watch, and write only with delete", p.Name, lacking)
 		}
 		roles[p.Name], s.Roles = p.Name, append(s.Roles, &authpb.Role{Name: []byte(p.Name), KeyPermission: permissions})
 	}
-	administered := false
+	administered, rooted := false, false
 	for _, t := range a.Tokens {
 		if !t.ExpiresAt.IsZero() {
 			report("the token %s is left out, because etcd's users don't expire", t.Name)
@@ -45,11 +46,15 @@ func FromSett(a kv.AccessState) (s State, lost []string) {
 			report("the token %s becomes a user without a password, who can log in only with a certificate", t.Name)
 		}
 		u := userOf(t, roles)
-		s.Users, administered = append(s.Users, u), administered || t.Password != "" && slices.Contains(u.Roles, kv.Root)
+		admin := slices.Contains(u.Roles, kv.Root)
+		s.Users, administered, rooted = append(s.Users, u), administered || admin && t.Password != "", rooted || admin && t.Name == kv.Root
 	}
+	const remedy = "; to change that, first run `etcdctl user add root` and `etcdctl user grant-role root root` on Sett"
 	if a.Enabled && !administered {
-		report("no administrator has a password, so only a certificate can administer etcd; to change that, first run " +
-			"`etcdctl user add root` and `etcdctl user grant-role root root` on Sett")
+		lost = slices.Insert(lost, 0, "no administrator has a password, so only a certificate can administer etcd"+remedy)
+	}
+	if a.Enabled && !rooted {
+		lost = slices.Insert(lost, 0, "there is no user root with the role root, so etcd's /readyz will fail, and its leases with keys will not expire"+remedy)
 	}
 	return s, lost
 }
@@ -67,8 +72,8 @@ func userOf(t kv.Token, roles map[string]string) *authpb.User {
 }
 
 // Permissions returns what p allows on keys, in etcd's form and order. A prefix that forbids becomes a gap between two ranges.
-// exact is false if they allow less than p does.
-func Permissions(p kv.Policy) (list []*authpb.Permission, exact bool) {
+// lacking has the permissions that the list gives on fewer keys than p does.
+func Permissions(p kv.Policy) (list []*authpb.Permission, lacking []kv.Permission) {
 	rules, prefixes := slices.Clone(p.Ranges), kv.Policy{Rules: p.Rules}
 	for _, pair := range [][]kv.Permission{reading, writing} {
 		for _, r := range intersect(prefixes.Granted(pair[0]), prefixes.Granted(pair[1])) {
@@ -86,9 +91,12 @@ func Permissions(p kv.Policy) (list []*authpb.Permission, exact bool) {
 		}
 	}
 	slices.SortStableFunc(list, func(a, b *authpb.Permission) int { return bytes.Compare(a.Key, b.Key) })
-	return list, !slices.ContainsFunc(slices.Concat(reading, writing), func(permission kv.Permission) bool {
-		return !slices.Equal(p.Granted(permission), kept.Granted(permission))
-	})
+	for _, permission := range slices.Concat(reading, writing) {
+		if !slices.Equal(p.Granted(permission), kept.Granted(permission)) {
+			lacking = append(lacking, permission)
+		}
+	}
+	return list, lacking
 }
 
 // permissionOf is the inverse of Rule. It returns nil if etcd has no permission that allows as little as r.

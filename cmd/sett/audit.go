@@ -50,9 +50,6 @@ out.
 	cmd.Flags().Var((*nonEmpty)(&since), "since", "only requests of the last 2h, for example, or since a time such as 2026-01-02T15:04:05Z")
 	cmd.Flags().BoolVar(&refused, "refused", false, "only requests that were rejected")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		if err := checkOutput(out.output); err != nil {
-			return err
-		}
 		from, err := parseSince(since)
 		if err != nil {
 			return err

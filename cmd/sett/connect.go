@@ -48,7 +48,7 @@ func (a *app) connectionFlags(cmd *cobra.Command) *connection {
 	// This hook replaces that of the root. It runs before the command reads its input, which may be a terminal.
 	cmd.PersistentPreRunE = func(*cobra.Command, []string) error {
 		a.parsed = true
-		return cmp.Or(checkOutput(c.output), c.resolve())
+		return c.resolve()
 	}
 	a.connections = append(a.connections, c)
 	return c

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"regexp"
 	"strings"
 
@@ -145,7 +144,7 @@ func (a *app) contextListCommand() *cobra.Command {
 	out := a.outputFlag(cmd)
 	cmd.RunE = func(*cobra.Command, []string) error {
 		f, err := contexts.Read(contexts.Path(a.getenv))
-		if err := cmp.Or(checkOutput(out.output), err); err != nil {
+		if err != nil {
 			return err
 		}
 		list, rows := []contextOutput{}, [][]string{{"NAME", "CURRENT", "ENDPOINTS", "TOKEN", "CACERT", "CERT"}}

@@ -45,7 +45,7 @@ type outputValue printer
 func (v *outputValue) String() string { return v.output }
 func (v *outputValue) Type() string   { return "string" }
 
-// Set accepts any text. checkOutput rejects unknown formats, including those from the environment.
+// Set accepts any text. outputFlag rejects unknown formats, including those from the environment.
 func (v *outputValue) Set(text string) error {
 	v.output, v.wide = input.Word(text), input.Word(text) == "wide"
 	if v.wide {
@@ -58,14 +58,13 @@ func (a *app) outputFlag(cmd *cobra.Command) *printer {
 	v := &outputValue{app: a}
 	_ = v.Set(a.getenv("SETT_OUTPUT")) // never fails
 	cmd.Flags().VarP(v, "output", "o", "output format: table, wide (a table with all columns), json or raw (environment: SETT_OUTPUT)")
+	prepare(cmd, func([]string) error {
+		if !slices.Contains([]string{outputDefault, outputTable, outputJSON, outputRaw}, v.output) {
+			return usagef("bad value %q for --output (or SETT_OUTPUT): want table, wide, json or raw", v.output)
+		}
+		return nil
+	})
 	return (*printer)(v)
-}
-
-func checkOutput(output string) error {
-	if !slices.Contains([]string{outputDefault, outputTable, outputJSON, outputRaw}, output) {
-		return usagef("bad value %q for --output (or SETT_OUTPUT): want table, wide, json or raw", output)
-	}
-	return nil
 }
 
 // printf writes to standard output.

@@ -118,7 +118,7 @@ func Union(policies []Policy) Policy {
 	}
 	slices.Sort(u.Cluster)
 	if u.Name, u.Cluster = strings.Join(names, ","), slices.Compact(u.Cluster); u.Name == "" {
-		u.Name = "none"
+		u.Name = "(none)"
 	}
 	return u
 }

@@ -99,7 +99,7 @@ func (a *app) tokenCommand() *cobra.Command {
 			}
 			rows := [][]string{{"NAME", "POLICY", "EXPIRES"}}
 			for _, t := range tokens {
-				rows = append(rows, []string{t.Name, cmp.Or(strings.Join(t.Policies(), ","), "none"), expiry(t.ExpiresAt, time.RFC3339)})
+				rows = append(rows, []string{t.Name, strings.Join(t.Policies(), ","), expiry(t.ExpiresAt, time.RFC3339)})
 			}
 			return conn.printTable(wire.NewTokens(tokens), rows)
 		}),
